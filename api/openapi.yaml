@@ -2670,6 +2670,10 @@ components:
         remaining: { $ref: "#/components/schemas/LimitAmount" }
         retry_after_ms: { type: integer, minimum: 0, description: "Until the limit alone lets the call pass." }
         reset_ms: { type: integer, minimum: 0, description: "Until all of it is there again." }
+        exhausted_at:
+          type: string
+          format: date-time
+          description: When a budget is exhausted at the current rate, if that is before its period ends. Only views of agents and warnings have it.
         would_allow: { type: boolean, description: "The limit alone lets the call pass." }
         shadow: { type: boolean, description: "The limit decides and records, and never denies." }
         flagged: { type: boolean, description: "The call passed beyond the limit, as debt." }

@@ -209,6 +209,7 @@ func (n *Node) startLoops() {
 		{"access", n.accessLoop},
 		{"file admins", n.fileAdminLoop},
 		{"quota recount", n.service.RecountLoop},
+		{"webhook", n.webhook.Run},
 		{"activity samples", func(ctx context.Context) error { // also while nobody watches: the console shows the last minutes
 			return task.Every(ctx, telemetry.SampleInterval, n.state.NewSampler().Sample)
 		}},

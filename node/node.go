@@ -23,6 +23,7 @@ import (
 	"github.com/openclaw/clawd/node/service"
 	"github.com/openclaw/clawd/node/task"
 	"github.com/openclaw/clawd/node/telemetry"
+	"github.com/openclaw/clawd/node/webhook"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -81,6 +82,7 @@ type Node struct {
 	waiters       *flush.Waiters
 	flusher       *flush.Flusher
 	service       *service.Service
+	webhook       *webhook.Sender
 	gcPercent     int // used by the tick loop only
 	health        *health.Status
 	registry      *telemetry.Registry
@@ -196,6 +198,7 @@ func newNode(o Options) *Node {
 	n.metrics = newMetrics(n.registry)
 	n.exchange = n.newExchange()
 	n.clusterHealth = n.newClusterHealth()
+	n.webhook = n.newWebhook()
 	n.service = n.newService()
 	n.statistics = peering.NewClusterStatistics(n.exchange)
 	n.cleanups.add("metrics", func(context.Context) error { n.registry.Release(); return nil })

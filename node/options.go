@@ -19,6 +19,7 @@ import (
 	"github.com/openclaw/clawd/node/listener"
 	"github.com/openclaw/clawd/node/network"
 	"github.com/openclaw/clawd/node/peering"
+	"github.com/openclaw/clawd/node/webhook"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -151,6 +152,8 @@ type Options struct {
 	// OTLPEndpoint is the base URL of an OTLP collector (HTTP), for example http://127.0.0.1:4318.
 	// The node exports requests whose traceparent has the sampled flag. Default none.
 	OTLPEndpoint string
+	// Webhook receives the warnings of limits. Default none.
+	Webhook webhook.Endpoint
 
 	// TopAgents is how many agents openclaw_tokens_used_total names; the others are summed up as
 	// "other". Default 50; a negative value disables the metric.
@@ -370,6 +373,9 @@ func (o Options) Validate() error {
 		c.add("otlp endpoint is not a URL such as http://127.0.0.1:4318")
 	} else if o.OTLPEndpoint != "" && (u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
 		c.add("otlp endpoint %q is not an http or https URL", u.Redacted())
+	}
+	if err := o.Webhook.Validate(); err != nil {
+		c.add("%v", err)
 	}
 	if o.PeerRows < 1 || o.PeerRows > peering.MostPeerRows {
 		c.add("peer rows a second is %d, want 1 to %d", o.PeerRows, peering.MostPeerRows)

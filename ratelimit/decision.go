@@ -41,6 +41,8 @@ type LimitState struct {
 	// Warned is the largest fraction of WarnAt that is consumed. Crossed reports that it was not consumed at this node's last look.
 	Warned  Decimal
 	Crossed bool
+	// Of a budget: its consumption now, and an earlier one for a forecast. Earlier is zero if this node has none.
+	Reading, Earlier Reading
 	// Elsewhere are other nodes that had rights to a strict limit when this node last asked them.
 	Elsewhere []Holder
 }

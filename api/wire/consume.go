@@ -86,6 +86,9 @@ type LimitState struct {
 	RetryAfterMS int64              `json:"retry_after_ms"` // until this limit permits the call
 	ResetMS      int64              `json:"reset_ms"`       // until it is full
 	WouldAllow   bool               `json:"would_allow"`
+	// ExhaustedAt is when a budget is exhausted at the current rate, if that is before its period ends. Only views of agents
+	// and warnings have it.
+	ExhaustedAt Time `json:"exhausted_at,omitzero"`
 	// Shadow limits report their decision, but never deny.
 	Shadow bool `json:"shadow,omitempty"`
 	// Why the call passed beyond the limit: as debt, within the rate of the throttle, or because the limit is a shadow.

@@ -35,6 +35,8 @@ type settings struct {
 	tlsCert, tlsKey, tlsCA, tlsMode string
 	peerSecretFile, adminKeyFile    string
 	peerCert, peerKey, peerCA       string
+	webhookURL, webhookSecretFile   string
+	webhookPrivate                  bool
 	policy                          policyValue
 	logLevel, logFormat, otlp       string
 	accessLog                       float64
@@ -91,6 +93,10 @@ func (s *settings) register(f *pflag.FlagSet) {
 	f.BoolVar(&s.console, "console", true, "serve the web console at /ui/")
 	f.BoolVar(&s.legacy, "legacy-headers", false, "add the headers X-RateLimit-* and retry-after-ms to decisions")
 	f.IntVar(&s.topAgents, "top-agents", d.TopAgents, "number of agents with a series of their own in openclaw_tokens_used_total; the others share 'other'; 0 disables the metric")
+
+	f.StringVar(&s.webhookURL, "webhook-url", "", "URL that receives the warnings of limits (warn_at) as signed POST requests")
+	f.StringVar(&s.webhookSecretFile, "webhook-secret-file", "", "file with the base64 key (at least 24 bytes) that signs requests to webhook-url")
+	f.BoolVar(&s.webhookPrivate, "webhook-allow-private", false, "let webhook-url lead to a loopback or private address")
 
 	f.StringVar(&s.refillModel, "refill-model", "", "`.tflite` file with a dense network that adds a forecast for pools (default: none)")
 
@@ -185,8 +191,20 @@ func (s *settings) options() (node.Options, error) {
 	o.GossipKey = key
 	secret, secretErr := readPeerSecret(s.peerSecretFile)
 	o.PeerSecret = secret
+	webhookErr := s.addWebhook(&o)
 	_, levelErr := s.level()
-	return o, errors.Join(s.checkZeros(), keyErr, secretErr, wordsErr, levelErr, s.checkPorts(), validate(o))
+	return o, errors.Join(s.checkZeros(), keyErr, secretErr, webhookErr, wordsErr, levelErr, s.checkPorts(), validate(o))
+}
+
+// addWebhook reads the secret of the webhook. Package node checks its form.
+func (s *settings) addWebhook(o *node.Options) (err error) {
+	if s.webhookSecretFile != "" {
+		if o.Webhook.Secret, err = textfile.ReadValue(s.webhookSecretFile); err != nil {
+			return fmt.Errorf("webhook secret file: %w", err)
+		}
+	}
+	o.Webhook.URL, o.Webhook.AllowPrivate = s.webhookURL, s.webhookPrivate
+	return nil
 }
 
 // checkPorts finds listeners with the same address. The system's error "address in use" would

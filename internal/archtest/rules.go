@@ -30,10 +30,10 @@ var packages = []packageRule{
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
 		"crdt", "ratelimit", "mlrefill", "mlrefill/sizing", "mlrefill/tflite", "rating", "storage", "node/antientropy", "node/hold", "node/claim", "node/replica", "node/refill", "node/discovery", "node/doorkeeper", "node/auditlog",
 		"access", "pki", "api", "api/fastpath", "api/resp", "api/wire", "console", "internal/buildinfo",
-		"node/flush", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/service", "internal/textfile",
+		"node/flush", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/service", "node/webhook", "internal/textfile",
 	}},
 	{path: "node/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
-		"access", "api", "api/wire", "crdt", "mlrefill", "mlrefill/sizing", "ratelimit", "rating", "node/auditlog", "node/claim", "node/health", "node/hold", "node/membership", "node/refill", "node/replica", "node/task", "node/telemetry",
+		"access", "api", "api/wire", "crdt", "mlrefill", "mlrefill/sizing", "ratelimit", "rating", "node/auditlog", "node/claim", "node/health", "node/hold", "node/membership", "node/refill", "node/replica", "node/task", "node/telemetry", "node/webhook",
 	}},
 	{path: "node/health", job: "the phase of a node and the reasons for which it is degraded", imports: []string{"api/wire"}, stdlib: true},
 	{path: "node/membership", job: "finds the other nodes of the cluster with Serf: identity, addresses, presence", imports: []string{
@@ -65,6 +65,7 @@ var packages = []packageRule{
 	{path: "node/discovery", job: "finds the gossip addresses of other nodes: host names, DNS records, EC2 tags", imports: []string{"internal/textfile"}},
 	{path: "node/doorkeeper", job: "limits the connections of a listener, in total and per client address", stdlib: true},
 	{path: "node/auditlog", job: "the log of administrative changes on one node, in files of bounded size", imports: []string{"api/wire"}, stdlib: true},
+	{path: "node/webhook", job: "delivers signed events to the URL of the operator, with retries", imports: []string{"node/task", "internal/textfile"}, stdlib: true},
 
 	{path: "api", job: "the REST interface: routes, parsing, errors and the OpenAPI document", imports: []string{"ratelimit", "rating", "api/wire", "api/fastpath", "access", "node/hold", "internal/literal", "internal/textfile"}},
 	{path: "api/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`", stdlib: true},

@@ -70,7 +70,23 @@ func (lim *limiter) stateOf(d *debit, now Instant, isDenied bool) ratelimit.Limi
 	if len(d.rule.WarnAt) > 0 && d.c != nil {
 		s.Warned, s.Crossed = d.warned()
 	}
+	if d.period != nil {
+		s.Reading = ratelimit.Reading{At: now.Wall, Spent: d.size - d.left}
+		s.Earlier = d.observe(s.Reading)
+	}
 	return s
+}
+
+// observe updates the trend of a budget and returns its earlier reading. To save memory, only budgets with warnings have one.
+func (d *debit) observe(now ratelimit.Reading) ratelimit.Reading {
+	if len(d.rule.WarnAt) == 0 || d.c == nil {
+		return ratelimit.Reading{}
+	}
+	r := d.c.needRare()
+	if r.trend == nil {
+		r.trend = new(ratelimit.Trend)
+	}
+	return r.trend.Observe(now, d.period)
 }
 
 // resetOf is the time until all of a limit is available again.

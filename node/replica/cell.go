@@ -77,6 +77,7 @@ type rare struct {
 	side            *refill.Agent // of a policy with a pool or an adaptive rate
 	strict          *strictCell   // of a strict limit
 	warnings        warnings
+	trend           *ratelimit.Trend         // of a budget with warnings
 	sessions        map[string]*sessionCount // of an agent, by the limit that counts them
 }
 

@@ -32,6 +32,9 @@ func (s *Service) Explain(_ context.Context, q *ratelimit.Request) (wire.Agent, 
 	s.warn(q, &v.Decision)
 	a := agentOf(&v)
 	addLimits(&a, &v)
+	for i := range a.Limits {
+		a.Limits[i].ExhaustedAt = s.exhaustedAt(q, &v.Decision.Limits[i])
+	}
 	a.Refill = s.RefillOf(q.Tenant, q.Agent, a.Refill)
 	if asked {
 		a.WouldAllow = &v.WouldAllow

@@ -38,7 +38,7 @@ func leftText(s *wire.LimitState) string {
 	if s.Warned > 0 {
 		text += fmt.Sprintf("; the warning at %.4g %% of it is reached", 100*s.Warned.Float())
 	}
-	return text + "."
+	return text + forecastText(s) + "."
 }
 
 // holdersText lists the nodes that may have rights to a strict limit.

@@ -17,6 +17,7 @@ import (
 	"github.com/openclaw/clawd/node/refill"
 	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/node/telemetry"
+	"github.com/openclaw/clawd/node/webhook"
 )
 
 // Options are what a service uses of its node. Fields without a default are required.
@@ -28,6 +29,7 @@ type Options struct {
 	Logger    *slog.Logger
 	Name      func() string // of the node
 	AuditLog  func() *auditlog.Log
+	Notify    func(webhook.Event) // must not block
 
 	// Degraded lists the reasons why the node works with restrictions, and WritesFail reports whether one of them is that its
 	// changes do not reach the disk.

@@ -1,14 +1,17 @@
 package service
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/node/telemetry"
+	"github.com/openclaw/clawd/node/webhook"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -37,6 +40,7 @@ func (s *Service) warn(q *ratelimit.Request, d *ratelimit.Decision) {
 func (s *Service) storeWarning(q *ratelimit.Request, l *ratelimit.LimitState) {
 	now := s.Now()
 	w := warningOf(q, l, now.Wall, s.Name())
+	w.Limit.ExhaustedAt = s.exhaustedAt(q, l)
 	value, err := json.Marshal(w)
 	if err != nil {
 		s.Logger.Error("cannot encode a warning", "error", err)
@@ -51,8 +55,22 @@ func (s *Service) storeWarning(q *ratelimit.Request, l *ratelimit.LimitState) {
 		Value: value, ContentType: wire.ContentTypeJSON, TTL: ttl,
 		Cond: func(have replica.KVEntry, found bool) error { return checkNew(&w, &have, found, now.Wall, reset) },
 	})
-	if err != nil && !errors.Is(err, errKnownWarning) {
-		s.Logger.Warn("cannot store a warning, it is only in this log", "limit", l.Rule.Label, "agent", q.Agent, "error", err)
+	if errors.Is(err, errKnownWarning) {
+		return
+	}
+	if err != nil {
+		s.Logger.Warn("cannot store a warning; change streams will not report it", "limit", l.Rule.Label, "agent", q.Agent, "error", err)
+	}
+	s.Notify(warningEvent(q, l.Rule, &w, reset))
+}
+
+// warningEvent is a warning for the webhook. Nodes that notice the same warning give it the same key.
+func warningEvent(q *ratelimit.Request, rule *ratelimit.Rule, w *wire.LimitWarning, reset int64) webhook.Event {
+	period := cmp.Or(int64(w.ResetsAt), int64(w.At)/warningAgain.Milliseconds())
+	return webhook.Event{
+		Key:  fmt.Sprintf("%q %s %d %d %d", warningKey(q, rule), w.Limit.Warned, rule.Size, period, reset),
+		Type: "limit.warning", Timestamp: time.UnixMilli(int64(w.At)).UTC(), Tenant: q.Tenant,
+		Text: fmt.Sprintf("Agent %q: %s", q.Agent, leftText(&w.Limit)), Data: w,
 	}
 }
 

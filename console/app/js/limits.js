@@ -1,7 +1,7 @@
 // Limits of policies in words, and their current state for an agent.
 import { html } from './dom.js';
 import { Badge, Empty, Meter, Notice, Table } from './parts.js';
-import { count, exact, money, percent, span } from './format.js';
+import { count, date, exact, money, percent, span } from './format.js';
 
 const units = { tokens: 'tokens', requests: 'requests', money: 'money', concurrency: 'open holds' };
 const scopes = { agent: 'each agent', session: 'each session', group: 'all agents of the group' };
@@ -67,6 +67,7 @@ function Says({ l, a }) {
     ${l.reason === 'rights_elsewhere' && html`<${Badge} tone="warn">rights at ${l.elsewhere.length} other ${l.elsewhere.length === 1 ? 'node' : 'nodes'}<//>`}
     ${l.flagged && html`<${Badge} tone="warn">flagged<//>`}
     ${l.throttled && html`<${Badge} tone="warn">throttled<//>`}
+    ${l.exhausted_at && html`<${Badge} tone="warn">lasts until ${date(l.exhausted_at)}<//>`}
     ${l.warned > 0 && html`<${Badge} tone="warn">${percent(l.warned)} used<//>`}</span>`;
 }
 

@@ -1,0 +1,78 @@
+package node
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/node/webhook"
+)
+
+func april(day int) time.Time { return time.Date(2027, time.April, day, 0, 0, 0, 0, time.UTC) }
+
+// withAprilBudget opens a node on 11 April. The agent "bot" has 3000 tokens a month, and a warning at half of them.
+func withAprilBudget(t *testing.T, o Options) (n *Node, setDay func(day int)) {
+	t.Helper()
+	var shift atomic.Int64
+	setDay = func(day int) { shift.Store(int64(time.Until(april(day)))) }
+	setDay(11)
+	o.Now = func() time.Time { return time.Now().Add(time.Duration(shift.Load())) }
+	n = open(t, o)
+	waitReady(t, n)
+	policy := map[string]any{"capacity": 3000, "window": map[string]any{"unit": "month"}, "warn_at": []float64{0.5}}
+	if status, _ := call[wire.Policy](t, http.MethodPut, n.HTTPAddr(), "/v1/policies/bot", policy); status/100 != 2 {
+		t.Fatalf("the policy: %d", status)
+	}
+	return n, setDay
+}
+
+func dayOf(at wire.Time) time.Time { return time.UnixMilli(int64(at)).UTC().Round(time.Hour) }
+
+func TestTheForecastFollowsTheRecentRate(t *testing.T) {
+	t.Parallel()
+	n, setDay := withAprilBudget(t, peered(t, "a"))
+	for _, step := range []struct {
+		day    int
+		tokens int64
+		until  int // 0: the budget lasts
+	}{{11, 500, 0}, {13, 500, 21}, {15, 1000, 17}, {17, 10, 0}} {
+		setDay(step.day)
+		consume(t, n, "bot", step.tokens)
+		_, x := call[wire.Explanation](t, http.MethodGet, n.HTTPAddr(), "/v1/agents/bot/explain", nil)
+		at, said := x.State.Limits[0].ExhaustedAt, strings.Contains(strings.Join(x.Why, ""), "at the current rate it lasts until")
+		if said != (step.until > 0) || said && !dayOf(at).Equal(april(step.until)) {
+			t.Errorf("%+v: %v, %q", step, dayOf(at), x.Why)
+		}
+	}
+}
+
+// The nodes do not know each other, as in a partition.
+func TestNodesSendTheSameWarningWithTheSameID(t *testing.T) {
+	t.Parallel()
+	ids := make(chan string, 2)
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var w wire.LimitWarning
+		e := webhook.Event{Data: &w}
+		err := json.NewDecoder(r.Body).Decode(&e)
+		if err != nil || e.Type != "limit.warning" || e.Tenant != "default" || w.Agent != "bot" || !dayOf(w.Limit.ExhaustedAt).Equal(april(16)) {
+			t.Errorf("%+v %+v %v", e, w, err)
+		}
+		ids <- r.Header.Get("Webhook-Id")
+	}))
+	t.Cleanup(receiver.Close)
+	for _, name := range []string{"a", "b"} {
+		o := peered(t, name)
+		o.Webhook = webhook.Endpoint{URL: receiver.URL, Secret: strings.Repeat("Y2xh", 8), AllowPrivate: true}
+		n, _ := withAprilBudget(t, o)
+		consume(t, n, "bot", 2000)
+	}
+	eventually(t, "both nodes send the warning", func() bool { return len(ids) == 2 })
+	if a, b := <-ids, <-ids; a == "" || a != b {
+		t.Errorf("IDs %q and %q", a, b)
+	}
+}
