@@ -81,6 +81,9 @@ func appendLimit(b []byte, s *ratelimit.LimitState) []byte {
 	b = strconv.AppendInt(b, millis(s.Reset), 10)
 	b = append(b, `,"would_allow":`...)
 	b = strconv.AppendBool(b, s.WouldAllow)
+	if r.Strict {
+		b = append(b, `,"mode":"`+ratelimit.ModeStrict+`"`...)
+	}
 	if r.Shadow {
 		b = append(b, `,"shadow":true`...)
 	}
@@ -203,6 +206,9 @@ func LimitStates(states []ratelimit.LimitState) []wire.LimitState {
 			Flagged: s.Flagged, Throttled: s.Throttled, ShadowDenied: s.ShadowDenied, Warned: s.Warned,
 			Elsewhere: holders(s),
 		})
+		if r.Strict {
+			out[i].Mode = ratelimit.ModeStrict
+		}
 		if len(s.Elsewhere) > 0 {
 			out[i].Reason = wire.ReasonRightsElsewhere
 		}

@@ -86,6 +86,8 @@ type LimitState struct {
 	RetryAfterMS int64              `json:"retry_after_ms"` // until this limit permits the call
 	ResetMS      int64              `json:"reset_ms"`       // until it is full
 	WouldAllow   bool               `json:"would_allow"`
+	// Mode is ratelimit.ModeStrict for a limit that is never exceeded, else absent. A client must not grant its tokens without a node.
+	Mode string `json:"mode,omitempty"`
 	// ExhaustedAt is when a budget is exhausted at the current rate, if that is before its period ends. Only views of agents
 	// and warnings have it.
 	ExhaustedAt Time `json:"exhausted_at,omitzero"`
