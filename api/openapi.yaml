@@ -2683,11 +2683,17 @@ components:
         warned: { type: number, description: "The greatest fraction of `warn_at` that is consumed." }
         reason:
           type: string
-          enum: [rights_elsewhere]
-          description: Why a strict limit denied the call although it may not be exhausted.
+          enum: [rights_elsewhere, no_rights]
+          description: |
+            Why a strict limit denied the call although it may not be exhausted. `rights_elsewhere`: other nodes have the rights.
+            `no_rights`: this node may not use the limit, because its data directory was copied or restored, or the members are changing.
         elsewhere:
           type: array
           description: The nodes that may have the rights that the call lacks.
+          items: { $ref: "#/components/schemas/RightsHolder" }
+        rights:
+          type: array
+          description: The rights of each node to a strict limit, the responding node first. Only explanations have them.
           items: { $ref: "#/components/schemas/RightsHolder" }
     RightsHolder:
       type: object

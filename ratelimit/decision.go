@@ -45,6 +45,10 @@ type LimitState struct {
 	Reading, Earlier Reading
 	// Elsewhere are other nodes that had rights to a strict limit when this node last asked them.
 	Elsewhere []Holder
+	// NoRights: the strict limit denied because this node may not use it at present.
+	NoRights bool
+	// Rights are the rights of each node to a strict limit, this node first. Only explanations have them.
+	Rights []Holder
 }
 
 // Holder is a node that has rights to a strict limit.

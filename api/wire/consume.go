@@ -103,10 +103,15 @@ type LimitState struct {
 	// nodes that may have the rights.
 	Reason    string         `json:"reason,omitempty"`
 	Elsewhere []RightsHolder `json:"elsewhere,omitempty"`
+	// Rights are the rights of each node to a strict limit, the responding node first. Only explanations have them.
+	Rights []RightsHolder `json:"rights,omitempty"`
 }
 
 // ReasonRightsElsewhere: other nodes have the rights that the call needs.
 const ReasonRightsElsewhere = "rights_elsewhere"
+
+// ReasonNoRights: the node may not use the limit, because its data directory was copied or restored, or the members are changing.
+const ReasonNoRights = "no_rights"
 
 // RightsHolder is a node that has rights to a strict limit.
 type RightsHolder struct {

@@ -41,6 +41,7 @@ type debit struct {
 	before [ratelimit.MaxCarry]int64 // consumed in the periods before it
 	excess *cell                     // the bucket of the throttle that lets the debit pass
 	gather *Gather                   // what other nodes give for the debit, of a strict limit
+	rights *strictCell               // of this node, to a strict limit
 
 	size, left int64
 	verdict    verdict
