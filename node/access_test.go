@@ -12,7 +12,6 @@ import (
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/test/faults"
 )
 
@@ -108,30 +107,6 @@ func TestStrictAuthRefusesWhenCutOff(t *testing.T) {
 	}
 	links.Heal()
 	eventually(t, "all are sure again", func() bool { return nodes[2].admits(admin.Key) })
-}
-
-func TestInContact(t *testing.T) {
-	self := replica.MemberInfo{Node: 2, Self: true}
-	near := replica.MemberInfo{Node: 3, State: replica.PeerAlive, Staleness: time.Second}
-	far := replica.MemberInfo{Node: 4, State: replica.PeerAlive, Staleness: time.Minute}
-	dead := replica.MemberInfo{Node: 1, State: replica.PeerFailed}
-	gone := replica.MemberInfo{Node: 1, State: replica.PeerFailed, Gone: "left"}
-	for _, c := range []struct {
-		why  string
-		list []replica.MemberInfo
-		want bool
-	}{
-		{"alone", []replica.MemberInfo{self}, true},
-		{"the other half has the smallest id", []replica.MemberInfo{self, dead}, false},
-		{"this half has it", []replica.MemberInfo{self, far}, true},
-		{"two of three", []replica.MemberInfo{self, near, far}, true},
-		{"one of three", []replica.MemberInfo{self, far, dead}, false},
-		{"who left does not count", []replica.MemberInfo{self, gone}, true},
-	} {
-		if got := reachesMajority(c.list, 3*time.Second); got != c.want {
-			t.Errorf("%s: %v", c.why, got)
-		}
-	}
 }
 
 // The quota of requests holds in front of the router and behind it, and tells

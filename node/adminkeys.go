@@ -1,13 +1,11 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"strings"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/internal/textfile"
-	"github.com/openclaw/clawd/node/task"
 )
 
 // Bounds of a file with keys: there are a few while one is being replaced by
@@ -51,19 +49,6 @@ func readAdminKeys(path string) (keys []access.Fingerprint, err error) {
 		return nil, fmt.Errorf("admin key file %s has %d keys, want 1 to %d: clawd key new makes one", path, len(keys), maxFileKeys)
 	}
 	return keys, nil
-}
-
-// fileAdminLoop records in the cluster that this node accepts admin keys from a
-// file, see access.FileAdmin. It begins when the node is ready: by then, older
-// members have been heard, and a member that starts later is the one that joins.
-func (n *Node) fileAdminLoop(ctx context.Context) error {
-	select {
-	case <-n.health.Ready():
-	case <-ctx.Done():
-		return nil
-	}
-	n.service.RecordFileAdmin()
-	return task.Every(ctx, collectKeysInterval, n.service.RecordFileAdmin)
 }
 
 // noteStandalone tells the guard whether this node has ever known another one.

@@ -15,7 +15,6 @@ import (
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/node/auditlog"
 	"github.com/openclaw/clawd/node/service"
 )
 
@@ -142,7 +141,7 @@ func TestTheAuditLogTellsWhatWasDone(t *testing.T) {
 	if len(g.entries(g.key(own, access.TenantAdmin))) < 2 {
 		t.Error("acme does not see its own")
 	}
-	g.node.auditor.sync()
+	g.node.auditor.Sync()
 	files, err := filepath.Glob(filepath.Join(g.node.options.DataDir, "audit", "*"))
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
@@ -166,31 +165,5 @@ func TestTheAuditLogTellsWhatWasDone(t *testing.T) {
 	}
 	if !bytes.Contains(stream.Bytes(), []byte(`"msg":"audit"`)) {
 		t.Error("the stream has no entries")
-	}
-}
-
-// Attempts that are refused do not push the rest out; how many were left out is
-// told, and another tenant's are not affected.
-func TestRefusalsAreWrittenAtABoundedRate(t *testing.T) {
-	file, err := auditlog.Open(t.TempDir(), auditlog.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = file.Close() }()
-	now := int64(0)
-	a := &auditor{log: Options{}.WithDefaults().Logger, file: file, refused: map[string]*refusals{}, now: func() int64 { return now }}
-	for range 1000 {
-		a.record(wire.AuditEntry{Tenant: "noisy", Result: wire.AuditRefused})
-	}
-	a.record(wire.AuditEntry{Tenant: "quiet", Result: wire.AuditRefused})
-	a.record(wire.AuditEntry{Tenant: "noisy", Result: wire.AuditDone})
-	now += refusalInterval
-	a.record(wire.AuditEntry{Tenant: "noisy", Result: wire.AuditRefused})
-	entries, _, err := file.Page(0, 1000, func(*wire.AuditEntry) bool { return true })
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(entries) != refusalBurst+3 || entries[0].Suppressed != 1000-refusalBurst || entries[2].Tenant != "quiet" {
-		t.Errorf("%d entries, the last %+v", len(entries), entries[0])
 	}
 }

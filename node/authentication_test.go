@@ -8,6 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/node/membership"
 	"github.com/openclaw/clawd/node/peering"
+	"github.com/openclaw/clawd/node/replica"
 )
 
 // A server that has no secret but passes requests on to a member is not taken
@@ -57,7 +58,7 @@ func TestStrangersDoNotLockOut(t *testing.T) {
 		return len(a.peers.Live) == 2
 	})
 	members := a.replica.Members(a.now())
-	if !reachesMajority(members, 0) {
+	if !replica.ReachesMajority(members, 0) {
 		t.Error("two strangers lock the node out")
 	}
 	if len(members) != 1 {

@@ -28,3 +28,10 @@ func resolved(path string) string {
 	}
 	return path
 }
+
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
+}

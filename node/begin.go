@@ -44,8 +44,8 @@ func (n *Node) begin(ctx context.Context) error {
 		}
 	}
 	err = n.openReplica()
-	if err == nil && hasPeers {
-		err = n.confirmMembership(ctx)
+	if err == nil && hasPeers && n.exchange.WasForgotten(ctx, n.replica.IdlePage(n.now())) {
+		err = errors.Join(ErrForgotten, n.markForgotten()) // Open starts a new node, before this one has answered a call
 	}
 	if err != nil {
 		n.forgotten = errors.Is(err, ErrForgotten)
@@ -103,7 +103,7 @@ func (n *Node) newBootstrap() *peering.Bootstrap {
 			}
 			return err
 		},
-		OnLoaded: func(donor membership.Member) { n.adoptClusterID(donor.ClusterID) },
+		OnLoaded: func(donor membership.Member) { n.clusterID.Adopt(donor.ClusterID) },
 	}
 }
 
@@ -205,9 +205,9 @@ func (n *Node) startLoops() {
 		{"rights", n.gatherLoop},
 		{"collection", n.collectLoop},
 		{"consistency check", n.exchange.ConsistencyLoop},
-		{"disk", n.diskLoop},
-		{"access", n.accessLoop},
-		{"file admins", n.fileAdminLoop},
+		{"disk", func(ctx context.Context) error { return n.disk.Run(ctx, n.store) }},
+		{"access", n.service.AccessLoop},
+		{"file admins", n.service.FileAdminLoop},
 		{"quota recount", n.service.RecountLoop},
 		{"webhook", n.webhook.Run},
 		{"activity samples", func(ctx context.Context) error { // also while nobody watches: the console shows the last minutes

@@ -74,6 +74,7 @@ func (n *Node) resetStore() error {
 		return err
 	}
 	n.store = store
+	n.disk.Watch(store)
 	return nil
 }
 
@@ -92,3 +93,5 @@ func emptyStore(o Options, hooks storage.Options, id identity) (*storage.Store, 
 	}
 	return store, nil
 }
+
+func clusterIDFile(dataDir string) string { return filepath.Join(dataDir, "cluster.id") }

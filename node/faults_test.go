@@ -208,30 +208,6 @@ func TestAStoreThatFailsEndsTheNode(t *testing.T) {
 	}
 }
 
-func TestTheWallClockGoingBackIsReported(t *testing.T) {
-	t.Parallel()
-	n := newNode(peered(t, "a").WithDefaults())
-	at := replica.Instant{Wall: 1_000_000, Mono: 1}
-	step := func(wall, mono time.Duration) {
-		next := replica.Instant{Wall: at.Wall + wall.Milliseconds(), Mono: at.Mono + mono.Nanoseconds()}
-		n.watchClock(at, next)
-		at = next
-	}
-	step(time.Second, time.Second)
-	step(time.Hour, time.Second) // forward is no harm
-	if n.health.IsDegraded(health.ReasonClock) {
-		t.Fatal("a clock that was not set back is reported")
-	}
-	step(-time.Minute, time.Second)
-	if !n.health.IsDegraded(health.ReasonClock) {
-		t.Fatal("a clock that went back is not reported")
-	}
-	step(2*clockStepReported, 2*clockStepReported)
-	if n.health.IsDegraded(health.ReasonClock) {
-		t.Error("it is reported for ever")
-	}
-}
-
 func TestDrainFinishesWhatIsUnderWayAndTellsThePeers(t *testing.T) {
 	t.Parallel()
 	o := peered(t, "a")

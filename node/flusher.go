@@ -6,6 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/node/flush"
 	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/storage"
 )
 
 func (n *Node) newFlusher() *flush.Flusher {
@@ -21,7 +22,15 @@ func (n *Node) newFlusher() *flush.Flusher {
 	}
 }
 
-// maxMergeInterval bounds how long what peers said waits for this node's disk.
+func (n *Node) newDisk() *flush.Disk {
+	o := &n.options
+	return &flush.Disk{
+		Dir: o.DataDir, Monitor: storage.NewDiskMonitor(storeDir(o.DataDir), o.tuning.disk), Interval: o.tuning.diskInterval,
+		Now: n.now, Health: n.health, Free: n.metrics.diskFree, Total: n.metrics.diskTotal, Log: n.log,
+	}
+}
+
+// maxMergeInterval bounds how long rows of peers wait for this node's disk.
 const maxMergeInterval = 2 * time.Second
 
 // mergeInterval is twenty flushes: enough for most rows to be outdated by then.

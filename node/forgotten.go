@@ -1,20 +1,13 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
-	"time"
 
-	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/node/health"
-	"github.com/openclaw/clawd/node/membership"
-	"github.com/openclaw/clawd/node/peering"
 )
 
 // ErrForgotten: the node was removed from the cluster (clawd members forget, or
@@ -35,44 +28,6 @@ func (n *Node) markForgotten() error {
 }
 
 func forgottenMark(dataDir string) string { return filepath.Join(dataDir, "forgotten") }
-
-const (
-	// askedMembers is how many peers a node with data asks whether it is still a member. All
-	// members know soon after one of them forgot it. Otherwise, the answer to the first push
-	// contains it.
-	askedMembers = 3
-	// askPatience limits the time for their answers.
-	askPatience = time.Second
-)
-
-// confirmMembership returns ErrForgotten when a peer says that this node was
-// forgotten while it was down. Open then starts it as a new one, before it has
-// answered any call.
-func (n *Node) confirmMembership(ctx context.Context) error {
-	peers := slices.DeleteFunc(membership.Shuffled(n.membership.Alive()), func(m membership.Member) bool { return m.Phase == health.Joining.String() })
-	peers = peers[:min(len(peers), askedMembers)]
-	ctx, cancel := context.WithTimeout(ctx, askPatience)
-	defer cancel()
-	body := peering.Frames(n.replica.IdlePage(n.now()))[0]
-	answers := make(chan error, len(peers))
-	for _, m := range peers {
-		go func() {
-			_, err := n.client.Merge(ctx, m, body)
-			answers <- err
-		}()
-	}
-	var forgotten error
-	for range peers { // every goroutine is waited for
-		if err := <-answers; errors.Is(err, api.ErrGone) {
-			forgotten = ErrForgotten
-			cancel()
-		}
-	}
-	if forgotten == nil {
-		return nil
-	}
-	return errors.Join(forgotten, n.markForgotten())
-}
 
 // setForgottenAside moves the data of a forgotten node away, so that it starts as a new one.
 // It fails without a peer to join, since the node would be alone, and if the certificate names

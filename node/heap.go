@@ -6,13 +6,15 @@ import (
 	runtimemetrics "runtime/metrics"
 )
 
-// Go collects garbage when as much has piled up as lives: with a million agents
-// in memory that is another 200 MB of nothing. What a node throws away does not
-// depend on how many agents it holds, and the cells hold few pointers, so a
-// constant amount is allowed instead. The percentage of the collector follows
-// from what lives.
+// heapPacer starts a garbage collection after a constant amount of garbage. By default, Go waits for as much garbage as there
+// is live data, which is another 200 MB with a million resident agents. The allocation rate does not depend on the number of
+// agents, and cells contain few pointers, so more frequent collections are cheap.
+type heapPacer struct {
+	headroom int64 // bytes
+	percent  int   // the present setting
+}
 
-// The collector's percentage stays between these, however much or little lives.
+// The bounds of the collector's percentage.
 const (
 	leastGCPercent = 10
 	mostGCPercent  = 400
@@ -20,16 +22,15 @@ const (
 
 const liveHeap = "/gc/heap/live:bytes"
 
-// paceCollector sets the collector's percentage anew; it is called now and then.
-// An operator who sets GOGC has decided.
-func (n *Node) paceCollector() {
-	if n.options.HeapHeadroom <= 0 || os.Getenv("GOGC") != "" {
+// adjust derives the collector's percentage from the live heap, unless the operator has set GOGC.
+func (h *heapPacer) adjust() {
+	if h.headroom <= 0 || os.Getenv("GOGC") != "" {
 		return
 	}
 	sample := []runtimemetrics.Sample{{Name: liveHeap}}
 	runtimemetrics.Read(sample)
-	if p := gcPercent(n.options.HeapHeadroom, int64(sample[0].Value.Uint64())); p != n.gcPercent {
-		n.gcPercent = p
+	if p := gcPercent(h.headroom, int64(sample[0].Value.Uint64())); p != h.percent {
+		h.percent = p
 		debug.SetGCPercent(p)
 	}
 }

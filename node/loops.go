@@ -8,7 +8,6 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/node/health"
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/node/task"
 )
 
@@ -20,20 +19,20 @@ var ErrReplaced = errors.New("a process that started later runs with the identit
 // tickLoop applies the changes of the replica that depend on time alone, and compares the
 // clocks.
 func (n *Node) tickLoop(ctx context.Context) error {
-	last, complete := n.now(), int64(0)
+	last, clock, heap := n.now(), health.ClockWatch{Status: n.health}, heapPacer{headroom: n.options.HeapHeadroom}
 	return task.Every(ctx, n.options.tuning.tickInterval, func() {
 		now := n.now()
 		n.replica.Tick(now)
-		n.paceCollector()
+		heap.adjust()
 		if n.replica.Replaced() {
 			n.group.Fail(ErrReplaced)
 		}
 		if n.replica.Forgotten() {
 			n.stopForgotten(fmt.Errorf("%w: so the members' registers say", api.ErrGone))
 		}
-		n.auditor.sync()
-		complete = n.followClusterID(now, complete)
-		n.watchClock(last, now)
+		n.auditor.Sync()
+		n.clusterID.Follow(now)
+		clock.Tick(time.Duration(now.Wall-last.Wall)*time.Millisecond, time.Duration(now.Mono-last.Mono))
 		last = now
 		alive, silent := n.peers.Count()
 		if alive == 0 && silent > 0 {
@@ -42,29 +41,6 @@ func (n *Node) tickLoop(ctx context.Context) error {
 			n.health.Degrade(health.ReasonAlone, "")
 		}
 	})
-}
-
-// clockJump is how far the two clocks may drift apart between two ticks before
-// that is called a jump; clockStepReported is how long a jump back is reported.
-const (
-	clockJump         = 2 * time.Second
-	clockStepReported = 10 * time.Minute
-)
-
-// watchClock compares the time since the previous tick on both clocks. Limits do not depend on
-// the wall clock, but the order of register writes does: after a step backwards they look old.
-func (n *Node) watchClock(last, now replica.Instant) {
-	behind := time.Duration(now.Mono-last.Mono) - time.Duration(now.Wall-last.Wall)*time.Millisecond
-	if behind > clockJump {
-		n.clockStepped = now.Mono
-		n.health.Degrade(health.ReasonClock, fmt.Sprintf(
-			"the wall clock moved back by %v; until it reaches its former time, key-value writes are ordered by that time", behind))
-		return
-	}
-	if n.clockStepped != 0 && time.Duration(now.Mono-n.clockStepped) > clockStepReported {
-		n.clockStepped = 0
-		n.health.Degrade(health.ReasonClock, "")
-	}
 }
 
 // collectLoop deletes idle rows and the rows of ended runs, in bounded steps. It pauses after

@@ -12,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/mlrefill"
+	"github.com/openclaw/clawd/node/auditlog"
 	"github.com/openclaw/clawd/node/flush"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/listener"
@@ -53,7 +54,7 @@ type Node struct {
 	log       *slog.Logger
 	epoch     time.Time // of the monotonic clock
 	id        identity
-	clusterID membership.ClusterID
+	clusterID peering.ClusterIdentity
 	advertise advertisement
 	bound     advertisement // where the listeners are
 	gateways  Gateways      // where the gateways listen
@@ -74,16 +75,15 @@ type Node struct {
 	model       *mlrefill.Model
 
 	guard         *access.Guard
-	auditor       *auditor
+	auditor       *auditlog.Recorder
 	certs         *listener.Certificates // nil without TLS
 	peerCerts     *listener.Certificates // nil without an authority of the cluster
 	certified     crdt.NodeID            // the node that the certificate names, 0 = none
-	disk          *storage.DiskMonitor
+	disk          *flush.Disk
 	waiters       *flush.Waiters
 	flusher       *flush.Flusher
 	service       *service.Service
 	webhook       *webhook.Sender
-	gcPercent     int // used by the tick loop only
 	health        *health.Status
 	registry      *telemetry.Registry
 	telemetry     *telemetry.Recorder
@@ -100,7 +100,6 @@ type Node struct {
 	duplicates    *peering.Duplicates
 	search        *membership.Search
 	group         *task.Group
-	clockStepped  int64 // mono ns of the last step back of the wall clock; used by the tick loop only
 
 	done     chan struct{}
 	doneOnce sync.Once
@@ -181,22 +180,24 @@ func (n *Node) reopenAsNewNode(ctx context.Context, cause error) (*Node, error) 
 
 func newNode(o Options) *Node {
 	n := &Node{
-		options:  o,
-		log:      o.Logger,
-		epoch:    o.Now(),
-		guard:    access.NewGuard(access.Options{Strict: o.StrictAuth, OpenToAll: o.Insecure}),
-		waiters:  flush.NewWaiters(),
-		health:   health.New(o.Logger),
-		registry: telemetry.NewRegistry(o.Registry),
-		gaps:     peering.NewGaps(o.tuning.gapStorm),
-		up:       make(chan struct{}),
-		fatal:    make(chan error, 1),
-		done:     make(chan struct{}),
+		options:   o,
+		log:       o.Logger,
+		epoch:     o.Now(),
+		guard:     access.NewGuard(access.Options{Strict: o.StrictAuth, OpenToAll: o.Insecure}),
+		waiters:   flush.NewWaiters(),
+		health:    health.New(o.Logger),
+		registry:  telemetry.NewRegistry(o.Registry),
+		gaps:      peering.NewGaps(o.tuning.gapStorm),
+		clusterID: peering.ClusterIdentity{Name: o.Cluster, File: clusterIDFile(o.DataDir), MinAge: o.tuning.clusterAge},
+		up:        make(chan struct{}),
+		fatal:     make(chan error, 1),
+		done:      make(chan struct{}),
 	}
-	n.client = peering.NewClient(o.Network, &n.clusterID, peering.NewAuth(o.PeerSecret, o.Now))
+	n.client = peering.NewClient(o.Network, &n.clusterID.ClusterID, peering.NewAuth(o.PeerSecret, o.Now))
 	n.telemetry = telemetry.NewRecorder(n.registry, o.TopAgents)
 	n.metrics = newMetrics(n.registry)
 	n.exchange = n.newExchange()
+	n.clusterID.Exchange = n.exchange
 	n.clusterHealth = n.newClusterHealth()
 	n.webhook = n.newWebhook()
 	n.service = n.newService()

@@ -8,12 +8,14 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"path/filepath"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/fastpath"
+	"github.com/openclaw/clawd/node/auditlog"
 	"github.com/openclaw/clawd/node/discovery"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/listener"
@@ -74,13 +76,13 @@ func (n *Node) openStore() error {
 	if err := os.MkdirAll(n.options.DataDir, 0o750); err != nil {
 		return fmt.Errorf("the data directory cannot be used: %w", err)
 	}
-	n.disk = storage.NewDiskMonitor(storeDir(n.options.DataDir), n.options.tuning.disk)
+	n.disk = n.newDisk()
 	n.cleanups.add("store", n.closeStore)
 	store, rebuilt, err := openStore(n.options, n.certified, n.storeHooks())
 	if n.store, n.rebuilt = store, n.rebuilt || rebuilt; err != nil {
 		return err
 	}
-	n.store.OnWritten(diskStride, n.checkDisk)
+	n.disk.Watch(n.store)
 	n.forgetFailure()
 	if n.restored, err = isRestored(n.options.DataDir); err == nil && n.restored {
 		err = takeOver(n.store, n.options, n.certified, n.newIdentity)
@@ -91,7 +93,7 @@ func (n *Node) openStore() error {
 	if n.id, err = identify(n.store, n.options, n.certified, n.options.Now()); err != nil {
 		return err
 	}
-	if err := n.loadClusterID(); err != nil {
+	if err := n.clusterID.Load(n.id.fresh || n.restored); err != nil {
 		return err
 	}
 	if n.client.Auth != nil {
@@ -104,9 +106,19 @@ func (n *Node) openStore() error {
 	return err
 }
 
+func (n *Node) openAuditor() error {
+	file, err := auditlog.Open(filepath.Join(n.options.DataDir, "audit"), auditlog.Options{})
+	if err != nil {
+		return err
+	}
+	n.auditor = auditlog.NewRecorder(file, n.log, n.telemetry.AuditLogLost.Inc, func() int64 { return n.now().Mono })
+	n.cleanups.add("audit log", func(context.Context) error { return file.Close() })
+	return nil
+}
+
 func (n *Node) storeHooks() storage.Options {
 	return storage.Options{
-		Logger: n.log, CacheBytes: n.options.CacheBytes, OnDiskFull: n.onDiskFull,
+		Logger: n.log, CacheBytes: n.options.CacheBytes, OnDiskFull: n.disk.OnFull,
 		OnFatal: func(err error) {
 			select {
 			case n.fatal <- err:
@@ -210,7 +222,7 @@ func (n *Node) servePeers(s *sockets) error {
 	if err != nil {
 		return err
 	}
-	h = n.rejectOtherClusters(n.refuseForgotten(h))
+	h = n.clusterID.RejectOthers(n.refuseForgotten(h))
 	if n.peerCerts != nil {
 		s.peer, h = n.peerCerts.Wrap(s.peer, DefaultHeaderTimeout), peering.RequireCertificate(h)
 	} else {
@@ -233,7 +245,7 @@ func (n *Node) openGossip(s *sockets) error {
 	n.membership, err = membership.Open(membership.Config{
 		Name: n.id.name, Cluster: n.options.Cluster, Dir: n.options.DataDir,
 		Key: n.options.GossipKey, Transport: s.gossip,
-		ProbeInterval: n.options.tuning.probeInterval, ForgetAfter: n.options.tuning.forgetAfter, Log: n.log, ClusterID: &n.clusterID,
+		ProbeInterval: n.options.tuning.probeInterval, ForgetAfter: n.options.tuning.forgetAfter, Log: n.log, ClusterID: &n.clusterID.ClusterID,
 		Tags: membership.Tags{
 			Cluster: membership.ClusterHash(n.options.Cluster), ClusterID: n.clusterID.Get(), Node: n.id.node, Run: n.id.run,
 			Phase: health.Joining.String(), HTTP: n.advertise.http, Peer: n.advertise.peer,
@@ -266,7 +278,7 @@ var errGossipEnded = errors.New("gossip stopped unexpectedly")
 func (n *Node) servePublic(s *sockets) error {
 	o := api.Options{
 		Public: n.public(), Logger: n.log, Registerer: n.registry, Now: n.options.Now,
-		Gate: n.guard, Audit: n.auditor.record, OpenMetrics: n.options.OpenMetrics, LegacyHeaders: n.options.LegacyHeaders, Stopping: n.health.Draining(),
+		Gate: n.guard, Audit: n.auditor.Record, OpenMetrics: n.options.OpenMetrics, LegacyHeaders: n.options.LegacyHeaders, Stopping: n.health.Draining(),
 		Metrics:         promhttp.HandlerFor(telemetry.OpenMetrics(n.options.Registry), promhttp.HandlerOpts{EnableOpenMetrics: true}),
 		TenantMetrics:   func(t *access.Tenant) http.Handler { return n.telemetry.TenantMetrics(t, n.service.QuotaUsed) },
 		SeparateMetrics: s.admin != nil,

@@ -3,13 +3,12 @@ package node
 import (
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/node/owner"
 )
 
 // anotherUser is a user whose processes the kernel reports as those of nobody.
@@ -26,12 +25,12 @@ func TestOnlyTheOwnerCreatesTheFirstKey(t *testing.T) {
 	n := open(t, o)
 	waitReady(t, n)
 	url := "http://" + n.HTTPAddr() + "/v1/keys"
-	mine, err := readOwnerSecret(filepath.Join(o.user.stateDir, ownerSecretFile))
+	mine, err := owner.LoadSecret(o.user.stateDir, t.TempDir(), n.log)
 	if err != nil {
 		t.Fatal(err)
 	}
 	until := time.Now().Add(time.Minute).Unix()
-	for _, token := range []string{"", "nonsense", newOwnerSecret().Pass(portOf(n.HTTPAddr()), until), mine.Pass(1, until)} {
+	for _, token := range []string{"", "nonsense", access.NewOwnerSecret([32]byte{1}).Pass(portOf(n.HTTPAddr()), until), mine.Pass(1, until)} {
 		if got := statusFor(t, "POST", url, "", `{"role":"admin"}`, "Authorization", "Bearer "+token); got != http.StatusForbidden {
 			t.Errorf("with %q: %d", token, got)
 		}
@@ -97,52 +96,4 @@ func TestNodesOfOneUserShareTheSecret(t *testing.T) {
 	b := open(t, o)
 	waitReady(t, b)
 	eventually(t, "b knows what a counted", func() bool { return consumed(t, b, "x") == 5 })
-}
-
-func TestOwnerSecretFiles(t *testing.T) {
-	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "state", "clawd")
-	path := filepath.Join(dir, ownerSecretFile)
-	var wg sync.WaitGroup
-	found := make([]string, 8)
-	for i := range found {
-		wg.Go(func() {
-			s, err := shareOwnerSecret(dir)
-			if err != nil {
-				t.Error(err)
-			}
-			found[i] = s.Reveal()
-		})
-	}
-	wg.Wait()
-	for _, s := range found {
-		if s != found[0] || s == "" {
-			t.Fatalf("nodes that start at once have different secrets: %q", found)
-		}
-	}
-	for p, want := range map[string]os.FileMode{dir: 0o700, path: 0o600} {
-		if info, err := os.Stat(p); err != nil || info.Mode().Perm() != want {
-			t.Errorf("%s: %v %v", p, info.Mode(), err)
-		}
-	}
-	if files, _ := os.ReadDir(dir); len(files) != 1 {
-		t.Errorf("temporary files are left: %v", files)
-	}
-
-	// Another user may have read the file, so the secret must be replaced.
-	if err := os.Chmod(path, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if s, err := shareOwnerSecret(dir); err != nil || s.Reveal() == found[0] {
-		t.Errorf("an exposed secret is used: %v", err)
-	}
-	if err := os.WriteFile(path, []byte("damaged"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if s, err := shareOwnerSecret(dir); err != nil || s.Reveal() == "" {
-		t.Errorf("a damaged secret is not replaced: %v", err)
-	}
-	if _, err := shareOwnerSecret(""); err == nil {
-		t.Error("there is no directory, and a secret is stored")
-	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/textfile"
 	"github.com/openclaw/clawd/node"
+	"github.com/openclaw/clawd/node/owner"
 )
 
 // A node that has no API key lets only the user that runs it create the first
@@ -45,7 +46,7 @@ func (c *cli) passes(valid time.Duration) []string {
 		return nil // creating a client reports it
 	}
 	var tokens []string
-	for _, s := range node.OwnerSecrets(textfile.Getenv("CLAWD_DATA_DIR"), node.DefaultDataDir, packagedDataDir) {
+	for _, s := range owner.Secrets(textfile.Getenv("CLAWD_DATA_DIR"), node.DefaultDataDir, packagedDataDir) {
 		tokens = append(tokens, s.Pass(uint16(port), time.Now().Add(valid).Unix()))
 	}
 	return tokens

@@ -24,13 +24,13 @@ type packageRule struct {
 // packages lists every package of the product. After a change, `make architecture` updates the page.
 var packages = []packageRule{
 	{path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators", imports: []string{
-		"access", "pki", "node", "client", "ratelimit", "rating", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
+		"access", "pki", "node", "node/owner", "client", "ratelimit", "rating", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
 		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace",
 	}},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
 		"crdt", "ratelimit", "mlrefill", "mlrefill/sizing", "mlrefill/tflite", "rating", "storage", "node/antientropy", "node/hold", "node/claim", "node/replica", "node/refill", "node/discovery", "node/doorkeeper", "node/auditlog",
 		"access", "pki", "api", "api/fastpath", "api/resp", "api/wire", "console", "internal/buildinfo",
-		"node/flush", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/service", "node/webhook", "internal/textfile",
+		"node/flush", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/owner", "node/service", "node/webhook", "internal/textfile",
 	}},
 	{path: "node/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
 		"access", "api", "api/wire", "crdt", "mlrefill", "mlrefill/sizing", "ratelimit", "rating", "node/auditlog", "node/claim", "node/health", "node/hold", "node/membership", "node/refill", "node/replica", "node/task", "node/telemetry", "node/webhook",
@@ -43,7 +43,7 @@ var packages = []packageRule{
 		"access", "api", "api/wire", "crdt", "pki", "ratelimit", "storage", "node/antientropy", "node/health", "node/listener", "node/membership", "node/network", "node/replica", "node/report", "node/rights", "node/task", "node/telemetry",
 	}},
 	{path: "node/flush", job: "commits the flushes of the replica, and wakes the callers that wait for them", imports: []string{
-		"api", "storage", "node/antientropy", "node/health", "node/replica", "node/telemetry",
+		"api", "storage", "node/antientropy", "node/health", "node/replica", "node/task", "node/telemetry",
 	}},
 	{path: "node/listener", job: "serves HTTP with limits, and TLS with certificates that are reloaded", imports: []string{"pki", "node/network"}, stdlib: true},
 	{path: "node/network", job: "opens the sockets of a node and chooses its addresses", stdlib: true},
@@ -65,6 +65,7 @@ var packages = []packageRule{
 	{path: "node/discovery", job: "finds the gossip addresses of other nodes: host names, DNS records, EC2 tags", imports: []string{"internal/textfile"}},
 	{path: "node/doorkeeper", job: "limits the connections of a listener, in total and per client address", stdlib: true},
 	{path: "node/auditlog", job: "the log of administrative changes on one node, in files of bounded size", imports: []string{"api/wire"}, stdlib: true},
+	{path: "node/owner", job: "distinguishes the user that runs the node from other users of the machine", imports: []string{"access", "node/network"}, stdlib: true},
 	{path: "node/webhook", job: "delivers signed events to the URL of the operator, with retries", imports: []string{"node/task", "internal/textfile"}, stdlib: true},
 
 	{path: "api", job: "the REST interface: routes, parsing, errors and the OpenAPI document", imports: []string{"ratelimit", "rating", "api/wire", "api/fastpath", "access", "node/hold", "internal/literal", "internal/textfile"}},

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/crdt"
 )
@@ -26,6 +27,30 @@ func TestQuorum(t *testing.T) {
 		}
 		if got := q.Majority(); got != c.want {
 			t.Errorf("%v reached, %v missing: expected %v, got %v", c.reached, c.missing, c.want, got)
+		}
+	}
+}
+
+func TestReachesMajority(t *testing.T) {
+	self := MemberInfo{Node: 2, Self: true}
+	near := MemberInfo{Node: 3, State: PeerAlive, Staleness: time.Second}
+	far := MemberInfo{Node: 4, State: PeerAlive, Staleness: time.Minute}
+	dead := MemberInfo{Node: 1, State: PeerFailed}
+	gone := MemberInfo{Node: 1, State: PeerFailed, Gone: "left"}
+	for _, c := range []struct {
+		why  string
+		list []MemberInfo
+		want bool
+	}{
+		{"alone", []MemberInfo{self}, true},
+		{"the other half has the smallest id", []MemberInfo{self, dead}, false},
+		{"this half has it", []MemberInfo{self, far}, true},
+		{"two of three", []MemberInfo{self, near, far}, true},
+		{"one of three", []MemberInfo{self, far, dead}, false},
+		{"who left does not count", []MemberInfo{self, gone}, true},
+	} {
+		if got := ReachesMajority(c.list, 3*time.Second); got != c.want {
+			t.Errorf("%s: %v", c.why, got)
 		}
 	}
 }

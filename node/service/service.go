@@ -31,6 +31,9 @@ type Options struct {
 	AuditLog  func() *auditlog.Log
 	Notify    func(webhook.Event) // must not block
 
+	StrictAuth  bool            // reject API keys while the node does not reach a majority
+	BecameReady <-chan struct{} // closed when the node is ready for the first time
+
 	// Degraded lists the reasons why the node works with restrictions, and WritesFail reports whether one of them is that its
 	// changes do not reach the disk.
 	Degraded   func() []string

@@ -1,4 +1,4 @@
-package node
+package owner
 
 import (
 	"context"
@@ -28,13 +28,12 @@ type userNetwork struct {
 
 var errGossipOfOtherUser = errors.New("the node belongs to another user of this machine: to connect nodes of several users, set --peer-secret-file on all of them")
 
-// gossipNetwork is the network for the gossip listener.
-func (n *Node) gossipNetwork() network.Network {
-	host, _, _ := net.SplitHostPort(n.options.GossipAddr)
-	if n.client.Auth == nil || !n.client.Auth.Generated || len(n.options.GossipKey) > 0 || !network.IsLoopback(host) || !socketsHaveOwners() {
-		return n.options.Network
+// Network restricts a network to the processes of this user and of root, if the system reports the users of sockets.
+func Network(n network.Network, log *slog.Logger) network.Network {
+	if !socketsHaveOwners() {
+		return n
 	}
-	return &userNetwork{Network: n.options.Network, log: n.log, sender: ownerOfSender, otherEnd: ownerOfOtherEnd}
+	return &userNetwork{Network: n, log: log, sender: ofSender, otherEnd: OfOtherEnd}
 }
 
 // socketsHaveOwners reports whether the system tells which user has a UDP socket.
@@ -44,7 +43,7 @@ func socketsHaveOwners() bool {
 		return false
 	}
 	defer func() { _ = c.Close() }()
-	return isThisUser(ownerOfSender(c.LocalAddr().(*net.UDPAddr).AddrPort()))
+	return isThisUser(ofSender(c.LocalAddr().(*net.UDPAddr).AddrPort()))
 }
 
 func isThisUser(uid int, known bool) bool { return known && (uid == os.Geteuid() || uid == 0) }

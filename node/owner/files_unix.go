@@ -1,6 +1,6 @@
 //go:build unix
 
-package node
+package owner
 
 import (
 	"io/fs"
@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// ownedByUs tells whether a file belongs to the user that runs this process.
+// ownedByUs reports whether a file belongs to the user that runs this process.
 func ownedByUs(info fs.FileInfo) bool {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	return ok && int64(st.Uid) == int64(os.Geteuid())

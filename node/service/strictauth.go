@@ -1,4 +1,4 @@
-package node
+package service
 
 import (
 	"context"
@@ -16,19 +16,19 @@ const (
 	maxSilence = 3 * time.Second
 )
 
-// accessLoop informs the guard about the cluster: whether this node may lack a revocation,
+// AccessLoop informs the guard about the cluster: whether this node may lack a revocation,
 // and by how many nodes the quotas of tenants are shared.
-func (n *Node) accessLoop(ctx context.Context) error {
+func (s *Service) AccessLoop(ctx context.Context) error {
 	sinceCollection := time.Duration(0)
 	update := func() {
-		members := n.replica.Members(n.now())
-		n.guard.Doubt(n.options.StrictAuth && !reachesMajority(members, maxSilence))
-		for _, t := range n.guard.Tenants() {
+		members := s.replica.Members(s.Now())
+		s.Guard.Doubt(s.StrictAuth && !replica.ReachesMajority(members, maxSilence))
+		for _, t := range s.Guard.Tenants() {
 			t.Share(aliveMembers(members))
 		}
 		if sinceCollection += majorityInterval; sinceCollection >= collectKeysInterval {
 			sinceCollection = 0
-			n.service.CollectKeys()
+			s.CollectKeys()
 		}
 	}
 	update()
@@ -36,19 +36,6 @@ func (n *Node) accessLoop(ctx context.Context) error {
 }
 
 const collectKeysInterval = time.Minute
-
-// reachesMajority reports whether this node and the members that it heard from recently are
-// a majority. The node that revokes a key also reaches one. So both have a member in common,
-// or are on the same side of a partition, where a push delivers the revocation.
-func reachesMajority(members []replica.MemberInfo, maxSilence time.Duration) bool {
-	var q replica.Quorum
-	for i := range members {
-		if m := &members[i]; m.Gone == "" {
-			q.Add(m.Node, m.Self || m.State == replica.PeerAlive && m.Staleness <= maxSilence)
-		}
-	}
-	return q.Majority()
-}
 
 func aliveMembers(members []replica.MemberInfo) int {
 	alive := 0
@@ -58,4 +45,17 @@ func aliveMembers(members []replica.MemberInfo) int {
 		}
 	}
 	return alive
+}
+
+// FileAdminLoop records in the cluster that this node accepts admin keys from a
+// file, see access.FileAdmin. It begins when the node is ready: by then, older
+// members have been heard, and a member that starts later is the one that joins.
+func (s *Service) FileAdminLoop(ctx context.Context) error {
+	select {
+	case <-s.BecameReady:
+	case <-ctx.Done():
+		return nil
+	}
+	s.RecordFileAdmin()
+	return task.Every(ctx, collectKeysInterval, s.RecordFileAdmin)
 }

@@ -1,4 +1,4 @@
-package node
+package owner
 
 import (
 	"errors"
@@ -88,11 +88,11 @@ func TestOwnerOfSender(t *testing.T) {
 			t.Fatal(err)
 		}
 		addr := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), uint16(c.LocalAddr().(*net.UDPAddr).Port))
-		if uid, known := ownerOfSender(addr); known != socketsHaveOwners() || known && uid != os.Geteuid() {
+		if uid, known := ofSender(addr); known != socketsHaveOwners() || known && uid != os.Geteuid() {
 			t.Errorf("%s: %d %v", at, uid, known)
 		}
 		_ = c.Close()
-		if _, known := ownerOfSender(addr); known {
+		if _, known := ofSender(addr); known {
 			t.Errorf("%s: a closed socket has a user", at)
 		}
 	}

@@ -1,4 +1,4 @@
-package node
+package owner
 
 import (
 	"bufio"
@@ -16,10 +16,10 @@ import (
 // namespace, with the user of each.
 var socketTables = []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"}
 
-// ownerOfOtherEnd finds the user of the process at the other end of a connection
+// OfOtherEnd finds the user of the process at the other end of a connection
 // within this machine. accepted tells that the other end is the client. It reads
 // the list of all sockets, so callers keep the result.
-func ownerOfOtherEnd(c net.Conn, accepted bool) (uid int, known bool) {
+func OfOtherEnd(c net.Conn, accepted bool) (uid int, known bool) {
 	local, err := netip.ParseAddrPort(c.LocalAddr().String())
 	remote, err2 := netip.ParseAddrPort(c.RemoteAddr().String())
 	if err != nil || err2 != nil || !remote.Addr().Unmap().IsLoopback() {
@@ -97,4 +97,50 @@ func parseSocketAddr(text string) (netip.AddrPort, bool) {
 	}
 	ip, ok := netip.AddrFromSlice(b)
 	return netip.AddrPortFrom(ip.Unmap(), uint16(n)), ok
+}
+
+// ofSender finds the user of the UDP socket with the address.
+func ofSender(addr netip.AddrPort) (uid int, known bool) {
+	addr = unmapped(addr)
+	for _, path := range []string{"/proc/self/net/udp", "/proc/self/net/udp6"} {
+		f, err := os.Open(path)
+		if err != nil {
+			continue
+		}
+		user, exact := findSender(f, addr)
+		_ = f.Close()
+		if exact {
+			return user, true
+		}
+		if user >= 0 {
+			uid, known = user, true
+		}
+	}
+	return uid, known
+}
+
+// findSender prefers the socket with exactly this address (exact) to one with all
+// addresses of the machine; -1 = neither exists.
+func findSender(table io.Reader, addr netip.AddrPort) (uid int, exact bool) {
+	uid = -1
+	lines := bufio.NewScanner(table)
+	lines.Scan() // the headings
+	for lines.Scan() {
+		f := strings.Fields(lines.Text())
+		if len(f) < 10 {
+			continue
+		}
+		at, ok := parseSocketAddr(f[1])
+		user, err := strconv.Atoi(f[7])
+		if !ok || err != nil || at.Port() != addr.Port() {
+			continue
+		}
+		if at == addr {
+			return user, true
+		}
+		if at.Addr().IsUnspecified() {
+			uid = user
+		}
+	}
+	return uid, false
 }

@@ -1,0 +1,60 @@
+package node
+
+import (
+	"net"
+	"os"
+	"strconv"
+
+	"github.com/openclaw/clawd/node/network"
+	"github.com/openclaw/clawd/node/owner"
+	"github.com/openclaw/clawd/node/peering"
+)
+
+// user is the user of the operating system that runs the node. Tests simulate several users in one
+// process.
+type user struct {
+	stateDir string                                                // "" = of the user that runs the process
+	otherEnd func(c net.Conn, accepted bool) (uid int, known bool) // nil = owner.OfOtherEnd
+}
+
+// loadOwnerSecret finds or creates the owner secret. The node starts without one
+// if it cannot store any: then an API key comes from a file, and other nodes need
+// a configured secret.
+func (n *Node) loadOwnerSecret() {
+	o := &n.options
+	if err := os.MkdirAll(o.DataDir, 0o750); err != nil {
+		return // opening the store reports it
+	}
+	secret, err := owner.LoadSecret(o.user.stateDir, absolute(o.DataDir), n.log)
+	if err != nil {
+		n.log.Warn("the owner secret cannot be stored: use --admin-key-file for the first API key and --peer-secret-file for other nodes", "error", err)
+		return
+	}
+	n.guard.TrustOwner(func(token []byte, now int64) bool {
+		return secret.Accepts(token, now/1000, portOf(n.bound.http), portOf(n.bound.admin))
+	})
+	host, _, _ := net.SplitHostPort(o.PeerAddr)
+	if len(o.PeerSecret) == 0 && !o.PeerTLS.Used() && network.IsLoopback(host) {
+		n.client.Auth = peering.NewAuth([]byte(secret.Reveal()), o.Now)
+		n.client.Auth.Generated, n.client.Auth.Owner = true, owner.OfOtherEnd
+		if o.user.otherEnd != nil {
+			n.client.Auth.Owner = o.user.otherEnd
+		}
+	}
+}
+
+// gossipNetwork is the network for the gossip listener.
+func (n *Node) gossipNetwork() network.Network {
+	host, _, _ := net.SplitHostPort(n.options.GossipAddr)
+	if n.client.Auth == nil || !n.client.Auth.Generated || len(n.options.GossipKey) > 0 || !network.IsLoopback(host) {
+		return n.options.Network
+	}
+	return owner.Network(n.options.Network, n.log)
+}
+
+// portOf is the port of host:port, 0 without one.
+func portOf(addr string) uint16 {
+	_, port, _ := net.SplitHostPort(addr)
+	n, _ := strconv.ParseUint(port, 10, 16)
+	return uint16(n)
+}
