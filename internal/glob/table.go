@@ -16,10 +16,20 @@ type Entry[T any] struct {
 	Pattern string
 	// Literal disables the wildcards of the pattern.
 	Literal bool
+	// Path makes the pattern match by MatchPath. Among patterns with the same literal prefix, such ones come first, in the
+	// order of ComparePaths.
+	Path bool
 	// Name breaks ties between equally specific patterns: the smaller name wins. It should be
 	// unique.
 	Name  string
 	Value T
+}
+
+func (e *Entry[T]) matches(name string) bool {
+	if e.Path {
+		return MatchPath(e.Pattern, name)
+	}
+	return Match(e.Pattern, name)
 }
 
 // Table finds the entry for a name: an exact match, or else the pattern with the longest
@@ -63,6 +73,14 @@ func (t *Table[T]) insert(e Entry[T]) {
 
 // comparePrecedence orders entries with the same literal prefix.
 func comparePrecedence[T any](a, b Entry[T]) int {
+	switch {
+	case a.Path && b.Path:
+		return cmp.Or(ComparePaths(a.Pattern, b.Pattern), strings.Compare(a.Name, b.Name))
+	case a.Path:
+		return -1
+	case b.Path:
+		return 1
+	}
 	return cmp.Or(
 		cmp.Compare(countWildcards(a.Pattern), countWildcards(b.Pattern)),
 		strings.Compare(a.Name, b.Name),
@@ -97,7 +115,7 @@ func (t *Table[T]) all(name string) iter.Seq2[T, bool] {
 				continue
 			}
 			for _, e := range t.globs[name[:n]] {
-				if Match(e.Pattern, name) && !yield(e.Value, false) {
+				if e.matches(name) && !yield(e.Value, false) {
 					return
 				}
 			}
