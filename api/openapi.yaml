@@ -956,7 +956,7 @@ paths:
           application/json:
             schema: { $ref: "#/components/schemas/UsageCorrectionRequest" }
             examples:
-              void: { value: { event_id: "call-1", reason: "test run", void: true } }
+              void: { value: { event_id: call-7f3a, reason: "test run", void: true } }
       responses:
         "200":
           description: The correction.

@@ -5,14 +5,13 @@ import (
 	"net/http"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/rating"
 )
 
 // The types of package wire, under the names that callers use.
 type (
 	Correction = wire.Correction
 	// Quantities are the tokens and requests of a usage event.
-	Quantities = rating.Usage
+	Quantities = wire.Quantities
 )
 
 // Void makes a usage event count nothing, on all nodes: statements and budgets follow. An event can be corrected once, within 48

@@ -52,6 +52,9 @@ var matrix = map[string]attempt{
 	"POST /v1/agents/{agent}/refund":       {"/v1/agents/shared/refund", `{"tokens":1}`, tenantly},
 	"POST /v1/agents/{agent}/reset":        {"/v1/agents/shared/reset", "", managers},
 	"DELETE /v1/agents/{agent}":            {"/v1/agents/shared", "", managers},
+	"POST /v1/agents/{agent}/stop":         {"/v1/agents/halted/stop", `{"reason":"mine"}`, managers},
+	"POST /v1/agents/{agent}/resume":       {"/v1/agents/halted/resume", "", managers},
+	"GET /v1/stops":                        {"/v1/stops", "", readers},
 	"GET /v1/policies":                     {"/v1/policies", "", readers},
 	"GET /v1/policies/{name}":              {"/v1/policies/shared", "", readers},
 	"PUT /v1/policies/{name}":              {"/v1/policies/other", `{"capacity":1,"refill_rate":1,"interval_seconds":1}`, managers},
@@ -64,6 +67,10 @@ var matrix = map[string]attempt{
 	"POST /v1/usage":                       {"/v1/usage", `{"event_id":"shared","agent":"shared","model":"shared"}`, tenantly},
 	"GET /v1/usage":                        {"/v1/usage", "", readers},
 	"GET /v1/usage/conflicts":              {"/v1/usage/conflicts", "", readers},
+	"POST /v1/usage/corrections":           {"/v1/usage/corrections", `{"event_id":"shared","reason":"mine","void":true}`, managers},
+	"GET /v1/usage/closing":                {"/v1/usage/closing", "", readers},
+	"PUT /v1/usage/closing":                {"/v1/usage/closing", `{"days":3}`, managers},
+	"POST /v1/prices/{model}/corrections":  {"/v1/prices/shared/corrections", `{"reason":"mine","currency":"USD"}`, managers},
 	"GET /v1/agents/{agent}/usage":         {"/v1/agents/shared/usage", "", readers},
 	"GET /v1/prices":                       {"/v1/prices", "", readers},
 	"GET /v1/prices/{model}":               {"/v1/prices/shared", "", readers},
@@ -211,6 +218,7 @@ func (g *gated) furnish() {
 	for _, c := range [][3]string{
 		{"POST", "/v1/agents/shared/consume", `{"tokens":864}`},
 		{"POST", "/v1/agents/marker-agent/consume", ""},
+		{"POST", "/v1/agents/halted/stop", `{"reason":"marker-reason"}`},
 		{"PUT", "/v1/policies/shared", `{"match":"marker-*","capacity":90909,"refill_rate":1,"interval_seconds":1}`},
 		{"PUT", "/v1/policies/marker-policy", `{"match":"shared","capacity":90909,"refill_rate":1,"interval_seconds":1}`},
 		{"PUT", "/v1/kv/shared", `"marker-value"`},
@@ -320,7 +328,7 @@ func TestNoRouteShowsAnotherTenant(t *testing.T) {
 func (g *gated) inventory() string {
 	admin := g.key(foreign, access.TenantAdmin)
 	var all []string
-	for _, path := range []string{"/v1/policies", "/v1/kv?values=1", "/v1/keys", "/v1/reservations/" + g.hold} {
+	for _, path := range []string{"/v1/policies", "/v1/kv?values=1", "/v1/keys", "/v1/stops", "/v1/prices", "/v1/usage", "/v1/usage/closing", "/v1/reservations/" + g.hold} {
 		status, text := g.call("GET", path, "", admin)
 		if status != http.StatusOK {
 			g.t.Fatalf("%s: %d", path, status)

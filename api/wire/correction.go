@@ -16,6 +16,9 @@ type PriceCorrectionRequest struct {
 	Price
 }
 
+// Quantities are the tokens and requests of a usage event.
+type Quantities = rating.Usage
+
 // UsageCorrectionRequest is the body of POST /v1/usage/corrections. It has either usage, which replaces that of the event, or void.
 type UsageCorrectionRequest struct {
 	EventID string        `json:"event_id"`

@@ -24,7 +24,7 @@ type packageRule struct {
 // packages lists every package of the product. After a change, `make architecture` updates the page.
 var packages = []packageRule{
 	{path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators", imports: []string{
-		"access", "pki", "node", "node/owner", "client", "ratelimit", "rating", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
+		"access", "pki", "node", "node/owner", "client", "api/wire", "ratelimit", "rating", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
 		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace",
 	}},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
