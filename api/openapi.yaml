@@ -2567,6 +2567,22 @@ components:
           description: |
             The policy above, which exists. Its limits count all agents of the policies below it together, unless they say
             `agent` or `session`. At most 6 policies stand above each other, with 16 limits in all.
+        envoy:
+          type: object
+          additionalProperties: false
+          description: |
+            Makes the policy one for descriptors of Envoy: the wildcards of `match` do not match `/`. Only the rate limit
+            service for Envoy reads the members.
+          properties:
+            always:
+              type: string
+              enum: [allow, deny]
+              description: The descriptors get this answer, and are not counted.
+            replaces:
+              type: array
+              maxItems: 64
+              items: { type: string, minLength: 1, maxLength: 128 }
+              description: Other policies, which do not apply to a request in which this one matches a descriptor.
     Limit:
       type: object
       additionalProperties: false

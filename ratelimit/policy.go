@@ -123,6 +123,8 @@ type Policy struct {
 	// Parent names the policy above, whose limits the agents of all policies below
 	// it share.
 	Parent string `json:"parent,omitempty"`
+	// Envoy makes the policy one for descriptors of Envoy.
+	Envoy *EnvoyTerms `json:"envoy,omitempty"`
 }
 
 // Validate reports the first field that is wrong, as a *FieldError.
@@ -150,6 +152,9 @@ func (p Policy) Validate() error {
 		return fieldError("rollover", "and throttle_rate go with a window and on_exhaustion")
 	}
 	if err := p.validateAdaptive(); err != nil {
+		return err
+	}
+	if err := p.Envoy.validate(p.Name); err != nil {
 		return err
 	}
 	return validateMatch(p.Match)

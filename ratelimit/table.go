@@ -72,7 +72,7 @@ func NewTable(policies []Policy, def Policy) *Table {
 	entries := make([]glob.Entry[*Compiled], 0, len(policies))
 	for i := range policies {
 		p := &policies[i]
-		e := glob.Entry[*Compiled]{Pattern: p.Match, Name: p.Name, Value: planner.compile(p)}
+		e := glob.Entry[*Compiled]{Pattern: p.Match, Path: p.Envoy != nil, Name: p.Name, Value: planner.compile(p)}
 		if p.Match == "" {
 			e.Pattern, e.Literal = p.Name, true
 		}
