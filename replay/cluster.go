@@ -2,19 +2,24 @@ package replay
 
 import (
 	"math"
+	"slices"
 
 	"github.com/openclaw/clawd/mlrefill"
+	"github.com/openclaw/clawd/node/refill"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
 // cluster simulates the nodes of the adaptive policy. Each has its part of the pool as a bucket
 // of its own, and a guarantee bucket and a demand record for each agent that has called it.
-// Nodes learn of each other only at each merge.
+// Nodes learn of each other only at each merge and from transfers.
 type cluster struct {
 	load  *Load
 	opts  *Options
 	model *mlrefill.Model
 	fair  []float64 // guaranteed requests per second of each agent
+
+	network *network
+	decided func(agent int32, arrived, now int64, ok bool) // receives the decision about each request
 
 	capacity      *mlrefill.Capacity
 	nodes         []*node
@@ -32,14 +37,16 @@ type node struct {
 	agents []*agentState
 	known  []int32 // agents that have called this node
 
-	limit             ratelimit.Limit
-	bucket            ratelimit.Bucket
-	floor             [3]int64 // by tier, µtok
-	use               mlrefill.Occupancy
-	rate              float64 // part of Ĝ, the estimated capacity
-	ghat              float64
-	depth, limitDepth float64 // fraction of the maximum queue delay to use: now, and in the current limit and floors
-	scale             float64 // of the guarantees: Ĝ divided by the promised capacity
+	part  *refill.Part
+	use   mlrefill.Occupancy
+	rate  float64 // part of Ĝ, the estimated capacity
+	ghat  float64
+	depth float64 // fraction of the maximum queue delay to use
+	scale float64 // of the guarantees: Ĝ divided by the promised capacity
+
+	nextTransfer *refill.Transfer
+	transferring bool
+	waiting      []waitingRequest
 
 	shares  *mlrefill.Shares
 	demand  mlrefill.DemandModel
@@ -59,11 +66,14 @@ type agentState struct {
 	maxBucket ratelimit.Bucket
 	maxLimit  ratelimit.Limit
 	rate      float64 // planned
+	awaited   int64   // µtok of the requests that wait for a transfer
 	unsent    int64   // µtok consumed from the guarantee since the last merge
 }
 
-func newCluster(l *Load, o *Options, m *mlrefill.Model) *cluster {
+func newCluster(e *engine, m *mlrefill.Model) *cluster {
+	l, o := e.load, e.opts
 	c := &cluster{load: l, opts: o, model: m, capacity: mlrefill.NewCapacity(o.Believed), depths: mlrefill.NewQueueFactor(o.Nodes), lastFeedback: start}
+	c.network, c.decided = &e.network, e.decided
 	c.fair = shares(l)
 	for i := range c.fair {
 		c.fair[i] *= o.Believed
@@ -86,35 +96,25 @@ func newCluster(l *Load, o *Options, m *mlrefill.Model) *cluster {
 		n.shares = mlrefill.NewShares(ids[i], ids)
 		n.demand = mlrefill.NewDemandModel(m, start, mlrefill.Jitter(o.Seed+uint64(i), "pool"))
 		n.rate = n.shares.Part(o.Believed, false, o.Nodes)
-		n.updateLimit()
-		n.bucket = ratelimit.NewBucket(start, &n.limit, nil)
+		n.part = refill.NewPart(start, n.size(), func(t *refill.Transfer) { n.nextTransfer = t })
+		if o.Parts == PartsForecast && !o.NoTransfers {
+			n.part.SetPeers(start, slices.Concat(ids[:i], ids[i+1:]), true)
+		}
 		c.nodes = append(c.nodes, n)
 	}
 	return c
 }
 
-// updateLimit computes the limit and floors for the current part.
-func (n *node) updateLimit() {
-	lender := mlrefill.NewLender(n.rate, n.delay(), 1, n.use)
-	n.limit = limitOf(n.rate, lender.Depth)
-	n.limitDepth = n.depth
-	for t := range n.floor {
-		n.floor[t] = int64(lender.Floor(mlrefill.Tier(t)) * ratelimit.Token)
+func (n *node) size() refill.Size {
+	return refill.Size{
+		Rate: n.rate, Capacity: n.shares.Capacity(n.ghat), Delay: n.c.opts.MaxDelay.Seconds(), QueueFactor: n.depth, Headroom: 1, Occupancy: n.use,
 	}
 }
 
-// delay is the maximum queueing time of this node's requests.
-func (n *node) delay() float64 { return n.c.opts.MaxDelay.Seconds() * n.depth }
-
 // resize adapts the bucket to a changed part.
 func (n *node) resize(now int64, rate float64, use mlrefill.Occupancy) {
-	if rate == n.rate && use == n.use && n.depth == n.limitDepth {
-		return
-	}
-	old := n.limit
 	n.rate, n.use = rate, use
-	n.updateLimit()
-	n.bucket.Relimit(now, &old, &n.limit, nil)
+	n.part.Resize(now, n.size())
 }
 
 func (n *node) agent(i int32, now int64) *agentState {
@@ -148,9 +148,9 @@ func (n *node) addAgent(i int32, now int64) *agentState {
 	return a
 }
 
-// admit decides like a node: the guarantee bucket, the pool's bucket down to the floor of the
+// offer decides like a node: the guarantee bucket, the pool's bucket down to the floor of the
 // tier, and the agent's maximum must all allow the request.
-func (c *cluster) admit(id int, agent int32, now int64) bool {
+func (c *cluster) offer(id int, agent int32, now int64) {
 	n := c.nodes[id]
 	a := n.agent(agent, now)
 	n.demand.Observe(c.model, now, 1)
@@ -158,19 +158,39 @@ func (c *cluster) admit(id int, agent int32, now int64) bool {
 	n.offered++
 	tier := mlrefill.Borrowed
 	switch {
-	case a.guarantee.Level(now, &a.limit, n.view) >= ratelimit.Token:
+	case a.guarantee.Level(now, &a.limit, n.view) >= a.awaited+ratelimit.Token:
 		tier = mlrefill.Guaranteed
 	case a.record.Current() <= a.rate:
 		tier = mlrefill.Planned
 	}
-	if a.maxLimit.RateDen > 0 && a.maxBucket.Level(now, &a.maxLimit, nil) < ratelimit.Token {
-		return false
+	if !a.fits(now, ratelimit.Token) {
+		c.decided(agent, now, now, false)
+		return
 	}
-	if n.bucket.Level(now, &n.limit, nil)-ratelimit.Token < n.floor[tier] {
-		c.saturated = true
-		return false
+	defer n.startTransfer(now)
+	ok := n.part.Take(now, ratelimit.Token, tier)
+	if !ok && a.fits(now, a.awaited+ratelimit.Token) {
+		if ticket := n.part.Await(now, ratelimit.Token, tier); ticket != nil {
+			a.awaited += ratelimit.Token
+			n.waiting = append(n.waiting, waitingRequest{agent, tier, now, ticket})
+			return
+		}
 	}
-	n.bucket.Admit(now, &n.limit, nil, ratelimit.Token)
+	n.book(now, a, tier, ok)
+	c.decided(agent, now, now, ok)
+}
+
+// fits reports whether the agent's maximum allows n µtok.
+func (a *agentState) fits(now, n int64) bool {
+	return a.maxLimit.RateDen == 0 || a.maxBucket.Level(now, &a.maxLimit, nil) >= n
+}
+
+// book records the pool's decision about a request.
+func (n *node) book(now int64, a *agentState, tier mlrefill.Tier, ok bool) {
+	if !ok {
+		n.c.saturated = true
+		return
+	}
 	if tier == mlrefill.Guaranteed {
 		a.guarantee.Admit(now, &a.limit, n.view, ratelimit.Token)
 		a.unsent += ratelimit.Token
@@ -179,7 +199,6 @@ func (c *cluster) admit(id int, agent int32, now int64) bool {
 		a.maxBucket.Admit(now, &a.maxLimit, nil, ratelimit.Token)
 	}
 	n.admitted++
-	return true
 }
 
 func (c *cluster) tick(now int64, down *downstream) {
@@ -220,7 +239,7 @@ func (c *cluster) feedback(now int64, down *downstream) {
 func (c *cluster) allowedDelay() float64 {
 	longest := 0.0
 	for _, n := range c.nodes {
-		longest = max(longest, float64(n.limit.Capacity)/ratelimit.Token/n.rate)
+		longest = max(longest, n.part.Delay())
 	}
 	return longest
 }
@@ -230,11 +249,8 @@ func (c *cluster) allowedDelay() float64 {
 func (n *node) drain(now int64, delay float64) {
 	n.applyShare(now)
 	beyond := int64(n.c.capacity.ExcessDelay(delay, n.c.allowedDelay()) * n.rate * ratelimit.Token)
-	if beyond <= 0 {
-		return
-	}
-	if debt := n.bucket.Level(now, &n.limit, nil) + beyond; debt > 0 {
-		n.bucket.Charge(now, &n.limit, nil, debt)
+	if beyond > 0 {
+		n.part.Drain(now, beyond)
 	}
 }
 
@@ -262,7 +278,7 @@ func (c *cluster) merge(now int64) {
 			}
 		}
 		n.applyShare(now)
-		n.bucket.Refund(now, &n.limit, nil, int64(min(tokens, math.MaxInt64)))
+		n.part.Refund(now, int64(min(tokens, math.MaxInt64)))
 	}
 	for _, n := range c.nodes {
 		for _, i := range n.known {
@@ -308,10 +324,10 @@ func (n *node) publish(now int64) {
 	if n.c.opts.Parts == PartsEqual {
 		return
 	}
-	level := n.bucket.Level(now, &n.limit, nil)
+	level := n.part.Divisible(now)
 	var tokens uint64
 	n.entry, tokens = n.shares.Publish(d, n.ghat, level)
-	n.bucket.Charge(now, &n.limit, nil, int64(tokens))
+	n.part.Charge(now, int64(tokens))
 	n.applyShare(now)
 }
 

@@ -99,8 +99,8 @@ func (d *downstream) wait() float64 {
 	return waited
 }
 
-// serve accepts a request at t.
-func (d *downstream) serve(t int64) {
+// serve accepts a request at t, which the limiter has held back for some nanoseconds.
+func (d *downstream) serve(t, held int64) {
 	d.advance(t)
 	d.window.sent++
 	wait := d.wait()
@@ -116,7 +116,7 @@ func (d *downstream) serve(t int64) {
 	if n := len(d.pending); n > d.head { // responses keep the order of the requests
 		latency = max(latency, float64(d.pending[n-1].at-t)/second)
 	}
-	d.delays.add(latency)
+	d.delays.add(latency + float64(held)/second)
 	d.pending = append(d.pending, answer{t + int64(latency*second), latency, d.failed()})
 }
 

@@ -91,8 +91,8 @@ func TestFiveNodes(t *testing.T) {
 		equal += 100 * (played(t, s.l, s.o).ThrottleRate - central.ThrottleRate) / float64(len(scenes))
 	}
 	t.Logf("gap to one pool %.2f pp by forecast, %.2f pp in equal parts", mean, equal)
-	if mean > 0.8 || mean > equal/4 {
-		t.Error("want at most 0.8 pp, and far less than equal parts")
+	if mean > 0.1 || mean > equal/4 {
+		t.Error("want at most 0.1 pp, and far less than equal parts")
 	}
 }
 
@@ -232,30 +232,20 @@ func tally(t *testing.T, l *Load, o *Options) (r Result, others, last sum) {
 	if err := o.validate(); err != nil {
 		t.Fatal(err)
 	}
-	e := &engine{load: l, opts: o, down: newDownstream(o), stats: newStatistics(l, o)}
-	lim, breakIt := newLimiter(l, o, e.down)
-	e.limiter = &counting{limiter: lim, last: int32(len(l.Agents) - 1), others: &others, of: &last}
-	e.run(breakIt)
+	e := newEngine(l, o)
+	e.limiter.(*cluster).decided = func(agent int32, arrived, now int64, ok bool) {
+		e.decided(agent, arrived, now, ok)
+		s := &others
+		if int(agent) == len(l.Agents)-1 {
+			s = &last
+		}
+		s.offered++
+		if ok {
+			s.admitted++
+		}
+	}
+	e.run()
 	return e.stats.result(e.down, ForecastScore{}), others, last
-}
-
-type counting struct {
-	limiter
-	last       int32
-	others, of *sum
-}
-
-func (c *counting) admit(node int, agent int32, now int64) bool {
-	ok := c.limiter.admit(node, agent, now)
-	s := c.others
-	if agent == c.last {
-		s = c.of
-	}
-	s.offered++
-	if ok {
-		s.admitted++
-	}
-	return ok
 }
 
 func TestForecastsOfTraces(t *testing.T) {

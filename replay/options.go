@@ -47,6 +47,9 @@ const (
 	PartsEqual    = "equal"    // in equal parts
 )
 
+// DefaultRoundTrip stands for nodes in different zones of one region.
+const DefaultRoundTrip = 2 * time.Millisecond
+
 // Tick is the sampling interval of the downstream.
 const Tick = 100 * time.Millisecond
 
@@ -81,6 +84,11 @@ type Options struct {
 	Placement string
 	// Parts is PartsForecast (default) or PartsEqual.
 	Parts string
+	// RoundTrip is the mean time in which a node answers another one that asks for tokens.
+	// Default: DefaultRoundTrip.
+	RoundTrip time.Duration
+	// NoTransfers keeps nodes from asking each other for tokens, as PartsEqual does.
+	NoTransfers bool
 	// Brownouts reduce the capacity temporarily.
 	Brownouts []Brownout
 	// Slowdowns, Hiccups and Failures (a fraction of the requests) affect the downstream
@@ -108,6 +116,7 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.Policy, Adaptive)
 	setDefault(&o.Nodes, 1)
 	setDefault(&o.MergeInterval, time.Second)
+	setDefault(&o.RoundTrip, DefaultRoundTrip)
 	setDefault(&o.Placement, Sticky)
 	setDefault(&o.Parts, PartsForecast)
 	setDefault(&o.StaticThrottle, 0.042)
@@ -142,6 +151,8 @@ func (o *Options) validate() error {
 		return bad("the number of nodes must be between 1 and 100")
 	case o.MergeInterval < Tick || o.MergeInterval%Tick != 0 || o.MergeInterval > time.Hour:
 		return bad("the merge interval must be a multiple of %v", Tick)
+	case o.RoundTrip < 0 || o.RoundTrip > time.Minute:
+		return bad("the round trip must be positive and at most 1m")
 	case o.Placement != Sticky && o.Placement != Spread:
 		return bad("the placement must be %s or %s", Sticky, Spread)
 	case o.Parts != PartsForecast && o.Parts != PartsEqual:

@@ -70,7 +70,7 @@ func TestPublishedTraces(t *testing.T) {
 				t.Errorf("%s: %v", format, err)
 				continue
 			}
-			got, err := json.Marshal(played(t, l, Options{Capacity: 5, Nodes: 3, Placement: Spread, Seed: 3}))
+			got, err := json.Marshal(played(t, l, Options{Capacity: 5, Nodes: 3, Placement: Spread, NoTransfers: true, Seed: 3}))
 			if err != nil || string(got) != want {
 				t.Errorf("%s: %v\ngot  %s\nwant %s", format, err, got, want)
 			}

@@ -20,6 +20,10 @@ type Result struct {
 	ForecastRRMSE1s  float64 `json:"forecast_rrmse_1s"`
 	ForecastRRMSE30s float64 `json:"forecast_rrmse_30s"`
 	P95Coverage      float64 `json:"p95_coverage"`
+	// WaitedRate is the fraction of the requests that waited for tokens of other nodes.
+	WaitedRate float64 `json:"waited_rate,omitempty"`
+	// QuestionsPerSecond is the mean rate at which all nodes together asked each other for tokens.
+	QuestionsPerSecond float64 `json:"questions_per_second,omitempty"`
 
 	// Errors is the fraction of admitted requests that the downstream rejected.
 	Errors float64 `json:"-"`

@@ -2,16 +2,33 @@ package replay
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 )
 
 // limiter decides in virtual time. Times begin with start, because the times of a bucket must
 // be positive.
 type limiter interface {
-	// admit decides on one request.
-	admit(node int, agent int32, now int64) bool
+	// offer passes the decision about one request to engine.decided, now or after a transfer.
+	offer(node int, agent int32, now int64)
 	// tick runs at each multiple of Tick, before the requests at that time.
 	tick(now int64, down *downstream)
+}
+
+// localLimiter decides each request at once.
+type localLimiter interface {
+	admit(node int, agent int32, now int64) bool
+	tick(now int64, down *downstream)
+}
+
+// atOnce makes a localLimiter a limiter.
+type atOnce struct {
+	localLimiter
+	engine *engine
+}
+
+func (l atOnce) offer(node int, agent int32, now int64) {
+	l.engine.decided(agent, now, now, l.admit(node, agent, now))
 }
 
 // start is the time of second 0.
@@ -26,44 +43,67 @@ func Run(l *Load, o Options) (Result, error) {
 	if len(l.Seconds) == 0 || len(l.Agents) == 0 {
 		return Result{}, fmt.Errorf("%w: %s is empty", ErrLoad, l.Name)
 	}
-	e := &engine{load: l, opts: &o, down: newDownstream(&o), stats: newStatistics(l, &o)}
-	var breakIt func()
-	e.limiter, breakIt = newLimiter(l, &o, e.down)
-	e.run(breakIt)
+	e := newEngine(l, &o)
+	e.run()
 	m, _ := newModel(&Options{Prior: o.Prior})
-	return e.stats.result(e.down, ScoreForecasts(l, m)), nil
+	r := e.stats.result(e.down, ScoreForecasts(l, m))
+	r.QuestionsPerSecond = float64(e.network.questions) / float64(len(l.Seconds))
+	r.WaitedRate = ratio(float64(e.waited), float64(r.Offered))
+	return r, nil
 }
 
-func newLimiter(l *Load, o *Options, down *downstream) (limiter, func()) {
+func (e *engine) newLimiter() (limiter, func()) {
+	l, o := e.load, e.opts
 	m, breakIt := newModel(o)
 	switch o.Policy {
 	case Ideal:
-		return &ideal{down: down, delay: o.MaxDelay.Seconds()}, breakIt
+		return atOnce{&ideal{down: e.down, delay: o.MaxDelay.Seconds()}, e}, breakIt
 	case Static:
-		return newFixedRates(tunedRates(l, o)), breakIt
+		return atOnce{newFixedRates(tunedRates(l, o)), e}, breakIt
 	case Split:
-		return newFixedRates(splitRates(l, o)), breakIt
+		return atOnce{newFixedRates(splitRates(l, o)), e}, breakIt
 	case Forecast:
-		return newForecastOnly(l, o, m), breakIt
+		return atOnce{newForecastOnly(l, o, m), e}, breakIt
 	}
-	return newCluster(l, o, m), breakIt
+	return newCluster(e, m), breakIt
 }
 
 type engine struct {
-	load    *Load
-	opts    *Options
-	down    *downstream
-	limiter limiter
-	stats   *statistics
+	load       *Load
+	opts       *Options
+	down       *downstream
+	limiter    limiter
+	breakModel func()
+	network    network
+	stats      *statistics
+	waited     int64 // requests that waited for a transfer
 }
 
-func (e *engine) run(breakIt func()) {
+func newEngine(l *Load, o *Options) *engine {
+	e := &engine{load: l, opts: o, down: newDownstream(o), stats: newStatistics(l, o)}
+	e.network = network{chance: rand.New(rand.NewPCG(o.Seed, 7)), roundTrip: float64(o.RoundTrip)}
+	e.limiter, e.breakModel = e.newLimiter()
+	return e
+}
+
+// decided counts a request, and sends it to the downstream if it was admitted.
+func (e *engine) decided(agent int32, arrived, now int64, ok bool) {
+	if now > arrived {
+		e.waited++
+	}
+	if ok {
+		e.down.serve(now-start, now-arrived)
+	}
+	e.stats.count(agent, ok)
+}
+
+func (e *engine) run() {
 	a := arrivals{chance: rand.New(rand.NewPCG(e.opts.Seed, 1))}
 	places := newPlacement(e.load, e.opts)
 	next := int64(start)
 	for sec, demands := range e.load.Seconds {
 		if sec == len(e.load.Seconds)/4 {
-			breakIt()
+			e.breakModel()
 		}
 		if e.opts.Progress != nil && sec%60 == 0 {
 			e.opts.Progress(float64(sec) / float64(len(e.load.Seconds)))
@@ -73,24 +113,25 @@ func (e *engine) run(breakIt func()) {
 		for j, agent := range order {
 			now := start + int64(sec)*second + int64(j)*second/n
 			next = e.runTicks(next, now)
-			ok := e.limiter.admit(places.of(agent), agent, now)
-			if ok {
-				e.down.serve(now - start)
-			}
-			e.stats.count(agent, ok)
+			e.limiter.offer(places.of(agent), agent, now)
 		}
 		next = e.runTicks(next, start+int64(sec+1)*second-1)
+		if sec == len(e.load.Seconds)-1 {
+			e.network.deliver(math.MaxInt64)
+		}
 		rate, _ := e.down.rate(int64(sec) * second)
 		e.stats.endSecond(rate)
 	}
 }
 
-// runTicks runs all ticks from next to now, and returns the following one.
+// runTicks runs all ticks and messages from next to now, and returns the following tick.
 func (e *engine) runTicks(next, now int64) int64 {
 	for ; next <= now; next += int64(Tick) {
+		e.network.deliver(next)
 		e.down.tick(next - start)
 		e.limiter.tick(next, e.down)
 	}
+	e.network.deliver(now)
 	return next
 }
 

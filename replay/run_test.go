@@ -74,11 +74,15 @@ func TestRatesStayWithinCapacityAndMaximum(t *testing.T) {
 			Capacity: float64(rapid.IntRange(20, 200).Draw(t, "capacity")), MaxDelay: time.Duration(rapid.IntRange(50, 1000).Draw(t, "delay")) * time.Millisecond,
 			Fault: rapid.SampledFrom(append(Faults(), "")).Draw(t, "fault"), Seed: rapid.Uint64().Draw(t, "seed"),
 		}.withDefaults()
-		e := &engine{load: l, opts: &o, down: newDownstream(&o), stats: newStatistics(l, &o)}
-		lim, breakIt := newLimiter(l, &o, e.down)
-		w := &watching{limiter: lim, admitted: make([][]int64, len(l.Agents))}
-		e.limiter = w
-		e.run(breakIt)
+		e := newEngine(l, &o)
+		admitted := make([][]int64, len(l.Agents))
+		e.limiter.(*cluster).decided = func(agent int32, arrived, now int64, ok bool) {
+			e.decided(agent, arrived, now, ok)
+			if ok {
+				admitted[agent] = append(admitted[agent], now)
+			}
+		}
+		e.run()
 		r := e.stats.result(e.down, ForecastScore{})
 		// In a very small pool, a single request may exceed the allowed delay.
 		if slack := 1 / o.Capacity; slack < Tick.Seconds()/2 && r.OverloadShare > 0 {
@@ -88,8 +92,8 @@ func TestRatesStayWithinCapacityAndMaximum(t *testing.T) {
 			if a.MaxRate == 0 {
 				continue
 			}
-			for k, at := range w.admitted[i] {
-				for n, other := range w.admitted[i][k:] {
+			for k, at := range admitted[i] {
+				for n, other := range admitted[i][k:] {
 					most := a.MaxRate*(float64(other-at)/second) + max(1, a.MaxRate*Tick.Seconds()) + 1e-6
 					if float64(n+1) > most+1 {
 						t.Fatalf("%d requests in %v, the maximum is %v a second", n+1, time.Duration(other-at), a.MaxRate)
@@ -98,19 +102,6 @@ func TestRatesStayWithinCapacityAndMaximum(t *testing.T) {
 			}
 		}
 	})
-}
-
-type watching struct {
-	limiter
-	admitted [][]int64
-}
-
-func (w *watching) admit(node int, agent int32, now int64) bool {
-	ok := w.limiter.admit(node, agent, now)
-	if ok {
-		w.admitted[agent] = append(w.admitted[agent], now)
-	}
-	return ok
 }
 
 // Scripts depend on these field names.
@@ -137,6 +128,7 @@ func TestInvalidOptions(t *testing.T) {
 		"nodes":     {Capacity: 1, Nodes: -1},
 		"merge":     {Capacity: 1, MergeInterval: 30 * time.Millisecond},
 		"placement": {Capacity: 1, Placement: "x"},
+		"trip":      {Capacity: 1, RoundTrip: -1},
 		"parts":     {Capacity: 1, Parts: "x"},
 		"fault":     {Capacity: 1, Fault: "x"},
 		"brown-out": {Capacity: 1, Brownouts: []Brownout{{5, 4, 0.5}}},
@@ -157,7 +149,7 @@ func TestDownstream(t *testing.T) {
 	d := newDownstream(&Options{Capacity: 100, MaxDelay: 50 * time.Millisecond, Brownouts: []Brownout{{1, 2, 0.5}}})
 	at := func(s float64) int64 { return int64(s * second) }
 	for range 10 {
-		d.serve(at(0.5))
+		d.serve(at(0.5), 0)
 	}
 	if w := d.wait(); math.Abs(w-0.1) > 1e-9 {
 		t.Errorf("wait %v behind 10 at 100 a second", w)
@@ -168,13 +160,13 @@ func TestDownstream(t *testing.T) {
 	}
 	d.advance(at(0.95))
 	for range 10 {
-		d.serve(at(0.95)) // five are done before the brown-out, five at half the speed
+		d.serve(at(0.95), 0) // five are done before the brown-out, five at half the speed
 	}
 	if w := d.wait(); math.Abs(w-0.15) > 1e-9 {
 		t.Errorf("wait %v into the brown-out, want 0.15", w)
 	}
 	for range 300 {
-		d.serve(at(0.95))
+		d.serve(at(0.95), 0)
 	}
 	if d.errors == 0 {
 		t.Error("a queue of three seconds refuses no requests")

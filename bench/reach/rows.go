@@ -36,6 +36,33 @@ var cluster = []string{
 	"--seed 3 " + msmall + " --seconds 1800 --pool-capacity 127", "--seed 3 " + conv + " --deal 20 --seconds 1800 --pool-capacity 11",
 }
 
+// The constants of transfers were chosen without the loads of heldOutLarge and heldOutSmall, except
+// for the first sixth of m-small. Do not tune with them.
+var (
+	heldOutLarge = []string{
+		msmall + " --pool-capacity 105", "--world flash --rate 1000 --pool-capacity 2500" + waiting,
+		"--world daily --rate 1000 --pool-capacity 1600" + waiting, code + " --deal 20 --pool-capacity 40",
+	}
+	heldOutSmall = []string{code + " --pool-capacity 8", code + " --deal 20 --pool-capacity 8", "--world flash --rate 4 --pool-capacity 8"}
+)
+
+// heldOut compares five nodes with one, for both placements of agents.
+func heldOut(pools string, scenes []string, goal float64) row {
+	what := "five nodes, held-out loads, " + pools + ": largest gap to one node; overload"
+	return row{what, fmt.Sprintf("≤ %g pp; ≤ 1 %%", 100*goal), func(of func(string) replay.Result) (string, bool) {
+		var gap, over, without float64
+		for _, args := range with(scenes, " --seed 11") {
+			for _, placement := range []string{replay.Sticky, replay.Spread} {
+				one, five := of(args), args+" --nodes 5 --placement "+placement
+				gap = max(gap, of(five).ThrottleRate-one.ThrottleRate)
+				over = max(over, of(five).OverloadShare)
+				without = max(without, of(five+" --no-transfers").ThrottleRate-one.ThrottleRate)
+			}
+		}
+		return fmt.Sprintf("%.2f pp; %s (without transfers %.1f pp)", 100*gap, pc(over), 100*without), gap <= goal && over <= 0.01
+	}}
+}
+
 func rows() []row {
 	surge := func(g int) []string {
 		args := fmt.Sprintf("--world surge --pool-capacity %d%s", g, waiting)
@@ -66,7 +93,7 @@ func rows() []row {
 			}
 			return fmt.Sprintf("at most %.3f pp; %s", 100*most, pc(over)), most <= 0.001 && over == 0
 		}},
-		{"five nodes, 1 s merges, sticky agents: gap to one pool, mean of six; overload", "≤ 0.8 pp; 0", func(of func(string) replay.Result) (string, bool) {
+		{"five nodes, 1 s merges, sticky agents: gap to one pool, mean of six; overload", "≤ 0.3 pp; 0", func(of func(string) replay.Result) (string, bool) {
 			gap, equal, over := 0.0, 0.0, 0.0
 			for _, args := range cluster {
 				one, five := of(args), of(args+" --nodes 5")
@@ -74,8 +101,10 @@ func rows() []row {
 				equal += (of(args+" --nodes 5 --parts equal").ThrottleRate - one.ThrottleRate) / float64(len(cluster))
 				over = max(over, five.OverloadShare)
 			}
-			return fmt.Sprintf("%.2f pp; %s (equal parts %.1f pp)", 100*gap, pc(over), 100*equal), gap <= 0.008 && over == 0
+			return fmt.Sprintf("%.2f pp; %s (equal parts %.1f pp)", 100*gap, pc(over), 100*equal), gap <= 0.003 && over == 0
 		}},
+		heldOut("large pools", heldOutLarge, 0.003),
+		heldOut("8 requests/s", heldOutSmall, 0.01),
 		{"demand within the fair share throttled", "≤ 0.05 %", func(of func(string) replay.Result) (string, bool) {
 			w := worst(of, append(append(surge(28_000), surge(32_000)...), single...))
 			return fmt.Sprintf("at most %.4f %%", 100*w.ProtectedThrottledRate), w.ProtectedThrottledRate <= 0.0005

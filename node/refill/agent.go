@@ -35,8 +35,9 @@ type Agent struct {
 	callerRate     float64            // rate of that limit, tokens a second
 	guarantee      ratelimit.Bucket   // bucket of the guarantee, with a pool only
 	guaranteeLimit ratelimit.Limit
-	guaranteeScale float64 // scale of the pool's guarantees that guaranteeLimit is based on
-	largestRequest int64   // µtok
+	guaranteeScale float64  // scale of the pool's guarantees that guaranteeLimit is based on
+	largestRequest int64    // µtok
+	awaited        *awaited // nil unless requests wait for a transfer
 }
 
 // AgentStatus describes the forecast and the rate of an agent.
@@ -161,13 +162,34 @@ type Draw struct {
 	Fits bool
 	// Retry marks a request that was refused before, whose demand has already been counted.
 	Retry bool
+	// Counted marks a request that is repeated after a transfer and adds no demand.
+	Counted bool
+	// Await is what the whole call needs of the pool, if it may wait for a transfer; else 0.
+	Await int64
+	// Spare is what the caller's own bucket holds beyond Tokens.
+	Spare int64
+	// Ticket is the one that the call has waited for, or nil.
+	Ticket *Ticket
+}
+
+// Drawn is the decision of a pool.
+type Drawn struct {
+	OK bool
+	// Room is what the agent could get now, in µtok.
+	Room int64
+	// Wait is the time until a pool that refuses has the tokens, provided that no other agent takes them.
+	Wait time.Duration
+	// Ticket, if set, postpones the decision: the caller repeats the request when the ticket is decided.
+	Ticket *Ticket
 }
 
 // Want counts a request as demand. An agent without a pool needs no other call. It returns the
 // demand that the request adds, and the total of the current second.
 func (a *Agent) Want(now int64, d Draw) (demand, current float64) {
 	demand = float64(d.Tokens) / ratelimit.Token
-	if d.Retry {
+	if d.Counted {
+		demand = 0
+	} else if d.Retry {
 		demand = mlrefill.Damped(demand, 1)
 	}
 	a.mu.Lock()
@@ -181,24 +203,34 @@ func (a *Agent) Want(now int64, d Draw) (demand, current float64) {
 	return demand, current
 }
 
-// Take counts a request as demand and decides it. room is what the agent could get now, in
-// µtok. If the pool refuses, wait is the time until it has the tokens, provided that no other
-// agent takes them. Without a pool, only Fits decides.
-func (a *Agent) Take(now int64, d Draw, v *ratelimit.View) (ok bool, room int64, wait time.Duration) {
+// Take counts a request as demand and decides it. Without a pool, only Fits decides.
+func (a *Agent) Take(now int64, d Draw, v *ratelimit.View) Drawn {
 	demand, current := a.Want(now, d)
 	if a.pool == nil {
-		return d.Fits, math.MaxInt64, 0
+		return Drawn{OK: d.Fits, Room: math.MaxInt64}
 	}
 	a.updateGuarantee(now, d.Tokens, v)
-	tier := a.tier(now, d.Tokens, current, v)
-	ok, room, wait = a.pool.take(now, d, demand, tier)
-	switch {
-	case ok && tier == mlrefill.Guaranteed:
-		a.guarantee.Admit(now, &a.guaranteeLimit, v, d.Tokens)
-	case !ok && d.Fits:
-		wait = a.earliest(now, d.Tokens, tier, wait, v)
+	var ahead int64
+	if d.Ticket == nil {
+		ahead = a.awaitedTokens()
 	}
-	return ok, max(room, 0), wait
+	if d.Ticket != nil || ahead > d.Spare {
+		d.Await = 0
+	}
+	tier := a.tier(now, ahead+d.Tokens, current, v)
+	r := a.pool.take(now, &d, demand, tier)
+	switch {
+	case r.Ticket != nil:
+		if a.awaited == nil {
+			a.awaited = new(awaited)
+		}
+		a.awaited.add(r.Ticket)
+	case r.OK && tier == mlrefill.Guaranteed:
+		a.guarantee.Admit(now, &a.guaranteeLimit, v, d.Tokens)
+	case !r.OK && d.Fits:
+		r.Wait = a.earliest(now, d.Tokens, tier, r.Wait, v)
+	}
+	return r
 }
 
 // Could returns what Take would return for a request that fits the caller's own bucket, without
@@ -217,7 +249,7 @@ func (a *Agent) Could(now int64, n int64, v *ratelimit.View) (ok bool, room int6
 	if !ok {
 		wait = a.earliest(now, n, tier, wait, v)
 	}
-	return ok, max(room, 0), wait
+	return ok, room, wait
 }
 
 // tier returns the tier of a request; current is the agent's demand in this second, including
@@ -245,11 +277,11 @@ func (a *Agent) earliest(now, n int64, tier mlrefill.Tier, wait time.Duration, v
 }
 
 // GiveBack undoes a Take of the same moment, for example because another limit of the batch
-// refused the request.
-func (a *Agent) GiveBack(now int64, n int64, v *ratelimit.View) {
+// refused the request. k is the Ticket of its Draw.
+func (a *Agent) GiveBack(now int64, n int64, k *Ticket, v *ratelimit.View) {
 	if a.pool != nil {
 		a.guarantee.Refund(now, &a.guaranteeLimit, v, n)
-		a.pool.giveBack(now, n)
+		a.pool.giveBack(now, n, k)
 	}
 }
 

@@ -194,7 +194,7 @@ func (w *testCluster) request(node int, agent string, n int64) bool {
 	}
 	l := &b.a.Policy().Limit
 	fits := b.bucket.Level(w.now, l, nil) >= n
-	ok, _, _ := b.a.Take(w.now, Draw{Tokens: n, Fits: fits}, nil)
+	ok := b.a.Take(w.now, Draw{Tokens: n, Fits: fits}, nil).OK
 	if ok {
 		b.bucket.Admit(w.now, l, nil, n)
 		w.admitted += n

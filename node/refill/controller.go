@@ -27,6 +27,8 @@ type Controller struct {
 	members atomic.Pointer[Members]
 	jumped  atomic.Int64 // time of the last clock jump or pause of the process
 
+	startTransfer atomic.Pointer[func(*Pool, *Transfer) uint64] // nil until EnableTransfers
+
 	pools         atomic.Pointer[map[string]*Pool]
 	announcements chan struct{} // signals that Announce has something to return
 	mu            sync.Mutex    // guards changes of pools and unopened

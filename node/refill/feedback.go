@@ -129,7 +129,7 @@ func (p *Pool) allowedDelayLocked() float64 {
 	if !(p.rate > 0) {
 		return p.spec.QueueDelay()
 	}
-	return max(float64(p.limit.Capacity)/ratelimit.Token/p.rate, p.spec.QueueDelay())
+	return max(p.part.Delay(), p.spec.QueueDelay())
 }
 
 // drainLocked subtracts from the bucket what queues at the downstream beyond what the bucket
@@ -141,9 +141,7 @@ func (p *Pool) drainLocked(now int64, delay float64) {
 		return
 	}
 	beyond = min(beyond, p.rate*ratelimit.Token*maxDrain)
-	if debt := p.bucket.Level(now, &p.limit, nil) + int64(beyond); debt > 0 {
-		p.bucket.Charge(now, &p.limit, nil, debt)
-	}
+	p.part.Drain(now, int64(beyond))
 }
 
 // maxDrain is the longest time, in seconds, for which one report can stop a pool.

@@ -25,12 +25,11 @@ type Pool struct {
 	mu   sync.Mutex // guards the following
 	spec ratelimit.Pool
 
-	bucket                          ratelimit.Bucket
-	limit                           ratelimit.Limit
-	floor                           [3]int64 // lowest level of the bucket by tier, µtok
-	occupancy                       mlrefill.Occupancy
-	rate                            float64 // this node's part of Ĝ, tokens a second
-	queueFactor, appliedQueueFactor float64 // of the allowed queue: latest value, and the one limit is based on
+	part        *Part
+	occupancy   mlrefill.Occupancy
+	agreed      float64 // Ĝ, tokens a second
+	rate        float64 // this node's part of Ĝ
+	queueFactor float64 // of the allowed queue
 
 	demand       mlrefill.DemandModel
 	capacity     *mlrefill.Capacity
@@ -84,8 +83,7 @@ func newPool(c *Controller, tenant, name string, spec ratelimit.Pool, now int64)
 	p.queueFactor = p.queueFactors.Value()
 	p.setScale(1)
 	p.resetCapacity()
-	p.buildLimit()
-	p.bucket = ratelimit.NewBucket(now, &p.limit, nil)
+	p.part = NewPart(now, p.sizeLocked(), p.startTransferLocked)
 	p.tuner = newTuner(spec.Tuner, now)
 	return p
 }
@@ -139,40 +137,24 @@ func (p *Pool) scale() float64     { return math.Float64frombits(p.guaranteeScal
 func (p *Pool) setScale(x float64) { p.guaranteeScale.Store(math.Float64bits(x)) }
 func (p *Pool) ceiling() float64   { return math.Float64frombits(p.maxRate.Load()) }
 
-// buildLimit sets the limit and the floors for the present rate.
-func (p *Pool) buildLimit() {
-	l := mlrefill.NewLender(p.rate, p.queueDelayLocked(), 1, p.occupancy)
-	p.limit = ratelimit.Limit{
-		Capacity: int64(l.Depth * ratelimit.Token), Floor: unlimitedDebt, Durability: ratelimit.Async,
-	}.WithRate(p.rate)
-	p.appliedQueueFactor = p.queueFactor
-	head := p.tuner.reserveFactor()
-	for t := range p.floor {
-		p.floor[t] = int64(l.Floor(mlrefill.Tier(t)) * head * ratelimit.Token)
+func (p *Pool) sizeLocked() Size {
+	return Size{
+		Rate: p.rate, Capacity: p.agreed, Delay: p.spec.QueueDelay() * p.tuner.queueFactor(), QueueFactor: p.queueFactor,
+		Headroom: p.tuner.reserveFactor(), Occupancy: p.occupancy,
 	}
 }
 
-// queueDelayLocked returns the queue delay, in seconds, that this node may cause.
-func (p *Pool) queueDelayLocked() float64 {
-	return p.spec.QueueDelay() * p.queueFactor * p.tuner.queueFactor()
-}
-
-// resizeLocked sets the rate and rebuilds the bucket's limit if something changed.
+// resizeLocked sets the rate and adapts the bucket.
 func (p *Pool) resizeLocked(now int64, rate float64, use mlrefill.Occupancy) {
-	if rate == p.rate && use == p.occupancy && p.queueFactor == p.appliedQueueFactor && !p.tuner.changed() {
-		return
-	}
-	old := p.limit
 	p.rate, p.occupancy = rate, use
-	p.buildLimit()
-	p.bucket.Relimit(now, &old, &p.limit, nil)
+	p.part.Resize(now, p.sizeLocked())
 }
 
 // adoptLocked applies the agreed capacity and this node's part of it.
 func (p *Pool) adoptLocked(now int64) {
 	m := p.c.members.Load()
-	capacity := p.agreedCapacityLocked(now)
-	part := p.ledger.Part(capacity, m.Minority, m.count())
+	p.agreed = p.agreedCapacityLocked(now)
+	part := p.ledger.Part(p.agreed, m.Minority, m.count())
 	if part > 0 {
 		// Keeps rounding errors from lifting the sum of the parts above the capacity.
 		part *= 1 - 1e-9
@@ -181,22 +163,19 @@ func (p *Pool) adoptLocked(now int64) {
 }
 
 // take decides a request that adds demand tokens to the demand.
-func (p *Pool) take(now int64, d Draw, demand float64, tier mlrefill.Tier) (ok bool, room int64, wait time.Duration) {
+func (p *Pool) take(now int64, d *Draw, demand float64, tier mlrefill.Tier) Drawn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	tokens := float64(d.Tokens) / ratelimit.Token
-	if d.Fits { // requests refused by the agent's own bucket are no demand on the pool
+	if d.Fits && !d.Counted { // requests refused by the agent's own bucket are no demand on the pool
 		p.demand.Observe(p.c.model, now, demand)
 		p.window.offered += demand
 		p.totals.Offered += demand
 		p.tuner.observe(now, d.Tokens, demand, tier, p)
 	}
-	enough, room, wait := p.couldLocked(now, d.Tokens, tier)
-	if !enough || !d.Fits {
-		p.countRefusalLocked(d, room+p.floor[tier])
-		return false, room, wait
+	if !d.Fits || !d.Ticket.Spend(now, d.Tokens) && !p.part.Take(now, d.Tokens, tier) {
+		return p.refuseLocked(now, d, tier)
 	}
-	p.bucket.Charge(now, &p.limit, nil, d.Tokens)
 	p.window.admitted += tokens
 	p.window.admittedRequests++
 	p.totals.Admitted += tokens
@@ -204,36 +183,34 @@ func (p *Pool) take(now int64, d Draw, demand float64, tier mlrefill.Tier) (ok b
 		p.window.borrowed += tokens
 		p.totals.Borrowed += tokens
 	}
-	return true, room - d.Tokens, 0
+	return Drawn{OK: true, Room: p.part.room(now, tier)}
 }
 
+// refuseLocked denies a request, unless it can wait for tokens of other nodes.
+func (p *Pool) refuseLocked(now int64, d *Draw, tier mlrefill.Tier) Drawn {
+	if d.Fits && d.Await > 0 {
+		if k := p.part.Await(now, d.Await, tier); k != nil {
+			return Drawn{Ticket: k}
+		}
+	}
+	p.part.askAhead(now)
+	p.countRefusalLocked(d, p.part.room(now, mlrefill.Guaranteed))
+	return Drawn{Room: p.part.room(now, tier), Wait: p.waitLocked(now, d.Tokens, tier)}
+}
+
+// could reports whether a tier can expect n µtok now. It also returns the available tokens
+// and, if they do not suffice, the time to wait.
 func (p *Pool) could(now, n int64, tier mlrefill.Tier) (enough bool, room int64, wait time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.couldLocked(now, n, tier)
+	wait = p.waitLocked(now, n, tier)
+	return wait == 0, p.part.room(now, tier), wait
 }
 
-// couldLocked reports whether a tier can get n µtok now. It also returns the available tokens
-// and, if they do not suffice, the time to wait.
-func (p *Pool) couldLocked(now, n int64, tier mlrefill.Tier) (enough bool, room int64, wait time.Duration) {
-	level := p.bucket.Level(now, &p.limit, nil)
-	floor := p.floor[tier]
-	room = level - floor
-	enough = room >= n
-	if !enough && n > p.limit.Capacity-floor {
-		// The request is larger than the bucket: it passes when the queue is empty.
-		enough = level >= p.limit.Capacity
-	}
-	if !enough {
-		wait = p.waitLocked(now, n+floor)
-	}
-	return enough, room, wait
-}
-
-// waitLocked returns the time until the pool holds n µtok or is full. A node with less than an
+// waitLocked returns the time until a tier gets n µtok. A node with less than an
 // equal part expects to get a larger one with the next plans, so it reports a shorter time.
-func (p *Pool) waitLocked(now, n int64) time.Duration {
-	wait := p.bucket.RetryAfter(now, &p.limit, nil, min(n, p.limit.Capacity))
+func (p *Pool) waitLocked(now, n int64, tier mlrefill.Tier) time.Duration {
+	wait := p.part.expectedWait(now, n, tier)
 	equal := p.capacity.Rate() / float64(p.c.members.Load().count())
 	if p.rate >= equal {
 		return wait
@@ -241,7 +218,7 @@ func (p *Pool) waitLocked(now, n int64) time.Duration {
 	return min(wait, max(time.Second, time.Duration(float64(wait)*p.rate/equal)))
 }
 
-func (p *Pool) countRefusalLocked(d Draw, level int64) {
+func (p *Pool) countRefusalLocked(d *Draw, level int64) {
 	switch {
 	case !d.Fits:
 		p.totals.Ceiling++
@@ -258,13 +235,15 @@ func (p *Pool) countRefusalLocked(d Draw, level int64) {
 func (p *Pool) waitFor(now int64, n int64) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.waitLocked(now, n)
+	return p.waitLocked(now, n, mlrefill.Guaranteed)
 }
 
-func (p *Pool) giveBack(now int64, n int64) {
+func (p *Pool) giveBack(now int64, n int64, k *Ticket) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.bucket.Refund(now, &p.limit, nil, n)
+	if !k.giveBack(n) { // the bucket has kept no room for the tokens of a ticket
+		p.part.Refund(now, n)
+	}
 	tokens := float64(n) / ratelimit.Token
 	p.window.admitted -= tokens
 	p.window.admittedRequests--
@@ -305,5 +284,6 @@ func (p *Pool) setMembersLocked(m *Members, now int64) {
 	}
 	p.ledger.SetGone(m.Gone)
 	p.ledger.SetMembers(m.Nodes, away)
+	p.setPeersLocked(m, now)
 	p.adoptLocked(now)
 }

@@ -59,7 +59,8 @@ func (r *testNode) ask(b *boundAgent, n int64) bool {
 		b.bucket.Relimit(min(r.now, since), &old, &b.a.Policy().Limit, nil)
 	}
 	l := &b.a.Policy().Limit
-	ok, _, wait := b.a.Take(r.now, Draw{Tokens: n * ratelimit.Token, Fits: b.bucket.Level(r.now, l, nil) >= n*ratelimit.Token}, nil)
+	drawn := b.a.Take(r.now, Draw{Tokens: n * ratelimit.Token, Fits: b.bucket.Level(r.now, l, nil) >= n*ratelimit.Token}, nil)
+	ok, wait := drawn.OK, drawn.Wait
 	if ok {
 		b.bucket.Admit(r.now, l, nil, n*ratelimit.Token)
 	}
@@ -348,7 +349,8 @@ func TestShortWaitWithoutPart(t *testing.T) {
 	a := r.agent("a", poolPolicy(10))
 	r.now += second
 	a.a.Take(r.now, Draw{Tokens: ratelimit.Token, Fits: true}, nil) // there is always room for one request
-	ok, _, wait := a.a.Take(r.now, Draw{Tokens: ratelimit.Token, Fits: true}, nil)
+	drawn := a.a.Take(r.now, Draw{Tokens: ratelimit.Token, Fits: true}, nil)
+	ok, wait := drawn.OK, drawn.Wait
 	if ok || wait <= 0 || wait > time.Second {
 		t.Errorf("before the nodes agree: admitted %v, wait %v", ok, wait)
 	}

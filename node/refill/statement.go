@@ -85,9 +85,9 @@ func (p *Pool) publishLocked(now int64, seconds float64) (mlrefill.Statement, bo
 	if p.feedback.lastReport != 0 && now-p.feedback.lastReport < feedbackTimeout {
 		own = p.capacity.Rate()
 	}
-	level := p.bucket.Level(now, &p.limit, nil)
+	level := p.part.Divisible(now)
 	s, tokens := p.ledger.Publish(d, p.agreedCapacityLocked(now), own, p.feedback.completed, level)
-	p.bucket.Charge(now, &p.limit, nil, int64(tokens))
+	p.part.Charge(now, int64(tokens))
 	p.exchange.sent = now
 	p.adoptLocked(now)
 	return s, true
@@ -144,7 +144,7 @@ func (p *Pool) hear(now int64, s mlrefill.Statement, restored bool) {
 	}
 	p.exchange.received[s.Node] = now
 	p.adoptLocked(now)
-	p.bucket.Refund(now, &p.limit, nil, int64(min(tokens, uint64(unlimitedDebt))))
+	p.part.Refund(now, int64(min(tokens, uint64(unlimitedDebt))))
 }
 
 func (p *Pool) appendStatementLocked(s mlrefill.Statement, writes []Write) []Write {

@@ -49,7 +49,6 @@ const (
 type tuner struct {
 	on      bool
 	chosen  int
-	applied int
 	since   int64
 	changes uint64
 	regret  [len(arms)]float64
@@ -84,15 +83,6 @@ func (t *tuner) arm() Arm {
 
 func (t *tuner) reserveFactor() float64 { return t.arm().Headroom }
 func (t *tuner) queueFactor() float64   { return t.arm().Depth }
-
-// changed reports, once, that other settings are in effect.
-func (t *tuner) changed() bool {
-	if t == nil || t.applied == t.chosen {
-		return false
-	}
-	t.applied = t.chosen
-	return t.on
-}
 
 // limitGrowth limits the growth of the rate by the Slew of the chosen arm.
 func (t *tuner) limitGrowth(part, before float64) float64 {
@@ -130,7 +120,7 @@ func (s *shadow) buildLimit(now int64, a Arm, p *Pool) {
 		next = min(next, s.rate*a.Slew)
 	}
 	s.rate = next
-	l := mlrefill.NewLender(s.rate, p.spec.QueueDelay()*p.queueFactor*a.Depth, 1, p.occupancy)
+	l := mlrefill.NewLender(s.rate, p.spec.QueueDelay()*p.part.queueFactor()*a.Depth, 1, p.occupancy)
 	s.limit = ratelimit.Limit{Capacity: int64(l.Depth * ratelimit.Token), Floor: unlimitedDebt, Durability: ratelimit.Async}.WithRate(s.rate)
 	for t := range s.floor {
 		s.floor[t] = int64(l.Floor(mlrefill.Tier(t)) * a.Headroom * ratelimit.Token)

@@ -32,6 +32,9 @@ type PoolView struct {
 	Last   Rates
 	Totals Totals
 
+	Linked    bool // see Part
+	Transfers TransferTotals
+
 	FedAt   int64 // time of the last report, 0 = never
 	Delay   float64
 	Latency float64
@@ -70,11 +73,11 @@ func (p *Pool) View(now int64) PoolView {
 	v := PoolView{
 		Spec: p.spec, Estimate: p.capacity.Rate(), Agreed: p.agreedCapacityLocked(now), Cuts: p.capacity.Cuts(), Undone: p.capacity.Undone(),
 		Share: float64(p.ledger.Held()) / mlrefill.Whole, Part: p.rate,
-		Level: float64(max(p.bucket.Level(now, &p.limit, nil), 0)) / ratelimit.Token,
-		Depth: float64(p.limit.Capacity) / ratelimit.Token, Settled: p.ledger.Settled(), Ledger: p.ledger.Version(), Scale: p.scale(),
+		Level: float64(max(p.part.level(now), 0)) / ratelimit.Token,
+		Depth: float64(p.part.limit.Capacity) / ratelimit.Token, Settled: p.ledger.Settled(), Ledger: p.ledger.Version(), Scale: p.scale(),
 		Forecast: p.demand.Forecast(), WindowBound: p.demand.WindowBound(), Network: p.demand.NetWeight(), Trust: *p.demand.Trust(), Plan: p.lastPlan,
 		Totals: p.totals, FedAt: p.feedback.lastReport, Delay: p.feedback.delay, Latency: p.feedback.latency, Errors: p.feedback.errors,
-		Reports: p.feedback.reports, Refused: p.feedback.refused,
+		Reports: p.feedback.reports, Refused: p.feedback.refused, Linked: p.part.linked, Transfers: p.part.totals,
 	}
 	if s := p.lastWindow.seconds; s > 0 {
 		v.Last = Rates{p.lastWindow.offered / s, p.lastWindow.admitted / s, p.lastWindow.borrowed / s}

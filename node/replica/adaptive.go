@@ -54,13 +54,13 @@ func (lim *limiter) decideAdaptive(c *cell, now Instant, q *Request, d *ratelimi
 		return
 	}
 	draw.Fits = c.bucket.Level(now.Mono, c.limit(), view) >= q.Tokens
-	ok, room, wait := a.Take(now.Mono, draw, view)
-	if ok {
+	r := a.Take(now.Mono, draw, view)
+	if r.OK {
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
 	} else {
 		*d = c.bucket.Describe(now.Mono, c.policy, view, q.Tokens, false)
 	}
-	narrow(d, room, wait)
+	narrow(d, r.Room, r.Wait)
 }
 
 // narrow limits the decision of a bucket to what its pool allows.
@@ -85,16 +85,16 @@ func drawPools(debits []debit, now Instant, retry bool, view *ratelimit.View) (d
 		if d.c == nil || d.c.side() == nil {
 			continue
 		}
-		ok, _, wait := d.c.side().Take(now.Mono, refill.Draw{Tokens: d.amount, Fits: true, Retry: retry}, view)
-		if ok {
+		r := d.c.side().Take(now.Mono, refill.Draw{Tokens: d.amount, Fits: true, Retry: retry}, view)
+		if r.OK {
 			continue
 		}
 		for j := range debits[:i] {
 			if c := debits[j].c; c != nil && c.side() != nil {
-				c.side().GiveBack(now.Mono, debits[j].amount, view)
+				c.side().GiveBack(now.Mono, debits[j].amount, nil, view)
 			}
 		}
-		d.verdict, d.wait = denied, max(ceilMillis(wait), time.Millisecond)
+		d.verdict, d.wait = denied, max(ceilMillis(r.Wait), time.Millisecond)
 		return d
 	}
 	return nil

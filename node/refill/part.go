@@ -1,0 +1,172 @@
+package refill
+
+import (
+	"time"
+
+	"github.com/openclaw/clawd/mlrefill"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// tiers is the number of values of mlrefill.Tier.
+const tiers = mlrefill.Borrowed + 1
+
+// Size determines the bucket of a Part.
+type Size struct {
+	// Rate is this node's part of Capacity, both in tokens a second.
+	Rate, Capacity float64
+	// Delay is the allowed queue delay, in seconds.
+	Delay float64
+	// QueueFactor multiplies Delay while some member transfers no tokens; see mlrefill.QueueFactor.
+	QueueFactor float64
+	// Headroom multiplies the reserve for guarantees.
+	Headroom  float64
+	Occupancy mlrefill.Occupancy
+}
+
+// Part is one node's bucket of a pool. What the bucket lacks is the node's queue: the tokens that
+// it accounts for in the queue of the downstream. Nodes and replays use the same Part. It is not
+// safe for concurrent use.
+//
+// A part is linked while all other members answer its transfers. It then uses only its share of
+// the bucket that a single node would have, and gets the rest from the others. Otherwise it has a
+// deeper bucket, because it must absorb its bursts alone.
+type Part struct {
+	size   Size
+	share  float64 // of the pool, 0 to 1
+	linked bool
+
+	// bucket includes the tokens that may arrive with a transfer, so that refill cannot take their room.
+	bucket   ratelimit.Bucket
+	limit    ratelimit.Limit
+	reserved int64
+
+	// Lowest levels by tier, µtok: of the whole bucket, and of the share of a single node's bucket.
+	ownFloor, sharedFloor [tiers]int64
+	poolDepth             int64 // of a single node's bucket, µtok
+
+	transfers
+}
+
+// NewPart returns a full bucket. The part calls start for each new transfer, which the caller
+// then drives with [Part.Step]; start must not call the part.
+func NewPart(now int64, s Size, start func(*Transfer)) *Part {
+	p := &Part{size: s, transfers: transfers{start: start}}
+	p.build()
+	p.bucket = ratelimit.NewBucket(now, &p.limit, nil)
+	return p
+}
+
+// Resize applies another size. A larger one adds no tokens.
+func (p *Part) Resize(now int64, s Size) {
+	linked := s.Rate > 0 && p.allAnswer()
+	if s == p.size && linked == p.linked {
+		return
+	}
+	old := p.limit
+	p.size, p.linked = s, linked
+	p.build()
+	p.bucket.Relimit(now, &old, &p.limit, nil)
+}
+
+func (p *Part) build() {
+	s := &p.size
+	p.share = 0
+	if s.Rate > 0 {
+		p.share = min(s.Rate/s.Capacity, 1)
+	}
+	own := mlrefill.NewLender(s.Rate, s.Delay*p.queueFactor(), 1, s.Occupancy)
+	pool := mlrefill.NewLender(s.Capacity, s.Delay, 1, s.Occupancy)
+	p.limit = ratelimit.Limit{Capacity: micro(own.Depth), Floor: unlimitedDebt, Durability: ratelimit.Async}.WithRate(s.Rate)
+	p.poolDepth = micro(pool.Depth)
+	for t := range tiers {
+		p.ownFloor[t] = micro(own.Floor(t) * s.Headroom)
+		p.sharedFloor[t] = max(p.limit.Capacity-micro(p.share*(pool.Depth-pool.Floor(t)*s.Headroom)), 0)
+	}
+}
+
+func micro(tokens float64) int64 { return int64(tokens * ratelimit.Token) }
+
+func scaled(n int64, factor float64) int64 { return int64(float64(n) * factor) }
+
+func (p *Part) queueFactor() float64 {
+	if p.linked {
+		return 1
+	}
+	return p.size.QueueFactor
+}
+
+func (p *Part) floor(t mlrefill.Tier) int64 {
+	if p.linked {
+		return p.sharedFloor[t]
+	}
+	return p.ownFloor[t]
+}
+
+// level returns the tokens of this node in µtok; negative in debt.
+func (p *Part) level(now int64) int64 { return p.bucket.Level(now, &p.limit, nil) - p.reserved }
+
+// room returns the µtok that this node has for a tier.
+func (p *Part) room(now int64, t mlrefill.Tier) int64 { return max(p.level(now)-p.floor(t), 0) }
+
+// queue returns the room in the bucket that no transfer has reserved.
+func (p *Part) queue(now int64) int64 { return p.limit.Capacity - p.bucket.Level(now, &p.limit, nil) }
+
+// required returns the level at which a tier gets n µtok without waiting for other nodes. A request
+// that is larger than the bucket passes when the queue is empty.
+func (p *Part) required(n int64, t mlrefill.Tier) int64 {
+	level := p.floor(t) + n
+	if p.linked {
+		// Transfers keep all buckets equally full, so the pool has n if this node has its share of n.
+		// The factor allows for a request that another node has just admitted.
+		level = min(level, max(p.ownFloor[t]+n, p.sharedFloor[t]+scaled(n, 2*p.share)))
+	}
+	return min(level, p.limit.Capacity)
+}
+
+// Take takes n µtok for a tier if this node has them. It starts a transfer if the bucket runs low.
+func (p *Part) Take(now, n int64, t mlrefill.Tier) bool {
+	if p.level(now) < p.required(n, t) {
+		return false
+	}
+	p.Charge(now, n)
+	p.askAhead(now)
+	return true
+}
+
+// expectedWait estimates the time until a tier gets n µtok, if no other request takes them.
+func (p *Part) expectedWait(now, n int64, t mlrefill.Tier) time.Duration {
+	until := func(level int64) time.Duration {
+		return p.bucket.RetryAfter(now, &p.limit, nil, min(level+p.reserved, p.limit.Capacity))
+	}
+	wait := until(p.required(n, t))
+	if p.linked {
+		wait = min(wait, max(until(p.sharedFloor[t]+scaled(n, p.share)), time.Duration(p.pauses[t].until-now)))
+	}
+	return wait
+}
+
+// Charge takes n µtok, into debt if necessary.
+func (p *Part) Charge(now, n int64) { p.bucket.Charge(now, &p.limit, nil, n) }
+
+// Refund adds n µtok. What does not fit is lost.
+func (p *Part) Refund(now, n int64) { p.bucket.Refund(now, &p.limit, nil, n) }
+
+// Divisible returns the tokens of which a grant of the share takes a proportional part along. A linked
+// part keeps the one token that each bucket has whatever its share; else that would count as a queue.
+func (p *Part) Divisible(now int64) int64 {
+	if p.linked {
+		return p.level(now) - ratelimit.Token
+	}
+	return p.level(now)
+}
+
+// Drain empties the bucket and leaves a debt of n µtok.
+func (p *Part) Drain(now, n int64) { p.Charge(now, p.level(now)-p.floor(mlrefill.Guaranteed)+n) }
+
+// Delay returns the longest queue delay that the part causes, in seconds.
+func (p *Part) Delay() float64 {
+	if p.linked {
+		return float64(p.poolDepth) / ratelimit.Token / p.size.Capacity
+	}
+	return float64(p.limit.Capacity) / ratelimit.Token / p.size.Rate
+}
