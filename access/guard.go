@@ -15,6 +15,7 @@ const DefaultTenant = "default"
 // Caller is the authenticated sender of a request. All requests of a key share one, which is immutable.
 type Caller struct {
 	Key    string // id; "" without a key
+	Name   string // that the key was given; "" without one, and for a key from a file
 	Role   Role
 	Tenant *Tenant
 	// Owner is set for a caller without a key that has proved to be the user that runs the node. Only this user may create
@@ -283,14 +284,16 @@ func (g *Guard) refresh(id string) {
 
 func (g *Guard) admit(id string) {
 	f, ok := g.static[id]
+	name := ""
 	if !ok {
 		f = g.factsOf(id)
+		name = f.record.Name
 	}
 	delete(g.entries, id)
 	if hash, err := f.record.hash(); f.known && !f.revoked && err == nil {
 		r := &f.record
 		g.entries[id] = &entry{
-			caller: Caller{Key: id, Role: r.Role, Tenant: g.tenant(r.Tenant), rights: r.Role.rights()},
+			caller: Caller{Key: id, Name: name, Role: r.Role, Tenant: g.tenant(r.Tenant), rights: r.Role.rights()},
 			hash:   hash, until: f.until(),
 		}
 	}

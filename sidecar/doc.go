@@ -9,6 +9,7 @@
 //
 // A denial is a response with status 429 in the format of the provider. The model is not called.
 //
-// The proxy connects only to its configured upstreams and to clawd. It does not log or change the
-// provider's API key. A Handler is safe for concurrent use. Close waits for open settlements.
+// The proxy connects only to its configured upstreams. It does not log the provider's API key, and
+// does not forward a key of clawd. A Limiter keeps the holds: package node has one for the proxy
+// inside a node, and package standalone one that calls the API.
 package sidecar

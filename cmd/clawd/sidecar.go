@@ -2,35 +2,24 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
-	"net"
-	"net/http"
-	"net/url"
+	"os"
 	"os/signal"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/node"
 	"github.com/openclaw/clawd/sidecar"
-)
-
-const (
-	sidecarAddr = "127.0.0.1:8088"
-	// sidecarDrain is how long open streams may continue after a signal.
-	sidecarDrain = 30 * time.Second
+	"github.com/openclaw/clawd/sidecar/standalone"
 )
 
 func (c *cli) sidecarCommand() *cobra.Command {
-	var listen, mode string
-	var o sidecar.Options
-	models := []string{"openai=https://api.openai.com", "anthropic=https://api.anthropic.com"}
-	var services []string
+	var o standalone.Options
+	var drain time.Duration
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "sidecar",
 		Short: "Limit the model calls of programs through a proxy",
@@ -45,90 +34,77 @@ charges the usage that the model reports. A denied call gets status 429, and the
 model is not called.
 
 The base URL can name the agent: http://127.0.0.1:8088/agent/NAME/openai/v1.
-Otherwise, the header X-Clawd-Agent names it, or --agent. Everybody who reaches
-the sidecar can choose the agent: let it listen on loopback.`,
+Otherwise, the header X-Clawd-Agent names it, or --agent. All calls count for
+the tenant of OPENCLAW_API_KEY. For callers with API keys of their own, run the
+sidecar inside a node: clawd serve --sidecar-addr.`,
 		Example: `  clawd sidecar --agent support-bot
   clawd sidecar --model local=http://127.0.0.1:11434 --service search=http://127.0.0.1:9200`,
 		Args: cobra.NoArgs,
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
-			var err error
-			if o.Models, err = parseUpstreams("--model", models); err != nil {
+			o.Client, o.Logger = cl, slog.New(slog.NewJSONHandler(c.stderr, nil))
+			if err := o.Validate(); err != nil {
 				return usageError{err}
 			}
-			if o.Services, err = parseUpstreams("--service", services); err != nil {
-				return usageError{err}
+			if drain <= 0 || o.HoldTimeout <= 0 {
+				return usagef("--drain-timeout and --hold-timeout must be above 0")
 			}
-			o.Client, o.OnUnavailable = cl, sidecar.Mode(mode)
-			o.Logger = slog.New(slog.NewJSONHandler(c.stderr, nil))
-			return c.runSidecar(ctx, listen, o)
+			return runSidecar(ctx, o, drain)
 		}),
 	})
 	f := cmd.Flags()
-	f.StringVar(&listen, "listen", sidecarAddr, "address for the programs")
-	f.StringArrayVar(&models, "model", models, "NAME=URL of a provider with the interface of OpenAI or Anthropic; repeatable, replaces the defaults")
-	f.StringArrayVar(&services, "service", nil, "NAME=URL of another HTTP service, whose requests cost one token each or X-Clawd-Tokens; repeatable")
-	f.StringVar(&o.Agent, "agent", "default", "agent of requests that name none")
-	f.Int64Var(&o.DefaultOutput, "default-output", 512, "output tokens to hold for a call without a maximum")
-	f.StringVar(&mode, "on-unavailable", string(sidecar.Local), "while no node can be reached: local (half of the last known limit), deny or allow")
+	registerSidecarSettings(f, "", &o.Settings)
+	f.StringVar(&o.Addr, "listen", "127.0.0.1:8088", "listen address for the programs")
+	f.StringVar(&o.AdminAddr, "admin-addr", "", "listen address for /metrics and /livez, without TLS (default: none)")
+	f.StringVar(&o.TLS.Cert, "tls-cert-file", "", "PEM certificate chain of --listen; reloaded when it changes and on SIGHUP")
+	f.StringVar(&o.TLS.Key, "tls-key-file", "", "PEM private key of tls-cert-file")
+	f.StringVar(&o.TLS.ClientCA, "tls-client-ca-file", "", "PEM certificate authorities; programs must present a certificate from one of them")
+	f.BoolVar(&o.Insecure, "insecure", false, "listen beyond loopback although callers are not authenticated")
+	f.StringSliceVar(&o.AllowedHosts, "allowed-hosts", nil, "additional host names that programs may use, such as models.example.com")
+	f.StringVar((*string)(&o.OnUnavailable), "on-unavailable", string(standalone.Local), "while no node can be reached: local (half of the last known limit), deny or allow")
+	f.DurationVar(&o.HoldTimeout, "hold-timeout", standalone.DefaultHoldTimeout, "time that a call waits for a node before --on-unavailable decides")
+	f.DurationVar(&drain, "drain-timeout", time.Minute, "time limit for a graceful stop, of which open calls get half; a second signal stops at once")
 	return cmd
 }
 
-// parseUpstreams reads values such as openai=https://api.openai.com.
-func parseUpstreams(flag string, values []string) (map[string]*url.URL, error) {
-	upstreams := make(map[string]*url.URL)
-	for _, value := range values {
-		name, text, ok := strings.Cut(value, "=")
-		target, err := url.Parse(text)
-		if !ok || err != nil || target.Host == "" {
-			return nil, fmt.Errorf("%s %q: use NAME=URL, such as openai=https://api.openai.com", flag, value)
-		}
-		if upstreams[name] != nil {
-			return nil, fmt.Errorf("%s %s is set twice", flag, name)
-		}
-		upstreams[name] = target
-	}
-	return upstreams, nil
+// registerSidecarGateway declares the flags of the sidecar inside a node.
+func registerSidecarGateway(f *pflag.FlagSet, g *node.SidecarGateway) {
+	f.StringVar(&g.Addr, "sidecar-addr", "", "listen address of the sidecar, a proxy that limits calls of language models (default: none)")
+	registerSidecarSettings(f, "sidecar-", &g.Settings)
 }
 
-// runSidecar serves until a signal. Then open streams may end, and their usage is reported.
-func (c *cli) runSidecar(ctx context.Context, listen string, o sidecar.Options) error {
+// registerSidecarSettings declares the flags that both kinds of sidecar have.
+func registerSidecarSettings(f *pflag.FlagSet, prefix string, s *sidecar.Settings) {
+	providers := []string{"openai=https://api.openai.com", "anthropic=https://api.anthropic.com"}
+	f.StringSliceVar(&s.Models, prefix+"model", providers, "NAME=URL of a provider with the interface of OpenAI or Anthropic; can be repeated, replaces the defaults")
+	f.StringSliceVar(&s.Services, prefix+"service", nil, "NAME=URL of another HTTP service, whose requests cost one token each or X-Clawd-Tokens; can be repeated")
+	f.StringVar(&s.Agent, prefix+"agent", sidecar.DefaultAgent, "agent of calls that name none")
+	f.BoolVar(&s.FixedAgent, prefix+"fixed-agent", false, "reject calls that choose another agent by path or header")
+	f.IntVar(&s.DefaultOutput, prefix+"default-output", sidecar.DefaultOutput, "output tokens to hold for a call without a maximum")
+}
+
+// runSidecar serves until a signal. Then open calls may end, and their usage is reported.
+func runSidecar(ctx context.Context, o standalone.Options, drain time.Duration) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	h, err := sidecar.New(o)
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
+	s, err := standalone.Open(ctx, o)
 	if err != nil {
-		return usageError{err}
+		return err
 	}
-	var lc net.ListenConfig
-	l, err := lc.Listen(ctx, "tcp", listen)
-	if err != nil {
-		return fmt.Errorf("--listen: %w", err)
-	}
-	names := make([]string, 0, len(o.Models)+len(o.Services))
-	for name := range o.Models {
-		names = append(names, name)
-	}
-	for name := range o.Services {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	o.Logger.Info("the sidecar is ready", "addr", l.Addr().String(), "upstreams", names, "clawd", o.Client.BaseURL())
-
-	server := &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10}
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(l) }()
-	select {
-	case err := <-served:
-		return errors.Join(err, h.Close(context.WithoutCancel(ctx)))
-	case <-ctx.Done():
+	o.Logger.Info("the sidecar is ready", "addr", s.Addr(), "admin_addr", s.AdminAddr(), "models", o.Models, "services", o.Services, "clawd", o.Client.BaseURL())
+	for ctx.Err() == nil {
+		select {
+		case <-hangups:
+			s.Reload()
+		case <-s.Done():
+			stop()
+		case <-ctx.Done():
+		}
 	}
 	stop() // a second signal ends the process
-	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), sidecarDrain)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drain)
 	defer cancel()
-	if err := server.Shutdown(drain); err != nil {
-		o.Logger.Warn("open streams are cut off", "error", err)
-		_ = server.Close() // their usage so far is settled
-	}
-	settle, cancel := context.WithTimeout(context.WithoutCancel(ctx), sidecarDrain)
-	defer cancel()
-	return h.Close(settle)
+	return s.Close(ctx)
 }

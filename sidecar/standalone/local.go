@@ -1,4 +1,4 @@
-package sidecar
+package standalone
 
 import (
 	"math"
@@ -31,7 +31,12 @@ func newLocalBuckets(now time.Time) *localBuckets {
 func (l *localBuckets) since(now time.Time) int64 { return now.Sub(l.epoch).Nanoseconds() }
 
 // observe remembers what a node reported. The refill follows from the time until the bucket is full.
-func (l *localBuckets) observe(agent string, d *wire.Decision, now time.Time) {
+func (l *localBuckets) observe(agent string, decision *wire.Decision, now time.Time) {
+	d, ok := inTokens(*decision)
+	if !ok {
+		delete(l.agents, agent)
+		return
+	}
 	b := l.agents[agent]
 	if b == nil {
 		if len(l.agents) >= maxAgents {
@@ -50,6 +55,23 @@ func (l *localBuckets) observe(agent string, d *wire.Decision, now time.Time) {
 	b.limit = ratelimit.Limit{Capacity: d.Limit * half, Floor: math.MaxInt64 / 4}.WithRate(b.rate)
 	b.Bucket = ratelimit.NewBucket(l.since(now), &b.limit, nil)
 	b.Charge(l.since(now), &b.limit, nil, (d.Limit-d.Remaining)*half)
+}
+
+// inTokens returns the decision of the limit with the fewest tokens left: that of a node may be about
+// requests or money. It returns false if no limit counts tokens, or if the agent is denied for another
+// cause, which an outage must not lift.
+func inTokens(d wire.Decision) (_ wire.Decision, found bool) {
+	one := ratelimit.WholeQuantity(1)
+	for _, s := range d.Limits {
+		switch left := int64(s.Remaining / one); {
+		case s.Shadow:
+		case s.Unit != ratelimit.Tokens && !d.Allowed && !s.WouldAllow:
+			return d, false
+		case s.Unit == ratelimit.Tokens && (!found || left < d.Remaining):
+			d.Limit, d.Remaining, d.ResetMS, found = int64(s.Limit/one), left, s.ResetMS, true
+		}
+	}
+	return d, d.Reason == "" && (found || len(d.Limits) == 0)
 }
 
 // take takes tokens, or returns how long they are missing; 0 = for good. An unknown agent has none.

@@ -1,0 +1,93 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"net"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/openclaw/clawd/node/hold"
+	"github.com/openclaw/clawd/node/listener"
+	"github.com/openclaw/clawd/node/report"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/rating"
+	"github.com/openclaw/clawd/sidecar"
+)
+
+// SidecarGateway configures the proxy for calls of language models inside a node.
+type SidecarGateway struct {
+	// Addr is where programs call it. Default: it does not listen.
+	Addr string
+	sidecar.Settings
+}
+
+func (s *SidecarGateway) validate(c *complaints) {
+	if s.Addr == "" {
+		return
+	}
+	if err := s.Validate(); err != nil {
+		c.add("sidecar: %v", err)
+	}
+}
+
+func (s *SidecarGateway) serve(n *Node, l net.Listener) (stop func(context.Context) error, err error) {
+	o := n.gatewayOptions()
+	o.MaxHeldBytes = n.options.MaxHeldBytes
+	server, err := sidecar.Serve(l, sidecar.Options{
+		Settings: s.Settings, API: o, Limiter: &sidecarLimiter{n: n, lost: sidecar.LostSettlements(n.registry)},
+		Listener: listener.Options{
+			Patience: n.options.Patience, MaxRequests: n.options.MaxConnections, Encrypted: n.certs != nil, Log: n.log, OnFailure: n.group.Fail,
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return server.Stop, nil
+}
+
+// sidecarLimiter implements sidecar.Limiter with calls in this process.
+type sidecarLimiter struct {
+	n     *Node
+	lost  prometheus.Counter
+	lines report.SharedLogLimiter
+}
+
+func (l *sidecarLimiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
+	q := hold.Request{TTL: sidecar.HoldTTL}
+	q.Tenant, q.Agent = h.Tenant, h.Agent
+	q.Tokens, q.Money, q.Calls = h.Tokens*ratelimit.Token, int64(h.Money), ratelimit.Token
+	d, err := l.n.public().OpenHold(ctx, &q, nil)
+	if err != nil {
+		return nil, err
+	}
+	if !d.Allowed {
+		return sidecar.DenialOf(h.Agent, d.Reason, d.RetryAfter), nil
+	}
+	h.ID = d.ID
+	return nil, nil
+}
+
+func (l *sidecarLimiter) Settle(h sidecar.Hold, used sidecar.Used) {
+	if err := l.settle(h, used); err != nil {
+		l.lost.Inc()
+		l.lines.Log(l.n.log, slog.LevelError, l.n.options.Now(), "the sidecar cannot record the usage of a call", "agent", h.Agent, "error", err)
+	}
+}
+
+func (l *sidecarLimiter) settle(h sidecar.Hold, used sidecar.Used) error {
+	id, err := hold.ParseID(h.ID)
+	if err != nil {
+		return err
+	}
+	s := hold.Settlement{Tenant: h.Tenant, ID: id, Used: used.Tokens() * ratelimit.Token, Final: true}
+	if used.Model != "" {
+		s.Usage = &rating.Event{Model: used.Model, Usage: used.Usage}
+	}
+	if err = l.n.service.EndOwnHold(h.Agent, &s); err != nil && s.Usage != nil {
+		// Usage that cannot be billed must not keep the hold open.
+		s.Usage = nil
+		err = report.JoinCauses(err, l.n.service.EndOwnHold(h.Agent, &s))
+	}
+	return err
+}

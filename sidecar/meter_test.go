@@ -1,0 +1,92 @@
+package sidecar
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/rating"
+)
+
+// pass reads a body in pieces of a size.
+func pass(body io.ReadCloser, piece int) string {
+	defer body.Close()
+	var out strings.Builder
+	for p := make([]byte, piece); ; {
+		n, err := body.Read(p)
+		if out.WriteString(string(p[:n])); err != nil {
+			return out.String()
+		}
+	}
+}
+
+// passStream returns what the program gets of a stream, and what it costs.
+func passStream(t *testing.T, text string, hide bool, piece int) (string, Used) {
+	t.Helper()
+	const room = 1 << 20
+	memory := api.NewBodyMemory(room)
+	var m meter
+	out := pass(&eventStream{ReadCloser: io.NopCloser(strings.NewReader(text)), meter: &m, hide: hide, kept: buffer{memory: memory}}, piece)
+	if memory.Take(nil, room) != nil {
+		t.Error("the stream has not returned its memory")
+	}
+	return out, m.total()
+}
+
+func passDocument(text string, piece int) (string, Used) {
+	var m meter
+	out := pass(&document{ReadCloser: io.NopCloser(strings.NewReader(text)), meter: &m}, piece)
+	return out, m.total()
+}
+
+func TestClassesOfUsage(t *testing.T) {
+	for text, want := range map[string]rating.Usage{
+		`{"service_tier":"priority","usage":{"prompt_tokens":100,"completion_tokens":20,"prompt_tokens_details":{"cached_tokens":5,"cache_write_tokens":7,"audio_tokens":9},"completion_tokens_details":{"reasoning_tokens":3,"audio_tokens":4}}}`: {
+			InputTokens: 100, CachedInputTokens: 5, OutputTokens: 20, ReasoningTokens: 3,
+			Classes: rating.Classes{CacheWriteTokens: 7, AudioInputTokens: 9, AudioOutputTokens: 4, ServiceTier: "priority"},
+		},
+		`{"message":{"usage":{"input_tokens":10,"cache_creation_input_tokens":400,"cache_read_input_tokens":90,"output_tokens":1,"service_tier":"standard"}}}`: {
+			InputTokens: 500, CachedInputTokens: 90, OutputTokens: 1, Classes: rating.Classes{CacheWriteTokens: 400},
+		},
+		`{"response":{"service_tier":"flex","usage":{"input_tokens":5.0,"input_tokens_details":null}}}`: {InputTokens: 5, Classes: rating.Classes{ServiceTier: "flex"}},
+		`{"service_tier":"No Tier","usage":{"prompt_tokens":10,"prompt_tokens_details":{"cached_tokens":8,"audio_tokens":8}}}`: {
+			InputTokens: 10, CachedInputTokens: 8, Classes: rating.Classes{AudioInputTokens: 2},
+		},
+	} {
+		want.Requests = 1
+		_, whole := passDocument(text, 7)
+		_, streamed := passStream(t, "data: "+text+"\n\ndata: {\"usage\":{\"output_tokens\":0}}\n\n", false, 7)
+		if whole.Usage != want || streamed.Usage != want {
+			t.Errorf("%s: got %+v and %+v, want %+v", text, whole.Usage, streamed.Usage, want)
+		}
+	}
+}
+
+func TestLargeEventsPassUnchanged(t *testing.T) {
+	const usage = "data: {\"choices\":[],\"usage\":{\"prompt_tokens\":3}}\n\n"
+	for size, tokens := range map[int]int64{maxHidden - 100: 1002, maxHidden: 1027, 400_000: 100_003, 2 << 20: 3} { // the last finds no room
+		event := `data: {"delta":"` + strings.Repeat("a", size) + "\"}\n\n"
+		out, used := passStream(t, usage+event+"data: [DONE]\n\n", true, 1000)
+		if out != event+"data: [DONE]\n\n" || used.Tokens() != tokens {
+			t.Errorf("an event of %d bytes: %d bytes passed and cost %d, want %d", size, len(out), used.Tokens(), tokens)
+		}
+	}
+}
+
+func TestALargeAnswerIsNotKept(t *testing.T) {
+	text := `{"data":[` + strings.Repeat(`{"usage":"}\"","e":[0.1]},`, 50_000) + `1],"model":"m","usage":{"prompt_tokens":8}}`
+	d := &document{ReadCloser: io.NopCloser(strings.NewReader(text)), meter: new(meter)}
+	pass(d, copyBytes)
+	if used := d.meter.total(); used.Tokens() != 8 || used.Model != "m" || cap(d.kept) > 2*maxMember {
+		t.Errorf("got %+v with a buffer of %d bytes", used, cap(d.kept))
+	}
+}
+
+func TestAPromptOfUnknownLengthIsBounded(t *testing.T) {
+	b := buffer{memory: api.NewBodyMemory(0)}
+	if err := b.fill(strings.NewReader(strings.Repeat(" ", maxBuffer+1)), -1); !errors.Is(err, api.ErrTooLarge) {
+		t.Errorf("got %v", err)
+	}
+}

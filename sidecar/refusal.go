@@ -1,0 +1,66 @@
+package sidecar
+
+import (
+	"encoding/json"
+	"errors"
+	"math"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/openclaw/clawd/api"
+)
+
+// deny answers a call that a limit denies. The clients of OpenAI and Anthropic retry a 429, and may sleep
+// for hours, unless the header says otherwise.
+func (s *Server) deny(w http.ResponseWriter, d *Denial) {
+	s.gateway.Count(api.GatewayDenied, 1)
+	w.Header().Set("X-Should-Retry", "false")
+	refuse(w, http.StatusTooManyRequests, d.Message, d.Wait)
+}
+
+// reject answers with the status that the API has for an error.
+func (s *Server) reject(w http.ResponseWriter, r *http.Request, err error) {
+	message, result := s.gateway.Explain(r.Context(), err)
+	s.gateway.Count(result, 1)
+	var wait time.Duration
+	if quota, ok := errors.AsType[*api.QuotaError](err); ok {
+		wait = quota.Wait
+	}
+	if errors.Is(err, api.ErrUnauthorized) {
+		w.Header().Set("WWW-Authenticate", `Bearer realm="clawd"`)
+		message += "; to send the provider's key as well, join both with a colon (ock_…:sk-…), or put clawd's into " + keyHeader
+	}
+	refuse(w, api.HTTPStatus(err), "clawd: "+message, wait)
+}
+
+// refuse answers in the format of both OpenAI and Anthropic.
+func refuse(w http.ResponseWriter, status int, message string, wait time.Duration) {
+	header := w.Header()
+	header.Set("Content-Type", "application/json")
+	if wait > 0 {
+		header.Set("Retry-After", strconv.FormatInt(int64(math.Ceil(wait.Seconds())), 10))
+		header.Set("Retry-After-Ms", strconv.FormatInt((wait-1).Milliseconds()+1, 10))
+	}
+	w.WriteHeader(status)
+	type detail struct {
+		Type    string `json:"type"`
+		Message string `json:"message"`
+		Code    string `json:"code,omitempty"`
+	}
+	d := detail{Type: "invalid_request_error", Message: message}
+	switch {
+	case status == http.StatusUnauthorized:
+		d.Type = "authentication_error"
+	case status == http.StatusForbidden:
+		d.Type = "permission_error"
+	case status == http.StatusTooManyRequests:
+		d.Type, d.Code = "rate_limit_error", "rate_limit_exceeded"
+	case status >= http.StatusInternalServerError:
+		d.Type = "api_error"
+	}
+	_ = json.NewEncoder(w).Encode(struct { // the program may have disconnected
+		Type  string `json:"type"`
+		Error detail `json:"error"`
+	}{"error", d})
+}

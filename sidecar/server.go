@@ -1,0 +1,101 @@
+package sidecar
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"sync"
+	"time"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/node/listener"
+	"github.com/openclaw/clawd/node/report"
+)
+
+// Options configure a Server.
+type Options struct {
+	Settings
+	// Limiter holds and settles tokens. Required.
+	Limiter Limiter
+	// API admits and counts requests. Gate, Logger and Registerer are required; Now and MaxHeldBytes apply, too.
+	API api.Options
+	// Listener has the time limits and bounds of connections.
+	Listener listener.Options
+}
+
+// Server is the proxy on one listener.
+type Server struct {
+	opts      Options
+	upstreams map[string]*upstream
+	gateway   *api.Gateway
+	memory    *api.BodyMemory
+	transport *http.Transport
+	proxy     *httputil.ReverseProxy
+	http      *listener.Server
+	lines     report.SharedLogLimiter
+
+	// calls is locked for reading by each call, and for good by Stop. net/http does not wait for the
+	// handlers of connections that it has closed, and they still have to settle.
+	calls   sync.RWMutex
+	tunnels tunnels
+}
+
+// idleConnections is how many connections to one upstream stay open between calls.
+const idleConnections = 256
+
+// Serve answers requests on l until Stop.
+func Serve(l net.Listener, o Options) (*Server, error) {
+	upstreams, err := o.parse()
+	if err != nil {
+		return nil, err
+	}
+	gateway, err := api.NewGateway("sidecar", o.API)
+	if err != nil {
+		return nil, err
+	}
+	registerMetrics(o.API.Registerer, upstreams)
+	o.Agent, o.DefaultOutput = cmp.Or(o.Agent, DefaultAgent), cmp.Or(o.DefaultOutput, DefaultOutput)
+	o.Listener.Patience = o.Listener.Patience.WithDefaults()
+	s := &Server{opts: o, upstreams: upstreams, gateway: gateway, memory: api.NewBodyMemory(o.API.MaxHeldBytes)}
+	s.transport = http.DefaultTransport.(*http.Transport).Clone()
+	s.transport.MaxIdleConns, s.transport.MaxIdleConnsPerHost = 0, idleConnections
+	// ReverseProxy flushes each part of an event stream, and of any answer without a length.
+	s.proxy = &httputil.ReverseProxy{
+		Rewrite: rewrite, Transport: s.transport, ModifyResponse: answered, ErrorHandler: s.unanswered,
+		BufferPool: new(copyBuffers), ErrorLog: slog.NewLogLogger(o.API.Logger.Handler(), slog.LevelDebug),
+	}
+	s.http = listener.Serve(l, http.HandlerFunc(s.serve), o.Listener)
+	return s, nil
+}
+
+// Stop closes the listener, and returns when the Limiter has the settlements of all calls. Open calls may
+// go on for half of the time until the deadline of ctx: the other half is for storing their usage. Then
+// they are cut off, and cost what was generated. Call it once.
+func (s *Server) Stop(ctx context.Context) error {
+	drain := ctx
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		drain, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
+	err := s.http.Stop(drain)
+	if errors.Is(err, context.DeadlineExceeded) {
+		s.opts.API.Logger.Warn("the sidecar has cut off open calls: raise drain-timeout to let them end")
+		err = nil
+	}
+	s.tunnels.close()
+	defer s.transport.CloseIdleConnections()
+	settled := make(chan struct{})
+	go func() { s.calls.Lock(); close(settled) }()
+	select {
+	case <-settled:
+		return err
+	case <-ctx.Done():
+		return errors.Join(err, fmt.Errorf("calls are not settled: %w", ctx.Err()))
+	}
+}

@@ -1,0 +1,146 @@
+package standalone
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/node/task"
+	"github.com/openclaw/clawd/sidecar"
+)
+
+// firstPause and longestPause limit how often unreachable nodes are called.
+const firstPause, longestPause = 100 * time.Millisecond, 5 * time.Second
+
+func nextPause(pause time.Duration) time.Duration { return min(max(2*pause, firstPause), longestPause) }
+
+// limiter implements sidecar.Limiter with calls of the API, and decides without the nodes if it has to.
+type limiter struct {
+	client   *client.Client
+	mode     Mode
+	timeout  time.Duration
+	log      *slog.Logger
+	reporter *reporter
+	offline  prometheus.Counter
+
+	mu    sync.Mutex
+	local *localBuckets
+	down  time.Time // do not ask the nodes before
+	pause time.Duration
+}
+
+func newLimiter(o *Options, registry prometheus.Registerer, group *task.Group) *limiter {
+	offline := prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "clawd_sidecar_offline_decisions_total", Help: "Calls that the sidecar has decided because no node answered.",
+	})
+	registry.MustRegister(offline)
+	return &limiter{
+		client: o.Client, mode: o.OnUnavailable, timeout: o.HoldTimeout, log: o.Logger,
+		reporter: startReporter(o, registry, group), offline: offline, local: newLocalBuckets(time.Now()),
+	}
+}
+
+// Hold leaves h.ID empty if it decides without the nodes.
+func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
+	if l.available() {
+		d, err := l.holdAtNode(ctx, h)
+		if err == nil {
+			return d, nil
+		}
+		if refusal := refusalOf(err); refusal != nil {
+			return explain(refusal)
+		}
+		l.failed(err)
+	}
+	l.offline.Inc()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch l.mode {
+	case Deny:
+		return &sidecar.Denial{Message: "clawd cannot be reached", Wait: time.Second}, nil
+	case Local:
+		if ok, wait := l.local.take(h.Agent, h.Tokens, time.Now()); !ok {
+			return &sidecar.Denial{Message: "clawd cannot be reached, and " + h.Agent + " has no budget left for the time without it", Wait: wait}, nil
+		}
+	}
+	return nil, nil
+}
+
+func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
+	// The request goes on if the program leaves: only its answer has the ID with which to cancel the hold.
+	ctx, cancel := context.WithTimeout(client.WithIdempotencyKey(context.WithoutCancel(ctx), rand.Text()), l.timeout)
+	defer cancel()
+	d, err := l.client.Holds.Create(ctx, h.Agent, client.HoldRequest{Tokens: &h.Tokens, Amounts: client.AmountOf(h.Money), TTLSeconds: client.HoldTTL(sidecar.HoldTTL)})
+	if err != nil {
+		return nil, err
+	}
+	l.mu.Lock()
+	l.pause = 0
+	l.local.observe(h.Agent, &d.Decision.Decision, time.Now())
+	l.mu.Unlock()
+	if !d.Allowed {
+		return sidecar.DenialOf(h.Agent, d.Reason, d.RetryAfter()), nil
+	}
+	h.ID = d.ID
+	return nil, nil
+}
+
+// refusalOf returns the answer of a node that has rejected a request, or nil if no node could decide.
+func refusalOf(err error) *client.Error {
+	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Status < http.StatusInternalServerError {
+		return refusal
+	}
+	return nil
+}
+
+// explain converts the refusal of a hold. A quota of the tenant is no outage: it must not open the local buckets.
+func explain(refusal *client.Error) (*sidecar.Denial, error) {
+	switch field := refusal.Problem.Field; {
+	case refusal.Status == http.StatusTooManyRequests:
+		return &sidecar.Denial{Message: refusal.Error(), Wait: refusal.RetryAfter}, nil
+	case field != "":
+		return nil, api.Invalid(field, "%s", strings.TrimPrefix(refusal.Problem.Detail, field+" "))
+	}
+	return nil, fmt.Errorf("%w: the node rejects the sidecar (check its --addr and OPENCLAW_API_KEY): %w", api.ErrUnavailable, refusal)
+}
+
+func (l *limiter) Settle(h sidecar.Hold, used sidecar.Used) {
+	s := settlement{hold: h, used: used}
+	if h.ID == "" {
+		l.mu.Lock()
+		l.local.give(h.Agent, h.Tokens-used.Tokens(), time.Now())
+		l.mu.Unlock()
+		if used.Tokens() == 0 {
+			return
+		}
+		s.eventID = rand.Text()
+	}
+	l.reporter.add(&s)
+}
+
+func (l *limiter) available() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !time.Now().Before(l.down)
+}
+
+// failed keeps the nodes from being asked for a while.
+func (l *limiter) failed(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.pause == 0 {
+		l.log.Warn("clawd cannot be reached", "error", err, "mode", l.mode)
+	}
+	l.pause = nextPause(l.pause)
+	l.down = time.Now().Add(l.pause)
+}

@@ -1,0 +1,145 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/node/report"
+	"github.com/openclaw/clawd/node/task"
+	"github.com/openclaw/clawd/rating"
+	"github.com/openclaw/clawd/sidecar"
+)
+
+const (
+	// maxWaiting is the maximum number of settlements that wait for a sender.
+	maxWaiting = 10_000
+	// senders is the number of settlements under way. Each waits for the disk of a node.
+	senders = 128
+	// unknownModel bills a call without a model that took place without the nodes: only a usage event can
+	// charge tokens afterwards, and it needs one.
+	unknownModel = "unknown"
+)
+
+// settlement is the end of a call, which the nodes have to learn of.
+type settlement struct {
+	hold    sidecar.Hold
+	used    sidecar.Used
+	eventID string // if the nodes have no hold
+}
+
+// reporter sends settlements, and repeats each until a node has accepted or rejected it.
+type reporter struct {
+	client *client.Client
+	log    *slog.Logger
+	lines  report.SharedLogLimiter
+	lost   prometheus.Counter
+
+	queue   chan *settlement
+	pending atomic.Int64  // in the queue or under way
+	idle    chan struct{} // signalled when pending reaches 0
+}
+
+func startReporter(o *Options, registry prometheus.Registerer, group *task.Group) *reporter {
+	r := &reporter{
+		client: o.Client, log: o.Logger, lost: sidecar.LostSettlements(registry),
+		queue: make(chan *settlement, maxWaiting), idle: make(chan struct{}, 1),
+	}
+	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "clawd_sidecar_settlements_waiting", Help: "Calls whose usage no node has accepted yet.",
+	}, func() float64 { return float64(r.pending.Load()) }))
+	for range senders {
+		group.Go("settlements", r.run)
+	}
+	return r
+}
+
+func (r *reporter) add(s *settlement) {
+	r.pending.Add(1)
+	select {
+	case r.queue <- s:
+	default:
+		r.finish(s, fmt.Errorf("%d settlements wait for clawd already", maxWaiting))
+	}
+}
+
+func (r *reporter) run(ctx context.Context) error {
+	for {
+		select {
+		case s := <-r.queue:
+			r.finish(s, r.deliver(ctx, s))
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (r *reporter) finish(s *settlement, err error) {
+	if err != nil {
+		r.lost.Inc()
+		r.lines.Log(r.log, slog.LevelError, time.Now(), "the sidecar cannot record the usage of a call", "agent", s.hold.Agent, "error", err)
+	}
+	if r.pending.Add(-1) == 0 {
+		task.Signal(r.idle)
+	}
+}
+
+// deliver reports as much of a settlement as the nodes accept.
+func (r *reporter) deliver(ctx context.Context, s *settlement) error {
+	err := r.repeat(ctx, s)
+	if errors.Is(err, client.ErrInvalid) && s.used.Classes != (rating.Classes{}) {
+		s.used.Classes = rating.Classes{} // version 0.1.0 does not know them
+		err = r.repeat(ctx, s)
+	}
+	if errors.Is(err, client.ErrInvalid) && s.hold.ID != "" && s.used.Model != "" {
+		s.used.Model = "" // usage that cannot be billed must not keep the hold open
+		err = errors.Join(err, r.repeat(ctx, s))
+	}
+	return err
+}
+
+func (r *reporter) repeat(ctx context.Context, s *settlement) error {
+	for pause := firstPause; ; pause = nextPause(pause) {
+		err := r.send(ctx, s)
+		if refusal := refusalOf(err); err == nil || ctx.Err() != nil || refusal != nil && refusal.Status != http.StatusTooManyRequests {
+			return err
+		}
+		task.Sleep(ctx, pause)
+	}
+}
+
+func (r *reporter) send(ctx context.Context, s *settlement) (err error) {
+	switch tokens := s.used.Tokens(); {
+	case s.hold.ID == "":
+		_, err = r.client.Usage.Record(ctx, client.UsageEvent{
+			EventID: s.eventID, Agent: s.hold.Agent, Model: cmp.Or(s.used.Model, unknownModel), Usage: s.used.Usage, Consume: true,
+		})
+	case tokens == 0:
+		_, err = r.client.Holds.Cancel(ctx, s.hold.ID)
+	case s.used.Model == "":
+		_, err = r.client.Holds.Settle(ctx, s.hold.ID, tokens)
+	default:
+		_, err = r.client.Holds.SettleWith(ctx, s.hold.ID, client.Settlement{Tokens: &tokens, Usage: &client.HoldUsage{Model: s.used.Model, Usage: s.used.Usage}})
+	}
+	return err
+}
+
+// drain waits until no settlement is pending, or until ctx ends.
+func (r *reporter) drain(ctx context.Context) error {
+	for r.pending.Load() > 0 {
+		select {
+		case <-r.idle:
+		case <-ctx.Done():
+			return fmt.Errorf("the usage of %d calls is lost, because no node has accepted it within drain-timeout", r.pending.Load())
+		}
+	}
+	return nil
+}
