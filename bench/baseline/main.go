@@ -5,6 +5,8 @@
 //	xrate                    net/http and a map of golang.org/x/time/rate limiters in one process
 //	redis                    net/http, and a token bucket in Redis with a Lua script
 //	synced                   gorilla/mux; responds to a usage report when it is written to a file and synced, in batches
+//	model                    answers chat completions, and keeps streams open
+//	proxy, pooled            httputil.ReverseProxy, without and with a pool of buffers
 //	busy                     uses a given amount of processor time next to another server
 //
 // It is a separate module, so that its dependencies are not those of clawd. It is not an example of a good server.
@@ -33,15 +35,16 @@ func run(args []string, stderr io.Writer) int {
 	flags := flag.NewFlagSet("baseline", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	addr := flags.String("addr", "127.0.0.1:0", "listen `address`")
-	kind := flags.String("kind", "mux", "what answers: nethttp, mux, fasthttp, xrate, redis, synced or busy")
+	kind := flags.String("kind", "mux", "what answers: nethttp, mux, fasthttp, xrate, redis, synced, model, proxy, pooled or busy")
 	file := flags.String("file", "", "`file` that -kind synced writes")
 	redisAddr := flags.String("redis", "127.0.0.1:6379", "`address` of Redis, for -kind redis")
+	upstream := flags.String("upstream", "", "`URL` that -kind proxy and pooled forward to")
 	if err := flags.Parse(args); err != nil {
 		return 2
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := serve(ctx, *kind, *addr, *redisAddr, *file); err != nil {
+	if err := serve(ctx, *kind, *addr, *redisAddr, *file, *upstream); err != nil {
 		fmt.Fprintln(stderr, "baseline:", err)
 		return 1
 	}
@@ -49,11 +52,15 @@ func run(args []string, stderr io.Writer) int {
 }
 
 // serve answers on addr until ctx ends.
-func serve(ctx context.Context, kind, addr, redisAddr, file string) error {
+func serve(ctx context.Context, kind, addr, redisAddr, file, upstream string) error {
 	var answered counter
 	switch kind {
 	case "fasthttp":
 		return serveFast(ctx, addr, &answered)
+	case "model":
+		return serveHTTP(ctx, addr, model(&answered))
+	case "proxy", "pooled":
+		return serveProxy(ctx, addr, upstream, kind == "pooled")
 	case "busy":
 		return serveBusy(ctx, addr)
 	case "redis":
@@ -77,5 +84,5 @@ func serve(ctx context.Context, kind, addr, redisAddr, file string) error {
 	case "mux":
 		return serveHTTP(ctx, addr, gorilla(&answered))
 	}
-	return fmt.Errorf("unknown kind %q: nethttp, mux, fasthttp, xrate, redis, synced or busy", kind)
+	return fmt.Errorf("unknown kind %q: nethttp, mux, fasthttp, xrate, redis, synced, model, proxy, pooled or busy", kind)
 }

@@ -18,7 +18,7 @@ func client(t *testing.T, kind string) *http.Client {
 	ctx, stop := context.WithCancel(t.Context())
 	addr := freeAddr(t)
 	done := make(chan error, 1)
-	go func() { done <- serve(ctx, kind, addr, "", filepath.Join(t.TempDir(), "file")) }()
+	go func() { done <- serve(ctx, kind, addr, "", filepath.Join(t.TempDir(), "file"), "") }()
 	t.Cleanup(func() {
 		stop()
 		if err := <-done; err != nil {
@@ -120,7 +120,7 @@ func TestTheFixedAnswerIsJSON(t *testing.T) {
 }
 
 func TestAnUnknownKindIsRefused(t *testing.T) {
-	if err := serve(t.Context(), "chi", "127.0.0.1:0", "", ""); err == nil {
+	if err := serve(t.Context(), "chi", "127.0.0.1:0", "", "", ""); err == nil {
 		t.Fatal("a kind that does not exist was accepted")
 	}
 }

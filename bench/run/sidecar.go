@@ -1,0 +1,161 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/rating"
+	"github.com/openclaw/clawd/test/process"
+)
+
+const (
+	sidecarAgents  = 1000
+	sidecarStreams = 1000
+	// alone ends the name of a target that gets one call at a time.
+	alone = "-1"
+)
+
+var chatRequest = `{"model":"gpt-4o","max_tokens":500,"messages":[{"role":"system","content":"` + strings.Repeat("A rule for the model. ", 20) +
+	`"},{"role":"user","content":"` + strings.Repeat(`A line of the question.\n`, 20) + `"}]}`
+
+// sidecarCost compares both kinds of sidecar with a proxy that limits nothing.
+func sidecarCost(ctx context.Context, b *bench) (section, error) {
+	proxies, err := b.startProxies(ctx)
+	if err != nil {
+		return section{}, err
+	}
+	targets, memory := slices.Clone(proxies), map[string]float64{}
+	for _, t := range proxies {
+		// Before the load, whose garbage would make room for the streams.
+		if memory[t.name], err = memoryPerStream(ctx, t); err != nil {
+			return section{}, fmt.Errorf("streams of %s: %w", t.name, err)
+		}
+		t.load = wrkLoad{script: "chat", connections: b.connections, duration: b.duration, agents: sidecarAgents, prefix: fullAgents, checks: 1, body: chatRequest}
+		single := *t
+		single.name, single.load.connections = t.name+alone, 1
+		targets = append(targets, &single)
+	}
+	r, err := b.rounds(ctx, targets, min(b.options.rounds, enough))
+	if err != nil {
+		return section{}, err
+	}
+	s := section{Setup: fmt.Sprintf("Chat completions of %d bytes from %d agents to a model on loopback that answers at once. "+
+		"Calls/s and CPU with %d connections, p50 with one, resident memory with %d open streams. %s.", len(chatRequest), sidecarAgents, b.connections, sidecarStreams, r)}
+	s.head("proxy", "calls/s", "CPU µs/call", "CPU ÷ plain", "p50", "KiB/open stream")
+	for _, t := range proxies {
+		cpu, p50 := r.ratios(t.name, "proxy", sample.cpuPerRequest), r.median(t.name+alone, sample.p50)
+		s.row(t.label, fmt.Sprintf("%.0f", r.median(t.name, sample.perSecond)), fmt.Sprintf("%.0f", r.median(t.name, sample.cpuPerRequest)),
+			spread(cpu), micros(p50), fmt.Sprintf("%.0f", memory[t.name]/1024))
+		if t.name == "in-node" || t.name == "standalone" {
+			s.Goals = append(s.Goals,
+				atMost(t.label+": p50 above a plain proxy, µs", p50-r.median("proxy"+alone, sample.p50), 150, "%.0f"),
+				atMost(t.label+": CPU ÷ plain proxy", median(cpu), 1.3, "%.2f"))
+		}
+	}
+	s.note("The CPU time of a sidecar includes its node, which holds, settles, prices and stores each call. The bill grew by one request for each answer.")
+	return s, nil
+}
+
+// startProxies starts a model, and all proxies in front of it.
+func (b *bench) startProxies(ctx context.Context) ([]*target, error) {
+	model, err := b.startBaseline(ctx, "model", "the model")
+	if err != nil {
+		return nil, err
+	}
+	proxies := []*target{
+		{name: "proxy", label: "plain `httputil.ReverseProxy`"},
+		{name: "pooled", label: "the same with a `BufferPool`"},
+		{name: "in-node", label: "`clawd serve --sidecar-addr`"},
+		{name: "standalone", label: "`clawd sidecar`"},
+	}
+	for _, t := range proxies {
+		addr, err := process.FreeAddr()
+		if err != nil {
+			return nil, err
+		}
+		t.url, t.answered = "http://"+addr, model.answered
+		if err := b.startProxy(ctx, t, addr, model.url); err != nil {
+			return nil, err
+		}
+		if err := listens(ctx, t.procs[0], addr); err != nil {
+			return nil, err
+		}
+	}
+	return proxies, nil
+}
+
+func (b *bench) startProxy(ctx context.Context, t *target, addr, model string) error {
+	argv := []string{b.baseline, "-addr", addr, "-kind", t.name, "-upstream", model}
+	switch t.name {
+	case "in-node":
+		_, err := b.startBilling(ctx, t, "--sidecar-addr", addr, "--sidecar-model", "openai="+model)
+		return err
+	case "standalone":
+		n, err := b.startBilling(ctx, t)
+		if err != nil {
+			return err
+		}
+		argv = []string{b.clawd, "sidecar", "--addr", n.url, "--listen", addr, "--model", "openai=" + model, "--on-unavailable", "deny"}
+	}
+	p, err := b.start(t.name, argv...)
+	t.procs = slices.Insert(t.procs, 0, p)
+	return err
+}
+
+// startBilling starts the node of a sidecar. Its bill tells how many calls t has answered.
+func (b *bench) startBilling(ctx context.Context, t *target, flags ...string) (*node, error) {
+	n, err := b.newNode("n1", "", b.dir("data"))
+	if err != nil {
+		return nil, err
+	}
+	n.argv = append(n.argv, flags...)
+	if err := n.start(ctx); err != nil {
+		return nil, err
+	}
+	t.procs = append(t.procs, n.proc)
+	t.answered = func(ctx context.Context) (calls tally, err error) {
+		bill, err := n.Usage.WholeTenant(ctx, client.StatementOptions{})
+		for _, item := range bill.Items {
+			calls.total += item.Requests
+		}
+		return calls, err
+	}
+	if _, err := n.Prices.Put(ctx, client.Price{Model: "gpt-4o", Currency: "USD", InputPerMillion: 2 * rating.Unit, OutputPerMillion: 10 * rating.Unit}); err != nil {
+		return nil, err
+	}
+	return n, n.prepare(ctx)
+}
+
+// memoryPerStream returns by how many bytes each open stream lets a proxy grow.
+func memoryPerStream(ctx context.Context, t *target) (float64, error) {
+	ctx, cancel := context.WithTimeout(ctx, readyLimit)
+	defer cancel() // closes the streams
+	before, err := residentBytes(t.procs[0].PID())
+	if err != nil {
+		return 0, err
+	}
+	for i := range sidecarStreams {
+		url := fmt.Sprintf("%s/agent/%s-%05d/openai/v1/chat/completions", t.url, fullAgents, i)
+		req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(`{"stream":true,`+chatRequest[1:]))
+		if err != nil {
+			return 0, err
+		}
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			return 0, err
+		}
+		if resp.StatusCode != http.StatusOK {
+			return 0, fmt.Errorf("stream %d: %s", i, resp.Status)
+		}
+		if _, err := io.ReadFull(resp.Body, make([]byte, 1)); err != nil {
+			return 0, err
+		}
+	}
+	after, err := residentBytes(t.procs[0].PID())
+	return (after - before) / sidecarStreams, err
+}
