@@ -177,7 +177,7 @@ func (n *Node) openReplica() error {
 			Store: n.store, Default: n.options.DefaultPolicy,
 			Idle: t.idle, ForgetAfter: t.forgetAfter, ReleaseAfter: t.releaseAfter,
 			MergeInterval: n.options.mergeInterval(), HotCells: n.options.HotAgents, Seed: randomID(), Refill: n.refill,
-			Setting: n.service.LearnSetting, Quotas: n.guard, Copied: copied,
+			Setting: n.service.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin,
 		}, now)
 	})
 	if err != nil {

@@ -59,6 +59,17 @@ func (n *Node) isCopy() (bool, error) {
 	return strings.TrimSpace(string(text)) != want, err
 }
 
+// dropOrigin makes the next start treat the data directory as a copy.
+func (n *Node) dropOrigin() {
+	f, err := os.OpenFile(originFile(n.options.DataDir), os.O_WRONLY|os.O_TRUNC, 0)
+	if err == nil {
+		err = errors.Join(f.Sync(), f.Close())
+	}
+	if err := unlessMissing(err); err != nil {
+		n.log.Error("cannot mark the data directory as restored: delete its file origin before the next start", "error", err)
+	}
+}
+
 func unlessMissing(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

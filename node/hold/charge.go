@@ -1,5 +1,7 @@
 package hold
 
+import "math"
+
 // Charge is a change of what a hold takes from the rights of its opener to strict limits.
 //
 // The rows of a node contain what it booked for a hold, and any node may settle it. Rights differ: they
@@ -15,11 +17,24 @@ func (t *Table) trackCharge(mono int64, h *Hold) {
 	if h.Opener != t.Node {
 		return
 	}
-	charge := h.targetCharge(mono)
+	charge := h.storedCharge()
+	if t.loaded {
+		charge = charge.atLeast(h.targetCharge(mono))
+	}
 	if diff := charge.minus(h.charged); h.tracked && t.loaded && diff != (Amount{}) {
 		t.charges = append(t.charges, Charge{h.Buckets, h.MoneyBuckets, diff})
 	}
 	h.charged, h.tracked = charge, true
+}
+
+// storedCharge is the target charge as far as the parts tell it, without a clock. The amount of an expired hold
+// returns only when a part has booked that: after a restart with an earlier wall clock, the hold expires again.
+func (h *Hold) storedCharge() Amount {
+	unexpired := h.targetCharge(math.MinInt64)
+	if booked := h.booked().atLeast(h.Used()); h.Cancels && booked.below(unexpired) {
+		return booked
+	}
+	return unexpired
 }
 
 // TakeCharges returns the changes since the last call, or drops them if there are no strict limits.

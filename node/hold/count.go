@@ -1,9 +1,17 @@
 package hold
 
-import "time"
+import (
+	"iter"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+)
 
 // group is the open holds of all agents below a policy that limits them together.
-type group map[*Hold]struct{}
+type group struct {
+	holds   map[*Hold]struct{}
+	openers map[crdt.NodeID]int
+}
 
 func (t *Table) joinGroups(h *Hold) {
 	if t.GroupsOf == nil || h.ungrouped {
@@ -12,16 +20,19 @@ func (t *Table) joinGroups(h *Hold) {
 	}
 	h.groups = t.GroupsOf(h.Tenant, h.Agent)
 	for _, name := range h.groups {
-		if t.groups[name] == nil {
-			t.groups[name] = make(group)
+		if t.groups[name].holds == nil {
+			t.groups[name] = group{make(map[*Hold]struct{}), make(map[crdt.NodeID]int)}
 		}
-		t.groups[name][h] = struct{}{}
+		t.groups[name].holds[h] = struct{}{}
+		t.groups[name].openers[h.Opener]++
 	}
 }
 
 func (t *Table) leaveGroups(h *Hold) {
 	for _, name := range h.groups {
-		if delete(t.groups[name], h); len(t.groups[name]) == 0 {
+		g := t.groups[name]
+		g.openers[h.Opener]--
+		if delete(g.holds, h); len(g.holds) == 0 {
 			delete(t.groups, name)
 		}
 	}
@@ -49,12 +60,45 @@ func (t *Table) AgentDelay(mono int64, owner string) time.Duration {
 }
 
 // GroupOpen is the number of open holds in a group.
-func (t *Table) GroupOpen(name string) int { return len(t.groups[name]) }
+func (t *Table) GroupOpen(name string) int { return len(t.groups[name].holds) }
+
+// AgentOpenedBy is AgentOpen for the holds that some nodes have opened.
+func (t *Table) AgentOpenedBy(owner string, counts func(crdt.NodeID) bool) (n int) {
+	if a := t.agents[owner]; a != nil {
+		for h := a.first; h != nil; h = h.next {
+			if counts(h.Opener) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// GroupOpenedBy is AgentOpenedBy for a group.
+func (t *Table) GroupOpenedBy(name string, counts func(crdt.NodeID) bool) (n int) {
+	for opener, open := range t.groups[name].openers {
+		if counts(opener) {
+			n += open
+		}
+	}
+	return n
+}
+
+// OpenedHere yields the open holds that this node has opened.
+func (t *Table) OpenedHere() iter.Seq[*Hold] {
+	return func(yield func(*Hold) bool) {
+		for _, h := range t.open {
+			if h.Opener == t.Node && !yield(h) {
+				return
+			}
+		}
+	}
+}
 
 // GroupDelay is AgentDelay for a group.
 func (t *Table) GroupDelay(mono int64, name string) time.Duration {
 	g := t.groups[name]
-	return t.delay.of(len(g), time.Duration(g.firstExpiry()-mono))
+	return t.delay.of(len(g.holds), time.Duration(g.firstExpiry()-mono))
 }
 
 // examined is the number of holds among which firstExpiry looks for the earliest expiry.
@@ -74,7 +118,7 @@ func (a *agentHolds) firstExpiry() int64 {
 
 func (g group) firstExpiry() (at int64) {
 	n := 0
-	for h := range g {
+	for h := range g.holds {
 		if at == 0 || h.due < at {
 			at = h.due
 		}

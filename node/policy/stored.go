@@ -11,16 +11,15 @@ import (
 // and no more, and whose limits say why. They ignore the other members.
 type Stored struct {
 	ratelimit.Policy
-	Strict      *ratelimit.Policy `json:"strict,omitempty"`
-	StrictSince int64             `json:"strict_since,omitempty"` // see ratelimit.Policy
+	Strict *ratelimit.Policy `json:"strict,omitempty"`
 }
 
-// Store returns the value for a policy that replaces another one, or none, at a time in unix ms.
-func Store(p, before ratelimit.Policy, wallMS int64) Stored {
+// Store returns the value for a policy.
+func Store(p ratelimit.Policy) Stored {
 	if !p.Strict() {
 		return Stored{Policy: p}
 	}
-	s := Stored{Strict: &p, StrictSince: before.StrictSince, Policy: ratelimit.Policy{Name: p.Name, Match: p.Match}}
+	s := Stored{Strict: &p, Policy: ratelimit.Policy{Name: p.Name, Match: p.Match}}
 	for _, unit := range []ratelimit.Unit{ratelimit.Tokens, ratelimit.Requests, ratelimit.Money} {
 		least := ratelimit.WholeQuantity(1)
 		if unit == ratelimit.Money {
@@ -30,9 +29,6 @@ func Store(p, before ratelimit.Policy, wallMS int64) Stored {
 			Name: "upgrade-this-node." + unit.String(), Unit: unit, Scope: ratelimit.ScopeGroup, Capacity: least,
 			RefillRate: unit.Quantity(1), IntervalSeconds: ratelimit.Whole(9_000_000_000),
 		})
-	}
-	if before.Name != "" && !before.Strict() {
-		s.StrictSince = wallMS
 	}
 	return s
 }
@@ -54,7 +50,5 @@ func load(value []byte) (p ratelimit.Policy, readable bool) {
 	if s.Strict == nil {
 		return s.Policy, true
 	}
-	p = *s.Strict
-	p.StrictSince = s.StrictSince
-	return p, true
+	return *s.Strict, true
 }

@@ -13,7 +13,7 @@ func TestEarlierVersionsDenyAStrictPolicy(t *testing.T) {
 		Name: "bots", Match: "bot-*", Capacity: 1000, RefillRate: ratelimit.Whole(10), IntervalSeconds: ratelimit.Whole(1),
 		Terms: ratelimit.Terms{Mode: ratelimit.ModeStrict},
 	}
-	value, err := json.Marshal(Store(p, ratelimit.Policy{}, 0))
+	value, err := json.Marshal(Store(p))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,16 +40,16 @@ func TestEarlierVersionsDenyAStrictPolicy(t *testing.T) {
 
 // Later versions read this value.
 func TestFormatOfAStrictPolicy(t *testing.T) {
-	const stored = `{"name":"b","match":"b-*","limits":[],"strict":{"name":"b","match":"b-*","capacity":5,"refill_rate":1,"interval_seconds":60,"mode":"strict"},"strict_since":9}`
+	const stored = `{"name":"b","match":"b-*","limits":[],"strict":{"name":"b","match":"b-*","capacity":5,"refill_rate":1,"interval_seconds":60,"mode":"strict"}}`
 	p, readable := load([]byte(stored))
-	if !readable || p.Name != "b" || p.Capacity != 5 || p.Mode != ratelimit.ModeStrict || p.StrictSince != 9 {
+	if !readable || p.Name != "b" || p.Capacity != 5 || p.Mode != ratelimit.ModeStrict {
 		t.Errorf("read as %+v", p)
 	}
 }
 
 func TestAnEventualPolicyIsStoredUnchanged(t *testing.T) {
 	p := ratelimit.Policy{Name: "bots", Capacity: 1000, RefillRate: ratelimit.Whole(10), IntervalSeconds: ratelimit.Whole(1)}
-	got, err := json.Marshal(Store(p, ratelimit.Policy{}, 0))
+	got, err := json.Marshal(Store(p))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,8 +64,10 @@ func (lim *limiter) stateOf(d *debit, now Instant, isDenied bool) ratelimit.Limi
 	if !isDenied {
 		s.Flagged, s.Throttled, s.ShadowDenied = d.verdict == flagged, d.verdict == throttled, d.verdict == shadowed
 	}
-	if d.rule.Strict && d.verdict == denied {
-		s.Elsewhere = d.c.strict().elsewhere
+	if d.rights != nil {
+		if s.NoRights = d.rights.closed(); !s.NoRights {
+			s.Elsewhere = d.rights.elsewhere
+		}
 	}
 	if len(d.rule.WarnAt) > 0 && d.c != nil {
 		s.Warned, s.Crossed = d.warned()
@@ -94,7 +96,7 @@ func (lim *limiter) resetOf(d *debit, now Instant) time.Duration {
 	switch {
 	case d.period != nil:
 		return time.Duration(max(d.period.End-now.Wall, 0)) * time.Millisecond
-	case d.rule != nil && d.rule.Strict:
+	case d.c != nil && d.c.policy.Strict:
 		return ceilMillis(d.c.limit().TimeFor(d.size - d.left))
 	case d.c == nil || d.c.policy.Unfolded:
 		return d.wait
@@ -107,7 +109,7 @@ func windowOf(d *debit) time.Duration {
 	switch {
 	case d.period != nil:
 		return time.Duration(d.period.End-d.period.Start) * time.Millisecond
-	case d.rule != nil && d.rule.Strict:
+	case d.c != nil && d.c.policy.Strict:
 		return d.c.limit().TimeToFill()
 	case d.c == nil || d.c.policy.Unfolded:
 		return time.Second

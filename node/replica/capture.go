@@ -118,9 +118,7 @@ func (t *cellTable) captureLocked(sh *shard, k *capture, c *cell) {
 	if c.present && !c.policy.Unfolded {
 		t.freeze(c, k.now, &rec.Check)
 	}
-	if c.strict() != nil && c.policy.Strict {
-		t.freezeStrict(c, k.now, &rec.Check)
-	}
+	t.freezeStrict(c, k.now, &rec.Check)
 	k.batch.PutCell(c.kind, key, rec)
 	if c.kind == crdt.KindCounter {
 		k.changes = append(k.changes, keyvalue.CounterChange(c.key(), c.total()))

@@ -350,11 +350,12 @@ func (t *cellTable) thaw(c *cell, rec *storage.Cell, now Instant) {
 	if rec.Check.Reset != 0 {
 		c.needRare().reset = rec.Check.Reset
 	}
-	if c.policy.Strict && t.thawStrict(c, &rec.Check) {
+	if t.thawStrict(c, &rec.Check, now) {
 		return
 	}
 	c.bucket = ratelimit.Restore(now.Mono, now.Wall, c.limit(), t.view.Load(), thawCheck(&rec.Check))
 	c.present = true
+	t.bindRights(c, now)
 }
 
 // thawCheck and freeze translate between the bucket's checkpoint and the
@@ -415,9 +416,7 @@ func (t *cellTable) bindLocked(c *cell, now Instant) {
 	}
 	old := c.policy
 	t.bindPolicy(c, now)
-	if c.policy.Strict && c.present {
-		t.strictOf(c, now) // keeps the level, which the bucket loses
-	}
+	t.bindRights(c, now)
 	if c.policy.Unfolded {
 		return
 	}

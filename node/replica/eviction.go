@@ -68,7 +68,7 @@ func (t *cellTable) evictable(c *cell, now Instant) bool {
 	if c.dirty != clean || c.void || c.marks().want != 0 || tickOf(now.Mono)-c.used <= tickOf(evictAge.Nanoseconds()) {
 		return false
 	}
-	if s := c.strict(); s != nil && !s.budget && !s.full(now.Mono) {
+	if s := c.strict(); s != nil && c.policy.Strict && s.kind == refilling && !t.strictOf(c, now).full(now.Mono) {
 		return false // the time in which it refills counts only here
 	}
 	return c.kind != crdt.KindBucket || c.policy.Unfolded || c.bucket.Level(now.Mono, c.limit(), t.view.Load()) >= 0

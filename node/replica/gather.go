@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -23,17 +22,37 @@ type Gather struct {
 	// Budget: the limit does not refill, so there is no bucket to fill.
 	Budget bool
 
+	purpose gatherPurpose
+	roster  uint64      // of a limit of concurrency
+	owner   *strictCell // has reserved the room
 	number  uint64
 	started bool
 	done    bool
 	extra   int64 // tokens for this request that have no room
 	tries   int
+	waits   int
 	ended   chan struct{}
 }
 
+// gatherPurpose tells how much a question asks for.
+type gatherPurpose uint8
+
+const (
+	forRequests gatherPurpose = iota // all that is needed or nothing, and more for the next requests
+	forDebt                          // as much of it as there is
+	forSurvey                        // nothing
+)
+
+func (s *strictCell) newGather(c *cell, purpose gatherPurpose, need int64) *Gather {
+	return &Gather{Bucket: c.key(), Need: need, Budget: s.kind != refilling, purpose: purpose, roster: s.roster, owner: s}
+}
+
+// nextFlush stands for the question of a request that has its rights, but not yet on disk.
+var nextFlush = new(Gather)
+
 // credit returns the tokens that have arrived for this request alone.
 func (g *Gather) credit() int64 {
-	if g == nil || !g.done {
+	if g == nil || g.started && !g.done {
 		return 0
 	}
 	return g.extra
@@ -106,37 +125,40 @@ func gatherOf(q *Request, c *cell) *Gather {
 // maxOpenGathers bounds the requests that wait for other nodes. More are denied at once.
 const maxOpenGathers = 2048
 
-func (g *gathers) full() bool {
+func (g *gathers) available() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return len(g.open) >= maxOpenGathers
+	return g.enabled.Load() && len(g.open) < maxOpenGathers
 }
 
 // maxTries is how often a request asks the other nodes for the same rights. Other requests of this
 // node may take them first.
 const maxTries = 4
 
-// prepareGather returns a question for what a request lacks, or nil if it must be denied.
-func (lim *limiter) prepareGather(d *debit, s *strictCell, now Instant, q *Request, missing int64) *Gather {
+// prepareGather returns a question for what a request lacks, or nil if it must be denied. before is its last one.
+func (lim *limiter) prepareGather(c *cell, before *Gather, now Instant, q *Request, missing int64) *Gather {
+	if before != nil && before.started && !before.done { // the caller has waited for that of another limit
+		if before.waits++; before.waits > ratelimit.MaxChainLimits {
+			return nil // nobody sends it
+		}
+		return before
+	}
+	s := c.strict()
+	if before != nil && before.tries >= maxTries {
+		before.tries = 0 // a call that waits for tokens repeats the request later
+		return nil
+	}
 	if !lim.mayGather(s, now) {
 		return nil
 	}
+	g := s.newGather(c, forRequests, missing)
 	list, _ := q.Pending.(pendingRights)
-	before := d.gather
-	if before != nil && (before.tries >= maxTries || before.started && !before.done) {
-		return nil // the others do not answer
-	}
-	g := &Gather{Bucket: d.c.key(), Need: missing, Budget: s.budget, tries: 1, extra: before.credit()}
 	if before == nil {
 		q.Pending = append(list, g)
 		return g
 	}
-	g.tries += before.tries
-	for i := range list {
-		if list[i] == before {
-			list[i] = g
-		}
-	}
+	g.tries, g.extra = before.tries, before.credit()
+	list[slices.Index(list, before)] = g
 	return g
 }
 
@@ -150,8 +172,8 @@ func (lim *limiter) askAhead(c *cell, s *strictCell, now Instant) {
 		return
 	}
 	s.ahead = now.Mono + aheadPause.Nanoseconds()
-	g := &Gather{Bucket: c.key(), Need: s.unit, Budget: s.budget}
-	if !s.budget {
+	g := s.newGather(c, forRequests, s.unit)
+	if s.kind == refilling {
 		if g.Room = s.bucket.Reserve(now.Mono, s.bucket.Capacity()/2); g.Room < g.Need {
 			g.Need = g.Room
 		}
@@ -160,10 +182,26 @@ func (lim *limiter) askAhead(c *cell, s *strictCell, now Instant) {
 	lim.strict.gathers.start(g)
 }
 
+// collectDebt asks the other nodes to pay what this node has charged beyond its rights. Otherwise they would admit
+// requests with rights that are spent.
+func (t *cellTable) collectDebt(c *cell, now Instant) {
+	if s := c.strict(); s != nil && c.policy.Strict && s.kind != concurrent {
+		if debt := -t.strictOf(c, now).left(now.Mono); debt > 0 {
+			t.askForDebt(c, s, now, debt)
+		}
+	}
+}
+
+func (t *cellTable) askForDebt(c *cell, s *strictCell, now Instant, debt int64) {
+	if s.gather == nil && t.mayGather(s, now) {
+		s.gather = s.newGather(c, forDebt, debt)
+		t.strict.gathers.start(s.gather)
+	}
+}
+
 // mayGather reports whether it is useful to ask the other nodes.
-func (lim *limiter) mayGather(s *strictCell, now Instant) bool {
-	return lim.strict.gathers.enabled.Load() && now.Mono >= s.quiet && len(lim.view.Load().Peers) > 0 &&
-		!(s.budget && s.part == rights.Closed) && !lim.strict.gathers.full()
+func (t *cellTable) mayGather(s *strictCell, now Instant) bool {
+	return now.Mono >= s.quiet && len(t.view.Load().Peers) > 0 && s.part != rights.Closed && t.strict.gathers.available()
 }
 
 // gatherAll starts the questions for all debits that were denied, if all of them lack rights only. The
@@ -171,20 +209,14 @@ func (lim *limiter) mayGather(s *strictCell, now Instant) bool {
 func (lim *limiter) gatherAll(debits []debit, now Instant, out *Outcome) bool {
 	for i := range debits {
 		if d := &debits[i]; d.verdict == denied && d.gather == nil {
+			lim.noteDenial(debits)
 			return false
 		}
 	}
 	for i := range debits {
-		d := &debits[i]
-		if d.verdict != denied {
-			continue
+		if d := &debits[i]; d.verdict == denied {
+			out.Again, out.Wait = true, joinWaits(out.Wait, lim.awaitRights(d.rights, d.gather, now))
 		}
-		s := lim.strictOf(d.c, now)
-		if !s.budget {
-			d.gather.Room = s.bucket.Reserve(now.Mono, max(d.gather.Need, s.bucket.Capacity()/2))
-		}
-		s.gather = d.gather
-		out.Again, out.Wait = true, joinWaits(out.Wait, lim.strict.gathers.start(d.gather))
 	}
 	var marks Outcome // are raised in the meantime
 	for i := range debits {
@@ -194,6 +226,43 @@ func (lim *limiter) gatherAll(debits []debit, now Instant, out *Outcome) bool {
 	}
 	out.Wait = joinWaits(out.Wait, marks.Wait)
 	return out.Again
+}
+
+// awaitRights starts a prepared question, and returns what the request waits for.
+func (lim *limiter) awaitRights(s *strictCell, g *Gather, now Instant) (wait uint64) {
+	switch {
+	case g == nextFlush:
+		lim.requestFlush()
+		return lim.nextFlush.Load()
+	case g.started:
+		return g.wait()
+	case s.kind == refilling:
+		g.Room = s.bucket.Reserve(now.Mono, max(g.Need, s.bucket.Capacity()/2))
+	}
+	s.gather = g
+	g.tries++
+	return lim.strict.gathers.start(g)
+}
+
+// noteDenial counts the limits that deny for lack of rights. What remains of them for this request is less than it needs.
+func (lim *limiter) noteDenial(debits []debit) {
+	for i := range debits {
+		d := &debits[i]
+		if d.rights == nil {
+			continue
+		}
+		d.left = min(d.left, d.amount-1)
+		if d.rights.closed() {
+			lim.strict.deniedNoRights.Add(1)
+		} else if d.rights.unanswered() {
+			lim.strict.deniedElsewhere.Add(1)
+		}
+	}
+}
+
+// unanswered reports whether a node with a part did not answer the last question.
+func (s *strictCell) unanswered() bool {
+	return slices.ContainsFunc(s.elsewhere, func(h ratelimit.Holder) bool { return h.Left == unknownLeft })
 }
 
 func (g *gathers) start(x *Gather) (wait uint64) {
@@ -207,8 +276,10 @@ func (g *gathers) start(x *Gather) (wait uint64) {
 	case g.wanted <- struct{}{}:
 	default:
 	}
-	return gatherBit | x.number<<gatherShift
+	return x.wait()
 }
+
+func (g *Gather) wait() uint64 { return gatherBit | g.number<<gatherShift }
 
 // GathersWanted signals that Gathers has something to return.
 func (lim *limiter) GathersWanted() <-chan struct{} { return lim.strict.gathers.wanted }
@@ -240,19 +311,19 @@ func (g *Gather) Collect(nodes []crdt.NodeID, ask func([]GatherQuestion)) []Gath
 		results[i] = GatherResult{Node: node, Answer: rights.Answer{Left: unknownLeft}}
 	}
 	missing := g.Need
-	if !g.Budget && g.Need > g.Room { // what has no room would be lost if the others have too little
+	if g.purpose == forSurvey || !g.Budget && g.Need > g.Room { // what has no room would be lost if the others have too little
 		g.round(results, ask, func(*GatherResult) (need, wish int64) { return 0, 0 })
 	}
 	for round := 0; round < 2 && missing > 0; round++ {
 		others, unknown := leftOf(results)
-		if others < missing && unknown == 0 {
+		if others < missing && unknown == 0 && g.purpose != forDebt {
 			break
 		}
 		missing -= g.round(results, ask, func(a *GatherResult) (need, wish int64) {
 			if a.Left != unknownLeft {
-				return min(a.Left, mulDiv(missing, a.Left, others)+1), 0
+				return min(a.Left, mulDiv(missing-1, a.Left, others)+1), 0
 			}
-			return missing/int64(unknown) + 1, g.wish(unknown)
+			return (missing-1)/int64(unknown) + 1, g.wish(unknown)
 		})
 	}
 	return results
@@ -277,7 +348,7 @@ func leftOf(results []GatherResult) (left int64, unknown int) {
 
 // wish is what each of n nodes may give in addition, so that the next requests need not ask.
 func (g *Gather) wish(n int) int64 {
-	if g.Budget {
+	if g.Budget && g.purpose == forRequests {
 		return math.MaxInt64
 	}
 	return max(g.Room-g.Need, 0) / int64(n)
@@ -296,7 +367,7 @@ func (g *Gather) round(results []GatherResult, ask func([]GatherQuestion), amoun
 	var list []GatherQuestion
 	for i := range results {
 		if a := &results[i]; !a.Silent && a.Left != 0 {
-			q := GatherQuestion{Node: a.Node, Ask: rights.Ask{Bucket: []byte(g.Bucket)}}
+			q := GatherQuestion{Node: a.Node, Ask: rights.Ask{Bucket: []byte(g.Bucket), Roster: g.roster}}
 			q.Ask.Need, q.Ask.Wish = amount(a)
 			list = append(list, q)
 		}
@@ -324,21 +395,29 @@ func (lim *limiter) EndGather(now Instant, g *Gather, results []GatherResult) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	g.done = true
+	if g.owner.gather == g {
+		g.owner.gather = nil
+	}
 	c, err := lim.lookupLocked(sh, hash, name, now, false)
 	if err != nil || c == nil {
 		return
 	}
 	lim.bindIfDueLocked(sh, c, now)
+	lim.captureIfDueLocked(sh, c)
 	if !c.policy.Strict {
+		if g.Room > 0 {
+			g.owner.bucket.Receive(now.Mono, g.Room, 0, 0)
+		}
 		return
 	}
-	lim.captureIfDueLocked(sh, c)
 	s := lim.strictOf(c, now)
-	if s.gather == g {
-		s.gather = nil
+	if s.kind != g.owner.kind || s.roster != g.roster || g.Room > 0 && s != g.owner {
+		return // the limit or its division has changed
 	}
-	s.receive(now, g, results)
-	lim.markDirtyLocked(sh, c)
+	if s.receive(now, g, results) {
+		lim.markDirtyLocked(sh, c)
+		lim.collectDebt(c, now)
+	}
 }
 
 func (g *gathers) end(x *Gather) {
@@ -348,12 +427,14 @@ func (g *gathers) end(x *Gather) {
 	close(x.ended)
 }
 
-func (s *strictCell) receive(now Instant, g *Gather, results []GatherResult) {
+// receive takes the answers to a question, and reports whether rights have arrived.
+func (s *strictCell) receive(now Instant, g *Gather, results []GatherResult) bool {
+	had := s.stock.Left(0)
 	var got, others int64
 	s.elsewhere = nil
 	for _, id := range s.shares.Others() {
-		if !slices.ContainsFunc(results, func(a GatherResult) bool { return uint64(a.Node) == id && !a.Silent }) {
-			s.elsewhere = append(s.elsewhere, ratelimit.Holder{Node: id, Left: -1})
+		if !slices.ContainsFunc(results, func(a GatherResult) bool { return uint64(a.Node) == id && !a.Silent && a.Strict }) {
+			s.elsewhere = append(s.elsewhere, ratelimit.Holder{Node: id, Left: unknownLeft})
 		}
 	}
 	for i := range results {
@@ -361,7 +442,7 @@ func (s *strictCell) receive(now Instant, g *Gather, results []GatherResult) {
 		switch {
 		case a.Silent:
 			continue
-		case s.budget:
+		case s.kind != refilling:
 			s.stock.Receive(uint64(a.Node), a.Total)
 		}
 		got += a.Given
@@ -370,11 +451,16 @@ func (s *strictCell) receive(now Instant, g *Gather, results []GatherResult) {
 			s.elsewhere = append(s.elsewhere, ratelimit.Holder{Node: uint64(a.Node), Left: a.Left})
 		}
 	}
-	if !s.budget {
-		g.extra += max(got-g.Room, 0)
-		s.bucket.Receive(now.Mono, g.Room, min(got, g.Room), 0)
+	if s.kind == refilling {
+		debt := min(got, max(-s.bucket.Left(now.Mono), 0))
+		s.bucket.Return(now.Mono, debt)
+		g.extra += max(got-debt-g.Room, 0)
+		s.bucket.Receive(now.Mono, g.Room, min(got-debt, g.Room), 0)
 	}
-	s.rest(now, g, got, others)
+	if s.asked = now.Mono; g.purpose != forSurvey {
+		s.rest(now, g, got, others)
+	}
+	return got > 0 || s.stock.Left(0) != had
 }
 
 // rest notes for how long this node does not ask again. If the others had little, it waits until they
@@ -383,7 +469,7 @@ func (s *strictCell) receive(now Instant, g *Gather, results []GatherResult) {
 // question, because it does not refill.
 func (s *strictCell) rest(now Instant, g *Gather, got, others int64) {
 	enough := others+got >= max(s.capacity()/16, g.Need)
-	if s.budget {
+	if s.kind != refilling {
 		enough = others+max(s.left(now.Mono), 0) > 0
 	}
 	if enough {
@@ -391,7 +477,10 @@ func (s *strictCell) rest(now Instant, g *Gather, got, others int64) {
 		return
 	}
 	least, most := time.Second, 32*time.Second
-	if !s.budget {
+	switch s.kind {
+	case concurrent:
+		least, most = 10*time.Millisecond, aheadPause
+	case refilling:
 		fill := s.bucket.TimeToFill()
 		least, most = min(max(fill/64, 10*time.Millisecond), least), min(max(fill/8, 10*time.Millisecond), most)
 	}
@@ -404,45 +493,4 @@ func (s *strictCell) rest(now Instant, g *Gather, got, others int64) {
 	}
 	s.fruitless = min(s.fruitless+1, 100)
 	s.quiet = now.Mono + pause.Nanoseconds()
-}
-
-// GiveRights answers the question of another node. The answer may leave once wait is durable.
-func (r *Replica) GiveRights(now Instant, to crdt.NodeID, ask *rights.Ask) (a rights.Answer, wait uint64, err error) {
-	key := string(ask.Bucket)
-	if _, err := crdt.ParseBucketKey(key); err != nil {
-		return a, 0, fmt.Errorf("rights: %w", err)
-	}
-	if !r.policies.Load().Of(key).Strict || r.superseded(&crdt.Entry{Kind: crdt.KindBucket, Key: key}) {
-		return a, 0, nil
-	}
-	name := appendCellKey(nil, crdt.KindBucket, key)
-	sh, hash := r.locate(name)
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	c, err := r.lookupLocked(sh, hash, name, now, true)
-	if err != nil {
-		return a, 0, err
-	}
-	r.bindIfDueLocked(sh, c, now)
-	if !c.policy.Strict {
-		return a, 0, nil
-	}
-	c.used = tickOf(now.Mono)
-	r.captureIfDueLocked(sh, c)
-	s := r.strictOf(c, now)
-	a.Strict = true
-	if s.budget {
-		before := s.left(now.Mono)
-		a.Total = s.stock.Give(s.part, uint64(to), ask.Need, ask.Wish)
-		a.Given = before - s.left(now.Mono)
-	} else {
-		a.Given = s.bucket.Give(now.Mono, ask.Need, ask.Wish)
-	}
-	a.Left = max(s.left(now.Mono), 0)
-	if a.Given == 0 && a.Total == 0 {
-		return a, 0, nil
-	}
-	r.markDirtyLocked(sh, c)
-	r.requestFlush()
-	return a, r.nextFlush.Load(), nil
 }

@@ -64,14 +64,15 @@ func (t *cellTable) forgettable(c *cell, k *crdt.LimitKey, now Instant) bool {
 	if c.bound != t.policies.Load().Gen {
 		t.bindLocked(c, now)
 	}
-	switch rule := c.policy.Rule; {
+	switch rule, s := c.policy.Rule, c.strict(); {
 	case k.Unit != 0 && rule != nil && rule.Budget != nil:
 		return rule.Budget.Closed(k.Start*1000, now.Wall)
 	case k.Unit != 0:
 		return ratelimit.ClosedUnit(k.Unit, k.Start*1000, now.Wall)
+	case s != nil && s.kind == concurrent:
+		return !s.stock.Transferred()
 	case c.policy.Strict:
-		s := c.strict()
-		return s == nil || s.full(now.Mono)
+		return s == nil || t.strictOf(c, now).full(now.Mono)
 	case c.policy.Unfolded:
 		return true
 	}

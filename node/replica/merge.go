@@ -224,14 +224,15 @@ func (m *merger) joinRow(e *crdt.Entry) error {
 // applyLocked adds the difference that a row made to the totals and to the bucket. If the
 // row belongs to an inline limit, it counts in all inline buckets of the agent.
 func (m *merger) applyLocked(sh *shard, c *cell, d crdt.Delta) {
+	if c.kind == crdt.KindBucket && c.bound != m.r.policies.Load().Gen {
+		m.r.bindLocked(c, m.now)
+	}
 	c.setTotal(c.total().Add(d))
 	if c.kind != crdt.KindBucket {
 		return
 	}
-	if c.bound != m.r.policies.Load().Gen {
-		m.r.bindLocked(c, m.now)
-	}
 	if c.policy.Unfolded {
+		m.r.collectDebt(c, m.now)
 		return
 	}
 	diff := signed(d)

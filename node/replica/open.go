@@ -177,8 +177,9 @@ func (r *Replica) loadRegisters(now Instant) error {
 	}
 	r.changePolicies(now, policies...)
 	for _, space := range []byte{
+		crdt.SpaceRights, // first: a reset loads buckets
 		crdt.SpaceAgent, crdt.SpaceReset, crdt.SpaceMember, crdt.SpacePrice, crdt.SpaceShare, crdt.SpaceLedger, crdt.SpacePool,
-		crdt.SpaceHold, crdt.SpaceStop, crdt.SpaceClosing, crdt.SpaceCorrection, crdt.SpaceRights,
+		crdt.SpaceHold, crdt.SpaceStop, crdt.SpaceClosing, crdt.SpaceCorrection,
 	} {
 		err := r.store.Registers(string(space), "", func(key string, reg crdt.Register) bool {
 			r.clock.Observe(reg.Version, now.Wall)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -83,6 +84,7 @@ func (lim *limiter) consumeForHold(sh *shard, hash uint64, c *cell, now Instant,
 	if c.policy.Single { // Table.Open names the agent's own bucket without allocating a list
 		return lim.decideLocked(sh, hash, c, now, &q.Request, nil, out)
 	}
+	t.Durable = t.Durable || slices.ContainsFunc(c.policy.Plan.Rules, limitsPlaces) // a lost hold would free its place
 	var taken []Effect
 	ask := q.Request
 	ask.Holds = ratelimit.Token

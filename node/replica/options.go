@@ -36,6 +36,9 @@ type Options struct {
 	// Copied: the data directory was copied or restored from a backup, so that another process may
 	// use its rights to strict limits.
 	Copied bool
+	// RolledBack is called when other nodes show that the data directory went back in time, before that is
+	// stored. The next start must set Copied. It may be nil, and must not call the replica.
+	RolledBack func()
 
 	// Idle is the time without changes after which a row is collected. All nodes of a cluster
 	// must use the same value. Default 24 h.

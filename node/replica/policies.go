@@ -31,7 +31,7 @@ func (cfg *configuration) PutPolicy(now Instant, tenant string, p ratelimit.Poli
 	}
 	have, _, _ := cfg.Policy(tenant, p.Name)
 	p.SetSince(&have, time.UnixMilli(now.Wall))
-	return cfg.putNamed(now, policy.Key(tenant, p.Name), policy.Store(p, have, now.Wall), func(have crdt.HLC, found bool) error {
+	return cfg.putNamed(now, policy.Key(tenant, p.Name), policy.Store(p), func(have crdt.HLC, found bool) error {
 		if cond != nil {
 			if err := cond(have, found); err != nil {
 				return err

@@ -25,12 +25,15 @@ const budgetHorizon = 2 * time.Hour
 
 // rightsState divides the strict limits with the other nodes; see package rights.
 type rightsState struct {
-	rosters     *rights.Rosters // guarded by the merge lock
-	shares      *atomic.Pointer[rights.Shares]
-	rightsDue   chan struct{} // signals that TickRights has something to publish
-	rightsTick  sync.Mutex    // held by one tick at a time
-	statedEpoch uint64        // of the last statement written
-	unsaved     []unsavedStatement
+	rosters      *rights.Rosters // guarded by the merge lock
+	shares       *atomic.Pointer[rights.Shares]
+	rightsDue    chan struct{} // signals that TickRights has something to publish
+	rightsTick   sync.Mutex    // held by one tick at a time
+	statedEpoch  uint64        // of the last statement written
+	writtenEpoch uint64        // of the last one that this process began to write
+	unsaved      []unsavedStatement
+	caughtUp     bool           // this process has had all that some other member had
+	postponed    *rights.Roster // until then
 }
 
 // unsavedStatement is a statement of this node on its way to the disk.
@@ -78,22 +81,57 @@ func (r *Replica) rosterChanged(now Instant, k crdt.RegisterKey, reg crdt.Regist
 			return
 		}
 		next.Version = uint64(reg.Version)
-		r.rosters.Adopt(now.Mono, next)
+		r.postponed = &next
+		r.caughtUp = r.caughtUp || reg.Writer == r.self && reg.Origin == r.run
+		r.adoptRoster(now)
 	} else {
 		var s rights.Statement
 		if json.Unmarshal(reg.Value, &s) != nil || crdt.NodeID(s.Node).String() != k.Name {
 			r.counters.unreadable.Add(1)
 			return
 		}
-		if s.Node == uint64(r.self) && !r.opened {
-			r.rosters.Restore(s)
-			r.statedEpoch = s.Epoch
-		} else {
-			r.rosters.Hear(now.Mono, s)
-		}
+		r.hearStatement(now, s)
 	}
 	r.refreshShares(now.Mono)
 	r.signalRights()
+}
+
+func (r *Replica) hearStatement(now Instant, s rights.Statement) {
+	switch {
+	case s.Node != uint64(r.self):
+		r.rosters.Hear(now.Mono, s)
+	case !r.opened:
+		r.rosters.Restore(s)
+		r.statedEpoch = s.Epoch
+	case s.Epoch > r.writtenEpoch && s.Epoch > r.statedEpoch: // the disk went back in time
+		r.rosters.Suspend()
+		if r.opts.RolledBack != nil {
+			r.opts.RolledBack()
+		}
+	}
+}
+
+// adoptRoster adopts the newest roster. If that lists this node although it has stated nothing, the node may run on a
+// backup from before the first roster. It therefore first catches up with another member, who would have its
+// statement. Called with the merge lock held.
+func (r *Replica) adoptRoster(now Instant) {
+	next := r.postponed
+	if next == nil {
+		return
+	}
+	if !r.rosters.Known() && slices.Contains(next.Nodes, uint64(r.self)) && len(next.Nodes) > 1 && !r.catchUp() {
+		return
+	}
+	r.postponed = nil
+	r.rosters.Adopt(now.Mono, *next)
+}
+
+func (r *Replica) catchUp() bool {
+	r.caughtUp = r.caughtUp || slices.ContainsFunc(r.otherMembers(), func(n crdt.NodeID) bool {
+		_, known := r.acks.Known(r.knownUpTo, []crdt.NodeID{n})
+		return known
+	})
+	return r.caughtUp
 }
 
 // TickRights follows the members, creates a roster if they have changed, and publishes what this
@@ -109,7 +147,8 @@ func (r *Replica) TickRights(now Instant) (wait uint64, err error) {
 func (r *Replica) knowsRoster() bool {
 	r.merge.Lock()
 	defer r.merge.Unlock()
-	return r.rosters.Known()
+	r.catchUp()
+	return r.rosters.Known() || r.postponed != nil
 }
 
 // tickRights creates the first roster only if first is set. A node that knows a strict limit but no
@@ -120,7 +159,8 @@ func (r *Replica) tickRights(now Instant, first bool) (wait uint64, err error) {
 	m := r.RefillMembers(now)
 	r.merge.Lock()
 	r.saveStatements()
-	r.rosters.SetMembers(now.Mono, m.Nodes, m.Gone)
+	r.rosters.SetMembers(now.Mono, m.Nodes, r.formerNodes())
+	r.adoptRoster(now)
 	next, due := rights.Roster{}, false
 	if !m.Minority && (first || slices.Min(m.Ready) == uint64(r.self)) {
 		next, due = r.rosters.Next(r.clock.Now(now.Wall).WallMS(), budgetHorizon.Milliseconds())
@@ -129,6 +169,8 @@ func (r *Replica) tickRights(now Instant, first bool) (wait uint64, err error) {
 	if horizon := now.Wall + budgetHorizon.Milliseconds(); r.rosters.Agreed() && r.shares.Load().Horizon() < horizon-budgetHorizon.Milliseconds()/2 {
 		r.rosters.Extend(horizon)
 	}
+	r.holds.Expire(now.Mono)
+	r.rosters.StatePlaces(r.occupiedPlaces)
 	statement := r.rosters.Statement(now.Mono)
 	r.refreshShares(now.Mono)
 	r.merge.Unlock()
@@ -143,6 +185,9 @@ func (r *Replica) tickRights(now Instant, first bool) (wait uint64, err error) {
 	if statement.Epoch == r.statedEpoch || r.RightsSuspended() {
 		return 0, nil
 	}
+	r.merge.Lock()
+	r.writtenEpoch = statement.Epoch
+	r.merge.Unlock()
 	if wait, err = r.writeJSON(now, rightsKey(r.self.String()), statement); err != nil {
 		return 0, err
 	}
@@ -151,6 +196,14 @@ func (r *Replica) tickRights(now Instant, first bool) (wait uint64, err error) {
 	r.statedEpoch = statement.Epoch
 	r.unsaved = append(r.unsaved, unsavedStatement{statement, wait})
 	return wait, nil
+}
+
+// formerNodes lists the former members, also those that were never peers of this process.
+func (r *Replica) formerNodes() (nodes []uint64) {
+	for _, id := range append(sortedKeys(r.former.left), sortedKeys(r.former.forgotten)...) {
+		nodes = append(nodes, uint64(id))
+	}
+	return nodes
 }
 
 func (r *Replica) writeJSON(now Instant, key crdt.RegisterKey, page any) (wait uint64, err error) {

@@ -37,6 +37,9 @@ func (r *Replica) standing(now Instant, q *Request, m mode, out *ratelimit.Decis
 		return nil, false, err
 	}
 	defer l.unlock()
+	defer func(pending any) { q.Pending = pending }(q.Pending) // nobody asks the questions that the checks prepare
+	q.Pending = nil
+	holders := make(map[*ratelimit.Rule][]ratelimit.Holder)
 	for i := range l.debits {
 		d := &l.debits[i]
 		var limit *LimitError
@@ -45,12 +48,18 @@ func (r *Replica) standing(now Instant, q *Request, m mode, out *ratelimit.Decis
 		} else if err != nil {
 			return nil, false, err
 		}
+		if list := r.foresee(d, now, q); list != nil {
+			holders[d.rule] = list
+		}
 	}
 	denier := denierOf(l.debits)
 	if denier == nil && m&withPools != 0 {
 		denier = askPools(l.debits, now, r.view.Load())
 	}
 	r.answer(l.debits, now, q, denier, out)
+	for i := range out.Limits {
+		out.Limits[i].Rights = holders[out.Limits[i].Rule]
+	}
 	return l.own.policy, never, nil
 }
 

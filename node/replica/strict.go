@@ -1,7 +1,8 @@
 package replica
 
 import (
-	"slices"
+	"math"
+	"math/bits"
 	"sync/atomic"
 	"time"
 
@@ -10,7 +11,6 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/rights"
 	"github.com/openclaw/clawd/ratelimit"
-	"github.com/openclaw/clawd/storage"
 )
 
 // strictCell has the rights of this node to one strict limit. The rows of its bucket only count what
@@ -18,22 +18,50 @@ import (
 type strictCell struct {
 	shares *rights.Shares
 	bound  uint32 // generation of the policies
+	kind   strictKind
 	unit   int64
 	seed   uint64
 
 	bucket rights.Bucket // of a refilling limit
 
-	budget bool
-	start  int64 // of the period, unix ms
+	// Of the other kinds.
 	part   int64
 	stock  rights.Stock
-	begun  bool // the stock has what was consumed before the limit became strict
+	roster uint64 // in which places were transferred
+	budgetRights
 
 	gather    *Gather // the last one
 	quiet     int64   // mono ns: until then, the other nodes have too little
 	ahead     int64   // mono ns: until then, no question in the background
 	fruitless uint8   // questions in a row that brought nothing
 	elsewhere []ratelimit.Holder
+	asked     int64 // mono ns when the last question ended; 0 = never
+}
+
+// strictKind tells how rights come back.
+type strictKind uint8
+
+const (
+	refilling  strictKind = iota
+	periodic              // with the next period of a budget
+	concurrent            // when a hold ends
+)
+
+// kindOf returns the kind of a bucket's limit, and the smallest amount that a call takes of it.
+func kindOf(c *cell) (kind strictKind, unit int64) {
+	rule := c.policy.Rule
+	switch {
+	case rule == nil:
+		return refilling, ratelimit.Token
+	case rule.Budget != nil:
+		kind = periodic
+	case rule.Unit == ratelimit.Concurrency:
+		kind = concurrent
+	}
+	if rule.Unit == ratelimit.Money {
+		return kind, 1
+	}
+	return kind, ratelimit.Token
 }
 
 // strictTable is what all strict limits of this node share.
@@ -41,6 +69,8 @@ type strictTable struct {
 	shares    atomic.Pointer[rights.Shares]
 	startMono int64
 	gathers   gathers
+
+	deniedElsewhere, deniedNoRights atomic.Uint64
 }
 
 func (s *strictTable) init(now Instant) {
@@ -59,23 +89,38 @@ func (c *cell) strict() *strictCell {
 // strictOf returns the rights to the strict limit that a bucket belongs to, by the present shares and
 // policies. Called with the shard locked and the policy bound.
 func (t *cellTable) strictOf(c *cell, now Instant) *strictCell {
-	shares := t.strict.shares.Load()
-	s := c.strict()
-	if s == nil {
+	shares, s := t.strict.shares.Load(), c.strict()
+	if s != nil && s.shares == shares && s.bound == c.bound {
+		return s
+	}
+	kind, unit := kindOf(c)
+	if s == nil || s.kind != kind {
 		s = t.newStrict(c, shares, now)
 		c.needRare().strict = s
 	}
-	if s.shares != shares || s.bound != c.bound {
-		s.follow(c, shares, now)
-	}
+	s.unit = unit
+	s.follow(c, shares)
 	return s
+}
+
+// bindRights follows a change of a bucket's policy. It comes before any consumption under the new one, so that a budget
+// knows what was consumed without rights.
+func (t *cellTable) bindRights(c *cell, now Instant) {
+	switch s := c.strict(); {
+	case c.policy.Strict:
+		if kind, _ := kindOf(c); kind == periodic || c.present || s != nil {
+			t.strictOf(c, now)
+		}
+	case s != nil && s.kind == periodic && !s.paused:
+		s.paused, s.pausedAt = true, c.spent()
+	}
 }
 
 // newStrict begins the state of a bucket without a record of its rights.
 func (t *cellTable) newStrict(c *cell, shares *rights.Shares, now Instant) *strictCell {
-	s := emptyStrict(c, shares)
-	if s.budget {
-		s.divide(c)
+	s := emptyStrict(c)
+	if s.shares = shares; s.kind != refilling {
+		s.before, c.present = c.spent(), false
 		return s
 	}
 	l := shares.Limit(c.limit(), s.unit, s.seed)
@@ -88,64 +133,53 @@ func (t *cellTable) newStrict(c *cell, shares *rights.Shares, now Instant) *stri
 	return s
 }
 
-func emptyStrict(c *cell, shares *rights.Shares) *strictCell {
+func emptyStrict(c *cell) *strictCell {
 	key := c.key()
-	s := &strictCell{shares: shares, bound: c.bound, unit: ratelimit.Token, seed: xxh3.HashString(key)}
-	if rule := c.policy.Rule; rule != nil {
-		s.budget = rule.Budget != nil
-		if rule.Unit == ratelimit.Money {
-			s.unit = 1
-		}
-	}
-	if s.budget {
-		if k, err := crdt.ParseBucketKey(key); err == nil {
-			s.start = k.Limit.Start * 1000
-		}
+	s := &strictCell{seed: xxh3.HashString(key)}
+	s.kind, s.unit = kindOf(c)
+	if k, err := crdt.ParseBucketKey(key); err == nil {
+		s.start = k.Limit.Start * 1000
 	}
 	return s
 }
 
-// divide sets this node's part of a budget. If the limit became strict within the period, each node takes
-// its part of what was consumed until then.
-func (s *strictCell) divide(c *cell) {
-	size := c.policy.Rule.Size
-	s.part = s.shares.Budget(s.start, size, s.unit, s.seed)
-	if !s.begun && s.part != rights.Closed {
-		s.begun = true
-		if s.start < c.policy.Policy.StrictSince {
-			s.stock.Used = (mulDiv(s.part, min(c.spent(), size), size) + s.unit - 1) / s.unit * s.unit
-		}
-	}
-}
-
 // follow applies changed shares, or a changed policy.
-func (s *strictCell) follow(c *cell, shares *rights.Shares, now Instant) {
+func (s *strictCell) follow(c *cell, shares *rights.Shares) {
+	earlier := s.shares
 	s.shares, s.bound, s.quiet, s.fruitless = shares, c.bound, 0, 0
-	if s.budget {
-		s.divide(c)
-		return
+	switch s.kind {
+	case refilling:
+		shares.Follow(&s.bucket, earlier, c.limit(), s.unit, s.seed)
+	case periodic:
+		s.divideBudget(c)
+	case concurrent:
+		s.dividePlaces(c)
 	}
-	s.bucket.SetLimit(now.Mono, shares.Limit(c.limit(), s.unit, s.seed))
 }
 
-// mulDiv returns a·b/c, for b ≤ c.
+// mulDiv returns a·b/c rounded down, for a, b ≥ 0. It saturates, and is 0 unless c is positive.
 func mulDiv(a, b, c int64) int64 {
-	if c == 0 {
+	if c <= 0 {
 		return 0
 	}
-	return int64(float64(a) * (float64(b) / float64(c)))
+	hi, lo := bits.Mul64(uint64(a), uint64(b))
+	if hi >= uint64(c) {
+		return math.MaxInt64
+	}
+	q, _ := bits.Div64(hi, lo, uint64(c))
+	return int64(min(q, math.MaxInt64))
 }
 
 func (s *strictCell) left(mono int64) int64 {
-	if s.budget {
-		return s.stock.Left(s.part)
+	if s.kind != refilling {
+		return s.stock.Left(s.part + s.carried)
 	}
 	return s.bucket.Left(mono)
 }
 
 // capacity is this node's part.
 func (s *strictCell) capacity() int64 {
-	if s.budget {
+	if s.kind != refilling {
 		return max(s.part, 0)
 	}
 	return s.bucket.Capacity()
@@ -153,7 +187,7 @@ func (s *strictCell) capacity() int64 {
 
 // charge spends n, into debt if necessary.
 func (s *strictCell) charge(mono, n int64) {
-	if s.budget {
+	if s.kind != refilling {
 		s.stock.Used += n
 		return
 	}
@@ -162,8 +196,8 @@ func (s *strictCell) charge(mono, n int64) {
 
 // giveBack returns n that this node has spent.
 func (s *strictCell) giveBack(mono, n int64) {
-	if s.budget {
-		s.stock.Used -= min(n, s.stock.Used)
+	if s.kind != refilling {
+		s.stock.Used -= min(n, s.stock.Used+s.before)
 		return
 	}
 	s.bucket.Return(mono, n)
@@ -171,7 +205,15 @@ func (s *strictCell) giveBack(mono, n int64) {
 
 // full reports whether a bucket without a record would have the same rights.
 func (s *strictCell) full(mono int64) bool {
-	return !s.budget && s.gather == nil && s.bucket.Left(mono) >= s.bucket.Capacity()
+	return s.kind == refilling && s.gather == nil && s.bucket.Left(mono) >= s.bucket.Capacity()
+}
+
+// closed reports whether this node has no part of a limit at present, whatever is left of it.
+func (s *strictCell) closed() bool {
+	if s.kind == refilling {
+		return s.shares.Fraction() == 0
+	}
+	return s.part == rights.Closed
 }
 
 // allowStrictLocked allows a request if a strict limit, for which this node has rights, is the only limit
@@ -208,46 +250,83 @@ func (lim *limiter) allowStrictLocked(sh *shard, c *cell, now Instant, q *Reques
 
 // estimate is what all nodes have left together if the others use the same part of theirs.
 func (s *strictCell) estimate(left, size int64) int64 {
-	return mulDiv(left, size, max(s.bucket.Capacity(), 1))
+	if left <= 0 {
+		return left
+	}
+	return mulDiv(left, size, s.bucket.Capacity())
+}
+
+// rightsOf returns the bucket of a debit and the rights to it, or no rights if its limit is not strict.
+func (lim *limiter) rightsOf(d *debit, now Instant, q *Request) (c *cell, s *strictCell, err error) {
+	if d.rule == nil || !d.rule.Strict {
+		return nil, nil, nil
+	}
+	if c = d.c; c == nil {
+		key := lim.placesKey(q.Tenant, q.Agent, d.rule)
+		sh, hash := lim.locate(key)
+		if c, err = lim.limitCell(sh, hash, key, now, d.rule); err != nil {
+			return nil, nil, err
+		}
+	}
+	if kind, _ := kindOf(c); !c.policy.Strict || (kind == concurrent) != (d.c == nil) {
+		return c, nil, nil // the policy changes this very moment
+	}
+	if s = lim.strictOf(c, now); s.kind == concurrent {
+		lim.countPlaces(c, s)
+	}
+	return c, s, nil
 }
 
 // checkStrict is checkLocked for a strict limit. If this node has too few rights, it prepares a
 // question to the others.
 func (lim *limiter) checkStrict(d *debit, now Instant, q *Request) error {
-	rule, s := d.rule, lim.strictOf(d.c, now)
-	left := s.left(now.Mono)
-	d.size, d.left = rule.Size, lim.estimateLeft(d, s, left)
-	if d.amount == 0 {
-		return nil
+	c, s, err := lim.rightsOf(d, now, q)
+	d.size = d.rule.Size
+	switch {
+	case s == nil:
+		d.verdict, d.wait = denied, time.Millisecond
+	case s.kind == periodic:
+		err = lim.checkBudget(d, s, now)
+	case s.kind == concurrent:
+		lim.checkHolds(d, now, q)
+	default:
+		if d.left = s.estimate(s.left(now.Mono), d.size); d.amount > d.size {
+			err = &LimitError{d.rule}
+		}
 	}
-	d.gather = gatherOf(q, d.c)
-	if d.amount <= left+d.gather.credit() {
-		return nil
+	if err != nil || d.verdict == denied || d.amount == 0 {
+		return err
 	}
-	if d.amount > rule.Size {
-		return &LimitError{rule}
+	d.gather = gatherOf(q, c)
+	missing := d.amount - s.left(now.Mono) - d.gather.credit()
+	switch {
+	case missing > 0:
+		d.verdict, d.wait, d.rights = denied, lim.waitForRights(d, s, now), s
+		d.gather = lim.prepareGather(c, d.gather, now, q, missing)
+	case s.carryFlush > lim.durable.Load(): // a crash would return these rights to the period before
+		d.verdict, d.wait, d.rights, d.gather = denied, time.Millisecond, s, nextFlush
 	}
-	d.verdict, d.wait = denied, lim.waitForRights(d, s, now)
-	d.left = min(d.left, d.amount-1)
-	d.gather = lim.prepareGather(d, s, now, q, d.amount-left)
 	return nil
-}
-
-// estimateLeft is what all nodes have left together. Of a budget, the rows tell.
-func (lim *limiter) estimateLeft(d *debit, s *strictCell, left int64) int64 {
-	if s.budget {
-		return d.rule.Size - d.c.spent()
-	}
-	return s.estimate(left, d.rule.Size)
 }
 
 // waitForRights is the time after which a request that lacks rights may succeed.
 func (lim *limiter) waitForRights(d *debit, s *strictCell, now Instant) time.Duration {
 	wait := time.Duration(max(s.quiet-now.Mono, 0))
-	if s.budget && s.part == rights.Closed {
-		wait = time.Second // the node is about to state that it uses the period, or has no rights
-	} else if s.budget && len(s.elsewhere) == 0 {
-		wait = time.Duration(max(d.period.End-now.Wall, 1)) * time.Millisecond
+	exhausted := len(s.elsewhere) == 0 && (wait > 0 || len(s.shares.Others()) == 0)
+	switch {
+	case s.closed():
+		wait = time.Second
+	case s.kind == refilling:
+		missing := d.amount - s.left(now.Mono) - s.leftElsewhere()
+		refill := d.c.limit().TimeFor(max(missing, 0))
+		if s.unanswered() {
+			refill = min(refill, time.Second)
+		}
+		wait = max(wait, refill)
+	case s.kind == periodic && exhausted && !d.rule.Budget.Rolls():
+		wait = untilEnd(d.period, now)
+	default:
+		wait = max(wait, aheadPause)
 	}
 	return max(ceilMillis(wait), time.Millisecond)
 }
@@ -270,6 +349,7 @@ func (t *cellTable) adjustRights(now Instant, c *cell, diff int64) {
 	}
 	if s := t.strictOf(c, now); diff >= 0 {
 		s.charge(now.Mono, diff)
+		t.collectDebt(c, now)
 	} else {
 		s.giveBack(now.Mono, -diff)
 	}
@@ -324,7 +404,7 @@ func (r *Replica) failIf(err error) {
 
 // reset fills a bucket.
 func (s *strictCell) reset(now Instant) {
-	if !s.budget {
+	if s.kind == refilling {
 		s.bucket.Return(now.Mono, s.bucket.Capacity()-s.bucket.Left(now.Mono))
 	}
 }
@@ -335,67 +415,9 @@ func (t *cellTable) leaveStrict(c *cell, now Instant) {
 	if s == nil {
 		return
 	}
-	if !s.budget {
-		left := mulDiv(max(s.bucket.Left(now.Mono), 0), c.limit().Capacity, max(s.bucket.Capacity(), 1))
+	if s.kind == refilling {
+		left := s.estimate(max(s.bucket.Left(now.Mono), 0), c.limit().Capacity)
 		c.bucket.Charge(now.Mono, c.limit(), t.view.Load(), c.limit().Capacity-min(left, c.limit().Capacity))
 	}
 	c.more.strict = nil
-}
-
-// The rights of a node are in the checkpoint of the bucket: the level, and marks under numbers that
-// are no nodes. The first mark names the node: a new member begins with the records of another one. A
-// budget has its use, and then two marks for each transfer: given and received.
-const (
-	strictMark = usedMark - 3
-	strictUsed = usedMark - 4
-)
-
-func (t *cellTable) freezeStrict(c *cell, now Instant, k *storage.Checkpoint) {
-	s := c.strict()
-	k.Present, k.Level, k.WallMS, k.Reset = true, s.left(now.Mono), now.Wall, c.rares().reset
-	k.Marks = append(k.Marks, storage.Mark{Node: strictMark, Mark: uint64(t.opts.Node)})
-	if !s.budget {
-		return
-	}
-	k.Level = 0
-	k.Marks = append(k.Marks, storage.Mark{Node: strictUsed, Mark: uint64(s.stock.Used)})
-	for _, t := range s.stock.Transfers {
-		node := crdt.NodeID(t.Node)
-		k.Marks = append(k.Marks, storage.Mark{Node: node, Mark: uint64(t.Given)}, storage.Mark{Node: node, Mark: uint64(t.Received)})
-	}
-}
-
-// thawStrict continues from a record, if it has one of a strict limit. The time since the record was written does not count: the wall
-// clock may have jumped. What counts is the time since the start of this process. A bucket that was
-// used since then leaves the memory only when it is full.
-func (t *cellTable) thawStrict(c *cell, k *storage.Checkpoint) bool {
-	at := slices.IndexFunc(k.Marks, func(m storage.Mark) bool { return m.Node == strictMark })
-	if at < 0 {
-		return false // of the time when the limit was eventual
-	}
-	if k.Marks[at].Mark != uint64(t.opts.Node) {
-		return true // of another node
-	}
-	shares := t.strict.shares.Load()
-	s := emptyStrict(c, shares)
-	if s.budget {
-		s.thawStock(k.Marks[at+1:])
-		s.begun = true
-		s.divide(c)
-	} else {
-		s.bucket = rights.NewBucket(t.strict.startMono, k.Level, shares.Limit(c.limit(), s.unit, s.seed))
-	}
-	c.needRare().strict = s
-	return true
-}
-
-func (s *strictCell) thawStock(marks []storage.Mark) {
-	if len(marks) == 0 || marks[0].Node != strictUsed {
-		return
-	}
-	s.stock.Used = int64(marks[0].Mark)
-	for marks = marks[1:]; len(marks) >= 2; marks = marks[2:] {
-		t := rights.Transfer{Node: uint64(marks[0].Node), Given: int64(marks[0].Mark), Received: int64(marks[1].Mark)}
-		s.stock.Transfers = append(s.stock.Transfers, t)
-	}
 }

@@ -48,6 +48,7 @@ func (w *strictWorld) agree() {
 			ready = ready && ok
 		}
 		if ready {
+			w.settle()
 			return
 		}
 		w.settle()

@@ -5,11 +5,13 @@ type Ask struct {
 	Bucket []byte `json:"bucket"` // key of the limit's bucket
 	Need   int64  `json:"need"`   // what a request lacks
 	Wish   int64  `json:"wish"`   // what would be useful in addition
+	// Roster is that of a limit of concurrency. A node that uses another one gives nothing.
+	Roster uint64 `json:"roster,omitempty"`
 }
 
 // Answer is the answer to an Ask.
 type Answer struct {
-	// Strict: the node knows the limit, and it is strict.
+	// Strict: the node knows the limit, it is strict, and the node may use its rights to it.
 	Strict bool  `json:"strict"`
 	Given  int64 `json:"given"` // with this answer
 	Total  int64 `json:"total"` // ever given of a budget

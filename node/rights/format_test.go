@@ -13,6 +13,8 @@ func TestFormats(t *testing.T) {
 		want  string
 	}{
 		{roster, `{"version":7,"nodes":[1,9223372036854775808],"from":1700000000000,"first":true,"agreed":true,"age":5}`},
+		{Statement{Node: 2, Epoch: 3, Places: Places{7, []uint16{5}}}, `{"node":2,"epoch":3,"places":{"roster":7,"crowded":[5]}}`},
+		{Ask{Bucket: []byte("k"), Need: 1, Roster: 7}, `{"bucket":"aw==","need":1,"wish":0,"roster":7}`},
 		{
 			Statement{Node: 2, Epoch: 3, Rosters: []Roster{{Version: 7, Nodes: []uint64{1}}}, Horizon: 9, Awaits: []uint64{4}},
 			`{"node":2,"epoch":3,"rosters":[{"version":7,"nodes":[1]}],"horizon":9,"awaits":[4]}`,

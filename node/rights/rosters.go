@@ -18,6 +18,7 @@ type Statement struct {
 	Horizon int64 `json:"horizon,omitempty"`
 	// Awaits are the members that this node knows while no roster is agreed.
 	Awaits []uint64 `json:"awaits,omitempty"`
+	Places Places   `json:"places,omitzero"`
 }
 
 // find returns a roster of the statement, or nil.
@@ -69,6 +70,9 @@ type Rosters struct {
 	counted int64 // instant up to which the newest age is counted
 	changes uint64
 	closed  bool
+
+	savedPlaces Places // on disk
+	history     []division
 }
 
 // NewRosters returns the state of a node that has no part yet.
@@ -79,7 +83,7 @@ func NewRosters(node uint64) *Rosters {
 // Restore continues from this node's last statement on disk.
 func (r *Rosters) Restore(s Statement) {
 	r.own = s.clone()
-	r.saved = s.Horizon
+	r.saved, r.savedPlaces = s.Horizon, s.Places
 	r.changes++
 }
 
@@ -153,12 +157,16 @@ func (r *Rosters) Hear(now int64, s Statement) bool {
 	default:
 		r.peers[at] = s
 	}
+	r.changes++ // of places
 	return r.agree(now)
 }
 
 // SetMembers sets the members that this node knows, and the nodes that are gone for good because
 // they have left or were forgotten. It reports whether the own statement has changed.
 func (r *Rosters) SetMembers(now int64, members, gone []uint64) bool {
+	if !slices.Equal(gone, r.gone) {
+		r.changes++ // of places
+	}
 	r.members, r.gone = members, gone
 	if slices.Contains(gone, r.own.Node) {
 		r.Suspend()
@@ -255,11 +263,14 @@ func (r *Rosters) search(node uint64) (at int, found bool) {
 	return slices.BinarySearchFunc(r.peers, node, func(s Statement, id uint64) int { return cmp.Compare(s.Node, id) })
 }
 
-// Missing returns the members that have not announced the newest roster, while it is not agreed.
+// Missing returns the members that have not announced the newest roster, or do not open holds by it yet.
 func (r *Rosters) Missing() (nodes []uint64) {
 	x := r.newest()
-	if x == nil || x.Agreed {
+	if x == nil {
 		return nil
+	}
+	if x.Agreed {
+		return r.unplaced(x)
 	}
 	for _, id := range r.members {
 		if !r.announced(x, []uint64{id}) {
@@ -296,8 +307,8 @@ func (r *Rosters) Extend(until int64) bool {
 
 // Saved notes that a statement of this node is on disk.
 func (r *Rosters) Saved(s *Statement) {
-	if s.Horizon > r.saved {
-		r.saved = s.Horizon
+	if s.Horizon > r.saved || !s.Places.equal(r.savedPlaces) {
+		r.saved, r.savedPlaces = max(r.saved, s.Horizon), s.Places
 		r.changes++
 	}
 }
@@ -350,8 +361,11 @@ func (r *Rosters) Statement(now int64) Statement {
 // Shares returns the present result.
 func (r *Rosters) Shares(now int64) *Shares {
 	r.count(now)
+	r.noteDivision(now)
+	places, crowded := r.places()
 	return &Shares{
 		Generation: r.changes, self: r.own.Node, rosters: slices.Clone(r.own.Rosters), counted: now, horizon: r.saved, closed: r.closed,
+		history: r.history, places: places, crowded: crowded,
 	}
 }
 

@@ -18,6 +18,9 @@ type Shares struct {
 	counted int64    // instant of the ages
 	horizon int64    // the budgets of periods that begin earlier may be used
 	closed  bool
+	history []division
+	places  *Roster // nil while the nodes change it
+	crowded []uint16
 }
 
 // part returns the smallest part in all rosters that other nodes may use for the periods that begin
@@ -56,9 +59,12 @@ func (s *Shares) Limit(whole *ratelimit.Limit, unit int64, seed uint64) ratelimi
 	return s.part(math.MaxInt64, whole.Capacity, unit, seed).limit(whole)
 }
 
-// Amount returns this node's part of a limit that does not refill, such as one on open holds.
-func (s *Shares) Amount(size, unit int64, seed uint64) int64 {
-	return s.part(math.MaxInt64, size, unit, seed).amount
+// Fraction returns this node's part of a large refilling limit, from 0 to 1.
+func (s *Shares) Fraction() float64 {
+	if p := s.part(math.MaxInt64, maxDebt, 1, 0); p.ways > 0 {
+		return 1 / float64(p.ways)
+	}
+	return 0
 }
 
 // Closed is the part of a node that must not use a budget, whatever it has received from others.
@@ -78,11 +84,8 @@ func (s *Shares) Budget(start, size, unit int64, seed uint64) int64 {
 func (s *Shares) Fill(now int64, whole *ratelimit.Limit, unit int64, seed uint64) (level int64) {
 	for i := range s.rosters {
 		r := &s.rosters[i]
-		if !r.Agreed {
-			continue
-		}
 		age := r.Age
-		if i == len(s.rosters)-1 {
+		if r.Agreed && i == len(s.rosters)-1 {
 			age += max(now-s.counted, 0)
 		}
 		l := r.part(s.self, whole.Capacity, unit, seed).limit(whole)

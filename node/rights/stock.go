@@ -1,5 +1,7 @@
 package rights
 
+import "slices"
+
 // Stock has the rights of one node to an amount that does not refill: the budget of one period. The
 // caller passes the node's part, from [Shares.Budget].
 //
@@ -58,4 +60,9 @@ func (s *Stock) Give(part int64, to uint64, need, wish int64) (total int64) {
 func (s *Stock) Receive(from uint64, total int64) {
 	t := s.transfer(from)
 	t.Received = max(t.Received, total)
+}
+
+// Transferred reports whether this node has given or received anything.
+func (s *Stock) Transferred() bool {
+	return slices.ContainsFunc(s.Transfers, func(t Transfer) bool { return t.Given|t.Received != 0 })
 }
