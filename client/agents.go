@@ -31,6 +31,7 @@ type (
 	ConsumeRequest = wire.ConsumeRequest
 	Amounts        = wire.Amounts
 	LimitState     = wire.LimitState
+	RightsHolder   = wire.RightsHolder
 )
 
 // Agents consumes tokens and reads the state of agents.
@@ -56,6 +57,9 @@ func (d Decision) Err() error {
 	}
 	if d.Reason != "" {
 		return fmt.Errorf("%w: %q is stopped: %s", ErrDenied, d.Agent, d.Reason)
+	}
+	if why := d.LackOfRights(); why != "" {
+		return fmt.Errorf("%w: %q: %s, retry in %v", ErrDenied, d.Agent, why, d.RetryAfter())
 	}
 	return fmt.Errorf("%w: %q asked for %d tokens, %d of %d are left, retry in %v",
 		ErrDenied, d.Agent, d.Tokens, d.Remaining, d.Limit, d.RetryAfter())

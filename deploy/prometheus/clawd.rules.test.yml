@@ -30,6 +30,9 @@ tests:
       - {series: 'clawd_merge_rejected_total{job="clawd",instance="a:8080",reason="forgotten"}', values: '0+1x600'}
       - {series: 'clawd_refill_pool_fallback{job="clawd",instance="a:8080",tenant="default",pool="llm"}', values: '1x600'}
       - {series: 'clawd_refill_pool_fallback{job="clawd",instance="b:8080",tenant="default",pool="llm"}', values: '0x600'}
+      - {series: 'clawd_rights_unreachable_denials_total{job="clawd",instance="a:8080"}', values: '3x600'}
+      - {series: 'clawd_rights_closed_denials_total{job="clawd",instance="a:8080"}', values: '0x600'}
+      - {series: 'clawd_rights_awaited_nodes{job="clawd",instance="a:8080"}', values: '0x600'}
       - {series: 'process_open_fds{job="clawd",instance="a:8080"}', values: '100x600'}
       - {series: 'process_max_fds{job="clawd",instance="a:8080"}', values: '1000x600'}
       - {series: 'process_start_time_seconds{job="clawd",instance="a:8080"}', values: '5x600'}
@@ -81,6 +84,9 @@ tests:
       - {series: 'clawd_http_request_duration_seconds_bucket{job="clawd",instance="bad:8080",route="/v1/consume",le="+Inf"}', values: '0+100x600'}
       - {series: 'clawd_limiter_decisions_total{job="clawd",instance="bad:8080",result="allowed"}', values: '0+100x600'}
       - {series: 'clawd_limiter_decisions_total{job="clawd",instance="bad:8080",result="denied"}', values: '0+900x600'}
+      - {series: 'clawd_rights_unreachable_denials_total{job="clawd",instance="bad:8080"}', values: '0+1x600'}
+      - {series: 'clawd_rights_closed_denials_total{job="clawd",instance="bad:8080"}', values: '0x600'}
+      - {series: 'clawd_rights_awaited_nodes{job="clawd",instance="bad:8080"}', values: '1x600'}
       - {series: 'process_open_fds{job="clawd",instance="bad:8080"}', values: '900x600'}
       - {series: 'process_max_fds{job="clawd",instance="bad:8080"}', values: '1000x600'}
       - {series: 'process_start_time_seconds{job="clawd",instance="bad:8080"}', values: '0+100x600'}
@@ -105,6 +111,8 @@ tests:
           - {labels: '{alertname="ClawdPanics"}', value: 1}
           - {labels: '{alertname="ClawdPeerSilent"}', value: 1}
           - {labels: '{alertname="ClawdRestartsOften"}', value: 1}
+          - {labels: '{alertname="ClawdRightsUndivided"}', value: 1}
+          - {labels: '{alertname="ClawdRightsUnusable"}', value: 1}
           - {labels: '{alertname="ClawdRowsWereMissing"}', value: 1}
           - {labels: '{alertname="ClawdStrangeMessages"}', value: 1}
           - {labels: '{alertname="ClawdUsageConflicts"}', value: 1}

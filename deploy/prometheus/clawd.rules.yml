@@ -63,6 +63,22 @@ groups:
           summary: 'The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}'
           description: 'Registers and holds use the wall clock; buckets do not.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdclockskew
+      - alert: ClawdRightsUnusable
+        expr: 'rate(clawd_rights_unreachable_denials_total[5m]) + rate(clawd_rights_closed_denials_total[5m]) > 0'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} denies calls under strict limits that may not be exhausted'
+          description: 'A node with rights does not answer, or this node may not use its own.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdrightsunusable
+      - alert: ClawdRightsUndivided
+        expr: 'max by (job) (clawd_rights_awaited_nodes) > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The nodes of {{ $labels.job }} cannot finish a new division of the strict limits'
+          description: 'A member has not confirmed a change of members. A part of each strict limit is unusable.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdrightsundivided
       - alert: ClawdDiskFillingUp
         expr: 'clawd_disk_free_bytes / clawd_disk_size_bytes < 0.10'
         for: 5m

@@ -77,6 +77,24 @@ func cluster() Dashboard {
 					Asks: ask(perSecond("clawd_merge_gaps_total", "instance"), "{{instance}}"),
 				},
 			}},
+			{Title: "Strict limits", Panels: []Panel{
+				{
+					Title: "Parts of the nodes", About: "Part of each refilling limit that a node has. What is missing to 100 % is unusable.", Kind: Series, Unit: "percentunit", Stack: true,
+					Asks: ask("clawd_rights_part_ratio{@}", "{{instance}}"),
+				},
+				{
+					Title: "Questions for rights", About: "Questions to other nodes per second, by answer.", Kind: Series, Unit: "ops", Stack: true,
+					Asks: ask(perSecond("clawd_rights_asked_total", "answer"), "{{answer}}"),
+				},
+				{
+					Title: "Denials without rights", About: "Denials per second although the limit may not be exhausted.", Kind: Series, Unit: "ops",
+					Asks: []Ask{{Expr: perSecond("clawd_rights_unreachable_denials_total", ""), Legend: "a node does not answer"}, {Expr: perSecond("clawd_rights_closed_denials_total", ""), Legend: "no rights on the node"}},
+				},
+				{
+					Title: "Awaited members", About: "Members for which a new division of the limits waits.", Kind: Series, Unit: "short",
+					Asks: ask("clawd_rights_awaited_nodes{@}", "{{instance}}"),
+				},
+			}},
 			{Title: "Must stay at zero", Panels: []Panel{
 				{
 					Title: "Rejected messages", About: "Messages that were malformed, from another cluster, or from a sender that failed authentication.", Kind: Series, Unit: "ops",

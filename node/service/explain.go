@@ -16,6 +16,9 @@ const maxMatches = 20
 
 // ExplainAgent implements api.Agents.
 func (s *Service) ExplainAgent(ctx context.Context, q *ratelimit.Request) (wire.Explanation, error) {
+	if err := s.surveyRights(ctx, q); err != nil {
+		return wire.Explanation{}, err
+	}
 	state, err := s.Explain(ctx, q)
 	if err != nil {
 		return wire.Explanation{}, err
@@ -33,7 +36,7 @@ func (s *Service) ExplainAgent(ctx context.Context, q *ratelimit.Request) (wire.
 		x.Why = append(x.Why, ignoredText(&seen, &state))
 	}
 	for i := range state.Limits {
-		x.Why = append(x.Why, leftText(&state.Limits[i]))
+		x.Why = append(x.Why, leftText(&state.Limits[i])+s.rightsText(&state.Limits[i]))
 	}
 	return x, nil
 }

@@ -32,23 +32,34 @@ func leftText(s *wire.LimitState) string {
 	default:
 		text += "; it denies, and passes " + inText(s.RetryAfterMS)
 	}
-	if s.Reason == wire.ReasonRightsElsewhere {
-		text += "; it is strict, and these nodes may have the rest: " + holdersText(s.Elsewhere)
-	}
 	if s.Warned > 0 {
 		text += fmt.Sprintf("; the warning at %.4g %% of it is reached", 100*s.Warned.Float())
 	}
 	return text + forecastText(s) + "."
 }
 
-// holdersText lists the nodes that may have rights to a strict limit.
-func holdersText(list []wire.RightsHolder) string {
+// rightsText says which nodes have the rights to a strict limit; "" if that is not known.
+func (s *Service) rightsText(l *wire.LimitState) (text string) {
+	switch {
+	case len(l.Rights) > 0:
+		text = " It is strict, and these nodes have the rights: " + s.holdersText(l.Rights) + "."
+	case len(l.Elsewhere) > 0:
+		text = " It is strict, and these nodes may have the rest: " + s.holdersText(l.Elsewhere) + "."
+	}
+	if l.Reason == wire.ReasonNoRights {
+		text += " This node may not use it: its data directory was copied or restored, or the members are changing."
+	}
+	return text
+}
+
+func (s *Service) holdersText(list []wire.RightsHolder) string {
 	texts := make([]string, len(list))
 	for i, h := range list {
-		texts[i] = h.Node + " (no answer)"
+		left := "no answer"
 		if h.Remaining != nil {
-			texts[i] = fmt.Sprintf("%s (%s left)", h.Node, h.Remaining)
+			left = h.Remaining.String() + " left"
 		}
+		texts[i] = fmt.Sprintf("%s (%s)", s.nodeName(h.Node), left)
 	}
 	return strings.Join(texts, ", ")
 }

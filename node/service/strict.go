@@ -49,3 +49,25 @@ func (s *Service) prepareStrict(ctx context.Context, p *ratelimit.Policy) error 
 }
 
 const suspendedText = "this node has no rights to strict limits, because its data directory was copied or restored from a backup"
+
+// surveyRights asks the other nodes for their rights to the strict limits of an agent, for an explanation.
+func (s *Service) surveyRights(ctx context.Context, q *ratelimit.Request) error {
+	if err := s.loaded(); err != nil {
+		return err
+	}
+	waits, err := s.replica.SurveyRights(s.Now(), q)
+	for i := 0; i < len(waits) && err == nil; i++ {
+		err = s.Wait(ctx, waits[i])
+	}
+	return apiError(err)
+}
+
+// nodeName returns the name of a member, or its ID if that is all that is known.
+func (s *Service) nodeName(id string) string {
+	for _, m := range s.replica.Members(s.Now()) {
+		if m.Node.String() == id && m.Name != "" {
+			return m.Name
+		}
+	}
+	return id
+}

@@ -71,6 +71,7 @@ type number struct {
 // scrape is the input of all numbers of one scrape.
 type scrape struct {
 	replica    replica.Stats
+	rights     replica.RightsStats
 	store      storage.Metrics
 	overshoot  int64 // µtok
 	memoryOnly bool  // the last flush failed
@@ -116,6 +117,10 @@ func replicaNumbers() []number {
 		counterOf("clawd_usage_duplicates_total", "Repeated usage events.", func(s *scrape) float64 { return float64(s.replica.UsageDuplicates) }),
 		counterOf("clawd_usage_conflicts_total", "Usage events rejected because their ID was billed with different contents.", func(s *scrape) float64 { return float64(s.replica.UsageConflicts) }),
 		counterOf("clawd_usage_corrections_total", "Charges reversed or applied again, because another node had billed the same event.", func(s *scrape) float64 { return float64(s.replica.UsageCorrected) }),
+		gaugeOf("clawd_rights_part_ratio", "Part of each strict refilling limit that this node has.", func(s *scrape) float64 { return s.rights.Part }),
+		gaugeOf("clawd_rights_awaited_nodes", "Members for which a new division of the strict limits waits.", func(s *scrape) float64 { return float64(s.rights.Awaited) }),
+		counterOf("clawd_rights_unreachable_denials_total", "Denials by strict limits while a node with rights did not answer.", func(s *scrape) float64 { return float64(s.rights.DeniedElsewhere) }),
+		counterOf("clawd_rights_closed_denials_total", "Denials by strict limits that this node may not use.", func(s *scrape) float64 { return float64(s.rights.DeniedNoRights) }),
 		gaugeOf("clawd_holds_open", "Open holds of all nodes.", func(s *scrape) float64 { return float64(s.replica.Holds) }),
 		gaugeOf("clawd_holds_ended", "Ended holds in memory.", func(s *scrape) float64 { return float64(s.replica.HoldsEnded) }),
 		counterOf("clawd_holds_opened_total", "Holds opened on this node.", func(s *scrape) float64 { return float64(s.replica.HoldsOpened) }),
@@ -169,7 +174,7 @@ func (c *stateCollector) Describe(ch chan<- *prometheus.Desc) {
 func (c *stateCollector) Collect(ch chan<- prometheus.Metric) {
 	now := c.state.Now()
 	bound, _ := c.state.overshoot(now)
-	s := scrape{replica: c.state.Replica.Stats(now), store: c.state.Store.Metrics(), overshoot: bound, memoryOnly: c.state.Health.IsDegraded(health.ReasonFlush)}
+	s := scrape{replica: c.state.Replica.Stats(now), rights: c.state.Replica.RightsStats(), store: c.state.Store.Metrics(), overshoot: bound, memoryOnly: c.state.Health.IsDegraded(health.ReasonFlush)}
 	for _, x := range c.numbers {
 		ch <- prometheus.MustNewConstMetric(x.desc, x.kind, x.value(&s))
 	}

@@ -65,6 +65,10 @@ function Says({ l, a }) {
   return html`<span class="row tight">${word}
     ${binds && html`<${Badge} tone="bad">longest wait<//>`}
     ${l.reason === 'rights_elsewhere' && html`<${Badge} tone="warn">rights at ${l.elsewhere.length} other ${l.elsewhere.length === 1 ? 'node' : 'nodes'}<//>`}
+    ${l.reason === 'no_rights' && html`<${Badge} tone="warn">no rights on this node<//>`}
+    ${l.mode === 'strict' && html`<${Badge}>strict<//>`}
+    ${l.rights?.map((h) => (h.remaining === undefined ? html`<${Badge} tone="warn">${h.name || h.node}: no answer<//>`
+      : html`<${Badge}>${h.name || h.node} has ${amount(h.remaining, l.unit)}<//>`))}
     ${l.flagged && html`<${Badge} tone="warn">flagged<//>`}
     ${l.throttled && html`<${Badge} tone="warn">throttled<//>`}
     ${l.exhausted_at && html`<${Badge} tone="warn">lasts until ${date(l.exhausted_at)}<//>`}
