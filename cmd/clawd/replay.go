@@ -75,6 +75,8 @@ func (f *replayFlags) define(cmd *cobra.Command) {
 	s.DurationVar(&f.options.MergeInterval, "merge-interval", time.Second, "interval at which nodes exchange their state")
 	s.StringVar(&f.options.Placement, "placement", replay.Sticky, "sticky: an agent always uses the same node; spread: each request uses a random node")
 	s.StringVar(&f.options.Parts, "parts", replay.PartsForecast, "how nodes divide the capacity: forecast or equal")
+	s.DurationVar(&f.options.RoundTrip, "round-trip", replay.DefaultRoundTrip, "mean time in which a node answers another one that asks for tokens")
+	s.BoolVar(&f.options.NoTransfers, "no-transfers", false, "nodes do not ask each other for tokens of the pool")
 	s.StringArrayVar(&f.brownouts, "brownout", nil, "multiply the capacity by FACTOR between two seconds: FROM:TO:FACTOR; can be repeated")
 	s.StringArrayVar(&f.slowdowns, "slowdown", nil, "delay requests between two seconds, whatever the load: FROM:TO:DURATION; can be repeated")
 	s.StringVar(&f.hiccups, "hiccups", "", "delay requests in a fraction of the seconds: SHARE:MEAN, such as 0.05:500ms")

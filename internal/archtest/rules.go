@@ -40,7 +40,7 @@ var packages = []packageRule{
 		"api", "crdt", "node/discovery", "node/health", "node/network", "node/report", "node/task",
 	}},
 	{path: "node/peering", job: "exchanges data with the other nodes over HTTP, and watches them: push, pull, bootstrap, authentication, consistency check", imports: []string{
-		"access", "api", "api/wire", "crdt", "pki", "ratelimit", "storage", "node/antientropy", "node/health", "node/listener", "node/membership", "node/network", "node/replica", "node/report", "node/rights", "node/task", "node/telemetry",
+		"access", "api", "api/wire", "crdt", "pki", "ratelimit", "storage", "node/antientropy", "node/health", "node/listener", "node/membership", "node/network", "node/replica", "node/report", "node/rights", "node/task", "node/telemetry", "node/refill",
 	}},
 	{path: "node/flush", job: "commits the flushes of the replica, and wakes the callers that wait for them", imports: []string{
 		"api", "storage", "node/antientropy", "node/health", "node/replica", "node/task", "node/telemetry",
@@ -87,7 +87,7 @@ var packages = []packageRule{
 	{path: "mlrefill/sizing", job: "forecasts the number of tokens of a model's answer", pure: true, stdlib: true},
 	{path: "mlrefill/tflite", job: "reads small dense networks from `.tflite` files", pure: true, stdlib: true},
 
-	{path: "replay", job: "runs recorded traffic through the limiter in virtual time and reports the effect of a policy", imports: []string{"ratelimit", "mlrefill", "internal/trace"}},
+	{path: "replay", job: "runs recorded traffic through the limiter in virtual time and reports the effect of a policy", imports: []string{"ratelimit", "mlrefill", "internal/trace", "node/refill"}},
 	{path: "verify", job: "checks a running cluster from outside: limits, totals, replication", imports: []string{"client", "ratelimit", "internal/load", "internal/witness"}, stdlib: true},
 	{path: "internal/load", job: "sends consume calls at a given rate and records the answers", imports: []string{"client", "internal/witness"}, stdlib: true},
 	{path: "internal/witness", job: "compares recorded answers with the totals of the cluster and with one central bucket", stdlib: true},

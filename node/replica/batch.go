@@ -41,6 +41,9 @@ func (lim *limiter) consumeBatch(now Instant, qs []Request, atomic bool, effects
 		}
 	}
 	for i := range qs {
+		if effects != nil && len(qs) > 1 { // the caller would undo the other requests, and a pool takes nothing back
+			forbidPoolWaits(&qs[i])
+		}
 		if err := lim.consume(now, &qs[i], admitted, effects, &outs[i]); err != nil {
 			return b, i, err
 		}
@@ -129,7 +132,11 @@ func (lim *limiter) consumeAtomic(now Instant, qs []Request, effects *[]Effect, 
 		}
 	}
 	var out Outcome
-	denier := lim.takeAll(b.debits, now, false, &out)
+	var call *Request // keeps what the batch waits for
+	if len(qs) > 0 {
+		call = &qs[0]
+	}
+	denier := lim.takeAll(b.debits, now, call, &out)
 	result := BatchOutcome{Allowed: denier == nil, Binding: -1, Wait: out.Wait, Again: out.Again}
 	if out.Again {
 		return result, -1, nil

@@ -99,7 +99,7 @@ func denierOf(debits []debit) (denier *debit) {
 }
 
 // takeAll takes all debits, or none if one of them is denied or has to wait for the disk. It returns the one that denied.
-func (lim *limiter) takeAll(debits []debit, now Instant, retry bool, out *Outcome) (denier *debit) {
+func (lim *limiter) takeAll(debits []debit, now Instant, q *Request, out *Outcome) (denier *debit) {
 	if denier = denierOf(debits); denier != nil {
 		if lim.gatherAll(debits, now, out) {
 			return nil
@@ -115,7 +115,7 @@ func (lim *limiter) takeAll(debits []debit, now Instant, retry bool, out *Outcom
 	if out.Again {
 		return nil
 	}
-	if denier = drawPools(debits, now, retry, lim.view.Load()); denier != nil {
+	if denier = drawPools(debits, now, q != nil && q.Retry, lim.view.Load()); denier != nil {
 		return denier
 	}
 	view := lim.view.Load()

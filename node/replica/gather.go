@@ -15,6 +15,9 @@ import (
 // Gather collects rights of other nodes for a request that needs more than this node has. The caller
 // of the request waits for it as it waits for the disk, and then repeats the call.
 type Gather struct {
+	// Pool is set if the tokens are those of a pool and not of a strict limit.
+	Pool *PoolGather
+
 	// Bucket is the key of the limit's bucket. The request lacks Need, of which Room fits into the
 	// bucket of this node.
 	Bucket     string

@@ -77,7 +77,7 @@ func (lim *limiter) decidePlanLocked(sh *shard, hash uint64, c *cell, now Instan
 			return err
 		}
 	}
-	denier := lim.takeAll(debits, now, q.Retry, out)
+	denier := lim.takeAll(debits, now, q, out)
 	if out.Again {
 		return nil
 	}
