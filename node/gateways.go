@@ -20,6 +20,8 @@ type Gateways struct {
 	Redis string
 	// Check is for HTTP gateways that ask before they forward a request.
 	Check string
+	// Sidecar is for programs that call language models through the node.
+	Sidecar SidecarGateway
 }
 
 // gateway is one of them.
@@ -32,6 +34,7 @@ type gateway struct {
 
 func (g *Gateways) list() []gateway {
 	return []gateway{
+		{"sidecar", &g.Sidecar.Addr, g.Sidecar.serve}, // stops last: its streams may take long
 		{"redis", &g.Redis, (*Node).serveRedis},
 		{"check", &g.Check, (*Node).serveCheck},
 	}
@@ -39,6 +42,7 @@ func (g *Gateways) list() []gateway {
 
 // validate checks the addresses. protected and protection are those of the public listener.
 func (g Gateways) validate(c *complaints, protected bool, protection string) {
+	g.Sidecar.validate(c)
 	for _, gw := range g.list() {
 		if *gw.addr != "" {
 			c.listener(gw.name+" address", *gw.addr, protected, protection)

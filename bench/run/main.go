@@ -40,6 +40,7 @@ var parts = []part{
 	{name: "watched", about: "a call while a console is open and Prometheus scrapes", run: lookedAt},
 	{name: "batch", about: "1000 checks a request", run: batch},
 	{name: "redis", about: "CL.THROTTLE for clients of Redis beside a script in Redis", run: redisClients},
+	{name: "sidecar", about: "calls of a model through the sidecar beside a plain reverse proxy", run: sidecarCost, page: "docs/guide/sidecar.md"},
 	{name: "openloop", about: "latency at a constant rate, with three nodes syncing", run: openLoop},
 	{name: "usage", about: "usage events rated at a constant rate, alone and in batches", run: usageEvents},
 	{name: "crash", about: "what a kill -9 under load forgets", run: crash},

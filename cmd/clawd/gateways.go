@@ -10,9 +10,10 @@ import (
 func registerGateways(f *pflag.FlagSet, g *node.Gateways) {
 	f.StringVar(&g.Redis, "redis-addr", "", "listen address for clients of Redis (default: none)")
 	f.StringVar(&g.Check, "check-addr", "", "listen address for HTTP gateways that ask before they forward a request (default: none)")
+	registerSidecarGateway(f, &g.Sidecar)
 }
 
 // gatewayAddrs lists the flags with their values.
 func gatewayAddrs(g *node.Gateways) [][2]string {
-	return [][2]string{{"redis-addr", g.Redis}, {"check-addr", g.Check}}
+	return [][2]string{{"redis-addr", g.Redis}, {"check-addr", g.Check}, {"sidecar-addr", g.Sidecar.Addr}}
 }

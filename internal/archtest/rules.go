@@ -25,12 +25,12 @@ type packageRule struct {
 var packages = []packageRule{
 	{path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators", imports: []string{
 		"access", "pki", "node", "node/owner", "client", "api/wire", "ratelimit", "rating", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
-		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace",
+		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone",
 	}},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
 		"crdt", "ratelimit", "mlrefill", "mlrefill/sizing", "mlrefill/tflite", "rating", "storage", "node/antientropy", "node/hold", "node/claim", "node/replica", "node/refill", "node/discovery", "node/doorkeeper", "node/auditlog",
 		"access", "pki", "api", "api/fastpath", "api/resp", "api/wire", "console", "internal/buildinfo",
-		"node/flush", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/owner", "node/service", "node/webhook", "internal/textfile",
+		"node/flush", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/owner", "node/service", "node/webhook", "internal/textfile", "sidecar",
 	}},
 	{path: "node/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
 		"access", "api", "api/wire", "crdt", "mlrefill", "mlrefill/sizing", "ratelimit", "rating", "node/auditlog", "node/claim", "node/health", "node/hold", "node/membership", "node/refill", "node/replica", "node/task", "node/telemetry", "node/webhook",
@@ -73,7 +73,10 @@ var packages = []packageRule{
 	{path: "api/resp", job: "serves clients of Redis: translates their commands into operations of the API", imports: []string{"access", "api", "api/wire", "ratelimit", "internal/glob"}, stdlib: true},
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{"api/wire"}, stdlib: true},
-	{path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd", imports: []string{"client", "api/wire", "ratelimit", "rating"}, stdlib: true},
+	{path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd", imports: []string{"access", "api", "ratelimit", "rating", "node/listener", "node/report"}},
+	{path: "sidecar/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
+		"access", "api", "api/wire", "client", "ratelimit", "rating", "sidecar", "node/doorkeeper", "node/listener", "node/network", "node/report", "node/task",
+	}},
 	{path: "console", job: "the web console at `/ui/`: static files that call the API with the key of their user", imports: []string{"console/reference"}, stdlib: true},
 	{path: "console/reference", job: "renders the OpenAPI document as a web page"},
 
