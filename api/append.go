@@ -135,7 +135,7 @@ func appendQuotaProblem(b []byte, status int, q *ratelimit.Request, d *Decision)
 		return append(b, ']')
 	}
 	b = append(b, `,"detail":"`...)
-	if d.Unit == ratelimit.Tokens {
+	if d.Unit == ratelimit.Tokens && (d.Binding == nil || d.Binding.Factors == nil) {
 		b = strconv.AppendInt(b, q.Tokens/ratelimit.Token, 10)
 		b = append(b, ` tokens asked, `...)
 		b = strconv.AppendInt(b, remainingOf(d), 10)

@@ -162,7 +162,10 @@ func readObject[T any](w http.ResponseWriter, r *http.Request) (v T, err error) 
 	if !bytes.HasPrefix(raw, []byte("{")) {
 		return v, Invalid("body", "must be a JSON object")
 	}
-	return v, nil
+	if p, ok := any(&v).(*wire.Policy); ok {
+		err = readCapacities(raw, p)
+	}
+	return v, err
 }
 
 // decodeJSON decodes exactly one JSON value, by the rules of strict. It rejects unknown fields. Its errors name the invalid

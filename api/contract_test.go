@@ -200,7 +200,7 @@ func TestContractSchemas(t *testing.T) {
 		"PriceCorrection": rating.PriceCorrection{}, "PriceCorrectionRequest": wire.PriceCorrectionRequest{}, "UsageCorrectionRequest": wire.UsageCorrectionRequest{},
 		"Correction": wire.Correction{}, "UsageClosing": wire.UsageClosing{}, "Quantities": rating.Usage{}, "Stop": wire.Stop{}, "StopRequest": wire.StopRequest{}, "StopList": wire.StopList{}, "ResumeResponse": wire.ResumeResponse{},
 		"Amounts": wire.Amounts{}, "LimitState": wire.LimitState{}, "RightsHolder": wire.RightsHolder{},
-		"Limit": ratelimit.LimitSpec{}, "Window": ratelimit.Window{}, "WindowAnchor": ratelimit.WindowAnchor{},
+		"Weights": ratelimit.Weights{}, "TokenClasses": wire.TokenClasses{}, "Limit": ratelimit.LimitSpec{}, "Window": ratelimit.Window{}, "WindowAnchor": ratelimit.WindowAnchor{},
 	}
 	for name, v := range types {
 		ref := c.doc.Components.Schemas[name]

@@ -143,6 +143,11 @@ func readHoldRequest(q *hold.Request, body *wire.HoldRequest) (err error) {
 	if body.Estimate != "" {
 		return readEstimate(q, body)
 	}
+	if body.Amounts != nil {
+		if q.Classes, body.Tokens, err = readClasses(body.Amounts.TokenClasses, body.Tokens); err != nil {
+			return err
+		}
+	}
 	switch {
 	case body.Model != "", body.InputTokens != 0, body.MaxTokens != 0:
 		return Invalid("estimate", "must be %q when model, input_tokens or max_tokens is given", wire.EstimateAuto)
@@ -188,6 +193,9 @@ func readEstimate(q *hold.Request, body *wire.HoldRequest) error {
 	}
 	if body.Tokens != nil {
 		return Invalid("tokens", "does not go with estimate")
+	}
+	if body.Amounts != nil && body.Amounts.TokenClasses != (wire.TokenClasses{}) {
+		return Invalid("amounts", "must not have token classes with estimate, which sets them")
 	}
 	if err := checkName("model", body.Model, MaxNameBytes); err != nil {
 		return err
@@ -282,13 +290,21 @@ func (h holds) answerSettlement(ctx context.Context, call *holdCall) error {
 }
 
 // readSettlement validates the amounts and the usage of a body and copies them to s.
-func readSettlement(s *hold.Settlement, body *wire.SettleRequest) error {
+func readSettlement(s *hold.Settlement, body *wire.SettleRequest) (err error) {
+	if body.Amounts != nil {
+		if s.Classes, body.Tokens, err = readClasses(body.Amounts.TokenClasses, body.Tokens); err != nil {
+			return err
+		}
+	}
 	u := body.Usage
 	if u != nil {
 		if err := checkHoldUsage(u); err != nil {
 			return within("usage", err)
 		}
 		s.Usage = &rating.Event{EventID: u.EventID, Model: u.Model, OccurredAt: u.OccurredAt, Usage: u.Usage}
+		if s.Classes == (ratelimit.Classes{}) {
+			s.Classes = hold.ClassesOf(&u.Usage)
+		}
 	}
 	s.MoneyGiven = body.Amounts != nil && body.Amounts.Money != nil
 	var tokens int64

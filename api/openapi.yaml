@@ -8,7 +8,7 @@ info:
     cluster, a node is a fraction of a second behind its peers, and `GET /v1/agents/{agent}` returns the possible
     deviation.
 
-    **Numbers.** Tokens and capacities are whole numbers up to 9007199254. Rates and intervals are decimals, exact to six
+    **Numbers.** Tokens and capacities are whole numbers up to 9007199254, budgets up to 10¹². Rates and intervals are decimals, exact to six
     digits after the point.
 
     **Names** are 1 to 128 bytes of UTF-8 (keys of the store: 1 to 1024) without control characters, percent-encoded in
@@ -2473,7 +2473,13 @@ components:
           type: string
           maxLength: 128
           description: Glob over agent names; `*` is any run of bytes, `:` and `/` included, `?` one byte. Absent or empty means the agent called like the policy.
-        capacity: { $ref: "#/components/schemas/Capacity" }
+        capacity:
+          type: integer
+          minimum: 0
+          maximum: 1000000000000
+          description: |
+            The burst in tokens, at most 9007199254, or the budget of a `window`. 0 denies every call, and is returned as an
+            element of `limits` with the name `capacity`. Beside `limits` or a `parent`, 0 without a refill or window means no capacity.
         refill_rate: { $ref: "#/components/schemas/RefillRate" }
         interval_seconds: { $ref: "#/components/schemas/IntervalSeconds" }
         durability:
@@ -2583,6 +2589,22 @@ components:
               maxItems: 64
               items: { type: string, minLength: 1, maxLength: 128 }
               description: Other policies, which do not apply to a request in which this one matches a descriptor.
+    TokenClasses:
+      type: object
+      additionalProperties: false
+      description: Parts of the tokens, for limits that distinguish classes.
+      properties:
+        input_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the tokens, including cached ones." }
+        cached_input_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the input tokens." }
+        output_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the tokens." }
+    Weights:
+      type: object
+      additionalProperties: false
+      description: What a token of each class counts for a limit. Only for classes that the unit counts.
+      properties:
+        input: { type: number, minimum: 0, maximum: 100, default: 1, description: "An input token that was not cached." }
+        cached: { type: number, minimum: 0, maximum: 100, default: 1 }
+        output: { type: number, minimum: 0, maximum: 100, default: 1 }
     Limit:
       type: object
       additionalProperties: false
@@ -2592,7 +2614,7 @@ components:
         name:
           type: string
           pattern: "^[A-Za-z0-9._-]{1,32}$"
-          description: Its name within the policy, not `capacity`.
+          description: Its name within the policy. `capacity` is reserved for the policy's own capacity if that is 0.
         unit: { $ref: "#/components/schemas/Unit" }
         scope:
           type: string
@@ -2602,11 +2624,12 @@ components:
             agent in the policy that matches it and the group in policies above.
         capacity:
           allOf: [{ $ref: "#/components/schemas/LimitAmount" }]
-          description: What may be had at once, or in one period of the window. Whole, unless it is money.
+          description: What may be had at once, or in one period of the window. Whole, unless it is money. 0 denies every call, and needs no refill or window.
         refill_rate:
           allOf: [{ $ref: "#/components/schemas/LimitAmount" }]
           description: What comes back in `interval_seconds`.
         interval_seconds: { $ref: "#/components/schemas/IntervalSeconds" }
+        weights: { $ref: "#/components/schemas/Weights" }
         window: { $ref: "#/components/schemas/Window" }
         rollover:
           allOf: [{ $ref: "#/components/schemas/LimitAmount" }]
@@ -2662,7 +2685,7 @@ components:
         minute: { type: integer, minimum: 0, maximum: 59 }
     Unit:
       type: string
-      enum: [tokens, requests, money, concurrency]
+      enum: [tokens, requests, money, concurrency, input_tokens, cached_tokens, output_tokens]
       description: |
         What a limit counts: tokens, when absent; calls; money of the tenant's currency; or, for `concurrency`, holds that
         are open.
@@ -2728,7 +2751,10 @@ components:
           type: [integer, "null"]
           minimum: 0
           maximum: 9007199254
-          description: Instead of `tokens` beside it; may be 0, and is when absent.
+          description: Instead of `tokens` beside it; may be 0. The default is the sum of input and output.
+        input_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the tokens, including cached ones." }
+        cached_input_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the input tokens." }
+        output_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the tokens." }
         requests:
           type: [integer, "null"]
           minimum: 0
@@ -3206,6 +3232,9 @@ components:
       type: object
       additionalProperties: false
       properties:
+        input_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the tokens, including cached ones." }
+        cached_input_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the input tokens." }
+        output_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the tokens." }
         money:
           type: [string, number]
           description: What the call cost in all, a decimal string or a number. When absent the price of `usage`, and without one what was held.
@@ -3585,6 +3614,7 @@ components:
       required: [tokens]
       properties:
         tokens: { $ref: "#/components/schemas/Tokens" }
+        amounts: { $ref: "#/components/schemas/TokenClasses" }
         policy:
           oneOf:
             - $ref: "#/components/schemas/InlinePolicy"

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 
 	"github.com/openclaw/clawd/access"
@@ -67,6 +68,18 @@ func (p policies) get(w http.ResponseWriter, r *http.Request) error {
 // put answers PUT /v1/policies/{name}.
 func (p policies) put(w http.ResponseWriter, r *http.Request) error {
 	return put(w, r, func(p *wire.Policy) *string { return &p.Name }, p.PutPolicy)
+}
+
+// readCapacities tells a policy which capacities its JSON states, since 0 denies every call and a missing one is a mistake.
+func readCapacities(raw []byte, p *wire.Policy) error {
+	var stated struct {
+		Capacity *json.RawMessage
+		Limits   []struct{ Capacity *json.RawMessage }
+	}
+	if err := json.Unmarshal(raw, &stated); err != nil {
+		return err
+	}
+	return p.ReadCapacities(stated.Capacity != nil, func(i int) bool { return stated.Limits[i].Capacity != nil })
 }
 
 // delete answers DELETE /v1/policies/{name}.

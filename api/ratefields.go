@@ -36,6 +36,12 @@ func appendPolicyField(b []byte, d *Decision) []byte {
 	switch d.Unit {
 	case ratelimit.Tokens:
 		b = append(b, `;clawd-unit="llm-tokens"`...)
+	case ratelimit.InputTokens:
+		b = append(b, `;clawd-unit="llm-input-tokens"`...)
+	case ratelimit.CachedTokens:
+		b = append(b, `;clawd-unit="llm-cached-tokens"`...)
+	case ratelimit.OutputTokens:
+		b = append(b, `;clawd-unit="llm-output-tokens"`...)
 	case ratelimit.Money:
 		b = append(b, `;clawd-unit="money-millionths"`...)
 	case ratelimit.Concurrency:

@@ -44,7 +44,13 @@ func complete(q *ratelimit.Request, seen members) error {
 	if seen&givenRequests == 0 {
 		q.Calls = ratelimit.Token
 	}
-	return nil
+	if seen&givenAmounts == 0 {
+		return nil
+	}
+	if seen&(givenTokens|givenAmountsTokens) == 0 {
+		q.Tokens = q.Classes.Input + q.Classes.Output
+	}
+	return checkClasses(q.Classes, q.Tokens/ratelimit.Token)
 }
 
 // scanBatch reads the body of a batch, appending to checks.
@@ -170,6 +176,9 @@ const (
 	memberAmountsTokens
 	memberAmountsRequests
 	memberAmountsMoney
+	memberAmountsInput
+	memberAmountsCached
+	memberAmountsOutput
 
 	givenTokens
 	givenAmounts
@@ -236,6 +245,18 @@ func (s *scanner) amount(name []byte, q *ratelimit.Request, seen *members) (err 
 	case "money":
 		if err = seen.first(memberAmountsMoney, "amounts.money"); err == nil && !s.null() {
 			q.Money, err = s.money("amounts.money")
+		}
+	case "input_tokens":
+		if err = seen.first(memberAmountsInput, "amounts.input_tokens"); err == nil && !s.null() {
+			q.Classes.Input, err = s.wholeAmount("amounts.input_tokens", MaxTokens)
+		}
+	case "cached_input_tokens":
+		if err = seen.first(memberAmountsCached, "amounts.cached_input_tokens"); err == nil && !s.null() {
+			q.Classes.Cached, err = s.wholeAmount("amounts.cached_input_tokens", MaxTokens)
+		}
+	case "output_tokens":
+		if err = seen.first(memberAmountsOutput, "amounts.output_tokens"); err == nil && !s.null() {
+			q.Classes.Output, err = s.wholeAmount("amounts.output_tokens", MaxTokens)
 		}
 	default:
 		err = within("amounts", unknown("", string(name), "field"))

@@ -34,7 +34,7 @@ func newBudget(t *Terms, unit Unit) (*Budget, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Budget{calendar: t.Window.Calendar(zone), rollover: unit.micro(t.Rollover)}
+	b := &Budget{calendar: t.Window.Calendar(zone), rollover: unit.Amount(t.Rollover)}
 	if !t.Since.IsZero() {
 		b.since = t.Since.UnixMilli()
 	}
@@ -54,7 +54,7 @@ func (b *Budget) Period(wallMS int64) *Period {
 	if p != nil && wallMS < p.End {
 		return p
 	}
-	next := b.periodOf(wallMS)
+	next := b.PeriodAt(wallMS)
 	for p == nil || p.Start < next.Start {
 		if b.now.CompareAndSwap(p, next) {
 			return next
@@ -64,7 +64,8 @@ func (b *Budget) Period(wallMS int64) *Period {
 	return p
 }
 
-func (b *Budget) periodOf(wallMS int64) *Period {
+// PeriodAt returns the period of any instant, also of a past one.
+func (b *Budget) PeriodAt(wallMS int64) *Period {
 	start, end := b.calendar.Period(time.UnixMilli(wallMS))
 	p := &Period{Start: start.UnixMilli(), End: end.UnixMilli()}
 	if !b.Rolls() {

@@ -8,15 +8,16 @@ import (
 
 // Rule is one limit of a policy, compiled, as it counts in one scope.
 type Rule struct {
-	Policy string // the policy's name
-	Name   string // the limit's; CapacityName for the policy's own
-	Label  string // both, for display
-	Scope  string // ScopeAgent, ScopeSession or ScopeGroup
-	Unit   Unit
-	Size   int64   // capacity of the bucket, or of one period
-	Budget *Budget // of a limit with a window
-	Shadow bool
-	Strict bool // a node allows calls only with rights; see node/rights
+	Policy  string // the policy's name
+	Name    string // the limit's; CapacityName for the policy's own
+	Label   string // both, for display
+	Scope   string // ScopeAgent, ScopeSession or ScopeGroup
+	Unit    Unit
+	Factors *Factors // of a limit that distinguishes token classes
+	Size    int64    // capacity of the bucket, or of one period; 0 denies every call
+	Budget  *Budget  // of a limit with a window
+	Shadow  bool
+	Strict  bool // a node allows calls only with rights; see node/rights
 	// Flag makes an exhausted limit allow every call, as debt. Throttle is the bucket that an exhausted limit allows calls from.
 	Flag     bool
 	Throttle *Compiled
@@ -62,13 +63,16 @@ type rules struct {
 
 func compileRules(p *Policy) rules {
 	var c rules
-	if p.Capacity > 0 {
+	if p.Capacity > 0 || p.ZeroCapacity() {
 		own := LimitSpec{Name: CapacityName, Capacity: WholeQuantity(p.Capacity), Terms: p.Terms}
 		c.leaf = append(c.leaf, newRule(p, &own, ScopeAgent))
 		c.above = append(c.above, newRule(p, &own, ScopeGroup))
 	}
 	for i := range p.Limits {
 		s := &p.Limits[i]
+		if isZeroCapacity(*s) {
+			continue
+		}
 		scope := func(otherwise string) string {
 			if s.Scope != "" {
 				return s.Scope
@@ -89,11 +93,16 @@ func compileRules(p *Policy) rules {
 func newRule(p *Policy, s *LimitSpec, scope string) *Rule {
 	r := &Rule{
 		Policy: p.Name, Name: s.Name, Label: p.Name + "/" + s.Name, Scope: scope, Unit: s.Unit,
-		Size: s.Unit.micro(s.Capacity), Shadow: s.Shadow || p.Shadow, Flag: s.OnExhaustion == ExhaustionFlag,
+		Size: s.Unit.Amount(s.Capacity), Shadow: s.Shadow || p.Shadow, Flag: s.OnExhaustion == ExhaustionFlag,
 		Warnings: s.WarnAt, Strict: p.strict(&s.Terms) && s.Unit != Concurrency,
 	}
 	if s.Name == CapacityName {
 		r.Label = p.Name
+	}
+	r.Factors, _ = s.factors()
+	if s.Capacity == 0 {
+		s = s.smallest()
+		s.WarnAt = nil // there are no fractions of nothing
 	}
 	for _, f := range s.WarnAt {
 		r.WarnAt = append(r.WarnAt, mulDiv(r.Size, int64(f), decimalOne))
@@ -126,17 +135,17 @@ func (p *Policy) limitOf(s *LimitSpec) Limit {
 	if s.Name == CapacityName && s.Window == nil {
 		return p.Limit()
 	}
-	size := s.Unit.micro(s.Capacity)
+	size := s.Unit.Amount(s.Capacity)
 	l := Limit{Capacity: size, Floor: size, RateNum: 1, RateDen: 1, Durability: p.durability(), HoldForever: p.Minority == MinorityHold}
 	if s.Window == nil && s.Unit != Concurrency {
-		l.setRate(uint64(s.Unit.micro(s.RefillRate)), uint64(s.IntervalSeconds)*1000)
+		l.setRate(uint64(s.Unit.Amount(s.RefillRate)), uint64(s.IntervalSeconds)*1000)
 	}
 	return l
 }
 
 // throttleLimit is a bucket that holds one second of the throttle's rate, and at least one unit.
 func (p *Policy) throttleLimit(s *LimitSpec) Limit {
-	rate := s.Unit.micro(s.ThrottleRate)
+	rate := s.Unit.Amount(s.ThrottleRate)
 	size := max(rate, s.Unit.Scale())
 	l := Limit{Capacity: size, Floor: size, Durability: p.durability()}
 	l.setRate(uint64(rate), uint64(decimalOne)*1000)

@@ -16,8 +16,12 @@ const (
 	// end of an int64 and a float64 still holds each of them exactly.
 	maxMicro = 1 << 53
 
-	// MaxTokens is the greatest capacity and the greatest floor of a policy.
+	// MaxTokens is the greatest capacity that refills, the greatest floor, and the most that one call takes.
 	MaxTokens = maxMicro / Token
+
+	// MaxBudget is the greatest capacity of a budget, and its greatest rollover. A budget is a sum of integers and needs no
+	// floats, so the bound is that of an int64 of µtok, with room for debt.
+	MaxBudget = 1_000_000_000_000
 
 	maxMatchLen = 128
 
@@ -78,8 +82,8 @@ type Policy struct {
 	// Match is a glob over agent names ('*' any run of bytes, '?' one byte).
 	// Without it the policy is for the agent that is called like the policy.
 	Match string `json:"match,omitempty"`
-	// Capacity is the burst in tokens, 1 .. MaxTokens. A policy with limits or a
-	// parent may go without a capacity of its own.
+	// Capacity is the burst in tokens, 1 .. MaxTokens, or with a window up to MaxBudget. A policy with limits or a
+	// parent may go without a capacity of its own. For a capacity of 0, use SetCapacity.
 	Capacity int64 `json:"capacity,omitempty"`
 	// RefillRate is how many tokens come back in IntervalSeconds.
 	RefillRate      Decimal `json:"refill_rate,omitempty"`
@@ -129,6 +133,12 @@ type Policy struct {
 
 // Validate reports the first field that is wrong, as a *FieldError.
 func (p Policy) Validate() error {
+	if p.ZeroCapacity() && len(p.Limits) > MaxLimits {
+		return fieldError("limits", "has more than %d elements with the capacity of 0: set one of them to 0 instead", MaxLimits)
+	}
+	if p.ZeroCapacity() {
+		p = p.smallest()
+	}
 	if err := p.validateOwn(); err != nil {
 		return err
 	}
@@ -165,8 +175,10 @@ func (p *Policy) validateOwn() error {
 	switch {
 	case p.Capacity == 0 && (len(p.Limits) > 0 || p.Parent != "") && p.RefillRate == 0 && p.IntervalSeconds == 0:
 		return nil
-	case p.Capacity < 1 || p.Capacity > MaxTokens:
+	case p.Window == nil && (p.Capacity < 1 || p.Capacity > MaxTokens):
 		return fieldError("capacity", "must be between 1 and %d", int64(MaxTokens))
+	case p.Capacity < 1 || p.Capacity > MaxBudget:
+		return fieldError("capacity", "must be between 1 and %d", int64(MaxBudget))
 	case p.Window != nil && (p.RefillRate != 0 || p.IntervalSeconds != 0):
 		return fieldError("refill_rate", "does not go with a window: a budget begins anew instead of refilling")
 	case p.Window != nil:
@@ -213,6 +225,9 @@ func (p Policy) InlineAllowed() bool { return p.AllowInline != nil && *p.AllowIn
 // R/(I·1000) µtok per ns: an exact fraction, reduced so that equal rates are
 // equal values.
 func (p Policy) Limit() Limit {
+	if p.ZeroCapacity() {
+		p = p.smallest()
+	}
 	if p.Capacity == 0 || p.Window != nil {
 		return p.uncounted()
 	}

@@ -143,13 +143,13 @@ func FuzzParseDecimal(f *testing.F) {
 func TestParseQuantity(t *testing.T) {
 	for text, want := range map[string]Quantity{
 		"0": 0, "12": 12 * quantityOne, "0.5": quantityOne / 2, "0.000000001": 1, "1.50": 3 * quantityOne / 2, "5e-05": 50_000,
-		"1E2": 100 * quantityOne, "2.5e+1": 25 * quantityOne, "9223372036.854775807": 1<<63 - 1, "0e99": 0,
+		"1E2": 100 * quantityOne, "2.5e+1": 25 * quantityOne, "9222999999.999999999": wholeBase - 1, "0e99": 0,
 	} {
 		if got, err := ParseQuantity(text); err != nil || got != want {
 			t.Errorf("%q: %d, %v, want %d", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "-1", "+1", ".5", "1.", "01", "1e", "1e-10", "0.0000000001", "9223372036.854775808", "1e10", "1e999999999999", "NaN", "1 "} {
+	for _, text := range []string{"", "-1", "+1", ".5", "1.", "01", "1e", "1e-10", "0.0000000001", "9223372036.854775808", "1e15", "1e999999999999", "NaN", "1 "} {
 		if got, err := ParseQuantity(text); !errors.Is(err, ErrInvalidQuantity) {
 			t.Errorf("%q: %d, %v, want ErrInvalidQuantity", text, got, err)
 		}

@@ -11,25 +11,54 @@ import (
 // Quantity is an amount of a limit: a non-negative decimal
 // number, exact to nine digits after the point, stored as billionths. Its JSON
 // form is a number, or a decimal string, as money is written.
+//
+// Billionths end at about nine billion, and budgets of tokens are larger. From wholeFrom on, a step of the integer is therefore
+// a whole unit. Quantities can be compared, but not added: convert them with Unit.Amount first.
 type Quantity int64
 
 const (
 	quantityPlaces = 9
 	quantityOne    = 1_000_000_000
+
+	wholeFrom = 9_223_000_000
+	wholeBase = wholeFrom * quantityOne
+	maxWhole  = 100_000_000_000_000
 )
 
 // ErrInvalidQuantity is the kind of every error of ParseQuantity.
 var ErrInvalidQuantity = errors.New("invalid quantity")
 
-// WholeQuantity is n of something; n must be at most 9_223_372_036.
-func WholeQuantity(n int64) Quantity { return Quantity(n * quantityOne) }
+// WholeQuantity is n of something; n must be at most 10¹⁴.
+func WholeQuantity(n int64) Quantity {
+	if n > wholeFrom {
+		return Quantity(wholeBase + (n - wholeFrom))
+	}
+	return Quantity(n * quantityOne)
+}
+
+// parts returns the whole units of q, and the billionths after the point.
+func (q Quantity) parts() (whole, rest int64) {
+	if q > wholeBase {
+		return wholeFrom + int64(q-wholeBase), 0
+	}
+	return int64(q) / quantityOne, int64(q) % quantityOne
+}
 
 // ParseQuantity reads a number in JSON's grammar: programs write 0.00005 as
 // 5e-05, too. It refuses a sign, a value that needs more than nine digits after
 // the point, and a value that does not fit.
 func ParseQuantity(s string) (Quantity, error) {
 	n, err := parseFixed(s, quantityPlaces, ErrInvalidQuantity)
-	return Quantity(n), err
+	if err == nil && n <= wholeBase {
+		return Quantity(n), nil
+	}
+	if whole, other := parseFixed(s, 0, ErrInvalidQuantity); other == nil && whole <= maxWhole {
+		return WholeQuantity(whole), nil
+	}
+	if err == nil {
+		err = fmt.Errorf("%w: %q is too large for digits after the point", ErrInvalidQuantity, s)
+	}
+	return 0, err
 }
 
 // String is the shortest text of q.
@@ -37,8 +66,8 @@ func (q Quantity) String() string { return string(q.Append(nil)) }
 
 // Append appends the shortest text of q.
 func (q Quantity) Append(b []byte) []byte {
-	b = strconv.AppendInt(b, int64(q)/quantityOne, 10)
-	rest := int64(q) % quantityOne
+	whole, rest := q.parts()
+	b = strconv.AppendInt(b, whole, 10)
 	if rest == 0 {
 		return b
 	}
@@ -51,7 +80,7 @@ func (q Quantity) Append(b []byte) []byte {
 }
 
 // Whole reports whether q has nothing after the point.
-func (q Quantity) Whole() bool { return q%quantityOne == 0 }
+func (q Quantity) Whole() bool { return q > wholeBase || q%quantityOne == 0 }
 
 // MarshalJSON writes q as a number.
 func (q Quantity) MarshalJSON() ([]byte, error) { return q.Append(nil), nil }
@@ -91,10 +120,13 @@ const (
 	Requests         // calls, whatever they ask for
 	Money            // of the tenant's currency
 	Concurrency      // holds that are open
+	InputTokens      // cached or not
+	CachedTokens
+	OutputTokens
 	unitCount
 )
 
-var unitNames = [unitCount]string{"tokens", "requests", "money", "concurrency"}
+var unitNames = [unitCount]string{"tokens", "requests", "money", "concurrency", "input_tokens", "cached_tokens", "output_tokens"}
 
 func (u Unit) String() string {
 	if u < unitCount {
@@ -114,7 +146,7 @@ func (u *Unit) UnmarshalText(b []byte) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%q is not a unit: tokens, requests, money or concurrency", b)
+	return fmt.Errorf("%q is not a unit: tokens, input_tokens, cached_tokens, output_tokens, requests, money or concurrency", b)
 }
 
 // Scale is the number of smallest amounts in one unit: µtok in a token, 10⁻⁹ in a unit of money.
@@ -125,14 +157,20 @@ func (u Unit) Scale() int64 {
 	return Token
 }
 
-// micro is q in smallest amounts. For anything but money it must have at most six digits after the point.
-func (u Unit) micro(q Quantity) int64 { return int64(q) / (quantityOne / u.Scale()) }
+// Amount is q in smallest amounts, saturating. For anything but money it must have at most six digits after the point.
+func (u Unit) Amount(q Quantity) int64 {
+	whole, rest := q.parts()
+	if whole >= math.MaxInt64/u.Scale() {
+		return math.MaxInt64
+	}
+	return whole*u.Scale() + rest/(quantityOne/u.Scale())
+}
 
 // Quantity converts smallest amounts into a quantity as users write it.
 func (u Unit) Quantity(micro int64) Quantity {
 	factor := quantityOne / u.Scale()
-	if micro > math.MaxInt64/factor {
-		return math.MaxInt64
+	if micro > wholeBase/factor {
+		return WholeQuantity(micro / u.Scale())
 	}
 	return Quantity(micro * factor)
 }

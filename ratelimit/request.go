@@ -11,11 +11,15 @@ type Request struct {
 	// What the call consumes, in the smallest amounts that limits know, see Unit.Scale: µtok, millionths of calls and of
 	// holds, 10⁻⁹ of a unit of money.
 	Tokens, Calls, Money, Holds int64
+	// Classes are parts of Tokens.
+	Classes Classes
 
 	// Inline is the limit that the caller sent along. Capacity 0 is none.
 	Inline Limit
 	// Retry: the same request was denied before. A pool counts its demand once.
 	Retry bool
+	// Occurred selects the periods of budgets for usage that is reported late, in unix ms. 0 is now.
+	Occurred int64
 	// Limits is memory for Decision.Limits.
 	Limits []LimitState
 	// Pending belongs to the replica: what it has requested from other nodes for this call. A caller that repeats the call
@@ -23,8 +27,11 @@ type Request struct {
 	Pending any
 }
 
-// Amount is what the call consumes of a unit.
-func (q *Request) Amount(u Unit) int64 {
+// Amount is what the call consumes of a limit with a unit and, if it distinguishes token classes, with factors.
+func (q *Request) Amount(u Unit, f *Factors) int64 {
+	if f != nil {
+		return f.Of(q.Classes.Split(q.Tokens))
+	}
 	switch u {
 	case Tokens:
 		return q.Tokens
@@ -41,4 +48,6 @@ type Effect struct {
 	Bucket string // the key of a bucket, as crdt.BucketKey encodes it
 	Tokens int64  // µtok: taken; negative: given back
 	Unit   Unit
+	// Factors are those of the limit. They are not stored.
+	Factors *Factors
 }

@@ -104,11 +104,13 @@ type LimitSpec struct {
 	// Scope is ScopeAgent, ScopeSession or ScopeGroup. "" is the agent in the policy
 	// that matches it, and the group in the policies above.
 	Scope string `json:"scope,omitempty"`
-	// Capacity is how much may be had at once, or in one period of the window.
+	// Capacity is how much may be had at once, or in one period of the window. 0 denies every call.
 	Capacity Quantity `json:"capacity"`
 	// RefillRate is how much comes back in IntervalSeconds.
 	RefillRate      Quantity `json:"refill_rate,omitempty"`
 	IntervalSeconds Decimal  `json:"interval_seconds,omitempty"`
+	// Weights make tokens count differently by their class.
+	Weights Weights `json:"weights,omitzero"`
 	Terms
 }
 
@@ -135,6 +137,15 @@ func (s *LimitSpec) validate() error {
 	if s.Scope != "" && s.Scope != ScopeAgent && s.Scope != ScopeSession && s.Scope != ScopeGroup {
 		return fieldError("scope", "must be agent, session or group")
 	}
+	if s.Unit >= unitCount {
+		return fieldError("unit", "is unknown")
+	}
+	if _, err := s.factors(); err != nil {
+		return err
+	}
+	if s.Capacity == 0 {
+		s = s.smallest()
+	}
 	most, text := Quantity(MaxTokens*quantityOne), fmt.Sprint(int64(MaxTokens))
 	switch {
 	case s.Unit == Money && s.Window == nil:
@@ -143,9 +154,11 @@ func (s *LimitSpec) validate() error {
 		most, text = maxMoneyBudget*quantityOne, fmt.Sprint(maxMoneyBudget)
 	case s.Unit == Concurrency:
 		most, text = maxHolds*quantityOne, fmt.Sprint(maxHolds)
+	case s.Window != nil:
+		most, text = WholeQuantity(MaxBudget), fmt.Sprint(int64(MaxBudget))
 	}
-	if s.Capacity <= 0 || s.Capacity > most || s.Unit != Money && !s.Capacity.Whole() {
-		return fieldError("capacity", "must be greater than 0 and at most %s%s", text, s.wholeText())
+	if s.Capacity < 0 || s.Capacity > most || s.Unit != Money && !s.Capacity.Whole() {
+		return fieldError("capacity", "must be between 0 and %s%s", text, s.wholeText())
 	}
 	if s.Unit == Concurrency {
 		return s.validateHolds()
@@ -185,7 +198,7 @@ func (s *LimitSpec) validateRefill() error {
 		}
 		return nil
 	}
-	rate := s.Unit.micro(s.RefillRate)
+	rate := s.Unit.Amount(s.RefillRate)
 	switch {
 	case s.RefillRate <= 0 || rate > maxMicro || rate == 0 || s.Unit.Quantity(rate) != s.RefillRate:
 		return fieldError("refill_rate", "must be greater than 0, with at most six digits after the point unless it is money; or give a window")
@@ -221,7 +234,7 @@ func (t *Terms) validate(unit Unit, most Quantity) error {
 		return fieldError("on_exhaustion", "must be deny, throttle or allow_and_flag")
 	case (t.OnExhaustion == ExhaustionThrottle) != (t.ThrottleRate != 0):
 		return fieldError("throttle_rate", "goes with on_exhaustion: throttle, and that needs it")
-	case t.ThrottleRate < 0 || t.ThrottleRate > most || t.ThrottleRate != 0 && unit.Quantity(unit.micro(t.ThrottleRate)) != t.ThrottleRate:
+	case t.ThrottleRate < 0 || t.ThrottleRate > min(most, WholeQuantity(MaxTokens)) || t.ThrottleRate != 0 && unit.Quantity(unit.Amount(t.ThrottleRate)) != t.ThrottleRate:
 		return fieldError("throttle_rate", "must be greater than 0, with at most six digits after the point unless it is money")
 	}
 	for i, f := range t.WarnAt {
@@ -273,7 +286,7 @@ func (p *Policy) validateLimits() error {
 	if err := p.validateMode(); err != nil {
 		return err
 	}
-	return p.Terms.validate(Tokens, MaxTokens*quantityOne)
+	return p.Terms.validate(Tokens, WholeQuantity(MaxBudget))
 }
 
 // validateMode checks the strict limits of a policy against the rest of it.

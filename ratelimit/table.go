@@ -38,7 +38,7 @@ type Compiled struct {
 
 func (pl *planner) compile(p *Policy) *Compiled {
 	c := &Compiled{Policy: *p, Limit: p.Limit(), Adaptive: p.Adaptive(), Plan: pl.plan(p), Single: !p.Several()}
-	c.Unfolded = p.Capacity == 0 || p.Window != nil
+	c.Unfolded = p.Capacity == 0 && !p.ZeroCapacity() || p.Window != nil
 	if !c.Unfolded && p.strict(&p.Terms) {
 		c.Strict, c.Unfolded = true, true
 		if c.Limit.Durability == Async {

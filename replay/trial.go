@@ -241,6 +241,9 @@ func (t *trial) newAgent(i int32) *tried {
 		case rule.Unit == ratelimit.Concurrency:
 			t.note("the limit %q of open holds is not tried: a recording has no holds", rule.Label)
 			continue
+		case rule.Factors != nil:
+			t.note("the limit %q is not tried: a recording has no token classes", rule.Label)
+			continue
 		case rule.Scope == ratelimit.ScopeSession:
 			t.note("the limit %q is not tried: it counts sessions", rule.Label)
 			continue
@@ -366,6 +369,11 @@ func (g *gauge) look(at int64, q *trace.Request) {
 		g.demand.Charge(now, &g.wide, nil, g.amount)
 		g.most = max(g.most, g.wide.Capacity-g.demand.Level(now, &g.wide, nil))
 		g.fits = g.bucket.Level(now, &g.limit, nil) >= g.amount
+	}
+	if g.rule.Size == 0 {
+		g.fits = false
+		g.denied++
+		return
 	}
 	if g.fits || g.amount == 0 {
 		g.fits = true

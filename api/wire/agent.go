@@ -87,6 +87,8 @@ type AgentList struct {
 type RefundRequest struct {
 	Tokens int64         `json:"tokens"`
 	Policy *InlinePolicy `json:"policy,omitempty"` // to refund the bucket of that inline policy
+	// Amounts are parts of Tokens.
+	Amounts TokenClasses `json:"amounts,omitzero"`
 }
 
 // RefundResponse is the result of a refund, which is at most the consumption that this node knows.

@@ -23,6 +23,15 @@ type Amounts struct {
 	Tokens   *int64              `json:"tokens,omitempty"`   // like the tokens of the call, but may be 0; nil = 0
 	Requests *int64              `json:"requests,omitempty"` // nil = 1
 	Money    *ratelimit.Quantity `json:"money,omitempty"`    // a decimal string; nil = 0
+	TokenClasses
+}
+
+// TokenClasses are parts of the tokens of a call, for limits that distinguish them. With them, the tokens default to the sum of
+// input and output.
+type TokenClasses struct {
+	InputTokens       int64 `json:"input_tokens,omitempty"`
+	CachedInputTokens int64 `json:"cached_input_tokens,omitempty"` // of InputTokens
+	OutputTokens      int64 `json:"output_tokens,omitempty"`
 }
 
 // AmountOf is an amount of money.
@@ -42,7 +51,8 @@ func (a Amounts) MarshalJSON() ([]byte, error) {
 		Tokens   *int64  `json:"tokens,omitempty"`
 		Requests *int64  `json:"requests,omitempty"`
 		Money    *string `json:"money,omitempty"`
-	}{a.Tokens, a.Requests, money})
+		TokenClasses
+	}{a.Tokens, a.Requests, money, a.TokenClasses})
 }
 
 // MaxRequests bounds Amounts.Requests.

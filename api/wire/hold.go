@@ -100,9 +100,10 @@ type SettleRequest struct {
 	Usage *HoldUsage `json:"usage,omitempty"`
 }
 
-// SettleAmounts are used amounts of limits that do not count tokens.
+// SettleAmounts are used amounts of limits that count money or token classes.
 type SettleAmounts struct {
 	Money *Money `json:"money,omitempty"` // a decimal string
+	TokenClasses
 }
 
 // HoldUsage is the usage event of a hold. Its agent is that of the hold. Without an EventID it has the ID of the hold.

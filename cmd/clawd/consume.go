@@ -81,6 +81,7 @@ func (q *tokenArgs) inlinePolicy() (p client.InlinePolicy, given bool) {
 }
 
 func (c *cli) consumeCommand() *cobra.Command {
+	var classes client.TokenClasses
 	var q tokenArgs
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "consume AGENT [TOKENS]",
@@ -90,25 +91,19 @@ func (c *cli) consumeCommand() *cobra.Command {
   clawd consume agent-42 5 --policy 100/1m -o json`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
-			agent, tokens, err := q.parse(args, 1)
+			agent, tokens, err := q.parse(args, max(classes.InputTokens+classes.OutputTokens, 1))
 			if err != nil {
 				return err
 			}
 			ctx = q.withKey(ctx)
-			var d client.Decision
-			p, given := q.inlinePolicy()
-			switch {
-			case q.wait > 0:
-				in := client.ConsumeRequest{Tokens: &tokens}
-				if given {
-					in.Policy = &p
-				}
-				d, err = cl.Agents.ConsumeWithin(ctx, agent, q.wait, in)
-			case given:
-				d, err = cl.Agents.ConsumeInline(ctx, agent, tokens, p)
-			default:
-				d, err = cl.Agents.Consume(ctx, agent, tokens)
+			in := client.ConsumeRequest{Tokens: &tokens}
+			if p, given := q.inlinePolicy(); given {
+				in.Policy = &p
 			}
+			if classes != (client.TokenClasses{}) {
+				in.Amounts = &client.Amounts{TokenClasses: classes}
+			}
+			d, err := cl.Agents.ConsumeWithin(ctx, agent, q.wait, in)
 			if err != nil {
 				return err
 			}
@@ -119,6 +114,9 @@ func (c *cli) consumeCommand() *cobra.Command {
 	q.policyFlag(cmd)
 	q.onceFlag(cmd)
 	q.waitFlag(cmd)
+	cmd.Flags().Int64Var(&classes.InputTokens, "input-tokens", 0, "input tokens of the call, for limits by token class")
+	cmd.Flags().Int64Var(&classes.CachedInputTokens, "cached-input-tokens", 0, "input tokens that were cached")
+	cmd.Flags().Int64Var(&classes.OutputTokens, "output-tokens", 0, "output tokens of the call")
 	return cmd
 }
 

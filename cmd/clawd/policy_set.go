@@ -22,7 +22,7 @@ type policyFlag struct {
 
 var policyFlags = []policyFlag{
 	{member: "match", about: "`glob` pattern of agent names (default: the agent with the name of the policy)"},
-	{member: "capacity", about: "maximum `tokens` in the bucket, or per period of --window"},
+	{member: "capacity", about: "maximum `tokens` in the bucket, or per period of --window; 0 denies every call"},
 	{member: "window", about: "make the capacity a budget per calendar `period`: hour, day, week or month, with an optional time zone as in day@Europe/Berlin"},
 	{member: "rollover", about: "maximum unused `tokens` that carry over to the next period"},
 	{member: "parent", about: "parent `policy`, whose limits all agents below it share"},
@@ -55,11 +55,12 @@ func (c *cli) policySetCommand() *cobra.Command {
 field, edit the output of 'clawd policy get' and apply it.
 
 --limit adds a limit in addition to the capacity. Its form is UNIT=AMOUNT, where
-UNIT is tokens, requests, money or concurrency (open holds), followed by the
-refill interval, as in requests=60/1m, or by fields: window=month, name, scope,
-rollover, warn_at, on_exhaustion, throttle_rate, shadow, mode. It replaces an existing
-limit with the same name. A call must pass all limits; otherwise it consumes
-nothing.`,
+UNIT is tokens, input_tokens, cached_tokens, output_tokens, requests, money or
+concurrency (open holds), followed by the refill interval, as in requests=60/1m,
+or by fields: window=month, name, scope, rollover, warn_at, on_exhaustion,
+throttle_rate, shadow, mode, weights.input, weights.cached, weights.output. It
+replaces an existing limit with the same name. A call must pass all limits;
+otherwise it consumes nothing.`,
 		Example: `  clawd policy set paid --match 'paid:*' --refill 5000/1h
   clawd policy set paid --capacity 10000
   clawd policy set acme --limit money=25,window=month,warn_at=0.8,warn_at=0.95
@@ -99,6 +100,12 @@ nothing.`,
 		if err := given.decode(&p); err != nil {
 			return usageError{withFlagName(err, given)}
 		}
+		if err := readCapacities(new(given.value()), &p); err != nil {
+			return usageError{err}
+		}
+		if cmd.Flags().Changed("capacity") && len(limits) == 0 && !cmd.Flags().Changed("parent") {
+			p.SetCapacity(p.Capacity) // only beside new limits or a parent can 0 mean "none"
+		}
 		if err := validPolicy(&p); err != nil {
 			return usageError{withFlagName(err, given)}
 		}
@@ -118,6 +125,15 @@ nothing.`,
 		}
 	}
 	return cmd
+}
+
+// readCapacities tells a decoded policy which capacities its text states.
+func readCapacities(v *document.Value, p *client.Policy) error {
+	stated := func(v *document.Value) bool {
+		c := v.Member("capacity")
+		return c != nil && c.Kind != document.Null
+	}
+	return p.ReadCapacities(stated(v), func(i int) bool { return stated(&v.Member("limits").Items[i]) })
 }
 
 // policyFields returns the fields of the stored policy, or of a new one.
@@ -251,6 +267,10 @@ func (f fields) add(member, value string) error {
 		list := f[member]
 		list.Kind, list.Items = document.List, append(slices.Clone(list.Items), textField(value))
 		f[member] = list
+	case "weights.input", "weights.cached", "weights.output":
+		weights := f["weights"]
+		weights.Kind, weights.Items = document.Map, append(weights.Items, textField(strings.TrimPrefix(member, "weights.")), textField(value))
+		f["weights"] = weights
 	case "name", "match", "parent", "pool": // may be empty
 		f[member] = textField(value)
 	default:

@@ -3,7 +3,10 @@ package hold
 import "math"
 
 // Amount is a quantity of tokens, in µtok, and of money, in 10⁻⁹ of a unit.
-type Amount struct{ Tokens, Money int64 }
+type Amount struct {
+	Tokens, Money int64
+	split         split // of Tokens, in a hold with weighted buckets
+}
 
 const (
 	// MaxAmount bounds each amount of a hold, and maxBooked what one node books for it, so that the sum of a few dozen
@@ -12,12 +15,17 @@ const (
 	maxBooked = 1 << 56
 )
 
-func (a Amount) plus(b Amount) Amount  { return Amount{a.Tokens + b.Tokens, a.Money + b.Money} }
-func (a Amount) minus(b Amount) Amount { return Amount{a.Tokens - b.Tokens, a.Money - b.Money} }
+func (a Amount) plus(b Amount) Amount {
+	return Amount{a.Tokens + b.Tokens, a.Money + b.Money, a.split.plus(1, b.split)}
+}
 
-// atLeast returns the greater number of tokens and the greater amount of money.
+func (a Amount) minus(b Amount) Amount {
+	return Amount{a.Tokens - b.Tokens, a.Money - b.Money, a.split.plus(-1, b.split)}
+}
+
+// atLeast returns the greater number of tokens and the greater amount of money, without classes.
 func (a Amount) atLeast(b Amount) Amount {
-	return Amount{max(a.Tokens, b.Tokens), max(a.Money, b.Money)}
+	return Amount{Tokens: max(a.Tokens, b.Tokens), Money: max(a.Money, b.Money)}
 }
 
 // below reports whether a has fewer tokens or less money than b.
@@ -28,7 +36,10 @@ func (a Amount) after(b Amount) bool {
 	if a.Tokens != b.Tokens {
 		return a.Tokens > b.Tokens
 	}
-	return a.Money > b.Money
+	if a.Money != b.Money {
+		return a.Money > b.Money
+	}
+	return a.split.after(b.split)
 }
 
 // bookable reports whether one node may have booked the amount.

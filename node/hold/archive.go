@@ -140,7 +140,7 @@ func (a *archive) put(h *Hold) {
 	b.b = binary.AppendUvarint(b.b, uint64(len(h.Parts)))
 	for i := range h.Parts {
 		b.b = binary.BigEndian.AppendUint64(b.b, uint64(h.Parts[i].Node))
-		b.b = h.appendPart(b.b, &h.Parts[i], segmentMoneyFormat)
+		b.b = h.appendPart(b.b, &h.Parts[i], segmentClassFormat)
 	}
 }
 
@@ -182,7 +182,7 @@ func (a *archive) take(id ID) *Hold {
 	h := &Hold{ID: id, ended: true, at: t.at, due: t.due, flushedAt: t.flushedAt}
 	for range d.Uvarint() {
 		part := Part{Node: crdt.NodeID(d.Uint64())}
-		if readPart(d, segmentMoneyFormat, &h.ID, &h.Terms, &part) != nil {
+		if readPart(d, segmentClassFormat, &h.ID, &h.Terms, &part) != nil {
 			break // impossible: it was packed here
 		}
 		h.Parts = append(h.Parts, part)

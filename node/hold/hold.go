@@ -73,6 +73,7 @@ type Terms struct {
 	Tenant, Agent string
 	Buckets       []string // keys of the buckets from which the tokens were taken
 	MoneyBuckets  []string // keys of the buckets from which the money was taken
+	Weighted      []Weighted
 	Held          Amount
 	Cancels       bool   // expiry returns the held amount; otherwise it counts as used
 	Durable       bool   // answers about the hold wait for the disk
@@ -186,9 +187,9 @@ func (h *Hold) targetCharge(mono int64) Amount {
 	used := h.Used()
 	switch s := h.State(mono); {
 	case s == Settled, s == Cancelled, s == Expired && h.Cancels:
-		return used
+		return h.classified(used, false)
 	}
-	return h.Held.atLeast(used)
+	return h.classified(h.Held.atLeast(used), true)
 }
 
 // booked is the amount that the rows of all nodes contain for the hold.

@@ -26,6 +26,8 @@ type Settlement struct {
 	AsHeld bool          // instead of Used: the total reported before and, if Final, at least the held amount
 	Final  bool          // ends the hold
 	TTL    time.Duration // keeps the hold open for this long from now; 0 = no change
+	// Classes are totals, too. Without them, the input is that of the hold and the rest is output.
+	Classes ratelimit.Classes
 	// Money is the total used from limits of money, in 10⁻⁹ of a unit. Without it, the price of Usage counts, and without
 	// that the held amount.
 	Money      int64

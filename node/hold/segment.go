@@ -18,6 +18,9 @@ const (
 	// segmentMoneyFormat is the format of a segment with holds of money: each of its parts has amounts of money, too. Older
 	// nodes can read the other format.
 	segmentMoneyFormat = 2
+	// segmentClassFormat adds weighted buckets and token classes to that. Version 0.1.0 cannot read it, so these holds have
+	// segments of their own.
+	segmentClassFormat = 3
 	// segmentBytes is the size at which a segment ends and the next one begins.
 	segmentBytes = 32 << 10
 	// maxBuckets bounds the buckets of a hold.
@@ -87,25 +90,34 @@ func (t *Table) WriteSegments(now crdt.Instant, write func(key crdt.RegisterKey,
 	if slices.ContainsFunc(t.dirty, func(h *Hold) bool { return len(h.MoneyBuckets) > 0 }) {
 		format = segmentMoneyFormat
 	}
+	t.writeFormat(now, format, write)
+	t.writeFormat(now, segmentClassFormat, write)
+	clear(t.dirty)
+	t.dirty = t.dirty[:0]
+}
+
+// writeFormat is WriteSegments for the holds that belong into segments of a format.
+func (t *Table) writeFormat(now crdt.Instant, format byte, write func(key crdt.RegisterKey, value []byte)) {
 	value := []byte{format}
 	put := func() {
 		t.lastSegment++
 		write(segmentKey(t.Node, t.Run, t.lastSegment), bytes.Clone(value))
 		value = value[:1]
 	}
-	for i, h := range t.dirty {
+	for _, h := range t.dirty {
+		if (len(h.Weighted) > 0) != (format == segmentClassFormat) {
+			continue
+		}
 		value = h.appendPart(value, h.part(t.Node), format)
 		h.dirty, h.flushedAt = false, now.Mono
 		t.noteArchivable(h)
 		if len(value) >= segmentBytes {
 			put()
 		}
-		t.dirty[i] = nil
 	}
 	if len(value) > 1 {
 		put()
 	}
-	t.dirty = t.dirty[:0]
 }
 
 // MergeSegment joins the parts of a segment, from a peer or from the disk. It returns an error if the segment cannot be
@@ -200,7 +212,7 @@ func eachPart(name string, value []byte, fn func(id ID, t *Terms, p *Part)) erro
 	node, ok := segmentNode(name)
 	d := crdt.NewReader(value)
 	format := d.Byte()
-	if !ok || format != segmentFormat && format != segmentMoneyFormat {
+	if !ok || format < segmentFormat || format > segmentClassFormat {
 		return errPart
 	}
 	var records []record
@@ -253,11 +265,14 @@ func (h *Hold) appendPart(b []byte, p *Part, format byte) []byte {
 		b = crdt.AppendString(b, h.Model)
 		b = binary.AppendUvarint(b, uint64(h.Input))
 	}
-	if format == segmentMoneyFormat {
+	if format >= segmentMoneyFormat {
 		b = appendBuckets(b, h.MoneyBuckets)
 		b = binary.AppendUvarint(b, uint64(h.Held.Money))
 		b = binary.AppendUvarint(b, uint64(p.Used.Money))
 		b = binary.AppendVarint(b, p.Booked.Money)
+	}
+	if format == segmentClassFormat {
+		b = h.appendClasses(b, p)
 	}
 	return b
 }
@@ -290,7 +305,7 @@ func readPart(d *crdt.Reader, format byte, id *ID, t *Terms, p *Part) error {
 		t.Model, input = d.String(crdt.MaxNameBytes), d.Uvarint()
 	}
 	var heldMoney, usedMoney uint64
-	if format == segmentMoneyFormat {
+	if format >= segmentMoneyFormat {
 		if t.MoneyBuckets, err = readBuckets(d); err != nil {
 			return err
 		}
@@ -300,13 +315,18 @@ func readPart(d *crdt.Reader, format byte, id *ID, t *Terms, p *Part) error {
 	if err := d.Err(); err != nil {
 		return err
 	}
-	t.Held, t.Input = Amount{int64(tokens), int64(heldMoney)}, int64(input)
-	p.Version, p.Used, p.Expires = version, Amount{int64(used), int64(usedMoney)}, int64(expires)
+	t.Held, t.Input = Amount{Tokens: int64(tokens), Money: int64(heldMoney)}, int64(input)
+	p.Version, p.Used, p.Expires = version, Amount{Tokens: int64(used), Money: int64(usedMoney)}, int64(expires)
 	if flags > partFlags || max(tokens, used, input, expires, heldMoney, usedMoney) > MaxAmount || flags&partEstimated != 0 && t.Model == "" {
 		return errPart
 	}
 	if t.Opener == 0 || version == 0 || !p.Booked.bookable() {
 		return errPart
+	}
+	if format == segmentClassFormat {
+		if err := readClasses(d, t, p); err != nil {
+			return err
+		}
 	}
 	return t.check()
 }

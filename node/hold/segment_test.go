@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 const token = 1_000_000 // µtok
@@ -23,6 +24,8 @@ func TestSegmentRoundTrip(t *testing.T) {
 	h.MoneyBuckets, h.Held.Money = []string{crdt.BucketKey{Tenant: "default", Agent: "acme"}.Encode()}, 5
 	h.Parts[0].Used.Money, h.Parts[0].Booked.Money = 3, -2
 	checkSegment(t, h, segmentMoneyFormat, "02018bcfe568000000000000000003000000043700000000000000070764656661756c7403626f74010d64656661756c7400626f740000c096b102028092f401e0a499ffbc31ff887a056770742d34c08db701010e64656661756c740061636d650000050303")
+	addClasses(h)
+	checkSegment(t, h, segmentClassFormat, "03018bcfe568000000000000000003000000043700000000000000070764656661756c7403626f74010d64656661756c7400626f740000c096b102028092f401e0a499ffbc31ff887a056770742d34c08db701010e64656661756c740061636d650000050303010d64656661756c7400626f74000002040608020004040202040000020003")
 	if node, ok := segmentNode(segmentKey(9, 3, 1).Name); !ok || node != 9 {
 		t.Errorf("%v %v", node, ok)
 	}
@@ -34,6 +37,13 @@ func TestSegmentRoundTrip(t *testing.T) {
 			t.Errorf("key %q, %v, want %q", got, err, want)
 		}
 	}
+}
+
+func addClasses(h *Hold) {
+	p := &h.Parts[0]
+	h.Weighted = []Weighted{{h.Buckets[0], ratelimit.Factors(numbers{1, 2, 3, 4}.split())}}
+	h.Held.split, p.Used.split = splitOf(numbers{1, 0, 2, 2}.split()), splitOf(numbers{1, 1, 2, 0}.split())
+	p.Booked.split = p.Used.minus(h.Held).split
 }
 
 // checkSegment writes a part and reads it again. golden is its form on disk, which must not change.
@@ -68,6 +78,8 @@ func FuzzDecodeSegment(f *testing.F) {
 	f.Add(h.appendPart([]byte{segmentFormat}, &h.Parts[0], segmentFormat))
 	h.MoneyBuckets, h.Held.Money = h.Buckets, 2
 	f.Add(h.appendPart([]byte{segmentMoneyFormat}, &h.Parts[0], segmentMoneyFormat))
+	addClasses(h)
+	f.Add(h.appendPart([]byte{segmentClassFormat}, &h.Parts[0], segmentClassFormat))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		again := append([]byte{}, b[:min(1, len(b))]...)
 		if eachPart(segmentKey(1, 3, 1).Name, b, func(id ID, terms *Terms, p *Part) {

@@ -7,7 +7,7 @@ import (
 
 // reported is the total that the settlement itself names, and what was reported before for the rest.
 func (s *Settlement) reported(h *Hold) Amount {
-	used, before := Amount{s.Used, s.Money}, h.Used()
+	used, before := Amount{Tokens: s.Used, Money: s.Money}, h.Used()
 	if s.AsHeld {
 		used.Tokens = before.Tokens
 		if s.Final {
@@ -56,8 +56,10 @@ func (t *Table) Settle(now crdt.Instant, rows Rows, h *Hold, s *Settlement, pric
 	if !s.MoneyGiven {
 		used.Money = s.money(h, price, priced)
 	}
+	classes := s.split(h, used.Tokens)
 	err := t.change(now, rows, h, func(p *Part) {
 		p.Used = p.Used.atLeast(used)
+		p.Used.split = classes
 		p.Settled = p.Settled || s.Final
 		p.Late = p.Late || s.Final && now.Mono >= h.due
 		if s.TTL > 0 {
@@ -116,25 +118,27 @@ func (t *Table) change(now crdt.Instant, rows Rows, h *Hold, change func(p *Part
 
 // book adds diff to what the rows of this node contain for the hold.
 func (h *Hold) book(now crdt.Instant, rows Rows, diff Amount) error {
+	var err error
 	booked := false
-	for _, b := range [...]struct {
-		keys []string
-		n    int64
-	}{{h.Buckets, diff.Tokens}, {h.MoneyBuckets, diff.Money}} {
-		if b.n == 0 {
-			continue
-		}
-		for _, key := range b.keys {
-			if err := rows.Book(now, key, b.n); err != nil {
-				if booked {
-					rows.Fail(err)
-				}
-				return err
-			}
-			booked = true
+	add := func(key string, n int64) {
+		if n != 0 && err == nil {
+			err = rows.Book(now, key, n)
+			booked = booked || err == nil
 		}
 	}
-	return nil
+	for _, key := range h.Buckets {
+		add(key, diff.Tokens)
+	}
+	for _, key := range h.MoneyBuckets {
+		add(key, diff.Money)
+	}
+	for _, e := range h.weigh(diff) {
+		add(e.Bucket, e.Tokens)
+	}
+	if err != nil && booked {
+		rows.Fail(err)
+	}
+	return err
 }
 
 // Correct books what is missing for the holds whose booked amounts differ from their target charge, if this node is the

@@ -249,6 +249,7 @@ func (t *Table) updateState(mono int64, h *Hold) {
 	if h.ended {
 		t.noteArchivable(h)
 	}
+	t.trackWeighted(mono, h)
 	t.trackCharge(mono, h)
 }
 

@@ -62,6 +62,14 @@ func (s *Set) Unit(key string) (unit ratelimit.Unit, ok bool) {
 	return rule.Unit, true
 }
 
+// Factors returns those of the limit of a bucket, or nil if it does not distinguish token classes.
+func (s *Set) Factors(key string) *ratelimit.Factors {
+	if rule := s.Of(key).Rule; rule != nil {
+		return rule.Factors
+	}
+	return nil
+}
+
 // LimitKey returns the key of a rule's bucket. start selects the sum of a budget.
 func LimitKey(rule *ratelimit.Rule, session string, start int64) crdt.LimitKey {
 	k := crdt.LimitKey{Scope: scopeOf(rule), Name: rule.Name, Unit: unitOf(rule), Start: start}

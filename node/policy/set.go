@@ -136,8 +136,8 @@ func minCapacity(p *ratelimit.Policy, least int64) int64 {
 		least = min(least, p.Capacity*ratelimit.Token)
 	}
 	for i := range p.Limits {
-		if l := &p.Limits[i]; l.Unit == ratelimit.Tokens {
-			least = min(least, int64(l.Capacity)/(int64(ratelimit.WholeQuantity(1))/ratelimit.Token))
+		if l := &p.Limits[i]; l.Unit == ratelimit.Tokens && l.Capacity > 0 {
+			least = min(least, l.Unit.Amount(l.Capacity))
 		}
 	}
 	return least

@@ -33,7 +33,7 @@ func (lim *limiter) consumeBatch(now Instant, qs []Request, atomic bool, effects
 	b := BatchOutcome{Allowed: true, Binding: -1}
 	least := lim.policies.Load().MinCapacity
 	for i := range qs {
-		if q := &qs[i]; q.Inline.Capacity == 0 && q.Tokens <= least && q.Money|q.Holds == 0 && q.Calls <= ratelimit.Token {
+		if q := &qs[i]; q.Inline.Capacity == 0 && q.Tokens <= least && q.Money|q.Holds|q.Classes.Input|q.Classes.Output == 0 && q.Calls <= ratelimit.Token {
 			continue // fits whichever policy it is
 		}
 		if err := lim.checkCapacity(now, &qs[i]); err != nil {
@@ -112,6 +112,7 @@ func (b *batch) add(i int, d debit) {
 	} else if b.debits[at].amount += d.amount; b.debits[at].amount < 0 {
 		b.debits[at].amount = math.MaxInt64
 	}
+	b.debits[at].unclassified = b.debits[at].unclassified || d.unclassified
 	b.shares = append(b.shares, share{at, d.amount})
 }
 

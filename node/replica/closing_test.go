@@ -19,6 +19,7 @@ func TestLateUsageIsBilledOnItsDay(t *testing.T) {
 	late := w.paid("late", 5_000_000)
 	w.settle()
 	w.pass(72 * time.Hour)
+	b.purse() // the budget is in use today
 	if _, _, err := a.RecordUsage(w.now, "default", &late); !errors.Is(err, ErrTooLate) {
 		t.Fatalf("without a closing period: %v", err)
 	}

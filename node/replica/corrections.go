@@ -125,7 +125,8 @@ func (r *Replica) aimCorrection(id claim.ID, c *claim.Correction, event *claim.E
 	for _, e := range taken {
 		left := int64(0)
 		if !c.Void() {
-			left = max(0, e.Tokens+now.Amount(e.Unit)-was.Amount(e.Unit))
+			f := r.policies.Load().Factors(e.Bucket)
+			left = max(0, e.Tokens+now.Amount(e.Unit, f)-was.Amount(e.Unit, f))
 		}
 		if left != e.Tokens {
 			c.Effects = append(c.Effects, Effect{Bucket: e.Bucket, Tokens: left - e.Tokens})

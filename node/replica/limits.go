@@ -43,9 +43,10 @@ type debit struct {
 	gather *Gather                   // what other nodes give for the debit, of a strict limit
 	rights *strictCell               // of this node, to a strict limit
 
-	size, left int64
-	verdict    verdict
-	wait       time.Duration // until the limit allows the amount
+	size, left   int64
+	verdict      verdict
+	unclassified bool          // the request has tokens that may be of the class that the limit counts
+	wait         time.Duration // until the limit allows the amount
 }
 
 // usualDebits is how many debits fit on the stack. More are rare, and clearing memory for the maximum would cost as much as
@@ -88,16 +89,16 @@ func (lim *limiter) decidePlanLocked(sh *shard, hash uint64, c *cell, now Instan
 	return nil
 }
 
-// appendTaken appends what a request took of each bucket. A hold needs to know the buckets of money even if it took nothing of
-// them: its settlement may.
+// appendTaken appends what a request took of each bucket. A hold needs to know the buckets of money and of token classes even
+// if it took nothing of them: its settlement may, and so may the correction of an event.
 func appendTaken(effects []Effect, debits []debit, q *Request) []Effect {
 	for i := range debits {
 		d := &debits[i]
-		if d.c != nil && (d.amount > 0 || q.Holds > 0 && d.unit() == ratelimit.Money) {
-			effects = append(effects, Effect{Bucket: d.c.key(), Tokens: d.amount, Unit: d.unit()})
+		if d.c != nil && (d.amount > 0 || d.factors() != nil || q.Holds > 0 && d.unit() == ratelimit.Money) {
+			effects = append(effects, Effect{Bucket: d.c.key(), Tokens: d.amount, Unit: d.unit(), Factors: d.factors()})
 		}
 		if d.verdict == throttled {
-			effects = append(effects, Effect{Bucket: d.excess.key(), Tokens: d.amount, Unit: d.unit()})
+			effects = append(effects, Effect{Bucket: d.excess.key(), Tokens: d.amount, Unit: d.unit(), Factors: d.factors()})
 		}
 	}
 	return effects
@@ -108,6 +109,13 @@ func (d *debit) unit() ratelimit.Unit {
 		return ratelimit.Tokens
 	}
 	return d.rule.Unit
+}
+
+func (d *debit) factors() *ratelimit.Factors {
+	if d.rule == nil {
+		return nil
+	}
+	return d.rule.Factors
 }
 
 // limits are the buckets that a request meets, with their shards locked.
@@ -199,7 +207,7 @@ func (lim *limiter) appendDebits(debits []debit, sh *shard, hash uint64, own *ce
 		if rule.Unit == ratelimit.Concurrency && q.Holds == 0 && m&allLimits == 0 || rule.Scope == ratelimit.ScopeSession && q.Session == "" {
 			continue
 		}
-		debits = append(debits, debit{sh: sh, c: own, rule: rule, amount: q.Amount(rule.Unit)})
+		debits = append(debits, debit{sh: sh, c: own, rule: rule, amount: q.Amount(rule.Unit, rule.Factors), unclassified: rule.MayCount(q)})
 		if rule.Own() {
 			counted = true
 		} else if err := lim.findBucket(&debits[len(debits)-1], hash, owner, now, q); err != nil {
@@ -230,6 +238,9 @@ func (lim *limiter) findBucket(d *debit, hash uint64, owner []byte, now Instant,
 	var sums sumNames
 	if rule.Budget != nil {
 		d.period = rule.Budget.Period(now.Wall)
+		if q.Occurred != 0 && q.Occurred < d.period.Start {
+			d.period = rule.Budget.PeriodAt(q.Occurred)
+		}
 		sums.reset = lim.lastReset(rule, owner)
 	}
 	key := policy.LimitKey(rule, q.Session, sums.of(d.period))

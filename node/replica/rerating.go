@@ -184,11 +184,11 @@ func (r *Replica) repriceCharge(now Instant, id claim.ID, cost int64, event *cla
 // keepCharge remembers what the settlement of a hold took from budgets, if its agent has any. Called with the merge lock held,
 // in the flush of the settlement.
 func (r *Replica) keepCharge(now Instant, s *hold.Settlement, h *hold.Hold, eventID string, out *UsageOutcome) error {
-	if s.Usage == nil || out.Duplicate || len(h.Buckets) < 2 && len(h.MoneyBuckets) == 0 {
+	if s.Usage == nil || out.Duplicate || len(h.Buckets) < 2 && len(h.MoneyBuckets) == 0 && len(h.Weighted) == 0 {
 		return nil
 	}
 	v := h.View(now.Mono)
-	c := claim.Charge{Stated: s.MoneyGiven || !out.Priced || out.Parts > 0}
+	c := claim.Charge{Stated: s.MoneyGiven || !out.Priced || out.Parts > 0, Effects: h.WeightedCharges(now.Mono)}
 	for _, bucket := range h.Buckets {
 		c.Effects = append(c.Effects, Effect{Bucket: bucket, Tokens: v.Charged})
 	}

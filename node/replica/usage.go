@@ -217,7 +217,11 @@ func (r *Replica) recordPart(now Instant, tenant string, e *rating.Event, p *pre
 		return out, 0, err
 	}
 	if p.event.Consume {
-		if c.Effects, err = r.charge(r.periodOf(now, &p.event), requestOf(&p.event, tenant, &out.Charge)); err != nil {
+		q := requestOf(&p.event, tenant, &out.Charge)
+		if at := int64(p.event.OccurredAt); at < now.Wall-MaxEventAge.Milliseconds() {
+			q.Occurred = at // within a day, usage counts in the current period, as on nodes of version 0.1.0
+		}
+		if c.Effects, err = r.charge(now, q); err != nil {
 			return out, 0, err
 		}
 	}
@@ -231,14 +235,6 @@ func (r *Replica) recordPart(now Instant, tenant string, e *rating.Event, p *pre
 	}
 	r.counters.usageEvents.Add(1)
 	return out, r.generation(), nil
-}
-
-// periodOf returns the instant that selects the budgets of an event: late usage counts in the period in which it occurred.
-func (r *Replica) periodOf(now Instant, e *rating.Event) Instant {
-	if int64(e.OccurredAt) < now.Wall-MaxEventAge.Milliseconds() {
-		now.Wall = int64(e.OccurredAt)
-	}
-	return now
 }
 
 // sameEvent reports whether a claimed event is the one that is reported again. The caller found the claim by its ID.
@@ -255,7 +251,7 @@ func requestOf(e *rating.Event, tenant string, c *rating.Charge) *Request {
 	return &Request{
 		Tenant: tenant, Agent: e.Agent, Session: e.Session,
 		Tokens: int64(e.InputTokens+e.OutputTokens) * ratelimit.Token, Calls: int64(e.Requests) * ratelimit.Token,
-		Money: min(int64(c.Total), hold.MaxAmount),
+		Money: min(int64(c.Total), hold.MaxAmount), Classes: hold.ClassesOf(&e.Usage),
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 // amountFields are the fields of a request with the amount of each unit.
 var amountFields = map[ratelimit.Unit]string{
 	ratelimit.Tokens: "tokens", ratelimit.Requests: "amounts.requests", ratelimit.Money: "amounts.money",
+	ratelimit.InputTokens: "amounts.input_tokens", ratelimit.CachedTokens: "amounts.cached_input_tokens", ratelimit.OutputTokens: "amounts.output_tokens",
 }
 
 // notFoundError adds the kind without repeating the text, because errors of the replica already state that something was not

@@ -25,6 +25,7 @@ func (s *Service) OpenHold(ctx context.Context, q *hold.Request, once *api.Once)
 	if q.Model != "" {
 		out.Estimate = s.sizes.estimate(q)
 		q.Tokens = q.Input + micro(out.Estimate.OutputTokens)
+		q.Classes.Input, q.Classes.Output = q.Input, q.Tokens-q.Input
 	}
 	if q.Tokens == 0 && q.Money == 0 {
 		q.Tokens = ratelimit.Token

@@ -11,6 +11,9 @@ import { LimitsOf, summary } from '../limits.js';
 // A policy needs a refill rate unless it has a budget, limits or a parent.
 const several = (p) => Boolean(p.window || p.limits?.length || p.parent);
 
+// A node returns a capacity of 0 among the limits.
+const zero = (p) => p.limits?.some?.((l) => l?.name === 'capacity');
+
 const fractions = (text) => text.split(/[\s,;]+/).filter(Boolean).map((t) => (t.endsWith('%') ? Number(t.slice(0, -1)) / 100 : Number(t)));
 
 function checkWarnings(list) {
@@ -41,7 +44,7 @@ const kind = {
   groups: [
     { title: 'Limit', fields: [
       { name: 'match', label: 'Pattern', placeholder: 'paid:*', help: '* matches any text, ? one byte. Empty: the agent with the name of the policy.' },
-      { name: 'capacity', label: 'Capacity, tokens', number: true, help: 'Largest burst.' },
+      { name: 'capacity', label: 'Capacity, tokens', number: true, help: 'Largest burst. 0 denies every call.' },
       { name: 'refill_rate', label: 'Refill, tokens', number: true, help: 'Tokens added per interval.' },
       { name: 'interval_seconds', label: 'Interval, seconds', number: true, help: '60: minute, 3600: hour, 86400: day.' },
     ] },
@@ -73,7 +76,7 @@ const kind = {
   about: (p) => several(p) && html`<${Card} flush title="Limits" hint="a call passes all limits or takes nothing"
     actions=${p.parent && html`<a class="button small" href=${`#/policies/${encodeURIComponent(p.parent)}`}>Parent: ${p.parent}</a>`}><${LimitsOf} p=${p} /><//>`,
   check: (p) => faults({
-    capacity: whole(p.capacity, { low: 1, need: !several(p) || p.window !== undefined || p.refill_rate !== undefined }),
+    capacity: whole(p.capacity, { need: !zero(p) && (!several(p) || p.window !== undefined || p.refill_rate !== undefined) }),
     refill_rate: p.window && p.refill_rate !== undefined ? 'Not used with a budget.' : number(p.refill_rate, { above: true, need: !several(p) }),
     interval_seconds: p.window && p.interval_seconds !== undefined ? 'Not used with a budget.' : number(p.interval_seconds, { above: true, need: !several(p) }),
     throttle_rate: p.on_exhaustion === 'throttle' ? number(Number(p.throttle_rate ?? NaN), { above: true }) : '',

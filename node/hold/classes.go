@@ -1,0 +1,202 @@
+package hold
+
+import (
+	"encoding/binary"
+	"slices"
+	"unique"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/rating"
+)
+
+// Weighted is the bucket of a limit that distinguishes token classes. A hold keeps the factors with which it was opened, so that
+// it returns exactly what it took after the policy has changed.
+type Weighted struct {
+	Bucket  string
+	Factors ratelimit.Factors
+}
+
+// split is a ratelimit.Split in one comparable word. A hold has four amounts, and most holds have no classes.
+type split struct {
+	h unique.Handle[ratelimit.Split]
+}
+
+func splitOf(s ratelimit.Split) split {
+	if s == (ratelimit.Split{}) {
+		return split{}
+	}
+	return split{unique.Make(s)}
+}
+
+func (s split) value() ratelimit.Split {
+	if s == (split{}) {
+		return ratelimit.Split{}
+	}
+	return s.h.Value()
+}
+
+// plus returns s + sign·o.
+func (s split) plus(sign int64, o split) split {
+	if o == (split{}) {
+		return s
+	}
+	a, b := numbersOf(s.value()), numbersOf(o.value())
+	for i := range a {
+		a[i] += sign * b[i]
+	}
+	return splitOf(a.split())
+}
+
+func (s split) after(o split) bool {
+	a, b := numbersOf(s.value()), numbersOf(o.value())
+	return slices.Compare(a[:], b[:]) > 0
+}
+
+// numbers are the parts of a ratelimit.Split in the order in which they are stored.
+type numbers [4]int64
+
+func numbersOf(s ratelimit.Split) numbers {
+	return numbers{s.Uncached, s.Cached, s.Output, s.Unclassified}
+}
+
+func (n numbers) split() ratelimit.Split {
+	return ratelimit.Split{Uncached: n[0], Cached: n[1], Output: n[2], Unclassified: n[3]}
+}
+
+// ClassesOf returns the classes of valid usage, each at most what one call can take.
+func ClassesOf(u *rating.Usage) ratelimit.Classes {
+	micro := func(n uint64) int64 { return int64(min(n, ratelimit.MaxTokens)) * ratelimit.Token }
+	return ratelimit.Classes{Input: micro(u.InputTokens), Cached: micro(u.CachedInputTokens), Output: micro(u.OutputTokens)}
+}
+
+// Weigh adds the bucket of an effect with factors to the terms of the hold that q opens.
+func (t *Terms) Weigh(e ratelimit.Effect, q *Request) {
+	t.Weighted = append(t.Weighted, Weighted{e.Bucket, *e.Factors})
+	t.Held.split = splitOf(q.Classes.Split(q.Tokens))
+}
+
+// usedClasses returns the classes of one report: a final one, else the greatest. Unlike totals, classes can decrease, since an
+// interim report may only estimate them.
+func (h *Hold) usedClasses() ratelimit.Classes {
+	best := &h.Parts[0]
+	for i := range h.Parts {
+		if p := &h.Parts[i]; p.Settled && !best.Settled || p.Settled == best.Settled && p.Used.after(best.Used) {
+			best = p
+		}
+	}
+	return best.Used.split.value().Classes()
+}
+
+// split divides the tokens of a settlement. If it states no classes, the input is what was stated before and the rest is output.
+func (s *Settlement) split(h *Hold, tokens int64) split {
+	if len(h.Weighted) == 0 {
+		return split{}
+	}
+	var none ratelimit.Classes
+	c := s.Classes
+	if c == none {
+		if c = h.usedClasses(); c == none || c.Output == 0 && c.Input < h.heldClasses().Input {
+			c = h.heldClasses()
+		}
+		if c != none {
+			c.Input = min(c.Input, tokens)
+			c.Cached, c.Output = min(c.Cached, c.Input), tokens-c.Input
+		}
+	}
+	return splitOf(c.Split(tokens))
+}
+
+func (h *Hold) heldClasses() ratelimit.Classes { return h.Held.split.value().Classes() }
+
+// classified adds the classes to a target charge. held reports that the held amount still counts.
+func (h *Hold) classified(charge Amount, held bool) Amount {
+	if len(h.Weighted) == 0 {
+		return charge
+	}
+	c := h.usedClasses()
+	if held {
+		least := h.heldClasses()
+		if c.Input < least.Input {
+			c.Input, c.Cached = least.Input, max(c.Cached, least.Cached)
+		}
+		c.Output = max(c.Output, least.Output)
+	}
+	charge.split = splitOf(c.Split(charge.Tokens))
+	return charge
+}
+
+// WeightedCharges returns what the hold takes from each of its weighted buckets.
+func (h *Hold) WeightedCharges(mono int64) []ratelimit.Effect { return h.weigh(h.targetCharge(mono)) }
+
+func (h *Hold) weigh(a Amount) (effects []ratelimit.Effect) {
+	for i := range h.Weighted {
+		w := &h.Weighted[i]
+		effects = append(effects, ratelimit.Effect{Bucket: w.Bucket, Tokens: w.Factors.Of(a.split.value()), Factors: &w.Factors})
+	}
+	return effects
+}
+
+// trackWeighted is trackCharge for weighted buckets, and precedes it.
+func (t *Table) trackWeighted(mono int64, h *Hold) {
+	if len(h.Weighted) == 0 || h.Opener != t.Node || !h.tracked || !t.loaded {
+		return
+	}
+	for _, e := range h.weigh(h.targetCharge(mono).minus(h.charged)) {
+		if e.Tokens != 0 {
+			t.charges = append(t.charges, Charge{Buckets: []string{e.Bucket}, Diff: Amount{Tokens: e.Tokens}})
+		}
+	}
+}
+
+// appendClasses encodes what segmentClassFormat adds to a part.
+func (h *Hold) appendClasses(b []byte, p *Part) []byte {
+	if b = binary.AppendUvarint(b, uint64(len(h.Weighted))); len(h.Weighted) == 0 {
+		return b
+	}
+	for _, w := range h.Weighted {
+		b = appendSplit(crdt.AppendString(b, w.Bucket), ratelimit.Split(w.Factors))
+	}
+	for _, a := range [...]Amount{h.Held, p.Used, p.Booked} {
+		b = appendSplit(b, a.split.value())
+	}
+	return b
+}
+
+func appendSplit(b []byte, s ratelimit.Split) []byte {
+	for _, n := range numbersOf(s) {
+		b = binary.AppendVarint(b, n)
+	}
+	return b
+}
+
+// readClasses is the reverse of appendClasses.
+func readClasses(d *crdt.Reader, t *Terms, p *Part) error {
+	t.Weighted = nil
+	count := d.Count(1)
+	if count == 0 {
+		return d.Err()
+	}
+	valid := count <= maxBuckets
+	read := func(least, most int64) ratelimit.Split {
+		var n numbers
+		for i := range n {
+			n[i] = d.Varint()
+			valid = valid && least <= n[i] && n[i] <= most
+		}
+		return n.split()
+	}
+	for i := 0; i < count && valid; i++ {
+		key := d.String(maxBucketKey)
+		t.Weighted = append(t.Weighted, Weighted{key, ratelimit.Factors(read(0, int64(ratelimit.MaxWeight)))})
+		k, err := crdt.ParseBucketKey(key)
+		valid = valid && err == nil && k.Tenant == t.Tenant
+	}
+	t.Held.split = splitOf(read(0, ratelimit.MaxTokens))
+	p.Used.split = splitOf(read(0, ratelimit.MaxTokens))
+	p.Booked.split = splitOf(read(-maxBooked/ratelimit.Token, maxBooked/ratelimit.Token))
+	if !valid {
+		return errPart
+	}
+	return d.Err()
+}
