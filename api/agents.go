@@ -154,6 +154,9 @@ func (a agents) refund(w http.ResponseWriter, r *http.Request) error {
 		return tokensOutOfRange()
 	}
 	q := ratelimit.Request{Tenant: tenantOf(w), Agent: agent, Tokens: body.Tokens * ratelimit.Token}
+	if q.Classes, _, err = readClasses(body.Amounts, &body.Tokens); err != nil {
+		return err
+	}
 	if body.Policy != nil {
 		if q.Inline, err = inlineLimit(body.Policy); err != nil {
 			return err

@@ -189,6 +189,9 @@ func policiesOf(f *document.File) ([]client.Policy, error) {
 	for i, item := range items {
 		err := f.Decode(item, &policies[i])
 		if err == nil {
+			err = readCapacities(item, &policies[i])
+		}
+		if err == nil {
 			err = validPolicy(&policies[i])
 		}
 		name := policies[i].Name
@@ -261,7 +264,7 @@ func policyTable(policies []client.Policy) *table {
 		if !p.InlineAllowed() {
 			inline = "no"
 		}
-		if p.Capacity > 0 {
+		if p.Capacity > 0 || p.ZeroCapacity() {
 			capacity = itoa(p.Capacity)
 		}
 		t.add(

@@ -12,11 +12,16 @@ import (
 type Stored struct {
 	ratelimit.Policy
 	Strict *ratelimit.Policy `json:"strict,omitempty"`
+	// Full is the policy if older versions read its Fallback.
+	Full *ratelimit.Policy `json:"full,omitempty"`
 }
 
 // Store returns the value for a policy.
 func Store(p ratelimit.Policy) Stored {
 	if !p.Strict() {
+		if old, differs := p.Fallback(); differs {
+			return Stored{Policy: old, Full: &p}
+		}
 		return Stored{Policy: p}
 	}
 	s := Stored{Strict: &p, Policy: ratelimit.Policy{Name: p.Name, Match: p.Match}}
@@ -38,6 +43,9 @@ func (s Stored) Validate() error {
 	if s.Strict != nil {
 		return s.Strict.Validate()
 	}
+	if s.Full != nil {
+		return s.Full.Validate()
+	}
 	return s.Policy.Validate()
 }
 
@@ -46,6 +54,9 @@ func load(value []byte) (p ratelimit.Policy, readable bool) {
 	var s Stored
 	if json.Unmarshal(value, &s) != nil || s.Validate() != nil {
 		return p, false
+	}
+	if s.Full != nil {
+		return *s.Full, true
 	}
 	if s.Strict == nil {
 		return s.Policy, true

@@ -16,6 +16,11 @@ func (lim *limiter) checkLocked(d *debit, now Instant, q *Request) error {
 	view := lim.view.Load()
 	most := rule.Size
 	switch {
+	case rule.Size == 0:
+		lim.checkZero(d, now)
+		return nil
+	case d.unclassified && d.amount == 0:
+		return lim.checkUnclassified(d, now, q)
 	case rule.Strict:
 		return lim.checkStrict(d, now, q)
 	case rule.Budget != nil:

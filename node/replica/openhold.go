@@ -94,6 +94,10 @@ func (lim *limiter) consumeForHold(sh *shard, hash uint64, c *cell, now Instant,
 		return err
 	}
 	for _, e := range taken {
+		if e.Factors != nil {
+			t.Weigh(e, q)
+			continue
+		}
 		switch e.Unit {
 		case ratelimit.Tokens:
 			t.Buckets = append(t.Buckets, e.Bucket)

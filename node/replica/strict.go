@@ -220,7 +220,7 @@ func (s *strictCell) closed() bool {
 // of the agent. It returns false if the request needs a look at the whole plan.
 func (lim *limiter) allowStrictLocked(sh *shard, c *cell, now Instant, q *Request, effects *[]Effect, out *Outcome) bool {
 	rules := c.policy.Plan.Rules
-	if len(rules) != 1 || !rules[0].Own() || len(rules[0].WarnAt) > 0 || q.Pending != nil {
+	if len(rules) != 1 || !rules[0].Own() || rules[0].Size == 0 || len(rules[0].WarnAt) > 0 || q.Pending != nil {
 		return false
 	}
 	n, s, limit := q.Tokens, lim.strictOf(c, now), c.limit()
@@ -245,6 +245,10 @@ func (lim *limiter) allowStrictLocked(sh *shard, c *cell, now Instant, q *Reques
 		Allowed: true, Policy: rules[0].Label, Tokens: n, Capacity: limit.Capacity, Remaining: left,
 		Reset: ceilMillis(limit.TimeFor(limit.Capacity - left)), Window: limit.TimeToFill(),
 	}
+	// Clients learn from the state of the limit that it is strict.
+	out.Decision.Limits = append(q.Limits[:0], ratelimit.LimitState{
+		Rule: rules[0], Amount: n, Capacity: limit.Capacity, Left: left, Remaining: left, Reset: out.Decision.Reset, WouldAllow: true,
+	})
 	return true
 }
 

@@ -3,7 +3,7 @@ import { html } from './dom.js';
 import { Badge, Empty, Meter, Notice, Table } from './parts.js';
 import { count, date, exact, money, percent, span } from './format.js';
 
-const units = { tokens: 'tokens', requests: 'requests', money: 'money', concurrency: 'open holds' };
+const units = { tokens: 'tokens', input_tokens: 'input tokens', cached_tokens: 'cached tokens', output_tokens: 'output tokens', requests: 'requests', money: 'money', concurrency: 'open holds' };
 const scopes = { agent: 'each agent', session: 'each session', group: 'all agents of the group' };
 
 const amount = (v, unit) => (unit === 'money' ? money(v) : count(Number(v)));
@@ -17,6 +17,7 @@ function every(seconds) {
 // bucketOf describes a limit: "60/min, burst 60", "25.00 per day", "10 open holds".
 export function bucketOf(l) {
   if (l.capacity === undefined) return '';
+  if (Number(l.capacity) === 0) return '0: denies every call';
   const much = l.unit === 'money' ? money(String(l.capacity)) : exact(Number(l.capacity));
   if (l.window) return `${much} per ${l.window.unit}${l.window.zone ? ` (${l.window.zone})` : ''}`;
   if (l.unit === 'concurrency') return `${much} open holds`;
@@ -85,6 +86,6 @@ export function LimitsOf({ p }) {
   return html`<${Table} caption="Limits of this policy" rows=${rows} rowKey=${(l) => l.name} columns=${[
     { name: 'Limit', cell: (l) => html`<span class="name">${l.name}</span>` },
     { name: 'Unit', cell: (l) => html`<span class="soft">${units[l.unit || 'tokens']}${l.scope ? ` for ${scopes[l.scope]}` : ''}</span>` },
-    { name: 'Limit value', cell: (l) => bucketOf(l) },
+    { name: 'Limit value', cell: (l) => [bucketOf(l), ...Object.entries(l.weights || {}).map(([name, w]) => `${name} × ${w}`)].join(', ') },
     { name: 'When exceeded', hide: true, cell: (l) => (beyond(l).length ? beyond(l) : html`<span class="soft">denied</span>`) }]} />`;
 }
