@@ -100,9 +100,11 @@ func appendLimit(b []byte, s *ratelimit.LimitState) []byte {
 		b = append(b, `,"warned":`...)
 		b = append(b, s.Warned.String()...)
 	}
-	if len(s.Elsewhere) > 0 {
+	if s.NoRights {
+		b = append(b, `,"reason":"`+wire.ReasonNoRights+`"`...)
+	} else if len(s.Elsewhere) > 0 {
 		b = append(b, `,"reason":"`+wire.ReasonRightsElsewhere+`","elsewhere":`...)
-		b = appendJSON(b, holders(s))
+		b = appendJSON(b, holders(r, s.Elsewhere))
 	}
 	return append(b, '}')
 }
@@ -204,24 +206,26 @@ func LimitStates(states []ratelimit.LimitState) []wire.LimitState {
 			Limit: shown(r.Unit, s.Capacity), Remaining: shown(r.Unit, s.Remaining),
 			RetryAfterMS: millis(s.RetryAfter), ResetMS: millis(s.Reset), WouldAllow: s.WouldAllow, Shadow: r.Shadow,
 			Flagged: s.Flagged, Throttled: s.Throttled, ShadowDenied: s.ShadowDenied, Warned: s.Warned,
-			Elsewhere: holders(s),
+			Elsewhere: holders(r, s.Elsewhere), Rights: holders(r, s.Rights),
 		})
 		if r.Strict {
 			out[i].Mode = ratelimit.ModeStrict
 		}
-		if len(s.Elsewhere) > 0 {
+		if s.NoRights {
+			out[i].Reason = wire.ReasonNoRights
+		} else if len(s.Elsewhere) > 0 {
 			out[i].Reason = wire.ReasonRightsElsewhere
 		}
 	}
 	return out
 }
 
-// holders returns the nodes that may have the rights which a call lacks.
-func holders(s *ratelimit.LimitState) (list []wire.RightsHolder) {
-	for _, h := range s.Elsewhere {
+// holders is the wire form of nodes with rights to a limit.
+func holders(r *ratelimit.Rule, nodes []ratelimit.Holder) (list []wire.RightsHolder) {
+	for _, h := range nodes {
 		x := wire.RightsHolder{Node: fmt.Sprintf("%016x", h.Node)}
 		if h.Left >= 0 {
-			left := shown(s.Rule.Unit, h.Left)
+			left := shown(r.Unit, h.Left)
 			x.Remaining = &left
 		}
 		list = append(list, x)

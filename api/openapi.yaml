@@ -2561,7 +2561,7 @@ components:
           description: |
             `strict`: the limit is never exceeded, whatever fails. A node admits a call only with rights, and denies it with the
             reason `rights_elsewhere` if nodes that it cannot reach have them. That of a policy goes for all its limits. It does not
-            go with `shadow`, `rollover`, `on_exhaustion`, pools, adaptive rates, `allow_inline` and limits of concurrency.
+            go with `shadow`, `on_exhaustion`, pools, adaptive rates and `allow_inline`.
         limits:
           type: array
           maxItems: 8
@@ -2662,7 +2662,7 @@ components:
           description: |
             `strict`: the limit is never exceeded, whatever fails. A node admits a call only with rights, and denies it with the
             reason `rights_elsewhere` if nodes that it cannot reach have them. That of a policy goes for all its limits. It does not
-            go with `shadow`, `rollover`, `on_exhaustion`, pools, adaptive rates, `allow_inline` and limits of concurrency.
+            go with `shadow`, `on_exhaustion`, pools, adaptive rates and `allow_inline`.
     Window:
       type: object
       additionalProperties: false
@@ -2739,6 +2739,7 @@ components:
       required: [node]
       properties:
         node: { type: string, description: The node's ID. }
+        name: { type: string, description: "The node's name, in explanations." }
         remaining:
           allOf: [{ $ref: "#/components/schemas/LimitAmount" }]
           description: What it had left when it was asked; missing if it did not answer.

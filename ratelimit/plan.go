@@ -94,7 +94,7 @@ func newRule(p *Policy, s *LimitSpec, scope string) *Rule {
 	r := &Rule{
 		Policy: p.Name, Name: s.Name, Label: p.Name + "/" + s.Name, Scope: scope, Unit: s.Unit,
 		Size: s.Unit.Amount(s.Capacity), Shadow: s.Shadow || p.Shadow, Flag: s.OnExhaustion == ExhaustionFlag,
-		Warnings: s.WarnAt, Strict: p.strict(&s.Terms) && s.Unit != Concurrency,
+		Warnings: s.WarnAt, Strict: p.strict(&s.Terms),
 	}
 	if s.Name == CapacityName {
 		r.Label = p.Name

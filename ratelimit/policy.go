@@ -116,10 +116,6 @@ type Policy struct {
 	// them.
 	OnExpiry string `json:"on_expiry,omitempty"`
 
-	// StrictSince is when the policy became strict, in unix ms, or 0 if it always was. The budgets of earlier periods were
-	// partly consumed without rights.
-	StrictSince int64 `json:"-"`
-
 	// Terms of the policy's own capacity.
 	Terms
 	// Limits hold beside the capacity: a call passes all of them or takes nothing.

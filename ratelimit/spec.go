@@ -90,8 +90,6 @@ func (t *Terms) validateStrict() error {
 		return fieldError("on_exhaustion", "must be deny: a strict limit is never exceeded")
 	case t.Shadow:
 		return fieldError("shadow", "does not go with mode strict: a shadow limit never denies")
-	case t.Rollover != 0:
-		return fieldError("rollover", "does not go with mode strict")
 	}
 	return nil
 }
@@ -183,12 +181,10 @@ func (s *LimitSpec) validateHolds() error {
 		return fieldError("scope", "of concurrency is agent or group")
 	case s.RefillRate != 0 || s.IntervalSeconds != 0:
 		return fieldError("refill_rate", "has no meaning for concurrency: a hold counts until it ends")
-	case s.Mode == ModeStrict:
-		return fieldError("mode", "of concurrency must be eventual")
 	case s.Window != nil || s.Rollover != 0 || len(s.WarnAt) > 0 || s.OnExhaustion != "" || s.ThrottleRate != 0:
-		return fieldError("unit", "concurrency goes with a name, a scope, a capacity and shadow, and nothing else")
+		return fieldError("unit", "concurrency goes with a name, a scope, a capacity, a mode and shadow, and nothing else")
 	}
-	return nil
+	return s.validateStrict()
 }
 
 func (s *LimitSpec) validateRefill() error {
@@ -304,9 +300,6 @@ func (p *Policy) validateMode() error {
 		}
 		t := s.Terms
 		t.Mode, t.Shadow = ModeStrict, t.Shadow || p.Shadow
-		if s.Unit == Concurrency {
-			return inLimit(i, fieldError("mode", "of concurrency must be eventual"))
-		}
 		if err := t.validateStrict(); err != nil {
 			return inLimit(i, err)
 		}

@@ -114,6 +114,11 @@ func (t *Table) InlineAllowed(agent string) bool {
 	if source == SourceDefault && c.Policy.AllowInline == nil {
 		return !c.Policy.Several()
 	}
+	for _, r := range c.Plan.Rules {
+		if r.Strict { // of a parent: a limit in the request would replace it
+			return false
+		}
+	}
 	return c.Policy.InlineAllowed()
 }
 

@@ -126,6 +126,7 @@ const ReasonNoRights = "no_rights"
 // RightsHolder is a node that has rights to a strict limit.
 type RightsHolder struct {
 	Node string `json:"node"`
+	Name string `json:"name,omitempty"` // in explanations
 	// Remaining is what it had left when it was asked; missing if it did not answer.
 	Remaining *ratelimit.Quantity `json:"remaining,omitempty"`
 }

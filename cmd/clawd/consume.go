@@ -127,6 +127,9 @@ func (c *cli) showDecision(d client.Decision) error {
 			verdict = c.coloured("denied", red)
 			wait = ", retry in " + durationText(d.RetryAfterMS)
 		}
+		if why := d.LackOfRights(); why != "" {
+			wait += "; " + printable(why)
+		}
 		if d.Reason != "" {
 			_, err := fmt.Fprintf(w, "%s  %s  stopped: %s\n", verdict, printable(d.Agent), printable(d.Reason))
 			return err

@@ -159,7 +159,7 @@ func (r *Replica) reprice(now Instant, effects []Effect, cost int64, applied boo
 			continue
 		}
 		if applied {
-			if err := r.bookBucket(now, e.Bucket, cost-e.Tokens); err != nil {
+			if err := r.applyAll(now, []Effect{{Bucket: e.Bucket, Tokens: cost - e.Tokens}}, true); err != nil {
 				return changed, err
 			}
 		}
