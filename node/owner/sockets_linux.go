@@ -17,21 +17,32 @@ import (
 var socketTables = []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"}
 
 // OfOtherEnd finds the user of the process at the other end of a connection
-// within this machine. accepted tells that the other end is the client. It reads
-// the list of all sockets, so callers keep the result.
+// within this machine. accepted reports that the other end is the client.
 func OfOtherEnd(c net.Conn, accepted bool) (uid int, known bool) {
 	local, err := netip.ParseAddrPort(c.LocalAddr().String())
 	remote, err2 := netip.ParseAddrPort(c.RemoteAddr().String())
 	if err != nil || err2 != nil || !remote.Addr().Unmap().IsLoopback() {
 		return 0, false
 	}
+	local, remote = unmapped(local), unmapped(remote)
+	if uid, known = lookUpSocket(remote, local); !known && !accepted { // the server may not have accepted the connection yet
+		uid, known = lookUpSocket(remote, netip.AddrPort{})
+	}
+	if known {
+		return uid, true
+	}
+	return searchTables(remote, local, accepted)
+}
+
+// searchTables finds the user of a socket in the lists of all sockets, which takes milliseconds.
+func searchTables(local, remote netip.AddrPort, accepted bool) (uid int, known bool) {
 	listening := -1
 	for _, path := range socketTables {
 		f, err := os.Open(path)
 		if err != nil {
 			continue
 		}
-		uid, known, listener := findSocket(f, unmapped(remote), unmapped(local))
+		uid, known, listener := findSocket(f, local, remote)
 		_ = f.Close()
 		if known {
 			return uid, true
