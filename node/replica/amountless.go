@@ -20,10 +20,13 @@ func (lim *limiter) checkZero(d *debit, now Instant) {
 	}
 }
 
-// checkUnclassified is checkLocked for the limit of a token class and a call that states none of these tokens, but may use some.
-// The limit must have one token left. Otherwise it would never deny callers that learn the classes only from the response.
+// checkUnclassified is checkLocked for a limit of money or of a token class, and a call that states no amount but may use some.
+// The limit must have something left. Otherwise it would never deny callers that learn the amount only from the response.
 func (lim *limiter) checkUnclassified(d *debit, now Instant, q *Request) error {
 	d.amount = ratelimit.Token
+	if d.rule.Unit == ratelimit.Money {
+		d.amount = 1
+	}
 	err := lim.checkLocked(d, now, q)
 	d.amount = 0
 	return err

@@ -242,3 +242,22 @@ func TestAKeyedHoldCrashesWhole(t *testing.T) {
 		}
 	}
 }
+
+// The integrations of the SDKs hold only tokens, and the settlement determines the cost.
+func TestAnExhaustedBudgetDeniesHoldsThatStateNoMoney(t *testing.T) {
+	w := newWorld(t, 1, perHour(100))
+	a := w.nodes[0]
+	family(a)
+	for _, cost := range []int64{100*dollar - 1, 1} {
+		out := a.holdMoney(1, 0)
+		if !out.Decision.Allowed {
+			t.Fatalf("denied with %d left", a.purse())
+		}
+		if _, _, err := a.SettleHold(w.now, &hold.Settlement{Tenant: "default", ID: out.Hold.ID, MoneyGiven: true, Money: cost, Final: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if d := a.holdMoney(1, 0).Decision; d.Allowed || d.Unit != ratelimit.Money {
+		t.Errorf("%+v", d)
+	}
+}
