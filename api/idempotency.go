@@ -140,10 +140,11 @@ func idempotencyKey(h http.Header) (key string, given bool, err error) {
 	return key, true, nil
 }
 
-// digestOf distinguishes requests that are sent with one key. It ignores ?attempt=, which only counts repetitions.
+// digestOf distinguishes requests that are sent with one key. It ignores ?attempt=, which only counts repetitions, and ?wait_ms=,
+// because a repetition has less time left.
 func digestOf(r *http.Request, body []byte) (d [16]byte) {
 	query := strings.Join(slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
-		return strings.HasPrefix(pair, "attempt=")
+		return strings.HasPrefix(pair, "attempt=") || strings.HasPrefix(pair, waitParam+"=")
 	}), "&")
 	h := sha256.New()
 	for _, part := range []string{r.Method, r.URL.EscapedPath(), query} {

@@ -13,6 +13,7 @@ func TestIdempotencyKeys(t *testing.T) {
 	b.run([]exchange{
 		{path, `{"tokens":5}`, []string{"Idempotency-Key: k"}, 200, answer},
 		{path, `{"tokens":5}`, []string{`Idempotency-Key: "k"`}, 200, answer},
+		{path + "?wait_ms=5", `{"tokens":5}`, []string{"Idempotency-Key: k"}, 200, answer},
 		{path + "?attempt=2", `{"tokens":5}`, []string{"Idempotency-Key: k"}, 200, answer},
 		{path, `{"tokens":6}`, []string{"Idempotency-Key: k"}, 422, `{"type":"about:blank","title":"Unprocessable Entity","status":422,…`},
 		{path + "?tokens=5", ``, []string{"Idempotency-Key: k"}, 422, `{"type":"about:blank","title":"Unprocessable Entity","status":422,…`},

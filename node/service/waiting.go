@@ -132,7 +132,12 @@ func (s *Service) AwaitTokens(
 		ahead, first, ended := s.queues.place(agent, w)
 		left := time.Duration(end - s.Now().Mono)
 		wait := untilAvailable(&state, q.Tokens, ahead)
-		if ended || state.RetryAfter == ratelimit.Never || first && state.Allowed || s.replica.StopOf(q.Tenant, q.Agent) != nil {
+		// Peek sees only this node's rights to a strict limit. A decision asks the other nodes.
+		lacksRights := state.Binding != nil && state.Binding.Strict
+		if lacksRights {
+			wait = 0
+		}
+		if ended || state.RetryAfter == ratelimit.Never || first && (state.Allowed || lacksRights) || s.replica.StopOf(q.Tenant, q.Agent) != nil {
 			d, err := decide()
 			if err != nil || d.Allowed || d.Reason != "" || ended || d.RetryAfter > left {
 				return d, err
