@@ -6,6 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/literal"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -90,7 +91,8 @@ func peeked(w http.ResponseWriter, r *http.Request) (q ratelimit.Request, err er
 	}
 	q.Tokens = tokens * ratelimit.Token
 	if params.Has("money") {
-		m, err := ratelimit.ParseQuantity(params.Get("money"))
+		number, _ := literal.Number(params.Get("money")) // empty after an error
+		m, err := ratelimit.ParseQuantity(number)
 		if err != nil || m == 0 {
 			return q, Invalid("money", `must be an amount of at most nine digits after the point, such as 0.0125, and more than 0`)
 		}

@@ -60,7 +60,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			// Cobra validates the flags only after this, when the command counts as started.
 			c.commandPath = cmd.CommandPath()
-			if err := errors.Join(cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups(), emptyAmount(cmd)); err != nil {
+			if err := errors.Join(cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups(), checkAmounts(cmd)); err != nil {
 				return usageError{err}
 			}
 			c.started = true
@@ -199,12 +199,17 @@ var amountFlags = append([]string{
 	"money", "capacity", "hard-max", "refill", "limit", "floor", "guarantee", "min-rate", "max-rate", "max-holds", "throttle-rate", "rollover", "weight",
 }, priceFlags...)
 
-// emptyAmount rejects an empty amount: an unset variable in a script must not select the
-// default.
-func emptyAmount(cmd *cobra.Command) error {
+// checkAmounts rejects empty and negative amounts that would select the default, such as an unset
+// variable in a script.
+func checkAmounts(cmd *cobra.Command) error {
 	for _, name := range amountFlags {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && strings.Trim(f.Value.String(), " []") == "" {
 			return fmt.Errorf("--%s is empty: give an amount, or leave the flag out", name)
+		}
+	}
+	for _, name := range []string{"timeout", "wait", "limit"} {
+		if f := cmd.Flags().Lookup(name); f != nil && strings.HasPrefix(f.Value.String(), "-") {
+			return fmt.Errorf("--%s must not be negative: leave the flag out for the default", name)
 		}
 	}
 	return nil

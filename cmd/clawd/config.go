@@ -100,6 +100,8 @@ func (c *config) readFile() (map[string]setting, error) {
 	f, err := document.Parse(path, content)
 	isMap := err == nil && !slices.ContainsFunc(f.Documents, func(v document.Value) bool { return v.Kind == document.Scalar || v.Kind == document.List })
 	switch {
+	case !isMap && strings.Contains("\n"+string(content), "\nCLAWD_"):
+		return found, fmt.Errorf("%s has environment variables, want YAML: export them, or write data_dir: value instead of CLAWD_DATA_DIR=value", path)
 	case !isMap && tomlLine.Match(content):
 		return found, fmt.Errorf("%s is in TOML, want YAML: write name: value instead of name = value", path)
 	case err != nil:

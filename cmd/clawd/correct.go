@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/rating"
+	"github.com/openclaw/clawd/internal/literal"
 )
 
 // reasonFlag adds the reason of a correction, which statements show.
@@ -91,8 +91,8 @@ stay as they are.`,
 		at := time.Now()
 		if from != "" {
 			var err error
-			if at, err = time.Parse(time.RFC3339, from); err != nil {
-				return usagef("--from must be a time such as 2026-01-31T12:00:00Z")
+			if at, err = literal.Instant(from); err != nil {
+				return usagef("--from is %q: %w", from, err)
 			}
 		}
 		price, err := publishedPrice(ctx, cl, args[0], at)
@@ -103,7 +103,7 @@ stay as they are.`,
 			if !cmd.Flags().Changed(flag) {
 				continue
 			}
-			m, err := rating.ParseMoney(amounts[i])
+			m, err := parseMoney(amounts[i])
 			if err != nil {
 				return usagef("--%s: %w", flag, err)
 			}

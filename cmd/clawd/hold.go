@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/rating"
+	"github.com/openclaw/clawd/internal/literal"
 )
 
 func (c *cli) holdCommand() *cobra.Command {
@@ -80,7 +79,7 @@ func setMoney(in *client.HoldRequest, money string) error {
 	if money == "" {
 		return nil
 	}
-	m, err := rating.ParseMoney(money)
+	m, err := parseMoney(money)
 	if err != nil || m <= 0 {
 		return usagef("--money must be an amount such as 0.10")
 	}
@@ -156,14 +155,14 @@ func parseSettlement(args []string, money string) (s client.Settlement, err erro
 		return s, usagef("want TOKENS, --money, or both")
 	}
 	if len(args) > 0 {
-		used, err := strconv.ParseInt(args[0], 10, 64)
+		used, err := literal.Whole(args[0])
 		if err != nil || used < 0 {
 			return s, usagef("%q is not a whole number of tokens", args[0])
 		}
 		s.Tokens = &used
 	}
 	if money != "" {
-		m, err := rating.ParseMoney(money)
+		m, err := parseMoney(money)
 		if err != nil || m < 0 {
 			return s, usagef("--money must be an amount such as 0.0325")
 		}

@@ -56,11 +56,7 @@ func (c *cli) priceSetCommand() *cobra.Command {
 			if f.text == "" {
 				continue
 			}
-			number, err := literal.Number(f.text)
-			if err != nil {
-				return usagef("--%s: %w", f.flag, err)
-			}
-			m, err := rating.ParseMoney(number)
+			m, err := parseMoney(f.text)
 			if err != nil {
 				return usagef("--%s: %w", f.flag, err)
 			}

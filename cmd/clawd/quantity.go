@@ -8,7 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/literal"
+	"github.com/openclaw/clawd/rating"
 )
 
 // quantity wraps a flag value of pflag and parses its text with package literal, so that 1d, 010 and
@@ -58,6 +60,31 @@ func formatted[T any](parse func(string) (T, error), format func(T) string) func
 		v, err := parse(s)
 		return format(v), err
 	}
+}
+
+// parseMoney reads an amount of money in any spelling of a number.
+func parseMoney(s string) (client.Money, error) {
+	number, err := literal.Number(s)
+	if err != nil {
+		return 0, err
+	}
+	return rating.ParseMoney(number)
+}
+
+func parseNumber(s string) (float64, error) {
+	number, err := literal.Number(s)
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseFloat(number, 64)
+}
+
+// parseSeconds reads a duration, or a number of seconds.
+func parseSeconds(s string) (float64, error) {
+	if d, err := literal.Duration(s); err == nil {
+		return d.Seconds(), nil
+	}
+	return parseNumber(s)
 }
 
 // readQuantities makes all flags of a set parse quantities with package literal.

@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -182,17 +181,16 @@ func replayError(err error) error {
 
 func parseBrownouts(list []string) (all []replay.Brownout, err error) {
 	for _, s := range list {
-		parts := strings.Split(s, ":")
-		var v [3]float64
-		ok := len(parts) == len(v)
-		for i := 0; ok && i < len(v); i++ {
-			v[i], err = strconv.ParseFloat(parts[i], 64)
-			ok = err == nil
-		}
-		if !ok {
+		parts := append(strings.SplitN(s, ":", 3), "", "") // a missing part is an invalid number
+		var b replay.Brownout
+		var errs [3]error
+		b.From, errs[0] = parseSeconds(parts[0])
+		b.To, errs[1] = parseSeconds(parts[1])
+		b.Factor, errs[2] = parseNumber(parts[2])
+		if errors.Join(errs[:]...) != nil {
 			return nil, fmt.Errorf("--brownout is %q, want FROM:TO:FACTOR like 100:160:0.4", s)
 		}
-		all = append(all, replay.Brownout{From: v[0], To: v[1], Factor: v[2]})
+		all = append(all, b)
 	}
 	return all, nil
 }
@@ -202,8 +200,8 @@ func parseSlowdowns(list []string) (all []replay.Slowdown, err error) {
 		parts := append(strings.SplitN(s, ":", 3), "", "") // a missing part is an invalid number
 		var d replay.Slowdown
 		var errs [3]error
-		d.From, errs[0] = strconv.ParseFloat(parts[0], 64)
-		d.To, errs[1] = strconv.ParseFloat(parts[1], 64)
+		d.From, errs[0] = parseSeconds(parts[0])
+		d.To, errs[1] = parseSeconds(parts[1])
 		d.More, errs[2] = literal.Duration(parts[2])
 		if errors.Join(errs[:]...) != nil {
 			return nil, fmt.Errorf("--slowdown is %q, want FROM:TO:DURATION like 100:200:300ms", s)
@@ -219,7 +217,7 @@ func parseHiccups(s string) (h replay.Hiccups, err error) {
 	}
 	share, mean, found := strings.Cut(s, ":")
 	var errs [2]error
-	h.Share, errs[0] = strconv.ParseFloat(share, 64)
+	h.Share, errs[0] = parseNumber(share)
 	h.Mean, errs[1] = literal.Duration(mean)
 	if !found || errors.Join(errs[:]...) != nil {
 		return h, fmt.Errorf("--hiccups is %q, want SHARE:MEAN like 0.05:500ms", s)

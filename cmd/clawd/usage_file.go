@@ -21,8 +21,8 @@ import (
 var (
 	eventIDKeys   = strings.Fields("eventid requestid callid generationid id")
 	modelKeys     = strings.Fields("model modelname modelid requestmodel providedmodelname responsemodel")
-	cachedKeys    = strings.Fields("cachedinputtokens inputcachedtokens cachedtokens cachereadinputtokens prompttokensdetailscachedtokens inputtokensdetailscachedtokens usageprompttokensdetailscachedtokens")
-	reasoningKeys = strings.Fields("reasoningtokens outputreasoningtokens completiontokensdetailsreasoningtokens outputtokensdetailsreasoningtokens usagecompletiontokensdetailsreasoningtokens")
+	cachedKeys    = strings.Fields("cachedinputtokens inputcachedtokens cachedtokens cachereadinputtokens prompttokensdetailscachedtokens inputtokensdetailscachedtokens usageprompttokensdetailscachedtokens usageinputtokensdetailscachedtokens usagecachereadinputtokens")
+	reasoningKeys = strings.Fields("reasoningtokens outputreasoningtokens completiontokensdetailsreasoningtokens outputtokensdetailsreasoningtokens usagecompletiontokensdetailsreasoningtokens usageoutputtokensdetailsreasoningtokens")
 	writtenKeys   = strings.Fields("cachewritetokens cachecreationinputtokens usagecachecreationinputtokens")
 	audioInKeys   = strings.Fields("audioinputtokens prompttokensdetailsaudiotokens usageprompttokensdetailsaudiotokens")
 	audioOutKeys  = strings.Fields("audiooutputtokens completiontokensdetailsaudiotokens usagecompletiontokensdetailsaudiotokens")
@@ -37,9 +37,12 @@ var usageColumns = []string{"id", "time", "agent", "model", "input", "output", "
 // usageFile reads usage events from a table.
 type usageFile struct {
 	table    *tabular.Reader
-	column   map[string]int // by the names of usageColumns
-	separate []int          // cached tokens that the input does not contain
-	cloud    bool           // CloudEvents: the source is part of the ID
+	column   map[string]int   // by the names of usageColumns
+	others   map[string][]int // for rows without a value in that column
+	read     map[int]bool     // columns from which a value was taken
+	separate []int            // columns of cached tokens that were added to the input
+	keys     []string         // of the columns
+	cloud    bool             // CloudEvents: the source is part of the ID
 	source   int
 	instants tabular.Instants
 	numbers  tabular.Numbers
@@ -61,11 +64,12 @@ func newUsageFile(t *tabular.Reader, f *inputFlags, defaults client.UsageEvent) 
 	if u.cloud {
 		u.source = t.Find("source")
 	}
-	for name, keys := range map[string][]string{
+	usual := map[string][]string{
 		"id": eventIDKeys, "time": occurredKeys, "agent": trace.AgentKeys, "model": modelKeys, "input": trace.InputKeys, "output": trace.OutputKeys,
 		"cached": cachedKeys, "reasoning": reasoningKeys, "requests": trace.RequestsKeys, "session": sessionKeys,
 		"written": writtenKeys, "audio-in": audioInKeys, "audio-out": audioOutKeys, "tier": tierKeys,
-	} {
+	}
+	for name, keys := range usual {
 		if u.column[name], err = u.find(name, keys, f.columns[name]); err != nil {
 			return nil, err
 		}
@@ -78,7 +82,7 @@ func newUsageFile(t *tabular.Reader, f *inputFlags, defaults client.UsageEvent) 
 	if err := u.check(); err != nil {
 		return nil, err
 	}
-	used := slices.Clone(u.separate)
+	used := u.findOthers(usual, f.columns)
 	for _, i := range u.column {
 		if i >= 0 {
 			used = append(used, i)
@@ -115,6 +119,62 @@ func (u *usageFile) find(name string, keys []string, given string) (int, error) 
 	return -1, nil
 }
 
+// findOthers finds the columns that single rows may have instead, and returns them all. A log can mix the
+// responses of several providers, and the first cached call can come after the rows of the sample.
+func (u *usageFile) findOthers(usual map[string][]string, given map[string]string) (all []int) {
+	u.others, u.read = make(map[string][]int), make(map[int]bool)
+	for _, name := range usageColumns {
+		// Another column of IDs, times, agents or models would have another meaning.
+		if given[name] != "" || name == "id" || name == "time" || u.column[name] >= 0 && (name == "agent" || name == "model") {
+			continue
+		}
+		for _, key := range usual[name] {
+			if u.cloud {
+				key = "data" + key
+			}
+			if i := u.table.Expect(key); i >= 0 && i != u.column[name] {
+				u.others[name], all = append(u.others[name], i), append(all, i)
+			}
+		}
+	}
+	for _, name := range u.table.Columns {
+		u.keys = append(u.keys, tabular.Key(name))
+	}
+	return all
+}
+
+// columnIn returns the column in which a row has a value, else the usual one, which may be -1.
+func (u *usageFile) columnIn(row *tabular.Row, name string) int {
+	usual := u.column[name]
+	if usual >= 0 && !tabular.Missing(row.Fields[usual]) {
+		return usual
+	}
+	for _, i := range u.others[name] {
+		if row.Fields[i] != "" && !tabular.Missing(row.Fields[i]) {
+			u.read[i] = true
+			return i
+		}
+	}
+	return usual
+}
+
+// besideInput returns the columns of a row whose tokens its input does not contain. Anthropic counts cached
+// tokens beside input_tokens, all others within it.
+func (u *usageFile) besideInput(row *tabular.Row, input int) (columns []int) {
+	if input < 0 || !strings.HasSuffix(u.keys[input], "inputtokens") {
+		return nil
+	}
+	for _, part := range [][2]string{{"cached", "cachereadinputtokens"}, {"written", "cachecreationinputtokens"}} {
+		if i := u.columnIn(row, part[0]); i >= 0 && strings.HasSuffix(u.keys[i], part[1]) {
+			columns = append(columns, i)
+			if !slices.Contains(u.separate, i) {
+				u.separate = append(u.separate, i)
+			}
+		}
+	}
+	return columns
+}
+
 // check reports what is missing, and learns how times and numbers are written.
 func (u *usageFile) check() error {
 	t, c := u.table, u.column
@@ -139,28 +199,29 @@ func (u *usageFile) check() error {
 			return fmt.Errorf("column %s has no times since 1970", t.Columns[c["time"]])
 		}
 	}
-	// Anthropic counts cached tokens beside input_tokens, all others within it.
-	if c["input"] >= 0 && c["cached"] >= 0 && strings.HasSuffix(tabular.Key(t.Columns[c["input"]]), "inputtokens") &&
-		strings.HasSuffix(tabular.Key(t.Columns[c["cached"]]), "cachereadinputtokens") {
-		u.separate = append(u.separate, c["cached"])
-		if c["written"] >= 0 {
-			u.separate = append(u.separate, c["written"])
-		}
-	}
 	return nil
 }
 
-// describe lists the columns.
+// describe lists the columns of the rows that were read.
 func (u *usageFile) describe() (columns []trace.Column) {
 	for _, name := range usageColumns {
 		i := u.column[name]
+		var names []string
+		if i >= 0 {
+			names = append(names, u.table.Columns[i])
+		}
+		for _, k := range u.others[name] {
+			if u.read[k] {
+				names = append(names, u.table.Columns[k])
+			}
+		}
+		from := strings.Join(names, " or ")
 		switch {
 		case name == "id" && i < 0:
 			columns = append(columns, trace.Column{Name: name, From: "none: made from the content of the event, so that a repeated import counts nothing twice"})
-		case i < 0:
+		case from == "":
 			continue
 		case name == "input" && len(u.separate) > 0:
-			from := u.table.Columns[i]
 			for _, k := range u.separate {
 				from += " + " + u.table.Columns[k]
 			}
@@ -170,9 +231,9 @@ func (u *usageFile) describe() (columns []trace.Column) {
 			if u.instants.Zone != nil {
 				zone = u.instants.Zone.String()
 			}
-			columns = append(columns, trace.Column{Name: name, From: u.table.Columns[i] + ", without a time zone, read as " + zone})
+			columns = append(columns, trace.Column{Name: name, From: from + ", without a time zone, read as " + zone})
 		default:
-			columns = append(columns, trace.Column{Name: name, From: u.table.Columns[i]})
+			columns = append(columns, trace.Column{Name: name, From: from})
 		}
 	}
 	return columns
@@ -200,7 +261,7 @@ func (u *usageFile) next() (filedEvent, error) {
 
 func (u *usageFile) event(row *tabular.Row) (e filedEvent, err error) {
 	text := func(name string) string {
-		if i := u.column[name]; i >= 0 {
+		if i := u.columnIn(row, name); i >= 0 {
 			return strings.Clone(tabular.Clean(row.Fields[i]))
 		}
 		return ""
@@ -254,15 +315,18 @@ func (u *usageFile) quantities(row *tabular.Row, e *filedEvent) error {
 		{"input", &e.InputTokens}, {"output", &e.OutputTokens}, {"cached", &e.CachedInputTokens}, {"reasoning", &e.ReasoningTokens}, {"requests", &e.Requests},
 		{"written", &e.CacheWriteTokens}, {"audio-in", &e.AudioInputTokens}, {"audio-out", &e.AudioOutputTokens},
 	} {
-		columns := []int{u.column[q.name]}
+		columns := []int{u.columnIn(row, q.name)}
 		if q.name == "input" {
-			columns = append(columns, u.separate...)
+			columns = append(columns, u.besideInput(row, columns[0])...)
 		}
 		for _, i := range columns {
 			if i < 0 || tabular.Missing(row.Fields[i]) {
 				continue
 			}
 			n, err := u.numbers.Whole(row.Fields[i])
+			if _, unclear := errors.AsType[*tabular.AmbiguousError](err); unclear {
+				return fmt.Errorf("%s: %w: write it without a separator", u.table.Columns[i], err)
+			}
 			if err != nil || n < 0 {
 				return fmt.Errorf("%s is %.100q: want a whole number", u.table.Columns[i], row.Fields[i])
 			}

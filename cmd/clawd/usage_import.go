@@ -107,7 +107,9 @@ func (i *usageImport) run(ctx context.Context, path string, o tabular.Options, f
 	if err != nil {
 		return withUsageAdvice(name, err)
 	}
-	err = i.send(ctx, file)
+	if err = i.send(ctx, file); err == nil && ctx.Err() != nil {
+		err = errors.New("the import was interrupted")
+	}
 	i.line.Clear()
 	if err != nil && i.report.Counted+i.report.Before == 0 {
 		return err

@@ -96,6 +96,7 @@ func TestUsageFiles(t *testing.T) {
 		"time,model,input_tokens\n2026-11-20 10:00:00,m,5\n":                  "no column has the agent",
 		"time,agent,input_tokens\n2026-11-20 10:00:00,a,5\n":                  "no column has the model",
 		"time,agent,model\n2026-11-20 10:00:00,a,m\n":                         "input or output tokens",
+		"time,agent,model,input_tokens\n2026-11-20 10:00:00,a,m,1.200\n":      "1.200 or 1200",
 		"time,agent,model,input_tokens\n05/06/2026 10:00,a,m,5\n":             "day 5 of month 6",
 		"time,agent,model,input_tokens\n2026-11-20 10:00:00,a,m,1.5\n":        `line 2: input_tokens is "1.5": want a whole number`,
 		"time,agent,model,input_tokens\n2026-11-20 10:00:00,a,m,5\nx,a,m,5\n": `line 3: time is "x"`,

@@ -40,7 +40,7 @@ func openJSON(head []byte) (open func(io.Reader, []string) source, name string, 
 		name = fmt.Sprintf("JSON, the list %q", wrapper)
 	}
 	return func(r io.Reader, columns []string) source {
-		return &jsonStream{members: newMembers(columns), r: bufio.NewReaderSize(r, 64<<10), skip: skip, line: 1}
+		return &jsonStream{members: newMembers(columns), r: bufio.NewReaderSize(r, 64<<10), skip: skip, wrapped: wrapper != "", line: 1}
 	}, name, nil
 }
 
@@ -123,11 +123,12 @@ func (s *jsonLines) next() (Row, error) {
 // jsonStream reads objects that follow each other, inside of a list or not.
 type jsonStream struct {
 	members
-	r    *bufio.Reader
-	skip int64 // bytes before the list
-	line int
-	done bool
-	buf  []byte
+	r       *bufio.Reader
+	skip    int64 // bytes before the list
+	line    int
+	wrapped bool // an object is around the list
+	done    bool
+	buf     []byte
 }
 
 func (s *jsonStream) next() (Row, error) {
@@ -142,8 +143,10 @@ func (s *jsonStream) next() (Row, error) {
 		case err != nil:
 			return Row{}, err
 		case strings.IndexByte(" \t\r\n,[", c) >= 0:
-		case c == ']':
-			s.done = true // what follows belongs to the object around the list
+		case c == ']' && s.wrapped:
+			s.done = true
+			return Row{}, s.end()
+		case c == ']': // another list may follow
 		case c == '{':
 			line := s.line
 			if err := s.object(); err != nil {
@@ -155,6 +158,22 @@ func (s *jsonStream) next() (Row, error) {
 		}
 	}
 	return Row{}, io.EOF
+}
+
+// end reads the rest of the object around the list, and returns io.EOF if the file ends with it.
+func (s *jsonStream) end() error {
+	if err := s.object(); err != nil {
+		return err
+	}
+	for {
+		c, err := s.byte()
+		if err != nil {
+			return err
+		}
+		if c == '{' {
+			return fmt.Errorf("line %d: another page of rows begins: pass each page on its own, or join their lists", s.line)
+		}
+	}
 }
 
 func (s *jsonStream) byte() (byte, error) {
@@ -200,16 +219,17 @@ func (s *jsonStream) object() error {
 
 // members turns objects into rows. Without given columns, it adds one for each new member.
 type members struct {
-	header  []string
-	columns map[string]int
-	learn   bool
-	wanted  []bool // nil: all
-	fields  []string
-	filled  []int // line in which the field was last set
-	path    []byte
-	text    []byte
-	line    int
-	twice   string // a member that the object has twice
+	header   []string
+	columns  map[string]int
+	expected map[string]int // columns that no row has had yet, by key
+	learn    bool
+	wanted   []bool // nil: all
+	fields   []string
+	filled   []int // line in which the field was last set
+	path     []byte
+	text     []byte
+	line     int
+	twice    string // a member that the object has twice
 }
 
 func newMembers(columns []string) members {
@@ -221,6 +241,14 @@ func newMembers(columns []string) members {
 }
 
 func (m *members) names() []string { return m.header }
+
+func (m *members) expect(key string) {
+	if m.expected == nil {
+		m.expected = make(map[string]int)
+	}
+	m.expected[key] = len(m.header)
+	m.header = append(m.header, key)
+}
 
 func (m *members) use(columns []int) {
 	m.wanted = make([]bool, len(m.header))
@@ -283,6 +311,12 @@ func (m *members) object(b []byte, i int, path []byte, depth int) int {
 
 func (m *members) set(name, value []byte) {
 	i, known := m.columns[string(name)]
+	if !known && len(m.expected) > 0 {
+		if i, known = m.expected[Key(string(name))]; known {
+			delete(m.expected, m.header[i])
+			m.columns[string(name)], m.header[i] = i, string(name)
+		}
+	}
 	if !known {
 		if !m.learn || len(m.header) >= 10_000 {
 			return

@@ -209,6 +209,17 @@ func (t *Reader) Find(keys ...string) int {
 	return -1
 }
 
+// Expect is Find for a column that may begin after the sample. JSON has no header, so Expect adds the column, which
+// gets its name from the first row that has it. Call it before Use; the rows of the sample do not get the column.
+func (t *Reader) Expect(key string) int {
+	i := t.Find(key)
+	if rows, ok := t.rows.(interface{ expect(key string) }); ok && i < 0 {
+		rows.expect(key)
+		i, t.Columns = len(t.Columns), t.rows.names()
+	}
+	return i
+}
+
 // Column returns the column with a name as a user writes it.
 func (t *Reader) Column(name string) (int, error) {
 	for i, have := range t.Columns {

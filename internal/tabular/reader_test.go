@@ -218,3 +218,15 @@ func FuzzObject(f *testing.F) {
 		}
 	})
 }
+
+// Files that were joined with cat do not lose their later rows.
+func TestJoinedJSONFiles(t *testing.T) {
+	const list = "[\n{\n\"a\":1}\n]\n"
+	if _, rows, _, err := readAll(list+list, Options{}); err != nil || len(rows) != 2 {
+		t.Errorf("%q, %v", rows, err)
+	}
+	const page = `{"data":` + list + `,"meta":{"page":1}}` + "\n"
+	if _, _, _, err := readAll(page+page, Options{}); err == nil || !strings.Contains(err.Error(), "line 6: another page") {
+		t.Error(err)
+	}
+}
