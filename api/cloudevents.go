@@ -32,6 +32,12 @@ func (e *cloudEvent) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &members); err != nil || members == nil {
 		return Invalid("body", "must be a JSON object")
 	}
+	for name := range members {
+		// As an extension, Time would be ignored, and the event billed on the wrong day.
+		if lower := strings.ToLower(name); name != lower && (lower == "time" || lower == "datacontenttype") {
+			return Invalid(name, "must be written %s", lower)
+		}
+	}
 	var base64Data *string
 	var version, kind, contentType string
 	for _, a := range []attribute{

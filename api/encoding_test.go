@@ -58,3 +58,11 @@ func TestBodiesInEveryEncoding(t *testing.T) {
 		}
 	}
 }
+
+func TestCloudEventWithAWronglyCasedAttribute(t *testing.T) {
+	newBench(t, api.Options{}).run([]exchange{{
+		"POST /v1/usage", `{"specversion":"1.0","id":"1","source":"s","type":"t","Time":"2026-01-31T12:00:00Z","data":{"agent":"a","model":"m"}}`,
+		[]string{"Content-Type: application/cloudevents+json"},
+		400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"Time must be written time",…`,
+	}})
+}

@@ -132,6 +132,9 @@ func Parse(name string, content []byte) (*File, error) {
 	if err != nil {
 		return nil, &Error{File: name, Reason: "is " + err.Error()}
 	}
+	if separators(text) > maxValues {
+		return nil, &Error{File: name, Reason: fmt.Sprintf("has more than %d names, values and lines: split it into several files", maxValues)}
+	}
 	f := &File{Name: name}
 	text = unfenced(bytes.TrimRight(text, " \t\r\n"))
 	start := bytes.TrimLeft(text, " \t\r\n")
@@ -153,6 +156,18 @@ func Parse(name string, content []byte) (*File, error) {
 	}
 	yamlErr.File = name
 	return nil, yamlErr
+}
+
+// maxValues bounds the memory of a parsed file, which its size does not: a value of two bytes takes some
+// hundred. A hundred thousand policies have about half as many.
+const maxValues = 2_000_000
+
+// separators estimates the number of values in YAML or JSON without parsing it.
+func separators(text []byte) (n int) {
+	for _, s := range []string{",", ":", "\n", "[", "- "} {
+		n += bytes.Count(text, []byte(s))
+	}
+	return n - bytes.Count(text, []byte(",\n"))
 }
 
 // unfenced removes the fence of a Markdown code block, which is copied with the text in it. The numbers

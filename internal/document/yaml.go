@@ -14,7 +14,7 @@ import (
 // parseYAML parses all documents of a YAML file.
 func parseYAML(text []byte) (list []Value, failed *Error) {
 	dec := yaml.NewDecoder(bytes.NewReader(text))
-	c := yamlConverter{budget: 100_000 + 10*len(text)}
+	c := yamlConverter{budget: min(100_000+10*len(text), 2*maxValues)}
 	for {
 		var doc yaml.Node
 		err := dec.Decode(&doc)
