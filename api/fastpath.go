@@ -18,7 +18,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// FastPath answers consume calls, batches, holds, their settlements and usage events without net/http and the router, by the
+// FastPath answers consume calls, batches, holds, their settlements, usage events and feedback without net/http and the router, by the
 // same functions as the router's handlers. That is why it is in this package, and only the connection in fastpath.
 //
 // It answers successes, denials, and requests over a quota of the tenant, since rejecting an over-quota request must not cost
@@ -28,6 +28,7 @@ type FastPath struct {
 	consumer  consumer
 	holds     holds
 	usage     usage
+	feedback  feedback
 	id        func() string
 	gate      Gate
 	access    *AccessLog
@@ -36,7 +37,7 @@ type FastPath struct {
 	now       func() time.Time
 	firstHost atomic.Pointer[string] // see servedAt
 
-	single, batch, opening, settling, rating series
+	single, batch, opening, settling, rating, reporting series
 }
 
 var _ fastpath.Handler = (*FastPath)(nil)
@@ -51,9 +52,10 @@ func NewFastPath(o Options) (*FastPath, error) {
 	post := func(template string) series { return m.series(http.MethodPost, template) }
 	return &FastPath{
 		consumer: consumer{limiter: o.Public, legacy: o.LegacyHeaders}, id: o.RequestID,
-		holds: holds{o.Public, o.LegacyHeaders},
-		usage: usage{Billing: o.Public},
-		gate:  o.Gate, log: o.Logger, now: o.Now, access: o.Access, tracing: o.tracing(),
+		holds:    holds{o.Public, o.LegacyHeaders},
+		usage:    usage{Billing: o.Public},
+		feedback: feedback{Pools: o.Public}, reporting: post(feedbackTemplate),
+		gate: o.Gate, log: o.Logger, now: o.Now, access: o.Access, tracing: o.tracing(),
 		single: post(consumeTemplate), batch: post(batchTemplate), opening: post(openTemplate), settling: post(settleTemplate), rating: post(usageTemplate),
 	}, nil
 }
@@ -67,6 +69,8 @@ func (f *FastPath) Answer(ctx context.Context, req *fastpath.Request, out []byte
 	switch string(req.Path) {
 	case batchTemplate:
 		return f.answerBatch(ctx, req, out)
+	case feedbackTemplate:
+		return f.answerFeedback(ctx, req, out)
 	case usageTemplate:
 		return f.answerUsage(ctx, req, out)
 	}
@@ -158,6 +162,30 @@ func (f *FastPath) answerUsage(ctx context.Context, req *fastpath.Request, out [
 	defer releaseBody(body)
 	*body = appendUsageAnswer((*body)[:0], answer)
 	return f.respond(ctx, req, out, &f.rating, http.StatusOK, typeJSON, nil, *body), true
+}
+
+// answerFeedback answers a batch of reports. They are rare, but a gateway sends them over the connections of its consume
+// calls, which would all end up on the general path.
+func (f *FastPath) answerFeedback(ctx context.Context, req *fastpath.Request, out []byte) ([]byte, bool) {
+	if len(req.Query) > 0 || len(req.Body) > maxFeedbackLine { // the general path accounts for the memory of large bodies
+		return out, false
+	}
+	caller, err := f.admit(req)
+	if err != nil {
+		return f.refuse(ctx, req, out, &f.reporting, err)
+	}
+	var reports wire.FeedbackRequest
+	if decodeJSON(req.Body, &reports) != nil {
+		return out, false
+	}
+	t, err := f.feedback.batch(ctx, tenantName(caller), &reports)
+	if err != nil || t.Accepted == 0 {
+		return out, false
+	}
+	body := jsonBuffers.Get().(*jsonBuffer)
+	defer body.release()
+	body.encode(t.FeedbackResponse)
+	return f.respond(ctx, req, out, &f.reporting, http.StatusOK, typeJSON, nil, body.Bytes()), true
 }
 
 // bodies are buffers for response bodies, whose length stands before them.

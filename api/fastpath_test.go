@@ -141,6 +141,12 @@ func TestFastPathAnswersAsTheRouterDoes(t *testing.T) {
 		raw  string
 		fast bool // must be answered on the fast path
 	}{
+		{call("/v1/feedback", `{"reports":[{"agent":"bot","requests":3,"latency_ms_sum":70}]}`), true},
+		{call("/v1/feedback", `{"reports":[{"agent":"bot","requests":3},{"pool":"<none>","requests":1}]}`), true},
+		{call("/v1/feedback", `{"reports":[{"pool":"none","requests":1}]}`), false},
+		{call("/v1/feedback", `{"reports":[{"agent":"bot","requests":3},{"requests":1}]}`), false},
+		{call("/v1/feedback?x=1", `{"reports":[{"agent":"bot","requests":3}]}`), false},
+		{call("/v1/feedback", ""), false},
 		{call(path, ""), true},
 		{call(path, `{"tokens":3}`), true},
 		{call(path, ` { "tokens" : 3 } `), true},

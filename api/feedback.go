@@ -23,8 +23,10 @@ type feedback struct {
 	stopping <-chan struct{}
 }
 
+const feedbackTemplate = "/v1/feedback"
+
 func (f feedback) routes() []route {
-	return []route{{http.MethodPost, "/v1/feedback", access.Consume, f.post}}
+	return []route{{http.MethodPost, feedbackTemplate, access.Consume, f.post}}
 }
 
 // Bounds of streamed feedback.
@@ -47,26 +49,33 @@ func (f feedback) post(w http.ResponseWriter, r *http.Request) error {
 	if err := readJSON(w, r, maxBatchBody, &req, false); err != nil {
 		return err
 	}
+	t, err := f.batch(r.Context(), tenantOf(w), &req)
+	if err != nil {
+		return err
+	}
+	return t.answer(w)
+}
+
+// batch takes the reports of one document, or none if one of them is invalid.
+func (f feedback) batch(ctx context.Context, tenant string, req *wire.FeedbackRequest) (t taken, err error) {
 	switch n := len(req.Reports); {
 	case n == 0:
-		return Invalid("reports", "is empty")
+		return t, Invalid("reports", "is empty")
 	case n > wire.MaxFeedbackReports:
-		return Invalid("reports", "has %d elements, at most %d", n, wire.MaxFeedbackReports)
+		return t, Invalid("reports", "has %d elements, at most %d", n, wire.MaxFeedbackReports)
 	}
 	outcomes := make([]Reported, len(req.Reports))
 	for i := range req.Reports {
-		var err error
 		if outcomes[i], err = reported(fmt.Sprintf("reports[%d].", i), &req.Reports[i]); err != nil {
-			return err
+			return t, err
 		}
 	}
-	var t taken
 	for i := range outcomes {
-		if err := t.add(outcomes[i].Pool, f.Pools.Feedback(r.Context(), tenantOf(w), outcomes[i])); err != nil {
-			return inReport(fmt.Sprintf("reports[%d].", i), err)
+		if err := t.add(outcomes[i].Pool, f.Pools.Feedback(ctx, tenant, outcomes[i])); err != nil {
+			return t, inReport(fmt.Sprintf("reports[%d].", i), err)
 		}
 	}
-	return t.answer(w)
+	return t, nil
 }
 
 // taken is the result of the reports of one call. A report for an unknown pool, which may have been deleted a moment ago,

@@ -120,15 +120,17 @@ func (g *gateway) call(ctx context.Context) bool {
 }
 
 // report tells clawd what was seen of the downstream since the last time, as a
-// sidecar would, and notes how the pool stands in a second.
-func (g *gateway) report(ctx context.Context, sec int) {
+// sidecar would, and notes how the pool stands in a second. The plots need that,
+// a gateway does not, so an observer asks over its own connections: a GET takes a
+// connection off the fast path.
+func (g *gateway) report(ctx context.Context, observer *client.Client, sec int) {
 	var report client.FeedbackReport
 	g.note(func() { report, g.fed = g.fed, client.FeedbackReport{} })
 	report.Pool, report.WindowSeconds = poolName, 1
 	if _, err := g.cl.Pools.Feedback(ctx, report); err != nil {
 		return // the next one has the next second
 	}
-	if p, err := g.cl.Pools.Get(ctx, poolName, 0); err == nil {
+	if p, err := observer.Pools.Get(ctx, poolName, 0); err == nil {
 		g.note(func() { g.seconds[sec].Forecast, g.seconds[sec].Refill = p.Status.Forecast.Mean, p.Status.Part })
 	}
 }

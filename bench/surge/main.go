@@ -163,7 +163,7 @@ func (s *settings) one(ctx context.Context, bin string, l *replay.Load, kind str
 	if err != nil {
 		return nil, err
 	}
-	if err := s.configure(ctx, cl, l, kind, capacity/s.scale); err != nil {
+	if err := s.configure(ctx, n.Client, l, kind, capacity/s.scale); err != nil {
 		return nil, err
 	}
 	down, err := newDownstream(capacity/s.scale, s.delay)
