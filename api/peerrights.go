@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// PeerRights answers the questions of other nodes for rights to strict limits. A [PeerBackend] may implement it.
+// PeerRights answers the questions of other nodes for rights to strict limits and for tokens of pools. A [PeerBackend] may implement it.
 type PeerRights interface {
 	// Rights returns the answer to a question, both as JSON.
 	Rights(ctx context.Context, r PeerRequest) (answer []byte, err error)

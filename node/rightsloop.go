@@ -37,8 +37,9 @@ func (n *Node) rightsLoop(ctx context.Context) error {
 // maxGathers bounds the questions for rights that are on their way at once.
 const maxGathers = 256
 
-// gatherLoop asks the other nodes for requests that lack rights to a strict limit.
+// gatherLoop asks the other nodes for requests that lack rights to a strict limit or tokens of a pool.
 func (n *Node) gatherLoop(ctx context.Context) error {
+	n.replica.EnablePoolTransfers()
 	slots := make(chan struct{}, maxGathers)
 	for {
 		select {

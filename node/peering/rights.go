@@ -20,7 +20,7 @@ const rightsTimeout = 250 * time.Millisecond
 
 var _ api.PeerRights = Backend{}
 
-// Rights implements api.PeerRights. The answer leaves when the deduction is on disk.
+// Rights implements api.PeerRights. The answer about a strict limit leaves when the deduction is on disk.
 func (p Backend) Rights(ctx context.Context, r api.PeerRequest) ([]byte, error) {
 	if err := p.Started(); err != nil {
 		return nil, err
@@ -31,6 +31,9 @@ func (p Backend) Rights(ctx context.Context, r api.PeerRequest) ([]byte, error) 
 	}
 	if r.Peer != "" && q.Node.String() != r.Peer {
 		return nil, fmt.Errorf("%w: node %s asks in the name of %s", api.ErrForbidden, r.Peer, q.Node)
+	}
+	if q.Pool != nil {
+		return p.givePoolTokens(q.Pool)
 	}
 	answer, wait, err := p.Replica.GiveRights(p.Now(), q.Node, &q.Ask)
 	if err != nil {
@@ -45,10 +48,15 @@ func (p Backend) Rights(ctx context.Context, r api.PeerRequest) ([]byte, error) 
 type rightsQuestion struct {
 	Node crdt.NodeID `json:"node"`
 	rights.Ask
+	Pool *poolAsk `json:"pool,omitempty"` // instead of Ask
 }
 
 // Gather asks the other nodes for rights, and passes what they give to the replica.
 func (x *Exchange) Gather(ctx context.Context, self crdt.NodeID, g *replica.Gather) {
+	if g.Pool != nil {
+		x.gatherPool(ctx, self, g)
+		return
+	}
 	members := x.Peers.Alive()
 	nodes := make([]crdt.NodeID, len(members))
 	for i := range members {
@@ -73,7 +81,7 @@ func (x *Exchange) askRights(ctx context.Context, self crdt.NodeID, members []me
 		if members[i].Node != q.Node {
 			continue
 		}
-		body, err := json.Marshal(rightsQuestion{self, q.Ask})
+		body, err := json.Marshal(rightsQuestion{Node: self, Ask: q.Ask})
 		if err != nil {
 			return
 		}

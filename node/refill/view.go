@@ -32,7 +32,6 @@ type PoolView struct {
 	Last   Rates
 	Totals Totals
 
-	Linked    bool // see Part
 	Transfers TransferTotals
 
 	FedAt   int64 // time of the last report, 0 = never
@@ -77,7 +76,7 @@ func (p *Pool) View(now int64) PoolView {
 		Depth: float64(p.part.limit.Capacity) / ratelimit.Token, Settled: p.ledger.Settled(), Ledger: p.ledger.Version(), Scale: p.scale(),
 		Forecast: p.demand.Forecast(), WindowBound: p.demand.WindowBound(), Network: p.demand.NetWeight(), Trust: *p.demand.Trust(), Plan: p.lastPlan,
 		Totals: p.totals, FedAt: p.feedback.lastReport, Delay: p.feedback.delay, Latency: p.feedback.latency, Errors: p.feedback.errors,
-		Reports: p.feedback.reports, Refused: p.feedback.refused, Linked: p.part.linked, Transfers: p.part.totals,
+		Reports: p.feedback.reports, Refused: p.feedback.refused, Transfers: p.part.totals,
 	}
 	if s := p.lastWindow.seconds; s > 0 {
 		v.Last = Rates{p.lastWindow.offered / s, p.lastWindow.admitted / s, p.lastWindow.borrowed / s}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"math"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -40,21 +41,27 @@ func (t *cellTable) renewLocked(c *cell, a *refill.Agent, now Instant) {
 }
 
 // decideAdaptive decides about a bucket with an adaptive rate or a pool. The bucket bounds what one agent can take of the pool.
-func (lim *limiter) decideAdaptive(c *cell, now Instant, q *Request, d *ratelimit.Decision) {
-	a, view := c.side(), lim.view.Load()
+func (lim *limiter) decideAdaptive(c *cell, now Instant, q *Request, out *Outcome) {
+	a, view, d := c.side(), lim.view.Load(), &out.Decision
 	if a == nil { // this node plans no rates
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
 		return
 	}
 	lim.renewLocked(c, a, now)
-	draw := refill.Draw{Tokens: q.Tokens, Retry: q.Retry}
 	if a.Pool() == nil {
-		a.Want(now.Mono, draw)
+		a.Want(now.Mono, refill.Draw{Tokens: q.Tokens, Retry: q.Retry})
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
 		return
 	}
-	draw.Fits = c.bucket.Level(now.Mono, c.limit(), view) >= q.Tokens
-	r := a.Take(now.Mono, draw, view)
+	if awaitOpenTicket(q, out) {
+		return
+	}
+	r := a.Take(now.Mono, drawOf(q, a.Pool(), 0, q.Tokens, c.bucket.Level(now.Mono, c.limit(), view)), view)
+	if r.Ticket != nil {
+		awaitTicket(q, a.Pool(), 0, r.Ticket, out)
+		return
+	}
+	dropTickets(q)
 	if r.OK {
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
 	} else {
@@ -78,33 +85,74 @@ func ceilMillis(d time.Duration) time.Duration {
 	return (d + time.Millisecond - 1).Truncate(time.Millisecond)
 }
 
-// drawPools draws what debits need of pools, all or nothing. It returns the debit that a pool denied, or nil.
-func drawPools(debits []debit, now Instant, retry bool, view *ratelimit.View) (denier *debit) {
+// side is the adaptive state of a debit's bucket, or nil.
+func (d *debit) side() *refill.Agent {
+	if d.c == nil {
+		return nil
+	}
+	return d.c.side()
+}
+
+// drawPools draws what debits need of pools, all or nothing. It returns the debit that a pool denied, or nil. If the call has
+// to wait for a transfer, it draws nothing and sets out.Again.
+func drawPools(debits []debit, now Instant, q *Request, view *ratelimit.View, out *Outcome) (denier *debit) {
+	if len(debits) == 0 || awaitOpenTicket(q, out) {
+		return nil
+	}
+	var pool *refill.Pool
+	var total int64 // of the debits of pool
 	for i := range debits {
-		d := &debits[i]
-		if d.c == nil || d.c.side() == nil {
+		d, a := &debits[i], debits[i].side()
+		if a == nil {
 			continue
 		}
-		r := d.c.side().Take(now.Mono, refill.Draw{Tokens: d.amount, Fits: true, Retry: retry}, view)
+		if a.Pool() != pool {
+			pool, total = a.Pool(), poolTotal(debits, a.Pool())
+		}
+		draw := drawOf(q, pool, i, d.amount, max(d.left, d.amount))
+		if draw.Await > 0 {
+			draw.Await = total
+		}
+		r := a.Take(now.Mono, draw, view)
 		if r.OK {
 			continue
 		}
-		for j := range debits[:i] {
-			if c := debits[j].c; c != nil && c.side() != nil {
-				c.side().GiveBack(now.Mono, debits[j].amount, nil, view)
-			}
+		returnToPools(debits[:i], now, q, view)
+		if r.Ticket != nil {
+			awaitTicket(q, pool, i, r.Ticket, out)
+			return nil
 		}
-		d.verdict, d.wait = denied, max(ceilMillis(r.Wait), time.Millisecond)
-		return d
+		denier, d.verdict, d.wait = d, denied, max(ceilMillis(r.Wait), time.Millisecond)
+		break
 	}
-	return nil
+	dropTickets(q)
+	return denier
+}
+
+// poolTotal is what debits need of one pool.
+func poolTotal(debits []debit, p *refill.Pool) (sum int64) {
+	for i := range debits {
+		if a := debits[i].side(); a != nil && a.Pool() == p {
+			sum += min(debits[i].amount, math.MaxInt64-sum)
+		}
+	}
+	return sum
+}
+
+// returnToPools undoes the draws of debits.
+func returnToPools(debits []debit, now Instant, q *Request, view *ratelimit.View) {
+	for i := range debits {
+		if a := debits[i].side(); a != nil {
+			a.GiveBack(now.Mono, debits[i].amount, drawOf(q, a.Pool(), i, 0, 0).Ticket, view)
+		}
+	}
 }
 
 // askPools finds the debit that a pool would deny, and draws nothing.
 func askPools(debits []debit, now Instant, view *ratelimit.View) (denier *debit) {
 	for i := range debits {
 		d := &debits[i]
-		if d.c == nil || d.c.side() == nil {
+		if d.side() == nil {
 			continue
 		}
 		if ok, _, wait := d.c.side().Could(now.Mono, d.amount, view); !ok {

@@ -94,7 +94,7 @@ func (lim *limiter) decideSingleLocked(sh *shard, c *cell, now Instant, q *Reque
 	}
 	lim.captureIfDueLocked(sh, c)
 	if c.policy.Adaptive {
-		lim.decideAdaptive(c, now, q, &out.Decision)
+		lim.decideAdaptive(c, now, q, out)
 	} else {
 		out.Decision = c.bucket.Decide(now.Mono, c.policy, view, n)
 	}

@@ -103,7 +103,7 @@ func denierOf(debits []debit) (denier *debit) {
 	return denier
 }
 
-// takeAll takes all debits, or none if one of them is denied or has to wait for the disk. It returns the one that denied.
+// takeAll takes all debits, or none if one of them is denied or has to wait. It returns the one that denied.
 func (lim *limiter) takeAll(debits []debit, now Instant, q *Request, out *Outcome) (denier *debit) {
 	if denier = denierOf(debits); denier != nil {
 		if lim.gatherAll(debits, now, out) {
@@ -120,7 +120,7 @@ func (lim *limiter) takeAll(debits []debit, now Instant, q *Request, out *Outcom
 	if out.Again {
 		return nil
 	}
-	if denier = drawPools(debits, now, q != nil && q.Retry, lim.view.Load()); denier != nil {
+	if denier = drawPools(debits, now, q, lim.view.Load(), out); denier != nil || out.Again {
 		return denier
 	}
 	view := lim.view.Load()
