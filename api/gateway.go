@@ -75,6 +75,11 @@ func (g *Gateway) Admit(caller *access.Caller, needs access.Right, now time.Time
 	return caller.Tenant.Name(), meter(caller, mono(now), 1, 0)
 }
 
+// AdmitMore counts n further checks of an admitted request against the rate of the tenant, as those of a batch.
+func (g *Gateway) AdmitMore(caller *access.Caller, n int, now time.Time) error {
+	return meterMore(caller, mono(now), n)
+}
+
 // Count adds n requests with a result to the metrics.
 func (g *Gateway) Count(result GatewayResult, n int) {
 	if n > 0 {
@@ -100,6 +105,14 @@ func CheckAgent(field, name string) error { return checkNewName(field, name, Max
 
 // CheckKey validates the name of a key that a request reads or writes.
 func CheckKey(field, name string) error { return checkNewName(field, name, wire.MaxKeyBytes) }
+
+// CheckSession validates the name of a session.
+func CheckSession(field, name string) error { return checkName(field, name, maxSessionBytes) }
+
+// AppendRateFields appends the HTTP fields of a decision, each as "\r\nName: value".
+func AppendRateFields(b []byte, d *Decision, legacy bool) []byte {
+	return appendRateFields(b, d, legacy)
+}
 
 // InlineLimit returns the limit that a request brings along: a bucket of so many tokens that refills so many per interval.
 func InlineLimit(capacity, tokens, seconds int64) (ratelimit.Limit, error) {

@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/envoy"
 	"github.com/openclaw/clawd/api/resp"
 	"github.com/openclaw/clawd/node/doorkeeper"
 	"github.com/openclaw/clawd/node/listener"
@@ -22,6 +23,10 @@ type Gateways struct {
 	Check string
 	// Sidecar is for programs that call language models through the node.
 	Sidecar SidecarGateway
+	// Envoy is for the rate limit filters of Envoy, with gRPC.
+	Envoy string
+	// EnvoyAtomic makes a request of Envoy consume nothing if one of its descriptors is denied.
+	EnvoyAtomic bool
 }
 
 // gateway is one of them.
@@ -37,6 +42,7 @@ func (g *Gateways) list() []gateway {
 		{"sidecar", &g.Sidecar.Addr, g.Sidecar.serve}, // stops last: its streams may take long
 		{"redis", &g.Redis, (*Node).serveRedis},
 		{"check", &g.Check, (*Node).serveCheck},
+		{"envoy", &g.Envoy, (*Node).serveEnvoy},
 	}
 }
 
@@ -104,6 +110,24 @@ func (n *Node) serveCheck(l net.Listener) (stop func(context.Context) error, err
 	return listener.Serve(l, h, listener.Options{
 		Patience: n.options.Patience, MaxRequests: n.options.MaxConnections, Encrypted: n.certs != nil, Log: n.log, OnFailure: n.group.Fail,
 	}).Stop, nil
+}
+
+func (n *Node) serveEnvoy(l net.Listener) (stop func(context.Context) error, err error) {
+	gateway, err := api.NewGateway("envoy", n.gatewayOptions())
+	if err != nil {
+		return nil, err
+	}
+	p := n.options.Patience
+	s, err := envoy.Serve(l, envoy.Options{
+		Gateway: gateway, Limiter: n.public(), Health: n.public(), Registerer: n.registry,
+		Atomic: n.options.Gateways.EnvoyAtomic, LegacyHeaders: n.options.LegacyHeaders,
+		FirstTimeout: p.Header, CallTimeout: p.Body, IdleTimeout: p.Idle, HeaderBytes: p.HeaderBytes, MaxHeldBytes: n.options.MaxHeldBytes,
+		OnFailure: n.group.Fail,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.Stop, nil
 }
 
 func (n *Node) serveRedis(l net.Listener) (stop func(context.Context) error, err error) {

@@ -11,9 +11,11 @@ func registerGateways(f *pflag.FlagSet, g *node.Gateways) {
 	f.StringVar(&g.Redis, "redis-addr", "", "listen address for clients of Redis (default: none)")
 	f.StringVar(&g.Check, "check-addr", "", "listen address for HTTP gateways that ask before they forward a request (default: none)")
 	registerSidecarGateway(f, &g.Sidecar)
+	f.StringVar(&g.Envoy, "envoy-addr", "", "listen address of the rate limit service for Envoy, gRPC (default: none)")
+	f.BoolVar(&g.EnvoyAtomic, "envoy-atomic", false, "consume nothing if one descriptor of a request from Envoy is denied")
 }
 
 // gatewayAddrs lists the flags with their values.
 func gatewayAddrs(g *node.Gateways) [][2]string {
-	return [][2]string{{"redis-addr", g.Redis}, {"check-addr", g.Check}, {"sidecar-addr", g.Sidecar.Addr}}
+	return [][2]string{{"redis-addr", g.Redis}, {"check-addr", g.Check}, {"envoy-addr", g.Envoy}, {"sidecar-addr", g.Sidecar.Addr}}
 }

@@ -1,0 +1,280 @@
+package envoy
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/envoy/descriptor"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/node/hold"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// Limiter has the operations that descriptors ask for.
+type Limiter interface {
+	api.Limiter
+	api.Holds
+	// PolicyOf returns the stored policy that matches an agent, or nil; the caller must not change it. Errors: api.ErrUnavailable.
+	PolicyOf(tenant, agent string) (*ratelimit.Policy, error)
+	// InlineAllowed reports whether a limit in a request would apply to an agent.
+	InlineAllowed(tenant, agent string) bool
+	// Stopped returns the denial of a request if an operator has stopped its agent.
+	Stopped(q *ratelimit.Request) (d api.Decision, stopped bool)
+	// Standing returns what a call would get now, and takes nothing.
+	Standing(ctx context.Context, q *ratelimit.Request) (api.Decision, error)
+	// Charge takes what was used already, as debt if necessary.
+	Charge(ctx context.Context, q *ratelimit.Request) error
+	// Refund gives tokens back.
+	Refund(ctx context.Context, q *ratelimit.Request, once *api.Once) (wire.RefundResponse, error)
+}
+
+// result is what became of a descriptor.
+type result uint8
+
+const (
+	undecided result = iota
+	allowed
+	denied
+	unmatched
+	unlimited
+	replaced
+	reported
+	results
+)
+
+var resultNames = [results]string{"", "allowed", "denied", "unmatched", "unlimited", "replaced", "reported"}
+
+// answer is the answer to a descriptor.
+type answer struct {
+	result   result
+	policy   *ratelimit.Policy // nil if no stored one applies
+	request  ratelimit.Request
+	decided  bool // there is a decision
+	decision api.Decision
+	hold     string // ID
+}
+
+func (a *answer) set(d api.Decision) {
+	a.result, a.decided, a.decision = denied, true, d
+	if d.Allowed {
+		a.result = allowed
+	}
+}
+
+func anyDenied(items []item) bool {
+	for i := range items {
+		if items[i].result == denied {
+			return true
+		}
+	}
+	return false
+}
+
+// decide answers the descriptors of a request. Holds stay open only if Envoy will forward it.
+func (s *Server) decide(ctx context.Context, tenant string, items []item) error {
+	for i := range items {
+		if err := s.match(tenant, &items[i]); err != nil {
+			return err
+		}
+	}
+	replace(items)
+	var failed error
+	together := s.Atomic && len(items) > 1
+	for i := range items {
+		if it := &items[i]; it.result == undecided && (!together || it.op != opConsume) {
+			if err := s.run(ctx, it); failed == nil { // the other descriptors still count
+				failed = err
+			}
+		}
+	}
+	if together {
+		failed = errors.Join(failed, s.consumeTogether(ctx, items))
+	}
+	if failed == nil && !anyDenied(items) && ctx.Err() == nil {
+		return nil
+	}
+	for i := range items {
+		if it := &items[i]; it.hold != "" {
+			_, _ = s.Limiter.CancelHold(ctx, tenant, it.hold) // otherwise it expires
+			it.hold = ""
+		}
+	}
+	if anyDenied(items) { // Envoy forwards a request after an error, which must therefore not hide a denial
+		return nil
+	}
+	return failed
+}
+
+// match finds the limit of a descriptor, and answers it if nothing has to be counted.
+func (s *Server) match(tenant string, it *item) error {
+	q := &it.request
+	*q = ratelimit.Request{Tenant: tenant, Agent: it.agent, Session: it.session, Tokens: int64(it.hits) * ratelimit.Token}
+	if it.op == opSettle { // the hold knows its agent
+		return nil
+	}
+	if !it.op.reports() {
+		q.Tokens, q.Calls = max(q.Tokens, ratelimit.Token), ratelimit.Token // a query asks whether anything is left
+	}
+	p, err := s.Limiter.PolicyOf(tenant, it.agent)
+	if err != nil {
+		return err
+	}
+	if d, stopped := s.Limiter.Stopped(q); stopped && !it.op.reports() {
+		it.set(d)
+		return nil
+	}
+	if len(it.agent) > api.MaxNameBytes {
+		pattern := ""
+		if p != nil {
+			pattern = p.Match
+		}
+		q.Agent = descriptor.Shorten(it.agent, pattern, api.MaxNameBytes)
+	}
+	always := ""
+	switch sent := it.limit.seconds > 0 && s.Limiter.InlineAllowed(tenant, it.agent); {
+	case sent && it.limit.requests == 0:
+		always = ratelimit.AlwaysDeny
+	case sent:
+		q.Inline, err = api.InlineLimit(it.limit.requests, it.limit.requests, it.limit.seconds)
+	case p == nil:
+		it.result = unmatched
+	default:
+		if it.policy = p; p.Envoy != nil {
+			always = p.Envoy.Always
+		}
+	}
+	if always == ratelimit.AlwaysDeny && !it.op.reports() && (it.policy == nil || !it.policy.Shadow) {
+		it.set(api.Decision{Policy: ratelimit.AlwaysDeny, RetryAfter: ratelimit.Never})
+	} else if always != "" {
+		it.result = unlimited
+	}
+	return err
+}
+
+// replace answers the descriptors whose policy that of another descriptor replaces.
+func replace(items []item) {
+	for i := range items {
+		p := items[i].policy
+		if p == nil || p.Envoy == nil || len(p.Envoy.Replaces) == 0 {
+			continue
+		}
+		for j := range items {
+			if it := &items[j]; it.policy != nil && slices.Contains(p.Envoy.Replaces, it.policy.Name) {
+				it.result, it.decided = replaced, false
+			}
+		}
+	}
+}
+
+// run performs the operation of one descriptor.
+func (s *Server) run(ctx context.Context, it *item) (err error) {
+	q := &it.request
+	switch it.op {
+	case opConsume:
+		return s.consume(ctx, it)
+	case opQuery:
+		return s.query(ctx, it)
+	case opHold:
+		d, err := s.Limiter.OpenHold(ctx, &hold.Request{Request: *q, TTL: it.ttl}, nil)
+		if err != nil {
+			return s.denyExcess(ctx, it, err)
+		}
+		if it.set(d.Decision); d.Allowed {
+			it.hold = d.ID
+		}
+		return nil
+	case opRefund:
+		_, err = s.Limiter.Refund(ctx, q, nil)
+	case opCharge:
+		err = s.Limiter.Charge(ctx, q)
+	case opSettle:
+		// Envoy gives up after 20 ms and never repeats a report, but the hold may still be on its way from another node.
+		patient, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.CallTimeout)
+		defer cancel()
+		_, err = s.Limiter.SettleHold(patient, it.argument, &hold.Settlement{Tenant: q.Tenant, Used: q.Tokens, Final: true}, false)
+	}
+	if err == nil {
+		it.result = reported
+	}
+	return err
+}
+
+func (s *Server) consume(ctx context.Context, it *item) error {
+	d, err := s.Limiter.Consume(ctx, &it.request, nil)
+	if err == nil {
+		it.set(d)
+	} else if err := s.denyExcess(ctx, it, err); err != nil {
+		return err
+	}
+	if it.result == denied && !s.Atomic {
+		s.exhaust(ctx, it)
+	}
+	return nil
+}
+
+// exhaust consumes the rest of a budget that has denied a descriptor, because envoyproxy/ratelimit counts denied hits, too.
+// Gateways rely on it that query before a request and add its cost afterwards: a small rest would let all requests pass.
+// A limit that refills keeps its rest, or callers that retry would never collect enough.
+func (s *Server) exhaust(ctx context.Context, it *item) {
+	d := &it.decision
+	if !d.Fixed || d.Unit != ratelimit.Tokens || d.Remaining < ratelimit.Token {
+		return
+	}
+	it.request.Tokens = d.Remaining - d.Remaining%ratelimit.Token
+	if rest, err := s.Limiter.Consume(ctx, &it.request, nil); err == nil && rest.Allowed {
+		d.Remaining = 0
+	}
+}
+
+func (s *Server) query(ctx context.Context, it *item) error {
+	d, err := s.Limiter.Standing(ctx, &it.request)
+	if err == nil {
+		it.set(d)
+	}
+	return err
+}
+
+// denyExcess makes a denial of the error about more hits than a limit ever allows, and returns all other errors.
+func (s *Server) denyExcess(ctx context.Context, it *item, err error) error {
+	if errors.Is(err, api.ErrInvalid) && s.query(ctx, it) == nil && it.result == denied {
+		return nil
+	}
+	return err
+}
+
+// consumeTogether consumes for all descriptors that ask for it, or for none.
+func (s *Server) consumeTogether(ctx context.Context, items []item) (err error) {
+	batch, requests := make([]*item, 0, len(items)), make([]ratelimit.Request, 0, len(items))
+	for i := range items {
+		if it := &items[i]; it.result == undecided && it.op == opConsume {
+			batch, requests = append(batch, it), append(requests, it.request)
+		}
+	}
+	if len(batch) > 0 && !anyDenied(items) {
+		decisions := make([]api.Decision, len(batch))
+		var binding int
+		if binding, err = s.Limiter.ConsumeBatch(ctx, requests, true, nil, decisions); err == nil {
+			for i, d := range decisions {
+				d.Allowed = i != binding && d.RetryAfter == 0 // a status is about its own descriptor
+				batch[i].set(d)
+			}
+			return nil
+		}
+	}
+	for _, it := range batch {
+		if queryErr := s.query(ctx, it); err == nil {
+			err = queryErr
+		}
+	}
+	var field *api.FieldError
+	if !anyDenied(items) && errors.As(err, &field) && !strings.HasSuffix(field.Field, "session") {
+		// Each fits alone, but their sum is more than a shared limit ever allows.
+		for _, it := range batch {
+			it.result, it.decision.RetryAfter = denied, ratelimit.Never
+		}
+	}
+	return err
+}

@@ -1,0 +1,41 @@
+package service
+
+import (
+	"context"
+
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// The operations in this file are those that only descriptors of Envoy need. Their names are ASCII, and have one spelling.
+
+// PolicyOf returns the stored policy that matches an agent, or nil.
+func (s *Service) PolicyOf(tenant, agent string) (*ratelimit.Policy, error) {
+	if err := s.loaded(); err != nil {
+		return nil, err
+	}
+	if c, source := s.replica.PolicyTable(tenant).Lookup(agent); source != ratelimit.SourceDefault {
+		return &c.Policy, nil
+	}
+	return nil, nil
+}
+
+// InlineAllowed reports whether a limit in a request would apply to an agent.
+func (s *Service) InlineAllowed(tenant, agent string) bool {
+	return s.replica.PolicyTable(tenant).InlineAllowed(agent)
+}
+
+// Stopped returns the denial of a request if an operator has stopped its agent.
+func (s *Service) Stopped(q *ratelimit.Request) (d ratelimit.Decision, stopped bool) {
+	if stop := s.replica.StopOf(q.Tenant, q.Agent); stop != nil {
+		return stop.Deny(q), true
+	}
+	return d, false
+}
+
+// Charge takes what was used already, as debt if necessary. It is durable with the next flush: nobody waits for the answer.
+func (s *Service) Charge(_ context.Context, q *ratelimit.Request) error {
+	if err := s.loaded(); err != nil {
+		return err
+	}
+	return apiError(s.replica.Charge(s.Now(), q))
+}
