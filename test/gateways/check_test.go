@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,19 +20,27 @@ import (
 
 const guide = "../../docs/guide/gateways.md"
 
-// block returns a fenced block of the guide by its language.
+// block returns the first fenced block of the guide in a language.
 func block(t *testing.T, language string) string {
 	t.Helper()
-	page, err := os.ReadFile(guide)
+	return blocks(t, guide, language)[0]
+}
+
+// blocks returns the fenced blocks of a page in a language.
+func blocks(t *testing.T, path, language string) (list []string) {
+	t.Helper()
+	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, found := strings.Cut(string(page), "\n```"+language+"\n")
-	text, _, closed := strings.Cut(rest, "\n```")
-	if !found || !closed {
-		t.Fatalf("%s has no block in %s", guide, language)
+	for _, rest := range strings.Split(string(page), "\n```"+language+"\n")[1:] {
+		text, _, _ := strings.Cut(rest, "\n```")
+		list = append(list, text+"\n")
 	}
-	return text + "\n"
+	if len(list) == 0 {
+		t.Fatalf("%s has no block in %s", path, language)
+	}
+	return list
 }
 
 // gateway is a program with the configuration in the guide.
@@ -48,7 +57,12 @@ func (g gateway) start(t *testing.T, app, check, key string) (url string) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	real := strings.NewReplacer("127.0.0.1:8000", addr, "127.0.0.1:9000", app, "127.0.0.1:8090", check, "ock_KEY", key, "DIR", dir)
+	pairs := []string{"ock_KEY", key, "$DIR", dir}
+	for port, used := range map[string]string{"8000": addr, "9000": app, "8090": check, "8081": check} {
+		const ofEnvoy = ", port_value: "
+		pairs = append(pairs, "127.0.0.1:"+port, used, "127.0.0.1"+ofEnvoy+port, strings.Replace(used, ":", ofEnvoy, 1))
+	}
+	real := strings.NewReplacer(pairs...)
 	for name, text := range g.files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(real.Replace(text)), 0o600); err != nil {
 			t.Fatal(err)
@@ -60,7 +74,7 @@ func (g gateway) start(t *testing.T, app, check, key string) (url string) {
 	}
 	cmd := exec.Command(g.command[0], g.command[1:]...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
-	cmd.Env = append(os.Environ(), "HOME="+dir, "PATH="+os.Getenv("PATH")+":/usr/sbin")
+	cmd.Env = append(os.Environ(), "HOME="+dir)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -82,15 +96,17 @@ func (g gateway) start(t *testing.T, app, check, key string) (url string) {
 		c, err := net.Dial("tcp", addr)
 		if err == nil {
 			_ = c.Close()
-			return "http://" + addr
+			if get(t, "http://"+addr, "", nil).StatusCode != http.StatusNotFound { // Traefik listens before it has its routes
+				return "http://" + addr
+			}
 		}
 		select {
 		case <-ended:
 			t.Fatalf("%s ended", g.command[0])
-		default:
+		case <-time.After(10 * time.Millisecond):
 		}
 		if time.Now().After(deadline) {
-			t.Fatal(err)
+			t.Fatalf("%s does not serve: %v", g.command[0], err)
 		}
 	}
 }
@@ -98,6 +114,7 @@ func (g gateway) start(t *testing.T, app, check, key string) (url string) {
 // The configurations in the guide limit each user, whatever headers the user sends.
 func TestConfigurationsOfGateways(t *testing.T) {
 	run(t, "../../scripts/need.sh", "nginx=nginx-light", "haproxy=haproxy", "caddy=caddy")
+	t.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin")
 	n, key := startNode(t)
 	served := make(chan string, 100)
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -107,15 +124,19 @@ func TestConfigurationsOfGateways(t *testing.T) {
 		}
 	}))
 	t.Cleanup(app.Close)
-	hash := run(t, "caddy", "hash-password", "--plaintext", "secret")
+	const hash = "$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW" // of the password, bcrypt with the lowest cost
 	for name, g := range map[string]gateway{
 		"nginx": {map[string]string{
-			"nginx.conf": "user root; daemon off; pid DIR/pid; error_log stderr; events {}\nhttp { access_log off;\n" + block(t, "nginx") + "}\n",
+			"nginx.conf": "user root; daemon off; master_process off; pid $DIR/pid; error_log stderr; events {}\nhttp { access_log off;\n" + block(t, "nginx") + "}\n",
 			"users":      "ada:{PLAIN}secret\n",
 		}, []string{"nginx", "-p", ".", "-c", "nginx.conf"}},
 		"Caddy": {map[string]string{
 			"Caddyfile": "{\n  admin off\n}\n" + strings.Replace(block(t, "caddy"), "PASSWORD_HASH", hash, 1),
 		}, []string{"caddy", "run", "--config", "Caddyfile", "--adapter", "caddyfile"}},
+		"Traefik": {map[string]string{
+			"traefik.yaml": "global: {checkNewVersion: false, sendAnonymousUsage: false}\nentryPoints: {web: {address: '127.0.0.1:8000'}}\nproviders: {file: {filename: routes.yaml}}\n",
+			"routes.yaml":  strings.Replace(block(t, "yaml"), "PASSWORD_HASH", hash, 1),
+		}, []string{run(t, "./traefik.sh"), "--configFile", "traefik.yaml"}},
 		"HAProxy": {map[string]string{
 			"haproxy.cfg": block(t, "haproxy"), "clawd.lua": block(t, "lua"),
 		}, []string{"haproxy", "-db", "-f", "haproxy.cfg"}},
@@ -150,10 +171,10 @@ func TestConfigurationsOfGateways(t *testing.T) {
 func limit(t *testing.T, n *node.Node, agent string, tokens int64) {
 	t.Helper()
 	policy := map[string]any{"capacity": tokens, "refill_rate": 1, "interval_seconds": 86400}
-	if status := callNode(t, n, adminKey, http.MethodPut, "/v1/policies/"+agent, policy, nil); status >= 300 {
+	if status := callNode(t, n, adminKey, http.MethodPut, "/v1/policies/"+url.PathEscape(agent), policy, nil); status >= 300 {
 		t.Fatalf("put a policy: %d", status)
 	}
-	if status := callNode(t, n, adminKey, http.MethodPost, "/v1/agents/"+agent+"/reset", nil, nil); status >= 300 {
+	if status := callNode(t, n, adminKey, http.MethodPost, "/v1/agents/"+url.PathEscape(agent)+"/reset", nil, nil); status >= 300 {
 		t.Fatalf("reset an agent: %d", status)
 	}
 }

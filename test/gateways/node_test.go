@@ -39,7 +39,7 @@ func startNode(t *testing.T) (n *node.Node, key string) {
 		t.Fatal(err)
 	}
 	n, err := node.Open(t.Context(), node.Options{
-		Name: "a", DataDir: t.TempDir(), AdminKeyFile: file, HTTPAddr: any, PeerAddr: any, GossipAddr: any, Gateways: node.Gateways{Redis: any, Check: any},
+		Name: "a", DataDir: t.TempDir(), AdminKeyFile: file, HTTPAddr: any, PeerAddr: any, GossipAddr: any, Gateways: node.Gateways{Redis: any, Check: any, Envoy: any},
 	})
 	if err != nil {
 		t.Fatal(err)
