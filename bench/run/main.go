@@ -39,6 +39,8 @@ var parts = []part{
 	{name: "kinds", about: "four limits and adaptive rates beside a plain call", run: callKinds},
 	{name: "watched", about: "a call while a console is open and Prometheus scrapes", run: lookedAt},
 	{name: "batch", about: "1000 checks a request", run: batch},
+	{name: "check", about: "the check endpoint beside a service with Redis", run: checkEndpoint},
+	{name: "envoy", about: "the rate limit service beside the envoyproxy/ratelimit that -ratelimit names", run: envoyService},
 	{name: "redis", about: "CL.THROTTLE for clients of Redis beside a script in Redis", run: redisClients},
 	{name: "sidecar", about: "calls of a model through the sidecar beside a plain reverse proxy", run: sidecarCost, page: "docs/guide/sidecar.md"},
 	{name: "openloop", about: "latency at a constant rate, with three nodes syncing", run: openLoop},
@@ -62,6 +64,7 @@ type options struct {
 	serve       string // further flags of clawd serve
 	clawd       string
 	before      string
+	ratelimit   string
 	soak        time.Duration
 	write       bool
 	page        string
@@ -150,6 +153,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	flags.StringVar(&o.serve, "serve", "", "further `flags` of clawd serve")
 	flags.StringVar(&o.clawd, "clawd", "bin/clawd", "the clawd `binary`")
 	flags.StringVar(&o.before, "before", "", "the `binary` that -only versions compares with")
+	flags.StringVar(&o.ratelimit, "ratelimit", "", "the `binary` of envoyproxy/ratelimit that the part envoy compares with")
 	flags.DurationVar(&o.soak, "soak", 30*time.Minute, "length of -only soak")
 	flags.BoolVar(&o.write, "write", false, "update the page, its plots and the results file")
 	flags.StringVar(&o.page, "page", "docs/internals/performance.md", "`page` that holds the tables")

@@ -74,16 +74,8 @@ func ratios(a, b []float64) []float64 {
 }
 
 func (b *bench) startForRedisClients(ctx context.Context) (*redisServer, error) {
-	addr, err := process.FreeAddr()
+	n, addr, err := b.startWithGateway(ctx, "--redis-addr")
 	if err != nil {
-		return nil, err
-	}
-	n, err := b.newNode("n1", "", b.dir("data"))
-	if err != nil {
-		return nil, err
-	}
-	n.argv = append(n.argv, "--redis-addr", addr)
-	if err := n.start(ctx); err != nil {
 		return nil, err
 	}
 	return &redisServer{
@@ -110,16 +102,19 @@ func (b *bench) startScriptedRedis(ctx context.Context) (*redisServer, error) {
 		return nil, err
 	}
 	s.command = []string{"EVALSHA", id, "1", "agent:__rand_int__", "999999999", "1000", strconv.FormatInt(time.Now().UnixMilli(), 10), "1"}
-	s.counted = func(ctx context.Context) (uint64, error) {
-		info, err := s.cli(ctx, "INFO", "commandstats")
-		_, calls, found := strings.Cut(info, "cmdstat_evalsha:calls=")
-		if err != nil || !found {
-			return 0, err // none so far
-		}
-		calls, _, _ = strings.Cut(calls, ",")
-		return strconv.ParseUint(calls, 10, 64)
-	}
+	s.counted = func(ctx context.Context) (uint64, error) { return s.executed(ctx, "evalsha") }
 	return s, nil
+}
+
+// executed returns how often Redis has executed a command.
+func (s *redisServer) executed(ctx context.Context, command string) (uint64, error) {
+	info, err := s.cli(ctx, "INFO", "commandstats")
+	_, calls, found := strings.Cut(info, "cmdstat_"+command+":calls=")
+	if err != nil || !found {
+		return 0, err // none so far
+	}
+	calls, _, _ = strings.Cut(calls, ",")
+	return strconv.ParseUint(calls, 10, 64)
 }
 
 func (s *redisServer) cli(ctx context.Context, args ...string) (string, error) {

@@ -26,6 +26,8 @@ type wrkLoad struct {
 	checks      int    // decisions a request
 	denied      bool   // every answer is to be a denial
 	body        string // of a call, if it is not one of one token
+	// instead sends the load from this process, for protocols that wrk does not know.
+	instead func(ctx context.Context, l wrkLoad, addr string) (wrkResult, error)
 }
 
 // spread is the usual load: one token a call, evenly from all agents.
@@ -57,6 +59,12 @@ func (r wrkResult) failures() uint64 {
 // run loads the server at url once and returns what wrk saw and what CPU time
 // wrk used.
 func (l wrkLoad) run(ctx context.Context, url string) (wrkResult, time.Duration, error) {
+	if l.instead != nil {
+		before, errBefore := cpuClock(os.Getpid())
+		res, err := l.instead(ctx, l, url)
+		after, errAfter := cpuClock(os.Getpid())
+		return res, after - before, errors.Join(err, errBefore, errAfter)
+	}
 	cmd := exec.CommandContext(ctx, "wrk", "-t", "1", "-c", strconv.Itoa(l.connections),
 		"-d", fmt.Sprintf("%ds", int(l.duration.Seconds())), "-s", "bench/wrk/"+l.script+".lua", url)
 	cmd.Env = append(os.Environ(), "BENCH_AGENTS="+strconv.Itoa(l.agents), "BENCH_PREFIX="+l.prefix,
