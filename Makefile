@@ -84,7 +84,7 @@ test: build ## Install what the tests need and test clawd: unit tests, processes
 
 release-check: ## What a release needs besides: race detector, benchmarks, all lint rules, fuzzing, packages, Helm chart, Terraform, AWS
 	@scripts/steps.sh "race-short" # these judge what a node does in time
-	@scripts/steps.sh "bench-short fuzz-short repro" "check package-short deploy-test aws-test terraform-test"
+	@scripts/steps.sh "gateway-test bench-short fuzz-short repro" "check package-short deploy-test aws-test terraform-test"
 
 vet: ## go vet, formatting and an unaltered module: the part of `make check` that does not need golangci-lint
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "vet: run make fmt: $$unformatted" >&2; exit 1; }

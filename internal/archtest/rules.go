@@ -25,12 +25,12 @@ type packageRule struct {
 var packages = []packageRule{
 	{path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators", imports: []string{
 		"access", "pki", "node", "node/owner", "client", "api/wire", "ratelimit", "rating", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
-		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone",
+		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone", "api/envoy/config",
 	}},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
 		"crdt", "ratelimit", "mlrefill", "mlrefill/sizing", "mlrefill/tflite", "rating", "storage", "node/antientropy", "node/hold", "node/claim", "node/replica", "node/refill", "node/discovery", "node/doorkeeper", "node/auditlog",
 		"access", "pki", "api", "api/fastpath", "api/resp", "api/wire", "console", "internal/buildinfo",
-		"node/flush", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/owner", "node/service", "node/webhook", "internal/textfile", "sidecar",
+		"node/flush", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/owner", "node/service", "node/webhook", "internal/textfile", "sidecar", "api/envoy",
 	}},
 	{path: "node/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
 		"access", "api", "api/wire", "crdt", "mlrefill", "mlrefill/sizing", "ratelimit", "rating", "node/auditlog", "node/claim", "node/health", "node/hold", "node/membership", "node/refill", "node/replica", "node/task", "node/telemetry", "node/webhook",
@@ -71,6 +71,9 @@ var packages = []packageRule{
 	{path: "api", job: "the REST interface: routes, parsing, errors and the OpenAPI document", imports: []string{"ratelimit", "rating", "api/wire", "api/fastpath", "access", "node/hold", "internal/literal", "internal/textfile"}},
 	{path: "api/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`", stdlib: true},
 	{path: "api/resp", job: "serves clients of Redis: translates their commands into operations of the API", imports: []string{"access", "api", "api/wire", "ratelimit", "internal/glob"}, stdlib: true},
+	{path: "api/envoy", job: "serves the rate limit service of Envoy: translates descriptors into operations of the API", imports: []string{"access", "api", "api/envoy/descriptor", "api/wire", "node/hold", "ratelimit"}},
+	{path: "api/envoy/descriptor", job: "names the agent of a descriptor of Envoy", pure: true, stdlib: true},
+	{path: "api/envoy/config", job: "translates the configuration of envoyproxy/ratelimit into policies", imports: []string{"api/envoy/descriptor", "ratelimit", "internal/document", "internal/glob"}, pure: true, stdlib: true},
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{"api/wire"}, stdlib: true},
 	{path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd", imports: []string{"access", "api", "ratelimit", "rating", "node/listener", "node/report"}},
