@@ -47,12 +47,13 @@ type UsageOutcome struct {
 	Err    error
 }
 
-// StatementQuery selects the usage in a statement. From and To are days in UTC, both included; the zero From is the first
+// StatementQuery selects the usage in a statement. From and To are dates in Zone, both included; the zero From is the first
 // day of To's month, and the zero To is today. An empty GroupBy means one item per model and day. The query of a tenant has
 // no Agent and always a GroupBy; After and Limit select a page of agents.
 type StatementQuery struct {
 	Tenant, Agent string
 	From, To      time.Time
+	Zone          *time.Location // nil = UTC
 	GroupBy       string
 	After         string
 	Limit         int
@@ -60,7 +61,10 @@ type StatementQuery struct {
 
 // Values of StatementQuery.GroupBy.
 const (
-	GroupByModel = "model"
-	GroupByDay   = "day"
-	GroupByAgent = "agent" // only for a tenant
+	GroupByModel   = "model"
+	GroupByDay     = "day"
+	GroupByAgent   = "agent"  // only for a tenant
+	GroupByParent  = "parent" // only for a tenant: the parent of each agent's present policy
+	GroupBySession = "session"
+	GroupByTag     = "tag"
 )

@@ -301,7 +301,7 @@ func readSettlement(s *hold.Settlement, body *wire.SettleRequest) (err error) {
 		if err := checkHoldUsage(u); err != nil {
 			return within("usage", err)
 		}
-		s.Usage = &rating.Event{EventID: u.EventID, Model: u.Model, OccurredAt: u.OccurredAt, Usage: u.Usage}
+		s.Usage = &rating.Event{EventID: u.EventID, Model: u.Model, OccurredAt: u.OccurredAt, Usage: u.Usage, Session: u.Session, Tag: u.Tag}
 		if s.Classes == (ratelimit.Classes{}) {
 			s.Classes = hold.ClassesOf(&u.Usage)
 		}
@@ -343,6 +343,9 @@ func checkHoldUsage(u *wire.HoldUsage) error {
 	}
 	if u.Requests == 0 {
 		u.Requests = 1
+	}
+	if err := checkLabels(u.Session, u.Tag); err != nil {
+		return err
 	}
 	return u.Validate()
 }

@@ -863,16 +863,20 @@ paths:
       parameters:
         - name: from
           in: query
-          description: First day (UTC). The first of the month of `to` when absent.
+          description: First day. The first of the month of `to` when absent.
           schema: { $ref: "#/components/schemas/Day" }
         - name: to
           in: query
-          description: Last day (UTC), included; at most 400 days from the first. Today when absent.
+          description: Last day, included; at most 400 days from the first. Today when absent.
           schema: { $ref: "#/components/schemas/Day" }
         - name: group_by
           in: query
           description: An item for each of these.
-          schema: { type: string, enum: [agent, model, day], default: agent }
+          schema: { type: string, enum: [agent, model, day, parent, session, tag], default: agent }
+        - name: zone
+          in: query
+          description: Time zone of the days, such as Asia/Tokyo. UTC when absent.
+          schema: { type: string }
         - name: after
           in: query
           description: "Only items after this, the `next` of the page before; the header field `Link` has the address of the page after."
@@ -1054,16 +1058,20 @@ paths:
       parameters:
         - name: from
           in: query
-          description: First day (UTC). The first of the month of `to` when absent.
+          description: First day. The first of the month of `to` when absent.
           schema: { $ref: "#/components/schemas/Day" }
         - name: to
           in: query
-          description: Last day (UTC), included; at most 400 days from the first. Today when absent.
+          description: Last day, included; at most 400 days from the first. Today when absent.
           schema: { $ref: "#/components/schemas/Day" }
         - name: group_by
           in: query
           description: Group the items; the default is an item for each model and day.
-          schema: { type: string, enum: [model, day] }
+          schema: { type: string, enum: [model, day, session, tag] }
+        - name: zone
+          in: query
+          description: Time zone of the days, such as Asia/Tokyo. UTC when absent.
+          schema: { type: string }
         - name: after
           in: query
           description: "Only items after this, the `next` of the page before; the header field `Link` has the address of the page after."
@@ -3041,6 +3049,11 @@ components:
       required: [days]
       properties:
         days: { type: integer, minimum: 1, maximum: 35 }
+        details:
+          type: boolean
+          description: |
+            Whether nodes record time of day, session and tag of new usage for 100 days. Statements in a time zone, by session and by
+            tag need them. Absent in a request means no change.
     PriceCorrection:
       type: object
       required: [at, reason, former]
@@ -3256,6 +3269,8 @@ components:
         audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
         audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
+        session: { type: string, maxLength: 64, description: "For statements." }
+        tag: { type: string, maxLength: 64, description: "A label by which statements can group usage, such as a project." }
         occurred_at: { type: string, format: date-time, description: "Now when absent." }
     SettleResponse:
       type: object
@@ -3288,7 +3303,8 @@ components:
           description: |
             Takes the event's tokens, requests and price from the agent's limits, too, as debt where they are used up: what
             happened is never denied. Once, as the bill.
-        session: { type: string, maxLength: 64, description: "Whose call it was, for limits that count sessions." }
+        session: { type: string, maxLength: 64, description: "Whose call it was, for limits and statements." }
+        tag: { type: string, maxLength: 64, description: "A label by which statements can group usage, such as a project." }
     UsageRequest:
       type: object
       required: [events]
@@ -3369,6 +3385,8 @@ components:
           type: array
           items: { $ref: "#/components/schemas/StatementItem" }
         unpriced: { type: boolean, description: "Some items have no amount, since their model has no price." }
+        zone: { type: string, description: "Of the days, if the request names one." }
+        approximate: { type: boolean, description: "Some usage has no details: it counts on its UTC day, without session and tag." }
         corrections:
           type: array
           items: { $ref: "#/components/schemas/Correction" }
@@ -3387,6 +3405,8 @@ components:
           type: array
           items: { $ref: "#/components/schemas/StatementItem" }
         unpriced: { type: boolean, description: "Some items have no amount, since their model has no price." }
+        zone: { type: string, description: "Of the days, if the request names one." }
+        approximate: { type: boolean, description: "Some usage has no details: it counts on its UTC day, without session and tag." }
         corrections:
           type: array
           items: { $ref: "#/components/schemas/Correction" }
@@ -3433,6 +3453,9 @@ components:
         agent: { type: string, description: "In the statement of a tenant." }
         day: { $ref: "#/components/schemas/Day" }
         model: { type: string }
+        parent: { type: string, description: "If grouped by it; the item without one has the rest." }
+        session: { type: string, description: "If grouped by it; the item without one has the rest." }
+        tag: { type: string, description: "If grouped by it; the item without one has the rest." }
         input_tokens: { type: integer }
         cached_input_tokens: { type: integer }
         output_tokens: { type: integer }

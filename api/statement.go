@@ -14,6 +14,8 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/literal"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/rating"
 )
 
 // maxStatementDays bounds what one statement reads.
@@ -25,7 +27,7 @@ func (u usage) statement(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	ask, p, err := u.query(w, r, "", GroupByModel, GroupByDay)
+	ask, p, err := u.query(w, r, "", GroupByModel, GroupByDay, GroupBySession, GroupByTag)
 	if err != nil {
 		return err
 	}
@@ -37,12 +39,12 @@ func (u usage) statement(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	s.Items, s.Next = p.cut(s.Items, ask.GroupBy)
-	return writeStatement(w, r, s.Next, s, func(out *csv.Writer) { writeItems(out, s.Agent, s.Currency, s.Items) })
+	return writeStatement(w, r, s.Next, s, func(out *csv.Writer) { writeItems(out, s.Agent, s.Currency, ask.GroupBy, s.Items) })
 }
 
 // ofTenant answers GET /v1/usage, as JSON or CSV.
 func (u usage) ofTenant(w http.ResponseWriter, r *http.Request) error {
-	ask, p, err := u.query(w, r, GroupByAgent, GroupByModel, GroupByDay)
+	ask, p, err := u.query(w, r, GroupByAgent, GroupByModel, GroupByDay, GroupByParent, GroupBySession, GroupByTag)
 	if err != nil {
 		return err
 	}
@@ -61,12 +63,12 @@ func (u usage) ofTenant(w http.ResponseWriter, r *http.Request) error {
 	if ask.GroupBy != GroupByAgent {
 		s.Items, s.Next = p.cut(s.Items, ask.GroupBy)
 	}
-	return writeStatement(w, r, s.Next, s, func(out *csv.Writer) { writeItems(out, "", s.Currency, s.Items) })
+	return writeStatement(w, r, s.Next, s, func(out *csv.Writer) { writeItems(out, "", s.Currency, ask.GroupBy, s.Items) })
 }
 
 // query reads the parameters of a statement. groups are the valid values of group_by, the default first.
 func (u usage) query(w http.ResponseWriter, r *http.Request, groups ...string) (ask StatementQuery, p itemPage, err error) {
-	q, err := query(r, "from", "to", "group_by", "after", "limit")
+	q, err := query(r, "from", "to", "zone", "group_by", "after", "limit")
 	if err != nil {
 		return ask, p, err
 	}
@@ -76,7 +78,14 @@ func (u usage) query(w http.ResponseWriter, r *http.Request, groups ...string) (
 			return ask, p, Invalid("group_by", "must be %s", strings.Join(slices.DeleteFunc(groups, func(g string) bool { return g == "" }), " or "))
 		}
 	}
-	if ask.From, ask.To, err = days(q, u.now()); err != nil {
+	today := u.now()
+	if name := q.Get("zone"); name != "" {
+		if ask.Zone, err = (&ratelimit.Window{Zone: name}).Location(); err != nil {
+			return ask, p, Invalid("zone", "is not a time zone of the IANA data base, such as Europe/Berlin")
+		}
+		today = time.UnixMilli(rating.DayStart(rating.DayIn(today.UnixMilli(), ask.Zone)))
+	}
+	if ask.From, ask.To, err = days(q, today); err != nil {
 		return ask, p, err
 	}
 	if p.after = q.Get("after"); checkPrefix("after", p.after, maxItemKeyBytes) != nil {
@@ -117,8 +126,11 @@ func itemKey(it *wire.StatementItem, by string) string {
 	case GroupByDay:
 		return it.Day
 	}
-	return it.Day + "/" + it.Model
+	return it.Day + "/" + it.Model + labelOf(it) // never empty, also for the item without a label
 }
+
+// labelOf returns the parent, the session or the tag of an item, which has at most one of them.
+func labelOf(it *wire.StatementItem) string { return cmp.Or(it.Parent, it.Session, it.Tag) }
 
 // writeStatement writes a statement as JSON or CSV, as requested, with a link to its next page if there is one.
 func writeStatement(w http.ResponseWriter, r *http.Request, next string, s any, lines func(*csv.Writer)) error {
@@ -188,9 +200,16 @@ func textCell(name string) string {
 	return name
 }
 
-// writeItems writes items as lines of CSV. agent is the agent of items that do not name one.
-func writeItems(out *csv.Writer, agent, currency string, items []wire.StatementItem) {
-	_ = out.Write([]string{
+// writeItems writes items as lines of CSV. agent is the agent of items that do not name one. A label that the statement is
+// grouped by is the last column, so that the others keep their positions.
+func writeItems(out *csv.Writer, agent, currency, by string, items []wire.StatementItem) {
+	write := func(label string, cells []string) {
+		if by == GroupByParent || by == GroupBySession || by == GroupByTag {
+			cells = append(cells, textCell(label))
+		}
+		_ = out.Write(cells)
+	}
+	write(by, []string{
 		"agent", "day", "model", "requests", "input_tokens", "cached_input_tokens", "output_tokens", "reasoning_tokens", "amount", "currency",
 	})
 	n := func(v uint64) string { return strconv.FormatUint(v, 10) }
@@ -200,7 +219,7 @@ func writeItems(out *csv.Writer, agent, currency string, items []wire.StatementI
 		if it.Amount != nil {
 			amount, in = it.Amount.String(), currency
 		}
-		_ = out.Write([]string{
+		write(labelOf(it), []string{
 			textCell(cmp.Or(it.Agent, agent)), it.Day, textCell(it.Model), n(it.Requests), n(it.InputTokens), n(it.CachedInputTokens), n(it.OutputTokens), n(it.ReasoningTokens), amount, in,
 		})
 	}

@@ -220,10 +220,8 @@ func checkUsage(e *rating.Event) error {
 	if e.Requests == 0 {
 		e.Requests = 1
 	}
-	if e.Session != "" {
-		if err := checkName("session", e.Session, maxSessionBytes); err != nil {
-			return err
-		}
+	if err := checkLabels(e.Session, e.Tag); err != nil {
+		return err
 	}
 	if e.Consume {
 		switch {
@@ -234,6 +232,19 @@ func checkUsage(e *rating.Event) error {
 		}
 	}
 	return e.Validate()
+}
+
+const maxTagBytes = 64
+
+// checkLabels validates the optional labels of an event.
+func checkLabels(session, tag string) (err error) {
+	if session != "" {
+		err = checkName("session", session, maxSessionBytes)
+	}
+	if tag != "" && err == nil {
+		err = checkName("tag", tag, maxTagBytes)
+	}
+	return err
 }
 
 // conflicts answers GET /v1/usage/conflicts.

@@ -76,6 +76,10 @@ func (s *scanner) eventMember(name string, e *rating.Event) (member int, ok bool
 		member, number = 6, &e.ReasoningTokens
 	case "requests":
 		member, number = 7, &e.Requests
+	case "session":
+		return 8, s.copied(&e.Session)
+	case "tag":
+		return 9, s.copied(&e.Tag)
 	default:
 		return 0, false
 	}

@@ -20,3 +20,13 @@ func (u *Usage) Closing(ctx context.Context) (UsageClosing, error) {
 func (u *Usage) SetClosing(ctx context.Context, days int) error {
 	return u.t.json(ctx, call{method: http.MethodPut, path: "/v1/usage/closing"}, UsageClosing{Days: days}, nil)
 }
+
+// SetDetails sets whether nodes record the time of day, the session and the tag of new usage.
+func (u *Usage) SetDetails(ctx context.Context, record bool) error {
+	c, err := u.Closing(ctx)
+	if err != nil {
+		return err
+	}
+	c.Details = &record
+	return u.t.json(ctx, call{method: http.MethodPut, path: "/v1/usage/closing"}, c, nil)
+}

@@ -73,15 +73,16 @@ func (u *Usage) RecordAll(ctx context.Context, events []UsageEvent) (UsageRespon
 	return out, u.t.json(ctx, call{method: http.MethodPost, path: "/v1/usage", idempotent: true}, wire.UsageRequest{Events: events}, &out)
 }
 
-// StatementOptions select the days of a statement (UTC, both included; default: the current
-// month) and the grouping of its items: "model", "day" or "" for both, and "agent" for the
-// statement of a tenant. Limit is the maximum number of items, After is Next of the previous
-// page.
+// StatementOptions select the days of a statement (in Zone, both included; default: the current
+// month) and the grouping of its items: "model", "day" or "" for both, "session", "tag", and
+// "agent" or "parent" for the statement of a tenant. Limit is the maximum number of items,
+// After is Next of the previous page.
 type StatementOptions struct {
 	From, To time.Time
 	GroupBy  string
 	After    string
 	Limit    int
+	Zone     string // such as Asia/Tokyo; default: UTC
 }
 
 func (o *StatementOptions) query() url.Values {
@@ -91,7 +92,7 @@ func (o *StatementOptions) query() url.Values {
 			q.Set(name, day.Format(time.DateOnly))
 		}
 	}
-	for name, value := range map[string]string{"group_by": o.GroupBy, "after": o.After} {
+	for name, value := range map[string]string{"group_by": o.GroupBy, "after": o.After, "zone": o.Zone} {
 		if value != "" {
 			q.Set(name, value)
 		}
@@ -127,6 +128,7 @@ func (u *Usage) WholeTenant(ctx context.Context, o StatementOptions) (whole Tena
 		if o.GroupBy == "" || o.GroupBy == "agent" { // other groupings return the total of all pages
 			whole.Total += before.Total
 			whole.Unpriced = page.Unpriced || before.Unpriced
+			whole.Approximate = page.Approximate || before.Approximate
 		}
 		if len(before.Items) > 0 { // otherwise keep the page's empty list, which is [] in JSON, not null
 			whole.Items = append(before.Items, page.Items...)

@@ -9,7 +9,9 @@ type Event struct {
 	Usage
 	OccurredAt UnixMS `json:"occurred_at,omitzero"` // 0 = when it is first reported
 	// Consume also takes the tokens, the requests and the price of the event from the limits of the agent, into debt if
-	// necessary, since the call has already happened. Session is the session of the call, for limits that count sessions.
+	// necessary, since the call has already happened. Session is the session of the call, for limits and statements.
 	Consume bool   `json:"consume,omitempty"`
 	Session string `json:"session,omitempty"`
+	// Tag is a label of the caller's choice, such as a project, by which statements can group usage.
+	Tag string `json:"tag,omitempty"`
 }

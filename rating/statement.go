@@ -24,6 +24,22 @@ type Rated struct {
 	Charge Charge
 	// Former has the amount under each former form of a corrected price, the oldest first.
 	Former []Nano
+
+	// Of the parts that Breakdown.Divide returns, whose Charge has only a total. Approximate reports that the date in the zone or
+	// the labels are not known.
+	Labels
+	Approximate bool
+
+	before Usage // of the month, for tiers
+}
+
+// rate sets the amounts of a line that has a price.
+func (r *Rated) rate(before Usage) (err error) {
+	r.before = before
+	if r.Charge, err = r.Price.Rate(r.Usage, before); err == nil {
+		r.Former, err = r.Price.former(r.Usage, before)
+	}
+	return err
 }
 
 // Statement prices the lines of one agent. The charge of a line is what its usage adds to the price of the month, day by
@@ -48,11 +64,7 @@ func (b *Book) Statement(lines []Line) ([]Rated, error) {
 		r.Price, r.Priced = b.of(l)
 		if r.Priced {
 			a := account{month(l.Day), l.Model, r.Price.Model, int64(r.Price.EffectiveFrom)}
-			var err error
-			if r.Charge, err = r.Price.Rate(l.Usage, sofar[a]); err != nil {
-				return nil, err
-			}
-			if r.Former, err = r.Price.former(l.Usage, sofar[a]); err != nil {
+			if err := r.rate(sofar[a]); err != nil {
 				return nil, err
 			}
 			sofar[a] = sofar[a].Plus(l.Usage)

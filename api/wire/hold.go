@@ -112,6 +112,9 @@ type HoldUsage struct {
 	Model   string `json:"model"`
 	rating.Usage
 	OccurredAt Time `json:"occurred_at,omitzero"`
+	// Session and Tag are for statements.
+	Session string `json:"session,omitempty"`
+	Tag     string `json:"tag,omitempty"`
 }
 
 // SettleResponse is the response to a settlement.

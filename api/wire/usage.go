@@ -83,9 +83,10 @@ type UsageResponse struct {
 	Standings []Standing `json:"standings"`
 }
 
-// Statement answers GET /v1/agents/{agent}/usage. From and To are days (UTC), both included.
+// Statement answers GET /v1/agents/{agent}/usage. From and To are dates in Zone or UTC, both included.
 type Statement struct {
 	Agent    string          `json:"agent"`
+	Zone     string          `json:"zone,omitempty"`
 	From     string          `json:"from"`
 	To       string          `json:"to"`
 	Currency string          `json:"currency,omitempty"`
@@ -93,6 +94,8 @@ type Statement struct {
 	Items    []StatementItem `json:"items"`
 	// Unpriced reports that some items have no amount, since their model has no price.
 	Unpriced bool `json:"unpriced,omitempty"`
+	// Approximate reports usage without details: it has its UTC date, and no session or tag.
+	Approximate bool `json:"approximate,omitempty"`
 	// Corrections are those of the usage and the prices in the statement, at most the latest 1000.
 	Corrections []Correction `json:"corrections,omitempty"`
 	// Next is the after of the following page; Total and Unpriced are about all pages.
@@ -103,6 +106,7 @@ type Statement struct {
 // Unpriced are about the items of one page.
 type TenantStatement struct {
 	Tenant   string          `json:"tenant"`
+	Zone     string          `json:"zone,omitempty"`
 	From     string          `json:"from"`
 	To       string          `json:"to"`
 	Currency string          `json:"currency,omitempty"`
@@ -110,6 +114,8 @@ type TenantStatement struct {
 	Items    []StatementItem `json:"items"`
 	Unpriced bool            `json:"unpriced,omitempty"`
 	Next     string          `json:"next,omitempty"`
+	// Approximate reports usage without details: it has its UTC date, and no session or tag.
+	Approximate bool `json:"approximate,omitempty"`
 	// Corrections are those of the usage and the prices in the statement, at most the latest 1000.
 	Corrections []Correction `json:"corrections,omitempty"`
 }
@@ -120,6 +126,10 @@ type StatementItem struct {
 	Agent string `json:"agent,omitempty"`
 	Day   string `json:"day,omitempty"`
 	Model string `json:"model,omitempty"`
+	// In a statement grouped by one of these, the item without it has the rest.
+	Parent  string `json:"parent,omitempty"`
+	Session string `json:"session,omitempty"`
+	Tag     string `json:"tag,omitempty"`
 	rating.Usage
 	Amount *Money `json:"amount,omitempty"` // absent if no part has a price
 }

@@ -32,3 +32,30 @@ func (c *cli) usageClosingCommand() *cobra.Command {
 		}),
 	})
 }
+
+func (c *cli) usageDetailsCommand() *cobra.Command {
+	return c.nodeCommand(&cobra.Command{
+		Use:   "details [on|off]",
+		Short: "Show or set whether time of day, session and tag are recorded",
+		Args:  cobra.MaximumNArgs(1),
+		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
+			if len(args) == 1 {
+				record, err := literal.Bool(args[0])
+				if err != nil {
+					return usagef("%q is neither on nor off", args[0])
+				}
+				if err := cl.Usage.SetDetails(ctx, record); err != nil {
+					return err
+				}
+			}
+			have, err := cl.Usage.Closing(ctx)
+			if err != nil {
+				return err
+			}
+			if have.Details != nil && *have.Details {
+				return c.showResult(have, "details of usage are recorded")
+			}
+			return c.showResult(have, "details of usage are not recorded")
+		}),
+	})
+}

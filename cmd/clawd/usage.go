@@ -14,16 +14,16 @@ import (
 )
 
 func (c *cli) usageCommand() *cobra.Command {
-	var from, to, by string
+	var from, to, by, zone string
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "usage [AGENT]",
 		Short: "Show the model usage of an agent or a whole tenant, and its cost",
 		Example: `  clawd usage bot
   clawd usage bot --from 2026-01-01 --to 2026-01-31 --group-by model
-  clawd usage --group-by agent`,
+  clawd usage --group-by tag --zone Asia/Tokyo`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
-			o := client.StatementOptions{GroupBy: by}
+			o := client.StatementOptions{GroupBy: by, Zone: zone}
 			for _, day := range []struct {
 				flag, text string
 				to         *time.Time
@@ -43,7 +43,7 @@ func (c *cli) usageCommand() *cobra.Command {
 					return err
 				}
 				return c.show(s, func(w io.Writer) error {
-					return c.showItems(w, s.Items, fmt.Sprintf("tenant %s from %s to %s: %s %s", printable(s.Tenant), s.From, s.To, s.Total, s.Currency))
+					return c.showItems(w, s.Items, by, s.Approximate, fmt.Sprintf("tenant %s from %s to %s: %s %s", printable(s.Tenant), s.From, s.To, s.Total, s.Currency))
 				})
 			}
 			s, err := cl.Usage.Statement(ctx, args[0], o)
@@ -51,24 +51,25 @@ func (c *cli) usageCommand() *cobra.Command {
 				return err
 			}
 			return c.show(s, func(w io.Writer) error {
-				return c.showItems(w, s.Items, fmt.Sprintf("%s from %s to %s: %s %s", printable(s.Agent), s.From, s.To, s.Total, s.Currency))
+				return c.showItems(w, s.Items, by, s.Approximate, fmt.Sprintf("%s from %s to %s: %s %s", printable(s.Agent), s.From, s.To, s.Total, s.Currency))
 			})
 		}),
 	})
-	cmd.Flags().StringVar(&from, "from", "", "first day, UTC (default: the first of the month)")
-	cmd.Flags().StringVar(&to, "to", "", "last day, UTC, included (default: today)")
-	cmd.Flags().StringVar(&by, "group-by", "", "group by model or day; for a tenant also by agent")
-	cmd.AddCommand(c.usageImportCommand(), c.usageVoidCommand(), c.usageAmendCommand(), c.usageClosingCommand())
+	cmd.Flags().StringVar(&from, "from", "", "first day (default: the first of the month)")
+	cmd.Flags().StringVar(&to, "to", "", "last day, included (default: today)")
+	cmd.Flags().StringVar(&by, "group-by", "", "group by model, day, session or tag; for a tenant also by agent or parent")
+	cmd.Flags().StringVar(&zone, "zone", "", "time zone of the days, such as Europe/Berlin (default: UTC)")
+	cmd.AddCommand(c.usageImportCommand(), c.usageVoidCommand(), c.usageAmendCommand(), c.usageClosingCommand(), c.usageDetailsCommand())
 	return cmd
 }
 
-// showItems prints the items of a statement, grouped by agent or by day and model, and their
+// showItems prints the items of a statement, grouped by a name or by day and model, and their
 // total.
-func (c *cli) showItems(w io.Writer, items []client.StatementItem, sum string) error {
-	ofAgents := len(items) > 0 && items[0].Agent != ""
+func (c *cli) showItems(w io.Writer, items []client.StatementItem, by string, approximate bool, sum string) error {
+	named := len(items) > 0 && items[0].Day == "" && items[0].Model == ""
 	columns := []string{"requests", "input", "cached", "output", "reasoning", "amount"}
-	if ofAgents {
-		columns = append([]string{"agent"}, columns...)
+	if named {
+		columns = append([]string{cmp.Or(by, "agent")}, columns...)
 	} else {
 		columns = append([]string{"day", "model"}, columns...)
 	}
@@ -80,14 +81,17 @@ func (c *cli) showItems(w io.Writer, items []client.StatementItem, sum string) e
 			amount = it.Amount.String()
 		}
 		about := []cell{text(cmp.Or(it.Day, "-")), text(cmp.Or(it.Model, "-"))}
-		if ofAgents {
-			about = []cell{text(it.Agent)}
+		if named {
+			about = []cell{text(cmp.Or(it.Agent, it.Parent, it.Session, it.Tag, "-"))}
 		}
 		t.add(append(about, num(utoa(it.Requests)), num(utoa(it.InputTokens)),
 			num(utoa(it.CachedInputTokens)), num(utoa(it.OutputTokens)), num(utoa(it.ReasoningTokens)), num(amount))...)
 	}
 	if err := c.showTable(t); err != nil {
 		return err
+	}
+	if approximate {
+		sum += "\nsome usage has no details: it counts on its UTC day, without session and tag"
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", sum)
 	return err

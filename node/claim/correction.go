@@ -28,18 +28,19 @@ type Correction struct {
 
 // Base is the claim that a correction is about.
 type Base struct {
-	Node  crdt.NodeID
-	At    crdt.HLC
-	Event rating.Event // as in the claim
-	Price PriceRef
+	Node   crdt.NodeID
+	At     crdt.HLC
+	Event  rating.Event // as in the claim
+	Price  PriceRef
+	Detail Detail
 }
 
 // BaseOf returns the base of corrections of a claim.
-func BaseOf(c *Event) Base { return Base{c.Node, c.At, c.Event, c.Price} }
+func BaseOf(c *Event) Base { return Base{c.Node, c.At, c.Event, c.Price, c.Detail} }
 
-// RowKey returns the key of the usage rows that the correction changes, without the meter.
-func (b *Base) RowKey(tenant string) crdt.UsageKey {
-	return (&Event{Event: b.Event, Price: b.Price}).RowKey(tenant)
+// RowKeys returns the keys of the usage rows that the correction changes, as Event.AppendRowKeys does.
+func (b *Base) RowKeys(tenant string) []crdt.UsageKey {
+	return (&Event{Event: b.Event, Price: b.Price, Detail: b.Detail}).AppendRowKeys(nil, tenant)
 }
 
 // Void reports whether nothing of the event counts.
@@ -156,5 +157,6 @@ func DecodeCorrection(node crdt.NodeID, reg *crdt.Register) (*Correction, bool) 
 	c.Base.Price.Pattern = d.String(crdt.MaxNameBytes)
 	c.Base.Price.From = int64(d.Uvarint())
 	c.Effects = readEffects(d)
+	c.Base.Detail = decodeDetail(reg.Meta)
 	return &c, d.End() == nil && format == correctionFormat && flags <= correctionApplied|correctionConsume && len(c.Effects) <= MaxEffects
 }

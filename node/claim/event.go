@@ -16,8 +16,9 @@ const EventLife = 48 * time.Hour
 // Event is the claim of one node for a usage event.
 type Event struct {
 	Header
-	Event rating.Event // without the ID and the session
-	Price PriceRef
+	Event  rating.Event // without the ID and the labels
+	Detail Detail
+	Price  PriceRef
 	// Effects are what the event took from the limits of its agent.
 	Effects []ratelimit.Effect
 }
@@ -93,6 +94,7 @@ func DecodeEvent(node crdt.NodeID, reg *crdt.Register) (*Event, bool) {
 	if c.Event.Consume = format == eventConsumeFormat; c.Event.Consume {
 		c.Effects = readEffects(d)
 	}
+	c.Detail = decodeDetail(reg.Meta)
 	known := format == eventFormat || format == eventConsumeFormat
 	return &c, d.End() == nil && known && flags <= 1 && len(c.Effects) <= MaxEffects
 }

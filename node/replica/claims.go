@@ -14,7 +14,7 @@ type billingState struct {
 	claimNodes atomic.Pointer[[]crdt.NodeID]            // the other nodes that may have claims
 	prices     atomic.Pointer[map[string]*tenantPrices] // by tenant
 
-	closing atomic.Pointer[map[string]time.Duration] // by tenant; nil if all have that of a day
+	closing atomic.Pointer[map[string]Closing] // by tenant; nil if all have the default
 
 	corrections correctionState
 	rerating    rerating
@@ -119,18 +119,23 @@ func (l *negativeLookup) valid(r *Replica) bool {
 // writeClaim writes the claim of this node. Called with the merge lock held, which must not be released between this call
 // and the change of the rows that the claim describes: so both enter the same flush.
 func (r *Replica) writeClaim(now Instant, id claim.ID, value []byte, expires int64) error {
+	return r.writeDetailed(now, id, value, claim.Detail{}, expires)
+}
+
+// writeDetailed is writeClaim for a claim about a usage event.
+func (r *Replica) writeDetailed(now Instant, id claim.ID, value []byte, detail claim.Detail, expires int64) error {
 	have, _, err := r.register(id.Key(r.self).Encode())
 	if err != nil {
 		return err
 	}
-	r.stageClaim(now, id, value, expires, have.Version, false)
+	r.stageClaim(now, id, value, detail, expires, have.Version, false)
 	return nil
 }
 
-// stageClaim is writeClaim for a caller that knows the version of the register, or that there is none (fresh).
-func (r *Replica) stageClaim(now Instant, id claim.ID, value []byte, expires int64, have crdt.HLC, fresh bool) {
+// stageClaim is writeDetailed for a caller that knows the version of the register, or that there is none (fresh).
+func (r *Replica) stageClaim(now Instant, id claim.ID, value []byte, detail claim.Detail, expires int64, have crdt.HLC, fresh bool) {
 	r.stageWrite(now, &registerWrite{key: id.Key(r.self).Encode(), own: true, changed: true, fresh: fresh, reg: crdt.Register{
-		Value: value, ExpiresAt: expires,
+		Value: value, Meta: detail.Encode(), ExpiresAt: expires,
 		Version: r.clock.NowAfter(now.Wall, have), Writer: r.self, Origin: r.run,
 	}})
 }

@@ -174,7 +174,7 @@ func (r *Replica) replaceCorrection(now Instant, id claim.ID, old, next *claim.C
 		for i := range diff {
 			diff[i] *= step.sign
 		}
-		if err := r.bookUsage(now, step.c.Base.RowKey(id.Tenant), &diff); err != nil {
+		if err := r.bookUsage(now, step.c.Base.RowKeys(id.Tenant), &diff); err != nil {
 			return err
 		}
 		if err := r.applyAll(now, step.c.Effects, step.sign > 0); err != nil {
@@ -182,7 +182,7 @@ func (r *Replica) replaceCorrection(now Instant, id claim.ID, old, next *claim.C
 		}
 	}
 	r.noteCorrection(id, next)
-	return r.writeClaim(now, id.Corrections(), next.Encode(), 0)
+	return r.writeDetailed(now, id.Corrections(), next.Encode(), next.Base.Detail, 0)
 }
 
 func (r *Replica) noteCorrection(id claim.ID, c *claim.Correction) {

@@ -136,7 +136,7 @@ func (r *Replica) rerateEvent(now Instant, id claim.ID) error {
 		return err
 	}
 	if claimed {
-		if err := r.writeClaim(now, id, c.Encode(), c.ForgetAt()); err != nil {
+		if err := r.writeDetailed(now, id, c.Encode(), c.Detail, c.ForgetAt()); err != nil {
 			return err
 		}
 	}

@@ -210,6 +210,9 @@ func (r *Replica) recordPart(now Instant, tenant string, e *rating.Event, p *pre
 	}
 	c := claim.Event{Header: claim.Header{Node: r.self, At: r.clock.Now(now.Wall), Applied: true}, Event: p.event}
 	c.Expires = c.At.WallMS() + r.eventLife(tenant).Milliseconds()
+	if r.keepsDetails(tenant) {
+		c.Detail = claim.Detail{Kept: true, Labels: rating.Labels{Session: e.Session, Tag: e.Tag}}
+	}
 	if price, ok := book.Of(p.event.Model, int64(p.event.OccurredAt)); ok {
 		c.Price = claim.PriceRef{Pattern: price.Model, From: int64(price.EffectiveFrom)}
 	}
@@ -229,8 +232,8 @@ func (r *Replica) recordPart(now Instant, tenant string, e *rating.Event, p *pre
 		return out, 0, errors.Join(err, r.applyAll(now, c.Effects, false))
 	}
 	if fresh {
-		r.stageClaim(now, id, c.Encode(), c.ForgetAt(), 0, true)
-	} else if err := r.writeClaim(now, id, c.Encode(), c.ForgetAt()); err != nil {
+		r.stageClaim(now, id, c.Encode(), c.Detail, c.ForgetAt(), 0, true)
+	} else if err := r.writeDetailed(now, id, c.Encode(), c.Detail, c.ForgetAt()); err != nil {
 		return out, 0, err
 	}
 	r.counters.usageEvents.Add(1)
@@ -239,7 +242,7 @@ func (r *Replica) recordPart(now Instant, tenant string, e *rating.Event, p *pre
 
 // sameEvent reports whether a claimed event is the one that is reported again. The caller found the claim by its ID.
 func sameEvent(claimed rating.Event, e *rating.Event) bool {
-	claimed.EventID, claimed.Session = e.EventID, e.Session
+	claimed.EventID, claimed.Session, claimed.Tag = e.EventID, e.Session, e.Tag
 	if e.OccurredAt == 0 {
 		claimed.OccurredAt = 0
 	}
@@ -283,7 +286,7 @@ func (r *Replica) resolveEvent(now Instant, id claim.ID) error {
 		return err
 	}
 	r.counters.usageCorrected.Add(1)
-	if err := r.writeClaim(now, id, own.Encode(), own.ForgetAt()); err != nil || !wins {
+	if err := r.writeDetailed(now, id, own.Encode(), own.Detail, own.ForgetAt()); err != nil || !wins {
 		return err
 	}
 	return r.rerateEvent(now, id) // its price may have been corrected while it did not count

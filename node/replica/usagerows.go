@@ -18,25 +18,30 @@ func (r *Replica) countEvent(now Instant, tenant string, c *claim.Event, count b
 			amounts[i] = -amounts[i]
 		}
 	}
-	return r.bookUsage(now, c.RowKey(tenant), &amounts)
+	var keys [keysPerEvent]crdt.UsageKey
+	return r.bookUsage(now, c.AppendRowKeys(keys[:0], tenant), &amounts)
 }
+
+// keysPerEvent counts the key of the day and that of the detail.
+const keysPerEvent = 2
 
 // usageAmounts are changes of usage rows, in the order of rating.Quantities.
 type usageAmounts = [len(rating.Quantities{})]int64
 
-// bookUsage adds amounts to the usage rows of this node with a key, which is without the meter. All rows are in one shard and
+// bookUsage adds amounts to the usage rows of this node with the keys of an event. All rows are in one shard and
 // are loaded first, so that either all of them change or none. Called with the merge lock held.
-func (r *Replica) bookUsage(now Instant, key crdt.UsageKey, amounts *usageAmounts) error {
+func (r *Replica) bookUsage(now Instant, keys []crdt.UsageKey, amounts *usageAmounts) error {
 	var space [keySpace]byte
-	sh, _ := r.locate(key.Append(append(space[:0], byte(crdt.KindUsage))))
+	sh, _ := r.locate(keys[0].Append(append(space[:0], byte(crdt.KindUsage))))
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	var cells [len(amounts)]*cell
-	for i, n := range amounts {
-		if n == 0 {
+	var cells [keysPerEvent * len(amounts)]*cell
+	for i := range len(keys) * len(amounts) {
+		key, quantity := keys[i/len(amounts)], i%len(amounts)
+		if amounts[quantity] == 0 {
 			continue
 		}
-		key.Meter = byte(i + 1)
+		key.Meter += byte(quantity + 1)
 		var err error
 		name := key.Append(append(space[:0], byte(crdt.KindUsage)))
 		_, hash := r.locate(name)
@@ -49,7 +54,7 @@ func (r *Replica) bookUsage(now Instant, key crdt.UsageKey, amounts *usageAmount
 			continue
 		}
 		r.captureIfDueLocked(sh, cell)
-		if n := amounts[i]; n > 0 {
+		if n := amounts[i%len(amounts)]; n > 0 {
 			cell.consume(uint64(n))
 		} else {
 			cell.giveBack(uint64(-n))
@@ -122,7 +127,7 @@ func (r *Replica) usageKeys(tenant, agent string, from, to uint32) ([]crdt.Usage
 		if err != nil || k.Tenant != tenant || k.Agent != agent || k.Day > to {
 			return false
 		}
-		if k.Day >= from {
+		if _, _, _, detail := claim.DetailOf(&k); k.Day >= from && !detail {
 			found[key] = k
 		}
 		return true

@@ -61,11 +61,11 @@ func (s *Service) eventCorrection(tenant string, c *claim.Correction) wire.Corre
 const maxStatementCorrections = 1000
 
 // corrections returns the corrections of what a statement contains, the oldest first.
-func (s *Service) corrections(q api.StatementQuery, from, to uint32, prices []wire.Correction) ([]wire.Correction, error) {
+func (s *Service) corrections(q api.StatementQuery, days replica.StatementRange, prices []wire.Correction) ([]wire.Correction, error) {
 	list := prices
 	err := s.replica.Corrections(q.Tenant, func(c *claim.Correction) {
-		day := rating.DayOf(int64(c.Base.Event.OccurredAt))
-		if day >= from && day <= to && (q.Agent == "" || q.Agent == c.Base.Event.Agent) {
+		day := rating.DayIn(int64(c.Base.Event.OccurredAt), days.Zone)
+		if day >= days.From && day <= days.To && (q.Agent == "" || q.Agent == c.Base.Event.Agent) {
 			list = append(list, s.eventCorrection(q.Tenant, c))
 		}
 	})

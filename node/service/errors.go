@@ -59,7 +59,8 @@ func apiError(err error) error {
 		return fmt.Errorf("%w: %w", api.ErrConflict, err)
 	case errors.Is(err, replica.ErrNotFound):
 		return notFoundError{err}
-	case errors.Is(err, replica.ErrKeyReused), errors.Is(err, replica.ErrCurrency), errors.Is(err, replica.ErrTooLate), errors.Is(err, replica.ErrFuture), errors.Is(err, rating.ErrTooMuch):
+	case errors.Is(err, replica.ErrKeyReused), errors.Is(err, replica.ErrCurrency), errors.Is(err, replica.ErrTooLate), errors.Is(err, replica.ErrFuture), errors.Is(err, rating.ErrTooMuch),
+		errors.Is(err, replica.ErrTooDetailed):
 		return fmt.Errorf("%w: %w", api.ErrUnprocessable, err)
 	case errors.Is(err, hold.ErrUsed):
 		return api.Invalid("tokens", "is %s", err)

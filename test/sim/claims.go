@@ -97,7 +97,7 @@ func change(n int64) amount {
 // claim reads a value of a claim's register, nil if the call was withdrawn.
 func (v *regValue) claim(name crdt.RegisterKey) *claim {
 	if v.asClaim == nil && len(v.value) > 0 {
-		c, ok := readClaim(name, &crdt.Register{Value: v.value})
+		c, ok := readClaim(name, &crdt.Register{Value: v.value, Meta: v.meta})
 		if !ok {
 			panic("a claim that cannot be read was stored")
 		}
@@ -127,11 +127,11 @@ func readClaim(name crdt.RegisterKey, reg *crdt.Register) (*claim, bool) {
 	}
 	event, ok := nodeclaim.DecodeEvent(node, reg)
 	c := &claim{at: event.At, billed: event.Applied, what: usageText(&event.Event), about: aboutEvent(&event.Event, event.Price)}
-	row := event.RowKey(id.Tenant)
-	for i, n := range event.Event.Quantities() {
-		if n > 0 {
-			row.Meter = byte(i + 1)
-			c.rows = append(c.rows, claimRow{crdt.KindUsage, row.Encode(), int64(n)})
+	for _, row := range event.AppendRowKeys(nil, id.Tenant) {
+		for _, n := range event.Event.Quantities() {
+			if row.Meter++; n > 0 {
+				c.rows = append(c.rows, claimRow{crdt.KindUsage, row.Encode(), int64(n)})
+			}
 		}
 	}
 	for _, e := range event.Effects {
@@ -163,7 +163,7 @@ func (w *world) followBills(p *process) {
 
 func (w *world) corrected(p *process, b *bill, at *billClaim, reg *crdt.Register) {
 	was := w.ledger.regs.value(p.regs, at.key)
-	v := regValue{version: reg.Version, writer: reg.Writer, deleted: reg.Deleted, value: reg.Value, expires: reg.ExpiresAt}
+	v := regValue{version: reg.Version, writer: reg.Writer, deleted: reg.Deleted, value: reg.Value, meta: reg.Meta, expires: reg.ExpiresAt}
 	before, now := was.claim(at.name), v.claim(at.name)
 	again := now != nil && before != nil && b.aimedAgain(before, now)
 	if now == nil || before == nil || v.writer != p.node || !v.later(was) || now.billed == before.billed && !again || now.at != before.at || now.what != before.what || now.digest != before.digest {

@@ -52,11 +52,11 @@ func readCorrection(name crdt.RegisterKey, reg *crdt.Register) (*claim, bool) {
 	}
 	correction, ok := nodeclaim.DecodeCorrection(node, reg)
 	c := &claim{at: correction.At, billed: correction.Applied, what: usageText(&rating.Event{Usage: correction.Usage}), about: aboutEvent(&correction.Base.Event, correction.Base.Price), base: correction.Base.At}
-	row := correction.Base.RowKey(id.Tenant)
-	for i, n := range correction.Difference() {
-		if n != 0 {
-			row.Meter = byte(i + 1)
-			c.rows = append(c.rows, claimRow{crdt.KindUsage, row.Encode(), n})
+	for _, row := range correction.Base.RowKeys(id.Tenant) {
+		for _, n := range correction.Difference() {
+			if row.Meter++; n != 0 {
+				c.rows = append(c.rows, claimRow{crdt.KindUsage, row.Encode(), n})
+			}
 		}
 	}
 	for _, e := range correction.Effects {

@@ -21,6 +21,7 @@ type regValue struct {
 	writer  crdt.NodeID
 	deleted bool
 	value   []byte
+	meta    string
 	expires int64
 
 	decoded *ratelimit.Policy
@@ -149,7 +150,7 @@ func (w *world) noted(p *process, key crdt.RegisterKey) *regValue {
 		return nil
 	}
 	k := w.ledger.regs.key(key.Encode())
-	v := regValue{version: reg.Version, writer: reg.Writer, deleted: reg.Deleted, value: reg.Value, expires: reg.ExpiresAt}
+	v := regValue{version: reg.Version, writer: reg.Writer, deleted: reg.Deleted, value: reg.Value, meta: reg.Meta, expires: reg.ExpiresAt}
 	if have := w.ledger.regs.value(p.regs, k); v.writer != p.node || have != nil && have.version >= v.version {
 		w.fail("E4", "%s writes register %q over %v: expected a later version of its own, got %v by %v", p.m.name, key.Name, have, v.version, v.writer)
 		return nil

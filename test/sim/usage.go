@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	nodeclaim "github.com/openclaw/clawd/node/claim"
@@ -27,8 +28,9 @@ func (w *world) opUsage(m *machine, _ *Op, c *chance) {
 	}
 	if c.permille(50) {
 		e.Usage.InputTokens += 1000
+		e.Tag = "other"
 	}
-	if len(w.ledger.keys)+3 > maxKeys {
+	if len(w.ledger.keys)+5 > maxKeys {
 		return
 	}
 	b := w.billOf(crdt.SpaceClaim, e.EventID)
@@ -66,6 +68,7 @@ func (w *world) checkStatements() {
 		if w.failed(m.proc, "statement", err) {
 			return
 		}
+		w.checkDetails(m)
 		if says := fmt.Sprintf("%+v", lines); i == 0 {
 			first = says
 			w.checkTiers(lines)
@@ -73,6 +76,19 @@ func (w *world) checkStatements() {
 			w.fail("X7", "all is quiet; the bill at %s: expected %s, as at %s, got %s", m.name, first, w.members()[0].name, says)
 		}
 	}
+}
+
+// checkDetails looks that the detail rows have all usage of the days for which they are kept.
+func (w *world) checkDetails(m *machine) {
+	now := w.instant(m.proc)
+	today := rating.DayOf(now.Wall)
+	in := replica.StatementRange{From: today - replica.DetailDays + 1, To: today + 1, Breakdown: rating.Breakdown{Zone: time.UTC, Tags: true}}
+	w.failed(m.proc, "details", m.proc.rep.EachLine(now, tenant, payer, in, func(l *rating.Rated) error {
+		if l.Approximate {
+			w.fail("X7", "all is quiet; the bill at %s: expected details of all usage, got none of %+v", m.name, l.Line)
+		}
+		return nil
+	}))
 }
 
 // checkTiers looks that the days of a month add up to what the whole of it costs: each

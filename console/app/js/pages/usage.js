@@ -16,14 +16,17 @@ export default function Usage({ rest }) {
   const [from, setFrom] = useState(firstOfMonth());
   const [to, setTo] = useState(day(new Date()));
   const [group, setGroup] = useState('');
-  return html`<${Page} title="Usage and money" hint="Usage of models by agent, and its cost. Days are in UTC.">
+  const [zone, setZone] = useState('');
+  return html`<${Page} title="Usage and money" hint="Usage of models by agent, and its cost.">
     <${Card} title="Statement"><div class="fields">
       <${Who} agent=${agent} choose=${setAgent} />
       <${Field} label="From">${(a) => html`<input ...${a} type="date" value=${from} max=${to} onChange=${(e) => setFrom(e.target.value)} />`}<//>
       <${Field} label="To">${(a) => html`<input ...${a} type="date" value=${to} min=${from} onChange=${(e) => setTo(e.target.value)} />`}<//>
-      <div class="field"><span class="label">Group by</span><${Segments} label="Group by" value=${group} choose=${setGroup} options=${[['', 'Day, model'], ['day', 'Day'], ['model', 'Model']]} /></div>
+      <div class="field"><span class="label">Group by</span><${Segments} label="Group by" value=${group} choose=${setGroup} options=${[['', 'Day, model'], ['day', 'Day'], ['model', 'Model'], ['session', 'Session'], ['tag', 'Tag']]} /></div>
+      <${Field} label="Time zone">${(a) => html`<select ...${a} value=${zone} onChange=${(e) => setZone(e.target.value)}>
+        <option value="">UTC</option>${Intl.supportedValuesOf('timeZone').map((z) => html`<option value=${z}>${z}</option>`)}</select>`}<//>
     </div><//>
-    ${agent ? html`<${Statement} agent=${agent} from=${from} to=${to} group=${group} />`
+    ${agent ? html`<${Statement} agent=${agent} from=${from} to=${to} group=${group} zone=${zone} />`
       : html`<section class="card"><${Empty} icon="usage" title="No agent selected">Select an agent above. Programs report usage with <code>POST /v1/usage</code>.<//></section>`}
     <${Conflicts} />
     <${Prices} />
@@ -73,11 +76,13 @@ function Who({ agent, choose }) {
     <datalist id="agents-known">${names.map((n) => html`<option value=${n}></option>`)}</datalist>`}<//>`;
 }
 
-const columns = ['day', 'model', 'requests', 'input_tokens', 'cached_input_tokens', 'output_tokens', 'reasoning_tokens', 'amount'];
+const usualColumns = ['day', 'model', 'requests', 'input_tokens', 'cached_input_tokens', 'output_tokens', 'reasoning_tokens', 'amount'];
 
-function Statement({ agent, from, to, group }) {
+function Statement({ agent, from, to, group, zone }) {
+  const label = { session: 'Session', tag: 'Tag' }[group];
+  const columns = label ? [...usualColumns, group] : usualColumns;
   const [voiding, setVoiding] = useState(false);
-  const load = useLoad((signal) => get(path`/v1/agents/${agent}/usage` + query({ from, to, group_by: group }), { signal }), [agent, from, to, group], { every: 10000 });
+  const load = useLoad((signal) => get(path`/v1/agents/${agent}/usage` + query({ from, to, zone, group_by: group }), { signal }), [agent, from, to, group, zone], { every: 10000 });
   const save = (s) => download(`usage-${agent.replace(/[^\w.-]+/g, '_')}-${s.from}-${s.to}.csv`,
     csv(['agent', 'currency', ...columns], s.items.map((i) => [agent, s.currency, ...columns.map((c) => i[c])])));
   return html`<${Loaded} of=${load} lines=${5}>${(s) => html`
@@ -87,12 +92,14 @@ function Statement({ agent, from, to, group }) {
       <${Tile} name="Input tokens" value=${count(sum(s, 'input_tokens'))} note=${`${count(sum(s, 'cached_input_tokens'))} of them cached`} />
       <${Tile} name="Output tokens" value=${count(sum(s, 'output_tokens'))} note=${`${count(sum(s, 'reasoning_tokens'))} of them reasoning`} />
     <//>
+    ${s.approximate && html`<${Notice} tone="warn" title="Missing details">Some usage counts on its UTC day, without session and tag.<//>`}
     ${s.unpriced && html`<${Notice} tone="warn" title="Missing prices">Some models have no price. Their usage is priced when a price exists.<//>`}
     <${Card} flush title="Lines" actions=${html`${can('manage') && html`<button class="button small" onClick=${() => setVoiding(true)}>Void an event</button>`}
       <button class="button small" disabled=${!s.items.length} onClick=${() => save(s)}><${Icon} name="download" />Download CSV</button>`}>
-      ${s.items.length ? html`<${Table} caption="Statement" rows=${s.items} rowKey=${(i) => `${i.day} ${i.model}`} columns=${[
-        group !== 'model' && { name: 'Day', cell: (i) => i.day },
-        group !== 'day' && { name: 'Model', cell: (i) => html`<span class="name">${i.model}</span>` },
+      ${s.items.length ? html`<${Table} caption="Statement" rows=${s.items} rowKey=${(i) => `${i.day} ${i.model} ${i.session} ${i.tag}`} columns=${[
+        label && { name: label, cell: (i) => html`<span class="name">${i[group] || '–'}</span>` },
+        !label && group !== 'model' && { name: 'Day', cell: (i) => i.day },
+        !label && group !== 'day' && { name: 'Model', cell: (i) => html`<span class="name">${i.model}</span>` },
         { name: 'Requests', num: true, hide: true, cell: (i) => count(i.requests || 0) },
         { name: 'Input', num: true, cell: (i) => count(i.input_tokens) },
         { name: 'Cached', num: true, hide: true, cell: (i) => count(i.cached_input_tokens || 0) },
