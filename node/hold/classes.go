@@ -2,6 +2,7 @@ package hold
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 	"unique"
 
@@ -137,12 +138,20 @@ func (h *Hold) weigh(a Amount) (effects []ratelimit.Effect) {
 	return effects
 }
 
-// trackWeighted is trackCharge for weighted buckets, and precedes it.
-func (t *Table) trackWeighted(mono int64, h *Hold) {
-	if len(h.Weighted) == 0 || h.Opener != t.Node || !h.tracked || !t.loaded {
+// trackCharges is trackCharge for all buckets of a hold. The classes that it held return when the tokens do.
+func (t *Table) trackCharges(mono int64, h *Hold) {
+	before, tracked := h.charged, h.tracked
+	if t.trackCharge(mono, h); len(h.Weighted) == 0 || h.Opener != t.Node {
 		return
 	}
-	for _, e := range h.weigh(h.targetCharge(mono).minus(h.charged)) {
+	charge := h.targetCharge(math.MinInt64)
+	if h.charged.below(charge) {
+		charge = h.targetCharge(math.MaxInt64)
+	}
+	if h.charged.split = charge.split; !tracked || !t.loaded {
+		return
+	}
+	for _, e := range h.weigh(charge.minus(before)) {
 		if e.Tokens != 0 {
 			t.charges = append(t.charges, Charge{Buckets: []string{e.Bucket}, Diff: Amount{Tokens: e.Tokens}})
 		}

@@ -249,8 +249,7 @@ func (t *Table) updateState(mono int64, h *Hold) {
 	if h.ended {
 		t.noteArchivable(h)
 	}
-	t.trackWeighted(mono, h)
-	t.trackCharge(mono, h)
+	t.trackCharges(mono, h)
 }
 
 // markDirty notes that the own part changed.

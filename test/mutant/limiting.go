@@ -57,7 +57,7 @@ var limiting = []Mutant{
 	{
 		Name:   "tierorder",
 		Why:    "each day is billed as if it were the first of its month, so that it matters what is billed in one piece",
-		Edits:  []Edit{{"rating.(*Book).Statement", "r.Price.Rate(l.Usage, sofar[a])", "r.Price.Rate(l.Usage, sofar[account{}])"}},
+		Edits:  []Edit{{"rating.(*Book).Statement", "r.rate(sofar[a])", "r.rate(sofar[account{}])"}},
 		Breaks: []string{"X7"},
 		Seeds:  20000,
 	},

@@ -84,7 +84,7 @@ func (w *world) checkDetails(m *machine) {
 	today := rating.DayOf(now.Wall)
 	in := replica.StatementRange{From: today - replica.DetailDays + 1, To: today + 1, Breakdown: rating.Breakdown{Zone: time.UTC, Tags: true}}
 	w.failed(m.proc, "details", m.proc.rep.EachLine(now, tenant, payer, in, func(l *rating.Rated) error {
-		if l.Approximate {
+		if l.Approximate && !w.torn { // of a lost node, only some rows may have arrived
 			w.fail("X7", "all is quiet; the bill at %s: expected details of all usage, got none of %+v", m.name, l.Line)
 		}
 		return nil
