@@ -160,7 +160,7 @@ func TestStatement(t *testing.T) {
 		{"GET /v1/agents/bot/usage?from=2020-02-01&to=2026-01-01", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`},
 		{"GET /v1/agents/bot/usage?from=1970-01-01", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`},
 		{"GET /v1/usage?from=1970-01-01", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`},
-		{"GET /v1/agents/bot/usage?group_by=hour", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"group_by must be model or day",…`},
+		{"GET /v1/agents/bot/usage?group_by=hour", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"group_by must be one of model, day, session, tag",…`},
 		{"GET /v1/agents/bot/usage?days=3", "", nil, 400, `{…`},
 	})
 }
@@ -184,8 +184,8 @@ func TestPagesOfAStatement(t *testing.T) {
 			200,
 			"agent,day,model,requests,input_tokens,cached_input_tokens,output_tokens,reasoning_tokens,amount,currency\n,,x,1,0,0,0,0,,\n,,y,1,0,0,0,0,,\n,,z,1,0,0,0,0,,",
 		},
-		{"GET /v1/usage?group_by=hour", "", nil, 400, invalid + `group_by must be agent or model or day",…`},
-		{"GET /v1/agents/bot/usage?group_by=agent", "", nil, 400, invalid + `group_by must be model or day",…`},
+		{"GET /v1/usage?group_by=hour", "", nil, 400, invalid + `group_by must be one of agent, model, day, parent, session, tag",…`},
+		{"GET /v1/agents/bot/usage?group_by=agent", "", nil, 400, invalid + `group_by must be one of model, day, session, tag",…`},
 		{"GET /v1/agents/bot/usage?limit=0", "", nil, 400, invalid + `limit must be a whole number from 1 to 1000",…`},
 		{"GET /v1/agents/bot/usage?limit=1&after=%00", "", nil, 400, invalid + `after is not the next of a page",…`},
 		{"GET /v1/agents/bot/usage?limit=1&after=/l", "", nil, 200, `{"agent":"bot","from":"0001-01-01","to":"0001-01-01","currency":"USD","total":"1","items":[{"model":"m",…`},
