@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import anthropic
 import httpx2
@@ -12,20 +13,28 @@ import openai
 import pytest
 
 from openclaw_rating import OpenClawClient
-from openclaw_rating.testing import ClawdProcess, FakeUpstream
+from openclaw_rating.testing import ClawdProcess, FakeUpstream, Reply
 from openclaw_rating.testing._process import _free_port
 from waiting import eventually
 
 
 @pytest.fixture
 def sidecar(clawd: ClawdProcess, upstream: FakeUpstream) -> Iterator[str]:
+    with _sidecar(clawd.url, upstream) as url:
+        yield url
+
+
+@contextlib.contextmanager
+def _sidecar(node: str, upstream: FakeUpstream) -> Iterator[str]:
     url = f"http://127.0.0.1:{_free_port()}"
     models = [f"--model={name}={upstream.root}" for name in ("openai", "anthropic")]
-    command = [os.environ["OPENCLAW_CLAWD_BIN"], "sidecar", f"--addr={clawd.url}", f"--listen={url[7:]}", *models]
+    command = [os.environ["OPENCLAW_CLAWD_BIN"], "sidecar", f"--addr={node}", f"--listen={url[7:]}", *models]
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as process:
-        eventually(lambda: _answers(url))
-        yield url
-        process.terminate()
+        try:
+            eventually(lambda: _answers(url))
+            yield url
+        finally:
+            process.terminate()
 
 
 def _answers(url: str) -> bool:
@@ -49,3 +58,49 @@ def test_clients(sidecar: str, client: OpenClawClient, upstream: FakeUpstream, k
     with pytest.raises(openai.RateLimitError):
         ai.chat.completions.create(model="gpt-4o", messages=[question], max_tokens=990)  # type: ignore[list-item]
     assert len(upstream.requests) == asked
+
+
+def _ask_openai(url: str, timeout: float) -> None:
+    with openai.OpenAI(api_key="k", base_url=f"{url}/openai/v1", max_retries=0, timeout=timeout) as ai:
+        list(ai.chat.completions.create(model="m", messages=[{"role": "user", "content": "Hello"}], stream=True))
+
+
+def _ask_anthropic(url: str, timeout: float) -> None:
+    with anthropic.Anthropic(api_key="k", base_url=f"{url}/anthropic", max_retries=0, timeout=timeout) as ai:
+        list(ai.messages.create(model="m", max_tokens=50, messages=[{"role": "user", "content": "Hello"}], stream=True))
+
+
+@pytest.mark.parametrize("ask", [_ask_openai, _ask_anthropic])
+def test_slow_failing_and_unreachable_models(
+    sidecar: str, client: OpenClawClient, upstream: FakeUpstream, key: str, ask: Callable[[str, float], None]
+) -> None:
+    client.policies.put(key, match=key, capacity=10_000, refill_rate=1, interval_seconds=1_000_000)
+    url = f"{sidecar}/agent/{key}"
+    upstream.gate.clear()
+
+    def gives_up() -> bool:
+        with pytest.raises((openai.APITimeoutError, anthropic.APITimeoutError)):
+            ask(url, 0.2)
+        return bool(upstream.requests)
+
+    eventually(gives_up)
+    eventually(lambda: client.agents.get(key).level == 10_000 - 3 * len(upstream.requests))  # the prompts
+    left = 10_000 - 3 * len(upstream.requests)
+    upstream.gate.set()
+    failed = (openai.InternalServerError, anthropic.InternalServerError)
+    for reply, message in ((Reply(status=500), "told to fail"), (Reply(break_after=0), "did not answer")):
+        upstream.reply = reply
+        with pytest.raises(failed, match=message):
+            ask(url, 60)
+    upstream.close()
+    with pytest.raises(failed, match="did not answer"):
+        ask(url, 60)
+    eventually(lambda: client.agents.get(key).level == left)
+
+
+def test_clawd_unavailable(upstream: FakeUpstream) -> None:
+    with FakeUpstream(Reply(break_after=0)) as node, _sidecar(node.root, upstream) as url:
+        for ask in (_ask_openai, _ask_anthropic):
+            with pytest.raises((openai.RateLimitError, anthropic.RateLimitError), match="clawd cannot be reached"):
+                ask(url, 60)
+    assert not upstream.requests

@@ -6,7 +6,7 @@ import Anthropic from "@anthropic-ai/sdk";
 import OpenAI from "openai";
 import { OpenClawClient, TokenBucket } from "../src/index.js";
 import { MockModel, USAGE } from "./model.js";
-import { binary, ClawdNode, eventually, freePort } from "./support.js";
+import { binary, ClawdNode, eventually, freePort, serve } from "./support.js";
 
 const messages = [{ role: "user" as const, content: "Hello" }];
 const CAPACITY = 10_000;
@@ -75,4 +75,37 @@ test("a stream that the client leaves is settled", async () => {
   await eventually(async () => (await holds()).holds.length === 0, "the settlement");
   assert.ok((await bucket.tryConsume("b")).remaining > CAPACITY - 500);
   model.chunks = 4;
+});
+
+test("inside a node, with a slow, failing and unreachable model", async (t) => {
+  let leave: AbortController | undefined;
+  const faulty = await serve(async (_, response) => {
+    if (leave) leave.abort();
+    else response.writeHead(500).end();
+  });
+  t.after(faulty.close);
+  const addr = `127.0.0.1:${await freePort()}`;
+  const flags = [`--sidecar-addr=${addr}`, `--sidecar-model=m=${faulty.url}`, "--default-policy=10000/1000000h"];
+  const own = await ClawdNode.start(...flags);
+  t.after(() => own.remove());
+  const openai = new OpenAI({ apiKey: "k", baseURL: `http://${addr}/m/v1`, maxRetries: 0 });
+  const anthropic = new Anthropic({ apiKey: "k", baseURL: `http://${addr}/m`, maxRetries: 0 });
+  const calls = [
+    () => openai.chat.completions.create({ model: "m", messages }, { signal: leave?.signal }),
+    () => anthropic.messages.create({ model: "m", max_tokens: 50, messages }, { signal: leave?.signal }),
+  ];
+  for (const call of calls) {
+    leave = new AbortController();
+    await assert.rejects(call, /aborted/);
+    leave = undefined;
+    await assert.rejects(call, { status: 500 });
+  }
+  const onlyPrompts = async (): Promise<boolean> => {
+    const agent = (await (await fetch(`${own.url}/v1/agents/default`)).json()) as { level: number };
+    return agent.level === CAPACITY - 2 * 3;
+  };
+  await eventually(onlyPrompts, "a charge of the abandoned prompts");
+  await faulty.close();
+  for (const call of calls) await assert.rejects(call, { status: 502 });
+  assert.ok(await onlyPrompts());
 });
