@@ -42,6 +42,11 @@ func rewrite(r *httputil.ProxyRequest) {
 	out.URL.Path, out.URL.RawPath = c.route.path, c.route.escaped
 	r.SetURL(c.to.url)
 	if !c.metered {
+		if out.ContentLength > 0 {
+			// The transport reads once more behind the end. If a prompt answer has made net/http close the body by
+			// then, the error would break the answer.
+			out.Body = io.NopCloser(io.LimitReader(out.Body, out.ContentLength))
+		}
 		return
 	}
 	delete(out.Header, "Accept-Encoding") // the transport decodes the answer, so that its usage can be read

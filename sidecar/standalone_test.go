@@ -1,0 +1,161 @@
+package sidecar_test
+
+import (
+	"bytes"
+	"crypto/tls"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/pki"
+	"github.com/openclaw/clawd/sidecar/standalone"
+)
+
+// behind returns a world whose sidecar reaches the node only with requests that pass lets through.
+func behind(t *testing.T, mode standalone.Mode, pass func(w http.ResponseWriter, body []byte) bool) *world {
+	return newWorld(t, setup{standalone: func(w *world, o *standalone.Options) {
+		node := httputil.NewSingleHostReverseProxy(must(url.Parse(w.cl.BaseURL())))
+		node.Transport = w.http.Transport
+		link := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if body, _ := io.ReadAll(r.Body); pass(w, body) {
+				r.Body = io.NopCloser(bytes.NewReader(body))
+				node.ServeHTTP(w, r)
+			}
+		}))
+		t.Cleanup(link.Close)
+		o.Client, o.OnUnavailable = w.client(link.URL, ""), mode
+	}})
+}
+
+// withOutage returns a world in which agent a has made one call, and then the node became unreachable.
+func withOutage(t *testing.T, mode standalone.Mode) (w *world, end func()) {
+	t.Parallel()
+	var down atomic.Bool
+	w = behind(t, mode, func(http.ResponseWriter, []byte) bool {
+		if down.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		return true
+	})
+	var p client.Policy // decisions are about its limit of requests, which has the least left
+	w.check(json.Unmarshal([]byte(`{"name":"a","capacity":10000,"refill_rate":1,"interval_seconds":86400,
+		"limits":[{"name":"calls","unit":"requests","capacity":5,"refill_rate":1,"interval_seconds":86400}]}`), &p))
+	must(w.cl.Policies.Put(t.Context(), p))
+	w.call(http.StatusOK, "a", chat)
+	w.counted(`clawd_sidecar_tokens_total{upstream="openai"} 120`, "clawd_sidecar_settlements_waiting 0")
+	down.Store(true)
+	return w, func() { down.Store(false) }
+}
+
+func TestWithoutClawdTheSidecarGrantsHalf(t *testing.T) {
+	w, end := withOutage(t, standalone.Local)
+	w.call(http.StatusOK, "a", chatWith(`"max_tokens":4000`))
+	w.call(http.StatusTooManyRequests, "a", chatWith(`"max_tokens":5000`))
+	w.call(http.StatusTooManyRequests, "unknown", chat)
+	w.do(http.MethodGet, "/search/q", "a", "")
+	w.counted("clawd_sidecar_offline_decisions_total 4", "clawd_sidecar_settlements_waiting 2")
+	end()
+	w.charged("a", 2*used+1) // reported afterwards
+}
+
+func TestWithoutClawdTheSidecarCanDeny(t *testing.T) {
+	w, _ := withOutage(t, standalone.Deny)
+	w.call(http.StatusTooManyRequests, "a", chat)
+}
+
+func TestShutdownWithoutClawdReportsTheLoss(t *testing.T) {
+	w, _ := withOutage(t, standalone.Allow)
+	w.call(http.StatusOK, "unknown", chat)
+	w.counted("clawd_sidecar_settlements_waiting 1")
+	if err := w.stopSidecar(50 * time.Millisecond); err == nil || !strings.Contains(err.Error(), "usage of 1 calls is lost") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAQuotaOrARevokedKeyIsNoOutage(t *testing.T) {
+	t.Parallel()
+	var key client.APIKey
+	w := newWorld(t, setup{keys: true, standalone: func(w *world, o *standalone.Options) {
+		key = w.tenantKey("consumer", client.Quota{Holds: 1})
+		o.Client, o.OnUnavailable = w.client(w.cl.BaseURL(), key.Key), standalone.Allow
+	}})
+	w.openStream("a", "", nil)
+	w.answerWith(classified)
+	w.call(http.StatusTooManyRequests, "a", chat)
+	w.check(w.cl.Keys.Revoke(t.Context(), key.ID))
+	if text := w.call(http.StatusServiceUnavailable, "a", chat); !strings.Contains(text, "OPENCLAW_API_KEY") {
+		t.Errorf("got %s", text)
+	}
+}
+
+func TestASettlementLeavesOutWhatTheNodeRejects(t *testing.T) {
+	t.Parallel()
+	for member, lost := range map[string]string{"service_tier": "0", "usage": "1"} { // version 0.1.0 rejects the first
+		w := behind(t, standalone.Deny, func(w http.ResponseWriter, body []byte) bool {
+			if bytes.Contains(body, []byte(member)) {
+				w.WriteHeader(http.StatusBadRequest)
+				return false
+			}
+			return true
+		})
+		w.answerWith(classified)
+		w.call(http.StatusOK, "a", chat)
+		w.charged("a", 500)
+		w.counted("clawd_sidecar_settlements_waiting 0", "clawd_sidecar_settlements_lost_total "+lost)
+	}
+}
+
+func TestClientCertificatesAndRenewal(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, setup{tls: true, standalone: func(w *world, o *standalone.Options) {
+		files := pki.AuthorityFiles(t.TempDir())
+		w.check(files.Create(&w.ca.Pair))
+		o.TLS.ClientCA = files.Cert
+	}})
+	if _, err := w.http.Head(w.url); err == nil {
+		t.Error("a program without a certificate is served")
+	}
+	w.check(pki.Files{Cert: w.options.TLS.Cert, Key: w.options.TLS.Key}.Replace(w.serverCertificate("second")))
+	w.alone.Reload()
+	pair := must(w.ca.Issue(pki.Request{Name: "program", Purpose: pki.ForClient, Life: time.Hour}, time.Now()))
+	transport := w.http.Transport.(*http.Transport).Clone()
+	defer transport.CloseIdleConnections()
+	transport.TLSClientConfig.Certificates = []tls.Certificate{{Certificate: [][]byte{pair.Cert.Raw}, PrivateKey: pair.Key}}
+	w.http = &http.Client{Transport: transport}
+	if resp, _ := w.do(http.MethodPost, completions, "a", chat); resp.TLS.PeerCertificates[0].Subject.CommonName != "second" {
+		t.Error("the old certificate is in use")
+	}
+	w.charged("a", used)
+}
+
+func TestInvalidOptions(t *testing.T) {
+	type options = standalone.Options
+	for want, change := range map[string]func(*options){
+		"no upstream":              func(o *options) { o.Models = nil },
+		"needs an http":            func(o *options) { o.Models[0] = "a=ftp://a" },
+		"without user":             func(o *options) { o.Models[0] = "a=http://u:password@a" },
+		"use NAME=URL":             func(o *options) { o.Models[0] = "http://u:password@a?b=c" },
+		"another name":             func(o *options) { o.Models[0] = "agent=http://a" },
+		"two upstreams":            func(o *options) { o.Services = o.Models },
+		"the agent":                func(o *options) { o.Agent = ".." },
+		"default output":           func(o *options) { o.DefaultOutput = -1 },
+		"use local, deny or allow": func(o *options) { o.OnUnavailable = "maybe" },
+		"beyond loopback":          func(o *options) { o.Addr = ":0" },
+		"certificate and its key":  func(o *options) { o.TLS.ClientCA = "ca.crt" },
+	} {
+		o := options{Client: new(client.Client), Addr: anyPort}
+		o.Models = []string{"a=http://a"}
+		change(&o)
+		if err := o.Validate(); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "password") {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package sidecar_test
+
+import (
+	"compress/gzip"
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/openclaw/clawd/node"
+)
+
+func TestFailuresCostNothing(t *testing.T) {
+	inBoth(t, setup{}, func(t *testing.T, w *world) {
+		w.status.Store(http.StatusServiceUnavailable)
+		if resp, _ := w.do(http.MethodPost, completions, "a", chat); resp.StatusCode != http.StatusServiceUnavailable {
+			t.Errorf("got %d", resp.StatusCode)
+		}
+		w.provider.Close()
+		resp, text := w.do(http.MethodPost, completions, "a", chat)
+		if resp.StatusCode != http.StatusBadGateway || !strings.Contains(text, "did not answer") {
+			t.Errorf("got %d %s", resp.StatusCode, text)
+		}
+		w.charged("a", 0)
+		w.counted(`clawd_sidecar_upstream_calls_total{result="error",upstream="openai"} 1`, `clawd_sidecar_upstream_calls_total{result="unanswered",upstream="openai"} 1`)
+	})
+}
+
+func TestAnAbandonedStreamCostsWhatWasGenerated(t *testing.T) {
+	inBoth(t, setup{}, func(_ *testing.T, w *world) {
+		stream := w.openStream("a", "", nil)
+		w.counted(`clawd_sidecar_open_calls{upstream="openai"} 1`)
+		w.check(stream.Close())
+		w.charged("a", chatPrompt+2)
+		w.counted(`clawd_sidecar_open_calls{upstream="openai"} 0`)
+	})
+}
+
+func TestABrokenStreamBreaksForTheProgram(t *testing.T) {
+	inBoth(t, setup{}, func(t *testing.T, w *world) {
+		stream := w.openStream("a", "", nil)
+		w.CloseClientConnections()
+		if _, err := io.ReadAll(stream); err == nil {
+			t.Error("the stream looks complete")
+		}
+		w.charged("a", chatPrompt+2)
+	})
+}
+
+func TestAProgramThatGivesUpOnASlowModelPaysThePrompt(t *testing.T) {
+	inBoth(t, setup{}, func(t *testing.T, w *world) {
+		ctx, giveUp := context.WithCancel(t.Context())
+		w.answerWith(func(_ http.ResponseWriter, r *http.Request) { giveUp(); <-r.Context().Done() })
+		if _, err := w.http.Do(w.request(http.MethodPost, completions, "a", chat).WithContext(ctx)); err == nil {
+			t.Fatal("got an answer")
+		}
+		w.charged("a", chatPrompt)
+	})
+}
+
+func TestASlowModelOutlastsTheTimeLimitsOfTheListener(t *testing.T) {
+	t.Parallel()
+	const limit = 500 * time.Millisecond
+	for name, tls := range map[string]bool{"HTTP/1.1": false, "HTTP/2.0": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, setup{inNode: true, tls: tls, patience: node.Patience{Answer: limit, Body: limit}})
+			w.answerWith(func(w http.ResponseWriter, _ *http.Request) {
+				for range 2 {
+					<-time.After(limit * 6 / 5) // the model thinks
+					sendEvent(w)
+				}
+			})
+			if !eventually(func() bool { // a busy machine may really exceed the limit
+				resp, err := w.http.Do(w.request(http.MethodPost, completions, "a", chat))
+				if err != nil {
+					return false
+				}
+				defer resp.Body.Close()
+				text, err := io.ReadAll(resp.Body)
+				return err == nil && string(text) == event+event && resp.Proto == name
+			}) {
+				t.Error("no stream was complete")
+			}
+		})
+	}
+}
+
+func TestAProgramThatDoesNotReadIsCutOff(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, setup{patience: node.Patience{Answer: 200 * time.Millisecond}})
+	w.answerWith(func(w http.ResponseWriter, r *http.Request) {
+		for filler := make([]byte, 1<<16); r.Context().Err() == nil; {
+			_, _ = w.Write(filler)
+		}
+	})
+	if resp, err := w.http.Do(w.request(http.MethodPost, completions, "a", chat)); err == nil {
+		defer resp.Body.Close()
+	}
+	w.charged("a", chatPrompt+512) // an answer without usage costs the estimate
+}
+
+func TestACompressedAnswerIsMetered(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, setup{inNode: true})
+	w.answerWith(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Encoding", "gzip")
+		z := gzip.NewWriter(w)
+		defer z.Close()
+		_, _ = io.WriteString(z, `{"usage":{"prompt_tokens":7}}`)
+	})
+	w.call(http.StatusOK, "a", chat, "Accept-Encoding", "br, gzip")
+	w.charged("a", 7)
+}
+
+func TestOnlyConfiguredUpstreamsAreCalled(t *testing.T) {
+	inBoth(t, setup{}, func(t *testing.T, w *world) {
+		other := newProvider(t)
+		host := other.Listener.Addr().String()
+		w.call(http.StatusOK, "a", chat, "Host", host)
+		w.do(http.MethodGet, "/search//"+host, "a", "")
+		w.raw("GET " + other.URL + "/search/ HTTP/1.1\r\nHost: " + host + "\r\n\r\n")
+		if status := w.raw("CONNECT " + host + " HTTP/1.1\r\nHost: " + host + "\r\n\r\n"); status != http.StatusNotFound {
+			t.Errorf("CONNECT: got %d", status)
+		}
+		w.answerWith(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect).ServeHTTP)
+		w.call(http.StatusTemporaryRedirect, "a", chat)
+		if n := other.calls.Load(); n != 0 {
+			t.Errorf("%d calls reached another server", n)
+		}
+	})
+}
