@@ -59,6 +59,19 @@ def certificates(work: pathlib.Path, name: str) -> None:
     assert endpoint["scheme"] == "https" and endpoint["authorization"]["credentials"] == {"name": "m", "key": "key"}
 
 
+def gateways(work: pathlib.Path, name: str, ports: dict[str, int]) -> None:
+    """Configuration, pod, service and network policy have the ports of these gateways, and of no other."""
+    docs = {doc["kind"]: doc for doc in yaml.safe_load_all((work / f"{name}.yaml").read_text()) if doc and doc["metadata"]["name"] == "prod"}
+    ports = {"http": 8080, **ports}
+    config = yaml.safe_load(docs["ConfigMap"]["data"]["clawd.yaml"])
+    listeners = {key: value for key, value in config.items() if key.endswith("_addr") and key not in ("peer_addr", "gossip_addr")}
+    assert listeners == {f"{gateway}_addr": f"0.0.0.0:{port}" for gateway, port in ports.items()}, f"{name}: listens at {listeners}"
+    of_pod = {port["name"]: port["containerPort"] for port in docs["StatefulSet"]["spec"]["template"]["spec"]["containers"][0]["ports"]}
+    served = {port["port"]: of_pod[port["targetPort"]] for port in docs["Service"]["spec"]["ports"]}
+    assert served == {port: port for port in ports.values()}, f"{name}: the service has {served}"
+    assert {port["port"] for port in docs["NetworkPolicy"]["spec"]["ingress"][1]["ports"]} == set(served), f"{name}: the network policy has other ports"
+
+
 def scaling(work: pathlib.Path) -> None:
     """Another number of replicas changes nothing in a pod, so the pods that stay are not restarted."""
     templates = []
@@ -85,6 +98,9 @@ core = {"ConfigMap", "Service", "StatefulSet", "PodDisruptionBudget", "NetworkPo
 chart(work, "plain", core, 3)
 chart(work, "shared", core, 3)
 chart(work, "full", core | {"ServiceMonitor", "PrometheusRule"}, 5)
+chart(work, "gateways", core, 3)
+gateways(work, "plain", {})
+gateways(work, "gateways", {"sidecar": 8088, "redis": 6379, "check": 8090, "envoy": 8083})
 watching(work, "full")
 certificates(work, "full")
 scaling(work)

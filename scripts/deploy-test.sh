@@ -14,7 +14,7 @@ for file in gossip.key peer.secret; do head -c 32 /dev/zero | base64 >"$work/$fi
 "$work/clawd" key new --out "$work/admin.key" >/dev/null
 "$work/clawd" ca init --dir "$work" >/dev/null
 "$work/clawd" ca issue prod-0 --dir "$work" --out "$work" >/dev/null
-"$work/clawd" ca issue tls --dir "$work" --out "$work" --for server --host clawd.example >/dev/null
+"$work/clawd" ca issue tls --dir "$work" --out "$work" --for server --host clawd.example --host 127.0.0.1 >/dev/null
 passed=0
 ok() { passed=$((passed + 1)); }
 
@@ -24,7 +24,8 @@ ok
 "$helm" template prod "$chart" --set insecure=true,replicas=5 >"$work/scaled.yaml"
 "$helm" template prod "$chart" --set secrets.name=k,tls.elsewhere=true >"$work/shared.yaml"
 "$helm" template prod "$chart" --set secrets.name=k,secrets.authentication=certificates,tls.secretName=t,serviceMonitor.enabled=true,serviceMonitor.keySecret.name=m,prometheusRule.enabled=true,dashboards.enabled=true,replicas=5,settings.default_policy=50/1m >"$work/full.yaml"
-for bad in insecure=true,{replicas=0,storage.size=big,image.pullPolicy=Sometimes,replica=3,secrets.authentication=none} tls.elsewhere=true secrets.name=k; do
+"$helm" template prod "$chart" --values deploy/sidecar/helm-values.yaml --set gateways.redis=6379,gateways.check=8090,gateways.envoy=8083 >"$work/gateways.yaml"
+for bad in insecure=true,gateways.{redis=8081,check=80,smtp=2525,redis=7000\,gateways.check=7000} insecure=true,{replicas=0,storage.size=big,image.pullPolicy=Sometimes,replica=3,secrets.authentication=none} tls.elsewhere=true secrets.name=k; do
 	if "$helm" template prod "$chart" --set "$bad" >/dev/null 2>&1; then
 		echo "deploy-test: the chart takes $bad" >&2
 		exit 1
@@ -34,7 +35,7 @@ done
 
 /usr/bin/python3 scripts/check_deploy.py "$work"
 ok
-for config in plain shared full; do
+for config in plain shared full gateways; do
 	sed -i "s|/secrets/|$work/|; s|/tls/|$work/|" "$work/$config.clawd.yaml"
 	# What the pod's environment adds.
 	pair=()
@@ -42,12 +43,16 @@ for config in plain shared full; do
 	"$work/clawd" config check --config "$work/$config.clawd.yaml" "${pair[@]}" >/dev/null
 	ok
 done
+# The clusters below use every *.clawd.yaml. This one has fixed ports and real providers, which check_sidecar_examples.py replaces.
+mv "$work/gateways.clawd.yaml" "$work/example.yaml"
 # Clusters with these settings, and everybody who may try to use them.
 TEST_CLAWD_BINARY=$work/clawd go test -count=1 ./test/abuse -run TestDeployedSettings -rendered "$work"
 ok
 # The nodes of the compose file, by their environment.
 # shellcheck disable=SC2046 # one variable a word
 env -i $(cat "$work/compose.env") "$work/clawd" config check >/dev/null
+ok
+/usr/bin/python3 scripts/check_sidecar_examples.py "$work"
 ok
 go run ./internal/release sbom "$work/clawd" >"$work/clawd.cdx.json"
 scripts/sbom-test.sh "$work/clawd.cdx.json"

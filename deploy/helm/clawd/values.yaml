@@ -28,9 +28,15 @@ resources:
   limits: {memory: 2Gi}
 service:
   port: 8080
+# Further ports of the service; 0 = closed. The API keys, the certificate and the network policy of the API apply to them.
+gateways:
+  sidecar: 0 # proxy for calls of language models, such as 8088; settings.sidecar_model lists its providers
+  redis: 0 # clients of Redis, such as 6379
+  check: 0 # nginx, Caddy and other gateways that ask before they forward, such as 8090
+  envoy: 0 # rate limit service for Envoy, such as 8083
 networkPolicy:
   enabled: true
-  # Who may call the API; default: pods of the same namespace.
+  # Who may call the API and the gateways; default: pods of the same namespace.
   clients:
     - podSelector: {}
 serviceMonitor:

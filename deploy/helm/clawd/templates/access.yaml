@@ -17,7 +17,11 @@ spec:
         - {port: 7946, protocol: TCP}
         - {port: 7946, protocol: UDP}
     - from: {{- toYaml .Values.networkPolicy.clients | nindent 8 }}
-      ports: [{port: 8080, protocol: TCP}]
+      ports:
+        - {port: 8080, protocol: TCP}
+        {{- range $gateway, $port := .Values.gateways }}{{ if $port }}
+        - {port: {{ $port }}, protocol: TCP}
+        {{- end }}{{ end }}
 {{- end }}
 {{- if .Values.prometheusRule.enabled }}
 ---

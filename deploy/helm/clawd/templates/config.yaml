@@ -7,6 +7,12 @@
 {{- $cluster = (get .data "clawd.yaml" | fromYaml).cluster | default $cluster }}
 {{- end }}
 {{- $config := dict "data_dir" "/data" "http_addr" "0.0.0.0:8080" "peer_addr" "0.0.0.0:8081" "gossip_addr" "0.0.0.0:7946" "insecure" .Values.insecure "cluster" $cluster "log_format" "json" "drain_timeout" "20s" "join" $join }}
+{{- $taken := list 8080 8081 7946 (int .Values.service.port) }}
+{{- range $gateway, $port := .Values.gateways }}{{ if $port }}
+{{- if has (int $port) $taken }}{{ fail (printf "gateways.%s: another listener has port %d; choose a free one" $gateway (int $port)) }}{{ end }}
+{{- $taken = append $taken (int $port) }}
+{{- $_ := set $config (printf "%s_addr" $gateway) (printf "0.0.0.0:%d" (int $port)) }}
+{{- end }}{{ end }}
 {{- if .Values.secrets.name }}
 {{- $_ := set $config "gossip_key_file" "/secrets/gossip.key" }}
 {{- $_ := set $config "admin_key_file" "/secrets/admin.key" }}

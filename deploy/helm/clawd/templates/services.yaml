@@ -5,7 +5,11 @@ metadata:
   labels: {{- include "clawd.labels" . | nindent 4 }}
 spec:
   selector: {{- include "clawd.labels" . | nindent 4 }}
-  ports: [{name: http, port: {{ .Values.service.port }}, targetPort: http}]
+  ports:
+    - {name: http, port: {{ .Values.service.port }}, targetPort: http}
+    {{- range $gateway, $port := .Values.gateways }}{{ if $port }}
+    - {name: {{ $gateway }}, port: {{ $port }}, targetPort: {{ $gateway }} }
+    {{- end }}{{ end }}
 ---
 # Nodes find each other before they are ready.
 apiVersion: v1

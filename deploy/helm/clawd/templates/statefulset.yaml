@@ -57,6 +57,9 @@ spec:
             - {name: rows, containerPort: 8081}
             - {name: gossip-tcp, containerPort: 7946, protocol: TCP}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
+            {{- range $gateway, $port := .Values.gateways }}{{ if $port }}
+            - {name: {{ $gateway }}, containerPort: {{ $port }} }
+            {{- end }}{{ end }}
           startupProbe: {httpGet: {path: /livez, port: http{{ if .Values.tls.secretName }}, scheme: HTTPS{{ end }}}, periodSeconds: 2, failureThreshold: 150}
           livenessProbe: {httpGet: {path: /livez, port: http{{ if .Values.tls.secretName }}, scheme: HTTPS{{ end }}}, periodSeconds: 10, failureThreshold: 3}
           readinessProbe: {httpGet: {path: /readyz, port: http{{ if .Values.tls.secretName }}, scheme: HTTPS{{ end }}}, periodSeconds: 2, failureThreshold: 2}
