@@ -27,7 +27,7 @@ ABUSE   := test/abuse
 UI      := test/console
 GATEWAY := test/gateways
 # Packages that are called concurrently, and those under them that are not.
-RACE    := node api client storage test/faults
+RACE    := node api client sidecar storage test/faults
 SERIAL  := node/antientropy node/claim node/hold node/refill
 
 MODULE   := github.com/openclaw/clawd
