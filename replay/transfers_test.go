@@ -1,8 +1,12 @@
 package replay
 
 import (
+	"math"
+	"slices"
 	"testing"
 	"time"
+
+	"pgregory.net/rapid"
 )
 
 func TestFiveNodesShareASmallPool(t *testing.T) {
@@ -23,4 +27,30 @@ func TestLateAnswersDoLittleHarm(t *testing.T) {
 	if gap := late.ThrottleRate - without.ThrottleRate; gap > 0.01 || gap < -0.01 || late.QuestionsPerSecond > 2 {
 		t.Errorf("gap %.2f pp with %.1f questions a second", 100*gap, late.QuestionsPerSecond)
 	}
+}
+
+// Shares move while tokens are in transit, and answers come too late.
+func TestNodesStayWithinTheBoundOfThePool(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		o := Options{
+			Capacity: float64(rapid.IntRange(2, 100).Draw(t, "capacity")), Nodes: rapid.IntRange(2, 5).Draw(t, "nodes"), NoFeedback: true,
+			RoundTrip: time.Millisecond << rapid.IntRange(0, 9).Draw(t, "round trip"), Seed: rapid.Uint64().Draw(t, "seed"),
+		}.withDefaults()
+		burst := o.Capacity*(math.Sqrt(float64(o.Nodes))*o.MaxDelay.Seconds()+0.07) + float64(o.Nodes)
+		e := newEngine(drawnLoad(t), &o)
+		var arrivals []int64 // of admitted requests, ascending
+		e.limiter.(*cluster).decided = func(_ int32, arrived, now int64, ok bool) {
+			if !ok {
+				return
+			}
+			at, _ := slices.BinarySearch(arrivals, arrived)
+			arrivals = slices.Insert(arrivals, at, arrived)
+			for i, since := range arrivals {
+				if n, period := len(arrivals)-i, time.Duration(now-since); float64(n) > burst+o.Capacity*period.Seconds() {
+					t.Fatalf("%d requests in %v", n, period)
+				}
+			}
+		}
+		e.run()
+	})
 }

@@ -13,6 +13,9 @@
 //	planned      above it, within the planned rate: down to the reserve
 //	borrowed     above that: down to the margin above the reserve
 //
+// A node that runs low asks the others for tokens, and a request that it cannot admit waits for
+// their answer with a [Ticket]; see [Transfer] and [Controller.EnableTransfers].
+//
 // # Plans
 //
 // [Controller.Tick], about once a second, processes the reports about the downstreams,
@@ -33,7 +36,7 @@
 // # Locks
 //
 // Lock order: the caller's shard, Agent.mu, then agentSet.mu or Pool.mu, but never both. All
-// exported methods are safe for concurrent use with two exceptions: Take, Observe, Renew and
+// exported methods are safe for concurrent use except those of Part and Ticket. Take, Observe, Renew and
 // the bucket of an Agent need the caller's lock of that bucket, and only one Tick may run at a
 // time.
 package refill

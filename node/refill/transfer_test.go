@@ -110,6 +110,26 @@ func TestWaitingRequestsAreBounded(t *testing.T) {
 	}
 }
 
+// The giver refills while its answer is on the way. Then a burst arrives together with the answer.
+func TestTokensInTransitKeepTheirRoom(t *testing.T) {
+	nodes := newParts(second, 1000, 0.5, 0.5)
+	n, admitted := nodes[0], 0
+	n.Take(second, 400*ratelimit.Token, mlrefill.Guaranteed)
+	n.step(second)
+	n.questions[0].Answer = new(nodes[1].Give(second, n.questions[0].Ask))
+	for range 2 {
+		for _, x := range nodes {
+			for x.Take(3*second, ratelimit.Token, mlrefill.Guaranteed) {
+				admitted++
+			}
+		}
+		n.step(3 * second)
+	}
+	if admitted < 1068 || admitted > 1070 {
+		t.Errorf("%d requests at once, want the 1070 that the buckets hold", admitted)
+	}
+}
+
 // admission is a request of one token, from its arrival to its answer.
 type admission struct {
 	arrived, answered int64
@@ -179,7 +199,7 @@ func TestTransfersNeverExceedThePool(t *testing.T) {
 				}
 				seconds := time.Duration(a.answered - first.arrived).Seconds()
 				if sum++; sum > capacity*(seconds+1.07)+float64(len(shares)) {
-					t.Fatalf("seed %d: %v requests in %v s", seed, sum, seconds)
+					t.Fatalf("schedule %d: %v requests in %v s", seed, sum, seconds)
 				}
 			}
 		}

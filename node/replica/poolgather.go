@@ -40,11 +40,16 @@ func (lim *limiter) GivePoolTokens(now Instant, tenant, name string, ask refill.
 }
 
 // noPoolWaits marks a request that does not wait for transfers of pools.
-var noPoolWaits any = pendingRights{{Pool: new(PoolGather)}}
+var (
+	noPoolWaits         = &Gather{Pool: new(PoolGather)}
+	onlyNoPoolWaits any = pendingRights{noPoolWaits} // saves an allocation per request
+)
 
 func forbidPoolWaits(q *Request) {
-	if q.Pending == nil {
-		q.Pending = noPoolWaits
+	if list, _ := q.Pending.(pendingRights); len(list) == 0 {
+		q.Pending = onlyNoPoolWaits
+	} else if !slices.Contains(list, noPoolWaits) {
+		q.Pending = append(list, noPoolWaits)
 	}
 }
 
@@ -56,7 +61,7 @@ func drawOf(q *Request, p *refill.Pool, i int, tokens, level int64) refill.Draw 
 		switch {
 		case g.Pool == nil:
 			continue
-		case g.Pool.ticket == nil: // noPoolWaits
+		case g == noPoolWaits:
 			d.Await = 0
 		case g.Pool.Pool == p:
 			d.Ticket = g.Pool.ticket

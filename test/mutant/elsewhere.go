@@ -26,6 +26,25 @@ var elsewhere = []Mutant{
 		Test:   "node/refill.TestPartsOfNodesNeverExceedTheCapacity", Seeds: 100,
 	},
 	{
+		Name: "poolroom",
+		Why:  "tokens of a pool in transit have no reserved room",
+		Edits: []Edit{
+			{"node/refill.(*Part).reserve", "p.Refund(now, n)\n\tp.reserved += n", "_ = n"},
+			{"node/refill.(*Part).receive", "p.Charge(now, p.reserved-min(rest, p.reserved))", "p.Refund(now, rest)"},
+		},
+		Breaks: []string{Failed},
+		Test:   "node/refill.TestTokensInTransitKeepTheirRoom", Seeds: 1,
+	},
+	{
+		Name: "poolgift",
+		Why:  "a node keeps the tokens of a pool that it transfers",
+		Edits: []Edit{
+			{"node/refill.(*Part).Give", "p.Charge(now, a.Given)", "_ = now"},
+		},
+		Breaks: []string{Failed},
+		Test:   "node/refill.TestTransfersNeverExceedThePool", Seeds: 1,
+	},
+	{
 		Name:   "giverforgets",
 		Why:    "what was given away is not taken off what is held",
 		Edits:  []Edit{{"mlrefill.(*Shares).held", "out += g.Units", "out += g.Units & 0"}},
