@@ -9,9 +9,14 @@ type reply struct {
 }
 
 func (r *reply) line(kind byte, n int64) {
-	r.b = append(r.b, kind)
-	r.b = strconv.AppendInt(r.b, n, 10)
-	r.b = append(r.b, '\r', '\n')
+	switch { // most numbers of a decision are short
+	case n == -1:
+		r.b = append(r.b, kind, '-', '1', '\r', '\n')
+	case uint64(n) < 10:
+		r.b = append(r.b, kind, '0'+byte(n), '\r', '\n')
+	default:
+		r.b = append(strconv.AppendInt(append(r.b, kind), n, 10), '\r', '\n')
+	}
 }
 
 func (r *reply) integer(n int64) { r.line(':', n) }

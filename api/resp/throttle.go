@@ -48,11 +48,12 @@ func runThrottle(c *conn, tenant string, args [][]byte) {
 	var n [4]int64
 	n[3] = 1
 	for i, arg := range args[2:] {
-		var err error
-		if n[i], err = strconv.ParseInt(alias(arg), 10, 64); err != nil {
+		v, err := strconv.Atoi(alias(arg)) // which is faster than ParseInt
+		if err != nil {
 			c.refuse(errInteger)
 			return
 		}
+		n[i] = int64(v)
 	}
 	err := api.CheckAgent("key", q.Agent)
 	if err == nil {

@@ -22,8 +22,12 @@ func inlineBase(key []byte) []byte {
 // eachSiblingLocked calls fn with the other resident inline buckets of c's agent.
 func (t *cellTable) eachSiblingLocked(sh *shard, c *cell, now Instant, fn func(other *cell)) {
 	var space [keySpace]byte
-	base := inlineBase(c.appendKey(space[:0]))
-	sh.each(t.hashOwner(placement(base)), base, func(other *cell) {
+	key := c.appendKey(space[:0])
+	hash := t.hashOwner(placement(key))
+	if sh.alone(hash, c) { // nearly always, and each call with a limit asks
+		return
+	}
+	sh.eachOf(hash, inlineBase(key), func(other *cell) {
 		if other == c || !other.policy.Inline {
 			return
 		}
@@ -31,6 +35,17 @@ func (t *cellTable) eachSiblingLocked(sh *shard, c *cell, now Instant, fn func(o
 		t.bindIfDueLocked(sh, other, now)
 		fn(other)
 	})
+}
+
+// alone reports that no other cell has the hash of c, without comparing keys.
+func (sh *shard) alone(hash uint64, c *cell) bool {
+	p := sh.index.probe(tagOf(hash))
+	for number, ok := p.next(); ok; number, ok = p.next() {
+		if sh.slab.at(number) != c {
+			return false
+		}
+	}
+	return true
 }
 
 // shareLocked charges n to the siblings of an inline bucket, or refunds it if n is negative.
