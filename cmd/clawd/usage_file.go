@@ -32,7 +32,7 @@ var (
 )
 
 // usageColumns are the names for --columns, in the order in which they are shown.
-var usageColumns = []string{"id", "time", "agent", "model", "input", "output", "cached", "reasoning", "written", "audio-in", "audio-out", "requests", "tier", "session"}
+var usageColumns = []string{"id", "time", "agent", "model", "input", "output", "cached", "reasoning", "written", "audio-in", "audio-out", "requests", "tier", "session", "tag"}
 
 // usageFile reads usage events from a table.
 type usageFile struct {
@@ -67,7 +67,7 @@ func newUsageFile(t *tabular.Reader, f *inputFlags, defaults client.UsageEvent) 
 	usual := map[string][]string{
 		"id": eventIDKeys, "time": occurredKeys, "agent": trace.AgentKeys, "model": modelKeys, "input": trace.InputKeys, "output": trace.OutputKeys,
 		"cached": cachedKeys, "reasoning": reasoningKeys, "requests": trace.RequestsKeys, "session": sessionKeys,
-		"written": writtenKeys, "audio-in": audioInKeys, "audio-out": audioOutKeys, "tier": tierKeys,
+		"written": writtenKeys, "audio-in": audioInKeys, "audio-out": audioOutKeys, "tier": tierKeys, "tag": {"tag"},
 	}
 	for name, keys := range usual {
 		if u.column[name], err = u.find(name, keys, f.columns[name]); err != nil {
@@ -270,7 +270,7 @@ func (u *usageFile) event(row *tabular.Row) (e filedEvent, err error) {
 	for _, field := range []struct {
 		name string
 		to   *string
-	}{{"id", &e.EventID}, {"agent", &e.Agent}, {"model", &e.Model}, {"session", &e.Session}, {"tier", &e.ServiceTier}} {
+	}{{"id", &e.EventID}, {"agent", &e.Agent}, {"model", &e.Model}, {"session", &e.Session}, {"tag", &e.Tag}, {"tier", &e.ServiceTier}} {
 		if value := text(field.name); value != "" {
 			*field.to = value
 		}
