@@ -36,7 +36,8 @@ func (s *Service) ExplainAgent(ctx context.Context, q *ratelimit.Request) (wire.
 		x.Why = append(x.Why, ignoredText(&seen, &state))
 	}
 	for i := range state.Limits {
-		x.Why = append(x.Why, leftText(&state.Limits[i])+s.rightsText(&state.Limits[i]))
+		s.nameHolders(&state.Limits[i])
+		x.Why = append(x.Why, leftText(&state.Limits[i])+rightsText(&state.Limits[i]))
 	}
 	return x, nil
 }

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -39,12 +40,12 @@ func leftText(s *wire.LimitState) string {
 }
 
 // rightsText says which nodes have the rights to a strict limit; "" if that is not known.
-func (s *Service) rightsText(l *wire.LimitState) (text string) {
+func rightsText(l *wire.LimitState) (text string) {
 	switch {
 	case len(l.Rights) > 0:
-		text = " It is strict, and these nodes have the rights: " + s.holdersText(l.Rights) + "."
+		text = " It is strict, and these nodes have the rights: " + holdersText(l.Rights) + "."
 	case len(l.Elsewhere) > 0:
-		text = " It is strict, and these nodes may have the rest: " + s.holdersText(l.Elsewhere) + "."
+		text = " It is strict, and these nodes may have the rest: " + holdersText(l.Elsewhere) + "."
 	}
 	if l.Reason == wire.ReasonNoRights {
 		text += " This node may not use it: its data directory was copied or restored, or the members are changing."
@@ -52,14 +53,14 @@ func (s *Service) rightsText(l *wire.LimitState) (text string) {
 	return text
 }
 
-func (s *Service) holdersText(list []wire.RightsHolder) string {
+func holdersText(list []wire.RightsHolder) string {
 	texts := make([]string, len(list))
 	for i, h := range list {
 		left := "no answer"
 		if h.Remaining != nil {
 			left = h.Remaining.String() + " left"
 		}
-		texts[i] = fmt.Sprintf("%s (%s)", s.nodeName(h.Node), left)
+		texts[i] = fmt.Sprintf("%s (%s)", cmp.Or(h.Name, h.Node), left)
 	}
 	return strings.Join(texts, ", ")
 }

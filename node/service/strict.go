@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -62,12 +63,18 @@ func (s *Service) surveyRights(ctx context.Context, q *ratelimit.Request) error 
 	return apiError(err)
 }
 
-// nodeName returns the name of a member, or its ID if that is all that is known.
-func (s *Service) nodeName(id string) string {
+// nameHolders adds the names of the nodes that have rights.
+func (s *Service) nameHolders(l *wire.LimitState) {
+	if len(l.Rights)+len(l.Elsewhere) == 0 {
+		return
+	}
+	names := make(map[string]string)
 	for _, m := range s.replica.Members(s.Now()) {
-		if m.Node.String() == id && m.Name != "" {
-			return m.Name
+		names[m.Node.String()] = m.Name
+	}
+	for _, list := range [][]wire.RightsHolder{l.Rights, l.Elsewhere} {
+		for i := range list {
+			list[i].Name = names[list[i].Node]
 		}
 	}
-	return id
 }
