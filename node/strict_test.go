@@ -73,6 +73,47 @@ func TestADenialSaysWhoHasTheRights(t *testing.T) {
 	if l.Reason != wire.ReasonRightsElsewhere || !slices.ContainsFunc(l.Elsewhere, func(h wire.RightsHolder) bool { return h.Node == id }) {
 		t.Errorf("the denial says %q and %+v, want the node that does not answer", l.Reason, l.Elsewhere)
 	}
+	if s := a.replica.RightsStats(); s.DeniedElsewhere != 1 || s.Part != 0.5 {
+		t.Errorf("the figures are %+v, want one denial and half of each limit", s)
+	}
+}
+
+func TestAnExplanationShowsTheRightsOfAllNodes(t *testing.T) {
+	nodes := trio(t)
+	putStrict(t, nodes[0], 90, nodes...)
+	eventually(t, "a node uses its part", func() bool { return consume(t, nodes[1], "x", 7) })
+	eventually(t, "the explanation has the answers of all nodes", func() bool {
+		_, x := call[wire.Explanation](t, http.MethodGet, nodes[0].HTTPAddr(), "/v1/agents/x/explain?tokens=80", nil)
+		why := strings.Join(x.Why, " ")
+		return *x.State.WouldAllow && len(x.State.Limits[0].Rights) == 3 &&
+			strings.Contains(why, "rights: a (30 left)") && strings.Contains(why, "b (23 left)") && strings.Contains(why, "c (30 left)")
+	})
+}
+
+func TestStrictConcurrencyOverHTTP(t *testing.T) {
+	nodes := trio(t)
+	putStrict(t, nodes[0], 1000, nodes...)
+	p := ratelimit.Policy{Parent: "strict", Limits: []ratelimit.LimitSpec{
+		{Name: "open", Unit: ratelimit.Concurrency, Capacity: ratelimit.WholeQuantity(1), Terms: ratelimit.Terms{Mode: ratelimit.ModeStrict}},
+	}}
+	for _, n := range nodes {
+		if status, answer := call[wire.Problem](t, http.MethodPut, n.HTTPAddr(), "/v1/policies/x", p); status >= http.StatusBadRequest {
+			t.Fatal(answer.Detail)
+		}
+	}
+	tokens := map[string]int{"tokens": 1}
+	reserve := func(n *Node) string {
+		_, h := call[struct{ ID string }](t, http.MethodPost, n.HTTPAddr(), "/v1/agents/x/reservations", tokens)
+		return h.ID
+	}
+	for _, n := range nodes {
+		var id string
+		eventually(t, n.Name()+" gets the only place", func() bool { id = reserve(n); return id != "" })
+		if slices.ContainsFunc(nodes, func(o *Node) bool { return reserve(o) != "" }) {
+			t.Fatal("a second hold is open")
+		}
+		call[struct{}](t, http.MethodPost, n.HTTPAddr(), "/v1/reservations/"+id+"/settle", tokens)
+	}
 }
 
 func TestARestoredDiskHasNoRightsUntilAnOperatorConfirms(t *testing.T) {
@@ -111,6 +152,10 @@ func TestARestoredDiskHasNoRightsUntilAnOperatorConfirms(t *testing.T) {
 	if consume(t, copied, "x", 1) || consume(t, copied, "y", 1) {
 		t.Error("a process on a copied disk uses the rights of the original")
 	}
+	_, d := call[wire.Denial](t, http.MethodPost, copied.HTTPAddr(), "/v1/agents/x/consume", map[string]int64{"tokens": 1})
+	if len(d.Limits) != 1 || d.Limits[0].Reason != wire.ReasonNoRights {
+		t.Errorf("the denial has the limits %+v, want the reason no_rights", d.Limits)
+	}
 	eventually(t, "the node reports that it has no rights", func() bool {
 		return strings.Contains(strings.Join(copied.health.Details(), "\n"), "no rights to strict limits")
 	})
@@ -123,5 +168,9 @@ func TestARestoredDiskHasNoRightsUntilAnOperatorConfirms(t *testing.T) {
 	waitReady(t, confirmed)
 	if !consume(t, confirmed, "x", 5) || consume(t, confirmed, "x", 1) {
 		t.Error("after the confirmation, the node must use the rest of the budget")
+	}
+	confirmed.dropOrigin()
+	if isCopy, err := confirmed.isCopy(); err != nil || !isCopy {
+		t.Errorf("a restart would return the rights to a disk that went back in time (%v)", err)
 	}
 }

@@ -171,10 +171,13 @@ func mulDiv(a, b, c int64) int64 {
 }
 
 func (s *strictCell) left(mono int64) int64 {
-	if s.kind != refilling {
-		return s.stock.Left(s.part + s.carried)
+	switch {
+	case s.kind == refilling:
+		return s.bucket.Left(mono)
+	case s.part == rights.Closed:
+		return 0
 	}
-	return s.bucket.Left(mono)
+	return s.stock.Left(s.part + s.carried)
 }
 
 // capacity is this node's part.

@@ -7,7 +7,7 @@
 //
 // node/replica, ratelimit, crdt, the codec of node/antientropy and storage (on its Memory engine) are real. Every message is
 // encoded, possibly damaged, and decoded. The process around a replica, disks, clocks, the network, gossip and the clients
-// are simulated.
+// are simulated. Package strict has the schedules of strict limits.
 //
 // # Usage
 //

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/test/sim"
+	"github.com/openclaw/clawd/test/sim/strict"
 )
 
 // exploration is what the workers have in common.
@@ -21,11 +22,13 @@ type exploration struct {
 	violations int
 	tally      sim.Tally
 	coverage   sim.Coverage
+	strictRuns int
+	strictSeen strict.Seen
 }
 
 // explore runs fresh seeds and reports.
 func explore(o options, out io.Writer) int {
-	e := &exploration{options: o, began: time.Now(), out: out, next: o.from}
+	e := &exploration{options: o, began: time.Now(), out: out, next: o.from, strictSeen: strict.Seen{}}
 	cpuBefore := cpuTime()
 	var workers sync.WaitGroup
 	for range o.workers {
@@ -51,6 +54,12 @@ func (e *exploration) work() {
 	var tally sim.Tally
 	var coverage sim.Coverage
 	for seed, more := e.take(); more; seed, more = e.take() {
+		if e.strict || seed%strictEvery == 0 {
+			e.runStrict(seed)
+		}
+		if e.strict {
+			continue
+		}
 		res := sim.Run(sim.NewPlan(seed), sim.Options{Coverage: &coverage})
 		tally.Merge(&res.Tally)
 		if res.Violation != nil {
@@ -90,6 +99,10 @@ func hint(seed uint64, commit string) string {
 
 // report writes the figures and answers the exit code.
 func (e *exploration) report(wall, cpu time.Duration) int {
+	if e.reportStrict(); e.strict {
+		_, _ = fmt.Fprintf(e.out, "sim: seeds %d to %d, %d violations\n", e.from, e.next-1, e.violations)
+		return min(e.violations, 1)
+	}
 	n := e.tally.Schedules
 	_, _ = fmt.Fprintln(e.out, "seen:")
 	e.coverage.Print(e.out)

@@ -26,6 +26,7 @@ type options struct {
 	plan      string
 	commit    string
 	noShrink  bool
+	strict    bool
 	profileTo string
 }
 
@@ -42,6 +43,9 @@ func run(args []string, out, errs io.Writer) int {
 			return 1
 		}
 		defer stop()
+	}
+	if o.seed != 0 && o.strict {
+		return replayStrict(o.seed, out)
 	}
 	if o.seed != 0 {
 		return replay(o, out, errs)
@@ -62,6 +66,7 @@ func parse(args []string, errs io.Writer) (options, error) {
 	f.StringVar(&o.plan, "plan", "", "write the minimised plan of a violation to this file, for testdata/regressions")
 	f.StringVar(&o.commit, "commit", "", "version under test, printed with a violation, because a seed means a different schedule in another version")
 	f.BoolVar(&o.noShrink, "no-shrink", false, "only print the seeds that violate an invariant")
+	f.BoolVar(&o.strict, "strict", false, "run only schedules of strict limits")
 	f.StringVar(&o.profileTo, "cpuprofile", "", "write a CPU profile to this file")
 	if err := f.Parse(args); err != nil {
 		return o, err

@@ -1,0 +1,44 @@
+package mutant
+
+// strictLimits are bugs that let a cluster exceed a strict limit. ADR 26 relates the first five to the mistakes of a
+// protocol with leases.
+var strictLimits = []Mutant{
+	strictBug("roomonarrival", "a node makes room for tokens when they arrive, not when it asks",
+		Edit{"node/rights.(*Bucket).relimit", "b.capacity-b.reserved", "b.capacity"}),
+	strictBug("givesunsaved", "a node answers before the rights that it gives are deducted on disk",
+		Edit{"node/replica.(*Replica).GiveRights", "return a, r.nextFlush.Load(), nil", "return a, 0, nil"}),
+	strictBug("restartsfull", "a strict bucket is full after a restart",
+		Edit{"node/replica.(*cellTable).thawStrict", "k.Level", "c.limit().Capacity"}),
+	strictBug("answertwice", "a node counts rights again that an earlier answer contained",
+		Edit{"node/rights.(*Stock).Receive", "max(t.Received, total)", "t.Received + total"}),
+	strictBug("stalepart", "a node takes tokens without checking that its part is still valid",
+		Edit{"node/replica.(*cellTable).strictOf", "s.shares == shares && ", ""}),
+	strictBug("carrycopied", "rights that roll over also stay in their period",
+		Edit{"node/replica.(*cellTable).carry", "from.stock.Used += n", "_ = from"}),
+	strictBug("placesuncrowded", "a new roster divides places that open holds still occupy",
+		Edit{"node/rights.(*Shares).Places", "crowded || ", "crowded && false || "}),
+	strictBug("placesunsaved", "a hold under a strict limit of concurrency is answered before it is on disk",
+		Edit{"node/replica.(*limiter).consumeForHold", "t.Durable || slices", "t.Durable && slices"}),
+	{
+		Name: "carryunsaved", Why: "rights that roll over are spent before the move is on disk",
+		Edits:  []Edit{{"node/replica.(*cellTable).carry", "t.nextFlush.Load()", "0"}},
+		Breaks: []string{Failed}, Test: "node/replica.TestStrictRolloverIsOnDiskBeforeItIsSpent", Seeds: 1,
+	},
+	{
+		Name: "earlybackup", Why: "a node on a backup from before the first roster takes its part again",
+		Edits:  []Edit{{"node/replica.(*Replica).adoptRoster", "!r.catchUp()", "false"}},
+		Breaks: []string{Failed}, Test: "node/replica.TestStrictBackupFromBeforeTheFirstRoster", Seeds: 1,
+	},
+	{
+		Name: "stockdropped", Why: "the record of a budget loses its rights while the policy is not strict",
+		Edits:  []Edit{{"node/replica.(*cellTable).freezeStrict", "s.kind == refilling && ", ""}},
+		Breaks: []string{Failed}, Test: "node/replica.TestStrictBudgetsKeepConsumptionOverChangesOfPolicies", Seeds: 1,
+	},
+}
+
+func strictBug(name, why string, edit Edit) Mutant {
+	return Mutant{
+		Name: name, Why: why, Edits: []Edit{edit}, Breaks: []string{"promise"},
+		Test: "test/sim/strict.TestNoScheduleExceedsALimit", Seeds: 8000,
+	}
+}

@@ -1,0 +1,156 @@
+package strict
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/hold"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// The limits. Each agent has a policy of its name.
+const (
+	size     = 12 // of each bucket and each hourly budget; a bucket refills in a minute
+	rollover = 5
+	places   = 4
+
+	rateAgent   = "rate"
+	teamAgent   = "team"   // below a parent with a bucket of tokens and a budget of money
+	rollAgent   = "roll"   // a budget with rollover
+	switchAgent = "switch" // a budget that is not always strict
+	heldAgent   = "held"   // holds of a budget
+	placesAgent = "places" // holds under a limit of concurrency
+
+	hourMS = int64(time.Hour / time.Millisecond)
+)
+
+var agents = []string{rateAgent, teamAgent, rollAgent, switchAgent, heldAgent, placesAgent}
+
+// policiesOf returns the policy of an agent, after its parent.
+func (w *world) policiesOf(agent string) []ratelimit.Policy {
+	hourly := &ratelimit.Window{Unit: ratelimit.Hourly}
+	p := ratelimit.Policy{Name: agent, Capacity: size, Durability: w.durability, Terms: ratelimit.Terms{Mode: ratelimit.ModeStrict}}
+	switch agent {
+	case rateAgent:
+		p.RefillRate, p.IntervalSeconds = ratelimit.Whole(size), ratelimit.Whole(60)
+	case teamAgent:
+		p.Name, p.RefillRate, p.IntervalSeconds = "parent", ratelimit.Whole(size), ratelimit.Whole(60)
+		p.Limits = []ratelimit.LimitSpec{{Name: "cost", Unit: ratelimit.Money, Capacity: 4 * size, Terms: ratelimit.Terms{Window: hourly}}}
+		return []ratelimit.Policy{p, {Name: agent, Parent: p.Name}}
+	case rollAgent:
+		p.Window, p.Rollover = hourly, ratelimit.WholeQuantity(rollover)
+	case placesAgent:
+		scope := pick(w, ratelimit.ScopeAgent, ratelimit.ScopeGroup)
+		p.Capacity, p.Limits = 0, []ratelimit.LimitSpec{{Name: "open", Unit: ratelimit.Concurrency, Scope: scope, Capacity: ratelimit.WholeQuantity(places)}}
+	default:
+		p.Window = hourly
+	}
+	return []ratelimit.Policy{p}
+}
+
+// account has what clients were allowed, by the label of the limit.
+type account struct {
+	taken map[string][]taking        // in the order of their beginnings
+	spent map[string]map[int64]int64 // by the end of the period
+	holds []*openHold
+}
+
+// taking is an allowed call under a refilling limit.
+type taking struct{ began, amount int64 }
+
+// openHold is a hold whose client has not ended it.
+type openHold struct {
+	id      hold.ID
+	agent   string
+	opener  crdt.NodeID
+	until   int64 // true time
+	expires int64 // by the wall clock of the opener
+	period  int64
+	held    int64 // in the account of the budget
+}
+
+// admit books the answer to a call that was allowed.
+func (w *world) admit(c *call) {
+	d := &c.out.Decision
+	w.tell("%v allows %d of %s", c.at, c.q.Tokens/ratelimit.Token, c.q.Agent)
+	for _, l := range d.Limits {
+		ttl := c.q.TTL.Milliseconds()
+		h := &openHold{id: c.out.Hold.ID, agent: c.q.Agent, opener: c.at.node, until: c.began + ttl, expires: c.wall + ttl}
+		switch {
+		case !l.Rule.Strict, c.q.OnExpiry == ratelimit.ExpiryCancel: // the client of such a hold uses nothing
+		case l.Rule.Unit == ratelimit.Concurrency:
+			w.holds = append(w.holds, h)
+			w.checkPlaces()
+		case l.Rule.Budget == nil:
+			w.checkRate(l.Rule.Label, taking{c.began, l.Amount})
+		default:
+			h.period, h.held = c.wall+l.Reset.Milliseconds(), l.Amount
+			w.checkBudget(l.Rule, h.period, l.Amount)
+			if ttl > 0 {
+				w.holds = append(w.holds, h)
+			}
+		}
+	}
+}
+
+// checkRate checks each interval that ends now, with the calls that began and ended in it.
+func (w *world) checkRate(limit string, t taking) {
+	w.seen["call under a refilling limit"]++
+	list := w.taken[limit]
+	at, _ := slices.BinarySearchFunc(list, t, func(a, b taking) int { return int(a.began - b.began) })
+	w.taken[limit] = slices.Insert(list, at, t)
+	var sum int64
+	for _, t := range slices.Backward(w.taken[limit]) {
+		sum += t.amount
+		if most := size*ratelimit.Token + (w.now-t.began)*size*ratelimit.Token/60_000; sum > most {
+			w.fail("%s admits %d µtok in %d ms, expected at most %d", limit, sum, w.now-t.began, most)
+		}
+	}
+}
+
+func (w *world) checkBudget(rule *ratelimit.Rule, period, amount int64) {
+	w.seen["call under a budget"]++
+	if w.spent[rule.Label] == nil {
+		w.spent[rule.Label] = make(map[int64]int64)
+	}
+	spent := w.spent[rule.Label]
+	if spent[period] += amount; spent[period] > rule.Size {
+		w.seen["call with rights that rolled over"]++
+	}
+	ends := slices.Sorted(maps.Keys(spent))
+	var carry int64
+	for end := min(ends[0], epoch/hourMS*hourMS+hourMS); end <= ends[len(ends)-1]; end += hourMS {
+		if spent[end] > rule.Size+carry {
+			w.fail("%s admits %d in a period, expected at most %d", rule.Label, spent[end], rule.Size+carry)
+		}
+		if rule.Budget.Rolls() && end > epoch {
+			carry = min(rule.Size+carry-spent[end], rollover*ratelimit.Token)
+		}
+	}
+}
+
+func (w *world) checkPlaces() {
+	open := 0
+	for _, h := range w.holds {
+		if h.agent == placesAgent && h.until > w.now {
+			open++
+		}
+	}
+	if open == places {
+		w.seen["all places occupied"]++
+	}
+	if open > places {
+		w.fail("%d holds are open, expected at most %d", open, places)
+	}
+}
+
+// expireBy shortens the holds of a node to what a wall clock leaves of them: a process that starts has no other clock.
+func (w *world) expireBy(node crdt.NodeID, wall int64) {
+	for _, h := range w.holds {
+		if h.opener == node {
+			h.until = min(h.until, w.now+h.expires-wall)
+		}
+	}
+}

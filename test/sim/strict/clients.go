@@ -1,0 +1,127 @@
+package strict
+
+import (
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/node/hold"
+	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// call is a request whose client waits for the answer.
+type call struct {
+	at    *machine
+	q     hold.Request // without a TTL, it consumes
+	began int64
+	wall  int64 // of the last decision
+	out   replica.HoldOutcome
+}
+
+func (w *world) newCall(m *machine, agent string, tokens int64) *call {
+	c := &call{at: m, began: w.now}
+	c.q.Request = ratelimit.Request{Tenant: tenant, Agent: agent, Tokens: tokens * ratelimit.Token, Money: tokens}
+	if agent == placesAgent {
+		c.q.TTL = pick(w, time.Minute, 10*time.Hour)
+	}
+	c.out.Again = true
+	return c
+}
+
+func (w *world) request(m *machine) {
+	c := w.newCall(m, pick(w, w.agents...), pick[int64](w, 1, 1, 1, 2, 3, 5, 7, size))
+	if c.q.Agent == heldAgent {
+		c.q.TTL, c.q.OnExpiry = pick(w, time.Second, time.Minute), pick(w, ratelimit.ExpiryEstimate, ratelimit.ExpiryCancel)
+	}
+	if !w.advance(c) {
+		w.calls = append(w.calls, c)
+	}
+}
+
+// resume continues the calls of a machine.
+func (w *world) resume(m *machine) {
+	w.calls = slices.DeleteFunc(w.calls, func(c *call) bool { return c.at == m && w.advance(c) })
+}
+
+// advance continues a call as package service does, until it has to wait or is answered.
+func (w *world) advance(c *call) (answered bool) {
+	for m := c.at; ; {
+		if gen, others := m.SplitWait(c.out.Wait); others != nil || gen > m.Durable() {
+			return false
+		}
+		if !c.out.Again {
+			if c.out.Decision.Allowed {
+				w.admit(c)
+			}
+			return true
+		}
+		var err error
+		now := w.instant(m)
+		if c.wall = now.Wall; c.q.TTL > 0 {
+			c.out, err = m.OpenHold(now, &c.q)
+		} else {
+			err = m.Consume(now, &c.q.Request, &c.out.Outcome)
+		}
+		w.must(err)
+	}
+}
+
+// endHold settles some hold for at most the held amount, at one machine or at two.
+func (w *world) endHold(m *machine) {
+	if len(w.holds) == 0 {
+		return
+	}
+	at := w.rand.IntN(len(w.holds))
+	h := w.holds[at]
+	s := hold.Settlement{Tenant: tenant, ID: h.id, Used: w.rand.Int64N(h.held/ratelimit.Token+1) * ratelimit.Token, Final: true}
+	if _, _, err := m.SettleHold(w.instant(m), &s); err != nil {
+		return // it is unknown there, or has expired
+	}
+	w.note(m, "settled hold")
+	w.holds = slices.Delete(w.holds, at, at+1)
+	if h.held > 0 {
+		w.spent[h.agent][h.period] -= h.held - s.Used
+	}
+	if o := pick(w, w.machines...); o.runs() {
+		_, _, _ = o.SettleHold(w.instant(o), &s) // likewise
+	}
+}
+
+// drain takes all that each node admits without help, before and after the answers on their way arrive.
+func (w *world) drain(*machine) {
+	w.tell("clients take all there is")
+	w.takeAll()
+	if len(w.gathers) == 0 {
+		return
+	}
+	for _, g := range slices.Clone(w.gathers) {
+		if g.at.runs() {
+			w.endRound(g)
+		}
+	}
+	w.takeAll()
+}
+
+func (w *world) takeAll() {
+	for _, m := range w.machines {
+		for _, agent := range w.agents {
+			for n := 0; n < 2*size && m.runs() && w.takeOne(m, agent); {
+				n++
+			}
+		}
+	}
+}
+
+func (w *world) takeOne(m *machine, agent string) bool {
+	c := w.newCall(m, agent, 1)
+	for tries := 0; !w.advance(c); tries++ {
+		if tries == 20 {
+			w.fail("%v never answers a call of %s", m, agent)
+		}
+		for _, g := range m.Gathers() {
+			m.EndGather(w.instant(m), g, nil)
+		}
+		w.flush(m)
+	}
+	return c.out.Decision.Allowed
+}

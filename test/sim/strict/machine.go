@@ -1,0 +1,156 @@
+package strict
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/antientropy"
+	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/storage"
+)
+
+const tenant = "default"
+
+// machine has a disk, clocks and, unless it is down, a process.
+type machine struct {
+	node         crdt.NodeID
+	disk, backup *storage.Memory
+	copied       bool  // the disk is not the one that the node has marked as its own
+	offset       int64 // of the wall clock, ms
+	side         int   // of a partition
+
+	*replica.Replica
+	store       *storage.Store
+	run         crdt.Origin
+	booted      int64 // true time at which the monotonic clock was 0
+	suspended   bool
+	suspendedAt int64
+	flushing    *replica.Flush
+}
+
+func (m *machine) String() string { return fmt.Sprintf("node %d (run %d)", m.node, m.run) }
+
+func (m *machine) runs() bool { return m.Replica != nil && !m.suspended }
+
+func (m *machine) reaches(o *machine) bool {
+	return m.runs() && o.runs() && m.side == o.side && m.node != o.node
+}
+
+func (w *world) instant(m *machine) replica.Instant {
+	return replica.Instant{Wall: epoch + w.now + m.offset, Mono: 1 + (w.now-m.booted)*int64(time.Millisecond)}
+}
+
+func (w *world) newMachine() *machine {
+	m := &machine{node: crdt.NodeID(len(w.machines) + 1), disk: storage.NewMemory()}
+	w.machines = append(w.machines, m)
+	return m
+}
+
+// start starts a process as package node does.
+func (w *world) start(m *machine) {
+	var err error
+	m.store, err = storage.New(m.disk)
+	w.must(err)
+	if m.copied {
+		m.copied, err = replica.HasRights(m.store, m.node)
+		w.must(err)
+	}
+	w.runs++
+	m.run, m.booted = crdt.Origin(w.runs), w.now
+	m.Replica, err = replica.Open(replica.Options{
+		Cluster: "sim", Node: m.node, Name: m.node.String(), Run: m.run, Store: m.store, Seed: 1, Shards: 1, HotCells: w.hotCells,
+		Default: ratelimit.Policy{Capacity: size, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(60)},
+		Copied:  m.copied, RolledBack: func() { m.copied = true }, MergeInterval: pick(w, 0, time.Minute),
+	}, w.instant(m))
+	w.must(err)
+	w.tell("%v starts", m)
+	m.EnableGathers()
+	w.expireBy(m.node, epoch+w.now+w.ahead) // it also drops holds that expire before those that it has forgotten
+}
+
+// flushHalf begins a flush, or ends the one under way.
+func (w *world) flushHalf(m *machine) {
+	f := m.flushing
+	if f == nil {
+		m.flushing = m.BeginFlush(w.instant(m))
+		return
+	}
+	w.must(m.store.Commit(f.Batch, true))
+	m.EndFlush(f, w.instant(m), nil)
+	m.flushing = nil
+}
+
+// flush makes all changes durable.
+func (w *world) flush(m *machine) {
+	if m.flushing != nil {
+		w.flushHalf(m)
+	}
+	w.flushHalf(m)
+	w.flushHalf(m)
+}
+
+// tick tells a process which members respond, and runs its periodic work.
+func (w *world) tick(m *machine) {
+	var list []replica.PeerStatus
+	for _, o := range w.machines {
+		if m.reaches(o) && !slices.ContainsFunc(list, func(p replica.PeerStatus) bool { return p.Node == o.node }) {
+			list = append(list, replica.PeerStatus{Node: o.node, Run: o.run, State: replica.PeerAlive})
+		}
+	}
+	now := w.instant(m)
+	m.SetPeers(now, list)
+	m.Tick(now)
+	_, err := m.TickRights(now)
+	w.must(err)
+}
+
+func (w *world) collect(m *machine) {
+	_, err := m.Collect(w.instant(m), 100)
+	w.must(err)
+}
+
+var errCut = errors.New("the connection breaks")
+
+// pullAny pulls from some machine, and may lose the end of the answer.
+func (w *world) pullAny(m *machine) { w.pull(m, pick(w, w.machines...), pick(w, 1, 2, -1, -1)) }
+
+// pull merges up to a number of pages of another machine; all if it is negative.
+func (w *world) pull(m, from *machine, pages int) {
+	if !m.reaches(from) {
+		return
+	}
+	err := from.AnswerPull(w.instant(from), m.PullRequest(w.instant(m)), func(p *antientropy.Page) error {
+		if pages--; pages == -1 {
+			return errCut
+		}
+		p, err := antientropy.DecodePage(p.Append(nil))
+		w.must(err)
+		_ = m.MergePulled(w.instant(m), p) // package sim checks which pages a replica refuses
+		return nil
+	})
+	if err == nil {
+		ack := from.Ack(w.instant(from))
+		m.NoteAck(w.instant(m), &ack)
+	}
+}
+
+// synchronise gives all machines time to exchange what they know, so that a change of members may end.
+func (w *world) synchronise(*machine) {
+	w.tell("the nodes synchronise")
+	for range pick(w, 1, 2, 4) {
+		for _, m := range w.machines {
+			if !m.runs() {
+				continue
+			}
+			for _, from := range w.machines {
+				w.pull(m, from, -1)
+			}
+			w.tick(m)
+			w.flush(m)
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package strict
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/replica"
+)
+
+// gather is a question for rights on its way. Gather.Collect runs as a coroutine that yields each round.
+type gather struct {
+	*replica.Gather
+	at      *machine
+	next    func() ([]replica.GatherQuestion, bool)
+	stop    func()
+	round   []replica.GatherQuestion
+	givers  []giver // by question
+	results []replica.GatherResult
+}
+
+// giver is a process that has received a question. It answers when a flush is durable.
+type giver struct {
+	*replica.Replica
+	wait uint64
+}
+
+// transfer sends the new questions of a machine, and moves one of any machine on.
+func (w *world) transfer(m *machine) {
+	for _, g := range m.Gathers() {
+		w.send(&gather{Gather: g, at: m})
+	}
+	if len(w.gathers) == 0 {
+		return
+	}
+	g := pick(w, w.gathers...)
+	if !g.at.runs() {
+		return
+	}
+	waiting := false
+	for i := range g.round {
+		waiting = waiting || g.givers[i].Replica == nil
+		if g.givers[i].Replica == nil || w.oneIn(10) {
+			w.deliver(g, i)
+		}
+	}
+	if !waiting || w.oneIn(3) {
+		w.endRound(g)
+	}
+}
+
+func (w *world) send(g *gather) {
+	var nodes []crdt.NodeID
+	for _, o := range w.machines {
+		if g.at.reaches(o) && !slices.Contains(nodes, o.node) {
+			nodes = append(nodes, o.node)
+		}
+	}
+	g.next, g.stop = iter.Pull(func(yield func([]replica.GatherQuestion) bool) {
+		alive := true
+		g.results = g.Collect(nodes, func(round []replica.GatherQuestion) { alive = alive && yield(round) })
+	})
+	w.gathers = append(w.gathers, g)
+	w.endRound(g)
+}
+
+// deliver passes a question to its node, possibly for the second time.
+func (w *world) deliver(g *gather, i int) {
+	q := &g.round[i]
+	for _, o := range w.machines {
+		if o.node != q.Node || !g.at.reaches(o) || w.oneIn(8) {
+			continue
+		}
+		answer, wait, err := o.GiveRights(w.instant(o), g.at.node, &q.Ask)
+		w.must(err)
+		w.tell("%v answers %v about %q: %+v", o, g.at, g.Bucket, answer)
+		q.Answer, g.givers[i] = answer, giver{o.Replica, wait}
+		if wait > 0 && !w.oneIn(3) {
+			w.flush(o)
+		}
+		return
+	}
+}
+
+// endRound takes the answers that have left their nodes, and gives up the others.
+func (w *world) endRound(g *gather) {
+	for i, from := range g.givers {
+		q := &g.round[i]
+		if q.Answered = from.Replica != nil && from.Durable() >= from.wait && !w.oneIn(12); q.Answered && q.Answer.Given > 0 {
+			w.note(g.at, "rights arrive")
+		}
+	}
+	var more bool
+	if g.round, more = g.next(); more {
+		g.givers = make([]giver, len(g.round))
+		return
+	}
+	g.at.EndGather(w.instant(g.at), g.Gather, g.results)
+	w.gathers = slices.DeleteFunc(w.gathers, func(o *gather) bool { return o == g })
+}
