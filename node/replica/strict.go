@@ -227,7 +227,7 @@ func (lim *limiter) allowStrictLocked(sh *shard, c *cell, now Instant, q *Reques
 		return false
 	}
 	n, s, limit := q.Tokens, lim.strictOf(c, now), c.limit()
-	if limit.Durability == reserve && c.ownConsumed()+uint64(n) > c.marks().mark {
+	if limit.Durability == reserve && c.ownConsumed()+uint64(n) > c.more.marks.mark {
 		return s.bucket.Left(now.Mono) >= n && !lim.coverLocked(sh, c, n, out)
 	}
 	lim.captureIfDueLocked(sh, c)
@@ -244,14 +244,13 @@ func (lim *limiter) allowStrictLocked(sh *shard, c *cell, now Instant, q *Reques
 		*effects = append(*effects, Effect{Bucket: c.key(), Tokens: n})
 	}
 	left = s.estimate(left, limit.Capacity)
-	out.Decision = ratelimit.Decision{
-		Allowed: true, Policy: rules[0].Label, Tokens: n, Capacity: limit.Capacity, Remaining: left,
-		Reset: ceilMillis(limit.TimeFor(limit.Capacity - left)), Window: limit.TimeToFill(),
-	}
-	// Clients learn from the state of the limit that it is strict.
-	out.Decision.Limits = append(q.Limits[:0], ratelimit.LimitState{
-		Rule: rules[0], Amount: n, Capacity: limit.Capacity, Left: left, Remaining: left, Reset: out.Decision.Reset, WouldAllow: true,
-	})
+	// Clients learn from the state of the limit that it is strict. Literals would be built aside and copied.
+	d := &out.Decision
+	d.Allowed, d.Policy, d.Tokens, d.Capacity, d.Remaining = true, rules[0].Label, n, limit.Capacity, left
+	d.Reset, d.Window = ceilMillis(limit.TimeFor(limit.Capacity-left)), limit.TimeToFill()
+	d.Limits = append(q.Limits[:0], ratelimit.LimitState{})
+	l := &d.Limits[0]
+	l.Rule, l.Amount, l.Capacity, l.Left, l.Remaining, l.Reset, l.WouldAllow = rules[0], n, limit.Capacity, left, left, d.Reset, true
 	return true
 }
 

@@ -36,10 +36,11 @@ func BenchmarkStrict(b *testing.B) {
 	const agents = 10_000
 	eventual, strict := agentNamesFor("eventual-", agents), agentNamesFor("strict-", agents)
 	var out Outcome
+	limits := make([]ratelimit.LimitState, 1) // the API reuses this memory, too
 	one := func(name string) {
 		now.Mono += 1000
 		for {
-			q := Request{Tenant: "default", Agent: name, Tokens: token}
+			q := Request{Tenant: "default", Agent: name, Tokens: token, Limits: limits}
 			if err := r.Consume(now, &q, &out); err != nil {
 				b.Fatal(err)
 			}
