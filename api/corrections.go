@@ -60,7 +60,7 @@ func (c corrections) usage(w http.ResponseWriter, r *http.Request) error {
 			return within("usage", err)
 		}
 		if ch.Usage.Classes != (rating.Classes{}) {
-			return Invalid("usage", "must not have classes of tokens or a service tier; void the event and report it under a new ID")
+			return Invalid("usage", "must not have classes of tokens, other units or a service tier; void the event and report it under a new ID")
 		}
 	}
 	auditAs(w, body.EventID, body.Reason)

@@ -3106,6 +3106,10 @@ components:
         audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
         audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
+        images: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
+        seconds: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
+        characters: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
+        searches: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
     Correction:
       type: object
       required: [kind, at, reason, model]
@@ -3269,6 +3273,10 @@ components:
         audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
         audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
+        images: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
+        seconds: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
+        characters: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
+        searches: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
         session: { type: string, maxLength: 64, description: "For statements." }
         tag: { type: string, maxLength: 64, description: "A label by which statements can group usage, such as a project." }
         occurred_at: { type: string, format: date-time, description: "Now when absent." }
@@ -3296,6 +3304,10 @@ components:
         audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
         audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
+        images: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
+        seconds: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
+        characters: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
+        searches: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
         occurred_at: { type: string, format: date-time, description: "Now when absent." }
         consume:
           type: boolean
@@ -3319,7 +3331,7 @@ components:
       type: object
       required: [meter, quantity, amount]
       properties:
-        meter: { type: string, enum: [input, cached_input, output, reasoning, requests] }
+        meter: { type: string, enum: [input, cached_input, output, reasoning, requests, cache_write_input, audio_input, audio_output, images, seconds, characters, searches] }
         quantity: { type: integer }
         unit_price: { $ref: "#/components/schemas/Money", description: "For a million tokens or for one request; absent with tiers." }
         amount: { $ref: "#/components/schemas/Money" }
@@ -3445,6 +3457,10 @@ components:
         audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
         audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
+        images: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
+        seconds: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
+        characters: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
+        searches: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
         occurred_at: { type: string, format: date-time }
     StatementItem:
       type: object
@@ -3465,6 +3481,10 @@ components:
         audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
         audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
+        images: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
+        seconds: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
+        characters: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
+        searches: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
         amount: { $ref: "#/components/schemas/Money" }
     Next:
       type: string

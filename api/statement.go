@@ -220,7 +220,7 @@ func writeItems(out *csv.Writer, agent, currency, by string, items []wire.Statem
 			amount, in = it.Amount.String(), currency
 		}
 		write(labelOf(it), []string{
-			textCell(cmp.Or(it.Agent, agent)), it.Day, textCell(it.Model), n(it.Requests), n(it.InputTokens), n(it.CachedInputTokens), n(it.OutputTokens), n(it.ReasoningTokens), amount, in,
+			textCell(cmp.Or(it.Agent, agent)), it.Day, textCell(it.Model), n(it.Count()), n(it.InputTokens), n(it.CachedInputTokens), n(it.OutputTokens), n(it.ReasoningTokens), amount, in,
 		})
 	}
 }

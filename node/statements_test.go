@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -15,7 +16,7 @@ func (u restUser) wantStatement(path, want string, approximate bool) {
 	u.t.Helper()
 	var items []string
 	for after := ""; ; {
-		status, s := call[wire.Statement](u.t, http.MethodGet, u.n.HTTPAddr(), "/v1/"+path+"&limit=1&after="+after, nil)
+		status, s := call[wire.Statement](u.t, http.MethodGet, u.n.HTTPAddr(), "/v1/"+path+"&limit=1&after="+url.QueryEscape(after), nil)
 		if status != http.StatusOK || s.Approximate != approximate {
 			u.t.Fatalf("%s: %d %+v", path, status, s)
 		}
@@ -63,4 +64,33 @@ func TestStatementsByZoneAndLabel(t *testing.T) {
 	for _, bad := range []string{"usage?zone=Mars", "usage?zone=Local", "agents/a/usage?group_by=parent"} {
 		u.send(400, "GET "+bad, "")
 	}
+}
+
+// Each part of a settled call has its own price, and the budget follows the correction of any of them.
+func TestUnitsAndPartsHaveTheirOwnPrices(t *testing.T) {
+	u := newRestUser(t)
+	u.send(201, "PUT prices/m*", `{"currency":"USD","input_per_million":"1","per_request":"0.5"}`)
+	u.send(201, "PUT prices/m%23cache-write", `{"currency":"USD","input_per_million":"20"}`)
+	u.send(201, "PUT prices/m%23image", `{"currency":"USD","per_request":"0"}`)
+	u.send(201, "PUT policies/all", `{"match":"*","limits":[{"name":"spend","unit":"money","capacity":100,"window":{"unit":"month"}},
+		{"name":"calls","unit":"requests","capacity":10,"window":{"unit":"month"}}]}`)
+	const usage = `"model":"m-20260101","input_tokens":2000000,"cache_write_tokens":1000000,"images":3,"seconds":60`
+	u.send(200, u.hold("held", `{"tokens":1}`), `{"usage":{"event_id":"held",`+usage+`}}`)
+	for range 2 {
+		u.send(200, "POST usage", `{"event_id":"told","agent":"told","consume":true,`+usage+`}`)
+	}
+	u.wantStatement("usage?group_by=model", "m#cache-write=40 m#image=0 m-20260101=3 m-20260101#second=<nil>", false)
+	if _, s := call[wire.Statement](t, http.MethodGet, u.n.HTTPAddr(), "/v1/usage", nil); s.Items[0].Requests != 1 || s.Items[0].Images != 3 || s.Items[0].Seconds != 60 {
+		t.Errorf("%+v", s.Items)
+	}
+	u.send(200, "POST prices/m%23cache-write/corrections", `{"reason":"r","input_per_million":"2"}`)
+	u.send(200, "POST prices/m%23image/corrections", `{"reason":"r","per_request":"0.04"}`)
+	eventually(t, "the budgets follow", func() bool {
+		t.Log(u.left("held"), u.left("told"))
+		return u.left("held") == "96.38 9" && u.left("told") == "96.38 9"
+	})
+	u.send(200, "POST usage/corrections", `{"event_id":"held","reason":"r","usage":{"input_tokens":1000000}}`)
+	u.wantLeft("held", "98.38 9")
+	u.send(200, "POST usage/corrections", `{"event_id":"told","reason":"r","void":true}`)
+	u.wantLeft("told", "100 10")
 }

@@ -70,6 +70,9 @@ func (b *Book) At(model string, ms int64) (Price, bool) {
 			return p, true
 		}
 	}
+	if i := unitKind(model); i >= 0 {
+		return b.first(model, ms, unitKinds[i].suffix) // the fee for a call is not the price of a unit
+	}
 	return b.first(model, ms, "")
 }
 

@@ -10,13 +10,14 @@ import (
 // such price is published under the name of the model with a suffix, such as "claude-sonnet-4#cache-write". Usage for which no
 // such price exists costs what the model costs.
 
-// Classes are details of a call's usage that may have prices of their own. They are parts of the quantities in Usage.
+// Classes are details of a call's usage that may have prices of their own. Their tokens are parts of the quantities in Usage.
 type Classes struct {
 	CacheWriteTokens  uint64 `json:"cache_write_tokens,omitempty"`  // input tokens written to a cache
 	AudioInputTokens  uint64 `json:"audio_input_tokens,omitempty"`  // input tokens of audio
 	AudioOutputTokens uint64 `json:"audio_output_tokens,omitempty"` // output tokens of audio
 	// ServiceTier is how the provider processed the call, such as "batch" or "priority".
 	ServiceTier string `json:"service_tier,omitempty"`
+	Units
 }
 
 // The suffixes of models with prices for a part of the usage. A service tier is a suffix of its own, and AboveSuffix is followed
@@ -39,7 +40,7 @@ func (c *Classes) validate(u *Usage) error {
 	case len(c.ServiceTier) > maxTierBytes || strings.Trim(c.ServiceTier, "abcdefghijklmnopqrstuvwxyz0123456789-_") != "":
 		return fieldError("service_tier", "must have at most 32 small letters, digits, hyphens and underscores")
 	}
-	return nil
+	return c.Units.validate()
 }
 
 // Part is a part of an event with a price of its own.
@@ -54,7 +55,7 @@ func (b *Book) Split(e *Event) []Part {
 	rest := Part{Event: *e}
 	rest.Classes = Classes{}
 	if !b.classes {
-		return []Part{rest}
+		return b.appendUnits([]Part{rest}, e, nil)
 	}
 	ms := int64(e.OccurredAt)
 	variants := b.callVariants(e)
@@ -81,7 +82,7 @@ func (b *Book) Split(e *Event) []Part {
 		rest.Model = model
 	}
 	parts[0] = rest
-	return parts
+	return b.appendUnits(parts, e, variants)
 }
 
 // callVariants returns the suffixes that apply to a whole call, the most specific first.
@@ -169,12 +170,15 @@ func sameForm(s, form string) bool {
 }
 
 // PartClasses are the classes of parts that are billed as events of their own.
-var PartClasses = []string{CacheWrite, Audio}
+var PartClasses = []string{CacheWrite, Audio, Image, Second, Character, Search}
 
 // HasClasses reports whether some prices are for classes of usage.
 func (b *Book) HasClasses() bool { return b.classes }
 
 // Meter returns the name of a part's meter in a charge.
 func (p *Part) Meter(m Meter) Meter {
+	if i := unitKind(p.Class); i >= 0 {
+		return unitKinds[i].meter
+	}
 	return Meter(strings.ReplaceAll(strings.TrimPrefix(p.Class, classMark), "-", "_")) + "_" + m
 }

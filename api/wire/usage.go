@@ -134,6 +134,14 @@ type StatementItem struct {
 	Amount *Money `json:"amount,omitempty"` // absent if no part has a price
 }
 
+// Count is what tables show in the column of requests: for the item of a model such as "m#image", the number of its units.
+func (it *StatementItem) Count() uint64 {
+	if rating.CountsUnits(it.Model) {
+		return it.Images + it.Seconds + it.Characters + it.Searches
+	}
+	return it.Requests
+}
+
 // UsageConflictList answers GET /v1/usage/conflicts. A page may have few items or none; the last page has no Next.
 type UsageConflictList struct {
 	Conflicts []UsageConflict `json:"conflicts"`

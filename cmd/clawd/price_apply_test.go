@@ -65,7 +65,7 @@ func TestPriceLists(t *testing.T) {
 	for name, text := range map[string]string{
 		"LiteLLM": `{"sample_spec":{"input_cost_per_token":0.0,"mode":"one of"},
 			"gpt-4o":{"input_cost_per_token":2.5e-06,"output_cost_per_token":1e-05,"cache_read_input_token_cost":1.25e-06,"litellm_provider":"openai","mode":"chat"},
-			"painter":{"output_cost_per_image":0.04,"litellm_provider":"x"}}`,
+			"painter":{"output_cost_per_pixel":0.04,"litellm_provider":"x"}}`,
 		"fields of the API":      "model,input_per_million,output_per_million,cached_input_per_million\ngpt-4o,2.50,10,1.25\n",
 		"spreadsheet":            "Price list;;;\nModel;Output ($/1M tokens);Input ($/1M tokens);Cached input ($/1M tokens)\ngpt-4o;$10,00;$2,50;$1,25\n",
 		"per thousand":           "model\tinput per 1K tokens\toutput per 1K tokens\tcached input per 1K tokens\ngpt-4o\t0.0025\t0.01\t0.00125\n",
@@ -104,7 +104,7 @@ func TestPartialPrices(t *testing.T) {
 	f, err := pricesOf(`{"m":{"litellm_provider":"x","input_cost_per_token":2e-06,"output_cost_per_token":1e-05,"cache_read_input_token_cost":1e-06,
 		"cache_creation_input_token_cost":2.5e-06,"input_cost_per_token_batches":1e-06,"output_cost_per_token_priority":2e-05,
 		"input_cost_per_token_above_200k_tokens":4e-06,"input_cost_per_token_above_200k_tokens_priority":8e-06,
-		"input_cost_per_audio_token":3e-05,"output_cost_per_image":1}}`)
+		"input_cost_per_audio_token":3e-05,"output_cost_per_pixel":1}}`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,8 +115,18 @@ func TestPartialPrices(t *testing.T) {
 	if got := amountsText(f); got != strings.Join(want, "; ") {
 		t.Errorf("got  %s\nwant %s", got, strings.Join(want, "; "))
 	}
-	if len(f.notes) != 1 || f.notes[0] != "output_cost_per_image of 1 models is not imported" {
+	if len(f.notes) != 1 || f.notes[0] != "output_cost_per_pixel of 1 models is not imported" {
 		t.Errorf("%q", f.notes)
+	}
+}
+
+func TestPricesOfUnits(t *testing.T) {
+	f, err := pricesOf(`{"ear":{"input_cost_per_second":0.0001,"output_cost_per_second":0.0},"m":{"input_cost_per_token":2e-06,"input_cost_per_request":1,"output_cost_per_image":0.04}}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := amountsText(f); got != "ear USD 0 - 0 - 0; ear#second USD 0 - 0 - 0.0001; m USD 2 - 0 - 1; m#image USD 0 - 0 - 0.04" {
+		t.Error(got)
 	}
 }
 

@@ -117,13 +117,15 @@ var (
 	setCached    = func(p *client.Price, m client.Money) { p.CachedInputPerMillion = &m }
 	setReasoning = func(p *client.Price, m client.Money) { p.ReasoningPerMillion = &m }
 	setRequest   = func(p *client.Price, m client.Money) { p.PerRequest = m }
+	// A unit has one price, whether it is input or output.
+	setUnit = func(p *client.Price, m client.Money) { p.PerRequest = max(p.PerRequest, m) }
 )
 
 // liteLLMKeys are the members of LiteLLM's price list that clawd has an amount for. They can be
 // followed by a context and a service tier, as in input_cost_per_token_above_200k_tokens_priority.
 var liteLLMKeys = []struct {
 	amountKey
-	class string // suffix of the model for a part of the tokens
+	class string // suffix of the model for a part of the usage
 }{
 	{amountKey{"input_cost_per_token", 1_000_000, setInput}, ""},
 	{amountKey{"output_cost_per_token", 1_000_000, setOutput}, ""},
@@ -134,6 +136,12 @@ var liteLLMKeys = []struct {
 	{amountKey{"cache_creation_input_token_cost", 1_000_000, setInput}, rating.CacheWrite},
 	{amountKey{"input_cost_per_audio_token", 1_000_000, setInput}, rating.Audio},
 	{amountKey{"output_cost_per_audio_token", 1_000_000, setOutput}, rating.Audio},
+	{amountKey{"input_cost_per_image", 1, setUnit}, rating.Image},
+	{amountKey{"output_cost_per_image", 1, setUnit}, rating.Image},
+	{amountKey{"input_cost_per_second", 1, setUnit}, rating.Second},
+	{amountKey{"output_cost_per_second", 1, setUnit}, rating.Second},
+	{amountKey{"input_cost_per_character", 1, setUnit}, rating.Character},
+	{amountKey{"output_cost_per_character", 1, setUnit}, rating.Character},
 }
 
 // liteLLMVariant is the context and the service tier behind a key.
@@ -198,6 +206,12 @@ func liteLLMPrices(f *document.File) (*priceFile, error) {
 			if !exact {
 				rounded++
 			}
+			if rating.CountsUnits(class) {
+				if amount == 0 {
+					continue
+				}
+				m.version("") // the call itself is free unless the list has a price for it
+			}
 			m.add(k, call, class, amount)
 		}
 		if m.versions[""] == nil {
@@ -230,7 +244,11 @@ type liteLLMEntry struct {
 
 func (m *liteLLMModel) add(k amountKey, call, class string, amount client.Money) {
 	m.amounts = append(m.amounts, liteLLMEntry{k, call, class, amount})
-	suffix := call + class
+	m.version(call + class)
+}
+
+// version makes sure that there is a price for a suffix.
+func (m *liteLLMModel) version(suffix string) {
 	if m.versions[suffix] == nil {
 		m.versions[suffix] = &client.Price{Model: m.name + suffix, Currency: "USD"}
 	}
@@ -243,13 +261,14 @@ func (m *liteLLMModel) prices() (all []client.Price) {
 	suffixes := slices.Sorted(maps.Keys(m.versions))
 	for _, suffix := range suffixes {
 		p := m.versions[suffix]
+		inherits := !strings.HasSuffix(suffix, rating.CacheWrite) && !rating.CountsUnits(suffix)
 		for _, e := range m.amounts { // from the general to the special
-			if e.call == "" && e.class == "" && !strings.HasSuffix(suffix, rating.CacheWrite) {
+			if e.call == "" && e.class == "" && inherits {
 				e.key.set(p, e.amount)
 			}
 		}
 		for _, e := range m.amounts {
-			if own := e.call + e.class; own != "" && own != suffix && strings.HasPrefix(suffix, own) && e.class == "" && !strings.HasSuffix(suffix, rating.CacheWrite) {
+			if own := e.call + e.class; own != "" && own != suffix && strings.HasPrefix(suffix, own) && e.class == "" && inherits {
 				e.key.set(p, e.amount)
 			}
 		}
@@ -265,10 +284,10 @@ func (m *liteLLMModel) prices() (all []client.Price) {
 
 func liteLLMNotes(without, rounded int, left map[string]int) (notes []string) {
 	if without > 0 {
-		notes = append(notes, fmt.Sprintf("%d models have no price per token or request and are left out", without))
+		notes = append(notes, fmt.Sprintf("%d models have no price per token, request or unit and are left out", without))
 	}
 	if rounded > 0 {
-		notes = append(notes, fmt.Sprintf("%d prices are rounded to nine decimal places per million tokens", rounded))
+		notes = append(notes, fmt.Sprintf("%d prices are rounded to nine decimal places per million tokens or per unit", rounded))
 	}
 	names := slices.Collect(maps.Keys(left))
 	slices.SortFunc(names, func(a, b string) int {

@@ -84,7 +84,7 @@ func (c *cli) showItems(w io.Writer, items []client.StatementItem, by string, ap
 		if named {
 			about = []cell{text(cmp.Or(it.Agent, it.Parent, it.Session, it.Tag, "-"))}
 		}
-		t.add(append(about, num(utoa(it.Requests)), num(utoa(it.InputTokens)),
+		t.add(append(about, num(utoa(it.Count())), num(utoa(it.InputTokens)),
 			num(utoa(it.CachedInputTokens)), num(utoa(it.OutputTokens)), num(utoa(it.ReasoningTokens)), num(amount))...)
 	}
 	if err := c.showTable(t); err != nil {

@@ -15,6 +15,17 @@ type Charge struct {
 	Stated bool
 }
 
+// Cut removes what a part of the event takes from the charge, and returns it as the charge of that part.
+func (c *Charge) Cut(takes *ratelimit.Request) *Charge {
+	part := &Charge{Stated: c.Stated}
+	for i, e := range c.Effects {
+		e.Tokens = min(e.Tokens, takes.Amount(e.Unit, e.Factors))
+		c.Effects[i].Tokens -= e.Tokens
+		part.Effects = append(part.Effects, e)
+	}
+	return part
+}
+
 // ChargeMark follows the node in the names of these registers. So older nodes, which know only claims in this space, do not take
 // them for any, and delete them when they expire.
 const ChargeMark = "!"

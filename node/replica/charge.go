@@ -1,5 +1,7 @@
 package replica
 
+import "github.com/openclaw/clawd/ratelimit"
+
 // charge takes what was consumed already: no limit denies it, and what a bucket lacks becomes debt. It returns what it took of
 // each bucket. With an error nothing was taken. Called with the merge lock held.
 func (lim *limiter) charge(now Instant, q *Request) (taken []Effect, err error) {
@@ -15,5 +17,10 @@ func (lim *limiter) charge(now Instant, q *Request) (taken []Effect, err error) 
 			lim.debitLocked(d.sh, d.c, now, d.amount, view)
 		}
 	}
-	return appendTaken(nil, l.debits, q), nil
+	for i := range l.debits {
+		if d := &l.debits[i]; d.amount == 0 && d.unit() == ratelimit.Money { // a price of 0 may be corrected, too
+			taken = append(taken, Effect{Bucket: d.c.key(), Unit: ratelimit.Money})
+		}
+	}
+	return appendTaken(taken, l.debits, q), nil
 }

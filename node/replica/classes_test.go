@@ -28,7 +28,7 @@ func TestAnEventIsBilledInParts(t *testing.T) {
 	e.CacheWriteTokens = 400_000
 	const cost = usd*6/10 + 2*usd
 	out := a.bill(e)
-	if out.Charge.Total != cost || out.Parts != 1 || len(out.Charge.Items) != 3 || out.Charge.Items[2].Meter != "cache_write_input" {
+	if out.Charge.Total != cost || len(out.parts) != 1 || len(out.Charge.Items) != 3 || out.Charge.Items[2].Meter != "cache_write_input" {
 		t.Errorf("%+v", out)
 	}
 	w.settle()

@@ -60,6 +60,9 @@ func (r *Replica) CorrectUsage(now Instant, tenant string, ch *UsageChange) (c *
 		return c, repeated, wait, err
 	}
 	for _, class := range rating.PartClasses { // what was billed apart counts no more
+		if rating.CountsUnits(class) && !c.Void() {
+			continue // an amendment states only tokens and requests
+		}
 		part := UsageChange{EventID: ch.EventID + class, Reason: ch.Reason, By: ch.By}
 		if _, _, _, err := r.correctPart(now, tenant, &part); err != nil && !errors.Is(err, ErrUnknownEvent) {
 			return c, repeated, wait, err

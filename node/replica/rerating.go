@@ -188,14 +188,20 @@ func (r *Replica) keepCharge(now Instant, s *hold.Settlement, h *hold.Hold, even
 		return nil
 	}
 	v := h.View(now.Mono)
-	c := claim.Charge{Stated: s.MoneyGiven || !out.Priced || out.Parts > 0, Effects: h.WeightedCharges(now.Mono)}
+	c := claim.Charge{Stated: s.MoneyGiven || !out.Priced, Effects: h.WeightedCharges(now.Mono)}
 	for _, bucket := range h.Buckets {
 		c.Effects = append(c.Effects, Effect{Bucket: bucket, Tokens: v.Charged})
 	}
 	for _, bucket := range h.MoneyBuckets {
 		c.Effects = append(c.Effects, Effect{Bucket: bucket, Tokens: int64(v.Money.Charged), Unit: ratelimit.Money})
 	}
-	return r.writeCharge(now, claim.ForEvent(s.Tenant, eventID), &c, now.Wall+r.eventLife(s.Tenant).Milliseconds())
+	expires := now.Wall + r.eventLife(s.Tenant).Milliseconds()
+	for _, part := range out.parts { // each has its own price, which may be corrected alone
+		if err := r.writeCharge(now, part.id, c.Cut(part.takes), expires); err != nil {
+			return err
+		}
+	}
+	return r.writeCharge(now, claim.ForEvent(s.Tenant, eventID), &c, expires)
 }
 
 func (r *Replica) writeCharge(now Instant, id claim.ID, c *claim.Charge, expires int64) error {

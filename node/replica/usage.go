@@ -35,7 +35,13 @@ type UsageOutcome struct {
 	Priced      bool // false: there is no price for the model; the quantities are kept
 	Duplicate   bool // billed before; Charge is that of the first report
 	DedupeUntil int64
-	Parts       int // beside the first one, that were billed as events of their own
+	parts       []billedPart // beside the first one, that were billed as events of their own
+}
+
+// billedPart is a part of an event, and what it takes from limits.
+type billedPart struct {
+	id    claim.ID
+	takes *Request
 }
 
 // RecordUsage bills an event once, however often and at however many nodes it is reported. The answer may leave once wait
@@ -177,12 +183,15 @@ func (r *Replica) addPart(now Instant, tenant string, part *rating.Part, undated
 	if err != nil {
 		return err
 	}
+	if of.Priced && !out.Priced { // a model that has prices of units only
+		out.Priced, out.Price, out.Charge.Currency = true, of.Price, of.Charge.Currency
+	}
 	out.Charge.Total += of.Charge.Total
 	for _, item := range of.Charge.Items {
 		item.Meter = part.Meter(item.Meter)
 		out.Charge.Items = append(out.Charge.Items, item)
 	}
-	out.Parts++
+	out.parts = append(out.parts, billedPart{p.lookup.id, requestOf(&part.Event, tenant, &of.Charge)})
 	return nil
 }
 
@@ -251,11 +260,15 @@ func sameEvent(claimed rating.Event, e *rating.Event) bool {
 
 // requestOf is the request for what a usage event takes from the limits of its agent.
 func requestOf(e *rating.Event, tenant string, c *rating.Charge) *Request {
-	return &Request{
+	q := &Request{
 		Tenant: tenant, Agent: e.Agent, Session: e.Session,
 		Tokens: int64(e.InputTokens+e.OutputTokens) * ratelimit.Token, Calls: int64(e.Requests) * ratelimit.Token,
 		Money: min(int64(c.Total), hold.MaxAmount), Classes: hold.ClassesOf(&e.Usage),
 	}
+	if rating.CountsUnits(e.Model) {
+		q.Calls = 0
+	}
+	return q
 }
 
 // outcomeOf returns the answer to an event under the price that its claim names. before is the usage that counts for tiers.

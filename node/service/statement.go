@@ -167,7 +167,7 @@ func statementGroup(by, agent, parent string, r *rating.Rated) wire.StatementIte
 }
 
 func addToItem(s *wire.Statement, item *wire.StatementItem, r *rating.Rated) {
-	item.Usage = item.Plus(r.Usage)
+	r.AddTo(&item.Usage)
 	if !r.Priced {
 		s.Unpriced = true
 		return

@@ -100,7 +100,7 @@ function Statement({ agent, from, to, group, zone }) {
         label && { name: label, cell: (i) => html`<span class="name">${i[group] || '–'}</span>` },
         !label && group !== 'model' && { name: 'Day', cell: (i) => i.day },
         !label && group !== 'day' && { name: 'Model', cell: (i) => html`<span class="name">${i.model}</span>` },
-        { name: 'Requests', num: true, hide: true, cell: (i) => count(i.requests || 0) },
+        { name: 'Requests', num: true, hide: true, cell: (i) => count(i.requests || i.images || i.seconds || i.characters || i.searches || 0) },
         { name: 'Input', num: true, cell: (i) => count(i.input_tokens) },
         { name: 'Cached', num: true, hide: true, cell: (i) => count(i.cached_input_tokens || 0) },
         { name: 'Output', num: true, cell: (i) => count(i.output_tokens) },

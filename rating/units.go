@@ -1,0 +1,84 @@
+package rating
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Units are what a call used beside tokens. Each kind is billed as a part of the event: as requests of the model with a suffix,
+// such as "dall-e-3#image", whose PerRequest is the price of one unit.
+type Units struct {
+	Images     uint64 `json:"images,omitempty"`
+	Seconds    uint64 `json:"seconds,omitempty"` // of audio or video
+	Characters uint64 `json:"characters,omitempty"`
+	Searches   uint64 `json:"searches,omitempty"`
+}
+
+// The suffixes of models with prices of units.
+const (
+	Image     = "#image"
+	Second    = "#second"
+	Character = "#character"
+	Search    = "#search"
+)
+
+// unitKinds are in the order of Units.fields. The meter is the JSON name of the field.
+var unitKinds = [...]struct {
+	suffix string
+	meter  Meter
+}{{Image, "images"}, {Second, "seconds"}, {Character, "characters"}, {Search, "searches"}}
+
+func (u *Units) fields() [len(unitKinds)]*uint64 {
+	return [...]*uint64{&u.Images, &u.Seconds, &u.Characters, &u.Searches}
+}
+
+// unitKind returns the index of the kind whose suffix a model has, or -1.
+func unitKind(model string) int {
+	for i := range unitKinds {
+		if strings.HasSuffix(model, unitKinds[i].suffix) {
+			return i
+		}
+	}
+	return -1
+}
+
+// CountsUnits reports whether the requests of a model are units, and not calls.
+func CountsUnits(model string) bool { return unitKind(model) >= 0 }
+
+func (u *Units) validate() error {
+	for i, n := range u.fields() {
+		if *n > MaxQuantity {
+			return fieldError(string(unitKinds[i].meter), fmt.Sprintf("must be at most %d", int64(MaxQuantity)))
+		}
+	}
+	return nil
+}
+
+// appendUnits appends a part for each kind of units in an event. Units without a price get one, too: unlike tokens, they count
+// nowhere else, and a statement prices them as soon as it can.
+func (b *Book) appendUnits(parts []Part, e *Event, variants []string) []Part {
+	for i, n := range e.fields() {
+		if *n == 0 {
+			continue
+		}
+		part := Part{Event: *e, Class: unitKinds[i].suffix}
+		model, priced := b.variant(e.Model, variants, part.Class, int64(e.OccurredAt))
+		if !priced {
+			model = strings.ToValidUTF8(e.Model[:min(len(e.Model), maxModelLen-len(part.Class))], "") + part.Class
+		}
+		part.EventID, part.Model, part.Usage = e.EventID+part.Class, model, Usage{Requests: *n}
+		parts = append(parts, part)
+	}
+	return parts
+}
+
+// AddTo adds the usage of a line to a sum, in which units do not count as requests.
+func (l *Line) AddTo(sum *Usage) {
+	units, used := sum.Units, l.Usage
+	if i := unitKind(l.Model); i >= 0 {
+		*units.fields()[i] += used.Requests
+		used.Requests = 0
+	}
+	*sum = sum.Plus(used)
+	sum.Units = units
+}
