@@ -58,7 +58,7 @@ func (g gateway) start(t *testing.T, app, check, key string) (url string) {
 	}
 	dir := t.TempDir()
 	pairs := []string{"ock_KEY", key, "$DIR", dir}
-	for port, used := range map[string]string{"8000": addr, "9000": app, "8090": check, "8081": check} {
+	for port, used := range map[string]string{"8000": addr, "9000": app, "8090": check, "8083": check} {
 		const ofEnvoy = ", port_value: "
 		pairs = append(pairs, "127.0.0.1:"+port, used, "127.0.0.1"+ofEnvoy+port, strings.Replace(used, ":", ofEnvoy, 1))
 	}
