@@ -36,7 +36,7 @@ func behind(t *testing.T, mode standalone.Mode, pass func(w http.ResponseWriter,
 }
 
 // withOutage returns a world in which agent a has made one call, and then the node became unreachable.
-func withOutage(t *testing.T, mode standalone.Mode) (w *world, end func()) {
+func withOutage(t *testing.T, mode standalone.Mode, changes ...func(*client.Policy)) (w *world, end func()) {
 	t.Parallel()
 	var down atomic.Bool
 	w = behind(t, mode, func(http.ResponseWriter, []byte) bool {
@@ -48,6 +48,9 @@ func withOutage(t *testing.T, mode standalone.Mode) (w *world, end func()) {
 	var p client.Policy // decisions are about its limit of requests, which has the least left
 	w.check(json.Unmarshal([]byte(`{"name":"a","capacity":10000,"refill_rate":1,"interval_seconds":86400,
 		"limits":[{"name":"calls","unit":"requests","capacity":5,"refill_rate":1,"interval_seconds":86400}]}`), &p))
+	for _, change := range changes {
+		change(&p)
+	}
 	must(w.cl.Policies.Put(t.Context(), p))
 	w.call(http.StatusOK, "a", chat)
 	w.counted(`clawd_sidecar_tokens_total{upstream="openai"} 120`, "clawd_sidecar_settlements_waiting 0")
@@ -68,6 +71,11 @@ func TestWithoutClawdTheSidecarGrantsHalf(t *testing.T) {
 
 func TestWithoutClawdTheSidecarCanDeny(t *testing.T) {
 	w, _ := withOutage(t, standalone.Deny)
+	w.call(http.StatusTooManyRequests, "a", chat)
+}
+
+func TestWithoutClawdAStrictLimitGrantsNothing(t *testing.T) {
+	w, _ := withOutage(t, standalone.Allow, func(p *client.Policy) { p.Mode = "strict" })
 	w.call(http.StatusTooManyRequests, "a", chat)
 }
 

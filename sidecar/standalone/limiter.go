@@ -65,10 +65,10 @@ func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 	l.offline.Inc()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch l.mode {
-	case Deny:
+	switch {
+	case l.mode == Deny || l.local.isStrict(h.Agent):
 		return &sidecar.Denial{Message: "clawd cannot be reached", Wait: time.Second}, nil
-	case Local:
+	case l.mode == Local:
 		if ok, wait := l.local.take(h.Agent, h.Tokens, time.Now()); !ok {
 			return &sidecar.Denial{Message: "clawd cannot be reached, and " + h.Agent + " has no budget left for the time without it", Wait: wait}, nil
 		}

@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -20,8 +21,9 @@ type localBuckets struct {
 
 type localBucket struct {
 	ratelimit.Bucket
-	limit ratelimit.Limit
-	rate  float64 // tokens per second; 0 = not known yet
+	limit  ratelimit.Limit
+	rate   float64 // tokens per second; 0 = not known yet
+	strict bool    // the agent has a strict limit, which only nodes may grant
 }
 
 func newLocalBuckets(now time.Time) *localBuckets {
@@ -33,7 +35,8 @@ func (l *localBuckets) since(now time.Time) int64 { return now.Sub(l.epoch).Nano
 // observe remembers what a node reported. The refill follows from the time until the bucket is full.
 func (l *localBuckets) observe(agent string, decision *wire.Decision, now time.Time) {
 	d, ok := inTokens(*decision)
-	if !ok {
+	strict := slices.ContainsFunc(d.Limits, func(s wire.LimitState) bool { return s.Mode == ratelimit.ModeStrict })
+	if !ok && !strict {
 		delete(l.agents, agent)
 		return
 	}
@@ -47,6 +50,9 @@ func (l *localBuckets) observe(agent string, decision *wire.Decision, now time.T
 		}
 		b = &localBucket{}
 		l.agents[agent] = b
+	}
+	if b.strict = strict; strict {
+		return
 	}
 	if d.ResetMS > 0 && d.Limit > d.Remaining {
 		b.rate = float64(d.Limit-d.Remaining) / float64(d.ResetMS) * 1000 / 2
@@ -74,6 +80,12 @@ func inTokens(d wire.Decision) (_ wire.Decision, found bool) {
 	return d, d.Reason == "" && (found || len(d.Limits) == 0)
 }
 
+// isStrict reports whether a node has reported a strict limit for the agent.
+func (l *localBuckets) isStrict(agent string) bool {
+	b := l.agents[agent]
+	return b != nil && b.strict
+}
+
 // take takes tokens, or returns how long they are missing; 0 = for good. An unknown agent has none.
 func (l *localBuckets) take(agent string, tokens int64, now time.Time) (bool, time.Duration) {
 	b := l.agents[agent]
@@ -94,7 +106,7 @@ func (l *localBuckets) take(agent string, tokens int64, now time.Time) (bool, ti
 func (l *localBuckets) give(agent string, tokens int64, now time.Time) {
 	b := l.agents[agent]
 	switch {
-	case b == nil:
+	case b == nil || b.strict:
 	case tokens < 0:
 		b.Charge(l.since(now), &b.limit, nil, -tokens*ratelimit.Token)
 	default:
