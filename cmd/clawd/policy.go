@@ -184,9 +184,10 @@ func policiesOf(f *document.File) ([]client.Policy, error) {
 	if len(items) == 0 {
 		return nil, &document.Error{File: f.Name, Reason: "contains no policy"}
 	}
-	policies := make([]client.Policy, len(items))
-	lines := make(map[string]int32, len(items))
+	var policies []client.Policy // not allocated ahead: the file may be a long list of something else
+	lines := make(map[string]int32)
 	for i, item := range items {
+		policies = append(policies, client.Policy{})
 		err := f.Decode(item, &policies[i])
 		if err == nil {
 			err = readCapacities(item, &policies[i])
