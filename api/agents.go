@@ -27,6 +27,13 @@ type Agents interface {
 	ResetAgent(ctx context.Context, tenant, agent string) error
 	// DeleteAgent removes the agent and its totals. An unknown agent is no error.
 	DeleteAgent(ctx context.Context, tenant, agent string) error
+
+	// StopAgent stops the agent that s names, or all agents that its pattern matches. A repeated call replaces the reason.
+	StopAgent(ctx context.Context, tenant string, s wire.Stop) (wire.Stop, error)
+	// ResumeAgent ends the stop of exactly this name or pattern. Errors: ErrNotFound.
+	ResumeAgent(ctx context.Context, tenant, agent string) error
+	// ListStops returns the stops by name.
+	ListStops(ctx context.Context, p Page) (list []wire.Stop, more bool, err error)
 }
 
 // agents serves /v1/agents.

@@ -12,9 +12,6 @@ type PublicBackend interface {
 	Holds
 	Billing
 	Agents
-	Stops
-	Corrections
-	Closings
 	Policies
 	Pools
 	Store

@@ -38,6 +38,18 @@ type Billing interface {
 	// DeletePrice deletes the versions that are not in force yet. Errors: ErrNotFound, ErrConflict (all versions are in
 	// force), ErrUnavailable.
 	DeletePrice(ctx context.Context, tenant, model string) error
+
+	// CorrectUsage corrects a usage event once. A zero usage voids it. Errors: ErrNotFound (no such event is remembered),
+	// ErrConflict (it was corrected in another way), ErrUnavailable.
+	CorrectUsage(ctx context.Context, tenant string, c UsageCorrection) (wire.Correction, error)
+	// CorrectPrice replaces the amounts of a version from the beginning. Errors: ErrNotFound, ErrConflict (nothing changes),
+	// ErrUnprocessable (another currency), ErrUnavailable.
+	CorrectPrice(ctx context.Context, tenant string, p wire.Price, reason, by string) (wire.Price, error)
+
+	// UsageClosing returns the closing period of a tenant.
+	UsageClosing(ctx context.Context, tenant string) (wire.UsageClosing, error)
+	// SetUsageClosing changes it on all nodes. Errors: ErrInvalid, ErrUnavailable.
+	SetUsageClosing(ctx context.Context, tenant string, c wire.UsageClosing) error
 }
 
 // UsageOutcome is the result of one usage event. Err is of the kinds ErrUnprocessable (too old, or in the future),

@@ -1,23 +1,14 @@
 package api
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// Closings sets how late usage may be reported.
-type Closings interface {
-	// UsageClosing returns the closing period of a tenant.
-	UsageClosing(ctx context.Context, tenant string) (wire.UsageClosing, error)
-	// SetUsageClosing changes it on all nodes. Errors: ErrInvalid, ErrUnavailable.
-	SetUsageClosing(ctx context.Context, tenant string, c wire.UsageClosing) error
-}
-
 // closings serves the closing period.
-type closings struct{ Closings }
+type closings struct{ Billing }
 
 func (c closings) routes() []route {
 	return []route{

@@ -1,23 +1,12 @@
 package api
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/rating"
 )
-
-// Corrections changes what was billed. Budgets and statements follow on all nodes.
-type Corrections interface {
-	// CorrectUsage corrects a usage event once. A zero usage voids it. Errors: ErrNotFound (no such event is remembered),
-	// ErrConflict (it was corrected in another way), ErrUnavailable.
-	CorrectUsage(ctx context.Context, tenant string, c UsageCorrection) (wire.Correction, error)
-	// CorrectPrice replaces the amounts of a version from the beginning. Errors: ErrNotFound, ErrConflict (nothing changes),
-	// ErrUnprocessable (another currency), ErrUnavailable.
-	CorrectPrice(ctx context.Context, tenant string, p wire.Price, reason, by string) (wire.Price, error)
-}
 
 // UsageCorrection is the correction of a usage event.
 type UsageCorrection struct {
@@ -27,7 +16,7 @@ type UsageCorrection struct {
 }
 
 // corrections serves the corrections of usage events and prices.
-type corrections struct{ Corrections }
+type corrections struct{ Billing }
 
 func (c corrections) routes() []route {
 	return []route{

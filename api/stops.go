@@ -2,25 +2,14 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// Stops keeps agents from beginning calls until an operator resumes them.
-type Stops interface {
-	// StopAgent stops the agent that s names, or all agents that its pattern matches. A repeated call replaces the reason.
-	StopAgent(ctx context.Context, tenant string, s wire.Stop) (wire.Stop, error)
-	// ResumeAgent ends the stop of exactly this name or pattern. Errors: ErrNotFound.
-	ResumeAgent(ctx context.Context, tenant, agent string) error
-	// ListStops returns the stops by name.
-	ListStops(ctx context.Context, p Page) (list []wire.Stop, more bool, err error)
-}
-
 // stops serves the emergency stop.
-type stops struct{ Stops }
+type stops struct{ Agents }
 
 func (s stops) routes() []route {
 	return []route{

@@ -7,7 +7,7 @@ import (
 	"github.com/openclaw/clawd/node/replica"
 )
 
-// UsageClosing implements api.Closings.
+// UsageClosing implements api.Billing.
 func (s *Service) UsageClosing(_ context.Context, tenant string) (wire.UsageClosing, error) {
 	if err := s.loaded(); err != nil {
 		return wire.UsageClosing{}, err
@@ -15,7 +15,7 @@ func (s *Service) UsageClosing(_ context.Context, tenant string) (wire.UsageClos
 	return wire.UsageClosing(s.replica.Closing(tenant)), nil
 }
 
-// SetUsageClosing implements api.Closings.
+// SetUsageClosing implements api.Billing.
 func (s *Service) SetUsageClosing(ctx context.Context, tenant string, c wire.UsageClosing) error {
 	if err := s.loaded(); err != nil {
 		return err

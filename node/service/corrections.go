@@ -12,7 +12,7 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// CorrectUsage implements api.Corrections.
+// CorrectUsage implements api.Billing.
 func (s *Service) CorrectUsage(ctx context.Context, tenant string, ch api.UsageCorrection) (wire.Correction, error) {
 	if err := s.loaded(); err != nil {
 		return wire.Correction{}, err
@@ -26,7 +26,7 @@ func (s *Service) CorrectUsage(ctx context.Context, tenant string, ch api.UsageC
 	return out, nil
 }
 
-// CorrectPrice implements api.Corrections.
+// CorrectPrice implements api.Billing.
 func (s *Service) CorrectPrice(ctx context.Context, tenant string, p wire.Price, reason, by string) (wire.Price, error) {
 	if err := s.loaded(); err != nil {
 		return wire.Price{}, err

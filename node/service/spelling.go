@@ -141,13 +141,13 @@ func (p Public) DeleteAgent(ctx context.Context, tenant, agent string) error {
 	return p.Service.DeleteAgent(ctx, tenant, p.Spelling(tenant, agent))
 }
 
-// StopAgent implements api.Stops. A stop has no spelling of its own: it matches agents in both.
+// StopAgent implements api.Agents. A stop has no spelling of its own: it matches agents in both.
 func (p Public) StopAgent(ctx context.Context, tenant string, s wire.Stop) (wire.Stop, error) {
 	s.Agent = norm.NFC.String(s.Agent)
 	return p.Service.StopAgent(ctx, tenant, s)
 }
 
-// ResumeAgent implements api.Stops.
+// ResumeAgent implements api.Agents.
 func (p Public) ResumeAgent(ctx context.Context, tenant, agent string) error {
 	return p.Service.ResumeAgent(ctx, tenant, norm.NFC.String(agent))
 }

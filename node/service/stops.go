@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/node/replica"
 )
 
-// StopAgent implements api.Stops.
+// StopAgent implements api.Agents.
 func (s *Service) StopAgent(ctx context.Context, tenant string, stop wire.Stop) (wire.Stop, error) {
 	if err := s.loaded(); err != nil {
 		return wire.Stop{}, err
@@ -19,7 +19,7 @@ func (s *Service) StopAgent(ctx context.Context, tenant string, stop wire.Stop) 
 	return stopOf(&stored), s.Durably(ctx, wait, err)
 }
 
-// ResumeAgent implements api.Stops.
+// ResumeAgent implements api.Agents.
 func (s *Service) ResumeAgent(ctx context.Context, tenant, agent string) error {
 	if err := s.loaded(); err != nil {
 		return err
@@ -28,7 +28,7 @@ func (s *Service) ResumeAgent(ctx context.Context, tenant, agent string) error {
 	return s.Durably(ctx, wait, err)
 }
 
-// ListStops implements api.Stops.
+// ListStops implements api.Agents.
 func (s *Service) ListStops(_ context.Context, page api.Page) ([]wire.Stop, bool, error) {
 	if err := s.loaded(); err != nil {
 		return nil, false, err
