@@ -337,8 +337,8 @@ async function policies(page) {
     await go(page, 'policies/new', 'New policy');
     await page.getByLabel('Name', { exact: true }).fill('night-jobs');
     await page.getByLabel('Pattern').fill('night:*');
-    await page.getByLabel('Capacity, tokens').fill('0');
-    await see(page, 'Must be at least 1.');
+    await page.getByLabel('Capacity, tokens').fill('-1');
+    await see(page, 'Must be at least 0.');
     check(await page.getByRole('button', { name: 'Review and save' }).isDisabled(), 'what is faulty can be saved');
     await page.getByLabel('Capacity, tokens').fill('250');
     await page.getByRole('button', { name: 'Review and save' }).click();
@@ -419,6 +419,9 @@ async function money(page) {
     check(/^usage-agent_checkout-.*\.csv$/.test(file.suggestedFilename()), file.suggestedFilename());
     const text = (await import('node:fs')).readFileSync(await file.path(), 'utf8');
     check(text.startsWith('agent,currency,day,model') && text.includes('agent:checkout,USD,'), text.slice(0, 200));
+    await page.getByLabel('Time zone').selectOption('Asia/Tokyo');
+    await page.getByRole('button', { name: 'Tag', exact: true }).click();
+    await page.getByRole('columnheader', { name: 'Tag' }).waitFor();
   });
 }
 
