@@ -413,14 +413,14 @@ async function money(page) {
     await see(page, 'No agent selected');
     await page.getByLabel('Agent', { exact: true }).fill('agent:checkout');
     await see(page, 'gpt-4o-mini');
-    await page.getByRole('button', { name: 'Model', exact: true }).click();
+    await page.getByLabel('Group by').selectOption('model');
     await see(page, 'small-1');
     const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download CSV' }).click()]);
     check(/^usage-agent_checkout-.*\.csv$/.test(file.suggestedFilename()), file.suggestedFilename());
     const text = (await import('node:fs')).readFileSync(await file.path(), 'utf8');
     check(text.startsWith('agent,currency,day,model') && text.includes('agent:checkout,USD,'), text.slice(0, 200));
     await page.getByLabel('Time zone').selectOption('Asia/Tokyo');
-    await page.getByRole('button', { name: 'Tag', exact: true }).click();
+    await page.getByLabel('Group by').selectOption('tag');
     await page.getByRole('columnheader', { name: 'Tag' }).waitFor();
   });
 }

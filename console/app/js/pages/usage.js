@@ -2,7 +2,7 @@
 import { html, useEffect, useState } from '../dom.js';
 import { useLoad } from '../load.js';
 import { get, path, query } from '../api.js';
-import { Badge, Card, Empty, Field, Icon, Loaded, Notice, Page, Segments, Table, Tile, Tiles } from '../parts.js';
+import { Badge, Card, Empty, Field, Icon, Loaded, Notice, Page, Table, Tile, Tiles } from '../parts.js';
 import { csv, download } from '../csv.js';
 import { Corrections, CorrectPrice, VoidEvent } from '../corrections.js';
 import { can } from '../session.js';
@@ -10,6 +10,8 @@ import { count, date, money } from '../format.js';
 
 const day = (d) => d.toISOString().slice(0, 10);
 const firstOfMonth = () => { const d = new Date(); return day(new Date(Date.UTC(d.getUTCFullYear(), d.getUTCMonth(), 1))); };
+const todayIn = (zone) => new Date().toLocaleDateString('sv', { timeZone: zone || 'UTC' }); // Swedish dates are those of ISO 8601
+const groups = [['', 'Day and model'], ['day', 'Day'], ['model', 'Model'], ['session', 'Session'], ['tag', 'Tag']];
 
 export default function Usage({ rest }) {
   const [agent, setAgent] = useState(rest.join('/'));
@@ -17,13 +19,15 @@ export default function Usage({ rest }) {
   const [to, setTo] = useState(day(new Date()));
   const [group, setGroup] = useState('');
   const [zone, setZone] = useState('');
+  const chooseZone = (next) => { if (to === todayIn(zone)) setTo(todayIn(next)); setZone(next); };
   return html`<${Page} title="Usage and money" hint="Usage of models by agent, and its cost.">
     <${Card} title="Statement"><div class="fields">
       <${Who} agent=${agent} choose=${setAgent} />
       <${Field} label="From">${(a) => html`<input ...${a} type="date" value=${from} max=${to} onChange=${(e) => setFrom(e.target.value)} />`}<//>
       <${Field} label="To">${(a) => html`<input ...${a} type="date" value=${to} min=${from} onChange=${(e) => setTo(e.target.value)} />`}<//>
-      <div class="field"><span class="label">Group by</span><${Segments} label="Group by" value=${group} choose=${setGroup} options=${[['', 'Day, model'], ['day', 'Day'], ['model', 'Model'], ['session', 'Session'], ['tag', 'Tag']]} /></div>
-      <${Field} label="Time zone">${(a) => html`<select ...${a} value=${zone} onChange=${(e) => setZone(e.target.value)}>
+      <${Field} label="Group by">${(a) => html`<select ...${a} value=${group} onChange=${(e) => setGroup(e.target.value)}>
+        ${groups.map(([value, name]) => html`<option value=${value}>${name}</option>`)}</select>`}<//>
+      <${Field} label="Time zone">${(a) => html`<select ...${a} value=${zone} onChange=${(e) => chooseZone(e.target.value)}>
         <option value="">UTC</option>${Intl.supportedValuesOf('timeZone').map((z) => html`<option value=${z}>${z}</option>`)}</select>`}<//>
     </div><//>
     ${agent ? html`<${Statement} agent=${agent} from=${from} to=${to} group=${group} zone=${zone} />`
