@@ -111,6 +111,8 @@ func (s *Service) why(x *wire.Explanation, asked int64) []string {
 	switch {
 	case a.Broken != "":
 		say("The chain of policies is broken: %s.", a.Broken)
+	case binds != nil && binds.Limit == 0:
+		say("Limit %s is 0: it denies every call until it is raised.", a.Binding)
 	case binds != nil:
 		say("Limit %s denies %s now: %s of %s%s left; it would pass %s.", a.Binding, askedText(asked), binds.Remaining, binds.Limit, unitText(binds.Unit), inText(binds.RetryAfterMS))
 	case len(a.Limits) > 0 && asked > 0 && a.WouldAllow != nil && *a.WouldAllow:

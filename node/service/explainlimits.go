@@ -28,6 +28,8 @@ func leftText(s *wire.LimitState) string {
 	case s.Shadow:
 		text += "; a shadow: it never denies"
 	case s.WouldAllow:
+	case s.Limit == 0:
+		text += "; it denies until it is raised"
 	case s.RetryAfterMS >= millisUp(ratelimit.Never):
 		text += "; it never lets so much pass"
 	default:
