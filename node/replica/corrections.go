@@ -46,6 +46,9 @@ type UsageChange struct {
 type correctionState struct {
 	own  map[claim.ID]int64 // until when, unix ms
 	next []claim.ID         // that settleCorrections has yet to look at
+
+	merging bool       // a page is being merged
+	due     []claim.ID // that the page concerns
 }
 
 // CorrectUsage corrects a usage event once, whichever nodes have counted it. The rows of this node get the difference. repeated
@@ -215,8 +218,22 @@ func (r *Replica) resolveOwnCorrection(now Instant, id claim.ID) {
 	if _, own := r.corrections.own[id]; !own || !r.opened {
 		return
 	}
+	if s := &r.corrections; s.merging {
+		s.due = append(s.due, id)
+		return
+	}
 	if err := r.resolveCorrection(now, id); err != nil {
 		r.store.Fail(err) // otherwise the rows would stay wrong
+	}
+}
+
+// resolveDueCorrections ends the merge of a page. A page can contain both the claim of an event and its correction. To resolve
+// after each of them would consume and refund the same amount once more. Called with the merge lock held.
+func (r *Replica) resolveDueCorrections(now Instant) {
+	due := r.corrections.due
+	r.corrections.merging, r.corrections.due = false, nil
+	for _, id := range due {
+		r.resolveOwnCorrection(now, id)
 	}
 }
 

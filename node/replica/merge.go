@@ -54,6 +54,8 @@ func (r *Replica) mergePage(now Instant, p *antientropy.Page, pushed bool) error
 	if err := r.admitPage(now, p, pushed); err != nil {
 		return err
 	}
+	r.corrections.merging = true
+	defer r.resolveDueCorrections(now)
 	r.learnRun(now, p.Run)
 	if p.Collected || r.runs.isCollected(p.Run.Origin) {
 		return r.mergeCollected(now, p)

@@ -30,8 +30,8 @@ type claim struct {
 	rows   []claimRow
 	what   string // was claimed: an event's contents, or the answer to a call
 	digest nodeclaim.Digest
-	about  string   // the event that is billed or corrected
-	base   crdt.HLC // when the claim was made that a correction is about
+	about  string           // the event that is billed or corrected
+	base   nodeclaim.Header // node and time of the claim that a correction is about
 }
 
 type claimRow struct {
