@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/task"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -49,6 +50,6 @@ func BenchmarkCorrectedPrice(b *testing.B) {
 		b.Fatal(err)
 	}
 	for n.replica.Durable() < wait || n.replica.Rerating() {
-		time.Sleep(10 * time.Millisecond)
+		task.Sleep(b.Context(), 10*time.Millisecond)
 	}
 }

@@ -119,13 +119,13 @@ func TestPromptsTakeBoundedMemoryUntilTheyAreSent(t *testing.T) {
 	w := newWorld(t, setup{inNode: true, maxHeld: 2 * share})
 	image := func(size int) string { return `"input":"data:` + strings.Repeat("A", size) + `",` }
 	for range 2 { // together, they exceed the share
-		w.openStream("a", image(share*5/8), nil)
+		w.openStream(image(share*5/8), nil)
 	}
 	head := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n", completions, 2*share)
 	if status := w.raw(head + image(share/2)); status != http.StatusServiceUnavailable {
 		t.Errorf("a prompt beyond the share: got %d", status)
 	}
-	w.openStream("a", image(share*5/8), nil)
+	w.openStream(image(share*5/8), nil)
 }
 
 func TestANodeValidatesItsSidecar(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 func TestShutdownLetsStreamsEnd(t *testing.T) {
 	inBoth(t, setup{}, func(t *testing.T, w *world) {
 		finish := make(chan struct{})
-		stream := w.openStream("a", "", finish)
+		stream := w.openStream("", finish)
 		stopped := make(chan error, 1)
 		go func() { stopped <- w.stopSidecar(time.Minute) }()
 		if !eventually(func() bool { _, err := w.http.Head(w.url); return err != nil }) {
@@ -36,7 +36,7 @@ func (urgent) Deadline() (time.Time, bool) { return time.Now().Add(200 * time.Mi
 
 func TestShutdownCutsOffStreamsInTimeToStoreTheirUsage(t *testing.T) {
 	inBoth(t, setup{}, func(t *testing.T, w *world) {
-		stream := w.openStream("a", "", nil)
+		stream := w.openStream("", nil)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		w.check(w.stop(urgent{ctx}))

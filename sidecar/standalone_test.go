@@ -95,7 +95,7 @@ func TestAQuotaOrARevokedKeyIsNoOutage(t *testing.T) {
 		key = w.tenantKey("consumer", client.Quota{Holds: 1})
 		o.Client, o.OnUnavailable = w.client(w.cl.BaseURL(), key.Key), standalone.Allow
 	}})
-	w.openStream("a", "", nil)
+	w.openStream("", nil)
 	w.answerWith(classified)
 	w.call(http.StatusTooManyRequests, "a", chat)
 	w.check(w.cl.Keys.Revoke(t.Context(), key.ID))

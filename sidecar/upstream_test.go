@@ -30,7 +30,7 @@ func TestFailuresCostNothing(t *testing.T) {
 
 func TestAnAbandonedStreamCostsWhatWasGenerated(t *testing.T) {
 	inBoth(t, setup{}, func(_ *testing.T, w *world) {
-		stream := w.openStream("a", "", nil)
+		stream := w.openStream("", nil)
 		w.counted(`clawd_sidecar_open_calls{upstream="openai"} 1`)
 		w.check(stream.Close())
 		w.charged("a", chatPrompt+2)
@@ -40,7 +40,7 @@ func TestAnAbandonedStreamCostsWhatWasGenerated(t *testing.T) {
 
 func TestABrokenStreamBreaksForTheProgram(t *testing.T) {
 	inBoth(t, setup{}, func(t *testing.T, w *world) {
-		stream := w.openStream("a", "", nil)
+		stream := w.openStream("", nil)
 		w.CloseClientConnections()
 		if _, err := io.ReadAll(stream); err == nil {
 			t.Error("the stream looks complete")

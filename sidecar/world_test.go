@@ -262,7 +262,7 @@ func (w *world) call(status int, agent, body string, fields ...string) string {
 
 // openStream returns a stream whose first event has arrived. The model ends it with a second one when
 // finish is closed.
-func (w *world) openStream(agent, members string, finish <-chan struct{}) io.ReadCloser {
+func (w *world) openStream(members string, finish <-chan struct{}) io.ReadCloser {
 	w.t.Helper()
 	w.answerWith(func(w http.ResponseWriter, r *http.Request) {
 		sendEvent(w)
@@ -272,7 +272,7 @@ func (w *world) openStream(agent, members string, finish <-chan struct{}) io.Rea
 		case <-r.Context().Done():
 		}
 	})
-	resp, err := w.http.Do(w.request(http.MethodPost, completions, agent, chatWith(members+`"stream":true`)))
+	resp, err := w.http.Do(w.request(http.MethodPost, completions, "a", chatWith(members+`"stream":true`)))
 	w.check(err)
 	w.t.Cleanup(func() { resp.Body.Close() })
 	if line, err := bufio.NewReader(resp.Body).ReadString('\n'); line+"\n" != event {

@@ -55,7 +55,7 @@ func TestPricesInEveryForm(t *testing.T) {
 
 // The derived ID is the same, too, so an import of the file in another form counts nothing twice.
 func TestUsageInEveryForm(t *testing.T) {
-	clean, _, err := eventsOf("time,agent,model,input_tokens\n2026-11-20T10:00:00Z,zo\u00eb,007,1200\n", inputFlags{}, client.UsageEvent{})
+	clean, _, err := eventsOf("time,agent,model,input_tokens\n2026-11-20T10:00:00Z,zo\u00eb,007,1200\n")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestUsageInEveryForm(t *testing.T) {
 		at := rapid.SampledFrom([]string{"2026-11-20 10:00:00", "2026-11-20T12:00:00+02:00", "1795168800", "1795168800000000"}).Draw(t, "time")
 		agent := rapid.SampledFrom([]string{"zo\u00eb", "zoe\u0308"}).Draw(t, "agent")
 		text := savedTable(t, []string{"time", "agent", "model", "input_tokens"}, []string{at, agent, "007", variant.Number(t, 1200)})
-		if got, _, err := eventsOf(text, inputFlags{}, client.UsageEvent{}); err != nil || len(got) != 1 || got[0].UsageEvent != clean[0].UsageEvent {
+		if got, _, err := eventsOf(text); err != nil || len(got) != 1 || got[0].UsageEvent != clean[0].UsageEvent {
 			t.Fatalf("%q: %+v, %v", text, got, err)
 		}
 	})
@@ -78,7 +78,7 @@ func TestUsageColumnsThatBeginLate(t *testing.T) {
 		"usage.input_tokens_details.cached_tokens": calls + fmt.Sprintf(call, `"input_tokens":10,"input_tokens_details":{"cached_tokens":4},"output_tokens":5`),
 		"usage.cache_read_input_tokens":            calls + fmt.Sprintf(call, `"input_tokens":6,"cache_read_input_tokens":4,"output_tokens":5`),
 	} {
-		got, columns, err := eventsOf(text, inputFlags{}, client.UsageEvent{})
+		got, columns, err := eventsOf(text)
 		if err != nil {
 			t.Fatal(column, err)
 		}

@@ -312,8 +312,14 @@ func (u *usageFile) quantities(row *tabular.Row, e *filedEvent) error {
 		name string
 		to   *uint64
 	}{
-		{"input", &e.InputTokens}, {"output", &e.OutputTokens}, {"cached", &e.CachedInputTokens}, {"reasoning", &e.ReasoningTokens}, {"requests", &e.Requests},
-		{"written", &e.CacheWriteTokens}, {"audio-in", &e.AudioInputTokens}, {"audio-out", &e.AudioOutputTokens},
+		{"input", &e.InputTokens},
+		{"output", &e.OutputTokens},
+		{"cached", &e.CachedInputTokens},
+		{"reasoning", &e.ReasoningTokens},
+		{"requests", &e.Requests},
+		{"written", &e.CacheWriteTokens},
+		{"audio-in", &e.AudioInputTokens},
+		{"audio-out", &e.AudioOutputTokens},
 	} {
 		columns := []int{u.columnIn(row, q.name)}
 		if q.name == "input" {

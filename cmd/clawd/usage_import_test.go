@@ -22,12 +22,12 @@ import (
 )
 
 // eventsOf reads all events of a file.
-func eventsOf(text string, f inputFlags, defaults client.UsageEvent) (all []filedEvent, columns string, err error) {
+func eventsOf(text string) (all []filedEvent, columns string, err error) {
 	t, err := tabular.New(strings.NewReader(text), tabular.Options{})
 	if err != nil {
 		return nil, "", err
 	}
-	u, err := newUsageFile(t, &f, defaults)
+	u, err := newUsageFile(t, &inputFlags{}, client.UsageEvent{})
 	if err != nil {
 		return nil, "", err
 	}
@@ -83,7 +83,7 @@ func TestUsageFiles(t *testing.T) {
 			event("e", 10, 0, 0),
 		},
 	} {
-		got, columns, err := eventsOf(c.text, inputFlags{}, client.UsageEvent{})
+		got, columns, err := eventsOf(c.text)
 		if err != nil || len(got) != 1 || got[0].UsageEvent != c.want {
 			t.Errorf("%s: %v\ngot  %+v\nwant %+v\n%s", name, err, got, c.want, columns)
 		}
@@ -101,7 +101,7 @@ func TestUsageFiles(t *testing.T) {
 		"time,agent,model,input_tokens\n2026-11-20 10:00:00,a,m,1.5\n":        `line 2: input_tokens is "1.5": want a whole number`,
 		"time,agent,model,input_tokens\n2026-11-20 10:00:00,a,m,5\nx,a,m,5\n": `line 3: time is "x"`,
 	} {
-		if _, _, err := eventsOf(text, inputFlags{}, client.UsageEvent{}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := eventsOf(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
 	}
@@ -112,7 +112,7 @@ func TestUsageFiles(t *testing.T) {
 func TestDerivedIDs(t *testing.T) {
 	rows := []string{"2026-11-20 10:00:00,a,m,5", "2026-11-20 10:00:00,a,m,5", "2026-11-20 10:00:01,a,m,5", "2026-11-20 10:00:00,b,m,5"}
 	ids := func(text string) (ids []string) {
-		events, _, err := eventsOf(text, inputFlags{}, client.UsageEvent{})
+		events, _, err := eventsOf(text)
 		if err != nil {
 			t.Fatal(err)
 		}

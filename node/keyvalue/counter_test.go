@@ -16,8 +16,13 @@ func TestReferences(t *testing.T) {
 		t.Errorf("epoch %d, %v", epoch, ok)
 	}
 	for _, bad := range []crdt.Register{
-		{}, {Meta: counterReference}, {Meta: counterReference, Value: []byte{2, 0}}, {Meta: counterReference, Value: []byte{1, 0x80}},
-		{Meta: counterReference, Value: []byte{1, 0, 0}}, {Meta: "text/plain", Value: good.Value}, {Meta: counterReference, Value: good.Value, Deleted: true},
+		{},
+		{Meta: counterReference},
+		{Meta: counterReference, Value: []byte{2, 0}},
+		{Meta: counterReference, Value: []byte{1, 0x80}},
+		{Meta: counterReference, Value: []byte{1, 0, 0}},
+		{Meta: "text/plain", Value: good.Value},
+		{Meta: counterReference, Value: good.Value, Deleted: true},
 	} {
 		if _, ok := IsReference(&bad); ok {
 			t.Errorf("%+v refers to a counter", bad)

@@ -60,7 +60,7 @@ func NewClient(network network.Network, cluster *membership.ClusterID, auth *Aut
 			return c.Certs.Dial(ctx, network, addr, host)
 		},
 		DisableCompression:    true, // pages are varints already
-		MaxIdleConnsPerHost:   32, // questions for rights come many at a time; all peers together must fit into the peer listener
+		MaxIdleConnsPerHost:   32,   // questions for rights come many at a time; all peers together must fit into the peer listener
 		IdleConnTimeout:       time.Minute,
 		ResponseHeaderTimeout: 10 * time.Second,
 	}}

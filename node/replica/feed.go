@@ -6,11 +6,13 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// Types of the key-value store.
 type (
+	// KVEntry is a key with its value.
 	KVEntry = keyvalue.Entry
-	Watch   = keyvalue.Watch
-	Batch   = keyvalue.Batch
+	// Watch follows the changes of keys.
+	Watch = keyvalue.Watch
+	// Batch is a group of such changes.
+	Batch = keyvalue.Batch
 )
 
 // ErrToken: no node has issued this resume token.

@@ -23,7 +23,7 @@ func putStrict(t *testing.T, nodes []*cluster.Node) {
 }
 
 // spend asks nodes at the same time for single tokens, and returns how many they admit.
-func spend(ctx context.Context, agent string, requests int, nodes ...*cluster.Node) (admitted int, err error) {
+func spend(ctx context.Context, requests int, nodes ...*cluster.Node) (admitted int, err error) {
 	type result struct {
 		admitted int
 		err      error
@@ -34,7 +34,7 @@ func spend(ctx context.Context, agent string, requests int, nodes ...*cluster.No
 			var r result
 			for i := 0; i < requests && r.err == nil; i++ {
 				var d client.Decision
-				if d, r.err = n.Client.Agents.Consume(ctx, agent, 1); r.err == nil && d.Allowed {
+				if d, r.err = n.Client.Agents.Consume(ctx, "bot-1", 1); r.err == nil && d.Allowed {
 					r.admitted++
 				}
 			}
@@ -71,10 +71,10 @@ func TestAStrictBudgetInAPartition(t *testing.T) {
 	must(t, f.StartAll(within(t, patience)))
 	nodes := f.Nodes()
 	putStrict(t, nodes)
-	before, err := spend(within(t, patience), "bot-1", 40, nodes[0])
+	before, err := spend(within(t, patience), 40, nodes[0])
 	must(t, err)
 	must(t, link.Partition([]string{"a"}, []string{"b"}, []string{"c"}))
-	admitted, err := spend(within(t, patience), "bot-1", 10*strictBudget, nodes...)
+	admitted, err := spend(within(t, patience), 10*strictBudget, nodes...)
 	must(t, err)
 	if before+admitted != strictBudget {
 		t.Errorf("the nodes admitted %d and then, cut off from each other, %d tokens of a budget of %d", before, admitted, strictBudget)
@@ -87,17 +87,17 @@ func TestAStrictBudgetSurvivesKill(t *testing.T) {
 	_, nodes := started(t, "a", "b", "c")
 	putStrict(t, nodes)
 	ctx := within(t, patience)
-	admitted, err := spend(ctx, "bot-1", strictBudget/2, nodes[0]) // it has asked the others for their parts
+	admitted, err := spend(ctx, strictBudget/2, nodes[0]) // it has asked the others for their parts
 	must(t, err)
 	must(t, nodes[0].Kill())
-	more, err := spend(ctx, "bot-1", strictBudget, nodes[1:]...)
+	more, err := spend(ctx, strictBudget, nodes[1:]...)
 	must(t, err)
 	if sum := admitted + more; sum > strictBudget {
 		t.Errorf("%d tokens of a budget of %d were admitted while a node was dead", sum, strictBudget)
 	}
 	must(t, nodes[0].Start(ctx))
 	must(t, cluster.Until(ctx, func(ctx context.Context) error {
-		rest, err := spend(ctx, "bot-1", strictBudget, nodes...)
+		rest, err := spend(ctx, strictBudget, nodes...)
 		if more += rest; err == nil && admitted+more < strictBudget {
 			err = fmt.Errorf("%d of %d tokens were admitted", admitted+more, strictBudget)
 		}
