@@ -32,7 +32,10 @@ var (
 )
 
 // usageColumns are the names for --columns, in the order in which they are shown.
-var usageColumns = []string{"id", "time", "agent", "model", "input", "output", "cached", "reasoning", "written", "audio-in", "audio-out", "requests", "tier", "session", "tag"}
+var usageColumns = []string{
+	"id", "time", "agent", "model", "input", "output", "cached", "reasoning", "written", "audio-in", "audio-out",
+	"images", "seconds", "characters", "searches", "requests", "tier", "session", "tag",
+}
 
 // usageFile reads usage events from a table.
 type usageFile struct {
@@ -68,6 +71,7 @@ func newUsageFile(t *tabular.Reader, f *inputFlags, defaults client.UsageEvent) 
 		"id": eventIDKeys, "time": occurredKeys, "agent": trace.AgentKeys, "model": modelKeys, "input": trace.InputKeys, "output": trace.OutputKeys,
 		"cached": cachedKeys, "reasoning": reasoningKeys, "requests": trace.RequestsKeys, "session": sessionKeys,
 		"written": writtenKeys, "audio-in": audioInKeys, "audio-out": audioOutKeys, "tier": tierKeys, "tag": {"tag"},
+		"images": {"images"}, "seconds": {"seconds"}, "characters": {"characters"}, "searches": {"searches", "usageservertoolusewebsearchrequests"},
 	}
 	for name, keys := range usual {
 		if u.column[name], err = u.find(name, keys, f.columns[name]); err != nil {
@@ -186,7 +190,7 @@ func (u *usageFile) check() error {
 		return missing("agent", "name it with --columns agent=NAME, or pass --agent for all events")
 	case c["model"] < 0 && u.defaults.Model == "":
 		return missing("model", "name it with --columns model=NAME, or pass --model for all events")
-	case c["input"] < 0 && c["output"] < 0:
+	case max(c["input"], c["output"], c["images"], c["seconds"], c["characters"], c["searches"]) < 0:
 		return missing("input or output tokens", "name them with --columns input=NAME,output=NAME")
 	case c["time"] < 0 && u.defaults.OccurredAt == 0:
 		return missing("time", "name it with --columns time=NAME, or pass --at for all events; without it, a later import would count the events again")
@@ -320,6 +324,10 @@ func (u *usageFile) quantities(row *tabular.Row, e *filedEvent) error {
 		{"written", &e.CacheWriteTokens},
 		{"audio-in", &e.AudioInputTokens},
 		{"audio-out", &e.AudioOutputTokens},
+		{"images", &e.Images},
+		{"seconds", &e.Seconds},
+		{"characters", &e.Characters},
+		{"searches", &e.Searches},
 	} {
 		columns := []int{u.columnIn(row, q.name)}
 		if q.name == "input" {
@@ -346,11 +354,11 @@ func (u *usageFile) quantities(row *tabular.Row, e *filedEvent) error {
 // each counts; their order does not matter.
 func (u *usageFile) identify(e *filedEvent) error {
 	h := sha256.New()
-	for _, s := range []string{e.Agent, e.Model, e.Session} {
+	for _, s := range []string{e.Agent, e.Model, e.Session, e.Tag} {
 		fmt.Fprintf(h, "%d:%s", len(s), s)
 	}
 	quantities := e.Quantities()
-	_ = binary.Write(h, binary.BigEndian, append(quantities[:], uint64(e.OccurredAt))) // a hash returns no error
+	_ = binary.Write(h, binary.BigEndian, append(quantities[:], e.Images, e.Seconds, e.Characters, e.Searches, uint64(e.OccurredAt))) // a hash returns no error
 	sum := h.Sum(nil)
 	key := [8]byte(sum)
 	if len(u.seen) >= maxWithoutID {

@@ -78,6 +78,14 @@ func TestUsageFiles(t *testing.T) {
 				return e
 			}(),
 		},
+		"images instead of tokens": {
+			"id,user,time,model,images\ne,alice,1795168800,gpt-4o,2\n",
+			func() client.UsageEvent {
+				e := event("e", 0, 0, 0)
+				e.Images = 2
+				return e
+			}(),
+		},
 		"CloudEvent": {
 			`{"specversion":"1.0","id":"e","source":"/gw","type":"usage","time":"2026-11-20T10:00:00Z","data":{"agent":"alice","model":"gpt-4o","input_tokens":10}}`,
 			event("e", 10, 0, 0),
