@@ -46,6 +46,8 @@ BUGS = [
         "outage",
     ),
     ("consumption of an outage is not reported", CORE, "not self.ledger.owe(key, tokens)", "False", "decide"),
+    ("an outage grants a strict limit", CLIENT, "if (decision.strict) insert", "if (!decision) insert", "vectors"),
+    ("an outage grants a strict limit", CORE, "if self.local.is_strict(agent):", "if not agent:", "limits"),
     ("a repeated call counts twice", HTTP, "if (call.key) headers", "if (!call) headers", "outage"),
     (
         "a repeated call counts twice",

@@ -3,6 +3,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 PATH=$PWD/.venv/bin:$PATH
+# Container images set this, and then every process that the tests start compiles all that it imports.
+unset PYTHONDONTWRITEBYTECODE
 
 ruff check --quiet .
 ruff format --check --quiet .

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,6 +18,9 @@ from waiting import PATIENT
 # How long an example takes says something of the machine, not of the code.
 hypothesis_settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 hypothesis_settings.load_profile("unhurried")
+
+# The clients of models consist of millions of objects, which the default has the collector visit again and again.
+gc.set_threshold(100_000)
 
 pytest_plugins = ["openclaw_rating.testing.plugin"]
 

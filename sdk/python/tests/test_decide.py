@@ -11,8 +11,8 @@ import pytest
 
 from openclaw_rating import APIConnectionError, InlinePolicy, InternalServerError, RateLimitError, UsageEvent
 from openclaw_rating import _holds as holds
-from openclaw_rating._bucket import acquire
 from openclaw_rating._models import Beside
+from openclaw_rating._waiting import acquire
 from script import Answer, World, answer, decision, lost, refused
 
 POLICY = InlinePolicy(100, 100, 3600)

@@ -17,7 +17,11 @@ from openclaw_rating.testing import ClawdProcess, FakeUpstream
 from openclaw_rating.testing._upstream import Reply
 from waiting import PATIENT, eventually
 
-pytestmark = pytest.mark.latest
+pytestmark = [
+    pytest.mark.latest,
+    pytest.mark.filterwarnings("ignore::ImportWarning"),  # of CrewAI
+    pytest.mark.filterwarnings("ignore::ResourceWarning"),  # LangChain keeps its connections to the model open
+]
 
 CAPACITY = 10_000
 CALL = 120
@@ -66,6 +70,7 @@ def test_flask_limiter(clawd: ClawdProcess) -> None:
     assert [answer.status_code for answer in answers] == [200] * 5 + [429]
     assert answers[0].headers["X-RateLimit-Remaining"] == "4"
     assert answers[5].headers["X-RateLimit-Remaining"] == "0"
+    limiter.storage.close()
 
 
 def test_slowapi(clawd: ClawdProcess) -> None:
@@ -91,6 +96,7 @@ def test_slowapi(clawd: ClawdProcess) -> None:
 
     caller = TestClient(app)
     assert [caller.get("/").status_code for _ in range(6)] == [200] * 5 + [429]
+    limiter.limiter.storage.close()
 
 
 def test_limits(clawd: ClawdProcess) -> None:
@@ -114,10 +120,13 @@ def test_limits(clawd: ClawdProcess) -> None:
     assert window.hit(item, "a", cost=10)
     with pytest.raises(ConfigurationError, match="moving-window"):
         strategies.FixedWindowRateLimiter(storage).hit(item, "a")
+    storage.close()
 
     async def awaiting() -> list[bool]:
         limiter = aio.strategies.MovingWindowRateLimiter(storage_from_string(f"async+{uri}"))  # type: ignore[arg-type]
-        return [await limiter.hit(item, "b", cost=6) for _ in range(2)]
+        hits = [await limiter.hit(item, "b", cost=6) for _ in range(2)]
+        await limiter.storage.close()
+        return hits
 
     assert asyncio.run(awaiting()) == [True, False]
 
@@ -182,6 +191,7 @@ def test_crewai(bucket: TokenBucket, key: str, upstream: FakeUpstream, crew: Cal
 
 def test_google_adk(clawd: ClawdProcess, bucket: TokenBucket, key: str) -> None:
     from google.adk.agents import LlmAgent
+    from google.adk.apps import App
     from google.adk.models import BaseLlm, LlmResponse
     from google.adk.runners import InMemoryRunner
     from google.genai import types
@@ -198,7 +208,7 @@ def test_google_adk(clawd: ClawdProcess, bucket: TokenBucket, key: str) -> None:
         async with AsyncOpenClawClient(base_url=clawd.url, timeout=PATIENT) as client:
             budget = agents.google_adk_plugin(AsyncTokenBucket(client, CAPACITY, 1, 1_000_000), lambda _: key)
             agent = LlmAgent(name="greeter", model=Model(model="double"))
-            runner = InMemoryRunner(agent=agent, app_name="test", plugins=[budget])
+            runner = InMemoryRunner(app=App(name="test", root_agent=agent, plugins=[budget]))
             session = await runner.session_service.create_session(app_name="test", user_id="u")
             message = types.Content(role="user", parts=[types.Part(text="Hello")])
             run = runner.run_async(user_id="u", session_id=session.id, new_message=message)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import importlib
 import os
 import warnings
 from collections.abc import Iterator
@@ -24,7 +25,8 @@ def litellm() -> Iterator[Any]:
     os.environ["LITELLM_LOCAL_MODEL_COST_MAP"] = "True"  # it would look for prices on the internet
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
-        import litellm
+        # By name: the tests use none of its types, which are a large part of what the type checkers would read.
+        litellm: Any = importlib.import_module("litellm")
     litellm.suppress_debug_info = True
     yield litellm
     with warnings.catch_warnings():

@@ -67,14 +67,11 @@ def test_the_sdist_can_be_worked_with(dist: Path) -> None:
     assert not any(".venv" in name or "__pycache__" in name for name in names)
 
 
-@pytest.mark.parametrize("form", ["*.whl", "*.tar.gz"])
-def test_it_installs_and_works(dist: Path, form: str, tmp_path: Path, clawd: ClawdProcess, key: str) -> None:
+def test_it_installs_and_works(dist: Path, tmp_path: Path, clawd: ClawdProcess, key: str) -> None:
     """In a fresh environment; what it needs is taken from this one, since the network is not what is tried."""
-    (archive,) = dist.glob(form)
+    (archive,) = dist.glob("*.whl")  # built from the sdist, so this tries both
     venv.create(tmp_path / "venv", with_pip=False)
     python = tmp_path / "venv" / "bin" / "python"
-    if form == "*.tar.gz":
-        archive = built(archive, tmp_path)
     run(
         Path(sys.executable).parent / "uv",
         "pip",
@@ -91,13 +88,3 @@ def test_it_installs_and_works(dist: Path, form: str, tmp_path: Path, clawd: Cla
         for source in Path(sysconfig.get_path("purelib")).glob(f"{name}*"):
             (Path(site) / source.name).symlink_to(source)
     run(python, "-I", "-W", "error", "-c", TRY, clawd.url, __version__, key)
-
-
-def built(sdist: Path, tmp_path: Path) -> Path:
-    """A wheel from an sdist."""
-    with tarfile.open(sdist) as archive:
-        archive.extractall(tmp_path, filter="data")
-    (source,) = (path for path in tmp_path.iterdir() if path.name.startswith("openclaw_rating_sdk"))
-    run(sys.executable, "-m", "build", "--no-isolation", "--wheel", "--outdir", tmp_path / "built", source)
-    (wheel,) = (tmp_path / "built").glob("*.whl")
-    return wheel

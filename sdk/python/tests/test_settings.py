@@ -80,13 +80,13 @@ def test_a_password_in_a_url_is_not_shown(caplog: pytest.LogCaptureFixture) -> N
 
 
 def test_settings_may_be_text() -> None:
-    client = OpenClawClient(timeout="3", max_retries="1", local_share="0.25")  # type: ignore[arg-type]
+    client = OpenClawClient(timeout="3000ms", max_retries="1", local_share="0.25")  # type: ignore[arg-type]
     settings = client._core.settings
     assert (settings.timeout.read, settings.max_retries, float(settings.local_share or 0)) == (3, 1, 0.25)
     bucket = TokenBucket(client=client, capacity="10", refill_rate="2.5", interval_seconds="60")  # type: ignore[arg-type]
     assert bucket.policy == InlinePolicy(10, 2.5, 60)
-    with pytest.raises(TypeError, match="interval_seconds must be a number, not '60s'"):
-        TokenBucket(client=client, capacity=1, interval_seconds="60s")  # type: ignore[arg-type]
+    with pytest.raises(TypeError, match="interval_seconds must be a number of seconds or a duration"):
+        TokenBucket(client=client, capacity=1, interval_seconds="1M")
     with pytest.raises(TypeError, match=r"capacity must be a whole number, not 1\.5"):
         TokenBucket(client=client, capacity=1.5)  # type: ignore[arg-type]
     with pytest.raises(TypeError, match="exactly_once must be True or False, not 'no'"):

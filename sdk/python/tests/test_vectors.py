@@ -15,13 +15,17 @@ import pytest
 
 from openclaw_rating import ConfigurationError, OpenClawClient, RateLimitError, TokenBucket, usage_of
 from openclaw_rating import _calls as calls
+from openclaw_rating import _holds as holds
 from openclaw_rating._core import Core, retry_after
+from openclaw_rating._literal import number, seconds
 from openclaw_rating._local import LocalBuckets, Seen, per_second
-from openclaw_rating._models import InlinePolicy
+from openclaw_rating._models import Beside, InlinePolicy
 from openclaw_rating._settings import Settings, _urls, secret
 from openclaw_rating._usage import generated_bytes
+from openclaw_rating._waiting import acquire
 from openclaw_rating.integrations import wrap_openai
 from openclaw_rating.integrations._metering import Meter
+from script import World, answer, decision, refused
 
 FILE = Path(__file__).parents[2] / "vectors.json"
 MILLISECOND = 1_000_000
@@ -49,6 +53,60 @@ def test_remedies(case: dict[str, Any]) -> None:
     call = calls.Call("GET", "/", lambda _: None, repeatable=case["repeatable"])
     error = core._status_error(call, response)
     assert core._remedy(call, response, error, core.endpoints.all[0]) == case["remedy"]
+
+
+@each("durations")
+def test_durations(case: dict[str, Any]) -> None:
+    with pytest.raises(TypeError, match="wait must be") if case["seconds"] is None else nullcontext():
+        assert seconds("wait", case["text"]) == case["seconds"]
+
+
+@each("whole_numbers")
+def test_whole_numbers(case: dict[str, Any]) -> None:
+    with pytest.raises(TypeError, match="capacity must be") if case["number"] is None else nullcontext():
+        assert number("capacity", case["text"], whole=True) == case["number"]
+
+
+@each("denials")
+def test_denials(case: dict[str, Any]) -> None:
+    here = World(lambda request: decision(request, allowed=False, agent="a", **case["answer"]))
+    for flow in (acquire(here.core, "a", 5, None, False), holds.reserve(here.core, "a", 5, None)):
+        with pytest.raises(RateLimitError) as denial:
+            here.run(flow)
+        assert str(denial.value) == case["message"]
+        assert denial.value.decision is not None
+        assert list(denial.value.decision.rights_elsewhere) == case.get("elsewhere", [])
+
+
+@each("strict_outages")
+@pytest.mark.parametrize("mode", ["local", "allow"])
+def test_strict_outages(case: dict[str, Any], mode: str) -> None:
+    policy, answers = InlinePolicy(100, 1, 1), iter(case["calls"])
+
+    def node(request: httpx2.Request) -> httpx2.Response | Exception:
+        call = next(answers, None)
+        return decision(request, allowed=call["allowed"], limits=[{"mode": call.get("mode")}]) if call else refused()
+
+    here = World(node, on_unavailable=mode)
+    for call in case["calls"]:
+        here.run(here.core.decide("\u00e9", 1, policy, Beside.of(None, None, call.get("session"))))
+    assert here.run(here.core.decide("e\u0301", 1, policy)).allowed == case["granted"]
+
+
+@each("waits")
+def test_waits(case: dict[str, Any]) -> None:
+    answers = iter(case["answers"])
+
+    def node(request: httpx2.Request) -> httpx2.Response:
+        said = next(answers)
+        if said == "unknown parameter":
+            return answer(400, {"field": "wait_ms"})
+        return decision(request) if said == "allowed" else decision(request, allowed=False, retry_after_ms=said)
+
+    here = World(node)
+    with nullcontext() if case["granted"] else pytest.raises(RateLimitError):
+        here.run(acquire(here.core, "a", 1, None, case["patience_ms"] / 1000))
+    assert [int(one.url.params.get("wait_ms", 0)) or None for one in here.requests] == case["wait_ms"]
 
 
 @each("secrets")
@@ -100,6 +158,23 @@ def test_usage(case: dict[str, Any]) -> None:
     assert found is not None
     read = found.input_tokens, found.output_tokens, found.cached_input_tokens, found.reasoning_tokens
     assert read == (case["input"], case["output"], case.get("cached", 0), case.get("reasoning", 0))
+
+
+@each("billed")
+def test_billed(case: dict[str, Any]) -> None:
+    """The node is one of version 0.1: it gets all details first, then those that it knows."""
+    known = {"model", "input_tokens", "output_tokens", "cached_input_tokens", "reasoning_tokens"}
+    sent: list[dict[str, Any]] = []
+
+    def node(request: httpx2.Request) -> httpx2.Response:
+        sent.append(json.loads(request.content).get("usage", {}))
+        return answer(200 if sent[-1].keys() <= known else 400, {"id": "h"})
+
+    with httpx2.Client(transport=httpx2.MockTransport(node)) as http:
+        bucket = TokenBucket(OpenClawClient(base_url="http://node", http_client=http))
+        bucket.reserve("a", 1).settle(usage=usage_of(case["answer"]), model="m")
+    assert sent[1] == {"model": "m", **case["usage"]}
+    assert sent[-1] == {name: value for name, value in sent[1].items() if name in known}
 
 
 @each("generated_bytes")

@@ -39,6 +39,13 @@ deno=$(from_registry @deno/linux-x64-glibc 2.9.6 deno) && chmod +x "$deno"
 "$deno" run --no-remote --allow-net=127.0.0.1 --allow-env smoke.mjs
 bun=$(from_registry @oven/bun-linux-x64-baseline 1.4.5 bin/bun) && chmod +x "$bun"
 "$bun" smoke.mjs
+
+# From a clone, as the README says: it has neither dist/ nor a compiler.
+mkdir clone user
+git -C "$root/sdk/typescript" ls-files -z | tar -C "$root/sdk/typescript" --null -T - -c | tar -C clone -x
+echo '{"private":true,"type":"module"}' >user/package.json
+cp smoke.mjs user
+(cd user && npm install --no-audit --no-fund --loglevel=error ../clone && node smoke.mjs)
 cd "$root/sdk/typescript"
 
 version=2026.9.6

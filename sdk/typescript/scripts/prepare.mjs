@@ -1,21 +1,22 @@
 // Builds dist/ when the package is installed from a clone, where npm does not install its compiler.
 import { execFileSync } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 
 const root = new URL("..", import.meta.url);
+const compiler = "node_modules/typescript/bin/tsc";
 const run = (command, ...args) => execFileSync(command, args, { cwd: root, stdio: "inherit" });
 
-if (!existsSync(new URL("node_modules/typescript", root))) {
-  run(
-    "npm",
-    "install",
-    "--ignore-scripts",
-    "--no-save",
-    "--no-audit",
-    "--no-fund",
-    "--omit=dev",
-    "typescript@7",
-    "@ai-sdk/provider@4",
-  );
+if (existsSync(new URL(compiler, root))) run(process.execPath, compiler, "-p", "tsconfig.build.json");
+else {
+  // In another directory: here, npm would install all development dependencies or none.
+  const tools = mkdtempSync(join(tmpdir(), "openclaw-tsc-"));
+  const { version } = JSON.parse(readFileSync(new URL("package-lock.json", root))).packages["node_modules/typescript"];
+  try {
+    run("npm", "install", "--prefix", tools, "--ignore-scripts", "--no-audit", "--no-fund", `typescript@${version}`);
+    run(process.execPath, join(tools, compiler), "-p", "tsconfig.build.json", "--noCheck");
+  } finally {
+    rmSync(tools, { recursive: true, force: true });
+  }
 }
-run(process.execPath, "node_modules/typescript/bin/tsc", "-p", "tsconfig.build.json");

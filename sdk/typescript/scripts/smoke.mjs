@@ -10,7 +10,7 @@ const check = (holds, what) => {
 
 const client = new OpenClawClient();
 const bucket = new TokenBucket(client, { capacity: 100, intervalSeconds: 3600 });
-const key = `smoke:${platform}`;
+const key = `smoke:${crypto.randomUUID()}`;
 check((await bucket.tryConsume(key, 60)).source === "node", "a node decides");
 check(!(await bucket.consume(key, 60)), "the limit holds");
 await bucket.withReservation(key, 30, async (reservation) => reservation.use(10));

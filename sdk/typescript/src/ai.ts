@@ -1,6 +1,7 @@
 import type { LanguageModelV4Middleware, LanguageModelV4StreamPart, LanguageModelV4Usage } from "@ai-sdk/provider";
 import type { TokenBucket } from "./bucket.js";
-import { estimateOf, StreamMeter } from "./usage.js";
+import type { TokenClasses } from "./types.js";
+import { estimateOf, StreamMeter, totalOf } from "./usage.js";
 
 export interface MiddlewareOptions {
   /** Whose tokens a call costs. */
@@ -25,7 +26,8 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
       const reservation = await reserve(params);
       try {
         const result = await doGenerate();
-        reservation.settleLater(total(result.usage) ?? reservation.tokens);
+        const classes = classesOf(result.usage);
+        reservation.settleLater(classes ? totalOf(classes) : reservation.tokens, classes);
         return result;
       } catch (error) {
         reservation.settleLater(0);
@@ -38,12 +40,15 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
         const { stream, ...rest } = await doStream();
         reservation.keepAlive();
         const meter = new StreamMeter(estimateOf({ messages: params.prompt, tools: params.tools }, 0));
-        let reported: number | undefined;
-        const settle = (): Promise<void> => reservation.settleLater(reported ?? meter.tokens);
+        let reported: TokenClasses | undefined;
+        const settle = (): Promise<void> => {
+          const classes = reported ?? meter.classes;
+          return reservation.settleLater(totalOf(classes), classes);
+        };
         const metered = new TransformStream<LanguageModelV4StreamPart, LanguageModelV4StreamPart>({
           transform(part, controller) {
             meter.add(part);
-            if (part.type === "finish") reported = total(part.usage);
+            if (part.type === "finish") reported = classesOf(part.usage);
             controller.enqueue(part);
           },
           flush: settle,
@@ -59,7 +64,8 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
   };
 }
 
-const total = (usage: LanguageModelV4Usage | undefined): number | undefined => {
-  const [input, output] = [usage?.inputTokens.total, usage?.outputTokens.total];
-  return input === undefined && output === undefined ? undefined : (input ?? 0) + (output ?? 0);
-};
+function classesOf(usage: LanguageModelV4Usage | undefined): TokenClasses | undefined {
+  const [inputTokens, outputTokens] = [usage?.inputTokens.total, usage?.outputTokens.total];
+  if (inputTokens === undefined && outputTokens === undefined) return undefined;
+  return { inputTokens, outputTokens, cachedInputTokens: usage?.inputTokens.cacheRead };
+}

@@ -1,14 +1,28 @@
 import { APIStatusError, ConfigurationError, OpenClawError } from "./errors.js";
 import { type Answer, type Call, Http, newKey, positive, sleep } from "./http.js";
-import { type Bucket, keyOf, Ledger, policyOf } from "./ledger.js";
+import { type Bucket, keyOf, Ledger } from "./ledger.js";
 import { insert, LocalBuckets } from "./local.js";
 import type { ClientOptions } from "./settings.js";
-import type { Amounts, Decision, OnUnavailable, Policy, Price, UsageEvent } from "./types.js";
+import type {
+  Agent,
+  Amounts,
+  Decision,
+  LimitState,
+  LimitWarning,
+  OnUnavailable,
+  Policy,
+  Price,
+  Statement,
+  StatementQuery,
+  UsageEvent,
+} from "./types.js";
 
 const DEFAULT_SHARE = 0.5;
 const REFRESH_SHARE = 300_000;
 /** A background round that shows no sign of life for so long was ended by the platform. */
 const ROUND_LOST = 15_000;
+/** Follows the name of an agent, which cannot contain it. */
+const IN_SESSION = "\0";
 
 /** The client of one or more clawd nodes. Share one client in a process. */
 export class OpenClawClient {
@@ -19,9 +33,11 @@ export class OpenClawClient {
   readonly #exactlyOnce: boolean;
   /** Why agents are stopped, as the nodes last said. */
   readonly #stopped = new Map<string, string>();
+  /** Agents whose calls met a strict limit. Only calls in a session meet the limits of sessions, so they have their own entry. */
+  readonly #strict = new Map<string, true>();
   readonly #waitUntil: ((work: Promise<unknown>) => void) | undefined;
   #shareDue: number | undefined;
-  #roundAt = Number.NEGATIVE_INFINITY;
+  #roundAt = -Infinity;
   #interrupt = (): void => {};
   #release: (() => void) | undefined;
   #closed = false;
@@ -64,6 +80,13 @@ export class OpenClawClient {
     return renamed(answer.body, camel) as T;
   }
 
+  /** Agents and the state of their limits. */
+  readonly agents = {
+    get: (agent: string): Promise<Agent> => this.request("GET", `/v1/agents/${segment(agent)}`),
+    /** The limits that have reached a fraction of their `warnAt`. */
+    warnings: (): AsyncGenerator<LimitWarning> => this.#warnings(),
+  };
+
   /** Stored policies. */
   readonly policies = {
     get: (name: string): Promise<Policy> => this.request("GET", `/v1/policies/${segment(name)}`),
@@ -90,22 +113,29 @@ export class OpenClawClient {
       const call = { method: "POST", path: "/v1/usage", body: renamed(body, snake), repeatable: true };
       return renamed((await this.#http.execute(call)).body.results, camel) as Record<string, unknown>[];
     },
-    get: (
-      agent: string,
-      query: { from?: string; to?: string; groupBy?: string } = {},
-    ): Promise<Record<string, unknown>> =>
-      this.request("GET", `/v1/agents/${segment(agent)}/usage`, {
+    /** The statement of an agent, or without one of the whole tenant. */
+    get: (agent?: string, query: StatementQuery = {}): Promise<Statement> =>
+      this.request("GET", agent === undefined ? "/v1/usage" : `/v1/agents/${segment(agent)}/usage`, {
         query: renamed(query, snake) as Record<string, string>,
       }),
   };
 
-  async *#list<T>(name: string): AsyncGenerator<T> {
+  async *#warnings(): AsyncGenerator<LimitWarning> {
+    for await (const { value } of this.#list<{ value: string }>("kv", "keys", {
+      prefix: "clawd/warnings/",
+      values: 1,
+    })) {
+      yield renamed(JSON.parse(value), camel) as LimitWarning;
+    }
+  }
+
+  async *#list<T>(name: string, member = name, query?: Call["query"]): AsyncGenerator<T> {
     let after: string | undefined;
     do {
       const page = await this.request<Record<string, T[]> & { next?: string }>("GET", `/v1/${name}`, {
-        query: { after },
+        query: { ...query, after },
       });
-      yield* page[name] ?? [];
+      yield* page[member] ?? [];
       after = page.next;
     } while (after);
   }
@@ -130,7 +160,7 @@ export class OpenClawClient {
   // --- For buckets ---------------------------------------------------------------------------------------------------
 
   /** @internal Take tokens. During an outage, `onUnavailable` decides. */
-  async decide(bucket: Bucket, tokens: number, amounts: Amounts = {}): Promise<Decision> {
+  async decide(bucket: Bucket, tokens: number, amounts: Amounts = {}, waitMs?: number): Promise<Decision> {
     const { agent, limit } = bucket;
     const path = `/v1/agents/${segment(agent)}/consume`;
     const key = this.#exactlyOnce ? newKey() : undefined;
@@ -143,7 +173,9 @@ export class OpenClawClient {
       if (wait && this.#http.usable) return denied(agent, tokens, "local", { retryAfterMs: wait });
     }
     try {
-      return this.#decision(bucket, tokens, await this.#http.execute(call, this.#mode !== "raise"));
+      const answer = await this.#http.execute({ ...call, waitMs }, this.#mode !== "raise");
+      this.noteLevel(bucket, answer);
+      return this.heard(agent, tokens, answer.body, amounts);
     } catch (error) {
       if (tooMuch(error)) return denied(agent, tokens, "node");
       if (this.#mode === "raise" || !unavailable(error)) throw error;
@@ -157,8 +189,12 @@ export class OpenClawClient {
   /** @internal Decide without a node. What cannot be reported later is not granted. */
   decideHere(bucket: Bucket, tokens: number, report: () => boolean | undefined = () => undefined): Decision {
     const { agent, limit } = bucket;
-    const reason = this.#stopped.get(agent);
+    const name = keyOf({ agent, limit: undefined });
+    const reason = this.#stopped.get(name);
     if (reason !== undefined) return denied(agent, tokens, "local", { reason, retryAfterMs: this.#untilProbe() });
+    if (this.#strict.has(name) || this.#strict.has(name + IN_SESSION)) {
+      return denied(agent, tokens, "local", { strict: true, retryAfterMs: this.#untilProbe() });
+    }
     if (this.#mode === "deny") return denied(agent, tokens, "deny", { retryAfterMs: this.#untilProbe() });
     const source = this.#mode === "allow" ? "allow" : "local";
     let [left, remaining] = [0, 0];
@@ -197,8 +233,8 @@ export class OpenClawClient {
     return this.#ledger;
   }
 
-  /** @internal Read a decision, and remember the limit for outages. */
-  #decision(bucket: Bucket, tokens: number, { body, headers }: Answer): Decision {
+  /** @internal Remember for an outage what a bucket has left. */
+  noteLevel(bucket: Bucket, { body, headers }: Answer): void {
     const quota = /;q=(\d+);w=(\d+)/.exec(headers.get("ratelimit-policy") ?? "");
     const refill = bucket.limit ?? (quota && { refillRate: Number(quota[1]), intervalSeconds: Number(quota[2]) || 1 });
     if (refill) {
@@ -207,14 +243,18 @@ export class OpenClawClient {
       this.#local.observe(keyOf(bucket), { remaining, limit, refillRate, intervalSeconds, at: this.#http.now() });
     }
     if (this.#shareDue !== undefined && this.#shareDue <= this.#http.now()) this.#wake();
-    return this.heard(bucket.agent, tokens, body);
   }
 
-  /** @internal A decision as a node states it. A stopped agent stays stopped here until a node says otherwise. */
-  heard(agent: string, tokens: number, body: Answer["body"]): Decision {
-    this.#stopped.delete(agent);
-    if (body.reason !== undefined) insert(this.#stopped, agent, body.reason, this.#ledger.maxKeys);
-    return decisionOf(agent, tokens, body);
+  /** @internal A decision as a node states it. A stop and a strict limit last here until a node says otherwise. */
+  heard(agent: string, tokens: number, body: Answer["body"], { session }: Amounts): Decision {
+    const decision = decisionOf(agent, tokens, body);
+    const name = keyOf({ agent, limit: undefined });
+    this.#stopped.delete(name);
+    if (body.reason !== undefined) insert(this.#stopped, name, body.reason, this.#ledger.maxKeys);
+    const entry = session ? name + IN_SESSION : name;
+    if (decision.strict) insert(this.#strict, entry, true, this.#ledger.maxKeys);
+    else if (decision.allowed) this.#strict.delete(entry); // a denial need not list the limits
+    return decision;
   }
 
   /** @internal Let work go on after the caller has its answer. */
@@ -253,7 +293,7 @@ export class OpenClawClient {
   }
 
   get #pending(): boolean {
-    return !this.#ledger.empty || (this.#shareDue ?? Number.POSITIVE_INFINITY) <= this.#http.now();
+    return !this.#ledger.empty || (this.#shareDue ?? Infinity) <= this.#http.now();
   }
 
   /** Probe nodes and report consumption until nothing is left to do. */
@@ -263,20 +303,20 @@ export class OpenClawClient {
         this.#roundAt = this.#http.now();
         await this.#http.probe();
         if (this.#http.usable) {
-          if ((this.#ledger.nextDue ?? Number.POSITIVE_INFINITY) <= this.#http.now()) await this.#ledger.pay();
+          if ((this.#ledger.nextDue ?? Infinity) <= this.#http.now()) await this.#ledger.pay();
           if (this.#shareDue !== undefined && this.#shareDue <= this.#http.now()) await this.#learnShare();
         }
         if (!this.#pending) this.#rest();
         const due = [this.#http.nextProbe, this.#http.usable ? this.#ledger.nextDue : undefined];
-        const next = Math.min(...due.map((at) => at ?? Number.POSITIVE_INFINITY));
-        if (this.#closed || next === Number.POSITIVE_INFINITY) return;
+        const next = Math.min(...due.map((at) => at ?? Infinity));
+        if (this.#closed || next === Infinity) return;
         const interrupted = new Promise<void>((resolve) => {
           this.#interrupt = resolve;
         });
         await Promise.race([sleep(Math.max(5, next - this.#http.now()), true), interrupted]);
       }
     } finally {
-      this.#roundAt = Number.NEGATIVE_INFINITY;
+      this.#roundAt = -Infinity;
       this.#rest();
     }
   }
@@ -310,18 +350,20 @@ export function segment(name: string): string {
 
 /** The body that asks for tokens. */
 export function bodyOf(tokens: number | undefined, limit: Bucket["limit"], amounts: Amounts): object {
-  const { money, requests, session } = amounts;
-  return {
-    tokens,
-    policy: policyOf(limit),
-    amounts: money === undefined && requests === undefined ? undefined : { money, requests },
-    session,
-  };
+  const { money, requests, session, classes } = amounts;
+  const { inputTokens, outputTokens, cachedInputTokens } = classes ?? {};
+  const beside =
+    (money ?? requests ?? classes) === undefined
+      ? undefined
+      : { money, requests, inputTokens, outputTokens, cachedInputTokens };
+  return renamed({ tokens, policy: limit, amounts: beside, session }, snake) as object;
 }
 
 /** A decision as a node states it. */
 export function decisionOf(agent: string, tokens: number, body: Answer["body"]): Decision {
-  const { allowed, limit = 0, remaining = 0, retry_after_ms, reset_ms, limits, binding, reason } = body;
+  const { allowed, limit = 0, remaining = 0, retry_after_ms, reset_ms, binding, reason } = body;
+  const limits = renamed(body.limits, camel) as LimitState[] | undefined;
+  const nodes = new Set(limits?.flatMap(({ elsewhere = [] }) => elsewhere.map(({ node }) => node)));
   const rest = { ...(limits && { limits }), ...(binding && { binding }), ...(reason !== undefined && { reason }) };
   return {
     allowed,
@@ -333,6 +375,8 @@ export function decisionOf(agent: string, tokens: number, body: Answer["body"]):
     resetMs: reset_ms,
     source: "node",
     ...rest,
+    ...(limits?.some(({ mode }) => mode === "strict") && { strict: true }),
+    ...(nodes.size > 0 && { rightsElsewhere: [...nodes] }),
   };
 }
 

@@ -1,5 +1,6 @@
-import type { Reservation, TokenBucket } from "./bucket.js";
+import type { TokenBucket } from "./bucket.js";
 import { RateLimitError } from "./errors.js";
+import type { Reservation } from "./reservation.js";
 
 export interface LeaseOptions {
   /** Tokens of one lease: as many as a few seconds of load need. */
@@ -50,7 +51,8 @@ export class LeasedBucket {
       const left = this.#left(entry);
       if (entry.lease && tokens <= left) {
         entry.lease.used += tokens;
-        if (left - tokens < this.#renewAt) this.bucket.client.background(this.#renew(key, entry, tokens));
+        const due = left - tokens < this.#renewAt && this.#now() >= entry.deniedUntil;
+        if (due) this.bucket.client.background(this.#renew(key, entry, tokens));
         return true;
       }
       if (this.#now() < entry.deniedUntil || attempt === 3) return false;
@@ -108,11 +110,15 @@ export class LeasedBucket {
         return;
       } catch (error) {
         if (!(error instanceof RateLimitError)) throw error;
-        const { remaining, reason } = error.decision;
-        entry.deniedUntil = this.#now() + Math.min(error.retryAfterMs ?? 1000, 1000);
+        const { remaining, reason, retryAfterMs, source } = error.decision;
+        entry.deniedUntil = this.#now() + Math.min(retryAfterMs ?? 1000, 1000);
         if (reason !== undefined) {
           entry.lease?.reservation.settleLater(entry.lease.used);
           entry.lease = undefined;
+        }
+        if (size > tokens && source === "node" && retryAfterMs === undefined) {
+          size = Math.max(tokens, Math.floor(size / 2)); // the lease is larger than the whole limit
+          continue;
         }
         if (remaining < tokens || remaining >= size) return;
         size = remaining; // the last tokens of a limit make a smaller lease

@@ -51,7 +51,10 @@ export class RateLimitError extends APIStatusError {
   constructor(readonly decision: Decision) {
     const wait = decision.retryAfterMs;
     const remedy = wait === undefined ? "" : `; try again in ${Math.ceil(wait / 100) / 10} s`;
-    const denial = `${decision.agent} may not take ${decision.tokens} tokens now${remedy}`;
+    const { rightsElsewhere, strict, source } = decision;
+    let cause = strict && source !== "node" ? ": its limit is strict, and no node can be reached" : "";
+    if (rightsElsewhere) cause = `: the rest of its strict limit is on other nodes (${rightsElsewhere.join(", ")})`;
+    const denial = `${decision.agent} may not take ${decision.tokens} tokens now${cause}${remedy}`;
     super(decision.reason === undefined ? denial : `${decision.agent} is stopped: ${decision.reason}`, 429, {}, wait);
   }
 }

@@ -1,6 +1,7 @@
 import type { TokenBucket } from "./bucket.js";
 import { RateLimitError } from "./errors.js";
-import { estimateOf, promptOf, StreamMeter, totalOf, usageOf } from "./usage.js";
+import type { TokenClasses } from "./types.js";
+import { estimateOf, promptOf, StreamMeter, totalOf } from "./usage.js";
 
 export interface MeteredFetchOptions {
   /** Whose tokens a request costs: a key, or a function of the request. */
@@ -87,7 +88,7 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
     }
     reservation.keepAlive();
     const reader = new BodyMeter(response.headers.get("content-type") ?? "", promptOf(body), estimate, asks);
-    const stream = metered(response.body, reader, (tokens) => reservation.settleLater(tokens));
+    const stream = metered(response.body, reader, (tokens) => reservation.settleLater(tokens, reader.classes));
     const answer = new Response(stream, response);
     // The body is decoded already.
     answer.headers.delete("content-encoding");
@@ -221,7 +222,12 @@ class BodyMeter {
   get tokens(): number {
     if (this.#events) return this.#meter.began || !this.#complete ? this.#meter.tokens : this.estimate;
     // An answer that is not read to its end, or does not report usage, costs the estimate: the model did its work.
-    const usage = usageOf(parsed(this.#text));
+    const usage = this.#meter.add(parsed(this.#text));
     return usage ? totalOf(usage) : this.estimate;
+  }
+
+  /** The classes of what `tokens` returned last. */
+  get classes(): TokenClasses {
+    return this.#meter.classes;
   }
 }

@@ -7,10 +7,14 @@ export interface Call {
   readonly path: string;
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>> | undefined;
   readonly body?: unknown;
+  /** The body for a node that does not know a member which this package added by itself. */
+  readonly older?: unknown;
   readonly headers?: Readonly<Record<string, string | undefined>> | undefined;
   /** Doing it twice is the same as doing it once. */
   readonly repeatable?: boolean;
   readonly key?: string | undefined;
+  /** How long the call may wait for tokens on a node. Its answer may take so much longer. */
+  readonly waitMs?: number | undefined;
 }
 
 export interface Answer {
@@ -102,6 +106,8 @@ export class Http {
   readonly #timeout: number;
   readonly #retries: number;
   readonly #fetch: typeof fetch;
+  /** Until when the nodes are believed not to let calls wait. */
+  noQueuesUntil = 0;
   /** Called when a node needs to be probed. */
   wake: () => void = () => {};
 
@@ -151,6 +157,7 @@ export class Http {
       let answer: Answer;
       try {
         answer = await this.#send(endpoint, call);
+        if (call.older && answer.status === 400) answer = await this.#send(endpoint, { ...call, body: call.older });
       } catch (cause) {
         if (!(cause instanceof APIConnectionError) || (cause.maybeDone && !repeatable)) throw cause;
         error = cause;
@@ -200,7 +207,7 @@ export class Http {
   }
 
   async #send(endpoint: Endpoint, call: Call): Promise<Answer> {
-    const query = Object.entries(call.query ?? {}).filter(([, value]) => value !== undefined);
+    const query = Object.entries({ wait_ms: call.waitMs, ...call.query }).filter(([, value]) => value !== undefined);
     const search = query.length ? `?${new URLSearchParams(query.map(([name, value]) => [name, String(value)]))}` : "";
     const headers: Record<string, string> = { ...this.#headers };
     for (const [name, value] of Object.entries(call.headers ?? {})) if (value !== undefined) headers[name] = value;
@@ -212,7 +219,7 @@ export class Http {
       init.body = JSON.stringify(call.body);
     }
     try {
-      const [response, text] = await inTime(this.#timeout, async (signal) => {
+      const [response, text] = await inTime(this.#timeout + (call.waitMs ?? 0), async (signal) => {
         const response = await this.#fetch(endpoint.url + call.path + search, signal ? { ...init, signal } : init);
         return [response, await response.text()] as const;
       });

@@ -1,4 +1,4 @@
-export { Reservation, type ReserveOptions, type SettleOptions, TokenBucket } from "./bucket.js";
+export { TokenBucket } from "./bucket.js";
 export { OpenClawClient } from "./client.js";
 export {
   APIConnectionError,
@@ -7,16 +7,24 @@ export {
   OpenClawError,
   RateLimitError,
 } from "./errors.js";
+export type { LimitOptions } from "./limit.js";
+export { Reservation, type ReserveOptions, type SettleOptions } from "./reservation.js";
 export type { ClientOptions } from "./settings.js";
 export type {
+  Agent,
   Amounts,
   Decision,
   Limit,
+  LimitState,
+  LimitWarning,
   OnUnavailable,
   Policy,
   Price,
   Settlement,
   Source,
+  Statement,
+  StatementQuery,
+  TokenClasses,
   TokenUsage,
   UsageEvent,
 } from "./types.js";

@@ -15,7 +15,7 @@ export function keyOf({ agent, limit }: Bucket): string {
 }
 
 /** A limit as a request states it. */
-export const policyOf = (limit: Limit | undefined): object | undefined =>
+const policyOf = (limit: Limit | undefined): object | undefined =>
   limit && { capacity: limit.capacity, refill_rate: limit.refillRate, interval_seconds: limit.intervalSeconds };
 
 interface Debt extends Bucket {

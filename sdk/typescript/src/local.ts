@@ -122,6 +122,7 @@ export class LocalBuckets {
 
   #bucket(key: string, limit: Limit | undefined, now: number): LocalBucket | undefined {
     const seen = this.#seen.get(key);
+    if (seen && !(seen.limit && seen.refillRate)) return undefined; // a limit of 0 has no share
     let bucket = this.#buckets.get(key);
     if (!bucket) {
       const known = limit ?? (seen && { ...seen, capacity: seen.limit });

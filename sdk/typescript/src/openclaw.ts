@@ -1,8 +1,9 @@
-import { type Reservation, TokenBucket } from "./bucket.js";
 import { OpenClawClient } from "./client.js";
 import { RateLimitError } from "./errors.js";
 import { sleep } from "./http.js";
-import type { OnUnavailable } from "./types.js";
+import { limitOf } from "./limit.js";
+import { type Reservation, reserve } from "./reservation.js";
+import type { Decision, OnUnavailable, TokenClasses } from "./types.js";
 import { estimateOf } from "./usage.js";
 
 interface Config {
@@ -10,7 +11,7 @@ interface Config {
   readonly apiKey?: string;
   readonly capacity?: number;
   readonly refillRate?: number;
-  readonly intervalSeconds?: number;
+  readonly intervalSeconds?: number | string;
   readonly runTokens?: number;
   readonly providers?: readonly string[];
   readonly onUnavailable?: Exclude<OnUnavailable, "raise">;
@@ -81,28 +82,26 @@ const plugin = {
       apiKey: config.apiKey,
       onUnavailable: config.onUnavailable,
     });
-    const limit =
-      capacity === undefined ? undefined : { capacity, refillRate: refillRate ?? capacity, intervalSeconds };
-    const bucket = new TokenBucket(client, limit);
-    const runs = new Map<string, { reservation: Reservation; used: number; ended: boolean }>();
+    const limit = capacity === undefined ? undefined : limitOf({ capacity, refillRate, intervalSeconds });
+    const runs = new Map<string, { reservation: Reservation; used: number; classes?: TokenClasses; ended: boolean }>();
 
     /** Reserve tokens, or return why the agent may not go on. */
-    async function reserve(agentId: string | undefined, tokens: number): Promise<Reservation | string | undefined> {
+    async function admit(agentId: string | undefined, tokens: number): Promise<Reservation | string | undefined> {
       const agent = agentId ?? "main";
       try {
         const size = Math.min(tokens, capacity ?? tokens);
-        return await bucket.reserve(`openclaw:${agent}`, size, { ttlSeconds: RUN_SECONDS });
+        return await reserve(client, { agent: `openclaw:${agent}`, limit }, size, { ttlSeconds: RUN_SECONDS });
       } catch (error) {
-        if (error instanceof RateLimitError) return `${agent} has used up its budget${whenAgain(error.retryAfterMs)}.`;
+        if (error instanceof RateLimitError) return explained(agent, error.decision);
         // OpenClaw blocks a run whose hook fails: a mistake in the configuration must not stop every agent.
         api.logger.warn(`clawd-budget: ${error}`);
-        return config.onUnavailable === "deny" ? `The budget of ${agent} cannot be checked.` : undefined;
+        return config.onUnavailable === "deny" ? unchecked(agent) : undefined;
       }
     }
 
     api.on("before_agent_run", async (_event, { runId, agentId, modelProviderId }) => {
       if (modelProviderId && providers.includes(modelProviderId)) return undefined; // metered call by call
-      const reservation = await reserve(agentId, config.runTokens ?? RUN_TOKENS);
+      const reservation = await admit(agentId, config.runTokens ?? RUN_TOKENS);
       if (typeof reservation === "string") {
         return { outcome: "block", reason: "budget", message: reservation, category: "budget" };
       }
@@ -115,6 +114,7 @@ const plugin = {
       const run = runs.get(runId);
       if (!run) return;
       run.used += totalOf(usage);
+      run.classes = classesOf(usage, run.classes);
       if (run.ended) finish(runId);
       else await run.reservation.update(run.used);
     });
@@ -128,7 +128,7 @@ const plugin = {
     function finish(runId: string): void {
       const run = runs.get(runId);
       runs.delete(runId);
-      run?.reservation.settleLater(run.used);
+      run?.reservation.settleLater(run.used, run.classes);
     }
     api.on("gateway_stop", () => client.close());
 
@@ -142,14 +142,20 @@ const plugin = {
           (async (model, context, options) => {
             const { messages, systemPrompt, tools } = context;
             const estimate = estimateOf({ messages, system: systemPrompt, tools, max_tokens: options?.maxTokens });
-            const reservation = await reserve(agentId, estimate);
+            const reservation = await admit(agentId, estimate);
             // A finished message ends the run. After an error, OpenClaw would try again.
             if (typeof reservation === "string") return finished(model, reservation);
-            const stream = await streamFn(model, context, options);
-            stream.result().then(
-              (message) => reservation?.settleLater(totalOf(message.usage) || estimateOf({ messages }, 0)),
-              () => reservation?.settleLater(0),
-            );
+            const stream = (async () => streamFn(model, context, options))();
+            stream
+              .then((started) => started.result())
+              .then(
+                (message) =>
+                  reservation?.settleLater(
+                    totalOf(message.usage) || estimateOf({ messages }, 0),
+                    classesOf(message.usage),
+                  ),
+                () => reservation?.settleLater(0),
+              );
             return stream;
           }),
       });
@@ -164,12 +170,30 @@ function totalOf(usage: Usage = {}): number {
   return usage.total ?? usage.totalTokens ?? input + output + cacheRead + cacheWrite;
 }
 
-function whenAgain(ms: number | undefined): string {
-  if (ms === undefined) return "";
+/** The classes of a usage, added to those of earlier calls. */
+function classesOf(usage: Usage = {}, earlier: TokenClasses = {}): TokenClasses {
+  const { input = 0, output = 0, cacheRead = 0, cacheWrite = 0 } = usage;
+  const { inputTokens = 0, outputTokens = 0, cachedInputTokens = 0 } = earlier;
+  return {
+    inputTokens: inputTokens + input + cacheRead + cacheWrite,
+    outputTokens: outputTokens + output,
+    cachedInputTokens: cachedInputTokens + cacheRead,
+  };
+}
+
+const unchecked = (agent: string): string => `The budget of ${agent} cannot be checked.`;
+
+/** A denial for the user of an agent. */
+function explained(agent: string, { reason, source, limit, tokens, retryAfterMs, rightsElsewhere }: Decision): string {
+  if (reason !== undefined) return `${agent} is stopped: ${reason}`;
+  if (rightsElsewhere || (source !== "node" && !limit)) return unchecked(agent);
+  if (retryAfterMs === undefined) return `${agent} needs ${tokens} tokens, more than its whole budget.`;
+  return `${agent} has used up its budget${whenAgain(retryAfterMs)}.`;
+}
+
+function whenAgain(ms: number): string {
   const minutes = Math.ceil(ms / 60_000);
-  return minutes < 120
-    ? `; more is available in ${minutes} min`
-    : `; more is available in ${Math.ceil(minutes / 60)} h`;
+  return `; more is available in ${minutes < 120 ? `${minutes} min` : `${Math.ceil(minutes / 60)} h`}`;
 }
 
 /** A stream that consists of one message without a call of the model. */

@@ -13,8 +13,17 @@ export interface Limit {
   readonly intervalSeconds: number;
 }
 
+/** Parts of a call's tokens, for limits that distinguish them. The call takes at least input and output together. */
+export interface TokenClasses {
+  readonly inputTokens?: number | undefined;
+  /** Part of the input. */
+  readonly cachedInputTokens?: number | undefined;
+  readonly outputTokens?: number | undefined;
+}
+
 /** What a call takes besides tokens, from agents with several limits. */
 export interface Amounts {
+  readonly classes?: TokenClasses | undefined;
   /** Cost of the call as a decimal string, such as `"0.0125"`. */
   readonly money?: string | undefined;
   /** Calls that this one stands for. Default: 1. */
@@ -38,11 +47,57 @@ export interface Decision {
   readonly resetMs?: number | undefined;
   readonly source: Source;
   /** Each limit's answer, for agents with several limits. */
-  readonly limits?: readonly Readonly<Record<string, unknown>>[];
+  readonly limits?: readonly LimitState[];
   /** The limit with the longest wait, as `policy/name`. */
   readonly binding?: string;
   /** Why an operator stopped the agent. */
   readonly reason?: string;
+  /** The agent has a strict limit, whose tokens only a node can grant. */
+  readonly strict?: boolean;
+  /** The nodes that may have the rest of a strict limit that denied although it is not used up. */
+  readonly rightsElsewhere?: readonly string[];
+}
+
+/** One limit of an agent. Amounts of money are decimal strings. */
+export interface LimitState {
+  readonly policy: string;
+  readonly name: string;
+  readonly scope: "agent" | "session" | "group";
+  readonly unit: string;
+  readonly limit: number | string;
+  readonly remaining: number | string;
+  readonly retryAfterMs: number;
+  readonly resetMs: number;
+  readonly wouldAllow: boolean;
+  readonly mode?: "strict";
+  readonly reason?: "rights_elsewhere";
+  readonly elsewhere?: readonly { readonly node: string; readonly remaining?: number | string }[];
+  /** The greatest fraction of `warnAt` that is consumed. */
+  readonly warned?: number;
+  /** When the node expects the limit to be used up at the present pace (RFC 3339). In agents and warnings. */
+  readonly exhaustedAt?: string;
+  readonly [field: string]: unknown;
+}
+
+/** An agent as one node sees it. */
+export interface Agent {
+  readonly agent: string;
+  readonly policy: Policy;
+  /** Whole tokens in the bucket; negative in debt. */
+  readonly level: number;
+  readonly limit: number;
+  readonly consumed: number;
+  readonly limits?: readonly LimitState[];
+  readonly [field: string]: unknown;
+}
+
+/** The call with which a limit reached a fraction of its `warnAt`. */
+export interface LimitWarning {
+  readonly agent: string;
+  readonly session?: string;
+  readonly at: string;
+  readonly resetsAt?: string;
+  readonly limit: LimitState;
 }
 
 /** What a model reports that it used. */
@@ -51,6 +106,12 @@ export interface TokenUsage {
   readonly outputTokens: number;
   readonly cachedInputTokens: number;
   readonly reasoningTokens: number;
+  readonly cacheWriteTokens?: number;
+  readonly audioInputTokens?: number;
+  readonly audioOutputTokens?: number;
+  readonly searches?: number;
+  /** How the provider processed the call, such as `batch`. */
+  readonly serviceTier?: string;
 }
 
 export interface Settlement {
@@ -96,4 +157,33 @@ export interface UsageEvent extends Partial<TokenUsage> {
   /** Also takes the usage from the agent's limits. */
   readonly consume?: boolean;
   readonly session?: string;
+  /** A name by which statements can group events, such as a feature or a customer. */
+  readonly tag?: string;
+  readonly images?: number;
+  readonly seconds?: number;
+  readonly characters?: number;
+}
+
+export interface StatementQuery {
+  /** The first and the last day. Default: the current month. */
+  readonly from?: string;
+  readonly to?: string;
+  /** `agent` and `parent` are for the statement of a tenant. */
+  readonly groupBy?: "model" | "day" | "session" | "tag" | "agent" | "parent";
+  /** Time zone of the days, such as `Asia/Tokyo`. Default: UTC. */
+  readonly zone?: string;
+  /** The `next` of the previous page. */
+  readonly after?: string;
+}
+
+/** Rated usage. Amounts of money are decimal strings. */
+export interface Statement {
+  readonly total: string;
+  readonly currency?: string;
+  readonly items: readonly Readonly<Record<string, unknown>>[];
+  readonly zone?: string;
+  /** Some usage could not be assigned exactly to the days of the zone. */
+  readonly approximate?: boolean;
+  readonly next?: string;
+  readonly [field: string]: unknown;
 }

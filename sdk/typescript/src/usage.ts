@@ -1,4 +1,4 @@
-import type { TokenUsage } from "./types.js";
+import type { TokenClasses, TokenUsage } from "./types.js";
 
 // biome-ignore lint/suspicious/noExplicitAny: answers of models have many shapes
 type Json = any;
@@ -10,6 +10,7 @@ const ATTACHMENT = 4000;
 const NOT_GENERATED = /^(role|id|type|object|signature|data|encrypted_content|finish_reason)$/;
 /** One text under several names: some interfaces send it under more than one of them. */
 const REASONING = /^(reasoning|reasoning_content|reasoning_details|thinking)$/;
+const SPECIAL_TIER = /^(?!(default|standard|auto)$)[a-z0-9_-]{1,32}$/;
 
 const encoder = new TextEncoder();
 const size = (text: string): number => encoder.encode(text).length;
@@ -18,14 +19,14 @@ const largest = (...values: number[]): number => Math.max(0, ...values);
 /** The first whole number among the values. */
 const first = (...values: unknown[]): number | undefined => values.find(Number.isSafeInteger) as number | undefined;
 
-export const totalOf = (usage: TokenUsage): number => usage.inputTokens + usage.outputTokens;
+export const totalOf = ({ inputTokens = 0, outputTokens = 0 }: TokenClasses = {}): number => inputTokens + outputTokens;
 
 /**
  * The usage that an answer or a chunk of a stream reports. It reads chat completions, responses and embeddings of
  * OpenAI, messages of Anthropic, and everything of the same form.
  */
 export function usageOf(answer: Json): TokenUsage | undefined {
-  const usage = [answer, answer?.response, answer?.message].map((holder) => holder?.usage).find(Boolean);
+  const { usage, service_tier } = [answer, answer?.response, answer?.message].find((holder) => holder?.usage) ?? {};
   const stated = first(usage?.prompt_tokens, usage?.input_tokens);
   const output = first(usage?.completion_tokens, usage?.output_tokens);
   if (stated === undefined && output === undefined) return undefined;
@@ -35,11 +36,26 @@ export function usageOf(answer: Json): TokenUsage | undefined {
   const read = first(usage.cache_read_input_tokens) ?? 0;
   const written = first(usage.cache_creation_input_tokens) ?? 0;
   const separate = usage.prompt_tokens === undefined ? read + written : 0;
+  const inputTokens = (stated ?? 0) + separate;
+  const outputTokens = output ?? 0;
+  const cachedInputTokens = first(details?.cached_tokens) ?? read;
+  const reasoningTokens = first(outputDetails?.reasoning_tokens) ?? 0;
+  const cacheWriteTokens = first(details?.cache_write_tokens) ?? written;
+  const serviceTier = usage.service_tier ?? service_tier ?? "";
+  const pricedApart = {
+    cacheWriteTokens,
+    // Audio from a cache is stated twice, and billed once.
+    audioInputTokens: Math.min(details?.audio_tokens, inputTokens - cachedInputTokens - cacheWriteTokens),
+    audioOutputTokens: Math.min(outputDetails?.audio_tokens, outputTokens - reasoningTokens),
+    searches: usage.server_tool_use?.web_search_requests,
+  };
   return {
-    inputTokens: (stated ?? 0) + separate,
-    outputTokens: output ?? 0,
-    cachedInputTokens: first(details?.cached_tokens) ?? read,
-    reasoningTokens: first(outputDetails?.reasoning_tokens) ?? 0,
+    inputTokens,
+    outputTokens,
+    cachedInputTokens,
+    reasoningTokens,
+    ...Object.fromEntries(Object.entries(pricedApart).filter(([, value]) => value > 0)),
+    ...(SPECIAL_TIER.test(serviceTier) && { serviceTier }),
   };
 }
 
@@ -127,7 +143,14 @@ export class StreamMeter {
   }
 
   get tokens(): number {
-    const generated = Math.ceil(this.#bytes / BYTES_PER_TOKEN);
-    return (this.#usage?.inputTokens || this.promptTokens) + (this.#usage?.outputTokens ?? 0) + generated;
+    return totalOf(this.classes);
+  }
+
+  get classes(): TokenClasses {
+    return {
+      ...this.#usage,
+      inputTokens: this.#usage?.inputTokens || this.promptTokens,
+      outputTokens: (this.#usage?.outputTokens ?? 0) + Math.ceil(this.#bytes / BYTES_PER_TOKEN),
+    };
   }
 }

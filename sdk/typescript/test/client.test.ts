@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { LeasedBucket } from "../src/edge.js";
 import { APIStatusError, ConfigurationError, OpenClawClient, RateLimitError, TokenBucket } from "../src/index.js";
-import { ClawdNode } from "./support.js";
+import { ClawdNode, eventually } from "./support.js";
 
 let node: ClawdNode;
 let client: OpenClawClient;
@@ -124,4 +124,15 @@ test("mistakes name the argument", () => {
   assert.throws(() => new OpenClawClient({ localShare: 2 }), /localShare/);
   assert.throws(() => new TokenBucket(client, { capacity: 1.5 }), /capacity/);
   assert.throws(() => bucket.tryConsume("x", 0), /tokens/);
+});
+
+test("a call waits on the node until a hold ends", async () => {
+  const bucket = new TokenBucket(client, { capacity: 10, intervalSeconds: "29s" });
+  for (const method of ["acquire", "reserve"] as const) {
+    const hold = await bucket.reserve(method, 10);
+    const call = bucket[method](method, 10, { waitMs: 60_000 });
+    await eventually(async () => /^clawd_limiter_waiting_calls 1$/m.test(await client.request("GET", "/metrics")));
+    await hold.cancel();
+    assert.equal((await call).tokens, 10);
+  }
 });

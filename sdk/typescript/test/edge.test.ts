@@ -44,3 +44,11 @@ test("a process that dies has not granted more than its lease", async () => {
   assert.ok(granted <= 1000, `${granted} tokens were granted`);
   await client.close();
 });
+
+test("a lease that is larger than the limit becomes smaller", async () => {
+  const client = new OpenClawClient({ baseUrl: node.url });
+  const leased = new LeasedBucket(new TokenBucket(client, { capacity: 100, intervalSeconds: "7d" }), { tokens: 1000 });
+  assert.ok(await leased.consume("c"));
+  assert.equal(await leased.consume("d", 101), false);
+  await client.close();
+});

@@ -14,6 +14,8 @@ export class MockModel {
   inputTokens = USAGE - 20;
   /** Chunks of a stream; the usage follows after them. */
   chunks = 4;
+  /** Every stream of a chat completion asks for a tool. */
+  loops = false;
 
   private constructor(
     readonly url: string,
@@ -51,7 +53,14 @@ export class MockModel {
       event({ choices: [{ index: 0, delta: { role: "assistant", content: "12345678" } }] });
       await delay(2);
     }
-    event({ choices: [{ index: 0, delta: {}, finish_reason: "stop" }] });
+    const tool = {
+      index: 0,
+      id: `call${this.calls}`,
+      type: "function",
+      function: { name: "session_status", arguments: "{}" },
+    };
+    if (this.loops) event({ choices: [{ index: 0, delta: { tool_calls: [tool] } }] });
+    event({ choices: [{ index: 0, delta: {}, finish_reason: this.loops ? "tool_calls" : "stop" }] });
     if (body.stream_options?.include_usage) event({ choices: [], usage });
     response.end("data: [DONE]\n\n");
   }

@@ -101,3 +101,16 @@ test("a hanging node costs one timeout on a platform that cannot cancel requests
     await hanging.close();
   }
 });
+
+test("an outage grants nothing of a strict limit, and of others a share of what holds have left", async () => {
+  const client = new OpenClawClient({ baseUrl: node.url, timeoutMs: 60_000 });
+  await client.policies.put("strict", { ...limit, mode: "strict" });
+  const bucket = new TokenBucket(client, limit);
+  assert.ok((await bucket.reserve("strict", 1, { waitMs: 60_000 })).decision.strict);
+  await (await bucket.reserve("a", 900)).settle();
+  await node.stop();
+  await assert.rejects(bucket.reserve("strict", 1), /its limit is strict, and no node can be reached/);
+  await assert.rejects(bucket.reserve("a", 51), { name: "RateLimitError" });
+  await bucket.reserve("a", 50);
+  await client.close();
+});

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { seconds } from "../src/duration.js";
 import { meteredFetch } from "../src/fetch.js";
 import { remedy, retryAfterMs } from "../src/http.js";
-import { OpenClawClient, TokenBucket } from "../src/index.js";
+import { OpenClawClient, type RateLimitError, TokenBucket } from "../src/index.js";
 import { LocalBuckets } from "../src/local.js";
 import { secret, urls } from "../src/settings.js";
 import { estimateOf, generatedBytes, usageOf } from "../src/usage.js";
@@ -33,6 +34,58 @@ each("remedies", ({ status, headers, repeatable, remedy: wanted }) => {
   assert.equal(remedy(answer, repeatable) ?? null, wanted);
 });
 
+each("durations", ({ text, seconds: wanted }) => {
+  if (wanted === null) assert.throws(() => seconds("interval", text), /interval must be/);
+  else assert.equal(seconds("interval", text), wanted);
+});
+
+const decision = (allowed: boolean, rest: object = {}): Response =>
+  Response.json({ allowed, limit: 100, remaining: 10, retry_after_ms: 1500, ...rest }, { status: allowed ? 200 : 429 });
+
+test("denials", async () => {
+  for (const { answer, message, elsewhere } of vectors.denials ?? []) {
+    const bucket = new TokenBucket(new OpenClawClient({ fetch: async () => decision(false, answer) }));
+    for (const method of ["acquire", "reserve"] as const) {
+      await assert.rejects(bucket[method]("a", 5, { waitMs: 0 }), (error: RateLimitError) => {
+        assert.deepEqual([error.message, error.decision.rightsElsewhere], [message, elsewhere]);
+        return true;
+      });
+    }
+  }
+});
+
+for (const { name, calls, granted } of vectors.strict_outages ?? []) {
+  test(`an outage after ${name}`, async () => {
+    for (const onUnavailable of ["local", "allow"] as const) {
+      const answers = calls.map(({ allowed, mode }: Case) => decision(allowed, { limits: [{ mode }] }));
+      const client = new OpenClawClient({
+        onUnavailable,
+        fetch: async () => answers.shift() ?? Promise.reject(new Error()),
+      });
+      const bucket = new TokenBucket(client, { capacity: 100 });
+      for (const { session } of calls) await bucket.tryConsume("\u00e9", 1, { session });
+      assert.equal(await bucket.consume("e\u0301"), granted);
+      await client.close();
+    }
+  });
+}
+
+for (const { name, patience_ms, answers, wait_ms, granted } of vectors.waits ?? []) {
+  test(`waiting: ${name}`, async () => {
+    const asked: (number | null)[] = [];
+    const node: typeof fetch = async (url) => {
+      const said = answers[asked.length];
+      asked.push(Number(new URL(String(url)).searchParams.get("wait_ms")) || null);
+      if (said === "unknown parameter") return Response.json({ field: "wait_ms" }, { status: 400 });
+      return said === "allowed" ? decision(true) : decision(false, { retry_after_ms: said });
+    };
+    const bucket = new TokenBucket(new OpenClawClient({ fetch: node, clock: () => 0 }));
+    const call = bucket.acquire("a", 1, { waitMs: patience_ms });
+    await (granted ? call : assert.rejects(call, { name: "RateLimitError" }));
+    assert.deepEqual(asked, wait_ms);
+  });
+}
+
 each("secrets", ({ given, key, error }) => {
   if (error) assert.throws(() => secret(given), { name: "ConfigurationError" });
   else assert.equal(secret(given) ?? null, key);
@@ -48,6 +101,23 @@ each("usage", ({ answer, input, output, cached = 0, reasoning = 0 }) => {
   if (input === null) return assert.equal(usage, undefined);
   const wanted = { inputTokens: input, outputTokens: output, cachedInputTokens: cached, reasoningTokens: reasoning };
   assert.deepEqual(usage, wanted);
+});
+
+// The node is one of version 0.1: it gets all details first, then those that it knows.
+test("billed", async () => {
+  const known = ([name]: [string, unknown]) => /^(model|(input|output|cached_input|reasoning)_tokens)$/.test(name);
+  for (const { answer, usage } of vectors.billed ?? []) {
+    const sent: [string, unknown][][] = [];
+    const node: typeof fetch = async (_, init) => {
+      const members = Object.entries(JSON.parse(String(init?.body)).usage ?? {});
+      sent.push(members.filter(([, value]) => value));
+      return Response.json({ allowed: true, id: "h" }, { status: members.every(known) ? 200 : 400 });
+    };
+    const reservation = await new TokenBucket(new OpenClawClient({ fetch: node })).reserve("a", 1);
+    await reservation.settle(usageOf(answer), { model: "m" });
+    assert.deepEqual(Object.fromEntries(sent[1] ?? []), { model: "m", ...usage });
+    assert.deepEqual(sent.at(-1), sent[1]?.filter(known));
+  }
 });
 
 each("generated_bytes", ({ chunk, bytes }) => {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
 import httpx2
@@ -198,6 +198,8 @@ class Meter:
         self._call = call
         self._started = core.now()
         self._progress = Progress(estimate(call.messages, 0))
+        if held is not None:
+            held.classes = self._progress.classes
         self._answered = False
         self._done = False
         self.held = held
@@ -262,7 +264,7 @@ class Meter:
         )
         wanted = call.record_usage and error is None and not core.lacks("usage")
         if wanted and call.agent is not None and self.usage is not None:
-            core.report(calls.record_usage([event(call.agent, self.model or call.model, self.usage)]))
+            core.report(calls.bill(event(call.agent, self.model or call.model, self.usage)))
 
     def broken_off(self, error: BaseException | None = None) -> None:
         """The caller went away: settle what came so far, without waiting for anything."""
@@ -273,6 +275,4 @@ class Meter:
 
 def event(agent: str, model: str, usage: TokenUsage) -> UsageEvent:
     """The usage event of a call."""
-    return UsageEvent(
-        agent, model, usage.input_tokens, usage.output_tokens, usage.cached_input_tokens, usage.reasoning_tokens
-    )
+    return UsageEvent(agent, model, **asdict(usage))

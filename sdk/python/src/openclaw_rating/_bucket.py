@@ -3,51 +3,13 @@
 from __future__ import annotations
 
 import inspect
-import random
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
-from ._errors import RateLimitError
-from ._flow import Flow, Pause
-from ._local import SECOND
-from ._models import Beside, Decision, InlinePolicy, TokenUsage
+from ._models import TokenUsage
 from ._usage import generated_bytes, merged, tokens_in
 
-if TYPE_CHECKING:
-    from ._core import Core
-
 C = TypeVar("C")
-
-LONGEST_PAUSE = 5.0
-"""Seconds after which a waiting caller asks again, however long the wait was said to be: others may have refunded."""
-
-
-def acquire(
-    core: Core,
-    agent: str,
-    tokens: int,
-    policy: InlinePolicy | None,
-    wait: bool | float,
-    beside: Beside | None = None,
-) -> Flow[Decision]:
-    """Ask until the tokens are granted or the time is over."""
-    deadline = None if wait is True else core.now() + int(float(wait) * SECOND)
-    while True:
-        decision = yield from core.decide(agent, tokens, policy, beside)
-        if decision.allowed:
-            return decision
-        if decision.reason:  # nobody knows when a stopped agent is resumed
-            raise RateLimitError.of(decision)
-        # A little later than told, and not all at once: whoever waits for the same tokens was told the same.
-        pause = min(1.0 if decision.retry_after is None else decision.retry_after, LONGEST_PAUSE)
-        pause = max(pause, 0.001) * (1 + 0.1 * random.random())
-        if deadline is not None:
-            left = (deadline - core.now()) / SECOND
-            hopeless = decision.retry_after is not None and decision.retry_after > left
-            if left <= 0 or hopeless:
-                raise RateLimitError.of(decision)
-            pause = min(pause, left)
-        yield Pause(pause)
 
 
 def name_of(
@@ -103,6 +65,12 @@ class StreamCost(Generic[C]):
         else:
             self._stated = merged(self._stated, stated)
             self._bytes_since = 0
+
+    def classes(self) -> TokenUsage | None:
+        """The classes of the tokens, as far as they are known."""
+        if self._stated is not None or self._input_tokens is None:
+            return self._stated
+        return TokenUsage(self._input_tokens, self.total - self._input_tokens)
 
     @property
     def certain(self) -> int:

@@ -34,6 +34,8 @@ class Call(Generic[T]):
         answers: statuses besides success that are answers and not errors.
         repeatable: doing it twice is the same as doing it once, whether or not the node knows the idempotency key.
         missing_means: a 404 says that the node does not have this route, since the route knows no other.
+        wait_ms: how long the call may wait for tokens on a node; its answer may take so much longer.
+        older: the content for a node that does not know a member which this package added by itself.
     """
 
     method: str
@@ -46,6 +48,8 @@ class Call(Generic[T]):
     repeatable: bool = True
     key: str | None = None
     missing_means: str | None = None
+    wait_ms: int = 0
+    older: bytes | None = None
 
 
 def name_of(key: str | int) -> str:
@@ -113,6 +117,11 @@ def whole(tokens: int, least: int = 1) -> int:
     return tokens
 
 
+def covering(tokens: int, classes: m.TokenUsage | None) -> int:
+    """Tokens of a call: at least those of its classes."""
+    return tokens if classes is None else max(tokens, classes.total)
+
+
 def held(tokens: int, money: str | None) -> int:
     """Tokens of a reservation: it may be of money alone."""
     return whole(tokens, 1 if money is None else 0)
@@ -160,13 +169,16 @@ def consume_batch(checks: Iterable[m.Check], *, atomic: bool = False, keyed: boo
 
 
 def _check(one: m.Check) -> m.JSON:
-    beside = m.Beside.of(one.money, one.requests, one.session)
-    return {"agent": name_of(one.agent), **consume_body(whole(one.tokens), one.policy, beside)}
+    beside = m.Beside.of(one.money, one.requests, one.session, one.classes)
+    return {"agent": name_of(one.agent), **consume_body(whole(covering(one.tokens, one.classes)), one.policy, beside)}
 
 
-def refund(agent: str, tokens: int, policy: m.InlinePolicy | None = None) -> Call[m.Refund]:
+def refund(
+    agent: str, tokens: int, policy: m.InlinePolicy | None = None, classes: m.TokenUsage | None = None
+) -> Call[m.Refund]:
     path = f"/v1/agents/{segment(agent)}/refund"
-    return _post(path, lambda r: m.Refund.parse(decode(r)), consume_body(whole(tokens), policy), keyed=True)
+    body = consume_body(whole(tokens), policy, m.Beside(classes=classes))
+    return _post(path, lambda r: m.Refund.parse(decode(r)), body, keyed=True)
 
 
 def get_agent(
@@ -205,6 +217,11 @@ def list_stops(prefix: str, after: str | None, limit: int | None) -> Call[m.Page
     return Call("GET", "/v1/stops", _page("stops", m.Stop.parse), _paging(prefix, after, limit))
 
 
+def list_warnings(after: str | None, limit: int | None) -> Call[m.Page]:
+    read = _page("keys", lambda entry: m.LimitWarning.parse(json.loads(m.content(entry) or b"")))
+    return replace(list_keys("clawd/warnings/", after, limit, values=True), parse=read)
+
+
 def _paging(prefix: str, after: str | None, limit: int | None) -> Params:
     return {"prefix": prefix or None, "after": after, "limit": limit}
 
@@ -221,10 +238,12 @@ def _page(member: str, parse: Callable[[m.JSON], Any]) -> Callable[[httpx2.Respo
 
 
 @dataclass(frozen=True, slots=True)
-class Denied:
-    """A reservation that was denied."""
+class Reserved:
+    """The answer to a reservation. A denied one has no id. `quota` is the field RateLimit-Policy."""
 
     decision: m.Decision
+    id: str | None
+    quota: str
 
 
 def reserve(
@@ -234,25 +253,11 @@ def reserve(
     ttl_seconds: int | None = None,
     beside: m.Beside | None = None,
     estimate: m.Estimate | None = None,
-) -> Call[m.Hold | Denied]:
-    def read(response: httpx2.Response) -> m.Hold | Denied:
-        body = decode(response)
-        if body.get("allowed", True):
-            return m.Hold.parse(body)
-        return Denied(
-            m.Decision(
-                False,
-                agent,
-                tokens,
-                body.get("limit", 0),
-                body.get("remaining", 0),
-                body["retry_after_ms"] / 1000 if "retry_after_ms" in body else None,
-                violated_policies=tuple(body.get("violated-policies", ())),
-                limits=tuple(body.get("limits", ())),
-                binding=body.get("binding", ""),
-                reason=body.get("reason", ""),
-            )
-        )
+) -> Call[Reserved]:
+    def read(response: httpx2.Response) -> Reserved:
+        body = {"allowed": True, "agent": agent, "tokens": tokens, "limit": 0, "remaining": 0, **decode(response)}
+        quota = response.headers.get("ratelimit-policy", "")
+        return Reserved(m.Decision.parse(body), body["id"] if body["allowed"] else None, quota)
 
     body = consume_body(tokens, policy, beside)
     if estimate is not None:
@@ -267,7 +272,13 @@ def reserve(
 
 
 def settle(
-    hold_id: str, tokens: int, *, final: bool = True, money: str | None = None, usage: m.UsageEvent | None = None
+    hold_id: str,
+    tokens: int,
+    *,
+    final: bool = True,
+    money: str | None = None,
+    usage: m.UsageEvent | None = None,
+    classes: m.TokenUsage | None = None,
 ) -> Call[m.Settlement]:
     if tokens < 0:
         raise ValueError(f"tokens must not be negative, not {tokens}")
@@ -275,10 +286,24 @@ def settle(
     body: m.JSON = {"tokens": tokens, "final": final}
     if money is not None:
         body["amounts"] = {"money": money}
+    older = dict(body)
     if usage is not None:
         body["usage"] = usage.of_hold()
+        older["usage"] = _without(body["usage"], "session", *m.PRICED_APART)
+    elif classes is not None:
+        body["amounts"] = {**body.get("amounts", {}), **classes.amounts()}
     # The total so far: saying it twice changes nothing.
-    return _post(path, lambda r: m.Settlement.parse(decode(r)), body, repeatable=True)
+    return _post(
+        path,
+        lambda r: m.Settlement.parse(decode(r)),
+        body,
+        repeatable=True,
+        older=None if older == body else encode(older),
+    )
+
+
+def _without(body: m.JSON, *names: str) -> m.JSON:
+    return {name: value for name, value in body.items() if name not in names}
 
 
 def cancel(hold_id: str) -> Call[None]:
@@ -417,14 +442,33 @@ def record_usage(events: Sequence[m.UsageEvent]) -> Call[tuple[m.Charge, ...]]:
     return _post("/v1/usage", read, body, repeatable=True, missing_means="usage")
 
 
-def get_usage(agent: str, start: date | None, end: date | None, group_by: str | None) -> Call[m.UsageReport]:
+def bill(event: m.UsageEvent) -> Call[tuple[m.Charge, ...]]:
+    """Record what a provider stated, with as much detail as the node knows."""
+    event = replace(event, event_id=event.event_id or token_hex(16))
+    return replace(record_usage([event]), older=encode(_without(event.body(""), *m.PRICED_APART)))
+
+
+def get_usage(
+    agent: str | None,
+    start: date | None,
+    end: date | None,
+    group_by: str | None,
+    zone: str | None = None,
+    after: str | None = None,
+) -> Call[m.UsageReport]:
     params: Params = {
-        "from": None if start is None else m.utc_day(start),
-        "to": None if end is None else m.utc_day(end),
+        "from": None if start is None else m.day_in(zone, start),
+        "to": None if end is None else m.day_in(zone, end),
         "group_by": group_by,
+        "zone": zone,
+        "after": after,
     }
-    path = f"/v1/agents/{segment(agent)}/usage"
+    path = "/v1/usage" if agent is None else f"/v1/agents/{segment(agent)}/usage"
     return Call("GET", path, lambda r: m.UsageReport.parse(decode(r)), params, missing_means="usage")
+
+
+def closing(change: m.JSON | None = None) -> Call[m.JSON]:
+    return _write("GET" if change is None else "PUT", "/v1/usage/closing", decode, change)
 
 
 def correct_usage(event_id: str, reason: str, change: m.JSON) -> Call[m.Correction]:

@@ -9,6 +9,7 @@ import os
 import platform
 import random
 import re
+import threading
 import weakref
 from contextlib import suppress
 from contextvars import ContextVar
@@ -55,6 +56,8 @@ REFRESH_SHARE = 300 * SECOND
 LONGEST_DEBT_PAUSE = 5 * SECOND
 PAY_ROUNDS = 20
 FLUSH_STEP, FLUSH_STEPS = 0.005, 1000
+MAX_WAITING = 64
+"""Calls of one client that wait on nodes. Each occupies a connection, and other calls need connections, too."""
 SILENCE = 60.0
 """A change stream that is silent for so many seconds is dead: nodes say something more often than that."""
 
@@ -80,6 +83,7 @@ class Core:
         self.ledger = Ledger(settings.max_local_keys)
         self.feedback = Feedback()
         self.observers = Observers()
+        self.waiting_places = threading.Semaphore(MAX_WAITING)
         self._stopped: dict[str, str] = {}  # agents, with the reason that the nodes last gave
         self.wake: Callable[[], None] = _nothing_to_wake
         self.forked: Callable[[], None] = _nothing_to_wake
@@ -100,15 +104,26 @@ class Core:
         headers = [*self._headers, *call.headers]
         if call.key is not None:
             headers.append(("Idempotency-Key", f'"{call.key}"'))
-        params = {name: _param(value) for name, value in call.params.items() if value is not None} or None
+        params = {name: _param(value) for name, value in call.params.items() if value is not None}
+        timeouts = (timeout or self.settings.timeout).as_dict()
+        if call.wait_ms:
+            params["wait_ms"] = str(call.wait_ms)
+            if (read := timeouts["read"]) is not None:
+                timeouts["read"] = read + call.wait_ms / 1000
         return httpx2.Request(
             call.method,
             _url(endpoint.url, call.path),
-            params=params,
+            params=params or None,
             headers=headers,
             content=call.content,
-            extensions={"timeout": (timeout or self.settings.timeout).as_dict()},
+            extensions={"timeout": timeouts},
         )
+
+    def _send(self, call: calls.Call[Any], endpoint: Endpoint, timeout: httpx2.Timeout | None) -> Flow[httpx2.Response]:
+        response: httpx2.Response = yield Send(self.request(call, endpoint, timeout))
+        if call.older is not None and response.status_code == 400:
+            response = yield Send(self.request(replace(call, content=call.older), endpoint, timeout))
+        return response
 
     def execute(
         self,
@@ -144,7 +159,7 @@ class Core:
                 even_open = even_open or isinstance(error, APIStatusError)  # it said when to come back
                 continue
             try:
-                response: httpx2.Response = yield Send(self.request(call, endpoint, timeout))
+                response = yield from self._send(call, endpoint, timeout)
             except httpx2.TransportError as exc:
                 lost = self._unreachable(endpoint, exc)
                 if lost.maybe_done and not (yield from self._repeatable(call, endpoint)):
@@ -313,6 +328,7 @@ class Core:
         beside: Beside | None = None,
         *,
         reserves: bool = False,
+        wait_ms: int = 0,
     ) -> Flow[Decision]:
         """Ask for tokens. In an outage the answer comes from here, as `on_unavailable` says.
 
@@ -322,13 +338,13 @@ class Core:
         key = agent, policy
         started = self.now()
         keyed = self.settings.exactly_once
-        parse = lambda response: self._decision(response, key)  # noqa: E731
+        parse = lambda response: self._decision(response, key, beside)  # noqa: E731
         call = calls.consume(agent, tokens, policy, parse, keyed=keyed, beside=beside)
         decision = None
         if self.ledger:
             decision = yield from self._pay_first(key, tokens)
         if decision is None:
-            decision = yield from self._ask(call, key, tokens, whole=beside is not None)
+            decision = yield from self._ask(call, key, tokens, wait_ms, whole=beside is not None)
         self.note_decision(decision, started)
         if decision.allowed and not reserves:
             self.note_usage(agent, tokens, decision.source)
@@ -346,10 +362,13 @@ class Core:
         if self.observers:
             self.observers.decision(decision, (self.now() - started) / SECOND)
 
-    def _ask(self, call: calls.Call[Decision], key: BucketKey, tokens: int, *, whole: bool) -> Flow[Decision]:
+    def _ask(
+        self, call: calls.Call[Decision], key: BucketKey, tokens: int, wait_ms: int, *, whole: bool
+    ) -> Flow[Decision]:
         """Ask, or decide here. What takes more than tokens is reported as the `whole` call that it is."""
+        asked = replace(call, wait_ms=wait_ms) if wait_ms else call  # a report of the call does not wait
         try:
-            decision = yield from self.execute(call, at_once=self.settings.on_unavailable != "raise")
+            decision = yield from self.execute(asked, at_once=self.settings.on_unavailable != "raise")
         except _UNAVAILABLE as exc:
             if self.settings.on_unavailable == "raise":
                 raise
@@ -360,22 +379,28 @@ class Core:
             self.wake()
         return decision
 
-    def _decision(self, response: httpx2.Response, key: BucketKey) -> Decision:
-        decision = self.heard(Decision.parse(calls.decode(response)))
+    def _decision(self, response: httpx2.Response, key: BucketKey, beside: Beside | None) -> Decision:
+        decision = self.heard(Decision.parse(calls.decode(response)), key[0], beside)
+        self.note_level(decision, key, response.headers.get("ratelimit-policy", ""))
+        return decision
+
+    def heard(self, decision: Decision, agent: str, beside: Beside | None) -> Decision:
+        """Remember a node's decision for an outage. A stop and a strict limit last until a node says otherwise."""
+        if decision.reason and len(self._stopped) < self.settings.max_local_keys:
+            self._stopped[agent] = decision.reason
+        elif not decision.reason and self._stopped:
+            self._stopped.pop(agent, None)
+        if decision.strict or decision.allowed:  # a denial need not list the limits
+            self.local.note_mode(agent, in_session=bool(beside and beside.session), strict=decision.strict)
+        return decision
+
+    def note_level(self, decision: Decision, key: BucketKey, quota: str) -> None:
+        """Remember for an outage what a bucket has left. `quota` is the field RateLimit-Policy of the answer."""
         rate = None if key[1] is None else per_second(key[1])
-        if rate is None and (found := _QUOTA.search(response.headers.get("ratelimit-policy", ""))):
+        if rate is None and (found := _QUOTA.search(quota)):
             rate = Fraction(int(found[1]), max(1, int(found[2])))
         if rate is not None:
             self.local.observe(key, Seen(decision.remaining, decision.limit, rate, self.now()))
-        return decision
-
-    def heard(self, decision: Decision) -> Decision:
-        """A decision of a node. A stopped agent stays stopped here until a node says otherwise."""
-        if decision.reason and len(self._stopped) < self.settings.max_local_keys:
-            self._stopped[decision.agent] = decision.reason
-        elif not decision.reason and self._stopped:
-            self._stopped.pop(decision.agent, None)
-        return decision
 
     def without_node(
         self, key: BucketKey, tokens: int, call: calls.Call[Decision] | None = None, *, told_later: bool = False
@@ -387,6 +412,8 @@ class Core:
         agent, mode = key[0], self.settings.on_unavailable
         if reason := self._stopped.get(agent):
             return replace(self._denied_here(agent, tokens, "local"), reason=reason)
+        if self.local.is_strict(agent):
+            return replace(self._denied_here(agent, tokens, "local"), strict=True)
         if mode == "deny":
             return self._denied_here(agent, tokens, "deny")
         now = self.now()
@@ -481,7 +508,7 @@ class Core:
     def _execute_at(self, call: calls.Call[T], endpoint: Endpoint) -> Flow[T]:
         """One try at one endpoint, whatever is believed of its health."""
         try:
-            response: httpx2.Response = yield Send(self.request(call, endpoint))
+            response = yield from self._send(call, endpoint, None)
         except httpx2.TransportError as exc:
             raise self._unreachable(endpoint, exc) from exc
         if self._is_answer(call, response):
@@ -612,6 +639,7 @@ class Core:
         self.local.after_fork()
         self.ledger.after_fork()
         self.feedback.after_fork()
+        self.waiting_places = threading.Semaphore(MAX_WAITING)
         self.forked()
 
 

@@ -163,7 +163,12 @@ class RateLimitError(APIStatusError, RuntimeError):
     def of(cls, decision: Decision) -> RateLimitError:
         """The error that says what a denial says."""
         wait = "" if decision.retry_after is None else f"; try again in {decision.retry_after:.3g} s"
-        denial = f"{decision.agent} may not take {decision.tokens} tokens now{wait}"
+        cause = ""
+        if decision.rights_elsewhere:
+            cause = f": the rest of its strict limit is on other nodes ({', '.join(decision.rights_elsewhere)})"
+        elif decision.strict and decision.source != "node":
+            cause = ": its limit is strict, and no node can be reached"
+        denial = f"{decision.agent} may not take {decision.tokens} tokens now{cause}{wait}"
         return cls(
             f"{decision.agent} is stopped: {decision.reason}" if decision.reason else denial,
             decision=decision,

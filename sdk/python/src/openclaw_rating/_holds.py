@@ -24,10 +24,12 @@ from ._models import Decision, Settlement
 from ._observe import log
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from ._core import Core
     from ._flow import Flow
     from ._local import BucketKey
-    from ._models import Beside, Estimate, InlinePolicy, UsageEvent
+    from ._models import Beside, Estimate, InlinePolicy, TokenUsage, UsageEvent
 
 HOLDS = "holds"
 HOLDS_WITH_POLICY = "holds with a policy in the request"
@@ -44,6 +46,7 @@ class Held:
         used: the total said so far by settling in parts.
         noted: how much of it those who watch were told of.
         settlement: the outcome, once it is final.
+        classes: tells the classes of the tokens that were used until now, where they are known.
     """
 
     key: BucketKey
@@ -55,6 +58,13 @@ class Held:
     used: int = 0
     noted: int = 0
     settlement: Settlement | None = None
+    classes: Callable[[], TokenUsage | None] | None = None
+
+    def classes_of(self, used: int) -> TokenUsage | None:
+        """The classes to settle so many tokens with. An agent with a single bucket has no limit that needs them."""
+        kept = self.beside and self.beside.classes
+        found = self.classes() if self.classes else kept
+        return found if found and 0 < found.total <= used and (kept or self.decision.limits) else None
 
 
 def reserve(
@@ -65,13 +75,14 @@ def reserve(
     ttl_seconds: int | None = None,
     beside: Beside | None = None,
     estimate: Estimate | None = None,
+    wait_ms: int = 0,
 ) -> Flow[Held]:
     """Keep tokens, or raise the denial."""
     key = calls.agent_of(agent), policy
     if estimate is not None:
         tokens = estimate.most
     if not core.ledger.owed(key) and core.endpoints.usable() and not _lacks_holds(core, policy):
-        held = yield from _reserve_at_node(core, key, tokens, ttl_seconds, beside, estimate)
+        held = yield from _reserve_at_node(core, key, tokens, ttl_seconds, beside, estimate, wait_ms)
         if held is not None:
             return held
     tokens = max(tokens, 1)  # consumption is never of money alone
@@ -104,10 +115,11 @@ def _reserve_at_node(
     ttl_seconds: int | None,
     beside: Beside | None,
     estimate: Estimate | None,
+    wait_ms: int,
 ) -> Flow[Held | None]:
     """A hold, or None where plain consumption has to do."""
     agent, policy = key
-    call = calls.reserve(agent, tokens, policy, ttl_seconds, beside, estimate)
+    call = replace(calls.reserve(agent, tokens, policy, ttl_seconds, beside, estimate), wait_ms=wait_ms)
     started = core.now()
     try:
         answer = yield from core.execute(call, at_once=core.settings.on_unavailable != "raise")
@@ -123,12 +135,13 @@ def _reserve_at_node(
         if core.settings.on_unavailable == "raise":
             raise
         return None if beside is None else _reserve_here(core, key, max(tokens, 1), beside)
-    if isinstance(answer, calls.Denied):
-        core.note_decision(core.heard(answer.decision), started)
-        raise RateLimitError.of(answer.decision)
-    decision = core.heard(Decision(True, agent, answer.tokens, 0, answer.remaining))
+    decision = core.heard(answer.decision, agent, beside)
+    if '"llm-tokens"' in answer.quota:  # what is left of money or of holds says nothing about tokens
+        core.note_level(decision, key, answer.quota)
     core.note_decision(decision, started)
-    return Held(key, answer.tokens, decision, "hold", answer.id, beside)
+    if not decision.allowed:
+        raise RateLimitError.of(decision)
+    return Held(key, decision.tokens, decision, "hold", answer.id, beside)
 
 
 def settle(
@@ -172,7 +185,7 @@ def _note(core: Core, held: Held, charged: int) -> None:
 def _settle_hold(
     core: Core, held: Held, used: int, *, final: bool, money: str | None, usage: UsageEvent | None
 ) -> Flow[Settlement]:
-    call = calls.settle(held.id or "", used, final=final, money=money, usage=usage)
+    call = calls.settle(held.id or "", used, final=final, money=money, usage=usage, classes=held.classes_of(used))
     # Without its hold the usage is billed under the same id.
     alone = None if usage is None else replace(usage, event_id=held.id or "")
     try:
@@ -198,7 +211,7 @@ def _settle_hold(
 def _bill(core: Core, usage: UsageEvent | None) -> None:
     """Report usage that no settlement takes along."""
     if usage is not None and not core.lacks("usage"):
-        core.report(calls.record_usage([usage]))
+        core.report(calls.bill(usage))
 
 
 def _tell(core: Core, held: Held, used: int, money: str | None, usage: UsageEvent | None) -> Settlement:
@@ -209,7 +222,7 @@ def _tell(core: Core, held: Held, used: int, money: str | None, usage: UsageEven
         core.local.give(held.key, held.tokens - used, core.now())
     if beside is not None:
         money = beside.money if money is None and usage is None else money
-        beside = replace(beside, money=money)
+        beside = replace(beside, money=money, classes=held.classes_of(used))
     if usage is not None and money is None and policy is None and not core.lacks("usage"):
         # The node knows the price, and takes it from the limits with the tokens.
         session = None if beside is None else beside.session
@@ -279,7 +292,8 @@ def abandon(core: Core, held: Held, used: int | None = None) -> None:
         return
     call: calls.Call[Any] | None = None
     if held.kind == "hold":
-        call = calls.settle(held.id or "", used) if used else calls.cancel(held.id or "")
+        classes = held.classes_of(used)
+        call = calls.settle(held.id or "", used, classes=classes) if used else calls.cancel(held.id or "")
     elif held.kind == "untold":
         core.local.give(held.key, held.tokens, core.now())
     elif used > held.tokens:

@@ -118,6 +118,22 @@ class LocalBuckets:
         self._lock = threading.RLock()
         self._buckets: OrderedDict[BucketKey, tuple[LocalBucket, int]] = OrderedDict()
         self._seen: dict[BucketKey, Seen] = {}
+        self._strict: OrderedDict[tuple[str, bool], None] = OrderedDict()
+
+    def note_mode(self, agent: str, *, in_session: bool, strict: bool) -> None:
+        """Remember whether a call met a strict limit. Only a call in a session meets the limits of sessions."""
+        if not strict and not self._strict:
+            return
+        with self._lock:
+            self._strict.pop((agent, in_session), None)
+            if strict:
+                self._strict[agent, in_session] = None
+            if len(self._strict) > self._max_keys:
+                self._strict.popitem(last=False)
+
+    def is_strict(self, agent: str) -> bool:
+        """Whether a node said that the agent has a strict limit."""
+        return (agent, False) in self._strict or (agent, True) in self._strict
 
     def observe(self, key: BucketKey, seen: Seen) -> None:
         """Remember what a node said."""
@@ -153,6 +169,8 @@ class LocalBuckets:
 
     def _bucket(self, key: BucketKey, now: int) -> LocalBucket | None:
         seen = self._seen.get(key)
+        if seen is not None and not (seen.limit and seen.refill_per_second):
+            return None  # a limit of 0 has no share
         found = self._buckets.get(key)
         if found is None:
             limits = _limits(key[1], seen)

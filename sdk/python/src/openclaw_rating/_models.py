@@ -7,17 +7,88 @@ value has one.
 from __future__ import annotations
 
 import base64
-from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import date, datetime, timezone
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
+from zoneinfo import ZoneInfo
+
+from ._literal import number, seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
 JSON = dict[str, Any]
+PRICED_APART = (
+    "cache_write_tokens",
+    "audio_input_tokens",
+    "audio_output_tokens",
+    "service_tier",
+    "images",
+    "seconds",
+    "characters",
+    "searches",
+)
+"""Members of usage that can have prices of their own. Nodes of version 0.1 do not know them."""
 Source = Literal["node", "local", "allow", "deny"]
 """Who decided: a node; the bucket in this process; or `on_unavailable="allow"` or `"deny"`, which look at nothing."""
+
+
+@dataclass(frozen=True, slots=True)
+class LimitState:
+    """One limit of an agent. Amounts of money are decimal strings.
+
+    Attributes:
+        mode: `strict` for a limit that is never exceeded, else `eventual`.
+        reset_after: seconds until all of the limit is available again.
+        warned: the greatest fraction of `warn_at` that is consumed; 0 when none is.
+        exhausted_at: when the node expects the limit to be used up at the present pace; None without such a forecast.
+    """
+
+    policy: str
+    name: str
+    scope: str
+    unit: str
+    limit: float | str
+    remaining: float | str
+    reset_after: float
+    mode: str = "eventual"
+    warned: float = 0
+    exhausted_at: datetime | None = None
+    raw: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
+
+    @classmethod
+    def parse(cls, body: Mapping[str, Any]) -> LimitState:
+        """Read a limit of an agent, of a warning or of `Decision.limits`."""
+        return cls(
+            body["policy"],
+            body["name"],
+            body["scope"],
+            body["unit"],
+            body["limit"],
+            body["remaining"],
+            body["reset_ms"] / 1000,
+            body.get("mode", "eventual"),
+            body.get("warned", 0),
+            instant(body.get("exhausted_at")),
+            raw=body,
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class LimitWarning:
+    """The call with which a limit reached a fraction of its `warn_at`."""
+
+    agent: str
+    limit: LimitState
+    at: datetime | None = None
+    session: str = ""
+    resets_at: datetime | None = None
+
+    @classmethod
+    def parse(cls, body: JSON) -> LimitWarning:
+        """Read the value of a key under `clawd/warnings/`."""
+        at, resets_at = instant(body.get("at")), instant(body.get("resets_at"))
+        return cls(body["agent"], LimitState.parse(body["limit"]), at, body.get("session", ""), resets_at)
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +108,8 @@ class Decision:
         limits: what each of several limits says, as the node wrote it; empty for a policy of one bucket.
         binding: the limit that denied for longest, as `policy/name`; empty when none did.
         reason: why an operator stopped the agent; empty when a limit decided.
+        strict: the agent has a strict limit, whose tokens only a node can grant.
+        rights_elsewhere: the nodes that may have the rest of a strict limit that denied although it is not used up.
     """
 
     allowed: bool
@@ -51,6 +124,8 @@ class Decision:
     limits: tuple[Mapping[str, Any], ...] = field(default=(), repr=False, compare=False)
     binding: str = ""
     reason: str = ""
+    strict: bool = False
+    rights_elsewhere: tuple[str, ...] = ()
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -58,19 +133,22 @@ class Decision:
     @classmethod
     def parse(cls, body: JSON) -> Decision:
         """Read a decision as a node writes it."""
+        limits = tuple(body.get("limits", ()))
         return cls(
             body["allowed"],
             body["agent"],
             body["tokens"],
             body["limit"],
             body["remaining"],
-            body["retry_after_ms"] / 1000,
-            body["reset_ms"] / 1000,
+            body["retry_after_ms"] / 1000 if "retry_after_ms" in body else None,
+            body["reset_ms"] / 1000 if "reset_ms" in body else None,
             "node",
             tuple(body["violated-policies"]) if "violated-policies" in body else (),
-            tuple(body["limits"]) if "limits" in body else (),
+            limits,
             body.get("binding", ""),
             body.get("reason", ""),
+            any(one.get("mode") == "strict" for one in limits),
+            tuple(dict.fromkeys(holder["node"] for one in limits for holder in one.get("elsewhere", ()))),
         )
 
 
@@ -102,16 +180,20 @@ class Beside:
     money: str | None = None
     requests: int | None = None
     session: str | None = None
+    classes: TokenUsage | None = None
 
     @classmethod
-    def of(cls, money: str | None, requests: int | None, session: str | None) -> Beside | None:
+    def of(
+        cls, money: str | None, requests: int | None, session: str | None, classes: TokenUsage | None = None
+    ) -> Beside | None:
         """None when there is nothing beside tokens."""
-        return None if money is None and requests is None and session is None else cls(money, requests, session)
+        nothing = money is None and requests is None and session is None and classes is None
+        return None if nothing else cls(money, requests, session, classes)
 
     def members(self) -> JSON:
         """As a request has them."""
         body: JSON = {}
-        amounts: JSON = {}
+        amounts = {} if self.classes is None else self.classes.amounts()
         if self.requests is not None:
             amounts["requests"] = self.requests
         if self.money is not None:
@@ -171,6 +253,7 @@ class Check:
         money: what the call costs, as a decimal string, for limits of money.
         requests: how many calls it stands for, for limits of requests; one when None.
         session: which session of the agent it belongs to, for limits that count sessions.
+        classes: the input, cached and output tokens among them, for limits that distinguish those.
     """
 
     agent: str
@@ -179,16 +262,7 @@ class Check:
     money: str | None = None
     requests: int | None = None
     session: str | None = None
-
-
-def number(name: str, value: Any, *, whole: bool = False) -> Any:
-    """A number that may have come as text, such as from the environment."""
-    if isinstance(value, str):
-        with suppress(ValueError):
-            return int(value) if whole else float(value)
-    elif hasattr(value, "__index__" if whole else "__float__") and not isinstance(value, bool):
-        return int(value) if whole else value
-    raise TypeError(f"{name} must be a {'whole ' if whole else ''}number, not {value!r}")
+    classes: TokenUsage | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -202,7 +276,7 @@ class InlinePolicy:
     def __post_init__(self) -> None:
         object.__setattr__(self, "capacity", number("capacity", self.capacity, whole=True))
         for name in ("capacity", "refill_rate", "interval_seconds"):
-            value = number(name, getattr(self, name))
+            value = (seconds if name == "interval_seconds" else number)(name, getattr(self, name))
             object.__setattr__(self, name, value)
             # Six digits after the point are what a node computes with: less would be a rate of nothing.
             if not 1e-6 <= value <= 9_007_199_254:
@@ -231,6 +305,7 @@ class Policy:
         capacity: tokens that may be had at once; 0 where only `limits` limit.
         limits: those beside the capacity, as the node wrote them.
         parent: the policy above, whose limits all agents below it share.
+        mode: `strict` when its limits are never exceeded, else `eventual`.
     """
 
     name: str
@@ -246,6 +321,7 @@ class Policy:
     parent: str = ""
     etag: str | None = None
     raw: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
+    mode: str = "eventual"
 
     @classmethod
     def parse(cls, body: JSON, etag: str | None = None) -> Policy:
@@ -262,6 +338,7 @@ class Policy:
             minority=body.get("minority", ""),
             limits=tuple(body.get("limits", ())),
             parent=body.get("parent", ""),
+            mode=body.get("mode") or "eventual",
             etag=etag,
             raw=body,
         )
@@ -293,6 +370,7 @@ class Agent:
         overshoot_bound: tokens that other nodes may have admitted unseen by this one.
         staleness: age in seconds of the oldest view of another node that matters.
         would_allow: the answer to `tokens=`, or None when that was not asked.
+        limits: the state of each of several limits; empty for a policy of one bucket.
     """
 
     agent: str
@@ -310,6 +388,7 @@ class Agent:
     origins: tuple[Origin, ...]
     would_allow: bool | None = None
     raw: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
+    limits: tuple[LimitState, ...] = ()
 
     @classmethod
     def parse(cls, body: JSON) -> Agent:
@@ -329,6 +408,7 @@ class Agent:
             body["staleness_ms"] / 1000,
             tuple(Origin.parse(one) for one in body["origins"]),
             body.get("would_allow"),
+            limits=tuple(LimitState.parse(one) for one in body.get("limits", ())),
             raw=body,
         )
 
@@ -375,22 +455,6 @@ class Refund:
     def parse(cls, body: JSON) -> Refund:
         """Read the answer to a refund."""
         return cls(body["agent"], body["tokens"], body["refunded"], body["limit"], body["remaining"])
-
-
-@dataclass(frozen=True, slots=True)
-class Hold:
-    """Tokens that a node keeps until they are settled."""
-
-    id: str
-    agent: str
-    tokens: int
-    remaining: int = 0
-    expires_at: datetime | None = None
-
-    @classmethod
-    def parse(cls, body: JSON) -> Hold:
-        """Read the answer to a reservation that was granted."""
-        return cls(body["id"], body["agent"], body["tokens"], body.get("remaining", 0), instant(body.get("expires_at")))
 
 
 @dataclass(frozen=True, slots=True)
@@ -602,10 +666,13 @@ class Charge:
 
 @dataclass(frozen=True, slots=True)
 class UsageReport:
-    """What an agent used from one day to another (UTC, both included), rated.
+    """What an agent or a tenant used from one day to another (both included), rated.
 
     Attributes:
         unpriced: some items have no `amount`, since their model has no price.
+        zone: the time zone of the days.
+        approximate: some usage could not be assigned exactly to the days of that zone.
+        next: pass it as `after` to get the following items; None on the last page.
     """
 
     agent: str
@@ -615,6 +682,9 @@ class UsageReport:
     total: str
     items: tuple[Mapping[str, Any], ...] = ()
     unpriced: bool = False
+    zone: str = "UTC"
+    approximate: bool = False
+    next: str | None = None
 
     @classmethod
     def parse(cls, body: JSON) -> UsageReport:
@@ -627,6 +697,9 @@ class UsageReport:
             body.get("total", "0"),
             tuple(body.get("items") or ()),
             bool(body.get("unpriced", False)),
+            body.get("zone") or "UTC",
+            bool(body.get("approximate", False)),
+            body.get("next"),
         )
 
 
@@ -638,6 +711,8 @@ class UsageEvent:
         event_id: the same for every try to record the same event; made up when empty.
         consume: also take the tokens from the agent's bucket.
         session: which session of the agent it belongs to, for limits that count sessions.
+        tag: a name by which statements can group events, such as a feature or a customer.
+        service_tier: how the provider processed the call, such as `batch`.
     """
 
     agent: str
@@ -650,11 +725,20 @@ class UsageEvent:
     occurred_at: datetime | None = None
     consume: bool = False
     session: str | None = None
+    tag: str = ""
+    cache_write_tokens: int = 0
+    audio_input_tokens: int = 0
+    audio_output_tokens: int = 0
+    service_tier: str = ""
+    images: int = 0
+    seconds: int = 0
+    characters: int = 0
+    searches: int = 0
 
     def body(self, event_id: str) -> JSON:
         """As a request has it: zeros and what is not set stay out."""
         body: JSON = {"event_id": self.event_id or event_id, "agent": self.agent, "model": self.model}
-        for name in ("input_tokens", "output_tokens", "cached_input_tokens", "reasoning_tokens"):
+        for name in ("input_tokens", "output_tokens", "cached_input_tokens", "reasoning_tokens", "tag", *PRICED_APART):
             if value := getattr(self, name):
                 body[name] = value
         if self.occurred_at is not None:
@@ -761,13 +845,22 @@ class Page:
 
 @dataclass(frozen=True, slots=True)
 class TokenUsage:
-    """What a model says it used. Cached and reasoning tokens are parts of input and output, not additions."""
+    """What a model says it used. Cached, audio and reasoning tokens are parts of input and output, not additions."""
 
     input_tokens: int = 0
     output_tokens: int = 0
     cached_input_tokens: int = 0
     cache_write_tokens: int = 0
     reasoning_tokens: int = 0
+    audio_input_tokens: int = 0
+    audio_output_tokens: int = 0
+    searches: int = 0
+    service_tier: str = ""
+
+    def amounts(self) -> JSON:
+        """The token classes, as a request has them."""
+        names = "input_tokens", "cached_input_tokens", "output_tokens"
+        return {name: value for name in names if (value := getattr(self, name))}
 
     @property
     def total(self) -> int:
@@ -805,10 +898,10 @@ def day(text: str | None) -> date | None:
     return date.fromisoformat(text[:10]) if text else None
 
 
-def utc_day(moment: date) -> str:
-    """The day in UTC: of an instant, or the day itself."""
+def day_in(zone: str | None, moment: date) -> str:
+    """The day in a time zone, by default UTC: of an instant, or the day itself."""
     if isinstance(moment, datetime):
-        moment = moment.astimezone(timezone.utc).date()
+        moment = moment.astimezone(ZoneInfo(zone) if zone else timezone.utc).date()
     return moment.isoformat()
 
 

@@ -17,7 +17,7 @@ from typing import Any, Literal
 import httpx2
 
 from ._errors import ConfigurationError
-from ._models import number
+from ._literal import number, seconds
 
 OnUnavailable = Literal["local", "deny", "allow", "raise"]
 LocalShare = float | Literal["auto"]
@@ -201,8 +201,8 @@ def _timeout(name: str, given: float | httpx2.Timeout | None, default: httpx2.Ti
         return default
     if isinstance(given, httpx2.Timeout):
         return given
-    seconds = number(name, given)
-    return httpx2.Timeout(seconds, connect=min(seconds, default.connect or seconds))
+    length = seconds(name, given)
+    return httpx2.Timeout(length, connect=min(length, default.connect or length))
 
 
 def _share(given: LocalShare) -> Fraction | None:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import re
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ._models import TokenUsage
+
+_SPECIAL_TIER = re.compile(r"(?!(default|standard|auto)$)[a-z0-9_-]{1,32}")
 
 
 def usage_of(answer: Any) -> TokenUsage | None:
@@ -18,12 +21,12 @@ def usage_of(answer: Any) -> TokenUsage | None:
     for holder in (answer, member(answer, "response"), member(answer, "message")):
         for name in ("usage", "usage_metadata"):
             found = member(holder, name)
-            if found is not None and (usage := _read(found)) is not None:
+            if found is not None and (usage := _read(found, holder)) is not None:
                 return usage
     return None
 
 
-def _read(usage: Any) -> TokenUsage | None:
+def _read(usage: Any, holder: Any) -> TokenUsage | None:
     inputs = number(usage, "prompt_tokens", "input_tokens")
     outputs = number(usage, "completion_tokens", "output_tokens")
     if inputs is None and outputs is None:
@@ -41,7 +44,14 @@ def _read(usage: Any) -> TokenUsage | None:
         if number(usage, "prompt_tokens") is None:
             inputs += cached + written
     reasoning = number(details_out, "reasoning_tokens", "reasoning") or 0
-    return TokenUsage(inputs, outputs or 0, cached, written, reasoning)
+    outputs = outputs or 0
+    # Audio from a cache is stated twice, and billed once.
+    audio_in = max(0, min(number(details_in, "audio_tokens", "audio") or 0, inputs - cached - written))
+    audio_out = max(0, min(number(details_out, "audio_tokens", "audio") or 0, outputs - reasoning))
+    searches = number(member(usage, "server_tool_use"), "web_search_requests") or 0
+    tier = str(member(usage, "service_tier") or member(holder, "service_tier") or "")
+    tier = tier if _SPECIAL_TIER.fullmatch(tier) else ""
+    return TokenUsage(inputs, outputs, cached, written, reasoning, audio_in, audio_out, searches, tier)
 
 
 def merged(so_far: TokenUsage | None, news: TokenUsage | None) -> TokenUsage | None:
@@ -54,7 +64,27 @@ def merged(so_far: TokenUsage | None, news: TokenUsage | None) -> TokenUsage | N
         max(so_far.cached_input_tokens, news.cached_input_tokens),
         max(so_far.cache_write_tokens, news.cache_write_tokens),
         max(so_far.reasoning_tokens, news.reasoning_tokens),
+        max(so_far.audio_input_tokens, news.audio_input_tokens),
+        max(so_far.audio_output_tokens, news.audio_output_tokens),
+        max(so_far.searches, news.searches),
+        news.service_tier or so_far.service_tier,
     )
+
+
+def summed(usages: Sequence[TokenUsage]) -> TokenUsage:
+    """The token classes of several calls together."""
+    return TokenUsage(
+        sum(one.input_tokens for one in usages),
+        sum(one.output_tokens for one in usages),
+        sum(one.cached_input_tokens for one in usages),
+    )
+
+
+def first_of(usage: TokenUsage, tokens: int) -> TokenUsage:
+    """The classes of at most so many tokens of a usage, the expensive ones first: output, input, cached input."""
+    output = max(0, min(usage.output_tokens, tokens))
+    inputs = max(0, min(usage.input_tokens, tokens - output))
+    return TokenUsage(inputs, output, max(0, inputs - (usage.input_tokens - usage.cached_input_tokens)))
 
 
 class Progress:
@@ -84,10 +114,13 @@ class Progress:
     @property
     def tokens(self) -> int:
         """Tokens of the prompt and of everything that was generated."""
-        generated = tokens_in(self._bytes_since)
-        if self.usage is None:
-            return self._prompt_tokens + generated
-        return (self.usage.input_tokens or self._prompt_tokens) + self.usage.output_tokens + generated
+        return self.classes().total
+
+    def classes(self) -> TokenUsage:
+        """These tokens as input, cached and output tokens."""
+        stated = self.usage or TokenUsage()
+        output = stated.output_tokens + tokens_in(self._bytes_since)
+        return TokenUsage(stated.input_tokens or self._prompt_tokens, output, stated.cached_input_tokens)
 
 
 NOT_GENERATED = frozenset({"role", "id", "type", "object", "signature", "data", "encrypted_content", "finish_reason"})

@@ -11,15 +11,13 @@ interface Env {
 
 const limit = { capacity: 100_000, refillRate: 100_000, intervalSeconds: 3600 };
 
+/** A client in a Worker is short-lived. Each new one would grant a share of the limit during an outage, so it denies. */
+const clientOf = (env: Env, context: Pick<ExecutionContext, "waitUntil">): OpenClawClient =>
+  new OpenClawClient({ baseUrl: env.CLAWD_URL, onUnavailable: "deny", waitUntil: (work) => context.waitUntil(work) });
+
 /** One lease for all isolates of an agent. */
 export class SharedBudget extends DurableObject<Env> {
-  readonly #bucket = new LeasedBucket(
-    new TokenBucket(
-      new OpenClawClient({ baseUrl: this.env.CLAWD_URL, waitUntil: (work) => this.ctx.waitUntil(work) }),
-      limit,
-    ),
-    { tokens: 2000 },
-  );
+  readonly #bucket = new LeasedBucket(new TokenBucket(clientOf(this.env, this.ctx), limit), { tokens: 2000 });
 
   consume(agent: string, tokens: number): Promise<boolean> {
     return this.#bucket.consume(agent, tokens);
@@ -36,8 +34,12 @@ export default {
       return new Response(null, { status: (await budget.consume(agent, 1)) ? 204 : 429 });
     }
     // A call of a model: reserved before, and settled with its usage after the last byte.
-    const client = new OpenClawClient({ baseUrl: env.CLAWD_URL, waitUntil: (work) => context.waitUntil(work) });
-    const fetch = meteredFetch(new TokenBucket(client, limit), { agent });
-    return fetch(env.MODEL_URL + pathname, request);
+    const fetch = meteredFetch(new TokenBucket(clientOf(env, context), limit), { agent });
+    const response = await fetch(env.MODEL_URL + pathname, request);
+    if (!response.body) return response;
+    // When the caller disconnects, the runtime may drop a body without cancelling it. A pipe fails, which settles the call.
+    const { readable, writable } = new IdentityTransformStream();
+    context.waitUntil(response.body.pipeTo(writable).catch(() => {}));
+    return new Response(readable, response);
   },
 } satisfies ExportedHandler<Env>;

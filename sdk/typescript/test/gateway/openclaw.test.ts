@@ -1,17 +1,19 @@
-// Runs a real OpenClaw gateway: `make sdk-openclaw` installs it and cuts it off from the network.
+// Runs a real OpenClaw gateway: `make sdk-platforms` installs it and cuts it off from the network.
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { after, before, test } from "node:test";
+import { afterEach, beforeEach, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { OpenClawClient } from "../../src/index.js";
 import { MockModel } from "../model.js";
 import { ClawdNode, freePort } from "../support.js";
 
 const openclaw = join(process.env.OPENCLAW_PACKAGE ?? "", "openclaw.mjs");
+const example = /^```json\n(.*?)^```/ms.exec(readFileSync("README.md", "utf8"))?.[1] ?? "";
+const entry = JSON.parse(example).plugins.entries["clawd-budget"];
 const BUDGET = 100_000;
 const CALL = 30_000;
 
@@ -24,12 +26,12 @@ let model: MockModel;
 let home: string;
 let gateway: ChildProcess | undefined;
 
-before(async () => {
+beforeEach(async () => {
   [node, model] = await Promise.all([ClawdNode.start(), MockModel.start()]);
   model.inputTokens = CALL - 20;
   home = mkdtempSync(join(tmpdir(), "openclaw-"));
 });
-after(async () => {
+afterEach(async () => {
   if (gateway && gateway.exitCode === null) {
     gateway.kill("SIGTERM");
     await once(gateway, "exit");
@@ -39,7 +41,8 @@ after(async () => {
   rmSync(home, { recursive: true, force: true });
 });
 
-test("a heartbeat on an idle session cannot spend more than the budget", { timeout: 600_000 }, async () => {
+/** Run a gateway with the configuration of the README and a heartbeat, until the plugin has denied three times. */
+async function runUntilDenied(settings: object): Promise<void> {
   const state = join(home, "state");
   mkdirSync(state);
   const provider = {
@@ -59,9 +62,8 @@ test("a heartbeat on an idle session cannot spend more than the budget", { timeo
       load: { paths: [resolve(".")] },
       entries: {
         "clawd-budget": {
-          enabled: true,
-          hooks: { allowConversationAccess: true },
-          config: { url: node.url, capacity: BUDGET, runTokens: CALL },
+          ...entry,
+          config: { ...entry.config, url: node.url, capacity: BUDGET, ...settings },
         },
       },
     },
@@ -87,5 +89,16 @@ test("a heartbeat on an idle session cannot spend more than the budget", { timeo
     const agent = await client.request<Explanation>("GET", "/v1/agents/openclaw%3Amain/explain");
     if (agent.lastDenial) denials.add(agent.lastDenial.at);
   }
+}
+
+test("a heartbeat on an idle session cannot spend more than the budget", { timeout: 600_000 }, async () => {
+  await runUntilDenied({ runTokens: CALL });
   assert.ok(model.calls >= 1 && model.calls * CALL <= BUDGET, `${model.calls} calls reached the model`);
+});
+
+test("a run that loops ends with the budget", { timeout: 600_000 }, async () => {
+  model.loops = true;
+  await runUntilDenied({ providers: ["mock"] });
+  // The last call may use more than its estimate.
+  assert.ok(model.calls >= 2 && (model.calls - 1) * CALL <= BUDGET, `${model.calls} calls reached the model`);
 });

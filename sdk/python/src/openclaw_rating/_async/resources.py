@@ -29,6 +29,7 @@ from .._models import (
     Price,
     Refund,
     Stop,
+    TokenUsage,
     UsageEvent,
     UsageReport,
     rfc3339,
@@ -56,12 +57,14 @@ class AsyncAgents(_AsyncResource):
         money: str | None = None,
         requests: int | None = None,
         session: str | None = None,
+        classes: TokenUsage | None = None,
     ) -> Decision:
         """Take tokens, if they can be had now. A denial is an answer, not an error.
 
-        `money` (a decimal string), `requests` and `session` are for limits that count those.
+        `money` (a decimal string), `requests`, `session` and `classes` are for limits that count those.
         """
-        keyed, beside = self._client._core.settings.exactly_once, Beside.of(money, requests, session)
+        keyed, beside = self._client._core.settings.exactly_once, Beside.of(money, requests, session, classes)
+        tokens = calls.covering(tokens, classes)
         return await self._call(calls.consume(agent, tokens, policy, keyed=keyed, beside=beside))
 
     async def consume_batch(self, checks: Iterable[Check], *, atomic: bool = False) -> BatchDecision:
@@ -69,9 +72,11 @@ class AsyncAgents(_AsyncResource):
         keyed = self._client._core.settings.exactly_once
         return await self._call(calls.consume_batch(checks, atomic=atomic, keyed=keyed))
 
-    async def refund(self, agent: str, tokens: int, *, policy: InlinePolicy | None = None) -> Refund:
+    async def refund(
+        self, agent: str, tokens: int, *, policy: InlinePolicy | None = None, classes: TokenUsage | None = None
+    ) -> Refund:
         """Give tokens back, at most what was consumed."""
-        return await self._call(calls.refund(agent, tokens, policy))
+        return await self._call(calls.refund(agent, tokens, policy, classes))
 
     async def get(self, agent: str) -> Agent:
         """Everything that decides the agent's answers. Consumes nothing."""
@@ -118,6 +123,10 @@ class AsyncAgents(_AsyncResource):
     async def stops(self, *, prefix: str = "", after: str | None = None, limit: int | None = None) -> Page:
         """One page of stops, by name."""
         return await self._call(calls.list_stops(prefix, after, limit))
+
+    async def warnings(self, *, after: str | None = None, limit: int | None = None) -> Page:
+        """One page of `LimitWarning`: the limits that have reached a fraction of their `warn_at`."""
+        return await self._call(calls.list_warnings(after, limit))
 
 
 class AsyncPolicies(_AsyncResource):
@@ -293,17 +302,28 @@ class AsyncUsage(_AsyncResource):
 
     async def get(
         self,
-        agent: str,
+        agent: str | None = None,
         *,
         start: date | None = None,
         end: date | None = None,
         group_by: str | None = None,
+        zone: str | None = None,
+        after: str | None = None,
     ) -> UsageReport:
-        """What an agent used from one day to another (UTC, both included), by default in the current month.
+        """What an agent, or the whole tenant, used from one day to another (both included), by default this month.
 
-        An instant stands for its day. `group_by` is `model`, `day`, or nothing for an item each.
+        An instant stands for its day. `group_by` is `model`, `day`, `session` or `tag`, and for the tenant also `agent`
+        or `parent`. Days are those of UTC, or of a `zone` such as `Asia/Tokyo`.
         """
-        return await self._call(calls.get_usage(agent, start, end, group_by))
+        return await self._call(calls.get_usage(agent, start, end, group_by, zone, after))
+
+    async def closing(self, *, days: int | None = None, details: bool | None = None) -> Mapping[str, Any]:
+        """Read or change for how many `days` late events are accepted, and whether statements keep `details`."""
+        now = await self._call(calls.closing())
+        if days is None and details is None:
+            return now
+        change = {"days": now["days"] if days is None else days, **({} if details is None else {"details": details})}
+        return await self._call(calls.closing(change))
 
     async def void(self, event_id: str, reason: str) -> Correction:
         """Have an event count nothing. Possible once, within 48 hours after it was first reported."""

@@ -6,13 +6,16 @@ from __future__ import annotations
 import functools
 import inspect
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
 from typing import TYPE_CHECKING, Literal, ParamSpec, TypeVar
 
 from .. import _holds as holds
 from .._ai import event
-from .._bucket import StreamCost, acquire, amount, name_of
-from .._calls import held, whole
+from .._bucket import StreamCost, amount, name_of
+from .._calls import covering, held, whole
+from .._literal import seconds
 from .._models import Beside, Decision, Estimate, InlinePolicy, Settlement, TokenUsage, UsageEvent
+from .._waiting import acquire, until_granted
 
 if TYPE_CHECKING:
     from types import TracebackType
@@ -34,7 +37,7 @@ class TokenBucket:
         client: the client to ask with.
         capacity: the largest burst, in tokens.
         refill_rate: tokens that come back in every interval.
-        interval_seconds: the length of the interval.
+        interval_seconds: the length of the interval, also as text such as `"1h"`.
     """
 
     def __init__(
@@ -42,12 +45,13 @@ class TokenBucket:
         client: OpenClawClient,
         capacity: int | None = None,
         refill_rate: float | None = None,
-        interval_seconds: float = 1.0,
+        interval_seconds: float | str = 1.0,
     ) -> None:
         self.client = client
         self.policy: InlinePolicy | None = None
         if capacity is not None:
-            self.policy = InlinePolicy(capacity, capacity if refill_rate is None else refill_rate, interval_seconds)
+            interval = seconds("interval_seconds", interval_seconds)
+            self.policy = InlinePolicy(capacity, capacity if refill_rate is None else refill_rate, interval)
         elif refill_rate is not None:
             raise ValueError("refill_rate needs a capacity")
         self._core = client._core
@@ -65,6 +69,7 @@ class TokenBucket:
         money: str | None = None,
         requests: int | None = None,
         session: str | None = None,
+        classes: TokenUsage | None = None,
     ) -> Decision:
         """Take tokens if they can be had now, and tell all about the answer. It is true when they were taken.
 
@@ -77,8 +82,9 @@ class TokenBucket:
             money: what the call costs, as a decimal string such as `"0.0125"`, for limits of money.
             requests: how many calls it stands for, for limits of requests; one when None.
             session: which session of the agent it belongs to, for limits that count sessions.
+            classes: input, cached and output tokens, for limits that distinguish them; `tokens` is at least their sum.
         """
-        beside = Beside.of(money, requests, session)
+        tokens, beside = covering(tokens, classes), Beside.of(money, requests, session, classes)
         return self._run(self._core.decide(key, whole(tokens), self.policy, beside))
 
     def acquire(
@@ -86,12 +92,13 @@ class TokenBucket:
         key: str,
         tokens: int = 1,
         *,
-        wait: bool | float = True,
+        wait: bool | float | str = True,
         money: str | None = None,
         requests: int | None = None,
         session: str | None = None,
+        classes: TokenUsage | None = None,
     ) -> Decision:
-        """Take tokens, waiting for them if need be.
+        """Take tokens, waiting for them if need be: in the queue of a node, in the order of arrival.
 
         Args:
             key: whose tokens.
@@ -100,16 +107,17 @@ class TokenBucket:
             money: as for `try_consume`, and so are the following.
             requests: how many calls it stands for.
             session: which session of the agent it belongs to.
+            classes: input, cached and output tokens, for limits that distinguish them; `tokens` is at least their sum.
 
         Raises:
             RateLimitError: they could not be had in that time.
         """
-        beside = Beside.of(money, requests, session)
+        tokens, beside = covering(tokens, classes), Beside.of(money, requests, session, classes)
         return self._run(acquire(self._core, key, whole(tokens), self.policy, wait, beside))
 
-    def refund(self, key: str, tokens: int) -> int:
+    def refund(self, key: str, tokens: int, *, classes: TokenUsage | None = None) -> int:
         """Give tokens back that were taken but not needed; returns how many it were in fact."""
-        refunded = (self.client.agents.refund(key, tokens, policy=self.policy)).refunded
+        refunded = (self.client.agents.refund(key, tokens, policy=self.policy, classes=classes)).refunded
         self._core.note_usage(key, -refunded)
         return refunded
 
@@ -123,9 +131,11 @@ class TokenBucket:
         input_tokens: int = 0,
         max_tokens: int | None = None,
         ttl_seconds: int | None = None,
+        wait: bool | float | str = False,
         money: str | None = None,
         requests: int | None = None,
         session: str | None = None,
+        classes: TokenUsage | None = None,
     ) -> Reservation:
         """Keep tokens, money or both for a call whose cost is not known yet.
 
@@ -140,17 +150,20 @@ class TokenBucket:
             input_tokens: for an estimate, the tokens of the prompt; they are kept whole.
             max_tokens: for an estimate, the most that the answer can have: kept while too few calls are known.
             ttl_seconds: after how long nobody settles it any more; 300 when None.
+            wait: as for `acquire`.
             money: what the call may cost, as a decimal string, for limits of money.
             requests: how many calls it stands for, for limits of requests; one when None.
             session: which session of the agent it belongs to, for limits that count sessions.
+            classes: input, cached and output tokens, for limits that distinguish them; `tokens` is at least their sum.
 
         Raises:
-            RateLimitError: so much cannot be had now.
+            RateLimitError: so much cannot be had in time.
         """
-        beside = Beside.of(money, requests, session)
+        tokens, beside = covering(tokens, classes), Beside.of(money, requests, session, classes)
         auto = Estimate.of(estimate, tokens, model, input_tokens, max_tokens)
         least = tokens if auto is not None else held(tokens, money)
-        flow = holds.reserve(self._core, key, least, self.policy, ttl_seconds, beside, auto)
+        attempt = functools.partial(holds.reserve, self._core, key, least, self.policy, ttl_seconds, beside, auto)
+        flow = until_granted(self._core, wait, attempt)
         return Reservation(self.client, self._run(flow), model)
 
     def limit(
@@ -158,7 +171,7 @@ class TokenBucket:
         key: str | Callable[..., str],
         tokens: int | Callable[..., int] = 1,
         *,
-        wait: bool | float = False,
+        wait: bool | float | str = False,
     ) -> Callable[[Callable[P, R]], Callable[P, R]]:
         """A decorator: each call of the function takes tokens first.
 
@@ -214,6 +227,7 @@ class TokenBucket:
         """
         cost = StreamCost(estimate, input_tokens, count, usage)
         reservation = self.reserve(key, estimate)
+        reservation.classify(cost.classes)
         try:
             for chunk in chunks:
                 cost.saw(chunk)
@@ -245,6 +259,7 @@ class Reservation:
         self._money: str | None = None
         self._usage: TokenUsage | None = None
         self._model = model
+        self._tag = ""
 
     @property
     def agent(self) -> str:
@@ -274,12 +289,23 @@ class Reservation:
         money: str | None = None,
         usage: TokenUsage | None = None,
         model: str | None = None,
+        tag: str = "",
     ) -> None:
         """Say what the call cost, to be settled when the block ends; as for `settle`."""
         self._amount = usage.total if tokens is None and usage is not None else tokens
         self._money = money
         self._usage = usage
         self._model = model or self._model
+        self._tag = tag
+        if usage is not None:
+            self.classify(usage)
+
+    def classify(self, classes: TokenUsage | Callable[[], TokenUsage | None] | None) -> None:
+        """Say which of the used tokens are input, cached and output tokens, without billing them.
+
+        A function is called whenever the reservation is settled.
+        """
+        self._held.classes = classes if callable(classes) else lambda: classes
 
     def add(self, tokens: int) -> None:
         """Say that so many more tokens were used, to be settled when the block ends."""
@@ -298,6 +324,7 @@ class Reservation:
         money: str | None = None,
         usage: TokenUsage | None = None,
         model: str | None = None,
+        tag: str = "",
     ) -> Settlement:
         """Settle with what the call cost in the end, in all; the amount said last, else the estimate, when None.
 
@@ -308,9 +335,10 @@ class Reservation:
             money: what was spent, as a decimal string; the price of `usage` when None, and without one what was kept.
             usage: what the model says it used, such as `usage_of` tells: it is billed with the settlement, once.
             model: the model that was called; needed with `usage`, unless the reservation was estimated for one.
+            tag: with `usage`, a name by which statements can group it.
         """
         if usage is not None:
-            self.use(tokens, money=money, usage=usage, model=model)
+            self.use(tokens, money=money, usage=usage, model=model, tag=tag)
         if tokens is None:
             tokens = self.tokens if self._amount is None else self._amount
         money = self._money if money is None else money
@@ -321,7 +349,8 @@ class Reservation:
             return None
         if self._model is None:
             raise ValueError("usage needs the model that was called")
-        return event(self.agent, self._model, self._usage)
+        session = self._held.beside.session if self._held.beside else None
+        return replace(event(self.agent, self._model, self._usage), session=session, tag=self._tag)
 
     def cancel(self) -> None:
         """Give everything back. Does nothing once settled."""

@@ -168,6 +168,7 @@ class _Client(_Metered):
             return self._openclaw_client.request(cast_to, options, *args, **kwargs)
         bucket = cast("TokenBucket", self._openclaw_meter.bucket)
         reservation = bucket.reserve(call.agent, call.estimate)
+        reservation.classify(call.classes)
         try:
             answer = self._openclaw_client.request(cast_to, options, *args, **kwargs)
         except Exception as exc:
@@ -193,6 +194,7 @@ class _AsyncClient(_Metered):
             return await self._openclaw_client.request(cast_to, options, *args, **kwargs)
         bucket = cast("AsyncTokenBucket", self._openclaw_meter.bucket)
         reservation = await bucket.reserve(call.agent, call.estimate)
+        reservation.classify(call.classes)
         try:
             answer = await self._openclaw_client.request(cast_to, options, *args, **kwargs)
         except Exception as exc:

@@ -39,6 +39,7 @@ class MeteredCall:
 
     Attributes:
         estimate: tokens to reserve before it.
+        classes: tells the classes of the tokens that it has used.
     """
 
     def __init__(self, meter: Meter, agent: str, arguments: Mapping[str, Any], default_output: int) -> None:
@@ -49,6 +50,7 @@ class MeteredCall:
         self._progress = Progress(estimate(prompt, 0))
         self._ended = False
         self.agent = agent
+        self.classes = self._progress.classes
         self.estimate = estimate(prompt, most_generated(arguments, default_output))
 
     def cost(self, answer: Any) -> int:

@@ -116,6 +116,7 @@ def _blocking(
         metered = meter.call(kwargs, generates=not NO_OUTPUT & set(path))
         hide_usage = _ask_for_usage(path, kwargs)
         reservation = bucket.reserve(metered.agent, metered.estimate)
+        reservation.classify(metered.classes)
         try:
             answer = function(*args, **kwargs)
             if inspect.isawaitable(answer):
@@ -148,6 +149,7 @@ def _awaiting(
         metered = meter.call(kwargs, generates=not NO_OUTPUT & set(path))
         hide_usage = _ask_for_usage(path, kwargs)
         reservation = await bucket.reserve(metered.agent, metered.estimate)
+        reservation.classify(metered.classes)
         try:
             answer = function(*args, **kwargs)
             if inspect.isawaitable(answer):

@@ -12,7 +12,8 @@ from collections.abc import AsyncIterator, Callable
 from typing import TYPE_CHECKING, Any
 
 from .._errors import RateLimitError
-from .._usage import estimate, usage_of
+from .._models import TokenUsage
+from .._usage import estimate, first_of, summed, usage_of
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncReservation, AsyncTokenBucket
@@ -41,9 +42,10 @@ def langchain_middleware(
     def expected(request: Any) -> int:
         return estimate([request.system_message, *request.messages], None, default_output)
 
-    def used(response: Any, reserved: int) -> int:
+    def use(hold: Reservation | AsyncReservation, response: Any) -> None:
         usages = [usage for message in response.result if (usage := usage_of(message)) is not None]
-        return sum(usage.total for usage in usages) if usages else reserved
+        hold.use(summed(usages).total if usages else hold.tokens)
+        hold.classify(summed(usages))
 
     class Budget(AgentMiddleware):  # type: ignore[type-arg, misc, unused-ignore]
         def wrap_model_call(self, request: Any, handler: Callable[[Any], Any]) -> Any:
@@ -51,7 +53,7 @@ def langchain_middleware(
                 raise TypeError("a blocking call needs a bucket, not only an async_bucket")
             with bucket.reserve(agent, expected(request)) as hold:
                 response = handler(request)
-                hold.use(used(response, hold.tokens))
+                use(hold, response)
                 return response
 
         async def awrap_model_call(self, request: Any, handler: Callable[[Any], Any]) -> Any:
@@ -59,7 +61,7 @@ def langchain_middleware(
                 raise TypeError("an awaiting call needs an async_bucket")
             async with await async_bucket.reserve(agent, expected(request)) as hold:
                 response = await handler(request)
-                hold.use(used(response, hold.tokens))
+                use(hold, response)
                 return response
 
     return Budget()
@@ -93,15 +95,16 @@ def crewai_limit(
             raise HookAborted(str(denied), source="openclaw_rating") from denied
         open_calls[role].append(hold)
 
-    def settle(event: Any, used: Callable[[Reservation], int]) -> None:
+    def settle(event: Any, used: Callable[[Reservation], int], usage: TokenUsage | None = None) -> None:
         calls = open_calls.get(event.agent_role or "")
         if calls:
             hold = calls.popleft()
+            hold.classify(usage)
             hold.abandon(used(hold))
 
     def completed(_: Any, event: Any) -> None:
         usage = usage_of(event)
-        settle(event, lambda hold: hold.tokens if usage is None else usage.total)
+        settle(event, lambda hold: hold.tokens if usage is None else usage.total, usage)
 
     def failed(_: Any, event: Any) -> None:
         settle(event, lambda _: 0)
@@ -122,7 +125,7 @@ def crewai_limit(
 def google_adk_plugin(
     bucket: AsyncTokenBucket, agent: Callable[[str], str] = "adk:{}".format, default_output: int = 512
 ) -> Any:
-    """A plugin for a `Runner` of Google's ADK. A denied call answers with the reason, and no model is called.
+    """A plugin for an `App` of Google's ADK. A denied call answers with the reason, and no model is called.
 
     Args:
         bucket: for the tokens.
@@ -157,6 +160,9 @@ def google_adk_plugin(
             hold = open_calls.pop(key(callback_context), None)
             usage = llm_response.usage_metadata
             if hold is not None:
+                if usage and usage.total_token_count and (prompt := usage.prompt_token_count):
+                    cached = usage.cached_content_token_count or 0
+                    hold.classify(TokenUsage(prompt, usage.total_token_count - prompt, cached))
                 await hold.settle((usage and usage.total_token_count) or hold.tokens)
             return None
 
@@ -200,6 +206,7 @@ async def claude_query(
                 cost = message.total_cost_usd
                 used = sum(steps.values()) if total is None else total.total
                 spent = None if money is None or cost is None else f"{cost:.9f}"
+                hold.classify(total and first_of(total, used - beyond))
                 await hold.settle(max(0, used - beyond), money=spent)
             elif isinstance(message, AssistantMessage) and (usage := usage_of(message)) is not None:
                 steps[message.message_id or str(len(steps))] = usage.total

@@ -70,6 +70,10 @@ class ClawdStorage(Storage, MovingWindowSupport):
     def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
         return _window(self._client.agents.get(key), limit, expiry)
 
+    def close(self) -> None:
+        """Report what was consumed during an outage, and close the connections. `limits` never does."""
+        self._client.close()
+
     def clear(self, key: str) -> None:
         self._client.agents.reset(key)
 
@@ -107,6 +111,10 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
 
     async def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
         return _window(await self._client.agents.get(key), limit, expiry)
+
+    async def close(self) -> None:
+        """Report what was consumed during an outage, and close the connections. `limits` never does."""
+        await self._client.close()
 
     async def clear(self, key: str) -> None:
         await self._client.agents.reset(key)

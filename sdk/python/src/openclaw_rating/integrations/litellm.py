@@ -80,6 +80,7 @@ class LiteLLMHooks:
                 data, agent=self._name(data, user_api_key_dict), generates="embedding" not in str(call_type)
             )
             reservation = await self._bucket.reserve(call.agent, call.estimate)
+            reservation.classify(call.classes)
         except RateLimitError as exc:
             raise _for_proxy(exc) from exc
         self._keep(_id(data), _Open(call, reservation))

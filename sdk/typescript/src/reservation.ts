@@ -1,0 +1,218 @@
+import { bodyOf, denied, type OpenClawClient, renamed, segment, snake, tooMuch, unavailable } from "./client.js";
+import { APIStatusError, RateLimitError } from "./errors.js";
+import { type Call, newKey } from "./http.js";
+import type { Bucket } from "./ledger.js";
+import { whole } from "./limit.js";
+import type { Amounts, Decision, Settlement, TokenClasses, TokenUsage } from "./types.js";
+import { totalOf } from "./usage.js";
+
+export interface ReserveOptions extends Amounts {
+  /** Wait so long for the tokens, like `acquire`. Default: 0. */
+  readonly waitMs?: number;
+  /** The reservation ends after so long. Default: 300. */
+  readonly ttlSeconds?: number;
+  /** What becomes of tokens that are never settled. Default: as the policy says. */
+  readonly onExpiry?: "estimate" | "cancel";
+  /** Have the node estimate the tokens from earlier calls of a model; `tokens` is then 0. */
+  readonly estimate?: { readonly model: string; readonly inputTokens: number; readonly maxTokens: number };
+}
+
+export interface SettleOptions {
+  /** Actual cost as a decimal string. */
+  readonly money?: string | undefined;
+  /** What the model reports, billed with the settlement. */
+  readonly usage?: TokenUsage;
+  /** Needed with `usage`. */
+  readonly model?: string;
+  /** With `usage`: a name by which statements can group it. */
+  readonly tag?: string;
+  /** The classes of the used tokens, which are not billed. Default: those of `usage`. */
+  readonly classes?: TokenClasses | undefined;
+}
+
+/** One attempt to reserve tokens, which may wait `waitMs` on a node. It throws its denial. */
+export async function reserve(
+  client: OpenClawClient,
+  bucket: Bucket,
+  tokens: number,
+  options: Omit<ReserveOptions, "waitMs">,
+  waitMs?: number,
+): Promise<Reservation> {
+  const { agent, limit } = bucket;
+  const { ttlSeconds, onExpiry, estimate, ...amounts } = options;
+  const most = estimate ? estimate.inputTokens + estimate.maxTokens : Math.max(tokens, totalOf(amounts.classes));
+  whole("tokens", most, options.money === undefined ? 1 : 0);
+  const auto = estimate && { estimate: "auto", ...estimate };
+  const body = renamed(
+    { ...bodyOf(auto ? undefined : most || undefined, limit, amounts), ttlSeconds, onExpiry, ...auto },
+    snake,
+  );
+  const call = { method: "POST", path: `/v1/agents/${segment(agent)}/reservations`, body, key: newKey(), waitMs };
+  let decision: Decision;
+  let id: string | undefined;
+  try {
+    if (client.ledger.waitFor(bucket) !== undefined && client.http.usable) await client.ledger.pay();
+    const answer = await client.http.execute(call, client.mode !== "raise");
+    decision = client.heard(agent, answer.body.tokens ?? most, answer.body, amounts);
+    // What is left of money or of holds says nothing about tokens.
+    if (answer.headers.get("ratelimit-policy")?.includes('"llm-tokens"')) client.noteLevel(bucket, answer);
+    id = answer.body.id;
+  } catch (error) {
+    if (tooMuch(error)) throw new RateLimitError(denied(agent, most, "node"));
+    if (client.mode === "raise" || !unavailable(error)) throw error;
+    // Nothing is reported before the actual cost is known.
+    decision = client.decideHere(bucket, Math.max(most, 1), () => true);
+  }
+  if (!decision.allowed) throw new RateLimitError(decision);
+  return new Reservation(client, bucket, decision, id, amounts);
+}
+
+/** Tokens that are reserved until they are settled or cancelled. */
+export class Reservation {
+  /** The outcome, once it is final. */
+  settlement: Settlement | undefined;
+  /** Tokens used so far, as last reported. */
+  used: number | undefined;
+  #options: SettleOptions = {};
+  #settling: Promise<Settlement> | undefined;
+  #finish = (): void => {};
+
+  /** @internal */
+  constructor(
+    readonly client: OpenClawClient,
+    readonly bucket: Bucket,
+    /** The decision that granted the reservation. */
+    readonly decision: Decision,
+    /** Identifies the hold on the nodes; undefined if it was granted without them. */
+    readonly id: string | undefined,
+    readonly amounts: Amounts,
+  ) {}
+
+  get tokens(): number {
+    return this.decision.tokens;
+  }
+
+  /** Set the cost, to be settled later. */
+  use(tokens: number | TokenUsage, options: SettleOptions = {}): void {
+    this.used = typeof tokens === "number" ? tokens : totalOf(tokens);
+    this.#options = typeof tokens === "number" ? options : { usage: tokens, ...options };
+  }
+
+  /** Report the total used so far, and keep the reservation open. */
+  async update(tokens: number): Promise<void> {
+    this.used = whole("tokens", tokens, 0);
+    if (!this.id || this.settlement) return;
+    const path = `/v1/reservations/${this.id}/settle`;
+    await this.#send({ method: "POST", path, body: { tokens, final: false }, repeatable: true });
+  }
+
+  /** Settle with the total cost: by default what `use` set, else the whole reservation. Repeating it changes nothing. */
+  async settle(tokens?: number | TokenUsage, options?: SettleOptions): Promise<Settlement> {
+    if (this.settlement) return this.settlement;
+    if (tokens !== undefined) this.use(tokens, options);
+    this.#settling ??= this.#settle(this.used ?? this.tokens).finally(() => {
+      this.#settling = undefined;
+    });
+    this.settlement = await this.#settling;
+    return this.settlement;
+  }
+
+  /** Settle without errors, for callers that cannot wait: the result can be ignored. 0 tokens cancel the reservation. */
+  settleLater(tokens: number, classes = this.#options.classes): Promise<void> {
+    if (this.settlement) return Promise.resolve();
+    this.use(tokens, { ...this.#options, classes });
+    return this.client.background(tokens ? this.settle() : this.cancel()).finally(this.#finish);
+  }
+
+  /** Keep a Worker alive until `settleLater` is done, even if its caller disconnects. */
+  keepAlive(): void {
+    const finished = new Promise<void>((resolve) => {
+      this.#finish = resolve;
+    });
+    this.client.background(finished);
+  }
+
+  /** Return everything. Does nothing once settled. */
+  async cancel(): Promise<void> {
+    if (this.settlement) return;
+    this.settlement = { state: "cancelled", charged: 0 };
+    if (this.id) await this.#send({ method: "DELETE", path: `/v1/reservations/${this.id}`, repeatable: true });
+    else this.client.giveBack(this.bucket, this.tokens);
+  }
+
+  async #settle(used: number): Promise<Settlement> {
+    whole("tokens", used, 0);
+    const { money, usage, model, tag } = this.#options;
+    if (usage && !model) throw new TypeError("usage needs the model that was called");
+    const { client, bucket, id } = this;
+    const { agent } = bucket;
+    const event = usage && { model, tag, session: this.amounts.session, ...usage };
+    if (!id) {
+      client.giveBack(bucket, Math.max(0, this.tokens - used));
+      this.#owe(used, money);
+      if (event) client.ledger.report(usageCall(newKey(), agent, event));
+      return { state: "settled", charged: used, pending: true };
+    }
+    const body = { ...bodyOf(used, undefined, { money, classes: this.#classes(used) }), usage: renamed(event, snake) };
+    const older = { ...bodyOf(used, undefined, { money }), usage: event && renamed(basic(event), snake) };
+    const call = { method: "POST", path: `/v1/reservations/${id}/settle`, body, older, repeatable: true };
+    const answer = await this.#send(call);
+    if (answer === "lost") {
+      // The node that kept it failed before another one knew of it, or it was settled too late: bill its usage alone.
+      if (event) client.ledger.report(usageCall(id, agent, event));
+      return { state: "expired", charged: this.tokens };
+    }
+    return { state: "settled", charged: answer?.charged ?? used, ...(!answer && { pending: true }) };
+  }
+
+  /** The classes to settle so many tokens with. An agent with a single bucket has no limit that needs them. */
+  #classes(used: number): TokenClasses | undefined {
+    const kept = this.amounts.classes;
+    const classes = this.#options.classes ?? this.#options.usage ?? kept;
+    return (kept || this.decision.limits) && totalOf(classes) <= used ? classes : undefined;
+  }
+
+  /** Report consumption that no node knows of. */
+  #owe(tokens: number, money = this.amounts.money): void {
+    const { client, bucket } = this;
+    const amounts = { ...this.amounts, money, classes: this.#classes(tokens) };
+    if (!Object.values(amounts).some((one) => one !== undefined)) {
+      if (tokens) client.ledger.owe(bucket, tokens);
+      return;
+    }
+    const least = Math.max(tokens, 1);
+    const path = `/v1/agents/${segment(bucket.agent)}/consume`;
+    const call: Call = { method: "POST", path, body: bodyOf(least, bucket.limit, amounts), key: newKey() };
+    client.ledger.report(call, [{ ...bucket, tokens: least }]);
+  }
+
+  /** Make a call about the hold, now or when a node can be reached again. */
+  async #send(call: Call): Promise<{ charged: number } | "lost" | undefined> {
+    try {
+      return (await this.client.http.execute(call, true)).body;
+    } catch (error) {
+      if (unavailable(error)) {
+        this.client.ledger.report(call);
+        return undefined;
+      }
+      const status = error instanceof APIStatusError ? error.status : 0;
+      if (status === 404 && this.used) this.#owe(this.used, undefined);
+      if (status === 404 || status === 410) return "lost";
+      throw error;
+    }
+  }
+}
+
+/** The members of an event that nodes of version 0.1 know, and the tag: the caller must learn if that is rejected. */
+function basic(event: TokenUsage & { model?: string | undefined; tag?: string | undefined }): object {
+  const { model, tag, inputTokens, outputTokens, cachedInputTokens, reasoningTokens } = event;
+  return { model, tag, inputTokens, outputTokens, cachedInputTokens, reasoningTokens };
+}
+
+const usageCall = (eventId: string, agent: string, event: TokenUsage): Call => ({
+  method: "POST",
+  path: "/v1/usage",
+  body: renamed({ eventId, agent, ...event }, snake),
+  older: renamed({ eventId, agent, ...basic(event) }, snake),
+  repeatable: true,
+});
