@@ -19,8 +19,7 @@ from waiting import PATIENT, eventually
 
 pytestmark = [
     pytest.mark.latest,
-    pytest.mark.filterwarnings("ignore::ImportWarning"),  # of CrewAI
-    pytest.mark.filterwarnings("ignore::ResourceWarning"),  # LangChain keeps its connections to the model open
+    pytest.mark.filterwarnings("ignore::ImportWarning", "ignore::DeprecationWarning:crewai"),  # of CrewAI
 ]
 
 CAPACITY = 10_000

@@ -271,19 +271,26 @@ def test_a_child_born_in_an_outage_recovers_by_itself(node: ClawdProcess, key: s
         assert bucket.try_consume(key).source == "local"
         client._driver.close()  # no thread while forking
         read, write = os.pipe()
+        decided, decides = os.pipe()
         child = os.fork()
         if child == 0:
             code = 1
             try:
                 client._driver._closed = False
-                local = bucket.try_consume(key).source == "local"
+                before = bucket.try_consume(key)
+                os.close(decides)
                 os.read(read, 1)
                 deadline = time.monotonic() + 60
                 while client.degraded and time.monotonic() < deadline:
                     time.sleep(0.01)
-                code = 0 if local and bucket.try_consume(key).source == "node" else 2
+                degraded, after = client.degraded, bucket.try_consume(key)
+                print(before, degraded, after, flush=True)
+                code = 0 if (before.source, after.source) == ("local", "node") else 2
             finally:
                 os._exit(code)
+        os.close(decides)
+        os.read(decided, 1)  # on a busy machine, the node could otherwise be back before the child runs
+        os.close(decided)
         node.start()
         os.write(write, b"x")
         assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 0

@@ -41,7 +41,7 @@ afterEach(async () => {
   rmSync(home, { recursive: true, force: true });
 });
 
-/** Run a gateway with the configuration of the README and a heartbeat, until the plugin has denied three times. */
+/** Run a gateway with the configuration of the README and a heartbeat, until the plugin has denied twice: it then backs off. */
 async function runUntilDenied(settings: object): Promise<void> {
   const state = join(home, "state");
   mkdirSync(state);
@@ -82,7 +82,7 @@ async function runUntilDenied(settings: object): Promise<void> {
   const client = new OpenClawClient({ baseUrl: node.url });
   const denials = new Set<unknown>();
   const deadline = Date.now() + 300_000;
-  while (denials.size < 3) {
+  while (denials.size < 2) {
     assert.equal(gateway.exitCode, null, `the gateway ended: ${log.slice(-3000)}`);
     assert.ok(Date.now() < deadline, `${model.calls} calls, ${denials.size} denials: ${log.slice(-3000)}`);
     await delay(500);
