@@ -298,6 +298,11 @@ func (w *world) heal() {
 func (w *world) opPause(m *machine, _ *Op, c *chance) {
 	w.coverage.hit(covPause)
 	m.until = w.now + 1000 + int64(c.below(maxPause-1000))
+	for k, since := range m.proc.unsent {
+		if since != 0 {
+			m.proc.unsent[k] += m.until - w.now // a suspended process cannot send
+		}
+	}
 	w.tell("%s is paused until %s", m.name, clockText(m.until))
 }
 
