@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/openclaw/clawd/node"
+	"github.com/openclaw/clawd/sidecar"
 )
 
 // parse runs the settings through flags alone.
@@ -30,6 +31,9 @@ func parse(t *testing.T, args ...string) node.Options {
 func TestDefaultsMatchNodePackage(t *testing.T) {
 	want := node.Options{}.WithDefaults()
 	want.Logger, want.Registry, want.Now, want.Network = nil, nil, nil, nil
+	want.Gateways.Sidecar.Settings = sidecar.Settings{ // package node knows no providers
+		Models: []string{"openai=https://api.openai.com", "anthropic=https://api.anthropic.com"}, Agent: sidecar.DefaultAgent, DefaultOutput: sidecar.DefaultOutput,
+	}
 	got := parse(t)
 	for i := range reflect.TypeFor[node.Options]().NumField() {
 		field := reflect.TypeFor[node.Options]().Field(i)

@@ -101,7 +101,7 @@ func TestErrors(t *testing.T) {
 		"interval_seconds: sixty":                    `f.yaml:1 interval_seconds is "sixty": want a number such as 2.5`,
 		"interval_seconds: -1":                       `f.yaml:1 interval_seconds is "-1": is not a non-negative decimal number`,
 		"window: {unit: week, anchor: {weekday: 0}}": `f.yaml:1 window.anchor is invalid: weekday must be 1 (Monday) to 7 (Sunday)`,
-		"unit: apples":                               `f.yaml:1 unit is invalid: "apples" is not a unit: tokens, requests, money or concurrency`,
+		"unit: apples":                               `f.yaml:1 unit is invalid: "apples" is not a unit: tokens, input_tokens, cached_tokens, output_tokens, requests, money or concurrency`,
 		"name:\ncount: 1":                            `f.yaml:1 name has no value; leave the field out for the default`,
 		"name: [a]":                                  `f.yaml:1 name must be text, not a list`,
 		"- a":                                        `f.yaml:1: must be an object, not a list`,
