@@ -465,7 +465,7 @@ func (w *world) holdMustLast(p *process, h *held, wait uint64) {
 func (w *world) tickHolds(p *process) {
 	for _, h := range w.holds.list {
 		j := h.joined(&p.know)
-		if !j.known || !w.owed(p, h, &j) {
+		if !j.known || !w.owed(p, h, &j) && !w.doubled { // of the parts of two twins, a node may have kept the other one
 			continue
 		}
 		own := ownPart(p, h)
