@@ -3,6 +3,7 @@ package owner
 import (
 	"encoding/binary"
 	"net/netip"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 )
@@ -34,6 +35,9 @@ const (
 	tcpListen = 10
 )
 
+// hasSockDiag reports that the kernel has described a socket before.
+var hasSockDiag atomic.Bool
+
 // lookUpSocket asks the kernel for the user of one TCP socket; a remote port of 0 selects a listener. Unlike a search in the
 // table of all sockets, it takes constant time. It finds nothing if the kernel or a sandbox does not offer sock_diag.
 func lookUpSocket(local, remote netip.AddrPort) (uid int, found bool) {
@@ -50,6 +54,7 @@ func lookUpSocket(local, remote netip.AddrPort) (uid int, found bool) {
 	if err != nil || r.Header.Type != unix.SOCK_DIAG_BY_FAMILY {
 		return 0, false
 	}
+	hasSockDiag.Store(true)
 	// The kernel returns the listener if no connection matches, and user 0 for a socket that no process has open.
 	return int(r.UID), r.Inode != 0 && (r.State == tcpListen) == (remote.Port() == 0)
 }

@@ -28,8 +28,8 @@ func OfOtherEnd(c net.Conn, accepted bool) (uid int, known bool) {
 	if uid, known = lookUpSocket(remote, local); !known && !accepted { // the server may not have accepted the connection yet
 		uid, known = lookUpSocket(remote, netip.AddrPort{})
 	}
-	if known {
-		return uid, true
+	if known || hasSockDiag.Load() { // a search for each closed connection would let the backlog of a listener grow
+		return uid, known
 	}
 	return searchTables(remote, local, accepted)
 }
