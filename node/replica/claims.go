@@ -29,10 +29,10 @@ func (s *billingState) init() {
 // within its life for as long as those last. A day is for clocks and late messages.
 func (r *Replica) claimsAfterLeaving() time.Duration { return 2*r.longestLife() + 24*time.Hour }
 
-// restClaimants updates the list of nodes that may have claims. Each claim is looked up for all of them, so nodes that were
+// updateClaimants updates the list of nodes that may have claims. Each claim is looked up for all of them, so nodes that were
 // replaced long ago must leave the list: otherwise every event costs more with each node that the cluster ever had. The
 // list is replaced, never changed. Called with the merge lock held.
-func (r *Replica) restClaimants(now Instant) {
+func (r *Replica) updateClaimants(now Instant) {
 	list, after := make([]crdt.NodeID, 0, len(r.peers)), r.claimsAfterLeaving().Milliseconds()
 	for _, n := range sortedKeys(r.peers) {
 		if !r.former.has(n) || now.Wall < r.former.since(n)+after {
@@ -42,7 +42,6 @@ func (r *Replica) restClaimants(now Instant) {
 	if !slices.Equal(list, *r.claimNodes.Load()) {
 		r.claimNodes.Store(&list)
 	}
-	r.settleCorrections(now)
 }
 
 // claimsOf returns the claims of an ID that this node knows, including expired ones that are not deleted yet. none reports
