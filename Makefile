@@ -28,7 +28,7 @@ UI      := test/console
 GATEWAY := test/gateways
 # Packages that are called concurrently, and those under them that are not.
 RACE    := node api client sidecar storage test/faults
-SERIAL  := node/antientropy node/claim node/hold node/refill
+SERIAL  := node/antientropy node/claim node/hold node/refill node/rights
 
 MODULE   := github.com/openclaw/clawd
 all_pkgs  = $(or $(shell $(GO) list ./...),$(error go list ./... failed))
