@@ -92,9 +92,9 @@ type Part struct {
 	Booked             Amount // what the rows of the node contain for the hold
 }
 
-// after orders two states of one part. Two states have the same version only if the disk of the node went back in time;
+// After orders two states of one part. Two states have the same version only if the disk of the node went back in time;
 // the order must be total all the same.
-func (p *Part) after(o *Part) bool {
+func (p *Part) After(o *Part) bool {
 	switch {
 	case p.Version != o.Version:
 		return p.Version > o.Version
@@ -226,7 +226,7 @@ func (h *Hold) join(in *Part) bool {
 		h.Parts = append(h.Parts, *in)
 		return true
 	}
-	if !in.after(have) {
+	if !in.After(have) {
 		return false
 	}
 	*have = *in

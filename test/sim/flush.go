@@ -214,7 +214,7 @@ func (w *world) noteTaken(p *process, run *ledgerRun, takes func(k int) bool) {
 			w.fail("I4", "a flush of %s: expected a row for %s, of which it accepted %s, got none", run.name, w.keyName(k), tokens(p.pending[k]))
 			return
 		}
-		p.pending[k] = amount{}
+		p.voided[k], p.pending[k] = p.voided[k].plus(p.pending[k]), amount{}
 	}
 }
 
@@ -275,6 +275,10 @@ func (w *world) noteRow(p *process, run *ledgerRun, e *crdt.Entry) {
 		return
 	} else if len(list) > 0 {
 		w.coverage.hit(covBirth)
+	}
+	if all := want.plus(p.voided[k]); (amount{e.Row.Consumed, e.Row.Refunded}) == all {
+		// A row that is published again, because its deletion is not on the disk, has all that was accepted before it.
+		want, grown, p.voided[k] = all, grown.plus(p.voided[k]), amount{}
 	}
 	if (amount{e.Row.Consumed, e.Row.Refunded}) != want {
 		w.fail("I4", "the row of %s for %s: expected %s, with the %s accepted since the last one, got %s",

@@ -125,14 +125,10 @@ func (k *knowledge) learnPart(p *heldPart, place int) {
 		k.parts = append(k.parts, 0)
 	}
 	have := int(k.parts[p.number])
-	if have > 0 && !laterPart(&p.states[place-1], &p.states[have-1]) {
+	if have > 0 && !p.states[place-1].After(&p.states[have-1]) {
 		return
 	}
 	k.parts[p.number] = uint16(place)
-}
-
-func laterPart(a, b *hold.Part) bool {
-	return a.Version > b.Version || a.Version == b.Version && a.Booked != b.Booked && a.Used.Tokens >= b.Used.Tokens
 }
 
 // opHold holds tokens.
@@ -465,7 +461,7 @@ func (w *world) holdMustLast(p *process, h *held, wait uint64) {
 func (w *world) tickHolds(p *process) {
 	for _, h := range w.holds.list {
 		j := h.joined(&p.know)
-		if !j.known || !w.owed(p, h, &j) && !w.doubled { // of the parts of two twins, a node may have kept the other one
+		if !j.known || !w.owed(p, h, &j) {
 			continue
 		}
 		own := ownPart(p, h)

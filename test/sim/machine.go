@@ -78,6 +78,7 @@ type process struct {
 	know       knowledge
 	regs       regKnowledge
 	pending    [maxKeys]amount // accepted and not captured by a flush yet
+	voided     [maxKeys]amount // was pending when its key was deleted
 	accepted   [maxKeys]amount // since the start
 	stored     uint64          // last seq of the run that is on the disk
 	published  uint64          // last seq that left without a flush

@@ -178,6 +178,7 @@ func (w *world) void(regs *regKnowledge, k int) bool {
 func (w *world) forgetVoid(p *process) {
 	for k := range w.ledger.keys {
 		if w.void(&p.regs, k) {
+			p.voided[k] = p.voided[k].plus(p.pending[k])
 			p.pending[k], p.floor[k] = amount{}, 0
 		}
 	}
