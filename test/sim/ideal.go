@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/big"
+	"slices"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
@@ -208,6 +209,7 @@ func (w *world) charged(k int) {
 // noteHeard remembers when a process last heard all of a node.
 func (w *world) noteHeard(p *process, page *antientropy.Page) {
 	w.noteClaim(p, page)
+	w.noteLostMembers(p, page)
 	if !page.Complete || page.From != page.Run.Node || w.outlived(page.Run.Origin) {
 		return
 	}
@@ -216,6 +218,24 @@ func (w *world) noteHeard(p *process, page *antientropy.Page) {
 		p.silence[k] = max(p.silence[k], w.now-last)
 	}
 	p.heard[page.From] = w.now
+}
+
+// noteLostMembers records for mistaken the silence of members whose disk is lost, at the time when rows arrive. Such a member
+// may be forgotten before the next overdraft.
+func (w *world) noteLostMembers(p *process, page *antientropy.Page) {
+	if len(page.Entries) == 0 {
+		return
+	}
+	for _, m := range p.rep.Members(w.instant(p)) {
+		if m.Gone != "" || m.Released || slices.ContainsFunc(w.machines, func(o *machine) bool { return o.disk != nil && o.disk.node == m.Node }) {
+			continue
+		}
+		for i := range page.Entries {
+			if k, known := w.ledger.keyOf[string(page.Entries[i].Kind)+page.Entries[i].Key]; known {
+				p.silence[k] = max(p.silence[k], w.now-p.heard[m.Node])
+			}
+		}
+	}
 }
 
 // outlived tells whether a newer run of the same node has begun.
