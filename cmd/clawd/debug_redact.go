@@ -61,8 +61,8 @@ var secretPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`(?i)((?:password|passwd|secret|token|api[_-]?key|x-clawd-signature)["']?\s*[=:]\s*["']?)[^\s"',}]{4,}`),
 	regexp.MustCompile(`(?s)(-----BEGIN [A-Z ]*PRIVATE KEY-----).*?(?:-----END [A-Z ]*PRIVATE KEY-----|\z)`),
 	regexp.MustCompile(`(AKIA[0-9A-Z]{4})[0-9A-Z]{12}`),
-	regexp.MustCompile(`(?i)(webhook[_-]url\W+https?://[^/?\s]+[/?])[^\s"']+`), // receivers put tokens into the path
-	regexp.MustCompile(`(://[^/\s:@]+:)[^/\s@]+@`),                             // a password in a URL
+	regexp.MustCompile(`(?i)(webhook[_-]url\W+(?:value\W+)?https?://[^/?\s]+[/?])[^\s"']+`), // receivers put tokens into the path
+	regexp.MustCompile(`(://[^/\s:@]+:)[^/\s@]+@`),                                          // a password in a URL
 }
 
 func (r *redactor) clean(text []byte) []byte {
