@@ -126,6 +126,10 @@ func TestRunbookCommandsWorkAsWritten(t *testing.T) {
 		settled(t, f, nodes...)
 		well(nodes[1])
 
+		o.run("A node has no rights", nodes[0], "")
+		must(t, nodes[0].WaitReady(within(t, patience)))
+		must(t, f.Assembled(within(t, patience), nodes...))
+
 		lost := nodes[len(nodes)-1]
 		must(t, lost.Kill())
 		must(t, os.RemoveAll(lost.DataDir()))
@@ -149,4 +153,24 @@ func TestRunbookCommandsWorkAsWritten(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestRunbookConfirmRights(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t)
+	_, nodes := started(t, "a")
+	putStrict(t, nodes)
+	admits := func(requests, want int) {
+		t.Helper()
+		must(t, nodes[0].WaitReady(within(t, patience)))
+		if got, err := spend(within(t, patience), requests, nodes[0]); err != nil || got != want {
+			t.Fatalf("admitted %d of %d, %v; want %d", got, requests, err, want)
+		}
+	}
+	admits(10, 10)
+	o.run("Back up and restore", nodes[0], "")
+	o.run("Back up and restore", nodes[0], "")
+	admits(1, 0)
+	o.run("A node has no rights", nodes[0], "")
+	admits(strictBudget, strictBudget-10)
 }
