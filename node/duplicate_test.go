@@ -21,6 +21,7 @@ import (
 // notStarted opens a node that must end by itself, during Open or soon after.
 func notStarted(t *testing.T, o Options) error {
 	t.Helper()
+	o.tuning.probeInterval = 2 * time.Second // on a busy machine, the original must not seem suspended
 	n, err := Open(t.Context(), o)
 	if err != nil {
 		return err
