@@ -114,7 +114,8 @@ func TestUnclearFiles(t *testing.T) {
 		"start_time,end_time,num_model_requests\n1730419200,1730505600,5\n": "total of 24h0m0s in the column num_model_requests",
 		"time,requests\n2026-11-20 10:00:00,5\n2026-11-20 10:01:00,5\n":     "total of 1m0s",
 
-		"name,agent\nx,a\n":                                                                      "no column has times such as 2026-01-31T12:00:00Z: the columns are name, agent",
+		"name,agent\nx,a\n": "no column has times such as 2026-01-31T12:00:00Z: the columns are name, agent",
+
 		"time,agent\n2026-11-20 10:00:00,a\nx,a\ny,a\n":                                          "2 of 3 rows cannot be read: line 3: time is \"x\": want a time such as",
 		"time,agent,agent\n2026-11-20 10:00:00,a,b\n":                                            "two columns are named \"agent\"",
 		"time,agent\n2026-11-20 10:00:00,zo\xeb\n":                                               "not UTF-8",

@@ -24,7 +24,7 @@ var limiting = []Mutant{
 	{
 		Name:   "carrystored",
 		Why:    "what a day leaves to the next is settled at the first look, and what comes late is not taken off",
-		Edits:  []Edit{{"node/replica.(*limiter).findBucket", "d.before[i] = c.spent()", "at := lim.run\nat -= lim.run\nfor b := range 64 {\nif (hash^uint64(key.Start))>>b&1 == 1 {\nat |= 1 << b\n}\n}\nif _, known := lim.savedStable[at]; !known {\nlim.savedStable[at] = c.spent()\n}\nd.before[i] = lim.savedStable[at]"}},
+		Edits:  []Edit{{"node/replica.(*limiter).findBucket", "d.before[i] = c.spent()", "first := &c.needRare().warnings.of\nif *first == 0 {\n*first = c.spent() + 1\n}\nd.before[i] = *first - 1"}},
 		Breaks: []string{"X10"},
 		Seeds:  20000,
 	},
