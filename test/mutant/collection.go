@@ -84,5 +84,6 @@ var collection = []Mutant{
 		Why:    "a deleted counter's tombstone goes like any other, and with it the epoch it counts in",
 		Edits:  []Edit{{"node/replica.(*Replica).dropOutdated", "if r.isEpoch(f.key, f.reg) || r.decides(now, f.key) {", "if r.decides(now, f.key) {"}},
 		Breaks: []string{"I3", "I4", "I6", "E6"},
+		Seeds:  20000,
 	},
 }
