@@ -102,7 +102,7 @@ func newRule(p *Policy, s *LimitSpec, scope string) *Rule {
 	r.Factors, _ = s.factors()
 	if s.Capacity == 0 {
 		s = s.smallest()
-		s.WarnAt = nil // there are no fractions of nothing
+		s.WarnAt = nil // a limit of 0 cannot warn
 	}
 	for _, f := range s.WarnAt {
 		r.WarnAt = append(r.WarnAt, mulDiv(r.Size, int64(f), decimalOne))

@@ -14,7 +14,7 @@ const HoldTTL = time.Hour
 // Limiter holds and settles the tokens of calls. The proxy calls it concurrently.
 type Limiter interface {
 	// Hold reserves the amounts of h and may set h.ID, or denies the call. Errors have the kinds of package api; an
-	// api.FieldError about "tokens" means that the agent can never have so many.
+	// api.FieldError about "tokens" means that the amount exceeds the capacity of the agent.
 	Hold(ctx context.Context, h *Hold) (*Denial, error)
 	// Settle ends a hold. The answer waits for it, so it must not wait for a disk or a network.
 	Settle(h Hold, used Used)

@@ -10,7 +10,7 @@ func TestTheWallClockGoingBackIsReported(t *testing.T) {
 	t.Parallel()
 	c := ClockWatch{Status: New(slog.New(slog.DiscardHandler))}
 	c.Tick(time.Second, time.Second)
-	c.Tick(time.Hour, time.Second) // forward is no harm
+	c.Tick(time.Hour, time.Second) // a step forward is harmless
 	if c.Status.IsDegraded(ReasonClock) {
 		t.Fatal("a clock that was not set back is reported")
 	}

@@ -103,7 +103,7 @@ func refusalOf(err error) *client.Error {
 	return nil
 }
 
-// explain converts the refusal of a hold. A quota of the tenant is no outage: it must not open the local buckets.
+// explain converts the refusal of a hold. An exceeded tenant quota is not an outage: it must not open the local buckets.
 func explain(refusal *client.Error) (*sidecar.Denial, error) {
 	switch field := refusal.Problem.Field; {
 	case refusal.Status == http.StatusTooManyRequests:
