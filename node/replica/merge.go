@@ -13,7 +13,7 @@ func (r *Replica) MergePush(now Instant, p *antientropy.Page) (antientropy.Ack, 
 	if p.Run.Node != p.From {
 		return antientropy.Ack{}, r.reject(antientropy.ErrForeignOrigin)
 	}
-	if r.hasCollected(p.Run.Origin) {
+	if r.HasCollected(p.Run.Origin) {
 		// Rows of a collected run are ignored; the error lets its process stop. The answer to
 		// its next pull names the newer run, see sendNewerRun.
 		return antientropy.Ack{}, r.reject(antientropy.ErrCollected)
@@ -24,7 +24,8 @@ func (r *Replica) MergePush(now Instant, p *antientropy.Page) (antientropy.Ack, 
 	return r.Ack(now), nil
 }
 
-func (rep *replication) hasCollected(o crdt.Origin) bool {
+// HasCollected reports whether this node has collected a run, and therefore ignores its rows.
+func (rep *replication) HasCollected(o crdt.Origin) bool {
 	rep.merge.Lock()
 	defer rep.merge.Unlock()
 	return rep.runs.isCollected(o)

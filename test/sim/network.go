@@ -222,6 +222,9 @@ func (w *world) learnPage(p *process, page *antientropy.Page, repair bool) {
 			w.coverage.hit(covVoidLate)
 			continue // it was told all up to there by one who knows of the deletion
 		}
+		if p.know.lossy && p.rep.HasCollected(page.Run.Origin) {
+			continue // the members collected the run because of an acknowledgement that this disk no longer backs
+		}
 		if p.know.learn(i, k, place) {
 			w.news = true
 			if page.From != page.Run.Node {
