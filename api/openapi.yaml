@@ -998,7 +998,9 @@ paths:
       operationId: putUsageClosing
       tags: [rating]
       summary: Set the closing period on all nodes.
-      description: Usage is billed on the day on which it occurred. Nodes remember the IDs of events for a day longer.
+      description: |
+        Usage is billed on the day on which it occurred. Nodes remember the IDs of events for a day longer. A longer period
+        applies to usage that occurs from now on, unless the tenant has no usage yet or `backfill` is set.
       requestBody:
         required: true
         content:
@@ -3054,6 +3056,11 @@ components:
           description: |
             Whether nodes record time of day, session and tag of new usage for 100 days. Statements in a time zone, by session and by
             tag need them. Absent in a request means no change.
+        backfill:
+          type: boolean
+          description: |
+            In a request: accept usage that occurred before the period was lengthened, too. An event that was reported before is
+            billed again if it is sent after its `dedupe_until`.
     PriceCorrection:
       type: object
       required: [at, reason, former]
@@ -3333,7 +3340,7 @@ components:
       properties:
         meter: { type: string, enum: [input, cached_input, output, reasoning, requests, cache_write_input, audio_input, audio_output, images, seconds, characters, searches] }
         quantity: { type: integer }
-        unit_price: { $ref: "#/components/schemas/Money", description: "For a million tokens or for one request; absent with tiers." }
+        unit_price: { $ref: "#/components/schemas/Money", description: "The amount of the price that applies, per million or per request; absent with tiers." }
         amount: { $ref: "#/components/schemas/Money" }
     Standing:
       type: object

@@ -16,9 +16,15 @@ func (u *Usage) Closing(ctx context.Context) (UsageClosing, error) {
 	return out, u.t.json(ctx, call{method: http.MethodGet, path: "/v1/usage/closing"}, nil, &out)
 }
 
-// SetClosing sets the number of days on all nodes, from 1 to 35.
+// SetClosing sets the number of days on all nodes, from 1 to 35. A longer period applies to usage that occurs from now on.
 func (u *Usage) SetClosing(ctx context.Context, days int) error {
 	return u.t.json(ctx, call{method: http.MethodPut, path: "/v1/usage/closing"}, UsageClosing{Days: days}, nil)
+}
+
+// Backfill is SetClosing for a period that applies to earlier usage, too. An event that was reported before is billed again if it
+// is sent after its DedupeUntil.
+func (u *Usage) Backfill(ctx context.Context, days int) error {
+	return u.t.json(ctx, call{method: http.MethodPut, path: "/v1/usage/closing"}, UsageClosing{Days: days, Backfill: true}, nil)
 }
 
 // SetDetails sets whether nodes record the time of day, the session and the tag of new usage.

@@ -9,4 +9,7 @@ type UsageClosing struct {
 	// Details tells whether nodes record the time of day, the session and the tag of usage, which statements in a time zone or by
 	// these labels need. nil in a request keeps the setting.
 	Details *bool `json:"details,omitempty"`
+	// Backfill in a request applies the period to earlier usage, too. Events that were reported before and whose IDs are
+	// forgotten would be billed again.
+	Backfill bool `json:"backfill,omitempty"`
 }

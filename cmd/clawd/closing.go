@@ -10,17 +10,25 @@ import (
 )
 
 func (c *cli) usageClosingCommand() *cobra.Command {
-	return c.nodeCommand(&cobra.Command{
+	var backfill bool
+	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "closing [DAYS]",
 		Short: "Show or set for how many days usage is accepted after it occurred",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
+			set := cl.Usage.SetClosing
+			if backfill {
+				if len(args) == 0 {
+					return usagef("--backfill needs the number of days")
+				}
+				set = cl.Usage.Backfill
+			}
 			if len(args) == 1 {
 				days, err := literal.Whole(args[0])
 				if err != nil {
 					return usagef("%q is not a whole number of days", args[0])
 				}
-				if err := cl.Usage.SetClosing(ctx, int(days)); err != nil {
+				if err := set(ctx, int(days)); err != nil {
 					return err
 				}
 			}
@@ -31,6 +39,8 @@ func (c *cli) usageClosingCommand() *cobra.Command {
 			return c.showResult(have, "usage is accepted for %d days after it occurred", have.Days)
 		}),
 	})
+	cmd.Flags().BoolVar(&backfill, "backfill", false, "accept earlier usage, too; an event whose ID is forgotten is billed again if it is sent again")
+	return cmd
 }
 
 func (c *cli) usageDetailsCommand() *cobra.Command {

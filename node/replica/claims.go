@@ -14,7 +14,7 @@ type billingState struct {
 	claimNodes atomic.Pointer[[]crdt.NodeID]            // the other nodes that may have claims
 	prices     atomic.Pointer[map[string]*tenantPrices] // by tenant
 
-	closing atomic.Pointer[map[string]Closing] // by tenant; nil if all have the default
+	closing atomic.Pointer[map[string]closingRecord] // by tenant
 
 	corrections correctionState
 	rerating    rerating
@@ -23,6 +23,7 @@ type billingState struct {
 func (s *billingState) init() {
 	s.claimNodes.Store(new([]crdt.NodeID))
 	s.prices.Store(&map[string]*tenantPrices{})
+	s.closing.Store(&map[string]closingRecord{})
 }
 
 // claimsAfterLeaving is how long the claims of a node are looked up after it left: a claim decides against claims that were made

@@ -19,50 +19,89 @@ type Closing struct {
 	Days int `json:"days"`
 	// Details tells whether events count in detail rows. nil is the default, true, or to SetClosing no change.
 	Details *bool `json:"details,omitempty"`
+	// Backfill lets SetClosing apply the period to earlier usage, too, although its IDs may be forgotten.
+	Backfill bool `json:"-"`
+}
+
+// closingRecord is the value of the register. The IDs of events that were reported under a shorter period are forgotten sooner,
+// so that period remains in force for them.
+type closingRecord struct {
+	Closing
+	Lengthened  int64 `json:"lengthened,omitempty"`   // unix ms
+	EarlierDays int   `json:"earlier_days,omitempty"` // for events that occurred before Lengthened
+}
+
+// ErrBeforeClosing reports an event that only the present closing period would accept, but that occurred under a shorter one.
+var ErrBeforeClosing = fmt.Errorf("%w: it occurred before the closing period was lengthened, so it may have been billed and its ID forgotten; "+
+	"to accept such events, set the closing period again with backfill", ErrTooLate)
+
+func closingPeriod(days int) time.Duration {
+	return min(max(time.Duration(days)*24*time.Hour, MaxEventAge), MaxClosing)
+}
+
+// changedTo returns the record that follows this one.
+func (c closingRecord) changedTo(next Closing, now Instant) closingRecord {
+	if next.Details == nil {
+		next.Details = c.Details
+	}
+	if next.Backfill || now.Wall-c.Lengthened > MaxClosing.Milliseconds() {
+		c.Lengthened, c.EarlierDays = 0, 0
+	}
+	if !next.Backfill && closingPeriod(next.Days) > closingPeriod(c.Days) {
+		if c.Lengthened == 0 || c.Days < c.EarlierDays {
+			c.EarlierDays = c.Days
+		}
+		c.Lengthened = now.Wall + MaxEventAhead.Milliseconds()
+	}
+	c.Closing = next
+	return c
+}
+
+// checkAge returns an error if an event is too old, or in the future.
+func (c closingRecord) checkAge(now Instant, occurred int64) error {
+	switch age := now.Wall - occurred; {
+	case age < -MaxEventAhead.Milliseconds():
+		return ErrFuture
+	case age > closingPeriod(c.Days).Milliseconds():
+		return ErrTooLate
+	case occurred <= c.Lengthened && age > closingPeriod(c.EarlierDays).Milliseconds():
+		return ErrBeforeClosing
+	}
+	return nil
 }
 
 func closingKey(tenant string) crdt.RegisterKey {
 	return crdt.RegisterKey{Space: crdt.SpaceClosing, Tenant: tenant, Name: "usage"}
 }
 
-// closingOf returns the accepted age of a tenant's usage events.
-func (r *Replica) closingOf(tenant string) time.Duration {
-	if of := r.closing.Load(); of != nil {
-		return min(max(time.Duration((*of)[tenant].Days)*24*time.Hour, MaxEventAge), MaxClosing)
-	}
-	return MaxEventAge
-}
+// closingOf returns the settings of a tenant. The zero value is the default.
+func (r *Replica) closingOf(tenant string) closingRecord { return (*r.closing.Load())[tenant] }
 
 // keepsDetails reports whether new events of a tenant count in detail rows.
 func (r *Replica) keepsDetails(tenant string) bool {
-	of := r.closing.Load()
-	return of == nil || (*of)[tenant].Details == nil || *(*of)[tenant].Details
+	details := r.closingOf(tenant).Details
+	return details == nil || *details
 }
 
 // eventLife returns how long the ID of an event is remembered: a late duplicate meets either the claim, or the refusal because of
 // its age.
 func (r *Replica) eventLife(tenant string) time.Duration {
-	return r.closingOf(tenant) + claim.EventLife - MaxEventAge
+	return closingPeriod(r.closingOf(tenant).Days) + claim.EventLife - MaxEventAge
 }
 
 // longestLife is the greatest eventLife of all tenants.
 func (r *Replica) longestLife() time.Duration {
 	longest := claim.EventLife
-	if of := r.closing.Load(); of != nil {
-		for tenant := range *of {
-			longest = max(longest, r.eventLife(tenant))
-		}
+	for tenant := range *r.closing.Load() {
+		longest = max(longest, r.eventLife(tenant))
 	}
 	return longest
 }
 
 // closingChanged follows a change of a tenant's closing period. Called with the merge lock held.
 func (r *Replica) closingChanged(k crdt.RegisterKey, reg crdt.Register) {
-	next := make(map[string]Closing)
-	if have := r.closing.Load(); have != nil {
-		next = maps.Clone(*have)
-	}
-	var c Closing
+	next := maps.Clone(*r.closing.Load())
+	var c closingRecord
 	if !reg.Deleted && json.Unmarshal(reg.Value, &c) != nil {
 		r.counters.unreadable.Add(1)
 		return
@@ -73,19 +112,21 @@ func (r *Replica) closingChanged(k crdt.RegisterKey, reg crdt.Register) {
 
 // Closing returns the closing period of a tenant in days.
 func (r *Replica) Closing(tenant string) Closing {
-	return Closing{Days: int(r.closingOf(tenant) / (24 * time.Hour)), Details: new(r.keepsDetails(tenant))}
+	return Closing{Days: int(closingPeriod(r.closingOf(tenant).Days) / (24 * time.Hour)), Details: new(r.keepsDetails(tenant))}
 }
 
-// SetClosing sets the closing period of a tenant on all nodes. Claims that exist keep their life.
+// SetClosing sets the closing period of a tenant on all nodes. A longer one applies to usage that occurs from now on.
 func (r *Replica) SetClosing(now Instant, tenant string, c Closing) (wait uint64, err error) {
 	if days := int(MaxClosing / (24 * time.Hour)); c.Days < 1 || c.Days > days {
 		return 0, fmt.Errorf("a closing period of %d days: %w: from 1 to %d", c.Days, ErrLimit, days)
 	}
+	agents, err := r.UsageAgents(tenant, "", 1)
+	if err != nil {
+		return 0, err
+	}
+	c.Backfill = c.Backfill || len(agents) == 0 // without usage, no ID was forgotten
 	_, wait, err = r.writeRegister(now, closingKey(tenant), func(crdt.Register, bool) (crdt.Register, error) {
-		if c.Details == nil {
-			c.Details = new(r.keepsDetails(tenant))
-		}
-		value, err := json.Marshal(c)
+		value, err := json.Marshal(r.closingOf(tenant).changedTo(c, now))
 		return crdt.Register{Value: value}, err
 	})
 	return wait, err

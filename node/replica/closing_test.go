@@ -58,3 +58,46 @@ func TestLateUsageIsBilledOnItsDay(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The ID of an event that was reported under a short period is forgotten sooner than a longer period would accept the event.
+func TestLengthenedClosingPeriodBillsNoEventTwice(t *testing.T) {
+	w := newWorld(t, 2, perHour(100))
+	a, b := w.nodes[0], w.nodes[1]
+	set := func(c Closing) {
+		t.Helper()
+		if _, err := a.SetClosing(w.now, "default", c); err != nil {
+			t.Fatal(err)
+		}
+		w.settle()
+	}
+	expectRefusal := func(e rating.Event) {
+		t.Helper()
+		for _, h := range w.nodes {
+			if out, _, err := h.RecordUsage(w.now, "default", &e); !errors.Is(err, ErrBeforeClosing) {
+				t.Errorf("n%d answers the repeated event %s with %+v, %v", h.id, e.EventID, out, err)
+			}
+		}
+	}
+	first, unreported := w.event("first"), w.event("unreported")
+	a.bill(first)
+	w.settle()
+	set(Closing{Days: 3})
+	w.pass(time.Hour)
+	second, late := w.event("second"), w.event("late")
+	b.bill(second)
+	w.pass(49 * time.Hour)
+	expectRefusal(first)
+	if out := b.bill(late); out.Duplicate {
+		t.Errorf("usage after the change: %+v", out)
+	}
+
+	set(Closing{Days: 10})
+	expectRefusal(first)
+	w.pass(48 * time.Hour)
+	expectRefusal(second)
+
+	set(Closing{Days: 10, Backfill: true})
+	if out := b.bill(unreported); out.Duplicate {
+		t.Errorf("with backfill: %+v", out)
+	}
+}

@@ -14,13 +14,13 @@ import (
 // The accepted age of usage events. A late duplicate meets either the claim of the first report, or the refusal because of
 // its age, but it is never billed again.
 const (
-	MaxEventAge   = 24 * time.Hour  // older events are refused
+	MaxEventAge   = 24 * time.Hour  // older events are refused, unless the tenant has a longer closing period
 	MaxEventAhead = 5 * time.Minute // and so are events further in the future
 )
 
 // Errors of usage events.
 var (
-	// ErrTooLate reports an event that occurred more than MaxEventAge ago.
+	// ErrTooLate reports an event that occurred before the closing period.
 	ErrTooLate = errors.New("the event is too old")
 	// ErrFuture reports an event that is to occur more than MaxEventAhead from now.
 	ErrFuture = errors.New("the event is in the future")
@@ -98,30 +98,11 @@ func (r *Replica) prepareEvent(now Instant, tenant string, e *rating.Event, look
 	if p.event.OccurredAt == 0 {
 		p.event.OccurredAt = rating.UnixMS(now.Wall)
 	}
-	if err := r.checkClosing(now, tenant, int64(p.event.OccurredAt)); err != nil {
+	if err := r.closingOf(tenant).checkAge(now, int64(p.event.OccurredAt)); err != nil {
 		return p, err
 	}
 	p.before, err = r.usedBefore(tenant, &p.event)
 	return p, err
-}
-
-// checkClosing is checkAge for a tenant that may report usage later.
-func (r *Replica) checkClosing(now Instant, tenant string, occurred int64) error {
-	err := checkAge(now, occurred)
-	if errors.Is(err, ErrTooLate) && occurred >= now.Wall-r.closingOf(tenant).Milliseconds() {
-		return nil
-	}
-	return err
-}
-
-func checkAge(now Instant, occurred int64) error {
-	switch {
-	case occurred < now.Wall-MaxEventAge.Milliseconds():
-		return ErrTooLate
-	case occurred > now.Wall+MaxEventAhead.Milliseconds():
-		return ErrFuture
-	}
-	return nil
 }
 
 // usedBefore returns what the agent used in the month under the price of an event, if that price has tiers.

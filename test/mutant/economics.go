@@ -111,7 +111,7 @@ var economics = []Mutant{
 	{
 		Name:   "noaccept",
 		Why:    "events of any age are counted, although their duplicates can no longer be recognised",
-		Edits:  []Edit{{"node/replica.checkAge", "occurred < now.Wall-MaxEventAge.Milliseconds()", "occurred < 0"}},
+		Edits:  []Edit{{"node/replica.closingRecord.checkAge", "age > closingPeriod(c.Days).Milliseconds()", "occurred < 0"}},
 		Breaks: []string{Failed},
 		Test:   "node/replica.TestTheAgeOfEvents", Seeds: 1,
 	},

@@ -79,6 +79,7 @@ def test_warnings_have_the_state_of_their_limit(client: OpenClawClient, key: str
 def test_statements_by_tag_and_session() -> None:
     with ClawdProcess() as node, OpenClawClient(base_url=node.url, timeout=PATIENT) as client:
         assert client.usage.closing(details=True)["details"]
+        assert client.usage.closing(backfill=True)["backfill"]
         for model, price in (("m", "1"), ("m#cache-write", "3")):
             client.prices.put(model, currency="USD", input_per_million=price, output_per_million="0")
         client.prices.put("m#image", currency="USD", input_per_million="0", output_per_million="0", per_request="0.04")

@@ -318,12 +318,20 @@ class Usage(_Resource):
         """
         return self._call(calls.get_usage(agent, start, end, group_by, zone, after))
 
-    def closing(self, *, days: int | None = None, details: bool | None = None) -> Mapping[str, Any]:
-        """Read or change for how many `days` late events are accepted, and whether statements keep `details`."""
+    def closing(
+        self, *, days: int | None = None, details: bool | None = None, backfill: bool = False
+    ) -> Mapping[str, Any]:
+        """Read or change for how many `days` late events are accepted, and whether statements keep `details`.
+
+        More days apply to usage that occurs from now on. With `backfill`, they apply to earlier usage too, and an event
+        that is sent again after its `dedupe_until` is billed twice.
+        """
         now = self._call(calls.closing())
-        if days is None and details is None:
+        if days is None and details is None and not backfill:
             return now
         change = {"days": now["days"] if days is None else days, **({} if details is None else {"details": details})}
+        if backfill:
+            change["backfill"] = True
         return self._call(calls.closing(change))
 
     def void(self, event_id: str, reason: str) -> Correction:
