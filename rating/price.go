@@ -124,7 +124,9 @@ func (p Price) flat(m Meter) (price Nano, per uint64) {
 			return *p.ReasoningPerMillion, perMillion
 		}
 		return p.OutputPerMillion, perMillion
-	default:
-		return p.PerRequest, 1
 	}
+	if p.PerRequest == 0 && CountsUnits(p.Model) {
+		return p.InputPerMillion, perMillion
+	}
+	return p.PerRequest, 1
 }

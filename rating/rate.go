@@ -12,7 +12,7 @@ var ErrTooMuch = errors.New("the amount of money is too large")
 type Item struct {
 	Meter    Meter  `json:"meter"`
 	Quantity uint64 `json:"quantity"`
-	// UnitPrice is for a million tokens or for one request. It is nil if tiers apply, which may have several prices.
+	// UnitPrice is the amount of the price that applies: per million, or per request. It is nil if tiers apply, which may have several prices.
 	UnitPrice *Nano `json:"unit_price,omitempty"`
 	Amount    Nano  `json:"amount"`
 }

@@ -6,7 +6,8 @@ import (
 )
 
 // Units are what a call used beside tokens. Each kind is billed as a part of the event: as requests of the model with a suffix,
-// such as "dall-e-3#image", whose PerRequest is the price of one unit.
+// such as "dall-e-3#image", whose PerRequest is the price of one unit. Without it, InputPerMillion is the price of a million
+// units, which has six more decimal places.
 type Units struct {
 	Images     uint64 `json:"images,omitempty"`
 	Seconds    uint64 `json:"seconds,omitempty"` // of audio or video

@@ -130,6 +130,17 @@ func TestPricesOfUnits(t *testing.T) {
 	}
 }
 
+func TestPricesOfCharactersAreNotRounded(t *testing.T) {
+	f, err := pricesOf(`{"voice":{"input_cost_per_character":1.875e-08}}`)
+	if err != nil || len(f.notes) > 0 {
+		t.Fatal(f, err)
+	}
+	charge, err := f.prices[1].Rate(rating.Usage{Requests: 2_000_000}, rating.Usage{})
+	if err != nil || charge.Total.String() != "0.0375" {
+		t.Errorf("two million characters cost %+v, %v", charge, err)
+	}
+}
+
 func TestScaledMoney(t *testing.T) {
 	for text, want := range map[string]string{
 		"2.5e-06": "2.5", "0.0000029999900000000002": "2.99999", "1.063829787E-7": "0.106382979", "0": "0", "1e-40": "error", "-1": "error", "1e99": "error", "1e999999999": "error",

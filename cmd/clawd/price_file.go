@@ -118,7 +118,8 @@ var (
 	setReasoning = func(p *client.Price, m client.Money) { p.ReasoningPerMillion = &m }
 	setRequest   = func(p *client.Price, m client.Money) { p.PerRequest = m }
 	// A unit has one price, whether it is input or output.
-	setUnit = func(p *client.Price, m client.Money) { p.PerRequest = max(p.PerRequest, m) }
+	setUnit         = func(p *client.Price, m client.Money) { p.PerRequest = max(p.PerRequest, m) }
+	setMillionUnits = func(p *client.Price, m client.Money) { p.InputPerMillion = max(p.InputPerMillion, m) }
 )
 
 // liteLLMKeys are the members of LiteLLM's price list that clawd has an amount for. They can be
@@ -140,8 +141,8 @@ var liteLLMKeys = []struct {
 	{amountKey{"output_cost_per_image", 1, setUnit}, rating.Image},
 	{amountKey{"input_cost_per_second", 1, setUnit}, rating.Second},
 	{amountKey{"output_cost_per_second", 1, setUnit}, rating.Second},
-	{amountKey{"input_cost_per_character", 1, setUnit}, rating.Character},
-	{amountKey{"output_cost_per_character", 1, setUnit}, rating.Character},
+	{amountKey{"input_cost_per_character", 1_000_000, setMillionUnits}, rating.Character},
+	{amountKey{"output_cost_per_character", 1_000_000, setMillionUnits}, rating.Character},
 }
 
 // liteLLMVariant is the context and the service tier behind a key.
