@@ -12,6 +12,7 @@ import (
 func (t *Table) Expire(mono int64) {
 	for len(t.open) > 0 && t.open[0].at <= mono {
 		h := t.open[0]
+		t.vacatePlace(h)
 		t.updateState(mono, h)
 		t.addUsage(h, t.estimate(h))
 	}

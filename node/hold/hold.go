@@ -86,7 +86,7 @@ type Part struct {
 	Node               crdt.NodeID
 	Version            uint64
 	Settled, Cancelled bool
-	Late               bool   // the node ended the hold after its expiry
+	Late               bool   // the node ended the hold after its expiry, or saw it expire (see vacatePlace)
 	Used               Amount // the total reported so far
 	Expires            int64  // unix ms
 	Booked             Amount // what the rows of the node contain for the hold

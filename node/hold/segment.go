@@ -143,6 +143,7 @@ func (t *Table) joinPart(now crdt.Instant, id ID, terms *Terms, p *Part) {
 		}
 		h = &Hold{ID: id, Terms: *terms, Parts: []Part{*p}, due: t.dueOf(now, p.Expires)}
 		t.byID[id] = h
+		t.resumePlace(now, h)
 		t.begin(h)
 		t.updateState(now.Mono, h)
 		t.forgetExcess(now.Mono)
@@ -155,6 +156,7 @@ func (t *Table) joinPart(now crdt.Instant, id ID, terms *Terms, p *Part) {
 	if later := h.expires(); later > expires {
 		h.due = max(h.due, t.dueOf(now, later))
 	}
+	t.resumePlace(now, h)
 	if !inConflict && h.inConflict() {
 		t.stats.Conflicts++
 	}

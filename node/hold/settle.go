@@ -61,10 +61,14 @@ func (t *Table) Settle(now crdt.Instant, rows Rows, h *Hold, s *Settlement, pric
 		p.Used = p.Used.atLeast(used)
 		p.Used.split = classes
 		p.Settled = p.Settled || s.Final
-		p.Late = p.Late || s.Final && now.Mono >= h.due
+		p.Late = (p.Late && s.TTL == 0 || s.Final) && now.Mono >= h.due
 		if s.TTL > 0 {
 			ttl := min(max(s.TTL, MinTTL), MaxTTL)
-			p.Expires = max(p.Expires, now.Wall+ttl.Milliseconds())
+			from := now.Wall
+			if t.occupiesPlace(h) {
+				from = max(from, h.ID.Opened()) // a start derives the lifetime from both
+			}
+			p.Expires = max(p.Expires, from+ttl.Milliseconds())
 			h.due = max(h.due, now.Mono+ttl.Nanoseconds())
 		}
 	})
@@ -82,7 +86,7 @@ func (t *Table) Cancel(now crdt.Instant, rows Rows, h *Hold) error {
 	}
 	err := t.change(now, rows, h, func(p *Part) {
 		p.Cancelled = true
-		p.Late = p.Late || now.Mono >= h.due
+		p.Late = now.Mono >= h.due
 	})
 	if err == nil {
 		t.stats.Cancelled++

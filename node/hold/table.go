@@ -20,6 +20,8 @@ type Config struct {
 	// GroupsOf returns the groups in which an open hold of an agent counts: one for each policy that limits the open holds
 	// of all its agents together.
 	GroupsOf func(tenant, agent string) []string
+	// LimitsPlaces reports whether an agent has a strict limit of concurrency.
+	LimitsPlaces func(tenant, agent string) bool
 }
 
 // Table has the holds that one node knows: all open ones, and those that ended lately.
@@ -149,6 +151,7 @@ func (t *Table) Open(now crdt.Instant, terms Terms, bucket string, ttl time.Dura
 	t.byID[h.ID] = h
 	t.begin(h)
 	t.markDirty(h)
+	t.keepPlace(now.Mono, h)
 	t.addUsage(h, -h.Held.Tokens)
 	t.stats.Opened++
 	return h

@@ -35,7 +35,8 @@ func (h *Hold) View(mono int64) View {
 		Expires: h.expires(), Cancels: h.Cancels, Durable: h.Durable, Model: h.Model, Input: h.Input,
 	}
 	for i := range h.Parts {
-		v.Late = v.Late || h.Parts[i].Late
+		p := &h.Parts[i]
+		v.Late = v.Late || p.Late && (p.Settled || p.Cancelled)
 	}
 	v.Returned, v.Overrun = max(0, v.Tokens-v.Charged), max(0, v.Charged-v.Tokens)
 	if len(h.MoneyBuckets) > 0 {

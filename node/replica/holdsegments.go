@@ -137,6 +137,9 @@ func (b *holdBook) saveForgottenHolds(now Instant) error {
 	if err != nil {
 		return err
 	}
+	if b.buckets.policies.Load().Strict {
+		b.buckets.holds.KeepPlaces(now.Mono)
+	}
 	b.buckets.holds.ForgottenSaved()
 	b.stage(now, name, crdt.Register{
 		Value: hold.EncodeForgotten(expires), Version: b.clock.NowAfter(now.Wall, have.Version), Writer: b.self, Origin: b.run,

@@ -48,7 +48,9 @@ func newReplica(o Options, now Instant) *Replica {
 	r := &Replica{opts: o, self: o.Node, run: o.Run, store: o.Store, clock: crdt.NewClock(), startMono: now.Mono}
 	r.cellTable.init(&r.opts, &r.counters, now)
 	r.tenantQuotas.quotas = o.Quotas
-	r.holds = hold.NewTable(hold.Config{Node: o.Node, Run: o.Run, Times: o.HoldTimes, Max: o.MaxHolds, GroupsOf: r.holdGroups})
+	r.holds = hold.NewTable(hold.Config{
+		Node: o.Node, Run: o.Run, Times: o.HoldTimes, Max: o.MaxHolds, GroupsOf: r.holdGroups, LimitsPlaces: r.hasPlaces,
+	})
 	r.registerStore = registerStore{
 		opts: &r.opts, self: o.Node, run: o.Run, store: o.Store, clock: r.clock, counters: &r.counters, merge: &r.merge,
 		flushes: &r.flushRequests, tenants: r.tenantQuotas, changed: r.registerChanged,

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/zeebo/xxh3"
 
 	"github.com/openclaw/clawd/crdt"
@@ -57,6 +59,16 @@ func (lim *limiter) occupiedPlaces() (list []rights.Occupied) {
 		}
 	}
 	return list
+}
+
+// hasPlaces reports whether an agent has a strict limit of concurrency under the present policies.
+func (t *cellTable) hasPlaces(tenant, agent string) bool {
+	set := t.policies.Load()
+	if !set.Strict {
+		return false
+	}
+	c, _ := set.Table(tenant).Lookup(agent)
+	return slices.ContainsFunc(c.Plan.Rules, limitsPlaces)
 }
 
 func limitsPlaces(rule *ratelimit.Rule) bool {

@@ -62,13 +62,12 @@ type taking struct{ began, amount int64 }
 
 // openHold is a hold whose client has not ended it.
 type openHold struct {
-	id      hold.ID
-	agent   string
-	opener  crdt.NodeID
-	until   int64 // true time
-	expires int64 // by the wall clock of the opener
-	period  int64
-	held    int64 // in the account of the budget
+	id     hold.ID
+	agent  string
+	opener crdt.NodeID
+	until  int64 // true time
+	period int64
+	held   int64 // in the account of the budget
 }
 
 // admit books the answer to a call that was allowed.
@@ -77,7 +76,7 @@ func (w *world) admit(c *call) {
 	w.tell("%v allows %d of %s", c.at, c.q.Tokens/ratelimit.Token, c.q.Agent)
 	for _, l := range d.Limits {
 		ttl := c.q.TTL.Milliseconds()
-		h := &openHold{id: c.out.Hold.ID, agent: c.q.Agent, opener: c.at.node, until: c.began + ttl, expires: c.wall + ttl}
+		h := &openHold{id: c.out.Hold.ID, agent: c.q.Agent, opener: c.at.node, until: c.began + ttl}
 		switch {
 		case !l.Rule.Strict, c.q.OnExpiry == ratelimit.ExpiryCancel: // the client of such a hold uses nothing
 		case l.Rule.Unit == ratelimit.Concurrency:
@@ -146,11 +145,11 @@ func (w *world) checkPlaces() {
 	}
 }
 
-// expireBy shortens the holds of a node to what a wall clock leaves of them: a process that starts has no other clock.
-func (w *world) expireBy(node crdt.NodeID, wall int64) {
+// abandonHolds ends the holds of a node that is no longer a member: the others may not know them.
+func (w *world) abandonHolds(node crdt.NodeID) {
 	for _, h := range w.holds {
 		if h.opener == node {
-			h.until = min(h.until, w.now+h.expires-wall)
+			h.until = w.now
 		}
 	}
 }

@@ -3,7 +3,6 @@ package strict
 import (
 	"bytes"
 	"errors"
-	"math"
 	"slices"
 
 	"github.com/openclaw/clawd/node/replica"
@@ -53,7 +52,6 @@ func (w *world) partition(m *machine) {
 // stepClock keeps all wall clocks within two hours of each other, which forgetting a node requires.
 func (w *world) stepClock(m *machine) {
 	m.offset = w.rand.Int64N(2*hourMS) - hourMS
-	w.ahead = max(w.ahead, m.offset)
 	w.note(m, "clock step")
 }
 
@@ -120,7 +118,7 @@ func (w *world) remove(m *machine) {
 		}
 	}
 	w.gone = append(w.gone, o.node)
-	w.expireBy(o.node, math.MaxInt64/2) // the others may not know its holds
+	w.abandonHolds(o.node)
 	if leaves {
 		return
 	}

@@ -69,7 +69,6 @@ func (w *world) start(m *machine) {
 	w.must(err)
 	w.tell("%v starts", m)
 	m.EnableGathers()
-	w.expireBy(m.node, epoch+w.now+w.ahead) // it also drops holds that expire before those that it has forgotten
 }
 
 // flushHalf begins a flush, or ends the one under way.

@@ -20,7 +20,6 @@ type Seen map[string]int
 type world struct {
 	rand  *rand.Rand
 	now   int64 // true time, ms
-	ahead int64 // ms by which any wall clock was ever ahead
 	story io.Writer
 	seen  Seen
 	account

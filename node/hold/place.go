@@ -1,0 +1,56 @@
+package hold
+
+import (
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+)
+
+// Under a strict limit of concurrency, an open hold occupies a place of its opener. The place must not become free early, so
+// the opener does not trust the wall clock for such a hold: the clock may step before or during a restart.
+//
+//   - A start gives the hold its whole lifetime again, unless the own part says that it has ended or expired.
+//   - The opener therefore records the expiry in its part.
+//   - A start drops the holds that expire before those that were forgotten. The opener keeps the expiry above that.
+
+// occupiesPlace reports whether a hold of this node counts for a strict limit of concurrency.
+func (t *Table) occupiesPlace(h *Hold) bool {
+	return h.Opener == t.Node && t.LimitsPlaces != nil && t.LimitsPlaces(h.Tenant, h.Agent)
+}
+
+// resumePlace sets the expiry of a hold that an earlier run of this node has opened.
+func (t *Table) resumePlace(now crdt.Instant, h *Hold) {
+	if t.loaded || !t.occupiesPlace(h) {
+		return
+	}
+	h.due = t.dueOf(now, h.expires())
+	if own := h.part(t.Node); own != nil && !own.Late {
+		lifetime := time.Duration(h.expires()-h.ID.Opened()) * time.Millisecond
+		h.due = max(h.due, now.Mono+min(lifetime, MaxTTL).Nanoseconds())
+	}
+}
+
+// vacatePlace records that a hold has expired.
+func (t *Table) vacatePlace(h *Hold) {
+	if own := h.part(t.Node); own != nil && !own.Late && t.occupiesPlace(h) {
+		own.Late = true
+		own.Version++
+		t.markDirty(h)
+	}
+}
+
+// keepPlace moves the expiry of an open hold past that of the forgotten ones. Only a step of the clock makes this necessary.
+func (t *Table) keepPlace(mono int64, h *Hold) {
+	if own := h.part(t.Node); own != nil && own.Expires <= t.forgotten && t.occupiesPlace(h) {
+		own.Expires = t.forgotten + max(time.Duration(h.due-mono).Milliseconds(), 0) + 1
+		own.Version++
+		t.markDirty(h)
+	}
+}
+
+// KeepPlaces must precede the flush that writes the value of UnsavedForgotten, if there are strict limits.
+func (t *Table) KeepPlaces(mono int64) {
+	for h := range t.OpenedHere() {
+		t.keepPlace(mono, h)
+	}
+}
