@@ -177,7 +177,7 @@ func (s *strictCell) left(mono int64) int64 {
 	case s.part == rights.Closed:
 		return 0
 	}
-	return s.stock.Left(s.part + s.carried)
+	return s.stock.Left(s.part)
 }
 
 // capacity is this node's part.

@@ -16,8 +16,7 @@ type budgetRights struct {
 	paused   bool  // the budget is not strict at present
 	pausedAt int64 // consumed until then
 
-	carried    int64  // rights that this node moved here from the period before
-	carryFlush uint64 // the flush that has the last such move
+	carryFlush uint64 // the flush that has the last move of rights from the period before
 }
 
 // divideBudget sets this node's part. If the budget was eventual for a while, all nodes reduce their rights
@@ -108,11 +107,9 @@ func (t *cellTable) carry(sh *shard, earlier, later *cell, whole int64, now Inst
 	t.captureIfDueLocked(sh, later)
 	from, to := t.strictOf(earlier, now), t.strictOf(later, now)
 	whole -= max(to.before-later.policy.Rule.Size, 0)
-	missing := to.shares.Budget(to.start, whole, to.unit, to.seed) - to.carried
-	if n := min(missing, from.left(now.Mono)); n > 0 {
-		from.stock.Used += n
-		to.carried, to.carryFlush = to.carried+n, t.nextFlush.Load()
-		missing -= n
+	moved, missing := to.stock.Carry(&from.stock, from.part, to.shares.Budget(to.start, whole, to.unit, to.seed))
+	if moved > 0 {
+		to.carryFlush = t.nextFlush.Load()
 		t.markDirtyLocked(sh, earlier)
 		t.markDirtyLocked(sh, later)
 		t.requestFlush()

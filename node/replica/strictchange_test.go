@@ -337,7 +337,7 @@ func TestStrictRecordFormat(t *testing.T) {
 	budget.thawStock([]storage.Mark{
 		{Node: last - 4, Mark: 1}, {Node: last - 5, Mark: 2}, {Node: last - 6, Mark: 3}, {Node: last - 7, Mark: 4}, {Node: 9, Mark: 10}, {Node: 9, Mark: 30},
 	})
-	if budget.kind != periodic || budget.budgetRights != (budgetRights{before: 2, paused: true, pausedAt: 3, carried: 4}) || budget.left(0) != 23 {
+	if budget.kind != periodic || budget.budgetRights != (budgetRights{before: 2, paused: true, pausedAt: 3}) || budget.stock.Carried != 4 || budget.left(0) != 23 {
 		t.Errorf("a budget is read as %+v", budget)
 	}
 	if places.thawStock([]storage.Mark{{Node: last - 8, Mark: 7}}); places.kind != concurrent || places.roster != 7 {

@@ -61,7 +61,7 @@ func (s *strictCell) give(now Instant, to crdt.NodeID, ask *rights.Ask) rights.A
 	} else {
 		need := (max(min(ask.Need, left), 0) + s.unit - 1) / s.unit * s.unit
 		wish := min(ask.Wish, (left-need)/2) / s.unit * s.unit
-		a.Total = s.stock.Give(s.part+s.carried, uint64(to), need, wish)
+		a.Total = s.stock.Give(s.part, uint64(to), need, wish)
 		a.Given = left - s.left(now.Mono)
 	}
 	a.Left = max(s.left(now.Mono), 0)

@@ -45,8 +45,8 @@ func (t *cellTable) freezeStrict(c *cell, now Instant, k *storage.Checkpoint) {
 		if s.paused {
 			mark(strictPaused, s.pausedAt)
 		}
-		if s.carried != 0 {
-			mark(strictCarried, s.carried)
+		if s.stock.Carried != 0 {
+			mark(strictCarried, s.stock.Carried)
 		}
 	}
 	for _, x := range s.stock.Transfers {
@@ -88,7 +88,7 @@ func (s *strictCell) thawStock(marks []storage.Mark) {
 		case number == strictPaused:
 			s.paused, s.pausedAt = true, value
 		case number == strictCarried:
-			s.carried = value
+			s.stock.Carried = value
 		case number == strictRoster:
 			s.kind, s.roster = concurrent, uint64(value)
 		case len(marks) > 1 && marks[1].Node == number:

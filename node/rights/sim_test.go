@@ -6,8 +6,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// The simulator runs random schedules of a cluster that shares one refilling limit and one budget per
-// period. Each step is one event on one node: a request, a message, a flush, a crash, a restored
+// The simulator runs random schedules of a cluster that shares one refilling limit, and one budget per
+// period or one limit of concurrency. Each step is one event on one node: a request, a message, a flush, a crash, a restored
 // backup, a jump of a clock, a change of members. Any message may arrive in any order, twice or never.
 // A partition is therefore a schedule in which some messages do not arrive.
 const (
@@ -27,21 +27,24 @@ var simLimit = ratelimit.Limit{Capacity: simSize, Floor: simSize, RateNum: 1, Ra
 type mistake int
 
 const (
-	none                mistake = iota
-	answerBeforeDisk            // a node answers before the tokens that it gives are deducted on disk
-	fullAfterRestart            // a bucket is full after a restart
-	answerCountsTwice           // a node counts a repeated answer again
-	roomOnArrival               // a node reserves room when tokens arrive, not when it asks for them
-	oldPartInUse                // a node announces a roster and continues to use its earlier part
-	callNumbersRepeat           // after a restart, a node uses the numbers of earlier calls again
-	restoredDiskHasPart         // a node uses its part after a restored backup, or on a copied disk
-	statementBeforeDisk         // a node announces a roster before that is on disk
-	budgetBeforeHorizon         // a node uses the budget of a period before its horizon is on disk
-	refillByWallClock           // a restarted node refills for the time that its wall clock shows
-	agreedTooEarly              // a node ends a transition without the announcements of all others
-	budgetDividedAgain          // a node adopts a roster for a period whose budget it has used
-	newcomerIsFull              // the bucket of a new member is full
-	largerPartIsFull            // a larger part comes with tokens
+	none                   mistake = iota
+	answerBeforeDisk               // a node answers before the tokens that it gives are deducted on disk
+	fullAfterRestart               // a bucket is full after a restart
+	answerCountsTwice              // a node counts a repeated answer again
+	roomOnArrival                  // a node reserves room when tokens arrive, not when it asks for them
+	oldPartInUse                   // a node announces a roster and continues to use its earlier part
+	callNumbersRepeat              // after a restart, a node uses the numbers of earlier calls again
+	restoredDiskHasPart            // a node uses its part after a restored backup, or on a copied disk
+	statementBeforeDisk            // a node announces a roster before that is on disk
+	budgetBeforeHorizon            // a node uses the budget of a period before its horizon is on disk
+	refillByWallClock              // a restarted node refills for the time that its wall clock shows
+	agreedTooEarly                 // a node ends a transition without the announcements of all others
+	budgetDividedAgain             // a node adopts a roster for a period whose budget it has used
+	newcomerIsFull                 // the bucket of a new member is full
+	largerPartIsFull               // a larger part comes with tokens
+	openHoldsNotStated             // a node uses a new roster without stating that it has more holds than its part
+	transfersOutliveRoster         // places that were transferred under one roster count under the next
+	carryStaysInPeriod             // rights that roll over also remain in their period
 	mistakes
 )
 
@@ -106,6 +109,7 @@ type simNode struct {
 	used    bool
 	stocks  []simStock
 	period  int64
+	held    int64 // places that clients occupy
 
 	calls     []simCall
 	lastCall  int
@@ -161,6 +165,10 @@ type simWorld struct {
 	refills int // share of the requests that are about the refilling limit, of 8
 	changes int // share of the events that change members, clocks and processes, of 100
 	gossips int // share of the events that deliver published facts, of 100
+
+	places   bool // the stock is a limit of concurrency
+	rollover int64
+	mostOpen int64 // places that clients occupied at one time
 
 	now        int64
 	lastGone   int64 // the last horizon of all nodes that are gone
@@ -225,8 +233,7 @@ func (w *simWorld) drain(p *simNode) {
 		p.bucket.Take(w.monoOf(p), n)
 		w.spend(p, n)
 	}
-	p.period = max(p.period, w.wallOf(p)/simPeriod*simPeriod)
-	w.stockOf(p, p.period)
+	w.stockOf(p, w.presentStock(p))
 	for i := range p.stocks {
 		s, part := w.stockOf(p, p.stocks[i].start)
 		if n := s.Left(part); n > 0 && s.Take(part, n) {
@@ -265,6 +272,12 @@ func (w *simWorld) begin(seed uint64, m mistake) {
 	w.refills = [...]int{0, 4, 8}[w.n(3)]
 	w.changes = [...]int{3, 8, 25}[w.n(3)]
 	w.gossips = [...]int{2, 10, 25}[w.n(3)]
+	switch seed % 3 {
+	case 0:
+		w.rollover = simRollover
+	case 1:
+		w.places = true
+	}
 	n := 1 + w.n(3)
 	for range n {
 		w.join()
@@ -278,6 +291,7 @@ func (w *simWorld) begin(seed uint64, m mistake) {
 	first.Agreed, first.Age = true, forever
 	for _, p := range w.nodes {
 		p.disk.statement = Statement{Node: p.id, Epoch: 1, Rosters: []Roster{first}, Horizon: w.wallOf(p) + simReach}
+		p.disk.statement.Places.Roster = first.Version
 		w.statements = append(w.statements, p.disk.statement.clone())
 		w.start(p)
 	}
@@ -366,7 +380,9 @@ func (w *simWorld) bucketOf(p *simNode) *Bucket {
 
 // stockOf returns the stock of a period, and this node's part.
 func (w *simWorld) stockOf(p *simNode, period int64) (*simStock, int64) {
-	w.refresh(p)
+	if w.refresh(p); w.places {
+		return w.placesOf(p, period)
+	}
 	part := p.shares.Budget(period, simSize, simToken, simSeed)
 	if w.mistake == budgetBeforeHorizon && !p.rosters.closed {
 		part = p.shares.part(period, simSize, simToken, simSeed).amount
@@ -411,6 +427,8 @@ func (w *simWorld) step() {
 		}
 	case k < 63:
 		w.ask(p, 0, 0)
+	case k < 67 && w.places:
+		w.endHold(p)
 	case k < 83:
 		w.deliver()
 	case k < 96:
@@ -487,6 +505,7 @@ func (w *simWorld) settle() {
 			for i := range w.statements {
 				p.rosters.Hear(w.monoOf(p), w.statements[i])
 			}
+			w.statePlaces(p)
 			w.refresh(p)
 			w.flush(p)
 		}
@@ -514,6 +533,7 @@ func (w *simWorld) gossip(p *simNode) {
 		x.Agreed = true
 		p.rosters.changes++
 	}
+	w.statePlaces(p)
 	if w.mistake == statementBeforeDisk {
 		w.publish(p, p.rosters.own)
 	}
@@ -553,10 +573,13 @@ func (w *simWorld) flush(p *simNode) {
 	p.answers = p.answers[:0]
 	for _, u := range p.admitted {
 		w.allowed++
-		if u.amount > 0 {
-			w.budgets[u.period] += u.amount
-		} else {
+		switch {
+		case u.amount == 0:
 			w.log[u.entry].admitted = true
+		case w.places:
+			w.hold(p, u.amount)
+		default:
+			w.budgets[u.period] += u.amount
 		}
 	}
 	p.admitted = p.admitted[:0]
@@ -577,16 +600,15 @@ func (w *simWorld) request(p *simNode) {
 	w.ask(p, 0, n)
 }
 
-// requestBudget asks a node for a part of the budget of its present period.
+// requestBudget asks a node for a part of the budget of its present period, or for places.
 func (w *simWorld) requestBudget(p *simNode) {
-	p.period = max(p.period, w.wallOf(p)/simPeriod*simPeriod)
-	n := int64(1+w.n(5)) * simToken
-	s, part := w.stockOf(p, p.period)
+	period, n := w.presentStock(p), int64(1+w.n(5))*simToken
+	s, part := w.stockOf(p, period)
 	if s.Take(part, n) {
-		p.admitted = append(p.admitted, simUse{period: p.period, amount: n})
+		p.admitted = append(p.admitted, simUse{period: period, amount: n})
 		return
 	}
-	w.ask(p, p.period, n)
+	w.ask(p, period, n)
 }
 
 // ask asks the other nodes for what a request lacks, or for more tokens in advance.
@@ -716,10 +738,8 @@ func (w *simWorld) finish(p *simNode, at int) {
 
 // exceeded compares the admitted amounts with one central bucket and with the budgets.
 func (w *simWorld) exceeded() bool {
-	for _, n := range w.budgets {
-		if n > simSize {
-			return true
-		}
+	if w.mostOpen > simSize || w.budgetExceeded() {
+		return true
 	}
 	level, last := int64(simSize), int64(0)
 	for i := range w.log {

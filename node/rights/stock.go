@@ -9,6 +9,7 @@ import "slices"
 // the next one contains the same amount again.
 type Stock struct {
 	Used      int64
+	Carried   int64 // moved here from the period before
 	Transfers []Transfer
 }
 
@@ -30,7 +31,7 @@ func (s *Stock) transfer(node uint64) *Transfer {
 
 // Left returns what this node may spend; negative in debt.
 func (s *Stock) Left(part int64) int64 {
-	left := part - s.Used
+	left := part + s.Carried - s.Used
 	for i := range s.Transfers {
 		left += s.Transfers[i].Received - s.Transfers[i].Given
 	}
@@ -44,6 +45,17 @@ func (s *Stock) Take(part, n int64) bool {
 	}
 	s.Used += n
 	return true
+}
+
+// Carry moves unused rights of the period before into this one, until this node has its part of the
+// rollover. It returns what it has moved and what is still missing. Both stocks must be on disk
+// before the moved rights are spent.
+func (s *Stock) Carry(from *Stock, fromPart, rolloverPart int64) (moved, missing int64) {
+	missing = rolloverPart - s.Carried
+	moved = max(min(missing, from.Left(fromPart)), 0)
+	from.Used += moved
+	s.Carried += moved
+	return moved, missing - moved
 }
 
 // Give gives a part of this node's rights to another node that needs some and wishes for more. It

@@ -14,7 +14,7 @@ var strictLimits = []Mutant{
 	strictBug("stalepart", "a node takes tokens without checking that its part is still valid",
 		Edit{"node/replica.(*cellTable).strictOf", "s.shares == shares && ", ""}),
 	strictBug("carrycopied", "rights that roll over also stay in their period",
-		Edit{"node/replica.(*cellTable).carry", "from.stock.Used += n", "_ = from"}),
+		Edit{"node/rights.(*Stock).Carry", "from.Used += moved", "_ = from"}),
 	strictBug("placesuncrowded", "a new roster divides places that open holds still occupy",
 		Edit{"node/rights.(*Shares).Places", "crowded || ", "crowded && false || "}),
 	strictBug("placesunsaved", "a hold under a strict limit of concurrency is answered before it is on disk",

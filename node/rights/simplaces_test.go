@@ -1,0 +1,108 @@
+package rights
+
+import "slices"
+
+// Some schedules have a limit of concurrency in place of the budget, and some have a budget with rollover. The places of a
+// roster are a stock, too: its "period" is the negative version of the roster.
+
+const simRollover = 5 * simToken
+
+// presentStock returns the period of the stock from which a node admits requests.
+func (w *simWorld) presentStock(p *simNode) int64 {
+	if w.places {
+		w.refresh(p)
+		_, roster := p.shares.Places(simSize, simSeed)
+		return -int64(max(roster, 1))
+	}
+	p.period = max(p.period, w.wallOf(p)/simPeriod*simPeriod)
+	w.rollOver(p, p.period)
+	return p.period
+}
+
+// placesOf is stockOf for the places of a roster.
+func (w *simWorld) placesOf(p *simNode, period int64) (*simStock, int64) {
+	part, roster := p.shares.Places(simSize, simSeed)
+	if -int64(roster) != period {
+		part = Closed
+	}
+	if len(p.stocks) == 0 {
+		p.stocks = append(p.stocks, simStock{})
+	}
+	s := &p.stocks[0]
+	if period > s.start { // an earlier roster
+		return &simStock{}, Closed
+	}
+	if period < s.start && part == Closed { // a roster that this node does not use yet
+		return &simStock{}, Closed
+	}
+	if period < s.start && w.mistake != transfersOutliveRoster {
+		s.Transfers = nil
+	}
+	s.start = period
+	return s, part
+}
+
+// statePlaces does what each tick of a node does about concurrency.
+func (w *simWorld) statePlaces(p *simNode) {
+	if !w.places {
+		return
+	}
+	p.rosters.StatePlaces(func() []Occupied {
+		if len(p.stocks) == 0 || w.mistake == openHoldsNotStated {
+			return nil
+		}
+		return []Occupied{{Seed: simSeed, Open: p.stocks[0].Used, Size: simSize}}
+	})
+}
+
+// endHold ends a hold of a node, whose client may never have received the answer.
+func (w *simWorld) endHold(p *simNode) {
+	if len(p.stocks) > 0 && p.stocks[0].Used > 0 && len(p.admitted) == 0 {
+		p.stocks[0].Used -= simToken
+		p.held = min(p.held, p.stocks[0].Used)
+	}
+}
+
+// hold gives places to a client. The holds of a forgotten node have ended.
+func (w *simWorld) hold(p *simNode, places int64) {
+	p.held += places
+	var open int64
+	for _, o := range w.nodes {
+		if !slices.Contains(w.gone, o.id) {
+			open += o.held
+		}
+	}
+	w.mostOpen = max(w.mostOpen, open)
+}
+
+// rollOver moves a node's part of the rollover into a period.
+func (w *simWorld) rollOver(p *simNode, period int64) {
+	if w.rollover == 0 {
+		return
+	}
+	w.stockOf(p, period) // so that the list does not grow below
+	from, part := w.stockOf(p, period-simPeriod)
+	to, _ := w.stockOf(p, period)
+	moved, _ := to.Carry(&from.Stock, part, p.shares.Budget(period, w.rollover, simToken, simSeed))
+	if w.mistake == carryStaysInPeriod {
+		from.Used -= moved
+	}
+}
+
+// budgetExceeded checks each period with what the ones before it have left.
+func (w *simWorld) budgetExceeded() bool {
+	for period := range w.budgets {
+		if w.budgets[period] > simSize+w.carryInto(period) {
+			return true
+		}
+	}
+	return false
+}
+
+func (w *simWorld) carryInto(period int64) int64 {
+	before := period - simPeriod
+	if _, used := w.budgets[before]; !used {
+		return w.rollover
+	}
+	return min(simSize+w.carryInto(before)-w.budgets[before], w.rollover)
+}
