@@ -84,16 +84,16 @@ func (w *world) end(m *machine) {
 // first keep stay.
 func (w *world) crash(m *machine, keep func(unsynced int) int) {
 	w.coverage.hit(covCrash)
-	kept := false // the batch of the flush under way is the oldest that is not synced
+	f, kept := m.proc.flush, false
 	m.disk.engine = m.disk.engine.Crash(func(n int) int {
 		k := keep(n)
-		kept = k > 0
+		kept = f != nil && f.written > 0 && k >= f.written
 		return k
 	})
-	if f := m.proc.flush; f != nil {
+	if f != nil {
 		w.coverage.hit(covCrashInFlush)
 		switch {
-		case f.written && kept:
+		case kept:
 			f.becomeDurable(m.proc)
 		case f.f.PushEarly && len(f.f.Pages) > 0:
 			w.coverage.hit(covFlushLostAfterPush)
@@ -120,7 +120,7 @@ func (w *world) opBackup(m *machine, _ *Op, _ *chance) {
 // copyDisk copies what the store shows, a batch that is not synced included.
 func (w *world) copyDisk(m *machine) *disk {
 	d := m.disk.clone()
-	if f := m.proc.flush; f != nil && f.written {
+	if f := m.proc.flush; f != nil && f.written > 0 {
 		d.know, d.regs = f.know.clone(), f.regs.clone()
 	}
 	return d

@@ -15,13 +15,24 @@ type flush struct {
 	f       *replica.Flush
 	know    knowledge
 	regs    regKnowledge
-	written bool // in the store, but not synced
+	written int // its place among the batches of the disk that are not synced, from 1; 0 = it is not there
 	begun   int64
 	upto    uint64 // last seq of the run when it began
 }
 
 func (f *flush) becomeDurable(p *process) {
 	p.m.disk.know, p.m.disk.regs, p.stored = f.know, f.regs, f.upto
+}
+
+// commit passes the batch to the store. Even if that fails, it may be there after a crash.
+func (f *flush) commit(p *process, sync bool) error {
+	engine := p.m.disk.engine
+	before := engine.Unsynced() // expiry writes to a full disk without a sync
+	err := p.store.Commit(f.f.Batch, sync)
+	if engine.Unsynced() > before {
+		f.written = before + 1
+	}
+	return err
 }
 
 func (w *world) opFlush(m *machine, _ *Op, c *chance) { w.beginFlush(m.proc, c) }
@@ -62,11 +73,7 @@ func (w *world) beginFlush(p *process, c *chance) {
 	}
 	if fl.f.Batch.Len() > 0 && c.permille(500) {
 		// The store shows a batch before it is synced.
-		switch err := p.store.Commit(fl.f.Batch, false); {
-		case err == nil:
-			fl.written = true
-		case !errors.Is(err, storage.ErrFull):
-			fl.written = true // or not: a crash will show
+		if err := fl.commit(p, false); err != nil && !errors.Is(err, storage.ErrFull) {
 			w.failed(p, "flush", err)
 			return
 		}
@@ -140,11 +147,10 @@ func (w *world) endFlush(p *process, c *chance) {
 	var err error
 	switch {
 	case f.Batch.Len() == 0:
-	case fl.written:
+	case fl.written > 0:
 		err = p.store.Commit(storage.NewBatch(), true)
 	default:
-		err = p.store.Commit(f.Batch, true)
-		fl.written = true // a commit that failed may be there after a crash
+		err = fl.commit(p, true)
 	}
 	if err != nil && !errors.Is(err, storage.ErrFull) {
 		if p.store.Err() == nil && c.permille(500) { // it gets to tell the peers
