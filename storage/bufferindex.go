@@ -147,6 +147,11 @@ func (x *originIndex) deleteBefore(d *indexEntry) (any bool) {
 
 // search returns the position of the first entry with at least this seq.
 func (x *originIndex) search(seq uint64) int {
+	if n := len(x.entries); n > 0 { // the seqs of the own run have almost no gaps
+		if i := uint64(n-1) - (x.entries[n-1].seq - seq); i > 0 && i < uint64(n) && x.entries[i].seq == seq && x.entries[i-1].seq < seq {
+			return int(i)
+		}
+	}
 	return sort.Search(len(x.entries), func(i int) bool { return x.entries[i].seq >= seq })
 }
 

@@ -36,17 +36,17 @@ func (r *Replica) bookUsage(now Instant, keys []crdt.UsageKey, amounts *usageAmo
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	var cells [keysPerEvent * len(amounts)]*cell
-	for i := range len(keys) * len(amounts) {
-		key, quantity := keys[i/len(amounts)], i%len(amounts)
-		if amounts[quantity] == 0 {
-			continue
-		}
-		key.Meter += byte(quantity + 1)
-		var err error
-		name := key.Append(append(space[:0], byte(crdt.KindUsage)))
-		_, hash := r.locate(name)
-		if cells[i], err = r.lookupLocked(sh, hash, name, now, true); err != nil {
-			return err
+	for k := range keys {
+		name := keys[k].Append(append(space[:0], byte(crdt.KindUsage)))
+		meter := &name[1+keys[k].MeterOffset()]
+		for quantity, n := range amounts {
+			if *meter++; n == 0 {
+				continue
+			}
+			var err error
+			if cells[k*len(amounts)+quantity], err = r.lookupLocked(sh, r.hashOwner(name), name, now, true); err != nil {
+				return err
+			}
 		}
 	}
 	for i, cell := range cells {
