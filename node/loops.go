@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/task"
 )
@@ -43,26 +44,41 @@ func (n *Node) tickLoop(ctx context.Context) error {
 	})
 }
 
-// collectLoop deletes idle rows and the rows of ended runs, in bounded steps. It pauses after
-// each pass over all records: rows that are idle for a day can wait for a minute.
+// collectLoop deletes idle rows, the rows of ended runs, and old registers. It pauses after
+// each pass over all cells: rows that are idle for a day can wait for a minute.
 func (n *Node) collectLoop(ctx context.Context) error {
 	t := &n.options.tuning
-	var next int64 // when a walk begins or goes on, mono ns
+	var next int64 // when a pass begins or goes on, mono ns
 	return task.Every(ctx, t.collectInterval, func() {
-		now := n.now()
-		budget := collectBudget
-		if now.Mono < next {
-			budget = 0 // registers come and go all the time
+		left := cellsPerRound
+		if n.now().Mono < next {
+			left = 0 // the call still finds the runs that are due
 		}
-		stats, err := n.replica.Collect(now, budget)
-		if err != nil {
+		cells := n.inSteps(ctx, func(now crdt.Instant) (bool, error) {
+			stats, err := n.replica.CollectCells(now, min(left, cellsPerStep))
+			if left -= stats.Looked; stats.Finished {
+				next = now.Mono + t.collectRest.Nanoseconds()
+			}
+			return left > 0 && !stats.Finished, err
+		})
+		if err := errors.Join(cells, n.inSteps(ctx, n.replica.CollectRegisters)); err != nil {
 			n.log.Warn("cannot collect garbage; will retry", "error", err)
-		}
-		if stats.Finished {
-			next = now.Mono + t.collectRest.Nanoseconds()
 		}
 	})
 }
 
-// collectBudget is the number of records that one step of the collection reads.
-const collectBudget = 100_000
+// The number of cells that the collection reads in each interval, and without a pause.
+const cellsPerRound, cellsPerStep = 100_000, 500
+
+// inSteps repeats a step of background work while it reports more. It pauses as long as each step
+// took, so that requests do not wait for a processor.
+func (n *Node) inSteps(ctx context.Context, step func(crdt.Instant) (more bool, err error)) error {
+	for ctx.Err() == nil {
+		began := n.now()
+		if more, err := step(began); !more || err != nil {
+			return err
+		}
+		task.Sleep(ctx, time.Duration(n.now().Mono-began.Mono))
+	}
+	return nil
+}

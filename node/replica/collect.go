@@ -8,8 +8,8 @@ import (
 // collectState is the position of the walks over all cells and over all registers. They have
 // one caller at a time.
 type collectState struct {
-	sweep    sweep
-	regSweep string
+	sweep sweep
+	walks registerWalks
 }
 
 // sweep is the position of the walk over all cells, which begins anew at their end.
@@ -19,18 +19,27 @@ type sweep struct {
 	due  map[crdt.Origin]bool // runs that have been due since the walk began
 }
 
-// CollectStats counts what one call of Collect did.
+// CollectStats counts what one call of CollectCells did.
 type CollectStats struct {
 	Looked   int
 	Dropped  int  // rows
 	Finished bool // the walk has reached its end
 }
 
-// Collect examines up to budget cells and deletes the rows that no node needs: idle rows of
+// Collect is CollectCells and a whole round of CollectRegisters.
+func (r *Replica) Collect(now Instant, budget int) (CollectStats, error) {
+	stats, err := r.CollectCells(now, budget)
+	for more := true; more && err == nil; {
+		more, err = r.CollectRegisters(now)
+	}
+	return stats, err
+}
+
+// CollectCells examines up to budget cells and deletes the rows that no node needs: idle rows of
 // live runs, whose owner will begin a new generation, and the rows of collected runs. Rows
 // need no tombstones: the version vector covers late copies. The next flush deletes them on
 // disk.
-func (r *Replica) Collect(now Instant, budget int) (CollectStats, error) {
+func (r *Replica) CollectCells(now Instant, budget int) (CollectStats, error) {
 	c := collector{r: r, now: now, collectable: r.collectable(now)}
 	for c.stats.Looked < budget && !c.stats.Finished {
 		if err := c.step(budget - c.stats.Looked); err != nil {
@@ -38,10 +47,10 @@ func (r *Replica) Collect(now Instant, budget int) (CollectStats, error) {
 		}
 	}
 	r.counters.collected.Add(uint64(c.stats.Dropped))
-	return c.stats, r.collectRegisters(now)
+	return c.stats, nil
 }
 
-// collector is one call of Collect.
+// collector is one call of CollectCells.
 type collector struct {
 	r   *Replica
 	now Instant

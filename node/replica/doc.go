@@ -30,7 +30,7 @@
 //
 // Replica itself has what concerns several of them: flushes (flush.go, publish.go), the exchange
 // with peers (merge.go, pull.go, consistency.go), garbage collection (collect.go, runcollect.go,
-// tombstones.go), and claims with billing (claims.go, idempotency.go, usage.go, prices.go).
+// registerwalk.go), and claims with billing (claims.go, idempotency.go, usage.go, prices.go).
 //
 // # Locks
 //

@@ -67,6 +67,7 @@ func newReplica(o Options, now Instant) *Replica {
 	r.sessions.Store(o.Seed)
 	r.memberTable.init(o.Node, &r.cellTable.view)
 	r.billingState.init()
+	r.walks = newRegisterWalks()
 	r.feed = keyvalue.NewFeed(watched{r}, o.Tombstones)
 	return r
 }

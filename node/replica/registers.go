@@ -23,8 +23,9 @@ type registerStore struct {
 	flushes  *flushRequests
 	tenants  tenantQuotas
 
-	regs   registers
-	opened bool // the registers on disk were read
+	regs    registers
+	opened  bool // the registers on disk were read
+	dropped int  // registers that were collected; guarded by the merge lock
 	// changed updates what memory derives from a register.
 	changed func(now Instant, key string, reg crdt.Register)
 }
@@ -177,6 +178,7 @@ func (r *Replica) registerChanged(now Instant, key string, reg crdt.Register) {
 	if err != nil {
 		return
 	}
+	r.walks.of(key).owed++
 	switch k.Space {
 	case crdt.SpacePolicy:
 		r.changePolicies(now, policy.Change{Key: k, Register: reg})

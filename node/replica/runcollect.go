@@ -134,7 +134,7 @@ func (r *Replica) purgeRun(o crdt.Origin) error {
 	return nil
 }
 
-// registerBatch is how many registers are republished or examined at a time.
+// registerBatch is how many registers are republished at a time.
 const registerBatch = 1000
 
 // indexedRegisters lists the registers in the index of a run. A row that is still there
