@@ -15,6 +15,7 @@ type Book struct {
 	versions map[string][]Price // parts of prices, by pattern
 	models   *glob.Table[[]Price]
 
+	tiers      bool     // some prices have tiers
 	classes    bool     // some prices are for classes of usage
 	thresholds []uint64 // of long contexts, descending
 }
@@ -35,12 +36,16 @@ func NewBook(prices []Price) *Book {
 		entries = append(entries, glob.Entry[[]Price]{Pattern: pattern, Name: pattern, Value: b.prices[from:to]})
 	}
 	b.models = glob.NewTable(entries)
+	b.tiers = slices.ContainsFunc(b.prices, func(p Price) bool { return !p.Tiers.IsZero() })
 	b.noteClasses()
 	return b
 }
 
 // Prices returns all versions, ordered by pattern and then by EffectiveFrom. The caller must not change them.
 func (b *Book) Prices() []Price { return b.prices }
+
+// HasTiers reports whether the charge of some usage may depend on earlier usage.
+func (b *Book) HasTiers() bool { return b.tiers }
 
 // Currency returns the currency of the prices, or "" if there are none. All prices of a tenant have the same one.
 func (b *Book) Currency() string {

@@ -160,12 +160,15 @@ func (c *cell) needRare() *rare {
 	return m.rare
 }
 
-// rares is a copy of the rare part, for reading.
-func (c *cell) rares() rare {
+// noRare is the rare part of all cells without one. It never changes.
+var noRare rare
+
+// rares is the rare part, for reading.
+func (c *cell) rares() *rare {
 	if c.more == nil || c.more.rare == nil {
-		return rare{}
+		return &noRare
 	}
-	return *c.more.rare
+	return c.more.rare
 }
 
 func (c *cell) marks() reserveMarks { return c.rares().marks }

@@ -101,7 +101,9 @@ func (r *Replica) prepareEvent(now Instant, tenant string, e *rating.Event, look
 	if err := r.closingOf(tenant).checkAge(now, int64(p.event.OccurredAt)); err != nil {
 		return p, err
 	}
-	p.before, err = r.usedBefore(tenant, &p.event)
+	if r.pricesOf(tenant).HasTiers() {
+		p.before, err = r.usedBefore(tenant, &p.event)
+	}
 	return p, err
 }
 
