@@ -244,6 +244,8 @@ func (t *Table) updateState(mono int64, h *Hold) {
 		heap.Fix(&t.open, h.pos)
 	case !open && !h.ended:
 		t.end(h, t.mayForgetAt(h))
+	case !open && t.mayForgetAt(h) > h.at: // an extension that has expired, too
+		t.forgetFrom(h, t.mayForgetAt(h))
 	}
 	if h.uncorrected = h.part(h.Opener) != nil && h.targetCharge(mono) != h.booked(); h.uncorrected && !h.inCorrection {
 		h.inCorrection = true
