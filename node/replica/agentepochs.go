@@ -143,14 +143,14 @@ func (t *cellTable) voidLocked(sh *shard, c *cell) {
 }
 
 // superseded reports whether a row belongs to an agent or counter that was deleted since.
-func (r *Replica) superseded(e *crdt.Entry) bool {
+func (kv *keyValues) superseded(e *crdt.Entry) bool {
 	switch e.Kind {
 	case crdt.KindUsage:
 		return false // usage is billed, also that of a deleted agent
 	case crdt.KindCounter:
-		return r.counterSuperseded(e.Key)
+		return kv.counterSuperseded(e.Key)
 	}
-	return r.bucketDeleted(e.Key)
+	return kv.cells.bucketDeleted(e.Key)
 }
 
 // bucketDeleted reports whether a bucket belongs to an agent that was deleted since.

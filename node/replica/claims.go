@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -9,47 +10,42 @@ import (
 	"github.com/openclaw/clawd/node/claim"
 )
 
-// billingState is what the replica keeps in memory for usage events and for calls with an idempotency key.
-type billingState struct {
-	claimNodes atomic.Pointer[[]crdt.NodeID]            // the other nodes that may have claims
-	prices     atomic.Pointer[map[string]*tenantPrices] // by tenant
+// claimBook finds and writes the claims of usage events and idempotency keys. A claim and the rows that it describes enter one
+// flush, so those who use the book change buckets, too.
+type claimBook struct {
+	*registerStore
+	buckets   *limiter
+	members   *replication
+	flushGate *sync.RWMutex
 
-	closing atomic.Pointer[map[string]closingRecord] // by tenant
-
-	corrections correctionState
-	rerating    rerating
-}
-
-func (s *billingState) init() {
-	s.claimNodes.Store(new([]crdt.NodeID))
-	s.prices.Store(&map[string]*tenantPrices{})
-	s.closing.Store(&map[string]closingRecord{})
+	claimNodes atomic.Pointer[[]crdt.NodeID] // the other nodes that may have claims
 }
 
 // claimsAfterLeaving is how long the claims of a node are looked up after it left: a claim decides against claims that were made
 // within its life for as long as those last. A day is for clocks and late messages.
-func (r *Replica) claimsAfterLeaving() time.Duration { return 2*r.longestLife() + 24*time.Hour }
+func claimsAfterLeaving(life time.Duration) time.Duration { return 2*life + 24*time.Hour }
 
-// updateClaimants updates the list of nodes that may have claims. Each claim is looked up for all of them, so nodes that were
-// replaced long ago must leave the list: otherwise every event costs more with each node that the cluster ever had. The
-// list is replaced, never changed. Called with the merge lock held.
-func (r *Replica) updateClaimants(now Instant) {
-	list, after := make([]crdt.NodeID, 0, len(r.peers)), r.claimsAfterLeaving().Milliseconds()
-	for _, n := range sortedKeys(r.peers) {
-		if !r.former.has(n) || now.Wall < r.former.since(n)+after {
+// updateClaimants updates the list of nodes that may have claims; life is that of the longest claim. Each claim is looked up for
+// all of them, so nodes that were replaced long ago must leave the list: otherwise every event costs more with each node that the
+// cluster ever had. The list is replaced, never changed. Called with the merge lock held.
+func (cl *claimBook) updateClaimants(now Instant, life time.Duration) {
+	former, after := &cl.members.former, claimsAfterLeaving(life).Milliseconds()
+	list := make([]crdt.NodeID, 0, len(cl.members.peers))
+	for _, n := range sortedKeys(cl.members.peers) {
+		if !former.has(n) || now.Wall < former.since(n)+after {
 			list = append(list, n)
 		}
 	}
-	if !slices.Equal(list, *r.claimNodes.Load()) {
-		r.claimNodes.Store(&list)
+	if !slices.Equal(list, *cl.claimNodes.Load()) {
+		cl.claimNodes.Store(&list)
 	}
 }
 
 // claimsOf returns the claims of an ID that this node knows, including expired ones that are not deleted yet. none reports
 // that this node has no register for the ID, not even an empty one. Called with the merge lock held.
-func claimsOf[C claim.Claim](r *Replica, id claim.ID, decode func(crdt.NodeID, *crdt.Register) (C, bool)) (found []C, none bool, err error) {
-	for _, n := range append(slices.Clip(*r.claimNodes.Load()), r.self) {
-		reg, ok, err := r.register(id.Key(n).Encode())
+func claimsOf[C claim.Claim](cl *claimBook, id claim.ID, decode func(crdt.NodeID, *crdt.Register) (C, bool)) (found []C, none bool, err error) {
+	for _, n := range append(slices.Clip(*cl.claimNodes.Load()), cl.self) {
+		reg, ok, err := cl.register(id.Key(n).Encode())
 		if err != nil {
 			return nil, false, err
 		}
@@ -59,7 +55,7 @@ func claimsOf[C claim.Claim](r *Replica, id claim.ID, decode func(crdt.NodeID, *
 		}
 		c, readable := decode(n, &reg)
 		if !readable {
-			r.counters.unreadable.Add(1)
+			cl.counters.unreadable.Add(1)
 			continue
 		}
 		found = append(found, c)
@@ -78,19 +74,19 @@ type negativeLookup struct {
 
 // lookUpClaims looks for claims of several IDs. It reads memory first: a register that leaves memory before the disk is
 // read is on the disk by then.
-func (r *Replica) lookUpClaims(ids ...claim.ID) []negativeLookup {
-	nodes := r.claimNodes.Load()
-	gen := r.nextFlush.Load()
+func (cl *claimBook) lookUpClaims(ids ...claim.ID) []negativeLookup {
+	nodes := cl.claimNodes.Load()
+	gen := cl.buckets.nextFlush.Load()
 	each := 1 + len(*nodes)
 	keys := make([]string, 0, each*len(ids))
 	for _, id := range ids {
-		keys = append(keys, id.Key(r.self).Encode())
+		keys = append(keys, id.Key(cl.self).Encode())
 		for _, n := range *nodes {
 			keys = append(keys, id.Key(n).Encode())
 		}
 	}
-	pending := r.regs.which(keys)
-	stored, err := r.store.HasRegisters(keys)
+	pending := cl.regs.which(keys)
+	stored, err := cl.store.HasRegisters(keys)
 	results := make([]negativeLookup, len(ids))
 	for i, id := range ids {
 		from, to := i*each, (i+1)*each
@@ -104,39 +100,34 @@ func (r *Replica) lookUpClaims(ids ...claim.ID) []negativeLookup {
 
 // valid reports whether there is still no claim: no node was added, and what was staged since the lookup is still in
 // memory, where it would be found. Called with the merge lock held.
-func (l *negativeLookup) valid(r *Replica) bool {
-	if l.gen == 0 || l.nodes != r.claimNodes.Load() {
+func (l *negativeLookup) valid(cl *claimBook) bool {
+	if l.gen == 0 || l.nodes != cl.claimNodes.Load() {
 		return false
 	}
-	r.regs.mu.Lock()
-	defer r.regs.mu.Unlock()
-	return r.regs.completed < l.gen && !slices.ContainsFunc(l.keys, func(key string) bool {
-		_, found := r.regs.get(key)
+	cl.regs.mu.Lock()
+	defer cl.regs.mu.Unlock()
+	return cl.regs.completed < l.gen && !slices.ContainsFunc(l.keys, func(key string) bool {
+		_, found := cl.regs.get(key)
 		return found
 	})
 }
 
-// writeClaim writes the claim of this node. Called with the merge lock held, which must not be released between this call
-// and the change of the rows that the claim describes: so both enter the same flush.
-func (r *Replica) writeClaim(now Instant, id claim.ID, value []byte, expires int64) error {
-	return r.writeDetailed(now, id, value, claim.Detail{}, expires)
-}
-
-// writeDetailed is writeClaim for a claim about a usage event.
-func (r *Replica) writeDetailed(now Instant, id claim.ID, value []byte, detail claim.Detail, expires int64) error {
-	have, _, err := r.register(id.Key(r.self).Encode())
+// writeClaim writes the claim of this node; detail is that of a usage event. Called with the merge lock held, which must not be
+// released between this call and the change of the rows that the claim describes: so both enter the same flush.
+func (cl *claimBook) writeClaim(now Instant, id claim.ID, value []byte, detail claim.Detail, expires int64) error {
+	have, _, err := cl.register(id.Key(cl.self).Encode())
 	if err != nil {
 		return err
 	}
-	r.stageClaim(now, id, value, detail, expires, have.Version, false)
+	cl.stageClaim(now, id, value, detail, expires, have.Version, false)
 	return nil
 }
 
-// stageClaim is writeDetailed for a caller that knows the version of the register, or that there is none (fresh).
-func (r *Replica) stageClaim(now Instant, id claim.ID, value []byte, detail claim.Detail, expires int64, have crdt.HLC, fresh bool) {
-	r.stageWrite(now, &registerWrite{key: id.Key(r.self).Encode(), own: true, changed: true, fresh: fresh, reg: crdt.Register{
+// stageClaim is writeClaim for a caller that knows the version of the register, or that there is none (fresh).
+func (cl *claimBook) stageClaim(now Instant, id claim.ID, value []byte, detail claim.Detail, expires int64, have crdt.HLC, fresh bool) {
+	cl.stageWrite(now, &registerWrite{key: id.Key(cl.self).Encode(), own: true, changed: true, fresh: fresh, reg: crdt.Register{
 		Value: value, Meta: detail.Encode(), ExpiresAt: expires,
-		Version: r.clock.NowAfter(now.Wall, have), Writer: r.self, Origin: r.run,
+		Version: cl.clock.NowAfter(now.Wall, have), Writer: cl.self, Origin: cl.run,
 	}})
 }
 
@@ -171,12 +162,12 @@ func (r *Replica) resolve(now Instant, id claim.ID) error {
 
 // decides reports whether an expired claim of another node still counts, because the claim of this node for the same ID has
 // not expired. Called with the merge lock held.
-func (r *Replica) decides(now Instant, key string) bool {
+func (cl *claimBook) decides(now Instant, key string) bool {
 	id, node, ok := parseClaim(key)
-	if !ok || node == r.self {
+	if !ok || node == cl.self {
 		return false
 	}
-	own, found, err := r.register(id.Key(r.self).Encode())
+	own, found, err := cl.register(id.Key(cl.self).Encode())
 	return err != nil || found && own.Visible(now.Wall)
 }
 

@@ -75,58 +75,58 @@ func closingKey(tenant string) crdt.RegisterKey {
 }
 
 // closingOf returns the settings of a tenant. The zero value is the default.
-func (r *Replica) closingOf(tenant string) closingRecord { return (*r.closing.Load())[tenant] }
+func (b *billing) closingOf(tenant string) closingRecord { return (*b.closing.Load())[tenant] }
 
 // keepsDetails reports whether new events of a tenant count in detail rows.
-func (r *Replica) keepsDetails(tenant string) bool {
-	details := r.closingOf(tenant).Details
+func (b *billing) keepsDetails(tenant string) bool {
+	details := b.closingOf(tenant).Details
 	return details == nil || *details
 }
 
 // eventLife returns how long the ID of an event is remembered: a late duplicate meets either the claim, or the refusal because of
 // its age.
-func (r *Replica) eventLife(tenant string) time.Duration {
-	return closingPeriod(r.closingOf(tenant).Days) + claim.EventLife - MaxEventAge
+func (b *billing) eventLife(tenant string) time.Duration {
+	return closingPeriod(b.closingOf(tenant).Days) + claim.EventLife - MaxEventAge
 }
 
 // longestLife is the greatest eventLife of all tenants.
-func (r *Replica) longestLife() time.Duration {
+func (b *billing) longestLife() time.Duration {
 	longest := claim.EventLife
-	for tenant := range *r.closing.Load() {
-		longest = max(longest, r.eventLife(tenant))
+	for tenant := range *b.closing.Load() {
+		longest = max(longest, b.eventLife(tenant))
 	}
 	return longest
 }
 
 // closingChanged follows a change of a tenant's closing period. Called with the merge lock held.
-func (r *Replica) closingChanged(k crdt.RegisterKey, reg crdt.Register) {
-	next := maps.Clone(*r.closing.Load())
+func (b *billing) closingChanged(k crdt.RegisterKey, reg crdt.Register) {
+	next := maps.Clone(*b.closing.Load())
 	var c closingRecord
 	if !reg.Deleted && json.Unmarshal(reg.Value, &c) != nil {
-		r.counters.unreadable.Add(1)
+		b.counters.unreadable.Add(1)
 		return
 	}
 	next[k.Tenant] = c
-	r.closing.Store(&next)
+	b.closing.Store(&next)
 }
 
 // Closing returns the closing period of a tenant in days.
-func (r *Replica) Closing(tenant string) Closing {
-	return Closing{Days: int(closingPeriod(r.closingOf(tenant).Days) / (24 * time.Hour)), Details: new(r.keepsDetails(tenant))}
+func (b *billing) Closing(tenant string) Closing {
+	return Closing{Days: int(closingPeriod(b.closingOf(tenant).Days) / (24 * time.Hour)), Details: new(b.keepsDetails(tenant))}
 }
 
 // SetClosing sets the closing period of a tenant on all nodes. A longer one applies to usage that occurs from now on.
-func (r *Replica) SetClosing(now Instant, tenant string, c Closing) (wait uint64, err error) {
+func (b *billing) SetClosing(now Instant, tenant string, c Closing) (wait uint64, err error) {
 	if days := int(MaxClosing / (24 * time.Hour)); c.Days < 1 || c.Days > days {
 		return 0, fmt.Errorf("a closing period of %d days: %w: from 1 to %d", c.Days, ErrLimit, days)
 	}
-	agents, err := r.UsageAgents(tenant, "", 1)
+	agents, err := b.UsageAgents(tenant, "", 1)
 	if err != nil {
 		return 0, err
 	}
 	c.Backfill = c.Backfill || len(agents) == 0 // without usage, no ID was forgotten
-	_, wait, err = r.writeRegister(now, closingKey(tenant), func(crdt.Register, bool) (crdt.Register, error) {
-		value, err := json.Marshal(r.closingOf(tenant).changedTo(c, now))
+	_, wait, err = b.writeRegister(now, closingKey(tenant), func(crdt.Register, bool) (crdt.Register, error) {
+		value, err := json.Marshal(b.closingOf(tenant).changedTo(c, now))
 		return crdt.Register{Value: value}, err
 	})
 	return wait, err

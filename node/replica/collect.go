@@ -2,12 +2,22 @@ package replica
 
 import (
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/claim"
 	"github.com/openclaw/clawd/storage"
 )
 
-// collectState is the position of the walks over all cells and over all registers. They have
-// one caller at a time.
-type collectState struct {
+// garbageCollector deletes the rows, runs and registers that no node needs any more. It walks
+// over all cells and over all registers, for one caller at a time.
+type garbageCollector struct {
+	*registerStore
+	cells    *cellTable
+	members  *replication
+	values   *keyValues
+	holdBook *holdBook
+	claims   *billing
+	// resolve decides between the claims of an ID.
+	resolve func(Instant, claim.ID) error
+
 	sweep sweep
 	walks registerWalks
 }
@@ -27,10 +37,10 @@ type CollectStats struct {
 }
 
 // Collect is CollectCells and a whole round of CollectRegisters.
-func (r *Replica) Collect(now Instant, budget int) (CollectStats, error) {
-	stats, err := r.CollectCells(now, budget)
+func (gc *garbageCollector) Collect(now Instant, budget int) (CollectStats, error) {
+	stats, err := gc.CollectCells(now, budget)
 	for more := true; more && err == nil; {
-		more, err = r.CollectRegisters(now)
+		more, err = gc.CollectRegisters(now)
 	}
 	return stats, err
 }
@@ -39,31 +49,31 @@ func (r *Replica) Collect(now Instant, budget int) (CollectStats, error) {
 // live runs, whose owner will begin a new generation, and the rows of collected runs. Rows
 // need no tombstones: the version vector covers late copies. The next flush deletes them on
 // disk.
-func (r *Replica) CollectCells(now Instant, budget int) (CollectStats, error) {
-	c := collector{r: r, now: now, collectable: r.collectable(now)}
+func (gc *garbageCollector) CollectCells(now Instant, budget int) (CollectStats, error) {
+	c := cellPass{gc: gc, now: now, collectable: gc.members.collectable(now)}
 	for c.stats.Looked < budget && !c.stats.Finished {
 		if err := c.step(budget - c.stats.Looked); err != nil {
 			return c.stats, err
 		}
 	}
-	r.counters.collected.Add(uint64(c.stats.Dropped))
+	gc.counters.collected.Add(uint64(c.stats.Dropped))
 	return c.stats, nil
 }
 
-// collector is one call of CollectCells.
-type collector struct {
-	r   *Replica
+// cellPass is one call of CollectCells.
+type cellPass struct {
+	gc  *garbageCollector
 	now Instant
 	collectable
 	stats CollectStats
 }
 
 // step examines up to budget cells of one kind.
-func (c *collector) step(budget int) error {
-	at := &c.r.sweep
+func (c *cellPass) step(budget int) error {
+	at := &c.gc.sweep
 	kind := crdt.RowKinds[at.kind]
 	var keys []string
-	err := c.r.store.Cells(kind, "", at.from, func(key string, _ *storage.Cell) bool {
+	err := c.gc.store.Cells(kind, "", at.from, func(key string, _ *storage.Cell) bool {
 		keys = append(keys, key)
 		return len(keys) < budget
 	})
@@ -85,7 +95,7 @@ func (c *collector) step(budget int) error {
 	}
 	done := at.due
 	*at = sweep{}
-	return c.r.purgeRuns(c.now, done)
+	return c.gc.purgeRuns(c.now, done)
 }
 
 // advance moves the walk behind the last key, or to the next kind if last is "". It reports whether the
@@ -109,15 +119,15 @@ func (s *sweep) advance(last string, due map[crdt.Origin]bool) (ended bool) {
 }
 
 // collect deletes the due rows of one cell.
-func (c *collector) collect(kind crdt.Kind, key string) error {
-	if err := c.r.forgetOld(c.now, kind, key); err != nil {
+func (c *cellPass) collect(kind crdt.Kind, key string) error {
+	if err := c.gc.cells.forgetOld(c.now, kind, key); err != nil {
 		return err
 	}
 	ahead, err := c.dropRows(kind, key)
 	if err == nil && ahead {
-		c.r.merge.Lock()
-		c.r.saveStable(c.stable)
-		c.r.merge.Unlock()
+		c.gc.merge.Lock()
+		c.gc.members.saveStable(c.stable)
+		c.gc.merge.Unlock()
 		_, err = c.dropRows(kind, key)
 	}
 	return err
@@ -125,26 +135,26 @@ func (c *collector) collect(kind crdt.Kind, key string) error {
 
 // dropRows deletes the due rows of one cell. It leaves rows that are young by the stable time on disk;
 // ahead reports that there are some.
-func (c *collector) dropRows(kind crdt.Kind, key string) (ahead bool, err error) {
-	r := c.r
+func (c *cellPass) dropRows(kind crdt.Kind, key string) (ahead bool, err error) {
+	gc := c.gc
 	name := appendCellKey(nil, kind, key)
-	sh, hash := r.locate(name)
+	sh, hash := gc.cells.locate(name)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if sh.find(hash, name) == nil {
 		// Most cells have nothing to delete and are not worth loading.
-		if found, err := r.store.Cell(kind, key, &sh.scratch); err != nil || !found || !c.any(sh.scratch.Slots) {
+		if found, err := gc.store.Cell(kind, key, &sh.scratch); err != nil || !found || !c.any(sh.scratch.Slots) {
 			return false, err
 		}
-		if r.superseded(&crdt.Entry{Kind: kind, Key: key}) {
+		if gc.values.superseded(&crdt.Entry{Kind: kind, Key: key}) {
 			return false, nil // the next flush deletes the cell
 		}
 	}
-	cell, err := r.lookupLocked(sh, hash, name, c.now, false)
+	cell, err := gc.cells.lookupLocked(sh, hash, name, c.now, false)
 	if err != nil || cell == nil {
 		return false, err
 	}
-	r.captureIfDueLocked(sh, cell)
+	gc.cells.captureIfDueLocked(sh, cell)
 	before := c.stats.Dropped
 	drop := func(o crdt.Origin, row *crdt.Row) bool {
 		if !c.row(o, row) {
@@ -157,7 +167,7 @@ func (c *collector) dropRows(kind crdt.Kind, key string) (ahead bool, err error)
 		c.stats.Dropped++
 		return true
 	}
-	if cell.hasOwn() && drop(r.run, &cell.own) {
+	if cell.hasOwn() && drop(gc.run, &cell.own) {
 		cell.forgetOwn()
 	}
 	slots := cell.slots()
@@ -167,8 +177,8 @@ func (c *collector) dropRows(kind crdt.Kind, key string) (ahead bool, err error)
 		}
 	}
 	if c.stats.Dropped > before {
-		r.fullFlushDue.Store(true) // it writes the stable times by which the rows were due
-		r.markDirtyLocked(sh, cell)
+		gc.cells.fullFlushDue.Store(true) // it writes the stable times by which the rows were due
+		gc.cells.markDirtyLocked(sh, cell)
 	}
 	return ahead, nil
 }

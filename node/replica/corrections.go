@@ -53,13 +53,13 @@ type correctionState struct {
 
 // CorrectUsage corrects a usage event once, whichever nodes have counted it. The rows of this node get the difference. repeated
 // reports that the same correction was made before.
-func (r *Replica) CorrectUsage(now Instant, tenant string, ch *UsageChange) (c *claim.Correction, repeated bool, wait uint64, err error) {
-	if err := r.mayChange(now, tenant); err != nil {
+func (b *billing) CorrectUsage(now Instant, tenant string, ch *UsageChange) (c *claim.Correction, repeated bool, wait uint64, err error) {
+	if err := b.mayChange(now, tenant); err != nil {
 		return nil, false, 0, err
 	}
-	r.merge.Lock()
-	defer r.merge.Unlock()
-	if c, repeated, wait, err = r.correctPart(now, tenant, ch); err != nil {
+	b.merge.Lock()
+	defer b.merge.Unlock()
+	if c, repeated, wait, err = b.correctPart(now, tenant, ch); err != nil {
 		return c, repeated, wait, err
 	}
 	for _, class := range rating.PartClasses { // what was billed apart counts no more
@@ -67,63 +67,63 @@ func (r *Replica) CorrectUsage(now Instant, tenant string, ch *UsageChange) (c *
 			continue // an amendment states only tokens and requests
 		}
 		part := UsageChange{EventID: ch.EventID + class, Reason: ch.Reason, By: ch.By}
-		if _, _, _, err := r.correctPart(now, tenant, &part); err != nil && !errors.Is(err, ErrUnknownEvent) {
+		if _, _, _, err := b.correctPart(now, tenant, &part); err != nil && !errors.Is(err, ErrUnknownEvent) {
 			return c, repeated, wait, err
 		}
 	}
-	return c, repeated, r.generation(), nil
+	return c, repeated, b.flushes.generation(), nil
 }
 
 // correctPart is CorrectUsage for an event that was billed as a whole, or for one of its parts. Called with the merge lock held.
-func (r *Replica) correctPart(now Instant, tenant string, ch *UsageChange) (c *claim.Correction, repeated bool, wait uint64, err error) {
+func (b *billing) correctPart(now Instant, tenant string, ch *UsageChange) (c *claim.Correction, repeated bool, wait uint64, err error) {
 	id := claim.ForEvent(tenant, ch.EventID)
-	events, _, err := claimsOf(r, id, claim.DecodeEvent)
+	events, _, err := claimsOf(b.claimBook, id, claim.DecodeEvent)
 	if err != nil {
 		return nil, false, 0, err
 	}
 	if events = claim.Unexpired(now.Wall, events); len(events) == 0 {
 		return nil, false, 0, fmt.Errorf("event %q: %w", ch.EventID, ErrUnknownEvent)
 	}
-	event := claim.Winner(events, r.former.has)
-	all, _, err := claimsOf(r, id.Corrections(), claim.DecodeCorrection)
+	event := claim.Winner(events, b.members.former.has)
+	all, _, err := claimsOf(b.claimBook, id.Corrections(), claim.DecodeCorrection)
 	if err != nil {
 		return nil, false, 0, err
 	}
 	if known := claim.Rivals(all, event.At); len(known) > 0 {
-		first := claim.Winner(known, r.former.has)
+		first := claim.Winner(known, b.members.former.has)
 		if first.Usage != ch.Usage {
 			return nil, false, 0, fmt.Errorf("event %q: %w: %s", ch.EventID, ErrCorrected, first.Reason)
 		}
-		return first, true, r.generation(), nil
+		return first, true, b.flushes.generation(), nil
 	}
-	at := r.clock.Now(now.Wall)
+	at := b.clock.Now(now.Wall)
 	c = &claim.Correction{
-		Header:  claim.Header{Node: r.self, At: at, Applied: true, Expires: at.WallMS() + claim.CorrectionLife.Milliseconds()},
+		Header:  claim.Header{Node: b.self, At: at, Applied: true, Expires: at.WallMS() + claim.CorrectionLife.Milliseconds()},
 		EventID: ch.EventID, Usage: ch.Usage, Reason: ch.Reason, By: ch.By,
 	}
-	if err := r.aimCorrection(id, c, event); err != nil {
+	if err := b.aimCorrection(id, c, event); err != nil {
 		return nil, false, 0, err
 	}
-	if err := r.replaceCorrection(now, id, nil, c); err != nil {
+	if err := b.replaceCorrection(now, id, nil, c); err != nil {
 		return nil, false, 0, err
 	}
-	r.counters.usageCorrected.Add(1)
-	return c, false, r.generation(), nil
+	b.counters.usageCorrected.Add(1)
+	return c, false, b.flushes.generation(), nil
 }
 
 // aimCorrection computes the effects of a correction from the claim that it is about.
-func (r *Replica) aimCorrection(id claim.ID, c *claim.Correction, event *claim.Event) error {
-	taken, err := r.takenBy(id, event)
+func (b *billing) aimCorrection(id claim.ID, c *claim.Correction, event *claim.Event) error {
+	taken, err := b.takenBy(id, event)
 	if err != nil {
 		return err
 	}
 	corrected := event.Event
 	corrected.Usage = c.Usage
-	was, err := r.requestFor(id.Tenant, &event.Event, event.Price)
+	was, err := b.requestFor(id.Tenant, &event.Event, event.Price)
 	if err != nil {
 		return err
 	}
-	now, err := r.requestFor(id.Tenant, &corrected, event.Price)
+	now, err := b.requestFor(id.Tenant, &corrected, event.Price)
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (r *Replica) aimCorrection(id claim.ID, c *claim.Correction, event *claim.E
 	for _, e := range taken {
 		left := int64(0)
 		if !c.Void() {
-			f := r.policies.Load().Factors(e.Bucket)
+			f := b.buckets.policies.Load().Factors(e.Bucket)
 			left = max(0, e.Tokens+now.Amount(e.Unit, f)-was.Amount(e.Unit, f))
 		}
 		if left != e.Tokens {
@@ -143,21 +143,21 @@ func (r *Replica) aimCorrection(id claim.ID, c *claim.Correction, event *claim.E
 
 // takenBy returns what an event took from buckets, with the units of these. It leaves out buckets of limits that no policy has
 // any more.
-func (r *Replica) takenBy(id claim.ID, event *claim.Event) (taken []Effect, err error) {
+func (b *billing) takenBy(id claim.ID, event *claim.Event) (taken []Effect, err error) {
 	for _, e := range event.Effects {
-		if unit, ok := r.policies.Load().Unit(e.Bucket); ok {
+		if unit, ok := b.buckets.policies.Load().Unit(e.Bucket); ok {
 			e.Unit = unit
 			taken = append(taken, e)
 		}
 	}
-	charge, _, err := r.chargeOf(id, event.Node)
+	charge, _, err := b.chargeOf(id, event.Node)
 	return append(taken, charge.Effects...), err
 }
 
 // requestFor returns what an event takes from limits under the present amounts of its price.
-func (r *Replica) requestFor(tenant string, e *rating.Event, ref claim.PriceRef) (*Request, error) {
+func (b *billing) requestFor(tenant string, e *rating.Event, ref claim.PriceRef) (*Request, error) {
 	var charge rating.Charge
-	if price, ok := r.pricesOf(tenant).Version(ref.Pattern, ref.From); ok {
+	if price, ok := b.pricesOf(tenant).Version(ref.Pattern, ref.From); ok {
 		var err error
 		if charge, err = price.Rate(e.Usage, rating.Usage{}); err != nil {
 			return nil, err
@@ -168,7 +168,7 @@ func (r *Replica) requestFor(tenant string, e *rating.Event, ref claim.PriceRef)
 
 // replaceCorrection changes the rows of this node from one state of its correction to another, and writes it. Called with the
 // merge lock held.
-func (r *Replica) replaceCorrection(now Instant, id claim.ID, old, next *claim.Correction) error {
+func (b *billing) replaceCorrection(now Instant, id claim.ID, old, next *claim.Correction) error {
 	for _, step := range []struct {
 		c    *claim.Correction
 		sign int64
@@ -180,83 +180,83 @@ func (r *Replica) replaceCorrection(now Instant, id claim.ID, old, next *claim.C
 		for i := range diff {
 			diff[i] *= step.sign
 		}
-		if err := r.bookUsage(now, step.c.Base.RowKeys(id.Tenant), &diff); err != nil {
+		if err := b.bookUsage(now, step.c.Base.RowKeys(id.Tenant), &diff); err != nil {
 			return err
 		}
-		if err := r.applyAll(now, step.c.Effects, step.sign > 0); err != nil {
+		if err := b.buckets.applyAll(now, step.c.Effects, step.sign > 0); err != nil {
 			return err
 		}
 	}
-	r.noteCorrection(id, next)
-	return r.writeDetailed(now, id.Corrections(), next.Encode(), next.Base.Detail, 0)
+	b.noteCorrection(id, next)
+	return b.writeClaim(now, id.Corrections(), next.Encode(), next.Base.Detail, 0)
 }
 
-func (r *Replica) noteCorrection(id claim.ID, c *claim.Correction) {
-	if r.corrections.own == nil {
-		r.corrections.own = make(map[claim.ID]int64)
+func (b *billing) noteCorrection(id claim.ID, c *claim.Correction) {
+	if b.corrections.own == nil {
+		b.corrections.own = make(map[claim.ID]int64)
 	}
-	r.corrections.own[id] = c.Expires
+	b.corrections.own[id] = c.Expires
 }
 
 // correctionChanged compares the correction of a peer with the own one. Called with the merge lock held.
-func (r *Replica) correctionChanged(now Instant, key crdt.RegisterKey, reg crdt.Register) {
+func (b *billing) correctionChanged(now Instant, key crdt.RegisterKey, reg crdt.Register) {
 	id, node, ok := claim.ParseCorrectionKey(key)
 	if !ok {
 		return
 	}
-	if node != r.self {
-		r.resolveOwnCorrection(now, id)
+	if node != b.self {
+		b.resolveOwnCorrection(now, id)
 		return
 	}
 	if c, readable := claim.DecodeCorrection(node, &reg); readable && now.Wall < c.Expires {
-		r.noteCorrection(id, c)
+		b.noteCorrection(id, c)
 	}
 }
 
 // resolveOwnCorrection is resolveCorrection for an event that this node may not have corrected. Called with the merge lock held.
-func (r *Replica) resolveOwnCorrection(now Instant, id claim.ID) {
-	if _, own := r.corrections.own[id]; !own || !r.opened {
+func (b *billing) resolveOwnCorrection(now Instant, id claim.ID) {
+	if _, own := b.corrections.own[id]; !own || !b.opened {
 		return
 	}
-	if s := &r.corrections; s.merging {
+	if s := &b.corrections; s.merging {
 		s.due = append(s.due, id)
 		return
 	}
-	if err := r.resolveCorrection(now, id); err != nil {
-		r.store.Fail(err) // otherwise the rows would stay wrong
+	if err := b.resolveCorrection(now, id); err != nil {
+		b.store.Fail(err) // otherwise the rows would stay wrong
 	}
 }
 
 // resolveDueCorrections ends the merge of a page. A page can contain both the claim of an event and its correction. To resolve
 // after each of them would consume and refund the same amount once more. Called with the merge lock held.
-func (r *Replica) resolveDueCorrections(now Instant) {
-	due := r.corrections.due
-	r.corrections.merging, r.corrections.due = false, nil
+func (b *billing) resolveDueCorrections(now Instant) {
+	due := b.corrections.due
+	b.corrections.merging, b.corrections.due = false, nil
 	for _, id := range due {
-		r.resolveOwnCorrection(now, id)
+		b.resolveOwnCorrection(now, id)
 	}
 }
 
 // resolveCorrection brings the rows of this node in line with what it knows: the effects of its correction count if that is the
 // earliest one, and they make up for the claim that counts the event.
-func (r *Replica) resolveCorrection(now Instant, id claim.ID) error {
-	all, _, err := claimsOf(r, id.Corrections(), claim.DecodeCorrection)
+func (b *billing) resolveCorrection(now Instant, id claim.ID) error {
+	all, _, err := claimsOf(b.claimBook, id.Corrections(), claim.DecodeCorrection)
 	if err != nil {
 		return err
 	}
-	own, _ := claim.Own(r.self, now.Wall, all, r.former.has)
+	own, _ := claim.Own(b.self, now.Wall, all, b.members.former.has)
 	if own == nil {
-		delete(r.corrections.own, id)
+		delete(b.corrections.own, id)
 		return nil
 	}
 	next := *own
-	if next.Applied = claim.Winner(claim.Rivals(all, own.Base.At), r.former.has) == own; next.Applied {
-		events, _, err := claimsOf(r, id, claim.DecodeEvent)
+	if next.Applied = claim.Winner(claim.Rivals(all, own.Base.At), b.members.former.has) == own; next.Applied {
+		events, _, err := claimsOf(b.claimBook, id, claim.DecodeEvent)
 		if err != nil {
 			return err
 		}
-		if event := claim.Corrected(&own.Base, events, r.former.has); event != nil {
-			if err := r.aimCorrection(id, &next, event); err != nil {
+		if event := claim.Corrected(&own.Base, events, b.members.former.has); event != nil {
+			if err := b.aimCorrection(id, &next, event); err != nil {
 				return err
 			}
 		}
@@ -264,7 +264,7 @@ func (r *Replica) resolveCorrection(now Instant, id claim.ID) error {
 	if reflect.DeepEqual(own, &next) {
 		return nil
 	}
-	return r.replaceCorrection(now, id, own, &next)
+	return b.replaceCorrection(now, id, own, &next)
 }
 
 // correctionsPerTick is the number of corrections that one tick looks at again.
@@ -272,8 +272,8 @@ const correctionsPerTick = 64
 
 // settleCorrections looks at the corrections of this node again, some at a time: the end of a membership decides between them,
 // too. Called with the merge lock held.
-func (r *Replica) settleCorrections(now Instant) {
-	s := &r.corrections
+func (b *billing) settleCorrections(now Instant) {
+	s := &b.corrections
 	if len(s.next) == 0 {
 		for id := range s.own {
 			s.next = append(s.next, id)
@@ -282,15 +282,15 @@ func (r *Replica) settleCorrections(now Instant) {
 	}
 	n := min(len(s.next), correctionsPerTick)
 	for _, id := range s.next[:n] {
-		r.resolveOwnCorrection(now, id)
+		b.resolveOwnCorrection(now, id)
 	}
 	s.next = s.next[n:]
 }
 
 // Corrections calls fn for each correction of a tenant that counts.
-func (r *Replica) Corrections(tenant string, fn func(*claim.Correction)) error {
+func (b *billing) Corrections(tenant string, fn func(*claim.Correction)) error {
 	prefix := crdt.RegisterKey{Space: crdt.SpaceCorrection, Tenant: tenant}.Encode()
-	return r.store.Registers(prefix, "", func(key string, reg crdt.Register) bool {
+	return b.store.Registers(prefix, "", func(key string, reg crdt.Register) bool {
 		k, err := crdt.ParseRegisterKey(key)
 		if err != nil {
 			return true
@@ -304,14 +304,14 @@ func (r *Replica) Corrections(tenant string, fn func(*claim.Correction)) error {
 }
 
 // chargeOf returns what a node took from budgets when it settled the hold of an event.
-func (r *Replica) chargeOf(id claim.ID, node crdt.NodeID) (c claim.Charge, found bool, err error) {
-	reg, found, err := r.register(id.ChargeKey(node).Encode())
+func (b *billing) chargeOf(id claim.ID, node crdt.NodeID) (c claim.Charge, found bool, err error) {
+	reg, found, err := b.register(id.ChargeKey(node).Encode())
 	if err != nil || !found || reg.Deleted {
 		return c, false, err
 	}
 	c, readable := claim.DecodeCharge(&reg)
 	if !readable {
-		r.counters.unreadable.Add(1)
+		b.counters.unreadable.Add(1)
 	}
 	return c, readable, nil
 }

@@ -20,17 +20,21 @@
 // Replica consists of types with one job each. A type reaches only those that it names in its
 // fields, and none of them reaches Replica:
 //
-//	cellTable      the cells: memory, disk and what a flush captures  shard.go, cell.go, capture.go, eviction.go
-//	limiter        decisions about requests, on top of the cells      consume.go, limits.go, debit.go, batch.go
-//	registerStore  the replicated registers                           registers.go, registerbuffer.go
-//	configuration  policies, pools and settings                       policies.go, adaptive.go
-//	keyValues      the key-value store: registers and counters        kv.go, kvlist.go, expiry.go
-//	holdBook       holds, and the registers with their parts          openhold.go, hold.go, holdsegments.go
-//	replication    members, their runs, and who has which changes     replication.go, runs.go, peers.go, ownrun.go
+//	cellTable         the cells: memory, disk and what a flush captures  shard.go, cell.go, capture.go, eviction.go
+//	limiter           decisions about requests, on top of the cells      consume.go, limits.go, debit.go, batch.go
+//	registerStore     the replicated registers                           registers.go, registerbuffer.go
+//	configuration     policies, pools and settings                       policies.go, adaptive.go
+//	keyValues         the key-value store: registers and counters        kv.go, kvlist.go, expiry.go
+//	holdBook          holds, and the registers with their parts          openhold.go, hold.go, holdsegments.go
+//	replication       members, their runs, and who has which changes     replication.go, runs.go, peers.go, ownrun.go
+//	claimBook         who was first with an event ID or idempotency key  claims.go
+//	idempotentCalls   calls with an idempotency key                      idempotency.go
+//	billing           usage events, prices, corrections, statements      usage*.go, prices.go, corrections.go, rerating.go
+//	rightsKeeper      this node's part of the strict limits              rights.go, strictgive.go
+//	garbageCollector  deletes old rows, runs and registers               collect.go, runcollect.go, registerwalk.go
 //
-// Replica itself has what concerns several of them: flushes (flush.go, publish.go), the exchange
-// with peers (merge.go, pull.go, consistency.go), garbage collection (collect.go, runcollect.go,
-// registerwalk.go), and claims with billing (claims.go, idempotency.go, usage.go, prices.go).
+// Replica itself has what concerns several of them: flushes (flush.go, publish.go) and the
+// exchange with peers (merge.go, pull.go, consistency.go).
 //
 // # Locks
 //

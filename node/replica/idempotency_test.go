@@ -289,6 +289,6 @@ func onceSchedule(t *testing.T, seed uint64) (corrected uint64) {
 func (h *host) callClaims(key string) ([]*claim.Call, error) {
 	h.merge.Lock()
 	defer h.merge.Unlock()
-	claims, _, err := claimsOf(h.Replica, claim.ForCall("default", key), claim.DecodeCall)
+	claims, _, err := claimsOf(&h.claimBook, claim.ForCall("default", key), claim.DecodeCall)
 	return claim.Unexpired(h.w.now.Wall, claims), err
 }

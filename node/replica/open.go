@@ -56,7 +56,6 @@ func newReplica(o Options, now Instant) *Replica {
 		flushes: &r.flushRequests, tenants: r.tenantQuotas, changed: r.registerChanged,
 	}
 	r.configuration.registerStore, r.configuration.policies = &r.registerStore, &r.cellTable.policies
-	r.rightsState.init(o.Node, o.Copied, &r.cellTable)
 	r.pools.Store(&map[poolID]versionedPool{})
 	r.replication = replication{
 		opts: &r.opts, run: o.Run, clock: r.clock, counters: &r.counters, merge: &r.merge, startMono: now.Mono,
@@ -66,8 +65,15 @@ func newReplica(o Options, now Instant) *Replica {
 	r.holdBook = holdBook{registerStore: &r.registerStore, buckets: &r.limiter, members: &r.replication}
 	r.sessions.Store(o.Seed)
 	r.memberTable.init(o.Node, &r.cellTable.view)
-	r.billingState.init()
-	r.walks = newRegisterWalks()
+	r.claimBook = claimBook{registerStore: &r.registerStore, buckets: &r.limiter, members: &r.replication, flushGate: &r.flushGate}
+	r.claimNodes.Store(new([]crdt.NodeID))
+	r.idempotentCalls = idempotentCalls{claimBook: &r.claimBook, holdBook: &r.holdBook}
+	r.billing.init(&r.claimBook)
+	r.rightsKeeper.init(&r.registerStore, &r.limiter, &r.replication)
+	r.garbageCollector = garbageCollector{
+		registerStore: &r.registerStore, cells: &r.cellTable, members: &r.replication, values: &r.keyValues, holdBook: &r.holdBook,
+		claims: &r.billing, resolve: r.resolve, walks: newRegisterWalks(),
+	}
 	r.feed = keyvalue.NewFeed(watched{r}, o.Tombstones)
 	return r
 }

@@ -191,7 +191,7 @@ func (r *Replica) peerOf(node crdt.NodeID, name string, now Instant) *peer {
 	p := r.peers[node]
 	if p == nil {
 		p = r.addPeer(node, now)
-		r.updateClaimants(now)
+		r.updateClaimants(now, r.longestLife())
 	}
 	if name != "" {
 		p.name = name
@@ -241,7 +241,7 @@ func (r *Replica) Tick(now Instant) {
 	r.merge.Lock()
 	defer r.merge.Unlock()
 	r.counters.releases.Add(r.releaseShares(now, r.opts.ReleaseAfter))
-	r.updateClaimants(now)
+	r.updateClaimants(now, r.longestLife())
 	r.settleCorrections(now)
 	r.restamp(now)
 	r.tickHolds(now)

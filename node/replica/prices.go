@@ -70,8 +70,8 @@ func (p *tenantPrices) currency() string {
 }
 
 // pricesOf returns the present prices of a tenant.
-func (r *Replica) pricesOf(tenant string) *rating.Book {
-	if p := (*r.prices.Load())[tenant]; p != nil {
+func (b *billing) pricesOf(tenant string) *rating.Book {
+	if p := (*b.prices.Load())[tenant]; p != nil {
 		return p.compiled()
 	}
 	return noPrices
@@ -93,13 +93,13 @@ func parsePriceName(name string) (pattern string, from rating.UnixMS, ok bool) {
 }
 
 // priceChanged follows a change of one version. Called with the merge lock held.
-func (r *Replica) priceChanged(now Instant, key crdt.RegisterKey, reg crdt.Register) {
-	prices := (*r.prices.Load())[key.Tenant]
+func (b *billing) priceChanged(now Instant, key crdt.RegisterKey, reg crdt.Register) {
+	prices := (*b.prices.Load())[key.Tenant]
 	if prices == nil {
 		prices = &tenantPrices{versions: make(map[string]rating.Price)}
-		tenants := maps.Clone(*r.prices.Load())
+		tenants := maps.Clone(*b.prices.Load())
 		tenants[key.Tenant] = prices
-		r.prices.Store(&tenants)
+		b.prices.Store(&tenants)
 	}
 	if reg.Deleted {
 		prices.change(key.Name, nil)
@@ -109,18 +109,18 @@ func (r *Replica) priceChanged(now Instant, key crdt.RegisterKey, reg crdt.Regis
 	pattern, from, ok := parsePriceName(key.Name)
 	ok = ok && json.Unmarshal(reg.Value, &p) == nil
 	if p.Model, p.EffectiveFrom = pattern, from; !ok || p.Validate() != nil {
-		r.counters.unreadable.Add(1)
+		b.counters.unreadable.Add(1)
 		prices.change(key.Name, nil)
 		return
 	}
 	if prices.change(key.Name, &p); len(p.Corrections) > 0 {
-		r.resumeRerating(now, &p)
+		b.resumeRerating(now, &p)
 	}
 }
 
 // PutPrice publishes a version of a price; EffectiveFrom 0 means now. A version cannot be changed from that time on. A
 // version for the past is accepted only if nothing that it matches had a price. Repeating a call changes nothing.
-func (r *Replica) PutPrice(now Instant, tenant string, p rating.Price) (stored rating.Price, created bool, wait uint64, err error) {
+func (b *billing) PutPrice(now Instant, tenant string, p rating.Price) (stored rating.Price, created bool, wait uint64, err error) {
 	if err := p.Validate(); err != nil {
 		return p, false, 0, err
 	}
@@ -132,10 +132,10 @@ func (r *Replica) PutPrice(now Instant, tenant string, p rating.Price) (stored r
 		return p, false, 0, err
 	}
 	key := priceKey(tenant, p.Model, p.EffectiveFrom)
-	_, wait, err = r.writeRegister(now, key, func(have crdt.Register, found bool) (crdt.Register, error) {
+	_, wait, err = b.writeRegister(now, key, func(have crdt.Register, found bool) (crdt.Register, error) {
 		created = !found || have.Deleted
 		currency := ""
-		if prices := (*r.prices.Load())[tenant]; prices != nil {
+		if prices := (*b.prices.Load())[tenant]; prices != nil {
 			currency = prices.currency()
 		}
 		switch {
@@ -143,7 +143,7 @@ func (r *Replica) PutPrice(now Instant, tenant string, p rating.Price) (stored r
 			return have, nil
 		case currency != "" && currency != p.Currency:
 			return have, fmt.Errorf("%s: %w (%s)", p.Currency, ErrCurrency, currency)
-		case int64(p.EffectiveFrom) < now.Wall && (!created || r.pricesOf(tenant).Priced(p.Model, now.Wall)):
+		case int64(p.EffectiveFrom) < now.Wall && (!created || b.pricesOf(tenant).Priced(p.Model, now.Wall)):
 			return have, fmt.Errorf("price of %q: %w", p.Model, ErrPriceFrozen)
 		}
 		return crdt.Register{Value: value}, nil
@@ -167,17 +167,17 @@ func samePrice(have, value []byte) bool {
 
 // CorrectPrice replaces the amounts of a version that is or was in force, from the beginning. p.EffectiveFrom selects the
 // version; 0 is the one in force.
-func (r *Replica) CorrectPrice(now Instant, tenant string, p rating.Price, c rating.PriceCorrection) (stored rating.Price, wait uint64, err error) {
+func (b *billing) CorrectPrice(now Instant, tenant string, p rating.Price, c rating.PriceCorrection) (stored rating.Price, wait uint64, err error) {
 	if p.EffectiveFrom == 0 {
-		for _, v := range r.pricesOf(tenant).Prices() {
+		for _, v := range b.pricesOf(tenant).Prices() {
 			if v.Model == p.Model && int64(v.EffectiveFrom) <= now.Wall {
 				p.EffectiveFrom = v.EffectiveFrom
 			}
 		}
 	}
 	c.At = rating.UnixMS(now.Wall)
-	_, wait, err = r.writeRegister(now, priceKey(tenant, p.Model, p.EffectiveFrom), func(crdt.Register, bool) (crdt.Register, error) {
-		have, found := r.pricesOf(tenant).Version(p.Model, int64(p.EffectiveFrom))
+	_, wait, err = b.writeRegister(now, priceKey(tenant, p.Model, p.EffectiveFrom), func(crdt.Register, bool) (crdt.Register, error) {
+		have, found := b.pricesOf(tenant).Version(p.Model, int64(p.EffectiveFrom))
 		switch {
 		case !found:
 			return crdt.Register{}, fmt.Errorf("price of %q at this effective_from: %w", p.Model, ErrNotFound)
@@ -199,9 +199,9 @@ func (r *Replica) CorrectPrice(now Instant, tenant string, p rating.Price, c rat
 }
 
 // DeletePrice deletes the versions of a pattern that are not in force yet.
-func (r *Replica) DeletePrice(now Instant, tenant, pattern string) (wait uint64, err error) {
+func (b *billing) DeletePrice(now Instant, tenant, pattern string) (wait uint64, err error) {
 	var known, deleted bool
-	for _, p := range r.pricesOf(tenant).Prices() {
+	for _, p := range b.pricesOf(tenant).Prices() {
 		if p.Model != pattern {
 			continue
 		}
@@ -209,7 +209,7 @@ func (r *Replica) DeletePrice(now Instant, tenant, pattern string) (wait uint64,
 		if int64(p.EffectiveFrom) <= now.Wall {
 			continue
 		}
-		_, wait, err = r.writeRegister(now, priceKey(tenant, pattern, p.EffectiveFrom), func(crdt.Register, bool) (crdt.Register, error) {
+		_, wait, err = b.writeRegister(now, priceKey(tenant, pattern, p.EffectiveFrom), func(crdt.Register, bool) (crdt.Register, error) {
 			return crdt.Register{Deleted: true}, nil
 		})
 		if err != nil {
@@ -228,9 +228,9 @@ func (r *Replica) DeletePrice(now Instant, tenant, pattern string) (wait uint64,
 
 // Prices returns about limit versions, ordered by pattern and time, after the given pattern. It always returns all versions
 // of a pattern, even if that exceeds the limit.
-func (r *Replica) Prices(tenant, prefix, after string, limit int) []rating.Price {
+func (b *billing) Prices(tenant, prefix, after string, limit int) []rating.Price {
 	var list []rating.Price
-	for _, p := range r.pricesOf(tenant).Prices() {
+	for _, p := range b.pricesOf(tenant).Prices() {
 		if p.Model <= after || !strings.HasPrefix(p.Model, prefix) {
 			continue
 		}
@@ -243,12 +243,12 @@ func (r *Replica) Prices(tenant, prefix, after string, limit int) []rating.Price
 }
 
 // Statement returns the priced usage of an agent from one day to another, both included.
-func (r *Replica) Statement(tenant, agent string, from, to uint32) ([]rating.Rated, error) {
-	lines, err := r.Usage(tenant, agent, rating.MonthStart(from), to)
+func (b *billing) Statement(tenant, agent string, from, to uint32) ([]rating.Rated, error) {
+	lines, err := b.Usage(tenant, agent, rating.MonthStart(from), to)
 	if err != nil {
 		return nil, err
 	}
-	rated, err := r.pricesOf(tenant).Statement(lines)
+	rated, err := b.pricesOf(tenant).Statement(lines)
 	for len(rated) > 0 && rated[0].Day < from {
 		rated = rated[1:]
 	}
@@ -256,14 +256,14 @@ func (r *Replica) Statement(tenant, agent string, from, to uint32) ([]rating.Rat
 }
 
 // Currency returns the currency of a tenant's prices, or "" if there are none.
-func (r *Replica) Currency(tenant string) string { return r.pricesOf(tenant).Currency() }
+func (b *billing) Currency(tenant string) string { return b.pricesOf(tenant).Currency() }
 
 // PriceAt returns the price of a model at an instant in unix ms.
-func (r *Replica) PriceAt(tenant, model string, ms int64) (rating.Price, bool) {
-	return r.pricesOf(tenant).Of(model, ms)
+func (b *billing) PriceAt(tenant, model string, ms int64) (rating.Price, bool) {
+	return b.pricesOf(tenant).Of(model, ms)
 }
 
 // PriceVersion returns the version of a price that a claim names.
-func (r *Replica) PriceVersion(tenant string, ref claim.PriceRef) (rating.Price, bool) {
-	return r.pricesOf(tenant).Version(ref.Pattern, ref.From)
+func (b *billing) PriceVersion(tenant string, ref claim.PriceRef) (rating.Price, bool) {
+	return b.pricesOf(tenant).Version(ref.Pattern, ref.From)
 }

@@ -59,20 +59,20 @@ func (ws *registerWalks) next() *registerWalk {
 // CollectRegisters takes one step of a round: it deletes tombstones that are old enough and known to every member, and finds
 // expired values, old segments of holds and claims that may be decided. more reports that the round has further steps; the
 // next call after the last one begins a new round.
-func (r *Replica) CollectRegisters(now Instant) (more bool, err error) {
-	r.merge.Lock()
-	if r.walks.next() == nil {
-		r.beginRound(now)
+func (gc *garbageCollector) CollectRegisters(now Instant) (more bool, err error) {
+	gc.merge.Lock()
+	if gc.walks.next() == nil {
+		gc.beginRound(now)
 	}
-	scan := registerScan{walk: r.walks.next(), now: now, expiry: Instant{Wall: r.expiryTime(now), Mono: now.Mono}}
-	r.merge.Unlock()
-	if err := scan.read(r); err != nil {
+	scan := registerScan{walk: gc.walks.next(), now: now, expiry: Instant{Wall: gc.members.expiryTime(now), Mono: now.Mono}}
+	gc.merge.Unlock()
+	if err := scan.read(gc); err != nil {
 		return false, err
 	}
-	r.merge.Lock()
-	defer r.merge.Unlock()
-	droppedBefore := r.dropped
-	if err := r.collectScanned(&scan); err != nil {
+	gc.merge.Lock()
+	defer gc.merge.Unlock()
+	droppedBefore := gc.dropped
+	if err := gc.collectScanned(&scan); err != nil {
 		return false, err
 	}
 	w := scan.walk
@@ -80,22 +80,22 @@ func (r *Replica) CollectRegisters(now Instant) (more bool, err error) {
 		w.owed = 0
 	}
 	// Deletions wait in memory for a flush. They must leave room for writes, also if the disk is full.
-	busy := w.owed > 0 || r.dropped-droppedBefore > muchGarbage
-	w.running = busy && !scan.ended && r.roomForRegisters(r.opts.WaitingBytes/4) == nil
-	return r.walks.next() != nil, nil
+	busy := w.owed > 0 || gc.dropped-droppedBefore > muchGarbage
+	w.running = busy && !scan.ended && gc.roomForRegisters(gc.opts.WaitingBytes/4) == nil
+	return gc.walks.next() != nil, nil
 }
 
 // beginRound starts all walks. Called with the merge lock held.
-func (r *Replica) beginRound(now Instant) {
-	for i := range r.walks {
-		r.walks[i].running = true
-		r.walks[i].owed += walkPerRound
+func (gc *garbageCollector) beginRound(now Instant) {
+	for i := range gc.walks {
+		gc.walks[i].running = true
+		gc.walks[i].owed += walkPerRound
 	}
-	if !r.expiring.complete {
-		r.walks[0].owed += walkToFill
+	if !gc.values.expiring.complete {
+		gc.walks[0].owed += walkToFill
 	}
-	r.forgetHolds(now)
-	r.settleCorrections(now)
+	gc.holdBook.forgetHolds(now)
+	gc.claims.settleCorrections(now)
 }
 
 // registerScan is what a step of a walk has found.
@@ -115,20 +115,20 @@ type foundRegister struct {
 }
 
 // read examines the next registers of the walk.
-func (s *registerScan) read(r *Replica) error {
+func (s *registerScan) read(gc *garbageCollector) error {
 	w, prefix, left := s.walk, "", walkBatch
 	if w.space != 0 {
 		prefix = string(w.space)
 	}
 	for skipped := true; skipped; {
 		skipped = false
-		err := r.store.PeekRegisters(prefix, w.from, func(key string, reg crdt.Register) bool {
-			if skipped = r.walks.of(key) != w; skipped {
+		err := gc.store.PeekRegisters(prefix, w.from, func(key string, reg crdt.Register) bool {
+			if skipped = gc.walks.of(key) != w; skipped {
 				w.from = string(key[0] + 1)
 				return false
 			}
 			w.from = key + "\x00"
-			s.add(r, key, reg)
+			s.add(gc, key, reg)
 			left--
 			return left > 0
 		})
@@ -142,7 +142,7 @@ func (s *registerScan) read(r *Replica) error {
 	return nil
 }
 
-func (s *registerScan) add(r *Replica, key string, reg crdt.Register) {
+func (s *registerScan) add(gc *garbageCollector, key string, reg crdt.Register) {
 	if id, _, ok := parseClaim(key); ok {
 		if id == s.walk.lastClaim {
 			s.contested = append(s.contested, id)
@@ -154,32 +154,32 @@ func (s *registerScan) add(r *Replica, key string, reg crdt.Register) {
 		s.segments = append(s.segments, segmentSeen{key, hold.FirstID(reg.Value)})
 	case isExpiredValue(s.expiry.Wall, key, &reg):
 		s.expired = append(s.expired, key)
-	case r.expired(s.expiry, key, &reg), isClaim(key) && r.expired(s.now, key, &reg):
+	case gc.expired(s.expiry, key, &reg), isClaim(key) && gc.expired(s.now, key, &reg):
 		reg.Value = bytes.Clone(reg.Value)
 		s.outdated = append(s.outdated, foundRegister{key, reg})
 	}
 }
 
 // collectScanned acts on what a step has found. Called with the merge lock held.
-func (r *Replica) collectScanned(s *registerScan) error {
+func (gc *garbageCollector) collectScanned(s *registerScan) error {
 	for _, key := range s.expired {
-		r.expiring.add(s.expiry.Wall, key)
+		gc.values.expiring.add(s.expiry.Wall, key)
 	}
 	if s.ended && s.walk.space == 0 {
-		r.expiring.walked()
+		gc.values.expiring.walked()
 	}
-	members := r.otherMembers()
-	if err := r.dropOutdated(s.now, s.outdated, members); err != nil {
+	members := gc.members.otherMembers()
+	if err := gc.dropOutdated(s.now, s.outdated, members); err != nil {
 		return err
 	}
 	for _, segment := range s.segments {
-		if err := r.collectSegment(s.now, segment, members); err != nil {
+		if err := gc.holdBook.collectSegment(s.now, segment, members); err != nil {
 			return err
 		}
 	}
 	// The end of a membership decides claims, too, and may have been learned after them.
 	for _, id := range s.contested {
-		if err := r.resolve(s.now, id); err != nil {
+		if err := gc.resolve(s.now, id); err != nil {
 			return err
 		}
 	}

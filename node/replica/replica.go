@@ -50,10 +50,12 @@ type Replica struct {
 	keyValues
 	replication
 	holdBook
-	billingState
-	rightsState
+	claimBook
+	idempotentCalls
+	billing
+	rightsKeeper
+	garbageCollector
 	flushState
-	collectState
 	feed   *keyvalue.Feed
 	synced storage.SyncedViews
 	// importOpen: the data came from a donor, and no peer knows of this node yet. If it restarts,

@@ -27,80 +27,80 @@ const (
 )
 
 // beginRerating starts the walk anew. Called with the merge lock held.
-func (r *Replica) beginRerating() {
-	r.rerating = rerating{due: true}
-	if r.opened {
-		r.rerating.flush = r.nextFlush.Load()
+func (b *billing) beginRerating() {
+	b.rerating = rerating{due: true}
+	if b.opened {
+		b.rerating.flush = b.buckets.nextFlush.Load()
 	}
 }
 
 // Rerating reports whether budgets do not follow a corrected price yet.
-func (r *Replica) Rerating() bool {
-	r.merge.Lock()
-	defer r.merge.Unlock()
-	return r.rerating.due
+func (b *billing) Rerating() bool {
+	b.merge.Lock()
+	defer b.merge.Unlock()
+	return b.rerating.due
 }
 
 // rerate continues the walk, if one is due.
-func (r *Replica) rerate(now Instant) {
+func (b *billing) rerate(now Instant) {
 	for n := 0; n < maxRatedsPerTick; n += rerateBatch {
-		if !r.rerateBatch(now) {
+		if !b.rerateBatch(now) {
 			return
 		}
 	}
 }
 
-func (r *Replica) rerateBatch(now Instant) (more bool) {
-	r.merge.Lock()
-	walk := r.rerating
-	r.merge.Unlock()
-	if !walk.due || r.Durable() < walk.flush {
+func (b *billing) rerateBatch(now Instant) (more bool) {
+	b.merge.Lock()
+	walk := b.rerating
+	b.merge.Unlock()
+	if !walk.due || b.buckets.Durable() < walk.flush {
 		return false
 	}
 	var own []claim.ID
 	looked, last := 0, ""
-	err := r.store.PeekRegisters(string(crdt.SpaceClaim), walk.after, func(key string, reg crdt.Register) bool {
+	err := b.store.PeekRegisters(string(crdt.SpaceClaim), walk.after, func(key string, reg crdt.Register) bool {
 		looked, last = looked+1, key+"\x00"
-		if id, node, ok := parseClaim(key); ok && node == r.self && r.isRerated(id.Tenant, &reg) {
+		if id, node, ok := parseClaim(key); ok && node == b.self && b.isRerated(id.Tenant, &reg) {
 			own = append(own, id)
 		}
 		return looked < rerateBatch
 	})
-	r.merge.Lock()
-	defer r.merge.Unlock()
+	b.merge.Lock()
+	defer b.merge.Unlock()
 	for _, id := range own {
 		if err == nil {
-			err = r.rerateEvent(now, id)
+			err = b.rerateEvent(now, id)
 		}
 	}
 	if err != nil {
-		r.store.Fail(err)
+		b.store.Fail(err)
 		return false
 	}
-	if r.rerating != walk {
+	if b.rerating != walk {
 		return true // another price was corrected since
 	}
-	r.rerating.after = last
+	b.rerating.after = last
 	if looked < rerateBatch {
-		r.rerating = rerating{}
+		b.rerating = rerating{}
 	}
-	return r.rerating.due
+	return b.rerating.due
 }
 
 // isRerated reports whether a claim names a corrected price.
-func (r *Replica) isRerated(tenant string, reg *crdt.Register) bool {
-	c, ok := claim.DecodeEvent(r.self, reg)
+func (b *billing) isRerated(tenant string, reg *crdt.Register) bool {
+	c, ok := claim.DecodeEvent(b.self, reg)
 	if !ok {
 		return false
 	}
-	_, ok = r.correctedPrice(tenant, c.Price)
+	_, ok = b.correctedPrice(tenant, c.Price)
 	return ok
 }
 
 // correctedPrice returns a version that was corrected. What an event costs under tiers depends on all usage of the month, so
 // budgets keep what they were charged then.
-func (r *Replica) correctedPrice(tenant string, ref claim.PriceRef) (rating.Price, bool) {
-	p, ok := r.pricesOf(tenant).Version(ref.Pattern, ref.From)
+func (b *billing) correctedPrice(tenant string, ref claim.PriceRef) (rating.Price, bool) {
+	p, ok := b.pricesOf(tenant).Version(ref.Pattern, ref.From)
 	if !ok || !p.Tiers.IsZero() {
 		return p, false
 	}
@@ -110,16 +110,16 @@ func (r *Replica) correctedPrice(tenant string, ref claim.PriceRef) (rating.Pric
 
 // rerateEvent brings what an event of this node took from budgets of money in line with its price. Called with the merge lock
 // held.
-func (r *Replica) rerateEvent(now Instant, id claim.ID) error {
-	reg, found, err := r.register(id.Key(r.self).Encode())
+func (b *billing) rerateEvent(now Instant, id claim.ID) error {
+	reg, found, err := b.register(id.Key(b.self).Encode())
 	if err != nil || !found {
 		return err
 	}
-	c, ok := claim.DecodeEvent(r.self, &reg)
+	c, ok := claim.DecodeEvent(b.self, &reg)
 	if !ok || !reg.Visible(now.Wall) {
 		return nil
 	}
-	price, ok := r.correctedPrice(id.Tenant, c.Price)
+	price, ok := b.correctedPrice(id.Tenant, c.Price)
 	if !ok {
 		return nil
 	}
@@ -128,38 +128,38 @@ func (r *Replica) rerateEvent(now Instant, id claim.ID) error {
 		return nil // more than any budget; its statement reports the error
 	}
 	cost := min(int64(rated.Total), hold.MaxAmount)
-	claimed, err := r.reprice(now, c.Effects, cost, c.Applied, func(e *Effect) bool {
-		unit, ok := r.policies.Load().Unit(e.Bucket)
+	claimed, err := b.reprice(now, c.Effects, cost, c.Applied, func(e *Effect) bool {
+		unit, ok := b.buckets.policies.Load().Unit(e.Bucket)
 		return ok && unit == ratelimit.Money
 	})
 	if err != nil {
 		return err
 	}
 	if claimed {
-		if err := r.writeDetailed(now, id, c.Encode(), c.Detail, c.ForgetAt()); err != nil {
+		if err := b.writeClaim(now, id, c.Encode(), c.Detail, c.ForgetAt()); err != nil {
 			return err
 		}
 	}
-	settled, err := r.repriceCharge(now, id, cost, c)
+	settled, err := b.repriceCharge(now, id, cost, c)
 	if err != nil {
 		return err
 	}
 	if claimed || settled {
-		r.counters.usageCorrected.Add(1)
-		r.resolveOwnCorrection(now, id)
+		b.counters.usageCorrected.Add(1)
+		b.resolveOwnCorrection(now, id)
 	}
 	return nil
 }
 
 // reprice sets the effects on money to a cost, and books the difference if the effects are in the rows of this node.
-func (r *Replica) reprice(now Instant, effects []Effect, cost int64, applied bool, isMoney func(*Effect) bool) (changed bool, err error) {
+func (b *billing) reprice(now Instant, effects []Effect, cost int64, applied bool, isMoney func(*Effect) bool) (changed bool, err error) {
 	for i := range effects {
 		e := &effects[i]
 		if e.Tokens == cost || !isMoney(e) {
 			continue
 		}
 		if applied {
-			if err := r.applyAll(now, []Effect{{Bucket: e.Bucket, Tokens: cost - e.Tokens}}, true); err != nil {
+			if err := b.buckets.applyAll(now, []Effect{{Bucket: e.Bucket, Tokens: cost - e.Tokens}}, true); err != nil {
 				return changed, err
 			}
 		}
@@ -169,21 +169,21 @@ func (r *Replica) reprice(now Instant, effects []Effect, cost int64, applied boo
 }
 
 // repriceCharge is reprice for what the settlement of a hold took.
-func (r *Replica) repriceCharge(now Instant, id claim.ID, cost int64, event *claim.Event) (changed bool, err error) {
-	c, found, err := r.chargeOf(id, r.self)
+func (b *billing) repriceCharge(now Instant, id claim.ID, cost int64, event *claim.Event) (changed bool, err error) {
+	c, found, err := b.chargeOf(id, b.self)
 	if err != nil || !found || c.Stated || !event.Applied {
 		return false, err
 	}
-	changed, err = r.reprice(now, c.Effects, cost, true, func(e *Effect) bool { return e.Unit == ratelimit.Money })
+	changed, err = b.reprice(now, c.Effects, cost, true, func(e *Effect) bool { return e.Unit == ratelimit.Money })
 	if err != nil || !changed {
 		return changed, err
 	}
-	return true, r.writeCharge(now, id, &c, event.ForgetAt())
+	return true, b.writeCharge(now, id, &c, event.ForgetAt())
 }
 
 // keepCharge remembers what the settlement of a hold took from budgets, if its agent has any. Called with the merge lock held,
 // in the flush of the settlement.
-func (r *Replica) keepCharge(now Instant, s *hold.Settlement, h *hold.Hold, eventID string, out *UsageOutcome) error {
+func (b *billing) keepCharge(now Instant, s *hold.Settlement, h *hold.Hold, eventID string, out *UsageOutcome) error {
 	if s.Usage == nil || out.Duplicate || len(h.Buckets) < 2 && len(h.MoneyBuckets) == 0 && len(h.Weighted) == 0 {
 		return nil
 	}
@@ -195,32 +195,32 @@ func (r *Replica) keepCharge(now Instant, s *hold.Settlement, h *hold.Hold, even
 	for _, bucket := range h.MoneyBuckets {
 		c.Effects = append(c.Effects, Effect{Bucket: bucket, Tokens: int64(v.Money.Charged), Unit: ratelimit.Money})
 	}
-	expires := now.Wall + r.eventLife(s.Tenant).Milliseconds()
+	expires := now.Wall + b.eventLife(s.Tenant).Milliseconds()
 	for _, part := range out.parts { // each has its own price, which may be corrected alone
-		if err := r.writeCharge(now, part.id, c.Cut(part.takes), expires); err != nil {
+		if err := b.writeCharge(now, part.id, c.Cut(part.takes), expires); err != nil {
 			return err
 		}
 	}
-	return r.writeCharge(now, claim.ForEvent(s.Tenant, eventID), &c, expires)
+	return b.writeCharge(now, claim.ForEvent(s.Tenant, eventID), &c, expires)
 }
 
-func (r *Replica) writeCharge(now Instant, id claim.ID, c *claim.Charge, expires int64) error {
-	key := id.ChargeKey(r.self).Encode()
-	have, found, err := r.register(key)
+func (b *billing) writeCharge(now Instant, id claim.ID, c *claim.Charge, expires int64) error {
+	key := id.ChargeKey(b.self).Encode()
+	have, found, err := b.register(key)
 	if err != nil {
 		return err
 	}
-	r.stageWrite(now, &registerWrite{key: key, own: true, changed: true, fresh: !found, reg: crdt.Register{
-		Value: c.Encode(), ExpiresAt: expires, Version: r.clock.NowAfter(now.Wall, have.Version), Writer: r.self, Origin: r.run,
+	b.stageWrite(now, &registerWrite{key: key, own: true, changed: true, fresh: !found, reg: crdt.Register{
+		Value: c.Encode(), ExpiresAt: expires, Version: b.clock.NowAfter(now.Wall, have.Version), Writer: b.self, Origin: b.run,
 	}})
 	return nil
 }
 
 // resumeRerating starts the walk of an earlier process again, which may have ended in the middle: a price was corrected while
 // claims that are still remembered existed.
-func (r *Replica) resumeRerating(now Instant, p *rating.Price) {
+func (b *billing) resumeRerating(now Instant, p *rating.Price) {
 	if last := p.Corrections[len(p.Corrections)-1]; now.Wall-int64(last.At) < claim.CorrectionLife.Milliseconds() {
-		r.beginRerating()
+		b.beginRerating()
 	}
 }
 

@@ -23,8 +23,12 @@ func rightsKey(name string) crdt.RegisterKey {
 // periods that begin after that; until then, it asks the others.
 const budgetHorizon = 2 * time.Hour
 
-// rightsState divides the strict limits with the other nodes; see package rights.
-type rightsState struct {
+// rightsKeeper divides the strict limits with the other nodes; see package rights.
+type rightsKeeper struct {
+	*registerStore
+	buckets *limiter
+	members *replication
+
 	rosters      *rights.Rosters // guarded by the merge lock
 	shares       *atomic.Pointer[rights.Shares]
 	rightsDue    chan struct{} // signals that TickRights has something to publish
@@ -42,71 +46,71 @@ type unsavedStatement struct {
 	wait      uint64
 }
 
-func (s *rightsState) init(self crdt.NodeID, copied bool, t *cellTable) {
-	s.shares = &t.strict.shares
-	s.rosters = rights.NewRosters(uint64(self))
-	if copied {
-		s.rosters.Suspend()
+func (rk *rightsKeeper) init(regs *registerStore, buckets *limiter, members *replication) {
+	rk.registerStore, rk.buckets, rk.members, rk.shares = regs, buckets, members, &buckets.strict.shares
+	rk.rosters = rights.NewRosters(uint64(rk.self))
+	if rk.opts.Copied {
+		rk.rosters.Suspend()
 	}
-	s.rightsDue = make(chan struct{}, 1)
-	s.refreshShares(0)
+	rk.rightsDue = make(chan struct{}, 1)
+	rk.refreshShares(0)
 }
 
 // refreshShares publishes changed shares. Called with the merge lock held.
-func (s *rightsState) refreshShares(mono int64) {
-	if have := s.shares.Load(); have == nil || have.Generation != s.rosters.Generation() {
-		s.shares.Store(s.rosters.Shares(mono))
+func (rk *rightsKeeper) refreshShares(mono int64) {
+	if have := rk.shares.Load(); have == nil || have.Generation != rk.rosters.Generation() {
+		rk.shares.Store(rk.rosters.Shares(mono))
 	}
 }
 
 // RightsDue signals that TickRights should be called at once.
-func (r *Replica) RightsDue() <-chan struct{} { return r.rightsDue }
+func (rk *rightsKeeper) RightsDue() <-chan struct{} { return rk.rightsDue }
 
-func (s *rightsState) signalRights() {
+func (rk *rightsKeeper) signalRights() {
 	select {
-	case s.rightsDue <- struct{}{}:
+	case rk.rightsDue <- struct{}{}:
 	default:
 	}
 }
 
 // rosterChanged takes a roster or a statement, from the disk, from a peer or from this node.
-func (r *Replica) rosterChanged(now Instant, k crdt.RegisterKey, reg crdt.Register) {
+func (rk *rightsKeeper) rosterChanged(now Instant, k crdt.RegisterKey, reg crdt.Register) {
 	if reg.Deleted {
 		return
 	}
 	if k.Name == rosterName {
 		var next rights.Roster
 		if json.Unmarshal(reg.Value, &next) != nil || len(next.Nodes) == 0 || !slices.IsSorted(next.Nodes) {
-			r.counters.unreadable.Add(1)
+			rk.counters.unreadable.Add(1)
 			return
 		}
 		next.Version = uint64(reg.Version)
-		r.postponed = &next
-		r.caughtUp = r.caughtUp || reg.Writer == r.self && reg.Origin == r.run
-		r.adoptRoster(now)
+		rk.postponed = &next
+		rk.caughtUp = rk.caughtUp || reg.Writer == rk.self && reg.Origin == rk.run
+		rk.adoptRoster(now)
 	} else {
 		var s rights.Statement
 		if json.Unmarshal(reg.Value, &s) != nil || crdt.NodeID(s.Node).String() != k.Name {
-			r.counters.unreadable.Add(1)
+			rk.counters.unreadable.Add(1)
 			return
 		}
-		r.hearStatement(now, s)
+		rk.hearStatement(now, s)
 	}
-	r.refreshShares(now.Mono)
-	r.signalRights()
+	rk.refreshShares(now.Mono)
+	rk.signalRights()
 }
 
-func (r *Replica) hearStatement(now Instant, s rights.Statement) {
+func (rk *rightsKeeper) hearStatement(now Instant, s rights.Statement) {
 	switch {
-	case s.Node != uint64(r.self):
-		r.rosters.Hear(now.Mono, s)
-	case !r.opened:
-		r.rosters.Restore(s)
-		r.statedEpoch = s.Epoch
-	case s.Epoch > r.writtenEpoch && s.Epoch > r.statedEpoch: // the disk went back in time
-		r.rosters.Suspend()
-		if r.opts.RolledBack != nil {
-			r.opts.RolledBack()
+	case s.Node != uint64(rk.self):
+		rk.rosters.Hear(now.Mono, s)
+	case !rk.opened:
+		rk.rosters.Restore(s)
+		rk.statedEpoch = s.Epoch
+	case s.Epoch > rk.writtenEpoch && s.Epoch > rk.statedEpoch: // the disk went back in time
+		rk.rosters.Suspend()
+		if rk.opts.RolledBack != nil {
+			rk.opts.RolledBack()
 		}
 	}
 }
@@ -114,138 +118,138 @@ func (r *Replica) hearStatement(now Instant, s rights.Statement) {
 // adoptRoster adopts the newest roster. If that lists this node although it has stated nothing, the node may run on a
 // backup from before the first roster. It therefore first catches up with another member, who would have its
 // statement. Called with the merge lock held.
-func (r *Replica) adoptRoster(now Instant) {
-	next := r.postponed
+func (rk *rightsKeeper) adoptRoster(now Instant) {
+	next := rk.postponed
 	if next == nil {
 		return
 	}
-	if !r.rosters.Known() && slices.Contains(next.Nodes, uint64(r.self)) && len(next.Nodes) > 1 && !r.catchUp() {
+	if !rk.rosters.Known() && slices.Contains(next.Nodes, uint64(rk.self)) && len(next.Nodes) > 1 && !rk.catchUp() {
 		return
 	}
-	r.postponed = nil
-	r.rosters.Adopt(now.Mono, *next)
+	rk.postponed = nil
+	rk.rosters.Adopt(now.Mono, *next)
 }
 
-func (r *Replica) catchUp() bool {
-	r.caughtUp = r.caughtUp || slices.ContainsFunc(r.otherMembers(), func(n crdt.NodeID) bool {
-		_, known := r.acks.Known(r.knownUpTo, []crdt.NodeID{n})
+func (rk *rightsKeeper) catchUp() bool {
+	rk.caughtUp = rk.caughtUp || slices.ContainsFunc(rk.members.otherMembers(), func(n crdt.NodeID) bool {
+		_, known := rk.members.acks.Known(rk.members.knownUpTo, []crdt.NodeID{n})
 		return known
 	})
-	return r.caughtUp
+	return rk.caughtUp
 }
 
 // TickRights follows the members, creates a roster if they have changed, and publishes what this
 // node states. Call it once a second and when RightsDue signals. If wait is not 0, call it again when
 // that generation is durable.
-func (r *Replica) TickRights(now Instant) (wait uint64, err error) {
-	if !r.policies.Load().Strict && !r.knowsRoster() {
+func (rk *rightsKeeper) TickRights(now Instant) (wait uint64, err error) {
+	if !rk.buckets.policies.Load().Strict && !rk.knowsRoster() {
 		return 0, nil
 	}
-	return r.tickRights(now, false)
+	return rk.tickRights(now, false)
 }
 
-func (r *Replica) knowsRoster() bool {
-	r.merge.Lock()
-	defer r.merge.Unlock()
-	r.catchUp()
-	return r.rosters.Known() || r.postponed != nil
+func (rk *rightsKeeper) knowsRoster() bool {
+	rk.merge.Lock()
+	defer rk.merge.Unlock()
+	rk.catchUp()
+	return rk.rosters.Known() || rk.postponed != nil
 }
 
 // tickRights creates the first roster only if first is set. A node that knows a strict limit but no
 // roster must wait for the roster.
-func (r *Replica) tickRights(now Instant, first bool) (wait uint64, err error) {
-	r.rightsTick.Lock()
-	defer r.rightsTick.Unlock()
-	m := r.RefillMembers(now)
-	r.merge.Lock()
-	r.saveStatements()
-	r.rosters.SetMembers(now.Mono, m.Nodes, r.formerNodes())
-	r.adoptRoster(now)
+func (rk *rightsKeeper) tickRights(now Instant, first bool) (wait uint64, err error) {
+	rk.rightsTick.Lock()
+	defer rk.rightsTick.Unlock()
+	m := rk.members.RefillMembers(now)
+	rk.merge.Lock()
+	rk.saveStatements()
+	rk.rosters.SetMembers(now.Mono, m.Nodes, rk.formerNodes())
+	rk.adoptRoster(now)
 	next, due := rights.Roster{}, false
-	if !m.Minority && (first || slices.Min(m.Ready) == uint64(r.self)) {
-		next, due = r.rosters.Next(r.clock.Now(now.Wall).WallMS(), budgetHorizon.Milliseconds())
+	if !m.Minority && (first || slices.Min(m.Ready) == uint64(rk.self)) {
+		next, due = rk.rosters.Next(rk.clock.Now(now.Wall).WallMS(), budgetHorizon.Milliseconds())
 		due = due && next.First == first
 	}
-	if horizon := now.Wall + budgetHorizon.Milliseconds(); r.rosters.Agreed() && r.shares.Load().Horizon() < horizon-budgetHorizon.Milliseconds()/2 {
-		r.rosters.Extend(horizon)
+	if horizon := now.Wall + budgetHorizon.Milliseconds(); rk.rosters.Agreed() && rk.shares.Load().Horizon() < horizon-budgetHorizon.Milliseconds()/2 {
+		rk.rosters.Extend(horizon)
 	}
-	r.holds.Expire(now.Mono)
-	r.rosters.StatePlaces(r.occupiedPlaces)
-	statement := r.rosters.Statement(now.Mono)
-	r.refreshShares(now.Mono)
-	r.merge.Unlock()
+	rk.buckets.holds.Expire(now.Mono)
+	rk.rosters.StatePlaces(rk.buckets.occupiedPlaces)
+	statement := rk.rosters.Statement(now.Mono)
+	rk.refreshShares(now.Mono)
+	rk.merge.Unlock()
 	if due {
-		if _, err := r.writeJSON(now, rightsKey(rosterName), next); err != nil {
+		if _, err := rk.writeJSON(now, rightsKey(rosterName), next); err != nil {
 			return 0, err
 		}
-		r.merge.Lock()
-		statement = r.rosters.Statement(now.Mono)
-		r.merge.Unlock()
+		rk.merge.Lock()
+		statement = rk.rosters.Statement(now.Mono)
+		rk.merge.Unlock()
 	}
-	if statement.Epoch == r.statedEpoch || r.RightsSuspended() {
+	if statement.Epoch == rk.statedEpoch || rk.RightsSuspended() {
 		return 0, nil
 	}
-	r.merge.Lock()
-	r.writtenEpoch = statement.Epoch
-	r.merge.Unlock()
-	if wait, err = r.writeJSON(now, rightsKey(r.self.String()), statement); err != nil {
+	rk.merge.Lock()
+	rk.writtenEpoch = statement.Epoch
+	rk.merge.Unlock()
+	if wait, err = rk.writeJSON(now, rightsKey(rk.self.String()), statement); err != nil {
 		return 0, err
 	}
-	r.merge.Lock()
-	defer r.merge.Unlock()
-	r.statedEpoch = statement.Epoch
-	r.unsaved = append(r.unsaved, unsavedStatement{statement, wait})
+	rk.merge.Lock()
+	defer rk.merge.Unlock()
+	rk.statedEpoch = statement.Epoch
+	rk.unsaved = append(rk.unsaved, unsavedStatement{statement, wait})
 	return wait, nil
 }
 
 // formerNodes lists the former members, also those that were never peers of this process.
-func (r *Replica) formerNodes() (nodes []uint64) {
-	for _, id := range append(sortedKeys(r.former.left), sortedKeys(r.former.forgotten)...) {
+func (rk *rightsKeeper) formerNodes() (nodes []uint64) {
+	for _, id := range append(sortedKeys(rk.members.former.left), sortedKeys(rk.members.former.forgotten)...) {
 		nodes = append(nodes, uint64(id))
 	}
 	return nodes
 }
 
-func (r *Replica) writeJSON(now Instant, key crdt.RegisterKey, page any) (wait uint64, err error) {
+func (rk *rightsKeeper) writeJSON(now Instant, key crdt.RegisterKey, page any) (wait uint64, err error) {
 	value, err := json.Marshal(page)
 	if err != nil {
 		return 0, err
 	}
-	_, wait, err = r.writeRegister(now, key, func(crdt.Register, bool) (crdt.Register, error) {
+	_, wait, err = rk.writeRegister(now, key, func(crdt.Register, bool) (crdt.Register, error) {
 		return crdt.Register{Value: value}, nil
 	})
 	return wait, err
 }
 
 // saveStatements tells the rosters which statements are on disk. Called with the merge lock held.
-func (r *Replica) saveStatements() {
-	durable := r.Durable()
-	for len(r.unsaved) > 0 && r.unsaved[0].wait <= durable {
-		r.rosters.Saved(&r.unsaved[0].statement)
-		r.unsaved = r.unsaved[1:]
+func (rk *rightsKeeper) saveStatements() {
+	durable := rk.buckets.Durable()
+	for len(rk.unsaved) > 0 && rk.unsaved[0].wait <= durable {
+		rk.rosters.Saved(&rk.unsaved[0].statement)
+		rk.unsaved = rk.unsaved[1:]
 	}
 }
 
 // PrepareRights makes sure that a roster exists, which must be so before the first strict limit. It
 // reports whether all members have agreed on it, and else which have not.
-func (r *Replica) PrepareRights(now Instant) (ready bool, missing []crdt.NodeID, err error) {
-	if _, err := r.tickRights(now, !r.knowsRoster()); err != nil {
+func (rk *rightsKeeper) PrepareRights(now Instant) (ready bool, missing []crdt.NodeID, err error) {
+	if _, err := rk.tickRights(now, !rk.knowsRoster()); err != nil {
 		return false, nil, err
 	}
-	r.signalRights()
-	r.merge.Lock()
-	defer r.merge.Unlock()
-	for _, id := range r.rosters.Missing() {
+	rk.signalRights()
+	rk.merge.Lock()
+	defer rk.merge.Unlock()
+	for _, id := range rk.rosters.Missing() {
 		missing = append(missing, crdt.NodeID(id))
 	}
-	s := r.shares.Load()
-	return r.rosters.Agreed() && s.Horizon() > now.Wall, missing, nil
+	s := rk.shares.Load()
+	return rk.rosters.Agreed() && s.Horizon() > now.Wall, missing, nil
 }
 
 // endRights ends the rights of this node before its register leaves it. Called with the merge lock held.
-func (r *Replica) endRights(now Instant) {
-	r.rosters.Suspend()
-	r.refreshShares(now.Mono)
+func (rk *rightsKeeper) endRights(now Instant) {
+	rk.rosters.Suspend()
+	rk.refreshShares(now.Mono)
 }
 
 // HasRights reports whether a node has ever taken part in the division of strict limits, according to a
@@ -257,8 +261,8 @@ func HasRights(store *storage.Store, node crdt.NodeID) (bool, error) {
 
 // RightsSuspended reports whether this node has no rights because its data directory was copied or
 // restored.
-func (r *Replica) RightsSuspended() bool {
-	r.merge.Lock()
-	defer r.merge.Unlock()
-	return r.rosters.Suspended()
+func (rk *rightsKeeper) RightsSuspended() bool {
+	rk.merge.Lock()
+	defer rk.merge.Unlock()
+	return rk.rosters.Suspended()
 }

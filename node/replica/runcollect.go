@@ -102,16 +102,16 @@ func (rep *replication) runDue(now Instant, run *knownRun, members []crdt.NodeID
 // purgeRuns ends collected runs whose rows are deleted: the index and the vector go. The
 // description stays for a while, so that late rows are rejected. Registers that refer to
 // the run are republished first.
-func (r *Replica) purgeRuns(now Instant, runs map[crdt.Origin]bool) error {
+func (gc *garbageCollector) purgeRuns(now Instant, runs map[crdt.Origin]bool) error {
 	for _, o := range sortedKeys(runs) {
-		keys, err := r.indexedRegisters(o)
+		keys, err := gc.indexedRegisters(o)
 		switch {
 		case err != nil:
 			return err
 		case len(keys) > 0:
-			r.republish(now, o, keys)
+			gc.republish(now, o, keys)
 		default:
-			if err := r.purgeRun(o); err != nil {
+			if err := gc.purgeRun(o); err != nil {
 				return err
 			}
 		}
@@ -121,16 +121,16 @@ func (r *Replica) purgeRuns(now Instant, runs map[crdt.Origin]bool) error {
 
 // purgeRun ends a run to which nothing in the store refers, unless a register of it has
 // arrived from a peer since.
-func (r *Replica) purgeRun(o crdt.Origin) error {
-	r.merge.Lock()
-	defer r.merge.Unlock()
-	if r.runs.stage(o) == runPurged || r.regs.anyOf(o) {
+func (gc *garbageCollector) purgeRun(o crdt.Origin) error {
+	gc.merge.Lock()
+	defer gc.merge.Unlock()
+	if gc.members.runs.stage(o) == runPurged || gc.regs.anyOf(o) {
 		return nil
 	}
-	if keys, err := r.indexedRegisters(o); err != nil || len(keys) > 0 {
+	if keys, err := gc.indexedRegisters(o); err != nil || len(keys) > 0 {
 		return err
 	}
-	r.runs.purge(o)
+	gc.members.runs.purge(o)
 	return nil
 }
 
@@ -153,23 +153,23 @@ func (s *registerStore) indexedRegisters(o crdt.Origin) (keys []string, err erro
 // republish moves registers of a collected run to the run of this process, if this node is
 // the successor: the value and the version stay, the place in the index is new. A member
 // that was away would never receive a register that was deleted with its run.
-func (r *Replica) republish(now Instant, o crdt.Origin, keys []string) {
-	r.merge.Lock()
-	defer r.merge.Unlock()
-	if !r.isSuccessor(r.runs.of(o).Node) {
+func (gc *garbageCollector) republish(now Instant, o crdt.Origin, keys []string) {
+	gc.merge.Lock()
+	defer gc.merge.Unlock()
+	if !gc.members.isSuccessor(gc.members.runs.of(o).Node) {
 		return
 	}
 	for _, key := range keys {
 		if key == "" {
 			continue
 		}
-		reg, found, err := r.register(key)
+		reg, found, err := gc.register(key)
 		if err != nil || !found || reg.Origin != o {
 			continue
 		}
-		reg.Origin, reg.Seq = r.run, 0
+		reg.Origin, reg.Seq = gc.run, 0
 		reg.Gen++
-		r.stage(now, key, reg, true, false)
+		gc.stage(now, key, reg, true, false)
 	}
 }
 

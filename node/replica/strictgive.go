@@ -8,49 +8,49 @@ import (
 )
 
 // GiveRights answers the question of another node. The answer may leave once wait is durable.
-func (r *Replica) GiveRights(now Instant, to crdt.NodeID, ask *rights.Ask) (a rights.Answer, wait uint64, err error) {
+func (rk *rightsKeeper) GiveRights(now Instant, to crdt.NodeID, ask *rights.Ask) (a rights.Answer, wait uint64, err error) {
 	key := string(ask.Bucket)
 	if _, err := crdt.ParseBucketKey(key); err != nil {
 		return a, 0, fmt.Errorf("rights: %w", err)
 	}
-	if !r.policies.Load().Of(key).Strict || r.bucketDeleted(key) {
+	if !rk.buckets.policies.Load().Of(key).Strict || rk.buckets.bucketDeleted(key) {
 		return a, 0, nil
 	}
 	if ask.Roster != 0 {
-		r.merge.Lock()
-		defer r.merge.Unlock()
-		r.holds.Expire(now.Mono)
+		rk.merge.Lock()
+		defer rk.merge.Unlock()
+		rk.buckets.holds.Expire(now.Mono)
 	}
 	name := appendCellKey(nil, crdt.KindBucket, key)
-	sh, hash := r.locate(name)
+	sh, hash := rk.buckets.locate(name)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	c, err := r.lookupLocked(sh, hash, name, now, true)
+	c, err := rk.buckets.lookupLocked(sh, hash, name, now, true)
 	if err != nil {
 		return a, 0, err
 	}
-	if r.bindIfDueLocked(sh, c, now); !c.policy.Strict {
+	if rk.buckets.bindIfDueLocked(sh, c, now); !c.policy.Strict {
 		return a, 0, nil
 	}
 	c.used = tickOf(now.Mono)
-	r.captureIfDueLocked(sh, c)
-	s := r.strictOf(c, now)
+	rk.buckets.captureIfDueLocked(sh, c)
+	s := rk.buckets.strictOf(c, now)
 	switch {
 	case s.closed() || s.roster != ask.Roster:
 		return a, 0, nil
 	case s.kind == concurrent:
-		r.countPlaces(c, s)
+		rk.buckets.countPlaces(c, s)
 	case s.kind == periodic:
-		if err := r.rollOver(sh, c, now); err != nil {
+		if err := rk.buckets.rollOver(sh, c, now); err != nil {
 			return a, 0, err
 		}
 	}
 	if a = s.give(now, to, ask); a.Given == 0 && a.Total == 0 {
 		return a, 0, nil
 	}
-	r.markDirtyLocked(sh, c)
-	r.requestFlush()
-	return a, r.nextFlush.Load(), nil
+	rk.buckets.markDirtyLocked(sh, c)
+	rk.buckets.requestFlush()
+	return a, rk.buckets.nextFlush.Load(), nil
 }
 
 // give deducts rights for another node. Of a stock it gives whole units: fractions would admit nothing in a partition.

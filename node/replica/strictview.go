@@ -12,25 +12,25 @@ const surveyLife = int64(time.Second)
 
 // SurveyRights asks the other nodes which rights they have to the strict limits of an agent, and takes none.
 // After the waits, Explain shows the answers.
-func (r *Replica) SurveyRights(now Instant, q *Request) (waits []uint64, err error) {
-	c, _ := r.policies.Load().Table(q.Tenant).Lookup(q.Agent)
+func (rk *rightsKeeper) SurveyRights(now Instant, q *Request) (waits []uint64, err error) {
+	c, _ := rk.buckets.policies.Load().Table(q.Tenant).Lookup(q.Agent)
 	if !slices.ContainsFunc(c.Plan.Rules, func(rule *ratelimit.Rule) bool { return rule.Strict }) {
 		return nil, nil
 	}
-	r.merge.Lock()
-	defer r.merge.Unlock()
-	l, err := r.lockLimits(nil, now, q, admitted|allLimits)
+	rk.merge.Lock()
+	defer rk.merge.Unlock()
+	l, err := rk.buckets.lockLimits(nil, now, q, admitted|allLimits)
 	if err != nil {
 		return nil, err
 	}
 	defer l.unlock()
 	for i := range l.debits {
-		c, s, err := r.rightsOf(&l.debits[i], now, q)
+		c, s, err := rk.buckets.rightsOf(&l.debits[i], now, q)
 		if err != nil {
 			return waits, err
 		}
-		if s != nil && r.strict.gathers.available() {
-			waits = append(waits, r.strict.gathers.start(s.newGather(c, forSurvey, 0)))
+		if s != nil && rk.buckets.strict.gathers.available() {
+			waits = append(waits, rk.buckets.strict.gathers.start(s.newGather(c, forSurvey, 0)))
 		}
 	}
 	return waits, nil
@@ -93,15 +93,15 @@ type RightsStats struct {
 }
 
 // RightsStats returns the present figures.
-func (r *Replica) RightsStats() RightsStats {
-	r.merge.Lock()
-	defer r.merge.Unlock()
+func (rk *rightsKeeper) RightsStats() RightsStats {
+	rk.merge.Lock()
+	defer rk.merge.Unlock()
 	s := RightsStats{
-		Part:            r.shares.Load().Fraction(),
-		DeniedElsewhere: r.strict.deniedElsewhere.Load(), DeniedNoRights: r.strict.deniedNoRights.Load(),
+		Part:            rk.shares.Load().Fraction(),
+		DeniedElsewhere: rk.buckets.strict.deniedElsewhere.Load(), DeniedNoRights: rk.buckets.strict.deniedNoRights.Load(),
 	}
-	if r.policies.Load().Strict {
-		s.Awaited = len(r.rosters.Missing())
+	if rk.buckets.policies.Load().Strict {
+		s.Awaited = len(rk.rosters.Missing())
 	}
 	return s
 }

@@ -6,13 +6,13 @@ import (
 )
 
 // dropOutdated deletes registers that every member has, unless they still mean something.
-func (r *Replica) dropOutdated(now Instant, found []foundRegister, members []crdt.NodeID) error {
+func (gc *garbageCollector) dropOutdated(now Instant, found []foundRegister, members []crdt.NodeID) error {
 	for _, f := range found {
-		if r.isEpoch(f.key, f.reg) || r.decides(now, f.key) {
+		if gc.values.isEpoch(f.key, f.reg) || gc.claims.decides(now, f.key) {
 			continue
 		}
-		if r.acks.Min(f.reg.Origin, members) >= f.reg.Seq || r.runs.isCollected(f.reg.Origin) {
-			if err := r.dropRegister(f.key, f.reg); err != nil {
+		if gc.members.acks.Min(f.reg.Origin, members) >= f.reg.Seq || gc.members.runs.isCollected(f.reg.Origin) {
+			if err := gc.dropRegister(f.key, f.reg); err != nil {
 				return err
 			}
 		}

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/node/claim"
@@ -28,6 +29,21 @@ var (
 	ErrEventConflict = errors.New("an event with this id and other contents was billed")
 )
 
+// billing rates usage events and counts each once, in rows that add up to statements.
+type billing struct {
+	*claimBook
+	prices      atomic.Pointer[map[string]*tenantPrices] // by tenant
+	closing     atomic.Pointer[map[string]closingRecord] // by tenant
+	corrections correctionState
+	rerating    rerating
+}
+
+func (b *billing) init(claims *claimBook) {
+	b.claimBook = claims
+	b.prices.Store(&map[string]*tenantPrices{})
+	b.closing.Store(&map[string]closingRecord{})
+}
+
 // UsageOutcome is the result of a usage event.
 type UsageOutcome struct {
 	Charge      rating.Charge
@@ -46,15 +62,15 @@ type billedPart struct {
 
 // RecordUsage bills an event once, however often and at however many nodes it is reported. The answer may leave once wait
 // is durable.
-func (r *Replica) RecordUsage(now Instant, tenant string, e *rating.Event) (out UsageOutcome, wait uint64, err error) {
-	return r.recordUsage(now, tenant, e, r.lookUpClaims(claim.ForEvent(tenant, e.EventID))[0])
+func (b *billing) RecordUsage(now Instant, tenant string, e *rating.Event) (out UsageOutcome, wait uint64, err error) {
+	return b.recordUsage(now, tenant, e, b.lookUpClaims(claim.ForEvent(tenant, e.EventID))[0])
 }
 
 // eventLookups is the number of events whose claims are looked up together. The result is valid until the next flush ends.
 const eventLookups = 32
 
 // RecordUsages is RecordUsage for each event of a batch in turn.
-func (r *Replica) RecordUsages(now func() Instant, tenant string, events []rating.Event, done func(i int, out *UsageOutcome, wait uint64, err error)) {
+func (b *billing) RecordUsages(now func() Instant, tenant string, events []rating.Event, done func(i int, out *UsageOutcome, wait uint64, err error)) {
 	var ids [eventLookups]claim.ID
 	var lookups []negativeLookup
 	var out UsageOutcome // one for all events: done does not keep it
@@ -64,26 +80,26 @@ func (r *Replica) RecordUsages(now func() Instant, tenant string, events []ratin
 			for k := range next {
 				ids[k] = claim.ForEvent(tenant, next[k].EventID)
 			}
-			lookups = r.lookUpClaims(ids[:len(next)]...)
+			lookups = b.lookUpClaims(ids[:len(next)]...)
 		}
 		var wait uint64
 		var err error
-		out, wait, err = r.recordUsage(now(), tenant, &events[i], lookups[i%eventLookups])
+		out, wait, err = b.recordUsage(now(), tenant, &events[i], lookups[i%eventLookups])
 		done(i, &out, wait, err)
 	}
 }
 
-func (r *Replica) recordUsage(now Instant, tenant string, e *rating.Event, lookup negativeLookup) (out UsageOutcome, wait uint64, err error) {
-	p, err := r.prepareEvent(now, tenant, e, lookup)
+func (b *billing) recordUsage(now Instant, tenant string, e *rating.Event, lookup negativeLookup) (out UsageOutcome, wait uint64, err error) {
+	p, err := b.prepareEvent(now, tenant, e, lookup)
 	if err != nil {
 		return out, 0, err
 	}
-	if err := r.mayChange(now, tenant); err != nil {
+	if err := b.mayChange(now, tenant); err != nil {
 		return out, 0, err
 	}
-	r.merge.Lock()
-	defer r.merge.Unlock()
-	return r.recordUsageLocked(now, tenant, e, &p)
+	b.merge.Lock()
+	defer b.merge.Unlock()
+	return b.recordUsageLocked(now, tenant, e, &p)
 }
 
 // preparedEvent is a usage event with what was read for it before the merge lock is taken.
@@ -93,28 +109,28 @@ type preparedEvent struct {
 	lookup negativeLookup
 }
 
-func (r *Replica) prepareEvent(now Instant, tenant string, e *rating.Event, lookup negativeLookup) (p preparedEvent, err error) {
+func (b *billing) prepareEvent(now Instant, tenant string, e *rating.Event, lookup negativeLookup) (p preparedEvent, err error) {
 	p.event, p.lookup = *e, lookup
 	if p.event.OccurredAt == 0 {
 		p.event.OccurredAt = rating.UnixMS(now.Wall)
 	}
-	if err := r.closingOf(tenant).checkAge(now, int64(p.event.OccurredAt)); err != nil {
+	if err := b.closingOf(tenant).checkAge(now, int64(p.event.OccurredAt)); err != nil {
 		return p, err
 	}
-	if r.pricesOf(tenant).HasTiers() {
-		p.before, err = r.usedBefore(tenant, &p.event)
+	if b.pricesOf(tenant).HasTiers() {
+		p.before, err = b.usedBefore(tenant, &p.event)
 	}
 	return p, err
 }
 
 // usedBefore returns what the agent used in the month under the price of an event, if that price has tiers.
-func (r *Replica) usedBefore(tenant string, e *rating.Event) (sum rating.Usage, err error) {
-	p, ok := r.pricesOf(tenant).Of(e.Model, int64(e.OccurredAt))
+func (b *billing) usedBefore(tenant string, e *rating.Event) (sum rating.Usage, err error) {
+	p, ok := b.pricesOf(tenant).Of(e.Model, int64(e.OccurredAt))
 	if !ok || p.Tiers.IsZero() {
 		return sum, nil
 	}
 	day := rating.DayOf(int64(e.OccurredAt))
-	lines, err := r.Usage(tenant, e.Agent, rating.MonthStart(day), day)
+	lines, err := b.Usage(tenant, e.Agent, rating.MonthStart(day), day)
 	for _, l := range lines {
 		if l.Model == e.Model && l.Pattern == p.Model && l.From == int64(p.EffectiveFrom) {
 			sum = sum.Plus(l.Usage)
@@ -125,21 +141,21 @@ func (r *Replica) usedBefore(tenant string, e *rating.Event) (sum rating.Usage, 
 
 // recordUsageLocked is RecordUsage with the merge lock held. An event with classes of usage that have prices of their own is
 // billed in parts. Each part counts once, so a repeated call completes what an error has interrupted.
-func (r *Replica) recordUsageLocked(now Instant, tenant string, e *rating.Event, p *preparedEvent) (out UsageOutcome, wait uint64, err error) {
-	book := r.pricesOf(tenant)
+func (b *billing) recordUsageLocked(now Instant, tenant string, e *rating.Event, p *preparedEvent) (out UsageOutcome, wait uint64, err error) {
+	book := b.pricesOf(tenant)
 	if !book.HasClasses() && e.Classes == (rating.Classes{}) {
-		return r.recordPart(now, tenant, e, p)
+		return b.recordPart(now, tenant, e, p)
 	}
 	parts := book.Split(&p.event)
 	main, reported := *p, *e
 	main.event = parts[0].Event
 	reported.Model, reported.Usage = main.event.Model, main.event.Usage
-	out, wait, err = r.recordPart(now, tenant, &reported, &main)
+	out, wait, err = b.recordPart(now, tenant, &reported, &main)
 	if errors.Is(err, ErrEventConflict) { // it may have been billed as a whole, before there were prices for its classes
 		reported.Model, reported.Usage = e.Model, e.Usage
 		reported.Classes = rating.Classes{}
 		main.event = reported
-		out, wait, err = r.recordPart(now, tenant, &reported, &main)
+		out, wait, err = b.recordPart(now, tenant, &reported, &main)
 		parts = parts[:1]
 	}
 	for i := range parts[1:] {
@@ -150,19 +166,19 @@ func (r *Replica) recordUsageLocked(now Instant, tenant string, e *rating.Event,
 		if e.OccurredAt == 0 {
 			part.OccurredAt = p.event.OccurredAt
 		}
-		err = r.addPart(now, tenant, part, e.OccurredAt == 0, &out)
+		err = b.addPart(now, tenant, part, e.OccurredAt == 0, &out)
 	}
 	return out, wait, err
 }
 
 // addPart bills a part of an event, and adds it to the outcome of the event.
-func (r *Replica) addPart(now Instant, tenant string, part *rating.Part, undated bool, out *UsageOutcome) error {
+func (b *billing) addPart(now Instant, tenant string, part *rating.Part, undated bool, out *UsageOutcome) error {
 	reported := part.Event
 	if undated {
 		reported.OccurredAt = 0
 	}
 	p := preparedEvent{event: part.Event, lookup: negativeLookup{id: claim.ForEvent(tenant, part.EventID)}}
-	of, _, err := r.recordPart(now, tenant, &reported, &p)
+	of, _, err := b.recordPart(now, tenant, &reported, &p)
 	if err != nil {
 		return err
 	}
@@ -179,30 +195,30 @@ func (r *Replica) addPart(now Instant, tenant string, part *rating.Part, undated
 }
 
 // recordPart bills an event whose usage has one price. After an error nothing has changed.
-func (r *Replica) recordPart(now Instant, tenant string, e *rating.Event, p *preparedEvent) (out UsageOutcome, wait uint64, err error) {
+func (b *billing) recordPart(now Instant, tenant string, e *rating.Event, p *preparedEvent) (out UsageOutcome, wait uint64, err error) {
 	id := p.lookup.id
 	var all []*claim.Event
-	fresh := p.lookup.valid(r)
+	fresh := p.lookup.valid(b.claimBook)
 	if !fresh {
-		if all, fresh, err = claimsOf(r, id, claim.DecodeEvent); err != nil {
+		if all, fresh, err = claimsOf(b.claimBook, id, claim.DecodeEvent); err != nil {
 			return out, 0, err
 		}
 	}
-	book := r.pricesOf(tenant)
+	book := b.pricesOf(tenant)
 	if claims := claim.Unexpired(now.Wall, all); len(claims) > 0 {
-		first := claim.Winner(claims, r.former.has)
+		first := claim.Winner(claims, b.members.former.has)
 		if !sameEvent(first.Event, e) {
-			r.counters.usageConflicts.Add(1)
+			b.counters.usageConflicts.Add(1)
 			return out, 0, fmt.Errorf("event %q: %w", e.EventID, ErrEventConflict)
 		}
-		r.counters.usageDuplicates.Add(1)
+		b.counters.usageDuplicates.Add(1)
 		out, err = outcomeOf(book, first, p.before)
 		out.Duplicate = true
-		return out, r.generation(), err
+		return out, b.flushes.generation(), err
 	}
-	c := claim.Event{Header: claim.Header{Node: r.self, At: r.clock.Now(now.Wall), Applied: true}, Event: p.event}
-	c.Expires = c.At.WallMS() + r.eventLife(tenant).Milliseconds()
-	if r.keepsDetails(tenant) {
+	c := claim.Event{Header: claim.Header{Node: b.self, At: b.clock.Now(now.Wall), Applied: true}, Event: p.event}
+	c.Expires = c.At.WallMS() + b.eventLife(tenant).Milliseconds()
+	if b.keepsDetails(tenant) {
 		c.Detail = claim.Detail{Kept: true, Labels: rating.Labels{Session: e.Session, Tag: e.Tag}}
 	}
 	if price, ok := book.Of(p.event.Model, int64(p.event.OccurredAt)); ok {
@@ -216,20 +232,20 @@ func (r *Replica) recordPart(now Instant, tenant string, e *rating.Event, p *pre
 		if at := int64(p.event.OccurredAt); at < now.Wall-MaxEventAge.Milliseconds() {
 			q.Occurred = at // within a day, usage counts in the current period, as on nodes of version 0.1.0
 		}
-		if c.Effects, err = r.charge(now, q); err != nil {
+		if c.Effects, err = b.buckets.charge(now, q); err != nil {
 			return out, 0, err
 		}
 	}
-	if err := r.countEvent(now, tenant, &c, true); err != nil {
-		return out, 0, errors.Join(err, r.applyAll(now, c.Effects, false))
+	if err := b.countEvent(now, tenant, &c, true); err != nil {
+		return out, 0, errors.Join(err, b.buckets.applyAll(now, c.Effects, false))
 	}
 	if fresh {
-		r.stageClaim(now, id, c.Encode(), c.Detail, c.ForgetAt(), 0, true)
-	} else if err := r.writeDetailed(now, id, c.Encode(), c.Detail, c.ForgetAt()); err != nil {
+		b.stageClaim(now, id, c.Encode(), c.Detail, c.ForgetAt(), 0, true)
+	} else if err := b.writeClaim(now, id, c.Encode(), c.Detail, c.ForgetAt()); err != nil {
 		return out, 0, err
 	}
-	r.counters.usageEvents.Add(1)
-	return out, r.generation(), nil
+	b.counters.usageEvents.Add(1)
+	return out, b.flushes.generation(), nil
 }
 
 // sameEvent reports whether a claimed event is the one that is reported again. The caller found the claim by its ID.
@@ -265,25 +281,25 @@ func outcomeOf(book *rating.Book, c *claim.Event, before rating.Usage) (out Usag
 }
 
 // resolveEvent counts the own usage event or subtracts it, according to whether its claim wins.
-func (r *Replica) resolveEvent(now Instant, id claim.ID) error {
-	claims, _, err := claimsOf(r, id, claim.DecodeEvent)
+func (b *billing) resolveEvent(now Instant, id claim.ID) error {
+	claims, _, err := claimsOf(b.claimBook, id, claim.DecodeEvent)
 	if err != nil {
 		return err
 	}
-	own, wins := claim.Own(r.self, now.Wall, claims, r.former.has)
+	own, wins := claim.Own(b.self, now.Wall, claims, b.members.former.has)
 	if own == nil || own.Applied == wins {
 		return nil
 	}
 	own.Applied = wins
-	if err := r.countEvent(now, id.Tenant, own, wins); err != nil {
+	if err := b.countEvent(now, id.Tenant, own, wins); err != nil {
 		return err
 	}
-	if err := r.applyAll(now, own.Effects, wins); err != nil {
+	if err := b.buckets.applyAll(now, own.Effects, wins); err != nil {
 		return err
 	}
-	r.counters.usageCorrected.Add(1)
-	if err := r.writeDetailed(now, id, own.Encode(), own.Detail, own.ForgetAt()); err != nil || !wins {
+	b.counters.usageCorrected.Add(1)
+	if err := b.writeClaim(now, id, own.Encode(), own.Detail, own.ForgetAt()); err != nil || !wins {
 		return err
 	}
-	return r.rerateEvent(now, id) // its price may have been corrected while it did not count
+	return b.rerateEvent(now, id) // its price may have been corrected while it did not count
 }

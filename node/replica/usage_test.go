@@ -371,7 +371,7 @@ func usageSchedule(t *testing.T, seed uint64) (corrected uint64) {
 func (h *host) claims(id string) ([]*claim.Event, error) {
 	h.merge.Lock()
 	defer h.merge.Unlock()
-	claims, _, err := claimsOf(h.Replica, claim.ForEvent("default", id), claim.DecodeEvent)
+	claims, _, err := claimsOf(&h.claimBook, claim.ForEvent("default", id), claim.DecodeEvent)
 	return claim.Unexpired(h.w.now.Wall, claims), err
 }
 
@@ -434,7 +434,7 @@ func TestNodesGoneForLongAreNotAskedForClaims(t *testing.T) {
 		h.Tick(w.now)
 		return len(*h.claimNodes.Load())
 	}
-	w.pass(a.claimsAfterLeaving() - time.Minute)
+	w.pass(claimsAfterLeaving(a.longestLife()) - time.Minute)
 	for _, h := range w.nodes {
 		if n := asked(h); n != 2 {
 			t.Errorf("%s looks at %d others while the claims matter", h.id, n)

@@ -16,7 +16,7 @@ type UsageConflict struct {
 
 // UsageConflicts returns up to limit conflicts after the given one, as far as they are on the disk of this node. next is the
 // value of after for the next call, or "" at the end; a page before that may be empty.
-func (r *Replica) UsageConflicts(now Instant, tenant, after string, limit int) (list []UsageConflict, next string, err error) {
+func (b *billing) UsageConflicts(now Instant, tenant, after string, limit int) (list []UsageConflict, next string, err error) {
 	prefix := crdt.RegisterKey{Space: crdt.SpaceClaim, Tenant: tenant}.Encode()
 	from := prefix
 	if after != "" {
@@ -29,7 +29,7 @@ func (r *Replica) UsageConflicts(now Instant, tenant, after string, limit int) (
 			list = append(list, same)
 		}
 	}
-	err = r.store.Registers(prefix, from, func(key string, reg crdt.Register) bool {
+	err = b.store.Registers(prefix, from, func(key string, reg crdt.Register) bool {
 		k, err := crdt.ParseRegisterKey(key)
 		if err != nil {
 			return true

@@ -22,7 +22,7 @@ type StatementRange struct {
 
 // EachLine calls fn with the priced and divided lines of an agent, for all UTC days that overlap the range: the caller skips those
 // with other dates. It has the details of one day in memory at a time.
-func (r *Replica) EachLine(now Instant, tenant, agent string, in StatementRange, fn func(*rating.Rated) error) error {
+func (b *billing) EachLine(now Instant, tenant, agent string, in StatementRange, fn func(*rating.Rated) error) error {
 	from, to := in.From, in.To
 	if in.Zone != time.UTC { // the range may overlap the UTC days next to it
 		if from > 0 && rating.DayIn(rating.DayStart(from)-1, in.Zone) >= from {
@@ -32,7 +32,7 @@ func (r *Replica) EachLine(now Instant, tenant, agent string, in StatementRange,
 			to++
 		}
 	}
-	lines, err := r.Statement(tenant, agent, from, to)
+	lines, err := b.Statement(tenant, agent, from, to)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (r *Replica) EachLine(now Instant, tenant, agent string, in StatementRange,
 		line, parts := &lines[i], lines[i:i+1]
 		if !in.IsPlain() {
 			if i == 0 || line.Day != lines[i-1].Day {
-				if details, err = r.detailsOf(now, tenant, agent, line.Day); err != nil {
+				if details, err = b.detailsOf(now, tenant, agent, line.Day); err != nil {
 					return err
 				}
 			}
@@ -84,14 +84,14 @@ var ErrTooDetailed = errors.New("an agent has too many sessions and tags on one 
 const maxDayDetails = 1_000_000
 
 // detailsOf reads the detail rows of a day. It reads memory first: a row that leaves the memory afterwards is on the disk.
-func (r *Replica) detailsOf(now Instant, tenant, agent string, day uint32) (dayDetails, error) {
+func (b *billing) detailsOf(now Instant, tenant, agent string, day uint32) (dayDetails, error) {
 	details := make(dayDetails)
 	if day <= claim.DetailShift || day+DetailDays <= rating.DayOf(now.Wall) {
 		return details, nil
 	}
 	prefix := crdt.UsagePrefix(tenant, agent, day-claim.DetailShift)
 	unsaved := make(map[string]crdt.Total)
-	sh, _ := r.locate(appendCellKey(nil, crdt.KindUsage, prefix))
+	sh, _ := b.buckets.locate(appendCellKey(nil, crdt.KindUsage, prefix))
 	sh.mu.Lock()
 	for _, list := range sh.unsaved() {
 		for _, c := range list {
@@ -102,7 +102,7 @@ func (r *Replica) detailsOf(now Instant, tenant, agent string, day uint32) (dayD
 	}
 	sh.mu.Unlock()
 	rows := 0
-	err := r.store.Cells(crdt.KindUsage, prefix, "", func(key string, c *storage.Cell) bool {
+	err := b.store.Cells(crdt.KindUsage, prefix, "", func(key string, c *storage.Cell) bool {
 		details.set(key, &c.Total)
 		rows++
 		return rows <= maxDayDetails

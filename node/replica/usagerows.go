@@ -11,7 +11,7 @@ import (
 
 // countEvent adds the quantities of an event to the usage rows of this node, or subtracts them again. Called with the merge
 // lock held.
-func (r *Replica) countEvent(now Instant, tenant string, c *claim.Event, count bool) error {
+func (b *billing) countEvent(now Instant, tenant string, c *claim.Event, count bool) error {
 	var amounts usageAmounts
 	for i, n := range c.Event.Quantities() {
 		if amounts[i] = int64(n); !count {
@@ -19,7 +19,7 @@ func (r *Replica) countEvent(now Instant, tenant string, c *claim.Event, count b
 		}
 	}
 	var keys [keysPerEvent]crdt.UsageKey
-	return r.bookUsage(now, c.AppendRowKeys(keys[:0], tenant), &amounts)
+	return b.bookUsage(now, c.AppendRowKeys(keys[:0], tenant), &amounts)
 }
 
 // keysPerEvent counts the key of the day and that of the detail.
@@ -30,9 +30,9 @@ type usageAmounts = [len(rating.Quantities{})]int64
 
 // bookUsage adds amounts to the usage rows of this node with the keys of an event. All rows are in one shard and
 // are loaded first, so that either all of them change or none. Called with the merge lock held.
-func (r *Replica) bookUsage(now Instant, keys []crdt.UsageKey, amounts *usageAmounts) error {
+func (b *billing) bookUsage(now Instant, keys []crdt.UsageKey, amounts *usageAmounts) error {
 	var space [keySpace]byte
-	sh, _ := r.locate(keys[0].Append(append(space[:0], byte(crdt.KindUsage))))
+	sh, _ := b.buckets.locate(keys[0].Append(append(space[:0], byte(crdt.KindUsage))))
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	var cells [keysPerEvent * len(amounts)]*cell
@@ -44,7 +44,7 @@ func (r *Replica) bookUsage(now Instant, keys []crdt.UsageKey, amounts *usageAmo
 				continue
 			}
 			var err error
-			if cells[k*len(amounts)+quantity], err = r.lookupLocked(sh, r.hashOwner(name), name, now, true); err != nil {
+			if cells[k*len(amounts)+quantity], err = b.buckets.lookupLocked(sh, b.buckets.hashOwner(name), name, now, true); err != nil {
 				return err
 			}
 		}
@@ -53,21 +53,21 @@ func (r *Replica) bookUsage(now Instant, keys []crdt.UsageKey, amounts *usageAmo
 		if cell == nil {
 			continue
 		}
-		r.captureIfDueLocked(sh, cell)
+		b.buckets.captureIfDueLocked(sh, cell)
 		if n := amounts[i%len(amounts)]; n > 0 {
 			cell.consume(uint64(n))
 		} else {
 			cell.giveBack(uint64(-n))
 		}
-		r.markDirtyLocked(sh, cell)
+		b.buckets.markDirtyLocked(sh, cell)
 		cell.used = tickOf(now.Mono)
 	}
 	return nil
 }
 
 // Usage returns what an agent used from one day to another, both included, in the order of days.
-func (r *Replica) Usage(tenant, agent string, from, to uint32) ([]rating.Line, error) {
-	keys, err := r.usageKeys(tenant, agent, from, to)
+func (b *billing) Usage(tenant, agent string, from, to uint32) ([]rating.Line, error) {
+	keys, err := b.usageKeys(tenant, agent, from, to)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (r *Replica) Usage(tenant, agent string, from, to uint32) ([]rating.Line, e
 	var quantities rating.Quantities
 	at := make(map[crdt.UsageKey]int)
 	for _, k := range keys {
-		n, err := r.usageValue(k)
+		n, err := b.usageValue(k)
 		if err != nil {
 			return nil, err
 		}
@@ -98,14 +98,14 @@ func (r *Replica) Usage(tenant, agent string, from, to uint32) ([]rating.Line, e
 
 // UsageAgents returns the agents of a tenant that used something, in the order of their names, after the given one. It
 // reads the disk only: an event is on the disk before its sender gets an answer.
-func (r *Replica) UsageAgents(tenant, after string, limit int) (agents []string, err error) {
+func (b *billing) UsageAgents(tenant, after string, limit int) (agents []string, err error) {
 	prefix, from := crdt.UsageTenantPrefix(tenant), ""
 	if after != "" {
 		from = crdt.UsagePrefixAfter(tenant, after)
 	}
 	for len(agents) < limit {
 		found := false
-		err := r.store.Cells(crdt.KindUsage, prefix, from, func(key string, _ *storage.Cell) bool {
+		err := b.store.Cells(crdt.KindUsage, prefix, from, func(key string, _ *storage.Cell) bool {
 			if k, err := crdt.ParseUsageKey(key); err == nil {
 				agents, found = append(agents, k.Agent), true
 			}
@@ -120,7 +120,7 @@ func (r *Replica) UsageAgents(tenant, after string, limit int) (agents []string,
 }
 
 // usageKeys returns the keys of an agent's usage rows, including those that wait for a flush.
-func (r *Replica) usageKeys(tenant, agent string, from, to uint32) ([]crdt.UsageKey, error) {
+func (b *billing) usageKeys(tenant, agent string, from, to uint32) ([]crdt.UsageKey, error) {
 	found := make(map[string]crdt.UsageKey)
 	consider := func(key string) (within bool) {
 		k, err := crdt.ParseUsageKey(key)
@@ -133,7 +133,7 @@ func (r *Replica) usageKeys(tenant, agent string, from, to uint32) ([]crdt.Usage
 		return true
 	}
 	prefix := crdt.UsagePrefix(tenant, agent, 0)
-	sh, _ := r.locate(appendCellKey(nil, crdt.KindUsage, prefix))
+	sh, _ := b.buckets.locate(appendCellKey(nil, crdt.KindUsage, prefix))
 	sh.mu.Lock()
 	for _, list := range sh.unsaved() {
 		for _, c := range list {
@@ -143,7 +143,7 @@ func (r *Replica) usageKeys(tenant, agent string, from, to uint32) ([]crdt.Usage
 		}
 	}
 	sh.mu.Unlock()
-	err := r.store.Cells(crdt.KindUsage, prefix, crdt.UsagePrefix(tenant, agent, from), func(key string, _ *storage.Cell) bool {
+	err := b.store.Cells(crdt.KindUsage, prefix, crdt.UsagePrefix(tenant, agent, from), func(key string, _ *storage.Cell) bool {
 		return consider(key)
 	})
 	keys := make([]crdt.UsageKey, 0, len(found))
@@ -153,16 +153,16 @@ func (r *Replica) usageKeys(tenant, agent string, from, to uint32) ([]crdt.Usage
 	return keys, err
 }
 
-func (r *Replica) usageValue(k crdt.UsageKey) (uint64, error) {
+func (b *billing) usageValue(k crdt.UsageKey) (uint64, error) {
 	name := k.Append([]byte{byte(crdt.KindUsage)})
-	sh, hash := r.locate(name)
+	sh, hash := b.buckets.locate(name)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	total := &sh.scratch.Total
 	if c := sh.find(hash, name); c != nil {
 		inMemory := c.total()
 		total = &inMemory
-	} else if _, err := r.store.Cell(crdt.KindUsage, string(name[1:]), &sh.scratch); err != nil {
+	} else if _, err := b.store.Cell(crdt.KindUsage, string(name[1:]), &sh.scratch); err != nil {
 		return 0, err
 	}
 	// A reversal may arrive before the event that it reverses.

@@ -48,8 +48,8 @@ var collection = []Mutant{
 		Name: "sealregs",
 		Why:  "the registers of a dead run go from the index with it",
 		Edits: []Edit{
-			{"node/replica.(*Replica).purgeRuns", "case len(keys) > 0:", "case len(keys) > 0 && err != nil:"},
-			{"node/replica.(*Replica).purgeRun", "err != nil || len(keys) > 0", "err != nil && len(keys) > 0"},
+			{"node/replica.(*garbageCollector).purgeRuns", "case len(keys) > 0:", "case len(keys) > 0 && err != nil:"},
+			{"node/replica.(*garbageCollector).purgeRun", "err != nil || len(keys) > 0", "err != nil && len(keys) > 0"},
 		},
 		Breaks: []string{"I3", "index"},
 	},
@@ -69,7 +69,7 @@ var collection = []Mutant{
 	{
 		Name:   "tombstoneearly",
 		Why:    "a tombstone goes when it is old, though a member has yet to hear of the deletion",
-		Edits:  []Edit{{"node/replica.(*Replica).dropOutdated", "r.acks.Min(f.reg.Origin, members) >= f.reg.Seq", "len(members) >= 0"}},
+		Edits:  []Edit{{"node/replica.(*garbageCollector).dropOutdated", "gc.members.acks.Min(f.reg.Origin, members) >= f.reg.Seq", "len(members) >= 0"}},
 		Breaks: []string{"I3", "I6"},
 		Seeds:  20000,
 	},
@@ -82,7 +82,7 @@ var collection = []Mutant{
 	{
 		Name:   "epochcollected",
 		Why:    "a deleted counter's tombstone goes like any other, and with it the epoch it counts in",
-		Edits:  []Edit{{"node/replica.(*Replica).dropOutdated", "if r.isEpoch(f.key, f.reg) || r.decides(now, f.key) {", "if r.decides(now, f.key) {"}},
+		Edits:  []Edit{{"node/replica.(*garbageCollector).dropOutdated", "if gc.values.isEpoch(f.key, f.reg) || gc.claims.decides(now, f.key) {", "if gc.claims.decides(now, f.key) {"}},
 		Breaks: []string{"I3", "I4", "I6", "E6"},
 		Seeds:  20000,
 	},

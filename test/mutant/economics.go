@@ -68,13 +68,13 @@ var economics = []Mutant{
 	{
 		Name:   "keepboth",
 		Why:    "if two nodes execute a call with one idempotency key, neither reverses its effects",
-		Edits:  []Edit{{"node/replica.(*Replica).resolveCall", "own == nil || own.Applied == wins", "own == nil || own.Applied == wins || !wins"}},
+		Edits:  []Edit{{"node/replica.(*idempotentCalls).resolveCall", "own == nil || own.Applied == wins", "own == nil || own.Applied == wins || !wins"}},
 		Breaks: []string{"X4"},
 	},
 	{
 		Name:   "billstays",
 		Why:    "if two nodes count one event, the losing claim is marked as reversed, but its usage stays in the rows",
-		Edits:  []Edit{{"node/replica.(*Replica).resolveEvent", "err := r.countEvent(now, id.Tenant, own, wins)", "err := error(nil)"}},
+		Edits:  []Edit{{"node/replica.(*billing).resolveEvent", "err := b.countEvent(now, id.Tenant, own, wins)", "err := error(nil)"}},
 		Breaks: []string{"I4", "X5", "X7"},
 	},
 	{
@@ -86,20 +86,20 @@ var economics = []Mutant{
 	{
 		Name:   "store429",
 		Why:    "a denied call with an idempotency key is remembered, so that its repetitions are always denied",
-		Edits:  []Edit{{"node/replica.(*Replica).ConsumeOnce", "if len(taken) == 0 {", "if len(taken) < 0 {"}},
+		Edits:  []Edit{{"node/replica.(*idempotentCalls).ConsumeOnce", "if len(taken) == 0 {", "if len(taken) < 0 {"}},
 		Breaks: []string{"X4"},
 		Seeds:  20000,
 	},
 	{
 		Name:   "denytakes",
 		Why:    "a batch with an idempotency key that has to wait for the disk keeps what it consumed, and consumes it again",
-		Edits:  []Edit{{"node/replica.(*Replica).ConsumeOnce", "undo := r.applyAll(now, taken, false)", "var undo error"}},
+		Edits:  []Edit{{"node/replica.(*idempotentCalls).ConsumeOnce", "undo := ic.buckets.applyAll(now, taken, false)", "var undo error"}},
 		Breaks: []string{"I4"},
 	},
 	{
 		Name:   "anyanswer",
 		Why:    "a repeated call gets the answer of the first claim found, not that of the winner",
-		Edits:  []Edit{{"node/replica.(*Replica).Recall", "claim.Winner(claims, r.former.has)", "claims[0]"}},
+		Edits:  []Edit{{"node/replica.(*idempotentCalls).Recall", "claim.Winner(claims, ic.members.former.has)", "claims[0]"}},
 		Breaks: []string{"X4"},
 	},
 	{

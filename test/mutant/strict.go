@@ -6,7 +6,7 @@ var strictLimits = []Mutant{
 	strictBug("roomonarrival", "a node makes room for tokens when they arrive, not when it asks",
 		Edit{"node/rights.(*Bucket).relimit", "b.capacity-b.reserved", "b.capacity"}),
 	strictBug("givesunsaved", "a node answers before the rights that it gives are deducted on disk",
-		Edit{"node/replica.(*Replica).GiveRights", "return a, r.nextFlush.Load(), nil", "return a, 0, nil"}),
+		Edit{"node/replica.(*rightsKeeper).GiveRights", "return a, rk.buckets.nextFlush.Load(), nil", "return a, 0, nil"}),
 	strictBug("restartsfull", "a strict bucket is full after a restart",
 		Edit{"node/replica.(*cellTable).thawStrict", "k.Level", "c.limit().Capacity"}),
 	strictBug("answertwice", "a node counts rights again that an earlier answer contained",
@@ -26,7 +26,7 @@ var strictLimits = []Mutant{
 	},
 	{
 		Name: "earlybackup", Why: "a node on a backup from before the first roster takes its part again",
-		Edits:  []Edit{{"node/replica.(*Replica).adoptRoster", "!r.catchUp()", "false"}},
+		Edits:  []Edit{{"node/replica.(*rightsKeeper).adoptRoster", "!rk.catchUp()", "false"}},
 		Breaks: []string{Failed}, Test: "node/replica.TestStrictBackupFromBeforeTheFirstRoster", Seeds: 1,
 	},
 	{
