@@ -264,7 +264,7 @@ func (d *DemandModel) Forecast() Forecast {
 // WindowBound returns the P95 bound of the current window's mean, for autoscalers.
 func (d *DemandModel) WindowBound() float64 { return d.windowBound }
 
-// Trust tells whether the forecast may be used.
+// Trust reports whether the forecast may be used.
 func (d *DemandModel) Trust() *Trust { return &d.trust }
 
 // Record returns the record that this model extends.

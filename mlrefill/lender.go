@@ -12,7 +12,7 @@ const (
 	Borrowed
 )
 
-// Lender tells how far each tier may draw down the bucket of a pool, or of a node's part of it.
+// Lender reports how far each tier may draw down the bucket of a pool, or of a node's part of it.
 // The bucket refills at the capacity of the pool and so limits the load on the downstream; its
 // depth limits the queue there.
 //
@@ -43,7 +43,7 @@ const (
 	marginPart  = 0.05
 )
 
-// Occupancy tells how many agents use a pool.
+// Occupancy reports how many agents use a pool.
 type Occupancy uint8
 
 const (

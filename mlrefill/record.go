@@ -277,7 +277,7 @@ func (r *Record) Forecast() Forecast {
 // Expected returns Mean and Bound of the Forecast.
 func (r *Record) Expected() (mean, bound float64) { return float64(r.mean), float64(r.bound) }
 
-// Trust tells whether the forecast may be used.
+// Trust reports whether the forecast may be used.
 func (r *Record) Trust() *Trust { return &r.trust }
 
 // Current returns the requests offered in the current second so far.

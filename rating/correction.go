@@ -2,7 +2,7 @@ package rating
 
 import "reflect"
 
-// PriceCorrection tells that a version of a price was wrong from the beginning.
+// PriceCorrection reports that a version of a price was wrong from the beginning.
 type PriceCorrection struct {
 	At     UnixMS `json:"at"`
 	By     string `json:"by,omitempty"` // as the audit log names callers

@@ -22,7 +22,7 @@ func fixed(answered *counter) http.HandlerFunc {
 
 func ready(http.ResponseWriter, *http.Request) {}
 
-// count tells how many consume calls were answered.
+// count reports how many consume calls were answered.
 func count(answered *counter) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, strconv.FormatUint(answered.Load(), 10))

@@ -111,7 +111,7 @@ func compare(before, now map[string]*figures) (rows []row) {
 	return rows
 }
 
-// grown tells whether r allocates more. Benchmarks that allocate by the
+// grown reports whether r allocates more. Benchmarks that allocate by the
 // thousand do not always allocate the same.
 func (r row) grown() bool { return r.alloc > r.allocBefore*1.05+0.5 }
 

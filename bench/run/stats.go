@@ -47,7 +47,7 @@ func keep(all []sample) rounds {
 	return r
 }
 
-// String tells how many rounds count.
+// String reports how many rounds count.
 func (r rounds) String() string {
 	switch {
 	case r.disturbed:

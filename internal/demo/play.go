@@ -153,7 +153,7 @@ func ask(ctx context.Context, cl *client.Client, a arrival, begin time.Time) (an
 	return r, err
 }
 
-// compare tells whether every node has counted what the clients were answered,
+// compare reports whether every node has counted what the clients were answered,
 // no more and no less.
 func (c *cluster) compare(ctx context.Context, result *outcome) error {
 	want := make(map[string]int64)

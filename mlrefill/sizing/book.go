@@ -3,7 +3,7 @@ package sizing
 // Kind identifies calls that are forecast together.
 type Kind struct{ Tenant, Agent, Model string }
 
-// Source tells which calls a forecast is based on.
+// Source reports which calls a forecast is based on.
 type Source string
 
 // The sources, best first.

@@ -25,7 +25,7 @@ const (
 	detailMeters = 0x80
 )
 
-// Detail tells whether an event counts in detail rows, and under which labels. It is in Register.Meta of the claim, because
+// Detail reports whether an event counts in detail rows, and under which labels. It is in Register.Meta of the claim, because
 // version 0.1.0 would not recognise the event if the value had more.
 type Detail struct {
 	Kept bool

@@ -23,7 +23,7 @@ func TestStoppingDoesNotWaitForConnectionsWithoutARequest(t *testing.T) {
 	}
 }
 
-// stopWithAConnection tells how long it takes to stop a server that has a
+// stopWithAConnection reports how long it takes to stop a server that has a
 // connection without a request.
 func stopWithAConnection(t *testing.T) time.Duration {
 	t.Helper()

@@ -25,7 +25,7 @@ type TLSFiles struct {
 	ClientCA string
 }
 
-// Used tells whether the listener speaks TLS.
+// Used reports whether the listener speaks TLS.
 func (f TLSFiles) Used() bool { return f.Cert != "" || f.Key != "" }
 
 // Certificates are those of a listener. They are reloaded when the files change, so that a

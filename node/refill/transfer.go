@@ -18,7 +18,7 @@ type Ask struct {
 	Share int64 `json:"share,omitempty"`
 	// Need is what waiting requests lack.
 	Need int64 `json:"need,omitempty"`
-	// Tier tells how far the other node may draw down its bucket.
+	// Tier reports how far the other node may draw down its bucket.
 	Tier mlrefill.Tier `json:"tier"`
 }
 

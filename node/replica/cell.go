@@ -56,7 +56,7 @@ const (
 // generationOf is never clean.
 func generationOf(epoch uint64) flushGeneration { return flushGeneration(1 + epoch&1) }
 
-// changed tells whether the next flush takes the cell anyway: more of it costs
+// changed reports whether the next flush takes the cell anyway: more of it costs
 // nothing more.
 func (c *cell) changed() bool { return c.dirty != clean && c.dirty != deferred }
 

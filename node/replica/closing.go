@@ -17,7 +17,7 @@ const MaxClosing = 35 * 24 * time.Hour
 // accepts must meet its claim at the others.
 type Closing struct {
 	Days int `json:"days"`
-	// Details tells whether events count in detail rows. nil is the default, true, or to SetClosing no change.
+	// Details reports whether events count in detail rows. nil is the default, true, or to SetClosing no change.
 	Details *bool `json:"details,omitempty"`
 	// Backfill lets SetClosing apply the period to earlier usage, too, although its IDs may be forgotten.
 	Backfill bool `json:"-"`

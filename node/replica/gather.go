@@ -37,7 +37,7 @@ type Gather struct {
 	ended   chan struct{}
 }
 
-// gatherPurpose tells how much a question asks for.
+// gatherPurpose reports how much a question asks for.
 type gatherPurpose uint8
 
 const (

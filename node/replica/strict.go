@@ -38,7 +38,7 @@ type strictCell struct {
 	asked     int64 // mono ns when the last question ended; 0 = never
 }
 
-// strictKind tells how rights come back.
+// strictKind reports how rights come back.
 type strictKind uint8
 
 const (

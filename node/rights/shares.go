@@ -7,7 +7,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Shares tells which part of each strict limit a node may use. It never changes: [Rosters] returns
+// Shares reports which part of each strict limit a node may use. It never changes: [Rosters] returns
 // new ones.
 type Shares struct {
 	// Generation differs between the shares of one process.

@@ -143,5 +143,5 @@ func (s settings) flags(t *testing.T, files map[string]string) (flags []string) 
 	return flags
 }
 
-// has tells whether a setting is given.
+// has reports whether a setting is given.
 func (s settings) has(name string) bool { return s[name] != nil }

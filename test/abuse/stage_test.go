@@ -157,7 +157,7 @@ func (s *stage) client(t *testing.T, key string) *client.Client {
 	return c
 }
 
-// alive tells whether both processes still run.
+// alive reports whether both processes still run.
 func (s *stage) alive(t *testing.T) {
 	t.Helper()
 	for _, p := range []*process.Process{s.plain, s.secure} {

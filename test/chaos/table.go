@@ -32,7 +32,7 @@ func ExactTable(results []Result) string {
 	return b.String()
 }
 
-// Legend tells what each fault does.
+// Legend reports what each fault does.
 func Legend(faults []Fault) string {
 	var b strings.Builder
 	for _, f := range faults {

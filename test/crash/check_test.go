@@ -47,7 +47,7 @@ func (p *process) noteCharge(o crdt.Origin, k cellKey, row crdt.Row) error {
 	return p.n.w.ledger.charged(o, k, row)
 }
 
-// check holds a store that was just opened against the ledger.
+// check compares a store that was just opened with the ledger.
 func (p *process) check() error {
 	s, err := readStore(p.store)
 	if err != nil {
@@ -99,7 +99,7 @@ func readStore(st *storage.Store) (*stored, error) {
 	return s, errors.Join(errs...)
 }
 
-// void tells whether a counter was deleted as far as this store knows.
+// void reports whether a counter was deleted as far as this store knows.
 func (s *stored) void(k cellKey) bool {
 	if k.kind == crdt.KindCounter {
 		ck, err := crdt.ParseCounterKey(k.key)
@@ -109,7 +109,7 @@ func (s *stored) void(k cellKey) bool {
 	return err == nil && s.regs[crdt.RegisterKey{Space: crdt.SpaceAgent, Tenant: tenant, Name: bk.Agent}.Encode()].Version > bk.Epoch
 }
 
-// collects tells whether rows of this schedule are ever collected.
+// collects reports whether rows of this schedule are ever collected.
 func (w *world) collects() bool { return w.idle < 24*60*60*1e9 }
 
 // checkRows: every row is one that its run wrote (I1, I5), and the total is
@@ -254,8 +254,8 @@ func (p *process) counted(s *stored, k cellKey) amount {
 	return a
 }
 
-// checkPromises: what clients were told is there, and `reserve` has counted at
-// most one step and what was being asked for too much (I10).
+// checkPromises checks that acknowledged changes are there, and that `reserve` has counted at most one step and the
+// calls under way too much (I10).
 func (p *process) checkPromises(s *stored) error {
 	for k, promise := range p.n.w.ledger.promises[p.n.id] {
 		if s.void(k) {

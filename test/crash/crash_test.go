@@ -9,7 +9,7 @@ import (
 	"github.com/openclaw/clawd/node/replica"
 )
 
-// play does so many random things.
+// play performs a number of random operations.
 func (w *world) play(steps int) {
 	for range steps {
 		n := w.nodes[w.rng.IntN(len(w.nodes))]
@@ -150,7 +150,7 @@ func (w *world) restart(p *process) {
 	w.must(n.start())
 }
 
-// settle lets everybody talk to everybody, and looks whether all agree.
+// settle lets all nodes synchronise, and checks that they agree.
 func (w *world) settle() {
 	w.quiet()
 	w.must(w.checkAgreement())

@@ -42,7 +42,7 @@ type runBook struct {
 	rows     map[cellKey][]version // in the order of their seqs
 }
 
-// promise is what clients of one node were told of one counter.
+// promise is what one node has acknowledged of one counter.
 type promise struct {
 	durability ratelimit.Durability
 	accepted   amount // allowed, answered or not
@@ -199,7 +199,7 @@ func (l *ledger) charged(o crdt.Origin, k cellKey, row crdt.Row) error {
 	return l.wrote(o, k, row)
 }
 
-// knows tells whether a row is one that its run wrote.
+// knows reports whether a row is one that its run wrote.
 func (b *runBook) knows(k cellKey, row crdt.Row) bool {
 	for _, v := range b.rows[k] {
 		if v.row == row {
@@ -220,7 +220,7 @@ func (b *runBook) upTo(k cellKey, seq uint64) (v version, found bool) {
 	return version{}, false
 }
 
-// knowsRegister tells whether a value was ever written.
+// knowsRegister reports whether a value was ever written.
 func (l *ledger) knowsRegister(key string, r crdt.Register) bool {
 	for _, w := range l.regs[key] {
 		if w.Version == r.Version && w.Writer == r.Writer && w.Deleted == r.Deleted && bytes.Equal(w.Value, r.Value) {
@@ -238,7 +238,7 @@ func (l *ledger) newestRegister(key string) (newest crdt.HLC) {
 	return newest
 }
 
-// deleted tells whether anybody has deleted a counter, known everywhere or not.
+// deleted reports whether anybody has deleted a counter, known everywhere or not.
 func (l *ledger) deleted(k cellKey) bool {
 	if k.kind == crdt.KindCounter {
 		ck, err := crdt.ParseCounterKey(k.key)

@@ -18,7 +18,7 @@ const (
 	idle    stage = iota
 	begun         // the dirty set was taken
 	applied       // the store shows the batch, but a crash may undo it
-	synced        // it is durable, and nobody was told
+	synced        // it is durable, and no client has an answer yet
 )
 
 // request is a consumption by one agent, or by several at once.
@@ -89,8 +89,7 @@ func (p *process) took(q request, keys []cellKey, allowed, again bool, wait uint
 	}
 }
 
-// accepted notes an amount of a counter, and when its client is told: by how the
-// amount itself is kept.
+// accepted notes an amount of a counter. Its durability decides when the client gets the answer.
 func (p *process) accepted(k cellKey, d, kept ratelimit.Durability, a amount, wait uint64) {
 	promise := p.n.w.ledger.accept(p.run, k, d, a)
 	switch {
@@ -124,7 +123,7 @@ func (p *process) version(key crdt.RegisterKey) crdt.HLC {
 	return reg.Version
 }
 
-// void tells whether a counter was deleted as far as the replica knows.
+// void reports whether a counter was deleted as far as the replica knows.
 func (p *process) void(k cellKey) bool {
 	if k.kind == crdt.KindCounter {
 		ck, err := crdt.ParseCounterKey(k.key)
@@ -255,7 +254,7 @@ func (p *process) requeue() {
 	p.again = nil
 }
 
-// end tells everybody who waited, and the peers.
+// end answers the waiting clients, and pushes to the peers.
 func (p *process) end() {
 	f := p.flush
 	p.flush, p.stage = nil, idle
@@ -376,8 +375,7 @@ func (p *process) push(to *process, page *antientropy.Page) bool {
 	return true
 }
 
-// pull fetches what p lacks from another process, at most so many pages; -1
-// means all.
+// pull fetches up to a number of the pages that p lacks from another process; -1 means all.
 func (p *process) pull(from *process, pages int) {
 	q, err := antientropy.DecodePull(p.rep.PullRequest(p.n.now()).Append(nil))
 	p.n.w.must(err)

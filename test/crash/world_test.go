@@ -65,9 +65,9 @@ type config struct {
 	pace     time.Duration // about what passes between two steps
 	pageRows int
 	hotCells int
-	boundary func(p *process, at string) // is told of each stage of each flush
+	boundary func(p *process, at string) // is called at each stage of each flush
 	arm      func(c *crashPoint)         // is given the crash point of each process before it opens its store
-	opened   func()                      // is told when a store is open, and no run on it has begun
+	opened   func()                      // is called when a store is open, and no run on it has begun
 }
 
 // world is a few replicas on disks that can be taken away.
@@ -164,7 +164,7 @@ func (n *node) now() replica.Instant {
 	return replica.Instant{Wall: n.w.now.Wall + n.clock, Mono: n.w.now.Mono}
 }
 
-// alive tells whether others can talk to the node.
+// alive reports whether others can talk to the node.
 func (n *node) alive() bool { return n.proc != nil && !n.proc.failed && !n.point.crashed() }
 
 func (n *node) String() string { return fmt.Sprint("n", uint64(n.id)) }
@@ -175,7 +175,7 @@ func (n *node) clone(percent int) *vfs.MemFS {
 	return crashClone(n.disk, percent, n.w.seed<<20+n.w.clones)
 }
 
-// start opens what is on the disk as a new run, and holds it against the ledger.
+// start opens what is on the disk as a new run, and compares it with the ledger.
 func (n *node) start() error {
 	n.point = &crashPoint{disk: n.disk}
 	n.w.count.struck += int(n.faults.hit.Load())
@@ -275,8 +275,7 @@ func (n *node) crash(percent int) {
 	n.w.must(n.start())
 }
 
-// fork opens what a crash at this instant would leave beside the process that
-// goes on, and holds it against the ledger.
+// fork opens what a crash at this instant would leave beside the process that goes on, and compares it with the ledger.
 func (n *node) fork(percent int) error {
 	n.w.count.forks++
 	p, err := n.open(n.clone(percent))

@@ -110,7 +110,7 @@ func (b *book) below(pages []string, word string) (next []string, unknown string
 	return next, ""
 }
 
-// hasSome tells whether a command has others below it, so that a word must be one.
+// hasSome reports whether a command has others below it, so that a word must be one.
 func (b *book) hasSome(page string) bool {
 	for name := range b.manual {
 		if strings.HasPrefix(name, page+"-") && !strings.Contains(name[len(page)+1:], "-") {

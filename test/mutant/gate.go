@@ -16,7 +16,7 @@ type Outcome struct {
 	Err    error
 }
 
-// Caught tells whether the bug was found by what it breaks.
+// Caught reports whether the bug was found by what it breaks.
 func (o *Outcome) Caught() bool { return o.Err == nil && o.Report.Caught != nil }
 
 // HuntAll hunts for the bugs whose names pick accepts, so many at a time, and

@@ -264,7 +264,7 @@ func (p *prometheus) get(ctx context.Context, path string, into any) error {
 	return json.NewDecoder(resp.Body).Decode(into)
 }
 
-// answers tells whether an expression has at least one number.
+// answers reports whether an expression has at least one number.
 func (p *prometheus) answers(ctx context.Context, expr string) (bool, error) {
 	list, err := p.query(ctx, expr)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/node/replica"
 )
 
-// checkAgreement looks that nodes with equal totals of an agent report equal levels, also
+// checkAgreement checks that nodes with equal totals of an agent report equal levels, also
 // where the floor cuts debt off. Of several holds, the first is settled with far more than
 // it held and the others with nothing, at any node. The nodes hear of that in different
 // orders, and some restart in between.

@@ -103,11 +103,10 @@ func (w *world) repair(p, o *process, page *antientropy.Page) error {
 	return nil
 }
 
-// superseded tells whether something was written that voids an entry: a later
-// value of a register, or the deletion of the agent or counter. A node that knows
-// of it leaves the entry out of its pages, and who gets those may miss both, until
-// the later write arrives on its own; if it was lost with the only disk that held
-// it, an audit brings the entry back.
+// superseded reports whether something was written that voids an entry: a later value of a register, or the deletion of
+// the agent or counter. A node that knows of it leaves the entry out of its pages, and their receiver may miss both,
+// until the later write arrives on its own; if it was lost with the only disk that held it, an audit brings the entry
+// back.
 func (w *world) superseded(e *crdt.Entry) bool {
 	regs := &w.ledger.regs
 	if e.Kind == crdt.KindRegister {
@@ -119,7 +118,7 @@ func (w *world) superseded(e *crdt.Entry) bool {
 	return k >= 0 && w.deleted(k)
 }
 
-// dropped tells whether an entry is a register that was old enough to be dropped by
+// dropped reports whether an entry is a register that was old enough to be dropped by
 // a clock that the process, or the donor of its state, had before. By today's it
 // may be young, and comes back until it is old again.
 func (w *world) dropped(p *process, e *crdt.Entry) bool {
@@ -131,7 +130,7 @@ func (w *world) dropped(p *process, e *crdt.Entry) bool {
 	return e.Kind == crdt.KindRegister && (r.Deleted && r.Version.WallMS() < cut || r.ExpiresAt != 0 && r.ExpiresAt < cut)
 }
 
-// deleted tells whether anybody ever deleted the agent or counter of a key.
+// deleted reports whether anybody ever deleted the agent or counter of a key.
 func (w *world) deleted(k int) bool {
 	key := &w.ledger.keys[k]
 	if key.kind == crdt.KindUsage {

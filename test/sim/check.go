@@ -5,8 +5,8 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// checkStore holds what is on a disk against the ledger: the totals are the
-// sum of what the node was told of, once each, and the rows are the newest.
+// checkStore compares a disk with the ledger: the totals are the sum of what the node has received, once each, and the
+// rows are the newest.
 func (w *world) checkStore(p *process) {
 	if w.broken != nil || p.m.faulty || !p.alive() {
 		return
@@ -24,7 +24,7 @@ func (w *world) checkStore(p *process) {
 		if w.void(&d.regs, k) {
 			want, least = amount{}, amount{} // of a deleted agent or counter nothing is left
 		}
-		if w.mayBeGone(p, k) || w.deleted(k) { // who knows of a deletion leaves its rows out of what others are told
+		if w.mayBeGone(p, k) || w.deleted(k) { // a node that knows of a deletion leaves its rows out of pages
 			least = amount{}
 		}
 		// A lossy node may have too little, never too much.
@@ -44,9 +44,8 @@ func (w *world) checkStore(p *process) {
 	w.checkOwnHolds(p, d)
 }
 
-// checkCovered looks that a node was told of every row its vectors cover, or of
-// the deletion that voids it. A row that was collected elsewhere before the node
-// could be told of it would be missing, too: nothing may be collected so early.
+// checkCovered checks that a node has received every row that its vectors cover, or the deletion that voids it. This
+// also finds a row that another node collected before this one could receive it.
 func (w *world) checkCovered(p *process, d *disk) {
 	vectors, err := p.store.Vectors()
 	w.must(err)
@@ -66,8 +65,8 @@ func (w *world) checkCovered(p *process, d *disk) {
 	}
 }
 
-// checkRegisters looks that each register holds the last value the node was
-// told of, or nothing where that is long deleted or expired.
+// checkRegisters checks that each register has the last value that the node received, or nothing if that was deleted or
+// has expired long ago.
 func (w *world) checkRegisters(p *process, d *disk) {
 	now := p.m.wall(w.now) + p.m.lost // by the clock as it was before it went back
 	for k, key := range w.ledger.regs.keys {
@@ -99,7 +98,7 @@ func (w *world) checkRegisters(p *process, d *disk) {
 	}
 }
 
-// passed tells whether a register is deleted or expired for long enough to be as
+// passed reports whether a register is deleted or expired for long enough to be as
 // much as nothing.
 func (w *world) passed(key string, v *regValue, now int64) bool {
 	old := now - w.plan.Tombstones.Milliseconds()
@@ -135,7 +134,7 @@ func (w *world) checkSlot(p *process, d *disk, k int, s storage.Slot) {
 	}
 }
 
-// checkIndex holds the by-seq index on a disk against the rows and registers.
+// checkIndex compares the by-seq index on a disk with the rows and registers.
 func (w *world) checkIndex(p *process) {
 	type place struct {
 		origin crdt.Origin

@@ -8,9 +8,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// bill is one thing that is to count once in the cluster, however often it is told
-// of and where: a usage event, or a call with an idempotency key. The ledger
-// follows where its claims stand.
+// bill must count once in the cluster, however often and wherever it is reported: a usage event, or a call with an
+// idempotency key. The ledger follows where its claims stand.
 type bill struct {
 	space  byte
 	id     string
@@ -49,7 +48,7 @@ func (w *world) billOf(space byte, id string) *bill {
 	return w.bills[i]
 }
 
-// claimed notes that a process accepted what its claim tells of.
+// claimed notes that a process has accepted what its claim describes.
 func (w *world) claimed(p *process, b *bill, name crdt.RegisterKey, wait uint64) {
 	v := w.wrote(p, name, wait)
 	if v == nil {
@@ -140,8 +139,7 @@ func readClaim(name crdt.RegisterKey, reg *crdt.Register) (*claim, bool) {
 	return c, ok
 }
 
-// followBills looks whether a process, after it was told something, has put its own
-// bills right, and only so.
+// followBills checks that a process has corrected its own bills after it received a change, and nothing else.
 func (w *world) followBills(p *process) {
 	if len(w.bills) == 0 || !p.alive() {
 		return
@@ -187,7 +185,7 @@ func (w *world) corrected(p *process, b *bill, at *billClaim, reg *crdt.Register
 	}
 }
 
-// anyGone tells whether a node that claimed it is known to be gone: that may be learnt
+// anyGone reports whether a node that claimed it is known to be gone: that may be learnt
 // after the claims, of the same page, and the next collection decides by it.
 func (w *world) anyGone(p *process, b *bill) bool {
 	return slices.ContainsFunc(b.claims, func(c billClaim) bool { return w.knowsGone(p, c.node) })
@@ -206,8 +204,7 @@ func (w *world) lastingAt(p *process, b *bill, regs *regKnowledge) crdt.NodeID {
 	return node
 }
 
-// best is the winner among claims: what a node bills that is gone stays; else it is
-// the earliest of those who can still bill it.
+// best is the winner among claims: that of a former member if it is applied, else the earliest of a present member.
 func (w *world) best(p *process, b *bill, regs *regKnowledge, counts func(*regValue) bool) (best *claim, node crdt.NodeID) {
 	first := 0
 	for _, at := range b.claims {
@@ -230,7 +227,7 @@ func (w *world) best(p *process, b *bill, regs *regKnowledge, counts func(*regVa
 	return best, node
 }
 
-// checkOwnBills looks that a disk holds claims and rows of one instant: what this
+// checkOwnBills checks that a disk holds claims and rows of one instant: what this
 // node's rows say is what its claims bill.
 func (w *world) checkOwnBills(p *process, d *disk) {
 	if len(w.bills) == 0 || d.know.lossy {
@@ -269,7 +266,7 @@ func addRows(sums map[string]int64, c *claim) {
 	}
 }
 
-// billedOnly tells whether all that counts under a key is what claims bill. A mark that
+// billedOnly reports whether all that counts under a key is what claims bill. A mark that
 // is charged after a crash is beside it.
 func (w *world) billedOnly(k *ledgerKey) bool {
 	return k.kind == crdt.KindUsage || (k.agent == keyed || k.agent == payer) && w.plan.Default.Durability != ratelimit.Reserve
@@ -294,7 +291,7 @@ func (w *world) checkBills() {
 	for k := range w.ledger.keys {
 		key := &w.ledger.keys[k]
 		if !w.billedOnly(key) || w.torn || w.withoutClaims(key) || w.broken != nil {
-			continue // of who died, claims may have come and rows not
+			continue // the claims of a lost node may have arrived without its rows
 		}
 		if got := w.ledger.sum(&best, k); got.net() != want[key.key] {
 			w.fail("X5", "all is quiet; %s: expected %d, the sum of the claims that last, got %s", w.keyName(k), want[key.key], tokens(got))
@@ -338,7 +335,7 @@ func (w *world) checkBilledOnce(b *bill, regs regKnowledge, sums map[string]int6
 	}
 }
 
-// claimLost tells whether a claim is gone with all disks that held it: one that lost
+// claimLost reports whether a claim is gone with all disks that held it: one that lost
 // against it, and was taken back, may be all that is left.
 func (w *world) claimLost(b *bill, regs regKnowledge) bool {
 	return slices.ContainsFunc(b.claims, func(at billClaim) bool { return regs.get(at.key) < len(w.ledger.regs.values[at.key]) })

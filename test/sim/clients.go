@@ -255,7 +255,7 @@ func (w *world) bucketKey(p *process, q *request) int {
 	return w.ledger.key(crdt.KindBucket, key.Encode())
 }
 
-// opLook asks a replica to explain an agent, and holds it against the ledger.
+// opLook asks a replica to explain an agent, and compares that with the ledger.
 func (w *world) opLook(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	w.checkGauge(p)
@@ -281,7 +281,7 @@ func (w *world) opLook(m *machine, _ *Op, c *chance) {
 	}
 }
 
-// checkLevels looks that an agent's buckets are within their bounds.
+// checkLevels checks that an agent's buckets are within their bounds.
 func (w *world) checkLevels(p *process, agent string, v *replica.AgentView) {
 	for i := range v.Buckets {
 		b := &v.Buckets[i]
@@ -316,7 +316,7 @@ func (w *world) lookAfterMerge(p *process, page *antientropy.Page, m *message) {
 	}
 }
 
-// failed tells whether a call went wrong. It may when its disk was made to
+// failed reports whether a call went wrong. It may when its disk was made to
 // fail; the process ends then.
 func (w *world) failed(p *process, what string, err error) bool {
 	switch {

@@ -70,7 +70,7 @@ func aboutEvent(e *rating.Event, price nodeclaim.PriceRef) string {
 	return fmt.Sprintf("%s of %s on %d at %v", usageText(e), e.Model, rating.DayOf(int64(e.OccurredAt)), price)
 }
 
-// aimedAgain tells whether a correction makes up for another claim than before.
+// aimedAgain reports whether a correction makes up for another claim than before.
 func (b *bill) aimedAgain(before, now *claim) bool {
 	return b.space == crdt.SpaceCorrection && before.billed && now.billed && (before.base != now.base || !slices.Equal(before.rows, now.rows))
 }

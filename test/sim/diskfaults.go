@@ -66,7 +66,7 @@ func (w *world) opDiskStall(m *machine, _ *Op, c *chance) {
 	w.keepFlushing(m.proc, c)
 }
 
-// stalled tells whether no write reaches the disk at an instant.
+// stalled reports whether no write reaches the disk at an instant.
 func (m *machine) stalled(now int64) bool { return now < m.stallEnd }
 
 // flushTick is how often a process with a troubled disk flushes, ms. In the product
@@ -102,8 +102,7 @@ func (w *world) flushAgain(p *process, c *chance) {
 	})
 }
 
-// publish pushes what was granted without a flush. Who waits for one is told that it
-// failed; while the disk is only slow, callers have more patience.
+// publish pushes what was granted without a flush. Callers that wait for one get an error, unless the disk is only slow.
 func (w *world) publish(p *process, c *chance) {
 	if p.store.Err() != nil {
 		return
@@ -143,7 +142,7 @@ func (w *world) sendPublished(p *process, pages []*antientropy.Page, c *chance) 
 	w.push(p, pages, c)
 }
 
-// waitsForDisk tells whether the rows of a key may have to wait for their fsync.
+// waitsForDisk reports whether the rows of a key may have to wait for their fsync.
 func (w *world) waitsForDisk(key *ledgerKey) bool {
 	return key.kind == crdt.KindUsage || w.mayReserve(key)
 }
@@ -191,14 +190,14 @@ func (w *world) noteAdrift(p *process) {
 	}
 }
 
-// withoutClaims tells whether the rows of a key may have outlived their claims. Sums of
+// withoutClaims reports whether the rows of a key may have outlived their claims. Sums of
 // usage do not: they wait for the disk, too.
 func (w *world) withoutClaims(key *ledgerKey) bool { return w.adrift && key.kind != crdt.KindUsage }
 
 // announceWithin is how old consumption may be, in ms, that no peer was sent.
 const announceWithin = 2_500
 
-// checkAnnounced looks that a process with a troubled disk goes on telling its peers
+// checkAnnounced checks that a process with a troubled disk goes on telling its peers
 // what it granted. Sums of usage, and what a reserve mark covers, wait for the disk.
 func (w *world) checkAnnounced(p *process) {
 	if len(p.peers) == 0 {
@@ -221,7 +220,7 @@ func (w *world) checkAnnounced(p *process) {
 	w.coverage.hit(covAnnounced)
 }
 
-// mayReserve tells whether a bucket may be under a reserve mark.
+// mayReserve reports whether a bucket may be under a reserve mark.
 func (w *world) mayReserve(key *ledgerKey) bool {
 	if key.kind != crdt.KindBucket {
 		return false

@@ -234,7 +234,7 @@ func (w *world) twin(m *machine) *machine {
 	return nil
 }
 
-// twins tells whether any two machines have the same identity.
+// twins reports whether any two machines have the same identity.
 func (w *world) twins() bool {
 	for _, m := range w.machines {
 		if m.disk != nil && w.twin(m) != nil {
@@ -338,8 +338,7 @@ func (w *world) fillDisk(m *machine, ms int64) {
 	})
 }
 
-// opCorrupt damages a block of a disk. Whoever reads it is told, and the process
-// ends; a start that comes to it gives the disk up.
+// opCorrupt damages a block of a disk. A read of it fails and ends the process; a start that reads it gives the disk up.
 func (w *world) opCorrupt(m *machine, _ *Op, c *chance) {
 	if m.disk == nil || m.disk.empty || m.disk.rotten != nil {
 		return

@@ -209,7 +209,7 @@ func (w *world) noteRows(p *process, f *replica.Flush) {
 	}
 }
 
-// noteTaken looks that nothing is left of what was accepted under the keys that a flush
+// noteTaken checks that nothing is left of what was accepted under the keys that a flush
 // has to take.
 func (w *world) noteTaken(p *process, run *ledgerRun, takes func(k int) bool) {
 	for k := range w.ledger.keys {
@@ -239,8 +239,7 @@ func (w *world) noteEntry(p *process, run *ledgerRun, e *crdt.Entry) {
 	}
 }
 
-// noteUnsaid finds the rows of a flush that nobody is told of, since there are
-// no peers, in its batch.
+// noteUnsaid finds the rows of a flush in its batch: without peers, there are no pages.
 func (w *world) noteUnsaid(p *process, run *ledgerRun, f *replica.Flush) {
 	p.unsent = [maxKeys]int64{} // whoever joins gets it from the disk
 	engine := p.m.disk.engine.Clone()
@@ -293,13 +292,13 @@ func (w *world) noteRow(p *process, run *ledgerRun, e *crdt.Entry) {
 	}
 	p.pending[k] = amount{}
 	if w.outlived(run.origin) {
-		run.disowned = true // a process on a copy of the disk goes on; who collected the run takes no more of it
+		run.disowned = true // a process on a copy of the disk goes on; nodes that collected the run ignore its rows
 	}
 	run.rows[k] = append(list, version{row: e.Row, sum: last.sum.plus(grown)})
 	p.know.learn(p.run, k, len(run.rows[k]))
 }
 
-// noteRegister looks that a register leaves the process as it was written.
+// noteRegister checks that a register leaves the process as it was written.
 func (w *world) noteRegister(p *process, run *ledgerRun, e *crdt.Entry) {
 	k := w.ledger.regs.key(e.Key)
 	if w.ledger.regs.find(k, &e.Register) != p.regs.get(k) {

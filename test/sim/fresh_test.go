@@ -41,8 +41,7 @@ func TestFreshSeeds(t *testing.T) {
 	}
 }
 
-// A seed that is told in a report must bring about the same again, to the last
-// word of its story.
+// The seed in a report must reproduce the schedule, and every word of its story.
 func TestSameSeedSameStory(t *testing.T) {
 	t.Parallel()
 	for seed := uint64(1); seed <= 40; seed++ {
@@ -60,7 +59,7 @@ func TestSameSeedSameStory(t *testing.T) {
 	}
 }
 
-// Every invariant that a violation can name is told what it promises.
+// Every invariant that a violation can name has a description.
 func TestPromisesAreTold(t *testing.T) {
 	t.Parallel()
 	var source strings.Builder

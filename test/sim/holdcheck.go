@@ -9,12 +9,11 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// noteSegment looks that a register in which a process tells of holds says what it
-// did to them since the last one, and nothing else.
+// noteSegment checks that a segment states what the process did to holds since the last one, and nothing else.
 func (w *world) noteSegment(p *process, e *crdt.Entry) {
 	k := w.ledger.regs.key(e.Key)
 	if _, seen := w.holds.segments[k]; seen {
-		return // told again, after a flush that failed, or by its heir
+		return // sent again, after a flush that failed, or by the successor of the run
 	}
 	name, err := crdt.ParseRegisterKey(e.Key)
 	w.must(err)
@@ -58,9 +57,8 @@ func (w *world) noteFloor(p *process, e *crdt.Entry) bool {
 	return true
 }
 
-// checkTouched looks that a flush told of everything that was done to holds. A node that
-// was restored from a backup hears from its peers what it did after that, and takes it
-// for its own.
+// checkTouched checks that a flush contains everything that was done to holds. A node that was restored from a backup
+// hears from its peers what it did after that, and takes it for its own.
 func (w *world) checkTouched(p *process) {
 	if p.know.lossy {
 		return
@@ -70,14 +68,14 @@ func (w *world) checkTouched(p *process) {
 	}
 }
 
-// learnSegment takes what a process was told of holds.
+// learnSegment records the parts of holds that a process has received.
 func (w *world) learnSegment(p *process, key int) {
 	for _, s := range w.holds.segments[key] {
 		p.know.learnPart(w.holds.byNumber(s.number), s.place)
 	}
 }
 
-// checkGauge looks that as many holds of an agent are open as may be: one counts up
+// checkGauge checks that as many holds of an agent are open as may be: one counts up
 // to its expiry and not after it.
 func (w *world) checkGauge(p *process) {
 	for i := range holders {
@@ -91,7 +89,7 @@ func (w *world) checkGauge(p *process) {
 	}
 }
 
-// checkOwnHolds looks that a disk has parts and rows of one instant: what this
+// checkOwnHolds checks that a disk has parts and rows of one instant: what this
 // node's rows say is what its parts say they have.
 func (w *world) checkOwnHolds(p *process, d *disk) {
 	if len(w.holds.list) == 0 || d.know.lossy || w.adrift || w.plan.Default.Durability == ratelimit.Reserve {
@@ -180,7 +178,7 @@ func (w *world) checkHolds() {
 	}
 }
 
-// cutOff tells whether what expired at a time is over for as long as a cut may last.
+// cutOff reports whether what expired at a time is over for as long as a cut may last.
 func (w *world) cutOff(expires int64) bool {
 	_, last := w.walls()
 	return last+1000 > expires+w.times.Cut.Milliseconds()
@@ -195,8 +193,7 @@ func (w *world) walls() (first, last int64) {
 	return first, last + w.jumped
 }
 
-// cutOffAll tells whether all is cut off that a register tells of; nobody keeps it
-// for who has not heard of it.
+// cutOffAll reports whether all holds of a register are cut off: no node keeps it for members that lack it.
 func (w *world) cutOffAll(key int) bool {
 	for _, s := range w.holds.segments[key] {
 		if !w.cutOff(w.holds.byNumber(s.number).states[s.place-1].Expires) {
@@ -206,7 +203,7 @@ func (w *world) cutOffAll(key int) bool {
 	return len(w.holds.segments[key]) > 0
 }
 
-// forgottenHolds looks that nothing is left of holds that were over long ago.
+// forgottenHolds checks that nothing is left of holds that were over long ago.
 func (w *world) forgottenHolds() {
 	if len(w.holds.list) == 0 {
 		return

@@ -5,7 +5,7 @@ import (
 	"github.com/openclaw/clawd/node/replica"
 )
 
-// peerWatch is what gossip last told a process of a peer.
+// peerWatch is what gossip last reported to a process about a peer.
 type peerWatch struct {
 	state    replica.PeerState
 	since    int64 // ms
@@ -87,7 +87,7 @@ func (w *world) checkReleases(p *process) {
 	}
 }
 
-// allHeardSince tells whether all peers that gossip says are alive were heard
+// allHeardSince reports whether all peers that gossip says are alive were heard
 // since an instant. Only those vouch for a failure, so that a release is owed
 // where all of them do.
 func (w *world) allHeardSince(p *process, members []replica.MemberInfo, since int64) bool {

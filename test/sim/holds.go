@@ -34,7 +34,7 @@ type heldPart struct {
 	states []hold.Part
 }
 
-// holdLedger is all holds, and which registers told of which states of their parts.
+// holdLedger has all holds, and which registers contain which states of their parts.
 type holdLedger struct {
 	list     []*held
 	byID     map[hold.ID]*held
@@ -228,7 +228,7 @@ func (w *world) openHolds(p *process, agent string) (n int) {
 	return n
 }
 
-// opSettle tells what was used of a hold, at any node: so far, or in the end, or
+// opSettle reports what was used of a hold, at any node: so far, or in the end, or
 // keeps it open for longer.
 func (w *world) opSettle(m *machine, _ *Op, c *chance) {
 	if h := w.someHold(c); h != nil {
@@ -322,7 +322,7 @@ func (w *world) opCancelHold(m *machine, _ *Op, c *chance) {
 	w.holdMustLast(p, h, wait)
 }
 
-// holdAnswer looks that a call about a hold said no where it must, and only there. A
+// holdAnswer checks that a call about a hold said no where it must, and only there. A
 // hold that was over for long enough may be forgotten.
 func (w *world) holdAnswer(p *process, h *held, j *joined, err, want error) (changed bool) {
 	if err != nil && !errors.Is(err, replica.ErrNotFound) && !errors.Is(err, hold.ErrClosed) && !errors.Is(err, hold.ErrExpired) && !errors.Is(err, hold.ErrUsed) {
@@ -339,7 +339,7 @@ func (w *world) holdAnswer(p *process, h *held, j *joined, err, want error) (cha
 	return err == nil
 }
 
-// mayForget tells whether a process may know nothing of a hold any more, by its clock
+// mayForget reports whether a process may know nothing of a hold any more, by its clock
 // or by that of the machine whose state it began with: what that one had forgotten
 // does not come back.
 func (w *world) mayForget(p *process, j *joined) bool {
@@ -347,7 +347,7 @@ func (w *world) mayForget(p *process, j *joined) bool {
 	return p.m.wall(w.now)+p.m.lost >= j.expires+t.Late.Milliseconds()
 }
 
-// edge tells whether a clock is so near to an instant that its steady twin may be on
+// edge reports whether a clock is so near to an instant that its steady twin may be on
 // the other side.
 func (w *world) edge(p *process, at int64) bool {
 	d := p.m.wall(w.now) - at
@@ -359,7 +359,7 @@ func (w *world) onEdge(p *process, j *joined) bool {
 	return w.edge(p, j.expires) || w.edge(p, j.expires+w.times.Late.Milliseconds())
 }
 
-// sure tells whether a process can only see a hold as the ledger does.
+// sure reports whether a process can only see a hold as the ledger does.
 func (w *world) sure(p *process, j *joined) bool {
 	return !w.onEdge(p, j) && w.jumped == 0 && !p.know.lossy && !w.doubled
 }
@@ -456,8 +456,7 @@ func (w *world) holdMustLast(p *process, h *held, wait uint64) {
 	})
 }
 
-// tickHolds follows what time brought about: who puts a hold right whose rows do not
-// weigh what they should.
+// tickHolds follows the effects of time: a node corrects a hold whose rows differ from its target charge.
 func (w *world) tickHolds(p *process) {
 	for _, h := range w.holds.list {
 		j := h.joined(&p.know)
@@ -479,7 +478,7 @@ func (w *world) tickHolds(p *process) {
 	}
 }
 
-// owed tells whether the rows may not weigh what they should, be the clock a little
+// owed reports whether the rows may not weigh what they should, be the clock a little
 // off.
 func (w *world) owed(p *process, h *held, j *joined) bool {
 	switch s := j.state(p.m.wall(w.now)); {
@@ -493,8 +492,7 @@ func (w *world) owed(p *process, h *held, j *joined) bool {
 	}
 }
 
-// holdTimes are scaled as all times are. What the replicas are told of their clocks
-// is true, but for those that jump.
+// holdTimes are scaled as all times are. The skew that replicas assume is true, except for clocks that jump.
 func (p *Plan) holdTimes() hold.Times {
 	return hold.Times{Late: p.Idle / 4, Skew: max(p.Idle, p.apart()), Cut: 10 * p.Idle}
 }

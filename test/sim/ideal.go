@@ -107,9 +107,8 @@ func (w *world) limitOf(q *request) ratelimit.Limit {
 	return w.plan.Default.Limit()
 }
 
-// checkAdmission holds an admission against the ideal bucket: it may be
-// overdrawn by what the node was not told of, and by what it took for unused
-// while it did not hear its peers.
+// checkAdmission compares an admission with the ideal bucket. That may be overdrawn by what the node has not received,
+// and by what it took for unused while it did not hear its peers.
 func (w *world) checkAdmission(p *process, q *request, k int) {
 	b := &w.ledger.keys[k].ideal
 	if w.muddled {
@@ -150,11 +149,10 @@ func (w *world) checkAdmission(p *process, q *request, k int) {
 // forgivesNothing is a floor that no bucket of a schedule reaches.
 const forgivesNothing = 1000 * 1000 * ratelimit.Token
 
-// mistaken bounds the consumption that a node forgave its peers because it was
-// thrown away here while they were not heard. A peer that never told of a bucket
-// may claim what was thrown away since the longest silent of those was heard whose
-// share is held, be it one that is gone for good and not yet known to be. What was
-// forgiven then stays so when it is known.
+// mistaken bounds the consumption that a node forgave its peers, because it discarded refill while they were silent. A
+// peer that never sent a row of a bucket may claim the refill that was discarded since the longest silence began of a
+// peer whose share is held. That may be a former member, if the node does not know this yet; what was forgiven then
+// stays so.
 func (w *world) mistaken(p *process, k int, l *ratelimit.Limit) int64 {
 	others := int64(len(w.machines) - 1)
 	gap := p.silence[k]
@@ -238,7 +236,7 @@ func (w *world) noteLostMembers(p *process, page *antientropy.Page) {
 	}
 }
 
-// outlived tells whether a newer run of the same node has begun.
+// outlived reports whether a newer run of the same node has begun.
 func (w *world) outlived(o crdt.Origin) bool {
 	i, known := w.ledger.runOf[o]
 	if !known {
@@ -252,7 +250,7 @@ func (w *world) outlived(o crdt.Origin) bool {
 	return false
 }
 
-// checkDenial looks that a node alone denies only what is not there.
+// checkDenial checks that a node alone denies only what is not there.
 func (w *world) checkDenial(p *process, q *request, k int, out *replica.Outcome) {
 	b := &w.ledger.keys[k].ideal
 	if w.muddled || b.unclear || !w.alone() || w.ledger.keys[k].kind != crdt.KindBucket {
@@ -268,7 +266,7 @@ func (w *world) checkDenial(p *process, q *request, k int, out *replica.Outcome)
 	}
 }
 
-// checkExact looks that the bucket of a node alone is the ideal one, to the µtok.
+// checkExact checks that the bucket of a node alone is the ideal one, to the µtok.
 func (w *world) checkExact(p *process, q *request, level int64) {
 	k := w.bucketKey(p, q)
 	if k < 0 || w.muddled || !w.alone() {
@@ -289,7 +287,7 @@ func (w *world) checkExact(p *process, q *request, level int64) {
 	}
 }
 
-// alone tells whether there was never more than one process.
+// alone reports whether there was never more than one process.
 func (w *world) alone() bool {
 	return w.plan.Machines == 1 && w.plan.Spares == 0 && w.machines[0].starts == 1 && w.plan.HotCells >= 1000 && w.plan.Clocks[0].DriftPPM == 0
 }

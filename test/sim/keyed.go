@@ -62,8 +62,8 @@ func (w *world) opKeyed(m *machine, _ *Op, c *chance) {
 	w.consumeOnce(p, a)
 }
 
-// recalled looks that a call is answered as it was the first time, if it was made
-// before by all that this node was told, and that it is new otherwise.
+// recalled checks that a call gets its first answer again if this node has received a claim of it, and that it is new
+// otherwise.
 func (w *world) recalled(p *process, a *call) (done bool) {
 	first := w.lasting(p, a.bill, &p.regs, p.m.wall(w.now))
 	answer, found, err := p.rep.Recall(w.instant(p), tenant, a.bill.id, a.digest)
@@ -199,7 +199,7 @@ func (w *world) kept(p *process, a *call, k int, taken int64, wait uint64) {
 	})
 }
 
-// withdraw undoes a call whose flush was refused: its client is told so.
+// withdraw undoes a call whose flush was refused: its client gets an error.
 func (w *world) withdraw(p *process, a *call) {
 	name := a.claimAt(p)
 	at := w.ledger.regs.key(name.Encode())

@@ -117,7 +117,7 @@ func (w *world) getRegister(p *process, name string) {
 	}
 }
 
-// mayHaveExpired tells whether a value may have become a tombstone, which takes the clocks of
+// mayHaveExpired reports whether a value may have become a tombstone, which takes the clocks of
 // more than half of the members: of two at least, unless a node had no others, or did not hear
 // them for so long that it went by its own clock. A node that learns of the value there does not
 // have it, also if its own clock is behind.

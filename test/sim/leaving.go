@@ -38,7 +38,7 @@ func (w *world) checkLeaving(p *process, page *antientropy.Page) {
 	}
 }
 
-// careful tells whether an entry is of usage, or of a bucket that was under
+// careful reports whether an entry is of usage, or of a bucket that was under
 // `reserve` all the time.
 func (w *world) careful(e *crdt.Entry) bool {
 	if e.Kind == crdt.KindUsage {
@@ -51,7 +51,7 @@ func (w *world) careful(e *crdt.Entry) bool {
 	return err == nil && b.Inline == ""
 }
 
-// checkMarks looks that a start has charged all marks: what is left would be
+// checkMarks checks that a start has charged all marks: what is left would be
 // charged again.
 func (w *world) checkMarks(p *process) {
 	marks := 0

@@ -13,7 +13,7 @@ func (a amount) plus(b amount) amount {
 	return amount{a.consumed + b.consumed, a.refunded + b.refunded}
 }
 
-// within tells whether nothing of a is more than in b.
+// within reports whether nothing of a is more than in b.
 func (a amount) within(b amount) bool { return a.consumed <= b.consumed && a.refunded <= b.refunded }
 
 // net is what is consumed and not given back.
@@ -122,13 +122,11 @@ func (r *ledgerRun) upTo(key int, seq uint64) int {
 	return at
 }
 
-// knowledge is which version of each run and key a node has been told of: the
-// place of the version, 0 for none.
+// knowledge is which version of each run and key a node has received: the place of the version, 0 for none.
 type knowledge struct {
 	at []uint16
-	// Up to which seq of each run a node was told that it knows all. What it is told
-	// of later and is not beyond that it ignores, be it that a deletion which it does
-	// not know of had voided it for who told.
+	// The seq of each run up to which complete pages have arrived. The node ignores later copies of rows up to there,
+	// also if the sender had left them out because of a deletion that this node does not know.
 	upto []uint64
 	// Which state of each part of a hold, by its number.
 	parts []uint16
@@ -158,7 +156,7 @@ func (k *knowledge) learn(run, key, place int) (news bool) {
 	return true
 }
 
-// covers is up to which seq of a run the node was told all.
+// covers is the seq of a run up to which complete pages have arrived.
 func (k *knowledge) covers(run int) uint64 {
 	if run >= len(k.upto) {
 		return 0
@@ -205,8 +203,8 @@ func (l *ledger) sure(k *knowledge, key int) (a amount) {
 	return a
 }
 
-// doubtful tells whether what a node has counted under a key may be less than it was
-// told of, since some of it is disowned.
+// doubtful reports whether a node may have counted less under a key than it has received, because some of it is
+// disowned.
 func (l *ledger) doubtful(k *knowledge, key int) bool { return l.sum(k, key) != l.sure(k, key) }
 
 // sum is what a node with this knowledge must have counted under a key.

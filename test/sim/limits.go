@@ -13,9 +13,8 @@ import (
 // of calls per hour, and a budget of tokens per day that they share and that leaves
 // what is left of it to the next day. They begin shortly before midnight.
 //
-// What a budget has left is no matter of folding: it follows from what a node was
-// told, to the µtok. So each answer can be foretold at every node, however many
-// there are and whatever befell them.
+// What a budget has left follows from the rows that a node has received, to the µtok, whatever their order. So the
+// ledger predicts each answer of every node, under all faults.
 
 // The policies, and how many agents there are under the first.
 const (
@@ -73,7 +72,7 @@ func (w *world) putLimits(p *process) {
 	}
 }
 
-// limitsKnown tells whether a node was told of the policies.
+// limitsKnown reports whether a node has received the policies.
 func (w *world) limitsKnown(p *process) bool {
 	for _, name := range [...]string{teamPolicy, limitedPolicy} {
 		k, known := w.ledger.regs.keyOf[policyKey(name).Encode()]
@@ -154,7 +153,7 @@ func (w *world) spent(p *process, k int) int64 {
 	return max(w.ledger.sum(&p.know, k).plus(p.pending[k]).net(), 0)
 }
 
-// certain tells whether a node has counted all of a key that it was told of.
+// certain reports whether a node has counted all that it has received of a key.
 func (w *world) certain(p *process, k int) bool {
 	return !p.know.lossy && !w.schism && !w.ledger.doubtful(&p.know, k) && w.jumped == 0
 }
@@ -229,8 +228,8 @@ func (w *world) idealOwn(own *portion) {
 	own.left, own.exact = b.micro(&l), true
 }
 
-// checkSeveral holds an answer against what is left of each limit: it is yes if all
-// of them let the call pass, and no if one of them does not, which it names.
+// checkSeveral compares an answer with what is left of each limit: the call is allowed if all limits allow it, and
+// otherwise the answer names one that denies.
 func (w *world) checkSeveral(p *process, agent string, ps []portion, out *replica.Outcome) {
 	d := &out.Decision
 	if len(d.Limits) != len(ps) {
@@ -346,7 +345,7 @@ func (w *world) holdLimited(p *process, agent string, n int64, ttl time.Duration
 	w.holdMustLast(p, h, out.Wait)
 }
 
-// mayBeGone tells whether a node may have dropped what it counted under a key: of a
+// mayBeGone reports whether a node may have dropped what it counted under a key: of a
 // period that is over for so long that nothing of it is carried or comes late.
 func (w *world) mayBeGone(p *process, k int) bool {
 	b, err := crdt.ParseBucketKey(w.ledger.keys[k].key)

@@ -88,14 +88,14 @@ type process struct {
 	floor      [maxKeys]uint64 // of it, what must survive a crash
 	regFloor   []regFloor
 	holdFloor  []partState
-	touched    map[int]bool // parts of holds that no flush has told of
+	touched    map[int]bool // parts of holds that no flush has taken
 	flush      *flush
 	soon       bool // a flush is about to begin
 	waiters    []waiter
 	peers      map[crdt.NodeID]*peerWatch
 	majority   int64                 // when it last saw one
-	listed     map[int]listing       // machines it has been told of by gossip
-	heard      map[crdt.NodeID]int64 // when a node last told that it has told all
+	listed     map[int]listing       // machines that gossip has reported to it
+	heard      map[crdt.NodeID]int64 // when the last complete page of a node arrived
 	silence    [maxKeys]int64        // ms, the longest that a node was not heard since the central bucket was full
 	hearing    hearing
 	prompt     bool           // a flush will begin as soon as it can
@@ -116,7 +116,7 @@ func (p *process) await(gen uint64, fn func(*world, bool)) {
 	p.waiters = append(p.waiters, waiter{gen, fn})
 }
 
-// wake answers those who waited for a flush up to gen.
+// wake answers the clients that wait for a flush up to gen.
 func (w *world) wake(p *process, gen uint64, durable bool) {
 	var left []waiter
 	woken := p.waiters
@@ -284,7 +284,7 @@ func (w *world) noteRecovered(p *process, number int) {
 	w.must(err)
 }
 
-// checkPromises looks whether what clients were answered survived.
+// checkPromises checks whether what clients were answered survived.
 func (w *world) checkPromises(p *process) {
 	owed := p.m.owed
 	p.m.owed = nil
@@ -331,8 +331,8 @@ func (w *world) checkPromises(p *process) {
 	}
 }
 
-// mostCharged bounds what a start may charge when so much of the last run was
-// not written: one request, or one batch, more, and one step.
+// mostCharged bounds what a start may charge: what the last run did not write, one more request or batch, and one
+// reserve step.
 func (w *world) mostCharged(k int, unwritten uint64) uint64 {
 	if len(w.plan.Policies) > 0 || w.plan.Default.Durability != ratelimit.Reserve {
 		return 1 << 62
@@ -367,8 +367,8 @@ func (w *world) bringUp(m *machine) {
 	w.introduce(m)
 }
 
-// dropUnannounced empties a disk with the state of a peer of whose new owner nobody
-// was told, as a node does that starts on one.
+// dropUnannounced empties a disk with the state of a peer if no member knows of its new owner, as a node does that
+// starts on one.
 func (w *world) dropUnannounced(m *machine) {
 	if m.disk.empty {
 		return
@@ -395,7 +395,7 @@ func (w *world) introduce(m *machine) {
 		return
 	}
 	w.gossip(m)
-	for i, reached := range w.reached(m) { // who joins is on the lists of those it joins at once
+	for i, reached := range w.reached(m) { // the members that a node joins list it at once
 		if o := w.machines[i]; reached && o != m && o.proc != nil {
 			w.hearsay(o.proc, w.reached(o))
 		}
@@ -467,8 +467,7 @@ func (w *world) bootstrap(m *machine) bool {
 			return false
 		}
 		m.disk.know, m.disk.regs, m.disk.empty = d.disk.know.clone(), d.disk.regs.clone(), false
-		// What a member does not know of that was forgotten by mistake, nobody waits
-		// for it to learn, nor for who starts from its state.
+		// No node waits for a member that was forgotten by mistake, nor for a node that starts from its state.
 		m.disk.know.lossy = m.disk.know.lossy || w.schism && w.forgotten(d.proc.node)
 		w.agedBy(m, d)
 		w.coverage.hit(covBootstrap)

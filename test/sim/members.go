@@ -34,7 +34,7 @@ func (w *world) gossip(m *machine) {
 			s.State, s.Run = replica.PeerAlive, w.ledger.runs[o.proc.run].origin
 		}
 		if have := p.peers[known.node]; s.State == replica.PeerFailed && have != nil && have.state == replica.PeerLeft {
-			s.State = replica.PeerLeft // who has left does not fail
+			s.State = replica.PeerLeft // a member that has left does not fail
 		}
 		list = append(list, s)
 	}
@@ -143,9 +143,8 @@ func (w *world) opLeave(m *machine, _ *Op, c *chance) {
 	w.lost = append(w.lost, m.disk.node) // if nobody heard that it left
 }
 
-// opReturn starts a machine again that has left for good: on its disk, which knows
-// that, or on a backup, so that only the peers do. What it consumes until it is told
-// counts here and not there.
+// opReturn starts a machine again that has left for good: on its disk, which knows that, or on a backup, so that only
+// the peers do. What it consumes until it learns this counts here and not there.
 func (w *world) opReturn(_ *machine, _ *Op, c *chance) {
 	i := slices.IndexFunc(w.machines, func(m *machine) bool { return m.left })
 	if i < 0 {
@@ -243,14 +242,13 @@ func (w *world) startAnew(m *machine) {
 	w.startLater(m, &c)
 }
 
-// knowsGone tells whether a process has been told that a member left for good or
-// was forgotten.
+// knowsGone reports whether a process has learned that a member left for good or was forgotten.
 func (w *world) knowsGone(p *process, n crdt.NodeID) bool {
 	k, known := w.ledger.regs.keyOf[memberKey(n).Encode()]
 	return known && p.regs.get(k) > 0
 }
 
-// forgotten tells whether an operator ever declared a node lost.
+// forgotten reports whether an operator ever declared a node lost.
 func (w *world) forgotten(n crdt.NodeID) bool {
 	k, known := w.ledger.regs.keyOf[memberKey(n).Encode()]
 	return known && len(w.ledger.regs.values[k]) > 0

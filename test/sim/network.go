@@ -113,7 +113,7 @@ func (w *world) deliver(m *message) {
 	}
 }
 
-// decoded tells whether a message could be read: a whole one must, a damaged
+// decoded reports whether a message could be read: a whole one must, a damaged
 // one must not.
 func (w *world) decoded(m *message, err error) bool {
 	switch {
@@ -174,7 +174,7 @@ func (w *world) deliverPage(p *process, m *message) {
 	}
 }
 
-// outlives tells whether the run of a page may have been collected while its
+// outlives reports whether the run of a page may have been collected while its
 // process lived: its disk was copied, or an older state of it restored. What the
 // process went on to write may count at some and not at others.
 func (w *world) outlives(page *antientropy.Page) bool {
@@ -220,7 +220,7 @@ func (w *world) learnPage(p *process, page *antientropy.Page, repair bool) {
 		}
 		if !repair && e.Row.Seq <= p.know.covers(i) && place > p.know.get(i, k) && w.deleted(k) && !w.hasRow(p, e, page.Run.Origin) {
 			w.coverage.hit(covVoidLate)
-			continue // it was told all up to there by one who knows of the deletion
+			continue // a node that knows of the deletion has sent complete pages up to there
 		}
 		if p.know.lossy && p.rep.HasCollected(page.Run.Origin) {
 			continue // the members collected the run because of an acknowledgement that this disk no longer backs
@@ -237,7 +237,7 @@ func (w *world) learnPage(p *process, page *antientropy.Page, repair bool) {
 	}
 }
 
-// hasRow tells whether a process keeps a row of this run and key: what comes late
+// hasRow reports whether a process keeps a row of this run and key: what comes late
 // replaces an earlier one, and begins none.
 func (w *world) hasRow(p *process, e *crdt.Entry, of crdt.Origin) bool {
 	has, err := p.rep.HasRow(w.instant(p), e.Kind, e.Key, of)

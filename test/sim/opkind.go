@@ -214,7 +214,7 @@ func (w *world) do(op *Op) {
 		return
 	}
 	if m.faulty && (op.Kind == OpLook || op.Kind == OpKVGet || op.Kind == OpRefund) {
-		return // what memory shows is not what was told, if a read went wrong
+		return // after a failed read, memory may differ from what was received
 	}
 	w.tally.Operations++
 	if op.Kind >= OpCrash && op.Kind != OpStop && op.Kind != OpBackup && op.Kind != OpHeal && op.Kind != OpJoin {

@@ -178,7 +178,7 @@ func newPolicy(r *rand.Rand) ratelimit.Policy {
 	return p
 }
 
-// Describe tells what a story does not: how the cluster is set up.
+// Describe reports what a story does not: how the cluster is set up.
 func (p *Plan) Describe() string {
 	var b strings.Builder
 	l := p.Default.Limit()

@@ -40,8 +40,8 @@ func (l *registerLedger) key(key string) int {
 	return len(l.keys) - 1
 }
 
-// add notes a write and answers its place, from 1. A write that a crash undid
-// before anybody was told of it may be made again, the same to the bit.
+// add notes a write and returns its place, from 1. A write that a crash undid before it left the node may be repeated
+// with the same bytes.
 func (l *registerLedger) add(key int, v regValue) int {
 	for i := range l.values[key] {
 		if o := &l.values[key][i]; !v.later(o) && !o.later(&v) && v.expires == o.expires {
@@ -114,9 +114,8 @@ func (l *registerLedger) value(k regKnowledge, key int) *regValue {
 	return nil
 }
 
-// wrote notes a register that a process was just asked to write, and looks that
-// it is newer than anything that process knew. The client has its answer once
-// the flush it waits for is durable.
+// wrote notes a register that a process was just asked to write, and checks that it is newer than anything that process
+// knew. The client has its answer once the flush it waits for is durable.
 func (w *world) wrote(p *process, key crdt.RegisterKey, wait uint64) *regValue {
 	v := w.noted(p, key)
 	if v != nil && wait == 0 {
@@ -162,7 +161,7 @@ func (w *world) noted(p *process, key crdt.RegisterKey) *regValue {
 	return &w.ledger.regs.values[k][place-1]
 }
 
-// void tells whether a node with this knowledge has nothing under a counter key
+// void reports whether a node with this knowledge has nothing under a counter key
 // any more: its agent or counter was deleted.
 func (w *world) void(regs *regKnowledge, k int) bool {
 	switch key := &w.ledger.keys[k]; key.kind {

@@ -7,8 +7,7 @@ import (
 	"github.com/openclaw/clawd/node/antientropy"
 )
 
-// settle ends all faults, lets everybody talk to everybody, and looks whether
-// all agree with each other and with the ledger.
+// settle ends all faults, lets all nodes synchronise, and checks that they agree with each other and with the ledger.
 func (w *world) settle() {
 	w.settling, w.calm = true, true
 	w.queue.clear()
@@ -25,9 +24,9 @@ func (w *world) settle() {
 	w.exchange()
 	w.restartReplaced()
 	for _, m := range w.machines {
-		w.bringUp(m) // those that were told in the exchange that they were forgotten
+		w.bringUp(m) // those that learned in the exchange that they were forgotten
 	}
-	for _, n := range w.lost { // who was told first may have been one of those
+	for _, n := range w.lost { // the node that forgot them first may have been one of those
 		if w.schism || slices.ContainsFunc(w.members(), func(m *machine) bool { return !w.knowsGone(m.proc, n) }) {
 			w.forgetSomewhere(n)
 		}
@@ -36,7 +35,7 @@ func (w *world) settle() {
 	if w.torn {
 		w.auditAll()
 	}
-	if len(w.bills) > 0 { // who is gone decides bills when a node walks over its claims
+	if len(w.bills) > 0 { // the end of a membership decides bills when a node walks over its claims
 		w.sweepAll()
 		w.converge()
 	}
@@ -107,7 +106,7 @@ func (w *world) repairAll() {
 			continue
 		}
 		if w.bringUp(m); m.proc != nil || w.broken != nil {
-			continue // another one's start has told it that it does not belong
+			continue // it has learned from another node's start that it does not belong
 		}
 		w.newDisk(m)
 		m.disk.empty = false // nobody is left whose state it could take over
@@ -146,9 +145,8 @@ func (w *world) forgetSomewhere(n crdt.NodeID) {
 	}
 }
 
-// converge exchanges until nobody learns anything new. Three rounds must do:
-// one for the rows, one for what a relay could pass on only then, and one in
-// which the vectors of the second are told.
+// converge exchanges until nobody learns anything new. Three rounds must do: one for the rows, one for what a relay
+// could pass on only then, and one in which the vectors of the second are sent.
 func (w *world) converge() {
 	for range 3 {
 		w.news = false
@@ -196,7 +194,7 @@ func (w *world) flushAll(c *chance) {
 	}
 }
 
-// checkEqual looks whether everybody knows what anybody knows.
+// checkEqual checks whether everybody knows what anybody knows.
 func (w *world) checkEqual() {
 	best, regs := w.union()
 	for _, m := range w.members() {
@@ -231,9 +229,8 @@ func (w *world) union() (best knowledge, regs regKnowledge) {
 	return best, regs
 }
 
-// checkKnows looks whether a machine was told of all that any of them was told.
-// A deletion that was lost with its disk may take rows with it that were left out
-// for its sake, if their run was over and collected before an audit.
+// checkKnows checks that a machine has received all that any other one has. A deletion that was lost with its disk may
+// take rows with it that were left out for its sake, if their run was over and collected before an audit.
 func (w *world) checkKnows(m *machine, best *knowledge, regs regKnowledge) {
 	if m.disk.know.lossy {
 		return
@@ -255,7 +252,7 @@ func (w *world) checkKnows(m *machine, best *knowledge, regs regKnowledge) {
 	}
 }
 
-// checkVectors looks whether all vectors are equal, but for runs that are over
+// checkVectors checks whether all vectors are equal, but for runs that are over
 // and collected.
 func (w *world) checkVectors() {
 	members := w.members()
@@ -284,7 +281,7 @@ func (w *world) disowned(o crdt.Origin) bool {
 	return known && w.ledger.runs[i].disowned
 }
 
-// checkDigests looks whether audits have nothing to repair.
+// checkDigests checks whether audits have nothing to repair.
 func (w *world) checkDigests() {
 	members := w.members()
 	digests := w.digests(members)
@@ -301,8 +298,8 @@ func (w *world) digests(of []*machine) []*antientropy.Digest {
 	return list
 }
 
-// auditAll lets everybody audit everybody: what a disk took with it may have kept
-// something older from being told, see superseded.
+// auditAll runs the consistency check between all nodes: a write on a lost disk may have kept an older one from being
+// sent, see superseded.
 func (w *world) auditAll() {
 	members := w.members()
 	digests := w.digests(members)
@@ -327,8 +324,7 @@ func (w *world) sweepAll() {
 	}
 }
 
-// wrongness is how far clocks may be apart: a row is idle, and a run over, by
-// the clock of who wrote it.
+// wrongness is how far clocks may be apart: the clock of the writer decides when a row is idle and a run has ended.
 func (w *world) wrongness() (ms int64) {
 	least, most := w.machines[0].clock.OffsetMS, w.machines[0].clock.OffsetMS
 	for _, m := range w.machines {
@@ -337,8 +333,7 @@ func (w *world) wrongness() (ms int64) {
 	return most - least + w.jumped
 }
 
-// age lets everything become idle, and looks that it is collected and that what
-// comes after it counts once.
+// age lets everything become idle, and checks that it is collected and that later consumption counts once.
 func (w *world) age() {
 	begun := w.now
 	w.now += w.wrongness()
@@ -366,7 +361,7 @@ func (w *world) age() {
 	w.forgottenHolds()
 }
 
-// checkBounded looks that nothing is left of what is idle.
+// checkBounded checks that nothing is left of what is idle.
 func (w *world) checkBounded() {
 	for _, m := range w.members() {
 		w.checkStore(m.proc)
@@ -396,8 +391,7 @@ func (w *world) checkBounded() {
 	}
 }
 
-// checkFull looks that a bucket nobody has used since an instant, for long enough,
-// is full everywhere, however seldom it was looked at.
+// checkFull checks that a bucket that has been idle for long enough is full on every node, however seldom it was read.
 func (w *world) checkFull(since int64) {
 	w.now += 3_000_000
 	w.greetAll()

@@ -10,7 +10,7 @@ import (
 // its buckets may be below the central one.
 type hearing struct {
 	any  map[crdt.NodeID]int64 // when anything complete of the node's runs came last, from whomever
-	hurt map[crdt.NodeID]bool  // since it was last heard, somebody who was silent for longer has made a claim
+	hurt map[crdt.NodeID]bool  // since it was last heard, a node that was silent for longer has claimed refill
 	rows map[crdt.NodeID]lastRows
 	runs map[crdt.Origin]int64 // when a run was last heard, by itself
 	lost int64                 // ms; the longest silence that a claim fell into
@@ -163,7 +163,7 @@ func (w *world) noteClaim(p *process, page *antientropy.Page) {
 	h.any[from] = w.now
 }
 
-// checkStarved looks that what is left in a bucket is no less than what the
+// checkStarved checks that what is left in a bucket is no less than what the
 // central one holds, but for what peers are expected to consume while they are not
 // heard, and for what claims may take from each other. The ideal bucket was
 // brought to the present.
@@ -193,7 +193,7 @@ func (w *world) checkStarved(p *process, q *request, k int, out *replica.Outcome
 // grains is what is rounded away, a µtok for each row and prediction.
 const grains = 2000
 
-// restarted tells whether any machine has had more than one process. Rows of a run
+// restarted reports whether any machine has had more than one process. Rows of a run
 // that is over may come after its node was heard under the next one; what they
 // would have claimed is lost then.
 func (w *world) restarted() bool {

@@ -57,7 +57,7 @@ func (w *world) opUsage(m *machine, _ *Op, c *chance) {
 // usageText is what tells reports of one event apart.
 func usageText(e *rating.Event) string { return fmt.Sprintf("%+v", e.Usage) }
 
-// checkStatements looks that all nodes say the same of what was used, and what it costs.
+// checkStatements checks that all nodes say the same of what was used, and what it costs.
 func (w *world) checkStatements() {
 	var first string
 	for i, m := range w.members() {
@@ -78,7 +78,7 @@ func (w *world) checkStatements() {
 	}
 }
 
-// checkDetails looks that the detail rows have all usage of the days for which they are kept.
+// checkDetails checks that the detail rows have all usage of the days for which they are kept.
 func (w *world) checkDetails(m *machine) {
 	now := w.instant(m.proc)
 	today := rating.DayOf(now.Wall)
@@ -91,7 +91,7 @@ func (w *world) checkDetails(m *machine) {
 	}))
 }
 
-// checkTiers looks that the days of a month add up to what the whole of it costs: each
+// checkTiers checks that the days of a month add up to what the whole of it costs: each
 // token at the price of the tier that it falls in, however the usage came about.
 func (w *world) checkTiers(lines []rating.Rated) {
 	type account struct {

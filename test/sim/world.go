@@ -52,7 +52,7 @@ type Result struct {
 // Options of a run.
 type Options struct {
 	Coverage *Coverage // may be nil
-	Story    bool      // tell what happened
+	Story    bool      // describe what happened
 }
 
 // RunSeed executes the plan of a seed and answers which promise it broke, or nil.

@@ -31,7 +31,7 @@ func choose(s string) int {
 	return n
 }
 
-// On tells whether the bug with this number is the chosen one.
+// On reports whether the bug with this number is the chosen one.
 func On(number int) bool { return chosen == number }
 
 // Without calls fn with the code as it is in the tree. Nothing else may run

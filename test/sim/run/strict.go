@@ -9,7 +9,7 @@ import (
 	"github.com/openclaw/clawd/test/sim/strict"
 )
 
-// strictEvery tells for how many seeds one also runs as a schedule of strict limits.
+// One of every strictEvery seeds also runs as a schedule of strict limits.
 const strictEvery = 16
 
 // runStrict runs the schedule of strict limits that a seed means.
