@@ -26,7 +26,7 @@ func readClasses(in wire.TokenClasses, tokens *int64) (c ratelimit.Classes, tota
 	return c, tokens, checkClasses(c, *tokens)
 }
 
-// checkClasses returns an error unless the classes are parts of so many whole tokens.
+// checkClasses returns an error unless the classes are parts of the given number of whole tokens.
 func checkClasses(c ratelimit.Classes, tokens int64) error {
 	switch sum := (c.Input + c.Output) / ratelimit.Token; {
 	case c.Cached > c.Input:

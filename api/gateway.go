@@ -114,7 +114,8 @@ func AppendRateFields(b []byte, d *Decision, legacy bool) []byte {
 	return appendRateFields(b, d, legacy)
 }
 
-// InlineLimit returns the limit that a request brings along: a bucket of so many tokens that refills so many per interval.
+// InlineLimit returns the limit that a request brings along: a bucket with a capacity, which gains tokens in each
+// interval of seconds.
 func InlineLimit(capacity, tokens, seconds int64) (ratelimit.Limit, error) {
 	if max(capacity, tokens, seconds) > MaxTokens || min(capacity, tokens, seconds) < 1 {
 		return ratelimit.Limit{}, Invalid("limit", "has a number that is not between 1 and %d", int64(MaxTokens))

@@ -49,7 +49,7 @@ func HTTPStatus(err error) int {
 // concurrently.
 type BodyMemory struct{ holdings *holdings }
 
-// NewBodyMemory returns a bound of so many bytes; 0 selects the default of Options.MaxHeldBytes.
+// NewBodyMemory returns a bound in bytes; 0 selects the default of Options.MaxHeldBytes.
 func NewBodyMemory(bytes int64) *BodyMemory {
 	if bytes <= 0 {
 		bytes = defaultMaxHeld

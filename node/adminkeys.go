@@ -15,10 +15,9 @@ const (
 	maxFileKeys = 16
 )
 
-// loadAdminKeys makes the keys of the file valid, and those that are no longer
-// in it invalid. Instead of a key, a line can have its fingerprint. After an error
-// the ones read before stay. What is wrong is told by the number of the line, never
-// by what is in it.
+// loadAdminKeys makes the keys of the file valid, and those that are no longer in it invalid. Instead of a key, a line
+// can have its fingerprint. After an error the ones read before stay. An error names the number of the line, never by
+// what is in it.
 func (n *Node) loadAdminKeys() error {
 	if n.options.AdminKeyFile == "" {
 		return nil

@@ -11,9 +11,8 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// openStore opens the data directory. A corrupt one is moved aside when the
-// options allow it, so that the node starts as a new one and loads everything
-// from a peer; rebuilt tells that this happened.
+// openStore opens the data directory. A corrupt one is moved aside when the options allow it, so that the node starts as
+// a new one and loads everything from a peer; rebuilt reports that this happened.
 func openStore(o Options, certified crdt.NodeID, hooks storage.Options) (store *storage.Store, rebuilt bool, err error) {
 	if err := setForgottenAside(o, certified); err != nil {
 		return nil, false, err

@@ -433,8 +433,8 @@ func (c *complaints) name(what, name string, optional bool) {
 	}
 }
 
-// listener checks the address of a listener. protected tells whether it may be
-// beyond loopback, and protection names the settings for that.
+// listener checks the address of a listener. protected reports whether it may be beyond loopback, and protection names
+// the settings for that.
 func (c *complaints) listener(what, addr string, protected bool, protection string) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {

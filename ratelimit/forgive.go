@@ -50,10 +50,9 @@ func (b *Bucket) giveBack(n, owed uint64, since, until int64, l *Limit) {
 // what was thrown away from what others are about to report.
 const silence = int64(10 * time.Second)
 
-// predate dates n µtok that are forfeited now back to when they would have been, had
-// nothing been predicted: evenly between two instants, of which the first is when the
-// bucket would have been full. Who was heard within them may claim only what came after,
-// or the end of a long silence of one peer would pay for what others consume now.
+// predate dates n µtok that are forfeited now back to when they would have been, had nothing been predicted: evenly
+// between two instants, of which the first is when the bucket would have been full. A peer that was heard within them
+// may claim only what came after, or the end of a long silence of one peer would pay for what others consume now.
 func (b *Bucket) predate(n uint64, since, until int64) {
 	b.eachMark(func(m *mark) {
 		switch {

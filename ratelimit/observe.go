@@ -62,7 +62,7 @@ func (b *Bucket) peer(slot int, l *Limit, v *View) *peerState {
 	p := peerState{slot: slot}
 	heard := v.heard(slot)
 	if heard == never {
-		// Its row may tell of anything since the process began.
+		// Its row may contain any consumption since the process began.
 		heard = min(b.born, 0)
 	}
 	p.mark = mark{at: heard, f: b.old.f}

@@ -1,5 +1,5 @@
-// Package buildinfo tells which build of clawd is running: for the verb version,
-// the log line at start, the member list and the metrics.
+// Package buildinfo reports which build of clawd is running: for the verb version, the log line at start, the member
+// list and the metrics.
 //
 // What the toolchain records in every binary is enough for a build from a module
 // or a checkout. A release build knows better and sets both by name:

@@ -98,7 +98,7 @@ func moduleOf(dep *debug.Module) (module, error) {
 	return m, nil
 }
 
-// versionOf finds the version that the linker was told.
+// versionOf finds the version that was passed to the linker.
 func versionOf(ldflags string) string {
 	_, rest, found := strings.Cut(ldflags, "buildinfo.version=")
 	if !found {

@@ -7,9 +7,8 @@
 //	file:/etc/peers     a file with an address a line, read again when it changed
 //	aws:tag=KEY:VALUE   the EC2 instances that carry a tag
 //
-// The package answers with addresses, which may include the caller's own and
-// those of nodes that are gone. It joins nobody, keeps nothing but credentials
-// and the last contents of a file, never retries (who asks does, with
-// back-off), and starts no goroutine. Every lookup is bounded: in time by its
-// context, in size by constants. A Source is for one caller at a time.
+// The package answers with addresses, which may include the caller's own and those of nodes that are gone. It joins
+// nobody, keeps nothing but credentials and the last contents of a file, never retries (the caller does, with back-off),
+// and starts no goroutine. Every lookup is bounded: in time by its context, in size by constants. A Source is for one
+// caller at a time.
 package discovery

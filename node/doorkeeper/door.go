@@ -23,7 +23,7 @@ type Options struct {
 	Bounds
 	// Refusal is written to a connection that is refused. Default: nothing, as on a listener that speaks TLS.
 	Refusal []byte
-	// Refused is told of every refused connection; perAddress says which bound it met. Default: nobody is.
+	// Refused is called for every refused connection; perAddress says which bound it met. Optional.
 	Refused func(from net.Addr, perAddress bool)
 }
 

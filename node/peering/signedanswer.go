@@ -155,7 +155,7 @@ type checkedAnswer struct {
 	body io.ReadCloser
 	in   *bufio.Reader
 	mac  answerMAC
-	rest []byte // of a piece that was checked
+	rest []byte // of a chunk that was checked
 	last bool
 	err  error // what went wrong; it stays wrong
 }

@@ -116,7 +116,7 @@ func (ic *idempotentCalls) keep(now Instant, once *Once, c *claim.Call) error {
 	return ic.resolveCall(now, id)
 }
 
-// Withdraw reverses ConsumeOnce, including the claim: its flush failed, and the caller is told that nothing happened.
+// Withdraw reverses ConsumeOnce, including the claim: its flush failed, and the caller gets an error.
 func (ic *idempotentCalls) Withdraw(now Instant, once *Once) error {
 	ic.merge.Lock()
 	defer ic.merge.Unlock()

@@ -108,8 +108,8 @@ func (s *Sidecar) serveAdmin(ctx context.Context) error {
 	return nil
 }
 
-// listen opens a listener for at most so many connections, and stores its address in addr. It also returns
-// the hosts that requests may be addressed to.
+// listen opens a listener with a bound on its connections, and stores its address in addr. It also returns the hosts
+// that requests may be addressed to.
 func (s *Sidecar) listen(ctx context.Context, name string, addr *string, most int) (net.Listener, *api.Hosts, error) {
 	l, err := network.Listen(ctx, network.System{}, name, *addr)
 	if err != nil {

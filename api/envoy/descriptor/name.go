@@ -35,10 +35,10 @@ func AppendEntry[T string | []byte](name []byte, key, value T) []byte {
 // hashBytes is the length of a hash in a name, with its mark.
 const hashBytes = 24
 
-// Shorten returns a name of at most so many bytes for a longer one. Clients choose values such as paths, so a long one must
-// neither cause an error, which Envoy allows by default, nor escape its policy. The result is therefore the pattern of the policy
-// with a hash in place of the first '*'; without a pattern, it is the beginning of the name with a hash. If the pattern leaves no
-// room for the whole hash, long names may share a limit.
+// Shorten returns a name of bounded length for a longer one. Clients choose values such as paths, so a long one must
+// neither cause an error, which Envoy allows by default, nor escape its policy. The result is therefore the pattern of
+// the policy with a hash in place of the first '*'; without a pattern, it is the beginning of the name with a hash. If
+// the pattern leaves no room for the whole hash, long names may share a limit.
 func Shorten(name, pattern string, most int) string {
 	if pattern == "" {
 		pattern = name[:most-hashBytes] + "*"
