@@ -86,4 +86,11 @@ var collection = []Mutant{
 		Breaks: []string{"I3", "I4", "I6", "E6"},
 		Seeds:  20000,
 	},
+	{
+		Name:   "walkfixedpace",
+		Why:    "the walk over claims has a fixed pace, so the store grows while events arrive faster",
+		Edits:  []Edit{{"node/replica.(*garbageCollector).CollectRegisters", "w.owed > 0 || gc.dropped-droppedBefore > muchGarbage", "droppedBefore < 0"}},
+		Breaks: []string{Failed},
+		Test:   "node/replica.TestExpiredClaimsLeaveAsFastAsEventsArrive", Seeds: 1,
+	},
 }

@@ -116,6 +116,13 @@ var economics = []Mutant{
 		Test:   "node/replica.TestTheAgeOfEvents", Seeds: 1,
 	},
 	{
+		Name:   "closingretroactive",
+		Why:    "a longer closing period accepts events whose IDs were forgotten under the shorter one",
+		Edits:  []Edit{{"node/replica.closingRecord.checkAge", "occurred <= c.Lengthened", "occurred < 0"}},
+		Breaks: []string{Failed},
+		Test:   "node/replica.TestLengthenedClosingPeriodBillsNoEventTwice", Seeds: 1,
+	},
+	{
 		Name:   "noforget",
 		Why:    "the claim of a node that is gone for good can lose, although nobody can reverse its effects",
 		Edits:  []Edit{{"node/claim.Winner", "!gone(h.Node)", "!gone(h.Node) || h.Node != 0"}},

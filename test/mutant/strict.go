@@ -19,6 +19,13 @@ var strictLimits = []Mutant{
 		Edit{"node/rights.(*Shares).Places", "crowded || ", "crowded && false || "}),
 	strictBug("placesunsaved", "a hold under a strict limit of concurrency is answered before it is on disk",
 		Edit{"node/replica.(*limiter).consumeForHold", "t.Durable || slices", "t.Durable && slices"}),
+	strictBug("placesbywall", "after a restart, the wall clock decides whether a hold still occupies its place",
+		Edit{"node/hold.(*Table).resumePlace", "own != nil && !own.Late", "own != nil && false"}),
+	{
+		Name: "placesforgotten", Why: "a start drops an open hold that expires before those that were forgotten",
+		Edits:  []Edit{{"node/hold.(*Table).keepPlace", "own.Expires <= t.forgotten", "own.Expires < 0"}},
+		Breaks: []string{Failed}, Test: "node/hold.TestPlaceStaysOccupiedAfterAClockStepAndARestart", Seeds: 1,
+	},
 	{
 		Name: "carryunsaved", Why: "rights that roll over are spent before the move is on disk",
 		Edits:  []Edit{{"node/replica.(*cellTable).carry", "t.nextFlush.Load()", "0"}},
