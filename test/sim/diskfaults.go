@@ -61,7 +61,7 @@ func (w *world) opDiskStall(m *machine, _ *Op, c *chance) {
 		return
 	}
 	w.coverage.hit(covDiskStalled)
-	m.stallEnd = w.now + 3_000 + int64(c.below(20_000))
+	m.stallEnd, m.proc.troubled = w.now+3_000+int64(c.below(20_000)), true
 	w.tell("the disk of %s stalls until %s", m.name, clockText(m.stallEnd))
 	w.keepFlushing(m.proc, c)
 }

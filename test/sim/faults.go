@@ -77,6 +77,9 @@ func (w *world) end(m *machine) {
 	p := m.proc
 	w.noteAdrift(p)
 	m.owed = &promised{run: p.run, floor: p.floor, accepted: p.accepted, regs: p.regFloor, holds: p.holdFloor}
+	if p.troubled {
+		m.owed.members = p.rep.Members(w.instant(p))
+	}
 	m.proc, m.full, m.faulty, m.stallEnd = nil, false, false, 0
 }
 
@@ -329,7 +332,7 @@ func (w *world) opDiskFull(m *machine, _ *Op, c *chance) {
 func (w *world) fillDisk(m *machine, ms int64) {
 	w.coverage.hit(covDiskFull)
 	w.tell("the disk of %s is full", m.name)
-	m.full = true
+	m.full, m.proc.troubled = true, true
 	m.proc.store.SetFull(true)
 	w.after(ms, m.proc, func(w *world, p *process) {
 		w.tell("the disk of %s has room again", p.m.name)

@@ -45,6 +45,7 @@ type promised struct {
 	accepted [maxKeys]amount
 	regs     []regFloor
 	holds    []partState
+	members  []replica.MemberInfo // that it knew, if its disk refused or delayed writes
 }
 
 type regFloor struct{ key, place int }
@@ -83,6 +84,7 @@ type process struct {
 	stored     uint64          // last seq of the run that is on the disk
 	published  uint64          // last seq that left without a flush
 	partly     bool            // a peer may have some of them, and not all up to there
+	troubled   bool            // its disk was full or stalled at some time
 	ending     bool            // it sends its last pages, without a flush
 	unsent     [maxKeys]int64  // ms, since when there is consumption that was in no page to the peers; 0 = there is none
 	floor      [maxKeys]uint64 // of it, what must survive a crash
@@ -208,6 +210,7 @@ func (w *world) start(m *machine) {
 		w.noteRecovered(p, run)
 	}
 	m.orphans = nil
+	w.noteUnstoredMembers(p)
 	w.checkPromises(p)
 	w.checkMarks(p)
 	w.checkStore(p)

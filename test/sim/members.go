@@ -226,6 +226,22 @@ func (w *world) waitForNone(p *process) {
 	}
 }
 
+// noteUnstoredMembers marks a process that has forgotten a member, and that member: it joined while the disk of the last
+// process accepted no writes. Until they meet again, the process collects rows without waiting for that member.
+func (w *world) noteUnstoredMembers(p *process) {
+	if p.m.owed == nil {
+		return
+	}
+	known := p.rep.Members(w.instant(p))
+	for _, m := range w.machines {
+		is := func(o replica.MemberInfo) bool { return m.disk != nil && o.Node == m.disk.node }
+		if slices.ContainsFunc(p.m.owed.members, is) && !slices.ContainsFunc(known, is) {
+			m.mayMiss()
+			p.m.mayMiss()
+		}
+	}
+}
+
 // outcast handles the word of a peer that this process does not belong: its
 // operator wipes the disk.
 func (w *world) outcast(p *process) {
