@@ -187,6 +187,7 @@ func (r *Replica) unstoredPages(now Instant, have uint64, waits func(*cell) bool
 	r.merge.Lock()
 	defer r.merge.Unlock()
 	switch {
+	case r.store.Err() != nil: // after a failed read, a flush may have captured wrong rows
 	case pushed == upto:
 		return r.sessionOf(now, from, rows, upto)
 	case len(rows) > 0:
