@@ -28,3 +28,31 @@ func TestBudgetsOfAForgottenNode(t *testing.T) {
 		t.Error("the nodes do not agree on the roster without the forgotten node")
 	}
 }
+
+// The only node of the first roster is forgotten. Two members that are cut off from each other both create a roster.
+func TestOnlyOneSuccessorOfAGoneRosterBecomesAgreed(t *testing.T) {
+	first := Roster{Version: 1, Nodes: []uint64{1}, First: true, Agreed: true}
+	nodes := []*Rosters{NewRosters(2), NewRosters(3)}
+	for i, r := range nodes {
+		r.Restore(Statement{Node: r.own.Node, Epoch: 1, Rosters: []Roster{first}})
+		r.SetMembers(1, []uint64{1, 2, 3}, []uint64{1})
+		r.Adopt(1, Roster{Version: uint64(2 + i), Nodes: []uint64{r.own.Node}})
+	}
+	parts := func() (sum float64) {
+		for _, r := range nodes {
+			sum += r.Shares(1).Fraction()
+		}
+		return sum
+	}
+	if sum := parts(); sum > 1 {
+		t.Fatalf("the nodes have %v of each limit in the partition", sum)
+	}
+	nodes[0].Adopt(1, *nodes[1].newest())
+	for range 2 {
+		nodes[0].Hear(1, nodes[1].Statement(1))
+		nodes[1].Hear(1, nodes[0].Statement(1))
+	}
+	if sum := parts(); sum != 1 {
+		t.Errorf("the nodes have %v of each limit after the partition", sum)
+	}
+}

@@ -209,7 +209,15 @@ func (r *Rosters) agreed(x *Roster) bool {
 		}
 	}
 	// A new member does not know the earlier rosters, and waits for a node that does.
-	return r.own.inUse()[0].Agreed && r.others(x, announced)
+	if !r.own.inUse()[0].Agreed || !r.others(x, announced) {
+		return false
+	}
+	// The nodes of an earlier roster adopt its successors in order, so only one of two concurrent
+	// successors becomes agreed. Nodes that are gone cannot decide that, so all members do.
+	present := func(nodes []uint64) bool {
+		return !slices.ContainsFunc(nodes, func(id uint64) bool { return slices.Contains(r.gone, id) })
+	}
+	return r.others(x, present) || announced(r.members)
 }
 
 // others calls fn with the nodes of all rosters that any node may use, except x, until it returns

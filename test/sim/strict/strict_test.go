@@ -25,6 +25,15 @@ func TestNoScheduleExceedsALimit(t *testing.T) {
 	}
 }
 
+// These seeds have found bugs. They lose their meaning when the generator changes, so each bug has a test of its own, too.
+func TestSeedsThatFoundBugs(t *testing.T) {
+	for _, seed := range []uint64{181, 562116896} {
+		if err := Run(seed, Seen{}, nil); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
+
 func TestSameSeedSameStory(t *testing.T) {
 	for seed := range uint64(10) {
 		var stories [2]strings.Builder
