@@ -105,6 +105,9 @@ func (w *world) remove(m *machine) {
 		return
 	}
 	leaves := m.reaches(o) && w.oneIn(2)
+	if !leaves && !w.mayForget(m, o) {
+		return
+	}
 	if leaves {
 		w.note(o, "member leaves")
 		_, err := o.Leave(w.instant(o))
@@ -126,6 +129,17 @@ func (w *world) remove(m *machine) {
 	if _, err := m.Forget(w.instant(m), o.node); !errors.Is(err, replica.ErrNotFound) {
 		w.must(err)
 	}
+}
+
+// mayForget is what the guarantee demands of operators: a node without a part must know all other members. It cannot
+// know whether they have replaced the roster of the forgotten node.
+func (w *world) mayForget(m, forgotten *machine) bool {
+	known := m.Members(w.instant(m))
+	unknown := func(o *machine) bool {
+		listed := slices.ContainsFunc(known, func(k replica.MemberInfo) bool { return k.Node == o.node })
+		return !listed && o.node != m.node && o.node != forgotten.node && !slices.Contains(w.gone, o.node)
+	}
+	return m.RightsStats().Part > 0 || !slices.ContainsFunc(w.machines, unknown)
 }
 
 // switchPolicy makes a budget eventual or strict, or deletes it.
