@@ -40,10 +40,12 @@ func redisClients(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return section{}, err
 	}
-	pipelines := []int{1, 64}
+	ping := &redisServer{label: "Redis, `PING`: decides nothing", addr: redis.addr, proc: redis.proc, command: []string{"PING"}}
+	ping.counted = func(ctx context.Context) (uint64, error) { return ping.executed(ctx, "ping") }
+	servers, pipelines := []*redisServer{ping, redis, clawd}, []int{1, 64}
 	for round := range b.options.rounds + 1 { // the first does not count: caches fill
-		for i := range 2 {
-			s := []*redisServer{redis, clawd}[(i+round)%2]
+		for i := range servers {
+			s := servers[(i+round)%len(servers)]
 			for _, pipeline := range pipelines {
 				if err := s.load(ctx, b, pipeline, round > 0); err != nil {
 					return section{}, fmt.Errorf("%s: %w", s.label, err)
@@ -53,10 +55,10 @@ func redisClients(ctx context.Context, b *bench) (section, error) {
 	}
 	s := section{Setup: fmt.Sprintf("redis-benchmark with 50 connections on the same machine, one token a call, %d agents. %d rounds, in which the servers take turns; medians.", b.agents, b.options.rounds)}
 	s.head("server", "decisions/s", "CPU µs/decision", "decisions/s, 64 a pipeline", "CPU µs/decision, 64 a pipeline")
-	for _, t := range []*redisServer{redis, clawd} {
+	for _, t := range servers {
 		s.row(t.label, fmt.Sprintf("%.0f", median(t.perSecond[1])), fmt.Sprintf("%.2f", median(t.cpu[1])), fmt.Sprintf("%.0f", median(t.perSecond[64])), fmt.Sprintf("%.2f", median(t.cpu[64])))
 	}
-	s.note("redis-benchmark shares the processors with the server. Redis uses one of them at most.")
+	s.note("redis-benchmark shares the processors with the server. Redis uses one of them at most. Without pipelines, `PING` shows about the highest rate that the client can send.")
 	s.Goals = []goal{
 		atLeast("decisions/s ÷ Redis with Lua", median(ratios(clawd.perSecond[1], redis.perSecond[1])), 1.5, "%.2f"),
 		atLeast("… 64 a pipeline", median(ratios(clawd.perSecond[64], redis.perSecond[64])), 1.5, "%.2f"),
