@@ -87,15 +87,20 @@ func (w *world) checkRegisters(p *process, d *disk) {
 			if !w.passed(key, want, now) {
 				w.fail("I6", "%s, register %q: expected version %v, got nothing", p.m.name, key, want.version)
 			}
-		case (d.know.lossy || w.restored) && w.passed(key, want, now) && reg.Version < want.version:
-			// A tombstone went while somebody was not waited for, or everybody had it and a
-			// backup from before was restored: they have brought back what it had deleted.
+		case w.mayReturn(p, key, want, &reg):
 		case w.ledger.regs.find(k, &reg) != d.regs.get(k):
 			w.fail("I6", "%s, register %q: expected version %v, the last it was told of, got %v", p.m.name, key, want.version, reg.Version)
 		case reg.Deleted && !want.deleted && !w.mayHaveExpired(want.expires):
 			w.fail("I6", "%s, register %q: expected the value of version %v, got the tombstone of an expiry", p.m.name, key, want.version)
 		}
 	}
+}
+
+// mayReturn reports whether an older value may have replaced a tombstone that was collected: a node that the collection
+// did not wait for, or a backup from before the deletion, has brought it back.
+func (w *world) mayReturn(p *process, key string, want *regValue, older *crdt.Register) bool {
+	now := p.m.wall(w.now) + p.m.lost
+	return (p.m.disk.know.lossy || w.restored) && want != nil && w.passed(key, want, now) && older.Version < want.version
 }
 
 // passed reports whether a register is deleted or expired for long enough to be as

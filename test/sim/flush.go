@@ -301,7 +301,7 @@ func (w *world) noteRow(p *process, run *ledgerRun, e *crdt.Entry) {
 // noteRegister checks that a register leaves the process as it was written.
 func (w *world) noteRegister(p *process, run *ledgerRun, e *crdt.Entry) {
 	k := w.ledger.regs.key(e.Key)
-	if w.ledger.regs.find(k, &e.Register) != p.regs.get(k) {
+	if w.ledger.regs.find(k, &e.Register) != p.regs.get(k) && !w.mayReturn(p, e.Key, w.ledger.regs.value(p.regs, k), &e.Register) {
 		w.fail("I6", "a flush of %s, register %q: expected the value it was last told of, got version %v", run.name, e.Key, e.Register.Version)
 	}
 }
