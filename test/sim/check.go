@@ -28,7 +28,8 @@ func (w *world) checkStore(p *process) {
 			least = amount{}
 		}
 		// A lossy node may have too little, never too much.
-		if got := (amount{cell.Total.Consumed.Lo, cell.Total.Refunded.Lo}); !got.within(want) || !least.within(got) && !d.know.lossy {
+		got := amount{cell.Total.Consumed.Lo, cell.Total.Refunded.Lo}
+		if tooMuch := !got.within(want) && (!key.stale || w.void(&d.regs, k)); tooMuch || !least.within(got) && !d.know.lossy {
 			w.fail("I4", "what %s has counted of %s: expected %s, of which it was told, got %s", p.m.name, w.keyName(k), tokens(want), tokens(got))
 			return
 		}

@@ -39,7 +39,8 @@
 //	lossy      a node that was restored from a backup, or shared its identity with a copy, may have acknowledged rows that it lacks;
 //	           so may a node and a member that it could not store, because its disk accepted no writes until it crashed
 //	disowned   rows of a node that an operator forgot by mistake may count on some nodes only
-//	deleted    a deletion that was lost with the only disk that had it may take related rows with it
+//	deleted    a deletion that was lost with the only disk that had it may take related rows with it, or leave an older
+//	           version of a row behind
 //	restored   a restored backup may bring back what was deleted since
 //	doubled    two nodes with one identity overwrite each other's changes to a hold
 package sim

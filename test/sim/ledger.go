@@ -40,6 +40,7 @@ type ledgerKey struct {
 	agent string // or the counter's name; none of a sum of usage
 	epoch crdt.HLC
 	ideal ideal
+	stale bool // see noteStale
 }
 
 // ledgerRun is what one process start wrote.
@@ -203,9 +204,11 @@ func (l *ledger) sure(k *knowledge, key int) (a amount) {
 	return a
 }
 
-// doubtful reports whether a node may have counted less under a key than it has received, because some of it is
-// disowned.
-func (l *ledger) doubtful(k *knowledge, key int) bool { return l.sum(k, key) != l.sure(k, key) }
+// doubtful reports whether what a node has counted under a key may differ from what it has received, because some of it
+// is disowned or stale.
+func (l *ledger) doubtful(k *knowledge, key int) bool {
+	return l.keys[key].stale || l.sum(k, key) != l.sure(k, key)
+}
 
 // sum is what a node with this knowledge must have counted under a key.
 func (l *ledger) sum(k *knowledge, key int) (a amount) {

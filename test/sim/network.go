@@ -234,6 +234,18 @@ func (w *world) learnPage(p *process, page *antientropy.Page, repair bool) {
 	}
 	if page.Complete && !page.Collected {
 		p.know.cover(i, page.Upto)
+		w.noteStale(p, i, page.Upto)
+	}
+}
+
+// noteStale marks the keys of which a process keeps an older row than its vector covers: the sender left the newer one out
+// because of a deletion that the process does not know. If the deletion is lost, and no consistency check repairs the row
+// before it is idle, the process collects it too early and counts the next version in full.
+func (w *world) noteStale(p *process, run int, upto uint64) {
+	for k := range w.ledger.keys {
+		if have := p.know.get(run, k); have > 0 && w.ledger.runs[run].upTo(k, upto) > have && w.deleted(k) && !w.void(&p.regs, k) {
+			w.ledger.keys[k].stale = true
+		}
 	}
 }
 
