@@ -15,6 +15,7 @@ const (
 	walkBatch    = 250    // registers per step; the merge lock is held while its garbage is deleted
 	walkPerRound = 1000   // registers that each walk examines in a round, beyond those that were written
 	walkToFill   = 20_000 // the same for the walk that fills an incomplete expiry queue
+	maxWalkSteps = 4000   // per round, so that a large backlog does not delay the other walks
 	// muchGarbage is the number of deletions per step above which a walk continues.
 	muchGarbage = walkBatch / 4
 )
@@ -24,12 +25,12 @@ type registerWalk struct {
 	space     byte // 0 = all spaces without a walk of their own
 	from      string
 	owed      int      // registers to examine before the walk pauses
-	running   bool     // it takes part in the present round
+	steps     int      // that it may still take in the present round
 	lastClaim claim.ID // the claims of an ID are adjacent
 }
 
 // registerWalks has a walk for each space of short-lived registers, so that a large space does not delay the others. The merge
-// lock guards owed and running; the rest has one caller at a time.
+// lock guards owed and steps; the rest has one caller at a time.
 type registerWalks [4]registerWalk
 
 func newRegisterWalks() registerWalks {
@@ -49,7 +50,7 @@ func (ws *registerWalks) of(key string) *registerWalk {
 // next returns a walk of the present round, or nil if the round has ended.
 func (ws *registerWalks) next() *registerWalk {
 	for i := range ws {
-		if ws[i].running {
+		if ws[i].steps > 0 {
 			return &ws[i]
 		}
 	}
@@ -81,14 +82,16 @@ func (gc *garbageCollector) CollectRegisters(now Instant) (more bool, err error)
 	}
 	// Deletions wait in memory for a flush. They must leave room for writes, also if the disk is full.
 	busy := w.owed > 0 || gc.dropped-droppedBefore > muchGarbage
-	w.running = busy && !scan.ended && gc.roomForRegisters(gc.opts.WaitingBytes/4) == nil
+	if w.steps--; !busy || scan.ended || gc.roomForRegisters(gc.opts.WaitingBytes/4) != nil {
+		w.steps = 0
+	}
 	return gc.walks.next() != nil, nil
 }
 
 // beginRound starts all walks. Called with the merge lock held.
 func (gc *garbageCollector) beginRound(now Instant) {
 	for i := range gc.walks {
-		gc.walks[i].running = true
+		gc.walks[i].steps = maxWalkSteps
 		gc.walks[i].owed += walkPerRound
 	}
 	if !gc.values.expiring.complete {
