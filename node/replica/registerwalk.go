@@ -25,7 +25,7 @@ type registerWalk struct {
 	space     byte // 0 = all spaces without a walk of their own
 	from      string
 	owed      int      // registers to examine before the walk pauses
-	steps     int      // that it may still take in the present round
+	steps     int      // steps left in the present round
 	lastClaim claim.ID // the claims of an ID are adjacent
 }
 
