@@ -1,4 +1,4 @@
-"""Waiting for something that comes by itself, with an end."""
+"""Polling for a condition, with a deadline."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ PATIENT = httpx2.Timeout(60)
 def eventually(check: Callable[[], bool], seconds: float = LONG) -> None:
     deadline = time.monotonic() + seconds
     while not check():
-        assert time.monotonic() < deadline, "it never came to be"
+        assert time.monotonic() < deadline, "the condition was not met in time"
         time.sleep(0.005)
 
 
 async def eventually_async(check: Callable[[], Awaitable[bool]], seconds: float = LONG) -> None:
     deadline = time.monotonic() + seconds
     while not await check():
-        assert time.monotonic() < deadline, "it never came to be"
+        assert time.monotonic() < deadline, "the condition was not met in time"
         await asyncio.sleep(0.005)
