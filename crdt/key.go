@@ -173,7 +173,7 @@ func (k RegisterKey) Append(b []byte) []byte {
 }
 
 // Encode returns the key's bytes as a string, fit for a map.
-func (k RegisterKey) Encode() string { return string(k.Append(nil)) }
+func (k RegisterKey) Encode() string { return string([]byte{k.Space}) + k.Tenant + "\x00" + k.Name }
 
 // ParseRegisterKey is the inverse of Encode. The error is ErrBadKey if Encode cannot have written s
 // from valid names. An unknown space is not an error: a newer node may use it.

@@ -50,18 +50,18 @@ func (n *Node) collectLoop(ctx context.Context) error {
 	t := &n.options.tuning
 	var next int64 // when a pass begins or goes on, mono ns
 	return task.Every(ctx, t.collectInterval, func() {
-		left := cellsPerRound
+		left, hurry := cellsPerRound, n.now().Mono+t.collectInterval.Nanoseconds()*3/4
 		if n.now().Mono < next {
 			left = 0 // the call still finds the runs that are due
 		}
-		cells := n.inSteps(ctx, func(now crdt.Instant) (bool, error) {
+		cells := n.inSteps(ctx, hurry, func(now crdt.Instant) (bool, error) {
 			stats, err := n.replica.CollectCells(now, min(left, cellsPerStep))
 			if left -= stats.Looked; stats.Finished {
 				next = now.Mono + t.collectRest.Nanoseconds()
 			}
 			return left > 0 && !stats.Finished, err
 		})
-		if err := errors.Join(cells, n.inSteps(ctx, n.replica.CollectRegisters)); err != nil {
+		if err := errors.Join(cells, n.inSteps(ctx, hurry, n.replica.CollectRegisters)); err != nil {
 			n.log.Warn("cannot collect garbage; will retry", "error", err)
 		}
 	})
@@ -70,15 +70,18 @@ func (n *Node) collectLoop(ctx context.Context) error {
 // The number of cells that the collection reads in each interval, and without a pause.
 const cellsPerRound, cellsPerStep = 100_000, 500
 
-// inSteps repeats a step of background work while it reports more. It pauses as long as each step
-// took, so that requests do not wait for a processor.
-func (n *Node) inSteps(ctx context.Context, step func(crdt.Instant) (more bool, err error)) error {
+// inSteps repeats a step of background work while it reports more. Pauses limit the work to a tenth of
+// a processor, so that requests do not wait for one. After hurry (mono ns) it takes half of a processor,
+// so that a round ends in about its interval.
+func (n *Node) inSteps(ctx context.Context, hurry int64, step func(crdt.Instant) (more bool, err error)) error {
 	for ctx.Err() == nil {
 		began := n.now()
 		if more, err := step(began); !more || err != nil {
 			return err
 		}
-		task.Sleep(ctx, time.Duration(n.now().Mono-began.Mono))
+		ended := n.now().Mono
+		took := ended - began.Mono
+		task.Sleep(ctx, time.Duration(max(took, min(9*took, hurry-ended))))
 	}
 	return nil
 }

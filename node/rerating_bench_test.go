@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/node/task"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
@@ -30,18 +29,11 @@ func BenchmarkCorrectedPrice(b *testing.B) {
 	if _, _, _, err := n.replica.PutPolicy(n.now(), "default", budget, nil); err != nil {
 		b.Fatal(err)
 	}
-	events := make([]rating.Event, 1000)
-	for at := 0; at < b.N; at += len(events) {
-		for i := range events {
-			events[i] = rating.Event{
-				EventID: fmt.Sprint(at + i), Agent: fmt.Sprint("agent-", i%100), Model: "m", Consume: true, Usage: rating.Usage{InputTokens: 1000, Requests: 1},
-			}
+	for i := range b.N {
+		e := rating.Event{EventID: fmt.Sprint(i), Agent: fmt.Sprint("agent-", i%100), Model: "m", Consume: true, Usage: rating.Usage{InputTokens: 1000, Requests: 1}}
+		if _, _, err := n.replica.RecordUsage(n.now(), "default", &e); err != nil {
+			b.Fatal(err)
 		}
-		n.replica.RecordUsages(n.now, "default", events, func(_ int, _ *replica.UsageOutcome, _ uint64, err error) {
-			if err != nil {
-				b.Fatal(err)
-			}
-		})
 	}
 	b.ResetTimer()
 	price.InputPerMillion = rating.Unit * 5 / 2

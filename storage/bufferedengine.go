@@ -166,7 +166,7 @@ func (e *bufferedEngine) Apply(b *Batch, sync bool) error {
 	return e.engine.Apply(&e.empty, true)
 }
 
-// show makes a batch visible. Called with commit held.
+// write makes a batch visible. Called with commitMu held.
 func (e *bufferedEngine) write(b *Batch) error {
 	e.snapshotMu.Lock()
 	defer e.snapshotMu.Unlock()
@@ -344,11 +344,6 @@ func (e *bufferedEngine) get(base, merged Reader, at *layers, key, buf []byte) (
 		return getByScan(merged, key, buf)
 	}
 	return base.Get(key, buf)
-}
-
-// checkExistence implements existenceChecker.
-func (e *bufferedEngine) checkExistence() (has func(key []byte) (bool, error), end func(), err error) {
-	return checkExistenceIn(e.engine)
 }
 
 // getSelf reads the Self with or without its schema guard.

@@ -234,26 +234,6 @@ func TestDamagedJournalIsCorrupt(t *testing.T) {
 	}
 }
 
-func TestMergeSorted(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
-		all := rapid.SliceOf(rapid.SliceOf(rapid.Uint64Range(0, 50))).Draw(rt, "commits")
-		var merged, want []indexTombstone
-		for buf, seqs := range all {
-			slices.Sort(seqs)
-			var fresh []indexTombstone
-			for _, s := range seqs {
-				fresh = append(fresh, indexTombstone{s, uint32(buf)})
-			}
-			merged = mergeSorted(merged, fresh, func(a, b *indexTombstone) bool { return a.seq <= b.seq })
-			want = append(want, fresh...)
-		}
-		slices.SortStableFunc(want, func(a, b indexTombstone) int { return int(a.seq) - int(b.seq) })
-		if !slices.Equal(merged, want) {
-			rt.Fatalf("%v, want %v", merged, want)
-		}
-	})
-}
-
 // FuzzJournal: a record that passes the checks is never read beyond its end.
 func FuzzJournal(f *testing.F) {
 	b := NewBatch()
@@ -287,8 +267,8 @@ func FuzzJournal(f *testing.F) {
 			fr.index.apply(&changes[i])
 		}
 		for _, o := range fr.index.origins {
-			for i := range o.entries {
-				if e := fr.indexEntry(appendIndexKey(nil, o.origin, o.entries[i].seq), &o.entries[i]); len(e.key) != indexKeyLen {
+			for i := range o.entries.len {
+				if e := fr.indexEntry(appendIndexKey(nil, o.origin, o.entries.at(i).seq), o.entries.at(i)); len(e.key) != indexKeyLen {
 					t.Fatalf("an entry under %q", e.key)
 				}
 			}

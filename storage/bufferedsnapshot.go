@@ -214,9 +214,9 @@ func (s *bufferedSnapshot) entryOverlay(ops []batchOp, layer int, origin *origin
 	l := s.layers[layer]
 	var key []byte
 	first := origin.search(from)
-	for i := first; i < len(origin.entries); i++ {
-		p := &origin.entries[i]
-		if i-first >= s.engine.lockBatch && p.seq != origin.entries[i-1].seq {
+	for i := first; i < origin.entries.len; i++ {
+		p := origin.entries.at(i)
+		if i-first >= s.engine.lockBatch && p.seq != origin.entries.at(i-1).seq {
 			return ops, p.seq, true
 		}
 		if !p.asOf(l.commits) || layer > 0 && s.layers.hiddenBy(0, origin.origin, p.seq) {

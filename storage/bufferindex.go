@@ -3,7 +3,6 @@ package storage
 import (
 	"cmp"
 	"slices"
-	"sort"
 
 	"github.com/openclaw/clawd/crdt"
 )
@@ -16,7 +15,7 @@ import (
 // PutIndex: the caller adds an entry only where none is, or after deleting the old one.
 type bufferIndex struct {
 	origins        []*originIndex // sorted by origin
-	entryCount     int
+	entryCount     int            // without deleted entries
 	tombstoneCount int
 
 	// After a restart, deletions always leave tombstones, because the engine may already have
@@ -26,8 +25,8 @@ type bufferIndex struct {
 
 type originIndex struct {
 	origin     crdt.Origin
-	entries    []indexEntry     // by seq, then by age
-	tombstones []indexTombstone // by seq
+	entries    chunkedList[indexEntry]     // by seq, then by age
+	tombstones chunkedList[indexTombstone] // by seq
 }
 
 // indexEntry is an index entry that is encoded at records[commit][offset].
@@ -118,70 +117,46 @@ func bySeq(a, b indexEntry) int {
 // delete them.
 func (x *bufferIndex) apply(c *indexChange) {
 	origin := x.origin(c.origin)
-	origin.entries = mergeSorted(origin.entries, c.entries, func(a, b *indexEntry) bool { return a.seq <= b.seq })
+	origin.entries.merge(c.entries, func(a, b *indexEntry) bool { return a.seq <= b.seq })
 	var tombstones []indexTombstone
 	for i := range c.deletions {
 		d := &c.deletions[i]
-		if !origin.deleteBefore(d) || x.replayed {
+		deleted := origin.deleteBefore(d)
+		if x.entryCount -= deleted; deleted == 0 || x.replayed {
 			tombstones = append(tombstones, indexTombstone{d.seq, d.commit})
 		}
 	}
 	slices.SortFunc(tombstones, func(a, b indexTombstone) int { return cmp.Compare(a.seq, b.seq) })
-	origin.tombstones = mergeSorted(origin.tombstones, tombstones, func(a, b *indexTombstone) bool { return a.seq <= b.seq })
+	origin.tombstones.merge(tombstones, func(a, b *indexTombstone) bool { return a.seq <= b.seq })
 	x.entryCount += len(c.entries)
 	x.tombstoneCount += len(tombstones)
 }
 
-// deleteBefore deletes the entries with the seq of d that were added before d, and reports
-// whether there were any.
-func (x *originIndex) deleteBefore(d *indexEntry) (any bool) {
-	for i := x.search(d.seq); i < len(x.entries) && x.entries[i].seq == d.seq; i++ {
-		p := &x.entries[i]
+// deleteBefore deletes the entries with the seq of d that were added before d, and returns their
+// number.
+func (x *originIndex) deleteBefore(d *indexEntry) (deleted int) {
+	for i := x.search(d.seq); i < x.entries.len && x.entries.at(i).seq == d.seq; i++ {
+		p := x.entries.at(i)
 		if p.deletedBy == 0 && (p.commit < d.commit || p.offset < d.offset) {
 			p.deletedBy = d.commit + 1
-			any = true
+			deleted++
 		}
 	}
-	return any
+	return deleted
 }
 
 // search returns the position of the first entry with at least this seq.
 func (x *originIndex) search(seq uint64) int {
-	if n := len(x.entries); n > 0 { // the seqs of the own run have almost no gaps
-		if i := uint64(n-1) - (x.entries[n-1].seq - seq); i > 0 && i < uint64(n) && x.entries[i].seq == seq && x.entries[i-1].seq < seq {
+	if n := x.entries.len; n > 0 { // the seqs of the own run have almost no gaps
+		if i := uint64(n-1) - (x.entries.at(n-1).seq - seq); i > 0 && i < uint64(n) && x.entries.at(int(i)).seq == seq && x.entries.at(int(i)-1).seq < seq {
 			return int(i)
 		}
 	}
-	return sort.Search(len(x.entries), func(i int) bool { return x.entries[i].seq >= seq })
+	return x.entries.search(func(e *indexEntry) bool { return e.seq >= seq })
 }
 
 // hides reports whether the first n commits deleted the engine's entry with this seq.
 func (x *originIndex) hides(seq uint64, n int) bool {
-	i := sort.Search(len(x.tombstones), func(i int) bool { return x.tombstones[i].seq >= seq })
-	return i < len(x.tombstones) && x.tombstones[i].seq == seq && int(x.tombstones[i].commit) < n // the oldest tombstone of a seq comes first
-}
-
-// mergeSorted merges added into old, both sorted; on a tie, elements of old come first.
-func mergeSorted[T any](old, added []T, inOrder func(a, b *T) bool) []T {
-	if len(added) == 0 {
-		return old
-	}
-	if need := len(old) + len(added); need > cap(old) {
-		old = slices.Grow(old, max(need, 2*cap(old))-len(old)) // append would grow a large slice by only a quarter and copy it more often
-	}
-	i, j := len(old)-1, len(added)-1
-	old = append(old, added...)
-	if i < 0 || inOrder(&old[i], &added[0]) {
-		return old
-	}
-	for at := len(old) - 1; j >= 0; at-- {
-		if i >= 0 && !inOrder(&old[i], &added[j]) {
-			old[at] = old[i]
-			i--
-		} else {
-			old[at] = added[j]
-			j--
-		}
-	}
-	return old
+	i := x.tombstones.search(func(t *indexTombstone) bool { return t.seq >= seq }) // the oldest tombstone of a seq comes first
+	return i < x.tombstones.len && x.tombstones.at(i).seq == seq && int(x.tombstones.at(i).commit) < n
 }

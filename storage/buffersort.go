@@ -79,7 +79,7 @@ func (w *writeBuffer) unsortedCells(lock sync.Locker, lockBatch int) (added []ke
 		lock.Lock()
 		records = w.records
 		for stop := min(len(w.latest), next+lockBatch); next < stop; next++ {
-			v := w.versions[w.latest[next]]
+			v := w.latestVersion(uint32(next))
 			added = append(added, keyedCell{decodeOp(records[v.commit], int(v.offset)).key, cellRef{uint32(next), v.commit, v.offset}})
 		}
 		more = next < len(w.latest)

@@ -12,7 +12,7 @@ type drainCursor struct {
 	tombstone int
 }
 
-// opCount is the maximum number of operations that draining the buffer takes.
+// opCount is the number of operations that draining the buffer takes.
 func (w *writeBuffer) opCount() int {
 	return len(w.latest) + w.index.entryCount + w.index.tombstoneCount
 }
@@ -24,25 +24,27 @@ func (d *drainCursor) next(b *Batch, budget int) (done bool) {
 		if budget--; budget < 0 {
 			return false
 		}
-		v := buffer.versions[buffer.latest[d.cell]]
+		v := buffer.latestVersion(uint32(d.cell))
 		b.addCell(buffer.records[v.commit], int(v.offset))
 	}
 	for ; d.origin < len(buffer.index.origins); d.origin, d.entry, d.tombstone = d.origin+1, 0, 0 {
 		o := buffer.index.origins[d.origin]
 		// Deletions first: an entry may replace a deleted one.
-		for ; d.tombstone < len(o.tombstones); d.tombstone++ {
+		for ; d.tombstone < o.tombstones.len; d.tombstone++ {
 			if budget--; budget < 0 {
 				return false
 			}
-			b.DeleteIndex(o.origin, o.tombstones[d.tombstone].seq)
+			b.DeleteIndex(o.origin, o.tombstones.at(d.tombstone).seq)
 		}
-		for ; d.entry < len(o.entries); d.entry++ {
+		for ; d.entry < o.entries.len; d.entry++ {
+			p := o.entries.at(d.entry)
+			if !p.asOf(d.commits) {
+				continue
+			}
 			if budget--; budget < 0 {
 				return false
 			}
-			if p := &o.entries[d.entry]; p.asOf(d.commits) {
-				b.addEntry(o.origin, p.seq, buffer.records[p.commit], int(p.offset))
-			}
+			b.addEntry(o.origin, p.seq, buffer.records[p.commit], int(p.offset))
 		}
 	}
 	return true

@@ -11,25 +11,6 @@ type Reader interface {
 	Scan(lower, upper []byte, fn func(k, v []byte) (more bool)) error
 }
 
-// existenceChecker is a Reader that is faster for many keys in ascending order. An engine with
-// a write buffer checks only keys that bypass the buffer, such as registers. has is valid until
-// the caller calls end.
-type existenceChecker interface {
-	checkExistence() (has func(key []byte) (bool, error), end func(), err error)
-}
-
-// checkExistenceIn is checkExistence for any Reader.
-func checkExistenceIn(r Reader) (has func(key []byte) (bool, error), end func(), err error) {
-	if s, ok := r.(existenceChecker); ok {
-		return s.checkExistence()
-	}
-	has = func(key []byte) (bool, error) {
-		_, found, err := r.Get(key, nil)
-		return found, err
-	}
-	return has, func() {}, nil
-}
-
 // Snapshot is a Reader of one point in time. It keeps superseded data on the disk until it is
 // closed.
 type Snapshot interface {

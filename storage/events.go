@@ -37,7 +37,7 @@ func (e *events) recentlyFailed() bool {
 	return time.Now().UnixNano()-e.lastErr.Load() < int64(time.Second)
 }
 
-func (e *events) listener(logger *slog.Logger, f *failure, iterators *iteratorPool, dir string) *pebble.EventListener {
+func (e *events) listener(logger *slog.Logger, f *failure, flushEnd func(pebble.FlushInfo), dir string) *pebble.EventListener {
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
 			e.backgroundErrs.Add(1)
@@ -60,9 +60,7 @@ func (e *events) listener(logger *slog.Logger, f *failure, iterators *iteratorPo
 			e.slow.Add(1)
 			logger.Warn("the disk is slow", "path", info.Path, "op", info.OpType.String(), "took", info.Duration)
 		},
-		FlushEnd: func(pebble.FlushInfo) {
-			iterators.generation.Add(1) // idle iterators would retain the memtable; they must not be closed here
-		},
+		FlushEnd: flushEnd,
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			e.stalls.Add(1)
 			e.stalledFailures.Store(0)

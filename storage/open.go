@@ -133,6 +133,9 @@ func (e *pebbleEngine) open(o Options) (err error) {
 	if err := e.failure.arm(); err != nil {
 		return errors.Join(openError(e.dir, err), e.db.Close())
 	}
+	if !o.ReadOnly && e.db.Metrics().MemTable.Count == 1 { // Open has flushed what it read from the log
+		e.memtables.start()
+	}
 	return nil
 }
 
@@ -181,7 +184,7 @@ func (e *pebbleEngine) pebbleOptions(o Options) *pebble.Options {
 	opts := &pebble.Options{
 		Cache:                       pebble.NewCache(o.CacheBytes + cacheReserved*int64(o.MemTableBytes)),
 		CompactionConcurrencyRange:  e.compactions,
-		EventListener:               e.events.listener(o.Logger, e.failure, &e.iterators, e.dir),
+		EventListener:               e.events.listener(o.Logger, e.failure, e.flushEnded, e.dir),
 		FS:                          &failStopFS{FS: vfs.OnDiskFull(o.FS, onFull), dir: e.dir, failure: e.failure, events: e.events, logs: e.logs},
 		FormatMajorVersion:          formatVersion,
 		L0CompactionThreshold:       l0Compact,

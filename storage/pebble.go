@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -22,6 +23,9 @@ type pebbleEngine struct {
 	events      *events
 	logs        *logRetention
 	iterators   iteratorPool
+	tables      iteratorPool // of iterators that skip the memtables
+	memtables   memtableFilter
+	applyMu     sync.Mutex      // one batch at a time, for the filter
 	maxLogBytes int             // size at which a log is rotated
 	rotated     <-chan struct{} // closed when the flush of the last rotation has ended
 	closed      atomic.Bool
@@ -41,71 +45,63 @@ func (e *pebbleEngine) usable() error {
 func (e *pebbleEngine) writable() bool { return !e.readOnly && e.usable() == nil }
 
 func (e *pebbleEngine) Get(key, buf []byte) (val []byte, found bool, err error) {
-	it, err := e.iterator()
-	if err != nil {
+	if err := e.usable(); err != nil {
 		return buf, false, err
 	}
+	pool, onlyTables := &e.iterators, e.memtables.excludes(key)
+	if onlyTables {
+		pool = &e.tables
+	}
+	it := pool.get()
+	if it.Iterator == nil {
+		if it.Iterator, err = e.newPointIterator(e.db, onlyTables); err != nil {
+			return buf, false, err
+		}
+	}
 	val, found, err = getExact(it.Iterator, key, buf)
-	if err = firstError(err, e.iterators.put(it)); err != nil {
+	if err = firstError(err, pool.put(it)); err != nil {
 		return buf, false, e.readError(err)
 	}
 	return val, found, nil
+}
+
+// closeIterators closes the idle iterators, which read an earlier state and retain its files.
+func (e *pebbleEngine) closeIterators() {
+	e.iterators.invalidate()
+	e.tables.invalidate()
+}
+
+// flushEnded is called by Pebble, with its lock held, when memtables have become tables.
+func (e *pebbleEngine) flushEnded(info pebble.FlushInfo) {
+	// Idle iterators retain the memtables or lack the new tables, but must not be closed here. They
+	// become outdated first, because the filter then sends lookups to the new tables.
+	e.iterators.generation.Add(1)
+	e.tables.generation.Add(1)
+	e.memtables.flushEnded(&info)
 }
 
 func (e *pebbleEngine) Scan(lower, upper []byte, fn func(k, v []byte) bool) error {
 	return e.scan(e.db, lower, upper, fn)
 }
 
-// iterator returns an iterator for single keys; return it with iterators.put.
-func (e *pebbleEngine) iterator() (it pooledIterator, err error) {
-	if err := e.usable(); err != nil {
-		return it, err
-	}
-	if it = e.iterators.get(); it.Iterator == nil {
-		it.Iterator, err = e.newPointIterator(e.db)
-	}
-	return it, err
-}
-
 // newPointIterator creates an iterator for single keys. Unlike Pebble's Get, it uses the Bloom
 // filters of the last level, which has most keys. Without them, a lookup of a missing key, such
 // as the idempotency key of a new event, would read an index and a data block.
-func (e *pebbleEngine) newPointIterator(r pebble.Reader) (*pebble.Iterator, error) {
-	it, err := r.NewIter(&pebble.IterOptions{UseL6Filters: true})
+func (e *pebbleEngine) newPointIterator(r pebble.Reader, onlyTables bool) (*pebble.Iterator, error) {
+	it, err := r.NewIter(&pebble.IterOptions{UseL6Filters: true, OnlyReadGuaranteedDurable: onlyTables})
 	if err != nil {
 		return nil, e.readError(err)
 	}
 	return it, nil
 }
 
-// seekExact moves an iterator to a key and reports whether the key exists.
-func seekExact(it *pebble.Iterator, key []byte) bool {
-	return it.SeekPrefixGE(key) && bytes.Equal(it.Key(), key)
-}
-
 // getExact appends the value of a key to buf, which it returns unchanged if the key is missing.
 func getExact(it *pebble.Iterator, key, buf []byte) (val []byte, found bool, err error) {
-	if !seekExact(it, key) {
+	if !it.SeekPrefixGE(key) || !bytes.Equal(it.Key(), key) {
 		return buf, false, it.Error()
 	}
 	v, err := it.ValueAndErr()
 	return append(buf, v...), true, err
-}
-
-// checkExistence implements existenceChecker.
-func (e *pebbleEngine) checkExistence() (has func(key []byte) (bool, error), end func(), err error) {
-	it, err := e.iterator()
-	if err != nil {
-		return nil, nil, err
-	}
-	has = func(key []byte) (bool, error) {
-		found := seekExact(it.Iterator, key)
-		if err := it.Error(); err != nil {
-			return false, e.readError(err)
-		}
-		return found, nil
-	}
-	return has, func() { _ = e.iterators.put(it) }, nil
 }
 
 func (e *pebbleEngine) scan(r pebble.Reader, lower, upper []byte, fn func(k, v []byte) bool) error {
@@ -186,7 +182,7 @@ func (e *pebbleEngine) reclaim(ctx context.Context, lower, upper []byte) error {
 		return err
 	}
 	err := e.db.Compact(ctx, lower, upper, false)
-	e.iterators.invalidate() // idle iterators keep the old tables until the next commit
+	e.closeIterators() // idle iterators keep the old tables until the next commit
 	return err
 }
 
@@ -197,8 +193,14 @@ func (e *pebbleEngine) apply(b *Batch, repr []byte, opts *pebble.WriteOptions) e
 	if err := pb.SetRepr(repr); err != nil {
 		return err
 	}
+	e.applyMu.Lock()
+	defer e.applyMu.Unlock()
+	e.memtables.add(repr)
 	err := e.db.Apply(&pb, opts)
-	e.iterators.invalidate()
+	if err == nil && b.ops > 0 {
+		e.memtables.applied(uint64(batchrepr.ReadSeqNum(repr)) + uint64(b.ops) - 1) // Pebble has written the first one into the header
+	}
+	e.closeIterators()
 	if err != nil || pb.Empty() {
 		b.releaseBuffer() // Pebble retains a large batch until it is flushed
 	}
@@ -218,7 +220,7 @@ func (e *pebbleEngine) Close() error {
 	if e.closed.Swap(true) {
 		return fmt.Errorf("storage: %s: %w", e.dir, ErrClosed)
 	}
-	e.iterators.invalidate()
+	e.closeIterators()
 	failed := e.failure.err()
 	var flushErr error
 	if failed == nil && !e.readOnly {
@@ -263,7 +265,7 @@ func (s *pebbleSnapshot) Get(key, buf []byte) (val []byte, found bool, err error
 	if err := s.engine.usable(); err != nil {
 		return buf, false, err
 	}
-	it, err := s.engine.newPointIterator(s.snap)
+	it, err := s.engine.newPointIterator(s.snap, false)
 	if err != nil {
 		return buf, false, err
 	}

@@ -2,9 +2,7 @@ package storage
 
 import (
 	"bytes"
-	"cmp"
 	"math"
-	"slices"
 	"sync"
 
 	"github.com/openclaw/clawd/crdt"
@@ -58,28 +56,13 @@ func (q Queries) Register(key string) (r crdt.Register, found bool, err error) {
 	return lookup(q, func(b []byte) []byte { return appendNamedKey(b, registerSpace, key) }, decodeRegister)
 }
 
-// HasRegisters reports for each key whether a register exists, tombstones included. It is much
-// faster than one call per key.
-func (q Queries) HasRegisters(keys []string) ([]bool, error) {
-	found := make([]bool, len(keys))
-	at := make([]int, len(keys))
-	for i := range at {
-		at[i] = i
-	}
-	slices.SortFunc(at, func(a, b int) int { return cmp.Compare(keys[a], keys[b]) })
-	has, end, err := checkExistenceIn(q.reader)
-	if err != nil {
-		return nil, err
-	}
-	defer end()
-	var key []byte
-	for _, i := range at {
-		key = appendNamedKey(key[:0], registerSpace, keys[i])
-		if found[i], err = has(key); err != nil {
-			return nil, err
-		}
-	}
-	return found, nil
+// HasRegister reports whether a register exists, tombstones included.
+func (q Queries) HasRegister(key string) (found bool, err error) {
+	s := scratches.Get().(*scratch)
+	defer s.release()
+	s.key = appendNamedKey(s.key[:0], registerSpace, key)
+	_, found, err = q.get(s)
+	return found, err
 }
 
 // HighWater reads this node's high-water mark of a bucket.

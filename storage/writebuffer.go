@@ -24,7 +24,7 @@ type writeBuffer struct {
 	table    []uint32 // open addressing by hash: number of a cell + 1
 	hashes   []uint32 // by cell number
 	latest   []uint32 // by cell number: its latest version
-	versions []version
+	versions chunkedList[version]
 	sorted   cellOrder
 
 	// Number of cells and versions when the latest commit began.
@@ -48,7 +48,7 @@ func (w *writeBuffer) hash(key []byte) uint32 { return uint32(xxh3.HashSeed(key,
 
 // beginCommit adds the journal record of a commit and returns the number of the commit.
 func (w *writeBuffer) beginCommit(record journalRecord) uint32 {
-	w.cellsBefore, w.versionsBefore = len(w.latest), len(w.versions)
+	w.cellsBefore, w.versionsBefore = len(w.latest), w.versions.len
 	w.records = append(w.records, record.value)
 	w.bytes += len(record.value)
 	return uint32(len(w.records) - 1)
@@ -57,15 +57,15 @@ func (w *writeBuffer) beginCommit(record journalRecord) uint32 {
 // mostlyReplaces reports whether the latest commit mostly replaced cells that the buffer
 // already had. Then a larger buffer saves the engine more writes.
 func (w *writeBuffer) mostlyReplaces() bool {
-	return 2*(len(w.latest)-w.cellsBefore) < len(w.versions)-w.versionsBefore
+	return 2*(len(w.latest)-w.cellsBefore) < w.versions.len-w.versionsBefore
 }
 
 // putCell adds the cell record at the given offset of a journal record and returns the offset
 // of the next one.
 func (w *writeBuffer) putCell(commit uint32, offset int) int {
 	o := decodeOp(w.records[commit], offset)
-	w.versions = append(w.versions, version{commit: commit, offset: uint32(offset)})
-	v := uint32(len(w.versions) - 1)
+	w.versions.push(version{commit: commit, offset: uint32(offset)})
+	v := uint32(w.versions.len - 1)
 	hash := w.hash(o.key)
 	if (len(w.latest)+1)*4 > len(w.table)*3 {
 		w.growTable()
@@ -77,7 +77,7 @@ func (w *writeBuffer) putCell(commit uint32, offset int) int {
 		w.latest = append(w.latest, v)
 		return o.end
 	}
-	w.versions[v].previous = w.latest[cell] + 1
+	w.versions.at(int(v)).previous = w.latest[cell] + 1
 	w.latest[cell] = v
 	return o.end
 }
@@ -107,8 +107,10 @@ func (w *writeBuffer) growTable() {
 	}
 }
 
+func (w *writeBuffer) latestVersion(cell uint32) *version { return w.versions.at(int(w.latest[cell])) }
+
 func (w *writeBuffer) cellKey(cell uint32) []byte {
-	v := w.versions[w.latest[cell]]
+	v := w.latestVersion(cell)
 	return decodeOp(w.records[v.commit], int(v.offset)).key
 }
 
@@ -126,7 +128,7 @@ func (w *writeBuffer) get(key []byte, n int) (o batchOp, found bool) {
 }
 
 func (w *writeBuffer) asOf(cell uint32, n int) (o batchOp, found bool) {
-	for v := w.versions[w.latest[cell]]; ; v = w.versions[v.previous-1] {
+	for v := w.latestVersion(cell); ; v = w.versions.at(int(v.previous - 1)) {
 		if int(v.commit) < n {
 			return decodeOp(w.records[v.commit], int(v.offset)), true
 		}

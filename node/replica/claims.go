@@ -68,34 +68,35 @@ func claimsOf[C claim.Claim](cl *claimBook, id claim.ID, decode func(crdt.NodeID
 type negativeLookup struct {
 	id    claim.ID
 	nodes *[]crdt.NodeID // the value of claimNodes at the lookup
-	keys  []string       // the registers that do not exist
+	keys  []string       // the registers that do not exist; first that of this node
 	gen   uint64         // the flush that takes what has been staged since; 0 = there is a claim
 }
 
-// lookUpClaims looks for claims of several IDs. It reads memory first: a register that leaves memory before the disk is
+// lookUpClaim looks for the claims of an ID. It reads memory first: a register that leaves memory before the disk is
 // read is on the disk by then.
-func (cl *claimBook) lookUpClaims(ids ...claim.ID) []negativeLookup {
-	nodes := cl.claimNodes.Load()
-	gen := cl.buckets.nextFlush.Load()
-	each := 1 + len(*nodes)
-	keys := make([]string, 0, each*len(ids))
-	for _, id := range ids {
-		keys = append(keys, id.Key(cl.self).Encode())
-		for _, n := range *nodes {
-			keys = append(keys, id.Key(n).Encode())
-		}
+func (cl *claimBook) lookUpClaim(id claim.ID) negativeLookup {
+	l := negativeLookup{id: id, nodes: cl.claimNodes.Load(), gen: cl.buckets.nextFlush.Load()}
+	l.keys = append(make([]string, 0, 1+len(*l.nodes)), id.Key(cl.self).Encode())
+	for _, n := range *l.nodes {
+		l.keys = append(l.keys, id.Key(n).Encode())
 	}
-	pending := cl.regs.which(keys)
-	stored, err := cl.store.HasRegisters(keys)
-	results := make([]negativeLookup, len(ids))
-	for i, id := range ids {
-		from, to := i*each, (i+1)*each
-		results[i] = negativeLookup{id: id, nodes: nodes, keys: keys[from:to]}
-		if err == nil && !slices.Contains(pending[from:to], true) && !slices.Contains(stored[from:to], true) {
-			results[i].gen = gen
-		}
+	if slices.ContainsFunc(l.keys, cl.mayExist) {
+		l.gen = 0
 	}
-	return results
+	return l
+}
+
+// noLookup is the lookup of a caller that holds the merge lock already. It is never valid.
+func (cl *claimBook) noLookup(id claim.ID) negativeLookup {
+	return negativeLookup{id: id, keys: []string{id.Key(cl.self).Encode()}}
+}
+
+func (cl *claimBook) mayExist(key string) bool {
+	if cl.regs.has(key) {
+		return true
+	}
+	stored, err := cl.store.HasRegister(key)
+	return stored || err != nil
 }
 
 // valid reports whether there is still no claim: no node was added, and what was staged since the lookup is still in
@@ -115,17 +116,18 @@ func (l *negativeLookup) valid(cl *claimBook) bool {
 // writeClaim writes the claim of this node; detail is that of a usage event. Called with the merge lock held, which must not be
 // released between this call and the change of the rows that the claim describes: so both enter the same flush.
 func (cl *claimBook) writeClaim(now Instant, id claim.ID, value []byte, detail claim.Detail, expires int64) error {
-	have, _, err := cl.register(id.Key(cl.self).Encode())
+	key := id.Key(cl.self).Encode()
+	have, _, err := cl.register(key)
 	if err != nil {
 		return err
 	}
-	cl.stageClaim(now, id, value, detail, expires, have.Version, false)
+	cl.stageClaim(now, key, value, detail, expires, have.Version, false)
 	return nil
 }
 
-// stageClaim is writeClaim for a caller that knows the version of the register, or that there is none (fresh).
-func (cl *claimBook) stageClaim(now Instant, id claim.ID, value []byte, detail claim.Detail, expires int64, have crdt.HLC, fresh bool) {
-	cl.stageWrite(now, &registerWrite{key: id.Key(cl.self).Encode(), own: true, changed: true, fresh: fresh, reg: crdt.Register{
+// stageClaim is writeClaim for a caller that knows the register and its version, or that there is none (fresh).
+func (cl *claimBook) stageClaim(now Instant, key string, value []byte, detail claim.Detail, expires int64, have crdt.HLC, fresh bool) {
+	cl.stageWrite(now, &registerWrite{key: key, own: true, changed: true, fresh: fresh, reg: crdt.Register{
 		Value: value, Meta: detail.Encode(), ExpiresAt: expires,
 		Version: cl.clock.NowAfter(now.Wall, have), Writer: cl.self, Origin: cl.run,
 	}})

@@ -137,7 +137,7 @@ func (kv *keyValues) expireValue(now Instant, wall int64, key string, smaller *s
 		return err
 	}
 	w := &registerWrite{key: key, reg: tombstoneOf(reg)}
-	if kv.store.Full() && !kv.regs.which([]string{key})[0] { // else a flush may be writing a newer one
+	if kv.store.Full() && !kv.regs.has(key) { // else a flush may be writing a newer one
 		smaller.PutRegister(key, w.reg)
 	}
 	kv.stageWrite(now, w) // not as a change: that would look for older counters again

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/openclaw/clawd/node/claim"
 	"github.com/openclaw/clawd/node/hold"
 	"github.com/openclaw/clawd/rating"
 )
@@ -90,7 +89,7 @@ func (r *Replica) usageOfHold(now Instant, s *hold.Settlement) (e rating.Event, 
 	if e.EventID == "" {
 		e.EventID = s.ID.String()
 	}
-	p, err = r.prepareEvent(now, s.Tenant, &e, r.lookUpClaims(claim.ForEvent(s.Tenant, e.EventID))[0])
+	p, err = r.prepareEvent(now, s.Tenant, &e)
 	return e, p, err
 }
 

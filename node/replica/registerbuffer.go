@@ -43,14 +43,11 @@ func (s *registers) get(key string) (crdt.Register, bool) {
 	return crdt.Register{}, false
 }
 
-// which reports for each key whether its register is on its way to disk.
-func (s *registers) which(keys []string) []bool {
+// has reports whether a register is on its way to disk.
+func (s *registers) has(key string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	found := make([]bool, len(keys))
-	for i, key := range keys {
-		_, found[i] = s.get(key)
-	}
+	_, found := s.get(key)
 	return found
 }
 

@@ -63,34 +63,7 @@ type billedPart struct {
 // RecordUsage bills an event once, however often and at however many nodes it is reported. The answer may leave once wait
 // is durable.
 func (b *billing) RecordUsage(now Instant, tenant string, e *rating.Event) (out UsageOutcome, wait uint64, err error) {
-	return b.recordUsage(now, tenant, e, b.lookUpClaims(claim.ForEvent(tenant, e.EventID))[0])
-}
-
-// eventLookups is the number of events whose claims are looked up together. The result is valid until the next flush ends.
-const eventLookups = 32
-
-// RecordUsages is RecordUsage for each event of a batch in turn.
-func (b *billing) RecordUsages(now func() Instant, tenant string, events []rating.Event, done func(i int, out *UsageOutcome, wait uint64, err error)) {
-	var ids [eventLookups]claim.ID
-	var lookups []negativeLookup
-	var out UsageOutcome // one for all events: done does not keep it
-	for i := range events {
-		if at := i % eventLookups; at == 0 {
-			next := events[i:min(i+eventLookups, len(events))]
-			for k := range next {
-				ids[k] = claim.ForEvent(tenant, next[k].EventID)
-			}
-			lookups = b.lookUpClaims(ids[:len(next)]...)
-		}
-		var wait uint64
-		var err error
-		out, wait, err = b.recordUsage(now(), tenant, &events[i], lookups[i%eventLookups])
-		done(i, &out, wait, err)
-	}
-}
-
-func (b *billing) recordUsage(now Instant, tenant string, e *rating.Event, lookup negativeLookup) (out UsageOutcome, wait uint64, err error) {
-	p, err := b.prepareEvent(now, tenant, e, lookup)
+	p, err := b.prepareEvent(now, tenant, e)
 	if err != nil {
 		return out, 0, err
 	}
@@ -109,8 +82,8 @@ type preparedEvent struct {
 	lookup negativeLookup
 }
 
-func (b *billing) prepareEvent(now Instant, tenant string, e *rating.Event, lookup negativeLookup) (p preparedEvent, err error) {
-	p.event, p.lookup = *e, lookup
+func (b *billing) prepareEvent(now Instant, tenant string, e *rating.Event) (p preparedEvent, err error) {
+	p.event, p.lookup = *e, b.lookUpClaim(claim.ForEvent(tenant, e.EventID))
 	if p.event.OccurredAt == 0 {
 		p.event.OccurredAt = rating.UnixMS(now.Wall)
 	}
@@ -177,7 +150,7 @@ func (b *billing) addPart(now Instant, tenant string, part *rating.Part, undated
 	if undated {
 		reported.OccurredAt = 0
 	}
-	p := preparedEvent{event: part.Event, lookup: negativeLookup{id: claim.ForEvent(tenant, part.EventID)}}
+	p := preparedEvent{event: part.Event, lookup: b.noLookup(claim.ForEvent(tenant, part.EventID))}
 	of, _, err := b.recordPart(now, tenant, &reported, &p)
 	if err != nil {
 		return err
@@ -240,7 +213,7 @@ func (b *billing) recordPart(now Instant, tenant string, e *rating.Event, p *pre
 		return out, 0, errors.Join(err, b.buckets.applyAll(now, c.Effects, false))
 	}
 	if fresh {
-		b.stageClaim(now, id, c.Encode(), c.Detail, c.ForgetAt(), 0, true)
+		b.stageClaim(now, p.lookup.keys[0], c.Encode(), c.Detail, c.ForgetAt(), 0, true)
 	} else if err := b.writeClaim(now, id, c.Encode(), c.Detail, c.ForgetAt()); err != nil {
 		return out, 0, err
 	}

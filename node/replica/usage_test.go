@@ -375,42 +375,25 @@ func (h *host) claims(id string) ([]*claim.Event, error) {
 	return claim.Unexpired(h.w.now.Wall, claims), err
 }
 
-// Whether the events of a batch are new is found out for many at once: before the first
-// of them is billed, and while flushes go on.
-func TestABatchMayHaveAnEventTwice(t *testing.T) {
-	w := newWorld(t, 2, perHour(100))
-	a := w.nodes[0]
-	a.bill(w.event("before"))
-	w.pass(time.Second)
-	events := []rating.Event{w.event("before")}
-	events[0].OccurredAt = 0
-	for i := range 2*eventLookups + 3 {
-		events = append(events, w.event(fmt.Sprint(i)))
-	}
-	events = append(events, events[1], events[eventLookups+1], events[len(events)-1])
-	fresh, again := 0, 0
-	now := func() Instant {
-		if w.now.Mono%3 == 0 {
+// A claim is looked up before the merge lock is taken. Another call may bill the same event in between.
+func TestAnEventIsBilledOnceIfAnotherCallOvertakesItsLookup(t *testing.T) {
+	for _, flushes := range []int{0, 1, 2} {
+		w := newWorld(t, 2, perHour(100))
+		a, e := w.nodes[0], w.event("e")
+		p, err := a.prepareEvent(w.now, "default", &e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		a.bill(e)
+		for range flushes {
 			a.flush()
 		}
-		w.now.Mono++
-		return w.now
-	}
-	a.RecordUsages(now, "default", events, func(i int, out *UsageOutcome, _ uint64, err error) {
-		if err != nil {
-			t.Fatalf("event %d: %v", i, err)
+		a.merge.Lock()
+		out, _, err := a.recordUsageLocked(w.now, "default", &e, &p)
+		a.merge.Unlock()
+		if billed := a.used().Requests; err != nil || !out.Duplicate || billed != 1 {
+			t.Errorf("after %d flushes: duplicate %v, billed %d times, %v", flushes, out.Duplicate, billed, err)
 		}
-		if out.Duplicate {
-			again++
-		} else {
-			fresh++
-		}
-	})
-	if want := 2*eventLookups + 3; fresh != want || again != 4 {
-		t.Fatalf("%d events are new and %d were there, want %d and 4", fresh, again, want)
-	}
-	if got := a.used().Requests; got != uint64(fresh+1) {
-		t.Fatalf("%d events were billed, want %d", got, fresh+1)
 	}
 }
 

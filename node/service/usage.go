@@ -16,16 +16,17 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 		return err
 	}
 	var last uint64
-	s.replica.RecordUsages(s.Now, tenant, events, func(i int, res *replica.UsageOutcome, wait uint64, err error) {
+	for i := range events {
+		res, wait, err := s.replica.RecordUsage(s.Now(), tenant, &events[i])
 		out[i] = api.UsageOutcome{Err: apiError(err)}
 		if err == nil {
-			out[i].Result = usageResult(events[i].EventID, res)
+			out[i].Result = usageResult(events[i].EventID, &res)
 			if res.Priced && !res.Duplicate {
 				s.Telemetry.Charges.Add(res.Charge.Currency, uint64(max(res.Charge.Total, 0)))
 			}
 		}
 		last = max(last, wait)
-	})
+	}
 	return s.Wait(ctx, last)
 }
 
