@@ -88,7 +88,8 @@ func (f *flushRequests) Durable() uint64 { return f.durable.Load() }
 // would grow.
 func (f *flushRequests) WantFlush() <-chan struct{} { return f.requested }
 
-func (f *flushRequests) requestFlush() {
+// RequestFlush has the next flush begin at once.
+func (f *flushRequests) RequestFlush() {
 	select {
 	case f.requested <- struct{}{}:
 	default:
@@ -241,7 +242,7 @@ func (t *cellTable) markDirtyLocked(sh *shard, c *cell) {
 	c.dirty, c.order = generationOf(t.nextFlush.Load()), uint32(len(sh.dirty))
 	sh.dirty = append(sh.dirty, c)
 	if len(sh.dirty) == dirtyHigh {
-		t.requestFlush()
+		t.RequestFlush()
 	}
 }
 

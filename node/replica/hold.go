@@ -36,7 +36,7 @@ type SettleOutcome struct {
 }
 
 // SettleHold corrects what a hold took to what was used, and bills the usage in the same flush. Any node can do that, and
-// repeat it. The answer may leave once wait is durable.
+// repeat it. The answer may leave once wait is durable; a caller that waits for it calls RequestFlush.
 func (r *Replica) SettleHold(now Instant, s *hold.Settlement) (out SettleOutcome, wait uint64, err error) {
 	event, prepared, err := r.usageOfHold(now, s)
 	if err != nil {
@@ -70,7 +70,7 @@ func (r *Replica) SettleHold(now Instant, s *hold.Settlement) (out SettleOutcome
 	}
 	out.Hold = h.View(now.Mono)
 	if h.Durable {
-		wait = r.generation()
+		wait = r.nextFlush.Load()
 	}
 	return out, wait, nil
 }

@@ -61,7 +61,7 @@ type billedPart struct {
 }
 
 // RecordUsage bills an event once, however often and at however many nodes it is reported. The answer may leave once wait
-// is durable.
+// is durable; a caller that waits for it calls RequestFlush after its last event.
 func (b *billing) RecordUsage(now Instant, tenant string, e *rating.Event) (out UsageOutcome, wait uint64, err error) {
 	p, err := b.prepareEvent(now, tenant, e)
 	if err != nil {
@@ -187,7 +187,7 @@ func (b *billing) recordPart(now Instant, tenant string, e *rating.Event, p *pre
 		b.counters.usageDuplicates.Add(1)
 		out, err = outcomeOf(book, first, p.before)
 		out.Duplicate = true
-		return out, b.flushes.generation(), err
+		return out, b.flushes.nextFlush.Load(), err
 	}
 	c := claim.Event{Header: claim.Header{Node: b.self, At: b.clock.Now(now.Wall), Applied: true}, Event: p.event}
 	c.Expires = c.At.WallMS() + b.eventLife(tenant).Milliseconds()
@@ -218,7 +218,7 @@ func (b *billing) recordPart(now Instant, tenant string, e *rating.Event, p *pre
 		return out, 0, err
 	}
 	b.counters.usageEvents.Add(1)
-	return out, b.flushes.generation(), nil
+	return out, b.flushes.nextFlush.Load(), nil
 }
 
 // sameEvent reports whether a claimed event is the one that is reported again. The caller found the claim by its ID.

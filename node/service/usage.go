@@ -27,6 +27,7 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 		}
 		last = max(last, wait)
 	}
+	s.requestFlush(last)
 	return s.Wait(ctx, last)
 }
 
