@@ -5,24 +5,26 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/openclaw/clawd/api/readloop"
 )
 
 // conn is a connection that has sent only calls for the fast path so far.
 type conn struct {
 	net.Conn
-	server  *Server
-	b       *buffer
-	req     Request
-	idle    atomic.Bool // waiting for a request: may be closed at any time
-	now     time.Time   // the last look at the clock
-	readBy  time.Time   // when the read deadline of an idle connection was set last
-	writeBy time.Time   // when the write deadline was set last
-	local   bool        // the client is on this machine
-	stage   stage       // what the current read deadline bounds
-	body    bool        // the head of the request that has begun is complete
-	greeted bool        // it has sent something
-	blank   int         // bytes of empty lines since the last request
-	receiver
+	server    *Server
+	b         *buffer
+	req       Request
+	idle      atomic.Bool   // waiting for a request: may be closed at any time
+	now       time.Time     // the last look at the clock
+	readBy    time.Time     // when the read deadline of an idle connection was set last
+	writeBy   time.Time     // when the write deadline was set last
+	local     bool          // the client is on this machine
+	stage     stage         // what the current read deadline bounds
+	body      bool          // the head of the request that has begun is complete
+	greeted   bool          // it has sent something
+	blank     int           // bytes of empty lines since the last request
+	result    outcome       // of the last bytes
 	rechecked bool          // after Close, for bytes that had arrived before it
 	large     int64         // size of its buffer, if the server counts it as a large one
 	delay     time.Duration // how long to hold back the responses in the buffer
@@ -54,26 +56,18 @@ func (c *conn) wake() {
 	}
 }
 
-// lastRead is how long the last read of a connection that is not a plain socket may take. Bytes that are there are read at once.
+// lastRead is how long the last read of a connection may take. Bytes that are there are read at once.
 const lastRead = 10 * time.Millisecond
 
-// mustRecheck reports whether the connection has to read once more, for bytes that had arrived when Close woke it up: on a busy
-// machine an idle connection can have a request that was not read yet.
-func (c *conn) mustRecheck() bool {
+// Retry implements readloop.Handler. After Close, a connection reads once more: on a busy machine an idle connection can have a
+// request that was not read yet.
+func (c *conn) Retry() bool {
 	if c.rechecked || !c.server.draining.Load() {
 		return false
 	}
 	c.rechecked, c.stage = true, unset // the deadline that woke it is not the one that arm has set
+	_ = c.SetReadDeadline(time.Now().Add(lastRead))
 	return true
-}
-
-// recheck is mustRecheck, and sets the deadline of the last read.
-func (c *conn) recheck() bool {
-	must := c.mustRecheck()
-	if must {
-		_ = c.SetReadDeadline(time.Now().Add(lastRead))
-	}
-	return must
 }
 
 // run serves the connection until it ends or belongs to net/http.
@@ -93,39 +87,9 @@ func (c *conn) run() {
 	}()
 	c.now = c.server.opts.Now()
 	c.req.Local, c.req.Remote = c.local, c.RemoteAddr()
-	if c.serve() == general {
+	if readloop.Run(c.Conn, c); c.result == general {
 		handed = true
 		c.leave()
-	}
-}
-
-// servePlain reads and writes through net.Conn.
-func (c *conn) servePlain() outcome {
-	for {
-		if !c.await() && !c.recheck() {
-			return ended
-		}
-		space := c.space()
-		if space == nil {
-			return general
-		}
-		n, err := c.Conn.Read(space)
-		if n <= 0 && err != nil && c.recheck() { // woken by Close
-			n, err = c.Conn.Read(space)
-		}
-		if !c.arrived(n) {
-			return ended // whatever err is
-		}
-		result := c.answer()
-		if len(c.b.out) > 0 && !c.send() {
-			return ended
-		}
-		if result != proceed {
-			return result
-		}
-		if err != nil {
-			return ended
-		}
 	}
 }
 
@@ -139,11 +103,15 @@ func (c *conn) await() bool {
 	return !c.server.draining.Load() || c.b.n > 0 // Close has looked for idle connections already
 }
 
-// space is where the next bytes go. It is nil when all large buffers of the server are in use: net/http then reads the body, and
-// only from a caller that may send one.
-func (c *conn) space() []byte {
+// Buffer implements readloop.Handler. If all large buffers of the server are in use, net/http reads the body, and only from a
+// caller that may send one.
+func (c *conn) Buffer() []byte {
+	if !c.await() && !c.Retry() {
+		return nil
+	}
 	if c.b.n == len(c.b.in) {
 		if !c.server.mayGrow(c.b) {
+			c.result = general
 			return nil
 		}
 		c.b = c.b.grown() // parse takes no request longer than the largest buffer
@@ -164,26 +132,21 @@ func (c *conn) note() {
 	}
 }
 
-// arrived takes note of n bytes.
-func (c *conn) arrived(n int) bool {
+// Received implements readloop.Handler. It answers the complete requests in the buffer, after their back-pressure delay.
+func (c *conn) Received(n int) bool {
 	c.idle.Store(false)
-	if n <= 0 {
-		return false
-	}
 	c.greeted = true
 	c.b.n += n
 	c.now = c.server.opts.Now()
-	return true
-}
-
-// answer answers the complete requests in the buffer, and returns after their back-pressure delay.
-func (c *conn) answer() outcome {
-	result := c.answerAll()
+	c.result = c.answerAll()
 	if c.delay > 0 {
 		c.holdBack(c.delay)
 		c.delay = 0
 	}
-	return result
+	if len(c.b.out) > 0 && !c.send() {
+		c.result = ended
+	}
+	return c.result == proceed
 }
 
 // holdBack waits, unless the server stops. A client that sends many requests before it reads waits once for all of them.

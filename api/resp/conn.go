@@ -8,6 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/readloop"
 	"github.com/openclaw/clawd/api/wire"
 )
 
@@ -69,36 +70,33 @@ func (c *conn) serve() {
 		c.armed = true
 		_ = c.SetReadDeadline(time.Now().Add(c.server.FirstTimeout))
 	}
-	for c.receive() {
-		c.now, c.caller, c.failed = c.server.Gateway.Now(), nil, nil
-		c.answer()
-		c.count()
-		if !c.send() || c.closes {
-			return
-		}
-	}
+	readloop.Run(c.Conn, c)
 }
 
-// receive waits for more bytes.
-func (c *conn) receive() bool {
+// Buffer implements readloop.Handler.
+func (c *conn) Buffer() []byte {
 	if !c.makeRoom() {
-		return false
+		return nil
 	}
 	c.arm()
-	if c.server.draining.Load() && !c.lastChance() {
-		return false
+	if c.server.draining.Load() && !c.Retry() {
+		return nil
 	}
-	n, err := c.Read(c.in[c.n:])
-	if n == 0 && err != nil && c.server.draining.Load() && c.lastChance() { // woken up by Stop
-		n, _ = c.Read(c.in[c.n:])
-	}
-	c.n += n
-	return n > 0
+	return c.in[c.n:]
 }
 
-// lastChance prepares one more read after Stop, for commands that have arrived already.
-func (c *conn) lastChance() bool {
-	if c.ending {
+// Received implements readloop.Handler.
+func (c *conn) Received(n int) bool {
+	c.n += n
+	c.now, c.caller, c.failed = c.server.Gateway.Now(), nil, nil
+	c.answer()
+	c.count()
+	return c.send() && !c.closes
+}
+
+// Retry implements readloop.Handler. It prepares one more read after Stop, for commands that have arrived already.
+func (c *conn) Retry() bool {
+	if c.ending || !c.server.draining.Load() {
 		return false
 	}
 	c.ending = true

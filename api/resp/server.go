@@ -134,7 +134,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	s.mu.Lock()
 	s.draining.Store(true)
 	for c := range s.conns {
-		_ = c.SetReadDeadline(time.Unix(1, 0)) // wakes it up, see conn.receive
+		_ = c.SetReadDeadline(time.Unix(1, 0)) // wakes it up, see conn.Retry
 	}
 	s.mu.Unlock()
 	err := s.listener.Close()

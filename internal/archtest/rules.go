@@ -29,7 +29,7 @@ var packages = []packageRule{
 	}},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
 		"crdt", "ratelimit", "mlrefill", "mlrefill/sizing", "mlrefill/tflite", "rating", "storage", "node/antientropy", "node/hold", "node/claim", "node/replica", "node/refill", "node/discovery", "node/doorkeeper", "node/auditlog",
-		"access", "pki", "api", "api/fastpath", "api/resp", "api/wire", "console", "internal/buildinfo",
+		"access", "pki", "api", "api/fastpath", "api/readloop", "api/resp", "api/wire", "console", "internal/buildinfo",
 		"node/flush", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/owner", "node/service", "node/webhook", "internal/textfile", "sidecar", "api/envoy",
 	}},
 	{path: "node/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
@@ -69,8 +69,9 @@ var packages = []packageRule{
 	{path: "node/webhook", job: "delivers signed events to the URL of the operator, with retries", imports: []string{"node/task", "internal/textfile"}, stdlib: true},
 
 	{path: "api", job: "the REST interface: routes, parsing, errors and the OpenAPI document", imports: []string{"ratelimit", "rating", "api/wire", "api/fastpath", "access", "node/hold", "internal/literal", "internal/textfile"}},
-	{path: "api/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`", stdlib: true},
-	{path: "api/resp", job: "serves clients of Redis: translates their commands into operations of the API", imports: []string{"access", "api", "api/wire", "ratelimit", "internal/glob"}, stdlib: true},
+	{path: "api/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`", imports: []string{"api/readloop"}, stdlib: true},
+	{path: "api/readloop", job: "reads the requests of a connection with one system call each", stdlib: true},
+	{path: "api/resp", job: "serves clients of Redis: translates their commands into operations of the API", imports: []string{"access", "api", "api/readloop", "api/wire", "ratelimit", "internal/glob"}, stdlib: true},
 	{path: "api/envoy", job: "serves the rate limit service of Envoy: translates descriptors into operations of the API", imports: []string{"access", "api", "api/envoy/descriptor", "api/wire", "node/hold", "ratelimit"}},
 	{path: "api/envoy/descriptor", job: "names the agent of a descriptor of Envoy", pure: true, stdlib: true},
 	{path: "api/envoy/config", job: "translates the configuration of envoyproxy/ratelimit into policies", imports: []string{"api/envoy/descriptor", "ratelimit", "internal/document", "internal/glob"}, pure: true, stdlib: true},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/node/hold"
 	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/rating"
 )
 
 // flushUsage flushes to the peers and returns the usage of all agents in tokens, as
@@ -158,5 +159,20 @@ func TestUsageOfAHoldThatAnotherNodeEnds(t *testing.T) {
 		if atA != 0 || atB != 28 {
 			t.Errorf("late %v: the issuer counts %d, the other node %d; want 0 and 28", late, atA, atB)
 		}
+	}
+}
+
+// The sidecar settles each call without waiting for the disk. An fsync for each would double its CPU time.
+func TestASettlementRequestsNoFlush(t *testing.T) {
+	h := newWorld(t, 1, perHour(100)).nodes[0]
+	open := h.hold("bot", 10, time.Minute)
+	select {
+	case <-h.WantFlush():
+	default:
+	}
+	usage := &rating.Event{Model: "m", Usage: rating.Usage{InputTokens: 5, Requests: 1}}
+	_, wait, err := h.SettleHold(h.w.now, &hold.Settlement{Tenant: "default", ID: open.ID, Used: 5 * token, Final: true, Usage: usage})
+	if err != nil || wait == 0 || len(h.WantFlush()) > 0 {
+		t.Errorf("generation %d, %d requests for a flush, %v", wait, len(h.WantFlush()), err)
 	}
 }

@@ -1,5 +1,5 @@
 //go:build !race
 
-package fastpath
+package readloop
 
 const raceDetector = false

@@ -1,0 +1,36 @@
+// Package readloop reads the requests of a connection with one system call each.
+//
+// net.Conn.Read reads before it waits. For a client that waits for each response, that first read returns nothing, and takes a
+// tenth of the CPU time of a decision. On Linux, Run reads a plain socket only when it has data.
+package readloop
+
+import "net"
+
+// Handler receives the bytes of one connection. Its methods may write to the connection and set its deadlines.
+type Handler interface {
+	// Buffer returns the space for the next bytes, or nil to end the loop.
+	Buffer() []byte
+	// Received reports that n > 0 bytes are in that space. It returns false to end the loop.
+	Received(n int) bool
+	// Retry reports whether to read again after an error, such as a deadline that has passed.
+	Retry() bool
+}
+
+// Run reads from c until the handler ends the loop or the connection ends.
+func Run(c net.Conn, h Handler) {
+	if !runSocket(c, h) {
+		runPlain(c, h)
+	}
+}
+
+func runPlain(c net.Conn, h Handler) {
+	for space := h.Buffer(); space != nil; space = h.Buffer() {
+		n, err := c.Read(space)
+		for n == 0 && err != nil && h.Retry() {
+			n, err = c.Read(space)
+		}
+		if n == 0 || !h.Received(n) {
+			return
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package readloop
+
+import (
+	"encoding/binary"
+	"net"
+	"syscall"
+	"unsafe"
+)
+
+// tcpInq is TCP_INQ of Linux 4.18: with it, recvmsg also returns how many bytes are left to read, and at least 1 at the end of
+// the stream.
+const tcpInq = 36
+
+// leftBytes is the size of the control message with the bytes left.
+const leftBytes = 4
+
+// runSocket is Run for a plain socket. It returns false for any other connection, such as one with TLS.
+//
+// The connection stays inside one RawConn.Read for all its requests, because each call of it forgets what the runtime's poller
+// has reported so far.
+func runSocket(c net.Conn, h Handler) bool {
+	sc, ok := c.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	raw, err := sc.SyscallConn()
+	if err != nil {
+		return false
+	}
+	_ = raw.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpInq, 1) }) // see receive
+	s := &socket{handler: h, space: h.Buffer()}
+	for s.space != nil && raw.Read(s.drain) != nil && h.Retry() { //nolint:revive // the condition does the work
+	}
+	return true
+}
+
+// socket keeps the arguments of recvmsg between calls. syscall.Recvmsg would also ask for the address of the sender.
+type socket struct {
+	handler Handler
+	space   []byte
+	msg     syscall.Msghdr
+	iov     syscall.Iovec
+	control [32]byte
+}
+
+// drain reads until nothing is left, because the poller is edge-triggered: it reports what arrives after a read, not what the
+// read left behind. It returns false to wait for the poller.
+func (s *socket) drain(fd uintptr) (ended bool) {
+	for {
+		n, more, errno := s.receive(fd)
+		switch {
+		case errno == syscall.EINTR:
+			continue
+		case errno == syscall.EAGAIN:
+			return false
+		case errno != 0 || n == 0 || !s.handler.Received(n):
+			return true
+		}
+		if s.space = s.handler.Buffer(); s.space == nil || !more {
+			return s.space == nil
+		}
+	}
+}
+
+// receive reads once and reports whether there is more to read: bytes, or the end of the stream. A client that closes its half
+// together with its request causes a single report by the poller, so the end has to be noticed here.
+func (s *socket) receive(fd uintptr) (n int, more bool, errno syscall.Errno) {
+	s.iov.Base = &s.space[0]
+	s.iov.SetLen(len(s.space))
+	s.msg.Iov, s.msg.Iovlen = &s.iov, 1
+	s.msg.Control = &s.control[0]
+	s.msg.SetControllen(len(s.control))
+	read, _, errno := syscall.Syscall(syscall.SYS_RECVMSG, fd, uintptr(unsafe.Pointer(&s.msg)), 0)
+	if errno != 0 {
+		return 0, true, errno
+	}
+	if raceDetector { // which orders goroutines by syscall.Read, but not by recvmsg
+		_, _ = syscall.Read(int(fd), nil)
+	}
+	if int(s.msg.Controllen) < syscall.CmsgSpace(leftBytes) {
+		return int(read), true, 0 // an older kernel, or not TCP: read again to find out
+	}
+	return int(read), binary.NativeEndian.Uint32(s.control[syscall.CmsgLen(0):]) > 0, 0
+}
