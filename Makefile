@@ -26,6 +26,7 @@ OBSERVE := test/observability
 ABUSE   := test/abuse
 UI      := test/console
 GATEWAY := test/gateways
+RELEASE := internal/release
 # Packages that are called concurrently, and those under them that are not.
 RACE    := node api client sidecar storage test/faults
 SERIAL  := node/antientropy node/claim node/hold node/refill node/rights
@@ -34,7 +35,7 @@ MODULE   := github.com/openclaw/clawd
 all_pkgs  = $(or $(shell $(GO) list ./...),$(error go list ./... failed))
 # $(call under,DIRECTORIES): the packages in these directories, of those that exist.
 under     = $(filter $(foreach d,$(1),$(MODULE)/$(d) $(MODULE)/$(d)/%),$(all_pkgs))
-unit_pkgs = $(filter-out $(call under,$(E2E) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY)),$(all_pkgs))
+unit_pkgs = $(filter-out $(call under,$(E2E) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY) $(RELEASE)),$(all_pkgs))
 
 # Property tests repeat the same cases, so a failure is caused by the change; `make properties` draws new ones.
 export RAPID_SEED ?= 1
@@ -75,24 +76,27 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 
 ##@ Check
 
-.PHONY: test release-check vet unit bench-short race-short race properties fuzz-short fuzz fuzz-seeds doc observe-test dashboards e2e e2e-full sdk-test sdk-python sdk-typescript sdk-pack sdk-platforms sdk-fastly sdk-mutants sdk-pythons sdk-latest lint fmt check cover
+.PHONY: test release-check vet unit bench-short race-short race properties fuzz-short fuzz fuzz-seeds doc observe-test dashboards e2e e2e-full sdk-test sdk-lint sdk-python sdk-typescript sdk-pack sdk-platforms sdk-fastly sdk-mutants sdk-pythons sdk-latest lint fmt check cover
+# The steps of one line run in two lanes. e2e runs alone, because it judges what a node does in time.
 test: build ## Install what the tests need and test clawd: unit tests, processes, documentation, console, API, SDKs, rolling upgrade
 	@cp -f bin/clawd bin/tested
 	@export TEST_CLAWD_BINARY=$(CURDIR)/bin/tested; \
 	scripts/steps.sh "vet unit doc" "sdk-typescript sdk-python observe-test" && \
-	scripts/steps.sh "e2e upgrade-test ui-short abuse-short api-short" # these judge what a node does in time
+	scripts/steps.sh "e2e" && \
+	scripts/steps.sh "upgrade-test abuse-short" "ui-short api-short"
 
 release-check: ## What a release needs besides: race detector, benchmarks, all lint rules, fuzzing, packages, Helm chart, Terraform, AWS
 	@scripts/steps.sh "race-short" # these judge what a node does in time
-	@scripts/steps.sh "gateway-test bench-short fuzz-short repro" "check package-short deploy-test aws-test terraform-test"
+	@scripts/steps.sh "gateway-test bench-short fuzz-short repro licenses" "check sdk-lint package-short deploy-test aws-test terraform-test"
 
 vet: ## go vet, formatting and an unaltered module: the part of `make check` that does not need golangci-lint
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "vet: run make fmt: $$unformatted" >&2; exit 1; }
 	@$(GO) vet ./...
 	@$(GO) mod tidy -diff
 
+# The tests of nodes mostly wait, so more of them run at a time than there are processors.
 unit: ## Tests of all packages that start no processes, with the seeds of all fuzz targets
-	@$(GO) test -timeout $(TIMEOUT) $(unit_pkgs)
+	@$(GO) test -vet=off -parallel 4 -timeout $(TIMEOUT) $(unit_pkgs)
 	@$(GO) test -C bench/baseline ./...
 
 bench-short: ## Each Go benchmark once, to check that it works
@@ -175,6 +179,10 @@ gosec: ## gosec with the rules and exceptions of .gosec.yml
 repro: ## Check that builds in two directories give the same static binary
 	@scripts/repro-test.sh '$(LDFLAGS)'
 
+.PHONY: licenses
+licenses: ## Check the licenses of everything in the binary, and the tool that writes a release
+	@$(GO) test -timeout $(TIMEOUT) $(call under,$(RELEASE))
+
 OBSERVEARGS ?=
 observe-test: ## Dashboards, alerts and metrics, with a real Prometheus that scrapes three nodes under load
 	@scripts/need.sh prometheus=prometheus promtool=prometheus
@@ -192,16 +200,22 @@ architecture: ## Write the table of packages in docs/internals/architecture.md f
 dashboards: ## Write deploy/grafana, and the copies of dashboards and alerts in the Helm chart
 	@$(GO) run ./internal/dashboards/write
 
-sdk-test: sdk-python $(if $(SDKARGS),,sdk-typescript) ## The Python and TypeScript SDKs: lint, types, and tests against real nodes; SDKARGS="-k outage" selects tests of the Python SDK
+sdk-test: sdk-python $(if $(SDKARGS),,sdk-typescript sdk-lint) ## The Python and TypeScript SDKs: lint, types, and tests against real nodes; SDKARGS="-k outage" selects tests of the Python SDK
 
 sdk-python: build
 	@scripts/need.sh prometheus=prometheus promtool=prometheus openssl=openssl python3=python3 node=nodejs
 	@sdk/python/scripts/venv.sh
-	@sdk/python/scripts/check.sh $(SDKARGS)
+	@sdk/python/scripts/test.sh $(SDKARGS)
+
+sdk-lint:
+	@scripts/need.sh python3=python3 node=nodejs npm=npm
+	@sdk/python/scripts/venv.sh
+	@sdk/python/scripts/lint.sh
+	@sdk/typescript/scripts/lint.sh
 
 sdk-typescript: build
 	@scripts/need.sh node=nodejs npm=npm
-	@sdk/typescript/scripts/check.sh
+	@sdk/typescript/scripts/test.sh
 
 sdk-pack: sdk-typescript ## The npm package of the TypeScript SDK, in dist/
 	@mkdir -p dist && cd sdk/typescript && npm pack --silent --pack-destination ../../dist

@@ -2,19 +2,23 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/node/antientropy"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/membership"
 	"github.com/openclaw/clawd/node/peering"
@@ -203,16 +207,13 @@ func agree(t *testing.T, nodes ...*Node) {
 		settle(t, n)
 	}
 	eventually(t, "equal vectors and digests", func() bool {
-		var first string
-		for i, n := range nodes {
+		var first *antientropy.Digest
+		for _, n := range nodes {
 			d, err := n.replica.Digest(n.now())
 			if err != nil {
 				t.Fatal(err)
 			}
-			text := fmt.Sprint(d.Vector, d.Buckets)
-			if i == 0 {
-				first = text
-			} else if text != first {
+			if first = cmp.Or(first, d); !maps.Equal(d.Vector, first.Vector) || !slices.Equal(d.Buckets, first.Buckets) {
 				return false
 			}
 		}

@@ -16,6 +16,6 @@ offline=()
 if unshare -n true 2>/dev/null; then
 	offline=(unshare -n sh -c 'ip link set lo up && exec "$@"' sh)
 fi
-# Frameworks leave their connections open; check.sh looks for those of the SDK.
+# Frameworks leave their connections open; test.sh looks for those of the SDK.
 # LiteLLM's proxy takes minutes to start on a busy machine.
 "${offline[@]}" "$venv/bin/python" -m pytest -p no:cacheprovider -m "" -W ignore::ResourceWarning -o faulthandler_timeout=900 "$@"

@@ -1,16 +1,13 @@
 #!/usr/bin/env bash
-# Everything that is checked of the package: lint, types, size and tests. Needs bin/clawd.
+# Compiles the package and runs its tests. Needs bin/clawd.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 PATH=$(scripts/install.sh):$PATH
 export OPENCLAW_CLAWD_BIN=${OPENCLAW_CLAWD_BIN:-$PWD/../../bin/clawd}
 
-npx biome check --error-on-warnings .
 npx tsc
 npx tsc -p tsconfig.build.json
-npx tsc -p examples/cloudflare
-node scripts/size.mjs
 node --test --test-concurrency=2 --test-force-exit --test-timeout=120000 "$@" .build/test/*.test.js
 # The client alone, on the oldest supported Node.js.
 "$(scripts/node.sh 20.20.2)/node" --test --test-force-exit --test-timeout=120000 .build/test/{client,outage,edge,vectors}.test.js
