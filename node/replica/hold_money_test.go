@@ -204,6 +204,9 @@ func TestOneHoldForAKey(t *testing.T) {
 	w.pass(time.Millisecond)
 	second := open(w.nodes[1])
 	w.agree()
+	if n := w.nodes[1].Stats(w.now).OnceCorrected; n != 1 {
+		t.Errorf("%d calls count as reversed, want 1", n)
+	}
 	for _, h := range w.nodes {
 		if h.net() != 100*token {
 			t.Errorf("%s: %d tokens are held", h.id, h.net()/token)

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -605,146 +604,24 @@ func TestTheMemoryOfHoldsIsBounded(t *testing.T) {
 	}
 }
 
-// Holds opened and settled anywhere, also by two nodes at once, between cuts,
-// crashes and news in any order. In the end every hold weighs in the rows of all
-// nodes what its parts say, and what was acknowledged is not forgotten.
-func TestHoldsUnderFaults(t *testing.T) {
-	seeds := 120
-	if testing.Short() {
-		seeds = 30
-	}
-	var seen Stats
-	for seed := range seeds {
-		s := holdSchedule(t, uint64(seed))
-		seen.HoldsCorrected += s.HoldsCorrected
-		seen.HoldConflicts += s.HoldConflicts
-		if t.Failed() {
-			t.Fatalf("seed %d", seed)
-		}
-	}
-	if seen.HoldsCorrected == 0 || seen.HoldConflicts == 0 {
-		t.Errorf("%d corrections, %d conflicts: nothing was tested", seen.HoldsCorrected, seen.HoldConflicts)
-	}
-}
-
-// told is what the test knows of a hold.
-type told struct {
-	tokens  int64
-	at      *host // issued there
-	durable bool  // it survived there
-	acked   int64 // greatest final amount that survived
-	most    int64 // greatest amount that anybody was told
-	settled bool
-}
-
-// act is something a host answered and has not flushed yet.
-type act struct {
-	id    hold.ID
-	used  int64
-	final bool
-	open  bool
-}
-
-func holdSchedule(t *testing.T, seed uint64) (sum Stats) {
-	rng := rand.New(rand.NewPCG(seed, 11))
-	policy := slow(1_000_000)
-	if rng.IntN(2) == 0 {
-		policy.OnExpiry = ratelimit.ExpiryCancel
-	}
-	w := newWorld(t, 2+rng.IntN(3), policy)
-	all := w.nodes
-	holds := make(map[hold.ID]*told)
-	var ids []hold.ID
-	waiting := make(map[*host][]act)
-	any := func() *host { return w.nodes[rng.IntN(len(w.nodes))] }
-	note := func(h *host) {
-		s := h.Stats(w.now)
-		sum.HoldsCorrected += s.HoldsCorrected
-		sum.HoldConflicts += s.HoldConflicts
-	}
-	for range 100 {
-		w.pass(time.Duration(rng.IntN(2000)) * time.Millisecond)
-		h := any()
-		switch rng.IntN(13) {
-		case 0, 1:
-			n := int64(1 + rng.IntN(100))
-			v := h.hold("bot", n, time.Duration(5+rng.IntN(120))*time.Second)
-			ids = append(ids, v.ID)
-			holds[v.ID] = &told{tokens: n, at: h}
-			waiting[h] = append(waiting[h], act{id: v.ID, open: true})
-		case 2, 3, 4, 5:
-			if len(ids) == 0 {
-				continue
-			}
-			a := act{id: ids[max(0, len(ids)-1-rng.IntN(4))], used: int64(rng.IntN(150)), final: rng.IntN(2) == 0}
-			out, err := h.settleHold(a.id, a.used, a.final)
-			if err == nil && !out.Again {
-				waiting[h] = append(waiting[h], a)
-				holds[a.id].most = max(holds[a.id].most, a.used)
-			}
-		case 6:
-			if len(ids) > 0 {
-				_, _, _ = h.CancelHold(w.now, "default", ids[rng.IntN(len(ids))])
-			}
-		case 7, 8:
-			var peers []*host
-			for _, p := range w.nodes {
-				if p != h && rng.IntN(2) == 0 {
-					peers = append(peers, p)
-				}
-			}
-			h.flushTo(peers...)
-			for _, a := range waiting[h] {
-				x := holds[a.id]
-				x.durable = x.durable || a.open
-				if a.final {
-					x.settled, x.acked = true, max(x.acked, a.used)
-				}
-			}
-			delete(waiting, h)
-		case 9, 10:
-			if from := any(); from != h {
-				h.pull(from)
-			}
-		case 11:
-			h.Tick(w.now)
-		default:
-			note(h)
-			h.crash()
-			delete(waiting, h)
+func TestTwoSettlementsOfOneHoldCountAsTheLargerOne(t *testing.T) {
+	w := newWorld(t, 2, slow(1000))
+	open := w.nodes[0].hold("bot", 100, time.Minute)
+	w.settle()
+	for i, used := range []int64{30, 70} {
+		if _, err := w.nodes[i].settleHold(open.ID, used, true); err != nil {
+			t.Fatal(err)
 		}
 	}
 	w.agree()
-	w.pass(10 * time.Minute) // all have expired
-	w.agree()
-	w.sameEverywhere("bot")
-	var want int64
-	for _, id := range ids {
-		x := holds[id]
-		v, err := all[0].Hold(w.now, "default", id)
-		if errors.Is(err, ErrNotFound) {
-			if x.durable {
-				t.Errorf("%s was acknowledged and is unknown", id)
-			}
-			continue
-		}
-		want += v.Charged
-		switch {
-		case x.settled && (v.Used < x.acked*token || v.State != hold.Settled):
-			t.Errorf("%s: %d were acknowledged, %+v", id, x.acked, v)
-		case v.Used > x.most*token:
-			t.Errorf("%s: nobody said so much: %+v, %d", id, v, x.most)
-		case v.State == hold.Open:
-			t.Errorf("%s is open: %+v", id, v)
-		case v.State == hold.Expired && !v.Cancels && v.Charged != max(v.Tokens, v.Used), v.State != hold.Expired && v.Charged != v.Used:
-			t.Errorf("%s: %+v", id, v)
-		}
-	}
+	var corrected uint64
 	for _, h := range w.nodes {
-		if got := h.net(); got != want {
-			t.Errorf("%s: the rows have %d, the holds weigh %d", h.id, got, want)
+		stats := h.Stats(w.now)
+		if corrected += stats.HoldsCorrected; h.net() != 70*token || stats.HoldConflicts != 1 {
+			t.Errorf("%s counts %d tokens and %d conflicts, want 70 and 1", h.id, h.net()/token, stats.HoldConflicts)
 		}
-		note(h)
 	}
-	return sum
+	if corrected != 1 {
+		t.Errorf("%d nodes have corrected the hold, want 1", corrected)
+	}
 }

@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -194,96 +193,6 @@ func TestKeysExpire(t *testing.T) {
 			t.Errorf("%s keeps %d, %v", h.id, left, err)
 		}
 	}
-}
-
-// Calls with keys anywhere and again, between partitions and crashes: of each that
-// left a trace exactly one took its tokens for good, and all nodes say so.
-func TestKeyedCallsUnderFaults(t *testing.T) {
-	seeds := 150
-	if testing.Short() {
-		seeds = 30
-	}
-	var corrected uint64
-	for seed := range seeds {
-		corrected += onceSchedule(t, uint64(seed))
-		if t.Failed() {
-			t.Fatalf("seed %d", seed)
-		}
-	}
-	if corrected == 0 {
-		t.Error("no call ever took effect twice for a while: nothing was tested")
-	}
-}
-
-func onceSchedule(t *testing.T, seed uint64) (corrected uint64) {
-	const keys = 12
-	tokensOf := func(key int) int64 { return int64(key + 1) }
-	rng := rand.New(rand.NewPCG(seed, 11))
-	w := newWorld(t, 2+rng.IntN(3), perHour(1_000_000))
-	kept := make(map[int]bool)     // flushed somewhere: must not be forgotten
-	fresh := make(map[*host][]int) // since the node's last flush
-	any := func() *host { return w.nodes[rng.IntN(len(w.nodes))] }
-	for range 80 {
-		w.pass(time.Duration(rng.IntN(2000)) * time.Millisecond)
-		h := any()
-		switch rng.IntN(10) {
-		case 0, 1, 2, 3:
-			key := rng.IntN(keys)
-			if _, _, err := h.once(fmt.Sprint("k", key), 1, tokensOf(key)); err != nil {
-				t.Fatal(err)
-			}
-			fresh[h] = append(fresh[h], key)
-		case 4, 5, 6:
-			var peers []*host
-			for _, p := range w.nodes {
-				if p != h && rng.IntN(2) == 0 {
-					peers = append(peers, p)
-				}
-			}
-			h.flushTo(peers...)
-			for _, key := range fresh[h] {
-				kept[key] = true
-			}
-			delete(fresh, h)
-		case 7, 8:
-			if from := any(); from != h {
-				h.pull(from)
-			}
-		default:
-			corrected += h.Stats(w.now).OnceCorrected
-			h.crash()
-			delete(fresh, h)
-		}
-	}
-	w.settle()
-	w.settle()
-	w.sameEverywhere("bot")
-	var want int64
-	for key := range keys {
-		claims, err := w.nodes[0].callClaims(fmt.Sprint("k", key))
-		if err != nil {
-			t.Fatal(err)
-		}
-		stand := 0
-		for _, c := range claims {
-			if c.Applied {
-				stand++
-			}
-		}
-		if len(claims) > 0 && stand != 1 || kept[key] && stand != 1 {
-			t.Errorf("k%d: %d claims, %d stand, kept %v", key, len(claims), stand, kept[key])
-		}
-		if len(claims) > 0 {
-			want += tokensOf(key)
-		}
-	}
-	for _, h := range w.nodes {
-		if got := h.lasting(); got != want {
-			t.Errorf("%s says %d, want %d", h.id, got, want)
-		}
-		corrected += h.Stats(w.now).OnceCorrected
-	}
-	return corrected
 }
 
 func (h *host) callClaims(key string) ([]*claim.Call, error) {

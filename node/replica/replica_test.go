@@ -117,61 +117,6 @@ func TestLostPushIsAGapThatAPullRepairs(t *testing.T) {
 	w.sameEverywhere("x", "y")
 }
 
-// Everything at once, without any rule in the schedule: after a calm exchange
-// all nodes must have counted what was flushed, once.
-func TestRandomSchedulesConverge(t *testing.T) {
-	for seed := range uint64(300) {
-		w := newWorld(t, 3, perHour(1_000_000))
-		rng := seeded(seed)
-		agents := []string{"a", "b", "c", "d", "e"}
-		want := make(map[string]uint64)
-		lost := make(map[*host]map[string]uint64)
-		for _, h := range w.nodes {
-			lost[h] = make(map[string]uint64)
-		}
-		for range 120 {
-			w.pass(time.Duration(rng.IntN(2000)) * time.Millisecond)
-			h := w.nodes[rng.IntN(len(w.nodes))]
-			o := w.nodes[rng.IntN(len(w.nodes))]
-			switch rng.IntN(10) {
-			case 0, 1, 2, 3:
-				a, n := agents[rng.IntN(len(agents))], rng.Int64N(9)+1
-				if h.take(a, n) {
-					want[a] += uint64(n)
-					lost[h][a] += uint64(n)
-				}
-			case 4, 5:
-				if o == h {
-					h.flush()
-				} else {
-					h.flushTo(o)
-				}
-				clear(lost[h])
-			case 6, 7:
-				if o != h {
-					h.pull(o)
-				}
-			case 8:
-				h.crash()
-				for a, n := range lost[h] {
-					want[a] -= n
-				}
-				clear(lost[h])
-			}
-		}
-		w.settle()
-		w.sameEverywhere(agents...)
-		for _, a := range agents {
-			if got := w.nodes[0].consumed(a); got != want[a] {
-				t.Errorf("agent %s: consumed %d, want %d", a, got, want[a])
-			}
-		}
-		if t.Failed() {
-			t.Fatalf("seed %d", seed)
-		}
-	}
-}
-
 func TestReserveLosesNothingInACrash(t *testing.T) {
 	def := perHour(1000)
 	def.Durability = ratelimit.Reserve

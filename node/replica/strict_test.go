@@ -452,67 +452,6 @@ func TestAModeCanChange(t *testing.T) {
 	}
 }
 
-// Requests, crashes, lost contact, late registers and new members come in random order. One central
-// limiter would admit at least as much.
-func TestStrictLimitsUnderFaults(t *testing.T) {
-	for seed := range uint64(60) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { strictSchedule(t, seed) })
-	}
-}
-
-func strictSchedule(t *testing.T, seed uint64) {
-	const budget, capacity, perMinute = 120, 60, 60
-	day, minute := daily(budget), strictPerMinute(capacity)
-	day.Match, minute.Name, minute.Match = "day*", "q", "minute*"
-	w := newStrictWorld(t, 3, day, minute)
-	rnd := seeded(seed)
-	admitted, level, last := int64(0), int64(capacity*token), w.now.Mono
-	for step := range 400 {
-		h := w.nodes[rnd.IntN(len(w.nodes))]
-		n := 1 + rnd.Int64N(4)
-		if rnd.IntN(20) == 0 {
-			n *= 10
-		}
-		switch rnd.IntN(14) {
-		case 0:
-			w.pass(time.Duration(rnd.IntN(4000)) * time.Millisecond)
-		case 1:
-			w.cut[h.id] = !w.cut[h.id]
-		case 2:
-			if rnd.IntN(4) == 0 {
-				h.crash()
-				h.EnableGathers()
-			}
-		case 3:
-			if from := w.nodes[rnd.IntN(len(w.nodes))]; from != h && !w.cut[h.id] && !w.cut[from.id] {
-				from.flush()
-				h.pull(from)
-			}
-		case 4:
-			if _, err := h.TickRights(w.now); err != nil {
-				t.Fatal(err)
-			}
-			h.flush()
-		case 5, 6, 7, 8:
-			if w.tokens(h, "day", n) {
-				admitted += n
-			}
-		default:
-			level = min(capacity*token, level+(w.now.Mono-last)/1000*perMinute/60)
-			last = w.now.Mono
-			if w.tokens(h, "minute", n) {
-				level -= n * token
-			}
-		}
-		if admitted > budget || level < -token/1000 {
-			t.Fatalf("after %d steps, %d tokens of a budget of %d are admitted, and a central bucket would have %d µtok", step, admitted, budget, level)
-		}
-	}
-	if admitted < budget/2 {
-		t.Logf("only %d tokens of the budget are admitted", admitted)
-	}
-}
-
 func TestABudgetThatBecomesStrictCountsWhatWasConsumed(t *testing.T) {
 	w := newStrictWorld(t, 3)
 	p := daily(900)

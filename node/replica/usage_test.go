@@ -2,10 +2,6 @@ package replica
 
 import (
 	"errors"
-	"fmt"
-	"maps"
-	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -266,106 +262,6 @@ func TestClaimsAreForgotten(t *testing.T) {
 			t.Errorf("%s has %d claims and says %+v", h.id, n, h.used())
 		}
 	}
-}
-
-// Events reported anywhere and again, between partitions and crashes: each that
-// was acknowledged is billed exactly once, and all nodes say so.
-func TestUsageUnderFaults(t *testing.T) {
-	seeds := 150
-	if testing.Short() {
-		seeds = 30
-	}
-	var corrected uint64
-	for seed := range seeds {
-		corrected += usageSchedule(t, uint64(seed))
-		if t.Failed() {
-			t.Fatalf("seed %d", seed)
-		}
-	}
-	if corrected == 0 {
-		t.Error("no event was ever billed twice for a while: nothing was tested")
-	}
-}
-
-func usageSchedule(t *testing.T, seed uint64) (corrected uint64) {
-	rng := rand.New(rand.NewPCG(seed, 7))
-	w := newWorld(t, 2+rng.IntN(3), perHour(1000))
-	events := make(map[string]rating.Event)
-	acked := make(map[string]bool)
-	waiting := make(map[*host][]string)
-	any := func() *host { return w.nodes[rng.IntN(len(w.nodes))] }
-	for range 80 {
-		w.pass(time.Duration(rng.IntN(2000)) * time.Millisecond)
-		h := any()
-		switch rng.IntN(10) {
-		case 0, 1, 2, 3:
-			id := fmt.Sprint("e", rng.IntN(12))
-			if _, ok := events[id]; !ok {
-				e := w.event(id)
-				e.Usage.OutputTokens = uint64(rng.IntN(50))
-				e.Consume = rng.IntN(2) == 0
-				events[id] = e
-			}
-			h.bill(events[id])
-			waiting[h] = append(waiting[h], id)
-		case 4, 5, 6:
-			var peers []*host
-			for _, p := range w.nodes {
-				if p != h && rng.IntN(2) == 0 {
-					peers = append(peers, p)
-				}
-			}
-			h.flushTo(peers...)
-			for _, id := range waiting[h] {
-				acked[id] = true
-			}
-			delete(waiting, h)
-		case 7, 8:
-			if from := any(); from != h {
-				h.pull(from)
-			}
-		default:
-			corrected += h.Stats(w.now).UsageCorrected
-			h.crash()
-			delete(waiting, h)
-		}
-	}
-	w.settle()
-	w.settle()
-	w.sameEverywhere()
-	var want rating.Usage
-	var taken int64
-	for _, id := range slices.Sorted(maps.Keys(events)) {
-		claims, err := w.nodes[0].claims(id)
-		if err != nil {
-			t.Fatal(err)
-		}
-		billed := 0
-		for _, c := range claims {
-			if c.Applied {
-				billed++
-			}
-		}
-		if len(claims) > 0 && billed != 1 || acked[id] && billed != 1 {
-			t.Errorf("%s: %d claims, %d bill it, acknowledged %v", id, len(claims), billed, acked[id])
-		}
-		if len(claims) > 0 {
-			want = want.Plus(events[id].Usage)
-			if events[id].Consume {
-				taken += int64(events[id].Usage.InputTokens + events[id].Usage.OutputTokens)
-			}
-		}
-	}
-	for _, h := range w.nodes {
-		if got := h.lasting(); got != taken {
-			t.Errorf("%s: %d tokens are taken, want %d", h.id, got, taken)
-		}
-		if got := h.used(); got != want {
-			t.Errorf("%s says %+v, want %+v", h.id, got, want)
-		}
-		corrected += h.Stats(w.now).UsageCorrected
-	}
-	return corrected
 }
 
 func (h *host) claims(id string) ([]*claim.Event, error) {

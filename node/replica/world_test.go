@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/node/refill"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
+	"github.com/openclaw/clawd/test/sim/link"
 )
 
 const token = ratelimit.Token
@@ -132,48 +132,23 @@ func (h *host) flushTo(peers ...*host) {
 	}
 }
 
-// push sends a page through the wire form.
+func (h *host) end() link.End { return link.End{Replica: h.Replica, Now: h.w.now} }
+
+// push sends a page, and reports whether the receiver has the rows before it.
 func (h *host) push(to *host, page *antientropy.Page) bool {
 	h.w.t.Helper()
-	got, err := antientropy.DecodePage(page.Append(nil))
-	if err != nil {
+	err := link.Push(h.end(), to.end(), page)
+	if err != nil && !link.IsGap(err) {
 		h.w.t.Fatal(err)
 	}
-	ack, err := to.MergePush(h.w.now, got)
-	var gap *antientropy.GapError
-	if errors.As(err, &gap) {
-		return false
-	}
-	if err != nil {
-		h.w.t.Fatal(err)
-	}
-	h.NoteAck(h.w.now, &ack)
-	return true
+	return err == nil
 }
 
 func (h *host) pull(from *host) {
 	h.w.t.Helper()
-	q, err := antientropy.DecodePull(h.PullRequest(h.w.now).Append(nil))
-	if err != nil {
+	if err := link.Pull(h.end(), from.end(), link.AllPages); err != nil {
 		h.w.t.Fatal(err)
 	}
-	err = from.AnswerPull(h.w.now, q, func(p *antientropy.Page) error {
-		got, err := antientropy.DecodePage(p.Append(nil))
-		if err != nil {
-			return err
-		}
-		err = h.MergePulled(h.w.now, got)
-		var gap *antientropy.GapError
-		if errors.As(err, &gap) {
-			return nil // of this origin; the others may fit
-		}
-		return err
-	})
-	if err != nil {
-		h.w.t.Fatal(err)
-	}
-	ack := from.Ack(h.w.now)
-	h.NoteAck(h.w.now, &ack)
 }
 
 // settle flushes and pulls until nothing more can be news.

@@ -9,6 +9,7 @@ import (
 	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
+	"github.com/openclaw/clawd/test/sim/link"
 )
 
 // stage is how far the flush under way has come.
@@ -362,44 +363,22 @@ func (p *process) pushSome() {
 	}
 }
 
-// push sends a page in its wire form.
+func (p *process) link() link.End { return link.End{Replica: p.rep, Now: p.n.now()} }
+
 func (p *process) push(to *process, page *antientropy.Page) bool {
-	got, err := antientropy.DecodePage(page.Append(nil))
-	p.n.w.must(err)
-	ack, err := to.rep.MergePush(to.n.now(), got)
+	err := link.Push(p.link(), to.link(), page)
 	if err != nil {
 		p.n.w.tell("%s refuses a page of %s: %v", to.n, p.n, err)
-		return false
 	}
-	p.rep.NoteAck(p.n.now(), &ack)
-	return true
+	return err == nil
 }
 
 // pull fetches up to a number of the pages that p lacks from another process; -1 means all.
 func (p *process) pull(from *process, pages int) {
-	q, err := antientropy.DecodePull(p.rep.PullRequest(p.n.now()).Append(nil))
-	p.n.w.must(err)
-	err = from.rep.AnswerPull(from.n.now(), q, func(page *antientropy.Page) error {
-		if pages == 0 {
-			return errCut
-		}
-		pages--
-		got, err := antientropy.DecodePage(page.Append(nil))
-		p.n.w.must(err)
-		err = p.rep.MergePulled(p.n.now(), got)
-		if gap := (*antientropy.GapError)(nil); errors.As(err, &gap) {
-			return nil // the other pages may do without it
-		}
-		return err
-	})
-	if err != nil {
+	if err := link.Pull(p.link(), from.link(), pages); err != nil {
 		p.n.w.tell("%s pulls from %s: %v", p.n, from.n, err)
 	}
-	ack := from.rep.Ack(from.n.now())
-	p.rep.NoteAck(p.n.now(), &ack)
 }
-
-var errCut = errors.New("the connection broke")
 
 // inlineLimit is an inline policy of the schedules.
 func inlineLimit() *ratelimit.Limit {

@@ -78,6 +78,12 @@ var economics = []Mutant{
 		Breaks: []string{"I4", "X5", "X7"},
 	},
 	{
+		Name:   "tokensstay",
+		Why:    "if two nodes count one event, the losing claim keeps the tokens that it has consumed",
+		Edits:  []Edit{{"node/replica.(*billing).resolveEvent", "err := b.buckets.applyAll(now, own.Effects, wins)", "err := error(nil)"}},
+		Breaks: []string{"I4", "X5"},
+	},
+	{
 		Name:   "holdskept",
 		Why:    "ended holds are forgotten only if there are too many",
 		Edits:  []Edit{{"node/hold.(*Table).Forget", "due := e.at <= mono", "due := e.at < 0"}},

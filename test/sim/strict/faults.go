@@ -8,6 +8,7 @@ import (
 	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
+	"github.com/openclaw/clawd/test/sim/link"
 )
 
 const maxMachines = 5
@@ -113,7 +114,7 @@ func (w *world) remove(m *machine) {
 		_, err := o.Leave(w.instant(o))
 		w.must(err)
 		w.flush(o)
-		w.pull(m, o, -1)
+		w.pull(m, o, link.AllPages)
 	}
 	for _, twin := range w.machines {
 		if twin.node == o.node && twin.Replica != nil {

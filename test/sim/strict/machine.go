@@ -1,16 +1,15 @@
 package strict
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/node/antientropy"
 	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
+	"github.com/openclaw/clawd/test/sim/link"
 )
 
 const tenant = "default"
@@ -112,28 +111,15 @@ func (w *world) collect(m *machine) {
 	w.must(err)
 }
 
-var errCut = errors.New("the connection breaks")
-
 // pullAny pulls from some machine, and may lose the end of the answer.
-func (w *world) pullAny(m *machine) { w.pull(m, pick(w, w.machines...), pick(w, 1, 2, -1, -1)) }
+func (w *world) pullAny(m *machine) {
+	w.pull(m, pick(w, w.machines...), pick(w, 1, 2, link.AllPages, link.AllPages))
+}
 
-// pull merges up to a number of pages of another machine; all if it is negative.
+// pull merges up to a number of pages of another machine. Package sim checks which pages a replica rejects.
 func (w *world) pull(m, from *machine, pages int) {
-	if !m.reaches(from) {
-		return
-	}
-	err := from.AnswerPull(w.instant(from), m.PullRequest(w.instant(m)), func(p *antientropy.Page) error {
-		if pages--; pages == -1 {
-			return errCut
-		}
-		p, err := antientropy.DecodePage(p.Append(nil))
-		w.must(err)
-		_ = m.MergePulled(w.instant(m), p) // package sim checks which pages a replica refuses
-		return nil
-	})
-	if err == nil {
-		ack := from.Ack(w.instant(from))
-		m.NoteAck(w.instant(m), &ack)
+	if m.reaches(from) {
+		_ = link.Pull(link.End{Replica: m.Replica, Now: w.instant(m)}, link.End{Replica: from.Replica, Now: w.instant(from)}, pages)
 	}
 }
 
@@ -146,7 +132,7 @@ func (w *world) synchronise(*machine) {
 				continue
 			}
 			for _, from := range w.machines {
-				w.pull(m, from, -1)
+				w.pull(m, from, link.AllPages)
 			}
 			w.tick(m)
 			w.flush(m)

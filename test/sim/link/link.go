@@ -1,0 +1,75 @@
+// Package link connects two replicas without a network: each message is encoded, decoded and delivered at once. It does not
+// import node/replica, so that the tests of that package can use it.
+package link
+
+import (
+	"errors"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/antientropy"
+)
+
+// Replica is the part of a replica that exchanges messages.
+type Replica interface {
+	MergePush(crdt.Instant, *antientropy.Page) (antientropy.Ack, error)
+	PullRequest(crdt.Instant) *antientropy.Pull
+	AnswerPull(crdt.Instant, *antientropy.Pull, func(*antientropy.Page) error) error
+	MergePulled(crdt.Instant, *antientropy.Page) error
+	Ack(crdt.Instant) antientropy.Ack
+	NoteAck(crdt.Instant, *antientropy.Ack)
+}
+
+// End is a replica with the time on its clocks.
+type End struct {
+	Replica
+	Now crdt.Instant
+}
+
+// AllPages lets a pull run to its end.
+const AllPages = -1
+
+// ErrCut reports a pull that had more pages than its connection carried.
+var ErrCut = errors.New("the connection broke")
+
+// Push sends a page, and returns the acknowledgement to the sender. The error is that of the receiver.
+func Push(from, to End, page *antientropy.Page) error {
+	ack, err := to.MergePush(to.Now, decoded(antientropy.DecodePage(page.Append(nil))))
+	if err == nil {
+		from.NoteAck(from.Now, &ack)
+	}
+	return err
+}
+
+// Pull fetches up to a number of the pages that a replica lacks, and then the acknowledgement of the peer. It skips pages
+// after a gap, because those of other runs may fit.
+func Pull(to, from End, pages int) error {
+	request := decoded(antientropy.DecodePull(to.PullRequest(to.Now).Append(nil)))
+	err := from.AnswerPull(from.Now, request, func(page *antientropy.Page) error {
+		if pages == 0 {
+			return ErrCut
+		}
+		pages--
+		if err := to.MergePulled(to.Now, decoded(antientropy.DecodePage(page.Append(nil)))); !IsGap(err) {
+			return err
+		}
+		return nil
+	})
+	if err == nil {
+		ack := from.Ack(from.Now)
+		to.NoteAck(to.Now, &ack)
+	}
+	return err
+}
+
+// IsGap reports whether a page was rejected because the receiver lacks earlier rows.
+func IsGap(err error) bool {
+	_, gap := errors.AsType[*antientropy.GapError](err)
+	return gap
+}
+
+func decoded[M any](message M, err error) M {
+	if err != nil {
+		panic("link: a replica has encoded an invalid message: " + err.Error())
+	}
+	return message
+}
