@@ -87,7 +87,7 @@ test: build ## Install what the tests need and test clawd: unit tests, processes
 
 release-check: ## What a release needs besides: race detector, benchmarks, all lint rules, fuzzing, packages, Helm chart, Terraform, AWS
 	@scripts/steps.sh "race-short" # these judge what a node does in time
-	@scripts/steps.sh "gateway-test bench-short fuzz-short repro licenses" "check sdk-lint package-short deploy-test aws-test terraform-test"
+	@scripts/steps.sh "gateway-test bench-short fuzz-short repro license-test" "check sdk-lint package-short deploy-test aws-test terraform-test"
 
 vet: ## go vet, formatting and an unaltered module: the part of `make check` that does not need golangci-lint
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "vet: run make fmt: $$unformatted" >&2; exit 1; }
@@ -179,8 +179,8 @@ gosec: ## gosec with the rules and exceptions of .gosec.yml
 repro: ## Check that builds in two directories give the same static binary
 	@scripts/repro-test.sh '$(LDFLAGS)'
 
-.PHONY: licenses
-licenses: ## Check the licenses of everything in the binary, and the tool that writes a release
+.PHONY: license-test
+license-test: ## Check the licenses of everything in the binary, and the tool that writes a release
 	@$(GO) test -timeout $(TIMEOUT) $(call under,$(RELEASE))
 
 OBSERVEARGS ?=
