@@ -12,6 +12,7 @@ import (
 // conn is a connection that has sent only calls for the fast path so far.
 type conn struct {
 	net.Conn
+	loop      readloop.Loop
 	server    *Server
 	b         *buffer
 	req       Request
@@ -87,7 +88,7 @@ func (c *conn) run() {
 	}()
 	c.now = c.server.opts.Now()
 	c.req.Local, c.req.Remote = c.local, c.RemoteAddr()
-	if readloop.Run(c.Conn, c); c.result == general {
+	if c.loop.Run(c.Conn, c); c.result == general {
 		handed = true
 		c.leave()
 	}
@@ -227,7 +228,7 @@ func (c *conn) send() bool {
 		c.writeBy = c.now
 		_ = c.SetWriteDeadline(c.now.Add(c.server.opts.WriteTimeout))
 	}
-	_, err := c.Conn.Write(c.b.out)
+	err := c.loop.Send(c.b.out)
 	c.b.out = c.b.out[:0]
 	return err == nil
 }

@@ -6,7 +6,7 @@ package readloop
 
 import "net"
 
-// Handler receives the bytes of one connection. Its methods may write to the connection and set its deadlines.
+// Handler receives the bytes of one connection. Its methods may call Send and set deadlines.
 type Handler interface {
 	// Buffer returns the space for the next bytes, or nil to end the loop.
 	Buffer() []byte
@@ -16,11 +16,28 @@ type Handler interface {
 	Retry() bool
 }
 
+// Loop serves one connection. Only the goroutine that calls Run may use it.
+type Loop struct {
+	conn   net.Conn
+	socket *socket // while Run serves a plain socket
+}
+
 // Run reads from c until the handler ends the loop or the connection ends.
-func Run(c net.Conn, h Handler) {
-	if !runSocket(c, h) {
+func (l *Loop) Run(c net.Conn, h Handler) {
+	if l.conn = c; !l.runSocket(h) {
 		runPlain(c, h)
 	}
+}
+
+// Send writes p from within a method of the handler. The write deadline applies if the connection does not accept p at once.
+func (l *Loop) Send(p []byte) error {
+	if l.socket != nil {
+		if p = p[l.socket.send(p):]; len(p) == 0 {
+			return nil
+		}
+	}
+	_, err := l.conn.Write(p)
+	return err
 }
 
 func runPlain(c net.Conn, h Handler) {

@@ -11,6 +11,7 @@ import (
 // echo returns what it receives, in reads of a few bytes.
 type echo struct {
 	net.Conn
+	loop    Loop
 	space   [7]byte
 	retries int
 }
@@ -18,8 +19,7 @@ type echo struct {
 func (e *echo) Buffer() []byte { return e.space[:] }
 
 func (e *echo) Received(n int) bool {
-	_, err := e.Write(e.space[:n])
-	return err == nil
+	return e.loop.Send(e.space[:n]) == nil
 }
 
 func (e *echo) Retry() bool {
@@ -53,7 +53,7 @@ func onBoth(t *testing.T, test func(t *testing.T, client *net.TCPConn, server ne
 }
 
 func serve(e *echo) {
-	Run(e.Conn, e)
+	e.loop.Run(e.Conn, e)
 	_ = e.Close()
 }
 

@@ -2,7 +2,6 @@ package readloop
 
 import (
 	"encoding/binary"
-	"net"
 	"syscall"
 	"unsafe"
 )
@@ -18,8 +17,8 @@ const leftBytes = 4
 //
 // The connection stays inside one RawConn.Read for all its requests, because each call of it forgets what the runtime's poller
 // has reported so far.
-func runSocket(c net.Conn, h Handler) bool {
-	sc, ok := c.(syscall.Conn)
+func (l *Loop) runSocket(h Handler) bool {
+	sc, ok := l.conn.(syscall.Conn)
 	if !ok {
 		return false
 	}
@@ -29,13 +28,25 @@ func runSocket(c net.Conn, h Handler) bool {
 	}
 	_ = raw.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpInq, 1) }) // see receive
 	s := &socket{handler: h, space: h.Buffer()}
-	for s.space != nil && raw.Read(s.drain) != nil && h.Retry() { //nolint:revive // the condition does the work
+	drain := func(fd uintptr) bool {
+		l.socket, s.fd = s, fd
+		ended := s.drain()
+		l.socket = nil // the descriptor is valid only here
+		return ended
+	}
+	for s.space != nil {
+		if raw.Read(drain) == nil || !h.Retry() {
+			break
+		}
 	}
 	return true
 }
 
 // socket keeps the arguments of recvmsg between calls. syscall.Recvmsg would also ask for the address of the sender.
+//
+// Its system calls never wait, so they do not tell the scheduler, which would pass the processor to another thread during a write.
 type socket struct {
+	fd      uintptr
 	handler Handler
 	space   []byte
 	msg     syscall.Msghdr
@@ -45,9 +56,9 @@ type socket struct {
 
 // drain reads until nothing is left, because the poller is edge-triggered: it reports what arrives after a read, not what the
 // read left behind. It returns false to wait for the poller.
-func (s *socket) drain(fd uintptr) (ended bool) {
+func (s *socket) drain() (ended bool) {
 	for {
-		n, more, errno := s.receive(fd)
+		n, more, errno := s.receive()
 		switch {
 		case errno == syscall.EINTR:
 			continue
@@ -64,21 +75,33 @@ func (s *socket) drain(fd uintptr) (ended bool) {
 
 // receive reads once and reports whether there is more to read: bytes, or the end of the stream. A client that closes its half
 // together with its request causes a single report by the poller, so the end has to be noticed here.
-func (s *socket) receive(fd uintptr) (n int, more bool, errno syscall.Errno) {
+func (s *socket) receive() (n int, more bool, errno syscall.Errno) {
 	s.iov.Base = &s.space[0]
 	s.iov.SetLen(len(s.space))
 	s.msg.Iov, s.msg.Iovlen = &s.iov, 1
 	s.msg.Control = &s.control[0]
 	s.msg.SetControllen(len(s.control))
-	read, _, errno := syscall.Syscall(syscall.SYS_RECVMSG, fd, uintptr(unsafe.Pointer(&s.msg)), 0)
+	read, _, errno := syscall.RawSyscall(syscall.SYS_RECVMSG, s.fd, uintptr(unsafe.Pointer(&s.msg)), 0)
 	if errno != 0 {
 		return 0, true, errno
 	}
 	if raceDetector { // which orders goroutines by syscall.Read, but not by recvmsg
-		_, _ = syscall.Read(int(fd), nil)
+		_, _ = syscall.Read(int(s.fd), nil)
 	}
 	if int(s.msg.Controllen) < syscall.CmsgSpace(leftBytes) {
 		return int(read), true, 0 // an older kernel, or not TCP: read again to find out
 	}
 	return int(read), binary.NativeEndian.Uint32(s.control[syscall.CmsgLen(0):]) > 0, 0
+}
+
+// send writes what the socket accepts at once. It leaves errors to the write of the rest.
+func (s *socket) send(p []byte) (n int) {
+	if raceDetector { // which orders goroutines by syscall.Write
+		return 0
+	}
+	sent, _, errno := syscall.RawSyscall6(syscall.SYS_SENDTO, s.fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), syscall.MSG_NOSIGNAL, 0, 0)
+	if errno != 0 {
+		return 0
+	}
+	return int(sent)
 }

@@ -2,6 +2,8 @@
 
 package readloop
 
-import "net"
+type socket struct{}
 
-func runSocket(net.Conn, Handler) bool { return false }
+func (*Loop) runSocket(Handler) bool { return false }
+
+func (*socket) send([]byte) int { return 0 }

@@ -27,6 +27,7 @@ var (
 // conn is a connection and its state.
 type conn struct {
 	net.Conn
+	loop   readloop.Loop
 	server *Server
 	id     int64
 	name   string // by CLIENT SETNAME
@@ -70,7 +71,7 @@ func (c *conn) serve() {
 		c.armed = true
 		_ = c.SetReadDeadline(time.Now().Add(c.server.FirstTimeout))
 	}
-	readloop.Run(c.Conn, c)
+	c.loop.Run(c.Conn, c)
 }
 
 // Buffer implements readloop.Handler.
@@ -261,7 +262,7 @@ func (c *conn) send() bool {
 		c.writeBy = now
 		_ = c.SetWriteDeadline(time.Now().Add(c.server.WriteTimeout))
 	}
-	_, err := c.Write(c.out.b)
+	err := c.loop.Send(c.out.b)
 	if c.out.b = c.out.b[:0]; cap(c.out.b) > pipeBuffer+smallBuffer {
 		c.out.b = nil
 	}
