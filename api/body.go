@@ -94,7 +94,7 @@ type heldBody struct {
 func (b *heldBody) Read(p []byte) (int, error) {
 	n, err := b.body.Read(p)
 	for b.read += int64(n); b.read > b.counted; b.counted += heldStep {
-		if held := holdMemory(b.w, heldStep); held != nil {
+		if held := acquireMemory(b.w, heldStep); held != nil {
 			return n, held
 		}
 	}

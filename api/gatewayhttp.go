@@ -47,23 +47,23 @@ func HTTPStatus(err error) int {
 
 // BodyMemory bounds the memory of the bodies that a gateway keeps. A tenant can use half of it. Its methods may be called
 // concurrently.
-type BodyMemory struct{ holdings *holdings }
+type BodyMemory struct{ memory *memoryBudget }
 
 // NewBodyMemory returns a bound in bytes; 0 selects the default of Options.MaxHeldBytes.
 func NewBodyMemory(bytes int64) *BodyMemory {
 	if bytes <= 0 {
 		bytes = defaultMaxHeld
 	}
-	return &BodyMemory{newHoldings(bytes)}
+	return &BodyMemory{newMemoryBudget(bytes)}
 }
 
 // Take acquires n bytes. Errors: ErrUnavailable.
 func (m *BodyMemory) Take(t *access.Tenant, n int) error {
-	if !m.holdings.take(t, int64(n)) {
+	if !m.memory.take(t, int64(n)) {
 		return errHeld
 	}
 	return nil
 }
 
 // Give returns n bytes.
-func (m *BodyMemory) Give(t *access.Tenant, n int) { m.holdings.give(t, int64(n)) }
+func (m *BodyMemory) Give(t *access.Tenant, n int) { m.memory.give(t, int64(n)) }

@@ -46,7 +46,7 @@ func (k keys) get(w http.ResponseWriter, r *http.Request) error {
 		writeJSON(w, http.StatusOK, wire.Counter{Key: key, Value: rec.Number})
 		return nil
 	}
-	if err := holdMemory(w, int64(len(rec.Value))-freeBytes); err != nil {
+	if err := acquireMemory(w, int64(len(rec.Value))-freeBytes); err != nil {
 		return err
 	}
 	setRegister(w.Header(), rec)
@@ -201,7 +201,7 @@ func (k keys) list(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if values {
-		if err := holdPage(r.Context(), w); err != nil {
+		if err := acquirePage(r.Context(), w); err != nil {
 			return err
 		}
 	}

@@ -28,7 +28,7 @@ func (k keys) serveBatch(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if slices.ContainsFunc(ops, func(op Operation) bool { return op.Op == wire.OpGet }) {
-		if err := holdPage(r.Context(), w); err != nil {
+		if err := acquirePage(r.Context(), w); err != nil {
 			return err
 		}
 	}

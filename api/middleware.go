@@ -36,9 +36,9 @@ type recorder struct {
 	detail string
 	mono   int64 // when the request was admitted
 
-	holdings *holdings
-	held     int64 // memory counted for this request
-	safe     bool  // changes nothing, so that it can be rejected until the response starts
+	memory *memoryBudget
+	held   int64 // memory counted for this request
+	safe   bool  // changes nothing, so that it can be rejected until the response starts
 }
 
 var recorders = sync.Pool{New: func() any { return new(recorder) }}
@@ -69,7 +69,7 @@ func (s *server) wrap(rt route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start := s.Now()
 		rec := recorders.Get().(*recorder)
-		*rec = recorder{ResponseWriter: w, watchers: s.metrics.watchers, holdings: s.holdings, safe: rt.method == http.MethodGet}
+		*rec = recorder{ResponseWriter: w, watchers: s.metrics.watchers, memory: s.memory, safe: rt.method == http.MethodGet}
 		series.inFlight.Inc()
 		defer func() {
 			cut := s.recovered(rec, r, recover())
@@ -119,7 +119,7 @@ func (rt *route) serve(w http.ResponseWriter, r *http.Request) error {
 	if rt.method == http.MethodGet {
 		return rt.handle(w, r)
 	}
-	ctx, release := lasting(r.Context())
+	ctx, release := detached(r.Context())
 	defer release()
 	return rt.handle(w, r.WithContext(ctx))
 }

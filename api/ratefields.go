@@ -68,8 +68,8 @@ func appendRateField(b []byte, d *Decision) []byte {
 	return strconv.AppendInt(b, seconds(effectiveWindow(d)), 10)
 }
 
-// effectiveWindow is t. Window is the time for the whole capacity, rounded up to a nanosecond, so its share for r
-// tokens is rounded down, lest whole seconds become one more.
+// effectiveWindow is t. Window is the time for the whole capacity, rounded up to a nanosecond, so its share for r tokens
+// is rounded down, so that whole seconds are not rounded up.
 func effectiveWindow(d *Decision) time.Duration {
 	if d.Fixed {
 		return d.Reset

@@ -52,7 +52,7 @@ func writeBody(w http.ResponseWriter, status int, v any) {
 	buf := jsonBuffers.Get().(*jsonBuffer)
 	defer buf.release()
 	buf.encode(v)
-	if err := carry(w, int64(buf.Len())); err != nil {
+	if err := acquireResponse(w, int64(buf.Len())); err != nil {
 		buf.Reset()
 		problem, _ := problemOf(err)
 		status = problem.Status

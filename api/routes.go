@@ -130,9 +130,9 @@ type server struct {
 	router  *mux.Router
 	routes  []*mux.Route // in the order of the table
 
-	holdings *holdings
-	waiting  atomic.Int64 // rejections that are being delayed
-	methods  []string     // of each
+	memory  *memoryBudget
+	waiting atomic.Int64 // rejections that are being delayed
+	methods []string     // of each
 }
 
 func newServer(o Options, table []route) (http.Handler, error) {
@@ -141,7 +141,7 @@ func newServer(o Options, table []route) (http.Handler, error) {
 		return nil, err
 	}
 	// The router matches the encoded path, so that a name can contain %2F, and does not clean or redirect it.
-	s := &server{Options: o, metrics: m, holdings: newHoldings(o.MaxHeldBytes), router: mux.NewRouter().UseEncodedPath().SkipClean(true)}
+	s := &server{Options: o, metrics: m, memory: newMemoryBudget(o.MaxHeldBytes), router: mux.NewRouter().UseEncodedPath().SkipClean(true)}
 	for _, rt := range table {
 		s.routes = append(s.routes, s.router.Handle(pattern(rt.template), s.wrap(rt)).Methods(rt.method))
 		s.methods = append(s.methods, rt.method)

@@ -32,7 +32,7 @@ func (u usage) statement(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	ask.Agent = agent
-	ctx, release := lasting(r.Context()) // reading a month may take long
+	ctx, release := detached(r.Context()) // reading a month may take long
 	defer release()
 	s, err := u.Statement(ctx, ask)
 	if err != nil {
@@ -54,7 +54,7 @@ func (u usage) ofTenant(w http.ResponseWriter, r *http.Request) error {
 			ask.Limit = maxPage
 		}
 	}
-	ctx, release := lasting(r.Context()) // reading a month may take long
+	ctx, release := detached(r.Context()) // reading a month may take long
 	defer release()
 	s, err := u.TenantStatement(ctx, ask)
 	if err != nil {

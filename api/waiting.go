@@ -63,7 +63,7 @@ func await(
 	return waiting.AwaitTokens(clientOf(ctx), q, patience, decide)
 }
 
-// clientKey is the key of the context that ends when the client disconnects, in that of a call that outlives it, see lasting.
+// clientKey is the key of the context that ends when the client disconnects, in that of a call that outlives it, see detached.
 type clientKey struct{}
 
 func clientOf(ctx context.Context) context.Context {

@@ -5,13 +5,12 @@ import (
 	"slices"
 )
 
-// Waterfill divides capacity by weighted max-min fairness: nobody gets more than it wants, and
-// all that get less have the same share per weight. It writes the result to share. order is
-// scratch memory; pass the returned slice to the next call.
+// Waterfill divides capacity by weighted max-min fairness: no agent gets more than it wants, and all that get less have
+// the same share per weight. It writes the result to share. order is scratch memory; pass the returned slice to the next
+// call.
 //
-// Each pass satisfies those who want less than the present level, which raises the level for
-// the others. A few passes suffice for typical demands; after maxFillPasses, the rest is sorted
-// instead.
+// Each pass satisfies the agents that want less than the present level, which raises the level for the others. A few
+// passes suffice for typical demands; after maxFillPasses, the rest is sorted instead.
 func Waterfill(capacity float64, want, weight, share []float64, order []int) []int {
 	order = order[:0]
 	left, total, wanted := max(capacity, 0), 0.0, 0.0
@@ -29,7 +28,7 @@ func Waterfill(capacity float64, want, weight, share []float64, order []int) []i
 		}
 		return order
 	}
-	unsatisfied := order // those who want more than the level
+	unsatisfied := order // the agents that want more than the level
 	for range maxFillPasses {
 		level, rest, served, n := left/total, 0.0, 0.0, 0
 		for _, i := range unsatisfied {

@@ -8,9 +8,8 @@ import (
 	"github.com/openclaw/clawd/console"
 )
 
-// withConsole serves the console's files beside the API. They are the same for
-// everybody and tell nothing; what the page shows it asks for with the key of
-// the person before it.
+// withConsole serves the files of the console next to the API. They contain no data and need no key; the page requests
+// its data with the key of its user.
 func withConsole(h http.Handler) http.Handler {
 	page := console.Handler("/ui/", api.Contract)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -27,8 +26,7 @@ func withConsole(h http.Handler) http.Handler {
 	})
 }
 
-// wantsPage tells a person who typed the node's address from a program that
-// did, which should hear that there is no such route.
+// wantsPage reports whether a browser has sent the request. Other clients get a 404 for the same path.
 func wantsPage(r *http.Request) bool {
 	return r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html")
 }

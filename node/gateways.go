@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/envoy"
 	"github.com/openclaw/clawd/api/resp"
-	"github.com/openclaw/clawd/node/doorkeeper"
+	"github.com/openclaw/clawd/node/connlimit"
 	"github.com/openclaw/clawd/node/listener"
 	"github.com/openclaw/clawd/node/network"
 )
@@ -83,7 +83,7 @@ func (n *Node) openGateways(ctx context.Context, g Gateways) (Gateways, error) {
 
 // gatewayBounds limits the connections of each gateway to those of the public listener, and to an eighth
 // of the file descriptors: half of them are for the public listener.
-func (n *Node) gatewayBounds() doorkeeper.Bounds {
+func (n *Node) gatewayBounds() connlimit.Bounds {
 	total := n.options.MaxConnections
 	if most, known := descriptors(); known {
 		total = max(min(total, most/8), 1)
@@ -92,7 +92,7 @@ func (n *Node) gatewayBounds() doorkeeper.Bounds {
 	if perAddress == 0 {
 		perAddress = max(total/2, 1)
 	}
-	return doorkeeper.Bounds{Total: total, PerAddress: min(perAddress, total)}
+	return connlimit.Bounds{Total: total, PerAddress: min(perAddress, total)}
 }
 
 // gatewayOptions are what admits and counts the requests of a gateway.

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/node/doorkeeper"
+	"github.com/openclaw/clawd/node/connlimit"
 	"github.com/openclaw/clawd/node/network"
 	"github.com/openclaw/clawd/node/telemetry"
 )
@@ -61,12 +61,12 @@ func (n *Node) limitListeners(s *sockets) {
 	if n.options.TLS.Used() {
 		refusal = nil
 	}
-	s.http = n.limitConnections(s.http, listenerHTTP, doorkeeper.Bounds{Total: total, PerAddress: min(perAddress, total)}, refusal)
-	s.peer = n.limitConnections(s.peer, listenerPeer, doorkeeper.Bounds{Total: min(maxPeerConnections, total)}, nil)
+	s.http = n.limitConnections(s.http, listenerHTTP, connlimit.Bounds{Total: total, PerAddress: min(perAddress, total)}, refusal)
+	s.peer = n.limitConnections(s.peer, listenerPeer, connlimit.Bounds{Total: min(maxPeerConnections, total)}, nil)
 	if s.admin != nil {
-		s.admin = n.limitConnections(s.admin, listenerAdmin, doorkeeper.Bounds{Total: min(maxAdminConnections, total)}, nil)
+		s.admin = n.limitConnections(s.admin, listenerAdmin, connlimit.Bounds{Total: min(maxAdminConnections, total)}, nil)
 	}
-	s.gossip.Listener = n.limitConnections(s.gossip.Listener, listenerGossip, doorkeeper.Bounds{Total: min(maxGossipConnections, total)}, nil)
+	s.gossip.Listener = n.limitConnections(s.gossip.Listener, listenerGossip, connlimit.Bounds{Total: min(maxGossipConnections, total)}, nil)
 }
 
 // hosts are the names and addresses at which callers that nothing authenticates
@@ -89,11 +89,11 @@ func (n *Node) hosts(bound ...string) *api.Hosts {
 // rejectionInterval is the minimum time between two log lines about rejected connections.
 const rejectionInterval = time.Minute
 
-func (n *Node) limitConnections(l net.Listener, listener string, b doorkeeper.Bounds, refusal []byte) net.Listener {
+func (n *Node) limitConnections(l net.Listener, listener string, b connlimit.Bounds, refusal []byte) net.Listener {
 	total, address := n.metrics.refused.WithLabelValues(listener, boundTotal), n.metrics.refused.WithLabelValues(listener, boundAddress)
 	var lastLine atomic.Int64 // ns of the node's time, 0 = never
 	began := n.options.Now()
-	return doorkeeper.New(l, doorkeeper.Options{Bounds: b, Refusal: refusal, Refused: func(from net.Addr, perAddress bool) {
+	return connlimit.New(l, connlimit.Options{Bounds: b, Refusal: refusal, Refused: func(from net.Addr, perAddress bool) {
 		count, bound, flag := total, b.Total, "max-connections"
 		if perAddress {
 			count, bound, flag = address, b.PerAddress, "max-connections-per-address"

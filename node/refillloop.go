@@ -28,8 +28,8 @@ func (n *Node) newPlanner() *planner {
 	return &planner{n.refill, n.replica, n.now, n.options.tuning.refillInterval, n.metrics, n.log}
 }
 
-// run plans pools and adaptive rates and tells the others, once a second.
-// Recalibration of the models falls into it, each key in its own phase.
+// run plans pools and adaptive rates and publishes them, once a second. Recalibration of the models falls into it, each
+// key in its own phase.
 func (p *planner) run(ctx context.Context) error {
 	ticker := time.NewTicker(p.interval)
 	defer ticker.Stop()

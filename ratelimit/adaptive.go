@@ -5,13 +5,12 @@ import "time"
 // The members of a policy for adaptive refill. Without any of them, a bucket refills at
 // the policy's rate, always.
 
-// Adaptive reports whether the rate of the policy's buckets may move, or depends
-// on a pool.
+// Adaptive reports whether the refill rate of the policy may change, or depends on a pool.
 func (p *Policy) Adaptive() bool { return p.Pool != "" || p.MinRate != 0 || p.MaxRate != 0 }
 
 // StaticRate is RefillRate over IntervalSeconds, in tokens a second.
 func (p *Policy) StaticRate() float64 {
-	if p.IntervalSeconds == 0 { // nothing of its own refills
+	if p.IntervalSeconds == 0 { // the policy has no refill of its own
 		return 0
 	}
 	return float64(p.RefillRate) / float64(p.IntervalSeconds)
@@ -28,7 +27,7 @@ func (p *Policy) GuaranteedRate() float64 {
 	return p.StaticRate()
 }
 
-// SpareWeight is the share of a pool's spare, beside those of the other agents.
+// SpareWeight is the agent's weight in the division of a pool's spare capacity.
 func (p *Policy) SpareWeight() float64 {
 	if p.Weight != 0 {
 		return p.Weight.Float()
@@ -47,8 +46,7 @@ func (p *Policy) LeastRate() float64 {
 	return p.StaticRate()
 }
 
-// MostRate is what an adaptive rate never exceeds, in tokens a second; 0 is no
-// bound of the policy's own, which only a policy with a pool can have.
+// MostRate is the upper bound of an adaptive rate, in tokens a second. 0 means that only the pool bounds it.
 func (p *Policy) MostRate() float64 {
 	switch {
 	case p.MaxRate != 0:
@@ -62,8 +60,8 @@ func (p *Policy) MostRate() float64 {
 // Float is d as a float.
 func (d Decimal) Float() float64 { return float64(d) / decimalOne }
 
-// WithRate is the limit with another refill, in tokens a second: at least a µtok
-// a second, and at most what a policy may say.
+// WithRate returns the limit with another refill in tokens a second, between one µtok a second and the maximum of a
+// policy.
 func (l Limit) WithRate(tokens float64) Limit {
 	micro := min(max(tokens*Token, 1), maxMicro) // a NaN is the least, too
 	if !(tokens > 0) {

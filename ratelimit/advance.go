@@ -2,26 +2,22 @@ package ratelimit
 
 import "math"
 
-// Advance brings the bucket to now: refill, predictions, and the silence of the
-// peers that were heard without a word about this agent.
+// Advance updates the bucket to now. It applies the refill, the predicted consumption, and the complete pages of peers
+// that had no row for this agent.
 //
-// It composes: advancing to a and then to b leaves what advancing to b leaves,
-// bit for bit when alone and but for rounding with one peer. Among several, what
-// is predicted of one depends on what was known of the others by then, so looks
-// may differ by a part of what is refilled while a peer is silent. Refill composes exactly (see Limit.refill), also across a full bucket, since
-// the carry is kept there: the fraction of a µtok belongs to the stream of
-// arriving µtok and not to the level. Between two pieces of what is known the
-// rates are constant and the net rate is not negative, so a bucket that is full
-// somewhere in a piece is full at its end.
+// Advancing in two steps gives the result of one step: exactly without peers, and up to rounding with one peer. With
+// several peers, the prediction for one depends on what was known about the others, so results may differ by a part of
+// the refill during a silence. The refill itself is exact (see Limit.refill), because a full bucket keeps its fraction
+// of a µtok. Within a span between two events, all rates are constant and the net rate is not negative, so a bucket that
+// becomes full stays full.
 func (b *Bucket) Advance(now int64, l *Limit, v *View) {
 	if now < b.last {
 		return
 	}
 	added, carry := l.refill(now-b.last, b.carry)
 	room := b.room(l)
-	// The short way, for a node alone and for an agent that only this node
-	// serves. What a node alone forfeits, nobody could ever claim; and while
-	// nothing is forfeited, the marks may wait for the next long way.
+	// Fast path for a single node, and for an agent that only this node serves. No peer can use what a single node
+	// forfeits, and the marks need no update while nothing is forfeited.
 	if len(b.states()) == 0 && (v.alone() || added <= room) {
 		if added > room {
 			b.overflow(added - room)
@@ -31,36 +27,32 @@ func (b *Bucket) Advance(now int64, l *Limit, v *View) {
 		b.last, b.carry = now, carry
 		return
 	}
-	b.settle(now, l, v)
+	b.advanceWithPeers(now, l, v)
 }
 
-// settle is Advance the long way. What is going to move F or to read a mark at
-// now needs it, since all marks that are due must have been set before.
-func (b *Bucket) settle(now int64, l *Limit, v *View) {
+// advanceWithPeers is Advance without the fast path. Callers that change F or read a mark need it, because it sets all
+// marks that are due.
+func (b *Bucket) advanceWithPeers(now int64, l *Limit, v *View) {
 	if now < b.last || v.alone() && len(b.states()) == 0 {
 		b.Advance(now, l, v)
 		return
 	}
 	b.withOthers()
-	b.hear(now, l, v)
+	b.applySilence(now, l, v)
 	for b.last < now {
-		end, share := b.expect(b.last, now, l, v)
-		b.flow(end, share, l)
+		end, share := b.setPredictedRates(b.last, now, l, v)
+		b.advanceSpan(end, share, l)
 	}
 }
 
-// hear applies what the complete pages of the peers say by their silence: up to
-// the instant of the page the peer consumed nothing of this agent. What was
-// predicted of it returns, its average decays, and its mark will be the value F
-// has at that instant, which flow sets when the time passes it.
+// applySilence applies the complete pages that had no row for this agent: the peer consumed nothing up to the time of
+// the page. Its predicted consumption returns to the bucket and its average rate decays. advanceSpan sets its mark when
+// it reaches that time.
 //
-// Only the last page is known, and one observation over the whole gap is equal
-// to many: s and w decay by the product of the factors. Knowing of the silence
-// beforehand, no prediction is made for the time before the page; otherwise
-// hours between two looks would pile up predictions that nobody looking in
-// between would have seen, and their return would pass for forfeits that other
-// peers may claim.
-func (b *Bucket) hear(now int64, l *Limit, v *View) {
+// Only the last page is known, but one observation over the whole gap equals many, because s and w decay by the product
+// of the factors. Nothing is predicted for the time before the page. Otherwise, an idle bucket would accumulate hours of
+// predictions, and their return would count as forfeited refill that other peers could use.
+func (b *Bucket) applySilence(now int64, l *Limit, v *View) {
 	for i := range b.peers {
 		p := &b.peers[i]
 		h := v.heard(p.slot)
@@ -69,7 +61,7 @@ func (b *Bucket) hear(now int64, l *Limit, v *View) {
 		}
 		p.learn(h-p.at, 0, l)
 		predicted, owed := p.takeBack()
-		b.giveBack(predicted, owed, p.at, h, l)
+		b.returnPrediction(predicted, owed, p.at, h, l)
 		b.moveMark(&p.mark, h)
 	}
 	held, all := v.oldest(now)
@@ -81,7 +73,7 @@ func (b *Bucket) hear(now int64, l *Limit, v *View) {
 	}
 }
 
-// moveMark dates a mark. A mark in the future of the level gets its F from flow.
+// moveMark sets the time of a mark. If the bucket has not reached that time, advanceSpan sets the value later.
 func (b *Bucket) moveMark(m *mark, at int64) {
 	m.at = at
 	if at <= b.last {
@@ -89,20 +81,20 @@ func (b *Bucket) moveMark(m *mark, at int64) {
 	}
 }
 
-// flow moves the level to the end of one piece: L += refill − predictions. Then
-// it sets the marks that are due there.
-func (b *Bucket) flow(end int64, share float64, l *Limit) {
+// advanceSpan advances to the end of a span with constant rates, L += refill − predictions, and sets the marks that are
+// due then.
+func (b *Bucket) advanceSpan(end int64, share float64, l *Limit) {
 	dt := end - b.last
 	added, carry := l.refill(dt, b.carry)
 	taken := b.predict(share * float64(dt))
 	b.last, b.carry = end, carry
 
 	switch {
-	case added == math.MaxUint64: // a thousand times what any bucket holds
+	case added == math.MaxUint64: // a thousand times the largest capacity
 		b.add(added, l)
 	case added >= taken:
 		b.add(added-taken, l)
-	default: // by less than a µtok a peer, from rounding
+	default: // only by rounding: less than a µtok per peer
 		b.level = max(b.level-int64(taken-added), -l.Floor)
 	}
 

@@ -2,15 +2,13 @@ package ratelimit
 
 import "math"
 
-// Unseen bounds what the peers may have consumed of this agent without this
-// node knowing, in µtok: the most by which the bucket could be overdrawn,
+// Unseen estimates the consumption of this agent that peers have not reported yet, in µtok. It is the most by which the
+// bucket could be overdrawn:
 //
 //	Σ_j min(λ_j·a_j, C + r·a_j),
 //
-// a_j being the time since peer j was last heard. It is an estimate in λ, which
-// is what j did in the recent past; C + r·a is the most that any node admits in
-// the time a. What was under way when a page was made is not in it: to cover
-// that, ask for an instant later by the time a page takes.
+// a_j is the time since the last page of peer j, and λ_j its recent rate. No node admits more than C + r·a in the time
+// a. To include consumption in transit, pass an instant that is later by the delay of a page.
 func (b *Bucket) Unseen(now int64, l *Limit, v *View) int64 {
 	var sum float64
 	peers := b.states()

@@ -2,26 +2,22 @@ package ratelimit
 
 // Bucket is one node's view of one agent's token bucket.
 //
-// The level L runs between −D and C: it rises with the refill and falls with
-// what this node admits, with what peers report, and, while a peer is silent,
-// with what it is expected to consume. Refill that finds the bucket full is not
-// lost at once: it is counted as forfeited (F), and consumption that is heard
-// of late uses it up first, because it happened while those tokens were being
-// thrown away. What of F a peer may claim is what was added since it was last
-// heard, which its mark tells.
+// The level L is between −D and C. It rises with the refill. It falls with what this node admits, with what peers
+// report, and with the predicted consumption of silent peers. Refill that does not fit into the bucket counts as
+// forfeited (F). Consumption that arrives late uses F first, because it happened while that refill was lost. A peer may
+// use only what was added to F since its last page; its mark records the value of F at that time.
 //
-// Without peers the level is C + S − W − F with S = floor(r·t): bit for bit the
-// bucket of a textbook, however often it is looked at.
+// Without peers, the level is C + S − W − F, with the refill S = floor(r·t) and the consumption W. That is exactly a
+// standard token bucket, however often it is read.
 //
-// The time never runs backwards in a bucket: an instant before the last one
-// is taken for the last one.
+// An instant before the last one counts as the last one.
 //
 // A Bucket in use must not be copied: the copy would share the state about other nodes.
 type Bucket struct {
-	level int64  // L in whole µtok, predictions taken off
-	last  int64  // the instant L is of
+	level int64  // L in whole µtok, after predictions
+	last  int64  // the time of L
 	carry uint64 // fraction of a µtok that has been refilled, in 1/RateDen
-	born  int64  // since when silence about this agent is known to be silence
+	born  int64  // since when a page without a row for this agent means no consumption
 
 	// The state for clusters is allocated on first use: a million buckets of a single node must fit into its memory.
 	*others
@@ -29,17 +25,15 @@ type Bucket struct {
 
 // others is the state that a bucket needs only if other nodes serve its agent, too.
 type others struct {
-	forfeited uint64 // F, only differences count
+	forfeited uint64 // F; only differences matter
 
-	// Marks for the peers that never sent a row for this agent, so that the
-	// state of a bucket does not grow with the cluster: base is of the instant
-	// at which the last of the held peers was heard, old the same over the
-	// released ones as well. Live peers therefore never use what has piled up
-	// since a dead one fell silent, and the dead one, if it was only cut off,
-	// still finds it.
+	// Shared marks of the peers that never sent a row for this agent, so that a bucket does not grow with the cluster.
+	// base has the time of the oldest last page among the peers whose share is held; old includes the released peers.
+	// Live peers therefore cannot use what was forfeited since another peer failed, and that peer can still use it if it
+	// was only cut off.
 	base, old mark
 
-	peers []peerState // of the peers that did send one, in order of arrival
+	peers []peerState // of the peers that sent a row, in the order of arrival
 
 	hidden *hidden // nil for most
 }
@@ -52,19 +46,18 @@ type mark struct {
 
 // peerState is the state of a bucket about one peer.
 type peerState struct {
-	mark         // at: when it was last heard, about this agent or by a complete page
+	mark         // at: the time of its last row for this agent, or of its last complete page
 	slot int     // index in View.Peers
 	s, w float64 // sum and weight of the average λ = s/w, µtok per ns
 	ph   float64 // predicted since at; L has been lowered by its whole µtok
-	owed uint64  // of ph: pays for debt that the floor cut off, see forgive
-	rate float64 // at which ph grows now, before it is shared; set by expect
+	owed uint64  // the part of ph that pays for debt below the floor, see forgive
+	rate float64 // at which ph grows, before scaling; set by setPredictedRates
 }
 
-// NewBucket returns the bucket of an agent that nothing is known of.
+// NewBucket returns the bucket of an unknown agent.
 //
-// No bucket is a full bucket, and it has been forfeiting since the peers were
-// last heard: the first row of a peer after a partition must find that credit
-// whether or not somebody looked at the agent meanwhile.
+// The bucket is full, and has forfeited its refill since the last pages of the peers. The first row after a partition
+// must find that credit, whether or not the agent had a bucket here.
 func NewBucket(now int64, l *Limit, v *View) Bucket {
 	since := now
 	if v != nil {
@@ -88,8 +81,7 @@ func (b *Bucket) Level(now int64, l *Limit, v *View) int64 {
 	return b.level
 }
 
-// Admit advances and takes n µtok iff the level holds them. A denial changes
-// nothing that looking would not change.
+// Admit advances and takes n µtok if the level has them. A denial only advances the bucket.
 func (b *Bucket) Admit(now int64, l *Limit, v *View, n int64) bool {
 	b.Advance(now, l, v)
 	if n < 0 || n > b.level {
@@ -99,8 +91,7 @@ func (b *Bucket) Admit(now int64, l *Limit, v *View, n int64) bool {
 	return true
 }
 
-// Charge takes n µtok after the fact, into debt if need be but not below the
-// floor −D, and returns how much was taken.
+// Charge takes n µtok that were used already, as debt down to the floor −D if necessary, and returns the amount taken.
 func (b *Bucket) Charge(now int64, l *Limit, v *View, n int64) (charged int64) {
 	b.Advance(now, l, v)
 	charged = min(max(n, 0), b.credit(l))
@@ -109,22 +100,21 @@ func (b *Bucket) Charge(now int64, l *Limit, v *View, n int64) (charged int64) {
 	return charged
 }
 
-// Refund gives n µtok back: L = min(C, L+n), less what the floor cut off, see
-// returned.
+// Refund returns n µtok: L = min(C, L+n). It first subtracts what the floor has cut off, see returned.
 func (b *Bucket) Refund(now int64, l *Limit, v *View, n int64) {
-	b.settle(now, l, v)
+	b.advanceWithPeers(now, l, v)
 	b.add(b.returned(uint64(max(n, 0)), l), l)
 }
 
-// Relimit applies a limit that a plan changes continuously. The time until now is accounted with the old limit; then a lower capacity cuts the level, and a higher one
-// leaves it: tokens come by refill only. See Resize for changes of a policy.
+// Relimit applies a limit that adaptive refill changes continuously. The old limit applies until now. A lower capacity
+// reduces the level; a higher one adds no tokens. See Resize for changes of a policy.
 func (b *Bucket) Relimit(now int64, old, next *Limit, v *View) {
 	b.Advance(now, old, v)
 	b.level = max(min(b.level, next.Capacity), -next.Floor)
 	b.carry = rescale(b.carry, old.RateDen, next.RateDen)
 }
 
-// Reset fills the bucket and forgets everything that was heard and predicted.
+// Reset fills the bucket and discards all observations and predictions.
 func (b *Bucket) Reset(now int64, l *Limit) {
 	now = max(now, b.last)
 	*b = Bucket{level: l.Capacity, last: now, born: now, others: b.others}
@@ -135,16 +125,14 @@ func (b *Bucket) Reset(now int64, l *Limit) {
 
 func newOthers(m mark) *others { return &others{base: m, old: m} }
 
-// withOthers makes what a cluster needs, in the state it would have if it had
-// been there from the beginning: whoever was alone until now has forfeited
-// nothing that anybody could claim.
+// withOthers allocates the state about peers. No peer can use what the bucket has forfeited while the node was alone.
 func (b *Bucket) withOthers() {
 	if b.others == nil {
 		b.others = newOthers(mark{at: b.born})
 	}
 }
 
-// states are the peers that sent a row.
+// states returns the state of each peer that sent a row.
 func (b *Bucket) states() []peerState {
 	if b.others == nil {
 		return nil

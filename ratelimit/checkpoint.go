@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Mark is how much had been forfeited when a peer was last heard.
+// Mark is the forfeited amount at the last page of a peer.
 type Mark struct {
 	Peer uint64 // Peer.ID
 	Mark uint64
@@ -18,22 +18,21 @@ type Checkpoint struct {
 	Forfeited uint64
 	Base      uint64 // mark of the peers that have none of their own
 	Marks     []Mark
-	// Used is what was consumed and is not refilled, and Known tells that it was kept:
-	// under another limit the level follows from it, see Bucket.Resize.
+	// Used is the consumption that has not been refilled; it is valid if Known is set. It determines the level under
+	// another limit, see Bucket.Resize.
 	Used  uint64
 	Known bool
-	// Cut is what the floor has cut off, and CutMS when, in unix ms: refunds do not return it.
+	// Cut is the debt that the floor has cut off, and CutMS the time of that in unix ms. Refunds do not return it.
 	Cut   uint64
 	CutMS int64
-	// ResetVersion is the caller's: the version of the last reset applied.
+	// ResetVersion is the version of the last reset that the caller has applied.
 	ResetVersion uint64
 }
 
 // Checkpoint advances and returns the part of the bucket that a restart needs; wallMS is the same
 // instant as now. Marks are appended to marks, which may be nil.
 //
-// Predictions are no facts: the level is the one without them, L + Σph, and what
-// of it would not fit counts as forfeited, as if the peers had been heard.
+// The checkpoint has the level without predictions, L + Σph. The part above the capacity counts as forfeited.
 func (b *Bucket) Checkpoint(now, wallMS int64, l *Limit, v *View, marks []Mark) Checkpoint {
 	b.Advance(now, l, v)
 	level := b.level
@@ -59,15 +58,12 @@ func (b *Bucket) Checkpoint(now, wallMS int64, l *Limit, v *View, marks []Mark) 
 	return ck
 }
 
-// Restore brings a bucket back: L = min(C, level + r·(wallMS − ck.WallMS)), where
-// a wall clock that went backwards counts as one that stood still. When the limit
-// has changed meanwhile, the level is that of Bucket.Resize. What does
-// not fit is forfeited, and the marks are kept, so consumption that peers
-// report from the time in between finds its credit. Marks of peers that v does
-// not list are dropped.
+// Restore creates a bucket from a checkpoint: L = min(C, level + r·(wallMS − ck.WallMS)). A wall clock that went back
+// adds nothing. If the limit has changed, the level is that of Bucket.Resize. The excess is forfeited and the marks are
+// kept, so that late consumption from the time in between finds its credit. Marks of peers that are not in v are
+// dropped.
 //
-// The bucket wakes at the instant of its checkpoint and advances from there, so
-// being away from memory and not being looked at are the same.
+// The bucket advances from the time of its checkpoint, so an evicted bucket behaves like an idle one.
 func Restore(now, wallMS int64, l *Limit, v *View, ck Checkpoint) Bucket {
 	at := now - awayNanos(wallMS, ck.WallMS)
 	b := Bucket{level: min(max(ck.Level, -l.Floor), l.Capacity), last: at, born: at}
@@ -105,8 +101,7 @@ func (b *Bucket) restoreMarks(at int64, v *View, marks []Mark) {
 	}
 }
 
-// awayNanos is the time between two readings of the wall clock in ns, never
-// negative and never more than half of what an int64 holds.
+// awayNanos is the time between two readings of the wall clock in ns, between 0 and half of the largest int64.
 func awayNanos(wallMS, thenMS int64) int64 {
 	const msNanos, most = 1_000_000, math.MaxInt64 / 2
 	if wallMS <= thenMS {

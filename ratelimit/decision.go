@@ -13,12 +13,13 @@ type Decision struct {
 	Tokens     int64         // asked for, µtok
 	Capacity   int64         // of the bucket, µtok
 	Remaining  int64         // left after this decision, µtok, never negative
-	RetryAfter time.Duration // until Tokens could be had; 0 when allowed
+	RetryAfter time.Duration // until Tokens are available; 0 if allowed
 	Reset      time.Duration // until the bucket is full
 	Window     time.Duration // time from empty to full
 	Reason     string        // why an operator stopped the agent; empty if a limit decided
 
-	// If the agent has several limits, the decision is about the one that denied for longest, or that has least left.
+	// With several limits, the decision describes the denying limit with the longest wait, or else the limit with the
+	// smallest fraction left.
 	Unit    Unit
 	Fixed   bool  // of a budget: nothing refills before Reset
 	Binding *Rule // nil when nothing denied
@@ -32,7 +33,7 @@ type LimitState struct {
 	Capacity   int64         // including the carry of earlier periods
 	Left       int64         // after this decision, negative in debt
 	Remaining  int64         // Left, never negative
-	RetryAfter time.Duration // until Amount could be had; 0 when it can, Never when it is too much
+	RetryAfter time.Duration // until Amount is available; 0 if it is, Never if it exceeds the capacity
 	Reset      time.Duration // until all of it is available again
 	WouldAllow bool          // the limit alone allows the call
 	// The call passed as debt (Flagged), within the rate that an exhausted limit still allows (Throttled), or only because the limit is a
@@ -57,10 +58,10 @@ type Holder struct {
 	Left int64
 }
 
-// Never is the RetryAfter of a request that no waiting will make possible.
+// Never is the RetryAfter of a request that can never be allowed.
 const Never = time.Duration(math.MaxInt64)
 
-// Decide is Admit with the answer written out.
+// Decide is Admit that returns a Decision.
 func (b *Bucket) Decide(now int64, c *Compiled, v *View, n int64) Decision {
 	allowed := b.Admit(now, &c.Limit, v, n)
 	return b.describe(c, v, n, allowed)
@@ -89,8 +90,8 @@ func (b *Bucket) describe(c *Compiled, v *View, n int64, allowed bool) Decision 
 	return d
 }
 
-// RetryAfter advances and returns the time until n µtok can be had, in whole ms
-// rounded up: 0 when they are there, Never when the bucket cannot hold them.
+// RetryAfter advances and returns the time until n µtok are available, rounded up to milliseconds: 0 if they are, Never
+// if they exceed the capacity.
 func (b *Bucket) RetryAfter(now int64, l *Limit, v *View, n int64) time.Duration {
 	b.Advance(now, l, v)
 	return b.retryAfter(n, l, v)
@@ -120,7 +121,7 @@ func (b *Bucket) timeTo(n int64, l *Limit, v *View) time.Duration {
 	if len(b.states()) == 0 {
 		return l.timeFor(need, b.carry)
 	}
-	// Each peer may be taken off up to a µtok early.
+	// The prediction of each peer may lower the level up to a µtok early.
 	need += int64(len(b.peers))
 	t := math.Ceil(float64(need) / b.netRate(l, v))
 	if t >= math.MaxInt64 {
@@ -129,7 +130,7 @@ func (b *Bucket) timeTo(n int64, l *Limit, v *View) time.Duration {
 	return time.Duration(t)
 }
 
-// roundUp rounds to whole ms; what is too long for that stays Never.
+// roundUp rounds up to milliseconds, and to Never on overflow.
 func roundUp(d time.Duration) time.Duration {
 	if d > Never-time.Millisecond {
 		return Never

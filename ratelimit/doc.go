@@ -1,24 +1,16 @@
 // Package ratelimit decides whether an agent may spend tokens now.
 //
-// It holds the pure arithmetic of the product: what a policy means, how a
-// token bucket refills, and how one node folds the consumption of its peers
-// into its own view of that bucket. Only facts (who consumed how much) are
-// replicated between nodes; the level of a bucket is folded locally from them
-// by [Bucket], and two nodes may differ by what they have not yet heard.
+// It contains the arithmetic of limits: what a policy means, how a token bucket refills, and how a node applies the
+// consumption of its peers to its own bucket. Nodes replicate only consumption. Each node derives the level of a
+// [Bucket] from it, so two levels differ by the consumption that is still in transit.
 //
-// The package never reads a clock, starts a goroutine, does I/O, allocates on
-// the way of an admission, or learns how a fact travelled. Instants are
-// arguments: now is nanoseconds of this node's monotonic clock and must be
-// positive; its origin should be the start of the process.
+// The package reads no clock, starts no goroutine and does no I/O. An admission does not allocate. The argument now is
+// the monotonic clock of this node in nanoseconds; it must be positive, and should start with the process.
 //
-// Tokens inside the arithmetic are micro-tokens (µtok): 1 token is [Token] µtok.
-// A [Policy] speaks of whole tokens, a [Limit] and a [Bucket] of µtok.
+// A [Policy] has whole tokens. A [Limit] and a [Bucket] have micro-tokens (µtok): 1 token is [Token] µtok.
 //
-// [Policy], [Limit], [Table] and [Decision] are values that are never changed
-// once made and may be shared. A [Bucket] is not safe for concurrent use: the
-// caller holds the lock of its shard. The atomic fields of a [Peer] may be
-// written while buckets are being read.
+// [Policy], [Limit], [Table] and [Decision] are immutable and may be shared. A [Bucket] is not safe for concurrent use:
+// the caller holds the lock of its shard. The atomic fields of a [Peer] may be written while buckets are read.
 //
-// Nothing is durable here. A [Checkpoint] is what the caller has to keep to
-// bring a bucket back with [Restore].
+// The package stores nothing. The caller stores a [Checkpoint] and passes it to [Restore].
 package ratelimit

@@ -1,9 +1,9 @@
 package ratelimit
 
-// maxForfeited is where F is shifted down. One step adds at most as much again.
+// maxForfeited is the value at which F is shifted down. One step adds at most this amount.
 const maxForfeited = 1 << 62
 
-// forfeit counts n µtok that found the bucket full.
+// forfeit counts n µtok that did not fit into the bucket.
 func (b *Bucket) forfeit(n uint64) {
 	b.withOthers()
 	b.forfeited += min(n, maxForfeited)
@@ -12,13 +12,13 @@ func (b *Bucket) forfeit(n uint64) {
 	}
 }
 
-// claim lets n µtok that a peer consumed unnoticed use what was forfeited since
-// it was last heard, and returns how much that is:
+// useForfeited pays for n µtok of a peer's late consumption with what was forfeited since its mark, and returns the
+// amount paid:
 //
 //	x = min(n, F − m),  F −= x
 //
-// F is one amount for all peers: what one of them has claimed, no other can.
-func (b *Bucket) claim(m mark, n int64) int64 {
+// All peers share F, so each forfeited token pays only once.
+func (b *Bucket) useForfeited(m mark, n int64) int64 {
 	if b.others == nil || b.forfeited <= m.f {
 		return 0
 	}
@@ -27,8 +27,8 @@ func (b *Bucket) claim(m mark, n int64) int64 {
 	return int64(x)
 }
 
-// shiftForfeited moves F and all marks down, so that F never overflows. A mark
-// that is very far below F is raised first: nobody consumes so much unheard.
+// shiftForfeited lowers F and all marks, so that F cannot overflow. It first raises marks that are far below F: no peer
+// consumes that much between two pages.
 func (b *Bucket) shiftForfeited() {
 	lowest := b.forfeited - maxForfeited/2
 	cut := b.forfeited

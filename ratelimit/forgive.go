@@ -2,20 +2,15 @@ package ratelimit
 
 import "time"
 
-// forgive lets the floor cut n µtok of debt off, as far as nobody is going to pay
-// for it.
+// forgive handles n µtok of debt below the floor.
 //
-// While other peers are silent, L is what is known less what is predicted of
-// them, and a debt can be a prediction that was too high. Cutting it off at −D
-// and then adding the whole prediction back, when the peer turns out to have
-// consumed less, would make tokens out of nothing: once for each of many peers
-// that are heard again one after the other. So open predictions owe what was cut
-// off, and what is taken back of them pays for it first.
+// While peers are silent, L includes their predicted consumption, so a debt may come from a prediction that is too high.
+// If the floor cut that debt off and the whole prediction returned later, the bucket would gain tokens, once for each
+// silent peer. Open predictions therefore owe the amount that was cut off, and pay it when they return.
 //
-// What no prediction owes is left to refunds, see cutOff.
+// The rest reduces later refunds, see cutOff.
 //
-// Refill never pays, so a bucket leaves −D within D/r, whatever was said about its
-// peers.
+// Refill never pays for this debt, so a bucket is out of debt within D/r, whatever its peers have reported.
 func (b *Bucket) forgive(n uint64, l *Limit) {
 	for i := 0; n > 0 && i < len(b.peers); i++ {
 		p := &b.peers[i]
@@ -26,9 +21,9 @@ func (b *Bucket) forgive(n uint64, l *Limit) {
 	b.cutOff(n, l)
 }
 
-// giveBack adds n µtok that were predicted of a peer since an instant and not consumed,
-// less what it owed, and less what the predictions about the others do.
-func (b *Bucket) giveBack(n, owed uint64, since, until int64, l *Limit) {
+// returnPrediction adds n µtok that were predicted for a peer between two instants but not consumed. It first pays what
+// this prediction and the other open ones owe.
+func (b *Bucket) returnPrediction(n, owed uint64, since, until int64, l *Limit) {
 	paid := min(n, owed)
 	n -= paid
 	b.forgive(owed-paid, l)
@@ -46,13 +41,13 @@ func (b *Bucket) giveBack(n, owed uint64, since, until int64, l *Limit) {
 	}
 }
 
-// silence is longer than peers are not heard while all is well. In less nobody can tell
-// what was thrown away from what others are about to report.
+// silence is longer than the time between two pages of a healthy peer. In a shorter time, forfeited refill cannot be
+// distinguished from consumption that is in transit.
 const silence = int64(10 * time.Second)
 
-// predate dates n µtok that are forfeited now back to when they would have been, had nothing been predicted: evenly
-// between two instants, of which the first is when the bucket would have been full. A peer that was heard within them
-// may claim only what came after, or the end of a long silence of one peer would pay for what others consume now.
+// predate treats n µtok that are forfeited now as forfeited evenly between two instants, as they would have been without
+// the prediction. A peer whose mark is in that interval may use only the later part. Otherwise, the end of one peer's
+// long silence would pay for the present consumption of the others.
 func (b *Bucket) predate(n uint64, since, until int64) {
 	b.eachMark(func(m *mark) {
 		switch {

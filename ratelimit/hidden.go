@@ -5,17 +5,17 @@ import "time"
 // hidden is consumption that the level does not show, since the level has bounds.
 // Few buckets have any.
 type hidden struct {
-	// above is what a lower capacity has taken out of sight, see Resize. Refill that
-	// finds the bucket full reduces it first.
+	// above is the consumption that exceeds a lowered capacity, see Resize. Refill that does not fit into the bucket
+	// reduces it first.
 	above uint64
-	// cut is what the floor has cut off since the bucket was last out of debt, and at
-	// when that was last so. Refunds reduce it first: they return what was never taken.
+	// cut is the debt that the floor has cut off, and at the last time that it did. Refunds reduce cut first, because
+	// the level never had that amount.
 	cut uint64
 	at  int64
 }
 
-// cutMemory is how long cut is kept at least: nodes hear of a refund in another order
-// than of what it corrects, by as much as a push takes.
+// cutMemory is the minimum time for which cut is kept. A refund and the charge that it corrects may reach a node in
+// either order, up to one push apart.
 const cutMemory = int64(time.Second)
 
 func (b *Bucket) needHidden() *hidden {
@@ -26,7 +26,7 @@ func (b *Bucket) needHidden() *hidden {
 	return b.others.hidden
 }
 
-// above is the consumption that a lower capacity has taken out of sight.
+// above returns the consumption that exceeds a lowered capacity.
 func (b *Bucket) above() uint64 {
 	if b.others == nil || b.others.hidden == nil {
 		return 0
@@ -40,8 +40,7 @@ func (b *Bucket) setAbove(n uint64) {
 	}
 }
 
-// overflow takes n µtok that found the bucket full, and returns what is left of them
-// after hidden consumption was reduced.
+// overflow reduces hidden consumption by n µtok that did not fit into the bucket, and returns the rest.
 func (b *Bucket) overflow(n uint64) uint64 {
 	x := min(n, b.above())
 	if x > 0 {
@@ -60,7 +59,7 @@ func (b *Bucket) cutOff(n uint64, l *Limit) {
 	h.at = b.last
 }
 
-// current is cut, or 0 when refill has taken the bucket out of that debt since.
+// current returns cut, or 0 if the refill has repaid that debt since.
 func (h *hidden) current(now int64, l *Limit) uint64 {
 	if h.at < now-max(cutMemory, int64(l.TimeFor(l.Floor))) {
 		return 0
@@ -68,9 +67,8 @@ func (h *hidden) current(now int64, l *Limit) uint64 {
 	return h.cut
 }
 
-// returned is the amount that a refund of n µtok adds to the bucket. A charge that the floor cut
-// off was not taken, and so is not returned. Whichever of the two a node hears of
-// first, it has the same level afterwards.
+// returned is the amount that a refund of n µtok adds to the bucket. A charge that the floor has cut off was never
+// taken, so it is not returned. The level is the same whether the charge or the refund arrives first.
 func (b *Bucket) returned(n uint64, l *Limit) uint64 {
 	if b.others == nil || b.others.hidden == nil || b.others.hidden.cut == 0 {
 		return n
@@ -81,10 +79,9 @@ func (b *Bucket) returned(n uint64, l *Limit) uint64 {
 	return n - x
 }
 
-// Resize brings the bucket under another policy. The time until now is settled with the
-// old limit. What was consumed stays consumed: a higher capacity adds the difference, and a
-// lower one cuts the level, but never into debt. What the level then does not show is
-// remembered, or lowering and raising a limit would make tokens.
+// Resize applies a changed policy. The old limit applies until now. Consumption stays: a higher capacity adds the
+// difference, and a lower one reduces the level, but not below zero. The bucket remembers the consumption that the level
+// cannot show; otherwise, lowering and raising a limit would create tokens.
 func (b *Bucket) Resize(now int64, old, next *Limit, v *View) {
 	b.Advance(now, old, v)
 	used := uint64(old.Capacity-b.level) + b.above()
@@ -92,7 +89,7 @@ func (b *Bucket) Resize(now int64, old, next *Limit, v *View) {
 	b.carry = rescale(b.carry, old.RateDen, next.RateDen)
 }
 
-// fit is the level of a limit after an amount was used.
+// fit sets the level for a limit of which an amount is used.
 func (b *Bucket) fit(used uint64, l *Limit) {
 	left := l.Capacity - int64(min(used, maxForfeited))
 	b.level = max(min(max(b.level, left), l.Capacity), -l.Floor)

@@ -13,18 +13,16 @@ var ErrInvalidInline = errors.New("invalid inline policy")
 // inlineName is the name of a policy that a caller sent with its request.
 const inlineName = "inline"
 
-// AppendInline appends the self-describing form of l that is part of a bucket's
-// key: capacity in tokens, RateNum, RateDen, each a varint. All else of an
-// inline policy is default, so equal limits are equal bytes and every peer can
-// fold the bucket from its key alone.
+// AppendInline appends the form of l that is part of a bucket's key: the capacity in tokens, RateNum and RateDen, each a
+// varint. All other fields of an inline policy have their defaults, so equal limits have equal bytes, and every peer can
+// derive the limit from the key.
 func (l Limit) AppendInline(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(l.Capacity/Token))
 	b = binary.AppendUvarint(b, l.RateNum)
 	return binary.AppendUvarint(b, l.RateDen)
 }
 
-// ParseInline reads what AppendInline wrote, and only that: a limit that no
-// valid policy has, or a second way to write one, is an error.
+// ParseInline is the reverse of AppendInline. It rejects invalid limits and non-canonical forms.
 func ParseInline(s string) (Limit, error) {
 	rest := s
 	capacity, ok1 := cutUvarint(&rest)
@@ -80,10 +78,9 @@ func readable(p Policy) Policy {
 	return p
 }
 
-// inlinePolicy undoes Policy.Limit: the smallest R and I in millionths with
-// R/(I·1000) = num/den. Any other policy of this rate is a multiple of it, so
-// if one is valid, this one is. What overflows is left negative, for Validate
-// to refuse.
+// inlinePolicy is the reverse of Policy.Limit: it finds the smallest R and I in millionths with R/(I·1000) = num/den.
+// Any other policy with this rate is a multiple, so this one is valid if any is. An overflow leaves a negative value,
+// which Validate rejects.
 func inlinePolicy(capacity int64, num, den uint64) Policy {
 	k := 1000 / gcd(den, 1000)
 	rate := int64(-1)

@@ -1,31 +1,26 @@
 package ratelimit
 
 const (
-	// keepUpEvery is how closely a peer must be followed for what it consumes to
-	// say that there is something to consume.
+	// keepUpEvery is the longest gap between two rows for which a peer's consumption shows that its bucket has tokens.
 	keepUpEvery = int64(minAverage / 2)
-	// keepUpPart of an equal part of the refill is what a debt is eased by.
+	// keepUpPart divides a node's equal share of the refill; keepUp reduces a debt at that rate.
 	keepUpPart = 16
 )
 
-// keepUp eases the debt of a bucket that its peers leave nothing of the refill.
+// keepUp reduces the debt of a bucket whose peers consume the whole refill.
 //
-// The levels of two nodes differ by what each has not heard of the other, by what
-// each has cut off at the floor, by a restart, by their clocks. A full bucket
-// makes them equal again, but under a flood there is none: the node that is ahead
-// by a token takes what is refilled, tells the others, and keeps them below zero
-// for ever, although the clients of each are asking for the same.
+// The levels of two nodes differ because of consumption in transit, the floor, restarts and clocks. A full bucket makes
+// them equal again, but a bucket under overload is never full. The node that is ahead by one token then takes the whole
+// refill, and its rows keep the other nodes in debt for ever.
 //
-// When peers consume more than the refill less half of an equal part, and this
-// bucket is in debt all the same, then the debt is such a difference: a peer with
-// the same debt would admit nothing. So a small part of what they consume,
+// If peers consume more than r·(1 − 1/(2N)) while this bucket is in debt, the debt is such a difference, because a peer
+// with the same debt would admit nothing. A small part of their consumption,
 //
 //	min(Δ, r·gap) / (16·N),
 //
-// is not charged, until the debt is gone or this node has half of its equal part
-// (1/(2N), what predictions leave it, too). What it then admits the others hear
-// of and leave. Where the debt is real, it is over-admitted at most r/(16·N) for
-// the few seconds in which the averages still remember what led to it.
+// is therefore not charged, until the debt is gone or this node has half of its equal share, 1/(2N). The peers then
+// receive its rows and leave it that share. If the debt is real, the node admits at most r/(16·N) too much, for the few
+// seconds until the averages have decayed.
 func (b *Bucket) keepUp(gap, consumed int64, l *Limit, v *View) {
 	if b.level >= 0 || gap <= 0 || gap > keepUpEvery {
 		return

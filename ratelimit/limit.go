@@ -23,10 +23,8 @@ type Limit struct {
 //
 //	added = (dt·RateNum + carry) div RateDen,  rest = … mod RateDen
 //
-// computed in 128 bits, so nothing is lost at any dt. It composes: refilling a
-// and then b is refilling a+b, since both quotients count the same total from
-// the same remainder. An amount beyond 2^64 is reported as 2^64-1; its
-// remainder is still right.
+// It uses 128 bits, so it is exact for any dt, and refilling for a and then for b equals refilling for a+b. An amount
+// beyond 2^64 is reported as 2^64-1, with the correct remainder.
 func (l *Limit) refill(dt int64, carry uint64) (added, rest uint64) {
 	hi, lo := bits.Mul64(uint64(dt), l.RateNum)
 	lo, c := bits.Add64(lo, carry, 0)
@@ -37,7 +35,7 @@ func (l *Limit) refill(dt int64, carry uint64) (added, rest uint64) {
 	return bits.Div64(hi, lo, l.RateDen)
 }
 
-// rate is the refill in µtok per ns, for the rules that are estimates anyway.
+// rate is the refill in µtok per ns, for estimates.
 func (l *Limit) rate() float64 { return float64(l.RateNum) / float64(l.RateDen) }
 
 // TimeFor returns how many ns it takes to refill micro µtok, rounded up and

@@ -5,12 +5,11 @@ import "fmt"
 // Values of Pool.Tuner, which adjusts the parameters of a pool.
 const (
 	TunerOff    = "off"    // the default
-	TunerShadow = "shadow" // tries others on the same requests, and shows what it would choose
-	TunerOn     = "on"     // uses what it chooses, within its rails
+	TunerShadow = "shadow" // tries other parameters on the same requests and shows its choice
+	TunerOn     = "on"     // applies its choice, within bounds
 )
 
-// MaxQueueDelayMS is the longest queue a pool may allow, and DefaultQueueDelayMS
-// the one it has when nothing is said.
+// MaxQueueDelayMS is the longest queue delay that a pool may allow, and DefaultQueueDelayMS the default.
 const (
 	MaxQueueDelayMS     = 60_000
 	DefaultQueueDelayMS = 500
@@ -22,8 +21,8 @@ type Pool struct {
 	// CapacityPerSecond is the throughput of the downstream, in tokens a second. Without
 	// it the capacity is estimated from feedback, up to HardMax.
 	CapacityPerSecond Decimal `json:"capacity_per_second,omitempty"`
-	// MaxQueueDelayMS is how long requests may wait downstream: the knob between
-	// waiting and throttling. nil = DefaultQueueDelayMS.
+	// MaxQueueDelayMS is how long requests may wait downstream. A higher value throttles less. nil =
+	// DefaultQueueDelayMS.
 	MaxQueueDelayMS *int64 `json:"max_queue_delay_ms,omitempty"`
 	// HardMax makes the capacity a soft one: feedback may raise the estimate above
 	// it, at most to HardMax.

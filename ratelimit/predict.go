@@ -8,17 +8,16 @@ import (
 const (
 	// HoldMax is how long the share of a silent peer is held in full.
 	HoldMax = 5 * time.Minute
-	// HoldHalf is how long it takes after that to halve what is held.
+	// HoldHalf is the half-life of the held share after that.
 	HoldHalf = time.Minute
 
-	holdHalvings = 30 // then less than a billionth is left: nothing
+	holdHalvings = 30 // less than a billionth is left then, which counts as nothing
 
 	minAverage = 3 * time.Second
 	maxAverage = time.Hour
 	minGap     = time.Millisecond
 
-	// maxPredicted bounds the predictions about one peer; a generation of its
-	// counter does not hold more.
+	// maxPredicted bounds the predicted consumption of one peer. A generation of its row ends at this amount.
 	maxPredicted = 1 << 62
 )
 
@@ -30,18 +29,17 @@ func (p *peerState) lambda() float64 {
 	return p.s / p.w
 }
 
-// learn folds an observation into λ: grown µtok were consumed in gap ns. The
-// average is over time and not over messages, or a flush interval without a
-// request would count as much as an hour without one:
+// learn updates λ with an observation: the peer consumed grown µtok in gap ns. The average is weighted by time, not by
+// messages; otherwise, an idle flush interval would count as much as an idle hour:
 //
 //	τ = clamp(0.1·C/r, 3 s, 1 h),  e = exp(−gap/τ)
 //	s = s·e + (1−e)·Δ/gap,  w = w·e + (1−e),  λ = s/w
 //
-// An honest peer cannot have consumed more than a full bucket, its debt and the
-// refill: a row that says so must not hold back the whole rate for many τ.
+// A correct peer consumes at most a full bucket, its debt and the refill. A larger row is limited to that, so that it
+// cannot block the refill for many τ.
 //
-// Silence composes: two gaps without consumption are one. A row is given minGap
-// at least, so that the second row of a page says no more than the first.
+// Two gaps without consumption have the effect of one. A row counts for at least minGap, because the second row of a
+// page has no gap.
 func (p *peerState) learn(gap, grown int64, l *Limit) {
 	if grown > 0 {
 		gap = max(gap, int64(minGap))
@@ -58,18 +56,17 @@ func (p *peerState) learn(gap, grown int64, l *Limit) {
 	p.w = p.w*keep + fresh
 }
 
-// takeBack returns the whole µtok by which predictions about the peer have
-// lowered the level and how much of them is owed, and forgets both.
+// takeBack resets the prediction. It returns the whole µtok by which the prediction has lowered the level, and the part
+// that it owes.
 func (p *peerState) takeBack() (predicted, owed uint64) {
 	predicted, owed = uint64(p.ph), p.owed
 	p.ph, p.owed = 0, 0
 	return predicted, owed
 }
 
-// hold returns which part of λ is held back for the peer at t, and until when
-// that holds: nothing before it was last heard and from its release on, all for
-// HoldMax of silence, then a half, a quarter and so on each HoldHalf.
-func (p *peerState) hold(t int64, l *Limit, v *View) (part float64, until int64) {
+// heldShare returns the fraction of λ that is predicted for the peer at t, and until when. It is 0 before the last page
+// and after the release, 1 during HoldMax of silence, and then halves every HoldHalf.
+func (p *peerState) heldShare(t int64, l *Limit, v *View) (part float64, until int64) {
 	if t < p.at {
 		return 0, p.at
 	}
@@ -90,15 +87,13 @@ func (p *peerState) hold(t int64, l *Limit, v *View) (part float64, until int64)
 	return math.Ldexp(1, -int(halvings)), min(released, p.at+int64(HoldMax)+halvings*int64(HoldHalf))
 }
 
-// expect sets at what rate each peer is expected to consume from t on, until end
-// at the latest: until then no rate changes and no mark is due. The rates are to
-// be multiplied by share, to keep them together within
+// setPredictedRates sets the predicted rate of each peer from t until end. No rate changes and no mark is due before
+// end. The caller multiplies the rates by share, so that
 //
 //	Σλ ≤ r·(1 − 1/(2N)),
 //
-// which leaves this node half of an equal part of the refill, whatever the
-// others seem to do, and makes the net rate positive.
-func (b *Bucket) expect(t, now int64, l *Limit, v *View) (end int64, share float64) {
+// which leaves this node half of an equal share of the refill and keeps the net rate positive.
+func (b *Bucket) setPredictedRates(t, now int64, l *Limit, v *View) (end int64, share float64) {
 	end = now
 	if b.base.at > t {
 		end = min(end, b.base.at)
@@ -109,7 +104,7 @@ func (b *Bucket) expect(t, now int64, l *Limit, v *View) (end int64, share float
 	var total float64
 	for i := range b.peers {
 		p := &b.peers[i]
-		part, until := p.hold(t, l, v)
+		part, until := p.heldShare(t, l, v)
 		p.rate = 0
 		if part > 0 {
 			p.rate = part * p.lambda()
@@ -123,9 +118,8 @@ func (b *Bucket) expect(t, now int64, l *Limit, v *View) (end int64, share float
 	return end, 1
 }
 
-// predict adds to each peer its rate times scaled ns, and returns by how many
-// whole µtok the level has to fall. The fractions stay with the peers, so that
-// looking often takes as much as looking once.
+// predict adds scaled ns of predicted consumption to each peer, and returns the whole µtok by which the level must fall.
+// The peers keep the fractions, so that the result does not depend on the number of calls.
 func (b *Bucket) predict(scaled float64) (taken uint64) {
 	for i := range b.peers {
 		p := &b.peers[i]
@@ -139,10 +133,9 @@ func (b *Bucket) predict(scaled float64) (taken uint64) {
 	return taken
 }
 
-// netRate is the refill less what is expected to be consumed elsewhere, µtok per
-// ns, as of the last look.
+// netRate is the refill less the predicted consumption at the last update, in µtok per ns.
 func (b *Bucket) netRate(l *Limit, v *View) float64 {
-	_, share := b.expect(b.last, b.last, l, v)
+	_, share := b.setPredictedRates(b.last, b.last, l, v)
 	var total float64
 	for _, p := range b.states() {
 		total += p.rate

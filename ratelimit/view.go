@@ -5,24 +5,20 @@ import (
 	"sync/atomic"
 )
 
-// Peer is what the node knows of one other node, for all buckets at once. It
-// stands for the node, not for a process of it: a restart keeps the slot, and
-// with it the rate that was learnt.
+// Peer is the state of one other node that all buckets share. It outlives a restart of that node, so buckets keep the
+// rate that they have learned.
 type Peer struct {
 	ID uint64
-	// Heard is the instant of the last complete page from this peer: whatever
-	// it consumed before then has been applied. It is set only after every row
-	// of that page went through Observe, so that the silence about all other
-	// agents is never taken for news about those in the page. 0: never.
+	// Heard is the time of the last complete page from this peer; all its earlier consumption has been applied. The
+	// caller sets it after Observe has seen every row of the page. Otherwise, buckets would take their rows in that page
+	// for absent. 0 = never.
 	Heard atomic.Int64
-	// Released is the instant since when nothing is held back for this peer,
-	// math.MaxInt64 while its share is held.
+	// Released is the time since which nothing is predicted for this peer; math.MaxInt64 while its share is held.
 	Released atomic.Int64
 }
 
-// NewPeer returns a peer whose share is held. heard is 0 for one that is known
-// from before the process started, and now for one that has just joined: it
-// cannot have consumed anything earlier.
+// NewPeer returns a peer whose share is held. heard is 0 for a peer from before the start of the process, and now for
+// one that has just joined, because it cannot have consumed anything earlier.
 func NewPeer(id uint64, heard int64) *Peer {
 	p := &Peer{ID: id}
 	p.Heard.Store(heard)
@@ -30,36 +26,32 @@ func NewPeer(id uint64, heard int64) *Peer {
 	return p
 }
 
-// Hold holds the peer's share back again.
+// Hold holds the peer's share again.
 func (p *Peer) Hold() { p.Released.Store(math.MaxInt64) }
 
-// Release lets go of the peer's share: it failed, and this side is the one to
-// take over.
+// Release releases the share of a failed peer, because this side of the cluster takes it over.
 func (p *Peer) Release(now int64) { p.Released.Store(now) }
 
-// Leave lets go of the share of a peer that said goodbye: unlike a failed one it
-// consumes nothing that is still unheard.
+// Leave releases the share of a peer that has left in order. Unlike a failed peer, it has no unreported consumption.
 func (p *Peer) Leave() { p.Released.Store(0) }
 
-// left reports that no unheard consumption is to be expected.
+// left reports that the peer has no unreported consumption.
 func (p *Peer) left() bool { return p.Released.Load() == 0 }
 
-// View is what the node knows of its peers. It is replaced, not changed: a new
-// peer makes a longer copy of Peers with the same pointers. A nil or empty View
-// is a node alone, which costs a bucket nothing.
+// View lists the peers of a node. It is immutable: a new peer needs a longer copy of Peers with the same pointers. A nil
+// or empty View means a single node, whose buckets have no state about peers.
 type View struct {
 	Peers   []*Peer // the index is the peer's slot; append-only
 	Members int     // N: members of the cluster, this node included
 }
 
-// never is the instant of a page that did not come: before all others.
+// never is the time of the last page if there was none. It is before all other times.
 const never = math.MinInt64
 
 func (v *View) alone() bool { return v == nil || len(v.Peers) == 0 }
 
-// heard and released tell the state of a slot. A view that is older than the
-// bucket's last look may be too short for it: the peer is then taken for silent
-// and held, until the caller uses the newer view again.
+// heard and released return the state of a slot. An outdated view may lack a slot that the bucket knows: that peer then
+// counts as silent, and its share as held.
 func (v *View) heard(slot int) int64 {
 	if v == nil || slot >= len(v.Peers) {
 		return never
@@ -85,7 +77,7 @@ func (p *Peer) heard() int64 {
 	return never
 }
 
-// members is N, never less than the peers one sees make it.
+// members returns N. It is at least 2, because the callers have a peer.
 func (v *View) members() int {
 	if v == nil {
 		return 2
@@ -93,8 +85,8 @@ func (v *View) members() int {
 	return max(v.Members, 2)
 }
 
-// oldest returns up to when all peers have been heard: those whose share is
-// held, and all but those that left. Both are at most now.
+// oldest returns the time of the oldest last page: among the peers whose share is held, and among all that have not
+// left. Both are at most now.
 func (v *View) oldest(now int64) (held, all int64) {
 	held, all = now, now
 	if v == nil {
@@ -113,8 +105,7 @@ func (v *View) oldest(now int64) (held, all int64) {
 	return held, all
 }
 
-// Staleness is the age of the oldest silence of a peer that is still expected
-// to consume.
+// Staleness is the maximum time since the last complete page of a peer that has not left.
 func (v *View) Staleness(now int64) int64 {
 	var worst int64
 	if v == nil {

@@ -29,7 +29,7 @@ const (
 	opSettle
 )
 
-// reports is true of operations that tell about the past, and are therefore never denied.
+// reports is true of operations that report past usage, and are therefore never denied.
 func (o operation) reports() bool { return o >= opRefund }
 
 // item is a descriptor of a request, and its answer.

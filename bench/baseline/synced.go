@@ -10,13 +10,13 @@ import (
 	"github.com/gorilla/mux"
 )
 
-// journal is a file that is synced as often as the disk can, by all who wait together.
+// journal is a file with group commit: concurrent writers share an fsync.
 type journal struct {
 	file    *os.File
 	mu      sync.Mutex // guards the end of the file
 	written int64
 
-	syncing sync.Mutex // held by who syncs
+	syncing sync.Mutex // held during an fsync
 	synced  int64      // so much of written is on disk
 }
 
@@ -33,7 +33,7 @@ func (j *journal) append(b []byte) error {
 	j.syncing.Lock()
 	defer j.syncing.Unlock()
 	if j.synced >= mine {
-		return nil // by who synced while this one waited
+		return nil // another writer has synced meanwhile
 	}
 	j.mu.Lock()
 	upto := j.written

@@ -37,7 +37,7 @@ func newBench(_ context.Context, o options, out io.Writer) (*bench, error) {
 
 func (b *bench) close() error { return errors.Join(b.stopAll(), os.RemoveAll(b.work)) }
 
-// say tells whoever waits what is going on.
+// say prints progress.
 func (b *bench) say(format string, args ...any) {
 	b.bar.Print(b.progress, "bench %5s  %s", time.Since(b.began).Round(time.Second), fmt.Sprintf(format, args...))
 }

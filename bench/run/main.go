@@ -37,7 +37,7 @@ var parts = []part{
 	{name: "consume", about: "one call at a time: clawd beside other servers", run: consume},
 	{name: "denials", about: "429 beside 200", run: denials},
 	{name: "kinds", about: "four limits and adaptive rates beside a plain call", run: callKinds},
-	{name: "watched", about: "a call while a console is open and Prometheus scrapes", run: lookedAt},
+	{name: "watched", about: "a call while a console is open and Prometheus scrapes", run: monitored},
 	{name: "batch", about: "1000 checks a request", run: batch},
 	{name: "check", about: "the check endpoint beside a service with Redis", run: checkEndpoint},
 	{name: "envoy", about: "the rate limit service beside the envoyproxy/ratelimit that -ratelimit names", run: envoyService},

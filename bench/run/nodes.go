@@ -125,7 +125,7 @@ func (b *bench) target(name, label string, nodes ...*node) *target {
 	return t
 }
 
-// meet takes one token of each of so many agents, by batches.
+// meet takes one token of each of the given number of agents, in batches.
 func (n *node) meet(ctx context.Context, prefix string, count int) error {
 	const size, workers = 1000, 4
 	var group sync.WaitGroup

@@ -132,7 +132,7 @@ func (b *bench) syncOf(ctx context.Context, n int) (m syncMeasure, err error) {
 	return m, err
 }
 
-// update has so many agents of n change each second.
+// update changes the given number of agents on n each second.
 func (b *bench) update(ctx context.Context, n *node, d time.Duration) error {
 	res, err := load.Run(ctx, load.Options{
 		Addr: strings.TrimPrefix(n.url, "http://"), Rate: updated, Duration: d, Connections: b.connections, Request: load.Agents(fullAgents, updated),

@@ -35,7 +35,7 @@ type target struct {
 // tokens its agents consumed, since a call takes one.
 type tally struct {
 	total   uint64
-	byAgent map[string]uint64 // nil when the server does not tell
+	byAgent map[string]uint64 // nil if the server does not report them
 }
 
 // startBaseline starts one of the servers of bench/baseline.
@@ -93,7 +93,7 @@ func (b *bench) startRedis(ctx context.Context) (*process.Process, string, error
 	return p, addr, listens(ctx, p, addr)
 }
 
-// listens waits until somebody listens at addr.
+// listens waits until addr accepts connections.
 func listens(ctx context.Context, p *process.Process, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()

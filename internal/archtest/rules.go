@@ -28,7 +28,7 @@ var packages = []packageRule{
 		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone", "api/envoy/config",
 	}},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
-		"crdt", "ratelimit", "mlrefill", "mlrefill/sizing", "mlrefill/tflite", "rating", "storage", "node/antientropy", "node/hold", "node/claim", "node/replica", "node/refill", "node/discovery", "node/doorkeeper", "node/auditlog",
+		"crdt", "ratelimit", "mlrefill", "mlrefill/sizing", "mlrefill/tflite", "rating", "storage", "node/antientropy", "node/hold", "node/claim", "node/replica", "node/refill", "node/discovery", "node/connlimit", "node/auditlog",
 		"access", "pki", "api", "api/fastpath", "api/readloop", "api/resp", "api/wire", "console", "internal/buildinfo",
 		"node/flush", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/owner", "node/service", "node/webhook", "internal/textfile", "sidecar", "api/envoy",
 	}},
@@ -63,7 +63,7 @@ var packages = []packageRule{
 	{path: "node/rights", job: "divides strict limits among the nodes: who has a part, and the transfer of tokens", imports: []string{"ratelimit"}, pure: true, stdlib: true},
 	{path: "node/antientropy", job: "the synchronisation protocol without the network: the messages, and when a page may be applied", imports: []string{"crdt"}, pure: true, stdlib: true},
 	{path: "node/discovery", job: "finds the gossip addresses of other nodes: host names, DNS records, EC2 tags", imports: []string{"internal/textfile"}},
-	{path: "node/doorkeeper", job: "limits the connections of a listener, in total and per client address", stdlib: true},
+	{path: "node/connlimit", job: "limits the connections of a listener, in total and per client address", stdlib: true},
 	{path: "node/auditlog", job: "the log of administrative changes on one node, in files of bounded size", imports: []string{"api/wire"}, stdlib: true},
 	{path: "node/owner", job: "distinguishes the user that runs the node from other users of the machine", imports: []string{"access", "node/network"}},
 	{path: "node/webhook", job: "delivers signed events to the URL of the operator, with retries", imports: []string{"node/task", "internal/textfile"}, stdlib: true},
@@ -79,7 +79,7 @@ var packages = []packageRule{
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{"api/wire"}, stdlib: true},
 	{path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd", imports: []string{"access", "api", "ratelimit", "rating", "node/listener", "node/report"}},
 	{path: "sidecar/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
-		"access", "api", "api/wire", "client", "ratelimit", "rating", "sidecar", "node/doorkeeper", "node/listener", "node/network", "node/report", "node/task",
+		"access", "api", "api/wire", "client", "ratelimit", "rating", "sidecar", "node/connlimit", "node/listener", "node/network", "node/report", "node/task",
 	}},
 	{path: "console", job: "the web console at `/ui/`: static files that call the API with the key of their user", imports: []string{"console/reference"}, stdlib: true},
 	{path: "console/reference", job: "renders the OpenAPI document as a web page"},

@@ -1,14 +1,13 @@
-// Package discovery finds the gossip addresses of other nodes: whom to join.
+// Package discovery finds the gossip addresses of other nodes.
 //
-// What to look up is said in words, the values of `clawd serve --join`:
+// The sources are the values of `clawd serve --join`:
 //
 //	10.0.0.7            a host, or host:port; port 7946 when there is none
 //	dns:clawd.internal  every address of a name; dns:_gossip._tcp.name asks for SRV records
 //	file:/etc/peers     a file with an address a line, read again when it changed
 //	aws:tag=KEY:VALUE   the EC2 instances that carry a tag
 //
-// The package answers with addresses, which may include the caller's own and those of nodes that are gone. It joins
-// nobody, keeps nothing but credentials and the last contents of a file, never retries (the caller does, with back-off),
-// and starts no goroutine. Every lookup is bounded: in time by its context, in size by constants. A Source is for one
-// caller at a time.
+// A lookup may return the caller's own address and those of nodes that no longer exist. The package joins no cluster,
+// does not retry and starts no goroutine. It keeps only credentials and the last contents of a file. The context bounds
+// the time of a lookup, and constants bound its size. A Source is not safe for concurrent use.
 package discovery

@@ -15,23 +15,22 @@ import (
 // DefaultPort is the gossip port of an address that names none.
 const DefaultPort = 7946
 
-// maxAddresses bounds what one lookup may return, so that a wrong name or tag
-// does not make a node call half a data centre.
+// maxAddresses bounds the result of one lookup, so that a wrong name or tag does not make a node contact thousands of
+// hosts.
 const maxAddresses = 256
 
-// Source is one thing to look up.
+// Source is one value of --join.
 type Source interface {
-	// Addresses returns what there is now, as host:port. An empty answer is no
-	// error: there may be nobody yet. An error may come with what was understood.
+	// Addresses returns the present addresses as host:port. An empty list is not an error. With an error, it may return
+	// the addresses that it could parse.
 	Addresses(ctx context.Context) ([]string, error)
-	// Every is how often a look is worth while, even when peers are known.
+	// Every is the interval between lookups while the node has peers.
 	Every() time.Duration
 	// String is the source as it was written.
 	String() string
 }
 
-// Environment is what sources may use of the world. Zero fields mean the real
-// one.
+// Environment has the dependencies of sources. A zero field selects the real one.
 type Environment struct {
 	Resolver Resolver
 	Getenv   func(string) string
@@ -57,9 +56,8 @@ func (e Environment) withDefaults() Environment {
 	return e
 }
 
-// Parse reads a list as it is given to --join. Since such lists are split at
-// commas, an item like region=eu-central-1 belongs to the aws: item before it.
-// All complaints are collected.
+// Parse reads the values of --join and reports all errors. The flag splits its value at commas, so an item such as
+// region=eu-central-1 belongs to the aws: item before it.
 func Parse(list []string, env Environment) ([]Source, error) {
 	env = env.withDefaults()
 	var sources []Source
@@ -75,7 +73,7 @@ func Parse(list []string, env Environment) ([]Source, error) {
 	return sources, errors.Join(errs...)
 }
 
-// regroup puts the arguments that a comma split off back to their item.
+// regroup joins arguments with the item from which a comma has split them.
 func regroup(list []string) []string {
 	var items []string
 	for _, item := range list {
@@ -89,7 +87,7 @@ func regroup(list []string) []string {
 	return items
 }
 
-// isArgument tells key=value from an address, a path and another kind.
+// isArgument distinguishes key=value from an address, a path and another source.
 func isArgument(item string) bool {
 	key, _, found := strings.Cut(item, "=")
 	return found && !strings.ContainsAny(key, ":/.")

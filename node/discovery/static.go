@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// staticEvery is how often a written address is tried when peers are known but not
-// who is there: of nodes that start together, some are late.
+// staticEvery is the interval at which a node with peers tries a configured address that is not a member. Nodes that
+// start together are not ready at the same time.
 const staticEvery = time.Minute
 
-// static is an address that was written down.
+// static is a configured address.
 type static struct{ address string }
 
 func newStatic(item string) (Source, error) {

@@ -27,8 +27,8 @@ func (t *Table) trackCharge(mono int64, h *Hold) {
 	h.charged, h.tracked = charge, true
 }
 
-// storedCharge is the target charge as far as the parts tell it, without a clock. The amount of an expired hold
-// returns only when a part has booked that: after a restart with an earlier wall clock, the hold expires again.
+// storedCharge is the target charge according to the parts, without a clock. The amount of an expired hold returns only
+// when a part has booked that: after a restart with an earlier wall clock, the hold expires again.
 func (h *Hold) storedCharge() Amount {
 	unexpired := h.targetCharge(math.MinInt64)
 	if booked := h.booked().atLeast(h.Used()); h.Cancels && booked.below(unexpired) {

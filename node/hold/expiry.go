@@ -25,9 +25,9 @@ func (t *Table) dueOf(now crdt.Instant, expires int64) int64 {
 	return now.Mono + min(max(left, -t.Times.Cut), MaxTTL).Nanoseconds()
 }
 
-// mayForgetAt is when a hold may be forgotten: nobody can settle it any more, and every node has had time to learn of its
-// end. A hold that was settled early is kept as long: holds are forgotten in the order of their expiry, so that one time
-// tells of each hold whether it is forgotten.
+// mayForgetAt is when a hold may be forgotten: nobody can settle it any more, and every node has had time to learn of
+// its end. A hold that was settled early is kept as long: holds are forgotten in the order of their expiry, so that one
+// time decides which holds are forgotten.
 func (t *Table) mayForgetAt(h *Hold) int64 {
 	return h.due + (t.Times.Late + t.Times.Skew).Nanoseconds()
 }
@@ -86,7 +86,7 @@ func (t *Table) drop(id ID, expires int64) {
 }
 
 // FinishLoading ends the start: the segments on disk were merged. forgotten is the expiry up to which this node, or the
-// node whose state it began with, had forgotten the holds; saved tells that it is this node's own value. Some parts of a
+// node whose state it began with, had forgotten the holds; saved means that it is this node's own value. Some parts of a
 // forgotten hold may still be on the disk and others not, so it is dropped.
 func (t *Table) FinishLoading(forgotten int64, saved bool) {
 	t.forgotten, t.savedForgotten = forgotten, -1

@@ -169,8 +169,8 @@ func (t *Table) outdated(now crdt.Instant, p *Part) bool {
 	return now.Wall-p.Expires > t.Times.Cut.Milliseconds()
 }
 
-// SegmentInUse reports whether a hold of a segment is known here, or its contents are unknown because a newer version wrote
-// it. outdated tells that all its holds expired longer ago than a partition can last.
+// SegmentInUse reports whether a hold of a segment is known here, or its contents are unknown because a newer version
+// wrote it. outdated means that all its holds expired longer ago than a partition can last.
 func (t *Table) SegmentInUse(now crdt.Instant, name string, value []byte) (inUse, outdated bool) {
 	outdated = true
 	err := eachPart(name, value, func(id ID, _ *Terms, p *Part) {

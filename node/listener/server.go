@@ -15,13 +15,12 @@ import (
 
 // Patience has the timeouts and the size limit of a listener. A zero field means the default.
 type Patience struct {
-	// Header is how long the head of a request may take to arrive, on a new
-	// connection from its beginning, TLS included. Default 10 s.
+	// Header is the time limit for the head of a request. On a new connection it includes the TLS handshake. Default 10
+	// s.
 	Header time.Duration
-	// Body is how long a body may take. Default 30 s.
+	// Body is the time limit for the body of a request. Default 30 s.
 	Body time.Duration
-	// Answer is how long an answer may take to be accepted; streams have it for
-	// each piece. Default 30 s.
+	// Answer is the time limit for writing a response, or each part of a stream. Default 30 s.
 	Answer time.Duration
 	// Idle is how long a connection may wait for its next request. Default 2 min.
 	Idle time.Duration
@@ -46,15 +45,14 @@ func (p Patience) WithDefaults() Patience {
 	}
 }
 
-// Bounds of what one HTTP/2 connection may have under way, and of what it may
-// have sent that no handler has read.
+// Limits of one HTTP/2 connection: concurrent streams, and bytes that no handler has read.
 const (
 	maxStreams       = 100
 	connectionWindow = 256 << 10
 	streamWindow     = 128 << 10
 )
 
-// Server is one listener and what is served on it.
+// Server serves HTTP on one listener.
 type Server struct {
 	http  *http.Server
 	fresh sync.Map      // net.Conn: connections without a request so far
@@ -89,8 +87,7 @@ func Serve(l net.Listener, h http.Handler, o Options) *Server {
 		ConnState:   s.follow,
 		ConnContext: o.ConnContext,
 	}
-	// TLS connections come decrypted, so that net/http takes HTTP/2 over them for
-	// HTTP/2 without TLS. Without TLS there is none.
+	// The listener decrypts TLS, so net/http sees HTTP/2 as unencrypted. A listener without TLS offers no HTTP/2.
 	s.http.Protocols = new(http.Protocols)
 	s.http.Protocols.SetHTTP1(true)
 	s.http.Protocols.SetUnencryptedHTTP2(o.Encrypted)
@@ -129,30 +126,27 @@ func (s *Server) Stop(ctx context.Context) error {
 	return errors.Join(err, s.err)
 }
 
-// impose bounds the requests under way at a time, which with HTTP/2 may be many
-// a connection, and gives a request's body a time to arrive in and its answer one to be
-// accepted in. Without them a client that sends half of a request, or reads half
-// of an answer, keeps its connection and its handler for ever. Handlers that
-// stream set the second anew for each piece.
+// impose limits the number of concurrent requests, of which one HTTP/2 connection may have many, and sets the deadlines
+// for the body and the response. Without them, a client that sends half of a request or reads half of a response would
+// keep its handler for ever. Streaming handlers renew the write deadline for each part.
 func (p Patience) impose(h http.Handler, most int) http.Handler {
 	var underWay atomic.Int64
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer underWay.Add(-1)
 		if underWay.Add(1) > int64(most) {
 			w.Header().Set("Retry-After", "1")
-			w.WriteHeader(http.StatusServiceUnavailable) // and no body, which a client could keep it from writing
+			w.WriteHeader(http.StatusServiceUnavailable) // without a body, because the client could block its write
 			return
 		}
 		c := http.NewResponseController(w)
 		now := time.Now()
 		if r.ContentLength != 0 {
-			_ = c.SetReadDeadline(now.Add(p.Body)) // best effort: a writer that cannot is a test's
+			_ = c.SetReadDeadline(now.Add(p.Body)) // only the writers of tests have no deadlines
 		}
 		_ = c.SetWriteDeadline(now.Add(p.Answer))
 		if r.ProtoMajor == 1 && len(r.TransferEncoding) > 0 {
-			// What follows such a body may be a request to us and a part of the body to
-			// a proxy before us that went by a length: net/http drops the length and
-			// does not tell. So nothing follows it.
+			// Close the connection after a chunked body, against request smuggling: a proxy may have used a
+			// Content-Length that net/http has silently dropped.
 			w.Header().Set("Connection", "close")
 		}
 		h.ServeHTTP(w, r)

@@ -31,8 +31,7 @@ func NewPushRates(rows int64) *PushRates {
 	return &PushRates{rows: rows, by: make(map[string]*access.Meter)}
 }
 
-// take counts a page of a peer. The peer is the one that was authenticated, or the
-// one that the page claims where nobody is.
+// take counts a page of the authenticated peer or, without authentication, of the peer that the page names.
 func (p *PushRates) take(mono int64, peer string, page *antientropy.Page) error {
 	if peer == "" {
 		peer = page.From.String()

@@ -23,8 +23,8 @@ import (
 //	32 bytes MAC over the nonce of the call, the node that answers, the status, the piece's
 //	         number, whether it is the last, and the bytes
 //
-// The nonce ties an answer to its call, so that an older one is of no use; the
-// number and the end keep pieces from being left out, repeated or reordered.
+// The nonce binds a response to its request, so that an older response cannot be replayed. The number and the end flag
+// reveal missing, repeated and reordered pieces.
 const (
 	fieldAnswer = "X-Clawd-Answer" // "1": the body is in pieces
 	answerForm  = "1"
@@ -99,8 +99,7 @@ func (s *signedAnswer) Write(b []byte) (int, error) {
 // Unwrap is for http.ResponseController.
 func (s *signedAnswer) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
-// end writes the last piece. A handler that panics to cut its answer short does
-// not get here.
+// end writes the last piece. It is not called if the handler aborts its response with a panic.
 func (s *signedAnswer) end() {
 	s.WriteHeader(http.StatusOK)
 	_ = s.piece(s.pending, true) // an error means that the peer has disconnected
@@ -132,8 +131,8 @@ func (a *Auth) verifyAnswer(resp *http.Response, from crdt.NodeID) error {
 	return a.verifySigned(resp, from)
 }
 
-// verifySigned replaces the body of a response by one that is verified while it is read. Of an unsigned
-// response, only a rejection is believed: an attacker on the way could also cut the connection.
+// verifySigned replaces the body of a response by one that is verified while it is read. An unsigned response is
+// accepted only if it is a rejection, because an attacker could also cut the connection.
 func (a *Auth) verifySigned(resp *http.Response, from crdt.NodeID) error {
 	if resp.Header.Get(fieldAnswer) != answerForm {
 		defer discard(resp.Body)
@@ -157,7 +156,7 @@ type checkedAnswer struct {
 	mac  answerMAC
 	rest []byte // of a chunk that was checked
 	last bool
-	err  error // what went wrong; it stays wrong
+	err  error // the first error; every later Read returns it
 }
 
 // Read implements io.Reader.

@@ -1,6 +1,6 @@
 package refill
 
-// Reason tells why the model of a pool is not used.
+// Reason is why the model of a pool is not used.
 type Reason int
 
 // The reasons for a fallback; Trusted means that there is none.

@@ -396,7 +396,7 @@ func thawCheck(k *storage.Checkpoint) ratelimit.Checkpoint {
 func (t *cellTable) freeze(c *cell, now Instant, k *storage.Checkpoint) {
 	ck := c.bucket.Checkpoint(now.Mono, now.Wall, c.limit(), t.view.Load(), nil)
 	if c.rows() == 0 && ck.Level >= c.limit().Capacity {
-		return // a full bucket nobody used is what an unknown one is, too
+		return // an unused full bucket equals an unknown one
 	}
 	k.Present, k.Level, k.WallMS, k.Forfeited, k.Reset = true, ck.Level, ck.WallMS, ck.Forfeited, c.rares().reset
 	for _, m := range ck.Marks {

@@ -10,8 +10,8 @@ import (
 	"github.com/openclaw/clawd/node/claim"
 )
 
-// claimBook finds and writes the claims of usage events and idempotency keys. A claim and the rows that it describes enter one
-// flush, so those who use the book change buckets, too.
+// claimBook finds and writes the claims of usage events and idempotency keys. A claim and the rows that it describes
+// enter one flush, so its callers change buckets, too.
 type claimBook struct {
 	*registerStore
 	buckets   *limiter

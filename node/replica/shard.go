@@ -70,7 +70,7 @@ func (t *cellTable) locate(key []byte) (*shard, uint64) {
 	}
 	sh, hash := t.locateOwner(owner)
 	if crdt.Kind(key[0]) == crdt.KindUsage {
-		return sh, t.hashOwner(key)
+		return sh, t.hashUsage(key)
 	}
 	return sh, cellHash(hash, key[len(owner):])
 }
@@ -79,6 +79,8 @@ func (t *cellTable) locateOwner(owner []byte) (*shard, uint64) {
 	hash := t.hashOwner(owner)
 	return &t.shards[t.shardIndex(hash)], hash
 }
+
+func (t *cellTable) hashUsage(key []byte) uint64 { return t.hashOwner(key) }
 
 func (t *cellTable) hashOwner(owner []byte) uint64 { return xxh3.HashSeed(owner, t.seed) }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // A strict limit of concurrency has a bucket without rows, for the places that nodes have transferred; see
-// rights.Places. The table of holds tells how many are occupied, so all of this needs the merge lock.
+// rights.Places. The table of holds knows how many are occupied, so all of this needs the merge lock.
 
 // dividePlaces sets this node's part. A new roster ends the transfers.
 func (s *strictCell) dividePlaces(c *cell) {

@@ -44,7 +44,7 @@ func (b *billing) bookUsage(now Instant, keys []crdt.UsageKey, amounts *usageAmo
 				continue
 			}
 			var err error
-			if cells[k*len(amounts)+quantity], err = b.buckets.lookupLocked(sh, b.buckets.hashOwner(name), name, now, true); err != nil {
+			if cells[k*len(amounts)+quantity], err = b.buckets.lookupLocked(sh, b.buckets.hashUsage(name), name, now, true); err != nil {
 				return err
 			}
 		}

@@ -142,9 +142,8 @@ func summaryOf(tenant string, a *replica.Summary) wire.AgentSummary {
 	}
 }
 
-// TopAgents implements api.Agents. An agent that is denied all the time
-// admits nothing, yet somebody who looks for trouble must see it: up to a quarter
-// of the places are for those.
+// TopAgents implements api.Agents. An agent that is denied all the time admits nothing, yet an operator must see it: up
+// to a quarter of the places are for those.
 func (s *Service) TopAgents(_ context.Context, tenant string, count int) ([]wire.AgentSummary, error) {
 	if err := s.loaded(); err != nil {
 		return nil, err

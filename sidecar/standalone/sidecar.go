@@ -17,7 +17,7 @@ import (
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/node/doorkeeper"
+	"github.com/openclaw/clawd/node/connlimit"
 	"github.com/openclaw/clawd/node/listener"
 	"github.com/openclaw/clawd/node/network"
 	"github.com/openclaw/clawd/node/task"
@@ -122,7 +122,7 @@ func (s *Sidecar) listen(ctx context.Context, name string, addr *string, most in
 		ConstLabels: prometheus.Labels{"listener": name, "bound": "total"},
 	})
 	s.registry.MustRegister(refused)
-	return doorkeeper.New(l, doorkeeper.Options{Bounds: doorkeeper.Bounds{Total: most}, Refused: func(net.Addr, bool) { refused.Inc() }}), hosts, nil
+	return connlimit.New(l, connlimit.Options{Bounds: connlimit.Bounds{Total: most}, Refused: func(net.Addr, bool) { refused.Inc() }}), hosts, nil
 }
 
 func (s *Sidecar) serving(most int) listener.Options {

@@ -18,7 +18,7 @@ func (w *world) play(steps int) {
 			continue
 		}
 		if err := w.step(n.proc); err != nil {
-			w.tell("%s: %v", n, err)
+			w.logf("%s: %v", n, err)
 		}
 		w.pass(time.Duration(w.rng.Int64N(int64(2 * w.pace))))
 	}
@@ -163,7 +163,7 @@ func (w *world) quiet() {
 		n.point.arm(0, 0, 0)
 		n.faults.disarm()
 	}
-	w.tell("all faults are over")
+	w.logf("all faults are over")
 	for met := true; met; { // a fault may come to light only now
 		met = false
 		for _, n := range w.nodes {

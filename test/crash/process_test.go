@@ -239,7 +239,7 @@ func (p *process) commit(b *storage.Batch, sync bool) bool {
 		return true
 	}
 	p.n.w.count.faults++
-	p.n.w.tell("%s: commit: %v", p.n, err)
+	p.n.w.logf("%s: commit: %v", p.n, err)
 	p.failed = errors.Is(err, storage.ErrFailed)
 	f := p.flush
 	p.flush, p.stage = nil, idle
@@ -282,7 +282,7 @@ func (p *process) end() {
 	p.again = nil
 	for _, q := range again {
 		if err := p.consume(q); err != nil {
-			p.n.w.tell("%s: %v", p.n, err)
+			p.n.w.logf("%s: %v", p.n, err)
 		}
 	}
 	p.at("ended")
@@ -295,7 +295,7 @@ func (p *process) end() {
 
 // at tells the schedule's own hook where the flush is.
 func (p *process) at(where string) {
-	p.n.w.tell("%s: flush %s", p.n, where)
+	p.n.w.logf("%s: flush %s", p.n, where)
 	if p.n.w.boundary != nil && !p.n.point.crashed() {
 		p.n.w.boundary(p, where)
 	}
@@ -344,7 +344,7 @@ func (p *process) stop() {
 			promise.asked = false
 		}
 	}
-	w.tell("%s stops", p.n)
+	w.logf("%s stops", p.n)
 }
 
 // pushSome pushes the pages of the flush under way to some peers, some of which
@@ -368,7 +368,7 @@ func (p *process) link() link.End { return link.End{Replica: p.rep, Now: p.n.now
 func (p *process) push(to *process, page *antientropy.Page) bool {
 	err := link.Push(p.link(), to.link(), page)
 	if err != nil {
-		p.n.w.tell("%s refuses a page of %s: %v", to.n, p.n, err)
+		p.n.w.logf("%s refuses a page of %s: %v", to.n, p.n, err)
 	}
 	return err == nil
 }
@@ -376,7 +376,7 @@ func (p *process) push(to *process, page *antientropy.Page) bool {
 // pull fetches up to a number of the pages that p lacks from another process; -1 means all.
 func (p *process) pull(from *process, pages int) {
 	if err := link.Pull(p.link(), from.link(), pages); err != nil {
-		p.n.w.tell("%s pulls from %s: %v", p.n, from.n, err)
+		p.n.w.logf("%s pulls from %s: %v", p.n, from.n, err)
 	}
 }
 

@@ -139,7 +139,7 @@ func newWorld(t *testing.T, seed uint64, c config) *world {
 	return w
 }
 
-func (w *world) tell(format string, args ...any) {
+func (w *world) logf(format string, args ...any) {
 	w.story = append(w.story, fmt.Sprintf(format, args...))
 }
 
@@ -269,7 +269,7 @@ func (n *node) crash(percent int) {
 		disk = n.point.clone
 	}
 	n.w.count.crashes++
-	n.w.tell("%s crashes", n)
+	n.w.logf("%s crashes", n)
 	n.shut()
 	n.disk = disk
 	n.w.must(n.start())

@@ -9,7 +9,7 @@ var elsewhere = []Mutant{
 		// minute of the model shows what it adds up to.
 		Name:   "rotatelive",
 		Why:    "the mark of a silent peer moves on when the live ones are heard",
-		Edits:  []Edit{{"ratelimit.(*Bucket).hear", "held, all := v.oldest(now)", "held, all := v.oldest(now)\nfor _, o := range v.Peers {\nfor i := range b.peers {\nif h := o.heard(); h > b.peers[i].at && h <= now {\nb.peers[i].f = b.forfeited\n}\n}\n}"}},
+		Edits:  []Edit{{"ratelimit.(*Bucket).applySilence", "held, all := v.oldest(now)", "held, all := v.oldest(now)\nfor _, o := range v.Peers {\nfor i := range b.peers {\nif h := o.heard(); h > b.peers[i].at && h <= now {\nb.peers[i].f = b.forfeited\n}\n}\n}"}},
 		Breaks: []string{Failed},
 		Test:   "test/accuracy.TestRunsStayWithinTheBoundAndBesideTheModel", Seeds: 1,
 	},

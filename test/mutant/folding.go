@@ -79,7 +79,7 @@ var folding = []Mutant{
 	{
 		Name:   "claimall",
 		Why:    "a peer may claim all that was ever forfeited, not only what was since it was heard",
-		Edits:  []Edit{{"ratelimit.(*Bucket).claim", "min(uint64(n), b.forfeited-m.f)", "min(uint64(n), b.forfeited)"}},
+		Edits:  []Edit{{"ratelimit.(*Bucket).useForfeited", "min(uint64(n), b.forfeited-m.f)", "min(uint64(n), b.forfeited)"}},
 		Breaks: []string{"I8"},
 	},
 	{
@@ -91,7 +91,7 @@ var folding = []Mutant{
 	{
 		Name:   "predictionuncut",
 		Why:    "what all peers are expected to consume may be more than what is refilled",
-		Edits:  []Edit{{"ratelimit.(*Bucket).expect", "total > most {", "total > most && most < 0 {"}},
+		Edits:  []Edit{{"ratelimit.(*Bucket).setPredictedRates", "total > most {", "total > most && most < 0 {"}},
 		Breaks: []string{"I7", "I15"},
 	},
 	{

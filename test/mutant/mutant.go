@@ -5,7 +5,7 @@ import "slices"
 // Mutant is one bug that may be planted.
 type Mutant struct {
 	Name string
-	// Why is how somebody comes to write it.
+	// Why describes the mistake.
 	Why   string
 	Edits []Edit
 	// Breaks lists the invariants that may catch it: what the first violation of a

@@ -22,7 +22,7 @@ type Report struct {
 	Stray  []Catch // the first of each other invariant seen before
 }
 
-// Note takes one violation and tells whether the hunt is over.
+// Note takes one violation and reports whether the search has ended.
 func (r *Report) Note(c Catch, breaks []string) (over bool) {
 	if slices.Contains(breaks, c.Invariant) {
 		r.Caught = &c

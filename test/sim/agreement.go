@@ -23,17 +23,17 @@ import (
 // The ledger does not follow these calls, so this is the last check of a schedule.
 func (w *world) checkAgreement() {
 	nodes := w.running()
-	if w.broken != nil || w.schism || w.twins() || len(nodes) < 2 {
+	if w.broken != nil || w.forgotLiveNode || w.twins() || len(nodes) < 2 {
 		return
 	}
-	w.tellAll(nodes)
+	w.exchangeAll(nodes)
 	q := replica.Request{Tenant: tenant, Agent: "levels"}
 	fresh := w.bucketOf(nodes[0], &q)
 	c := chance(w.plan.Seed + 6)
 	if w.broken != nil || !w.overspend(nodes, &c, q, fresh.Decision.Capacity) {
 		return
 	}
-	w.tellAll(nodes)
+	w.exchangeAll(nodes)
 	first := w.bucketOf(nodes[0], &q)
 	for _, p := range nodes {
 		b := w.bucketOf(p, &q)
@@ -87,7 +87,7 @@ func (w *world) overspend(nodes []*process, c *chance, q replica.Request, capaci
 		}
 		ids = append(ids, out.Hold.ID)
 	}
-	w.tellAll(nodes)
+	w.exchangeAll(nodes)
 	for i, id := range ids {
 		p, to := nodes[c.below(len(nodes))], nodes[c.below(len(nodes))]
 		s := hold.Settlement{Tenant: q.Tenant, ID: id, Final: true}
@@ -99,7 +99,7 @@ func (w *world) overspend(nodes []*process, c *chance, q replica.Request, capaci
 		}
 		if p != to {
 			w.flushAside(p)
-			w.tellOne(to, p)
+			w.sendAll(to, p)
 		} else {
 			w.restartAside(p)
 		}
@@ -107,15 +107,15 @@ func (w *world) overspend(nodes []*process, c *chance, q replica.Request, capaci
 	return true
 }
 
-// tellAll lets nodes flush, and tells each what the others know.
-func (w *world) tellAll(nodes []*process) {
+// exchangeAll lets nodes flush, and tells each what the others know.
+func (w *world) exchangeAll(nodes []*process) {
 	for _, p := range nodes {
 		w.flushAside(p)
 	}
 	for _, to := range nodes {
 		for _, from := range nodes {
 			if from != to {
-				w.tellOne(to, from)
+				w.sendAll(to, from)
 			}
 		}
 	}
@@ -141,8 +141,8 @@ func (w *world) restartAside(p *process) {
 	w.gossip(p.m)
 }
 
-// tellOne tells a node all that another one knows, and that this is all.
-func (w *world) tellOne(to, from *process) {
+// sendAll tells a node all that another one knows, and that this is all.
+func (w *world) sendAll(to, from *process) {
 	err := from.rep.AnswerPull(w.instant(from), to.rep.PullRequest(w.instant(to)), func(page *antientropy.Page) error {
 		page, err := antientropy.DecodePage(page.Append(nil))
 		if err != nil {

@@ -18,7 +18,7 @@ func (w *world) collect(p *process, budget int) replica.CollectStats {
 	w.followBills(p)
 	if stats.Dropped > 0 {
 		w.coverage.add(covCollected, uint64(stats.Dropped))
-		w.tell("%s drops %d rows", w.ledger.runs[p.run].name, stats.Dropped)
+		w.logf("%s drops %d rows", w.ledger.runs[p.run].name, stats.Dropped)
 	}
 	return stats
 }
@@ -28,7 +28,7 @@ func (w *world) opTick(m *machine, _ *Op, _ *chance) {
 }
 
 func (w *world) tick(p *process) {
-	w.lonely = w.lonely || w.now-p.booted > w.plan.messageLife().Milliseconds() && len(p.heard) < len(w.members())-1
+	w.longIsolation = w.longIsolation || w.now-p.booted > w.plan.messageLife().Milliseconds() && len(p.heard) < len(w.members())-1
 	p.rep.Tick(w.instant(p))
 	w.followBills(p)
 	w.tickHolds(p)
@@ -90,7 +90,7 @@ func (w *world) repair(p, o *process, page *antientropy.Page) error {
 		if n == 0 {
 			continue
 		}
-		if !p.know.lossy && !o.know.lossy && !w.schism && !w.superseded(&page.Entries[i]) && !w.dropped(p, &page.Entries[i]) {
+		if !p.know.lossy && !o.know.lossy && !w.forgotLiveNode && !w.superseded(&page.Entries[i]) && !w.dropped(p, &page.Entries[i]) {
 			w.fail("I3", "an audit of %s with %s: expected nothing that its vector says is there, got %s", p.m.name, o.m.name, w.entryNames([]*antientropy.Page{&one}))
 			return nil
 		}

@@ -169,7 +169,7 @@ func (w *world) corrected(p *process, b *bill, at *billClaim, reg *crdt.Register
 		return
 	}
 	w.coverage.hit(covBillCorrected)
-	w.tell("%s bills %s: %v", w.ledger.runs[p.run].name, b.id, now.billed)
+	w.logf("%s bills %s: %v", w.ledger.runs[p.run].name, b.id, now.billed)
 	p.regs.learn(&w.ledger.regs, at.key, w.ledger.regs.add(at.key, v))
 	if before.billed {
 		w.addBill(p, before, false)
@@ -275,7 +275,7 @@ func (w *world) billedOnly(k *ledgerKey) bool {
 // checkBills looks, when all is quiet, that each event is billed once, that the sums
 // are those of the claims that last, and that all nodes bill the same.
 func (w *world) checkBills() {
-	if len(w.bills) == 0 || w.broken != nil || w.schism {
+	if len(w.bills) == 0 || w.broken != nil || w.forgotLiveNode {
 		return
 	}
 	for _, m := range w.members() {
@@ -290,7 +290,7 @@ func (w *world) checkBills() {
 	}
 	for k := range w.ledger.keys {
 		key := &w.ledger.keys[k]
-		if !w.billedOnly(key) || w.torn || w.withoutClaims(key) || w.broken != nil {
+		if !w.billedOnly(key) || w.lostDurable || w.withoutClaims(key) || w.broken != nil {
 			continue // the claims of a lost node may have arrived without its rows
 		}
 		if got := w.ledger.sum(&best, k); got.net() != want[key.key] {
@@ -324,7 +324,7 @@ func (w *world) checkBilledOnce(b *bill, regs regKnowledge, sums map[string]int6
 		v := w.ledger.regs.value(regs, at.key)
 		return v != nil && len(v.value) > 0
 	})
-	if billed+stay == 0 && w.torn && w.claimLost(b, regs) {
+	if billed+stay == 0 && w.lostDurable && w.claimLost(b, regs) {
 		return
 	}
 	if known && (stay > 0) == (billed > 0) || billed > 1 {

@@ -95,7 +95,7 @@ func (w *world) decided(p *process, q *request, k int, out *replica.Outcome) {
 	run := w.ledger.runs[p.run].name
 	switch {
 	case out.Again:
-		w.tell("%s: consume %d of %s has to wait for a mark", run, q.n, q.agent)
+		w.logf("%s: consume %d of %s has to wait for a mark", run, q.n, q.agent)
 		w.coverage.hit(covMarkAwaited)
 		if q.tries++; q.tries > 50 {
 			w.fail("I15", "%s, consume %d of %s: expected an answer after a mark or two, got 50 requests to wait", run, q.n, q.agent)
@@ -107,12 +107,12 @@ func (w *world) decided(p *process, q *request, k int, out *replica.Outcome) {
 			}
 		})
 	case !out.Decision.Allowed:
-		w.tell("%s: consume %d of %s: denied", run, q.n, q.agent)
+		w.logf("%s: consume %d of %s: denied", run, q.n, q.agent)
 		w.coverage.hit(covDenied)
 		w.checkDenial(p, q, k, out)
 		w.checkStarved(p, q, k, out)
 	default:
-		w.tell("%s: consume %d of %s: allowed", run, q.n, q.agent)
+		w.logf("%s: consume %d of %s: allowed", run, q.n, q.agent)
 		w.accept(p, k, amount{consumed: uint64(q.n * ratelimit.Token)})
 		w.checkAdmission(p, q, k)
 		w.checkStarved(p, q, k, out)
@@ -197,7 +197,7 @@ func (w *world) batch(p *process, qs []*request, atomic bool) {
 		return
 	}
 	w.coverage.hit(covAtomic)
-	w.tell("%s: atomic batch of %d: again %v, allowed %v", w.ledger.runs[p.run].name, len(qs), b.Again, b.Allowed)
+	w.logf("%s: atomic batch of %d: again %v, allowed %v", w.ledger.runs[p.run].name, len(qs), b.Again, b.Allowed)
 	switch {
 	case b.Again:
 		if qs[0].tries++; qs[0].tries > 50 {
@@ -235,10 +235,10 @@ func (w *world) opRefund(m *machine, _ *Op, c *chance) {
 	}
 	known := w.ledger.sum(&p.know, k).plus(p.pending[k])
 	want := min(uint64(r.Tokens), known.consumed-min(known.consumed, known.refunded))
-	if uint64(given) != want && !p.know.lossy && !w.schism && !w.ledger.doubtful(&p.know, k) {
+	if uint64(given) != want && !p.know.lossy && !w.forgotLiveNode && !w.ledger.doubtful(&p.know, k) {
 		w.fail("I11", "%s refunds %s: expected %dµ of the %s it knows of, got %dµ", p.m.name, q.agent, want, tokens(known), given)
 	}
-	w.tell("%s: refund %d of %s: %d", w.ledger.runs[p.run].name, q.n, q.agent, given/ratelimit.Token)
+	w.logf("%s: refund %d of %s: %d", w.ledger.runs[p.run].name, q.n, q.agent, given/ratelimit.Token)
 	if given > 0 {
 		w.coverage.hit(covRefund)
 		w.unclear(k)
@@ -276,7 +276,7 @@ func (w *world) opLook(m *machine, _ *Op, c *chance) {
 		}
 	}
 	got := amount{v.Total.Consumed.Lo, v.Total.Refunded.Lo}
-	if !(got.within(want) && (p.know.lossy || least.within(got))) && !w.schism {
+	if !(got.within(want) && (p.know.lossy || least.within(got))) && !w.forgotLiveNode {
 		w.fail("I4", "%s explains %s: expected %s, of which it was told, got %s", p.m.name, q.agent, tokens(want), tokens(got))
 	}
 }
@@ -323,7 +323,7 @@ func (w *world) failed(p *process, what string, err error) bool {
 	case err == nil:
 		return false
 	case p.m.faulty:
-		w.tell("%s: %s fails: %v", p.m.name, what, err)
+		w.logf("%s: %s fails: %v", p.m.name, what, err)
 		w.dieOfDisk(p.m)
 	default:
 		w.fail("calls", "%s, %s: expected success on a disk that works, got %v", p.m.name, what, err)

@@ -27,7 +27,7 @@ func (w *world) opCorrect(m *machine, _ *Op, c *chance) {
 	if !unknown && !conflict && w.failed(p, "correction", err) {
 		return
 	}
-	w.tell("%s: %s is corrected to %s: unknown %v, again %v, in another way %v", w.ledger.runs[p.run].name, ch.EventID, usageText(&rating.Event{Usage: ch.Usage}), unknown, repeated, conflict)
+	w.logf("%s: %s is corrected to %s: unknown %v, again %v, in another way %v", w.ledger.runs[p.run].name, ch.EventID, usageText(&rating.Event{Usage: ch.Usage}), unknown, repeated, conflict)
 	switch known := first != nil; {
 	case unknown != (event == nil):
 		w.fail("X11", "%s corrects %s: expected the event to be known %v, by the claims it was told of, got %v", m.name, ch.EventID, event != nil, !unknown)
@@ -118,7 +118,7 @@ func (w *world) opReprice(m *machine, _ *Op, c *chance) {
 	if w.refused(p, "correction of a price", err, replica.ErrNotFound, replica.ErrNoChange) {
 		return
 	}
-	w.tell("%s: the price for %s from %d on is corrected", w.ledger.runs[p.run].name, stored.Model, stored.EffectiveFrom)
+	w.logf("%s: the price for %s from %d on is corrected", w.ledger.runs[p.run].name, stored.Model, stored.EffectiveFrom)
 	w.coverage.hit(covPriceCorrected)
 	w.wrote(p, crdt.RegisterKey{Space: crdt.SpacePrice, Tenant: tenant, Name: fmt.Sprintf("%s/%d", stored.Model, stored.EffectiveFrom)}, wait)
 }

@@ -62,7 +62,7 @@ func (w *world) opDiskStall(m *machine, _ *Op, c *chance) {
 	}
 	w.coverage.hit(covDiskStalled)
 	m.stallEnd, m.proc.troubled = w.now+3_000+int64(c.below(20_000)), true
-	w.tell("the disk of %s stalls until %s", m.name, clockText(m.stallEnd))
+	w.logf("the disk of %s stalls until %s", m.name, clockText(m.stallEnd))
 	w.keepFlushing(m.proc, c)
 }
 
@@ -137,7 +137,7 @@ func (w *world) sendPublished(p *process, pages []*antientropy.Page, c *chance) 
 		p.published = run.lastSeq
 		w.noteTaken(p, run, func(k int) bool { return !w.waitsForDisk(&w.ledger.keys[k]) })
 		w.noteHeld(p, run)
-		w.tell("%s publishes %s", run.name, w.entryNames(pages))
+		w.logf("%s publishes %s", run.name, w.entryNames(pages))
 	}
 	w.push(p, pages, c)
 }
@@ -179,20 +179,22 @@ func (p *process) notePartly(run *ledgerRun, page *antientropy.Page) {
 	}
 }
 
-// noteAdrift follows the end of a process whose peers have rows that it did not store.
+// noteOrphanedRows follows the end of a process whose peers have rows that it did not store.
 // What belongs to them is lost: parts of holds, and claims of calls with keys. If the
 // rows left while a flush did not end, no vector covers them, and they stay until
 // nobody is waited for any more.
-func (w *world) noteAdrift(p *process) {
+func (w *world) noteOrphanedRows(p *process) {
 	if p.published > p.stored {
 		w.coverage.hit(covAdrift)
-		w.adrift, w.torn = true, w.torn || p.partly
+		w.orphanedRows, w.lostDurable = true, w.lostDurable || p.partly
 	}
 }
 
 // withoutClaims reports whether the rows of a key may have outlived their claims. Sums of
 // usage do not: they wait for the disk, too.
-func (w *world) withoutClaims(key *ledgerKey) bool { return w.adrift && key.kind != crdt.KindUsage }
+func (w *world) withoutClaims(key *ledgerKey) bool {
+	return w.orphanedRows && key.kind != crdt.KindUsage
+}
 
 // announceWithin is how old consumption may be, in ms, that no peer was sent.
 const announceWithin = 2_500

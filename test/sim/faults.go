@@ -47,7 +47,7 @@ func (w *world) stop(m *machine, c *chance) {
 		return
 	}
 	p.waiters = nil
-	w.tell("%s stops", m.name)
+	w.logf("%s stops", m.name)
 	if m.full {
 		w.publishAll(p, c)
 		if m.proc != nil && w.broken == nil {
@@ -75,7 +75,7 @@ func (w *world) stop(m *machine, c *chance) {
 // starts again.
 func (w *world) end(m *machine) {
 	p := m.proc
-	w.noteAdrift(p)
+	w.noteOrphanedRows(p)
 	m.owed = &promised{run: p.run, floor: p.floor, accepted: p.accepted, regs: p.regFloor, holds: p.holdFloor}
 	if p.troubled {
 		m.owed.members = p.rep.Members(w.instant(p))
@@ -102,7 +102,7 @@ func (w *world) crash(m *machine, keep func(unsynced int) int) {
 			w.coverage.hit(covFlushLostAfterPush)
 		}
 	}
-	w.tell("%s crashes; an unfinished flush is %s", m.name, map[bool]string{true: "kept", false: "lost"}[kept])
+	w.logf("%s crashes; an unfinished flush is %s", m.name, map[bool]string{true: "kept", false: "lost"}[kept])
 	m.goodbye = false
 	w.end(m)
 }
@@ -117,7 +117,7 @@ func (w *world) dieOfDisk(m *machine) {
 
 func (w *world) opBackup(m *machine, _ *Op, _ *chance) {
 	m.backup = w.copyDisk(m)
-	w.tell("%s is backed up", m.name)
+	w.logf("%s is backed up", m.name)
 }
 
 // copyDisk copies what the store shows, a batch that is not synced included.
@@ -134,8 +134,8 @@ func (w *world) opRestore(m *machine, _ *Op, c *chance) {
 		return
 	}
 	w.coverage.hit(covRestore)
-	w.torn, w.restored = true, true
-	w.tell("%s is restored from its backup", m.name)
+	w.lostDurable, w.restored = true, true
+	w.logf("%s is restored from its backup", m.name)
 	if m.proc != nil {
 		w.end(m)
 	}
@@ -150,11 +150,11 @@ func (w *world) opLoseDisk(m *machine, _ *Op, c *chance) {
 		return
 	}
 	w.coverage.hit(covDiskLost)
-	w.tell("%s loses its disk", m.name)
+	w.logf("%s loses its disk", m.name)
 	w.loseDisk(m)
 	if w.present() > 2 && c.permille(300) {
 		w.coverage.hit(covDead)
-		w.tell("%s is not replaced", m.name)
+		w.logf("%s is not replaced", m.name)
 		m.gone = true
 		return
 	}
@@ -166,7 +166,7 @@ func (w *world) loseDisk(m *machine) {
 		w.end(m)
 	}
 	m.backup, m.owed, m.goodbye = nil, nil, false
-	w.torn = true
+	w.lostDurable = true
 	if twin := w.twin(m); twin != nil {
 		m.cloned, twin.cloned = false, false
 	} else {
@@ -183,10 +183,10 @@ func (w *world) opClone(m *machine, _ *Op, c *chance) {
 			continue
 		}
 		w.coverage.hit(covClone)
-		w.tell("the disk of %s is copied to %s", m.name, spare.name)
+		w.logf("the disk of %s is copied to %s", m.name, spare.name)
 		spare.disk = w.copyDisk(m)
 		w.agedBy(spare, m)
-		spare.cloned, w.torn, w.doubled = true, true, true
+		spare.cloned, w.lostDurable, w.doubled = true, true, true
 		w.unclearAll() // as at a bootstrap
 		// Each of the two counts as the other for all peers: what one has said it
 		// has, the other may miss.
@@ -214,7 +214,7 @@ func (m *machine) mayMiss() {
 // else it is one of its own past, and the next start is newer still.
 func (w *world) replaced(m *machine, c *chance) {
 	w.coverage.hit(covReplaced)
-	w.tell("%s finds that it was replaced", m.name)
+	w.logf("%s finds that it was replaced", m.name)
 	w.stop(m, c)
 	if m.proc != nil {
 		return
@@ -253,7 +253,7 @@ func (w *world) opJoin(m *machine, _ *Op, c *chance) {
 		return
 	}
 	w.coverage.hit(covJoin)
-	w.tell("%s joins", m.name)
+	w.logf("%s joins", m.name)
 	w.newDisk(m)
 	w.startLater(m, c)
 }
@@ -267,7 +267,7 @@ func (w *world) opSplit(_ *machine, _ *Op, c *chance) {
 			w.cut[a][b] = side>>a&1 != side>>b&1
 		}
 	}
-	w.tell("the network is cut: %s", w.cutName())
+	w.logf("the network is cut: %s", w.cutName())
 }
 
 // opCut cuts one direction of one link.
@@ -275,7 +275,7 @@ func (w *world) opCut(m *machine, op *Op, _ *chance) {
 	if m.id != op.P {
 		w.coverage.hit(covOneWay)
 		w.cut[m.id][op.P] = true
-		w.tell("nothing of %s reaches %s any more", m.name, w.machines[op.P].name)
+		w.logf("nothing of %s reaches %s any more", m.name, w.machines[op.P].name)
 	}
 }
 
@@ -284,7 +284,7 @@ func (w *world) opCutLink(m *machine, op *Op, _ *chance) {
 	if m.id != op.P {
 		w.coverage.hit(covLink)
 		w.cut[m.id][op.P], w.cut[op.P][m.id] = true, true
-		w.tell("%s and %s do not reach each other any more", m.name, w.machines[op.P].name)
+		w.logf("%s and %s do not reach each other any more", m.name, w.machines[op.P].name)
 	}
 }
 
@@ -294,7 +294,7 @@ func (w *world) heal() {
 	for a := range w.cut {
 		clear(w.cut[a])
 	}
-	w.tell("the network is whole")
+	w.logf("the network is whole")
 }
 
 // opPause stops a process for a while; its clocks go on.
@@ -306,7 +306,7 @@ func (w *world) opPause(m *machine, _ *Op, c *chance) {
 			m.proc.unsent[k] += m.until - w.now // a suspended process cannot send
 		}
 	}
-	w.tell("%s is paused until %s", m.name, clockText(m.until))
+	w.logf("%s is paused until %s", m.name, clockText(m.until))
 }
 
 // opClockJump sets a wall clock wrong, or right again.
@@ -317,7 +317,7 @@ func (w *world) opClockJump(m *machine, _ *Op, c *chance) {
 	m.lost = max(m.lost-by, 0)
 	w.jumped += max(by, -by)
 	w.unclearAll()
-	w.tell("the clock of %s jumps by %d ms", m.name, by)
+	w.logf("the clock of %s jumps by %d ms", m.name, by)
 }
 
 // opDiskFull makes a disk full for a while: commits are refused, and everything
@@ -331,11 +331,11 @@ func (w *world) opDiskFull(m *machine, _ *Op, c *chance) {
 
 func (w *world) fillDisk(m *machine, ms int64) {
 	w.coverage.hit(covDiskFull)
-	w.tell("the disk of %s is full", m.name)
+	w.logf("the disk of %s is full", m.name)
 	m.full, m.proc.troubled = true, true
 	m.proc.store.SetFull(true)
 	w.after(ms, m.proc, func(w *world, p *process) {
-		w.tell("the disk of %s has room again", p.m.name)
+		w.logf("the disk of %s has room again", p.m.name)
 		p.m.full = false
 		p.store.SetFull(false)
 	})
@@ -351,7 +351,7 @@ func (w *world) opCorrupt(m *machine, _ *Op, c *chance) {
 		return
 	}
 	w.coverage.hit(covCorrupt)
-	w.tell("a block of the disk of %s is damaged", m.name)
+	w.logf("a block of the disk of %s is damaged", m.name)
 	m.disk.rotten = keys[c.below(len(keys))]
 	m.disk.engine.CorruptKey(m.disk.rotten)
 	m.faulty = m.proc != nil
@@ -366,7 +366,7 @@ func (w *world) opDiskFail(m *machine, _ *Op, c *chance) {
 		m.failAt = 1 + c.below(20)
 		return
 	}
-	w.tell("the disk of %s is about to fail", m.name)
+	w.logf("the disk of %s is about to fail", m.name)
 	m.faulty = true
 	m.disk.engine.Inject(storage.FailNth(1+c.below(30), errDisk))
 }

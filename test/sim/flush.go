@@ -161,7 +161,7 @@ func (w *world) endFlush(p *process, c *chance) {
 	}
 	if err != nil && !errors.Is(err, storage.ErrFull) {
 		if p.store.Err() == nil && c.permille(500) { // it gets to tell the peers
-			w.tell("%s cannot flush: %v", w.ledger.runs[p.run].name, err)
+			w.logf("%s cannot flush: %v", w.ledger.runs[p.run].name, err)
 			p.rep.EndFlush(f, w.instant(p), err)
 			w.publishAll(p, c)
 		}
@@ -174,7 +174,7 @@ func (w *world) endFlush(p *process, c *chance) {
 	p.rep.EndFlush(f, w.instant(p), err)
 	if err != nil {
 		w.coverage.hit(covFlushRefused)
-		w.tell("%s cannot flush: %v", w.ledger.runs[p.run].name, err)
+		w.logf("%s cannot flush: %v", w.ledger.runs[p.run].name, err)
 		if !f.PushEarly {
 			w.noteRefused(p, fl.upto)
 		}
@@ -212,7 +212,7 @@ func (w *world) noteRows(p *process, f *replica.Flush) {
 	}
 	w.noteTaken(p, run, func(int) bool { return true })
 	if w.story != nil && len(f.Pages) > 0 {
-		w.tell("%s flushes %s", run.name, w.entryNames(f.Pages))
+		w.logf("%s flushes %s", run.name, w.entryNames(f.Pages))
 	}
 }
 

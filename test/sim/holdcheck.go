@@ -92,7 +92,7 @@ func (w *world) checkGauge(p *process) {
 // checkOwnHolds checks that a disk has parts and rows of one instant: what this
 // node's rows say is what its parts say they have.
 func (w *world) checkOwnHolds(p *process, d *disk) {
-	if len(w.holds.list) == 0 || d.know.lossy || w.adrift || w.plan.Default.Durability == ratelimit.Reserve {
+	if len(w.holds.list) == 0 || d.know.lossy || w.orphanedRows || w.plan.Default.Durability == ratelimit.Reserve {
 		return
 	}
 	want := make(map[int]int64)
@@ -147,7 +147,7 @@ func (w *world) agreeOnHolds() {
 // checkHolds looks, when all is quiet, that the rows of all nodes have of each hold
 // what it weighs, no more and no less.
 func (w *world) checkHolds() {
-	if len(w.holds.list) == 0 || w.schism || w.jumped > 0 || w.broken != nil {
+	if len(w.holds.list) == 0 || w.forgotLiveNode || w.jumped > 0 || w.broken != nil {
 		return
 	}
 	for _, m := range w.members() {

@@ -66,7 +66,7 @@ func (l *holdLedger) byNumber(number int) *heldPart {
 	return nil
 }
 
-// joined is a hold as somebody with some knowledge must see it.
+// joined is the expected state of a hold on a node that knows certain parts.
 type joined struct {
 	known              bool // by its issuer's part
 	settled, cancelled bool
@@ -166,9 +166,9 @@ func (w *world) hold(p *process, q *request, ttl time.Duration, onExpiry string)
 	switch {
 	case out.TooMany:
 		w.coverage.hit(covTooManyHolds)
-		w.tell("%s: hold %d of %s: too many", run, q.n, q.agent)
+		w.logf("%s: hold %d of %s: too many", run, q.n, q.agent)
 	case !out.Again && out.Decision.Allowed:
-		w.tell("%s: hold %d of %s for %v: hold%d", run, q.n, q.agent, ttl, len(w.holds.list))
+		w.logf("%s: hold %d of %s for %v: hold%d", run, q.n, q.agent, ttl, len(w.holds.list))
 		w.coverage.hit(covHold)
 		w.accept(p, k, amount{consumed: uint64(q.n * ratelimit.Token)})
 		w.checkAdmission(p, q, k)
@@ -180,7 +180,7 @@ func (w *world) hold(p *process, q *request, ttl time.Duration, onExpiry string)
 		w.promise(p, k, w.durability(p, q), out.Wait)
 		w.holdMustLast(p, h, out.Wait)
 	case out.Again:
-		w.tell("%s: hold %d of %s has to wait for a mark", run, q.n, q.agent)
+		w.logf("%s: hold %d of %s has to wait for a mark", run, q.n, q.agent)
 		if q.tries++; q.tries > 50 {
 			w.fail("I15", "%s, hold %d of %s: expected an answer after a mark or two, got 50 requests to wait", run, q.n, q.agent)
 			return
@@ -191,7 +191,7 @@ func (w *world) hold(p *process, q *request, ttl time.Duration, onExpiry string)
 			}
 		})
 	default:
-		w.tell("%s: hold %d of %s: denied", run, q.n, q.agent)
+		w.logf("%s: hold %d of %s: denied", run, q.n, q.agent)
 		w.coverage.hit(covDenied)
 		w.checkDenial(p, q, k, &out.Outcome)
 	}
@@ -253,7 +253,7 @@ func (w *world) settleHold(p *process, h *held, s *hold.Settlement) {
 	j := h.joined(&p.know)
 	out, wait, err := p.rep.SettleHold(w.instant(p), s)
 	p.requestFlush(wait)
-	w.tell("%s: hold%d settled with %d, final %v%s", w.ledger.runs[p.run].name, w.holdNumber(h), s.Used/ratelimit.Token, s.Final, errText(err))
+	w.logf("%s: hold%d settled with %d, final %v%s", w.ledger.runs[p.run].name, w.holdNumber(h), s.Used/ratelimit.Token, s.Final, errText(err))
 	now := p.m.wall(w.now)
 	state := j.state(now)
 	var want error
@@ -300,7 +300,7 @@ func (w *world) opCancelHold(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	j := h.joined(&p.know)
 	_, wait, err := p.rep.CancelHold(w.instant(p), tenant, h.id)
-	w.tell("%s: hold%d cancelled%s", w.ledger.runs[p.run].name, w.holdNumber(h), errText(err))
+	w.logf("%s: hold%d cancelled%s", w.ledger.runs[p.run].name, w.holdNumber(h), errText(err))
 	now := p.m.wall(w.now)
 	state := j.state(now)
 	var want error
@@ -474,7 +474,7 @@ func (w *world) tickHolds(p *process) {
 			continue
 		}
 		w.coverage.hit(covHoldPutRight)
-		w.tell("%s puts hold%d right", w.ledger.runs[p.run].name, w.holdNumber(h))
+		w.logf("%s puts hold%d right", w.ledger.runs[p.run].name, w.holdNumber(h))
 		w.followHold(p, h, w.changed(p, h, func(*joined) {}))
 	}
 }

@@ -34,7 +34,7 @@ func (w *world) unclearAll() {
 	for k := range w.ledger.keys {
 		w.unclear(k)
 	}
-	w.muddled = true
+	w.rulesChanged = true
 }
 
 // refilled brings the bucket to the present. The fastest clock of the cluster
@@ -77,7 +77,7 @@ func (w *world) noteAsked(q *request, k int) {
 	if q.inline != nil {
 		w.noteInline(k)
 	}
-	if b := &w.ledger.keys[k].ideal; !b.begun && !w.muddled && w.ledger.keys[k].kind == crdt.KindBucket {
+	if b := &w.ledger.keys[k].ideal; !b.begun && !w.rulesChanged && w.ledger.keys[k].kind == crdt.KindBucket {
 		l := w.limitOf(q)
 		b.refilled(w, &l)
 	}
@@ -111,7 +111,7 @@ func (w *world) limitOf(q *request) ratelimit.Limit {
 // and by what it took for unused while it did not hear its peers.
 func (w *world) checkAdmission(p *process, q *request, k int) {
 	b := &w.ledger.keys[k].ideal
-	if w.muddled {
+	if w.rulesChanged {
 		b.unclear = true
 	}
 	if b.unclear {
@@ -253,7 +253,7 @@ func (w *world) outlived(o crdt.Origin) bool {
 // checkDenial checks that a node alone denies only what is not there.
 func (w *world) checkDenial(p *process, q *request, k int, out *replica.Outcome) {
 	b := &w.ledger.keys[k].ideal
-	if w.muddled || b.unclear || !w.alone() || w.ledger.keys[k].kind != crdt.KindBucket {
+	if w.rulesChanged || b.unclear || !w.alone() || w.ledger.keys[k].kind != crdt.KindBucket {
 		return
 	}
 	l := w.limitOf(q)
@@ -269,7 +269,7 @@ func (w *world) checkDenial(p *process, q *request, k int, out *replica.Outcome)
 // checkExact checks that the bucket of a node alone is the ideal one, to the µtok.
 func (w *world) checkExact(p *process, q *request, level int64) {
 	k := w.bucketKey(p, q)
-	if k < 0 || w.muddled || !w.alone() {
+	if k < 0 || w.rulesChanged || !w.alone() {
 		return
 	}
 	b := &w.ledger.keys[k].ideal

@@ -80,7 +80,7 @@ func (w *world) recalled(p *process, a *call) (done bool) {
 		w.fail("X4", "%s is asked for %s again: expected the answer %q, got %q", p.m.name, a.bill.id, first.what, answer)
 	case known:
 		w.coverage.hit(covCallAgain)
-		w.tell("%s: %s is answered again: refused %v", w.ledger.runs[p.run].name, a.bill.id, reused)
+		w.logf("%s: %s is answered again: refused %v", w.ledger.runs[p.run].name, a.bill.id, reused)
 	}
 	return first != nil || w.broken != nil
 }
@@ -129,7 +129,7 @@ func (w *world) consumeOnce(p *process, a *call) {
 	if a.atomic && !b.Allowed {
 		taken = 0
 	}
-	w.tell("%s: %s takes %d of %s", w.ledger.runs[p.run].name, a.bill.id, taken/ratelimit.Token, keyed)
+	w.logf("%s: %s takes %d of %s", w.ledger.runs[p.run].name, a.bill.id, taken/ratelimit.Token, keyed)
 	if kept != (taken > 0) {
 		w.fail("X4", "%s decides %s: expected it kept %v, as it took %d, got %v", p.m.name, a.bill.id, taken > 0, taken, kept)
 	} else if kept {
@@ -153,7 +153,7 @@ func (w *world) refundOnce(p *process, a *call) {
 	if w.failed(p, "refund once", err) {
 		return
 	}
-	w.tell("%s: %s gives %d back to %s", w.ledger.runs[p.run].name, a.bill.id, given/ratelimit.Token, keyed)
+	w.logf("%s: %s gives %d back to %s", w.ledger.runs[p.run].name, a.bill.id, given/ratelimit.Token, keyed)
 	w.unclear(k)
 	w.kept(p, a, k, -given, 0)
 }
@@ -211,7 +211,7 @@ func (w *world) withdraw(p *process, a *call) {
 	if w.failed(p, "register", err) || !found || reg.Version == was.version {
 		return
 	}
-	w.tell("%s withdraws %s", w.ledger.runs[p.run].name, a.bill.id)
+	w.logf("%s withdraws %s", w.ledger.runs[p.run].name, a.bill.id)
 	w.coverage.hit(covWithdrawn)
 	if w.noted(p, name) != nil && was.claim(name).billed {
 		w.addBill(p, was.claim(name), false)

@@ -33,7 +33,7 @@ func (w *world) putRegister(p *process, name string, op *Op, c *chance) {
 	if w.failed(p, "kv put", err) {
 		return
 	}
-	w.tell("%s: put %s", w.ledger.runs[p.run].name, name)
+	w.logf("%s: put %s", w.ledger.runs[p.run].name, name)
 	w.coverage.hit(covKVPut)
 	if v := w.wrote(p, kvKey(name), wait); v != nil && (v.deleted || !bytes.Equal(v.value, write.Value)) {
 		w.fail("E4", "%s stores %s: expected %q, got %q", p.m.name, name, write.Value, v.value)
@@ -50,7 +50,7 @@ func (w *world) opKVDelete(m *machine, _ *Op, c *chance) {
 	if w.refused(p, "kv delete", err, replica.ErrNotFound) {
 		return
 	}
-	w.tell("%s: delete %s", w.ledger.runs[p.run].name, name)
+	w.logf("%s: delete %s", w.ledger.runs[p.run].name, name)
 	w.coverage.hit(covKVDelete)
 	w.wrote(p, kvKey(name), wait)
 }
@@ -70,10 +70,10 @@ func (w *world) opKVIncrement(m *machine, _ *Op, c *chance) {
 	a := amount{consumed: uint64(max(by, 0)), refunded: uint64(max(-by, 0))}
 	w.accept(p, k, a)
 	known := w.ledger.sum(&p.know, k).plus(p.pending[k])
-	if want := int64(known.consumed - known.refunded); n != want && !p.know.lossy && !w.schism && !w.ledger.doubtful(&p.know, k) {
+	if want := int64(known.consumed - known.refunded); n != want && !p.know.lossy && !w.forgotLiveNode && !w.ledger.doubtful(&p.know, k) {
 		w.fail("E6", "%s increments %s: expected %d, of which it was told, got %d", p.m.name, name, want, n)
 	}
-	w.tell("%s: %s += %d", w.ledger.runs[p.run].name, name, by)
+	w.logf("%s: %s += %d", w.ledger.runs[p.run].name, name, by)
 	w.coverage.hit(covIncrement)
 	w.promise(p, k, "sync", wait)
 }
@@ -126,7 +126,7 @@ func (w *world) mayHaveExpired(expires int64) bool {
 		return false
 	}
 	passed, enough := 0, min(2, w.plan.Machines)
-	if w.lonely {
+	if w.longIsolation {
 		enough = 1
 	}
 	for _, m := range w.machines {
@@ -152,7 +152,7 @@ func (w *world) getCounter(p *process, name string) {
 		a := w.ledger.sum(&p.know, k).plus(p.pending[k])
 		want = int64(a.consumed - a.refunded)
 	}
-	if e.Number != want && !p.know.lossy && !w.schism && !(known && w.ledger.doubtful(&p.know, k)) {
+	if e.Number != want && !p.know.lossy && !w.forgotLiveNode && !(known && w.ledger.doubtful(&p.know, k)) {
 		w.fail("E6", "%s reads %s: expected %d, of which it was told, got %d (%v)", p.m.name, name, want, e.Number, err)
 	}
 }

@@ -155,7 +155,7 @@ func (w *world) spent(p *process, k int) int64 {
 
 // certain reports whether a node has counted all that it has received of a key.
 func (w *world) certain(p *process, k int) bool {
-	return !p.know.lossy && !w.schism && !w.ledger.doubtful(&p.know, k) && w.jumped == 0
+	return !p.know.lossy && !w.forgotLiveNode && !w.ledger.doubtful(&p.know, k) && w.jumped == 0
 }
 
 func (w *world) opLimited(m *machine, _ *Op, c *chance) {
@@ -184,7 +184,7 @@ func (w *world) consumeLimited(p *process, agent string, n int64, tries int) {
 		return
 	}
 	if out.Again {
-		w.tell("%s: consume %d of %s has to wait for a mark", w.ledger.runs[p.run].name, n, agent)
+		w.logf("%s: consume %d of %s has to wait for a mark", w.ledger.runs[p.run].name, n, agent)
 		if tries++; tries > 50 {
 			w.fail("I15", "%s, consume %d of %s: expected an answer after a mark or two, got 50 requests to wait", p.m.name, n, agent)
 			return
@@ -196,7 +196,7 @@ func (w *world) consumeLimited(p *process, agent string, n int64, tries int) {
 		})
 		return
 	}
-	w.tell("%s: consume %d of %s: allowed %v", w.ledger.runs[p.run].name, n, agent, out.Decision.Allowed)
+	w.logf("%s: consume %d of %s: allowed %v", w.ledger.runs[p.run].name, n, agent, out.Decision.Allowed)
 	w.checkSeveral(p, agent, ps, &out)
 	w.takeSeveral(p, ps, &out)
 }
@@ -220,7 +220,7 @@ func (w *world) takeSeveral(p *process, ps []portion, out *replica.Outcome) {
 // idealOwn foretells an agent's own bucket where a node is alone.
 func (w *world) idealOwn(own *portion) {
 	b := &w.ledger.keys[own.key].ideal
-	if !w.alone() || w.muddled || b.unclear {
+	if !w.alone() || w.rulesChanged || b.unclear {
 		return
 	}
 	l := ratelimit.Policy{Capacity: ownCapacity, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(1)}.Limit()
@@ -311,7 +311,7 @@ func (w *world) holdLimited(p *process, agent string, n int64, ttl time.Duration
 		return
 	}
 	if out.Again {
-		w.tell("%s: hold %d of %s has to wait for a mark", w.ledger.runs[p.run].name, n, agent)
+		w.logf("%s: hold %d of %s has to wait for a mark", w.ledger.runs[p.run].name, n, agent)
 		if tries++; tries > 50 {
 			w.fail("I15", "%s, hold %d of %s: expected an answer after a mark or two, got 50 requests to wait", p.m.name, n, agent)
 			return
@@ -326,10 +326,10 @@ func (w *world) holdLimited(p *process, agent string, n int64, ttl time.Duration
 	w.checkSeveral(p, agent, ps, &out.Outcome)
 	w.takeSeveral(p, ps, &out.Outcome)
 	if !out.Decision.Allowed || w.broken != nil {
-		w.tell("%s: hold %d of %s: denied", w.ledger.runs[p.run].name, n, agent)
+		w.logf("%s: hold %d of %s: denied", w.ledger.runs[p.run].name, n, agent)
 		return
 	}
-	w.tell("%s: hold %d of %s for %v: hold%d", w.ledger.runs[p.run].name, n, agent, ttl, len(w.holds.list))
+	w.logf("%s: hold %d of %s for %v: hold%d", w.ledger.runs[p.run].name, n, agent, ttl, len(w.holds.list))
 	w.coverage.hit(covHoldLimited)
 	h := &held{
 		id: out.Hold.ID, agent: agent, tokens: n * ratelimit.Token, cancels: onExpiry == ratelimit.ExpiryCancel, issuer: p.node,

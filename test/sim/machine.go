@@ -186,7 +186,7 @@ func (w *world) start(m *machine) {
 		heard: make(map[crdt.NodeID]int64), listed: make(map[int]listing), peers: make(map[crdt.NodeID]*peerWatch), majority: -1,
 	}
 	p.run = w.ledger.addRun(origin, p.node, fmt.Sprintf("%s%d", m.name, m.starts))
-	w.ledger.runs[p.run].disowned = m.disk.away || w.schism && w.forgotten(p.node)
+	w.ledger.runs[p.run].disowned = m.disk.away || w.forgotLiveNode && w.forgotten(p.node)
 	if w.twin(m) != nil {
 		w.ledger.disownUnknown(p)
 	}
@@ -199,13 +199,13 @@ func (w *world) start(m *machine) {
 	}
 	m.disk.engine.Inject(nil)
 	if p.rep.Forgotten() {
-		w.tell("%s starts and finds that it does not belong any more", m.name)
+		w.logf("%s starts and finds that it does not belong any more", m.name)
 		w.startAnew(m)
 		return
 	}
 	m.disk.engine.CorruptKey(nil) // so that the ledger can read
 	m.proc, m.goodbye, m.failAt = p, false, 0
-	w.tell("%s starts as %s", m.name, w.runName(origin))
+	w.logf("%s starts as %s", m.name, w.runName(origin))
 	for _, run := range append(m.orphans, p.run) {
 		w.noteRecovered(p, run)
 	}
@@ -240,7 +240,7 @@ func (w *world) openFailed(p *process, err error) {
 	m := p.m
 	if m.disk.rotten != nil && errors.Is(err, storage.ErrCorrupt) {
 		w.coverage.hit(covRebuilt)
-		w.tell("%s cannot start: %v; its data are moved aside", m.name, err)
+		w.logf("%s cannot start: %v; its data are moved aside", m.name, err)
 		c := chance(w.id('z', uint64(m.id), m.starts))
 		m.failAt = 0
 		w.loseDisk(m)
@@ -251,7 +251,7 @@ func (w *world) openFailed(p *process, err error) {
 		w.fail("calls", "%s starts: expected success on a disk that works, got %v", m.name, err)
 		return
 	}
-	w.tell("%s cannot start: %v", m.name, err)
+	w.logf("%s cannot start: %v", m.name, err)
 	w.coverage.hit(covOpenFailed)
 	c := chance(w.id('s', uint64(m.id), m.starts))
 	m.disk.engine = m.disk.engine.Crash(func(n int) int { return c.below(n + 1) })
@@ -281,7 +281,7 @@ func (w *world) noteRecovered(p *process, number int) {
 		}
 		w.coverage.hit(covRecovered)
 		w.charged(k)
-		w.tell("%s is charged %s of %s", run.name, rowText(row), w.keyName(k))
+		w.logf("%s is charged %s of %s", run.name, rowText(row), w.keyName(k))
 		return true
 	})
 	w.must(err)
@@ -378,21 +378,20 @@ func (w *world) dropUnannounced(m *machine) {
 	}
 	store, err := storage.New(m.disk.engine)
 	if err != nil {
-		return // the start will tell
+		return // the start reports it
 	}
 	unfinished, err := storage.ImportUnfinished(store)
 	if err != nil || !unfinished {
 		return
 	}
 	w.coverage.hit(covUnannounced)
-	w.tell("%s drops the state it took over, as nobody knows that it did", m.name)
+	w.logf("%s drops the state it took over, as nobody knows that it did", m.name)
 	w.emptyDisk(m, m.disk.node)
 	m.owed = nil
 }
 
-// introduce lets a process that has started greet the peers in reach, and make a
-// round with one of them, before it serves. They have its name on disk then:
-// whoever knows a member at all remembers it over a restart.
+// introduce lets a new process greet the reachable peers and pull from one of them before it serves. They then have its
+// name on disk, so that they remember the member after a restart.
 func (w *world) introduce(m *machine) {
 	if m.proc == nil || w.broken != nil {
 		return
@@ -400,7 +399,7 @@ func (w *world) introduce(m *machine) {
 	w.gossip(m)
 	for i, reached := range w.reached(m) { // the members that a node joins list it at once
 		if o := w.machines[i]; reached && o != m && o.proc != nil {
-			w.hearsay(o.proc, w.reached(o))
+			w.reportMembers(o.proc, w.reached(o))
 		}
 	}
 	w.keepGossiping(m.proc)
@@ -471,13 +470,13 @@ func (w *world) bootstrap(m *machine) bool {
 		}
 		m.disk.know, m.disk.regs, m.disk.empty = d.disk.know.clone(), d.disk.regs.clone(), false
 		// No node waits for a member that was forgotten by mistake, nor for a node that starts from its state.
-		m.disk.know.lossy = m.disk.know.lossy || w.schism && w.forgotten(d.proc.node)
+		m.disk.know.lossy = m.disk.know.lossy || w.forgotLiveNode && w.forgotten(d.proc.node)
 		w.agedBy(m, d)
 		w.coverage.hit(covBootstrap)
 		if d.clock.OffsetMS != m.clock.OffsetMS {
 			w.unclearAll() // a level is of an instant by the donor's clock
 		}
-		w.tell("%s takes over the state of %s", m.name, d.name)
+		w.logf("%s takes over the state of %s", m.name, d.name)
 		return true
 	}
 	return false

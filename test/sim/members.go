@@ -19,7 +19,7 @@ func (w *world) gossip(m *machine) {
 	p := m.proc
 	var list []replica.PeerStatus
 	reached := w.reached(m)
-	w.hearsay(p, reached)
+	w.reportMembers(p, reached)
 	for i, o := range w.machines {
 		known, listed := p.listed[i]
 		if o == m || !listed || known.node == m.disk.node {
@@ -38,7 +38,7 @@ func (w *world) gossip(m *machine) {
 		}
 		list = append(list, s)
 	}
-	if w.torn {
+	if w.lostDurable {
 		list = oncePerNode(list)
 	}
 	p.rep.SetPeers(w.instant(p), list)
@@ -66,9 +66,9 @@ type listing struct {
 	disks uint64 // the machine's disks until then
 }
 
-// hearsay adds to a process's list what those in reach have on theirs, of machines
+// reportMembers adds to a process's list what those in reach have on theirs, of machines
 // that are out of reach as well: gossip hands whole lists on.
-func (w *world) hearsay(p *process, reached []bool) {
+func (w *world) reportMembers(p *process, reached []bool) {
 	note := func(i int, l listing) {
 		if have, listed := p.listed[i]; !listed || have.disks < l.disks {
 			p.listed[i] = l
@@ -127,19 +127,19 @@ func (w *world) opLeave(m *machine, _ *Op, c *chance) {
 		return
 	}
 	w.coverage.hit(covLeave)
-	w.tell("%s leaves", m.name)
+	w.logf("%s leaves", m.name)
 	w.wrote(p, memberKey(p.node), wait)
 	if w.twin(m) != nil {
 		// A copy of the disk goes on under an identity that has left for good: what
 		// it writes is dropped where its runs were collected already.
-		w.schism = true
+		w.forgotLiveNode = true
 		w.ledger.disown(p.node)
 	}
 	w.stop(m, c)
 	if m.proc != nil {
 		return
 	}
-	m.gone, m.left, w.torn = true, true, true
+	m.gone, m.left, w.lostDurable = true, true, true
 	w.lost = append(w.lost, m.disk.node) // if nobody heard that it left
 }
 
@@ -156,7 +156,7 @@ func (w *world) opReturn(_ *machine, _ *Op, c *chance) {
 		return
 	}
 	w.coverage.hit(covReturned)
-	w.tell("%s, which has left, is started again", m.name)
+	w.logf("%s, which has left, is started again", m.name)
 	if m.backup != nil && c.permille(500) {
 		m.disk, m.owed = m.backup.clone(), nil
 	}
@@ -186,7 +186,7 @@ func (w *world) opForget(m *machine, op *Op, c *chance) {
 	case mistake && w.present() > 2 && c.permille(300):
 		if w.forget(m.proc, o.disk.node) {
 			w.coverage.hit(covMistaken)
-			w.torn, w.schism = true, true
+			w.lostDurable, w.forgotLiveNode = true, true
 			w.lost = append(w.lost, o.disk.node)
 			w.ledger.disown(o.disk.node)
 		}
@@ -201,7 +201,7 @@ func (w *world) forget(p *process, n crdt.NodeID) (known bool) {
 		return false
 	}
 	w.coverage.hit(covForgotten)
-	w.tell("%s is told to forget %s", p.m.name, w.nodeName(n))
+	w.logf("%s is told to forget %s", p.m.name, w.nodeName(n))
 	w.waitForNone(p)
 	w.wrote(p, memberKey(n), wait)
 	return true
@@ -242,11 +242,11 @@ func (w *world) noteUnstoredMembers(p *process) {
 	}
 }
 
-// outcast handles the word of a peer that this process does not belong: its
+// stopForgotten handles the word of a peer that this process does not belong: its
 // operator wipes the disk.
-func (w *world) outcast(p *process) {
+func (w *world) stopForgotten(p *process) {
 	w.coverage.hit(covOutcast)
-	w.tell("%s is told that it does not belong", p.m.name)
+	w.logf("%s is told that it does not belong", p.m.name)
 	w.startAnew(p.m)
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// keyName tells a counter key by what people call it.
+// keyName returns a readable name of a counter key.
 func (w *world) keyName(k int) string { return entryName(w.ledger.keys[k].kind, w.ledger.keys[k].key) }
 
 func entryName(kind crdt.Kind, key string) string {
@@ -71,7 +71,7 @@ func (w *world) entryName(e *crdt.Entry) string {
 	return entryName(e.Kind, e.Key)
 }
 
-// nodeName tells an identity by its first run: "b1's".
+// nodeName names an identity by its first run: "b1's".
 func (w *world) nodeName(n crdt.NodeID) string {
 	for _, r := range w.ledger.runs {
 		if r.node == n {

@@ -142,7 +142,7 @@ func (w *world) deliverPage(p *process, m *message) {
 		err = p.rep.MergePulled(now, page)
 	}
 	if w.story != nil && (len(page.Entries) > 0 || err != nil) {
-		w.tell("%s gets %s%s", w.ledger.runs[p.run].name, w.pageName(page, m), errText(err))
+		w.logf("%s gets %s%s", w.ledger.runs[p.run].name, w.pageName(page, m), errText(err))
 	}
 	if err == nil {
 		w.learnPage(p, page, false)
@@ -165,7 +165,7 @@ func (w *world) deliverPage(p *process, m *message) {
 		}
 	case errors.Is(err, antientropy.ErrOwnOrigin):
 	case errors.Is(err, antientropy.ErrForgotten):
-		w.tellOutcast(m)
+		w.rejectForgottenSender(m)
 	case errors.Is(err, antientropy.ErrCollected) && w.outlives(page):
 	case p.m.faulty:
 		w.failed(p, "merge", err)
@@ -179,17 +179,17 @@ func (w *world) deliverPage(p *process, m *message) {
 // process went on to write may count at some and not at others.
 func (w *world) outlives(page *antientropy.Page) bool {
 	i, known := w.ledger.runOf[page.Run.Origin]
-	if !known || !w.torn {
+	if !known || !w.lostDurable {
 		return false
 	}
 	w.ledger.runs[i].disowned = true
 	return true
 }
 
-// tellOutcast brings the refusal of a message back to its sender.
-func (w *world) tellOutcast(m *message) {
+// rejectForgottenSender brings the refusal of a message back to its sender.
+func (w *world) rejectForgottenSender(m *message) {
 	if from := w.machines[m.from].proc; from != nil && !w.cut[m.to][m.from] && from.node == w.machines[m.from].disk.node && w.forgotten(from.node) {
-		w.outcast(from)
+		w.stopForgotten(from)
 	}
 }
 
@@ -226,7 +226,7 @@ func (w *world) learnPage(p *process, page *antientropy.Page, repair bool) {
 			continue // the members collected the run because of an acknowledgement that this disk no longer backs
 		}
 		if p.know.learn(i, k, place) {
-			w.news = true
+			w.progress = true
 			if page.From != page.Run.Node {
 				w.coverage.hit(covRelayed)
 			}
@@ -264,7 +264,7 @@ func (w *world) learnRegister(p *process, e *crdt.Entry) {
 		return
 	}
 	if p.regs.learn(&w.ledger.regs, key, place) {
-		w.news = true
+		w.progress = true
 		w.forgetVoid(p)
 		w.learnSegment(p, key)
 		p.policyChanged(e.Key)
@@ -295,7 +295,7 @@ func (w *world) deliverPull(p *process, m *message) {
 	})
 	switch {
 	case errors.Is(err, antientropy.ErrForgotten):
-		w.tellOutcast(m)
+		w.rejectForgottenSender(m)
 		return
 	case err != nil && p.m.faulty:
 		w.failed(p, "pull", err)

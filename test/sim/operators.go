@@ -21,7 +21,7 @@ func (w *world) opPolicyPut(m *machine, _ *Op, c *chance) {
 	if w.failed(p, "policy", err) {
 		return
 	}
-	w.tell("%s: policy %s: capacity %d, %s", w.ledger.runs[p.run].name, policy.Name, policy.Capacity, policy.Durability)
+	w.logf("%s: policy %s: capacity %d, %s", w.ledger.runs[p.run].name, policy.Name, policy.Capacity, policy.Durability)
 	w.coverage.hit(covPolicy)
 	w.unclearAll()
 	w.wrote(p, policyKey(policy.Name), wait)
@@ -34,7 +34,7 @@ func (w *world) opPolicyDelete(m *machine, _ *Op, c *chance) {
 	if w.refused(p, "policy", err, replica.ErrNotFound) {
 		return
 	}
-	w.tell("%s: policy %s is deleted", w.ledger.runs[p.run].name, name)
+	w.logf("%s: policy %s is deleted", w.ledger.runs[p.run].name, name)
 	w.coverage.hit(covPolicyDeleted)
 	w.unclearAll()
 	w.wrote(p, policyKey(name), wait)
@@ -73,7 +73,7 @@ func (w *world) opReset(m *machine, _ *Op, c *chance) {
 	if w.failed(p, "reset", err) {
 		return
 	}
-	w.tell("%s: %s is reset", w.ledger.runs[p.run].name, agent)
+	w.logf("%s: %s is reset", w.ledger.runs[p.run].name, agent)
 	w.coverage.hit(covReset)
 	w.unclearAll()
 	w.wrote(p, crdt.RegisterKey{Space: crdt.SpaceReset, Tenant: tenant, Name: agent}, wait)
@@ -86,7 +86,7 @@ func (w *world) opDelete(m *machine, _ *Op, c *chance) {
 	if w.failed(p, "delete", err) {
 		return
 	}
-	w.tell("%s: %s is deleted", w.ledger.runs[p.run].name, agent)
+	w.logf("%s: %s is deleted", w.ledger.runs[p.run].name, agent)
 	w.coverage.hit(covAgentDeleted)
 	w.unclearAll()
 	w.wrote(p, crdt.RegisterKey{Space: crdt.SpaceAgent, Tenant: tenant, Name: agent}, wait)

@@ -105,7 +105,7 @@ func NewPlan(seed uint64) *Plan {
 		p.diskFault(seed)
 	}
 	if seed%lullEvery == 1 && !p.Metered && p.Idle < time.Hour {
-		p.lull(r)
+		p.idleStretch(r)
 	}
 	return p
 }

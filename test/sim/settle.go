@@ -12,7 +12,7 @@ func (w *world) settle() {
 	w.settling, w.calm = true, true
 	w.queue.clear()
 	w.heal()
-	w.tell("the faults are over")
+	w.logf("the faults are over")
 	w.repairAll()
 	w.dismiss()
 	for _, m := range w.members() {
@@ -27,12 +27,12 @@ func (w *world) settle() {
 		w.bringUp(m) // those that learned in the exchange that they were forgotten
 	}
 	for _, n := range w.lost { // the node that forgot them first may have been one of those
-		if w.schism || slices.ContainsFunc(w.members(), func(m *machine) bool { return !w.knowsGone(m.proc, n) }) {
+		if w.forgotLiveNode || slices.ContainsFunc(w.members(), func(m *machine) bool { return !w.knowsGone(m.proc, n) }) {
 			w.forgetSomewhere(n)
 		}
 	}
 	w.converge()
-	if w.torn {
+	if w.lostDurable {
 		w.auditAll()
 	}
 	if len(w.bills) > 0 { // the end of a membership decides bills when a node walks over its claims
@@ -87,7 +87,7 @@ func (w *world) repairAll() {
 		case m.cloned:
 			w.undoClone(m)
 		case m.disk != nil && m.disk.rotten != nil && !m.gone:
-			w.loseDisk(m) // whoever repairs it finds the damage
+			w.loseDisk(m) // the operator replaces the damaged disk
 		case m.faulty:
 			w.crash(m, func(int) int { return 0 })
 		case m.proc != nil:
@@ -149,9 +149,9 @@ func (w *world) forgetSomewhere(n crdt.NodeID) {
 // could pass on only then, and one in which the vectors of the second are sent.
 func (w *world) converge() {
 	for range 3 {
-		w.news = false
+		w.progress = false
 		w.exchange()
-		if !w.news {
+		if !w.progress {
 			return
 		}
 	}
@@ -194,7 +194,7 @@ func (w *world) flushAll(c *chance) {
 	}
 }
 
-// checkEqual checks whether everybody knows what anybody knows.
+// checkEqual checks that all nodes have received the same rows.
 func (w *world) checkEqual() {
 	best, regs := w.union()
 	for _, m := range w.members() {
@@ -237,7 +237,7 @@ func (w *world) checkKnows(m *machine, best *knowledge, regs regKnowledge) {
 	}
 	for i, at := range best.at {
 		run, k := i/maxKeys, i%maxKeys
-		if have := m.disk.know.get(run, k); have < int(at) && !w.void(&regs, k) && !w.ledger.runs[run].disowned && !(w.torn && w.deleted(k)) {
+		if have := m.disk.know.get(run, k); have < int(at) && !w.void(&regs, k) && !w.ledger.runs[run].disowned && !(w.lostDurable && w.deleted(k)) {
 			r := w.ledger.runs[run]
 			w.fail("I3", "all is quiet; what %s was told that %s wrote for %s: expected seq %d, as others were, got number %d of %d",
 				m.name, r.name, w.keyName(k), r.rows[k][at-1].row.Seq, have, at)
@@ -342,14 +342,14 @@ func (w *world) age() {
 		w.greetAll()
 		w.sweepAll()
 	}
-	if w.torn {
+	if w.lostDurable {
 		// Of a run whose disk was lost, rows may be left that no session made
 		// whole; they go when nobody is waited for any more.
 		w.now += w.plan.Forget.Milliseconds() + w.wrongness()
 		w.greetAll()
 		w.sweepAll()
 	}
-	w.exchange() // whoever has collected a run says so when asked
+	w.exchange() // a node that has collected a run reports that in its answer to a pull
 	w.sweepAll()
 	w.greetAll()
 	w.sweepAll()

@@ -169,7 +169,7 @@ func (w *world) noteClaim(p *process, page *antientropy.Page) {
 // brought to the present.
 func (w *world) checkStarved(p *process, q *request, k int, out *replica.Outcome) {
 	b := &w.ledger.keys[k].ideal
-	if !w.plan.Metered || b.unclear || w.muddled || !b.begun || w.restarted() || len(w.machines) == 1 {
+	if !w.plan.Metered || b.unclear || w.rulesChanged || !b.begun || w.restarted() || len(w.machines) == 1 {
 		return
 	}
 	l := w.limitOf(q)

@@ -41,7 +41,7 @@ func (w *world) opUsage(m *machine, _ *Op, c *chance) {
 	if !conflict && w.failed(p, "usage", err) {
 		return
 	}
-	w.tell("%s: %s is reported: again %v, as something else %v", w.ledger.runs[p.run].name, e.EventID, out.Duplicate, conflict)
+	w.logf("%s: %s is reported: again %v, as something else %v", w.ledger.runs[p.run].name, e.EventID, out.Duplicate, conflict)
 	switch known := first != nil; {
 	case known != (out.Duplicate || conflict):
 		w.fail("X4", "%s is told of %s: expected known %v, by the claims it was told of, got %v", m.name, e.EventID, known, out.Duplicate || conflict)
@@ -55,7 +55,7 @@ func (w *world) opUsage(m *machine, _ *Op, c *chance) {
 	}
 }
 
-// usageText is what tells reports of one event apart.
+// usageText distinguishes the reports of one event.
 func usageText(e *rating.Event) string { return fmt.Sprintf("%+v", e.Usage) }
 
 // checkStatements checks that all nodes say the same of what was used, and what it costs.
@@ -85,7 +85,7 @@ func (w *world) checkDetails(m *machine) {
 	today := rating.DayOf(now.Wall)
 	in := replica.StatementRange{From: today - replica.DetailDays + 1, To: today + 1, Breakdown: rating.Breakdown{Zone: time.UTC, Tags: true}}
 	w.failed(m.proc, "details", m.proc.rep.EachLine(now, tenant, payer, in, func(l *rating.Rated) error {
-		if l.Approximate && !w.torn { // of a lost node, only some rows may have arrived
+		if l.Approximate && !w.lostDurable { // of a lost node, only some rows may have arrived
 			w.fail("X7", "all is quiet; the bill at %s: expected details of all usage, got none of %+v", m.name, l.Line)
 		}
 		return nil
@@ -146,7 +146,7 @@ func (w *world) opPrice(m *machine, _ *Op, c *chance) {
 	if w.refused(p, "price", err, replica.ErrPriceFrozen) {
 		return
 	}
-	w.tell("%s: a price for %s from %d on", w.ledger.runs[p.run].name, price.Model, price.EffectiveFrom)
+	w.logf("%s: a price for %s from %d on", w.ledger.runs[p.run].name, price.Model, price.EffectiveFrom)
 	w.coverage.hit(covPrice)
 	w.wrote(p, crdt.RegisterKey{Space: crdt.SpacePrice, Tenant: tenant, Name: fmt.Sprintf("%s/%d", stored.Model, stored.EffectiveFrom)}, wait)
 }

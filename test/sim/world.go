@@ -10,34 +10,34 @@ import (
 
 // world is one schedule while it runs.
 type world struct {
-	plan     *Plan
-	now      int64 // ms, true time
-	queue    queue
-	machines []*machine
-	cut      [][]bool // cut[a][b]: nothing of a reaches b
-	ledger   *ledger
-	coverage *Coverage
-	tally    Tally
-	wire     []byte           // of messages
-	story    *strings.Builder // nil: nobody reads it
-	broken   *Violation
-	settling bool // faults are over
-	lost     []crdt.NodeID
-	news     bool  // somebody learnt something
-	jumped   int64 // ms, of all clocks together
-	muddled  bool  // limits or clocks were changed: no account of overshoot
-	schism   bool  // a living node was forgotten
-	torn     bool  // something durable was lost
-	restored bool  // a disk went back to its backup
-	lonely   bool  // a process ran for longer than a message lives without hearing every member
-	adrift   bool  // rows outlived the registers that belong to them, see noteAdrift
-	doubled  bool  // two machines had one identity, and wrote over what each other did
-	calm     bool  // messages arrive at once
-	lag      lag
-	bills    []*bill
-	holds    holdLedger
-	times    hold.Times
-	prices   int // that were published
+	plan           *Plan
+	now            int64 // ms, true time
+	queue          queue
+	machines       []*machine
+	cut            [][]bool // cut[a][b]: nothing of a reaches b
+	ledger         *ledger
+	coverage       *Coverage
+	tally          Tally
+	wire           []byte           // of messages
+	story          *strings.Builder // nil = no story is recorded
+	broken         *Violation
+	settling       bool // faults are over
+	lost           []crdt.NodeID
+	progress       bool  // a node has received something new
+	jumped         int64 // ms, of all clocks together
+	rulesChanged   bool  // limits or clocks were changed, so overshoot is not checked
+	forgotLiveNode bool  // a living node was forgotten
+	lostDurable    bool  // something durable was lost
+	restored       bool  // a disk went back to its backup
+	longIsolation  bool  // a process ran for longer than a message lives without hearing every member
+	orphanedRows   bool  // rows outlived the registers that belong to them, see noteOrphanedRows
+	doubled        bool  // two machines had one identity and overwrote each other's changes
+	calm           bool  // messages arrive at once
+	lag            lag
+	bills          []*bill
+	holds          holdLedger
+	times          hold.Times
+	prices         int // that were published
 
 	limitsSince int64 // unix ms, when the limits of agents were first stored
 }
@@ -55,10 +55,10 @@ type Options struct {
 	Story    bool      // describe what happened
 }
 
-// RunSeed executes the plan of a seed and answers which promise it broke, or nil.
+// RunSeed executes the plan of a seed and returns the violated invariant, or nil.
 func RunSeed(seed uint64) *Violation { return Run(NewPlan(seed), Options{}).Violation }
 
-// Run executes a plan. It always does the same.
+// Run executes a plan. It is deterministic.
 func Run(p *Plan, o Options) Result {
 	w := &world{plan: p, ledger: newLedger(), coverage: o.Coverage, times: p.holdTimes()}
 	if w.coverage == nil {
@@ -82,7 +82,7 @@ func (w *world) runCatching() {
 	defer func() {
 		if r := recover(); r != nil {
 			w.broken = nil
-			w.tell("%s", stack())
+			w.logf("%s", stack())
 			w.fail("I12", "a call: expected it to return, got a panic: %v", r)
 		}
 	}()
@@ -131,12 +131,12 @@ func (w *world) begin() {
 func (w *world) fail(invariant, format string, args ...any) {
 	if w.broken == nil {
 		w.broken = &Violation{Invariant: invariant, Detail: fmt.Sprintf(format, args...), At: w.now}
-		w.tell("VIOLATION of %s: %s", invariant, says(invariant))
-		w.tell("%s: %s", invariant, w.broken.Detail)
+		w.logf("VIOLATION of %s: %s", invariant, says(invariant))
+		w.logf("%s: %s", invariant, w.broken.Detail)
 	}
 }
 
-func (w *world) tell(format string, args ...any) {
+func (w *world) logf(format string, args ...any) {
 	if w.story != nil {
 		fmt.Fprintf(w.story, "%9s  ", clockText(w.now))
 		fmt.Fprintf(w.story, format, args...)
@@ -157,8 +157,7 @@ func (w *world) after(ms int64, p *process, fn func(*world, *process)) {
 	})
 }
 
-// id makes identities out of what they are for, so that they do not depend on
-// what else happened.
+// id derives an identity from its purpose, so that it does not depend on other events.
 func (w *world) id(parts ...uint64) uint64 {
 	c := chance(w.plan.Seed)
 	for _, p := range parts {
@@ -167,7 +166,7 @@ func (w *world) id(parts ...uint64) uint64 {
 	return max(c.next(), 1)
 }
 
-// runName tells a run by its machine and start: "b2".
+// runName names a run by its machine and start: "b2".
 func (w *world) runName(o crdt.Origin) string {
 	if i, ok := w.ledger.runOf[o]; ok {
 		return w.ledger.runs[i].name

@@ -73,7 +73,7 @@ type openHold struct {
 // admit books the answer to a call that was allowed.
 func (w *world) admit(c *call) {
 	d := &c.out.Decision
-	w.tell("%v allows %d of %s", c.at, c.q.Tokens/ratelimit.Token, c.q.Agent)
+	w.logf("%v allows %d of %s", c.at, c.q.Tokens/ratelimit.Token, c.q.Agent)
 	for _, l := range d.Limits {
 		ttl := c.q.TTL.Milliseconds()
 		h := &openHold{id: c.out.Hold.ID, agent: c.q.Agent, opener: c.at.node, until: c.began + ttl}

@@ -89,7 +89,7 @@ func (w *world) endHold(m *machine) {
 
 // drain takes all that each node admits without help, before and after the answers on their way arrive.
 func (w *world) drain(*machine) {
-	w.tell("clients take all there is")
+	w.logf("clients take all there is")
 	w.takeAll()
 	if len(w.gathers) == 0 {
 		return

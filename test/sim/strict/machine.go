@@ -66,7 +66,7 @@ func (w *world) start(m *machine) {
 		Copied:  m.copied, RolledBack: func() { m.copied = true }, MergeInterval: pick(w, 0, time.Minute),
 	}, w.instant(m))
 	w.must(err)
-	w.tell("%v starts", m)
+	w.logf("%v starts", m)
 	m.EnableGathers()
 }
 
@@ -125,7 +125,7 @@ func (w *world) pull(m, from *machine, pages int) {
 
 // synchronise gives all machines time to exchange what they know, so that a change of members may end.
 func (w *world) synchronise(*machine) {
-	w.tell("the nodes synchronise")
+	w.logf("the nodes synchronise")
 	for range pick(w, 1, 2, 4) {
 		for _, m := range w.machines {
 			if !m.runs() {

@@ -73,7 +73,7 @@ func (w *world) deliver(g *gather, i int) {
 		}
 		answer, wait, err := o.GiveRights(w.instant(o), g.at.node, &q.Ask)
 		w.must(err)
-		w.tell("%v answers %v about %q: %+v", o, g.at, g.Bucket, answer)
+		w.logf("%v answers %v about %q: %+v", o, g.at, g.Bucket, answer)
 		q.Answer, g.givers[i] = answer, giver{o.Replica, wait}
 		if wait > 0 && !w.oneIn(3) {
 			w.flush(o)

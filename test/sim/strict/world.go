@@ -165,7 +165,7 @@ func (w *world) must(err error) {
 	}
 }
 
-func (w *world) tell(format string, args ...any) {
+func (w *world) logf(format string, args ...any) {
 	if w.story != nil {
 		fmt.Fprintf(w.story, "%9.3f s  %s\n", float64(w.now)/1000, fmt.Sprintf(format, args...))
 	}
@@ -174,5 +174,5 @@ func (w *world) tell(format string, args ...any) {
 // note counts an event on a machine.
 func (w *world) note(m *machine, event string) {
 	w.seen[event]++
-	w.tell("%v: %s", m, event)
+	w.logf("%v: %s", m, event)
 }

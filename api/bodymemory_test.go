@@ -12,7 +12,7 @@ import (
 )
 
 func TestHoldingsAreBoundedAndATenantHasHalf(t *testing.T) {
-	h := newHoldings(100)
+	h := newMemoryBudget(100)
 	a, b := new(access.Tenant), new(access.Tenant)
 	for i, c := range []struct {
 		tenant *access.Tenant
@@ -33,7 +33,7 @@ func TestHoldingsAreBoundedAndATenantHasHalf(t *testing.T) {
 
 func TestWhoWaitsForMemoryGetsItOrGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHoldings(10)
+		h := newMemoryBudget(10)
 		h.take(nil, 8)
 		got := make(chan bool)
 		go func() { got <- h.wait(context.Background(), nil, 5) }()
@@ -56,7 +56,7 @@ func TestALargeBodyIsHeldAndGivenBack(t *testing.T) {
 		max  int64
 		want int
 	}{{256 << 10, http.StatusOK}, {100 << 10, http.StatusServiceUnavailable}} {
-		s := &server{Options: Options{}.withDefaults(), holdings: newHoldings(c.max)}
+		s := &server{Options: Options{}.withDefaults(), memory: newMemoryBudget(c.max)}
 		var err error
 		if s.metrics, err = newMetrics(s.Registerer); err != nil {
 			t.Fatal(err)
@@ -71,8 +71,8 @@ func TestALargeBodyIsHeldAndGivenBack(t *testing.T) {
 		}})
 		rec := httptest.NewRecorder()
 		h.ServeHTTP(rec, httptest.NewRequest(http.MethodPost, "/x", strings.NewReader(`"`+strings.Repeat("x", 150<<10)+`"`)))
-		if rec.Code != c.want || s.holdings.all != 0 {
-			t.Errorf("of %d: %d %.80s, %d still held", c.max, rec.Code, rec.Body, s.holdings.all)
+		if rec.Code != c.want || s.memory.all != 0 {
+			t.Errorf("of %d: %d %.80s, %d still held", c.max, rec.Code, rec.Body, s.memory.all)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func TestAnAnswerIsHeldUnlessItMustBeTold(t *testing.T) {
 		method string
 		want   int
 	}{{http.MethodGet, http.StatusServiceUnavailable}, {http.MethodPost, http.StatusOK}} {
-		s := &server{Options: Options{}.withDefaults(), holdings: newHoldings(64 << 10)}
+		s := &server{Options: Options{}.withDefaults(), memory: newMemoryBudget(64 << 10)}
 		var err error
 		if s.metrics, err = newMetrics(s.Registerer); err != nil {
 			t.Fatal(err)
@@ -94,8 +94,8 @@ func TestAnAnswerIsHeldUnlessItMustBeTold(t *testing.T) {
 		}})
 		rec := httptest.NewRecorder()
 		h.ServeHTTP(rec, httptest.NewRequest(c.method, "/x", nil))
-		if rec.Code != c.want || s.holdings.all != 0 {
-			t.Errorf("%s: %d %.80s, %d still held", c.method, rec.Code, rec.Body, s.holdings.all)
+		if rec.Code != c.want || s.memory.all != 0 {
+			t.Errorf("%s: %d %.80s, %d still held", c.method, rec.Code, rec.Body, s.memory.all)
 		}
 	}
 }

@@ -11,13 +11,13 @@ func TestACallOutlastsTheEndOfItsClientForAWhile(t *testing.T) {
 	type key struct{}
 	synctest.Test(t, func(t *testing.T) {
 		client, leave := context.WithCancel(context.WithValue(t.Context(), key{}, 1))
-		ctx, release := lasting(client)
+		ctx, release := detached(client)
 		defer release()
 		if ctx.Value(key{}) != 1 {
 			t.Error("the values are lost")
 		}
 		leave()
-		time.Sleep(lastingGrace - time.Second) //nolint:forbidigo // virtual time
+		time.Sleep(detachedGrace - time.Second) //nolint:forbidigo // virtual time
 		synctest.Wait()
 		if ctx.Err() != nil {
 			t.Errorf("%v while the call may go on", ctx.Err())

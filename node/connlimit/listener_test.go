@@ -1,4 +1,4 @@
-package doorkeeper
+package connlimit
 
 import (
 	"io"
@@ -13,23 +13,23 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// house is a door, and what has come through it.
-type house struct {
-	t    *testing.T
-	door *Door
-	in   chan net.Conn
+// fixture is a listener with the connections that it has accepted.
+type fixture struct {
+	t        *testing.T
+	listener *Listener
+	in       chan net.Conn
 
 	mu      sync.Mutex
 	refused map[bool]int // by whether the bound of an address was met
 }
 
-func open(t *testing.T, b Bounds) *house {
+func open(t *testing.T, b Bounds) *fixture {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &house{t: t, in: make(chan net.Conn, 16), refused: map[bool]int{}}
-	h.door = New(l, Options{Bounds: b, Refusal: []byte("full"), Refused: func(_ net.Addr, perAddress bool) {
+	h := &fixture{t: t, in: make(chan net.Conn, 16), refused: map[bool]int{}}
+	h.listener = New(l, Options{Bounds: b, Refusal: []byte("full"), Refused: func(_ net.Addr, perAddress bool) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.refused[perAddress]++
@@ -38,7 +38,7 @@ func open(t *testing.T, b Bounds) *house {
 	go func() {
 		defer close(done)
 		for {
-			c, err := h.door.Accept()
+			c, err := h.listener.Accept()
 			if err != nil {
 				return
 			}
@@ -55,10 +55,10 @@ func open(t *testing.T, b Bounds) *house {
 }
 
 // visit dials from an address of this machine.
-func (h *house) visit(from string) net.Conn {
+func (h *fixture) visit(from string) net.Conn {
 	h.t.Helper()
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: 5 * time.Second}
-	c, err := d.Dial("tcp", h.door.Addr().String())
+	c, err := d.Dial("tcp", h.listener.Addr().String())
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func (h *house) visit(from string) net.Conn {
 	return c
 }
 
-func (h *house) enters(from string) net.Conn {
+func (h *fixture) enters(from string) net.Conn {
 	h.t.Helper()
 	h.visit(from)
 	select {
@@ -79,7 +79,7 @@ func (h *house) enters(from string) net.Conn {
 	}
 }
 
-func (h *house) turnsAway(from string, perAddress bool) {
+func (h *fixture) turnsAway(from string, perAddress bool) {
 	h.t.Helper()
 	h.mu.Lock()
 	before := h.refused[perAddress]
@@ -108,7 +108,7 @@ func TestConnectionsAreBoundedInAllAndFromOneAddress(t *testing.T) {
 	h.turnsAway("127.0.0.3", false)
 	_ = other.Close()
 	h.enters("127.0.0.3")
-	if n := h.door.Open(); n != 3 {
+	if n := h.listener.Open(); n != 3 {
 		t.Errorf("%d are counted as open, want 3", n)
 	}
 }
@@ -118,10 +118,10 @@ func TestNoAddressIsRememberedOnceItIsGone(t *testing.T) {
 	for _, from := range []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"} {
 		_ = h.enters(from).Close()
 	}
-	h.door.mu.Lock()
-	defer h.door.mu.Unlock()
-	if len(h.door.from) != 0 || h.door.total != 0 {
-		t.Errorf("remembered: %v, %d in all", h.door.from, h.door.total)
+	h.listener.mu.Lock()
+	defer h.listener.mu.Unlock()
+	if len(h.listener.from) != 0 || h.listener.total != 0 {
+		t.Errorf("remembered: %v, %d in all", h.listener.from, h.listener.total)
 	}
 }
 

@@ -2,7 +2,7 @@ package sim
 
 import "math/rand/v2"
 
-// lullEvery is which part of the plans has a lull.
+// lullEvery is which part of the plans has a idleStretch.
 const lullEvery = 5
 
 // background is what goes on when no client asks for anything, and how often.
@@ -13,14 +13,14 @@ var background = []struct {
 	{OpFlush, 8}, {OpIdle, 6}, {OpPull, 6}, {OpCollect, 8}, {OpTick, 2}, {OpGossip, 2}, {OpAudit, 1}, {OpCrash, 1},
 }
 
-// trouble is what may strike a machine just before a lull, while it flushes.
+// trouble is what may strike a machine just before a idleStretch, while it flushes.
 var trouble = []OpKind{OpDiskFull, OpDiskFull, OpDiskFull, OpCrash, OpPause, OpDiskFail, OpKVDelete, OpDelete}
 
-// lull puts a long silence into a plan, in which rows and tombstones become old and
+// idleStretch puts a long silence into a plan, in which rows and tombstones become old and
 // are collected while somebody is cut off, or was refused by its disk just before:
 // what is dropped too early is dropped then. In an ordinary plan clients seldom
 // leave anything alone for so long.
-func (p *Plan) lull(r *rand.Rand) {
+func (p *Plan) idleStretch(r *rand.Rand) {
 	all := p.Machines + p.Spares
 	at := len(p.Ops)/3 + r.IntN(len(p.Ops)/3)
 	now := p.Ops[at-1].At
@@ -40,7 +40,7 @@ func (p *Plan) lull(r *rand.Rand) {
 	p.Ops = append(append(p.Ops[:at:at], quiet...), rest...)
 }
 
-// last is what happens at one machine right before a lull: when all that it had is
+// last is what happens at one machine right before a idleStretch: when all that it had is
 // known and acknowledged, it is cut off, from one other or from some, and in trouble
 // when it flushes what it was last asked for.
 func (p *Plan) last(r *rand.Rand, now int64) (ops []Op) {

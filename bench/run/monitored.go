@@ -17,9 +17,9 @@ const lookers = 10
 // lookPairs is how many pairs of windows belong to a round of the other parts.
 const lookPairs = 5
 
-// lookedAt compares a cluster that nobody looks at with the same one that has
+// monitored compares a cluster that nobody looks at with the same one that has
 // consoles open on its overview and is scraped.
-func lookedAt(ctx context.Context, b *bench) (section, error) {
+func monitored(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf("A steady load in windows of %s, every second of which is looked at by %d consoles (the overview of the loaded node: the stream of its figures; the busiest agents every %s) "+
 		"and by %d Prometheuses (a scrape of each node every %s). The ratios are for one console and one Prometheus, a tenth of what ten cost: the median of all pairs of windows, and the interval it is in "+
 		"with a probability of 95 %%. CPU is that of all nodes.", window, lookers, listEvery, lookers, scrapeEvery)}

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// lastingGrace is how long a call may go on after its client has ended the connection.
-const lastingGrace = 30 * time.Second
+// detachedGrace is how long a call may go on after its client has ended the connection.
+const detachedGrace = 30 * time.Second
 
-// lasting returns the context of a call that has to complete. net/http cancels the context of a request when the client
+// detached returns the context of a call that has to complete. net/http cancels the context of a request when the client
 // ends its half of the connection, but such a client may still read the response, and a change that was applied must not be
-// reported as cancelled. So the call goes on for lastingGrace. Call release when it has returned.
-func lasting(ctx context.Context) (_ context.Context, release func()) {
+// reported as cancelled. So the call goes on for detachedGrace. Call release when it has returned.
+func detached(ctx context.Context) (_ context.Context, release func()) {
 	outliving, cancel := context.WithCancel(context.WithValue(context.WithoutCancel(ctx), clientKey{}, ctx))
 	stop := context.AfterFunc(ctx, func() {
-		timer := time.NewTimer(lastingGrace)
+		timer := time.NewTimer(detachedGrace)
 		defer timer.Stop()
 		select {
 		case <-timer.C:

@@ -1,8 +1,7 @@
 package sim
 
-// chance is a small generator that every operation has for itself: what one
-// operation draws changes nothing for the others, so that taking an operation
-// out of a plan leaves the rest as it was.
+// chance is a small random generator. Each operation has its own, so that removing one operation from a plan does not
+// change the others.
 type chance uint64
 
 func (c *chance) next() uint64 {

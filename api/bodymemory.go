@@ -10,9 +10,9 @@ import (
 	"github.com/openclaw/clawd/access"
 )
 
-// holdings limits the memory for large request and response bodies of slow clients. The first freeBytes of each body do not
+// memoryBudget limits the memory for large request and response bodies of slow clients. The first freeBytes of each body do not
 // count. A tenant may use at most half, so that it cannot block the others.
-type holdings struct {
+type memoryBudget struct {
 	max int64
 
 	mu      sync.Mutex
@@ -24,24 +24,24 @@ type holdings struct {
 const (
 	// freeBytes of each body do not count.
 	freeBytes = 16 << 10
-	// holdPatience is how long a request waits for memory before it has changed anything.
-	holdPatience = 2 * time.Second
+	// memoryPatience is how long a request waits for memory before it has changed anything.
+	memoryPatience = 2 * time.Second
 )
 
 var errHeld = fmt.Errorf("%w: too much memory is held by large bodies and answers under way already (max-held-bytes)", ErrUnavailable)
 
-func newHoldings(most int64) *holdings {
-	return &holdings{max: most, tenants: make(map[*access.Tenant]int64)}
+func newMemoryBudget(most int64) *memoryBudget {
+	return &memoryBudget{max: most, tenants: make(map[*access.Tenant]int64)}
 }
 
 // take acquires n bytes if they are available. The tenant is nil for requests of other nodes.
-func (h *holdings) take(t *access.Tenant, n int64) bool {
+func (h *memoryBudget) take(t *access.Tenant, n int64) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.takeLocked(t, n)
 }
 
-func (h *holdings) takeLocked(t *access.Tenant, n int64) bool {
+func (h *memoryBudget) takeLocked(t *access.Tenant, n int64) bool {
 	if h.all+n > h.max || t != nil && h.tenants[t]+n > h.max/2 {
 		return false
 	}
@@ -53,8 +53,8 @@ func (h *holdings) takeLocked(t *access.Tenant, n int64) bool {
 }
 
 // wait acquires n bytes as soon as they are available.
-func (h *holdings) wait(ctx context.Context, t *access.Tenant, n int64) bool {
-	ctx, cancel := context.WithTimeout(ctx, holdPatience)
+func (h *memoryBudget) wait(ctx context.Context, t *access.Tenant, n int64) bool {
+	ctx, cancel := context.WithTimeout(ctx, memoryPatience)
 	defer cancel()
 	for {
 		h.mu.Lock()
@@ -76,7 +76,7 @@ func (h *holdings) wait(ctx context.Context, t *access.Tenant, n int64) bool {
 }
 
 // give returns n bytes.
-func (h *holdings) give(t *access.Tenant, n int64) {
+func (h *memoryBudget) give(t *access.Tenant, n int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.all -= n
@@ -91,27 +91,27 @@ func (h *holdings) give(t *access.Tenant, n int64) {
 	}
 }
 
-// holdMemory acquires n more bytes for a request until its response is sent. It does nothing for handlers outside a server.
-func holdMemory(w http.ResponseWriter, n int64) error {
+// acquireMemory acquires n more bytes for a request until its response is sent. It does nothing for handlers outside a server.
+func acquireMemory(w http.ResponseWriter, n int64) error {
 	rec := recorderOf(w)
-	if rec == nil || rec.holdings == nil || n <= 0 {
+	if rec == nil || rec.memory == nil || n <= 0 {
 		return nil
 	}
-	if !rec.holdings.take(rec.tenant(), n) {
+	if !rec.memory.take(rec.tenant(), n) {
 		return errHeld
 	}
 	rec.held += n
 	return nil
 }
 
-// holdPage acquires the memory for a page of values before they are read, and waits for it if necessary. shrink returns what
+// acquirePage acquires the memory for a page of values before they are read, and waits for it if necessary. shrink returns what
 // the page does not need.
-func holdPage(ctx context.Context, w http.ResponseWriter) error {
+func acquirePage(ctx context.Context, w http.ResponseWriter) error {
 	rec := recorderOf(w)
-	if rec == nil || rec.holdings == nil {
+	if rec == nil || rec.memory == nil {
 		return nil
 	}
-	if !rec.holdings.wait(ctx, rec.tenant(), maxPageBytes) {
+	if !rec.memory.wait(ctx, rec.tenant(), maxPageBytes) {
 		return errHeld
 	}
 	rec.held += maxPageBytes
@@ -121,7 +121,7 @@ func holdPage(ctx context.Context, w http.ResponseWriter) error {
 // shrink returns the memory of a request beyond n bytes.
 func shrink(w http.ResponseWriter, n int64) {
 	if rec := recorderOf(w); rec != nil && rec.held > n {
-		rec.holdings.give(rec.tenant(), rec.held-n)
+		rec.memory.give(rec.tenant(), rec.held-n)
 		rec.held = n
 	}
 }
@@ -134,18 +134,18 @@ func (rec *recorder) tenant() *access.Tenant {
 	return rec.caller.Tenant
 }
 
-// carry acquires the memory for a response of n bytes, in place of what the request has acquired so far. If there is not
+// acquireResponse acquires the memory for a response of n bytes, in place of what the request has acquired so far. If there is not
 // enough, a request that changed nothing fails; any other must still get its response.
-func carry(w http.ResponseWriter, n int64) error {
+func acquireResponse(w http.ResponseWriter, n int64) error {
 	rec := recorderOf(w)
-	if rec == nil || rec.holdings == nil {
+	if rec == nil || rec.memory == nil {
 		return nil
 	}
 	n = max(n-freeBytes, 0)
 	switch {
 	case n <= rec.held:
 		shrink(w, n)
-	case rec.holdings.take(rec.tenant(), n-rec.held):
+	case rec.memory.take(rec.tenant(), n-rec.held):
 		rec.held = n
 	case rec.safe:
 		return errHeld
