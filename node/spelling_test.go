@@ -18,7 +18,6 @@ func spelled(form norm.Form, name string) string { return url.PathEscape(form.St
 
 // Both Unicode spellings of a name are one agent, on every node and on every route.
 func TestSpellingsAreOneAgent(t *testing.T) {
-	t.Parallel()
 	nodes := trio(t)
 	composed, decomposed := spelled(norm.NFC, "zoë"), spelled(norm.NFD, "zoë")
 	for i, name := range []string{decomposed, composed, decomposed} {
@@ -48,7 +47,6 @@ func TestSpellingsAreOneAgent(t *testing.T) {
 // Versions before Public stored an agent under the name that the caller sent. It keeps its consumption
 // and its usage under both spellings, and stays one agent after a restart.
 func TestStoredSpellingsStay(t *testing.T) {
-	t.Parallel()
 	o := peered(t, "a")
 	n := open(t, o)
 	waitReady(t, n)
@@ -85,7 +83,6 @@ func TestStoredSpellingsStay(t *testing.T) {
 
 // A stop is ended under either spelling.
 func TestStopsMatchBothSpellings(t *testing.T) {
-	t.Parallel()
 	n := open(t, peered(t, "a"))
 	waitReady(t, n)
 	for _, forms := range [][2]norm.Form{{norm.NFD, norm.NFC}, {norm.NFC, norm.NFD}} {
@@ -102,7 +99,6 @@ func TestStopsMatchBothSpellings(t *testing.T) {
 
 // A policy with an accented letter applies to an agent in both spellings.
 func TestPoliciesMatchBothSpellings(t *testing.T) {
-	t.Parallel()
 	n := open(t, peered(t, "a"))
 	waitReady(t, n)
 	for i, form := range []norm.Form{norm.NFC, norm.NFD} {

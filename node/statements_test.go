@@ -33,7 +33,6 @@ func (u restUser) wantStatement(path, want string, approximate bool) {
 }
 
 func TestStatementsByZoneAndLabel(t *testing.T) {
-	t.Parallel()
 	u := newRestUser(t)
 	u.send(200, "PUT usage/closing", `{"days":7}`)
 	u.send(201, "PUT prices/m", `{"currency":"USD","input_per_million":"1000000","effective_from":"2020-01-01T00:00:00Z"}`)
@@ -69,7 +68,6 @@ func TestStatementsByZoneAndLabel(t *testing.T) {
 
 // Each part of a settled call has its own price, and the budget follows the correction of any of them.
 func TestUnitsAndPartsHaveTheirOwnPrices(t *testing.T) {
-	t.Parallel()
 	u := newRestUser(t)
 	u.send(201, "PUT prices/m*", `{"currency":"USD","input_per_million":"1","per_request":"0.5"}`)
 	u.send(201, "PUT prices/m%23cache-write", `{"currency":"USD","input_per_million":"20"}`)

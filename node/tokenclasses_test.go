@@ -63,7 +63,6 @@ func (u restUser) wantLeft(agent, want string) {
 }
 
 func TestLimitsCountTokenClasses(t *testing.T) {
-	t.Parallel()
 	u := newRestUser(t)
 	u.send(201, "PUT policies/all", `{"match":"*","limits":[
 		{"name":"in","unit":"input_tokens","capacity":1000,"window":{"unit":"month"}},
@@ -116,7 +115,6 @@ func TestLimitsCountTokenClasses(t *testing.T) {
 }
 
 func TestAHoldReturnsRightsToATokenClass(t *testing.T) {
-	t.Parallel()
 	u := newRestUser(t)
 	u.send(201, "PUT policies/bot", `{"mode":"strict","limits":[{"name":"out","unit":"output_tokens","capacity":100,"window":{"unit":"month"}}]}`)
 	takes := func(n int) func() bool {
@@ -132,7 +130,6 @@ func TestAHoldReturnsRightsToATokenClass(t *testing.T) {
 }
 
 func TestALimitOfZeroDeniesEveryCall(t *testing.T) {
-	t.Parallel()
 	u := newRestUser(t)
 	for i, policy := range []string{
 		`{"capacity":0}`,
@@ -174,7 +171,6 @@ func TestALimitOfZeroDeniesEveryCall(t *testing.T) {
 }
 
 func TestBudgetsOfATrillionTokens(t *testing.T) {
-	t.Parallel()
 	u := newRestUser(t)
 	u.send(201, "PUT policies/big", `{"capacity":1000000000000,"window":{"unit":"month"},"rollover":1e12,"since":"2020-01-01T00:00:00Z",
 		"limits":[{"name":"l","capacity":50000000001,"window":{"unit":"month"},"warn_at":[0.5]}]}`)
