@@ -194,10 +194,3 @@ func TestKeysExpire(t *testing.T) {
 		}
 	}
 }
-
-func (h *host) callClaims(key string) ([]*claim.Call, error) {
-	h.merge.Lock()
-	defer h.merge.Unlock()
-	claims, _, err := claimsOf(&h.claimBook, claim.ForCall("default", key), claim.DecodeCall)
-	return claim.Unexpired(h.w.now.Wall, claims), err
-}

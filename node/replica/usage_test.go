@@ -264,13 +264,6 @@ func TestClaimsAreForgotten(t *testing.T) {
 	}
 }
 
-func (h *host) claims(id string) ([]*claim.Event, error) {
-	h.merge.Lock()
-	defer h.merge.Unlock()
-	claims, _, err := claimsOf(&h.claimBook, claim.ForEvent("default", id), claim.DecodeEvent)
-	return claim.Unexpired(h.w.now.Wall, claims), err
-}
-
 // A claim is looked up before the merge lock is taken. Another call may bill the same event in between.
 func TestAnEventIsBilledOnceIfAnotherCallOvertakesItsLookup(t *testing.T) {
 	for _, flushes := range []int{0, 1, 2} {
