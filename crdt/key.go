@@ -173,7 +173,10 @@ func (k RegisterKey) Append(b []byte) []byte {
 }
 
 // Encode returns the key's bytes as a string, fit for a map.
-func (k RegisterKey) Encode() string { return string([]byte{k.Space}) + k.Tenant + "\x00" + k.Name }
+func (k RegisterKey) Encode() string {
+	var space [128]byte // most keys fit, and then only the string is allocated
+	return string(k.Append(space[:0]))
+}
 
 // ParseRegisterKey is the inverse of Encode. The error is ErrBadKey if Encode cannot have written s
 // from valid names. An unknown space is not an error: a newer node may use it.
