@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib.util
 import sys
+import time
 from pathlib import Path
 from types import ModuleType
 
@@ -61,10 +62,10 @@ async def test_fastapi_service(client: OpenClawClient, upstream: FakeUpstream, m
             denied = await http.post(f"/agents/fa/{path}", params={"prompt": "Hi"})
             assert denied.status_code == 429
             assert int(denied.headers["retry-after"]) >= 1
-
-        async def caller_denied() -> bool:
-            # The caller's bucket refills meanwhile, so the number of calls until a denial depends on the machine.
-            answer = await http.post("/agents/fa/ask", params={"prompt": "Hi"})
-            return (answer.status_code, answer.headers["content-type"]) == (429, "application/problem+json")
-
-        await eventually_async(caller_denied)
+        # The caller has 60 requests for all agents, and gains one per second meanwhile.
+        began, admitted = time.monotonic(), 0
+        while (answer := await http.post("/agents/fb/ask", params={"prompt": "Hi"})).status_code == 200:
+            admitted += 1
+            assert admitted <= 60 + time.monotonic() - began
+        assert answer.status_code == 429
+        assert answer.headers["content-type"] == "application/problem+json"
