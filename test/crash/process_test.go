@@ -377,6 +377,7 @@ func (p *process) push(to *process, page *antientropy.Page) bool {
 func (p *process) pull(from *process, pages int) {
 	if err := link.Pull(p.link(), from.link(), pages); err != nil {
 		p.n.w.logf("%s pulls from %s: %v", p.n, from.n, err)
+		link.Acknowledge(from.link(), p.link()) // it may arrive although pages were lost
 	}
 }
 

@@ -40,9 +40,10 @@ func Push(from, to End, page *antientropy.Page) error {
 	return err
 }
 
-// Pull fetches up to a number of the pages that a replica lacks, and then the acknowledgement of the peer. It skips pages
-// after a gap, because those of other runs may fit.
+// Pull fetches up to a number of the pages that a replica lacks and, unless the answer breaks off, the acknowledgement of the
+// peer. It continues after a rejected page, because pages of other runs may fit. A gap is not an error.
 func Pull(to, from End, pages int) error {
+	var rejected error
 	request := decoded(antientropy.DecodePull(to.PullRequest(to.Now).Append(nil)))
 	err := from.AnswerPull(from.Now, request, func(page *antientropy.Page) error {
 		if pages == 0 {
@@ -50,15 +51,20 @@ func Pull(to, from End, pages int) error {
 		}
 		pages--
 		if err := to.MergePulled(to.Now, decoded(antientropy.DecodePage(page.Append(nil)))); !IsGap(err) {
-			return err
+			rejected = errors.Join(rejected, err)
 		}
 		return nil
 	})
 	if err == nil {
-		ack := from.Ack(from.Now)
-		to.NoteAck(to.Now, &ack)
+		Acknowledge(from, to)
 	}
-	return err
+	return errors.Join(err, rejected)
+}
+
+// Acknowledge reports to a replica what its peer has on disk.
+func Acknowledge(from, to End) {
+	ack := from.Ack(from.Now)
+	to.NoteAck(to.Now, &ack)
 }
 
 // IsGap reports whether a page was rejected because the receiver lacks earlier rows.
