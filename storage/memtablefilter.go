@@ -20,7 +20,7 @@ type memtableFilter struct {
 	flushed  atomic.Uint64                    // sequence number up to which all writes are in tables
 }
 
-// A segment has 32 bits per key, so that fewer than 1 in 1000 lookups of other keys match it.
+// A segment has 32 bits per key, so that about 1 in 1000 lookups of other keys matches it.
 const (
 	segmentWords = 1 << 14
 	segmentKeys  = 2 * segmentWords
