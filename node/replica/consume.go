@@ -127,7 +127,7 @@ func (lim *limiter) waitOf(c *cell) uint64 {
 	if c.limit().Durability != syncWrite {
 		return 0
 	}
-	lim.RequestFlush()
+	lim.requestFlush()
 	return lim.nextFlush.Load() // a dirty cell that is about to change is of the present epoch
 }
 
@@ -143,7 +143,7 @@ func (lim *limiter) coverLocked(sh *shard, c *cell, n int64, out *Outcome) bool 
 	m.want = max(m.want, need+reserveStep(c.policy))
 	lim.markDirtyLocked(sh, c)
 	out.Wait, out.Again = lim.nextFlush.Load(), true
-	lim.RequestFlush()
+	lim.requestFlush()
 	return false
 }
 

@@ -32,7 +32,7 @@ func (t *cellTable) deferLocked(sh *shard, c *cell) {
 	sh.deferred = append(sh.deferred, c)
 	if len(sh.deferred) == dirtyHigh {
 		t.fullFlushDue.Store(true)
-		t.RequestFlush()
+		t.requestFlush()
 	}
 }
 

@@ -44,7 +44,7 @@ func (t *cellTable) roomLocked(sh *shard) error {
 	if len(sh.dirty) < max(1, t.opts.WaitingCells/len(t.shards)) {
 		return nil
 	}
-	t.RequestFlush()
+	t.requestFlush()
 	return errNoRoom
 }
 

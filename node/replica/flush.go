@@ -88,8 +88,14 @@ func (f *flushRequests) Durable() uint64 { return f.durable.Load() }
 // would grow.
 func (f *flushRequests) WantFlush() <-chan struct{} { return f.requested }
 
-// RequestFlush has the next flush begin at once.
-func (f *flushRequests) RequestFlush() {
+// RequestFlush starts the flush of a generation for which the caller is going to wait; 0 = none.
+func (f *flushRequests) RequestFlush(gen uint64) {
+	if gen > 0 {
+		f.requestFlush()
+	}
+}
+
+func (f *flushRequests) requestFlush() {
 	select {
 	case f.requested <- struct{}{}:
 	default:
@@ -242,7 +248,7 @@ func (t *cellTable) markDirtyLocked(sh *shard, c *cell) {
 	c.dirty, c.order = generationOf(t.nextFlush.Load()), uint32(len(sh.dirty))
 	sh.dirty = append(sh.dirty, c)
 	if len(sh.dirty) == dirtyHigh {
-		t.RequestFlush()
+		t.requestFlush()
 	}
 }
 

@@ -235,7 +235,7 @@ func (lim *limiter) gatherAll(debits []debit, now Instant, out *Outcome) bool {
 func (lim *limiter) awaitRights(s *strictCell, g *Gather, now Instant) (wait uint64) {
 	switch {
 	case g == nextFlush:
-		lim.RequestFlush()
+		lim.requestFlush()
 		return lim.nextFlush.Load()
 	case g.started:
 		return g.wait()

@@ -169,7 +169,7 @@ func (kv *keyValues) KVIncrement(now Instant, tenant, key string, by int64) (n i
 	}
 	kv.cells.markDirtyLocked(sh, c)
 	c.used = tickOf(now.Mono)
-	kv.cells.RequestFlush()
+	kv.cells.requestFlush()
 	return have + by, kv.cells.nextFlush.Load(), nil
 }
 

@@ -157,6 +157,6 @@ func (s *registerStore) roomForRegisters(most int) error {
 	if s.regs.pendingBytes+s.regs.flushingBytes < most {
 		return nil
 	}
-	s.flushes.RequestFlush()
+	s.flushes.requestFlush()
 	return errNoWrites
 }

@@ -125,7 +125,7 @@ func (s *registerStore) deleteRegister(now Instant, key crdt.RegisterKey, what s
 // generation requests a flush, and returns the one that will take what was staged under the
 // merge lock.
 func (f *flushRequests) generation() uint64 {
-	f.RequestFlush()
+	f.requestFlush()
 	return f.nextFlush.Load()
 }
 

@@ -112,7 +112,7 @@ func (t *cellTable) carry(sh *shard, earlier, later *cell, whole int64, now Inst
 		to.carryFlush = t.nextFlush.Load()
 		t.markDirtyLocked(sh, earlier)
 		t.markDirtyLocked(sh, later)
-		t.RequestFlush()
+		t.requestFlush()
 	}
 	if missing > 0 {
 		t.askForDebt(earlier, from, now, missing)

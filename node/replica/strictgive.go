@@ -49,7 +49,7 @@ func (rk *rightsKeeper) GiveRights(now Instant, to crdt.NodeID, ask *rights.Ask)
 		return a, 0, nil
 	}
 	rk.buckets.markDirtyLocked(sh, c)
-	rk.buckets.RequestFlush()
+	rk.buckets.requestFlush()
 	return a, rk.buckets.nextFlush.Load(), nil
 }
 

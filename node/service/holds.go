@@ -103,7 +103,7 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 	err := s.withHold(ctx, id, !prompt, func(id hold.ID) (wait uint64, err error) {
 		settlement.ID = id
 		out, wait, err = s.replica.SettleHold(s.Now(), settlement)
-		s.requestFlush(wait)
+		s.replica.RequestFlush(wait)
 		return wait, err
 	})
 	if err != nil {

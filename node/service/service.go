@@ -100,13 +100,6 @@ func (s *Service) loaded() error {
 	}
 }
 
-// requestFlush starts the flush of a generation for which the caller is going to wait; 0 = none.
-func (s *Service) requestFlush(gen uint64) {
-	if gen > 0 {
-		s.replica.RequestFlush()
-	}
-}
-
 // Durably ends a write: it returns its error, or waits until the write is on disk.
 func (s *Service) Durably(ctx context.Context, gen uint64, err error) error {
 	if err != nil {

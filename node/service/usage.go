@@ -27,7 +27,7 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 		}
 		last = max(last, wait)
 	}
-	s.requestFlush(last)
+	s.replica.RequestFlush(last)
 	return s.Wait(ctx, last)
 }
 

@@ -37,13 +37,6 @@ func (f *flush) commit(p *process, sync bool) error {
 
 func (w *world) opFlush(m *machine, _ *Op, c *chance) { w.beginFlush(m.proc, c) }
 
-// requestFlush asks for the flush of a generation, as a caller does before it waits; 0 = none.
-func (p *process) requestFlush(gen uint64) {
-	if gen > 0 {
-		p.rep.RequestFlush()
-	}
-}
-
 // flushIfWanted begins a flush soon when somebody waits for one.
 func (w *world) flushIfWanted(p *process, c *chance) {
 	select {

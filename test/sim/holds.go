@@ -252,7 +252,7 @@ func (w *world) someHold(c *chance) *held {
 func (w *world) settleHold(p *process, h *held, s *hold.Settlement) {
 	j := h.joined(&p.know)
 	out, wait, err := p.rep.SettleHold(w.instant(p), s)
-	p.requestFlush(wait)
+	p.rep.RequestFlush(wait)
 	w.logf("%s: hold%d settled with %d, final %v%s", w.ledger.runs[p.run].name, w.holdNumber(h), s.Used/ratelimit.Token, s.Final, errText(err))
 	now := p.m.wall(w.now)
 	state := j.state(now)

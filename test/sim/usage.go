@@ -36,7 +36,7 @@ func (w *world) opUsage(m *machine, _ *Op, c *chance) {
 	b := w.billOf(crdt.SpaceClaim, e.EventID)
 	first := w.lasting(p, b, &p.regs, p.m.wall(w.now))
 	out, wait, err := p.rep.RecordUsage(w.instant(p), tenant, &e)
-	p.requestFlush(wait)
+	p.rep.RequestFlush(wait)
 	conflict := errors.Is(err, replica.ErrEventConflict)
 	if !conflict && w.failed(p, "usage", err) {
 		return
