@@ -71,23 +71,26 @@ func (s *strictBench) consume(node, agent int, tokens int64) bool {
 	return d.Allowed
 }
 
-// BenchmarkStrictTransfer is the latency of a call that needs rights of both other nodes.
+// BenchmarkStrictTransfer is the latency of a call that needs rights of both other nodes. A node with a busy
+// disk answers too late, and the call is denied: that counts as a timeout. Any other denial is an error.
 func BenchmarkStrictTransfer(b *testing.B) {
 	s := newStrictBench(b, ratelimit.ModeStrict, 300, 3600)
 	took := make([]time.Duration, 1000)
 	pace := time.Tick(5 * time.Millisecond)
+	timeouts := func() uint64 { return s.nodes[0].replica.RightsStats().DeniedElsewhere }
 	for i := range took {
 		s.consume(0, i, 70) // leaves more than a quarter, so that the node does not ask ahead
 		<-pace
-		began := time.Now()
-		if !s.consume(0, i, 50) {
-			b.Fatal("a call within the limit is denied")
+		began, before := time.Now(), timeouts()
+		if !s.consume(0, i, 50) && timeouts() == before {
+			b.Fatal("a call within the limit is denied, although all nodes answered")
 		}
 		took[i] = time.Since(began)
 	}
 	slices.Sort(took)
 	b.ReportMetric(took[len(took)/2].Seconds()*1000, "p50-ms")
 	b.ReportMetric(took[len(took)*99/100].Seconds()*1000, "p99-ms")
+	b.ReportMetric(float64(timeouts()), "timeouts")
 }
 
 // BenchmarkStrictUsable offers twice the refill of one agent for ten seconds.
