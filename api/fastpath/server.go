@@ -2,13 +2,14 @@ package fastpath
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/openclaw/clawd/api/readloop"
 )
 
 // Handler answers the most frequent calls.
@@ -148,30 +149,7 @@ func (s *Server) Wait(ctx context.Context) error {
 func (s *Server) accept() {
 	defer s.wg.Done()
 	defer close(s.acceptor)
-	var delay time.Duration
-	for {
-		c, err := s.inner.Accept()
-		if err == nil {
-			delay = 0
-			s.start(c)
-			continue
-		}
-		var passing interface{ Temporary() bool }
-		if s.draining.Load() || !errors.As(err, &passing) || !passing.Temporary() {
-			s.failure = err
-			return
-		}
-		// Out of file descriptors and the like: as net/http does, wait a little
-		// longer each time.
-		delay = min(max(2*delay, 5*time.Millisecond), time.Second)
-		s.opts.Logger.Warn("accept failed, trying again", "error", err, "in", delay)
-		timer := time.NewTimer(delay)
-		select {
-		case <-timer.C:
-		case <-s.ctx.Done():
-			timer.Stop()
-		}
-	}
+	s.failure = readloop.Accept(s.ctx, s.inner, s.opts.Logger, s.start)
 }
 
 func (s *Server) start(nc net.Conn) {

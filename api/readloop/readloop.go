@@ -1,4 +1,4 @@
-// Package readloop reads the requests of a connection with one system call each.
+// Package readloop accepts connections, and reads their requests with one system call each.
 //
 // net.Conn.Read reads before it waits. For a client that waits for each response, that first read returns nothing, and takes a
 // tenth of the CPU time of a decision. On Linux, Run reads a plain socket only when it has data.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/readloop"
 )
 
 // Limiter decides about CL.THROTTLE.
@@ -75,28 +76,9 @@ func Serve(l net.Listener, o Options) *Server {
 
 func (s *Server) accept() {
 	defer s.wg.Done()
-	var delay time.Duration
-	for {
-		nc, err := s.listener.Accept()
-		if err == nil {
-			delay = 0
-			s.start(nc)
-			continue
-		}
-		var passing interface{ Temporary() bool }
-		if s.draining.Load() {
-			return
-		}
-		if !errors.As(err, &passing) || !passing.Temporary() {
-			s.OnFailure(err)
-			return
-		}
-		delay = min(max(2*delay, 5*time.Millisecond), time.Second) // such as out of file descriptors
-		s.Logger.Warn("accept failed, trying again", "listener", "redis", "error", err, "in", delay)
-		select {
-		case <-time.After(delay):
-		case <-s.ctx.Done():
-		}
+	err := readloop.Accept(s.ctx, s.listener, s.Logger.With("listener", "redis"), s.start)
+	if !s.draining.Load() {
+		s.OnFailure(err)
 	}
 }
 

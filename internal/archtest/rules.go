@@ -70,7 +70,7 @@ var packages = []packageRule{
 
 	{path: "api", job: "the REST interface: routes, parsing, errors and the OpenAPI document", imports: []string{"ratelimit", "rating", "api/wire", "api/fastpath", "access", "node/hold", "internal/literal", "internal/textfile"}},
 	{path: "api/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`", imports: []string{"api/readloop"}, stdlib: true},
-	{path: "api/readloop", job: "reads the requests of a connection with one system call each", stdlib: true},
+	{path: "api/readloop", job: "accepts connections, and reads their requests with one system call each", stdlib: true},
 	{path: "api/resp", job: "serves clients of Redis: translates their commands into operations of the API", imports: []string{"access", "api", "api/readloop", "api/wire", "ratelimit", "internal/glob"}, stdlib: true},
 	{path: "api/envoy", job: "serves the rate limit service of Envoy: translates descriptors into operations of the API", imports: []string{"access", "api", "api/envoy/descriptor", "api/wire", "node/hold", "ratelimit"}},
 	{path: "api/envoy/descriptor", job: "names the agent of a descriptor of Envoy", pure: true, stdlib: true},
