@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -77,7 +76,7 @@ func (f *failStopFS) openForWriting(name string, open func() (vfs.File, error)) 
 		file = discardFile{}
 	}
 	unnamed := critical && strings.HasPrefix(f.PathBase(name), "MANIFEST-")
-	return &failStopFile{File: file, fs: f, name: name, table: isTable(name), critical: critical, nameUnsynced: unnamed}, nil
+	return &failStopFile{File: file, fs: f, name: name, critical: critical, nameUnsynced: unnamed}, nil
 }
 
 func (f *failStopFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
@@ -151,20 +150,16 @@ func (f *failStopFS) mutate(do func() error) error {
 
 func (f *failStopFS) Unwrap() vfs.FS { return f.FS }
 
-// fencedFile is a file open for writing, or a directory.
+// failStopFile is a file open for writing, or a directory.
 type failStopFile struct {
 	vfs.File
 	fs           *failStopFS
 	name         string
-	table        bool
 	critical     bool // hide failures from Pebble
 	nameUnsynced bool // the directory entry is not durable yet; only the single writer of the file uses this
 }
 
 func (f *failStopFile) Write(p []byte) (int, error) {
-	if f.table {
-		runtime.Gosched() // a compaction would otherwise keep its processor for 10 ms while requests wait for it
-	}
 	return writeResult(p, f.attempt("write", func() error { _, err := f.File.Write(p); return err }))
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"runtime"
 	"strconv"
 	"syscall"
 
@@ -185,7 +186,7 @@ func (e *pebbleEngine) pebbleOptions(o Options) *pebble.Options {
 		Cache:                       pebble.NewCache(o.CacheBytes + cacheReserved*int64(o.MemTableBytes)),
 		CompactionConcurrencyRange:  e.compactions,
 		EventListener:               e.events.listener(o.Logger, e.failure, e.flushEnded, e.dir),
-		FS:                          &failStopFS{FS: vfs.OnDiskFull(o.FS, onFull), dir: e.dir, failure: e.failure, events: e.events, logs: e.logs},
+		FS:                          &failStopFS{FS: yieldingFS{vfs.OnDiskFull(o.FS, onFull), runtime.Gosched}, dir: e.dir, failure: e.failure, events: e.events, logs: e.logs},
 		FormatMajorVersion:          formatVersion,
 		L0CompactionThreshold:       l0Compact,
 		L0StopWritesThreshold:       l0Stop,
