@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"strings"
 	"time"
 
@@ -28,6 +29,21 @@ func (n *Node) newDisk() *flush.Disk {
 		Dir: o.DataDir, Monitor: storage.NewDiskMonitor(storeDir(o.DataDir), o.tuning.disk), Interval: o.tuning.diskInterval,
 		Now: n.now, Health: n.health, Free: n.metrics.diskFree, Total: n.metrics.diskTotal, Log: n.log,
 	}
+}
+
+// wait returns when a flush generation is on disk and, for a request that lacks rights, when the other
+// nodes have answered.
+func (n *Node) wait(ctx context.Context, wait uint64) error {
+	gen, answered := n.replica.SplitWait(wait)
+	if answered != nil {
+		select {
+		case <-answered:
+		case <-n.group.Context().Done(): // nobody asks any more
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return n.waiters.Wait(ctx, gen)
 }
 
 // maxMergeInterval bounds how long rows of peers wait for this node's disk.

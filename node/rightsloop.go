@@ -57,18 +57,3 @@ func (n *Node) gatherLoop(ctx context.Context) error {
 		}
 	}
 }
-
-// wait returns when a flush generation is on disk and, for a request that lacks rights, when the other
-// nodes have answered.
-func (n *Node) wait(ctx context.Context, wait uint64) error {
-	gen, answered := n.replica.SplitWait(wait)
-	if answered != nil {
-		select {
-		case <-answered:
-		case <-n.group.Context().Done(): // nobody asks any more
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return n.waiters.Wait(ctx, gen)
-}

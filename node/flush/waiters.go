@@ -17,11 +17,11 @@ type Waiters struct {
 	durable uint64
 	failed  uint64 // newest generation a flush could not write
 	cause   error
-	turns   map[uint64]chan struct{} // by generation: closed when it is durable or has failed
+	signals map[uint64]chan struct{} // by generation: closed when it is durable or has failed
 }
 
 // NewWaiters returns a set without waiting callers.
-func NewWaiters() *Waiters { return &Waiters{turns: make(map[uint64]chan struct{})} }
+func NewWaiters() *Waiters { return &Waiters{signals: make(map[uint64]chan struct{})} }
 
 // Close returns errors to all callers: no flush follows.
 func (w *Waiters) Close() { w.fail(math.MaxUint64, errClosed) }
@@ -50,10 +50,10 @@ func (w *Waiters) fail(gen uint64, cause error) {
 }
 
 func (w *Waiters) wakeLocked(upto uint64) {
-	for gen, turn := range w.turns {
+	for gen, signal := range w.signals {
 		if gen <= upto {
-			close(turn)
-			delete(w.turns, gen)
+			close(signal)
+			delete(w.signals, gen)
 		}
 	}
 }
@@ -61,19 +61,19 @@ func (w *Waiters) wakeLocked(upto uint64) {
 // Wait returns nil once gen is durable; generation 0 always is.
 func (w *Waiters) Wait(ctx context.Context, gen uint64) error {
 	for {
-		turn, err := w.look(gen)
-		if turn == nil {
+		signal, err := w.signalOf(gen)
+		if signal == nil {
 			return err
 		}
 		select {
-		case <-turn:
+		case <-signal:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-func (w *Waiters) look(gen uint64) (turn <-chan struct{}, err error) {
+func (w *Waiters) signalOf(gen uint64) (signal <-chan struct{}, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
@@ -81,8 +81,8 @@ func (w *Waiters) look(gen uint64) (turn <-chan struct{}, err error) {
 		return nil, nil
 	case gen <= w.failed:
 		return nil, fmt.Errorf("%w: not on disk: %w", api.ErrUnavailable, w.cause)
-	case w.turns[gen] == nil:
-		w.turns[gen] = make(chan struct{})
+	case w.signals[gen] == nil:
+		w.signals[gen] = make(chan struct{})
 	}
-	return w.turns[gen], nil
+	return w.signals[gen], nil
 }

@@ -148,7 +148,7 @@ func (m *Membership) serfConfig(c Config) *serf.Config {
 	conf.Merge = m
 	conf.ValidateNodeNames = true
 	// Serf's way to settle a conflict is a vote that can end the older node. Here
-	// the later one does not start, see rejectDuplicate.
+	// the later one does not start, see peering.Duplicates.
 	conf.EnableNameConflictResolution = false
 	conf.KeyringFile = KeyringFile(c.Dir)
 	conf.SnapshotPath = filepath.Join(c.Dir, "gossip.snapshot")
@@ -225,7 +225,7 @@ func (m *Membership) Others() []Member {
 			continue
 		}
 		if o.Node == self.Node {
-			continue // an earlier process, or one on a copy of the data: see duplicateLoop
+			continue // an earlier process, or one on a copy of the data: see peering.Duplicates
 		}
 		if o.Presence == Alive {
 			list = append(list, o)

@@ -48,7 +48,7 @@ func ClusterHash(name string) string {
 
 // Tags describe a member to the others, by Serf.
 type Tags struct {
-	Cluster   string // clusterHash
+	Cluster   string // see ClusterHash
 	ClusterID crdt.NodeID
 	Node      crdt.NodeID
 	Run       crdt.Origin
@@ -56,7 +56,7 @@ type Tags struct {
 	HTTP      string
 	Peer      string
 	Version   string
-	// Defaults is defaultsHash.
+	// Defaults is the hash of the default policy.
 	Defaults string
 }
 

@@ -127,7 +127,7 @@ func (a *Auth) first(nonce string, now time.Time) bool {
 	defer a.mu.Unlock()
 	if now.After(a.rotateAt) {
 		a.stale, a.fresh = a.fresh, map[string]struct{}{}
-		a.rotateAt = now.Add(2 * MacAge) // a call may be ahead by macAge and then age as much
+		a.rotateAt = now.Add(2 * MacAge) // a call may be ahead by MacAge and then age as much
 	}
 	_, seen := a.fresh[nonce]
 	_, before := a.stale[nonce]

@@ -22,7 +22,7 @@ type Backend struct{ *Exchange }
 
 var _ api.PeerBackend = Backend{}
 
-// Merge implements api.PeerMerger. A binary body is one framed page or
+// Merge implements api.PeerBackend. A binary body is one framed page or
 // several; a JSON body is one page.
 func (p Backend) Merge(_ context.Context, r api.PeerRequest) ([]byte, error) {
 	if err := p.Started(); err != nil {
@@ -141,7 +141,7 @@ func peerError(err error) error {
 	return err
 }
 
-// Pull implements api.PeerSource: framed pages, and an acknowledgement at the
+// Pull implements api.PeerBackend: framed pages, and an acknowledgement at the
 // end, without which the answer counts as cut off.
 func (p Backend) Pull(_ context.Context, r api.PeerRequest, w io.Writer) error {
 	if err := p.Started(); err != nil {
@@ -208,7 +208,7 @@ func (f *framer) line(b []byte, err error) error {
 	return err
 }
 
-// Snapshot implements api.PeerSource. A node that is not ready may lack data, so it sends no
+// Snapshot implements api.PeerBackend. A node that is not ready may lack data, so it sends no
 // snapshot.
 func (p Backend) Snapshot(_ context.Context, _ api.PeerRequest, w io.Writer) error {
 	if phase := p.Phase(); phase != health.Ready {
@@ -217,7 +217,7 @@ func (p Backend) Snapshot(_ context.Context, _ api.PeerRequest, w io.Writer) err
 	return p.Replica.WriteSnapshot(w)
 }
 
-// Digest implements api.PeerAuditor.
+// Digest implements api.PeerBackend.
 func (p Backend) Digest(_ context.Context, r api.PeerRequest, w io.Writer) error {
 	if err := p.Started(); err != nil {
 		return err
@@ -234,7 +234,7 @@ func (p Backend) Digest(_ context.Context, r api.PeerRequest, w io.Writer) error
 	return err
 }
 
-// Bucket implements api.PeerAuditor.
+// Bucket implements api.PeerBackend.
 func (p Backend) Bucket(_ context.Context, r api.PeerRequest, w io.Writer) error {
 	if err := p.Started(); err != nil {
 		return err
@@ -265,7 +265,7 @@ func decodeBucket(r api.PeerRequest) (int, error) {
 
 var errBucket = fmt.Errorf("%w: no such bucket", antientropy.ErrMalformed)
 
-// PeerPulses implements api.PeerPulser.
+// PeerPulses implements api.PeerBackend.
 func (p Backend) PeerPulses(after uint64) wire.PeerPulses {
 	list, _ := p.Activity.Since(after)
 	out := wire.PeerPulses{NowMS: p.Now().Wall, Pulses: make([]wire.Pulse, 0, len(list))}

@@ -106,7 +106,7 @@ func (c *Client) Pull(ctx context.Context, m membership.Member, request []byte) 
 	return c.call(ctx, http.MethodPost, m, "/v1/pull", request)
 }
 
-// pulses asks for the peer's samples numbered above after.
+// samples asks for the peer's samples numbered above after.
 func (c *Client) samples(ctx context.Context, m membership.Member, after uint64) ([]byte, error) {
 	body, err := c.call(ctx, http.MethodGet, m, "/v1/pulse?after="+strconv.FormatUint(after, 10), nil)
 	if err != nil {

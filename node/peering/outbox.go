@@ -77,7 +77,7 @@ func (o *outbox) run(ctx context.Context, d delivery) {
 	}
 }
 
-// gather joins queued pages into one body, up to outboxBody.
+// gather joins queued pages into one body, up to OutboxBody.
 func (o *outbox) gather(frames []byte) []byte {
 	for len(frames) < OutboxBody {
 		select {

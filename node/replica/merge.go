@@ -15,7 +15,7 @@ func (r *Replica) MergePush(now Instant, p *antientropy.Page) (antientropy.Ack, 
 	}
 	if r.HasCollected(p.Run.Origin) {
 		// Rows of a collected run are ignored; the error lets its process stop. The answer to
-		// its next pull names the newer run, see sendNewerRun.
+		// its next pull names the newer run, see answer.newerRun.
 		return antientropy.Ack{}, r.reject(antientropy.ErrCollected)
 	}
 	if err := r.mergePage(now, p, true); err != nil {
