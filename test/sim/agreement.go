@@ -10,15 +10,13 @@ import (
 	"github.com/openclaw/clawd/node/replica"
 )
 
-// checkAgreement checks that nodes with equal totals of an agent report equal levels, also
-// where the floor cuts debt off. Of several holds, the first is settled with far more than
-// it held and the others with nothing, at any node. The nodes hear of that in different
-// orders, and some restart in between.
+// checkAgreement checks that nodes with equal totals of an agent report equal levels, also where the floor limits debt.
+// It settles the first of several holds with far more than it held and the others with nothing, at any node. The nodes
+// receive the settlements in different orders, and some restart in between.
 //
-// Equality is promised for rows that all nodes receive in the same instant, after they
-// have heard each other. A row that comes later is paid for with what the receiver has
-// thrown away since it last heard the sender, and a silent peer is expected to consume:
-// either lets levels differ until the bucket is full.
+// Levels must be equal only for rows that all nodes receive at the same instant, while no peer is silent. Forfeited
+// refill pays for a later row, and a silent peer has predicted consumption: either lets levels differ until the bucket
+// is full.
 //
 // The ledger does not follow these calls, so this is the last check of a schedule.
 func (w *world) checkAgreement() {
@@ -49,7 +47,7 @@ func (w *world) checkAgreement() {
 	w.coverage.hit(covAgreed)
 }
 
-// running are the processes that are up in the end.
+// running returns the processes that are up at the end.
 func (w *world) running() (list []*process) {
 	for _, m := range w.members() {
 		if m.proc.alive() {
@@ -107,7 +105,7 @@ func (w *world) overspend(nodes []*process, c *chance, q replica.Request, capaci
 	return true
 }
 
-// exchangeAll lets nodes flush, and tells each what the others know.
+// exchangeAll flushes all nodes and sends each the rows of the others.
 func (w *world) exchangeAll(nodes []*process) {
 	for _, p := range nodes {
 		w.flushAside(p)
@@ -121,7 +119,7 @@ func (w *world) exchangeAll(nodes []*process) {
 	}
 }
 
-// flushAside is a flush that the ledger does not follow.
+// flushAside flushes without updating the ledger.
 func (w *world) flushAside(p *process) {
 	f := p.rep.BeginFlush(w.instant(p))
 	err := p.store.Commit(f.Batch, true)
@@ -129,7 +127,7 @@ func (w *world) flushAside(p *process) {
 	w.must(err)
 }
 
-// restartAside replaces a process by a new one, of which the ledger does not know.
+// restartAside restarts a process without updating the ledger.
 func (w *world) restartAside(p *process) {
 	w.flushAside(p)
 	p.m.starts++
@@ -141,7 +139,7 @@ func (w *world) restartAside(p *process) {
 	w.gossip(p.m)
 }
 
-// sendAll tells a node all that another one knows, and that this is all.
+// sendAll sends a node all rows of another one, as a complete session.
 func (w *world) sendAll(to, from *process) {
 	err := from.rep.AnswerPull(w.instant(from), to.rep.PullRequest(w.instant(to)), func(page *antientropy.Page) error {
 		page, err := antientropy.DecodePage(page.Append(nil))
@@ -150,7 +148,7 @@ func (w *world) sendAll(to, from *process) {
 		}
 		var gap *antientropy.GapError
 		if err = to.rep.MergePulled(w.instant(to), page); errors.As(err, &gap) && gap.Relayed {
-			return nil // the receiver hears the origin itself
+			return nil // the receiver gets the rows from their owner
 		}
 		return err
 	})

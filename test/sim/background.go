@@ -37,7 +37,7 @@ func (w *world) tick(p *process) {
 	}
 }
 
-// opAudit compares the digests of two machines that have equal vectors.
+// opAudit runs the consistency check between two machines with equal version vectors.
 func (w *world) opAudit(m *machine, op *Op, _ *chance) {
 	o := w.machines[op.P]
 	if o.proc == nil || o == m || m.faulty || o.faulty {
@@ -46,8 +46,8 @@ func (w *world) opAudit(m *machine, op *Op, _ *chance) {
 	w.audit(m.proc, o.proc)
 }
 
-// audit takes over what the other one has where digests differ although vectors
-// are equal. Nothing may: it would mean that a row was lost.
+// audit repairs the ranges whose digests differ although the version vectors are equal. A repair means that a row was
+// lost, which is a violation.
 func (w *world) audit(p, o *process) {
 	w.auditWith(p, o, w.digest(p), w.digest(o))
 }
@@ -78,7 +78,7 @@ func (w *world) auditWith(p, o *process, ours, theirs *antientropy.Digest) {
 	}
 }
 
-// repair takes the entries of an audit, one by one, to see which of them are news.
+// repair applies the entries of a consistency check one by one, to find those that change the replica.
 func (w *world) repair(p, o *process, page *antientropy.Page) error {
 	one := *page
 	for i := range page.Entries {
@@ -103,10 +103,9 @@ func (w *world) repair(p, o *process, page *antientropy.Page) error {
 	return nil
 }
 
-// superseded reports whether something was written that voids an entry: a later value of a register, or the deletion of
-// the agent or counter. A node that knows of it leaves the entry out of its pages, and their receiver may miss both,
-// until the later write arrives on its own; if it was lost with the only disk that held it, an audit brings the entry
-// back.
+// superseded reports whether a later write voids an entry: a newer value of a register, or the deletion of the agent or
+// counter. A node that has that write omits the entry from its pages, so their receiver may lack both until the write
+// arrives. If the write was lost with its only disk, a consistency check restores the entry.
 func (w *world) superseded(e *crdt.Entry) bool {
 	regs := &w.ledger.regs
 	if e.Kind == crdt.KindRegister {
@@ -118,9 +117,8 @@ func (w *world) superseded(e *crdt.Entry) bool {
 	return k >= 0 && w.deleted(k)
 }
 
-// dropped reports whether an entry is a register that was old enough to be dropped by
-// a clock that the process, or the donor of its state, had before. By today's it
-// may be young, and comes back until it is old again.
+// dropped reports whether an entry is a register that the process, or its donor, has collected under an earlier clock.
+// The current clock may consider it recent, so it may return until it expires again.
 func (w *world) dropped(p *process, e *crdt.Entry) bool {
 	cut := p.m.wall(w.now) + p.m.lost - w.plan.Tombstones.Milliseconds()
 	r := &e.Register
@@ -130,7 +128,7 @@ func (w *world) dropped(p *process, e *crdt.Entry) bool {
 	return e.Kind == crdt.KindRegister && (r.Deleted && r.Version.WallMS() < cut || r.ExpiresAt != 0 && r.ExpiresAt < cut)
 }
 
-// deleted reports whether anybody ever deleted the agent or counter of a key.
+// deleted reports whether any node has deleted the agent or counter of a key.
 func (w *world) deleted(k int) bool {
 	key := &w.ledger.keys[k]
 	if key.kind == crdt.KindUsage {

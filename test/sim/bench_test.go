@@ -2,7 +2,7 @@ package sim
 
 import "testing"
 
-// One schedule of each of the first seeds, in turn: what `make sim` does all the time.
+// BenchmarkSchedule runs the schedules of the first seeds, as `make sim` does.
 func BenchmarkSchedule(b *testing.B) {
 	b.ReportAllocs()
 	var tally Tally

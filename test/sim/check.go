@@ -5,8 +5,8 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// checkStore compares a disk with the ledger: the totals are the sum of what the node has received, once each, and the
-// rows are the newest.
+// checkStore compares a disk with the ledger: the totals count each received row once, and the rows are the newest
+// versions.
 func (w *world) checkStore(p *process) {
 	if w.broken != nil || p.m.faulty || !p.alive() {
 		return
@@ -22,12 +22,12 @@ func (w *world) checkStore(p *process) {
 		want := w.ledger.sum(&d.know, k)
 		least := w.ledger.sure(&d.know, k)
 		if w.void(&d.regs, k) {
-			want, least = amount{}, amount{} // of a deleted agent or counter nothing is left
+			want, least = amount{}, amount{} // a deleted agent or counter has no rows
 		}
-		if w.mayBeGone(p, k) || w.deleted(k) { // a node that knows of a deletion leaves its rows out of pages
+		if w.mayBeGone(p, k) || w.deleted(k) { // a node that has a deletion omits the deleted rows from its pages
 			least = amount{}
 		}
-		// A lossy node may have too little, never too much.
+		// A lossy node may count too little, but never too much.
 		got := amount{cell.Total.Consumed.Lo, cell.Total.Refunded.Lo}
 		if tooMuch := !got.within(want) && (!key.stale || w.void(&d.regs, k)); tooMuch || !least.within(got) && !d.know.lossy {
 			w.fail("I4", "what %s has counted of %s: expected %s, of which it was told, got %s", p.m.name, w.keyName(k), tokens(want), tokens(got))
@@ -66,10 +66,10 @@ func (w *world) checkCovered(p *process, d *disk) {
 	}
 }
 
-// checkRegisters checks that each register has the last value that the node received, or nothing if that was deleted or
-// has expired long ago.
+// checkRegisters checks that each register has the last value that the node received, or no value if that one was
+// deleted or expired long ago.
 func (w *world) checkRegisters(p *process, d *disk) {
-	now := p.m.wall(w.now) + p.m.lost // by the clock as it was before it went back
+	now := p.m.wall(w.now) + p.m.lost // the clock before it stepped back
 	for k, key := range w.ledger.regs.keys {
 		want := w.ledger.regs.value(d.regs, k)
 		reg, found, err := p.store.Register(key)
@@ -97,15 +97,14 @@ func (w *world) checkRegisters(p *process, d *disk) {
 	}
 }
 
-// mayReturn reports whether an older value may have replaced a tombstone that was collected: a node that the collection
-// did not wait for, or a backup from before the deletion, has brought it back.
+// mayReturn reports whether an older value may have replaced a collected tombstone. It can come from a node that the
+// collection did not wait for, or from a backup made before the deletion.
 func (w *world) mayReturn(p *process, key string, want *regValue, older *crdt.Register) bool {
 	now := p.m.wall(w.now) + p.m.lost
 	return (p.m.disk.know.lossy || w.restored) && want != nil && w.passed(key, want, now) && older.Version < want.version
 }
 
-// passed reports whether a register is deleted or expired for long enough to be as
-// much as nothing.
+// passed reports whether a register has been deleted or expired long enough to be collected.
 func (w *world) passed(key string, v *regValue, now int64) bool {
 	old := now - w.plan.Tombstones.Milliseconds()
 	if key[0] == crdt.SpaceClaim || key[0] == crdt.SpaceOnce {
@@ -114,7 +113,7 @@ func (w *world) passed(key string, v *regValue, now int64) bool {
 	return v.deleted && v.version.WallMS() < old || v.expires != 0 && v.expires < old
 }
 
-// checkDropped looks at what is gone of holds: nothing that may still be settled.
+// checkDropped checks that no collected hold can still be settled.
 func (w *world) checkDropped(p *process, key int) {
 	for _, s := range w.holds.segments[key] {
 		h := w.holds.of[s.number]
@@ -140,7 +139,7 @@ func (w *world) checkSlot(p *process, d *disk, k int, s storage.Slot) {
 	}
 }
 
-// checkIndex compares the by-seq index on a disk with the rows and registers.
+// checkIndex compares the by-sequence index on a disk with the rows and registers.
 func (w *world) checkIndex(p *process) {
 	type place struct {
 		origin crdt.Origin

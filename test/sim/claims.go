@@ -8,8 +8,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// bill must count once in the cluster, however often and wherever it is reported: a usage event, or a call with an
-// idempotency key. The ledger follows where its claims stand.
+// bill is a usage event or a call with an idempotency key. It must count once in the cluster, however often and wherever
+// it is reported. The ledger follows its claims.
 type bill struct {
 	space  byte
 	id     string
@@ -22,12 +22,12 @@ type billClaim struct {
 	key  int // of the register, in the ledger
 }
 
-// claim is one value of a claim's register, as far as it decides anything.
+// claim has the fields of a claim's register that decide a conflict.
 type claim struct {
 	at     crdt.HLC
-	billed bool // it stands in the node's rows, by these
+	billed bool // the node's rows contain its amounts
 	rows   []claimRow
-	what   string // was claimed: an event's contents, or the answer to a call
+	what   string // the contents of the event, or the response to the call
 	digest nodeclaim.Digest
 	about  string           // the event that is billed or corrected
 	base   nodeclaim.Header // node and time of the claim that a correction is about
@@ -48,7 +48,7 @@ func (w *world) billOf(space byte, id string) *bill {
 	return w.bills[i]
 }
 
-// claimed notes that a process has accepted what its claim describes.
+// claimed records that a process has accepted the event or call of its claim.
 func (w *world) claimed(p *process, b *bill, name crdt.RegisterKey, wait uint64) {
 	v := w.wrote(p, name, wait)
 	if v == nil {
@@ -69,7 +69,7 @@ func (w *world) claimedBy(p *process, b *bill, name crdt.RegisterKey) {
 	}
 }
 
-// addBill notes what a bill, or its end, adds to a process's rows.
+// addBill records the change that a bill or its reversal makes to the rows of a process.
 func (w *world) addBill(p *process, c *claim, more bool) {
 	for _, r := range c.rows {
 		k := w.ledger.key(r.kind, r.key)
@@ -85,7 +85,7 @@ func (w *world) addBill(p *process, c *claim, more bool) {
 	}
 }
 
-// change is what is taken, or given back if it is negative.
+// change converts a number to consumption, or to a refund if it is negative.
 func change(n int64) amount {
 	if n < 0 {
 		return amount{refunded: uint64(-n)}
@@ -93,7 +93,7 @@ func change(n int64) amount {
 	return amount{consumed: uint64(n)}
 }
 
-// claim reads a value of a claim's register, nil if the call was withdrawn.
+// claim decodes the register of a claim. It returns nil if the call was withdrawn.
 func (v *regValue) claim(name crdt.RegisterKey) *claim {
 	if v.asClaim == nil && len(v.value) > 0 {
 		c, ok := readClaim(name, &crdt.Register{Value: v.value, Meta: v.meta})
@@ -139,7 +139,8 @@ func readClaim(name crdt.RegisterKey, reg *crdt.Register) (*claim, bool) {
 	return c, ok
 }
 
-// followBills checks that a process has corrected its own bills after it received a change, and nothing else.
+// followBills checks that a process has corrected its own bills after it received a change, and has changed nothing
+// else.
 func (w *world) followBills(p *process) {
 	if len(w.bills) == 0 || !p.alive() {
 		return
@@ -185,26 +186,25 @@ func (w *world) corrected(p *process, b *bill, at *billClaim, reg *crdt.Register
 	}
 }
 
-// anyGone reports whether a node that claimed it is known to be gone: that may be learnt
-// after the claims, of the same page, and the next collection decides by it.
+// anyGone reports whether the process knows that a claiming node is no longer a member. It may learn that after the
+// claims, from the same page; the next collection then resolves the conflict.
 func (w *world) anyGone(p *process, b *bill) bool {
 	return slices.ContainsFunc(b.claims, func(c billClaim) bool { return w.knowsGone(p, c.node) })
 }
 
-// lasting is the claim that wins of those that are remembered at an instant, nil if
-// there is none.
+// lasting returns the winner among the claims that have not expired at an instant, or nil.
 func (w *world) lasting(p *process, b *bill, regs *regKnowledge, wall int64) *claim {
 	c, _ := w.best(p, b, regs, func(v *regValue) bool { return wall < v.expires })
 	return c
 }
 
-// lastingAt is the node whose claim wins of all.
+// lastingAt returns the node whose claim wins among all claims.
 func (w *world) lastingAt(p *process, b *bill, regs *regKnowledge) crdt.NodeID {
 	_, node := w.best(p, b, regs, func(*regValue) bool { return true })
 	return node
 }
 
-// best is the winner among claims: that of a former member if it is applied, else the earliest of a present member.
+// best returns the winning claim: the applied claim of a former member, or else the earliest claim of a current member.
 func (w *world) best(p *process, b *bill, regs *regKnowledge, counts func(*regValue) bool) (best *claim, node crdt.NodeID) {
 	first := 0
 	for _, at := range b.claims {
@@ -227,8 +227,8 @@ func (w *world) best(p *process, b *bill, regs *regKnowledge, counts func(*regVa
 	return best, node
 }
 
-// checkOwnBills checks that a disk holds claims and rows of one instant: what this
-// node's rows say is what its claims bill.
+// checkOwnBills checks that the claims and rows on a disk are consistent: the node's rows contain exactly what its
+// claims bill.
 func (w *world) checkOwnBills(p *process, d *disk) {
 	if len(w.bills) == 0 || d.know.lossy {
 		return
@@ -266,14 +266,14 @@ func addRows(sums map[string]int64, c *claim) {
 	}
 }
 
-// billedOnly reports whether all that counts under a key is what claims bill. A mark that
-// is charged after a crash is beside it.
+// billedOnly reports whether only claims contribute to a key. A reserve mark that is charged after a crash contributes
+// without a claim.
 func (w *world) billedOnly(k *ledgerKey) bool {
 	return k.kind == crdt.KindUsage || (k.agent == keyed || k.agent == payer) && w.plan.Default.Durability != ratelimit.Reserve
 }
 
-// checkBills looks, when all is quiet, that each event is billed once, that the sums
-// are those of the claims that last, and that all nodes bill the same.
+// checkBills checks, after convergence, that each event is billed once, that the sums match the winning claims, and that
+// all nodes agree.
 func (w *world) checkBills() {
 	if len(w.bills) == 0 || w.broken != nil || w.forgotLiveNode {
 		return
@@ -315,7 +315,7 @@ func (w *world) checkBilledOnce(b *bill, regs regKnowledge, sums map[string]int6
 			continue
 		case !c.billed:
 		case w.forgotten(at.node):
-			stay++ // nobody can take it back
+			stay++ // no node can reverse it
 		default:
 			billed++
 		}
@@ -335,13 +335,12 @@ func (w *world) checkBilledOnce(b *bill, regs regKnowledge, sums map[string]int6
 	}
 }
 
-// claimLost reports whether a claim is gone with all disks that held it: one that lost
-// against it, and was taken back, may be all that is left.
+// claimLost reports whether a claim was lost with all disks that had it. Only a reversed, losing claim may then remain.
 func (w *world) claimLost(b *bill, regs regKnowledge) bool {
 	return slices.ContainsFunc(b.claims, func(at billClaim) bool { return regs.get(at.key) < len(w.ledger.regs.values[at.key]) })
 }
 
-// forgetClaims lets the claims be forgotten one after the other: the bills stay.
+// forgetClaims lets the claims expire one by one. The bills must not change.
 func (w *world) forgetClaims() {
 	least, most := int64(0), int64(0)
 	for _, b := range w.bills {

@@ -14,7 +14,7 @@ const tenant = "t"
 
 func agentName(i int) string { return fmt.Sprintf("agent%d", i) }
 
-// request is one client's consumption, until it is answered.
+// request is a consume call that has no response yet.
 type request struct {
 	agent  string
 	n      int64 // tokens
@@ -34,8 +34,7 @@ func (w *world) newRequest(c *chance) *request {
 	return &request{agent: agentName(w.someAgent(c)), n: 1 + int64(c.below(w.plan.bite()))}
 }
 
-// someAgent draws an agent; with Zipf the first is as busy as the second and third
-// together, and so on.
+// someAgent picks a random agent. With Zipf, the first is as active as the second and third together, and so on.
 func (w *world) someAgent(c *chance) int {
 	n := w.plan.Agents
 	if !w.plan.Zipf {
@@ -55,7 +54,7 @@ func (w *world) someAgent(c *chance) int {
 	return 0
 }
 
-// opBurst is one client that asks again and again, at once.
+// opBurst sends several requests of one client without a pause.
 func (w *world) opBurst(m *machine, _ *Op, c *chance) {
 	q := w.newRequest(c)
 	w.coverage.hit(covBurst)
@@ -76,7 +75,7 @@ func (w *world) opInline(m *machine, _ *Op, c *chance) {
 	w.consume(m.proc, q)
 }
 
-// consume asks once; a bucket that reserves may want to be asked again.
+// consume makes one attempt. With `reserve`, the replica may demand another.
 func (w *world) consume(p *process, q *request) {
 	k := w.bucketKey(p, q)
 	if k < 0 {
@@ -120,7 +119,7 @@ func (w *world) decided(p *process, q *request, k int, out *replica.Outcome) {
 	}
 }
 
-// accept notes what a replica has said yes to.
+// accept records a request that a replica has allowed.
 func (w *world) accept(p *process, k int, a amount) {
 	p.pending[k] = p.pending[k].plus(a)
 	p.accepted[k] = p.accepted[k].plus(a)
@@ -130,8 +129,7 @@ func (w *world) accept(p *process, k int, a amount) {
 	w.promptly(p)
 }
 
-// promise notes from when on the consumption up to now must survive a crash:
-// the client has its answer.
+// promise records that the consumption so far must survive a crash once the client has its response.
 func (w *world) promise(p *process, k int, mode ratelimit.Durability, wait uint64) {
 	if mode == ratelimit.Async {
 		return
@@ -159,7 +157,7 @@ func (w *world) durability(p *process, q *request) ratelimit.Durability {
 	return d
 }
 
-// opBatch asks for several buckets at once, all or nothing in half of the cases.
+// opBatch consumes from several buckets, atomically in half of the cases.
 func (w *world) opBatch(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	atomic := c.permille(500)
@@ -246,7 +244,7 @@ func (w *world) opRefund(m *machine, _ *Op, c *chance) {
 	}
 }
 
-// bucketKey is the ledger's number of the bucket a request is about.
+// bucketKey returns the ledger's index of a request's bucket.
 func (w *world) bucketKey(p *process, q *request) int {
 	key := crdt.BucketKey{Tenant: tenant, Agent: q.agent, Epoch: w.epochOf(&p.regs, q.agent)}
 	if q.inline != nil {
@@ -295,10 +293,9 @@ func (w *world) checkLevels(p *process, agent string, v *replica.AgentView) {
 	}
 }
 
-// lookAfterMerge looks now and then at an agent of a page that was just merged,
-// when its debt is deepest.
+// lookAfterMerge sometimes checks an agent of a page directly after the merge, when its debt is largest.
 func (w *world) lookAfterMerge(p *process, page *antientropy.Page, m *message) {
-	c := m.chance // a copy: what is drawn here changes nothing else
+	c := m.chance // a copy, so that these draws do not affect others
 	if len(page.Entries) == 0 || p.m.faulty || !c.permille(100) {
 		return
 	}
@@ -309,15 +306,15 @@ func (w *world) lookAfterMerge(p *process, page *antientropy.Page, m *message) {
 	}
 	v, err := p.rep.Explain(w.instant(p), &replica.Request{Tenant: tenant, Agent: k.Agent})
 	if isLimited(k.Agent) && w.limitsKnown(p) {
-		w.periods(p) // it was asked for them
+		w.periods(p) // the call has advanced the periods
 	}
 	if !w.failed(p, "explain", err) {
 		w.checkLevels(p, k.Agent, &v)
 	}
 }
 
-// failed reports whether a call went wrong. It may when its disk was made to
-// fail; the process ends then.
+// failed reports whether a call returned an error. That is permitted only after an injected disk fault, and ends the
+// process.
 func (w *world) failed(p *process, what string, err error) bool {
 	switch {
 	case err == nil:
@@ -331,7 +328,7 @@ func (w *world) failed(p *process, what string, err error) bool {
 	return true
 }
 
-// refused is failed for calls that may say no.
+// refused is like failed, for calls that the replica may reject.
 func (w *world) refused(p *process, what string, err error, allowed ...error) bool {
 	for _, a := range allowed {
 		if errors.Is(err, a) {

@@ -11,8 +11,8 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// opCorrect voids or amends an event. The same ones are corrected again and again, here and there, now and then in another
-// way.
+// opCorrect voids or amends an event. It corrects the same events repeatedly, on different nodes, and sometimes with
+// different values.
 func (w *world) opCorrect(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	ch := replica.UsageChange{EventID: eventName(c.below(w.plan.Events)), Reason: "sim"}
@@ -65,18 +65,18 @@ func readCorrection(name crdt.RegisterKey, reg *crdt.Register) (*claim, bool) {
 	return c, ok
 }
 
-// aboutEvent is what a correction has to make up for.
+// aboutEvent returns the claim that a correction must offset.
 func aboutEvent(e *rating.Event, price nodeclaim.PriceRef) string {
 	return fmt.Sprintf("%s of %s on %d at %v", usageText(e), e.Model, rating.DayOf(int64(e.OccurredAt)), price)
 }
 
-// aimedAgain reports whether a correction makes up for another claim than before.
+// aimedAgain reports whether a correction now offsets a different claim.
 func (b *bill) aimedAgain(before, now *claim) bool {
 	return b.space == crdt.SpaceCorrection && before.billed && now.billed && (before.base != now.base || !slices.Equal(before.rows, now.rows))
 }
 
-// checkCorrected looks, when all is quiet, that the correction of an event makes up for the very claim that bills it. So what
-// counts is what the correction says, whoever made it.
+// checkCorrected checks, after convergence, that the correction of an event offsets exactly the claim that bills the
+// event. The corrected amount then counts, whichever node made the correction.
 func (w *world) checkCorrected(regs regKnowledge) {
 	for _, b := range w.bills {
 		if b.space != crdt.SpaceCorrection || w.broken != nil {
@@ -93,7 +93,8 @@ func (w *world) checkCorrected(regs regKnowledge) {
 	}
 }
 
-// billing is the claim that bills something, nil if there is none or if those of nodes that are gone do, too.
+// billing returns the claim that is billed. It returns nil if there is none, or if claims of former members are billed
+// too.
 func (w *world) billing(b *bill, regs regKnowledge) (found *claim) {
 	for _, at := range b.claims {
 		v := w.ledger.regs.value(regs, at.key)

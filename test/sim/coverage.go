@@ -5,15 +5,14 @@ import (
 	"io"
 )
 
-// Coverage counts how often the rare things happened. A suite in which one of
-// them never did proves less than it seems to.
+// Coverage counts rare events. A run in which one of them never occurs has not tested that path.
 type Coverage struct {
 	of [covCount]uint64
 }
 
 type cov int
 
-// What must have been seen.
+// The events that a long run must contain.
 const (
 	covDenied cov = iota
 	covMarkAwaited
@@ -145,23 +144,21 @@ func (c *Coverage) hit(what cov) { c.of[what]++ }
 
 func (c *Coverage) add(what cov, n uint64) { c.of[what] += n }
 
-// Merge adds what another worker has seen.
+// Merge adds the counts of another worker.
 func (c *Coverage) Merge(o *Coverage) {
 	for i := range c.of {
 		c.of[i] += o.of[i]
 	}
 }
 
-// EnoughForAll is the number of schedules in which everything that is counted
-// must have happened.
+// EnoughForAll is the number of schedules in which every counted event must occur.
 const EnoughForAll = 4000
 
-// byLuck is what needs several accidents in a row: a deletion must be lost with the
-// only disk that held it, after a page left out a row for its sake. It is counted
-// and need not happen.
+// byLuck marks an event that is counted but not required, because it needs several faults in a row: a page omits a row
+// because of a deletion, and the deletion is then lost with its only disk.
 func (c cov) byLuck() bool { return c == covRepaired }
 
-// Missing lists what was never seen.
+// Missing lists the events that never occurred.
 func (c *Coverage) Missing() (names []string) {
 	for i, n := range c.of {
 		if n == 0 && !cov(i).byLuck() {
@@ -171,7 +168,7 @@ func (c *Coverage) Missing() (names []string) {
 	return names
 }
 
-// Print writes the counters, one a line.
+// Print writes one counter per line.
 func (c *Coverage) Print(to io.Writer) {
 	for i, n := range c.of {
 		_, _ = fmt.Fprintf(to, "  %-32s %d\n", covNames[i], n)

@@ -9,16 +9,14 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Disks that accept no writes for a while: full ones refuse each batch, stalled ones
-// do not return from the fsync of a flush. Whatever the disk does, the peers must
-// learn of what the node grants.
+// Disks that accept no writes for a while: a full disk rejects each batch, and a stalled disk does not return from the
+// fsync of a flush. In both cases, the peers must receive what the node grants.
 
-// diskFaultEvery is which part of the plans has such a fault with traffic at the
-// same machine.
+// One of diskFaultEvery plans has such a fault with traffic on the same machine.
 const diskFaultEvery = 4
 
-// diskFault puts a full or a stalled disk into a plan, and consumption at its machine
-// while that lasts. In an ordinary plan the two seldom meet.
+// diskFault adds a full or stalled disk to a plan, with consumption on its machine during the fault. Random plans rarely
+// combine the two.
 func (p *Plan) diskFault(seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 0xd15c))
 	m, all := r.IntN(p.Machines), p.Machines+p.Spares
@@ -44,7 +42,7 @@ func (p *Plan) diskFault(seed uint64) {
 	slices.SortStableFunc(p.Ops, func(a, b Op) int { return int(a.At - b.At) })
 }
 
-// opDiskRefuse fills a disk for a while and lets it refuse the write of a key.
+// opDiskRefuse fills a disk for a while, so that it rejects the write of a key.
 func (w *world) opDiskRefuse(m *machine, op *Op, c *chance) {
 	if m.full || m.stalled(w.now) {
 		return
@@ -55,7 +53,7 @@ func (w *world) opDiskRefuse(m *machine, op *Op, c *chance) {
 	w.putRegister(m.proc, registerName(c.below(w.plan.Keys)), op, c)
 }
 
-// opDiskStall lets a disk accept writes and not finish them for a while.
+// opDiskStall makes a disk accept writes without completing them for a while.
 func (w *world) opDiskStall(m *machine, _ *Op, c *chance) {
 	if m.full || m.stalled(w.now) {
 		return
@@ -69,12 +67,10 @@ func (w *world) opDiskStall(m *machine, _ *Op, c *chance) {
 // stalled reports whether no write reaches the disk at an instant.
 func (m *machine) stalled(now int64) bool { return now < m.stallEnd }
 
-// flushTick is how often a process with a troubled disk flushes, ms. In the product
-// that is the flush interval.
+// flushTick is the flush interval of a process with a full or stalled disk, in ms.
 const flushTick = 400
 
-// keepFlushing does what the flush loop of a node does while its disk is full or
-// stalled.
+// keepFlushing imitates the flush loop of a node whose disk is full or stalled.
 func (w *world) keepFlushing(p *process, c *chance) {
 	for k := range p.unsent {
 		if p.unsent[k] != 0 {
@@ -102,7 +98,8 @@ func (w *world) flushAgain(p *process, c *chance) {
 	})
 }
 
-// publish pushes what was granted without a flush. Callers that wait for one get an error, unless the disk is only slow.
+// publish pushes granted consumption without a flush. Callers that wait for a flush get an error, unless the disk is
+// only slow.
 func (w *world) publish(p *process, c *chance) {
 	if p.store.Err() != nil {
 		return
@@ -127,7 +124,7 @@ func (w *world) sendPublished(p *process, pages []*antientropy.Page, c *chance) 
 	run := w.ledger.runs[p.run]
 	for _, page := range pages {
 		for i := range page.Entries {
-			if e := &page.Entries[i]; e.Seq() > run.lastSeq { // else it is of the flush under way
+			if e := &page.Entries[i]; e.Seq() > run.lastSeq { // otherwise it belongs to the flush in progress
 				w.noteEntry(p, run, e)
 			}
 		}
@@ -147,8 +144,8 @@ func (w *world) waitsForDisk(key *ledgerKey) bool {
 	return key.kind == crdt.KindUsage || w.mayReserve(key)
 }
 
-// noteHeld follows the rows of a refused flush that still wait for the disk. The pages
-// that were just sent cover their seqs; they get new ones.
+// noteHeld records the rows of a rejected flush that still wait for the disk. The pages just sent cover their sequence
+// numbers, so the rows get new ones.
 func (w *world) noteHeld(p *process, run *ledgerRun) {
 	for k := range w.ledger.keys {
 		for i := len(run.rows[k]) - 1; i >= 0 && w.waitsForDisk(&w.ledger.keys[k]) && p.unsent[k] != 0 && run.rows[k][i].row.Seq > p.stored; i-- {
@@ -157,8 +154,8 @@ func (w *world) noteHeld(p *process, run *ledgerRun) {
 	}
 }
 
-// noteRefused notes that the rows of a refused flush, up to a seq, neither left the process
-// nor reached the disk. They get new seqs.
+// noteRefused records that the rows of a rejected flush, up to a sequence number, were neither sent nor stored. They get
+// new sequence numbers.
 func (w *world) noteRefused(p *process, upto uint64) {
 	run := w.ledger.runs[p.run]
 	for k := range w.ledger.keys {
@@ -170,19 +167,17 @@ func (w *world) noteRefused(p *process, upto uint64) {
 	}
 }
 
-// notePartly follows whether a peer may get some of the rows that are not on the disk
-// and no vector that covers them: a page of a session does not arrive, or the session
-// is not a complete one.
+// notePartly records whether a peer may receive rows that are not on disk without a version vector that covers them.
+// That happens if a page of a session is lost, or if the session is incomplete.
 func (p *process) notePartly(run *ledgerRun, page *antientropy.Page) {
 	if page.Run.Origin == run.origin && !page.Complete && len(page.Entries) > 0 && page.LastSeq() > p.stored {
 		p.partly = p.published > p.stored
 	}
 }
 
-// noteOrphanedRows follows the end of a process whose peers have rows that it did not store.
-// What belongs to them is lost: parts of holds, and claims of calls with keys. If the
-// rows left while a flush did not end, no vector covers them, and they stay until
-// nobody is waited for any more.
+// noteOrphanedRows records the end of a process whose peers have rows that it did not store. The parts of holds and the
+// claims that belong to these rows are lost. If the rows were sent during a stalled flush, no version vector covers
+// them, and they remain until the collection stops waiting for members.
 func (w *world) noteOrphanedRows(p *process) {
 	if p.published > p.stored {
 		w.coverage.hit(covAdrift)
@@ -190,24 +185,24 @@ func (w *world) noteOrphanedRows(p *process) {
 	}
 }
 
-// withoutClaims reports whether the rows of a key may have outlived their claims. Sums of
-// usage do not: they wait for the disk, too.
+// withoutClaims reports whether the rows of a key may have outlived their claims. Usage rows cannot, because they also
+// wait for the disk.
 func (w *world) withoutClaims(key *ledgerKey) bool {
 	return w.orphanedRows && key.kind != crdt.KindUsage
 }
 
-// announceWithin is how old consumption may be, in ms, that no peer was sent.
+// announceWithin is the maximum age of consumption that was sent to no peer, in ms.
 const announceWithin = 2_500
 
-// checkAnnounced checks that a process with a troubled disk goes on telling its peers
-// what it granted. Sums of usage, and what a reserve mark covers, wait for the disk.
+// checkAnnounced checks that a process with a full or stalled disk keeps pushing what it grants. Usage rows and
+// consumption under a reserve mark wait for the disk.
 func (w *world) checkAnnounced(p *process) {
 	if len(p.peers) == 0 {
 		p.unsent = [maxKeys]int64{}
 		return
 	}
 	if p.flush != nil && !p.m.stalled(w.now) || p.store.Err() != nil {
-		return // it ends soon, or the process does
+		return // the flush or the process ends soon
 	}
 	for k := range w.ledger.keys {
 		key := &w.ledger.keys[k]
@@ -231,7 +226,7 @@ func (w *world) mayReserve(key *ledgerKey) bool {
 	return is(&w.plan.Default) || slices.ContainsFunc(w.plan.Policies, func(l ratelimit.Policy) bool { return is(&l) })
 }
 
-// noteSent follows which consumption is in the pages that a process sends.
+// noteSent records which consumption is in the pages that a process sends.
 func (w *world) noteSent(p *process, page *antientropy.Page) {
 	run := w.ledger.runs[p.run]
 	if page.Run.Origin != run.origin {
@@ -245,7 +240,7 @@ func (w *world) noteSent(p *process, page *antientropy.Page) {
 		}
 		p.unsent[k] = 0
 		if !p.pending[k].zero() || run.find(k, e.Row) < len(run.rows[k]) {
-			p.unsent[k] = w.now + 1 // there is more by now
+			p.unsent[k] = w.now + 1 // more was consumed since
 		}
 	}
 }

@@ -11,7 +11,7 @@ func (w *world) opCrash(m *machine, _ *Op, c *chance) {
 	w.startLater(m, c)
 }
 
-// opStop ends a process in order: everything is flushed and pushed.
+// opStop shuts a process down gracefully: it flushes and pushes everything.
 func (w *world) opStop(m *machine, _ *Op, c *chance) {
 	w.stop(m, c)
 	if m.proc == nil {
@@ -21,7 +21,7 @@ func (w *world) opStop(m *machine, _ *Op, c *chance) {
 
 func (w *world) stop(m *machine, c *chance) {
 	p := m.proc
-	if m.stalled(w.now) { // the last flush does not end, and nobody waits for it
+	if m.stalled(w.now) { // the last flush stalls, and the process does not wait for it
 		w.publishAll(p, c)
 		if m.proc != nil && w.broken == nil {
 			w.crash(m, func(n int) int { return c.below(n + 1) })
@@ -34,7 +34,7 @@ func (w *world) stop(m *machine, c *chance) {
 	if m.proc == nil || w.broken != nil {
 		return
 	}
-	for range 3 { // calls under way are finished
+	for range 3 { // calls in progress complete
 		if len(p.waiters) == 0 || w.broken != nil || m.proc == nil {
 			break
 		}
@@ -71,8 +71,7 @@ func (w *world) stop(m *machine, c *chance) {
 	m.disk.engine = m.disk.engine.Crash(nil)
 }
 
-// end forgets the process; what it had promised is looked at when the machine
-// starts again.
+// end removes the process. The next start checks that acknowledged writes survived.
 func (w *world) end(m *machine) {
 	p := m.proc
 	w.noteOrphanedRows(p)
@@ -83,8 +82,7 @@ func (w *world) end(m *machine) {
 	m.proc, m.full, m.faulty, m.stallEnd = nil, false, false, 0
 }
 
-// crash ends the process at once; of the batches that were not synced yet, the
-// first keep stay.
+// crash kills the process. Of the batches that were not synced, the first keep batches survive.
 func (w *world) crash(m *machine, keep func(unsynced int) int) {
 	w.coverage.hit(covCrash)
 	f, kept := m.proc.flush, false
@@ -120,7 +118,7 @@ func (w *world) opBackup(m *machine, _ *Op, _ *chance) {
 	w.logf("%s is backed up", m.name)
 }
 
-// copyDisk copies what the store shows, a batch that is not synced included.
+// copyDisk copies the visible state of the store, including a batch that is not synced.
 func (w *world) copyDisk(m *machine) *disk {
 	d := m.disk.clone()
 	if f := m.proc.flush; f != nil && f.written > 0 {
@@ -175,8 +173,7 @@ func (w *world) loseDisk(m *machine) {
 	w.newDisk(m)
 }
 
-// opClone starts a spare machine on a copy of another's disk: the mistake of an
-// operator, or of a hypervisor.
+// opClone starts a spare machine on a copy of another machine's disk, as an operator or a hypervisor may do by mistake.
 func (w *world) opClone(m *machine, _ *Op, c *chance) {
 	for _, spare := range w.machines[w.plan.Machines:] {
 		if spare.disk != nil || spare.gone {
@@ -188,8 +185,7 @@ func (w *world) opClone(m *machine, _ *Op, c *chance) {
 		w.agedBy(spare, m)
 		spare.cloned, w.lostDurable, w.doubled = true, true, true
 		w.unclearAll() // as at a bootstrap
-		// Each of the two counts as the other for all peers: what one has said it
-		// has, the other may miss.
+		// Peers cannot distinguish the two, so each may lack rows that the other has acknowledged.
 		spare.disk.know.lossy = true
 		m.mayMiss()
 		w.startLater(spare, c)
@@ -197,7 +193,7 @@ func (w *world) opClone(m *machine, _ *Op, c *chance) {
 	}
 }
 
-// mayMiss marks what a machine knows as lossy.
+// mayMiss marks a machine as lossy.
 func (m *machine) mayMiss() {
 	m.disk.know.lossy = true
 	if m.proc == nil {
@@ -209,9 +205,9 @@ func (m *machine) mayMiss() {
 	}
 }
 
-// replaced ends a process that has found a newer one with its identity. If that
-// is running, on a copy of its disk, somebody gives this machine an empty one;
-// else it is one of its own past, and the next start is newer still.
+// replaced ends a process that has found a newer run of its node. If that run is live on a copy of the disk, the
+// operator gives this machine an empty disk. Otherwise the run is an earlier one of this machine, and the next start
+// supersedes it.
 func (w *world) replaced(m *machine, c *chance) {
 	w.coverage.hit(covReplaced)
 	w.logf("%s finds that it was replaced", m.name)
@@ -227,7 +223,7 @@ func (w *world) replaced(m *machine, c *chance) {
 	w.startLater(m, c)
 }
 
-// twin is the other machine with the same identity, if there is one.
+// twin returns the other machine with the same identity, if there is one.
 func (w *world) twin(m *machine) *machine {
 	for _, o := range w.machines {
 		if o != m && o.disk != nil && o.disk.node == m.disk.node {
@@ -258,7 +254,7 @@ func (w *world) opJoin(m *machine, _ *Op, c *chance) {
 	w.startLater(m, c)
 }
 
-// opSplit cuts the machines into two sides.
+// opSplit partitions the machines into two sides.
 func (w *world) opSplit(_ *machine, _ *Op, c *chance) {
 	w.coverage.hit(covSplit)
 	side := c.next()
@@ -279,7 +275,7 @@ func (w *world) opCut(m *machine, op *Op, _ *chance) {
 	}
 }
 
-// opCutLink cuts one link both ways, whoever else the two can reach.
+// opCutLink cuts one link in both directions and leaves all others.
 func (w *world) opCutLink(m *machine, op *Op, _ *chance) {
 	if m.id != op.P {
 		w.coverage.hit(covLink)
@@ -297,7 +293,7 @@ func (w *world) heal() {
 	w.logf("the network is whole")
 }
 
-// opPause stops a process for a while; its clocks go on.
+// opPause suspends a process for a while. Its clocks keep running.
 func (w *world) opPause(m *machine, _ *Op, c *chance) {
 	w.coverage.hit(covPause)
 	m.until = w.now + 1000 + int64(c.below(maxPause-1000))
@@ -309,7 +305,7 @@ func (w *world) opPause(m *machine, _ *Op, c *chance) {
 	w.logf("%s is paused until %s", m.name, clockText(m.until))
 }
 
-// opClockJump sets a wall clock wrong, or right again.
+// opClockJump steps a wall clock to a wrong time, or back to the correct one.
 func (w *world) opClockJump(m *machine, _ *Op, c *chance) {
 	w.coverage.hit(covClockJump)
 	by := []int64{-100_000, -30_000, -2_000, 2_000, 30_000, 100_000}[c.below(6)]
@@ -320,8 +316,7 @@ func (w *world) opClockJump(m *machine, _ *Op, c *chance) {
 	w.logf("the clock of %s jumps by %d ms", m.name, by)
 }
 
-// opDiskFull makes a disk full for a while: commits are refused, and everything
-// goes on in memory.
+// opDiskFull fills a disk for a while: commits fail, and the process continues in memory.
 func (w *world) opDiskFull(m *machine, _ *Op, c *chance) {
 	if m.full {
 		return
@@ -341,7 +336,7 @@ func (w *world) fillDisk(m *machine, ms int64) {
 	})
 }
 
-// opCorrupt damages a block of a disk. A read of it fails and ends the process; a start that reads it gives the disk up.
+// opCorrupt damages a block of a disk. Reading the block ends the process; a start that reads it discards the disk.
 func (w *world) opCorrupt(m *machine, _ *Op, c *chance) {
 	if m.disk == nil || m.disk.empty || m.disk.rotten != nil {
 		return
@@ -359,8 +354,7 @@ func (w *world) opCorrupt(m *machine, _ *Op, c *chance) {
 
 var errDisk = errors.New("the disk gave up")
 
-// opDiskFail lets one of the next operations on a disk go wrong, after which
-// the process cannot go on.
+// opDiskFail makes one of the next disk operations fail, which ends the process.
 func (w *world) opDiskFail(m *machine, _ *Op, c *chance) {
 	if m.proc == nil {
 		m.failAt = 1 + c.below(20)

@@ -5,8 +5,7 @@ import (
 	"encoding/json"
 )
 
-// Marshal writes a plan as JSON, one operation a line, to be kept as a
-// regression.
+// Marshal writes a plan as JSON with one operation per line, for a regression test.
 func (p *Plan) Marshal() ([]byte, error) {
 	config, err := json.MarshalIndent(p.Config, "", "  ")
 	if err != nil {

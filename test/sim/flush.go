@@ -10,21 +10,21 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// flush is a flush under way, with what the disk will hold once it is durable.
+// flush is a flush in progress, with the state that the disk will have once it is durable.
 type flush struct {
 	f       *replica.Flush
 	know    knowledge
 	regs    regKnowledge
-	written int // its place among the batches of the disk that are not synced, from 1; 0 = it is not there
+	written int // position among the unsynced batches of the disk, from 1; 0 = not written
 	begun   int64
-	upto    uint64 // last seq of the run when it began
+	upto    uint64 // last sequence number of the run when the flush began
 }
 
 func (f *flush) becomeDurable(p *process) {
 	p.m.disk.know, p.m.disk.regs, p.stored = f.know, f.regs, f.upto
 }
 
-// commit passes the batch to the store. Even if that fails, it may be there after a crash.
+// commit passes the batch to the store. Even after an error, the batch may survive a crash.
 func (f *flush) commit(p *process, sync bool) error {
 	engine := p.m.disk.engine
 	before := engine.Unsynced() // expiry writes to a full disk without a sync
@@ -37,7 +37,7 @@ func (f *flush) commit(p *process, sync bool) error {
 
 func (w *world) opFlush(m *machine, _ *Op, c *chance) { w.beginFlush(m.proc, c) }
 
-// flushIfWanted begins a flush soon when somebody waits for one.
+// flushIfWanted schedules a flush if a caller waits for one.
 func (w *world) flushIfWanted(p *process, c *chance) {
 	select {
 	case <-p.rep.WantFlush():
@@ -55,8 +55,7 @@ func (w *world) flushIfWanted(p *process, c *chance) {
 	})
 }
 
-// beginFlush takes the dirty set. The commit ends a while later, so that
-// anything can happen in between.
+// beginFlush takes the dirty set. The commit ends later, so that other events can occur in between.
 func (w *world) beginFlush(p *process, c *chance) {
 	if p.flush != nil {
 		return // one at a time
@@ -72,7 +71,7 @@ func (w *world) beginFlush(p *process, c *chance) {
 		return
 	}
 	if fl.f.Batch.Len() > 0 && c.permille(500) {
-		// The store shows a batch before it is synced.
+		// A batch is visible before it is synced.
 		if err := fl.commit(p, false); err != nil && !errors.Is(err, storage.ErrFull) {
 			w.failed(p, "flush", err)
 			return
@@ -98,13 +97,13 @@ func (w *world) endLater(p *process, fl *flush, ms int64, c *chance) {
 	})
 }
 
-// noteFlush puts a flush that has begun into the ledger.
+// noteFlush records the start of a flush in the ledger.
 func (w *world) noteFlush(p *process, f *replica.Flush, _ *chance) {
 	if p.waitsSince > 0 {
 		w.lag.pending = max(w.lag.pending, w.now-p.waitsSince)
 		p.waitsSince = 0
 	}
-	if p.store.Err() != nil { // its commit is going to fail, and nothing of it leaves
+	if p.store.Err() != nil { // the commit will fail, and no row is sent
 		p.flush = &flush{f: f, know: p.m.disk.know, regs: p.m.disk.regs}
 		return
 	}
@@ -112,8 +111,8 @@ func (w *world) noteFlush(p *process, f *replica.Flush, _ *chance) {
 	p.flush = &flush{f: f, know: w.written(p, f), regs: p.regs.clone(), begun: w.now, upto: w.ledger.runs[p.run].lastSeq}
 }
 
-// written is what the disk will know once a flush is durable: all that the process
-// knows, or only what it knows of the keys in it.
+// written returns the state of the disk once a flush is durable: all that the process has, or only the keys in the
+// flush.
 func (w *world) written(p *process, f *replica.Flush) knowledge {
 	if f.Full {
 		return p.know.clone()
@@ -121,7 +120,7 @@ func (w *world) written(p *process, f *replica.Flush) knowledge {
 	w.coverage.hit(covFlushPart)
 	know := p.m.disk.know.clone()
 	know.lossy = p.know.lossy
-	know.parts = slices.Clone(p.know.parts) // of holds: they are in registers, which do not wait
+	know.parts = slices.Clone(p.know.parts) // parts of holds are registers, which are not deferred
 	f.Captured(func(kind crdt.Kind, key string) {
 		k := w.ledger.key(kind, key)
 		for run := range w.ledger.runs {
@@ -133,11 +132,11 @@ func (w *world) written(p *process, f *replica.Flush) knowledge {
 	return know
 }
 
-// endFlush syncs the batch of the flush under way.
+// endFlush syncs the batch of the flush in progress.
 func (w *world) endFlush(p *process, c *chance) {
 	fl := p.flush
 	if fl == nil || !p.alive() {
-		return // what was pushed came back with a request that ended the process
+		return // the response to the push has ended the process
 	}
 	if p.m.stalled(w.now) {
 		w.endLater(p, fl, p.m.stallEnd-w.now, c)
@@ -153,7 +152,7 @@ func (w *world) endFlush(p *process, c *chance) {
 		err = fl.commit(p, true)
 	}
 	if err != nil && !errors.Is(err, storage.ErrFull) {
-		if p.store.Err() == nil && c.permille(500) { // it gets to tell the peers
+		if p.store.Err() == nil && c.permille(500) { // it can still push to its peers
 			w.logf("%s cannot flush: %v", w.ledger.runs[p.run].name, err)
 			p.rep.EndFlush(f, w.instant(p), err)
 			w.publishAll(p, c)
@@ -185,8 +184,8 @@ func (w *world) endFlush(p *process, c *chance) {
 	}
 }
 
-// noteRows puts the rows of a flush into the ledger: they must be exactly what
-// was accepted since the last one, on top of what this run had written.
+// noteRows records the rows of a flush. They must equal the previous rows of this run plus all that was accepted since
+// the last flush.
 func (w *world) noteRows(p *process, f *replica.Flush) {
 	run := w.ledger.runs[p.run]
 	for _, page := range f.Pages {
@@ -209,8 +208,7 @@ func (w *world) noteRows(p *process, f *replica.Flush) {
 	}
 }
 
-// noteTaken checks that nothing is left of what was accepted under the keys that a flush
-// has to take.
+// noteTaken checks that no accepted consumption remains under the keys that a flush must contain.
 func (w *world) noteTaken(p *process, run *ledgerRun, takes func(k int) bool) {
 	for k := range w.ledger.keys {
 		if !takes(k) {
@@ -239,9 +237,9 @@ func (w *world) noteEntry(p *process, run *ledgerRun, e *crdt.Entry) {
 	}
 }
 
-// noteUnsaid finds the rows of a flush in its batch: without peers, there are no pages.
+// noteUnsaid reads the rows of a flush from its batch, because a node without peers builds no pages.
 func (w *world) noteUnsaid(p *process, run *ledgerRun, f *replica.Flush) {
-	p.unsent = [maxKeys]int64{} // whoever joins gets it from the disk
+	p.unsent = [maxKeys]int64{} // a joining node gets it from the disk
 	engine := p.m.disk.engine.Clone()
 	engine.CorruptKey(nil)
 	scratch, err := storage.New(engine)
@@ -282,7 +280,7 @@ func (w *world) noteRow(p *process, run *ledgerRun, e *crdt.Entry) {
 		w.coverage.hit(covBirth)
 	}
 	if all := want.plus(p.voided[k]); (amount{e.Row.Consumed, e.Row.Refunded}) == all {
-		// A row that is published again, because its deletion is not on the disk, has all that was accepted before it.
+		// If a deletion is not on disk, the row is published again with all that was accepted before the deletion.
 		want, grown, p.voided[k] = all, grown.plus(p.voided[k]), amount{}
 	}
 	if (amount{e.Row.Consumed, e.Row.Refunded}) != want {
@@ -292,13 +290,13 @@ func (w *world) noteRow(p *process, run *ledgerRun, e *crdt.Entry) {
 	}
 	p.pending[k] = amount{}
 	if w.outlived(run.origin) {
-		run.disowned = true // a process on a copy of the disk goes on; nodes that collected the run ignore its rows
+		run.disowned = true // a process continues on a copy of the disk; nodes that collected the run ignore its rows
 	}
 	run.rows[k] = append(list, version{row: e.Row, sum: last.sum.plus(grown)})
 	p.know.learn(p.run, k, len(run.rows[k]))
 }
 
-// noteRegister checks that a register leaves the process as it was written.
+// noteRegister checks that a register is sent as it was written.
 func (w *world) noteRegister(p *process, run *ledgerRun, e *crdt.Entry) {
 	k := w.ledger.regs.key(e.Key)
 	if w.ledger.regs.find(k, &e.Register) != p.regs.get(k) && !w.mayReturn(p, e.Key, w.ledger.regs.value(p.regs, k), &e.Register) {

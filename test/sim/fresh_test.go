@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-// freshSeeds is how many schedules `go test` runs besides the regressions; `make
-// sim` runs other ones for as long as one likes.
+// freshSeeds is the number of schedules that `go test` runs besides the regressions. `make sim` runs others, for any
+// duration.
 const freshSeeds = 1200
 
-// What is so common that it must happen in that many; the rest is for `make sim`.
+// These events must occur in freshSeeds schedules; the rarer ones need `make sim`.
 var common = []cov{
 	covDenied, covMarkAwaited, covAtomic, covRefund, covReset, covAgentDeleted, covPolicy, covKVPut, covKVDelete, covIncrement,
 	covMultiPage, covGap, covRelayed, covDup, covDamaged, covSplit, covOneWay, covAudit, covBirth, covCollected, covRetired,
@@ -24,7 +24,7 @@ func TestFreshSeeds(t *testing.T) {
 	var coverage Coverage
 	n := uint64(freshSeeds)
 	if raceEnabled {
-		n /= 10 // ten times slower, and nothing here runs at the same time as anything else
+		n /= 10 // ten times slower, and the simulator has no concurrency
 	}
 	for seed := uint64(1); seed <= n; seed++ {
 		if v := Run(NewPlan(seed), Options{Coverage: &coverage}).Violation; v != nil {
@@ -41,7 +41,7 @@ func TestFreshSeeds(t *testing.T) {
 	}
 }
 
-// The seed in a report must reproduce the schedule, and every word of its story.
+// The seed in a report must reproduce the schedule and its exact trace.
 func TestSameSeedSameStory(t *testing.T) {
 	t.Parallel()
 	for seed := uint64(1); seed <= 40; seed++ {

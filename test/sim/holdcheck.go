@@ -9,11 +9,11 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// noteSegment checks that a segment states what the process did to holds since the last one, and nothing else.
+// noteSegment checks that a segment contains exactly the changes that the process made to holds since the last one.
 func (w *world) noteSegment(p *process, e *crdt.Entry) {
 	k := w.ledger.regs.key(e.Key)
 	if _, seen := w.holds.segments[k]; seen {
-		return // sent again, after a flush that failed, or by the successor of the run
+		return // sent again after a failed flush, or by the successor of the run
 	}
 	name, err := crdt.ParseRegisterKey(e.Key)
 	w.must(err)
@@ -43,8 +43,7 @@ func (w *world) noteSegment(p *process, e *crdt.Entry) {
 	p.regs.learn(&w.ledger.regs, k, w.ledger.regs.add(k, v))
 }
 
-// noteFloor takes the register in which a process tells up to when it has forgotten
-// holds.
+// noteFloor records the register with the time up to which a process has forgotten holds.
 func (w *world) noteFloor(p *process, e *crdt.Entry) bool {
 	if !strings.HasSuffix(e.Key, "/floor") {
 		return false
@@ -57,8 +56,8 @@ func (w *world) noteFloor(p *process, e *crdt.Entry) bool {
 	return true
 }
 
-// checkTouched checks that a flush contains everything that was done to holds. A node that was restored from a backup
-// hears from its peers what it did after that, and takes it for its own.
+// checkTouched checks that a flush contains all changes to holds. A node that was restored from a backup receives its
+// later changes from its peers, and adopts them.
 func (w *world) checkTouched(p *process) {
 	if p.know.lossy {
 		return
@@ -75,8 +74,7 @@ func (w *world) learnSegment(p *process, key int) {
 	}
 }
 
-// checkGauge checks that as many holds of an agent are open as may be: one counts up
-// to its expiry and not after it.
+// checkGauge checks the number of open holds of an agent: a hold counts until its expiry.
 func (w *world) checkGauge(p *process) {
 	for i := range holders {
 		agent := holderName(i)
@@ -89,8 +87,8 @@ func (w *world) checkGauge(p *process) {
 	}
 }
 
-// checkOwnHolds checks that a disk has parts and rows of one instant: what this
-// node's rows say is what its parts say they have.
+// checkOwnHolds checks that the parts and rows on a disk are consistent: the node's rows contain exactly the booked
+// amounts of its parts.
 func (w *world) checkOwnHolds(p *process, d *disk) {
 	if len(w.holds.list) == 0 || d.know.lossy || w.orphanedRows || w.plan.Default.Durability == ratelimit.Reserve {
 		return
@@ -119,7 +117,7 @@ func (w *world) checkOwnHolds(p *process, d *disk) {
 	}
 }
 
-// checkHoldsKept looks after a crash that what was answered of holds is there.
+// checkHoldsKept checks that acknowledged changes to holds have survived a crash.
 func (w *world) checkHoldsKept(p *process, owed *promised) {
 	for _, f := range owed.holds {
 		have := p.m.disk.know.part(f.number)
@@ -132,11 +130,11 @@ func (w *world) checkHoldsKept(p *process, owed *promised) {
 	}
 }
 
-// agreeOnHolds lets time pass and news travel until nothing more can happen.
+// agreeOnHolds advances time and exchanges pages until no hold changes any more.
 func (w *world) agreeOnHolds() {
 	for range 4 {
 		w.exchange()
-		w.now += 4 * time.Second.Milliseconds() // a process that has started waits for its peers
+		w.now += 4 * time.Second.Milliseconds() // a new process waits for its peers
 		for _, m := range w.members() {
 			w.tick(m.proc)
 		}
@@ -144,8 +142,7 @@ func (w *world) agreeOnHolds() {
 	w.exchange()
 }
 
-// checkHolds looks, when all is quiet, that the rows of all nodes have of each hold
-// what it weighs, no more and no less.
+// checkHolds checks, after convergence, that the rows of all nodes contain exactly the target charge of each hold.
 func (w *world) checkHolds() {
 	if len(w.holds.list) == 0 || w.forgotLiveNode || w.jumped > 0 || w.broken != nil {
 		return
@@ -159,7 +156,7 @@ func (w *world) checkHolds() {
 	for i, h := range w.holds.list {
 		j := h.joined(&best)
 		if !j.known || w.cutOff(j.expires) {
-			continue // with its only disk, or its rows; or it is over for so long that nobody asks any more
+			continue // lost with its only disk or its rows, or ended too long ago to be corrected
 		}
 		least, most := h.weight(&j, hold.Open), h.weight(&j, hold.Expired)
 		if j.settled || j.cancelled {
@@ -178,13 +175,13 @@ func (w *world) checkHolds() {
 	}
 }
 
-// cutOff reports whether what expired at a time is over for as long as a cut may last.
+// cutOff reports whether an expiry is older than the longest permitted partition.
 func (w *world) cutOff(expires int64) bool {
 	_, last := w.walls()
 	return last+1000 > expires+w.times.Cut.Milliseconds()
 }
 
-// walls is what the slowest and the fastest clock show.
+// walls returns the times of the slowest and the fastest clock.
 func (w *world) walls() (first, last int64) {
 	first, last = w.machines[0].wall(w.now), w.machines[0].wall(w.now)
 	for _, m := range w.machines {
@@ -193,7 +190,8 @@ func (w *world) walls() (first, last int64) {
 	return first, last + w.jumped
 }
 
-// cutOffAll reports whether all holds of a register are cut off: no node keeps it for members that lack it.
+// cutOffAll reports whether cutOff applies to all holds of a register. No node then keeps the register for members that
+// lack it.
 func (w *world) cutOffAll(key int) bool {
 	for _, s := range w.holds.segments[key] {
 		if !w.cutOff(w.holds.byNumber(s.number).states[s.place-1].Expires) {
@@ -203,7 +201,7 @@ func (w *world) cutOffAll(key int) bool {
 	return len(w.holds.segments[key]) > 0
 }
 
-// forgottenHolds checks that nothing is left of holds that were over long ago.
+// forgottenHolds checks that holds that ended long ago are collected.
 func (w *world) forgottenHolds() {
 	if len(w.holds.list) == 0 {
 		return

@@ -33,12 +33,10 @@ func (p *process) watch(now int64, list []replica.PeerStatus) {
 	}
 }
 
-// checkReleases looks at which shares of failed peers are released after a tick:
-// those, and only those, of a side that sees more than half of the members that
-// were alive lately, or half of them with the smallest identity.
+// checkReleases checks which shares of failed peers a tick releases. A side releases them if and only if it sees more
+// than half of the recently alive members, or half of them including the smallest ID.
 //
-// While two machines have one identity, gossip says of it now one thing and then
-// another, and nothing is checked.
+// While two machines have one identity, gossip reports alternating states, and the check is skipped.
 func (w *world) checkReleases(p *process) {
 	if w.twins() {
 		p.majority = w.now
@@ -50,8 +48,8 @@ func (w *world) checkReleases(p *process) {
 			continue
 		}
 		if !peer.wasAlive {
-			p.majority = w.now // for all that is known here
-			return             // never seen: whether it counts depends on what the disk says of it
+			p.majority = w.now // as far as this check can know
+			return             // never seen: the disk decides whether it counts
 		}
 		total++
 		alive := peer.state == replica.PeerAlive
@@ -69,7 +67,7 @@ func (w *world) checkReleases(p *process) {
 	members := p.rep.Members(w.instant(p))
 	for _, m := range members {
 		if m.State == replica.PeerUnknown && m.Gone == "" {
-			return // known from disk only, likewise
+			return // known only from the disk, likewise
 		}
 	}
 	for _, m := range members {
@@ -87,9 +85,8 @@ func (w *world) checkReleases(p *process) {
 	}
 }
 
-// allHeardSince reports whether all peers that gossip says are alive were heard
-// since an instant. Only those vouch for a failure, so that a release is owed
-// where all of them do.
+// allHeardSince reports whether all alive peers have sent a message since an instant. Only such peers confirm a failure,
+// so a release is required only if all of them have.
 func (w *world) allHeardSince(p *process, members []replica.MemberInfo, since int64) bool {
 	for _, m := range members {
 		if peer := p.peers[m.Node]; m.Self || peer == nil || peer.state != replica.PeerAlive {

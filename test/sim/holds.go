@@ -10,24 +10,22 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// holders is how many agents there are whose tokens are only taken by holds: what
-// they have consumed is what the parts of their holds say.
+// holders is the number of agents that consume only through holds, so that their consumption equals the booked amounts.
 const holders = 2
 
-// held is a hold as the ledger follows it: what each node ever said of it.
+// held is the ledger's record of a hold: every state of each node's part.
 type held struct {
 	id      hold.ID
 	agent   string
-	keys    []int // that its tokens were taken from
+	keys    []int // the buckets that were charged
 	tokens  int64
 	cancels bool
 	issuer  crdt.NodeID
-	day     int64 // of a limited agent: in which it was opened, unix ms
+	day     int64 // for a limited agent: the day on which it was opened, unix ms
 	parts   []heldPart
 }
 
-// heldPart is what one node says, in the states it was in. Its number is its place
-// in what nodes know.
+// heldPart has the successive states of one node's part. Its number is its index in knowledge.parts.
 type heldPart struct {
 	node   crdt.NodeID
 	number int
@@ -44,7 +42,7 @@ type holdLedger struct {
 
 type partState struct{ number, place int }
 
-// part finds what a node says of a hold, or begins it.
+// part returns a node's part of a hold, and creates it if necessary.
 func (l *holdLedger) part(h *held, n crdt.NodeID) *heldPart {
 	for i := range h.parts {
 		if h.parts[i].node == n {
@@ -90,7 +88,7 @@ func (h *held) joined(k *knowledge) (j joined) {
 	return j
 }
 
-// weight is what it should count as consumption, in a state.
+// weight returns the target charge of the hold in a state.
 func (h *held) weight(j *joined, s hold.State) int64 {
 	if s == hold.Settled || s == hold.Cancelled || s == hold.Expired && h.cancels {
 		return j.used
@@ -98,7 +96,7 @@ func (h *held) weight(j *joined, s hold.State) int64 {
 	return max(h.tokens, j.used)
 }
 
-// state is where it stands by a clock.
+// state returns the state of the hold at a time.
 func (j *joined) state(wall int64) hold.State {
 	switch {
 	case j.settled:
@@ -111,7 +109,7 @@ func (j *joined) state(wall int64) hold.State {
 	return hold.Open
 }
 
-// part is which state of a part somebody knows, from 1; 0 for none.
+// part returns the known state of a part, from 1; 0 = none.
 func (k *knowledge) part(number int) int {
 	if number >= len(k.parts) {
 		return 0
@@ -119,7 +117,7 @@ func (k *knowledge) part(number int) int {
 	return int(k.parts[number])
 }
 
-// learnPart takes a state, unless it knows a later one.
+// learnPart records a state, unless a later one is known.
 func (k *knowledge) learnPart(p *heldPart, place int) {
 	for p.number >= len(k.parts) {
 		k.parts = append(k.parts, 0)
@@ -205,7 +203,7 @@ func (l *holdLedger) add(h *held) {
 	l.byID[h.id] = h
 }
 
-// number is how stories call a hold.
+// holdNumber returns the number of a hold in traces.
 func (w *world) holdNumber(h *held) int {
 	for i, o := range w.holds.list {
 		if o == h {
@@ -215,7 +213,7 @@ func (w *world) holdNumber(h *held) int {
 	return -1
 }
 
-// openHolds counts the holds of an agent that a process must take for open.
+// openHolds counts the holds of an agent that a process must consider open.
 func (w *world) openHolds(p *process, agent string) (n int) {
 	for _, h := range w.holds.list {
 		if h.agent != agent {
@@ -228,8 +226,7 @@ func (w *world) openHolds(p *process, agent string) (n int) {
 	return n
 }
 
-// opSettle reports what was used of a hold, at any node: so far, or in the end, or
-// keeps it open for longer.
+// opSettle reports partial or final usage of a hold, or extends it, at any node.
 func (w *world) opSettle(m *machine, _ *Op, c *chance) {
 	if h := w.someHold(c); h != nil {
 		s := hold.Settlement{Tenant: tenant, ID: h.id, Used: int64(c.below(12)) * ratelimit.Token, Final: c.permille(600)}
@@ -240,7 +237,7 @@ func (w *world) opSettle(m *machine, _ *Op, c *chance) {
 	}
 }
 
-// someHold is one of the last, more often than not.
+// someHold picks a random hold, usually a recent one.
 func (w *world) someHold(c *chance) *held {
 	n := len(w.holds.list)
 	if n == 0 {
@@ -291,7 +288,7 @@ func (w *world) settleHold(p *process, h *held, s *hold.Settlement) {
 	w.holdMustLast(p, h, wait)
 }
 
-// opCancelHold closes a hold without a use.
+// opCancelHold cancels a hold.
 func (w *world) opCancelHold(m *machine, _ *Op, c *chance) {
 	h := w.someHold(c)
 	if h == nil {
@@ -323,8 +320,8 @@ func (w *world) opCancelHold(m *machine, _ *Op, c *chance) {
 	w.holdMustLast(p, h, wait)
 }
 
-// holdAnswer checks that a call about a hold said no where it must, and only there. A
-// hold that was over for long enough may be forgotten.
+// holdAnswer checks that a call about a hold is rejected if and only if it must be. A node may have forgotten a hold
+// that ended long ago.
 func (w *world) holdAnswer(p *process, h *held, j *joined, err, want error) (changed bool) {
 	if err != nil && !errors.Is(err, replica.ErrNotFound) && !errors.Is(err, hold.ErrClosed) && !errors.Is(err, hold.ErrExpired) && !errors.Is(err, hold.ErrUsed) {
 		w.failed(p, "settle", err)
@@ -340,27 +337,25 @@ func (w *world) holdAnswer(p *process, h *held, j *joined, err, want error) (cha
 	return err == nil
 }
 
-// mayForget reports whether a process may know nothing of a hold any more, by its clock
-// or by that of the machine whose state it began with: what that one had forgotten
-// does not come back.
+// mayForget reports whether a process may have forgotten a hold, by its own clock or by that of its donor. A hold that
+// the donor had forgotten does not return.
 func (w *world) mayForget(p *process, j *joined) bool {
 	t := w.times
 	return p.m.wall(w.now)+p.m.lost >= j.expires+t.Late.Milliseconds()
 }
 
-// edge reports whether a clock is so near to an instant that its steady twin may be on
-// the other side.
+// edge reports whether a wall clock is so close to an instant that the monotonic clock may be on the other side.
 func (w *world) edge(p *process, at int64) bool {
 	d := p.m.wall(w.now) - at
 	return p.m.clock.DriftPPM != 0 && d >= -2 && d <= 2
 }
 
-// onEdge is edge for the ends of a hold, and for those of an agent's.
+// onEdge applies edge to the expiry of a hold, and to those of an agent's holds.
 func (w *world) onEdge(p *process, j *joined) bool {
 	return w.edge(p, j.expires) || w.edge(p, j.expires+w.times.Late.Milliseconds())
 }
 
-// sure reports whether a process can only see a hold as the ledger does.
+// sure reports whether a process must see a hold as the ledger does.
 func (w *world) sure(p *process, j *joined) bool {
 	return !w.onEdge(p, j) && w.jumped == 0 && !p.know.lossy && !w.doubled
 }
@@ -374,15 +369,15 @@ func (w *world) anyOnEdge(p *process) bool {
 	return false
 }
 
-// changed is what a hold weighs more for a process after a change than is applied.
+// changed returns the target charge after a change minus the booked amount, as a process sees them.
 func (w *world) changed(p *process, h *held, change func(*joined)) int64 {
 	j := h.joined(&p.know)
 	change(&j)
 	return h.weight(&j, j.state(p.m.wall(w.now))) - j.applied
 }
 
-// followHold takes the newest state of a process's own part into the ledger, and
-// what it puts into its rows with it: that, and no more, must be diff.
+// followHold records the newest state of a process's own part, and checks that the change of its booked amount equals
+// diff.
 func (w *world) followHold(p *process, h *held, diff int64) {
 	own := ownPart(p, h)
 	if own == nil || w.broken != nil {
@@ -399,7 +394,7 @@ func (w *world) followHold(p *process, h *held, diff int64) {
 		w.fail("X2", "%s changes hold%d of %d µtok: expected its rows to change by %d, got %d", p.m.name, w.holdNumber(h), h.tokens, diff, got)
 		return
 	}
-	if len(part.states) > 0 { // at the opening the tokens were taken as of any bucket
+	if len(part.states) > 0 { // opening the hold has charged the tokens as a consume call does
 		w.weighed(p, h, own.Booked.Tokens-before)
 	} else if p.node != h.issuer {
 		w.weighed(p, h, own.Booked.Tokens-before)
@@ -409,7 +404,7 @@ func (w *world) followHold(p *process, h *held, diff int64) {
 	p.touchPart(part.number)
 }
 
-// weighed notes what a hold takes more of its buckets, or less.
+// weighed records a change of the amount that a hold charges to its buckets.
 func (w *world) weighed(p *process, h *held, diff int64) {
 	if diff != 0 && h.day > 0 && h.day != p.day {
 		w.coverage.hit(covEarlierPeriod)
@@ -439,8 +434,7 @@ func ownPart(p *process, h *held) *hold.Part {
 	return nil
 }
 
-// holdMustLast notes that what was answered of a hold must survive a crash once a
-// flush is durable.
+// holdMustLast records that an acknowledged change to a hold must survive a crash once a flush is durable.
 func (w *world) holdMustLast(p *process, h *held, wait uint64) {
 	if wait == 0 || w.broken != nil {
 		return
@@ -479,8 +473,7 @@ func (w *world) tickHolds(p *process) {
 	}
 }
 
-// owed reports whether the rows may not weigh what they should, be the clock a little
-// off.
+// owed reports whether the rows may differ from the target charge, allowing for a small clock error.
 func (w *world) owed(p *process, h *held, j *joined) bool {
 	switch s := j.state(p.m.wall(w.now)); {
 	case s == hold.Settled, s == hold.Cancelled:
@@ -493,13 +486,13 @@ func (w *world) owed(p *process, h *held, j *joined) bool {
 	}
 }
 
-// holdTimes are scaled as all times are. The skew that replicas assume is true, except for clocks that jump.
+// holdTimes returns the durations for holds, scaled like all others. The clock skew that replicas assume is correct,
+// except for clock steps.
 func (p *Plan) holdTimes() hold.Times {
 	return hold.Times{Late: p.Idle / 4, Skew: max(p.Idle, p.apart()), Cut: 10 * p.Idle}
 }
 
-// apart is by how much the clocks of two machines differ at most, up to a minute after
-// the faults.
+// apart returns the largest difference between two clocks, until a minute after the faults.
 func (p *Plan) apart() (most time.Duration) {
 	for _, now := range []int64{0, p.end() + 60_000} {
 		for _, a := range p.Clocks {
@@ -511,8 +504,7 @@ func (p *Plan) apart() (most time.Duration) {
 	return most
 }
 
-// keepTicking lets a process look after its holds as often as it must for them to be
-// forgotten in good time, and tell the others.
+// keepTicking runs the periodic work for holds often enough to forget them in time, and pushes the result.
 func (w *world) keepTicking(p *process) {
 	if !w.plan.Holds || w.settling {
 		return

@@ -10,24 +10,22 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// ideal is one central bucket that everything admitted anywhere is taken from,
-// at true time, in exact arithmetic. How far it is below zero is the overshoot.
-// It begins full when somebody first asks. Tokens arrive one µtok after the
-// other, also while it is full: the fraction of the next one is never thrown away.
+// ideal is a central bucket that is charged with every admission of any node, at true time and in exact arithmetic. Its
+// negative level is the overshoot. It is full at the first request. It refills in steps of one µtok and keeps the
+// fraction of the next one, also while it is full.
 type ideal struct {
 	begun   bool
-	full    bool     // the last time somebody looked, before it took
-	unclear bool     // refunds, resets or other limits have touched it
+	full    bool     // at the last update, before the charge
+	unclear bool     // refunds, resets or other limits have affected it
 	level   *big.Int // µtok · den
 	at      int64    // ms
 	taken   uint64   // µtok, ever
 	limit   *ratelimit.Limit
-	spilt   int64 // ms, for how long it was full, in all
-	fullAt  int64 // ms, when it was last
+	spilt   int64 // total time for which it was full, ms
+	fullAt  int64 // when it was last full, ms
 }
 
-// unclear ends the account of overshoot of a bucket: what comes next has no
-// counterpart in the ideal one.
+// unclear stops the overshoot check of a bucket, because the ideal bucket cannot model the next operation.
 func (w *world) unclear(k int) { w.ledger.keys[k].ideal.unclear = true }
 
 func (w *world) unclearAll() {
@@ -37,8 +35,7 @@ func (w *world) unclearAll() {
 	w.rulesChanged = true
 }
 
-// refilled brings the bucket to the present. The fastest clock of the cluster
-// counts, as the refill of its node does.
+// refilled advances the bucket to the present, by the fastest clock of the cluster: that node refills fastest.
 func (b *ideal) refilled(w *world, l *ratelimit.Limit) {
 	full := new(big.Int).Mul(big.NewInt(l.Capacity), new(big.Int).SetUint64(l.RateDen))
 	if !b.begun {
@@ -56,8 +53,8 @@ func (b *ideal) refilled(w *world, l *ratelimit.Limit) {
 	}
 }
 
-// noteInline ends the account of overshoot of an agent's inline buckets when it has
-// more than one: each of them counts what is consumed of the others, too.
+// noteInline stops the overshoot check of an agent with several inline buckets, because each of them also counts the
+// consumption of the others.
 func (w *world) noteInline(k int) {
 	of := w.ledger.keys[k]
 	for i := range w.ledger.keys {
@@ -72,7 +69,7 @@ func (w *world) noteInline(k int) {
 	}
 }
 
-// noteAsked begins the ideal bucket.
+// noteAsked creates the ideal bucket.
 func (w *world) noteAsked(q *request, k int) {
 	if q.inline != nil {
 		w.noteInline(k)
@@ -107,8 +104,8 @@ func (w *world) limitOf(q *request) ratelimit.Limit {
 	return w.plan.Default.Limit()
 }
 
-// checkAdmission compares an admission with the ideal bucket. That may be overdrawn by what the node has not received,
-// and by what it took for unused while it did not hear its peers.
+// checkAdmission compares an admission with the ideal bucket. The overshoot may not exceed the consumption that the node
+// has not received, plus the refill that it forfeited while its peers were silent.
 func (w *world) checkAdmission(p *process, q *request, k int) {
 	b := &w.ledger.keys[k].ideal
 	if w.rulesChanged {
@@ -149,10 +146,10 @@ func (w *world) checkAdmission(p *process, q *request, k int) {
 // forgivesNothing is a floor that no bucket of a schedule reaches.
 const forgivesNothing = 1000 * 1000 * ratelimit.Token
 
-// mistaken bounds the consumption that a node forgave its peers, because it discarded refill while they were silent. A
-// peer that never sent a row of a bucket may claim the refill that was discarded since the longest silence began of a
-// peer whose share is held. That may be a former member, if the node does not know this yet; what was forgiven then
-// stays so.
+// mistaken bounds the peer consumption that a node paid for with refill that it forfeited while peers were silent. A
+// peer that never sent a row of a bucket may use all refill forfeited since the start of the longest silence of a peer
+// with predicted consumption. That peer may be a former member if the node does not know yet; consumption paid for in
+// this way stays paid for.
 func (w *world) mistaken(p *process, k int, l *ratelimit.Limit) int64 {
 	others := int64(len(w.machines) - 1)
 	gap := p.silence[k]
@@ -173,8 +170,7 @@ func (w *world) mistaken(p *process, k int, l *ratelimit.Limit) int64 {
 	return others * min(l.Capacity+l.Floor, refill(l, gap+1, w.fastest()))
 }
 
-// forgive ends the memory of silences when the central bucket is full: no node has
-// more then.
+// forgive resets the recorded silences when the central bucket is full, because no node can have a higher level.
 func (w *world) forgive(k int) {
 	if !w.ledger.keys[k].ideal.full {
 		return
@@ -186,8 +182,7 @@ func (w *world) forgive(k int) {
 	}
 }
 
-// rounding is what clocks of whole milliseconds lose when a bucket leaves the
-// memory and comes back.
+// rounding is the error of millisecond clocks when a bucket is evicted and loaded again.
 func (w *world) rounding(p *process, l *ratelimit.Limit) int64 {
 	away := int64(p.rep.Stats(w.instant(p)).Evicted) + int64(p.m.starts) + 2
 	return refill(l, 2*away, w.fastest()) + 10
@@ -199,12 +194,12 @@ func refill(l *ratelimit.Limit, ms, ppm int64) int64 {
 	return n.Div(n, new(big.Int).SetUint64(l.RateDen)).Int64() + 1
 }
 
-// charged takes a charge of a start from the ideal bucket.
+// charged subtracts from the ideal bucket the reserve mark that a start has charged.
 func (w *world) charged(k int) {
 	w.unclear(k) // it may be more than was admitted
 }
 
-// noteHeard remembers when a process last heard all of a node.
+// noteHeard records when a process last received a complete session from a node.
 func (w *world) noteHeard(p *process, page *antientropy.Page) {
 	w.noteClaim(p, page)
 	w.noteLostMembers(p, page)
@@ -250,7 +245,7 @@ func (w *world) outlived(o crdt.Origin) bool {
 	return false
 }
 
-// checkDenial checks that a node alone denies only what is not there.
+// checkDenial checks that a single node denies only if the tokens are missing.
 func (w *world) checkDenial(p *process, q *request, k int, out *replica.Outcome) {
 	b := &w.ledger.keys[k].ideal
 	if w.rulesChanged || b.unclear || !w.alone() || w.ledger.keys[k].kind != crdt.KindBucket {
@@ -266,7 +261,7 @@ func (w *world) checkDenial(p *process, q *request, k int, out *replica.Outcome)
 	}
 }
 
-// checkExact checks that the bucket of a node alone is the ideal one, to the µtok.
+// checkExact checks that the bucket of a single node equals the ideal one, to the µtok.
 func (w *world) checkExact(p *process, q *request, level int64) {
 	k := w.bucketKey(p, q)
 	if k < 0 || w.rulesChanged || !w.alone() {

@@ -2,10 +2,10 @@ package sim
 
 import "math/rand/v2"
 
-// lullEvery is which part of the plans has a idleStretch.
+// One of lullEvery plans has an idle stretch.
 const lullEvery = 5
 
-// background is what goes on when no client asks for anything, and how often.
+// background lists the operations that run without clients, with their frequencies.
 var background = []struct {
 	kind   OpKind
 	weight int
@@ -13,13 +13,12 @@ var background = []struct {
 	{OpFlush, 8}, {OpIdle, 6}, {OpPull, 6}, {OpCollect, 8}, {OpTick, 2}, {OpGossip, 2}, {OpAudit, 1}, {OpCrash, 1},
 }
 
-// trouble is what may strike a machine just before a idleStretch, while it flushes.
+// trouble lists the faults that may hit a flushing machine just before an idle stretch.
 var trouble = []OpKind{OpDiskFull, OpDiskFull, OpDiskFull, OpCrash, OpPause, OpDiskFail, OpKVDelete, OpDelete}
 
-// idleStretch puts a long silence into a plan, in which rows and tombstones become old and
-// are collected while somebody is cut off, or was refused by its disk just before:
-// what is dropped too early is dropped then. In an ordinary plan clients seldom
-// leave anything alone for so long.
+// idleStretch adds a long period without clients to a plan. Rows and tombstones are then collected while a node is
+// partitioned, or after its disk has rejected a flush, which exposes premature collection. Random plans rarely leave a
+// key idle for so long.
 func (p *Plan) idleStretch(r *rand.Rand) {
 	all := p.Machines + p.Spares
 	at := len(p.Ops)/3 + r.IntN(len(p.Ops)/3)
@@ -27,7 +26,7 @@ func (p *Plan) idleStretch(r *rand.Rand) {
 	quiet := p.last(r, now)
 	now = quiet[len(quiet)-1].At
 	steps := 6*all + r.IntN(10*all)
-	pace := p.Idle.Milliseconds() * int64(2+r.IntN(4)) / int64(steps) // two to five times what a row is kept
+	pace := p.Idle.Milliseconds() * int64(2+r.IntN(4)) / int64(steps) // two to five times the retention of a row
 	for range steps {
 		now += 1 + r.Int64N(2*pace)
 		quiet = append(quiet, Op{At: now, Kind: drawBackground(r), M: r.IntN(all), P: r.IntN(all), R: r.Uint64()})
@@ -40,9 +39,8 @@ func (p *Plan) idleStretch(r *rand.Rand) {
 	p.Ops = append(append(p.Ops[:at:at], quiet...), rest...)
 }
 
-// last is what happens at one machine right before a idleStretch: when all that it had is
-// known and acknowledged, it is cut off, from one other or from some, and in trouble
-// when it flushes what it was last asked for.
+// last adds the events of one machine just before an idle stretch: all its rows are acknowledged, then it is partitioned
+// from one or more peers, and a fault hits the flush of its last requests.
 func (p *Plan) last(r *rand.Rand, now int64) (ops []Op) {
 	victim, other := r.IntN(p.Machines), r.IntN(p.Machines+p.Spares)
 	do := func(after int64, kind OpKind, m, p int) {

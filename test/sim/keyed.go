@@ -10,12 +10,12 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// keyed is the agent whose tokens are only taken and given back by calls with an
-// idempotency key: what it has consumed is what the claims of those say.
+// keyed is the agent that consumes and refunds only through calls with an idempotency key, so that its consumption
+// equals the sum of its claims.
 const keyed = "keyed"
 
-// call is a client's call with an idempotency key, until it is answered. The same
-// ones are made again and again, here and there, now and then with other contents.
+// call is a call with an idempotency key that has no response yet. The same calls are repeated on different nodes,
+// sometimes with different contents.
 type call struct {
 	bill   *bill
 	digest nodeclaim.Digest
@@ -62,7 +62,7 @@ func (w *world) opKeyed(m *machine, _ *Op, c *chance) {
 	w.consumeOnce(p, a)
 }
 
-// recalled checks that a call gets its first answer again if this node has received a claim of it, and that it is new
+// recalled checks that a call gets its first response again if this node has received its claim, and that it is executed
 // otherwise.
 func (w *world) recalled(p *process, a *call) (done bool) {
 	first := w.lasting(p, a.bill, &p.regs, p.m.wall(w.now))
@@ -108,7 +108,7 @@ func (w *world) consumeOnce(p *process, a *call) {
 	}
 	if b.Again {
 		w.unclear(k)
-		w.accept(p, k, change(taken)) // parts of it were taken, and given back
+		w.accept(p, k, change(taken)) // parts of it were charged and refunded
 		w.accept(p, k, change(-taken))
 		if a.tries++; a.tries > 50 {
 			w.fail("I15", "%s, %s: expected an answer after a mark or two, got 50 requests to wait", p.m.name, a.bill.id)
@@ -158,8 +158,8 @@ func (w *world) refundOnce(p *process, a *call) {
 	w.kept(p, a, k, -given, 0)
 }
 
-// kept notes that a call took effect. Where another node has claimed it while this
-// one waited for the disk, it is taken back at once.
+// kept records that a call took effect. If another node claimed it while this one waited for the disk, it is reversed at
+// once.
 func (w *world) kept(p *process, a *call, k int, taken int64, wait uint64) {
 	name := a.claimAt(p)
 	v := w.noted(p, name)
@@ -199,7 +199,7 @@ func (w *world) kept(p *process, a *call, k int, taken int64, wait uint64) {
 	})
 }
 
-// withdraw undoes a call whose flush was refused: its client gets an error.
+// withdraw reverses a call whose flush was rejected. Its client gets an error.
 func (w *world) withdraw(p *process, a *call) {
 	name := a.claimAt(p)
 	at := w.ledger.regs.key(name.Encode())

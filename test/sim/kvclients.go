@@ -10,9 +10,8 @@ import (
 	"github.com/openclaw/clawd/node/replica"
 )
 
-// Registers and counters have keys of their own. (A key that was a register,
-// deleted a tombstone's time ago, and is then made a counter may lose what is
-// counted while the nodes forget the tombstone one after the other.)
+// Registers and counters use separate keys. A key that changes from a deleted register to a counter may lose increments
+// while the nodes collect the tombstone one after the other.
 func registerName(i int) string { return fmt.Sprintf("key%d", i) }
 func counterName(i int) string  { return fmt.Sprintf("counter%d", i) }
 
@@ -117,10 +116,9 @@ func (w *world) getRegister(p *process, name string) {
 	}
 }
 
-// mayHaveExpired reports whether a value may have become a tombstone, which takes the clocks of
-// more than half of the members: of two at least, unless a node had no others, or did not hear
-// them for so long that it went by its own clock. A node that learns of the value there does not
-// have it, also if its own clock is behind.
+// mayHaveExpired reports whether a value may have become a tombstone. That takes the clocks of a majority: at least two,
+// unless a node was alone, or was isolated for so long that it used its own clock. A node that receives the tombstone
+// lacks the value even if its own clock is behind.
 func (w *world) mayHaveExpired(expires int64) bool {
 	if expires == 0 {
 		return false

@@ -7,12 +7,11 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// checkLeaving looks at what a process is about to tell a peer: a register, and a
-// row under a `reserve` mark, must be on its disk by then. A crash would take
-// back the one, and charge the other a second time.
+// checkLeaving checks a page that a process is about to send: registers and rows under a reserve mark must be on its
+// disk. Otherwise a crash would undo the register, or charge the row twice.
 func (w *world) checkLeaving(p *process, page *antientropy.Page) {
 	if !p.alive() {
-		return // it was cast out in the midst of an answer, and its disk wiped
+		return // the node was forgotten during the response, and its disk was wiped
 	}
 	p.notePartly(w.ledger.runs[p.run], page)
 	d := p.m.disk
@@ -38,8 +37,7 @@ func (w *world) checkLeaving(p *process, page *antientropy.Page) {
 	}
 }
 
-// careful reports whether an entry is of usage, or of a bucket that was under
-// `reserve` all the time.
+// careful reports whether an entry is a usage row, or a row of a bucket that always had `reserve`.
 func (w *world) careful(e *crdt.Entry) bool {
 	if e.Kind == crdt.KindUsage {
 		return true
@@ -51,8 +49,7 @@ func (w *world) careful(e *crdt.Entry) bool {
 	return err == nil && b.Inline == ""
 }
 
-// checkMarks checks that a start has charged all marks: what is left would be
-// charged again.
+// checkMarks checks that a start has charged all reserve marks. A remaining one would be charged again.
 func (w *world) checkMarks(p *process) {
 	marks := 0
 	w.must(p.store.HighWaters(countMark(&marks)))

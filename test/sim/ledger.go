@@ -13,10 +13,10 @@ func (a amount) plus(b amount) amount {
 	return amount{a.consumed + b.consumed, a.refunded + b.refunded}
 }
 
-// within reports whether nothing of a is more than in b.
+// within reports whether no component of a exceeds that of b.
 func (a amount) within(b amount) bool { return a.consumed <= b.consumed && a.refunded <= b.refunded }
 
-// net is what is consumed and not given back.
+// net is consumption minus refunds.
 func (a amount) net() int64 { return int64(a.consumed - a.refunded) }
 
 func (a amount) zero() bool { return a == amount{} }
@@ -24,7 +24,7 @@ func (a amount) zero() bool { return a == amount{} }
 // maxKeys bounds the counter keys of one schedule.
 const maxKeys = 48
 
-// ledger is the account of what happened, by which the replicas are judged.
+// ledger is the independent record against which the replicas are checked.
 type ledger struct {
 	keys  []ledgerKey
 	keyOf map[string]int
@@ -37,38 +37,36 @@ type ledger struct {
 type ledgerKey struct {
 	kind  crdt.Kind
 	key   string
-	agent string // or the counter's name; none of a sum of usage
+	agent string // or the name of the counter; empty for a usage row
 	epoch crdt.HLC
 	ideal ideal
 	stale bool // see noteStale
 }
 
-// ledgerRun is what one process start wrote.
+// ledgerRun has the rows of one run.
 type ledgerRun struct {
 	origin  crdt.Origin
 	node    crdt.NodeID
 	name    string // machine and start
 	lastSeq uint64
-	// disowned: its node was forgotten while it lived, or lived twice. What it wrote
-	// may count at some nodes and not at others: an operator has said that it is lost,
-	// or all take it for the run before the living one.
+	// disowned: the node was forgotten while the run was live, or ran twice. The rows may count on some nodes only,
+	// because an operator has declared the node lost, or because all nodes consider the run sealed.
 	disowned bool
 	rows     [maxKeys][]version
 }
 
-// version is one row as it was written: everything of its run and key up to
-// seq, over all generations.
+// version is one row as it was written: the total of its run and key up to seq, over all births.
 type version struct {
 	row  crdt.Row
 	sum  amount
-	held bool // never left its process: the next version says the same under a later seq
+	held bool // never sent: the next version has the same total under a later sequence number
 }
 
 func newLedger() *ledger {
 	return &ledger{keyOf: make(map[string]int), runOf: make(map[crdt.Origin]int), regs: newRegisterLedger()}
 }
 
-// key answers the number of a counter key, -1 when there are too many.
+// key returns the index of a counter key, or -1 if there are too many.
 func (l *ledger) key(kind crdt.Kind, key string) int {
 	name := string(kind) + key
 	if i, ok := l.keyOf[name]; ok {
@@ -97,8 +95,7 @@ func (l *ledger) addRun(o crdt.Origin, n crdt.NodeID, name string) int {
 	return len(l.runs) - 1
 }
 
-// find answers the place of the version of a row with this seq, from 1; 0 when
-// nobody wrote such a row.
+// find returns the position of the version with this sequence number, from 1; 0 = no such row was written.
 func (r *ledgerRun) find(key int, row crdt.Row) int {
 	list := r.rows[key]
 	for i := len(list) - 1; i >= 0; i-- {
@@ -112,8 +109,7 @@ func (r *ledgerRun) find(key int, row crdt.Row) int {
 	return 0
 }
 
-// upTo answers the place of the last version of a row with a seq up to this one that
-// may have left its process.
+// upTo returns the position of the last version up to this sequence number that may have been sent.
 func (r *ledgerRun) upTo(key int, seq uint64) int {
 	list := r.rows[key]
 	at := len(list)
@@ -123,16 +119,16 @@ func (r *ledgerRun) upTo(key int, seq uint64) int {
 	return at
 }
 
-// knowledge is which version of each run and key a node has received: the place of the version, 0 for none.
+// knowledge has, for each run and key, the position of the version that a node has received; 0 = none.
 type knowledge struct {
 	at []uint16
-	// The seq of each run up to which complete pages have arrived. The node ignores later copies of rows up to there,
-	// also if the sender had left them out because of a deletion that this node does not know.
+	// For each run, the sequence number up to which complete sessions have arrived. The node ignores later copies of
+	// rows up to there, even if the sender omitted them because of a deletion that this node lacks.
 	upto []uint64
-	// Which state of each part of a hold, by its number.
+	// The known state of each part of a hold, by its number.
 	parts []uint16
-	// A node that went back to an old backup is lossy: what was collected since
-	// the backup was made it may never learn of, as it had said it has it.
+	// A node that was restored from an old backup is lossy: it may never receive rows that were collected since, because
+	// it had acknowledged them.
 	lossy bool
 }
 
@@ -144,7 +140,7 @@ func (k *knowledge) get(run, key int) int {
 	return int(k.at[i])
 }
 
-// learn raises the knowledge; it never falls while a process lives.
+// learn raises the knowledge, which never decreases during a run.
 func (k *knowledge) learn(run, key, place int) (news bool) {
 	i := run*maxKeys + key
 	for i >= len(k.at) {
@@ -157,7 +153,7 @@ func (k *knowledge) learn(run, key, place int) (news bool) {
 	return true
 }
 
-// covers is the seq of a run up to which complete pages have arrived.
+// covers returns the sequence number of a run up to which complete sessions have arrived.
 func (k *knowledge) covers(run int) uint64 {
 	if run >= len(k.upto) {
 		return 0
@@ -183,9 +179,8 @@ func (l *ledger) disown(n crdt.NodeID) {
 	}
 }
 
-// disownUnknown marks the runs of which the disk of a process has not every row. Its node
-// lives twice, so all peers take what the disk lacks for rows that never were, once they
-// have collected the run.
+// disownUnknown marks the runs of which a process's disk lacks rows. The node runs twice, so once the peers have
+// collected such a run, they treat the missing rows as never written.
 func (l *ledger) disownUnknown(p *process) {
 	for i, r := range l.runs {
 		for k := range r.rows {
@@ -194,7 +189,7 @@ func (l *ledger) disownUnknown(p *process) {
 	}
 }
 
-// sure is sum without the runs that were disowned.
+// sure is sum without the disowned runs.
 func (l *ledger) sure(k *knowledge, key int) (a amount) {
 	for i := range len(k.at) / maxKeys {
 		if at := k.at[i*maxKeys+key]; at > 0 && !l.runs[i].disowned {
@@ -204,13 +199,13 @@ func (l *ledger) sure(k *knowledge, key int) (a amount) {
 	return a
 }
 
-// doubtful reports whether what a node has counted under a key may differ from what it has received, because some of it
-// is disowned or stale.
+// doubtful reports whether a node's total of a key may differ from the rows that it has received, because some are
+// disowned or stale.
 func (l *ledger) doubtful(k *knowledge, key int) bool {
 	return l.keys[key].stale || l.sum(k, key) != l.sure(k, key)
 }
 
-// sum is what a node with this knowledge must have counted under a key.
+// sum returns the total of a key that a node with this knowledge must have.
 func (l *ledger) sum(k *knowledge, key int) (a amount) {
 	for i := range len(k.at) / maxKeys {
 		if at := k.at[i*maxKeys+key]; at > 0 {

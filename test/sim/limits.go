@@ -9,14 +9,13 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Some schedules have agents with several limits: a capacity of their own, a budget
-// of calls per hour, and a budget of tokens per day that they share and that leaves
-// what is left of it to the next day. They begin shortly before midnight.
+// Some schedules have agents with several limits: their own bucket, an hourly budget of calls, and a shared daily budget
+// of tokens with carry. These schedules begin shortly before midnight.
 //
-// What a budget has left follows from the rows that a node has received, to the µtok, whatever their order. So the
-// ledger predicts each answer of every node, under all faults.
+// The remainder of a budget follows exactly from the rows that a node has received, in any order. So the ledger predicts
+// each decision of every node, under all faults.
 
-// The policies, and how many agents there are under the first.
+// The policies, and the number of agents under the first.
 const (
 	limitedPolicy = "limited"
 	teamPolicy    = "team"
@@ -27,7 +26,7 @@ func limitedName(i int) string { return [...]string{"limited0", "limited1"}[i] }
 
 func isLimited(agent string) bool { return agent == limitedName(0) || agent == limitedName(1) }
 
-// The sizes are such that each of the limits denies now and then.
+// With these sizes, each limit sometimes denies.
 const (
 	ownCapacity  = 15
 	callsPerHour = 12
@@ -35,7 +34,7 @@ const (
 	teamRollover = 25
 )
 
-// midnight is the first one after the beginning of all schedules, unix ms.
+// midnight is the first midnight after the start of a schedule, unix ms.
 const midnight = epoch + 6_400_000
 
 const (
@@ -43,7 +42,7 @@ const (
 	dayMS  = 24 * hourMS
 )
 
-// limits gives a plan limited agents. All clocks begin shortly before midnight.
+// limits adds limited agents to a plan. All clocks start shortly before midnight.
 func (c *Config) limits(seed uint64) {
 	c.Several = true
 	before := 5_000 + int64(seed%120_000)
@@ -83,33 +82,32 @@ func (w *world) limitsKnown(p *process) bool {
 	return true
 }
 
-// portion is what a call takes of one limit, as the oracle has it.
+// portion is the expected charge of a call to one limit.
 type portion struct {
 	key    int
 	amount int64
 	left   int64 // before the call
-	exact  bool  // else left is not known
+	exact  bool  // otherwise left is unknown
 	unit   ratelimit.Unit
 	budget bool
 }
 
-// periods are the beginnings of the hour and the day that run for a process. They do
-// not go back with its clock, once it was asked for them, until its policies change.
+// periods returns the start of the current hour and day of a process. Once used, they do not follow a clock that steps
+// back, until the policies change.
 func (w *world) periods(p *process) (hour, day int64) {
 	now := p.m.wall(w.now)
 	p.hour, p.day = max(p.hour, now-now%hourMS), max(p.day, now-now%dayMS)
 	return p.hour, p.day
 }
 
-// policyChanged forgets which periods ran: budgets are made anew with the policies.
+// policyChanged resets the current periods, because a policy change recreates the budgets.
 func (p *process) policyChanged(register string) {
 	if register[0] == crdt.SpacePolicy {
 		p.hour, p.day = 0, 0
 	}
 }
 
-// portions are what a call of an agent takes of its limits: own capacity, calls, and
-// the team's tokens.
+// portions returns the charges of a call to an agent's limits: its own bucket, calls, and the team's tokens.
 func (w *world) portions(p *process, agent string, n int64) []portion {
 	hour, day := w.periods(p)
 	calls := crdt.BucketKey{Tenant: tenant, Agent: agent, Limit: crdt.LimitKey{Scope: crdt.ScopeAgent, Name: "calls", Unit: 'h', Start: hour / 1000}}
@@ -128,8 +126,7 @@ func (w *world) portions(p *process, agent string, n int64) []portion {
 	}
 	ps[1].left, ps[1].exact = callsPerHour*ratelimit.Token-w.spent(p, ps[1].key), w.certain(p, ps[1].key)
 	ps[2].left, ps[2].exact = teamPerDay*ratelimit.Token-w.spent(p, ps[2].key), w.certain(p, ps[2].key)
-	// What is left of a day goes to the next, from that on in which the policy was
-	// stored.
+	// The remainder of a day carries over, starting with the day on which the policy was stored.
 	carry := int64(0)
 	for start := max(day-3*dayMS, w.limitsSince-w.limitsSince%dayMS); start < day; start += dayMS {
 		var spent int64
@@ -148,12 +145,12 @@ func (w *world) portions(p *process, agent string, n int64) []portion {
 
 func (w *world) limitKey(k crdt.BucketKey) int { return w.ledger.key(crdt.KindBucket, k.Encode()) }
 
-// spent is what a node knows to be consumed under a key.
+// spent returns the consumption under a key that a node has received.
 func (w *world) spent(p *process, k int) int64 {
 	return max(w.ledger.sum(&p.know, k).plus(p.pending[k]).net(), 0)
 }
 
-// certain reports whether a node has counted all that it has received of a key.
+// certain reports whether a node has counted all rows of a key that it has received.
 func (w *world) certain(p *process, k int) bool {
 	return !p.know.lossy && !w.forgotLiveNode && !w.ledger.doubtful(&p.know, k) && w.jumped == 0
 }
@@ -162,7 +159,7 @@ func (w *world) opLimited(m *machine, _ *Op, c *chance) {
 	w.consumeLimited(m.proc, limitedName(c.below(limitedAgents)), 1+int64(c.below(plainBite)), 0)
 }
 
-// limitKeys is how many keys a call on limited agents may need.
+// limitKeys is the number of keys that a call of limited agents may need.
 const limitKeys = 2 * limitedAgents
 
 func (w *world) mayLimit(p *process) bool {
@@ -201,7 +198,7 @@ func (w *world) consumeLimited(p *process, agent string, n int64, tries int) {
 	w.takeSeveral(p, ps, &out)
 }
 
-// takeSeveral notes what a call took: of all limits, or of none.
+// takeSeveral records the charges of a call: to all limits, or to none.
 func (w *world) takeSeveral(p *process, ps []portion, out *replica.Outcome) {
 	if !out.Decision.Allowed {
 		return
@@ -217,7 +214,7 @@ func (w *world) takeSeveral(p *process, ps []portion, out *replica.Outcome) {
 	}
 }
 
-// idealOwn foretells an agent's own bucket where a node is alone.
+// idealOwn predicts an agent's own bucket on a single node.
 func (w *world) idealOwn(own *portion) {
 	b := &w.ledger.keys[own.key].ideal
 	if !w.alone() || w.rulesChanged || b.unclear {
@@ -228,8 +225,8 @@ func (w *world) idealOwn(own *portion) {
 	own.left, own.exact = b.micro(&l), true
 }
 
-// checkSeveral compares an answer with what is left of each limit: the call is allowed if all limits allow it, and
-// otherwise the answer names one that denies.
+// checkSeveral compares a decision with the remainder of each limit: the call is allowed if all limits allow it, and
+// otherwise the decision names one that denies.
 func (w *world) checkSeveral(p *process, agent string, ps []portion, out *replica.Outcome) {
 	d := &out.Decision
 	if len(d.Limits) != len(ps) {
@@ -274,7 +271,7 @@ func (w *world) checkSeveral(p *process, agent string, ps []portion, out *replic
 	}
 }
 
-// binding is what the limit says that an answer names.
+// binding returns the portion of the limit that a decision names.
 func (w *world) binding(d *ratelimit.Decision) (s ratelimit.LimitState) {
 	for i := range d.Limits {
 		if d.Limits[i].Rule == d.Binding {
@@ -284,8 +281,7 @@ func (w *world) binding(d *ratelimit.Decision) (s ratelimit.LimitState) {
 	return s
 }
 
-// opLimitedHold holds tokens of limited agents: a settlement goes back to the periods
-// in which they were taken.
+// opLimitedHold opens a hold for a limited agent. Its settlement applies to the periods in which it was opened.
 func (w *world) opLimitedHold(m *machine, _ *Op, c *chance) {
 	if len(w.holds.list) >= maxHeld {
 		return
@@ -333,7 +329,7 @@ func (w *world) holdLimited(p *process, agent string, n int64, ttl time.Duration
 	w.coverage.hit(covHoldLimited)
 	h := &held{
 		id: out.Hold.ID, agent: agent, tokens: n * ratelimit.Token, cancels: onExpiry == ratelimit.ExpiryCancel, issuer: p.node,
-		day: p.day, // calls are not given back
+		day: p.day, // calls are not refunded
 	}
 	for i := range ps {
 		if ps[i].unit == ratelimit.Tokens {
@@ -345,8 +341,7 @@ func (w *world) holdLimited(p *process, agent string, n int64, ttl time.Duration
 	w.holdMustLast(p, h, out.Wait)
 }
 
-// mayBeGone reports whether a node may have dropped what it counted under a key: of a
-// period that is over for so long that nothing of it is carried or comes late.
+// mayBeGone reports whether a node may have collected a key: its period ended too long ago for carry or late rows.
 func (w *world) mayBeGone(p *process, k int) bool {
 	b, err := crdt.ParseBucketKey(w.ledger.keys[k].key)
 	if w.ledger.keys[k].kind != crdt.KindBucket || err != nil || b.Limit.Unit == 0 {
@@ -359,8 +354,8 @@ func (w *world) mayBeGone(p *process, k int) bool {
 	return p.m.wall(w.now)+p.m.lost >= b.Limit.Start*1000+keep
 }
 
-// limitStep is by how much a durable mark under a key is raised at least, 0 for keys
-// of no limited agent: a hundredth of the limit, or what is refilled in a second.
+// limitStep returns the minimum step of a key's reserve mark: 1 % of the limit, or the refill of one second. It returns
+// 0 for keys of other agents.
 func (w *world) limitStep(k int) int64 {
 	b, err := crdt.ParseBucketKey(w.ledger.keys[k].key)
 	switch {

@@ -12,34 +12,34 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// machine is a place where a process runs, crashes and is started again.
+// machine is a host on which a process runs, crashes and restarts.
 type machine struct {
 	id       int
 	name     string
 	disk     *disk // nil for a spare one
 	backup   *disk
 	clock    Clock
-	lost     int64    // ms that the wall clock stands behind what it once showed, at most
+	lost     int64    // how far the wall clock is behind its highest value, at most, ms
 	proc     *process // nil while down
 	starts   uint64
 	disks    uint64
 	until    int64 // paused until then
 	full     bool  // the disk is
-	stallEnd int64 // until then no write to the disk ends
+	stallEnd int64 // no disk write completes before this time
 	faulty   bool  // the test injects disk errors
-	goodbye  bool  // the last process stopped in order
-	gone     bool  // left for good, or dead
+	goodbye  bool  // the last process shut down gracefully
+	gone     bool  // left permanently, or dead
 	left     bool  // left for good
 	cloned   bool  // runs on a copy of another's disk
 	owed     *promised
-	orphans  []int // runs that ended while they were opened
-	failAt   int   // which operation of the next opening fails
+	orphans  []int // runs that ended during their start
+	failAt   int   // which disk operation of the next start fails
 }
 
-// promised is what the last process of a machine owes its clients.
+// promised has the writes that the last process of a machine has acknowledged.
 type promised struct {
 	run      int
-	clean    bool  // it stopped in order: nothing is to be charged
+	clean    bool  // it shut down gracefully, so no reserve mark is charged
 	since    []int // runs of the same machine that began after it
 	floor    [maxKeys]uint64
 	accepted [maxKeys]amount
@@ -50,16 +50,16 @@ type promised struct {
 
 type regFloor struct{ key, place int }
 
-// disk is what survives a process, and what the ledger says must be on it.
+// disk is the state that survives a process, with the contents that the ledger expects.
 type disk struct {
 	engine *storage.Memory
 	node   crdt.NodeID
 	used   bool // a process ran on it
-	away   bool // its node had left for good before it was used again
-	empty  bool // has to take over the state of a peer first
+	away   bool // its node had left permanently before the disk was used again
+	empty  bool // must bootstrap from a peer first
 	know   knowledge
 	regs   regKnowledge
-	rotten []byte // key of a block that is damaged
+	rotten []byte // key of a damaged block
 }
 
 func (d *disk) clone() *disk {
@@ -81,13 +81,13 @@ type process struct {
 	pending    [maxKeys]amount // accepted and not captured by a flush yet
 	voided     [maxKeys]amount // was pending when its key was deleted
 	accepted   [maxKeys]amount // since the start
-	stored     uint64          // last seq of the run that is on the disk
-	published  uint64          // last seq that left without a flush
-	partly     bool            // a peer may have some of them, and not all up to there
+	stored     uint64          // last sequence number of the run that is on disk
+	published  uint64          // last sequence number that was sent without a flush
+	partly     bool            // a peer may have only some of the rows up to there
 	troubled   bool            // its disk was full or stalled at some time
 	ending     bool            // it sends its last pages, without a flush
-	unsent     [maxKeys]int64  // ms, since when there is consumption that was in no page to the peers; 0 = there is none
-	floor      [maxKeys]uint64 // of it, what must survive a crash
+	unsent     [maxKeys]int64  // since when consumption has not been sent to any peer, ms; 0 = all was sent
+	floor      [maxKeys]uint64 // the part that must survive a crash
 	regFloor   []regFloor
 	holdFloor  []partState
 	touched    map[int]bool // parts of holds that no flush has taken
@@ -95,15 +95,15 @@ type process struct {
 	soon       bool // a flush is about to begin
 	waiters    []waiter
 	peers      map[crdt.NodeID]*peerWatch
-	majority   int64                 // when it last saw one
+	majority   int64                 // when it last saw a majority
 	listed     map[int]listing       // machines that gossip has reported to it
 	heard      map[crdt.NodeID]int64 // when the last complete page of a node arrived
-	silence    [maxKeys]int64        // ms, the longest that a node was not heard since the central bucket was full
+	silence    [maxKeys]int64        // longest silence of a node since the central bucket was full, ms
 	hearing    hearing
 	prompt     bool           // a flush will begin as soon as it can
-	waitsSince int64          // ms, the oldest consumption that no flush has taken
-	hour, day  int64          // unix ms, the periods that run
-	underWay   map[*bill]bool // calls that wait for a mark: the node answers one at a time
+	waitsSince int64          // time of the oldest consumption that no flush has taken, ms
+	hour, day  int64          // start of the current periods, unix ms
+	underWay   map[*bill]bool // calls that wait for a reserve mark; the node answers one at a time
 }
 
 // waiter is a client that waits for a flush.
@@ -136,7 +136,7 @@ func (w *world) wake(p *process, gen uint64, durable bool) {
 
 func (m *machine) paused(now int64) bool { return now < m.until }
 
-// epoch is what the clocks show when a schedule begins, if they are right.
+// epoch is the time of a correct clock at the start of a schedule.
 const epoch = 1_700_000_000_000
 
 func (m *machine) wall(now int64) int64 { return m.clock.wall(now) }
@@ -145,7 +145,7 @@ func (c *Clock) wall(now int64) int64 {
 	return epoch + c.OffsetMS + now + now*c.DriftPPM/1_000_000
 }
 
-// instant is the present as the process sees it.
+// instant returns the current time on the clocks of the process.
 func (w *world) instant(p *process) replica.Instant {
 	ran := w.now - p.booted
 	return replica.Instant{
@@ -173,7 +173,7 @@ func (w *world) emptyDisk(m *machine, node crdt.NodeID) {
 
 const clusterName = "sim"
 
-// start starts a process on what is on the disk.
+// start starts a process on the machine's disk.
 func (w *world) start(m *machine) {
 	if m.proc != nil {
 		return
@@ -235,7 +235,7 @@ func (w *world) open(p *process, origin crdt.Origin) (err error) {
 	return err
 }
 
-// openFailed ends a process that did not get as far as its replica.
+// openFailed ends a process that could not open its replica.
 func (w *world) openFailed(p *process, err error) {
 	m := p.m
 	if m.disk.rotten != nil && errors.Is(err, storage.ErrCorrupt) {
@@ -260,8 +260,8 @@ func (w *world) openFailed(p *process, err error) {
 	w.startLater(m, &c)
 }
 
-// noteRecovered puts the rows into the ledger that a replica wrote while it was
-// opened: the charge for what the run before may have admitted under a mark.
+// noteRecovered records the rows that a replica wrote during its start: the charge for the reserve marks of the previous
+// run.
 func (w *world) noteRecovered(p *process, number int) {
 	run := w.ledger.runs[number]
 	var cell storage.Cell
@@ -287,7 +287,7 @@ func (w *world) noteRecovered(p *process, number int) {
 	w.must(err)
 }
 
-// checkPromises checks whether what clients were answered survived.
+// checkPromises checks that acknowledged writes have survived.
 func (w *world) checkPromises(p *process) {
 	owed := p.m.owed
 	p.m.owed = nil
@@ -334,8 +334,8 @@ func (w *world) checkPromises(p *process) {
 	}
 }
 
-// mostCharged bounds what a start may charge: what the last run did not write, one more request or batch, and one
-// reserve step.
+// mostCharged bounds the charge of a start: the unwritten consumption of the last run, one more request or batch, and
+// one reserve step.
 func (w *world) mostCharged(k int, unwritten uint64) uint64 {
 	if len(w.plan.Policies) > 0 || w.plan.Default.Durability != ratelimit.Reserve {
 		return 1 << 62
@@ -353,8 +353,7 @@ func (w *world) startLater(m *machine, c *chance) {
 	w.queue.push(w.now+int64(c.below(15_000)), func(w *world) { w.bringUp(m) })
 }
 
-// bringUp starts a machine; one with an empty disk takes over the state of a
-// peer first.
+// bringUp starts a machine. One with an empty disk bootstraps from a peer first.
 func (w *world) bringUp(m *machine) {
 	if m.proc != nil || m.gone || m.disk == nil {
 		return
@@ -370,8 +369,7 @@ func (w *world) bringUp(m *machine) {
 	w.introduce(m)
 }
 
-// dropUnannounced empties a disk with the state of a peer if no member knows of its new owner, as a node does that
-// starts on one.
+// dropUnannounced wipes a bootstrapped disk if no member knows its new node, as a real node does at its start.
 func (w *world) dropUnannounced(m *machine) {
 	if m.disk.empty {
 		return
@@ -390,8 +388,8 @@ func (w *world) dropUnannounced(m *machine) {
 	m.owed = nil
 }
 
-// introduce lets a new process greet the reachable peers and pull from one of them before it serves. They then have its
-// name on disk, so that they remember the member after a restart.
+// introduce makes a new process send an empty page to the reachable peers and pull from one of them before it serves.
+// The peers then store its name, so that they remember the member after a restart.
 func (w *world) introduce(m *machine) {
 	if m.proc == nil || w.broken != nil {
 		return
@@ -433,14 +431,14 @@ func (w *world) greet(p *process, o *machine, c *chance) {
 	w.send(&message{kind: msgPush, from: p.m.id, to: o.id, body: body, chance: c.fork()})
 }
 
-// flushOnce begins and ends a flush, or ends the one under way.
+// flushOnce begins and ends a flush, or ends the one in progress.
 func (w *world) flushOnce(p *process, c *chance) {
 	if p == nil || w.broken != nil {
 		return
 	}
 	if p.flush == nil {
 		if w.settling {
-			p.rep.WantFullFlush() // what is compared is what is on disk
+			p.rep.WantFullFlush() // the checks read the disk
 		}
 		w.beginFlush(p, c)
 	}
@@ -449,7 +447,7 @@ func (w *world) flushOnce(p *process, c *chance) {
 	}
 }
 
-// bootstrap copies the state of the first peer in reach.
+// bootstrap copies the state of the first reachable peer.
 func (w *world) bootstrap(m *machine) bool {
 	for _, d := range w.machines {
 		if d.proc == nil || d.cloned || d.faulty || w.cut[d.id][m.id] || w.cut[m.id][d.id] {
@@ -474,7 +472,7 @@ func (w *world) bootstrap(m *machine) bool {
 		w.agedBy(m, d)
 		w.coverage.hit(covBootstrap)
 		if d.clock.OffsetMS != m.clock.OffsetMS {
-			w.unclearAll() // a level is of an instant by the donor's clock
+			w.unclearAll() // levels refer to the donor's clock
 		}
 		w.logf("%s takes over the state of %s", m.name, d.name)
 		return true
@@ -482,8 +480,7 @@ func (w *world) bootstrap(m *machine) bool {
 	return false
 }
 
-// agedBy notes that a machine has the state of another: what was old by that one's
-// clock is not in it any more.
+// agedBy records that a machine has bootstrapped from another: it lacks all that had expired by the donor's clock.
 func (w *world) agedBy(m, donor *machine) {
 	m.lost = max(m.lost, donor.wall(w.now)+donor.lost-m.wall(w.now))
 }

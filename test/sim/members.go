@@ -14,7 +14,7 @@ func memberKey(n crdt.NodeID) crdt.RegisterKey {
 
 func (w *world) opGossip(m *machine, _ *Op, _ *chance) { w.gossip(m) }
 
-// gossip tells a process which of its peers seem to be alive.
+// gossip reports to a process which of its peers appear alive.
 func (w *world) gossip(m *machine) {
 	p := m.proc
 	var list []replica.PeerStatus
@@ -45,9 +45,8 @@ func (w *world) gossip(m *machine) {
 	p.watch(w.now, list)
 }
 
-// oncePerNode is a list as nodes take it from gossip, where a copied disk has made
-// two names of one identity: every live process, and of an identity without any the one
-// that failed before the one that left.
+// oncePerNode reduces a member list to one entry per node ID, as nodes do if a copied disk has given an ID two names. It
+// keeps every live process; of an ID without one, it prefers a failed member to one that left.
 func oncePerNode(list []replica.PeerStatus) (kept []replica.PeerStatus) {
 	for i, s := range list {
 		if s.State == replica.PeerAlive || !slices.ContainsFunc(list, func(o replica.PeerStatus) bool {
@@ -59,15 +58,14 @@ func oncePerNode(list []replica.PeerStatus) (kept []replica.PeerStatus) {
 	return kept
 }
 
-// listing is a machine as gossip lists it: by its name, with the identity it last
-// had there.
+// listing is gossip's entry for a machine: its name and its last node ID.
 type listing struct {
 	node  crdt.NodeID
 	disks uint64 // the machine's disks until then
 }
 
-// reportMembers adds to a process's list what those in reach have on theirs, of machines
-// that are out of reach as well: gossip hands whole lists on.
+// reportMembers adds the member lists of reachable machines to that of a process. Gossip forwards whole lists, so they
+// include unreachable machines.
 func (w *world) reportMembers(p *process, reached []bool) {
 	note := func(i int, l listing) {
 		if have, listed := p.listed[i]; !listed || have.disks < l.disks {
@@ -89,8 +87,8 @@ func (w *world) reportMembers(p *process, reached []bool) {
 	}
 }
 
-// keepGossiping repeats gossip: news of members reach everybody in reach well
-// within the life of a message.
+// keepGossiping repeats gossip, so that membership changes reach every reachable node well within the lifetime of a
+// message.
 func (w *world) keepGossiping(p *process) {
 	w.after(w.plan.messageLife().Milliseconds()/4, p, func(w *world, p *process) {
 		w.gossip(p.m)
@@ -98,7 +96,7 @@ func (w *world) keepGossiping(p *process) {
 	})
 }
 
-// reached are the machines whose news get to m, over others if need be.
+// reached returns the machines whose gossip reaches m, directly or through others.
 func (w *world) reached(m *machine) []bool {
 	seen := make([]bool, len(w.machines))
 	seen[m.id] = true
@@ -116,9 +114,9 @@ func (w *world) reached(m *machine) []bool {
 	return seen
 }
 
-// opLeave lets a machine leave for good.
+// opLeave makes a machine leave permanently.
 func (w *world) opLeave(m *machine, _ *Op, c *chance) {
-	if w.present() < 2 || m.full || m.stalled(w.now) { // nobody can store that it leaves
+	if w.present() < 2 || m.full || m.stalled(w.now) { // no node can store its departure
 		return
 	}
 	p := m.proc
@@ -130,8 +128,7 @@ func (w *world) opLeave(m *machine, _ *Op, c *chance) {
 	w.logf("%s leaves", m.name)
 	w.wrote(p, memberKey(p.node), wait)
 	if w.twin(m) != nil {
-		// A copy of the disk goes on under an identity that has left for good: what
-		// it writes is dropped where its runs were collected already.
+		// A copy of the disk continues under an ID that has left: nodes that have collected its runs ignore its rows.
 		w.forgotLiveNode = true
 		w.ledger.disown(p.node)
 	}
@@ -140,11 +137,11 @@ func (w *world) opLeave(m *machine, _ *Op, c *chance) {
 		return
 	}
 	m.gone, m.left, w.lostDurable = true, true, true
-	w.lost = append(w.lost, m.disk.node) // if nobody heard that it left
+	w.lost = append(w.lost, m.disk.node) // in case no peer received its departure
 }
 
-// opReturn starts a machine again that has left for good: on its disk, which knows that, or on a backup, so that only
-// the peers do. What it consumes until it learns this counts here and not there.
+// opReturn restarts a machine that has left permanently: on its disk, which records the departure, or on a backup, so
+// that only the peers know. Until the node finds out, its consumption counts on some nodes only.
 func (w *world) opReturn(_ *machine, _ *Op, c *chance) {
 	i := slices.IndexFunc(w.machines, func(m *machine) bool { return m.left })
 	if i < 0 {
@@ -161,8 +158,8 @@ func (w *world) opReturn(_ *machine, _ *Op, c *chance) {
 		m.disk, m.owed = m.backup.clone(), nil
 	}
 	m.gone, m.disk.away, m.disk.know.lossy = false, true, true
-	// Nobody has waited for it: what it had not handed over when it left counts where
-	// it arrives before its run is collected, and nowhere else.
+	// No node has waited for it: rows that it had not handed over count only where they arrive before their run is
+	// collected.
 	w.ledger.disown(m.disk.node)
 	w.startLater(m, c)
 }
@@ -177,8 +174,7 @@ func (w *world) present() (n int) {
 	return n
 }
 
-// opForget lets the operator declare a lost disk lost. Now and then it was only
-// a machine that was out of reach.
+// opForget makes the operator forget the node of a lost disk. Sometimes the machine was only unreachable.
 func (w *world) opForget(m *machine, op *Op, c *chance) {
 	o := w.machines[op.P]
 	mistake := o != m && o.disk != nil && !o.gone && w.twin(o) == nil && (o.proc == nil || w.cut[o.id][m.id])
@@ -207,11 +203,10 @@ func (w *world) forget(p *process, n crdt.NodeID) (known bool) {
 	return true
 }
 
-// waitForNone marks the machines that a process does not know while it is told to
-// forget others. They began with the state of one of those, out of its reach; to it
-// they do not exist, and what only the forgotten waited for, it collects: what is
-// news to them, and what they have and it has yet to hear of. The runbook says to
-// ask a node that lists all that live.
+// waitForNone marks as lossy the machines that a process does not know when it forgets other members. They bootstrapped
+// from one of those while the process could not reach them. The process does not wait for them, so it may collect rows
+// that they lack, and runs of which they have rows that it lacks. The runbook therefore says to use a node that lists
+// all live members.
 func (w *world) waitForNone(p *process) {
 	known := make(map[crdt.NodeID]bool)
 	for _, m := range p.rep.Members(w.instant(p)) {
@@ -226,8 +221,9 @@ func (w *world) waitForNone(p *process) {
 	}
 }
 
-// noteUnstoredMembers marks a process that has forgotten a member, and that member: it joined while the disk of the last
-// process accepted no writes. Until they meet again, the process collects rows without waiting for that member.
+// noteUnstoredMembers marks as lossy a member and a process that has lost its record, because the member joined while
+// the disk of the previous process accepted no writes. Until they meet again, the process collects rows without waiting
+// for that member.
 func (w *world) noteUnstoredMembers(p *process) {
 	if p.m.owed == nil {
 		return
@@ -242,15 +238,14 @@ func (w *world) noteUnstoredMembers(p *process) {
 	}
 }
 
-// stopForgotten handles the word of a peer that this process does not belong: its
-// operator wipes the disk.
+// stopForgotten handles a peer's report that this node was forgotten: the operator wipes the disk.
 func (w *world) stopForgotten(p *process) {
 	w.coverage.hit(covOutcast)
 	w.logf("%s is told that it does not belong", p.m.name)
 	w.startAnew(p.m)
 }
 
-// startAnew moves the data of a machine aside, so that it begins as another node.
+// startAnew moves the data of a machine aside, so that it starts as a new node.
 func (w *world) startAnew(m *machine) {
 	c := chance(w.id('o', uint64(m.id), m.starts))
 	m.failAt = 0
@@ -258,7 +253,7 @@ func (w *world) startAnew(m *machine) {
 	w.startLater(m, &c)
 }
 
-// knowsGone reports whether a process has learned that a member left for good or was forgotten.
+// knowsGone reports whether a process has learned that a member left permanently or was forgotten.
 func (w *world) knowsGone(p *process, n crdt.NodeID) bool {
 	k, known := w.ledger.regs.keyOf[memberKey(n).Encode()]
 	return known && p.regs.get(k) > 0

@@ -6,10 +6,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// meter makes a plan one by which the limiter can be measured: of machines that
-// stay, clocks of one rate, one limit that forgives no debt, and requests that are
-// a good part of it. What is admitted anywhere can then be held against one
-// central bucket from the beginning to the end.
+// meter restricts a plan so that the accuracy of the limiter can be measured: fixed members, clocks of equal rate, one
+// limit that forgives no debt, and large requests. All admissions can then be compared with one central bucket for the
+// whole schedule.
 func (c *Config) meter(r *rand.Rand) {
 	c.Metered = true
 	c.Machines, c.Spares = pick(r, 1, 2, 2, 3, 3, 3), 0
@@ -28,12 +27,12 @@ func (c *Config) meter(r *rand.Rand) {
 	}
 }
 
-// plainBite is the most that a request asks for where a plan says nothing else.
+// plainBite is the default for the largest cost of a request.
 const plainBite = 9
 
 func (c *Config) bite() int { return max(c.Bite, plainBite) }
 
-// meter leaves out of a mix what ends the account of a bucket.
+// meter removes from a mix the operations that stop the overshoot check.
 func (w *weights) meter() {
 	for _, k := range []OpKind{
 		OpRefund, OpReset, OpDelete, OpClockJump, OpRestore, OpLoseDisk, OpClone, OpJoin, OpLeave, OpReturn, OpForget, OpDiskFull, OpDiskFail, OpCorrupt,

@@ -81,7 +81,7 @@ func (w *world) nodeName(n crdt.NodeID) string {
 	return n.String()
 }
 
-// rowText writes a bucket's row in tokens, as far as they are whole.
+// rowText formats a bucket's row, in tokens if the amounts are whole.
 func rowText(r crdt.Row) string {
 	return tokens(amount{r.Consumed, r.Refunded})
 }

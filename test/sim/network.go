@@ -17,7 +17,7 @@ const (
 	msgAck                   // an acknowledgement
 )
 
-// message is encoded bytes on their way.
+// message is an encoded message in transit.
 type message struct {
 	kind     msgKind
 	from, to int
@@ -27,7 +27,7 @@ type message struct {
 	chance   chance
 }
 
-// encode writes a message into memory that many share: most are short.
+// encode writes a message into a shared buffer, because most messages are short.
 func (w *world) encode(m interface{ Append(b []byte) []byte }) []byte {
 	const chunk, room = 64 << 10, 2 << 10
 	if cap(w.wire)-len(w.wire) < room {
@@ -38,7 +38,7 @@ func (w *world) encode(m interface{ Append(b []byte) []byte }) []byte {
 	return w.wire[start:len(w.wire):len(w.wire)]
 }
 
-// send lets a message travel, or not.
+// send delivers a message later, or loses it.
 func (w *world) send(m *message) {
 	net, c := &w.plan.Net, &m.chance
 	m.sent = w.now
@@ -78,7 +78,7 @@ func (w *world) travel(m *message) {
 	})
 }
 
-// damage flips a bit or cuts the end off.
+// damage flips a bit or truncates the message.
 func (m *message) damage(seen *Coverage) {
 	m.damaged = true
 	m.body = bytes.Clone(m.body)
@@ -113,8 +113,7 @@ func (w *world) deliver(m *message) {
 	}
 }
 
-// decoded reports whether a message could be read: a whole one must, a damaged
-// one must not.
+// decoded reports whether a message was decoded: an intact one must be, and a damaged one must not.
 func (w *world) decoded(m *message, err error) bool {
 	switch {
 	case m.damaged && err == nil:
@@ -174,9 +173,8 @@ func (w *world) deliverPage(p *process, m *message) {
 	}
 }
 
-// outlives reports whether the run of a page may have been collected while its
-// process lived: its disk was copied, or an older state of it restored. What the
-// process went on to write may count at some and not at others.
+// outlives reports whether the run of a page may have been collected while its process was live, because its disk was
+// copied or restored. Later rows of the process may count on some nodes only.
 func (w *world) outlives(page *antientropy.Page) bool {
 	i, known := w.ledger.runOf[page.Run.Origin]
 	if !known || !w.lostDurable {
@@ -186,15 +184,14 @@ func (w *world) outlives(page *antientropy.Page) bool {
 	return true
 }
 
-// rejectForgottenSender brings the refusal of a message back to its sender.
+// rejectForgottenSender returns the rejection of a message to its sender.
 func (w *world) rejectForgottenSender(m *message) {
 	if from := w.machines[m.from].proc; from != nil && !w.cut[m.to][m.from] && from.node == w.machines[m.from].disk.node && w.forgotten(from.node) {
 		w.stopForgotten(from)
 	}
 }
 
-// learnPage raises what the ledger says the process knows. Of a repair everything is
-// taken.
+// learnPage adds a page to the ledger's knowledge of the process. All entries of a repair count.
 func (w *world) learnPage(p *process, page *antientropy.Page, repair bool) {
 	w.noteHeard(p, page)
 	i, ok := w.ledger.runOf[page.Run.Origin]
@@ -223,7 +220,7 @@ func (w *world) learnPage(p *process, page *antientropy.Page, repair bool) {
 			continue // a node that knows of the deletion has sent complete pages up to there
 		}
 		if p.know.lossy && p.rep.HasCollected(page.Run.Origin) {
-			continue // the members collected the run because of an acknowledgement that this disk no longer backs
+			continue // the members collected the run because of an acknowledgement that this disk no longer reflects
 		}
 		if p.know.learn(i, k, place) {
 			w.progress = true
@@ -238,9 +235,9 @@ func (w *world) learnPage(p *process, page *antientropy.Page, repair bool) {
 	}
 }
 
-// noteStale marks the keys of which a process keeps an older row than its vector covers: the sender left the newer one out
-// because of a deletion that the process does not know. If the deletion is lost, and no consistency check repairs the row
-// before it is idle, the process collects it too early and counts the next version in full.
+// noteStale marks the keys of which a process keeps an older row than its version vector covers: the sender omitted the
+// newer one because of a deletion that the process does not know. If the deletion is lost, and no consistency check
+// repairs the row before it is idle, the process collects it too early and counts the next version in full.
 func (w *world) noteStale(p *process, run int, upto uint64) {
 	for k := range w.ledger.keys {
 		if have := p.know.get(run, k); have > 0 && w.ledger.runs[run].upTo(k, upto) > have && w.deleted(k) && !w.void(&p.regs, k) {
@@ -249,8 +246,8 @@ func (w *world) noteStale(p *process, run int, upto uint64) {
 	}
 }
 
-// hasRow reports whether a process keeps a row of this run and key: what comes late
-// replaces an earlier one, and begins none.
+// hasRow reports whether a process has a row of this run and key. A late row replaces an earlier one, but does not
+// create one.
 func (w *world) hasRow(p *process, e *crdt.Entry, of crdt.Origin) bool {
 	has, err := p.rep.HasRow(w.instant(p), e.Kind, e.Key, of)
 	return !w.failed(p, "inspect", err) && has

@@ -40,8 +40,7 @@ func (w *world) opPolicyDelete(m *machine, _ *Op, c *chance) {
 	w.wrote(p, policyKey(name), wait)
 }
 
-// policyOf is the policy of an agent according to what a node knows. It only
-// needs to be right for the policies of newConfig.
+// policyOf returns the policy of an agent as a node knows it. It only has to be correct for the policies of newConfig.
 func (w *world) policyOf(regs *regKnowledge, agent string) ratelimit.Policy {
 	for _, name := range [...]string{"agent0", "few", "all"} {
 		matches := map[string]bool{"agent0": agent == "agent0", "few": strings.HasPrefix(agent, "agent1"), "all": strings.HasPrefix(agent, "agent")}
@@ -92,7 +91,7 @@ func (w *world) opDelete(m *machine, _ *Op, c *chance) {
 	w.wrote(p, crdt.RegisterKey{Space: crdt.SpaceAgent, Tenant: tenant, Name: agent}, wait)
 }
 
-// epochOf is the time of an agent's last deletion that a node knows of.
+// epochOf returns the time of the last deletion of an agent that a node has received.
 func (w *world) epochOf(regs *regKnowledge, agent string) crdt.HLC {
 	k, known := w.ledger.regs.keyOf[crdt.RegisterKey{Space: crdt.SpaceAgent, Tenant: tenant, Name: agent}.Encode()]
 	if !known {

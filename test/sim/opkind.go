@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// OpKind is what an operation does.
+// OpKind is the type of an operation.
 type OpKind uint8
 
 // The operations.
@@ -66,7 +66,7 @@ const (
 	opKinds
 )
 
-// opSpec is an operation's name and how often it is drawn, about.
+// opSpec has the name of an operation and its approximate frequency.
 type opSpec struct {
 	name   string
 	weight int
@@ -135,8 +135,8 @@ func init() { // not a composite literal: the functions refer to it
 
 func (k OpKind) String() string { return opSpecs[k].name }
 
-// MarshalText writes the kind as its name: plans are kept as regressions, and
-// numbers would change their meaning with the next kind.
+// MarshalText writes the name of the kind, because numbers in stored plans would change their meaning when a kind is
+// added.
 func (k OpKind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
 // UnmarshalText is the reverse of MarshalText.
@@ -149,8 +149,8 @@ func (k *OpKind) UnmarshalText(b []byte) error {
 	return nil
 }
 
-// weights is how often each kind of operation is drawn. A seed leaves some of
-// them out and makes others frequent: bugs hide where a mix is extreme.
+// weights returns the frequency of each kind of operation. A seed omits some kinds and makes others frequent, because
+// extreme mixes find more bugs.
 type weights struct {
 	of    [opKinds]int
 	total int

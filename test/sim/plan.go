@@ -9,27 +9,27 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Config is what a seed decides before anything happens. Times are scaled far
-// down from the product's, so that what takes days there happens here often.
+// Config is the setup of a schedule. All durations are far shorter than the product's, so that events that take days
+// there occur often.
 type Config struct {
 	Seed     uint64
-	Machines int // that the cluster begins with
+	Machines int // at the start
 	Spares   int // machines that may join, or run a copy of another's disk
 	Agents   int
-	Zipf     bool `json:",omitempty"` // some agents are busier than others
-	Keys     int  // of the key-value store, registers and counters each
-	Events   int  `json:",omitempty"` // to be billed, each many times over
+	Zipf     bool `json:",omitempty"` // some agents are more active than others
+	Keys     int  // number of registers, and of counters, in the key-value store
+	Events   int  `json:",omitempty"` // usage events, each reported many times
 	Calls    int  `json:",omitempty"` // with idempotency keys, likewise
-	Holds    bool `json:",omitempty"` // tokens are held, and settled anywhere
+	Holds    bool `json:",omitempty"` // clients open holds and settle them at any node
 	Several  bool `json:",omitempty"` // there are agents with several limits
 
 	Idle, Forget, Release, Tombstones time.Duration
-	Age                               bool // let everything become idle in the end
+	Age                               bool // all keys become idle at the end
 	PageRows                          int
 	HotCells                          int
-	MergeEvery                        time.Duration `json:",omitempty"` // how long rows of others wait for the disk
+	MergeEvery                        time.Duration `json:",omitempty"` // how long rows of peers are deferred
 	Metered                           bool          `json:",omitempty"` // see meter
-	Bite                              int           `json:",omitempty"` // tokens, at most, of a request; 0 = plainBite
+	Bite                              int           `json:",omitempty"` // largest cost of a request, in tokens; 0 = plainBite
 	Default                           ratelimit.Policy
 	Policies                          []ratelimit.Policy `json:",omitempty"` // that operators put and delete
 
@@ -37,11 +37,11 @@ type Config struct {
 	Clocks []Clock // by machine
 }
 
-// Net is how messages fare; chances are per mille.
+// Net describes the network faults. Probabilities are per mille.
 type Net struct {
-	Latency                 int64 // ms, at most, of an ordinary message
+	Latency                 int64 // largest latency of an ordinary message, ms
 	Drop, Dup, Slow, Damage int
-	SlowMS                  int64 // at most, of a slow message
+	SlowMS                  int64 // largest latency of a slow message
 }
 
 // Clock is how a machine's clocks differ from true time.
@@ -50,7 +50,7 @@ type Clock struct {
 	DriftPPM int64 // of both
 }
 
-// Op is one operation of a plan. All chance within it comes from R.
+// Op is one operation of a plan. R seeds all its random choices.
 type Op struct {
 	At   int64 // ms
 	Kind OpKind
@@ -64,13 +64,13 @@ type Plan struct {
 	Ops []Op
 }
 
-// Bounds that the product has in minutes and days: how long a process stands
-// still at most, and how long a message is under way, with that.
+// The longest suspension of a process, and the longest transit of a message including that. In the product, these bounds
+// are minutes and days.
 const maxPause = 15_000 // ms
 
 func (c *Config) messageLife() time.Duration { return c.Idle/4 + (maxPause+5_000)*time.Millisecond }
 
-// end is when the faults are over.
+// end returns the time at which the faults end.
 func (p *Plan) end() int64 {
 	if len(p.Ops) == 0 {
 		return 0
@@ -78,7 +78,7 @@ func (p *Plan) end() int64 {
 	return p.Ops[len(p.Ops)-1].At + 10_000
 }
 
-// NewPlan draws the plan of a seed.
+// NewPlan generates the plan of a seed.
 func NewPlan(seed uint64) *Plan {
 	r := rand.New(rand.NewPCG(seed, 0x51a7e))
 	p := &Plan{Config: newConfig(seed, r)}
@@ -86,7 +86,7 @@ func NewPlan(seed uint64) *Plan {
 		p.meter(r)
 	}
 	weights := newWeights(r, &p.Config)
-	// Short ones are many a minute, long ones go deep.
+	// Short schedules cover many seeds; long ones reach deep states.
 	steps := 20 + r.IntN(40)
 	switch r.IntN(10) {
 	case 0:
@@ -95,7 +95,7 @@ func NewPlan(seed uint64) *Plan {
 		steps = 60 + r.IntN(100)
 	}
 	var now int64
-	pace := pick(r, 400, 1000, 2500) // ms between two operations, about
+	pace := pick(r, 400, 1000, 2500) // approximate time between two operations, ms
 	all := p.Machines + p.Spares
 	for range steps {
 		now += int64(pick(r, 0, r.IntN(pace), pace, 3*pace))
@@ -146,7 +146,7 @@ func newConfig(seed uint64, r *rand.Rand) Config {
 			OffsetMS: int64(r.IntN(2*offset+1) - offset), DriftPPM: int64(r.IntN(2*drift+1) - drift),
 		})
 	}
-	c.MergeEvery = [...]time.Duration{0, 2 * time.Second, 20 * time.Second}[seed/3%3] // not drawn: other draws stay as they are
+	c.MergeEvery = [...]time.Duration{0, 2 * time.Second, 20 * time.Second}[seed/3%3] // not random, so that the other draws do not change
 	events, calls := pick(r, 0, 0, 2, 6), pick(r, 0, 0, 0, 2, 6)
 	if c.Holds = pick(r, true, false, false); c.Holds {
 		c.Default.MaxHolds = int64(pick(r, 0, 0, 1, 3))
@@ -154,13 +154,13 @@ func newConfig(seed uint64, r *rand.Rand) Config {
 	if seed%6 == 2 { // not drawn either
 		c.limits(seed)
 	}
-	if offset <= 2_000 { // both are remembered by the clock
+	if offset <= 2_000 { // both expire by the wall clock
 		c.Events, c.Calls = events, calls
 	}
 	return c
 }
 
-// newPolicy draws a limit that the traffic of a schedule now and then exceeds.
+// newPolicy generates a limit that the traffic of a schedule sometimes exceeds.
 func newPolicy(r *rand.Rand) ratelimit.Policy {
 	p := ratelimit.Policy{
 		Capacity: int64(pick(r, 10, 100, 1000)), RefillRate: ratelimit.Whole(int64(pick(r, 1, 10, 100))),
@@ -178,7 +178,7 @@ func newPolicy(r *rand.Rand) ratelimit.Policy {
 	return p
 }
 
-// Describe reports what a story does not: how the cluster is set up.
+// Describe returns the setup of the cluster, which the trace omits.
 func (p *Plan) Describe() string {
 	var b strings.Builder
 	l := p.Default.Limit()

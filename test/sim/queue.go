@@ -1,13 +1,13 @@
 package sim
 
-// event is something that is going to happen.
+// event is a scheduled action.
 type event struct {
 	at  int64 // ms
 	n   uint64
 	run func(*world)
 }
 
-// queue is a heap of events by time; those of one instant keep their order.
+// queue is a heap of events by time. Events of the same instant keep their order.
 type queue struct {
 	list []event
 	n    uint64

@@ -23,5 +23,5 @@ func (c *chance) below(n int) int {
 // permille is true in p of 1000 cases.
 func (c *chance) permille(p int) bool { return p > 0 && int(c.next()%1000) < p }
 
-// fork is a generator that is independent of what c draws later.
+// fork returns a generator that is independent of later draws from c.
 func (c *chance) fork() chance { return chance(c.next()) }

@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// registerLedger is every value a register was ever given.
+// registerLedger has every value of each register.
 type registerLedger struct {
 	keys   []string
 	keyOf  map[string]int
@@ -40,7 +40,7 @@ func (l *registerLedger) key(key string) int {
 	return len(l.keys) - 1
 }
 
-// add notes a write and returns its place, from 1. A write that a crash undid before it left the node may be repeated
+// add records a write and returns its position, from 1. A write that a crash undid before it was sent may be repeated
 // with the same bytes.
 func (l *registerLedger) add(key int, v regValue) int {
 	for i := range l.values[key] {
@@ -52,7 +52,7 @@ func (l *registerLedger) add(key int, v regValue) int {
 	return len(l.values[key])
 }
 
-// find returns the place of a value. Once a value has expired, a tombstone may stand for it.
+// find returns the position of a value. A tombstone may stand for an expired value.
 func (l *registerLedger) find(key int, r *crdt.Register) int {
 	expired := r.Deleted && r.ExpiresAt != 0 && len(r.Value) == 0
 	for i := range l.values[key] {
@@ -65,7 +65,7 @@ func (l *registerLedger) find(key int, r *crdt.Register) int {
 	return 0
 }
 
-// later is the order in which the last writer wins.
+// later is the last-writer-wins order.
 func (v *regValue) later(o *regValue) bool {
 	return cmp.Or(
 		cmp.Compare(v.version, o.version),
@@ -82,7 +82,7 @@ func b2i(b bool) int {
 	return 0
 }
 
-// regKnowledge is the place of the value a node must hold, by key; 0 for none.
+// regKnowledge has, by key, the position of the value that a node must have; 0 = none.
 type regKnowledge []uint16
 
 func (k regKnowledge) get(key int) int {
@@ -106,7 +106,7 @@ func (k *regKnowledge) learn(l *registerLedger, key, place int) (news bool) {
 
 func (k regKnowledge) clone() regKnowledge { return append(regKnowledge(nil), k...) }
 
-// value is what a node with this knowledge holds under a key, nil for nothing.
+// value returns the value of a key on a node with this knowledge, or nil.
 func (l *registerLedger) value(k regKnowledge, key int) *regValue {
 	if at := k.get(key); at > 0 {
 		return &l.values[key][at-1]
@@ -114,8 +114,8 @@ func (l *registerLedger) value(k regKnowledge, key int) *regValue {
 	return nil
 }
 
-// wrote notes a register that a process was just asked to write, and checks that it is newer than anything that process
-// knew. The client has its answer once the flush it waits for is durable.
+// wrote records a write to a register, and checks that it is newer than every version that the process had. The client
+// gets its response once the flush is durable.
 func (w *world) wrote(p *process, key crdt.RegisterKey, wait uint64) *regValue {
 	v := w.noted(p, key)
 	if v != nil && wait == 0 {
@@ -126,8 +126,7 @@ func (w *world) wrote(p *process, key crdt.RegisterKey, wait uint64) *regValue {
 	return v
 }
 
-// mustLast notes that a register, as it is now, must survive a crash once a flush is
-// durable.
+// mustLast records that the current value of a register must survive a crash once a flush is durable.
 func (w *world) mustLast(p *process, key crdt.RegisterKey, wait uint64) {
 	k := w.ledger.regs.key(key.Encode())
 	place := p.regs.get(k)
@@ -138,7 +137,7 @@ func (w *world) mustLast(p *process, key crdt.RegisterKey, wait uint64) {
 	})
 }
 
-// noted is wrote without the promise that goes with an answer.
+// noted is like wrote, for a write that no client waits for.
 func (w *world) noted(p *process, key crdt.RegisterKey) *regValue {
 	reg, found, err := p.rep.Register(key)
 	if w.failed(p, "register", err) {
@@ -161,8 +160,7 @@ func (w *world) noted(p *process, key crdt.RegisterKey) *regValue {
 	return &w.ledger.regs.values[k][place-1]
 }
 
-// void reports whether a node with this knowledge has nothing under a counter key
-// any more: its agent or counter was deleted.
+// void reports whether a node with this knowledge has the deletion of a key's agent or counter.
 func (w *world) void(regs *regKnowledge, k int) bool {
 	switch key := &w.ledger.keys[k]; key.kind {
 	case crdt.KindBucket:
@@ -173,7 +171,7 @@ func (w *world) void(regs *regKnowledge, k int) bool {
 	return false
 }
 
-// forgetVoid drops what was accepted of agents and counters that were deleted.
+// forgetVoid drops the accepted consumption of deleted agents and counters.
 func (w *world) forgetVoid(p *process) {
 	for k := range w.ledger.keys {
 		if w.void(&p.regs, k) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Plans that once broke a promise stay for ever. Each file is a shrunk plan,
-// named after what was wrong; the commit that added it tells the story.
+// Each file is a minimised plan that once violated an invariant, named after the bug. The commit that added it has the
+// details.
 func TestRegressions(t *testing.T) {
 	files, err := filepath.Glob("testdata/regressions/*.json")
 	if err != nil || len(files) == 0 {

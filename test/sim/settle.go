@@ -24,7 +24,7 @@ func (w *world) settle() {
 	w.exchange()
 	w.restartReplaced()
 	for _, m := range w.machines {
-		w.bringUp(m) // those that learned in the exchange that they were forgotten
+		w.bringUp(m) // nodes that learned in the exchange that they were forgotten
 	}
 	for _, n := range w.lost { // the node that forgot them first may have been one of those
 		if w.forgotLiveNode || slices.ContainsFunc(w.members(), func(m *machine) bool { return !w.knowsGone(m.proc, n) }) {
@@ -35,7 +35,7 @@ func (w *world) settle() {
 	if w.lostDurable {
 		w.auditAll()
 	}
-	if len(w.bills) > 0 { // the end of a membership decides bills when a node walks over its claims
+	if len(w.bills) > 0 { // a node resolves the claims of a former member when it scans its claims
 		w.sweepAll()
 		w.converge()
 	}
@@ -51,8 +51,8 @@ func (w *world) settle() {
 	w.checkAgreement()
 }
 
-// dismiss lets the calls that wait be answered, and ends those that want to wait
-// again: a client that asks for one mark after the other would never be quiet.
+// dismiss answers the waiting calls, and ends those that would wait again. A client that requests one reserve mark after
+// another would prevent convergence.
 func (w *world) dismiss() {
 	c := chance(w.plan.Seed + 4)
 	for range 2 {
@@ -67,8 +67,7 @@ func (w *world) dismiss() {
 	}
 }
 
-// restartReplaced lets those start again that find a newer run of their own, of
-// before a backup was restored.
+// restartReplaced restarts the nodes that find a newer run of their own, from before the restore of a backup.
 func (w *world) restartReplaced() {
 	c := chance(w.plan.Seed + 2)
 	for _, m := range w.members() {
@@ -96,7 +95,7 @@ func (w *world) repairAll() {
 		}
 		m.failAt = 0
 	}
-	for range 2 { // an empty machine needs one that is up
+	for range 2 { // an empty machine needs a running donor
 		for _, m := range w.machines {
 			w.bringUp(m)
 		}
@@ -106,16 +105,16 @@ func (w *world) repairAll() {
 			continue
 		}
 		if w.bringUp(m); m.proc != nil || w.broken != nil {
-			continue // it has learned from another node's start that it does not belong
+			continue // the start of another node has revealed that this one was forgotten
 		}
 		w.newDisk(m)
-		m.disk.empty = false // nobody is left whose state it could take over
+		m.disk.empty = false // no donor is left
 		w.start(m)
 	}
 }
 
-// undoClone takes the copy of a disk away again, and gives the machine it was
-// copied from an empty one: the peers may have taken its process for dead.
+// undoClone removes the copy of a disk, and gives the original machine an empty one, because the peers may have sealed
+// its run.
 func (w *world) undoClone(m *machine) {
 	if o := w.twin(m); o != nil && !o.gone {
 		o.proc = nil
@@ -126,7 +125,7 @@ func (w *world) undoClone(m *machine) {
 	m.proc, m.disk, m.gone = nil, nil, true
 }
 
-// members are the machines that are up in the end.
+// members returns the machines that are up at the end.
 func (w *world) members() (list []*machine) {
 	for _, m := range w.machines {
 		if m.proc != nil && w.broken == nil {
@@ -136,7 +135,7 @@ func (w *world) members() (list []*machine) {
 	return list
 }
 
-// forgetSomewhere lets an operator forget a node wherever it is listed.
+// forgetSomewhere forgets a node at any machine that lists it.
 func (w *world) forgetSomewhere(n crdt.NodeID) {
 	for _, m := range w.members() {
 		if w.forget(m.proc, n) {
@@ -145,8 +144,8 @@ func (w *world) forgetSomewhere(n crdt.NodeID) {
 	}
 }
 
-// converge exchanges until nobody learns anything new. Three rounds must do: one for the rows, one for what a relay
-// could pass on only then, and one in which the vectors of the second are sent.
+// converge exchanges pages until no node receives anything new. Three rounds must suffice: one for the rows, one for
+// relayed rows, and one for the version vectors of the second.
 func (w *world) converge() {
 	for range 3 {
 		w.progress = false
@@ -157,7 +156,7 @@ func (w *world) converge() {
 	}
 }
 
-// exchange lets everybody flush and pull from everybody.
+// exchange makes every node flush and pull from every other.
 func (w *world) exchange() {
 	c := chance(w.plan.Seed)
 	w.flushAll(&c)
@@ -172,8 +171,7 @@ func (w *world) exchange() {
 	w.flushAll(&c)
 }
 
-// greetAll lets everybody flush and send empty pages: all that is needed while
-// nothing is consumed.
+// greetAll makes every node flush and send empty pages, which suffices while nothing is consumed.
 func (w *world) greetAll() {
 	c := chance(w.plan.Seed + 3)
 	w.flushAll(&c)
@@ -207,7 +205,7 @@ func (w *world) checkEqual() {
 	w.checkBills()
 }
 
-// union is what the machines know together.
+// union returns the combined knowledge of the machines.
 func (w *world) union() (best knowledge, regs regKnowledge) {
 	for _, m := range w.members() {
 		for i, at := range m.disk.know.at {
@@ -229,8 +227,9 @@ func (w *world) union() (best knowledge, regs regKnowledge) {
 	return best, regs
 }
 
-// checkKnows checks that a machine has received all that any other one has. A deletion that was lost with its disk may
-// take rows with it that were left out for its sake, if their run was over and collected before an audit.
+// checkKnows checks that a machine has received all that any other one has. There is one exception: rows that were
+// omitted because of a deletion may be lost with that deletion's only disk, if their run was collected before a
+// consistency check.
 func (w *world) checkKnows(m *machine, best *knowledge, regs regKnowledge) {
 	if m.disk.know.lossy {
 		return
@@ -252,8 +251,7 @@ func (w *world) checkKnows(m *machine, best *knowledge, regs regKnowledge) {
 	}
 }
 
-// checkVectors checks whether all vectors are equal, but for runs that are over
-// and collected.
+// checkVectors checks that all version vectors are equal, except for collected runs.
 func (w *world) checkVectors() {
 	members := w.members()
 	var all []crdt.VersionVector
@@ -281,7 +279,7 @@ func (w *world) disowned(o crdt.Origin) bool {
 	return known && w.ledger.runs[i].disowned
 }
 
-// checkDigests checks whether audits have nothing to repair.
+// checkDigests checks that consistency checks find no difference.
 func (w *world) checkDigests() {
 	members := w.members()
 	digests := w.digests(members)
@@ -298,8 +296,8 @@ func (w *world) digests(of []*machine) []*antientropy.Digest {
 	return list
 }
 
-// auditAll runs the consistency check between all nodes: a write on a lost disk may have kept an older one from being
-// sent, see superseded.
+// auditAll runs the consistency check between all nodes, because a write on a lost disk may have kept an older one from
+// being sent; see superseded.
 func (w *world) auditAll() {
 	members := w.members()
 	digests := w.digests(members)
@@ -313,7 +311,7 @@ func (w *world) auditAll() {
 	w.exchange()
 }
 
-// sweepAll lets everybody walk once over everything.
+// sweepAll runs a complete garbage collection on every node.
 func (w *world) sweepAll() {
 	for _, m := range w.members() {
 		for range 60 {
@@ -324,7 +322,8 @@ func (w *world) sweepAll() {
 	}
 }
 
-// wrongness is how far clocks may be apart: the clock of the writer decides when a row is idle and a run has ended.
+// wrongness returns the largest clock difference. It matters because the writer's clock decides when a row is idle and
+// when a run has ended.
 func (w *world) wrongness() (ms int64) {
 	least, most := w.machines[0].clock.OffsetMS, w.machines[0].clock.OffsetMS
 	for _, m := range w.machines {
@@ -333,7 +332,7 @@ func (w *world) wrongness() (ms int64) {
 	return most - least + w.jumped
 }
 
-// age lets everything become idle, and checks that it is collected and that later consumption counts once.
+// age lets all keys become idle, and checks that they are collected and that later consumption counts once.
 func (w *world) age() {
 	begun := w.now
 	w.now += w.wrongness()
@@ -343,8 +342,8 @@ func (w *world) age() {
 		w.sweepAll()
 	}
 	if w.lostDurable {
-		// Of a run whose disk was lost, rows may be left that no session made
-		// whole; they go when nobody is waited for any more.
+		// A run whose disk was lost may leave rows of an incomplete session. They are collected when the wait for
+		// members ends.
 		w.now += w.plan.Forget.Milliseconds() + w.wrongness()
 		w.greetAll()
 		w.sweepAll()
@@ -361,7 +360,7 @@ func (w *world) age() {
 	w.forgottenHolds()
 }
 
-// checkBounded checks that nothing is left of what is idle.
+// checkBounded checks that all idle keys are collected.
 func (w *world) checkBounded() {
 	for _, m := range w.members() {
 		w.checkStore(m.proc)
@@ -391,7 +390,7 @@ func (w *world) checkBounded() {
 	}
 }
 
-// checkFull checks that a bucket that has been idle for long enough is full on every node, however seldom it was read.
+// checkFull checks that a bucket that has been idle for long enough is full on every node, however rarely it was read.
 func (w *world) checkFull(since int64) {
 	w.now += 3_000_000
 	w.greetAll()
@@ -414,7 +413,7 @@ func (w *world) checkFull(since int64) {
 	}
 }
 
-// revive uses everything once more.
+// revive uses every key once more.
 func (w *world) revive() {
 	c := chance(w.plan.Seed + 1)
 	for _, m := range w.members() {
@@ -429,7 +428,7 @@ func (w *world) revive() {
 	}
 }
 
-// note counts what the replicas counted themselves.
+// note adds the replicas' own counters to the coverage.
 func (w *world) note() {
 	for _, m := range w.members() {
 		s := m.proc.rep.Stats(w.instant(m.proc))

@@ -2,8 +2,8 @@ package sim
 
 import "time"
 
-// Shrink takes out of a failing plan what it does not need to fail in the same
-// way: operations, faults of the network, machines. It stops after budget.
+// Shrink removes the operations, network faults and machines that a plan does not need to fail in the same way. It stops
+// after budget.
 func Shrink(p *Plan, invariant string, budget time.Duration, now func() time.Time) *Plan {
 	s := shrinker{best: p, invariant: invariant, until: now().Add(budget), now: now}
 	for again := true; again && !s.late(); {
@@ -32,7 +32,7 @@ func (s *shrinker) try(p *Plan) bool {
 	return true
 }
 
-// dropOps removes stretches of operations, long ones first.
+// dropOps removes ranges of operations, long ones first.
 func (s *shrinker) dropOps() (smaller bool) {
 	for n := len(s.best.Ops) / 2; n > 0; n /= 2 {
 		for at := 0; at < len(s.best.Ops) && !s.late(); {
@@ -40,7 +40,7 @@ func (s *shrinker) dropOps() (smaller bool) {
 			p.Ops = append(append([]Op(nil), p.Ops[:at]...), p.Ops[min(at+n, len(p.Ops)):]...)
 			if s.try(&p) {
 				smaller = true
-				continue // what follows has moved here
+				continue // the next range has moved here
 			}
 			at += n
 		}
@@ -48,7 +48,7 @@ func (s *shrinker) dropOps() (smaller bool) {
 	return smaller
 }
 
-// simplify makes the surroundings as plain as they can be.
+// simplify makes the configuration as simple as possible.
 func (s *shrinker) simplify() (simpler bool) {
 	for _, change := range []func(*Plan) bool{
 		func(p *Plan) bool { return set(&p.Net.Drop, 0) },

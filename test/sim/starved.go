@@ -6,31 +6,30 @@ import (
 	"github.com/openclaw/clawd/node/replica"
 )
 
-// hearing is what a process heard of its peers, by which a checker bounds how far
-// its buckets may be below the central one.
+// hearing records when a process received pages of its peers. It bounds how far its buckets may be below the central
+// one.
 type hearing struct {
-	any  map[crdt.NodeID]int64 // when anything complete of the node's runs came last, from whomever
-	hurt map[crdt.NodeID]bool  // since it was last heard, a node that was silent for longer has claimed refill
+	any  map[crdt.NodeID]int64 // when the last complete session of any of the node's runs arrived, from any sender
+	hurt map[crdt.NodeID]bool  // since its last page, a node with a longer silence has used forfeited refill
 	rows map[crdt.NodeID]lastRows
-	runs map[crdt.Origin]int64 // when a run was last heard, by itself
-	lost int64                 // ms; the longest silence that a claim fell into
+	runs map[crdt.Origin]int64 // when the last page of a run arrived from its owner
+	lost int64                 // the longest silence during which forfeited refill was used, ms
 	late [maxKeys]late
 }
 
-// late is what rows that came after a silence may have cost a bucket. What was
-// predicted meanwhile pays for them first, also where the prediction was taken from
-// the level and they were of a time when the bucket was full and would have found
-// what was thrown away: then the level stays lower by that, until it is full.
+// late bounds how far rows that arrive after a silence may have lowered a bucket. Predicted consumption pays for them
+// first. That also applies if the prediction was subtracted from the level although the rows date from a time when the
+// bucket was full, so that forfeited refill would have paid for them. The level then stays lower by that amount until
+// the bucket is full.
 type late struct {
-	ms  int64 // of silence, of all such rows since
-	was int64 // how long the ideal bucket had been full in all by then
+	ms  int64 // total silence before such rows
+	was int64 // total time for which the ideal bucket had been full by then
 }
 
-// left is what has not been made good since, while the ideal bucket was full.
+// left returns the part that the ideal bucket has not made up for while it was full.
 func (l late) left(b *ideal) int64 { return max(0, l.ms-(b.spilt-l.was)) }
 
-// noteLate follows rows of a bucket that come after a silence of their node in
-// which it was full for a while.
+// noteLate records rows that arrive after a silence of their node during which the bucket was full.
 func (w *world) noteLate(h *hearing, k int, heard int64) {
 	b := &w.ledger.keys[k].ideal
 	if !w.plan.Metered || !b.begun || b.unclear {
@@ -42,10 +41,9 @@ func (w *world) noteLate(h *hearing, k int, heard int64) {
 	}
 }
 
-// noteOldest follows that somebody is heard who was silent for longest. Peers that never
-// told of a bucket may claim what was thrown away since then. That instant moves now, to
-// one of which nobody knows any more how much had been thrown away by it: all counts
-// that has been so far.
+// noteOldest records a page of the peer with the longest silence. Peers that never sent a row of a bucket may use the
+// refill forfeited since that silence began. That instant now moves to one for which the forfeited amount is unknown, so
+// all refill forfeited so far counts.
 func (w *world) noteOldest(p *process, from crdt.NodeID) {
 	for _, m := range w.machines {
 		if m != p.m && m.disk != nil && p.heard[m.disk.node] < p.heard[from] {
@@ -60,16 +58,14 @@ func (w *world) noteOldest(p *process, from crdt.NodeID) {
 	}
 }
 
-// lastRows is when rows of a node came last, of which run, and when it had been
-// heard before.
+// lastRows has the time and run of a node's last rows, and the time of its page before them.
 type lastRows struct {
 	at    int64
 	run   crdt.Origin
 	heard int64
 }
 
-// heardAt is when the node had been heard before this instant, if it has told of
-// rows in it already.
+// heardAt returns the time of the node's previous page, also if it has already sent rows at this instant.
 func (r lastRows) heardAt(now int64) int64 {
 	if r.run != 0 && r.at == now {
 		return r.heard
@@ -77,15 +73,13 @@ func (r lastRows) heardAt(now int64) int64 {
 	return now
 }
 
-// lag is how old the news in a page may be at most, as far as it was seen, in ms:
-// a page that says that nothing was consumed does not know of what waits for a
-// flush, or for the end of one, nor of what was consumed while it was under way.
+// lag returns the largest observed age of the information in a page, in ms. A page without rows omits consumption that
+// waits for a flush or its end, and consumption during its transit.
 type lag struct{ pending, flush, message int64 }
 
 func (g *lag) all() int64 { return g.pending + g.flush + g.message }
 
-// promptly flushes soon after something was accepted, as the product does, where
-// it is measured.
+// promptly flushes soon after a request was accepted, as the product does, in schedules that measure accuracy.
 func (w *world) promptly(p *process) {
 	if !w.plan.Metered {
 		return
@@ -104,7 +98,7 @@ func (w *world) promptFlush(p *process) {
 	w.flushPromptly(p, chance(w.id('m', uint64(p.m.id), uint64(w.now))))
 }
 
-// flushPromptly begins a flush as soon as there is none under way.
+// flushPromptly begins a flush as soon as none is in progress.
 func (w *world) flushPromptly(p *process, c chance) {
 	w.after(100, p, func(w *world, p *process) {
 		if p.flush != nil {
@@ -116,10 +110,9 @@ func (w *world) flushPromptly(p *process, c chance) {
 	})
 }
 
-// noteClaim follows a page that p was just given. A row of a peer that was silent
-// for long may claim what was forfeited meanwhile, and with it what peers heard
-// since would have claimed: their marks are above what is left. They miss what is
-// forfeited until they are heard again, and no more than that.
+// noteClaim records a page that p has received. A row of a peer after a long silence may use the refill forfeited in
+// that time, including the part that peers with more recent pages would have used. Those peers lose at most the refill
+// that is forfeited until their next page.
 func (w *world) noteClaim(p *process, page *antientropy.Page) {
 	h := &p.hearing
 	if h.any == nil {
@@ -141,10 +134,10 @@ func (w *world) noteClaim(p *process, page *antientropy.Page) {
 	}
 	if rows := h.rows[from]; len(page.Entries) > 0 {
 		if rows.at == w.now && rows.run != page.Run.Origin {
-			h.lost = max(h.lost, w.now-rows.heard) // the rows of its older run have claimed all there was
+			h.lost = max(h.lost, w.now-rows.heard) // the rows of its older run have used all forfeited refill
 		}
 		if at := h.runs[page.Run.Origin]; at < p.heard[from] {
-			h.lost = max(h.lost, w.now-at) // the node was heard by another of its runs, and its mark moved
+			h.lost = max(h.lost, w.now-at) // another run of the node has sent a page, which moved its mark
 		}
 		h.rows[from] = lastRows{at: w.now, run: page.Run.Origin, heard: min(p.heard[from], rows.heardAt(w.now))}
 	}
@@ -153,7 +146,7 @@ func (w *world) noteClaim(p *process, page *antientropy.Page) {
 	}
 	h.runs[page.Run.Origin] = w.now
 	w.noteOldest(p, from)
-	if page.From != from { // a relay may have heard it long ago itself
+	if page.From != from { // the relay may have received it long ago
 		h.lost = max(h.lost, w.now-p.heard[from])
 	}
 	if h.hurt[from] && page.From == from {
@@ -163,10 +156,8 @@ func (w *world) noteClaim(p *process, page *antientropy.Page) {
 	h.any[from] = w.now
 }
 
-// checkStarved checks that what is left in a bucket is no less than what the
-// central one holds, but for what peers are expected to consume while they are not
-// heard, and for what claims may take from each other. The ideal bucket was
-// brought to the present.
+// checkStarved checks that a bucket's level is at least that of the central one, except for the predicted consumption of
+// silent peers and the forfeited refill that peers take from each other. The ideal bucket must be up to date.
 func (w *world) checkStarved(p *process, q *request, k int, out *replica.Outcome) {
 	b := &w.ledger.keys[k].ideal
 	if !w.plan.Metered || b.unclear || w.rulesChanged || !b.begun || w.restarted() || len(w.machines) == 1 {
@@ -190,12 +181,11 @@ func (w *world) checkStarved(p *process, q *request, k int, out *replica.Outcome
 	}
 }
 
-// grains is what is rounded away, a µtok for each row and prediction.
+// grains allows for rounding: one µtok for each row and prediction.
 const grains = 2000
 
-// restarted reports whether any machine has had more than one process. Rows of a run
-// that is over may come after its node was heard under the next one; what they
-// would have claimed is lost then.
+// restarted reports whether any machine has had more than one process. Rows of a sealed run may arrive after a page of
+// the next run, and then lose their forfeited refill.
 func (w *world) restarted() bool {
 	for _, m := range w.machines {
 		if m.starts != 1 {

@@ -5,15 +5,14 @@ import (
 	"io"
 )
 
-// Tally is how much happened in a number of schedules: what a speed is worth that
-// is given in schedules a minute.
+// Tally counts the events in a number of schedules, so that a speed in schedules per minute can be interpreted.
 type Tally struct {
 	Schedules  uint64
 	Operations uint64 // that had an effect: the machine was up, or need not be
 	Flushes    uint64
 	Pages      uint64 // that arrived at a replica
 	Faults     uint64 // of machines, disks, clocks and links
-	Struck     uint64 // messages lost, doubled, delayed or damaged
+	Struck     uint64 // messages lost, duplicated, delayed or damaged
 	Machines   uint64
 	Shortest   int // operations planned
 	Longest    int
@@ -37,7 +36,7 @@ func (t *Tally) Merge(o *Tally) {
 	t.Machines += o.Machines
 }
 
-// Print writes the means, as one line.
+// Print writes the means on one line.
 func (t *Tally) Print(to io.Writer) {
 	mean := func(n uint64) float64 { return float64(n) / float64(max(t.Schedules, 1)) }
 	_, _ = fmt.Fprintf(to, "a schedule, on average: %.1f machines, %.0f operations (%d to %d planned), %.0f flushes, %.0f pages, %.1f faults, %.0f messages struck\n",

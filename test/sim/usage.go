@@ -11,14 +11,13 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// payer is whose usage is billed.
+// payer is the agent whose usage is billed.
 const payer = "payer"
 
 func eventName(i int) string { return fmt.Sprintf("event%d", i) }
 func modelName(i int) string { return fmt.Sprintf("model%d", i) }
 
-// opUsage reports an event. The same ones are reported again and again, here and
-// there, now and then with other contents.
+// opUsage reports an event. It repeats the same events on different nodes, sometimes with different contents.
 func (w *world) opUsage(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	i := c.below(w.plan.Events)
@@ -58,7 +57,7 @@ func (w *world) opUsage(m *machine, _ *Op, c *chance) {
 // usageText distinguishes the reports of one event.
 func usageText(e *rating.Event) string { return fmt.Sprintf("%+v", e.Usage) }
 
-// checkStatements checks that all nodes say the same of what was used, and what it costs.
+// checkStatements checks that all nodes report the same usage and cost.
 func (w *world) checkStatements() {
 	var first string
 	for i, m := range w.members() {
@@ -92,8 +91,8 @@ func (w *world) checkDetails(m *machine) {
 	}))
 }
 
-// checkTiers checks that the days of a month add up to what the whole of it costs: each
-// token at the price of the tier that it falls in, however the usage came about.
+// checkTiers checks that the costs of the days add up to that of the month: each token has the price of its tier, in
+// whatever order the usage arrived.
 func (w *world) checkTiers(lines []rating.Rated) {
 	type account struct {
 		month int64
@@ -127,7 +126,7 @@ func (w *world) checkTiers(lines []rating.Rated) {
 	}
 }
 
-// opPrice publishes a price, from now or a little later on.
+// opPrice publishes a price that applies from now or slightly later.
 func (w *world) opPrice(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	now := w.instant(p)
@@ -136,11 +135,11 @@ func (w *world) opPrice(m *machine, _ *Op, c *chance) {
 		InputPerMillion: rating.Nano(1+c.below(9)) * rating.Unit, PerRequest: rating.Nano(c.below(3)) * rating.Unit / 1000,
 		EffectiveFrom: rating.UnixMS(now.Wall + int64(c.below(3))*5000),
 	}
-	if c.permille(500) { // whole numbers of nano a token: nothing is rounded
+	if c.permille(500) { // whole nano per token, so that nothing is rounded
 		price.Tiers.Input = []rating.Tier{{UpTo: 250, Price: price.InputPerMillion}, {Price: rating.Unit / 1000}}
 	}
 	if w.prices++; w.prices > 2 {
-		return // each makes sums of its own
+		return // each has its own usage rows
 	}
 	stored, _, wait, err := p.rep.PutPrice(now, tenant, price)
 	if w.refused(p, "price", err, replica.ErrPriceFrozen) {

@@ -2,7 +2,7 @@ package sim
 
 import "fmt"
 
-// Violation says which promise was broken, and how.
+// Violation describes a violated invariant.
 type Violation struct {
 	Invariant string // as numbered in the design: "I4"
 	Detail    string

@@ -14,22 +14,22 @@ type world struct {
 	now            int64 // ms, true time
 	queue          queue
 	machines       []*machine
-	cut            [][]bool // cut[a][b]: nothing of a reaches b
+	cut            [][]bool // cut[a][b]: no message of a reaches b
 	ledger         *ledger
 	coverage       *Coverage
 	tally          Tally
 	wire           []byte           // of messages
-	story          *strings.Builder // nil = no story is recorded
+	story          *strings.Builder // nil = no trace is recorded
 	broken         *Violation
 	settling       bool // faults are over
 	lost           []crdt.NodeID
 	progress       bool  // a node has received something new
 	jumped         int64 // ms, of all clocks together
 	rulesChanged   bool  // limits or clocks were changed, so overshoot is not checked
-	forgotLiveNode bool  // a living node was forgotten
+	forgotLiveNode bool  // a live node was forgotten
 	lostDurable    bool  // something durable was lost
-	restored       bool  // a disk went back to its backup
-	longIsolation  bool  // a process ran for longer than a message lives without hearing every member
+	restored       bool  // a disk was restored from its backup
+	longIsolation  bool  // a process was isolated from a member for longer than the lifetime of a message
 	orphanedRows   bool  // rows outlived the registers that belong to them, see noteOrphanedRows
 	doubled        bool  // two machines had one identity and overwrote each other's changes
 	calm           bool  // messages arrive at once
@@ -44,7 +44,7 @@ type world struct {
 
 // Result is how a schedule ended.
 type Result struct {
-	Violation *Violation // nil: all promises were kept
+	Violation *Violation // nil: all invariants hold
 	Tally     Tally
 	Story     string // with Options.Story
 }
@@ -77,7 +77,7 @@ func Run(p *Plan, o Options) Result {
 	return res
 }
 
-// runCatching makes a panic of a replica a violation: no input may do that.
+// runCatching reports a panic of a replica as a violation, because no input may cause one.
 func (w *world) runCatching() {
 	defer func() {
 		if r := recover(); r != nil {
@@ -95,7 +95,7 @@ func (w *world) runCatching() {
 	for w.broken == nil {
 		e, ok := w.queue.pop()
 		if !ok || e.at > end {
-			break // what is still under way is lost
+			break // messages in transit are lost
 		}
 		w.now = max(w.now, e.at)
 		e.run(w)
@@ -127,7 +127,7 @@ func (w *world) begin() {
 	}
 }
 
-// fail notes a violation; the first one counts.
+// fail records a violation. Only the first one counts.
 func (w *world) fail(invariant, format string, args ...any) {
 	if w.broken == nil {
 		w.broken = &Violation{Invariant: invariant, Detail: fmt.Sprintf(format, args...), At: w.now}
@@ -144,7 +144,7 @@ func (w *world) logf(format string, args ...any) {
 	}
 }
 
-// after runs fn later, on the machine's process if it is still the same one.
+// after runs fn later, unless the machine's process has changed by then.
 func (w *world) after(ms int64, p *process, fn func(*world, *process)) {
 	w.queue.push(w.now+ms, func(w *world) {
 		switch {

@@ -11,7 +11,7 @@ import (
 	"github.com/openclaw/clawd/test/sim/strict"
 )
 
-// exploration is what the workers have in common.
+// exploration is the shared state of the workers.
 type exploration struct {
 	options
 	began time.Time
@@ -26,7 +26,7 @@ type exploration struct {
 	strictSeen strict.Seen
 }
 
-// explore runs fresh seeds and reports.
+// explore runs new seeds and reports the result.
 func explore(o options, out io.Writer) int {
 	e := &exploration{options: o, began: time.Now(), out: out, next: o.from, strictSeen: strict.Seen{}}
 	cpuBefore := cpuTime()
@@ -38,7 +38,7 @@ func explore(o options, out io.Writer) int {
 	return e.report(time.Since(e.began), cpuTime()-cpuBefore)
 }
 
-// take gives out the next seed, until it is enough.
+// take returns the next seed until the run is complete.
 func (e *exploration) take() (seed uint64, more bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -72,7 +72,7 @@ func (e *exploration) work() {
 	e.coverage.Merge(&coverage)
 }
 
-// tell reports a violation, in the shortest way to bring it about.
+// tell reports a violation with its minimised plan.
 func (e *exploration) tell(seed uint64, v *sim.Violation) {
 	e.mu.Lock()
 	e.violations++
@@ -97,7 +97,7 @@ func hint(seed uint64, commit string) string {
 	return s
 }
 
-// report writes the figures and answers the exit code.
+// report writes the figures and returns the exit code.
 func (e *exploration) report(wall, cpu time.Duration) int {
 	if e.reportStrict(); e.strict {
 		_, _ = fmt.Fprintf(e.out, "sim: seeds %d to %d, %d violations\n", e.from, e.next-1, e.violations)
@@ -124,8 +124,7 @@ func (e *exploration) report(wall, cpu time.Duration) int {
 	return 0
 }
 
-// cpuTime is what the process has used so far. On a busy machine it is what a
-// speed can be measured by.
+// cpuTime returns the CPU time of the process, which measures speed better than wall time on a busy machine.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {

@@ -13,8 +13,7 @@ import (
 // shrinkFor bounds the search for a shorter plan.
 const shrinkFor = 30 * time.Second
 
-// replay runs one seed again and tells all of it; of a violation also the
-// shortest story that still ends in it.
+// replay runs one seed and prints its trace. After a violation, it also prints the shortest trace that causes it.
 func replay(o options, out, errs io.Writer) int {
 	res := sim.Run(sim.NewPlan(o.seed), sim.Options{Story: true})
 	_, _ = fmt.Fprint(out, res.Story)
@@ -33,7 +32,7 @@ func replay(o options, out, errs io.Writer) int {
 	return violations
 }
 
-// shrunk tells the shortest way to break the same promise, and keeps its plan.
+// shrunk prints the shortest trace that violates the same invariant, and saves its plan.
 func shrunk(seed uint64, v *sim.Violation, keep string) string {
 	plan := sim.NewPlan(seed)
 	short := sim.Shrink(plan, v.Invariant, shrinkFor, time.Now)

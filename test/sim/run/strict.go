@@ -12,7 +12,7 @@ import (
 // One of every strictEvery seeds also runs as a schedule of strict limits.
 const strictEvery = 16
 
-// runStrict runs the schedule of strict limits that a seed means.
+// runStrict runs the strict schedule of a seed.
 func (e *exploration) runStrict(seed uint64) {
 	seen := strict.Seen{}
 	err := strict.Run(seed, seen, nil)

@@ -50,9 +50,9 @@ func (w *world) policiesOf(agent string) []ratelimit.Policy {
 	return []ratelimit.Policy{p}
 }
 
-// account has what clients were allowed, by the label of the limit.
+// account has the allowed calls, by the label of the limit.
 type account struct {
-	taken map[string][]taking        // in the order of their beginnings
+	taken map[string][]taking        // by start time
 	spent map[string]map[int64]int64 // by the end of the period
 	holds []*openHold
 }
@@ -70,7 +70,7 @@ type openHold struct {
 	held   int64 // in the account of the budget
 }
 
-// admit books the answer to a call that was allowed.
+// admit records an allowed call.
 func (w *world) admit(c *call) {
 	d := &c.out.Decision
 	w.logf("%v allows %d of %s", c.at, c.q.Tokens/ratelimit.Token, c.q.Agent)

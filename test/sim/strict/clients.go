@@ -43,7 +43,7 @@ func (w *world) resume(m *machine) {
 	w.calls = slices.DeleteFunc(w.calls, func(c *call) bool { return c.at == m && w.advance(c) })
 }
 
-// advance continues a call as package service does, until it has to wait or is answered.
+// advance continues a call as package service does, until it has to wait or has a response.
 func (w *world) advance(c *call) (answered bool) {
 	for m := c.at; ; {
 		if gen, others := m.SplitWait(c.out.Wait); others != nil || gen > m.Durable() {
@@ -87,7 +87,7 @@ func (w *world) endHold(m *machine) {
 	}
 }
 
-// drain takes all that each node admits without help, before and after the answers on their way arrive.
+// drain consumes all that each node admits without a transfer, before and after the responses in transit arrive.
 func (w *world) drain(*machine) {
 	w.logf("clients take all there is")
 	w.takeAll()

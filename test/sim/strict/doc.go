@@ -1,13 +1,13 @@
-// Package strict runs clusters of real replicas with strict limits, in virtual time and from one seed, and checks
-// that what clients were allowed never exceeds a limit.
+// Package strict runs clusters of real replicas with strict limits, in virtual time and from one seed, and checks that
+// what clients were allowed never exceeds a limit.
 //
-// Each step is one event: a call, one half of a flush, a question for rights or its answer, a pull, a tick or a
-// fault. Any of them may be delayed for any time, so messages are late, reordered, repeated and lost. The faults are
-// partitions, crashes, refused flushes, suspended machines, clock steps, restored and copied disks, members that
-// join, leave or are forgotten, and policies that change their mode or disappear for a while.
+// Each step is one event: a call, one half of a flush, a request for rights or its response, a pull, a tick or a fault.
+// Any of them may be delayed for any time, so messages are late, reordered, repeated and lost. The faults are
+// partitions, crashes, refused flushes, suspended machines, clock steps, restored and copied disks, members that join,
+// leave or are forgotten, and policies that change their mode or disappear for a while.
 //
-// The account knows only the answers to clients. Rights that nobody uses would escape it, so from time to time
-// clients take all that each node has.
+// The account knows only the responses to clients. It cannot see unused rights, so from time to time clients take all
+// that each node has.
 //
 // The schedules of package sim have no strict limits: its ledger checks rows, and rights are not in rows.
 package strict

@@ -13,7 +13,7 @@ import (
 
 const maxMachines = 5
 
-// crash ends a process. The flush under way may have reached the disk.
+// crash ends a process. The flush in progress may have reached the disk.
 func (w *world) crash(m *machine) {
 	w.note(m, "crash")
 	if m.flushing != nil {
@@ -74,7 +74,7 @@ func (w *world) restore(m *machine) {
 		m.disk, m.copied = m.backup.Clone(), true
 		return
 	}
-	// Before a node has rights, nothing tells its copy from it.
+	// A copy of a node without rights cannot be distinguished from the node.
 	has, err := replica.HasRights(m.store, m.node)
 	if w.must(err); has && len(w.machines) < maxMachines {
 		w.note(m, "copied disk")
@@ -132,8 +132,8 @@ func (w *world) remove(m *machine) {
 	}
 }
 
-// mayForget is what the guarantee demands of operators: a node without a part must know all other members. It cannot
-// know whether they have replaced the roster of the forgotten node.
+// mayForget checks the condition that the guarantee imposes on operators: a node without a part must know all other
+// members, because it cannot know whether they have replaced the roster of the forgotten node.
 func (w *world) mayForget(m, forgotten *machine) bool {
 	known := m.Members(w.instant(m))
 	unknown := func(o *machine) bool {

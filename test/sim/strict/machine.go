@@ -91,7 +91,7 @@ func (w *world) flush(m *machine) {
 	w.flushHalf(m)
 }
 
-// tick tells a process which members respond, and runs its periodic work.
+// tick reports the responding members to a process, and runs its periodic work.
 func (w *world) tick(m *machine) {
 	var list []replica.PeerStatus
 	for _, o := range w.machines {

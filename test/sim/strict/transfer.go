@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/node/replica"
 )
 
-// gather is a question for rights on its way. Gather.Collect runs as a coroutine that yields each round.
+// gather is a transfer of rights in progress. Gather.Collect runs as a coroutine that yields each round.
 type gather struct {
 	*replica.Gather
 	at      *machine
@@ -19,13 +19,13 @@ type gather struct {
 	results []replica.GatherResult
 }
 
-// giver is a process that has received a question. It answers when a flush is durable.
+// giver is a process that has received a request for rights. It responds when a flush is durable.
 type giver struct {
 	*replica.Replica
 	wait uint64
 }
 
-// transfer sends the new questions of a machine, and moves one of any machine on.
+// transfer starts the new transfers of a machine, and advances one transfer of any machine.
 func (w *world) transfer(m *machine) {
 	for _, g := range m.Gathers() {
 		w.send(&gather{Gather: g, at: m})
@@ -64,7 +64,7 @@ func (w *world) send(g *gather) {
 	w.endRound(g)
 }
 
-// deliver passes a question to its node, possibly for the second time.
+// deliver passes a request for rights to its node, possibly for the second time.
 func (w *world) deliver(g *gather, i int) {
 	q := &g.round[i]
 	for _, o := range w.machines {
@@ -82,7 +82,7 @@ func (w *world) deliver(g *gather, i int) {
 	}
 }
 
-// endRound takes the answers that have left their nodes, and gives up the others.
+// endRound takes the responses that were sent, and abandons the others.
 func (w *world) endRound(g *gather) {
 	for i, from := range g.givers {
 		q := &g.round[i]

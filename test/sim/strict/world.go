@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// epoch is what a correct wall clock shows when a schedule begins, in unix ms.
+// epoch is the time of a correct wall clock at the start of a schedule, unix ms.
 const epoch = 1_700_000_000_000
 
 // Seen counts the events of schedules.
@@ -70,7 +70,7 @@ func Run(seed uint64, seen Seen, story io.Writer) (err error) {
 	return nil
 }
 
-// end takes what is left: now, or when the buckets are full, and then of the period before.
+// end consumes the remainder: now, or when the buckets are full, and then that of the previous period.
 func (w *world) end() {
 	w.now += pick[int64](w, 0, 60_000)
 	for _, m := range w.machines {
