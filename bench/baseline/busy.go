@@ -8,14 +8,11 @@ import (
 	"time"
 )
 
-// burstEvery is how often a busy process works: as often as a node is pushed to by
-// another one.
+// burstEvery is the interval at which a busy process works. It equals the interval of pushes between nodes.
 const burstEvery = 100 * time.Millisecond
 
-// serveBusy answers no consume call. It uses so much processor time every
-// burstEvery as it was told to at /busy?work=…, all at once: to a server beside it
-// that is what a peer is that merges pages. Several of them work at the same
-// instants, since pushes go out to all peers together.
+// serveBusy imitates a peer that merges pages. Every burstEvery, it uses the CPU time that /busy?work=… has set, in one
+// burst. Several such processes work at the same instants, because a node pushes to all peers together.
 func serveBusy(ctx context.Context, addr string) error {
 	var work atomic.Int64
 	ended := make(chan struct{})
@@ -44,7 +41,7 @@ func busy(work *atomic.Int64) http.Handler {
 	return m
 }
 
-// pause is false when ctx ended first.
+// pause returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -54,13 +51,13 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// burn uses so much processor time, however long that takes.
+// burn uses an amount of CPU time, however long that takes.
 func burn(d time.Duration) {
 	for end := used() + d; used() < end; {
 	}
 }
 
-// used is the processor time of this process.
+// used returns the CPU time of this process.
 func used() time.Duration {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)

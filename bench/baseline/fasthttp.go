@@ -8,7 +8,7 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// fast is fixed for fasthttp, which has no router: the path is cut by hand.
+// fast is like fixed, for fasthttp. That has no router, so fast splits the path itself.
 func fast(answered *counter) fasthttp.RequestHandler {
 	return func(ctx *fasthttp.RequestCtx) {
 		path := string(ctx.Path())

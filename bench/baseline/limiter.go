@@ -16,12 +16,12 @@ const (
 	refillRate = 1000 // tokens a second
 )
 
-// limiter takes tokens of an agent and tells how many are left.
+// limiter takes tokens of an agent and returns the remainder.
 type limiter interface {
 	take(ctx context.Context, agent string, tokens int) (allowed bool, remaining int64, err error)
 }
 
-// decision is what a limiter behind net/http answers.
+// decision is the response of a limiter behind net/http.
 type decision struct {
 	Allowed   bool   `json:"allowed"`
 	Agent     string `json:"agent"`

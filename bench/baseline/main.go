@@ -23,10 +23,10 @@ import (
 	"syscall"
 )
 
-// answer has the members and the length of a real decision.
+// answer has the fields and the length of a real decision.
 const answer = `{"allowed":true,"agent":"bench-00000","tokens":1,"limit":1000000000,"remaining":999999999,"retry_after_ms":0,"reset_ms":1}` + "\n"
 
-// counter is how many consume calls a server has answered.
+// counter counts the consume calls that a server has answered.
 type counter = atomic.Uint64
 
 func main() { os.Exit(run(os.Args[1:], os.Stderr)) }

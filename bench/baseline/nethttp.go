@@ -11,7 +11,7 @@ import (
 	"github.com/gorilla/mux"
 )
 
-// fixed answers every call alike.
+// fixed sends the same response to every call.
 func fixed(answered *counter) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		answered.Add(1)

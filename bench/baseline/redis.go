@@ -8,7 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// bucket is a token bucket in Redis: a hash of level and time, refilled when it is looked at.
+// bucket is a token bucket in Redis: a hash of level and time that each call refills.
 var bucket = redis.NewScript(`
 local b = redis.call('HMGET', KEYS[1], 'level', 'at')
 local capacity, rate, now, tokens = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3]), tonumber(ARGV[4])

@@ -17,7 +17,7 @@ type journal struct {
 	written int64
 
 	syncing sync.Mutex // held during an fsync
-	synced  int64      // so much of written is on disk
+	synced  int64      // the part of written that is on disk
 }
 
 // append returns when b is on disk.
@@ -45,7 +45,7 @@ func (j *journal) append(b []byte) error {
 	return nil
 }
 
-// synced answers a report of usage when it is on disk, and does nothing else with it.
+// synced writes a usage report to disk and responds. It does nothing else.
 func synced(j *journal, answered *counter) http.Handler {
 	m := mux.NewRouter()
 	m.HandleFunc("/v1/usage", func(w http.ResponseWriter, r *http.Request) {

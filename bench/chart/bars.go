@@ -14,7 +14,7 @@ type Bar struct {
 	Label           string
 	Value           float64
 	Least, Greatest float64 // the spread; both 0 = none
-	Strong          bool    // what the picture is about
+	Strong          bool    // the subject of the chart
 }
 
 // SVG draws the bars.

@@ -50,7 +50,7 @@ func (l Lines) SVG() string {
 	return c.done()
 }
 
-// bounds are the least and the greatest of what pick chooses.
+// bounds returns the minimum and maximum of the values that pick selects.
 func (l Lines) bounds(pick func(Series) []float64) (least, greatest float64) {
 	least, greatest = math.Inf(1), math.Inf(-1)
 	for _, s := range l.Series {

@@ -67,7 +67,7 @@ func short(v float64) string {
 // trim writes three digits.
 func trim(v float64) string { return strconv.FormatFloat(v, 'g', 3, 64) }
 
-// ticks are at most n round values from 0 to beyond top.
+// ticks returns at most n round values from 0 to above top.
 func ticks(top float64, n int) []float64 {
 	if top <= 0 {
 		top = 1

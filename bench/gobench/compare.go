@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// figures are what one benchmark showed, over its repetitions.
+// figures are the results of all repetitions of one benchmark.
 type figures struct {
 	relative []float64 // time in units of the calibration around its package
 	allocs   []float64 // an operation
@@ -83,7 +83,7 @@ func values(fields []string) (time, allocs float64, ok bool) {
 	return time, allocs, ok
 }
 
-// withoutCores cuts the -2 off a name.
+// withoutCores removes the suffix -2 from a name.
 func withoutCores(name string) string {
 	if i := strings.LastIndexByte(name, '-'); i > 0 {
 		if _, err := strconv.Atoi(name[i+1:]); err == nil {
@@ -103,7 +103,7 @@ type row struct {
 func compare(before, now map[string]*figures) (rows []row) {
 	for name, n := range now {
 		if b := before[name]; b != nil {
-			// The least of the allocations: what goes on beside a benchmark can only add some.
+			// Use the minimum, because background work can only add allocations.
 			rows = append(rows, row{name, median(b.relative), median(n.relative), slices.Min(b.allocs), slices.Min(n.allocs)})
 		}
 	}
@@ -111,8 +111,7 @@ func compare(before, now map[string]*figures) (rows []row) {
 	return rows
 }
 
-// grown reports whether r allocates more. Benchmarks that allocate by the
-// thousand do not always allocate the same.
+// grown reports whether r allocates more. Benchmarks with thousands of allocations vary slightly.
 func (r row) grown() bool { return r.alloc > r.allocBefore*1.05+0.5 }
 
 func (r row) slowed() bool { return r.timeNow > r.timeBefore*slower }

@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// BenchmarkCalibration is a fixed amount of work of the kinds a decision is made
-// of: arithmetic and looking things up in memory that does not fit into the
-// first cache.
+// BenchmarkCalibration does a fixed amount of the work that a decision consists of: arithmetic, and lookups that miss
+// the L1 cache.
 func BenchmarkCalibration(b *testing.B) {
 	known := make(map[string]uint64, 10_000)
 	names := make([]string, 10_000)
@@ -26,7 +25,7 @@ func BenchmarkCalibration(b *testing.B) {
 	}
 }
 
-// output is that of two packages, on a machine of a given slowness.
+// output returns the output for two packages on a machine that is slower by a factor.
 func output(slowness, decide, merge float64, allocs int) string {
 	var b strings.Builder
 	unit := func() {

@@ -19,12 +19,12 @@ import (
 	"syscall"
 )
 
-// hot are the packages a decision and a merge go through.
+// hot lists the packages on the path of a decision or a merge.
 var hot = []string{"./crdt", "./ratelimit", "./storage", "./node/antientropy", "./node/replica", "./api", "./node"}
 
 const (
 	calibration = "./bench/gobench"
-	slower      = 1.25 // times in units of the calibration beyond this are pointed out
+	slower      = 1.25 // larger ratios of calibrated times are reported
 )
 
 type options struct {
@@ -98,7 +98,7 @@ func benchmark(ctx context.Context, o options, stderr io.Writer) ([]byte, error)
 	var all []byte
 	for _, pkg := range hot {
 		fmt.Fprintln(stderr, "gobench:", pkg)
-		// The calibration brackets each package, so that it sees the same minute.
+		// The calibration runs before and after each package, so that it sees the same machine load.
 		for _, part := range []struct{ pkg, pattern string }{{calibration, "."}, {pkg, o.pattern}, {calibration, "."}} {
 			cmd := exec.CommandContext(ctx, "go", "test", "-run=^$", "-bench="+part.pattern, "-benchmem",
 				fmt.Sprintf("-count=%d", o.count), "-benchtime="+o.benchtime, part.pkg)

@@ -3,18 +3,14 @@
 //
 //	go run ./bench/holdsize testdata/traces/azure_llm_2023_conv_1s.csv.gz …
 //
-// The calls are those of the seconds in which the trace has exactly one, since
-// only there its columns are the tokens of a call. They come as fast as the
-// limiter admits them, in the order of the trace, over and over. A call holds its
-// input and an estimate of its output, takes the time that its real output takes,
-// and settles; what it did not use returns. The budget refills so fast that what
-// is in flight is all that bounds the throughput, and has room for a few calls of
-// the largest size.
+// The calls come from the seconds in which the trace has exactly one, because only there do its columns describe a
+// single call. They arrive as fast as the limiter admits them, in the order of the trace, repeatedly. A call holds its
+// input and an estimate of its output, takes the time of its real output, and settles. The budget refills so fast that
+// only the calls in flight limit the throughput. It has room for a few calls of the largest size.
 //
-// A hold that was too small is an overrun of the call; an overrun of the budget is
-// a settlement that finds it empty and drives it into debt. Estimates are compared
-// at the same rate of the latter: a margin is kept free, the least for which no
-// more settlements end in debt than with the largest holds.
+// A call overruns if its hold was too small. The budget overruns if a settlement drives it into debt. Estimates are
+// compared at the same rate of budget overruns: each keeps the smallest margin free with which no more settlements end
+// in debt than with the largest holds.
 package main
 
 import (
@@ -80,7 +76,7 @@ func run(o options, traces []string) error {
 	return w.Flush()
 }
 
-// sized plays with estimates by history, and finds the margin.
+// sized runs the calls with estimates from history, and finds the margin.
 func (o options) sized(calls []call, debt float64) (result, int64) {
 	try := func(margin int64) result {
 		book := sizing.NewBook(10)
@@ -96,10 +92,10 @@ func (o options) sized(calls []call, debt float64) (result, int64) {
 	}
 }
 
-// result is how a play went; the shares are of the calls.
+// result is the outcome of a run. The shares refer to the number of calls.
 type result struct{ held, used, small, debt, rate float64 }
 
-// flight is a call under way.
+// flight is a call in progress.
 type flight struct {
 	call
 	held int64
@@ -122,7 +118,7 @@ func (q *flights) Pop() any {
 	return last
 }
 
-// play serves calls. A settled call's tokens come back at once: that is the refill.
+// play serves calls. The tokens of a settled call return at once, which stands for the refill.
 func (o options) play(calls []call, estimate func(call) int64, learn func(c call, forecast int64), margin int64) (r result) {
 	var longest int64
 	for _, c := range calls {
@@ -152,7 +148,7 @@ func (o options) play(calls []call, estimate func(call) int64, learn func(c call
 				r.debt++
 			}
 		}
-		level += f.held // what was over and above it was in debt until now, and is paid with what it returns
+		level += f.held // the returned tokens repay the debt that the excess has caused
 		if learn != nil {
 			learn(f.call, f.held-f.input)
 		}

@@ -10,7 +10,7 @@ import (
 	"strconv"
 )
 
-// read takes the calls of those seconds of a trace that have one.
+// read returns the calls of the seconds in which a trace has exactly one.
 func read(path string) (calls []call, err error) {
 	f, err := os.Open(path)
 	if err != nil {

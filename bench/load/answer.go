@@ -6,12 +6,12 @@ import "bytes"
 type answer struct {
 	buf   []byte
 	n     int
-	whole int // length of the answer, 0 = not known yet
+	whole int // length of the response, 0 = not known yet
 }
 
 func (a *answer) reset() { a.n, a.whole = 0, 0 }
 
-// space is where the next bytes go.
+// space returns the buffer for the next bytes.
 func (a *answer) space() []byte {
 	if a.n == len(a.buf) {
 		a.buf = append(a.buf, make([]byte, len(a.buf))...)
@@ -19,8 +19,7 @@ func (a *answer) space() []byte {
 	return a.buf[a.n:]
 }
 
-// more takes note of n more bytes, and tells whether the answer is complete
-// and with which status.
+// more accepts n more bytes, and reports whether the response is complete and its status.
 func (a *answer) more(n int) (whole bool, status int) {
 	a.n += n
 	if a.whole == 0 {
@@ -39,8 +38,7 @@ func (a *answer) more(n int) (whole bool, status int) {
 	return true, status
 }
 
-// length is how long the answer is that begins with b, 0 when its head is not
-// complete.
+// length returns the length of the response that begins with b, or 0 if its head is incomplete.
 func length(b []byte) int {
 	head := bytes.Index(b, []byte("\r\n\r\n"))
 	if head < 0 {

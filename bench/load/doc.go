@@ -1,12 +1,9 @@
-// Package load asks a server for decisions at a constant rate, whether it
-// answers or not: an open loop.
+// Package load sends requests at a constant rate, whether the server responds or not: an open loop.
 //
-// Latency is measured from the moment a request was due. A server that stalls
-// for a second has then delayed every request of that second, and shows it; a
-// closed loop, or one that measures from when it got round to sending, would
-// have sent fewer and called them fast.
+// Latency counts from the scheduled time of a request. If a server stalls for a second, every request of that second
+// shows the delay. A closed loop, or one that measures from the actual send time, would send fewer requests and report
+// them as fast.
 //
-// A [Generator] is one thread that sleeps and polls with the kernel's
-// resolution of microseconds, since Go's timers are a millisecond apart when a
-// program is otherwise idle. It belongs to one caller at a time. Linux only.
+// A [Generator] is one thread that sleeps and polls with the kernel's resolution of microseconds, because Go's timers
+// have a resolution of one millisecond in an otherwise idle program. It is not safe for concurrent use. Linux only.
 package load

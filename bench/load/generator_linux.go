@@ -14,23 +14,21 @@ import (
 // Options describe a load.
 type Options struct {
 	Addr string // host:port, an IPv4 address
-	// Rate is requests a second, Connections how many may be under way.
+	// Rate is the number of requests per second. Connections limits the requests in progress.
 	Rate        float64
 	Duration    time.Duration
 	Connections int
-	// Punctual ends the load with Duration: what is due by then and could not be sent, as all connections were waiting, is
-	// not asked for at all.
+	// Punctual ends the load after Duration, and drops the due requests that found no free connection by then.
 	Punctual bool
-	// Request is the i-th request, whole. It must stay as it is until the next is
-	// asked for.
+	// Request returns the complete i-th request. The bytes must not change until the next call.
 	Request func(i uint64) []byte
-	// Progress, if set, is called every so often with how many were answered.
+	// Progress, if set, is called periodically with the number of responses.
 	Progress func(answered uint64)
 }
 
-// Result is what became of a load.
+// Result is the outcome of a load.
 type Result struct {
-	Due      uint64 // requests that were to be sent
+	Due      uint64 // scheduled requests
 	Answered uint64 // with status 200
 	Refused  uint64 // with any other
 	Lost     uint64 // not answered: the connection broke, or the load ended before
@@ -39,11 +37,10 @@ type Result struct {
 	Elapsed  time.Duration
 }
 
-// grace is how long the last answers may take after the last request was due.
+// grace is how long the last responses may take after the last request was due.
 const grace = 5 * time.Second
 
-// Run sends the load and returns when it is over, all connections are broken,
-// or ctx has ended.
+// Run sends the load and returns when it is complete, all connections are broken, or ctx has ended.
 func Run(ctx context.Context, o Options) (*Result, error) {
 	type outcome struct {
 		res *Result
@@ -51,8 +48,8 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	}
 	done := make(chan outcome)
 	go func() {
-		// Given back as it was, and not ended: processes the caller has started
-		// from it may be set to die with it.
+		// The thread is restored and not ended, because processes that the caller started from it may be set to die with
+		// it.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		res, err := run(ctx, o)
@@ -63,7 +60,7 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 }
 
 func run(ctx context.Context, o Options) (_ *Result, err error) {
-	// Sleeping is exact to the microsecond instead of 50.
+	// Reduce the timer slack from 50 µs to 1 µs.
 	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("timer slack: %w", err)
 	}
@@ -104,7 +101,7 @@ type generator struct {
 
 type conn struct {
 	fd   int
-	due  time.Time // of the request under way
+	due  time.Time // of the request in progress
 	busy bool
 	answer
 }
@@ -161,13 +158,12 @@ func (g *generator) close() {
 	}
 }
 
-// dueAt is when request i is to be sent.
+// dueAt returns the scheduled time of request i.
 func (g *generator) dueAt(i uint64) time.Time {
 	return g.start.Add(time.Duration(float64(i) / g.o.Rate * float64(time.Second)))
 }
 
-// step sends what is due, waits for what comes first, and takes the answers.
-// It is false at the end.
+// step sends the due requests, waits for the next event, and reads the responses. It returns false at the end.
 func (g *generator) step() bool {
 	now := time.Now()
 	end := g.start.Add(g.o.Duration)
@@ -235,7 +231,7 @@ func (g *generator) wait(d time.Duration) {
 	}
 }
 
-// take reads what connection i has.
+// take reads from connection i.
 func (g *generator) take(i int) {
 	c := &g.conns[i]
 	if c.fd < 0 {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// site answers every request after a pause, and remembers who was asked for.
+// site answers every request after a pause, and records its agent.
 type site struct {
 	*httptest.Server
 	mu     sync.Mutex
@@ -83,7 +83,7 @@ func TestLatencyIsCountedFromWhenARequestWasDue(t *testing.T) {
 	}
 }
 
-// A load that is punctual leaves what a slow server kept it from asking.
+// A punctual load drops the requests that a slow server kept it from sending.
 func TestAPunctualLoadLeavesItsBacklog(t *testing.T) {
 	s := newSite(t)
 	s.pause = func(int) time.Duration { return 20 * time.Millisecond }

@@ -14,7 +14,7 @@ type Histogram struct {
 	max    time.Duration
 }
 
-// fine is how many bits of a duration after its first count.
+// fine is the number of significant bits of a duration after its first.
 const fine = 7
 
 func slot(d time.Duration) int {
@@ -42,7 +42,7 @@ func (h *Histogram) Add(d time.Duration) {
 	h.max = max(h.max, d)
 }
 
-// Merge adds what o has counted.
+// Merge adds the counts of o.
 func (h *Histogram) Merge(o *Histogram) {
 	for i, n := range &o.counts {
 		h.counts[i] += n
@@ -51,14 +51,13 @@ func (h *Histogram) Merge(o *Histogram) {
 	h.max = max(h.max, o.max)
 }
 
-// Count is how many durations were counted.
+// Count returns the number of durations.
 func (h *Histogram) Count() uint64 { return h.n }
 
-// Max is the longest, exactly.
+// Max returns the exact longest duration.
 func (h *Histogram) Max() time.Duration { return h.max }
 
-// Quantile is the duration that the share q of all does not exceed, 0 when
-// there is none.
+// Quantile returns the duration that the share q of all does not exceed, or 0 if there is none.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	if h.n == 0 {
 		return 0

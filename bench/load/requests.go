@@ -5,9 +5,8 @@ import (
 	"strconv"
 )
 
-// Agents returns requests that take one token each and go through n agents
-// called prefix-00000 and so on, in an order without locality. Each n requests
-// in a row reach all of them. fields are further lines of their heads.
+// Agents returns requests for one token each. They cycle through n agents named prefix-00000 and so on, in an order
+// without locality: any n consecutive requests reach all agents. fields are additional header lines.
 func Agents(prefix string, n int, fields ...string) func(uint64) []byte {
 	more := ""
 	for _, f := range fields {
@@ -23,8 +22,7 @@ func Agents(prefix string, n int, fields ...string) func(uint64) []byte {
 	return func(i uint64) []byte { return requests[i%uint64(n)*stride%uint64(n)] }
 }
 
-// strideFor is a number near the golden section of n that shares no divisor
-// with it.
+// strideFor returns a number near the golden section of n that is coprime to n.
 func strideFor(n int) uint64 {
 	s := max(1, n*618/1000)
 	for gcd(s, n) != 1 {

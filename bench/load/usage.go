@@ -5,9 +5,8 @@ import (
 	"strconv"
 )
 
-// UsageEvents returns requests that report usage, size events each, alone when
-// size is 1. The events of all requests have ids of their own, which begin with
-// run, and are of agents times models pairs of an agent and a model in turn.
+// UsageEvents returns requests with size usage events each; size 1 sends single events. Each event has a unique ID that
+// begins with run. The events cycle through agents × models pairs.
 func UsageEvents(run, prefix string, agents, models, size int) func(uint64) []byte {
 	var body, request []byte
 	pairs := uint64(agents) * uint64(models)

@@ -90,7 +90,7 @@ func (p *player) play(ctx context.Context, args string) replay.Result {
 	if err == nil {
 		err = json.Unmarshal(out, &r)
 	}
-	if err == nil && strings.Contains(args, "--brownout") { // what is refused downstream is in the table only
+	if err == nil && strings.Contains(args, "--brownout") { // requests that the downstream rejects appear only in the table
 		r.Errors, err = p.refused(ctx, args)
 	}
 	if err != nil {

@@ -9,12 +9,11 @@ import (
 	"github.com/openclaw/clawd/replay"
 )
 
-// Rows judge what they are given: with figures that are all too high none is met,
-// with zeros those are that have no range from below.
+// No row is met if all figures are too high. With zeros, only the rows without a lower bound are met.
 func TestRowsJudge(t *testing.T) {
 	for _, r := range rows() {
 		if measured, met := r.play(func(args string) replay.Result {
-			// One node is right, and what the model does to it is wrong.
+			// One node has the ideal result, and the model a wrong one.
 			if strings.Contains(args, "ideal") || strings.Contains(args, "split") || !strings.Contains(args, "--nodes") && strings.Contains(args, "--seed") {
 				return replay.Result{}
 			}
@@ -33,7 +32,7 @@ func TestRowsJudge(t *testing.T) {
 	}
 }
 
-// Commands are what clawd takes, and name files that are there.
+// The commands are valid for clawd, and their files exist.
 func TestEveryTraceIsThere(t *testing.T) {
 	for _, args := range append(append([]string{}, single...), cluster...) {
 		words := strings.Fields(args)

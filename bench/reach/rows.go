@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/replay"
 )
 
-// row is a promise, and the scenes that show it.
+// row is a goal with the scenarios that measure it.
 type row struct {
 	what, goal string
 	play       func(of func(args string) replay.Result) (measured string, met bool)
@@ -21,8 +21,8 @@ const (
 	code    = "--trace testdata/traces/azure_llm_2023_code_1s.csv.gz"
 )
 
-// single are loads at one node, each with about what it needs in 97 of 100
-// seconds, and a recorded one with hardly more than its mean.
+// single lists loads on one node. Each has about the capacity that it needs in 97 % of the seconds; one recorded load
+// has barely more than its mean.
 var single = []string{
 	msmall + " --pool-capacity 125", msmall + " --pool-capacity 99", conv + " --pool-capacity 11", code + " --pool-capacity 18",
 	"--world steady --pool-capacity 10200", "--world burst --pool-capacity 18340", "--world daily --pool-capacity 17640",
@@ -138,7 +138,7 @@ func broken() row {
 	}}
 }
 
-// forecasts of what the prior was trained on, and of what it was not.
+// forecasts measures the prior on its training traces and on other traces.
 func forecasts() row {
 	return row{
 		"forecast's error beside the last window's, 1 s and 30 s; P95 coverage", "≤ 0.77; ≤ 0.83; 0.93–0.97",
@@ -164,7 +164,7 @@ func forecasts() row {
 	}
 }
 
-// worst is the greatest of each figure over several scenes.
+// worst returns the maximum of each figure over several scenarios.
 func worst(of func(string) replay.Result, list []string) (w replay.Result) {
 	for _, args := range list {
 		r := of(args)

@@ -89,8 +89,8 @@ func agents(ctx context.Context, b *bench) (section, error) {
 	return s, nil
 }
 
-// uniform draws agents at random. Totals are counted by the node: a listing of
-// a million each time would take longer than the load.
+// uniform picks agents at random. The node counts the totals, because listing a million agents would take longer than
+// the load.
 func (b *bench) uniform(name string, n *node, count int) *target {
 	t := b.target(name, name, n)
 	t.load.script, t.load.agents = "uniform", count
@@ -118,7 +118,7 @@ func parseResident(status []byte) (float64, error) {
 	return 0, errors.New("a process without VmRSS")
 }
 
-// restart kills n and tells how long it takes to be ready again.
+// restart kills n and returns the time until it is ready again.
 func (n *node) restart(ctx context.Context) (time.Duration, error) {
 	if err := n.proc.Kill(); err != nil {
 		return 0, err
@@ -150,8 +150,7 @@ func (n *node) firstCalls(ctx context.Context, count int) (cold, warm time.Durat
 	return time.Duration(median(took[0])), time.Duration(median(took[1])), nil
 }
 
-// joinedBy starts an empty node beside n and tells how long it takes to be ready
-// with everything n knows.
+// joinedBy starts an empty node next to n and returns the time until it is ready with all data of n.
 func (n *node) joinedBy(ctx context.Context) (time.Duration, error) {
 	began := time.Now()
 	fresh, err := n.b.newNode("fresh", n.gossip, n.b.dir("data"))
@@ -165,7 +164,7 @@ func (n *node) joinedBy(ctx context.Context) (time.Duration, error) {
 	return took, fresh.knows(ctx, n.b.many)
 }
 
-// knows looks at some of count agents, each of which has consumed something.
+// knows checks a sample of count agents, each of which has consumed something.
 func (n *node) knows(ctx context.Context, count int) error {
 	for i := 0; i < count; i += count / 50 {
 		consumed, err := n.consumedBy(ctx, fmt.Sprintf("%s-%05d", fullAgents, i))
@@ -179,7 +178,7 @@ func (n *node) knows(ctx context.Context, count int) error {
 	return nil
 }
 
-// consumedBy is what n says an agent has consumed.
+// consumedBy returns the consumption of an agent according to n.
 func (n *node) consumedBy(ctx context.Context, agent string) (uint64, error) {
 	text, err := get(ctx, n.url+"/v1/agents/"+agent)
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// batch asks for a thousand decisions a request.
+// batch measures requests with a thousand decisions each.
 func batch(ctx context.Context, b *bench) (section, error) {
 	nodes, err := b.startNodes(ctx, 1)
 	if err != nil {

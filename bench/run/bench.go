@@ -23,7 +23,7 @@ type bench struct {
 	bar      *progress.Line // of the rounds of a part
 	began    time.Time
 	started  []*process.Process
-	env      []string // of servers that are started, beside that of this process
+	env      []string // added to the environment of the servers
 	servers  int
 }
 

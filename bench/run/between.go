@@ -6,21 +6,20 @@ import (
 	"time"
 )
 
-// betweenLoad is how long a load takes that is compared with its neighbours: short, so
-// that the machine is the same for all three.
+// betweenLoad is the duration of a load that is compared with the loads before and after it. It is short, so that the
+// machine does not change in between.
 const betweenLoad = time.Second
 
-// comparison is what comes of between.
+// comparison is the result of between.
 type comparison struct {
 	times   int
 	samples map[string][]sample
-	ratios  map[string][]float64 // of CPU a request to that of the first target
+	ratios  map[string][]float64 // CPU per request ÷ that of the first target
 }
 
-// between compares what a request costs with the first of the targets: each load of
-// another one is between two of that. A machine that others share changes its pace
-// within seconds; a ratio to both neighbours is all but free of that. One target after
-// the other has its turns, so that none has been idle for longer than the first.
+// between compares the CPU per request of each target with that of the first: each load of another target runs between
+// two loads of the first. The speed of a shared machine changes within seconds, and a ratio to both adjacent loads
+// almost cancels that. Each target runs all its rounds in a row, so that none has been idle for longer than the first.
 func (b *bench) between(ctx context.Context, targets []*target, times int) (c comparison, err error) {
 	c = comparison{times: times, samples: map[string][]sample{}, ratios: map[string][]float64{}}
 	defer b.bar.Clear()

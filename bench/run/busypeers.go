@@ -45,7 +45,7 @@ func (f *busyPeers) measure(context.Context) (end func() error, err error) {
 	}, err
 }
 
-// perTick is what each of n processes used per flush interval, at most the whole interval.
+// perTick returns the CPU time of each of n processes per flush interval, at most the whole interval.
 func perTick(used, during time.Duration, n int) time.Duration {
 	share := used.Seconds() / max(during.Seconds(), 1e-9) / float64(max(n, 1))
 	return time.Duration(min(share, 1) * float64(interval))

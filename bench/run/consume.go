@@ -7,8 +7,7 @@ import (
 	"github.com/openclaw/clawd/bench/chart"
 )
 
-// consume is the main comparison: what a call costs on clawd, on servers that
-// do nothing, and on what one would build instead.
+// consume is the main comparison: the cost of a call on clawd, on no-op servers, and on the alternatives to clawd.
 func consume(ctx context.Context, b *bench) (section, error) {
 	targets, err := b.comparison(ctx)
 	if err != nil {

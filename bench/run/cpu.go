@@ -17,8 +17,7 @@ import (
 // clockTick is the unit of CPU times in /proc; Linux fixes it at 1/100 s for programs.
 const clockTick = 10 * time.Millisecond
 
-// cpuOf is the time that processes have used so far, in user and kernel mode, their
-// ended threads included.
+// cpuOf returns the user and kernel time of processes, including their ended threads.
 func cpuOf(procs []*process.Process) (sum time.Duration, err error) {
 	for _, p := range procs {
 		used, err := cpuClock(p.PID())
@@ -30,8 +29,7 @@ func cpuOf(procs []*process.Process) (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// cpuClock reads the clock that counts the CPU time of a process, to the nanosecond:
-// /proc tells it in hundredths of a second.
+// cpuClock reads the CPU time of a process in nanoseconds. /proc has only hundredths of a second.
 func cpuClock(pid int) (time.Duration, error) {
 	const scheduled = 2 // clock_getcpuclockid(3): the process in the upper bits, the kind of clock in the lowest three
 	var t unix.Timespec
@@ -39,8 +37,7 @@ func cpuClock(pid int) (time.Duration, error) {
 	return time.Duration(t.Nano()), err
 }
 
-// usage is what the whole machine has used so far: by processes, and by
-// interrupts, which serve everybody.
+// usage is the CPU time of the whole machine: of processes, and of interrupts, which serve all of them.
 type usage struct {
 	processes, interrupts, stolen time.Duration
 }
@@ -71,8 +68,7 @@ func machineUsage() (usage, error) {
 	return parseUsage(string(stat))
 }
 
-// others is what the machine used from before to after beyond what is
-// accounted for, together with what its host took away.
+// others returns the CPU time between before and after that is not accounted for, plus the steal time.
 func others(before, after usage, accounted time.Duration) time.Duration {
 	return max(0, after.processes-before.processes+after.stolen-before.stolen-accounted)
 }
@@ -80,12 +76,11 @@ func others(before, after usage, accounted time.Duration) time.Duration {
 const (
 	settleWindow = 250 * time.Millisecond
 	settleLimit  = time.Minute
-	idleCPU      = 2 * clockTick // at most this much in a window is idling, for each process
+	idleCPU      = 2 * clockTick // a process that uses at most this much in a window is idle
 )
 
-// settle waits until the processes are idle, so that what one load left behind
-// is not charged to the next. A server that never rests is an error: its
-// numbers would mean nothing.
+// settle waits until the processes are idle, so that the background work of one load is not charged to the next. A
+// server that never becomes idle is an error, because its figures would be meaningless.
 func settle(ctx context.Context, procs []*process.Process) error {
 	tick := time.NewTicker(settleWindow)
 	defer tick.Stop()

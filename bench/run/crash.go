@@ -12,8 +12,7 @@ import (
 // interval is clawd's default --flush-interval.
 const interval = 100 * time.Millisecond
 
-// crash loads a node, kills it, and compares what its callers were granted with
-// what it knows after a restart.
+// crash loads a node, kills it, and compares the granted calls with its totals after a restart.
 func crash(ctx context.Context, b *bench) (section, error) {
 	const times, rate, run = 3, 20_000, 2 * time.Second
 	nodes, err := b.startNodes(ctx, 1)
@@ -53,7 +52,7 @@ func crash(ctx context.Context, b *bench) (section, error) {
 		}
 		known := after.total - before.total
 		forgotten := int64(res.Answered) - int64(known)
-		// Calls that were decided but whose answers the kill cut off may be known, too.
+		// The node may also count calls whose responses the kill cut off.
 		invented = invented || forgotten < -int64(b.connections)
 		age := h.age(uint64(max(0, int64(res.Answered)-forgotten)), res.Answered)
 		worst = max(worst, age)
@@ -71,7 +70,7 @@ func crash(ctx context.Context, b *bench) (section, error) {
 	return s, nil
 }
 
-// history is how many answers had come when.
+// history is the number of responses over time.
 type history struct {
 	at []time.Time
 	n  []uint64
@@ -81,7 +80,7 @@ func (h *history) note(answered uint64) {
 	h.at, h.n = append(h.at, time.Now()), append(h.n, answered)
 }
 
-// age is how long before the last answer there had been n.
+// age returns how long before the last response the count was n.
 func (h *history) age(n, last uint64) time.Duration {
 	if n >= last {
 		return 0
@@ -95,7 +94,7 @@ func (h *history) age(n, last uint64) time.Duration {
 	return end.Sub(h.at[0])
 }
 
-// end is when the last answer had come.
+// end returns the time of the last response.
 func (h *history) end(last uint64) time.Time {
 	for i, n := range h.n {
 		if n >= last {
@@ -105,7 +104,7 @@ func (h *history) end(last uint64) time.Time {
 	return h.at[len(h.at)-1]
 }
 
-// since is how many answers came within d of the last.
+// since returns the number of responses within d of the last.
 func (h *history) since(d time.Duration, last uint64) uint64 {
 	end := h.end(last)
 	for i := len(h.n) - 1; i >= 0; i-- {

@@ -11,7 +11,7 @@ import (
 	"github.com/openclaw/clawd/test/process"
 )
 
-// checkEndpoint compares the check endpoint with what a gateway would ask instead.
+// checkEndpoint compares the check endpoint with the service that a gateway would call instead.
 func checkEndpoint(ctx context.Context, b *bench) (section, error) {
 	redis, err := b.startBaseline(ctx, "redis", "net/http + Redis with Lua")
 	if err != nil {

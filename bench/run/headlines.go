@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// headlines are the goals whose outcome the README tells, in its own words.
+// headlines lists the goals that the README reports, with its wording.
 var headlines = []struct{ goal, says string }{
 	{"CPU of a consume call ÷ gorilla/mux no-op", "A decision over HTTP takes **%s** of the processor time in which a gorilla/mux server answers without deciding anything."},
 	{"decisions a second over HTTP in batches of 1000, million", "In batches, **%s million** decisions a second on two cores."},
@@ -14,7 +14,7 @@ var headlines = []struct{ goal, says string }{
 	{"restart with 1,000,000 agents, s", "A node with a million agents is back after **%s s**."},
 }
 
-// headlinesOf writes them, as far as they are measured.
+// headlinesOf formats the headlines that were measured.
 func headlinesOf(known map[string]section) string {
 	got := map[string]string{}
 	for _, s := range known {

@@ -9,9 +9,8 @@ import (
 	"strconv"
 )
 
-// moreOf runs a Go benchmark and returns the medians of what it reports in the given
-// units. It is for differences that are too little to be seen in a whole call, which
-// takes a tenth more or less from one second to the next.
+// moreOf runs a Go benchmark and returns the medians of the given units. It measures differences that are too small to
+// see in a whole call, whose cost varies by 10 % from second to second.
 func moreOf(ctx context.Context, pkg, benchmark string, units ...string) (map[string]float64, error) {
 	cmd := exec.CommandContext(ctx, "go", "test", pkg, "-run", "^$", "-bench", "^"+benchmark+"$", "-benchtime", "1s", "-count", "9")
 	out, err := cmd.CombinedOutput()
@@ -29,7 +28,7 @@ func moreOf(ctx context.Context, pkg, benchmark string, units ...string) (map[st
 	return medians, nil
 }
 
-// reported finds all values of a unit in what go test printed.
+// reported returns all values of a unit in the output of go test.
 func reported(out []byte, unit string) (values []float64, err error) {
 	for _, m := range regexp.MustCompile(`(?m)\s([-\d.e+]+)\s`+regexp.QuoteMeta(unit)+`(?:\s|$)`).FindAllSubmatch(out, -1) {
 		v, err := strconv.ParseFloat(string(bytes.TrimSpace(m[1])), 64)

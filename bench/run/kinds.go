@@ -9,8 +9,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// kindPolicies make agents whose calls are of another kind than the plain one. A
-// policy stands after its parent.
+// kindPolicies define the agents for the other kinds of calls. Each policy follows its parent.
 var kindPolicies = []string{
 	`{"name":"all","limits":[{"name":"tokens","unit":"tokens","capacity":4000000000,"refill_rate":1000000,"interval_seconds":60}]}`,
 	`{"name":"four","match":"four-*","parent":"all","limits":[` +
@@ -21,7 +20,7 @@ var kindPolicies = []string{
 	`{"name":"pooled","match":"pooled-*","capacity":9000000000,"refill_rate":1000,"interval_seconds":1,"pool":"wide"}`,
 }
 
-// Units of BenchmarkRefillCost: what a decision takes more than one about a static rate.
+// Units of BenchmarkRefillCost: the additional cost of a decision over one with a static rate.
 const (
 	moreAdaptive = "adaptive-ns-more"
 	morePooled   = "pool-ns-more"
@@ -38,8 +37,7 @@ func callsByKind() []*target {
 	}
 }
 
-// callKinds compares what a call costs with four limits, with a rate that follows
-// demand, with a pool that is drawn on, and as a hold that is settled, with the plain one.
+// callKinds compares a plain call with one under four limits, an adaptive rate or a pool, and with a settled hold.
 func callKinds(ctx context.Context, b *bench) (section, error) {
 	targets := callsByKind()
 	for _, t := range targets {
@@ -61,8 +59,7 @@ func callKinds(ctx context.Context, b *bench) (section, error) {
 	return kindsSection(c, targets, more), nil
 }
 
-// ownNode gives a kind of calls a node for itself: what an engine still has to merge of
-// one load, the next would pay for.
+// ownNode starts a separate node for a kind of calls, so that one load does not pay for the compactions of another.
 func (b *bench) ownNode(ctx context.Context, t *target) error {
 	nodes, err := b.startNodes(ctx, 1)
 	if err != nil {
@@ -110,7 +107,7 @@ func kindsSection(c comparison, targets []*target, more map[string]float64) sect
 	return s
 }
 
-// held is how many holds n has opened and settled.
+// held returns the number of holds that n has opened and settled.
 func (n *node) held(ctx context.Context) (tally, error) {
 	opened, err := n.metric(ctx, "clawd_holds_opened_total")
 	if err != nil {

@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// machine says where and on what a table was measured.
+// machine describes the machine on which a table was measured.
 type machine struct {
 	Commit string `json:"commit"`
 	Date   string `json:"date"`
 	CPU    string `json:"cpu"`
 	Kernel string `json:"kernel"`
 	Go     string `json:"go"`
-	Load   string `json:"load"` // average over the minute before: what else went on
+	Load   string `json:"load"` // load average of the previous minute
 	Cores  int    `json:"cores"`
 }
 
@@ -38,8 +38,7 @@ func (m machine) String() string {
 	return fmt.Sprintf("%d cores of %s, Linux %s, %s, load average %s", m.Cores, m.CPU, m.Kernel, m.Go, m.Load)
 }
 
-// commit names the tree that was measured, and says so when it had changes
-// beyond it.
+// commit returns the measured commit, marked if the tree had changes.
 func commit() string {
 	out, err := exec.Command("git", "describe", "--always", "--dirty", "--exclude=*").Output()
 	if err != nil {

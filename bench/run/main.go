@@ -21,7 +21,7 @@ import (
 	"time"
 )
 
-// part is one question and how it is answered.
+// part is one benchmark.
 type part struct {
 	name    string
 	about   string
@@ -31,8 +31,7 @@ type part struct {
 	printed bool   // its table is only printed
 }
 
-// parts in the order of the page. The whole of them is to stay below half an hour
-// with default options.
+// parts are in the order of the page. Together they must take less than half an hour with default options.
 var parts = []part{
 	{name: "consume", about: "one call at a time: clawd beside other servers", run: consume},
 	{name: "denials", about: "429 beside 200", run: denials},
@@ -90,7 +89,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	done, err := measure(ctx, opts, stdout, stderr)
 	if opts.write && ctx.Err() == nil {
-		err = errors.Join(err, publish(opts, done, stderr)) // what was measured before something failed, too
+		err = errors.Join(err, publish(opts, done, stderr)) // also the parts that were measured before an error
 	}
 	if err != nil {
 		fmt.Fprintln(stderr, "bench:", err)
@@ -99,7 +98,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// measure runs the parts that were asked for and prints each as it is done.
+// measure runs the selected parts and prints each when it is done.
 func measure(ctx context.Context, o options, stdout, stderr io.Writer) (done []section, err error) {
 	b, err := newBench(ctx, o, stderr)
 	if err != nil {

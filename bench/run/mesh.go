@@ -25,7 +25,7 @@ type mesh struct {
 	meshMeasure
 }
 
-// meshMeasure is what went over the wire and what merging it took.
+// meshMeasure has the traffic and the CPU time of merging it.
 type meshMeasure struct {
 	bytes, rows float64 // summed over receivers
 	merging     time.Duration
@@ -59,8 +59,7 @@ func newMesh(n int) (*mesh, error) {
 	return m, nil
 }
 
-// tick lets 100 ms pass, in which each node admits calls of so many agents of
-// its own, and has everybody flush and push.
+// tick advances by 100 ms: each node admits calls of its own agents, flushes and pushes.
 func (m *mesh) tick(agents int) error {
 	m.now.Wall += interval.Milliseconds()
 	m.now.Mono += interval.Nanoseconds()
@@ -113,15 +112,14 @@ func (m *mesh) flush(i int) error {
 	return nil
 }
 
-// threadCPU is what this thread has used, whatever else the machine does.
+// threadCPU returns the CPU time of this thread, which does not depend on other load.
 func threadCPU() time.Duration {
 	var t unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t)
 	return time.Duration(t.Nano())
 }
 
-// meshOf measures n nodes of which each has so many agents that change ten times
-// a second.
+// meshOf measures n nodes, each with a number of agents that change ten times per second.
 func meshOf(n, agents, ticks int) (meshMeasure, error) {
 	runtime.LockOSThread() // whose CPU time is read
 	defer runtime.UnlockOSThread()

@@ -9,16 +9,14 @@ import (
 	"github.com/openclaw/clawd/test/process"
 )
 
-// lookers is how many consoles and Prometheuses look at once. What one of each
-// costs is less than a load differs from one second to the next, so it is found
-// as a tenth of what ten cost.
+// lookers is the number of concurrent consoles and Prometheus servers. The cost of one is below the noise of a load, so
+// it is measured as a tenth of the cost of ten.
 const lookers = 10
 
 // lookPairs is how many pairs of windows belong to a round of the other parts.
 const lookPairs = 5
 
-// monitored compares a cluster that nobody looks at with the same one that has
-// consoles open on its overview and is scraped.
+// monitored compares a cluster with itself while consoles show its overview and Prometheus scrapes it.
 func monitored(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf("A steady load in windows of %s, every second of which is looked at by %d consoles (the overview of the loaded node: the stream of its figures; the busiest agents every %s) "+
 		"and by %d Prometheuses (a scrape of each node every %s). The ratios are for one console and one Prometheus, a tenth of what ten cost: the median of all pairs of windows, and the interval it is in "+
@@ -62,7 +60,7 @@ func (s *section) looked(label string, pairs []pair) {
 		atLeast("being watched, "+label+": requests/s ÷ unwatched", median(rate), 0.98, "%.3f"))
 }
 
-// byOne is by what factor one console and one Prometheus change f, pair by pair.
+// byOne returns, for each pair, the factor by which one console and one Prometheus change f.
 func byOne(pairs []pair, f func(stretch) float64) []float64 {
 	out := make([]float64, len(pairs))
 	for i, p := range pairs {
@@ -71,13 +69,13 @@ func byOne(pairs []pair, f func(stretch) float64) []float64 {
 	return out
 }
 
-// within writes the median of ratios with the interval it is known to be in.
+// within formats the median of ratios with its confidence interval.
 func within(digits int, ratios []float64) string {
 	low, high := medianInterval(ratios)
 	return fmt.Sprintf("%.*f (%.*f–%.*f)", digits, median(ratios), digits, low, digits, high)
 }
 
-// lookedAlone notes what looking costs nodes that have nothing else to do.
+// lookedAlone reports the cost of monitoring on otherwise idle nodes.
 func (s *section) lookedAlone(ctx context.Context, nodes []*node) error {
 	if len(nodes) > 1 {
 		cost, err := costOfConsole(ctx, nodes)
@@ -104,8 +102,7 @@ func (s *section) lookedAlone(ctx context.Context, nodes []*node) error {
 	return nil
 }
 
-// costOf is the CPU that an idle node takes to answer a request, beyond what it takes
-// when nobody asks.
+// costOf returns the CPU time that an idle node needs for a request, above its idle use.
 func (n *node) costOf(ctx context.Context, path string) (time.Duration, error) {
 	const times = 200
 	cost, err := beyondIdling(ctx, []*node{n}, 0, func() error {
@@ -119,11 +116,11 @@ func (n *node) costOf(ctx context.Context, path string) (time.Duration, error) {
 	return cost / times, err
 }
 
-// costOfConsole is the CPU a second that an open console costs all nodes.
+// costOfConsole returns the CPU time per second that an open console costs all nodes.
 func costOfConsole(ctx context.Context, nodes []*node) (time.Duration, error) {
 	const (
 		seconds = 4
-		linger  = 7 * time.Second // nodes go on asking each other for a while
+		linger  = 7 * time.Second // nodes keep polling each other for a while
 	)
 	cost, err := beyondIdling(ctx, nodes, linger, func() error {
 		w := newWatcher(ctx)
@@ -136,10 +133,9 @@ func costOfConsole(ctx context.Context, nodes []*node) (time.Duration, error) {
 	return cost / seconds, err
 }
 
-// beyondIdling is the CPU that nodes use while act goes on, less what they use in
-// the same time when nobody asks for anything. Both are measured twice, act first and
-// last, so that work which a load has left behind is in neither alone. What act sets
-// going is over after linger.
+// beyondIdling returns the CPU time that nodes use during act, minus their idle use in the same time. It measures both
+// twice, act first and last, so that background work of an earlier load affects both. The work that act starts ends
+// within linger.
 func beyondIdling(ctx context.Context, nodes []*node, linger time.Duration, act func() error) (time.Duration, error) {
 	var procs []*process.Process
 	for _, n := range nodes {

@@ -17,8 +17,8 @@ import (
 	"github.com/openclaw/clawd/test/process"
 )
 
-// The noisy tenant has a quota and offers that many times as much. The quota is such that what it offers does not
-// saturate a small machine by the generator's work alone.
+// The quota of the noisy tenant, and the multiple of it that the tenant offers. With this quota, the generator alone
+// does not saturate a small machine.
 const (
 	noisyQuota  = 200 // requests a second
 	noisyFactor = 50
@@ -27,7 +27,7 @@ const (
 	lead        = 200 * time.Millisecond
 )
 
-// noise is what one tenant does while another makes its calls.
+// noise is the load of one tenant while another makes its calls.
 type noise struct {
 	name, label string
 	addr        string // "" = nothing at all
@@ -48,7 +48,7 @@ type beside struct {
 
 func (s *beside) p99() float64 { return float64(s.quiet.Latency.Quantile(0.99)) }
 
-// neighbour measures how far a tenant that offers fifty times its quota moves another tenant's latency.
+// neighbour measures how far a tenant that offers fifty times its quota changes another tenant's latency.
 func neighbour(ctx context.Context, b *bench) (section, error) {
 	sink, err := b.startBaseline(ctx, "fasthttp", "fasthttp, no-op")
 	if err != nil {
@@ -148,7 +148,7 @@ func readOf(field string) func(uint64) []byte {
 	return func(uint64) []byte { return text }
 }
 
-// besides takes the noises in turn, round after round, after one that does not count.
+// besides runs the noises in turn for each round, after a warm-up round.
 func (b *bench) besides(ctx context.Context, n *node, noises []noise, quiet func(uint64) []byte) ([]*beside, error) {
 	var all []*beside
 	for round := range b.options.rounds + 1 {
@@ -170,7 +170,7 @@ func (b *bench) besides(ctx context.Context, n *node, noises []noise, quiet func
 	return all, nil
 }
 
-// beside loads once. The noise begins before the quiet tenant's calls and ends after them.
+// beside runs one load. The noise begins before the quiet tenant's calls and ends after them.
 func (b *bench) beside(ctx context.Context, n *node, o noise, quiet func(uint64) []byte) (*beside, error) {
 	if err := settle(ctx, []*process.Process{n.proc}); err != nil {
 		return nil, err
@@ -216,7 +216,7 @@ func (b *bench) beside(ctx context.Context, n *node, o noise, quiet func(uint64)
 	if s.quiet.Refused > 0 {
 		return nil, fmt.Errorf("%d of %d calls of the quiet tenant were refused", s.quiet.Refused, s.quiet.Due)
 	}
-	if s.quiet.Lost > 0 { // the machine stood still for longer than the generator waits; it is in the note below the table
+	if s.quiet.Lost > 0 { // the machine stalled for longer than the generator waits; the note below the table reports it
 		b.say("%d of %d calls of the quiet tenant were not answered in time", s.quiet.Lost, s.quiet.Due)
 	}
 	return s, ctx.Err()
@@ -232,7 +232,7 @@ func wait(ctx context.Context, d time.Duration) {
 	}
 }
 
-// undisturbed are the samples of the rounds that count, as of rounds.
+// undisturbed returns the samples of the rounds that count; see rounds.
 func undisturbed(all []*beside) (kept []*beside, told string) {
 	noisy := map[int]bool{}
 	for _, s := range all {

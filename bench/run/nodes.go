@@ -23,7 +23,7 @@ const (
 	// the result.
 	fullAgents   = "bench"
 	fullCapacity = 9_000_000_000
-	// emptyAgents have buckets of one token, which comes back once a year.
+	// emptyAgents have buckets of one token, which refills once a year.
 	emptyAgents = "empty"
 )
 
@@ -38,9 +38,8 @@ type node struct {
 	*client.Client
 }
 
-// newNode is a node with default settings: durability, metrics and logging as a
-// newcomer has them. dir, for its data, is empty or not there. join is the gossip address
-// of another, or empty.
+// newNode returns a node with the default settings for durability, metrics and logging. Its data directory dir is empty
+// or missing. join is the gossip address of another node, or empty.
 func (b *bench) newNode(name, join, dir string) (*node, error) {
 	var addrs [3]string
 	for i := range addrs {
@@ -64,7 +63,7 @@ func (b *bench) newNode(name, join, dir string) (*node, error) {
 	return n, err
 }
 
-// startNodes starts a cluster and tells it the policies of the benchmark.
+// startNodes starts a cluster and stores the policies of the benchmark.
 func (b *bench) startNodes(ctx context.Context, count int) ([]*node, error) {
 	b.say("clawd is starting, nodes: %d", count)
 	var nodes []*node
@@ -93,7 +92,7 @@ func (n *node) start(ctx context.Context) (err error) {
 	return n.proc.WaitReady(ctx, n.url)
 }
 
-// prepare makes the policies, and makes sure that they limit.
+// prepare stores the policies, and checks that they limit.
 func (n *node) prepare(ctx context.Context) error {
 	for _, p := range []client.Policy{
 		{Name: "full", Match: fullAgents + "-*", Capacity: fullCapacity, RefillRate: ratelimit.Whole(1000), IntervalSeconds: ratelimit.Whole(1)},
@@ -115,7 +114,7 @@ func (n *node) prepare(ctx context.Context) error {
 	return nil
 }
 
-// target is n as something to load, with the other nodes of its cluster.
+// target returns n as the target of a load, with the other nodes of its cluster.
 func (b *bench) target(name, label string, nodes ...*node) *target {
 	t := &target{name: name, label: label, url: nodes[0].url, load: b.spread()}
 	for _, n := range nodes {
@@ -175,7 +174,7 @@ func (n *node) meetSome(ctx context.Context, prefix string, from, to int) error 
 	return err
 }
 
-// consumed is what the agents with a prefix have consumed, each added up.
+// consumed returns the total of each agent with a prefix.
 func (n *node) consumed(ctx context.Context, prefix string) (tally, error) {
 	t := tally{byAgent: map[string]uint64{}}
 	for agent, err := range n.Agents.All(ctx, prefix+"-") {
@@ -188,7 +187,7 @@ func (n *node) consumed(ctx context.Context, prefix string) (tally, error) {
 	return t, nil
 }
 
-// metric is the value of a series of n, given as it stands on /metrics.
+// metric returns the value of a series of n, named as on /metrics.
 func (n *node) metric(ctx context.Context, series string) (float64, error) {
 	page, err := get(ctx, n.url+"/metrics")
 	if err != nil {
@@ -202,7 +201,7 @@ func (n *node) metric(ctx context.Context, series string) (float64, error) {
 	return 0, fmt.Errorf("%s has no series %s", n.url, series)
 }
 
-// died adds to err what n said, when n is gone.
+// died adds the log of n to err if n has exited.
 func (n *node) died(err error) error {
 	select {
 	case <-n.proc.Exited():
@@ -212,7 +211,7 @@ func (n *node) died(err error) error {
 	}
 }
 
-// admitted is what n has admitted, for buckets too many to be listed each time.
+// admitted returns the admissions of n, for more buckets than can be listed each time.
 func (n *node) admitted(ctx context.Context) (tally, error) {
 	v, err := n.metric(ctx, `clawd_limiter_tokens_total{result="allowed"}`)
 	return tally{total: uint64(v)}, err

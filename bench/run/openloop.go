@@ -11,7 +11,7 @@ import (
 	"github.com/openclaw/clawd/bench/load"
 )
 
-// rates of the open loop, with how long each is measured in all and at a time.
+// rates of the open loop, each with its total duration and that of one turn.
 var rates = []struct {
 	perSecond        float64
 	total, slice     time.Duration
@@ -104,7 +104,7 @@ func openLoopGoals(rate string, longest float64, lines []*sequence) []goal {
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, 1)) }
 
-// sequence is what one server did in all its turns at a rate.
+// sequence has the results of all turns of one server at a rate.
 type sequence struct {
 	target  *target
 	request func(uint64) []byte // nil: calls that take one token
@@ -171,8 +171,7 @@ func (q *sequence) cells() []string {
 		fmt.Sprintf("%.0f %%", 100*median(q.others)))
 }
 
-// percentilePlot shows how much of the load took how long: each step to the
-// right is a tenth of the requests of the step before.
+// percentilePlot plots latency by percentile: each step to the right has a tenth of the requests of the step before.
 func percentilePlot(rate string, lines []*sequence) string {
 	l := chart.Lines{
 		Title: "Latency at " + rate + ", open loop", Subtitle: "from when a request was due; clawd syncs with two other nodes on the machine",

@@ -8,8 +8,7 @@ import (
 	"github.com/openclaw/clawd/bench/load"
 )
 
-// sequenceOf is what a server did that answered each of 1000 requests after d, and
-// one after longest.
+// sequenceOf returns the results of a server that answered 1000 requests after d, and one after longest.
 func sequenceOf(name string, d, longest time.Duration) *sequence {
 	const n = 1000
 	q := &sequence{target: &target{name: name, label: name}, others: []float64{0.01}, sum: load.Result{Due: uint64(n), Answered: uint64(n)}}
@@ -74,7 +73,7 @@ func TestBusyProcessesMatchThePeers(t *testing.T) {
 		want         time.Duration
 	}{
 		{3 * time.Second, 15 * time.Second, 2, 10 * time.Millisecond},
-		{40 * time.Second, 15 * time.Second, 2, interval}, // more than a processor each: one has no more
+		{40 * time.Second, 15 * time.Second, 2, interval}, // more than one processor each, which is the maximum
 		{0, 15 * time.Second, 2, 0},
 		{0, 0, 0, 0},
 	} {

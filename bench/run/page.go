@@ -13,8 +13,7 @@ import (
 	"github.com/openclaw/clawd/internal/marked"
 )
 
-// publish puts sections into the results file, and the page and its plots in
-// accordance with it.
+// publish stores sections in the results file, and updates the page and its plots from it.
 func publish(o options, done []section, progress io.Writer) error {
 	known, err := readResults(o.results)
 	if err != nil {

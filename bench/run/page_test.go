@@ -31,7 +31,7 @@ func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	first := section{Name: "batch", Setup: "how", Goals: []goal{atLeast("speed", 2, 1, "%.1f"), atLeast(headlines[1].goal, 2.5, 1, "%.2f")}}
 	first.draw("batch.svg", "a plot", "<svg/>")
 	second := section{Name: "crash", Setup: "when", Goals: []goal{atMost("loss", 2, 1, "%.1f")}}
-	for _, s := range []section{first, second} { // as two runs, the later of which remembers the earlier
+	for _, s := range []section{first, second} { // as two runs; the second keeps the results of the first
 		if err := publish(o, []section{s}, &strings.Builder{}); err != nil {
 			t.Fatal(err)
 		}

@@ -13,11 +13,11 @@ import (
 	"github.com/openclaw/clawd/test/process"
 )
 
-// window is how long a steady load is watched at a time: long enough for all that
-// goes on once a second, and so short that the machine is the same in two in a row.
+// window is the duration of one measurement of a steady load: long enough to include work that runs once a second, and
+// short enough that the machine does not change between two of them.
 const window = 2 * time.Second
 
-// stretch is what a server did in a window.
+// stretch has the results of a server in a window.
 type stretch struct {
 	requests uint64
 	cpu      time.Duration
@@ -29,12 +29,11 @@ func (s stretch) cpuPerRequest() float64 {
 	return float64(s.cpu.Nanoseconds()) / 1e3 / float64(s.requests)
 }
 
-// pair is two windows in a row, one of them with something beside the load.
+// pair is two consecutive windows, one of them with additional activity.
 type pair struct{ without, with stretch }
 
-// pairs loads the first of the nodes without a pause, as fast as it answers, and
-// measures n pairs of windows. Each begins as the one before ended, with or without,
-// so that a machine that grows slower does not favour either.
+// pairs keeps the first node under a closed-loop load and measures n pairs of windows. Each pair begins in the state in
+// which the previous one ended, with or without the activity, so that a machine that slows down favours neither.
 func (b *bench) pairs(ctx context.Context, nodes []*node, n int, beside func(context.Context) (func() error, error)) ([]pair, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -60,7 +59,7 @@ func (b *bench) pairs(ctx context.Context, nodes []*node, n int, beside func(con
 	return list, l.end(cancel)
 }
 
-// steadyLoad is a load that goes on until it is ended.
+// steadyLoad is a load that runs until it is stopped.
 type steadyLoad struct {
 	ctx      context.Context
 	procs    []*process.Process
@@ -85,7 +84,7 @@ func (b *bench) steady(ctx context.Context, nodes []*node) *steadyLoad {
 	return l
 }
 
-// end stops the load, which must have been answered.
+// end stops the load and checks that all requests were answered.
 func (l *steadyLoad) end(cancel context.CancelFunc) error {
 	cancel()
 	<-l.done
@@ -114,7 +113,7 @@ func (l *steadyLoad) window() (s stretch, err error) {
 	return s, err
 }
 
-// accompanied measures the load with something beside it.
+// accompanied measures the load with additional activity.
 func (l *steadyLoad) accompanied(beside func(context.Context) (func() error, error)) (stretch, error) {
 	end, err := beside(l.ctx)
 	if err != nil {
@@ -124,9 +123,8 @@ func (l *steadyLoad) accompanied(beside func(context.Context) (func() error, err
 	return s, errors.Join(err, end())
 }
 
-// medianInterval is where the median of what the values are samples of is, with a
-// probability of 95 %: between two of them, by the binomial distribution of how many
-// are below it.
+// medianInterval returns the 95 % confidence interval of the median. Its ends are two of the values, chosen by the
+// binomial distribution.
 func medianInterval(values []float64) (low, high float64) {
 	sorted := slices.Sorted(slices.Values(values))
 	n := float64(len(sorted))

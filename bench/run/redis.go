@@ -24,7 +24,7 @@ type redisServer struct {
 	addr    string
 	proc    *process.Process
 	command []string // one decision about a random agent
-	// counted returns how many commands the server says it has executed.
+	// counted returns the number of commands that the server reports as executed.
 	counted func(context.Context) (uint64, error)
 
 	perSecond, cpu map[int][]float64 // by pipeline length, one value a round

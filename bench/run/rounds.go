@@ -14,13 +14,12 @@ type sample struct {
 	round  int
 	wrk    wrkResult
 	checks int // decisions a request
-	// cpu is what the server's processes used, from before the load until they
-	// were idle again: work put off until after the answers is part of their
-	// price.
+	// cpu is the CPU time of the server's processes from before the load until they were idle again, so that it includes
+	// deferred work.
 	cpu time.Duration
-	// loadCPU is what wrk used. It shares the machine with the server.
+	// loadCPU is the CPU time of wrk, which shares the machine with the server.
 	loadCPU time.Duration
-	// others is the share of the machine that neither of them used nor idled.
+	// others is the share of the machine that other processes used.
 	others float64
 }
 
@@ -47,7 +46,7 @@ func (b *bench) rounds(ctx context.Context, targets []*target, n int) (rounds, e
 	for round := range n + 1 {
 		for i := range targets {
 			b.bar.Show(float64(round*len(targets)+i) / float64((n+1)*len(targets)))
-			// Each round starts with another server: none is always the one after the heaviest.
+			// Each round starts with another server, so that none always follows the heaviest.
 			t := targets[(i+round)%len(targets)]
 			s, err := b.load(ctx, t, round == 0)
 			if err != nil {
@@ -65,7 +64,7 @@ func (b *bench) rounds(ctx context.Context, targets []*target, n int) (rounds, e
 	return keep(all), nil
 }
 
-// load runs wrk once against t and checks that the answers it counted were given.
+// load runs wrk once against t and checks its count of responses against the server's.
 func (b *bench) load(ctx context.Context, t *target, warming bool) (sample, error) {
 	if err := settle(ctx, t.procs); err != nil {
 		return sample{}, err
@@ -90,7 +89,7 @@ func (b *bench) load(ctx context.Context, t *target, warming bool) (sample, erro
 	return s, errors.Join(checkReal(s.wrk, after.total-before.total, l), checkSpread(s.wrk, before, after, l))
 }
 
-// accompanied acts while what goes on beside the loads of t goes on.
+// accompanied runs a function during the additional activity of t.
 func (t *target) accompanied(ctx context.Context, act func() error) error {
 	if t.beside == nil {
 		return act()
@@ -102,7 +101,7 @@ func (t *target) accompanied(ctx context.Context, act func() error) error {
 	return errors.Join(act(), end())
 }
 
-// meter fills in what the load took.
+// meter fills in the CPU times of the load.
 func (s *sample) meter(ctx context.Context, t *target, l wrkLoad) error {
 	busy, err := machineUsage()
 	if err != nil {
@@ -132,9 +131,8 @@ func (s *sample) meter(ctx context.Context, t *target, l wrkLoad) error {
 	return nil
 }
 
-// checkReal compares the answers wrk counted with what the server says it took.
-// wrk leaves without waiting for the answer each connection may still be owed,
-// so the server may be ahead by one a connection, and by no more.
+// checkReal compares the responses that wrk counted with the server's count. wrk exits without waiting for the last
+// response of each connection, so the server may be ahead by one per connection.
 func checkReal(res wrkResult, taken uint64, l wrkLoad) error {
 	refused := uint64(0)
 	if l.denied {
@@ -159,11 +157,10 @@ func checkReal(res wrkResult, taken uint64, l wrkLoad) error {
 	return nil
 }
 
-// checkSpread makes sure that the load reached as many agents as it claims to:
-// a limiter that is asked about one agent alone has an easy life.
+// checkSpread checks that the load reached the stated number of agents, because a single agent would be an easier case.
 func checkSpread(res wrkResult, before, after tally, l wrkLoad) error {
 	if after.byAgent == nil {
-		return nil // a server that does not tell
+		return nil // the server does not report agents
 	}
 	touched := 0
 	for agent, n := range after.byAgent {

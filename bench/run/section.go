@@ -26,7 +26,7 @@ type plot struct {
 	Alt  string `json:"alt"`
 }
 
-// goal is a target of the product and what came out.
+// goal is a target of the product with its result.
 type goal struct {
 	What string `json:"what"`
 	Want string `json:"want"`
@@ -51,7 +51,7 @@ func (s *section) draw(file, alt, svg string) {
 	s.Drawn = append(s.Drawn, plot{file, alt})
 }
 
-// table adds a head and an alignment row: the first column is text.
+// head adds the header and an alignment row: the first column is text.
 func (s *section) head(columns ...string) {
 	s.row(columns...)
 	s.Table = append(s.Table, "|---"+strings.Repeat("|--:", len(columns)-1)+"|")
@@ -65,7 +65,7 @@ func (s *section) note(format string, args ...any) {
 	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
 }
 
-// markdown is the section with what is needed to judge and repeat it.
+// markdown formats the section with its setup and the command that repeats it.
 func (s *section) markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n", s.Setup)

@@ -31,7 +31,7 @@ func sidecarCost(ctx context.Context, b *bench) (section, error) {
 	}
 	targets, memory := slices.Clone(proxies), map[string]float64{}
 	for _, t := range proxies {
-		// Before the load, whose garbage would make room for the streams.
+		// Before the load, because the streams would reuse the memory of its garbage.
 		if memory[t.name], err = memoryPerStream(ctx, t); err != nil {
 			return section{}, fmt.Errorf("streams of %s: %w", t.name, err)
 		}
@@ -107,7 +107,7 @@ func (b *bench) startProxy(ctx context.Context, t *target, addr, model string) e
 	return err
 }
 
-// startBilling starts the node of a sidecar. Its bill tells how many calls t has answered.
+// startBilling starts the node of a sidecar. Its statement counts the calls that t has answered.
 func (b *bench) startBilling(ctx context.Context, t *target, flags ...string) (*node, error) {
 	n, err := b.newNode("n1", "", b.dir("data"))
 	if err != nil {

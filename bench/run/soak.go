@@ -16,15 +16,13 @@ import (
 
 const (
 	soakAgents = 100_000
-	soakShare  = 0.7 // of what a closed loop gets through
+	soakShare  = 0.7 // of the throughput of a closed loop
 	soakSteps  = 60  // samples of a soak
 )
 
-// watched is something that must not grow, with how much its median over the
-// last third of a soak may exceed that over the third before the middle one.
-// Both a share and an absolute allowance: small numbers jump, and the
-// connections of the load, each with a goroutine and a descriptor, may be open
-// or not when a sample is taken.
+// watched is a figure that must not grow. The allowance limits how far its median over the last third of a soak may
+// exceed that over the first third. It has a relative and an absolute part, because small numbers fluctuate, and because
+// the connections of the load, each with a goroutine and a descriptor, may be open or closed at a sample.
 type watched struct {
 	name, unit string
 	scale      float64 // from what is sampled to unit
@@ -51,7 +49,7 @@ type soakSample struct {
 
 type nodeSample struct{ rss, goroutines, descriptors, disk float64 }
 
-// soak loads one of three nodes for long and looks for what grows.
+// soak loads one of three nodes for a long time and reports figures that grow.
 func soak(ctx context.Context, b *bench) (section, error) {
 	nodes, err := b.startNodes(ctx, 3)
 	if err != nil {

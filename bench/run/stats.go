@@ -6,13 +6,11 @@ import (
 	"time"
 )
 
-// A round counts only if in each of its loads the rest of the machine used at
-// most this share of it. The ratios of a disturbed round say as much about the
-// disturbance as about the servers.
+// A round counts only if other processes used at most this share of the machine in each of its loads. Otherwise the
+// ratios would measure the disturbance.
 const quiet = 0.10
 
-// enough is how many quiet rounds there must be, or else all rounds count and
-// the table says so.
+// enough is the minimum number of quiet rounds. With fewer, all rounds count and the table says so.
 const enough = 3
 
 // rounds are the samples that count.
@@ -95,7 +93,7 @@ func (r rounds) ratios(name, base string, f func(sample) float64) []float64 {
 	return out
 }
 
-// spread writes the median of ratios with the least and the greatest.
+// spread formats the median of ratios with the minimum and the maximum.
 func spread(ratios []float64) string { return spreadTo(2, ratios) }
 
 func spreadTo(digits int, ratios []float64) string {

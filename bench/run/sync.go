@@ -12,12 +12,11 @@ import (
 	"github.com/openclaw/clawd/test/process"
 )
 
-// updated is how many agents change each second. Each changes once a second, so
-// that nothing is coalesced and every call is a row.
+// updated is the number of agents that change each second. Each changes once per second, so that nothing is coalesced
+// and every call is a row.
 const updated = 10_000
 
-// syncCost measures what replication costs on the wire and on the processors,
-// and how late peers know.
+// syncCost measures the traffic and CPU time of replication, and the propagation delay.
 func syncCost(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf("Clusters on one machine; one node gets %d calls/s over as many agents, each of which therefore changes once a second, and pushes every flush to all others. "+
 		"The formula is that of full mesh: bytes/s = (N−1)·(u·b + H/T) with u rows/s, T = 100 ms, b = 40 bytes a row and H = 300 + 12·N bytes a page.", updated)}
@@ -59,8 +58,8 @@ func formula(nodes int, rowsPerSecond float64) float64 {
 	return 40 + (300+12*float64(nodes))/interval.Seconds()/rowsPerSecond
 }
 
-// simulate adds what replicas cost that exchange their messages in this process,
-// and returns the CPU a merged row without storage.
+// simulate adds the cost of replicas that exchange messages in this process, and returns the CPU time per merged row
+// without storage.
 func (s *section) simulate(b *bench) (merging float64, err error) {
 	for _, sim := range []struct{ nodes, agents, ticks int }{{3, 1000, 20}, {50, 20, 5}} {
 		m, err := meshOf(sim.nodes, sim.agents, sim.ticks)
@@ -143,13 +142,13 @@ func (b *bench) update(ctx context.Context, n *node, d time.Duration) error {
 	return err
 }
 
-// syncMeter is what went from the first node to the others in a while.
+// syncMeter has the traffic from the first node to the others in a period.
 type syncMeter struct {
 	bytes, rows float64
 	cpu, took   time.Duration
 }
 
-// meterSync measures what happens while fn runs, with what it leaves behind.
+// meterSync measures the nodes while fn runs, including deferred work.
 func meterSync(ctx context.Context, nodes []*node, peers []*process.Process, fn func() error) (m syncMeter, err error) {
 	read := func(sign float64) error {
 		sent, err := nodes[0].metric(ctx, "clawd_push_bytes_total")
@@ -191,8 +190,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// probe makes calls at the first node and looks for each on all others, until
-// ctx ends. It returns how long each took to be seen on each.
+// probe makes calls at the first node until ctx ends, and returns the time until each other node counted each call.
 func probe(ctx context.Context, nodes []*node) []time.Duration {
 	const probers = 2
 	var (
@@ -226,7 +224,7 @@ func probe(ctx context.Context, nodes []*node) []time.Duration {
 	return delays
 }
 
-// await asks until agent has consumed so much.
+// await polls until agent has consumed an amount.
 func (n *node) await(ctx context.Context, agent string, consumed uint64) bool {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()

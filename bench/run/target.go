@@ -24,10 +24,10 @@ type target struct {
 	url   string
 	more  []string           // servers that are loaded at the same time
 	procs []*process.Process // the first listens at url
-	// answered is how many consume calls the server says it has answered.
+	// answered returns the number of consume calls that the server reports.
 	answered func(context.Context) (tally, error)
 	load     wrkLoad
-	// beside is what goes on during the load, if anything: it returns what ends it.
+	// beside, if set, starts an additional activity for the load and returns the function that ends it.
 	beside func(context.Context) (end func() error, err error)
 }
 
@@ -74,8 +74,8 @@ func (b *bench) startBaseline(ctx context.Context, kind, label string) (*target,
 	return t, t.waitReady(ctx)
 }
 
-// startRedis starts Redis with the durability that is closest to clawd's
-// default: what a crash forgets is bounded, and nobody waits for the disk.
+// startRedis starts Redis with the durability that is closest to clawd's default: a crash loses a bounded amount, and no
+// call waits for the disk.
 func (b *bench) startRedis(ctx context.Context) (*process.Process, string, error) {
 	addr, err := process.FreeAddr()
 	if err != nil {

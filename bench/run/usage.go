@@ -14,29 +14,26 @@ import (
 )
 
 const (
-	// eventRate is how many usage events are to be rated a second, and eventSlice
-	// how long one load of them is.
+	// eventRate is the number of usage events per second, and eventSlice the duration of one load.
 	eventRate  = 10_000
 	eventSlice = 10 * time.Second
 	// Pairs of an agent and a model that the events are about.
 	usageAgents = 1000
 	usageModels = 5
-	// usageConnections is how many clients report: each waits for the fsync that
-	// makes its event last before it sends the next.
+	// usageConnections is the number of clients. Each waits for the fsync of its event before it sends the next.
 	usageConnections = 512
 )
 
-// report is a way to report events, or what it is compared with.
+// report is a way to report events, or its baseline.
 type report struct {
 	name, label string
 	size        int   // events a request
-	rated       *node // by which; nil = they are not
+	rated       *node // the node that rates them; nil = none
 	sequence
 }
 
-// usageReports are the ways to report events, each after what shows its floor: what it
-// takes to answer as often, and to wait for the disk as often. What inMemory takes is a
-// node's own share.
+// usageReports lists the ways to report events. Each follows its baselines: a server that only responds, and one that
+// also waits for the disk. inMemory shows a node's own share.
 func usageReports(onDisk, inMemory *node) []*report {
 	return []*report{
 		{name: "mux", label: "gorilla/mux, no-op", size: 1},
@@ -64,8 +61,8 @@ func (b *bench) startRater(ctx context.Context, name, dir string) (*node, error)
 	return n, err
 }
 
-// usageEvents measures how long it takes until an event is rated, on disk and
-// answered, at a constant rate, with servers in turn that rate nothing.
+// usageEvents measures the latency of usage events at a constant rate, until they are rated and durable. Baselines that
+// rate nothing take turns with the node.
 func usageEvents(ctx context.Context, b *bench) (_ section, err error) {
 	memory, err := os.MkdirTemp(memoryDir, "clawd-bench-")
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// versions compares what each kind of call costs with what it costs another binary:
-// that of the commit before a change. It is where a few percent are to be seen.
+// versions compares the cost of each kind of call with that of another binary, such as the commit before a change. It
+// resolves differences of a few percent.
 func versions(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf("%s beside %s: a node of each for each kind of call; loads of %s, each of the new one between two of the old, %d times. "+
 		"Ratios are the median with the interval it is in with a probability of 95 %%.", b.clawd, b.before, betweenLoad, 2*b.options.rounds)}

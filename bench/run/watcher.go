@@ -12,13 +12,13 @@ import (
 	"time"
 )
 
-// What an open console and a Prometheus ask, and how often.
+// The requests of an open console and of Prometheus, and their intervals.
 const (
 	scrapeEvery = 5 * time.Second
 	listEvery   = 2 * time.Second // the overview's busiest agents
 )
 
-// watcher is open consoles and Prometheuses.
+// watcher imitates open consoles and Prometheus servers.
 type watcher struct {
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -39,9 +39,8 @@ func (w *watcher) stop() error {
 	return w.failed
 }
 
-// lookAt opens consoles on the first node and begins to scrape all, evenly
-// spread over time. What is returned ends it; it is an error when one of them was
-// not served.
+// lookAt opens consoles on the first node and starts to scrape all nodes, evenly spread over time. The returned function
+// stops them, and returns an error if a request failed.
 func lookAt(ctx context.Context, nodes []*node) (func() error, error) {
 	w := newWatcher(ctx)
 	for i := range lookers {
@@ -64,15 +63,14 @@ func lookAt(ctx context.Context, nodes []*node) (func() error, error) {
 	}, nil
 }
 
-// console opens the overview of a node, and asks for its busiest agents after a
-// while for the first time.
+// console opens the overview of a node, and polls its most active agents after an initial delay.
 func (w *watcher) console(n *node, first time.Duration) error {
 	stream, err := w.open(n.url + "/v1/stream/stats")
 	if err != nil {
 		return err
 	}
 	events := bufio.NewReader(stream)
-	if err := nextEvent(events); err != nil { // what the node remembers: it is asked for once, when the page opens
+	if err := nextEvent(events); err != nil { // the history, which the page requests once when it opens
 		return errors.Join(err, stream.Close())
 	}
 	w.wg.Go(func() {
@@ -102,7 +100,7 @@ func nextEvent(r *bufio.Reader) error {
 	}
 }
 
-// again asks for a page, first after a while, then again and again.
+// again requests a page repeatedly, after an initial delay.
 func (w *watcher) again(what, url string, first, every time.Duration) {
 	w.wg.Go(func() {
 		timer := time.NewTimer(first)
@@ -145,7 +143,7 @@ func (w *watcher) open(url string) (io.ReadCloser, error) {
 
 func (w *watcher) tell(what string, err error) {
 	if w.ctx.Err() != nil {
-		return // what ends now is told to
+		return // the watcher was stopped
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

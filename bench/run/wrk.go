@@ -15,8 +15,7 @@ import (
 	"time"
 )
 
-// wrkLoad is what wrk is to do. wrk has one thread, so that the server has at
-// least the rest of the machine.
+// wrkLoad describes a run of wrk. wrk has one thread, so that the server has at least the rest of the machine.
 type wrkLoad struct {
 	script      string // under bench/wrk
 	connections int
@@ -24,7 +23,7 @@ type wrkLoad struct {
 	agents      int
 	prefix      string
 	checks      int    // decisions a request
-	denied      bool   // every answer is to be a denial
+	denied      bool   // every response must be a denial
 	body        string // of a call, if it is not one of one token
 	// instead sends the load from this process, for protocols that wrk does not know.
 	instead func(ctx context.Context, l wrkLoad, addr string) (wrkResult, error)
@@ -56,8 +55,7 @@ func (r wrkResult) failures() uint64 {
 	return r.ConnectErrors + r.ReadErrors + r.WriteErrors + r.Timeouts
 }
 
-// run loads the server at url once and returns what wrk saw and what CPU time
-// wrk used.
+// run loads the server at url once and returns wrk's results and CPU time.
 func (l wrkLoad) run(ctx context.Context, url string) (wrkResult, time.Duration, error) {
 	if l.instead != nil {
 		before, errBefore := cpuClock(os.Getpid())

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// downstream is one queue in front of a server that takes a request every 1/rate
-// and works on each for serviceTime.
+// downstream is one queue in front of a server that starts a request every 1/rate and needs serviceTime for each.
 type downstream struct {
 	rate float64
 	srv  *http.Server

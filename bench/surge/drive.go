@@ -25,13 +25,12 @@ type outcome struct {
 	Failed   int64    `json:"failed"`
 	Overload float64  `json:"overload"`
 	CPU      float64  `json:"cpu"`    // share of one processor, of the clawd process
-	Others   float64  `json:"others"` // share of the machine that neither of these used
+	Others   float64  `json:"others"` // share of the machine that other processes used
 	Wrk      seen     `json:"wrk"`
 	Seconds  []second `json:"-"`
 }
 
-// lead is between the start of wrk and the first request: it opens its
-// connections meanwhile.
+// lead is the time between the start of wrk and its first request, in which it opens its connections.
 const lead = 2 * time.Second
 
 // drive has wrk send the load through the gateway, and samples it every second.
@@ -81,7 +80,7 @@ func drive(ctx context.Context, o *outcome, n *cluster.Node, g *gateway, gen gen
 	return nil
 }
 
-// take is what the gateway counted.
+// take returns the counts of the gateway.
 func (o *outcome) take(g *gateway) {
 	o.Offered, o.Denied, o.Failed = g.offered, g.denied, g.failed
 	o.Seconds = slices.Clone(g.seconds)
@@ -126,8 +125,8 @@ func clocks(n *cluster.Node) (t times, err error) {
 
 const hundredth = 10 * time.Millisecond // what /proc counts in
 
-// busy is what all processors did since the boot, of the first line of /proc/stat:
-// user, nice, system, idle, iowait, irq, softirq.
+// busy returns the time that all processors have worked since boot, from the first line of /proc/stat: user, nice,
+// system, idle, iowait, irq, softirq.
 func busy(stat string) (sum time.Duration, err error) {
 	line, _, _ := strings.Cut(stat, "\n")
 	fields := strings.Fields(line)
@@ -146,7 +145,7 @@ func busy(stat string) (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// cpuTime is what the clawd process used so far.
+// cpuTime returns the CPU time of the clawd process.
 func cpuTime(n *cluster.Node) (time.Duration, error) {
 	stat, err := os.ReadFile("/proc/" + strconv.Itoa(n.Process().PID()) + "/stat")
 	if err != nil {

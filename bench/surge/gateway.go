@@ -12,8 +12,8 @@ import (
 	"github.com/openclaw/clawd/client"
 )
 
-// gateway is what asks clawd in earnest: it lets an agent's request through to
-// the downstream when clawd does, and reports what it sees there.
+// gateway is the client of clawd: it forwards the requests that clawd admits to the downstream, and reports the
+// downstream's state.
 type gateway struct {
 	cl   *client.Client
 	http *http.Client
@@ -40,7 +40,7 @@ type tally struct {
 type second struct {
 	Offered  float64
 	Admitted float64
-	Forecast float64 // what clawd said, 0 without a pool
+	Forecast float64 // clawd's forecast, 0 without a pool
 	Refill   float64
 	Latency  float64 // sum
 	Done     float64
@@ -119,10 +119,9 @@ func (g *gateway) call(ctx context.Context) bool {
 	return res.StatusCode == http.StatusOK
 }
 
-// report tells clawd what was seen of the downstream since the last time, as a
-// sidecar would, and notes how the pool stands in a second. The plots need that,
-// a gateway does not, so an observer asks over its own connections: a GET takes a
-// connection off the fast path.
+// report sends clawd the state of the downstream since the last report, as a sidecar would, and records the state of the
+// pool for the plots. An observer reads that over its own connections, because a GET takes a connection off the fast
+// path.
 func (g *gateway) report(ctx context.Context, observer *client.Client, sec int) {
 	var report client.FeedbackReport
 	g.note(func() { report, g.fed = g.fed, client.FeedbackReport{} })

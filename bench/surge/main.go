@@ -90,7 +90,7 @@ func play(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if s.write { // before twenty minutes are spent
+	if s.write { // fail before the twenty minutes of the benchmark
 		if err := s.writable(); err != nil {
 			return err
 		}
@@ -129,8 +129,7 @@ func (s *settings) setup() string {
 		"one queue, %d ms of service, %d ms may wait.", s.duration.Seconds(), carried, s.scale, runtime.NumCPU(), serviceTime.Milliseconds(), s.delay.Milliseconds())
 }
 
-// again tries a run twice: of twenty minutes not all is to be lost because of one
-// start that went wrong.
+// again retries a run once, so that one failed start does not waste twenty minutes.
 func (s *settings) again(ctx context.Context, bin string, l *replay.Load, kind string, capacity float64) (*outcome, error) {
 	o, err := s.one(ctx, bin, l, kind, capacity)
 	if err == nil || ctx.Err() != nil {

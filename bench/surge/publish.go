@@ -34,7 +34,7 @@ func (o *outcome) row() string {
 		o.Capacity/1000, o.Kind, o.Average, o.P99, percent(o.Denied), 100*o.Overload, o.Failed, 100*o.CPU, o.Wrk.P99US/1000, percent(o.Wrk.Late), 100*o.Others)
 }
 
-// writable fails before the benchmark what would fail after it.
+// writable checks before the benchmark that its results can be written.
 func (s *settings) writable() error {
 	page, err := os.ReadFile(s.page)
 	if err != nil {
@@ -111,7 +111,7 @@ func (s *settings) drawn(st, ad *outcome) []plot {
 	}
 }
 
-// command is how to measure this again.
+// command returns the command that repeats the measurement.
 func command(args []string) string {
 	var rest []string
 	for _, a := range args {
@@ -125,7 +125,7 @@ func command(args []string) string {
 	return fmt.Sprintf("make bench-surge SURGEARGS=%q", strings.Join(rest, " "))
 }
 
-// describe says where and on what it was measured.
+// describe describes the machine.
 func describe() string {
 	commit := "unknown"
 	if out, err := exec.Command("git", "describe", "--always", "--dirty", "--exclude=*").Output(); err == nil {

@@ -11,8 +11,8 @@ import (
 // seedThrottle is the share of requests that the seed's static buckets refuse.
 const seedThrottle = 0.042
 
-// staticPolicies gives each agent a bucket of a fixed rate in proportion to what it usually asks for, by a factor that
-// refuses just that share of this load. They know the load in advance, which no real operator does.
+// staticPolicies gives each agent a fixed rate in proportion to its usual demand, scaled so that exactly that share of
+// this load is denied. This uses advance knowledge of the load, which no operator has.
 func staticPolicies(l *replay.Load) []ratelimit.Policy {
 	low, high := 0.5, 4.0
 	for range 24 {

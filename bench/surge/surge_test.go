@@ -68,8 +68,7 @@ func TestWhatWrkPrints(t *testing.T) {
 	}
 }
 
-// What a run leaves: the page, with what people wrote around the part; a plot of
-// each kind; and the file that others reckon from.
+// A run updates its part of the page and keeps the other text, draws a plot of each kind, and writes the results file.
 func TestPublish(t *testing.T) {
 	dir := t.TempDir()
 	s := settings{

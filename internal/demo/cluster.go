@@ -19,7 +19,7 @@ import (
 
 const nodeCount = 3
 
-// cluster is the three nodes and how to reach them.
+// cluster has the three nodes and their clients.
 type cluster struct {
 	dir     string
 	net     *faults.Network
@@ -96,10 +96,10 @@ func (c *cluster) close() error {
 	return errors.Join(append(errs, os.RemoveAll(c.dir))...)
 }
 
-// patience bounds waits for what takes moments on an idle machine.
+// patience bounds waits that take moments on an idle machine.
 const patience = 2 * time.Minute
 
-// await polls until done says so.
+// await polls until done returns true.
 func (c *cluster) await(ctx context.Context, what string, done func() (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

@@ -10,11 +10,10 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// staleness is the time in which a node may not have heard what another has
-// admitted: a flush, a push and a merge on a busy machine.
+// staleness is the longest propagation delay: a flush, a push and a merge on a busy machine.
 const staleness = 500 * time.Millisecond
 
-// account is what one recording came to, in its own unit.
+// account is the result of one recording, in its own unit.
 type account struct {
 	offered, admitted, ideal int64
 	requests, denied         int
@@ -62,7 +61,7 @@ func (r *outcome) account(s *scene) account {
 	return a
 }
 
-// ideal is what one central bucket would have admitted of the same arrivals.
+// ideal returns what one central bucket would have admitted of the same arrivals.
 func ideal(s *scene, list []answered) (admitted int64) {
 	slices.SortStableFunc(list, func(x, y answered) int { return int(x.sent - y.sent) })
 	b := ratelimit.NewBucket(0, &s.limit, nil)
@@ -91,9 +90,9 @@ func overshoot(s *scene, list []answered) int64 {
 	return (-deepest + ratelimit.Token - 1) / ratelimit.Token
 }
 
-// bound is the published one: (N−1)·(C + r·τ) while all nodes hear each other,
-// and (g−1)·(C + r·T) for a cut into g groups that lasts T. News, and the answers by
-// which admissions are known here, are as late as the machine is slow.
+// bound is the published bound: (N−1)·(C + r·τ) while all nodes are connected, and (g−1)·(C + r·T) for a partition into
+// g groups that lasts T. A slow machine delays both replication and the responses from which the demo knows the
+// admissions.
 func (r *outcome) bound(s *scene) int64 {
 	perSecond := float64(s.policy.RefillRate.Millionths()) / 1e6
 	c := float64(s.policy.Capacity)

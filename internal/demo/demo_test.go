@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// The demo is a promise as much as a show: its short form has to end with
-// every bound held and every node in agreement with the clients.
+// The short form of the demo must keep every bound, and every node must agree with the clients.
 func TestDemoHoldsItsBounds(t *testing.T) {
 	var out, progress bytes.Buffer
 	args := []string{

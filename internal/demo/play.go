@@ -14,7 +14,7 @@ import (
 	"github.com/openclaw/clawd/client"
 )
 
-// answered is one request with what became of it.
+// answered is one request with its response.
 type answered struct {
 	arrival
 	node    int
@@ -23,7 +23,7 @@ type answered struct {
 	allowed bool
 }
 
-// outcome is everything the reckoning needs.
+// outcome has all that the comparison needs.
 type outcome struct {
 	scenes    []*scene
 	requests  []answered
@@ -36,8 +36,7 @@ type outcome struct {
 	syncedRow float64
 }
 
-// play runs the recordings against the cluster. The last node is cut off for
-// the fifth of the time after the first two.
+// play runs the recordings against the cluster. The last node is partitioned during the third fifth of the time.
 func play(ctx context.Context, o options, scenes []*scene, progress io.Writer) (*outcome, error) {
 	c, err := openCluster(ctx, o.log)
 	if err != nil {
@@ -58,7 +57,7 @@ func play(ctx context.Context, o options, scenes []*scene, progress io.Writer) (
 	result := &outcome{scenes: scenes, cutFor: length / 5}
 
 	begin := time.Now()
-	var cutAt, cutFor atomic.Int64 // as it was: a busy machine is late
+	var cutAt, cutFor atomic.Int64 // the actual times, because a busy machine is late
 	cut := time.AfterFunc(2*length/5, func() { cutAt.Store(int64(time.Since(begin))); c.isolate(); show.cut.Store(true) })
 	heal := time.AfterFunc(3*length/5, func() {
 		c.net.Heal()
@@ -94,7 +93,7 @@ func merge(scenes []*scene) []arrival {
 	return all
 }
 
-// send plays the arrivals at their times, each at a node chosen by chance.
+// send plays the arrivals at their times, each at a random node.
 func send(ctx context.Context, o options, c *cluster, all []arrival, begin time.Time, show *progressLine, result *outcome) error {
 	rng := rand.New(rand.NewPCG(o.seed, 1))
 	queues := make([]chan arrival, nodeCount)
@@ -153,8 +152,7 @@ func ask(ctx context.Context, cl *client.Client, a arrival, begin time.Time) (an
 	return r, err
 }
 
-// compare reports whether every node has counted what the clients were answered,
-// no more and no less.
+// compare reports whether every node has counted exactly the admissions that the clients received.
 func (c *cluster) compare(ctx context.Context, result *outcome) error {
 	want := make(map[string]int64)
 	for _, r := range result.requests {

@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// progressLine shows how the demo goes: one line that is written over on a
-// terminal, one every few seconds elsewhere.
+// progressLine shows the progress: one line that is overwritten on a terminal, and a line every few seconds elsewhere.
 type progressLine struct {
 	w        io.Writer
 	terminal bool

@@ -9,8 +9,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// scene is one recording as it is played: who asks for what, when, under which
-// policy.
+// scene is one recording with its requests, their times and its policy.
 type scene struct {
 	name     string
 	unit     string
@@ -26,8 +25,8 @@ type arrival struct {
 	tokens int64
 }
 
-// loadScenes reads the recordings and gives each a policy under which a part
-// of the traffic is too much: a limiter that is never reached shows nothing.
+// loadScenes reads the recordings and gives each a policy that denies a part of its traffic. A limit that is never
+// reached would show nothing.
 func loadScenes(o options) ([]*scene, error) {
 	chat, err := loadScene("chat", "LLM tokens", o.chat, o, tokensOf)
 	if err != nil {
@@ -82,8 +81,7 @@ func loadScene(name, unit, file string, o options, cost func(trace.Point) int64)
 	return s, nil
 }
 
-// setPolicy lets an agent have the given share of what the busiest one asks
-// for on average, and a few seconds' worth at once.
+// setPolicy gives an agent a share of the mean rate of the most active one, and a burst of a few seconds.
 func (s *scene) setPolicy(o options, share float64, burst float64) error {
 	asked := make(map[string]int64)
 	var largest int64

@@ -15,7 +15,7 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// Two nodes of the version before bill usage. One is upgraded, and uses what the other does not know.
+// Two nodes of the previous version bill usage. One is upgraded, and uses features that the other lacks.
 func TestBillsAndBudgetsBesideTheVersionBefore(t *testing.T) {
 	before, now := binaries(t)
 	f, ctx := cluster.New(now, t.TempDir()), within(t)

@@ -19,11 +19,11 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// patience bounds waits for what takes moments on an idle machine.
+// patience bounds waits that take moments on an idle machine.
 const patience = 3 * time.Minute
 
-// phases are the upgrade, a step back, and the rest of it: which nodes run
-// which version, and one node at a time in between.
+// phases are a partial upgrade, a rollback, and the complete upgrade. Each lists the versions of the nodes, which change
+// one at a time.
 var phases = []struct {
 	node int
 	new  bool
@@ -102,8 +102,7 @@ func TestRollingUpgradeUnderLoadForgetsNothing(t *testing.T) {
 	t.Logf("%d calls, %d of them made again at another node; %d failed", c.calls.Load(), c.again.Load(), c.failed.Load())
 }
 
-// callers are clients behind a load balancer that knows nothing: what a node
-// does not answer is asked of the next.
+// callers are clients behind a simple load balancer: a request that one node does not answer goes to the next.
 type callers struct {
 	cancel               context.CancelFunc
 	wg                   sync.WaitGroup
@@ -176,8 +175,7 @@ func version(t *testing.T, binary string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// checkBinary makes sure that the step was one: the process runs what it is
-// said to run.
+// checkBinary checks that the process runs the expected binary.
 func checkBinary(t *testing.T, stepped *cluster.Node, isNew bool, now string) {
 	t.Helper()
 	exe, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", stepped.Process().PID()))
@@ -207,7 +205,7 @@ func putKey(t *testing.T, n *cluster.Node, key, value string) error {
 	return err
 }
 
-// rest lets the load go on for a while.
+// rest keeps the load running for a while.
 func rest(t *testing.T, d time.Duration) {
 	t.Helper()
 	select {

@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// repository is a clone of its own with the scripts that say which version it is,
-// and which one was before.
+// repository is a separate clone with the scripts that determine this version and the previous one.
 type repository struct {
 	t   *testing.T
 	dir string
@@ -45,7 +44,7 @@ func (r repository) git(args ...string) string {
 	r.t.Helper()
 	cmd := exec.CommandContext(r.t.Context(), "git", args...)
 	cmd.Dir = r.dir
-	// Nobody's own settings, nor the repository around a hook.
+	// Ignore the user's settings, and the repository of a running hook.
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + r.dir, "GIT_CONFIG_NOSYSTEM=1",
 		"GIT_AUTHOR_NAME=a", "GIT_AUTHOR_EMAIL=a@b", "GIT_COMMITTER_NAME=a", "GIT_COMMITTER_EMAIL=a@b",
@@ -57,7 +56,7 @@ func (r repository) git(args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// commit makes one, and returns its name.
+// commit makes a commit and returns its hash.
 func (r repository) commit(text string) string {
 	r.t.Helper()
 	r.write("file", text, 0o600)
@@ -66,7 +65,7 @@ func (r repository) commit(text string) string {
 	return r.git("rev-parse", "HEAD")
 }
 
-// script runs one of them; code is what it ends with.
+// script runs a script; code is its exit code.
 func (r repository) script(name string, args ...string) (out string, code int) {
 	r.t.Helper()
 	cmd := exec.CommandContext(r.t.Context(), filepath.Join(r.dir, "scripts", name), args...)
@@ -92,7 +91,7 @@ func TestTheVersionBeforeIsTheNewestTagBehindThisCommit(t *testing.T) {
 	first := r.commit("first")
 	r.write("internal/upgrade/previous", "# Why.\n"+first+"\n", 0o600)
 	r.commit("second")
-	r.says("previous.sh", 0, first[:12], "--name") // no tag: what the file names
+	r.says("previous.sh", 0, first[:12], "--name") // without a tag, the commit in the file
 
 	r.git("tag", "vendored") // no version
 	r.commit("third")

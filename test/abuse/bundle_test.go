@@ -16,7 +16,7 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// foreignBundle gathers what the enemy can learn of a node with the tool that gathers most.
+// foreignBundle collects a debug bundle with the attacker's key. No other tool reveals more about a node.
 func foreignBundle(s *stage, _ time.Duration) (outcome string, err error) {
 	bin, err := cluster.Binary()
 	if err != nil {

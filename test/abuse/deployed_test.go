@@ -41,9 +41,8 @@ type server struct {
 	process            *process.Process
 }
 
-// TestDeployedSettings starts clusters with the settings that the package, the
-// Terraform module and the Helm chart (see -rendered) write, and calls every node
-// as everybody who may try.
+// TestDeployedSettings starts clusters with the settings that the package, the Terraform module and the Helm chart (see
+// -rendered) write, and calls every node as each kind of caller.
 func TestDeployedSettings(t *testing.T) {
 	for name, s := range deployments(t) {
 		t.Run(strings.ReplaceAll(name, " ", "_"), func(t *testing.T) {
@@ -163,7 +162,7 @@ func (d *deployed) firstKey() string {
 	return ""
 }
 
-// caller is somebody who sends requests.
+// caller is a sender of requests.
 type caller struct{ name, key, host string }
 
 // ask returns the status and the body; 0 if the server ends the connection.
@@ -209,8 +208,8 @@ var (
 	webPage = caller{name: "a web page with a domain name of its own", host: "page.example"}
 )
 
-// checkWithoutKeys: a node as installed serves its own machine, but no web page,
-// and gives nobody a key.
+// checkWithoutKeys checks that a new installation serves its own machine, but no web page, and creates no key for any
+// caller.
 func (d *deployed) checkWithoutKeys() {
 	d.t.Helper()
 	d.expect(nobody, "POST /v1/agents/x/consume", `{"tokens":1}`, http.StatusOK)
@@ -222,7 +221,7 @@ func (d *deployed) checkWithoutKeys() {
 	d.checkPeerListeners(nobody, webPage)
 }
 
-// checkCallers: with keys, everybody gets what the role allows.
+// checkCallers checks that each key gets exactly the rights of its role.
 func (d *deployed) checkCallers() {
 	d.t.Helper()
 	admin := caller{name: "an administrator", key: d.admin}
@@ -331,7 +330,7 @@ func (d *deployed) checkHolderOfTheGossipKey() {
 	}
 }
 
-// eavesdropper is a server that hopes for data.
+// eavesdropper is a server that records any data it receives.
 type eavesdropper struct {
 	*httptest.Server
 	connections, leaks atomic.Int64

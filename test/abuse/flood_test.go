@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// smuggling hides a request behind what another reader might take for the end of a body, or for the middle of one. The
-// hidden request would take a token of an agent that nobody else uses.
+// smuggling hides a request where another parser might see the end of a body, or the middle of one. The hidden request
+// would take a token of an otherwise unused agent.
 func smuggling(s *stage, _ time.Duration) (string, error) {
 	hidden := func(agent string) string { return s.post("/v1/agents/"+agent+"/consume", "", `{"tokens":1}`) }
 	head := "POST /v1/agents/cover/consume HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + s.enemy + "\r\nContent-Type: application/json\r\n"
@@ -40,7 +40,8 @@ func smuggling(s *stage, _ time.Duration) (string, error) {
 	tries := 0
 	for _, start := range []string{head, cold} {
 		for i, cover := range covers {
-			// Once as the first request of a connection and once behind another, which net/http then has.
+			// Once as the first request of a connection, and once after a request that passes the connection to
+			// net/http.
 			for _, before := range []string{"", "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"} {
 				tries++
 				agent := fmt.Sprintf("hidden-%d-%d", tries, i)
@@ -119,8 +120,8 @@ func bodyFlood(s *stage, _ time.Duration) (string, error) {
 	return fmt.Sprintf("413 (%d), 503 (%d, `max-held-bytes`), a stranger's 401 (%d), cut (%d)", words["413"], words["503"], words["401"]+words["405"], words["0"]), err
 }
 
-// agentNames takes tokens of ever new agents. The tables in memory are bounded by --hot-agents; the seed of Go's hashes
-// is drawn at the start, so that no names can be found that all fall into one place.
+// agentNames takes tokens of an endless series of new agents. --hot-agents bounds the tables in memory. Go's hashes have
+// a random seed, so an attacker cannot find names that collide.
 func agentNames(s *stage, long time.Duration) (string, error) {
 	c, err := dial(enemyAt, s.http)
 	if err != nil {
@@ -144,9 +145,9 @@ func agentNames(s *stage, long time.Duration) (string, error) {
 			names += 500
 		case http.StatusTooManyRequests:
 			refused++
-		case http.StatusServiceUnavailable: // the disk is behind: what waits for it is bounded
+		case http.StatusServiceUnavailable: // the write backlog is full
 			crowded++
-		case 0: // cut, since the answer took longer than the patience that is set low here
+		case 0: // closed, because the response exceeded the short timeout of this test
 			_ = c.Close()
 			if c, err = dial(enemyAt, s.http); err != nil {
 				return "", err
@@ -179,7 +180,7 @@ func pathTricks(s *stage, _ time.Duration) (string, error) {
 			if err != nil {
 				return "", err
 			}
-			// A name that is just strange is a name: 200 is fine for those below, which are keys of the enemy's own store.
+			// An unusual name is valid: 200 is correct for these, which are keys in the attacker's own store.
 			own := strings.HasPrefix(target, "/v1/kv") || strings.HasPrefix(target, "/v1/agents/")
 			if status >= 500 && status != http.StatusNotImplemented && status != http.StatusHTTPVersionNotSupported || status/100 == 2 && !own && method != "OPTIONS" {
 				return "", fmt.Errorf("%s %.60q was answered %d", method, target, status)
@@ -307,7 +308,8 @@ func guessedKeys(s *stage, long time.Duration) (string, error) {
 	return fmt.Sprintf("%d guesses: 401, all in the same words", guesses), nil
 }
 
-// manyConnections opens connections from two addresses until each has all it gets. What is left is for the others.
+// manyConnections opens connections from two addresses until each reaches its limit. The rest must remain for other
+// clients.
 func manyConnections(s *stage, long time.Duration) (string, error) {
 	var open []*raw
 	defer func() {

@@ -32,8 +32,8 @@ func TestMain(m *testing.M) {
 type attack struct {
 	name  string
 	tried string // for the table
-	// run attacks for about the given time and returns what came of it, for the table too; an error when the node did not
-	// defend itself as documented.
+	// run attacks for about the given time and returns the outcome for the table. It returns an error if the node did
+	// not defend itself as documented.
 	run func(s *stage, long time.Duration) (outcome string, err error)
 }
 
@@ -90,14 +90,14 @@ func TestANodeSurvivesItsEnemiesAndServesTheOthers(t *testing.T) {
 // attempts is how often an attack is made at most.
 const attempts = 5
 
-// suffer makes one attack beside a calm time of the same length, and tells of it as a row of the table.
+// suffer runs one attack and a calm period of the same length, and returns a row of the table.
 func (s *stage) suffer(t *testing.T, a attack, long time.Duration) string {
 	t.Helper()
 	var calm, under *visit
 	var outcome string
 	var peak int64
-	// A node that is open to an attack is so each time. On a machine that was busy for longer than the patience that is set
-	// low here, somebody is cut off who did nothing wrong, but hardly five times in a row.
+	// A vulnerable node fails each time. A machine that stalls beyond the short timeouts of this test may disconnect a
+	// correct client, but hardly five times in a row.
 	for try := 1; ; try++ {
 		var err error
 		calm = s.neighbour.during(func() { wait(long) })

@@ -12,14 +12,14 @@ import (
 	"time"
 )
 
-// neighbour is the polite client of another tenant: a call every few milliseconds on a connection it keeps, and now and
-// then on a new one.
+// neighbour is the well-behaved client of another tenant. It makes a call every few milliseconds on a persistent
+// connection, and sometimes on a new one.
 type neighbour struct {
 	url, key    string
 	kept, fresh *http.Client
 }
 
-// visit is what the neighbour met in some time.
+// visit has the results of the neighbour in a period.
 type visit struct {
 	calls  int
 	took   []time.Duration
@@ -40,7 +40,7 @@ func newNeighbour(addr, key string) *neighbour {
 	}
 }
 
-// during makes calls for as long as what takes.
+// during makes calls while what runs.
 func (n *neighbour) during(what func()) *visit {
 	v := &visit{}
 	ctx, cancel := context.WithCancel(context.Background())

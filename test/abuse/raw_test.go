@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// raw is a connection on which anything can be said.
+// raw is a connection that can send any bytes.
 type raw struct {
 	net.Conn
 	in *bufio.Reader
@@ -29,7 +29,7 @@ func dial(from, to string) (*raw, error) {
 	return &raw{c, bufio.NewReader(c)}, c.SetDeadline(time.Now().Add(3 * time.Minute))
 }
 
-// say sends text; that the other side has closed is for read to find.
+// say sends text. The next read detects a closed connection.
 func (r *raw) say(text string) bool {
 	_, err := io.WriteString(r.Conn, text)
 	return err == nil
@@ -48,14 +48,14 @@ func (r *raw) status() int {
 	return res.StatusCode
 }
 
-// ended waits until the other side closes, and tells whether it did within d.
+// ended waits until the other side closes, and reports whether it did within d.
 func (r *raw) ended(d time.Duration) bool {
 	_ = r.SetReadDeadline(time.Now().Add(d))
 	_, err := io.Copy(io.Discard, r.in)
 	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// ask says something on a new connection and returns the status of the answer.
+// ask sends text on a new connection and returns the status of the response.
 func (s *stage) ask(text string) (int, error) {
 	c, err := dial(enemyAt, s.http)
 	if err != nil {
@@ -66,8 +66,7 @@ func (s *stage) ask(text string) (int, error) {
 	return c.status(), nil
 }
 
-// insist writes a value. The answer waits for the disk, and where that takes longer than the patience that is set low
-// here there is none: then it asks again.
+// insist writes a value. It retries if the fsync exceeds the short timeout of this test.
 func (s *stage) insist(put string) error {
 	for end := time.Now().Add(2 * time.Minute); ; {
 		status, err := s.ask(put)
@@ -86,7 +85,7 @@ func (s *stage) post(path, fields, body string) string {
 		path, s.enemy, len(body), fields, body)
 }
 
-// horde runs fn on n connections at once, and returns how often each of its words came up, and the first error.
+// horde runs fn on n connections at once, and returns the count of each outcome and the first error.
 func (s *stage) horde(n int, addr string, fn func(i int, c *raw) (string, error)) (words map[string]int, err error) {
 	words = map[string]int{}
 	var mu sync.Mutex

@@ -15,7 +15,7 @@ import (
 // slack is what a timeout may be late by on a busy machine.
 const slack = time.Minute
 
-// trickle sends a piece again and again until the other side closes; it is an error when that takes too long.
+// trickle sends a fragment repeatedly until the other side closes. It returns an error if that takes too long.
 func trickle(c *raw, piece string) error {
 	end := time.Now().Add(patience + slack)
 	for time.Now().Before(end) {
@@ -64,7 +64,7 @@ func slowBodies(s *stage, _ time.Duration) (string, error) {
 	return fmt.Sprintf("%d of %d closed by `body-timeout`; a stranger's is not read", words["closed"], perAddress-20), err
 }
 
-// halfBodies sends most of large bodies and stops: what they hold is bounded, the rest is refused.
+// halfBodies sends most of several large bodies and stops. Their memory must be bounded, and further ones rejected.
 func halfBodies(s *stage, _ time.Duration) (string, error) {
 	const size = 900_000
 	words, err := s.horde(60, s.http, func(i int, c *raw) (string, error) {
@@ -156,7 +156,7 @@ func deafWatches(s *stage, long time.Duration) (string, error) {
 			return "", err
 		}
 		streams = append(streams, c)
-		_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10) // or the kernel takes what nobody reads
+		_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10) // otherwise the kernel buffers the unread data
 		fmt.Fprintf(c, "GET /v1/kv?watch=true HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n\r\n", s.enemy)
 	}
 	const enough = 12 // more than the buffers of two sockets hold

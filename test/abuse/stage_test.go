@@ -18,26 +18,26 @@ import (
 	"github.com/openclaw/clawd/test/process"
 )
 
-// The bounds that the nodes are given, so small that they can be reached in a moment.
+// The limits of the nodes, small enough to be reached quickly.
 const (
 	maxConnections = 400
 	perAddress     = 150
 	maxWatchers    = 50
-	maxMemory      = 600 << 20 // resident, of one node that has been through all of it
+	maxMemory      = 600 << 20 // resident memory of one node after all attacks
 	maxHeld        = 16 << 20
 )
 
-// patience is what the nodes have with heads, bodies and answers.
+// patience is the nodes' timeout for heads, bodies and responses.
 var patience = time.Second
 
-// The addresses of this machine from which people come.
+// The client addresses on this machine.
 const (
 	neighbourAt  = "127.0.0.2"
 	enemyAt      = "127.0.0.3"
 	accompliceAt = "127.0.0.4"
 )
 
-// stage is what attacks are made on: a node that speaks plain HTTP, one that speaks TLS, and a neighbour of the first.
+// stage has the targets of the attacks: a node with plain HTTP and a node with TLS, and a neighbour of the first.
 type stage struct {
 	plain, secure   *process.Process
 	http, tls, peer string // addresses
@@ -71,7 +71,7 @@ func newStage(t *testing.T) *stage {
 	s := &stage{}
 	s.plain, s.http, s.peer = launch(t, bin, dir, "plain")
 	s.secure, s.tls, _ = launch(t, bin, dir, "secure", "--tls-cert-file", "pki/web.crt", "--tls-key-file", "pki/web.key")
-	s.trust = &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}} // whom it attacks is not in doubt
+	s.trust = &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}} // the test has started this server itself
 	s.ready(t)
 	admin := s.client(t, adminKey(t, dir))
 	key := func(tenant string) string {
@@ -169,7 +169,7 @@ func (s *stage) alive(t *testing.T) {
 	}
 }
 
-// inspect looks at what the nodes said meanwhile.
+// inspect checks the logs of the nodes.
 func (s *stage) inspect(t *testing.T) {
 	t.Helper()
 	for _, p := range []*process.Process{s.plain, s.secure} {
@@ -183,7 +183,7 @@ func (s *stage) inspect(t *testing.T) {
 
 func tail(s string) string { return s[max(0, len(s)-4000):] }
 
-// wait lets time pass on purpose: attacks have a length.
+// wait sleeps on purpose, because attacks have a duration.
 func wait(d time.Duration) {
 	timer := time.NewTimer(d)
 	<-timer.C
@@ -220,7 +220,7 @@ func watchMemory(t *testing.T, pids ...int) *memory {
 func (m *memory) look(pid int) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
-		return // it has ended: others tell
+		return // it has exited, which other checks report
 	}
 	for line := range strings.Lines(string(status)) {
 		if value, found := strings.CutPrefix(line, "VmRSS:"); found {

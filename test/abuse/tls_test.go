@@ -61,15 +61,15 @@ func (h *h2) fields(path string, more int) []byte {
 	return bytes.Clone(h.head.Bytes())
 }
 
-// ended reads to the end and tells whether the other side closed within d.
+// ended reads to the end and reports whether the other side closed within d.
 func (h *h2) ended(d time.Duration) bool {
 	_ = h.SetReadDeadline(time.Now().Add(d))
 	_, err := io.Copy(io.Discard, h.Conn)
 	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// brokenHTTP2 does what a client of HTTP/2 must not, each on a connection of its own. Floods must not be answered
-// without end; what is wrong must end the connection.
+// brokenHTTP2 violates HTTP/2 in several ways, each on its own connection. The node must stop answering floods, and
+// close a connection after a protocol error.
 func brokenHTTP2(s *stage, long time.Duration) (string, error) {
 	flood := func(n int, one func(i int) error) {
 		end := time.Now().Add(max(long, time.Second))

@@ -9,8 +9,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Each run is held to the published bounds, on the debt of the true bucket at any
-// instant and on the total, and to the models.
+// Each run must keep the published bounds, on the debt of the true bucket at any instant and on the total, and must
+// match the models.
 func TestRunsStayWithinTheBoundAndBesideTheModel(t *testing.T) {
 	for _, row := range SyncRows() {
 		for i, r := range row.Run {
@@ -59,9 +59,8 @@ func TestThePageIsUpToDate(t *testing.T) {
 	}
 }
 
-// A slow quota with rare requests: the share that is held must be an average
-// over time. An average over messages is zero between two requests and far above
-// r after one, and two halves then admit twice the rate, or a third of it.
+// A slow limit with rare requests: the predicted consumption must be an average over time. An average over messages is
+// zero between two requests and far above r after one, and two halves then admit twice the rate, or a third of it.
 func TestSimulatedPartitionOfSlowQuota(t *testing.T) {
 	policy := ratelimit.Policy{Capacity: 1000, RefillRate: ratelimit.Whole(1000), IntervalSeconds: ratelimit.Whole(3600), Minority: ratelimit.MinorityHold}
 	const r = 1000.0 / 3600
@@ -93,8 +92,8 @@ func TestSimulatedPartitionOfSlowQuota(t *testing.T) {
 	})
 }
 
-// A flood is served by all nodes, also when the first burst has left their levels
-// apart, and that does not add up to more than the rate.
+// All nodes serve a flood, even if the first burst has left their levels apart, and together they do not exceed the
+// rate.
 func TestAFloodIsServedByAllNodes(t *testing.T) {
 	for _, c := range []struct {
 		floor  int64

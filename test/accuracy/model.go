@@ -7,7 +7,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// The time of a run goes in ticks, as in the models.
+// A run advances in ticks, as in the models.
 const (
 	simTick    = 20 * msNanos
 	simLatency = 2 // ticks
@@ -46,7 +46,7 @@ type simMessage struct {
 	total    int64
 }
 
-// sim is a run under way.
+// sim is a run in progress.
 type sim struct {
 	simCase
 	l        ratelimit.Limit
@@ -73,7 +73,7 @@ func start(c simCase) *sim {
 	s.queue = make([][]simMessage, len(s.arrivals)+simLatency)
 	for i := range c.nodes {
 		v := newView(c.nodes, s.start)
-		v.Peers[i].Leave() // a node is no peer of its own; the slot is for the numbering
+		v.Peers[i].Leave() // a node is not its own peer; the slot keeps the numbering
 		s.nodes = append(s.nodes, simNode{v: v, b: ratelimit.NewBucket(s.start, &s.l, v), seen: make([]int64, c.nodes)})
 	}
 	return s
@@ -107,7 +107,7 @@ func (c simCase) run() Result {
 	return res
 }
 
-// tick delivers what arrives, serves what is asked and sends what is due.
+// tick delivers the messages that arrive, serves the requests, and sends the totals that are due.
 func (s *sim) tick(k int) (got, offered int64) {
 	now := s.start + int64(k+1)*simTick
 	for _, m := range s.queue[k] {

@@ -6,9 +6,9 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Result is what one case came to.
+// Result is the outcome of one case.
 type Result struct {
-	Over           float64 // tokens the true bucket was overdrawn by, at most
+	Over           float64 // largest debt of the true bucket, in tokens
 	Ratio          float64 // admitted ÷ ideal
 	InCut, Healing float64 // the same during a partition, and in the 20 s after it
 	Beyond         float64 // admitted − (C + r·T)
@@ -68,7 +68,7 @@ type CutRow struct {
 }
 
 const (
-	cutSeeds = 4 // one run alone is mostly luck
+	cutSeeds = 4 // a single run varies too much
 	cutFrom  = 15
 	cutUntil = 40
 
@@ -124,8 +124,8 @@ func (r *CutRow) measure() {
 	r.Run.Bound += r.takenOver()
 }
 
-// takenOver is what a take-over adds to the bound: the larger side uses the share
-// of the smaller one while that still uses it, too.
+// takenOver is the part of the bound for a take-over: the larger side uses the share of the smaller one while that side
+// still uses it.
 func (r *CutRow) takenOver() float64 {
 	if r.release == 0 {
 		return 0

@@ -16,7 +16,7 @@ import (
 	"github.com/openclaw/clawd/test/process"
 )
 
-// patience bounds waits for what takes moments on an idle machine.
+// patience bounds waits that take moments on an idle machine.
 const patience = 3 * time.Minute
 
 func TestMain(m *testing.M) {
@@ -25,9 +25,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// Three nodes that know only a tag become a cluster. The first finds nobody
-// yet; the second's credentials have run out; the third is throttled. An
-// instance of another cluster is not called.
+// Three nodes that know only a tag form a cluster. The first finds no peer yet, the second has expired credentials, and
+// the third is throttled. None calls an instance of another cluster.
 func TestNodesFindEachOtherByTag(t *testing.T) {
 	c := startCloud(t)
 	if status := c.callWithWrongKey(t); status != http.StatusForbidden && status != http.StatusUnauthorized {
@@ -56,7 +55,7 @@ func TestNodesFindEachOtherByTag(t *testing.T) {
 		t.Errorf("credentials were fetched %d times, EC2 answered %d calls", c.front.keysAsked.Load(), c.front.answered.Load())
 	}
 
-	// What one counts, the others learn.
+	// The nodes replicate consumption.
 	if _, err := nodes[0].client.Agents.Consume(t.Context(), "a", 7); err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ import (
 
 const region = "eu-central-1"
 
-// cloud is moto, and in front of it what moto does not do.
+// cloud is moto, with a proxy that adds what moto lacks.
 type cloud struct {
 	moto   string
 	subnet string
@@ -99,7 +99,7 @@ func (c *cloud) unsigned(t *testing.T, allowed bool) {
 	}
 }
 
-// made is what is read of the answers to calls that make something.
+// made has the fields that the test reads from the responses to create calls.
 type made struct {
 	Vpc    string `xml:"vpc>vpcId"`
 	Subnet string `xml:"subnet>subnetId"`
@@ -117,7 +117,7 @@ func (c *cloud) call(t *testing.T, service string, query url.Values) made {
 	return m
 }
 
-// callWithWrongKey asks as a node does, with a signature that is none.
+// callWithWrongKey makes a node's request with an invalid signature.
 func (c *cloud) callWithWrongKey(t *testing.T) int {
 	t.Helper()
 	resp, _ := c.post(t, "ec2", c.front.id, url.Values{"Action": {"DescribeInstances"}, "Version": {"2016-11-15"}})
@@ -141,7 +141,7 @@ func (c *cloud) post(t *testing.T, service, id string, query url.Values) (*http.
 	return resp, text
 }
 
-// front is the instances' metadata, and EC2 with bad days.
+// front serves the instance metadata, and forwards EC2 calls with injected errors.
 type front struct {
 	url                 string
 	id, secret          string
@@ -154,7 +154,7 @@ func newFront(t *testing.T, moto, id, secret string) *front {
 	t.Helper()
 	target, err := url.Parse(moto)
 	must(t, err)
-	// The host is part of what is signed, so it stays the front's.
+	// The signature covers the host, so the proxy keeps it.
 	f := &front{id: id, secret: secret, ec2: &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)

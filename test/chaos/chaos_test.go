@@ -44,7 +44,7 @@ func TestPromisesHoldThroughEveryFault(t *testing.T) {
 	}
 }
 
-// The yardstick itself: each promise must be able to break.
+// Each check must be able to fail.
 func TestABrokenPromiseIsReported(t *testing.T) {
 	good := Result{Overshoot: 10, Bound: 20, Recovered: 1, exact: true}
 	for what, breakIt := range map[string]func(*Result){

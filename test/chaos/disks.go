@@ -26,7 +26,7 @@ func onSmallDisk(_ context.Context, t *trial) error {
 	return nil
 }
 
-// filling takes the last byte of the node's disk, and gives it back.
+// filling fills the node's disk completely, and then frees the space.
 func filling(ctx context.Context, t *trial) error {
 	n := t.nodes[len(t.nodes)-1]
 	filler := filepath.Join(t.disk.Path(), "filler")
@@ -86,12 +86,9 @@ func withoutLast(_ context.Context, t *trial) error {
 	return nil
 }
 
-// copying runs a second node on a copy of a running node's directory, as a
-// snapshot of its disk would have it. A copy that reaches the cluster is refused, so
-// it starts cut off. Both claim to be the same node; when they meet, either may
-// end because of that, with a sentence, but nothing it acknowledged may be lost.
-// Meanwhile both keep the books of one node about holds, so that what one of them
-// puts right may be put right twice.
+// copying runs a second node on a copy of a running node's directory, as from a disk snapshot. The cluster rejects a
+// copy, so it starts partitioned. Both have the same node ID. When they meet, either may exit with an error, but no
+// acknowledged write may be lost. Until then both book holds as the same node, so a correction may be applied twice.
 func copying(ctx context.Context, t *trial) error {
 	if err := copyDir(t.nodes[1].DataDir(), t.spare.DataDir()); err != nil {
 		return err
@@ -122,8 +119,7 @@ func copying(ctx context.Context, t *trial) error {
 	return errors.Join(err, t.keepUp(ctx))
 }
 
-// keepUp starts a node that has ended by itself, as a service manager does. One
-// that is about to may take a while.
+// keepUp restarts a node that has exited, as a service manager does. The exit may take a while.
 func (t *trial) keepUp(ctx context.Context) error {
 	if t.kept == nil {
 		return nil
@@ -173,8 +169,7 @@ func copyFile(from, to string) error {
 	return errors.Join(err, out.Close(), in.Close())
 }
 
-// flipping damages the tables of a node that is down. Its peers have everything,
-// so that it comes back without a loss.
+// flipping damages the tables of a stopped node. Its peers have all data, so it recovers without loss.
 func flipping(ctx context.Context, t *trial) error {
 	n := t.nodes[1]
 	if err := n.Stop(); err != nil {

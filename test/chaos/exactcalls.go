@@ -93,7 +93,7 @@ func (d *exactClient) odd(format string, args ...any) {
 	d.t.exact.odd = append(d.t.exact.odd, fmt.Sprintf(format, args...))
 }
 
-// insist repeats a call, each time at the next node, until it succeeds or is rejected for good.
+// insist repeats a call, each time at the next node, until it succeeds or is rejected permanently.
 func (d *exactClient) insist(ctx context.Context, nodes []*cluster.Node, call func(context.Context, *client.Client) error) error {
 	for try := 0; ; try++ {
 		d.t.exact.mu.Lock()
@@ -111,7 +111,7 @@ func (d *exactClient) insist(ctx context.Context, nodes []*cluster.Node, call fu
 
 var errUnanswered = errors.New("not answered")
 
-// refused reports whether a call was rejected for good, so that another attempt is useless.
+// refused reports whether a call was rejected permanently, so that another attempt is useless.
 func refused(err error) bool {
 	var answered *client.Error
 	return errors.As(err, &answered) && answered.Status < http.StatusInternalServerError && answered.RetryAfter == 0

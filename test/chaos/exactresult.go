@@ -133,7 +133,7 @@ func (d *ExactResult) wrong() (all []string) {
 	return all
 }
 
-// agreeOnHolds returns an error unless every node reports every hold as its clients were told.
+// agreeOnHolds returns an error unless every node reports every hold as the responses to its clients did.
 func (t *trial) agreeOnHolds(ctx context.Context) error {
 	for _, h := range t.exact.holds {
 		for _, n := range t.nodes {

@@ -12,18 +12,18 @@ import (
 	"github.com/openclaw/clawd/test/netns"
 )
 
-// Fault is one way to hurt a cluster.
+// Fault is one kind of failure of a cluster.
 type Fault struct {
 	Name  string
-	About string // what is done, for the page
+	About string // the description for the page
 
-	times   float64  // the tight agent's rate is offered that many times; 0 means twice
+	times   float64  // the tight agent is offered this multiple of its rate; 0 = twice
 	size    int      // nodes; 0 means 3
 	onWire  bool     // the network is a wire, not a switch
-	twins   bool     // two processes keep the books of one node: what holds weigh may be wrong
+	twins   bool     // two processes book holds as one node, so their charges may be wrong
 	flags   []string // of all nodes
 	prepare func(context.Context, *trial) error
-	do      func(context.Context, *trial) error // makes the fault and ends it
+	do      func(context.Context, *trial) error // injects the fault and ends it
 }
 
 func (f Fault) nodes() int {
@@ -40,7 +40,7 @@ func (f Fault) overload() float64 {
 	return f.times
 }
 
-// Faults returns all of them, in the order of the table.
+// Faults returns all faults, in the order of the table.
 func Faults() []Fault {
 	return []Fault{
 		{Name: "none", About: "no fault, only load", do: lasting},
@@ -73,10 +73,10 @@ func lasting(ctx context.Context, t *trial) error { return pause(ctx, t.scale.Fa
 
 func onWire(l netns.Link) func(context.Context, *trial) error {
 	return func(ctx context.Context, t *trial) error {
-		// A push, and a second one for what the first one lacked; a lost packet is sent again after 200 ms at least.
+		// Two pushes, because the second repairs the first. TCP retransmits a lost packet after at least 200 ms.
 		t.reach += 4 * (l.Delay + l.Jitter)
 		if l.Loss+l.Corrupt+l.Forge > 0 {
-			t.reach += 2 * time.Second // what no push repairs, a pull does
+			t.reach += 2 * time.Second // a pull repairs what pushes miss
 		}
 		t.wire.SetAll(l)
 		err := pause(ctx, t.scale.Fault)
@@ -103,8 +103,8 @@ func oneWay(ctx context.Context, t *trial) error {
 	return errors.Join(pause(ctx, t.scale.Fault), t.link.Heal())
 }
 
-// partial cuts two nodes off each other. What they have for each other goes through
-// the third one: each asks one peer by chance every 2 s for all that it has.
+// partial cuts the link between two nodes. The third one relays their rows: each node pulls from a random peer every 2
+// s.
 func partial(ctx context.Context, t *trial) error {
 	t.reach += relayed
 	if err := errors.Join(t.link.Cut("a", "b"), t.link.Cut("b", "a")); err != nil {
@@ -113,8 +113,7 @@ func partial(ctx context.Context, t *trial) error {
 	return errors.Join(pause(ctx, t.scale.Fault), t.link.Heal())
 }
 
-// relayed is three pulls: two that happen to go to the node that is cut off, and
-// one that does not.
+// relayed is the time of three pulls: two that pick the unreachable node, and one that does not.
 const relayed = 3 * 2 * time.Second
 
 func killing(ctx context.Context, t *trial) error {

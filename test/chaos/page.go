@@ -2,7 +2,7 @@ package chaos
 
 import "github.com/openclaw/clawd/internal/marked"
 
-// WriteTable replaces the table of faults, and what its columns mean, in a page.
+// WriteTable replaces the table of faults and its legend in a page.
 func WriteTable(path string, results []Result) error {
 	return marked.Rewrite(path, "chaos", Table(results)+"\n"+Legend(Faults()))
 }

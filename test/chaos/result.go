@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/internal/witness"
 )
 
-// Result is what a fault cost.
+// Result is the effect of a fault.
 type Result struct {
 	Fault string
 	Nodes int
@@ -16,18 +16,18 @@ type Result struct {
 	Requests  int
 	Admitted  int64
 	Ideal     int64   // what one central bucket admits of the same arrivals
-	Overshoot float64 // most tokens over the limit in any stretch of time
+	Overshoot float64 // largest excess over the limit in any interval, in tokens
 	Bound     float64 // what the design allows
 	During    float64 // admitted ÷ ideal while the fault lasted
-	Recovered float64 // the same after it, once a full debt can be paid back
+	Recovered float64 // the same after it, once a full debt can be repaid
 	// Of the agents that are never denied.
 	Forgotten      int64 // acknowledged under sync or reserve, and not counted
 	ForgottenAsync int64
-	MayForget      int64 // of async: what was acknowledged in the flush interval before crashes
-	Invented       int64 // counted, although nobody asked for it; without what reserve may charge
+	MayForget      int64 // for async: acknowledged in the flush interval before a crash
+	Invented       int64 // counted without a request, beyond what reserve may charge
 	Errors         int   // requests without a decision
 	Converge       time.Duration
-	Slowest        time.Duration // decision; of nodes that run, about how long the machine held one up
+	Slowest        time.Duration // the slowest decision; for running nodes, about the longest stall of the machine
 
 	ExactResult ExactResult
 
@@ -37,21 +37,21 @@ type Result struct {
 	logs    string
 }
 
-// Logs is what the nodes said, if a promise did not hold.
+// Logs has the output of the nodes if a guarantee was violated.
 func (r Result) Logs() string { return r.logs }
 
-// Broken lists the promises that did not hold; empty is good.
+// Broken lists the violated guarantees.
 func (r Result) Broken() []string { return r.broken }
 
-// What the design promises and a trial checks.
+// The guarantees of the design that a trial checks.
 const (
 	// usualReach is τ of the design: flush, push and merge, with a machine that is
 	// busy with several nodes and their clients.
 	usualReach = 300 * time.Millisecond
-	// released is when the majority lets go of a silent minority's share, once the
-	// silence is noticed, which takes at least as long again.
+	// released is the time after which the majority releases the share of a silent minority. It counts from the
+	// detection of the failure, which takes at least as long.
 	released = 10 * time.Second
-	// payback is (capacity + floor) / rate: how long a full debt takes.
+	// payback is (capacity + floor) / rate: the time to repay a full debt.
 	payback = 2 * time.Second
 	// leastRecovered is the share of the ideal that must be admitted after that.
 	leastRecovered = 0.8
@@ -59,10 +59,9 @@ const (
 	mostConverge = 3*2*time.Second + 4*time.Second
 )
 
-// bound is replication's error bound for one agent: from a full bucket each other
-// node can admit C + r·τ unseen; the part of a partition in which one side has
-// taken over the other's share, and the other still uses it, adds r·share·time.
-// The share is what those nodes admitted of all before they were cut off.
+// bound returns the overshoot bound for one agent. From a full bucket, each other node can admit C + r·τ unseen. The
+// part of a partition in which both sides use the smaller side's share adds r·share·time. That share is those nodes'
+// part of all admissions before the partition.
 func (t *trial) bound(before []witness.Answer) float64 {
 	unseen := float64(len(t.nodes)-1) * (tightRate + tightRate*(t.reach+t.heldUp()).Seconds())
 	apart := slices.DeleteFunc(slices.Clone(before), func(a witness.Answer) bool { return !slices.Contains(t.apart, a.Node) })
@@ -80,9 +79,8 @@ func (t *trial) slowest() (most time.Duration) {
 	return most
 }
 
-// heldUp is by how much news may be late because the machine was busy: a flush, a
-// push and a merge, each of which waits as long as an answer does. An exact trial
-// knows none.
+// heldUp returns the additional propagation delay of a busy machine: a flush, a push and a merge, each delayed as long
+// as a response. An exact trial allows none.
 func (t *trial) heldUp() time.Duration {
 	if t.scale.Exact {
 		return 0
@@ -90,7 +88,7 @@ func (t *trial) heldUp() time.Duration {
 	return 3 * t.slowest()
 }
 
-// judge fills in what follows from the book.
+// judge computes the results from the book.
 func (t *trial) judge(r *Result, f Fault, began, healed time.Duration) {
 	book := &t.cluster.Book
 	tight := book.Answers(witness.Of(tightAgent))
@@ -99,7 +97,7 @@ func (t *trial) judge(r *Result, f Fault, began, healed time.Duration) {
 	r.Ideal = tightLimit.Ideal(tight)
 	r.Overshoot, r.Bound = tightLimit.Overshoot(tight), t.bound(book.Answers(witness.Of(tightAgent), witness.SentIn(began-t.scale.Warm/2, began)))
 	r.During = share(tight, began, healed)
-	// A debt is paid back once it is known.
+	// A node repays a debt once it knows of it.
 	r.Recovered = share(tight, healed+r.Converge+payback, t.cluster.Since())
 	r.Slowest, r.exact = t.slowest(), t.scale.Exact
 	r.Errors = witness.Sum(book.Answers()).Errors
@@ -124,7 +122,7 @@ func (t *trial) judge(r *Result, f Fault, began, healed time.Duration) {
 	r.check()
 }
 
-// share is admitted ÷ ideal of the requests sent in a stretch of time.
+// share returns admitted ÷ ideal for the requests sent in an interval.
 func share(answers []witness.Answer, from, until time.Duration) float64 {
 	in := witness.SentIn(from, until)
 	var admitted int64
@@ -134,14 +132,14 @@ func share(answers []witness.Answer, from, until time.Duration) float64 {
 		}
 	}
 	ideal := tightLimit.Ideal(answers, in)
-	if ideal < tightRate { // less than a second's worth tells nothing
+	if ideal < tightRate { // less than one second of refill is too small a sample
 		return 1
 	}
 	return float64(admitted) / float64(ideal)
 }
 
-// leastRecovered is what nodes admit that have news of each other. Of a machine on
-// which news are late no more is asked than that they admit again.
+// leastRecovered returns the share that connected nodes must admit. On a machine that delays replication, they only have
+// to admit again.
 func (r *Result) leastRecovered() float64 {
 	if !r.exact {
 		return leastRecovered / 4

@@ -2,17 +2,16 @@ package chaos
 
 import "time"
 
-// Scale says how long and how often things happen in a trial.
+// Scale has the durations and repetitions of a trial.
 type Scale struct {
 	Warm  time.Duration // load before the fault, in which nodes learn each other's rates
 	Fault time.Duration // a fault that lasts
 	After time.Duration // load after it
-	// Times a fault that is over at once is repeated.
+	// Repetitions of an instantaneous fault.
 	Kills    int
 	Restarts int
-	// Exact judges how long things take. Without it, times are told and not judged,
-	// and what depends on them has room for the slowest answer: the promises must hold
-	// on a machine that is busy with others, too, but not by the second.
+	// Exact checks durations. Without it, durations are only reported, and bounds that depend on them allow for the
+	// slowest response. The guarantees must also hold on a busy machine, but not their timing.
 	Exact bool
 }
 

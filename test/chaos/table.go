@@ -19,7 +19,7 @@ func Table(results []Result) string {
 	return b.String()
 }
 
-// ExactTable renders what became of holds, bills and calls with a key.
+// ExactTable renders the results of holds, usage events and calls with an idempotency key.
 func ExactTable(results []Result) string {
 	var b strings.Builder
 	b.WriteString("| fault | calls | holds | answers lost | open after their lease | tokens agreed on | counted | usage events | tokens used | billed | keys | tokens asked for | consumed |\n")

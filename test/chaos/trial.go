@@ -12,7 +12,7 @@ import (
 	"github.com/openclaw/clawd/test/netns"
 )
 
-// trial is one cluster that something happens to.
+// trial is one cluster with one fault.
 type trial struct {
 	scale   Scale
 	cluster *cluster.Cluster
@@ -26,29 +26,26 @@ type trial struct {
 	exact exactCalls
 
 	mu sync.Mutex
-	// slips are the stretches in which a crash may have taken `async` admissions.
+	// slips are the intervals in which a crash may have lost `async` admissions.
 	slips []slip
-	// crashes counts starts on data that were not left by a clean stop, each of
-	// which may charge a `reserve` mark.
+	// crashes counts starts after an unclean stop, each of which may charge a reserve mark.
 	crashes int
-	// reach is the longest time news take between two nodes that are connected.
+	// reach is the longest propagation delay between two connected nodes.
 	reach time.Duration
-	// apart are the nodes of the smaller side of a partition, and unheld is how long
-	// the larger side had let go of their share.
+	// apart lists the nodes on the smaller side of a partition, and unheld is how long the larger side had released
+	// their share.
 	apart  []string
 	unheld time.Duration
 }
 
-// patience bounds waits for what takes moments on an idle machine.
+// patience bounds waits that take moments on an idle machine.
 const patience = 2 * time.Minute
 
-// requestTimeout is when a client gives up on a node: some are stopped, or have no
-// disk to write to.
+// requestTimeout limits a request, because some nodes are suspended or cannot write to disk.
 const requestTimeout = 3 * time.Second
 
-// Run puts a cluster through one fault. Data and logs go below dir. The error
-// tells that the trial itself did not work; what the cluster did wrong is in the
-// result.
+// Run injects one fault into a cluster. Data and logs go below dir. An error means that the trial itself failed;
+// violations by the cluster are in the result.
 func Run(ctx context.Context, bin, dir string, f Fault, s Scale) (res Result, err error) {
 	t := &trial{scale: s, cluster: cluster.New(bin, dir), reach: usualReach}
 	t.cluster.RequestTimeout = requestTimeout
@@ -142,7 +139,7 @@ func (t *trial) begin(ctx context.Context, f Fault) error {
 	return err
 }
 
-// measure runs the load around and through the fault.
+// measure runs the load before, during and after the fault.
 func (t *trial) measure(ctx context.Context, f Fault) (Result, error) {
 	loading, stop := context.WithCancel(ctx)
 	defer stop()
@@ -201,8 +198,8 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// caughtUp waits until every node has what any of them had at this instant, and
-// returns how long that took. The load goes on.
+// caughtUp waits until every node has the rows that any node had at this instant, and returns the duration. The load
+// continues.
 func (t *trial) caughtUp(ctx context.Context) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -259,7 +256,7 @@ func (t *trial) settle(ctx context.Context) (Result, error) {
 	return res, nil
 }
 
-// crash kills a node, and notes what may be lost by that.
+// crash kills a node, and records which admissions it may lose.
 func (t *trial) crash(n *cluster.Node) error {
 	from := t.cluster.Since()
 	if err := n.Kill(); err != nil {
@@ -279,10 +276,8 @@ type slip struct {
 	from, until time.Duration
 }
 
-// took selects what the crash may have taken: what was acknowledged a flush
-// interval before it, and in the time for a commit on a busy machine. How long that
-// is the `sync` calls tell, which wait for one, those included that the crash left
-// without an answer.
+// took selects the admissions that the crash may have lost: those acknowledged within a flush interval plus the time of
+// a commit. The `sync` calls measure that time, including those that the crash left without a response.
 func (s slip) took(book *witness.Book, exact bool) func(witness.Answer) bool {
 	commit := 200 * time.Millisecond
 	if !exact {
@@ -295,7 +290,7 @@ func (s slip) took(book *witness.Book, exact bool) func(witness.Answer) bool {
 	return witness.AckedIn(s.node, s.from-100*time.Millisecond-commit, s.until)
 }
 
-// commitsWithin is how long before a crash a commit tells of the ones that follow.
+// commitsWithin is the period before a crash whose commits estimate the duration of the last one.
 const commitsWithin = 10 * time.Second
 
 func (t *trial) logs() (all string) {

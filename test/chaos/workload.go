@@ -8,13 +8,12 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// The workload of every trial: one agent whose limit is tight, offered twice what
-// it may have, shows the overshoot; an agent of each durability that is never
-// denied shows what is forgotten.
+// The workload of every trial. One agent with a tight limit is offered twice its rate, to measure the overshoot. One
+// agent of each durability is never denied, to measure lost consumption.
 const (
 	tightAgent    = "tight"
 	tightRate     = 50 // tokens a second, and the capacity
-	usualOverload = 2  // times that rate is offered
+	usualOverload = 2  // multiple of that rate that is offered
 	countedPerSec = 45 // requests, over the three agents below
 
 	asyncAgent   = "counted-async"

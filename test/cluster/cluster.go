@@ -17,12 +17,11 @@ import (
 	"github.com/openclaw/clawd/test/process"
 )
 
-// Cluster is a cluster of processes and what its clients were answered.
+// Cluster is a cluster of processes with the responses that its clients received.
 type Cluster struct {
 	Book witness.Book
-	// RequestTimeout is when clients of nodes that are added from now on give up on
-	// an answer. It is long, so that a machine that is busy for seconds is not taken
-	// for a node that fails; shorten it where nodes are made to hang.
+	// RequestTimeout is the timeout of clients of nodes that are added later. It is long, so that a busy machine does
+	// not look like a failed node. Shorten it in tests that make nodes hang.
 	RequestTimeout time.Duration
 
 	bin   string
@@ -86,7 +85,7 @@ func (f *Cluster) add(at place, name string, addr [3]string, flags []string) (*N
 	hc := &http.Client{Transport: &http.Transport{
 		DialContext: at.Dial, MaxIdleConns: 256, MaxIdleConnsPerHost: 256, IdleConnTimeout: 10 * time.Second,
 	}}
-	// No repetitions: one request is one line of the book.
+	// No retries, so that each request is one entry of the book.
 	c, err := client.New("http://"+addr[0], client.Options{HTTPClient: hc, MaxRetries: -1, Timeout: f.RequestTimeout})
 	if err != nil {
 		return nil, err

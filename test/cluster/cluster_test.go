@@ -73,7 +73,7 @@ func TestALoadEndsWithItsContextAndIsBounded(t *testing.T) {
 	}
 	cancel()
 	<-ended
-	// Twice the rate, in all of the time: chance never comes near.
+	// Twice the rate for the whole time, which random variation never reaches.
 	if all, most := asked("x")+asked("y"), 200*time.Since(began).Seconds(); float64(all) > most {
 		t.Errorf("%d requests, at 100 a second at most %.0f are expected", all, most)
 	}

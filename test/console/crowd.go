@@ -11,10 +11,8 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// Play uses the nodes until ctx ends: steady services, one agent that asks for
-// far more than it may, chats whose demand comes in waves and draws on the pool,
-// and a store that changes. What it is answered does not matter: a node that was
-// stopped on purpose refuses.
+// Play loads the nodes until ctx ends: steady services, one agent far above its limit, chats whose demand on the pool
+// comes in waves, and changing keys. It ignores the responses, because tests stop nodes on purpose.
 func (s *Stage) Play(ctx context.Context) {
 	var wg sync.WaitGroup
 	nodes := s.cluster.Nodes()
@@ -35,8 +33,7 @@ func (s *Stage) Play(ctx context.Context) {
 	wg.Wait()
 }
 
-// chat asks for the chats, five times a second, and reports how the downstream
-// did once a second.
+// chat sends the requests of the chats five times per second, and reports the state of the downstream once per second.
 func (s *Stage) chat(ctx context.Context) {
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()

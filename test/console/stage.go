@@ -11,7 +11,7 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// Stage is three nodes with something of everything in them.
+// Stage is three nodes with sample data for every feature.
 type Stage struct {
 	cluster *cluster.Cluster
 	// Extra is how many agents there are beside the crowd, each with one request.
@@ -30,7 +30,7 @@ const (
 	scraper  = "agent:scraper" // is denied most of the time
 )
 
-// Open starts the nodes with data below dir and furnishes them.
+// Open starts the nodes with data below dir and stores the sample data.
 func Open(ctx context.Context, bin, dir string, extra int) (*Stage, error) {
 	s := &Stage{cluster: cluster.New(bin, dir, "--cluster", "demo"), Extra: extra}
 	for _, name := range nodeNames {
@@ -64,7 +64,7 @@ func (s *Stage) Node(name string) (*cluster.Node, error) {
 	return nil, fmt.Errorf("console: no node %q", name)
 }
 
-// furniture is what is put into the nodes before the crowd comes.
+// furniture is the sample data that is stored before the traffic starts.
 var furniture = [][3]string{
 	{"PUT", "/v1/pools/" + poolName, `{"capacity_per_second":60,"hard_max":90,"max_queue_delay_ms":800}`},
 	{"PUT", "/v1/policies/chats", `{"match":"chat:*","capacity":60,"refill_rate":8,"interval_seconds":1,"pool":"gpt-4o","guarantee":6,"max_rate":40}`},
@@ -104,7 +104,7 @@ func (s *Stage) furnish(ctx context.Context) error {
 	return s.people(ctx)
 }
 
-// people are agents that asked once, in batches, at the last node: the pictures are of the first.
+// people adds agents with one request each, in batches, at the last node. The pictures show the first node.
 func (s *Stage) people(ctx context.Context) error {
 	const batch = 5000
 	for first := 0; first < s.Extra; first += batch {

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// walk is what browser/walk.mjs is told.
+// walk is the input of browser/walk.mjs.
 type walk struct {
 	URLs     []string `json:"urls"`
 	Control  string   `json:"control"`
@@ -52,7 +52,7 @@ func TestAPersonWalksThroughTheConsole(t *testing.T) {
 	extra := 100_000
 	switch {
 	case *docs != "":
-		extra = 0 // nobody but the crowd, or the pictures were of their first second
+		extra = 0 // only the crowd; otherwise the pictures would show the first second of the others
 	case testing.Short():
 		extra = 2_000
 	}
@@ -122,7 +122,7 @@ func (s *Stage) controls(t *testing.T) http.Handler {
 	})
 }
 
-// end kills the nodes; a test that fails shows what they said.
+// end kills the nodes. A failed test prints their logs.
 func (s *Stage) end(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Error(err)

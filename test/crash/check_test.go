@@ -11,9 +11,8 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// noteCharges takes the rows that this start has opened for reserve marks into
-// the ledger, and those of starts that failed. Only buckets under `reserve` can
-// have any.
+// noteCharges records the rows that this start, and failed starts before it, have written for reserve marks. Only
+// buckets with `reserve` can have such rows.
 func (p *process) noteCharges() error {
 	l := p.n.w.ledger
 	var errs []error
@@ -63,7 +62,7 @@ func (p *process) check() error {
 	return nil
 }
 
-// stored is everything a store holds.
+// stored has the contents of a store.
 type stored struct {
 	cells   map[cellKey]*storage.Cell
 	regs    map[string]crdt.Register
@@ -112,8 +111,7 @@ func (s *stored) void(k cellKey) bool {
 // collects reports whether rows of this schedule are ever collected.
 func (w *world) collects() bool { return w.idle < 24*60*60*1e9 }
 
-// checkRows: every row is one that its run wrote (I1, I5), and the total is
-// the sum of what was consumed, once each (I4).
+// checkRows checks that each row was written by its run (I1, I5), and that the total counts each consumption once (I4).
 func (p *process) checkRows(s *stored) error {
 	l := p.n.w.ledger
 	for k, c := range s.cells {
@@ -142,8 +140,7 @@ func (p *process) checkRows(s *stored) error {
 	return nil
 }
 
-// checkIndex: one entry for each row and register, and none for anything else
-// (I2, I5).
+// checkIndex checks that the index has exactly one entry for each row and register (I2, I5).
 func (p *process) checkIndex(s *stored) error {
 	l := p.n.w.ledger
 	listed := make(map[place]cellKey)
@@ -177,7 +174,7 @@ func (p *process) checkIndex(s *stored) error {
 	return nil
 }
 
-// checkVectors: what a vector covers is there, or superseded, or collected (I2).
+// checkVectors checks that each entry that a version vector covers is present, superseded or collected (I2).
 func (p *process) checkVectors(s *stored) error {
 	l := p.n.w.ledger
 	for o, v := range s.vectors {
@@ -196,7 +193,7 @@ func (p *process) checkCovered(s *stored, o crdt.Origin, b *runBook, upTo uint64
 	for k := range b.rows {
 		want, covered := b.upTo(k, upTo)
 		if !covered || p.n.w.ledger.deleted(k) || p.n.w.collects() {
-			continue // whoever relayed this run may have known of a deletion that is still to come
+			continue // the relay of this run may have had a deletion that has not arrived yet
 		}
 		var have *crdt.Row
 		if c := s.cells[k]; c != nil {
@@ -209,7 +206,7 @@ func (p *process) checkCovered(s *stored, o crdt.Origin, b *runBook, upTo uint64
 	for key, list := range p.n.w.ledger.regsAt[o] {
 		newest := p.n.w.ledger.newestRegister(key)
 		for _, seen := range list {
-			// An older one may have been left out by a relay that knew the newest.
+			// A relay that had the newest version may have omitted an older one.
 			if have := s.regs[key]; seen.seq <= upTo && seen.reg.Version == newest && have.Version != newest {
 				return fmt.Errorf("I2: the vector has %s up to seq %d, but of the register %q version %d, not %d", o, upTo, key, have.Version, newest)
 			}
@@ -218,8 +215,7 @@ func (p *process) checkCovered(s *stored, o crdt.Origin, b *runBook, upTo uint64
 	return nil
 }
 
-// checkRegisters: every value is one that was written, and acknowledged ones
-// are there or superseded.
+// checkRegisters checks that every value was written, and that acknowledged values are present or superseded.
 func (p *process) checkRegisters(s *stored) error {
 	l := p.n.w.ledger
 	for key, r := range s.regs {
@@ -235,8 +231,7 @@ func (p *process) checkRegisters(s *stored) error {
 	return nil
 }
 
-// counted is what a store has of a node's own consumption: the rows of its
-// runs, or all of it where rows are collected.
+// counted returns a node's own consumption in a store: the rows of its runs, or the total if rows are collected.
 func (p *process) counted(s *stored, k cellKey) amount {
 	c := s.cells[k]
 	if c == nil {
@@ -254,8 +249,8 @@ func (p *process) counted(s *stored, k cellKey) amount {
 	return a
 }
 
-// checkPromises checks that acknowledged changes are there, and that `reserve` has counted at most one step and the
-// calls under way too much (I10).
+// checkPromises checks that acknowledged changes are present, and that `reserve` has overcounted by at most one step
+// plus the calls in progress (I10).
 func (p *process) checkPromises(s *stored) error {
 	for k, promise := range p.n.w.ledger.promises[p.n.id] {
 		if s.void(k) {
@@ -279,7 +274,7 @@ func (p *process) checkPromises(s *stored) error {
 	return nil
 }
 
-// rebase begins the promises anew from what a start has found on the disk.
+// rebase resets the acknowledged amounts to those that a start has found on disk.
 func (p *process) rebase() {
 	s, err := readStore(p.store)
 	p.n.w.must(err)
@@ -296,7 +291,7 @@ func (p *process) rebase() {
 	}
 }
 
-// checkMarks: a start has charged all marks, and none can be charged again.
+// checkMarks checks that a start has charged all reserve marks, and that none can be charged again.
 func (p *process) checkMarks() error {
 	var left error
 	err := p.store.HighWaters(func(key string, hw storage.HighWater) bool {
@@ -306,10 +301,10 @@ func (p *process) checkMarks() error {
 	return errors.Join(left, err)
 }
 
-// checkLevels: no bucket is above its capacity or below its floor (I7), and
-// where nobody resets it, no token can be taken twice.
+// checkLevels checks that each level is between floor and capacity (I7), and that without resets no token can be taken
+// twice.
 func (p *process) checkLevels(s *stored) error {
-	const slack = 3 * token // refilled meanwhile, clocks set forward included
+	const slack = 3 * token // the refill since then, including forward clock steps
 	for _, agent := range agents {
 		v, err := p.rep.Explain(p.n.now(), &replica.Request{Tenant: tenant, Agent: agent})
 		if err != nil {
@@ -331,8 +326,7 @@ func (p *process) checkLevels(s *stored) error {
 	return nil
 }
 
-// checkAgreement: all processes hold the same, once everybody has talked to
-// everybody (I3).
+// checkAgreement checks that all processes have the same state after a full exchange (I3).
 func (w *world) checkAgreement() error {
 	var first *stored
 	for _, n := range w.nodes {
@@ -354,8 +348,7 @@ func (w *world) checkAgreement() error {
 	return nil
 }
 
-// same compares two stores. Where rows are collected, each does it in its own
-// time, and only the totals must agree.
+// same compares two stores. Nodes collect rows at different times, so with collection only the totals must agree.
 func same(a, b *stored, collects bool) error {
 	for _, pair := range [][2]*stored{{a, b}, {b, a}} {
 		for k, c := range pair[0].cells {

@@ -24,8 +24,7 @@ func (w *world) play(steps int) {
 	}
 }
 
-// step does one random thing to one process. Its error is one that a client or
-// peer was answered.
+// step runs one random operation on one process. It returns the error that a client or peer received.
 func (w *world) step(p *process) error {
 	now := p.n.now()
 	switch draw := w.rng.IntN(100); {
@@ -66,7 +65,7 @@ func (p *process) collect(budget int) error {
 	return err
 }
 
-// advance moves the flush under way by a stage, or begins one.
+// advance moves the flush in progress by a stage, or begins one.
 func (p *process) advance() {
 	switch p.stage {
 	case idle:
@@ -119,7 +118,7 @@ func (w *world) writeKV(p *process) error {
 	return err
 }
 
-// control resets or deletes one of the agents that are there for it.
+// control resets or deletes one of the agents reserved for that.
 func (w *world) control(p *process) error {
 	agent := []string{"t1", "t2"}[w.rng.IntN(2)]
 	do, space := p.rep.ResetAgent, crdt.SpaceReset
@@ -156,7 +155,7 @@ func (w *world) settle() {
 	w.must(w.checkAgreement())
 }
 
-// quiet ends all faults, and lets everybody talk to everybody.
+// quiet ends all faults, and exchanges pages between all nodes.
 func (w *world) quiet() {
 	w.boundary, w.arm = nil, nil
 	for _, n := range w.nodes {
@@ -164,7 +163,7 @@ func (w *world) quiet() {
 		n.faults.disarm()
 	}
 	w.logf("all faults are over")
-	for met := true; met; { // a fault may come to light only now
+	for met := true; met; { // a fault may only appear now
 		met = false
 		for _, n := range w.nodes {
 			if !n.alive() {
@@ -199,7 +198,7 @@ func (w *world) exchange() {
 	flush()
 }
 
-// newConfig draws what the schedules of a seed are about.
+// newConfig generates the configuration of a seed.
 func newConfig(seed uint64) config {
 	return config{
 		nodes: 2 + int(seed%2), idle: 24 * time.Hour, pace: 20 * time.Millisecond,
@@ -207,8 +206,7 @@ func newConfig(seed uint64) config {
 	}
 }
 
-// tally adds up what the schedules of a test have met, so that a test which
-// tests nothing fails.
+// tally counts the events in the schedules of a test, so that a test without any fails.
 type tally struct{ crashes, forks, struck, faults, recovered, lost, collected int }
 
 func (t *tally) add(w *world) {
@@ -231,9 +229,8 @@ func (t *tally) need(test *testing.T, what map[string]int) {
 	}
 }
 
-// forkEverywhere opens what a crash would leave between any two stages of any
-// flush, whatever of the unsynced data survives. Now and then the machine
-// really crashes there, and goes on from what is left.
+// forkEverywhere opens the disk as a crash would leave it between any two stages of any flush, with any share of the
+// unsynced data. Sometimes the machine really crashes there and continues from that state.
 func (w *world) forkEverywhere() {
 	w.boundary = func(p *process, at string) {
 		for _, percent := range percents {
@@ -260,8 +257,8 @@ func TestCrashAtEachFlushBoundary(t *testing.T) {
 	sum.need(t, map[string]int{"crashes": sum.crashes, "forks": sum.forks, "rows charged by starts": sum.recovered, "rows lost": sum.lost})
 }
 
-// At random file operations, so in the midst of commits, of the store's own
-// work, and of starts that recover from an earlier crash.
+// The crashes hit random file operations: within commits, background work of the store, and recovery from an earlier
+// crash.
 func TestCrashAtRandomPoints(t *testing.T) {
 	t.Parallel()
 	var sum tally
@@ -284,8 +281,8 @@ func TestCrashAtRandomPoints(t *testing.T) {
 	sum.need(t, need())
 }
 
-// At file operation after file operation of a start that has marks to charge, and
-// again right after it: whatever a peer may have heard of it, they are charged once.
+// The crashes hit each file operation of a start that charges reserve marks, and the moment after it. The marks must be
+// charged once, whatever a peer has received.
 func TestCrashWhileRecovering(t *testing.T) {
 	t.Parallel()
 	eachSeed(t, 1, func(t *testing.T, seed uint64) {
@@ -315,8 +312,7 @@ func TestCrashWhileRecovering(t *testing.T) {
 	})
 }
 
-// With rows and dead runs that are collected meanwhile: what was dropped must
-// neither come back nor be lost from the totals.
+// Rows and sealed runs are collected meanwhile. They must neither return nor be lost from the totals.
 func TestCrashWhileCollecting(t *testing.T) {
 	t.Parallel()
 	var sum tally
@@ -327,7 +323,7 @@ func TestCrashWhileCollecting(t *testing.T) {
 		w.forkEverywhere()
 		for range 4 {
 			w.play(60)
-			w.quiet() // a row goes once everybody has acknowledged it
+			w.quiet() // a row is collected once all members have acknowledged it
 			for range 3 {
 				w.pass(w.idle)
 				w.quiet()

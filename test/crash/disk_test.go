@@ -19,9 +19,8 @@ func crashClone(disk *vfs.MemFS, percent int, seed uint64) *vfs.MemFS {
 	return disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(seed, 2))})
 }
 
-// crashPoint copies what a crash would leave of a disk at its n-th file
-// operation from now. The process goes on after that, since it cannot be
-// killed; what it does then does not reach the copy.
+// crashPoint copies the disk as a crash at its n-th next file operation would leave it. The process cannot be killed and
+// continues, but its later writes do not reach the copy.
 type crashPoint struct {
 	disk *vfs.MemFS
 
@@ -90,7 +89,7 @@ func (s *strike) arm(from, times int64) {
 
 func (s *strike) disarm() { s.from.Store(0) }
 
-// pause lets the test look at what it must not miss.
+// pause suspends the faults while the test reads the store.
 func (s *strike) pause() (again func()) {
 	from := s.from.Swap(0)
 	return func() { s.from.Store(from) }

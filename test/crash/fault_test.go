@@ -10,9 +10,8 @@ import (
 
 const forever = 1 << 40
 
-// Whatever file operation fails, once, a few times or for good: the replica
-// answers, promises nothing that the disk does not hold, and a restart finds
-// everything that was promised.
+// Any file operation may fail once, several times or permanently. The replica must respond and acknowledge only durable
+// writes, and a restart must find all of them.
 func TestFaultAtEachKindOfOperation(t *testing.T) {
 	t.Parallel()
 	for name, match := range map[string]func(errorfs.Op) bool{
@@ -49,7 +48,7 @@ func TestFaultAtEachKindOfOperation(t *testing.T) {
 	}
 }
 
-// strikes plays with faults that come and go.
+// strikes runs schedules with intermittent faults.
 func (w *world) strikes(match func(errorfs.Op) bool, cause error, rounds int) {
 	for range rounds {
 		for _, n := range w.nodes {
@@ -64,8 +63,7 @@ func (w *world) strikes(match func(errorfs.Op) bool, cause error, rounds int) {
 	}
 }
 
-// A disk that is full for the file system ends the store; what was promised is
-// there once there is room.
+// A full file system stops the store. Acknowledged writes are present once there is space.
 func TestDiskWithoutRoom(t *testing.T) {
 	t.Parallel()
 	var sum tally
@@ -78,9 +76,8 @@ func TestDiskWithoutRoom(t *testing.T) {
 	sum.need(t, map[string]int{"failed commits": sum.faults, "crashes": sum.crashes})
 }
 
-// A store that refuses writes before the disk is full: the replica goes on in
-// memory, promises nothing, and writes everything down once there is room. A
-// crash meanwhile loses what nobody was promised.
+// The store rejects writes before the disk is full. The replica continues in memory, acknowledges no durable write, and
+// stores everything once there is space. A crash before then loses only unacknowledged writes.
 func TestStoreThatRefusesWrites(t *testing.T) {
 	t.Parallel()
 	var sum tally
@@ -102,8 +99,8 @@ func TestStoreThatRefusesWrites(t *testing.T) {
 	sum.need(t, map[string]int{"refused commits": sum.faults, "crashes": sum.crashes})
 }
 
-// A start that meets a fault once its store is open leaves what it found: the
-// marks are charged by the first one that comes through, and by no other.
+// A start that fails after it has opened the store changes nothing. Only the first successful start charges the reserve
+// marks.
 func TestFaultsAtTheStart(t *testing.T) {
 	t.Parallel()
 	starts, failed := 0, 0
@@ -137,8 +134,7 @@ func TestFaultsAtTheStart(t *testing.T) {
 	}
 }
 
-// startUnderFault tries to start on a disk that fails from the n-th operation
-// of the run on, and leaves of it what a crash would.
+// startUnderFault starts on a disk that fails from the n-th operation of the run, and then crashes it.
 func (n *node) startUnderFault(from int64) error {
 	fault := &strike{err: syscall.EIO, match: func(op errorfs.Op) bool { return op.Kind != errorfs.OpFileClose }}
 	n.w.opened = func() { fault.arm(from, forever) }

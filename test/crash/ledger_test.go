@@ -21,7 +21,7 @@ type cellKey struct {
 	key  string
 }
 
-// place is a seq of a run: it names one row or register, ever.
+// place is a sequence number of a run. It always names the same row or register.
 type place struct {
 	run crdt.Origin
 	seq uint64
@@ -30,16 +30,16 @@ type place struct {
 // version is one row as its run wrote it.
 type version struct {
 	row crdt.Row
-	sum amount // of all generations up to it
+	sum amount // over all births up to it
 }
 
-// runBook is what one process start accepted and wrote.
+// runBook has what one run accepted and wrote.
 type runBook struct {
 	node     crdt.NodeID
-	unseen   bool   // its start failed: what it charged is seen when it is found
+	unseen   bool   // its start failed, so its charges are recorded when they are found
 	last     uint64 // seq
 	accepted map[cellKey]amount
-	rows     map[cellKey][]version // in the order of their seqs
+	rows     map[cellKey][]version // by sequence number
 }
 
 // promise is what one node has acknowledged of one counter.
@@ -47,12 +47,11 @@ type promise struct {
 	durability ratelimit.Durability
 	accepted   amount // allowed, answered or not
 	kept       amount // must survive any crash from now on
-	// A reserve mark may be charged by the next start: whether one was asked for
-	// since the last.
+	// asked: a reserve mark was requested since the last start, so the next start may charge it.
 	asked bool
 }
 
-// ledger is the account by which the stores are judged.
+// ledger is the record against which the stores are checked.
 type ledger struct {
 	runs     map[crdt.Origin]*runBook
 	names    map[place]string // what was seen under a seq
@@ -86,7 +85,7 @@ func (l *ledger) addRun(o crdt.Origin, node crdt.NodeID) *runBook {
 	return b
 }
 
-// forget drops a run that no other node can have heard of.
+// forget drops a run that no other node can have received.
 func (l *ledger) forget(o crdt.Origin) {
 	delete(l.runs, o)
 	delete(l.regsAt, o)
@@ -104,7 +103,7 @@ func (l *ledger) promise(node crdt.NodeID, k cellKey, d ratelimit.Durability) *p
 	return p
 }
 
-// accept notes what a replica has just taken or given back.
+// accept records an amount that a replica has consumed or refunded.
 func (l *ledger) accept(o crdt.Origin, k cellKey, d ratelimit.Durability, a amount) *promise {
 	b := l.runs[o]
 	b.accepted[k] = b.accepted[k].plus(a)
@@ -113,7 +112,7 @@ func (l *ledger) accept(o crdt.Origin, k cellKey, d ratelimit.Durability, a amou
 	return p
 }
 
-// name notes what stands under a seq: always the same thing (I5).
+// name checks that a sequence number always names the same entry (I5).
 func (l *ledger) name(at place, what string) error {
 	if had, ok := l.names[at]; ok && had != what {
 		return fmt.Errorf("I5: seq %d of %s is %s, and %s elsewhere", at.seq, at.run, what, had)
@@ -128,9 +127,8 @@ func regName(key string, r crdt.Register) string {
 	return fmt.Sprintf("register %q version %d of %s", key, r.Version, r.Writer)
 }
 
-// flushed takes the entries of a flush: they are what was accepted, all of it
-// and nothing else (I4), under seqs never used before (I5). Seqs that no entry
-// has are spent up to upto. What is void meanwhile need not be written.
+// flushed records the entries of a flush. They must equal what was accepted (I4), under new sequence numbers (I5).
+// Numbers up to upto count as used, even without an entry. Entries of deleted keys may be missing.
 func (l *ledger) flushed(o crdt.Origin, entries []crdt.Entry, upto uint64, void func(cellKey) bool) error {
 	b := l.runs[o]
 	defer func() { b.last = max(b.last, upto) }()
@@ -191,7 +189,7 @@ func (l *ledger) listed(o crdt.Origin, key string, reg crdt.Register) error {
 	return l.name(place{o, reg.Seq}, regName(key, reg))
 }
 
-// charged takes the row that a start has opened for a reserve mark.
+// charged records the row that a start has written for a reserve mark.
 func (l *ledger) charged(o crdt.Origin, k cellKey, row crdt.Row) error {
 	b := l.runs[o]
 	b.accepted[k] = amount{row.Consumed, row.Refunded}
@@ -230,7 +228,7 @@ func (l *ledger) knowsRegister(key string, r crdt.Register) bool {
 	return false
 }
 
-// newestRegister is the latest version of a register that anybody wrote.
+// newestRegister returns the latest version of a register on any node.
 func (l *ledger) newestRegister(key string) (newest crdt.HLC) {
 	for _, r := range l.regs[key] {
 		newest = max(newest, r.Version)
@@ -238,7 +236,7 @@ func (l *ledger) newestRegister(key string) (newest crdt.HLC) {
 	return newest
 }
 
-// deleted reports whether anybody has deleted a counter, known everywhere or not.
+// deleted reports whether any node has deleted a counter.
 func (l *ledger) deleted(k cellKey) bool {
 	if k.kind == crdt.KindCounter {
 		ck, err := crdt.ParseCounterKey(k.key)

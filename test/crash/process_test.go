@@ -12,13 +12,13 @@ import (
 	"github.com/openclaw/clawd/test/sim/link"
 )
 
-// stage is how far the flush under way has come.
+// stage is the progress of a flush.
 type stage uint8
 
 const (
 	idle    stage = iota
 	begun         // the dirty set was taken
-	applied       // the store shows the batch, but a crash may undo it
+	applied       // the batch is visible, but a crash may undo it
 	synced        // it is durable, and no client has an answer yet
 )
 
@@ -37,7 +37,7 @@ const (
 // reserveStep is δ of the policy with durability reserve, in µtok.
 const reserveStep = 30 * token
 
-// consume asks the replica, and notes what it accepted.
+// consume calls the replica, and records what it accepted.
 func (p *process) consume(q request) error {
 	qs := make([]replica.Request, len(q.agents))
 	for i, a := range q.agents {
@@ -94,7 +94,7 @@ func (p *process) took(q request, keys []cellKey, allowed, again bool, wait uint
 func (p *process) accepted(k cellKey, d, kept ratelimit.Durability, a amount, wait uint64) {
 	promise := p.n.w.ledger.accept(p.run, k, d, a)
 	switch {
-	case kept == ratelimit.Async: // promised once it is flushed
+	case kept == ratelimit.Async: // acknowledged once it is flushed
 	case wait == 0:
 		promise.kept = promise.kept.plus(a)
 	default:
@@ -111,8 +111,8 @@ func (p *process) bucket(agent string, inline *ratelimit.Limit) cellKey {
 	return cellKey{crdt.KindBucket, k.Encode()}
 }
 
-// version is that of a register as the replica knows it, 0 for none: of an
-// agent's deletion, the epoch of its buckets, of a key, that of its counter.
+// version returns the replica's version of a register, or 0. That of an agent's deletion is the epoch of its buckets,
+// and that of a key is the epoch of its counter.
 func (p *process) version(key crdt.RegisterKey) crdt.HLC {
 	defer p.n.faults.pause()()
 	reg, _, err := p.rep.Register(key)
@@ -212,7 +212,7 @@ func (p *process) beganAs(f *replica.Flush) {
 	p.at("begun")
 }
 
-// apply shows the batch in the store before it is durable.
+// apply makes the batch visible before it is durable.
 func (p *process) apply() {
 	if p.commit(p.flush.Batch, false) {
 		p.stage = applied
@@ -248,8 +248,7 @@ func (p *process) commit(b *storage.Batch, sync bool) bool {
 	return false
 }
 
-// requeue asks again for what waited for a flush that failed, and drops the
-// answers: they were errors.
+// requeue repeats the calls that waited for a failed flush, and drops the responses, which were errors.
 func (p *process) requeue() {
 	p.waiting = nil
 	p.again = nil
@@ -293,7 +292,7 @@ func (p *process) end() {
 	}
 }
 
-// at tells the schedule's own hook where the flush is.
+// at reports the stage of the flush to the schedule's hook.
 func (p *process) at(where string) {
 	p.n.w.logf("%s: flush %s", p.n, where)
 	if p.n.w.boundary != nil && !p.n.point.crashed() {
@@ -301,7 +300,7 @@ func (p *process) at(where string) {
 	}
 }
 
-// wholeFlush finishes the flush under way, if any, and makes another.
+// wholeFlush finishes the flush in progress, if any, and makes another.
 func (p *process) wholeFlush() {
 	for range 2 {
 		if p.flush == nil {
@@ -317,7 +316,7 @@ func (p *process) wholeFlush() {
 	}
 }
 
-// stop is a clean end: what it leaves charges nobody.
+// stop shuts down gracefully, so that the next start charges nothing.
 func (p *process) stop() {
 	w := p.n.w
 	if p.flush != nil {
@@ -347,8 +346,7 @@ func (p *process) stop() {
 	w.logf("%s stops", p.n)
 }
 
-// pushSome pushes the pages of the flush under way to some peers, some of which
-// miss a page.
+// pushSome pushes the pages of the flush in progress to some peers, some of which miss a page.
 func (p *process) pushSome() {
 	w := p.n.w
 	for _, o := range w.nodes {

@@ -39,9 +39,8 @@ func asked(short uint64) uint64 {
 	return short
 }
 
-// eachSeedUntil goes on beyond them while something that is needed has not happened, up
-// to eight times as many: what Pebble does by itself moves the point of a crash, so that
-// a seed does not tell what it will hit.
+// eachSeedUntil runs up to eight times as many seeds until a required event has occurred. Pebble's background work moves
+// the point of a crash, so a seed does not determine it.
 func eachSeedUntil(t *testing.T, short uint64, need func() map[string]int, test func(t *testing.T, seed uint64)) {
 	t.Helper()
 	eachSeed(t, short, test)
@@ -58,11 +57,11 @@ const (
 	token   = ratelimit.Token
 )
 
-// config is what a schedule is about.
+// config is the setup of a schedule.
 type config struct {
 	nodes    int
 	idle     time.Duration // 24 h: nothing is collected
-	pace     time.Duration // about what passes between two steps
+	pace     time.Duration // approximate time between two steps
 	pageRows int
 	hotCells int
 	boundary func(p *process, at string) // is called at each stage of each flush
@@ -70,7 +69,7 @@ type config struct {
 	opened   func()                      // is called when a store is open, and no run on it has begun
 }
 
-// world is a few replicas on disks that can be taken away.
+// world is a few replicas on disks that can crash.
 type world struct {
 	config
 	t      *testing.T
@@ -105,13 +104,13 @@ type process struct {
 	rep     *replica.Replica
 	flush   *replica.Flush
 	stage   stage
-	atBegin map[cellKey]amount // accepted when the flush under way began
+	atBegin map[cellKey]amount // accepted when the current flush began
 	waiting []waiter
 	again   []request
-	failed  bool // the store can do no more
+	failed  bool // the store has failed
 }
 
-// waiter is an answer that may leave once a flush is durable.
+// waiter is a response that waits for a flush.
 type waiter struct {
 	gen  uint64
 	told func()
@@ -143,7 +142,7 @@ func (w *world) logf(format string, args ...any) {
 	w.story = append(w.story, fmt.Sprintf(format, args...))
 }
 
-// must ends the test with the story of how it came to the error.
+// must fails the test with the trace that led to the error.
 func (w *world) must(err error) {
 	w.t.Helper()
 	if err == nil {
@@ -191,7 +190,7 @@ func (n *node) start() error {
 	if err := p.check(); err != nil {
 		return err
 	}
-	if !n.point.crashed() { // else it has crashed in the midst of this, and nobody heard of it
+	if !n.point.crashed() { // otherwise it has crashed during the start, before any peer noticed
 		p.rebase()
 	}
 	return nil
@@ -244,16 +243,16 @@ func (p *process) seePeers() {
 	p.rep.SetPeers(p.n.now(), list)
 }
 
-// shut closes the store of a process that is of no more use.
+// shut closes the store of a discarded process.
 func (n *node) shut() {
 	if n.proc != nil {
 		n.proc.endViews()
-		_ = n.proc.store.Close() // may say that a fault has failed it
+		_ = n.proc.store.Close() // may return an injected error
 		n.proc = nil
 	}
 }
 
-// endViews lets go of what a flush under way holds of the store.
+// endViews releases the store's views of a flush in progress.
 func (p *process) endViews() {
 	if p.flush != nil {
 		p.rep.EndFlush(p.flush, p.n.now(), storage.ErrFailed)
@@ -261,8 +260,7 @@ func (p *process) endViews() {
 	}
 }
 
-// crash takes the machine down, leaves of its disk what percent of the unsynced
-// data allows, and starts it again.
+// crash stops the machine, keeps percent of its unsynced data, and starts it again.
 func (n *node) crash(percent int) {
 	disk := n.clone(percent)
 	if n.point.crashed() {
@@ -275,7 +273,7 @@ func (n *node) crash(percent int) {
 	n.w.must(n.start())
 }
 
-// fork opens what a crash at this instant would leave beside the process that goes on, and compares it with the ledger.
+// fork opens a copy of the disk as a crash would leave it now, and compares it with the ledger. The process continues.
 func (n *node) fork(percent int) error {
 	n.w.count.forks++
 	p, err := n.open(n.clone(percent))

@@ -9,9 +9,8 @@ import (
 	"strings"
 )
 
-// clone copies what git tracks in root or would track once it is added, as the
-// files are now, so that a page is tried on what a reader will get before it is
-// committed. A file that was never added is missed by CI, whose clone lacks it.
+// clone copies the current contents of the tracked and untracked files in root, so that a page can be tested before it
+// is committed. CI detects a file that was never added, because its clone lacks it.
 func clone(root, to string) error {
 	out, err := exec.Command("git", "-C", root, "ls-files", "-z", "--cached", "--others", "--exclude-standard").Output()
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Prose names commands, too: `make bench`, `clawd key list --tenant acme`. They are
-// not typed here, but what they name must be there.
+// Prose also names commands: `make bench`, `clawd key list --tenant acme`. The test does not run them, but checks that
+// they exist.
 
 // commandsOf returns the commands of clawd and of make that a page names, in its
 // text and in its blocks.
@@ -36,15 +36,13 @@ func commandsOf(page string) ([][]string, error) {
 	return found, nil
 }
 
-// A command in a span of code, and one in a block; what is behind a pipe, a comment or
-// a continued line is left to those who type it.
+// A command in a code span, and one in a block. Text after a pipe, a comment or a line continuation is not checked.
 var (
 	spannedCommand = regexp.MustCompile("`((?:(?:bin/)?clawd|make) [^`\n#;&>]*)[^`\n]*`")
 	typedCommand   = regexp.MustCompile(`^(?:\$ )?((?:(?:bin/)?clawd|make) [^#\\;&>]*)`)
 )
 
-// book is what there is: the manual's pages by their name (clawd-key-list) and the
-// targets of make.
+// book has the manual's pages by name (clawd-key-list) and the targets of make.
 type book struct {
 	manual  map[string]string
 	targets []string
@@ -55,7 +53,7 @@ var (
 	flagName  = regexp.MustCompile(`^--[a-z][a-z-]*`)
 )
 
-// missing returns what of a command is not there, "" when all of it is.
+// missing returns the part of a command that does not exist, or "".
 func (b *book) missing(words []string) string {
 	if words[0] == "make" {
 		for _, w := range words[1:] {
@@ -91,8 +89,7 @@ func (b *book) missing(words []string) string {
 	return ""
 }
 
-// below follows a word, or several with strokes between them, to the commands below;
-// nil when it is an argument.
+// below resolves a word, or several alternatives, to subcommands. It returns nil for an argument.
 func (b *book) below(pages []string, word string) (next []string, unknown string) {
 	for w := range strings.SplitSeq(word, "|") {
 		if !plainWord.MatchString(w) {
@@ -110,7 +107,7 @@ func (b *book) below(pages []string, word string) (next []string, unknown string
 	return next, ""
 }
 
-// hasSome reports whether a command has others below it, so that a word must be one.
+// hasSome reports whether a command has subcommands, so that the next word must be one.
 func (b *book) hasSome(page string) bool {
 	for name := range b.manual {
 		if strings.HasPrefix(name, page+"-") && !strings.Contains(name[len(page)+1:], "-") {

@@ -17,7 +17,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// whatThereIs is the manual of the command, and the targets of the Makefiles.
+// whatThereIs returns the manual of the command, and the targets of the Makefiles.
 func whatThereIs(t *testing.T) *book {
 	t.Helper()
 	bin, err := cluster.Binary()

@@ -7,8 +7,8 @@ import (
 	"github.com/openclaw/clawd/test/process"
 )
 
-// ports gives every loopback address that a page names a free port of its own,
-// so that pages neither meet each other nor what runs on the machine.
+// ports maps every loopback address of a page to a free port, so that pages collide neither with each other nor with
+// other programs.
 type ports struct {
 	free map[string]string // address in the page → address used
 }

@@ -40,7 +40,7 @@ func (s *session) run(ctx context.Context, steps []step) error {
 	return nil
 }
 
-// said is what the nodes have logged, for whoever reads why a page failed.
+// said returns the logs of the nodes, for the report of a failure.
 func (s *session) said() string {
 	var b strings.Builder
 	for i, p := range s.nodes {

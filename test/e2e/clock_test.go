@@ -15,7 +15,7 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// ahead is how fast the clock of serveAhead is.
+// ahead is the offset of the clock of serveAhead.
 const ahead = time.Hour
 
 // serveAhead is clawd serve with a clock that is an hour fast. This binary runs it
@@ -73,7 +73,7 @@ func TestAClockThatWentBackwardsBlocksNobodyAndForgetsNothing(t *testing.T) {
 	if got := f.Ask(t.Context(), n, "x", 300).Verdict; got != witness.Denied {
 		t.Errorf("300 of 100: verdict %v", got)
 	}
-	// What is new reaches others, too.
+	// New consumption also reaches other nodes.
 	peer := add(t, f, "b")
 	must(t, peer.Start(within(t, patience)))
 	f.Ask(t.Context(), n, "x", 10)

@@ -21,7 +21,7 @@ func TestConsumptionOnEachNodeIsVisibleOnAllWithinASecond(t *testing.T) {
 		}
 		took := visible(t, agent, 3, nodes)
 		t.Logf("what %s admitted was visible everywhere after %v", n.Name, took.Round(time.Millisecond))
-		// A machine that is busy may be late, but not each time.
+		// A busy machine may be late, but not each time.
 		for try, ctx := int64(1), within(t, patience); took > time.Second && try < 300 && ctx.Err() == nil; try++ {
 			if got := f.Ask(t.Context(), n, agent, 3).Verdict; got != witness.Admitted {
 				t.Fatalf("3 of 1000 tokens: verdict %v", got)
@@ -36,7 +36,7 @@ func TestConsumptionOnEachNodeIsVisibleOnAllWithinASecond(t *testing.T) {
 	}
 }
 
-// visible returns how long it took until all nodes count so many tokens.
+// visible returns the time until all nodes count a number of tokens.
 func visible(t *testing.T, agent string, tokens int64, nodes []*cluster.Node) time.Duration {
 	t.Helper()
 	acked := time.Now()
@@ -52,8 +52,8 @@ func visible(t *testing.T, agent string, tokens int64, nodes []*cluster.Node) ti
 	return time.Since(acked)
 }
 
-// looking is how long it takes to ask all nodes what they have known for a while:
-// that much of what visible has measured is not theirs.
+// looking returns the time that polling all nodes takes by itself. That part of visible's result is not propagation
+// delay.
 func looking(t *testing.T, agent string, nodes []*cluster.Node) time.Duration {
 	t.Helper()
 	began := time.Now()
@@ -101,7 +101,7 @@ func TestQuietNodesAgreeAndANewOneServesTheSame(t *testing.T) {
 	checkAccount(t, f, "load-4", total, 0, 0)
 }
 
-// checkAccount compares an agent's total with what its clients were told.
+// checkAccount compares an agent's total with the responses to its clients.
 func checkAccount(t *testing.T, f *cluster.Cluster, agent string, counted, mayForget, mayInvent int64) {
 	t.Helper()
 	answers := f.Book.Answers(witness.Of(agent))
@@ -117,16 +117,15 @@ func TestTheShareOfAMemberThatIsGoneIsReleased(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		end  func(t *testing.T, gone, survivor *cluster.Node)
-		// free is about how long the survivors still hold the share: a failure has
-		// to be noticed (some seconds) and is waited for 10 s more. The simulator
-		// has the exact times; here a machine that is busy adds what it likes.
+		// free is about how long the survivors withhold the share: some seconds to detect the failure, plus 10 s. The
+		// simulator checks the exact times; a busy machine may add any delay.
 		free time.Duration
 	}{
 		{"left", func(t *testing.T, gone, _ *cluster.Node) { must(t, gone.Stop()) }, 10 * time.Second},
 		{"killed", func(t *testing.T, gone, _ *cluster.Node) { must(t, gone.Kill()) }, 40 * time.Second},
 		{"killed and forgotten", func(t *testing.T, gone, survivor *cluster.Node) {
 			must(t, gone.Kill())
-			// A member that answers is not forgotten, and its death takes a moment to be noticed.
+			// A member that responds cannot be forgotten, and detecting its failure takes a moment.
 			must(t, cluster.Until(within(t, patience), func(ctx context.Context) error {
 				_, err := survivor.Client.Cluster.Forget(ctx, gone.Name)
 				return err

@@ -15,13 +15,12 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// kills is how often the node under load is killed in a row.
+// kills is the number of times that the node under load is killed.
 const kills = 20
 
-// maySlip is how long before a crash at `until` of a node that was started at `up`
-// an `async` admission may have been acknowledged that is forgotten: one flush
-// interval, and the time for a commit. How long that takes on this machine the
-// `sync` calls tell, which wait for one, those without an answer included.
+// maySlip returns the period before a crash at `until` in which a node that was started at `up` may have lost `async`
+// admissions: one flush interval plus the time of a commit. The `sync` calls measure that time, including those without
+// a response.
 func maySlip(f *cluster.Cluster, node string, up, until time.Duration) time.Duration {
 	commit := 200 * time.Millisecond
 	for _, a := range f.Book.Answers(witness.SentIn(up, until), func(a witness.Answer) bool {
@@ -32,7 +31,7 @@ func maySlip(f *cluster.Cluster, node string, up, until time.Duration) time.Dura
 	return 100*time.Millisecond + commit
 }
 
-// reserveCapacity sets what a crash may count too much under `reserve`: 1 % of it.
+// reserveCapacity determines how much a crash may overcount with `reserve`: 1 % of it.
 const reserveCapacity = 1_000_000
 
 func TestKillNineUnderLoadForgetsNoMoreThanTheDurabilityStates(t *testing.T) {
@@ -72,7 +71,7 @@ func TestKillNineUnderLoadForgetsNoMoreThanTheDurabilityStates(t *testing.T) {
 		from := f.Since()
 		must(t, victim.Kill())
 		until := f.Since()
-		must(t, victim.Start(within(t, patience))) // by now, what was under way is in the book
+		must(t, victim.Start(within(t, patience))) // by now, the calls in progress are in the book
 		slip := maySlip(f, victim.Name, up, until)
 		for _, agent := range []string{"async-1", "async-2"} {
 			maySlipAway[agent] += witness.Sum(f.Book.Answers(witness.Of(agent), witness.AckedIn(victim.Name, from-slip, until))).Admitted
@@ -176,10 +175,9 @@ func TestARollingRestartForgetsNothing(t *testing.T) {
 	}
 }
 
-// checkCutOff allows a drain what HTTP/1.1 cannot avoid: a request that a client
-// sends on an idle connection at the moment the server closes it. On a busy machine
-// that moment is as long as the slowest answer, in which a node is sent perSecond
-// requests each second. A refusal that says why is an answer.
+// checkCutOff allows a drain the one failure that HTTP/1.1 cannot avoid: a client sends a request on an idle connection
+// while the server closes it. On a busy machine, that moment lasts as long as the slowest response, at perSecond
+// requests per second. A rejection with a reason counts as a response.
 func checkCutOff(t *testing.T, f *cluster.Cluster, perSecond float64) {
 	t.Helper()
 	var moment time.Duration

@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// patience bounds waits for what takes moments on an idle machine.
+// patience bounds waits that take moments on an idle machine.
 const patience = 2 * time.Minute
 
 // within returns a context that ends after d, or with the test.
@@ -38,8 +38,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// newCluster returns a cluster without nodes that ends with the test. A test that
-// fails shows what the nodes said.
+// newCluster returns a cluster without nodes that ends with the test. A failed test prints the logs of the nodes.
 func newCluster(t *testing.T) *cluster.Cluster {
 	t.Helper()
 	bin, err := cluster.Binary()

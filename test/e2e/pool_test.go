@@ -19,16 +19,15 @@ const (
 	poolDelay = 200 * time.Millisecond
 )
 
-// poolBound is docs/internals/pools.md's: in any stretch of time the nodes admit at most
-// the capacity times its length and a burst of this many tokens.
+// poolBound is the bound of docs/internals/pools.md: in any interval, the nodes admit at most the capacity times its
+// length plus a burst of this many tokens.
 func poolBound(nodes int) int64 {
 	wait := math.Sqrt(float64(nodes))*poolDelay.Seconds() + 0.07
 	return int64(math.Ceil(poolRate*wait)) + int64(nodes)
 }
 
-// What three nodes admit of a pool stays within its capacity when one of them is
-// cut off with most of the pool, and when it is cut off with little of it, though
-// each side is asked for more than there is.
+// Three nodes stay within the capacity of a pool while one of them is partitioned with most or little of it, although
+// the demand on each side exceeds the capacity.
 func TestAPoolIsNotExceededWhileANodeIsCutOff(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -38,7 +37,7 @@ func TestAPoolIsNotExceededWhileANodeIsCutOff(t *testing.T) {
 			t.Parallel()
 			link, err := netns.NewSwitch()
 			must(t, err)
-			t.Cleanup(func() { // after the nodes have said goodbye over it
+			t.Cleanup(func() { // after the nodes have shut down
 				if err := link.Close(); err != nil {
 					t.Error(err)
 				}
@@ -121,8 +120,7 @@ func putPool(t *testing.T, nodes []*cluster.Node) {
 	}))
 }
 
-// holdsMost is fulfilled when a node has more of the pool than the two others
-// together.
+// holdsMost is true when a node has more of the pool than the two others together.
 func holdsMost(n *cluster.Node) func(context.Context) error {
 	return func(ctx context.Context) error {
 		p, err := n.Client.Pools.Get(ctx, "gpu", 0)
@@ -133,7 +131,7 @@ func holdsMost(n *cluster.Node) func(context.Context) error {
 	}
 }
 
-// lasting is fulfilled after a while.
+// lasting becomes true after a while.
 func lasting(d time.Duration) func(context.Context) error {
 	return func(ctx context.Context) error {
 		select {

@@ -56,7 +56,7 @@ func TestATakenPortIsSaidInOneSentence(t *testing.T) {
 		must(t, err)
 		refuses(t, n, addr, which, "in use")
 		must(t, l.Close())
-		must(t, n.Start(within(t, patience))) // nothing of the failed start is in the way
+		must(t, n.Start(within(t, patience))) // the failed start has left nothing that blocks the next
 		must(t, n.Stop())
 	}
 }
@@ -102,7 +102,7 @@ func TestADataDirectoryThatCannotBeUsedIsSaidInOneSentence(t *testing.T) {
 			cmd.Dir = "/"
 			var said bytes.Buffer
 			cmd.Stdout, cmd.Stderr = &said, &said
-			_ = cmd.Run() // the exit code is looked at below
+			_ = cmd.Run() // the exit code is checked below
 			saysWhy(t, said.String(), cmd.ProcessState.ExitCode(), "data directory", c.words)
 		})
 	}

@@ -11,9 +11,8 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// A key that one node was told to revoke is refused by all of them, at once and not with the next round of gossip: the
-// revocation is pushed with the flush it is in. The figures are for the security page; on a slow machine they say
-// little, so that only the fact is asserted.
+// All nodes reject a revoked key at once, without waiting for gossip, because the revocation is pushed with its flush.
+// The figures are for the security page; the test does not assert them, because they depend on the machine.
 func TestARevokedKeyIsRefusedByAllProcesses(t *testing.T) {
 	g := startGuarded(t)
 	rounds := 10
@@ -34,7 +33,7 @@ func TestARevokedKeyIsRefusedByAllProcesses(t *testing.T) {
 	slices.Sort(took)
 	t.Logf("a revoked key was refused by three nodes after %v in the median of %d, %v at most", took[len(took)/2], rounds, took[len(took)-1])
 
-	// And a node that was away hears of it when it is back.
+	// A node that was down receives the revocation when it returns.
 	away := g.nodes[2]
 	key, err := g.nodes[0].Client.Keys.Create(t.Context(), client.NewAPIKey{Role: "consumer", Tenant: "acme"})
 	must(t, err)

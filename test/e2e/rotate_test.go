@@ -22,9 +22,8 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// guarded is a cluster of three that lets nobody in without a secret: callers
-// come by TLS and with keys, nodes know each other by certificates and gossip
-// in cipher. The operator's commands are the real ones.
+// guarded is a cluster of three nodes with all protections: TLS and API keys for callers, certificates between nodes,
+// and encrypted gossip. The operator uses the real commands.
 type guarded struct {
 	bin, dir string
 	*cluster.Cluster
@@ -32,7 +31,7 @@ type guarded struct {
 	load  *bearer // of the callers
 }
 
-// bearer sends a key that can be exchanged while requests are under way.
+// bearer sends a key that can be replaced while requests are in progress.
 type bearer struct {
 	http.RoundTripper
 	mu  sync.RWMutex
@@ -47,8 +46,8 @@ func (b *bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return b.RoundTripper.RoundTrip(r)
 }
 
-// use exchanges the key, and returns when the calls with the old one are answered:
-// whoever revokes it at once must not meet one that was slow to arrive.
+// use replaces the key, and returns when the calls with the old one are answered, so that the caller can revoke it at
+// once.
 func (b *bearer) use(key string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -92,7 +91,7 @@ func (g *guarded) read(t *testing.T, name string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// trust is what callers and nodes know the servers by.
+// trust has the certificates by which callers and nodes verify the servers.
 func (g *guarded) trust(t *testing.T) *tls.Config {
 	t.Helper()
 	pool := x509.NewCertPool()
@@ -108,7 +107,7 @@ func (g *guarded) clawd(t *testing.T, args ...string) {
 	must(t, g.try(t, args...))
 }
 
-// try runs one that may be refused.
+// try runs a command that may fail.
 func (g *guarded) try(t *testing.T, args ...string) error {
 	t.Helper()
 	cmd := exec.CommandContext(within(t, patience), g.bin, args...)
@@ -158,9 +157,9 @@ func (g *guarded) hangup(t *testing.T) {
 	}
 }
 
-// shown is the serial number of the certificate a listener shows.
+// shown returns the serial number of a listener's certificate.
 func (g *guarded) shown(ctx context.Context, addr string) (string, error) {
-	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} // who it is does not matter, only which certificate it is
+	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} // the test only reads the certificate
 	conn, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return "", err
@@ -169,8 +168,8 @@ func (g *guarded) shown(ctx context.Context, addr string) (string, error) {
 	return conn.(*tls.Conn).ConnectionState().PeerCertificates[0].SerialNumber.String(), nil
 }
 
-// renewed renews the certificates of the given names by an authority and waits
-// until the listeners, which nodes have at the addresses, show other ones.
+// renewed has an authority renew the named certificates, and waits until the listeners at the addresses present new
+// ones.
 func (g *guarded) renewed(t *testing.T, ca string, addresses map[string][]string) {
 	t.Helper()
 	before := map[string]string{}
@@ -193,8 +192,8 @@ func (g *guarded) renewed(t *testing.T, ca string, addresses map[string][]string
 	}
 }
 
-// Each secret that can be replaced while nodes run is, under load: no call
-// fails, and nothing is forgotten.
+// The test rotates every secret that can be replaced at run time, under load. No call may fail, and no write may be
+// lost.
 func TestRunbookRotateEverySecretWhileNodesRun(t *testing.T) {
 	t.Parallel()
 	g := startGuarded(t)
@@ -205,8 +204,7 @@ func TestRunbookRotateEverySecretWhileNodesRun(t *testing.T) {
 	g.load.use(key.Key)
 	stop := underLoad(t, g.Cluster, g.nodes...)
 
-	// Gossip.
-	// When something stops it, a member that answers late above all, the same command goes on.
+	// Gossip. If the rotation is interrupted, usually by a slow member, the same command continues it.
 	must(t, cluster.Until(within(t, patience), func(context.Context) error {
 		return g.try(t, "gossip-key", "rotate", "--addr", "https://"+g.nodes[0].HTTP, "--key-file", g.path("gossip-2.key"), "--timeout", "1m")
 	}))
@@ -227,7 +225,7 @@ func TestRunbookRotateEverySecretWhileNodesRun(t *testing.T) {
 	}
 	g.renewed(t, "ca", addresses)
 
-	// The authority of the nodes: both, certificates of the new one, the new one alone.
+	// The authority of the nodes: trust both, issue certificates from the new one, trust only the new one.
 	delete(addresses, "server")
 	g.clawd(t, "ca", "init", "--dir", g.path("ca-2"))
 	both := g.read(t, "ca/ca.crt") + "\n" + g.read(t, "ca-2/ca.crt") + "\n"
@@ -256,7 +254,7 @@ func TestRunbookRotateEverySecretWhileNodesRun(t *testing.T) {
 	must(t, g.as(t, g.nodes[1], next).Keys.Revoke(within(t, patience), key.ID))
 	g.everywhere(t, key.Key, false)
 
-	// A node that starts again has all of it.
+	// A restarted node has all new secrets.
 	calm := g.Since()
 	must(t, g.nodes[2].Stop())
 	must(t, g.nodes[2].Launch())
@@ -266,7 +264,7 @@ func TestRunbookRotateEverySecretWhileNodesRun(t *testing.T) {
 	total, err := cluster.Totals(within(t, patience), "load", g.nodes...)
 	must(t, err)
 	checkAccount(t, g.Cluster, "load", total, 0, 0)
-	// Until a node was stopped, everything was answered.
+	// Every call before the stop was answered.
 	sum := witness.Sum(g.Book.Answers(func(a witness.Answer) bool { return a.Done < calm }))
 	if sum.Errors > 0 || sum.Admitted == 0 {
 		t.Errorf("while secrets were rotated: %+v", sum)

@@ -14,11 +14,11 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// The runbooks of docs/operate/operations.md that are not the subject of another test
-// here, each as its page says it. TestEveryRunbookIsATest keeps the two together.
+// The runbooks of docs/operate/operations.md that no other test covers, each as written. TestEveryRunbookIsATest keeps
+// page and tests consistent.
 
-// underLoad offers consumption of one agent of a sync policy that never denies to nodes
-// until the returned function is called, which waits for the last answer.
+// underLoad sends consume calls of one agent, whose `sync` policy never denies, until the returned function is called.
+// That function waits for the last response.
 func underLoad(t *testing.T, f *cluster.Cluster, nodes ...*cluster.Node) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -53,7 +53,7 @@ func waitAdmitted(t *testing.T, f *cluster.Cluster, node string, since time.Dura
 	}))
 }
 
-// settled compares what clients were told with what all nodes count.
+// settled compares the responses to clients with the totals of all nodes.
 func settled(t *testing.T, f *cluster.Cluster, nodes ...*cluster.Node) {
 	t.Helper()
 	_, err := cluster.Converged(within(t, patience), nodes...)
@@ -76,7 +76,7 @@ func TestRunbookScaleOutAndIn(t *testing.T) {
 	must(t, f.Assembled(within(t, patience), f.Nodes()...))
 	stop()
 	stop = underLoad(t, f, f.Nodes()...)
-	for _, n := range more { // what new nodes have counted alone must not go with them
+	for _, n := range more { // rows that only the new nodes have must survive their departure
 		waitAdmitted(t, f, n.Name, 0, 1)
 		must(t, n.Stop())
 	}
@@ -89,7 +89,7 @@ func TestRunbookReplaceANodeThatIsLostWithItsDisk(t *testing.T) {
 	f, nodes, stop := startedUnderLoad(t, "a", "b", "c")
 	waitAdmitted(t, f, "c", 0, 1)
 	stop()
-	// Up to here everybody knows everything: what a node alone knows is lost with its disk.
+	// All nodes must have all rows, because rows that only one node has are lost with its disk.
 	_, err := cluster.Converged(within(t, patience), nodes...)
 	must(t, err)
 	must(t, nodes[2].Kill())
@@ -116,7 +116,7 @@ func TestRunbookBackupAndRestore(t *testing.T) {
 	if info.Files == 0 {
 		t.Errorf("the backup: %+v", info)
 	}
-	// The node is lost with its disk and comes back from the backup; what happened since, its peers know.
+	// The node loses its disk and restarts from the backup. Its peers have the later rows.
 	stop()
 	_, err = cluster.Converged(within(t, patience), nodes...)
 	must(t, err)
@@ -128,8 +128,8 @@ func TestRunbookBackupAndRestore(t *testing.T) {
 	settled(t, f, nodes...)
 }
 
-// Two of three zones are lost at once. The third goes on alone, more
-// conservatively; when the others are back, nothing is missing.
+// Two of three zones fail at once. The third continues alone, more conservatively. When the others return, nothing is
+// missing.
 func TestRunbookLostZones(t *testing.T) {
 	t.Parallel()
 	f, nodes, stop := startedUnderLoad(t, "a", "b", "c")
@@ -145,8 +145,8 @@ func TestRunbookLostZones(t *testing.T) {
 	settled(t, f, nodes...)
 }
 
-// A node starts on a backup of another one, which runs: both go on, and nothing is
-// lost. With two nodes nobody else could tell them apart.
+// A node starts on a backup of another, running node. Both continue, and nothing is lost. With two nodes, no third one
+// could distinguish them.
 func TestRunbookRestoreTheBackupOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	for _, names := range [][]string{{"a", "b"}, {"a", "b", "c"}} {
@@ -177,9 +177,8 @@ func TestRunbookRestoreTheBackupOfAnotherNode(t *testing.T) {
 	}
 }
 
-// A node that starts on a copy of another's disk has the other's identity, and one
-// that is given the name of another is taken for it: neither starts beside a live
-// one, which goes on.
+// A node on a copy of another's disk has its identity, and a node with another's name is mistaken for it. Neither starts
+// while the original runs, and the original continues.
 func TestRunbookDuplicateNode(t *testing.T) {
 	t.Parallel()
 	for _, names := range [][]string{{"a", "b"}, {"a", "b", "c"}} {
@@ -200,8 +199,7 @@ func TestRunbookDuplicateNode(t *testing.T) {
 	}
 }
 
-// rotateSecrets lists the secrets a node has today. Each restart reads them
-// anew, which is what a rotation without a keyring needs.
+// A node reads its secrets at each start, so a key can be rotated without a keyring.
 func TestRunbookRotateTheGossipKeyByRestart(t *testing.T) {
 	t.Parallel()
 	f := newCluster(t)
@@ -215,7 +213,7 @@ func TestRunbookRotateTheGossipKeyByRestart(t *testing.T) {
 	putPolicy(t, unlimited("unlimited", "load", ratelimit.Sync), nodes...)
 	stop := underLoad(t, f, nodes...)
 	must(t, os.WriteFile(key, []byte("AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=\n"), 0o600))
-	for _, n := range nodes { // those with the new key and those with the old are two clusters for a while
+	for _, n := range nodes { // nodes with the new key and with the old key form two clusters for a while
 		must(t, n.Stop())
 		must(t, n.Start(within(t, patience)))
 	}

@@ -19,9 +19,8 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// No secret a node was given, or gives out, is found in anything that it says,
-// shows or stores: log, list of processes, metrics, listings, errors, audit log,
-// debug bundle, data directory.
+// No secret that a node receives or creates appears in its log, the process list, metrics, listings, errors, audit log,
+// debug bundle or data directory.
 func TestNoSecretIsTold(t *testing.T) {
 	t.Parallel()
 	f := newCluster(t)
@@ -88,11 +87,11 @@ func TestNoSecretIsTold(t *testing.T) {
 			}
 		}
 	}
-	delete(secrets, "gossip key") // what was rotated is kept there, readable by its owner alone
+	delete(secrets, "gossip key") // rotated keys are stored there, readable only by the owner
 	searchDir(t, n.DataDir(), secrets)
 }
 
-// secretPart is what nobody may learn of a key: not its id.
+// secretPart returns the secret part of a key, without its ID.
 func secretPart(secret string) string {
 	if parts := strings.SplitN(secret, "_", 3); parts[0] == "ock" && len(parts) == 3 {
 		return parts[2]

@@ -39,14 +39,14 @@ func TestSlowAndHalfSentRequestsHurtNobodyElse(t *testing.T) {
 		half = append(half, conn)
 	}
 
-	// Everybody else is served as ever.
+	// Other clients are served as usual.
 	load := within(t, 3*time.Second)
 	f.Offer(load, cluster.Load{Nodes: []*cluster.Node{n}, PerSecond: 50, Agents: []string{"whole"}, Seed: 8})
 	s := witness.Sum(f.Book.Answers())
 	if s.Errors > 0 || s.Admitted == 0 {
 		t.Errorf("beside half requests: %+v", s)
 	}
-	// A client that goes away in the middle has consumed nothing.
+	// A client that disconnects within a request has consumed nothing.
 	for i, conn := range half {
 		if i%2 == 0 {
 			must(t, conn.Close())
@@ -86,7 +86,7 @@ func TestAClientThatReadsSlowlyHoldsUpNobody(t *testing.T) {
 		conn, err := d.DialContext(ctx, "tcp", n.HTTP)
 		must(t, err)
 		defer conn.Close()
-		// Asks a hundred times and never reads.
+		// Sends a hundred requests and never reads.
 		_, err = io.WriteString(conn, strings.Repeat("GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n", 100+i))
 		must(t, err)
 	}

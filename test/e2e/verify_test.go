@@ -33,7 +33,7 @@ func verification(t *testing.T, urls []string, during func(*os.Process), flags .
 	if during != nil {
 		during(cmd.Process)
 	}
-	_ = cmd.Wait() // how it ended is its exit code
+	_ = cmd.Wait() // the exit code has the result
 	var r verify.Report
 	if err := json.Unmarshal(stdout.Bytes(), &r); err != nil {
 		t.Fatalf("no report: %v; exit code %d, it said\n%s%s", err, cmd.ProcessState.ExitCode(), &stdout, &stderr)
@@ -51,7 +51,7 @@ func urlsOf(nodes ...*cluster.Node) (urls []string) {
 	return urls
 }
 
-// fails checks that exactly these checks failed, and that one of them says it.
+// fails checks that exactly these checks failed, and that one of them has the text.
 func fails(t *testing.T, r verify.Report, code int, sentence string, names ...string) {
 	t.Helper()
 	var failed, said []string
@@ -117,7 +117,7 @@ func TestVerify(t *testing.T) {
 		if code != 0 || !r.Passed || r.ConvergedMS == nil || r.KVVisibleMS == nil || len(r.LeftBehind) > 0 {
 			t.Errorf("exit code %d: %+v", code, r)
 		}
-		mattered := false // on a slow machine so little may be asked of one that its bucket keeps up
+		mattered := false // on a slow machine, the load may be too low to empty the bucket
 		for _, a := range r.Agents {
 			if a.Requests == 0 || a.Admitted == 0 {
 				t.Errorf("nothing was asked of %s: %+v", a.Agent, a)
@@ -140,8 +140,8 @@ func TestVerify(t *testing.T) {
 			return isConsume(r)
 		})
 		r, code := verification(t, []string{urls[0], urls[1], liar}, nil, "--duration", "6s", "--within", "2s")
-		// The totals tell for certain. By how much a limit was exceeded tells only while
-		// answers are quick: the bound grows with the slowest of them.
+		// The totals are conclusive. The overshoot is conclusive only with fast responses, because the bound grows with
+		// the slowest one.
 		if code != 1 || r.Passed || !slices.ContainsFunc(r.Checks, func(c verify.Check) bool {
 			return c.Name == "totals" && c.Status == verify.Fail && strings.Contains(c.Detail, liar+" granted")
 		}) {
@@ -248,7 +248,7 @@ func TestVerifyTellsOfANodeThatIsKilledMeanwhile(t *testing.T) {
 	leavesNothing(t, r.Prefix, nodes[0], nodes[2])
 }
 
-// What is at the address, and what verify says of it.
+// Each case has a kind of server at the address, and the message of verify.
 func TestVerifySaysWhatIsWrongWithAnAddress(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

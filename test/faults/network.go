@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// ErrCut is what a call over a cut link fails with.
+// ErrCut is the error of a call over a cut link.
 var ErrCut = errors.New("faults: the link is cut")
 
 // Network is a set of hosts and the links between them. The nodes of one process talk over real loopback sockets, and
@@ -160,7 +160,7 @@ func (p *packets) WriteTo(b []byte, to net.Addr) (int, error) {
 	return p.PacketConn.WriteTo(b, to)
 }
 
-// ReadFrom skips packets that were under way when the link was cut.
+// ReadFrom skips packets that were in transit when the link was cut.
 func (p *packets) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := p.PacketConn.ReadFrom(b)

@@ -1,7 +1,6 @@
-// Command fuzzseeds regenerates the seeds of fuzz targets that are a cluster's own
-// traffic: it starts two nodes, makes calls, and writes what went over the
-// connections, small, as testdata/fuzz/TARGET/traffic-NN. Run it from the root of
-// the repository when a format changes, and commit what it wrote.
+// Command fuzzseeds regenerates the fuzz seeds that consist of a cluster's traffic. It starts two nodes, makes calls,
+// and writes small samples of the traffic to testdata/fuzz/TARGET/traffic-NN. Run it from the root of the repository
+// when a format changes, and commit the files.
 package main
 
 import (
@@ -73,7 +72,7 @@ type exchange struct {
 	body    []byte
 }
 
-// recorder notes what a client sends and is answered.
+// recorder records the requests and responses of a client.
 type recorder struct{ exchanges []exchange }
 
 // RoundTrip implements http.RoundTripper.
@@ -95,7 +94,7 @@ func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
-// calls makes one call of each kind. What they are refused is worth keeping, too.
+// calls makes one call of each kind. Rejections are useful seeds too.
 func (r *recorder) calls(ctx context.Context, addr string) error {
 	c, err := client.New("http://"+addr, client.Options{HTTPClient: &http.Client{Transport: r}, MaxRetries: -1})
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/openclaw/clawd/node/antientropy"
 )
 
-// Bounds of what is kept of each target.
+// Limits on the seeds of each target.
 const (
 	maxSeeds     = 8
 	maxSeedBytes = 2 << 10
@@ -54,7 +54,7 @@ func (s seeds) calls(list []exchange) {
 	}
 }
 
-// sync asks a node for what it tells its peers.
+// sync records the messages that a node sends to its peers.
 func (s seeds) sync(ctx context.Context, addr string) error {
 	pull := &antientropy.Pull{Cluster: "clawd", Run: crdt.Run{Origin: 1, Node: 1, Name: "seeds"}, Have: crdt.VersionVector{2: 3}}
 	s.add("node/antientropy/FuzzPull", pull.Append(nil))

@@ -18,7 +18,7 @@ import (
 	"github.com/openclaw/clawd/node"
 )
 
-// patience limits what takes seconds on an idle machine.
+// patience bounds waits that take seconds on an idle machine.
 const patience = 5 * time.Minute
 
 // adminKey is the key of the operator of all nodes.

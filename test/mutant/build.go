@@ -27,8 +27,8 @@ func Root(ctx context.Context) (string, error) {
 	return filepath.Dir(strings.TrimSpace(string(mod))), nil
 }
 
-// Build builds from the source tree under root what the bugs that pick accepts are
-// hunted with. Remove the binaries when they have done their work.
+// Build builds, from the source tree under root, the binaries that search for the bugs that pick accepts. The caller
+// removes them.
 func Build(ctx context.Context, root string, pick func(*Mutant) bool) (*Binaries, error) {
 	dir, err := os.MkdirTemp("", "clawd-mutants-")
 	if err != nil {

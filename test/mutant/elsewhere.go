@@ -1,12 +1,11 @@
 package mutant
 
-// elsewhere are bugs in what the simulator does not run, or cannot tell apart from
-// what the design allows. A test of their own has to catch them.
+// elsewhere are bugs in code that the simulator does not run, or whose effect the design permits. A named test must
+// catch each.
 var elsewhere = []Mutant{
 	{
-		// One schedule of the simulator cannot tell: after a silence a level may be
-		// below the central one by what the silent peer was expected to consume. A
-		// minute of the model shows what it adds up to.
+		// A single schedule cannot detect it, because after a silence a level may be below the central one by the
+		// predicted consumption. A minute of the model shows the accumulated error.
 		Name:   "rotatelive",
 		Why:    "the mark of a silent peer moves on when the live ones are heard",
 		Edits:  []Edit{{"ratelimit.(*Bucket).applySilence", "held, all := v.oldest(now)", "held, all := v.oldest(now)\nfor _, o := range v.Peers {\nfor i := range b.peers {\nif h := o.heard(); h > b.peers[i].at && h <= now {\nb.peers[i].f = b.forfeited\n}\n}\n}"}},
@@ -14,8 +13,7 @@ var elsewhere = []Mutant{
 		Test:   "test/accuracy.TestRunsStayWithinTheBoundAndBesideTheModel", Seeds: 1,
 	},
 	{
-		// Without the second edit it is no bug: the statement that leaves is heard by
-		// its own writer first, which makes the part smaller.
+		// The first edit alone is not a bug: the writer of a statement applies it first, which reduces its share.
 		Name: "giverkeeps",
 		Why:  "who gives a part of a pool away goes on with it until its next plan",
 		Edits: []Edit{

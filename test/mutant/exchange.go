@@ -1,7 +1,6 @@
 package mutant
 
-// exchange are bugs in how nodes tell each other what they have: pages,
-// sessions, vectors, acknowledgements and the joins at the end of it.
+// exchange are bugs in replication: pages, sessions, version vectors, acknowledgements and joins.
 var exchange = []Mutant{
 	{
 		Name:   "gap",

@@ -9,18 +9,17 @@ import (
 	"sync"
 )
 
-// Outcome is what became of one planted bug.
+// Outcome is the result for one planted bug.
 type Outcome struct {
 	Mutant *Mutant
 	Report Report
 	Err    error
 }
 
-// Caught reports whether the bug was found by what it breaks.
+// Caught reports whether an invariant that the bug violates has caught it.
 func (o *Outcome) Caught() bool { return o.Err == nil && o.Report.Caught != nil }
 
-// HuntAll hunts for the bugs whose names pick accepts, so many at a time, and
-// tells of each as it ends.
+// HuntAll searches concurrently for the bugs whose names pick accepts, and reports each when it is done.
 func (b *Binaries) HuntAll(ctx context.Context, workers int, pick func(*Mutant) bool, tell func(*Outcome)) []Outcome {
 	all := All()
 	outcomes := make([]Outcome, len(all))
@@ -53,8 +52,7 @@ func (b *Binaries) HuntAll(ctx context.Context, workers int, pick func(*Mutant) 
 	return picked
 }
 
-// Control runs, without a bug, the schedules in which bugs were caught: they
-// must find nothing, or the catches mean nothing.
+// Control runs the schedules that caught bugs again without a bug. They must pass, or the catches prove nothing.
 func (b *Binaries) Control(ctx context.Context, outcomes []Outcome) error {
 	most := make(map[string]int) // by test; "" is the simulator
 	for i := range outcomes {

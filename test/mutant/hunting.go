@@ -17,12 +17,11 @@ import (
 	"github.com/openclaw/clawd/test/mutant/planted"
 )
 
-// patience is how long one bug may keep a process busy. Some make a loop that
-// never ends; a bug that is only hard to find is stopped by its budget of seeds.
+// patience limits the search for one bug, because some bugs cause endless loops. The budget of seeds limits the search
+// for other bugs.
 const patience = 10 * time.Minute
 
-// Hunt looks for the bug with a number; 0 is the code as it is, in which all
-// seeds are run and whatever they find is stray.
+// Hunt searches for the bug with a number. 0 is the unchanged code: all seeds run, and any violation is stray.
 func (b *Binaries) Hunt(ctx context.Context, number int, m *Mutant) (Report, error) {
 	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
@@ -63,8 +62,8 @@ func (b *Binaries) runTest(ctx context.Context, number int, m *Mutant) (Report, 
 	return r, nil
 }
 
-// drawn are the flags that tell the tests of a package how much to draw, and from
-// where. What is not listed here draws nothing.
+// drawn has, by package, the flags that set the number of random cases and the first seed. Other packages have no random
+// tests.
 func (b *Binaries) drawn(pkg string, budget int) []string {
 	n := strconv.Itoa(budget)
 	switch pkg {
@@ -104,7 +103,7 @@ var (
 	failedTest      = regexp.MustCompile(`(?m)^\s*\w+_test\.go:\d+: (.*)`)
 )
 
-// readFailure finds in the output of a test what broke first.
+// readFailure finds the first violation in the output of a test.
 func readFailure(out []byte) Catch {
 	var c Catch
 	if f := failedSeed.FindSubmatch(out); f != nil {

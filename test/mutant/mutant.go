@@ -8,16 +8,13 @@ type Mutant struct {
 	// Why describes the mistake.
 	Why   string
 	Edits []Edit
-	// Breaks lists the invariants that may catch it: what the first violation of a
-	// schedule names. Any other is no catch.
+	// Breaks lists the invariants that may catch the bug. The first violation of a schedule must name one of them.
 	Breaks []string
 	// Seeds is the budget: how many schedules may pass until it is caught; 0 means
 	// DefaultSeeds.
 	Seeds int
-	// Test names the test that must catch it where the simulator cannot, since its
-	// store is not Pebble or it knows nothing of the matter:
-	// "test/crash.TestCrashAtRandomPoints". Seeds is then how many schedules
-	// or cases that test may draw.
+	// Test names the test that must catch the bug if the simulator cannot, because it lacks Pebble or the feature:
+	// "test/crash.TestCrashAtRandomPoints". Seeds is then the number of schedules or cases of that test.
 	Test string
 }
 
@@ -39,8 +36,7 @@ func (m *Mutant) Budget() int {
 	return DefaultSeeds
 }
 
-// All lists the bugs, in the order of the report. The number of a bug for the
-// switch is its place, from 1.
+// All lists the bugs in the order of the report. The number of a bug is its position, from 1.
 func All() []Mutant {
 	return slices.Concat(exchange, flushing, publishing, collection, folding, durability, registers, economics, limiting, elsewhere, onDisk, strictLimits)
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Every bug still fits the code, and says who it is and what it breaks.
+// Every bug still fits the code, and has a name and an invariant.
 func TestPlantedBugsFit(t *testing.T) {
 	root, err := Root(t.Context())
 	if err != nil {
@@ -71,7 +71,7 @@ func mustDir(t *testing.T, root, name string) string {
 	return dir
 }
 
-// The faulty body stands before the good one, which stays as it is.
+// The faulty body precedes the correct one, which is unchanged.
 func TestWeave(t *testing.T) {
 	text, err := weaveVictim(t, Edit{"p.(*T).double", "2 * n", "3 * n"}, Edit{"p.T.none", "_ = t", "_, _ = t, t"})
 	if err != nil {
@@ -89,7 +89,7 @@ func TestWeave(t *testing.T) {
 	}
 }
 
-// A bug whose text is not in the code any more, or twice, is told by its name.
+// The error names a bug whose text is missing from the code or occurs twice.
 func TestWeaveRefusesWhatDoesNotFit(t *testing.T) {
 	for name, e := range map[string]Edit{
 		"its text is found 0 times": {"p.twice", "2 + 2", "3"},
@@ -104,7 +104,7 @@ func TestWeaveRefusesWhatDoesNotFit(t *testing.T) {
 	}
 }
 
-// What breaks first is read from what the tests print.
+// The first violation is read from the output of the tests.
 func TestReadFailure(t *testing.T) {
 	for text, want := range map[string]Catch{
 		"--- FAIL: TestX/7\n  world_test.go:1: seed 7: n1 as 3: I10: gone\nthe last steps:\n":      {7, "I10", "n1 as 3: I10: gone"},
@@ -118,7 +118,7 @@ func TestReadFailure(t *testing.T) {
 	}
 }
 
-// A hunt that is given up is an error, not an escape.
+// An abandoned search is an error, not an escaped bug.
 func TestHuntGivenUp(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

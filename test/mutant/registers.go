@@ -1,7 +1,7 @@
 package mutant
 
-// registers are bugs in the values of which the last writer wins: keys of the
-// store, policies, and what operators say of agents and members.
+// registers are bugs in last-writer-wins values: keys of the store, policies, and operators' changes to agents and
+// members.
 var registers = []Mutant{
 	{
 		Name:   "wallversion",

@@ -2,23 +2,23 @@ package mutant
 
 import "slices"
 
-// Catch is a schedule that broke a promise.
+// Catch is a schedule that violated an invariant.
 type Catch struct {
 	Seed      uint64
 	Invariant string
 	Detail    string
 }
 
-// Panicked is what stands for the invariant when the replica panicked.
+// Panicked replaces the name of the invariant if the replica panicked.
 const Panicked = "panic"
 
-// Failed stands for it when a test that looks after one thing failed.
+// Failed replaces the name of the invariant if a named test failed.
 const Failed = "test"
 
 // Report is how a hunt ended.
 type Report struct {
 	Ran    int     // schedules
-	Caught *Catch  // by what the bug breaks; nil: it escaped
+	Caught *Catch  // nil: the bug escaped
 	Stray  []Catch // the first of each other invariant seen before
 }
 

@@ -19,9 +19,8 @@ const (
 	switchImport = module + "/test/mutant/planted"
 )
 
-// Weave writes copies of the files under root that the mutants are about into
-// dir, each faulty body behind the switch, and answers the overlay file for the
-// go command. The error tells of all mutants that do not fit the code any more.
+// Weave writes into dir copies of the files under root that the mutants change, with each faulty body behind the switch,
+// and returns the overlay file for the go command. The error lists all mutants that no longer fit the code.
 func Weave(root, dir string, mutants []Mutant) (overlay string, err error) {
 	w := weaver{root: root, packages: make(map[string][]*source)}
 	var errs []error
@@ -168,8 +167,8 @@ func (s *source) body(fn *ast.FuncDecl) string {
 	return string(s.text[s.offset(fn.Body.Lbrace)+1 : s.offset(fn.Body.Rbrace)])
 }
 
-// woven is the text of the file with all faulty bodies. What the compiler says
-// about one of them names its bug, and about the rest the line in the tree.
+// woven returns the text of the file with all faulty bodies. Compiler errors name the bug in a faulty body, and the
+// original line elsewhere.
 func (s *source) woven() []byte {
 	var out bytes.Buffer
 	at := s.offset(s.tree.Name.End())

@@ -11,15 +11,15 @@ const (
 	protocolUDP = 17
 )
 
-// flipBit flips one bit behind the IP header. TCP and UDP checksums notice.
+// flipBit flips one bit behind the IP header. TCP and UDP checksums detect that.
 func flipBit(packet []byte, chance *rand.Rand) {
 	if from := int(packet[0]&0x0f) * 4; from < len(packet) {
 		packet[from+chance.IntN(len(packet)-from)] ^= 1 << chance.IntN(8)
 	}
 }
 
-// forge flips one bit of what a program sent and corrects the checksum, as bad
-// memory in a router does. It reports whether the packet carried anything.
+// forge flips one bit of the payload and corrects the checksum, as bad memory in a router does. It reports whether the
+// packet had a payload.
 func forge(packet []byte, chance *rand.Rand) bool {
 	body := packet[min(int(packet[0]&0x0f)*4, len(packet)):]
 	var header, sum int

@@ -35,5 +35,5 @@ func NewDisk(size int64) (*Disk, error) {
 // is open.
 func (d *Disk) Path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), d.root.Fd()) }
 
-// Close lets go of the disk; it is gone once nobody uses a file on it.
+// Close releases the disk. It disappears when its last file is closed.
 func (d *Disk) Close() error { return d.root.Close() }

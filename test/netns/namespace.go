@@ -42,10 +42,10 @@ func NewNamespace() (*Namespace, error) {
 
 const networkOfThread = "/proc/thread-self/ns/net"
 
-// onThreadOfItsOwn runs f on a thread whose network f may change, and restores
-// it. Goroutines that f starts are not in the changed network.
+// onThreadOfItsOwn runs f on a thread whose network f may change, and restores it. Goroutines that f starts are not in
+// the changed network.
 //
-// The thread goes on living: a child started on it gets a signal when it ends.
+// The thread must not end, because a child process that was started on it would get a signal.
 func onThreadOfItsOwn(f func() error) error {
 	runtime.LockOSThread()
 	home, err := os.Open(networkOfThread)
@@ -116,5 +116,5 @@ func (n *Namespace) Dial(ctx context.Context, network, addr string) (conn net.Co
 // path names the namespace for other programs.
 func (n *Namespace) path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), n.file.Fd()) }
 
-// Close lets go of the namespace.
+// Close releases the namespace.
 func (n *Namespace) Close() error { return n.file.Close() }

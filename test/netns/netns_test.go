@@ -215,7 +215,7 @@ func TestAWireLosesDuplicatesAndReorders(t *testing.T) {
 					arrived = append(arrived, b.numbers()...)
 				}
 			}
-			// A machine that is busy carries late.
+			// A busy machine delivers late.
 			for end := time.Now().Add(patience); !c.good(arrived, w.Traffic()) && time.Now().Before(end); {
 				arrived = append(arrived, b.numbers()...)
 			}
@@ -327,7 +327,7 @@ func TestHostsOfDifferentNetworksDoNotMeet(t *testing.T) {
 	}
 }
 
-// crash makes a network with a process in it, says so, and waits to be killed.
+// crash creates a network with a process in it, reports that, and waits to be killed.
 func crash() {
 	s, err := NewSwitch()
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// parcel is a packet under way.
+// parcel is a packet in transit.
 type parcel struct {
 	due    time.Time
 	number int64 // equal instants keep their order
@@ -20,12 +20,11 @@ type transit struct {
 	mu     sync.Mutex
 	queue  parcels
 	number int64
-	news   chan struct{} // one pending look is enough
+	news   chan struct{} // one pending signal is enough
 	done   chan struct{}
 }
 
-// maxUnderWay bounds the memory of packets under way; a network that is asked
-// for more drops them, as routers do.
+// maxUnderWay bounds the packets in transit. Further ones are dropped, as routers do.
 const maxUnderWay = 20_000
 
 func newTransit() *transit {
@@ -64,7 +63,7 @@ func (t *transit) run() {
 	}
 }
 
-// deliver hands over everything that is due and returns when to look again.
+// deliver writes all due packets and returns the time of the next one.
 func (t *transit) deliver() time.Duration {
 	for {
 		t.mu.Lock()
@@ -78,7 +77,7 @@ func (t *transit) deliver() time.Duration {
 		}
 		p := heap.Pop(&t.queue).(parcel)
 		t.mu.Unlock()
-		_, _ = p.to.Write(p.packet) // a host that is gone, or a packet its kernel refuses, is a loss
+		_, _ = p.to.Write(p.packet) // a packet for a closed host, or one that its kernel rejects, is lost
 	}
 }
 

@@ -13,8 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Link is what happens to packets in one direction between two hosts. The zero
-// value delivers everything at once.
+// Link describes the faults of one direction between two hosts. The zero value delivers everything at once.
 type Link struct {
 	Delay  time.Duration
 	Jitter time.Duration // evenly drawn from 0 to this, on top of Delay; keeps the order
@@ -23,7 +22,7 @@ type Link struct {
 	Duplicate float64
 	Reorder   float64 // delivered later than what follows
 	Corrupt   float64 // one bit flipped; the receiver's kernel drops it
-	Forge     float64 // one bit flipped and the checksum made right, so that the program gets it
+	Forge     float64 // one bit flipped and the checksum corrected, so that the program receives it
 }
 
 // Traffic counts packets.
@@ -35,7 +34,7 @@ type Wire struct {
 	net     network
 	taps    map[netip.Addr]*tap
 	links   map[direction]Link
-	last    map[direction]time.Time // when the packet before is due, which the next must not overtake
+	last    map[direction]time.Time // due time of the previous packet, which the next must not overtake
 	chance  *rand.Rand
 	traffic Traffic
 	transit *transit
@@ -127,7 +126,7 @@ func (w *Wire) SetAll(l Link) {
 	}
 }
 
-// Traffic returns what happened so far.
+// Traffic returns the packet counts so far.
 func (w *Wire) Traffic() Traffic {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -148,8 +147,7 @@ func (w *Wire) carry(from *tap) {
 	}
 }
 
-// destination reads where an IPv4 packet goes; the rest (IPv6's chatter) goes
-// nowhere.
+// destination returns the destination of an IPv4 packet. Other packets, such as IPv6 discovery, are dropped.
 func destination(packet []byte) (netip.Addr, bool) {
 	if len(packet) < 20 || packet[0]>>4 != 4 {
 		return netip.Addr{}, false
@@ -157,7 +155,7 @@ func destination(packet []byte) (netip.Addr, bool) {
 	return netip.AddrFromSlice(packet[16:20])
 }
 
-// forward decides the fate of one packet.
+// forward applies the faults of a link to one packet.
 func (w *Wire) forward(from *tap, dst netip.Addr, packet []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -208,7 +206,7 @@ func (w *Wire) send(way direction, l Link, to *tap, packet []byte) {
 
 func (w *Wire) draw(share float64) bool { return share > 0 && w.chance.Float64() < share }
 
-// Close takes the network down and waits for what carries it.
+// Close takes the network down and waits for its goroutines.
 func (w *Wire) Close() error {
 	w.mu.Lock()
 	var errs []error

@@ -31,10 +31,10 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// patience bounds all of what takes half a minute on an idle machine.
+// patience bounds a test that takes half a minute on an idle machine.
 const patience = 10 * time.Minute
 
-// rightlySilent are questions that a healthy cluster does not answer.
+// rightlySilent lists the queries that have no result on a healthy cluster.
 var rightlySilent = map[string]string{
 	"Longest GC pause":  "a young node has collected no garbage yet",
 	"Calls that failed": "no call fails",
@@ -42,8 +42,8 @@ var rightlySilent = map[string]string{
 	"Block cache hits":  "the store of a young node is in memory tables: no block is read",
 }
 
-// TestARealPrometheusAnswersEveryQuestion is the whole way: nodes, load,
-// scrape by the committed configuration, rules, panels.
+// TestARealPrometheusAnswersEveryQuestion tests the whole chain: nodes, load, scraping with the committed configuration,
+// rules and panels.
 func TestARealPrometheusAnswersEveryQuestion(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -61,7 +61,7 @@ func TestARealPrometheusAnswersEveryQuestion(t *testing.T) {
 			all = append(all, question{r.Record, r.Record})
 		}
 	}
-	// Under load every question gets its answer sooner or later.
+	// Under load, every query eventually has a result.
 	silent := all
 	err := cluster.Until(ctx, func(ctx context.Context) error {
 		var still []question
@@ -144,7 +144,7 @@ func underLoad(ctx context.Context, t *testing.T, f *cluster.Cluster) (stop func
 	must(t, err)
 	_, err = c.Pools.Put(ctx, client.Pool{Name: "llm", CapacityPerSecond: ratelimit.Whole(1000), HardMax: ratelimit.Whole(2000)})
 	must(t, err)
-	_, err = c.Tenants.Put(ctx, "default", client.Quota{KVBytes: 1 << 40}) // quotas are shown where there are some
+	_, err = c.Tenants.Put(ctx, "default", client.Quota{KVBytes: 1 << 40}) // quotas are exported only if they are set
 	must(t, err)
 	_, err = c.Prices.Put(ctx, client.Price{Model: "m", Currency: "USD", InputPerMillion: 3_000_000_000, OutputPerMillion: 15_000_000_000})
 	must(t, err)
@@ -153,7 +153,7 @@ func underLoad(ctx context.Context, t *testing.T, f *cluster.Cluster) (stop func
 	wg.Go(func() {
 		f.Offer(ctx, cluster.Load{Nodes: f.Nodes(), PerSecond: 150, Agents: []string{"support", "research", "pooled:1", "pooled:2", "adaptive:1"}, Tokens: 20, Seed: 1})
 	})
-	wg.Go(func() { // whatever else there is, ten times a second
+	wg.Go(func() { // all other calls, ten times per second
 		tick := time.NewTicker(100 * time.Millisecond)
 		defer tick.Stop()
 		for i := 0; ; i++ {
@@ -169,10 +169,9 @@ func underLoad(ctx context.Context, t *testing.T, f *cluster.Cluster) (stop func
 	return func() { cancel(); wg.Wait() }
 }
 
-// useAll calls what the load does not; that a call fails at the end of the
-// test is of no interest here.
+// useAll makes the calls that the load does not. It ignores errors, which occur at the end of the test.
 func useAll(ctx context.Context, c *client.Client, i int) {
-	e := client.UsageEvent{EventID: fmt.Sprint("event", i/2), Agent: "support", Model: "m"} // every other is a repetition
+	e := client.UsageEvent{EventID: fmt.Sprint("event", i/2), Agent: "support", Model: "m"} // every second event is a duplicate
 	e.InputTokens = 1000
 	_, _ = c.Usage.Record(ctx, e)
 	_, _ = c.Agents.Refund(ctx, "support", 1)
@@ -181,11 +180,10 @@ func useAll(ctx context.Context, c *client.Client, i int) {
 	_, _ = c.Pools.Feedback(ctx, client.FeedbackReport{Pool: "llm", Requests: 100, Errors: 1, LatencyMSSum: 4000, WindowSeconds: 0.1})
 }
 
-// prometheus is a real one.
+// prometheus is a real Prometheus process.
 type prometheus struct{ url string }
 
-// startPrometheus runs Prometheus by the committed configuration: its job by
-// file, its rules, with a second or two for every interval.
+// startPrometheus runs Prometheus with the committed file-based job and rules, and with intervals of one or two seconds.
 func startPrometheus(t *testing.T, ctx context.Context, f *cluster.Cluster) *prometheus {
 	t.Helper()
 	dir := t.TempDir()
@@ -278,12 +276,10 @@ func (p *prometheus) answers(ctx context.Context, expr string) (bool, error) {
 	return false, nil
 }
 
-// ofTheMachine are alarms that a machine sets off which is busy or nearly full,
-// however healthy the cluster is.
+// ofTheMachine lists the alerts that a busy or nearly full machine fires even if the cluster is healthy.
 var ofTheMachine = []string{"ClawdDiskFillingUp", "ClawdDiskFull", "ClawdNodeDegraded", "ClawdFlushSlow", "ClawdWriteStalls", "ClawdDecisionsSlow", "ClawdFewDescriptors"}
 
-// rulesAreWell: Prometheus evaluates all of them without an error, and a
-// healthy cluster sets off no alarm.
+// rulesAreWell checks that Prometheus evaluates all rules without an error, and that a healthy cluster fires no alert.
 func (p *prometheus) rulesAreWell(t *testing.T, ctx context.Context) {
 	t.Helper()
 	var a struct {
@@ -322,8 +318,7 @@ func (p *prometheus) rulesAreWell(t *testing.T, ctx context.Context) {
 	}
 }
 
-// metricsExist: whatever a question names, a node shows, a rule records, or
-// Prometheus makes itself.
+// metricsExist checks that each metric in a query comes from a node, a recording rule or Prometheus itself.
 func metricsExist(t *testing.T, ctx context.Context, f *cluster.Cluster, p *prometheus) {
 	t.Helper()
 	there := map[string]bool{"up": true}

@@ -32,8 +32,7 @@ func TestTheFilesAreWhatIsGenerated(t *testing.T) {
 	}
 }
 
-// TestDashboardsCanBeImported looks for what makes an import ask questions or
-// a page look broken.
+// TestDashboardsCanBeImported checks for settings that make an import prompt for input or break a page.
 func TestDashboardsCanBeImported(t *testing.T) {
 	uids := map[string]bool{}
 	for _, d := range dashboards.All() {
@@ -100,8 +99,7 @@ func TestDashboardsCanBeImported(t *testing.T) {
 	}
 }
 
-// TestEveryAlertHasARunbook: an alert says how bad it is, what happened, what
-// follows, and where it is written what to do.
+// An alert states its severity, cause and consequence, and links to its runbook.
 func TestEveryAlertHasARunbook(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(root, "docs/operate/operations.md"))
 	must(t, err)
@@ -141,7 +139,7 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 	}
 }
 
-// TestPromtool lets Prometheus' own tool parse and try everything.
+// TestPromtool checks and tests all files with promtool.
 func TestPromtool(t *testing.T) {
 	promtool := needed(t, "promtool")
 	run := func(args ...string) {
@@ -165,7 +163,7 @@ func TestPromtool(t *testing.T) {
 	}
 	run("check", "config", filepath.Join(both, "prometheus.yml"))
 
-	// Questions of panels are parsed by being made rules.
+	// The queries of panels are converted to rules, so that promtool parses them.
 	type record struct {
 		Record string `yaml:"record"`
 		Expr   string `yaml:"expr"`

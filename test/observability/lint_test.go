@@ -12,8 +12,7 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// metricsAreWellFormed lets promtool look at what a node shows after load: names,
-// units, help texts.
+// metricsAreWellFormed has promtool check the names, units and help texts of a node's metrics after load.
 func metricsAreWellFormed(t *testing.T, ctx context.Context, f *cluster.Cluster) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+f.Nodes()[0].HTTP+"/metrics", nil)

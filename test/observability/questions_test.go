@@ -16,7 +16,7 @@ import (
 
 const root = "../.."
 
-// question is one expression in PromQL and where it stands.
+// question is one PromQL expression with its location.
 type question struct{ where, expr string }
 
 // panelQuestions reads the committed dashboards, as Grafana would.
@@ -84,8 +84,7 @@ func allQuestions(t *testing.T) []question {
 	return all
 }
 
-// chosen puts values for Grafana's variables into an expression: everything,
-// and windows that fit a scrape a second.
+// chosen replaces Grafana's variables in an expression: all instances, and windows that fit one scrape per second.
 func chosen(expr string) string {
 	return strings.NewReplacer(
 		"$job", "clawd", "$instance", ".*", "$pool", ".*", "$__rate_interval", "8s", "$__range", "12s", "$__interval", "2s",

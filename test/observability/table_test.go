@@ -17,8 +17,7 @@ import (
 
 var write = flag.Bool("write", false, "write the table of metrics of docs/operate/observability.md")
 
-// tableIsTrue: the page lists the metrics that nodes show, no others, and says of
-// them what nodes say.
+// tableIsTrue checks that the page lists exactly the metrics that nodes export, with the same descriptions.
 func tableIsTrue(t *testing.T, ctx context.Context, f *cluster.Cluster) {
 	t.Helper()
 	path := filepath.Join(root, "docs/operate/observability.md")

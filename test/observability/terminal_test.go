@@ -17,7 +17,7 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// terminal is a person at `clawd top`.
+// terminal is the terminal of `clawd top`.
 type terminal struct {
 	pty *os.File
 	cmd *exec.Cmd
@@ -59,7 +59,7 @@ func (x *terminal) all() string {
 
 var sequences = regexp.MustCompile("\x1b\\[[0-9;?]*[A-Za-z]")
 
-// picture is the last whole one that was drawn.
+// picture returns the last complete frame.
 func (x *terminal) picture() string {
 	frames := strings.Split(x.all(), "\x1b[H")
 	last := frames[len(frames)-1]
@@ -137,7 +137,7 @@ func topWorks(t *testing.T, ctx context.Context, f *cluster.Cluster) {
 	// In a pipe there is text without colours, or one JSON document.
 	bin, err := cluster.Binary()
 	must(t, err)
-	// Half a second in which a busy machine does nothing for us is repeated.
+	// Retry, because a busy machine may stall for half a second.
 	must(t, cluster.Until(ctx, func(ctx context.Context) error {
 		plain, err := exec.CommandContext(ctx, bin, "top", "--addr", addr, "--every", "500ms").Output()
 		if strings.Contains(string(plain), "\x1b") {

@@ -54,8 +54,8 @@ func (c *collector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, "{}")
 }
 
-// getsSpans: a call that carries a trace is a span at the collector and a line
-// with the trace in the access log; denials in front of the router have lines.
+// getsSpans checks that a traced call becomes a span at the collector and a line with the trace ID in the access log,
+// and that denials on the fast path are logged.
 func (c *collector) getsSpans(t *testing.T, ctx context.Context, f *cluster.Cluster) {
 	t.Helper()
 	const trace = "4bf92f3577b34da6a3ce929d0e0e4736"

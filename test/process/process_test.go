@@ -56,11 +56,10 @@ func TestAServerIsStartedAwaitedAndStopped(t *testing.T) {
 	}
 }
 
-// Another test binary must not be given the address of a server that is just being
-// restarted.
+// Another test binary must not get the address of a server that is restarting.
 func TestAnAddressIsClaimedAmongProcesses(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		return // there, nothing tells of another process
+		return // there, other processes cannot be detected
 	}
 	addr, err := FreeAddr()
 	if err != nil {

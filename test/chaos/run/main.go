@@ -1,6 +1,5 @@
-// Command run puts a cluster through every fault and prints what each cost. With
-// -write it replaces the table of docs/internals/reliability.md. It exits with 1 when a
-// promise did not hold.
+// Command run injects every fault into a cluster and prints its effect. With -write it replaces the table of
+// docs/internals/reliability.md. It exits with 1 if a guarantee was violated.
 package main
 
 import (
@@ -60,8 +59,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// all runs the faults one after the other; an error of one does not keep the
-// others from running.
+// all runs the faults one after the other, and continues after an error.
 func all(ctx context.Context, stderr io.Writer, scale chaos.Scale, only string) (results []chaos.Result, err error) {
 	bin, err := cluster.Binary()
 	if err != nil {

@@ -1,6 +1,5 @@
-// Command run puts up three nodes with something of everything in them and a
-// crowd that uses them, for people who want to look at the console. It ends with
-// Ctrl-C and leaves nothing behind.
+// Command run starts three nodes with sample data and traffic, to look at the console. Ctrl-C stops it and removes its
+// data.
 package main
 
 import (

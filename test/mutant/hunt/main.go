@@ -1,7 +1,6 @@
-// Command hunt runs simulated schedules one seed after the other until one
-// breaks a promise that is asked for, and prints a mutant.Report as JSON. Built
-// with an overlay, it carries all planted bugs; see package mutant. A schedule
-// that breaks a promise without the bug as well says nothing about the bug.
+// Command hunt runs simulated schedules until one violates a selected invariant, and prints a mutant.Report as JSON.
+// Built with an overlay, it contains all planted bugs; see package mutant. A schedule that also fails without the bug
+// does not count.
 package main
 
 import (
@@ -25,7 +24,7 @@ func run() int {
 	breaks := flag.String("breaks", "", "invariants that end the hunt, with commas; none: run all seeds")
 	compare := flag.Bool("compare", false, "pass over seeds that break a promise without the bug, too")
 	flag.Parse()
-	debug.SetGCPercent(1600) // hardly anything lives: a collection is waste
+	debug.SetGCPercent(1600) // almost all memory is garbage
 
 	var wanted []string
 	if *breaks != "" {

@@ -1,9 +1,8 @@
-// Package planted is the switch in a binary that carries planted bugs: which one
-// of them is on. No product code imports it; package mutant weaves it in.
+// Package planted selects the active bug in a binary with planted bugs. No product code imports it; package mutant
+// weaves it in.
 //
-// The choice is made when the process starts, so any goroutine may ask. Only a
-// process of one goroutine may look, with [Without], how the same comes out
-// without the bug.
+// The selection is made when the process starts, so any goroutine may read it. Only a process with one goroutine may use
+// [Without] to repeat a run without the bug.
 package planted
 
 import (
@@ -18,8 +17,7 @@ const Variable = "CLAWD_PLANTED_BUG"
 
 var chosen = choose(os.Getenv(Variable))
 
-// choose panics on what is not a number: a gate that runs the wrong bug, or
-// none, proves nothing.
+// choose panics on an invalid number, because a run with the wrong bug, or none, proves nothing.
 func choose(s string) int {
 	if s == "" {
 		return 0

@@ -1,6 +1,5 @@
-// Command run is the mutation gate: it plants every bug of package mutant and
-// wants each to be caught. It prints a table, and exits with 1 when a bug
-// escaped or when the same schedules fail without any.
+// Command run is the mutation gate: it plants every bug of package mutant and requires each to be caught. It prints a
+// table, and exits with 1 when a bug escaped or when the same schedules fail without any.
 package main
 
 import (

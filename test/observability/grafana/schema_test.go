@@ -1,7 +1,7 @@
-// Package grafana holds the dashboards against Grafana's own types: a member that
-// it does not know, or of another kind, is an error here and a broken panel there.
+// Package grafana checks the dashboards against Grafana's own types. An unknown field or a wrong type is an error here,
+// and would be a broken panel there.
 //
-// It is a module of its own, so that clawd does not depend on Grafana's.
+// It is a separate module, so that clawd does not depend on Grafana.
 package grafana
 
 import (
@@ -21,14 +21,14 @@ import (
 	"github.com/grafana/grafana-foundation-sdk/go/units"
 )
 
-// known are the units that are used. Grafana shows another one as it stands, behind a bare number.
+// known lists the units in use. Grafana shows an unknown unit as plain text after the number.
 var known = map[string]bool{
 	units.Short: true, units.PercentUnit: true, units.Seconds: true, units.BytesIEC: true,
 	units.BytesPerSecondSI: true, units.OpsPerSecond: true, units.RequestsPerSecond: true,
 }
 
 func TestGrafanaUnderstandsTheDashboards(t *testing.T) {
-	kinds := cog.NewRuntime() // without them the options of panels and questions are taken as they come
+	kinds := cog.NewRuntime() // without them, the options of panels and queries are not checked
 	for _, k := range []variants.PanelcfgConfig{timeseries.VariantConfig(), stat.VariantConfig(), bargauge.VariantConfig(), heatmap.VariantConfig()} {
 		kinds.RegisterPanelcfgVariant(k)
 	}
@@ -43,7 +43,7 @@ func TestGrafanaUnderstandsTheDashboards(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := new(dashboard.Dashboard).UnmarshalJSONStrict(text); err != nil && err.Error() != "" { // no faults are an error without text
+			if err := new(dashboard.Dashboard).UnmarshalJSONStrict(text); err != nil && err.Error() != "" { // success is an error without text
 				t.Error(err)
 			}
 			var d dashboard.Dashboard
