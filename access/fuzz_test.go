@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// FuzzRecords: a record that a peer or the disk has is refused, or is the same
-// again when it is written.
+// A record from a peer or the disk is either rejected or encodes to the same bytes.
 func FuzzRecords(f *testing.F) {
 	f.Add(KeyRecord{Role: Admin, Tenant: "t", Hash: HashText([32]byte{1}), Name: "n", Created: 1, By: "b", Expires: 2, Rotated: "r"}.Encode())
 	f.Add(Ending{At: 5, By: "b"}.Encode())
@@ -32,8 +31,8 @@ func FuzzRecords(f *testing.F) {
 	})
 }
 
-// FuzzSecret: whatever parses as a key has the form of one, and String does not reveal it. The
-// field that brings it and the reader of it agree.
+// Any text that parses as a key has the form of one, and String does not reveal it. The header field and the parser
+// agree.
 func FuzzSecret(f *testing.F) {
 	s, err := NewSecret(bytes.NewReader(make([]byte, 40)))
 	if err != nil {

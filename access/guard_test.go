@@ -70,7 +70,7 @@ func TestOnceAKeyExistsEverybodyNeedsOne(t *testing.T) {
 		"none": "", "another": other.Reveal(), "the prefix": s.Prefix(), "the id of one, the secret of another": s.Reveal()[:21] + other.Reveal()[21:],
 		"one character off": s.Reveal()[:63] + "!", "too long": s.Reveal() + "x", "upper case": strings.ToUpper(s.Reveal()),
 	} {
-		for range 2 { // the second meets the cache
+		for range 2 { // the second call hits the cache
 			if _, v := g.Identify([]byte(token), true, 0); v != Unknown {
 				t.Errorf("%s: %d", why, v)
 			}
@@ -84,7 +84,7 @@ func TestOnceAKeyExistsEverybodyNeedsOne(t *testing.T) {
 	}
 }
 
-// Whatever the order in which the records of a key arrive, it is as dead as the first that ended it said.
+// The records of a key may arrive in any order. The earliest end of the key applies.
 func TestEndingsInAnyOrder(t *testing.T) {
 	random := dice()
 	s := mint(t, random)
@@ -246,7 +246,7 @@ func TestRoles(t *testing.T) {
 	}
 }
 
-// A tenant gets its rate and the burst of one second, and not more, whatever the pace of its calls.
+// A tenant gets its rate and a burst of one second, at any pace of calls.
 func TestRequestRate(t *testing.T) {
 	tenant := newTenant("a")
 	if tenant.Take(0, 1e6) != 0 {
@@ -269,7 +269,7 @@ func TestRequestRate(t *testing.T) {
 	if tenant.Refused(RequestsPerSecond) == 0 {
 		t.Error("refusals are not counted")
 	}
-	// One large batch passes when nothing is owed, and is paid for.
+	// A large batch is admitted if the quota has no debt, and is charged in full.
 	now += int64(time.Minute)
 	if tenant.Take(now, 1000) != 0 {
 		t.Error("the batch is refused for ever")
@@ -277,7 +277,7 @@ func TestRequestRate(t *testing.T) {
 	if wait := tenant.Take(now+int64(10*time.Second), 1); wait < 8*time.Second {
 		t.Errorf("the batch is not paid for: wait %v", wait)
 	}
-	// Nor when what is owed is the part of the same request that was counted before it was read.
+	// It is also admitted if the only debt is the part of the same request that was counted before it was read.
 	now += int64(time.Minute)
 	if tenant.Take(now, 1) != 0 || tenant.TakeMore(now, 999, 1) != 0 {
 		t.Error("the rest of a batch is refused for ever")
@@ -287,7 +287,7 @@ func TestRequestRate(t *testing.T) {
 	}
 }
 
-// Refusals have turns: as many a second at once as the quota has served, and those beyond wait, but never for long.
+// As many rejections per second as the quota admits are immediate. Further ones get a bounded back-pressure delay.
 func TestRefusalsHaveTurns(t *testing.T) {
 	for _, c := range []struct{ quota, nodes, perSecond int64 }{{1, 1, minImmediate}, {8000, 2, 4000}} {
 		tenant := newTenant("a")
@@ -309,7 +309,7 @@ func TestRefusalsHaveTurns(t *testing.T) {
 		if wait := tenant.RejectionDelay(now); wait != maxDelay {
 			t.Errorf("%d/s: the last of many waits %v", c.quota, wait)
 		}
-		// Who came too late to be counted has not made the line longer.
+		// A rejection beyond the longest delay does not lengthen the queue.
 		if wait := tenant.RejectionDelay(now + int64(maxDelay+burstAhead)); wait > 0 {
 			t.Errorf("%d/s: later one waits %v", c.quota, wait)
 		}

@@ -32,7 +32,7 @@ func (n *keyNode) take(name string, r register) {
 
 func (n *keyNode) put(name string, now int64, value []byte) { n.take(name, register{now, n.id, value}) }
 
-// valid are the keys that the node admits, and the permanent admin keys of them.
+// valid returns the keys that the node admits, and the permanent admin keys among them.
 func (n *keyNode) valid(now int64, secrets []Secret) (all, admins []string) {
 	for _, s := range secrets {
 		if c, v := n.guard.Identify([]byte(s.Reveal()), false, now); v == Admitted {
@@ -45,8 +45,8 @@ func (n *keyNode) valid(now int64, secrets []Secret) (all, admins []string) {
 	return all, admins
 }
 
-// Whatever keys nodes create, rotate, revoke and let expire at the same time, and in whatever order they learn of it, each
-// node always admits a permanent admin key, and all nodes agree in the end.
+// Nodes create, rotate, revoke and expire keys concurrently, and receive the changes in any order. Each node always
+// admits a permanent admin key, and all nodes converge.
 func TestAPermanentAdminKeyRemains(t *testing.T) {
 	for seed := range uint64(300) {
 		rng, random := rand.New(rand.NewPCG(seed, 1)), rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)})
@@ -85,7 +85,7 @@ func TestAPermanentAdminKeyRemains(t *testing.T) {
 					n.put(next.ID(), now, r.Encode())
 					n.put(s.ID()+ReplacedSuffix, now, Ending{At: now + rng.Int64N(10)}.Encode())
 				}
-			default: // some of what another node has arrives
+			default: // some records of another node arrive
 				for name, r := range nodes[rng.IntN(len(nodes))].registers {
 					if rng.IntN(2) == 0 {
 						n.take(name, r)

@@ -64,7 +64,7 @@ func TestStockWithoutACount(t *testing.T) {
 	}
 }
 
-// What a tenant changes is charged whether or not it may, asking takes nothing, and what is owed is bounded.
+// Changes are charged even beyond the quota, checking charges nothing, and the debt is bounded.
 func TestChangesAreMetered(t *testing.T) {
 	tenant := newTenant("a")
 	tenant.Changed(0, 1e6)
@@ -90,7 +90,7 @@ func TestChangesAreMetered(t *testing.T) {
 	}
 }
 
-// Only tenants whose quota bounds what they have of the limiter are found by it.
+// Bounded finds only tenants whose quota limits their use of the limiter.
 func TestBounded(t *testing.T) {
 	g := loaded(Options{})
 	if g.Bounded("a") != nil || len(g.AllBounded()) != 0 {

@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/api"
 )
 
-// Every exchange is held against the contract as well.
+// Every exchange is also checked against the contract.
 func TestKeyAndTenantRoutes(t *testing.T) {
 	b := newBench(t, api.Options{})
 	const id = "/v1/keys/0000000000000001"

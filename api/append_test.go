@@ -60,7 +60,7 @@ func FuzzAppend(f *testing.F) {
 	})
 }
 
-// same decodes what was appended and compares it; the library's own bytes must not say anything else.
+// same decodes the appended bytes and compares them with the library's encoding.
 func same(t *testing.T, b []byte, got, want any) {
 	t.Helper()
 	if err := decodeJSON(b, got); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/openclaw/clawd/api"
 )
 
-// refusing is a handler for a tenant that may ask once a second.
+// refusing is a handler for a tenant with a quota of one request per second.
 func refusing(t *testing.T, stopping chan struct{}, outside time.Time) http.Handler {
 	gate := access.NewGuard(access.Options{})
 	gate.Load(func() {})
@@ -40,8 +40,8 @@ func ask(ctx context.Context, h http.Handler) (status int, took time.Duration) {
 	return w.Code, time.Since(began)
 }
 
-// A caller that is refused now and then gets the refusal at once. One that continues whatever the answer waits for each
-// refusal, until it disconnects or the node stops.
+// An occasional rejection is immediate. A caller that ignores rejections waits for each, until it disconnects or the
+// node stops.
 func TestCallersThatIgnoreRefusalsAreDelayed(t *testing.T) {
 	outside := time.Now()
 	synctest.Test(t, func(t *testing.T) {

@@ -19,7 +19,7 @@ type bad struct {
 	field   string
 }
 
-// TestBadRequests: what is wrong is refused with a problem that names it, and nothing reaches the backend's state.
+// An invalid request gets a problem that names the field, and does not change the backend.
 func TestBadRequests(t *testing.T) {
 	const agent, x = "POST /v1/agents/x/consume", "/v1/agents/x"
 	long := strings.Repeat("n", 129)
@@ -324,7 +324,7 @@ func TestNoSuchRoute(t *testing.T) {
 	}
 }
 
-// A member with a text of its own is named, with what it has to be.
+// The error names a field with its own text format, and states that format.
 func TestADecimalIsToldByItsName(t *testing.T) {
 	b := newBench(t, api.Options{})
 	for line, body := range map[string]string{

@@ -50,7 +50,7 @@ func TestWhoWaitsForMemoryGetsItOrGivesUp(t *testing.T) {
 	})
 }
 
-// A body beyond what may be held is refused while it arrives, and everything is given back with the answer.
+// A body above the memory limit is rejected while it arrives. The response releases all memory.
 func TestALargeBodyIsHeldAndGivenBack(t *testing.T) {
 	for _, c := range []struct {
 		max  int64
@@ -77,7 +77,7 @@ func TestALargeBodyIsHeldAndGivenBack(t *testing.T) {
 	}
 }
 
-// What was done is told, whatever it takes; what was only asked is refused.
+// The response to a write is always sent, whatever memory it needs. The response to a read may be rejected.
 func TestAnAnswerIsHeldUnlessItMustBeTold(t *testing.T) {
 	for _, c := range []struct {
 		method string

@@ -59,8 +59,8 @@ func plainBody(body io.Reader, _ http.Header, _ *openapi3.SchemaRef, _ openapi3f
 	return string(b), err
 }
 
-// check holds one exchange against the contract: the answer always, the request only when it was a good one. Requests
-// outside the contract (no such route, no such method) must have been answered by 404 or 405.
+// check validates one exchange against the contract: always the response, and the request if it was valid. Requests
+// outside the contract (unknown route or method) must get 404 or 405.
 func (c *contract) check(t testing.TB, req *http.Request, body []byte, res *http.Response, answer []byte) {
 	t.Helper()
 	if req.Method == http.MethodHead {
@@ -81,7 +81,7 @@ func (c *contract) check(t testing.TB, req *http.Request, body []byte, res *http
 	}
 	req = req.Clone(context.Background())
 	if req.Header.Get("Content-Type") == "" && len(body) > 0 {
-		req.Header.Set("Content-Type", wire.ContentTypeJSON) // what the contract says it is taken for
+		req.Header.Set("Content-Type", wire.ContentTypeJSON) // the default of the contract
 	}
 	req.Body = io.NopCloser(bytes.NewReader(body))
 	in := &openapi3filter.RequestValidationInput{
@@ -269,8 +269,8 @@ func newBench(t *testing.T, o api.Options) *bench {
 	return b
 }
 
-// do sends a request line ("POST /v1/…"), with headers as "Name: value", and holds the exchange against the contract.
-// A body is JSON unless a header says otherwise.
+// do sends a request line ("POST /v1/…"), with headers as "Name: value", and validates the exchange against the
+// contract. A body is JSON unless a header says otherwise.
 func (b *bench) do(line, body string, headers ...string) (*http.Response, string) {
 	b.t.Helper()
 	method, target, _ := strings.Cut(line, " ")

@@ -7,7 +7,7 @@ import (
 	"github.com/openclaw/clawd/access"
 )
 
-// What the requests of the differential test are made of. AG stands for a name that the connection alone uses.
+// The parts of the requests of the differential test. AG stands for a name that only this connection uses.
 
 // calls are the calls of the fast path as clients write them.
 var calls = []struct{ targets, bodies []string }{

@@ -95,7 +95,7 @@ func (d *dialogue) hold(t *testing.T, addr string) (list []exchanged) {
 		resp, err := http.ReadResponse(r, nil)
 		switch {
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
-			return list // after a malformed request it is a matter of time whether the end or a reset is seen
+			return list // after a malformed request, timing decides between EOF and a reset
 		case err != nil: // a deadline, if the connection stays open
 			t.Fatalf("%q: %v after %+v", d.writes, err, list)
 		}
@@ -129,7 +129,7 @@ func newDialogue(seed uint64, keyed bool) *dialogue {
 	return &dialogue{[][]byte{all[:cut], all[cut:]}}
 }
 
-// oneOf returns an odd element now and then, else the ordinary one.
+// oneOf sometimes returns an unusual element, and otherwise the ordinary one.
 func (d *dialect) oneOf(ordinary string, odd []string) string {
 	if d.IntN(25) > 0 {
 		return ordinary
@@ -143,7 +143,7 @@ func (d *dialect) request(seed uint64) string {
 		kind = 0 // consume
 	}
 	call := calls[kind]
-	own := strings.NewReplacer("AG", fmt.Sprintf("a%d", seed)) // names that no other connection has spent the tokens of
+	own := strings.NewReplacer("AG", fmt.Sprintf("a%d", seed)) // names that no other connection uses
 	body := own.Replace(d.oneOf(call.bodies[d.IntN(len(call.bodies))], oddBodies))
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s %s\r\n", d.oneOf("POST", oddMethods), d.oneOf(call.targets[d.IntN(len(call.targets))], oddTargets), d.oneOf("HTTP/1.1", oddVersions))

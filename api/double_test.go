@@ -17,7 +17,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// double is a backend in memory whose time stands still: just enough for a handler to have something to answer.
+// double is a minimal backend in memory, with a stopped clock.
 type double struct {
 	mu       sync.Mutex
 	consumed map[string]int64 // whole tokens by bucket: agent, or agent + inline policy
@@ -71,7 +71,7 @@ var (
 	_ api.PeerBackend   = (*double)(nil)
 )
 
-// enter is what every call begins with. Its result releases the lock.
+// enter begins every call. Its result releases the lock.
 func (d *double) enter(change bool) (func(), error) {
 	d.mu.Lock()
 	if d.panics {
@@ -88,7 +88,7 @@ func thousandAnHour() wire.Policy {
 	return wire.Policy{Name: "default", Capacity: 1000, RefillRate: ratelimit.Whole(1000), IntervalSeconds: ratelimit.Whole(3600)}
 }
 
-// bucket finds the policy of a check and how much of it is gone.
+// bucket returns the policy of a check and its consumption.
 func (d *double) bucket(q *ratelimit.Request) (p wire.Policy, name, key string) {
 	agent := strings.Clone(q.Agent) // it may be the connection's buffer
 	if in := q.Inline; in.Capacity > 0 {
@@ -410,7 +410,7 @@ func (d *double) ListKeys(_ context.Context, p api.Page, values bool) (list []ap
 	return list, more, err
 }
 
-// putExpires is when what was put with a TTL expires, whatever the TTL: time stands still.
+// putExpires is the expiry of every key with a TTL, because the clock is stopped.
 const putExpires = 1_800_000_000_000
 
 func (d *double) PutKey(_ context.Context, p api.Put) (api.Written, error) {

@@ -269,7 +269,7 @@ func TestFastPathAnswersAsTheRouterDoes(t *testing.T) {
 	}
 }
 
-// A limiter that cannot answer is explained by the general way.
+// The router reports the errors of the limiter.
 func TestHotLeavesFailuresToTheRouter(t *testing.T) {
 	fast, general := newWay(t, true, false), newWay(t, false, false)
 	for _, path := range []string{"agents/bot/consume", "agents/bot/reservations", "reservations/h1/settle"} {
@@ -283,8 +283,8 @@ func TestHotLeavesFailuresToTheRouter(t *testing.T) {
 	}
 }
 
-// The fast path refuses requests over a quota in the words of the general path: rejecting an over-quota request must not cost
-// more than serving one.
+// The fast path refuses requests over a quota with the response of the router: rejecting an over-quota request must not
+// cost more than serving one.
 func TestFastPathRefusesRequestsOverAQuota(t *testing.T) {
 	gate := func(perSecond int64) *access.Guard {
 		g := access.NewGuard(access.Options{})

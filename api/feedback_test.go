@@ -11,7 +11,7 @@ import (
 	"github.com/openclaw/clawd/api"
 )
 
-// hanging is an answer whose connection takes its time to end reads at once.
+// hanging is a response whose connection is slow to interrupt reads.
 type hanging struct {
 	http.ResponseWriter
 	entered, release chan struct{}
@@ -25,8 +25,8 @@ func (h hanging) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// TestAFeedbackStreamEndsWithItsWatcher: what ends its reads when the node stops must not outlive the request, since the
-// writer is another one's then.
+// The goroutine that interrupts reads when the node stops must not outlive the request, because the writer then belongs
+// to another one.
 func TestAFeedbackStreamEndsWithItsWatcher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stopping := make(chan struct{})

@@ -47,8 +47,8 @@ func router(f *testing.F) (*rebuilt, http.Handler) {
 
 const isJSON = "Content-Type: application/json"
 
-// FuzzPublic: whatever net/http takes for a request gets an answer that a healthy
-// node gives: never a failure, and a refusal is a problem document.
+// Any request that net/http accepts gets the response of a healthy node: no server error, and a problem document for
+// each rejection.
 func FuzzPublic(f *testing.F) {
 	for _, r := range [][]byte{
 		raw("POST /v1/agents/a%2Fb/consume?tokens=2", ""),
@@ -81,7 +81,7 @@ func FuzzPublic(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		req, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(b)))
 		if err != nil || strings.Contains(req.URL.RawQuery, "watch") || strings.HasPrefix(req.URL.Path, "/v1/events") {
-			return // a stream goes on for ever
+			return // a stream does not end
 		}
 		if _, err := io.ReadAll(req.Body); err != nil {
 			return // net/http answers that itself
@@ -167,8 +167,7 @@ func FuzzFastPath(f *testing.F) {
 	})
 }
 
-// FuzzNames: a name that is escaped in a path is the name that the backend sees,
-// or is refused; no other agent ever pays.
+// An escaped name in a path reaches the backend unchanged or is rejected. No other agent is charged.
 func FuzzNames(f *testing.F) {
 	for _, s := range []string{"a", "a/b", "..", ".", "é\"\\", "%2F", "a b?c#d", "\x00", "\xff", "//", "consume"} {
 		f.Add(s)

@@ -13,7 +13,7 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// What the scanner takes, encoding/json takes for the same.
+// encoding/json decodes each body that the scanner accepts to the same value.
 func FuzzScanHold(f *testing.F) {
 	for _, s := range []string{`{"tokens":5}`, `{ "tokens" : 5, "ttl_seconds":9 }`, `{"tokens":-0,"final":true}`, `{"final":null}`, `{}`, `null`, `{"Tokens":1}`, `{"tokens":1,"tokens":2}`, `{"tokens":1e3}`} {
 		f.Add([]byte(s))
@@ -34,7 +34,7 @@ func FuzzScanHold(f *testing.F) {
 	})
 }
 
-// So it is with usage events.
+// The same holds for usage events.
 func FuzzScanEvent(f *testing.F) {
 	for _, s := range []string{
 		`{"event_id":"e","agent":"a","model":"m","input_tokens":5,"output_tokens":7,"requests":2}`, `{"agent":null,"reasoning_tokens":-0}`, `{"agent":"\u00e9","agent":"b"}`, `{"events":[]}`,

@@ -87,7 +87,7 @@ clawd_http_panics_total 1
 	}
 }
 
-// TestRequestID: the client's is repeated when it may be, and a problem always has one.
+// A valid request ID of the client is echoed, and a problem always has one.
 func TestRequestID(t *testing.T) {
 	n := 0
 	b := newBench(t, api.Options{RequestID: func() string { n++; return fmt.Sprintf("made-%d", n) }})
@@ -110,7 +110,7 @@ func TestRequestID(t *testing.T) {
 	}
 }
 
-// TestMetrics: series are by template and not by name, lint is content, and handlers share a registry.
+// Series are labelled by route template, the metrics pass lint, and handlers share a registry.
 func TestMetrics(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	b := newBench(t, api.Options{Registerer: reg})
@@ -214,7 +214,7 @@ func TestRealServer(t *testing.T) {
 	}
 	post := "POST /v1/agents/x/consume HTTP/1.1\r\nHost: h\r\nContent-Type: application/json\r\n"
 
-	// A body that never comes whole.
+	// An incomplete body.
 	res, answer := send(post+"Content-Length: 100\r\n\r\n{\"tokens\":1}", true)
 	if p := problem(t, res, answer); p.Status != 400 || p.Field != "body" {
 		t.Errorf("a half-sent request got %s", answer)

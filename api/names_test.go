@@ -9,7 +9,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// Clients remove . and .. from a path. Nothing new gets such a name, and what has one can be read and deleted.
+// Clients remove . and .. from a path. Such names cannot be created, but existing ones can be read and deleted.
 func TestDotNames(t *testing.T) {
 	b := newBench(t, api.Options{})
 	const dots = "%2E%2E"

@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/api"
 )
 
-// patient is a writer that notes how long its handler gives the other side.
+// patient is a writer that records the write deadlines of its handler.
 type patient struct {
 	*httptest.ResponseRecorder
 	given []time.Duration
@@ -21,7 +21,7 @@ func (p *patient) SetWriteDeadline(at time.Time) error {
 	return nil
 }
 
-// Every piece of every answer that is sent in pieces has the same patience, which is the operator's.
+// Each part of a streamed response has the configured write timeout.
 func TestPiecesHaveOnePatience(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const patience = 7 * time.Second

@@ -25,7 +25,7 @@ func peerBench(t *testing.T) *bench {
 	return b
 }
 
-// TestPeerMessages: bodies go through as bytes, and an answer has the form of its question.
+// Bodies pass through as bytes, and a response has the encoding of its request.
 func TestPeerMessages(t *testing.T) {
 	b := peerBench(t)
 	binary := "Content-Type: " + wire.ContentTypeMerge
@@ -94,7 +94,7 @@ func TestPeerRefusals(t *testing.T) {
 	}
 }
 
-// TestPeerGap: the sender learns from where to begin again.
+// A peer returns its activity samples.
 func TestAPeerTellsItsFigures(t *testing.T) {
 	b := peerBench(t)
 	for target, want := range map[string]int{"GET /v1/pulse": 3, "GET /v1/pulse?after=2": 1, "GET /v1/pulse?after=9": 0} {
@@ -115,7 +115,7 @@ func TestPeerGap(t *testing.T) {
 	}
 }
 
-// TestPeerCut: an answer that fails on its way never looks whole.
+// A response that fails midway never looks complete.
 func TestPeerCut(t *testing.T) {
 	b := peerBench(t)
 	b.backend.answer = func(w io.Writer) error {
@@ -143,8 +143,7 @@ func TestPeerCut(t *testing.T) {
 	}
 }
 
-// TestPeerName: what the listener has found out is passed on, and no more is
-// asked of the request.
+// The handler passes on the identity that the listener has verified, and requires nothing else.
 func TestPeerName(t *testing.T) {
 	b := peerBench(t)
 	for _, want := range []string{"", "node-1"} {

@@ -77,7 +77,7 @@ func TestConsume(t *testing.T) {
 	})
 }
 
-// TestNames: whatever may stand in a name arrives as it was meant, and comes back.
+// Every valid name arrives and returns unchanged.
 func TestNames(t *testing.T) {
 	b := newBench(t, api.Options{})
 	long := strings.Repeat("n", 128)
@@ -133,7 +133,7 @@ func TestBatch(t *testing.T) {
 	if res.StatusCode != 200 || strings.Count(answer, `"allowed":true`) != 1000 {
 		t.Errorf("a batch of %d: %d, %d allowed", wire.MaxBatchChecks, res.StatusCode, strings.Count(answer, `"allowed":true`))
 	}
-	// Headers tell of the binding check, else of the tightest.
+	// The headers describe the binding check, or else the tightest.
 	res, _ = b.do("POST /v1/consume", `{"checks":[{"agent":"p"},{"agent":"q","tokens":10},{"agent":"r"}]}`)
 	if got := res.Header.Get("RateLimit"); got != `"default";r=990;t=3564` {
 		t.Errorf("RateLimit of an allowed batch is %s", got)
@@ -329,7 +329,7 @@ func TestOperationsListener(t *testing.T) {
 	})
 }
 
-// TestMissingBackend: a handler without a backend is an error when it is made, not a panic when it is asked.
+// A missing backend is an error when the handler is created, not a panic at the first request.
 func TestMissingBackend(t *testing.T) {
 	for name, build := range map[string]func(api.Options) (http.Handler, error){
 		"public": api.NewPublic, "operations": api.NewOperations, "peer": api.NewPeer,

@@ -18,7 +18,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// gateOf admits everybody as one caller.
+// gateOf admits every request as one caller.
 type gateOf struct{ caller *access.Caller }
 
 func (g gateOf) Identify([]byte, bool, int64) (*access.Caller, access.Verdict) {
@@ -86,7 +86,7 @@ func TestTheStreamOfFiguresBeginsWithWhatIsRemembered(t *testing.T) {
 	}
 }
 
-// Who may see one tenant only is not told what the others do.
+// A caller of one tenant does not see the figures of the others.
 func TestATenantSeesNoFiguresOfTheNode(t *testing.T) {
 	g := access.NewGuard(access.Options{})
 	g.Load(func() {})
@@ -219,7 +219,7 @@ func TestWhoAmI(t *testing.T) {
 	}
 }
 
-// The quantiles are those of the calls since the look before.
+// The quantiles cover the calls since the previous read.
 func TestLatencyOfLately(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	now := time.Unix(0, 0)

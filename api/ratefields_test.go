@@ -12,7 +12,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// decision makes the decision of a bucket with so many tokens, all in whole tokens and per second.
+// decision returns the decision of a bucket with a number of tokens. All amounts are whole tokens and per second.
 func decision(policy string, capacity, remaining int64, perSecond float64, asked int64) Decision {
 	d := Decision{
 		Policy: policy, Capacity: capacity * ratelimit.Token, Remaining: remaining * ratelimit.Token,
@@ -90,7 +90,7 @@ func TestRateFieldsDraft(t *testing.T) {
 			d.RetryAfter = time4(asked - remaining)
 		}
 		if d.Window == 1<<63-1 {
-			return // longer than a Duration can say
+			return // longer than a Duration can hold
 		}
 		h := http.Header{}
 		new(rateFields).set(h, &d, false)

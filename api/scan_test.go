@@ -106,7 +106,7 @@ func named(t *testing.T, err error) {
 	}
 }
 
-// requestOf is what the limiter is asked for a body, the obvious way.
+// requestOf is the reference conversion of a body to a request of the limiter.
 func requestOf(body wire.ConsumeRequest) ratelimit.Request {
 	q := ratelimit.Request{Tokens: ratelimit.Token, Calls: ratelimit.Token, Session: body.Session}
 	if body.Policy != nil {
@@ -148,8 +148,8 @@ func valid(body wire.ConsumeRequest) bool {
 	return within(body.Tokens, 1, MaxTokens) && (body.Session == "" || checkName("session", body.Session, maxSessionBytes) == nil)
 }
 
-// lax reports whether the body has what decodeJSON lets pass and the scanner does not: a null for an object or a number that
-// must be there.
+// lax reports whether the body has a null for a required object or number, which decodeJSON accepts and the scanner
+// rejects.
 func lax(body []byte) bool { return bytes.Contains(body, []byte("null")) }
 
 // TestScanAllocates: the usual bodies cost nothing.

@@ -218,7 +218,7 @@ func TestWatchHead(t *testing.T) {
 	}
 }
 
-// TestWatchDeadline: a client of a real server that takes nothing any more is let go.
+// A real server disconnects a client that stops reading.
 func TestWatchDeadline(t *testing.T) {
 	_, h := watchBench(t, api.Options{Heartbeat: time.Millisecond})
 	deadlines := 0

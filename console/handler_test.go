@@ -94,7 +94,7 @@ func TestFilesAreSentOnceAndSmall(t *testing.T) {
 	}
 }
 
-// maxWeight is what a first visit may transfer, packed, every page of the console included.
+// maxWeight limits the compressed size of a first visit, including every page of the console.
 const maxWeight = 250 << 10
 
 func TestTheConsoleIsLight(t *testing.T) {

@@ -62,7 +62,7 @@ func codecNamed(name string) codec {
 	return codecs[i]
 }
 
-// normal maps what an encoding does not tell apart (nil and empty) to one form.
+// normal maps values with the same encoding (nil and empty) to one form.
 func normal(v any) any {
 	empty := func(r *Register) {
 		if len(r.Value) == 0 {
@@ -114,8 +114,8 @@ func TestCodecTruncated(t *testing.T) {
 
 func isZero(v any) bool { return reflect.ValueOf(v).IsZero() }
 
-// goldenValues are encoded in testdata. A change there is a change of a format:
-// data on disks and nodes of the version before will not be read any more.
+// goldenValues are encoded in testdata. A change there changes a format: existing data and nodes of the previous version
+// would become unreadable.
 func goldenValues() []goldenValue {
 	row := Row{Birth: 70_001, Consumed: 1_234_567_890, Refunded: 5_000_000, TS: 1_700_000_000_123, Seq: 70_300}
 	register := Register{
@@ -171,8 +171,7 @@ func TestGoldenBytes(t *testing.T) {
 	}
 }
 
-// The bytes of the file, not only those of today's encoder, still read as the
-// values they were written from.
+// The stored bytes, and not only those of the current encoder, decode to their original values.
 func TestGoldenBytesAreRead(t *testing.T) {
 	text, err := os.ReadFile(goldenFile)
 	if err != nil {
@@ -211,7 +210,7 @@ func TestEntrySize(t *testing.T) {
 	}
 }
 
-// A run known up to 0 is a run not known of: both vectors are the same bytes.
+// A run at sequence number 0 equals an unknown run: both vectors have the same encoding.
 func TestVersionVectorLeavesOutZeros(t *testing.T) {
 	if got := AppendVersionVector(nil, VersionVector{7: 0}); !bytes.Equal(got, []byte{0}) {
 		t.Errorf("%x", got)
@@ -233,7 +232,7 @@ func TestEntryDeltasAreExact(t *testing.T) {
 	})
 }
 
-// One value, one encoding: whatever else would decode to the same is refused.
+// Each value has one encoding. The decoder rejects all others.
 func TestOtherSpellingsAreCorrupt(t *testing.T) {
 	register := AppendRegister(nil, Register{})
 	const flagsAt = 8 + 8
@@ -292,7 +291,7 @@ func TestTooLarge(t *testing.T) {
 	}
 }
 
-// A few bytes that claim to be followed by a great many cost next to nothing.
+// A short input that claims a large length allocates almost nothing.
 func TestClaimedLengthsAllocateNothing(t *testing.T) {
 	const rounds, bytesEach = 100, 1024
 	huge := binary.AppendUvarint(nil, 1<<22)           // what the runtime would really reserve

@@ -6,7 +6,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// A join says what was news: a second copy of the same row adds nothing.
+// A join returns what was new: a second copy of the same row adds nothing.
 func ExampleRow_Join() {
 	known := crdt.Row{Birth: 1, Consumed: 100, Seq: 4}
 	heard := crdt.Row{Birth: 1, Consumed: 130, Refunded: 5, Seq: 9}

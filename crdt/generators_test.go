@@ -8,8 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// number draws mostly small values, so that two drawn values often meet, and now
-// and then one at an edge of its range.
+// number draws mostly small values, so that two values are often equal, and sometimes one at the edge of its range.
 func number() *rapid.Generator[uint64] {
 	return rapid.OneOf(
 		rapid.Uint64Range(0, 3),

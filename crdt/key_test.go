@@ -154,7 +154,7 @@ func TestValidName(t *testing.T) {
 	}
 }
 
-// The refusal names the place, since a user reads it.
+// The error names the position, because a user reads it.
 func TestBadNameTellsWhere(t *testing.T) {
 	err := ValidName("ab\tc")
 	if err == nil || !strings.Contains(err.Error(), "0x09 at byte 2") {

@@ -119,8 +119,7 @@ func TestGCounterLaws(t *testing.T) {
 	}.check(t)
 }
 
-// A join tells its news exactly: Changed (or its like) is true when and only when
-// the result differs, and the same value is never news twice.
+// A join reports a change if and only if the result differs, so the same value never counts twice.
 func TestJoinsReportNews(t *testing.T) {
 	t.Run("row", rapid.MakeCheck(func(t *rapid.T) {
 		a, b := anyRow().Draw(t, "a"), anyRow().Draw(t, "b")

@@ -122,7 +122,7 @@ func (c *oracleCluster) truth() Total {
 	return Total{Consumed: c.consumed.Value(), Refunded: c.refunded.Value()}
 }
 
-// Check holds after every step: nobody ever counts what was not accepted.
+// Check holds after every step: no replica counts more than was accepted.
 func (c *oracleCluster) Check(t *rapid.T) {
 	truth := c.truth()
 	for i, r := range c.replicas {
@@ -197,11 +197,11 @@ func TestCounterValueIsTheSumWithinAGeneration(t *testing.T) {
 	})
 }
 
-// Why an origin waits for all members before it opens a generation.
+// Shows why a run waits for all members before it opens a generation.
 func TestEarlyRollLosesTheTail(t *testing.T) {
 	replica := oracleReplica{rows: PN{}}
 	replica.receive(1, Row{Birth: 1, Consumed: 40, Seq: 1})
-	// The flush {Birth: 1, Consumed: 100, Seq: 2} is under way when the origin rolls.
+	// The flush {Birth: 1, Consumed: 100, Seq: 2} is in transit when the origin rolls.
 	replica.receive(1, Row{Birth: 3, Consumed: 5, Seq: 3})
 	replica.receive(1, Row{Birth: 1, Consumed: 100, Seq: 2})
 	if got := replica.total.Consumed.Uint64(); got != 45 {

@@ -66,8 +66,7 @@ func TestRegisterVisible(t *testing.T) {
 	}
 }
 
-// A write from before an expiry that arrives after it is the value everywhere, no
-// matter which node saw what in time.
+// A write from before an expiry that arrives after it wins on every node, in any order of delivery.
 func TestLateWriteOutlivesAnExpiredOne(t *testing.T) {
 	short := Register{Value: []byte("short"), Version: NewHLC(100, 0), ExpiresAt: 200}
 	later := Register{Value: []byte("later"), Version: NewHLC(150, 0)}

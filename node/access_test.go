@@ -15,7 +15,7 @@ import (
 	"github.com/openclaw/clawd/test/faults"
 )
 
-// firstKey makes the first key of a cluster, from loopback over HTTP's back.
+// firstKey creates the first key of a cluster, bypassing HTTP.
 func firstKey(t *testing.T, n *Node) wire.APIKey {
 	t.Helper()
 	by, verdict := n.guard.Identify(nil, true, time.Now().UnixMilli())
@@ -34,8 +34,7 @@ func (n *Node) admits(key string) bool {
 	return verdict == access.Admitted
 }
 
-// A key works on every node, and stops working on every node, within a second;
-// a restart forgets neither.
+// A key becomes valid, and later invalid, on every node within a second. Both changes survive a restart.
 func TestKeysAndRevocationsReachEveryNode(t *testing.T) {
 	t.Parallel()
 	nodes := trio(t)
@@ -77,8 +76,8 @@ func TestKeysAndRevocationsReachEveryNode(t *testing.T) {
 	}
 }
 
-// Under strict-auth a node that is cut off from the others lets nobody in, and
-// so nobody revokes a key there that the others would not hear of.
+// With strict auth, a partitioned node rejects all keys, so it cannot accept a key or a revocation that the others do
+// not know.
 func TestStrictAuthRefusesWhenCutOff(t *testing.T) {
 	t.Parallel()
 	links := faults.NewNetwork()
@@ -109,8 +108,7 @@ func TestStrictAuthRefusesWhenCutOff(t *testing.T) {
 	eventually(t, "all are sure again", func() bool { return nodes[2].admits(admin.Key) })
 }
 
-// The quota of requests holds in front of the router and behind it, and tells
-// when to come back.
+// The request quota applies on the fast path and in the router, and the response says when to retry.
 func TestRequestQuota(t *testing.T) {
 	t.Parallel()
 	g := newGated(t)
@@ -194,8 +192,8 @@ func TestNoKeyForAForeignPage(t *testing.T) {
 	}
 }
 
-// BenchmarkConsumeOverHTTP is the hot call with and without a key, over one
-// kept-alive connection each; compare the two of one run.
+// BenchmarkConsumeOverHTTP measures a consume call with and without an API key, each over one persistent connection.
+// Compare the two within one run.
 func BenchmarkConsumeOverHTTP(b *testing.B) {
 	for _, keyed := range []bool{false, true} {
 		name := map[bool]string{false: "open", true: "keyed"}[keyed]

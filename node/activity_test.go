@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A node tells what it answered in each second, and whom it hears.
+// A node reports its responses per second, and its peers.
 func TestPulsesShowWhatTheNodeDoes(t *testing.T) {
 	t.Parallel()
 	a := open(t, peered(t, "a"))
@@ -43,7 +43,7 @@ func TestPulsesShowWhatTheNodeDoes(t *testing.T) {
 	}
 }
 
-// Whoever looks at one node sees what the others answer, from the first look on.
+// One node shows the activity of all nodes, from the first request on.
 func TestOneNodeShowsWhatAllOfThemAnswer(t *testing.T) {
 	t.Parallel()
 	a := open(t, peered(t, "a"))

@@ -12,8 +12,8 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// A node with an admin key file never serves without a key: the file's works from
-// the first moment, makes others, and stops when it leaves the file.
+// A node with an admin key file always requires a key. The key in the file works from the start, can create others, and
+// becomes invalid when it is removed from the file.
 func TestAdminKeyFile(t *testing.T) {
 	t.Parallel()
 	draw := func() access.Secret {

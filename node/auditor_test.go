@@ -51,9 +51,8 @@ func (g *gated) entries(key string) []wire.AuditEntry {
 	return page.Entries
 }
 
-// Every route that changes configuration, access or membership writes one line an
-// attempt, done or refused; the others, and callers whom nobody knows, write
-// none.
+// Every route that changes configuration, access or membership writes one line per attempt, whether it succeeds or not.
+// Other routes and unknown callers write none.
 func TestEveryChangeIsAudited(t *testing.T) {
 	t.Parallel()
 	g := newGated(t)
@@ -97,8 +96,7 @@ func TestEveryChangeIsAudited(t *testing.T) {
 	}
 }
 
-// What was done is said, to those whom it concerns; no secret is, in the file or
-// in the stream.
+// The audit log shows each change to the tenants that it concerns. Neither the file nor the stream contains a secret.
 func TestTheAuditLogTellsWhatWasDone(t *testing.T) {
 	t.Parallel()
 	var stream lockedBuffer

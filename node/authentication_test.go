@@ -43,8 +43,8 @@ func TestNoDataForARelay(t *testing.T) {
 	}
 }
 
-// Nodes that know only the gossip key do not count for strict authentication, so
-// they lock nobody out. Members do count.
+// Nodes that know only the gossip key do not count for strict authentication, so they cannot cause a lockout. Members do
+// count.
 func TestStrangersDoNotLockOut(t *testing.T) {
 	t.Parallel()
 	a := open(t, secretive(t, "a"))
@@ -76,7 +76,7 @@ func TestStrangersDoNotLockOut(t *testing.T) {
 	})
 }
 
-// Whoever claims the run of a peer does not get its place.
+// An impostor that claims the run of a peer does not replace it.
 func TestAnImpostorDoesNotReplaceAPeer(t *testing.T) {
 	t.Parallel()
 	a := open(t, secretive(t, "a"))

@@ -8,8 +8,8 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// The bill of a tenant is the sum of those of its agents, however it is grouped and
-// in however small pages it is read, at a node that took none of it.
+// The statement of a tenant is the sum of those of its agents, for any grouping and page size, also on a node that
+// received none of the events directly.
 func TestTheBillOfATenant(t *testing.T) {
 	t.Parallel()
 	a := open(t, peered(t, "a"))

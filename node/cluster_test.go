@@ -29,8 +29,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// peered is the options of a node of the tests: loopback, free ports, a
-// directory of its own, and the periods nobody sets shortened.
+// peered returns the options of a test node: loopback, free ports, its own directory, and short internal intervals.
 func peered(t *testing.T, name string, join ...*Node) Options {
 	t.Helper()
 	o := Options{
@@ -76,8 +75,7 @@ func closeNode(t *testing.T, n *Node) {
 	}
 }
 
-// patience is how long a test waits for what must come; a loaded machine may
-// need some of it.
+// patience bounds waits that take moments on an idle machine.
 const patience = 2 * time.Minute
 
 // eventually polls until ok is true.
@@ -191,8 +189,7 @@ func consumed(t *testing.T, n *Node, agent string) uint64 {
 	return a.Consumed
 }
 
-// settle waits until what a node has taken so far is on its disk, what others said
-// included.
+// settle waits until a node has stored all its changes, including rows of peers.
 func settle(t *testing.T, n *Node) {
 	t.Helper()
 	n.replica.WantFullFlush()
@@ -228,7 +225,7 @@ func TestConsumptionIsSeenByAllWithinASecond(t *testing.T) {
 		if !consume(t, n, agent, 100) {
 			t.Fatalf("%s denied the first call of an agent", n.Name())
 		}
-		// A machine that is busy may be late, but not each time.
+		// A busy machine may be late, but not each time.
 		took, began := time.Hour, time.Now()
 		for total := uint64(100); took > time.Second && time.Since(began) < patience && total < 900; total += 10 {
 			asked := time.Now()
@@ -236,7 +233,7 @@ func TestConsumptionIsSeenByAllWithinASecond(t *testing.T) {
 				eventually(t, other.Name()+" sees it", func() bool { return consumed(t, other, agent) == total })
 			}
 			told := time.Now()
-			for _, other := range nodes { // to ask is not to wait for news
+			for _, other := range nodes { // the time of the requests is not propagation delay
 				consumed(t, other, agent)
 			}
 			took = told.Sub(asked) - time.Since(told)

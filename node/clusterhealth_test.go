@@ -39,7 +39,7 @@ func stateOfMember(t *testing.T, n *Node, node string) string {
 	return ""
 }
 
-// ended closes a node as a crash would: without a word to the others.
+// ended closes a node as a crash would, without notifying the others.
 func ended(t *testing.T, n *Node) {
 	t.Helper()
 	n.membership.Yield()

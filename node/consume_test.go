@@ -88,7 +88,7 @@ func TestBatchesOfAllDurabilities(t *testing.T) {
 			}
 		}
 	}
-	// 8 of 10 are gone everywhere.
+	// 8 of 10 are consumed on every node.
 	qs := checks(check("async-1", 1), check("reserve-1", 3))
 	out := make([]api.Decision, 2)
 	if binding, err := p.ConsumeBatch(ctx, qs, true, nil, out); err != nil || binding != 1 || out[0].Allowed || out[1].Allowed {

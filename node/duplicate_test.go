@@ -120,8 +120,8 @@ func TestACopyOfALiveNodeDoesNotStart(t *testing.T) {
 	}
 }
 
-// Copies that could not reach each other when they started find each other later;
-// the one that started first ends, as the other members take it for dead.
+// Two copies start in a partition and meet later. The older one exits, because the other members consider its run
+// sealed.
 func TestTwoCopiesThatMeetLaterAreOneAgain(t *testing.T) {
 	t.Parallel()
 	world := faults.NewNetwork()
@@ -166,7 +166,7 @@ func TestARestartAtANewAddressIsNotASecondNode(t *testing.T) {
 	meet(t, a, b)
 	consume(t, b, "x", 2)
 	for {
-		b.membership.Yield() // it ends without a word
+		b.membership.Yield() // it exits without notifying its peers
 		closeNode(t, b)
 		if slices.ContainsFunc(a.peers.Alive(), func(m membership.Member) bool { return m.Name == "b" && m.Presence == membership.Alive }) {
 			break
@@ -184,7 +184,7 @@ func TestARestartAtANewAddressIsNotASecondNode(t *testing.T) {
 	meet(t, a, b)
 }
 
-// The node that a backup was made of runs: who starts on the backup is another one.
+// A node that starts on the backup of a running node gets another identity.
 func TestANodeStartsOnTheBackupOfAnother(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{2, 3} {
@@ -286,7 +286,7 @@ func TestANodeKeepsItsIdentityWhenItIsRestored(t *testing.T) {
 	}
 }
 
-// Whoever has the gossip key can claim a name there, but not keep a node from starting.
+// A holder of the gossip key can claim a name in gossip, but cannot keep a node from starting.
 func TestAStrangerCannotTakeANodesName(t *testing.T) {
 	t.Parallel()
 	secure := func(name string, secret byte, join ...*Node) Options {

@@ -11,8 +11,8 @@ import (
 	"github.com/openclaw/clawd/console/reference"
 )
 
-// TestExamplesOfTheReference makes the requests that the reference of the API
-// shows: what makes something first, then what looks, then what deletes.
+// TestExamplesOfTheReference runs the requests of the API reference: first those that create, then those that read, then
+// those that delete.
 func TestExamplesOfTheReference(t *testing.T) {
 	examples, err := reference.Examples(api.Contract)
 	if err != nil {
@@ -24,9 +24,9 @@ func TestExamplesOfTheReference(t *testing.T) {
 	slices.SortStableFunc(examples, func(a, b reference.Example) int {
 		return slices.Index(order, a.Method) - slices.Index(order, b.Method)
 	})
-	// What ends the node, writes where the example says, or talks to others.
+	// Operations that stop the node, write to the example's path, or contact other nodes.
 	apart := []string{"leaveCluster", "joinCluster", "backup", "rotateGossipKey"}
-	// What the state of this node forbids: no gossip key, a price in force, a tenant with keys.
+	// Operations that this node must reject: it has no gossip key, the price is in force, and the tenant has keys.
 	refused := []string{"listGossipKeys", "deletePrice", "deleteTenant"}
 	tried := 0
 	for _, e := range examples {

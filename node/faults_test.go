@@ -35,9 +35,8 @@ func putPolicy(t *testing.T, n *Node, durability ratelimit.Durability) {
 	}
 }
 
-// TestNoAcknowledgedConsumptionIsLostInACrash takes the disk away at random
-// moments under load: what was acknowledged until then must be counted after
-// the restart, and `reserve` may count at most one step a crash more.
+// TestNoAcknowledgedConsumptionIsLostInACrash crashes the disk at random moments under load. All acknowledged
+// consumption must count after the restart, and `reserve` may overcount by at most one step per crash.
 func TestNoAcknowledgedConsumptionIsLostInACrash(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -89,14 +88,14 @@ func (l *ledger) check(t *testing.T, n *Node, more int64) {
 // onto opens stores on an engine.
 func onto(e storage.Engine) func(string, storage.Options) (*storage.Store, error) {
 	return func(dir string, _ storage.Options) (*storage.Store, error) {
-		if err := os.MkdirAll(dir, 0o750); err != nil { // its identity tells a copy from the original
+		if err := os.MkdirAll(dir, 0o750); err != nil { // its identity distinguishes a copy from the original
 			return nil, err
 		}
 		return storage.New(e)
 	}
 }
 
-// lateDisk takes its time to write, so that a crash can come before it.
+// lateDisk delays writes, so that a crash can precede them.
 type lateDisk struct{ *storage.Memory }
 
 func (d lateDisk) Apply(b *storage.Batch, sync bool) error {
@@ -104,8 +103,7 @@ func (d lateDisk) Apply(b *storage.Batch, sync bool) error {
 	return d.Memory.Apply(b, sync)
 }
 
-// crashUnderLoad consumes from several goroutines, takes the disk away in the
-// middle of that, and ends the node that lost it.
+// crashUnderLoad consumes from several goroutines, crashes the disk meanwhile, and closes its node.
 func crashUnderLoad(t *testing.T, n *Node, disk *storage.Memory, rng *rand.Rand, l *ledger) *storage.Memory {
 	t.Helper()
 	var now atomic.Int64 // acknowledged in this round
@@ -211,7 +209,7 @@ func TestAStoreThatFailsEndsTheNode(t *testing.T) {
 func TestDrainFinishesWhatIsUnderWayAndTellsThePeers(t *testing.T) {
 	t.Parallel()
 	o := peered(t, "a")
-	o.PullInterval = 10 * time.Minute // a hears only what it is told
+	o.PullInterval = 10 * time.Minute // a receives only pushes
 	a := open(t, o)
 	o = peered(t, "b", a)
 	o.FlushInterval = 10 * time.Second // only the drain flushes
@@ -255,9 +253,8 @@ func TestAnotherGossipKeyKeepsNodesApart(t *testing.T) {
 	eventually(t, "a sees b, and nobody else", func() bool { alive, _ := a.peers.Count(); return alive == 1 })
 }
 
-// TestPeersCatchUpAfterADiskWasFull keeps a node in memory for a while with
-// changes that may not leave it before they are durable: the peers meet a gap,
-// and are not to take any later page before they have what was left out.
+// TestPeersCatchUpAfterADiskWasFull keeps a node in memory with changes that it may not send before they are durable.
+// The peers see a gap, and must not accept a later page before they have the omitted rows.
 func TestPeersCatchUpAfterADiskWasFull(t *testing.T) {
 	t.Parallel()
 	a := open(t, peered(t, "a"))

@@ -11,8 +11,7 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// TestThoseWhoWaitForTheDiskShareFlushes: however fast the disk, there is one
-// flush a pause at most, beside those that are due anyway.
+// However fast the disk is, there is at most one flush per pause, besides the periodic ones.
 func TestThoseWhoWaitForTheDiskShareFlushes(t *testing.T) {
 	t.Parallel()
 	var syncs atomic.Int64

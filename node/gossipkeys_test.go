@@ -49,9 +49,8 @@ func (n *Node) onlyKey(t *testing.T, key []byte, members int) {
 	})
 }
 
-// The key is replaced under running nodes; a restart keeps the new one although
-// the node is told the old; a stranger with the old one stays outside, and a
-// member that was away comes back with the new one.
+// The key is replaced while nodes run. A restart keeps the new key although the node is configured with the old one. A
+// stranger with the old key cannot join, and a member that was down returns with the new one.
 func TestGossipKeyRotation(t *testing.T) {
 	t.Parallel()
 	var nodes []*Node
@@ -119,7 +118,7 @@ func TestGossipWithoutAKeyHasNoneToRotate(t *testing.T) {
 	}
 }
 
-// Which keys a node begins with, by what it was told before and is told now.
+// The keys with which a node starts depend on its earlier and its current configuration.
 func TestKeyringOnDisk(t *testing.T) {
 	dir := t.TempDir()
 	log := Options{}.WithDefaults().Logger

@@ -13,11 +13,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// BenchmarkHoldByRouter is what a hold and its settlement cost beside a
-// consumption when all are answered by the router, in CPU time of the process:
-// requests, answers, and the flushes and compactions that go on meanwhile. They
-// take turns in one run. (Consumption has a shorter way in front of the router,
-// which this leaves out.)
+// BenchmarkHoldByRouter compares the CPU time of a hold and its settlement with that of a consume call, all through the
+// router, including flushes and compactions. They take turns in one run. It does not measure the fast path.
 func BenchmarkHoldByRouter(b *testing.B) {
 	o := Options{
 		Name: "a", DataDir: b.TempDir(), HTTPAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0",

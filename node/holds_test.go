@@ -41,8 +41,8 @@ func settleAt(t *testing.T, n *Node, id string, body any) (int, wire.SettleRespo
 	return call[wire.SettleResponse](t, "POST", n.HTTPAddr(), "/v1/reservations/"+id+"/settle", body)
 }
 
-// settledAt is settleAt for a hold of which news may still be on their way: a node
-// waits for them a moment only, and then says to ask again.
+// settledAt is like settleAt, for a hold that may not have arrived yet: a node waits for it only briefly, and then asks
+// for a retry.
 func settledAt(t *testing.T, n *Node, id string, body any) (status int, out wire.SettleResponse) {
 	t.Helper()
 	eventually(t, n.Name()+" knows the hold", func() bool {
@@ -93,7 +93,7 @@ func (f fiftieth) open(t *testing.T, n *Node) int64 {
 	return int64(len(list.Holds))
 }
 
-// storm asks for so many of them at once and counts those that were granted.
+// storm requests a number of these holds at once and counts the granted ones.
 func (f fiftieth) storm(t *testing.T, times int, nodes ...*Node) (granted int64) {
 	t.Helper()
 	var wg sync.WaitGroup
@@ -134,8 +134,8 @@ func TestAThousandHoldsAtOneNode(t *testing.T) {
 	}
 }
 
-// Three nodes grant at least fifty and at most fifty each: what each may grant
-// before it has heard of the others. Once they have, no more is granted.
+// Three nodes grant at least fifty in total and at most fifty each, before they know of each other's holds. After that,
+// they grant no more.
 func TestAThousandHoldsAtThreeNodes(t *testing.T) {
 	t.Parallel()
 	nodes := budgetedTrio(t)
@@ -157,7 +157,7 @@ func TestAThousandHoldsAtThreeNodes(t *testing.T) {
 	}
 }
 
-// A hold is settled where somebody likes to, at once, and after its issuer died.
+// A hold can be settled at any node, at once, and after its opener has died.
 func TestHoldsAreSettledAnywhere(t *testing.T) {
 	t.Parallel()
 	nodes := budgetedTrio(t)
@@ -185,7 +185,7 @@ func TestHoldsAreSettledAnywhere(t *testing.T) {
 	eventually(t, "c has the sum", func() bool { return netOf(t, c) == 31 })
 }
 
-// Ids that nobody made are unknown at once, whatever they look like.
+// IDs that no node created are rejected at once, in any form.
 func TestUnknownHolds(t *testing.T) {
 	t.Parallel()
 	n := open(t, budgeted(t, "a"))
@@ -210,7 +210,7 @@ func TestUnknownHolds(t *testing.T) {
 	}
 }
 
-// The first answers are held at their bound, later ones as they turn out.
+// The first holds have the size of the bound; later ones follow the settled amounts.
 func TestHoldsAreSizedByWhatWasSettled(t *testing.T) {
 	t.Parallel()
 	n := open(t, budgeted(t, "a"))

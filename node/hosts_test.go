@@ -69,15 +69,14 @@ func TestForeignHostsGetNothingWithoutKeys(t *testing.T) {
 		t.Errorf("a probe of a balancer: %d", got)
 	}
 
-	// Keys authenticate callers: the name by which they reach the node says nothing.
+	// With API keys, the host name does not matter.
 	key := firstKey(t, n)
 	if got := statusFor(t, "GET", public+"/v1/kv", "page.example", "", "Authorization", "Bearer "+key.Key); got != http.StatusOK {
 		t.Errorf("with a key: %d", got)
 	}
 }
 
-// A proxy on the machine of the node connects from loopback, on behalf of
-// anybody.
+// A proxy on the machine of the node connects from loopback, on behalf of any client.
 func TestAProxyIsNotItsClient(t *testing.T) {
 	t.Parallel()
 	n := open(t, peered(t, "a"))

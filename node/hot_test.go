@@ -22,9 +22,8 @@ type caller struct {
 	answer []byte
 }
 
-// hotNode starts a node whose background is quiet enough to count what a
-// request allocates, and a connection to it. The buckets named full hold more
-// than a test asks for, those named empty next to nothing.
+// hotNode starts a node with little background work, so that the allocations of a request can be counted, and connects
+// to it. The buckets named full have more tokens than a test needs; those named empty have almost none.
 func hotNode(tb testing.TB) *caller {
 	n, err := Open(tb.Context(), Options{
 		DataDir: tb.TempDir(), HTTPAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0", FlushInterval: 10 * time.Second,
@@ -66,7 +65,7 @@ func (c *caller) ask(request []byte) []byte {
 	return c.answer[len("HTTP/1.1 "):][:3]
 }
 
-// length is how long the answer is that begins with b; -1 while its head is not whole.
+// length returns the length of the response that begins with b, or -1 while its head is incomplete.
 func length(b []byte) int {
 	const field = "Content-Length: "
 	head := bytes.Index(b, []byte("\r\n\r\n"))
@@ -99,7 +98,7 @@ func hotRequests(kind string) (calls [][]byte, batch []byte) {
 	return calls, rawPost("/v1/consume", `{"checks":[`+strings.Join(checks, ",")+`]}`)
 }
 
-// BenchmarkHotOverQuota is what a tenant costs that asks for far more than its quota; compare with BenchmarkHot.
+// BenchmarkHotOverQuota measures the cost of a tenant far above its quota; compare with BenchmarkHot.
 func BenchmarkHotOverQuota(b *testing.B) {
 	c := hotNode(b)
 	const quota = `{"quota":{"requests_per_second":1}}`

@@ -1,7 +1,6 @@
 //go:build !race
 
-// The race detector makes pools forget what is put into them, so allocations
-// are counted without it: `make unit` runs this file.
+// The race detector makes pools drop their contents, so allocations are counted without it: `make unit` runs this file.
 
 package node
 
@@ -13,7 +12,7 @@ import (
 // TestTheHotPathAllocatesNothing counts the allocations of the whole process,
 // from socket to socket.
 func TestTheHotPathAllocatesNothing(t *testing.T) {
-	const few = 20 // requests in a stretch: fewer allocations in it are none of theirs
+	const few = 20 // requests per sample: fewer allocations than that are not per request
 	c := hotNode(t)
 	i := 0
 	measure := func(what string, requests [][]byte, status string) {
@@ -28,9 +27,8 @@ func TestTheHotPathAllocatesNothing(t *testing.T) {
 		for range len(requests) + 10 { // every bucket is known, every pool filled
 			run()
 		}
-		// What the node does in the background counts too, a flush above all, but
-		// not each time: the machine may be slow, so that it happens in most of the
-		// stretches that are measured, and all of them are short.
+		// Background work, mainly flushes, also allocates, but not in every sample. On a slow machine it hits most
+		// samples, so the test takes the minimum of many short ones.
 		least := testing.AllocsPerRun(few, run)
 		for began := time.Now(); least > 0 && time.Since(began) < patience; {
 			least = min(least, testing.AllocsPerRun(few, run))

@@ -25,8 +25,7 @@ func (n *Node) admin(t *testing.T, key string) *access.Caller {
 	return by
 }
 
-// Two administrators who revoke each other on two nodes at once do not lock
-// everybody out.
+// Two administrators who revoke each other on two nodes at once leave one valid key.
 func TestAdminsWhoRevokeEachOtherLeaveOne(t *testing.T) {
 	t.Parallel()
 	nodes := trio(t)

@@ -73,7 +73,7 @@ func TestConditionsGuardWrites(t *testing.T) {
 	}
 }
 
-// Two nodes may write a key at the same instant. Whoever lost must not hold the entity tag of the value that won.
+// Two nodes may write a key at the same instant. The loser must not get the entity tag of the winning value.
 func TestWritesOfTwoNodesAtTheSameInstantHaveDifferentTags(t *testing.T) {
 	t.Parallel()
 	var clock atomic.Int64
@@ -201,8 +201,7 @@ func TestABackupStartsANodeWithTheSameTotals(t *testing.T) {
 	}
 }
 
-// TestWhatASyncPolicyTookIsGivenBackWhenTheDiskRefuses keeps the promise that
-// nothing was taken after an error.
+// TestWhatASyncPolicyTookIsGivenBackWhenTheDiskRefuses checks that a call that returns an error consumes nothing.
 func TestWhatASyncPolicyTookIsGivenBackWhenTheDiskRefuses(t *testing.T) {
 	t.Parallel()
 	disk := storage.NewMemory()

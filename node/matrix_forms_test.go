@@ -79,7 +79,7 @@ func TestNoFormOfARouteShowsAnotherTenant(t *testing.T) {
 	} {
 		for _, role := range access.Roles {
 			if role.ClusterWide() && strings.HasPrefix(form.target, "/v1/audit") {
-				continue // theirs is the whole cluster
+				continue // this role may see the whole cluster
 			}
 			status, _, text := g.answer(g.node.HTTPAddr(), "GET", form.target, g.key(own, role), form.fields...)
 			may := strings.Contains(" "+form.may+" ", " "+string(role)+" ")

@@ -16,8 +16,8 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// who may use a route, as the documentation promises it; written out here so
-// that a change of the table of rights has to be made twice.
+// The roles that may use a route, as documented. They are repeated here so that a change of the rights table needs a
+// second edit.
 const (
 	everybody = "open"
 	anyKey    = "admin operator tenant-admin consumer read-only metrics"
@@ -31,9 +31,8 @@ const (
 	scrapers  = "admin operator metrics"
 )
 
-// attempt is a request of the matrix. Where doing it would end the test (a
-// node that leaves), it is made wrong, so that the answer of those who may is
-// a 400.
+// attempt is a request of the matrix. A request that would end the test (a node that leaves) is made invalid, so that
+// authorised callers get 400.
 type attempt struct{ path, body, may string }
 
 // matrix has an entry for each route of the public listener. The names in it
@@ -143,7 +142,7 @@ type gated struct {
 }
 
 const (
-	foreign = "marker-tenant" // the tenant whose things nobody else may see
+	foreign = "marker-tenant" // the tenant whose data no other tenant may see
 	own     = "acme"
 )
 
@@ -291,8 +290,7 @@ func TestRolesByRoute(t *testing.T) {
 	}
 }
 
-// TestNoRouteShowsAnotherTenant: whatever a key of one tenant asks, the answer
-// tells nothing of what another tenant has, and changes nothing of it.
+// No response to a key of one tenant reveals or changes the data of another tenant.
 func TestNoRouteShowsAnotherTenant(t *testing.T) {
 	t.Parallel()
 	g := newGated(t)
@@ -304,7 +302,7 @@ func TestNoRouteShowsAnotherTenant(t *testing.T) {
 		path := strings.NewReplacer("SHAREDKEY", g.keys[foreign+"/consumer"].ID, "SHAREDHOLD", g.hold).Replace(a.path)
 		for _, role := range access.Roles {
 			if role == access.Admin || role == access.Operator && (strings.HasPrefix(path, "/v1/tenants") || path == "/metrics") {
-				continue // theirs is the whole cluster
+				continue // this role may see the whole cluster
 			}
 			if route == "GET /v1/audit" {
 				continue // a tenant's own attempts repeat what they asked for: TestTheAuditLogTellsWhatWasDone
@@ -346,8 +344,7 @@ func (g *gated) inventory() string {
 	return strings.Join(all, "\n")
 }
 
-// TestAnAbsentThingLooksLikeAForeignOne: the answer about a name that another
-// tenant has is that about a name that nobody has.
+// A name that another tenant has gets the same response as a name that does not exist.
 func TestAnAbsentThingLooksLikeAForeignOne(t *testing.T) {
 	t.Parallel()
 	g := newGated(t)

@@ -45,8 +45,7 @@ func keyedPost(t *testing.T, n *Node, key, path, body string) keyed {
 	return keyed{resp.StatusCode, resp.Header.Get("Idempotent-Replayed") == "true", resp.Header.Get("RateLimit"), string(text)}
 }
 
-// Every route that takes a key answers a repetition as it answered at first, at
-// every node, and takes nothing more.
+// Every route with idempotency keys repeats its first response at every node, and consumes nothing more.
 func TestCallsWithAKeyTakeEffectOnce(t *testing.T) {
 	nodes := trio(t)
 	a, b := nodes[0], nodes[1]
@@ -87,8 +86,8 @@ func TestCallsWithAKeyTakeEffectOnce(t *testing.T) {
 	}
 }
 
-// A storm of retries at three nodes that do not know of each other's yet: each is
-// answered 200 or told to wait, and one charge lasts.
+// Many retries reach three nodes that do not know of each other's claims yet. Each gets 200 or is asked to wait, and one
+// charge remains.
 func TestAReplayStormLeavesOneCharge(t *testing.T) {
 	nodes := trio(t)
 	var wg sync.WaitGroup
@@ -142,7 +141,7 @@ func TestKeysGoWithEveryDurability(t *testing.T) {
 	}
 }
 
-// A key is a fact that must last: a node that cannot write says so.
+// An idempotency key must be durable, so a node that cannot write rejects the call.
 func TestAFullDiskTakesNoKeys(t *testing.T) {
 	t.Parallel()
 	o := peered(t, "a")

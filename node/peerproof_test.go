@@ -13,8 +13,7 @@ import (
 	"github.com/openclaw/clawd/node/peering"
 )
 
-// capture is a server that belongs to nobody's cluster. It records what it
-// receives.
+// capture is a server outside any cluster. It records what it receives.
 type capture struct {
 	*httptest.Server
 	mu       sync.Mutex
@@ -61,8 +60,8 @@ func secretive(t *testing.T, name string, join ...*Node) Options {
 	return o
 }
 
-// A member that gossip has introduced gets no data before it has proved that it
-// knows the peer secret, and its answers are shown to nobody.
+// A member that gossip lists gets no data before it has proved that it knows the peer secret, and its responses are not
+// shown.
 func TestNoDataForAnAddressThatGossipAdvertises(t *testing.T) {
 	t.Parallel()
 	const internal = "only the intranet sees this line"

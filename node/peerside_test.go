@@ -39,7 +39,7 @@ func (s *stranger) page(after, seq, consumed uint64) *antientropy.Page {
 	}
 }
 
-// post sends one message to the peer listener.
+// postPeer sends one message to the peer listener.
 func postPeer(t *testing.T, n *Node, path, contentType string, body []byte) (int, []byte) {
 	t.Helper()
 	resp, err := testClient.Post("http://"+n.PeerAddr()+path, contentType, bytes.NewReader(body))

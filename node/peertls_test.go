@@ -57,9 +57,8 @@ func (a *authority) node(name, id string) TLSFiles {
 	return a.issue(pki.Request{Name: name, Purpose: pki.ForNode, Node: id})
 }
 
-// Three nodes with certificates of one authority converge, each under the
-// identity that its certificate names; a push in another's name, and whoever has
-// no certificate of a node, is refused.
+// Three nodes with certificates of one authority converge, each under the identity in its certificate. They reject a
+// push in another node's name, and any caller without a node certificate.
 func TestPeersWithCertificates(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t)

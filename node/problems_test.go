@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// TestProblemsOfTheNodeAreSentences: what comes from below says once what is wrong, in one line, and of what.
+// An error from a lower layer states the cause and its subject once, in one line.
 func TestProblemsOfTheNodeAreSentences(t *testing.T) {
 	t.Parallel()
 	a := open(t, peered(t, "a"))

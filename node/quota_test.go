@@ -10,8 +10,8 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// Each quota refuses over HTTP with a 429 that names it, on every way in, and
-// shows in the tenant and in the metrics; the neighbour goes on.
+// Each quota rejects with a 429 that names it, on every route, and appears in the tenant and in the metrics. Other
+// tenants are not affected.
 func TestQuotasOverHTTP(t *testing.T) {
 	t.Parallel()
 	g := newGated(t)
@@ -95,7 +95,7 @@ func hasLine(text, begins, has string) bool {
 	return false
 }
 
-// A batch of operations on the store tells each of its own refusal.
+// A batch of key operations reports the rejection of each.
 func TestQuotaInABatchOfOperations(t *testing.T) {
 	t.Parallel()
 	g := newGated(t)
@@ -108,8 +108,7 @@ func TestQuotaInABatchOfOperations(t *testing.T) {
 	}
 }
 
-// A quota that is stored on one node binds on all, also when it is set after
-// what it bounds was there.
+// A quota that is stored on one node applies on all, also to data that existed before.
 func TestAQuotaBindsEverywhere(t *testing.T) {
 	t.Parallel()
 	nodes := trio(t)

@@ -415,7 +415,7 @@ func TestRedisNeedsAKey(t *testing.T) {
 	late := dialRedis(t, n)
 	late.expect("AUTH " + reader.Key + " -> -WRONGPASS…")
 
-	// Without a key, nobody makes the node keep a long command.
+	// A client without a key cannot make the node buffer a long command.
 	stranger := dialRedis(t, n)
 	if _, err := io.WriteString(stranger, "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1000000\r\n"); err != nil {
 		t.Fatal(err)

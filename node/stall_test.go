@@ -37,8 +37,7 @@ func (d *stallingDisk) Apply(b *storage.Batch, sync bool) error {
 	return d.Memory.Apply(b, sync)
 }
 
-// pairWithStallingDisk is two nodes; the disk of b can stall, and a hears only what it
-// is sent.
+// pairWithStallingDisk returns two nodes. The disk of b can stall, and a receives only pushes.
 func pairWithStallingDisk(t *testing.T) (a, b *Node, disk *stallingDisk) {
 	t.Helper()
 	disk = &stallingDisk{Memory: storage.NewMemory()}
@@ -122,8 +121,7 @@ func TestAStopWithoutADiskLosesNothing(t *testing.T) {
 	}
 }
 
-// A disk that fails ends the node. Its peers have what it granted until then, and the
-// cause is told once.
+// A failed disk stops the node. Its peers have all that it granted until then, and the cause is reported once.
 func TestAFailedDiskTakesNoConsumptionWithIt(t *testing.T) {
 	t.Parallel()
 	a, b, disk := pairWithStallingDisk(t)

@@ -18,7 +18,7 @@ func TestReadsAreAnsweredWhileTheDiskIsStalled(t *testing.T) {
 	disk := faults.NewDisk()
 	o := peered(t, "a")
 	o.tuning.openStore = func(dir string, so storage.Options) (*storage.Store, error) {
-		if err := os.MkdirAll(dir, 0o750); err != nil { // its identity tells a copy from the original
+		if err := os.MkdirAll(dir, 0o750); err != nil { // its identity distinguishes a copy from the original
 			return nil, err
 		}
 		so.FS = disk

@@ -159,7 +159,7 @@ func TestACorruptStoreIsRefusedOrRebuiltFromAPeer(t *testing.T) {
 
 func TestThreeNewNodesThatKnowEachOtherOnlyStart(t *testing.T) {
 	t.Parallel()
-	// Each is told of all three, as from one configuration.
+	// Each node gets all three addresses, as from a shared configuration.
 	var all []string
 	var os []Options
 	for _, name := range []string{"a", "b", "c"} {
@@ -357,8 +357,8 @@ func TestANodeThatLeavesForGoodIsNoMemberAnyMore(t *testing.T) {
 	}
 }
 
-// What a node that leaves has written is on a disk elsewhere before it goes, although
-// nobody could be told until it had nothing else left to do.
+// A leaving node waits until a peer has stored its rows, even if no peer is reachable until all other shutdown steps are
+// done.
 func TestANodeThatLeavesHandsOverWhatItWrote(t *testing.T) {
 	t.Parallel()
 	world := faults.NewNetwork()
@@ -406,7 +406,7 @@ func TestADonorThatBreaksOffLeavesNothingBehind(t *testing.T) {
 	defer half.Close()
 
 	o := peered(t, "b")
-	o.Join = []string{"127.0.0.1:1"} // nobody, so that it keeps waiting for a donor
+	o.Join = []string{"127.0.0.1:1"} // no node, so that it keeps waiting for a donor
 	o.SyncWait = 10 * patience
 	b := open(t, o)
 	id := b.ID()

@@ -13,9 +13,9 @@ import (
 	"github.com/openclaw/clawd/api"
 )
 
-// TestForeignAndAbsentCostTheSame: what another tenant has is not only told in the words for what nobody has, but by
-// the same work, so that no clock tells the two apart. The work is counted in allocations, since a time proves nothing
-// on a shared machine: a lookup that finds something decodes it.
+// A name of another tenant must cost the same work as a name that does not exist, so that timing cannot distinguish
+// them. The test counts allocations, because times prove nothing on a shared machine: a lookup that finds a record
+// decodes it.
 func TestForeignAndAbsentCostTheSame(t *testing.T) {
 	g := newGated(t) // not parallel: it counts what the whole process allocates
 	g.furnish()
@@ -45,7 +45,7 @@ func TestForeignAndAbsentCostTheSame(t *testing.T) {
 		{"POST", "/v1/reservations/" + g.hold + "/settle", "/v1/reservations/" + nobodysHold + "/settle", `{"tokens":1,"final":true}`},
 	} {
 		here, absent := allocations(h, c.method, c.body, [2]question{{c.foreign, mine}, {c.absent, mine}})
-		for try := 0; here != absent && try < 20; try++ { // a busy machine leaves little alone
+		for try := 0; here != absent && try < 20; try++ { // a busy machine disturbs most samples
 			again, and := allocations(h, c.method, c.body, [2]question{{c.foreign, mine}, {c.absent, mine}})
 			here, absent = min(here, again), min(absent, and)
 		}
@@ -53,7 +53,7 @@ func TestForeignAndAbsentCostTheSame(t *testing.T) {
 			t.Errorf("%s %s: %d allocations, but %d about %s", c.method, c.foreign, here, absent, c.absent)
 		}
 	}
-	// And the count does tell what is there from what is not.
+	// The count does distinguish an existing record from a missing one.
 	for _, path := range []string{"/v1/kv/shared", "/v1/policies/shared", "/v1/reservations/" + g.hold} {
 		if seen, unseen := allocations(h, "GET", "", [2]question{{path, theirs}, {path, mine}}); seen == unseen {
 			t.Errorf("GET %s: %d allocations for its owner and for others", path, seen)
@@ -64,8 +64,8 @@ func TestForeignAndAbsentCostTheSame(t *testing.T) {
 // question is a request that is made again and again.
 type question struct{ path, key string }
 
-// allocations is the least that one of many equal requests allocates, for two requests that take turns: whatever else the
-// process does, and a pool that was just emptied, only add. On one processor, since each has pools of its own.
+// allocations returns the minimum allocations of two alternating requests over many repetitions, because background work
+// and emptied pools only add some. It uses one processor, because each has its own pools.
 func allocations(h http.Handler, method, body string, pair [2]question) (first, second uint64) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	least := [2]uint64{^uint64(0), ^uint64(0)}

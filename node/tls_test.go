@@ -228,7 +228,7 @@ func TestSignedCalls(t *testing.T) {
 	}
 }
 
-// A replay is refused for as long as its age would let it pass.
+// A replay is rejected for as long as its timestamp would be accepted.
 func TestAReplayIsKnownAsLongAsItIsYoung(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	a := peering.NewAuth(bytes.Repeat([]byte{7}, 32), func() time.Time { return now })
@@ -251,8 +251,7 @@ func TestAReplayIsKnownAsLongAsItIsYoung(t *testing.T) {
 	}
 }
 
-// Nodes with one secret converge; whoever has none, or another, is refused, and
-// a member pushes in its own name only.
+// Nodes with one secret converge. They reject a caller without it, and a member may push only in its own name.
 func TestPeersAuthenticate(t *testing.T) {
 	t.Parallel()
 	secret := bytes.Repeat([]byte{9}, 32)

@@ -12,8 +12,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// The counter of used tokens counts a hold with what was used of it, and what is given
-// back with the usage that follows, since it must not decrease.
+// The counter of used tokens counts a hold with its settled amount. It subtracts refunds from later usage, because it
+// must not decrease.
 func TestTheCounterOfUsedTokensCountsUsage(t *testing.T) {
 	t.Parallel()
 	o := peered(t, "a")

@@ -12,8 +12,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// TestAllViewsAgreeWithTheDecision asks until an agent is denied, by each kind of limit,
-// and then holds everything that shows the agent against the answers it got.
+// TestAllViewsAgreeWithTheDecision consumes until each kind of limit denies, and then compares every view of the agent
+// with the decisions.
 func TestAllViewsAgreeWithTheDecision(t *testing.T) {
 	t.Parallel()
 	o := peered(t, "a")

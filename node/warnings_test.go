@@ -10,8 +10,8 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// A limit that reaches a fraction of its warn_at is news on the change stream of
-// every node, once, whichever node answered the call.
+// A limit that reaches a fraction in warn_at appears once on the change stream of every node, whichever node answered
+// the call.
 func TestWarningsAreOnTheChangeStreamOfEveryNode(t *testing.T) {
 	t.Parallel()
 	a := open(t, peered(t, "a"))

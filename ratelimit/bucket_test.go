@@ -8,7 +8,7 @@ import (
 
 const sec = int64(1e9)
 
-// tenASecond holds 100 tokens, refills 10 a second and owes up to 50.
+// tenASecond has a capacity of 100 tokens, refills 10 per second, and has a floor of 50.
 func tenASecond() Limit {
 	floor := int64(50)
 	return Policy{Capacity: 100, RefillRate: Whole(10), IntervalSeconds: Whole(1), Floor: &floor}.Limit()
@@ -104,8 +104,7 @@ func TestTimelineAlone(t *testing.T) {
 	}
 }
 
-// One look after half a day and many on the way are the same: nothing is
-// clamped but the capacity.
+// One read after half a day equals many reads in between: only the capacity clamps the level.
 func TestHalfADayInOneLook(t *testing.T) {
 	l := Policy{Capacity: 24000, RefillRate: Whole(1000), IntervalSeconds: Whole(3600)}.Limit()
 	once := NewBucket(1, &l, nil)

@@ -9,7 +9,7 @@ import (
 
 const wall0 = int64(1_700_000_000_000) // unix ms
 
-// A bucket that leaves memory and comes back is the bucket that stayed.
+// An evicted and restored bucket equals one that stayed in memory.
 func TestAwayFromMemoryEqualsUnlooked(t *testing.T) {
 	const peers = 2
 	rapid.Check(t, func(t *rapid.T) {
@@ -36,7 +36,7 @@ func TestAwayFromMemoryEqualsUnlooked(t *testing.T) {
 	})
 }
 
-// Predictions are no facts, and are not kept.
+// A checkpoint contains no predictions, because they are not facts.
 func TestCheckpointHoldsFactsOnly(t *testing.T) {
 	l := tenASecond()
 	b, v, now := steady(&l, 3, 4)
@@ -54,8 +54,8 @@ func TestCheckpointHoldsFactsOnly(t *testing.T) {
 	}
 }
 
-// With a full bucket the predictions were thrown away, and keeping them as facts
-// must not lose the credit of the peer that consumed just that.
+// A full bucket has forfeited the predicted refill. A checkpoint must keep the credit of the peer that consumed exactly
+// that.
 func TestCheckpointKeepsCredit(t *testing.T) {
 	l := tenASecond()
 	b, v, now := steady(&l, 7)
@@ -92,8 +92,8 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// While this node was down, a peer consumed what this node's bucket would have
-// thrown away. The process is new, no page has come yet.
+// While this node was down, a peer consumed refill that this node's bucket would have forfeited. The new process has
+// received no page yet.
 func TestRowAfterRestart(t *testing.T) {
 	for _, marked := range []bool{true, false} {
 		l := tenASecond()

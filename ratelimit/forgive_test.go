@@ -6,9 +6,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Two peers are heard again after a silence. One has consumed far more than was
-// predicted of it, the other one nothing: whose row comes first must not matter,
-// and what the floor cut off must not come back as a prediction that was wrong.
+// Two peers send pages after a silence. One has consumed far more than predicted, the other nothing. The order of their
+// rows must not matter, and debt that the floor forgave must not return as a wrong prediction.
 func TestADebtIsPaidByWhatWasPredictedOfOthers(t *testing.T) {
 	l := tenASecond()
 	const silence = 10 * sec
@@ -30,14 +29,14 @@ func TestADebtIsPaidByWhatWasPredictedOfOthers(t *testing.T) {
 	}
 }
 
-// Refill is never kept back: whatever was said, a bucket leaves its debt in D/r.
+// Refill is never withheld: after any rows, a bucket repays its debt within D/r.
 func TestForgivenDebtIsNotPaidByRefill(t *testing.T) {
 	l := tenASecond()
 	b, v, now := steady(&l, 4, 4)
 	now += 10 * sec
 	b.Observe(now, &l, v, 0, 100*l.Capacity)
 	v.Peers[0].Heard.Store(now)
-	v.Peers[1].Release(now) // lost for good: its prediction stays open and owes
+	v.Peers[1].Release(now) // permanently lost: its prediction stays open
 	owes := b.peers[1].owed
 	if owes == 0 {
 		t.Fatal("nothing was forgiven")
@@ -49,9 +48,8 @@ func TestForgivenDebtIsNotPaidByRefill(t *testing.T) {
 	}
 }
 
-// The order in which peers are heard says nothing about the level, as long as
-// nothing runs over: what a full bucket cannot take is gone, and whether that is
-// before or after somebody's consumption is known does matter.
+// The order of the peers' rows does not affect the level as long as the bucket does not overflow. A full bucket forfeits
+// refill, and it matters whether that happens before or after a row arrives.
 func TestTheOrderOfRowsDoesNotMatter(t *testing.T) {
 	l := tenASecond()
 	rapid.Check(t, func(t *rapid.T) {
@@ -82,9 +80,8 @@ func TestTheOrderOfRowsDoesNotMatter(t *testing.T) {
 	})
 }
 
-// What was predicted of a silent peer and not consumed was thrown away all the while.
-// Of that another one, heard in the midst of it, may claim what came after only: what it
-// consumes now is no less taken because the first one's silence has ended.
+// The unused prediction for a silent peer was forfeited throughout the silence. Another peer with a page in between may
+// use only the part after that page: the end of the first peer's silence does not pay for its consumption.
 func TestTheEndOfASilencePaysForNobodyElse(t *testing.T) {
 	l := tenASecond()
 	b, v, now := steady(&l, 4, 4)
@@ -99,7 +96,7 @@ func TestTheEndOfASilencePaysForNobodyElse(t *testing.T) {
 		t.Fatalf("level %d after a long silence, want a full bucket", got)
 	}
 	now += sec
-	b.Observe(now, &l, v, 1, l.Capacity) // 10 tokens of it in the second that was thrown away
+	b.Observe(now, &l, v, 1, l.Capacity) // 10 tokens of it fall into the forfeited second
 	if got, want := b.Level(now, &l, v), 10*int64(Token); !near(got, want) {
 		t.Errorf("level %d after a peer took all there was, want the %d of the last second", got, want)
 	}

@@ -87,8 +87,8 @@ func TestChangingLimitsMakesNoTokens(t *testing.T) {
 	})
 }
 
-// Nodes hear of the consumption and the refunds of the others in any order, and of many
-// at once. Their levels are equal all the same, also where the floor cuts debt off.
+// Nodes receive the consumption and refunds of the others in any order and grouping. Their levels are equal, also where
+// the floor limits debt.
 func TestTheOrderOfRefundsDoesNotMatter(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := slowly(10)

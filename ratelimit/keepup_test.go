@@ -2,8 +2,8 @@ package ratelimit
 
 import "testing"
 
-// served lets a peer take what is refilled, every 100 ms, for so long, and returns
-// the level of the bucket, which was in debt.
+// served lets a peer consume the refill every 100 ms for a duration, and returns the level of the bucket, which was in
+// debt.
 func served(t *testing.T, perSecond int64, seconds int) (level int64, l Limit) {
 	t.Helper()
 	l = tenASecond()

@@ -5,19 +5,16 @@ import (
 	"testing"
 )
 
-// heardAll stands for complete pages of the peers in which nothing is said of
-// the agent.
+// heardAll simulates complete sessions of the peers without rows of the agent.
 func heardAll(v *View, now int64, slots ...int) {
 	for _, i := range slots {
 		v.Peers[i].Heard.Store(now)
 	}
 }
 
-// A idles, its bucket full; B is cut off and consumes below the limit; then they
-// meet. The tokens that B used were thrown away at A, so A's bucket is full, as
-// the true one is. It must be so whether A had the agent in memory or not, looked
-// at it or not, had heard of B's consumption before or not, and whether or not
-// B's share was released meanwhile.
+// A is idle with a full bucket. B is partitioned and consumes below the limit. Then they meet. A has forfeited the
+// tokens that B used, so its bucket is full, like the true one. That must hold whether or not A had the agent in memory,
+// read it, knew of earlier consumption of B, or released B's share.
 func TestFirstRowAfterPartition(t *testing.T) {
 	for _, c := range []struct {
 		name                            string
@@ -72,8 +69,8 @@ func TestFirstRowAfterPartition(t *testing.T) {
 	}
 }
 
-// Tokens that were thrown away before a peer was last heard are nothing to it:
-// a burst out of a full bucket is charged in full.
+// Refill that was forfeited before a peer's last page does not pay for that peer: a burst from a full bucket is charged
+// in full.
 func TestBurstAfterIdlenessIsCharged(t *testing.T) {
 	l := tenASecond()
 	for _, c := range []struct {
@@ -122,8 +119,7 @@ func TestBurstAfterIdlenessAndUseIsCharged(t *testing.T) {
 	}
 }
 
-// Refunded tokens that do not fit are thrown away like refilled ones, and pay
-// for what a peer consumed since its last page.
+// Refunded tokens that do not fit are forfeited like refill, and pay for a peer's consumption since its last page.
 func TestRefundThatDoesNotFitIsForfeited(t *testing.T) {
 	l := tenASecond()
 	v := newView(1, 1)
@@ -151,9 +147,8 @@ func TestPeerThatLeftLeavesNoCredit(t *testing.T) {
 	}
 }
 
-// The same with peers that are expected to consume, and hours without a look.
-// Were predictions made for a time that is known to have been silent, their
-// return would look like forfeits, and the burst would be free.
+// The same with predicted consumption and hours without a read. Predictions for a period that is known to be idle would
+// return as forfeited refill, and make the burst free.
 func TestHoursWithoutALookGiveNoCredit(t *testing.T) {
 	l := tenASecond()
 	b, v := known(&l, 2)
@@ -221,7 +216,7 @@ func twin(b *Bucket) Bucket {
 	return t
 }
 
-// What one peer claims of the forfeited tokens, another cannot claim.
+// Forfeited refill pays for only one peer.
 func TestForfeitsAreClaimedOnce(t *testing.T) {
 	l := tenASecond()
 	b, v := known(&l, 2)
@@ -233,7 +228,7 @@ func TestForfeitsAreClaimedOnce(t *testing.T) {
 	}
 }
 
-// What piles up while a dead peer is silent is for the dead peer only.
+// Refill that is forfeited during the silence of a dead peer pays only for that peer.
 func TestDeadPeerLeavesNoCredit(t *testing.T) {
 	for _, known := range []bool{true, false} {
 		l := tenASecond()
@@ -303,27 +298,25 @@ func TestPoisonedRow(t *testing.T) {
 	}
 }
 
-// Consumption that was predicted is paid by the prediction. It must not use up
-// forfeited tokens as well: those were thrown away beside it.
+// The prediction pays for predicted consumption, which must not also use forfeited refill.
 func TestPredictedConsumptionClaimsNothing(t *testing.T) {
 	l := tenASecond()
 	b, v, now := steady(&l, 5)
 	b.level = l.Capacity
-	now += 4 * sec // 20 predicted, 20 thrown away
+	now += 4 * sec // 20 predicted, 20 forfeited
 	b.Charge(now, &l, v, l.Capacity)
 	if b.Observe(now, &l, v, 0, 20*Token); distance(b.level, 0) > 2 {
 		t.Errorf("level %d after the predicted row, want 0", b.level)
 	}
 }
 
-// Consumption beyond the prediction uses what was thrown away beside it, and no
-// more than that.
+// Consumption beyond the prediction uses the forfeited refill, and no more.
 func TestUnpredictedConsumptionClaims(t *testing.T) {
 	for _, c := range []struct{ consumed, level int64 }{{25, 0}, {40, 0}, {50, -10}, {400, -50}} {
 		l := tenASecond()
 		b, v, now := steady(&l, 5)
 		b.level = l.Capacity
-		now += 4 * sec // 20 predicted, 20 thrown away
+		now += 4 * sec // 20 predicted, 20 forfeited
 		b.Charge(now, &l, v, l.Capacity)
 		if b.Observe(now, &l, v, 0, c.consumed*Token); distance(b.level, c.level*Token) > 2 {
 			t.Errorf("level %d after %d tokens, want %d tokens", b.level, c.consumed, c.level)
@@ -346,8 +339,7 @@ func TestStaleView(t *testing.T) {
 	}
 }
 
-// A node that was alone and gets a peer has nothing to pay for, and nothing to
-// give: the newcomer consumed nothing before it came.
+// A new peer neither costs nor earns a single node anything, because it consumed nothing before it joined.
 func TestPeerJoins(t *testing.T) {
 	l := tenASecond()
 	b := NewBucket(1, &l, &View{Members: 1})

@@ -54,7 +54,7 @@ func drawEvents(t *rapid.T, l *Limit, peers int, gap int64, kinds ...string) []e
 	return events
 }
 
-// drawLooks draws instants at which somebody looks, anywhere among the events.
+// drawLooks draws the instants of reads among the events.
 func drawLooks(t *rapid.T, until int64) []event {
 	var looks []event
 	for range rapid.IntRange(0, 60).Draw(t, "looks") {
@@ -127,8 +127,7 @@ func distance(a, b int64) int64 { return max(a-b, b-a) }
 
 var quietKinds = []string{"page", "page", "page", "row", "row", "admit", "charge", "refund"}
 
-// The level must never depend on how often it was looked at. With one peer it
-// does not by more than what rounding the predictions makes.
+// The level must not depend on how often it is read. With one peer, it differs only by the rounding of predictions.
 func TestLooksDoNotMatter(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := drawLively(t)
@@ -146,10 +145,9 @@ func TestLooksDoNotMatter(t *testing.T) {
 	})
 }
 
-// Among several peers, what is predicted of one depends on what is known of the
-// others at the time, and only a look applies what is known. The difference
-// stays within what is refilled in the longest silence, and is gone for good
-// once the bucket is full and everybody has been heard.
+// With several peers, the prediction for one depends on what is known of the others, and only a read applies that
+// knowledge. The difference stays within the refill of the longest silence, and disappears once the bucket is full and
+// all peers have sent a page.
 func TestLooksAmongManyPeersMatterLittle(t *testing.T) {
 	const peers = 3
 	rapid.Check(t, func(t *rapid.T) {
@@ -190,9 +188,8 @@ func longestSilence(events []event, peers int) int64 {
 	return longest
 }
 
-// Whatever is heard, in whatever order, by whatever clock: −D ≤ L ≤ C, a silent
-// cluster never makes the level fall, and the node keeps half of an equal part
-// of the refill.
+// For any rows, order and clocks: −D ≤ L ≤ C, a silent cluster never lowers the level, and the node keeps half of an
+// equal part of the refill.
 func TestLevelStaysInBounds(t *testing.T) {
 	const peers = 4
 	rapid.Check(t, func(t *rapid.T) {

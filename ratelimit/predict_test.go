@@ -161,7 +161,7 @@ func TestFirstRowAfterKnownSilence(t *testing.T) {
 	}
 }
 
-// Nobody knows what was consumed since a peer was last heard; this bounds it.
+// A peer's consumption since its last page is unknown. Unseen bounds it.
 func TestUnseen(t *testing.T) {
 	l := tenASecond()
 	b, v, now := steady(&l, 3, 4)
@@ -179,7 +179,7 @@ func TestUnseen(t *testing.T) {
 	}
 }
 
-// A denied caller's RetryAfter counts with what the peers will take meanwhile.
+// RetryAfter allows for the predicted consumption of the peers.
 func TestRetryAfterAmongPeers(t *testing.T) {
 	l := tenASecond()
 	b, v, now := steady(&l, 3, 4)

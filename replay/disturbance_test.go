@@ -6,7 +6,6 @@ import (
 )
 
 // The capacity suffices in all of these scenarios, so disturbances must not cause throttling.
-// Before cuts were judged by their effect, 60 to 96 % of the requests were throttled.
 func TestDisturbancesUnrelatedToLoad(t *testing.T) {
 	l := generated(t, World{Name: "steady"})
 	for _, s := range []struct {

@@ -134,9 +134,8 @@ func TestOverestimatedCapacity(t *testing.T) {
 	}
 }
 
-// Half an hour of recorded demand exceeds the real capacity, but not the configured one. Before
-// permanent queues were distinguished from slow downstreams, the first two cases were
-// overloaded for 64 % of the time, and the third for 97 %.
+// Half an hour of recorded demand exceeds the real capacity, but not the configured one. The model must distinguish a
+// permanent queue from a slow downstream.
 func TestOverestimatedCapacityForHalfAnHour(t *testing.T) {
 	for _, s := range []struct {
 		from  int
@@ -147,7 +146,7 @@ func TestOverestimatedCapacityForHalfAnHour(t *testing.T) {
 		{3000, 75, 3, []uint64{0}},
 		{0, 97, 3, []uint64{0, 1, 3, 6}},
 		{0, 92, 1.5, []uint64{0, 4}},
-		// An estimate a few percent too high kept the queue at its limit: up to 3.6 %.
+		// An estimate that is a few percent too high can keep the queue at its limit.
 		{3600, 77, 3, []uint64{0}},
 		{0, 91, 3, []uint64{0}},
 		{3000, 85, 3, []uint64{1}},

@@ -67,7 +67,7 @@ func TestParse(t *testing.T) {
 		if got == whole && size != len(c.in) {
 			t.Errorf("%s: took %d of %d bytes", c.why, size, len(c.in))
 		}
-		if c.want == whole { // and whatever is cut off it is only its beginning
+		if c.want == whole { // every prefix of a complete request is incomplete
 			for i := range len(c.in) {
 				if _, got := parse([]byte(c.in[:i]), &req); got != partial && got != headed {
 					t.Errorf("%s: the first %d bytes parsed as %d", c.why, i, got)
@@ -77,8 +77,8 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// Whatever is served here, net/http would have read as the same request of the
-// same length: no two servers can disagree about where a request ends.
+// net/http reads each request that the fast path serves as the same request of the same length, so the two cannot
+// disagree about where it ends.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte("POST /v1/agents/a/consume?tokens=2 HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}POST"))
 	f.Add([]byte("POST /a HTTP/1.1\r\nHost: x:80\r\nContent-Length: 0\r\nX: y\r\n\r\n"))

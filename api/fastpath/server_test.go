@@ -47,7 +47,7 @@ func (echo) Answer(_ context.Context, req *Request, out []byte) ([]byte, bool) {
 // soon is a short back-pressure delay.
 const soon = 30 * time.Millisecond
 
-// patience bounds waits for what takes moments on an idle machine.
+// patience bounds waits that take moments on an idle machine.
 const patience = 2 * time.Minute
 
 type site struct {
@@ -68,7 +68,7 @@ func eachWay(t *testing.T, o Options, fn func(t *testing.T, s *site)) {
 	}
 }
 
-// veiled accepts connections that are nothing but a net.Conn.
+// veiled accepts connections that hide their file descriptor.
 type veiled struct{ net.Listener }
 
 func (v veiled) Accept() (net.Conn, error) {
@@ -86,7 +86,7 @@ func newSite(t *testing.T, o Options, wrap func(net.Listener) net.Listener) *sit
 	}
 	l = wrap(l)
 	o.Handler = echo{}
-	// A test that does not say how long may take as long as the machine needs.
+	// Timeouts that a test does not set are long enough for any machine.
 	setDefault(&o.HeadTimeout, patience)
 	setDefault(&o.WriteTimeout, patience)
 	s := &site{t: t, fast: Listen(l, o), done: make(chan struct{})}
@@ -138,7 +138,7 @@ func (c *client) send(text string) {
 	}
 }
 
-// expect reads an answer and checks who gave it.
+// expect reads a response and checks which server sent it.
 func (c *client) expect(served, body string) {
 	c.t.Helper()
 	r, err := http.ReadResponse(c.r, nil)
@@ -225,7 +225,7 @@ func TestChunkedAndExpectAreServedByNetHTTP(t *testing.T) {
 	})
 }
 
-// A request that says two things about its length must have one reader only.
+// A request with conflicting lengths is left to net/http, so that only one parser reads it.
 func TestSmugglingIsNetHTTPsToJudge(t *testing.T) {
 	eachWay(t, Options{}, func(t *testing.T, s *site) {
 		c := s.dial()
@@ -264,7 +264,7 @@ func TestAConnectionThatNeverAsksTimesOutAsAHeadDoes(t *testing.T) {
 	})
 }
 
-// Beyond what large buffers may have in all, longer requests are net/http's.
+// Requests that would exceed the limit on large buffers go to net/http.
 func TestLargeBuffersAreBounded(t *testing.T) {
 	eachWay(t, Options{LargeBuffers: 100 << 10}, func(t *testing.T, s *site) {
 		whole := post("/fast", strings.Repeat("x", 60_000))
@@ -298,7 +298,7 @@ func TestStopEndsIdleConnectionsAtOnce(t *testing.T) {
 	})
 }
 
-// What a busy machine has received but not read yet was asked before the stop.
+// A request that has arrived before the stop is answered, even if it was not read yet.
 func TestStopAnswersWhatHadArrived(t *testing.T) {
 	for name, veil := range map[string]bool{"descriptor": false, "plain": true} {
 		t.Run(name, func(t *testing.T) {
@@ -341,7 +341,7 @@ func TestStopAnswersWhatHadArrived(t *testing.T) {
 	}
 }
 
-// awaitBytes returns when something can be read of a connection.
+// awaitBytes returns when a connection is readable.
 func awaitBytes(t *testing.T, c *net.TCPConn) {
 	t.Helper()
 	raw, err := c.SyscallConn()
@@ -371,8 +371,8 @@ func TestStopLetsAStartedRequestFinish(t *testing.T) {
 	})
 }
 
-// An answer that is kept back costs its own connection a wait, once for all requests that came together, and ends with the
-// server.
+// A back-pressure delay affects only its own connection, applies once to pipelined requests, and ends when the server
+// stops.
 func TestAResponseIsHeldBack(t *testing.T) {
 	eachWay(t, Options{}, func(t *testing.T, s *site) {
 		late, c := s.dial(), s.dial()
@@ -406,8 +406,7 @@ func TestPanicCostsOneConnection(t *testing.T) {
 	})
 }
 
-// Requests of all sizes, cut anywhere, on several connections at once: each
-// answer is that of its request, in order.
+// Requests of all sizes, split anywhere, on concurrent connections: each gets its own response, in order.
 func TestAStreamOfRequestsCutAnywhere(t *testing.T) {
 	eachWay(t, Options{}, func(t *testing.T, s *site) {
 		rng := rand.New(rand.NewPCG(1, 2))
@@ -444,7 +443,7 @@ func TestAStreamOfRequestsCutAnywhere(t *testing.T) {
 	})
 }
 
-// A client that sends a lot before it reads gets everything all the same.
+// A client that sends many requests before it reads gets all responses.
 func TestASlowReaderGetsItsAnswers(t *testing.T) {
 	eachWay(t, Options{}, func(t *testing.T, s *site) {
 		const n = 300
@@ -464,20 +463,20 @@ func TestASlowReaderGetsItsAnswers(t *testing.T) {
 	})
 }
 
-// A client that never reads is given up, not waited for.
+// The server disconnects a client that never reads.
 func TestAClientThatDoesNotReadIsCut(t *testing.T) {
 	eachWay(t, Options{WriteTimeout: 50 * time.Millisecond}, func(_ *testing.T, s *site) {
 		c := s.dial()
 		for text := post("/fast", strings.Repeat("x", maxBody)); ; {
 			if _, err := io.WriteString(c.Conn, text); err != nil {
-				return // the deadline of the client would say so too, much later
+				return // the client's deadline would also end this, much later
 			}
 		}
 	})
 }
 
-// A client that ends its half together with its request, as `printf … | nc` does, gets its answer and then the end. Whether
-// both arrive before the poller reports the connection is a matter of microseconds, so it takes many to be sure.
+// A client that half-closes with its request, as `printf … | nc` does, gets its response and then EOF. Whether both
+// arrive before the poller reports the connection depends on microseconds, so the test repeats it many times.
 func TestAHalfClosedConnectionEndsAfterItsAnswer(t *testing.T) {
 	eachWay(t, Options{IdleTimeout: time.Hour}, func(t *testing.T, s *site) {
 		for i := range 100 {
@@ -520,7 +519,7 @@ func TestEmptyLinesBeforeARequestAreIgnored(t *testing.T) {
 	})
 }
 
-// The head and the body of a request have a time each.
+// The head and the body of a request have separate timeouts.
 func TestABodyMayTakeLongerThanAHead(t *testing.T) {
 	eachWay(t, Options{HeadTimeout: 50 * time.Millisecond}, func(_ *testing.T, s *site) {
 		c := s.dial()
@@ -537,7 +536,7 @@ func TestABodyMayTakeLongerThanAHead(t *testing.T) {
 	})
 }
 
-// A client that sends request after request, each beginning with the end of the one before it, is in time with all.
+// Each request has its own deadline, also if it begins in the same write as the end of the previous one.
 func TestEachRequestHasADeadlineOfItsOwn(t *testing.T) {
 	const timeout = 400 * time.Millisecond
 	eachWay(t, Options{HeadTimeout: timeout}, func(_ *testing.T, s *site) {

@@ -58,8 +58,7 @@ func TestGetDescribesThisBinary(t *testing.T) {
 	}
 }
 
-// The names in the linker flags of the release build are names of variables here:
-// the linker says nothing when they are not.
+// The linker flags of the release build name variables of this package. The linker ignores wrong names.
 func TestLinkerFlagsReachTheVariables(t *testing.T) {
 	const pkg = "github.com/openclaw/clawd/internal/buildinfo"
 	flags := "-X " + pkg + ".version=v9.9.9 -X " + pkg + ".commit=feed"

@@ -109,7 +109,7 @@ func TestDates(t *testing.T) {
 
 var date = time.Date(2026, 1, 31, 0, 0, 0, 0, time.UTC)
 
-// Whoever writes a number, and however, it keeps its value.
+// A number has the same value in every spelling.
 func TestSpellingsOfANumberAreEqual(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.Int64().Draw(t, "n")

@@ -36,7 +36,7 @@ func TestVersionOf(t *testing.T) {
 	}
 }
 
-// The real binary, whose every module has to have a license that is known.
+// Every module in the real binary must have a known license.
 func TestTheBinaryIsMadeOfWhatMayBePassedOn(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "clawd")
 	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", binary, "../../cmd/clawd")

@@ -9,9 +9,8 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// Both forms of a message say the same: whatever one of them decodes to goes
-// through the other one and comes back equal. Fuzzed bytes are tried as they are
-// and past the checksum, where the parsing is.
+// The binary and the JSON form of a message are equivalent: a value decoded from one survives a round trip through the
+// other. Fuzzed bytes are tried both raw and with a valid checksum, so that they reach the parser.
 
 // asTheyAreAndSealed are the bytes, and the bytes as the payload of a message.
 func asTheyAreAndSealed(version byte, b []byte) [][]byte {

@@ -141,8 +141,8 @@ func TestAcksAgreeWhenAllHaveTheSameSince(t *testing.T) {
 		want    bool
 	}{
 		{7, 100, []crdt.NodeID{1, 2}, true},
-		{7, 101, []crdt.NodeID{1, 2}, false}, // 1 may have been told of more since
-		{6, 100, []crdt.NodeID{1, 2}, false}, // somebody has more than is known here
+		{7, 101, []crdt.NodeID{1, 2}, false}, // 1 may have received more since
+		{6, 100, []crdt.NodeID{1, 2}, false}, // a member has more than this node
 		{8, 100, []crdt.NodeID{1, 2}, false},
 		{7, 100, []crdt.NodeID{1, 2, 3}, false},
 		{7, 100, nil, true},

@@ -45,8 +45,8 @@ func (l *Log) seqs(t *testing.T, before uint64, limit int, keep func(*wire.Audit
 	return seqs, more
 }
 
-// The log stays within its bound and keeps the newest, whatever was restarted in
-// between; pages put together are all of it.
+// The log stays within its bound and keeps the newest entries, also across restarts. Its pages together contain all of
+// it.
 func TestTheLogIsBoundedAndKeepsTheNewest(t *testing.T) {
 	dir := t.TempDir()
 	o := Options{FileBytes: 1000, Files: 4}

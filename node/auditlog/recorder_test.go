@@ -7,8 +7,8 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// Attempts that are refused do not push the rest out; how many were left out is
-// told, and another tenant's are not affected.
+// Rejected attempts do not displace other entries. The log records how many were omitted, and other tenants are not
+// affected.
 func TestRefusalsAreWrittenAtABoundedRate(t *testing.T) {
 	file, err := Open(t.TempDir(), Options{})
 	if err != nil {

@@ -20,7 +20,7 @@ type fixture struct {
 	in       chan net.Conn
 
 	mu      sync.Mutex
-	refused map[bool]int // by whether the bound of an address was met
+	refused map[bool]int // by whether the limit of an address was reached
 }
 
 func open(t *testing.T, b Bounds) *fixture {

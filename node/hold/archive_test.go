@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// anyEndedHold draws a hold that is over, of one to three parts.
+// anyEndedHold draws an ended hold with one to three parts.
 func anyEndedHold(t *rapid.T, id ID) *Hold {
 	amount := rapid.Int64Range(0, MaxAmount)
 	names := []string{"", "team-a", strings.Repeat("n", crdt.MaxNameBytes-3)}
@@ -39,7 +39,7 @@ func anyEndedHold(t *rapid.T, id ID) *Hold {
 	return h
 }
 
-// What is packed comes back as it was, and its memory goes with the last of its block.
+// An archived hold is returned unchanged. A block's memory is freed with its last hold.
 func TestArchiveAgainstAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var p archive

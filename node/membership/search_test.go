@@ -15,9 +15,8 @@ import (
 	"github.com/openclaw/clawd/node/discovery"
 )
 
-// listing is a source whose answers a test sets. The fields are the test's
-// under mu: the bubble's clock orders what happens, but the race detector does
-// not know that.
+// listing is a source whose answers the test sets. mu guards the fields: the bubble's clock orders the events, but the
+// race detector does not know that.
 type listing struct {
 	every time.Duration
 	mu    sync.Mutex
@@ -61,7 +60,7 @@ func (c *crowd) Alive() []Member {
 	return c.alive
 }
 
-// met is how many members there are; attempts are what was tried for them.
+// met is the number of members; attempts are the join attempts.
 func (c *crowd) met() int { return len(c.Alive()) }
 
 func (c *crowd) attempts() [][]string {
@@ -109,7 +108,7 @@ func seek(t *testing.T, c *crowd, sources ...discovery.Source) (*Search, func())
 	return s, func() { cancel(); <-done }
 }
 
-// pass lets d go by and everything that is due happen.
+// pass advances time by d and runs all that is due.
 func pass(d time.Duration) {
 	time.Sleep(d) // of the bubble's clock
 	synctest.Wait()
@@ -127,7 +126,7 @@ func TestSeekerAsksAgainWithBackOffUntilSomebodyIsThere(t *testing.T) {
 		if s.LookedUp() || len(c.attempts()) != 0 {
 			t.Errorf("looked up %t, tried %v", s.LookedUp(), c.attempts())
 		}
-		source.answers(nil, nil) // nobody there yet, but that is known now
+		source.answers(nil, nil) // the source answers, without addresses
 		pass(11 * time.Second)
 		if !s.LookedUp() {
 			t.Error("an empty answer is an answer")
@@ -164,7 +163,7 @@ func TestSeekerMeetsStrangersThoughItHasPeers(t *testing.T) {
 			t.Errorf("%d tries in two minutes more", now-tries)
 		}
 		asked := source.times()
-		c.set(nil, []string{"a:1", "b:1"}) // all lost: whoever there was is tried again
+		c.set(nil, []string{"a:1", "b:1"}) // all members are lost: their addresses are tried again
 		pass(2 * time.Second)
 		if source.times() == asked || c.met() == 0 {
 			t.Error("alone, and it does not look for peers")
@@ -172,8 +171,8 @@ func TestSeekerMeetsStrangersThoughItHasPeers(t *testing.T) {
 	})
 }
 
-// Three nodes start at once and name each other. Two are up when they look, the
-// third a moment later and without anybody to join: it must not stay alone.
+// Three nodes start at once and name each other. Two are up at their first search. The third starts a moment later with
+// no address to join, and must not stay alone.
 func TestSeekerMeetsWhoWasLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sources, err := discovery.Parse([]string{"10.0.0.1:1", "10.0.0.2:1"}, discovery.Environment{})

@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// FuzzSignedCall: whatever a stranger puts into the head and the body, no call
-// passes but the one that was signed, and that once.
+// For any head and body, only the signed call is accepted, and only once.
 func FuzzSignedCall(f *testing.F) {
 	now := time.UnixMilli(1_700_000_000_000)
 	a := NewAuth(bytes.Repeat([]byte{7}, 32), func() time.Time { return now })

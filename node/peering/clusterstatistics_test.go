@@ -25,7 +25,7 @@ func encoded(t *testing.T, now int64, list ...wire.Pulse) []byte {
 	return b
 }
 
-// A peer's clock may be off: its samples are as old here as they are there.
+// A peer's clock may be wrong: its samples keep their age.
 func TestSamplesOfAPeerComeInTheTimeOfThisNode(t *testing.T) {
 	list, err := decodePeerPulses(encoded(t, 90_000, sampleAt(1, 88_500, 3), sampleAt(2, 89_500, 4)), 1000_000)
 	if err != nil || len(list) != 2 || list[0].AtMS != 998_500 || list[1].AtMS != 999_500 || list[1].Limiter.Allowed != 4 {
@@ -49,7 +49,7 @@ func TestSamplesOfAPeerComeInTheTimeOfThisNode(t *testing.T) {
 	}
 }
 
-// A sum has what was heard of about the same time, and says how many that were.
+// A sum contains the samples of about the same time, and their number.
 func TestSumsOfTheClusterHaveWhoWasHeard(t *testing.T) {
 	s := NewClusterStatistics(nil)
 	b, c := &membership.Member{Name: "b", Run: 2}, &membership.Member{Name: "c", Run: 3}

@@ -12,8 +12,7 @@ import (
 	"github.com/openclaw/clawd/node/task"
 )
 
-// Who is waited for when a node hands over what it wrote: all that live; those that
-// have failed only as long as nobody else has it.
+// A leaving node waits for all live members. It waits for a failed member only if no live member has the data.
 func TestWhoIsWaitedForBeforeANodeLeaves(t *testing.T) {
 	const slow, silent, refusing = "slow", "silent", "refusing"
 	alive := func(name string) membership.Member { return membership.Member{Name: name, Presence: membership.Alive} }

@@ -11,8 +11,8 @@ import (
 	"github.com/openclaw/clawd/node/antientropy"
 )
 
-// Each peer may push so many rows a second, empty pages count, too, and one that
-// pushes too fast takes nothing from another. Names that are made up cost no memory.
+// Each peer may push a limited number of rows per second. Empty pages count too. A peer that pushes too fast does not
+// affect another, and invented names use no memory.
 func TestPushRates(t *testing.T) {
 	t.Parallel()
 	p := NewPushRates(1000)

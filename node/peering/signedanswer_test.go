@@ -14,8 +14,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// answered is what node 43 answers to a call of node 42, with the answer as it
-// is on the wire changed by someone in between.
+// answered returns the response of node 43 to a call of node 42, after a party in between has changed it.
 func answered(t *testing.T, h http.HandlerFunc, as crdt.NodeID, change func(*http.Response)) (string, error) {
 	t.Helper()
 	secret := bytes.Repeat([]byte{7}, 32)
@@ -109,7 +108,7 @@ func TestSignedAnswers(t *testing.T) {
 	}
 }
 
-// FuzzSignedAnswer: whatever is on the wire, nothing but what was signed is read.
+// For any bytes on the wire, the caller reads only what was signed.
 func FuzzSignedAnswer(f *testing.F) {
 	secret := bytes.Repeat([]byte{7}, 32)
 	a := NewAuth(secret, time.Now)

@@ -8,8 +8,7 @@ import (
 	"github.com/openclaw/clawd/node/membership"
 )
 
-// FuzzPeerPulses: whatever a peer tells of itself is refused, or goes into sums that
-// have a JSON form.
+// Any samples of a peer are rejected, or yield sums that can be encoded as JSON.
 func FuzzPeerPulses(f *testing.F) {
 	f.Add([]byte(`{"now_ms":2000,"pulses":[{"seq":1,"at_ms":1000,"limiter":{"allowed":3.5,"denied":1,"allowed_tokens":7,"denied_tokens":2,"p99_ms":0.2}}]}`))
 	f.Add([]byte(`{"pulses":[{"seq":1,"limiter":{"allowed":1e300}},{"seq":1}]}`))

@@ -100,7 +100,7 @@ func (w *testCluster) initialMembers(i int) Members {
 	return m
 }
 
-// members passes the current membership to all nodes; gone are the nodes that left for good.
+// members passes the current membership to all nodes; gone are the nodes that left permanently.
 func (w *testCluster) members(gone map[int]bool) {
 	for i, c := range w.nodes {
 		m := Members{Nodes: []uint64{uint64(i + 1)}, Ready: []uint64{uint64(i + 1)}}
@@ -215,9 +215,9 @@ func (w *testCluster) check(gone map[int]bool) {
 	}
 }
 
-// Statements are lost, delayed and cut off by partitions, nodes restart or leave for good, and
-// the demand varies strongly. The parts of the nodes never exceed the capacity, and the
-// admitted tokens exceed it at most by the allowed queue.
+// Statements are lost, delayed and cut off by partitions, nodes restart or leave permanently, and the demand varies
+// strongly. The parts of the nodes never exceed the capacity, and the admitted tokens exceed it at most by the allowed
+// queue.
 func TestPartsOfNodesNeverExceedTheCapacity(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 4).Draw(t, "nodes")

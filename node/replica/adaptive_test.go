@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// planned is a world whose nodes share a pool of so many tokens a second.
+// planned is a world whose nodes share a pool with a given rate.
 func planned(t *testing.T, n int, capacity int64) *world {
 	w := newWorldOf(t, n, perHour(1000), true)
 	h := w.nodes[0]
@@ -53,7 +53,7 @@ func (w *world) exchange() {
 	}
 }
 
-// tick lets all nodes plan and tell each other.
+// tick makes all nodes plan and push their statements.
 func (w *world) tick() {
 	w.t.Helper()
 	for _, h := range w.nodes {
@@ -63,8 +63,7 @@ func (w *world) tick() {
 	w.exchange()
 }
 
-// load asks for tokens evenly over some seconds, at each node so many a second,
-// and returns how many were given at each.
+// load sends requests evenly over some seconds, at a given rate per node, and returns the tokens granted at each.
 func (w *world) load(seconds int, perSecond map[int]int, agent string) map[int]int {
 	got := make(map[int]int)
 	const ticks = 20
@@ -93,8 +92,8 @@ func (w *world) parts() (sum float64, each []float64) {
 	return sum, each
 }
 
-// A pool's capacity goes to the node that needs it, in sum never more than there
-// is; consumption is counted like any other, and a restart forgets no grant.
+// A pool's capacity moves to the node that needs it, and the sum never exceeds it. Consumption counts as usual, and a
+// restart loses no grant.
 func TestPoolAcrossNodes(t *testing.T) {
 	w := planned(t, 3, 300)
 	if sum, each := w.parts(); sum > 300 || each[1] < 99 || each[1] > 101 {
@@ -122,7 +121,7 @@ func TestPoolAcrossNodes(t *testing.T) {
 	}
 }
 
-// A node that is forgotten held a part: once all others know, it is shared anew.
+// The share of a forgotten node is divided again once all others know of that.
 func TestForgottenNodeLeavesItsPart(t *testing.T) {
 	w := planned(t, 3, 300)
 	w.load(2, map[int]int{0: 10}, "bot:a")
@@ -174,7 +173,7 @@ func TestPoolsAreRegisters(t *testing.T) {
 	}
 }
 
-// Who asks whether tokens could be had is told what a call would be.
+// An explanation predicts the decision of a call, including the pool.
 func TestExplanationKnowsThePool(t *testing.T) {
 	w := planned(t, 1, 100)
 	h := w.nodes[0]
@@ -243,11 +242,9 @@ func TestAtomicBatchOverPools(t *testing.T) {
 	}
 }
 
-// BenchmarkRefillCost is what a decision costs by the kind of its policy, in one
-// interleaved run about as many agents as a processor's caches do not hold: static in a
-// node that plans nothing (the baseline), static in one that does, adaptive, and with a
-// pool. It reports CPU time as ratios to the baseline, and what a decision takes more
-// than it, to be held against a whole call.
+// BenchmarkRefillCost measures a decision by the kind of its policy, in one interleaved run with more agents than fit
+// into the CPU caches: static in a node without a planner (the baseline), static in a node with one, adaptive, and with
+// a pool. It reports CPU time as a ratio to the baseline and as the difference, for comparison with a whole call.
 func BenchmarkRefillCost(b *testing.B) {
 	type lane struct {
 		name   string

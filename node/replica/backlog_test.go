@@ -15,7 +15,7 @@ func TestWriteBacklogIsBounded(t *testing.T) {
 	h := w.nodes[0]
 	const most = 40
 	h.opts.WaitingBytes = most << 10
-	value := []byte(strings.Repeat("v", 1<<10-256)) // what else a write takes is reckoned with
+	value := []byte(strings.Repeat("v", 1<<10-256)) // allows for the overhead of a write
 	put := func(i int) error {
 		_, _, _, err := h.KVPut(w.now, "default", fmt.Sprint(i), KVWrite{Value: value})
 		return err

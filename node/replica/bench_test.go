@@ -88,10 +88,8 @@ func BenchmarkFlush(b *testing.B) {
 	}
 }
 
-// BenchmarkMerge is the cost of one merged row of an agent in memory: reading it
-// off the wire and joining it (join), and that with the flush that makes it
-// durable (pebble, without the disk's fsync). Pages are those of a peer on which
-// each agent consumes now and then.
+// BenchmarkMerge measures one merged row of a resident agent: decoding and joining it (join), and the same with its
+// flush (pebble, without the fsync). The pages are those of a peer on which each agent consumes occasionally.
 func BenchmarkMerge(b *testing.B) {
 	for _, engine := range []string{"join", "pebble"} {
 		b.Run(engine, func(b *testing.B) {

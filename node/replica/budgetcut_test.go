@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// settleAmong is settle for nodes that reach each other and nobody else.
+// settleAmong is like settle, for nodes that reach only each other.
 func (w *world) settleAmong(part []*host) {
 	w.t.Helper()
 	for range 2 {
@@ -25,10 +25,9 @@ func (w *world) settleAmong(part []*host) {
 	}
 }
 
-// While the members are cut into parts, each part admits what was left of a budget
-// when the cut began, and the whole of it in each period that begins meanwhile: so
-// much is passed, and no more. When they meet all know it, and the next period owes
-// nothing.
+// In a partition, each side admits the remainder of a budget at the start of the partition, and the whole budget of each
+// period that begins during it, but no more. After the partition, all nodes know the total, and the next period has no
+// debt.
 func TestWhatABudgetPassesInAPartition(t *testing.T) {
 	const limit, before = 90, 30
 	for name, cut := range map[string][][]int{"one is cut off": {{0, 1}, {2}}, "everybody is alone": {{0}, {1}, {2}}} {

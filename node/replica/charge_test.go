@@ -8,8 +8,8 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// An event that consumes takes its tokens, its requests and its price of every
-// limit, once in the cluster, and as debt where they are used up.
+// An event that consumes charges its tokens, requests and price to every limit, once in the cluster. An exhausted limit
+// goes into debt.
 func TestAnEventThatConsumes(t *testing.T) {
 	w := newWorld(t, 2, perHour(100))
 	a, b := w.nodes[0], w.nodes[1]
@@ -48,7 +48,7 @@ func TestAnEventThatConsumes(t *testing.T) {
 	}
 }
 
-// What only bills takes nothing of any limit.
+// An event that only bills charges no limit.
 func TestAnEventThatOnlyBills(t *testing.T) {
 	w := newWorld(t, 1, perHour(100))
 	a := w.nodes[0]

@@ -104,8 +104,7 @@ func TestRunIsNotPurgedWhileARegisterArrives(t *testing.T) {
 	}
 }
 
-// A run of which a node knows nothing may have rows that another one has in memory
-// only. Collecting it as an empty one would drop them everywhere.
+// An unknown run may have rows that another node has only in memory. Collecting it as empty would drop them everywhere.
 func TestUnknownRunIsNotCollectedAsEmpty(t *testing.T) {
 	w := newWorld(t, 3, perHour(100))
 	a, gone, c := w.nodes[0], w.nodes[1], w.nodes[2]

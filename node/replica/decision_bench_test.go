@@ -12,11 +12,9 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// BenchmarkDecision is one decision in process, agents at random, on all cores,
-// beside what anybody would write first: maps in shards under locks, of bare
-// numbers and of x/time/rate limiters. All of them get the same names at the same
-// random, read the clock once a decision, and take a token. Besides the wall
-// time, which other work on the machine lengthens, it reports CPU time.
+// BenchmarkDecision measures one in-process decision with random agents on all cores. The baselines are sharded maps
+// with locks, of plain numbers and of x/time/rate limiters. All get the same random names, read the clock once per
+// decision, and take a token. Besides wall time, which other load lengthens, it reports CPU time.
 func BenchmarkDecision(b *testing.B) {
 	for _, agents := range []int{10_000, 1_000_000} {
 		names := agentNamesFor("agent:", agents)
@@ -83,7 +81,7 @@ func decide(b *testing.B, names []string, start func() func(name string) bool) {
 	b.ReportMetric(float64(cpuTime(b)-before)/float64(b.N), "cpu-ns/op")
 }
 
-// cpuTime is what this process used so far, all its threads together.
+// cpuTime returns the CPU time of all threads of this process.
 func cpuTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

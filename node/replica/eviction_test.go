@@ -12,8 +12,8 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// twins are two replicas that get the same calls: one keeps everything in
-// memory, the other puts out whatever it may after each flush.
+// twins are two replicas that get the same calls: one keeps everything in memory, and the other evicts all that it may
+// after each flush.
 type twins struct {
 	now        Instant
 	roomy      *Replica
@@ -41,7 +41,7 @@ func (w *twins) open(t *rapid.T, hot int) *Replica {
 	return r
 }
 
-// both makes a call on either, and compares what they say.
+// both makes a call on each replica and compares the results.
 func (w *twins) both(t *rapid.T, what string, call func(r *Replica) string) {
 	if a, b := call(w.roomy), call(w.cramped); a != b {
 		t.Fatalf("%s: %s in memory, %s from disk", what, a, b)
@@ -78,9 +78,8 @@ func (w *twins) consume(t *rapid.T, what string, q *Request) {
 	})
 }
 
-// Being put out of memory and read again is not to be seen in any answer. The
-// clock moves by whole milliseconds and the rates are whole µtok in each: below
-// that, a record on disk has no time.
+// Eviction and reloading change no response. The clock moves in whole milliseconds, and the rates are whole µtok per
+// millisecond, because a record on disk has no finer time.
 func TestEvictionIsInvisible(t *testing.T) {
 	var putOut uint64
 	rapid.Check(t, func(t *rapid.T) {
@@ -129,7 +128,7 @@ func TestEvictionIsInvisible(t *testing.T) {
 	}
 }
 
-// What waits for a flush or is in debt stays in memory, however crowded.
+// Dirty cells and cells in debt are never evicted.
 func TestDebtorsStayInMemory(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newTwins(t, 1)
@@ -160,8 +159,8 @@ func TestDebtorsStayInMemory(t *testing.T) {
 	})
 }
 
-// As long as nothing reaches the disk, calls about ever new agents fill memory up to a bound. Those in memory are
-// answered for, and all are once the disk is back.
+// While the disk accepts nothing, calls of new agents fill memory only up to a bound. Resident agents are still served,
+// and all agents are once the disk recovers.
 func TestBucketsThatWaitForTheDiskAreBounded(t *testing.T) {
 	store, err := storage.New(storage.NewMemory())
 	if err != nil {

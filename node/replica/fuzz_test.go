@@ -9,8 +9,8 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// FuzzMerge: whatever page decodes, the node takes or refuses it whole; it then
-// flushes, answers and tells its digest as before.
+// The node accepts or rejects any decoded page as a whole. Afterwards it still flushes, responds and computes its
+// digest.
 func FuzzMerge(f *testing.F) {
 	f.Add((&antientropy.Page{Cluster: "test", From: 7, Run: crdt.Run{Origin: 7, Node: 7}, Complete: true}).Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -30,7 +30,7 @@ func FuzzMerge(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // the second time nothing is news
+		for range 2 { // the second copy changes nothing
 			_, mergeErr := r.MergePush(now, page)
 			flush := r.BeginFlush(now)
 			err := store.Commit(flush.Batch, true)

@@ -8,10 +8,9 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// BenchmarkHold is what a hold and its settlement cost beside a consumption, in
-// CPU time with the flushes that make them durable (without the disk's fsync).
-// They take turns in one run: each agent consumes once and is flushed; each holds
-// and is flushed; each settles for less and is flushed.
+// BenchmarkHold compares the CPU time of a hold and its settlement with that of a consume call, including their flushes
+// without the fsync. They take turns in one run: each agent consumes, holds, and settles for less, with a flush after
+// each step.
 func BenchmarkHold(b *testing.B) {
 	const agents = 5000
 	r, names := benchReplica(b, agents)

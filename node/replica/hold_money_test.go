@@ -120,8 +120,8 @@ func TestFiftyHoldsOfMoney(t *testing.T) {
 	}
 }
 
-// Settlements, cancellations and expiries anywhere, with losses: in the end the
-// rows weigh what the holds do, in money as in tokens.
+// Settlements, cancellations and expiries occur at any node, and messages are lost. In the end, the rows contain the
+// target charges, in money and in tokens.
 func TestHoldsOfMoneyUnderFaults(t *testing.T) {
 	seeds := uint64(100)
 	if testing.Short() {

@@ -36,14 +36,14 @@ func (h *host) settleHold(id hold.ID, n int64, final bool) (SettleOutcome, error
 	return out, err
 }
 
-// tick lets everybody do what time brings about.
+// tickHolds runs the periodic work for holds on all nodes.
 func (w *world) tickHolds() {
 	for _, h := range w.nodes {
 		h.Tick(w.now)
 	}
 }
 
-// agree passes time and news until nothing more can happen to holds.
+// agree advances time and exchanges pages until no hold changes any more.
 func (w *world) agree() {
 	for range 4 {
 		w.settle()
@@ -58,7 +58,7 @@ func slow(capacity int64) ratelimit.Policy {
 	return ratelimit.Policy{Capacity: capacity, RefillRate: 1, IntervalSeconds: ratelimit.Whole(1_000_000)}
 }
 
-// net is what the agent of these tests has consumed less what it was given back.
+// net returns the consumption minus the refunds of the agent of these tests.
 func (h *host) net() int64 {
 	total := h.view("bot").Total
 	return int64(total.Consumed.Lo) - int64(total.Refunded.Lo)
@@ -158,8 +158,8 @@ func TestAClosedHoldStaysAsItIs(t *testing.T) {
 	}
 }
 
-// An id is unknown for good only when its hold would be known by now: its node may
-// have been started again since, or be out of reach for longer.
+// An ID is permanently unknown only if its hold would have arrived by now. Its node may have restarted, or be
+// unreachable for longer.
 func TestAHoldThatMayCome(t *testing.T) {
 	w := newWorld(t, 3, slow(1000))
 	a, b, c := w.nodes[0], w.nodes[1], w.nodes[2]
@@ -229,7 +229,7 @@ func TestExpiry(t *testing.T) {
 				t.Errorf("%s: the rows have %d, %d are open", h.id, h.net(), h.CountHolds(w.now, "default", "bot"))
 			}
 		}
-		// Late is accepted for a while, anywhere.
+		// Any node accepts a late settlement for a while.
 		late, err := w.nodes[1].settleHold(out.Hold.ID, 70, true)
 		if err != nil || !late.Hold.Late || late.Hold.Charged != 70*token {
 			t.Errorf("late: %+v, %v", late, err)
@@ -331,7 +331,7 @@ func TestHoldsOnABudget(t *testing.T) {
 	}
 }
 
-// Whoever is asked settles, also when the issuer is dead for good.
+// Any node can settle a hold, also after its opener has died.
 func TestAPeerSettles(t *testing.T) {
 	w := newWorld(t, 3, slow(1000))
 	a, b, c := w.nodes[0], w.nodes[1], w.nodes[2]
@@ -361,7 +361,7 @@ func TestAPeerSettles(t *testing.T) {
 	}
 }
 
-// An expired hold whose issuer is dead returns its tokens all the same.
+// An expired hold returns its tokens even if its opener is dead.
 func TestTheDeadIssuersHoldsExpire(t *testing.T) {
 	policy := slow(1000)
 	policy.OnExpiry = ratelimit.ExpiryCancel
@@ -525,8 +525,7 @@ func TestHoldsAreListed(t *testing.T) {
 	}
 }
 
-// What ended is forgotten, in memory and on disk, when everybody knows; and what
-// it charged stays.
+// An ended hold is removed from memory and disk when all members have it. Its charge remains.
 func TestHoldsAreForgotten(t *testing.T) {
 	w := newWorld(t, 2, slow(1000))
 	a, b := w.nodes[0], w.nodes[1]
@@ -560,7 +559,7 @@ func TestHoldsAreForgotten(t *testing.T) {
 		t.Fatalf("%d and %d segments", segments(a), segments(b))
 	}
 	w.pass(time.Hour)
-	collect() // nobody was heard for the hour
+	collect() // no peer has sent a page for that hour
 	if segments(a) != 2 {
 		t.Errorf("forgotten before the peer was heard")
 	}

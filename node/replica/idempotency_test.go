@@ -32,7 +32,7 @@ func (h *host) once(key string, digest byte, tokens int64) (answer string, repla
 	return answer, false, err
 }
 
-// lasting is what the agent consumed less what was given back, in tokens.
+// lasting returns the agent's consumption minus refunds, in tokens.
 func (h *host) lasting() int64 {
 	v := h.view("bot")
 	return int64(v.Total.Consumed.Uint64()-v.Total.Refunded.Uint64()) / token
@@ -59,7 +59,7 @@ func TestAKeyedCallTakesOnce(t *testing.T) {
 	}
 }
 
-// A denial consumed nothing, and is decided anew.
+// A denial consumes nothing, so its repetition is decided again.
 func TestADenialIsNotKept(t *testing.T) {
 	w := newWorld(t, 1, perHour(100))
 	a := w.nodes[0]
@@ -73,7 +73,7 @@ func TestADenialIsNotKept(t *testing.T) {
 	}
 }
 
-// What was taken and the key are of one flush: a crash forgets both or none.
+// The charge and the idempotency key are in one flush: a crash loses both or neither.
 func TestACrashForgetsKeyAndTokensTogether(t *testing.T) {
 	w := newWorld(t, 1, perHour(100))
 	a := w.nodes[0]
@@ -116,8 +116,7 @@ func TestWithdrawnCallsLeaveNothing(t *testing.T) {
 	}
 }
 
-// What a losing call took goes back whole, even if somebody has been given a refund
-// meanwhile and the rest of what was consumed is not known here yet.
+// A losing call is reversed in full, even if there was a refund meanwhile and this node lacks the other consumption.
 func TestALosingCallGivesBackAllItTook(t *testing.T) {
 	w := newWorld(t, 2, perHour(100))
 	for _, h := range w.nodes {
@@ -138,8 +137,8 @@ func TestALosingCallGivesBackAllItTook(t *testing.T) {
 	}
 }
 
-// A call that was taken back for the sake of another, of which nothing is left but that
-// it lost, too, counts again when the nodes of both are gone for good.
+// A call was reversed in favour of another, of which only the record that it also lost remains. The call counts again
+// when the nodes of both rivals are forgotten.
 func TestACallCountsWhereItsRivalsAreLost(t *testing.T) {
 	w := newWorld(t, 3, perHour(100))
 	a, b, c := w.nodes[0], w.nodes[1], w.nodes[2]
@@ -168,7 +167,7 @@ func TestACallCountsWhereItsRivalsAreLost(t *testing.T) {
 	}
 }
 
-// A key is forgotten after its life, at every node.
+// An idempotency key expires on every node.
 func TestKeysExpire(t *testing.T) {
 	w := newWorld(t, 2, perHour(100))
 	if _, _, err := w.nodes[0].once("k", 1, 10); err != nil {

@@ -26,7 +26,7 @@ func TestForgedConsumptionBlocksForABoundedTime(t *testing.T) {
 	}
 	for passed := time.Duration(0); passed < 7200*time.Second; passed += 10 * time.Second {
 		w.pass(10 * time.Second)
-		b.flushTo(a) // the liar goes on as if nothing had been
+		b.flushTo(a) // the forger continues normally
 	}
 	if got := a.level("victim") / token; got < 3599 {
 		t.Errorf("level %d after (C+D)/r", got)

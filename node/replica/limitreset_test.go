@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// leftOf is what an agent's only limit has left at a node, in what the arithmetic counts.
+// leftOf returns the remainder of an agent's only limit at a node, in internal units.
 func (h *host) leftOf(agent, session string) int64 {
 	h.w.t.Helper()
 	d, err := h.Standing(h.w.now, &Request{Tenant: "default", Agent: agent, Session: session})
@@ -28,7 +28,7 @@ func (h *host) resetLimits(agent string) {
 	}
 }
 
-// A reset fills every kind of limit, at all nodes, whatever of the consumption before it arrives late, and for good.
+// A reset fills every kind of limit on all nodes, permanently, even if earlier consumption arrives late.
 func TestAResetFillsEveryLimit(t *testing.T) {
 	session := perDay("ten", ratelimit.Tokens, 10)
 	session.Scope = ratelimit.ScopeSession
@@ -95,7 +95,7 @@ func TestAResetFillsEveryLimit(t *testing.T) {
 			w.settle() // now the others learn of the reset, and a of what b has taken
 			late := int64(0)
 			if c.limit.Window == nil {
-				late = 7 * one // what nodes had not told each other yet is taken from a bucket that refills
+				late = 7 * one // consumption that the nodes had not exchanged yet is charged to a refilling bucket
 			}
 			for _, h := range w.nodes {
 				if got := h.leftOf("bot-1", "s"); got < 10*one-late || got > 10*one {
@@ -149,7 +149,7 @@ func TestTwoResetsAtOnce(t *testing.T) {
 	}
 }
 
-// What was consumed before a reset neither counts in later periods, nor does a hold from before it give back to the new sum.
+// Consumption before a reset does not count in later periods, and a hold from before it refunds nothing to the new sum.
 func TestAResetForgivesWhatWasBefore(t *testing.T) {
 	w := newWorld(t, 1, perHour(100))
 	a := w.nodes[0]

@@ -13,8 +13,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// oracle is the limits of family once more, as anybody would write them: tokens
-// that arrived by now, and sums per day.
+// oracle is a simple reference implementation of the limits of family: the refill so far, and sums per day.
 type oracle struct {
 	buckets map[string]*oracleBucket
 	days    map[string]int64
@@ -39,8 +38,7 @@ func (o *oracle) bucket(name string, size int64, now int64) *oracleBucket {
 	return b
 }
 
-// TestSeveralLimitsAgainstAnOracle: every answer is the oracle's, what is left of
-// each limit too, and a denial takes nothing of any.
+// Every decision and every remainder equals the oracle's, and a denial charges no limit.
 func TestSeveralLimitsAgainstAnOracle(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -161,8 +159,7 @@ func TestGroupsUnderConcurrency(t *testing.T) {
 	}
 }
 
-// Whoever locks several groups begins with the same one: else two calls could wait
-// for each other for ever.
+// All calls lock groups in the same order. Otherwise two calls could deadlock.
 func TestGroupsAreLockedInOneOrder(t *testing.T) {
 	w := newWorld(t, 1, perHour(1_000_000))
 	a := w.nodes[0]
@@ -204,8 +201,8 @@ func TestGroupsAreLockedInOneOrder(t *testing.T) {
 	}
 }
 
-// Three nodes that hear of each other after every round admit at most what is left
-// plus what each may take unheard; once they have, all see one sum.
+// Three nodes that synchronise after every round admit at most the remainder plus one unseen call of each peer.
+// Afterwards all have the same sum.
 func TestABudgetAcrossNodes(t *testing.T) {
 	w := newWorld(t, 3, perHour(100))
 	family(w.nodes[0])
@@ -223,7 +220,7 @@ func TestABudgetAcrossNodes(t *testing.T) {
 		}
 		w.settle()
 	}
-	// Unheard of are one call of each of the other two nodes.
+	// One call of each of the other two nodes is unseen.
 	if limit := int64(100*dollar + 2*most); admitted > limit || admitted < 90*dollar {
 		t.Errorf("admitted %d, at most %d", admitted, limit)
 	}
@@ -236,8 +233,7 @@ func TestABudgetAcrossNodes(t *testing.T) {
 	}
 }
 
-// A budget begins anew with its period, keeps what the rollover lets it, survives
-// a crash, and is forgotten when nobody can need it.
+// A budget restarts with its period, keeps its carry, survives a crash, and is collected when no node can need it.
 func TestABudgetOverDays(t *testing.T) {
 	w := newWorld(t, 1, perHour(100))
 	a := w.nodes[0]
@@ -276,7 +272,7 @@ func TestABudgetOverDays(t *testing.T) {
 	}
 }
 
-// What passes an exhausted limit, by what the policy says.
+// The policy determines which calls pass an exhausted limit.
 func TestBeyondALimit(t *testing.T) {
 	w := newWorld(t, 1, perHour(100))
 	a := w.nodes[0]
@@ -345,7 +341,7 @@ func TestHoldsOfSeveralLimits(t *testing.T) {
 	}
 }
 
-// Sessions are apart, needed where a limit counts them, and not without number.
+// Sessions are independent, required where a limit counts them, and limited in number.
 func TestSessions(t *testing.T) {
 	w := newWorld(t, 1, perHour(100))
 	a := w.nodes[0]

@@ -112,7 +112,7 @@ func TestRowsUnderAReserveMarkAreNotPublished(t *testing.T) {
 	if got := a.consumed("x"); got != 1 {
 		t.Errorf("the peer knows of %d tokens, want 1", got)
 	}
-	for _, page := range b.PublishAll(w.now) { // nobody knows whether there will be a next start
+	for _, page := range b.PublishAll(w.now) { // there may be no next start
 		b.push(a, page)
 	}
 	if got := a.consumed("x"); got != 6 {

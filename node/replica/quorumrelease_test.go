@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// In a cluster cut into {1} and {2, 3}, gossip tells node 1 of the failure of 2
-// long before that of 3. As long as it has heard nothing of 3, node 3 does not count for the
-// majority that may release the share of 2.
+// In a cluster partitioned into {1} and {2, 3}, gossip reports the failure of 2 to node 1 long before that of 3. While
+// node 1 receives nothing from 3, that node does not count for the majority that may release the share of 2.
 func TestMajorityCountsOnlyPeersHeardSinceTheFailure(t *testing.T) {
 	w := newWorld(t, 3, perHour(100))
 	one, two, three := w.nodes[0], w.nodes[1], w.nodes[2]

@@ -28,7 +28,7 @@ func (h *host) consumeOf(tenant, agent string) error {
 	return h.Consume(h.w.now, &Request{Tenant: tenant, Agent: agent, Tokens: token}, &out)
 }
 
-// count counts a tenant in pieces of a few records, flushing in between.
+// count recounts a tenant in batches of a few records, with flushes in between.
 func (h *host) count(t *access.Tenant) {
 	h.w.t.Helper()
 	c := h.NewQuotaRecount(t)
@@ -53,8 +53,8 @@ func wantBound(t *testing.T, err error, q access.QuotaName) {
 	}
 }
 
-// A tenant gets its number of agents, whoever admitted them; agents it has go on
-// under each of their policies, and other tenants notice nothing.
+// A tenant is limited to its number of agents, whichever node admitted them. Existing agents continue under each of
+// their policies, and other tenants are not affected.
 func TestQuotaOfAgents(t *testing.T) {
 	w := newWorld(t, 2, perHour(1000))
 	a, b := w.nodes[0], w.nodes[1]
@@ -99,8 +99,7 @@ func TestQuotaOfAgents(t *testing.T) {
 	wantBound(t, a.consumeOf("acme", "more"), access.Agents)
 }
 
-// What a quota was told of changes may be wrong; counting puts it right, also
-// while agents come, and after a restart.
+// The incremental count of a quota may be wrong. A recount corrects it, also while agents arrive and after a restart.
 func TestQuotaRecountOfAgents(t *testing.T) {
 	w := newWorld(t, 1, perHour(1000))
 	a := w.nodes[0]
@@ -140,7 +139,7 @@ func TestQuotaRecountOfAgents(t *testing.T) {
 		t.Error(err)
 	}
 	a.flush()
-	w.pass(60 * time.Hour) // nobody uses anything: the rows go
+	w.pass(60 * time.Hour) // the rows become idle and are collected
 	for range 10 {
 		a.flush()
 		if _, err := a.Collect(w.now, 1000); err != nil {
@@ -272,8 +271,8 @@ func TestQuotaOfHolds(t *testing.T) {
 	}
 }
 
-// What a tenant makes the other nodes merge is bounded: changed buckets and keys a
-// second, not calls. One bucket that is used a thousand times changes once a flush.
+// The merge load of a tenant is limited in changed buckets and keys per second, not in calls. A bucket that is used a
+// thousand times changes once per flush.
 func TestMergeShare(t *testing.T) {
 	w := newWorld(t, 2, perHour(1000))
 	a, b := w.nodes[0], w.nodes[1]

@@ -10,8 +10,7 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// FuzzRegister: whatever value a peer writes into whatever name space, a node that
-// takes it goes on answering, and starts again with it on its disk.
+// After a node has accepted any value in any name space from a peer, it keeps responding and can restart.
 func FuzzRegister(f *testing.F) {
 	for _, s := range []struct {
 		space       byte

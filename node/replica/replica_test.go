@@ -161,7 +161,7 @@ func TestIdleRowsAreCollectedAndComeBackAsANewGeneration(t *testing.T) {
 	a.take("x", 7)
 	a.flushTo(b)
 	b.flush()
-	for range 30 { // 30 hours, everybody in touch
+	for range 30 { // 30 hours without a partition
 		w.pass(time.Hour)
 		a.flushTo(b)
 		b.flushTo(a)

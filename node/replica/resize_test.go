@@ -70,8 +70,7 @@ func TestARaisedLimitCountsAtOnce(t *testing.T) {
 	}
 }
 
-// Nodes that were told the same show the same level, whether they heard of a debt and of
-// what corrected it one after the other, or at once.
+// Nodes with the same rows show the same level, whether they received a debt and its correction separately or together.
 func TestNodesAgreeOnALevelAtTheFloor(t *testing.T) {
 	for name, terms := range map[string]ratelimit.Terms{"shadow": {Shadow: true}, "flag": {OnExhaustion: ratelimit.ExhaustionFlag}} {
 		w := newWorld(t, 2, perHour(100))

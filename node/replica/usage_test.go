@@ -49,8 +49,7 @@ func (w *world) event(id string) rating.Event {
 	}
 }
 
-// Sums are counted before they are on the disk and while they are written, and the
-// many that an agent has are told apart without looking at each.
+// Usage rows count before and during their flush, and a lookup does not scan all rows of an agent.
 func TestSumsAreFoundWhereverTheyAre(t *testing.T) {
 	w := newWorld(t, 1, perHour(100))
 	a := w.nodes[0]
@@ -138,8 +137,7 @@ func TestTwoNodesBillOneEvent(t *testing.T) {
 	w.sameEverywhere()
 }
 
-// Claims of one event are made at two times and forgotten at two: the one that lost
-// must not find itself alone in between, and bill the event again.
+// Two claims of one event expire at different times. The losing claim must not bill the event again in between.
 func TestAnEventIsNotBilledAgainWhenClaimsExpire(t *testing.T) {
 	w := newWorld(t, 2, perHour(100))
 	e := w.event("e1")
@@ -169,7 +167,7 @@ func TestAnEventIsNotBilledAgainWhenClaimsExpire(t *testing.T) {
 	}
 }
 
-// What a member billed that is gone for good stays, and the others make room.
+// The bill of a forgotten member stands, and the others reverse theirs.
 func TestTheBillOfAForgottenNodeStays(t *testing.T) {
 	w := newWorld(t, 3, perHour(100))
 	a, b, dead := w.nodes[0], w.nodes[1], w.nodes[2]
@@ -231,7 +229,7 @@ func TestTheAgeOfEvents(t *testing.T) {
 	}
 }
 
-// A claim is dropped when it is of no use, and what it billed stays.
+// An expired claim is collected, and its usage remains.
 func TestClaimsAreForgotten(t *testing.T) {
 	w := newWorld(t, 2, perHour(100))
 	a, b := w.nodes[0], w.nodes[1]
@@ -286,8 +284,8 @@ func TestAnEventIsBilledOnceIfAnotherCallOvertakesItsLookup(t *testing.T) {
 	}
 }
 
-// Each event is looked for under all nodes that may have claimed it. One that is gone
-// is among them for as long as its claims matter, and no longer, after a restart too.
+// An event is looked up under all nodes that may have claimed it. That includes a former member exactly as long as its
+// claims matter, also after a restart.
 func TestNodesGoneForLongAreNotAskedForClaims(t *testing.T) {
 	w := newWorld(t, 3, perHour(100))
 	a, b, dead := w.nodes[0], w.nodes[1], w.nodes[2]

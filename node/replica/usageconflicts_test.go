@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Two nodes that accept other contents under one id agree on a winner, and tell.
+// Two nodes that accept different contents under one ID agree on a winner, and report the conflict.
 func TestUsageConflictsAreListed(t *testing.T) {
 	w := newWorld(t, 2, perHour(100))
 	a, b := w.nodes[0], w.nodes[1]

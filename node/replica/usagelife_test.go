@@ -24,9 +24,8 @@ func (h *host) sumsKept() (sums, rows int) {
 	return sums, rows
 }
 
-// What was used on a day is known for 400 days, long after the claims of its events
-// and the rows by which nodes told each other are gone, and over a restart. Then
-// nothing of it is left.
+// The usage of a day is kept for 400 days, also across a restart, long after its claims and replicated rows are
+// collected. Then it is removed.
 func TestTheSumsOfADayOutliveItsEvents(t *testing.T) {
 	w := newWorld(t, 2, perHour(100))
 	a, b := w.nodes[0], w.nodes[1]

@@ -151,7 +151,7 @@ func (h *host) pull(from *host) {
 	}
 }
 
-// settle flushes and pulls until nothing more can be news.
+// settle flushes and pulls until all nodes have converged.
 func (w *world) settle() {
 	w.t.Helper()
 	for range 3 {

@@ -118,7 +118,7 @@ func TestWaitingCallsEnd(t *testing.T) {
 		l.expect("third")
 
 		l.call(t.Context(), "fourth", "a", 10, time.Minute)
-		l.queues.returned("default", "a") // nothing was: it looks, and waits on
+		l.queues.returned("default", "a") // nothing was returned: it checks, and keeps waiting
 		l.expect()
 		if _, _, err := l.replica.Refund(l.Now(), &ratelimit.Request{Tenant: "default", Agent: "a", Tokens: 11 * ratelimit.Token}); err != nil {
 			t.Fatal(err)

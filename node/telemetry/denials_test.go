@@ -7,9 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestDenialsAreAMapThatForgets compares the memory with a map of everything:
-// what it remembers is right, it never holds more than its bound, and whoever
-// was denied last is remembered.
+// TestDenialsAreAMapThatForgets compares the table with a complete map: its entries are correct, it stays within its
+// bound, and it contains the most recently denied agent.
 func TestDenialsAreAMapThatForgets(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

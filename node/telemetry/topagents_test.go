@@ -36,8 +36,7 @@ func TestTheHeaviestAgentsAreFoundAmongMany(t *testing.T) {
 	}
 }
 
-// TestTheSketchNeverCountsTooLow compares it with a map of everything, its
-// slow and obvious twin.
+// TestTheSketchNeverCountsTooLow compares the sketch with an exact map.
 func TestTheSketchNeverCountsTooLow(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -79,9 +78,8 @@ func TestTheSketchNeverCountsTooLow(t *testing.T) {
 	})
 }
 
-// TestSeriesOnlyGrowAndAddUp is what Prometheus needs of a counter, and what
-// makes the sum over all series the truth. What agents get back is taken off once
-// they use more.
+// TestSeriesOnlyGrowAndAddUp checks that each series is monotonic, as Prometheus requires, and that the sum of all
+// series is exact. Refunds are subtracted from later consumption.
 func TestSeriesOnlyGrowAndAddUp(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -184,7 +182,7 @@ func TestNoRankingCountsNothing(t *testing.T) {
 	}
 }
 
-// TestTheBestAreTheFirstOfAllInOrder compares the ranking with its slow and obvious twin.
+// TestTheBestAreTheFirstOfAllInOrder compares the ranking with a full sort.
 func TestTheBestAreTheFirstOfAllInOrder(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -203,7 +201,7 @@ func TestTheBestAreTheFirstOfAllInOrder(t *testing.T) {
 	})
 }
 
-// A node looks for its busiest agents every second, and more often while somebody looks at it.
+// A node ranks its agents every second, and more often while a console is open.
 func BenchmarkTopAgentsBest(b *testing.B) {
 	top := NewTopAgents(50)
 	for i := range 10_000 {

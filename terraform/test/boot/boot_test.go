@@ -1,6 +1,4 @@
-// Package boot runs the scripts of the user data with everything around them
-// made up: the AWS CLI, instance metadata, disks, systemd. The scripts are the
-// real ones.
+// Package boot runs the real scripts of the user data with fakes of the AWS CLI, instance metadata, disks and systemd.
 package boot
 
 import (
@@ -26,8 +24,7 @@ type host struct {
 	out  string
 }
 
-// newHost knows its metadata and nothing else. Every fake notes how it was
-// called in calls.
+// newHost returns a host that has only its metadata. Every fake records its arguments in calls.
 func newHost(t *testing.T, env string) *host {
 	t.Helper()
 	h := &host{t: t, dir: t.TempDir()}
@@ -265,8 +262,7 @@ func TestFetchSecretsLeavesAloneWhatHasNotChanged(t *testing.T) {
 	}
 }
 
-// A certificate must not meet the key of another, so one that cannot be read
-// holds back all.
+// A certificate must not be paired with the key of another, so one unreadable secret blocks all.
 func TestFetchSecretsTakesAllOrNone(t *testing.T) {
 	h := newHost(t, clusterEnv)
 	h.write("run/slot", "eu-central-1b-0\n")
