@@ -77,7 +77,7 @@ func (w *world) overspend(nodes []*process, c *chance, q replica.Request, capaci
 		h := hold.Request{Request: q, TTL: time.Minute}
 		out, err := p.rep.OpenHold(w.instant(p), &h)
 		if err == nil && out.Again { // a reserve mark has to be on disk first
-			w.flushAside(p)
+			w.flushUntracked(p)
 			out, err = p.rep.OpenHold(w.instant(p), &h)
 		}
 		if err != nil || !out.Decision.Allowed {
@@ -96,10 +96,10 @@ func (w *world) overspend(nodes []*process, c *chance, q replica.Request, capaci
 			return false // expired by the clock of this node
 		}
 		if p != to {
-			w.flushAside(p)
+			w.flushUntracked(p)
 			w.sendAll(to, p)
 		} else {
-			w.restartAside(p)
+			w.restartUntracked(p)
 		}
 	}
 	return true
@@ -108,7 +108,7 @@ func (w *world) overspend(nodes []*process, c *chance, q replica.Request, capaci
 // exchangeAll flushes all nodes and sends each the rows of the others.
 func (w *world) exchangeAll(nodes []*process) {
 	for _, p := range nodes {
-		w.flushAside(p)
+		w.flushUntracked(p)
 	}
 	for _, to := range nodes {
 		for _, from := range nodes {
@@ -119,17 +119,17 @@ func (w *world) exchangeAll(nodes []*process) {
 	}
 }
 
-// flushAside flushes without updating the ledger.
-func (w *world) flushAside(p *process) {
+// flushUntracked flushes without updating the ledger.
+func (w *world) flushUntracked(p *process) {
 	f := p.rep.BeginFlush(w.instant(p))
 	err := p.store.Commit(f.Batch, true)
 	p.rep.EndFlush(f, w.instant(p), err)
 	w.must(err)
 }
 
-// restartAside restarts a process without updating the ledger.
-func (w *world) restartAside(p *process) {
-	w.flushAside(p)
+// restartUntracked restarts a process without updating the ledger.
+func (w *world) restartUntracked(p *process) {
+	w.flushUntracked(p)
 	p.m.starts++
 	p.booted = w.now
 	if err := w.open(p, crdt.Origin(w.id('r', uint64(p.m.id), p.m.starts))); err != nil {

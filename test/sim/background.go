@@ -37,8 +37,8 @@ func (w *world) tick(p *process) {
 	}
 }
 
-// opAudit runs the consistency check between two machines with equal version vectors.
-func (w *world) opAudit(m *machine, op *Op, _ *chance) {
+// opConsistencyCheck runs the consistency check between two machines with equal version vectors.
+func (w *world) opConsistencyCheck(m *machine, op *Op, _ *chance) {
 	o := w.machines[op.P]
 	if o.proc == nil || o == m || m.faulty || o.faulty {
 		return

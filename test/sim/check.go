@@ -24,7 +24,7 @@ func (w *world) checkStore(p *process) {
 		if w.void(&d.regs, k) {
 			want, least = amount{}, amount{} // a deleted agent or counter has no rows
 		}
-		if w.mayBeGone(p, k) || w.deleted(k) { // a node that has a deletion omits the deleted rows from its pages
+		if w.mayBeCollected(p, k) || w.deleted(k) { // a node that has a deletion omits the deleted rows from its pages
 			least = amount{}
 		}
 		// A lossy node may count too little, but never too much.

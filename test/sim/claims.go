@@ -164,7 +164,7 @@ func (w *world) corrected(p *process, b *bill, at *billClaim, reg *crdt.Register
 	was := w.ledger.regs.value(p.regs, at.key)
 	v := regValue{version: reg.Version, writer: reg.Writer, deleted: reg.Deleted, value: reg.Value, meta: reg.Meta, expires: reg.ExpiresAt}
 	before, now := was.claim(at.name), v.claim(at.name)
-	again := now != nil && before != nil && b.aimedAgain(before, now)
+	again := now != nil && before != nil && b.retargeted(before, now)
 	if now == nil || before == nil || v.writer != p.node || !v.later(was) || now.billed == before.billed && !again || now.at != before.at || now.what != before.what || now.digest != before.digest {
 		w.fail("X4", "%s writes its claim of %s again: expected it billed otherwise, and nothing else changed, got %+v over %+v", p.m.name, b.id, now, before)
 		return
@@ -181,25 +181,25 @@ func (w *world) corrected(p *process, b *bill, at *billClaim, reg *crdt.Register
 	if again {
 		w.coverage.hit(covAimedAgain)
 	}
-	if lasts := w.lastingAt(p, b, &p.regs); now.billed != (lasts == p.node) && !p.know.lossy && !w.anyGone(p, b) {
+	if lasts := w.winningNode(p, b, &p.regs); now.billed != (lasts == p.node) && !p.know.lossy && !w.anyFormerMember(p, b) {
 		w.fail("X4", "%s bills %s: expected %v, by the claims it was told of, got %v", p.m.name, b.id, !now.billed, now.billed)
 	}
 }
 
-// anyGone reports whether the process knows that a claiming node is no longer a member. It may learn that after the
+// anyFormerMember reports whether the process knows that a claiming node is no longer a member. It may learn that after the
 // claims, from the same page; the next collection then resolves the conflict.
-func (w *world) anyGone(p *process, b *bill) bool {
-	return slices.ContainsFunc(b.claims, func(c billClaim) bool { return w.knowsGone(p, c.node) })
+func (w *world) anyFormerMember(p *process, b *bill) bool {
+	return slices.ContainsFunc(b.claims, func(c billClaim) bool { return w.knowsFormerMember(p, c.node) })
 }
 
-// lasting returns the winner among the claims that have not expired at an instant, or nil.
-func (w *world) lasting(p *process, b *bill, regs *regKnowledge, wall int64) *claim {
+// winner returns the winner among the claims that have not expired at an instant, or nil.
+func (w *world) winner(p *process, b *bill, regs *regKnowledge, wall int64) *claim {
 	c, _ := w.best(p, b, regs, func(v *regValue) bool { return wall < v.expires })
 	return c
 }
 
-// lastingAt returns the node whose claim wins among all claims.
-func (w *world) lastingAt(p *process, b *bill, regs *regKnowledge) crdt.NodeID {
+// winningNode returns the node whose claim wins among all claims.
+func (w *world) winningNode(p *process, b *bill, regs *regKnowledge) crdt.NodeID {
 	_, node := w.best(p, b, regs, func(*regValue) bool { return true })
 	return node
 }
@@ -217,7 +217,7 @@ func (w *world) best(p *process, b *bill, regs *regKnowledge, counts func(*regVa
 			continue
 		}
 		rank := 1
-		if w.knowsGone(p, at.node) {
+		if w.knowsFormerMember(p, at.node) {
 			rank = 2 - 2*b2i(c.billed)
 		}
 		if best == nil || rank < first || rank == first && (c.at < best.at || c.at == best.at && at.node < node) {
@@ -360,11 +360,11 @@ func (w *world) forgetClaims() {
 	if least == 0 {
 		return
 	}
-	w.now = max(w.now, least-w.machines[0].wall(0)-w.wrongness())
+	w.now = max(w.now, least-w.machines[0].wall(0)-w.maxClockDifference())
 	for range 6 {
 		w.exchange()
 		w.sweepAll()
-		w.now += (most-least+2*w.wrongness())/5 + 1000
+		w.now += (most-least+2*w.maxClockDifference())/5 + 1000
 	}
 	w.exchange()
 	w.sweepAll()

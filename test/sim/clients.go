@@ -71,7 +71,7 @@ func (w *world) opConsume(m *machine, _ *Op, c *chance) { w.consume(m.proc, w.ne
 func (w *world) opInline(m *machine, _ *Op, c *chance) {
 	q := w.newRequest(c)
 	limit := ratelimit.Policy{Capacity: 9 + int64(c.below(2)), RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(2)}.Limit()
-	q.inline, q.n = &limit, min(q.n, plainBite)
+	q.inline, q.n = &limit, min(q.n, defaultMaxCost)
 	w.consume(m.proc, q)
 }
 
@@ -253,8 +253,8 @@ func (w *world) bucketKey(p *process, q *request) int {
 	return w.ledger.key(crdt.KindBucket, key.Encode())
 }
 
-// opLook asks a replica to explain an agent, and compares that with the ledger.
-func (w *world) opLook(m *machine, _ *Op, c *chance) {
+// opExplain asks a replica to explain an agent, and compares that with the ledger.
+func (w *world) opExplain(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	w.checkGauge(p)
 	q := w.newRequest(c)
@@ -293,8 +293,8 @@ func (w *world) checkLevels(p *process, agent string, v *replica.AgentView) {
 	}
 }
 
-// lookAfterMerge sometimes checks an agent of a page directly after the merge, when its debt is largest.
-func (w *world) lookAfterMerge(p *process, page *antientropy.Page, m *message) {
+// checkAfterMerge sometimes checks an agent of a page directly after the merge, when its debt is largest.
+func (w *world) checkAfterMerge(p *process, page *antientropy.Page, m *message) {
 	c := m.chance // a copy, so that these draws do not affect others
 	if len(page.Entries) == 0 || p.m.faulty || !c.permille(100) {
 		return
@@ -321,7 +321,7 @@ func (w *world) failed(p *process, what string, err error) bool {
 		return false
 	case p.m.faulty:
 		w.logf("%s: %s fails: %v", p.m.name, what, err)
-		w.dieOfDisk(p.m)
+		w.endAfterDiskFailure(p.m)
 	default:
 		w.fail("calls", "%s, %s: expected success on a disk that works, got %v", p.m.name, what, err)
 	}

@@ -20,7 +20,7 @@ func (w *world) opCorrect(m *machine, _ *Op, c *chance) {
 		ch.Usage = rating.Usage{InputTokens: 7, Requests: 2}
 	}
 	b := w.billOf(crdt.SpaceCorrection, ch.EventID)
-	event := w.lasting(p, w.billOf(crdt.SpaceClaim, ch.EventID), &p.regs, p.m.wall(w.now))
+	event := w.winner(p, w.billOf(crdt.SpaceClaim, ch.EventID), &p.regs, p.m.wall(w.now))
 	first, _ := w.best(p, b, &p.regs, func(*regValue) bool { return true })
 	_, repeated, wait, err := p.rep.CorrectUsage(w.instant(p), tenant, &ch)
 	unknown, conflict := errors.Is(err, replica.ErrUnknownEvent), errors.Is(err, replica.ErrCorrected)
@@ -70,8 +70,8 @@ func aboutEvent(e *rating.Event, price nodeclaim.PriceRef) string {
 	return fmt.Sprintf("%s of %s on %d at %v", usageText(e), e.Model, rating.DayOf(int64(e.OccurredAt)), price)
 }
 
-// aimedAgain reports whether a correction now offsets a different claim.
-func (b *bill) aimedAgain(before, now *claim) bool {
+// retargeted reports whether a correction now offsets a different claim.
+func (b *bill) retargeted(before, now *claim) bool {
 	return b.space == crdt.SpaceCorrection && before.billed && now.billed && (before.base != now.base || !slices.Equal(before.rows, now.rows))
 }
 

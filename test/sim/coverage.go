@@ -154,14 +154,14 @@ func (c *Coverage) Merge(o *Coverage) {
 // EnoughForAll is the number of schedules in which every counted event must occur.
 const EnoughForAll = 4000
 
-// byLuck marks an event that is counted but not required, because it needs several faults in a row: a page omits a row
+// optional marks an event that is counted but not required, because it needs several faults in a row: a page omits a row
 // because of a deletion, and the deletion is then lost with its only disk.
-func (c cov) byLuck() bool { return c == covRepaired }
+func (c cov) optional() bool { return c == covRepaired }
 
 // Missing lists the events that never occurred.
 func (c *Coverage) Missing() (names []string) {
 	for i, n := range c.of {
-		if n == 0 && !cov(i).byLuck() {
+		if n == 0 && !cov(i).optional() {
 			names = append(names, covNames[i])
 		}
 	}

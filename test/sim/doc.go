@@ -11,7 +11,7 @@
 //
 // # Usage
 //
-// [RunSeed] executes the schedule of a seed and returns the violated invariant. [Promises] lists the invariants with the
+// [RunSeed] executes the schedule of a seed and returns the violated invariant. [Invariants] lists the invariants with the
 // functions that check them. A seed means the same schedule until the generator changes; schedules that found a bug are kept
 // as plans in testdata.
 //

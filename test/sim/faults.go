@@ -65,7 +65,7 @@ func (w *world) stop(m *machine, c *chance) {
 	if m.proc == nil || w.broken != nil {
 		return
 	}
-	m.goodbye = true
+	m.stoppedCleanly = true
 	w.end(m)
 	m.owed.clean = true
 	m.disk.engine = m.disk.engine.Crash(nil)
@@ -101,12 +101,12 @@ func (w *world) crash(m *machine, keep func(unsynced int) int) {
 		}
 	}
 	w.logf("%s crashes; an unfinished flush is %s", m.name, map[bool]string{true: "kept", false: "lost"}[kept])
-	m.goodbye = false
+	m.stoppedCleanly = false
 	w.end(m)
 }
 
-// dieOfDisk ends a process whose disk has failed.
-func (w *world) dieOfDisk(m *machine) {
+// endAfterDiskFailure ends a process whose disk has failed.
+func (w *world) endAfterDiskFailure(m *machine) {
 	w.coverage.hit(covDiskFailed)
 	c := chance(w.id('f', uint64(m.id), m.starts))
 	w.crash(m, func(n int) int { return c.below(n + 1) })
@@ -163,7 +163,7 @@ func (w *world) loseDisk(m *machine) {
 	if m.proc != nil {
 		w.end(m)
 	}
-	m.backup, m.owed, m.goodbye = nil, nil, false
+	m.backup, m.owed, m.stoppedCleanly = nil, nil, false
 	w.lostDurable = true
 	if twin := w.twin(m); twin != nil {
 		m.cloned, twin.cloned = false, false
@@ -338,7 +338,7 @@ func (w *world) fillDisk(m *machine, ms int64) {
 
 // opCorrupt damages a block of a disk. Reading the block ends the process; a start that reads it discards the disk.
 func (w *world) opCorrupt(m *machine, _ *Op, c *chance) {
-	if m.disk == nil || m.disk.empty || m.disk.rotten != nil {
+	if m.disk == nil || m.disk.empty || m.disk.damagedKey != nil {
 		return
 	}
 	keys := m.disk.engine.Keys()
@@ -347,8 +347,8 @@ func (w *world) opCorrupt(m *machine, _ *Op, c *chance) {
 	}
 	w.coverage.hit(covCorrupt)
 	w.logf("a block of the disk of %s is damaged", m.name)
-	m.disk.rotten = keys[c.below(len(keys))]
-	m.disk.engine.CorruptKey(m.disk.rotten)
+	m.disk.damagedKey = keys[c.below(len(keys))]
+	m.disk.engine.CorruptKey(m.disk.damagedKey)
 	m.faulty = m.proc != nil
 }
 

@@ -194,7 +194,7 @@ func (w *world) noteRows(p *process, f *replica.Flush) {
 		}
 	}
 	if len(f.Pages) == 0 && f.Batch.Len() > 0 {
-		w.noteUnsaid(p, run, f)
+		w.noteUnsentRows(p, run, f)
 	}
 	if w.checkTouched(p); w.broken != nil {
 		return
@@ -237,8 +237,8 @@ func (w *world) noteEntry(p *process, run *ledgerRun, e *crdt.Entry) {
 	}
 }
 
-// noteUnsaid reads the rows of a flush from its batch, because a node without peers builds no pages.
-func (w *world) noteUnsaid(p *process, run *ledgerRun, f *replica.Flush) {
+// noteUnsentRows reads the rows of a flush from its batch, because a node without peers builds no pages.
+func (w *world) noteUnsentRows(p *process, run *ledgerRun, f *replica.Flush) {
 	p.unsent = [maxKeys]int64{} // a joining node gets it from the disk
 	engine := p.m.disk.engine.Clone()
 	engine.CorruptKey(nil)

@@ -60,7 +60,7 @@ func TestSameSeedSameStory(t *testing.T) {
 }
 
 // Every invariant that a violation can name has a description.
-func TestPromisesAreTold(t *testing.T) {
+func TestInvariantsAreDescribed(t *testing.T) {
 	t.Parallel()
 	var source strings.Builder
 	files, err := filepath.Glob("*.go")
@@ -75,7 +75,7 @@ func TestPromisesAreTold(t *testing.T) {
 		source.Write(text)
 	}
 	seen := make(map[string]bool)
-	for _, p := range Promises() {
+	for _, p := range Invariants() {
 		for _, name := range strings.Split(p.Check, ", ") {
 			if !strings.Contains(source.String(), ") "+name+"(") {
 				t.Errorf("%s is looked after by %s, which is not there", p.Invariant, name)

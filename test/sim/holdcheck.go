@@ -207,7 +207,7 @@ func (w *world) forgottenHolds() {
 		return
 	}
 	t := w.times
-	w.now += (t.Cut + t.Late).Milliseconds() + w.wrongness() + 60_000
+	w.now += (t.Cut + t.Late).Milliseconds() + w.maxClockDifference() + 60_000
 	for range 2 {
 		for _, m := range w.members() {
 			w.tick(m.proc)

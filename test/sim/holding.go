@@ -44,7 +44,7 @@ func (w *world) checkReleases(p *process) {
 	}
 	total, seen, least, leastSeen := 1, 1, p.node, true
 	for n, peer := range p.peers {
-		if peer.state == replica.PeerLeft || w.knowsGone(p, n) {
+		if peer.state == replica.PeerLeft || w.knowsFormerMember(p, n) {
 			continue
 		}
 		if !peer.wasAlive {

@@ -395,17 +395,17 @@ func (w *world) followHold(p *process, h *held, diff int64) {
 		return
 	}
 	if len(part.states) > 0 { // opening the hold has charged the tokens as a consume call does
-		w.weighed(p, h, own.Booked.Tokens-before)
+		w.noteHoldCharge(p, h, own.Booked.Tokens-before)
 	} else if p.node != h.issuer {
-		w.weighed(p, h, own.Booked.Tokens-before)
+		w.noteHoldCharge(p, h, own.Booked.Tokens-before)
 	}
 	part.states = append(part.states, *own)
 	p.know.learnPart(part, len(part.states))
 	p.touchPart(part.number)
 }
 
-// weighed records a change of the amount that a hold charges to its buckets.
-func (w *world) weighed(p *process, h *held, diff int64) {
+// noteHoldCharge records a change of the amount that a hold charges to its buckets.
+func (w *world) noteHoldCharge(p *process, h *held, diff int64) {
 	if diff != 0 && h.day > 0 && h.day != p.day {
 		w.coverage.hit(covEarlierPeriod)
 	}

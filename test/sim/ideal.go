@@ -21,7 +21,7 @@ type ideal struct {
 	at      int64    // ms
 	taken   uint64   // µtok, ever
 	limit   *ratelimit.Limit
-	spilt   int64 // total time for which it was full, ms
+	fullFor int64 // total time for which it was full, ms
 	fullAt  int64 // when it was last full, ms
 }
 
@@ -48,7 +48,7 @@ func (b *ideal) refilled(w *world, l *ratelimit.Limit) {
 	b.full = false
 	if over := new(big.Int).Sub(b.level, full); over.Sign() >= 0 {
 		b.full, b.fullAt = true, w.now
-		b.spilt += new(big.Int).Div(over, new(big.Int).Mul(big.NewInt(1_000_000+w.fastest()), new(big.Int).SetUint64(l.RateNum))).Int64()
+		b.fullFor += new(big.Int).Div(over, new(big.Int).Mul(big.NewInt(1_000_000+w.fastest()), new(big.Int).SetUint64(l.RateNum))).Int64()
 		b.level.Add(full, over.Rem(over, new(big.Int).SetUint64(l.RateDen)))
 	}
 }
@@ -137,7 +137,7 @@ func (w *world) checkAdmission(p *process, q *request, k int) {
 	if -level <= unseen {
 		return
 	}
-	if bound := unseen + w.mistaken(p, k, &l) + w.rounding(p, &l); -level > bound {
+	if bound := unseen + w.forfeitedCredit(p, k, &l) + w.rounding(p, &l); -level > bound {
 		w.fail("I8", "%s admits %d of %s; overdraft: expected %d µtok at most, as it was not told of %d, got %d",
 			p.m.name, q.n, q.agent, bound, unseen, -level)
 	}
@@ -146,11 +146,11 @@ func (w *world) checkAdmission(p *process, q *request, k int) {
 // forgivesNothing is a floor that no bucket of a schedule reaches.
 const forgivesNothing = 1000 * 1000 * ratelimit.Token
 
-// mistaken bounds the peer consumption that a node paid for with refill that it forfeited while peers were silent. A
+// forfeitedCredit bounds the peer consumption that a node paid for with refill that it forfeited while peers were silent. A
 // peer that never sent a row of a bucket may use all refill forfeited since the start of the longest silence of a peer
 // with predicted consumption. That peer may be a former member if the node does not know yet; consumption paid for in
 // this way stays paid for.
-func (w *world) mistaken(p *process, k int, l *ratelimit.Limit) int64 {
+func (w *world) forfeitedCredit(p *process, k int, l *ratelimit.Limit) int64 {
 	others := int64(len(w.machines) - 1)
 	gap := p.silence[k]
 	for _, m := range w.machines {
@@ -213,7 +213,7 @@ func (w *world) noteHeard(p *process, page *antientropy.Page) {
 	p.heard[page.From] = w.now
 }
 
-// noteLostMembers records for mistaken the silence of members whose disk is lost, at the time when rows arrive. Such a member
+// noteLostMembers records for forfeitedCredit the silence of members whose disk is lost, at the time when rows arrive. Such a member
 // may be forgotten before the next overdraft.
 func (w *world) noteLostMembers(p *process, page *antientropy.Page) {
 	if len(page.Entries) == 0 {

@@ -2,8 +2,8 @@ package sim
 
 import "math/rand/v2"
 
-// One of lullEvery plans has an idle stretch.
-const lullEvery = 5
+// One of idleStretchEvery plans has an idle stretch.
+const idleStretchEvery = 5
 
 // background lists the operations that run without clients, with their frequencies.
 var background = []struct {

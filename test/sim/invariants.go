@@ -1,26 +1,26 @@
 package sim
 
-// Promise is an invariant with the functions that check it.
-type Promise struct {
+// Invariant is an invariant with the functions that check it.
+type Invariant struct {
 	Invariant string // as in Violation
 	Says      string
 	Check     string // the functions that check it
 }
 
-// Promises lists all invariants that the simulator checks. It does not check how far levels may differ on nodes that receive
+// Invariants lists all invariants that the simulator checks. It does not check how far levels may differ on nodes that receive
 // rows late (I7), nor time and memory (I12), which the fuzz tests and the benchmarks limit.
-func Promises() []Promise { return promises }
+func Invariants() []Invariant { return invariants }
 
-var promises = []Promise{
+var invariants = []Invariant{
 	{"I1", "a node has the newest version of each row that it was sent", "checkSlot"},
 	{"I2", "if the version vector of a node covers a row, the node was sent the row, or what supersedes it", "checkCovered"},
 	{"I3", "after quiescence, all nodes were sent the same rows, and their version vectors and digests are equal", "checkEqual, checkKnows, checkVectors, audit"},
-	{"I4", "a node counts exactly what it was sent, each increment once; a flush writes exactly what was accepted", "checkStore, noteRow, opLook"},
+	{"I4", "a node counts exactly what it was sent, each increment once; a flush writes exactly what was accepted", "checkStore, noteRow, opExplain"},
 	{"I5", "a run and sequence number name one row only, a flush generation begins at its sequence number, and every row belongs to a real run", "noteEntry, noteRow, learnPage, checkIndex"},
 	{"I6", "a register has the last value that its node was sent, and a deleted register stays deleted", "checkRegisters, noteRegister, getRegister"},
-	{"I7", "a level is between −D and C, is below the central bucket only by what peers may be consuming, and is equal on nodes that receive the same rows at the same time", "opLook, checkStarved, checkAgreement"},
+	{"I7", "a level is between −D and C, is below the central bucket only by what peers may be consuming, and is equal on nodes that receive the same rows at the same time", "opExplain, checkStarved, checkAgreement"},
 	{"I8", "overshoot above one central bucket is at most what the node was not sent; a single node is exact", "checkAdmission, checkDenial, checkExact"},
-	{"I10", "acknowledged reserve and sync consumption and registers survive a crash; a start charges at most one step too much, and only once", "checkPromises, checkMarks"},
+	{"I10", "acknowledged reserve and sync consumption and registers survive a crash; a start charges at most one step too much, and only once", "checkAcknowledged, checkMarks"},
 	{"I11", "a refund returns at most what was consumed and not yet refunded", "opRefund"},
 	{"I12", "no input makes a node panic, and every damaged message is rejected", "runCatching, decoded"},
 	{"I13", "idle keys leave no rows, and ended runs leave no vector entry or descriptor", "checkBounded"},
@@ -49,9 +49,9 @@ var promises = []Promise{
 
 // says returns the text of an invariant.
 func says(invariant string) string {
-	for i := range promises {
-		if promises[i].Invariant == invariant {
-			return promises[i].Says
+	for i := range invariants {
+		if invariants[i].Invariant == invariant {
+			return invariants[i].Says
 		}
 	}
 	return ""

@@ -52,7 +52,7 @@ func (a *call) claimAt(p *process) crdt.RegisterKey {
 func (w *world) opKeyed(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	a := w.newCall(c)
-	if len(w.ledger.keys)+1 > maxKeys || p.underWay[a.bill] || w.recalled(p, a) {
+	if len(w.ledger.keys)+1 > maxKeys || p.inProgress[a.bill] || w.recalled(p, a) {
 		return
 	}
 	if len(a.tokens) == 1 && a.tokens[0]%3 == 0 {
@@ -65,7 +65,7 @@ func (w *world) opKeyed(m *machine, _ *Op, c *chance) {
 // recalled checks that a call gets its first response again if this node has received its claim, and that it is executed
 // otherwise.
 func (w *world) recalled(p *process, a *call) (done bool) {
-	first := w.lasting(p, a.bill, &p.regs, p.m.wall(w.now))
+	first := w.winner(p, a.bill, &p.regs, p.m.wall(w.now))
 	answer, found, err := p.rep.Recall(w.instant(p), tenant, a.bill.id, a.digest)
 	reused := errors.Is(err, replica.ErrKeyReused)
 	if !reused && w.failed(p, "recall", err) {
@@ -114,12 +114,12 @@ func (w *world) consumeOnce(p *process, a *call) {
 			w.fail("I15", "%s, %s: expected an answer after a mark or two, got 50 requests to wait", p.m.name, a.bill.id)
 			return
 		}
-		if p.underWay == nil {
-			p.underWay = make(map[*bill]bool)
+		if p.inProgress == nil {
+			p.inProgress = make(map[*bill]bool)
 		}
-		p.underWay[a.bill] = true
+		p.inProgress[a.bill] = true
 		p.await(b.Wait, func(w *world, durable bool) {
-			delete(p.underWay, a.bill)
+			delete(p.inProgress, a.bill)
 			if durable {
 				w.consumeOnce(p, a)
 			}
@@ -184,7 +184,7 @@ func (w *world) kept(p *process, a *call, k int, taken int64, wait uint64) {
 	if !c.billed {
 		w.addBill(p, c, false)
 	}
-	if lasts := w.lastingAt(p, a.bill, &p.regs); c.billed != (lasts == p.node) && !p.know.lossy {
+	if lasts := w.winningNode(p, a.bill, &p.regs); c.billed != (lasts == p.node) && !p.know.lossy {
 		w.fail("X4", "%s keeps %s: expected it to stand %v, by the claims it was told of, got %v", p.m.name, a.bill.id, lasts == p.node, c.billed)
 	}
 	if wait == 0 {

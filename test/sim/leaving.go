@@ -25,7 +25,7 @@ func (w *world) checkLeaving(p *process, page *antientropy.Page) {
 			if kept := w.ledger.regs.value(d.regs, k); sent > 0 && (kept == nil || w.ledger.regs.values[k][sent-1].later(kept)) {
 				w.fail("E2", "%s tells of register %q: expected a value that is on its disk, got version %v", p.m.name, e.Key, e.Register.Version)
 			}
-		case own && w.careful(e) && !(p.ending && e.Kind == crdt.KindBucket):
+		case own && w.needsFsync(e) && !(p.ending && e.Kind == crdt.KindBucket):
 			k := w.ledger.key(e.Kind, e.Key)
 			if k < 0 {
 				continue
@@ -37,8 +37,8 @@ func (w *world) checkLeaving(p *process, page *antientropy.Page) {
 	}
 }
 
-// careful reports whether an entry is a usage row, or a row of a bucket that always had `reserve`.
-func (w *world) careful(e *crdt.Entry) bool {
+// needsFsync reports whether an entry is a usage row, or a row of a bucket that always had `reserve`.
+func (w *world) needsFsync(e *crdt.Entry) bool {
 	if e.Kind == crdt.KindUsage {
 		return true
 	}

@@ -156,7 +156,7 @@ func (w *world) certain(p *process, k int) bool {
 }
 
 func (w *world) opLimited(m *machine, _ *Op, c *chance) {
-	w.consumeLimited(m.proc, limitedName(c.below(limitedAgents)), 1+int64(c.below(plainBite)), 0)
+	w.consumeLimited(m.proc, limitedName(c.below(limitedAgents)), 1+int64(c.below(defaultMaxCost)), 0)
 }
 
 // limitKeys is the number of keys that a call of limited agents may need.
@@ -286,7 +286,7 @@ func (w *world) opLimitedHold(m *machine, _ *Op, c *chance) {
 	if len(w.holds.list) >= maxHeld {
 		return
 	}
-	agent, n := limitedName(c.below(limitedAgents)), 1+int64(c.below(plainBite))
+	agent, n := limitedName(c.below(limitedAgents)), 1+int64(c.below(defaultMaxCost))
 	ttl := time.Duration(1+c.below(60)) * time.Second
 	w.holdLimited(m.proc, agent, n, ttl, pickFrom(c, "", ratelimit.ExpiryCancel, ratelimit.ExpiryEstimate), 0)
 }
@@ -341,8 +341,8 @@ func (w *world) holdLimited(p *process, agent string, n int64, ttl time.Duration
 	w.holdMustLast(p, h, out.Wait)
 }
 
-// mayBeGone reports whether a node may have collected a key: its period ended too long ago for carry or late rows.
-func (w *world) mayBeGone(p *process, k int) bool {
+// mayBeCollected reports whether a node may have collected a key: its period ended too long ago for carry or late rows.
+func (w *world) mayBeCollected(p *process, k int) bool {
 	b, err := crdt.ParseBucketKey(w.ledger.keys[k].key)
 	if w.ledger.keys[k].kind != crdt.KindBucket || err != nil || b.Limit.Unit == 0 {
 		return false

@@ -14,26 +14,26 @@ import (
 
 // machine is a host on which a process runs, crashes and restarts.
 type machine struct {
-	id       int
-	name     string
-	disk     *disk // nil for a spare one
-	backup   *disk
-	clock    Clock
-	lost     int64    // how far the wall clock is behind its highest value, at most, ms
-	proc     *process // nil while down
-	starts   uint64
-	disks    uint64
-	until    int64 // paused until then
-	full     bool  // the disk is
-	stallEnd int64 // no disk write completes before this time
-	faulty   bool  // the test injects disk errors
-	goodbye  bool  // the last process shut down gracefully
-	gone     bool  // left permanently, or dead
-	left     bool  // left for good
-	cloned   bool  // runs on a copy of another's disk
-	owed     *promised
-	orphans  []int // runs that ended during their start
-	failAt   int   // which disk operation of the next start fails
+	id             int
+	name           string
+	disk           *disk // nil for a spare one
+	backup         *disk
+	clock          Clock
+	lost           int64    // how far the wall clock is behind its highest value, at most, ms
+	proc           *process // nil while down
+	starts         uint64
+	disks          uint64
+	until          int64 // paused until then
+	full           bool  // the disk is
+	stallEnd       int64 // no disk write completes before this time
+	faulty         bool  // the test injects disk errors
+	stoppedCleanly bool  // the last process shut down gracefully
+	gone           bool  // left permanently, or dead
+	left           bool  // left for good
+	cloned         bool  // runs on a copy of another's disk
+	owed           *promised
+	orphans        []int // runs that ended during their start
+	failAt         int   // which disk operation of the next start fails
 }
 
 // promised has the writes that the last process of a machine has acknowledged.
@@ -52,19 +52,19 @@ type regFloor struct{ key, place int }
 
 // disk is the state that survives a process, with the contents that the ledger expects.
 type disk struct {
-	engine *storage.Memory
-	node   crdt.NodeID
-	used   bool // a process ran on it
-	away   bool // its node had left permanently before the disk was used again
-	empty  bool // must bootstrap from a peer first
-	know   knowledge
-	regs   regKnowledge
-	rotten []byte // key of a damaged block
+	engine     *storage.Memory
+	node       crdt.NodeID
+	used       bool // a process ran on it
+	away       bool // its node had left permanently before the disk was used again
+	empty      bool // must bootstrap from a peer first
+	know       knowledge
+	regs       regKnowledge
+	damagedKey []byte // key of a damaged block
 }
 
 func (d *disk) clone() *disk {
 	return &disk{
-		engine: d.engine.Clone(), node: d.node, used: true, away: d.away, empty: d.empty, know: d.know.clone(), regs: d.regs.clone(), rotten: d.rotten,
+		engine: d.engine.Clone(), node: d.node, used: true, away: d.away, empty: d.empty, know: d.know.clone(), regs: d.regs.clone(), damagedKey: d.damagedKey,
 	}
 }
 
@@ -103,7 +103,7 @@ type process struct {
 	prompt     bool           // a flush will begin as soon as it can
 	waitsSince int64          // time of the oldest consumption that no flush has taken, ms
 	hour, day  int64          // start of the current periods, unix ms
-	underWay   map[*bill]bool // calls that wait for a reserve mark; the node answers one at a time
+	inProgress map[*bill]bool // calls that wait for a reserve mark; the node answers one at a time
 }
 
 // waiter is a client that waits for a flush.
@@ -200,22 +200,22 @@ func (w *world) start(m *machine) {
 	m.disk.engine.Inject(nil)
 	if p.rep.Forgotten() {
 		w.logf("%s starts and finds that it does not belong any more", m.name)
-		w.startAnew(m)
+		w.startAsNewNode(m)
 		return
 	}
 	m.disk.engine.CorruptKey(nil) // so that the ledger can read
-	m.proc, m.goodbye, m.failAt = p, false, 0
+	m.proc, m.stoppedCleanly, m.failAt = p, false, 0
 	w.logf("%s starts as %s", m.name, w.runName(origin))
 	for _, run := range append(m.orphans, p.run) {
 		w.noteRecovered(p, run)
 	}
 	m.orphans = nil
 	w.noteUnstoredMembers(p)
-	w.checkPromises(p)
+	w.checkAcknowledged(p)
 	w.checkMarks(p)
 	w.checkStore(p)
-	m.disk.engine.CorruptKey(m.disk.rotten)
-	m.faulty = m.disk.rotten != nil
+	m.disk.engine.CorruptKey(m.disk.damagedKey)
+	m.faulty = m.disk.damagedKey != nil
 }
 
 func (w *world) open(p *process, origin crdt.Origin) (err error) {
@@ -238,7 +238,7 @@ func (w *world) open(p *process, origin crdt.Origin) (err error) {
 // openFailed ends a process that could not open its replica.
 func (w *world) openFailed(p *process, err error) {
 	m := p.m
-	if m.disk.rotten != nil && errors.Is(err, storage.ErrCorrupt) {
+	if m.disk.damagedKey != nil && errors.Is(err, storage.ErrCorrupt) {
 		w.coverage.hit(covRebuilt)
 		w.logf("%s cannot start: %v; its data are moved aside", m.name, err)
 		c := chance(w.id('z', uint64(m.id), m.starts))
@@ -287,8 +287,8 @@ func (w *world) noteRecovered(p *process, number int) {
 	w.must(err)
 }
 
-// checkPromises checks that acknowledged writes have survived.
-func (w *world) checkPromises(p *process) {
+// checkAcknowledged checks that acknowledged writes have survived.
+func (w *world) checkAcknowledged(p *process) {
 	owed := p.m.owed
 	p.m.owed = nil
 	if owed == nil || p.m.disk.know.lossy {

@@ -28,7 +28,7 @@ func (w *world) gossip(m *machine) {
 		s := replica.PeerStatus{Node: known.node, Name: o.name, State: replica.PeerFailed}
 		switch {
 		case !reached[i] || o.disk == nil || known.node != o.disk.node:
-		case o.proc == nil && o.goodbye:
+		case o.proc == nil && o.stoppedCleanly:
 			s.State = replica.PeerLeft
 		case o.proc != nil && !o.paused(w.now) && !w.cut[o.id][m.id] && !w.cut[m.id][o.id]:
 			s.State, s.Run = replica.PeerAlive, w.ledger.runs[o.proc.run].origin
@@ -242,19 +242,19 @@ func (w *world) noteUnstoredMembers(p *process) {
 func (w *world) stopForgotten(p *process) {
 	w.coverage.hit(covOutcast)
 	w.logf("%s is told that it does not belong", p.m.name)
-	w.startAnew(p.m)
+	w.startAsNewNode(p.m)
 }
 
-// startAnew moves the data of a machine aside, so that it starts as a new node.
-func (w *world) startAnew(m *machine) {
+// startAsNewNode moves the data of a machine aside, so that it starts as a new node.
+func (w *world) startAsNewNode(m *machine) {
 	c := chance(w.id('o', uint64(m.id), m.starts))
 	m.failAt = 0
 	w.loseDisk(m)
 	w.startLater(m, &c)
 }
 
-// knowsGone reports whether a process has learned that a member left permanently or was forgotten.
-func (w *world) knowsGone(p *process, n crdt.NodeID) bool {
+// knowsFormerMember reports whether a process has learned that a member left permanently or was forgotten.
+func (w *world) knowsFormerMember(p *process, n crdt.NodeID) bool {
 	k, known := w.ledger.regs.keyOf[memberKey(n).Encode()]
 	return known && p.regs.get(k) > 0
 }

@@ -18,7 +18,7 @@ func (c *Config) meter(r *rand.Rand) {
 	floor := int64(1_000_000)
 	c.Default.Floor, c.Default.Minority = &floor, ""
 	c.Default.Durability = pick(r, ratelimit.Async, ratelimit.Sync)
-	c.Bite = max(int(c.Default.Capacity)/8, plainBite)
+	c.Bite = max(int(c.Default.Capacity)/8, defaultMaxCost)
 	c.Net.Latency, c.Net.Slow = pick(r, int64(0), 50), 0
 	c.Clocks = c.Clocks[:0]
 	offset := pick(r, 0, 2_000)
@@ -27,10 +27,10 @@ func (c *Config) meter(r *rand.Rand) {
 	}
 }
 
-// plainBite is the default for the largest cost of a request.
-const plainBite = 9
+// defaultMaxCost is the default for the largest cost of a request.
+const defaultMaxCost = 9
 
-func (c *Config) bite() int { return max(c.Bite, plainBite) }
+func (c *Config) bite() int { return max(c.Bite, defaultMaxCost) }
 
 // meter removes from a mix the operations that stop the overshoot check.
 func (w *weights) meter() {

@@ -149,7 +149,7 @@ func (w *world) deliverPage(p *process, m *message) {
 		if !p.alive() {
 			return
 		}
-		w.lookAfterMerge(p, page, m)
+		w.checkAfterMerge(p, page, m)
 		if m.kind == msgPush {
 			w.send(&message{kind: msgAck, from: m.to, to: m.from, body: w.encode(&ack), chance: m.chance.fork()})
 		}

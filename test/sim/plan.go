@@ -29,7 +29,7 @@ type Config struct {
 	HotCells                          int
 	MergeEvery                        time.Duration `json:",omitempty"` // how long rows of peers are deferred
 	Metered                           bool          `json:",omitempty"` // see meter
-	Bite                              int           `json:",omitempty"` // largest cost of a request, in tokens; 0 = plainBite
+	Bite                              int           `json:",omitempty"` // largest cost of a request, in tokens; 0 = defaultMaxCost
 	Default                           ratelimit.Policy
 	Policies                          []ratelimit.Policy `json:",omitempty"` // that operators put and delete
 
@@ -104,7 +104,7 @@ func NewPlan(seed uint64) *Plan {
 	if seed%diskFaultEvery == 3 && !p.Metered {
 		p.diskFault(seed)
 	}
-	if seed%lullEvery == 1 && !p.Metered && p.Idle < time.Hour {
+	if seed%idleStretchEvery == 1 && !p.Metered && p.Idle < time.Hour {
 		p.idleStretch(r)
 	}
 	return p

@@ -27,13 +27,13 @@ func (w *world) settle() {
 		w.bringUp(m) // nodes that learned in the exchange that they were forgotten
 	}
 	for _, n := range w.lost { // the node that forgot them first may have been one of those
-		if w.forgotLiveNode || slices.ContainsFunc(w.members(), func(m *machine) bool { return !w.knowsGone(m.proc, n) }) {
+		if w.forgotLiveNode || slices.ContainsFunc(w.members(), func(m *machine) bool { return !w.knowsFormerMember(m.proc, n) }) {
 			w.forgetSomewhere(n)
 		}
 	}
 	w.converge()
 	if w.lostDurable {
-		w.auditAll()
+		w.checkConsistency()
 	}
 	if len(w.bills) > 0 { // a node resolves the claims of a former member when it scans its claims
 		w.sweepAll()
@@ -85,7 +85,7 @@ func (w *world) repairAll() {
 		switch {
 		case m.cloned:
 			w.undoClone(m)
-		case m.disk != nil && m.disk.rotten != nil && !m.gone:
+		case m.disk != nil && m.disk.damagedKey != nil && !m.gone:
 			w.loseDisk(m) // the operator replaces the damaged disk
 		case m.faulty:
 			w.crash(m, func(int) int { return 0 })
@@ -296,9 +296,9 @@ func (w *world) digests(of []*machine) []*antientropy.Digest {
 	return list
 }
 
-// auditAll runs the consistency check between all nodes, because a write on a lost disk may have kept an older one from
+// checkConsistency runs the consistency check between all nodes, because a write on a lost disk may have kept an older one from
 // being sent; see superseded.
-func (w *world) auditAll() {
+func (w *world) checkConsistency() {
 	members := w.members()
 	digests := w.digests(members)
 	for i, a := range members {
@@ -322,9 +322,9 @@ func (w *world) sweepAll() {
 	}
 }
 
-// wrongness returns the largest clock difference. It matters because the writer's clock decides when a row is idle and
+// maxClockDifference returns the largest clock difference. It matters because the writer's clock decides when a row is idle and
 // when a run has ended.
-func (w *world) wrongness() (ms int64) {
+func (w *world) maxClockDifference() (ms int64) {
 	least, most := w.machines[0].clock.OffsetMS, w.machines[0].clock.OffsetMS
 	for _, m := range w.machines {
 		least, most = min(least, m.clock.OffsetMS), max(most, m.clock.OffsetMS)
@@ -335,7 +335,7 @@ func (w *world) wrongness() (ms int64) {
 // age lets all keys become idle, and checks that they are collected and that later consumption counts once.
 func (w *world) age() {
 	begun := w.now
-	w.now += w.wrongness()
+	w.now += w.maxClockDifference()
 	for range 4 {
 		w.now += w.plan.Idle.Milliseconds()*11/10 + 1000 // clocks drift
 		w.greetAll()
@@ -344,7 +344,7 @@ func (w *world) age() {
 	if w.lostDurable {
 		// A run whose disk was lost may leave rows of an incomplete session. They are collected when the wait for
 		// members ends.
-		w.now += w.plan.Forget.Milliseconds() + w.wrongness()
+		w.now += w.plan.Forget.Milliseconds() + w.maxClockDifference()
 		w.greetAll()
 		w.sweepAll()
 	}

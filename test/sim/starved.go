@@ -27,7 +27,7 @@ type late struct {
 }
 
 // left returns the part that the ideal bucket has not made up for while it was full.
-func (l late) left(b *ideal) int64 { return max(0, l.ms-(b.spilt-l.was)) }
+func (l late) left(b *ideal) int64 { return max(0, l.ms-(b.fullFor-l.was)) }
 
 // noteLate records rows that arrive after a silence of their node during which the bucket was full.
 func (w *world) noteLate(h *hearing, k int, heard int64) {
@@ -37,7 +37,7 @@ func (w *world) noteLate(h *hearing, k int, heard int64) {
 	}
 	b.refilled(w, b.limit)
 	if b.fullAt >= heard {
-		h.late[k] = late{h.late[k].left(b) + w.now - heard, b.spilt}
+		h.late[k] = late{h.late[k].left(b) + w.now - heard, b.fullFor}
 	}
 }
 
@@ -53,7 +53,7 @@ func (w *world) noteOldest(p *process, from crdt.NodeID) {
 	for k := range w.ledger.keys {
 		if b := &w.ledger.keys[k].ideal; w.plan.Metered && b.begun && !b.unclear {
 			b.refilled(w, b.limit)
-			p.hearing.late[k] = late{max(p.hearing.late[k].left(b), w.now-p.heard[from]), b.spilt}
+			p.hearing.late[k] = late{max(p.hearing.late[k].left(b), w.now-p.heard[from]), b.fullFor}
 		}
 	}
 }
@@ -171,7 +171,7 @@ func (w *world) checkStarved(p *process, q *request, k int, out *replica.Outcome
 			gap = max(gap, w.now-p.heard[m.disk.node])
 		}
 	}
-	least := b.micro(&l) - refill(&l, gap+p.hearing.lost+p.hearing.late[k].left(b)+w.lag.all()+1, 0) - grains
+	least := b.micro(&l) - refill(&l, gap+p.hearing.lost+p.hearing.late[k].left(b)+w.lag.all()+1, 0) - roundingError
 	if left := out.Decision.Remaining; left < least {
 		w.fail("I7", "%s is asked for %d of %s; what is left: expected at least %d µtok, since a central bucket has %d, got %d",
 			p.m.name, q.n, q.agent, least, b.micro(&l), left)
@@ -181,8 +181,8 @@ func (w *world) checkStarved(p *process, q *request, k int, out *replica.Outcome
 	}
 }
 
-// grains allows for rounding: one µtok for each row and prediction.
-const grains = 2000
+// roundingError allows for rounding: one µtok for each row and prediction.
+const roundingError = 2000
 
 // restarted reports whether any machine has had more than one process. Rows of a sealed run may arrive after a page of
 // the next run, and then lose their forfeited refill.

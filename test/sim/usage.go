@@ -33,7 +33,7 @@ func (w *world) opUsage(m *machine, _ *Op, c *chance) {
 		return
 	}
 	b := w.billOf(crdt.SpaceClaim, e.EventID)
-	first := w.lasting(p, b, &p.regs, p.m.wall(w.now))
+	first := w.winner(p, b, &p.regs, p.m.wall(w.now))
 	out, wait, err := p.rep.RecordUsage(w.instant(p), tenant, &e)
 	p.rep.RequestFlush(wait)
 	conflict := errors.Is(err, replica.ErrEventConflict)
