@@ -20,7 +20,7 @@ type Cluster interface {
 	Join(ctx context.Context, addresses []string) (int, error)
 	// Leave starts the graceful leave and returns at once.
 	Leave(ctx context.Context) error
-	// Forget removes a failed member for good. Errors: ErrNotFound, ErrConflict (it is alive, or this node).
+	// Forget removes a failed member permanently. Errors: ErrNotFound, ErrConflict (it is alive, or this node).
 	Forget(ctx context.Context, member string) (wire.ForgetResponse, error)
 	// GossipKeys returns which members have which keys. Errors: ErrConflict (gossip is not encrypted), ErrUnavailable.
 	GossipKeys(ctx context.Context) (wire.GossipKeys, error)

@@ -19,9 +19,10 @@ type Decision = ratelimit.Decision
 
 // Limiter admits or denies calls. The api has validated the names, and each amount is within its range.
 type Limiter interface {
-	// Consume takes what q asks for if it can be had now. It is durable when it returns as far as the policy's durability
-	// says. once is nil for a call without an idempotency key. Errors: ErrInvalid (more tokens than the capacity, …),
-	// ErrConflict (too many live inline policies of one agent), ErrUnavailable. After an error nothing was taken.
+	// Consume takes the amounts of q if they are available now. The policy's durability determines whether that is on
+	// disk when it returns. once is nil for a call without an idempotency key. Errors: ErrInvalid (more tokens than the
+	// capacity, …), ErrConflict (too many live inline policies of one agent), ErrUnavailable. After an error nothing was
+	// taken.
 	Consume(ctx context.Context, q *ratelimit.Request, once *Once) (Decision, error)
 	// ConsumeBatch answers every request in out, which has the length of qs. It looks for invalid requests before it takes
 	// anything, and names them by InvalidCheck. When atomic and one request cannot pass, nothing is taken and no decision is

@@ -21,7 +21,7 @@ var (
 	ErrNotFound     = errors.New("not found")
 	ErrConflict     = errors.New("conflict")
 	ErrGap          = errors.New("gap")  // a merge page that does not continue the known state
-	ErrGone         = errors.New("gone") // existed, and was removed for good
+	ErrGone         = errors.New("gone") // existed, and was removed permanently
 	ErrPrecondition = errors.New("precondition failed")
 	ErrTooLarge     = errors.New("too large")
 

@@ -156,7 +156,7 @@ func digestOf(r *http.Request, body []byte) (d [16]byte) {
 	return d
 }
 
-// maxOnceAnswer bounds a stored response. Calls with a longer one are answered anew.
+// maxOnceAnswer bounds a stored response. Calls with a longer one are answered again.
 const maxOnceAnswer = 64 << 10
 
 // answerFields are the header fields of a stored response.

@@ -75,7 +75,7 @@ type Ledger struct {
 	epoch       uint64
 	open        []openLedger         // ascending versions
 	statements  map[uint64]Statement // latest of each peer
-	gone        map[uint64]bool      // nodes that have left for good
+	gone        map[uint64]bool      // nodes that have left permanently
 	members     []uint64             // members
 	unreachable []uint64             // members that cannot be reached
 	demand      Demand
@@ -187,7 +187,7 @@ func (l *Ledger) Merge(s Statement) (tokens uint64) {
 	return tokens
 }
 
-// SetGone adds nodes that have left for good or were forgotten.
+// SetGone adds nodes that have left permanently or were forgotten.
 func (l *Ledger) SetGone(nodes []uint64) {
 	for _, n := range nodes {
 		l.gone[n] = true

@@ -31,8 +31,8 @@ func stateOf(p health.Phase) string {
 	return p.String()
 }
 
-// Leave implements api.Cluster. Unlike a stop, it is for good: the others
-// stop waiting for this node, and its data directory must not come back.
+// Leave implements api.Cluster. Unlike a stop, it is permanent: the others stop waiting for this node, and its data
+// directory must not come back.
 func (p public) Leave(ctx context.Context) error {
 	if err := p.n.started(); err != nil {
 		return err

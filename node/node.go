@@ -106,7 +106,7 @@ type Node struct {
 	unhook   func() bool // detaches the node from the context of Open
 
 	cleanups  cleanups
-	leaving   atomic.Bool // for good: another node must store all rows of this one first
+	leaving   atomic.Bool // permanently: another node must store all rows of this one first
 	closeOnce sync.Once
 	closeErr  error
 }

@@ -49,8 +49,7 @@ const (
 
 // Terms are the properties of a limit beside its size. A policy has them for its own capacity, and each of its limits has them.
 type Terms struct {
-	// Window makes the limit a budget per calendar period: nothing refills within
-	// one, and the next begins anew.
+	// Window makes the limit a budget per calendar period: nothing refills within one, and the next begins again.
 	Window *Window `json:"window,omitempty"`
 	// Rollover is the maximum amount that an unused period adds to the next one. Up to three periods add up.
 	Rollover Quantity `json:"rollover,omitempty"`

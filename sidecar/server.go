@@ -39,8 +39,8 @@ type Server struct {
 	http      *listener.Server
 	lines     report.SharedLogLimiter
 
-	// calls is locked for reading by each call, and for good by Stop. net/http does not wait for the
-	// handlers of connections that it has closed, and they still have to settle.
+	// calls is locked for reading by each call, and permanently by Stop. net/http does not wait for the handlers of
+	// connections that it has closed, and they still have to settle.
 	calls   sync.RWMutex
 	tunnels tunnels
 }

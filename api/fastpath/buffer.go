@@ -11,9 +11,8 @@ type buffer struct {
 	size int // index into sizes
 }
 
-// sizes are those of in. A connection begins with the first and moves on only
-// when what it has sent fills the present one, so that what it pins is at most
-// a few times what it has sent; with nothing under way it goes back.
+// sizes are those of in. A connection begins with the first and moves on only when what it has sent fills the present
+// one, so that what it pins is at most a few times what it has sent; with nothing in progress it goes back.
 var sizes = [...]int{4 << 10, 16 << 10, 64 << 10, maxHead + maxBody}
 
 // firstLarge is the first size of which the server's Options bound the sum.

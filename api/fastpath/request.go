@@ -153,9 +153,8 @@ var queryChar = func() (t [256]bool) {
 	return t
 }()
 
-// pathChar are those of a path. net/http accepts more, and then escapes the whole
-// path anew: what was an escaped slash is a slash from then on, and the name in
-// the path another one.
+// pathChar are those of a path. net/http accepts more, and then escapes the whole path again: what was an escaped slash
+// is a slash from then on, and the name in the path another one.
 var pathChar = func() (t [256]bool) {
 	t = queryChar
 	for _, c := range "\"<>\\^`{|}?" {

@@ -46,8 +46,8 @@ type LeaveResponse struct {
 	State string `json:"state"` // "leaving"
 }
 
-// ForgetRequest is the body of POST /v1/cluster/forget. The member is removed for good: it no longer
-// delays garbage collection, and a node with its identity cannot return.
+// ForgetRequest is the body of POST /v1/cluster/forget. The member is removed permanently: it no longer delays garbage
+// collection, and a node with its identity cannot return.
 type ForgetRequest struct {
 	Member string `json:"member"` // name or node id
 }

@@ -194,7 +194,7 @@ func (b *binding) request(row *tabular.Row, names *agents) (q Request, err error
 	}
 	if b.money >= 0 && f[b.money] != "" {
 		if q.Money, err = b.amount(f[b.money]); err != nil && !tabular.Missing(f[b.money]) {
-			b.unpriced++ // the request counts all the same
+			b.unpriced++ // the request counts nevertheless
 		}
 	}
 	agent := b.agentOf(f)

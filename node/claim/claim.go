@@ -77,9 +77,9 @@ func (h *Header) overlaps(o *Header) bool {
 	return h.At.WallMS() < o.Expires && o.At.WallMS() < h.Expires
 }
 
-// Winner returns the claim whose effects count: the earliest one, except for nodes that are gone for good. Their applied
-// claims win, since nobody can reverse them, and their other claims lose, since nobody can apply them again. There must be
-// at least one claim.
+// Winner returns the claim whose effects count: the earliest one, except for those of former members. Their applied
+// claims win, because no node can reverse them, and their other claims lose, because no node can apply them again. There
+// must be at least one claim.
 func Winner[C Claim](claims []C, gone func(crdt.NodeID) bool) C {
 	rank := func(h *Header) int {
 		switch {

@@ -134,7 +134,7 @@ func refusal(status string, text []byte) error {
 		Code    string `xml:"Errors>Error>Code"`
 		Message string `xml:"Errors>Error>Message"`
 	}
-	_ = xml.Unmarshal(text, &answer) // without words the status says it
+	_ = xml.Unmarshal(text, &answer) // without a body, the status is the error
 	switch answer.Code {
 	case "RequestExpired", "ExpiredToken", "ExpiredTokenException", "AuthFailure", "InvalidClientTokenId", "UnrecognizedClientException":
 		return fmt.Errorf("EC2: %w: %s: %.200s", errCredentials, answer.Code, answer.Message)

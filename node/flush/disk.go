@@ -30,7 +30,8 @@ const diskStride = 8 << 20
 // Watch checks the disk whenever the store has written much.
 func (d *Disk) Watch(store *storage.Store) { store.OnWritten(diskStride, func() { d.check(store) }) }
 
-// OnFull frees reserved space if a write fails on a full disk all the same. It runs on a goroutine of Pebble and must return at once.
+// OnFull frees reserved space if a write fails on a full disk nevertheless. It runs on a goroutine of Pebble and must
+// return at once.
 func (d *Disk) OnFull() {
 	_ = d.Monitor.ReleaseBallast() // the next check reports what is left
 }

@@ -84,8 +84,8 @@ func (f *Flusher) Run(ctx context.Context) error {
 	}
 }
 
-// flush runs one flush to its end. An error leaves everything in memory for
-// the next one. What this node grants reaches the peers all the same.
+// flush runs one flush to its end. An error leaves everything in memory for the next one. What this node grants reaches
+// the peers nevertheless.
 func (f *Flusher) flush(ctx context.Context) error {
 	began := f.Now()
 	letOthersPoll()
@@ -122,11 +122,10 @@ func (f *Flusher) failed(gen uint64, err error) {
 	f.Health.Degrade(health.ReasonFlush, fmt.Sprintf("changes are kept in memory only: %v", err))
 }
 
-// letOthersPoll wakes another thread of the Go runtime. On a node with little to do
-// one thread answers all calls, and between two of them it is the one that waits for
-// the network. If the timer of a flush is due there, it runs the flush, and nobody
-// looks at the network until something else is ready to run: calls waited 3 to 5 ms,
-// as an execution trace showed. A new goroutine is such a thing, and costs nothing.
+// letOthersPoll wakes another thread of the Go runtime. On a lightly loaded node, one thread answers all calls and polls
+// the network between them. If the flush timer fires there, that thread runs the flush, and no thread polls the network
+// until another goroutine becomes runnable. An execution trace showed calls waiting 3 to 5 ms. A new goroutine causes
+// that wake-up at almost no cost.
 func letOthersPoll() { go func() {}() }
 
 // commit writes the batch of a flush. A commit that does not return cannot be ended:

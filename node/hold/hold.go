@@ -93,7 +93,7 @@ type Part struct {
 }
 
 // After orders two states of one part. Two states have the same version only if the disk of the node went back in time;
-// the order must be total all the same.
+// the order must be total nevertheless.
 func (p *Part) After(o *Part) bool {
 	switch {
 	case p.Version != o.Version:

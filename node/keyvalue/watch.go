@@ -88,8 +88,8 @@ func (w *Watch) fromFeed() (Batch, bool) {
 			return b, true // the next batch has the others
 		}
 		flush := f.kept[w.next-f.first]
-		// The version would not do: it stands still while only the first pages of a session are
-		// here, but their changes are delivered all the same.
+		// The version would not do: it stands still while only the first pages of a session are here, but their changes
+		// are delivered nevertheless.
 		if flush.gen <= w.delivered {
 			continue
 		}

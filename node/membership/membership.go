@@ -343,7 +343,7 @@ func (m *Membership) Yield() {
 	m.yielded = true
 }
 
-// Interrupt aborts attempts to reach others that are under way.
+// Interrupt aborts attempts to reach others that are in progress.
 func (m *Membership) Interrupt() { m.transport.interrupt() }
 
 // Close ends gossip. Without Leave before it, the others take this node for failed.
@@ -376,8 +376,7 @@ var gossipLevels = []struct {
 }{
 	{"[DEBUG]", slog.LevelDebug},
 	{"[INFO]", slog.LevelDebug},
-	// What these say matters to an operator shows as a member's state or as a
-	// degraded reason, so these lines are for debugging.
+	// These lines are for debugging. Operators see their effect as the state of a member or as a degraded reason.
 	{"[WARN]", slog.LevelDebug},
 	{"[ERR]", slog.LevelInfo},
 	{"[ERROR]", slog.LevelInfo},

@@ -28,7 +28,7 @@ type Search struct {
 	OnFailure func(what string) // is called with what went wrong while no peer is known, if it is not nil
 
 	Attempted chan struct{}     // closed when the first attempt has ended, if it is not nil
-	alone     report.LogLimiter // the line that nobody was found
+	alone     report.LogLimiter // limits the warning that no peer was found
 
 	answered atomic.Bool          // every source answered at least once
 	due      []time.Time          // when to look at each source again though peers are known

@@ -151,7 +151,7 @@ func (p Backend) Pull(_ context.Context, r api.PeerRequest, w io.Writer) error {
 	if err != nil {
 		return peerError(err)
 	}
-	// What a pull says it has counts as acknowledged.
+	// The version vector of a pull counts as an acknowledgement.
 	if r.Peer != "" && q.Run.Node.String() != r.Peer {
 		return fmt.Errorf("%w: node %s pulls in the name of %s", api.ErrForbidden, r.Peer, q.Run.Node)
 	}

@@ -88,8 +88,8 @@ func (c *Client) url(ctx context.Context, m membership.Member, path string) (con
 // Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Merge pushes pages and returns the peer's acknowledgement. An api.ErrGap
-// says that the peer lacks what came before; it will ask for it.
+// Merge pushes pages and returns the peer's acknowledgement. An api.ErrGap means that the peer lacks earlier rows, which
+// it will pull.
 func (c *Client) Merge(ctx context.Context, m membership.Member, frames []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
 	defer cancel()

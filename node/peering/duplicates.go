@@ -16,12 +16,9 @@ import (
 	"github.com/openclaw/clawd/node/task"
 )
 
-// A node's id and its name belong to one process at a time. A process that
-// starts therefore looks for another one with its id or its name before it
-// writes or sends anything, and does not start beside it. The id is that of the
-// data directory, so two processes with one id run on copies of one directory:
-// the peers take the run that started last for the living one, so a second run
-// that they hear of ends the first.
+// A node ID and a name belong to one process at a time. Before a starting process writes or sends anything, it searches
+// for another one with its ID or name, and exits if there is one. The ID belongs to the data directory, so two processes
+// with one ID run on copies of it. Peers consider the newest run live, so a second run would seal the first.
 
 // ErrNameTaken: another live member has the name of this node, which came
 // later.

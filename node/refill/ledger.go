@@ -138,8 +138,8 @@ func (c *Controller) HearStatement(now int64, tenant, name string, value []byte,
 	return true
 }
 
-// beginLocked reports whether this node must begin a new ledger: it is the first reachable
-// member, and the pool has no ledger or a node that is gone for good holds a part of it.
+// beginLocked reports whether this node must begin a new ledger: it is the first reachable member, and the pool has no
+// ledger or a former member holds a part of it.
 func (p *Pool) beginLocked() (Beginning, bool) {
 	m := p.c.members.Load()
 	if m.Minority || len(m.Ready) == 0 || m.Ready[0] != p.c.opts.Self {

@@ -117,9 +117,9 @@ func windowOf(d *debit) time.Duration {
 	return d.c.limit().TimeToFill()
 }
 
-// warned returns the largest fraction of WarnAt that is consumed, and whether it was not at the last look. A budget warns once
-// a period. A limit that refills warns again after less than half of the first fraction was consumed, and a limit whose size
-// changed warns again at once: what is left of it is news.
+// warned returns the largest fraction of WarnAt that is consumed, and whether that is new since the last check. A budget
+// warns once per period. A refilling limit warns again after its consumption has fallen below half of the first
+// fraction. A limit whose size has changed warns again at once.
 func (d *debit) warned() (at ratelimit.Decimal, crossed bool) {
 	used := d.size - d.left
 	n := uint8(0)

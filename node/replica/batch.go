@@ -70,8 +70,8 @@ func (lim *limiter) checkCapacity(now Instant, q *Request) error {
 	return nil
 }
 
-// batch is an atomic batch under way: what it takes of each bucket, summed over its requests, and which part of that each
-// request takes.
+// batch is an atomic batch in progress: what it takes of each bucket, summed over its requests, and which part of that
+// each request takes.
 type batch struct {
 	qs     []Request
 	debits []debit

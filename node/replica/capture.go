@@ -81,8 +81,8 @@ func (t *cellTable) captureShard(sh *shard, k *capture) {
 	sh.mu.Unlock()
 }
 
-// captureIfDueLocked must be called before a cell changes. If the flush under way has yet to
-// capture the cell, that happens now, so that the flush has the state of its own instant.
+// captureIfDueLocked must be called before a cell changes. If the flush in progress has yet to capture the cell, that
+// happens now, so that the flush has the state of its own instant.
 func (t *cellTable) captureIfDueLocked(sh *shard, c *cell) {
 	if sh.capturing != nil && c.dirty == sh.capturing.generation {
 		t.captureLocked(sh, sh.capturing, c)

@@ -43,8 +43,8 @@ const (
 	longName  = 255
 )
 
-// flushGeneration tells the dirty cells of two flushes apart: those that the flush under way
-// has yet to capture, and those of the next one.
+// flushGeneration distinguishes the dirty cells that the flush in progress has yet to capture from those of the next
+// flush.
 type flushGeneration uint8
 
 const (

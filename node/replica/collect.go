@@ -22,7 +22,7 @@ type garbageCollector struct {
 	walks registerWalks
 }
 
-// sweep is the position of the walk over all cells, which begins anew at their end.
+// sweep is the position of the walk over all cells, which begins again at their end.
 type sweep struct {
 	kind int // index of crdt.RowKinds
 	from string

@@ -47,8 +47,8 @@ func (lim *limiter) raiseMark(now Instant, key string, by uint64) error {
 	return nil
 }
 
-// bookBucket adds diff to what this node consumed of a bucket, as debt if the bucket has less. A negative diff may exceed the known
-// consumption: other rows may be under way, and one change subtracts exactly what another has added.
+// bookBucket adds diff to what this node consumed of a bucket, as debt if the bucket has less. A negative diff may
+// exceed the known consumption: other rows may be in transit, and one change subtracts exactly what another has added.
 func (lim *limiter) bookBucket(now Instant, key string, diff int64) error {
 	if lim.bucketDeleted(key) {
 		return nil // its agent was deleted with all consumption

@@ -38,8 +38,9 @@ var (
 	errNoWrites = fmt.Errorf("%w: nothing can be stored", ErrCrowded)
 )
 
-// roomLocked returns an error if the write backlog of a shard is full: requests about a bucket or counter that is not resident are
-// rejected until the disk recovers. Rows of peers are merged all the same. The flush does not wait for its tick.
+// roomLocked returns an error if the write backlog of a shard is full: requests about a bucket or counter that is not
+// resident are rejected until the disk recovers. Rows of peers are merged nevertheless. The flush does not wait for its
+// tick.
 func (t *cellTable) roomLocked(sh *shard) error {
 	if len(sh.dirty) < max(1, t.opts.WaitingCells/len(t.shards)) {
 		return nil

@@ -7,7 +7,7 @@ import (
 	"github.com/openclaw/clawd/node/antientropy"
 )
 
-// A node that leaves for good hands over what it wrote, since no node can pull from it later.
+// A node that leaves permanently hands over what it wrote, since no node can pull from it later.
 
 // Owes reports whether a member has yet to acknowledge something that this node has written,
 // in this run or an earlier one.

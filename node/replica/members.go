@@ -23,7 +23,7 @@ type formerMembers struct {
 	changedAt int64 // mono ns when this node last learned of a former member
 }
 
-// has reports whether a node has left for good or was forgotten.
+// has reports whether a node has left permanently or was forgotten.
 func (m *formerMembers) has(n crdt.NodeID) bool { return m.left[n] != 0 || m.forgotten[n] != 0 }
 
 // since is when a former member left or was forgotten, unix ms.
@@ -70,8 +70,7 @@ func memberKey(n crdt.NodeID) crdt.RegisterKey {
 	return crdt.RegisterKey{Space: crdt.SpaceMember, Name: n.String()}
 }
 
-// GoneForGood reports whether, according to a store, a node has left for good or was
-// forgotten.
+// GoneForGood reports whether, according to a store, a node has left permanently or was forgotten.
 func GoneForGood(s *storage.Store, n crdt.NodeID) (bool, error) {
 	control, found, err := s.Register(memberKey(n).Encode())
 	return found && !control.Deleted, err
@@ -99,8 +98,8 @@ func KnownMembers(s *storage.Store, self crdt.NodeID) ([]crdt.NodeID, error) {
 	return nodes, nil
 }
 
-// Forget removes a member that is lost for good: collection no longer waits for it, and it
-// may not come back under its identity. Its rows stay until they are idle.
+// Forget removes a member that is permanently lost: collection no longer waits for it, and it may not return under its
+// identity. Its rows stay until they are idle.
 func (r *Replica) Forget(now Instant, n crdt.NodeID) (wait uint64, err error) {
 	if n == r.self {
 		return 0, fmt.Errorf("forget: %w", ErrSelf)
@@ -114,8 +113,8 @@ func (r *Replica) Forget(now Instant, n crdt.NodeID) (wait uint64, err error) {
 	return r.setMember(now, n, memberForgotten)
 }
 
-// Leave declares that this node leaves for good. A node that only restarts must not call
-// it: its data would have to start again under a new identity.
+// Leave declares that this node leaves permanently. A node that only restarts must not call it: its data would have to
+// start again under a new identity.
 func (r *Replica) Leave(now Instant) (wait uint64, err error) {
 	return r.setMember(now, r.self, memberLeft)
 }

@@ -71,13 +71,11 @@ func (o *ownRun) mergeUnacked() {
 	o.unacked = kept
 }
 
-// advance moves the stable time as far as possible: to the start of the last completed
-// flush, but not so far that a row could be collected that some member has not
-// acknowledged. acked is the last seq that all members have acknowledged.
+// advance moves the stable time as far as possible: to the start of the last completed flush, but not so far that a row
+// could be collected that some member has not acknowledged. acked is the last seq that all members have acknowledged.
 //
-// A candidate must have been possible for the life of a message: when a partition heals,
-// the acknowledgements of the members known here arrive together with the news that others
-// have joined meanwhile.
+// A candidate must have been possible for the lifetime of a message: when a partition heals, the acknowledgements of the
+// members known here arrive together with the registers of members that have joined meanwhile.
 func (o *ownRun) advance(now Instant, acked uint64, idle, messageLife time.Duration) {
 	stable := o.flushStart
 	for _, w := range o.unacked {

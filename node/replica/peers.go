@@ -21,7 +21,7 @@ const (
 	PeerUnknown PeerState = iota // known from the store only, not seen since the start
 	PeerAlive
 	PeerFailed // unreachable; its share of every bucket is held for a while
-	PeerLeft   // left for good; its share is released at once
+	PeerLeft   // left permanently; its share is released at once
 )
 
 func (s PeerState) String() string {
@@ -116,8 +116,8 @@ func (t *memberTable) countMembers() {
 	}
 }
 
-// otherMembers returns the nodes whose acknowledgement collection waits for: all that have
-// neither left for good nor been forgotten.
+// otherMembers returns the nodes whose acknowledgement collection waits for: all that have neither left permanently nor
+// been forgotten.
 func (t *memberTable) otherMembers() []crdt.NodeID {
 	nodes := make([]crdt.NodeID, 0, len(t.peers))
 	for n := range t.peers {

@@ -12,7 +12,7 @@ import (
 type registers struct {
 	mu            sync.Mutex
 	pending       map[string]*registerWrite // for the next flush
-	flushing      map[string]*registerWrite // of the flush under way
+	flushing      map[string]*registerWrite // of the flush in progress
 	pendingBytes  int
 	flushingBytes int
 	completed     uint64 // newest generation whose registers are on disk, and no longer here
@@ -88,7 +88,7 @@ func (s *registers) stage(next *registerWrite, run crdt.Origin) {
 	s.put(next)
 }
 
-// take moves the pending registers into the flush under way, in the order of their keys.
+// take moves the pending registers into the flush in progress, in the order of their keys.
 func (s *registers) take() []*registerWrite {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,9 +10,10 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// Statements follow a corrected price by themselves, since usage rows have quantities only. What events took from budgets of
-// money is in buckets and claims: each node walks over its own claims and books the difference. A claim and the rows change in
-// one flush, and a claim that is in line is left alone. So a walk may begin anew at any time, as it does after a restart.
+// Statements follow a corrected price by themselves, since usage rows have quantities only. What events took from
+// budgets of money is in buckets and claims: each node walks over its own claims and books the difference. A claim and
+// the rows change in one flush, and a claim that is in line is left alone. So a walk may begin again at any time, as it
+// does after a restart.
 
 // rerating is the state of that walk. The merge lock guards it.
 type rerating struct {
@@ -26,7 +27,7 @@ const (
 	maxRatedsPerTick = 40_000 // claims that one tick reads
 )
 
-// beginRerating starts the walk anew. Called with the merge lock held.
+// beginRerating starts the walk again. Called with the merge lock held.
 func (b *billing) beginRerating() {
 	b.rerating = rerating{due: true}
 	if b.opened {

@@ -23,8 +23,8 @@ type shard struct {
 
 	slab      slab
 	deferred  []*cell  // cells that were deferred when they were added
-	capturing *capture // of the flush under way until all is captured, else nil
-	flushing  *capture // of the flush under way until it ends, else nil
+	capturing *capture // of the flush in progress until all is captured, else nil
+	flushing  *capture // of the flush in progress until it ends, else nil
 	hand      uint32   // where eviction continues
 	refunded  uint64   // µtok refunded here since the start
 	scratch   storage.Cell

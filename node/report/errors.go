@@ -66,8 +66,8 @@ type cause struct {
 	effects []string
 }
 
-// addCause adds a message of the form "what failed: why". When its end repeats
-// a known cause, only what stands before is news.
+// addCause adds a message of the form "what failed: why". When its end repeats a known cause, only the part before it is
+// added.
 func addCause(causes []cause, message string) []cause {
 	parts := strings.Split(message, ": ")
 	for i := range parts {

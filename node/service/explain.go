@@ -268,7 +268,7 @@ func rateText(perSecond float64) string {
 	return fmt.Sprintf("%.4g an hour", perSecond*3600)
 }
 
-// viewText says what the answer rests on.
+// viewText describes the data on which the answer is based.
 func viewText(a *wire.Agent) string {
 	if len(a.Origins) == 0 {
 		return "No consumption is on record."
@@ -293,7 +293,7 @@ func plural(n int) string {
 	return "s"
 }
 
-// inText says when, from now.
+// inText formats a time relative to now.
 func inText(ms int64) string {
 	if ms >= millisUp(ratelimit.Never) {
 		return "never"

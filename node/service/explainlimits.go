@@ -9,7 +9,7 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// leftText says what one limit has left, of whom, and what it would say.
+// leftText describes the remainder of one limit, its scope, and its decision.
 func leftText(s *wire.LimitState) string {
 	whose := "of this agent"
 	switch s.Scope {

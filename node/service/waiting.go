@@ -150,7 +150,7 @@ func (s *Service) AwaitTokens(
 			return state, nil
 		}
 		if !first {
-			wait = left // news comes when it is
+			wait = left // a signal arrives when it is
 		}
 		if err := w.await(ctx, min(wait, left)); err != nil {
 			return state, err
@@ -158,7 +158,7 @@ func (s *Service) AwaitTokens(
 	}
 }
 
-// await returns after a time, or when there is news.
+// await returns after a time, or when the queue is signalled.
 func (w *waiter) await(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

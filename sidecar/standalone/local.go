@@ -86,7 +86,7 @@ func (l *localBuckets) isStrict(agent string) bool {
 	return b != nil && b.strict
 }
 
-// take takes tokens, or returns how long they are missing; 0 = for good. An unknown agent has none.
+// take takes tokens, or returns the time until they are available; 0 = never. An unknown agent has none.
 func (l *localBuckets) take(agent string, tokens int64, now time.Time) (bool, time.Duration) {
 	b := l.agents[agent]
 	if b == nil {

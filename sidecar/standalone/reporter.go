@@ -22,7 +22,7 @@ import (
 const (
 	// maxWaiting is the maximum number of settlements that wait for a sender.
 	maxWaiting = 10_000
-	// senders is the number of settlements under way. Each waits for the disk of a node.
+	// senders is the number of settlements in progress. Each waits for the disk of a node.
 	senders = 128
 	// unknownModel bills a call without a model that took place without the nodes: only a usage event can
 	// charge tokens afterwards, and it needs one.
@@ -44,7 +44,7 @@ type reporter struct {
 	lost   prometheus.Counter
 
 	queue   chan *settlement
-	pending atomic.Int64  // in the queue or under way
+	pending atomic.Int64  // in the queue or in progress
 	idle    chan struct{} // signalled when pending reaches 0
 }
 
