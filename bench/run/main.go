@@ -151,7 +151,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	flags.IntVar(&o.many, "many", million, "agents of -only agents; its goals are those of a million")
 	flags.StringVar(&o.serve, "serve", "", "further `flags` of clawd serve")
 	flags.StringVar(&o.clawd, "clawd", "bin/clawd", "the clawd `binary`")
-	flags.StringVar(&o.before, "before", "", "the `binary` that -only versions compares with")
+	flags.StringVar(&o.before, "before", "", "the `binary` that the parts versions and usage compare with")
 	flags.StringVar(&o.ratelimit, "ratelimit", "", "the `binary` of envoyproxy/ratelimit that the part envoy compares with")
 	flags.DurationVar(&o.soak, "soak", 30*time.Minute, "length of -only soak")
 	flags.BoolVar(&o.write, "write", false, "update the page, its plots and the results file")

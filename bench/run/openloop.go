@@ -110,6 +110,7 @@ type sequence struct {
 	request func(uint64) []byte // nil: calls that take one token
 	sum     load.Result
 	others  []float64
+	p99s    []float64     // of each turn, in seconds
 	cpu     time.Duration // of the server
 }
 
@@ -149,6 +150,7 @@ func (q *sequence) run(ctx context.Context, b *bench, rate float64, d time.Durat
 		return err
 	}
 	q.others = append(q.others, others(before, after, cpuAfter-cpu+res.CPU).Seconds()/(res.Elapsed.Seconds()*float64(runtime.NumCPU())))
+	q.p99s = append(q.p99s, res.Latency.Quantile(0.99).Seconds())
 	q.cpu += cpuAfter - cpu
 	q.sum.Due += res.Due
 	q.sum.Answered += res.Answered

@@ -30,18 +30,28 @@ type report struct {
 	size        int   // events a request
 	rated       *node // the node that rates them; nil = none
 	sequence
+	// before is the same load on the binary of -before, or nil.
+	before *report
 }
 
 // usageReports lists the ways to report events. Each follows its baselines: a server that only responds, and one that
-// also waits for the disk. inMemory shows a node's own share.
-func usageReports(onDisk, inMemory *node) []*report {
-	return []*report{
+// also waits for the disk. inMemory shows a node's own share. before runs the binary of -before, or is nil.
+func usageReports(onDisk, inMemory, before *node) []*report {
+	single := &report{name: "single", label: "clawd, one event a request", size: 1, rated: onDisk}
+	batch := &report{name: "batch", label: "clawd, 100 events a request", size: 100, rated: onDisk}
+	reports := []*report{
 		{name: "mux", label: "gorilla/mux, no-op", size: 1},
-		{name: "single", label: "clawd, one event a request", size: 1, rated: onDisk},
+		single,
 		{name: "synced", label: "gorilla/mux, appends 100 events to a file and syncs it", size: 100},
-		{name: "batch", label: "clawd, 100 events a request", size: 100, rated: onDisk},
+		batch,
 		{name: "memory", label: "clawd, 100 events a request, its files in memory", size: 100, rated: inMemory},
 	}
+	if before == nil {
+		return reports
+	}
+	single.before = &report{name: "single-before", label: "`-before`, one event a request", size: 1, rated: before}
+	batch.before = &report{name: "batch-before", label: "`-before`, 100 events a request", size: 100, rated: before}
+	return append(reports, single.before, batch.before)
 }
 
 // memoryDir is where Linux has a file system in memory.
@@ -61,6 +71,15 @@ func (b *bench) startRater(ctx context.Context, name, dir string) (*node, error)
 	return n, err
 }
 
+// startRaterBefore is startRater for the binary of -before. It returns nil without that flag.
+func (b *bench) startRaterBefore(ctx context.Context) (n *node, err error) {
+	if b.options.before != "" {
+		defer b.useBinary(b.options.before)()
+		n, err = b.startRater(ctx, "before", b.dir("before"))
+	}
+	return n, err
+}
+
 // usageEvents measures the latency of usage events at a constant rate, until they are rated and durable. Baselines that
 // rate nothing take turns with the node.
 func usageEvents(ctx context.Context, b *bench) (_ section, err error) {
@@ -77,7 +96,11 @@ func usageEvents(ctx context.Context, b *bench) (_ section, err error) {
 	if err != nil {
 		return section{}, err
 	}
-	reports := usageReports(onDisk, inMemory)
+	before, err := b.startRaterBefore(ctx)
+	if err != nil {
+		return section{}, err
+	}
+	reports := usageReports(onDisk, inMemory, before)
 	for _, r := range reports {
 		if r.rated != nil {
 			r.target = b.target(r.name, r.label, r.rated)
@@ -150,12 +173,24 @@ func usageSection(reports []*report, rounds int) section {
 		h := &r.sum.Latency
 		s.row(r.label, fmt.Sprint(eventRate/r.size), latency(h.Quantile(0.5)), latency(h.Quantile(0.9)), latency(h.Quantile(0.99)), latency(h.Max()),
 			fmt.Sprintf("%.1f", r.cpuPerEvent()), fmt.Sprintf("%.2f", r.cpuPerEvent()/floor), fmt.Sprintf("%.0f %%", 100*median(r.others)))
-		if r.rated != nil {
+		if r.rated != nil && strings.HasPrefix(r.label, "clawd") {
 			s.Goals = append(s.Goals, atMost(fmt.Sprintf("10,000 usage events/s, %s: p99, ms", strings.TrimPrefix(r.label, "clawd, ")), h.Quantile(0.99).Seconds()*1000, 20, "%.1f"))
+		}
+		if r.before != nil {
+			s.note("%s: p99 ÷ that of `-before` in the same round is %s.", r.label, spread(r.p99Ratios()))
 		}
 	}
 	s.note("Every event that was answered was billed once: the node's counter and the statements of all agents say as many.")
 	return s
+}
+
+// p99Ratios compares each round with the same round of the binary of -before.
+func (r *report) p99Ratios() []float64 {
+	ratios := make([]float64, len(r.p99s))
+	for i := range ratios {
+		ratios[i] = r.p99s[i] / r.before.p99s[i]
+	}
+	return ratios
 }
 
 // cpuPerEvent is in microseconds.

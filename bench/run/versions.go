@@ -38,8 +38,13 @@ func versions(ctx context.Context, b *bench) (section, error) {
 
 // ownNodeOf is ownNode of another binary.
 func (b *bench) ownNodeOf(ctx context.Context, binary string, t *target) error {
-	ours := b.clawd
-	defer func() { b.clawd = ours }()
-	b.clawd = binary
+	defer b.useBinary(binary)()
 	return b.ownNode(ctx, t)
+}
+
+// useBinary makes new nodes run another binary, until the returned function is called.
+func (b *bench) useBinary(binary string) (restore func()) {
+	ours := b.clawd
+	b.clawd = binary
+	return func() { b.clawd = ours }
 }
