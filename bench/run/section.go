@@ -12,8 +12,9 @@ type section struct {
 	Name    string            `json:"name"`
 	Machine machine           `json:"machine"`
 	Took    string            `json:"took"`
-	Setup   string            `json:"setup"` // what was measured, in a sentence or two
-	Table   []string          `json:"table"` // lines of markdown
+	Setup   string            `json:"setup"`           // what was measured, in a sentence or two
+	Flags   string            `json:"flags,omitempty"` // that the command needs besides -only, each after a space
+	Table   []string          `json:"table"`           // lines of markdown
 	Notes   []string          `json:"notes,omitempty"`
 	Goals   []goal            `json:"goals,omitempty"`
 	Plots   map[string]string `json:"-"` // file name → SVG
@@ -84,7 +85,7 @@ func (s *section) markdown() string {
 	if len(s.Goals) > 0 {
 		b.WriteString(goalTable(s.Goals) + "\n\n")
 	}
-	fmt.Fprintf(&b, "<sub>`make bench BENCHARGS=\"-only %s\"`, %s, at commit %s on %s; %s.</sub>", s.Name, s.Took, s.Machine.Commit, s.Machine.Date, s.Machine)
+	fmt.Fprintf(&b, "<sub>`make bench BENCHARGS=\"-only %s%s\"`, %s, at commit %s on %s; %s.</sub>", s.Name, s.Flags, s.Took, s.Machine.Commit, s.Machine.Date, s.Machine)
 	return b.String()
 }
 

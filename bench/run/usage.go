@@ -128,7 +128,11 @@ func usageEvents(ctx context.Context, b *bench) (_ section, err error) {
 	if err := b.stopAll(); err != nil { // before their data go
 		return section{}, err
 	}
-	return usageSection(reports, rounds), nil
+	s := usageSection(reports, rounds)
+	if before != nil {
+		s.Flags = fmt.Sprintf(" -rounds %d -before $(scripts/previous.sh)", b.options.rounds)
+	}
+	return s, nil
 }
 
 // checkBilled makes sure that the node billed the events that it answered, each
