@@ -46,7 +46,8 @@ func gorilla(answered *counter) http.Handler {
 }
 
 func serveHTTP(ctx context.Context, addr string, h http.Handler) error {
-	srv := &http.Server{Addr: addr, Handler: h, ReadHeaderTimeout: 10 * time.Second}
+	// The timeout also closes connections that have sent nothing yet, so it must be longer than a load.
+	srv := &http.Server{Addr: addr, Handler: h, ReadHeaderTimeout: 2 * time.Minute}
 	stopped := make(chan error, 1)
 	go func() {
 		<-ctx.Done()
