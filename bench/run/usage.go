@@ -29,6 +29,7 @@ type report struct {
 	name, label string
 	size        int   // events a request
 	rated       *node // the node that rates them; nil = none
+	earlier     bool  // that node runs the binary of -before, so no goal applies
 	sequence
 	// before is the same load on the binary of -before, or nil.
 	before *report
@@ -49,8 +50,8 @@ func usageReports(onDisk, inMemory, before *node) []*report {
 	if before == nil {
 		return reports
 	}
-	single.before = &report{name: "single-before", label: "`-before`, one event a request", size: 1, rated: before}
-	batch.before = &report{name: "batch-before", label: "`-before`, 100 events a request", size: 100, rated: before}
+	single.before = &report{name: "single-before", label: "`-before`, one event a request", size: 1, rated: before, earlier: true}
+	batch.before = &report{name: "batch-before", label: "`-before`, 100 events a request", size: 100, rated: before, earlier: true}
 	return append(reports, single.before, batch.before)
 }
 
@@ -120,7 +121,10 @@ func usageEvents(ctx context.Context, b *bench) (_ section, err error) {
 			}
 		}
 	}
-	for _, n := range []*node{onDisk, inMemory} {
+	for _, n := range []*node{onDisk, inMemory, before} {
+		if n == nil {
+			continue
+		}
 		if err := checkBilled(ctx, n, reports); err != nil {
 			return section{}, err
 		}
@@ -177,7 +181,7 @@ func usageSection(reports []*report, rounds int) section {
 		h := &r.sum.Latency
 		s.row(r.label, fmt.Sprint(eventRate/r.size), latency(h.Quantile(0.5)), latency(h.Quantile(0.9)), latency(h.Quantile(0.99)), latency(h.Max()),
 			fmt.Sprintf("%.1f", r.cpuPerEvent()), fmt.Sprintf("%.2f", r.cpuPerEvent()/floor), fmt.Sprintf("%.0f %%", 100*median(r.others)))
-		if r.rated != nil && strings.HasPrefix(r.label, "clawd") {
+		if r.rated != nil && !r.earlier {
 			s.Goals = append(s.Goals, atMost(fmt.Sprintf("10,000 usage events/s, %s: p99, ms", strings.TrimPrefix(r.label, "clawd, ")), h.Quantile(0.99).Seconds()*1000, 20, "%.1f"))
 		}
 		if r.before != nil {
