@@ -186,8 +186,8 @@ func (w *world) corrected(p *process, b *bill, at *billClaim, reg *crdt.Register
 	}
 }
 
-// anyFormerMember reports whether the process knows that a claiming node is no longer a member. It may learn that after the
-// claims, from the same page; the next collection then resolves the conflict.
+// anyFormerMember reports whether the process knows that a former member has claimed the bill. One page may deliver the
+// claims first and the end of the membership after them. The next collection then resolves the conflict.
 func (w *world) anyFormerMember(p *process, b *bill) bool {
 	return slices.ContainsFunc(b.claims, func(c billClaim) bool { return w.knowsFormerMember(p, c.node) })
 }

@@ -67,7 +67,7 @@ func (w *world) checkReleases(p *process) {
 	members := p.rep.Members(w.instant(p))
 	for _, m := range members {
 		if m.State == replica.PeerUnknown && m.Gone == "" {
-			return // known only from the disk, likewise
+			return // gossip has not reported this member, so the check cannot know whether it counts
 		}
 	}
 	for _, m := range members {
