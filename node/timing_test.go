@@ -44,46 +44,46 @@ func TestForeignAndAbsentCostTheSame(t *testing.T) {
 		{"DELETE", "/v1/reservations/" + g.hold, "/v1/reservations/" + nobodysHold, ""},
 		{"POST", "/v1/reservations/" + g.hold + "/settle", "/v1/reservations/" + nobodysHold + "/settle", `{"tokens":1,"final":true}`},
 	} {
-		here, absent := allocations(h, c.method, c.body, [2]question{{c.foreign, mine}, {c.absent, mine}})
-		for try := 0; here != absent && try < 20; try++ { // a busy machine disturbs most samples
-			again, and := allocations(h, c.method, c.body, [2]question{{c.foreign, mine}, {c.absent, mine}})
-			here, absent = min(here, again), min(absent, and)
-		}
-		if here != absent {
-			t.Errorf("%s %s: %d allocations, but %d about %s", c.method, c.foreign, here, absent, c.absent)
+		if extra := extraAllocations(h, c.method, c.body, probe{c.foreign, mine}, probe{c.absent, mine}); extra != 0 {
+			t.Errorf("%s %s: %+d allocations compared with %s", c.method, c.foreign, extra, c.absent)
 		}
 	}
 	// The count does distinguish an existing record from a missing one.
 	for _, path := range []string{"/v1/kv/shared", "/v1/policies/shared", "/v1/reservations/" + g.hold} {
-		if seen, unseen := allocations(h, "GET", "", [2]question{{path, theirs}, {path, mine}}); seen == unseen {
-			t.Errorf("GET %s: %d allocations for its owner and for others", path, seen)
+		if extraAllocations(h, "GET", "", probe{path, theirs}, probe{path, mine}) == 0 {
+			t.Errorf("GET %s allocates as much for its owner as for others", path)
 		}
 	}
 }
 
-// question is a request that is made again and again.
-type question struct{ path, key string }
+// probe is the path and the API key of a request.
+type probe struct{ path, key string }
 
-// allocations returns the minimum allocations of two alternating requests over many repetitions, because background work
-// and emptied pools only add some. It uses one processor, because each has its own pools.
-func allocations(h http.Handler, method, body string, pair [2]question) (first, second uint64) {
+// extraAllocations returns how many more allocations request a makes than request b: the most frequent difference in many
+// pairs. Background work changes single samples in both directions. For example, Pebble allocates less when it closes a
+// snapshot while an older one is open. The function uses one processor, because each has its own pools.
+func extraAllocations(h http.Handler, method, body string, a, b probe) int {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	least := [2]uint64{^uint64(0), ^uint64(0)}
-	var before, after runtime.MemStats
-	for range 100 {
-		for i, a := range pair {
-			req := httptest.NewRequest(method, a.path, strings.NewReader(body))
-			req.RemoteAddr = "127.0.0.1:1"
-			req.Header.Set("Authorization", "Bearer "+a.key)
-			if body != "" {
-				req.Header.Set("Content-Type", "application/json")
-			}
-			w := httptest.NewRecorder()
-			runtime.ReadMemStats(&before)
-			h.ServeHTTP(w, req)
-			runtime.ReadMemStats(&after)
-			least[i] = min(least[i], after.Mallocs-before.Mallocs)
+	allocations := func(p probe) int {
+		req := httptest.NewRequest(method, p.path, strings.NewReader(body))
+		req.RemoteAddr = "127.0.0.1:1"
+		req.Header.Set("Authorization", "Bearer "+p.key)
+		if body != "" {
+			req.Header.Set("Content-Type", "application/json")
+		}
+		w := httptest.NewRecorder()
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		h.ServeHTTP(w, req)
+		runtime.ReadMemStats(&after)
+		return int(after.Mallocs - before.Mallocs)
+	}
+	frequency, mode := map[int]int{}, 0
+	for range 200 {
+		extra := allocations(a) - allocations(b)
+		if frequency[extra]++; frequency[extra] > frequency[mode] {
+			mode = extra
 		}
 	}
-	return least[0], least[1]
+	return mode
 }
