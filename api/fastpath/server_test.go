@@ -60,11 +60,29 @@ type site struct {
 // eachWay runs a test over connections whose file descriptor the fast path can
 // see, and over others, such as those of TLS.
 func eachWay(t *testing.T, o Options, fn func(t *testing.T, s *site)) {
-	for name, wrap := range map[string]func(net.Listener) net.Listener{
-		"descriptor": func(l net.Listener) net.Listener { return l },
-		"plain":      func(l net.Listener) net.Listener { return veiled{l} },
-	} {
+	for name, wrap := range ways {
 		t.Run(name, func(t *testing.T) { fn(t, newSite(t, o, wrap)) })
+	}
+}
+
+var ways = map[string]func(net.Listener) net.Listener{
+	"descriptor": func(l net.Listener) net.Listener { return l },
+	"plain":      func(l net.Listener) net.Listener { return veiled{l} },
+}
+
+// outlastHeadTimeout is eachWay for an exchange that must succeed although it takes longer than the head timeout. A stall
+// of the machine can exceed any one timeout, so a failed exchange is repeated with a longer one.
+func outlastHeadTimeout(t *testing.T, exchange func(c *client, timeout time.Duration) error) {
+	for name, wrap := range ways {
+		t.Run(name, func(t *testing.T) {
+			var err error
+			for timeout := 50 * time.Millisecond; timeout < 5*time.Second; timeout *= 3 {
+				if err = exchange(newSite(t, Options{HeadTimeout: timeout}, wrap).dial(), timeout); err == nil {
+					return
+				}
+			}
+			t.Error(err)
+		})
 	}
 }
 
@@ -141,14 +159,21 @@ func (c *client) send(text string) {
 // expect reads a response and checks which server sent it.
 func (c *client) expect(served, body string) {
 	c.t.Helper()
-	r, err := http.ReadResponse(c.r, nil)
-	if err != nil {
+	if err := c.receive(served, body); err != nil {
 		c.t.Fatal(err)
 	}
-	got, err := io.ReadAll(r.Body)
-	if err != nil || r.Header.Get("Served") != served || string(got) != body {
-		c.t.Fatalf("answer %q by %q (%v), want %q by %q", got, r.Header.Get("Served"), err, body, served)
+}
+
+func (c *client) receive(served, body string) error {
+	r, err := http.ReadResponse(c.r, nil)
+	if err != nil {
+		return err
 	}
+	got, err := io.ReadAll(r.Body)
+	if err == nil && (r.Header.Get("Served") != served || string(got) != body) {
+		err = fmt.Errorf("answer %q by %q, want %q by %q", got, r.Header.Get("Served"), body, served)
+	}
+	return err
 }
 
 func (c *client) expectEnd() {
@@ -521,12 +546,12 @@ func TestEmptyLinesBeforeARequestAreIgnored(t *testing.T) {
 
 // The head and the body of a request have separate timeouts.
 func TestABodyMayTakeLongerThanAHead(t *testing.T) {
-	eachWay(t, Options{HeadTimeout: 50 * time.Millisecond}, func(_ *testing.T, s *site) {
-		c := s.dial()
+	outlastHeadTimeout(t, func(c *client, timeout time.Duration) error {
 		whole := post("/fast", "12")
-		c.send(whole[:len(whole)-1])
-		time.AfterFunc(150*time.Millisecond, func() { c.send(whole[len(whole)-1:]) })
-		c.expect("fast", "12")
+		_, _ = io.WriteString(c, whole[:len(whole)-1]) // after a failed write, receive fails too
+		<-time.After(3 * timeout)
+		_, _ = io.WriteString(c, whole[len(whole)-1:])
+		return c.receive("fast", "12")
 	})
 	eachWay(t, Options{BodyTimeout: 50 * time.Millisecond}, func(_ *testing.T, s *site) {
 		c := s.dial()
@@ -538,14 +563,14 @@ func TestABodyMayTakeLongerThanAHead(t *testing.T) {
 
 // Each request has its own deadline, also if it begins in the same write as the end of the previous one.
 func TestEachRequestHasADeadlineOfItsOwn(t *testing.T) {
-	const timeout = 400 * time.Millisecond
-	eachWay(t, Options{HeadTimeout: timeout}, func(_ *testing.T, s *site) {
-		c := s.dial()
+	outlastHeadTimeout(t, func(c *client, timeout time.Duration) error {
 		whole := post("/fast", "1")
-		c.send(whole[:20])
-		for began := time.Now(); time.Since(began) < 2*timeout; {
-			c.send(whole[20:] + whole[:20])
-			c.expect("fast", "1")
+		_, err := io.WriteString(c, whole[:20])
+		for began := time.Now(); err == nil && time.Since(began) < 3*timeout; {
+			if _, err = io.WriteString(c, whole[20:]+whole[:20]); err == nil {
+				err = c.receive("fast", "1")
+			}
 		}
+		return err
 	})
 }

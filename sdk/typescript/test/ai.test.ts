@@ -56,8 +56,17 @@ test("an aborted stream is settled", async () => {
 test("a denial is not retried", async () => {
   await bucket.consume("d", 10_000);
   mock.calls = 0;
-  const started = performance.now();
-  await assert.rejects(generateText({ model: limited("d"), prompt: "Hello" }), RateLimitError);
+  let attempts = 0;
+  const model = wrapLanguageModel({
+    model: limited("d"),
+    middleware: {
+      wrapGenerate: ({ doGenerate }) => {
+        attempts++;
+        return doGenerate();
+      },
+    },
+  });
+  await assert.rejects(generateText({ model, prompt: "Hello" }), RateLimitError);
   assert.equal(mock.calls, 0);
-  assert.ok(performance.now() - started < 1500, "the AI SDK waits 2 s before a retry");
+  assert.equal(attempts, 1);
 });
