@@ -71,3 +71,10 @@ func TestBookIsASet(t *testing.T) {
 		}
 	})
 }
+
+func TestBookAtAllocatesNothing(t *testing.T) {
+	book := NewBook([]Price{version("*", 100), version("gpt-*", 150)})
+	if n := testing.AllocsPerRun(100, func() { book.At("gpt-4", 120) }); n != 0 {
+		t.Errorf("%v allocations per lookup", n)
+	}
+}

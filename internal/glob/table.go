@@ -93,7 +93,7 @@ func countWildcards(pattern string) int {
 
 // Lookup returns the value for a name. exact reports that the entry matches only this name.
 func (t *Table[T]) Lookup(name string) (value T, exact, found bool) {
-	for value, exact := range t.all(composed(name)) {
+	for value, exact := range t.All(name) {
 		return value, exact, true
 	}
 	return value, false, false
@@ -102,11 +102,8 @@ func (t *Table[T]) Lookup(name string) (value T, exact, found bool) {
 // All yields the values of all matching entries in order of precedence, and whether they match
 // only this name. It tries only patterns whose literal prefix matches.
 func (t *Table[T]) All(name string) iter.Seq2[T, bool] {
-	return t.all(composed(name))
-}
-
-func (t *Table[T]) all(name string) iter.Seq2[T, bool] {
 	return func(yield func(value T, exact bool) bool) {
+		name := composed(name) // here, so that All is inlined and the loops over it allocate nothing
 		if e, ok := t.exact[name]; ok && !yield(e.Value, true) {
 			return
 		}
