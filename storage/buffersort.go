@@ -77,7 +77,7 @@ func (w *writeBuffer) sortedCells(lock sync.Locker, lockBatch int) sortedCells {
 func (w *writeBuffer) unsortedCells(lock sync.Locker, lockBatch int) (added []keyedCell, records [][]byte) {
 	for next, more := len(w.sorted.cells), true; more; {
 		lock.Lock()
-		records = w.records
+		records, added = w.records, slices.Grow(added, len(w.latest)-next)
 		for stop := min(len(w.latest), next+lockBatch); next < stop; next++ {
 			v := w.latestVersion(uint32(next))
 			added = append(added, keyedCell{decodeOp(records[v.commit], int(v.offset)).key, cellRef{uint32(next), v.commit, v.offset}})

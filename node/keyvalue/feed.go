@@ -89,14 +89,12 @@ func NewFeed(s Source, tombstones time.Duration) *Feed {
 	return &Feed{source: s, tombstones: tombstones, signal: make(chan struct{})}
 }
 
-// ForWatchers returns the changes that concern watchers.
-func ForWatchers(changes []Change) (kept []Change) {
-	for i := range changes {
-		if changes[i].Entry.Key != "" {
-			kept = append(kept, changes[i])
-		}
+// AppendWatched appends a change if it concerns watchers.
+func AppendWatched(changes []Change, c Change) []Change {
+	if c.Entry.Key == "" {
+		return changes
 	}
-	return kept
+	return append(changes, c)
 }
 
 // Append adds the changes of a flush that is on disk. version is that of its end.

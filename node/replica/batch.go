@@ -57,13 +57,13 @@ func (lim *limiter) consumeBatch(now Instant, qs []Request, atomic bool, effects
 // checkCapacity returns an error if some limit never allows as much as q asks for.
 func (lim *limiter) checkCapacity(now Instant, q *Request) error {
 	var space [usualDebits]debit
-	l, err := lim.lockLimits(space[:0], now, q, admitted)
+	l, debits, err := lim.lockLimits(space[:0], now, q, admitted)
 	if err != nil {
 		return err
 	}
 	defer l.unlock()
-	for i := range l.debits {
-		if err := lim.checkLocked(&l.debits[i], now, q); err != nil {
+	for i := range debits {
+		if err := lim.checkLocked(&debits[i], now, q); err != nil {
 			return err
 		}
 	}

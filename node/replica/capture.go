@@ -91,13 +91,13 @@ func (t *cellTable) captureIfDueLocked(sh *shard, c *cell) {
 
 func (t *cellTable) captureLocked(sh *shard, k *capture, c *cell) {
 	c.dirty = clean
-	key := k.keys.of(c)
+	key := c.borrowKey() // the batch copies it
 	if c.void {
 		k.erase(t.run, c, key)
 		return
 	}
 	if consumed, refunded := c.pending(); consumed|refunded != 0 || c.resend && c.hasOwn() {
-		t.writeOwnRow(k, c, key, k.base+uint64(c.order)+1)
+		t.writeOwnRow(k, c, k.base+uint64(c.order)+1)
 	}
 	c.resend = false
 	k.moveOwn(t.run, c, key)
@@ -121,13 +121,13 @@ func (t *cellTable) captureLocked(sh *shard, k *capture, c *cell) {
 	t.freezeStrict(c, k.now, &rec.Check)
 	k.batch.PutCell(c.kind, key, rec)
 	if c.kind == crdt.KindCounter {
-		k.changes = append(k.changes, keyvalue.CounterChange(c.key(), c.total()))
+		k.changes = keyvalue.AppendWatched(k.changes, keyvalue.CounterChange(c.key(), c.total()))
 	}
 }
 
 // writeOwnRow adds the pending increments to the own row. It begins a new generation of the
 // row if peers may have collected the present one.
-func (t *cellTable) writeOwnRow(k *capture, c *cell, key string, seq uint64) {
+func (t *cellTable) writeOwnRow(k *capture, c *cell, seq uint64) {
 	consumed, refunded := c.pending()
 	if row := &c.own; !c.hasOwn() {
 		t.beginOwnRow(c, seq)
@@ -138,7 +138,12 @@ func (t *cellTable) writeOwnRow(k *capture, c *cell, key string, seq uint64) {
 		t.beginOwnRow(c, seq)
 		t.counters.births.Add(1)
 	}
-	if c.kind == crdt.KindBucket && consumed != refunded && (c.policy == nil || !c.policy.Limited) {
+	spends := c.kind == crdt.KindBucket && consumed != refunded && (c.policy == nil || !c.policy.Limited)
+	var key string
+	if spends || !k.noPeers {
+		key = k.keys.of(c)
+	}
+	if spends {
 		k.spent = append(k.spent, Spent{placement(key), int64(consumed - refunded)})
 	}
 	c.own.Consumed += consumed

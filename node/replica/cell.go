@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"math/bits"
+	"unsafe"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/refill"
@@ -132,6 +133,14 @@ func (c *cell) key() string {
 		return c.more.name
 	}
 	return string(c.short[:c.nameLen])
+}
+
+// borrowKey is key without the copy. The result is valid while the caller holds the lock of the shard.
+func (c *cell) borrowKey() string {
+	if c.nameLen == longName {
+		return c.more.name
+	}
+	return unsafe.String(&c.short[0], c.nameLen)
 }
 
 // appendKey appends kind and key.

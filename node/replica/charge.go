@@ -6,21 +6,21 @@ import "github.com/openclaw/clawd/ratelimit"
 // each bucket. With an error nothing was taken. Called with the merge lock held.
 func (lim *limiter) charge(now Instant, q *Request) (taken []Effect, err error) {
 	var space [usualDebits]debit
-	l, err := lim.lockLimits(space[:0], now, q, allLimits)
+	l, debits, err := lim.lockLimits(space[:0], now, q, allLimits)
 	if err != nil {
 		return nil, err
 	}
 	defer l.unlock()
 	view := lim.view.Load()
-	for i := range l.debits {
-		if d := &l.debits[i]; d.c != nil && d.amount > 0 {
+	for i := range debits {
+		if d := &debits[i]; d.c != nil && d.amount > 0 {
 			lim.debitLocked(d.sh, d.c, now, d.amount, view)
 		}
 	}
-	for i := range l.debits {
-		if d := &l.debits[i]; d.amount == 0 && d.unit() == ratelimit.Money { // a price of 0 may be corrected, too
+	for i := range debits {
+		if d := &debits[i]; d.amount == 0 && d.unit() == ratelimit.Money { // a price of 0 may be corrected, too
 			taken = append(taken, Effect{Bucket: d.c.key(), Unit: ratelimit.Money})
 		}
 	}
-	return appendTaken(taken, l.debits, q), nil
+	return appendTaken(taken, debits, q), nil
 }

@@ -332,13 +332,12 @@ func (r *Replica) EndFlush(f *Flush, now Instant, err error) {
 	r.own.written(f.upto, f.rowTime)
 	r.restamp(now)
 	r.flushing = nil
-	fed := keyvalue.ForWatchers(f.changes)
 	var version crdt.VersionVector
-	if len(fed) > 0 {
+	if len(f.changes) > 0 {
 		version = r.durableVV.Clone()
 	}
 	r.merge.Unlock()
-	r.feed.Append(f.Gen, fed, version)
+	r.feed.Append(f.Gen, f.changes, version)
 	r.durable.Store(f.Gen)
 	r.evict(now)
 }

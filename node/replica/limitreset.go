@@ -45,13 +45,13 @@ func (r *Replica) writeReset(now Instant, tenant, name string) (wait uint64, err
 // fillShared refunds what is missing in the buckets that the agent shares and that refill. A bucket never exceeds its capacity, so it
 // does not matter how many nodes do it.
 func (lim *limiter) fillShared(now Instant, tenant, agent string) error {
-	l, err := lim.lockLimits(nil, now, &Request{Tenant: tenant, Agent: agent}, admitted|allLimits)
+	l, debits, err := lim.lockLimits(nil, now, &Request{Tenant: tenant, Agent: agent}, admitted|allLimits)
 	if err != nil {
 		return err
 	}
 	defer l.unlock()
-	for i := range l.debits {
-		d := &l.debits[i]
+	for i := range debits {
+		d := &debits[i]
 		if d.rule != nil && d.rule.Scope == ratelimit.ScopeGroup && d.c != nil && !d.c.policy.Unfolded {
 			lim.giveBackLocked(d.sh, d.c, now, d.c.limit().Capacity-d.c.bucket.Level(now.Mono, d.c.limit(), lim.view.Load()))
 		}

@@ -118,30 +118,30 @@ func (d *debit) factors() *ratelimit.Factors {
 	return d.rule.Factors
 }
 
-// limits are the buckets that a request meets, with their shards locked.
-type limits struct {
+// limitLocks are the locked shards of the buckets that a request meets. The debits of the request are not a field, because
+// whatever shares a struct with a mutex pointer escapes to the heap.
+type limitLocks struct {
 	own    *cell
 	agent  *shard
 	groups groupLocks
-	debits []debit
 }
 
-func (l *limits) unlock() {
+func (l *limitLocks) unlock() {
 	l.groups.unlock()
 	l.agent.mu.Unlock()
 }
 
 // lockLimits finds the buckets that a request meets. space is memory for their debits. With an error nothing is locked.
-func (lim *limiter) lockLimits(space []debit, now Instant, q *Request, m mode) (l limits, err error) {
+func (lim *limiter) lockLimits(space []debit, now Instant, q *Request, m mode) (l limitLocks, debits []debit, err error) {
 	var hash uint64
 	if l.agent, l.own, hash, err = lim.lockBucket(now, q, m); err != nil {
-		return l, err
+		return l, nil, err
 	}
 	l.groups = lim.lockGroups(q.Tenant, l.own.policy.Plan)
-	if l.debits, err = lim.appendDebits(space, l.agent, hash, l.own, now, q, m); err != nil {
+	if debits, err = lim.appendDebits(space, l.agent, hash, l.own, now, q, m); err != nil {
 		l.unlock()
 	}
-	return l, err
+	return l, debits, err
 }
 
 // groupLocks are the shards of groups that a call has locked.

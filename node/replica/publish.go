@@ -92,7 +92,7 @@ func (t *cellTable) publishShard(sh *shard, k *capture, seq uint64, complete, ag
 				continue
 			}
 			seq++
-			t.writeOwnRow(k, c, k.keys.of(c), seq)
+			t.writeOwnRow(k, c, seq)
 			c.resend = !complete // the next complete session needs it, too
 		}
 		last := end == len(sh.dirty)

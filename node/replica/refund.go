@@ -9,13 +9,13 @@ func (lim *limiter) Refund(now Instant, q *Request) (given int64, out Outcome, e
 // refund is Refund, and appends to effects, if not nil, what it gave back to each bucket.
 func (lim *limiter) refund(now Instant, q *Request, effects *[]Effect) (given int64, out Outcome, err error) {
 	var space [usualDebits]debit
-	l, err := lim.lockLimits(space[:0], now, q, admitted)
+	l, debits, err := lim.lockLimits(space[:0], now, q, admitted)
 	if err != nil {
 		return 0, out, err
 	}
 	defer l.unlock()
-	for i := range l.debits {
-		d := &l.debits[i]
+	for i := range debits {
+		d := &debits[i]
 		if d.c == nil {
 			continue
 		}
@@ -34,7 +34,7 @@ func (lim *limiter) refund(now Instant, q *Request, effects *[]Effect) (given in
 			return given, out, err
 		}
 	}
-	lim.answer(l.debits, now, q, nil, &out.Decision)
+	lim.answer(debits, now, q, nil, &out.Decision)
 	return given, out, nil
 }
 

@@ -225,7 +225,7 @@ func (s *registerStore) captureRegisters(f *Flush, now Instant) {
 			f.Batch.PutIndex(w.reg.Origin, w.reg.Seq, crdt.KindRegister, w.key)
 		}
 		if w.changed {
-			f.changes = append(f.changes, keyvalue.RegisterChange(now.Wall, w.key, w.reg))
+			f.changes = keyvalue.AppendWatched(f.changes, keyvalue.RegisterChange(now.Wall, w.key, w.reg))
 		}
 	}
 }

@@ -32,7 +32,8 @@ func (r *Replica) standing(now Instant, q *Request, m mode, out *ratelimit.Decis
 	r.merge.Lock() // guards the table of open holds
 	defer r.merge.Unlock()
 	r.holds.Expire(now.Mono)
-	l, err := r.lockLimits(nil, now, q, m)
+	var space [usualDebits]debit
+	l, debits, err := r.lockLimits(space[:0], now, q, m)
 	if err != nil {
 		return nil, false, err
 	}
@@ -40,10 +41,10 @@ func (r *Replica) standing(now Instant, q *Request, m mode, out *ratelimit.Decis
 	defer func(pending any) { q.Pending = pending }(q.Pending) // nobody asks the questions that the checks prepare
 	q.Pending = nil
 	holders := make(map[*ratelimit.Rule][]ratelimit.Holder)
-	for i := range l.debits {
-		d := &l.debits[i]
-		var limit *LimitError
-		if err := r.checkLocked(d, now, q); errors.As(err, &limit) {
+	for i := range debits {
+		d := &debits[i]
+		err := r.checkLocked(d, now, q)
+		if _, tooLarge := errors.AsType[*LimitError](err); tooLarge {
 			d.verdict, d.wait, never = denied, ratelimit.Never, true
 		} else if err != nil {
 			return nil, false, err
@@ -52,11 +53,11 @@ func (r *Replica) standing(now Instant, q *Request, m mode, out *ratelimit.Decis
 			holders[d.rule] = list
 		}
 	}
-	denier := denierOf(l.debits)
+	denier := denierOf(debits)
 	if denier == nil && m&withPools != 0 {
-		denier = askPools(l.debits, now, r.view.Load())
+		denier = askPools(debits, now, r.view.Load())
 	}
-	r.answer(l.debits, now, q, denier, out)
+	r.answer(debits, now, q, denier, out)
 	for i := range out.Limits {
 		out.Limits[i].Rights = holders[out.Limits[i].Rule]
 	}

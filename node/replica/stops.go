@@ -168,16 +168,16 @@ func (lim *limiter) denyStopped(now Instant, qs []Request, outs []Outcome) (bind
 
 // look decides a request and takes nothing.
 func (lim *limiter) look(now Instant, q *Request, out *ratelimit.Decision) error {
-	l, err := lim.lockLimits(nil, now, q, admitted)
+	l, debits, err := lim.lockLimits(nil, now, q, admitted)
 	if err != nil {
 		return err
 	}
 	defer l.unlock()
-	for i := range l.debits {
-		if err := lim.checkLocked(&l.debits[i], now, q); err != nil {
+	for i := range debits {
+		if err := lim.checkLocked(&debits[i], now, q); err != nil {
 			return err
 		}
 	}
-	lim.answer(l.debits, now, q, denierOf(l.debits), out)
+	lim.answer(debits, now, q, denierOf(debits), out)
 	return nil
 }

@@ -19,13 +19,13 @@ func (rk *rightsKeeper) SurveyRights(now Instant, q *Request) (waits []uint64, e
 	}
 	rk.merge.Lock()
 	defer rk.merge.Unlock()
-	l, err := rk.buckets.lockLimits(nil, now, q, admitted|allLimits)
+	l, debits, err := rk.buckets.lockLimits(nil, now, q, admitted|allLimits)
 	if err != nil {
 		return nil, err
 	}
 	defer l.unlock()
-	for i := range l.debits {
-		c, s, err := rk.buckets.rightsOf(&l.debits[i], now, q)
+	for i := range debits {
+		c, s, err := rk.buckets.rightsOf(&debits[i], now, q)
 		if err != nil {
 			return waits, err
 		}
