@@ -38,12 +38,13 @@ func (e *sessionsError) RetryAfter() time.Duration { return e.cause.Wait }
 
 // apiError adds the kind of package api to an error of the replica.
 func apiError(err error) error {
+	if err == nil {
+		return nil // before the targets of errors.As, which are allocated
+	}
 	var limit *replica.LimitError
 	var bound *access.BoundError
 	var sessions *replica.TooManySessionsError
 	switch {
-	case err == nil:
-		return nil
 	case errors.As(err, &bound):
 		return &api.QuotaError{Tenant: bound.Tenant, Quota: bound.Quota.String(), Wait: bound.Wait}
 	case errors.As(err, &limit):
