@@ -14,7 +14,8 @@ import (
 // engine still needs. Pebble does not know journal records and deletes a log as soon as
 // everything else in it is in tables.
 type logRetention struct {
-	fs vfs.FS
+	fs      vfs.FS
+	freeing sync.WaitGroup // deleted logs whose blocks are being freed
 
 	mu         sync.Mutex
 	nextRecord map[string]uint64 // by log: all its journal records have lower numbers
@@ -87,11 +88,20 @@ func (k *logRetention) synced() {
 
 func (k *logRetention) removeUnneeded() {
 	for name := range k.retained {
-		if !k.needs(name) && k.fs.Remove(name) == nil {
+		if !k.needs(name) && k.remove(name) == nil {
 			delete(k.retained, name)
 			delete(k.nextRecord, name)
 		}
 	}
+}
+
+// remove deletes a log and frees its blocks in the background. Freeing takes about a millisecond per megabyte, which the
+// commit must not wait for. The kernel frees the blocks of an open file when it is closed.
+func (k *logRetention) remove(name string) error {
+	if file, err := k.fs.Open(name); err == nil {
+		defer k.freeing.Go(func() { _ = file.Close() }) // it was only opened for reading
+	}
+	return k.fs.Remove(name)
 }
 
 // recover records what was read from the logs that existed at the start, and continues their

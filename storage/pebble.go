@@ -227,6 +227,7 @@ func (e *pebbleEngine) Close() error {
 		flushErr = e.flush()
 	}
 	closeErr := firstError(e.db.Close(), e.lock.Close())
+	e.logs.freeing.Wait()
 	if failed != nil {
 		return failed // later errors of Pebble are consequences of it
 	}
