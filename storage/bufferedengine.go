@@ -206,15 +206,20 @@ func (e *bufferedEngine) write(b *Batch) error {
 	return nil
 }
 
-// replaceGrowth is how many times larger a buffer gets while commits mostly replace its cells.
+// While commits mostly replace its cells, a buffer grows to replaceGrowth times its size. If it
+// then still has few versions of each cell, it grows as much again: draining costs the same for
+// each cell, however many versions the cell has.
 const replaceGrowth = 4
 
 func (e *bufferedEngine) isFull(buffer *writeBuffer) bool {
-	limit := e.maxBytes
+	maxBytes, maxLogBytes := e.maxBytes, e.maxLogBytes
 	if buffer.mostlyReplaces() {
-		limit *= replaceGrowth
+		maxBytes *= replaceGrowth
+		if buffer.hasFewVersions() {
+			maxBytes, maxLogBytes = 2*maxBytes, maxLogBytes+maxBytes
+		}
 	}
-	return buffer.bytes >= limit || len(buffer.records) >= e.maxCommits || buffer.logBytes >= e.maxLogBytes
+	return buffer.bytes >= maxBytes || len(buffer.records) >= e.maxCommits || buffer.logBytes >= maxLogBytes
 }
 
 // rotate starts a new active buffer if the present one is full and the previous one is drained.

@@ -141,7 +141,7 @@ func TestWriteBufferSavesEngineWrites(t *testing.T) {
 }
 
 // A buffer grows larger if commits replace its cells than if they add new ones, for which it
-// cannot save writes.
+// cannot save writes. It grows most if they replace many different cells.
 func TestWriteBufferGrowsWhileItReplaces(t *testing.T) {
 	longest := func(name func(commit, cell int) string) (bytes int) {
 		f := mustBuffer(t, NewMemory())
@@ -163,6 +163,10 @@ func TestWriteBufferGrowsWhileItReplaces(t *testing.T) {
 	fresh := longest(func(commit, cell int) string { return fmt.Sprint(commit, cell) })
 	if same < 3*fresh || same > 5*fresh {
 		t.Fatalf("buffers took up to %d bytes of the same cells, %d of new ones", same, fresh)
+	}
+	many := longest(func(commit, cell int) string { return fmt.Sprint(commit%20, cell) })
+	if many < 7*fresh || many > 9*fresh {
+		t.Fatalf("buffers took up to %d bytes of many repeated cells, %d of new ones", many, fresh)
 	}
 }
 

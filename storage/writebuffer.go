@@ -60,6 +60,13 @@ func (w *writeBuffer) mostlyReplaces() bool {
 	return 2*(len(w.latest)-w.cellsBefore) < w.versions.len-w.versionsBefore
 }
 
+// enoughVersions is the number of versions per cell at which draining costs little compared with
+// the commits.
+const enoughVersions = 16
+
+// hasFewVersions reports whether the average cell has fewer than enoughVersions.
+func (w *writeBuffer) hasFewVersions() bool { return w.versions.len < enoughVersions*len(w.latest) }
+
 // putCell adds the cell record at the given offset of a journal record and returns the offset
 // of the next one.
 func (w *writeBuffer) putCell(commit uint32, offset int) int {
