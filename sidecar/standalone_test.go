@@ -10,6 +10,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -166,4 +167,36 @@ func TestInvalidOptions(t *testing.T) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
+}
+
+// An agent that makes one call after the other is not denied because its earlier call still holds the estimate.
+func TestADenialWaitsForEarlierSettlements(t *testing.T) {
+	t.Parallel()
+	denied := make(chan struct{})
+	w := newWorld(t, setup{standalone: func(w *world, o *standalone.Options) {
+		node := httputil.NewSingleHostReverseProxy(must(url.Parse(w.cl.BaseURL())))
+		node.Transport = w.http.Transport
+		signalDenial := sync.OnceFunc(func() { close(denied) })
+		node.ModifyResponse = func(r *http.Response) error {
+			if r.StatusCode == http.StatusTooManyRequests {
+				signalDenial()
+			}
+			return nil
+		}
+		link := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, "/settle") {
+				<-denied // the second hold overtakes the first settlement
+			}
+			node.ServeHTTP(w, r)
+		}))
+		t.Cleanup(link.Close)
+		t.Cleanup(signalDenial)
+		o.Client = w.client(link.URL, "")
+	}})
+	var p client.Policy
+	w.check(json.Unmarshal([]byte(`{"name":"a","capacity":1000,"refill_rate":1,"interval_seconds":86400}`), &p))
+	must(w.cl.Policies.Put(t.Context(), p))
+	w.call(http.StatusOK, "a", chatWith(`"max_tokens":600`))
+	w.call(http.StatusOK, "a", chatWith(`"max_tokens":600`))
+	w.call(http.StatusTooManyRequests, "a", chatWith(`"max_tokens":900`))
 }

@@ -53,7 +53,7 @@ func newLimiter(o *Options, registry prometheus.Registerer, group *task.Group) *
 // Hold leaves h.ID empty if it decides without the nodes.
 func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
 	if l.available() {
-		d, err := l.holdAtNode(ctx, h)
+		d, err := l.holdAfterSettlements(ctx, h)
 		if err == nil {
 			return d, nil
 		}
@@ -74,6 +74,22 @@ func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 		}
 	}
 	return nil, nil
+}
+
+// holdAfterSettlements asks again if the hold was denied while earlier calls of the agent were not settled, because they
+// still held their estimates. A hold that is granted waits for nothing.
+func (l *limiter) holdAfterSettlements(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
+	earlier := l.reporter.byAgent.of(h.Agent)
+	d, err := l.holdAtNode(ctx, h)
+	if d == nil || len(earlier) == 0 {
+		return d, err
+	}
+	waiting, cancel := context.WithTimeout(ctx, l.timeout)
+	defer cancel()
+	if !awaitSettlements(waiting, earlier) {
+		return d, nil
+	}
+	return l.holdAtNode(ctx, h)
 }
 
 func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {

@@ -34,6 +34,8 @@ type settlement struct {
 	hold    sidecar.Hold
 	used    sidecar.Used
 	eventID string // if the nodes have no hold
+
+	finished chan struct{} // closed when it is no longer pending
 }
 
 // reporter sends settlements, and repeats each until a node has accepted or rejected it.
@@ -44,7 +46,8 @@ type reporter struct {
 	lost   prometheus.Counter
 
 	queue   chan *settlement
-	pending atomic.Int64  // in the queue or in progress
+	pending atomic.Int64 // in the queue or in progress
+	byAgent pendingByAgent
 	idle    chan struct{} // signalled when pending reaches 0
 }
 
@@ -64,6 +67,7 @@ func startReporter(o *Options, registry prometheus.Registerer, group *task.Group
 
 func (r *reporter) add(s *settlement) {
 	r.pending.Add(1)
+	r.byAgent.add(s)
 	select {
 	case r.queue <- s:
 	default:
@@ -87,6 +91,7 @@ func (r *reporter) finish(s *settlement, err error) {
 		r.lost.Inc()
 		r.lines.Log(r.log, slog.LevelError, time.Now(), "the sidecar cannot record the usage of a call", "agent", s.hold.Agent, "error", err)
 	}
+	r.byAgent.remove(s)
 	if r.pending.Add(-1) == 0 {
 		task.Signal(r.idle)
 	}
