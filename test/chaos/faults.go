@@ -20,7 +20,7 @@ type Fault struct {
 	times   float64  // the tight agent is offered this multiple of its rate; 0 = twice
 	size    int      // nodes; 0 means 3
 	onWire  bool     // the network is a wire, not a switch
-	twins   bool     // two processes book holds as one node, so their charges may be wrong
+	twins   bool     // two processes run as one node, so both may book a hold or reverse a duplicate
 	flags   []string // of all nodes
 	prepare func(context.Context, *trial) error
 	do      func(context.Context, *trial) error // injects the fault and ends it
