@@ -69,16 +69,27 @@ func (o *operator) repeat(block string, on *cluster.Node, name string) string {
 			must(o.t, on.Stop())
 			must(o.t, on.Launch())
 		default:
-			cmd := exec.CommandContext(within(o.t, patience), "sh", "-c", command)
-			cmd.Env = append(os.Environ(), "PATH="+o.path+":"+os.Getenv("PATH"), "CLAWD_ADDR=http://"+on.HTTP)
-			out, err := cmd.CombinedOutput()
-			if err != nil {
-				o.t.Fatalf("%s: %v\n%s", command, err, out)
-			}
-			printed.Write(out)
+			printed.Write(o.shell(command, on))
 		}
 	}
 	return printed.String()
+}
+
+// shell runs a command. As the runbook says, it repeats the removal of a member that gossip has not declared failed yet.
+func (o *operator) shell(command string, on *cluster.Node) []byte {
+	o.t.Helper()
+	ctx := within(o.t, patience)
+	for {
+		cmd := exec.CommandContext(ctx, "sh", "-c", command)
+		cmd.Env = append(os.Environ(), "PATH="+o.path+":"+os.Getenv("PATH"), "CLAWD_ADDR=http://"+on.HTTP)
+		out, err := cmd.CombinedOutput()
+		if err == nil {
+			return out
+		}
+		if ctx.Err() != nil || !strings.Contains(string(out), "it was alive a few seconds ago") {
+			o.t.Fatalf("%s: %v\n%s", command, err, out)
+		}
+	}
 }
 
 func TestRunbookCommandsWorkAsWritten(t *testing.T) {
