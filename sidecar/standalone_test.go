@@ -20,11 +20,16 @@ import (
 	"github.com/openclaw/clawd/sidecar/standalone"
 )
 
+func (w *world) proxyToNode() *httputil.ReverseProxy {
+	proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(w.cl.BaseURL())))
+	proxy.Transport = w.http.Transport
+	return proxy
+}
+
 // behind returns a world whose sidecar reaches the node only with requests that pass lets through.
 func behind(t *testing.T, mode standalone.Mode, pass func(w http.ResponseWriter, body []byte) bool) *world {
 	return newWorld(t, setup{standalone: func(w *world, o *standalone.Options) {
-		node := httputil.NewSingleHostReverseProxy(must(url.Parse(w.cl.BaseURL())))
-		node.Transport = w.http.Transport
+		node := w.proxyToNode()
 		link := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if body, _ := io.ReadAll(r.Body); pass(w, body) {
 				r.Body = io.NopCloser(bytes.NewReader(body))
@@ -174,8 +179,7 @@ func TestADenialWaitsForEarlierSettlements(t *testing.T) {
 	t.Parallel()
 	denied := make(chan struct{})
 	w := newWorld(t, setup{standalone: func(w *world, o *standalone.Options) {
-		node := httputil.NewSingleHostReverseProxy(must(url.Parse(w.cl.BaseURL())))
-		node.Transport = w.http.Transport
+		node := w.proxyToNode()
 		signalDenial := sync.OnceFunc(func() { close(denied) })
 		node.ModifyResponse = func(r *http.Response) error {
 			if r.StatusCode == http.StatusTooManyRequests {

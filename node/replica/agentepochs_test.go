@@ -2,7 +2,6 @@ package replica
 
 import (
 	"fmt"
-	"runtime"
 	"testing"
 
 	"github.com/openclaw/clawd/crdt"
@@ -22,11 +21,7 @@ func TestDeletionCostsTheSameAfterMany(t *testing.T) {
 		h.registerChanged(w.now, crdt.RegisterKey{Space: crdt.SpaceAgent, Tenant: "default", Name: fmt.Sprint("agent", i)}.Encode(),
 			crdt.Register{Version: crdt.HLC(i + 1)})
 	}
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	deleted(agents)
-	runtime.ReadMemStats(&after)
-	if took := after.TotalAlloc - before.TotalAlloc; took > 64<<10 {
+	if took := allocatedBytes(func() { deleted(agents) }); took > 64<<10 {
 		t.Errorf("one more deletion took %d KiB", took>>10)
 	}
 	if ctl := h.agentEpochs.of(agentName("default", "agent7")); ctl.epoch != 8 {

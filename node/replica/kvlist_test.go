@@ -2,7 +2,6 @@ package replica
 
 import (
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 )
@@ -52,14 +51,13 @@ func TestKVListNeedsMemoryForOnePage(t *testing.T) {
 		h.put(fmt.Sprintf("%02d", i), value)
 	}
 	h.flush()
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	list, more, err := h.KVList(w.now, "default", KVPage{Limit: 1000, Values: true, MaxBytes: 2<<20 - 1})
-	runtime.ReadMemStats(&after)
-	if err != nil || len(list) != 2 || !more {
-		t.Fatalf("%d keys, more %v, %v; want 2 and more", len(list), more, err)
-	}
-	if took := after.TotalAlloc - before.TotalAlloc; took > 16<<20 {
+	took := allocatedBytes(func() {
+		list, more, err := h.KVList(w.now, "default", KVPage{Limit: 1000, Values: true, MaxBytes: 2<<20 - 1})
+		if err != nil || len(list) != 2 || !more {
+			t.Fatalf("%d keys, more %v, %v; want 2 and more", len(list), more, err)
+		}
+	})
+	if took > 16<<20 {
 		t.Errorf("a page of 2 MiB took %d MiB", took>>20)
 	}
 }

@@ -5,20 +5,10 @@ package replica
 import (
 	"fmt"
 	"math"
-	"runtime"
 	"testing"
 
 	"github.com/openclaw/clawd/ratelimit"
 )
-
-// allocatedBytes returns the bytes that the process allocates while fn runs.
-func allocatedBytes(fn func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	fn()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
-}
 
 // Garbage collections cause most of the latency tail of usage events, so the steps around an event must leave little garbage.
 func TestUsageEventsLeaveLittleGarbage(t *testing.T) {

@@ -76,8 +76,8 @@ func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 	return nil, nil
 }
 
-// holdAfterSettlements asks again if the hold was denied while earlier calls of the agent were not settled, because they
-// still held their estimates. A hold that is granted waits for nothing.
+// holdAfterSettlements asks a node for a hold. Earlier calls of the agent hold their estimates until the reporter settles
+// them, so after a denial the function waits for those settlements and asks once more.
 func (l *limiter) holdAfterSettlements(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
 	earlier := l.reporter.byAgent.of(h.Agent)
 	d, err := l.holdAtNode(ctx, h)

@@ -35,7 +35,7 @@ type settlement struct {
 	used    sidecar.Used
 	eventID string // if the nodes have no hold
 
-	finished chan struct{} // closed when it is no longer pending
+	finished chan struct{} // the reporter closes it when it has delivered or dropped the settlement
 }
 
 // reporter sends settlements, and repeats each until a node has accepted or rejected it.
