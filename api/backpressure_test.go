@@ -43,7 +43,7 @@ func ask(ctx context.Context, h http.Handler) (status int, took time.Duration) {
 // An occasional rejection is immediate. A caller that ignores rejections waits for each, until it disconnects or the
 // node stops.
 func TestCallersThatIgnoreRefusalsAreDelayed(t *testing.T) {
-	outside := time.Now()
+	outside := time.Now().Add(time.Minute) // a process that has just started has not saved up a burst yet
 	synctest.Test(t, func(t *testing.T) {
 		stopping := make(chan struct{})
 		h := refusing(t, stopping, outside)

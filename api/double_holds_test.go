@@ -123,3 +123,12 @@ func (d *double) ListHolds(_ context.Context, p api.Page, agent string) (list []
 	}
 	return list, more, err
 }
+
+func (d *double) EndHold(id string, s *hold.Settlement) (flush uint64, err error) {
+	_, err = d.SettleHold(context.Background(), id, s, true)
+	return 0, err
+}
+
+func (d *double) RequestFlush(uint64) {}
+
+func (d *double) AwaitFlush(context.Context, uint64) error { return nil }

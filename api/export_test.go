@@ -19,3 +19,6 @@ func Routes(h http.Handler) (list []string) {
 	})
 	return list
 }
+
+// MaxStreamCalls is for the test of that bound.
+const MaxStreamCalls = maxStreamCalls

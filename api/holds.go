@@ -27,6 +27,13 @@ type Holds interface {
 	// was ended in another way), ErrGone (it expired long ago), ErrInvalid (less than was reported before), ErrUnavailable
 	// (the hold may not have reached this node yet), and with usage those of RecordUsage.
 	SettleHold(ctx context.Context, id string, s *hold.Settlement, prompt bool) (wire.SettleResponse, error)
+	// EndHold is a final SettleHold, or CancelHold if nothing was used. It neither waits for the disk nor requests a flush:
+	// the change is durable when AwaitFlush has returned nil.
+	EndHold(id string, s *hold.Settlement) (flush uint64, err error)
+	// RequestFlush starts a flush before its interval has passed.
+	RequestFlush(flush uint64)
+	// AwaitFlush returns when a flush is durable. Errors: ErrUnavailable.
+	AwaitFlush(ctx context.Context, flush uint64) error
 	// CancelHold returns the held amount. Errors: those of SettleHold.
 	CancelHold(ctx context.Context, tenant, id string) (wire.Hold, error)
 	// GetHold errors: ErrNotFound.
@@ -267,20 +274,10 @@ func (h holds) settle(w http.ResponseWriter, r *http.Request) error {
 
 // answerSettlement settles a hold and writes the response into call. After an error, the caller may repeat the call.
 func (h holds) answerSettlement(ctx context.Context, call *holdCall) error {
-	body := &call.settling
-	err := decodeScanned(call.body, body, scanSettlement)
-	if err != nil {
+	if err := call.readSettlement(); err != nil {
 		return err
 	}
-	s := &call.settlement
-	s.Tenant, s.Final = call.tenant, body.Final == nil || *body.Final
-	if s.TTL, err = holdTTL(body.TTLSeconds, 0); err != nil {
-		return err
-	}
-	if err := readSettlement(s, body); err != nil {
-		return err
-	}
-	answer, err := h.SettleHold(ctx, call.name, s, call.prompt)
+	answer, err := h.SettleHold(ctx, call.name, &call.settlement, call.prompt)
 	if err != nil {
 		return err
 	}
@@ -289,8 +286,21 @@ func (h holds) answerSettlement(ctx context.Context, call *holdCall) error {
 	return nil
 }
 
-// readSettlement validates the amounts and the usage of a body and copies them to s.
-func readSettlement(s *hold.Settlement, body *wire.SettleRequest) (err error) {
+// readSettlement validates the body and copies it to call.settlement.
+func (call *holdCall) readSettlement() (err error) {
+	body, s := &call.settling, &call.settlement
+	if err := decodeScanned(call.body, body, scanSettlement); err != nil {
+		return err
+	}
+	s.Tenant, s.Final = call.tenant, body.Final == nil || *body.Final
+	if s.TTL, err = holdTTL(body.TTLSeconds, 0); err != nil {
+		return err
+	}
+	return readUsed(s, body)
+}
+
+// readUsed validates the amounts and the usage of a body and copies them to s.
+func readUsed(s *hold.Settlement, body *wire.SettleRequest) (err error) {
 	if body.Amounts != nil {
 		if s.Classes, body.Tokens, err = readClasses(body.Amounts.TokenClasses, body.Tokens); err != nil {
 			return err

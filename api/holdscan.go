@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/rating"
 )
 
 // The usual bodies of holds are parsed, and all responses written, without reflection. Other bodies go through
@@ -50,7 +51,7 @@ func (s *scanner) whole(into **int64) bool {
 	return true
 }
 
-// scanHold reads {"tokens":n,"ttl_seconds":n}; each member is optional.
+// scanHold reads {"tokens":n,"amounts":{"money":"d"},"ttl_seconds":n}; each member is optional.
 func scanHold(body []byte, out *wire.HoldRequest) bool {
 	s := scanner{b: body}
 	return s.members(func(name string) bool {
@@ -59,12 +60,37 @@ func scanHold(body []byte, out *wire.HoldRequest) bool {
 			return s.whole(&out.Tokens)
 		case "ttl_seconds":
 			return s.whole(&out.TTLSeconds)
+		case "amounts":
+			return out.Amounts == nil && s.onlyMoney(&out.Amounts)
 		}
 		return false
 	})
 }
 
-// scanSettlement reads {"tokens":n,"final":b,"ttl_seconds":n}; each member is optional.
+// onlyMoney reads {"money":"d"}.
+func (s *scanner) onlyMoney(into **wire.Amounts) bool {
+	err := s.object("", func(name []byte) error {
+		if s.space(); string(name) != "money" || *into != nil || !bytes.HasPrefix(s.b[s.i:], []byte{'"'}) {
+			return errMember
+		}
+		amount, err := s.money("")
+		*into = wire.AmountOf(wire.Money(amount))
+		return err
+	})
+	return err == nil && *into != nil
+}
+
+// holdUsage reads the usage of a settlement, which is a usual event without an agent.
+func (s *scanner) holdUsage(into **wire.HoldUsage) bool {
+	var e rating.Event
+	if !s.event(&e, 1<<agentMember) {
+		return false
+	}
+	*into = &wire.HoldUsage{EventID: e.EventID, Model: e.Model, Usage: e.Usage, Session: e.Session, Tag: e.Tag}
+	return true
+}
+
+// scanSettlement reads {"tokens":n,"final":b,"ttl_seconds":n,"usage":{…}}; each member is optional.
 func scanSettlement(body []byte, out *wire.SettleRequest) bool {
 	s := scanner{b: body}
 	return s.members(func(name string) bool {
@@ -73,6 +99,8 @@ func scanSettlement(body []byte, out *wire.SettleRequest) bool {
 			return s.whole(&out.Tokens)
 		case "ttl_seconds":
 			return s.whole(&out.TTLSeconds)
+		case "usage":
+			return out.Usage == nil && s.holdUsage(&out.Usage)
 		case "final":
 			if out.Final != nil || s.null() {
 				return false

@@ -15,7 +15,11 @@ import (
 
 // encoding/json decodes each body that the scanner accepts to the same value.
 func FuzzScanHold(f *testing.F) {
-	for _, s := range []string{`{"tokens":5}`, `{ "tokens" : 5, "ttl_seconds":9 }`, `{"tokens":-0,"final":true}`, `{"final":null}`, `{}`, `null`, `{"Tokens":1}`, `{"tokens":1,"tokens":2}`, `{"tokens":1e3}`} {
+	for _, s := range []string{
+		`{"tokens":5}`, `{ "tokens" : 5, "ttl_seconds":9 }`, `{"tokens":-0,"final":true}`, `{"final":null}`, `{}`, `null`, `{"Tokens":1}`, `{"tokens":1,"tokens":2}`, `{"tokens":1e3}`,
+		`{"amounts":{"money":"0.000000001"}}`, `{"amounts":{"money":"-1"}}`, `{"amounts":{"money":"1","money":"2"}}`, `{"amounts":{}}`, `{"amounts":{"money":"1e3"}}`,
+		`{"usage":{"model":"m","input_tokens":5,"service_tier":"flex"}}`, `{"usage":{"agent":null}}`, `{"usage":{},"usage":{}}`, `{"usage":null}`,
+	} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

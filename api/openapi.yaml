@@ -851,6 +851,28 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/hold-stream:
+    get:
+      operationId: streamHolds
+      tags: [holds]
+      summary: Open and end holds over one WebSocket, as the standalone sidecar does.
+      description: |
+        The subprotocol is `clawd.holds.1`. Text messages carry lines, and each line of at most 8 KiB is a call: `NUMBER open
+        AGENT JSON` with a `HoldRequest`, or `NUMBER end ID JSON` with a final `SettleRequest`. The client chooses the number,
+        and percent-encodes the name. `end` cancels a hold of which nothing was used. Keys and quotas apply to each call.
+
+        Calls start in their order, and their answers can have another one: `NUMBER STATUS JSON`, with the status and body of
+        the request that the call replaces. `end` gets 204 without a body, after the next flush. A node that stops answers all
+        calls that it has started, and then closes the connection. An invalid line closes it, too.
+      responses:
+        "101":
+          description: The connection is a WebSocket now.
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /v1/usage:
     get:
       operationId: getTenantStatement

@@ -3,6 +3,7 @@ package api
 import (
 	"log/slog"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -52,6 +53,9 @@ type Options struct {
 	// Stopping, when closed, ends the open change streams, which a server's Shutdown would wait for. Default never.
 	Stopping <-chan struct{}
 
+	// Upgraded counts the handlers that have taken over their connections, which a server's Shutdown does not wait for.
+	// Stopping ends them. Default: a private one.
+	Upgraded *sync.WaitGroup
 	// Access receives a line for requests that were refused or failed and for a share of the others. Default: none.
 	Access *AccessLog
 	// Spans receives the requests whose traceparent has the sampled flag. Default: none.
@@ -89,6 +93,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.MaxHeldBytes <= 0 {
 		o.MaxHeldBytes = defaultMaxHeld
+	}
+	if o.Upgraded == nil {
+		o.Upgraded = new(sync.WaitGroup)
 	}
 	if o.RequestID == nil {
 		o.RequestID = countedIDs()

@@ -13,7 +13,7 @@ import (
 func scanEvent(body []byte, out *rating.Event) bool {
 	s := scanner{b: body}
 	var e rating.Event
-	if !s.event(&e) || s.end() != nil {
+	if !s.event(&e, 0) || s.end() != nil {
 		return false
 	}
 	*out = e
@@ -33,7 +33,7 @@ func scanEvents(body []byte) (events []rating.Event, ok bool) {
 	events = make([]rating.Event, 0, min(bytes.Count(body, []byte(`"event_id"`)), wire.MaxUsageEvents+1))
 	for {
 		events = append(events, rating.Event{})
-		if len(events) > wire.MaxUsageEvents || !s.event(&events[len(events)-1]) {
+		if len(events) > wire.MaxUsageEvents || !s.event(&events[len(events)-1], 0) {
 			return nil, false
 		}
 		if !s.take(',') {
@@ -42,9 +42,11 @@ func scanEvents(body []byte) (events []rating.Event, ok bool) {
 	}
 }
 
-// event reads an event for scanEvent.
-func (s *scanner) event(e *rating.Event) bool {
-	seen := 0 // one bit per member, to find duplicates
+// agentMember is the number of the member "agent".
+const agentMember = 1
+
+// event reads an event for scanEvent. seen has one bit for each member that must not occur, or not again.
+func (s *scanner) event(e *rating.Event, seen int) bool {
 	err := s.object("", func(name []byte) error {
 		member, ok := s.eventMember(text(name), e)
 		if !ok || seen&(1<<member) != 0 {
@@ -63,7 +65,7 @@ func (s *scanner) eventMember(name string, e *rating.Event) (member int, ok bool
 	case "event_id":
 		return 0, s.copied(&e.EventID)
 	case "agent":
-		return 1, s.copied(&e.Agent)
+		return agentMember, s.copied(&e.Agent)
 	case "model":
 		return 2, s.copied(&e.Model)
 	case "input_tokens":
@@ -80,6 +82,8 @@ func (s *scanner) eventMember(name string, e *rating.Event) (member int, ok bool
 		return 8, s.copied(&e.Session)
 	case "tag":
 		return 9, s.copied(&e.Tag)
+	case "service_tier":
+		return 10, s.copied(&e.ServiceTier)
 	default:
 		return 0, false
 	}

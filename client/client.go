@@ -136,6 +136,9 @@ func parseBase(raw string) (string, error) {
 // BaseURL returns the base URL without a trailing slash.
 func (c *Client) BaseURL() string { return c.t.base }
 
+// Options returns the options of the client, with their defaults.
+func (c *Client) Options() Options { return c.t.opts }
+
 func newHTTPClient() *http.Client {
 	tr := http.DefaultTransport.(*http.Transport).Clone()
 	tr.MaxIdleConns = 64

@@ -24,8 +24,8 @@ func TestExamplesOfTheReference(t *testing.T) {
 	slices.SortStableFunc(examples, func(a, b reference.Example) int {
 		return slices.Index(order, a.Method) - slices.Index(order, b.Method)
 	})
-	// Operations that stop the node, write to the example's path, or contact other nodes.
-	apart := []string{"leaveCluster", "joinCluster", "backup", "rotateGossipKey"}
+	// Operations that stop the node, write to the example's path, contact other nodes, or need a WebSocket.
+	apart := []string{"streamHolds", "leaveCluster", "joinCluster", "backup", "rotateGossipKey"}
 	// Operations that this node must reject: it has no gossip key, the price is in force, and the tenant has keys.
 	refused := []string{"listGossipKeys", "deletePrice", "deleteTenant"}
 	tried := 0

@@ -42,6 +42,7 @@ var matrix = map[string]attempt{
 	"POST /v1/consume":                     {"/v1/consume", `{"checks":[{"agent":"shared"}]}`, tenantly},
 	"POST /v1/agents/{agent}/reservations": {"/v1/agents/shared/reservations", `{"tokens":1}`, tenantly},
 	"GET /v1/agents/{agent}/reservations":  {"/v1/agents/shared/reservations", "", readers},
+	"GET /v1/hold-stream":                  {"/v1/hold-stream", "", tenantly},
 	"GET /v1/reservations/{id}":            {"/v1/reservations/SHAREDHOLD", "", readers},
 	"DELETE /v1/reservations/{id}":         {"/v1/reservations/SHAREDHOLD", "", tenantly},
 	"POST /v1/reservations/{id}/settle":    {"/v1/reservations/SHAREDHOLD/settle", `{"tokens":1}`, tenantly},

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
@@ -285,6 +286,7 @@ func (n *Node) servePublic(s *sockets) error {
 		PieceTimeout:    n.options.Patience.Answer,
 		MaxWatchers:     n.options.MaxWatchers,
 		MaxHeldBytes:    n.options.MaxHeldBytes,
+		Upgraded:        new(sync.WaitGroup),
 	}
 	if n.options.AccessLog > 0 {
 		o.Access = api.NewAccessLog(n.log, n.options.AccessLog)
@@ -342,7 +344,7 @@ func (n *Node) servePublic(s *sockets) error {
 		Patience: n.options.Patience, MaxRequests: n.options.MaxConnections, Encrypted: n.certs != nil, Log: n.log, OnFailure: n.group.Fail,
 	})
 	n.cleanups.add("http listener", func(ctx context.Context) error {
-		return errors.Join(srv.Stop(ctx), fast.Wait(ctx))
+		return errors.Join(srv.Stop(ctx), fast.Wait(ctx), task.Await(ctx, o.Upgraded))
 	})
 	return nil
 }

@@ -75,19 +75,17 @@ func (l *sidecarLimiter) Settle(h sidecar.Hold, used sidecar.Used) {
 	}
 }
 
+// settle does not wait for the disk, because no caller could repeat the settlement.
 func (l *sidecarLimiter) settle(h sidecar.Hold, used sidecar.Used) error {
-	id, err := hold.ParseID(h.ID)
-	if err != nil {
-		return err
-	}
-	s := hold.Settlement{Tenant: h.Tenant, ID: id, Used: used.Tokens() * ratelimit.Token, Final: true}
-	if used.Model != "" {
+	s := hold.Settlement{Tenant: h.Tenant, Used: used.Tokens() * ratelimit.Token, Final: true}
+	if used.Model != "" && s.Used > 0 {
 		s.Usage = &rating.Event{Model: used.Model, Usage: used.Usage}
 	}
-	if err = l.n.service.EndOwnHold(h.Agent, &s); err != nil && s.Usage != nil {
-		// Usage that cannot be billed must not keep the hold open.
-		s.Usage = nil
-		err = report.JoinCauses(err, l.n.service.EndOwnHold(h.Agent, &s))
+	_, err := l.n.service.EndHold(h.ID, &s)
+	if err != nil && s.Usage != nil {
+		s.Usage = nil // usage that cannot be billed must not keep the hold open
+		_, unbilled := l.n.service.EndHold(h.ID, &s)
+		err = report.JoinCauses(err, unbilled)
 	}
 	return err
 }

@@ -13,6 +13,7 @@ type answer struct {
 	usage       rating.Usage
 	stated      bool // usage is set
 	noChoices   bool // it has an empty list of choices
+	last        bool // it is the event that ends a stream
 	generated   int  // bytes that an event adds: text, reasoning, and names and arguments of tools
 }
 
@@ -37,8 +38,13 @@ func parseAnswer(text []byte) (a answer) {
 	if !bytes.HasSuffix(kind, []byte("audio.delta")) {
 		a.generated += delta
 	}
-	if string(kind) == "content_block_start" {
+	switch string(kind) {
+	case "content_block_start":
 		a.generated += block
+	case "message_stop", "response.completed", "response.incomplete", "response.failed":
+		a.last = true
+	case "":
+		a.last = string(bytes.TrimSpace(text)) == "[DONE]"
 	}
 	return a
 }

@@ -123,7 +123,7 @@ func (s *Server) estimate(c *call, r *http.Request) (int64, error) {
 	}
 	req := parseModelRequest(c.prompt.data, uint64(s.opts.DefaultOutput))
 	c.prompt.data, c.hide = req.askForUsage(c.prompt.data, c.route.path)
-	c.metered, c.meter = true, meter{model: req.model, prompt: tokensIn(req.text)}
+	c.metered, c.meter = true, meter{model: req.model, prompt: tokensIn(req.text), onEnd: c.settle}
 	// Nodes of version 0.1.0 deny only holds that take something of a limit. The smallest amount lets a budget of money that is
 	// spent deny the call; the settlement charges the price.
 	c.hold.Money = 1

@@ -1,6 +1,9 @@
 package sidecar
 
-import "io"
+import (
+	"errors"
+	"io"
+)
 
 // maxMember is the size up to which the proxy reads a member of an answer. Usage is much smaller.
 const maxMember = 16 << 10
@@ -19,7 +22,9 @@ type document struct {
 
 func (d *document) Read(p []byte) (int, error) {
 	n, err := d.ReadCloser.Read(p)
-	d.split(p[:n])
+	if d.split(p[:n]); errors.Is(err, io.EOF) {
+		d.meter.end()
+	}
 	return n, err
 }
 

@@ -77,7 +77,9 @@ func (e *eventStream) take(part []byte, last bool) {
 		return
 	}
 	a := parseAnswer(dataOf(event))
-	e.meter.add(&a)
+	if e.meter.add(&a); a.last && e.meter.stated {
+		e.meter.end()
+	}
 	if onlyUsage := a.stated && a.noChoices; waits && !onlyUsage {
 		e.out.Write(event)
 	}

@@ -11,8 +11,9 @@ type meter struct {
 	prompt, output uint64 // estimated
 	stated         bool
 	usage          rating.Usage
-	bytes          int  // generated since the usage was stated
-	complete       bool // the model has generated the whole answer
+	bytes          int    // generated since the usage was stated
+	complete       bool   // the model has generated the whole answer
+	onEnd          func() // settles the call; may be nil
 }
 
 // add reads an event, or a part of a whole answer.
@@ -36,6 +37,14 @@ func (m *meter) add(a *answer) {
 	u.CacheWriteTokens = max(u.CacheWriteTokens, a.usage.CacheWriteTokens)
 	u.AudioInputTokens = max(u.AudioInputTokens, a.usage.AudioInputTokens)
 	u.AudioOutputTokens = max(u.AudioOutputTokens, a.usage.AudioOutputTokens)
+}
+
+// end reports that the program is about to get the last part of the answer. It may start its next call at once, so this one
+// must not hold its estimate any longer.
+func (m *meter) end() {
+	if m.onEnd != nil {
+		m.onEnd()
+	}
 }
 
 // total returns what the call has used. A complete answer that states nothing costs the estimate.

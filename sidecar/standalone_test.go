@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/openclaw/clawd/api/holdstream"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/pki"
 	"github.com/openclaw/clawd/sidecar/standalone"
@@ -26,11 +27,19 @@ func (w *world) proxyToNode() *httputil.ReverseProxy {
 	return proxy
 }
 
+// withoutStream answers as a node of version 0.1.0, or a proxy without WebSockets.
+func withoutStream(h http.HandlerFunc) http.Handler {
+	routes := http.NewServeMux()
+	routes.Handle(holdstream.Path, http.NotFoundHandler())
+	routes.Handle("/", h)
+	return routes
+}
+
 // behind returns a world whose sidecar reaches the node only with requests that pass lets through.
 func behind(t *testing.T, mode standalone.Mode, pass func(w http.ResponseWriter, body []byte) bool) *world {
 	return newWorld(t, setup{standalone: func(w *world, o *standalone.Options) {
 		node := w.proxyToNode()
-		link := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		link := httptest.NewServer(withoutStream(func(w http.ResponseWriter, r *http.Request) {
 			if body, _ := io.ReadAll(r.Body); pass(w, body) {
 				r.Body = io.NopCloser(bytes.NewReader(body))
 				node.ServeHTTP(w, r)
@@ -187,7 +196,7 @@ func TestADenialWaitsForEarlierSettlements(t *testing.T) {
 			}
 			return nil
 		}
-		link := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		link := httptest.NewServer(withoutStream(func(w http.ResponseWriter, r *http.Request) {
 			if strings.HasSuffix(r.URL.Path, "/settle") {
 				<-denied // the second hold overtakes the first settlement
 			}

@@ -132,3 +132,26 @@ func TestOnlyConfiguredUpstreamsAreCalled(t *testing.T) {
 		}
 	})
 }
+
+// Clients return at the last event, without waiting for the end of the response.
+func TestAStreamIsSettledBeforeItsLastEvent(t *testing.T) {
+	inBoth(t, setup{}, func(t *testing.T, w *world) {
+		const usage = `"usage":{"input_tokens":100,"output_tokens":20}`
+		for agent, events := range map[string]string{
+			"chat":      `data: {"choices":[{}],` + usage + "}\n\ndata: [DONE]\n\n",
+			"messages":  `data: {"type":"message_delta",` + usage + "}\n\n" + `data: {"type":"message_stop"}` + "\n\n",
+			"responses": `data: {"type":"response.completed","response":{` + usage + "}}\n\n",
+		} {
+			w.answerWith(func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("Content-Type", "text/event-stream")
+				_, _ = io.WriteString(w, events)
+				w.(http.Flusher).Flush()
+				<-r.Context().Done()
+			})
+			resp := must(w.http.Do(w.request(http.MethodPost, completions, agent, chatWith(`"stream":true`))))
+			must(io.ReadFull(resp.Body, make([]byte, len(events))))
+			w.charged(agent, used)
+			resp.Body.Close()
+		}
+	})
+}

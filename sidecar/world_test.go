@@ -37,8 +37,9 @@ const (
 	// chatPrompt is the estimate of its prompt.
 	chatPrompt = 3
 	// event has two tokens.
-	event   = `data: {"choices":[{"delta":{"content":"12345678"}}]}` + "\n\n"
-	anyPort = "127.0.0.1:0"
+	event      = `data: {"choices":[{"delta":{"content":"12345678"}}]}` + "\n\n"
+	anyPort    = "127.0.0.1:0"
+	streamOpen = "clawd_sidecar_stream_open 1"
 )
 
 func chatWith(members string) string { return "{" + members + "," + chat[1:] }
@@ -111,6 +112,7 @@ type setup struct {
 	inNode, keys, tls, fixedAgent bool
 	patience                      node.Patience
 	maxHeld                       int64
+	flushInterval                 time.Duration
 	standalone                    func(*world, *standalone.Options)
 }
 
@@ -135,7 +137,11 @@ func inBoth(t *testing.T, s setup, test func(*testing.T, *world)) {
 			t.Parallel()
 			s := s
 			s.inNode = inNode
-			test(t, newWorld(t, s))
+			w := newWorld(t, s)
+			if !inNode {
+				w.counted(streamOpen)
+			}
+			test(t, w)
 		})
 	}
 }
@@ -165,7 +171,7 @@ func newWorld(t *testing.T, s setup) *world {
 	w.options = node.Options{
 		Name: "n1", DataDir: t.TempDir(), HTTPAddr: anyPort, PeerAddr: anyPort, GossipAddr: anyPort, DrainTimeout: time.Minute,
 		DefaultPolicy: client.Policy{Name: "default", Capacity: capacity, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(86400)},
-		OpenMetrics:   true, MaxHeldBytes: s.maxHeld,
+		OpenMetrics:   true, MaxHeldBytes: s.maxHeld, FlushInterval: s.flushInterval,
 	}
 	scheme, key := "http://", ""
 	if s.tls {

@@ -40,7 +40,7 @@ func sidecarCost(ctx context.Context, b *bench) (section, error) {
 		single.name, single.load.connections = t.name+alone, 1
 		targets = append(targets, &single)
 	}
-	r, err := b.rounds(ctx, targets, min(b.options.rounds, enough))
+	r, err := b.rounds(ctx, targets, b.options.rounds)
 	if err != nil {
 		return section{}, err
 	}
@@ -69,7 +69,7 @@ func (b *bench) startProxies(ctx context.Context) ([]*target, error) {
 	}
 	proxies := []*target{
 		{name: "proxy", label: "plain `httputil.ReverseProxy`"},
-		{name: "pooled", label: "the same with a `BufferPool`"},
+		{name: "pooled", label: "the same with a `BufferPool`, on one processor"},
 		{name: "in-node", label: "`clawd serve --sidecar-addr`"},
 		{name: "standalone", label: "`clawd sidecar`"},
 	}
@@ -92,6 +92,8 @@ func (b *bench) startProxies(ctx context.Context) ([]*target, error) {
 func (b *bench) startProxy(ctx context.Context, t *target, addr, model string) error {
 	argv := []string{b.baseline, "-addr", addr, "-kind", t.name, "-upstream", model}
 	switch t.name {
+	case "pooled":
+		argv = append([]string{"env", "GOMAXPROCS=1"}, argv...) // as `clawd sidecar`
 	case "in-node":
 		_, err := b.startBilling(ctx, t, "--sidecar-addr", addr, "--sidecar-model", "openai="+model)
 		return err

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -84,6 +85,10 @@ func registerSidecarSettings(f *pflag.FlagSet, prefix string, s *sidecar.Setting
 
 // runSidecar serves until a signal. Then open calls may end, and their usage is reported.
 func runSidecar(ctx context.Context, o standalone.Options, drain time.Duration) error {
+	if os.Getenv("GOMAXPROCS") == "" {
+		// One processor forwards thousands of calls a second. With more, the threads wake each other several times per call.
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	hangups := make(chan os.Signal, 1)

@@ -68,8 +68,9 @@ var packages = []packageRule{
 	{path: "node/owner", job: "distinguishes the user that runs the node from other users of the machine", imports: []string{"access", "node/network"}},
 	{path: "node/webhook", job: "delivers signed events to the URL of the operator, with retries", imports: []string{"node/task", "internal/textfile"}, stdlib: true},
 
-	{path: "api", job: "the REST interface: routes, parsing, errors and the OpenAPI document", imports: []string{"ratelimit", "rating", "api/wire", "api/fastpath", "access", "node/hold", "internal/literal", "internal/textfile"}},
+	{path: "api", job: "the REST interface: routes, parsing, errors and the OpenAPI document", imports: []string{"ratelimit", "rating", "api/wire", "api/fastpath", "api/holdstream", "access", "node/hold", "internal/literal", "internal/textfile"}},
 	{path: "api/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`", imports: []string{"api/readloop"}, stdlib: true},
+	{path: "api/holdstream", job: "the WebSocket over which a standalone sidecar opens and ends its holds"},
 	{path: "api/readloop", job: "accepts connections, and reads their requests with one system call each", stdlib: true},
 	{path: "api/resp", job: "serves clients of Redis: translates their commands into operations of the API", imports: []string{"access", "api", "api/readloop", "api/wire", "ratelimit", "internal/glob"}, stdlib: true},
 	{path: "api/envoy", job: "serves the rate limit service of Envoy: translates descriptors into operations of the API", imports: []string{"access", "api", "api/envoy/descriptor", "api/wire", "node/hold", "ratelimit"}},
@@ -79,7 +80,7 @@ var packages = []packageRule{
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{"api/wire"}, stdlib: true},
 	{path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd", imports: []string{"access", "api", "ratelimit", "rating", "node/listener", "node/report"}},
 	{path: "sidecar/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
-		"access", "api", "api/wire", "client", "ratelimit", "rating", "sidecar", "node/connlimit", "node/listener", "node/network", "node/report", "node/task",
+		"access", "api", "api/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "node/connlimit", "node/listener", "node/network", "node/report", "node/task",
 	}},
 	{path: "console", job: "the web console at `/ui/`: static files that call the API with the key of their user", imports: []string{"console/reference"}, stdlib: true},
 	{path: "console/reference", job: "renders the OpenAPI document as a web page"},
@@ -127,6 +128,7 @@ var libraries = []library{
 	{"github.com/hashicorp/serf", []string{"node", "node/membership"}, "membership belongs to node"},
 	{"github.com/hashicorp/memberlist", []string{"node", "node/membership"}, "membership belongs to node"},
 	{"github.com/aws/aws-sdk-go-v2", []string{"node/discovery"}, "peer discovery belongs to node/discovery"},
+	{"github.com/coder/websocket", []string{"api/holdstream"}, "use holdstream.Conn"},
 	{"github.com/gorilla/mux", []string{"api"}, "take an http.Handler"},
 }
 

@@ -3,6 +3,7 @@ package standalone
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -27,6 +28,7 @@ func nextPause(pause time.Duration) time.Duration { return min(max(2*pause, firs
 // limiter implements sidecar.Limiter with calls of the API, and decides without the nodes if it has to.
 type limiter struct {
 	client   *client.Client
+	stream   *stream
 	mode     Mode
 	timeout  time.Duration
 	log      *slog.Logger
@@ -44,9 +46,10 @@ func newLimiter(o *Options, registry prometheus.Registerer, group *task.Group) *
 		Name: "clawd_sidecar_offline_decisions_total", Help: "Calls that the sidecar has decided because no node answered.",
 	})
 	registry.MustRegister(offline)
+	stream := startStream(o, registry, group)
 	return &limiter{
-		client: o.Client, mode: o.OnUnavailable, timeout: o.HoldTimeout, log: o.Logger,
-		reporter: startReporter(o, registry, group), offline: offline, local: newLocalBuckets(time.Now()),
+		client: o.Client, stream: stream, mode: o.OnUnavailable, timeout: o.HoldTimeout, log: o.Logger,
+		reporter: startReporter(o, stream, registry, group), offline: offline, local: newLocalBuckets(time.Now()),
 	}
 }
 
@@ -76,8 +79,9 @@ func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 	return nil, nil
 }
 
-// holdAfterSettlements asks a node for a hold. Earlier calls of the agent hold their estimates until the reporter settles
-// them, so after a denial the function waits for those settlements and asks once more.
+// holdAfterSettlements asks a node for a hold. Earlier calls of the agent hold their estimates until they are settled. The
+// stream keeps that order, but a request can overtake another one, so after a denial the function waits for the settlements
+// that are sent as requests, and asks once more.
 func (l *limiter) holdAfterSettlements(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
 	earlier := l.reporter.byAgent.of(h.Agent)
 	d, err := l.holdAtNode(ctx, h)
@@ -93,12 +97,21 @@ func (l *limiter) holdAfterSettlements(ctx context.Context, h *sidecar.Hold) (*s
 }
 
 func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
-	// The request goes on if the program leaves: only its answer has the ID with which to cancel the hold.
-	ctx, cancel := context.WithTimeout(client.WithIdempotencyKey(context.WithoutCancel(ctx), rand.Text()), l.timeout)
-	defer cancel()
-	d, err := l.client.Holds.Create(ctx, h.Agent, client.HoldRequest{Tokens: &h.Tokens, Amounts: client.AmountOf(h.Money), TTLSeconds: client.HoldTTL(sidecar.HoldTTL)})
-	if err != nil {
-		return nil, err
+	deadline := time.Now().Add(l.timeout)
+	answer, id := l.stream.hold(h, l.timeout)
+	if id != "" {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		h.ID, l.pause = id, 0
+		l.local.observeLater(h.Agent, answer, time.Now())
+		return nil, nil
+	}
+	var d client.HoldDecision
+	if json.Unmarshal(answer, &d) != nil || d.Agent == "" { // the rejection by a quota of the tenant names no agent
+		var err error
+		if d, err = l.request(ctx, h, deadline); err != nil {
+			return nil, err
+		}
 	}
 	l.mu.Lock()
 	l.pause = 0
@@ -109,6 +122,14 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Den
 	}
 	h.ID = d.ID
 	return nil, nil
+}
+
+// request asks for a hold without the stream. It goes on if the program leaves: only the answer has the ID with which to cancel
+// the hold.
+func (l *limiter) request(ctx context.Context, h *sidecar.Hold, deadline time.Time) (client.HoldDecision, error) {
+	ctx, cancel := context.WithDeadline(client.WithIdempotencyKey(context.WithoutCancel(ctx), rand.Text()), deadline)
+	defer cancel()
+	return l.client.Holds.Create(ctx, h.Agent, client.HoldRequest{Tokens: &h.Tokens, Amounts: client.AmountOf(h.Money), TTLSeconds: client.HoldTTL(sidecar.HoldTTL)})
 }
 
 // refusalOf returns the answer of a node that has rejected a request, or nil if no node could decide.

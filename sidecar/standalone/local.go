@@ -1,6 +1,7 @@
 package standalone
 
 import (
+	"encoding/json"
 	"math"
 	"slices"
 	"time"
@@ -24,6 +25,9 @@ type localBucket struct {
 	limit  ratelimit.Limit
 	rate   float64 // tokens per second; 0 = not known yet
 	strict bool    // the agent has a strict limit, which only nodes may grant
+
+	unread   []byte // a newer decision, as JSON
+	unreadAt time.Time
 }
 
 func newLocalBuckets(now time.Time) *localBuckets {
@@ -40,17 +44,8 @@ func (l *localBuckets) observe(agent string, decision *wire.Decision, now time.T
 		delete(l.agents, agent)
 		return
 	}
-	b := l.agents[agent]
-	if b == nil {
-		if len(l.agents) >= maxAgents {
-			for oldest := range l.agents { // any of them
-				delete(l.agents, oldest)
-				break
-			}
-		}
-		b = &localBucket{}
-		l.agents[agent] = b
-	}
+	b := l.entry(agent)
+	b.unread = nil
 	if b.strict = strict; strict {
 		return
 	}
@@ -61,6 +56,42 @@ func (l *localBuckets) observe(agent string, decision *wire.Decision, now time.T
 	b.limit = ratelimit.Limit{Capacity: d.Limit * half, Floor: math.MaxInt64 / 4}.WithRate(b.rate)
 	b.Bucket = ratelimit.NewBucket(l.since(now), &b.limit, nil)
 	b.Charge(l.since(now), &b.limit, nil, (d.Limit-d.Remaining)*half)
+}
+
+// observeLater is observe for the JSON of a granted hold. It is decoded only in an outage.
+func (l *localBuckets) observeLater(agent string, decision []byte, now time.Time) {
+	b := l.entry(agent)
+	b.unread, b.unreadAt = decision, now
+}
+
+// entry returns the bucket of an agent, which it adds if necessary.
+func (l *localBuckets) entry(agent string) *localBucket {
+	b := l.agents[agent]
+	if b != nil {
+		return b
+	}
+	if len(l.agents) >= maxAgents {
+		for evicted := range l.agents { // any of them
+			delete(l.agents, evicted)
+			break
+		}
+	}
+	b = &localBucket{}
+	l.agents[agent] = b
+	return b
+}
+
+// bucket returns the bucket of an agent after the last decision of a node, or nil.
+func (l *localBuckets) bucket(agent string) *localBucket {
+	if b := l.agents[agent]; b != nil && b.unread != nil {
+		var d wire.Decision
+		if json.Unmarshal(b.unread, &d) != nil {
+			delete(l.agents, agent)
+			return nil
+		}
+		l.observe(agent, &d, b.unreadAt)
+	}
+	return l.agents[agent]
 }
 
 // inTokens returns the decision of the limit with the fewest tokens left: that of a node may be about
@@ -82,13 +113,13 @@ func inTokens(d wire.Decision) (_ wire.Decision, found bool) {
 
 // isStrict reports whether a node has reported a strict limit for the agent.
 func (l *localBuckets) isStrict(agent string) bool {
-	b := l.agents[agent]
+	b := l.bucket(agent)
 	return b != nil && b.strict
 }
 
 // take takes tokens, or returns the time until they are available; 0 = never. An unknown agent has none.
 func (l *localBuckets) take(agent string, tokens int64, now time.Time) (bool, time.Duration) {
-	b := l.agents[agent]
+	b := l.bucket(agent)
 	if b == nil {
 		return false, time.Second
 	}
@@ -104,7 +135,7 @@ func (l *localBuckets) take(agent string, tokens int64, now time.Time) (bool, ti
 
 // give returns tokens; a negative number takes them.
 func (l *localBuckets) give(agent string, tokens int64, now time.Time) {
-	b := l.agents[agent]
+	b := l.bucket(agent)
 	switch {
 	case b == nil || b.strict:
 	case tokens < 0:

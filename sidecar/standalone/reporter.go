@@ -38,22 +38,33 @@ type settlement struct {
 	finished chan struct{} // the reporter closes it when it has delivered or dropped the settlement
 }
 
+// request returns the body that settles the hold.
+func (s *settlement) request() *client.Settlement {
+	tokens := s.used.Tokens()
+	request := &client.Settlement{Tokens: &tokens}
+	if s.used.Model != "" && tokens > 0 {
+		request.Usage = &client.HoldUsage{Model: s.used.Model, Usage: s.used.Usage}
+	}
+	return request
+}
+
 // reporter sends settlements, and repeats each until a node has accepted or rejected it.
 type reporter struct {
 	client *client.Client
+	stream *stream
 	log    *slog.Logger
 	lines  report.SharedLogLimiter
 	lost   prometheus.Counter
 
-	queue   chan *settlement
-	pending atomic.Int64 // in the queue or in progress
-	byAgent pendingByAgent
-	idle    chan struct{} // signalled when pending reaches 0
+	queue   chan *settlement // for the senders of requests
+	byAgent pendingByAgent   // in the queue or at a sender
+	pending atomic.Int64     // those, and the settlements on the stream
+	idle    chan struct{}    // signalled when pending reaches 0
 }
 
-func startReporter(o *Options, registry prometheus.Registerer, group *task.Group) *reporter {
+func startReporter(o *Options, stream *stream, registry prometheus.Registerer, group *task.Group) *reporter {
 	r := &reporter{
-		client: o.Client, log: o.Logger, lost: sidecar.LostSettlements(registry),
+		client: o.Client, stream: stream, log: o.Logger, lost: sidecar.LostSettlements(registry),
 		queue: make(chan *settlement, maxWaiting), idle: make(chan struct{}, 1),
 	}
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -67,6 +78,21 @@ func startReporter(o *Options, registry prometheus.Registerer, group *task.Group
 
 func (r *reporter) add(s *settlement) {
 	r.pending.Add(1)
+	if s.hold.ID == "" {
+		r.enqueue(s)
+		return
+	}
+	r.stream.end(s.hold.ID, s.request(), func(stored bool) {
+		if stored {
+			r.countFinished()
+		} else {
+			r.enqueue(s)
+		}
+	})
+}
+
+// enqueue has a settlement sent as a request.
+func (r *reporter) enqueue(s *settlement) {
 	r.byAgent.add(s)
 	select {
 	case r.queue <- s:
@@ -92,6 +118,10 @@ func (r *reporter) finish(s *settlement, err error) {
 		r.lines.Log(r.log, slog.LevelError, time.Now(), "the sidecar cannot record the usage of a call", "agent", s.hold.Agent, "error", err)
 	}
 	r.byAgent.remove(s)
+	r.countFinished()
+}
+
+func (r *reporter) countFinished() {
 	if r.pending.Add(-1) == 0 {
 		task.Signal(r.idle)
 	}
@@ -100,6 +130,13 @@ func (r *reporter) finish(s *settlement, err error) {
 // deliver reports as much of a settlement as the nodes accept.
 func (r *reporter) deliver(ctx context.Context, s *settlement) error {
 	err := r.repeat(ctx, s)
+	if errors.Is(err, client.ErrNotFound) && s.hold.ID != "" { // a node has crashed before it stored the hold
+		if s.used.Tokens() == 0 {
+			return nil
+		}
+		s.eventID, s.hold.ID = s.hold.ID, ""
+		err = r.repeat(ctx, s)
+	}
 	if errors.Is(err, client.ErrInvalid) && s.used.Classes != (rating.Classes{}) {
 		s.used.Classes = rating.Classes{} // version 0.1.0 does not know them
 		err = r.repeat(ctx, s)
@@ -122,17 +159,15 @@ func (r *reporter) repeat(ctx context.Context, s *settlement) error {
 }
 
 func (r *reporter) send(ctx context.Context, s *settlement) (err error) {
-	switch tokens := s.used.Tokens(); {
+	switch {
 	case s.hold.ID == "":
 		_, err = r.client.Usage.Record(ctx, client.UsageEvent{
 			EventID: s.eventID, Agent: s.hold.Agent, Model: cmp.Or(s.used.Model, unknownModel), Usage: s.used.Usage, Consume: true,
 		})
-	case tokens == 0:
+	case s.used.Tokens() == 0:
 		_, err = r.client.Holds.Cancel(ctx, s.hold.ID)
-	case s.used.Model == "":
-		_, err = r.client.Holds.Settle(ctx, s.hold.ID, tokens)
 	default:
-		_, err = r.client.Holds.SettleWith(ctx, s.hold.ID, client.Settlement{Tokens: &tokens, Usage: &client.HoldUsage{Model: s.used.Model, Usage: s.used.Usage}})
+		_, err = r.client.Holds.SettleWith(ctx, s.hold.ID, *s.request())
 	}
 	return err
 }

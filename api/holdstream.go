@@ -1,0 +1,164 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/openclaw/clawd/access"
+	"github.com/openclaw/clawd/api/holdstream"
+)
+
+// maxStreamCalls bounds the waiting calls of all hold streams. Beyond it, a hold that waits blocks its stream, and settlements
+// are rejected.
+const maxStreamCalls = 16_384
+
+var errStopping = fmt.Errorf("%w: the node is shutting down", ErrUnavailable)
+
+// holdStreams serves the streams of package holdstream. It admits, validates, counts and logs each call like a request.
+type holdStreams struct {
+	Options
+	holds           holds
+	metrics         *metrics
+	opening, ending series
+	waiting         atomic.Int64
+}
+
+func newHoldStreams(o Options) (*holdStreams, error) {
+	m, err := newMetrics(o.Registerer)
+	if err != nil {
+		return nil, err
+	}
+	return &holdStreams{
+		Options: o, holds: holds{Holds: o.Public}, metrics: m,
+		opening: m.series(http.MethodPost, openTemplate), ending: m.series(http.MethodPost, settleTemplate),
+	}, nil
+}
+
+func (h *holdStreams) routes() []route {
+	return []route{{http.MethodGet, holdstream.Path, access.Consume, h.serve}}
+}
+
+// serve answers GET /v1/hold-stream. When the node stops, the stream answers all calls that it has started, and no others.
+func (h *holdStreams) serve(w http.ResponseWriter, r *http.Request) error {
+	if _, err := query(r); err != nil {
+		return err
+	}
+	if isHead(w) || !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") || r.Header.Get("Sec-Websocket-Protocol") != holdstream.Protocol {
+		return Invalid("Upgrade", "must be websocket, with the subprotocol %s", holdstream.Protocol)
+	}
+	select {
+	case <-h.Stopping:
+		return errStopping
+	default:
+	}
+	h.Upgraded.Add(1)
+	defer h.Upgraded.Done()
+	conn, err := holdstream.Accept(w, r, h.Heartbeat, h.PieceTimeout)
+	if err != nil {
+		return nil //nolint:nilerr // Accept has answered
+	}
+	recorderOf(w).stream = true
+	s := &holdStream{
+		holdStreams: h, conn: conn, request: r, ctx: context.WithoutCancel(r.Context()),
+		readEnded: make(chan error, 1), unflushed: make(map[uint64][]streamCall),
+	}
+	s.readers.Go(s.read)
+	select {
+	case cause := <-s.readEnded:
+		s.close(cause)
+	case <-h.Stopping:
+		s.close(errStopping)
+	}
+	return nil
+}
+
+// holdStream is one connection.
+type holdStream struct {
+	*holdStreams
+	conn      *holdstream.Conn
+	request   *http.Request   // has the API key, which is checked again for each call
+	ctx       context.Context // of the calls; never ends
+	readers   sync.WaitGroup
+	readEnded chan error
+	calls     sync.WaitGroup // that have started and have no answer
+
+	mu        sync.Mutex
+	closing   bool
+	unflushed map[uint64][]streamCall // ended holds, by the flush that their answers wait for
+}
+
+// read runs the calls in their order, so that a hold sees the tokens that earlier lines have returned. It returns when the
+// stream ends, or when another goroutine has taken over.
+func (s *holdStream) read() {
+	for {
+		loop := &handover{Context: s.ctx, takeOver: s.startReader}
+		err := s.next(loop)
+		if !loop.keepsLoop() {
+			s.waiting.Add(-1)
+			s.conn.Flush()
+			return
+		}
+		if err != nil {
+			s.readEnded <- err
+			return
+		}
+	}
+}
+
+// startReader replaces the goroutine of a call that waits, unless too many calls wait.
+func (s *holdStream) startReader() bool {
+	if s.waiting.Load() >= maxStreamCalls {
+		return false
+	}
+	s.waiting.Add(1)
+	s.readers.Go(s.read)
+	return true
+}
+
+// next runs one call. It returns an error if the stream cannot continue.
+func (s *holdStream) next(ctx context.Context) error {
+	line, err := s.conn.Receive()
+	if err != nil {
+		if !errors.Is(err, holdstream.ErrTooLong) {
+			s.conn.Abort(err) // the client is gone
+		}
+		return err
+	}
+	call, err := holdstream.ParseCall(line)
+	if err != nil {
+		return err
+	}
+	if !s.begin() {
+		return errStopping
+	}
+	defer s.calls.Done()
+	return s.run(ctx, &call)
+}
+
+// begin counts a call, unless the stream is closing.
+func (s *holdStream) begin() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closing {
+		s.calls.Add(1)
+	}
+	return !s.closing
+}
+
+// close ends the stream after the answers of all calls that have started.
+func (s *holdStream) close(cause error) {
+	s.mu.Lock()
+	s.closing = true
+	for flush := range s.unflushed {
+		s.holds.RequestFlush(flush)
+	}
+	s.mu.Unlock()
+	s.calls.Wait()
+	s.conn.Close(cause)
+	s.readers.Wait()
+}

@@ -1,0 +1,37 @@
+package service
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/node/hold"
+	"github.com/openclaw/clawd/node/replica"
+)
+
+// EndHold implements api.Holds.
+func (s *Service) EndHold(id string, settlement *hold.Settlement) (flush uint64, err error) {
+	if err := s.loaded(); err != nil {
+		return 0, err
+	}
+	if settlement.ID, err = hold.ParseID(id); err != nil {
+		return 0, fmt.Errorf("%w: hold %q", api.ErrNotFound, id)
+	}
+	var out replica.SettleOutcome
+	if settlement.Used == 0 && settlement.Usage == nil && !settlement.MoneyGiven {
+		out.Hold, flush, err = s.replica.CancelHold(s.Now(), settlement.Tenant, settlement.ID)
+	} else if out, flush, err = s.replica.SettleHold(s.Now(), settlement); err == nil {
+		s.learnSize(settlement, &out)
+	}
+	if err != nil {
+		return 0, apiError(err)
+	}
+	s.queues.returned(settlement.Tenant, out.Hold.Agent)
+	return flush, nil
+}
+
+// RequestFlush implements api.Holds.
+func (s *Service) RequestFlush(flush uint64) { s.replica.RequestFlush(flush) }
+
+// AwaitFlush implements api.Holds.
+func (s *Service) AwaitFlush(ctx context.Context, flush uint64) error { return s.Wait(ctx, flush) }

@@ -1,0 +1,110 @@
+package standalone
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/openclaw/clawd/api/holdstream"
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/node/task"
+	"github.com/openclaw/clawd/sidecar"
+)
+
+// stream keeps a hold stream to a node open. It only saves time: whatever it does not achieve, the sidecar repeats as a request
+// of the REST API, which also reports the cause. Nodes of version 0.1.0, and proxies without WebSockets, have no stream.
+type stream struct {
+	client *client.Client
+	log    *slog.Logger
+	open   atomic.Pointer[holdstream.Client] // nil while there is none
+}
+
+func startStream(o *Options, registry prometheus.Registerer, group *task.Group) *stream {
+	s := &stream{client: o.Client, log: o.Logger}
+	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "clawd_sidecar_stream_open", Help: "1 while the sidecar has a hold stream to a node, 0 while it sends a request for each hold and settlement.",
+	}, func() float64 {
+		if s.open.Load() == nil {
+			return 0
+		}
+		return 1
+	}))
+	group.Go("hold stream", s.run)
+	return s
+}
+
+func (s *stream) run(ctx context.Context) error {
+	for pause := firstPause; ctx.Err() == nil; pause = nextPause(pause) {
+		began := time.Now()
+		cause := s.connect(ctx)
+		s.log.Debug("no hold stream is open", "cause", cause)
+		if time.Since(began) > longestPause {
+			pause = firstPause
+		}
+		task.Sleep(ctx, pause)
+	}
+	return nil
+}
+
+// connect opens a stream and returns why it has ended.
+func (s *stream) connect(ctx context.Context) error {
+	o := s.client.Options()
+	header := http.Header{"User-Agent": {o.UserAgent}}
+	if o.APIKey != "" {
+		header.Set("Authorization", "Bearer "+o.APIKey)
+	}
+	c, err := holdstream.Dial(ctx, s.client.BaseURL(), o.HTTPClient, header, o.Timeout)
+	if err != nil {
+		return err
+	}
+	s.open.Store(c)
+	select {
+	case <-c.Done():
+	case <-ctx.Done():
+	}
+	s.open.Store(nil)
+	c.Close()
+	return c.Err()
+}
+
+// hold asks for a hold, and returns the JSON of the decision and the ID of the hold, if it is granted. Without a decision, it
+// returns nil.
+func (s *stream) hold(h *sidecar.Hold, timeout time.Duration) (decision []byte, id string) {
+	c := s.open.Load()
+	if c == nil {
+		return nil, ""
+	}
+	// encoding/json would take a tenth of the processor time of a call.
+	body := strconv.AppendInt(append(make([]byte, 0, 96), `{"tokens":`...), h.Tokens, 10)
+	body = h.Money.Append(append(body, `,"amounts":{"money":"`...))
+	body = strconv.AppendInt(append(body, `"},"ttl_seconds":`...), int64(sidecar.HoldTTL/time.Second), 10)
+	a, _ := c.Do(holdstream.Call{Operation: holdstream.Open, Name: h.Agent, Body: append(body, '}')}, timeout)
+	switch a.Status {
+	case http.StatusCreated:
+		rest, first := bytes.CutPrefix(a.Body, []byte(`{"id":"`))
+		if value, _, ended := bytes.Cut(rest, []byte{'"'}); first && ended {
+			id = string(value)
+		}
+		return a.Body, id
+	case http.StatusTooManyRequests:
+		return a.Body, ""
+	}
+	return nil, ""
+}
+
+// end ends a hold without waiting, and reports to done whether a node has stored that.
+func (s *stream) end(id string, settlement *client.Settlement, done func(stored bool)) {
+	c := s.open.Load()
+	body, err := json.Marshal(settlement)
+	answered := func(a holdstream.Answer, _ error) { done(a.Status == http.StatusNoContent) }
+	if c == nil || err != nil || !c.Send(holdstream.Call{Operation: holdstream.End, Name: id, Body: body}, answered) {
+		done(false)
+	}
+}
