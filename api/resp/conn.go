@@ -154,28 +154,11 @@ func (c *conn) answer() {
 	}
 	at, filled := 0, c.n == len(c.in)
 	for at < c.n && !c.closes {
-		most := &full
-		if !c.known {
-			most = &greeting
-		}
-		args, size, need, err := parse(c.in[at:c.n], c.args[:0], most)
-		c.args = args
-		if err != nil {
-			c.flushWrites()
-			if most == &greeting {
-				err = fmt.Errorf("%w; send AUTH before longer commands", err)
-			}
-			c.out.fail("ERR", err.Error())
-			c.counts[api.GatewayRejected]++
-			c.closes = true
-			return
-		}
-		if c.need = need; size == 0 {
+		size := c.answerFirst(c.in[at:c.n])
+		if size == 0 {
 			break
 		}
-		if at += size; len(args) > 0 {
-			c.execute(args)
-		}
+		at += size
 		if len(c.out.b) >= pipeBuffer && !c.send() {
 			c.closes = true
 		}
@@ -189,6 +172,32 @@ func (c *conn) answer() {
 	if cap(c.args) > greeting.args {
 		c.args = nil
 	}
+}
+
+// answerFirst executes the first command in b and returns its size, or 0 if it is incomplete or malformed.
+func (c *conn) answerFirst(b []byte) (size int) {
+	if key, size := c.throttle.last.match(b); size > 0 {
+		c.need = 0
+		c.repeatThrottle(key)
+		return size
+	}
+	most := &full
+	if !c.known {
+		most = &greeting
+	}
+	var err error
+	if c.args, size, c.need, err = parse(b, c.args[:0], most); err != nil {
+		c.flushWrites()
+		if !c.known {
+			err = fmt.Errorf("%w; send AUTH before longer commands", err)
+		}
+		c.out.fail("ERR", err.Error())
+		c.counts[api.GatewayRejected]++
+		c.closes = true
+	} else if size > 0 && len(c.args) > 0 {
+		c.execute(c.args)
+	}
+	return size
 }
 
 // admit authorises a command and returns the tenant of its sender.

@@ -3,10 +3,13 @@ package resp
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 func encode(args ...string) []byte {
@@ -124,4 +127,30 @@ func BenchmarkParse(b *testing.B) {
 			b.Fatal(size)
 		}
 	}
+}
+
+// A command that matches the remembered one is what the parser would have read: the same arguments with another key.
+func FuzzRepeatedThrottle(f *testing.F) {
+	const before, after = "*5\r\n$11\r\nCL.THROTTLE\r\n", "\r\n$1\r\n9\r\n$2\r\n10\r\n$1\r\n1\r\n"
+	first, _, _, _ := parse([]byte(before+"$1\r\na"+after), nil, &full)
+	var last lastThrottle
+	last.remember(first, ratelimit.Limit{}, 1)
+	if key, size := last.match([]byte(before + "$3\r\nbot" + after + "*")); string(key) != "bot" || size != len(before+after)+7 {
+		f.Fatalf("got %q and %d", key, size)
+	}
+	for _, key := range []string{"$3\r\nbot", "$0\r\n", "$03\r\nbot", "$4\r\nbot", "$2\r\nbot", "$-1\r\n", "$200\r\nbot", "+bot"} {
+		f.Add([]byte(before + key + after))
+		f.Add([]byte(before + key + after[:len(after)-1]))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		key, size := last.match(b)
+		if size == 0 {
+			return
+		}
+		want := slices.Clone(first)
+		want[1] = key
+		if args, parsed, _, err := parse(b, nil, &full); err != nil || parsed != size || !slices.EqualFunc(args, want, bytes.Equal) {
+			t.Errorf("%q matches with the key %q and %d bytes, but is %q with %d bytes, %v", b, key, size, args, parsed, err)
+		}
+	})
 }

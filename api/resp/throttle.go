@@ -13,6 +13,7 @@ import (
 // throttle is the memory of CL.THROTTLE on a connection.
 type throttle struct {
 	limits  [8]knownLimit
+	last    lastThrottle
 	request ratelimit.Request
 	states  []ratelimit.LimitState
 }
@@ -43,8 +44,6 @@ var errInteger = api.Invalid("argument", "is not an integer")
 
 // runThrottle answers CL.THROTTLE key max_burst count period [quantity] as redis-cell does.
 func runThrottle(c *conn, tenant string, args [][]byte) {
-	q := &c.throttle.request
-	*q = ratelimit.Request{Tenant: tenant, Agent: alias(args[1]), Calls: ratelimit.Token, Limits: c.throttle.states[:0]}
 	var n [4]int64
 	n[3] = 1
 	for i, arg := range args[2:] {
@@ -55,10 +54,7 @@ func runThrottle(c *conn, tenant string, args [][]byte) {
 		}
 		n[i] = int64(v)
 	}
-	err := api.CheckAgent("key", q.Agent)
-	if err == nil {
-		q.Inline, err = c.throttle.limit(n[0], n[1], n[2])
-	}
+	limit, err := c.throttle.limit(n[0], n[1], n[2])
 	if quantity := n[3]; err == nil && (quantity < 0 || quantity > api.MaxTokens) {
 		err = api.Invalid("quantity", "must be between 0 and %d", int64(api.MaxTokens))
 	}
@@ -66,12 +62,18 @@ func runThrottle(c *conn, tenant string, args [][]byte) {
 		c.refuse(err)
 		return
 	}
-	q.Tokens = n[3] * ratelimit.Token
-	c.consume(q)
+	c.throttle.last.remember(args, limit, n[3]*ratelimit.Token)
+	c.consume(tenant, args[1], &limit, n[3]*ratelimit.Token)
 }
 
-// consume answers with the decision about a request.
-func (c *conn) consume(q *ratelimit.Request) {
+// consume answers with the decision about tokens of a key.
+func (c *conn) consume(tenant string, key []byte, limit *ratelimit.Limit, tokens int64) {
+	q := &c.throttle.request
+	*q = ratelimit.Request{Tenant: tenant, Agent: alias(key), Tokens: tokens, Calls: ratelimit.Token, Inline: *limit, Limits: c.throttle.states[:0]}
+	if err := api.CheckAgent("key", q.Agent); err != nil {
+		c.refuse(err)
+		return
+	}
 	ctx := c.server.ctx
 	if q.Tokens == 0 {
 		q.Calls = 0

@@ -18,6 +18,22 @@ import (
 // bucketScript is the token bucket that runs in Redis.
 const bucketScript = "bench/baseline/bucket.lua"
 
+// randomAgent stands for the number of an agent in a command.
+const randomAgent = "__rand_int__"
+
+// redisLoad is a way to send commands.
+type redisLoad struct {
+	generator bool // instead of redis-benchmark
+	pipeline  int
+}
+
+func (l redisLoad) client() string {
+	if l.generator {
+		return "generator"
+	}
+	return "redis-benchmark"
+}
+
 // redisServer is a server for redis-benchmark.
 type redisServer struct {
 	label   string
@@ -27,7 +43,7 @@ type redisServer struct {
 	// counted returns the number of commands that the server reports as executed.
 	counted func(context.Context) (uint64, error)
 
-	perSecond, cpu map[int][]float64 // by pipeline length, one value a round
+	perSecond, cpu map[redisLoad][]float64 // one value a round
 }
 
 // redisClients compares decisions for clients of Redis: CL.THROTTLE of clawd with a script in Redis.
@@ -42,27 +58,31 @@ func redisClients(ctx context.Context, b *bench) (section, error) {
 	}
 	ping := &redisServer{label: "Redis, `PING`: decides nothing", addr: redis.addr, proc: redis.proc, command: []string{"PING"}}
 	ping.counted = func(ctx context.Context) (uint64, error) { return ping.executed(ctx, "ping") }
-	servers, pipelines := []*redisServer{ping, redis, clawd}, []int{1, 64}
+	single, pipelined := redisLoad{true, 1}, redisLoad{true, 64}
+	servers, loads := []*redisServer{ping, redis, clawd}, []redisLoad{{false, 1}, single, {false, 64}, pipelined}
 	for round := range b.options.rounds + 1 { // the first does not count: caches fill
 		for i := range servers {
 			s := servers[(i+round)%len(servers)]
-			for _, pipeline := range pipelines {
-				if err := s.load(ctx, b, pipeline, round > 0); err != nil {
+			for _, load := range loads {
+				if err := s.load(ctx, b, load, round > 0); err != nil {
 					return section{}, fmt.Errorf("%s: %w", s.label, err)
 				}
 			}
 		}
 	}
-	s := section{Setup: fmt.Sprintf("redis-benchmark with 50 connections on the same machine, one token a call, %d agents. %d rounds, in which the servers take turns; medians.", b.agents, b.options.rounds)}
-	s.head("server", "decisions/s", "CPU µs/decision", "decisions/s, 64 a pipeline", "CPU µs/decision, 64 a pipeline")
-	for _, t := range servers {
-		s.row(t.label, fmt.Sprintf("%.0f", median(t.perSecond[1])), fmt.Sprintf("%.2f", median(t.cpu[1])), fmt.Sprintf("%.0f", median(t.perSecond[64])), fmt.Sprintf("%.2f", median(t.cpu[64])))
+	s := section{Setup: fmt.Sprintf("%d connections from the same machine, one token a call, %d agents. %d rounds, in which the servers take turns; medians.", redisConnections, b.agents, b.options.rounds)}
+	s.head("pipeline", "client", "server", "decisions/s", "CPU µs/decision")
+	for _, load := range loads {
+		for _, t := range servers {
+			s.row(strconv.Itoa(load.pipeline), load.client(), t.label, fmt.Sprintf("%.0f", median(t.perSecond[load])), fmt.Sprintf("%.2f", median(t.cpu[load])))
+		}
 	}
-	s.note("redis-benchmark shares the processors with the server. Redis uses one of them at most. Without pipelines, `PING` shows about the highest rate that the client can send.")
+	s.note("The client shares the processors with the server, and Redis uses one of them at most.")
+	s.note("The goals are judged with the generator, which sends prepared commands and only counts replies. redis-benchmark has one thread, which limits the rate of the faster servers.")
 	s.Goals = []goal{
-		atLeast("decisions/s ÷ Redis with Lua", median(ratios(clawd.perSecond[1], redis.perSecond[1])), 1.5, "%.2f"),
-		atLeast("… 64 a pipeline", median(ratios(clawd.perSecond[64], redis.perSecond[64])), 1.5, "%.2f"),
-		atLeast("decisions/s in pipelines, million", median(clawd.perSecond[64])/1e6, 1, "%.2f"),
+		atLeast("decisions/s ÷ Redis with Lua", median(ratios(clawd.perSecond[single], redis.perSecond[single])), 1.5, "%.2f"),
+		atLeast("… 64 a pipeline", median(ratios(clawd.perSecond[pipelined], redis.perSecond[pipelined])), 1.5, "%.2f"),
+		atLeast("decisions/s in pipelines, million", median(clawd.perSecond[pipelined])/1e6, 1, "%.2f"),
 	}
 	return s, nil
 }
@@ -81,7 +101,7 @@ func (b *bench) startForRedisClients(ctx context.Context) (*redisServer, error) 
 		return nil, err
 	}
 	return &redisServer{
-		label: "clawd, `CL.THROTTLE`", addr: addr, proc: n.proc, command: []string{"CL.THROTTLE", "agent:__rand_int__", "999999999", "1000", "1"},
+		label: "clawd, `CL.THROTTLE`", addr: addr, proc: n.proc, command: []string{"CL.THROTTLE", "agent:" + randomAgent, "999999999", "1000", "1"},
 		counted: func(ctx context.Context) (uint64, error) {
 			v, err := n.metric(ctx, `clawd_gateway_requests_total{gateway="redis",result="answered"}`)
 			return uint64(v), err
@@ -103,7 +123,7 @@ func (b *bench) startScriptedRedis(ctx context.Context) (*redisServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.command = []string{"EVALSHA", id, "1", "agent:__rand_int__", "999999999", "1000", strconv.FormatInt(time.Now().UnixMilli(), 10), "1"}
+	s.command = []string{"EVALSHA", id, "1", "agent:" + randomAgent, "999999999", "1000", strconv.FormatInt(time.Now().UnixMilli(), 10), "1"}
 	s.counted = func(ctx context.Context) (uint64, error) { return s.executed(ctx, "evalsha") }
 	return s, nil
 }
@@ -129,9 +149,9 @@ func (s *redisServer) cli(ctx context.Context, args ...string) (string, error) {
 }
 
 // load sends decisions for about the duration of a load, and checks that the server has made them.
-func (s *redisServer) load(ctx context.Context, b *bench, pipeline int, counts bool) error {
+func (s *redisServer) load(ctx context.Context, b *bench, load redisLoad, counts bool) error {
 	const trial = 20_000
-	took, err := s.send(ctx, b, pipeline, trial)
+	took, err := s.send(ctx, b, load, trial)
 	if err != nil || !counts {
 		return err
 	}
@@ -147,7 +167,7 @@ func (s *redisServer) load(ctx context.Context, b *bench, pipeline int, counts b
 	if err != nil {
 		return err
 	}
-	if took, err = s.send(ctx, b, pipeline, n); err != nil {
+	if took, err = s.send(ctx, b, load, n); err != nil {
 		return err
 	}
 	after, err := s.counted(ctx)
@@ -165,22 +185,25 @@ func (s *redisServer) load(ctx context.Context, b *bench, pipeline int, counts b
 		return err
 	}
 	if s.perSecond == nil {
-		s.perSecond, s.cpu = map[int][]float64{}, map[int][]float64{}
+		s.perSecond, s.cpu = map[redisLoad][]float64{}, map[redisLoad][]float64{}
 	}
-	s.perSecond[pipeline] = append(s.perSecond[pipeline], float64(n)/took.Seconds())
-	s.cpu[pipeline] = append(s.cpu[pipeline], float64((cpuAfter-cpu).Microseconds())/float64(n))
-	b.say("%-40s %2d a pipeline: %8.0f/s, %.2f µs of CPU each", s.label, pipeline, float64(n)/took.Seconds(), float64((cpuAfter-cpu).Microseconds())/float64(n))
+	s.perSecond[load] = append(s.perSecond[load], float64(n)/took.Seconds())
+	s.cpu[load] = append(s.cpu[load], float64((cpuAfter-cpu).Microseconds())/float64(n))
+	b.say("%-40s %-15s %2d a pipeline: %8.0f/s, %.2f µs of CPU each", s.label, load.client(), load.pipeline, float64(n)/took.Seconds(), float64((cpuAfter-cpu).Microseconds())/float64(n))
 	return nil
 }
 
-// send runs redis-benchmark once.
-func (s *redisServer) send(ctx context.Context, b *bench, pipeline, n int) (time.Duration, error) {
+// send sends n commands, and returns how long that took.
+func (s *redisServer) send(ctx context.Context, b *bench, load redisLoad, n int) (time.Duration, error) {
+	if load.generator {
+		return s.generate(ctx, b.agents, load.pipeline, n)
+	}
 	host, port, err := net.SplitHostPort(s.addr)
 	if err != nil {
 		return 0, err
 	}
 	args := []string{
-		"-h", host, "-p", port, "-c", "50", "-n", strconv.Itoa(n), "-P", strconv.Itoa(pipeline), "-r", strconv.Itoa(b.agents), "--csv",
+		"-h", host, "-p", port, "-c", strconv.Itoa(redisConnections), "-n", strconv.Itoa(n), "-P", strconv.Itoa(load.pipeline), "-r", strconv.Itoa(b.agents), "--csv",
 	}
 	cmd := exec.CommandContext(ctx, "redis-benchmark", append(args, s.command...)...)
 	var stderr bytes.Buffer

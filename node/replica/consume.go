@@ -74,7 +74,7 @@ func (lim *limiter) consume(now Instant, q *Request, m mode, effects *[]Effect, 
 // decideLocked decides a request by the plan of its agent, whose own bucket c is.
 func (lim *limiter) decideLocked(sh *shard, hash uint64, c *cell, now Instant, q *Request, effects *[]Effect, out *Outcome) error {
 	if c.policy.Single {
-		return lim.decideSingleLocked(sh, c, now, q, effects, out)
+		return lim.decideSingleLocked(sh, hash, c, now, q, effects, out)
 	}
 	if c.policy.Strict && lim.allowStrictLocked(sh, c, now, q, effects, out) {
 		return nil
@@ -84,7 +84,7 @@ func (lim *limiter) decideLocked(sh *shard, hash uint64, c *cell, now Instant, q
 
 // decideSingleLocked is decidePlanLocked for a plan of one limit, the agent's own bucket, as nearly all agents have it. It needs no
 // list of debits and looks at the bucket once instead of three times, which saves 40 % of the decision (170 ns instead of 285 ns).
-func (lim *limiter) decideSingleLocked(sh *shard, c *cell, now Instant, q *Request, effects *[]Effect, out *Outcome) error {
+func (lim *limiter) decideSingleLocked(sh *shard, hash uint64, c *cell, now Instant, q *Request, effects *[]Effect, out *Outcome) error {
 	n, limit, view := q.Tokens, c.limit(), lim.view.Load()
 	if n > limit.Capacity {
 		return &LimitError{c.policy.Plan.Rules[0]}
@@ -99,7 +99,10 @@ func (lim *limiter) decideSingleLocked(sh *shard, c *cell, now Instant, q *Reque
 		out.Decision = c.bucket.Decide(now.Mono, c.policy, view, n)
 	}
 	if out.Decision.Allowed {
-		lim.bookLocked(sh, c, now, uint64(n))
+		if c.policy.Inline && !sh.alone(hash, c) { // which saves hashing the key again
+			lim.shareLocked(sh, c, now, n)
+		}
+		lim.countLocked(sh, c, now, uint64(n))
 		out.Wait = lim.waitOf(c)
 		if effects != nil {
 			*effects = append(*effects, Effect{Bucket: c.key(), Tokens: n})
@@ -108,14 +111,19 @@ func (lim *limiter) decideSingleLocked(sh *shard, c *cell, now Instant, q *Reque
 	return nil
 }
 
-// bookLocked adds n to what this node consumed of a bucket. The node's sum leaves out buckets of limits: it is of what agents
-// consumed.
+// bookLocked counts consumption of a bucket, and charges its inline siblings.
 func (lim *limiter) bookLocked(sh *shard, c *cell, now Instant, n uint64) {
-	lim.noteChangeLocked(sh, c, now, true)
-	c.consume(n)
 	if c.policy.Inline {
 		lim.shareLocked(sh, c, now, int64(n))
 	}
+	lim.countLocked(sh, c, now, n)
+}
+
+// countLocked adds n to what this node consumed of a bucket. The node's sum leaves out buckets of limits: it is of what agents
+// consumed.
+func (lim *limiter) countLocked(sh *shard, c *cell, now Instant, n uint64) {
+	lim.noteChangeLocked(sh, c, now, true)
+	c.consume(n)
 	lim.markDirtyLocked(sh, c)
 	if !c.policy.Limited {
 		sh.consumed += n

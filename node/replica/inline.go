@@ -24,7 +24,7 @@ func (t *cellTable) eachSiblingLocked(sh *shard, c *cell, now Instant, fn func(o
 	var space [keySpace]byte
 	key := c.appendKey(space[:0])
 	hash := t.hashOwner(placement(key))
-	if sh.alone(hash, c) { // nearly always, and each call with a limit asks
+	if sh.alone(hash, c) { // nearly always
 		return
 	}
 	sh.eachOf(hash, inlineBase(key), func(other *cell) {
