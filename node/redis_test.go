@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
 )
@@ -379,6 +381,42 @@ func TestPipelines(t *testing.T) {
 	}
 	if err := <-written; err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestAPipelineOfEqualThrottlesIsDecidedAndCountedInOrder(t *testing.T) {
+	t.Parallel()
+	clock := testClock{start: time.Now()}
+	o := withRedis(t, "a")
+	o.Now = clock.now
+	n := open(t, o)
+	c := dialRedis(t, n)
+	var script strings.Builder
+	var want []string
+	for i := range 150 {
+		script.WriteString(redisCommand("CL.THROTTLE", "agent", "99", "1", "3600", "2"))
+		if i < 50 {
+			want = append(want, fmt.Sprintf("[0 100 %d -1 %d]", 98-2*i, 7200*(i+1)))
+		} else {
+			want = append(want, "[1 100 0 7200 360000]")
+		}
+		if i == 10 {
+			script.WriteString(redisCommand("CL.THROTTLE", "..", "99", "1", "3600", "2") + redisCommand("SET", "k", "v"))
+			want = append(want, `-ERR key is "..", which clients remove from paths`, "OK")
+		}
+	}
+	if _, err := io.WriteString(c, script.String()); err != nil {
+		t.Fatal(err)
+	}
+	for i, w := range want {
+		if got := c.reply(); got != w {
+			t.Fatalf("reply %d: got %s, want %s", i, got, w)
+		}
+	}
+	m := n.telemetry
+	got := [...]float64{testutil.ToFloat64(m.Allowed), testutil.ToFloat64(m.AllowedTokens), testutil.ToFloat64(m.Denied), testutil.ToFloat64(m.InlineApplied)}
+	if got != [...]float64{50, 100, 100, 150} {
+		t.Errorf("allowed, their tokens, denied and inline are %v", got)
 	}
 }
 

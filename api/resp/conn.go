@@ -59,7 +59,10 @@ type conn struct {
 
 func newConn(s *Server, nc net.Conn) *conn {
 	a, ok := nc.RemoteAddr().(*net.TCPAddr)
-	return &conn{Conn: nc, server: s, id: s.ids.Add(1), local: ok && a.IP.IsLoopback(), out: reply{resp: 2}}
+	return &conn{
+		Conn: nc, server: s, id: s.ids.Add(1), local: ok && a.IP.IsLoopback(), out: reply{resp: 2},
+		throttle: throttle{pipeline: s.Limiter.NewPipeline()},
+	}
 }
 
 // serve answers commands until the connection ends.
@@ -174,11 +177,11 @@ func (c *conn) answer() {
 	}
 }
 
-// answerFirst executes the first command in b and returns its size, or 0 if it is incomplete or malformed.
+// answerFirst executes the first command in b, or several equal ones, and returns their size. It returns 0 if the command is
+// incomplete or malformed.
 func (c *conn) answerFirst(b []byte) (size int) {
-	if key, size := c.throttle.last.match(b); size > 0 {
+	if size := c.repeatThrottles(b); size > 0 {
 		c.need = 0
-		c.repeatThrottle(key)
 		return size
 	}
 	most := &full

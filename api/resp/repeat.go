@@ -8,8 +8,12 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// maxTail bounds the arguments that a connection remembers, in bytes. Only numbers with leading zeros are longer.
-const maxTail = 128
+const (
+	// maxTail bounds the arguments that a connection remembers, in bytes. Only numbers with leading zeros are longer.
+	maxTail = 128
+	// maxRepeats bounds the commands that share a reading of the clock.
+	maxRepeats = 64
+)
 
 // lastThrottle is the last valid CL.THROTTLE of a connection. Programs send the same one for many keys, and comparing its bytes
 // costs less than parsing them.
@@ -45,11 +49,23 @@ func (l *lastThrottle) match(b []byte) (key []byte, size int) {
 	return b[start:end], end + len(l.tail)
 }
 
-// repeatThrottle answers the remembered command for a key, as execute would.
-func (c *conn) repeatThrottle(key []byte) {
-	c.counts[api.GatewayAnswered]++
-	c.flushWrites()
-	if tenant, admitted := c.admit(access.Consume); admitted {
-		c.consume(tenant, key, &c.throttle.last.limit, c.throttle.last.tokens)
+// repeatThrottles answers the commands at the start of b that repeat the remembered one, as execute would. It returns their size.
+func (c *conn) repeatThrottles(b []byte) (total int) {
+	last := &c.throttle.last
+	for range maxRepeats {
+		key, size := last.match(b[total:])
+		if size == 0 {
+			break
+		}
+		total += size
+		c.counts[api.GatewayAnswered]++
+		c.flushWrites()
+		if tenant, admitted := c.admit(access.Consume); admitted {
+			c.consume(tenant, key, &last.limit, last.tokens)
+		}
 	}
+	if total > 0 {
+		c.throttle.pipeline.End()
+	}
+	return total
 }

@@ -16,8 +16,8 @@ import (
 
 // Limiter decides about CL.THROTTLE.
 type Limiter interface {
-	api.Limiter
 	api.Peeker
+	NewPipeline() api.Pipeline
 }
 
 // Store is the store of keys.

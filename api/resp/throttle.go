@@ -12,10 +12,11 @@ import (
 
 // throttle is the memory of CL.THROTTLE on a connection.
 type throttle struct {
-	limits  [8]knownLimit
-	last    lastThrottle
-	request ratelimit.Request
-	states  []ratelimit.LimitState
+	limits   [8]knownLimit
+	last     lastThrottle
+	pipeline api.Pipeline
+	request  ratelimit.Request
+	states   []ratelimit.LimitState
 }
 
 // knownLimit is a limit that a client has sent. Programs use few, and compiling one costs as much as a decision.
@@ -64,6 +65,7 @@ func runThrottle(c *conn, tenant string, args [][]byte) {
 	}
 	c.throttle.last.remember(args, limit, n[3]*ratelimit.Token)
 	c.consume(tenant, args[1], &limit, n[3]*ratelimit.Token)
+	c.throttle.pipeline.End()
 }
 
 // consume answers with the decision about tokens of a key.
@@ -81,15 +83,15 @@ func (c *conn) consume(tenant string, key []byte, limit *ratelimit.Limit, tokens
 		c.decided(&d, err)
 		return
 	}
-	d, err := c.server.Limiter.Consume(ctx, q, nil)
+	d, err := c.throttle.pipeline.Consume(ctx, q)
 	if errors.Is(err, api.ErrInvalid) { // more than the bucket can hold is a denial for Redis
 		if now, peekErr := c.server.Limiter.Peek(ctx, q); peekErr == nil && now.Capacity < q.Tokens {
 			now.Allowed, now.RetryAfter = false, ratelimit.Never
-			d, err = now, nil
+			d, err = &now, nil
 		}
 	}
-	c.decided(&d, err)
-	if d.Limits != nil {
+	c.decided(d, err)
+	if d != nil && d.Limits != nil {
 		clear(d.Limits) // do not keep policies alive
 		c.throttle.states = d.Limits
 	}

@@ -30,24 +30,27 @@ func (s *Service) Consume(ctx context.Context, q *ratelimit.Request, once *api.O
 	return d, nil
 }
 
-// consume decides one request. It repeats the decision if a bucket of a `reserve` policy first needs a higher mark on disk.
 func (s *Service) consume(ctx context.Context, q *ratelimit.Request) (ratelimit.Decision, error) {
+	var out replica.Outcome
+	now := s.Now()
+	err := s.decide(ctx, &now, q, &out)
+	return out.Decision, err
+}
+
+// decide decides one request, and advances now if it waits. It repeats the decision if a bucket of a `reserve` policy first
+// needs a higher mark on disk.
+func (s *Service) decide(ctx context.Context, now *replica.Instant, q *ratelimit.Request, out *replica.Outcome) error {
 	for {
-		var out replica.Outcome
-		if err := s.replica.Consume(s.Now(), q, &out); err != nil {
-			return ratelimit.Decision{}, err
+		if err := s.replica.Consume(*now, q, out); err != nil || out.Wait == 0 {
+			return err
 		}
-		if out.Wait == 0 {
-			return out.Decision, nil
+		err := s.Wait(ctx, out.Wait)
+		*now = s.Now()
+		if err != nil && !out.Again {
+			s.undo(q, out.Decision, err)
 		}
-		if err := s.Wait(ctx, out.Wait); err != nil {
-			if !out.Again {
-				s.undo(q, out.Decision, err)
-			}
-			return ratelimit.Decision{}, err
-		}
-		if !out.Again {
-			return out.Decision, nil
+		if err != nil || !out.Again {
+			return err
 		}
 	}
 }
