@@ -20,7 +20,8 @@ export CGO_ENABLED ?= 0
 export GOFLAGS     ?= -trimpath
 
 # Tests with real processes.
-E2E     := test/e2e internal/demo test/cluster test/netns test/chaos
+E2E     := test/e2e internal/demo test/cluster test/netns
+CHAOS   := test/chaos
 DOC     := test/docs
 OBSERVE := test/observability
 ABUSE   := test/abuse
@@ -35,7 +36,7 @@ MODULE   := github.com/openclaw/clawd
 all_pkgs  = $(or $(shell $(GO) list ./...),$(error go list ./... failed))
 # $(call under,DIRECTORIES): the packages in these directories, of those that exist.
 under     = $(filter $(foreach d,$(1),$(MODULE)/$(d) $(MODULE)/$(d)/%),$(all_pkgs))
-unit_pkgs = $(filter-out $(call under,$(E2E) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY) $(RELEASE)),$(all_pkgs))
+unit_pkgs = $(filter-out $(call under,$(E2E) $(CHAOS) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY) $(RELEASE)),$(all_pkgs))
 
 # Property tests repeat the same cases, so a failure is caused by the change; `make properties` draws new ones.
 export RAPID_SEED ?= 1
@@ -76,18 +77,17 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 
 ##@ Check
 
-.PHONY: test release-check vet unit bench-short race-short race properties fuzz-short fuzz fuzz-seeds doc observe-test dashboards e2e e2e-full sdk-test sdk-lint sdk-python sdk-typescript sdk-pack sdk-platforms sdk-fastly sdk-mutants sdk-pythons sdk-latest lint fmt check cover
+.PHONY: test release-check vet unit bench-short race-short race properties fuzz-short fuzz fuzz-seeds doc observe-test dashboards e2e chaos-short e2e-full sdk-test sdk-lint sdk-python sdk-typescript sdk-pack sdk-platforms sdk-fastly sdk-mutants sdk-pythons sdk-latest lint fmt check cover
 # The steps of one line run in two lanes. e2e runs alone, because it judges what a node does in time.
-test: build ## Install what the tests need and test clawd: unit tests, processes, documentation, console, API, SDKs, rolling upgrade
+test: build ## Install what the tests need and test clawd: unit tests, processes, documentation, console, API, SDKs
 	@cp -f bin/clawd bin/tested
 	@export TEST_CLAWD_BINARY=$(CURDIR)/bin/tested; \
-	scripts/steps.sh "vet unit doc" "sdk-typescript sdk-python observe-test" && \
-	scripts/steps.sh "e2e" && \
-	scripts/steps.sh "upgrade-test abuse-short" "ui-short api-short"
+	scripts/steps.sh "unit doc abuse-short api-short" "sdk-typescript sdk-python ui-short" && \
+	scripts/steps.sh "e2e"
 
-release-check: ## What a release needs besides: race detector, benchmarks, all lint rules, fuzzing, packages, Helm chart, Terraform, AWS
-	@scripts/steps.sh "race-short" # these judge what a node does in time
-	@scripts/steps.sh "gateway-test bench-short fuzz-short repro license-test" "check sdk-lint package-short deploy-test aws-test terraform-test"
+release-check: ## What a release needs besides: race detector, chaos, rolling upgrade, lint, fuzzing, dashboards, packages, Helm chart, Terraform
+	@scripts/steps.sh "race-short chaos-short upgrade-test" # these judge what a node does in time
+	@scripts/steps.sh "observe-test gateway-test bench-short fuzz-short repro license-test" "vet check sdk-lint package-short deploy-test aws-test terraform-test"
 
 vet: ## go vet, formatting and an unaltered module: the part of `make check` that does not need golangci-lint
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "vet: run make fmt: $$unformatted" >&2; exit 1; }
@@ -126,11 +126,14 @@ doc: ## Run the commands in the README and under docs/ against real nodes
 	@$(GO) test -count=1 -parallel 4 -timeout $(TIMEOUT) $(call under,$(DOC))
 
 # These tests mostly wait, so more of them run at a time than there are processors.
-e2e: e2e-tools ## Process tests, short form: crashes, partitions, unreliable links, full disks (root)
-	@$(GO) test -short -count=1 -parallel 4 -timeout $(TIMEOUT) $(call under,$(E2E))
+e2e: e2e-tools ## Process tests, short form: crashes, partitions, joins, the runbook (root)
+	@$(GO) test -short -count=1 -parallel 8 -timeout $(TIMEOUT) $(call under,$(E2E))
+
+chaos-short: e2e-tools ## Every fault of `make chaos` for a few seconds (root)
+	@$(GO) test -short -count=1 -parallel 4 -timeout $(TIMEOUT) $(call under,$(CHAOS))
 
 e2e-full: e2e-tools ## Process tests at full length
-	@$(GO) test -timeout 60m -count=1 $(call under,$(E2E))
+	@$(GO) test -timeout 60m -count=1 $(call under,$(E2E) $(CHAOS))
 
 .PHONY: ui-short ui-test ui-tools ui-pictures ui
 UIARGS ?=
