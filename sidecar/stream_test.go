@@ -161,8 +161,10 @@ func TestTheStreamRejectsInvalidCalls(t *testing.T) {
 			t.Errorf("%q: got %s", bad, got)
 		}
 	}
-	if got := w.ask(c, holdstream.End, id, `{"tokens":7}`); got != "204 " {
-		t.Errorf("got %s", got)
+	for range 3 { // a repetition changes nothing, and is confirmed although the node has nothing to flush
+		if got := w.ask(c, holdstream.End, id, `{"usage":{"model":"m","input_tokens":7}}`); got != "204 " {
+			t.Errorf("got %s", got)
+		}
 	}
 	w.charged("a", 7)
 	for body, cause := range map[string]string{strings.Repeat(" ", holdstream.MaxCall): "too long", "{}\ngarbage": "invalid line"} {

@@ -151,7 +151,7 @@ func TestAStreamIsSettledBeforeItsLastEvent(t *testing.T) {
 			resp := must(w.http.Do(w.request(http.MethodPost, completions, agent, chatWith(`"stream":true`))))
 			must(io.ReadFull(resp.Body, make([]byte, len(events))))
 			w.charged(agent, used)
-			resp.Body.Close()
+			w.check(resp.Body.Close())
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -194,7 +195,8 @@ func (c *Conn) Close(cause error) {
 	c.end(cause)
 	const longestReason = 123 // RFC 6455
 	reason := cause.Error()
-	_ = c.socket.Close(websocket.StatusTryAgainLater, reason[:min(len(reason), longestReason)]) // the other end may be gone
-	_ = c.bytes.Close()                                                                         // stops its timers
+	reason = strings.ToValidUTF8(reason[:min(len(reason), longestReason)], "")
+	_ = c.socket.Close(websocket.StatusTryAgainLater, reason) // the other end may be gone
+	_ = c.bytes.Close()                                       // stops its timers
 	c.pinger.Wait()
 }

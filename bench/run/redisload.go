@@ -57,7 +57,7 @@ func sendPipelines(ctx context.Context, addr string, length int, next func() []b
 	if err != nil {
 		return err
 	}
-	defer c.Close()
+	defer func() { _ = c.Close() }() // everything is read
 	if err := c.SetDeadline(time.Now().Add(readyLimit)); err != nil {
 		return err
 	}

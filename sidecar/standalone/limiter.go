@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -85,8 +86,12 @@ func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 func (l *limiter) holdAfterSettlements(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
 	earlier := l.reporter.byAgent.of(h.Agent)
 	d, err := l.holdAtNode(ctx, h)
-	if d == nil || len(earlier) == 0 {
-		return d, err
+	if d == nil {
+		return nil, err
+	}
+	// The stream may have handed a settlement back in the meantime.
+	if earlier = slices.Concat(earlier, l.reporter.byAgent.of(h.Agent)); len(earlier) == 0 {
+		return d, nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
