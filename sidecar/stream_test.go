@@ -48,7 +48,7 @@ func streaming(t *testing.T, s setup) (*world, *link) {
 		l.leadTo(w)
 		server := httptest.NewServer(l)
 		t.Cleanup(server.Close)
-		o.Client, o.OnUnavailable = w.client(server.URL, ""), standalone.Deny
+		o.Client = w.client(server.URL, "")
 	}
 	w := newWorld(t, s)
 	w.counted(streamOpen)
@@ -92,6 +92,18 @@ func TestSettlementsOfABrokenStreamCountOnce(t *testing.T) {
 	w.counted("clawd_sidecar_settlements_waiting 0", "clawd_sidecar_settlements_lost_total 0", streamOpen)
 	w.charged("a", used)
 	w.billed("a", 1)
+}
+
+func TestDecisionsOfTheStreamFillTheLocalBuckets(t *testing.T) {
+	w, link := streaming(t, setup{})
+	w.call(http.StatusOK, "a", chat)
+	link.node.Store(new(http.Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))))
+	(*link.cut.Load())()
+	w.counted("clawd_sidecar_stream_open 0")
+	w.call(http.StatusOK, "a", chatWith(`"max_tokens":4000`))
+	w.call(http.StatusTooManyRequests, "a", chatWith(`"max_tokens":5000`))
+	link.leadTo(w)
+	w.charged("a", 2*used)
 }
 
 func TestAHoldThatTheNodeHasLostIsChargedAsAUsageEvent(t *testing.T) {
