@@ -31,8 +31,13 @@ func (d *document) Read(p []byte) (int, error) {
 // split divides p at the ends of the members of the outermost object.
 func (d *document) split(p []byte) {
 	start := 0
-	for i, c := range p {
-		switch {
+	for i := 0; i < len(p); i++ {
+		if d.quoted && !d.escaped { // most of an answer is text
+			for i < len(p)-1 && p[i] != '"' && p[i] != '\\' {
+				i++
+			}
+		}
+		switch c := p[i]; {
 		case d.escaped:
 			d.escaped = false
 		case c == '"':

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"runtime"
@@ -51,9 +52,17 @@ func Dial(ctx context.Context, baseURL string, client *http.Client, header http.
 		return nil, err
 	}
 	c := &Client{conn: newConn(socket, heartbeat, patience), done: make(chan struct{}), pending: make(map[uint64]func(Answer, error))}
-	c.conn.readLines(c.conn.bytes, maxAnswer)
+	c.conn.readLines(yieldingReader{c.conn.bytes}, maxAnswer)
 	go c.readLoop()
 	return c, nil
+}
+
+// yieldingReader lets the callers that have just got their answers run before the next system call.
+type yieldingReader struct{ io.Reader }
+
+func (r yieldingReader) Read(p []byte) (int, error) {
+	runtime.Gosched()
+	return r.Reader.Read(p)
 }
 
 // Send makes a call without waiting. If it returns true, the client later calls answered once, with the answer or ErrNoAnswer.

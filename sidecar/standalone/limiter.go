@@ -134,7 +134,11 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Den
 func (l *limiter) request(ctx context.Context, h *sidecar.Hold, deadline time.Time) (client.HoldDecision, error) {
 	ctx, cancel := context.WithDeadline(client.WithIdempotencyKey(context.WithoutCancel(ctx), rand.Text()), deadline)
 	defer cancel()
-	return l.client.Holds.Create(ctx, h.Agent, client.HoldRequest{Tokens: &h.Tokens, Amounts: client.AmountOf(h.Money), TTLSeconds: client.HoldTTL(sidecar.HoldTTL)})
+	return l.client.Holds.Create(ctx, h.Agent, holdRequest(h))
+}
+
+func holdRequest(h *sidecar.Hold) client.HoldRequest {
+	return client.HoldRequest{Tokens: &h.Tokens, Amounts: client.AmountOf(h.Money), TTLSeconds: client.HoldTTL(sidecar.HoldTTL)}
 }
 
 // refusalOf returns the answer of a node that has rejected a request, or nil if no node could decide.

@@ -82,7 +82,7 @@ func (r *reporter) add(s *settlement) {
 		r.enqueue(s)
 		return
 	}
-	r.stream.end(s.hold.ID, s.request(), func(stored bool) {
+	r.stream.end(s, func(stored bool) {
 		if stored {
 			r.countFinished()
 		} else {

@@ -3,10 +3,8 @@ package standalone
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"log/slog"
 	"net/http"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -81,11 +79,7 @@ func (s *stream) hold(h *sidecar.Hold, timeout time.Duration) (decision []byte, 
 	if c == nil {
 		return nil, ""
 	}
-	// encoding/json would take a tenth of the processor time of a call.
-	body := strconv.AppendInt(append(make([]byte, 0, 96), `{"tokens":`...), h.Tokens, 10)
-	body = h.Money.Append(append(body, `,"amounts":{"money":"`...))
-	body = strconv.AppendInt(append(body, `"},"ttl_seconds":`...), int64(sidecar.HoldTTL/time.Second), 10)
-	a, _ := c.Do(holdstream.Call{Operation: holdstream.Open, Name: h.Agent, Body: append(body, '}')}, timeout)
+	a, _ := c.Do(holdstream.Call{Operation: holdstream.Open, Name: h.Agent, Body: holdBody(h)}, timeout)
 	switch a.Status {
 	case http.StatusCreated:
 		rest, first := bytes.CutPrefix(a.Body, []byte(`{"id":"`))
@@ -100,11 +94,11 @@ func (s *stream) hold(h *sidecar.Hold, timeout time.Duration) (decision []byte, 
 }
 
 // end ends a hold without waiting, and reports to done whether a node has stored that.
-func (s *stream) end(id string, settlement *client.Settlement, done func(stored bool)) {
+func (s *stream) end(settlement *settlement, done func(stored bool)) {
 	c := s.open.Load()
-	body, err := json.Marshal(settlement)
+	body, err := settlement.body()
 	answered := func(a holdstream.Answer, _ error) { done(a.Status == http.StatusNoContent) }
-	if c == nil || err != nil || !c.Send(holdstream.Call{Operation: holdstream.End, Name: id, Body: body}, answered) {
+	if c == nil || err != nil || !c.Send(holdstream.Call{Operation: holdstream.End, Name: settlement.hold.ID, Body: body}, answered) {
 		done(false)
 	}
 }
