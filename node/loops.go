@@ -8,6 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/gcpacer"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/task"
 )
@@ -20,11 +21,11 @@ var ErrReplaced = errors.New("a process that started later runs with the identit
 // tickLoop applies the changes of the replica that depend on time alone, and compares the
 // clocks.
 func (n *Node) tickLoop(ctx context.Context) error {
-	last, clock, heap := n.now(), health.ClockWatch{Status: n.health}, heapPacer{headroom: n.options.HeapHeadroom}
+	last, clock, heap := n.now(), health.ClockWatch{Status: n.health}, gcpacer.Pacer{Headroom: n.options.HeapHeadroom}
 	return task.Every(ctx, n.options.tuning.tickInterval, func() {
 		now := n.now()
 		n.replica.Tick(now)
-		heap.adjust()
+		heap.Adjust()
 		if n.replica.Replaced() {
 			n.group.Fail(ErrReplaced)
 		}

@@ -17,6 +17,8 @@ type sample struct {
 	// cpu is the CPU time of the server's processes from before the load until they were idle again, so that it includes
 	// deferred work.
 	cpu time.Duration
+	// firstCPU is the part of cpu that the first process used.
+	firstCPU time.Duration
 	// loadCPU is the CPU time of wrk, which shares the machine with the server.
 	loadCPU time.Duration
 	// others is the share of the machine that other processes used.
@@ -29,6 +31,11 @@ func (s sample) perSecond() float64 { return float64(s.wrk.Requests) / s.seconds
 // cpuPerRequest is in microseconds.
 func (s sample) cpuPerRequest() float64 {
 	return float64(s.cpu.Microseconds()) / float64(s.wrk.Requests)
+}
+
+// firstCPUPerRequest is in microseconds.
+func (s sample) firstCPUPerRequest() float64 {
+	return float64(s.firstCPU.Microseconds()) / float64(s.wrk.Requests)
 }
 
 func (s sample) loadCPUPerRequest() float64 {
@@ -111,6 +118,10 @@ func (s *sample) meter(ctx context.Context, t *target, l wrkLoad) error {
 	if err != nil {
 		return err
 	}
+	first, err := cpuOf(t.procs[:1])
+	if err != nil {
+		return err
+	}
 	began := time.Now()
 	if s.wrk, s.loadCPU, err = l.runAll(ctx, append([]string{t.url}, t.more...)); err != nil {
 		return err
@@ -122,11 +133,15 @@ func (s *sample) meter(ctx context.Context, t *target, l wrkLoad) error {
 	if err != nil {
 		return err
 	}
+	firstAfter, err := cpuOf(t.procs[:1])
+	if err != nil {
+		return err
+	}
 	busyAfter, err := machineUsage()
 	if err != nil {
 		return err
 	}
-	s.cpu = cpuAfter - cpu
+	s.cpu, s.firstCPU = cpuAfter-cpu, firstAfter-first
 	s.others = others(busy, busyAfter, s.cpu+s.loadCPU).Seconds() / (time.Since(began).Seconds() * float64(runtime.NumCPU()))
 	return nil
 }

@@ -58,6 +58,7 @@ func sidecarCost(ctx context.Context, b *bench) (section, error) {
 		}
 	}
 	s.note("The CPU time of a sidecar includes its node, which holds, settles, prices and stores each call. The bill grew by one request for each answer.")
+	s.note("Without its node, `clawd sidecar` takes %s times the CPU of the plain proxy.", spread(r.ratios("standalone", "proxy", sample.firstCPUPerRequest)))
 	return s, nil
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/node"
+	"github.com/openclaw/clawd/node/gcpacer"
 	"github.com/openclaw/clawd/sidecar"
 	"github.com/openclaw/clawd/sidecar/standalone"
 )
@@ -83,6 +84,9 @@ func registerSidecarSettings(f *pflag.FlagSet, prefix string, s *sidecar.Setting
 	f.IntVar(&s.DefaultOutput, prefix+"default-output", sidecar.DefaultOutput, "output tokens to hold for a call without a maximum")
 }
 
+// sidecarHeadroom is the garbage that accumulates before a collection, in bytes.
+const sidecarHeadroom = 16 << 20
+
 // runSidecar serves until a signal. Then open calls may end, and their usage is reported.
 func runSidecar(ctx context.Context, o standalone.Options, drain time.Duration) error {
 	if os.Getenv("GOMAXPROCS") == "" {
@@ -99,8 +103,12 @@ func runSidecar(ctx context.Context, o standalone.Options, drain time.Duration) 
 		return err
 	}
 	o.Logger.Info("the sidecar is ready", "addr", s.Addr(), "admin_addr", s.AdminAddr(), "models", o.Models, "services", o.Services, "clawd", o.Client.BaseURL())
+	heap, second := gcpacer.Pacer{Headroom: sidecarHeadroom}, time.NewTicker(time.Second)
+	defer second.Stop()
 	for ctx.Err() == nil {
 		select {
+		case <-second.C:
+			heap.Adjust()
 		case <-hangups:
 			s.Reload()
 		case <-s.Done():

@@ -24,13 +24,13 @@ type packageRule struct {
 // packages lists every package of the product. After a change, `make architecture` updates the page.
 var packages = []packageRule{
 	{path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators", imports: []string{
-		"access", "pki", "node", "node/owner", "client", "api/wire", "ratelimit", "rating", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
+		"access", "pki", "node", "node/gcpacer", "node/owner", "client", "api/wire", "ratelimit", "rating", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
 		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone", "api/envoy/config",
 	}},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
 		"crdt", "ratelimit", "mlrefill", "mlrefill/sizing", "mlrefill/tflite", "rating", "storage", "node/antientropy", "node/hold", "node/claim", "node/replica", "node/refill", "node/discovery", "node/connlimit", "node/auditlog",
 		"access", "pki", "api", "api/fastpath", "api/readloop", "api/resp", "api/wire", "console", "internal/buildinfo",
-		"node/flush", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/owner", "node/service", "node/webhook", "internal/textfile", "sidecar", "api/envoy",
+		"node/flush", "node/gcpacer", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/owner", "node/service", "node/webhook", "internal/textfile", "sidecar", "api/envoy",
 	}},
 	{path: "node/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
 		"access", "api", "api/wire", "crdt", "mlrefill", "mlrefill/sizing", "ratelimit", "rating", "node/auditlog", "node/claim", "node/health", "node/hold", "node/membership", "node/refill", "node/replica", "node/task", "node/telemetry", "node/webhook",
@@ -48,6 +48,7 @@ var packages = []packageRule{
 	{path: "node/listener", job: "serves HTTP with limits, and TLS with certificates that are reloaded", imports: []string{"pki", "node/network"}, stdlib: true},
 	{path: "node/network", job: "opens the sockets of a node and chooses its addresses", stdlib: true},
 	{path: "node/report", job: "formats errors and limits repeated log lines", stdlib: true},
+	{path: "node/gcpacer", job: "starts a garbage collection after a constant amount of garbage", stdlib: true},
 	{path: "node/task", job: "goroutines with an owner, and waiting", stdlib: true},
 	{path: "node/telemetry", job: "records what a node does: metrics, activity samples, busiest agents, denials, traces", imports: []string{
 		"access", "api", "api/wire", "ratelimit", "rating", "storage", "node/health", "node/refill", "node/replica", "internal/buildinfo",
