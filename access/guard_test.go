@@ -288,7 +288,7 @@ func TestRequestRate(t *testing.T) {
 }
 
 // As many rejections per second as the quota admits are immediate. Further ones get a bounded back-pressure delay.
-func TestRefusalsHaveTurns(t *testing.T) {
+func TestRejectionsGetBackPressureDelays(t *testing.T) {
 	for _, c := range []struct{ quota, nodes, perSecond int64 }{{1, 1, minImmediate}, {8000, 2, 4000}} {
 		tenant := newTenant("a")
 		tenant.learn(TenantRecord{Quota: Quota{RequestsPerSecond: c.quota}}, true)

@@ -325,7 +325,7 @@ func TestNoSuchRoute(t *testing.T) {
 }
 
 // The error names a field with its own text format, and states that format.
-func TestADecimalIsToldByItsName(t *testing.T) {
+func TestAnInvalidDecimalNamesItsField(t *testing.T) {
 	b := newBench(t, api.Options{})
 	for line, body := range map[string]string{
 		"PUT /v1/policies/p": `{"capacity":1,"refill_rate":"1","interval_seconds":1}`,

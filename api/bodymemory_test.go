@@ -31,7 +31,7 @@ func TestHoldingsAreBoundedAndATenantHasHalf(t *testing.T) {
 	}
 }
 
-func TestWhoWaitsForMemoryGetsItOrGivesUp(t *testing.T) {
+func TestARequestThatWaitsForMemoryGetsItOrGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newMemoryBudget(10)
 		h.take(nil, 8)
@@ -78,7 +78,7 @@ func TestALargeBodyIsHeldAndGivenBack(t *testing.T) {
 }
 
 // The response to a write is always sent, whatever memory it needs. The response to a read may be rejected.
-func TestAnAnswerIsHeldUnlessItMustBeTold(t *testing.T) {
+func TestOnlyResponsesToReadsAreRejectedForMemory(t *testing.T) {
 	for _, c := range []struct {
 		method string
 		want   int

@@ -270,7 +270,7 @@ func TestFastPathAnswersAsTheRouterDoes(t *testing.T) {
 }
 
 // The router reports the errors of the limiter.
-func TestHotLeavesFailuresToTheRouter(t *testing.T) {
+func TestTheFastPathLeavesFailuresToTheRouter(t *testing.T) {
 	fast, general := newWay(t, true, false), newWay(t, false, false)
 	for _, path := range []string{"agents/bot/consume", "agents/bot/reservations", "reservations/h1/settle"} {
 		raw := "POST /v1/" + path + " HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 12\r\n\r\n{\"tokens\":1}"

@@ -22,7 +22,7 @@ func (p *patient) SetWriteDeadline(at time.Time) error {
 }
 
 // Each part of a streamed response has the configured write timeout.
-func TestPiecesHaveOnePatience(t *testing.T) {
+func TestEachPartOfAStreamHasTheWriteTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const patience = 7 * time.Second
 		stopping := make(chan struct{})

@@ -95,7 +95,7 @@ func TestPeerRefusals(t *testing.T) {
 }
 
 // A peer returns its activity samples.
-func TestAPeerTellsItsFigures(t *testing.T) {
+func TestAPeerReturnsItsActivitySamples(t *testing.T) {
 	b := peerBench(t)
 	for target, want := range map[string]int{"GET /v1/pulse": 3, "GET /v1/pulse?after=2": 1, "GET /v1/pulse?after=9": 0} {
 		res, answer := b.do(target, "")

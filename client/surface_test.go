@@ -491,8 +491,8 @@ func TestAllFollowsPages(t *testing.T) {
 	}
 }
 
-// TestNewRefusesWhatIsNoAddress lists addresses people mistype.
-func TestNewRefusesWhatIsNoAddress(t *testing.T) {
+// TestNewRejectsInvalidAddresses lists addresses people mistype.
+func TestNewRejectsInvalidAddresses(t *testing.T) {
 	for _, bad := range []string{"", "http://", "ftp://host", "http://host?x=1", "http://host#f", "http://:8080", "://", "http://a b"} {
 		if _, err := New(bad, Options{}); err == nil {
 			t.Errorf("New(%q) succeeded", bad)

@@ -98,7 +98,7 @@ func BenchmarkBucketKeyParse(b *testing.B) {
 
 // The hot codecs stay off the heap: a flush or a merge page passes thousands of
 // rows through them.
-func TestHotCodecsDoNotAllocate(t *testing.T) {
+func TestFrequentCodecsDoNotAllocate(t *testing.T) {
 	e, buf := benchEntry(), make([]byte, 0, 128)
 	row := AppendRow(nil, e.Row)
 	frame := Seal(AppendRow([]byte{1}, e.Row), 0)

@@ -155,7 +155,7 @@ func TestValidName(t *testing.T) {
 }
 
 // The error names the position, because a user reads it.
-func TestBadNameTellsWhere(t *testing.T) {
+func TestAnInvalidNameReportsThePosition(t *testing.T) {
 	err := ValidName("ab\tc")
 	if err == nil || !strings.Contains(err.Error(), "0x09 at byte 2") {
 		t.Errorf("got %v", err)

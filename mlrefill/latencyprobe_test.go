@@ -29,7 +29,7 @@ func (p *saturatedDownstream) seconds(n int) {
 
 // A permanent queue must not become the baseline. Otherwise another queue would be allowed on
 // top of it every few minutes.
-func TestPermanentQueueIsNoBaseline(t *testing.T) {
+func TestAPermanentQueueIsNotTheBaseline(t *testing.T) {
 	c := NewCapacity(1000)
 	p := &saturatedDownstream{downstream: downstream{takes: 400}, c: c}
 	p.seconds(60)

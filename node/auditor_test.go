@@ -97,7 +97,7 @@ func TestEveryChangeIsAudited(t *testing.T) {
 }
 
 // The audit log shows each change to the tenants that it concerns. Neither the file nor the stream contains a secret.
-func TestTheAuditLogTellsWhatWasDone(t *testing.T) {
+func TestTheAuditLogRecordsTheChanges(t *testing.T) {
 	t.Parallel()
 	var stream lockedBuffer
 	o := peered(t, "a")

@@ -176,7 +176,7 @@ func (n *Node) openReplica() error {
 			Cluster: n.options.Cluster, Node: n.id.node, Name: n.id.name, Run: n.id.run,
 			Store: n.store, Default: n.options.DefaultPolicy,
 			Idle: t.idle, ForgetAfter: t.forgetAfter, ReleaseAfter: t.releaseAfter,
-			MergeInterval: n.options.mergeInterval(), HotCells: n.options.HotAgents, Seed: randomID(), Refill: n.refill,
+			MergeInterval: n.options.mergeInterval(), ResidentCells: n.options.HotAgents, Seed: randomID(), Refill: n.refill,
 			Setting: n.service.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin,
 		}, now)
 	})

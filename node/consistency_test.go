@@ -72,7 +72,7 @@ func peerNamed(t *testing.T, n *Node, name string) membership.Member {
 	return membership.Member{}
 }
 
-func TestAStormOfGapsCallsForAnAudit(t *testing.T) {
+func TestAStormOfGapsTriggersAConsistencyCheck(t *testing.T) {
 	t.Parallel()
 	g := peering.NewGaps(3)
 	for i := range int64(3) {

@@ -101,7 +101,7 @@ func TestBatchesOfAllDurabilities(t *testing.T) {
 	}
 }
 
-func TestExplainAndListTellOfInlineBuckets(t *testing.T) {
+func TestExplainAndListShowInlineBuckets(t *testing.T) {
 	t.Parallel()
 	o := peered(t, "a")
 	o.DefaultPolicy = ratelimit.Policy{Name: "default", Capacity: 1000, RefillRate: 1, IntervalSeconds: ratelimit.Whole(1_000_000)} // no token while this test runs

@@ -90,7 +90,7 @@ func TestADenialByAnInlinePolicyOrABatchIsRemembered(t *testing.T) {
 	}
 }
 
-func TestTheRankingShowsWhoIsDenied(t *testing.T) {
+func TestTheRankingShowsDeniedAgents(t *testing.T) {
 	t.Parallel()
 	a := open(t, peered(t, "a"))
 	waitReady(t, a)

@@ -206,7 +206,7 @@ func TestAStoreThatFailsEndsTheNode(t *testing.T) {
 	}
 }
 
-func TestDrainFinishesWhatIsUnderWayAndTellsThePeers(t *testing.T) {
+func TestDrainFinishesOpenRequestsAndNotifiesThePeers(t *testing.T) {
 	t.Parallel()
 	o := peered(t, "a")
 	o.PullInterval = 10 * time.Minute // a receives only pushes

@@ -12,7 +12,7 @@ import (
 )
 
 // However fast the disk is, there is at most one flush per pause, besides the periodic ones.
-func TestThoseWhoWaitForTheDiskShareFlushes(t *testing.T) {
+func TestWaitingCallsShareFlushes(t *testing.T) {
 	t.Parallel()
 	var syncs atomic.Int64
 	disk := storage.NewMemory()

@@ -236,7 +236,7 @@ func TestWhatASyncPolicyTookIsGivenBackWhenTheDiskRefuses(t *testing.T) {
 	}
 }
 
-func TestExpiredKeysAreGone(t *testing.T) {
+func TestExpiredKeysAreNotFound(t *testing.T) {
 	t.Parallel()
 	p, ctx := open(t, peered(t, "a")).public(), t.Context()
 	short := put("k", "v")

@@ -306,7 +306,7 @@ func TestNoRouteShowsAnotherTenant(t *testing.T) {
 				continue // this role may see the whole cluster
 			}
 			if route == "GET /v1/audit" {
-				continue // a tenant's own attempts repeat what they asked for: TestTheAuditLogTellsWhatWasDone
+				continue // a tenant's own attempts repeat what they asked for: TestTheAuditLogRecordsTheChanges
 			}
 			status, text := g.call(method, path, a.body, g.key(own, role))
 			asked := strings.Contains(path, "marker") // the name asked for may be repeated

@@ -328,7 +328,7 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestANodeThatLeavesForGoodIsNoMemberAnyMore(t *testing.T) {
+func TestANodeThatLeavesForGoodIsNoLongerAMember(t *testing.T) {
 	t.Parallel()
 	a := open(t, peered(t, "a"))
 	o := peered(t, "b", a)

@@ -49,7 +49,7 @@ func TestANodeAsksForRightsBeforeItDenies(t *testing.T) {
 	}
 }
 
-func TestADenialSaysWhoHasTheRights(t *testing.T) {
+func TestADenialNamesTheNodesWithRights(t *testing.T) {
 	a := open(t, peered(t, "a"))
 	b, err := Open(t.Context(), peered(t, "b", a))
 	if err != nil {

@@ -82,7 +82,7 @@ func TestTheOrderOfRowsDoesNotMatter(t *testing.T) {
 
 // The unused prediction for a silent peer was forfeited throughout the silence. Another peer with a page in between may
 // use only the part after that page: the end of the first peer's silence does not pay for its consumption.
-func TestTheEndOfASilencePaysForNobodyElse(t *testing.T) {
+func TestTheEndOfASilenceDoesNotPayForAnotherPeer(t *testing.T) {
 	l := tenASecond()
 	b, v, now := steady(&l, 4, 4)
 	full := l.Capacity / (10 * Token) * sec

@@ -49,7 +49,7 @@ func ScoreForecasts(l *Load, m *mlrefill.Model) ForecastScore {
 		series[len(l.Agents)] = total
 	}
 	for i, s := range series {
-		s.hot = mlrefill.NewDemandModel(m, 0, mlrefill.Jitter(uint64(i), s.name))
+		s.demand = mlrefill.NewDemandModel(m, 0, mlrefill.Jitter(uint64(i), s.name))
 	}
 	now := make([]float64, len(series))
 	for sec, demands := range l.Seconds {
@@ -69,8 +69,8 @@ func ScoreForecasts(l *Load, m *mlrefill.Model) ForecastScore {
 
 // seriesScorer scores one series.
 type seriesScorer struct {
-	name string
-	hot  mlrefill.DemandModel
+	name   string
+	demand mlrefill.DemandModel
 
 	requests          float64
 	last              float64
@@ -89,8 +89,8 @@ const warmup = 2 * mlrefill.WindowSeconds
 
 func (s *seriesScorer) observe(m *mlrefill.Model, sec int, y float64) {
 	at := int64(sec+1) * second
-	s.hot.Advance(m, at)
-	f := s.hot.Forecast()
+	s.demand.Advance(m, at)
+	f := s.demand.Forecast()
 	if s.inWindow == mlrefill.WindowSeconds || f.Window != s.forecast {
 		s.endWindow(f.Window)
 	}
@@ -106,7 +106,7 @@ func (s *seriesScorer) observe(m *mlrefill.Model, sec int, y float64) {
 	s.last = y
 	s.mean += y / mlrefill.WindowSeconds
 	s.inWindow++
-	s.hot.Observe(m, at, y)
+	s.demand.Observe(m, at, y)
 }
 
 // endWindow scores the completed window, if it and the previous one are complete.
@@ -118,7 +118,7 @@ func (s *seriesScorer) endWindow(next float64) {
 		}
 		s.windows++
 		s.lastMean = s.mean
-		if s.hot.Trust().Fallback() {
+		if s.demand.Trust().Fallback() {
 			s.fallbacks++
 		}
 	}

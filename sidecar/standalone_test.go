@@ -103,7 +103,7 @@ func TestShutdownWithoutClawdReportsTheLoss(t *testing.T) {
 	}
 }
 
-func TestAQuotaOrARevokedKeyIsNoOutage(t *testing.T) {
+func TestAQuotaOrARevokedKeyIsNotAnOutage(t *testing.T) {
 	t.Parallel()
 	var key client.APIKey
 	w := newWorld(t, setup{keys: true, standalone: func(w *world, o *standalone.Options) {

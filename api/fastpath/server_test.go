@@ -210,7 +210,7 @@ func TestPipelinedRequestsKeepTheirOrder(t *testing.T) {
 	})
 }
 
-func TestRequestsInSmallPieces(t *testing.T) {
+func TestRequestsInSmallFragments(t *testing.T) {
 	eachWay(t, Options{}, func(t *testing.T, s *site) {
 		c := s.dial()
 		for _, b := range []byte(post("/fast", strings.Repeat("x", 300))) {

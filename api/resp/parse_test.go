@@ -66,7 +66,7 @@ func TestParse(t *testing.T) {
 }
 
 // A command is the same however many bytes of it and of the next one arrive at a time, and need never asks for more than it has.
-func TestParseFindsCommandsInAnyPieces(t *testing.T) {
+func TestParseFindsCommandsInAnyFragments(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := rapid.SliceOfN(rapid.StringOfN(rapid.RuneFrom([]rune("a*$\r\n0é")), 0, 12, -1), 1, 6).Draw(t, "args")
 		command := encode(want...)

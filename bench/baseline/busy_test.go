@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestABusyProcessIsToldHowMuch(t *testing.T) {
+func TestABusyProcessTakesItsWorkFromTheRequest(t *testing.T) {
 	var work atomic.Int64
 	h := busy(&work)
 	for _, row := range []struct {

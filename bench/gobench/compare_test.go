@@ -40,7 +40,7 @@ func output(slowness, decide, merge float64, allocs int) string {
 	return b.String()
 }
 
-func TestASlowerMachineIsNoSlowerCode(t *testing.T) {
+func TestASlowerMachineIsNotARegression(t *testing.T) {
 	rows := compare(parse(output(1, 200, 300, 0)), parse(output(3, 200, 450, 0)))
 	if len(rows) != 2 || rows[0].name != "crdt.Merge" || rows[1].name != "replica.Decide/full" {
 		t.Fatalf("%+v", rows)

@@ -88,7 +88,7 @@ func TestThePageShowsTheResults(t *testing.T) {
 }
 
 // The README shows the results that were measured last, and each of its figures is a goal.
-func TestTheReadmeTellsWhatWasMeasured(t *testing.T) {
+func TestTheReadmeStatesTheMeasuredFigures(t *testing.T) {
 	known, err := readResults("../results.json")
 	if err != nil {
 		t.Fatal(err)

@@ -65,7 +65,7 @@ func TestDisturbedRoundsAreDropped(t *testing.T) {
 	}
 }
 
-func TestABusyMachineIsSaid(t *testing.T) {
+func TestABusyMachineIsReported(t *testing.T) {
 	var all []sample
 	for round := range 7 {
 		all = append(all, answers("mux", round, 1, time.Second, 0.3))

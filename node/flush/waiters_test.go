@@ -38,7 +38,7 @@ func TestWaitersAreWokenByTheirGeneration(t *testing.T) {
 	})
 }
 
-func TestAFailedFlushAnswersThoseWhoWaitForIt(t *testing.T) {
+func TestAFailedFlushAnswersItsWaiters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := NewWaiters()
 		cause := errors.New("no space")

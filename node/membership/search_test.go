@@ -114,7 +114,7 @@ func pass(d time.Duration) {
 	synctest.Wait()
 }
 
-func TestSeekerAsksAgainWithBackOffUntilSomebodyIsThere(t *testing.T) {
+func TestSearchBacksOffUntilANodeAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source, c := &listing{every: time.Minute, err: errors.New("throttled")}, &crowd{}
 		s, stop := seek(t, c, source)
@@ -140,7 +140,7 @@ func TestSeekerAsksAgainWithBackOffUntilSomebodyIsThere(t *testing.T) {
 	})
 }
 
-func TestSeekerMeetsStrangersThoughItHasPeers(t *testing.T) {
+func TestSearchJoinsNewAddressesAlthoughItHasPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := &listing{every: 30 * time.Second, list: []string{"self:1", "a:1"}}
 		c := &crowd{there: []string{"a:1", "b:1"}}
@@ -173,7 +173,7 @@ func TestSeekerMeetsStrangersThoughItHasPeers(t *testing.T) {
 
 // Three nodes start at once and name each other. Two are up at their first search. The third starts a moment later with
 // no address to join, and must not stay alone.
-func TestSeekerMeetsWhoWasLate(t *testing.T) {
+func TestSearchFindsANodeThatStartsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sources, err := discovery.Parse([]string{"10.0.0.1:1", "10.0.0.2:1"}, discovery.Environment{})
 		if err != nil {
@@ -194,7 +194,7 @@ func TestSeekerMeetsWhoWasLate(t *testing.T) {
 	})
 }
 
-func TestSeekerBoundsWhatItTriesAtOnce(t *testing.T) {
+func TestSearchBoundsItsConcurrentAttempts(t *testing.T) {
 	s := &Search{Members: &crowd{alive: []Member{{Gossip: "a:1"}}}, tried: map[string]time.Time{}}
 	var many []string
 	for i := range 100 {
@@ -205,7 +205,7 @@ func TestSeekerBoundsWhatItTriesAtOnce(t *testing.T) {
 	}
 }
 
-func TestSeekerRepeatsItsLineSeldom(t *testing.T) {
+func TestSearchLimitsItsLogLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lines bytes.Buffer
 		source, c := &listing{every: time.Minute, list: []string{"b:1"}}, &crowd{}

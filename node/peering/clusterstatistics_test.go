@@ -50,7 +50,7 @@ func TestSamplesOfAPeerComeInTheTimeOfThisNode(t *testing.T) {
 }
 
 // A sum contains the samples of about the same time, and their number.
-func TestSumsOfTheClusterHaveWhoWasHeard(t *testing.T) {
+func TestClusterSumsCountRecentSamplesOnly(t *testing.T) {
 	s := NewClusterStatistics(nil)
 	b, c := &membership.Member{Name: "b", Run: 2}, &membership.Member{Name: "c", Run: 3}
 	s.add(b, []wire.Pulse{sampleAt(1, 9_000, 10), sampleAt(2, 10_000, 20)})

@@ -13,7 +13,7 @@ import (
 )
 
 // A leaving node waits for all live members. It waits for a failed member only if no live member has the data.
-func TestWhoIsWaitedForBeforeANodeLeaves(t *testing.T) {
+func TestMembersThatALeavingNodeWaitsFor(t *testing.T) {
 	const slow, silent, refusing = "slow", "silent", "refusing"
 	alive := func(name string) membership.Member { return membership.Member{Name: name, Presence: membership.Alive} }
 	failed := func(name string) membership.Member { return membership.Member{Name: name, Presence: membership.Failed} }

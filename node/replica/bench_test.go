@@ -164,7 +164,7 @@ func BenchmarkFirstTouch(b *testing.B) {
 	}
 	defer func() { _ = store.Close() }()
 	now := Instant{Wall: 1_700_000_000_000, Mono: int64(time.Second)}
-	r, err := Open(Options{Cluster: "bench", Node: 1, Name: "n", Run: 1, Store: store, Default: perHour(1_000_000_000), Seed: 1, HotCells: 1}, now)
+	r, err := Open(Options{Cluster: "bench", Node: 1, Name: "n", Run: 1, Store: store, Default: perHour(1_000_000_000), Seed: 1, ResidentCells: 1}, now)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func BenchmarkFirstTouch(b *testing.B) {
 	var used time.Duration
 	n := 0
 	for b.Loop() {
-		for r.Stats(now).Hot > agents/100 { // those touched last
+		for r.Stats(now).Resident > agents/100 { // those touched last
 			flush()
 		}
 		began := cpuTime(b)

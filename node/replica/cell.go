@@ -337,7 +337,7 @@ func (t *cellTable) loadLocked(sh *shard, hash uint64, name []byte, now Instant,
 		}
 	}
 	sh.index.insert(tagOf(hash), number)
-	t.counters.hot.Add(1)
+	t.counters.resident.Add(1)
 	return c, nil
 }
 

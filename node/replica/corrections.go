@@ -45,7 +45,7 @@ type UsageChange struct {
 // guards it.
 type correctionState struct {
 	own  map[claim.ID]int64 // until when, unix ms
-	next []claim.ID         // that settleCorrections has yet to look at
+	next []claim.ID         // that reviewCorrections has yet to look at
 
 	merging bool       // a page is being merged
 	due     []claim.ID // that the page concerns
@@ -270,9 +270,9 @@ func (b *billing) resolveCorrection(now Instant, id claim.ID) error {
 // correctionsPerTick is the number of corrections that one tick looks at again.
 const correctionsPerTick = 64
 
-// settleCorrections looks at the corrections of this node again, some at a time: the end of a membership decides between them,
+// reviewCorrections looks at the corrections of this node again, some at a time: the end of a membership decides between them,
 // too. Called with the merge lock held.
-func (b *billing) settleCorrections(now Instant) {
+func (b *billing) reviewCorrections(now Instant) {
 	s := &b.corrections
 	if len(s.next) == 0 {
 		for id := range s.own {

@@ -16,10 +16,10 @@ const tickShift = 27
 
 func tickOf(mono int64) uint32 { return uint32(mono >> tickShift) }
 
-// evict removes cells above Options.HotCells from memory, by the clock algorithm. Cells that wait for a flush stay, and so do buckets
+// evict removes cells above Options.ResidentCells from memory, by the clock algorithm. Cells that wait for a flush stay, and so do buckets
 // in debt: a bucket on disk forgets the shares held for peers, and a debtor must not gain by that.
 func (t *cellTable) evict(now Instant) {
-	over := t.counters.hot.Load() - int64(t.opts.HotCells)
+	over := t.counters.resident.Load() - int64(t.opts.ResidentCells)
 	if over <= 0 {
 		return
 	}

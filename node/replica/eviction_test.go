@@ -28,13 +28,13 @@ func newTwins(t *rapid.T, perSecond int64) *twins {
 	return w
 }
 
-func (w *twins) open(t *rapid.T, hot int) *Replica {
+func (w *twins) open(t *rapid.T, resident int) *Replica {
 	store, err := storage.New(storage.NewMemory())
 	if err != nil {
 		t.Fatal(err)
 	}
 	policy := ratelimit.Policy{Name: "p", Capacity: 50, RefillRate: ratelimit.Decimal(w.perSecond * ratelimit.Token), IntervalSeconds: ratelimit.Token}
-	r, err := Open(Options{Cluster: "c", Node: 1, Name: "n", Run: 1, Store: store, Default: policy, HotCells: hot, Shards: 2, Seed: 1}, w.now)
+	r, err := Open(Options{Cluster: "c", Node: 1, Name: "n", Run: 1, Store: store, Default: policy, ResidentCells: resident, Shards: 2, Seed: 1}, w.now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func TestBucketsThatWaitForTheDiskAreBounded(t *testing.T) {
 	now := Instant{Wall: 1_700_000_000_000, Mono: int64(time.Second)}
 	const most = 100
 	r, err := Open(Options{
-		Cluster: "c", Node: 1, Name: "n", Run: 1, Store: store, HotCells: 10, WaitingCells: most, Shards: 2, Seed: 1,
+		Cluster: "c", Node: 1, Name: "n", Run: 1, Store: store, ResidentCells: 10, WaitingCells: most, Shards: 2, Seed: 1,
 		Default: ratelimit.Policy{Name: "p", Capacity: 50, RefillRate: ratelimit.Token, IntervalSeconds: ratelimit.Token},
 	}, now)
 	if err != nil {
@@ -188,8 +188,8 @@ func TestBucketsThatWaitForTheDiskAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if s := r.Stats(now); s.Dirty > most || s.Hot > most || refused != 10*most-s.Dirty {
-		t.Errorf("%d in memory, %d wait, %d refused; want at most %d", s.Hot, s.Dirty, refused, most)
+	if s := r.Stats(now); s.Dirty > most || s.Resident > most || refused != 10*most-s.Dirty {
+		t.Errorf("%d in memory, %d wait, %d refused; want at most %d", s.Resident, s.Dirty, refused, most)
 	}
 	if err := take(0); err != nil || !out.Decision.Allowed {
 		t.Errorf("an agent in memory: %+v, %v", out.Decision, err)

@@ -369,13 +369,13 @@ func TestSessions(t *testing.T) {
 		t.Errorf("one session too many: %v, %+v", err, many)
 	}
 	a.flush()
-	hot := a.counters.hot.Load()
+	resident := a.counters.resident.Load()
 	w.pass(many.Wait + time.Second)
 	if d, err := ask("one more"); err != nil || !d.Allowed {
 		t.Errorf("the others have refilled, and one more is refused: %v", err)
 	}
-	if left := a.counters.hot.Load(); left > 4 {
-		t.Errorf("%d cells in memory before, %d once the sessions were not in use any more", hot, left)
+	if left := a.counters.resident.Load(); left > 4 {
+		t.Errorf("%d cells in memory before, %d once the sessions were not in use any more", resident, left)
 	}
 	if d, err := ask("s0"); err != nil || !d.Allowed { // it comes back from the disk
 		t.Error(d, err)

@@ -56,12 +56,12 @@ type Options struct {
 	ReleaseAfter time.Duration
 	// Tombstones is how long deleted registers are kept. Default 30 days.
 	Tombstones time.Duration
-	// HotCells bounds the cells in memory. Cells that wait for a flush or are in debt stay
+	// ResidentCells bounds the cells in memory. Cells that wait for a flush or are in debt stay
 	// beyond it. Default 2 million.
-	HotCells int
+	ResidentCells int
 	// WaitingCells bounds the cells that wait for a flush. At the bound, calls fail for keys
 	// that are not in memory, since each would add a cell for as long as the disk hangs. Default
-	// a quarter of HotCells, at least 100,000.
+	// a quarter of ResidentCells, at least 100,000.
 	WaitingCells int
 	// WaitingBytes bounds the registers that wait for a flush. At the bound, the replica accepts
 	// no registers from callers, and at twice the bound none from peers. Default 256 MiB.
@@ -110,8 +110,8 @@ func (o *Options) setDefaults() error {
 	setDefault(&o.ForgetAfter, 30*24*time.Hour)
 	setDefault(&o.ReleaseAfter, 10*time.Second)
 	setDefault(&o.Tombstones, 30*24*time.Hour)
-	setDefault(&o.HotCells, 2_000_000)
-	setDefault(&o.WaitingCells, max(o.HotCells/4, 100_000))
+	setDefault(&o.ResidentCells, 2_000_000)
+	setDefault(&o.WaitingCells, max(o.ResidentCells/4, 100_000))
 	setDefault(&o.WaitingBytes, 256<<20)
 	setDefault(&o.MaxHolds, 1_000_000)
 	o.HoldTimes.SetDefaults()

@@ -242,7 +242,7 @@ func (r *Replica) Tick(now Instant) {
 	defer r.merge.Unlock()
 	r.counters.releases.Add(r.releaseShares(now, r.opts.ReleaseAfter))
 	r.updateClaimants(now, r.longestLife())
-	r.settleCorrections(now)
+	r.reviewCorrections(now)
 	r.restamp(now)
 	r.tickHolds(now)
 }

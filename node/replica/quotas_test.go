@@ -72,12 +72,12 @@ func TestQuotaOfAgents(t *testing.T) {
 			t.Errorf("%d agents are counted", n.Agents.Size())
 		}
 	}
-	cells := a.Stats(w.now).Hot
+	cells := a.Stats(w.now).Resident
 	for i := range 100 {
 		wantBound(t, a.consumeOf("acme", fmt.Sprint("new", i)), access.Agents)
 	}
-	if tenant.Refused(access.Agents) != 100 || a.Stats(w.now).Hot != cells {
-		t.Errorf("%d refusals, %d cells more", tenant.Refused(access.Agents), a.Stats(w.now).Hot-cells)
+	if tenant.Refused(access.Agents) != 100 || a.Stats(w.now).Resident != cells {
+		t.Errorf("%d refusals, %d cells more", tenant.Refused(access.Agents), a.Stats(w.now).Resident-cells)
 	}
 	inline := perHour(5).Limit()
 	var out Outcome

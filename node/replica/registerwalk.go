@@ -98,7 +98,7 @@ func (gc *garbageCollector) beginRound(now Instant) {
 		gc.walks[0].owed += walkToFill
 	}
 	gc.holdBook.forgetHolds(now)
-	gc.claims.settleCorrections(now)
+	gc.claims.reviewCorrections(now)
 }
 
 // registerScan is what a step of a walk has found.

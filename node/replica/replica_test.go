@@ -501,7 +501,7 @@ func TestConcurrentConsumeIsCountedOnce(t *testing.T) {
 func TestEvictedCellsAreRestored(t *testing.T) {
 	w := newWorld(t, 1, perHour(1000))
 	h := w.nodes[0]
-	h.opts.HotCells = 100
+	h.opts.ResidentCells = 100
 	for i := range 1000 {
 		h.take(fmt.Sprint("a", i), int64(i%7)+1)
 	}
@@ -509,8 +509,8 @@ func TestEvictedCellsAreRestored(t *testing.T) {
 	for range 30 {
 		h.flush()
 	}
-	if hot := h.Stats(w.now).Hot; hot > 100+shardCount {
-		t.Errorf("%d cells in memory, bound 100", hot)
+	if resident := h.Stats(w.now).Resident; resident > 100+shardCount {
+		t.Errorf("%d cells in memory, bound 100", resident)
 	}
 	for i := range 1000 {
 		if got, want := h.consumed(fmt.Sprint("a", i)), uint64(i%7)+1; got != want {

@@ -144,7 +144,7 @@ func (t *cellTable) removeLocked(sh *shard, c *cell) {
 		if sh.slab.at(number) == c {
 			sh.index.remove(tagOf(hash), number)
 			sh.slab.release(number)
-			t.counters.hot.Add(-1)
+			t.counters.resident.Add(-1)
 			return
 		}
 	}

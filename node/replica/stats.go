@@ -10,7 +10,7 @@ import (
 
 // counters are the internal counters of a replica.
 type counters struct {
-	hot                          atomic.Int64
+	resident                     atomic.Int64
 	recovered                    atomic.Uint64 // µtok charged for reserve marks at the start
 	pages, merged, registers     atomic.Uint64
 	births, collected, evicted   atomic.Uint64
@@ -26,7 +26,7 @@ type counters struct {
 
 // Stats are the figures for metrics and the coverage of the simulator.
 type Stats struct {
-	Hot       int64 // cells in memory
+	Resident  int64 // cells in memory
 	Dirty     int   // cells waiting for a flush
 	Consumed  uint64
 	Refunded  uint64
@@ -70,7 +70,7 @@ type Stats struct {
 func (r *Replica) Stats(now Instant) Stats {
 	c := &r.counters
 	s := Stats{
-		Hot: c.hot.Load(), Recovered: c.recovered.Load(),
+		Resident: c.resident.Load(), Recovered: c.recovered.Load(),
 		Pages: c.pages.Load(), Rows: c.merged.Load(), Registers: c.registers.Load(), Births: c.births.Load(),
 		Collected: c.collected.Load(), Evicted: c.evicted.Load(), Releases: c.releases.Load(), Repaired: c.repaired.Load(),
 		Echoes: c.echoes.Load(), Odd: c.implausible.Load(), Unread: c.unreadable.Load(), Gaps: c.gaps.Load(), Foreign: c.foreign.Load(),

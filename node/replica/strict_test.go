@@ -286,7 +286,7 @@ func TestAnAtomicBatchOfStrictLimits(t *testing.T) {
 }
 
 // Two nodes settle a hold without knowing of each other. Its rest returns once.
-func TestTheRestOfAHoldReturnsOnce(t *testing.T) {
+func TestTheUnusedPartOfAHoldReturnsOnce(t *testing.T) {
 	w := newStrictWorld(t, 3, daily(90))
 	opener := w.nodes[0]
 	q := hold.Request{Request: Request{Tenant: "default", Agent: "a", Tokens: 30 * token}, TTL: time.Minute}

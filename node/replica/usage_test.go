@@ -286,7 +286,7 @@ func TestAnEventIsBilledOnceIfAnotherCallOvertakesItsLookup(t *testing.T) {
 
 // An event is looked up under all nodes that may have claimed it. That includes a former member exactly as long as its
 // claims matter, also after a restart.
-func TestNodesGoneForLongAreNotAskedForClaims(t *testing.T) {
+func TestLongAbsentNodesAreNotAskedForClaims(t *testing.T) {
 	w := newWorld(t, 3, perHour(100))
 	a, b, dead := w.nodes[0], w.nodes[1], w.nodes[2]
 	e := w.event("e1")

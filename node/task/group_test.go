@@ -28,7 +28,7 @@ func TestTheFirstTaskThatFailsStopsTheOthers(t *testing.T) {
 	})
 }
 
-func TestStopIsNoError(t *testing.T) {
+func TestStopReturnsNoError(t *testing.T) {
 	t.Parallel()
 	g := NewGroup(t.Context())
 	g.Go("waits", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })

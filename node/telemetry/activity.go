@@ -111,7 +111,7 @@ func (s *State) sample(last, now *totals) wire.Pulse {
 			AllowedTokens: rate(last.allowedTokens, now.allowedTokens), DeniedTokens: rate(last.deniedTokens, now.deniedTokens),
 			MergedRows:  rate(float64(last.replica.Rows), float64(now.replica.Rows)),
 			PushedBytes: rate(last.pushed, now.pushed), PulledBytes: rate(last.pulled, now.pulled),
-			Overshoot: roundUp(bound), Debt: roundUp(debt), Agents: now.replica.Hot,
+			Overshoot: roundUp(bound), Debt: roundUp(debt), Agents: now.replica.Resident,
 		},
 	}
 	p.PeersAlive, p.PeersSilent = s.Peers()

@@ -54,7 +54,7 @@ func TestDenialsAreAMapThatForgets(t *testing.T) {
 }
 
 // Agents that are denied all the time stay while strangers pass through.
-func TestWhoIsDeniedAllTheTimeIsRemembered(t *testing.T) {
+func TestAgentsWithSteadyDenialsAreNotEvicted(t *testing.T) {
 	t.Parallel()
 	d := newDenials()
 	for i := range 100_000 {

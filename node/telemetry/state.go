@@ -99,7 +99,7 @@ func newStateCollector(s *State) *stateCollector {
 
 func replicaNumbers() []number {
 	return []number{
-		gaugeOf("clawd_replica_hot_cells", "Buckets and counters in memory.", func(s *scrape) float64 { return float64(s.replica.Hot) }),
+		gaugeOf("clawd_replica_hot_cells", "Buckets and counters in memory.", func(s *scrape) float64 { return float64(s.replica.Resident) }),
 		gaugeOf("clawd_replica_dirty_cells", "Buckets and counters waiting for a flush.", func(s *scrape) float64 { return float64(s.replica.Dirty) }),
 		gaugeOf("clawd_replica_staleness_seconds", "Maximum time since the last update from an active peer.", func(s *scrape) float64 { return s.replica.Staleness.Seconds() }),
 		gaugeOf("clawd_replica_overshoot_bound_tokens", "Maximum number of tokens that peers may have admitted without this node knowing, for the busiest agents.", func(s *scrape) float64 { return float64(s.overshoot) / ratelimit.Token }),

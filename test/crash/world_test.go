@@ -214,7 +214,7 @@ func (n *node) open(fs vfs.FS) (*process, error) {
 	if err = store.Commit(b, true); err == nil {
 		p.rep, err = replica.Open(replica.Options{
 			Cluster: cluster, Node: n.id, Name: n.String(), Run: p.run, Store: store, Default: policyOf("a"),
-			Idle: w.idle, MessageLife: w.idle / 10, PageRows: w.pageRows, HotCells: w.hotCells, Seed: w.seed,
+			Idle: w.idle, MessageLife: w.idle / 10, PageRows: w.pageRows, ResidentCells: w.hotCells, Seed: w.seed,
 		}, n.now())
 	}
 	if err == nil {

@@ -113,7 +113,7 @@ func checkAccount(t *testing.T, f *cluster.Cluster, agent string, counted, mayFo
 	}
 }
 
-func TestTheShareOfAMemberThatIsGoneIsReleased(t *testing.T) {
+func TestTheShareOfAnAbsentMemberIsReleased(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		end  func(t *testing.T, gone, survivor *cluster.Node)

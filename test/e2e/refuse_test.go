@@ -46,7 +46,7 @@ func saysWhy(t *testing.T, said string, code int, words ...string) {
 	}
 }
 
-func TestATakenPortIsSaidInOneSentence(t *testing.T) {
+func TestATakenPortIsReportedInOneSentence(t *testing.T) {
 	t.Parallel()
 	f := newCluster(t)
 	for _, which := range []string{"http", "peer", "gossip"} {
@@ -61,7 +61,7 @@ func TestATakenPortIsSaidInOneSentence(t *testing.T) {
 	}
 }
 
-func TestALockedDataDirectoryIsSaidInOneSentence(t *testing.T) {
+func TestALockedDataDirectoryIsReportedInOneSentence(t *testing.T) {
 	t.Parallel()
 	f := newCluster(t)
 	first := add(t, f, "a")
@@ -74,7 +74,7 @@ func TestALockedDataDirectoryIsSaidInOneSentence(t *testing.T) {
 	}
 }
 
-func TestADataDirectoryThatCannotBeUsedIsSaidInOneSentence(t *testing.T) {
+func TestAnUnusableDataDirectoryIsReportedInOneSentence(t *testing.T) {
 	t.Parallel()
 	bin, err := cluster.Binary()
 	must(t, err)

@@ -94,74 +94,78 @@ func (o *operator) shell(command string, on *cluster.Node) []byte {
 
 func TestRunbookCommandsWorkAsWritten(t *testing.T) {
 	t.Parallel()
-	for _, names := range [][]string{{"a", "b"}, {"a", "b", "c"}} {
-		o := newOperator(t)
-		f, nodes := started(t, names...)
-		putPolicy(t, unlimited("unlimited", "load", ratelimit.Sync), nodes...)
-		consume := func() {
-			t.Helper()
-			for _, n := range nodes {
-				if got := f.Ask(t.Context(), n, "load", 5).Verdict; got != witness.Admitted {
-					t.Errorf("%s: verdict %v", n.Name, got)
-				}
+	t.Run("two nodes", func(t *testing.T) { runRunbook(t, "a", "b") })
+	t.Run("three nodes", func(t *testing.T) { runRunbook(t, "a", "b", "c") })
+}
+
+func runRunbook(t *testing.T, names ...string) {
+	t.Parallel()
+	o := newOperator(t)
+	f, nodes := started(t, names...)
+	putPolicy(t, unlimited("unlimited", "load", ratelimit.Sync), nodes...)
+	consume := func() {
+		t.Helper()
+		for _, n := range nodes {
+			if got := f.Ask(t.Context(), n, "load", 5).Verdict; got != witness.Admitted {
+				t.Errorf("%s: verdict %v", n.Name, got)
 			}
 		}
-		health := o.blocks["Health"][0]
-		well := func(on *cluster.Node) {
-			t.Helper()
-			must(t, cluster.Until(within(t, patience), func(context.Context) error {
-				if said := o.repeat(health, on, ""); !strings.Contains(said, ": ok") || strings.Contains(said, "failed") {
-					return fmt.Errorf("%s says:\n%s", on.Name, said)
-				}
-				return nil
-			}))
-		}
-		consume()
-		o.run("Health", nodes[0], "")
-		upgrade := o.blocks["Rolling upgrade"][0]
-		for _, n := range nodes {
-			o.repeat(upgrade, n, "")
-			must(t, f.Assembled(within(t, patience), nodes...))
-			consume()
-		}
-		o.run("Rolling upgrade", nodes[0], "")
-		must(t, f.Assembled(within(t, patience), nodes...))
-
-		o.run("Back up and restore", nodes[1], "")
-		consume()
-		settled(t, f, nodes...)
-		o.run("Back up and restore", nodes[0], "")
-		must(t, nodes[0].WaitReady(within(t, patience)))
-		must(t, f.Assembled(within(t, patience), nodes...))
-		consume()
-		settled(t, f, nodes...)
-		well(nodes[1])
-
-		o.run("A node has no rights", nodes[0], "")
-		must(t, nodes[0].WaitReady(within(t, patience)))
-		must(t, f.Assembled(within(t, patience), nodes...))
-
-		lost := nodes[len(nodes)-1]
-		must(t, lost.Kill())
-		must(t, os.RemoveAll(lost.DataDir()))
-		must(t, lost.Start(within(t, patience)))
-		o.run("Replace a node", nodes[0], lost.Name)
-		for _, n := range nodes {
-			well(n)
-		}
-		consume()
-		settled(t, f, nodes...)
-
-		o.run("Scale out and in", lost, "")
-		if code, err := lost.Ended(within(t, patience)); err != nil || code != 0 {
-			t.Errorf("the node that left ended with %d, %v", code, err)
-		}
-		settled(t, f, nodes[:len(nodes)-1]...)
-		well(nodes[0])
-		for section, left := range o.blocks {
-			if len(left) > 0 {
-				t.Errorf("commands of section %q were not run: %q", section, left)
+	}
+	health := o.blocks["Health"][0]
+	well := func(on *cluster.Node) {
+		t.Helper()
+		must(t, cluster.Until(within(t, patience), func(context.Context) error {
+			if said := o.repeat(health, on, ""); !strings.Contains(said, ": ok") || strings.Contains(said, "failed") {
+				return fmt.Errorf("%s says:\n%s", on.Name, said)
 			}
+			return nil
+		}))
+	}
+	consume()
+	o.run("Health", nodes[0], "")
+	upgrade := o.blocks["Rolling upgrade"][0]
+	for _, n := range nodes {
+		o.repeat(upgrade, n, "")
+		must(t, f.Assembled(within(t, patience), nodes...))
+		consume()
+	}
+	o.run("Rolling upgrade", nodes[0], "")
+	must(t, f.Assembled(within(t, patience), nodes...))
+
+	o.run("Back up and restore", nodes[1], "")
+	consume()
+	settled(t, f, nodes...)
+	o.run("Back up and restore", nodes[0], "")
+	must(t, nodes[0].WaitReady(within(t, patience)))
+	must(t, f.Assembled(within(t, patience), nodes...))
+	consume()
+	settled(t, f, nodes...)
+	well(nodes[1])
+
+	o.run("A node has no rights", nodes[0], "")
+	must(t, nodes[0].WaitReady(within(t, patience)))
+	must(t, f.Assembled(within(t, patience), nodes...))
+
+	lost := nodes[len(nodes)-1]
+	must(t, lost.Kill())
+	must(t, os.RemoveAll(lost.DataDir()))
+	must(t, lost.Start(within(t, patience)))
+	o.run("Replace a node", nodes[0], lost.Name)
+	for _, n := range nodes {
+		well(n)
+	}
+	consume()
+	settled(t, f, nodes...)
+
+	o.run("Scale out and in", lost, "")
+	if code, err := lost.Ended(within(t, patience)); err != nil || code != 0 {
+		t.Errorf("the node that left ended with %d, %v", code, err)
+	}
+	settled(t, f, nodes[:len(nodes)-1]...)
+	well(nodes[0])
+	for section, left := range o.blocks {
+		if len(left) > 0 {
+			t.Errorf("commands of section %q were not run: %q", section, left)
 		}
 	}
 }

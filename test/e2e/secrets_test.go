@@ -21,7 +21,7 @@ import (
 
 // No secret that a node receives or creates appears in its log, the process list, metrics, listings, errors, audit log,
 // debug bundle or data directory.
-func TestNoSecretIsTold(t *testing.T) {
+func TestNoSecretIsDisclosed(t *testing.T) {
 	t.Parallel()
 	f := newCluster(t)
 	dir := t.TempDir()

@@ -223,7 +223,7 @@ func TestVerify(t *testing.T) {
 	})
 }
 
-func TestVerifyTellsOfANodeThatIsKilledMeanwhile(t *testing.T) {
+func TestVerifyReportsANodeThatIsKilledMeanwhile(t *testing.T) {
 	t.Parallel()
 	_, nodes := started(t, "a", "b", "c")
 	r, code := verification(t, urlsOf(nodes...), func(*os.Process) {

@@ -78,7 +78,7 @@ func TestAnAddressIsClaimedAmongProcesses(t *testing.T) {
 	}
 }
 
-func TestAServerThatEndsTellsWhy(t *testing.T) {
+func TestAServerThatExitsReportsTheCause(t *testing.T) {
 	p := start(t, Command{Argv: []string{"sh", "-c", "echo port taken >&2; exit 1"}})
 	err := p.WaitReady(t.Context(), "http://127.0.0.1:1")
 	if err == nil || !strings.Contains(err.Error(), "port taken") {
@@ -94,7 +94,7 @@ func TestAnExitCodeIsKept(t *testing.T) {
 	}
 }
 
-func TestAKilledServerIsGoneWhenKillReturns(t *testing.T) {
+func TestAKilledServerHasExitedWhenKillReturns(t *testing.T) {
 	p := start(t, Command{Argv: []string{"sh", "-c", "trap '' TERM; while :; do read -r _; done"}})
 	if got := p.ExitCode(); got != -1 {
 		t.Errorf("exit code %d of a running server, want -1", got)
@@ -112,7 +112,7 @@ func TestAKilledServerIsGoneWhenKillReturns(t *testing.T) {
 	}
 }
 
-func TestACommandIsStartedWhereItIsTold(t *testing.T) {
+func TestACommandStartsInsideItsWrapper(t *testing.T) {
 	within := false
 	p := start(t, Command{Argv: []string{"true"}, Within: func(start func() error) error {
 		within = true

@@ -284,5 +284,5 @@ func (w *world) checkExact(p *process, q *request, level int64) {
 
 // alone reports whether there was never more than one process.
 func (w *world) alone() bool {
-	return w.plan.Machines == 1 && w.plan.Spares == 0 && w.machines[0].starts == 1 && w.plan.HotCells >= 1000 && w.plan.Clocks[0].DriftPPM == 0
+	return w.plan.Machines == 1 && w.plan.Spares == 0 && w.machines[0].starts == 1 && w.plan.ResidentCells >= 1000 && w.plan.Clocks[0].DriftPPM == 0
 }

@@ -230,7 +230,7 @@ func (w *world) open(p *process, origin crdt.Origin) (err error) {
 	p.rep, err = replica.Open(replica.Options{
 		Cluster: clusterName, Node: p.node, Name: p.m.name, Run: origin, Store: p.store, Default: c.Default,
 		Idle: c.Idle, ForgetAfter: c.Forget, MessageLife: c.messageLife(), ReleaseAfter: c.Release, Tombstones: c.Tombstones,
-		HotCells: c.HotCells, PageRows: c.PageRows, Seed: w.id('s', uint64(p.m.id), p.m.starts), Shards: 2, MergeInterval: c.MergeEvery, HoldTimes: w.times,
+		ResidentCells: c.ResidentCells, PageRows: c.PageRows, Seed: w.id('s', uint64(p.m.id), p.m.starts), Shards: 2, MergeInterval: c.MergeEvery, HoldTimes: w.times,
 	}, now)
 	return err
 }

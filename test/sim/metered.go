@@ -13,7 +13,7 @@ func (c *Config) meter(r *rand.Rand) {
 	c.Metered = true
 	c.Machines, c.Spares = pick(r, 1, 2, 2, 3, 3, 3), 0
 	c.Agents, c.Keys, c.Events, c.Calls, c.Holds, c.Several = pick(r, 1, 1, 2), 0, 0, 0, false, false
-	c.HotCells = 1000
+	c.ResidentCells = 1000
 	c.Policies = nil
 	floor := int64(1_000_000)
 	c.Default.Floor, c.Default.Minority = &floor, ""

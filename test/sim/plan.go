@@ -26,7 +26,7 @@ type Config struct {
 	Idle, Forget, Release, Tombstones time.Duration
 	Age                               bool // all keys become idle at the end
 	PageRows                          int
-	HotCells                          int
+	ResidentCells                     int
 	MergeEvery                        time.Duration `json:",omitempty"` // how long rows of peers are deferred
 	Metered                           bool          `json:",omitempty"` // see meter
 	Bite                              int           `json:",omitempty"` // largest cost of a request, in tokens; 0 = defaultMaxCost
@@ -114,16 +114,16 @@ func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 
 func newConfig(seed uint64, r *rand.Rand) Config {
 	c := Config{
-		Seed:     seed,
-		Machines: pick(r, 1, 2, 2, 2, 3, 3, 3, 3, 4),
-		Spares:   pick(r, 0, 0, 1),
-		Agents:   pick(r, 1, 2, 4, 6),
-		Zipf:     pick(r, true, false),
-		Keys:     pick(r, 0, 1, 2),
-		Idle:     pick(r, 24*time.Hour, 60*time.Second, 60*time.Second),
-		Age:      pick(r, true, false, false),
-		PageRows: pick(r, 1, 2, 3, 4096),
-		HotCells: pick(r, 1, 3, 1000),
+		Seed:          seed,
+		Machines:      pick(r, 1, 2, 2, 2, 3, 3, 3, 3, 4),
+		Spares:        pick(r, 0, 0, 1),
+		Agents:        pick(r, 1, 2, 4, 6),
+		Zipf:          pick(r, true, false),
+		Keys:          pick(r, 0, 1, 2),
+		Idle:          pick(r, 24*time.Hour, 60*time.Second, 60*time.Second),
+		Age:           pick(r, true, false, false),
+		PageRows:      pick(r, 1, 2, 3, 4096),
+		ResidentCells: pick(r, 1, 3, 1000),
 	}
 	c.Forget = 30 * c.Idle
 	c.Release = 10 * time.Second
@@ -187,7 +187,7 @@ func (p *Plan) Describe() string {
 	for i := range p.Policies {
 		fmt.Fprintf(&b, ", a policy %q", p.Policies[i].Name)
 	}
-	fmt.Fprintf(&b, "\n  idle after %v, forgotten after %v; %d rows a page, %d cells in memory", p.Idle, p.Forget, p.PageRows, p.HotCells)
+	fmt.Fprintf(&b, "\n  idle after %v, forgotten after %v; %d rows a page, %d cells in memory", p.Idle, p.Forget, p.PageRows, p.ResidentCells)
 	if n := p.Net; n.Drop+n.Dup+n.Slow+n.Damage > 0 {
 		fmt.Fprintf(&b, "; of 1000 messages %d are lost, %d come twice, %d are late, %d are damaged", n.Drop, n.Dup, n.Slow, n.Damage)
 	}

@@ -57,7 +57,7 @@ func (s *shrinker) simplify() (simpler bool) {
 		func(p *Plan) bool { return set(&p.Net.Damage, 0) },
 		func(p *Plan) bool { return set(&p.Net.Latency, 0) },
 		func(p *Plan) bool { return set(&p.PageRows, 4096) },
-		func(p *Plan) bool { return set(&p.HotCells, 1000) },
+		func(p *Plan) bool { return set(&p.ResidentCells, 1000) },
 		func(p *Plan) bool { return set(&p.Agents, 1) },
 		func(p *Plan) bool { return fewerMachines(p) },
 		func(p *Plan) bool {

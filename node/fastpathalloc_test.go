@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// TestTheHotPathAllocatesNothing counts the allocations of the whole process,
+// TestTheFastPathAllocatesNothing counts the allocations of the whole process,
 // from socket to socket.
-func TestTheHotPathAllocatesNothing(t *testing.T) {
+func TestTheFastPathAllocatesNothing(t *testing.T) {
 	const few = 20 // requests per sample: fewer allocations than that are not per request
 	c := hotNode(t)
 	i := 0

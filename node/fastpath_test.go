@@ -98,8 +98,8 @@ func hotRequests(kind string) (calls [][]byte, batch []byte) {
 	return calls, rawPost("/v1/consume", `{"checks":[`+strings.Join(checks, ",")+`]}`)
 }
 
-// BenchmarkHotOverQuota measures the cost of a tenant far above its quota; compare with BenchmarkHot.
-func BenchmarkHotOverQuota(b *testing.B) {
+// BenchmarkFastPathOverQuota measures the cost of a tenant far above its quota; compare with BenchmarkFastPath.
+func BenchmarkFastPathOverQuota(b *testing.B) {
 	c := hotNode(b)
 	const quota = `{"quota":{"requests_per_second":1}}`
 	req, err := http.NewRequestWithContext(b.Context(), http.MethodPut, "http://"+c.RemoteAddr().String()+"/v1/tenants/default", strings.NewReader(quota))
@@ -123,7 +123,7 @@ func BenchmarkHotOverQuota(b *testing.B) {
 	}
 }
 
-func BenchmarkHot(b *testing.B) {
+func BenchmarkFastPath(b *testing.B) {
 	for _, kind := range []string{"full", "empty"} {
 		c := hotNode(b)
 		calls, batch := hotRequests(kind)
