@@ -86,10 +86,8 @@ func TestNoFormOfARouteShowsAnotherTenant(t *testing.T) {
 			if may == (status == http.StatusForbidden) || status >= 500 {
 				t.Errorf("%s as %s: %d", form.target, role, status)
 			}
-			for _, mark := range []string{"marker", "90909", "86420", "864}"} {
-				if strings.Contains(text, mark) {
-					t.Errorf("%s %v as %s shows %q:\n%s", form.target, form.fields, role, mark, text)
-				}
+			if strings.Contains(text, "marker") || markedNumber.MatchString(text) {
+				t.Errorf("%s %v as %s shows data of the other tenant:\n%s", form.target, form.fields, role, text)
 			}
 		}
 	}

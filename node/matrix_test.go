@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -310,7 +311,7 @@ func TestNoRouteShowsAnotherTenant(t *testing.T) {
 			}
 			status, text := g.call(method, path, a.body, g.key(own, role))
 			asked := strings.Contains(path, "marker") // the name asked for may be repeated
-			if !asked && strings.Contains(text, "marker") || strings.Contains(text, "90909") || strings.Contains(text, "86420") || strings.Contains(text, "864}") {
+			if !asked && strings.Contains(text, "marker") || markedNumber.MatchString(text) {
 				t.Errorf("%s as %s shows another tenant's: %d\n%s", route, role, status, text)
 			}
 			if asked && status != http.StatusForbidden && status != http.StatusNotFound {
@@ -407,3 +408,6 @@ func TestAStreamShowsItsTenantAlone(t *testing.T) {
 		t.Errorf("the stream was\n%s", text)
 	}
 }
+
+// markedNumber finds the numbers that furnish stores, in any scale. The same digits inside a time or an ID do not count.
+var markedNumber = regexp.MustCompile(`\b0*(90909|86420)0*\b|:864}`)
