@@ -30,3 +30,13 @@ func (s *server) await(rec *recorder, r *http.Request, err error) {
 	case <-s.Stopping:
 	}
 }
+
+// AwaitBackPressure waits for the delay that a QuotaError demands, or until cancelled is closed. Any other error has none.
+func AwaitBackPressure(err error, cancelled <-chan struct{}) {
+	if quota, ok := errors.AsType[*QuotaError](err); ok && quota.Delay > 0 {
+		select {
+		case <-time.After(quota.Delay):
+		case <-cancelled:
+		}
+	}
+}

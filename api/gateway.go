@@ -66,6 +66,10 @@ func (g *Gateway) Identify(key []byte, local bool, now time.Time) (*access.Calle
 
 // Admit authorises one request of a caller, and counts it against the rate of the tenant. It returns the tenant.
 func (g *Gateway) Admit(caller *access.Caller, needs access.Right, now time.Time) (tenant string, err error) {
+	return authorise(caller, needs, now)
+}
+
+func authorise(caller *access.Caller, needs access.Right, now time.Time) (tenant string, err error) {
 	if caller == nil {
 		return DefaultTenant, nil
 	}

@@ -1,9 +1,7 @@
 package api
 
 import (
-	"errors"
 	"net/http"
-	"time"
 
 	"github.com/openclaw/clawd/access"
 )
@@ -20,12 +18,7 @@ func (g *Gateway) AdmitHTTP(r *http.Request, key string, needs access.Right) (*a
 	if _, err = g.Admit(caller, needs, now); err == nil {
 		return caller, nil
 	}
-	if quota, ok := errors.AsType[*QuotaError](err); ok && quota.Delay > 0 {
-		select {
-		case <-time.After(quota.Delay):
-		case <-r.Context().Done():
-		}
-	}
+	AwaitBackPressure(err, r.Context().Done())
 	return nil, err
 }
 

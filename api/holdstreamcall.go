@@ -37,7 +37,7 @@ func (s *holdStream) run(ctx context.Context, line *holdstream.Call) error {
 	if err == nil {
 		return nil
 	}
-	s.backPressure(err)
+	AwaitBackPressure(err, s.Stopping) // pauses the whole stream
 	s.refuse(c, err)
 	if errors.Is(err, ErrUnauthorized) {
 		return err
@@ -53,20 +53,7 @@ func (s *holdStream) admit(now time.Time) (tenant string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if !caller.May(access.Consume) {
-		return "", lacks(caller)
-	}
-	return caller.Tenant.Name(), meter(caller, mono(now), 1, 0)
-}
-
-// backPressure pauses the stream if a quota demands it.
-func (s *holdStream) backPressure(err error) {
-	if quota, ok := errors.AsType[*QuotaError](err); ok && quota.Delay > 0 {
-		select {
-		case <-time.After(quota.Delay):
-		case <-s.Stopping:
-		}
-	}
+	return authorise(caller, access.Consume, now)
 }
 
 // dispatch answers a call now or later, unless it returns an error.

@@ -69,7 +69,7 @@ var packages = []packageRule{
 	{path: "node/owner", job: "distinguishes the user that runs the node from other users of the machine", imports: []string{"access", "node/network"}},
 	{path: "node/webhook", job: "delivers signed events to the URL of the operator, with retries", imports: []string{"node/task", "internal/textfile"}, stdlib: true},
 
-	{path: "api", job: "the REST interface: routes, parsing, errors and the OpenAPI document", imports: []string{"ratelimit", "rating", "api/wire", "api/fastpath", "api/holdstream", "access", "node/hold", "internal/literal", "internal/textfile"}},
+	{path: "api", job: "the REST interface, also over the hold stream: routes, parsing, errors and the OpenAPI document", imports: []string{"ratelimit", "rating", "api/wire", "api/fastpath", "api/holdstream", "access", "node/hold", "internal/literal", "internal/textfile"}},
 	{path: "api/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`", imports: []string{"api/readloop"}, stdlib: true},
 	{path: "api/holdstream", job: "the WebSocket over which a standalone sidecar opens and ends its holds"},
 	{path: "api/readloop", job: "accepts connections, and reads their requests with one system call each", stdlib: true},

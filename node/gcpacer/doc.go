@@ -1,7 +1,8 @@
 // Package gcpacer starts a garbage collection after a constant amount of garbage.
 //
 // By default, Go waits for as much garbage as there is live data. That is another 200 MB in a node with a million resident
-// agents, and a collection every few hundred calls in a sidecar. The allocation rate depends on neither.
+// agents, and a collection every few hundred calls in a sidecar. The allocation rate depends on neither, and the cells of a
+// node contain few pointers, so its more frequent collections are cheap.
 //
 // The setting applies to the whole process. A Pacer is not safe for concurrent use.
 package gcpacer

@@ -2,20 +2,15 @@ package service
 
 import (
 	"context"
-	"fmt"
 
-	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/node/hold"
 	"github.com/openclaw/clawd/node/replica"
 )
 
 // EndHold implements api.Holds.
 func (s *Service) EndHold(id string, settlement *hold.Settlement) (flush uint64, err error) {
-	if err := s.loaded(); err != nil {
+	if settlement.ID, err = s.holdID(id); err != nil {
 		return 0, err
-	}
-	if settlement.ID, err = hold.ParseID(id); err != nil {
-		return 0, fmt.Errorf("%w: hold %q", api.ErrNotFound, id)
 	}
 	var out replica.SettleOutcome
 	if settlement.Used == 0 && settlement.Usage == nil && !settlement.MoneyGiven {

@@ -174,12 +174,9 @@ func (s *Service) ListHolds(_ context.Context, page api.Page, agent string) ([]w
 // withHold calls do, which works on a hold, and waits for the disk if the answer needs it. A patient call also waits for a
 // hold that another node has just opened and that has not arrived here yet.
 func (s *Service) withHold(ctx context.Context, text string, patient bool, do func(id hold.ID) (wait uint64, err error)) error {
-	if err := s.loaded(); err != nil {
-		return err
-	}
-	id, err := hold.ParseID(text)
+	id, err := s.holdID(text)
 	if err != nil {
-		return fmt.Errorf("%w: hold %q", api.ErrNotFound, text)
+		return err
 	}
 	wait, err := do(id)
 	if err == nil {
@@ -189,6 +186,17 @@ func (s *Service) withHold(ctx context.Context, text string, patient bool, do fu
 		return apiError(err)
 	}
 	return s.awaitHold(ctx, id, do)
+}
+
+// holdID parses the ID in a call about a hold, if the node can answer such calls.
+func (s *Service) holdID(text string) (id hold.ID, err error) {
+	if err := s.loaded(); err != nil {
+		return id, err
+	}
+	if id, err = hold.ParseID(text); err != nil {
+		return id, fmt.Errorf("%w: hold %q", api.ErrNotFound, text)
+	}
+	return id, nil
 }
 
 // awaitHold repeats do whenever parts of holds arrive from peers.

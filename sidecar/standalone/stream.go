@@ -96,9 +96,13 @@ func (s *stream) hold(h *sidecar.Hold, timeout time.Duration) (decision []byte, 
 // end ends a hold without waiting, and reports to done whether a node has stored that.
 func (s *stream) end(settlement *settlement, done func(stored bool)) {
 	c := s.open.Load()
+	if c == nil {
+		done(false)
+		return
+	}
 	body, err := settlement.body()
 	answered := func(a holdstream.Answer, _ error) { done(a.Status == http.StatusNoContent) }
-	if c == nil || err != nil || !c.Send(holdstream.Call{Operation: holdstream.End, Name: settlement.hold.ID, Body: body}, answered) {
+	if err != nil || !c.Send(holdstream.Call{Operation: holdstream.End, Name: settlement.hold.ID, Body: body}, answered) {
 		done(false)
 	}
 }
