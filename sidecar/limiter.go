@@ -23,14 +23,24 @@ type Limiter interface {
 // Hold is what a call may use until it is settled.
 type Hold struct {
 	Tenant, Agent string
-	Tokens        int64 // 1 to ratelimit.MaxTokens
-	Money         rating.Nano
-	ID            string
+	Session, Tag  string // optional
+	// Call describes a call of a model, which the node prices. It is nil for a call of another service.
+	Call *ratelimit.ModelCall
+	// Tokens is the cost of a call of a service, or the sidecar's own estimate of Call: 1 to ratelimit.MaxTokens.
+	Tokens int64
+	Money  rating.Nano
+
+	// The Limiter sets the remaining fields.
+	ID string
+	// MaxOutput is the maximum output per choice that the request must state before it is sent. 0 = the request stays as it is.
+	MaxOutput int64
 }
 
 // Used is what a call has used. The zero value means that the call did not take place.
 type Used struct {
-	Model string // a valid name; "" = the usage counts against limits, and is not billed
+	// Model is the name in the request, and AnswerModel the name in the answer. Each is valid or empty. The node bills the first
+	// that has a price. Without either, the usage counts against limits, and is not billed.
+	Model, AnswerModel string
 	rating.Usage
 }
 
