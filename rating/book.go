@@ -9,15 +9,20 @@ import (
 	"github.com/openclaw/clawd/internal/glob"
 )
 
-// Book is an immutable set of price versions.
+// Book is an immutable set of price versions. It is safe for concurrent use.
 type Book struct {
 	prices   []Price            // in the order of Prices
 	versions map[string][]Price // parts of prices, by pattern
 	models   *glob.Table[[]Price]
 
-	tiers      bool     // some prices have tiers
-	classes    bool     // some prices are for classes of usage
-	thresholds []uint64 // of long contexts, descending
+	starts   []int64   // the instants at which versions begin, ascending
+	tiers    bool      // some prices have tiers
+	suffixes []variant // that occur in patterns, the most specific first; without prices
+
+	// own has the prices of the operator. It is the book itself if no price is included.
+	own *Book
+
+	tariffs memo
 }
 
 // NewBook returns the book of valid prices. If two versions of one pattern have the same EffectiveFrom, the last one counts.
@@ -37,7 +42,15 @@ func NewBook(prices []Price) *Book {
 	}
 	b.models = glob.NewTable(entries)
 	b.tiers = slices.ContainsFunc(b.prices, func(p Price) bool { return !p.Tiers.IsZero() })
-	b.noteClasses()
+	for i := range b.prices {
+		b.starts = append(b.starts, int64(b.prices[i].EffectiveFrom))
+	}
+	slices.Sort(b.starts)
+	b.starts = slices.Clone(slices.Compact(b.starts))
+	b.suffixes = suffixesOf(b.versions)
+	if b.own = b; slices.ContainsFunc(b.prices, Price.Included) {
+		b.own = NewBook(slices.DeleteFunc(slices.Clone(b.prices), Price.Included))
+	}
 	return b
 }
 
@@ -55,13 +68,13 @@ func (b *Book) Currency() string {
 	return b.prices[0].Currency
 }
 
-// Priced reports whether any model that a pattern matches may have a price at an instant in unix ms.
+// Priced reports whether any model that a pattern matches may have a price of the operator at an instant in unix ms.
 func (b *Book) Priced(pattern string, ms int64) bool {
 	if !glob.IsPattern(pattern) {
-		_, ok := b.At(pattern, ms)
+		_, ok := b.own.At(pattern, ms)
 		return ok
 	}
-	return slices.ContainsFunc(b.prices, func(p Price) bool { return int64(p.EffectiveFrom) <= ms })
+	return slices.ContainsFunc(b.own.prices, func(p Price) bool { return int64(p.EffectiveFrom) <= ms })
 }
 
 // At returns the price of a model at an instant in unix ms. Of the patterns that match and have a version by then, it takes
@@ -69,8 +82,11 @@ func (b *Book) Priced(pattern string, ms int64) bool {
 // published in advance leaves the older one in force until it begins.
 //
 // For a model with the suffix of a class, patterns with the same suffix come first.
+//
+// At does not distinguish included prices, because statements use it and must be equal on nodes of all versions. New usage
+// is priced by [Book.Of].
 func (b *Book) At(model string, ms int64) (Price, bool) {
-	if _, class, found := strings.Cut(model, classMark); found && b.classes {
+	if _, class, found := strings.Cut(model, classMark); found && b.HasClasses() {
 		if p, ok := b.first(model, ms, classMark+class); ok {
 			return p, true
 		}
@@ -79,6 +95,42 @@ func (b *Book) At(model string, ms int64) (Price, bool) {
 		return b.first(model, ms, unitKinds[i].suffix) // the fee for a call is not the price of a unit
 	}
 	return b.first(model, ms, "")
+}
+
+// Of returns the price for new usage of a model at an instant. A price of the operator comes before an included one. A model
+// whose name ends with a date, such as gpt-4o-2024-08-06, has the price of the model without it, unless it has one of its own.
+func (b *Book) Of(model string, ms int64) (Price, bool) {
+	p, ok := b.own.At(model, ms)
+	if strings.HasPrefix(model, FreeProvider+"/") && !strings.HasPrefix(p.Model, FreeProvider+"/") {
+		if free, published := b.included(freePattern, ms); published { // even if the operator has a price for "*"
+			return free, true
+		}
+	}
+	if ok {
+		return p, true
+	}
+	name, dated := undated(model)
+	if dated {
+		p, ok = b.own.At(name, ms)
+	}
+	if ok || b.own == b {
+		return p, ok
+	}
+	if p, ok = b.included(model, ms); !ok && dated {
+		p, ok = b.included(name, ms)
+	}
+	return p, ok
+}
+
+// included returns the included price with exactly this name. The first version also applies before its date, which is only
+// the day on which the list was read.
+func (b *Book) included(name string, ms int64) (p Price, ok bool) {
+	for _, v := range b.versions[name] {
+		if v.Included() && (!ok || int64(v.EffectiveFrom) <= ms) {
+			p, ok = v, true
+		}
+	}
+	return p, ok
 }
 
 // first is At for patterns with a suffix.
@@ -103,4 +155,26 @@ func at(versions []Price, ms int64) (Price, bool) {
 		return Price{}, false
 	}
 	return versions[i-1], true
+}
+
+// dateForms are the forms of dates at the end of models, with 0 for a digit.
+var dateForms = []string{"-0000-00-00", "-00000000", "@00000000", "-latest"}
+
+func undated(model string) (name string, dated bool) {
+	for _, form := range dateForms {
+		if len(model) > len(form) && sameForm(model[len(model)-len(form):], form) {
+			return model[:len(model)-len(form)], true
+		}
+	}
+	return model, false
+}
+
+func sameForm(s, form string) bool {
+	for i := range len(form) {
+		digit := s[i] >= '0' && s[i] <= '9'
+		if form[i] == '0' && !digit || form[i] != '0' && s[i] != form[i] {
+			return false
+		}
+	}
+	return true
 }

@@ -1,6 +1,7 @@
 package rating
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,30 +19,123 @@ type Classes struct {
 	// ServiceTier is how the provider processed the call, such as "batch" or "priority".
 	ServiceTier string `json:"service_tier,omitempty"`
 	Units
+	CacheWriteHourTokens uint64 `json:"cache_write_1h_tokens,omitempty"` // the part of CacheWriteTokens that is kept for an hour
+	ImageInputTokens     uint64 `json:"image_input_tokens,omitempty"`    // input tokens of images
+	ImageOutputTokens    uint64 `json:"image_output_tokens,omitempty"`   // output tokens of images
 }
 
 // The suffixes of models with prices for a part of the usage. A service tier is a suffix of its own, and AboveSuffix is followed
-// by the number of input tokens above which the price applies to all of a call.
+// by the number of input tokens above which the price applies to all of a call. Their order is tier, length, class.
 const (
-	classMark   = "#"
-	CacheWrite  = "#cache-write"
-	Audio       = "#audio"
-	AboveSuffix = "#above-"
+	classMark      = "#"
+	CacheWrite     = "#cache-write"
+	CacheWriteHour = "#cache-write-1h"
+	Audio          = "#audio"
+	ImageTokens    = "#image-tokens"
+	AboveSuffix    = "#above-"
 )
+
+// PartClasses are the classes of parts that are billed as events of their own.
+var PartClasses = []string{CacheWrite, CacheWriteHour, Audio, ImageTokens, Image, Second, Character, Search}
 
 const maxTierBytes = 32
 
 func (c *Classes) validate(u *Usage) error {
 	switch {
-	case c.CacheWriteTokens > MaxQuantity || c.AudioInputTokens > MaxQuantity || c.CacheWriteTokens+c.AudioInputTokens+u.CachedInputTokens > u.InputTokens:
+	case exceeds(u.InputTokens, u.CachedInputTokens, c.CacheWriteTokens, c.AudioInputTokens):
 		return fieldError("cache_write_tokens", "must be at most input_tokens, with cached_input_tokens and audio_input_tokens")
-	case c.AudioOutputTokens > MaxQuantity || c.AudioOutputTokens+u.ReasoningTokens > u.OutputTokens:
+	case exceeds(u.InputTokens, u.CachedInputTokens, c.CacheWriteTokens, c.AudioInputTokens, c.ImageInputTokens):
+		return fieldError("image_input_tokens", "must be at most input_tokens, with the other parts of input_tokens")
+	case c.CacheWriteHourTokens > c.CacheWriteTokens:
+		return fieldError("cache_write_1h_tokens", "must be at most cache_write_tokens, which they are part of")
+	case exceeds(u.OutputTokens, u.ReasoningTokens, c.AudioOutputTokens):
 		return fieldError("audio_output_tokens", "must be at most output_tokens, with reasoning_tokens")
+	case exceeds(u.OutputTokens, u.ReasoningTokens, c.AudioOutputTokens, c.ImageOutputTokens):
+		return fieldError("image_output_tokens", "must be at most output_tokens, with the other parts of output_tokens")
 	case len(c.ServiceTier) > maxTierBytes || strings.Trim(c.ServiceTier, "abcdefghijklmnopqrstuvwxyz0123456789-_") != "":
 		return fieldError("service_tier", "must have at most 32 small letters, digits, hyphens and underscores")
 	}
 	return c.Units.validate()
 }
+
+// exceeds reports whether the sum of parts is more than a total. It cannot overflow.
+func exceeds(total uint64, parts ...uint64) bool {
+	for _, n := range parts {
+		if n > total {
+			return true
+		}
+		total -= n
+	}
+	return false
+}
+
+// Clamp lowers the parts of the input and of the output until they fit into their totals.
+func (u *Usage) Clamp() {
+	clamp(u.InputTokens, &u.CachedInputTokens, &u.CacheWriteTokens, &u.AudioInputTokens, &u.ImageInputTokens)
+	clamp(u.CacheWriteTokens, &u.CacheWriteHourTokens)
+	clamp(u.OutputTokens, &u.ReasoningTokens, &u.AudioOutputTokens, &u.ImageOutputTokens)
+}
+
+func clamp(total uint64, parts ...*uint64) {
+	for _, n := range parts {
+		*n = min(*n, total)
+		total -= *n
+	}
+}
+
+// HasClasses reports whether some prices are for classes of usage.
+func (b *Book) HasClasses() bool { return len(b.suffixes) > 0 }
+
+// variant is the price of a model for some calls, or for a class of their usage.
+type variant struct {
+	suffix string
+	tier   string // "" is every tier
+	above  uint64 // input tokens; 0 is every length
+	class  string // "" is the usage that no class has taken
+
+	model    string // under which the usage is billed
+	price    Price
+	ceilings ceilings
+}
+
+// parseSuffix reads what follows the name of a model, such as "#batch#above-200000#audio".
+func parseSuffix(suffix string) (v variant, ok bool) {
+	v.suffix = suffix
+	if i := strings.LastIndex(suffix, classMark); slices.Contains(PartClasses, suffix[i:]) {
+		suffix, v.class = suffix[:i], suffix[i:]
+	}
+	suffix, digits, found := strings.Cut(suffix, AboveSuffix)
+	v.tier = strings.TrimPrefix(suffix, classMark)
+	if !found {
+		return v, true
+	}
+	var err error
+	v.above, err = strconv.ParseUint(digits, 10, 64)
+	return v, err == nil
+}
+
+// suffixesOf returns the suffixes of patterns. Those with a tier come first, and then those for longer contexts.
+func suffixesOf(patterns map[string][]Price) (list []variant) {
+	seen := make(map[string]bool)
+	for pattern := range patterns {
+		for i := range len(pattern) { // the name of a model may contain the mark, too
+			if pattern[i] != classMark[0] || seen[pattern[i:]] {
+				continue
+			}
+			seen[pattern[i:]] = true
+			if v, ok := parseSuffix(pattern[i:]); ok && v.suffix != classMark && !strings.Contains(v.tier, classMark) {
+				list = append(list, v)
+			}
+		}
+	}
+	slices.SortFunc(list, func(a, b variant) int {
+		return cmp.Or(cmp.Compare(b.tier, a.tier), cmp.Compare(b.above, a.above), cmp.Compare(a.suffix, b.suffix))
+	})
+	return list
+}
+
+// reaches reports whether the variant applies to a call with so many input tokens.
+func (v *variant) reaches(input uint64) bool { return v.above == 0 || input > v.above }
 
 // Part is a part of an event with a price of its own.
 type Part struct {
@@ -51,129 +145,23 @@ type Part struct {
 
 // Split divides an event by the prices that exist: the first part has all that no other price applies to. Each part is billed as
 // an event of its own. With the same prices, the result is the same on every node.
+//
+// Units without a price get a part, too: unlike tokens, they count nowhere else, and a statement prices them as soon as it can.
 func (b *Book) Split(e *Event) []Part {
-	rest := Part{Event: *e}
-	rest.Classes = Classes{}
-	if !b.classes {
-		return b.appendUnits([]Part{rest}, e, nil)
-	}
-	ms := int64(e.OccurredAt)
-	variants := b.callVariants(e)
-	parts := make([]Part, 1, 3)
-	for _, c := range []struct {
-		class string
-		usage Usage
-	}{
-		{CacheWrite, Usage{InputTokens: e.CacheWriteTokens}},
-		{Audio, Usage{InputTokens: e.AudioInputTokens, OutputTokens: e.AudioOutputTokens}},
-	} {
-		if c.usage == (Usage{}) {
-			continue
-		}
-		if model, ok := b.variant(e.Model, variants, c.class, ms); ok {
-			part := Part{Event: rest.Event, Class: c.class}
-			part.EventID, part.Model, part.Usage = e.EventID+c.class, model, c.usage
-			parts = append(parts, part)
-			rest.InputTokens -= c.usage.InputTokens
-			rest.OutputTokens -= c.usage.OutputTokens
+	var space [maxShares]usageShare
+	shares := b.Tariff(nil, ModelNames{Requested: e.Model}, int64(e.OccurredAt)).divide(space[:0], &e.Usage)
+	parts := make([]Part, len(shares))
+	for i, s := range shares {
+		parts[i] = Part{Event: *e, Class: s.class}
+		parts[i].EventID, parts[i].Usage = e.EventID+s.class, s.quantities.Usage()
+		if s.variant != nil {
+			parts[i].Model = s.variant.model
+		} else if s.class != "" {
+			parts[i].Model = strings.ToValidUTF8(e.Model[:min(len(e.Model), maxModelLen-len(s.class))], "") + s.class
 		}
 	}
-	if model, ok := b.variant(e.Model, variants, "", ms); ok {
-		rest.Model = model
-	}
-	parts[0] = rest
-	return b.appendUnits(parts, e, variants)
+	return parts
 }
-
-// callVariants returns the suffixes that apply to a whole call, the most specific first.
-func (b *Book) callVariants(e *Event) []string {
-	above := []string{""}
-	for _, n := range b.thresholds { // descending
-		if e.InputTokens > n {
-			above = slices.Insert(above, len(above)-1, AboveSuffix+strconv.FormatUint(n, 10))
-		}
-	}
-	if e.ServiceTier == "" {
-		return above
-	}
-	var all []string
-	for _, a := range above {
-		all = append(all, classMark+e.ServiceTier+a)
-	}
-	return append(all, above...)
-}
-
-// variant returns the name of a model with the first suffix that has a price of its own.
-func (b *Book) variant(model string, variants []string, class string, ms int64) (string, bool) {
-	bases := []string{model}
-	if name, dated := undated(model); dated {
-		bases = append(bases, name)
-	}
-	for _, v := range variants {
-		for _, base := range bases {
-			name := base + v + class
-			if p, ok := b.At(name, ms); ok && v+class != "" && strings.HasSuffix(p.Model, v+class) && len(name) <= maxModelLen {
-				return name, true
-			}
-		}
-	}
-	return "", false
-}
-
-// noteClasses finds the thresholds of long contexts in the patterns of prices.
-func (b *Book) noteClasses() {
-	for pattern := range b.versions {
-		if !strings.Contains(pattern, classMark) {
-			continue
-		}
-		b.classes = true
-		_, rest, found := strings.Cut(pattern, AboveSuffix)
-		digits, _, _ := strings.Cut(rest, classMark)
-		if n, err := strconv.ParseUint(digits, 10, 64); found && err == nil && !slices.Contains(b.thresholds, n) {
-			b.thresholds = append(b.thresholds, n)
-		}
-	}
-	slices.Sort(b.thresholds)
-	slices.Reverse(b.thresholds)
-}
-
-// Of returns the price of a model at an instant, like At. A model whose name ends with a date, such as gpt-4o-2024-08-06, has the
-// price of the model without it, unless it has one of its own.
-func (b *Book) Of(model string, ms int64) (Price, bool) {
-	p, ok := b.At(model, ms)
-	if name, dated := undated(model); !ok && dated {
-		return b.At(name, ms)
-	}
-	return p, ok
-}
-
-// dateForms are the forms of dates at the end of models, with 0 for a digit.
-var dateForms = []string{"-0000-00-00", "-00000000", "@00000000", "-latest"}
-
-func undated(model string) (name string, dated bool) {
-	for _, form := range dateForms {
-		if len(model) > len(form) && sameForm(model[len(model)-len(form):], form) {
-			return model[:len(model)-len(form)], true
-		}
-	}
-	return model, false
-}
-
-func sameForm(s, form string) bool {
-	for i := range len(form) {
-		digit := s[i] >= '0' && s[i] <= '9'
-		if form[i] == '0' && !digit || form[i] != '0' && s[i] != form[i] {
-			return false
-		}
-	}
-	return true
-}
-
-// PartClasses are the classes of parts that are billed as events of their own.
-var PartClasses = []string{CacheWrite, Audio, Image, Second, Character, Search}
-
-// HasClasses reports whether some prices are for classes of usage.
-func (b *Book) HasClasses() bool { return b.classes }
 
 // Meter returns the name of a part's meter in a charge.
 func (p *Part) Meter(m Meter) Meter {

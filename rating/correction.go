@@ -33,11 +33,11 @@ func (p *Price) former(u, before Usage) (costs []Nano, err error) {
 	return costs, nil
 }
 
-// Corrected returns next as a correction of p. It keeps the history of p, and the model, the currency and the time, which a
-// correction cannot change.
+// Corrected returns next as a correction of p. It keeps the history of p, and the model, the currency, the source and the
+// time, which a correction cannot change.
 func (p *Price) Corrected(next Price, c PriceCorrection) Price {
 	c.Former = p.amounts()
-	next.Model, next.Currency, next.EffectiveFrom = p.Model, p.Currency, p.EffectiveFrom
+	next.Model, next.Currency, next.Source, next.EffectiveFrom = p.Model, p.Currency, p.Source, p.EffectiveFrom
 	next.Corrections = append(p.Corrections[:len(p.Corrections):len(p.Corrections)], c)
 	return next
 }
@@ -45,11 +45,11 @@ func (p *Price) Corrected(next Price, c PriceCorrection) Price {
 // amounts returns the price without its names, times and history.
 func (p *Price) amounts() Price {
 	a := *p
-	a.Model, a.EffectiveFrom, a.Corrections = "", 0, nil
+	a.Model, a.Source, a.EffectiveFrom, a.Corrections = "", "", 0, nil
 	return a
 }
 
-// SameAmounts reports whether two prices cost the same for all usage.
+// SameAmounts reports whether two prices cost the same for all usage, and state the same limits.
 func (p *Price) SameAmounts(o *Price) bool { return reflect.DeepEqual(p.amounts(), o.amounts()) }
 
 // MaxCorrections bounds the history of one version.

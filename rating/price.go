@@ -39,6 +39,14 @@ type Price struct {
 	// Tiers replace the flat price of the meters that they name.
 	Tiers Tiers `json:"tiers,omitzero"`
 
+	// ContextWindow and MaxOutputTokens bound the input and the output of one call; 0 is unknown. A hold needs them for a
+	// request that states no bound.
+	ContextWindow   uint64 `json:"context_window,omitempty"`
+	MaxOutputTokens uint64 `json:"max_output_tokens,omitempty"`
+
+	// Source names the list from which a node took an included price. It is empty for a price of the operator.
+	Source string `json:"source,omitempty"`
+
 	// EffectiveFrom is the time from which this version is in force.
 	EffectiveFrom UnixMS `json:"effective_from,omitzero"`
 
@@ -75,11 +83,20 @@ func (p Price) Validate() error {
 			return fieldError(amount.field, fmt.Sprintf("must be between 0 and %v", MaxPrice))
 		}
 	}
+	if p.ContextWindow > MaxQuantity {
+		return fieldError("context_window", fmt.Sprintf("must be at most %d", int64(MaxQuantity)))
+	}
+	if p.MaxOutputTokens > MaxQuantity {
+		return fieldError("max_output_tokens", fmt.Sprintf("must be at most %d", int64(MaxQuantity)))
+	}
 	if p.EffectiveFrom < 0 || p.EffectiveFrom > maxInstant {
 		return fieldError("effective_from", "must be between 1970 and 9999")
 	}
 	return p.Tiers.validate()
 }
+
+// Included reports whether a node published the price from its catalog.
+func (p Price) Included() bool { return p.Source != "" }
 
 func validateModel(model string) error {
 	if model == "" || len(model) > maxModelLen {

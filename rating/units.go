@@ -29,6 +29,10 @@ var unitKinds = [...]struct {
 	meter  Meter
 }{{Image, "images"}, {Second, "seconds"}, {Character, "characters"}, {Search, "searches"}}
 
+func (u *Units) counts() [len(unitKinds)]uint64 {
+	return [...]uint64{u.Images, u.Seconds, u.Characters, u.Searches}
+}
+
 func (u *Units) fields() [len(unitKinds)]*uint64 {
 	return [...]*uint64{&u.Images, &u.Seconds, &u.Characters, &u.Searches}
 }
@@ -53,24 +57,6 @@ func (u *Units) validate() error {
 		}
 	}
 	return nil
-}
-
-// appendUnits appends a part for each kind of units in an event. Units without a price get one, too: unlike tokens, they count
-// nowhere else, and a statement prices them as soon as it can.
-func (b *Book) appendUnits(parts []Part, e *Event, variants []string) []Part {
-	for i, n := range e.fields() {
-		if *n == 0 {
-			continue
-		}
-		part := Part{Event: *e, Class: unitKinds[i].suffix}
-		model, priced := b.variant(e.Model, variants, part.Class, int64(e.OccurredAt))
-		if !priced {
-			model = strings.ToValidUTF8(e.Model[:min(len(e.Model), maxModelLen-len(part.Class))], "") + part.Class
-		}
-		part.EventID, part.Model, part.Usage = e.EventID+part.Class, model, Usage{Requests: *n}
-		parts = append(parts, part)
-	}
-	return parts
 }
 
 // AddTo adds the usage of a line to a sum, in which units do not count as requests.
