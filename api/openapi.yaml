@@ -2420,6 +2420,12 @@ components:
             type: { const: "https://iana.org/assignments/http-problem-types#quota-exceeded" }
             allowed: { const: false }
             retry_after_ms: { type: integer, minimum: 1 }
+            cause:
+              type: string
+              enum: [rate, holds, rights, budget, too_large, stopped, unpriced, unbounded]
+              description: |
+                Why the hold of a model call or of a sidecar was denied; `detail` is then a message for the user. `rate`, `holds` (open
+                holds are in the way) and `rights` can end at any moment. The others need the next period, another request or an operator.
     Refusal:
       description: A decision, or a plain problem when no agent's limit was asked.
       anyOf:
@@ -2662,6 +2668,12 @@ components:
           description: What comes back in `interval_seconds`.
         interval_seconds: { $ref: "#/components/schemas/IntervalSeconds" }
         weights: { $ref: "#/components/schemas/Weights" }
+        unknown_cost:
+          type: string
+          enum: ["", deny, allow]
+          description: |
+            What a limit of money does with the hold of a model call that has no price or, if the limit is strict, no upper bound.
+            The default is `deny`. With `allow`, such calls can exceed the limit.
         window: { $ref: "#/components/schemas/Window" }
         rollover:
           allOf: [{ $ref: "#/components/schemas/LimitAmount" }]
@@ -3172,7 +3184,10 @@ components:
         - required: [tokens]
         - required: [amounts]
         - required: [estimate, model, max_tokens]
+        - required: [call]
       properties:
+        call: { $ref: "#/components/schemas/ModelCall" }
+        sidecar: { type: boolean, description: "A sidecar opens the hold for an agent, whose own key must not end it." }
         tokens: { $ref: "#/components/schemas/Tokens" }
         amounts:
           type: object
@@ -3213,6 +3228,47 @@ components:
         expires_at: { type: string, format: date-time }
         on_expiry: { type: string, enum: [estimate, cancel] }
         estimate: { $ref: "#/components/schemas/HoldEstimate" }
+        call: { $ref: "#/components/schemas/HeldCall" }
+    ModelCall:
+      type: object
+      additionalProperties: false
+      description: A call of a model before it is sent. The node holds an estimate under eventual limits, and an upper bound under strict ones.
+      properties:
+        model: { type: string, description: "The name in the request." }
+        provider: { type: string, description: "A price of `PROVIDER/MODEL` takes precedence over one of `MODEL`." }
+        free: { type: boolean, description: "The provider charges nothing." }
+        input_tokens: { type: integer, minimum: 0, maximum: 9007199254, description: "An estimate of the input." }
+        max_input_tokens: { type: integer, minimum: 0, maximum: 9007199254, description: "Its upper bound; `input_tokens` when absent." }
+        stored_input: { type: boolean, description: "The provider adds input, so that the context window is the bound." }
+        max_output_tokens: { type: integer, minimum: 0, maximum: 9007199254, description: "The maximum that the request states for each choice; that of the model when absent." }
+        min_output_tokens: { type: integer, minimum: 0, maximum: 9007199254, description: "Lets the node lower the maximum down to this number." }
+        default_output_tokens: { type: integer, minimum: 0, maximum: 9007199254, description: "The estimate for a request without a maximum, until the node has a forecast; 512 when absent." }
+        no_output: { type: boolean, description: "The call generates no tokens." }
+        choices: { type: integer, minimum: 0, maximum: 1000000, description: "Answers that the call generates; 1 when absent." }
+        requests: { type: integer, minimum: 0, maximum: 1000000, description: "Runs of the model, as in a batch; 1 when absent." }
+        service_tier: { type: string, description: "The tier that the request asks for." }
+        cache_write: { type: boolean, description: "Input may be written to a cache." }
+        long_cache_write: { type: boolean, description: "Input may be written to a cache for an hour." }
+        audio: { type: boolean, description: "Tokens may be audio." }
+        image_tokens: { type: boolean, description: "Tokens may be images." }
+        images: { type: integer, minimum: 0, maximum: 9007199254, description: "An upper bound." }
+        seconds: { type: integer, minimum: 0, maximum: 9007199254, description: "An upper bound." }
+        characters: { type: integer, minimum: 0, maximum: 9007199254, description: "An upper bound." }
+        searches: { type: integer, minimum: 0, maximum: 9007199254, description: "An upper bound." }
+        max_money: { type: [string, number], description: "A strict limit of the caller for this call." }
+        unbounded: { type: string, maxLength: 1024, description: "Why the call has no upper bound. A strict limit of money denies it." }
+        unmetered: { type: string, maxLength: 1024, description: "Why its cost cannot be known. Any limit of money denies it." }
+    HeldCall:
+      type: object
+      required: [money, input_tokens, output_tokens]
+      properties:
+        model: { type: string, description: "The name under which the node bills the call." }
+        money: { $ref: "#/components/schemas/Money" }
+        input_tokens: { type: integer, minimum: 0 }
+        output_tokens: { type: integer, minimum: 0 }
+        bounded: { type: boolean, description: "These amounts are upper bounds, and not estimates." }
+        unpriced: { type: boolean, description: "The call passes although its cost is unknown." }
+        max_output_tokens: { type: integer, minimum: 1, description: "The lowered maximum for each choice. The caller must put it into the request." }
     HoldEstimate:
       type: object
       required: [output_tokens, source, samples]
@@ -3275,6 +3331,9 @@ components:
         final: { type: boolean, default: true, description: "Closes the hold." }
         ttl_seconds: { type: integer, minimum: 1, maximum: 86400, description: "The hold stays open for at least this time from now." }
         usage: { $ref: "#/components/schemas/HoldUsage" }
+        provider: { type: string, description: "As in the `call` of the hold." }
+        free: { type: boolean, description: "As in the `call` of the hold." }
+        answer_model: { type: string, description: "The model that the answer names. It is billed if that of `usage` has no price." }
     SettleAmounts:
       type: object
       additionalProperties: false
@@ -3806,6 +3865,7 @@ components:
       properties:
         name: { type: string }
         self: { type: string, description: "Name of this node." }
+        unpriced_usage: { type: integer, description: "Usage events that this node has recorded without a price since its start." }
         members:
           type: array
           items: { $ref: "#/components/schemas/Member" }

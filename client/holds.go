@@ -18,6 +18,9 @@ type (
 	HoldMoney    = wire.HoldMoney
 	Settlement   = wire.SettleRequest
 	Settled      = wire.SettleResponse
+	// ModelCall describes a call of a model, and HeldCall is how the node has priced it.
+	ModelCall = wire.ModelCall
+	HeldCall  = wire.HeldCall
 	// SettleAmounts is the usage of limits in other units than tokens.
 	SettleAmounts = wire.SettleAmounts
 )
@@ -38,6 +41,10 @@ type HoldDecision struct {
 	ExpiresAt wire.Time     `json:"expires_at,omitzero"`
 	OnExpiry  string        `json:"on_expiry,omitempty"`
 	Estimate  *HoldEstimate `json:"estimate,omitempty"`
+	Call      *HeldCall     `json:"call,omitempty"`
+	// Cause and Detail explain the denial of a model call.
+	Cause  wire.Cause `json:"cause,omitempty"`
+	Detail string     `json:"detail,omitempty"`
 }
 
 // Create opens a hold. A denial is not an error: read HoldDecision.Allowed.
@@ -48,7 +55,11 @@ func (h *Holds) Create(ctx context.Context, agent string, in HoldRequest) (HoldD
 	}
 	if ans.status == http.StatusTooManyRequests {
 		d, err := ans.denial(c)
-		return HoldDecision{Decision: d}, err
+		var why wire.HoldDenial
+		if err != nil || ans.decode(c, &why) != nil || why.Cause == "" {
+			return HoldDecision{Decision: d}, err
+		}
+		return HoldDecision{Decision: d, Cause: why.Cause, Detail: why.Detail}, nil
 	}
 	var granted wire.HoldGranted
 	if err := ans.decode(c, &granted); err != nil {
@@ -56,7 +67,7 @@ func (h *Holds) Create(ctx context.Context, agent string, in HoldRequest) (HoldD
 	}
 	return HoldDecision{
 		Decision: Decision{Decision: granted.Decision}, ID: granted.ID,
-		ExpiresAt: granted.ExpiresAt, OnExpiry: granted.OnExpiry, Estimate: granted.Estimate,
+		ExpiresAt: granted.ExpiresAt, OnExpiry: granted.OnExpiry, Estimate: granted.Estimate, Call: granted.Call,
 	}, nil
 }
 

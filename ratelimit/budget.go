@@ -136,3 +136,6 @@ func Spent(consumedHi, consumed, refundedHi, refunded uint64) int64 {
 	}
 	return int64(min(consumed-refunded, math.MaxInt64))
 }
+
+// Zone is the time zone of the periods.
+func (b *Budget) Zone() *time.Location { return b.calendar.zone }

@@ -48,6 +48,11 @@ type LimitState struct {
 	Elsewhere []Holder
 	// NoRights: the strict limit denied because this node may not use it at present.
 	NoRights bool
+	// Of a limit that denies: the key of its Bucket, whether only this node LacksRights to the amount, and, if a hold was denied, how
+	// much of the limit is Held by open holds.
+	Bucket      string
+	LacksRights bool
+	Held        int64
 	// Rights are the rights of each node to a strict limit, this node first. Only explanations have them.
 	Rights []Holder
 }

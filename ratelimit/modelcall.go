@@ -32,15 +32,19 @@ type ModelCall struct {
 
 	// ServiceTier is the tier that the request asks for, such as "priority".
 	ServiceTier string `json:"service_tier,omitempty"`
-	// CacheWrite, LongCacheWrite and Audio report that tokens may have the price of that class.
+	// CacheWrite, LongCacheWrite, Audio and ImageTokens report that tokens may have the price of that class.
 	CacheWrite     bool `json:"cache_write,omitempty"`
 	LongCacheWrite bool `json:"long_cache_write,omitempty"`
 	Audio          bool `json:"audio,omitempty"`
+	ImageTokens    bool `json:"image_tokens,omitempty"`
 	// Images, Seconds, Characters and Searches are upper bounds of the units that the provider bills beside tokens.
 	Images     int64 `json:"images,omitempty"`
 	Seconds    int64 `json:"seconds,omitempty"`
 	Characters int64 `json:"characters,omitempty"`
 	Searches   int64 `json:"searches,omitempty"`
+
+	// MaxMoney is a strict limit of the caller for this call, in addition to those of the agent. 0 = none.
+	MaxMoney Quantity `json:"max_money,omitempty"`
 
 	// Unbounded states why the call has no upper bound, and the remedy. A strict limit of money refuses such a call.
 	Unbounded string `json:"unbounded,omitempty"`

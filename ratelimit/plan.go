@@ -18,6 +18,8 @@ type Rule struct {
 	Budget  *Budget  // of a limit with a window
 	Shadow  bool
 	Strict  bool // a node allows calls only with rights; see node/rights
+	// NeedsCost makes a limit of money deny calls of models whose cost is unknown.
+	NeedsCost bool
 	// Flag makes an exhausted limit allow every call, as debt. Throttle is the bucket that an exhausted limit allows calls from.
 	Flag     bool
 	Throttle *Compiled
@@ -96,6 +98,7 @@ func newRule(p *Policy, s *LimitSpec, scope string) *Rule {
 		Size: s.Unit.Amount(s.Capacity), Shadow: s.Shadow || p.Shadow, Flag: s.OnExhaustion == ExhaustionFlag,
 		Warnings: s.WarnAt, Strict: p.strict(&s.Terms),
 	}
+	r.NeedsCost = s.Unit == Money && !r.Shadow && !r.Flag && s.UnknownCost != UnknownCostAllow
 	if s.Name == CapacityName {
 		r.Label = p.Name
 	}

@@ -20,6 +20,12 @@ const (
 	ModeStrict   = "strict"   // the limit is never exceeded, and nodes may deny what others could allow
 )
 
+// What a limit of money does with a call of a model whose cost the node cannot compute or, if the limit is strict, cannot bound.
+const (
+	UnknownCostDeny  = "deny" // the default
+	UnknownCostAllow = "allow"
+)
+
 // Where a limit counts.
 const (
 	ScopeAgent   = "agent"   // each agent for itself
@@ -108,6 +114,8 @@ type LimitSpec struct {
 	IntervalSeconds Decimal  `json:"interval_seconds,omitempty"`
 	// Weights make tokens count differently by their class.
 	Weights Weights `json:"weights,omitzero"`
+	// UnknownCost is "", UnknownCostDeny or UnknownCostAllow.
+	UnknownCost string `json:"unknown_cost,omitempty"`
 	Terms
 }
 
@@ -139,6 +147,9 @@ func (s *LimitSpec) validate() error {
 	}
 	if _, err := s.factors(); err != nil {
 		return err
+	}
+	if s.UnknownCost != "" && (s.Unit != Money || s.UnknownCost != UnknownCostDeny && s.UnknownCost != UnknownCostAllow) {
+		return fieldError("unknown_cost", "must be deny or allow, and is only for limits of money")
 	}
 	if s.Capacity == 0 {
 		s = s.smallest()

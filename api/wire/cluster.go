@@ -14,6 +14,8 @@ type Cluster struct {
 	Name    string   `json:"name"`
 	Self    string   `json:"self"` // name of this node
 	Members []Member `json:"members"`
+	// UnpricedUsage counts the usage events that this node has recorded without a price since its start.
+	UnpricedUsage uint64 `json:"unpriced_usage,omitempty"`
 }
 
 // Member is a node of the cluster, as the responding node sees it. The numbers of the responding node itself are 0.

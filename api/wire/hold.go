@@ -14,8 +14,8 @@ const (
 	MaxHoldSeconds     = 24 * 3600
 )
 
-// HoldRequest is the body of POST /v1/agents/{agent}/reservations. It has either Tokens, or Estimate with the values for the
-// estimate.
+// HoldRequest is the body of POST /v1/agents/{agent}/reservations. It has either Tokens, or Call, or Estimate with the values for
+// the estimate.
 type HoldRequest struct {
 	Tokens *int64 `json:"tokens,omitempty"`
 	// Amounts are taken from limits that do not count tokens. Money is held; requests stay consumed.
@@ -26,6 +26,10 @@ type HoldRequest struct {
 	Model       string `json:"model,omitempty"`
 	InputTokens int64  `json:"input_tokens,omitempty"`
 	MaxTokens   int64  `json:"max_tokens,omitempty"`
+	// Call describes a call of a model. The node prices it, and holds tokens, token classes and money.
+	Call *ModelCall `json:"call,omitempty"`
+	// Sidecar reports that a sidecar opens the hold for an agent, whose own key must not end it.
+	Sidecar bool `json:"sidecar,omitempty"`
 	// TTLSeconds is the time until the hold expires; DefaultHoldSeconds if absent.
 	TTLSeconds *int64 `json:"ttl_seconds,omitempty"`
 	// OnExpiry is "estimate" (the tokens count as used) or "cancel" (they are returned); by default as the policy says.
@@ -42,6 +46,50 @@ type HoldGranted struct {
 	ExpiresAt Time          `json:"expires_at"`
 	OnExpiry  string        `json:"on_expiry"`
 	Estimate  *HoldEstimate `json:"estimate,omitempty"`
+	Call      *HeldCall     `json:"call,omitempty"`
+}
+
+// ModelCall describes a call of a model before it is sent.
+type ModelCall = ratelimit.ModelCall
+
+// HeldCall is how the node has priced a ModelCall.
+type HeldCall struct {
+	// Model is the name under which the node bills the call.
+	Model string `json:"model,omitempty"`
+	// Money is the price of InputTokens and OutputTokens, and of the units of the call.
+	Money        Money `json:"money"`
+	InputTokens  int64 `json:"input_tokens"`
+	OutputTokens int64 `json:"output_tokens"`
+	// Bounded reports that these amounts are upper bounds, and not estimates.
+	Bounded bool `json:"bounded,omitempty"`
+	// Unpriced reports that the call passes although its cost is unknown.
+	Unpriced bool `json:"unpriced,omitempty"`
+	// MaxOutputTokens is the lowered maximum for each choice. If it is present, the caller must put it into the request.
+	MaxOutputTokens int64 `json:"max_output_tokens,omitempty"`
+}
+
+// Cause is why a node has denied the hold of a model call or of a sidecar.
+type Cause string
+
+// The causes.
+const (
+	CauseRate      Cause = "rate"      // a limit refills, or has too many open holds
+	CauseHolds     Cause = "holds"     // the call fits into a budget if open holds return enough
+	CauseRights    Cause = "rights"    // a strict budget has enough left, but this node lacks the rights to it
+	CauseBudget    Cause = "budget"    // the call does not fit before the next period
+	CauseTooLarge  Cause = "too_large" // the call needs more than a limit ever allows
+	CauseStopped   Cause = "stopped"   // an operator has stopped the agent
+	CauseUnpriced  Cause = "unpriced"  // the cost of the call is unknown
+	CauseUnbounded Cause = "unbounded" // the cost of the call has no upper bound
+)
+
+// Passing reports whether the cause can end at any moment, so that a caller should wait or repeat the call.
+func (c Cause) Passing() bool { return c == CauseRate || c == CauseHolds || c == CauseRights }
+
+// HoldDenial is the body of a denied hold. If it has a Cause, its detail is a message for the user of the agent.
+type HoldDenial struct {
+	Denial
+	Cause Cause `json:"cause,omitempty"`
 }
 
 // HoldEstimate describes the estimate of a hold.
@@ -98,6 +146,11 @@ type SettleRequest struct {
 	TTLSeconds *int64 `json:"ttl_seconds,omitempty"`
 	// Usage is billed together with the settlement, or neither takes effect.
 	Usage *HoldUsage `json:"usage,omitempty"`
+	// Provider and Free are as in ModelCall. AnswerModel is the model that the answer names: it is billed if that of Usage has no
+	// price, as for an alias or a deployment.
+	Provider    string `json:"provider,omitempty"`
+	Free        bool   `json:"free,omitempty"`
+	AnswerModel string `json:"answer_model,omitempty"`
 }
 
 // SettleAmounts are used amounts of limits that count money or token classes.

@@ -58,9 +58,9 @@ field, edit the output of 'clawd policy get' and apply it.
 UNIT is tokens, input_tokens, cached_tokens, output_tokens, requests, money or
 concurrency (open holds), followed by the refill interval, as in requests=60/1m,
 or by fields: window=month, name, scope, rollover, warn_at, on_exhaustion,
-throttle_rate, shadow, mode, weights.input, weights.cached, weights.output. It
-replaces an existing limit with the same name. A call must pass all limits;
-otherwise it consumes nothing.`,
+throttle_rate, shadow, mode, unknown_cost, weights.input, weights.cached,
+weights.output. It replaces an existing limit with the same name. A call must
+pass all limits; otherwise it consumes nothing.`,
 		Example: `  clawd policy set paid --match 'paid:*' --refill 5000/1h
   clawd policy set paid --capacity 10000
   clawd policy set acme --limit money=25,window=month,warn_at=0.8,warn_at=0.95

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // group is the open holds of all agents below a policy that limits them together.
@@ -37,6 +38,38 @@ func (t *Table) leaveGroups(h *Hold) {
 		}
 	}
 	h.groups = nil
+}
+
+// addHeld adds what an open hold takes of its buckets to their sums, or subtracts it.
+func (t *Table) addHeld(h *Hold, sign int64) {
+	if h.oneBucket[0] != "" {
+		return // the decisions about an agent with one plain bucket have no states of limits to fill in
+	}
+	add := func(bucket string, n int64) {
+		if n = t.held[bucket] + sign*n; n == 0 {
+			delete(t.held, bucket)
+		} else {
+			t.held[bucket] = n
+		}
+	}
+	for _, bucket := range h.Buckets {
+		add(bucket, h.Held.Tokens)
+	}
+	for _, bucket := range h.MoneyBuckets {
+		add(bucket, h.Held.Money)
+	}
+	for i := range h.Weighted {
+		add(h.Weighted[i].Bucket, h.Weighted[i].Factors.Of(h.Held.split.value()))
+	}
+}
+
+// NoteHeld adds to a denial how much of each denying limit is in open holds.
+func (t *Table) NoteHeld(d *ratelimit.Decision) {
+	for i := range d.Limits {
+		if l := &d.Limits[i]; l.Bucket != "" {
+			l.Held = t.held[l.Bucket]
+		}
+	}
 }
 
 // TenantOpen is the number of open holds of a tenant.

@@ -79,6 +79,7 @@ type Terms struct {
 	Durable       bool   // answers about the hold wait for the disk
 	Model         string // the model for which the amount was estimated; "" = the caller gave the amount
 	Input         int64  // the input tokens of that estimate, µtok
+	Marks         Marks  // only for Table.Open, which moves them into the ID
 }
 
 // Part is what one node states about a hold. Only that node changes it.

@@ -63,8 +63,26 @@ func (id ID) Opened() int64 {
 	return int64(binary.BigEndian.Uint64(ms[:]))
 }
 
+// Marks state how a hold was opened. They are the highest bits of the number in its ID, so that every node and every earlier
+// format keeps them.
+type Marks uint32
+
+// The marks.
+const (
+	// Priced: the node has computed the money of the hold from the price of its model.
+	Priced Marks = 1 << (29 + iota)
+	// ByStandalone and ByNode: a standalone sidecar, or the sidecar inside a node, has opened the hold for an agent.
+	ByStandalone
+	ByNode
+
+	numberMask = uint32(Priced) - 1
+)
+
+// Has reports whether the hold has one of the marks.
+func (id ID) Has(m Marks) bool { return Marks(binary.BigEndian.Uint32(id[14:]))&m != 0 }
+
 // number distinguishes the holds of one run.
-func (id ID) number() uint32 { return binary.BigEndian.Uint32(id[14:]) }
+func (id ID) number() uint32 { return binary.BigEndian.Uint32(id[14:]) & numberMask }
 
 // Run returns the run that opened the hold.
 func (id ID) Run() crdt.Origin { return crdt.Origin(binary.BigEndian.Uint64(id[6:])) }

@@ -16,6 +16,9 @@ type Request struct {
 	// are in µtok.
 	Model            string
 	Input, MaxOutput int64
+	// Call asks the node to set the amounts from the description of a model call, in place of Model.
+	Call  *ratelimit.ModelCall
+	Marks Marks
 }
 
 // Settlement reports how much of a hold was used.

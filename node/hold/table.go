@@ -35,6 +35,7 @@ type Table struct {
 	agents  map[string]*agentHolds // with open holds, by Owner
 	tenants map[string]int         // number of open holds
 	groups  map[string]group
+	held    map[string]int64 // what the open holds take, by bucket
 	delay   retryDelay
 
 	ended      endedHeap
@@ -77,7 +78,7 @@ type agentHolds struct {
 func NewTable(c Config) Table {
 	return Table{
 		Config: c, byID: make(map[ID]*Hold), agents: make(map[string]*agentHolds), groups: make(map[string]group),
-		tenants: make(map[string]int), changed: make(chan struct{}),
+		tenants: make(map[string]int), held: make(map[string]int64), changed: make(chan struct{}),
 	}
 }
 
@@ -135,14 +136,14 @@ func (t *Table) Open(now crdt.Instant, terms Terms, bucket string, ttl time.Dura
 	t.lastNumber++
 	ttl = min(max(ttl, MinTTL), MaxTTL)
 	h := &Hold{
-		ID:        NewID(now.Wall, t.Run, t.lastNumber),
+		ID:        NewID(now.Wall, t.Run, t.lastNumber&numberMask|uint32(terms.Marks)),
 		Terms:     terms,
 		onePart:   [1]Part{{Node: t.Node, Version: 1, Expires: now.Wall + ttl.Milliseconds(), Booked: terms.Held}},
 		due:       now.Mono + ttl.Nanoseconds(),
 		ungrouped: ungrouped,
 		charged:   terms.Held, tracked: true,
 	}
-	h.Opener = t.Node
+	h.Opener, h.Marks = t.Node, 0
 	h.Parts = h.onePart[:]
 	if len(h.Buckets) == 0 {
 		h.oneBucket[0] = bucket
@@ -190,6 +191,7 @@ func (t *Table) begin(h *Hold) {
 	a.count++
 	t.tenants[h.Tenant]++
 	t.joinGroups(h)
+	t.addHeld(h, 1)
 	heap.Push(&t.open, h)
 }
 
@@ -209,6 +211,7 @@ func (t *Table) end(h *Hold, forgetAt int64) {
 	}
 	h.prev, h.next, h.agent = nil, nil, nil
 	t.leaveGroups(h)
+	t.addHeld(h, -1)
 	if t.tenants[h.Tenant]--; t.tenants[h.Tenant] == 0 {
 		delete(t.tenants, h.Tenant)
 	}

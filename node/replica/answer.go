@@ -64,6 +64,9 @@ func (lim *limiter) stateOf(d *debit, now Instant, isDenied bool) ratelimit.Limi
 	if !isDenied {
 		s.Flagged, s.Throttled, s.ShadowDenied = d.verdict == flagged, d.verdict == throttled, d.verdict == shadowed
 	}
+	if d.verdict == denied && d.c != nil {
+		s.Bucket, s.LacksRights = d.c.key(), d.rights != nil
+	}
 	if d.rights != nil {
 		if s.NoRights = d.rights.closed(); !s.NoRights {
 			s.Elsewhere = d.rights.elsewhere

@@ -59,9 +59,10 @@ func (b *holdBook) OpenHold(now Instant, q *hold.Request) (out HoldOutcome, err 
 		terms.Cancels = q.OnExpiry == ratelimit.ExpiryCancel
 	}
 	if err := b.buckets.consumeForHold(sh, hash, c, now, q, &out.Outcome, &terms); err != nil || out.Again || !out.Decision.Allowed {
+		b.buckets.holds.NoteHeld(&out.Decision)
 		return out, err
 	}
-	terms.Model, terms.Input = strings.Clone(q.Model), q.Input
+	terms.Model, terms.Input, terms.Marks = strings.Clone(q.Model), q.Input, q.Marks
 	out.Hold = b.buckets.holds.Open(now, terms, key, q.TTL, c.policy.Single).View(now.Mono)
 	if terms.Durable {
 		out.Wait = b.flushes.generation() // the hold and the rows of its tokens are in one flush

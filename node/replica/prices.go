@@ -116,6 +116,7 @@ func (b *billing) priceChanged(now Instant, key crdt.RegisterKey, reg crdt.Regis
 	if prices.change(key.Name, &p); len(p.Corrections) > 0 {
 		b.resumeRerating(now, &p)
 	}
+	b.priceArrived(now, reg.Version)
 }
 
 // PutPrice publishes a version of a price; EffectiveFrom 0 means now. A version cannot be changed from that time on. A

@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// Statements follow a corrected price by themselves, since usage rows have quantities only. What events took from
+// Statements follow a corrected or late price by themselves, since usage rows have quantities only. What events took from
 // budgets of money is in buckets and claims: each node walks over its own claims and books the difference. A claim and
 // the rows change in one flush, and a claim that is in line is left alone. So a walk may begin again at any time, as it
 // does after a restart.
@@ -88,14 +88,35 @@ func (b *billing) rerateBatch(now Instant) (more bool) {
 	return b.rerating.due
 }
 
-// isRerated reports whether a claim names a corrected price.
+// isRerated reports whether a claim names a corrected price, or has got its price late.
 func (b *billing) isRerated(tenant string, reg *crdt.Register) bool {
 	c, ok := claim.DecodeEvent(b.self, reg)
 	if !ok {
 		return false
 	}
-	_, ok = b.correctedPrice(tenant, c.Price)
+	if _, ok = b.newPrice(tenant, c); !ok && c.Price.Pattern == "" {
+		b.unpriced.Store(true)
+	}
 	return ok
+}
+
+// newPrice returns the price of an event if budgets may not follow it yet. An event without a price gets that of its statement.
+func (b *billing) newPrice(tenant string, c *claim.Event) (rating.Price, bool) {
+	if c.Price.Pattern != "" {
+		return b.correctedPrice(tenant, c.Price)
+	}
+	rated, err := b.pricesOf(tenant).Statement([]rating.Line{{Day: rating.DayOf(int64(c.Event.OccurredAt)), Model: c.Event.Model}})
+	if err != nil {
+		return rating.Price{}, false
+	}
+	return rated[0].Price, rated[0].Priced
+}
+
+// priceArrived starts the walk if a new price may apply to events without one.
+func (b *billing) priceArrived(now Instant, published crdt.HLC) {
+	if now.Wall-published.WallMS() < claim.CorrectionLife.Milliseconds() && (b.unpriced.Swap(false) || b.rerating.due) {
+		b.beginRerating()
+	}
 }
 
 // correctedPrice returns a version that was corrected. What an event costs under tiers depends on all usage of the month, so
@@ -120,7 +141,7 @@ func (b *billing) rerateEvent(now Instant, id claim.ID) error {
 	if !ok || !reg.Visible(now.Wall) {
 		return nil
 	}
-	price, ok := b.correctedPrice(id.Tenant, c.Price)
+	price, ok := b.newPrice(id.Tenant, c)
 	if !ok {
 		return nil
 	}
@@ -189,7 +210,7 @@ func (b *billing) keepCharge(now Instant, s *hold.Settlement, h *hold.Hold, even
 		return nil
 	}
 	v := h.View(now.Mono)
-	c := claim.Charge{Stated: s.MoneyGiven || !out.Priced, Effects: h.WeightedCharges(now.Mono)}
+	c := claim.Charge{Stated: s.MoneyGiven, Effects: h.WeightedCharges(now.Mono)}
 	for _, bucket := range h.Buckets {
 		c.Effects = append(c.Effects, Effect{Bucket: bucket, Tokens: v.Charged})
 	}

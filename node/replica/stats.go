@@ -21,6 +21,7 @@ type counters struct {
 	refused                      atomic.Uint64
 
 	usageEvents, usageDuplicates, usageConflicts, usageCorrected atomic.Uint64
+	usageUnpriced                                                atomic.Uint64
 	onceKept, onceReplayed, onceCorrected                        atomic.Uint64
 }
 
@@ -49,6 +50,7 @@ type Stats struct {
 	Staleness time.Duration
 
 	UsageEvents     uint64 // billed here
+	UsageUnpriced   uint64 // of those, without a price
 	UsageDuplicates uint64 // counted before
 	UsageConflicts  uint64 // rejected: the ID was used with other contents
 	OnceKept        uint64 // calls with an idempotency key that took effect here
@@ -76,7 +78,7 @@ func (r *Replica) Stats(now Instant) Stats {
 		Echoes: c.echoes.Load(), Odd: c.implausible.Load(), Unread: c.unreadable.Load(), Gaps: c.gaps.Load(), Foreign: c.foreign.Load(),
 		Malformed: c.malformed.Load(), Refused: c.refused.Load(),
 		Staleness:   time.Duration(r.view.Load().Staleness(now.Mono)),
-		UsageEvents: c.usageEvents.Load(), UsageDuplicates: c.usageDuplicates.Load(),
+		UsageEvents: c.usageEvents.Load(), UsageDuplicates: c.usageDuplicates.Load(), UsageUnpriced: c.usageUnpriced.Load(),
 		UsageConflicts: c.usageConflicts.Load(), UsageCorrected: c.usageCorrected.Load(),
 		OnceKept: c.onceKept.Load(), OnceReplayed: c.onceReplayed.Load(), OnceCorrected: c.onceCorrected.Load(),
 	}

@@ -36,10 +36,12 @@ type billing struct {
 	closing     atomic.Pointer[map[string]closingRecord] // by tenant
 	corrections correctionState
 	rerating    rerating
+	unpriced    atomic.Bool // own claims may lack a price; the walk of rerating finds out
 }
 
 func (b *billing) init(claims *claimBook) {
 	b.claimBook = claims
+	b.unpriced.Store(true)
 	b.prices.Store(&map[string]*tenantPrices{})
 	b.closing.Store(&map[string]closingRecord{})
 }
@@ -218,6 +220,12 @@ func (b *billing) recordPart(now Instant, tenant string, e *rating.Event, p *pre
 		return out, 0, err
 	}
 	b.counters.usageEvents.Add(1)
+	if !out.Priced {
+		b.unpriced.Store(true)
+		if p.event.InputTokens+p.event.OutputTokens > 0 || rating.CountsUnits(p.event.Model) {
+			b.counters.usageUnpriced.Add(1)
+		}
+	}
 	return out, b.flushes.nextFlush.Load(), nil
 }
 

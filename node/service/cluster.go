@@ -27,6 +27,7 @@ func (s *Service) Cluster(context.Context) (wire.Cluster, error) {
 	}
 	c := wire.Cluster{Name: s.ClusterName, Self: s.Name(), Members: []wire.Member{s.Self()}}
 	if s.loaded() == nil {
+		c.UnpricedUsage = s.replica.Stats(s.Now()).UsageUnpriced
 		for _, info := range s.replica.Members(s.Now()) {
 			if !info.Self {
 				c.Members = append(c.Members, s.memberOf(&info, seen))

@@ -115,6 +115,8 @@ func replicaNumbers() []number {
 		counterOf("clawd_replica_evicted_cells_total", "Buckets and counters evicted from memory.", func(s *scrape) float64 { return float64(s.replica.Evicted) }),
 		counterOf("clawd_usage_events_total", "Usage events billed on this node.", func(s *scrape) float64 { return float64(s.replica.UsageEvents) }),
 		counterOf("clawd_usage_duplicates_total", "Repeated usage events.", func(s *scrape) float64 { return float64(s.replica.UsageDuplicates) }),
+		counterOf("clawd_usage_unpriced_total", "Usage events that had no price when they were recorded.",
+			func(s *scrape) float64 { return float64(s.replica.UsageUnpriced) }),
 		counterOf("clawd_usage_conflicts_total", "Usage events rejected because their ID was billed with different contents.", func(s *scrape) float64 { return float64(s.replica.UsageConflicts) }),
 		counterOf("clawd_usage_corrections_total", "Charges reversed or applied again, because another node had billed the same event.", func(s *scrape) float64 { return float64(s.replica.UsageCorrected) }),
 		gaugeOf("clawd_rights_part_ratio", "Part of each strict refilling limit that this node has.", func(s *scrape) float64 { return s.rights.Part }),
