@@ -1,4 +1,4 @@
-// Package access authenticates and authorises callers: API keys, roles, tenants and their quotas.
+// Package access authenticates and authorises callers: API keys, roles, scopes, tenants and their quotas.
 //
 // It stores nothing, reads no clock and uses no randomness of its own. The node keeps the records of keys and tenants as
 // replicated registers; a [Guard] has them in memory and identifies the key in a request.

@@ -23,6 +23,8 @@ type Caller struct {
 	Owner  bool
 	hosts  Hosts // that serve a caller without a key; nil = all
 	rights uint32
+	reach  *reach // nil without a scope
+	guard  *Guard
 }
 
 // Hosts are the names and addresses of a node.
@@ -122,13 +124,20 @@ func NewGuard(o Options) *Guard {
 	g.owner = &Caller{Role: Admin, Tenant: g.localCaller.Tenant, rights: g.localCaller.rights, Owner: true}
 	g.remoteCaller = &Caller{Role: Admin, Tenant: g.tenant(DefaultTenant), rights: Admin.rights() &^ (1<<Issue | 1<<Govern | 1<<Inspect)}
 	g.startingCaller = &Caller{Role: ReadOnly, Tenant: g.remoteCaller.Tenant, rights: 1<<Open | 1<<Known | 1<<View | 1<<Witness}
+	for _, c := range g.keylessCallers() {
+		c.guard = g
+	}
 	g.publishLocked()
 	return g
 }
 
+func (g *Guard) keylessCallers() []*Caller {
+	return []*Caller{g.localCaller, g.owner, g.remoteCaller, g.startingCaller}
+}
+
 // ServeAt sets the hosts that serve callers without a key. Call it before Identify.
 func (g *Guard) ServeAt(h Hosts) {
-	for _, c := range []*Caller{g.localCaller, g.owner, g.remoteCaller, g.startingCaller} {
+	for _, c := range g.keylessCallers() {
 		c.hosts = h
 	}
 }
@@ -152,7 +161,7 @@ func (g *Guard) Identify(token []byte, local bool, now int64) (*Caller, Verdict)
 	if !found {
 		e = unknownKey
 	}
-	if !e.verify(secret) || !found || e.until != 0 && now >= e.until {
+	if !e.verify(secret) || !found || e.endedAt(now) {
 		return nil, Unknown
 	}
 	if g.opts.Strict && g.outOfContact.Load() {
@@ -160,6 +169,26 @@ func (g *Guard) Identify(token []byte, local bool, now int64) (*Caller, Verdict)
 	}
 	return &e.caller, Admitted
 }
+
+// Recheck repeats the authentication of a caller whose call is still open. now is unix ms. A caller without a key ends when the
+// first key is created.
+func (c *Caller) Recheck(now int64) Verdict {
+	if c == nil || c.guard == nil {
+		return Admitted
+	}
+	if t := c.guard.table.Load(); t.hasKeys || c.Key != "" {
+		id, ok := parseID([]byte(c.Key))
+		if e := t.entries[id]; !ok || e == nil || e.endedAt(now) {
+			return Unknown
+		}
+	}
+	if c.guard.opts.Strict && c.guard.outOfContact.Load() {
+		return Unsure
+	}
+	return Admitted
+}
+
+func (e *entry) endedAt(now int64) bool { return e.until != 0 && now >= e.until }
 
 // keyless is Identify as long as no key exists.
 func (g *Guard) keyless(t *table, token []byte, local bool, now int64) (*Caller, Verdict) {
@@ -293,8 +322,10 @@ func (g *Guard) admit(id string) {
 	if hash, err := f.record.hash(); f.known && !f.revoked && err == nil {
 		r := &f.record
 		g.entries[id] = &entry{
-			caller: Caller{Key: id, Name: name, Role: r.Role, Tenant: g.tenant(r.Tenant), rights: r.Role.rights()},
-			hash:   hash, until: f.until(),
+			caller: Caller{
+				Key: id, Name: name, Role: r.Role, Tenant: g.tenant(r.Tenant), rights: r.Role.rights(), reach: r.Scope.compile(), guard: g,
+			},
+			hash: hash, until: f.until(),
 		}
 	}
 }

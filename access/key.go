@@ -8,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
+	"sync"
 )
 
 const (
@@ -91,6 +93,28 @@ func ParseFingerprint(text string) (f Fingerprint, err error) {
 		return f, errors.New("is not the fingerprint of an API key: want ock_, 16 hex digits, :sha256: and 64 hex digits")
 	}
 	return f, nil
+}
+
+// secrets finds API keys and passes of an owner, also if they are cut off or their underscores are percent-encoded. The group is
+// the public part.
+var secrets = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(ock(?:_|%5[Ff])[0-9a-fA-F]{16}|` + passPrefix + `[0-9]{10})(?:_|%5[Ff])(?:[A-Za-z0-9_-]|%5[Ff]|%2[Dd]){8,}`)
+})
+
+func mayContainSecret(text string) bool {
+	return len(text) > len(keyPrefix)+idLen &&
+		(strings.Contains(text, keyPrefix) || strings.Contains(text, "ock%5") || strings.Contains(text, passPrefix))
+}
+
+// ContainsSecret reports whether text contains the secret of an API key, or a part of it.
+func ContainsSecret(text string) bool { return mayContainSecret(text) && secrets().MatchString(text) }
+
+// Mask replaces the secret of each API key in text. The public ID stays.
+func Mask(text string) string {
+	if !mayContainSecret(text) {
+		return text
+	}
+	return secrets().ReplaceAllString(text, "${1}_…")
 }
 
 // PrefixOf returns the start of the key with the ID.

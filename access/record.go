@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -21,18 +22,32 @@ type KeyRecord struct {
 	By      string `json:"by,omitempty"`      // ID of the key that created it
 	Expires int64  `json:"expires,omitempty"` // unix ms, 0 = never
 	Rotated string `json:"rotated,omitempty"` // ID of the key that it replaces
+	Scope   Scope  `json:"scope,omitzero"`
 }
 
+// scopedRole precedes the role in the stored form of a key with a scope. Versions without scopes ignore unknown members, but
+// reject an unknown role, so they never accept such a key without its scope.
+const scopedRole = "scoped:"
+
 // Encode returns the stored form.
-func (r KeyRecord) Encode() []byte { return encode(r) }
+func (r KeyRecord) Encode() []byte {
+	if r.Scope != (Scope{}) {
+		r.Role = scopedRole + r.Role
+	}
+	return encode(r)
+}
 
 // ParseKeyRecord reads a stored record.
 func ParseKeyRecord(b []byte) (r KeyRecord, err error) {
 	if err := json.Unmarshal(b, &r); err != nil {
 		return r, fmt.Errorf("key record: %w", err)
 	}
-	if !r.Role.Known() || r.Tenant == "" {
+	role, scoped := strings.CutPrefix(string(r.Role), scopedRole)
+	if r.Role = Role(role); !r.Role.Known() || r.Tenant == "" {
 		return r, errors.New("key record: no such role, or no tenant")
+	}
+	if scoped != (r.Scope != Scope{}) || r.Scope.Fits(r.Role) != nil {
+		return r, errors.New("key record: the scope does not fit the role")
 	}
 	_, err = r.hash()
 	return r, err

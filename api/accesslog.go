@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"github.com/openclaw/clawd/access"
 )
 
 // AccessLog logs each request that was rejected or failed, and a share of the successful ones. All handlers of a node use the
@@ -39,8 +41,8 @@ func (l *AccessLog) wants(status int) bool {
 
 func (l *AccessLog) write(ctx context.Context, a *accessLine) {
 	attrs := make([]slog.Attr, 0, 8)
-	attrs = append(attrs, slog.String("method", a.method), slog.String("path", a.path), slog.Int("status", a.status),
-		slog.Duration("took", a.took), slog.String("remote", a.remote))
+	attrs = append(attrs, slog.String("method", access.Mask(a.method)), slog.String("path", access.Mask(a.path)),
+		slog.Int("status", a.status), slog.Duration("took", a.took), slog.String("remote", a.remote))
 	if a.id != "" {
 		attrs = append(attrs, slog.String("request_id", a.id))
 	}

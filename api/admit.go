@@ -46,7 +46,7 @@ func (e *QuotaError) Unwrap() error { return ErrQuota }
 
 // admit authenticates and authorises the caller before any other part of the request is parsed. Without a gate, every caller
 // administers the default tenant.
-func (s *server) admit(rec *recorder, r *http.Request, needs access.Right) error {
+func (s *server) admit(rec *recorder, r *http.Request, needs access.Right, rule scopeRule) error {
 	if s.Gate == nil || needs == access.Open {
 		return nil
 	}
@@ -59,7 +59,10 @@ func (s *server) admit(rec *recorder, r *http.Request, needs access.Right) error
 		return lacks(caller)
 	}
 	rec.mono = mono(s.Now())
-	return meter(caller, rec.mono, 1, 0)
+	if err := meter(caller, rec.mono, 1, 0); err != nil || !caller.Scoped() {
+		return err
+	}
+	return rule(caller, r)
 }
 
 // Admits returns an error unless the caller has the right. It is for handlers outside this package.

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
@@ -44,7 +45,7 @@ func (a agents) routes(k OnceKeeper) []route {
 		{http.MethodGet, "/v1/agents/{agent}", access.Read, a.explain},
 		{http.MethodGet, "/v1/agents", access.Read, a.list},
 		{http.MethodGet, "/v1/agents/{agent}/explain", access.Read, a.reasons},
-		{http.MethodPost, "/v1/agents/{agent}/refund", access.Consume, once(k, maxJSONBody, a.refund)},
+		{http.MethodPost, "/v1/agents/{agent}/refund", access.Adjust, once(k, maxJSONBody, a.refund)},
 		{http.MethodPost, "/v1/agents/{agent}/reset", access.Manage, a.reset},
 		{http.MethodDelete, "/v1/agents/{agent}", access.Manage, a.delete},
 	}
@@ -126,7 +127,7 @@ func (a agents) list(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		top, err := a.TopAgents(r.Context(), tenantOf(w), int(n))
+		top, err := a.top(r.Context(), callerOf(w), int(n))
 		if err != nil {
 			return err
 		}
@@ -137,7 +138,8 @@ func (a agents) list(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	list, more, err := a.ListAgents(r.Context(), p)
+	c := callerOf(w)
+	list, more, err := inScope(c, a.ListAgents, func(s *wire.AgentSummary) string { return s.Agent }, c.ReachesAgent)(r.Context(), p)
 	if err != nil {
 		return err
 	}
@@ -147,6 +149,16 @@ func (a agents) list(w http.ResponseWriter, r *http.Request) error {
 	}
 	writeJSON(w, http.StatusOK, answer)
 	return nil
+}
+
+// top returns the n busiest agents. A caller with a scope gets those of its agents that are among the busiest of the tenant.
+func (a agents) top(ctx context.Context, c *access.Caller, n int) ([]wire.AgentSummary, error) {
+	if !c.Scoped() {
+		return a.TopAgents(ctx, tenantName(c), n)
+	}
+	top, err := a.TopAgents(ctx, tenantName(c), maxPage)
+	top = slices.DeleteFunc(top, func(s wire.AgentSummary) bool { return !c.ReachesAgent(s.Agent) })
+	return top[:min(len(top), n)], err
 }
 
 // refund answers POST /v1/agents/{agent}/refund.

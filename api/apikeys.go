@@ -1,8 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/access"
@@ -38,22 +40,10 @@ func (k apiKeys) create(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if !access.Role(body.Role).Known() {
-		return Invalid("role", "must be one of %v", access.Roles)
-	}
-	if err := checkPrefix("tenant", body.Tenant, MaxNameBytes); err != nil {
+	if err := checkNewKey(&body); err != nil {
 		return err
 	}
-	if err := checkPrefix("name", body.Name, MaxNameBytes); err != nil {
-		return err
-	}
-	if body.ExpiresInSeconds < 0 || body.ExpiresInSeconds > maxTTL {
-		return Invalid("expires_in_seconds", "must be a whole number from 1 to %d, or 0 for a key that does not expire", int64(maxTTL))
-	}
-	detail := "role " + body.Role
-	if body.Tenant != "" {
-		detail += ", tenant " + body.Tenant
-	}
+	detail := describeKey(&body)
 	auditAs(w, "", detail)
 	key, err := k.CreateAPIKey(r.Context(), by, body)
 	if err != nil {
@@ -62,6 +52,58 @@ func (k apiKeys) create(w http.ResponseWriter, r *http.Request) error {
 	auditAs(w, key.ID, detail)
 	writeSecret(w, key)
 	return nil
+}
+
+func checkNewKey(k *wire.NewAPIKey) error {
+	if !access.Role(k.Role).Known() {
+		return Invalid("role", "must be one of %v", access.Roles)
+	}
+	if k.ExpiresInSeconds < 0 || k.ExpiresInSeconds > maxTTL {
+		return Invalid("expires_in_seconds", "must be a whole number from 1 to %d, or 0 for a key that does not expire", int64(maxTTL))
+	}
+	return cmp.Or(
+		checkPrefix("tenant", k.Tenant, MaxNameBytes), checkNoSecret("tenant", k.Tenant),
+		checkPrefix("name", k.Name, MaxNameBytes), checkNoSecret("name", k.Name),
+		checkScope(k),
+	)
+}
+
+func checkScope(k *wire.NewAPIKey) error {
+	scope := access.Scope{Agents: string(k.Agents), KVPrefix: k.KVPrefix}
+	if err := scope.Fits(access.Role(k.Role)); err != nil {
+		if k.Agents == "" && k.Role != string(access.Agent) {
+			return Invalid("kv_prefix", "%v", err)
+		}
+		return Invalid("agents", "%v", err)
+	}
+	patterns := scope.Patterns()
+	if len(patterns) > access.MaxScopePatterns {
+		return Invalid("agents", "has %d elements, at most %d: use a pattern such as bot-*", len(patterns), access.MaxScopePatterns)
+	}
+	for i, pattern := range patterns {
+		if err := checkNewName(fmt.Sprintf("agents[%d]", i), pattern, MaxNameBytes); err != nil {
+			return err
+		}
+	}
+	if strings.Contains(k.KVPrefix, "*") {
+		return Invalid("kv_prefix", "is a prefix, not a pattern: omit the *")
+	}
+	return cmp.Or(checkPrefix("kv_prefix", k.KVPrefix, wire.MaxKeyBytes), checkNoSecret("kv_prefix", k.KVPrefix))
+}
+
+// describeKey returns the rights of a new key for the audit log.
+func describeKey(k *wire.NewAPIKey) string {
+	detail := "role " + k.Role
+	if k.Tenant != "" {
+		detail += ", tenant " + k.Tenant
+	}
+	if k.Agents != "" {
+		detail += ", agents " + strings.Join(k.Agents.List(), " ")
+	}
+	if k.KVPrefix != "" {
+		detail += ", store " + k.KVPrefix
+	}
+	return detail
 }
 
 // rotate answers POST /v1/keys/{id}/rotate.
@@ -129,6 +171,9 @@ func keyID(r *http.Request) (string, error) {
 	id, err := pathName(r, "id", MaxNameBytes)
 	if err != nil {
 		return "", err
+	}
+	if secret, err := access.ParseSecret(id); err == nil { // who revokes a leaked key has the whole key at hand
+		id = secret.ID()
 	}
 	if !access.ValidID(id) {
 		return "", Invalid("id", "must be the 16 hex digits between ock_ and the secret")

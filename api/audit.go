@@ -79,7 +79,7 @@ func pathTarget(r *http.Request, template string) string {
 
 // plainText makes text from a caller safe for logs and terminals.
 func plainText(s string) string {
-	if len(s) > maxAuditText {
+	if s = access.Mask(s); len(s) > maxAuditText {
 		s = s[:maxAuditText] + "…"
 	}
 	return strings.Map(func(c rune) rune {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -63,7 +64,7 @@ func (c *consumer) answerBatch(ctx context.Context, call *batchCall) error {
 	if call.checks, atomic, err = scanBatch(call.body, call.checks[:0]); err != nil {
 		return err
 	}
-	if err := nameChecks(tenantName(call.caller), call.checks); err != nil {
+	if err := nameChecks(call.caller, call.checks); err != nil {
 		return err
 	}
 	for i := range call.checks {
@@ -136,15 +137,22 @@ func (c *consumer) serveBatch(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// nameChecks sets the tenant of checks and validates their agents.
-func nameChecks(tenant string, checks []ratelimit.Request) error {
+// nameChecks sets the tenant of checks and validates their agents. One check outside the scope rejects them all.
+func nameChecks(caller *access.Caller, checks []ratelimit.Request) error {
 	if len(checks) == 0 {
 		return Invalid("checks", "is empty")
 	}
+	tenant := tenantName(caller)
 	for i := range checks {
 		checks[i].Tenant = tenant
 		if err := checkNewName("agent", checks[i].Agent, MaxNameBytes); err != nil {
 			return inCheck(i, err)
+		}
+		if !caller.Scoped() {
+			continue
+		}
+		if err := cmp.Or(PermitAgent(caller, checks[i].Agent), permitLimitOf(caller, &checks[i])); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -69,7 +69,7 @@ func (c *consumer) serveCheck(w http.ResponseWriter, r *http.Request) error {
 	status := checkStatus(r.URL.RawQuery)
 	call := consumeCalls.Get().(*consumeCall)
 	defer call.release()
-	call.tenant, call.agent, call.query = tenantOf(w), agent, "tokens="+tokens+"&deny_status="+strconv.Itoa(status)
+	call.caller, call.agent, call.query = callerOf(w), agent, "tokens="+tokens+"&deny_status="+strconv.Itoa(status)
 	err = c.answer(r.Context(), call)
 	var field *FieldError
 	if errors.As(err, &field) && field.Field == "tokens" { // no waiting helps: the agent's limit is smaller

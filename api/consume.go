@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -44,7 +45,7 @@ type consumer struct {
 type consumeCall struct {
 	// The HTTP request. agent is decoded and valid, query is as it was sent. On the fast path, agent, query and body point into the
 	// connection's buffer; else the body is read into buf.
-	tenant string
+	caller *access.Caller
 	agent  string
 	query  string
 	body   []byte
@@ -72,8 +73,11 @@ var (
 
 // answer fills in the response of call. After an error nothing was taken.
 func (c *consumer) answer(ctx context.Context, call *consumeCall) error {
+	if err := PermitAgent(call.caller, call.agent); err != nil {
+		return err
+	}
 	q := &call.request
-	*q = ratelimit.Request{Tenant: call.tenant, Agent: call.agent, Limits: call.decision.Limits[:0]}
+	*q = ratelimit.Request{Tenant: tenantName(call.caller), Agent: call.agent, Limits: call.decision.Limits[:0]}
 	query, wait, err := cutWait(call.query)
 	if err != nil {
 		return err
@@ -99,6 +103,9 @@ func (c *consumer) answer(ctx context.Context, call *consumeCall) error {
 		seen |= givenTokens
 	}
 	if err := complete(q, seen); err != nil {
+		return err
+	}
+	if err := permitLimitOf(call.caller, q); err != nil {
 		return err
 	}
 	q.Retry = params.attempt > 1
@@ -154,7 +161,7 @@ func (c *consumer) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	call := consumeCalls.Get().(*consumeCall)
 	defer call.release()
-	call.tenant, call.agent, call.query, call.once, call.writer = tenantOf(w), agent, r.URL.RawQuery, onceOf(r), w
+	call.caller, call.agent, call.query, call.once, call.writer = callerOf(w), agent, r.URL.RawQuery, onceOf(r), w
 	if err := readBody(w, r, maxConsumeBody, &call.buf); err != nil {
 		return err
 	}
@@ -181,7 +188,7 @@ func (c *consumer) respond(w http.ResponseWriter, call *consumeCall) {
 
 func (call *consumeCall) release() {
 	call.buf.Reset()
-	call.tenant, call.agent, call.query, call.body, call.contentType, call.once, call.writer = "", "", "", nil, nil, nil, nil
+	call.caller, call.agent, call.query, call.body, call.contentType, call.once, call.writer = nil, "", "", nil, nil, nil, nil
 	clear(call.decision.Limits) // do not keep policies alive
 	call.request = ratelimit.Request{}
 	consumeCalls.Put(call)

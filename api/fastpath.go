@@ -96,7 +96,7 @@ func (f *FastPath) answerConsume(ctx context.Context, req *fastpath.Request, age
 	}
 	call := consumeCalls.Get().(*consumeCall)
 	defer call.release()
-	call.tenant, call.agent, call.query, call.body = tenantName(caller), agent, text(req.Query), req.Body
+	call.caller, call.agent, call.query, call.body = caller, agent, text(req.Query), req.Body
 	if err := f.consumer.answer(ctx, call); err != nil {
 		return f.refuse(ctx, req, out, &f.single, err)
 	}
@@ -132,6 +132,9 @@ func (f *FastPath) answerHold(
 	if err != nil {
 		return f.refuse(ctx, req, out, of, err)
 	}
+	if caller.Scoped() && (of != &f.opening || PermitAgent(caller, name) != nil) {
+		return out, false
+	}
 	call := newHoldCall()
 	defer call.release()
 	call.tenant, call.name, call.body, call.prompt = tenantName(caller), name, req.Body, true
@@ -152,6 +155,9 @@ func (f *FastPath) answerUsage(ctx context.Context, req *fastpath.Request, out [
 	}
 	events, list, err := decodeEvents(req.Body)
 	if err != nil {
+		return out, false
+	}
+	if permitEvents(caller, events) != nil {
 		return out, false
 	}
 	answer, err := f.usage.answer(ctx, tenantName(caller), events, list)
@@ -175,7 +181,7 @@ func (f *FastPath) answerFeedback(ctx context.Context, req *fastpath.Request, ou
 		return f.refuse(ctx, req, out, &f.reporting, err)
 	}
 	var reports wire.FeedbackRequest
-	if decodeJSON(req.Body, &reports) != nil {
+	if caller.Scoped() || decodeJSON(req.Body, &reports) != nil {
 		return out, false
 	}
 	t, err := f.feedback.batch(ctx, tenantName(caller), &reports)

@@ -21,12 +21,13 @@ import (
 type feedback struct {
 	Pools
 	stopping <-chan struct{}
+	now      func() time.Time
 }
 
 const feedbackTemplate = "/v1/feedback"
 
 func (f feedback) routes() []route {
-	return []route{{http.MethodPost, feedbackTemplate, access.Consume, f.post}}
+	return []route{{http.MethodPost, feedbackTemplate, access.Adjust, f.post}}
 }
 
 // Bounds of streamed feedback.
@@ -126,6 +127,8 @@ func (f feedback) stream(w http.ResponseWriter, r *http.Request) error {
 		cancel()
 		watching.Wait() // net/http reuses w afterwards
 	}()
+	caller := callerOf(w)
+	defer Watch(f.now, caller, nil, func(error) { _ = ctl.SetReadDeadline(time.Unix(1, 0)) })()
 	var t taken
 	number := 0
 	for {
@@ -137,7 +140,12 @@ func (f feedback) stream(w http.ResponseWriter, r *http.Request) error {
 			return t.answer(w)
 		default:
 		}
-		if !lines.Scan() {
+		more := Recheck(caller, f.now()) == nil && lines.Scan() // the new deadline may have replaced that of Watch
+		if err := Recheck(caller, f.now()); err != nil {
+			_ = ctl.SetReadDeadline(time.Unix(1, 0)) // otherwise net/http waits for the rest of the body before it responds
+			return err
+		}
+		if !more {
 			break
 		}
 		number++

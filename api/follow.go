@@ -13,9 +13,6 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// recheckInterval is the maximum time for which a stream continues after its key was revoked.
-const recheckInterval = 500 * time.Millisecond
-
 // streams counts and configures the open event streams of one kind.
 type streams struct {
 	of       string // name in errors

@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/openclaw/clawd/access"
 )
 
 // maxOnceKey bounds an idempotency key, in bytes.
@@ -67,7 +69,7 @@ func once(keeper OnceKeeper, maxBody int64, h handler) handler {
 			return err
 		}
 		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body.Bytes())), int64(body.Len())
-		o := &Once{Tenant: tenantOf(w), Key: key, Digest: digestOf(r, body.Bytes()), JSON: jsonAnswer}
+		o := &Once{Tenant: tenantOf(w), Key: onceSpace(callerOf(w)) + key, Digest: digestOf(r, body.Bytes()), JSON: jsonAnswer}
 		was, err := keeper.BeginOnce(r.Context(), o)
 		if err != nil {
 			return err
@@ -78,6 +80,17 @@ func once(keeper OnceKeeper, maxBody int64, h handler) handler {
 		defer keeper.EndOnce(o)
 		return keep(w, r, keeper, o, h)
 	}
+}
+
+// onceSpace separates the idempotency keys of each scope, so that a caller can neither block the calls of another scope nor read their
+// responses. It survives the rotation of a key. No idempotency key begins with a tab.
+func onceSpace(c *access.Caller) string {
+	if !c.Scoped() {
+		return ""
+	}
+	scope := c.Scope()
+	sum := sha256.Sum256([]byte(scope.Agents + "\x00" + scope.KVPrefix))
+	return "\t" + string(sum[:16])
 }
 
 // keep runs h and stores its response.

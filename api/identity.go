@@ -21,7 +21,10 @@ func identityOf(c *access.Caller) wire.Identity {
 	if c == nil { // without a gate, every caller has all rights
 		return wire.Identity{Tenant: DefaultTenant, Role: string(access.Admin), Rights: rightsOf(access.Admin.May)}
 	}
-	return wire.Identity{Tenant: c.Tenant.Name(), Role: string(c.Role), Key: c.Key, Rights: rightsOf(c.May)}
+	return wire.Identity{
+		Tenant: c.Tenant.Name(), Role: string(c.Role), Key: c.Key, Rights: rightsOf(c.May),
+		Agents: wire.Patterns(c.Scope().Agents), KVPrefix: c.Scope().KVPrefix,
+	}
 }
 
 func rightsOf(may func(access.Right) bool) []string {

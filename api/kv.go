@@ -31,7 +31,7 @@ func (k keys) routes(w *watch) []route {
 
 // get answers GET /v1/kv/{key}: the stored bytes of a register, or a counter as JSON.
 func (k keys) get(w http.ResponseWriter, r *http.Request) error {
-	key, err := pathName(r, "key", wire.MaxKeyBytes)
+	key, err := pathKey(w, r, Reading)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (k keys) put(w http.ResponseWriter, r *http.Request) error {
 
 func readPut(w http.ResponseWriter, r *http.Request) (p Put, err error) {
 	p.Tenant = tenantOf(w)
-	if p.Key, err = pathName(r, "key", wire.MaxKeyBytes); err != nil {
+	if p.Key, err = pathKey(w, r, Writing); err != nil {
 		return p, err
 	}
 	q, err := query(r, "ttl_seconds")
@@ -134,12 +134,15 @@ func storedType(field, s string) (string, error) {
 
 // delete answers DELETE /v1/kv/{key}.
 func (k keys) delete(w http.ResponseWriter, r *http.Request) error {
+	if _, err := pathKey(w, r, Deleting); err != nil {
+		return err
+	}
 	return remove(w, r, "key", wire.MaxKeyBytes, k.DeleteKey)
 }
 
 // increment answers POST /v1/kv/{key}/increment, with {"by":n} or ?by=n; the default is 1.
 func (k keys) increment(w http.ResponseWriter, r *http.Request) error {
-	key, err := pathName(r, "key", wire.MaxKeyBytes)
+	key, err := pathKey(w, r, Writing)
 	if err != nil {
 		return err
 	}
@@ -198,6 +201,9 @@ func (k keys) list(w http.ResponseWriter, r *http.Request) error {
 	}
 	p, values, err := listing(tenantOf(w), q)
 	if err != nil {
+		return err
+	}
+	if p.Prefix, err = PermitPrefix(callerOf(w), p.Prefix); err != nil {
 		return err
 	}
 	if values {

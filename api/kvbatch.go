@@ -26,6 +26,12 @@ func (k keys) serveBatch(w http.ResponseWriter, r *http.Request) error {
 		if ops[i], err = operation(tenantOf(w), &body.Operations[i]); err != nil {
 			return within(fmt.Sprintf("operations[%d]", i), err)
 		}
+		if err := PermitKey(callerOf(w), ops[i].Put.Key, useOf(ops[i].Op)); err != nil {
+			return err
+		}
+	}
+	if err := meterMore(callerOf(w), monoOf(w), len(ops)-1); err != nil {
+		return err
 	}
 	if slices.ContainsFunc(ops, func(op Operation) bool { return op.Op == wire.OpGet }) {
 		if err := acquirePage(r.Context(), w); err != nil {
@@ -99,6 +105,16 @@ func foreignMember(in *wire.KVOperation) error {
 		}
 	}
 	return nil
+}
+
+func useOf(op string) KeyUse {
+	switch op {
+	case wire.OpGet:
+		return Reading
+	case wire.OpDelete:
+		return Deleting
+	}
+	return Writing
 }
 
 func knownOp(op string) bool {

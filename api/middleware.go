@@ -35,6 +35,7 @@ type recorder struct {
 	target string         // for the audit log, see auditAs
 	detail string
 	mono   int64 // when the request was admitted
+	now    func() time.Time
 
 	memory *memoryBudget
 	held   int64 // memory counted for this request
@@ -65,11 +66,11 @@ func (rec *recorder) Unwrap() http.ResponseWriter { return rec.ResponseWriter }
 // wrap adds the middleware of all routes to a handler: request ID, tracing, authentication, errors as problems, recovery from
 // panics, metrics, access log and audit log.
 func (s *server) wrap(rt route) http.Handler {
-	series := s.metrics.series(rt.method, rt.template)
+	series, rule := s.metrics.series(rt.method, rt.template), scopeRuleOf(&rt)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start := s.Now()
 		rec := recorders.Get().(*recorder)
-		*rec = recorder{ResponseWriter: w, watchers: s.metrics.watchers, memory: s.memory, safe: rt.method == http.MethodGet}
+		*rec = recorder{ResponseWriter: w, now: s.Now, watchers: s.metrics.watchers, memory: s.memory, safe: rt.method == http.MethodGet}
 		series.inFlight.Inc()
 		defer func() {
 			cut := s.recovered(rec, r, recover())
@@ -99,7 +100,7 @@ func (s *server) wrap(rt route) http.Handler {
 				w.Header()["Traceresponse"] = []string{rec.trace.response()}
 			}
 		}
-		err := s.admit(rec, r, rt.needs)
+		err := s.admit(rec, r, rt.needs, rule)
 		if err == nil {
 			err = rt.serve(rec, r)
 		}
@@ -200,7 +201,7 @@ func (s *server) finish(rec *recorder, r *http.Request, series *series, start ti
 	series.observe(rec.status, took, rec.stream)
 	if ctx := context.WithoutCancel(r.Context()); s.Logger.Enabled(ctx, slog.LevelDebug) {
 		s.Logger.LogAttrs(ctx, slog.LevelDebug, "request", slog.String("method", r.Method),
-			slog.String("path", r.URL.EscapedPath()), slog.Int("status", rec.status), slog.Duration("took", took),
+			slog.String("path", access.Mask(r.URL.EscapedPath())), slog.Int("status", rec.status), slog.Duration("took", took),
 			slog.String("remote", r.RemoteAddr), slog.String("request_id", rec.id))
 	}
 	if s.Access.wants(rec.status) {
@@ -231,8 +232,10 @@ func countedIDs() func() string {
 	return func() string { return text + strconv.FormatUint(n.Add(1), 10) }
 }
 
-// plainID reports whether a client's request ID is safe in headers and logs.
-func plainID(id string) bool { return id != "" && len(id) <= 128 && printable(id) }
+// plainID reports whether a client's request ID is safe in headers, logs and traces.
+func plainID(id string) bool {
+	return id != "" && len(id) <= 128 && printable(id) && !access.ContainsSecret(id)
+}
 
 // printable reports whether s is ASCII without spaces and control characters.
 func printable(s string) bool {

@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/gorilla/mux"
+
+	"github.com/openclaw/clawd/access"
 )
 
 // checkName validates the name of an agent, policy, member or key. Names are UTF-8 without control characters, so that JSON,
@@ -23,7 +25,18 @@ func checkNewName(field, name string, maxBytes int) error {
 	if name == "." || name == ".." {
 		return Invalid(field, "is %q, which clients remove from paths", name)
 	}
-	return checkName(field, name, maxBytes)
+	if err := checkName(field, name, maxBytes); err != nil {
+		return err
+	}
+	return checkNoSecret(field, name)
+}
+
+// checkNoSecret rejects an API key in the place of a name, which listings, warnings and metrics would publish.
+func checkNoSecret(field, name string) error {
+	if access.ContainsSecret(name) {
+		return Invalid(field, "contains an API key: send the key in the Authorization header, and a name here")
+	}
+	return nil
 }
 
 // checkPrefix is checkName for the start of a name, which may be empty.

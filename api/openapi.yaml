@@ -4078,10 +4078,23 @@ components:
         detail: { type: string }
     Role:
       type: string
-      enum: [admin, operator, tenant-admin, consumer, read-only, metrics]
+      enum: [admin, operator, tenant-admin, consumer, agent, read-only, metrics]
       description: |
         admin may do everything; operator looks after the cluster and its own tenant; tenant-admin does everything within
-        the tenant; consumer takes tokens and uses the store; read-only sees; metrics scrapes.
+        the tenant; consumer takes tokens and uses the store; agent spends and reads within its scope, and lacks the right
+        adjust; read-only sees; metrics scrapes.
+    ScopeAgents:
+      type: array
+      minItems: 1
+      maxItems: 32
+      items: { $ref: "#/components/schemas/NamePrefix" }
+      description: |
+        The names and patterns (`*`, `?`) of the agents that the key reaches. A key with `agents` or `kv_prefix` has a scope,
+        and reaches nothing that these do not name. The role agent requires `agents`; tenant-admin, consumer and read-only
+        may have a scope.
+    ScopePrefix:
+      type: string
+      description: The prefix of the keys of the store that the key reaches.
     NewAPIKey:
       type: object
       additionalProperties: false
@@ -4091,6 +4104,8 @@ components:
         tenant: { $ref: "#/components/schemas/NamePrefix", description: "Default: the caller's." }
         name: { $ref: "#/components/schemas/NamePrefix", description: "For people." }
         expires_in_seconds: { type: integer, minimum: 0, maximum: 315360000, description: "0: it does not expire." }
+        agents: { $ref: "#/components/schemas/ScopeAgents" }
+        kv_prefix: { $ref: "#/components/schemas/ScopePrefix" }
     RotateAPIKey:
       type: object
       additionalProperties: false
@@ -4111,6 +4126,8 @@ components:
         created_by: { type: string, description: "Id of the key that made it." }
         expires_at: { type: ["string", "null"], format: date-time, description: "When it ends or has ended; null: never." }
         replaces: { type: string, description: "Id of the key it was rotated from." }
+        agents: { $ref: "#/components/schemas/ScopeAgents" }
+        kv_prefix: { $ref: "#/components/schemas/ScopePrefix" }
     APIKeyList:
       type: object
       required: [keys]
@@ -4138,13 +4155,16 @@ components:
         tenant: { type: string }
         role: { $ref: "#/components/schemas/Role" }
         key: { type: string, description: "Id of the key; absent without one." }
+        agents: { $ref: "#/components/schemas/ScopeAgents" }
+        kv_prefix: { $ref: "#/components/schemas/ScopePrefix" }
         rights:
           type: array
           description: |
-            consume: take tokens, give them back, report. read: agents, policies, the store. store: write the store. manage:
+            consume: take tokens, report usage. adjust: refund, send a limit, give feedback, open the hold stream.
+            read: agents, policies, the store. store: write the store. manage:
             policies, resets. issue: keys. view: members. operate: join, leave, forget, backup. govern: tenants. scrape:
             metrics. inspect: the audit log.
-          items: { type: string, enum: [consume, read, store, manage, issue, view, operate, govern, scrape, inspect] }
+          items: { type: string, enum: [consume, adjust, read, store, manage, issue, view, operate, govern, scrape, inspect] }
     NewTenant:
       type: object
       additionalProperties: false

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
@@ -19,7 +20,7 @@ func problemOf(err error) (p wire.Problem, internal bool) {
 		if errors.Is(err, s.kind) {
 			p = blank(s.status)
 			p.Type = s.typ
-			p.Field, p.Detail = fieldOf(err), detailOf(err)
+			p.Field, p.Detail = access.Mask(fieldOf(err)), access.Mask(detailOf(err))
 			return p, false
 		}
 	}

@@ -54,7 +54,8 @@ func (s stops) resume(w http.ResponseWriter, r *http.Request) error {
 
 // list answers GET /v1/stops.
 func (s stops) list(w http.ResponseWriter, r *http.Request) error {
-	list, next, err := namedPage(w, r, s.ListStops, func(one *wire.Stop) string { return one.Agent })
+	c, name := callerOf(w), func(one *wire.Stop) string { return one.Agent }
+	list, next, err := namedPage(w, r, inScope(c, s.ListStops, name, c.ReachesPattern), name)
 	return respond(w, http.StatusOK, wire.StopList{Stops: list, Next: next}, err)
 }
 

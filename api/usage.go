@@ -40,6 +40,9 @@ func (u usage) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := permitEvents(callerOf(w), events); err != nil {
+		return err
+	}
 	answer, err := u.answer(r.Context(), tenantOf(w), events, several)
 	if err != nil {
 		return err

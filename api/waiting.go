@@ -1,7 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -57,10 +59,24 @@ func await(
 		return decide()
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience + defaultPiece)) // best effort: a test's writer cannot
-	if rec := recorderOf(w); rec != nil {
-		rec.stream = true // its duration says nothing about the node
+	rec := recorderOf(w)
+	if rec == nil {
+		return waiting.AwaitTokens(clientOf(ctx), q, patience, decide)
 	}
-	return waiting.AwaitTokens(clientOf(ctx), q, patience, decide)
+	rec.stream = true // its duration says nothing about the node
+	ctx, cancel := context.WithCancelCause(clientOf(ctx))
+	defer cancel(nil)
+	defer Watch(rec.now, rec.caller, nil, cancel)()
+	d, err := waiting.AwaitTokens(ctx, q, patience, func() (Decision, error) {
+		if err := Recheck(rec.caller, rec.now()); err != nil {
+			return Decision{}, err
+		}
+		return decide()
+	})
+	if errors.Is(err, context.Canceled) {
+		err = cmp.Or(context.Cause(ctx), err)
+	}
+	return d, err
 }
 
 // clientKey is the key of the context that ends when the client disconnects, in that of a call that outlives it, see detached.

@@ -66,6 +66,9 @@ func (s *watch) orElse(list handler) handler {
 		if err := checkPrefix("prefix", prefix, wire.MaxKeyBytes); err != nil {
 			return err
 		}
+		if prefix, err = PermitPrefix(callerOf(w), prefix); err != nil {
+			return err
+		}
 		return s.serve(w, r, prefix)
 	}
 }

@@ -1,5 +1,42 @@
 package wire
 
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+)
+
+// Patterns is a list of names and globs: an array in JSON, and one on each line in Go, so that structs with it are comparable.
+type Patterns string
+
+// PatternsOf returns a list of patterns.
+func PatternsOf(list ...string) Patterns { return Patterns(strings.Join(list, "\n")) }
+
+// List returns the patterns.
+func (p Patterns) List() []string {
+	if p == "" {
+		return []string{}
+	}
+	return strings.Split(string(p), "\n")
+}
+
+// MarshalJSON implements json.Marshaler.
+func (p Patterns) MarshalJSON() ([]byte, error) { return json.Marshal(p.List()) }
+
+// UnmarshalJSON implements json.Unmarshaler. It rejects an empty array, which would become the absence of a restriction.
+func (p *Patterns) UnmarshalJSON(data []byte) error {
+	var list []string
+	if err := json.Unmarshal(data, &list); err != nil {
+		return errors.New("want an array of names and patterns")
+	}
+	if list != nil && len(list) == 0 || slices.ContainsFunc(list, func(s string) bool { return s == "" || strings.Contains(s, "\n") }) {
+		return errors.New("want at least one name or pattern, and none that is empty or has a line break")
+	}
+	*p = PatternsOf(list...)
+	return nil
+}
+
 // States of an API key.
 const (
 	KeyLive    = "live"
@@ -9,17 +46,19 @@ const (
 
 // APIKey describes an API key. Key is set only in the response that creates it; it cannot be shown again.
 type APIKey struct {
-	ID        string  `json:"id"`
-	Key       string  `json:"key,omitempty"`
-	Prefix    string  `json:"prefix"` // start of the key
-	Role      string  `json:"role"`
-	Tenant    string  `json:"tenant"`
-	Name      string  `json:"name,omitempty"`
-	State     string  `json:"state"`
-	CreatedAt string  `json:"created_at"`
-	CreatedBy string  `json:"created_by,omitempty"` // ID of a key
-	ExpiresAt *string `json:"expires_at"`           // null = never
-	Replaces  string  `json:"replaces,omitempty"`   // ID of the key that it replaces
+	ID        string   `json:"id"`
+	Key       string   `json:"key,omitempty"`
+	Prefix    string   `json:"prefix"` // start of the key
+	Role      string   `json:"role"`
+	Tenant    string   `json:"tenant"`
+	Name      string   `json:"name,omitempty"`
+	State     string   `json:"state"`
+	CreatedAt string   `json:"created_at"`
+	CreatedBy string   `json:"created_by,omitempty"` // ID of a key
+	ExpiresAt *string  `json:"expires_at"`           // null = never
+	Replaces  string   `json:"replaces,omitempty"`   // ID of the key that it replaces
+	Agents    Patterns `json:"agents,omitempty"`
+	KVPrefix  string   `json:"kv_prefix,omitempty"`
 }
 
 // NewAPIKey is the body of POST /v1/keys.
@@ -28,6 +67,10 @@ type NewAPIKey struct {
 	Tenant           string `json:"tenant,omitempty"` // default: the caller's
 	Name             string `json:"name,omitempty"`
 	ExpiresInSeconds int64  `json:"expires_in_seconds,omitempty"` // 0 = never
+	// Agents and KVPrefix are the scope. A key with one of them reaches only these agents, and only the keys of the store that
+	// have this prefix. A key with neither reaches its whole tenant.
+	Agents   Patterns `json:"agents,omitempty"`
+	KVPrefix string   `json:"kv_prefix,omitempty"`
 }
 
 // RotateAPIKey is the body of POST /v1/keys/{id}/rotate.
@@ -81,8 +124,10 @@ type TenantList struct {
 
 // Identity describes the caller, as the responding node authenticated it.
 type Identity struct {
-	Tenant string   `json:"tenant"`
-	Role   string   `json:"role"`
-	Key    string   `json:"key,omitempty"` // id; absent without a key
-	Rights []string `json:"rights"`        // see /openapi.yaml
+	Tenant   string   `json:"tenant"`
+	Role     string   `json:"role"`
+	Key      string   `json:"key,omitempty"` // id; absent without a key
+	Rights   []string `json:"rights"`        // see /openapi.yaml
+	Agents   Patterns `json:"agents,omitempty"`
+	KVPrefix string   `json:"kv_prefix,omitempty"`
 }

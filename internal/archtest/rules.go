@@ -90,7 +90,7 @@ var packages = []packageRule{
 	{path: "crdt", job: "the replicated counter rows and registers, their join, and their encoding for disk and network", pure: true, stdlib: true},
 	{path: "ratelimit", job: "policies, token buckets, calendars and decisions", imports: []string{"internal/glob"}, pure: true, stdlib: true},
 	{path: "rating", job: "prices and tiers: turns usage into charges, in integers", imports: []string{"internal/glob"}, pure: true, stdlib: true},
-	{path: "access", job: "API keys, roles, tenants and quotas: decides who may do what", pure: true, stdlib: true},
+	{path: "access", job: "API keys, roles, tenants and quotas: decides who may do what", imports: []string{"internal/glob"}, pure: true, stdlib: true},
 	{path: "pki", job: "creates and reads the certificates of a cluster", imports: []string{"internal/textfile"}, stdlib: true},
 	{path: "mlrefill", job: "forecasts demand and plans refill rates and shares of pools", pure: true, stdlib: true},
 	{path: "mlrefill/sizing", job: "forecasts the number of tokens of a model's answer", pure: true, stdlib: true},

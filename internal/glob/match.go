@@ -7,6 +7,20 @@ const wildcards = "*?"
 // IsPattern reports whether s contains a wildcard.
 func IsPattern(s string) bool { return strings.ContainsAny(s, wildcards) }
 
+// Prefix returns the part of a pattern before its first wildcard, with which all matching names begin.
+func Prefix(pattern string) string {
+	if i := strings.IndexAny(pattern, wildcards); i >= 0 {
+		return pattern[:i]
+	}
+	return pattern
+}
+
+// Includes reports whether the pattern matches every name that inner matches. It errs on the side of false.
+func Includes(pattern, inner string) bool {
+	// As text, a wildcard of inner can only be matched by a wildcard. That is wrong only for a '?' in the place of a '*'.
+	return pattern == inner || (!strings.Contains(pattern, "?") || !strings.Contains(inner, "*")) && Match(pattern, inner)
+}
+
 // Match reports whether the pattern matches the whole name: '*' matches any sequence of bytes,
 // including the empty one, '/' and ':'; '?' matches one byte. It takes at most
 // len(pattern)·len(name) steps: after a mismatch, only the last '*' has to match one byte more,

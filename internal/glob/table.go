@@ -60,7 +60,7 @@ func NewTable[T any](entries []Entry[T]) *Table[T] {
 }
 
 func (t *Table[T]) insert(e Entry[T]) {
-	e.Pattern = composed(e.Pattern)
+	e.Pattern = Composed(e.Pattern)
 	if first := strings.IndexAny(e.Pattern, wildcards); first >= 0 && !e.Literal {
 		prefix := e.Pattern[:first]
 		t.globs[prefix] = append(t.globs[prefix], e)
@@ -103,7 +103,7 @@ func (t *Table[T]) Lookup(name string) (value T, exact, found bool) {
 // only this name. It tries only patterns whose literal prefix matches.
 func (t *Table[T]) All(name string) iter.Seq2[T, bool] {
 	return func(yield func(value T, exact bool) bool) {
-		name := composed(name) // here, so that All is inlined and the loops over it allocate nothing
+		name := Composed(name) // here, so that All is inlined and the loops over it allocate nothing
 		if e, ok := t.exact[name]; ok && !yield(e.Value, true) {
 			return
 		}
@@ -120,9 +120,9 @@ func (t *Table[T]) All(name string) iter.Seq2[T, bool] {
 	}
 }
 
-// composed returns s in Unicode normal form C, in which an accented letter is one character. macOS
+// Composed returns s in Unicode normal form C, in which an accented letter is one character. macOS
 // and some keyboards write two. ASCII text, the usual case, is only scanned.
-func composed(s string) string {
+func Composed(s string) string {
 	for i := range len(s) {
 		if s[i] >= utf8.RuneSelf {
 			return norm.NFC.String(s)

@@ -34,12 +34,16 @@ func (s *Service) CreateAPIKey(ctx context.Context, by *access.Caller, k wire.Ne
 	}
 	r := access.KeyRecord{
 		Role: access.Role(k.Role), Tenant: k.Tenant, Name: k.Name, By: by.Key, Created: s.Now().Wall,
+		Scope: access.Scope{Agents: string(k.Agents), KVPrefix: k.KVPrefix},
 	}
 	if r.Tenant == "" {
 		r.Tenant = by.Tenant.Name()
 	}
 	if k.ExpiresInSeconds > 0 {
 		r.Expires = r.Created + k.ExpiresInSeconds*1000
+	}
+	if err := r.Scope.Fits(r.Role); err != nil {
+		return wire.APIKey{}, api.Invalid("agents", "%v", err)
 	}
 	if err := s.mayIssue(by, &r); err != nil {
 		return wire.APIKey{}, err
@@ -57,6 +61,8 @@ func (s *Service) mayIssue(by *access.Caller, r *access.KeyRecord) error {
 		return fmt.Errorf("%w: role %s may not make a key of role %s", api.ErrForbidden, by.Role, r.Role)
 	case !by.Role.ClusterWide() && r.Tenant != by.Tenant.Name():
 		return fmt.Errorf("%w: role %s makes keys of its own tenant only", api.ErrForbidden, by.Role)
+	case !by.Includes(r.Scope):
+		return fmt.Errorf("%w: a key with a scope creates only keys within that scope", api.ErrForbidden)
 	}
 	return s.mayStore(r)
 }
@@ -97,10 +103,15 @@ func (s *Service) issue(ctx context.Context, r access.KeyRecord) (wire.APIKey, e
 	return answer, nil
 }
 
+// sees reports whether a key is within the tenant and the scope of a caller.
+func sees(by *access.Caller, k *access.Key) bool {
+	return by.Role.ClusterWide() || k.Tenant == by.Tenant.Name() && by.Includes(k.Scope)
+}
+
 // reachableKey returns a key that the caller may change.
 func (s *Service) reachableKey(by *access.Caller, id string) (access.Key, error) {
 	k, ok := s.Guard.Key(id)
-	if !ok || !by.Role.ClusterWide() && k.Tenant != by.Tenant.Name() {
+	if !ok || !sees(by, &k) {
 		return access.Key{}, fmt.Errorf("%w: no key with this id", api.ErrNotFound)
 	}
 	if !by.Role.MayIssue(k.Role) {
@@ -166,7 +177,7 @@ func (s *Service) APIKeys(_ context.Context, by *access.Caller, page api.Page) (
 		return nil, false, err
 	}
 	keys := slices.DeleteFunc(s.Guard.Keys(), func(k access.Key) bool {
-		return k.ID <= page.After || !by.Role.ClusterWide() && k.Tenant != by.Tenant.Name()
+		return k.ID <= page.After || !sees(by, &k)
 	})
 	slices.SortFunc(keys, func(a, b access.Key) int { return cmp.Compare(a.ID, b.ID) })
 	more := len(keys) > page.Limit
@@ -182,6 +193,7 @@ func (s *Service) showKey(k *access.Key) wire.APIKey {
 	out := wire.APIKey{
 		ID: k.ID, Prefix: access.PrefixOf(k.ID), Role: string(k.Role), Tenant: k.Tenant, Name: k.Name,
 		State: wire.KeyLive, CreatedAt: timeText(k.Created), CreatedBy: k.By, Replaces: k.Rotated,
+		Agents: wire.Patterns(k.Scope.Agents), KVPrefix: k.Scope.KVPrefix,
 	}
 	if k.Ends != 0 {
 		ends := timeText(k.Ends)

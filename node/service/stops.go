@@ -93,3 +93,11 @@ func stopText(stop *wire.Stop) string {
 	}
 	return fmt.Sprintf("It is stopped%s since %s: %s. Every call is denied until %q is resumed.", by, instantText(int64(stop.StoppedAt)), stop.Reason, stop.Agent)
 }
+
+// MayContinue returns an error of kind api.ErrQuota if the agent is stopped. Calls that are open poll it.
+func (s *Service) MayContinue(tenant, agent string) error {
+	if stop := s.replica.StopOf(tenant, agent); stop != nil {
+		return fmt.Errorf("%w: the agent is stopped: %s", api.ErrQuota, stop.Reason)
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/openclaw/clawd/access"
+	"github.com/openclaw/clawd/node/hold"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/rating"
+)
+
+// The functions of this file decide what an admitted caller may touch. Every interface calls them, and none checks a scope in another
+// way. A nil caller is that of a server without a gate.
+
+var (
+	errOwnLimit = fmt.Errorf("%w: role agent may not send its own limit: omit it, so that the stored policy applies", ErrForbidden)
+	errRefund   = fmt.Errorf("%w: role agent may not refund: open a hold, and settle it with what was used", ErrForbidden)
+	errHoldOwn  = fmt.Errorf("%w: a sidecar has opened this hold, and settles it when its call ends", ErrForbidden)
+	errHold     = fmt.Errorf("%w: the hold belongs to an agent outside the scope of this API key", ErrForbidden)
+	errEventID  = fmt.Errorf("%w: event_id is the ID of a hold: omit it in a settlement, or choose another one", ErrForbidden)
+	errReserved = fmt.Errorf("%w: only nodes write keys that begin with %s: choose another name", ErrForbidden, access.ReservedPrefix)
+	errUnscoped = fmt.Errorf("%w: this is about the whole tenant, and needs an API key without a scope", ErrForbidden)
+)
+
+// PermitAgent returns an error unless the scope of the caller includes an agent.
+func PermitAgent(c *access.Caller, agent string) error {
+	if c.ReachesAgent(agent) {
+		return nil
+	}
+	return outsideAgents(c, agent)
+}
+
+// permitPattern is PermitAgent for all agents that a glob matches.
+func permitPattern(c *access.Caller, pattern string) error {
+	if c.ReachesPattern(pattern) {
+		return nil
+	}
+	return outsideAgents(c, pattern)
+}
+
+func outsideAgents(c *access.Caller, agent string) error {
+	return fmt.Errorf("%w: agent %.128q is outside the scope of this API key, which has the agents %q", ErrForbidden, agent, c.Scope().Patterns())
+}
+
+// PermitOwnLimit returns an error unless the caller may send a limit with a request.
+func PermitOwnLimit(c *access.Caller) error { return permitRight(c, access.Adjust, errOwnLimit) }
+
+// permitLimitOf is PermitOwnLimit for a request that may have no limit.
+func permitLimitOf(c *access.Caller, q *ratelimit.Request) error {
+	if q.Inline.Capacity == 0 {
+		return nil
+	}
+	return PermitOwnLimit(c)
+}
+
+// PermitRefund returns an error unless the caller may give tokens back.
+func PermitRefund(c *access.Caller) error { return permitRight(c, access.Adjust, errRefund) }
+
+func permitRight(c *access.Caller, needs access.Right, refusal error) error {
+	if c == nil || c.May(needs) {
+		return nil
+	}
+	return refusal
+}
+
+// PermitHold returns an error unless the caller may settle or cancel a hold of an agent.
+func PermitHold(c *access.Caller, agent string, opener access.Opener) error {
+	if !c.ReachesAgent(agent) {
+		return errHold
+	}
+	return permitRight(c, opener.Needs(), errHoldOwn)
+}
+
+// permitEvents returns an error unless the caller may report all events.
+func permitEvents(c *access.Caller, events []rating.Event) error {
+	if !c.Scoped() {
+		return nil
+	}
+	for i := range events {
+		if err := cmp.Or(PermitAgent(c, events[i].Agent), permitEventID(c, events[i].EventID)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// permitEventID keeps an agent from reporting an event under the ID of a hold. The usage of a hold is billed under that ID, and only the
+// first event with an ID counts.
+func permitEventID(c *access.Caller, id string) error {
+	if _, err := hold.ParseID(id); err == nil {
+		return permitRight(c, access.Adjust, errEventID)
+	}
+	return nil
+}
+
+// KeyUse is what a request does with a key of the store.
+type KeyUse uint8
+
+// The uses.
+const (
+	Reading KeyUse = iota
+	Writing
+	Deleting
+)
+
+// PermitKey returns an error unless the caller may use a key of the store. Administrators may delete reserved keys, which
+// earlier versions let callers write.
+func PermitKey(c *access.Caller, key string, use KeyUse) error {
+	switch {
+	case !c.ReachesKey(key):
+		return outsideStore(c)
+	case use == Reading || !strings.HasPrefix(key, access.ReservedPrefix):
+		return nil
+	case use == Deleting:
+		return permitRight(c, access.Manage, errReserved)
+	}
+	return errReserved
+}
+
+// PermitPrefix returns the prefix with which to list or watch the store for a caller that has asked for one.
+func PermitPrefix(c *access.Caller, asked string) (prefix string, err error) {
+	prefix, ok := c.KeyPrefix(asked)
+	if !ok {
+		return "", outsideStore(c)
+	}
+	return prefix, nil
+}
+
+func outsideStore(c *access.Caller) error {
+	if prefix := c.Scope().KVPrefix; prefix != "" {
+		return fmt.Errorf("%w: the scope of this API key has only the keys of the store that begin with %q", ErrForbidden, prefix)
+	}
+	return fmt.Errorf("%w: the scope of this API key does not include the store: create one with --kv-prefix", ErrForbidden)
+}
