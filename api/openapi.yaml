@@ -3073,6 +3073,9 @@ components:
         reasoning_per_million: { $ref: "#/components/schemas/MoneyInput", description: "That of the output when absent." }
         per_request: { $ref: "#/components/schemas/MoneyInput" }
         tiers: { $ref: "#/components/schemas/Tiers" }
+        context_window: { type: integer, minimum: 0, description: "The most input tokens of a call, for holds." }
+        max_output_tokens: { type: integer, minimum: 0, description: "The most output tokens of a call, for holds." }
+        source: { type: string, description: "The list that an included price comes from. Ignored in a request." }
         effective_from: { type: string, format: date-time, description: "Now when absent." }
         corrections:
           type: array
@@ -3095,6 +3098,9 @@ components:
           description: |
             In a request: accept usage that occurred before the period was lengthened, too. An event that was reported before is
             billed again if it is sent after its `dedupe_until`.
+        included_prices:
+          type: boolean
+          description: Whether included prices apply to all usage, and not only under limits of money. Absent in a request means no change.
     PriceCorrection:
       type: object
       required: [at, reason, former]
@@ -3117,6 +3123,9 @@ components:
         reasoning_per_million: { $ref: "#/components/schemas/MoneyInput" }
         per_request: { $ref: "#/components/schemas/MoneyInput" }
         tiers: { $ref: "#/components/schemas/Tiers" }
+        context_window: { type: integer, minimum: 0, description: "The most input tokens of a call, for holds." }
+        max_output_tokens: { type: integer, minimum: 0, description: "The most output tokens of a call, for holds." }
+        source: { type: string, description: "The list that an included price comes from. Ignored in a request." }
         effective_from: { type: string, format: date-time }
         corrections:
           type: array
@@ -3144,6 +3153,9 @@ components:
         reasoning_tokens: { type: integer, minimum: 0 }
         requests: { type: integer, minimum: 0 }
         cache_write_tokens: { type: integer, minimum: 0, description: "Of the input tokens, written to a cache." }
+        cache_write_1h_tokens: { type: integer, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
+        image_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
+        image_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
         audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
@@ -3358,6 +3370,9 @@ components:
         reasoning_tokens: { $ref: "#/components/schemas/Quantity", description: "Of the output tokens." }
         requests: { $ref: "#/components/schemas/Quantity", description: "1 when absent." }
         cache_write_tokens: { type: integer, minimum: 0, description: "Of the input tokens, written to a cache." }
+        cache_write_1h_tokens: { type: integer, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
+        image_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
+        image_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
         audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
@@ -3389,6 +3404,9 @@ components:
         reasoning_tokens: { $ref: "#/components/schemas/Quantity", description: "Of the output tokens." }
         requests: { $ref: "#/components/schemas/Quantity", description: "1 when absent." }
         cache_write_tokens: { type: integer, minimum: 0, description: "Of the input tokens, written to a cache." }
+        cache_write_1h_tokens: { type: integer, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
+        image_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
+        image_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
         audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
@@ -3542,6 +3560,9 @@ components:
         reasoning_tokens: { type: integer }
         requests: { type: integer }
         cache_write_tokens: { type: integer, minimum: 0, description: "Of the input tokens, written to a cache." }
+        cache_write_1h_tokens: { type: integer, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
+        image_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
+        image_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
         audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
@@ -3566,6 +3587,9 @@ components:
         reasoning_tokens: { type: integer }
         requests: { type: integer }
         cache_write_tokens: { type: integer, minimum: 0, description: "Of the input tokens, written to a cache." }
+        cache_write_1h_tokens: { type: integer, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
+        image_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
+        image_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
         audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }

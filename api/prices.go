@@ -71,7 +71,8 @@ func (p prices) put(w http.ResponseWriter, r *http.Request) error {
 	if price.Model != "" && price.Model != model {
 		return Invalid("model", "is %q, but the path says %q", price.Model, model)
 	}
-	price.Model, price.Corrections = model, nil // clients send back what they have read; nodes write the history
+	// Clients send back what they have read. Only nodes write the history and the source.
+	price.Model, price.Corrections, price.Source = model, nil, ""
 	if err := price.Validate(); err != nil {
 		return err
 	}

@@ -36,3 +36,13 @@ func (u *Usage) SetDetails(ctx context.Context, record bool) error {
 	c.Details = &record
 	return u.t.json(ctx, call{method: http.MethodPut, path: "/v1/usage/closing"}, c, nil)
 }
+
+// SetIncludedPrices sets whether the prices that are included in clawd apply to all usage, and not only under limits of money.
+func (u *Usage) SetIncludedPrices(ctx context.Context, all bool) error {
+	c, err := u.Closing(ctx)
+	if err != nil {
+		return err
+	}
+	c.IncludedPrices = &all
+	return u.t.json(ctx, call{method: http.MethodPut, path: "/v1/usage/closing"}, c, nil)
+}

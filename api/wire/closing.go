@@ -12,4 +12,7 @@ type UsageClosing struct {
 	// Backfill in a request applies the period to earlier usage, too. Events that were reported before and whose IDs are
 	// forgotten would be billed again.
 	Backfill bool `json:"backfill,omitempty"`
+	// IncludedPrices reports whether the prices that are included in clawd apply to all usage, and not only under limits of money.
+	// nil in a request keeps the setting.
+	IncludedPrices *bool `json:"included_prices,omitempty"`
 }

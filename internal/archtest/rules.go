@@ -24,7 +24,7 @@ type packageRule struct {
 // packages lists every package of the product. After a change, `make architecture` updates the page.
 var packages = []packageRule{
 	{path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators", imports: []string{
-		"access", "pki", "node", "node/gcpacer", "node/owner", "client", "api/wire", "ratelimit", "rating", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
+		"access", "pki", "node", "node/gcpacer", "node/owner", "client", "api/wire", "ratelimit", "rating", "rating/catalog", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
 		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone", "api/envoy/config",
 	}},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
@@ -33,7 +33,7 @@ var packages = []packageRule{
 		"node/flush", "node/gcpacer", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/owner", "node/service", "node/webhook", "internal/textfile", "sidecar", "api/envoy",
 	}},
 	{path: "node/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
-		"access", "api", "api/wire", "crdt", "mlrefill", "mlrefill/sizing", "ratelimit", "rating", "node/auditlog", "node/claim", "node/health", "node/hold", "node/membership", "node/refill", "node/replica", "node/task", "node/telemetry", "node/webhook",
+		"access", "api", "api/wire", "crdt", "mlrefill", "mlrefill/sizing", "ratelimit", "rating", "rating/catalog", "node/auditlog", "node/claim", "node/health", "node/hold", "node/membership", "node/refill", "node/replica", "node/task", "node/telemetry", "node/webhook",
 	}},
 	{path: "node/health", job: "the phase of a node and the reasons for which it is degraded", imports: []string{"api/wire"}, stdlib: true},
 	{path: "node/membership", job: "finds the other nodes of the cluster with Serf: identity, addresses, presence", imports: []string{
@@ -90,6 +90,7 @@ var packages = []packageRule{
 	{path: "crdt", job: "the replicated counter rows and registers, their join, and their encoding for disk and network", pure: true, stdlib: true},
 	{path: "ratelimit", job: "policies, token buckets, calendars and decisions", imports: []string{"internal/glob"}, pure: true, stdlib: true},
 	{path: "rating", job: "prices and tiers: turns usage into charges, in integers", imports: []string{"internal/glob"}, pure: true, stdlib: true},
+	{path: "rating/catalog", job: "the included prices of public providers", imports: []string{"rating"}, pure: true, stdlib: true},
 	{path: "access", job: "API keys, roles, tenants and quotas: decides who may do what", imports: []string{"internal/glob"}, pure: true, stdlib: true},
 	{path: "pki", job: "creates and reads the certificates of a cluster", imports: []string{"internal/textfile"}, stdlib: true},
 	{path: "mlrefill", job: "forecasts demand and plans refill rates and shares of pools", pure: true, stdlib: true},

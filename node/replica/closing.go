@@ -21,6 +21,8 @@ type Closing struct {
 	Details *bool `json:"details,omitempty"`
 	// Backfill lets SetClosing apply the period to earlier usage, too, although its IDs may be forgotten.
 	Backfill bool `json:"-"`
+	// IncludedPrices reports whether included prices apply to all usage. nil is the default, false, or to SetClosing no change.
+	IncludedPrices *bool `json:"included_prices,omitempty"`
 }
 
 // closingRecord is the value of the register. The IDs of events that were reported under a shorter period are forgotten sooner,
@@ -43,6 +45,9 @@ func closingPeriod(days int) time.Duration {
 func (c closingRecord) changedTo(next Closing, now Instant) closingRecord {
 	if next.Details == nil {
 		next.Details = c.Details
+	}
+	if next.IncludedPrices == nil {
+		next.IncludedPrices = c.IncludedPrices
 	}
 	if next.Backfill || now.Wall-c.Lengthened > MaxClosing.Milliseconds() {
 		c.Lengthened, c.EarlierDays = 0, 0
@@ -112,7 +117,14 @@ func (b *billing) closingChanged(k crdt.RegisterKey, reg crdt.Register) {
 
 // Closing returns the closing period of a tenant in days.
 func (b *billing) Closing(tenant string) Closing {
-	return Closing{Days: int(closingPeriod(b.closingOf(tenant).Days) / (24 * time.Hour)), Details: new(b.keepsDetails(tenant))}
+	c := b.closingOf(tenant)
+	return Closing{Days: int(closingPeriod(c.Days) / (24 * time.Hour)), Details: new(b.keepsDetails(tenant)), IncludedPrices: c.IncludedPrices}
+}
+
+// IncludesPrices reports whether included prices apply to all usage of a tenant.
+func (b *billing) IncludesPrices(tenant string) bool {
+	include := b.closingOf(tenant).IncludedPrices
+	return include != nil && *include
 }
 
 // SetClosing sets the closing period of a tenant on all nodes. A longer one applies to usage that occurs from now on.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -151,6 +152,31 @@ func (b *billing) PutPrice(now Instant, tenant string, p rating.Price) (stored r
 	})
 	return p, created, wait, err
 }
+
+// PublishPrice publishes an included price, whatever its date. It changes nothing if that version exists, or if the tenant has
+// prices in another currency.
+func (b *billing) PublishPrice(now Instant, tenant string, p rating.Price) error {
+	value, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	_, _, err = b.writeRegister(now, priceKey(tenant, p.Model, p.EffectiveFrom), func(have crdt.Register, found bool) (crdt.Register, error) {
+		if found && !have.Deleted {
+			return have, ErrNoChange
+		}
+		if prices := (*b.prices.Load())[tenant]; prices != nil && cmp.Or(prices.currency(), p.Currency) != p.Currency {
+			return have, ErrNoChange
+		}
+		return crdt.Register{Value: value}, nil
+	})
+	if errors.Is(err, ErrNoChange) {
+		return nil
+	}
+	return err
+}
+
+// Book returns the present prices of a tenant.
+func (b *billing) Book(tenant string) *rating.Book { return b.pricesOf(tenant) }
 
 // samePrice reports whether two stored versions have the same amounts. The first may have been corrected.
 func samePrice(have, value []byte) bool {

@@ -7,7 +7,36 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/rating"
+	"github.com/openclaw/clawd/rating/catalog"
 )
+
+// tariff returns the prices and the limits of a call's model. limited reports that the call is under a limit of money, for which
+// the node publishes an included price. A missing price is no error. Once the price exists, tariff does not allocate.
+func (s *Service) tariff(tenant string, names rating.ModelNames, limited bool) (*rating.Tariff, error) {
+	return s.tariffAt(tenant, names, s.Now().Wall, func() bool { return limited })
+}
+
+// tariffAt is tariff at an instant in unix ms. It calls limited only if the answer matters.
+func (s *Service) tariffAt(tenant string, names rating.ModelNames, ms int64, limited func() bool) (*rating.Tariff, error) {
+	t := s.replica.Book(tenant).Tariff(catalog.Included, names, ms)
+	missing := t.Unpublished()
+	if len(missing) == 0 {
+		return t, nil
+	}
+	// The first price fixes the currency of a tenant, so it needs a reason. A model that has a price already has an outdated one,
+	// or that of a similar name. A free model takes the currency that there is.
+	free := names.Provider == rating.FreeProvider && s.replica.Currency(tenant) != ""
+	if !t.Priced() && !free && !s.replica.IncludesPrices(tenant) && !limited() {
+		return t, nil
+	}
+	for _, p := range missing {
+		if err := s.replica.PublishPrice(s.Now(), tenant, p); err != nil {
+			return nil, apiError(err)
+		}
+	}
+	return s.replica.Book(tenant).Tariff(catalog.Included, names, ms), nil
+}
 
 // ListPrices implements api.Billing.
 func (s *Service) ListPrices(_ context.Context, page api.Page) ([]wire.Price, bool, error) {

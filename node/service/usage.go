@@ -1,7 +1,9 @@
 package service
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
@@ -17,6 +19,10 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 	}
 	var last uint64
 	for i := range events {
+		if err := s.publishPriceOf(tenant, &events[i]); err != nil {
+			out[i] = api.UsageOutcome{Err: err}
+			continue
+		}
 		res, wait, err := s.replica.RecordUsage(s.Now(), tenant, &events[i])
 		out[i] = api.UsageOutcome{Err: apiError(err)}
 		if err == nil {
@@ -29,6 +35,20 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 	}
 	s.replica.RequestFlush(last)
 	return s.Wait(ctx, last)
+}
+
+// publishPriceOf publishes the included price that an event needs. Without a provider, the event keeps the name of its model.
+func (s *Service) publishPriceOf(tenant string, e *rating.Event) error {
+	_, err := s.tariffAt(tenant, rating.ModelNames{Requested: e.Model}, cmp.Or(int64(e.OccurredAt), s.Now().Wall), func() bool {
+		if !e.Consume {
+			return false
+		}
+		// If the limits cannot be read, recording the event reports why.
+		d, _ := s.replica.Standing(s.Now(), &ratelimit.Request{Tenant: tenant, Agent: e.Agent, Session: e.Session})
+		return d.Unit == ratelimit.Money ||
+			slices.ContainsFunc(d.Limits, func(l ratelimit.LimitState) bool { return l.Rule.Unit == ratelimit.Money })
+	})
+	return err
 }
 
 // Standing implements api.Billing.

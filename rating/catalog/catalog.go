@@ -1,0 +1,205 @@
+// Package catalog contains the prices that are included in clawd: list prices of public providers in US dollars, with the context
+// window and the largest output of each model.
+//
+// `make prices` generates prices.tsv from two public lists, whose licences are in NOTICE. The table is indexed at its first use,
+// and a line is parsed when it is asked for. Everything is safe for concurrent use.
+package catalog
+
+import (
+	_ "embed"
+	"fmt"
+	"iter"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/openclaw/clawd/rating"
+)
+
+// Currency is the currency of all included prices.
+const Currency = "USD"
+
+// The table has comments that begin with "#", and lines with fields that tabs separate:
+//
+//	date      DATE
+//	source    LETTER  NAME AND VERSION
+//	P/MODEL   LETTER  CONTEXT  OUTPUT  PRICE...
+//
+// A price is SUFFIX=input,output,cached,reasoning,request; an empty or missing amount is the default. The price without a suffix
+// ends a set. A field "from DATE" begins a set that the provider has announced for that date.
+//
+//go:embed prices.tsv
+var embedded string
+
+// Included is the table in this binary.
+var Included = New(embedded)
+
+// Table is a list of prices. It implements rating.Catalog.
+type Table struct {
+	index func() *index
+}
+
+type index struct {
+	date    rating.UnixMS
+	sources map[string]string // by letter
+	keys    []string          // PROVIDER/MODEL, in the order of the table
+	lines   map[string]string // the fields after the key
+}
+
+// New returns the table with this text. Lines that cannot be read have no listing; Check reports them.
+func New(text string) *Table {
+	return &Table{index: sync.OnceValue(func() *index {
+		x := &index{sources: make(map[string]string), lines: make(map[string]string, strings.Count(text, "\n"))}
+		for line := range strings.Lines(text) {
+			key, rest, _ := strings.Cut(strings.TrimRight(line, "\r\n"), "\t")
+			switch {
+			case key == "date":
+				x.date, _ = parseDate(rest) // without a date, no line can be read
+			case key == "source":
+				letter, name, _ := strings.Cut(rest, "\t")
+				x.sources[letter] = name
+			case key != "" && key[0] != '#':
+				x.keys, x.lines[key] = append(x.keys, key), rest
+			}
+		}
+		return x
+	})}
+}
+
+// Date returns the day on which the prices were read from their sources.
+func (t *Table) Date() time.Time { return time.UnixMilli(int64(t.index().date)).UTC() }
+
+// Find implements rating.Catalog. If the provider is unknown or does not list the model, the prefix of the model names the
+// provider, or else its maker does.
+func (t *Table) Find(provider, model string) (rating.Listing, bool) {
+	x := t.index()
+	name, key := model, x.keyOf(model)
+	if own := x.keyAt(providerOf(provider), model); own != "" && own != key {
+		name, key = own, own
+	}
+	if key == "" {
+		return rating.Listing{}, false
+	}
+	prices, err := x.parse(key)
+	return rating.Listing{Name: name, Prices: prices}, err == nil
+}
+
+// keyOf returns the key of a model whose provider is unknown, or "".
+func (x *index) keyOf(model string) string {
+	if prefix, rest, found := strings.Cut(model, "/"); found {
+		if key := x.keyAt(providerNamed(prefix), rest); key != "" {
+			return key
+		}
+	}
+	for _, maker := range makers {
+		if key := x.keyAt(maker, model); key != "" {
+			return key
+		}
+	}
+	return ""
+}
+
+// keyAt returns the key of a provider's model, or "".
+func (x *index) keyAt(provider, model string) string {
+	if provider == "gemini" {
+		model = strings.TrimPrefix(model, "models/")
+	}
+	if key := provider + "/" + model; x.lines[key] != "" {
+		return key
+	}
+	return ""
+}
+
+// All yields the listings in the order of their names, which all have the form PROVIDER/MODEL.
+func (t *Table) All() iter.Seq[rating.Listing] {
+	return func(yield func(rating.Listing) bool) {
+		x := t.index()
+		for _, key := range x.keys {
+			if prices, err := x.parse(key); err == nil && !yield(rating.Listing{Name: key, Prices: prices}) {
+				return
+			}
+		}
+	}
+}
+
+// Check returns an error for the first line that cannot be read.
+func (t *Table) Check() error {
+	x := t.index()
+	for _, key := range x.keys {
+		if _, err := x.parse(key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (x *index) parse(key string) (prices []rating.Price, err error) {
+	fields := strings.Split(x.lines[key], "\t")
+	if len(fields) < 4 || x.sources[fields[0]] == "" || x.date == 0 || !strings.HasPrefix(fields[len(fields)-1], "=") {
+		return nil, fmt.Errorf("%s: the line lacks its source, its limits or its price, or the table lacks its date", key)
+	}
+	var limits [2]uint64
+	for i := range limits {
+		if limits[i], err = strconv.ParseUint(fields[1+i], 10, 64); err != nil {
+			return nil, fmt.Errorf("%s: %w", key, err)
+		}
+	}
+	from := x.date
+	for _, field := range fields[3:] {
+		if date, found := strings.CutPrefix(field, "from "); found {
+			if from, err = parseDate(date); err != nil {
+				return nil, fmt.Errorf("%s: %w", key, err)
+			}
+			continue
+		}
+		p, err := parsePrice(field)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", key, err)
+		}
+		if p.Source, p.EffectiveFrom = x.sources[fields[0]], from; p.Model == "" {
+			p.ContextWindow, p.MaxOutputTokens = limits[0], limits[1]
+		}
+		named := p
+		named.Model = key + p.Model
+		if err := named.Validate(); err != nil {
+			return nil, fmt.Errorf("%s: %w", named.Model, err)
+		}
+		prices = append(prices, p)
+	}
+	return prices, nil
+}
+
+func parsePrice(field string) (rating.Price, error) {
+	suffix, list, _ := strings.Cut(field, "=")
+	var amounts [5]*rating.Nano
+	texts := strings.SplitN(list, ",", len(amounts))
+	for i, text := range texts {
+		if text == "" {
+			continue
+		}
+		n, err := rating.ParseMoney(text)
+		if err != nil {
+			return rating.Price{}, err
+		}
+		amounts[i] = &n
+	}
+	orZero := func(n *rating.Nano) rating.Nano {
+		if n == nil {
+			return 0
+		}
+		return *n
+	}
+	return rating.Price{
+		Model: suffix, Currency: Currency, InputPerMillion: orZero(amounts[0]), OutputPerMillion: orZero(amounts[1]),
+		CachedInputPerMillion: amounts[2], ReasoningPerMillion: amounts[3], PerRequest: orZero(amounts[4]),
+	}, nil
+}
+
+func parseDate(s string) (rating.UnixMS, error) {
+	day, err := time.Parse(time.DateOnly, s)
+	if err != nil {
+		return 0, err
+	}
+	return rating.UnixMS(day.UnixMilli()), nil
+}
