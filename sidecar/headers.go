@@ -15,6 +15,10 @@ const (
 	keyHeader   = "X-Clawd-Key"
 )
 
+const (
+	authorization = "Authorization"
+)
+
 // keyPrefix starts every API key of clawd.
 const keyPrefix = "ock_"
 

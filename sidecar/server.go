@@ -54,6 +54,13 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, u := range upstreams {
+		if key, ok := u.credential.(*secret); ok {
+			if _, err := key.current(time.Now()); err != nil {
+				return nil, fmt.Errorf("the credential of the upstream %s: %w", u.name, err)
+			}
+		}
+	}
 	gateway, err := api.NewGateway("sidecar", o.API)
 	if err != nil {
 		return nil, err

@@ -79,7 +79,7 @@ var packages = []packageRule{
 	{path: "api/envoy/config", job: "translates the configuration of envoyproxy/ratelimit into policies", imports: []string{"api/envoy/descriptor", "ratelimit", "internal/document", "internal/glob"}, pure: true, stdlib: true},
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{"api/wire"}, stdlib: true},
-	{path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd", imports: []string{"access", "api", "ratelimit", "rating", "node/listener", "node/report"}},
+	{path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd", imports: []string{"access", "api", "ratelimit", "rating", "node/listener", "node/report", "internal/textfile"}},
 	{path: "sidecar/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
 		"access", "api", "api/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "node/connlimit", "node/listener", "node/network", "node/report", "node/task",
 	}},
@@ -129,7 +129,7 @@ var libraries = []library{
 	{"github.com/cockroachdb/pebble", []string{"storage", "test/crash", "test/faults"}, "use storage.Store"},
 	{"github.com/hashicorp/serf", []string{"node", "node/membership"}, "membership belongs to node"},
 	{"github.com/hashicorp/memberlist", []string{"node", "node/membership"}, "membership belongs to node"},
-	{"github.com/aws/aws-sdk-go-v2", []string{"node/discovery"}, "peer discovery belongs to node/discovery"},
+	{"github.com/aws/aws-sdk-go-v2", []string{"node/discovery", "sidecar"}, "node/discovery finds peers, and sidecar signs calls of Bedrock"},
 	{"github.com/coder/websocket", []string{"api/holdstream"}, "use holdstream.Conn"},
 	{"github.com/gorilla/mux", []string{"api"}, "take an http.Handler"},
 }
