@@ -132,12 +132,12 @@ func (f *FastPath) answerHold(
 	if err != nil {
 		return f.refuse(ctx, req, out, of, err)
 	}
-	if caller.Scoped() && (of != &f.opening || PermitAgent(caller, name) != nil) {
-		return out, false
+	if caller.Scoped() && of != &f.opening {
+		return out, false // finding the agent of a hold may have to wait for another node
 	}
 	call := newHoldCall()
 	defer call.release()
-	call.tenant, call.name, call.body, call.prompt = tenantName(caller), name, req.Body, true
+	call.caller, call.tenant, call.name, call.body, call.prompt = caller, tenantName(caller), name, req.Body, true
 	if err := answer(ctx, call); err != nil {
 		return f.refuse(ctx, req, out, of, err)
 	}

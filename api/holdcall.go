@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/node/hold"
 )
@@ -16,6 +17,7 @@ import (
 // net/http, so that the fast path can use it, too. Calls are pooled.
 type holdCall struct {
 	// The HTTP request. On the fast path, name and body point into the buffer of the connection.
+	caller *access.Caller // nil without API keys
 	tenant string
 	name   string // the agent or the hold in the path, decoded and valid
 	body   []byte
@@ -77,7 +79,7 @@ func (h holds) serve(w http.ResponseWriter, r *http.Request, param string, answe
 	if call.wait, err = holdWait(r, param); err != nil {
 		return err
 	}
-	call.writer = w
+	call.writer, call.caller = w, callerOf(w)
 	if err := readBody(w, r, maxJSONBody, &call.buf); err != nil {
 		return err
 	}
@@ -99,4 +101,40 @@ func (h holds) serve(w http.ResponseWriter, r *http.Request, param string, answe
 	w.WriteHeader(call.status)
 	_, _ = w.Write(call.out) // the client may be gone
 	return nil
+}
+
+// openerOf returns who has opened a hold.
+func openerOf(id hold.ID) access.Opener {
+	switch {
+	case id.Has(hold.ByNode):
+		return access.ByNode
+	case id.Has(hold.ByStandalone):
+		return access.ByStream
+	}
+	return access.ByCaller
+}
+
+// permitEnd returns an error unless a caller may settle or cancel a hold. It leaves an invalid ID to the backend.
+func (h holds) permitEnd(ctx context.Context, c *access.Caller, tenant, name string) error {
+	if c == nil {
+		return nil
+	}
+	var held wire.Hold
+	id, err := hold.ParseID(name)
+	if err == nil && c.Scoped() {
+		if held, err = h.GetHold(ctx, tenant, name); err != nil {
+			return err
+		}
+	}
+	return PermitHold(c, held.Agent, openerOf(id))
+}
+
+// permitSettlement is permitEnd for a settlement that was read. Its usage must not take the ID of another hold.
+func (h holds) permitSettlement(ctx context.Context, call *holdCall) error {
+	if u := call.settlement.Usage; u != nil && u.EventID != "" && u.EventID != call.name {
+		if err := permitEventID(call.caller, u.EventID); err != nil {
+			return err
+		}
+	}
+	return h.permitEnd(ctx, call.caller, call.tenant, call.name)
 }

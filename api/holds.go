@@ -1,8 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/openclaw/clawd/access"
@@ -42,7 +44,7 @@ type Holds interface {
 	ListHolds(ctx context.Context, p Page, agent string) (list []wire.Hold, more bool, err error)
 }
 
-// HoldDecision is the answer to a hold.Request. The fields after Tokens are set only if it was allowed.
+// HoldDecision is the answer to a hold.Request. The fields from ID to Call are set only if it was allowed.
 type HoldDecision struct {
 	Decision
 	Open      int   // if the number of open holds denied it: that number
@@ -51,6 +53,39 @@ type HoldDecision struct {
 	ExpiresAt wire.Time
 	OnExpiry  string
 	Estimate  *wire.HoldEstimate
+	Call      *wire.HeldCall
+
+	// Cause and Detail explain a denial, if the node has priced the hold or a sidecar has asked for it.
+	Cause  wire.Cause
+	Detail string
+}
+
+// CallWaiting lets the holds of model calls wait.
+type CallWaiting interface {
+	// AwaitCall repeats decide while its denial can end within the patience. It ends with ctx.
+	AwaitCall(ctx context.Context, q *ratelimit.Request, patience time.Duration, decide func() (*HoldDecision, error)) error
+}
+
+// HoldWithdrawer reverses the opening of a hold with an idempotency key.
+type HoldWithdrawer interface {
+	// WithdrawHold cancels the hold and forgets the key. Call it before EndOnce.
+	WithdrawHold(once *Once) error
+}
+
+// callWaiting is the Waiting of a model call, whose amounts only a decision knows.
+type callWaiting struct {
+	CallWaiting
+	last *HoldDecision
+}
+
+func (c callWaiting) AwaitTokens(
+	ctx context.Context, q *ratelimit.Request, patience time.Duration, decide func() (Decision, error),
+) (Decision, error) {
+	err := c.AwaitCall(ctx, q, patience, func() (*HoldDecision, error) {
+		_, err := decide()
+		return c.last, err
+	})
+	return c.last.Decision, err
 }
 
 // holds serves holds, whose paths name them reservations.
@@ -85,9 +120,15 @@ func (h holds) answerOpening(ctx context.Context, call *holdCall) error {
 	if err := readHoldRequest(q, body); err != nil {
 		return err
 	}
+	if err := cmp.Or(PermitAgent(call.caller, q.Agent), permitLimitOf(call.caller, &q.Request)); err != nil {
+		return err
+	}
 	if call.once != nil {
 		agent := q.Agent
 		call.once.Held = func(d *HoldDecision) []byte {
+			if body.Sidecar {
+				return createdAnswer(appendGranted(nil, agent, d))
+			}
 			header := http.Header{"Content-Type": typeJSON}
 			new(rateFields).set(header, &d.Decision, h.legacy)
 			return encodeAnswer(http.StatusCreated, header, appendGranted(nil, agent, d))
@@ -114,9 +155,19 @@ func (h holds) answerOpening(ctx context.Context, call *holdCall) error {
 	return nil
 }
 
+// createdAnswer is encodeAnswer for the hold of a sidecar, which has a key in every call and reads no header.
+func createdAnswer(body []byte) []byte {
+	b := append(make([]byte, 0, len(body)+96), "HTTP/1.1 201 Created\r\nContent-Type: application/json\r\nContent-Length: "...)
+	return append(append(strconv.AppendInt(b, int64(len(body)), 10), "\r\n\r\n"...), body...)
+}
+
 // openLater opens a hold that may wait for its tokens.
 func (h holds) openLater(ctx context.Context, call *holdCall) (err error) {
-	call.decision.Decision, err = await(ctx, call.writer, h.Holds, &call.open.Request, call.wait, func() (_ Decision, err error) {
+	var backend any = h.Holds
+	if waiting, ok := h.Holds.(CallWaiting); ok && call.open.Call != nil {
+		backend = callWaiting{waiting, &call.decision}
+	}
+	call.decision.Decision, err = await(ctx, call.writer, backend, &call.open.Request, call.wait, func() (_ Decision, err error) {
 		call.decision, err = h.OpenHold(ctx, &call.open, call.once)
 		return call.decision.Decision, err
 	})
@@ -146,6 +197,12 @@ func readHoldRequest(q *hold.Request, body *wire.HoldRequest) (err error) {
 	}
 	if err := readHoldAmounts(q, body.Amounts); err != nil {
 		return err
+	}
+	if body.Sidecar {
+		q.Marks = hold.ByStandalone
+	}
+	if body.Call != nil {
+		return readCall(q, body)
 	}
 	if body.Estimate != "" {
 		return readEstimate(q, body)
@@ -264,6 +321,9 @@ func (h holds) show(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	held, err := h.GetHold(r.Context(), tenantOf(w), id)
+	if err == nil && !callerOf(w).ReachesAgent(held.Agent) {
+		err = errHold
+	}
 	return respond(w, http.StatusOK, held, err)
 }
 
@@ -275,6 +335,9 @@ func (h holds) settle(w http.ResponseWriter, r *http.Request) error {
 // answerSettlement settles a hold and writes the response into call. After an error, the caller may repeat the call.
 func (h holds) answerSettlement(ctx context.Context, call *holdCall) error {
 	if err := call.readSettlement(); err != nil {
+		return err
+	}
+	if err := h.permitSettlement(ctx, call); err != nil {
 		return err
 	}
 	answer, err := h.SettleHold(ctx, call.name, &call.settlement, call.prompt)
@@ -294,6 +357,11 @@ func (call *holdCall) readSettlement() (err error) {
 	}
 	s.Tenant, s.Final = call.tenant, body.Final == nil || *body.Final
 	if s.TTL, err = holdTTL(body.TTLSeconds, 0); err != nil {
+		return err
+	}
+	s.Names = rating.ModelNames{Provider: hold.ProviderOf(body.Provider, body.Free), Answered: body.AnswerModel}
+	err = cmp.Or(checkPrefix("provider", body.Provider, MaxNameBytes), checkPrefix("answer_model", body.AnswerModel, MaxNameBytes))
+	if err != nil {
 		return err
 	}
 	return readUsed(s, body)
@@ -364,6 +432,9 @@ func checkHoldUsage(u *wire.HoldUsage) error {
 func (h holds) cancel(w http.ResponseWriter, r *http.Request) error {
 	id, err := nameAlone(w, r, "id")
 	if err != nil {
+		return err
+	}
+	if err := h.permitEnd(r.Context(), callerOf(w), tenantOf(w), id); err != nil {
 		return err
 	}
 	cancelled, err := h.CancelHold(r.Context(), tenantOf(w), id)

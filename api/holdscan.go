@@ -51,7 +51,68 @@ func (s *scanner) whole(into **int64) bool {
 	return true
 }
 
-// scanHold reads {"tokens":n,"amounts":{"money":"d"},"ttl_seconds":n}; each member is optional.
+// flag reads true, unless the member has that value already. Like name and positive, it leaves a zero to encoding/json, because it
+// could not tell that the member is repeated.
+func (s *scanner) flag(into *bool) bool {
+	set, err := s.boolean("")
+	set, *into = set && !*into, true
+	return err == nil && set
+}
+
+// name reads a string of ASCII characters.
+func (s *scanner) name(into *string) bool {
+	value, err := s.text("")
+	first := *into == ""
+	*into = value
+	return err == nil && first && value != "" && printable(value)
+}
+
+func (s *scanner) positive(into *int64) bool {
+	n, err := s.integer("")
+	first := *into == 0
+	*into = n
+	return err == nil && first && n > 0
+}
+
+// modelCall reads the members that a call of a text model has.
+func (s *scanner) modelCall(into **wire.ModelCall) bool {
+	c := new(wire.ModelCall)
+	*into = c
+	err := s.object("", func(name []byte) error {
+		var ok bool
+		switch string(name) {
+		case "model":
+			ok = s.name(&c.Model)
+		case "provider":
+			ok = s.name(&c.Provider)
+		case "free":
+			ok = s.flag(&c.Free)
+		case "input_tokens":
+			ok = s.positive(&c.InputTokens)
+		case "max_input_tokens":
+			ok = s.positive(&c.MaxInputTokens)
+		case "max_output_tokens":
+			ok = s.positive(&c.MaxOutputTokens)
+		case "min_output_tokens":
+			ok = s.positive(&c.MinOutputTokens)
+		case "default_output_tokens":
+			ok = s.positive(&c.DefaultOutputTokens)
+		case "choices":
+			ok = s.positive(&c.Choices)
+		case "requests":
+			ok = s.positive(&c.Requests)
+		case "cache_write":
+			ok = s.flag(&c.CacheWrite)
+		}
+		if !ok {
+			return errMember
+		}
+		return nil
+	})
+	return err == nil
+}
+
+// scanHold reads {"tokens":n,"amounts":{"money":"d"},"call":{…},"sidecar":b,"session":"s","ttl_seconds":n}; each member is optional.
 func scanHold(body []byte, out *wire.HoldRequest) bool {
 	s := scanner{b: body}
 	return s.members(func(name string) bool {
@@ -62,6 +123,12 @@ func scanHold(body []byte, out *wire.HoldRequest) bool {
 			return s.whole(&out.TTLSeconds)
 		case "amounts":
 			return out.Amounts == nil && s.onlyMoney(&out.Amounts)
+		case "call":
+			return out.Call == nil && s.modelCall(&out.Call)
+		case "sidecar":
+			return s.flag(&out.Sidecar)
+		case "session":
+			return s.name(&out.Session)
 		}
 		return false
 	})
@@ -90,7 +157,7 @@ func (s *scanner) holdUsage(into **wire.HoldUsage) bool {
 	return true
 }
 
-// scanSettlement reads {"tokens":n,"final":b,"ttl_seconds":n,"usage":{…}}; each member is optional.
+// scanSettlement reads all members of a settlement except its amounts.
 func scanSettlement(body []byte, out *wire.SettleRequest) bool {
 	s := scanner{b: body}
 	return s.members(func(name string) bool {
@@ -101,6 +168,12 @@ func scanSettlement(body []byte, out *wire.SettleRequest) bool {
 			return s.whole(&out.TTLSeconds)
 		case "usage":
 			return out.Usage == nil && s.holdUsage(&out.Usage)
+		case "provider":
+			return s.name(&out.Provider)
+		case "answer_model":
+			return s.name(&out.AnswerModel)
+		case "free":
+			return s.flag(&out.Free)
 		case "final":
 			if out.Final != nil || s.null() {
 				return false
@@ -170,14 +243,38 @@ func appendGranted(b []byte, agent string, a *HoldDecision) []byte {
 	if a.Estimate != nil {
 		b = appendJSON(append(b, `,"estimate":`...), a.Estimate)
 	}
+	if a.Call != nil {
+		b = appendHeldCall(append(b, `,"call":`...), a.Call)
+	}
 	return append(b, '}', '\n')
 }
 
-// appendHoldDenial appends a wire.Denial.
+func appendHeldCall(b []byte, c *wire.HeldCall) []byte {
+	if b = append(b, '{'); c.Model != "" {
+		b = append(appendString(append(b, `"model":`...), c.Model), ',')
+	}
+	b = c.Money.Append(append(b, `"money":"`...))
+	b = strconv.AppendInt(append(b, `","input_tokens":`...), c.InputTokens, 10)
+	b = strconv.AppendInt(append(b, `,"output_tokens":`...), c.OutputTokens, 10)
+	if c.Bounded {
+		b = append(b, `,"bounded":true`...)
+	}
+	if c.Unpriced {
+		b = append(b, `,"unpriced":true`...)
+	}
+	if c.MaxOutputTokens > 0 {
+		b = strconv.AppendInt(append(b, `,"max_output_tokens":`...), c.MaxOutputTokens, 10)
+	}
+	return append(b, '}')
+}
+
+// appendHoldDenial appends a wire.HoldDenial.
 func appendHoldDenial(b []byte, agent string, a *HoldDecision) []byte {
 	d := &a.Decision
 	b = append(b, `{"type":"`+wire.ProblemQuotaExceeded+`","title":"Quota exceeded","status":429,"detail":`...)
 	switch {
+	case a.Detail != "":
+		b = appendString(b, a.Detail)
 	case d.Reason != "":
 		b = appendString(b, stoppedDetail(d))
 	case a.Open > 0:
@@ -193,6 +290,9 @@ func appendHoldDenial(b []byte, agent string, a *HoldDecision) []byte {
 	}
 	b = appendString(append(b, `,"violated-policies":[`...), policyName(d))
 	b = appendDecisionMembers(append(b, `],`...), agent, a.Tokens, d)
+	if a.Cause != "" {
+		b = appendString(append(b, `,"cause":`...), string(a.Cause))
+	}
 	return append(b, '}', '\n')
 }
 

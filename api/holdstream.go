@@ -7,14 +7,13 @@ import (
 	"net/http"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/holdstream"
 )
 
-// maxStreamCalls bounds the waiting calls of all hold streams. Beyond it, a hold that waits blocks its stream, and settlements
-// are rejected.
+// maxStreamCalls bounds the waiting calls of the hold streams of a tenant, and twice as many those of all tenants. Beyond it, a hold
+// that waits blocks its stream, and settlements are rejected.
 const maxStreamCalls = 16_384
 
 var errStopping = fmt.Errorf("%w: the node is shutting down", ErrUnavailable)
@@ -25,7 +24,7 @@ type holdStreams struct {
 	holds           holds
 	metrics         *metrics
 	opening, ending series
-	waiting         atomic.Int64
+	waiting         *access.Shares
 }
 
 func newHoldStreams(o Options) (*holdStreams, error) {
@@ -34,13 +33,13 @@ func newHoldStreams(o Options) (*holdStreams, error) {
 		return nil, err
 	}
 	return &holdStreams{
-		Options: o, holds: holds{Holds: o.Public}, metrics: m,
+		Options: o, holds: holds{Holds: o.Public}, metrics: m, waiting: access.NewShares(2 * maxStreamCalls),
 		opening: m.series(http.MethodPost, openTemplate), ending: m.series(http.MethodPost, settleTemplate),
 	}, nil
 }
 
 func (h *holdStreams) routes() []route {
-	return []route{{http.MethodGet, holdstream.Path, access.Consume, h.serve}}
+	return []route{{http.MethodGet, holdstream.Path, access.Adjust, h.serve}}
 }
 
 // serve answers GET /v1/hold-stream. When the node stops, the stream answers all calls that it has started, and no others.
@@ -56,6 +55,13 @@ func (h *holdStreams) serve(w http.ResponseWriter, r *http.Request) error {
 		return errStopping
 	default:
 	}
+	caller := callerOf(w)
+	if caller != nil {
+		if !caller.Tenant.Watch() {
+			return &QuotaError{Tenant: caller.Tenant.Name(), Quota: "watchers"}
+		}
+		defer caller.Tenant.Unwatch()
+	}
 	h.Upgraded.Add(1)
 	defer h.Upgraded.Done()
 	conn, err := holdstream.Accept(w, r, h.Heartbeat, h.PieceTimeout)
@@ -64,11 +70,15 @@ func (h *holdStreams) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	recorderOf(w).stream = true
 	s := &holdStream{
-		holdStreams: h, conn: conn, request: r, ctx: context.WithoutCancel(r.Context()),
+		holdStreams: h, conn: conn, request: r, tenant: tenantName(caller), ctx: context.WithoutCancel(r.Context()),
 		readEnded: make(chan error, 1), unflushed: make(map[uint64][]streamCall),
 	}
 	s.readers.Go(s.read)
+	revoked := make(chan error, 1)
+	defer Watch(h.Now, caller, nil, func(cause error) { revoked <- cause })()
 	select {
+	case cause := <-revoked:
+		s.close(cause)
 	case cause := <-s.readEnded:
 		s.close(cause)
 	case <-h.Stopping:
@@ -81,7 +91,8 @@ func (h *holdStreams) serve(w http.ResponseWriter, r *http.Request) error {
 type holdStream struct {
 	*holdStreams
 	conn      *holdstream.Conn
-	request   *http.Request   // has the API key, which is checked again for each call
+	request   *http.Request // has the API key, which is checked again for each call
+	tenant    string
 	ctx       context.Context // of the calls; never ends
 	readers   sync.WaitGroup
 	readEnded chan error
@@ -99,7 +110,7 @@ func (s *holdStream) read() {
 		loop := &handover{Context: s.ctx, takeOver: s.startReader}
 		err := s.next(loop)
 		if !loop.keepsLoop() {
-			s.waiting.Add(-1)
+			s.waiting.Give(s.tenant, 1)
 			s.conn.Flush()
 			return
 		}
@@ -112,10 +123,9 @@ func (s *holdStream) read() {
 
 // startReader replaces the goroutine of a call that waits, unless too many calls wait.
 func (s *holdStream) startReader() bool {
-	if s.waiting.Load() >= maxStreamCalls {
+	if !s.waiting.Take(s.tenant, 1) {
 		return false
 	}
-	s.waiting.Add(1)
 	s.readers.Go(s.read)
 	return true
 }

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/access"
@@ -30,9 +32,9 @@ func (s *holdStream) run(ctx context.Context, line *holdstream.Call) error {
 		c.series = &s.ending
 	}
 	defer s.recovered(c)
-	tenant, err := s.admit(c.began)
+	caller, err := s.admit(c.began)
 	if err == nil {
-		err = s.dispatch(ctx, c, line, tenant)
+		err = s.dispatch(ctx, c, line, caller)
 	}
 	if err == nil {
 		return nil
@@ -45,36 +47,68 @@ func (s *holdStream) run(ctx context.Context, line *holdstream.Call) error {
 	return nil
 }
 
-func (s *holdStream) admit(now time.Time) (tenant string, err error) {
+func (s *holdStream) admit(now time.Time) (caller *access.Caller, err error) {
 	if s.Gate == nil {
-		return DefaultTenant, nil
+		return nil, nil
 	}
-	caller, err := identify(s.Gate, s.request, now)
-	if err != nil {
-		return "", err
+	if caller, err = identify(s.Gate, s.request, now); err == nil {
+		_, err = authorise(caller, access.Adjust, now)
 	}
-	return authorise(caller, access.Consume, now)
+	return caller, err
 }
 
 // dispatch answers a call now or later, unless it returns an error.
-func (s *holdStream) dispatch(ctx context.Context, c streamCall, line *holdstream.Call, tenant string) error {
+func (s *holdStream) dispatch(ctx context.Context, c streamCall, line *holdstream.Call, caller *access.Caller) error {
 	call := newHoldCall()
 	defer call.release()
 	call.buf.Write(line.Body) // the next reader reuses the memory of the line
-	call.tenant, call.name, call.body = tenant, line.Name, call.buf.Bytes()
-	switch line.Operation {
-	case holdstream.Open:
-		return s.open(ctx, c, call)
-	case holdstream.End:
-		return s.end(c, call)
+	call.caller, call.tenant, call.name, call.body = caller, tenantName(caller), line.Name, call.buf.Bytes()
+	key, once := strings.CutPrefix(line.Operation, holdstream.OpenOnce)
+	switch {
+	case line.Operation == holdstream.End:
+		return s.end(ctx, c, call)
+	case line.Operation != holdstream.Open && !once:
+		return Invalid("operation", "must be %s, %sKEY or %s", holdstream.Open, holdstream.OpenOnce, holdstream.End)
 	}
-	return Invalid("operation", "must be %s or %s", holdstream.Open, holdstream.End)
-}
-
-func (s *holdStream) open(ctx context.Context, c streamCall, call *holdCall) error {
 	if err := checkNewName("agent", call.name, MaxNameBytes); err != nil {
 		return err
 	}
+	if once {
+		return s.openOnce(ctx, c, call, key)
+	}
+	return s.open(ctx, c, call)
+}
+
+// openOnce opens a hold as the equal request with an idempotency key does, so that each can repeat the other.
+func (s *holdStream) openOnce(ctx context.Context, c streamCall, call *holdCall, key string) error {
+	if key == "" || len(key) > maxOnceKey || !printable(key) {
+		return Invalid("operation", "must end with a key of 1 to %d visible ASCII characters", maxOnceKey)
+	}
+	if err := PermitAgent(call.caller, call.name); err != nil { // before a stored answer
+		return err
+	}
+	path := "/v1/agents/" + url.PathEscape(call.name) + "/reservations"
+	call.once = &Once{Tenant: call.tenant, Key: key, Digest: requestDigest(http.MethodPost, path, "", call.body)}
+	was, err := s.Public.BeginOnce(ctx, call.once)
+	if err != nil {
+		return err
+	}
+	if was != nil {
+		_, body, _ := bytes.Cut(was, []byte("\r\n\r\n"))
+		s.reply(c, http.StatusCreated, body) // only granted holds are stored
+		return nil
+	}
+	defer s.Public.EndOnce(call.once)
+	if err := s.holds.answerOpening(ctx, call); err != nil {
+		return err
+	}
+	if withdrawer, ok := s.holds.Holds.(HoldWithdrawer); !s.reply(c, call.status, call.out) && call.decision.Allowed && ok {
+		_ = withdrawer.WithdrawHold(call.once) // no client knows its ID; after an error it expires
+	}
+	return nil
+}
+
+func (s *holdStream) open(ctx context.Context, c streamCall, call *holdCall) error {
 	if err := s.holds.answerOpening(ctx, call); err != nil {
 		return err
 	}
@@ -86,21 +120,24 @@ func (s *holdStream) open(ctx context.Context, c streamCall, call *holdCall) err
 }
 
 // end ends a hold, and has the call answered when that is durable.
-func (s *holdStream) end(c streamCall, call *holdCall) error {
+func (s *holdStream) end(ctx context.Context, c streamCall, call *holdCall) error {
 	if err := call.readSettlement(); err != nil {
 		return err
 	}
 	if !call.settlement.Final {
 		return Invalid("final", "must be true")
 	}
-	if s.waiting.Load() >= maxStreamCalls {
+	if err := s.holds.permitSettlement(ctx, call); err != nil {
+		return err
+	}
+	if !s.waiting.Take(s.tenant, 1) {
 		return errStreamsFull
 	}
 	flush, err := s.holds.EndHold(call.name, &call.settlement)
 	if err != nil {
+		s.waiting.Give(s.tenant, 1)
 		return err
 	}
-	s.waiting.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closing {
@@ -120,7 +157,7 @@ func (s *holdStream) confirm(flush uint64) {
 	calls := s.unflushed[flush]
 	delete(s.unflushed, flush)
 	s.mu.Unlock()
-	s.waiting.Add(-int64(len(calls)))
+	s.waiting.Give(s.tenant, int64(len(calls)))
 	for _, c := range calls {
 		if err != nil {
 			s.refuse(c, err)

@@ -155,12 +155,16 @@ func idempotencyKey(h http.Header) (key string, given bool, err error) {
 
 // digestOf distinguishes requests that are sent with one key. It ignores ?attempt=, which only counts repetitions, and ?wait_ms=,
 // because a repetition has less time left.
-func digestOf(r *http.Request, body []byte) (d [16]byte) {
+func digestOf(r *http.Request, body []byte) [16]byte {
 	query := strings.Join(slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
 		return strings.HasPrefix(pair, "attempt=") || strings.HasPrefix(pair, waitParam+"=")
 	}), "&")
+	return requestDigest(r.Method, r.URL.EscapedPath(), query, body)
+}
+
+func requestDigest(method, path, query string, body []byte) (d [16]byte) {
 	h := sha256.New()
-	for _, part := range []string{r.Method, r.URL.EscapedPath(), query} {
+	for _, part := range []string{method, path, query} {
 		_, _ = io.WriteString(h, part) // never fails
 		_, _ = h.Write([]byte{0})
 	}

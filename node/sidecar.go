@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -54,18 +55,23 @@ type sidecarLimiter struct {
 }
 
 func (l *sidecarLimiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
-	q := hold.Request{TTL: sidecar.HoldTTL}
-	q.Tenant, q.Agent = h.Tenant, h.Agent
-	q.Tokens, q.Money, q.Calls = h.Tokens*ratelimit.Token, int64(h.Money), ratelimit.Token
+	q := hold.Request{TTL: sidecar.HoldTTL, Call: h.Call, Marks: hold.ByNode}
+	q.Tenant, q.Agent, q.Session = h.Tenant, h.Agent, h.Session
+	q.Tokens, q.Calls = h.Tokens*ratelimit.Token, ratelimit.Token
 	d, err := l.n.public().OpenHold(ctx, &q, nil)
 	if err != nil {
 		return nil, err
 	}
 	if !d.Allowed {
-		return sidecar.DenialOf(h.Agent, d.Reason, d.RetryAfter), nil
+		strict := slices.ContainsFunc(d.Limits, func(s ratelimit.LimitState) bool { return s.Rule.Strict })
+		return sidecar.DenialOf(d.Cause, d.Detail, d.RetryAfter, strict), nil
 	}
-	h.ID = d.ID
+	h.Grant(d.ID, d.Tokens, d.Call)
 	return nil, nil
+}
+
+func (l *sidecarLimiter) MayContinue(h *sidecar.Hold) error {
+	return l.n.service.MayContinue(h.Tenant, h.Agent)
 }
 
 func (l *sidecarLimiter) Settle(h sidecar.Hold, used sidecar.Used) {
@@ -78,8 +84,11 @@ func (l *sidecarLimiter) Settle(h sidecar.Hold, used sidecar.Used) {
 // settle does not wait for the disk, because no caller could repeat the settlement.
 func (l *sidecarLimiter) settle(h sidecar.Hold, used sidecar.Used) error {
 	s := hold.Settlement{Tenant: h.Tenant, Used: used.Tokens() * ratelimit.Token, Final: true}
-	if used.Model != "" && s.Used > 0 {
-		s.Usage = &rating.Event{Model: used.Model, Usage: used.Usage}
+	if model, other := h.Models(&used); model != "" {
+		s.Usage = &rating.Event{Model: model, Usage: used.Usage, Session: h.Session, Tag: h.Tag}
+		if s.Names.Answered = other; h.Call != nil {
+			s.Names.Provider = hold.ProviderOf(h.Call.Provider, h.Call.Free)
+		}
 	}
 	_, err := l.n.service.EndHold(h.ID, &s)
 	if err != nil && s.Usage != nil {

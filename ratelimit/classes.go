@@ -81,5 +81,5 @@ func (s *LimitSpec) factors() (*Factors, error) {
 // MayCount reports whether the call has tokens of an unknown class, which may turn out to be of the class that the rule counts,
 // or is a hold, whose settlement may cost money.
 func (r *Rule) MayCount(q *Request) bool {
-	return r.Unit == Money && q.Holds > 0 || r.Unit.IsClass() && q.Tokens > q.Classes.Input+q.Classes.Output
+	return r.Unit == Money && q.Holds > 0 && !q.Free || r.Unit.IsClass() && q.Tokens > q.Classes.Input+q.Classes.Output
 }

@@ -18,6 +18,8 @@ type Request struct {
 	Inline Limit
 	// Retry: the same request was denied before. A pool counts its demand once.
 	Retry bool
+	// Free: the call of this hold costs no money, so a spent budget of money does not deny it.
+	Free bool
 	// Occurred selects the periods of budgets for usage that is reported late, in unix ms. 0 is now.
 	Occurred int64
 	// Limits is memory for Decision.Limits.

@@ -1,9 +1,11 @@
 package sidecar
 
 import (
+	"cmp"
 	"context"
 	"time"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -11,13 +13,15 @@ import (
 // HoldTTL is long enough for a slow answer. A hold that is never settled expires as its policy says.
 const HoldTTL = time.Hour
 
-// Limiter holds and settles the tokens of calls. The proxy calls it concurrently.
+// Limiter holds and settles what calls use. The proxy calls it concurrently.
 type Limiter interface {
-	// Hold reserves the amounts of h and may set h.ID, or denies the call. Errors have the kinds of package api; an
-	// api.FieldError about "tokens" means that the amount exceeds the capacity of the agent.
+	// Hold reserves what h may use and calls h.Grant, or denies the call. It does not wait for a limit. Errors have the kinds of
+	// package api; an api.FieldError about "tokens" means that the amount exceeds the capacity of the agent.
 	Hold(ctx context.Context, h *Hold) (*Denial, error)
 	// Settle ends a hold. The answer waits for it, so it must not wait for a disk or a network.
 	Settle(h Hold, used Used)
+	// MayContinue returns an error if an open call must end, because an operator has stopped its agent.
+	MayContinue(h *Hold) error
 }
 
 // Hold is what a call may use until it is settled.
@@ -26,14 +30,42 @@ type Hold struct {
 	Session, Tag  string // optional
 	// Call describes a call of a model, which the node prices. It is nil for a call of another service.
 	Call *ratelimit.ModelCall
-	// Tokens is the cost of a call of a service, or the sidecar's own estimate of Call: 1 to ratelimit.MaxTokens.
+	// Tokens is the cost of a call of a service. For Call, it is the sidecar's own estimate until a node has held another amount.
+	// It is between 1 and ratelimit.MaxTokens.
 	Tokens int64
-	Money  rating.Nano
 
-	// The Limiter sets the remaining fields.
-	ID string
+	// Grant sets the remaining fields.
+	ID    string
+	Money rating.Nano
+	// Priced reports that a node has priced Call, which earlier releases cannot. Model is the name under which it bills the call.
+	Priced bool
+	Model  string
+	// Bounded reports that the call is under a strict limit, and cannot use more than MostInput and MostOutput tokens.
+	Bounded               bool
+	MostInput, MostOutput int64
 	// MaxOutput is the maximum output per choice that the request must state before it is sent. 0 = the request stays as it is.
 	MaxOutput int64
+}
+
+// Grant records what a node has held. call is nil if the node has not priced the hold.
+func (h *Hold) Grant(id string, tokens int64, call *wire.HeldCall) {
+	h.ID, h.Tokens, h.Priced = id, max(tokens, 1), call != nil
+	if call != nil {
+		h.Model, h.Money, h.MaxOutput = call.Model, call.Money, call.MaxOutputTokens
+		h.Bounded, h.MostInput, h.MostOutput = call.Bounded, call.InputTokens, call.OutputTokens
+	}
+}
+
+// Models returns the names under which a node may bill the usage of the call: it takes the first that has a price. first is empty
+// if the usage has no model, or the call did not take place.
+func (h *Hold) Models(u *Used) (first, second string) {
+	switch {
+	case !u.TookPlace():
+		return "", ""
+	case u.Model != "" || h.Call == nil:
+		return u.Model, u.AnswerModel
+	}
+	return cmp.Or(u.AnswerModel, h.Call.Model), h.Call.Model
 }
 
 // Used is what a call has used. The zero value means that the call did not take place.
@@ -44,6 +76,9 @@ type Used struct {
 	rating.Usage
 }
 
+// TookPlace reports whether the call has used anything: tokens, or only units such as images.
+func (u *Used) TookPlace() bool { return u.Usage != rating.Usage{} }
+
 // Tokens returns what the call costs.
 func (u *Used) Tokens() int64 {
 	return int64(min(u.InputTokens+u.OutputTokens, uint64(ratelimit.MaxTokens)))
@@ -53,15 +88,14 @@ func (u *Used) Tokens() int64 {
 type Denial struct {
 	Message string
 	Wait    time.Duration // 0 = waiting does not help
+	Cause   wire.Cause    // "" if no limit has decided, as in an outage
+	Strict  bool          // the agent has a strict limit
 }
 
-// DenialOf describes the decision of a node. reason is set if an operator has stopped the agent.
-func DenialOf(agent, reason string, wait time.Duration) *Denial {
-	if wait == ratelimit.Never {
+// DenialOf converts the decision of a node.
+func DenialOf(cause wire.Cause, message string, wait time.Duration, strict bool) *Denial {
+	if wait == ratelimit.Never || !cause.Passing() && cause != wire.CauseBudget && cause != wire.CauseStopped {
 		wait = 0
 	}
-	if reason != "" {
-		return &Denial{agent + " is stopped: " + reason, wait}
-	}
-	return &Denial{agent + " has used up its budget", wait}
+	return &Denial{Message: message, Wait: wait, Cause: cause, Strict: strict}
 }

@@ -9,13 +9,26 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 )
 
-// deny answers a call that a limit denies. The clients of OpenAI and Anthropic retry a 429, and may sleep
-// for hours, unless the header says otherwise.
+// The clients of OpenAI and Anthropic repeat a call after a wait of up to clientPatience. Beyond agentPatience, a user takes an agent
+// that waits without a word for one that hangs.
+const clientPatience, agentPatience = time.Minute, 5 * time.Minute
+
+// deny answers a call that a limit denies. Clients retry a 429, and may sleep for hours, unless the header says otherwise. Agents
+// ignore that header, but they show the message and exit after a 402 without Retry-After.
 func (s *Server) deny(w http.ResponseWriter, d *Denial) {
 	s.gateway.Count(api.GatewayDenied, 1)
-	w.Header().Set("X-Should-Retry", "false")
+	soon := d.Wait > 0 && d.Wait <= clientPatience && d.Cause != wire.CauseStopped
+	if !soon {
+		w.Header().Set("X-Should-Retry", "false")
+	}
+	refills := (d.Cause.Passing() || d.Cause == "") && d.Wait <= agentPatience
+	if s.opts.BudgetStatus == http.StatusPaymentRequired && !soon && !refills {
+		refuse(w, http.StatusPaymentRequired, d.Message, 0)
+		return
+	}
 	refuse(w, http.StatusTooManyRequests, d.Message, d.Wait)
 }
 
@@ -34,7 +47,7 @@ func (s *Server) reject(w http.ResponseWriter, r *http.Request, err error) {
 	refuse(w, api.HTTPStatus(err), "clawd: "+message, wait)
 }
 
-// refuse answers in the format of both OpenAI and Anthropic.
+// refuse answers in a format that the clients of OpenAI, Anthropic, Gemini and Bedrock read.
 func refuse(w http.ResponseWriter, status int, message string, wait time.Duration) {
 	header := w.Header()
 	header.Set("Content-Type", "application/json")
@@ -52,6 +65,8 @@ func refuse(w http.ResponseWriter, status int, message string, wait time.Duratio
 	switch {
 	case status == http.StatusUnauthorized:
 		d.Type = "authentication_error"
+	case status == http.StatusPaymentRequired:
+		d.Type, d.Code = "billing_error", "budget_exceeded"
 	case status == http.StatusForbidden:
 		d.Type = "permission_error"
 	case status == http.StatusTooManyRequests:
@@ -60,7 +75,8 @@ func refuse(w http.ResponseWriter, status int, message string, wait time.Duratio
 		d.Type = "api_error"
 	}
 	_ = json.NewEncoder(w).Encode(struct { // the program may have disconnected
-		Type  string `json:"type"`
-		Error detail `json:"error"`
-	}{"error", d})
+		Type    string `json:"type"`
+		Error   detail `json:"error"`
+		Message string `json:"message"`
+	}{"error", d, message})
 }

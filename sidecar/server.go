@@ -43,6 +43,7 @@ type Server struct {
 	// connections that it has closed, and they still have to settle.
 	calls   sync.RWMutex
 	tunnels tunnels
+	waiting waitingCalls
 }
 
 // idleConnections is how many connections to one upstream stay open between calls.
@@ -84,6 +85,7 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 // go on for half of the time until the deadline of ctx: the other half is for storing their usage. Then
 // they are cut off, and cost what was generated. Call it once.
 func (s *Server) Stop(ctx context.Context) error {
+	s.waiting.stop()
 	drain := ctx
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc

@@ -67,7 +67,7 @@ func withOutage(t *testing.T, mode standalone.Mode, changes ...func(*client.Poli
 		change(&p)
 	}
 	must(w.cl.Policies.Put(t.Context(), p))
-	w.call(http.StatusOK, "a", chat)
+	w.call(http.StatusOK, "a", chatWith(`"max_tokens":100`))
 	w.counted(`clawd_sidecar_tokens_total{upstream="openai"} 120`, "clawd_sidecar_settlements_waiting 0")
 	down.Store(true)
 	return w, func() { down.Store(false) }

@@ -1,7 +1,7 @@
 // Package holdstream is the connection over which a standalone sidecar opens and ends its holds: a WebSocket with one call or
 // answer per line.
 //
-//	7 open support-bot {"tokens":600}
+//	7 open:<idempotency key> support-bot {"tokens":600}
 //	7 201 {"id":"…","allowed":true,…}
 //	8 end <hold ID> {"tokens":120}
 //	8 204

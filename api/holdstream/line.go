@@ -11,6 +11,8 @@ import (
 const (
 	Open = "open" // the name is an agent, the body a wire.HoldRequest
 	End  = "end"  // the name is the ID of a hold, the body a final wire.SettleRequest
+	// OpenOnce is followed by an idempotency key. A request of the REST API with the same key and body repeats the call.
+	OpenOnce = "open:"
 )
 
 // The errors of lines. The connection cannot continue after one, because nothing says which call it is about.

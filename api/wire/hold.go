@@ -56,11 +56,11 @@ type ModelCall = ratelimit.ModelCall
 type HeldCall struct {
 	// Model is the name under which the node bills the call.
 	Model string `json:"model,omitempty"`
-	// Money is the price of InputTokens and OutputTokens, and of the units of the call.
+	// Money and the tokens are what the node expects the call to use.
 	Money        Money `json:"money"`
 	InputTokens  int64 `json:"input_tokens"`
 	OutputTokens int64 `json:"output_tokens"`
-	// Bounded reports that these amounts are upper bounds, and not estimates.
+	// Bounded reports that the tokens are upper bounds and, under a strict limit of money, so is Money.
 	Bounded bool `json:"bounded,omitempty"`
 	// Unpriced reports that the call passes although its cost is unknown.
 	Unpriced bool `json:"unpriced,omitempty"`

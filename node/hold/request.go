@@ -38,4 +38,14 @@ type Settlement struct {
 	// Usage is billed together with the settlement, or neither takes effect. Without an ID it has the ID of the hold. Its
 	// agent is that of the hold.
 	Usage *rating.Event
+	// Names select the price of Usage. Requested defaults to its model.
+	Names rating.ModelNames
+}
+
+// ProviderOf returns the provider whose prices apply to a call.
+func ProviderOf(name string, free bool) string {
+	if free {
+		return rating.FreeProvider
+	}
+	return name
 }

@@ -15,8 +15,10 @@ func (s *Service) EndHold(id string, settlement *hold.Settlement) (flush uint64,
 	var out replica.SettleOutcome
 	if settlement.Used == 0 && settlement.Usage == nil && !settlement.MoneyGiven {
 		out.Hold, flush, err = s.replica.CancelHold(s.Now(), settlement.Tenant, settlement.ID)
-	} else if out, flush, err = s.replica.SettleHold(s.Now(), settlement); err == nil {
-		s.learnSize(settlement, &out)
+	} else if err = s.priceSettlement(settlement); err == nil {
+		if out, flush, err = s.replica.SettleHold(s.Now(), settlement); err == nil {
+			s.learnSize(settlement, &out)
+		}
 	}
 	if err != nil {
 		return 0, apiError(err)

@@ -21,26 +21,35 @@ func (s *Service) OpenHold(ctx context.Context, q *hold.Request, once *api.Once)
 	if s.WritesFail() {
 		return api.HoldDecision{}, errHoldsInMemory
 	}
-	var out api.HoldDecision
-	if q.Model != "" {
-		out.Estimate = s.sizes.estimate(q)
-		q.Tokens = q.Input + micro(out.Estimate.OutputTokens)
-		q.Classes.Input, q.Classes.Output = q.Input, q.Tokens-q.Input
+	if q.Call != nil || q.Model != "" {
+		return s.openModelHold(ctx, q, once)
 	}
 	if q.Tokens == 0 && q.Money == 0 {
 		q.Tokens = ratelimit.Token
 	}
-	out.Tokens = q.Tokens / ratelimit.Token
-	got, err := s.openHold(ctx, q, once, answerHeld(once, out))
-	if err != nil {
-		return out, apiError(err)
+	var out api.HoldDecision
+	if err := s.decideHold(ctx, q, once, &out); err != nil {
+		return out, err
 	}
-	s.count(&q.Request, &got.Decision)
+	s.count(&q.Request, &out.Decision)
+	if !out.Allowed && q.Marks != 0 {
+		s.explainDenial(q, &out, func(r *ratelimit.Rule) int64 { return q.Amount(r.Unit, r.Factors) })
+	}
+	return out, nil
+}
+
+// decideHold asks the limits for the amounts of a request, and adds their decision to out.
+func (s *Service) decideHold(ctx context.Context, q *hold.Request, once *api.Once, out *api.HoldDecision) error {
+	out.Tokens = q.Tokens / ratelimit.Token
+	got, err := s.openHold(ctx, q, once, answerHeld(once, *out))
+	if err != nil {
+		return apiError(err)
+	}
 	if got.TooMany {
 		out.Open = s.replica.CountHolds(s.Now(), q.Tenant, q.Agent)
 	}
-	grant(&out, &got)
-	return out, nil
+	grant(out, &got)
+	return nil
 }
 
 func grant(d *api.HoldDecision, got *replica.HoldOutcome) {
@@ -97,11 +106,19 @@ func (s *Service) withdrawHold(q *hold.Request, once *api.Once, out *replica.Hol
 	return cause
 }
 
+// WithdrawHold implements api.HoldWithdrawer.
+func (s *Service) WithdrawHold(once *api.Once) error {
+	return s.replica.Withdraw(s.Now(), onceOf(once))
+}
+
 // SettleHold implements api.Holds.
 func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Settlement, prompt bool) (wire.SettleResponse, error) {
 	var out replica.SettleOutcome
-	err := s.withHold(ctx, id, !prompt, func(id hold.ID) (wait uint64, err error) {
+	err := s.withHold(ctx, settlement.Tenant, id, !prompt, func(id hold.ID) (wait uint64, err error) {
 		settlement.ID = id
+		if err := s.priceSettlement(settlement); err != nil {
+			return 0, err
+		}
 		out, wait, err = s.replica.SettleHold(s.Now(), settlement)
 		s.replica.RequestFlush(wait)
 		return wait, err
@@ -130,7 +147,7 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 
 // CancelHold implements api.Holds.
 func (s *Service) CancelHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
-	err = s.withHold(ctx, id, true, func(id hold.ID) (uint64, error) {
+	err = s.withHold(ctx, tenant, id, true, func(id hold.ID) (uint64, error) {
 		v, wait, err := s.replica.CancelHold(s.Now(), tenant, id)
 		out = holdOf(&v)
 		return wait, err
@@ -143,7 +160,7 @@ func (s *Service) CancelHold(ctx context.Context, tenant, id string) (out wire.H
 
 // GetHold implements api.Holds.
 func (s *Service) GetHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
-	err = s.withHold(ctx, id, true, func(id hold.ID) (uint64, error) {
+	err = s.withHold(ctx, tenant, id, true, func(id hold.ID) (uint64, error) {
 		v, err := s.replica.Hold(s.Now(), tenant, id)
 		out = holdOf(&v)
 		return 0, err
@@ -173,7 +190,7 @@ func (s *Service) ListHolds(_ context.Context, page api.Page, agent string) ([]w
 
 // withHold calls do, which works on a hold, and waits for the disk if the answer needs it. A patient call also waits for a
 // hold that another node has just opened and that has not arrived here yet.
-func (s *Service) withHold(ctx context.Context, text string, patient bool, do func(id hold.ID) (wait uint64, err error)) error {
+func (s *Service) withHold(ctx context.Context, tenant, text string, patient bool, do func(id hold.ID) (wait uint64, err error)) error {
 	id, err := s.holdID(text)
 	if err != nil {
 		return err
@@ -185,7 +202,7 @@ func (s *Service) withHold(ctx context.Context, text string, patient bool, do fu
 	if !patient || !errors.Is(err, replica.ErrNotFound) || !s.replica.HoldMayCome(s.Now(), id) {
 		return apiError(err)
 	}
-	return s.awaitHold(ctx, id, do)
+	return s.awaitHold(ctx, tenant, id, do)
 }
 
 // holdID parses the ID in a call about a hold, if the node can answer such calls.
@@ -200,11 +217,11 @@ func (s *Service) holdID(text string) (id hold.ID, err error) {
 }
 
 // awaitHold repeats do whenever parts of holds arrive from peers.
-func (s *Service) awaitHold(ctx context.Context, id hold.ID, do func(id hold.ID) (wait uint64, err error)) error {
-	if !s.holdsAwaited.enter() {
+func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, do func(id hold.ID) (wait uint64, err error)) error {
+	if !s.holdsAwaited.Take(tenant, 1) {
 		return errHoldOnItsWay
 	}
-	defer s.holdsAwaited.leave()
+	defer s.holdsAwaited.Give(tenant, 1)
 	patience := time.NewTimer(holdPatience)
 	defer patience.Stop()
 	for {
@@ -231,22 +248,8 @@ const holdPatience = time.Second
 
 var errHoldOnItsWay = fmt.Errorf("%w: this node does not know the hold yet; repeat the call, or send it to the node that opened the hold", api.ErrUnavailable)
 
-// turnstile limits the number of concurrent entries.
-type turnstile chan struct{}
-
-func (t turnstile) enter() bool {
-	select {
-	case t <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
-func (t turnstile) leave() { <-t }
-
-// maxHoldsAwaited bounds the calls that wait for a hold, since callers may send invented IDs.
-const maxHoldsAwaited = 1024
+// maxHoldsAwaited bounds the calls that wait for a hold, since callers may send invented IDs. A tenant gets at most half.
+const maxHoldsAwaited = 2048
 
 func holdOf(v *hold.View) wire.Hold {
 	h := wire.Hold{

@@ -5,8 +5,6 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/mlrefill/sizing"
-	"github.com/openclaw/clawd/node/hold"
-	"github.com/openclaw/clawd/ratelimit"
 )
 
 // holdSizes estimates the output of model calls from the settlements that this node has seen since its start.
@@ -20,14 +18,21 @@ const maxHoldSizes = 200_000
 
 func newHoldSizes() *holdSizes { return &holdSizes{book: sizing.NewBook(maxHoldSizes)} }
 
-// estimate returns the expected output of a call.
-func (s *holdSizes) estimate(q *hold.Request) *wire.HoldEstimate {
+// forecast returns the expected output of a call that generates at most limit tokens.
+func (s *holdSizes) forecast(k sizing.Kind, limit int64) sizing.Forecast {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f := s.book.Forecast(sizing.Kind{Tenant: q.Tenant, Agent: q.Agent, Model: q.Model}, q.MaxOutput/ratelimit.Token)
-	e := &wire.HoldEstimate{OutputTokens: f.Tokens, Source: string(f.Source), Samples: int64(f.Seen)}
+	return s.book.Forecast(k, limit)
+}
+
+// estimateOf describes the output that a hold takes. A strict limit holds the maximum in place of the forecast.
+func estimateOf(f *sizing.Forecast, output int64) *wire.HoldEstimate {
+	if output != f.Tokens {
+		return &wire.HoldEstimate{OutputTokens: output, Source: string(sizing.FromBound)}
+	}
+	e := &wire.HoldEstimate{OutputTokens: output, Source: string(f.Source), Samples: int64(f.Seen)}
 	if f.Seen > 0 {
-		e.Coverage = &f.Coverage
+		e.Coverage = new(f.Coverage)
 	}
 	return e
 }

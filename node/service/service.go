@@ -64,8 +64,8 @@ type Service struct {
 	once         underWay
 	billing      chan struct{} // held by the one tenant statement that is computed at a time
 	sizes        *holdSizes
-	holdsAwaited turnstile // bounds the calls about holds that this node does not know yet
-	queues       queues    // of the calls that wait for tokens
+	holdsAwaited *access.Shares // bounds the calls about holds that this node does not know yet
+	queues       queues         // of the calls that wait for tokens
 
 	started chan struct{} // closed by Start, after which the fields below do not change
 	node    crdt.NodeID
@@ -78,7 +78,7 @@ func New(o Options) *Service {
 	o.MaxPolicies, o.MaxTenantKeys = cmp.Or(o.MaxPolicies, 5_000), cmp.Or(o.MaxTenantKeys, 2_000)
 	return &Service{
 		Options: o, watchMemory: newWatchMemory(defaultWatchMemory), started: make(chan struct{}),
-		billing: make(chan struct{}, 1), sizes: newHoldSizes(), holdsAwaited: make(turnstile, maxHoldsAwaited),
+		billing: make(chan struct{}, 1), sizes: newHoldSizes(), holdsAwaited: access.NewShares(maxHoldsAwaited),
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/node/task"
 	"github.com/openclaw/clawd/sidecar"
@@ -34,12 +35,15 @@ type limiter struct {
 	timeout  time.Duration
 	log      *slog.Logger
 	reporter *reporter
+	orphans  *orphans
+	stops    stops
 	offline  prometheus.Counter
 
 	mu    sync.Mutex
 	local *localBuckets
 	down  time.Time // do not ask the nodes before
 	pause time.Duration
+	old   time.Time // until then, the nodes count as those of an earlier release
 }
 
 func newLimiter(o *Options, registry prometheus.Registerer, group *task.Group) *limiter {
@@ -47,10 +51,10 @@ func newLimiter(o *Options, registry prometheus.Registerer, group *task.Group) *
 		Name: "clawd_sidecar_offline_decisions_total", Help: "Calls that the sidecar has decided because no node answered.",
 	})
 	registry.MustRegister(offline)
-	stream := startStream(o, registry, group)
+	stream, orphans := startStream(o, registry, group), startOrphans(o.Client, group)
 	return &limiter{
-		client: o.Client, stream: stream, mode: o.OnUnavailable, timeout: o.HoldTimeout, log: o.Logger,
-		reporter: startReporter(o, stream, registry, group), offline: offline, local: newLocalBuckets(time.Now()),
+		client: o.Client, stream: stream, mode: o.OnUnavailable, timeout: o.HoldTimeout, log: o.Logger, orphans: orphans,
+		reporter: startReporter(o, stream, orphans, registry, group), offline: offline, local: newLocalBuckets(time.Now()),
 	}
 }
 
@@ -72,6 +76,9 @@ func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 	switch {
 	case l.mode == Deny || l.local.isStrict(h.Agent):
 		return &sidecar.Denial{Message: "clawd cannot be reached", Wait: time.Second}, nil
+	case l.mode == Local && h.Call != nil && !h.Call.Free && l.local.limitsMoney(h.Agent):
+		message := "clawd cannot be reached, and only a node can apply the limit of money of " + h.Agent
+		return &sidecar.Denial{Message: message, Wait: time.Second}, nil
 	case l.mode == Local:
 		if ok, wait := l.local.take(h.Agent, h.Tokens, time.Now()); !ok {
 			return &sidecar.Denial{Message: "clawd cannot be reached, and " + h.Agent + " has no budget left for the time without it", Wait: wait}, nil
@@ -101,20 +108,21 @@ func (l *limiter) holdAfterSettlements(ctx context.Context, h *sidecar.Hold) (*s
 	return l.holdAtNode(ctx, h)
 }
 
+// holdAtNode asks for a hold on the stream and, if that brings no decision, in a request with the same idempotency key.
 func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
-	deadline := time.Now().Add(l.timeout)
-	answer, id := l.stream.hold(h, l.timeout)
-	if id != "" {
+	deadline, key := time.Now().Add(l.timeout), rand.Text()
+	answer, granted, lost := l.stream.hold(h, key, l.timeout)
+	if granted {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		h.ID, l.pause = id, 0
+		l.pause = 0
 		l.local.observeLater(h.Agent, answer, time.Now())
 		return nil, nil
 	}
 	var d client.HoldDecision
 	if json.Unmarshal(answer, &d) != nil || d.Agent == "" { // the rejection by a quota of the tenant names no agent
 		var err error
-		if d, err = l.request(ctx, h, deadline); err != nil {
+		if d, err = l.request(ctx, h, key, lost, deadline); err != nil {
 			return nil, err
 		}
 	}
@@ -122,23 +130,91 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Den
 	l.pause = 0
 	l.local.observe(h.Agent, &d.Decision.Decision, time.Now())
 	l.mu.Unlock()
-	if !d.Allowed {
-		return sidecar.DenialOf(h.Agent, d.Reason, d.RetryAfter()), nil
+	if d.Allowed {
+		h.Grant(d.ID, d.Tokens, d.Call)
+		return nil, nil
 	}
-	h.ID = d.ID
-	return nil, nil
+	switch {
+	case d.Cause != "":
+	case d.Reason != "":
+		d.Cause, d.Detail = wire.CauseStopped, h.Agent+" is stopped: "+d.Reason
+	default: // earlier releases name no cause
+		d.Cause, d.Detail = wire.CauseRate, h.Agent+" has used up its budget"
+	}
+	return sidecar.DenialOf(d.Cause, d.Detail, d.RetryAfter(), hasStrict(d.Limits)), nil
 }
 
 // request asks for a hold without the stream. It goes on if the program leaves: only the answer has the ID with which to cancel
-// the hold.
-func (l *limiter) request(ctx context.Context, h *sidecar.Hold, deadline time.Time) (client.HoldDecision, error) {
-	ctx, cancel := context.WithDeadline(client.WithIdempotencyKey(context.WithoutCancel(ctx), rand.Text()), deadline)
+// the hold. lost reports that a node may have opened a hold for the key already.
+func (l *limiter) request(
+	ctx context.Context, h *sidecar.Hold, key string, lost bool, deadline time.Time,
+) (d client.HoldDecision, err error) {
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	defer cancel()
-	return l.client.Holds.Create(ctx, h.Agent, holdRequest(h))
+	first := opening{agent: h.Agent, key: key, body: holdRequest(h)}
+	last, old := first, !lost && l.nodesAreOld()
+	if !old {
+		d, err = first.send(ctx, l.client)
+		for lost && errors.Is(err, client.ErrConflict) && ctx.Err() == nil { // the node is still at the first attempt
+			task.Sleep(ctx, firstPause/10)
+			d, err = first.send(ctx, l.client)
+		}
+		if refusal := refusalOf(err); refusal != nil && (refusal.Problem.Field == "call" || refusal.Problem.Field == "sidecar") {
+			l.noteOldNode()
+			old = true
+		}
+	}
+	if old {
+		last.key, last.body = rand.Text(), oldHoldRequest(h)
+		d, err = last.send(ctx, l.client)
+	}
+	switch {
+	case lost && d.Allowed:
+		l.orphans.watch(d.ID, first)
+	case lost:
+		l.orphans.add(first, "")
+	case err != nil && refusalOf(err) == nil && !errors.Is(err, client.ErrUnreachable):
+		l.orphans.add(last, "")
+	}
+	return d, err
+}
+
+// oldNodePause is how long the sidecar sends its requests in the form of earlier releases after a node has rejected the present one.
+const oldNodePause = 10 * time.Second
+
+func (l *limiter) nodesAreOld() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Now().Before(l.old)
+}
+
+func (l *limiter) noteOldNode() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.old.IsZero() {
+		l.log.Warn("a node of an earlier release cannot price holds, so parallel calls can exceed a limit of money: upgrade the nodes")
+	}
+	l.old = time.Now().Add(oldNodePause)
 }
 
 func holdRequest(h *sidecar.Hold) client.HoldRequest {
-	return client.HoldRequest{Tokens: &h.Tokens, Amounts: client.AmountOf(h.Money), TTLSeconds: client.HoldTTL(sidecar.HoldTTL)}
+	request := client.HoldRequest{Sidecar: true, TTLSeconds: client.HoldTTL(sidecar.HoldTTL), Session: h.Session}
+	if h.Call != nil {
+		request.Call = new(*h.Call)
+	} else {
+		request.Tokens = new(h.Tokens)
+	}
+	return request
+}
+
+// oldHoldRequest is holdRequest for nodes of earlier releases. Version 0.1.0 denies only holds that take something of a limit. The
+// smallest amount lets a spent budget of money deny the call; the settlement charges the price.
+func oldHoldRequest(h *sidecar.Hold) client.HoldRequest {
+	request := client.HoldRequest{Tokens: new(h.Tokens), TTLSeconds: client.HoldTTL(sidecar.HoldTTL), Session: h.Session}
+	if h.Call != nil {
+		request.Amounts = client.AmountOf(1)
+	}
+	return request
 }
 
 // refusalOf returns the answer of a node that has rejected a request, or nil if no node could decide.
@@ -162,16 +238,39 @@ func explain(refusal *client.Error) (*sidecar.Denial, error) {
 
 func (l *limiter) Settle(h sidecar.Hold, used sidecar.Used) {
 	s := settlement{hold: h, used: used}
+	s.used.Model, s.used.AnswerModel = h.Models(&used)
+	if s.hold.Call = nil; h.Priced { // the call belongs to the proxy
+		s.provider, s.free = h.Call.Provider, h.Call.Free
+	} else {
+		s.used.AnswerModel = ""
+	}
 	if h.ID == "" {
 		l.mu.Lock()
 		l.local.give(h.Agent, h.Tokens-used.Tokens(), time.Now())
 		l.mu.Unlock()
-		if used.Tokens() == 0 {
+		if !used.TookPlace() {
 			return
 		}
 		s.eventID = rand.Text()
 	}
 	l.reporter.add(&s)
+}
+
+func (l *limiter) MayContinue(h *sidecar.Hold) error {
+	return l.stops.of(h.Agent, func() error {
+		if !l.available() {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), l.timeout)
+		defer cancel()
+		switch a, err := l.client.Agents.Get(ctx, h.Agent); {
+		case errors.Is(err, client.ErrUnauthorized):
+			return fmt.Errorf("%w: the node rejects the key of the sidecar", api.ErrUnauthorized)
+		case err == nil && a.Stopped != nil:
+			return fmt.Errorf("%w: %s is stopped: %s", api.ErrQuota, h.Agent, a.Stopped.Reason)
+		}
+		return nil
+	})
 }
 
 func (l *limiter) available() bool {

@@ -25,6 +25,7 @@ type localBucket struct {
 	limit  ratelimit.Limit
 	rate   float64 // tokens per second; 0 = not known yet
 	strict bool    // the agent has a strict limit, which only nodes may grant
+	money  bool    // the agent has a limit of money, which needs the prices of a node
 
 	unread   []byte // a newer decision, as JSON
 	unreadAt time.Time
@@ -39,13 +40,14 @@ func (l *localBuckets) since(now time.Time) int64 { return now.Sub(l.epoch).Nano
 // observe remembers what a node reported. The refill follows from the time until the bucket is full.
 func (l *localBuckets) observe(agent string, decision *wire.Decision, now time.Time) {
 	d, ok := inTokens(*decision)
-	strict := slices.ContainsFunc(d.Limits, func(s wire.LimitState) bool { return s.Mode == ratelimit.ModeStrict })
+	strict := hasStrict(d.Limits)
 	if !ok && !strict {
 		delete(l.agents, agent)
 		return
 	}
 	b := l.entry(agent)
 	b.unread = nil
+	b.money = slices.ContainsFunc(d.Limits, func(s wire.LimitState) bool { return s.Unit == ratelimit.Money && !s.Shadow })
 	if b.strict = strict; strict {
 		return
 	}
@@ -115,6 +117,16 @@ func inTokens(d wire.Decision) (_ wire.Decision, found bool) {
 func (l *localBuckets) isStrict(agent string) bool {
 	b := l.bucket(agent)
 	return b != nil && b.strict
+}
+
+func hasStrict(limits []wire.LimitState) bool {
+	return slices.ContainsFunc(limits, func(s wire.LimitState) bool { return s.Mode == ratelimit.ModeStrict })
+}
+
+// limitsMoney reports whether a node has reported a limit of money for the agent.
+func (l *localBuckets) limitsMoney(agent string) bool {
+	b := l.bucket(agent)
+	return b != nil && b.money
 }
 
 // take takes tokens, or returns the time until they are available; 0 = never. An unknown agent has none.

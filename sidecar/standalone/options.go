@@ -17,7 +17,7 @@ import (
 type Mode string
 
 // The modes. Local grants each agent half of what the nodes last reported as left, and half of its
-// refill.
+// refill. It grants no call of a model under a limit of money. No mode grants a call under a strict limit.
 const (
 	Local Mode = "local"
 	Deny  Mode = "deny"
@@ -48,6 +48,8 @@ type Options struct {
 	AllowedHosts []string
 	// Patience has the time limits of connections. Default: those of a node.
 	Patience listener.Patience
+	// Wrap returns the limiter that the proxy uses, given the one that calls the nodes. Default: that one.
+	Wrap func(sidecar.Limiter) sidecar.Limiter
 	// Logger receives errors of upstreams and nodes. Default: silent.
 	Logger *slog.Logger
 }

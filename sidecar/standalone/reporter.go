@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -34,6 +33,10 @@ type settlement struct {
 	hold    sidecar.Hold
 	used    sidecar.Used
 	eventID string // if the nodes have no hold
+	// provider and free are those of a call that a node has priced.
+	provider string
+	free     bool
+	first    *opening // if the answer to an earlier attempt at the hold was lost
 
 	finished chan struct{} // the reporter closes it when it has delivered or dropped the settlement
 }
@@ -42,19 +45,30 @@ type settlement struct {
 func (s *settlement) request() *client.Settlement {
 	tokens := s.used.Tokens()
 	request := &client.Settlement{Tokens: &tokens}
-	if s.used.Model != "" && tokens > 0 {
-		request.Usage = &client.HoldUsage{Model: s.used.Model, Usage: s.used.Usage}
+	if s.used.Model != "" {
+		request.Usage = &client.HoldUsage{Model: s.used.Model, Usage: s.used.Usage, Session: s.hold.Session, Tag: s.hold.Tag}
+		request.Provider, request.Free, request.AnswerModel = s.provider, s.free, s.used.AnswerModel
 	}
 	return request
 }
 
+// dropNames leaves out what a node needs to choose the model, and bills that of the hold. It reports whether there was any.
+func (s *settlement) dropNames() bool {
+	had := s.used.Model != "" && (s.provider != "" || s.free || s.used.AnswerModel != "")
+	if had {
+		s.used.Model, s.used.AnswerModel, s.provider, s.free = cmp.Or(s.hold.Model, s.used.Model), "", "", false
+	}
+	return had
+}
+
 // reporter sends settlements, and repeats each until a node has accepted or rejected it.
 type reporter struct {
-	client *client.Client
-	stream *stream
-	log    *slog.Logger
-	lines  report.SharedLogLimiter
-	lost   prometheus.Counter
+	client  *client.Client
+	stream  *stream
+	orphans *orphans
+	log     *slog.Logger
+	lines   report.SharedLogLimiter
+	lost    prometheus.Counter
 
 	queue   chan *settlement // for the senders of requests
 	byAgent pendingByAgent   // in the queue or at a sender
@@ -62,9 +76,9 @@ type reporter struct {
 	idle    chan struct{}    // signalled when pending reaches 0
 }
 
-func startReporter(o *Options, stream *stream, registry prometheus.Registerer, group *task.Group) *reporter {
+func startReporter(o *Options, stream *stream, orphans *orphans, registry prometheus.Registerer, group *task.Group) *reporter {
 	r := &reporter{
-		client: o.Client, stream: stream, log: o.Logger, lost: sidecar.LostSettlements(registry),
+		client: o.Client, stream: stream, orphans: orphans, log: o.Logger, lost: sidecar.LostSettlements(registry),
 		queue: make(chan *settlement, maxWaiting), idle: make(chan struct{}, 1),
 	}
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -78,7 +92,7 @@ func startReporter(o *Options, stream *stream, registry prometheus.Registerer, g
 
 func (r *reporter) add(s *settlement) {
 	r.pending.Add(1)
-	if s.hold.ID == "" {
+	if s.first = r.orphans.take(s.hold.ID); s.hold.ID == "" || s.first != nil {
 		r.enqueue(s)
 		return
 	}
@@ -129,16 +143,28 @@ func (r *reporter) countFinished() {
 
 // deliver reports as much of a settlement as the nodes accept.
 func (r *reporter) deliver(ctx context.Context, s *settlement) error {
+	if s.first != nil {
+		defer r.orphans.add(*s.first, s.hold.ID)
+	}
 	err := r.repeat(ctx, s)
-	if errors.Is(err, client.ErrNotFound) && s.hold.ID != "" { // a node has crashed before it stored the hold
-		if s.used.Tokens() == 0 {
+	if errors.Is(err, client.ErrInvalid) && s.dropNames() { // earlier releases do not know them
+		err = r.repeat(ctx, s)
+	}
+	// A node has crashed before it stored the hold, or the nodes have kept that of the first attempt.
+	if s.hold.ID != "" && (errors.Is(err, client.ErrNotFound) || s.first != nil && errors.Is(err, client.ErrConflict)) {
+		if !s.used.TookPlace() {
 			return nil
 		}
+		s.dropNames()
 		s.eventID, s.hold.ID = s.hold.ID, ""
 		err = r.repeat(ctx, s)
 	}
-	if errors.Is(err, client.ErrInvalid) && s.used.Classes != (rating.Classes{}) {
-		s.used.Classes = rating.Classes{} // version 0.1.0 does not know them
+	if c := &s.used.Classes; errors.Is(err, client.ErrInvalid) && c.CacheWriteHourTokens+c.ImageInputTokens+c.ImageOutputTokens > 0 {
+		c.CacheWriteHourTokens, c.ImageInputTokens, c.ImageOutputTokens = 0, 0, 0 // nor these classes
+		err = r.repeat(ctx, s)
+	}
+	if errors.Is(err, client.ErrInvalid) && (s.used.Classes != (rating.Classes{}) || s.hold.Session+s.hold.Tag != "") {
+		s.used.Classes, s.hold.Session, s.hold.Tag = rating.Classes{}, "", "" // version 0.1.0 knows none of them
 		err = r.repeat(ctx, s)
 	}
 	if errors.Is(err, client.ErrInvalid) && s.hold.ID != "" && s.used.Model != "" {
@@ -150,8 +176,7 @@ func (r *reporter) deliver(ctx context.Context, s *settlement) error {
 
 func (r *reporter) repeat(ctx context.Context, s *settlement) error {
 	for pause := firstPause; ; pause = nextPause(pause) {
-		err := r.send(ctx, s)
-		if refusal := refusalOf(err); err == nil || ctx.Err() != nil || refusal != nil && refusal.Status != http.StatusTooManyRequests {
+		if err := r.send(ctx, s); !mayRepeat(ctx, err) {
 			return err
 		}
 		task.Sleep(ctx, pause)
@@ -163,8 +188,9 @@ func (r *reporter) send(ctx context.Context, s *settlement) (err error) {
 	case s.hold.ID == "":
 		_, err = r.client.Usage.Record(ctx, client.UsageEvent{
 			EventID: s.eventID, Agent: s.hold.Agent, Model: cmp.Or(s.used.Model, unknownModel), Usage: s.used.Usage, Consume: true,
+			Session: s.hold.Session, Tag: s.hold.Tag,
 		})
-	case s.used.Tokens() == 0:
+	case !s.used.TookPlace():
 		_, err = r.client.Holds.Cancel(ctx, s.hold.ID)
 	default:
 		_, err = r.client.Holds.SettleWith(ctx, s.hold.ID, *s.request())

@@ -85,8 +85,12 @@ func (s *Sidecar) serveProxy(ctx context.Context) (err error) {
 	guard := access.NewGuard(access.Options{OpenToAll: o.Insecure || o.TLS.ClientCA != ""})
 	guard.ServeAt(hosts)
 	guard.Load(func() {})
+	var limiter sidecar.Limiter = s.limiter
+	if o.Wrap != nil {
+		limiter = o.Wrap(limiter)
+	}
 	s.proxy, err = sidecar.Serve(l, sidecar.Options{
-		Settings: o.Settings, Limiter: s.limiter, Listener: serving, API: api.Options{Gate: guard, Logger: o.Logger, Registerer: s.registry},
+		Settings: o.Settings, Limiter: limiter, Listener: serving, API: api.Options{Gate: guard, Logger: o.Logger, Registerer: s.registry},
 	})
 	if err != nil {
 		return errors.Join(err, l.Close())

@@ -22,6 +22,7 @@ type stream struct {
 	client *client.Client
 	log    *slog.Logger
 	open   atomic.Pointer[holdstream.Client] // nil while there is none
+	old    atomic.Pointer[holdstream.Client] // leads to a node that takes no idempotency keys, and so only ends holds
 }
 
 func startStream(o *Options, registry prometheus.Registerer, group *task.Group) *stream {
@@ -72,25 +73,23 @@ func (s *stream) connect(ctx context.Context) error {
 	return c.Err()
 }
 
-// hold asks for a hold, and returns the JSON of the decision and the ID of the hold, if it is granted. Without a decision, it
-// returns nil.
-func (s *stream) hold(h *sidecar.Hold, timeout time.Duration) (decision []byte, id string) {
+// hold asks for a hold, and returns the JSON of the decision, or nil. If the hold is granted, it records that in h. lost reports
+// that a node may have opened the hold, although no answer has arrived.
+func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decision []byte, granted, lost bool) {
 	c := s.open.Load()
-	if c == nil {
-		return nil, ""
+	if c == nil || c == s.old.Load() {
+		return nil, false, false
 	}
-	a, _ := c.Do(holdstream.Call{Operation: holdstream.Open, Name: h.Agent, Body: holdBody(h)}, timeout)
-	switch a.Status {
-	case http.StatusCreated:
-		rest, first := bytes.CutPrefix(a.Body, []byte(`{"id":"`))
-		if value, _, ended := bytes.Cut(rest, []byte{'"'}); first && ended {
-			id = string(value)
-		}
-		return a.Body, id
-	case http.StatusTooManyRequests:
-		return a.Body, ""
+	a, err := c.Do(holdstream.Call{Operation: holdstream.OpenOnce + key, Name: h.Agent, Body: holdBody(h)}, timeout)
+	switch {
+	case a.Status == http.StatusCreated:
+		return a.Body, readGrant(a.Body, h), false
+	case a.Status == http.StatusTooManyRequests:
+		return a.Body, false, false
+	case a.Status == http.StatusBadRequest && bytes.Contains(a.Body, []byte(`"field":"operation"`)):
+		s.old.Store(c)
 	}
-	return nil, ""
+	return nil, false, err != nil
 }
 
 // end ends a hold without waiting, and reports to done whether a node has stored that.
