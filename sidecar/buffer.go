@@ -15,8 +15,8 @@ const (
 	maxBuffer = 32 << 20
 	// smallBuffer bytes of each buffer do not count against the bound of memory.
 	smallBuffer = 16 << 10
-	// spare is room behind a body for the read that finds its end, and for askForUsage.
-	spare = 64
+	// spare is room behind a body for the read that finds its end, and for the edits of a request.
+	spare = 128
 )
 
 var errTooLarge = fmt.Errorf("%w: a call of a model can have at most %d MiB", api.ErrTooLarge, maxBuffer>>20)

@@ -2,36 +2,61 @@ package sidecar
 
 import (
 	"cmp"
+	"context"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/rating"
 )
 
 var (
-	errStopped     = fmt.Errorf("%w: the sidecar is shutting down", api.ErrUnavailable)
-	errNoUpstream  = fmt.Errorf("%w: the path must start with the name of an upstream, as in /openai/v1, and have no . or .. as a segment", api.ErrNotFound)
+	errStopped    = fmt.Errorf("%w: the sidecar is shutting down", api.ErrUnavailable)
+	errNoUpstream = fmt.Errorf("%w: the path must start with the name of an upstream, as in /openai/v1, and have no . or .. as a segment",
+		api.ErrNotFound)
 	errUnmeterable = fmt.Errorf("%w: the tokens of this call cannot be metered: call the provider directly", api.ErrInvalid)
 	errEncoded     = fmt.Errorf("%w: the tokens of a compressed call cannot be estimated: send it without Content-Encoding", api.ErrUnsupported)
+	errKeyInPath   = fmt.Errorf("%w: the path would send a key of clawd to the upstream: put /key/KEY before the upstream", api.ErrInvalid)
+	errPage        = fmt.Errorf("%w: a page of another origin may not call the sidecar without a key", api.ErrForbidden)
+	errNotLent     = fmt.Errorf("%w: the sidecar lends its credential only for routes that it meters or knows to be free: "+
+		"send the provider's key with this call", api.ErrForbidden)
+	errNoCallerKey = fmt.Errorf("%w: the sidecar lends its credential only to callers with a key: "+
+		"send an API key of the node, or the caller key of a standalone sidecar", api.ErrForbidden)
+	errWebSocket = errors.New("the sidecar cannot meter responses over a WebSocket: send them as HTTP requests")
 )
 
 // call is a request on its way to an upstream.
 type call struct {
-	route   route
-	to      *upstream
-	limiter Limiter
-	hold    Hold // without tokens, the call costs nothing or is settled
-	writer  patientWriter
-	sent    atomic.Bool // the upstream has got the request
+	server *Server
+	caller *access.Caller
+	route  route
+	to     *upstream
+	lentIn string // the header for the credential of the upstream; "" = the caller brings its own
+	hold   Hold   // without tokens, the call costs nothing or is settled
+	writer patientWriter
+	sent   atomic.Bool // the upstream has got the request
+
+	buffered bool // prompt has the body
+	prompt   prompt
 
 	// Of a call that has a model generate something:
-	metered bool
-	prompt  prompt
-	meter   meter
-	hide    bool // see eventStream
+	metered     bool
+	description ratelimit.ModelCall
+	renamed     bool // the model of the request is an alias or a deployment
+	header      http.Header
+	query       string
+	meter       meter
+	stream      bool
+	hide        bool // see eventStream
+
+	outlivesProgram bool   // the request to the upstream does not end with that of the program
+	abandon         func() // reports that the program has left such a call
 }
 
 // serve limits and forwards a request.
@@ -41,13 +66,16 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.calls.RUnlock()
-	c := &call{limiter: s.opts.Limiter, writer: patientWriter{w, http.NewResponseController(w), s.opts.Listener.Patience.Answer}}
+	c := &call{server: s, writer: patientWriter{w, http.NewResponseController(w), s.opts.Listener.Patience.Answer}}
 	c.writer.disarm()
 	defer func() {
 		_ = c.prompt.Close() // never fails
 		c.writer.arm()       // for what net/http writes after the handler
 	}()
 	switch denial, err := s.admit(c, r); {
+	case errors.Is(err, errWebSocket): // this status makes Codex change to HTTP
+		s.gateway.Count(api.GatewayRejected, 1)
+		refuse(&c.writer, http.StatusUpgradeRequired, "clawd: "+err.Error(), 0)
 	case err != nil:
 		s.reject(&c.writer, r, err)
 	case denial != nil:
@@ -58,90 +86,176 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// admit decides whether a call may take place, and holds its tokens. It reads nothing of a request before it
-// knows the caller.
+// admit decides whether a call may take place, and opens its hold. It does not read the body before it knows the caller.
 func (s *Server) admit(c *call, r *http.Request) (*Denial, error) {
-	caller, err := s.gateway.AdmitHTTP(r, takeKey(r.Header), access.Consume)
-	if err != nil {
+	var found bool
+	c.route, found = parseRoute(r.URL.EscapedPath(), s.upstreams)
+	shown := takeKey(r)
+	shown.add(c.route.key)
+	hasKey, err := s.identify(c, r, shown.key)
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	var ok bool
-	c.route, ok = parseRoute(r.URL.EscapedPath())
-	if c.to = s.upstreams[c.route.upstream]; !ok || c.to == nil {
+	case !found:
 		return nil, errNoUpstream
+	case containsKey(c.route.path):
+		return nil, errKeyInPath
 	}
-	c.hold.Tenant, c.prompt.buffer = caller.Tenant.Name(), buffer{memory: s.memory, tenant: caller.Tenant}
-	if c.hold.Agent, err = s.agentOf(caller, c.route.agent, r.Header); err != nil {
+	c.to, c.prompt.buffer = s.upstreams[c.route.upstream], buffer{memory: s.memory, tenant: c.caller.Tenant}
+	if err := s.readPayer(c, r.Header); err != nil {
 		return nil, err
 	}
-	if c.hold.Tokens, err = s.estimate(c, r); err != nil || c.hold.Tokens == 0 {
-		return nil, err
-	}
-	denial, err := c.limiter.Hold(r.Context(), &c.hold)
-	if field, ok := errors.AsType[*api.FieldError](err); ok && field.Field == "tokens" {
-		return &Denial{Message: "the call may use more than " + c.hold.Agent + " can ever have: " + field.Error()}, nil
-	}
-	return denial, err
-}
-
-// agentOf returns who pays for a request.
-func (s *Server) agentOf(caller *access.Caller, inPath string, h http.Header) (string, error) {
-	inHeader, err := takeHeader(h, agentHeader)
-	if err != nil {
-		return "", err
-	}
-	own := cmp.Or(caller.Name, s.opts.Agent)
-	agent := cmp.Or(inPath, inHeader, own)
-	if s.opts.FixedAgent && agent != own {
-		return "", fmt.Errorf("%w: the agent of this caller is fixed: name %q, or none", api.ErrForbidden, own)
-	}
-	return agent, api.CheckAgent("agent", agent)
-}
-
-// estimate returns how many tokens a request may use.
-func (s *Server) estimate(c *call, r *http.Request) (int64, error) {
 	cost, err := takeHeader(r.Header, costHeader)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	if c.to.service {
-		return serviceCost(cost)
+		if c.hold.Tokens, err = serviceCost(cost); err != nil {
+			return nil, err
+		}
+		return s.acquire(r.Context(), &c.hold, nil)
 	}
+	e, err := c.classify(r)
+	if err == nil {
+		err = c.borrow(r, &e, shown, hasKey)
+	}
+	if err != nil || e.cost == free || e.cost == own {
+		return nil, err
+	}
+	return s.admitModel(c, r, &e)
+}
+
+// identify authenticates the caller, and reports whether it has a valid key.
+func (s *Server) identify(c *call, r *http.Request, key string) (hasKey bool, err error) {
+	if c.caller, err = s.gateway.AdmitHTTP(r, key, access.Consume); err != nil {
+		return false, err
+	}
+	hasKey = c.caller.Key != "" || key != "" && subtle.ConstantTimeCompare([]byte(key), []byte(s.opts.CallerKey)) == 1
+	if !hasKey && isFromPage(r) {
+		return false, errPage
+	}
+	return hasKey, nil
+}
+
+// readPayer finds out who pays for a request.
+func (s *Server) readPayer(c *call, h http.Header) error {
+	agent, agentErr := takeHeader(h, agentHeader)
+	session, sessionErr := takeHeader(h, sessionHeader)
+	tag, tagErr := takeHeader(h, tagHeader)
+	if err := cmp.Or(agentErr, sessionErr, tagErr); err != nil {
+		return err
+	}
+	usual := cmp.Or(c.caller.Agent(), c.caller.Name, s.opts.Agent)
+	c.hold = Hold{
+		Tenant: c.caller.Tenant.Name(), Agent: cmp.Or(c.route.agent, agent, usual),
+		Session: cmp.Or(c.route.session, session, s.opts.Session), Tag: cmp.Or(c.route.tag, tag),
+	}
+	if s.opts.FixedAgent {
+		if c.hold.Agent != usual {
+			return fmt.Errorf("%w: the agent of this caller is fixed: name %q, or none", api.ErrForbidden, usual)
+		}
+		c.hold.Session = cmp.Or(s.opts.Session, c.hold.Session)
+	}
+	if err := api.CheckAgent("agent", c.hold.Agent); err != nil {
+		return err
+	}
+	return api.PermitAgent(c.caller, c.hold.Agent)
+}
+
+// classify returns the endpoint of a request to a provider of models, and reads the body if the sidecar needs it.
+func (c *call) classify(r *http.Request) (endpoint, error) {
 	if r.Header.Get("Upgrade") == "h2c" { // Java offers it with every request
 		delete(r.Header, "Upgrade")
 	}
-	switch kind := kindOf(r.Method, c.route.path); {
-	case kind == refused || r.Header["Upgrade"] != nil:
-		return 0, errUnmeterable
-	case kind == forwarded:
-		return 0, nil
+	e := endpointOf(r.Method, c.route.path, r.ContentLength != 0 || overridesMethod(r))
+	upgrades := r.Header["Upgrade"] != nil
+	_, signs := c.to.credential.(*awsSigner)
+	switch {
+	case upgrades && strings.HasSuffix(cleanPath(c.route.path), "/responses"):
+		return e, errWebSocket
+	case upgrades || e.cost == refused:
+		return e, errUnmeterable
+	case e.cost == own || e.cost == free && !signs:
+		return e, nil
 	case cmp.Or(r.Header.Get("Content-Encoding"), "identity") != "identity":
-		return 0, errEncoded
+		return e, errEncoded
 	}
-	if err := c.prompt.fill(r.Body, r.ContentLength); err != nil {
-		return 0, err
+	c.buffered = true
+	err := c.prompt.fill(r.Body, r.ContentLength)
+	if err == nil && e.isFree != nil && e.isFree(c.prompt.data) {
+		e.cost = free
 	}
-	req := parseModelRequest(c.prompt.data, uint64(s.opts.DefaultOutput))
-	c.prompt.data, c.hide = req.askForUsage(c.prompt.data, c.route.path)
-	c.metered, c.meter = true, meter{model: req.model, prompt: tokensIn(req.text), onEnd: c.settle}
-	// Nodes of version 0.1.0 deny only holds that take something of a limit. The smallest amount lets a budget of money that is
-	// spent deny the call; the settlement charges the price.
-	c.hold.Money = 1
-	if hasOutput(c.route.path) {
-		c.meter.output = req.output
+	return e, err
+}
+
+// borrow decides whether the call goes out with the credential of the upstream.
+func (c *call) borrow(r *http.Request, e *endpoint, shown presented, hasKey bool) error {
+	switch {
+	case c.to.credential == nil:
+	case hasKey && (e.cost == metered || e.cost == free):
+		dropCredentials(r)
+		c.lentIn = cmp.Or(shown.header, e.keyHeader, c.to.dialect.keyHeader, authorization)
+	case shown.own:
+	case hasKey:
+		return errNotLent
+	default:
+		return errNoCallerKey
 	}
-	return min(max(int64(c.meter.prompt+c.meter.output), 1), api.MaxTokens), nil
+	return nil
+}
+
+// admitModel opens the hold of a call of a model, and prepares its body and its meter.
+func (s *Server) admitModel(c *call, r *http.Request, e *endpoint) (*Denial, error) {
+	q := &request{body: c.prompt.data, contentType: r.Header.Get("Content-Type"), dialect: c.to.dialect, aliases: c.to.models}
+	q.parse(e)
+	q.readBedrockHeaders(r.Header)
+	c.metered, c.header, c.query, c.stream, c.renamed = true, r.Header, r.URL.RawQuery, q.stream, q.mapped || e.deployment
+	c.description, c.hold.Call = q.call, &c.description
+	c.description.Provider, c.description.Free = c.to.name, c.to.free
+	var count inputCounter
+	if e.count != nil && q.reruns == 0 && q.call.Unbounded == "" && q.call.Unmetered == "" {
+		ask := e.count
+		count = func(ctx context.Context) (int64, bool) {
+			path, body := ask(q, strings.TrimRight(c.route.escaped, "/"))
+			return c.countInput(ctx, path, body)
+		}
+	}
+	if denial, err := s.acquire(r.Context(), &c.hold, count); denial != nil || err != nil {
+		return denial, err
+	}
+	c.prompt.data, c.hide = q.edited(c.hold.MaxOutput), q.usage.text != ""
+	c.meter.expect(&c.hold, q.expects, int64(s.opts.DefaultOutput))
+	c.meter.onEnd, c.meter.streamed = c.settle, q.stream
+	return nil, nil
 }
 
 // settle charges what the call has used so far, unless its hold has ended.
 func (c *call) settle() {
-	var used Used
-	if c.metered {
-		used = c.meter.total()
-	} else {
-		used.InputTokens = uint64(c.hold.Tokens)
+	switch {
+	case c.hold.Tokens == 0:
+	case !c.metered:
+		c.end(Used{Usage: rating.Usage{InputTokens: uint64(c.hold.Tokens)}})
+	case !c.meter.pending() || !c.follow():
+		c.end(c.used())
 	}
-	c.end(used)
+}
+
+// used returns what a call of a model has used so far.
+func (c *call) used() Used {
+	used := Used{Usage: c.meter.total()}
+	if used.Usage == (rating.Usage{}) {
+		return used
+	}
+	if c.meter.estimated() {
+		c.to.metrics.estimated.Inc()
+	}
+	if isModelName(c.meter.model) {
+		used.AnswerModel = c.meter.model
+	}
+	if model := c.description.Model; isModelName(model) && (!c.renamed || used.AnswerModel == "") {
+		used.Model = model
+	}
+	return used
 }
 
 // cancel returns the tokens of the call, unless its hold has ended.
@@ -149,7 +263,7 @@ func (c *call) cancel() { c.end(Used{}) }
 
 func (c *call) end(used Used) {
 	if c.hold.Tokens > 0 {
-		c.limiter.Settle(c.hold, used)
+		c.server.opts.Limiter.Settle(c.hold, used)
 		c.to.metrics.tokens.Add(float64(used.Tokens()))
 		c.hold.Tokens = 0
 	}

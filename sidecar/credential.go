@@ -21,8 +21,8 @@ import (
 	"github.com/openclaw/clawd/internal/textfile"
 )
 
-// minCallerSecret is the least number of characters after the prefix of Settings.CallerKey.
-const minCallerSecret = 16
+// minCallerSecret is the least number of characters after the ID of Settings.CallerKey.
+const minCallerSecret = 32
 
 // NewCallerKey returns a random value for Settings.CallerKey. It has the form of an API key, so that logs mask it.
 func NewCallerKey() string {
@@ -33,7 +33,7 @@ func NewCallerKey() string {
 
 func isCallerKey(key string) bool {
 	rest, ok := strings.CutPrefix(key, keyPrefix)
-	return ok && len(rest) >= minCallerSecret && strings.Trim(rest, nameCharacters) == ""
+	return ok && startsWithID(rest) && len(rest) > idDigits+minCallerSecret && strings.Trim(rest, nameCharacters) == ""
 }
 
 // credential proves to an upstream who pays. It is safe for concurrent use.

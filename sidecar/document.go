@@ -8,27 +8,49 @@ import (
 // maxMember is the size up to which the proxy reads a member of an answer. Usage is much smaller.
 const maxMember = 16 << 10
 
-// document passes an answer on that is one JSON object, and shows its small members to a meter. It keeps
-// one member at a time, so the answer may have any size.
+// document passes an answer on that is a JSON object, and shows its small members to a meter. It keeps one member at a time, so
+// the answer may have any size. It also reads a stream of objects, in lines or in an array.
 type document struct {
 	io.ReadCloser
 	meter *meter
+	// whole keeps a copy if only the content of the answer shows its searches, and as long as there is room. It may be nil.
+	whole *buffer
 
 	depth           int
 	quoted, escaped bool   // in a string, and there after a backslash
 	size            int    // of the current member so far
 	kept            []byte // its start, from earlier reads
+	generated       int    // bytes in the current object
+	output          uint64 // as stated before the current object
 }
 
 func (d *document) Read(p []byte) (int, error) {
 	n, err := d.ReadCloser.Read(p)
-	if d.split(p[:n]); errors.Is(err, io.EOF) {
+	d.meter.size += n
+	if d.split(p[:n]); d.whole != nil && !d.whole.add(p[:n]) {
+		d.release()
+	}
+	if errors.Is(err, io.EOF) {
+		if d.whole != nil {
+			d.meter.searches = searchesIn(d.whole.data)
+		}
+		d.meter.complete = true
 		d.meter.end()
 	}
 	return n, err
 }
 
-// split divides p at the ends of the members of the outermost object.
+// searchesIn returns the searches of an answer, or of an array of them.
+func searchesIn(text []byte) (n uint64) {
+	s := scanner{data: text}
+	if s.peek() != '[' {
+		return parseAnswer(text).usage.Searches
+	}
+	s.array(func() { n = max(n, parseAnswer(s.skip()).usage.Searches) })
+	return n
+}
+
+// split divides p at the ends of the members of the outermost objects.
 func (d *document) split(p []byte) {
 	start := 0
 	for i := 0; i < len(p); i++ {
@@ -44,17 +66,21 @@ func (d *document) split(p []byte) {
 			d.quoted = !d.quoted
 		case d.quoted:
 			d.escaped = c == '\\'
-		case c == '{' || c == '[':
-			if d.depth++; d.depth == 1 {
-				start, d.size, d.kept = i+1, 0, d.kept[:0]
+		case d.depth == 0:
+			if c == '{' {
+				start, d.depth, d.size, d.kept = i+1, 1, 0, d.kept[:0]
 			}
+		case c == '{' || c == '[':
+			d.depth++
 		case c == ',' || c == '}' || c == ']':
 			if d.depth == 1 {
-				d.end(p[start:i])
+				d.endMember(p[start:i])
 				start = i + 1
 			}
 			if c != ',' {
-				d.depth--
+				if d.depth--; d.depth == 0 {
+					d.endObject()
+				}
 			}
 		}
 	}
@@ -63,8 +89,8 @@ func (d *document) split(p []byte) {
 	}
 }
 
-// end reads the member that ends with rest.
-func (d *document) end(rest []byte) {
+// endMember reads the member that ends with rest.
+func (d *document) endMember(rest []byte) {
 	if d.size+len(rest) <= maxMember {
 		s := scanner{data: rest}
 		if d.size > 0 {
@@ -73,8 +99,29 @@ func (d *document) end(rest []byte) {
 		if name := s.text(); s.take(':') {
 			var a answer
 			a.readMember(&s, name)
+			d.generated, a.generated = d.generated+a.generated, 0
 			d.meter.add(&a)
 		}
 	}
 	d.size, d.kept = 0, d.kept[:0]
+}
+
+// endObject counts the text of an object of a stream, unless the object has stated the output that includes it.
+func (d *document) endObject() {
+	if m := d.meter; m.streamed && m.usage.OutputTokens == d.output {
+		m.bytes += d.generated
+	}
+	d.generated, d.output = 0, d.meter.usage.OutputTokens
+}
+
+func (d *document) release() {
+	if d.whole != nil {
+		d.whole.release()
+		d.whole = nil
+	}
+}
+
+func (d *document) Close() error {
+	d.release()
+	return d.ReadCloser.Close()
 }

@@ -29,7 +29,7 @@ func (e *eventStream) Read(p []byte) (n int, err error) {
 		e.split(p[:n])
 		if e.err != nil {
 			e.take(nil, true)
-			e.meter.complete = errors.Is(e.err, io.EOF)
+			e.meter.complete = e.meter.complete || errors.Is(e.err, io.EOF)
 		}
 		if !e.hide {
 			return n, e.err
@@ -77,10 +77,11 @@ func (e *eventStream) take(part []byte, last bool) {
 		return
 	}
 	a := parseAnswer(dataOf(event))
-	if e.meter.add(&a); a.last && e.meter.stated {
+	if e.meter.add(&a); a.last && (e.meter.stated || e.meter.failed) {
+		e.meter.complete = true
 		e.meter.end()
 	}
-	if onlyUsage := a.stated && a.noChoices; waits && !onlyUsage {
+	if onlyUsage := (a.stated || a.zeros) && a.noChoices; waits && !onlyUsage {
 		e.out.Write(event)
 	}
 	e.size = 0

@@ -3,6 +3,8 @@ package sidecar
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"path"
@@ -69,16 +71,16 @@ func FuzzRequest(f *testing.F) {
 	f.Add([]byte(`{"requests":[{"params":{"max_tokens":5}},{},7,null,{"params":[]}]}`))
 	f.Add([]byte(`{"stream":true,"stream_options":`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		r := parseModelRequest(body, 512)
-		if r.text < 0 || r.text > len(body) || int64(r.output) < 0 {
+		r := parseRequest("/v1/chat/completions", bytes.Clone(body))
+		if r.text < 0 || r.text > len(body) || r.call.MaxOutputTokens < 0 {
 			t.Errorf("estimated %+v", r)
 		}
-		changed, _ := r.askForUsage(bytes.Clone(body), "/v1/chat/completions")
+		changed := r.edited(0)
 		var want, got map[string]any
 		if json.Unmarshal(body, &want) != nil {
 			return
 		}
-		if want["stream"] == true {
+		if !r.unreadable && (want["stream"] == true || r.stream) {
 			options, ok := want["stream_options"].(map[string]any)
 			if !ok {
 				options = map[string]any{}
@@ -87,6 +89,61 @@ func FuzzRequest(f *testing.F) {
 		}
 		if json.Unmarshal(changed, &got) != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("the request became %s", changed)
+		}
+	})
+}
+
+// FuzzReaders: for every interface, the bound covers the estimate, and a request whose maximum was lowered is still JSON and
+// reads as one with that maximum.
+func FuzzReaders(f *testing.F) {
+	for _, v := range loadVectors(f).Requests {
+		f.Add(v.Path, []byte(v.Request))
+	}
+	for _, settings := range []string{`null`, `{}`, `{"a":1}`, `{"maxOutputTokens":null,"maxTokens":"7","num_predict":-1}`} {
+		f.Add("/v1beta/models/m:generateContent", []byte(`{"contents":[],"generationConfig":`+settings+`}`))
+		f.Add("/model/m/converse", []byte(`{"inferenceConfig":`+settings+`}`))
+		f.Add("/api/chat", []byte(`{"options":`+settings+`}`))
+	}
+	f.Add("/v1/messages", []byte(`{ }`))
+	f.Fuzz(func(t *testing.T, path string, body []byte) {
+		const most = 7
+		e := endpointOf(http.MethodPost, path, true)
+		if e.read == nil {
+			return
+		}
+		r := parseRequest(path, bytes.Clone(body))
+		if c := r.call; c.InputTokens < 0 || c.MaxInputTokens < c.InputTokens || c.Output(c.MaxOutputTokens) < 0 || c.Requests < 0 {
+			t.Errorf("bounded by %+v", c)
+		}
+		if e.count != nil && r.call.Unmetered == "" {
+			if _, asked := e.count(r, (&url.URL{Path: path}).EscapedPath()); asked != nil && json.Valid(body) && !json.Valid(asked) {
+				t.Errorf("asks the token counter %s", asked)
+			}
+		}
+		if r.call.MinOutputTokens == 0 || !json.Valid(body) {
+			return
+		}
+		lowered := r.edited(most)
+		if got := parseRequest(path, lowered).call.MaxOutputTokens; !json.Valid(lowered) || got < 1 || got > most {
+			t.Errorf("the request became %s, with a maximum of %d", lowered, got)
+		}
+	})
+}
+
+// FuzzFrames: an event stream of AWS passes unchanged, and its usage does not depend on how it is divided.
+func FuzzFrames(f *testing.F) {
+	f.Add(frame(`{"delta":{"text":"a"}}`) + frame(`{"bytes":"eyJ1c2FnZSI6eyJpbnB1dFRva2VucyI6M319"}`))
+	f.Add("\x00\x00\x00\x00\xff\xff\xff\xff12345678\xff\xff\xff\xff12345678")
+	f.Fuzz(func(t *testing.T, text string) {
+		var whole, divided meter
+		for piece, m := range map[int]*meter{copyBytes: &whole, 1: &divided} {
+			s := &frameStream{ReadCloser: io.NopCloser(strings.NewReader(text)), meter: m, kept: buffer{memory: api.NewBodyMemory(0)}}
+			if out := pass(s, piece); out != text {
+				t.Errorf("the stream changed to %q", out)
+			}
+		}
+		if first, second := whole.total(), divided.total(); first != second || first.Validate() != nil {
+			t.Errorf("usage %+v and %+v", first, second)
 		}
 	})
 }
@@ -127,11 +184,11 @@ func FuzzRoute(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, escaped string) {
-		r, ok := parseRoute(escaped)
+		r, ok := parseRoute(escaped, map[string]*upstream{"openai": {}, "a": {}})
 		if !ok {
 			return
 		}
-		kindOf(http.MethodPost, r.path)
+		endpointOf(http.MethodPost, r.path, true)
 		if decoded, err := url.PathUnescape(r.escaped); err != nil || decoded != r.path || !strings.HasPrefix(path.Clean("/base"+decoded)+"/", "/base/") {
 			t.Errorf("accepted %+v", r)
 		}
@@ -144,15 +201,18 @@ func FuzzHeaders(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		h := http.Header{"Authorization": {"Bearer ock_1:" + text}, "X-Api-Key": {"ock_1:" + text}, keyHeader: {"ock_1"}}
-		want := http.Header{}
-		if text != "" {
-			want = http.Header{"Authorization": {"Bearer " + text}, "X-Api-Key": {text}}
+		const key = "ock_0123456789abcdef_secret"
+		r := &http.Request{URL: &url.URL{RawQuery: text + key + "&key=" + url.QueryEscape(text+key)}, Header: http.Header{
+			"Authorization": {"Bearer " + key + ":" + text}, "X-Api-Key": {text + key + text + key}, "Other": {text + key}, keyHeader: {key},
+		}}
+		takeKey(r)
+		if sent := fmt.Sprint(r.Header, r.URL); strings.Contains(sent, key) {
+			t.Errorf("the upstream gets %s", sent)
 		}
-		if key := takeKey(h); key != "ock_1" || !reflect.DeepEqual(h, want) {
-			t.Errorf("got %q and %v", key, h)
+		if got := r.Header.Get("Authorization"); text != "" && strings.Trim(text, "abcdefsk-0123456789:") == "" && got != "Bearer "+text {
+			t.Errorf("the provider's key became %q", got)
 		}
-		if key, rest := splitCredential(text); !strings.Contains(" "+text, " "+keyPrefix) && (key != "" || rest != text) {
+		if key, rest := splitCredential(text); !strings.Contains(strings.ToLower(text), keyPrefix) && (key != "" || rest != text) {
 			t.Errorf("divided into %q and %q", key, rest)
 		}
 		if n, err := serviceCost(text); err == nil && (n < 1 || n > api.MaxTokens) {
@@ -163,7 +223,7 @@ func FuzzHeaders(f *testing.F) {
 
 // FuzzUpstream: a path reaches every upstream that is accepted.
 func FuzzUpstream(f *testing.F) {
-	for _, seed := range []string{"a=http://127.0.0.1:1/b", "agent=http://a", "a/b=http://a", "a=http://u:p@a", "="} {
+	for _, seed := range []string{"a=http://127.0.0.1:1/b", "agent=http://a", "a/b=http://a", "session=http://a", "a=http://u:p@a", "="} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -171,7 +231,8 @@ func FuzzUpstream(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if r, ok := parseRoute((&url.URL{Path: "/" + u.name + "/v1"}).EscapedPath()); !ok || r.upstream != u.name || u.url.User != nil {
+		r, ok := parseRoute((&url.URL{Path: "/" + u.name + "/v1"}).EscapedPath(), map[string]*upstream{u.name: u})
+		if !ok || r.upstream != u.name || u.url.User != nil {
 			t.Errorf("accepted %+v", u)
 		}
 	})

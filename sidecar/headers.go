@@ -2,6 +2,7 @@ package sidecar
 
 import (
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -10,64 +11,28 @@ import (
 
 // The headers that are addressed to the proxy. It forwards none of them.
 const (
-	agentHeader = "X-Clawd-Agent"
-	costHeader  = "X-Clawd-Tokens"
-	keyHeader   = "X-Clawd-Key"
+	agentHeader   = "X-Clawd-Agent"
+	sessionHeader = "X-Clawd-Session"
+	tagHeader     = "X-Clawd-Tag"
+	costHeader    = "X-Clawd-Tokens"
+	keyHeader     = "X-Clawd-Key"
 )
 
-const (
-	authorization = "Authorization"
-)
-
-// keyPrefix starts every API key of clawd.
-const keyPrefix = "ock_"
-
-// credentialHeaders carry the provider's key in the clients of OpenAI, Anthropic and Azure.
-var credentialHeaders = [...]string{"Authorization", "X-Api-Key", "Api-Key"}
-
-// takeKey removes clawd's API key from a request and returns it. A program that can set no header puts
-// the key in front of the provider's, as ock_…:sk-…. Of different keys, none counts.
-func takeKey(h http.Header) string {
-	keys := h[keyHeader]
-	delete(h, keyHeader)
-	for _, name := range credentialHeaders {
-		values := h[name]
-		kept := values[:0]
-		for _, value := range values {
-			key, rest := splitCredential(value)
-			if key != "" {
-				keys = append(keys, key)
-			}
-			if rest != "" {
-				kept = append(kept, rest)
-			}
-		}
-		if len(kept) == 0 {
-			delete(h, name)
-		} else {
-			h[name] = kept
-		}
+// isFromPage reports whether a browser sends a request for a page of another origin. Any method counts: a GET of an image
+// already has a service do something. Browsers send Sec-Fetch-Site only to loopback addresses and over TLS.
+func isFromPage(r *http.Request) bool {
+	if site := r.Header["Sec-Fetch-Site"]; site != nil {
+		return site[0] != "none" && site[0] != "same-origin"
 	}
-	key := ""
-	for _, key = range keys {
-		if key != keys[0] {
-			return ""
-		}
+	page := r.Header["Origin"]
+	if page == nil && strings.HasPrefix(r.UserAgent(), "Mozilla/") {
+		page = r.Header["Referer"]
 	}
-	return key
-}
-
-// splitCredential divides "[SCHEME ]KEY[:OTHER]" into clawd's key and the value for the upstream.
-func splitCredential(value string) (key, rest string) {
-	at := strings.Index(value, keyPrefix)
-	if at < 0 || at > 0 && value[at-1] != ' ' {
-		return "", value
+	if page == nil {
+		return false
 	}
-	key, other, _ := strings.Cut(value[at:], ":")
-	if other == "" {
-		return key, ""
-	}
-	return key, value[:at] + other
+	u, err := url.Parse(page[0])
+	return err != nil || u.Host != r.Host
 }
 
 // takeHeader removes a header and returns its value. It must not be repeated: a gateway may have added

@@ -1,19 +1,32 @@
 package sidecar
 
 import (
-	"github.com/openclaw/clawd/api"
+	"cmp"
+	"sync/atomic"
+
 	"github.com/openclaw/clawd/rating"
 )
 
-// meter adds up what a call of a model has used so far.
+// meter adds up what a call of a model has used so far. Only finished may be read concurrently.
 type meter struct {
-	model          string // as the request names it, or else the answer
-	prompt, output uint64 // estimated
-	stated         bool
-	usage          rating.Usage
-	bytes          int    // generated since the usage was stated
-	complete       bool   // the model has generated the whole answer
-	onEnd          func() // settles the call; may be nil
+	// From the request:
+	expects       expectation
+	input, output uint64 // count if the answer states no usage
+	bounded       bool   // input and output are upper bounds, and a strict limit relies on them
+	onEnd         func() // settles the call; may be nil
+
+	// From the answer:
+	model, id, status   string
+	tier, speed, region string
+	usage               rating.Usage
+	stated, zeros       bool
+	failed              bool
+	searches            uint64
+	bytes               int  // generated since the output was stated
+	size                int  // of an answer that is not a stream
+	streamed            bool // the answer shows what the model generates, while it does
+	complete            bool // the model generates the whole answer, or has done so
+	finished            atomic.Bool
 }
 
 // add reads an event, or a part of a whole answer.
@@ -21,22 +34,33 @@ func (m *meter) add(a *answer) {
 	if m.model == "" {
 		m.model = string(a.model)
 	}
-	u := &m.usage
-	if len(a.tier) > 0 && u.ServiceTier != string(a.tier) {
-		u.ServiceTier = string(a.tier)
+	if m.expects.background {
+		m.id = cmp.Or(m.id, string(a.id))
+		update(&m.status, a.status)
 	}
-	if !a.stated {
-		m.bytes += a.generated
-		return
+	update(&m.tier, a.tier)
+	update(&m.speed, a.speed)
+	update(&m.region, a.region)
+	if a.search {
+		m.searches++
 	}
-	m.stated, m.bytes = true, 0 // each number is a total
-	u.InputTokens = max(u.InputTokens, a.usage.InputTokens)
-	u.OutputTokens = max(u.OutputTokens, a.usage.OutputTokens)
-	u.CachedInputTokens = max(u.CachedInputTokens, a.usage.CachedInputTokens)
-	u.ReasoningTokens = max(u.ReasoningTokens, a.usage.ReasoningTokens)
-	u.CacheWriteTokens = max(u.CacheWriteTokens, a.usage.CacheWriteTokens)
-	u.AudioInputTokens = max(u.AudioInputTokens, a.usage.AudioInputTokens)
-	u.AudioOutputTokens = max(u.AudioOutputTokens, a.usage.AudioOutputTokens)
+	if a.finished || a.generated > 0 {
+		m.finished.Store(a.finished)
+	}
+	if m.bytes += a.generated; a.usage.OutputTokens > m.usage.OutputTokens {
+		m.bytes = 0 // some servers repeat the same number, such as 0, in every event
+	}
+	if a.stated || a.usage.Units != (rating.Units{}) {
+		raiseUsage(&m.usage, &a.usage)
+	}
+	m.stated, m.zeros, m.failed = m.stated || a.stated, m.zeros || a.zeros, m.failed || a.failed
+}
+
+// update keeps the last value that an answer has stated. It copies only one that differs.
+func update(kept *string, stated []byte) {
+	if len(stated) > 0 && *kept != string(stated) {
+		*kept = string(stated)
+	}
 }
 
 // end reports that the program is about to get the last part of the answer. It may start its next call at once, so this one
@@ -47,36 +71,79 @@ func (m *meter) end() {
 	}
 }
 
-// total returns what the call has used. A complete answer that states nothing costs the estimate.
-func (m *meter) total() Used {
-	u := m.usage
-	u.Requests = 1
-	if u.InputTokens == 0 {
-		u.InputTokens = m.prompt
-	}
-	u.OutputTokens += tokensIn(m.bytes)
-	if m.complete && !m.stated && m.bytes == 0 {
-		u.OutputTokens = m.output
-	}
-	used := Used{Usage: billable(u)}
-	if api.CheckAgent("model", m.model) == nil { // both kinds of names have the same rules
-		used.Model = m.model
-	}
-	return used
+// pending reports whether the provider is still working on a response in the background.
+func (m *meter) pending() bool {
+	return m.id != "" && (m.status == "queued" || m.status == "in_progress")
 }
 
-// billable makes usage valid. What a provider reports may be nonsense, and its parts may overlap.
-func billable(u rating.Usage) rating.Usage {
-	u.InputTokens = min(u.InputTokens, rating.MaxQuantity)
-	u.CachedInputTokens = min(u.CachedInputTokens, u.InputTokens)
-	u.CacheWriteTokens = min(u.CacheWriteTokens, u.InputTokens-u.CachedInputTokens)
-	u.AudioInputTokens = min(u.AudioInputTokens, u.InputTokens-u.CachedInputTokens-u.CacheWriteTokens)
-	u.OutputTokens = min(u.OutputTokens, rating.MaxQuantity)
-	u.ReasoningTokens = min(u.ReasoningTokens, u.OutputTokens)
-	u.AudioOutputTokens = min(u.AudioOutputTokens, u.OutputTokens-u.ReasoningTokens)
-	ordinary := u.ServiceTier == "default" || u.ServiceTier == "standard" || u.ServiceTier == "auto"
-	if ordinary || u.Validate() != nil {
+// estimated reports whether total has to guess.
+func (m *meter) estimated() bool {
+	units := m.expects.units
+	return !m.stated && !m.failed && m.usage.Seconds == 0 && units.Images == 0 && units.Characters == 0
+}
+
+// total returns what the call has used.
+func (m *meter) total() rating.Usage {
+	if m.failed && !m.stated && m.bytes == 0 {
+		return rating.Usage{} // as for an error with another status than 200
+	}
+	u := m.usage
+	u.Requests, u.ServiceTier = max(m.expects.requests, 1), tierName(m.tier, m.speed, m.region)
+	u.InputTokens = min(cmp.Or(u.InputTokens, m.input), rating.MaxQuantity)
+	u.OutputTokens = min(u.OutputTokens+m.unstatedOutput(), rating.MaxQuantity)
+	u.Searches = max(u.Searches, m.searches, m.expects.units.Searches)
+	if u.Seconds = cmp.Or(u.Seconds, m.expects.units.Seconds); m.expects.units.Seconds == 0 {
+		u.Seconds = 0 // the model is priced by tokens
+	}
+	if !m.stated {
+		u.Images, u.Characters, u.ServiceTier = m.expects.units.Images, m.expects.units.Characters, cmp.Or(u.ServiceTier, m.expects.tier)
+		u.CacheWriteTokens, u.CacheWriteHourTokens = m.expects.cacheWrite, m.expects.longCacheWrite
+	}
+	if m.expects.imageOutput && u.ImageOutputTokens == 0 {
+		u.ImageOutputTokens = u.OutputTokens
+	}
+	if m.expects.audioOutput && u.AudioOutputTokens == 0 {
+		u.AudioOutputTokens = u.OutputTokens
+	}
+	u.Clamp() // what a provider reports may be nonsense, and its parts may overlap
+	if u.Validate() != nil {
 		u.ServiceTier = ""
 	}
 	return u
+}
+
+// unstatedOutput returns the output that the answer does not account for.
+func (m *meter) unstatedOutput() uint64 {
+	cutOff := m.streamed && !m.complete // the provider stops when the connection closes
+	switch {
+	case m.failed:
+	case m.bounded && cutOff:
+		return min(uint64(m.bytes), m.output)
+	case m.stated:
+	case m.zeros && !m.streamed: // as from a gateway's cache
+		return min(tokensIn(m.size), m.output)
+	case m.bounded || m.complete && m.bytes == 0:
+		return m.output
+	}
+	return tokensIn(m.bytes)
+}
+
+// expect sets what the call costs if its answer states no usage: the bound under a strict limit, and otherwise the estimate.
+func (m *meter) expect(h *Hold, e expectation, defaultOutput int64) {
+	c := h.Call
+	input, output := c.InputTokens, cmp.Or(int64(e.output), c.Output(cmp.Or(h.MaxOutput, c.MaxOutputTokens, defaultOutput)))
+	byUnits := c.NoOutput && e.units != rating.Units{} // its tokens only count against limits of tokens
+	if m.bounded = h.Bounded; m.bounded && !byUnits {
+		input, output = h.MostInput, h.MostOutput
+		if c.CacheWrite {
+			e.cacheWrite = uint64(input)
+		}
+		if c.LongCacheWrite {
+			e.longCacheWrite = uint64(input)
+		}
+	}
+	if m.bounded && e.units.Seconds > 0 {
+		e.units.Seconds = uint64(c.Seconds)
+	}
+	m.expects, m.input, m.output = e, uint64(max(input, 1)), uint64(output)
 }

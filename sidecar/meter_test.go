@@ -32,13 +32,13 @@ func passStream(t *testing.T, text string, hide bool, piece int) (string, Used) 
 	if memory.Take(nil, room) != nil {
 		t.Error("the stream has not returned its memory")
 	}
-	return out, m.total()
+	return out, Used{Usage: m.total()}
 }
 
 func passDocument(text string, piece int) (string, Used) {
 	var m meter
 	out := pass(&document{ReadCloser: io.NopCloser(strings.NewReader(text)), meter: &m}, piece)
-	return out, m.total()
+	return out, Used{Usage: m.total()}
 }
 
 func TestClassesOfUsage(t *testing.T) {
@@ -79,7 +79,7 @@ func TestALargeAnswerIsNotKept(t *testing.T) {
 	text := `{"data":[` + strings.Repeat(`{"usage":"}\"","e":[0.1]},`, 50_000) + `1],"model":"m","usage":{"prompt_tokens":8}}`
 	d := &document{ReadCloser: io.NopCloser(strings.NewReader(text)), meter: new(meter)}
 	pass(d, copyBytes)
-	if used := d.meter.total(); used.Tokens() != 8 || used.Model != "m" || cap(d.kept) > 2*maxMember {
+	if used := d.meter.total(); used.InputTokens != 8 || d.meter.model != "m" || cap(d.kept) > 2*maxMember {
 		t.Errorf("got %+v with a buffer of %d bytes", used, cap(d.kept))
 	}
 }

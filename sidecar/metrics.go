@@ -5,7 +5,7 @@ import "github.com/prometheus/client_golang/prometheus"
 // upstreamMetrics are the series of one upstream.
 type upstreamMetrics struct {
 	open                              prometheus.Gauge
-	tokens                            prometheus.Counter
+	tokens, estimated                 prometheus.Counter
 	ok, failed, unanswered, abandoned prometheus.Counter
 }
 
@@ -19,10 +19,13 @@ func registerMetrics(r prometheus.Registerer, upstreams map[string]*upstream) {
 	calls := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "clawd_sidecar_upstream_calls_total", Help: "Calls that the sidecar has forwarded, by upstream and result.",
 	}, []string{"upstream", "result"})
-	r.MustRegister(open, tokens, calls)
+	estimated := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "clawd_sidecar_estimated_calls_total", Help: "Calls of models whose answer stated no usage, by upstream.",
+	}, []string{"upstream"})
+	r.MustRegister(open, tokens, calls, estimated)
 	for name, u := range upstreams {
 		u.metrics = upstreamMetrics{
-			open: open.WithLabelValues(name), tokens: tokens.WithLabelValues(name),
+			open: open.WithLabelValues(name), tokens: tokens.WithLabelValues(name), estimated: estimated.WithLabelValues(name),
 			ok: calls.WithLabelValues(name, "ok"), failed: calls.WithLabelValues(name, "error"),
 			unanswered: calls.WithLabelValues(name, "unanswered"), abandoned: calls.WithLabelValues(name, "abandoned"),
 		}

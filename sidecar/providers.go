@@ -59,10 +59,11 @@ func regionOfEnvironment() string {
 
 // dialect lists how a provider differs from others with the same interface.
 type dialect struct {
-	anthropic       bool // it takes its key only in X-Api-Key, and all its paths start with /v1
-	openAI          bool // its newer models reject max_tokens
-	onlyMaxTokens   bool // it may ignore max_completion_tokens
-	noStreamOptions bool // it may reject stream_options, and reports the usage of a stream without being asked
+	keyHeader       string // where it expects a key on the routes that several interfaces have; "" = Authorization
+	anthropic       bool   // all its paths start with /v1
+	openAI          bool   // its newer models reject max_tokens
+	onlyMaxTokens   bool   // it may ignore max_completion_tokens
+	noStreamOptions bool   // it may reject stream_options, and reports the usage of a stream without being asked
 }
 
 // dialectOf recognises a provider by the name of its upstream or by its host.
@@ -71,7 +72,15 @@ func dialectOf(name string, address *url.URL) dialect {
 		return name == provider || strings.HasSuffix("."+address.Hostname(), "."+host)
 	}
 	mistral := is("mistral", "mistral.ai")
+	var keyHeader string
+	switch {
+	case is("anthropic", "anthropic.com"):
+		keyHeader = anthropicKey
+	case is("gemini", "generativelanguage.googleapis.com"):
+		keyHeader = geminiKey
+	}
 	return dialect{
+		keyHeader:       keyHeader,
 		anthropic:       is("anthropic", "anthropic.com") && strings.Trim(address.Path, "/") == "",
 		openAI:          is("openai", "openai.com") || is("azure", "openai.azure.com"),
 		onlyMaxTokens:   mistral || is("deepseek", "deepseek.com") || is("together", "together.xyz") || name == "ollama",

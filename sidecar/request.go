@@ -2,142 +2,341 @@ package sidecar
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/rating"
 )
 
 const (
 	bytesPerToken = 4
-	// attachment is the size that an image or a recording counts at most: about a thousand tokens.
+	// attachment is the size that an image, a document or a recording counts at most in an estimate: about a thousand tokens.
 	attachment = 4000
-	// maxOutput and maxChoices bound what a call can state.
-	maxOutput, maxChoices = 1 << 31, 1000
+	// maxOutput bounds what a call can state.
+	maxOutput = 1 << 31
+	// maxMembers bounds the members of a request, which the reader compares with each other.
+	maxMembers = 200
+)
+
+// A token covers at least one byte of text. These bounds are for the tokens that a provider adds to the bytes of a request.
+const (
+	templateTokens    = 256    // the chat template, with its default instructions
+	toolTokens        = 1024   // the instructions for the use of tools
+	definedToolTokens = 8192   // the definition of a tool that the request only names
+	imageTokens       = 16_384 // one image
+	miniImageTokens   = 50_000 // one image for gpt-4o-mini, which counts 33 times as many tokens
 )
 
 func tokensIn(size int) uint64 { return uint64(size+bytesPerToken-1) / bytesPerToken }
 
-// modelRequest is what the proxy reads of a call of a model.
-type modelRequest struct {
-	model  string
-	text   int    // bytes of the prompt
-	output uint64 // the most tokens that the model may generate
-	stream bool
-	// usageAt and usageEnd delimit the part of the body that usageEdit replaces, so that a stream
-	// reports its usage. Without usageEdit, the program has asked for that itself.
-	usageAt, usageEnd int
-	usageEdit         string
+// request is the body of a call, and what a reader has found out about it.
+type request struct {
+	s           scanner
+	body        []byte
+	contentType string
+	dialect     dialect
+	aliases     map[string]string
+	pathModel   string // takes precedence over the model in the body
+	mapped      bool   // call.Model is what the operator has mapped the name to
+	call        ratelimit.ModelCall
+	expects     expectation
+
+	text       int   // bytes of the prompt, for the estimate
+	attached   int   // bytes of the body that are not text
+	added      int64 // tokens that the provider may add
+	images     int64
+	reruns     int64 // how often the provider may run the model again, on a prompt that has grown
+	unreadable bool
+
+	stream  bool
+	usage   edit // has a stream report its usage
+	maximum maximum
 }
 
-// parseModelRequest reads a body. One that is not a JSON object, such as a form, has no members.
-func parseModelRequest(body []byte, defaultOutput uint64) (r modelRequest) {
-	r.read(&scanner{data: body}, defaultOutput)
-	return r
+// expectation is what the request tells about the answer.
+type expectation struct {
+	units       rating.Units // are billed if the answer states no tokens
+	output      uint64       // the estimate for an answer without usage, if the maximum is far too high; else 0
+	tier        string       // applies if the answer names none
+	imageOutput bool         // all output is images
+	audioOutput bool         // all output is audio
+	searches    bool         // the model may search, which only the content of the answer shows
+	background  bool         // the provider goes on after its answer
+	requests    uint64       // of a batch
+	// Tokens that count as written to a cache if the answer states no usage.
+	cacheWrite, longCacheWrite uint64
 }
 
-func (r *modelRequest) read(s *scanner, defaultOutput uint64) {
-	var bound, choices uint64
-	var bounded, batch bool
-	s.peek()
-	r.usageAt, r.usageEnd, r.usageEdit = s.at+1, s.at+1, `"stream_options":{"include_usage":true},`
-	s.object(func(name []byte) {
-		switch string(name) {
-		case "model":
-			r.model = string(s.text())
-		case "stream":
-			r.stream = string(s.skip()) == "true"
-		case "stream_options":
-			r.readStreamOptions(s)
-		case "messages", "input", "prompt", "system", "instructions", "tools":
-			r.text += textSize(s)
-		case "max_tokens", "max_completion_tokens", "max_output_tokens":
-			if n, ok := s.count(maxOutput); ok {
-				bound, bounded = max(bound, n), true
-			}
-		case "n":
-			choices, _ = s.count(maxChoices)
-		case "requests":
-			if batch = s.depth == 1 && s.peek() == '['; batch {
-				r.readBatch(s, defaultOutput)
-			}
-		}
-	})
-	if !bounded && !batch {
-		bound = defaultOutput
+// edit replaces a part of the body.
+type edit struct {
+	at, end int
+	text    string
+}
+
+// maximum is where a request states its maximum output.
+type maximum struct {
+	values  []edit // the places of the stated values
+	invalid bool   // a value is not a positive number, which some servers read as no limit
+	// insert adds the member if there are no values, and suffix follows the number. Without a text, the maximum cannot be lowered.
+	insert edit
+	suffix string
+	alone  bool // the request has no members, so that no comma may follow
+}
+
+// parse reads the body of a call.
+func (r *request) parse(e *endpoint) {
+	r.pathModel = e.model
+	r.setModel("")
+	e.read(r)
+	c := &r.call
+	if r.unreadable {
+		*c = ratelimit.ModelCall{Model: c.Model, Unmetered: c.Unmetered, NoOutput: c.NoOutput}
+		r.text, r.attached, r.usage, r.maximum, r.reruns = len(r.body), 0, edit{}, maximum{}, 0
+		r.unmetered("clawd cannot read the body, so it cannot tell what the call costs: " +
+			"send one JSON object in UTF-8, without a byte order mark and without repeated members")
 	}
-	r.output += bound * max(choices, 1)
+	perImage := int64(imageTokens)
+	if r.images > 0 && strings.Contains(c.Model, "4o-mini") {
+		perImage = miniImageTokens
+	}
+	c.ImageTokens = c.ImageTokens || r.images > 0 && !c.NoOutput
+	c.InputTokens = int64(tokensIn(r.text))
+	c.MaxInputTokens = max(int64(len(r.body)-r.attached)+r.added+r.images*perImage, c.InputTokens)
+	if r.reruns > 0 {
+		c.StoredInput, c.Requests = true, min(max(c.Requests, 1)+r.reruns, ratelimit.MaxChoices)
+	}
+	if r.maximum.invalid {
+		c.MaxOutputTokens = 0
+	}
+	if r.maximum.insert.text != "" {
+		c.MinOutputTokens = max(c.MinOutputTokens, 1)
+	} else {
+		c.MinOutputTokens = 0
+	}
 }
 
-// readBatch reads a batch of messages, which contains the requests of its calls.
-func (r *modelRequest) readBatch(s *scanner, defaultOutput uint64) {
-	again := *s
-	r.text += textSize(&again)
-	s.array(func() {
-		one := modelRequest{output: defaultOutput}
-		s.object(func(name []byte) {
-			if string(name) == "params" {
-				one.output = 0
-				one.read(s, defaultOutput)
-			}
-		})
-		r.output = min(r.output+one.output, maxOutput*maxChoices)
-	})
+// unbounded records that the cost of the call has no upper bound. The first cause counts.
+func (r *request) unbounded(why string) { r.call.Unbounded = cmp.Or(r.call.Unbounded, why) }
+
+// unmetered records that the answer will not tell the cost of the call either.
+func (r *request) unmetered(why string) { r.call.Unmetered = cmp.Or(r.call.Unmetered, why) }
+
+// unboundedTool and unmeteredTool record a tool that the provider runs.
+func (r *request) unboundedTool(kind []byte, limit string) {
+	remedy := "remove the tool"
+	if limit != "" {
+		remedy = "set " + limit + ", or " + remedy
+	}
+	r.unbounded("the provider can run the tool " + quoted(kind) + " any number of times: " + remedy)
 }
 
-func (r *modelRequest) readStreamOptions(s *scanner) {
-	start, members := s.at, 0
-	r.usageAt, r.usageEnd, r.usageEdit = start+1, start+1, `"include_usage":true,`
-	s.object(func(name []byte) {
-		if members++; string(name) != "include_usage" {
+func (r *request) unmeteredTool(kind []byte) {
+	r.unmetered("the answer does not state what the provider charges for the tool " + quoted(kind) + ": remove the tool")
+}
+
+func quoted(name []byte) string { return strconv.Quote(string(name[:min(len(name), 64)])) }
+
+// members calls member for each member of the body, and records whether the body is one JSON object that every server reads
+// alike. A scanner that meets a syntax error skips to the end, so a mark behind the body shows that it has met none.
+func (r *request) members(member func(name []byte)) {
+	const mark = " !"
+	r.s = scanner{data: append(r.body, mark...)}
+	if r.s.peek() != '{' || bytes.IndexByte(r.body, 0) >= 0 { // UTF-16 has zeros
+		r.unreadable = true
+		return
+	}
+	r.maximum.insert.at, r.maximum.insert.end = r.s.at+1, r.s.at+1
+	empty := true
+	r.distinct(func(name []byte) { empty = false; member(name) })
+	r.maximum.alone = empty
+	r.unreadable = r.unreadable || r.s.peek() != '!' || r.s.at != len(r.s.data)-1
+}
+
+// distinct reads an object whose members must not repeat, because servers differ in which one they use. Some ignore the case.
+func (r *request) distinct(member func(name []byte)) {
+	var room [16][]byte
+	seen := room[:0]
+	r.s.object(func(name []byte) {
+		same := func(other []byte) bool { return bytes.EqualFold(name, other) }
+		if len(name) == 0 || len(seen) == maxMembers || slices.ContainsFunc(seen, same) {
+			r.unreadable = true
 			return
 		}
-		r.usageAt, r.usageEdit = s.at, "true"
-		if string(s.skip()) == "true" {
-			r.usageEdit = ""
-		}
-		r.usageEnd = s.at
+		seen = append(seen, name)
+		member(name)
 	})
-	if members == 0 {
-		r.usageAt, r.usageEnd, r.usageEdit = start, s.at, `{"include_usage":true}`
+}
+
+func (r *request) readModel() { r.setModel(string(r.s.text())) }
+
+func (r *request) setModel(name string) {
+	name = cmp.Or(r.pathModel, name)
+	r.call.Model, r.mapped = cmp.Or(r.aliases[name], name), r.aliases[name] != ""
+}
+
+// present consumes a value, and reports whether a lenient server takes it for more than nothing.
+func (r *request) present() bool {
+	switch string(r.s.skip()) {
+	case "null", "false", "0", `""`, `"false"`, "[]":
+		return false
+	}
+	return true
+}
+
+// number reads a whole number. It returns 0 for null, and false for what a lenient server may still read as a number.
+func (r *request) number(most uint64) (int64, bool) {
+	if r.s.peek() == 'n' {
+		r.s.skip()
+		return 0, true
+	}
+	n, ok := r.s.count(most)
+	return int64(n), ok
+}
+
+func (r *request) readChoices() {
+	n, ok := r.number(ratelimit.MaxChoices)
+	if r.call.Choices = max(r.call.Choices, n); !ok {
+		r.unbounded("the number of choices is not a number: send a whole number")
 	}
 }
 
-// askForUsage has a stream of chat completions report its usage. It changes nothing else in the body, and
-// returns false if it has no need to ask.
-func (r *modelRequest) askForUsage(body []byte, path string) ([]byte, bool) {
-	if !r.stream || r.usageEdit == "" || !strings.HasSuffix(path, "/chat/completions") {
-		return body, false
-	}
-	return slices.Replace(body, r.usageAt, r.usageEnd, []byte(r.usageEdit)...), true
+// readMaximum reads one of the members that limit the output. Servers differ in which they prefer, so the largest counts.
+func (r *request) readMaximum() {
+	at, null := r.s.at, r.s.peek() == 'n'
+	n, _ := r.number(maxOutput)
+	r.maximum.values = append(r.maximum.values, edit{at: at, end: r.s.at})
+	r.maximum.invalid = r.maximum.invalid || n == 0 && !null
+	r.call.MaxOutputTokens = max(r.call.MaxOutputTokens, n)
 }
 
-// textSize returns the bytes of text in a value. Attachments count by number, not by size.
-func textSize(s *scanner) (total int) {
-	switch s.peek() {
+// lowerable lets the sidecar lower the maximum. If the request states none, it adds the member name, inside the member
+// container unless that is empty. Call it after members.
+func (r *request) lowerable(container, name string) {
+	switch m := &r.maximum; {
+	case m.insert.text != "": // see settings
+	case container == "":
+		m.insert.text, m.suffix = `"`+name+`":`, ","
+	default:
+		m.insert.text, m.suffix = `"`+container+`":{"`+name+`":`, "},"
+	}
+	if r.maximum.alone {
+		r.maximum.suffix = strings.TrimSuffix(r.maximum.suffix, ",")
+	}
+}
+
+// settings reads the object that has the maximum, as its member name.
+func (r *request) settings(name string, member func(name []byte)) {
+	r.unreadable = r.unreadable || r.maximum.insert.text != "" // in two spellings
+	start, empty := r.s.at, true
+	r.distinct(func(name []byte) { empty = false; member(name) })
+	r.maximum.insert, r.maximum.suffix = edit{start + 1, start + 1, `"` + name + `":`}, ","
+	if empty {
+		r.maximum.insert, r.maximum.suffix = edit{start, r.s.at, `{"` + name + `":`}, "}"
+	}
+}
+
+// edited returns the body to send, which may overwrite the original. If most is not 0, it becomes the maximum output.
+func (r *request) edited(most int64) []byte {
+	var room [4]edit
+	edits := room[:0]
+	if r.usage.text != "" {
+		edits = append(edits, r.usage)
+	}
+	if m := &r.maximum; most > 0 && m.insert.text != "" {
+		number := strconv.FormatInt(most, 10)
+		for _, value := range m.values {
+			stated := scanner{data: r.body[value.at:value.end]}
+			if n, _ := stated.count(maxOutput); n == 0 || int64(n) > most {
+				edits = append(edits, edit{value.at, value.end, number})
+			}
+		}
+		if len(m.values) == 0 {
+			edits = append(edits, edit{m.insert.at, m.insert.end, m.insert.text + number + m.suffix})
+		}
+	}
+	slices.SortFunc(edits, func(a, b edit) int { return b.at - a.at })
+	body := r.body
+	for _, e := range edits {
+		body = slices.Replace(body, e.at, e.end, []byte(e.text)...)
+	}
+	return body
+}
+
+// only returns an object with the named members of the body.
+func (r *request) only(names ...string) []byte {
+	out, s := []byte{'{'}, scanner{data: r.body}
+	s.object(func(name []byte) {
+		if slices.Contains(names, string(name)) {
+			if len(out) > 1 {
+				out = append(out, ',')
+			}
+			out = append(append(strconv.AppendQuote(out, string(name)), ':'), s.skip()...)
+		}
+	})
+	return append(out, '}')
+}
+
+// plain reads a value that the model gets as text, whatever its members are called.
+func (r *request) plain() {
+	switch r.s.peek() {
 	case '[':
-		s.array(func() { total += textSize(s) })
-		return total
+		r.s.array(r.plain)
 	case '{':
-		return objectTextSize(s)
+		r.s.object(r.plainMember)
+	default:
+		r.text += decodedLen(r.s.escaped())
 	}
-	text := s.escaped()
-	if bytes.HasPrefix(text, []byte("data:")) {
-		return min(decodedLen(text), attachment)
-	}
-	return decodedLen(text)
 }
 
-func objectTextSize(s *scanner) (total int) {
-	data, encoded := 0, false
-	s.object(func(name []byte) {
-		if string(name) == "data" && s.peek() == '"' {
-			data += textSize(s)
-			return
-		}
-		encoded = encoded || string(name) == "format" || string(name) == "type" && bytes.HasPrefix(s.data[s.at:], []byte(`"base64"`))
-		total += textSize(s)
-	})
-	if encoded {
-		data = min(data, attachment)
+func (r *request) plainMember(name []byte) {
+	if string(name) != "cache_control" && string(name) != "cachePoint" {
+		r.plain()
+		return
 	}
-	return total + data
+	r.call.CacheWrite = true
+	r.s.object(func(name []byte) {
+		if string(name) == "ttl" && string(r.s.text()) != "5m" {
+			r.call.LongCacheWrite = true
+		}
+	})
 }
+
+// payload is a value that is an attachment or text, depending on its neighbours.
+type payload struct{ size, text int }
+
+func (r *request) readPayload(p *payload) {
+	at, text := r.s.at, r.text
+	r.plain()
+	p.size, p.text, r.text = p.size+r.s.at-at, p.text+r.text-text, text
+}
+
+// attachImage counts an image by number, not by size.
+func (r *request) attachImage(p payload) {
+	r.images++
+	r.attached += p.size
+	r.text += min(p.text, attachment)
+}
+
+// attachFile counts a document, a recording or a video. Its size does not bound its tokens, because it may be compressed or
+// stored elsewhere.
+func (r *request) attachFile(p payload) {
+	r.call.StoredInput = true
+	r.attached += p.size
+	r.text += min(p.text, attachment)
+}
+
+// readThinking reads Anthropic's settings for reasoning. The maximum output must exceed their budget.
+func (r *request) readThinking() {
+	r.s.object(func(name []byte) {
+		if string(name) == "budget_tokens" {
+			n, _ := r.number(maxOutput)
+			r.call.MinOutputTokens = max(r.call.MinOutputTokens, n+1)
+		}
+	})
+}
+
+// readTier reads the service tier that a request asks for.
+func (r *request) readTier() { r.call.ServiceTier = tierOf(string(r.s.text())) }

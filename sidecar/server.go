@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -44,6 +45,11 @@ type Server struct {
 	calls   sync.RWMutex
 	tunnels tunnels
 	waiting waitingCalls
+
+	// closing ends when Stop no longer waits for answers, and with it the calls that go on without their programs.
+	closing   context.Context
+	cutOff    context.CancelFunc
+	following atomic.Int64 // responses in the background
 }
 
 // idleConnections is how many connections to one upstream stay open between calls.
@@ -70,11 +76,12 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 	o.Agent, o.DefaultOutput = cmp.Or(o.Agent, DefaultAgent), cmp.Or(o.DefaultOutput, DefaultOutput)
 	o.Listener.Patience = o.Listener.Patience.WithDefaults()
 	s := &Server{opts: o, upstreams: upstreams, gateway: gateway, memory: api.NewBodyMemory(o.API.MaxHeldBytes)}
+	s.closing, s.cutOff = context.WithCancel(context.Background())
 	s.transport = http.DefaultTransport.(*http.Transport).Clone()
 	s.transport.MaxIdleConns, s.transport.MaxIdleConnsPerHost = 0, idleConnections
 	// ReverseProxy flushes each part of an event stream, and of any answer without a length.
 	s.proxy = &httputil.ReverseProxy{
-		Rewrite: rewrite, Transport: s.transport, ModifyResponse: answered, ErrorHandler: s.unanswered,
+		Rewrite: rewrite, Transport: lender{s.transport}, ModifyResponse: answered, ErrorHandler: s.unanswered,
 		BufferPool: new(copyBuffers), ErrorLog: slog.NewLogLogger(o.API.Logger.Handler(), slog.LevelDebug),
 	}
 	s.http = listener.Serve(l, http.HandlerFunc(s.serve), o.Listener)
@@ -97,6 +104,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		s.opts.API.Logger.Warn("the sidecar has cut off open calls: raise drain-timeout to let them end")
 		err = nil
 	}
+	s.cutOff()
 	s.tunnels.close()
 	defer s.transport.CloseIdleConnections()
 	settled := make(chan struct{})

@@ -120,7 +120,7 @@ func (s *Settings) checkValues() error {
 	case s.BudgetStatus != 0 && s.BudgetStatus != http.StatusPaymentRequired && s.BudgetStatus != http.StatusTooManyRequests:
 		return fmt.Errorf("the budget status is %d: use 402 or 429", s.BudgetStatus)
 	case s.CallerKey != "" && !isCallerKey(s.CallerKey):
-		return fmt.Errorf("the caller key is invalid: use %s and at least %d random letters and digits", keyPrefix, minCallerSecret)
+		return fmt.Errorf("the caller key is invalid: use ock_, 16 hex digits, _ and at least %d random letters and digits", minCallerSecret)
 	}
 	return nil
 }

@@ -100,10 +100,13 @@ func TestWhatIsNotMetered(t *testing.T) {
 			{http.MethodGet, "/openai/v1/realtime", http.StatusBadRequest},
 			{http.MethodPost, "/other/v1/chat/completions", http.StatusNotFound},
 			{http.MethodPost, "/openai/v1/b%61tches", http.StatusBadRequest},
+			{http.MethodPost, "/openai/v1//batches", http.StatusBadRequest},
+			{http.MethodPost, "/openai/v1/Batches", http.StatusBadRequest},
 			{http.MethodPost, "/openai/v1/files/../chat/completions", http.StatusNotFound},
 			{http.MethodPost, "/", http.StatusNotFound},
 		} {
-			if resp, text := w.do(c.method, c.path, "a", chat); resp.StatusCode != c.status {
+			body := map[string]string{http.MethodPost: chat}[c.method]
+			if resp, text := w.do(c.method, c.path, "a", body); resp.StatusCode != c.status {
 				t.Errorf("%s %s: got %d %s, want %d", c.method, c.path, resp.StatusCode, text, c.status)
 			}
 		}

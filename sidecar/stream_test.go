@@ -163,7 +163,7 @@ func TestTheStreamRejectsInvalidCalls(t *testing.T) {
 		{"open", "a", "", "400 body is empty"},
 		{"open", "..", `{"tokens":1}`, "400 agent"},
 		{"open", "a\n", `{"tokens":1}`, "400 agent has a control character"},
-		{"close", "a", "{}", "400 operation must be open or end"},
+		{"close", "a", "{}", "400 operation must be open, open:KEY or end"},
 		{"end", id, `{"tokens":1,"final":false}`, "400 final must be true"},
 		{"end", id, `{"usage":{}}`, "400 usage.model is empty"},
 		{"end", "unknown", `{"tokens":1}`, "404 not found"},

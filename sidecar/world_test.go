@@ -113,6 +113,7 @@ type setup struct {
 	patience                      node.Patience
 	maxHeld                       int64
 	flushInterval                 time.Duration
+	settings                      func(*world, *sidecar.Settings)
 	standalone                    func(*world, *standalone.Options)
 }
 
@@ -168,6 +169,9 @@ func newWorld(t *testing.T, s setup) *world {
 		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	settings := sidecar.Settings{Models: []string{"openai=" + w.URL + "/base"}, Services: []string{"search=" + w.URL}, FixedAgent: s.fixedAgent}
+	if s.settings != nil {
+		s.settings(w, &settings)
+	}
 	w.options = node.Options{
 		Name: "n1", DataDir: t.TempDir(), HTTPAddr: anyPort, PeerAddr: anyPort, GossipAddr: anyPort, DrainTimeout: time.Minute,
 		DefaultPolicy: client.Policy{Name: "default", Capacity: capacity, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(86400)},

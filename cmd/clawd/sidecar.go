@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/textfile"
 	"github.com/openclaw/clawd/node"
 	"github.com/openclaw/clawd/node/gcpacer"
 	"github.com/openclaw/clawd/sidecar"
@@ -22,6 +23,7 @@ import (
 func (c *cli) sidecarCommand() *cobra.Command {
 	var o standalone.Options
 	var drain time.Duration
+	var callerKeyFile string
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "sidecar",
 		Short: "Limit the model calls of programs through a proxy",
@@ -31,21 +33,32 @@ program without a change of its code: set the base URL of the provider's client.
   OPENAI_BASE_URL=http://127.0.0.1:8088/openai/v1
   ANTHROPIC_BASE_URL=http://127.0.0.1:8088/anthropic
 
-Before a call, the sidecar holds an estimate of its tokens. After the call, it
-charges the usage that the model reports. A denied call gets status 429, and the
-model is not called.
+Before a call, the sidecar holds what it may cost. After the call, it charges
+the usage that the model reports. A denied call gets status 429 or 402, and the
+model is not called. The sidecar reads the interfaces of OpenAI, Anthropic,
+Gemini, Bedrock and Ollama.
 
 The base URL can name the agent: http://127.0.0.1:8088/agent/NAME/openai/v1.
 Otherwise, the header X-Clawd-Agent names it, or --agent. All calls count for
 the tenant of OPENCLAW_API_KEY. For callers with API keys of their own, run the
 sidecar inside a node: clawd serve --sidecar-addr.`,
 		Example: `  clawd sidecar --agent support-bot
-  clawd sidecar --model local=http://127.0.0.1:11434 --service search=http://127.0.0.1:9200`,
+  clawd sidecar --model local=http://127.0.0.1:11434 --free local --service search=http://127.0.0.1:9200
+  clawd sidecar --model gemini --credential gemini=env:GEMINI_API_KEY --caller-key-file caller.key`,
 		Args: cobra.NoArgs,
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
 			o.Client, o.Logger = cl, slog.New(slog.NewJSONHandler(c.stderr, nil))
+			if callerKeyFile != "" {
+				var err error
+				if o.CallerKey, err = textfile.ReadValue(callerKeyFile); err != nil {
+					return err
+				}
+			}
 			if err := o.Validate(); err != nil {
 				return usageError{err}
+			}
+			if len(o.Credentials) > 0 && o.CallerKey == "" {
+				return usagef("the sidecar lends a credential only to callers with a key: set --caller-key-file")
 			}
 			if drain <= 0 || o.HoldTimeout <= 0 {
 				return usagef("--drain-timeout and --hold-timeout must be above 0")
@@ -60,6 +73,7 @@ sidecar inside a node: clawd serve --sidecar-addr.`,
 	f.StringVar(&o.TLS.Cert, "tls-cert-file", "", "PEM certificate chain of --listen; reloaded when it changes and on SIGHUP")
 	f.StringVar(&o.TLS.Key, "tls-key-file", "", "PEM private key of tls-cert-file")
 	f.StringVar(&o.TLS.ClientCA, "tls-client-ca-file", "", "PEM certificate authorities; programs must present a certificate from one of them")
+	f.StringVar(&callerKeyFile, "caller-key-file", "", "file with the key that programs send to borrow a --credential")
 	f.BoolVar(&o.Insecure, "insecure", false, "listen beyond loopback although callers are not authenticated")
 	f.StringSliceVar(&o.AllowedHosts, "allowed-hosts", nil, "additional host names that programs may use, such as models.example.com")
 	f.StringVar((*string)(&o.OnUnavailable), "on-unavailable", string(standalone.Local), "while no node can be reached: local (half of the last known limit), deny or allow")
@@ -77,8 +91,18 @@ func registerSidecarGateway(f *pflag.FlagSet, g *node.SidecarGateway) {
 // registerSidecarSettings declares the flags that both kinds of sidecar have.
 func registerSidecarSettings(f *pflag.FlagSet, prefix string, s *sidecar.Settings) {
 	providers := []string{"openai=https://api.openai.com", "anthropic=https://api.anthropic.com"}
-	f.StringSliceVar(&s.Models, prefix+"model", providers, "NAME=URL of a provider with the interface of OpenAI or Anthropic; can be repeated, replaces the defaults")
-	f.StringSliceVar(&s.Services, prefix+"service", nil, "NAME=URL of another HTTP service, whose requests cost one token each or X-Clawd-Tokens; can be repeated")
+	f.StringSliceVar(&s.Models, prefix+"model", providers,
+		"NAME=URL of a provider of models, or the NAME of a known one, such as gemini; can be repeated, replaces the defaults")
+	f.StringSliceVar(&s.Services, prefix+"service", nil,
+		"NAME=URL of another HTTP service, whose requests cost one token each or X-Clawd-Tokens; can be repeated")
+	f.StringSliceVar(&s.Credentials, prefix+"credential", nil,
+		"NAME=env:VARIABLE, NAME=file:PATH or NAME=aws[:REGION]: a provider's credential, lent to callers with a key; can be repeated")
+	f.StringSliceVar(&s.Free, prefix+"free", nil, "NAME of a provider whose models cost no money; can be repeated")
+	f.StringSliceVar(&s.ModelMap, prefix+"model-map", nil,
+		"NAME/ALIAS=MODEL: the model whose price applies to an alias or a deployment; can be repeated")
+	f.IntVar(&s.BudgetStatus, prefix+"budget-status", 0, "status of a denial that waiting does not resolve soon: 402 or 429 (default: 429)")
+	f.BoolVar(&s.LowerOutput, prefix+"lower-output", false, "lower the maximum output of a request to what a strict budget has left")
+	f.DurationVar(&s.MaxDelay, prefix+"max-delay", 0, "longest delay of a call that a rate denies; negative: calls never wait (default: 5s)")
 	f.StringVar(&s.Agent, prefix+"agent", sidecar.DefaultAgent, "agent of calls that name none")
 	f.BoolVar(&s.FixedAgent, prefix+"fixed-agent", false, "reject calls that choose another agent by path or header")
 	f.IntVar(&s.DefaultOutput, prefix+"default-output", sidecar.DefaultOutput, "output tokens to hold for a call without a maximum")

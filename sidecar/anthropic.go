@@ -1,0 +1,180 @@
+package sidecar
+
+import (
+	"bytes"
+	"cmp"
+	"regexp"
+	"strings"
+
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+const anthropicKey = "X-Api-Key"
+
+// anthropicReader reads the interface of Anthropic, also on Vertex AI.
+var anthropicReader = reader{
+	keyHeader: anthropicKey,
+	paid:      anthropicEndpoint,
+	free:      regexp.MustCompile(`^/messages/(count_tokens|batches/[^/]+/cancel)$|/anthropic/models/count-tokens:rawpredict$`),
+	freeReads: regexp.MustCompile(`^/messages/batches(/[^/]+(/results)?)?$`),
+	own:       regexp.MustCompile(`^/(organizations|user_profiles|environments|memory_stores)(/.*)?$`),
+}
+
+var (
+	messagesEndpoint = endpoint{cost: metered, read: readMessages, count: countMessages, keyHeader: anthropicKey}
+	claudeOnVertex   = regexp.MustCompile(`(?i)/publishers/anthropic/models/([^/:]+):(?:stream)?rawPredict$`)
+)
+
+func anthropicEndpoint(p routePath) (endpoint, bool) {
+	switch p.own {
+	case "/messages":
+		return messagesEndpoint, true
+	case "/messages/batches":
+		return endpoint{cost: metered, read: readMessageBatch, keyHeader: anthropicKey}, true
+	}
+	if m := claudeOnVertex.FindStringSubmatch(p.clean); m != nil {
+		return endpoint{cost: metered, read: readMessages, model: m[1]}, true
+	}
+	return endpoint{}, false
+}
+
+func readMessages(r *request) {
+	var m message
+	r.members(func(name []byte) { m.read(r, name) })
+	m.end(r)
+	if r.reruns > 0 {
+		r.call.Choices = r.reruns + 1 // the maximum applies to each run
+	}
+	r.lowerable("", "max_tokens")
+}
+
+// message is the part of a request for a message that only counts as a whole.
+type message struct{ speed, region string }
+
+func (m *message) read(r *request, name []byte) {
+	switch string(name) {
+	case "model":
+		r.readModel()
+	case "stream":
+		r.stream = r.present()
+	case "messages", "system":
+		r.content()
+	case "max_tokens":
+		r.readMaximum()
+	case "thinking":
+		r.readThinking()
+	case "cache_control":
+		r.plainMember(name)
+	case "speed":
+		m.speed = string(r.s.text())
+	case "inference_geo":
+		m.region = string(r.s.text())
+	case "tools":
+		r.added += toolTokens
+		r.s.array(r.readAnthropicTool)
+	case "container", "thread", "resumption":
+		r.call.StoredInput = r.present() || r.call.StoredInput
+	case "context_management", "compaction":
+		// An escape in the type of an edit could hide a compaction.
+		value := r.s.skip()
+		named := bytes.Contains(value, []byte("compact")) || bytes.Contains(value, []byte(`\u`))
+		if named || string(name) == "compaction" && string(value) != "null" {
+			r.reruns++
+		}
+	case "mcp_servers", "fallbacks":
+		if r.present() {
+			r.unbounded("with " + quoted(name) + ", the provider can run models any number of times: remove that member")
+		}
+	}
+}
+
+func (m *message) end(r *request) {
+	r.added += templateTokens
+	r.call.ServiceTier = tierName("", m.speed, m.region)
+}
+
+// tierName joins what changes the price of a call into the name of a tier, such as "fast-us".
+func tierName(tier, speed, region string) string {
+	name := cmp.Or(tierOf(speed), tierOf(tier))
+	if name == "auto" { // an answer may repeat what the request said
+		name = ""
+	}
+	switch {
+	case region != "us":
+		return name
+	case name == "":
+		return "us"
+	}
+	return name + "-us"
+}
+
+func (r *request) readAnthropicTool() {
+	var kind []byte
+	var uses int64
+	r.distinct(func(name []byte) {
+		switch string(name) {
+		case "type":
+			kind = r.s.text()
+		case "max_uses":
+			uses, _ = r.number(ratelimit.MaxChoices)
+		default:
+			r.plainMember(name)
+		}
+	})
+	family, _, _ := strings.Cut(string(kind), "_20") // the version is a date
+	switch family {
+	case "", "custom":
+	case "bash", "text_editor", "computer", "computer_toolset", "browser_toolset", "memory":
+		r.added += definedToolTokens
+	case "web_search":
+		r.call.Searches += uses
+		fallthrough
+	case "web_fetch":
+		if r.reruns += uses; uses == 0 {
+			r.unboundedTool(kind, "max_uses")
+		}
+	case "mcp_toolset", "tool_search_tool_regex", "tool_search_tool_bm25":
+		r.unboundedTool(kind, "")
+	default:
+		r.unmeteredTool(kind)
+	}
+}
+
+// readMessageBatch reads a batch, which contains the requests of its calls. The answer states no usage.
+func readMessageBatch(r *request) {
+	var calls, output int64
+	c, model := &r.call, ""
+	r.members(func(name []byte) {
+		if string(name) != "requests" {
+			return
+		}
+		r.s.array(func() {
+			var m message
+			c.Model, c.MaxOutputTokens, r.maximum.values = "", 0, r.maximum.values[:0]
+			r.distinct(func(name []byte) {
+				if string(name) == "params" {
+					r.distinct(func(name []byte) { m.read(r, name) })
+				} else {
+					r.plain()
+				}
+			})
+			r.added += templateTokens
+			r.expects.tier = max(r.expects.tier, tierName("batch", "", m.region))
+			if calls > 0 && c.Model != model {
+				r.unmetered("the batch has several models, and its answer states no usage: send a batch for each model")
+			}
+			calls, output, model = calls+1, output+c.MaxOutputTokens, c.Model
+			r.maximum.invalid = r.maximum.invalid || c.MaxOutputTokens == 0
+		})
+	})
+	if r.reruns > 0 || c.Unbounded != "" {
+		r.unmetered("the batch has tools that the provider runs, and its answer states no usage: send these calls one by one")
+	}
+	calls = min(max(calls, 1), ratelimit.MaxChoices)
+	c.Choices, c.Requests, c.MaxOutputTokens, c.ServiceTier = calls, calls, (output+calls-1)/calls, r.expects.tier
+	r.expects.requests = uint64(calls)
+}
+
+func countMessages(r *request, path string) (string, []byte) {
+	return path + "/count_tokens", r.only("model", "messages", "system", "tools", "tool_choice", "thinking", "output_config")
+}

@@ -1,0 +1,176 @@
+package sidecar
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"mime"
+	"mime/multipart"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// This file reads OpenAI's calls for images, speech, transcriptions and videos. Their models are priced by tokens if their names
+// start with gpt-, and otherwise by images, characters or seconds.
+
+const (
+	// A generated image has at most maxImageTokens with its previews, and usualImageTokens as a square of high quality.
+	maxImageTokens, usualImageTokens = 32_768, 4160
+	// A recording has at least minAudioBytes a second, which is 4 kbit/s, and usually usualAudioBytes.
+	minAudioBytes, usualAudioBytes = 500, 16_000
+	// A second of a recording has at most this many tokens of audio, and its transcript at most this many of text.
+	audioTokens, transcriptTokens = 40, 20
+	// Speech has at most maxSpeechTokens for each character at the lowest speed, and usually usualSpeechTokens.
+	maxSpeechTokens, usualSpeechTokens = 8, 2
+	// defaultVideoSeconds is the length of a video whose request states none.
+	defaultVideoSeconds = 4
+)
+
+// fields is what the sidecar reads of such a call, which is JSON or a form.
+type fields struct {
+	values     map[string]string
+	files      int64
+	fileBytes  int64
+	characters int64 // of the input
+}
+
+func (r *request) readFields() fields {
+	f := fields{values: make(map[string]string)}
+	if kind, parameters, _ := mime.ParseMediaType(r.contentType); kind == "multipart/form-data" {
+		r.unreadable = !r.readForm(&f, multipart.NewReader(bytes.NewReader(r.body), parameters["boundary"]))
+	} else {
+		r.members(func(name []byte) { r.readField(&f, name) })
+	}
+	r.setModel(f.values["model"])
+	return f
+}
+
+func (r *request) readField(f *fields, name []byte) {
+	switch string(name) {
+	case "input":
+		text := r.s.escaped()
+		r.text += decodedLen(text)
+		f.characters = int64(decodedCharacters(text))
+	case "prompt", "instructions":
+		r.plain()
+	case "images":
+		r.readImages()
+	case "mask", "image":
+		var p payload
+		r.readPayload(&p)
+		r.attachImage(p)
+	case "model", "n", "seconds", "frame_count":
+		if r.s.peek() == '"' {
+			f.values[string(name)] = string(r.s.text())
+		} else if value := r.s.skip(); string(value) != "null" {
+			f.values[string(name)] = string(value[:min(len(value), maxText)])
+		}
+	}
+}
+
+// decodedCharacters returns the number of characters of an escaped string. A pair of surrogates counts twice.
+func decodedCharacters(escaped []byte) (n int) {
+	for {
+		i := bytes.IndexByte(escaped, '\\')
+		if i < 0 || i+1 == len(escaped) {
+			return n + utf8.RuneCount(escaped)
+		}
+		size := 2
+		if escaped[i+1] == 'u' {
+			size = 6
+		}
+		n, escaped = n+utf8.RuneCount(escaped[:i])+1, escaped[min(i+size, len(escaped)):]
+	}
+}
+
+// readForm returns false if a form is invalid or ambiguous.
+func (r *request) readForm(f *fields, form *multipart.Reader) bool {
+	for range maxMembers {
+		part, err := form.NextRawPart()
+		if err != nil {
+			return errors.Is(err, io.EOF) && errors.Unwrap(err) == nil // a form that ends early wraps the error
+		}
+		var start bytes.Buffer
+		_, _ = io.CopyN(&start, part, maxText) // the next read repeats an error
+		rest, err := io.Copy(io.Discard, part)
+		if err != nil {
+			return false
+		}
+		size := start.Len() + int(rest)
+		switch name := part.FormName(); {
+		case name == "model" || name == "n" || name == "seconds" || name == "frame_count":
+			if _, repeated := f.values[name]; repeated {
+				return false
+			}
+			f.values[name] = start.String()
+		case name == "prompt" || part.FileName() == "" && name != "file":
+			r.text += size
+		default:
+			f.files, f.fileBytes = f.files+1, f.fileBytes+int64(size)
+			r.attached += size
+		}
+	}
+	return false
+}
+
+// count returns a field that is a number, or usual if the request does not have it.
+func (f *fields) count(r *request, name string, usual int64) int64 {
+	text, stated := f.values[name]
+	n, err := strconv.ParseUint(text, 10, 32)
+	if stated && err != nil {
+		r.unbounded(name + " is not a whole number: correct it")
+	}
+	return min(cmp.Or(int64(n), usual), ratelimit.MaxChoices)
+}
+
+func isPricedByTokens(model string) bool { return strings.Contains(model, "gpt-") }
+
+func readImageCall(r *request) {
+	f, c := r.readFields(), &r.call
+	c.Model = cmp.Or(c.Model, "dall-e-2")
+	c.Images = min(f.count(r, "n", 1)*f.count(r, "frame_count", 1), ratelimit.MaxChoices)
+	r.images += f.files
+	r.text += int(f.files) * attachment
+	r.expects.imageOutput = true
+	if c.NoOutput = !isPricedByTokens(c.Model); c.NoOutput {
+		r.expects.units.Images = uint64(c.Images)
+		return
+	}
+	c.Choices, c.MaxOutputTokens, r.expects.output = c.Images, maxImageTokens, uint64(c.Images*usualImageTokens)
+	c.Images, c.ImageTokens = 0, true
+}
+
+func readSpeech(r *request) {
+	f, c := r.readFields(), &r.call
+	if c.NoOutput = !isPricedByTokens(c.Model); c.NoOutput {
+		c.Characters, r.expects.units.Characters = f.characters, uint64(f.characters)
+		return
+	}
+	c.Audio, c.MaxOutputTokens = true, maxSpeechTokens*f.characters+templateTokens
+	r.expects.output, r.expects.audioOutput = uint64(usualSpeechTokens*f.characters), true
+}
+
+func readTranscription(r *request) {
+	f, c := r.readFields(), &r.call
+	if f.files == 0 {
+		r.unbounded("the request contains no recording, so that its length is unknown: send the file in a form")
+	}
+	most, usual := f.fileBytes/minAudioBytes+1, f.fileBytes/usualAudioBytes+1
+	r.text += int(usual) * bytesPerToken // so that a limit of tokens counts the call
+	if c.NoOutput = !isPricedByTokens(c.Model); c.NoOutput {
+		c.Seconds, r.expects.units.Seconds = most, uint64(usual)
+		return
+	}
+	c.Audio, c.MaxOutputTokens = true, most*transcriptTokens+templateTokens
+	r.added, r.expects.output = most*audioTokens+templateTokens, uint64(usual*transcriptTokens)
+}
+
+func readVideo(r *request) {
+	f, c := r.readFields(), &r.call
+	c.Model, c.NoOutput, c.Seconds = cmp.Or(c.Model, "sora-2"), true, f.count(r, "seconds", defaultVideoSeconds)
+	r.expects.units.Seconds = uint64(c.Seconds)
+}

@@ -1,0 +1,338 @@
+package sidecar
+
+import (
+	"bytes"
+	"regexp"
+	"strings"
+
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// openAIReader reads the interface of OpenAI, which Azure and most other providers and model servers offer, too.
+var openAIReader = reader{
+	paid: openAIEndpoint,
+	free: regexp.MustCompile(`^/(files|uploads(/[^/]+/(parts|complete|cancel))?|conversations/[^/]+/items|responses/(input_tokens|[^/]+/cancel)` +
+		`|tokenize|detokenize|apply-template)$`),
+	freeReads: regexp.MustCompile(`^(/(models(/.+)?|files(/[^/]+(/content)?)?|responses/[^/]+(/input_items)?|videos/[^/]+(/content)?` +
+		`|conversations/[^/]+(/items(/[^/]+)?)?|health|props))?$`),
+	own: regexp.MustCompile(`^/((organization|files|uploads|skills|webhook_endpoints|vaults|assistants|compliance|tunnels` +
+		`|agents/(environments|history_stores|memory_stores)|projects/[^/]+/(groups|roles|users))(/.*)?` +
+		`|vector_stores(/[^/]+(/(files|file_batches)(/.*)?)?)?|containers/.+|conversations/[^/]+/items/.+` +
+		`|(agents|evals|deployments)(/[^/]+)?|threads(/[^/]+(/messages(/.*)?)?)?|chat/completions/[^/]+` +
+		`|.*/(validate|cancel|archive|pause|hangup|reject))$`),
+	refused: regexp.MustCompile(`^/(batches|batch/jobs|fine_tuning/jobs(/[^/]+/resume)?|evals/[^/]+/runs|(realtime|live|chatkit)(/.*)?)$`),
+}
+
+var (
+	chatEndpoint       = endpoint{cost: metered, read: readChat}
+	responsesEndpoint  = endpoint{cost: metered, read: readResponses, count: countResponses}
+	embeddingsEndpoint = endpoint{cost: metered, read: readEmbeddings}
+
+	azureDeployment = regexp.MustCompile(`(?i)/(?:deployments|engines)/([^/]+)/`)
+	// startsWork are routes that look like those of stored objects, but have a model work.
+	startsWork   = regexp.MustCompile(`^/(threads/runs|agents/(sessions|automations|completions))$`)
+	conversation = regexp.MustCompile(`^/conversations(/[^/]+)?$`)
+)
+
+func openAIEndpoint(p routePath) (e endpoint, ok bool) {
+	ends := func(suffix string) bool { return strings.HasSuffix(p.lower, suffix) }
+	switch e.cost = metered; {
+	case startsWork.MatchString(p.own):
+		return endpoint{cost: unknown, read: readUnknown}, true
+	case conversation.MatchString(p.own): // OpenAI stores items here, and Mistral generates text
+		return endpoint{cost: unknown, read: readUnknown, isFree: onlyStoresItems}, true
+	case ends("/chat/completions"):
+		e = chatEndpoint
+	case ends("/completions"):
+		e.read = readCompletions
+	case ends("/responses"):
+		e = responsesEndpoint
+	case ends("/responses/compact"):
+		e.read = readCompaction
+	case ends("/embeddings"), ends("/moderations"):
+		e = embeddingsEndpoint
+	case ends("/images/generations"), ends("/images/edits"), ends("/images/variations"):
+		e.read = readImageCall
+	case ends("/audio/speech"):
+		e.read = readSpeech
+	case ends("/audio/transcriptions"), ends("/audio/translations"):
+		e.read = readTranscription
+	case p.own == "/videos":
+		e.read = readVideo
+	default:
+		return e, false
+	}
+	if m := azureDeployment.FindStringSubmatch(p.clean); m != nil {
+		e.model, e.deployment, e.keyHeader = m[1], true, "Api-Key"
+	}
+	return e, true
+}
+
+func onlyStoresItems(body []byte) bool {
+	r, only := request{body: body}, true
+	r.members(func(name []byte) { only = only && (string(name) == "items" || string(name) == "metadata") })
+	return only && !r.unreadable || len(body) == 0
+}
+
+func readChat(r *request) {
+	r.added = templateTokens
+	r.readCompletionMembers(func(name []byte) {
+		switch string(name) {
+		case "messages":
+			r.content()
+		case "max_completion_tokens":
+			if !r.dialect.onlyMaxTokens {
+				r.readMaximum()
+			}
+		case "tools":
+			r.readOpenAITools(0)
+		case "functions":
+			r.added += toolTokens
+			r.plain()
+		case "modalities":
+			r.readModalities()
+		case "web_search_options":
+			if r.present() {
+				r.call.Searches, r.expects.units.Searches = 1, 1
+			}
+		case "plugins", "search_parameters", "models", "data_sources": // of OpenRouter, xAI and Azure
+			if r.present() {
+				r.unbounded("with " + quoted(name) + ", the provider can add input or use another model: remove that member")
+			}
+		}
+	})
+	model := r.call.Model
+	switch {
+	case strings.Contains(model, "grok"): // its maximum does not cover reasoning
+		r.maximum.invalid = true
+	case !r.dialect.onlyMaxTokens && (r.dialect.openAI || strings.HasPrefix(model, "gpt-") && !strings.HasPrefix(model, "gpt-oss")):
+		r.lowerable("", "max_completion_tokens")
+	default:
+		r.lowerable("", "max_tokens")
+	}
+	if strings.HasSuffix(model, ":online") {
+		r.unbounded("a model with :online searches the web, which adds input: remove that suffix")
+	}
+}
+
+func readCompletions(r *request) {
+	prompts := int64(1)
+	r.added = templateTokens
+	r.readCompletionMembers(func(name []byte) {
+		switch string(name) {
+		case "prompt":
+			if r.s.peek() != '[' {
+				r.plain()
+				return
+			}
+			var n int64
+			r.s.array(func() {
+				if c := r.s.peek(); c == '"' || c == '[' { // a number is a token of one prompt
+					n++
+				}
+				r.plain()
+			})
+			prompts = max(n, 1)
+		case "suffix":
+			r.plain()
+		case "best_of":
+			r.readChoices()
+		}
+	})
+	r.call.Choices = min(max(r.call.Choices, 1)*prompts, ratelimit.MaxChoices)
+	r.lowerable("", "max_tokens")
+}
+
+// readCompletionMembers reads what completions and chat completions have in common, and passes the rest to other.
+func (r *request) readCompletionMembers(other func(name []byte)) {
+	hasOptions := false
+	r.members(func(name []byte) {
+		switch string(name) {
+		case "stream_options":
+			hasOptions = true
+			r.readStreamOptions()
+		case "max_tokens", "n_predict":
+			r.readMaximum()
+		case "n", "N", "n_cmpl":
+			r.readChoices()
+		default:
+			if !r.readOpenAIMember(name) {
+				other(name)
+			}
+		}
+	})
+	if start := r.maximum.insert.at; !hasOptions {
+		r.usage = edit{start, start, `"stream_options":{"include_usage":true},`}
+	}
+	if !r.stream || r.dialect.noStreamOptions {
+		r.usage = edit{}
+	}
+}
+
+// readOpenAIMember reads a member that all calls for text have, and returns false for another.
+func (r *request) readOpenAIMember(name []byte) bool {
+	switch string(name) {
+	case "model":
+		r.readModel()
+		r.call.CacheWrite = true // the provider may cache any prompt
+	case "stream":
+		r.stream = r.present()
+	case "service_tier":
+		r.readTier()
+	case "cache_control":
+		r.plainMember(name)
+	case "prompt_cache_options":
+		r.s.object(func(name []byte) {
+			if string(name) == "ttl" && string(r.s.text()) != "30m" {
+				r.call.LongCacheWrite = true
+			}
+		})
+	default:
+		return false
+	}
+	return true
+}
+
+// readStreamOptions finds the edit that has a stream report its usage.
+func (r *request) readStreamOptions() {
+	start, members := r.s.at, 0
+	r.usage = edit{start + 1, start + 1, `"include_usage":true,`}
+	r.distinct(func(name []byte) {
+		if members++; string(name) != "include_usage" {
+			return
+		}
+		at := r.s.at
+		if r.usage = (edit{}); string(r.s.skip()) != "true" {
+			r.usage = edit{at, r.s.at, "true"}
+		}
+	})
+	if members == 0 {
+		r.usage = edit{start, r.s.at, `{"include_usage":true}`}
+	}
+}
+
+// readModalities reads the kinds of output that a request asks for.
+func (r *request) readModalities() {
+	r.s.array(func() {
+		switch kind := r.s.text(); {
+		case bytes.EqualFold(kind, []byte("audio")):
+			r.call.Audio = true
+		case !bytes.EqualFold(kind, []byte("text")):
+			r.call.ImageTokens = true
+		}
+	})
+}
+
+func readResponses(r *request) {
+	readCompaction(r)
+	r.call.MinOutputTokens = 16 // the least that OpenAI accepts
+	if strings.Contains(r.call.Model, "grok") {
+		r.maximum.invalid = true
+	} else {
+		r.lowerable("", "max_output_tokens")
+	}
+}
+
+// readCompaction reads the members of a response. A compaction has some of them, and no maximum.
+func readCompaction(r *request) {
+	var tools scanner
+	var calls int64
+	r.added = templateTokens
+	r.members(func(name []byte) {
+		switch string(name) {
+		case "input", "instructions":
+			r.content()
+		case "max_output_tokens":
+			r.readMaximum()
+		case "previous_response_id", "conversation":
+			r.call.StoredInput = r.present() || r.call.StoredInput
+		case "prompt":
+			if r.present() {
+				r.unbounded("a stored prompt can have tools that the provider runs: send its text and tools in the request")
+			}
+		case "context_management":
+			if r.present() {
+				r.reruns++
+			}
+		case "background":
+			r.expects.background = r.present()
+		case "max_tool_calls":
+			calls, _ = r.number(ratelimit.MaxChoices)
+		case "tools":
+			tools = r.s
+		default:
+			r.readOpenAIMember(name)
+		}
+	})
+	if tools.data != nil {
+		r.s = tools
+		r.readOpenAITools(calls)
+	}
+}
+
+// readOpenAITools reads a list of tools. calls is how often the provider may run them, or 0 if that is not limited.
+func (r *request) readOpenAITools(calls int64) {
+	r.added += toolTokens
+	runs := false
+	r.s.array(func() {
+		switch kind, hosted := r.readTool(); {
+		case len(kind) == 0, string(kind) == "function", string(kind) == "custom", string(kind) == "namespace":
+		case isDefinedTool(kind) && !hosted:
+			r.added += definedToolTokens
+		case bytes.HasPrefix(kind, []byte("web_search")):
+			r.call.Searches, r.expects.searches = calls, true
+			fallthrough
+		case string(kind) == "mcp":
+			if runs = true; calls == 0 {
+				r.unboundedTool(kind, "max_tool_calls")
+			}
+		default:
+			r.unmeteredTool(kind)
+		}
+	})
+	if runs {
+		r.reruns += calls
+	}
+}
+
+// isDefinedTool reports whether a tool is one that OpenAI defines and the program runs.
+func isDefinedTool(kind []byte) bool {
+	switch string(kind) {
+	case "local_shell", "shell", "apply_patch", "computer", "computer_use_preview", "tool_search":
+		return true
+	}
+	return false
+}
+
+// readTool returns the type of a tool, and whether it runs in a container of the provider.
+func (r *request) readTool() (kind []byte, hosted bool) {
+	r.distinct(func(name []byte) {
+		switch string(name) {
+		case "type":
+			kind = r.s.text()
+			r.text += len(kind)
+		case "environment":
+			r.s.object(func(name []byte) { hosted = hosted || string(name) == "type" && string(r.s.text()) != "local" })
+		default:
+			r.plainMember(name)
+		}
+	})
+	return kind, hosted
+}
+
+func countResponses(r *request, path string) (string, []byte) {
+	return path + "/input_tokens", r.only("model", "input", "instructions", "tools", "tool_choice", "parallel_tool_calls", "text",
+		"reasoning", "truncation", "conversation", "previous_response_id")
+}
+
+func readEmbeddings(r *request) {
+	r.call.NoOutput = true
+	r.members(func(name []byte) {
+		switch string(name) {
+		case "model":
+			r.readModel()
+		case "input":
+			r.content()
+		}
+	})
+}
