@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -15,20 +16,19 @@ import (
 // Kinds of errors that a backend may return, usually wrapped with context by %w. The caller sees the context as the detail of
 // the problem, so it must not contain secrets. Any other error becomes status 500, and only the log contains its text.
 var (
-	ErrInvalid      = errors.New("invalid request") // prefer Invalid, which names the field
-	ErrForbidden    = errors.New("forbidden")
-	ErrQuota        = errors.New("quota of the tenant")
-	ErrNotFound     = errors.New("not found")
-	ErrConflict     = errors.New("conflict")
-	ErrGap          = errors.New("gap")  // a merge page that does not continue the known state
-	ErrGone         = errors.New("gone") // existed, and was removed permanently
-	ErrPrecondition = errors.New("precondition failed")
-	ErrTooLarge     = errors.New("too large")
-
-	ErrUnprocessable = errors.New("cannot be done") // well-formed, but not possible in the current state
-	ErrUnsupported   = errors.New("unsupported media type")
-	ErrThrottled     = errors.New("too many requests") // a peer pushes too fast; not used for denials of limits
-	ErrUnavailable   = errors.New("unavailable")       // this node cannot do it at present
+	ErrInvalid       error = errkind.Invalid // prefer Invalid, which names the field
+	ErrForbidden     error = errkind.Forbidden
+	ErrQuota         error = errkind.Quota
+	ErrNotFound      error = errkind.NotFound
+	ErrConflict      error = errkind.Conflict
+	ErrGap           error = errkind.Gap
+	ErrGone          error = errkind.Gone
+	ErrPrecondition  error = errkind.Precondition
+	ErrTooLarge      error = errkind.TooLarge
+	ErrUnprocessable error = errkind.Unprocessable
+	ErrUnsupported   error = errkind.Unsupported
+	ErrThrottled     error = errkind.Throttled
+	ErrUnavailable   error = errkind.Unavailable
 )
 
 // statuses maps each kind to a status. The first match counts.

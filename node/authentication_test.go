@@ -8,7 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/node/membership"
 	"github.com/openclaw/clawd/node/peering"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 )
 
 // A server that has no secret but passes requests on to a member is not taken
@@ -35,7 +35,7 @@ func TestNoDataForARelay(t *testing.T) {
 		t.Fatalf("the member itself: %v", err)
 	}
 	m.Peer = relay.addr()
-	if _, err := a.client.Merge(t.Context(), m, onePage(a.replica.IdlePage(a.now()))); err == nil {
+	if _, err := a.client.Merge(t.Context(), m, onePage(a.replica.Peers.IdlePage(a.now()))); err == nil {
 		t.Error("a relay was taken for the member")
 	}
 	if got := relay.received(); len(got) != 1 || !strings.HasPrefix(got[0], "GET "+peering.AddressPath) {
@@ -57,8 +57,8 @@ func TestStrangersDoNotLockOut(t *testing.T) {
 		defer a.peers.Mu.RUnlock()
 		return len(a.peers.Live) == 2
 	})
-	members := a.replica.Members(a.now())
-	if !replica.ReachesMajority(members, 0) {
+	members := a.replica.Peers.Members(a.now())
+	if !replication.ReachesMajority(members, 0) {
 		t.Error("two strangers lock the node out")
 	}
 	if len(members) != 1 {
@@ -72,7 +72,7 @@ func TestStrangersDoNotLockOut(t *testing.T) {
 	waitReady(t, d)
 	eventually(t, "a member counts", func() bool {
 		alive, _ := a.peers.Count()
-		return alive == 1 && len(a.replica.Members(a.now())) == 2
+		return alive == 1 && len(a.replica.Peers.Members(a.now())) == 2
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/node/membership"
 	"github.com/openclaw/clawd/node/peering"
 	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/node/task"
 	"github.com/openclaw/clawd/node/telemetry"
 	"github.com/openclaw/clawd/storage"
@@ -44,7 +45,7 @@ func (n *Node) begin(ctx context.Context) error {
 		}
 	}
 	err = n.openReplica()
-	if err == nil && hasPeers && n.exchange.WasForgotten(ctx, n.replica.IdlePage(n.now())) {
+	if err == nil && hasPeers && n.exchange.WasForgotten(ctx, n.replica.Peers.IdlePage(n.now())) {
 		err = errors.Join(ErrForgotten, n.markForgotten()) // Open starts a new node, before this one has answered a call
 	}
 	if err != nil {
@@ -112,7 +113,7 @@ func (n *Node) hasPeers() (bool, error) {
 	if len(n.options.Join) > 0 {
 		return true, nil
 	}
-	known, err := replica.KnownMembers(n.store, n.id.node)
+	known, err := replication.KnownMembers(n.store, n.id.node)
 	return len(known) > 0, err
 }
 
@@ -183,7 +184,7 @@ func (n *Node) openReplica() error {
 	if err != nil {
 		return err
 	}
-	if n.replica.Forgotten() { // its mark was lost, with a crash or by a copy of the data
+	if n.replica.Peers.Forgotten() { // its mark was lost, with a crash or by a copy of the data
 		return errors.Join(ErrForgotten, n.markForgotten())
 	}
 	return n.exportState()
@@ -202,7 +203,7 @@ func (n *Node) startLoops() {
 		{"tick", n.tickLoop},
 		{"refill", n.newPlanner().run},
 		{"strict limits", n.rightsLoop},
-		{"rights", n.gatherLoop},
+		{"rights", n.transferLoop},
 		{"collection", n.collectLoop},
 		{"consistency check", n.exchange.ConsistencyLoop},
 		{"disk", func(ctx context.Context) error { return n.disk.Run(ctx, n.store) }},

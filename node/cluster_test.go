@@ -22,7 +22,7 @@ import (
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/membership"
 	"github.com/openclaw/clawd/node/peering"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/faults"
 )
@@ -192,9 +192,9 @@ func consumed(t *testing.T, n *Node, agent string) uint64 {
 // settle waits until a node has stored all its changes, including rows of peers.
 func settle(t *testing.T, n *Node) {
 	t.Helper()
-	n.replica.WantFullFlush()
-	now := n.replica.Durable()
-	eventually(t, n.Name()+" flushes", func() bool { return n.replica.Durable() >= now+2 })
+	n.replica.Node.RequestFull()
+	now := n.replica.Node.Durable()
+	eventually(t, n.Name()+" flushes", func() bool { return n.replica.Node.Durable() >= now+2 })
 }
 
 // agree waits until all nodes know the same, and compares their digests.
@@ -206,7 +206,7 @@ func agree(t *testing.T, nodes ...*Node) {
 	eventually(t, "equal vectors and digests", func() bool {
 		var first *antientropy.Digest
 		for _, n := range nodes {
-			d, err := n.replica.Digest(n.now())
+			d, err := n.replica.Peers.Digest(n.now())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -246,8 +246,8 @@ func TestConsumptionIsSeenByAllWithinASecond(t *testing.T) {
 		}
 	}
 	for _, n := range nodes {
-		if s := n.replica.Stats(n.now()); s.Rows < 2 {
-			t.Errorf("%s merged %d rows: it did not learn by syncing", n.Name(), s.Rows)
+		if s := n.replica.Stats(n.now()); s.Buckets.Merged < 2 {
+			t.Errorf("%s merged %d rows: it did not learn by syncing", n.Name(), s.Buckets.Merged)
 		}
 	}
 }
@@ -305,20 +305,20 @@ func TestANodeThatLeavesReleasesItsShareAtOnce(t *testing.T) {
 	for _, n := range nodes[:2] {
 		eventually(t, n.Name()+" releases the share", func() bool {
 			m := memberNamed(t, n, "c")
-			return m.State == replica.PeerLeft && m.Released
+			return m.State == replication.PeerLeft && m.Released
 		})
 	}
 }
 
-func memberNamed(t *testing.T, n *Node, name string) replica.MemberInfo {
+func memberNamed(t *testing.T, n *Node, name string) replication.MemberInfo {
 	t.Helper()
-	for _, m := range n.replica.Members(n.now()) {
+	for _, m := range n.replica.Peers.Members(n.now()) {
 		if m.Name == name {
 			return m
 		}
 	}
 	t.Fatalf("%s does not know %s", n.Name(), name)
-	return replica.MemberInfo{}
+	return replication.MemberInfo{}
 }
 
 func TestAFailedNodesShareIsReleasedByTheMajorityOnly(t *testing.T) {
@@ -336,7 +336,7 @@ func TestAFailedNodesShareIsReleasedByTheMajorityOnly(t *testing.T) {
 	for _, n := range nodes[:2] {
 		eventually(t, n.Name()+" releases the share", func() bool {
 			m := memberNamed(t, n, "c")
-			return m.State == replica.PeerFailed && m.Released
+			return m.State == replication.PeerFailed && m.Released
 		})
 	}
 	eventually(t, "c sees that it is alone", func() bool { return nodes[2].health.IsDegraded(health.ReasonAlone) })
@@ -396,7 +396,7 @@ func TestANodeOfAnotherClusterIsRefused(t *testing.T) {
 	if alive, _ := b.peers.Count(); alive != 0 {
 		t.Error("a node of another cluster was taken as a peer")
 	}
-	page := b.replica.IdlePage(b.now())
+	page := b.replica.Peers.IdlePage(b.now())
 	if _, err := a.client.Merge(t.Context(), a.asPeer(), peering.Frames(page)[0]); err == nil {
 		t.Error("a page of another cluster was taken")
 	}

@@ -27,7 +27,7 @@ func (n *Node) lastFlush(ctx context.Context) error {
 }
 
 // stalled reports whether a flush is in progress that the disk has not finished.
-func (n *Node) stalled() bool { return n.started() == nil && n.replica.Flushing() }
+func (n *Node) stalled() bool { return n.started() == nil && n.replica.Peers.Flushing() }
 
 // closeStore closes the store. This is impossible while a commit does not return: then the process
 // ends as in a crash, which loses nothing that was stored.

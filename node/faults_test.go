@@ -17,7 +17,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/node/health"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 )
@@ -229,7 +229,7 @@ func TestDrainFinishesOpenRequestsAndNotifiesThePeers(t *testing.T) {
 			t.Errorf("after the drain the peer says %d, want 1", got)
 		}
 	}
-	eventually(t, "a sees that b left", func() bool { return memberNamed(t, a, "b").State == replica.PeerLeft })
+	eventually(t, "a sees that b left", func() bool { return memberNamed(t, a, "b").State == replication.PeerLeft })
 }
 
 func TestAnotherGossipKeyKeepsNodesApart(t *testing.T) {

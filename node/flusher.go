@@ -5,8 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/openclaw/clawd/node/bucket"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/flush"
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -15,7 +16,7 @@ func (n *Node) newFlusher() *flush.Flusher {
 	return &flush.Flusher{
 		Replica: n.replica, Store: n.store, Push: n.exchange.Push, Now: n.now, Waiters: n.waiters, Health: n.health, Metrics: n.metrics.flushes, Log: n.log,
 		Interval: n.options.FlushInterval, SlowAfter: t.slowFlush, StalledAfter: t.stalledFlush, Patience: t.flushPatience, LastPatience: n.options.DrainTimeout / 4,
-		Spent: func(s replica.Spent) { // once a flush, which keeps the locks of the ranking off the hot path
+		Spent: func(s bucket.Spent) { // once a flush, which keeps the locks of the ranking off the hot path
 			tenant, agent, _ := strings.Cut(s.Owner, "\x00")
 			n.telemetry.TenantTokens.Add(tenant, uint64(max(0, s.Amount)))
 			n.telemetry.TopAgents.Add(tenant, agent, s.Amount)
@@ -33,17 +34,16 @@ func (n *Node) newDisk() *flush.Disk {
 
 // wait returns when a flush generation is on disk and, for a request that lacks rights, when the other
 // nodes have answered.
-func (n *Node) wait(ctx context.Context, wait uint64) error {
-	gen, answered := n.replica.SplitWait(wait)
-	if answered != nil {
+func (n *Node) wait(ctx context.Context, wait commit.Wait) error {
+	if wait.Peers != nil {
 		select {
-		case <-answered:
+		case <-wait.Peers:
 		case <-n.group.Context().Done(): // nobody asks any more
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
-	return n.waiters.Wait(ctx, gen)
+	return n.waiters.Wait(ctx, wait.Flush)
 }
 
 // maxMergeInterval bounds how long rows of peers wait for this node's disk.

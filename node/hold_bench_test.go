@@ -58,8 +58,8 @@ func BenchmarkHoldByRouter(b *testing.B) {
 			for i := range agents {
 				part(i)
 			}
-			durable := n.replica.Durable() // what was asked is flushed as a part of its cost
-			for n.replica.Durable() < durable+2 {
+			durable := n.replica.Node.Durable() // what was asked is flushed as a part of its cost
+			for n.replica.Node.Durable() < durable+2 {
 				<-tick.C
 			}
 			spent[i] += processTime(b) - began

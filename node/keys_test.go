@@ -41,7 +41,7 @@ func TestAdminsWhoRevokeEachOtherLeaveOne(t *testing.T) {
 	now := time.Now().UnixMilli()
 	for i, n := range nodes[:2] { // neither has heard of the other
 		ending := access.Ending{At: now, By: keys[1-i].ID}
-		if _, _, err := n.replica.PutSetting(n.now(), crdt.RegisterKey{Space: crdt.SpaceAPIKey, Name: keys[i].ID + access.RevokedSuffix}, ending.Encode(), nil); err != nil {
+		if _, _, err := n.replica.Config.PutSetting(n.now(), crdt.RegisterKey{Space: crdt.SpaceAPIKey, Name: keys[i].ID + access.RevokedSuffix}, ending.Encode(), nil); err != nil {
 			t.Fatal(err)
 		}
 	}

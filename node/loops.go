@@ -26,10 +26,10 @@ func (n *Node) tickLoop(ctx context.Context) error {
 		now := n.now()
 		n.replica.Tick(now)
 		heap.Adjust()
-		if n.replica.Replaced() {
+		if n.replica.Peers.Replaced() {
 			n.group.Fail(ErrReplaced)
 		}
-		if n.replica.Forgotten() {
+		if n.replica.Peers.Forgotten() {
 			n.stopForgotten(fmt.Errorf("%w: so the members' registers say", api.ErrGone))
 		}
 		n.auditor.Sync()
@@ -56,13 +56,14 @@ func (n *Node) collectLoop(ctx context.Context) error {
 			left = 0 // the call still finds the runs that are due
 		}
 		cells := n.inSteps(ctx, hurry, func(now crdt.Instant) (bool, error) {
-			stats, err := n.replica.CollectCells(now, min(left, cellsPerStep))
+			stats, err := n.replica.Peers.CollectCells(now, min(left, cellsPerStep))
 			if left -= stats.Looked; stats.Finished {
 				next = now.Mono + t.collectRest.Nanoseconds()
 			}
 			return left > 0 && !stats.Finished, err
 		})
-		if err := errors.Join(cells, n.inSteps(ctx, hurry, n.replica.CollectRegisters)); err != nil {
+		registers := n.inSteps(ctx, hurry, func(now crdt.Instant) (bool, error) { return n.replica.Registers.Collect(now, n.replica.Peers) })
+		if err := errors.Join(cells, registers); err != nil {
 			n.log.Warn("cannot collect garbage; will retry", "error", err)
 		}
 	})

@@ -211,11 +211,11 @@ func (n *Node) finish() { n.doneOnce.Do(func() { close(n.done) }) }
 
 // instant converts a time to the two clocks of the replica. The monotonic one starts at 1,
 // since 0 means never.
-func (n *Node) instant(t time.Time) replica.Instant {
-	return replica.Instant{Wall: t.UnixMilli(), Mono: t.Sub(n.epoch).Nanoseconds() + 1}
+func (n *Node) instant(t time.Time) crdt.Instant {
+	return crdt.Instant{Wall: t.UnixMilli(), Mono: t.Sub(n.epoch).Nanoseconds() + 1}
 }
 
-func (n *Node) now() replica.Instant { return n.instant(n.options.Now()) }
+func (n *Node) now() crdt.Instant { return n.instant(n.options.Now()) }
 
 // HTTPAddr is the address of the public listener, with the port really used.
 func (n *Node) HTTPAddr() string { return n.bound.http }

@@ -74,7 +74,7 @@ func (n *Node) refuseForgotten(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		peer, known := api.PeerOf(r.Context())
 		if known && n.started() == nil {
-			if id, err := crdt.ParseNodeID(peer); err != nil || n.replica.IsForgotten(id) {
+			if id, err := crdt.ParseNodeID(peer); err != nil || n.replica.Peers.IsForgotten(id) {
 				api.Refuse(w, fmt.Errorf("%w: this cluster has forgotten node %s", api.ErrGone, peer))
 				return
 			}

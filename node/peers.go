@@ -26,7 +26,7 @@ func (n *Node) startExchange() {
 func (n *Node) newPeerTable() *peering.Peers {
 	t := peering.NewPeers(n.client, n.group, n.metrics.Metrics)
 	t.Log = n.log
-	t.OnAck = func(a *antientropy.Ack) { n.replica.NoteAck(n.now(), a) }
+	t.OnAck = func(a *antientropy.Ack) { n.replica.Peers.NoteAck(n.now(), a) }
 	t.OnForgotten = n.stopForgotten
 	t.OnAuthenticated = func() { task.Signal(n.membership.Changed) }
 	t.OnRejected = func(detail string) { n.health.Degrade(health.ReasonRejected, detail) }

@@ -68,7 +68,7 @@ func TestMergeTakesWhatFitsAndChangesNothingOtherwise(t *testing.T) {
 	relayed := s.page(0, 1, 5)
 	relayed.From = 0x123
 	forged := s.page(0, 1, 5)
-	forged.Run = n.replica.Run()
+	forged.Run = n.replica.Peers.Run()
 	forged.From = forged.Run.Node
 	disordered := s.page(3, 3, 5)
 	whole := framed(s.page(0, 1, 5))

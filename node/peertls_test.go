@@ -83,14 +83,14 @@ func TestPeersWithCertificates(t *testing.T) {
 		eventually(t, "all is known everywhere", func() bool { return consumed(t, n, "x") == 7 })
 	}
 
-	page := b.replica.IdlePage(b.now())
+	page := b.replica.Peers.IdlePage(b.now())
 	if _, err := c.client.Merge(t.Context(), a.asPeer(), onePage(page)); !errors.Is(err, api.ErrForbidden) {
 		t.Errorf("c pushed in the name of b: %v", err)
 	}
 	if _, err := b.client.Merge(t.Context(), a.asPeer(), onePage(page)); err != nil {
 		t.Errorf("b in its own name: %v", err)
 	}
-	if _, err := c.client.Pull(t.Context(), a.asPeer(), b.replica.PullRequest(b.now()).Append(nil)); !errors.Is(err, api.ErrForbidden) {
+	if _, err := c.client.Pull(t.Context(), a.asPeer(), b.replica.Peers.PullRequest(b.now()).Append(nil)); !errors.Is(err, api.ErrForbidden) {
 		t.Errorf("c acknowledged in the name of b: %v", err)
 	}
 	wrong := a.asPeer()

@@ -116,7 +116,7 @@ func TestAQuotaBindsEverywhere(t *testing.T) {
 		consume(t, nodes[0], agent, 1)
 	}
 	tenant := access.TenantRecord{Quota: access.Quota{Agents: 3}}
-	if _, wait, err := nodes[1].replica.PutSetting(nodes[1].now(), crdt.RegisterKey{Space: crdt.SpaceTenant, Name: "default"}, tenant.Encode(), nil); err != nil || nodes[1].waiters.Wait(t.Context(), wait) != nil {
+	if _, wait, err := nodes[1].replica.Config.PutSetting(nodes[1].now(), crdt.RegisterKey{Space: crdt.SpaceTenant, Name: "default"}, tenant.Encode(), nil); err != nil || nodes[1].wait(t.Context(), wait) != nil {
 		t.Fatal(err)
 	}
 	for _, n := range nodes {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/mlrefill"
 	"github.com/openclaw/clawd/mlrefill/tflite"
 	"github.com/openclaw/clawd/node/refill"
@@ -18,7 +19,7 @@ import (
 type planner struct {
 	refill   *refill.Controller
 	replica  *replica.Replica
-	now      func() replica.Instant
+	now      func() crdt.Instant
 	interval time.Duration
 	metrics  *metrics
 	log      *slog.Logger
@@ -45,17 +46,17 @@ func (p *planner) run(ctx context.Context) error {
 	}
 }
 
-func (p *planner) plan(now replica.Instant) {
-	p.refill.SetMembers(now.Mono, p.replica.RefillMembers(now))
+func (p *planner) plan(now crdt.Instant) {
+	p.refill.SetMembers(now.Mono, p.replica.Peers.RefillMembers(now))
 	began := p.now().Mono
 	writes := p.refill.Tick(now.Mono)
 	p.metrics.planSeconds.Observe(time.Duration(p.now().Mono - began).Seconds())
 	p.publish(now, writes)
 }
 
-func (p *planner) publish(now replica.Instant, writes []refill.Write) {
+func (p *planner) publish(now crdt.Instant, writes []refill.Write) {
 	for _, w := range writes {
-		if _, err := p.replica.PublishRefill(now, w); err != nil {
+		if _, err := p.replica.Config.PublishRefill(now, w); err != nil {
 			p.log.Warn("cannot publish the forecast of this node to the others", "error", err)
 			p.metrics.planErrors.Inc()
 		}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -115,7 +115,7 @@ func formerID(store *storage.Store, name string) (crdt.NodeID, error) {
 	if newest.Node == 0 {
 		return 0, nil
 	}
-	gone, err := replica.GoneForGood(store, newest.Node)
+	gone, err := replication.IsFormer(store, newest.Node)
 	if err != nil || gone {
 		return 0, err
 	}

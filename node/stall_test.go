@@ -85,7 +85,7 @@ func TestANodeWithoutItsDiskKeepsItsPeersInformed(t *testing.T) {
 			}
 			repair()
 			eventually(t, "the key that was written is stored", func() bool {
-				e, err := a.replica.KVGet(a.now(), "default", "k")
+				e, err := a.replica.KV.Get(a.now(), "default", "k")
 				return err == nil && string(e.Value) == `"value"`
 			})
 			agree(t, a, b)

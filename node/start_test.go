@@ -370,7 +370,7 @@ func TestANodeThatLeavesHandsOverWhatItWrote(t *testing.T) {
 	b := open(t, host("b", peered(t, "b", a)))
 	waitReady(t, a, b)
 	meet(t, a, b)
-	run := b.replica.Run().Origin
+	run := b.replica.Peers.Run().Origin
 	world.Cut("a", "b") // what is pushed now gets lost
 	for i := range 50 {
 		consume(t, b, fmt.Sprint("agent-", i), 1)
@@ -381,7 +381,7 @@ func TestANodeThatLeavesHandsOverWhatItWrote(t *testing.T) {
 	heal := time.AfterFunc(2*time.Second, world.Heal) // long after the last flush, unless the machine is busy
 	defer heal.Stop()
 	closeNode(t, b)
-	if has, wrote := a.replica.Ack(a.now()).Durable[run], b.replica.Ack(b.now()).Durable[run]; has < wrote || wrote < 50 {
+	if has, wrote := a.replica.Peers.Ack(a.now()).Durable[run], b.replica.Peers.Ack(b.now()).Durable[run]; has < wrote || wrote < 50 {
 		t.Errorf("a has %d of the %d changes of b on its disk", has, wrote)
 	}
 }
@@ -397,7 +397,7 @@ func TestADonorThatBreaksOffLeavesNothingBehind(t *testing.T) {
 	}
 	settle(t, a)
 	var whole bytes.Buffer
-	if err := a.replica.WriteSnapshot(&whole); err != nil {
+	if err := a.replica.Peers.WriteSnapshot(&whole); err != nil {
 		t.Fatal(err)
 	}
 	half := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -34,20 +34,20 @@ func newStrictBench(b *testing.B, mode string, capacity, seconds int64) *strictB
 		<-n.Ready()
 		s.nodes, join = append(s.nodes, n), append(join, n.GossipAddr())
 	}
-	s.await(func(n *Node) bool { return len(n.peers.Alive()) == 2 && len(n.replica.Members(n.now())) == 3 })
+	s.await(func(n *Node) bool { return len(n.peers.Alive()) == 2 && len(n.replica.Peers.Members(n.now())) == 3 })
 	first := s.nodes[0]
 	s.await(func(n *Node) bool {
-		ready, _, _ := first.replica.PrepareRights(first.now())
-		return ready && n.replica.RightsStats().Part > 0
+		ready, _, _ := first.replica.Rights.Prepare(first.now())
+		return ready && n.replica.Rights.Stats().Part > 0
 	})
 	p := ratelimit.Policy{
 		Name: "p", Match: "*", Capacity: capacity, RefillRate: ratelimit.Whole(capacity), IntervalSeconds: ratelimit.Whole(seconds),
 		Durability: ratelimit.Reserve, Terms: ratelimit.Terms{Mode: mode},
 	}
-	if _, _, _, err := first.replica.PutPolicy(first.now(), "default", p, nil); err != nil {
+	if _, _, _, err := first.replica.Config.PutPolicy(first.now(), "default", p, nil); err != nil {
 		b.Fatal(err)
 	}
-	s.await(func(n *Node) bool { _, _, err := n.replica.Policy("default", "p"); return err == nil })
+	s.await(func(n *Node) bool { _, _, err := n.replica.Config.Policy("default", "p"); return err == nil })
 	return s
 }
 
@@ -77,7 +77,7 @@ func BenchmarkStrictTransfer(b *testing.B) {
 	s := newStrictBench(b, ratelimit.ModeStrict, 300, 3600)
 	took := make([]time.Duration, 1000)
 	pace := time.Tick(5 * time.Millisecond)
-	timeouts := func() uint64 { return s.nodes[0].replica.RightsStats().DeniedElsewhere }
+	timeouts := func() uint64 { return s.nodes[0].replica.Buckets.Stats(s.nodes[0].now()).DeniedElsewhere }
 	for i := range took {
 		s.consume(0, i, 70) // leaves more than a quarter, so that the node does not ask ahead
 		<-pace
@@ -128,7 +128,7 @@ func BenchmarkStrictAgents(b *testing.B) {
 					})
 				}
 				all.Wait()
-				s.await(func(n *Node) bool { return n.replica.Stats(n.now()).Rows >= uint64(i+1)*agents*2/3*99/100 })
+				s.await(func(n *Node) bool { return n.replica.Stats(n.now()).Buckets.Merged >= uint64(i+1)*agents*2/3*99/100 })
 				b.ReportMetric((s.loopbackBytes()-sent)/agents, unit)
 			}
 			b.ReportMetric((liveHeapBytes()-heap)/agents/3, "heap-B/agent")

@@ -276,7 +276,7 @@ func TestPeersAuthenticate(t *testing.T) {
 	forger := peering.NewClient(network.System{}, new(membership.ClusterID), peering.NewAuth(secret, time.Now))
 	defer forger.Close()
 	forger.Auth.Self = 4711
-	page := b.replica.IdlePage(b.now())
+	page := b.replica.Peers.IdlePage(b.now())
 	if _, err := forger.Merge(t.Context(), a.asPeer(), onePage(page)); err == nil {
 		t.Error("a member pushed in the name of another")
 	}

@@ -28,7 +28,7 @@ func BenchmarkUsageByRouter(b *testing.B) {
 	}
 	defer func() { _ = n.Close(b.Context()) }()
 	<-n.Ready()
-	if _, _, _, err := n.replica.PutPrice(n.now(), "default", rating.Price{Model: "model-*", Currency: "USD", InputPerMillion: 2 * rating.Unit, OutputPerMillion: 8 * rating.Unit}); err != nil {
+	if _, _, _, err := n.replica.Billing.PutPrice(n.now(), "default", rating.Price{Model: "model-*", Currency: "USD", InputPerMillion: 2 * rating.Unit, OutputPerMillion: 8 * rating.Unit}); err != nil {
 		b.Fatal(err)
 	}
 	h, err := api.NewPublic(api.Options{Public: n.public()})

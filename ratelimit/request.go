@@ -16,9 +16,11 @@ type Request struct {
 
 	// Inline is the limit that the caller sent along. Capacity 0 is none.
 	Inline Limit
-	// Retry: the same request was denied before. A pool counts its demand once.
+	// Retry states that the same request was denied before. A pool counts its demand once.
 	Retry bool
-	// Free: the call of this hold costs no money, so a spent budget of money does not deny it.
+	// NoPoolWaits makes a pool deny the request at once if this node has too few of its tokens.
+	NoPoolWaits bool
+	// Free states that the call of this hold costs no money, so a spent budget of money does not deny it.
 	Free bool
 	// Occurred selects the periods of budgets for usage that is reported late, in unix ms. 0 is now.
 	Occurred int64
@@ -26,7 +28,13 @@ type Request struct {
 	Limits []LimitState
 	// Pending belongs to the replica: what it has requested from other nodes for this call. A caller that repeats the call
 	// passes the same value.
-	Pending any
+	Pending []Pending
+}
+
+// Pending is a transfer from other nodes that a call waits for, or has waited for.
+type Pending interface {
+	// Ended returns a channel that is closed when the nodes have answered, or have failed to.
+	Ended() <-chan struct{}
 }
 
 // Amount is what the call consumes of a limit with a unit and, if it distinguishes token classes, with factors.

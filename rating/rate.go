@@ -1,12 +1,13 @@
 package rating
 
 import (
-	"errors"
 	"fmt"
+
+	"github.com/openclaw/clawd/internal/errkind"
 )
 
 // ErrTooMuch reports an amount above MaxAmount.
-var ErrTooMuch = errors.New("the amount of money is too large")
+var ErrTooMuch = errkind.New(errkind.Unprocessable, "the amount of money is too large")
 
 // Item is one line of a charge.
 type Item struct {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/trace"
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
@@ -152,8 +153,8 @@ func decidedByNode(t *rapid.T, r *trace.Recording, set PolicySet) map[string]int
 	if err != nil {
 		t.Fatal(err)
 	}
-	instant := func(at int64) replica.Instant {
-		return replica.Instant{Wall: at / int64(time.Millisecond), Mono: int64(time.Second) + at - r.Requests[0].At}
+	instant := func(at int64) crdt.Instant {
+		return crdt.Instant{Wall: at / int64(time.Millisecond), Mono: int64(time.Second) + at - r.Requests[0].At}
 	}
 	now := instant(r.Requests[0].At)
 	node, err := replica.Open(replica.Options{Cluster: "test", Node: 1, Name: "n", Run: crdt.Origin(1), Store: store, Default: set.Default}, now)
@@ -164,16 +165,16 @@ func decidedByNode(t *rapid.T, r *trace.Recording, set PolicySet) map[string]int
 		if err := p.Validate(); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, _, err := node.PutPolicy(now, "default", p, nil); err != nil {
+		if _, _, _, err := node.Config.PutPolicy(now, "default", p, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 	admitted := make(map[string]int64)
 	for _, q := range r.Requests {
-		var out replica.Outcome
-		call := replica.Request{Tenant: "default", Agent: r.Agents[q.Agent], Tokens: q.Tokens * ratelimit.Token, Calls: ratelimit.Token, Money: q.Money}
-		err := node.Consume(instant(q.At), &call, &out)
-		if err != nil && !errors.Is(err, replica.ErrLimit) {
+		var out bucket.Outcome
+		call := ratelimit.Request{Tenant: "default", Agent: r.Agents[q.Agent], Tokens: q.Tokens * ratelimit.Token, Calls: ratelimit.Token, Money: q.Money}
+		err := node.Buckets.Consume(instant(q.At), &call, &out)
+		if err != nil && !errors.Is(err, bucket.ErrLimit) {
 			t.Fatal(err)
 		}
 		if err == nil && out.Decision.Allowed {

@@ -9,7 +9,9 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 )
@@ -18,7 +20,7 @@ import (
 // than a machine could run as processes. Its messages are real ones, in their
 // wire form; its stores are memory.
 type mesh struct {
-	now   replica.Instant
+	now   crdt.Instant
 	nodes []*replica.Replica
 	store []*storage.Store
 	wire  []byte
@@ -32,7 +34,7 @@ type meshMeasure struct {
 }
 
 func newMesh(n int) (*mesh, error) {
-	m := &mesh{now: replica.Instant{Wall: 1_700_000_000_000, Mono: int64(time.Second)}}
+	m := &mesh{now: crdt.Instant{Wall: 1_700_000_000_000, Mono: int64(time.Second)}}
 	for i := range n {
 		store, err := storage.New(storage.NewMemory())
 		if err != nil {
@@ -48,13 +50,13 @@ func newMesh(n int) (*mesh, error) {
 		m.nodes, m.store = append(m.nodes, r), append(m.store, store)
 	}
 	for i, r := range m.nodes {
-		var peers []replica.PeerStatus
+		var peers []replication.PeerStatus
 		for k := range m.nodes {
 			if k != i {
-				peers = append(peers, replica.PeerStatus{Node: crdt.NodeID(k + 1), Run: crdt.Origin(k + 1), State: replica.PeerAlive})
+				peers = append(peers, replication.PeerStatus{Node: crdt.NodeID(k + 1), Run: crdt.Origin(k + 1), State: replication.PeerAlive})
 			}
 		}
-		r.SetPeers(m.now, peers)
+		r.Peers.SetPeers(m.now, peers)
 	}
 	return m, nil
 }
@@ -63,11 +65,11 @@ func newMesh(n int) (*mesh, error) {
 func (m *mesh) tick(agents int) error {
 	m.now.Wall += interval.Milliseconds()
 	m.now.Mono += interval.Nanoseconds()
-	var out replica.Outcome
+	var out bucket.Outcome
 	for i, r := range m.nodes {
 		for a := range agents {
-			q := replica.Request{Tenant: "default", Agent: fmt.Sprintf("tenant:agent-%02d-%05d", i, a), Tokens: ratelimit.Token}
-			if err := r.Consume(m.now, &q, &out); err != nil {
+			q := ratelimit.Request{Tenant: "default", Agent: fmt.Sprintf("tenant:agent-%02d-%05d", i, a), Tokens: ratelimit.Token}
+			if err := r.Buckets.Consume(m.now, &q, &out); err != nil {
 				return err
 			}
 		}
@@ -82,9 +84,9 @@ func (m *mesh) tick(agents int) error {
 
 func (m *mesh) flush(i int) error {
 	r := m.nodes[i]
-	f := r.BeginFlush(m.now)
+	f := r.Peers.BeginFlush(m.now)
 	err := m.store[i].Commit(f.Batch, true)
-	r.EndFlush(f, m.now, err)
+	r.Peers.EndFlush(f, m.now, err)
 	if err != nil {
 		return err
 	}
@@ -101,12 +103,12 @@ func (m *mesh) flush(i int) error {
 			if err != nil {
 				return err
 			}
-			ack, err := peer.MergePush(m.now, got)
+			ack, err := peer.Peers.MergePush(m.now, got)
 			if err != nil {
 				return err
 			}
 			m.merging += threadCPU() - began
-			r.NoteAck(m.now, &ack)
+			r.Peers.NoteAck(m.now, &ack)
 		}
 	}
 	return nil

@@ -45,7 +45,7 @@ func TestRulesReportViolations(t *testing.T) {
 		{"node imports all", "node/a.go", "package node\nimport (\n" + ours + "api\"\n" + ours + "storage\"\n)", nil},
 		{
 			"replica imports node", "node/replica/a.go", "package replica\nimport " + ours + `node"`,
-			[]string{"node/replica may import access, crdt, ratelimit, rating, storage, node/antientropy"},
+			[]string{"node/replica may import access, crdt"},
 		},
 		{"the client shares types", "client/a.go", "package client\nimport " + ours + `api/wire"`, nil},
 		{

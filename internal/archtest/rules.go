@@ -28,22 +28,20 @@ var packages = []packageRule{
 		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone", "api/envoy/config",
 	}},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
-		"crdt", "ratelimit", "mlrefill", "mlrefill/sizing", "mlrefill/tflite", "rating", "storage", "node/antientropy", "node/hold", "node/claim", "node/replica", "node/refill", "node/discovery", "node/connlimit", "node/auditlog",
-		"access", "pki", "api", "api/fastpath", "api/readloop", "api/resp", "api/wire", "console", "internal/buildinfo",
-		"node/flush", "node/gcpacer", "node/health", "node/listener", "node/membership", "node/network", "node/peering", "node/report", "node/task", "node/telemetry", "node/owner", "node/service", "node/webhook", "internal/textfile", "sidecar", "api/envoy",
+		"access", "api", "api/envoy", "api/fastpath", "api/resp", "api/wire", "console", "crdt", "internal/textfile", "mlrefill", "mlrefill/tflite", "node/antientropy", "node/auditlog", "node/bucket", "node/commit", "node/connlimit", "node/discovery", "node/flush", "node/gcpacer", "node/health", "node/hold", "node/listener", "node/membership", "node/network", "node/owner", "node/peering", "node/refill", "node/replica", "node/replication", "node/report", "node/service", "node/task", "node/telemetry", "node/webhook", "ratelimit", "rating", "sidecar", "storage",
 	}},
 	{path: "node/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
-		"access", "api", "api/wire", "crdt", "mlrefill", "mlrefill/sizing", "ratelimit", "rating", "rating/catalog", "node/auditlog", "node/claim", "node/health", "node/hold", "node/membership", "node/refill", "node/replica", "node/task", "node/telemetry", "node/webhook",
+		"access", "api", "api/wire", "crdt", "mlrefill", "mlrefill/sizing", "node/auditlog", "node/billing", "node/bucket", "node/claim", "node/commit", "node/health", "node/hold", "node/keyvalue", "node/membership", "node/refill", "node/replica", "node/replication", "node/task", "node/telemetry", "node/webhook", "ratelimit", "rating", "rating/catalog",
 	}},
 	{path: "node/health", job: "the phase of a node and the reasons for which it is degraded", imports: []string{"api/wire"}, stdlib: true},
 	{path: "node/membership", job: "finds the other nodes of the cluster with Serf: identity, addresses, presence", imports: []string{
-		"api", "crdt", "node/discovery", "node/health", "node/network", "node/report", "node/task",
+		"crdt", "node/discovery", "node/health", "node/network", "node/report", "node/task",
 	}},
 	{path: "node/peering", job: "exchanges data with the other nodes over HTTP, and watches them: push, pull, bootstrap, authentication, consistency check", imports: []string{
-		"access", "api", "api/wire", "crdt", "pki", "ratelimit", "storage", "node/antientropy", "node/health", "node/listener", "node/membership", "node/network", "node/replica", "node/report", "node/rights", "node/task", "node/telemetry", "node/refill",
+		"access", "api", "api/wire", "crdt", "node/antientropy", "node/bucket", "node/commit", "node/health", "node/listener", "node/membership", "node/network", "node/refill", "node/replica", "node/replication", "node/report", "node/rights", "node/task", "node/telemetry", "pki", "ratelimit", "storage",
 	}},
 	{path: "node/flush", job: "commits the flushes of the replica, and wakes the callers that wait for them", imports: []string{
-		"api", "storage", "node/antientropy", "node/health", "node/replica", "node/task", "node/telemetry",
+		"crdt", "node/antientropy", "node/bucket", "node/health", "node/replica", "node/replication", "node/task", "node/telemetry", "storage",
 	}},
 	{path: "node/listener", job: "serves HTTP with limits, and TLS with certificates that are reloaded", imports: []string{"pki", "node/network"}, stdlib: true},
 	{path: "node/network", job: "opens the sockets of a node and chooses its addresses", stdlib: true},
@@ -51,15 +49,37 @@ var packages = []packageRule{
 	{path: "node/gcpacer", job: "starts a garbage collection after a constant amount of garbage", stdlib: true},
 	{path: "node/task", job: "goroutines with an owner, and waiting", stdlib: true},
 	{path: "node/telemetry", job: "records what a node does: metrics, activity samples, busiest agents, denials, traces", imports: []string{
-		"access", "api", "api/wire", "ratelimit", "rating", "storage", "node/health", "node/refill", "node/replica", "internal/buildinfo",
+		"access", "api", "api/wire", "crdt", "internal/buildinfo", "node/health", "node/refill", "node/replica", "ratelimit", "rating", "storage",
 	}},
-	{path: "node/keyvalue", job: "the entries of the key-value store, and the feed of their changes", imports: []string{"crdt", "storage"}, pure: true, stdlib: true},
 	{path: "node/policy", job: "finds the policy of a bucket among those of all tenants", imports: []string{"crdt", "ratelimit"}, pure: true, stdlib: true},
-	{path: "node/replica", job: "the state machine of a node: buckets, consumption, flush, merge, garbage collection, registers", pure: true, imports: []string{
-		"access", "crdt", "ratelimit", "rating", "storage", "node/antientropy", "node/hold", "node/claim", "node/keyvalue", "node/policy", "node/refill", "node/rights", "internal/glob",
+	{path: "node/replica", job: "assembles the state machine of a node, and has the features that span its parts: configuration, rights, holds, idempotent calls", pure: true, imports: []string{
+		"access", "crdt", "ratelimit", "rating", "storage", "node/commit", "node/register", "node/bucket", "node/replication", "node/quota", "node/billing", "node/claim", "node/keyvalue", "node/hold", "node/policy", "node/refill", "node/rights",
+	}},
+	{path: "node/billing", job: "the ledger: usage events, prices, corrections, statements", pure: true, stdlib: true, imports: []string{
+		"crdt", "ratelimit", "rating", "storage", "node/commit", "node/register", "node/bucket", "node/replication", "node/claim", "node/hold",
+	}},
+	{path: "node/keyvalue", job: "the key-value store, with the feed of its changes", pure: true, stdlib: true, imports: []string{
+		"access", "crdt", "storage", "node/commit", "node/register", "node/bucket", "node/replication", "node/quota",
+	}},
+	{path: "node/claim", job: "resolves conflicts when two nodes accept the same idempotency key or usage event", pure: true, stdlib: true, imports: []string{
+		"crdt", "ratelimit", "rating", "node/commit", "node/register", "node/replication", "node/hold",
+	}},
+	{path: "node/replication", job: "core: flushes, merges, answers pulls, follows runs and members, collects", pure: true, stdlib: true, imports: []string{
+		"crdt", "ratelimit", "storage", "node/commit", "node/register", "node/bucket", "node/antientropy", "node/refill",
+	}},
+	{path: "node/bucket", job: "core: owns all cells; decides, counts, captures and joins rows", pure: true, imports: []string{
+		"access", "crdt", "ratelimit", "storage", "node/commit", "node/register", "node/quota", "node/policy", "node/refill", "node/rights", "internal/glob",
+	}},
+	{path: "node/register", job: "core: stores registers, and calls the owner of each space", pure: true, stdlib: true, imports: []string{
+		"crdt", "storage", "node/commit", "node/quota",
+	}},
+	{path: "node/commit", job: "core: the state lock, the generations of flushes, and what a call waits for", pure: true, stdlib: true, imports: []string{
+		"crdt", "storage",
+	}},
+	{path: "node/quota", job: "finds the tenants whose use of a replica is bounded", pure: true, stdlib: true, imports: []string{
+		"access", "crdt",
 	}},
 	{path: "node/hold", job: "holds: the table, the archive, amounts, expiry and the encoding", imports: []string{"crdt", "ratelimit", "rating"}, pure: true, stdlib: true},
-	{path: "node/claim", job: "resolves conflicts when two nodes accept the same idempotency key or usage event", imports: []string{"crdt", "ratelimit", "rating", "node/hold"}, pure: true, stdlib: true},
 	{path: "node/refill", job: "pools and adaptive refill rates of one node", imports: []string{"ratelimit", "mlrefill"}, pure: true, stdlib: true},
 	{path: "node/rights", job: "divides strict limits among the nodes: who has a part, and the transfer of tokens", imports: []string{"ratelimit"}, pure: true, stdlib: true},
 	{path: "node/antientropy", job: "the synchronisation protocol without the network: the messages, and when a page may be applied", imports: []string{"crdt"}, pure: true, stdlib: true},
@@ -106,6 +126,7 @@ var packages = []packageRule{
 	{path: "internal/trace", job: "reads recorded traffic: the meaning of the columns of access logs, exports and published traces", imports: []string{"internal/tabular"}, stdlib: true},
 	{path: "internal/tabular", job: "reads tables from files as people save them: CSV, JSON and access logs"},
 	{path: "internal/progress", job: "the progress line of long commands", stdlib: true},
+	{path: "internal/errkind", job: "the kinds of errors; every package may import it", pure: true, stdlib: true},
 	{path: "internal/glob", job: "matches names against patterns", pure: true},
 	{path: "internal/textfile", job: "reads the short texts that users pass: keys, addresses, PEM files, variables", stdlib: true},
 	{path: "internal/literal", job: "parses the values that users write: numbers, sizes, durations, rates, dates", pure: true, stdlib: true},
@@ -190,7 +211,7 @@ func importsOnly(r packageRule) rule {
 	return rule{r.path + " imports of clawd only " + list(r.imports), func(files []source) (lines []string) {
 		for _, f := range code(files, r.path) {
 			for _, imp := range f.ours() {
-				if !slices.Contains(r.imports, imp) {
+				if !slices.Contains(r.imports, imp) && imp != "internal/errkind" {
 					lines = append(lines, fmt.Sprintf("%s imports %s; %s may import %s", f.path, imp, r.path, list(r.imports)))
 				}
 			}

@@ -9,8 +9,6 @@
 // each correction happens once. A claim and the rows that it describes enter the
 // same flush, so that no crash separates them.
 //
-// The package has the encoding of claims and the comparison. The replica reads
-// and writes the registers and changes the rows. Everything here is a pure
-// function or a value, and safe for concurrent use as long as nobody changes a
-// value.
+// [Book] reads and writes the registers, and the feature that owns a space of claims changes the rows. The rest of the package is
+// the encoding and the comparison. All of it is safe for concurrent use as long as nobody changes a value.
 package claim

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/health"
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/node/task"
 	"github.com/openclaw/clawd/storage"
 )
@@ -18,7 +18,7 @@ type Disk struct {
 	Dir         string
 	Monitor     *storage.DiskMonitor
 	Interval    time.Duration
-	Now         func() replica.Instant
+	Now         func() crdt.Instant
 	Health      *health.Status
 	Free, Total interface{ Set(bytes float64) }
 	Log         *slog.Logger

@@ -9,9 +9,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/node/telemetry"
 	"github.com/openclaw/clawd/storage"
 )
@@ -21,8 +24,8 @@ type Flusher struct {
 	Replica *replica.Replica
 	Store   *storage.Store
 	Push    func([]*antientropy.Page) // to all peers
-	Spent   func(replica.Spent)       // is called with what agents used
-	Now     func() replica.Instant
+	Spent   func(bucket.Spent)        // is called with what agents used
+	Now     func() crdt.Instant
 	Waiters *Waiters
 	Health  *health.Status
 	Metrics *Metrics
@@ -71,7 +74,7 @@ func (f *Flusher) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
-		case <-f.Replica.WantFlush():
+		case <-f.Replica.Node.FlushRequests():
 			time.Sleep(Pause - time.Duration(f.Now().Mono-began))
 		}
 		began = f.Now().Mono
@@ -94,16 +97,16 @@ func (f *Flusher) flush(ctx context.Context) error {
 		f.failed(f.publish().Gen, err)
 		return err
 	}
-	changes := f.Replica.BeginFlush(began)
+	changes := f.Replica.Peers.BeginFlush(began)
 	if changes.PushEarly {
 		f.Push(changes.Pages)
 	}
-	changes.Spent(f.Spent)
+	changes.Cells.Spent(f.Spent)
 	err := f.commit(ctx, changes)
 	if errors.Is(err, errStalled) {
 		return err // the flush goes on: the disk may finish it yet
 	}
-	f.Replica.EndFlush(changes, f.Now(), err)
+	f.Replica.Peers.EndFlush(changes, f.Now(), err)
 	if err != nil {
 		f.failed(changes.Gen, err)
 		return err
@@ -130,7 +133,7 @@ func letOthersPoll() { go func() {}() }
 
 // commit writes the batch of a flush. A commit that does not return cannot be ended:
 // some time after ctx has ended, commit returns errStalled and leaves it alone.
-func (f *Flusher) commit(ctx context.Context, changes *replica.Flush) error {
+func (f *Flusher) commit(ctx context.Context, changes *replication.Flush) error {
 	if changes.Batch.Len() == 0 {
 		return nil // nothing changed: no fsync
 	}

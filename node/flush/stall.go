@@ -8,7 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/node/antientropy"
 	"github.com/openclaw/clawd/node/health"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -16,10 +16,12 @@ import (
 var errStalled = errors.New("the disk does not finish a write")
 
 // publish pushes what this node granted without waiting for the disk.
-func (f *Flusher) publish() *replica.Publication {
-	p := f.Replica.Publish(f.Now())
+func (f *Flusher) publish() *replication.Publication {
+	p := f.Replica.Peers.Publish(f.Now())
 	f.Push(p.Pages)
-	p.Spent(f.Spent)
+	for _, s := range p.Spent {
+		f.Spent(s)
+	}
 	return p
 }
 
@@ -65,14 +67,14 @@ func (f *Flusher) duringStall(took time.Duration) {
 // Last runs the last flush, after Run has ended. It returns its pages, or why there is none. failure is what stopped the node.
 func (f *Flusher) Last(ctx context.Context, failure error) ([]*antientropy.Page, error) {
 	switch {
-	case f.Replica.Flushing():
+	case f.Replica.Peers.Flushing():
 		return nil, errStalled
 	case f.Store.Full():
 		return nil, storage.ErrFull
 	case errors.Is(failure, storage.ErrFailed):
 		return nil, storage.ErrFailed
 	}
-	changes, err := f.Replica.BeginLastFlush(f.Now())
+	changes, err := f.Replica.Peers.BeginLastFlush(f.Now())
 	if err != nil {
 		f.Log.Warn("the next start counts what was reserved, not what was consumed", "error", err)
 	}
@@ -80,10 +82,10 @@ func (f *Flusher) Last(ctx context.Context, failure error) ([]*antientropy.Page,
 	end() // there is no time to wait for a disk that stalls
 	if err := f.commit(ended, changes); err != nil {
 		if !errors.Is(err, errStalled) {
-			f.Replica.EndFlush(changes, f.Now(), err)
+			f.Replica.Peers.EndFlush(changes, f.Now(), err)
 		}
 		return nil, err
 	}
-	f.Replica.EndFlush(changes, f.Now(), nil)
+	f.Replica.Peers.EndFlush(changes, f.Now(), nil)
 	return changes.Pages, nil
 }

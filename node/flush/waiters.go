@@ -7,7 +7,7 @@ import (
 	"math"
 	"sync"
 
-	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/errkind"
 )
 
 // Waiters lets callers wait until a flush generation is on disk. All callers of a generation share
@@ -80,7 +80,7 @@ func (w *Waiters) signalOf(gen uint64) (signal <-chan struct{}, err error) {
 	case gen <= w.durable:
 		return nil, nil
 	case gen <= w.failed:
-		return nil, fmt.Errorf("%w: not on disk: %w", api.ErrUnavailable, w.cause)
+		return nil, fmt.Errorf("%w: not on disk: %w", errkind.Unavailable, w.cause)
 	case w.signals[gen] == nil:
 		w.signals[gen] = make(chan struct{})
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/errkind"
 )
 
 func TestWaitersAreWokenByTheirGeneration(t *testing.T) {
@@ -46,7 +46,7 @@ func TestAFailedFlushAnswersItsWaiters(t *testing.T) {
 		go func() { errs <- w.Wait(t.Context(), 5) }()
 		synctest.Wait()
 		w.fail(5, cause)
-		if err := <-errs; !errors.Is(err, cause) || !errors.Is(err, api.ErrUnavailable) {
+		if err := <-errs; !errors.Is(err, cause) || !errors.Is(err, errkind.Unavailable) {
 			t.Errorf("%v", err)
 		}
 		w.done(6)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/errkind"
 )
 
 // The times of holds.
@@ -43,13 +44,13 @@ func (t *Times) SetDefaults() {
 // Errors of holds.
 var (
 	// ErrClosed reports a hold that was settled with another amount, or cancelled.
-	ErrClosed = errors.New("the hold is closed")
+	ErrClosed = errkind.New(errkind.Conflict, "the hold is closed")
 	// ErrExpired reports a hold that expired more than Times.Late ago.
-	ErrExpired = errors.New("the hold expired too long ago to be settled")
+	ErrExpired = errkind.New(errkind.Gone, "the hold expired too long ago to be settled")
 	// ErrUsed reports a total that is lower than one reported before.
 	ErrUsed = errors.New("less than was reported before: amounts are totals so far")
 	// ErrFull reports that this node has as many open holds as it may.
-	ErrFull = errors.New("too many open holds on this node")
+	ErrFull = errkind.New(errkind.Unavailable, "too many open holds on this node")
 )
 
 // State is the state of a hold.

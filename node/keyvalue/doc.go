@@ -1,4 +1,4 @@
-// Package keyvalue has the entries of the key-value store, and the feed of their changes.
+// Package keyvalue is the key-value store of a node, with the feed of its changes.
 //
 // A value is a register, and a counter is the sum of rows in the epoch that its register names. [Feed] keeps the changes of
 // the latest flushes. A [Watch] that falls behind, or resumes with a token, reads the by-sequence index instead, which is

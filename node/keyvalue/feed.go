@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -19,7 +20,7 @@ type Source interface {
 	View() (*storage.SyncedView, error)
 }
 
-// ErrToken: no node has issued this resume token.
+// ErrToken reports that no node has issued this resume token.
 var ErrToken = errors.New("not a resume token")
 
 // Change is a changed key with its present entry.
@@ -89,19 +90,27 @@ func NewFeed(s Source, tombstones time.Duration) *Feed {
 	return &Feed{source: s, tombstones: tombstones, signal: make(chan struct{})}
 }
 
-// AppendWatched appends a change if it concerns watchers.
-func AppendWatched(changes []Change, c Change) []Change {
-	if c.Entry.Key == "" {
-		return changes
+// follow adds the changes of a flush that concern watchers.
+func (f *Feed) follow(flush *replication.Flush) {
+	var changes []Change
+	add := func(c Change) {
+		if c.Entry.Key != "" {
+			changes = append(changes, c)
+		}
 	}
-	return append(changes, c)
+	for key, reg := range flush.Registers.Changed() {
+		if key[0] == crdt.SpaceKV {
+			add(RegisterChange(flush.Began.Wall, key, *reg))
+		}
+	}
+	flush.Cells.Counters(func(key string, total crdt.Total) { add(CounterChange(key, total)) })
+	if len(changes) > 0 {
+		f.Append(flush.Gen, changes, f.source.Stored())
+	}
 }
 
 // Append adds the changes of a flush that is on disk. version is that of its end.
 func (f *Feed) Append(gen uint64, changes []Change, version crdt.VersionVector) {
-	if len(changes) == 0 {
-		return
-	}
 	bytes := 0
 	for i := range changes {
 		bytes += changes[i].bytes()

@@ -22,7 +22,8 @@ type Watch struct {
 
 // Watch begins a change stream: with an empty token from now on, else from the state at which a
 // node issued the token.
-func (f *Feed) Watch(now crdt.Instant, tenant, prefix, token string) (*Watch, error) {
+func (s *Store) Watch(now crdt.Instant, tenant, prefix, token string) (*Watch, error) {
+	f := s.feed
 	w := &Watch{feed: f, tenant: tenant, prefix: prefix}
 	if token == "" {
 		f.mu.Lock()

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/serf/serf"
 
-	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/errkind"
 )
 
 // keyAttempts is the number of requests after which a member that does not respond counts as unreachable. Each response is a
@@ -44,7 +44,7 @@ func (m *Membership) requestKeys(request func(*serf.KeyManager) (*serf.KeyRespon
 		}
 	}
 	if r == nil || r.NumNodes == 0 {
-		return nil, fmt.Errorf("%w: the members were not asked: %w", api.ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: the members were not asked: %w", errkind.Unavailable, err)
 	}
 	var refusals []string
 	for name, text := range r.Messages {
@@ -52,5 +52,5 @@ func (m *Membership) requestKeys(request func(*serf.KeyManager) (*serf.KeyRespon
 	}
 	slices.Sort(refusals)
 	detail := errors.New(strings.Join(refusals, "; "))
-	return r, fmt.Errorf("%w: %d of %d members have done it %w", api.ErrUnavailable, r.NumResp-r.NumErr, r.NumNodes, detail)
+	return r, fmt.Errorf("%w: %d of %d members have done it %w", errkind.Unavailable, r.NumResp-r.NumErr, r.NumNodes, detail)
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
 
-	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/report"
 	"github.com/openclaw/clawd/node/task"
@@ -300,7 +300,7 @@ func (m *Membership) Join(addrs []string) (int, error) {
 	case n > 0:
 		return n, nil
 	case m.refused.Load() > refused: // memberlist hides which error the delegate gave
-		return 0, fmt.Errorf("%w: %w", api.ErrConflict, err)
+		return 0, fmt.Errorf("%w: %w", errkind.Conflict, err)
 	}
 	return 0, noAnswerError{report.OneLine(err)}
 }
@@ -312,7 +312,7 @@ type noAnswerError struct{ detail string }
 func (e noAnswerError) Error() string {
 	return "no node with the name and the gossip key of this cluster answered: " + e.detail
 }
-func (noAnswerError) Unwrap() error { return api.ErrUnprocessable }
+func (noAnswerError) Unwrap() error { return errkind.Unprocessable }
 
 // Lists reports whether a node that is not alive has a name in gossip. Another node may have
 // taken the name.

@@ -12,8 +12,8 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/node/antientropy"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/health"
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -47,7 +47,7 @@ func (p Backend) Merge(_ context.Context, r api.PeerRequest) ([]byte, error) {
 	if err != nil && !errors.Is(err, api.ErrGap) {
 		return nil, err
 	}
-	ack := p.Replica.Ack(p.Now())
+	ack := p.Replica.Peers.Ack(p.Now())
 	if r.Encoding == api.JSON {
 		answer, jsonErr := ack.JSON()
 		return answer, errors.Join(err, jsonErr)
@@ -79,7 +79,7 @@ func pushedBy(peer string, page *antientropy.Page) error {
 }
 
 func (p Backend) mergeOne(page *antientropy.Page) error {
-	_, err := p.Replica.MergePush(p.Now(), page)
+	_, err := p.Replica.Peers.MergePush(p.Now(), page)
 	var gap *antientropy.GapError
 	if errors.As(err, &gap) {
 		p.Metrics.Gaps.Inc()
@@ -135,7 +135,7 @@ func peerError(err error) error {
 	case errors.Is(err, antientropy.ErrMalformed):
 		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	case errors.Is(err, storage.ErrFull), errors.Is(err, storage.ErrFailed), errors.Is(err, storage.ErrClosed),
-		errors.Is(err, replica.ErrCrowded):
+		errors.Is(err, commit.ErrBacklog):
 		return fmt.Errorf("%w: %w", api.ErrUnavailable, err)
 	}
 	return err
@@ -156,10 +156,10 @@ func (p Backend) Pull(_ context.Context, r api.PeerRequest, w io.Writer) error {
 		return fmt.Errorf("%w: node %s pulls in the name of %s", api.ErrForbidden, r.Peer, q.Run.Node)
 	}
 	out := framer{w: w, json: r.Encoding == api.JSON}
-	if err := p.Replica.AnswerPull(p.Now(), q, out.page); err != nil {
+	if err := p.Replica.Peers.AnswerPull(p.Now(), q, out.page); err != nil {
 		return peerError(err)
 	}
-	ack := p.Replica.Ack(p.Now())
+	ack := p.Replica.Peers.Ack(p.Now())
 	return out.ack(&ack)
 }
 
@@ -214,7 +214,7 @@ func (p Backend) Snapshot(_ context.Context, _ api.PeerRequest, w io.Writer) err
 	if phase := p.Phase(); phase != health.Ready {
 		return fmt.Errorf("%w: this node is %s", api.ErrUnavailable, phase)
 	}
-	return p.Replica.WriteSnapshot(w)
+	return p.Replica.Peers.WriteSnapshot(w)
 }
 
 // Digest implements api.PeerBackend.
@@ -222,7 +222,7 @@ func (p Backend) Digest(_ context.Context, r api.PeerRequest, w io.Writer) error
 	if err := p.Started(); err != nil {
 		return err
 	}
-	d, err := p.Replica.Digest(p.Now())
+	d, err := p.Replica.Peers.Digest(p.Now())
 	if err != nil {
 		return peerError(err)
 	}
@@ -244,7 +244,7 @@ func (p Backend) Bucket(_ context.Context, r api.PeerRequest, w io.Writer) error
 		return peerError(err)
 	}
 	out := framer{w: w, json: r.Encoding == api.JSON}
-	return peerError(p.Replica.DigestBucket(p.Now(), bucket, out.page))
+	return peerError(p.Replica.Peers.DigestBucket(p.Now(), bucket, out.page))
 }
 
 // decodeBucket reads which bucket of the digest a peer asks for: its number.

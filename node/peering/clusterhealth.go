@@ -15,7 +15,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/membership"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/node/task"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -66,7 +66,7 @@ func (h *ClusterHealth) setRefusing(runs map[crdt.Origin]bool) {
 // Run looks at the cluster until ctx ends.
 func (h *ClusterHealth) Run(ctx context.Context) error {
 	return task.Every(ctx, h.Interval, func() {
-		infos, listed := h.Replica.Members(h.Now()), h.Membership.Others()
+		infos, listed := h.Replica.Peers.Members(h.Now()), h.Membership.Others()
 		h.setRefusing(h.probe(ctx, infos, listed))
 		if h.Health.Phase() != health.Ready {
 			return // it may not have met all of them
@@ -83,7 +83,7 @@ func (h *ClusterHealth) Run(ctx context.Context) error {
 
 // probe tries to connect to the members that have been silent, and returns those
 // that accept no connection.
-func (h *ClusterHealth) probe(ctx context.Context, infos []replica.MemberInfo, listed []membership.Member) map[crdt.Origin]bool {
+func (h *ClusterHealth) probe(ctx context.Context, infos []replication.MemberInfo, listed []membership.Member) map[crdt.Origin]bool {
 	silent := make(map[crdt.NodeID]bool)
 	for i := range infos {
 		if m := &infos[i]; !m.Self && m.Staleness > silentIntervals*h.IdleInterval {
@@ -119,20 +119,20 @@ func (h *ClusterHealth) probe(ctx context.Context, infos []replica.MemberInfo, l
 }
 
 // describeFailed names the members that have failed, and those that share a name.
-func (h *ClusterHealth) describeFailed(infos []replica.MemberInfo) string {
+func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
 	var failed, serving []string
 	names := make(map[string]int)
 	for i := range infos {
-		if m := &infos[i]; m.Gone == "" && m.State != replica.PeerLeft {
+		if m := &infos[i]; m.Gone == "" && m.State != replication.PeerLeft {
 			names[m.Name]++
 		}
 	}
 	for i := range infos {
 		m := &infos[i]
 		switch {
-		case m.Self || m.Gone != "" || m.State == replica.PeerLeft:
-		case m.State == replica.PeerAlive && !h.Refuses(m.Run):
-		case m.State != replica.PeerAlive && h.HeardRecently(m):
+		case m.Self || m.Gone != "" || m.State == replication.PeerLeft:
+		case m.State == replication.PeerAlive && !h.Refuses(m.Run):
+		case m.State != replication.PeerAlive && h.HeardRecently(m):
 			serving = append(serving, fmt.Sprintf("%s (%s)", m.Name, m.Node))
 		case names[m.Name] > 1: // its successor has the name
 			failed = append(failed, m.Node.String())
@@ -152,16 +152,16 @@ func (h *ClusterHealth) describeFailed(infos []replica.MemberInfo) string {
 
 // HeardRecently reports whether a member has sent data recently. If gossip does not list it, another member
 // has its name.
-func (h *ClusterHealth) HeardRecently(m *replica.MemberInfo) bool {
+func (h *ClusterHealth) HeardRecently(m *replication.MemberInfo) bool {
 	return m.Heard && m.Staleness <= silentIntervals*h.IdleInterval
 }
 
-func describeSkew(infos []replica.MemberInfo) string {
+func describeSkew(infos []replication.MemberInfo) string {
 	var apart []string
 	alive := 0
 	for i := range infos {
 		m := &infos[i]
-		if m.Self || m.Gone != "" || m.State != replica.PeerAlive {
+		if m.Self || m.Gone != "" || m.State != replication.PeerAlive {
 			continue
 		}
 		alive++

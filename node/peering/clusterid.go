@@ -12,7 +12,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/membership"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 )
 
 // ClusterIdentity creates, adopts and stores the id of the cluster.
@@ -75,7 +75,7 @@ func (c *ClusterIdentity) Adopt(id crdt.NodeID) {
 }
 
 // Follow adopts the id of the cluster, or creates it if this node is the first member. One goroutine calls it at an interval.
-func (c *ClusterIdentity) Follow(now replica.Instant) {
+func (c *ClusterIdentity) Follow(now crdt.Instant) {
 	if c.Get() != 0 {
 		return
 	}
@@ -89,7 +89,7 @@ func (c *ClusterIdentity) Follow(now replica.Instant) {
 		c.Adopt(id)
 		return
 	}
-	if !leadsComplete(c.Exchange.Replica.Members(now)) {
+	if !leadsComplete(c.Exchange.Replica.Peers.Members(now)) {
 		c.completeSince = 0
 		return
 	}
@@ -97,13 +97,13 @@ func (c *ClusterIdentity) Follow(now replica.Instant) {
 		c.completeSince = now.Mono
 	}
 	if time.Duration(now.Mono-c.completeSince) >= c.MinAge {
-		c.Adopt(c.Exchange.Replica.Node())
+		c.Adopt(c.Exchange.Replica.Node.ID)
 	}
 }
 
 // leadsComplete reports whether there are other members, all of them are alive, and this
 // node has the smallest id.
-func leadsComplete(members []replica.MemberInfo) bool {
+func leadsComplete(members []replication.MemberInfo) bool {
 	self, others := crdt.NodeID(0), 0
 	for i := range members {
 		if members[i].Self {
@@ -115,7 +115,7 @@ func leadsComplete(members []replica.MemberInfo) bool {
 		if m.Self || m.Gone != "" {
 			continue
 		}
-		if m.State != replica.PeerAlive || m.Node < self {
+		if m.State != replication.PeerAlive || m.Node < self {
 			return false
 		}
 		others++

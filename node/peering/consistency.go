@@ -47,7 +47,7 @@ func (x *Exchange) CheckConsistency(ctx context.Context, m membership.Member) er
 	if err != nil {
 		return err
 	}
-	ours, err := x.Replica.Digest(x.Now())
+	ours, err := x.Replica.Peers.Digest(x.Now())
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (x *Exchange) repairBucket(ctx context.Context, m membership.Member, bucket
 		if err != nil {
 			return repaired, err
 		}
-		rows, err := x.Replica.Repair(x.Now(), page)
+		rows, err := x.Replica.Peers.Repair(x.Now(), page)
 		repaired += rows
 		if err != nil {
 			return repaired, err

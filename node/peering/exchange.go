@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/membership"
 	"github.com/openclaw/clawd/node/replica"
@@ -37,9 +38,9 @@ type Exchange struct {
 	Metrics     *Metrics
 	Replica     *replica.Replica
 	Activity    *telemetry.Activity
-	Now         func() replica.Instant
-	Started     func() error                                // nil once the fields above are set
-	Wait        func(ctx context.Context, gen uint64) error // returns when a flush generation is on disk
+	Now         func() crdt.Instant
+	Started     func() error                             // nil once the fields above are set
+	Wait        func(context.Context, commit.Wait) error // returns when the wait is over
 	Phase       func() health.Phase
 	OnForgotten func(error) // is called when a peer answers that this node was removed from the cluster
 	Membership  *membership.Membership
@@ -112,7 +113,7 @@ func (x *Exchange) Pull(ctx context.Context, m membership.Member) error {
 	defer watchdog.Stop()
 
 	x.Metrics.pulls.Inc()
-	body, err := x.Client.Pull(ctx, m, x.Replica.PullRequest(x.Now()).Append(nil))
+	body, err := x.Client.Pull(ctx, m, x.Replica.Peers.PullRequest(x.Now()).Append(nil))
 	if err != nil {
 		return err
 	}
@@ -145,7 +146,7 @@ func (x *Exchange) takePulled(from *membership.Member, message []byte) error {
 	if err != nil {
 		return err
 	}
-	err = x.Replica.MergePulled(x.Now(), page)
+	err = x.Replica.Peers.MergePulled(x.Now(), page)
 	var gap *antientropy.GapError
 	if errors.As(err, &gap) {
 		return nil // of this origin; the others may fit
@@ -169,7 +170,7 @@ func (x *Exchange) endPull(from *membership.Member, message []byte) error {
 	if err != nil {
 		return err
 	}
-	x.Replica.NoteAck(x.Now(), ack)
+	x.Replica.Peers.NoteAck(x.Now(), ack)
 	return nil
 }
 

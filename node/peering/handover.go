@@ -21,7 +21,7 @@ import (
 // such consumption and no peer accepts it. A failed store is not reported again: it has
 // stopped the node.
 func (x *Exchange) PushUnstored(ctx context.Context, cause error) error {
-	pages := x.Replica.PublishAll(x.Now())
+	pages := x.Replica.Peers.PublishAll(x.Now())
 	have := 0
 	if len(pages) > 0 {
 		have = x.PushNow(ctx, pages)
@@ -96,15 +96,15 @@ func receivers(ctx context.Context, peers []membership.Member, give func(context
 // handOverTo pushes missing rows to a peer until it has stored them. The peer acknowledges them
 // after its own flush, so there is a pause before each push.
 func (x *Exchange) handOverTo(ctx context.Context, m membership.Member) (err error) {
-	for asked := false; x.Replica.Owes(m.Node); asked = !asked {
+	for asked := false; x.Replica.Peers.Owes(m.Node); asked = !asked {
 		if task.Sleep(ctx, x.FlushInterval); ctx.Err() != nil {
 			return errors.Join(ctx.Err(), err)
 		}
 		tell := func(page *antientropy.Page) error { return x.pushTo(ctx, m, Frames(page)[0]) }
 		if asked { // and it was not there
-			err = x.Replica.HandOver(x.Now(), m.Node, tell)
+			err = x.Replica.Peers.HandOver(x.Now(), m.Node, tell)
 		} else {
-			err = tell(x.Replica.IdlePage(x.Now()))
+			err = tell(x.Replica.Peers.IdlePage(x.Now()))
 		}
 	}
 	return nil
@@ -121,7 +121,7 @@ func (x *Exchange) pushTo(ctx context.Context, m membership.Member, body []byte)
 		err = AckOf(ack, &m)
 	}
 	if err == nil {
-		x.Replica.NoteAck(x.Now(), ack)
+		x.Replica.Peers.NoteAck(x.Now(), ack)
 	}
 	return err
 }
@@ -130,7 +130,7 @@ func (x *Exchange) pushTo(ctx context.Context, m membership.Member, body []byte)
 // how many accepted them. A peer that misses them pulls them after the restart.
 func (x *Exchange) PushNow(ctx context.Context, pages []*antientropy.Page) (have int) {
 	if len(pages) == 0 {
-		pages = []*antientropy.Page{x.Replica.IdlePage(x.Now())}
+		pages = []*antientropy.Page{x.Replica.Peers.IdlePage(x.Now())}
 	}
 	bodies := Frames(pages...)
 	var wg sync.WaitGroup

@@ -7,7 +7,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/membership"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 )
 
 // MemberLoop updates the replica and the table of peers when gossip changes.
@@ -28,11 +28,11 @@ func (x *Exchange) followMembers() {
 	members := x.Membership.Others()
 	x.Peers.Update(members)
 	members = x.introduced(members) // strangers with the gossip key must not count
-	status := make([]replica.PeerStatus, len(members))
+	status := make([]replication.PeerStatus, len(members))
 	for i, m := range members {
-		status[i] = replica.PeerStatus{Node: m.Node, Name: m.Name, Run: m.Run, State: peerStates[m.Presence]}
+		status[i] = replication.PeerStatus{Node: m.Node, Name: m.Name, Run: m.Run, State: peerStates[m.Presence]}
 	}
-	x.Replica.SetPeers(x.Now(), status)
+	x.Replica.Peers.SetPeers(x.Now(), status)
 	x.Metrics.memberEvents.Inc()
 }
 
@@ -79,10 +79,10 @@ func predecessor(members []membership.Member, m membership.Member) (membership.M
 
 var presenceNames = map[membership.Presence]string{membership.Alive: "joined", membership.Failed: "failed", membership.Left: "left"}
 
-var peerStates = map[membership.Presence]replica.PeerState{
-	membership.Alive:  replica.PeerAlive,
-	membership.Failed: replica.PeerFailed,
-	membership.Left:   replica.PeerLeft,
+var peerStates = map[membership.Presence]replication.PeerState{
+	membership.Alive:  replication.PeerAlive,
+	membership.Failed: replication.PeerFailed,
+	membership.Left:   replication.PeerLeft,
 }
 
 // introduced removes the members that are known from gossip only: they have not authenticated
@@ -100,7 +100,7 @@ func (x *Exchange) introduced(members []membership.Member) []membership.Member {
 // StoredNodes returns the nodes of which this one has, or had, rows.
 func (x *Exchange) StoredNodes() map[crdt.NodeID]bool {
 	nodes := make(map[crdt.NodeID]bool)
-	for _, m := range x.Replica.Members(x.Now()) {
+	for _, m := range x.Replica.Peers.Members(x.Now()) {
 		nodes[m.Node] = true
 	}
 	return nodes

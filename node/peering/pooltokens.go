@@ -9,9 +9,9 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/membership"
 	"github.com/openclaw/clawd/node/refill"
-	"github.com/openclaw/clawd/node/replica"
 )
 
 // poolAsk asks for tokens of a pool.
@@ -25,13 +25,13 @@ func (p Backend) givePoolTokens(q *poolAsk) ([]byte, error) {
 	if !q.Valid() {
 		return nil, fmt.Errorf("%w: the question for tokens of a pool has a number out of range", api.ErrInvalid)
 	}
-	return json.Marshal(p.Replica.GivePoolTokens(p.Now(), q.Tenant, q.Name, q.Ask))
+	return json.Marshal(p.Replica.Buckets.GivePoolTokens(p.Now(), q.Tenant, q.Name, q.Ask))
 }
 
-// gatherPool sends the questions of a pool's transfer.
-func (x *Exchange) gatherPool(ctx context.Context, self crdt.NodeID, g *replica.Gather) {
+// transferPool sends the questions of a pool's transfer.
+func (x *Exchange) transferPool(ctx context.Context, self crdt.NodeID, g *bucket.Transfer) {
 	members := x.Peers.Alive()
-	x.Replica.CollectPool(g, x.Now, func(list []refill.Question) {
+	x.Replica.Buckets.CollectPool(g, x.Now, func(list []refill.Question) {
 		ctx, cancel := context.WithTimeout(ctx, g.Pool.Transfer.Timeout)
 		defer cancel()
 		var all sync.WaitGroup

@@ -37,6 +37,6 @@ func Frames(pages ...*antientropy.Page) (bodies [][]byte) {
 func (x *Exchange) IdleLoop(ctx context.Context) error {
 	return task.Every(ctx, x.IdleInterval, func() {
 		now := x.Now()
-		x.Peers.Remind(Frames(x.Replica.IdlePage(now))[0], now.Mono-x.IdleInterval.Nanoseconds(), now.Mono)
+		x.Peers.Remind(Frames(x.Replica.Peers.IdlePage(now))[0], now.Mono-x.IdleInterval.Nanoseconds(), now.Mono)
 	})
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/membership"
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/node/rights"
 )
 
@@ -35,7 +35,7 @@ func (p Backend) Rights(ctx context.Context, r api.PeerRequest) ([]byte, error) 
 	if q.Pool != nil {
 		return p.givePoolTokens(q.Pool)
 	}
-	answer, wait, err := p.Replica.GiveRights(p.Now(), q.Node, &q.Ask)
+	answer, wait, err := p.Replica.Buckets.GiveRights(p.Now(), q.Node, &q.Ask)
 	if err != nil {
 		return nil, peerError(err)
 	}
@@ -51,10 +51,10 @@ type rightsQuestion struct {
 	Pool *poolAsk `json:"pool,omitempty"` // instead of Ask
 }
 
-// Gather asks the other nodes for rights, and passes what they give to the replica.
-func (x *Exchange) Gather(ctx context.Context, self crdt.NodeID, g *replica.Gather) {
+// Transfer asks the other nodes for rights, and passes what they give to the replica.
+func (x *Exchange) Transfer(ctx context.Context, self crdt.NodeID, g *bucket.Transfer) {
 	if g.Pool != nil {
-		x.gatherPool(ctx, self, g)
+		x.transferPool(ctx, self, g)
 		return
 	}
 	members := x.Peers.Alive()
@@ -66,17 +66,17 @@ func (x *Exchange) Gather(ctx context.Context, self crdt.NodeID, g *replica.Gath
 	defer cancel()
 	began := x.Now().Mono
 	defer func() { x.Metrics.rightsSeconds.Observe(time.Duration(x.Now().Mono - began).Seconds()) }()
-	results := g.Collect(nodes, func(list []replica.GatherQuestion) {
+	results := g.Collect(nodes, func(list []bucket.TransferQuestion) {
 		var all sync.WaitGroup
 		for i := range list {
 			all.Go(func() { x.askRights(ctx, self, members, &list[i]) })
 		}
 		all.Wait()
 	})
-	x.Replica.EndGather(x.Now(), g, results)
+	x.Replica.Buckets.EndTransfer(x.Now(), g, results)
 }
 
-func (x *Exchange) askRights(ctx context.Context, self crdt.NodeID, members []membership.Member, q *replica.GatherQuestion) {
+func (x *Exchange) askRights(ctx context.Context, self crdt.NodeID, members []membership.Member, q *bucket.TransferQuestion) {
 	for i := range members {
 		if members[i].Node != q.Node {
 			continue

@@ -27,7 +27,7 @@ type Controller struct {
 	members atomic.Pointer[Members]
 	jumped  atomic.Int64 // time of the last clock jump or pause of the process
 
-	startTransfer atomic.Pointer[func(*Pool, *Transfer) uint64] // nil until EnableTransfers
+	startTransfer atomic.Pointer[func(*Pool, *Transfer) <-chan struct{}] // nil until EnableTransfers
 
 	pools         atomic.Pointer[map[string]*Pool]
 	announcements chan struct{} // signals that Announce has something to return

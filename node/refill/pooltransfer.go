@@ -4,13 +4,13 @@ import "slices"
 
 // EnableTransfers lets pools ask other nodes for tokens, from the next SetMembers on. A pool calls
 // start, with its lock held, for each new transfer. The caller then calls [Pool.Collect] in another
-// goroutine. start returns the number by which requests wait for that; see [Ticket.Wait].
-func (c *Controller) EnableTransfers(start func(*Pool, *Transfer) (wait uint64)) {
+// goroutine. start returns a channel that is closed afterwards; see [Ticket.Ended].
+func (c *Controller) EnableTransfers(start func(*Pool, *Transfer) <-chan struct{}) {
 	c.startTransfer.Store(&start)
 }
 
-// Wait returns the number that the caller of EnableTransfers gave to the ticket's transfer.
-func (k *Ticket) Wait() uint64 { return k.wait }
+// Ended returns the channel that the caller of EnableTransfers gave to the ticket's transfer.
+func (k *Ticket) Ended() <-chan struct{} { return k.wait }
 
 func (p *Pool) startTransferLocked(t *Transfer) { t.wait = (*p.c.startTransfer.Load())(p, t) }
 

@@ -57,7 +57,7 @@ type Transfer struct {
 	// Timeout is how long the caller waits for the answers of a round.
 	Timeout time.Duration
 
-	wait      uint64          // see Ticket.Wait
+	wait      <-chan struct{} // see Ticket.Ended
 	turn      <-chan struct{} // closed when the previous transfer has ended; nil without one
 	ended     chan struct{}
 	tickets   []*Ticket // not paid yet
@@ -74,7 +74,7 @@ type Transfer struct {
 type Ticket struct {
 	tokens  int64
 	tier    mlrefill.Tier
-	wait    uint64
+	wait    <-chan struct{}
 	credit  int64 // paid, and not spent yet
 	expires int64 // of the credit; 0 unless the ticket was paid
 	decided atomic.Bool

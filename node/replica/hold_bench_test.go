@@ -1,11 +1,15 @@
-package replica
+package replica_test
 
 import (
 	"testing"
 	"time"
 
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/hold"
+	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
+	. "github.com/openclaw/clawd/test/replicatest"
 )
 
 // BenchmarkHold compares the CPU time of a hold and its settlement with that of a consume call, including their flushes
@@ -13,20 +17,20 @@ import (
 // each step.
 func BenchmarkHold(b *testing.B) {
 	const agents = 5000
-	r, names := benchReplica(b, agents)
+	r, names := BenchReplica(b, agents)
 	store, err := storage.OpenPebble(b.TempDir(), storage.Options{})
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer func() { _ = store.Close() }()
-	r.store = store
-	now := Instant{Wall: 1_700_000_000_000, Mono: int64(time.Second)}
+	r.Node.Store = store
+	now := crdt.Instant{Wall: 1_700_000_000_000, Mono: int64(time.Second)}
 	flush := func() {
 		now.Wall += 100
 		now.Mono += int64(100 * time.Millisecond)
-		f := r.BeginFlush(now)
-		err := r.store.Commit(f.Batch, false)
-		r.EndFlush(f, now, err)
+		f := r.Peers.BeginFlush(now)
+		err := r.Node.Store.Commit(f.Batch, false)
+		r.Peers.EndFlush(f, now, err)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -35,33 +39,33 @@ func BenchmarkHold(b *testing.B) {
 	ids := make([]hold.ID, agents)
 	n := 0
 	for b.Loop() {
-		began := cpuTime(b)
-		var out Outcome
+		began := CPUTime(b)
+		var out bucket.Outcome
 		for _, name := range names {
-			if err := r.Consume(now, &Request{Tenant: "default", Agent: name, Tokens: 100 * token}, &out); err != nil {
+			if err := r.Buckets.Consume(now, &ratelimit.Request{Tenant: "default", Agent: name, Tokens: 100 * Token}, &out); err != nil {
 				b.Fatal(err)
 			}
 		}
 		flush()
-		consumed += cpuTime(b) - began
-		began = cpuTime(b)
+		consumed += CPUTime(b) - began
+		began = CPUTime(b)
 		for i, name := range names {
-			out, err := r.OpenHold(now, &hold.Request{Request: Request{Tenant: "default", Agent: name, Tokens: 100 * token}, TTL: time.Minute})
+			out, err := r.Holds.Open(now, &hold.Request{Request: ratelimit.Request{Tenant: "default", Agent: name, Tokens: 100 * Token}, TTL: time.Minute})
 			if err != nil || !out.Decision.Allowed {
 				b.Fatal(err)
 			}
 			ids[i] = out.Hold.ID
 		}
 		flush()
-		held += cpuTime(b) - began
-		began = cpuTime(b)
+		held += CPUTime(b) - began
+		began = CPUTime(b)
 		for _, id := range ids {
-			if _, _, err := r.SettleHold(now, &hold.Settlement{Tenant: "default", ID: id, Used: 60 * token, Final: true}); err != nil {
+			if _, _, err := r.Holds.Settle(now, &hold.Settlement{Tenant: "default", ID: id, Used: 60 * Token, Final: true}); err != nil {
 				b.Fatal(err)
 			}
 		}
 		flush()
-		settled += cpuTime(b) - began
+		settled += CPUTime(b) - began
 		n += agents
 	}
 	each := func(d time.Duration) float64 { return float64(d) / float64(n) }

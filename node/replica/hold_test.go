@@ -1,4 +1,4 @@
-package replica
+package replica_test
 
 import (
 	"errors"
@@ -7,50 +7,37 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/node/billing"
 	"github.com/openclaw/clawd/node/hold"
+	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
+	. "github.com/openclaw/clawd/test/replicatest"
 )
 
-func (h *host) reserve(agent string, n int64, ttl time.Duration) (HoldOutcome, error) {
-	q := &hold.Request{Request: Request{Tenant: "default", Agent: agent, Tokens: n * token}, TTL: ttl}
-	out, err := h.OpenHold(h.w.now, q)
+func reserve(h *Host, agent string, n int64, ttl time.Duration) (replica.HoldOutcome, error) {
+	q := &hold.Request{Request: ratelimit.Request{Tenant: "default", Agent: agent, Tokens: n * Token}, TTL: ttl}
+	out, err := h.Holds.Open(h.World.Now, q)
 	for err == nil && out.Again {
-		h.flush()
-		out, err = h.OpenHold(h.w.now, q)
+		h.Flush()
+		out, err = h.Holds.Open(h.World.Now, q)
 	}
 	return out, err
 }
 
-func (h *host) hold(agent string, n int64, ttl time.Duration) hold.View {
-	h.w.t.Helper()
-	out, err := h.reserve(agent, n, ttl)
+func openHold(h *Host, agent string, n int64, ttl time.Duration) hold.View {
+	h.World.T.Helper()
+	out, err := reserve(h, agent, n, ttl)
 	if err != nil || !out.Decision.Allowed {
-		h.w.t.Fatalf("hold %d: %+v, %v", n, out.Decision, err)
+		h.World.T.Fatalf("hold %d: %+v, %v", n, out.Decision, err)
 	}
 	return out.Hold
 }
 
-func (h *host) settleHold(id hold.ID, n int64, final bool) (SettleOutcome, error) {
-	out, _, err := h.SettleHold(h.w.now, &hold.Settlement{Tenant: "default", ID: id, Used: n * token, Final: final})
+func settleHold(h *Host, id hold.ID, n int64, final bool) (replica.SettleOutcome, error) {
+	out, _, err := h.Holds.Settle(h.World.Now, &hold.Settlement{Tenant: "default", ID: id, Used: n * Token, Final: final})
 	return out, err
-}
-
-// tickHolds runs the periodic work for holds on all nodes.
-func (w *world) tickHolds() {
-	for _, h := range w.nodes {
-		h.Tick(w.now)
-	}
-}
-
-// agree advances time and exchanges pages until no hold changes any more.
-func (w *world) agree() {
-	for range 4 {
-		w.settle()
-		w.pass(time.Second)
-		w.tickHolds()
-	}
-	w.settle()
 }
 
 // slow is a policy without a refill that a test would notice.
@@ -59,54 +46,54 @@ func slow(capacity int64) ratelimit.Policy {
 }
 
 // net returns the consumption minus the refunds of the agent of these tests.
-func (h *host) net() int64 {
-	total := h.view("bot").Total
+func net(h *Host) int64 {
+	total := h.View("bot").Total
 	return int64(total.Consumed.Lo) - int64(total.Refunded.Lo)
 }
 
 func TestSettlingAHold(t *testing.T) {
 	for _, c := range []struct {
 		name              string
-		settle            func(h *host, id hold.ID) (SettleOutcome, error)
+		settle            func(h *Host, id hold.ID) (replica.SettleOutcome, error)
 		charged, returned int64
 		overrun, level    int64
 		state             hold.State
 	}{
-		{"less", func(h *host, id hold.ID) (SettleOutcome, error) { return h.settleHold(id, 30, true) }, 30, 70, 0, 970, hold.Settled},
-		{"all", func(h *host, id hold.ID) (SettleOutcome, error) { return h.settleHold(id, 100, true) }, 100, 0, 0, 900, hold.Settled},
-		{"more", func(h *host, id hold.ID) (SettleOutcome, error) { return h.settleHold(id, 130, true) }, 130, 0, 30, 870, hold.Settled},
-		{"into debt", func(h *host, id hold.ID) (SettleOutcome, error) { return h.settleHold(id, 1500, true) }, 1500, 0, 1400, -500, hold.Settled},
-		{"below the floor", func(h *host, id hold.ID) (SettleOutcome, error) { return h.settleHold(id, 5000, true) }, 5000, 0, 4900, -1000, hold.Settled},
-		{"nothing", func(h *host, id hold.ID) (SettleOutcome, error) { return h.settleHold(id, 0, true) }, 0, 100, 0, 1000, hold.Settled},
-		{"a part", func(h *host, id hold.ID) (SettleOutcome, error) { return h.settleHold(id, 40, false) }, 100, 0, 0, 900, hold.Open},
-		{"too much already", func(h *host, id hold.ID) (SettleOutcome, error) { return h.settleHold(id, 140, false) }, 140, 0, 40, 860, hold.Open},
-		{"cancel", func(h *host, id hold.ID) (SettleOutcome, error) {
-			v, _, err := h.CancelHold(h.w.now, "default", id)
-			return SettleOutcome{Hold: v}, err
+		{"less", func(h *Host, id hold.ID) (replica.SettleOutcome, error) { return settleHold(h, id, 30, true) }, 30, 70, 0, 970, hold.Settled},
+		{"all", func(h *Host, id hold.ID) (replica.SettleOutcome, error) { return settleHold(h, id, 100, true) }, 100, 0, 0, 900, hold.Settled},
+		{"more", func(h *Host, id hold.ID) (replica.SettleOutcome, error) { return settleHold(h, id, 130, true) }, 130, 0, 30, 870, hold.Settled},
+		{"into debt", func(h *Host, id hold.ID) (replica.SettleOutcome, error) { return settleHold(h, id, 1500, true) }, 1500, 0, 1400, -500, hold.Settled},
+		{"below the floor", func(h *Host, id hold.ID) (replica.SettleOutcome, error) { return settleHold(h, id, 5000, true) }, 5000, 0, 4900, -1000, hold.Settled},
+		{"nothing", func(h *Host, id hold.ID) (replica.SettleOutcome, error) { return settleHold(h, id, 0, true) }, 0, 100, 0, 1000, hold.Settled},
+		{"a part", func(h *Host, id hold.ID) (replica.SettleOutcome, error) { return settleHold(h, id, 40, false) }, 100, 0, 0, 900, hold.Open},
+		{"too much already", func(h *Host, id hold.ID) (replica.SettleOutcome, error) { return settleHold(h, id, 140, false) }, 140, 0, 40, 860, hold.Open},
+		{"cancel", func(h *Host, id hold.ID) (replica.SettleOutcome, error) {
+			v, _, err := h.Holds.Cancel(h.World.Now, "default", id)
+			return replica.SettleOutcome{Hold: v}, err
 		}, 0, 100, 0, 1000, hold.Cancelled},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := newWorld(t, 1, slow(1000))
-			h := w.nodes[0]
-			v := h.hold("bot", 100, time.Minute)
-			if h.level("bot") != 900*token {
-				t.Fatalf("level %d with the hold open", h.level("bot"))
+			w := NewWorld(t, 1, slow(1000))
+			h := w.Nodes[0]
+			v := openHold(h, "bot", 100, time.Minute)
+			if h.Level("bot") != 900*Token {
+				t.Fatalf("level %d with the hold open", h.Level("bot"))
 			}
 			out, err := c.settle(h, v.ID)
 			if err != nil {
 				t.Fatal(err)
 			}
 			got := out.Hold
-			if got.State != c.state || got.Charged != c.charged*token || got.Returned != c.returned*token || got.Overrun != c.overrun*token {
+			if got.State != c.state || got.Charged != c.charged*Token || got.Returned != c.returned*Token || got.Overrun != c.overrun*Token {
 				t.Errorf("%+v", got)
 			}
-			if level := h.level("bot"); level != c.level*token {
+			if level := h.Level("bot"); level != c.level*Token {
 				t.Errorf("level %d", level)
 			}
-			if h.net() != c.charged*token {
-				t.Errorf("the rows have %d", h.net())
+			if net(h) != c.charged*Token {
+				t.Errorf("the rows have %d", net(h))
 			}
-			if again, err := c.settle(h, v.ID); err != nil || again.Hold.Charged != got.Charged || h.net() != c.charged*token {
+			if again, err := c.settle(h, v.ID); err != nil || again.Hold.Charged != got.Charged || net(h) != c.charged*Token {
 				t.Errorf("the second time: %+v, %v", again, err)
 			}
 		})
@@ -114,46 +101,46 @@ func TestSettlingAHold(t *testing.T) {
 }
 
 func TestAmountsAreTotals(t *testing.T) {
-	w := newWorld(t, 1, slow(1000))
-	h := w.nodes[0]
-	v := h.hold("bot", 100, time.Minute)
+	w := NewWorld(t, 1, slow(1000))
+	h := w.Nodes[0]
+	v := openHold(h, "bot", 100, time.Minute)
 	for _, n := range []int64{10, 60, 60} {
-		if out, err := h.settleHold(v.ID, n, false); err != nil || out.Hold.Charged != 100*token || out.Hold.Used != n*token {
+		if out, err := settleHold(h, v.ID, n, false); err != nil || out.Hold.Charged != 100*Token || out.Hold.Used != n*Token {
 			t.Errorf("%d so far: %+v, %v", n, out, err)
 		}
 	}
-	if _, err := h.settleHold(v.ID, 59, false); !errors.Is(err, hold.ErrUsed) {
+	if _, err := settleHold(h, v.ID, 59, false); !errors.Is(err, hold.ErrUsed) {
 		t.Errorf("less than before: %v", err)
 	}
-	if got, _, err := h.CancelHold(w.now, "default", v.ID); err != nil || got.Charged != 60*token || got.State != hold.Cancelled {
+	if got, _, err := h.Holds.Cancel(w.Now, "default", v.ID); err != nil || got.Charged != 60*Token || got.State != hold.Cancelled {
 		t.Errorf("cancelled after 60: %+v, %v", got, err)
 	}
-	if _, err := h.settleHold(v.ID, 60, true); !errors.Is(err, hold.ErrClosed) {
+	if _, err := settleHold(h, v.ID, 60, true); !errors.Is(err, hold.ErrClosed) {
 		t.Errorf("settled after it was cancelled: %v", err)
 	}
 }
 
 func TestAClosedHoldStaysAsItIs(t *testing.T) {
-	w := newWorld(t, 1, slow(1000))
-	h := w.nodes[0]
-	v := h.hold("bot", 100, time.Minute)
-	if _, err := h.settleHold(v.ID, 30, true); err != nil {
+	w := NewWorld(t, 1, slow(1000))
+	h := w.Nodes[0]
+	v := openHold(h, "bot", 100, time.Minute)
+	if _, err := settleHold(h, v.ID, 30, true); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := h.settleHold(v.ID, 31, true); !errors.Is(err, hold.ErrClosed) {
+	if _, err := settleHold(h, v.ID, 31, true); !errors.Is(err, hold.ErrClosed) {
 		t.Errorf("another amount: %v", err)
 	}
-	if _, _, err := h.CancelHold(w.now, "default", v.ID); !errors.Is(err, hold.ErrClosed) {
+	if _, _, err := h.Holds.Cancel(w.Now, "default", v.ID); !errors.Is(err, hold.ErrClosed) {
 		t.Errorf("a cancellation: %v", err)
 	}
-	w.pass(time.Hour) // the answer does not depend on the time, while it is known
-	if out, err := h.settleHold(v.ID, 30, true); err != nil || !out.Again {
+	w.Pass(time.Hour) // the answer does not depend on the time, while it is known
+	if out, err := settleHold(h, v.ID, 30, true); err != nil || !out.Again {
 		t.Errorf("the same an hour later: %+v, %v", out, err)
 	}
-	if _, err := h.settleHold(hold.NewID(1, 2, 3), 1, true); !errors.Is(err, ErrNotFound) {
+	if _, err := settleHold(h, hold.NewID(1, 2, 3), 1, true); !errors.Is(err, errkind.NotFound) {
 		t.Errorf("no such hold: %v", err)
 	}
-	if _, _, err := h.CancelHold(w.now, "other", v.ID); !errors.Is(err, ErrNotFound) {
+	if _, _, err := h.Holds.Cancel(w.Now, "other", v.ID); !errors.Is(err, errkind.NotFound) {
 		t.Errorf("another tenant's: %v", err)
 	}
 }
@@ -161,38 +148,38 @@ func TestAClosedHoldStaysAsItIs(t *testing.T) {
 // An ID is permanently unknown only if its hold would have arrived by now. Its node may have restarted, or be
 // unreachable for longer.
 func TestAHoldThatMayCome(t *testing.T) {
-	w := newWorld(t, 3, slow(1000))
-	a, b, c := w.nodes[0], w.nodes[1], w.nodes[2]
-	w.settle()
-	v := a.hold("bot", 100, time.Hour)
-	a.flush()
-	a.crash()
-	b.pull(c)
+	w := NewWorld(t, 3, slow(1000))
+	a, b, c := w.Nodes[0], w.Nodes[1], w.Nodes[2]
+	w.Settle()
+	v := openHold(a, "bot", 100, time.Hour)
+	a.Flush()
+	a.Crash()
+	b.Pull(c)
 	for _, silence := range []time.Duration{0, time.Second, time.Minute} {
-		w.pass(silence)
-		if !b.HoldMayCome(w.now, v.ID) {
+		w.Pass(silence)
+		if !b.Holds.MayCome(w.Now, v.ID) {
 			t.Errorf("%v after the last word of its node: it will not come", silence)
 		}
-		if a.HoldMayCome(w.now, hold.NewID(w.now.Wall, a.run, 7)) {
+		if a.Holds.MayCome(w.Now, hold.NewID(w.Now.Wall, a.Node.Run, 7)) {
 			t.Error("a node waits for a hold of its own")
 		}
 	}
-	if !b.HoldMayCome(w.now, hold.NewID(w.now.Wall, 999, 1)) {
+	if !b.Holds.MayCome(w.Now, hold.NewID(w.Now.Wall, 999, 1)) {
 		t.Error("a hold of a node that has just started will not come")
 	}
-	w.settle()
-	if _, err := b.settleHold(v.ID, 30, true); err != nil {
+	w.Settle()
+	if _, err := settleHold(b, v.ID, 30, true); err != nil {
 		t.Errorf("when it came: %v", err)
 	}
-	w.pass(11 * time.Second)
-	w.settle()
+	w.Pass(11 * time.Second)
+	w.Settle()
 	for why, id := range map[string]hold.ID{
-		"its node was heard since":     hold.NewID(w.now.Wall-10_500, a.run, 9),
-		"a run that nobody knows":      hold.NewID(w.now.Wall-10_500, 999, 1),
-		"of tomorrow":                  hold.NewID(w.now.Wall+10_500, a.run, 9),
-		"of last week, before any cut": hold.NewID(w.now.Wall-7*24*3_600_000, a.run, 9),
+		"its node was heard since":     hold.NewID(w.Now.Wall-10_500, a.Node.Run, 9),
+		"a run that nobody knows":      hold.NewID(w.Now.Wall-10_500, 999, 1),
+		"of tomorrow":                  hold.NewID(w.Now.Wall+10_500, a.Node.Run, 9),
+		"of last week, before any cut": hold.NewID(w.Now.Wall-7*24*3_600_000, a.Node.Run, 9),
 	} {
-		if b.HoldMayCome(w.now, id) {
+		if b.Holds.MayCome(w.Now, id) {
 			t.Errorf("%s: it may come", why)
 		}
 	}
@@ -200,85 +187,85 @@ func TestAHoldThatMayCome(t *testing.T) {
 
 func TestExpiry(t *testing.T) {
 	for _, cancels := range []bool{false, true} {
-		w := newWorld(t, 2, slow(1000))
-		h := w.nodes[0]
-		q := &hold.Request{Request: Request{Tenant: "default", Agent: "bot", Tokens: 100 * token}, TTL: time.Minute, OnExpiry: ratelimit.ExpiryEstimate}
+		w := NewWorld(t, 2, slow(1000))
+		h := w.Nodes[0]
+		q := &hold.Request{Request: ratelimit.Request{Tenant: "default", Agent: "bot", Tokens: 100 * Token}, TTL: time.Minute, OnExpiry: ratelimit.ExpiryEstimate}
 		charged := int64(100)
 		if cancels {
 			q.OnExpiry, charged = ratelimit.ExpiryCancel, 40
 		}
-		out, err := h.OpenHold(w.now, q)
+		out, err := h.Holds.Open(w.Now, q)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := h.settleHold(out.Hold.ID, 40, false); err != nil {
+		if _, err := settleHold(h, out.Hold.ID, 40, false); err != nil {
 			t.Fatal(err)
 		}
-		w.settle()
-		w.pass(time.Minute)
-		w.now.Wall -= time.Hour.Milliseconds() // no business of ours
-		w.tickHolds()
-		w.now.Wall += time.Hour.Milliseconds()
-		w.agree()
-		for _, h := range w.nodes {
-			v, err := h.Hold(w.now, "default", out.Hold.ID)
-			if err != nil || v.State != hold.Expired || v.Charged != charged*token {
-				t.Errorf("%s: %+v, %v", h.id, v, err)
+		w.Settle()
+		w.Pass(time.Minute)
+		w.Now.Wall -= time.Hour.Milliseconds() // no business of ours
+		w.TickHolds()
+		w.Now.Wall += time.Hour.Milliseconds()
+		w.Agree()
+		for _, h := range w.Nodes {
+			v, err := h.Holds.Get(w.Now, "default", out.Hold.ID)
+			if err != nil || v.State != hold.Expired || v.Charged != charged*Token {
+				t.Errorf("%s: %+v, %v", h.ID, v, err)
 			}
-			if h.net() != charged*token || h.CountHolds(w.now, "default", "bot") != 0 {
-				t.Errorf("%s: the rows have %d, %d are open", h.id, h.net(), h.CountHolds(w.now, "default", "bot"))
+			if net(h) != charged*Token || h.Holds.Count(w.Now, "default", "bot") != 0 {
+				t.Errorf("%s: the rows have %d, %d are open", h.ID, net(h), h.Holds.Count(w.Now, "default", "bot"))
 			}
 		}
 		// Any node accepts a late settlement for a while.
-		late, err := w.nodes[1].settleHold(out.Hold.ID, 70, true)
-		if err != nil || !late.Hold.Late || late.Hold.Charged != 70*token {
+		late, err := settleHold(w.Nodes[1], out.Hold.ID, 70, true)
+		if err != nil || !late.Hold.Late || late.Hold.Charged != 70*Token {
 			t.Errorf("late: %+v, %v", late, err)
 		}
-		w.agree()
-		for _, h := range w.nodes {
-			if h.net() != 70*token {
-				t.Errorf("%s after the late settlement: %d", h.id, h.net())
+		w.Agree()
+		for _, h := range w.Nodes {
+			if net(h) != 70*Token {
+				t.Errorf("%s after the late settlement: %d", h.ID, net(h))
 			}
 		}
-		w.sameEverywhere("bot")
+		w.SameEverywhere("bot")
 	}
 }
 
 func TestTooLate(t *testing.T) {
-	w := newWorld(t, 1, slow(1000))
-	h := w.nodes[0]
-	v := h.hold("bot", 100, time.Minute)
-	w.pass(time.Minute + hold.SettleAfterExpiry)
-	if _, err := h.settleHold(v.ID, 30, true); !errors.Is(err, hold.ErrExpired) {
+	w := NewWorld(t, 1, slow(1000))
+	h := w.Nodes[0]
+	v := openHold(h, "bot", 100, time.Minute)
+	w.Pass(time.Minute + hold.SettleAfterExpiry)
+	if _, err := settleHold(h, v.ID, 30, true); !errors.Is(err, hold.ErrExpired) {
 		t.Errorf("%v", err)
 	}
-	if _, _, err := h.CancelHold(w.now, "default", v.ID); !errors.Is(err, hold.ErrExpired) {
+	if _, _, err := h.Holds.Cancel(w.Now, "default", v.ID); !errors.Is(err, hold.ErrExpired) {
 		t.Errorf("%v", err)
 	}
 }
 
 func TestExtension(t *testing.T) {
-	w := newWorld(t, 2, slow(1000))
-	a, b := w.nodes[0], w.nodes[1]
-	v := a.hold("bot", 100, time.Minute)
-	w.settle()
-	w.pass(50 * time.Second)
-	out, _, err := b.SettleHold(w.now, &hold.Settlement{Tenant: "default", ID: v.ID, Used: 10 * token, TTL: time.Minute})
-	if err != nil || out.Hold.Expires != w.now.Wall+60_000 {
+	w := NewWorld(t, 2, slow(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	v := openHold(a, "bot", 100, time.Minute)
+	w.Settle()
+	w.Pass(50 * time.Second)
+	out, _, err := b.Holds.Settle(w.Now, &hold.Settlement{Tenant: "default", ID: v.ID, Used: 10 * Token, TTL: time.Minute})
+	if err != nil || out.Hold.Expires != w.Now.Wall+60_000 {
 		t.Fatalf("%+v, %v", out, err)
 	}
-	w.settle()
-	w.pass(30 * time.Second)
-	w.tickHolds()
-	for _, h := range w.nodes {
-		if n := h.CountHolds(w.now, "default", "bot"); n != 1 {
-			t.Errorf("%s: %d open", h.id, n)
+	w.Settle()
+	w.Pass(30 * time.Second)
+	w.TickHolds()
+	for _, h := range w.Nodes {
+		if n := h.Holds.Count(w.Now, "default", "bot"); n != 1 {
+			t.Errorf("%s: %d open", h.ID, n)
 		}
 	}
-	w.pass(31 * time.Second)
-	for _, h := range w.nodes {
-		if n := h.CountHolds(w.now, "default", "bot"); n != 0 {
-			t.Errorf("%s: %d open after the extension", h.id, n)
+	w.Pass(31 * time.Second)
+	for _, h := range w.Nodes {
+		if n := h.Holds.Count(w.Now, "default", "bot"); n != 0 {
+			t.Errorf("%s: %d open after the extension", h.ID, n)
 		}
 	}
 }
@@ -286,37 +273,37 @@ func TestExtension(t *testing.T) {
 func TestHowManyHolds(t *testing.T) {
 	policy := slow(1000)
 	policy.MaxHolds = 3
-	w := newWorld(t, 2, policy)
-	h := w.nodes[0]
+	w := NewWorld(t, 2, policy)
+	h := w.Nodes[0]
 	var ids []hold.ID
 	for range 3 {
-		ids = append(ids, h.hold("bot", 1, time.Minute).ID)
-		w.pass(time.Second)
+		ids = append(ids, openHold(h, "bot", 1, time.Minute).ID)
+		w.Pass(time.Second)
 	}
-	w.settle()
-	out, err := w.nodes[1].reserve("bot", 1, time.Minute)
+	w.Settle()
+	out, err := reserve(w.Nodes[1], "bot", 1, time.Minute)
 	if err != nil || out.Decision.Allowed || !out.TooMany || out.Decision.RetryAfter != hold.FirstDelay {
 		t.Errorf("the fourth, at the peer: %+v, %v", out, err)
 	}
-	if h.net() != 3*token {
-		t.Errorf("a denial took %d", h.net()-3*token)
+	if net(h) != 3*Token {
+		t.Errorf("a denial took %d", net(h)-3*Token)
 	}
-	if _, err := h.settleHold(ids[1], 1, true); err != nil {
+	if _, err := settleHold(h, ids[1], 1, true); err != nil {
 		t.Fatal(err)
 	}
-	h.hold("bot", 1, time.Minute)
-	w.pass(57 * time.Second)
-	h.hold("bot", 1, time.Minute) // the first has expired
+	openHold(h, "bot", 1, time.Minute)
+	w.Pass(57 * time.Second)
+	openHold(h, "bot", 1, time.Minute) // the first has expired
 }
 
 // A thousand at once on a budget for fifty: fifty get one.
 func TestHoldsOnABudget(t *testing.T) {
-	w := newWorld(t, 1, slow(500))
-	h := w.nodes[0]
+	w := NewWorld(t, 1, slow(500))
+	h := w.Nodes[0]
 	granted := make(chan bool)
 	for range 1000 {
 		go func() {
-			out, err := h.OpenHold(w.now, &hold.Request{Request: Request{Tenant: "default", Agent: "bot", Tokens: 10 * token}, TTL: time.Minute})
+			out, err := h.Holds.Open(w.Now, &hold.Request{Request: ratelimit.Request{Tenant: "default", Agent: "bot", Tokens: 10 * Token}, TTL: time.Minute})
 			granted <- err == nil && out.Decision.Allowed
 		}()
 	}
@@ -326,38 +313,38 @@ func TestHoldsOnABudget(t *testing.T) {
 			n++
 		}
 	}
-	if n != 50 || h.level("bot") != 0 {
-		t.Errorf("%d were granted, %d are left", n, h.level("bot"))
+	if n != 50 || h.Level("bot") != 0 {
+		t.Errorf("%d were granted, %d are left", n, h.Level("bot"))
 	}
 }
 
 // Any node can settle a hold, also after its opener has died.
 func TestAPeerSettles(t *testing.T) {
-	w := newWorld(t, 3, slow(1000))
-	a, b, c := w.nodes[0], w.nodes[1], w.nodes[2]
-	v := a.hold("bot", 100, time.Minute)
-	lost := a.hold("bot", 100, time.Hour)
-	a.flushTo(b, c)
-	w.nodes = w.nodes[1:] // a is never seen again
-	if out, err := b.settleHold(v.ID, 30, true); err != nil || out.Hold.Returned != 70*token {
+	w := NewWorld(t, 3, slow(1000))
+	a, b, c := w.Nodes[0], w.Nodes[1], w.Nodes[2]
+	v := openHold(a, "bot", 100, time.Minute)
+	lost := openHold(a, "bot", 100, time.Hour)
+	a.FlushTo(b, c)
+	w.Nodes = w.Nodes[1:] // a is never seen again
+	if out, err := settleHold(b, v.ID, 30, true); err != nil || out.Hold.Returned != 70*Token {
 		t.Fatalf("%+v, %v", out, err)
 	}
-	w.agree()
-	for _, h := range w.nodes {
-		if h.net() != 130*token {
-			t.Errorf("%s: %d", h.id, h.net())
+	w.Agree()
+	for _, h := range w.Nodes {
+		if net(h) != 130*Token {
+			t.Errorf("%s: %d", h.ID, net(h))
 		}
-		if got := h.level("bot"); got != 870*token {
-			t.Errorf("%s: level %d", h.id, got)
+		if got := h.Level("bot"); got != 870*Token {
+			t.Errorf("%s: level %d", h.ID, got)
 		}
 	}
-	if _, err := c.settleHold(lost.ID, 0, true); err != nil {
+	if _, err := settleHold(c, lost.ID, 0, true); err != nil {
 		t.Fatal(err)
 	}
-	w.agree()
-	w.sameEverywhere("bot")
-	if b.net() != 30*token {
-		t.Errorf("%d are left of both", b.net())
+	w.Agree()
+	w.SameEverywhere("bot")
+	if net(b) != 30*Token {
+		t.Errorf("%d are left of both", net(b))
 	}
 }
 
@@ -365,47 +352,47 @@ func TestAPeerSettles(t *testing.T) {
 func TestTheDeadIssuersHoldsExpire(t *testing.T) {
 	policy := slow(1000)
 	policy.OnExpiry = ratelimit.ExpiryCancel
-	w := newWorld(t, 3, policy)
-	a, b, c := w.nodes[0], w.nodes[1], w.nodes[2]
-	a.hold("bot", 100, time.Minute)
-	a.flushTo(b, c)
-	w.nodes = w.nodes[1:]
-	for _, h := range w.nodes {
-		h.seePeers() // a has failed
+	w := NewWorld(t, 3, policy)
+	a, b, c := w.Nodes[0], w.Nodes[1], w.Nodes[2]
+	openHold(a, "bot", 100, time.Minute)
+	a.FlushTo(b, c)
+	w.Nodes = w.Nodes[1:]
+	for _, h := range w.Nodes {
+		h.SeePeers() // a has failed
 	}
-	w.pass(time.Minute)
-	w.agree()
-	for _, h := range w.nodes {
-		if h.net() != 0 || h.level("bot") != 1000*token {
-			t.Errorf("%s: the rows have %d, the level is %d", h.id, h.net(), h.level("bot"))
+	w.Pass(time.Minute)
+	w.Agree()
+	for _, h := range w.Nodes {
+		if net(h) != 0 || h.Level("bot") != 1000*Token {
+			t.Errorf("%s: the rows have %d, the level is %d", h.ID, net(h), h.Level("bot"))
 		}
 	}
-	w.sameEverywhere("bot")
+	w.SameEverywhere("bot")
 }
 
 func TestHoldsSurviveACrash(t *testing.T) {
-	w := newWorld(t, 2, slow(1000))
-	h := w.nodes[0]
-	kept := h.hold("bot", 100, time.Minute)
-	h.flush()
-	gone := h.hold("bot", 100, time.Minute)
-	if _, err := h.settleHold(kept.ID, 10, true); err != nil {
+	w := NewWorld(t, 2, slow(1000))
+	h := w.Nodes[0]
+	kept := openHold(h, "bot", 100, time.Minute)
+	h.Flush()
+	gone := openHold(h, "bot", 100, time.Minute)
+	if _, err := settleHold(h, kept.ID, 10, true); err != nil {
 		t.Fatal(err)
 	}
-	h.crash() // forgets the settlement and the second hold, with what it took
-	if h.net() != 100*token || h.CountHolds(w.now, "default", "bot") != 1 {
-		t.Errorf("the rows have %d, %d are open", h.net(), h.CountHolds(w.now, "default", "bot"))
+	h.Crash() // forgets the settlement and the second hold, with what it took
+	if net(h) != 100*Token || h.Holds.Count(w.Now, "default", "bot") != 1 {
+		t.Errorf("the rows have %d, %d are open", net(h), h.Holds.Count(w.Now, "default", "bot"))
 	}
-	if _, err := h.settleHold(gone.ID, 10, true); !errors.Is(err, ErrNotFound) {
+	if _, err := settleHold(h, gone.ID, 10, true); !errors.Is(err, errkind.NotFound) {
 		t.Errorf("what was lost: %v", err)
 	}
-	if out, err := h.settleHold(kept.ID, 20, true); err != nil || out.Hold.Charged != 20*token {
+	if out, err := settleHold(h, kept.ID, 20, true); err != nil || out.Hold.Charged != 20*Token {
 		t.Errorf("what was kept: %+v, %v", out, err)
 	}
-	w.agree()
-	w.sameEverywhere("bot")
-	if w.nodes[1].net() != 20*token {
-		t.Errorf("the peer has %d", w.nodes[1].net())
+	w.Agree()
+	w.SameEverywhere("bot")
+	if net(w.Nodes[1]) != 20*Token {
+		t.Errorf("the peer has %d", net(w.Nodes[1]))
 	}
 }
 
@@ -413,113 +400,113 @@ func TestDurableHolds(t *testing.T) {
 	for _, mode := range []ratelimit.Durability{ratelimit.Reserve, ratelimit.Sync} {
 		policy := slow(1000)
 		policy.Durability = mode
-		w := newWorld(t, 1, policy)
-		h := w.nodes[0]
-		out, err := h.reserve("bot", 100, time.Minute)
-		if err != nil || out.Wait == 0 {
+		w := NewWorld(t, 1, policy)
+		h := w.Nodes[0]
+		out, err := reserve(h, "bot", 100, time.Minute)
+		if err != nil || out.Wait.None() {
 			t.Fatalf("%s: %+v, %v", mode, out, err)
 		}
-		h.flush()
-		if h.Durable() < out.Wait {
+		h.Flush()
+		if h.Node.Durable() < out.Wait.Flush {
 			t.Errorf("%s: the flush did not bring it to disk", mode)
 		}
-		h.crash()
-		if _, wait, err := h.SettleHold(w.now, &hold.Settlement{Tenant: "default", ID: out.Hold.ID, Used: 5 * token, Final: true}); err != nil || wait == 0 {
+		h.Crash()
+		if _, wait, err := h.Holds.Settle(w.Now, &hold.Settlement{Tenant: "default", ID: out.Hold.ID, Used: 5 * Token, Final: true}); err != nil || wait.None() {
 			t.Errorf("%s: settled with %d, %v", mode, wait, err)
 		}
 	}
 }
 
 func TestHoldsOfADeletedAgent(t *testing.T) {
-	w := newWorld(t, 2, slow(1000))
-	a, b := w.nodes[0], w.nodes[1]
-	v := a.hold("bot", 100, time.Minute)
-	w.settle()
-	if _, err := a.DeleteAgent(w.now, "default", "bot"); err != nil {
+	w := NewWorld(t, 2, slow(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	v := openHold(a, "bot", 100, time.Minute)
+	w.Settle()
+	if _, err := a.Buckets.DeleteAgent(w.Now, "default", "bot"); err != nil {
 		t.Fatal(err)
 	}
-	w.settle()
-	if _, err := b.settleHold(v.ID, 500, true); err != nil {
+	w.Settle()
+	if _, err := settleHold(b, v.ID, 500, true); err != nil {
 		t.Fatal(err)
 	}
-	w.agree()
-	for _, h := range w.nodes {
-		if h.net() != 0 || h.level("bot") != 1000*token {
-			t.Errorf("%s: the hold of a former life counts %d", h.id, h.net())
+	w.Agree()
+	for _, h := range w.Nodes {
+		if net(h) != 0 || h.Level("bot") != 1000*Token {
+			t.Errorf("%s: the hold of a former life counts %d", h.ID, net(h))
 		}
 	}
-	w.sameEverywhere("bot")
+	w.SameEverywhere("bot")
 }
 
 func TestASettlementThatBills(t *testing.T) {
-	w := newWorld(t, 2, slow(1000))
-	a := w.nodes[0]
-	a.price(rating.Price{Model: "gpt-*", Currency: "USD", OutputPerMillion: 10 * usd})
-	w.pass(time.Second)
-	v := a.hold("bot", 100, time.Minute)
-	s := &hold.Settlement{Tenant: "default", ID: v.ID, Used: 30 * token, Final: true, Usage: &rating.Event{Model: "gpt-4", Usage: rating.Usage{OutputTokens: 30, Requests: 1}}}
-	w.settle()
-	for _, h := range w.nodes { // both, without knowing of each other
-		if out, wait, err := h.SettleHold(w.now, s); err != nil || wait == 0 || out.Usage.Charge.Total != 300_000 {
-			t.Errorf("%s: %+v %d %v", h.id, out.Usage, wait, err)
+	w := NewWorld(t, 2, slow(1000))
+	a := w.Nodes[0]
+	a.Price(rating.Price{Model: "gpt-*", Currency: "USD", OutputPerMillion: 10 * USD})
+	w.Pass(time.Second)
+	v := openHold(a, "bot", 100, time.Minute)
+	s := &hold.Settlement{Tenant: "default", ID: v.ID, Used: 30 * Token, Final: true, Usage: &rating.Event{Model: "gpt-4", Usage: rating.Usage{OutputTokens: 30, Requests: 1}}}
+	w.Settle()
+	for _, h := range w.Nodes { // both, without knowing of each other
+		if out, wait, err := h.Holds.Settle(w.Now, s); err != nil || wait.None() || out.Usage.Charge.Total != 300_000 {
+			t.Errorf("%s: %+v %d %v", h.ID, out.Usage, wait, err)
 		}
 	}
-	if out, _, err := a.SettleHold(w.now, s); err != nil || !out.Again || !out.Usage.Duplicate {
+	if out, _, err := a.Holds.Settle(w.Now, s); err != nil || !out.Again || !out.Usage.Duplicate {
 		t.Errorf("again: %+v, %v", out, err)
 	}
 	other := *s
 	other.Usage = &rating.Event{EventID: v.ID.String(), Model: "gpt-4", Usage: rating.Usage{OutputTokens: 31, Requests: 1}}
-	if _, _, err := a.SettleHold(w.now, &other); !errors.Is(err, ErrEventConflict) {
+	if _, _, err := a.Holds.Settle(w.Now, &other); !errors.Is(err, billing.ErrEventConflict) {
 		t.Errorf("other usage: %v", err)
 	}
-	w.agree()
-	for _, h := range w.nodes {
-		if h.net() != 30*token || h.used().Requests != 1 {
-			t.Errorf("%s: %d tokens, %+v", h.id, h.net(), h.used())
+	w.Agree()
+	for _, h := range w.Nodes {
+		if net(h) != 30*Token || h.Used().Requests != 1 {
+			t.Errorf("%s: %d tokens, %+v", h.ID, net(h), h.Used())
 		}
 	}
 }
 
 // An unsuccessful settlement bills nothing, an unbillable one settles nothing.
 func TestSettleAndBillTogetherOrNotAtAll(t *testing.T) {
-	w := newWorld(t, 1, slow(1000))
-	h := w.nodes[0]
-	v := h.hold("bot", 100, time.Minute)
-	late := &rating.Event{Model: "m", OccurredAt: rating.UnixMS(w.now.Wall - 2*MaxEventAge.Milliseconds()), Usage: rating.Usage{OutputTokens: 1, Requests: 1}}
-	if _, _, err := h.SettleHold(w.now, &hold.Settlement{Tenant: "default", ID: v.ID, Used: token, Final: true, Usage: late}); !errors.Is(err, ErrTooLate) {
+	w := NewWorld(t, 1, slow(1000))
+	h := w.Nodes[0]
+	v := openHold(h, "bot", 100, time.Minute)
+	late := &rating.Event{Model: "m", OccurredAt: rating.UnixMS(w.Now.Wall - 2*billing.MaxEventAge.Milliseconds()), Usage: rating.Usage{OutputTokens: 1, Requests: 1}}
+	if _, _, err := h.Holds.Settle(w.Now, &hold.Settlement{Tenant: "default", ID: v.ID, Used: Token, Final: true, Usage: late}); !errors.Is(err, billing.ErrTooLate) {
 		t.Errorf("%v", err)
 	}
-	if got, err := h.Hold(w.now, "default", v.ID); err != nil || got.State != hold.Open || h.net() != 100*token {
+	if got, err := h.Holds.Get(w.Now, "default", v.ID); err != nil || got.State != hold.Open || net(h) != 100*Token {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if _, _, err := h.CancelHold(w.now, "default", v.ID); err != nil {
+	if _, _, err := h.Holds.Cancel(w.Now, "default", v.ID); err != nil {
 		t.Fatal(err)
 	}
 	usage := &rating.Event{Model: "m", Usage: rating.Usage{OutputTokens: 1, Requests: 1}}
-	if _, _, err := h.SettleHold(w.now, &hold.Settlement{Tenant: "default", ID: v.ID, Used: token, Final: true, Usage: usage}); !errors.Is(err, hold.ErrClosed) {
+	if _, _, err := h.Holds.Settle(w.Now, &hold.Settlement{Tenant: "default", ID: v.ID, Used: Token, Final: true, Usage: usage}); !errors.Is(err, hold.ErrClosed) {
 		t.Errorf("%v", err)
 	}
-	if h.used().Requests != 0 {
-		t.Errorf("billed %+v", h.used())
+	if h.Used().Requests != 0 {
+		t.Errorf("billed %+v", h.Used())
 	}
 }
 
 func TestHoldsAreListed(t *testing.T) {
-	w := newWorld(t, 1, slow(1000))
-	h := w.nodes[0]
+	w := NewWorld(t, 1, slow(1000))
+	h := w.Nodes[0]
 	var ids []hold.ID
 	for range 5 {
-		ids = append(ids, h.hold("bot", 1, time.Minute).ID)
+		ids = append(ids, openHold(h, "bot", 1, time.Minute).ID)
 	}
-	h.hold("other", 1, time.Minute)
-	if _, err := h.settleHold(ids[2], 1, true); err != nil {
+	openHold(h, "other", 1, time.Minute)
+	if _, err := settleHold(h, ids[2], 1, true); err != nil {
 		t.Fatal(err)
 	}
-	first, more := h.Holds(w.now, "default", "bot", hold.ID{}, 3)
+	first, more := h.Holds.List(w.Now, "default", "bot", hold.ID{}, 3)
 	if len(first) != 3 || !more || first[2].ID != ids[3] {
 		t.Fatalf("%v %v", first, more)
 	}
-	rest, more := h.Holds(w.now, "default", "bot", first[2].ID, 3)
+	rest, more := h.Holds.List(w.Now, "default", "bot", first[2].ID, 3)
 	if len(rest) != 1 || more || rest[0].ID != ids[4] {
 		t.Errorf("%v %v", rest, more)
 	}
@@ -527,16 +514,16 @@ func TestHoldsAreListed(t *testing.T) {
 
 // An ended hold is removed from memory and disk when all members have it. Its charge remains.
 func TestHoldsAreForgotten(t *testing.T) {
-	w := newWorld(t, 2, slow(1000))
-	a, b := w.nodes[0], w.nodes[1]
-	v := a.hold("bot", 100, time.Minute)
-	w.settle()
-	if _, err := b.settleHold(v.ID, 30, true); err != nil {
+	w := NewWorld(t, 2, slow(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	v := openHold(a, "bot", 100, time.Minute)
+	w.Settle()
+	if _, err := settleHold(b, v.ID, 30, true); err != nil {
 		t.Fatal(err)
 	}
-	w.agree()
-	segments := func(h *host) (n int) {
-		if err := h.store.Registers(string(crdt.SpaceHold), "", func(key string, _ crdt.Register) bool {
+	w.Agree()
+	segments := func(h *Host) (n int) {
+		if err := h.Node.Store.Registers(string(crdt.SpaceHold), "", func(key string, _ crdt.Register) bool {
 			if !strings.HasSuffix(key, "/floor") {
 				n++
 			}
@@ -547,77 +534,77 @@ func TestHoldsAreForgotten(t *testing.T) {
 		return n
 	}
 	collect := func() {
-		for _, h := range w.nodes {
-			if _, err := h.Collect(w.now, 1000); err != nil {
+		for _, h := range w.Nodes {
+			if _, err := h.Collect(w.Now, 1000); err != nil {
 				t.Fatal(err)
 			}
 		}
-		w.agree()
+		w.Agree()
 	}
 	collect()
 	if segments(a) != 2 || segments(b) != 2 {
 		t.Fatalf("%d and %d segments", segments(a), segments(b))
 	}
-	w.pass(time.Hour)
+	w.Pass(time.Hour)
 	collect() // no peer has sent a page for that hour
 	if segments(a) != 2 {
 		t.Errorf("forgotten before the peer was heard")
 	}
 	collect()
 	collect()
-	for _, h := range w.nodes {
-		if s := h.Stats(w.now); segments(h) != 0 || s.HoldsEnded != 0 || s.Holds != 0 {
-			t.Errorf("%s: %d segments, %d holds remembered", h.id, segments(h), s.HoldsEnded)
+	for _, h := range w.Nodes {
+		if s := h.Stats(w.Now); segments(h) != 0 || s.Holds.Ended != 0 || s.Holds.Open != 0 {
+			t.Errorf("%s: %d segments, %d holds remembered", h.ID, segments(h), s.Holds.Ended)
 		}
-		if h.net() != 30*token {
-			t.Errorf("%s: %d", h.id, h.net())
+		if net(h) != 30*Token {
+			t.Errorf("%s: %d", h.ID, net(h))
 		}
 	}
-	w.sameEverywhere("bot")
+	w.SameEverywhere("bot")
 }
 
 func TestTheMemoryOfHoldsIsBounded(t *testing.T) {
-	w := newWorld(t, 1, slow(1000))
-	h := w.nodes[0]
-	h.holds.Max = 10
+	w := NewWorld(t, 1, slow(1000))
+	h := w.Nodes[0]
+	h.Holds.Table().Max = 10
 	var ids []hold.ID
 	for range 10 {
-		ids = append(ids, h.hold("bot", 1, time.Hour).ID)
+		ids = append(ids, openHold(h, "bot", 1, time.Hour).ID)
 	}
-	if _, err := h.reserve("bot", 1, time.Hour); !errors.Is(err, hold.ErrFull) {
+	if _, err := reserve(h, "bot", 1, time.Hour); !errors.Is(err, hold.ErrFull) {
 		t.Errorf("one more: %v", err)
 	}
 	for _, id := range ids {
-		if _, err := h.settleHold(id, 1, true); err != nil {
+		if _, err := settleHold(h, id, 1, true); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for range 30 {
-		w.pass(time.Millisecond)
-		if _, err := h.settleHold(h.hold("bot", 1, time.Hour).ID, 1, true); err != nil {
+		w.Pass(time.Millisecond)
+		if _, err := settleHold(h, openHold(h, "bot", 1, time.Hour).ID, 1, true); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if s := h.Stats(w.now); s.HoldsEnded != 10 || s.Holds != 0 || h.holds.AgentOpen(agentName("default", "bot")) != 0 {
-		t.Errorf("%d ended, %d open", s.HoldsEnded, s.Holds)
+	if s := h.Stats(w.Now); s.Holds.Ended != 10 || s.Holds.Open != 0 || h.Holds.Table().AgentOpen(hold.Owner("default", "bot")) != 0 {
+		t.Errorf("%d ended, %d open", s.Holds.Ended, s.Holds)
 	}
 }
 
 func TestTwoSettlementsOfOneHoldCountAsTheLargerOne(t *testing.T) {
-	w := newWorld(t, 2, slow(1000))
-	open := w.nodes[0].hold("bot", 100, time.Minute)
-	w.settle()
+	w := NewWorld(t, 2, slow(1000))
+	open := openHold(w.Nodes[0], "bot", 100, time.Minute)
+	w.Settle()
 	for i, used := range []int64{30, 70} {
-		if _, err := w.nodes[i].settleHold(open.ID, used, true); err != nil {
+		if _, err := settleHold(w.Nodes[i], open.ID, used, true); err != nil {
 			t.Fatal(err)
 		}
 	}
-	w.agree()
+	w.Agree()
 	var corrected uint64
-	for _, h := range w.nodes {
-		stats := h.Stats(w.now)
-		if corrected += stats.HoldsCorrected; h.net() != 70*token || stats.HoldConflicts != 1 {
-			t.Errorf("%s counts %d tokens and %d conflicts, want 70 and 1", h.id, h.net()/token, stats.HoldConflicts)
+	for _, h := range w.Nodes {
+		stats := h.Stats(w.Now)
+		if corrected += stats.Holds.Corrected; net(h) != 70*Token || stats.Holds.Conflicts != 1 {
+			t.Errorf("%s counts %d tokens and %d conflicts, want 70 and 1", h.ID, net(h)/Token, stats.Holds.Conflicts)
 		}
 	}
 	if corrected != 1 {

@@ -6,196 +6,188 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/hold"
+	"github.com/openclaw/clawd/node/register"
 )
 
 // The parts of holds reach the disk and the other nodes in registers, like everything else that is not a counter.
 
-// sealHolds stages what this node did about holds since the last flush. Called with the merge lock held, as the flush
-// begins.
-func (b *holdBook) sealHolds(now Instant) {
-	b.buckets.holds.WriteSegments(now, func(key crdt.RegisterKey, value []byte) {
-		b.stage(now, key.Encode(), crdt.Register{Value: value, Version: b.clock.Now(now.Wall), Writer: b.self, Origin: b.run}, true, false)
+// seal adds what this node did about holds to the flush that begins: their parts, the rights that settled holds did not use, and
+// their usage.
+func (b *Holds) seal(tx commit.Tx) {
+	b.table.WriteSegments(tx.Now, func(key crdt.RegisterKey, value []byte) {
+		b.failIf(b.regs.Put(tx, key.Encode(), crdt.Register{Value: value}, register.Fresh|register.Quiet))
 	})
+	for _, c := range b.table.TakeCharges(b.buckets.Policies().Strict) {
+		for _, key := range c.Buckets {
+			b.failIf(b.buckets.SpendRights(tx.Now, key, c.Diff.Tokens))
+		}
+		for _, key := range c.MoneyBuckets {
+			b.failIf(b.buckets.SpendRights(tx.Now, key, c.Diff.Money))
+		}
+	}
+	b.buckets.AdjustSpent(tx, b.table.TakeUsage())
 }
 
-// segmentChanged takes a register about holds from a peer or from the disk. Called with the merge lock held.
-func (b *holdBook) segmentChanged(now Instant, key crdt.RegisterKey, reg crdt.Register) {
+func (b *Holds) failIf(err error) {
+	if err != nil {
+		b.node.Store.Fail(err)
+	}
+}
+
+// segmentChanged takes a register about holds from a peer or from the disk.
+func (b *Holds) segmentChanged(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) {
 	if !hold.IsForgottenName(key.Name) {
-		if b.buckets.holds.MergeSegment(now, key.Name, reg.Value) != nil {
-			b.counters.unreadable.Add(1)
+		if b.table.MergeSegment(tx.Now, key.Name, reg.Value) != nil {
+			b.regs.NoteUnreadable()
 		}
 		return
 	}
 	if _, ok := hold.DecodeForgotten(reg.Value); !ok {
-		b.counters.unreadable.Add(1)
-	} else if b.buckets.holds.Loaded() { // else loadForgottenHolds reads the one that counts
+		b.regs.NoteUnreadable()
+	} else if b.table.Loaded() { // else loadForgotten reads the one that counts
 		// The limit of a peer is its own: a hold may have expired by its clock and still be open here. But a node that began
 		// with the state of another must store its own limit before it keeps a newer one of that node.
-		if err := b.saveForgottenHolds(now); err != nil {
-			b.store.Fail(err) // the next start would use the limit of the peer
+		if err := b.saveForgotten(tx); err != nil {
+			b.node.Store.Fail(err) // the next start would use the limit of the peer
 		}
 	}
-}
-
-// tickHolds ends expired holds and corrects booked amounts. Called with the merge lock held.
-func (b *holdBook) tickHolds(now Instant) {
-	b.buckets.holds.Expire(now.Mono)
-	if !b.buckets.holds.NeedsCorrection() || b.members.awaitsPeers(now) {
-		return
-	}
-	members := append(b.members.otherMembers(), b.self)
-	slices.Sort(members)
-	b.buckets.holds.Correct(now, holdRows{b.buckets}, members, func(n crdt.NodeID) bool { return b.members.correctsHolds(now, n) })
 }
 
 // correctionPatience is how long a node waits for its peers after a start before it corrects holds: its own view is old.
 const correctionPatience = 10 * time.Second
 
+// tick ends expired holds and corrects booked amounts.
+func (b *Holds) tick(tx commit.Tx) {
+	b.table.Expire(tx.Now.Mono)
+	if !b.table.NeedsCorrection() || b.awaitsPeers(tx) {
+		return
+	}
+	members := append(b.peers.Others(tx), b.node.ID)
+	slices.Sort(members)
+	b.table.Correct(tx.Now, holdRows{b}, members, func(n crdt.NodeID) bool { return b.present(tx, n) })
+}
+
 // awaitsPeers reports whether a member has not been heard since the start.
-func (rep *replication) awaitsPeers(now Instant) bool {
-	if now.Mono-rep.startMono >= correctionPatience.Nanoseconds() {
-		return false
-	}
-	for n, p := range rep.peers {
-		if !rep.former.has(n) && p.facts.Heard.Load() <= rep.startMono {
-			return true
-		}
-	}
-	return false
+func (b *Holds) awaitsPeers(tx commit.Tx) bool {
+	return tx.Now.Mono-b.startMono < correctionPatience.Nanoseconds() && slices.ContainsFunc(b.peers.Others(tx), func(n crdt.NodeID) bool {
+		heard, _, _ := b.peers.Heard(tx, n)
+		return heard <= b.startMono
+	})
 }
 
-// correctsHolds reports whether a node is present, so that it can correct a hold.
-func (rep *replication) correctsHolds(now Instant, n crdt.NodeID) bool {
-	if n == rep.self {
-		return true
-	}
-	p := rep.peers[n]
-	if p == nil || rep.former.has(n) {
-		return false
-	}
-	return p.state == PeerAlive || now.Mono-p.facts.Heard.Load() < correctionPatience.Nanoseconds()
+// present reports whether a node can correct a hold.
+func (b *Holds) present(tx commit.Tx, n crdt.NodeID) bool {
+	heard, alive, member := b.peers.Heard(tx, n)
+	return n == b.node.ID || member && (alive || tx.Now.Mono-heard < correctionPatience.Nanoseconds())
 }
 
-// forgetHolds forgets ended holds as soon as this node knows what the other members did to them, and they know what was
-// done here: a member that does not know it would correct the rows again, and nobody would be left to reverse that. Called
-// with the merge lock held.
-func (b *holdBook) forgetHolds(now Instant) {
-	members := b.members.otherMembers()
-	heard, known := b.members.acks.Known(b.members.knownUpTo, members)
+// forget forgets ended holds as soon as this node knows what the other members did to them, and they know what was done here: a
+// member that does not know it would correct the rows again, and nobody would be left to reverse that.
+func (b *Holds) forget(tx commit.Tx) {
+	members := b.peers.Others(tx)
+	heard, known := b.peers.CaughtUp(tx, members...)
 	if !known {
 		heard = math.MinInt64
 	}
-	b.buckets.holds.Forget(now.Mono, min(heard, now.Mono), b.members.acknowledgedSince(members))
+	b.table.Forget(tx.Now.Mono, min(heard, tx.Now.Mono), b.peers.AcknowledgedSince(tx, members))
 }
 
-// segmentSeen is a segment that a walk over the registers has met, with the first of its holds.
-type segmentSeen struct {
-	key   string
-	first hold.ID
+func (b *Holds) examineSegment(key string, reg crdt.Register) func(commit.Tx) error {
+	first := hold.FirstID(reg.Value)
+	return func(tx commit.Tx) error { return b.collectSegment(tx, key, first) }
 }
 
-// collectSegment deletes a segment if all its holds are forgotten here, and every member has it or they expired so long ago
-// that it makes no difference. Called with the merge lock held.
-func (b *holdBook) collectSegment(now Instant, s segmentSeen, members []crdt.NodeID) error {
-	if b.buckets.holds.Has(s.first) {
+// collectSegment deletes a segment if all its holds are forgotten here, and every member has it or they expired so long ago that it
+// makes no difference.
+func (b *Holds) collectSegment(tx commit.Tx, key string, first hold.ID) error {
+	if b.table.Has(first) {
 		return nil // the usual case, which need not read the segment
 	}
-	reg, found, err := b.register(s.key)
+	reg, found, err := b.regs.Get(key)
 	if err != nil || !found {
 		return err
 	}
-	k, err := crdt.ParseRegisterKey(s.key)
+	k, err := crdt.ParseRegisterKey(key)
 	if err != nil {
-		return nil //nolint:nilerr // written by a newer version
+		return nil // written by a newer version
 	}
-	inUse, outdated := b.buckets.holds.SegmentInUse(now, k.Name, reg.Value)
-	if inUse || !outdated && b.members.acks.Min(reg.Origin, members) < reg.Seq && !b.members.runs.isCollected(reg.Origin) {
+	inUse, outdated := b.table.SegmentInUse(tx.Now, k.Name, reg.Value)
+	if inUse || !outdated && !b.peers.AllHave(tx, reg.Origin, reg.Seq) {
 		return nil
 	}
-	if err := b.saveForgottenHolds(now); err != nil {
+	if err := b.saveForgotten(tx); err != nil {
 		return err
 	}
-	return b.dropRegister(s.key, reg)
+	return b.regs.Drop(tx, key, reg)
 }
 
-// segmentOver reports whether a register is a segment that may have been deleted here while a peer still has it.
-func (b *holdBook) segmentOver(now Instant, key string, reg *crdt.Register) bool {
-	k, err := crdt.ParseRegisterKey(key)
-	return err == nil && k.Space == crdt.SpaceHold && b.buckets.holds.SegmentForgotten(now, k.Name, reg.Value)
+func (b *Holds) segmentForgotten(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) bool {
+	return b.table.SegmentForgotten(tx.Now, k.Name, reg.Value)
 }
 
-// saveForgottenHolds puts the expiry up to which holds are forgotten into the next flush. Called with the merge lock held,
-// which must not be released before the segments of those holds are dropped.
-func (b *holdBook) saveForgottenHolds(now Instant) error {
-	expires, unsaved := b.buckets.holds.UnsavedForgotten()
+// saveForgotten stores the expiry up to which holds are forgotten. The segments of those holds must be dropped in the same flush.
+func (b *Holds) saveForgotten(tx commit.Tx) error {
+	expires, unsaved := b.table.UnsavedForgotten()
 	if !unsaved {
 		return nil
 	}
-	name := hold.ForgottenKey(b.self).Encode()
-	have, _, err := b.register(name)
+	err := b.regs.Put(tx, hold.ForgottenKey(b.node.ID).Encode(), crdt.Register{Value: hold.EncodeForgotten(expires)}, register.Quiet)
 	if err != nil {
 		return err
 	}
-	if b.buckets.policies.Load().Strict {
-		b.buckets.holds.KeepPlaces(now.Mono)
+	if b.buckets.Policies().Strict {
+		b.table.KeepPlaces(tx.Now.Mono)
 	}
-	b.buckets.holds.ForgottenSaved()
-	b.stage(now, name, crdt.Register{
-		Value: hold.EncodeForgotten(expires), Version: b.clock.NowAfter(now.Wall, have.Version), Writer: b.self, Origin: b.run,
-	}, true, false)
+	b.table.ForgottenSaved()
 	return nil
 }
 
-// loadForgottenHolds reads the expiry up to which holds were forgotten before this start. A node that began with the state
+// loadForgotten reads the expiry up to which holds were forgotten before this start. A node that began with the state
 // of a donor uses that of the donor until it has its own.
-func (b *holdBook) loadForgottenHolds() error {
-	own, found, err := b.store.Register(hold.ForgottenKey(b.self).Encode())
+func (b *Holds) loadForgotten(commit.Tx) error {
+	own, found, err := b.node.Store.Register(hold.ForgottenKey(b.node.ID).Encode())
 	if err != nil {
 		return err
 	}
 	borrowed := false
 	if !found {
 		var donor crdt.NodeID
-		if donor, borrowed, err = b.store.Donor(); err != nil {
+		if donor, borrowed, err = b.node.Store.Donor(); err != nil {
 			return err
 		}
 		if borrowed {
-			if own, _, err = b.store.Register(hold.ForgottenKey(donor).Encode()); err != nil {
+			if own, _, err = b.node.Store.Register(hold.ForgottenKey(donor).Encode()); err != nil {
 				return err
 			}
 		}
 	}
 	expires, _ := hold.DecodeForgotten(own.Value)
-	b.buckets.holds.FinishLoading(expires, !borrowed)
+	b.table.FinishLoading(expires, !borrowed)
 	return nil
 }
 
-// HoldMayCome reports whether an unknown hold may still arrive from a peer: it was opened a moment ago, or a moment before
-// its node was heard for the last time.
-func (rep *replication) HoldMayCome(now Instant, id hold.ID) bool {
+// MayCome reports whether an unknown hold may still arrive from a peer: it was opened a moment ago, or a moment before its node was
+// heard for the last time.
+func (b *Holds) MayCome(now crdt.Instant, id hold.ID) bool {
 	const moment = 10 * time.Second
 	age := time.Duration(now.Wall-id.Opened()) * time.Millisecond
 	if age < -moment || age > hold.MaxTTL {
 		return false
 	}
-	rep.merge.Lock()
-	defer rep.merge.Unlock()
-	run := rep.runs.all[id.Run()]
-	if run == nil {
+	tx := b.node.Begin(now)
+	defer tx.End()
+	opener := b.peers.NodeOf(tx, id.Run())
+	if opener == 0 {
 		return age < moment // its node may have started just now
 	}
-	p := rep.peers[run.Node]
-	if p == nil || rep.former.has(run.Node) {
-		return false
-	}
-	silent := time.Duration(now.Mono - p.facts.Heard.Load())
-	return age-silent < moment
+	heard, _, member := b.peers.Heard(tx, opener)
+	return member && age-time.Duration(now.Mono-heard) < moment
 }
 
-// HoldNews returns a channel that is closed when parts of holds arrive from peers.
-func (b *holdBook) HoldNews() <-chan struct{} {
-	b.merge.Lock()
-	defer b.merge.Unlock()
-	return b.buckets.holds.Changed()
+// News returns a channel that is closed when parts of holds arrive from peers.
+func (b *Holds) News() <-chan struct{} {
+	defer b.node.Read().End()
+	return b.table.Changed()
 }

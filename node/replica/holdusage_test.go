@@ -1,38 +1,40 @@
-package replica
+package replica_test
 
 import (
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/hold"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
+	. "github.com/openclaw/clawd/test/replicatest"
 )
 
 // flushUsage flushes to the peers and returns the usage of all agents in tokens, as
 // metrics count it.
-func (h *host) flushUsage(peers ...*host) (tokens int64) {
-	h.w.t.Helper()
-	f := h.flush()
-	f.Spent(func(s Spent) { tokens += s.Amount })
+func flushUsage(h *Host, peers ...*Host) (tokens int64) {
+	h.World.T.Helper()
+	f := h.Flush()
+	f.Cells.Spent(func(s bucket.Spent) { tokens += s.Amount })
 	for _, p := range peers {
 		for _, page := range f.Pages {
-			if !h.push(p, page) {
-				h.w.t.Fatal("a page was refused")
+			if !h.Push(p, page) {
+				h.World.T.Fatal("a page was refused")
 			}
 		}
 	}
-	return tokens / token
+	return tokens / Token
 }
 
 func TestUsageThatFlushesReport(t *testing.T) {
-	type step func(t *testing.T, h *host)
+	type step func(t *testing.T, h *Host)
 	var open hold.View
 	newHold := func(n int64, onExpiry string) step {
-		return func(t *testing.T, h *host) {
-			q := &hold.Request{Request: Request{Tenant: "default", Agent: "bot", Tokens: n * token}, TTL: time.Minute, OnExpiry: onExpiry}
-			out, err := h.OpenHold(h.w.now, q)
+		return func(t *testing.T, h *Host) {
+			q := &hold.Request{Request: ratelimit.Request{Tenant: "default", Agent: "bot", Tokens: n * Token}, TTL: time.Minute, OnExpiry: onExpiry}
+			out, err := h.Holds.Open(h.World.Now, q)
 			if err != nil || !out.Decision.Allowed {
 				t.Fatalf("%+v, %v", out, err)
 			}
@@ -40,42 +42,42 @@ func TestUsageThatFlushesReport(t *testing.T) {
 		}
 	}
 	settle := func(n int64, final bool) step {
-		return func(t *testing.T, h *host) {
-			if _, err := h.settleHold(open.ID, n, final); err != nil {
+		return func(t *testing.T, h *Host) {
+			if _, err := settleHold(h, open.ID, n, final); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	cancel := func(t *testing.T, h *host) {
-		if _, _, err := h.CancelHold(h.w.now, "default", open.ID); err != nil {
+	cancel := func(t *testing.T, h *Host) {
+		if _, _, err := h.Holds.Cancel(h.World.Now, "default", open.ID); err != nil {
 			t.Fatal(err)
 		}
 	}
 	take := func(n int64) step {
-		return func(t *testing.T, h *host) {
-			if !h.take("bot", n) {
+		return func(t *testing.T, h *Host) {
+			if !h.Take("bot", n) {
 				t.Fatal("denied")
 			}
 		}
 	}
 	refund := func(n int64) step {
-		return func(t *testing.T, h *host) {
-			given, _, err := h.Refund(h.w.now, &Request{Tenant: "default", Agent: "bot", Tokens: n * token})
-			if err != nil || given != n*token {
+		return func(t *testing.T, h *Host) {
+			given, _, err := h.Buckets.Refund(h.World.Now, &ratelimit.Request{Tenant: "default", Agent: "bot", Tokens: n * Token}, nil)
+			if err != nil || given != n*Token {
 				t.Fatal(given, err)
 			}
 		}
 	}
-	expire := func(_ *testing.T, h *host) {
-		h.w.pass(time.Minute)
-		h.w.tickHolds()
+	expire := func(_ *testing.T, h *Host) {
+		h.World.Pass(time.Minute)
+		h.World.TickHolds()
 	}
-	deleteAgent := func(t *testing.T, h *host) {
-		if _, err := h.DeleteAgent(h.w.now, "default", "bot"); err != nil {
+	deleteAgent := func(t *testing.T, h *Host) {
+		if _, err := h.Buckets.DeleteAgent(h.World.Now, "default", "bot"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	restart := func(_ *testing.T, h *host) { h.crash() }
+	restart := func(_ *testing.T, h *Host) { h.Crash() }
 	const estimate, cancels = ratelimit.ExpiryEstimate, ratelimit.ExpiryCancel
 	for _, c := range []struct {
 		name  string
@@ -109,11 +111,11 @@ func TestUsageThatFlushesReport(t *testing.T) {
 				policy.Limits = []ratelimit.LimitSpec{{Name: "day", Capacity: ratelimit.WholeQuantity(5000), RefillRate: ratelimit.WholeQuantity(1), IntervalSeconds: ratelimit.Whole(1_000_000)}}
 			}
 			t.Run(name, func(t *testing.T) {
-				h := newWorld(t, 1, policy).nodes[0]
+				h := NewWorld(t, 1, policy).Nodes[0]
 				var got []int64
 				for _, s := range c.steps {
 					s(t, h)
-					got = append(got, h.flushUsage())
+					got = append(got, flushUsage(h))
 				}
 				if !slices.Equal(got, c.want) {
 					t.Errorf("flush by flush %v, want %v", got, c.want)
@@ -121,13 +123,13 @@ func TestUsageThatFlushesReport(t *testing.T) {
 				if c.apart {
 					return
 				}
-				h = newWorld(t, 1, policy).nodes[0]
+				h = NewWorld(t, 1, policy).Nodes[0]
 				var want int64
 				for i, s := range c.steps {
 					s(t, h)
 					want += c.want[i]
 				}
-				if got := h.flushUsage(); got != want {
+				if got := flushUsage(h); got != want {
 					t.Errorf("all in one flush %d, want %d", got, want)
 				}
 			})
@@ -138,24 +140,24 @@ func TestUsageThatFlushesReport(t *testing.T) {
 // A hold counts once in the cluster, whichever node ends it.
 func TestUsageOfAHoldThatAnotherNodeEnds(t *testing.T) {
 	for _, late := range []bool{false, true} {
-		w := newWorld(t, 2, slow(10_000))
-		a, b := w.nodes[0], w.nodes[1]
-		v := a.hold("bot", 1000, time.Minute)
-		atA, atB := a.flushUsage(b), int64(0)
+		w := NewWorld(t, 2, slow(10_000))
+		a, b := w.Nodes[0], w.Nodes[1]
+		v := openHold(a, "bot", 1000, time.Minute)
+		atA, atB := flushUsage(a, b), int64(0)
 		if late {
-			w.pass(time.Minute)
-			w.tickHolds()
-			atA += a.flushUsage(b)
+			w.Pass(time.Minute)
+			w.TickHolds()
+			atA += flushUsage(a, b)
 			if atA != 1000 {
 				t.Errorf("the issuer counts %d of the expired hold, want 1000", atA)
 			}
 		}
-		if _, err := b.settleHold(v.ID, 28, true); err != nil {
+		if _, err := settleHold(b, v.ID, 28, true); err != nil {
 			t.Fatal(err)
 		}
-		atB += b.flushUsage(a)
-		atA += a.flushUsage(b)
-		w.agree()
+		atB += flushUsage(b, a)
+		atA += flushUsage(a, b)
+		w.Agree()
 		if atA != 0 || atB != 28 {
 			t.Errorf("late %v: the issuer counts %d, the other node %d; want 0 and 28", late, atA, atB)
 		}
@@ -164,15 +166,15 @@ func TestUsageOfAHoldThatAnotherNodeEnds(t *testing.T) {
 
 // The sidecar settles each call without waiting for the disk. An fsync for each would double its CPU time.
 func TestASettlementRequestsNoFlush(t *testing.T) {
-	h := newWorld(t, 1, perHour(100)).nodes[0]
-	open := h.hold("bot", 10, time.Minute)
+	h := NewWorld(t, 1, PerHour(100)).Nodes[0]
+	open := openHold(h, "bot", 10, time.Minute)
 	select {
-	case <-h.WantFlush():
+	case <-h.Node.FlushRequests():
 	default:
 	}
 	usage := &rating.Event{Model: "m", Usage: rating.Usage{InputTokens: 5, Requests: 1}}
-	_, wait, err := h.SettleHold(h.w.now, &hold.Settlement{Tenant: "default", ID: open.ID, Used: 5 * token, Final: true, Usage: usage})
-	if err != nil || wait == 0 || len(h.WantFlush()) > 0 {
-		t.Errorf("generation %d, %d requests for a flush, %v", wait, len(h.WantFlush()), err)
+	_, wait, err := h.Holds.Settle(h.World.Now, &hold.Settlement{Tenant: "default", ID: open.ID, Used: 5 * Token, Final: true, Usage: usage})
+	if err != nil || wait.None() || len(h.Node.FlushRequests()) > 0 {
+		t.Errorf("generation %d, %d requests for a flush, %v", wait, len(h.Node.FlushRequests()), err)
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/hold"
+	"github.com/openclaw/clawd/node/quota"
 	"github.com/openclaw/clawd/node/refill"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
@@ -81,19 +81,12 @@ type Options struct {
 	Setting func(Setting)
 	// Quotas finds the tenants that have a quota; nil = there are none. It is called with locks
 	// held.
-	Quotas Quotas
+	Quotas quota.Source
+	// Features are called before the stored state is loaded. Each adds its spaces, counters and hooks to the parts of the replica.
+	Features []func(*Replica)
 	// Seed makes shard placement and session numbers repeatable.
 	Seed uint64
 }
-
-// Quotas finds the tenants whose use of the replica is bounded. The replica updates their
-// counts.
-type Quotas interface {
-	AnyBounded() bool
-	Bounded(tenant string) *access.Tenant // nil = not bounded
-}
-
-var _ Quotas = (*access.Guard)(nil)
 
 // shardCount is the default of Options.Shards.
 const shardCount = 64

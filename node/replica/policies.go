@@ -1,31 +1,24 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/policy"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// ErrParent: another policy has this one as its parent.
-var ErrParent = errors.New("is the parent")
-
-// configuration has the policies and pools of the cluster, and passes its settings on.
-type configuration struct {
-	*registerStore
-	policies *atomic.Pointer[policy.Set] // what buckets look their policy up in
-	pools    atomic.Pointer[map[poolID]versionedPool]
-}
+// ErrParent reports that another policy has this one as its parent.
+var ErrParent = errkind.New(errkind.Conflict, "is the parent")
 
 // PutPolicy stores a policy of a tenant for the whole cluster. It takes effect here at once,
 // and on other nodes when they receive it.
-func (cfg *configuration) PutPolicy(now Instant, tenant string, p ratelimit.Policy, cond Cond) (version crdt.HLC, created bool, wait uint64, err error) {
+func (cfg *Config) PutPolicy(now crdt.Instant, tenant string, p ratelimit.Policy, cond Cond) (version crdt.HLC, created bool, wait commit.Wait, err error) {
 	if !p.Several() {
 		return cfg.putNamed(now, policy.Key(tenant, p.Name), p, cond)
 	}
@@ -37,14 +30,14 @@ func (cfg *configuration) PutPolicy(now Instant, tenant string, p ratelimit.Poli
 				return err
 			}
 		}
-		return ratelimit.ChainError(slices.Clone(cfg.policies.Load().Policies(tenant)), &p)
+		return ratelimit.ChainError(slices.Clone(cfg.buckets.Policies().Policies(tenant)), &p)
 	})
 }
 
 // DeletePolicy deletes a policy. Its agents get the next one that matches.
-func (cfg *configuration) DeletePolicy(now Instant, tenant, name string, cond Cond) (wait uint64, err error) {
-	return cfg.deleteRegister(now, policy.Key(tenant, name), fmt.Sprintf("policy %q", name), func(have crdt.HLC, found bool) error {
-		for _, p := range cfg.policies.Load().Policies(tenant) {
+func (cfg *Config) DeletePolicy(now crdt.Instant, tenant, name string, cond Cond) (wait commit.Wait, err error) {
+	return cfg.remove(now, policy.Key(tenant, name), fmt.Sprintf("policy %q", name), func(have crdt.HLC, found bool) error {
+		for _, p := range cfg.buckets.Policies().Policies(tenant) {
 			if p.Parent == name && p.Name != name {
 				return fmt.Errorf("policy %q: %w of policy %q: without it that one's limits would be loosened", name, ErrParent, p.Name)
 			}
@@ -57,18 +50,18 @@ func (cfg *configuration) DeletePolicy(now Instant, tenant, name string, cond Co
 }
 
 // Policy reads one policy and its version.
-func (cfg *configuration) Policy(tenant, name string) (ratelimit.Policy, crdt.HLC, error) {
-	p, version, found := cfg.policies.Load().Policy(tenant, name)
+func (cfg *Config) Policy(tenant, name string) (ratelimit.Policy, crdt.HLC, error) {
+	p, version, found := cfg.buckets.Policies().Policy(tenant, name)
 	if !found {
-		return p, 0, fmt.Errorf("policy %q: %w", name, ErrNotFound)
+		return p, 0, fmt.Errorf("policy %q: %w", name, errkind.NotFound)
 	}
 	return p, version, nil
 }
 
 // PoliciesOf lists up to limit policies that match an agent, beginning with the one in force.
 // exact reports for each whether it matches only this name.
-func (cfg *configuration) PoliciesOf(tenant, agent string, limit int) (list []ratelimit.Policy, exact []bool) {
-	for c, own := range cfg.policies.Load().Table(tenant).Matching(agent) {
+func (cfg *Config) PoliciesOf(tenant, agent string, limit int) (list []ratelimit.Policy, exact []bool) {
+	for c, own := range cfg.buckets.Policies().Table(tenant).Matching(agent) {
 		if len(list) == limit {
 			break
 		}
@@ -78,9 +71,9 @@ func (cfg *configuration) PoliciesOf(tenant, agent string, limit int) (list []ra
 }
 
 // Policies lists the policies of a tenant in the order of their names, after the given one.
-func (cfg *configuration) Policies(tenant, prefix, after string, limit int) []ratelimit.Policy {
+func (cfg *Config) Policies(tenant, prefix, after string, limit int) []ratelimit.Policy {
 	var list []ratelimit.Policy
-	for _, p := range cfg.policies.Load().Policies(tenant) {
+	for _, p := range cfg.buckets.Policies().Policies(tenant) {
 		if p.Name > after && strings.HasPrefix(p.Name, prefix) {
 			if list = append(list, p); len(list) == limit {
 				break
@@ -90,17 +83,9 @@ func (cfg *configuration) Policies(tenant, prefix, after string, limit int) []ra
 	return list
 }
 
-// changePolicies replaces the policy set.
-func (cfg *configuration) changePolicies(now Instant, changes ...policy.Change) {
-	next, unreadable := cfg.policies.Load().With(now.Mono, changes...)
-	cfg.counters.unreadable.Add(uint64(unreadable))
-	cfg.policies.Store(next)
-}
-
 // ReadPolicy returns a policy with its version and the node that wrote it.
-func (cfg *configuration) ReadPolicy(tenant, name string) (p ratelimit.Policy, version crdt.HLC, writer crdt.NodeID, err error) {
-	cfg.merge.Lock()
-	defer cfg.merge.Unlock()
+func (cfg *Config) ReadPolicy(tenant, name string) (p ratelimit.Policy, version crdt.HLC, writer crdt.NodeID, err error) {
+	defer cfg.node.Read().End()
 	if p, version, err = cfg.Policy(tenant, name); err == nil {
 		writer, err = cfg.PolicyWriter(tenant, name)
 	}
@@ -108,6 +93,34 @@ func (cfg *configuration) ReadPolicy(tenant, name string) (p ratelimit.Policy, v
 }
 
 // PolicyWriter returns the node that wrote a policy, for a Cond; 0 if there is no policy.
-func (cfg *configuration) PolicyWriter(tenant, name string) (crdt.NodeID, error) {
+func (cfg *Config) PolicyWriter(tenant, name string) (crdt.NodeID, error) {
 	return cfg.writer(policy.Key(tenant, name))
+}
+
+// loadPolicies compiles the stored policies once, instead of once for each.
+func (cfg *Config) loadPolicies(tx commit.Tx) error {
+	var changes []policy.Change
+	err := cfg.node.Store.Registers(string(crdt.SpacePolicy), "", func(key string, reg crdt.Register) bool {
+		if k, err := crdt.ParseRegisterKey(key); err != nil {
+			cfg.regs.NoteUnreadable()
+		} else {
+			changes = append(changes, policy.Change{Key: k, Register: reg})
+		}
+		return true
+	})
+	cfg.changePolicies(tx, changes...)
+	return err
+}
+
+func (cfg *Config) policyChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
+	cfg.changePolicies(tx, policy.Change{Key: k, Register: reg})
+}
+
+// changePolicies replaces the policy set.
+func (cfg *Config) changePolicies(tx commit.Tx, changes ...policy.Change) {
+	next, unreadable := cfg.buckets.Policies().With(tx.Now.Mono, changes...)
+	for range unreadable {
+		cfg.regs.NoteUnreadable()
+	}
+	cfg.buckets.SetPolicies(tx, next)
 }

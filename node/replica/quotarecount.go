@@ -5,6 +5,8 @@ import (
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/bucket"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/keyvalue"
 	"github.com/openclaw/clawd/storage"
 )
@@ -14,8 +16,8 @@ import (
 type QuotaRecount struct {
 	r     *Replica
 	t     *access.Tenant
-	wait  uint64 // generation after which all entries of the beginning are on disk
-	steps []func(now Instant, budget int) (done bool, err error)
+	wait  commit.Wait // after which all entries of the beginning are on disk
+	steps []func(now crdt.Instant, budget int) (done bool, err error)
 	from  string
 	owner string // the last agent counted
 }
@@ -31,14 +33,14 @@ func (r *Replica) NewQuotaRecount(t *access.Tenant) *QuotaRecount {
 		t.KVBytes.BeginRecount()
 		c.steps = append(c.steps, c.counters, c.registers)
 	}
-	r.WantFullFlush() // deferred rows count, too
-	c.wait = r.generation()
+	r.Node.RequestFull() // deferred rows count, too
+	c.wait = r.Node.RequestFlush()
 	return c
 }
 
 // Step counts up to budget records.
-func (c *QuotaRecount) Step(now Instant, budget int) (done bool, err error) {
-	if c.r.Durable() < c.wait {
+func (c *QuotaRecount) Step(now crdt.Instant, budget int) (done bool, err error) {
+	if c.r.Node.Durable() < c.wait.Flush {
 		return false, nil
 	}
 	for len(c.steps) > 0 {
@@ -54,10 +56,10 @@ func (c *QuotaRecount) Step(now Instant, budget int) (done bool, err error) {
 }
 
 // agents counts the agents that have rows.
-func (c *QuotaRecount) agents(_ Instant, budget int) (done bool, err error) {
+func (c *QuotaRecount) agents(_ crdt.Instant, budget int) (done bool, err error) {
 	return c.cells(crdt.KindBucket, budget, func(key string, cell *storage.Cell) {
-		owner := placement(key)
-		if owner == c.owner || len(cell.Slots) == 0 || isGroupTail(key[len(owner):]) {
+		owner, ofAgent := bucket.AgentOf(key)
+		if owner == c.owner || len(cell.Slots) == 0 || !ofAgent {
 			return
 		}
 		c.owner = owner
@@ -66,15 +68,17 @@ func (c *QuotaRecount) agents(_ Instant, budget int) (done bool, err error) {
 }
 
 // counters counts the counters of the store.
-func (c *QuotaRecount) counters(_ Instant, budget int) (done bool, err error) {
+func (c *QuotaRecount) counters(_ crdt.Instant, budget int) (done bool, err error) {
 	return c.cells(crdt.KindCounter, budget, func(key string, _ *storage.Cell) {
-		c.t.KVBytes.Recount(countedCounter+placement(key), counterSize(key))
+		if k, err := crdt.ParseCounterKey(key); err == nil {
+			c.t.KVBytes.Recount(keyvalue.CounterSize(k.Tenant, k.Name))
+		}
 	})
 }
 
 func (c *QuotaRecount) cells(kind crdt.Kind, budget int, see func(key string, cell *storage.Cell)) (done bool, err error) {
 	n := 0
-	err = c.r.store.Cells(kind, c.t.Name()+"\x00", c.from, func(key string, cell *storage.Cell) bool {
+	err = c.r.Node.Store.Cells(kind, c.t.Name()+"\x00", c.from, func(key string, cell *storage.Cell) bool {
 		see(key, cell)
 		c.from = key + "\x00"
 		n++
@@ -84,12 +88,11 @@ func (c *QuotaRecount) cells(kind crdt.Kind, budget int, see func(key string, ce
 }
 
 // registers counts the registers of the store.
-func (c *QuotaRecount) registers(now Instant, budget int) (done bool, err error) {
+func (c *QuotaRecount) registers(now crdt.Instant, budget int) (done bool, err error) {
 	prefix := keyvalue.Key(c.t.Name(), "").Encode()
 	n := 0
-	err = c.r.store.Registers(prefix, c.from, func(key string, reg crdt.Register) bool {
-		name := strings.TrimPrefix(key, prefix)
-		c.t.KVBytes.Recount(countedRegister+name, kvSize(name, &reg, now.Wall))
+	err = c.r.Node.Store.Registers(prefix, c.from, func(key string, reg crdt.Register) bool {
+		c.t.KVBytes.Recount(keyvalue.ValueSize(strings.TrimPrefix(key, prefix), &reg, now.Wall))
 		c.from = key + "\x00"
 		n++
 		return n < budget

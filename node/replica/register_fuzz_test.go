@@ -1,4 +1,4 @@
-package replica
+package replica_test
 
 import (
 	"testing"
@@ -6,8 +6,13 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
+	"github.com/openclaw/clawd/node/bucket"
+	"github.com/openclaw/clawd/node/keyvalue"
 	"github.com/openclaw/clawd/node/refill"
+	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
+	. "github.com/openclaw/clawd/test/replicatest"
 )
 
 // After a node has accepted any value in any name space from a peer, it keeps responding and can restart.
@@ -46,36 +51,36 @@ func FuzzRegister(f *testing.F) {
 		if err != nil {
 			return
 		}
-		now := Instant{Wall: 1_700_000_000_000, Mono: int64(time.Second)}
+		now := crdt.Instant{Wall: 1_700_000_000_000, Mono: int64(time.Second)}
 		store, err := storage.New(storage.NewMemory())
 		if err != nil {
 			t.Fatal(err)
 		}
 		for run := range crdt.Origin(2) {
-			r, err := Open(Options{
-				Cluster: "test", Node: 1, Name: "n", Run: 1 + run, Store: store, Default: perHour(1000), Idle: 24 * time.Hour, Seed: 1,
+			r, err := replica.Open(replica.Options{
+				Cluster: "test", Node: 1, Name: "n", Run: 1 + run, Store: store, Default: PerHour(1000), Idle: 24 * time.Hour, Seed: 1,
 				Refill: refill.New(refill.Options{Self: 1}),
 			}, now)
 			if err != nil {
 				t.Fatalf("start %d: %v", run, err)
 			}
-			_, _ = r.MergePush(now, page) // it may be refused
-			var out Outcome
-			if err := r.Consume(now, &Request{Tenant: tenant, Agent: "a", Tokens: 1}, &out); err != nil && tenant != "" {
+			_, _ = r.Peers.MergePush(now, page) // it may be refused
+			var out bucket.Outcome
+			if err := r.Buckets.Consume(now, &ratelimit.Request{Tenant: tenant, Agent: "a", Tokens: 1}, &out); err != nil && tenant != "" {
 				t.Logf("consume: %v", err)
 			}
 			if _, err := r.Collect(now, 8); err != nil {
 				t.Fatalf("collect: %v", err)
 			}
-			r.Policies(tenant, "", "", 10)
-			r.Pools(tenant, "", "", 10)
-			r.Prices(tenant, "", "", 10)
-			if _, _, err := r.KVList(now, tenant, KVPage{Limit: 10}); err != nil {
+			r.Config.Policies(tenant, "", "", 10)
+			r.Config.Pools(tenant, "", "", 10)
+			r.Billing.Prices(tenant, "", "", 10)
+			if _, _, err := r.KV.List(now, tenant, keyvalue.Page{Limit: 10}); err != nil {
 				t.Fatalf("list: %v", err)
 			}
-			flush := r.BeginFlush(now)
+			flush := r.Peers.BeginFlush(now)
 			err = store.Commit(flush.Batch, true)
-			r.EndFlush(flush, now, err)
+			r.Peers.EndFlush(flush, now, err)
 			if err != nil {
 				t.Fatalf("flush: %v", err)
 			}

@@ -4,10 +4,13 @@ import (
 	"encoding/json"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/bucket"
+	"github.com/openclaw/clawd/node/commit"
+	"github.com/openclaw/clawd/node/register"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/node/rights"
 	"github.com/openclaw/clawd/storage"
 )
@@ -23,18 +26,21 @@ func rightsKey(name string) crdt.RegisterKey {
 // periods that begin after that; until then, it asks the others.
 const budgetHorizon = 2 * time.Hour
 
-// rightsKeeper divides the strict limits with the other nodes; see package rights.
-type rightsKeeper struct {
-	*registerStore
-	buckets *limiter
-	members *replication
+// Rights divides the strict limits with the other nodes; see package rights.
+type Rights struct {
+	node       *commit.Node
+	regs       *register.Store
+	buckets    *bucket.Table
+	peers      *replication.State
+	holds      *Holds
+	rolledBack func()
+	rightsDue  chan struct{} // signals that Tick has something to publish
+	rightsTick sync.Mutex    // held by one tick at a time
 
-	rosters      *rights.Rosters // guarded by the merge lock
-	shares       *atomic.Pointer[rights.Shares]
-	rightsDue    chan struct{} // signals that TickRights has something to publish
-	rightsTick   sync.Mutex    // held by one tick at a time
-	statedEpoch  uint64        // of the last statement written
-	writtenEpoch uint64        // of the last one that this process began to write
+	// The state lock guards these.
+	rosters      *rights.Rosters
+	statedEpoch  uint64 // of the last statement written
+	writtenEpoch uint64 // of the last one that this process began to write
 	unsaved      []unsavedStatement
 	caughtUp     bool           // this process has had all that some other member had
 	postponed    *rights.Roster // until then
@@ -43,30 +49,36 @@ type rightsKeeper struct {
 // unsavedStatement is a statement of this node on its way to the disk.
 type unsavedStatement struct {
 	statement rights.Statement
-	wait      uint64
+	wait      commit.Wait
 }
 
-func (rk *rightsKeeper) init(regs *registerStore, buckets *limiter, members *replication) {
-	rk.registerStore, rk.buckets, rk.members, rk.shares = regs, buckets, members, &buckets.strict.shares
-	rk.rosters = rights.NewRosters(uint64(rk.self))
-	if rk.opts.Copied {
+func newRights(r *Replica, o *Options) *Rights {
+	rk := &Rights{
+		node: r.Node, regs: r.Registers, buckets: r.Buckets, peers: r.Peers, holds: r.Holds, rolledBack: o.RolledBack,
+		rightsDue: make(chan struct{}, 1), rosters: rights.NewRosters(uint64(o.Node)),
+	}
+	if o.Copied {
 		rk.rosters.Suspend()
 	}
-	rk.rightsDue = make(chan struct{}, 1)
-	rk.refreshShares(0)
+	rk.regs.Add(register.Space{ID: crdt.SpaceRights, Load: true, Changed: rk.rosterChanged})
+	rk.peers.Add(replication.Hooks{Left: rk.end})
+	tx := rk.node.Read()
+	defer tx.End()
+	rk.refreshShares(tx)
+	return rk
 }
 
-// refreshShares publishes changed shares. Called with the merge lock held.
-func (rk *rightsKeeper) refreshShares(mono int64) {
-	if have := rk.shares.Load(); have == nil || have.Generation != rk.rosters.Generation() {
-		rk.shares.Store(rk.rosters.Shares(mono))
+// refreshShares gives changed shares to the buckets.
+func (rk *Rights) refreshShares(tx commit.Tx) {
+	if rk.buckets.Shares().Generation != rk.rosters.Generation() {
+		rk.buckets.SetShares(tx, rk.rosters.Shares(tx.Now.Mono))
 	}
 }
 
-// RightsDue signals that TickRights should be called at once.
-func (rk *rightsKeeper) RightsDue() <-chan struct{} { return rk.rightsDue }
+// Due signals that Tick should be called at once.
+func (rk *Rights) Due() <-chan struct{} { return rk.rightsDue }
 
-func (rk *rightsKeeper) signalRights() {
+func (rk *Rights) signalRights() {
 	select {
 	case rk.rightsDue <- struct{}{}:
 	default:
@@ -74,182 +86,147 @@ func (rk *rightsKeeper) signalRights() {
 }
 
 // rosterChanged takes a roster or a statement, from the disk, from a peer or from this node.
-func (rk *rightsKeeper) rosterChanged(now Instant, k crdt.RegisterKey, reg crdt.Register) {
+func (rk *Rights) rosterChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
 	if reg.Deleted {
 		return
 	}
 	if k.Name == rosterName {
 		var next rights.Roster
 		if json.Unmarshal(reg.Value, &next) != nil || len(next.Nodes) == 0 || !slices.IsSorted(next.Nodes) {
-			rk.counters.unreadable.Add(1)
+			rk.regs.NoteUnreadable()
 			return
 		}
 		next.Version = uint64(reg.Version)
 		rk.postponed = &next
-		rk.caughtUp = rk.caughtUp || reg.Writer == rk.self && reg.Origin == rk.run
-		rk.adoptRoster(now)
+		rk.caughtUp = rk.caughtUp || reg.Writer == rk.node.ID && reg.Origin == rk.node.Run
+		rk.adoptRoster(tx)
 	} else {
 		var s rights.Statement
 		if json.Unmarshal(reg.Value, &s) != nil || crdt.NodeID(s.Node).String() != k.Name {
-			rk.counters.unreadable.Add(1)
+			rk.regs.NoteUnreadable()
 			return
 		}
-		rk.hearStatement(now, s)
+		rk.hearStatement(tx, s)
 	}
-	rk.refreshShares(now.Mono)
+	rk.refreshShares(tx)
 	rk.signalRights()
 }
 
-func (rk *rightsKeeper) hearStatement(now Instant, s rights.Statement) {
+func (rk *Rights) hearStatement(tx commit.Tx, s rights.Statement) {
 	switch {
-	case s.Node != uint64(rk.self):
-		rk.rosters.Hear(now.Mono, s)
-	case !rk.opened:
+	case s.Node != uint64(rk.node.ID):
+		rk.rosters.Hear(tx.Now.Mono, s)
+	case !rk.regs.Loaded():
 		rk.rosters.Restore(s)
 		rk.statedEpoch = s.Epoch
 	case s.Epoch > rk.writtenEpoch && s.Epoch > rk.statedEpoch: // the disk went back in time
 		rk.rosters.Suspend()
-		if rk.opts.RolledBack != nil {
-			rk.opts.RolledBack()
+		if rk.rolledBack != nil {
+			rk.rolledBack()
 		}
 	}
 }
 
-// adoptRoster adopts the newest roster. If that lists this node although it has stated nothing, the node may run on a
-// backup from before the first roster. It therefore first catches up with another member, who would have its
-// statement. Called with the merge lock held.
-func (rk *rightsKeeper) adoptRoster(now Instant) {
+// adoptRoster adopts the newest roster. If that lists this node although it has stated nothing, the node may run on a backup
+// from before the first roster. It therefore first catches up with another member, who would have its statement.
+func (rk *Rights) adoptRoster(tx commit.Tx) {
 	next := rk.postponed
 	if next == nil {
 		return
 	}
-	if !rk.rosters.Known() && slices.Contains(next.Nodes, uint64(rk.self)) && len(next.Nodes) > 1 && !rk.catchUp() {
+	if !rk.rosters.Known() && slices.Contains(next.Nodes, uint64(rk.node.ID)) && len(next.Nodes) > 1 && !rk.catchUp(tx) {
 		return
 	}
 	rk.postponed = nil
-	rk.rosters.Adopt(now.Mono, *next)
+	rk.rosters.Adopt(tx.Now.Mono, *next)
 }
 
-func (rk *rightsKeeper) catchUp() bool {
-	rk.caughtUp = rk.caughtUp || slices.ContainsFunc(rk.members.otherMembers(), func(n crdt.NodeID) bool {
-		_, known := rk.members.acks.Known(rk.members.knownUpTo, []crdt.NodeID{n})
-		return known
-	})
-	return rk.caughtUp
-}
-
-// TickRights follows the members, creates a roster if they have changed, and publishes what this
-// node states. Call it once a second and when RightsDue signals. If wait is not 0, call it again when
-// that generation is durable.
-func (rk *rightsKeeper) TickRights(now Instant) (wait uint64, err error) {
-	if !rk.buckets.policies.Load().Strict && !rk.knowsRoster() {
-		return 0, nil
+// Tick follows the members, creates a roster if they have changed, and publishes what this
+// node states. Call it once a second and when Due signals. If there is a wait, call it again
+// after that.
+func (rk *Rights) Tick(now crdt.Instant) (wait commit.Wait, err error) {
+	if !rk.buckets.Policies().Strict && !rk.knowsRoster() {
+		return commit.Wait{}, nil
 	}
-	return rk.tickRights(now, false)
+	return rk.tick(now, false)
 }
 
-func (rk *rightsKeeper) knowsRoster() bool {
-	rk.merge.Lock()
-	defer rk.merge.Unlock()
-	rk.catchUp()
+func (rk *Rights) knowsRoster() bool {
+	tx := rk.node.Read()
+	defer tx.End()
+	rk.catchUp(tx)
 	return rk.rosters.Known() || rk.postponed != nil
 }
 
-// tickRights creates the first roster only if first is set. A node that knows a strict limit but no
+// tick creates the first roster only if first is set. A node that knows a strict limit but no
 // roster must wait for the roster.
-func (rk *rightsKeeper) tickRights(now Instant, first bool) (wait uint64, err error) {
+func (rk *Rights) tick(now crdt.Instant, first bool) (wait commit.Wait, err error) {
 	rk.rightsTick.Lock()
 	defer rk.rightsTick.Unlock()
-	m := rk.members.RefillMembers(now)
-	rk.merge.Lock()
-	rk.saveStatements()
-	rk.rosters.SetMembers(now.Mono, m.Nodes, rk.formerNodes())
-	rk.adoptRoster(now)
+	m := rk.peers.RefillMembers(now)
+	tx := rk.node.Begin(now)
+	rk.saveStatements(tx)
+	rk.rosters.SetMembers(now.Mono, m.Nodes, rk.formerNodes(tx))
+	rk.adoptRoster(tx)
 	next, due := rights.Roster{}, false
-	if !m.Minority && (first || slices.Min(m.Ready) == uint64(rk.self)) {
-		next, due = rk.rosters.Next(rk.clock.Now(now.Wall).WallMS(), budgetHorizon.Milliseconds())
+	if !m.Minority && (first || slices.Min(m.Ready) == uint64(rk.node.ID)) {
+		next, due = rk.rosters.Next(rk.node.Clock.Now(now.Wall).WallMS(), budgetHorizon.Milliseconds())
 		due = due && next.First == first
 	}
-	if horizon := now.Wall + budgetHorizon.Milliseconds(); rk.rosters.Agreed() && rk.shares.Load().Horizon() < horizon-budgetHorizon.Milliseconds()/2 {
+	if horizon := now.Wall + budgetHorizon.Milliseconds(); rk.rosters.Agreed() && rk.buckets.Shares().Horizon() < horizon-budgetHorizon.Milliseconds()/2 {
 		rk.rosters.Extend(horizon)
 	}
-	rk.buckets.holds.Expire(now.Mono)
-	rk.rosters.StatePlaces(rk.buckets.occupiedPlaces)
+	rk.holds.table.Expire(now.Mono)
+	rk.rosters.StatePlaces(func() []rights.Occupied { return rk.holds.occupiedPlaces(tx) })
 	statement := rk.rosters.Statement(now.Mono)
-	rk.refreshShares(now.Mono)
-	rk.merge.Unlock()
+	rk.refreshShares(tx)
+	tx.End()
 	if due {
 		if _, err := rk.writeJSON(now, rightsKey(rosterName), next); err != nil {
-			return 0, err
+			return commit.Wait{}, err
 		}
-		rk.merge.Lock()
+		tx = rk.node.Begin(now)
 		statement = rk.rosters.Statement(now.Mono)
-		rk.merge.Unlock()
+		tx.End()
 	}
-	if statement.Epoch == rk.statedEpoch || rk.RightsSuspended() {
-		return 0, nil
+	if statement.Epoch == rk.statedEpoch || rk.Suspended() {
+		return commit.Wait{}, nil
 	}
-	rk.merge.Lock()
+	tx = rk.node.Begin(now)
 	rk.writtenEpoch = statement.Epoch
-	rk.merge.Unlock()
-	if wait, err = rk.writeJSON(now, rightsKey(rk.self.String()), statement); err != nil {
-		return 0, err
+	tx.End()
+	if wait, err = rk.writeJSON(now, rightsKey(rk.node.ID.String()), statement); err != nil {
+		return commit.Wait{}, err
 	}
-	rk.merge.Lock()
-	defer rk.merge.Unlock()
+	tx = rk.node.Begin(now)
+	defer tx.End()
 	rk.statedEpoch = statement.Epoch
 	rk.unsaved = append(rk.unsaved, unsavedStatement{statement, wait})
 	return wait, nil
 }
 
-// formerNodes lists the former members, also those that were never peers of this process.
-func (rk *rightsKeeper) formerNodes() (nodes []uint64) {
-	for _, id := range append(sortedKeys(rk.members.former.left), sortedKeys(rk.members.former.forgotten)...) {
-		nodes = append(nodes, uint64(id))
-	}
-	return nodes
-}
-
-func (rk *rightsKeeper) writeJSON(now Instant, key crdt.RegisterKey, page any) (wait uint64, err error) {
-	value, err := json.Marshal(page)
-	if err != nil {
-		return 0, err
-	}
-	_, wait, err = rk.writeRegister(now, key, func(crdt.Register, bool) (crdt.Register, error) {
-		return crdt.Register{Value: value}, nil
-	})
-	return wait, err
-}
-
-// saveStatements tells the rosters which statements are on disk. Called with the merge lock held.
-func (rk *rightsKeeper) saveStatements() {
-	durable := rk.buckets.Durable()
-	for len(rk.unsaved) > 0 && rk.unsaved[0].wait <= durable {
+// saveStatements tells the rosters which statements are on disk.
+func (rk *Rights) saveStatements(commit.Tx) {
+	durable := rk.node.Durable()
+	for len(rk.unsaved) > 0 && rk.unsaved[0].wait.Flush <= durable {
 		rk.rosters.Saved(&rk.unsaved[0].statement)
 		rk.unsaved = rk.unsaved[1:]
 	}
 }
 
-// PrepareRights makes sure that a roster exists, which must be so before the first strict limit. It
+// Prepare makes sure that a roster exists, which must be so before the first strict limit. It
 // reports whether all members have agreed on it, and else which have not.
-func (rk *rightsKeeper) PrepareRights(now Instant) (ready bool, missing []crdt.NodeID, err error) {
-	if _, err := rk.tickRights(now, !rk.knowsRoster()); err != nil {
+func (rk *Rights) Prepare(now crdt.Instant) (ready bool, missing []crdt.NodeID, err error) {
+	if _, err := rk.tick(now, !rk.knowsRoster()); err != nil {
 		return false, nil, err
 	}
 	rk.signalRights()
-	rk.merge.Lock()
-	defer rk.merge.Unlock()
+	defer rk.node.Begin(now).End()
 	for _, id := range rk.rosters.Missing() {
 		missing = append(missing, crdt.NodeID(id))
 	}
-	s := rk.shares.Load()
+	s := rk.buckets.Shares()
 	return rk.rosters.Agreed() && s.Horizon() > now.Wall, missing, nil
-}
-
-// endRights ends the rights of this node before its register leaves it. Called with the merge lock held.
-func (rk *rightsKeeper) endRights(now Instant) {
-	rk.rosters.Suspend()
-	rk.refreshShares(now.Mono)
 }
 
 // HasRights reports whether a node has ever taken part in the division of strict limits, according to a
@@ -259,10 +236,54 @@ func HasRights(store *storage.Store, node crdt.NodeID) (bool, error) {
 	return found, err
 }
 
-// RightsSuspended reports whether this node has no rights because its data directory was copied or
+// Suspended reports whether this node has no rights because its data directory was copied or
 // restored.
-func (rk *rightsKeeper) RightsSuspended() bool {
-	rk.merge.Lock()
-	defer rk.merge.Unlock()
+func (rk *Rights) Suspended() bool {
+	defer rk.node.Read().End()
 	return rk.rosters.Suspended()
+}
+
+func (rk *Rights) catchUp(tx commit.Tx) bool {
+	rk.caughtUp = rk.caughtUp || slices.ContainsFunc(rk.peers.Others(tx), func(n crdt.NodeID) bool {
+		_, known := rk.peers.CaughtUp(tx, n)
+		return known
+	})
+	return rk.caughtUp
+}
+
+func (rk *Rights) formerNodes(tx commit.Tx) (nodes []uint64) {
+	for _, id := range rk.peers.Former(tx) {
+		nodes = append(nodes, uint64(id))
+	}
+	return nodes
+}
+
+func (rk *Rights) writeJSON(now crdt.Instant, key crdt.RegisterKey, v any) (commit.Wait, error) {
+	value, err := json.Marshal(v)
+	if err != nil {
+		return commit.Wait{}, err
+	}
+	return rk.regs.Set(now, key, crdt.Register{Value: value})
+}
+
+// end ends the rights of this node before the register of its departure leaves it. The others take its part when they learn of it.
+func (rk *Rights) end(tx commit.Tx) {
+	rk.rosters.Suspend()
+	rk.refreshShares(tx)
+}
+
+// RightsStats are the figures of strict limits.
+type RightsStats struct {
+	Part    float64 // of each refilling limit that this node has
+	Awaited int     // members for which a new division waits
+}
+
+// Stats returns the present figures.
+func (rk *Rights) Stats() RightsStats {
+	defer rk.node.Read().End()
+	s := RightsStats{Part: rk.buckets.Shares().Fraction()}
+	if rk.buckets.Policies().Strict {
+		s.Awaited = len(rk.rosters.Missing())
+	}
+	return s
 }

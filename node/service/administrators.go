@@ -36,9 +36,9 @@ func (s *Service) LearnSetting(r replica.Setting) {
 func (s *Service) revokeSuperseded(ids []string, byFile bool) {
 	for _, id := range ids {
 		now := s.Now()
-		_, _, err := s.replica.PutSetting(now, keyRegister(id+access.RevokedSuffix), access.Ending{At: now.Wall}.Encode(), nil)
+		_, _, err := s.replica.Config.PutSetting(now, keyRegister(id+access.RevokedSuffix), access.Ending{At: now.Wall}.Encode(), nil)
 		if err == nil && byFile {
-			_, err = s.replica.DeleteSetting(now, keyRegister(id))
+			_, err = s.replica.Config.DeleteSetting(now, keyRegister(id))
 		}
 		if err != nil {
 			s.Logger.Error("an administrative key of before this node joined the cluster is still valid: revoke it", "key", access.PrefixOf(id), "error", err)
@@ -55,11 +55,11 @@ func (s *Service) RecordFileAdmin() {
 	if r, changed := s.Guard.UpdatedFileAdmin(s.node.String(), now.Wall); changed && len(r.Keys) == 0 {
 		s.forgetSetting(name)
 	} else if changed {
-		if _, _, err := s.replica.PutSetting(now, keyRegister(name), r.Encode(), nil); err != nil {
+		if _, _, err := s.replica.Config.PutSetting(now, keyRegister(name), r.Encode(), nil); err != nil {
 			s.Logger.Warn("cannot record that this node has an admin key file: nodes that join keep their own administrators", "error", err)
 		}
 	}
-	for _, m := range s.replica.Members(now) {
+	for _, m := range s.replica.Peers.Members(now) {
 		if m.Gone != "" && s.Guard.HasFileAdmin(m.Node.String()) {
 			s.forgetSetting(m.Node.String() + access.FileAdminSuffix)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/telemetry"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -45,7 +45,7 @@ func (s *Service) Explain(_ context.Context, q *ratelimit.Request) (wire.Agent, 
 
 // agentOf shows the first bucket as the agent's own: it is the one asked
 // about.
-func agentOf(v *replica.AgentView) wire.Agent {
+func agentOf(v *bucket.AgentView) wire.Agent {
 	b := &v.Buckets[0]
 	a := wire.Agent{
 		Agent: v.Agent, Tenant: v.Tenant,
@@ -66,7 +66,7 @@ func agentOf(v *replica.AgentView) wire.Agent {
 	return a
 }
 
-func bucketOf(b *replica.BucketView) wire.Bucket {
+func bucketOf(b *bucket.BucketView) wire.Bucket {
 	return wire.Bucket{
 		Policy: b.Policy, Source: b.Source,
 		Level: wholeDown(b.Level), Limit: b.Decision.Capacity / ratelimit.Token,
@@ -75,7 +75,7 @@ func bucketOf(b *replica.BucketView) wire.Bucket {
 }
 
 // addLimits adds the limits of an agent that has several.
-func addLimits(a *wire.Agent, v *replica.AgentView) {
+func addLimits(a *wire.Agent, v *bucket.AgentView) {
 	if v.Plan == nil {
 		return
 	}
@@ -94,7 +94,7 @@ func addLimits(a *wire.Agent, v *replica.AgentView) {
 }
 
 // addOrigins sums the rows of several buckets by run.
-func addOrigins(list []wire.Origin, at map[crdt.Origin]int, rows []replica.RowView) []wire.Origin {
+func addOrigins(list []wire.Origin, at map[crdt.Origin]int, rows []bucket.RowView) []wire.Origin {
 	for _, row := range rows {
 		i, seen := at[row.Origin]
 		if !seen {
@@ -119,7 +119,7 @@ func (s *Service) ListAgents(_ context.Context, page api.Page) ([]wire.AgentSumm
 	if err := s.loaded(); err != nil {
 		return nil, false, err
 	}
-	list, err := s.replica.Agents(s.Now(), page.Tenant, page.Prefix, page.After, page.Limit+1)
+	list, err := s.replica.Buckets.Agents(s.Now(), page.Tenant, page.Prefix, page.After, page.Limit+1)
 	if err != nil {
 		return nil, false, apiError(err)
 	}
@@ -134,7 +134,7 @@ func (s *Service) ListAgents(_ context.Context, page api.Page) ([]wire.AgentSumm
 	return out, more, nil
 }
 
-func summaryOf(tenant string, a *replica.Summary) wire.AgentSummary {
+func summaryOf(tenant string, a *bucket.Summary) wire.AgentSummary {
 	return wire.AgentSummary{
 		Agent: a.Agent, Tenant: tenant, Policy: a.Policy,
 		Level: wholeDown(a.Level), Limit: a.Limit / ratelimit.Token,
@@ -193,7 +193,7 @@ func (s *Service) Refund(ctx context.Context, q *ratelimit.Request, once *api.On
 	if err := s.loaded(); err != nil {
 		return wire.RefundResponse{}, err
 	}
-	answer := func(given int64, out *replica.Outcome) wire.RefundResponse {
+	answer := func(given int64, out *bucket.Outcome) wire.RefundResponse {
 		d := &out.Decision
 		return wire.RefundResponse{
 			Agent: q.Agent, Tokens: q.Tokens / ratelimit.Token, Refunded: given / ratelimit.Token,
@@ -201,12 +201,12 @@ func (s *Service) Refund(ctx context.Context, q *ratelimit.Request, once *api.On
 		}
 	}
 	var given int64
-	var out replica.Outcome
+	var out bucket.Outcome
 	var err error
 	if once == nil {
-		given, out, err = s.replica.Refund(s.Now(), q)
+		given, out, err = s.replica.Buckets.Refund(s.Now(), q, nil)
 	} else {
-		given, out, err = s.replica.RefundOnce(s.Now(), q, onceOf(once), func(given int64, out *replica.Outcome) []byte {
+		given, out, err = s.replica.Calls.Refund(s.Now(), q, onceOf(once), func(given int64, out *bucket.Outcome) []byte {
 			return once.JSON(http.StatusOK, answer(given, out))
 		})
 		once.Kept = err == nil
@@ -226,7 +226,7 @@ func (s *Service) ResetAgent(ctx context.Context, tenant, agent string) error {
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	wait, err := s.replica.ResetLimits(s.Now(), tenant, agent)
+	wait, err := s.replica.Buckets.ResetLimits(s.Now(), tenant, agent)
 	return s.Durably(ctx, wait, err)
 }
 
@@ -235,7 +235,7 @@ func (s *Service) DeleteAgent(ctx context.Context, tenant, agent string) error {
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	wait, err := s.replica.DeleteAgent(s.Now(), tenant, agent)
+	wait, err := s.replica.Buckets.DeleteAgent(s.Now(), tenant, agent)
 	return s.Durably(ctx, wait, err)
 }
 

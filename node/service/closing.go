@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/billing"
 )
 
 // UsageClosing implements api.Billing.
@@ -12,7 +12,7 @@ func (s *Service) UsageClosing(_ context.Context, tenant string) (wire.UsageClos
 	if err := s.loaded(); err != nil {
 		return wire.UsageClosing{}, err
 	}
-	return wire.UsageClosing(s.replica.Closing(tenant)), nil
+	return wire.UsageClosing(s.replica.Billing.Closing(tenant)), nil
 }
 
 // SetUsageClosing implements api.Billing.
@@ -20,6 +20,6 @@ func (s *Service) SetUsageClosing(ctx context.Context, tenant string, c wire.Usa
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	wait, err := s.replica.SetClosing(s.Now(), tenant, replica.Closing(c))
+	wait, err := s.replica.Billing.SetClosing(s.Now(), tenant, billing.Closing(c))
 	return s.Durably(ctx, wait, err)
 }

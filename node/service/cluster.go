@@ -15,7 +15,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/membership"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/node/task"
 )
 
@@ -27,8 +27,8 @@ func (s *Service) Cluster(context.Context) (wire.Cluster, error) {
 	}
 	c := wire.Cluster{Name: s.ClusterName, Self: s.Name(), Members: []wire.Member{s.Self()}}
 	if s.loaded() == nil {
-		c.UnpricedUsage = s.replica.Stats(s.Now()).UsageUnpriced
-		for _, info := range s.replica.Members(s.Now()) {
+		c.UnpricedUsage = s.replica.Stats(s.Now()).Billing.Unpriced
+		for _, info := range s.replica.Peers.Members(s.Now()) {
 			if !info.Self {
 				c.Members = append(c.Members, s.memberOf(&info, seen))
 				delete(seen, info.Node)
@@ -36,14 +36,14 @@ func (s *Service) Cluster(context.Context) (wire.Cluster, error) {
 		}
 	}
 	for _, m := range slices.SortedFunc(maps.Values(seen), byName) { // known only from gossip so far
-		c.Members = append(c.Members, s.memberOf(&replica.MemberInfo{Node: m.Node, Name: m.Name, Run: m.Run}, seen))
+		c.Members = append(c.Members, s.memberOf(&replication.MemberInfo{Node: m.Node, Name: m.Name, Run: m.Run}, seen))
 	}
 	return c, nil
 }
 
 func byName(a, b membership.Member) int { return cmp.Compare(a.Name, b.Name) }
 
-func (s *Service) memberOf(info *replica.MemberInfo, seen map[crdt.NodeID]membership.Member) wire.Member {
+func (s *Service) memberOf(info *replication.MemberInfo, seen map[crdt.NodeID]membership.Member) wire.Member {
 	m := wire.Member{
 		Name: info.Name, Node: info.Node.String(), Run: info.Run.String(), State: wire.StateFailed,
 		StalenessMS: info.Staleness.Milliseconds(), ClockSkewMS: info.ClockSkew.Milliseconds(),
@@ -94,7 +94,7 @@ func (s *Service) Forget(ctx context.Context, name string) (wire.ForgetResponse,
 	if err != nil {
 		return wire.ForgetResponse{}, err
 	}
-	wait, err := s.replica.Forget(s.Now(), info.Node)
+	wait, err := s.replica.Peers.Forget(s.Now(), info.Node)
 	if err := s.Durably(ctx, wait, err); err != nil {
 		return wire.ForgetResponse{}, err
 	}
@@ -108,32 +108,32 @@ func (s *Service) Forget(ctx context.Context, name string) (wire.ForgetResponse,
 
 // lookup returns the member to forget, by node ID or name. If several members had the name one after the other, it prefers a
 // failed one to a stopped one, and both to one that was already removed.
-func (s *Service) lookup(name string) (replica.MemberInfo, error) {
-	var best []replica.MemberInfo
+func (s *Service) lookup(name string) (replication.MemberInfo, error) {
+	var best []replication.MemberInfo
 	rank := -1
-	for _, m := range s.replica.Members(s.Now()) {
+	for _, m := range s.replica.Peers.Members(s.Now()) {
 		if m.Node.String() == name {
-			best, rank = []replica.MemberInfo{m}, s.forgettable(&m)
+			best, rank = []replication.MemberInfo{m}, s.forgettable(&m)
 			break
 		}
 		if m.Name != name {
 			continue
 		}
 		if r := s.forgettable(&m); r > rank {
-			best, rank = []replica.MemberInfo{m}, r
+			best, rank = []replication.MemberInfo{m}, r
 		} else if r == rank {
 			best = append(best, m)
 		}
 	}
 	switch {
 	case len(best) == 0:
-		return replica.MemberInfo{}, fmt.Errorf("%w: no member %q", api.ErrNotFound, name)
+		return replication.MemberInfo{}, fmt.Errorf("%w: no member %q", api.ErrNotFound, name)
 	case rank == forgetRecent:
-		return replica.MemberInfo{}, fmt.Errorf("%w: %s: %w", api.ErrConflict, best[0].Name, errRecent)
+		return replication.MemberInfo{}, fmt.Errorf("%w: %s: %w", api.ErrConflict, best[0].Name, errRecent)
 	case rank == forgetAlive:
-		return replica.MemberInfo{}, fmt.Errorf("%w: %s is alive: stop it first", api.ErrConflict, best[0].Name)
+		return replication.MemberInfo{}, fmt.Errorf("%w: %s is alive: stop it first", api.ErrConflict, best[0].Name)
 	case len(best) > 1 && rank != forgetGone:
-		return replica.MemberInfo{}, fmt.Errorf("%w: %d members have the name %s: give the node id instead: %s", api.ErrConflict, len(best), name, s.candidates(best))
+		return replication.MemberInfo{}, fmt.Errorf("%w: %d members have the name %s: give the node id instead: %s", api.ErrConflict, len(best), name, s.candidates(best))
 	}
 	return best[0], nil
 }
@@ -152,21 +152,21 @@ var errRecent = errors.New("it was alive a few seconds ago: stop it, or try agai
 // forgetPatience is approximately the time after which gossip declares a member failed.
 const forgetPatience = 8 * time.Second
 
-func (s *Service) forgettable(m *replica.MemberInfo) int {
+func (s *Service) forgettable(m *replication.MemberInfo) int {
 	switch {
 	case m.Gone != "":
 		return forgetGone
-	case m.State == replica.PeerAlive && s.Unreachable(m.Run), m.State != replica.PeerAlive && m.State != replica.PeerLeft && s.Recent(m):
+	case m.State == replication.PeerAlive && s.Unreachable(m.Run), m.State != replication.PeerAlive && m.State != replication.PeerLeft && s.Recent(m):
 		return forgetRecent
-	case m.Self, m.State == replica.PeerAlive:
+	case m.Self, m.State == replication.PeerAlive:
 		return forgetAlive
-	case m.State == replica.PeerLeft:
+	case m.State == replication.PeerLeft:
 		return forgetStopped
 	}
 	return forgetFailed
 }
 
-func (s *Service) candidates(list []replica.MemberInfo) string {
+func (s *Service) candidates(list []replication.MemberInfo) string {
 	texts := make([]string, len(list))
 	for i, m := range list {
 		texts[i] = fmt.Sprintf("%s (silent for %v)", m.Node, m.Staleness.Round(time.Second))

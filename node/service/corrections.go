@@ -7,8 +7,8 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/node/billing"
 	"github.com/openclaw/clawd/node/claim"
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -17,7 +17,7 @@ func (s *Service) CorrectUsage(ctx context.Context, tenant string, ch api.UsageC
 	if err := s.loaded(); err != nil {
 		return wire.Correction{}, err
 	}
-	c, repeated, wait, err := s.replica.CorrectUsage(s.Now(), tenant, &replica.UsageChange{EventID: ch.EventID, Usage: ch.Usage, Reason: ch.Reason, By: ch.By})
+	c, repeated, wait, err := s.replica.Billing.CorrectUsage(s.Now(), tenant, &billing.UsageChange{EventID: ch.EventID, Usage: ch.Usage, Reason: ch.Reason, By: ch.By})
 	if err := s.Durably(ctx, wait, err); err != nil {
 		return wire.Correction{}, err
 	}
@@ -31,7 +31,7 @@ func (s *Service) CorrectPrice(ctx context.Context, tenant string, p wire.Price,
 	if err := s.loaded(); err != nil {
 		return wire.Price{}, err
 	}
-	stored, wait, err := s.replica.CorrectPrice(s.Now(), tenant, p, rating.PriceCorrection{Reason: reason, By: by})
+	stored, wait, err := s.replica.Billing.CorrectPrice(s.Now(), tenant, p, rating.PriceCorrection{Reason: reason, By: by})
 	return stored, s.Durably(ctx, wait, err)
 }
 
@@ -45,7 +45,7 @@ func (s *Service) eventCorrection(tenant string, c *claim.Correction) wire.Corre
 	if c.Void() {
 		out.Kind = wire.CorrectionVoid
 	}
-	price, ok := s.replica.PriceVersion(tenant, c.Base.Price)
+	price, ok := s.replica.Billing.PriceVersion(tenant, c.Base.Price)
 	if !ok {
 		return out
 	}
@@ -61,9 +61,9 @@ func (s *Service) eventCorrection(tenant string, c *claim.Correction) wire.Corre
 const maxStatementCorrections = 1000
 
 // corrections returns the corrections of what a statement contains, the oldest first.
-func (s *Service) corrections(q api.StatementQuery, days replica.StatementRange, prices []wire.Correction) ([]wire.Correction, error) {
+func (s *Service) corrections(q api.StatementQuery, days billing.StatementRange, prices []wire.Correction) ([]wire.Correction, error) {
 	list := prices
-	err := s.replica.Corrections(q.Tenant, func(c *claim.Correction) {
+	err := s.replica.Billing.Corrections(q.Tenant, func(c *claim.Correction) {
 		day := rating.DayIn(int64(c.Base.Event.OccurredAt), days.Zone)
 		if day >= days.From && day <= days.To && (q.Agent == "" || q.Agent == c.Base.Event.Agent) {
 			list = append(list, s.eventCorrection(q.Tenant, c))

@@ -1,7 +1,7 @@
 package service
 
 import (
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/telemetry"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -23,7 +23,7 @@ func (s *Service) count(q *ratelimit.Request, d *ratelimit.Decision) {
 }
 
 // remember keeps a denial for ExplainAgent.
-func (s *Service) remember(now replica.Instant, q *ratelimit.Request, d *ratelimit.Decision) {
+func (s *Service) remember(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision) {
 	s.Telemetry.Denials.Add(telemetry.Denial{
 		Agent: telemetry.Agent{Tenant: q.Tenant, Name: q.Agent}, Wall: now.Wall, Mono: now.Mono,
 		Tokens: q.Tokens, Calls: q.Calls, Money: q.Money, Unit: d.Unit, Remaining: d.Remaining / d.Unit.Scale() * ratelimit.Token,

@@ -13,7 +13,7 @@ func (s *Service) PolicyOf(tenant, agent string) (*ratelimit.Policy, error) {
 	if err := s.loaded(); err != nil {
 		return nil, err
 	}
-	if c, source := s.replica.PolicyTable(tenant).Lookup(agent); source != ratelimit.SourceDefault {
+	if c, source := s.replica.Buckets.Policies().Table(tenant).Lookup(agent); source != ratelimit.SourceDefault {
 		return &c.Policy, nil
 	}
 	return nil, nil
@@ -21,12 +21,12 @@ func (s *Service) PolicyOf(tenant, agent string) (*ratelimit.Policy, error) {
 
 // InlineAllowed reports whether a limit in a request would apply to an agent.
 func (s *Service) InlineAllowed(tenant, agent string) bool {
-	return s.replica.PolicyTable(tenant).InlineAllowed(agent)
+	return s.replica.Buckets.Policies().Table(tenant).InlineAllowed(agent)
 }
 
 // Stopped returns the denial of a request if an operator has stopped its agent.
 func (s *Service) Stopped(q *ratelimit.Request) (d ratelimit.Decision, stopped bool) {
-	if stop := s.replica.StopOf(q.Tenant, q.Agent); stop != nil {
+	if stop := s.replica.Buckets.StopOf(q.Tenant, q.Agent); stop != nil {
 		return stop.Deny(q), true
 	}
 	return d, false
@@ -37,5 +37,8 @@ func (s *Service) Charge(_ context.Context, q *ratelimit.Request) error {
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	return apiError(s.replica.Charge(s.Now(), q))
+	tx := s.replica.Node.Begin(s.Now())
+	defer tx.End()
+	_, err := s.replica.Buckets.Charge(tx, q)
+	return apiError(err)
 }

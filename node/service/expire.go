@@ -14,7 +14,7 @@ func (s *Service) ExpireKey(ctx context.Context, tenant, key string, at time.Tim
 	if !at.IsZero() {
 		ms = at.UnixMilli()
 	}
-	wait, err := s.replica.KVExpire(s.Now(), tenant, key, ms)
+	wait, err := s.replica.KV.Expire(s.Now(), tenant, key, ms)
 	return s.Durably(ctx, wait, err)
 }
 
@@ -23,5 +23,5 @@ func (s *Service) CountKey(_ context.Context, tenant, key string) error {
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	return apiError(s.replica.KVCount(s.Now(), tenant, key))
+	return apiError(s.replica.KV.Count(s.Now(), tenant, key))
 }

@@ -45,7 +45,7 @@ func (s *Service) ExplainAgent(ctx context.Context, q *ratelimit.Request) (wire.
 // matches lists the policies that match an agent and says what puts each in
 // its place.
 func (s *Service) matches(tenant, agent string, state *wire.Agent) []wire.PolicyMatch {
-	list, exact := s.replica.PoliciesOf(tenant, agent, maxMatches)
+	list, exact := s.replica.Config.PoliciesOf(tenant, agent, maxMatches)
 	var out []wire.PolicyMatch
 	inline := state.PolicySource == ratelimit.SourceInline
 	if inline {

@@ -15,7 +15,7 @@ func (s *Service) exhaustedAt(q *ratelimit.Request, l *ratelimit.LimitState) wir
 	period := l.Rule.Budget.Period(l.Reading.At)
 	since := l.Earlier
 	if since.At == 0 {
-		since.At = max(period.Start, s.replica.LastReset(q.Tenant, q.Agent, l.Rule))
+		since.At = max(period.Start, s.replica.Buckets.LastReset(q.Tenant, q.Agent, l.Rule))
 	}
 	at, _ := ratelimit.Forecast(since, l.Reading, l.Capacity, period.End)
 	return wire.Time(at)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 )
 
 var errNotEncrypted = fmt.Errorf("%w: gossip is not encrypted; start all nodes with a gossip key file", api.ErrConflict)
@@ -57,9 +57,9 @@ func (s *Service) absent() []string {
 	if s.loaded() != nil {
 		return names
 	}
-	members := s.replica.Members(s.Now())
+	members := s.replica.Peers.Members(s.Now())
 	for i := range members {
-		if m := &members[i]; !m.Self && m.Gone == "" && m.State != replica.PeerAlive {
+		if m := &members[i]; !m.Self && m.Gone == "" && m.State != replication.PeerAlive {
 			names = append(names, m.Name)
 		}
 	}

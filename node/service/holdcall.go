@@ -62,7 +62,7 @@ func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.
 // refusalOf returns why no state of the limits would allow a call, or "". A stop takes precedence.
 func (s *Service) refusalOf(p *quote) (wire.Cause, string) {
 	q := p.q
-	if s.replica.StopOf(q.Tenant, q.Agent) != nil {
+	if s.replica.Buckets.StopOf(q.Tenant, q.Agent) != nil {
 		return "", ""
 	}
 	for _, r := range p.rules {

@@ -101,7 +101,7 @@ func (s *Service) amountText(tenant string, u ratelimit.Unit, n int64) string {
 	for ; places > 2 && strings.HasSuffix(amount, "0"); places-- {
 		amount = amount[:len(amount)-1]
 	}
-	if currency := s.replica.Currency(tenant); currency != "" && currency != "USD" {
+	if currency := s.replica.Billing.Currency(tenant); currency != "" && currency != "USD" {
 		return amount + " " + currency
 	}
 	return "$" + amount

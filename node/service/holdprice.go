@@ -50,7 +50,7 @@ type quote struct {
 
 // quoteCall prices a call and sets the amounts of its request.
 func (s *Service) quoteCall(p *quote, q *hold.Request, call *ratelimit.ModelCall) (forecast sizing.Forecast, err error) {
-	policy, _ := s.replica.PolicyTable(q.Tenant).Lookup(q.Agent)
+	policy, _ := s.replica.Buckets.Policies().Table(q.Tenant).Lookup(q.Agent)
 	*p = quote{q: q, call: call, rules: policy.Plan.Rules, setsMoney: q.Money == 0 || q.Marks&hold.Priced != 0}
 	p.readRules()
 	names := rating.ModelNames{Provider: hold.ProviderOf(call.Provider, call.Free), Requested: call.Model}
@@ -265,7 +265,7 @@ func (s *Service) priceSettlement(st *hold.Settlement) error {
 	if !st.ID.Has(hold.Priced) || !st.Final || st.MoneyGiven {
 		return nil
 	}
-	h, err := s.replica.Hold(s.Now(), st.Tenant, st.ID)
+	h, err := s.replica.Holds.Get(s.Now(), st.Tenant, st.ID)
 	if err != nil || h.Model == "" || h.State == hold.Settled {
 		return err
 	}
@@ -291,7 +291,7 @@ func (s *Service) chooseModel(st *hold.Settlement) error {
 	t, err := s.tariff(st.Tenant, st.Names, st.ID.Has(hold.Priced))
 	if err == nil && len(t.Unpublished()) > 0 {
 		var h hold.View
-		if h, err = s.replica.Hold(s.Now(), st.Tenant, st.ID); h.Money.Limited {
+		if h, err = s.replica.Holds.Get(s.Now(), st.Tenant, st.ID); h.Money.Limited {
 			t, err = s.tariff(st.Tenant, st.Names, true)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/hold"
 	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/ratelimit"
@@ -46,7 +48,7 @@ func (s *Service) decideHold(ctx context.Context, q *hold.Request, once *api.Onc
 		return apiError(err)
 	}
 	if got.TooMany {
-		out.Open = s.replica.CountHolds(s.Now(), q.Tenant, q.Agent)
+		out.Open = s.replica.Holds.Count(s.Now(), q.Tenant, q.Agent)
 	}
 	grant(out, &got)
 	return nil
@@ -73,54 +75,45 @@ func answerHeld(once *api.Once, d api.HoldDecision) func(*replica.HoldOutcome) [
 // continues, and open holds can be settled.
 var errHoldsInMemory = fmt.Errorf("%w: cannot store new holds: the disk accepts no writes", api.ErrUnavailable)
 
-// openHold repeats the call to the replica until it has decided, and waits until the hold is durable. With a key, it
-// remembers the answer that render returns.
-func (s *Service) openHold(ctx context.Context, q *hold.Request, once *api.Once, render func(*replica.HoldOutcome) []byte) (out replica.HoldOutcome, err error) {
-	for {
+// openHold decides about a hold, and waits until it is durable. With a key, it remembers the answer that render returns.
+func (s *Service) openHold(
+	ctx context.Context, q *hold.Request, once *api.Once, render func(*replica.HoldOutcome) []byte,
+) (out replica.HoldOutcome, err error) {
+	now := s.Now()
+	err = s.decideFinally(ctx, &now, func() (_ commit.Wait, _ bool, err error) {
 		if once == nil {
-			out, err = s.replica.OpenHold(s.Now(), q)
+			out, err = s.replica.Holds.Open(now, q)
 		} else {
-			out, once.Kept, err = s.replica.OpenHoldOnce(s.Now(), q, onceOf(once), render)
+			out, once.Kept, err = s.replica.Calls.OpenHold(now, q, onceOf(once), render)
 		}
-		if err != nil || out.Wait == 0 {
-			return out, err
+		return out.Wait, out.Again, err
+	}, func() (err error) {
+		if once != nil {
+			return s.withdraw(once)
 		}
-		if err := s.Wait(ctx, out.Wait); err != nil {
-			if !out.Again && out.Decision.Allowed && errors.Is(err, api.ErrUnavailable) {
-				err = s.withdrawHold(q, once, &out, err)
-			}
-			return out, err
+		if !out.Again && out.Decision.Allowed {
+			_, _, err = s.replica.Holds.Cancel(now, q.Tenant, out.Hold.ID)
 		}
-		if !out.Again {
-			return out, nil
-		}
-	}
-}
-
-// withdrawHold cancels a hold that did not reach the disk: its caller gets an error instead of an ID.
-func (s *Service) withdrawHold(q *hold.Request, once *api.Once, out *replica.HoldOutcome, cause error) error {
-	if once != nil {
-		return s.withdraw(onceOf(once), once.Kept, cause)
-	}
-	_, _, _ = s.replica.CancelHold(s.Now(), q.Tenant, out.Hold.ID)
-	return cause
+		return err
+	})
+	return out, err
 }
 
 // WithdrawHold implements api.HoldWithdrawer.
 func (s *Service) WithdrawHold(once *api.Once) error {
-	return s.replica.Withdraw(s.Now(), onceOf(once))
+	return s.replica.Calls.Withdraw(s.Now(), onceOf(once))
 }
 
 // SettleHold implements api.Holds.
 func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Settlement, prompt bool) (wire.SettleResponse, error) {
 	var out replica.SettleOutcome
-	err := s.withHold(ctx, settlement.Tenant, id, !prompt, func(id hold.ID) (wait uint64, err error) {
+	err := s.withHold(ctx, settlement.Tenant, id, !prompt, func(id hold.ID) (wait commit.Wait, err error) {
 		settlement.ID = id
 		if err := s.priceSettlement(settlement); err != nil {
-			return 0, err
+			return commit.Wait{}, err
 		}
-		out, wait, err = s.replica.SettleHold(s.Now(), settlement)
-		s.replica.RequestFlush(wait)
+		out, wait, err = s.replica.Holds.Settle(s.Now(), settlement)
+		s.RequestFlush(wait.Flush)
 		return wait, err
 	})
 	if err != nil {
@@ -147,8 +140,8 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 
 // CancelHold implements api.Holds.
 func (s *Service) CancelHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
-	err = s.withHold(ctx, tenant, id, true, func(id hold.ID) (uint64, error) {
-		v, wait, err := s.replica.CancelHold(s.Now(), tenant, id)
+	err = s.withHold(ctx, tenant, id, true, func(id hold.ID) (commit.Wait, error) {
+		v, wait, err := s.replica.Holds.Cancel(s.Now(), tenant, id)
 		out = holdOf(&v)
 		return wait, err
 	})
@@ -160,10 +153,10 @@ func (s *Service) CancelHold(ctx context.Context, tenant, id string) (out wire.H
 
 // GetHold implements api.Holds.
 func (s *Service) GetHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
-	err = s.withHold(ctx, tenant, id, true, func(id hold.ID) (uint64, error) {
-		v, err := s.replica.Hold(s.Now(), tenant, id)
+	err = s.withHold(ctx, tenant, id, true, func(id hold.ID) (commit.Wait, error) {
+		v, err := s.replica.Holds.Get(s.Now(), tenant, id)
 		out = holdOf(&v)
-		return 0, err
+		return commit.Wait{}, err
 	})
 	return out, err
 }
@@ -180,7 +173,7 @@ func (s *Service) ListHolds(_ context.Context, page api.Page, agent string) ([]w
 			return nil, false, api.Invalid("after", "is %s", err)
 		}
 	}
-	open, more := s.replica.Holds(s.Now(), page.Tenant, agent, after, page.Limit)
+	open, more := s.replica.Holds.List(s.Now(), page.Tenant, agent, after, page.Limit)
 	list := make([]wire.Hold, len(open))
 	for i := range open {
 		list[i] = holdOf(&open[i])
@@ -190,7 +183,7 @@ func (s *Service) ListHolds(_ context.Context, page api.Page, agent string) ([]w
 
 // withHold calls do, which works on a hold, and waits for the disk if the answer needs it. A patient call also waits for a
 // hold that another node has just opened and that has not arrived here yet.
-func (s *Service) withHold(ctx context.Context, tenant, text string, patient bool, do func(id hold.ID) (wait uint64, err error)) error {
+func (s *Service) withHold(ctx context.Context, tenant, text string, patient bool, do func(id hold.ID) (wait commit.Wait, err error)) error {
 	id, err := s.holdID(text)
 	if err != nil {
 		return err
@@ -199,7 +192,7 @@ func (s *Service) withHold(ctx context.Context, tenant, text string, patient boo
 	if err == nil {
 		return s.Wait(ctx, wait)
 	}
-	if !patient || !errors.Is(err, replica.ErrNotFound) || !s.replica.HoldMayCome(s.Now(), id) {
+	if !patient || !errors.Is(err, errkind.NotFound) || !s.replica.Holds.MayCome(s.Now(), id) {
 		return apiError(err)
 	}
 	return s.awaitHold(ctx, tenant, id, do)
@@ -217,7 +210,7 @@ func (s *Service) holdID(text string) (id hold.ID, err error) {
 }
 
 // awaitHold repeats do whenever parts of holds arrive from peers.
-func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, do func(id hold.ID) (wait uint64, err error)) error {
+func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, do func(id hold.ID) (wait commit.Wait, err error)) error {
 	if !s.holdsAwaited.Take(tenant, 1) {
 		return errHoldOnItsWay
 	}
@@ -225,12 +218,12 @@ func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, do f
 	patience := time.NewTimer(holdPatience)
 	defer patience.Stop()
 	for {
-		news := s.replica.HoldNews()
+		news := s.replica.Holds.News()
 		wait, err := do(id)
 		if err == nil {
 			return s.Wait(ctx, wait)
 		}
-		if !errors.Is(err, replica.ErrNotFound) {
+		if !errors.Is(err, errkind.NotFound) {
 			return apiError(err)
 		}
 		select {

@@ -2,11 +2,12 @@ package service
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/node/bucket"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -51,7 +52,7 @@ func (s *Service) BeginOnce(_ context.Context, o *api.Once) ([]byte, error) {
 	if !s.once.begin(name) {
 		return nil, api.ErrUnderWay
 	}
-	answer, found, err := s.replica.Recall(s.Now(), o.Tenant, o.Key, o.Digest)
+	answer, found, err := s.replica.Calls.Recall(s.Now(), o.Tenant, o.Key, o.Digest)
 	if err != nil || found {
 		s.once.end(name)
 		return answer, apiError(err)
@@ -64,7 +65,7 @@ func (s *Service) EndOnce(o *api.Once) { s.once.end(onceName{o.Tenant, o.Key}) }
 
 // KeepOnce implements api.OnceKeeper.
 func (s *Service) KeepOnce(ctx context.Context, o *api.Once, answer []byte) error {
-	wait, err := s.replica.Keep(s.Now(), onceOf(o), answer)
+	wait, err := s.replica.Calls.Keep(s.Now(), onceOf(o), answer)
 	if err != nil {
 		return err
 	}
@@ -78,44 +79,41 @@ func onceOf(o *api.Once) *replica.Once {
 // consumeOnce is consume for a call with an idempotency key.
 func (s *Service) consumeOnce(ctx context.Context, o *api.Once, q *ratelimit.Request) (ratelimit.Decision, error) {
 	var d [1]ratelimit.Decision
-	_, _, err := s.batchOnce(ctx, o, []ratelimit.Request{*q}, false, make([]replica.Outcome, 1), d[:])
+	_, err := s.batchOnce(ctx, o, []ratelimit.Request{*q}, false, make([]bucket.Outcome, 1), d[:])
 	return d[0], err
 }
 
 // batchOnce is consumeBatch for a call with an idempotency key. Unlike consumeBatch, it takes nothing while one request of the batch
-// has to wait for the disk. bad is the index of the request that an error is about, or -1.
+// has to wait for the disk.
 func (s *Service) batchOnce(
-	ctx context.Context, o *api.Once, qs []ratelimit.Request, atomic bool, outs []replica.Outcome, out []ratelimit.Decision,
-) (binding, bad int, err error) {
+	ctx context.Context, o *api.Once, qs []ratelimit.Request, atomic bool, outs []bucket.Outcome, out []ratelimit.Decision,
+) (binding int, err error) {
 	once := onceOf(o)
-	once.Answer = func(outs []replica.Outcome, b *replica.BatchOutcome) []byte {
+	once.Answer = func(outs []bucket.Outcome, b *bucket.BatchOutcome) []byte {
 		decisionsOf(outs, out)
 		if !atomic {
 			return o.Decided(out, lastGrantable(out))
 		}
 		return o.Decided(out, b.Binding)
 	}
-	for {
-		b, bad, kept, err := s.replica.ConsumeOnce(s.Now(), qs, atomic, once, outs)
-		if err != nil {
-			return -1, bad, err
-		}
-		o.Kept = kept
-		if err := s.Wait(ctx, b.Wait); err != nil {
-			return -1, -1, s.withdraw(once, kept, err)
-		}
-		if !b.Again {
-			decisionsOf(outs, out)
-			return b.Binding, -1, nil
-		}
+	var b replica.OnceOutcome
+	now := s.Now()
+	err = s.decideFinally(ctx, &now, func() (_ commit.Wait, _ bool, err error) {
+		b, err = s.replica.Calls.Consume(now, qs, atomic, once, outs)
+		o.Kept = b.Kept && err == nil
+		return b.Wait, b.Again, err
+	}, func() error { return s.withdraw(o) })
+	if err != nil {
+		return -1, err
 	}
+	decisionsOf(outs, out)
+	return b.Binding, nil
 }
 
-// withdraw undoes a call whose changes did not reach the disk, since its caller gets an error. If only the caller disconnected, the
-// call stands.
-func (s *Service) withdraw(once *replica.Once, kept bool, cause error) error {
-	if !kept || !errors.Is(cause, api.ErrUnavailable) {
-		return cause
+// withdraw reverses a call with an idempotency key, if it has taken effect.
+func (s *Service) withdraw(o *api.Once) error {
+	if !o.Kept {
+		return nil
 	}
-	return errors.Join(cause, s.replica.Withdraw(s.Now(), once))
+	return s.replica.Calls.Withdraw(s.Now(), onceOf(o))
 }

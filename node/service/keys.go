@@ -94,7 +94,7 @@ func (s *Service) issue(ctx context.Context, r access.KeyRecord) (wire.APIKey, e
 		return wire.APIKey{}, err
 	}
 	r.Hash = access.HashText(secret.Hash())
-	_, wait, err := s.replica.PutSetting(s.Now(), keyRegister(secret.ID()), r.Encode(), nil)
+	_, wait, err := s.replica.Config.PutSetting(s.Now(), keyRegister(secret.ID()), r.Encode(), nil)
 	if err := s.Durably(ctx, wait, err); err != nil {
 		return wire.APIKey{}, err
 	}
@@ -146,7 +146,7 @@ func (s *Service) RotateAPIKey(ctx context.Context, by *access.Caller, id string
 	if old.Ends != 0 {
 		ending.At = min(ending.At, old.Ends)
 	}
-	_, wait, err := s.replica.PutSetting(s.Now(), keyRegister(id+access.ReplacedSuffix), ending.Encode(), nil)
+	_, wait, err := s.replica.Config.PutSetting(s.Now(), keyRegister(id+access.ReplacedSuffix), ending.Encode(), nil)
 	return fresh, s.Durably(ctx, wait, err)
 }
 
@@ -167,7 +167,7 @@ func (s *Service) RevokeAPIKey(ctx context.Context, by *access.Caller, id string
 		return fmt.Errorf("%w: it is the last admin key without an expiry; make another first, or rotate it", api.ErrConflict)
 	}
 	ending := access.Ending{At: now, By: by.Key}
-	_, wait, err := s.replica.PutSetting(s.Now(), keyRegister(id+access.RevokedSuffix), ending.Encode(), nil)
+	_, wait, err := s.replica.Config.PutSetting(s.Now(), keyRegister(id+access.RevokedSuffix), ending.Encode(), nil)
 	return s.Durably(ctx, wait, err)
 }
 
@@ -226,7 +226,7 @@ func (s *Service) CollectKeys() {
 }
 
 func (s *Service) forgetSetting(name string) {
-	if _, err := s.replica.DeleteSetting(s.Now(), keyRegister(name)); err != nil {
+	if _, err := s.replica.Config.DeleteSetting(s.Now(), keyRegister(name)); err != nil {
 		s.Logger.Warn("the record of an ended key was not forgotten", "name", name, "error", err)
 	}
 }

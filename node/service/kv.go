@@ -7,7 +7,9 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/bucket"
+	"github.com/openclaw/clawd/node/commit"
+	"github.com/openclaw/clawd/node/keyvalue"
 )
 
 // GetKey implements api.Store.
@@ -15,14 +17,14 @@ func (s *Service) GetKey(_ context.Context, tenant, key string) (api.Record, err
 	if err := s.loaded(); err != nil {
 		return api.Record{}, err
 	}
-	e, err := s.replica.KVGet(s.Now(), tenant, key)
+	e, err := s.replica.KV.Get(s.Now(), tenant, key)
 	if err != nil {
 		return api.Record{}, apiError(err)
 	}
 	return recordOf(&e), nil
 }
 
-func recordOf(e *replica.KVEntry) api.Record {
+func recordOf(e *keyvalue.Entry) api.Record {
 	r := api.Record{
 		Key: e.Key, Counter: e.Counter, Number: e.Number,
 		Value: e.Value, ContentType: e.ContentType, ExpiresAt: e.ExpiresAt,
@@ -38,7 +40,7 @@ func (s *Service) ListKeys(_ context.Context, page api.Page, values bool) ([]api
 	if err := s.loaded(); err != nil {
 		return nil, false, err
 	}
-	list, more, err := s.replica.KVList(s.Now(), page.Tenant, replica.KVPage{
+	list, more, err := s.replica.KV.List(s.Now(), page.Tenant, keyvalue.Page{
 		Prefix: page.Prefix, After: page.After, Limit: page.Limit, Values: values, MaxBytes: page.MaxBytes,
 	})
 	if err != nil {
@@ -63,19 +65,19 @@ func (s *Service) PutKey(ctx context.Context, put api.Put) (api.Written, error) 
 	return w, nil
 }
 
-func (s *Service) putKey(put api.Put) (api.Written, uint64, error) {
-	e, created, wait, err := s.replica.KVPut(s.Now(), put.Tenant, put.Key, replica.KVWrite{
+func (s *Service) putKey(put api.Put) (api.Written, commit.Wait, error) {
+	e, created, wait, err := s.replica.KV.Put(s.Now(), put.Tenant, put.Key, keyvalue.Write{
 		Value: put.Value, ContentType: put.ContentType, TTL: put.TTL, Cond: condition(put.Cond),
 	})
 	return api.Written{Version: revisionText(e.Version, e.Writer), Created: created}, wait, err
 }
 
 // condition adapts a condition of the API to the entries of the replica.
-func condition(c api.Condition) func(replica.KVEntry, bool) error {
+func condition(c api.Condition) func(keyvalue.Entry, bool) error {
 	if c.Match == nil && c.NoneMatch == nil {
 		return nil
 	}
-	return func(have replica.KVEntry, found bool) error {
+	return func(have keyvalue.Entry, found bool) error {
 		version := ""
 		if !have.Counter {
 			version = revisionText(have.Version, have.Writer)
@@ -89,7 +91,7 @@ func (s *Service) DeleteKey(ctx context.Context, tenant, key string, cond api.Co
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	wait, err := s.replica.KVDelete(s.Now(), tenant, key, condition(cond))
+	wait, err := s.replica.KV.Delete(s.Now(), tenant, key, condition(cond))
 	return s.Durably(ctx, wait, err)
 }
 
@@ -105,9 +107,9 @@ func (s *Service) IncrementKey(ctx context.Context, tenant, key string, by int64
 	return value, nil
 }
 
-func (s *Service) increment(tenant, key string, by int64) (int64, uint64, error) {
-	value, wait, err := s.replica.KVIncrement(s.Now(), tenant, key, by)
-	if errors.Is(err, replica.ErrOverflow) {
+func (s *Service) increment(tenant, key string, by int64) (int64, commit.Wait, error) {
+	value, wait, err := s.replica.KV.Increment(s.Now(), tenant, key, by)
+	if errors.Is(err, bucket.ErrOverflow) {
 		err = api.Invalid("by", "takes the counter out of range")
 	}
 	return value, wait, err
@@ -118,7 +120,7 @@ func (s *Service) BatchKeys(ctx context.Context, tenant string, ops []api.Operat
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	var last uint64
+	var last commit.Wait
 	values := 0 // bytes, which stay in memory until the response is sent
 	for i := range ops {
 		if ops[i].Op == wire.OpGet && values >= api.MaxBatchAnswer {
@@ -128,7 +130,7 @@ func (s *Service) BatchKeys(ctx context.Context, tenant string, ops []api.Operat
 		wait, err := s.apply(tenant, &ops[i], &out[i])
 		out[i].Err = apiError(err)
 		values += len(out[i].Record.Value)
-		last = max(last, wait)
+		last = last.Join(wait)
 	}
 	return s.Wait(ctx, last)
 }
@@ -140,18 +142,18 @@ var errBatchAnswer = &api.FieldError{
 }
 
 // apply executes one operation of a batch, without waiting for the disk.
-func (s *Service) apply(tenant string, op *api.Operation, out *api.Outcome) (wait uint64, err error) {
+func (s *Service) apply(tenant string, op *api.Operation, out *api.Outcome) (wait commit.Wait, err error) {
 	switch op.Op {
 	case wire.OpGet:
-		var e replica.KVEntry
-		if e, err = s.replica.KVGet(s.Now(), tenant, op.Put.Key); err == nil {
+		var e keyvalue.Entry
+		if e, err = s.replica.KV.Get(s.Now(), tenant, op.Put.Key); err == nil {
 			out.Record = recordOf(&e)
 		}
 	case wire.OpPut:
 		op.Put.Tenant = tenant
 		out.Written, wait, err = s.putKey(op.Put)
 	case wire.OpDelete:
-		wait, err = s.replica.KVDelete(s.Now(), tenant, op.Put.Key, condition(op.Put.Cond))
+		wait, err = s.replica.KV.Delete(s.Now(), tenant, op.Put.Key, condition(op.Put.Cond))
 	case wire.OpIncrement:
 		out.Record = api.Record{Key: op.Put.Key, Counter: true}
 		out.Record.Number, wait, err = s.increment(tenant, op.Put.Key, op.By)

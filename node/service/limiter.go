@@ -1,13 +1,17 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"sync"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/node/bucket"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -31,36 +35,50 @@ func (s *Service) Consume(ctx context.Context, q *ratelimit.Request, once *api.O
 }
 
 func (s *Service) consume(ctx context.Context, q *ratelimit.Request) (ratelimit.Decision, error) {
-	var out replica.Outcome
+	var out bucket.Outcome
 	now := s.Now()
 	err := s.decide(ctx, &now, q, &out)
 	return out.Decision, err
 }
 
-// decide decides one request, and advances now if it waits. It repeats the decision if a bucket of a `reserve` policy first
-// needs a higher mark on disk.
-func (s *Service) decide(ctx context.Context, now *replica.Instant, q *ratelimit.Request, out *replica.Outcome) error {
+// decideFinally repeats a decision until it is final and may be answered. try decides once; again reports that it could not decide
+// before the wait, as when a reserve mark or the rights of other nodes are missing. now advances with each wait.
+//
+// If the changes of a decision do not reach the disk, the caller gets an error, so undo reverses them. If only the caller has
+// disconnected, they stand, as if the response had been lost.
+func (s *Service) decideFinally(
+	ctx context.Context, now *crdt.Instant, try func() (wait commit.Wait, again bool, err error), undo func() error,
+) error {
 	for {
-		if err := s.replica.Consume(*now, q, out); err != nil || out.Wait == 0 {
+		wait, again, err := try()
+		if err != nil || wait.None() && !again {
 			return err
 		}
-		err := s.Wait(ctx, out.Wait)
+		err = s.Wait(ctx, wait)
 		*now = s.Now()
-		if err != nil && !out.Again {
-			s.undo(q, out.Decision, err)
+		if errors.Is(err, errkind.Unavailable) {
+			return errors.Join(err, undo())
 		}
-		if err != nil || !out.Again {
+		if err != nil || !again {
 			return err
 		}
 	}
 }
 
-// undo refunds a request of a `sync` policy that did not reach the disk, since its caller gets an error. If only the caller
-// disconnected, the consumption stands, as if the response had been lost.
-func (s *Service) undo(q *ratelimit.Request, d ratelimit.Decision, cause error) {
-	if d.Allowed && errors.Is(cause, api.ErrUnavailable) {
-		_, _, _ = s.replica.Refund(s.Now(), q)
+// decide decides one request, and advances now if it waits.
+func (s *Service) decide(ctx context.Context, now *crdt.Instant, q *ratelimit.Request, out *bucket.Outcome) error {
+	return s.decideFinally(ctx, now, func() (commit.Wait, bool, error) {
+		err := s.replica.Buckets.Consume(*now, q, out)
+		return out.Wait, out.Again, err
+	}, func() error { return s.undo(q, out) })
+}
+
+// undo refunds a request if it was allowed.
+func (s *Service) undo(q *ratelimit.Request, out *bucket.Outcome) (err error) {
+	if !out.Again && out.Decision.Allowed {
+		_, _, err = s.replica.Buckets.Refund(s.Now(), q, nil)
 	}
+	return err
 }
 
 // ConsumeBatch implements api.Limiter.
@@ -68,7 +86,7 @@ func (s *Service) ConsumeBatch(ctx context.Context, qs []ratelimit.Request, atom
 	if err := s.loaded(); err != nil {
 		return -1, err
 	}
-	outs := outcomes.Get().(*[]replica.Outcome)
+	outs := outcomes.Get().(*[]bucket.Outcome)
 	defer func() {
 		if cap(*outs) <= keepOutcomes {
 			outcomes.Put(outs)
@@ -76,14 +94,12 @@ func (s *Service) ConsumeBatch(ctx context.Context, qs []ratelimit.Request, atom
 	}()
 	*outs = slices.Grow((*outs)[:0], len(qs))[:len(qs)]
 	if once != nil {
-		var bad int
-		binding, bad, err = s.batchOnce(ctx, once, qs, atomic, *outs, out)
-		err = batchError(bad, err)
+		binding, err = s.batchOnce(ctx, once, qs, atomic, *outs, out)
 	} else {
 		binding, err = s.consumeBatch(ctx, qs, atomic, *outs, out)
 	}
 	if err != nil {
-		return -1, err
+		return -1, batchError(err)
 	}
 	s.countBatch(qs, out)
 	if !atomic {
@@ -104,58 +120,43 @@ func lastGrantable(out []ratelimit.Decision) int {
 }
 
 // outcomes are the answers of the replica to one batch, pooled.
-var outcomes = sync.Pool{New: func() any { return new([]replica.Outcome) }}
+var outcomes = sync.Pool{New: func() any { return new([]bucket.Outcome) }}
 
 // keepOutcomes bounds the memory that a pooled batch retains.
 const keepOutcomes = 4096
 
-func (s *Service) consumeBatch(ctx context.Context, qs []ratelimit.Request, atomic bool, outs []replica.Outcome, out []ratelimit.Decision) (int, error) {
-	for {
-		b, bad, err := s.replica.ConsumeBatch(s.Now(), qs, atomic, outs)
-		if err != nil {
-			return -1, batchError(bad, err)
-		}
-		if err := s.Wait(ctx, b.Wait); err != nil {
-			if !b.Again || !atomic {
-				s.undoBatch(qs, outs, atomic, err)
+func (s *Service) consumeBatch(
+	ctx context.Context, qs []ratelimit.Request, atomic bool, outs []bucket.Outcome, out []ratelimit.Decision,
+) (binding int, err error) {
+	var b bucket.BatchOutcome
+	now := s.Now()
+	err = s.decideFinally(ctx, &now, func() (_ commit.Wait, _ bool, err error) {
+		b, err = s.replica.Buckets.ConsumeBatch(now, qs, atomic, nil, outs)
+		return b.Wait, b.Again && atomic, err
+	}, func() (err error) {
+		for i := range qs {
+			if atomic && !b.Again || !atomic && !outs[i].Wait.None() {
+				err = cmp.Or(s.undo(&qs[i], &outs[i]), err)
 			}
-			return -1, err
 		}
-		if !b.Again {
-			decisionsOf(outs, out)
-			return b.Binding, nil
-		}
-		if !atomic {
-			return b.Binding, s.decideAgain(ctx, qs, outs, out)
-		}
+		return err
+	})
+	if err != nil {
+		return -1, err
 	}
-}
-
-func (s *Service) undoBatch(qs []ratelimit.Request, outcomes []replica.Outcome, atomic bool, cause error) {
+	decisionsOf(outs, out)
 	for i := range qs {
-		if atomic || !outcomes[i].Again && outcomes[i].Wait > 0 {
-			s.undo(&qs[i], outcomes[i].Decision, cause)
+		if !outs[i].Again {
+			continue // the decision is final, although other requests of the batch had to wait
+		}
+		if out[i], err = s.consume(ctx, &qs[i]); err != nil {
+			return -1, &bucket.BatchError{Index: i, Err: err}
 		}
 	}
+	return b.Binding, nil
 }
 
-// decideAgain decides the requests of a batch that had to wait for their marks. The decisions about the others are final.
-func (s *Service) decideAgain(ctx context.Context, qs []ratelimit.Request, outcomes []replica.Outcome, out []ratelimit.Decision) error {
-	for i := range qs {
-		if !outcomes[i].Again {
-			out[i] = outcomes[i].Decision
-			continue
-		}
-		d, err := s.consume(ctx, &qs[i])
-		if err != nil {
-			return batchError(i, err)
-		}
-		out[i] = d
-	}
-	return nil
-}
-
-func decisionsOf(outcomes []replica.Outcome, out []ratelimit.Decision) {
+func decisionsOf(outcomes []bucket.Outcome, out []ratelimit.Decision) {
 	for i := range outcomes {
 		out[i] = outcomes[i].Decision
 	}
@@ -164,8 +165,13 @@ func decisionsOf(outcomes []replica.Outcome, out []ratelimit.Decision) {
 // micro returns whole tokens in µtok.
 func micro(tokens int64) int64 { return tokens * ratelimit.Token }
 
-// batchError is apiError for the i-th check of a batch.
-func batchError(i int, err error) error { return inCheck(i, apiError(err)) }
+// batchError is apiError for a batch.
+func batchError(err error) error {
+	if of, ok := errors.AsType[*bucket.BatchError](err); ok {
+		return inCheck(of.Index, apiError(of.Err))
+	}
+	return apiError(err)
+}
 
 // inCheck moves an error that names a field into the i-th check.
 func inCheck(i int, err error) error {

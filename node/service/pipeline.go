@@ -4,7 +4,8 @@ import (
 	"context"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -12,8 +13,8 @@ import (
 type pipeline struct {
 	Public
 	begun bool
-	now   replica.Instant
-	out   replica.Outcome
+	now   crdt.Instant
+	out   bucket.Outcome
 
 	// The usual decisions since the last End: allowed by the limit of the request alone.
 	allowed int

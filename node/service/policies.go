@@ -15,7 +15,7 @@ func (s *Service) Policy(_ context.Context, tenant, name string) (wire.Policy, s
 	if err := s.loaded(); err != nil {
 		return wire.Policy{}, "", err
 	}
-	policy, version, writer, err := s.replica.ReadPolicy(tenant, name)
+	policy, version, writer, err := s.replica.Config.ReadPolicy(tenant, name)
 	return policy, revisionText(version, writer), apiError(err)
 }
 
@@ -24,7 +24,7 @@ func (s *Service) ListPolicies(_ context.Context, page api.Page) ([]wire.Policy,
 	if err := s.loaded(); err != nil {
 		return nil, false, err
 	}
-	list := s.replica.Policies(page.Tenant, page.Prefix, page.After, page.Limit+1)
+	list := s.replica.Config.Policies(page.Tenant, page.Prefix, page.After, page.Limit+1)
 	if len(list) > page.Limit {
 		return list[:page.Limit], true, nil
 	}
@@ -42,7 +42,7 @@ func (s *Service) PutPolicy(ctx context.Context, tenant string, policy wire.Poli
 	if err := s.prepareStrict(ctx, &policy); err != nil {
 		return api.Written{}, err
 	}
-	version, created, wait, err := s.replica.PutPolicy(s.Now(), tenant, policy, s.policyCondition(cond, tenant, policy.Name))
+	version, created, wait, err := s.replica.Config.PutPolicy(s.Now(), tenant, policy, s.policyCondition(cond, tenant, policy.Name))
 	if err := s.Durably(ctx, wait, err); err != nil {
 		return api.Written{}, err
 	}
@@ -54,12 +54,12 @@ func (s *Service) DeletePolicy(ctx context.Context, tenant, name string, cond ap
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	wait, err := s.replica.DeletePolicy(s.Now(), tenant, name, s.policyCondition(cond, tenant, name))
+	wait, err := s.replica.Config.DeletePolicy(s.Now(), tenant, name, s.policyCondition(cond, tenant, name))
 	return s.Durably(ctx, wait, err)
 }
 
 func (s *Service) policyCondition(c api.Condition, tenant, name string) replica.Cond {
-	return revisionCondition(c, func() (crdt.NodeID, error) { return s.replica.PolicyWriter(tenant, name) })
+	return revisionCondition(c, func() (crdt.NodeID, error) { return s.replica.Config.PolicyWriter(tenant, name) })
 }
 
 // revisionCondition adapts a condition of the API to the current write. writer returns the node that made it.
@@ -82,10 +82,10 @@ func revisionText(v crdt.HLC, writer crdt.NodeID) string { return v.String() + "
 
 // mayAddPolicy enforces the maximum number of policies. Existing ones can always be changed.
 func (s *Service) mayAddPolicy(tenant, name string) error {
-	if _, _, err := s.replica.Policy(tenant, name); err == nil {
+	if _, _, err := s.replica.Config.Policy(tenant, name); err == nil {
 		return nil
 	}
-	if have := len(s.replica.Policies(tenant, "", "", s.MaxPolicies)); have >= s.MaxPolicies {
+	if have := len(s.replica.Config.Policies(tenant, "", "", s.MaxPolicies)); have >= s.MaxPolicies {
 		return fmt.Errorf("%w: the tenant has %d policies, the maximum; delete one, or let one match several agents", api.ErrConflict, have)
 	}
 	return nil

@@ -18,7 +18,7 @@ func (s *Service) Pool(_ context.Context, tenant, name string, top int) (wire.Po
 	if err := s.loaded(); err != nil {
 		return wire.PoolState{}, "", err
 	}
-	pool, version, writer, err := s.replica.ReadPool(tenant, name)
+	pool, version, writer, err := s.replica.Config.ReadPool(tenant, name)
 	if err != nil {
 		return wire.PoolState{}, "", apiError(err)
 	}
@@ -35,7 +35,7 @@ func (s *Service) ListPools(_ context.Context, page api.Page) ([]wire.Pool, bool
 	if err := s.loaded(); err != nil {
 		return nil, false, err
 	}
-	list := s.replica.Pools(page.Tenant, page.Prefix, page.After, page.Limit+1)
+	list := s.replica.Config.Pools(page.Tenant, page.Prefix, page.After, page.Limit+1)
 	if len(list) > page.Limit {
 		return list[:page.Limit], true, nil
 	}
@@ -48,12 +48,12 @@ func (s *Service) PutPool(ctx context.Context, tenant string, pool wire.Pool, co
 		return api.Written{}, err
 	}
 	now := s.Now()
-	s.refill.SetMembers(now.Mono, s.replica.RefillMembers(now))
-	version, created, wait, err := s.replica.PutPool(now, tenant, pool, s.poolCondition(cond, tenant, pool.Name))
+	s.refill.SetMembers(now.Mono, s.replica.Peers.RefillMembers(now))
+	version, created, wait, err := s.replica.Config.PutPool(now, tenant, pool, s.poolCondition(cond, tenant, pool.Name))
 	if err == nil {
 		// The same flush stores the founding members, so that the pool can be used immediately.
 		if w, needed := s.refill.Begin(tenant, pool.Name); needed {
-			wait, err = s.replica.PublishRefill(now, w)
+			wait, err = s.replica.Config.PublishRefill(now, w)
 		}
 	}
 	if err := s.Durably(ctx, wait, err); err != nil {
@@ -64,7 +64,7 @@ func (s *Service) PutPool(ctx context.Context, tenant string, pool wire.Pool, co
 
 // poolCondition adapts a condition of the API to the current write of a pool.
 func (s *Service) poolCondition(c api.Condition, tenant, name string) replica.Cond {
-	return revisionCondition(c, func() (crdt.NodeID, error) { return s.replica.PoolWriter(tenant, name) })
+	return revisionCondition(c, func() (crdt.NodeID, error) { return s.replica.Config.PoolWriter(tenant, name) })
 }
 
 // DeletePool implements api.Pools.
@@ -72,7 +72,7 @@ func (s *Service) DeletePool(ctx context.Context, tenant, name string, cond api.
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	wait, err := s.replica.DeletePool(s.Now(), tenant, name, s.poolCondition(cond, tenant, name))
+	wait, err := s.replica.Config.DeletePool(s.Now(), tenant, name, s.poolCondition(cond, tenant, name))
 	return s.Durably(ctx, wait, err)
 }
 
@@ -85,7 +85,7 @@ func (s *Service) Feedback(_ context.Context, tenant string, r api.Reported) err
 	o := refill.Outcome{Requests: r.Requests, Errors: r.Errors, LatencySum: r.LatencySum, Seconds: r.Seconds}
 	s.Telemetry.FeedbackReports.Inc()
 	if r.Agent != "" {
-		s.refill.ReportAgent(now, s.replica.SideOf(tenant, r.Agent), o)
+		s.refill.ReportAgent(now, s.replica.Buckets.Adaptive(tenant, r.Agent), o)
 		return nil
 	}
 	pool := s.refill.Pool(tenant, r.Pool)
@@ -138,7 +138,7 @@ func poolAgent(r *refill.Ranked) wire.PoolAgent {
 
 func (s *Service) poolNodes(peers []refill.PeerView) []wire.PoolNode {
 	names := make(map[crdt.NodeID]string)
-	for _, m := range s.replica.Members(s.Now()) {
+	for _, m := range s.replica.Peers.Members(s.Now()) {
 		names[m.Node] = m.Name
 	}
 	list := []wire.PoolNode{}
@@ -191,7 +191,7 @@ func orNone[T any](list []T) []T {
 
 // RefillOf adds the current refill rate of an agent's bucket and its source.
 func (s *Service) RefillOf(tenant, agent string, r wire.Refill) wire.Refill {
-	a := s.replica.SideOf(tenant, agent)
+	a := s.replica.Buckets.Adaptive(tenant, agent)
 	if a == nil {
 		return r
 	}

@@ -19,23 +19,23 @@ func (s *Service) tariff(tenant string, names rating.ModelNames, limited bool) (
 
 // tariffAt is tariff at an instant in unix ms. It calls limited only if the answer matters.
 func (s *Service) tariffAt(tenant string, names rating.ModelNames, ms int64, limited func() bool) (*rating.Tariff, error) {
-	t := s.replica.Book(tenant).Tariff(catalog.Included, names, ms)
+	t := s.replica.Billing.Book(tenant).Tariff(catalog.Included, names, ms)
 	missing := t.Unpublished()
 	if len(missing) == 0 {
 		return t, nil
 	}
 	// The first price fixes the currency of a tenant, so it needs a reason. A model that has a price already has an outdated one,
 	// or that of a similar name. A free model takes the currency that there is.
-	free := names.Provider == rating.FreeProvider && s.replica.Currency(tenant) != ""
-	if !t.Priced() && !free && !s.replica.IncludesPrices(tenant) && !limited() {
+	free := names.Provider == rating.FreeProvider && s.replica.Billing.Currency(tenant) != ""
+	if !t.Priced() && !free && !s.replica.Billing.IncludesPrices(tenant) && !limited() {
 		return t, nil
 	}
 	for _, p := range missing {
-		if err := s.replica.PublishPrice(s.Now(), tenant, p); err != nil {
+		if err := s.replica.Billing.PublishPrice(s.Now(), tenant, p); err != nil {
 			return nil, apiError(err)
 		}
 	}
-	return s.replica.Book(tenant).Tariff(catalog.Included, names, ms), nil
+	return s.replica.Billing.Book(tenant).Tariff(catalog.Included, names, ms), nil
 }
 
 // ListPrices implements api.Billing.
@@ -43,11 +43,11 @@ func (s *Service) ListPrices(_ context.Context, page api.Page) ([]wire.Price, bo
 	if err := s.loaded(); err != nil {
 		return nil, false, err
 	}
-	list := s.replica.Prices(page.Tenant, page.Prefix, page.After, page.Limit)
+	list := s.replica.Billing.Prices(page.Tenant, page.Prefix, page.After, page.Limit)
 	if len(list) == 0 {
 		return nil, false, nil
 	}
-	next := s.replica.Prices(page.Tenant, page.Prefix, list[len(list)-1].Model, 1)
+	next := s.replica.Billing.Prices(page.Tenant, page.Prefix, list[len(list)-1].Model, 1)
 	return list, len(next) > 0, nil
 }
 
@@ -60,7 +60,7 @@ func (s *Service) PriceAt(_ context.Context, tenant, model string, at time.Time)
 	if !at.IsZero() {
 		ms = at.UnixMilli()
 	}
-	price, ok := s.replica.PriceAt(tenant, model, ms)
+	price, ok := s.replica.Billing.PriceAt(tenant, model, ms)
 	if !ok {
 		return wire.Price{}, fmt.Errorf("price of %q: %w", model, api.ErrNotFound)
 	}
@@ -72,7 +72,7 @@ func (s *Service) PutPrice(ctx context.Context, tenant string, price wire.Price)
 	if err := s.loaded(); err != nil {
 		return wire.Price{}, false, err
 	}
-	stored, created, wait, err := s.replica.PutPrice(s.Now(), tenant, price)
+	stored, created, wait, err := s.replica.Billing.PutPrice(s.Now(), tenant, price)
 	return stored, created, s.Durably(ctx, wait, err)
 }
 
@@ -81,6 +81,6 @@ func (s *Service) DeletePrice(ctx context.Context, tenant, model string) error {
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	wait, err := s.replica.DeletePrice(s.Now(), tenant, model)
+	wait, err := s.replica.Billing.DeletePrice(s.Now(), tenant, model)
 	return s.Durably(ctx, wait, err)
 }

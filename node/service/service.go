@@ -13,17 +13,19 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/auditlog"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/membership"
 	"github.com/openclaw/clawd/node/refill"
 	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/node/telemetry"
 	"github.com/openclaw/clawd/node/webhook"
 )
 
 // Options are what a service uses of its node. Fields without a default are required.
 type Options struct {
-	Now       func() replica.Instant
-	Wait      func(ctx context.Context, gen uint64) error // returns when a flush generation is on disk
+	Now       func() crdt.Instant
+	Wait      func(context.Context, commit.Wait) error // returns when the wait is over
 	Guard     *access.Guard
 	Telemetry *telemetry.Recorder
 	Logger    *slog.Logger
@@ -48,9 +50,9 @@ type Options struct {
 	ClusterName   string
 	Self          func() wire.Member // the node itself
 	Membership    func() *membership.Membership
-	Unreachable   func(run crdt.Origin) bool       // whether a member refuses connections
-	Recent        func(m *replica.MemberInfo) bool // whether a member has sent something recently
-	RetryInterval time.Duration                    // between attempts to forget a member that was alive recently
+	Unreachable   func(run crdt.Origin) bool           // whether a member refuses connections
+	Recent        func(m *replication.MemberInfo) bool // whether a member has sent something recently
+	RetryInterval time.Duration                        // between attempts to forget a member that was alive recently
 
 	// Each policy and each key is in the memory of every node. Defaults: 5,000 and 2,000 per tenant.
 	MaxPolicies, MaxTenantKeys int
@@ -101,11 +103,11 @@ func (s *Service) loaded() error {
 }
 
 // Durably ends a write: it returns its error, or waits until the write is on disk.
-func (s *Service) Durably(ctx context.Context, gen uint64, err error) error {
+func (s *Service) Durably(ctx context.Context, wait commit.Wait, err error) error {
 	if err != nil {
 		return apiError(err)
 	}
-	return s.Wait(ctx, gen)
+	return s.Wait(ctx, wait)
 }
 
 // age returns the time since a monotonic instant in ms, nil for 0 (never).

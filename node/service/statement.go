@@ -9,7 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/billing"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -62,7 +62,7 @@ func (s *Service) eachBilled(ctx context.Context, q api.StatementQuery, fn func(
 		limit = billPage
 	}
 	for {
-		agents, err := s.replica.UsageAgents(q.Tenant, after, limit)
+		agents, err := s.replica.Billing.UsageAgents(q.Tenant, after, limit)
 		if err != nil {
 			return "", err
 		}
@@ -83,7 +83,7 @@ func (s *Service) eachBilled(ctx context.Context, q api.StatementQuery, fn func(
 // bill sums the priced usage of agents.
 type bill struct {
 	query api.StatementQuery
-	days  replica.StatementRange
+	days  billing.StatementRange
 	whole wire.Statement
 	at    map[wire.StatementItem]int
 
@@ -99,7 +99,7 @@ func (s *Service) newBill(q api.StatementQuery) (*bill, error) {
 		return nil, api.Invalid("from", "must not be after to")
 	}
 	b := &bill{query: q, days: days, at: make(map[wire.StatementItem]int), whole: wire.Statement{
-		Agent: q.Agent, From: dayText(days.From), To: dayText(days.To), Currency: s.replica.Currency(q.Tenant), Items: []wire.StatementItem{},
+		Agent: q.Agent, From: dayText(days.From), To: dayText(days.To), Currency: s.replica.Billing.Currency(q.Tenant), Items: []wire.StatementItem{},
 	}}
 	if q.Zone != nil {
 		b.whole.Zone = q.Zone.String()
@@ -114,11 +114,11 @@ const maxLabels = 100_000
 func (s *Service) addAgent(b *bill, agent string) error {
 	q, parent := &b.query, ""
 	if q.GroupBy == api.GroupByParent {
-		if policies, _ := s.replica.PoliciesOf(q.Tenant, agent, 1); len(policies) > 0 {
+		if policies, _ := s.replica.Config.PoliciesOf(q.Tenant, agent, 1); len(policies) > 0 {
 			parent = policies[0].Parent
 		}
 	}
-	return s.replica.EachLine(s.Now(), q.Tenant, agent, b.days, func(r *rating.Rated) error {
+	return s.replica.Billing.EachLine(s.Now(), q.Tenant, agent, b.days, func(r *rating.Rated) error {
 		b.whole.Approximate = b.whole.Approximate || r.Approximate // also next to the range: some of it may belong there
 		if r.Day < b.days.From || r.Day > b.days.To {
 			return nil
@@ -137,7 +137,7 @@ func (s *Service) addAgent(b *bill, agent string) error {
 	})
 }
 
-func statementDays(q api.StatementQuery, wall int64) (days replica.StatementRange) {
+func statementDays(q api.StatementQuery, wall int64) (days billing.StatementRange) {
 	days.Breakdown = rating.Breakdown{Zone: cmp.Or(q.Zone, time.UTC), Sessions: q.GroupBy == api.GroupBySession, Tags: q.GroupBy == api.GroupByTag}
 	if days.To = rating.DayIn(wall, days.Zone); !q.To.IsZero() {
 		days.To = rating.DayOf(q.To.UnixMilli())

@@ -7,7 +7,8 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/bucket"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // StopAgent implements api.Agents.
@@ -15,7 +16,7 @@ func (s *Service) StopAgent(ctx context.Context, tenant string, stop wire.Stop) 
 	if err := s.loaded(); err != nil {
 		return wire.Stop{}, err
 	}
-	stored, wait, err := s.replica.StopAgent(s.Now(), tenant, replica.Stop{Agent: stop.Agent, Reason: stop.Reason, By: stop.StoppedBy})
+	stored, wait, err := s.replica.Buckets.StopAgent(s.Now(), tenant, bucket.Stop{Agent: stop.Agent, Reason: stop.Reason, By: stop.StoppedBy})
 	return stopOf(&stored), s.Durably(ctx, wait, err)
 }
 
@@ -24,7 +25,7 @@ func (s *Service) ResumeAgent(ctx context.Context, tenant, agent string) error {
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	wait, err := s.replica.ResumeAgent(s.Now(), tenant, agent)
+	wait, err := s.replica.Buckets.ResumeAgent(s.Now(), tenant, agent)
 	return s.Durably(ctx, wait, err)
 }
 
@@ -33,7 +34,7 @@ func (s *Service) ListStops(_ context.Context, page api.Page) ([]wire.Stop, bool
 	if err := s.loaded(); err != nil {
 		return nil, false, err
 	}
-	found := s.replica.Stops(page.Tenant, page.Prefix, page.After, page.Limit+1)
+	found := s.replica.Buckets.Stops(page.Tenant, page.Prefix, page.After, page.Limit+1)
 	list := make([]wire.Stop, len(found))
 	for i := range found {
 		list[i] = stopOf(&found[i])
@@ -44,13 +45,13 @@ func (s *Service) ListStops(_ context.Context, page api.Page) ([]wire.Stop, bool
 	return list, false, nil
 }
 
-func stopOf(s *replica.Stop) wire.Stop {
+func stopOf(s *bucket.Stop) wire.Stop {
 	return wire.Stop{Agent: s.Agent, Reason: s.Reason, StoppedAt: wire.Time(s.At), StoppedBy: s.By}
 }
 
 // stoppedError is the answer to an interim report of a hold whose agent is stopped. What the report says was used counts.
 type stoppedError struct {
-	stop *replica.Stop
+	stop *bucket.Stop
 }
 
 func (e *stoppedError) Error() string {
@@ -61,11 +62,13 @@ func (e *stoppedError) Error() string {
 func (e *stoppedError) Unwrap() error { return api.ErrQuota }
 
 // RetryAfter returns when to ask again.
-func (e *stoppedError) RetryAfter() time.Duration { return e.stop.Deny(&replica.Request{}).RetryAfter }
+func (e *stoppedError) RetryAfter() time.Duration {
+	return e.stop.Deny(&ratelimit.Request{}).RetryAfter
+}
 
 // mayContinue returns an error if an open hold belongs to a stopped agent.
 func (s *Service) mayContinue(tenant, agent string) error {
-	if stop := s.replica.StopOf(tenant, agent); stop != nil {
+	if stop := s.replica.Buckets.StopOf(tenant, agent); stop != nil {
 		return &stoppedError{stop}
 	}
 	return nil
@@ -73,7 +76,7 @@ func (s *Service) mayContinue(tenant, agent string) error {
 
 // addStop adds the stop of an agent to its state.
 func (s *Service) addStop(a *wire.Agent) {
-	stop := s.replica.StopOf(a.Tenant, a.Agent)
+	stop := s.replica.Buckets.StopOf(a.Tenant, a.Agent)
 	if stop == nil {
 		return
 	}
@@ -82,7 +85,7 @@ func (s *Service) addStop(a *wire.Agent) {
 	if a.WouldAllow != nil {
 		a.WouldAllow = new(bool)
 	}
-	a.RetryAfterMS = max(a.RetryAfterMS, millisUp(stop.Deny(&replica.Request{}).RetryAfter))
+	a.RetryAfterMS = max(a.RetryAfterMS, millisUp(stop.Deny(&ratelimit.Request{}).RetryAfter))
 }
 
 // stopText explains the stop of an agent.
@@ -96,7 +99,7 @@ func stopText(stop *wire.Stop) string {
 
 // MayContinue returns an error of kind api.ErrQuota if the agent is stopped. Calls that are open poll it.
 func (s *Service) MayContinue(tenant, agent string) error {
-	if stop := s.replica.StopOf(tenant, agent); stop != nil {
+	if stop := s.replica.Buckets.StopOf(tenant, agent); stop != nil {
 		return fmt.Errorf("%w: the agent is stopped: %s", api.ErrQuota, stop.Reason)
 	}
 	return nil

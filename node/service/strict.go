@@ -25,7 +25,7 @@ func (s *Service) prepareStrict(ctx context.Context, p *ratelimit.Policy) error 
 	retry := time.NewTicker(20 * time.Millisecond)
 	defer retry.Stop()
 	for {
-		ready, missing, err := s.replica.PrepareRights(s.Now())
+		ready, missing, err := s.replica.Rights.Prepare(s.Now())
 		if err != nil || ready {
 			return apiError(err)
 		}
@@ -34,7 +34,7 @@ func (s *Service) prepareStrict(ctx context.Context, p *ratelimit.Policy) error 
 			continue
 		case <-ctx.Done():
 		}
-		if s.replica.RightsSuspended() {
+		if s.replica.Rights.Suspended() {
 			return fmt.Errorf("%w: %s", api.ErrUnavailable, suspendedText)
 		}
 		if len(missing) == 0 {
@@ -56,7 +56,7 @@ func (s *Service) surveyRights(ctx context.Context, q *ratelimit.Request) error 
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	waits, err := s.replica.SurveyRights(s.Now(), q)
+	waits, err := s.replica.Buckets.SurveyRights(s.Now(), q)
 	for i := 0; i < len(waits) && err == nil; i++ {
 		err = s.Wait(ctx, waits[i])
 	}
@@ -69,7 +69,7 @@ func (s *Service) nameHolders(l *wire.LimitState) {
 		return
 	}
 	names := make(map[string]string)
-	for _, m := range s.replica.Members(s.Now()) {
+	for _, m := range s.replica.Peers.Members(s.Now()) {
 		names[m.Node.String()] = m.Name
 	}
 	for _, list := range [][]wire.RightsHolder{l.Rights, l.Elsewhere} {

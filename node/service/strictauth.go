@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/node/task"
 )
 
@@ -21,8 +21,8 @@ const (
 func (s *Service) AccessLoop(ctx context.Context) error {
 	sinceCollection := time.Duration(0)
 	update := func() {
-		members := s.replica.Members(s.Now())
-		s.Guard.Doubt(s.StrictAuth && !replica.ReachesMajority(members, maxSilence))
+		members := s.replica.Peers.Members(s.Now())
+		s.Guard.Doubt(s.StrictAuth && !replication.ReachesMajority(members, maxSilence))
 		for _, t := range s.Guard.Tenants() {
 			t.Share(aliveMembers(members))
 		}
@@ -37,10 +37,10 @@ func (s *Service) AccessLoop(ctx context.Context) error {
 
 const collectKeysInterval = time.Minute
 
-func aliveMembers(members []replica.MemberInfo) int {
+func aliveMembers(members []replication.MemberInfo) int {
 	alive := 0
 	for i := range members {
-		if m := &members[i]; m.Self || m.Gone == "" && m.State == replica.PeerAlive {
+		if m := &members[i]; m.Self || m.Gone == "" && m.State == replication.PeerAlive {
 			alive++
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/internal/errkind"
 )
 
 func tenantRegister(name string) crdt.RegisterKey {
@@ -81,7 +81,7 @@ func (s *Service) QuotaUsed(t *access.Tenant, q access.QuotaName) int64 {
 	case q == access.KVBytes && bound > 0:
 		return t.KVBytes.Size()
 	case q == access.Holds:
-		return int64(s.replica.TenantHolds(t.Name()))
+		return int64(s.replica.Holds.CountOfTenant(t.Name()))
 	case q == access.Watchers:
 		return t.Watchers()
 	}
@@ -101,7 +101,7 @@ func (s *Service) PutTenant(ctx context.Context, name string, t wire.NewTenant) 
 	} else if len(s.Guard.Tenants()) >= maxTenants {
 		return wire.Tenant{}, false, fmt.Errorf("%w: there are %d tenants already", api.ErrConflict, maxTenants)
 	}
-	created, wait, err := s.replica.PutSetting(s.Now(), tenantRegister(name), r.Encode(), nil)
+	created, wait, err := s.replica.Config.PutSetting(s.Now(), tenantRegister(name), r.Encode(), nil)
 	if err := s.Durably(ctx, wait, err); err != nil {
 		return wire.Tenant{}, false, err
 	}
@@ -126,8 +126,8 @@ func (s *Service) DeleteTenant(ctx context.Context, name string) error {
 			return fmt.Errorf("%w: the tenant has live keys; revoke them first", api.ErrConflict)
 		}
 	}
-	wait, err := s.replica.DeleteSetting(now, tenantRegister(name))
-	if errors.Is(err, replica.ErrNotFound) {
+	wait, err := s.replica.Config.DeleteSetting(now, tenantRegister(name))
+	if errors.Is(err, errkind.NotFound) {
 		return errNoTenant
 	}
 	return s.Durably(ctx, wait, err)

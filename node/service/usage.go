@@ -7,7 +7,8 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/billing"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -17,13 +18,13 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 	if err := s.loaded(); err != nil {
 		return err
 	}
-	var last uint64
+	var last commit.Wait
 	for i := range events {
 		if err := s.publishPriceOf(tenant, &events[i]); err != nil {
 			out[i] = api.UsageOutcome{Err: err}
 			continue
 		}
-		res, wait, err := s.replica.RecordUsage(s.Now(), tenant, &events[i])
+		res, wait, err := s.replica.Billing.RecordUsage(s.Now(), tenant, &events[i])
 		out[i] = api.UsageOutcome{Err: apiError(err)}
 		if err == nil {
 			out[i].Result = usageResult(events[i].EventID, &res)
@@ -31,9 +32,9 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 				s.Telemetry.Charges.Add(res.Charge.Currency, uint64(max(res.Charge.Total, 0)))
 			}
 		}
-		last = max(last, wait)
+		last = last.Join(wait)
 	}
-	s.replica.RequestFlush(last)
+	s.RequestFlush(last.Flush)
 	return s.Wait(ctx, last)
 }
 
@@ -44,7 +45,7 @@ func (s *Service) publishPriceOf(tenant string, e *rating.Event) error {
 			return false
 		}
 		// If the limits cannot be read, recording the event reports why.
-		d, _ := s.replica.Standing(s.Now(), &ratelimit.Request{Tenant: tenant, Agent: e.Agent, Session: e.Session})
+		d, _ := s.replica.Buckets.Standing(s.Now(), &ratelimit.Request{Tenant: tenant, Agent: e.Agent, Session: e.Session})
 		return d.Unit == ratelimit.Money ||
 			slices.ContainsFunc(d.Limits, func(l ratelimit.LimitState) bool { return l.Rule.Unit == ratelimit.Money })
 	})
@@ -53,10 +54,10 @@ func (s *Service) publishPriceOf(tenant string, e *rating.Event) error {
 
 // Standing implements api.Billing.
 func (s *Service) Standing(_ context.Context, q *ratelimit.Request) (api.Decision, error) {
-	if stop := s.replica.StopOf(q.Tenant, q.Agent); stop != nil {
+	if stop := s.replica.Buckets.StopOf(q.Tenant, q.Agent); stop != nil {
 		return stop.Deny(q), nil
 	}
-	d, err := s.replica.Standing(s.Now(), q)
+	d, err := s.replica.Buckets.Standing(s.Now(), q)
 	if err != nil {
 		return d, apiError(err)
 	}
@@ -64,7 +65,7 @@ func (s *Service) Standing(_ context.Context, q *ratelimit.Request) (api.Decisio
 	return d, nil
 }
 
-func usageResult(id string, o *replica.UsageOutcome) wire.UsageResult {
+func usageResult(id string, o *billing.Outcome) wire.UsageResult {
 	res := wire.UsageResult{EventID: id, Items: []wire.Item{}, Duplicate: o.Duplicate, DedupeUntil: wire.Time(o.DedupeUntil)}
 	if o.Priced {
 		total := o.Charge.Total // a pointer into o would allocate all of o
@@ -79,7 +80,7 @@ func (s *Service) UsageConflicts(_ context.Context, page api.Page) ([]wire.Usage
 	if err := s.loaded(); err != nil {
 		return nil, "", err
 	}
-	list, next, err := s.replica.UsageConflicts(s.Now(), page.Tenant, page.After, page.Limit)
+	list, next, err := s.replica.Billing.UsageConflicts(s.Now(), page.Tenant, page.After, page.Limit)
 	if err != nil {
 		return nil, "", apiError(err)
 	}

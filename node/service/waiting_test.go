@@ -8,13 +8,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/openclaw/clawd/access"
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/node/telemetry"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // line is a service in virtual time, whose agents have 10 tokens and get one a second.
@@ -33,11 +35,11 @@ func newLine(t *testing.T) *line {
 	}
 	t.Cleanup(func() { _ = store.Close() })
 	l := &line{t: t, began: time.Now(), ended: make(chan string, 10_000)}
-	now := func() replica.Instant {
-		return replica.Instant{Wall: time.Now().UnixMilli(), Mono: time.Since(l.began).Nanoseconds() + 1}
+	now := func() crdt.Instant {
+		return crdt.Instant{Wall: time.Now().UnixMilli(), Mono: time.Since(l.began).Nanoseconds() + 1}
 	}
 	l.Service = New(Options{
-		Now: now, Wait: func(context.Context, uint64) error { return nil }, Guard: access.NewGuard(access.Options{}),
+		Now: now, Wait: func(context.Context, commit.Wait) error { return nil }, Guard: access.NewGuard(access.Options{}),
 		Telemetry: telemetry.NewRecorder(telemetry.NewRegistry(prometheus.NewRegistry()), -1), Name: func() string { return "a" },
 	})
 	r, err := replica.Open(replica.Options{
@@ -120,7 +122,7 @@ func TestWaitingCallsEnd(t *testing.T) {
 		l.call(t.Context(), "fourth", "a", 10, time.Minute)
 		l.queues.returned("default", "a") // nothing was returned: it checks, and keeps waiting
 		l.expect()
-		if _, _, err := l.replica.Refund(l.Now(), &ratelimit.Request{Tenant: "default", Agent: "a", Tokens: 11 * ratelimit.Token}); err != nil {
+		if _, _, err := l.replica.Buckets.Refund(l.Now(), &ratelimit.Request{Tenant: "default", Agent: "a", Tokens: 11 * ratelimit.Token}, nil); err != nil {
 			t.Fatal(err)
 		}
 		l.queues.returned("default", "a")

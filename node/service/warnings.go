@@ -9,7 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/keyvalue"
 	"github.com/openclaw/clawd/node/telemetry"
 	"github.com/openclaw/clawd/node/webhook"
 	"github.com/openclaw/clawd/ratelimit"
@@ -50,10 +50,10 @@ func (s *Service) storeWarning(q *ratelimit.Request, l *ratelimit.LimitState) {
 	if l.Rule.Budget != nil {
 		ttl = max(l.Reset, time.Second)
 	}
-	reset := s.replica.LastReset(q.Tenant, q.Agent, l.Rule)
-	_, _, _, err = s.replica.KVPut(now, q.Tenant, warningKey(q, l.Rule), replica.KVWrite{
+	reset := s.replica.Buckets.LastReset(q.Tenant, q.Agent, l.Rule)
+	_, _, _, err = s.replica.KV.Put(now, q.Tenant, warningKey(q, l.Rule), keyvalue.Write{
 		Value: value, ContentType: wire.ContentTypeJSON, TTL: ttl,
-		Cond: func(have replica.KVEntry, found bool) error { return checkNew(&w, &have, found, now.Wall, reset) },
+		Cond: func(have keyvalue.Entry, found bool) error { return checkNew(&w, &have, found, now.Wall, reset) },
 	})
 	if errors.Is(err, errKnownWarning) {
 		return
@@ -78,7 +78,7 @@ var errKnownWarning = errors.New("the warning is stored already")
 
 // checkNew refuses a warning that another node, or this one before a restart, has stored. A stored warning is outdated if the limit
 // had another size, or was reset since.
-func checkNew(w *wire.LimitWarning, have *replica.KVEntry, found bool, wall, reset int64) error {
+func checkNew(w *wire.LimitWarning, have *keyvalue.Entry, found bool, wall, reset int64) error {
 	var before wire.LimitWarning
 	if !found || have.Counter || json.Unmarshal(have.Value, &before) != nil {
 		return nil

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/keyvalue"
 )
 
 // watchPatience is the longest time for which a change waits for a reader. The stream then ends, and the client resumes with
@@ -18,8 +18,8 @@ func (s *Service) WatchKeys(ctx context.Context, tenant, prefix, token string) (
 	if err := s.loaded(); err != nil {
 		return api.Subscription{}, err
 	}
-	w, err := s.replica.Watch(s.Now(), tenant, prefix, token)
-	if errors.Is(err, replica.ErrToken) {
+	w, err := s.replica.KV.Watch(s.Now(), tenant, prefix, token)
+	if errors.Is(err, keyvalue.ErrToken) {
 		return api.Subscription{}, api.Invalid("Last-Event-ID", "is not one this cluster gave out")
 	}
 	if err != nil {
@@ -38,7 +38,7 @@ func (s *Service) WatchKeys(ctx context.Context, tenant, prefix, token string) (
 }
 
 // follow sends changes until the reader disconnects or is too slow, or the node stops.
-func (s *Service) follow(ctx, stopping context.Context, w *replica.Watch, changes chan<- api.Change, memory *streamMemory) {
+func (s *Service) follow(ctx, stopping context.Context, w *keyvalue.Watch, changes chan<- api.Change, memory *streamMemory) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(stopping, cancel)()
@@ -75,7 +75,7 @@ const catchUpPatience = 10 * time.Second
 
 // catchesUp waits until this node has all changes that the client knows. It returns false if they do not arrive, for example
 // because a backup was restored: the client must then discard them.
-func (s *Service) catchesUp(ctx context.Context, w *replica.Watch) bool {
+func (s *Service) catchesUp(ctx context.Context, w *keyvalue.Watch) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpPatience)
 	defer cancel()
 	ticker := time.NewTicker(catchUpPatience / 100)
@@ -95,7 +95,7 @@ func (s *Service) catchesUp(ctx context.Context, w *replica.Watch) bool {
 
 // changesOf converts a batch. Only its last change has a token. A client that is disconnected before it receives the whole
 // batch again.
-func changesOf(b *replica.Batch, token string) []api.Change {
+func changesOf(b *keyvalue.Batch, token string) []api.Change {
 	list := make([]api.Change, 0, len(b.Changes)+1)
 	if b.Reset {
 		list = append(list, api.Change{Reset: true})

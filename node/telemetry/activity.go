@@ -8,6 +8,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -75,7 +76,7 @@ func (s *Sampler) Sample() {
 
 // totals are the counters from which rates are calculated.
 type totals struct {
-	at                          replica.Instant
+	at                          crdt.Instant
 	allowed, denied             float64
 	allowedTokens, deniedTokens float64
 	pushed, pulled              float64
@@ -104,14 +105,14 @@ func (s *State) sample(last, now *totals) wire.Pulse {
 	rate := func(was, is float64) float64 { return max(is-was, 0) / seconds }
 	bound, debt := s.overshoot(now.at)
 	p := wire.Pulse{
-		AtMS: now.at.Wall, StalenessMS: now.replica.Staleness.Milliseconds(), Degraded: s.Health.Details(),
+		AtMS: now.at.Wall, StalenessMS: now.replica.Buckets.Staleness.Milliseconds(), Degraded: s.Health.Details(),
 		Pools: s.samplePools(now.at),
 		Limiter: &wire.LimiterPulse{
 			Allowed: rate(last.allowed, now.allowed), Denied: rate(last.denied, now.denied),
 			AllowedTokens: rate(last.allowedTokens, now.allowedTokens), DeniedTokens: rate(last.deniedTokens, now.deniedTokens),
-			MergedRows:  rate(float64(last.replica.Rows), float64(now.replica.Rows)),
+			MergedRows:  rate(float64(last.replica.Buckets.Merged), float64(now.replica.Buckets.Merged)),
 			PushedBytes: rate(last.pushed, now.pushed), PulledBytes: rate(last.pulled, now.pulled),
-			Overshoot: roundUp(bound), Debt: roundUp(debt), Agents: now.replica.Resident,
+			Overshoot: roundUp(bound), Debt: roundUp(debt), Agents: now.replica.Buckets.Resident,
 		},
 	}
 	p.PeersAlive, p.PeersSilent = s.Peers()
@@ -125,7 +126,7 @@ func (s *State) sample(last, now *totals) wire.Pulse {
 // roundUp converts µtok to tokens.
 func roundUp(amount int64) int64 { return (amount + ratelimit.Token - 1) / ratelimit.Token }
 
-func (s *State) samplePools(now replica.Instant) []wire.PoolPulse {
+func (s *State) samplePools(now crdt.Instant) []wire.PoolPulse {
 	pools := s.Refill.Pools()
 	pools = pools[:min(len(pools), maxSampledPools)]
 	list := make([]wire.PoolPulse, 0, len(pools))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/buildinfo"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/refill"
@@ -18,7 +19,7 @@ import (
 // State is the part of a running node that scrapes and samples read.
 type State struct {
 	Recorder *Recorder
-	Now      func() replica.Instant
+	Now      func() crdt.Instant
 	Replica  *replica.Replica
 	Store    *storage.Store
 	Refill   *refill.Controller
@@ -99,43 +100,43 @@ func newStateCollector(s *State) *stateCollector {
 
 func replicaNumbers() []number {
 	return []number{
-		gaugeOf("clawd_replica_hot_cells", "Buckets and counters in memory.", func(s *scrape) float64 { return float64(s.replica.Resident) }),
-		gaugeOf("clawd_replica_dirty_cells", "Buckets and counters waiting for a flush.", func(s *scrape) float64 { return float64(s.replica.Dirty) }),
-		gaugeOf("clawd_replica_staleness_seconds", "Maximum time since the last update from an active peer.", func(s *scrape) float64 { return s.replica.Staleness.Seconds() }),
+		gaugeOf("clawd_replica_hot_cells", "Buckets and counters in memory.", func(s *scrape) float64 { return float64(s.replica.Buckets.Resident) }),
+		gaugeOf("clawd_replica_dirty_cells", "Buckets and counters waiting for a flush.", func(s *scrape) float64 { return float64(s.replica.Buckets.Dirty) }),
+		gaugeOf("clawd_replica_staleness_seconds", "Maximum time since the last update from an active peer.", func(s *scrape) float64 { return s.replica.Buckets.Staleness.Seconds() }),
 		gaugeOf("clawd_replica_overshoot_bound_tokens", "Maximum number of tokens that peers may have admitted without this node knowing, for the busiest agents.", func(s *scrape) float64 { return float64(s.overshoot) / ratelimit.Token }),
 		gaugeOf("clawd_durability_degraded", "1 while changes are stored in memory only.", func(s *scrape) float64 { return oneIf(s.memoryOnly) }),
-		counterOf("clawd_replica_recovered_tokens_total", "Tokens charged at the start because a crash may have lost their consumption.", func(s *scrape) float64 { return float64(s.replica.Recovered) / ratelimit.Token }),
-		counterOf("clawd_merge_pages_total", "Merged pages.", func(s *scrape) float64 { return float64(s.replica.Pages) }),
-		counterOf("clawd_merge_rows_total", "Merged rows with new consumption.", func(s *scrape) float64 { return float64(s.replica.Rows) }),
-		counterOf("clawd_merge_registers_total", "Registers written or merged with a new version.", func(s *scrape) float64 { return float64(s.replica.Registers) }),
-		counterOf("clawd_merge_implausible_rows_total", "Merged rows that grew by more than their bucket can have granted.", func(s *scrape) float64 { return float64(s.replica.Odd) }),
-		counterOf("clawd_merge_echoes_total", "Forged pages: they contain more of this run than it wrote.", func(s *scrape) float64 { return float64(s.replica.Echoes) }),
-		counterOf("clawd_replica_births_total", "Rows of this run that started with a new birth after an idle time.", func(s *scrape) float64 { return float64(s.replica.Births) }),
-		counterOf("clawd_replica_collected_rows_total", "Deleted rows: idle ones, and those of collected runs.", func(s *scrape) float64 { return float64(s.replica.Collected) }),
-		counterOf("clawd_replica_evicted_cells_total", "Buckets and counters evicted from memory.", func(s *scrape) float64 { return float64(s.replica.Evicted) }),
-		counterOf("clawd_usage_events_total", "Usage events billed on this node.", func(s *scrape) float64 { return float64(s.replica.UsageEvents) }),
-		counterOf("clawd_usage_duplicates_total", "Repeated usage events.", func(s *scrape) float64 { return float64(s.replica.UsageDuplicates) }),
+		counterOf("clawd_replica_recovered_tokens_total", "Tokens charged at the start because a crash may have lost their consumption.", func(s *scrape) float64 { return float64(s.replica.Buckets.Recovered) / ratelimit.Token }),
+		counterOf("clawd_merge_pages_total", "Merged pages.", func(s *scrape) float64 { return float64(s.replica.Peers.Pages) }),
+		counterOf("clawd_merge_rows_total", "Merged rows with new consumption.", func(s *scrape) float64 { return float64(s.replica.Buckets.Merged) }),
+		counterOf("clawd_merge_registers_total", "Registers written or merged with a new version.", func(s *scrape) float64 { return float64(s.replica.Registers.Written) }),
+		counterOf("clawd_merge_implausible_rows_total", "Merged rows that grew by more than their bucket can have granted.", func(s *scrape) float64 { return float64(s.replica.Buckets.Implausible) }),
+		counterOf("clawd_merge_echoes_total", "Forged pages: they contain more of this run than it wrote.", func(s *scrape) float64 { return float64(s.replica.Peers.Echoes) }),
+		counterOf("clawd_replica_births_total", "Rows of this run that started with a new birth after an idle time.", func(s *scrape) float64 { return float64(s.replica.Buckets.Births) }),
+		counterOf("clawd_replica_collected_rows_total", "Deleted rows: idle ones, and those of collected runs.", func(s *scrape) float64 { return float64(s.replica.Buckets.Collected) }),
+		counterOf("clawd_replica_evicted_cells_total", "Buckets and counters evicted from memory.", func(s *scrape) float64 { return float64(s.replica.Buckets.Evicted) }),
+		counterOf("clawd_usage_events_total", "Usage events billed on this node.", func(s *scrape) float64 { return float64(s.replica.Billing.Events) }),
+		counterOf("clawd_usage_duplicates_total", "Repeated usage events.", func(s *scrape) float64 { return float64(s.replica.Billing.Duplicates) }),
 		counterOf("clawd_usage_unpriced_total", "Usage events that had no price when they were recorded.",
-			func(s *scrape) float64 { return float64(s.replica.UsageUnpriced) }),
-		counterOf("clawd_usage_conflicts_total", "Usage events rejected because their ID was billed with different contents.", func(s *scrape) float64 { return float64(s.replica.UsageConflicts) }),
-		counterOf("clawd_usage_corrections_total", "Charges reversed or applied again, because another node had billed the same event.", func(s *scrape) float64 { return float64(s.replica.UsageCorrected) }),
+			func(s *scrape) float64 { return float64(s.replica.Billing.Unpriced) }),
+		counterOf("clawd_usage_conflicts_total", "Usage events rejected because their ID was billed with different contents.", func(s *scrape) float64 { return float64(s.replica.Billing.Conflicts) }),
+		counterOf("clawd_usage_corrections_total", "Charges reversed or applied again, because another node had billed the same event.", func(s *scrape) float64 { return float64(s.replica.Billing.Corrected) }),
 		gaugeOf("clawd_rights_part_ratio", "Part of each strict refilling limit that this node has.", func(s *scrape) float64 { return s.rights.Part }),
 		gaugeOf("clawd_rights_awaited_nodes", "Members for which a new division of the strict limits waits.", func(s *scrape) float64 { return float64(s.rights.Awaited) }),
-		counterOf("clawd_rights_unreachable_denials_total", "Denials by strict limits while a node with rights did not answer.", func(s *scrape) float64 { return float64(s.rights.DeniedElsewhere) }),
-		counterOf("clawd_rights_closed_denials_total", "Denials by strict limits that this node may not use.", func(s *scrape) float64 { return float64(s.rights.DeniedNoRights) }),
-		gaugeOf("clawd_holds_open", "Open holds of all nodes.", func(s *scrape) float64 { return float64(s.replica.Holds) }),
-		gaugeOf("clawd_holds_ended", "Ended holds in memory.", func(s *scrape) float64 { return float64(s.replica.HoldsEnded) }),
-		counterOf("clawd_holds_opened_total", "Holds opened on this node.", func(s *scrape) float64 { return float64(s.replica.HoldsOpened) }),
-		counterOf("clawd_holds_settled_total", "Holds settled on this node.", func(s *scrape) float64 { return float64(s.replica.HoldsSettled) }),
-		counterOf("clawd_holds_cancelled_total", "Holds cancelled on this node.", func(s *scrape) float64 { return float64(s.replica.HoldsCancelled) }),
-		counterOf("clawd_hold_overrun_tokens_total", "Tokens charged by settlements above the held amount.", func(s *scrape) float64 { return float64(s.replica.HoldOverrun) / ratelimit.Token }),
-		counterOf("clawd_hold_conflicts_total", "Holds that two nodes closed differently; the greater amount counts.", func(s *scrape) float64 { return float64(s.replica.HoldConflicts) }),
-		counterOf("clawd_hold_corrections_total", "Holds corrected by this node, because several nodes settled them or a node was lost.", func(s *scrape) float64 { return float64(s.replica.HoldsCorrected) }),
-		counterOf("clawd_idempotency_kept_total", "Calls with an idempotency key that took effect on this node.", func(s *scrape) float64 { return float64(s.replica.OnceKept) }),
-		counterOf("clawd_idempotency_replayed_total", "Repeated calls that got the response of the first call.", func(s *scrape) float64 { return float64(s.replica.OnceReplayed) }),
-		counterOf("clawd_idempotency_corrections_total", "Calls reversed or applied again, because another node had accepted the same idempotency key.", func(s *scrape) float64 { return float64(s.replica.OnceCorrected) }),
-		counterOf("clawd_replica_released_shares_total", "Shares of failed peers that this node has taken over.", func(s *scrape) float64 { return float64(s.replica.Releases) }),
-		counterOf("clawd_replica_unreadable_registers_total", "Registers that this version cannot read.", func(s *scrape) float64 { return float64(s.replica.Unread) }),
+		counterOf("clawd_rights_unreachable_denials_total", "Denials by strict limits while a node with rights did not answer.", func(s *scrape) float64 { return float64(s.replica.Buckets.DeniedElsewhere) }),
+		counterOf("clawd_rights_closed_denials_total", "Denials by strict limits that this node may not use.", func(s *scrape) float64 { return float64(s.replica.Buckets.DeniedNoRights) }),
+		gaugeOf("clawd_holds_open", "Open holds of all nodes.", func(s *scrape) float64 { return float64(s.replica.Holds.Open) }),
+		gaugeOf("clawd_holds_ended", "Ended holds in memory.", func(s *scrape) float64 { return float64(s.replica.Holds.Ended) }),
+		counterOf("clawd_holds_opened_total", "Holds opened on this node.", func(s *scrape) float64 { return float64(s.replica.Holds.Opened) }),
+		counterOf("clawd_holds_settled_total", "Holds settled on this node.", func(s *scrape) float64 { return float64(s.replica.Holds.Settled) }),
+		counterOf("clawd_holds_cancelled_total", "Holds cancelled on this node.", func(s *scrape) float64 { return float64(s.replica.Holds.Cancelled) }),
+		counterOf("clawd_hold_overrun_tokens_total", "Tokens charged by settlements above the held amount.", func(s *scrape) float64 { return float64(s.replica.Holds.Overrun) / ratelimit.Token }),
+		counterOf("clawd_hold_conflicts_total", "Holds that two nodes closed differently; the greater amount counts.", func(s *scrape) float64 { return float64(s.replica.Holds.Conflicts) }),
+		counterOf("clawd_hold_corrections_total", "Holds corrected by this node, because several nodes settled them or a node was lost.", func(s *scrape) float64 { return float64(s.replica.Holds.Corrected) }),
+		counterOf("clawd_idempotency_kept_total", "Calls with an idempotency key that took effect on this node.", func(s *scrape) float64 { return float64(s.replica.Calls.Kept) }),
+		counterOf("clawd_idempotency_replayed_total", "Repeated calls that got the response of the first call.", func(s *scrape) float64 { return float64(s.replica.Calls.Replayed) }),
+		counterOf("clawd_idempotency_corrections_total", "Calls reversed or applied again, because another node had accepted the same idempotency key.", func(s *scrape) float64 { return float64(s.replica.Calls.Corrected) }),
+		counterOf("clawd_replica_released_shares_total", "Shares of failed peers that this node has taken over.", func(s *scrape) float64 { return float64(s.replica.Peers.Releases) }),
+		counterOf("clawd_replica_unreadable_registers_total", "Registers that this version cannot read.", func(s *scrape) float64 { return float64(s.replica.Registers.Unreadable) }),
 	}
 }
 
@@ -176,7 +177,7 @@ func (c *stateCollector) Describe(ch chan<- *prometheus.Desc) {
 func (c *stateCollector) Collect(ch chan<- prometheus.Metric) {
 	now := c.state.Now()
 	bound, _ := c.state.overshoot(now)
-	s := scrape{replica: c.state.Replica.Stats(now), rights: c.state.Replica.RightsStats(), store: c.state.Store.Metrics(), overshoot: bound, memoryOnly: c.state.Health.IsDegraded(health.ReasonFlush)}
+	s := scrape{replica: c.state.Replica.Stats(now), rights: c.state.Replica.Rights.Stats(), store: c.state.Store.Metrics(), overshoot: bound, memoryOnly: c.state.Health.IsDegraded(health.ReasonFlush)}
 	for _, x := range c.numbers {
 		ch <- prometheus.MustNewConstMetric(x.desc, x.kind, x.value(&s))
 	}
@@ -186,9 +187,9 @@ func (c *stateCollector) Collect(ch chan<- prometheus.Metric) {
 	c.collectPeers(ch, now)
 }
 
-func (c *stateCollector) collectPeers(ch chan<- prometheus.Metric, now replica.Instant) {
+func (c *stateCollector) collectPeers(ch chan<- prometheus.Metric, now crdt.Instant) {
 	named := make(map[string]bool)
-	for _, m := range c.state.Replica.Members(now) {
+	for _, m := range c.state.Replica.Peers.Members(now) {
 		name := strings.ToValidUTF8(m.Name, "?")
 		if m.Self || m.Gone != "" || named[name] {
 			continue
@@ -207,9 +208,9 @@ const overshootAgents = 10
 // overshoot returns the greatest values among the busiest agents, in µtok: the bound
 // of what peers may have admitted unseen, and the debt of a bucket, which is overshoot
 // that has become known.
-func (s *State) overshoot(now replica.Instant) (bound, debt int64) {
+func (s *State) overshoot(now crdt.Instant) (bound, debt int64) {
 	for _, a := range s.Recorder.TopAgents.Best(overshootAgents) {
-		unseen, owed := s.Replica.Overshoot(now, a.Tenant, a.Name)
+		unseen, owed := s.Replica.Buckets.Overshoot(now, a.Tenant, a.Name)
 		bound, debt = max(bound, unseen), max(debt, owed)
 	}
 	return bound, debt

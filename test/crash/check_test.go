@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 )
@@ -306,7 +305,7 @@ func (p *process) checkMarks() error {
 func (p *process) checkLevels(s *stored) error {
 	const slack = 3 * token // the refill since then, including forward clock steps
 	for _, agent := range agents {
-		v, err := p.rep.Explain(p.n.now(), &replica.Request{Tenant: tenant, Agent: agent})
+		v, err := p.rep.Explain(p.n.now(), &ratelimit.Request{Tenant: tenant, Agent: agent})
 		if err != nil {
 			return err
 		}

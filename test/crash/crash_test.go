@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/commit"
+	"github.com/openclaw/clawd/node/keyvalue"
 )
 
 // play performs a number of random operations.
@@ -104,13 +105,13 @@ func (w *world) writeKV(p *process) error {
 	if w.chance(10) {
 		key = counters[w.rng.IntN(len(counters))] // ends the counter's epoch when it is deleted
 	}
-	var wait uint64
+	var wait commit.Wait
 	var err error
 	if w.chance(30) {
-		wait, err = p.rep.KVDelete(p.n.now(), tenant, key, nil)
+		wait, err = p.rep.KV.Delete(p.n.now(), tenant, key, nil)
 	} else {
 		value := make([]byte, w.rng.IntN(12_000)) // so that the store has tables to write
-		_, _, wait, err = p.rep.KVPut(p.n.now(), tenant, key, replica.KVWrite{Value: value})
+		_, _, wait, err = p.rep.KV.Put(p.n.now(), tenant, key, keyvalue.Write{Value: value})
 	}
 	if err == nil {
 		p.wroteRegister(crdt.RegisterKey{Space: crdt.SpaceKV, Tenant: tenant, Name: key}, wait)
@@ -121,9 +122,9 @@ func (w *world) writeKV(p *process) error {
 // control resets or deletes one of the agents reserved for that.
 func (w *world) control(p *process) error {
 	agent := []string{"t1", "t2"}[w.rng.IntN(2)]
-	do, space := p.rep.ResetAgent, crdt.SpaceReset
+	do, space := p.rep.Buckets.ResetAgent, crdt.SpaceReset
 	if w.chance(40) {
-		do, space = p.rep.DeleteAgent, crdt.SpaceAgent
+		do, space = p.rep.Buckets.DeleteAgent, crdt.SpaceAgent
 	}
 	wait, err := do(p.n.now(), tenant, agent)
 	if err == nil {

@@ -6,7 +6,9 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/bucket"
+	"github.com/openclaw/clawd/node/commit"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/sim/link"
@@ -39,9 +41,9 @@ const reserveStep = 30 * token
 
 // consume calls the replica, and records what it accepted.
 func (p *process) consume(q request) error {
-	qs := make([]replica.Request, len(q.agents))
+	qs := make([]ratelimit.Request, len(q.agents))
 	for i, a := range q.agents {
-		qs[i] = replica.Request{Tenant: tenant, Agent: a, Tokens: q.tokens[i] * token}
+		qs[i] = ratelimit.Request{Tenant: tenant, Agent: a, Tokens: q.tokens[i] * token}
 		if q.inline != nil {
 			qs[i].Inline = *q.inline
 		}
@@ -50,15 +52,15 @@ func (p *process) consume(q request) error {
 	for i := range qs {
 		keys[i] = p.bucket(qs[i].Agent, q.inline)
 	}
-	outs := make([]replica.Outcome, len(qs))
+	outs := make([]bucket.Outcome, len(qs))
 	if len(qs) == 1 {
-		if err := p.rep.Consume(p.n.now(), &qs[0], &outs[0]); err != nil {
+		if err := p.rep.Buckets.Consume(p.n.now(), &qs[0], &outs[0]); err != nil {
 			return err
 		}
 		p.took(q, keys, outs[0].Decision.Allowed, outs[0].Again, outs[0].Wait)
 		return nil
 	}
-	b, _, err := p.rep.ConsumeBatch(p.n.now(), qs, true, outs)
+	b, err := p.rep.Buckets.ConsumeBatch(p.n.now(), qs, true, nil, outs)
 	if err != nil {
 		return err
 	}
@@ -66,7 +68,7 @@ func (p *process) consume(q request) error {
 	return nil
 }
 
-func (p *process) took(q request, keys []cellKey, allowed, again bool, wait uint64) {
+func (p *process) took(q request, keys []cellKey, allowed, again bool, wait commit.Wait) {
 	l := p.n.w.ledger
 	for i, k := range keys {
 		if durabilityOf(q.agents[i]) == ratelimit.Reserve && q.inline == nil {
@@ -91,14 +93,14 @@ func (p *process) took(q request, keys []cellKey, allowed, again bool, wait uint
 }
 
 // accepted notes an amount of a counter. Its durability decides when the client gets the answer.
-func (p *process) accepted(k cellKey, d, kept ratelimit.Durability, a amount, wait uint64) {
+func (p *process) accepted(k cellKey, d, kept ratelimit.Durability, a amount, wait commit.Wait) {
 	promise := p.n.w.ledger.accept(p.run, k, d, a)
 	switch {
 	case kept == ratelimit.Async: // acknowledged once it is flushed
-	case wait == 0:
+	case wait.None():
 		promise.kept = promise.kept.plus(a)
 	default:
-		p.waiting = append(p.waiting, waiter{wait, func() { promise.kept = promise.kept.plus(a) }})
+		p.waiting = append(p.waiting, waiter{wait.Flush, func() { promise.kept = promise.kept.plus(a) }})
 	}
 }
 
@@ -115,7 +117,7 @@ func (p *process) bucket(agent string, inline *ratelimit.Limit) cellKey {
 // and that of a key is the epoch of its counter.
 func (p *process) version(key crdt.RegisterKey) crdt.HLC {
 	defer p.n.faults.pause()()
-	reg, _, err := p.rep.Register(key)
+	reg, _, err := p.rep.Registers.Get(key.Encode())
 	if errors.Is(err, storage.ErrFailed) {
 		p.failed = true // nothing that it accepts from now on reaches the disk
 		return 0
@@ -138,7 +140,7 @@ func (p *process) void(k cellKey) bool {
 
 func (p *process) refund(agent string, tokens int64) error {
 	k := p.bucket(agent, nil)
-	given, out, err := p.rep.Refund(p.n.now(), &replica.Request{Tenant: tenant, Agent: agent, Tokens: tokens * token})
+	given, out, err := p.rep.Buckets.Refund(p.n.now(), &ratelimit.Request{Tenant: tenant, Agent: agent, Tokens: tokens * token}, nil)
 	if err != nil || given == 0 {
 		return err
 	}
@@ -153,7 +155,7 @@ func (p *process) refund(agent string, tokens int64) error {
 
 func (p *process) increment(key string, by int64) error {
 	epoch := p.version(crdt.RegisterKey{Space: crdt.SpaceKV, Tenant: tenant, Name: key})
-	_, wait, err := p.rep.KVIncrement(p.n.now(), tenant, key, by)
+	_, wait, err := p.rep.KV.Increment(p.n.now(), tenant, key, by)
 	if err != nil {
 		return err
 	}
@@ -164,10 +166,10 @@ func (p *process) increment(key string, by int64) error {
 }
 
 // wroteRegister notes a write that the replica has just accepted.
-func (p *process) wroteRegister(key crdt.RegisterKey, wait uint64) {
+func (p *process) wroteRegister(key crdt.RegisterKey, wait commit.Wait) {
 	l, name := p.n.w.ledger, key.Encode()
 	defer p.n.faults.pause()()
-	reg, found, err := p.rep.Register(key)
+	reg, found, err := p.rep.Registers.Get(key.Encode())
 	if errors.Is(err, storage.ErrFailed) {
 		p.failed = true
 		return
@@ -179,7 +181,7 @@ func (p *process) wroteRegister(key crdt.RegisterKey, wait uint64) {
 		p.n.w.must(fmt.Errorf("register %q just written: %w", name, err))
 	}
 	l.regs[name] = append(l.regs[name], reg)
-	p.waiting = append(p.waiting, waiter{wait, func() {
+	p.waiting = append(p.waiting, waiter{wait.Flush, func() {
 		if l.regsKept[p.n.id] == nil {
 			l.regsKept[p.n.id] = make(map[string]crdt.HLC)
 		}
@@ -189,13 +191,13 @@ func (p *process) wroteRegister(key crdt.RegisterKey, wait uint64) {
 
 // begin takes the dirty set, and pushes at once if it may.
 func (p *process) begin() {
-	p.beganAs(p.rep.BeginFlush(p.n.now()))
+	p.beganAs(p.rep.Peers.BeginFlush(p.n.now()))
 	if p.flush.PushEarly {
 		p.pushSome()
 	}
 }
 
-func (p *process) beganAs(f *replica.Flush) {
+func (p *process) beganAs(f *replication.Flush) {
 	w := p.n.w
 	var entries []crdt.Entry
 	var upto uint64
@@ -243,7 +245,7 @@ func (p *process) commit(b *storage.Batch, sync bool) bool {
 	p.failed = errors.Is(err, storage.ErrFailed)
 	f := p.flush
 	p.flush, p.stage = nil, idle
-	p.rep.EndFlush(f, p.n.now(), err)
+	p.rep.Peers.EndFlush(f, p.n.now(), err)
 	p.requeue()
 	return false
 }
@@ -258,7 +260,7 @@ func (p *process) requeue() {
 func (p *process) end() {
 	f := p.flush
 	p.flush, p.stage = nil, idle
-	p.rep.EndFlush(f, p.n.now(), nil)
+	p.rep.Peers.EndFlush(f, p.n.now(), nil)
 	for k, a := range p.atBegin {
 		promise := p.n.w.ledger.promises[p.n.id][k]
 		switch promise.durability {
@@ -328,7 +330,7 @@ func (p *process) stop() {
 		}
 		p.end()
 	}
-	f, err := p.rep.BeginLastFlush(p.n.now())
+	f, err := p.rep.Peers.BeginLastFlush(p.n.now())
 	p.beganAs(f)
 	clean := err == nil
 	p.sync()
@@ -361,7 +363,7 @@ func (p *process) pushSome() {
 	}
 }
 
-func (p *process) link() link.End { return link.End{Replica: p.rep, Now: p.n.now()} }
+func (p *process) link() link.End { return link.End{Replica: p.rep.Peers, Now: p.n.now()} }
 
 func (p *process) push(to *process, page *antientropy.Page) bool {
 	err := link.Push(p.link(), to.link(), page)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 )
@@ -75,7 +76,7 @@ type world struct {
 	t      *testing.T
 	rng    *rand.Rand
 	seed   uint64
-	now    replica.Instant
+	now    crdt.Instant
 	nodes  []*node
 	ledger *ledger
 	runs   uint64
@@ -102,7 +103,7 @@ type process struct {
 	run     crdt.Origin
 	store   *storage.Store
 	rep     *replica.Replica
-	flush   *replica.Flush
+	flush   *replication.Flush
 	stage   stage
 	atBegin map[cellKey]amount // accepted when the current flush began
 	waiting []waiter
@@ -121,7 +122,7 @@ func newWorld(t *testing.T, seed uint64, c config) *world {
 	const epoch = 1_700_000_000_000
 	w := &world{
 		config: c, t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0xc7a54)), ledger: newLedger(),
-		now: replica.Instant{Wall: epoch, Mono: int64(time.Second)}, begun: epoch,
+		now: crdt.Instant{Wall: epoch, Mono: int64(time.Second)}, begun: epoch,
 	}
 	w.config.nodes = max(c.nodes, 1)
 	for i := range w.config.nodes {
@@ -159,8 +160,8 @@ func (w *world) pass(d time.Duration) {
 	w.now.Mono += d.Nanoseconds()
 }
 
-func (n *node) now() replica.Instant {
-	return replica.Instant{Wall: n.w.now.Wall + n.clock, Mono: n.w.now.Mono}
+func (n *node) now() crdt.Instant {
+	return crdt.Instant{Wall: n.w.now.Wall + n.clock, Mono: n.w.now.Mono}
 }
 
 // alive reports whether others can talk to the node.
@@ -236,11 +237,11 @@ func ignoreFailed(err error) error {
 }
 
 func (p *process) seePeers() {
-	var list []replica.PeerStatus
+	var list []replication.PeerStatus
 	for i := range p.n.w.config.nodes {
-		list = append(list, replica.PeerStatus{Node: crdt.NodeID(i + 1), State: replica.PeerAlive})
+		list = append(list, replication.PeerStatus{Node: crdt.NodeID(i + 1), State: replication.PeerAlive})
 	}
-	p.rep.SetPeers(p.n.now(), list)
+	p.rep.Peers.SetPeers(p.n.now(), list)
 }
 
 // shut closes the store of a discarded process.
@@ -255,7 +256,7 @@ func (n *node) shut() {
 // endViews releases the store's views of a flush in progress.
 func (p *process) endViews() {
 	if p.flush != nil {
-		p.rep.EndFlush(p.flush, p.n.now(), storage.ErrFailed)
+		p.rep.Peers.EndFlush(p.flush, p.n.now(), storage.ErrFailed)
 		p.flush = nil
 	}
 }
@@ -324,7 +325,7 @@ func durabilityOf(agent string) ratelimit.Durability {
 func (w *world) putPolicies() {
 	p := w.nodes[0].proc
 	for _, letter := range []string{"r", "s", "t"} {
-		_, _, wait, err := p.rep.PutPolicy(p.n.now(), "default", policyOf(letter), nil)
+		_, _, wait, err := p.rep.Config.PutPolicy(p.n.now(), "default", policyOf(letter), nil)
 		w.must(err)
 		p.wroteRegister(crdt.RegisterKey{Space: crdt.SpacePolicy, Name: "p" + letter}, wait)
 	}

@@ -103,7 +103,7 @@ func (s seeds) pages(stream []byte) error {
 			return err
 		}
 		s.add("node/antientropy/FuzzDecodePage", message)
-		s.add("node/replica/FuzzMerge", message)
+		s.add("node/replication/FuzzMerge", message)
 		if text, err := page.JSON(); err == nil {
 			s.add("node/antientropy/FuzzPageJSON", text)
 		}

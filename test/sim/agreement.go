@@ -6,8 +6,9 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/hold"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // checkAgreement checks that nodes with equal totals of an agent report equal levels, also where the floor limits debt.
@@ -25,7 +26,7 @@ func (w *world) checkAgreement() {
 		return
 	}
 	w.exchangeAll(nodes)
-	q := replica.Request{Tenant: tenant, Agent: "levels"}
+	q := ratelimit.Request{Tenant: tenant, Agent: "levels"}
 	fresh := w.bucketOf(nodes[0], &q)
 	c := chance(w.plan.Seed + 6)
 	if w.broken != nil || !w.overspend(nodes, &c, q, fresh.Decision.Capacity) {
@@ -57,7 +58,7 @@ func (w *world) running() (list []*process) {
 	return list
 }
 
-func (w *world) bucketOf(p *process, q *replica.Request) (b replica.BucketView) {
+func (w *world) bucketOf(p *process, q *ratelimit.Request) (b bucket.BucketView) {
 	v, err := p.rep.Explain(w.instant(p), q)
 	if w.must(err); err == nil {
 		b = *v.Own()
@@ -68,17 +69,17 @@ func (w *world) bucketOf(p *process, q *replica.Request) (b replica.BucketView) 
 // overspend opens holds for an agent and settles them, the first one beyond the floor. It
 // returns false if the policy does not allow as many holds, or clocks are too far apart for
 // them.
-func (w *world) overspend(nodes []*process, c *chance, q replica.Request, capacity int64) bool {
+func (w *world) overspend(nodes []*process, c *chance, q ratelimit.Request, capacity int64) bool {
 	const holds = 3
 	q.Tokens = capacity / (holds + 1)
 	var ids []hold.ID
 	for range holds {
 		p := nodes[c.below(len(nodes))]
 		h := hold.Request{Request: q, TTL: time.Minute}
-		out, err := p.rep.OpenHold(w.instant(p), &h)
+		out, err := p.rep.Holds.Open(w.instant(p), &h)
 		if err == nil && out.Again { // a reserve mark has to be on disk first
 			w.flushUntracked(p)
-			out, err = p.rep.OpenHold(w.instant(p), &h)
+			out, err = p.rep.Holds.Open(w.instant(p), &h)
 		}
 		if err != nil || !out.Decision.Allowed {
 			return false
@@ -92,7 +93,7 @@ func (w *world) overspend(nodes []*process, c *chance, q replica.Request, capaci
 		if i == 0 {
 			s.Used = 5 * capacity
 		}
-		if _, _, err := p.rep.SettleHold(w.instant(p), &s); err != nil {
+		if _, _, err := p.rep.Holds.Settle(w.instant(p), &s); err != nil {
 			return false // expired by the clock of this node
 		}
 		if p != to {
@@ -121,9 +122,9 @@ func (w *world) exchangeAll(nodes []*process) {
 
 // flushUntracked flushes without updating the ledger.
 func (w *world) flushUntracked(p *process) {
-	f := p.rep.BeginFlush(w.instant(p))
+	f := p.rep.Peers.BeginFlush(w.instant(p))
 	err := p.store.Commit(f.Batch, true)
-	p.rep.EndFlush(f, w.instant(p), err)
+	p.rep.Peers.EndFlush(f, w.instant(p), err)
 	w.must(err)
 }
 
@@ -141,19 +142,19 @@ func (w *world) restartUntracked(p *process) {
 
 // sendAll sends a node all rows of another one, as a complete session.
 func (w *world) sendAll(to, from *process) {
-	err := from.rep.AnswerPull(w.instant(from), to.rep.PullRequest(w.instant(to)), func(page *antientropy.Page) error {
+	err := from.rep.Peers.AnswerPull(w.instant(from), to.rep.Peers.PullRequest(w.instant(to)), func(page *antientropy.Page) error {
 		page, err := antientropy.DecodePage(page.Append(nil))
 		if err != nil {
 			return err
 		}
 		var gap *antientropy.GapError
-		if err = to.rep.MergePulled(w.instant(to), page); errors.As(err, &gap) && gap.Relayed {
+		if err = to.rep.Peers.MergePulled(w.instant(to), page); errors.As(err, &gap) && gap.Relayed {
 			return nil // the receiver gets the rows from their owner
 		}
 		return err
 	})
 	if err == nil {
-		_, err = to.rep.MergePush(w.instant(to), from.rep.IdlePage(w.instant(from)))
+		_, err = to.rep.Peers.MergePush(w.instant(to), from.rep.Peers.IdlePage(w.instant(from)))
 	}
 	w.must(err)
 }

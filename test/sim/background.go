@@ -5,12 +5,12 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 )
 
 func (w *world) opCollect(m *machine, _ *Op, c *chance) { w.collect(m.proc, 1+c.below(8)) }
 
-func (w *world) collect(p *process, budget int) replica.CollectStats {
+func (w *world) collect(p *process, budget int) replication.CollectStats {
 	stats, err := p.rep.Collect(w.instant(p), budget)
 	if w.failed(p, "collect", err) {
 		return stats
@@ -53,7 +53,7 @@ func (w *world) audit(p, o *process) {
 }
 
 func (w *world) digest(p *process) *antientropy.Digest {
-	d, err := p.rep.Digest(w.instant(p))
+	d, err := p.rep.Peers.Digest(w.instant(p))
 	w.must(err)
 	return d
 }
@@ -67,7 +67,7 @@ func (w *world) auditWith(p, o *process, ours, theirs *antientropy.Digest) {
 		if ours.Buckets[i] == theirs.Buckets[i] {
 			continue
 		}
-		err := o.rep.DigestBucket(w.instant(o), i, func(page *antientropy.Page) error {
+		err := o.rep.Peers.DigestBucket(w.instant(o), i, func(page *antientropy.Page) error {
 			page, err := antientropy.DecodePage(page.Append(nil))
 			if err != nil {
 				return err
@@ -83,7 +83,7 @@ func (w *world) repair(p, o *process, page *antientropy.Page) error {
 	one := *page
 	for i := range page.Entries {
 		one.Entries = page.Entries[i : i+1]
-		n, err := p.rep.Repair(w.instant(p), &one)
+		n, err := p.rep.Peers.Repair(w.instant(p), &one)
 		if err != nil {
 			return err
 		}

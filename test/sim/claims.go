@@ -5,6 +5,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	nodeclaim "github.com/openclaw/clawd/node/claim"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -49,7 +50,7 @@ func (w *world) billOf(space byte, id string) *bill {
 }
 
 // claimed records that a process has accepted the event or call of its claim.
-func (w *world) claimed(p *process, b *bill, name crdt.RegisterKey, wait uint64) {
+func (w *world) claimed(p *process, b *bill, name crdt.RegisterKey, wait commit.Wait) {
 	v := w.wrote(p, name, wait)
 	if v == nil {
 		return
@@ -150,7 +151,7 @@ func (w *world) followBills(p *process) {
 		if i < 0 || p.regs.get(b.claims[i].key) == 0 {
 			continue
 		}
-		reg, found, err := p.rep.Register(b.claims[i].name)
+		reg, found, err := p.rep.Registers.Get(b.claims[i].name.Encode())
 		if w.failed(p, "register", err) {
 			return
 		}

@@ -6,7 +6,8 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/bucket"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -22,8 +23,8 @@ type request struct {
 	tries  int
 }
 
-func (q *request) of() replica.Request {
-	r := replica.Request{Tenant: tenant, Agent: q.agent, Tokens: q.n * ratelimit.Token}
+func (q *request) of() ratelimit.Request {
+	r := ratelimit.Request{Tenant: tenant, Agent: q.agent, Tokens: q.n * ratelimit.Token}
 	if q.inline != nil {
 		r.Inline = *q.inline
 	}
@@ -82,15 +83,15 @@ func (w *world) consume(p *process, q *request) {
 		return
 	}
 	w.noteAsked(q, k)
-	var out replica.Outcome
+	var out bucket.Outcome
 	r := q.of()
-	if err := p.rep.Consume(w.instant(p), &r, &out); w.failed(p, "consume", err) {
+	if err := p.rep.Buckets.Consume(w.instant(p), &r, &out); w.failed(p, "consume", err) {
 		return
 	}
 	w.decided(p, q, k, &out)
 }
 
-func (w *world) decided(p *process, q *request, k int, out *replica.Outcome) {
+func (w *world) decided(p *process, q *request, k int, out *bucket.Outcome) {
 	run := w.ledger.runs[p.run].name
 	switch {
 	case out.Again:
@@ -130,12 +131,12 @@ func (w *world) accept(p *process, k int, a amount) {
 }
 
 // promise records that the consumption so far must survive a crash once the client has its response.
-func (w *world) promise(p *process, k int, mode ratelimit.Durability, wait uint64) {
+func (w *world) promise(p *process, k int, mode ratelimit.Durability, wait commit.Wait) {
 	if mode == ratelimit.Async {
 		return
 	}
 	upto := p.accepted[k].consumed
-	if wait == 0 {
+	if wait.None() {
 		p.floor[k] = max(p.floor[k], upto)
 		return
 	}
@@ -169,7 +170,7 @@ func (w *world) opBatch(m *machine, _ *Op, c *chance) {
 }
 
 func (w *world) batch(p *process, qs []*request, atomic bool) {
-	rs, keys := make([]replica.Request, len(qs)), make([]int, len(qs))
+	rs, keys := make([]ratelimit.Request, len(qs)), make([]int, len(qs))
 	sum := make(map[int]int64)
 	for i, q := range qs {
 		if keys[i] = w.bucketKey(p, q); keys[i] < 0 {
@@ -183,8 +184,8 @@ func (w *world) batch(p *process, qs []*request, atomic bool) {
 	for i, q := range qs {
 		w.noteAsked(q, keys[i])
 	}
-	outs := make([]replica.Outcome, len(qs))
-	b, _, err := p.rep.ConsumeBatch(w.instant(p), rs, atomic, outs)
+	outs := make([]bucket.Outcome, len(qs))
+	b, err := p.rep.Buckets.ConsumeBatch(w.instant(p), rs, atomic, nil, outs)
 	if w.failed(p, "batch", err) {
 		return
 	}
@@ -227,7 +228,7 @@ func (w *world) opRefund(m *machine, _ *Op, c *chance) {
 	}
 	w.noteAsked(q, k)
 	r := q.of()
-	given, _, err := p.rep.Refund(w.instant(p), &r)
+	given, _, err := p.rep.Buckets.Refund(w.instant(p), &r, nil)
 	if w.failed(p, "refund", err) {
 		return
 	}
@@ -280,7 +281,7 @@ func (w *world) opExplain(m *machine, _ *Op, c *chance) {
 }
 
 // checkLevels checks that an agent's buckets are within their bounds.
-func (w *world) checkLevels(p *process, agent string, v *replica.AgentView) {
+func (w *world) checkLevels(p *process, agent string, v *bucket.AgentView) {
 	for i := range v.Buckets {
 		b := &v.Buckets[i]
 		l := b.Policy.Limit()
@@ -304,7 +305,7 @@ func (w *world) checkAfterMerge(p *process, page *antientropy.Page, m *message) 
 	if e.Kind != crdt.KindBucket || err != nil || k.Agent == teamPolicy {
 		return
 	}
-	v, err := p.rep.Explain(w.instant(p), &replica.Request{Tenant: tenant, Agent: k.Agent})
+	v, err := p.rep.Explain(w.instant(p), &ratelimit.Request{Tenant: tenant, Agent: k.Agent})
 	if isLimited(k.Agent) && w.limitsKnown(p) {
 		w.periods(p) // the call has advanced the periods
 	}

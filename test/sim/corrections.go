@@ -6,8 +6,9 @@ import (
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/node/billing"
 	nodeclaim "github.com/openclaw/clawd/node/claim"
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -15,15 +16,15 @@ import (
 // different values.
 func (w *world) opCorrect(m *machine, _ *Op, c *chance) {
 	p := m.proc
-	ch := replica.UsageChange{EventID: eventName(c.below(w.plan.Events)), Reason: "sim"}
+	ch := billing.UsageChange{EventID: eventName(c.below(w.plan.Events)), Reason: "sim"}
 	if c.permille(500) {
 		ch.Usage = rating.Usage{InputTokens: 7, Requests: 2}
 	}
 	b := w.billOf(crdt.SpaceCorrection, ch.EventID)
 	event := w.winner(p, w.billOf(crdt.SpaceClaim, ch.EventID), &p.regs, p.m.wall(w.now))
 	first, _ := w.best(p, b, &p.regs, func(*regValue) bool { return true })
-	_, repeated, wait, err := p.rep.CorrectUsage(w.instant(p), tenant, &ch)
-	unknown, conflict := errors.Is(err, replica.ErrUnknownEvent), errors.Is(err, replica.ErrCorrected)
+	_, repeated, wait, err := p.rep.Billing.CorrectUsage(w.instant(p), tenant, &ch)
+	unknown, conflict := errors.Is(err, billing.ErrUnknownEvent), errors.Is(err, billing.ErrCorrected)
 	if !unknown && !conflict && w.failed(p, "correction", err) {
 		return
 	}
@@ -115,8 +116,8 @@ func (w *world) billing(b *bill, regs regKnowledge) (found *claim) {
 func (w *world) opReprice(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	price := rating.Price{Model: []string{"model*", modelName(0)}[c.below(2)], InputPerMillion: rating.Nano(1+c.below(9)) * rating.Unit}
-	stored, wait, err := p.rep.CorrectPrice(w.instant(p), tenant, price, rating.PriceCorrection{Reason: "sim"})
-	if w.refused(p, "correction of a price", err, replica.ErrNotFound, replica.ErrNoChange) {
+	stored, wait, err := p.rep.Billing.CorrectPrice(w.instant(p), tenant, price, rating.PriceCorrection{Reason: "sim"})
+	if w.refused(p, "correction of a price", err, errkind.NotFound, billing.ErrNoChange) {
 		return
 	}
 	w.logf("%s: the price for %s from %d on is corrected", w.ledger.runs[p.run].name, stored.Model, stored.EffectiveFrom)

@@ -104,7 +104,7 @@ func (w *world) publish(p *process, c *chance) {
 	if p.store.Err() != nil {
 		return
 	}
-	pub := p.rep.Publish(w.instant(p))
+	pub := p.rep.Peers.Publish(w.instant(p))
 	w.sendPublished(p, pub.Pages, c)
 	if p.alive() && p.flush == nil {
 		w.coverage.hit(covFlushRefused)
@@ -116,7 +116,7 @@ func (w *world) publish(p *process, c *chance) {
 func (w *world) publishAll(p *process, c *chance) {
 	if p.store.Err() == nil {
 		p.ending = true
-		w.sendPublished(p, p.rep.PublishAll(w.instant(p)), c)
+		w.sendPublished(p, p.rep.Peers.PublishAll(w.instant(p)), c)
 	}
 }
 

@@ -56,7 +56,7 @@ func (w *world) stop(m *machine, c *chance) {
 		}
 		return
 	}
-	f, err := p.rep.BeginLastFlush(w.instant(p))
+	f, err := p.rep.Peers.BeginLastFlush(w.instant(p))
 	if w.failed(p, "last flush", err) {
 		return
 	}
@@ -77,7 +77,7 @@ func (w *world) end(m *machine) {
 	w.noteOrphanedRows(p)
 	m.owed = &promised{run: p.run, floor: p.floor, accepted: p.accepted, regs: p.regFloor, holds: p.holdFloor}
 	if p.troubled {
-		m.owed.members = p.rep.Members(w.instant(p))
+		m.owed.members = p.rep.Peers.Members(w.instant(p))
 	}
 	m.proc, m.full, m.faulty, m.stallEnd = nil, false, false, 0
 }

@@ -6,13 +6,13 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/storage"
 )
 
 // flush is a flush in progress, with the state that the disk will have once it is durable.
 type flush struct {
-	f       *replica.Flush
+	f       *replication.Flush
 	know    knowledge
 	regs    regKnowledge
 	written int // position among the unsynced batches of the disk, from 1; 0 = not written
@@ -40,7 +40,7 @@ func (w *world) opFlush(m *machine, _ *Op, c *chance) { w.beginFlush(m.proc, c) 
 // flushIfWanted schedules a flush if a caller waits for one.
 func (w *world) flushIfWanted(p *process, c *chance) {
 	select {
-	case <-p.rep.WantFlush():
+	case <-p.rep.Node.FlushRequests():
 	default:
 		return
 	}
@@ -65,7 +65,7 @@ func (w *world) beginFlush(p *process, c *chance) {
 		w.publish(p, c)
 		return
 	}
-	w.noteFlush(p, p.rep.BeginFlush(w.instant(p)), c)
+	w.noteFlush(p, p.rep.Peers.BeginFlush(w.instant(p)), c)
 	fl := p.flush
 	if fl == nil || w.broken != nil {
 		return
@@ -98,7 +98,7 @@ func (w *world) endLater(p *process, fl *flush, ms int64, c *chance) {
 }
 
 // noteFlush records the start of a flush in the ledger.
-func (w *world) noteFlush(p *process, f *replica.Flush, _ *chance) {
+func (w *world) noteFlush(p *process, f *replication.Flush, _ *chance) {
 	if p.waitsSince > 0 {
 		w.lag.pending = max(w.lag.pending, w.now-p.waitsSince)
 		p.waitsSince = 0
@@ -113,7 +113,7 @@ func (w *world) noteFlush(p *process, f *replica.Flush, _ *chance) {
 
 // written returns the state of the disk once a flush is durable: all that the process has, or only the keys in the
 // flush.
-func (w *world) written(p *process, f *replica.Flush) knowledge {
+func (w *world) written(p *process, f *replication.Flush) knowledge {
 	if f.Full {
 		return p.know.clone()
 	}
@@ -121,7 +121,7 @@ func (w *world) written(p *process, f *replica.Flush) knowledge {
 	know := p.m.disk.know.clone()
 	know.lossy = p.know.lossy
 	know.parts = slices.Clone(p.know.parts) // parts of holds are registers, which are not deferred
-	f.Captured(func(kind crdt.Kind, key string) {
+	f.Cells.Keys(func(kind crdt.Kind, key string) {
 		k := w.ledger.key(kind, key)
 		for run := range w.ledger.runs {
 			if k >= 0 && p.know.get(run, k) > 0 {
@@ -154,7 +154,7 @@ func (w *world) endFlush(p *process, c *chance) {
 	if err != nil && !errors.Is(err, storage.ErrFull) {
 		if p.store.Err() == nil && c.permille(500) { // it can still push to its peers
 			w.logf("%s cannot flush: %v", w.ledger.runs[p.run].name, err)
-			p.rep.EndFlush(f, w.instant(p), err)
+			p.rep.Peers.EndFlush(f, w.instant(p), err)
 			w.publishAll(p, c)
 		}
 		if p.alive() && w.broken == nil {
@@ -163,7 +163,7 @@ func (w *world) endFlush(p *process, c *chance) {
 		return
 	}
 	p.flush = nil
-	p.rep.EndFlush(f, w.instant(p), err)
+	p.rep.Peers.EndFlush(f, w.instant(p), err)
 	if err != nil {
 		w.coverage.hit(covFlushRefused)
 		w.logf("%s cannot flush: %v", w.ledger.runs[p.run].name, err)
@@ -186,7 +186,7 @@ func (w *world) endFlush(p *process, c *chance) {
 
 // noteRows records the rows of a flush. They must equal the previous rows of this run plus all that was accepted since
 // the last flush.
-func (w *world) noteRows(p *process, f *replica.Flush) {
+func (w *world) noteRows(p *process, f *replication.Flush) {
 	run := w.ledger.runs[p.run]
 	for _, page := range f.Pages {
 		for i := range page.Entries {
@@ -238,7 +238,7 @@ func (w *world) noteEntry(p *process, run *ledgerRun, e *crdt.Entry) {
 }
 
 // noteUnsentRows reads the rows of a flush from its batch, because a node without peers builds no pages.
-func (w *world) noteUnsentRows(p *process, run *ledgerRun, f *replica.Flush) {
+func (w *world) noteUnsentRows(p *process, run *ledgerRun, f *replication.Flush) {
 	p.unsent = [maxKeys]int64{} // a joining node gets it from the disk
 	engine := p.m.disk.engine.Clone()
 	engine.CorruptKey(nil)
@@ -319,5 +319,5 @@ func (w *world) push(p *process, pages []*antientropy.Page, c *chance) {
 }
 
 func (w *world) opIdle(m *machine, _ *Op, c *chance) {
-	w.push(m.proc, []*antientropy.Page{m.proc.rep.IdlePage(w.instant(m.proc))}, c)
+	w.push(m.proc, []*antientropy.Page{m.proc.rep.Peers.IdlePage(w.instant(m.proc))}, c)
 }

@@ -78,7 +78,7 @@ func (w *world) learnSegment(p *process, key int) {
 func (w *world) checkGauge(p *process) {
 	for i := range holders {
 		agent := holderName(i)
-		if want, got := w.openHolds(p, agent), p.rep.CountHolds(w.instant(p), tenant, agent); got != want && w.jumped == 0 && !p.know.lossy && !w.anyOnEdge(p) {
+		if want, got := w.openHolds(p, agent), p.rep.Holds.Count(w.instant(p), tenant, agent); got != want && w.jumped == 0 && !p.know.lossy && !w.anyOnEdge(p) {
 			w.fail("X3", "%s, open holds of %s: expected %d, by what it was told and its clock, got %d", p.m.name, agent, want, got)
 		}
 	}
@@ -218,8 +218,8 @@ func (w *world) forgottenHolds() {
 	w.exchange()
 	for _, m := range w.members() {
 		w.checkStore(m.proc)
-		if s := m.proc.rep.Stats(w.instant(m.proc)); s.Holds+s.HoldsEnded > 0 {
-			w.fail("X9", "all holds are over; %s: expected none to be remembered, got %d open and %d ended", m.name, s.Holds, s.HoldsEnded)
+		if s := m.proc.rep.Stats(w.instant(m.proc)); s.Holds.Open+s.Holds.Ended > 0 {
+			w.fail("X9", "all holds are over; %s: expected none to be remembered, got %d open and %d ended", m.name, s.Holds, s.Holds.Ended)
 		}
 		left := 0
 		w.must(m.proc.store.Registers("", "", func(key string, _ crdt.Register) bool {

@@ -2,17 +2,17 @@ package sim
 
 import (
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 )
 
 // peerWatch is what gossip last reported to a process about a peer.
 type peerWatch struct {
-	state    replica.PeerState
+	state    replication.PeerState
 	since    int64 // ms
 	wasAlive bool
 }
 
-func (p *process) watch(now int64, list []replica.PeerStatus) {
+func (p *process) watch(now int64, list []replication.PeerStatus) {
 	listed := make(map[crdt.NodeID]bool)
 	for _, s := range list {
 		listed[s.Node] = true
@@ -24,11 +24,11 @@ func (p *process) watch(now int64, list []replica.PeerStatus) {
 		if have.state != s.State {
 			have.state, have.since = s.State, now
 		}
-		have.wasAlive = have.wasAlive || s.State == replica.PeerAlive
+		have.wasAlive = have.wasAlive || s.State == replication.PeerAlive
 	}
 	for n, have := range p.peers {
-		if !listed[n] && have.state == replica.PeerAlive {
-			have.state, have.since = replica.PeerFailed, now
+		if !listed[n] && have.state == replication.PeerAlive {
+			have.state, have.since = replication.PeerFailed, now
 		}
 	}
 }
@@ -44,7 +44,7 @@ func (w *world) checkReleases(p *process) {
 	}
 	total, seen, least, leastSeen := 1, 1, p.node, true
 	for n, peer := range p.peers {
-		if peer.state == replica.PeerLeft || w.knowsFormerMember(p, n) {
+		if peer.state == replication.PeerLeft || w.knowsFormerMember(p, n) {
 			continue
 		}
 		if !peer.wasAlive {
@@ -52,7 +52,7 @@ func (w *world) checkReleases(p *process) {
 			return             // never seen: the disk decides whether it counts
 		}
 		total++
-		alive := peer.state == replica.PeerAlive
+		alive := peer.state == replication.PeerAlive
 		if alive {
 			seen++
 		}
@@ -64,15 +64,15 @@ func (w *world) checkReleases(p *process) {
 	if majority {
 		p.majority = w.now
 	}
-	members := p.rep.Members(w.instant(p))
+	members := p.rep.Peers.Members(w.instant(p))
 	for _, m := range members {
-		if m.State == replica.PeerUnknown && m.Gone == "" {
+		if m.State == replication.PeerUnknown && m.Gone == "" {
 			return // gossip has not reported this member, so the check cannot know whether it counts
 		}
 	}
 	for _, m := range members {
 		peer := p.peers[m.Node]
-		if m.Self || peer == nil || peer.state != replica.PeerFailed || m.Gone != "" {
+		if m.Self || peer == nil || peer.state != replication.PeerFailed || m.Gone != "" {
 			continue
 		}
 		due := w.now-peer.since > w.plan.Release.Milliseconds()+1000
@@ -87,9 +87,9 @@ func (w *world) checkReleases(p *process) {
 
 // allHeardSince reports whether all alive peers have sent a message since an instant. Only such peers confirm a failure,
 // so a release is required only if all of them have.
-func (w *world) allHeardSince(p *process, members []replica.MemberInfo, since int64) bool {
+func (w *world) allHeardSince(p *process, members []replication.MemberInfo, since int64) bool {
 	for _, m := range members {
-		if peer := p.peers[m.Node]; m.Self || peer == nil || peer.state != replica.PeerAlive {
+		if peer := p.peers[m.Node]; m.Self || peer == nil || peer.state != replication.PeerAlive {
 			continue
 		}
 		if 10*m.Staleness.Milliseconds() >= 9*(w.now-since) {

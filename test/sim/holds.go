@@ -5,8 +5,9 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/hold"
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -152,7 +153,7 @@ func (w *world) hold(p *process, q *request, ttl time.Duration, onExpiry string)
 	}
 	w.noteAsked(q, k)
 	open := w.openHolds(p, q.agent)
-	out, err := p.rep.OpenHold(w.instant(p), &hold.Request{Request: q.of(), TTL: ttl, OnExpiry: onExpiry})
+	out, err := p.rep.Holds.Open(w.instant(p), &hold.Request{Request: q.of(), TTL: ttl, OnExpiry: onExpiry})
 	if w.failed(p, "reserve", err) {
 		return
 	}
@@ -248,15 +249,15 @@ func (w *world) someHold(c *chance) *held {
 
 func (w *world) settleHold(p *process, h *held, s *hold.Settlement) {
 	j := h.joined(&p.know)
-	out, wait, err := p.rep.SettleHold(w.instant(p), s)
-	p.rep.RequestFlush(wait)
+	out, wait, err := p.rep.Holds.Settle(w.instant(p), s)
+	p.request(wait)
 	w.logf("%s: hold%d settled with %d, final %v%s", w.ledger.runs[p.run].name, w.holdNumber(h), s.Used/ratelimit.Token, s.Final, errText(err))
 	now := p.m.wall(w.now)
 	state := j.state(now)
 	var want error
 	switch late := now - j.expires - w.times.Late.Milliseconds(); {
 	case !j.known:
-		want = replica.ErrNotFound
+		want = errkind.NotFound
 	case state == hold.Settled && s.Final && s.Used == j.used:
 	case state == hold.Settled, state == hold.Cancelled:
 		want = hold.ErrClosed
@@ -296,14 +297,14 @@ func (w *world) opCancelHold(m *machine, _ *Op, c *chance) {
 	}
 	p := m.proc
 	j := h.joined(&p.know)
-	_, wait, err := p.rep.CancelHold(w.instant(p), tenant, h.id)
+	_, wait, err := p.rep.Holds.Cancel(w.instant(p), tenant, h.id)
 	w.logf("%s: hold%d cancelled%s", w.ledger.runs[p.run].name, w.holdNumber(h), errText(err))
 	now := p.m.wall(w.now)
 	state := j.state(now)
 	var want error
 	switch {
 	case !j.known:
-		want = replica.ErrNotFound
+		want = errkind.NotFound
 	case state == hold.Cancelled:
 	case state == hold.Settled:
 		want = hold.ErrClosed
@@ -323,11 +324,11 @@ func (w *world) opCancelHold(m *machine, _ *Op, c *chance) {
 // holdAnswer checks that a call about a hold is rejected if and only if it must be. A node may have forgotten a hold
 // that ended long ago.
 func (w *world) holdAnswer(p *process, h *held, j *joined, err, want error) (changed bool) {
-	if err != nil && !errors.Is(err, replica.ErrNotFound) && !errors.Is(err, hold.ErrClosed) && !errors.Is(err, hold.ErrExpired) && !errors.Is(err, hold.ErrUsed) {
+	if err != nil && !errors.Is(err, errkind.NotFound) && !errors.Is(err, hold.ErrClosed) && !errors.Is(err, hold.ErrExpired) && !errors.Is(err, hold.ErrUsed) {
 		w.failed(p, "settle", err)
 		return false
 	}
-	forgotten := errors.Is(err, replica.ErrNotFound) && w.mayForget(p, j)
+	forgotten := errors.Is(err, errkind.NotFound) && w.mayForget(p, j)
 	if !errors.Is(err, want) && !forgotten && w.sure(p, j) {
 		w.fail("X2", "%s is asked about hold%d: expected the answer %v, got %v", p.m.name, w.holdNumber(h), want, err)
 	}
@@ -425,7 +426,7 @@ func (p *process) touchPart(number int) {
 }
 
 func ownPart(p *process, h *held) *hold.Part {
-	parts := p.rep.HoldParts(h.id)
+	parts := p.rep.Holds.Parts(h.id)
 	for i := range parts {
 		if parts[i].Node == p.node {
 			return &parts[i]
@@ -435,8 +436,8 @@ func ownPart(p *process, h *held) *hold.Part {
 }
 
 // holdMustLast records that an acknowledged change to a hold must survive a crash once a flush is durable.
-func (w *world) holdMustLast(p *process, h *held, wait uint64) {
-	if wait == 0 || w.broken != nil {
+func (w *world) holdMustLast(p *process, h *held, wait commit.Wait) {
+	if wait.None() || w.broken != nil {
 		return
 	}
 	part := w.holds.part(h, p.node)

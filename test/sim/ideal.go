@@ -6,7 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -158,7 +158,7 @@ func (w *world) forfeitedCredit(p *process, k int, l *ratelimit.Limit) int64 {
 			gap = max(gap, w.now-p.heard[m.disk.node])
 		}
 	}
-	for _, m := range p.rep.Members(w.instant(p)) {
+	for _, m := range p.rep.Peers.Members(w.instant(p)) {
 		if !m.Self && m.Gone == "" && !m.Released {
 			gap = max(gap, w.now-p.heard[m.Node])
 		}
@@ -184,7 +184,7 @@ func (w *world) forgive(k int) {
 
 // rounding is the error of millisecond clocks when a bucket is evicted and loaded again.
 func (w *world) rounding(p *process, l *ratelimit.Limit) int64 {
-	away := int64(p.rep.Stats(w.instant(p)).Evicted) + int64(p.m.starts) + 2
+	away := int64(p.rep.Stats(w.instant(p)).Buckets.Evicted) + int64(p.m.starts) + 2
 	return refill(l, 2*away, w.fastest()) + 10
 }
 
@@ -219,7 +219,7 @@ func (w *world) noteLostMembers(p *process, page *antientropy.Page) {
 	if len(page.Entries) == 0 {
 		return
 	}
-	for _, m := range p.rep.Members(w.instant(p)) {
+	for _, m := range p.rep.Peers.Members(w.instant(p)) {
 		if m.Gone != "" || m.Released || slices.ContainsFunc(w.machines, func(o *machine) bool { return o.disk != nil && o.disk.node == m.Node }) {
 			continue
 		}
@@ -246,7 +246,7 @@ func (w *world) outlived(o crdt.Origin) bool {
 }
 
 // checkDenial checks that a single node denies only if the tokens are missing.
-func (w *world) checkDenial(p *process, q *request, k int, out *replica.Outcome) {
+func (w *world) checkDenial(p *process, q *request, k int, out *bucket.Outcome) {
 	b := &w.ledger.keys[k].ideal
 	if w.rulesChanged || b.unclear || !w.alone() || w.ledger.keys[k].kind != crdt.KindBucket {
 		return

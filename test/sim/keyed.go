@@ -5,7 +5,9 @@ import (
 	"fmt"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/bucket"
 	nodeclaim "github.com/openclaw/clawd/node/claim"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -39,7 +41,7 @@ func (w *world) newCall(c *chance) *call {
 func (a *call) once(p *process) *replica.Once {
 	return &replica.Once{
 		Tenant: tenant, Key: a.bill.id, Digest: a.digest,
-		Answer: func(outs []replica.Outcome, _ *replica.BatchOutcome) []byte {
+		Answer: func(outs []bucket.Outcome, _ *bucket.BatchOutcome) []byte {
 			return fmt.Appendf(nil, "%s at %s: %v", a.bill.id, p.m.name, outs[0].Decision.Allowed)
 		},
 	}
@@ -66,7 +68,7 @@ func (w *world) opKeyed(m *machine, _ *Op, c *chance) {
 // otherwise.
 func (w *world) recalled(p *process, a *call) (done bool) {
 	first := w.winner(p, a.bill, &p.regs, p.m.wall(w.now))
-	answer, found, err := p.rep.Recall(w.instant(p), tenant, a.bill.id, a.digest)
+	answer, found, err := p.rep.Calls.Recall(w.instant(p), tenant, a.bill.id, a.digest)
 	reused := errors.Is(err, replica.ErrKeyReused)
 	if !reused && w.failed(p, "recall", err) {
 		return true
@@ -91,12 +93,12 @@ func (w *world) consumeOnce(p *process, a *call) {
 	if k < 0 {
 		return
 	}
-	qs, outs := make([]replica.Request, len(a.tokens)), make([]replica.Outcome, len(a.tokens))
+	qs, outs := make([]ratelimit.Request, len(a.tokens)), make([]bucket.Outcome, len(a.tokens))
 	for i, n := range a.tokens {
 		qs[i] = (&request{agent: keyed, n: n}).of()
 	}
 	w.noteAsked(q, k)
-	b, _, kept, err := p.rep.ConsumeOnce(w.instant(p), qs, a.atomic, a.once(p), outs)
+	b, err := p.rep.Calls.Consume(w.instant(p), qs, a.atomic, a.once(p), outs)
 	if w.failed(p, "consume once", err) {
 		return
 	}
@@ -130,9 +132,9 @@ func (w *world) consumeOnce(p *process, a *call) {
 		taken = 0
 	}
 	w.logf("%s: %s takes %d of %s", w.ledger.runs[p.run].name, a.bill.id, taken/ratelimit.Token, keyed)
-	if kept != (taken > 0) {
-		w.fail("X4", "%s decides %s: expected it kept %v, as it took %d, got %v", p.m.name, a.bill.id, taken > 0, taken, kept)
-	} else if kept {
+	if b.Kept != (taken > 0) {
+		w.fail("X4", "%s decides %s: expected it kept %v, as it took %d, got %v", p.m.name, a.bill.id, taken > 0, taken, b.Kept)
+	} else if b.Kept {
 		w.unclear(k)
 		w.kept(p, a, k, taken, b.Wait)
 	}
@@ -146,7 +148,7 @@ func (w *world) refundOnce(p *process, a *call) {
 	}
 	r := q.of()
 	var given int64
-	_, _, err := p.rep.RefundOnce(w.instant(p), &r, a.once(p), func(n int64, _ *replica.Outcome) []byte {
+	_, _, err := p.rep.Calls.Refund(w.instant(p), &r, a.once(p), func(n int64, _ *bucket.Outcome) []byte {
 		given = n
 		return fmt.Appendf(nil, "%s at %s: %d", a.bill.id, p.m.name, n)
 	})
@@ -155,12 +157,12 @@ func (w *world) refundOnce(p *process, a *call) {
 	}
 	w.logf("%s: %s gives %d back to %s", w.ledger.runs[p.run].name, a.bill.id, given/ratelimit.Token, keyed)
 	w.unclear(k)
-	w.kept(p, a, k, -given, 0)
+	w.kept(p, a, k, -given, commit.Wait{})
 }
 
 // kept records that a call took effect. If another node claimed it while this one waited for the disk, it is reversed at
 // once.
-func (w *world) kept(p *process, a *call, k int, taken int64, wait uint64) {
+func (w *world) kept(p *process, a *call, k int, taken int64, wait commit.Wait) {
 	name := a.claimAt(p)
 	v := w.noted(p, name)
 	if v == nil {
@@ -187,7 +189,7 @@ func (w *world) kept(p *process, a *call, k int, taken int64, wait uint64) {
 	if lasts := w.winningNode(p, a.bill, &p.regs); c.billed != (lasts == p.node) && !p.know.lossy {
 		w.fail("X4", "%s keeps %s: expected it to stand %v, by the claims it was told of, got %v", p.m.name, a.bill.id, lasts == p.node, c.billed)
 	}
-	if wait == 0 {
+	if wait.None() {
 		return
 	}
 	w.mustLast(p, name, wait)
@@ -204,10 +206,10 @@ func (w *world) withdraw(p *process, a *call) {
 	name := a.claimAt(p)
 	at := w.ledger.regs.key(name.Encode())
 	was := w.ledger.regs.value(p.regs, at)
-	if err := p.rep.Withdraw(w.instant(p), a.once(p)); w.failed(p, "withdraw", err) {
+	if err := p.rep.Calls.Withdraw(w.instant(p), a.once(p)); w.failed(p, "withdraw", err) {
 		return
 	}
-	reg, found, err := p.rep.Register(name)
+	reg, found, err := p.rep.Registers.Get(name.Encode())
 	if w.failed(p, "register", err) || !found || reg.Version == was.version {
 		return
 	}

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/node/keyvalue"
 )
 
 // Registers and counters use separate keys. A key that changes from a deleted register to a counter may lose increments
@@ -24,11 +25,11 @@ func (w *world) opKVPut(m *machine, op *Op, c *chance) {
 }
 
 func (w *world) putRegister(p *process, name string, op *Op, c *chance) {
-	write := replica.KVWrite{Value: fmt.Appendf(nil, "%016x", op.R)}
+	write := keyvalue.Write{Value: fmt.Appendf(nil, "%016x", op.R)}
 	if c.permille(200) {
 		write.TTL = time.Duration(1+c.below(60)) * time.Second
 	}
-	_, _, wait, err := p.rep.KVPut(w.instant(p), tenant, name, write)
+	_, _, wait, err := p.rep.KV.Put(w.instant(p), tenant, name, write)
 	if w.failed(p, "kv put", err) {
 		return
 	}
@@ -45,8 +46,8 @@ func (w *world) opKVDelete(m *machine, _ *Op, c *chance) {
 	if c.permille(300) {
 		name = counterName(c.below(w.plan.Keys))
 	}
-	wait, err := p.rep.KVDelete(w.instant(p), tenant, name, nil)
-	if w.refused(p, "kv delete", err, replica.ErrNotFound) {
+	wait, err := p.rep.KV.Delete(w.instant(p), tenant, name, nil)
+	if w.refused(p, "kv delete", err, errkind.NotFound) {
 		return
 	}
 	w.logf("%s: delete %s", w.ledger.runs[p.run].name, name)
@@ -62,7 +63,7 @@ func (w *world) opKVIncrement(m *machine, _ *Op, c *chance) {
 		return
 	}
 	by := int64(c.below(20) - 6)
-	n, wait, err := p.rep.KVIncrement(w.instant(p), tenant, name, by)
+	n, wait, err := p.rep.KV.Increment(w.instant(p), tenant, name, by)
 	if w.failed(p, "kv increment", err) {
 		return
 	}
@@ -98,8 +99,8 @@ func (w *world) opKVGet(m *machine, _ *Op, c *chance) {
 
 func (w *world) getRegister(p *process, name string) {
 	now := w.instant(p)
-	e, err := p.rep.KVGet(now, tenant, name)
-	if err != nil && !errors.Is(err, replica.ErrNotFound) {
+	e, err := p.rep.KV.Get(now, tenant, name)
+	if err != nil && !errors.Is(err, errkind.NotFound) {
 		w.failed(p, "kv get", err)
 		return
 	}
@@ -139,8 +140,8 @@ func (w *world) mayHaveExpired(expires int64) bool {
 }
 
 func (w *world) getCounter(p *process, name string) {
-	e, err := p.rep.KVGet(w.instant(p), tenant, name)
-	if err != nil && !errors.Is(err, replica.ErrNotFound) {
+	e, err := p.rep.KV.Get(w.instant(p), tenant, name)
+	if err != nil && !errors.Is(err, errkind.NotFound) {
 		w.failed(p, "kv get", err)
 		return
 	}

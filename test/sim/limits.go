@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/hold"
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -65,7 +65,7 @@ func (w *world) putLimits(p *process) {
 			Capacity: ownCapacity, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(1),
 		},
 	} {
-		_, _, wait, err := p.rep.PutPolicy(w.instant(p), tenant, policy, nil)
+		_, _, wait, err := p.rep.Config.PutPolicy(w.instant(p), tenant, policy, nil)
 		w.must(err)
 		w.wrote(p, policyKey(policy.Name), wait)
 	}
@@ -175,9 +175,9 @@ func (w *world) consumeLimited(p *process, agent string, n int64, tries int) {
 		return
 	}
 	w.idealOwn(&ps[0])
-	var out replica.Outcome
-	r := replica.Request{Tenant: tenant, Agent: agent, Tokens: n * ratelimit.Token, Calls: ratelimit.Token}
-	if err := p.rep.Consume(w.instant(p), &r, &out); w.failed(p, "consume", err) {
+	var out bucket.Outcome
+	r := ratelimit.Request{Tenant: tenant, Agent: agent, Tokens: n * ratelimit.Token, Calls: ratelimit.Token}
+	if err := p.rep.Buckets.Consume(w.instant(p), &r, &out); w.failed(p, "consume", err) {
 		return
 	}
 	if out.Again {
@@ -199,7 +199,7 @@ func (w *world) consumeLimited(p *process, agent string, n int64, tries int) {
 }
 
 // takeSeveral records the charges of a call: to all limits, or to none.
-func (w *world) takeSeveral(p *process, ps []portion, out *replica.Outcome) {
+func (w *world) takeSeveral(p *process, ps []portion, out *bucket.Outcome) {
 	if !out.Decision.Allowed {
 		return
 	}
@@ -227,7 +227,7 @@ func (w *world) idealOwn(own *portion) {
 
 // checkSeveral compares a decision with the remainder of each limit: the call is allowed if all limits allow it, and
 // otherwise the decision names one that denies.
-func (w *world) checkSeveral(p *process, agent string, ps []portion, out *replica.Outcome) {
+func (w *world) checkSeveral(p *process, agent string, ps []portion, out *bucket.Outcome) {
 	d := &out.Decision
 	if len(d.Limits) != len(ps) {
 		w.fail("X6", "%s is asked for %s: expected an answer of %d limits, got %d", p.m.name, agent, len(ps), len(d.Limits))
@@ -300,8 +300,8 @@ func (w *world) holdLimited(p *process, agent string, n int64, ttl time.Duration
 		return
 	}
 	w.idealOwn(&ps[0])
-	out, err := p.rep.OpenHold(w.instant(p), &hold.Request{
-		Request: replica.Request{Tenant: tenant, Agent: agent, Tokens: n * ratelimit.Token, Calls: ratelimit.Token}, TTL: ttl, OnExpiry: onExpiry,
+	out, err := p.rep.Holds.Open(w.instant(p), &hold.Request{
+		Request: ratelimit.Request{Tenant: tenant, Agent: agent, Tokens: n * ratelimit.Token, Calls: ratelimit.Token}, TTL: ttl, OnExpiry: onExpiry,
 	})
 	if w.failed(p, "reserve", err) {
 		return

@@ -7,7 +7,9 @@ import (
 	"runtime/debug"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 )
@@ -45,7 +47,7 @@ type promised struct {
 	accepted [maxKeys]amount
 	regs     []regFloor
 	holds    []partState
-	members  []replica.MemberInfo // that it knew, if its disk refused or delayed writes
+	members  []replication.MemberInfo // that it knew, if its disk refused or delayed writes
 }
 
 type regFloor struct{ key, place int }
@@ -114,8 +116,8 @@ type waiter struct {
 
 func (p *process) alive() bool { return p.m.proc == p }
 
-func (p *process) await(gen uint64, fn func(*world, bool)) {
-	p.waiters = append(p.waiters, waiter{gen, fn})
+func (p *process) await(wait commit.Wait, fn func(*world, bool)) {
+	p.waiters = append(p.waiters, waiter{wait.Flush, fn})
 }
 
 // wake answers the clients that wait for a flush up to gen.
@@ -146,9 +148,9 @@ func (c *Clock) wall(now int64) int64 {
 }
 
 // instant returns the current time on the clocks of the process.
-func (w *world) instant(p *process) replica.Instant {
+func (w *world) instant(p *process) crdt.Instant {
 	ran := w.now - p.booted
-	return replica.Instant{
+	return crdt.Instant{
 		Wall: p.m.wall(w.now),
 		Mono: ran*1_000_000 + ran*p.m.clock.DriftPPM + 1,
 	}
@@ -198,7 +200,7 @@ func (w *world) start(m *machine) {
 		return
 	}
 	m.disk.engine.Inject(nil)
-	if p.rep.Forgotten() {
+	if p.rep.Peers.Forgotten() {
 		w.logf("%s starts and finds that it does not belong any more", m.name)
 		w.startAsNewNode(m)
 		return
@@ -427,7 +429,7 @@ func (w *world) introduce(m *machine) {
 
 // greet sends an empty page to one machine.
 func (w *world) greet(p *process, o *machine, c *chance) {
-	body := w.encode(p.rep.IdlePage(w.instant(p)))
+	body := w.encode(p.rep.Peers.IdlePage(w.instant(p)))
 	w.send(&message{kind: msgPush, from: p.m.id, to: o.id, body: body, chance: c.fork()})
 }
 
@@ -438,7 +440,7 @@ func (w *world) flushOnce(p *process, c *chance) {
 	}
 	if p.flush == nil {
 		if w.settling {
-			p.rep.WantFullFlush() // the checks read the disk
+			p.rep.Node.RequestFull() // the checks read the disk
 		}
 		w.beginFlush(p, c)
 	}
@@ -454,7 +456,7 @@ func (w *world) bootstrap(m *machine) bool {
 			continue
 		}
 		var stream bytes.Buffer
-		if err := d.proc.rep.WriteSnapshot(&stream); err != nil {
+		if err := d.proc.rep.Peers.WriteSnapshot(&stream); err != nil {
 			w.fail("calls", "%s writes a snapshot: expected success, got %v", d.name, err)
 			return false
 		}
@@ -496,4 +498,11 @@ func stack() string {
 		}
 	}
 	return string(bytes.Join(kept, []byte("\n")))
+}
+
+// request starts the flush that a call waits for, if there is one.
+func (p *process) request(wait commit.Wait) {
+	if !wait.None() {
+		p.rep.Node.RequestFlush()
+	}
 }

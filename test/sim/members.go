@@ -5,7 +5,8 @@ import (
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/node/replication"
 )
 
 func memberKey(n crdt.NodeID) crdt.RegisterKey {
@@ -17,7 +18,7 @@ func (w *world) opGossip(m *machine, _ *Op, _ *chance) { w.gossip(m) }
 // gossip reports to a process which of its peers appear alive.
 func (w *world) gossip(m *machine) {
 	p := m.proc
-	var list []replica.PeerStatus
+	var list []replication.PeerStatus
 	reached := w.reached(m)
 	w.reportMembers(p, reached)
 	for i, o := range w.machines {
@@ -25,33 +26,33 @@ func (w *world) gossip(m *machine) {
 		if o == m || !listed || known.node == m.disk.node {
 			continue
 		}
-		s := replica.PeerStatus{Node: known.node, Name: o.name, State: replica.PeerFailed}
+		s := replication.PeerStatus{Node: known.node, Name: o.name, State: replication.PeerFailed}
 		switch {
 		case !reached[i] || o.disk == nil || known.node != o.disk.node:
 		case o.proc == nil && o.stoppedCleanly:
-			s.State = replica.PeerLeft
+			s.State = replication.PeerLeft
 		case o.proc != nil && !o.paused(w.now) && !w.cut[o.id][m.id] && !w.cut[m.id][o.id]:
-			s.State, s.Run = replica.PeerAlive, w.ledger.runs[o.proc.run].origin
+			s.State, s.Run = replication.PeerAlive, w.ledger.runs[o.proc.run].origin
 		}
-		if have := p.peers[known.node]; s.State == replica.PeerFailed && have != nil && have.state == replica.PeerLeft {
-			s.State = replica.PeerLeft // a member that has left does not fail
+		if have := p.peers[known.node]; s.State == replication.PeerFailed && have != nil && have.state == replication.PeerLeft {
+			s.State = replication.PeerLeft // a member that has left does not fail
 		}
 		list = append(list, s)
 	}
 	if w.lostDurable {
 		list = oncePerNode(list)
 	}
-	p.rep.SetPeers(w.instant(p), list)
+	p.rep.Peers.SetPeers(w.instant(p), list)
 	p.watch(w.now, list)
 }
 
 // oncePerNode reduces a member list to one entry per node ID, as nodes do if a copied disk has given an ID two names. It
 // keeps every live process; of an ID without one, it prefers a failed member to one that left.
-func oncePerNode(list []replica.PeerStatus) (kept []replica.PeerStatus) {
+func oncePerNode(list []replication.PeerStatus) (kept []replication.PeerStatus) {
 	for i, s := range list {
-		if s.State == replica.PeerAlive || !slices.ContainsFunc(list, func(o replica.PeerStatus) bool {
+		if s.State == replication.PeerAlive || !slices.ContainsFunc(list, func(o replication.PeerStatus) bool {
 			return o.Node == s.Node && o.State < s.State
-		}) && !slices.ContainsFunc(list[:i], func(o replica.PeerStatus) bool { return o.Node == s.Node && o.State == s.State }) {
+		}) && !slices.ContainsFunc(list[:i], func(o replication.PeerStatus) bool { return o.Node == s.Node && o.State == s.State }) {
 			kept = append(kept, s)
 		}
 	}
@@ -120,7 +121,7 @@ func (w *world) opLeave(m *machine, _ *Op, c *chance) {
 		return
 	}
 	p := m.proc
-	wait, err := p.rep.Leave(w.instant(p))
+	wait, err := p.rep.Peers.Leave(w.instant(p))
 	if w.failed(p, "leave", err) {
 		return
 	}
@@ -192,8 +193,8 @@ func (w *world) opForget(m *machine, op *Op, c *chance) {
 }
 
 func (w *world) forget(p *process, n crdt.NodeID) (known bool) {
-	wait, err := p.rep.Forget(w.instant(p), n)
-	if errors.Is(err, replica.ErrNotFound) || errors.Is(err, replica.ErrSelf) || w.failed(p, "forget", err) {
+	wait, err := p.rep.Peers.Forget(w.instant(p), n)
+	if errors.Is(err, errkind.NotFound) || errors.Is(err, replication.ErrSelf) || w.failed(p, "forget", err) {
 		return false
 	}
 	w.coverage.hit(covForgotten)
@@ -209,7 +210,7 @@ func (w *world) forget(p *process, n crdt.NodeID) (known bool) {
 // all live members.
 func (w *world) waitForNone(p *process) {
 	known := make(map[crdt.NodeID]bool)
-	for _, m := range p.rep.Members(w.instant(p)) {
+	for _, m := range p.rep.Peers.Members(w.instant(p)) {
 		known[m.Node] = true
 	}
 	for _, m := range w.machines {
@@ -228,9 +229,9 @@ func (w *world) noteUnstoredMembers(p *process) {
 	if p.m.owed == nil {
 		return
 	}
-	known := p.rep.Members(w.instant(p))
+	known := p.rep.Peers.Members(w.instant(p))
 	for _, m := range w.machines {
-		is := func(o replica.MemberInfo) bool { return m.disk != nil && o.Node == m.disk.node }
+		is := func(o replication.MemberInfo) bool { return m.disk != nil && o.Node == m.disk.node }
 		if slices.ContainsFunc(p.m.owed.members, is) && !slices.ContainsFunc(known, is) {
 			m.mayMiss()
 			p.m.mayMiss()

@@ -108,7 +108,7 @@ func (w *world) deliver(m *message) {
 	case msgAck:
 		ack, err := antientropy.DecodeAck(m.body)
 		if w.decoded(m, err) {
-			p.rep.NoteAck(w.instant(p), ack)
+			p.rep.Peers.NoteAck(w.instant(p), ack)
 		}
 	}
 }
@@ -136,9 +136,9 @@ func (w *world) deliverPage(p *process, m *message) {
 	now := w.instant(p)
 	var ack antientropy.Ack
 	if m.kind == msgPush {
-		ack, err = p.rep.MergePush(now, page)
+		ack, err = p.rep.Peers.MergePush(now, page)
 	} else {
-		err = p.rep.MergePulled(now, page)
+		err = p.rep.Peers.MergePulled(now, page)
 	}
 	if w.story != nil && (len(page.Entries) > 0 || err != nil) {
 		w.logf("%s gets %s%s", w.ledger.runs[p.run].name, w.pageName(page, m), errText(err))
@@ -219,7 +219,7 @@ func (w *world) learnPage(p *process, page *antientropy.Page, repair bool) {
 			w.coverage.hit(covVoidLate)
 			continue // a node that knows of the deletion has sent complete pages up to there
 		}
-		if p.know.lossy && p.rep.HasCollected(page.Run.Origin) {
+		if p.know.lossy && p.rep.Peers.HasCollected(page.Run.Origin) {
 			continue // the members collected the run because of an acknowledgement that this disk no longer reflects
 		}
 		if p.know.learn(i, k, place) {
@@ -249,7 +249,7 @@ func (w *world) noteStale(p *process, run int, upto uint64) {
 // hasRow reports whether a process has a row of this run and key. A late row replaces an earlier one, but does not
 // create one.
 func (w *world) hasRow(p *process, e *crdt.Entry, of crdt.Origin) bool {
-	has, err := p.rep.HasRow(w.instant(p), e.Kind, e.Key, of)
+	has, err := p.rep.Buckets.HasRow(w.instant(p), e.Kind, e.Key, of)
 	return !w.failed(p, "inspect", err) && has
 }
 
@@ -276,7 +276,7 @@ func (w *world) opPull(m *machine, op *Op, c *chance) {
 
 // pull asks a peer for all that the process lacks.
 func (w *world) pull(p *process, from *machine, c *chance) {
-	body := w.encode(p.rep.PullRequest(w.instant(p)))
+	body := w.encode(p.rep.Peers.PullRequest(w.instant(p)))
 	w.send(&message{kind: msgPull, from: p.m.id, to: from.id, body: body, chance: c.fork()})
 }
 
@@ -285,7 +285,7 @@ func (w *world) deliverPull(p *process, m *message) {
 	if !w.decoded(m, err) {
 		return
 	}
-	err = p.rep.AnswerPull(w.instant(p), q, func(page *antientropy.Page) error {
+	err = p.rep.Peers.AnswerPull(w.instant(p), q, func(page *antientropy.Page) error {
 		w.checkLeaving(p, page)
 		w.send(&message{kind: msgPulled, from: m.to, to: m.from, body: w.encode(page), chance: m.chance.fork()})
 		return nil
@@ -301,6 +301,6 @@ func (w *world) deliverPull(p *process, m *message) {
 		w.fail("I14", "%s is asked by %s what it lacks: expected an answer, got %v", p.m.name, w.machines[m.from].name, err)
 		return
 	}
-	ack := p.rep.Ack(w.instant(p))
+	ack := p.rep.Peers.Ack(w.instant(p))
 	w.send(&message{kind: msgAck, from: m.to, to: m.from, body: w.encode(&ack), chance: m.chance.fork()})
 }

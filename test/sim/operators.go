@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -17,7 +17,7 @@ func (w *world) opPolicyPut(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	policy := w.plan.Policies[c.below(len(w.plan.Policies))]
 	policy.Capacity = []int64{10, 50, 100, 1000}[c.below(4)]
-	_, _, wait, err := p.rep.PutPolicy(w.instant(p), tenant, policy, nil)
+	_, _, wait, err := p.rep.Config.PutPolicy(w.instant(p), tenant, policy, nil)
 	if w.failed(p, "policy", err) {
 		return
 	}
@@ -30,8 +30,8 @@ func (w *world) opPolicyPut(m *machine, _ *Op, c *chance) {
 func (w *world) opPolicyDelete(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	name := w.plan.Policies[c.below(len(w.plan.Policies))].Name
-	wait, err := p.rep.DeletePolicy(w.instant(p), tenant, name, nil)
-	if w.refused(p, "policy", err, replica.ErrNotFound) {
+	wait, err := p.rep.Config.DeletePolicy(w.instant(p), tenant, name, nil)
+	if w.refused(p, "policy", err, errkind.NotFound) {
 		return
 	}
 	w.logf("%s: policy %s is deleted", w.ledger.runs[p.run].name, name)
@@ -68,7 +68,7 @@ func (v *regValue) policy() ratelimit.Policy {
 func (w *world) opReset(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	agent := agentName(c.below(w.plan.Agents))
-	wait, err := p.rep.ResetAgent(w.instant(p), tenant, agent)
+	wait, err := p.rep.Buckets.ResetAgent(w.instant(p), tenant, agent)
 	if w.failed(p, "reset", err) {
 		return
 	}
@@ -81,7 +81,7 @@ func (w *world) opReset(m *machine, _ *Op, c *chance) {
 func (w *world) opDelete(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	agent := agentName(c.below(w.plan.Agents))
-	wait, err := p.rep.DeleteAgent(w.instant(p), tenant, agent)
+	wait, err := p.rep.Buckets.DeleteAgent(w.instant(p), tenant, agent)
 	if w.failed(p, "delete", err) {
 		return
 	}

@@ -225,7 +225,7 @@ func (w *world) do(op *Op) {
 	if m.proc != nil {
 		w.flushIfWanted(m.proc, &c)
 	}
-	if m.proc != nil && m.proc.rep.Replaced() {
+	if m.proc != nil && m.proc.rep.Peers.Replaced() {
 		w.replaced(m, &c)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -116,9 +117,9 @@ func (l *registerLedger) value(k regKnowledge, key int) *regValue {
 
 // wrote records a write to a register, and checks that it is newer than every version that the process had. The client
 // gets its response once the flush is durable.
-func (w *world) wrote(p *process, key crdt.RegisterKey, wait uint64) *regValue {
+func (w *world) wrote(p *process, key crdt.RegisterKey, wait commit.Wait) *regValue {
 	v := w.noted(p, key)
-	if v != nil && wait == 0 {
+	if v != nil && wait.None() {
 		w.fail("E2", "%s writes register %q: expected an answer that waits for a flush, got one at once", p.m.name, key.Name)
 		return nil
 	}
@@ -127,7 +128,7 @@ func (w *world) wrote(p *process, key crdt.RegisterKey, wait uint64) *regValue {
 }
 
 // mustLast records that the current value of a register must survive a crash once a flush is durable.
-func (w *world) mustLast(p *process, key crdt.RegisterKey, wait uint64) {
+func (w *world) mustLast(p *process, key crdt.RegisterKey, wait commit.Wait) {
 	k := w.ledger.regs.key(key.Encode())
 	place := p.regs.get(k)
 	p.await(wait, func(_ *world, durable bool) {
@@ -139,7 +140,7 @@ func (w *world) mustLast(p *process, key crdt.RegisterKey, wait uint64) {
 
 // noted is like wrote, for a write that no client waits for.
 func (w *world) noted(p *process, key crdt.RegisterKey) *regValue {
-	reg, found, err := p.rep.Register(key)
+	reg, found, err := p.rep.Registers.Get(key.Encode())
 	if w.failed(p, "register", err) {
 		return nil
 	}

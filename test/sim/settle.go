@@ -71,7 +71,7 @@ func (w *world) dismiss() {
 func (w *world) restartReplaced() {
 	c := chance(w.plan.Seed + 2)
 	for _, m := range w.members() {
-		if m.proc != nil && m.proc.rep.Replaced() {
+		if m.proc != nil && m.proc.rep.Peers.Replaced() {
 			w.replaced(m, &c)
 			w.bringUp(m)
 		}
@@ -256,7 +256,7 @@ func (w *world) checkVectors() {
 	members := w.members()
 	var all []crdt.VersionVector
 	for _, m := range members {
-		have := m.proc.rep.PullRequest(w.instant(m.proc)).Have
+		have := m.proc.rep.Peers.PullRequest(w.instant(m.proc)).Have
 		collected, err := m.proc.store.Collected()
 		w.must(err)
 		for o := range collected {
@@ -432,7 +432,7 @@ func (w *world) revive() {
 func (w *world) note() {
 	for _, m := range w.members() {
 		s := m.proc.rep.Stats(w.instant(m.proc))
-		w.coverage.add(covReleased, s.Releases)
-		w.coverage.add(covEvicted, s.Evicted)
+		w.coverage.add(covReleased, s.Peers.Releases)
+		w.coverage.add(covEvicted, s.Buckets.Evicted)
 	}
 }

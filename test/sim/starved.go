@@ -3,7 +3,7 @@ package sim
 import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
-	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/bucket"
 )
 
 // hearing records when a process received pages of its peers. It bounds how far its buckets may be below the central
@@ -158,7 +158,7 @@ func (w *world) noteClaim(p *process, page *antientropy.Page) {
 
 // checkStarved checks that a bucket's level is at least that of the central one, except for the predicted consumption of
 // silent peers and the forfeited refill that peers take from each other. The ideal bucket must be up to date.
-func (w *world) checkStarved(p *process, q *request, k int, out *replica.Outcome) {
+func (w *world) checkStarved(p *process, q *request, k int, out *bucket.Outcome) {
 	b := &w.ledger.keys[k].ideal
 	if !w.plan.Metered || b.unclear || w.rulesChanged || !b.begun || w.restarted() || len(w.machines) == 1 {
 		return

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/billing"
 	nodeclaim "github.com/openclaw/clawd/node/claim"
-	"github.com/openclaw/clawd/node/replica"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -34,9 +34,9 @@ func (w *world) opUsage(m *machine, _ *Op, c *chance) {
 	}
 	b := w.billOf(crdt.SpaceClaim, e.EventID)
 	first := w.winner(p, b, &p.regs, p.m.wall(w.now))
-	out, wait, err := p.rep.RecordUsage(w.instant(p), tenant, &e)
-	p.rep.RequestFlush(wait)
-	conflict := errors.Is(err, replica.ErrEventConflict)
+	out, wait, err := p.rep.Billing.RecordUsage(w.instant(p), tenant, &e)
+	p.request(wait)
+	conflict := errors.Is(err, billing.ErrEventConflict)
 	if !conflict && w.failed(p, "usage", err) {
 		return
 	}
@@ -64,7 +64,7 @@ func (w *world) checkStatements() {
 		if w.broken != nil {
 			return
 		}
-		lines, err := m.proc.rep.Statement(tenant, payer, 0, 1<<31)
+		lines, err := m.proc.rep.Billing.Statement(tenant, payer, 0, 1<<31)
 		if w.failed(m.proc, "statement", err) {
 			return
 		}
@@ -82,8 +82,8 @@ func (w *world) checkStatements() {
 func (w *world) checkDetails(m *machine) {
 	now := w.instant(m.proc)
 	today := rating.DayOf(now.Wall)
-	in := replica.StatementRange{From: today - replica.DetailDays + 1, To: today + 1, Breakdown: rating.Breakdown{Zone: time.UTC, Tags: true}}
-	w.failed(m.proc, "details", m.proc.rep.EachLine(now, tenant, payer, in, func(l *rating.Rated) error {
+	in := billing.StatementRange{From: today - billing.DetailDays + 1, To: today + 1, Breakdown: rating.Breakdown{Zone: time.UTC, Tags: true}}
+	w.failed(m.proc, "details", m.proc.rep.Billing.EachLine(now, tenant, payer, in, func(l *rating.Rated) error {
 		if l.Approximate && !w.lostDurable { // of a lost node, only some rows may have arrived
 			w.fail("X7", "all is quiet; the bill at %s: expected details of all usage, got none of %+v", m.name, l.Line)
 		}
@@ -141,8 +141,8 @@ func (w *world) opPrice(m *machine, _ *Op, c *chance) {
 	if w.prices++; w.prices > 2 {
 		return // each has its own usage rows
 	}
-	stored, _, wait, err := p.rep.PutPrice(now, tenant, price)
-	if w.refused(p, "price", err, replica.ErrPriceFrozen) {
+	stored, _, wait, err := p.rep.Billing.PutPrice(now, tenant, price)
+	if w.refused(p, "price", err, billing.ErrPriceFrozen) {
 		return
 	}
 	w.logf("%s: a price for %s from %d on", w.ledger.runs[p.run].name, price.Model, price.EffectiveFrom)

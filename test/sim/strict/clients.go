@@ -46,7 +46,7 @@ func (w *world) resume(m *machine) {
 // advance continues a call as package service does, until it has to wait or has a response.
 func (w *world) advance(c *call) (answered bool) {
 	for m := c.at; ; {
-		if gen, others := m.SplitWait(c.out.Wait); others != nil || gen > m.Durable() {
+		if !c.out.Wait.Answered() || c.out.Wait.Flush > m.Node.Durable() {
 			return false
 		}
 		if !c.out.Again {
@@ -58,9 +58,9 @@ func (w *world) advance(c *call) (answered bool) {
 		var err error
 		now := w.instant(m)
 		if c.wall = now.Wall; c.q.TTL > 0 {
-			c.out, err = m.OpenHold(now, &c.q)
+			c.out, err = m.Holds.Open(now, &c.q)
 		} else {
-			err = m.Consume(now, &c.q.Request, &c.out.Outcome)
+			err = m.Buckets.Consume(now, &c.q.Request, &c.out.Outcome)
 		}
 		w.must(err)
 	}
@@ -74,7 +74,7 @@ func (w *world) endHold(m *machine) {
 	at := w.rand.IntN(len(w.holds))
 	h := w.holds[at]
 	s := hold.Settlement{Tenant: tenant, ID: h.id, Used: w.rand.Int64N(h.held/ratelimit.Token+1) * ratelimit.Token, Final: true}
-	if _, _, err := m.SettleHold(w.instant(m), &s); err != nil {
+	if _, _, err := m.Holds.Settle(w.instant(m), &s); err != nil {
 		return // it is unknown there, or has expired
 	}
 	w.note(m, "settled hold")
@@ -83,7 +83,7 @@ func (w *world) endHold(m *machine) {
 		w.spent[h.agent][h.period] -= h.held - s.Used
 	}
 	if o := pick(w, w.machines...); o.runs() {
-		_, _, _ = o.SettleHold(w.instant(o), &s) // likewise
+		_, _, _ = o.Holds.Settle(w.instant(o), &s) // likewise
 	}
 }
 
@@ -118,8 +118,8 @@ func (w *world) takeOne(m *machine, agent string) bool {
 		if tries == 20 {
 			w.fail("%v never answers a call of %s", m, agent)
 		}
-		for _, g := range m.Gathers() {
-			m.EndGather(w.instant(m), g, nil)
+		for _, g := range m.Buckets.Transfers() {
+			m.Buckets.EndTransfer(w.instant(m), g, nil)
 		}
 		w.flush(m)
 	}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/sim/link"
@@ -59,7 +61,7 @@ func (w *world) stepClock(m *machine) {
 func (w *world) refuseFlush(m *machine) {
 	if m.flushing != nil {
 		w.note(m, "refused flush")
-		m.EndFlush(m.flushing, w.instant(m), storage.ErrFull)
+		m.Peers.EndFlush(m.flushing, w.instant(m), storage.ErrFull)
 		m.flushing = nil
 	}
 }
@@ -89,7 +91,7 @@ func (w *world) join(m *machine) {
 		return
 	}
 	var snapshot bytes.Buffer
-	w.must(m.WriteSnapshot(&snapshot))
+	w.must(m.Peers.WriteSnapshot(&snapshot))
 	n := w.newMachine()
 	store, err := storage.New(n.disk)
 	w.must(err)
@@ -111,7 +113,7 @@ func (w *world) remove(m *machine) {
 	}
 	if leaves {
 		w.note(o, "member leaves")
-		_, err := o.Leave(w.instant(o))
+		_, err := o.Peers.Leave(w.instant(o))
 		w.must(err)
 		w.flush(o)
 		w.pull(m, o, link.AllPages)
@@ -127,7 +129,7 @@ func (w *world) remove(m *machine) {
 		return
 	}
 	w.note(o, "forgotten member")
-	if _, err := m.Forget(w.instant(m), o.node); !errors.Is(err, replica.ErrNotFound) {
+	if _, err := m.Peers.Forget(w.instant(m), o.node); !errors.Is(err, errkind.NotFound) {
 		w.must(err)
 	}
 }
@@ -135,12 +137,12 @@ func (w *world) remove(m *machine) {
 // mayForget checks the condition that the guarantee imposes on operators: a node without a part must know all other
 // members, because it cannot know whether they have replaced the roster of the forgotten node.
 func (w *world) mayForget(m, forgotten *machine) bool {
-	known := m.Members(w.instant(m))
+	known := m.Peers.Members(w.instant(m))
 	unknown := func(o *machine) bool {
-		listed := slices.ContainsFunc(known, func(k replica.MemberInfo) bool { return k.Node == o.node })
+		listed := slices.ContainsFunc(known, func(k replication.MemberInfo) bool { return k.Node == o.node })
 		return !listed && o.node != m.node && o.node != forgotten.node && !slices.Contains(w.gone, o.node)
 	}
-	return m.RightsStats().Part > 0 || !slices.ContainsFunc(w.machines, unknown)
+	return m.Rights.Stats().Part > 0 || !slices.ContainsFunc(w.machines, unknown)
 }
 
 // switchPolicy makes a budget eventual or strict, or deletes it.
@@ -149,7 +151,7 @@ func (w *world) switchPolicy(m *machine) {
 	p := w.policiesOf(switchAgent)[0]
 	if p.Mode = pick(w, ratelimit.ModeStrict, ratelimit.ModeStrict, ratelimit.ModeEventual, ""); p.Mode != "" {
 		w.put(m, p)
-	} else if _, err := m.DeletePolicy(w.instant(m), tenant, p.Name, nil); !errors.Is(err, replica.ErrNotFound) {
+	} else if _, err := m.Config.DeletePolicy(w.instant(m), tenant, p.Name, nil); !errors.Is(err, errkind.NotFound) {
 		w.must(err)
 	}
 }

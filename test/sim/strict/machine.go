@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/sim/link"
@@ -28,7 +29,7 @@ type machine struct {
 	booted      int64 // true time at which the monotonic clock was 0
 	suspended   bool
 	suspendedAt int64
-	flushing    *replica.Flush
+	flushing    *replication.Flush
 }
 
 func (m *machine) String() string { return fmt.Sprintf("node %d (run %d)", m.node, m.run) }
@@ -39,8 +40,8 @@ func (m *machine) reaches(o *machine) bool {
 	return m.runs() && o.runs() && m.side == o.side && m.node != o.node
 }
 
-func (w *world) instant(m *machine) replica.Instant {
-	return replica.Instant{Wall: epoch + w.now + m.offset, Mono: 1 + (w.now-m.booted)*int64(time.Millisecond)}
+func (w *world) instant(m *machine) crdt.Instant {
+	return crdt.Instant{Wall: epoch + w.now + m.offset, Mono: 1 + (w.now-m.booted)*int64(time.Millisecond)}
 }
 
 func (w *world) newMachine() *machine {
@@ -67,18 +68,18 @@ func (w *world) start(m *machine) {
 	}, w.instant(m))
 	w.must(err)
 	w.logf("%v starts", m)
-	m.EnableGathers()
+	m.Buckets.EnableTransfers()
 }
 
 // flushHalf begins a flush, or ends the one under way.
 func (w *world) flushHalf(m *machine) {
 	f := m.flushing
 	if f == nil {
-		m.flushing = m.BeginFlush(w.instant(m))
+		m.flushing = m.Peers.BeginFlush(w.instant(m))
 		return
 	}
 	w.must(m.store.Commit(f.Batch, true))
-	m.EndFlush(f, w.instant(m), nil)
+	m.Peers.EndFlush(f, w.instant(m), nil)
 	m.flushing = nil
 }
 
@@ -93,16 +94,16 @@ func (w *world) flush(m *machine) {
 
 // tick reports the responding members to a process, and runs its periodic work.
 func (w *world) tick(m *machine) {
-	var list []replica.PeerStatus
+	var list []replication.PeerStatus
 	for _, o := range w.machines {
-		if m.reaches(o) && !slices.ContainsFunc(list, func(p replica.PeerStatus) bool { return p.Node == o.node }) {
-			list = append(list, replica.PeerStatus{Node: o.node, Run: o.run, State: replica.PeerAlive})
+		if m.reaches(o) && !slices.ContainsFunc(list, func(p replication.PeerStatus) bool { return p.Node == o.node }) {
+			list = append(list, replication.PeerStatus{Node: o.node, Run: o.run, State: replication.PeerAlive})
 		}
 	}
 	now := w.instant(m)
-	m.SetPeers(now, list)
+	m.Peers.SetPeers(now, list)
 	m.Tick(now)
-	_, err := m.TickRights(now)
+	_, err := m.Rights.Tick(now)
 	w.must(err)
 }
 
@@ -119,7 +120,7 @@ func (w *world) pullAny(m *machine) {
 // pull merges up to a number of pages of another machine. Package sim checks which pages a replica rejects.
 func (w *world) pull(m, from *machine, pages int) {
 	if m.reaches(from) {
-		_ = link.Pull(link.End{Replica: m.Replica, Now: w.instant(m)}, link.End{Replica: from.Replica, Now: w.instant(from)}, pages)
+		_ = link.Pull(link.End{Replica: m.Peers, Now: w.instant(m)}, link.End{Replica: from.Peers, Now: w.instant(from)}, pages)
 	}
 }
 

@@ -5,18 +5,19 @@ import (
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/replica"
 )
 
-// gather is a transfer of rights in progress. Gather.Collect runs as a coroutine that yields each round.
+// gather is a transfer of rights in progress. Transfer.Collect runs as a coroutine that yields each round.
 type gather struct {
-	*replica.Gather
+	*bucket.Transfer
 	at      *machine
-	next    func() ([]replica.GatherQuestion, bool)
+	next    func() ([]bucket.TransferQuestion, bool)
 	stop    func()
-	round   []replica.GatherQuestion
+	round   []bucket.TransferQuestion
 	givers  []giver // by question
-	results []replica.GatherResult
+	results []bucket.TransferResult
 }
 
 // giver is a process that has received a request for rights. It responds when a flush is durable.
@@ -27,8 +28,8 @@ type giver struct {
 
 // transfer starts the new transfers of a machine, and advances one transfer of any machine.
 func (w *world) transfer(m *machine) {
-	for _, g := range m.Gathers() {
-		w.send(&gather{Gather: g, at: m})
+	for _, g := range m.Buckets.Transfers() {
+		w.send(&gather{Transfer: g, at: m})
 	}
 	if len(w.gathers) == 0 {
 		return
@@ -56,9 +57,9 @@ func (w *world) send(g *gather) {
 			nodes = append(nodes, o.node)
 		}
 	}
-	g.next, g.stop = iter.Pull(func(yield func([]replica.GatherQuestion) bool) {
+	g.next, g.stop = iter.Pull(func(yield func([]bucket.TransferQuestion) bool) {
 		alive := true
-		g.results = g.Collect(nodes, func(round []replica.GatherQuestion) { alive = alive && yield(round) })
+		g.results = g.Collect(nodes, func(round []bucket.TransferQuestion) { alive = alive && yield(round) })
 	})
 	w.gathers = append(w.gathers, g)
 	w.endRound(g)
@@ -71,11 +72,11 @@ func (w *world) deliver(g *gather, i int) {
 		if o.node != q.Node || !g.at.reaches(o) || w.oneIn(8) {
 			continue
 		}
-		answer, wait, err := o.GiveRights(w.instant(o), g.at.node, &q.Ask)
+		answer, wait, err := o.Buckets.GiveRights(w.instant(o), g.at.node, &q.Ask)
 		w.must(err)
 		w.logf("%v answers %v about %q: %+v", o, g.at, g.Bucket, answer)
-		q.Answer, g.givers[i] = answer, giver{o.Replica, wait}
-		if wait > 0 && !w.oneIn(3) {
+		q.Answer, g.givers[i] = answer, giver{o.Replica, wait.Flush}
+		if !wait.None() && !w.oneIn(3) {
 			w.flush(o)
 		}
 		return
@@ -86,7 +87,7 @@ func (w *world) deliver(g *gather, i int) {
 func (w *world) endRound(g *gather) {
 	for i, from := range g.givers {
 		q := &g.round[i]
-		if q.Answered = from.Replica != nil && from.Durable() >= from.wait && !w.oneIn(12); q.Answered && q.Answer.Given > 0 {
+		if q.Answered = from.Replica != nil && from.Node.Durable() >= from.wait && !w.oneIn(12); q.Answered && q.Answer.Given > 0 {
 			w.note(g.at, "rights arrive")
 		}
 	}
@@ -95,6 +96,6 @@ func (w *world) endRound(g *gather) {
 		g.givers = make([]giver, len(g.round))
 		return
 	}
-	g.at.EndGather(w.instant(g.at), g.Gather, g.results)
+	g.at.Buckets.EndTransfer(w.instant(g.at), g.Transfer, g.results)
 	w.gathers = slices.DeleteFunc(w.gathers, func(o *gather) bool { return o == g })
 }

@@ -124,7 +124,7 @@ func (w *world) begin() {
 	first := w.machines[0]
 	w.backUp(pick(w, w.machines...))
 	for round := 0; ; round++ {
-		ready, _, err := first.PrepareRights(w.instant(first))
+		ready, _, err := first.Rights.Prepare(w.instant(first))
 		if w.must(err); ready {
 			break
 		}
@@ -145,7 +145,7 @@ func (w *world) begin() {
 }
 
 func (w *world) put(m *machine, p ratelimit.Policy) {
-	_, _, _, err := m.PutPolicy(w.instant(m), tenant, p, nil)
+	_, _, _, err := m.Config.PutPolicy(w.instant(m), tenant, p, nil)
 	w.must(err)
 }
 

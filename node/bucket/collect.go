@@ -1,0 +1,98 @@
+package bucket
+
+import (
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/storage"
+)
+
+// Outdated is the one rule by which an idle row may be collected, and after which its run must begin a new generation. stable is
+// the stable time of that run.
+func Outdated(stable int64, row *crdt.Row, idle time.Duration) bool {
+	return stable >= row.TS+idle.Milliseconds()
+}
+
+// DropRows deletes the rows of one cell for which drop is true. Most cells have nothing to delete, so it loads a cell only if due
+// is true for one of its rows. Rows need no tombstones, because the version vector covers late copies.
+func (t *Table) DropRows(now crdt.Instant, kind crdt.Kind, key string, due, drop func(crdt.Origin, *crdt.Row) bool) error {
+	worth := func(rec *storage.Cell) bool {
+		for i := range rec.Slots {
+			if due(rec.Slots[i].Origin, &rec.Slots[i].Row) {
+				return !t.superseded(kind, key) // else the next flush deletes the cell
+			}
+		}
+		return false
+	}
+	return t.edit(now, kind, key, lookup{worth: worth}, func(_ *shard, c *cell) bool {
+		dropped := uint64(0)
+		if c.hasOwn() && drop(t.node.Run, &c.own) {
+			c.forgetOwn()
+			dropped++
+		}
+		slots := c.slots()
+		for i := range slots {
+			if s := &slots[i]; !s.collected && drop(s.origin, &s.row) {
+				s.collected = true
+				dropped++
+			}
+		}
+		if dropped > 0 {
+			t.node.RequestFull() // it writes the stable times by which the rows were due
+			t.stats.collected.Add(dropped)
+		}
+		return dropped > 0
+	})
+}
+
+// forgetOwn deletes the own row. The rest of a reserve mark applies to the next one.
+func (c *cell) forgetOwn() {
+	if c.reserves() {
+		c.needExtra().marks.rebase(c.own.Consumed)
+	}
+	c.own = crdt.Row{}
+}
+
+// Forget deletes a cell without rows that is not needed any more: the bucket of a limit that is full again or whose period ended
+// long ago, or an obsolete counter. An agent's own bucket keeps its lifetime total for ever; buckets of periods, sessions and days
+// would accumulate.
+func (t *Table) Forget(now crdt.Instant, kind crdt.Kind, key string) error {
+	var k crdt.BucketKey
+	if kind == crdt.KindBucket {
+		var err error
+		if k, err = crdt.ParseBucketKey(key); err != nil || k.Limit.Scope == crdt.ScopeNone {
+			return nil
+		}
+	} else if !slices.ContainsFunc(t.counters, func(c Counters) bool { return c.Kind == kind && c.Obsolete != nil && c.Obsolete(now, key) }) {
+		return nil
+	}
+	worth := func(rec *storage.Cell) bool { return len(rec.Slots) == 0 }
+	return t.edit(now, kind, key, lookup{worth: worth}, func(sh *shard, c *cell) bool {
+		if c.rows() > 0 || c.dirty != clean || c.marks() != (reserveMarks{}) {
+			return false
+		}
+		if kind == crdt.KindBucket {
+			t.bindIfDueLocked(sh, c, now)
+		}
+		c.void = kind != crdt.KindBucket || t.forgettable(c, &k.Limit, now)
+		return c.void
+	})
+}
+
+func (t *Table) forgettable(c *cell, k *crdt.LimitKey, now crdt.Instant) bool {
+	switch rule, s := c.policy.Rule, c.strict(); {
+	case k.Unit != 0 && rule != nil && rule.Budget != nil:
+		return rule.Budget.Closed(k.Start*1000, now.Wall)
+	case k.Unit != 0:
+		return ratelimit.ClosedUnit(k.Unit, k.Start*1000, now.Wall)
+	case s != nil && s.kind == concurrent:
+		return !s.stock.Transferred()
+	case c.policy.Strict:
+		return s == nil || t.strictOf(c, now).full(now.Mono)
+	case c.policy.Unfolded:
+		return true
+	}
+	return c.bucket.Level(now.Mono, c.limit(), t.view.Load()) >= c.limit().Capacity
+}

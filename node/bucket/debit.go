@@ -1,0 +1,182 @@
+package bucket
+
+import (
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// checkLocked checks a debit against its limit. It takes nothing.
+func (t *Table) checkLocked(d *debit, now crdt.Instant, q *ratelimit.Request) error {
+	rule := d.rule
+	if rule == nil {
+		return nil
+	}
+	view := t.view.Load()
+	most := rule.Size
+	switch {
+	case rule.Size == 0:
+		t.checkZero(d, now)
+		return nil
+	case d.unclassified && d.amount == 0:
+		return t.checkUnclassified(d, now, q)
+	case rule.Strict:
+		return t.checkStrict(d, now, q)
+	case rule.Budget != nil:
+		spent := d.c.spent()
+		d.left = rule.Budget.Left(rule.Size, d.period, spent, &d.before)
+		d.size = d.left + spent
+		most = rule.Budget.Most(rule.Size)
+	case rule.Unit == ratelimit.Concurrency:
+		t.checkHolds(d, now, q)
+		return nil
+	case d.c.policy.Unfolded:
+		d.left, d.size = rule.Size, rule.Size // a policy that changes this very moment
+	default:
+		if a := d.c.adaptive(); a != nil {
+			t.renewLocked(d.c, a, now)
+		}
+		d.left, d.size = d.c.bucket.Level(now.Mono, d.c.limit(), view), d.c.limit().Capacity
+	}
+	if d.amount == 0 || d.amount <= d.left {
+		return nil
+	}
+	switch {
+	case rule.Shadow:
+		d.verdict = shadowed
+	case rule.Flag:
+		d.verdict = flagged
+	case d.amount > most:
+		return &LimitError{rule}
+	default:
+		d.verdict = denied
+	}
+	d.wait = t.waitFor(d, now, view)
+	if rule.Throttle != nil && !rule.Shadow {
+		return t.checkThrottle(d, now)
+	}
+	return nil
+}
+
+// waitFor is the time until the limit allows a debit.
+func (t *Table) waitFor(d *debit, now crdt.Instant, view *ratelimit.View) time.Duration {
+	if d.rule.Budget != nil {
+		return time.Duration(max(d.period.End-now.Wall, 1)) * time.Millisecond
+	}
+	return max(d.c.bucket.RetryAfter(now.Mono, d.c.limit(), view, d.amount), time.Millisecond)
+}
+
+// checkThrottle checks the bucket of what an exhausted limit still allows.
+func (t *Table) checkThrottle(d *debit, now crdt.Instant) error {
+	name, err := crdt.ParseBucketKey(d.c.key())
+	if err != nil {
+		return err
+	}
+	name.Limit.Unit, name.Limit.Start, name.Limit.Excess = 0, 0, true
+	key := name.Append([]byte{byte(crdt.KindBucket)})
+	_, hash := t.locate(key)
+	c, err := t.limitCell(d.sh, hash, key, now, d.rule)
+	if err != nil {
+		return err
+	}
+	view := t.view.Load()
+	if c.policy.Unfolded || d.amount > c.limit().Capacity {
+		return nil
+	}
+	if c.bucket.Level(now.Mono, c.limit(), view) >= d.amount {
+		d.excess, d.verdict, d.wait = c, throttled, 0
+		return nil
+	}
+	d.wait = min(d.wait, c.bucket.RetryAfter(now.Mono, c.limit(), view, d.amount))
+	return nil
+}
+
+// denierOf is the debit that denies a request. If several do, it is the one with the longest wait, and on a tie the one of the
+// most specific limit. It is nil if none does.
+func denierOf(debits []debit) (denier *debit) {
+	for i := range debits {
+		if d := &debits[i]; d.verdict == denied && (denier == nil || d.wait > denier.wait) {
+			denier = d
+		}
+	}
+	return denier
+}
+
+// takeAll takes all debits, or none if one of them is denied or has to wait. It returns the one that denied.
+func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, out *Outcome) (denier *debit) {
+	if denier = denierOf(debits); denier != nil {
+		if t.transferAll(debits, now, out) {
+			return nil
+		}
+		return denier
+	}
+	for i := range debits {
+		d := &debits[i]
+		if d.amount > 0 && d.c != nil && d.c.limit().Durability == ratelimit.Reserve {
+			t.coverLocked(d.sh, d.c, d.amount, out)
+		}
+	}
+	if out.Again {
+		return nil
+	}
+	if denier = drawPools(debits, now, q, t.view.Load(), out); denier != nil || out.Again {
+		return denier
+	}
+	view := t.view.Load()
+	for i := range debits {
+		d := &debits[i]
+		d.left -= d.amount
+		if d.amount == 0 || d.c == nil {
+			continue
+		}
+		if d.rule != nil && d.rule.Strict {
+			t.takeStrict(d, now)
+		} else {
+			t.debitLocked(d.sh, d.c, now, d.amount, view)
+		}
+		if d.verdict == throttled {
+			t.debitLocked(d.sh, d.excess, now, d.amount, view)
+		}
+		out.Wait = out.Wait.Join(t.waitOf(d.c))
+	}
+	return nil
+}
+
+// debitLocked takes n of one bucket, as debt if it has less.
+func (t *Table) debitLocked(sh *shard, c *cell, now crdt.Instant, n int64, view *ratelimit.View) {
+	if !c.policy.Unfolded && !c.bucket.Admit(now.Mono, c.limit(), view, n) {
+		c.bucket.Charge(now.Mono, c.limit(), view, n)
+	}
+	t.adjustRights(now, c, n)
+	t.bookLocked(sh, c, now, uint64(n))
+}
+
+// checkZero is checkLocked for a limit of 0, which also denies a call that takes nothing. Only an operator ends the denial, as
+// with a stop.
+func (t *Table) checkZero(d *debit, now crdt.Instant) {
+	d.size, d.left, d.wait = 0, 0, stopPause
+	switch {
+	case d.rule.Shadow:
+		d.verdict = shadowed
+	case d.rule.Flag:
+		d.verdict = flagged
+	default:
+		d.verdict = denied
+	}
+	if d.rule.Strict && d.c != nil {
+		t.strictOf(d.c, now).elsewhere = nil // no node has rights
+	}
+}
+
+// checkUnclassified is checkLocked for a limit of money or of a token class, and a call that states no amount but may use some.
+// The limit must have something left. Otherwise it would never deny callers that learn the amount only from the response.
+func (t *Table) checkUnclassified(d *debit, now crdt.Instant, q *ratelimit.Request) error {
+	d.amount = ratelimit.Token
+	if d.rule.Unit == ratelimit.Money {
+		d.amount = 1
+	}
+	err := t.checkLocked(d, now, q)
+	d.amount = 0
+	return err
+}

@@ -1,0 +1,233 @@
+package bucket
+
+import (
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// AgentView is what this node knows of an agent, with the reasons for its next decision.
+type AgentView struct {
+	Tenant, Agent string
+	Total         crdt.Total // of all buckets and runs, for ever
+	// Buckets begins with the deciding one: that of the request's inline limit, else that of
+	// the last call if callers send their limits, else that of the policy.
+	Buckets    []BucketView
+	WouldAllow bool          // the tokens asked for
+	RetryAfter time.Duration // until they would be allowed
+
+	// Only for an agent with several limits.
+	Plan     *ratelimit.Plan
+	Decision ratelimit.Decision
+}
+
+// BucketView is one bucket of an agent: that of its policy, or that of an inline limit.
+type BucketView struct {
+	Inline    bool
+	Policy    ratelimit.Policy
+	Source    string
+	Decision  ratelimit.Decision // level and times; Allowed is about the tokens asked for
+	Level     int64              // µtok, negative in debt
+	Total     crdt.Total
+	Overshoot int64 // µtok that peers may have consumed unseen, at most
+	Staleness time.Duration
+	Rows      []RowView
+	used      int64 // unix ms of the last known call; 0 = never
+}
+
+// RowView is the row of one run.
+type RowView struct {
+	Origin             crdt.Origin
+	Node               crdt.NodeID // the table leaves this and Name empty, because it knows no runs
+	Name               string
+	Consumed, Refunded uint64
+	Age                time.Duration // since the run wrote it, by its clock
+}
+
+// Explain returns the state of an agent's buckets, and whether q's tokens would be allowed
+// now. It consumes nothing.
+func (t *Table) Explain(now crdt.Instant, q *ratelimit.Request) (AgentView, error) {
+	v := AgentView{Tenant: q.Tenant, Agent: q.Agent}
+	asked := string(t.bucketOf(nil, q))
+	keys, err := t.bucketsOf(q.Tenant, q.Agent)
+	if err != nil {
+		return v, err
+	}
+	if !slices.Contains(keys, asked[1:]) {
+		keys = append([]string{asked[1:]}, keys...)
+	}
+	for _, key := range keys {
+		b, err := t.explainBucket(now, key, q.Tokens)
+		if err != nil {
+			return v, err
+		}
+		v.Total = v.Total.Plus(b.Total)
+		if v.Buckets = append(v.Buckets, b); key == asked[1:] {
+			v.lead(len(v.Buckets) - 1)
+		}
+	}
+	if q.Inline.Capacity == 0 && t.policies.Load().Table(q.Tenant).InlineAllowed(q.Agent) {
+		v.lead(v.latest())
+	}
+	b := &v.Buckets[0]
+	v.WouldAllow, v.RetryAfter = b.Decision.Allowed, b.Decision.RetryAfter
+	if b.Inline || !b.Policy.Several() {
+		return v, nil
+	}
+	return v, t.explainLimits(now, q, &v)
+}
+
+// lead moves the i-th bucket to the front.
+func (v *AgentView) lead(i int) {
+	b := v.Buckets[i]
+	copy(v.Buckets[1:], v.Buckets[:i])
+	v.Buckets[0] = b
+}
+
+// latest returns the bucket of the last call; of several in one tick, an inline one.
+func (v *AgentView) latest() (at int) {
+	for i := range v.Buckets {
+		if v.Buckets[i].used >= v.Buckets[at].used {
+			at = i
+		}
+	}
+	return at
+}
+
+// Own returns the bucket of the agent's policy.
+func (v *AgentView) Own() *BucketView {
+	for i := range v.Buckets {
+		if !v.Buckets[i].Inline {
+			return &v.Buckets[i]
+		}
+	}
+	return &v.Buckets[0]
+}
+
+// bucketsOf lists the keys of the buckets of an agent that belong to none of several limits.
+func (t *Table) bucketsOf(tenant, agent string) ([]string, error) {
+	keys, err := t.Keys(crdt.KindBucket, string(t.appendBucketCellKey(nil, tenant, agent)[1:]))
+	return slices.DeleteFunc(keys, func(key string) bool {
+		k, err := crdt.ParseBucketKey(key)
+		return err != nil || k.Limit.Scope != crdt.ScopeNone
+	}), err
+}
+
+func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (BucketView, error) {
+	name := appendCellKey(nil, crdt.KindBucket, key)
+	sh, hash := t.locate(name)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	c := sh.find(hash, name)
+	resident := c != nil
+	if !resident {
+		var err error
+		if c, err = t.readLocked(sh, key, now); err != nil {
+			return BucketView{}, err
+		}
+	}
+	t.bindIfDueLocked(sh, c, now)
+	view := t.view.Load()
+	k, err := crdt.ParseBucketKey(key)
+	if err != nil {
+		return BucketView{}, err
+	}
+	b := BucketView{Inline: k.Inline != "", Policy: c.policy.Policy, Total: c.total(), Rows: t.rowViews(c, now)}
+	b.used = t.lastUse(c, resident, b.Rows, now)
+	if b.Source = ratelimit.SourceInline; !b.Inline {
+		_, b.Source = t.policies.Load().Table(k.Tenant).Lookup(k.Agent)
+	}
+	b.Staleness = time.Duration(view.Staleness(now.Mono))
+	if c.policy.Unfolded { // it only counts, see AgentView.Plan
+		return b, nil
+	}
+	b.Level = c.bucket.Level(now.Mono, c.limit(), view)
+	b.Decision = c.bucket.Describe(now.Mono, c.policy, view, tokens, b.Level >= tokens)
+	if a := c.adaptive(); a != nil {
+		could, room, wait := a.Could(now.Mono, tokens, view)
+		b.Decision.Allowed = b.Decision.Allowed && could
+		narrow(&b.Decision, room, wait)
+		b.Level = min(b.Level, room)
+	}
+	b.Overshoot = c.bucket.Unseen(now.Mono, c.limit(), view)
+	return b, nil
+}
+
+// lastUse returns when a bucket was last used, in unix ms. Only this node's memory knows of
+// denied calls.
+func (t *Table) lastUse(c *cell, resident bool, rows []RowView, now crdt.Instant) (at int64) {
+	if resident {
+		at = now.Wall - int64(tickOf(now.Mono)-c.used)<<tickShift/int64(time.Millisecond)
+	}
+	for i := range rows {
+		if !resident || rows[i].Origin != t.node.Run {
+			at = max(at, now.Wall-rows[i].Age.Milliseconds())
+		}
+	}
+	return at
+}
+
+// Overshoot returns, in µtok, the most that peers may have consumed without this node's
+// knowledge, and the present debt that such consumption has caused. If an agent has several
+// buckets in memory, each is the maximum. It reads nothing from disk, so it may be called
+// often.
+func (t *Table) Overshoot(now crdt.Instant, tenant, agent string) (unseen, debt int64) {
+	base := t.appendBucketCellKey(nil, tenant, agent)
+	sh, hash := t.locate(base)
+	view := t.view.Load()
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	sh.each(hash, base, func(c *cell) {
+		t.bindIfDueLocked(sh, c, now)
+		if !c.policy.Unfolded {
+			unseen = max(unseen, c.bucket.Unseen(now.Mono, c.limit(), view))
+			debt = max(debt, -c.bucket.Level(now.Mono, c.limit(), view))
+		}
+	})
+	return unseen, debt
+}
+
+// readLocked reads a cell without keeping it in memory, where it would displace one that is in
+// use.
+func (t *Table) readLocked(sh *shard, key string, now crdt.Instant) (*cell, error) {
+	found, err := t.node.Store.Cell(crdt.KindBucket, key, &sh.scratch)
+	if err != nil {
+		return nil, err
+	}
+	c := new(cell)
+	c.begin(crdt.KindBucket, key, now)
+	if found {
+		t.readRecord(c, &sh.scratch, now)
+	}
+	t.bindLocked(c, now)
+	t.applyReset(c, now)
+	return c, nil
+}
+
+func (t *Table) rowViews(c *cell, now crdt.Instant) []RowView {
+	var rows []RowView
+	view := func(o crdt.Origin, row *crdt.Row) RowView {
+		return RowView{
+			Origin: o, Consumed: row.Consumed, Refunded: row.Refunded,
+			Age: time.Duration(max(0, now.Wall-row.TS)) * time.Millisecond,
+		}
+	}
+	for _, s := range c.slots() {
+		if !s.collected {
+			rows = append(rows, view(s.origin, &s.row))
+		}
+	}
+	consumed, refunded := c.pending()
+	if c.hasOwn() || consumed|refunded != 0 {
+		v := view(t.node.Run, &c.own)
+		v.Consumed += consumed
+		v.Refunded += refunded
+		if !c.hasOwn() {
+			v.Age = 0
+		}
+		rows = append(rows, v)
+	}
+	return rows
+}

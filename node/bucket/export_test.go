@@ -1,0 +1,42 @@
+package bucket
+
+import (
+	"sync"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// The tests that run whole replicas are in an external package. This file gives them the private state that they check.
+
+const MaxSessions = maxSessions
+
+func (t *Table) Epoch(tenant, agent string) crdt.HLC {
+	return t.agentEpochs.of(agentName(tenant, agent)).epoch
+}
+
+func (t *Table) HasStops() bool { return t.stops.Load() != nil }
+
+func (t *Table) StoredKeys(kind crdt.Kind, prefix string) ([]string, error) {
+	return t.storedKeys(kind, prefix)
+}
+
+func (t *Table) Resident(key string) bool {
+	name := appendCellKey(nil, crdt.KindBucket, key)
+	sh, hash := t.locate(name)
+	return sh.find(hash, name) != nil
+}
+
+func (t *Table) GroupLocks(tenant string, plan *ratelimit.Plan) (locks []*sync.Mutex) {
+	for _, at := range t.groupsOf(tenant, plan, nil) {
+		locks = append(locks, &t.shards[at].mu)
+	}
+	return locks
+}
+
+func (t *Table) DirtyListBytes() (n uint64) {
+	for i := range t.shards {
+		n += uint64(cap(t.shards[i].dirty)) * 8
+	}
+	return n
+}

@@ -1,0 +1,179 @@
+package bucket
+
+import (
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/rights"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/storage"
+)
+
+// readRecord fills a cell from its record in the store.
+func (t *Table) readRecord(c *cell, rec *storage.Cell, now crdt.Instant) {
+	c.setTotal(rec.Total)
+	for _, s := range rec.Slots {
+		if s.Origin == t.node.Run {
+			c.own, c.ownDisk = s.Row, s.Row.Seq
+			continue
+		}
+		m := c.needMore()
+		if m.slots == nil {
+			m.slots = make([]slot, 0, len(rec.Slots))
+		}
+		m.slots = append(m.slots, slot{origin: s.Origin, row: s.Row, disk: s.Row.Seq})
+	}
+	if c.kind != crdt.KindBucket || !rec.Check.Present {
+		return
+	}
+	t.bindPolicy(c, now)
+	if rec.Check.Reset != 0 {
+		c.needExtra().reset = rec.Check.Reset
+	}
+	if t.readStrict(c, &rec.Check, now) {
+		return
+	}
+	c.bucket = ratelimit.Restore(now.Mono, now.Wall, c.limit(), t.view.Load(), checkpointOf(&rec.Check))
+	c.present = true
+	t.bindRights(c, now)
+}
+
+// checkpointOf and writeCheckpoint translate between the bucket's checkpoint and the
+// stored one. The store knows peers only; the mark of those without one of
+// their own goes under node 0, and the other values under the numbers below.
+// Earlier versions skip marks of nodes they do not know.
+const (
+	usedMark  = ^crdt.NodeID(0) // Checkpoint.Used
+	cutMark   = usedMark - 1    // Checkpoint.Cut
+	cutMSMark = usedMark - 2    // Checkpoint.CutMS
+)
+
+func checkpointOf(k *storage.Checkpoint) ratelimit.Checkpoint {
+	ck := ratelimit.Checkpoint{Level: k.Level, WallMS: k.WallMS, Forfeited: k.Forfeited, ResetVersion: uint64(k.Reset)}
+	for _, m := range k.Marks {
+		switch m.Node {
+		case 0:
+			ck.Base = m.Mark
+			continue
+		case usedMark:
+			ck.Used, ck.Known = m.Mark, true
+			continue
+		case cutMark:
+			ck.Cut = m.Mark
+			continue
+		case cutMSMark:
+			ck.CutMS = int64(m.Mark)
+			continue
+		}
+		ck.Marks = append(ck.Marks, ratelimit.Mark{Peer: uint64(m.Node), Mark: m.Mark})
+	}
+	return ck
+}
+
+func (t *Table) writeCheckpoint(c *cell, now crdt.Instant, k *storage.Checkpoint) {
+	ck := c.bucket.Checkpoint(now.Mono, now.Wall, c.limit(), t.view.Load(), nil)
+	if c.rows() == 0 && ck.Level >= c.limit().Capacity {
+		return // an unused full bucket equals an unknown one
+	}
+	k.Present, k.Level, k.WallMS, k.Forfeited, k.Reset = true, ck.Level, ck.WallMS, ck.Forfeited, c.extra().reset
+	for _, m := range ck.Marks {
+		k.Marks = append(k.Marks, storage.Mark{Node: crdt.NodeID(m.Peer), Mark: m.Mark})
+	}
+	if ck.Base != 0 {
+		k.Marks = append(k.Marks, storage.Mark{Mark: ck.Base})
+	}
+	k.Marks = append(k.Marks, storage.Mark{Node: usedMark, Mark: ck.Used})
+	if ck.Cut > 0 {
+		k.Marks = append(k.Marks, storage.Mark{Node: cutMark, Mark: ck.Cut}, storage.Mark{Node: cutMSMark, Mark: uint64(ck.CutMS)})
+	}
+}
+
+// The rights of a node are in the checkpoint of the bucket: the level, and marks under numbers that are no
+// nodes. The first mark names the node: a new member begins with the records of another one. Each transfer
+// has two marks under the number of the other node: given and received.
+const (
+	strictMark    = usedMark - 3
+	strictUsed    = usedMark - 4 // of every budget
+	strictBefore  = usedMark - 5
+	strictPaused  = usedMark - 6
+	strictCarried = usedMark - 7
+	strictRoster  = usedMark - 8 // of every limit of concurrency
+)
+
+// writeStrict adds the rights of a bucket to its record. A stock stays there while its limit is not strict, or
+// does not exist: other nodes still have what this one gave them.
+func (t *Table) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) {
+	s := c.strict()
+	if s == nil || s.kind == refilling && !c.policy.Strict {
+		return
+	}
+	mark := func(number crdt.NodeID, value int64) {
+		k.Marks = append(k.Marks, storage.Mark{Node: number, Mark: uint64(value)})
+	}
+	k.Present, k.WallMS, k.Reset = true, now.Wall, c.extra().reset
+	mark(strictMark, int64(t.node.ID))
+	switch s.kind {
+	case refilling:
+		k.Level = t.strictOf(c, now).left(now.Mono)
+	case concurrent:
+		mark(strictRoster, int64(s.roster))
+	case periodic:
+		mark(strictUsed, s.stock.Used)
+		if s.before != 0 {
+			mark(strictBefore, s.before)
+		}
+		if s.paused {
+			mark(strictPaused, s.pausedAt)
+		}
+		if s.stock.Carried != 0 {
+			mark(strictCarried, s.stock.Carried)
+		}
+	}
+	for _, x := range s.stock.Transfers {
+		mark(crdt.NodeID(x.Node), x.Given)
+		mark(crdt.NodeID(x.Node), x.Received)
+	}
+}
+
+// readStrict continues from the rights in a record. It returns false if the record is to be read as the level
+// of an eventual limit.
+//
+// The time since the record was written does not count: the wall clock may have jumped. What counts is the time
+// since the start of this process. A bucket that was used since then leaves the memory only when it is full.
+func (t *Table) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) bool {
+	at := slices.IndexFunc(k.Marks, func(m storage.Mark) bool { return m.Node == strictMark })
+	if at < 0 || !c.policy.Unfolded {
+		return false
+	}
+	if k.Marks[at].Mark == uint64(t.node.ID) {
+		s := emptyStrict(c)
+		if s.readStock(k.Marks[at+1:]); s.kind == refilling {
+			s.shares = t.strict.shares.Load()
+			s.bucket = s.shares.Resume(t.strict.startMono, k.Level, c.limit(), s.unit, s.seed)
+		}
+		c.needExtra().strict = s
+	}
+	t.bindRights(c, now)
+	return true
+}
+
+func (s *strictCell) readStock(marks []storage.Mark) {
+	s.kind = refilling
+	for ; len(marks) > 0; marks = marks[1:] {
+		switch number, value := marks[0].Node, int64(marks[0].Mark); {
+		case number == strictUsed:
+			s.kind, s.stock.Used = periodic, value
+		case number == strictBefore:
+			s.before = value
+		case number == strictPaused:
+			s.paused, s.pausedAt = true, value
+		case number == strictCarried:
+			s.stock.Carried = value
+		case number == strictRoster:
+			s.kind, s.roster = concurrent, uint64(value)
+		case len(marks) > 1 && marks[1].Node == number:
+			marks = marks[1:]
+			s.stock.Transfers = append(s.stock.Transfers, rights.Transfer{Node: uint64(number), Given: value, Received: int64(marks[0].Mark)})
+		}
+	}
+}

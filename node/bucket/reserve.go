@@ -1,0 +1,176 @@
+package bucket
+
+import (
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/storage"
+)
+
+// A bucket with the durability `reserve` admits only what a high-water mark on disk covers. After a crash, the next start charges
+// the part of the mark that no stored row accounts for.
+
+// reserveMarks are the high-water marks of a bucket whose policy is `reserve`.
+type reserveMarks struct {
+	mark    uint64 // durable, on the own row; 0 = none
+	want    uint64 // asked for in the next flush
+	rebirth bool   // the own row began a generation since the last capture
+}
+
+// rebase moves the marks to the next generation of the row. It moves both, or a crash would charge again what the last generation has
+// written.
+func (m *reserveMarks) rebase(written uint64) {
+	m.mark -= min(m.mark, written)
+	m.want -= min(m.want, written)
+	m.rebirth = true
+}
+
+// reserves reports whether there may be a reserve mark for a cell on disk, or in a flush.
+func (c *cell) reserves() bool {
+	return c.policy != nil && c.limit().Durability == ratelimit.Reserve || c.marks() != (reserveMarks{})
+}
+
+// coverLocked reports whether the durable high-water mark covers n more µtok. If not, it asks for a higher mark, and the
+// decision has to be made again once that is durable. A request that is denied needs no mark.
+func (t *Table) coverLocked(sh *shard, c *cell, n int64, out *Outcome) bool {
+	need := c.ownConsumed() + uint64(n)
+	if need <= c.marks().mark {
+		return true
+	}
+	m := &c.needExtra().marks
+	m.want = max(m.want, need+reserveStep(c.policy))
+	t.markDirtyLocked(sh, c)
+	out.Wait, out.Again = t.node.RequestFlush(), true
+	return false
+}
+
+// reserveStep is δ of the reserve mode: 1 % of the capacity or one second of
+// refill, whichever is more. Nothing refills a budget.
+func reserveStep(p *ratelimit.Compiled) uint64 {
+	step := p.Limit.Capacity / 100
+	if !p.Unfolded {
+		step = max(step, p.Limit.PerSecond())
+	}
+	return uint64(step)
+}
+
+func (t *Table) loadMark(c *cell) error {
+	if c.policy.Limit.Durability != ratelimit.Reserve {
+		return nil
+	}
+	hw, found, err := t.node.Store.HighWater(c.key())
+	if err != nil || !found {
+		return err
+	}
+	if c.own.Birth == hw.Birth { // 0: before the first row
+		c.needExtra().marks.mark = hw.Mark
+	}
+	return nil
+}
+
+// raiseMark writes the reserve mark of a bucket if a call has asked for a higher one, or if
+// the row to which the mark refers has begun a new generation.
+func (k *capture) raiseMark(c *cell, key string) {
+	have := c.marks()
+	if have == (reserveMarks{}) || c.kind != crdt.KindBucket {
+		return
+	}
+	m := &c.needExtra().marks
+	want := max(have.want, have.mark)
+	switch {
+	case have.want <= have.mark && !have.rebirth:
+		return
+	case want == 0:
+		if c.limit().Durability == ratelimit.Reserve {
+			k.batch.DeleteHighWater(key)
+		}
+		m.rebirth = false
+		return
+	}
+	k.batch.PutHighWater(key, storage.HighWater{Birth: c.own.Birth, Mark: want})
+	k.marks = append(k.marks, raisedMark{c, c.own.Birth, want})
+	m.want, m.rebirth = 0, false
+}
+
+// CoverAgain raises the reserve marks by what a call took and gave back. The call will take the same again, and the consumption of
+// a row never decreases.
+func (t *Table) CoverAgain(now crdt.Instant, effects []ratelimit.Effect) error {
+	for _, e := range effects {
+		if e.Tokens <= 0 {
+			continue
+		}
+		err := t.edit(now, crdt.KindBucket, e.Bucket, lookup{}, func(_ *shard, c *cell) bool {
+			if c.policy == nil || c.limit().Durability != ratelimit.Reserve {
+				return false
+			}
+			m := &c.needExtra().marks
+			m.want = max(m.want, m.mark) + uint64(e.Tokens)
+			return true
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ChargeMarks charges what the last run may have admitted under reserve marks beyond its flushed rows. That is at most one reserve
+// step too much, and never too little. If it has found marks, the next flush must delete them, so that a crash cannot charge an
+// agent twice.
+func (t *Table) ChargeMarks(now crdt.Instant, last crdt.Origin) (found bool, err error) {
+	type mark struct {
+		key string
+		storage.HighWater
+	}
+	var marks []mark
+	err = t.node.Store.HighWaters(func(key string, hw storage.HighWater) bool {
+		marks = append(marks, mark{key, hw})
+		return true
+	})
+	if err != nil {
+		return false, err
+	}
+	for _, hw := range marks {
+		var rec storage.Cell
+		if _, err := t.node.Store.Cell(crdt.KindBucket, hw.key, &rec); err != nil {
+			return false, err
+		}
+		var flushed uint64
+		if row := rec.Slot(last); row != nil && hw.Birth != 0 {
+			flushed = row.Consumed
+		}
+		if hw.Mark > flushed {
+			if err := t.chargeLost(now, hw.key, hw.Mark-flushed); err != nil {
+				return false, err
+			}
+		}
+	}
+	return len(marks) > 0, nil
+}
+
+func (t *Table) chargeLost(now crdt.Instant, key string, amount uint64) error {
+	return t.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
+		if c.marks().mark != 0 {
+			c.needExtra().marks.mark = 0
+		}
+		if !c.policy.Unfolded {
+			c.bucket.Charge(now.Mono, c.limit(), t.view.Load(), int64(min(amount, crdt.MaxCounter)))
+		}
+		t.adjustRights(now, c, int64(min(amount, crdt.MaxCounter)))
+		t.bookLocked(sh, c, now, amount)
+		t.stats.recovered.Add(amount)
+		return true
+	})
+}
+
+// DeleteMarks makes the batch of a flush delete all reserve marks. After an error, some may stay.
+func (t *Table) DeleteMarks(c Changes, batch *storage.Batch) error {
+	for i := range c.captures {
+		for _, raised := range c.captures[i].marks {
+			batch.DeleteHighWater(raised.cell.key())
+		}
+	}
+	return t.node.Store.HighWaters(func(key string, _ storage.HighWater) bool {
+		batch.DeleteHighWater(key)
+		return true
+	})
+}

@@ -1,0 +1,175 @@
+package bucket
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A limit with the scope session has a bucket for each session of an agent. Two numbers bound them for each agent and limit: active
+// sessions, whose buckets are not full, and sessions of the last day, whose rows are kept for that long.
+const (
+	maxSessions    = 4096
+	maxSessionRows = 16384
+	// sessionSweep is the number of new sessions after which inactive ones are evicted.
+	sessionSweep = 1024
+)
+
+// TooManySessionsError refuses a new session of an agent.
+type TooManySessionsError struct {
+	Most int
+	Wait time.Duration // until one of the others may be forgotten
+}
+
+func (e *TooManySessionsError) Error() string {
+	return fmt.Sprintf("too many sessions of this agent: at most %d; use one again, or wait until the limits of others have refilled", e.Most)
+}
+
+// Unwrap returns the kind.
+func (e *TooManySessionsError) Unwrap() error { return errkind.Conflict }
+
+// RetryAfter returns when to retry.
+func (e *TooManySessionsError) RetryAfter() time.Duration { return e.Wait }
+
+// sessionCount is the number of an agent's sessions under one limit. It comes from a scan, increases with each new session, and is
+// computed again when it reaches a bound.
+type sessionCount struct {
+	used, rows int
+	fresh      int // added since the scan
+	// until is when a full count is computed again, mono ns: a refusal must not cost a scan.
+	until int64
+	most  int // the bound that was reached
+}
+
+// admitSession returns an error if an agent has as many sessions as allowed. It runs only before a new bucket is created, with the
+// shard locked.
+func (t *Table) admitSession(sh *shard, key string, now crdt.Instant) error {
+	if found, err := t.node.Store.Cell(crdt.KindBucket, key, &sh.scratch); err != nil || found {
+		return err
+	}
+	k, err := crdt.ParseBucketKey(key)
+	if err != nil {
+		return err
+	}
+	own := crdt.BucketKey{Tenant: k.Tenant, Agent: k.Agent, Epoch: k.Epoch}.Append([]byte{byte(crdt.KindBucket)})
+	_, hash := t.locate(own)
+	c, err := t.cellLocked(sh, hash, own, now, lookup{create: true})
+	if err != nil {
+		return err
+	}
+	if c.extra().sessions == nil {
+		c.needExtra().sessions = make(map[string]*sessionCount)
+	}
+	n := c.more.sessions[k.Limit.Name]
+	if n == nil || n.fresh >= sessionSweep || n.full() && now.Mono >= n.until {
+		if n, err = t.countSessions(sh, hash, own, k.Limit.Name, now); err != nil {
+			return err
+		}
+		c.more.sessions[k.Limit.Name] = n
+	}
+	if n.full() {
+		return &TooManySessionsError{Most: n.most, Wait: time.Duration(n.until - now.Mono)}
+	}
+	n.used++
+	n.rows++
+	n.fresh++
+	return nil
+}
+
+func (n *sessionCount) full() bool { return n.used >= maxSessions || n.rows >= maxSessionRows }
+
+// countSessions scans the sessions of an agent, in memory and on disk. It evicts those whose bucket is full again.
+func (t *Table) countSessions(sh *shard, hash uint64, own []byte, limit string, now crdt.Instant) (*sessionCount, error) {
+	n := &sessionCount{}
+	soonest := time.Hour
+	view := t.view.Load()
+	var idle []*cell
+	seen := map[string]bool{}
+	sh.eachSession(hash, own[:len(placement(own))], func(c *cell) {
+		key := c.key()
+		k, err := crdt.ParseBucketKey(key)
+		if err != nil || k.Limit.Name != limit || seen[key] {
+			return
+		}
+		seen[key] = true
+		n.rows++
+		t.bindIfDueLocked(sh, c, now)
+		wait := t.sessionWait(c, &k.Limit, view, now)
+		if wait > 0 {
+			n.used++
+			soonest = min(soonest, wait)
+		} else if t.evictable(c, now) {
+			idle = append(idle, c)
+		}
+	})
+	for _, c := range idle {
+		t.removeLocked(sh, c)
+	}
+	keys, err := t.storedKeys(crdt.KindBucket, string(own[1:]))
+	for _, key := range keys {
+		if k, err := crdt.ParseBucketKey(key); err == nil && k.Limit.Scope == crdt.ScopeSession && k.Limit.Name == limit && !seen[key] {
+			n.rows++
+		}
+	}
+	if n.most = maxSessions; n.rows >= maxSessionRows {
+		n.most, soonest = maxSessionRows, time.Hour
+	}
+	n.until = now.Mono + max(soonest, time.Second).Nanoseconds()
+	return n, err
+}
+
+// sessionWait is the time until the bucket of a session is full.
+func (t *Table) sessionWait(c *cell, k *crdt.LimitKey, view *ratelimit.View, now crdt.Instant) time.Duration {
+	switch rule := c.policy.Rule; {
+	case k.Unit != 0 && rule != nil && rule.Budget != nil:
+		if p := rule.Budget.Period(now.Wall); k.Start*1000 >= p.Start && c.spent() > 0 {
+			return time.Duration(max(p.End-now.Wall, 1)) * time.Millisecond
+		}
+		return 0
+	case c.policy.Unfolded:
+		return 0
+	}
+	return c.bucket.TimeToFull(now.Mono, c.limit(), view)
+}
+
+// sessionParts is the number of hashes over which the sessions of an agent are spread. All other cells of an agent have one hash, and
+// a lookup reads each of them; with thousands of sessions that would take longer than the decision.
+const sessionParts = 256
+
+// sessionHash is the hash of the cells of a session. The shard is that of the agent: the lower half stays.
+func sessionHash(owner uint64, session string) uint64 {
+	return partHash(owner, xxh3.HashString(session)%sessionParts)
+}
+
+func partHash(owner, part uint64) uint64 { return owner + (part+1)*0x9E3779B9<<32 }
+
+// cellHash is the hash of a cell in its shard. rest is the key after the name of its owner.
+func cellHash(owner uint64, rest []byte) uint64 {
+	n := 1 // after the name
+	for n < len(rest) && rest[n] >= 0x80 {
+		n++
+	}
+	n++ // after the epoch
+	if len(rest) < n+2 || rest[n] != 0 || crdt.Scope(rest[n+1]) != crdt.ScopeSession {
+		return owner
+	}
+	if k, err := crdt.ParseLimitKey(string(rest[n:])); err == nil {
+		return sessionHash(owner, k.Session)
+	}
+	return owner
+}
+
+// eachSession calls fn with the cells of an agent's sessions, if prefix is no more than the name of the agent.
+func (sh *shard) eachSession(hash uint64, prefix []byte, fn func(c *cell)) {
+	if crdt.Kind(prefix[0]) != crdt.KindBucket || len(prefix) > len(placement(prefix))+1 {
+		return
+	}
+	for part := range uint64(sessionParts) {
+		sh.eachOf(partHash(hash, part), prefix, fn)
+	}
+}

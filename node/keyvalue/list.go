@@ -1,0 +1,181 @@
+package keyvalue
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/storage"
+)
+
+// Page selects a part of a tenant's keys.
+type Page struct {
+	Prefix string
+	After  string // keys greater than this
+	Limit  int    // maximum number of keys
+	// Values includes the values. Unless MaxBytes is 0, the page then ends with the entry by
+	// which they exceed it.
+	Values   bool
+	MaxBytes int
+}
+
+// List lists keys in order; more reports whether others follow. It needs little more memory
+// than for the page, however large the store is.
+func (s *Store) List(now crdt.Instant, tenant string, page Page) (list []Entry, more bool, err error) {
+	l := lister{store: s, now: now, tenant: tenant, page: &page, unsaved: s.unsavedKeys(tenant)}
+	size := 0
+	for after, end := page.After, false; !end; {
+		var found map[string]Entry
+		if found, after, end, err = l.next(after, page.Limit+1-len(list)); err != nil {
+			return nil, false, err
+		}
+		for _, key := range slices.Sorted(maps.Keys(found)) {
+			if len(list) == page.Limit || page.MaxBytes > 0 && size > page.MaxBytes {
+				return list, true, nil
+			}
+			e := found[key]
+			list = append(list, e)
+			size += len(e.Value)
+		}
+	}
+	return list, false, nil
+}
+
+// lister walks over the keys of a tenant, a range at a time.
+type lister struct {
+	store   *Store
+	now     crdt.Instant
+	tenant  string
+	page    *Page
+	unsaved unsavedKeys
+}
+
+// unsavedKeys are the keys that the store may not have, or in an earlier version.
+type unsavedKeys struct {
+	registers map[string]crdt.Register
+	counters  map[string]bool
+}
+
+func (s *Store) unsavedKeys(tenant string) unsavedKeys {
+	u := unsavedKeys{registers: make(map[string]crdt.Register), counters: make(map[string]bool)}
+	s.cells.Unsaved(crdt.KindCounter, tenant+"\x00", func(key string, _ crdt.Total) {
+		if k, err := crdt.ParseCounterKey(key); err == nil {
+			u.counters[k.Name] = true
+		}
+	})
+	prefix := Key(tenant, "").Encode()
+	s.regs.Unsaved(func(key string, reg *crdt.Register) {
+		if name, ours := strings.CutPrefix(key, prefix); ours {
+			u.registers[name] = *reg
+		}
+	})
+	return u
+}
+
+// keyRange has all keys of one kind up to its end, or all that are left if end is "".
+type keyRange struct {
+	found map[string]Entry
+	bytes int
+	end   string
+}
+
+// next finds n or more keys after the given one. It returns the key up to which these are all,
+// and whether none follow.
+func (l *lister) next(after string, n int) (found map[string]Entry, upto string, end bool, err error) {
+	registers := keyRange{found: make(map[string]Entry)}
+	if err := l.registers(after, n, &registers); err != nil {
+		return nil, "", false, err
+	}
+	counters := keyRange{found: registers.found}
+	if err := l.counters(after, n, &counters); err != nil {
+		return nil, "", false, err
+	}
+	upto = registers.end
+	if upto == "" || counters.end != "" && counters.end < upto {
+		upto = counters.end
+	}
+	for key, reg := range l.unsaved.registers {
+		if IsValue(&reg, l.now.Wall) && l.within(key, after) {
+			e := EntryOf(key, reg)
+			l.strip(&e)
+			registers.found[key] = e
+		}
+	}
+	for key := range registers.found {
+		if upto != "" && key > upto {
+			delete(registers.found, key)
+		}
+	}
+	return registers.found, upto, upto == "", nil
+}
+
+func (l *lister) within(key, after string) bool {
+	return key > after && strings.HasPrefix(key, l.page.Prefix)
+}
+
+func (l *lister) strip(e *Entry) {
+	if !l.page.Values {
+		e.Value = nil
+	}
+}
+
+// registers finds the registers whose present version is on disk.
+func (l *lister) registers(after string, n int, r *keyRange) error {
+	start, from := Key(l.tenant, l.page.Prefix).Encode(), ""
+	if after != "" {
+		from = Key(l.tenant, after).Encode()
+	}
+	return l.store.node.Store.Registers(start, from, func(key string, reg crdt.Register) bool {
+		k, err := crdt.ParseRegisterKey(key)
+		if _, unsaved := l.unsaved.registers[k.Name]; err != nil || unsaved || !l.within(k.Name, after) || !IsValue(&reg, l.now.Wall) {
+			return true
+		}
+		e := EntryOf(k.Name, reg)
+		l.strip(&e)
+		r.found[k.Name] = e
+		r.bytes += len(e.Value)
+		if len(r.found) < n && (l.page.MaxBytes == 0 || r.bytes <= l.page.MaxBytes) {
+			return true
+		}
+		r.end = k.Name
+		return false
+	})
+}
+
+// counters adds the live counters.
+func (l *lister) counters(after string, n int, r *keyRange) error {
+	start, from := l.tenant+"\x00"+l.page.Prefix, ""
+	if after != "" {
+		from = crdt.AgentPrefix(l.tenant, after)
+	}
+	names := make(map[string]bool)
+	err := l.store.node.Store.Cells(crdt.KindCounter, start, from, func(key string, _ *storage.Cell) bool {
+		if k, err := crdt.ParseCounterKey(key); err == nil && l.within(k.Name, after) {
+			names[k.Name] = true
+			r.end = k.Name
+		}
+		return len(names) < n
+	})
+	if err != nil {
+		return err
+	}
+	if len(names) < n {
+		r.end = ""
+	}
+	for name := range l.unsaved.counters {
+		if l.within(name, after) && (r.end == "" || name <= r.end) {
+			names[name] = true
+		}
+	}
+	for name := range names {
+		e, live, err := l.store.read(l.now, l.tenant, name)
+		if err != nil {
+			return err
+		}
+		if live && e.Counter {
+			r.found[name] = e
+		}
+	}
+	return nil
+}

@@ -1,0 +1,9 @@
+// Package register stores the replicated registers of a node, and calls the owner of each [Space]. It does not know what a register
+// means.
+//
+// A register is a value with a version; the later version wins. The store keeps those that wait for a flush in memory, and reads
+// all others from the disk. A write is durable when the flush that its commit.Wait names has ended.
+//
+// Add and Load must be called before anything else. All other methods are safe for concurrent use, except that there is one flush
+// and one collection at a time.
+package register

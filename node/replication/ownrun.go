@@ -1,0 +1,115 @@
+package replication
+
+import (
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+)
+
+// ownRun is what a replica keeps of the run that it writes. The state lock guards it.
+type ownRun struct {
+	seq        uint64 // last seq given out
+	pushed     uint64 // upto of the last page handed to the push queues
+	ackedByAll uint64 // last seq that all members have for certain
+	rowTime    int64  // of the last rows: the wall clock, but never going back
+	stable     int64  // largest stable time in any page so far
+	flushStart int64  // row time when the last completed flush began
+	uncertain  bool   // a flush failed whose rows no peer has, and which may be on the disk
+	unstored   bool   // rows were published that are not on the disk yet
+	unacked    []writtenRows
+	candidates []stableCandidate // at intervals, oldest first
+
+	flushBegan   int64     // mono ns of the last flush
+	followed     flushTime // a flush that not all members have acknowledged yet
+	acknowledged int64     // mono ns of the last flush that all have acknowledged
+}
+
+// flushTime is up to which seq a flush went, and when it began.
+type flushTime struct {
+	upto  uint64
+	began int64 // mono ns
+}
+
+// writtenRows are the own rows up to a seq, with the earliest time that they carry.
+type writtenRows struct {
+	upto uint64
+	ts   int64
+}
+
+// stableCandidate is a stable time that the acknowledgements at some instant allowed.
+type stableCandidate struct {
+	at     int64 // mono ns
+	stable int64
+	acked  uint64 // by all members
+}
+
+// maxUnacked bounds the memory of rows that a member has not acknowledged.
+const maxUnacked = 1024
+
+// written notes rows that members have to acknowledge.
+func (o *ownRun) written(upto uint64, ts int64) {
+	n := len(o.unacked)
+	if n > 0 && o.unacked[n-1].upto == upto || upto == 0 {
+		return
+	}
+	if n > 0 && o.unacked[n-1].upto > upto { // rows were published during the flush
+		o.unacked[n-1].ts = min(o.unacked[n-1].ts, ts)
+		return
+	}
+	if o.unacked = append(o.unacked, writtenRows{upto, ts}); len(o.unacked) > maxUnacked {
+		o.mergeUnacked()
+	}
+}
+
+// mergeUnacked joins pairs of entries, which only makes the stable time earlier.
+func (o *ownRun) mergeUnacked() {
+	kept := o.unacked[:0]
+	for i := 0; i < len(o.unacked); i += 2 {
+		pair := o.unacked[i]
+		if i+1 < len(o.unacked) {
+			next := o.unacked[i+1]
+			pair = writtenRows{next.upto, min(pair.ts, next.ts)}
+		}
+		kept = append(kept, pair)
+	}
+	o.unacked = kept
+}
+
+// advance moves the stable time as far as possible: to the start of the last completed flush, but not so far that a row
+// could be collected that some member has not acknowledged. acked is the last seq that all members have acknowledged.
+//
+// A candidate must have been possible for the lifetime of a message: when a partition heals, the acknowledgements of the
+// members known here arrive together with the registers of members that have joined meanwhile.
+func (o *ownRun) advance(now crdt.Instant, acked uint64, idle, messageLife time.Duration) {
+	stable := o.flushStart
+	for _, w := range o.unacked {
+		if w.upto > acked {
+			stable = min(stable, w.ts+idle.Milliseconds()-1)
+		}
+	}
+	life := messageLife.Nanoseconds()
+	if n := len(o.candidates); n == 0 || now.Mono-o.candidates[n-1].at >= life/16 {
+		o.candidates = append(o.candidates, stableCandidate{now.Mono, stable, acked})
+	}
+	for len(o.candidates) > 1 && o.candidates[1].at <= now.Mono-life {
+		o.candidates = o.candidates[1:]
+	}
+	first := o.candidates[0]
+	if first.at > now.Mono-life {
+		return
+	}
+	o.ackedByAll = min(first.acked, acked)
+	o.stable = max(o.stable, min(first.stable, stable))
+	for len(o.unacked) > 0 && o.unacked[0].upto <= o.ackedByAll {
+		o.unacked = o.unacked[1:]
+	}
+}
+
+// followAcks takes the last seq that all members have acknowledged, and returns when the last flush
+// began that they have. It lags a little, since it follows one flush at a time.
+func (o *ownRun) followAcks(acked uint64) (mono int64) {
+	if acked >= o.followed.upto {
+		o.acknowledged, o.followed = o.followed.began, flushTime{o.seq, o.flushBegan}
+	}
+	return o.acknowledged
+}
