@@ -8,6 +8,7 @@ func (g *Guard) tenant(name string) *Tenant {
 	if t == nil {
 		t = newTenant(name)
 		g.tenants[name] = t
+		g.shared.Store(len(g.tenants) > 1)
 	}
 	return t
 }

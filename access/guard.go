@@ -33,6 +33,14 @@ type Hosts interface {
 	Has(host string) bool
 }
 
+// TenantName returns the name of the caller's tenant. A nil caller belongs to the default tenant.
+func (c *Caller) TenantName() string {
+	if c == nil {
+		return DefaultTenant
+	}
+	return c.Tenant.name
+}
+
 // ServedAt reports whether a request that is addressed to host is served. A key is valid at every host.
 func (c *Caller) ServedAt(host string) bool {
 	return c.Key != "" || c.hosts == nil || c.hosts.Has(host)
@@ -69,6 +77,7 @@ type Guard struct {
 	opts         Options
 	table        atomic.Pointer[table]
 	outOfContact atomic.Bool
+	shared       atomic.Bool // there is more than one tenant
 
 	bounded atomic.Pointer[map[string]*Tenant]
 	// Callers without a key, as long as no key exists: on this machine, the owner of the node on this machine (with a pass),

@@ -183,9 +183,4 @@ func recorderOf(w http.ResponseWriter) *recorder {
 // tenantOf returns the caller's tenant, the only one whose data a handler may access.
 func tenantOf(w http.ResponseWriter) string { return tenantName(callerOf(w)) }
 
-func tenantName(c *access.Caller) string {
-	if c != nil {
-		return c.Tenant.Name()
-	}
-	return DefaultTenant
-}
+func tenantName(c *access.Caller) string { return c.TenantName() }

@@ -64,7 +64,7 @@ func checkNewKey(k *wire.NewAPIKey) error {
 	return cmp.Or(
 		checkPrefix("tenant", k.Tenant, MaxNameBytes), checkNoSecret("tenant", k.Tenant),
 		checkPrefix("name", k.Name, MaxNameBytes), checkNoSecret("name", k.Name),
-		checkScope(k),
+		checkPrefix("budget", k.Budget, maxAuditText), checkScope(k),
 	)
 }
 
@@ -102,6 +102,9 @@ func describeKey(k *wire.NewAPIKey) string {
 	}
 	if k.KVPrefix != "" {
 		detail += ", store " + k.KVPrefix
+	}
+	if k.Budget != "" {
+		detail += ", budget " + k.Budget
 	}
 	return detail
 }

@@ -22,6 +22,7 @@ type feedback struct {
 	Pools
 	stopping <-chan struct{}
 	now      func() time.Time
+	places   *access.Shares // of streams
 }
 
 const feedbackTemplate = "/v1/feedback"
@@ -32,10 +33,11 @@ func (f feedback) routes() []route {
 
 // Bounds of streamed feedback.
 const (
-	maxFeedbackLine = 64 << 10
-	feedbackIdle    = 5 * time.Minute // maximum time between two lines of a stream
-	maxBounds       = 256             // of a latency histogram
-	maxMissing      = 100             // unknown pools that a response names
+	maxFeedbackLine    = 64 << 10
+	maxFeedbackStreams = 2048
+	feedbackIdle       = 5 * time.Minute // maximum time between two lines of a stream
+	maxBounds          = 256             // of a latency histogram
+	maxMissing         = 100             // unknown pools that a response names
 )
 
 // post answers POST /v1/feedback.
@@ -111,7 +113,13 @@ func (t *taken) answer(w http.ResponseWriter) error {
 
 // stream reads one report per line until the body ends or a line is invalid.
 func (f feedback) stream(w http.ResponseWriter, r *http.Request) error {
-	ctl := http.NewResponseController(w)
+	caller, ctl := callerOf(w), http.NewResponseController(w)
+	interrupt := func() { _ = ctl.SetReadDeadline(time.Unix(1, 0)) } // also keeps net/http from waiting for the rest of the body
+	if !f.places.TakeAs(caller, 1) {
+		interrupt()
+		return fmt.Errorf("%w: too many feedback streams are open already: send the reports in batches", ErrUnavailable)
+	}
+	defer f.places.Give(caller.TenantName(), 1)
 	lines := bufio.NewScanner(r.Body)
 	lines.Buffer(make([]byte, 0, 4096), maxFeedbackLine)
 	ctx, cancel := context.WithCancel(r.Context())
@@ -119,7 +127,7 @@ func (f feedback) stream(w http.ResponseWriter, r *http.Request) error {
 	watching.Go(func() {
 		select {
 		case <-f.stopping:
-			_ = ctl.SetReadDeadline(time.Unix(1, 0)) // the node shuts down; the lines so far count
+			interrupt() // the node shuts down; the lines so far count
 		case <-ctx.Done():
 		}
 	})
@@ -127,8 +135,7 @@ func (f feedback) stream(w http.ResponseWriter, r *http.Request) error {
 		cancel()
 		watching.Wait() // net/http reuses w afterwards
 	}()
-	caller := callerOf(w)
-	defer Watch(f.now, caller, nil, func(error) { _ = ctl.SetReadDeadline(time.Unix(1, 0)) })()
+	defer Watch(f.now, caller, nil, func(error) { interrupt() })()
 	var t taken
 	number := 0
 	for {
@@ -142,7 +149,7 @@ func (f feedback) stream(w http.ResponseWriter, r *http.Request) error {
 		}
 		more := Recheck(caller, f.now()) == nil && lines.Scan() // the new deadline may have replaced that of Watch
 		if err := Recheck(caller, f.now()); err != nil {
-			_ = ctl.SetReadDeadline(time.Unix(1, 0)) // otherwise net/http waits for the rest of the body before it responds
+			interrupt()
 			return err
 		}
 		if !more {

@@ -7,36 +7,38 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync/atomic"
 	"time"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
 )
 
 // streams counts and configures the open event streams of one kind.
 type streams struct {
 	of       string // name in errors
-	bound    int64
+	places   *access.Shares
 	every    time.Duration // interval of the comments that keep an idle stream open
 	patience time.Duration // maximum time for which a write may block
 	stopping <-chan struct{}
-	open     atomic.Int64
+}
+
+func newStreams(of string, most int, o Options) streams {
+	return streams{of: of, places: access.NewShares(int64(most)), every: o.Heartbeat, patience: o.PieceTimeout, stopping: o.Stopping}
 }
 
 // enter counts a new stream for the node and for the caller's tenant, or returns an error if a maximum is reached. leave
 // counts its end.
 func (s *streams) enter(w http.ResponseWriter) (leave func(), err error) {
-	if s.open.Add(1) > s.bound {
-		s.open.Add(-1)
-		return nil, fmt.Errorf("%w: %d %s are open already", ErrUnavailable, s.bound, s.of)
-	}
 	c := callerOf(w)
+	if !s.places.TakeAs(c, 1) {
+		return nil, fmt.Errorf("%w: too many %s are open already, on this node or of this tenant", ErrUnavailable, s.of)
+	}
 	if c != nil && !c.Tenant.Watch() {
-		s.open.Add(-1)
+		s.places.Give(c.TenantName(), 1)
 		return nil, &QuotaError{Tenant: c.Tenant.Name(), Quota: "watchers"}
 	}
 	return func() {
-		s.open.Add(-1)
+		s.places.Give(c.TenantName(), 1)
 		if c != nil {
 			c.Tenant.Unwatch()
 		}

@@ -4128,6 +4128,13 @@ components:
         tenant: { $ref: "#/components/schemas/NamePrefix", description: "Default: the caller's." }
         name: { $ref: "#/components/schemas/NamePrefix", description: "For people." }
         expires_in_seconds: { type: integer, minimum: 0, maximum: 315360000, description: "0: it does not expire." }
+        budget:
+          type: string
+          maxLength: 256
+          description: |
+            Strict budgets that all agents of the key share: `[UNIT=]AMOUNT/PERIOD[@ZONE]`, separated by commas, such as
+            `5/day,tokens=2000000/month`. UNIT is money (default), tokens or requests. `agents` must have one element, and the
+            policy with that name gets the budgets. 409 if another policy would take precedence for some of the agents.
         agents: { $ref: "#/components/schemas/ScopeAgents" }
         kv_prefix: { $ref: "#/components/schemas/ScopePrefix" }
     RotateAPIKey:
@@ -4150,6 +4157,7 @@ components:
         created_by: { type: string, description: "Id of the key that made it." }
         expires_at: { type: ["string", "null"], format: date-time, description: "When it ends or has ended; null: never." }
         replaces: { type: string, description: "Id of the key it was rotated from." }
+        policy: { type: string, description: "The policy with the budget, only in the answer that made both." }
         agents: { $ref: "#/components/schemas/ScopeAgents" }
         kv_prefix: { $ref: "#/components/schemas/ScopePrefix" }
     APIKeyList:

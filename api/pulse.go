@@ -22,7 +22,7 @@ type pulse struct {
 const maxPulseStreams = 64
 
 func newPulse(b Cluster, o Options, keys *watch) *pulse {
-	return &pulse{of: b, keys: keys, streams: streams{of: "streams of figures", bound: maxPulseStreams, every: o.Heartbeat, patience: o.PieceTimeout, stopping: o.Stopping}}
+	return &pulse{of: b, keys: keys, streams: newStreams("streams of figures", maxPulseStreams, o)}
 }
 
 func (p *pulse) routes() []route {

@@ -54,7 +54,8 @@ func limitRoutes(b PublicBackend, o Options) []route {
 		{http.MethodPost, consumeTemplate, access.Consume, once(b, maxConsumeBody, c.serve)},
 		{http.MethodPost, batchTemplate, access.Consume, once(b, maxBatchBody, c.serveBatch)},
 	}
-	return slices.Concat(calls, holds{b, o.LegacyHeaders}.routes(b), usage{b, o.Now}.routes(b), prices{b}.routes(), feedback{b, o.Stopping, o.Now}.routes())
+	reports := feedback{b, o.Stopping, o.Now, access.NewShares(maxFeedbackStreams)}
+	return slices.Concat(calls, holds{b, o.LegacyHeaders}.routes(b), usage{b, o.Now}.routes(b), prices{b}.routes(), reports.routes())
 }
 
 // NewOperations returns the handler of a listener for health checks and metrics only.

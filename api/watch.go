@@ -31,7 +31,7 @@ const maxTokenBytes = 1024
 func newWatch(b Store, o Options) *watch {
 	return &watch{
 		watcher: b, gate: o.Gate, now: o.Now,
-		streams: streams{of: "change streams", bound: int64(o.MaxWatchers), every: o.Heartbeat, patience: o.PieceTimeout, stopping: o.Stopping},
+		streams: newStreams("change streams", o.MaxWatchers, o),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -18,7 +19,11 @@ type (
 	Tenant     = wire.Tenant
 	TenantList = wire.TenantList
 	Identity   = wire.Identity
+	Patterns   = wire.Patterns
 )
+
+// PatternsOf returns the names and globs of agents for the scope of a key.
+func PatternsOf(list ...string) Patterns { return wire.PatternsOf(list...) }
 
 // States of an APIKey.
 const (
@@ -46,12 +51,20 @@ func (k *Keys) Create(ctx context.Context, key NewAPIKey) (APIKey, error) {
 func (k *Keys) Rotate(ctx context.Context, id string, grace time.Duration) (APIKey, error) {
 	var out APIKey
 	body := wire.RotateAPIKey{GraceSeconds: int64(grace / time.Second)}
-	return out, k.t.json(ctx, call{method: http.MethodPost, path: "/v1/keys/" + segment(id) + "/rotate"}, body, &out)
+	return out, k.t.json(ctx, call{method: http.MethodPost, path: "/v1/keys/" + keySegment(id) + "/rotate"}, body, &out)
 }
 
-// Revoke permanently revokes a key.
+// Revoke permanently revokes a key. Like Rotate, it accepts the ID, the prefix or the whole key, and sends only the ID.
 func (k *Keys) Revoke(ctx context.Context, id string) error {
-	return k.t.json(ctx, call{method: http.MethodDelete, path: "/v1/keys/" + segment(id)}, nil, nil)
+	return k.t.json(ctx, call{method: http.MethodDelete, path: "/v1/keys/" + keySegment(id)}, nil, nil)
+}
+
+// keySegment returns the ID of a key for a path, which proxies write to their logs.
+func keySegment(key string) string {
+	if _, rest, whole := strings.Cut(key, "ock_"); whole {
+		key, _, _ = strings.Cut(rest, "_")
+	}
+	return segment(key)
 }
 
 // List returns one page of keys, sorted by ID. A limit of 0 means the node's default.

@@ -138,6 +138,7 @@ func (n *Node) serveRedis(l net.Listener) (stop func(context.Context) error, err
 	p := n.options.Patience
 	return resp.Serve(l, resp.Options{
 		Gateway: gateway, Limiter: n.public(), Store: n.public(), Logger: n.log, Version: n.options.Version,
-		FirstTimeout: p.Header, RestTimeout: p.Body, WriteTimeout: p.Answer, LargeBuffers: n.options.MaxHeldBytes / 4, OnFailure: n.group.Fail,
+		FirstTimeout: p.Header, RestTimeout: p.Body, WriteTimeout: p.Answer,
+		LargeBuffers: n.options.MaxHeldBytes / 4, MaxConnections: n.gatewayBounds().Total, OnFailure: n.group.Fail,
 	}).Stop, nil
 }

@@ -77,7 +77,7 @@ func TestNoFormOfARouteShowsAnotherTenant(t *testing.T) {
 		{"/v1/agents?top=100", nil, readers},
 		{"/v1/audit?limit=1000", nil, managers},
 	} {
-		for _, role := range access.Roles {
+		for _, role := range unscopedRoles {
 			if role.ClusterWide() && strings.HasPrefix(form.target, "/v1/audit") {
 				continue // this role may see the whole cluster
 			}

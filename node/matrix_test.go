@@ -20,92 +20,116 @@ import (
 // The roles that may use a route, as documented. They are repeated here so that a change of the rights table needs a
 // second edit.
 const (
-	everybody = "open"
-	anyKey    = "admin operator tenant-admin consumer read-only metrics"
-	tenantly  = "admin operator tenant-admin consumer"
-	readers   = "admin operator tenant-admin consumer read-only"
-	managers  = "admin operator tenant-admin"
-	viewers   = "admin operator tenant-admin read-only"
-	operators = "admin operator"
-	issuers   = "admin tenant-admin"
-	admins    = "admin"
-	scrapers  = "admin operator metrics"
+	everybody   = "open"
+	anyKey      = "admin operator tenant-admin consumer agent read-only metrics"
+	spenders    = "admin operator tenant-admin consumer agent"
+	selfReaders = "admin operator tenant-admin consumer agent read-only"
+	tenantly    = "admin operator tenant-admin consumer"
+	readers     = "admin operator tenant-admin consumer read-only"
+	managers    = "admin operator tenant-admin"
+	viewers     = "admin operator tenant-admin read-only"
+	operators   = "admin operator"
+	issuers     = "admin tenant-admin"
+	admins      = "admin"
+	scrapers    = "admin operator metrics"
 )
 
 // attempt is a request of the matrix. A request that would end the test (a node that leaves) is made invalid, so that
 // authorised callers get 400.
-type attempt struct{ path, body, may string }
+type attempt struct {
+	path, body, may string
+	scope           scoping
+}
+
+// scoping is what a route does for a key with a scope.
+type scoping int
+
+const (
+	wholeTenant scoping = iota // refuses the key
+	named                      // refuses names outside the scope
+	filtered                   // lists only what is in the scope
+	nameless                   // names no agent and no key of the store
+)
+
+// unscopedRoles are the roles that a key without a scope can have.
+var unscopedRoles = slices.DeleteFunc(slices.Clone(access.Roles), func(r access.Role) bool { return r == access.Agent })
 
 // matrix has an entry for each route of the public listener. The names in it
 // are those of things that the other tenant has.
 var matrix = map[string]attempt{
-	"POST /v1/agents/{agent}/consume":      {"/v1/agents/shared/consume", `{"tokens":1}`, tenantly},
-	"POST /v1/consume":                     {"/v1/consume", `{"checks":[{"agent":"shared"}]}`, tenantly},
-	"POST /v1/agents/{agent}/reservations": {"/v1/agents/shared/reservations", `{"tokens":1}`, tenantly},
-	"GET /v1/agents/{agent}/reservations":  {"/v1/agents/shared/reservations", "", readers},
-	"GET /v1/hold-stream":                  {"/v1/hold-stream", "", tenantly},
-	"GET /v1/reservations/{id}":            {"/v1/reservations/SHAREDHOLD", "", readers},
-	"DELETE /v1/reservations/{id}":         {"/v1/reservations/SHAREDHOLD", "", tenantly},
-	"POST /v1/reservations/{id}/settle":    {"/v1/reservations/SHAREDHOLD/settle", `{"tokens":1}`, tenantly},
-	"GET /v1/agents/{agent}":               {"/v1/agents/shared", "", readers},
-	"GET /v1/agents/{agent}/explain":       {"/v1/agents/shared/explain", "", readers},
-	"GET /v1/agents":                       {"/v1/agents?top=1000", "", readers},
-	"POST /v1/agents/{agent}/refund":       {"/v1/agents/shared/refund", `{"tokens":1}`, tenantly},
-	"POST /v1/agents/{agent}/reset":        {"/v1/agents/shared/reset", "", managers},
-	"DELETE /v1/agents/{agent}":            {"/v1/agents/shared", "", managers},
-	"POST /v1/agents/{agent}/stop":         {"/v1/agents/halted/stop", `{"reason":"mine"}`, managers},
-	"POST /v1/agents/{agent}/resume":       {"/v1/agents/halted/resume", "", managers},
-	"GET /v1/stops":                        {"/v1/stops", "", readers},
-	"GET /v1/policies":                     {"/v1/policies", "", readers},
-	"GET /v1/policies/{name}":              {"/v1/policies/shared", "", readers},
-	"PUT /v1/policies/{name}":              {"/v1/policies/other", `{"capacity":1,"refill_rate":1,"interval_seconds":1}`, managers},
-	"DELETE /v1/policies/{name}":           {"/v1/policies/shared", "", managers},
-	"GET /v1/pools":                        {"/v1/pools", "", readers},
-	"GET /v1/pools/{name}":                 {"/v1/pools/shared", "", readers},
-	"PUT /v1/pools/{name}":                 {"/v1/pools/mine", `{"capacity":-1}`, managers},
-	"DELETE /v1/pools/{name}":              {"/v1/pools/shared", "", managers},
-	"POST /v1/feedback":                    {"/v1/feedback", `{}`, tenantly},
-	"POST /v1/usage":                       {"/v1/usage", `{"event_id":"shared","agent":"shared","model":"shared"}`, tenantly},
-	"GET /v1/usage":                        {"/v1/usage", "", readers},
-	"GET /v1/usage/conflicts":              {"/v1/usage/conflicts", "", readers},
-	"POST /v1/usage/corrections":           {"/v1/usage/corrections", `{"event_id":"shared","reason":"mine","void":true}`, managers},
-	"GET /v1/usage/closing":                {"/v1/usage/closing", "", readers},
-	"PUT /v1/usage/closing":                {"/v1/usage/closing", `{"days":3}`, managers},
-	"POST /v1/prices/{model}/corrections":  {"/v1/prices/shared/corrections", `{"reason":"mine","currency":"USD"}`, managers},
-	"GET /v1/agents/{agent}/usage":         {"/v1/agents/shared/usage", "", readers},
-	"GET /v1/prices":                       {"/v1/prices", "", readers},
-	"GET /v1/prices/{model}":               {"/v1/prices/shared", "", readers},
-	"PUT /v1/prices/{model}":               {"/v1/prices/mine", `{"currency":"USD"}`, managers},
-	"DELETE /v1/prices/{model}":            {"/v1/prices/shared", "", managers},
-	"GET /v1/kv":                           {"/v1/kv?values=1", "", readers},
-	"POST /v1/kv":                          {"/v1/kv", `{"operations":[{"op":"get","key":"shared"},{"op":"delete","key":"shared"}]}`, tenantly},
-	"GET /v1/kv/{key}":                     {"/v1/kv/shared", "", readers},
-	"PUT /v1/kv/{key}":                     {"/v1/kv/mine", `"x"`, tenantly},
-	"DELETE /v1/kv/{key}":                  {"/v1/kv/shared", "", tenantly},
-	"POST /v1/kv/{key}/increment":          {"/v1/kv/count/increment", "", tenantly},
-	"GET /v1/cluster":                      {"/v1/cluster", "", viewers},
-	"POST /v1/cluster/join":                {"/v1/cluster/join", `{}`, operators},
-	"POST /v1/cluster/leave":               {"/v1/cluster/leave?no=1", "", operators},
-	"POST /v1/cluster/forget":              {"/v1/cluster/forget", `{}`, operators},
-	"GET /v1/cluster/gossip-keys":          {"/v1/cluster/gossip-keys", "", operators},
-	"POST /v1/cluster/gossip-keys":         {"/v1/cluster/gossip-keys", `{"key":"c2hvcnQ="}`, operators},
-	"POST /v1/backup":                      {"/v1/backup", `{}`, operators},
-	"GET /v1/keys":                         {"/v1/keys", "", issuers},
-	"POST /v1/keys":                        {"/v1/keys", `{"role":"king"}`, issuers},
-	"POST /v1/keys/{id}/rotate":            {"/v1/keys/SHAREDKEY/rotate", "", issuers},
-	"DELETE /v1/keys/{id}":                 {"/v1/keys/SHAREDKEY", "", issuers},
-	"GET /v1/tenants":                      {"/v1/tenants", "", readers},
-	"GET /v1/tenants/{tenant}":             {"/v1/tenants/marker-tenant", "", readers},
-	"PUT /v1/tenants/{tenant}":             {"/v1/tenants/marker-tenant", `{"quota":{"agents":-1}}`, admins},
-	"DELETE /v1/tenants/{tenant}":          {"/v1/tenants/marker-tenant", "", admins},
-	"GET /v1/whoami":                       {"/v1/whoami", "", anyKey},
-	"GET /v1/stream/stats":                 {"/v1/stream/stats?once=1", "", viewers},
-	"GET /v1/audit":                        {"/v1/audit", "", managers},
-	"GET /metrics":                         {"/metrics", "", scrapers},
-	"GET /livez":                           {"/livez", "", everybody},
-	"GET /readyz":                          {"/readyz", "", everybody},
-	"GET /healthz":                         {"/healthz", "", everybody},
-	"GET /openapi.yaml":                    {"/openapi.yaml", "", everybody},
+	"POST /v1/agents/{agent}/consume":      {"/v1/agents/shared/consume", `{"tokens":1}`, spenders, named},
+	"POST /v1/consume":                     {"/v1/consume", `{"checks":[{"agent":"shared"}]}`, spenders, named},
+	"POST /v1/agents/{agent}/reservations": {"/v1/agents/shared/reservations", `{"tokens":1}`, spenders, named},
+	"GET /v1/agents/{agent}/reservations":  {"/v1/agents/shared/reservations", "", selfReaders, named},
+	"GET /v1/hold-stream":                  {"/v1/hold-stream", "", tenantly, nameless},
+	"GET /v1/reservations/{id}":            {"/v1/reservations/SHAREDHOLD", "", selfReaders, named},
+	"DELETE /v1/reservations/{id}":         {"/v1/reservations/SHAREDHOLD", "", spenders, named},
+	"POST /v1/reservations/{id}/settle":    {"/v1/reservations/SHAREDHOLD/settle", `{"tokens":1}`, spenders, named},
+	"GET /v1/agents/{agent}":               {"/v1/agents/shared", "", selfReaders, named},
+	"GET /v1/agents/{agent}/explain":       {"/v1/agents/shared/explain", "", selfReaders, named},
+	"GET /v1/agents":                       {"/v1/agents?top=1000", "", selfReaders, filtered},
+	"POST /v1/agents/{agent}/refund":       {"/v1/agents/shared/refund", `{"tokens":1}`, tenantly, named},
+	"POST /v1/agents/{agent}/reset":        {"/v1/agents/shared/reset", "", managers, named},
+	"DELETE /v1/agents/{agent}":            {"/v1/agents/shared", "", managers, named},
+	"POST /v1/agents/{agent}/stop":         {"/v1/agents/halted/stop", `{"reason":"mine"}`, managers, named},
+	"POST /v1/agents/{agent}/resume":       {"/v1/agents/halted/resume", "", managers, named},
+	"GET /v1/stops":                        {"/v1/stops", "", selfReaders, filtered},
+	"GET /v1/policies":                     {"/v1/policies", "", readers, wholeTenant},
+	"GET /v1/policies/{name}":              {"/v1/policies/shared", "", readers, wholeTenant},
+	"PUT /v1/policies/{name}": {
+		"/v1/policies/other", `{"capacity":1,"refill_rate":1,"interval_seconds":1}`, managers, wholeTenant,
+	},
+	"DELETE /v1/policies/{name}": {"/v1/policies/shared", "", managers, wholeTenant},
+	"GET /v1/pools":              {"/v1/pools", "", readers, wholeTenant},
+	"GET /v1/pools/{name}":       {"/v1/pools/shared", "", readers, wholeTenant},
+	"PUT /v1/pools/{name}":       {"/v1/pools/mine", `{"capacity":-1}`, managers, wholeTenant},
+	"DELETE /v1/pools/{name}":    {"/v1/pools/shared", "", managers, wholeTenant},
+	"POST /v1/feedback":          {"/v1/feedback", `{}`, tenantly, wholeTenant},
+	"POST /v1/usage":             {"/v1/usage", `{"event_id":"shared","agent":"shared","model":"shared"}`, spenders, named},
+	"GET /v1/usage":              {"/v1/usage", "", readers, wholeTenant},
+	"GET /v1/usage/conflicts":    {"/v1/usage/conflicts", "", readers, wholeTenant},
+	"POST /v1/usage/corrections": {
+		"/v1/usage/corrections", `{"event_id":"shared","reason":"mine","void":true}`, managers, wholeTenant,
+	},
+	"GET /v1/usage/closing":               {"/v1/usage/closing", "", readers, wholeTenant},
+	"PUT /v1/usage/closing":               {"/v1/usage/closing", `{"days":3}`, managers, wholeTenant},
+	"POST /v1/prices/{model}/corrections": {"/v1/prices/shared/corrections", `{"reason":"mine","currency":"USD"}`, managers, wholeTenant},
+	"GET /v1/agents/{agent}/usage":        {"/v1/agents/shared/usage", "", selfReaders, named},
+	"GET /v1/prices":                      {"/v1/prices", "", readers, nameless},
+	"GET /v1/prices/{model}":              {"/v1/prices/shared", "", readers, nameless},
+	"PUT /v1/prices/{model}":              {"/v1/prices/mine", `{"currency":"USD"}`, managers, wholeTenant},
+	"DELETE /v1/prices/{model}":           {"/v1/prices/shared", "", managers, wholeTenant},
+	"GET /v1/kv":                          {"/v1/kv?values=1", "", selfReaders, filtered},
+	"POST /v1/kv": {
+		"/v1/kv", `{"operations":[{"op":"get","key":"shared"},{"op":"delete","key":"shared"}]}`, spenders, named,
+	},
+	"GET /v1/kv/{key}":             {"/v1/kv/shared", "", selfReaders, named},
+	"PUT /v1/kv/{key}":             {"/v1/kv/mine", `"x"`, spenders, named},
+	"DELETE /v1/kv/{key}":          {"/v1/kv/shared", "", spenders, named},
+	"POST /v1/kv/{key}/increment":  {"/v1/kv/count/increment", "", spenders, named},
+	"GET /v1/cluster":              {"/v1/cluster", "", viewers, nameless},
+	"POST /v1/cluster/join":        {"/v1/cluster/join", `{}`, operators, wholeTenant},
+	"POST /v1/cluster/leave":       {"/v1/cluster/leave?no=1", "", operators, wholeTenant},
+	"POST /v1/cluster/forget":      {"/v1/cluster/forget", `{}`, operators, wholeTenant},
+	"GET /v1/cluster/gossip-keys":  {"/v1/cluster/gossip-keys", "", operators, wholeTenant},
+	"POST /v1/cluster/gossip-keys": {"/v1/cluster/gossip-keys", `{"key":"c2hvcnQ="}`, operators, wholeTenant},
+	"POST /v1/backup":              {"/v1/backup", `{}`, operators, wholeTenant},
+	"GET /v1/keys":                 {"/v1/keys", "", issuers, filtered},
+	"POST /v1/keys":                {"/v1/keys", `{"role":"king"}`, issuers, nameless},
+	"POST /v1/keys/{id}/rotate":    {"/v1/keys/SHAREDKEY/rotate", "", issuers, named},
+	"DELETE /v1/keys/{id}":         {"/v1/keys/SHAREDKEY", "", issuers, named},
+	"GET /v1/tenants":              {"/v1/tenants", "", readers, wholeTenant},
+	"GET /v1/tenants/{tenant}":     {"/v1/tenants/marker-tenant", "", readers, wholeTenant},
+	"PUT /v1/tenants/{tenant}":     {"/v1/tenants/marker-tenant", `{"quota":{"agents":-1}}`, admins, wholeTenant},
+	"DELETE /v1/tenants/{tenant}":  {"/v1/tenants/marker-tenant", "", admins, wholeTenant},
+	"GET /v1/whoami":               {"/v1/whoami", "", anyKey, nameless},
+	"GET /v1/stream/stats":         {"/v1/stream/stats?once=1", "", viewers, wholeTenant},
+	"GET /v1/audit":                {"/v1/audit", "", managers, wholeTenant},
+	"GET /metrics":                 {"/metrics", "", scrapers, wholeTenant},
+	"GET /livez":                   {"/livez", "", everybody, nameless},
+	"GET /readyz":                  {"/readyz", "", everybody, nameless},
+	"GET /healthz":                 {"/healthz", "", everybody, nameless},
+	"GET /openapi.yaml":            {"/openapi.yaml", "", everybody, nameless},
 }
 
 // routesOfContract returns the routes of the public listener by openapi.yaml.
@@ -172,7 +196,11 @@ func (g *gated) make(tenant string, role access.Role) {
 	if verdict != access.Admitted {
 		g.t.Fatal("the administrator is not admitted")
 	}
-	k, err := g.node.service.CreateAPIKey(g.t.Context(), by, wire.NewAPIKey{Role: string(role), Tenant: tenant})
+	key := wire.NewAPIKey{Role: string(role), Tenant: tenant}
+	if role == access.Agent {
+		key.Agents, key.KVPrefix = "*", "s"
+	}
+	k, err := g.node.service.CreateAPIKey(g.t.Context(), by, key)
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -279,7 +307,7 @@ func TestRolesByRoute(t *testing.T) {
 		if len(slices.Compact(texts)) > 1 {
 			t.Errorf("%s tells one bad key from another: %q", route, texts)
 		}
-		for _, role := range access.Roles {
+		for _, role := range unscopedRoles {
 			status, text := g.call(method, path, a.body, g.key(own, role))
 			may := a.may == everybody || slices.Contains(strings.Fields(a.may), string(role))
 			if refused := status == http.StatusForbidden || status == http.StatusUnauthorized; may == refused {

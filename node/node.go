@@ -179,6 +179,7 @@ func (n *Node) reopenAsNewNode(ctx context.Context, cause error) (*Node, error) 
 }
 
 func newNode(o Options) *Node {
+	o.Logger = withoutKeys(o.Logger)
 	n := &Node{
 		options:   o,
 		log:       o.Logger,

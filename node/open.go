@@ -256,6 +256,7 @@ func (n *Node) openGossip(s *sockets) error {
 	if err != nil {
 		return err
 	}
+	n.client.Auth.ExpectUnsigned(func() bool { return peering.HasUnsigned(n.membership.Others()) })
 	n.cleanups.add("gossip", n.leaveGossip)
 	n.group.Go("gossip", func(ctx context.Context) error {
 		select {

@@ -50,8 +50,8 @@ func (n *Node) peerConfig(f TLSFiles) (*tls.Config, error) {
 }
 
 // protectSnapshot sends the store to nodes only. If the owner secret authenticates nodes, unsigned
-// requests of the same user are accepted, since nodes of version 19c2791 send them. But a proxy of
-// that user could forward the plain GET of another user.
+// requests of the same user are accepted while a member of version 19c2791 sends them. But a proxy
+// of that user could forward the plain GET of another user.
 func (n *Node) protectSnapshot(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, signed := api.PeerOf(r.Context())

@@ -42,7 +42,7 @@ func (s *stranger) page(after, seq, consumed uint64) *antientropy.Page {
 // postPeer sends one message to the peer listener.
 func postPeer(t *testing.T, n *Node, path, contentType string, body []byte) (int, []byte) {
 	t.Helper()
-	resp, err := testClient.Post("http://"+n.PeerAddr()+path, contentType, bytes.NewReader(body))
+	resp, err := testClient.Post(unsignedURL(n)+path, contentType, bytes.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,6 +52,12 @@ func postPeer(t *testing.T, n *Node, path, contentType string, body []byte) (int
 		t.Fatal(err)
 	}
 	return resp.StatusCode, answer
+}
+
+// unsignedURL returns the URL of the peer listener, which from now on behaves as if a member of the first release were alive.
+func unsignedURL(n *Node) string {
+	n.client.Auth.ExpectUnsigned(func() bool { return true })
+	return "http://" + n.PeerAddr()
 }
 
 func framed(pages ...*antientropy.Page) []byte { return peering.Frames(pages...)[0] }
@@ -121,7 +127,7 @@ func TestAMessageThatIsTooLargeIsNotEvenRead(t *testing.T) {
 	n := open(t, peered(t, "a"))
 	waitReady(t, n)
 	// The refusal may come while the body is still being sent, which then fails.
-	resp, err := testClient.Post("http://"+n.PeerAddr()+"/v1/merge", wire.ContentTypeMerge, bytes.NewReader(make([]byte, 5<<20)))
+	resp, err := testClient.Post(unsignedURL(n)+"/v1/merge", wire.ContentTypeMerge, bytes.NewReader(make([]byte, 5<<20)))
 	if err != nil {
 		return
 	}
@@ -156,7 +162,7 @@ func TestTheProtocolCanBeSpokenInJSON(t *testing.T) {
 	if err != nil || !bytes.Contains(last, []byte("durable")) || len(got.Entries) != 1 || got.Entries[0].Row.Consumed != 5*ratelimit.Token {
 		t.Errorf("%d lines: %s, %v", len(lines), answer, err)
 	}
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.PeerAddr()+"/v1/digest", nil)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, unsignedURL(n)+"/v1/digest", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +190,7 @@ func TestANodeThatHasNotBegunHandsNothingOut(t *testing.T) {
 	o.SyncWait = 10 * patience
 	n := open(t, o)
 	for _, path := range []string{"/v1/digest", "/v1/snapshot"} {
-		resp, err := testClient.Get("http://" + n.PeerAddr() + path)
+		resp, err := testClient.Get(unsignedURL(n) + path)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -416,7 +416,7 @@ func TestADonorThatBreaksOffLeavesNothingBehind(t *testing.T) {
 	if vectors, err := b.store.Vectors(); err != nil || len(vectors) != 0 {
 		t.Errorf("half a state left %v, %v", vectors, err)
 	}
-	if err := b.newBootstrap().Load(t.Context(), membership.Member{Name: "a", Peer: a.PeerAddr()}); err != nil {
+	if err := b.newBootstrap().Load(t.Context(), membership.Member{Node: a.id.node, Name: "a", Peer: a.PeerAddr()}); err != nil {
 		t.Fatal(err)
 	}
 	self, _, err := b.store.Self()

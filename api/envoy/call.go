@@ -71,7 +71,7 @@ func (s *Server) answer(ctx context.Context, caller *access.Caller, tenant strin
 	if err := s.Gateway.AdmitMore(caller, len(c.items)-1, s.Gateway.Now()); err != nil {
 		return err
 	}
-	if err := s.decide(ctx, tenant, c.items); err != nil {
+	if err := s.decide(ctx, caller, tenant, c.items); err != nil {
 		return err
 	}
 	for i := range c.items {

@@ -1,11 +1,13 @@
 package envoy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strings"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/envoy/descriptor"
 	"github.com/openclaw/clawd/api/wire"
@@ -74,14 +76,21 @@ func anyDenied(items []item) bool {
 }
 
 // decide answers the descriptors of a request. Holds stay open only if Envoy will forward it.
-func (s *Server) decide(ctx context.Context, tenant string, items []item) error {
+func (s *Server) decide(ctx context.Context, caller *access.Caller, tenant string, items []item) error {
+	var failed error
 	for i := range items {
-		if err := s.match(tenant, &items[i]); err != nil {
+		it := &items[i]
+		if err := s.match(tenant, it); err != nil {
 			return err
+		}
+		if err := permit(caller, it); err != nil && it.op.reports() {
+			it.answer, failed = answer{result: unmatched}, err
+		} else if err != nil { // a denial, because Envoy forwards a request after an error
+			it.answer = answer{}
+			it.set(api.Decision{Policy: ratelimit.AlwaysDeny, RetryAfter: ratelimit.Never})
 		}
 	}
 	replace(items)
-	var failed error
 	together := s.Atomic && len(items) > 1
 	for i := range items {
 		if it := &items[i]; it.result == undecided && (!together || it.op != opConsume) {
@@ -106,6 +115,19 @@ func (s *Server) decide(ctx context.Context, tenant string, items []item) error 
 		return nil
 	}
 	return failed
+}
+
+// permit returns an error unless the key of the gateway allows a descriptor.
+func permit(caller *access.Caller, it *item) error {
+	switch {
+	case it.op == opSettle: // the hold knows its agent
+		return nil
+	case it.op == opRefund:
+		return cmp.Or(api.PermitAgent(caller, it.request.Agent), api.PermitRefund(caller))
+	case it.limit.seconds > 0:
+		return cmp.Or(api.PermitAgent(caller, it.request.Agent), api.PermitOwnLimit(caller))
+	}
+	return api.PermitAgent(caller, it.request.Agent)
 }
 
 // match finds the limit of a descriptor, and answers it if nothing has to be counted.

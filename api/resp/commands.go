@@ -102,8 +102,32 @@ func (c *conn) execute(args [][]byte) {
 	case len(args) < cmd.least || cmd.most > 0 && len(args) > cmd.most:
 		c.reject("wrong number of arguments for '%s' command", bytes.ToLower(name))
 	default:
+		if err := c.permitKeys(&cmd, args); err != nil {
+			c.refuse(err)
+			return
+		}
 		cmd.run(c, tenant, args)
 	}
+}
+
+// permitKeys checks the keys of a command for the store, and counts each as a request. SCAN has no keys, and restricts its prefix.
+func (c *conn) permitKeys(cmd *command, args [][]byte) error {
+	if cmd.needs != access.Read && cmd.needs != access.Store || string(args[0]) == "SCAN" {
+		return nil
+	}
+	keys, use := args[1:2], api.Writing
+	switch {
+	case string(args[0]) == "DEL":
+		keys, use = args[1:], api.Deleting
+	case cmd.needs == access.Read: // these commands have no other arguments
+		keys, use = args[1:], api.Reading
+	}
+	for _, key := range keys {
+		if err := api.PermitKey(c.caller, alias(key), use); err != nil {
+			return err
+		}
+	}
+	return c.server.Gateway.AdmitMore(c.caller, len(keys)-1, c.now)
 }
 
 // reject replies that a command is invalid.
@@ -199,6 +223,12 @@ func (c *conn) authenticate(key []byte) bool {
 	if err != nil {
 		c.became(api.GatewayRejected)
 		c.out.fail("WRONGPASS", "this is not a valid API key (ock_…)")
+		return false
+	}
+	if !c.takePlace(caller) {
+		c.became(api.GatewayRejected)
+		c.out.fail("ERR", "max number of clients reached: this tenant has its share of the connections (max-connections)")
+		c.closes = true
 		return false
 	}
 	c.key, c.caller, c.failed, c.known = slices.Clone(key), caller, nil, true

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/access"
@@ -33,6 +34,10 @@ type conn struct {
 	name   string // by CLIENT SETNAME
 	local  bool
 	key    []byte // the API key of AUTH
+
+	holder  atomic.Pointer[access.Caller] // whose tenant has a place for the connection; the server reads it
+	endedAt time.Time                     // when the server found that its key has ended, under the server's lock
+	payer   *access.Caller                // whose tenant pays for a large buffer
 
 	in     []byte // n bytes have arrived and are not answered yet
 	n      int
@@ -68,13 +73,34 @@ func newConn(s *Server, nc net.Conn) *conn {
 // serve answers commands until the connection ends.
 func (c *conn) serve() {
 	c.in = make([]byte, smallBuffer)
-	if _, err := c.server.Gateway.Identify(nil, c.local, c.server.Gateway.Now()); err == nil {
+	if caller, err := c.server.Gateway.Identify(nil, c.local, c.server.Gateway.Now()); err == nil && c.takePlace(caller) {
 		c.known = true
 	} else {
 		c.armed = true
 		_ = c.SetReadDeadline(time.Now().Add(c.server.FirstTimeout))
 	}
 	c.loop.Run(c.Conn, c)
+}
+
+// takePlace counts the connection for the tenant of a caller, if its share allows that.
+func (c *conn) takePlace(caller *access.Caller) bool {
+	if caller == nil {
+		return true
+	}
+	if old := c.holder.Load(); old == nil || old.Tenant != caller.Tenant {
+		if !c.server.connections.TakeAs(caller, 1) {
+			return false
+		}
+		c.leavePlace()
+	}
+	c.holder.Store(caller)
+	return true
+}
+
+func (c *conn) leavePlace() {
+	if old := c.holder.Swap(nil); old != nil {
+		c.server.connections.Give(old.TenantName(), 1)
+	}
 }
 
 // Buffer implements readloop.Handler.
@@ -125,9 +151,9 @@ func (c *conn) arm() {
 // makeRoom adapts the buffer to the command that has begun.
 func (c *conn) makeRoom() bool {
 	if c.n == 0 && len(c.in) > pipeBuffer {
-		return c.resize(smallBuffer, c.server.LargeBuffers)
+		return c.resize(smallBuffer)
 	}
-	if c.need <= len(c.in) || c.resize(max(c.need, min(2*len(c.in), full.total)), c.server.LargeBuffers) {
+	if c.need <= len(c.in) || c.resize(max(c.need, min(2*len(c.in), full.total))) {
 		return true
 	}
 	c.out.fail("TRYAGAIN", "too many large commands are in progress: repeat the command")
@@ -135,13 +161,18 @@ func (c *conn) makeRoom() bool {
 	return false
 }
 
-// resize replaces the buffer, unless all large ones would then have more than most bytes. 0 frees it.
-func (c *conn) resize(size int, most int64) bool {
+// resize replaces the buffer, unless the large ones of the tenant would exceed its share. 0 frees it.
+func (c *conn) resize(size int) bool {
+	if len(c.in) <= smallBuffer {
+		c.payer = c.holder.Load()
+	}
 	more := beyondSmall(size) - beyondSmall(len(c.in))
-	if c.server.large.Add(more) > most && more > 0 {
-		c.server.large.Add(-more)
+	if more < 0 {
+		c.server.buffers.Give(c.payer.TenantName(), -more)
+	} else if more > 0 && !c.server.buffers.TakeAs(c.payer, more) {
 		return false
 	}
+	c.server.large.Add(more)
 	in := make([]byte, size)
 	copy(in, c.in[:min(c.n, size)])
 	c.in = in
@@ -169,8 +200,9 @@ func (c *conn) answer() {
 	c.flushWrites()
 	c.n = copy(c.in, c.in[at:c.n])
 	c.timed = c.timed && at == 0
-	if filled && at > 0 && len(c.in) < pipeBuffer { // fewer reads for a client that sends many commands at a time
-		c.resize(2*len(c.in), c.server.LargeBuffers/2) // the other half remains for large commands
+	// A client that sends many commands at a time gets a buffer for fewer reads, as long as most memory remains for large commands.
+	if c.known && filled && at > 0 && len(c.in) < pipeBuffer && c.server.large.Load() < c.server.LargeBuffers/4 {
+		c.resize(2 * len(c.in))
 	}
 	if cap(c.args) > greeting.args {
 		c.args = nil

@@ -42,13 +42,24 @@ func runMultiGet(c *conn, tenant string, args [][]byte) {
 	}
 }
 
-// runExists answers EXISTS key...
+// maxExistsBytes bounds the values that one EXISTS loads. Unlike those of MGET, the client does not have to receive them.
+const maxExistsBytes = 64 << 20
+
+// runExists answers EXISTS key... It reads a repeated key once.
 func runExists(c *conn, tenant string, args [][]byte) {
-	n := int64(0)
+	n, loaded, exists := int64(0), 0, map[string]bool{}
 	for _, arg := range args[1:] {
-		_, found, ok := c.read(tenant, arg)
-		if !ok {
-			return
+		found, known := exists[alias(arg)]
+		if !known {
+			if loaded > maxExistsBytes {
+				c.reject("the values of these keys have more than %d bytes: send EXISTS with fewer keys", maxExistsBytes)
+				return
+			}
+			rec, there, ok := c.read(tenant, arg)
+			if !ok {
+				return
+			}
+			found, exists[alias(arg)], loaded = there, there, loaded+len(rec.Value)
 		}
 		if found {
 			n++

@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,33 +16,66 @@ import (
 type cursors struct {
 	mu    sync.Mutex
 	count uint64
-	ring  [1024]cursor
+	total int
+	of    map[scanner][]cursor // oldest first
 }
+
+// scanner is who may continue a scan, and whose further scans replace its cursor.
+type scanner struct{ tenant, prefix string }
 
 type cursor struct {
-	id            uint64
-	tenant, after string
+	id    uint64
+	after string
 }
 
-// add returns the cursor for a position. It replaces the oldest one.
-func (s *cursors) add(tenant, after string) uint64 {
+const (
+	maxOwnCursors = 1024
+	maxCursors    = 16 * maxOwnCursors
+)
+
+// add returns the cursor for a position. If there are too many, it removes the oldest one of the scanner that has the most.
+func (s *cursors) add(by scanner, after string) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.of == nil {
+		s.of = make(map[scanner][]cursor)
+	}
 	s.count++
-	s.ring[s.count%uint64(len(s.ring))] = cursor{s.count, tenant, strings.Clone(after)}
+	s.total++
+	s.of[by] = append(s.of[by], cursor{s.count, strings.Clone(after)})
+	if s.total > maxCursors {
+		for other, list := range s.of {
+			if len(list) > len(s.of[by]) {
+				by = other
+			}
+		}
+	} else if len(s.of[by]) <= maxOwnCursors {
+		return s.count
+	}
+	s.total--
+	s.of[by][0] = cursor{}
+	if s.of[by] = s.of[by][1:]; len(s.of[by]) == 0 {
+		delete(s.of, by)
+	}
 	return s.count
 }
 
-func (s *cursors) find(tenant string, id uint64) (after string, found bool) {
+func (s *cursors) find(by scanner, id uint64) (after string, found bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := &s.ring[id%uint64(len(s.ring))]
-	return c.after, id != 0 && c.id == id && c.tenant == tenant
+	i, found := slices.BinarySearchFunc(s.of[by], id, func(c cursor, id uint64) int { return cmp.Compare(c.id, id) })
+	if !found {
+		return "", false
+	}
+	return s.of[by][i].after, true
 }
 
 const (
 	defaultCount = 10
 	maxCount     = 1000
+	// maxMatchWork bounds the keys of a page times the bytes of the pattern after its prefix. Each such byte may be compared with each
+	// byte of a key.
+	maxMatchWork = 16 << 10
 )
 
 // runScan answers SCAN cursor [MATCH pattern] [COUNT count] [TYPE type].
@@ -50,16 +85,21 @@ func runScan(c *conn, tenant string, args [][]byte) {
 		c.reject("invalid cursor")
 		return
 	}
-	page := api.Page{Tenant: tenant, Limit: defaultCount}
+	page, by := api.Page{Tenant: tenant, Limit: defaultCount}, scanner{tenant, c.caller.Scope().KVPrefix}
 	if id != 0 {
 		var found bool
-		if page.After, found = c.server.cursors.find(tenant, id); !found {
+		if page.After, found = c.server.cursors.find(by, id); !found {
 			c.reject("unknown cursor: it is too old or of another node; begin again with SCAN 0")
 			return
 		}
 	}
 	pattern, all, ok := c.parseScan(args[2:], &page)
 	if !ok {
+		return
+	}
+	page.Limit = min(page.Limit, max(maxMatchWork/(len(pattern)-len(page.Prefix)+1), 1)) // COUNT is only a hint
+	if page.Prefix, err = api.PermitPrefix(c.caller, page.Prefix); err != nil {
+		c.refuse(err)
 		return
 	}
 	list, more, err := c.server.Store.ListKeys(c.server.ctx, page, false)
@@ -69,7 +109,7 @@ func runScan(c *conn, tenant string, args [][]byte) {
 	}
 	next := uint64(0)
 	if more {
-		next = c.server.cursors.add(tenant, list[len(list)-1].Key)
+		next = c.server.cursors.add(by, list[len(list)-1].Key)
 	}
 	c.out.array(2)
 	c.out.text(strconv.FormatUint(next, 10))
@@ -96,8 +136,11 @@ func (c *conn) parseScan(options [][]byte, page *api.Page) (pattern string, all,
 				c.reject(`the pattern has [ or \: only * and ? are supported`)
 				return "", false, false
 			}
-			pattern = value
-			page.Prefix = value[:min(len(value), strings.IndexAny(value+"*", "*?"))]
+			if len(value) > maxMatchWork {
+				c.reject("the pattern is longer than %d bytes", maxMatchWork)
+				return "", false, false
+			}
+			pattern, page.Prefix = value, glob.Prefix(value)
 		case "COUNT":
 			n, err := strconv.Atoi(value)
 			if err != nil || n < 1 {

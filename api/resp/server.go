@@ -1,15 +1,18 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"net"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/readloop"
 )
@@ -44,6 +47,8 @@ type Options struct {
 	FirstTimeout, RestTimeout, WriteTimeout time.Duration
 	// LargeBuffers bounds the memory of all buffers that are larger than usual.
 	LargeBuffers int64
+	// MaxConnections is the bound of the listener, of which each tenant gets a share.
+	MaxConnections int
 	// OnFailure is called when the listener fails.
 	OnFailure func(error)
 }
@@ -53,12 +58,14 @@ type Server struct {
 	Options
 	cursors cursors
 
-	listener net.Listener
-	ctx      context.Context // of the commands; ends when Stop gives up
-	cancel   context.CancelFunc
-	draining atomic.Bool
-	large    atomic.Int64
-	ids      atomic.Int64 // of connections
+	listener             net.Listener
+	ctx                  context.Context // of the commands; ends when Stop gives up
+	cancel               context.CancelFunc
+	stopSweep            func()
+	draining             atomic.Bool
+	large                atomic.Int64 // bytes of large buffers
+	buffers, connections *access.Shares
+	ids                  atomic.Int64 // of connections
 
 	mu    sync.Mutex
 	conns map[*conn]struct{}
@@ -68,10 +75,33 @@ type Server struct {
 // Serve answers the connections of l until Stop.
 func Serve(l net.Listener, o Options) *Server {
 	s := &Server{Options: o, listener: l, conns: make(map[*conn]struct{})}
+	s.buffers, s.connections = access.NewShares(o.LargeBuffers), access.NewShares(int64(cmp.Or(o.MaxConnections, math.MaxInt32)))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.stopSweep = api.Watch(o.Gateway.Now, nil, s.closeEnded, nil)
 	s.wg.Add(1)
 	go s.accept()
 	return s
+}
+
+// farewell is how long a connection stays open after its key has ended, so that a busy client gets the error and can send another key.
+const farewell = time.Second
+
+// closeEnded closes the connections whose keys have ended. They would otherwise keep their places for ever.
+func (s *Server) closeEnded() error {
+	now := s.Gateway.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		switch {
+		case !errors.Is(api.Recheck(c.holder.Load(), now), api.ErrUnauthorized):
+			c.endedAt = time.Time{}
+		case c.endedAt.IsZero():
+			c.endedAt = now
+		case now.Sub(c.endedAt) >= farewell:
+			_ = c.SetDeadline(time.Unix(1, 0)) // not Close, which with TLS may wait for the client
+		}
+	}
+	return nil
 }
 
 func (s *Server) accept() {
@@ -103,7 +133,8 @@ func (s *Server) end(c *conn) {
 		s.Logger.Error("connection handler panicked", "listener", "redis", "panic", p, "stack", string(debug.Stack()))
 	}
 	_ = c.Close()
-	c.resize(0, 0)
+	c.resize(0)
+	c.leavePlace()
 	s.mu.Lock()
 	delete(s.conns, c)
 	s.mu.Unlock()
@@ -113,6 +144,7 @@ func (s *Server) end(c *conn) {
 // Stop closes the listener and idle connections, and waits until the others have the replies to their commands. When ctx ends,
 // it closes them.
 func (s *Server) Stop(ctx context.Context) error {
+	s.stopSweep()
 	s.mu.Lock()
 	s.draining.Store(true)
 	for c := range s.conns {

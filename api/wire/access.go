@@ -59,6 +59,7 @@ type APIKey struct {
 	Replaces  string   `json:"replaces,omitempty"`   // ID of the key that it replaces
 	Agents    Patterns `json:"agents,omitempty"`
 	KVPrefix  string   `json:"kv_prefix,omitempty"`
+	Policy    string   `json:"policy,omitempty"` // has the budget; only in the response that creates both
 }
 
 // NewAPIKey is the body of POST /v1/keys.
@@ -71,6 +72,9 @@ type NewAPIKey struct {
 	// have this prefix. A key with neither reaches its whole tenant.
 	Agents   Patterns `json:"agents,omitempty"`
 	KVPrefix string   `json:"kv_prefix,omitempty"`
+	// Budget is a list of [UNIT=]AMOUNT/PERIOD[@ZONE], separated by commas, such as "5/day,tokens=2000000/month". The node stores
+	// it in the policy that has the name of the one element of Agents.
+	Budget string `json:"budget,omitempty"`
 }
 
 // RotateAPIKey is the body of POST /v1/keys/{id}/rotate.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/client"
 )
 
@@ -25,7 +26,8 @@ func (c *cli) actionCommand(a action) *cobra.Command {
 			if err := a.do(cl)(ctx, args[0]); err != nil {
 				return err
 			}
-			return c.showResult(map[string]any{a.member: args[0], a.done: true}, "%s  %s", a.done, printable(args[0]))
+			name := access.Mask(args[0])
+			return c.showResult(map[string]any{a.member: name, a.done: true}, "%s  %s", a.done, printable(name))
 		}),
 	})
 }

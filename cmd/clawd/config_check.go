@@ -6,11 +6,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	yaml "go.yaml.in/yaml/v3"
+
+	"github.com/openclaw/clawd/access"
 )
 
 func (c *cli) configCommand() *cobra.Command {
@@ -28,7 +31,7 @@ func (c *cli) configCheckCommand() *cobra.Command {
 		Long: `Print the settings that 'clawd serve' would use with the same flags, environment
 and file, the source of each value, and all errors, including those in the files
 that the settings name. It neither starts a node nor opens a socket. The output
-is a valid configuration file.`,
+is a valid configuration file, except that it hides passwords and tokens in URLs.`,
 		Example: `  clawd config check --config /etc/clawd/clawd.yaml`,
 		RunE:    func(*cobra.Command, []string) error { return c.configCheck(cfg) },
 	})
@@ -53,7 +56,7 @@ func (c *cli) configCheck(cfg *config) error {
 	err = errors.Join(err, o.CheckFiles(), checkDataDir(o.DataDir))
 	report := cfg.report(err)
 	if !report.OK && c.format != formatJSON {
-		c.printError(err)
+		c.printError(errors.New(hideInURLs(err.Error())))
 		if cfg.unread {
 			return silentError{exitUsage} // the defaults would look like the settings of the file
 		}
@@ -88,7 +91,7 @@ func (c *config) report(err error) configReport {
 		r.Config[configKey(f.Name)] = configSetting{settingValue(f), string(c.source(f))}
 	})
 	if err != nil {
-		r.Problems = strings.Split(err.Error(), "\n")
+		r.Problems = strings.Split(hideInURLs(err.Error()), "\n")
 	}
 	return r
 }
@@ -113,10 +116,11 @@ func (c *config) source(f *pflag.Flag) source {
 func settingValue(f *pflag.Flag) any {
 	switch v := f.Value.(type) {
 	case pflag.SliceValue:
-		if list := v.GetSlice(); len(list) > 0 {
-			return list
+		list := []string{}
+		for _, item := range v.GetSlice() {
+			list = append(list, hideInURLs(item))
 		}
-		return []string{}
+		return list
 	}
 	switch f.Value.Type() {
 	case "bool":
@@ -132,7 +136,22 @@ func settingValue(f *pflag.Flag) any {
 			return n
 		}
 	}
-	return f.Value.String()
+	if f.Name == "webhook-url" { // receivers put tokens into the path
+		return hideInURLs(urlPath.ReplaceAllString(f.Value.String(), "${1}"+redacted))
+	}
+	return hideInURLs(f.Value.String())
+}
+
+var (
+	urlUser  = regexp.MustCompile(`(://)[^/\s]*@`)
+	urlQuery = regexp.MustCompile(`(://[^?\s]*\?)[^\s"]+`)
+	urlPath  = regexp.MustCompile(`(://[^/]*/).+`)
+)
+
+// hideInURLs replaces the user, the password and the query of each URL in text, and the secrets of API keys.
+func hideInURLs(text string) string {
+	text = urlUser.ReplaceAllString(access.Mask(text), "${1}"+redacted+"@")
+	return urlQuery.ReplaceAllString(text, "${1}"+redacted)
 }
 
 // writeYAML prints a configuration file; a comment names the source of each value that is not a

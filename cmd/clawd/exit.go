@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/node"
 )
@@ -78,7 +79,7 @@ func (c *cli) report(err error) int {
 
 // printError prints an error on one line, or several errors as a list.
 func (c *cli) printError(err error) {
-	lines := strings.Split(strings.TrimSpace(err.Error()), "\n")
+	lines := strings.Split(strings.TrimSpace(access.Mask(err.Error())), "\n")
 	if len(lines) == 1 {
 		fmt.Fprintf(c.stderr, "clawd: %s\n", lines[0])
 		return

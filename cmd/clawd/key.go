@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,27 +31,45 @@ must be admin. From then on, every call needs a key in OPENCLAW_API_KEY. A node
 that is started with --admin-key-file needs a key from the start.
 
 Roles: admin, operator (the cluster and its own tenant), tenant-admin
-(everything in a tenant), consumer (consumes tokens and uses the store),
-read-only, metrics.`,
+(everything in a tenant), consumer (consumes and refunds tokens, and uses the
+store), agent (spends and reads its own state), read-only, metrics.`,
 	}, c.keyCreateCommand(), c.keyLinkCommand(), c.keyNewCommand(), c.keyHashCommand(), c.keyListCommand(), c.keyRotateCommand(), c.keyRevokeCommand())
 }
 
 func (c *cli) keyCreateCommand() *cobra.Command {
 	var key client.NewAPIKey
 	var expires time.Duration
-	cmd := c.nodeCommand(&cobra.Command{
+	var agents, budgets []string
+	var cmd *cobra.Command
+	cmd = c.nodeCommand(&cobra.Command{
 		Use:   "create",
 		Short: "Create a key; it is shown only once",
+		Long: `Create a key; it is shown only once.
+
+--agents and --kv-prefix give the key a scope: it then reaches only these agents
+and these keys of the store. Give an AI agent a key of role agent, which needs
+--agents. Such a key cannot refund, send its own limit, or end a call of the
+sidecar.
+
+--budget also stores a strict budget, which all agents of the key share, in the
+policy that has the name of --agents. Its form is [UNIT=]AMOUNT/PERIOD[@ZONE].
+UNIT is money (default), tokens or requests; PERIOD is hour, day, week or month.`,
 		Example: `  clawd key create --role admin
-  clawd key create --role consumer --tenant acme --expires 720h`,
+  clawd key create --role consumer --tenant acme --expires 720h
+  clawd key create --role agent --agents 'bot*' --kv-prefix bot/ --budget 5/day`,
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
 			switch {
 			case key.Role == "":
-				return usagef("--role is missing: admin, operator, tenant-admin, consumer, read-only or metrics")
+				return usagef("--role is missing: admin, operator, tenant-admin, consumer, agent, read-only or metrics")
+			case key.Role == "agent" && len(agents) == 0:
+				return usagef("--agents is missing: a key of role agent must name its agents, such as --agents 'bot*'")
+			case slices.Contains(agents, "") || cmd.Flags().Changed("kv-prefix") && key.KVPrefix == "":
+				return usagef("--agents or --kv-prefix is empty: give a value, or omit the flag")
 			case expires < 0 || expires > 0 && expires < time.Second:
 				return usagef("--expires %v: want at least 1s", expires)
 			}
 			key.ExpiresInSeconds = int64(expires / time.Second)
+			key.Agents, key.Budget = client.PatternsOf(agents...), strings.Join(budgets, ",")
 			made, err := c.createKey(ctx, cl, key)
 			if err != nil {
 				return err
@@ -61,9 +81,12 @@ func (c *cli) keyCreateCommand() *cobra.Command {
 	f.StringVar(&key.Role, "role", "", "role of the key (required)")
 	f.StringVar(&key.Tenant, "tenant", "", "tenant of the key (default: the tenant of the key that you use)")
 	f.StringVar(&key.Name, "name", "", "purpose of the key, shown in listings")
+	f.StringArrayVar(&agents, "agents", nil, "name or `glob` of the agents that the key reaches; can be repeated")
+	f.StringVar(&key.KVPrefix, "kv-prefix", "", "`prefix` of the keys of the store that the key reaches")
+	f.StringArrayVar(&budgets, "budget", nil, "`budget` of the agents, such as 5/day or tokens=2000000/month; can be repeated")
 	f.DurationVar(&expires, "expires", 0, "time until the key expires, such as 720h (default: never)")
 	must(cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(
-		[]string{"admin", "operator", "tenant-admin", "consumer", "read-only", "metrics"}, cobra.ShellCompDirectiveNoFileComp)))
+		[]string{"admin", "operator", "tenant-admin", "consumer", "agent", "read-only", "metrics"}, cobra.ShellCompDirectiveNoFileComp)))
 	return cmd
 }
 
@@ -73,7 +96,11 @@ func (c *cli) showSecret(k client.APIKey) error {
 		if err := c.showTable(apiKeyTable([]client.APIKey{k})); err != nil {
 			return err
 		}
-		_, err := io.WriteString(w, "\n"+k.Key+"\n\nIt is not shown again. Use it as OPENCLAW_API_KEY.\n")
+		note := "It is not shown again. Use it as OPENCLAW_API_KEY.\n"
+		if k.Policy != "" {
+			note += fmt.Sprintf("Its budget is in the policy %q.\n", k.Policy)
+		}
+		_, err := io.WriteString(w, "\n"+k.Key+"\n\n"+note)
 		return err
 	})
 }
@@ -160,14 +187,26 @@ func (c *cli) keyListCommand() *cobra.Command {
 var apiKeyColours = map[string]colour{client.KeyLive: green, client.KeyExpired: faint, client.KeyRevoked: red}
 
 func apiKeyTable(keys []client.APIKey) *table {
-	t := newTable("id", "role", "tenant", "state", "created", "ends", "name")
+	columns := []string{"id", "role", "tenant", "state", "created", "ends", "name"}
+	scoped := slices.ContainsFunc(keys, func(k client.APIKey) bool { return k.Agents != "" || k.KVPrefix != "" })
+	if scoped {
+		columns = append(columns, "agents", "store")
+	}
+	t := newTable(columns...)
 	for _, k := range keys {
 		ends := "-"
 		if k.ExpiresAt != nil {
 			ends = *k.ExpiresAt
 		}
-		t.add(text(k.ID), text(k.Role), text(k.Tenant), tinted(k.State, apiKeyColours[k.State]),
-			text(k.CreatedAt), text(ends), text(cmp.Or(k.Name, "-")))
+		agents, store := "*", "*"
+		if k.Agents != "" || k.KVPrefix != "" {
+			agents, store = cmp.Or(strings.Join(k.Agents.List(), " "), "-"), cmp.Or(k.KVPrefix, "-")
+		}
+		row := []cell{
+			text(k.ID), text(k.Role), text(k.Tenant), tinted(k.State, apiKeyColours[k.State]),
+			text(k.CreatedAt), text(ends), text(cmp.Or(k.Name, "-")), text(agents), text(store),
+		}
+		t.add(row[:len(columns)]...)
 	}
 	return t
 }
@@ -175,7 +214,7 @@ func apiKeyTable(keys []client.APIKey) *table {
 func (c *cli) keyRotateCommand() *cobra.Command {
 	var grace time.Duration
 	cmd := c.nodeCommand(&cobra.Command{
-		Use:   "rotate ID",
+		Use:   "rotate ID|KEY",
 		Short: "Replace a key by a new one; the old key ends after --grace",
 		Args:  cobra.ExactArgs(1),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
@@ -195,7 +234,7 @@ func (c *cli) keyRotateCommand() *cobra.Command {
 
 func (c *cli) keyRevokeCommand() *cobra.Command {
 	return c.actionCommand(action{
-		use: "revoke ID", short: "Revoke a key permanently, on all nodes within a second", member: "id", done: "revoked",
+		use: "revoke ID|KEY", short: "Revoke a key permanently, on all nodes within a second", member: "id", done: "revoked",
 		do: func(cl *client.Client) func(context.Context, string) error { return cl.Keys.Revoke },
 	})
 }

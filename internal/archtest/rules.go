@@ -31,7 +31,7 @@ var packages = []packageRule{
 		"access", "api", "api/envoy", "api/fastpath", "api/resp", "api/wire", "console", "crdt", "internal/textfile", "mlrefill", "mlrefill/tflite", "node/antientropy", "node/auditlog", "node/bucket", "node/commit", "node/connlimit", "node/discovery", "node/flush", "node/gcpacer", "node/health", "node/hold", "node/listener", "node/membership", "node/network", "node/owner", "node/peering", "node/refill", "node/replica", "node/replication", "node/report", "node/service", "node/task", "node/telemetry", "node/webhook", "ratelimit", "rating", "sidecar", "storage",
 	}},
 	{path: "node/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
-		"access", "api", "api/wire", "crdt", "mlrefill", "mlrefill/sizing", "node/auditlog", "node/billing", "node/bucket", "node/claim", "node/commit", "node/health", "node/hold", "node/keyvalue", "node/membership", "node/refill", "node/replica", "node/replication", "node/task", "node/telemetry", "node/webhook", "ratelimit", "rating", "rating/catalog",
+		"access", "api", "api/wire", "crdt", "internal/glob", "mlrefill", "mlrefill/sizing", "node/auditlog", "node/billing", "node/bucket", "node/claim", "node/commit", "node/health", "node/hold", "node/keyvalue", "node/membership", "node/refill", "node/replica", "node/replication", "node/task", "node/telemetry", "node/webhook", "ratelimit", "rating", "rating/catalog",
 	}},
 	{path: "node/health", job: "the phase of a node and the reasons for which it is degraded", imports: []string{"api/wire"}, stdlib: true},
 	{path: "node/membership", job: "finds the other nodes of the cluster with Serf: identity, addresses, presence", imports: []string{
@@ -87,7 +87,7 @@ var packages = []packageRule{
 	{path: "node/connlimit", job: "limits the connections of a listener, in total and per client address", stdlib: true},
 	{path: "node/auditlog", job: "the log of administrative changes on one node, in files of bounded size", imports: []string{"api/wire"}, stdlib: true},
 	{path: "node/owner", job: "distinguishes the user that runs the node from other users of the machine", imports: []string{"access", "node/network"}},
-	{path: "node/webhook", job: "delivers signed events to the URL of the operator, with retries", imports: []string{"node/task", "internal/textfile"}, stdlib: true},
+	{path: "node/webhook", job: "delivers signed events to the URL of the operator, with retries", imports: []string{"access", "node/task", "internal/textfile"}, stdlib: true},
 
 	{path: "api", job: "the REST interface, also over the hold stream: routes, parsing, errors and the OpenAPI document", imports: []string{"ratelimit", "rating", "api/wire", "api/fastpath", "api/holdstream", "access", "node/hold", "internal/literal", "internal/textfile"}},
 	{path: "api/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`", imports: []string{"api/readloop"}, stdlib: true},

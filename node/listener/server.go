@@ -86,6 +86,8 @@ func Serve(l net.Listener, h http.Handler, o Options) *Server {
 		ErrorLog:    slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
 		ConnState:   s.follow,
 		ConnContext: o.ConnContext,
+		// Otherwise net/http answers "OPTIONS *" with 200, which a gateway takes for an allowed call.
+		DisableGeneralOptionsHandler: true,
 	}
 	// The listener decrypts TLS, so net/http sees HTTP/2 as unencrypted. A listener without TLS offers no HTTP/2.
 	s.http.Protocols = new(http.Protocols)

@@ -12,12 +12,15 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/membership"
 )
 
 // Header fields of a signed request between nodes. The MAC covers all of them, the method, the target
@@ -43,10 +46,10 @@ type Auth struct {
 	Self   crdt.NodeID
 	now    func() time.Time
 	// Generated is whether the secret is the owner secret and not a configured one.
-	// Nodes of the first release do not sign on loopback, so then a process of the
-	// same user is trusted as well: it could read the secret.
+	// Nodes of the first release have none, and do not sign on loopback: see ExpectUnsigned.
 	Generated bool
 	Owner     func(c net.Conn, accepted bool) (uid int, known bool) // of the other end
+	unsigned  atomic.Pointer[func() bool]
 
 	mu       sync.Mutex
 	fresh    map[string]struct{} // nonces of this period,
@@ -93,7 +96,8 @@ var (
 	errOldCall   = errors.New("the call is too old, or from a clock that is not within 30 s of this one")
 	errReplayed  = errors.New("the call was made before")
 	errOtherBody = errors.New("the body is not the one that was signed")
-	errOtherUser = errors.New("the request does not come from a node of the same user; to connect nodes of several users, set --peer-secret-file on all of them")
+	errOtherUser = errors.New("the request does not come from a node of the same user with the same state directory; " +
+		"to connect such nodes, set --peer-secret-file on all of them")
 )
 
 // Check verifies the header of a request and returns the node that sent it.
@@ -163,20 +167,40 @@ func (a *Auth) Require(h http.Handler) http.Handler {
 	})
 }
 
-// trustsUnsigned reports whether a request without a valid signature comes from a process of the same
-// user.
-func (a *Auth) trustsUnsigned(r *http.Request) bool {
-	end, ok := r.Context().Value(connKey{}).(*otherEnd)
-	return a.Generated && ok && end.isOurs(a)
+// ExpectUnsigned sets the function that reports whether a member of the first release is alive. Only then does the user of a process
+// replace a signature. Otherwise it proves nothing: a process in another container can have any user ID without access to the secret.
+func (a *Auth) ExpectUnsigned(needed func() bool) {
+	if a != nil {
+		a.unsigned.Store(&needed)
+	}
 }
 
-// sameUser reports whether a process of this user, or of root, answers on a connection that this node
-// opened. Then no signature is needed.
-func (a *Auth) sameUser(c net.Conn) bool { return a != nil && a.Generated && a.isOurs(c, false) }
+func (a *Auth) expectsUnsigned() bool {
+	needed := a.unsigned.Load()
+	return needed != nil && (*needed)()
+}
+
+// HasUnsigned reports whether a member is alive that does not sign on loopback. Such members announce no default policy.
+func HasUnsigned(members []membership.Member) bool {
+	return slices.ContainsFunc(members, func(m membership.Member) bool { return m.Presence == membership.Alive && m.Defaults == "" })
+}
+
+// trustsUnsigned reports whether to serve a request without a valid signature. The digest has checksums and no data, so the user
+// of the node can always read it to compare nodes.
+func (a *Auth) trustsUnsigned(r *http.Request) bool {
+	end, ok := r.Context().Value(connKey{}).(*otherEnd)
+	digest := r.Method == http.MethodGet && r.URL.Path == "/v1/digest" && r.Header.Get(FieldMAC) == ""
+	return a.Generated && ok && (digest || a.expectsUnsigned()) && end.isOurs(a)
+}
+
+// sameUser reports whether a connection that this node opened needs no proof of the secret.
+func (a *Auth) sameUser(c net.Conn) bool {
+	return a != nil && a.Generated && a.expectsUnsigned() && a.isOurs(c, false)
+}
 
 func (a *Auth) isOurs(c net.Conn, accepted bool) bool {
 	uid, known := a.Owner(c, accepted)
-	return known && (uid == os.Geteuid() || uid == 0)
+	return known && uid == os.Geteuid()
 }
 
 // otherEnd is the client of an accepted connection. Its user is looked up once, when a request depends

@@ -43,8 +43,8 @@ var (
 type nodeKey struct{}
 
 // dial connects to a peer and returns after the peer has proved that it knows
-// the peer secret. Without a secret there is nothing to prove; a generated one
-// can be read by every process of this user.
+// the peer secret. Without a secret there is nothing to prove, and a node of
+// the first release cannot prove a generated one.
 func (c *Client) dial(ctx context.Context, network network.Network, addr string) (net.Conn, error) {
 	dialing, cancel := context.WithTimeout(ctx, peerDialTimeout)
 	defer cancel()

@@ -35,6 +35,9 @@ func (p Backend) Rights(ctx context.Context, r api.PeerRequest) ([]byte, error) 
 	if q.Pool != nil {
 		return p.givePoolTokens(q.Pool)
 	}
+	if _, err := crdt.ParseBucketKey(string(q.Bucket)); err != nil {
+		return nil, fmt.Errorf("%w: bucket: %w", api.ErrInvalid, err)
+	}
 	answer, wait, err := p.Replica.Buckets.GiveRights(p.Now(), q.Node, &q.Ask)
 	if err != nil {
 		return nil, peerError(err)

@@ -48,7 +48,16 @@ func (s *Service) CreateAPIKey(ctx context.Context, by *access.Caller, k wire.Ne
 	if err := s.mayIssue(by, &r); err != nil {
 		return wire.APIKey{}, err
 	}
-	return s.issue(ctx, r)
+	if k.Budget == "" {
+		return s.issue(ctx, r)
+	}
+	policy, err := s.putBudget(ctx, by, &r, k.Budget) // first, so that the key never exists without it
+	if err != nil {
+		return wire.APIKey{}, err
+	}
+	key, err := s.issue(ctx, r)
+	key.Policy = policy
+	return key, err
 }
 
 func (s *Service) mayIssue(by *access.Caller, r *access.KeyRecord) error {

@@ -7,24 +7,29 @@ import (
 	"sync"
 	"time"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/node/telemetry"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// Bounds of the calls that wait for tokens. A further call gets its decision at once. An agent cannot take the places of all
-// others.
+// Bounds of the calls that wait for tokens. A further call gets its decision at once. Neither a tenant nor an agent can take
+// the places of all others.
 const (
-	maxWaiting      = 4096
+	maxWaiting      = 4096 // of one tenant; the node has twice as many places
 	maxAgentWaiting = 256
 )
 
+// stopInterval is how often a waiting call looks for a stop of its agent, which may come from another node.
+const stopInterval = time.Second
+
 // queues have the calls that wait for tokens, in the order of arrival for each agent. The zero value is empty.
 type queues struct {
-	mu    sync.Mutex
-	of    map[telemetry.Agent][]*waiter
-	count int
-	full  uint64 // calls that found no place
-	ended bool   // the node stops
+	mu     sync.Mutex
+	of     map[telemetry.Agent][]*waiter
+	places *access.Shares
+	count  int
+	full   uint64 // calls that found no place
+	ended  bool   // the node stops
 }
 
 // waiter is a call that waits. Only the first one of an agent asks for tokens.
@@ -40,12 +45,12 @@ func (s *queues) join(agent telemetry.Agent, tokens int64) (w *waiter, ok bool) 
 	if s.ended {
 		return nil, false
 	}
-	if s.count >= maxWaiting || len(s.of[agent]) >= maxAgentWaiting {
+	if s.of == nil {
+		s.of, s.places = make(map[telemetry.Agent][]*waiter), access.NewShares(2*maxWaiting)
+	}
+	if len(s.of[agent]) >= maxAgentWaiting || !s.places.Take(agent.Tenant, 1) {
 		s.full++
 		return nil, false
-	}
-	if s.of == nil {
-		s.of = make(map[telemetry.Agent][]*waiter)
 	}
 	w = &waiter{tokens: tokens, news: make(chan struct{}, 1)}
 	s.of[agent] = append(s.of[agent], w)
@@ -59,6 +64,7 @@ func (s *queues) leave(agent telemetry.Agent, w *waiter) {
 	list := s.of[agent]
 	i := slices.Index(list, w)
 	s.count--
+	s.places.Give(agent.Tenant, 1)
 	if list = slices.Delete(list, i, i+1); len(list) == 0 {
 		delete(s.of, agent)
 		return
@@ -152,7 +158,7 @@ func (s *Service) AwaitTokens(
 		if !first {
 			wait = left // a signal arrives when it is
 		}
-		if err := w.await(ctx, min(wait, left)); err != nil {
+		if err := w.await(ctx, min(wait, left, stopInterval)); err != nil {
 			return state, err
 		}
 	}

@@ -160,3 +160,18 @@ func TestWaitingCallsAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitingCallsLeavePlacesForOtherTenants(t *testing.T) {
+	var q queues
+	for _, tenant := range []string{"a", "b", "c"} {
+		joined := 0
+		for i := range 3 * maxWaiting {
+			if _, ok := q.join(telemetry.Agent{Tenant: tenant, Name: string(rune('a' + i%100))}, 1); ok {
+				joined++
+			}
+		}
+		if joined < maxWaiting/4 || joined > maxWaiting {
+			t.Errorf("tenant %s got %d places", tenant, joined)
+		}
+	}
+}

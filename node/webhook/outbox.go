@@ -62,9 +62,12 @@ func (o outbox) read(id string) (*delivery, error) {
 	if err != nil {
 		return nil, err
 	}
-	var event struct{ Timestamp time.Time }
+	var event struct {
+		Timestamp time.Time
+		Tenant    string
+	}
 	if err := json.Unmarshal(body, &event); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", o.path(id), err), o.remove(id))
 	}
-	return &delivery{id: id, body: body, created: event.Timestamp, due: event.Timestamp}, nil
+	return &delivery{id: id, tenant: event.Tenant, body: body, created: event.Timestamp, due: event.Timestamp}, nil
 }

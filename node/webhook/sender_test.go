@@ -102,3 +102,30 @@ func TestQueuesAreBounded(t *testing.T) {
 		t.Error(r.counts, len(r.pending))
 	}
 }
+
+func TestTenantsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, attempts, turn := newRig(os.DevNull, ""), 0, 0
+		r.client.Transport = roundTripper(func(req *http.Request) (*http.Response, error) {
+			var e Event
+			if attempts++; json.NewDecoder(req.Body).Decode(&e) == nil && e.Tenant == "quiet" {
+				turn = attempts
+			}
+			task.Sleep(req.Context(), 100*time.Millisecond)
+			return &http.Response{StatusCode: http.StatusNoContent, Body: http.NoBody}, nil
+		})
+		for i := range 2 * maxPending {
+			r.Send(Event{Tenant: "busy", Key: strconv.Itoa(i)})
+		}
+		r.Send(Event{Tenant: "quiet"})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := r.Run(ctx); err != nil || turn == 0 || turn > 2 {
+			t.Errorf("the event of the quiet tenant was attempt %d: %v", turn, err)
+		}
+	})
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }

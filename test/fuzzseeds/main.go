@@ -58,7 +58,7 @@ func run(ctx context.Context) error {
 	}
 	s := seeds{}
 	s.calls(r.exchanges)
-	if err := s.sync(ctx, f.Nodes()[1].Peer); err != nil {
+	if err := s.sync(ctx, f.Nodes()[1]); err != nil {
 		return err
 	}
 	return s.write()

@@ -10,11 +10,18 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
+	"github.com/openclaw/clawd/node/membership"
+	"github.com/openclaw/clawd/node/network"
+	"github.com/openclaw/clawd/node/owner"
+	"github.com/openclaw/clawd/node/peering"
+	"github.com/openclaw/clawd/test/cluster"
 )
 
 // Limits on the seeds of each target.
@@ -55,13 +62,18 @@ func (s seeds) calls(list []exchange) {
 }
 
 // sync records the messages that a node sends to its peers.
-func (s seeds) sync(ctx context.Context, addr string) error {
-	pull := &antientropy.Pull{Cluster: "clawd", Run: crdt.Run{Origin: 1, Node: 1, Name: "seeds"}, Have: crdt.VersionVector{2: 3}}
+func (s seeds) sync(ctx context.Context, n *cluster.Node) error {
+	peer, member, err := peerOf(ctx, n)
+	if err != nil {
+		return err
+	}
+	defer peer.Close()
+	pull := &antientropy.Pull{Cluster: "clawd", Run: crdt.Run{Origin: 1, Node: seedsNode, Name: "seeds"}, Have: crdt.VersionVector{2: 3}}
 	s.add("node/antientropy/FuzzPull", pull.Append(nil))
 	if text, err := pull.JSON(); err == nil {
 		s.add("node/antientropy/FuzzPull", text)
 	}
-	stream, err := ask(ctx, http.MethodPost, addr, "/v1/pull", pull.Append(nil))
+	stream, err := readAll(peer.Pull(ctx, member, pull.Append(nil)))
 	if err != nil {
 		return err
 	}
@@ -69,12 +81,12 @@ func (s seeds) sync(ctx context.Context, addr string) error {
 	if err := s.pages(stream); err != nil {
 		return err
 	}
-	digest, err := ask(ctx, http.MethodGet, addr, "/v1/digest", nil)
+	digest, err := peer.Digest(ctx, member)
 	if err != nil {
 		return err
 	}
 	s.add("node/antientropy/FuzzDigest", digest)
-	snapshot, err := ask(ctx, http.MethodGet, addr, "/v1/snapshot", nil)
+	snapshot, err := readAll(peer.Snapshot(ctx, member))
 	if err != nil {
 		return err
 	}
@@ -110,25 +122,32 @@ func (s seeds) pages(stream []byte) error {
 	}
 }
 
-func ask(ctx context.Context, method, addr, path string, body []byte) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+addr+path, bytes.NewReader(body))
+// peerOf returns a client that signs with the owner secret of a node, and that node as a member.
+func peerOf(ctx context.Context, n *cluster.Node) (*peering.Client, membership.Member, error) {
+	m := membership.Member{Peer: n.Peer}
+	info, err := n.Client.Cluster.Get(ctx)
+	if err != nil {
+		return nil, m, err
+	}
+	i, secrets := slices.IndexFunc(info.Members, func(o wire.Member) bool { return o.Name == info.Self }), owner.Secrets(n.DataDir())
+	if i < 0 || len(secrets) == 0 {
+		return nil, m, fmt.Errorf("%s does not list itself, or has no owner secret", n.Name)
+	}
+	auth := peering.NewAuth([]byte(secrets[len(secrets)-1].Reveal()), time.Now)
+	auth.Self = seedsNode
+	m.Node, err = crdt.ParseNodeID(info.Members[i].Node)
+	return peering.NewClient(network.System{}, new(membership.ClusterID), auth), m, err
+}
+
+// seedsNode is the node ID under which the seeds are requested.
+const seedsNode = 1
+
+func readAll(body io.ReadCloser, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set("Accept", wire.ContentTypeMerge)
-	if body != nil {
-		req.Header.Set("Content-Type", wire.ContentTypeMerge)
-	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer res.Body.Close()
-	answer, err := io.ReadAll(res.Body)
-	if err == nil && res.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s answered %s: %s", path, res.Status, answer)
-	}
-	return answer, err
+	defer body.Close()
+	return io.ReadAll(body)
 }
 
 // write replaces the seeds of every target that got some.

@@ -516,9 +516,12 @@ async function keys() {
     await page.getByRole('row').filter({ hasText: 'globex' }).filter({ hasText: '750' }).first().waitFor();
     await page.getByRole('button', { name: 'New key' }).click();
     await page.getByRole('dialog').getByLabel('Name').fill('to be revoked');
+    await page.getByRole('dialog').getByLabel('Role').selectOption('agent');
+    await page.getByRole('dialog').getByLabel('Agents', { exact: true }).fill('scout*');
+    await page.getByRole('dialog').getByLabel('Budget').fill('5/day');
     await page.getByRole('button', { name: 'Create key' }).click();
     await page.getByRole('button', { name: 'Close', exact: true }).click();
-    const row = page.getByRole('row').filter({ hasText: 'to be revoked' });
+    const row = page.getByRole('row').filter({ hasText: 'to be revoked' }).filter({ hasText: 'scout*' });
     await row.getByRole('button', { name: /^Revoke/ }).click();
     await page.getByRole('button', { name: 'Revoke key' }).click();
     await row.getByText('revoked', { exact: true }).waitFor();

@@ -10,16 +10,23 @@ import { bytes, count, date } from '../format.js';
 export default function Access() {
   const who = session.get().who;
   const [secret, setSecret] = useState(null);
-  return html`<${Page} title="Tenants and keys" hint="A key belongs to one tenant and has one role.">
+  return html`<${Page} title="Tenants and keys" hint="A key belongs to one tenant and has one role. A scope restricts it to some agents and keys of the store.">
     ${secret && html`<${Secret} of=${secret} close=${() => { setSecret(null); hold(false); }} />`}
     <${Card} title="Your access"><${Facts} of=${[
       ['Role', html`<${Badge} tone="accent">${who.role}<//>`], ['Tenant', html`<code>${who.tenant}</code>`],
       ['Key', who.key ? html`<code>${who.key}</code>` : 'none: no API key exists yet'],
+      scoped(who) && ['Scope', html`<${Scope} of=${who} />`],
       ['Permissions', who.rights.join(', ')]]} /><//>
-    <${Tenants} />
+    ${!scoped(who) && html`<${Tenants} />`}
     ${can('issue') && html`<${Keys} who=${who} show=${setSecret} />`}
   <//>`;
 }
+
+const scoped = (k) => Boolean(k.agents || k.kv_prefix);
+
+const Scope = ({ of }) => (scoped(of)
+  ? html`${of.agents && html`agents <code>${of.agents.join(' ')}</code>`} ${of.kv_prefix && html`store <code>${of.kv_prefix}</code>`}`
+  : html`<span class="soft">whole tenant</span>`);
 
 const quotas = [
   ['requests_per_second', 'Requests per second', 'For the cluster; each node admits an equal share.', count],
@@ -88,6 +95,7 @@ function Keys({ who, show }) {
       { name: 'Key', cell: (k) => html`<span class="name">${k.prefix}…</span>${k.name && html`<br /><span class="soft">${k.name}</span>`} ${k.id === who.key && html`<${Badge} tone="accent">yours<//>`}` },
       { name: 'Role', cell: (k) => k.role },
       { name: 'Tenant', cell: (k) => html`<span class="name">${k.tenant}</span>` },
+      { name: 'Scope', hide: true, cell: (k) => html`<${Scope} of=${k} />` },
       { name: 'State', cell: (k) => html`<${Badge} tone=${tones[k.state]}>${k.state}<//>` },
       { name: 'Created', hide: true, cell: (k) => html`<span class="soft">${date(k.created_at)}</span>` },
       { name: 'Expires', hide: true, cell: (k) => html`<span class="soft">${k.expires_at ? date(k.expires_at) : 'never'}</span>` },
@@ -99,7 +107,7 @@ function Keys({ who, show }) {
       const { data } = await call('POST', path`/v1/keys/${act.k.id}/rotate`, { body: { grace_seconds: 3600 } });
       show(data);
       load.reload();
-    }}><p>This creates a new key with the same role and tenant. The old key remains valid for one hour.</p><//>`}
+    }}><p>This creates a new key with the same role, tenant and scope. The old key remains valid for one hour.</p><//>`}
     ${act?.verb === 'revoke' && html`<${Confirm} title=${`Revoke ${act.k.prefix}…?`} danger verb="Revoke key" close=${close} act=${async () => {
       await call('DELETE', path`/v1/keys/${act.k.id}`);
       tell('Key revoked.');
@@ -112,10 +120,12 @@ const roles = {
   operator: 'operate the cluster; everything in its own tenant except keys',
   'tenant-admin': 'everything in its tenant, including keys',
   consumer: 'consume and refund tokens, report feedback, use the store',
+  agent: 'spend and read its own state; no refunds, no limits of its own',
   'read-only': 'read data of its tenant, list members',
   metrics: 'read metrics',
 };
-const givenBy = { admin: Object.keys(roles), 'tenant-admin': ['tenant-admin', 'consumer', 'read-only'] };
+const ofTenant = ['tenant-admin', 'consumer', 'agent', 'read-only'];
+const givenBy = { admin: Object.keys(roles), 'tenant-admin': ofTenant };
 const lifetimes = [['0', 'never'], ['86400', 'after a day'], ['2592000', 'after 30 days'], ['7776000', 'after 90 days'], ['31536000', 'after a year']];
 
 function Create({ who, first, close, done }) {
@@ -124,11 +134,16 @@ function Create({ who, first, close, done }) {
   const [tenant, setTenant] = useState(who.tenant);
   const [name, setName] = useState('');
   const [life, setLife] = useState('0');
+  const [agents, setAgents] = useState((who.agents || []).join(', '));
+  const [prefix, setPrefix] = useState(who.kv_prefix || '');
+  const [budget, setBudget] = useState('');
   const [fault, setFault] = useState('');
+  const patterns = agents.split(',').map((p) => p.trim()).filter(Boolean);
+  const scope = ofTenant.includes(role) && { agents: patterns.length ? patterns : undefined, kv_prefix: prefix || undefined, budget: budget.trim() || undefined };
   const save = async () => {
     hold(true); // until the user has stored the new key
     try {
-      const { data } = await call('POST', '/v1/keys', { body: { role, tenant: tenant || undefined, name: name || undefined, expires_in_seconds: Number(life) || undefined } });
+      const { data } = await call('POST', '/v1/keys', { body: { role, tenant: tenant || undefined, name: name || undefined, expires_in_seconds: Number(life) || undefined, ...scope } });
       done(data);
     } catch (err) { hold(false); setFault(err.message); }
   };
@@ -141,6 +156,11 @@ function Create({ who, first, close, done }) {
       <${Field} label="Name" help="A description.">${(a) => html`<input ...${a} type="text" name="name" maxlength="128" value=${name} onInput=${(e) => setName(e.target.value)} />`}<//>
       <${Field} label="Expires">${(a) => html`<select ...${a} name="expires" value=${life} onChange=${(e) => setLife(e.target.value)}>${lifetimes.map(([v, label]) => html`<option value=${v} selected=${v === life}>${label}</option>`)}</select>`}<//>
     </div>
+    ${scope && html`<div class="fields">
+      <${Field} label="Agents" help="Names or patterns such as bot*, separated by commas.">${(a) => html`<input ...${a} type="text" name="agents" spellcheck="false" required=${role === 'agent'} value=${agents} onInput=${(e) => setAgents(e.target.value)} />`}<//>
+      <${Field} label="Prefix in the store" help="A key with agents or a prefix reaches nothing else.">${(a) => html`<input ...${a} type="text" name="kv_prefix" spellcheck="false" value=${prefix} onInput=${(e) => setPrefix(e.target.value)} />`}<//>
+      ${!scoped(who) && html`<${Field} label="Budget" help="Shared by the agents, such as 5/day or tokens=2000000/month.">${(a) => html`<input ...${a} type="text" name="budget" spellcheck="false" value=${budget} onInput=${(e) => setBudget(e.target.value)} />`}<//>`}
+    </div>`}
     ${fault && html`<${Notice} tone="bad">${fault}<//>`}<//>`;
 }
 
@@ -148,4 +168,4 @@ function Create({ who, first, close, done }) {
 const Secret = ({ of, close }) => html`<${Dialog} title="New API key" close=${close} footer=${html`<button class="button primary" onClick=${close}>Close</button>`}>
   <${Notice} tone="warn" title="This key is shown only once">Store it now, for example in <code>OPENCLAW_API_KEY</code>.<//>
   <div class="secret"><code data-secret>${of.key}</code><button class="button" onClick=${() => copy(of.key)}><${Icon} name="copy" />Copy</button></div>
-  <${Facts} of=${[['Role', of.role], ['Tenant', of.tenant], of.name && ['Name', of.name], ['Expires', of.expires_at ? date(of.expires_at) : 'never']]} /><//>`;
+  <${Facts} of=${[['Role', of.role], ['Tenant', of.tenant], scoped(of) && ['Scope', html`<${Scope} of=${of} />`], of.policy && ['Budget', html`in the policy <code>${of.policy}</code>`], of.name && ['Name', of.name], ['Expires', of.expires_at ? date(of.expires_at) : 'never']]} /><//>`;
