@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 )
 
@@ -63,8 +64,8 @@ func TestWarningsAreOnTheChangeStreamOfEveryNode(t *testing.T) {
 		}
 	}
 	const last = wire.WarningPrefix + "z"
-	if status, _ := call[json.RawMessage](t, http.MethodPut, b.HTTPAddr(), "/v1/kv/clawd%2Fwarnings%2Fz", 1); status/100 != 2 {
-		t.Fatal(status)
+	if _, err := b.service.PutKey(t.Context(), api.Put{Tenant: api.DefaultTenant, Key: last}); err != nil {
+		t.Fatal(err)
 	}
 	for e := range stream {
 		if strings.Contains(e[1], `"`+key+`"`) {

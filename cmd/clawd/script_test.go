@@ -49,6 +49,7 @@ func TestScript(t *testing.T) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"exits":      exits,
 			"json":       jsonHas,
+			"savekey":    saveKey,
 			"fakenode":   fakeNode,
 			"startnode":  startNode,
 			"stopnode":   stopNode,
@@ -76,6 +77,13 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	if got != want {
 		ts.Fatalf("exit code %d, want %d", got, want)
 	}
+}
+
+// saveKey uses the API key that the last command has printed as JSON for all further commands.
+func saveKey(ts *testscript.TestScript, _ bool, _ []string) {
+	var made struct{ Key string }
+	ts.Check(json.Unmarshal([]byte(ts.ReadFile("stdout")), &made))
+	ts.Setenv("OPENCLAW_API_KEY", made.Key)
 }
 
 // jsonHas finds values by a dotted path: members[0].name is members.0.name.

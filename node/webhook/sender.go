@@ -163,6 +163,7 @@ func (s *Sender) store(e Event) {
 		s.log.Error("cannot encode a webhook event", "error", err)
 		return
 	}
+	body = []byte(access.Mask(string(body))) // callers choose the names of sessions and descriptors
 	hash := sha256.Sum256(fmt.Appendf(nil, "%q%q%q", e.Type, e.Tenant, e.Key))
 	d := &delivery{id: fmt.Sprintf("msg_%x", hash[:16]), tenant: e.Tenant, body: body, created: e.Timestamp, due: time.Now()}
 	s.mu.Lock()
