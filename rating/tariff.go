@@ -139,7 +139,7 @@ func (t *Tariff) check(u *Usage) error {
 		case priced && class != Search:
 			lacking = string(unitKinds[i].meter)
 		case !priced && n > 0 && t.base != nil && !free && (class == Search || !byTokens):
-			return fmt.Errorf("%w for %s of model %q: set one with clawd price set %s --request AMOUNT",
+			return fmt.Errorf("%w for %s of model %q: set one with clawd price set %s --per-request AMOUNT",
 				ErrNoPrice, unitKinds[i].meter, t.Model, shellQuote(t.Model+class))
 		}
 	}
@@ -159,7 +159,7 @@ func (t *Tariff) errUnpriced() error {
 	if len(t.unpublished) > 0 && t.Unpublished() == nil {
 		cause = fmt.Sprintf(" in %s (the included price is in %s)", t.currency, t.unpublished[0].Currency)
 	}
-	return fmt.Errorf("%w for model %q%s: set one with clawd price set %s --input AMOUNT --output AMOUNT",
+	return fmt.Errorf("%w for model %q%s: set one with clawd price set %s --input-per-million AMOUNT --output-per-million AMOUNT",
 		ErrNoPrice, t.Model, cause, shellQuote(t.Model))
 }
 

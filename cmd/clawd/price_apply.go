@@ -90,7 +90,9 @@ func priceChanges(ctx context.Context, cl *client.Client, prices []filedPrice, n
 			return nil, err
 		}
 		for _, p := range page.Prices {
-			versions[p.Model] = append(versions[p.Model], p)
+			if !p.Included() {
+				versions[p.Model] = append(versions[p.Model], p)
+			}
 		}
 		if page.Next == "" {
 			break

@@ -69,6 +69,10 @@ func (c *cli) readPrices(path string) (*priceFile, error) {
 		if err := p.Validate(); err != nil {
 			return nil, priceError(f, item, err)
 		}
+		if p.Included() { // from price list; it would become a price of the operator, which no later table replaces
+			out.notes = []string{"prices with a source are included in clawd and are left out"}
+			continue
+		}
 		out.prices = append(out.prices, filedPrice{p, fmt.Sprintf("%s:%d", path, item.Line)})
 	}
 	if len(out.prices) == 0 {

@@ -9,6 +9,7 @@ import (
 	_ "embed"
 	"fmt"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -31,6 +32,11 @@ const Currency = "USD"
 //
 //go:embed prices.tsv
 var embedded string
+
+// Notice has the credits and the licence of the included prices.
+//
+//go:embed NOTICE
+var Notice string
 
 // Included is the table in this binary.
 var Included = New(embedded)
@@ -69,6 +75,19 @@ func New(text string) *Table {
 
 // Date returns the day on which the prices were read from their sources.
 func (t *Table) Date() time.Time { return time.UnixMilli(int64(t.index().date)).UTC() }
+
+// Sources returns the names and versions of the lists that the table was made from.
+func (t *Table) Sources() string {
+	var names []string
+	for _, source := range t.index().sources {
+		names = append(names, strings.Split(source, ", ")...)
+	}
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), " and ")
+}
+
+// Len returns the number of models.
+func (t *Table) Len() int { return len(t.index().keys) }
 
 // Find implements rating.Catalog. If the provider is unknown or does not list the model, the prefix of the model names the
 // provider, or else its maker does.
