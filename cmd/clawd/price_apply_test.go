@@ -120,6 +120,20 @@ func TestPartialPrices(t *testing.T) {
 	}
 }
 
+func TestNestedPricesOfLiteLLM(t *testing.T) {
+	f, err := pricesOf(`{"m":{"litellm_provider":"x","off_peak_pricing":{"input_cost_per_token":1e-07},
+		"cache_creation_input_token_cost_above_1hr":8e-06,"search_context_cost_per_query":{"search_context_size_medium":0.01},
+		"tiered_pricing":[{"range":[0,32000.0],"input_cost_per_token":1e-06,"output_cost_per_token":5e-06},
+			{"range":[32000.0,128000.0],"input_cost_per_token":2e-06,"output_cost_per_token":9e-06}]}}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := "m USD 1 - 5 - 0; m#above-32000 USD 2 - 9 - 0; m#cache-write-1h USD 8 - 0 - 0; m#search USD 0 - 0 - 0.01"
+	if got := amountsText(f); got != want || len(f.notes) != 1 || f.notes[0] != "off_peak_pricing of 1 models is not imported" {
+		t.Errorf("%s, %q", got, f.notes)
+	}
+}
+
 func TestPricesOfUnits(t *testing.T) {
 	f, err := pricesOf(`{"ear":{"input_cost_per_second":0.0001,"output_cost_per_second":0.0},"m":{"input_cost_per_token":2e-06,"input_cost_per_request":1,"output_cost_per_image":0.04}}`)
 	if err != nil {
@@ -145,7 +159,7 @@ func TestScaledMoney(t *testing.T) {
 	for text, want := range map[string]string{
 		"2.5e-06": "2.5", "0.0000029999900000000002": "2.99999", "1.063829787E-7": "0.106382979", "0": "0", "1e-40": "error", "-1": "error", "1e99": "error", "1e999999999": "error",
 	} {
-		m, _, err := scaledMoney(text, 1_000_000)
+		m, _, err := scaledMoney(text, 1_000_000, 1)
 		if got := m.String(); err == nil && got != want || err != nil && want != "error" {
 			t.Errorf("%s is %s, %v; want %s", text, got, err, want)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -121,12 +122,15 @@ func canBeHeader(fields []string) bool {
 		f = Clean(f)
 		if f == "" {
 			empty++
-		} else if strings.ContainsRune("0123456789+-.{[", rune(f[0])) {
+		} else if strings.ContainsRune("0123456789+-.{[", rune(f[0])) && !quantifiedName.MatchString(f) {
 			return false
 		}
 	}
 	return empty == 0 || empty == 1 && len(fields) > 2
 }
+
+// quantifiedName matches names such as "5m cache writes", which no value looks like.
+var quantifiedName = regexp.MustCompile(`^\d+[hmkMK] [a-zA-Z]{3,} `)
 
 func blank(fields []string) bool {
 	return !slices.ContainsFunc(fields, func(f string) bool { return Clean(f) != "" })

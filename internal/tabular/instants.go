@@ -336,7 +336,9 @@ var textLayouts = []struct {
 	{"Jan _2, 2006, 3:04:05 PM", false},
 	{"Jan _2, 2006 3:04:05 PM", false},
 	{"Jan _2, 2006 15:04:05", false},
-	{"02 Jan 2006 15:04:05", false},
+	{"2 Jan 2006 15:04:05", false},
+	{"2 Jan 2006 15:04", false},
+	{"2 Jan 2006", false},
 	{"2006-01-02 3:04:05 PM", false}, // after the order of day and month is known
 	{"2006-01-02 3:04 PM", false},
 	{"2006-01-02, 3:04:05 PM", false},
@@ -347,8 +349,9 @@ var textLayouts = []struct {
 	{"02.01.2006, 15:04:05", false},
 	{"02.01.2006 15:04", false},
 	{"20060102T150405Z", true},
-	{"2006-01-02", false},
-	{"02.01.2006", false},
+	{"2006-1-2", false},
+	{"2006/1/2", false},
+	{"2.1.2006", false},
 }
 
 func (c *Instants) text(s string) (int64, error) {
