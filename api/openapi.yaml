@@ -3598,6 +3598,7 @@ components:
         characters: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
         searches: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
         amount: { $ref: "#/components/schemas/Money" }
+        incomplete: { type: boolean, description: "The amount lacks a part of the usage, which has no price." }
     Next:
       type: string
       description: The `after` of the following page; absent on the last.

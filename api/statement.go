@@ -203,13 +203,18 @@ func textCell(name string) string {
 // writeItems writes items as lines of CSV. agent is the agent of items that do not name one. A label that the statement is
 // grouped by is the last column, so that the others keep their positions.
 func writeItems(out *csv.Writer, agent, currency, by string, items []wire.StatementItem) {
-	write := func(label string, cells []string) {
+	// An empty amount says that all of an item has no price. Only a statement with partial amounts needs another column.
+	partial := slices.ContainsFunc(items, func(it wire.StatementItem) bool { return it.Incomplete })
+	write := func(label, incomplete string, cells []string) {
 		if by == GroupByParent || by == GroupBySession || by == GroupByTag {
 			cells = append(cells, textCell(label))
 		}
+		if partial {
+			cells = append(cells, incomplete)
+		}
 		_ = out.Write(cells)
 	}
-	write(by, []string{
+	write(by, "incomplete", []string{
 		"agent", "day", "model", "requests", "input_tokens", "cached_input_tokens", "output_tokens", "reasoning_tokens", "amount", "currency",
 	})
 	n := func(v uint64) string { return strconv.FormatUint(v, 10) }
@@ -219,8 +224,9 @@ func writeItems(out *csv.Writer, agent, currency, by string, items []wire.Statem
 		if it.Amount != nil {
 			amount, in = it.Amount.String(), currency
 		}
-		write(labelOf(it), []string{
-			textCell(cmp.Or(it.Agent, agent)), it.Day, textCell(it.Model), n(it.Count()), n(it.InputTokens), n(it.CachedInputTokens), n(it.OutputTokens), n(it.ReasoningTokens), amount, in,
+		write(labelOf(it), strconv.FormatBool(it.Incomplete), []string{
+			textCell(cmp.Or(it.Agent, agent)), it.Day, textCell(it.Model), n(it.Count()), n(it.InputTokens),
+			n(it.CachedInputTokens), n(it.OutputTokens), n(it.ReasoningTokens), amount, in,
 		})
 	}
 }

@@ -132,6 +132,8 @@ type StatementItem struct {
 	Tag     string `json:"tag,omitempty"`
 	rating.Usage
 	Amount *Money `json:"amount,omitempty"` // absent if no part has a price
+	// Incomplete reports that Amount lacks a part of the usage, which has no price.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // Count is what tables show in the column of requests: for the item of a model such as "m#image", the number of its units.

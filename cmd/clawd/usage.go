@@ -43,7 +43,8 @@ func (c *cli) usageCommand() *cobra.Command {
 					return err
 				}
 				return c.show(s, func(w io.Writer) error {
-					return c.showItems(w, s.Items, by, s.Approximate, fmt.Sprintf("tenant %s from %s to %s: %s %s", printable(s.Tenant), s.From, s.To, s.Total, s.Currency))
+					return c.showItems(w, s.Items, by, s.Approximate, s.Unpriced,
+						fmt.Sprintf("tenant %s from %s to %s: %s %s", printable(s.Tenant), s.From, s.To, s.Total, s.Currency))
 				})
 			}
 			s, err := cl.Usage.Statement(ctx, args[0], o)
@@ -51,7 +52,8 @@ func (c *cli) usageCommand() *cobra.Command {
 				return err
 			}
 			return c.show(s, func(w io.Writer) error {
-				return c.showItems(w, s.Items, by, s.Approximate, fmt.Sprintf("%s from %s to %s: %s %s", printable(s.Agent), s.From, s.To, s.Total, s.Currency))
+				return c.showItems(w, s.Items, by, s.Approximate, s.Unpriced,
+					fmt.Sprintf("%s from %s to %s: %s %s", printable(s.Agent), s.From, s.To, s.Total, s.Currency))
 			})
 		}),
 	})
@@ -65,7 +67,7 @@ func (c *cli) usageCommand() *cobra.Command {
 
 // showItems prints the items of a statement, grouped by a name or by day and model, and their
 // total.
-func (c *cli) showItems(w io.Writer, items []client.StatementItem, by string, approximate bool, sum string) error {
+func (c *cli) showItems(w io.Writer, items []client.StatementItem, by string, approximate, unpriced bool, sum string) error {
 	named := len(items) > 0 && items[0].Day == "" && items[0].Model == ""
 	columns := []string{"requests", "input", "cached", "output", "reasoning", "amount"}
 	if named {
@@ -80,6 +82,9 @@ func (c *cli) showItems(w io.Writer, items []client.StatementItem, by string, ap
 		if it.Amount != nil {
 			amount = it.Amount.String()
 		}
+		if it.Incomplete {
+			amount = "at least " + amount
+		}
 		about := []cell{text(cmp.Or(it.Day, "-")), text(cmp.Or(it.Model, "-"))}
 		if named {
 			about = []cell{text(cmp.Or(it.Agent, it.Parent, it.Session, it.Tag, "-"))}
@@ -89,6 +94,9 @@ func (c *cli) showItems(w io.Writer, items []client.StatementItem, by string, ap
 	}
 	if err := c.showTable(t); err != nil {
 		return err
+	}
+	if unpriced {
+		sum += "\nthe total lacks usage that has no price: --group-by model shows the models; clawd price set --from prices past usage"
 	}
 	if approximate {
 		sum += "\nsome usage has no details: it counts on its UTC day, without session and tag"

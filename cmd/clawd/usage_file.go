@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,25 +18,59 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
-// Names of columns, as keys of package tabular.
-var (
-	eventIDKeys   = strings.Fields("eventid requestid callid generationid id")
-	modelKeys     = strings.Fields("model modelname modelid requestmodel providedmodelname responsemodel")
-	cachedKeys    = strings.Fields("cachedinputtokens inputcachedtokens cachedtokens cachereadinputtokens prompttokensdetailscachedtokens inputtokensdetailscachedtokens usageprompttokensdetailscachedtokens usageinputtokensdetailscachedtokens usagecachereadinputtokens")
-	reasoningKeys = strings.Fields("reasoningtokens outputreasoningtokens completiontokensdetailsreasoningtokens outputtokensdetailsreasoningtokens usagecompletiontokensdetailsreasoningtokens usageoutputtokensdetailsreasoningtokens")
-	writtenKeys   = strings.Fields("cachewritetokens cachecreationinputtokens usagecachecreationinputtokens")
-	audioInKeys   = strings.Fields("audioinputtokens prompttokensdetailsaudiotokens usageprompttokensdetailsaudiotokens")
-	audioOutKeys  = strings.Fields("audiooutputtokens completiontokensdetailsaudiotokens usagecompletiontokensdetailsaudiotokens")
-	tierKeys      = strings.Fields("servicetier usageservicetier")
-	sessionKeys   = strings.Fields("session sessionid")
-	occurredKeys  = append([]string{"occurredat"}, trace.TimeKeys...)
-)
+// usualColumns are the names of columns as keys of package tabular, by the names for --columns. They include those in the
+// exports of OpenAI, Anthropic, OpenRouter and Cursor.
+var usualColumns = map[string][]string{
+	"id":     strings.Fields("eventid requestid callid generationid id"),
+	"time":   slices.Concat([]string{"occurredat"}, trace.TimeKeys, strings.Fields("created usagedateutc")),
+	"agent":  slices.Concat(trace.AgentKeys, strings.Fields("apikeyname projectid workspace")),
+	"model":  strings.Fields("model modelname modelid requestmodel providedmodelname responsemodel messagemodel modelversion modelpermaslug"),
+	"input":  slices.Concat(trace.InputKeys, strings.Fields("messageusageinputtokens tokensprompt"), uncachedKeys),
+	"output": slices.Concat(trace.OutputKeys, strings.Fields("messageusageoutputtokens tokenscompletion")),
+	"cached": slices.Concat(strings.Fields(`cachedinputtokens inputcachedtokens cachedtokens tokenscached usageinputtokenscacheread cacheread`),
+		inUsage("cachereadinputtokens prompttokensdetailscachedtokens inputtokensdetailscachedtokens")),
+	"reasoning": slices.Concat(strings.Fields("reasoningtokens outputreasoningtokens tokensreasoning"),
+		inUsage("completiontokensdetailsreasoningtokens outputtokensdetailsreasoningtokens")),
+	"written": slices.Concat(strings.Fields("cachewritetokens inputwcachewrite usageinputtokenscachewrite5m"),
+		inUsage("cachecreationinputtokens cachecreationephemeral5minputtokens")),
+	"written-1h": slices.Concat(strings.Fields("cachewrite1htokens usageinputtokenscachewrite1h"), inUsage("cachecreationephemeral1hinputtokens")),
+	"audio-in":   slices.Concat([]string{"audioinputtokens"}, inUsage("prompttokensdetailsaudiotokens")),
+	"audio-out":  slices.Concat([]string{"audiooutputtokens"}, inUsage("completiontokensdetailsaudiotokens")),
+	"image-in":   {"imageinputtokens"},
+	"image-out":  {"imageoutputtokens"},
+	"total":      inUsage("totaltokens"),
+	"images":     {"images"},
+	"seconds":    {"seconds"},
+	"characters": {"characters"},
+	"searches":   slices.Concat(strings.Fields("searches websearchcount"), inUsage("servertoolusewebsearchrequests")),
+	"requests":   trace.RequestsKeys,
+	"tier":       inUsage("servicetier"),
+	"batch":      {"batch"},
+	"session":    {"session", "sessionid"},
+	"tag":        {"tag"},
+}
+
+// uncachedKeys are columns of input that say that they contain neither reads nor writes of a cache.
+var uncachedKeys = strings.Fields("usageinputtokensnocache uncachedinputtokens inputwocachewrite")
+
+// inUsage returns keys as they are, and as members of the usage in a logged response.
+func inUsage(list string) (keys []string) {
+	for _, prefix := range []string{"", "usage", "messageusage"} {
+		for key := range strings.FieldsSeq(list) {
+			keys = append(keys, prefix+key)
+		}
+	}
+	return keys
+}
 
 // usageColumns are the names for --columns, in the order in which they are shown.
 var usageColumns = []string{
-	"id", "time", "agent", "model", "input", "output", "cached", "reasoning", "written", "audio-in", "audio-out",
-	"images", "seconds", "characters", "searches", "requests", "tier", "session", "tag",
+	"id", "time", "agent", "model", "input", "output", "cached", "reasoning", "written", "written-1h", "audio-in", "audio-out",
+	"image-in", "image-out", "total", "images", "seconds", "characters", "searches", "requests", "tier", "batch", "session", "tag",
 }
+
+// textColumns are those of usageColumns that have no quantity.
+var textColumns = []string{"id", "time", "agent", "model", "tier", "batch", "session", "tag"}
 
 // usageFile reads usage events from a table.
 type usageFile struct {
@@ -47,6 +82,8 @@ type usageFile struct {
 	keys     []string         // of the columns
 	cloud    bool             // CloudEvents: the source is part of the ID
 	source   int
+	sums     bool     // a row is the sum of a period, which a later export states again
+	unused   []string // columns that may have tokens and are not read
 	instants tabular.Instants
 	numbers  tabular.Numbers
 	defaults client.UsageEvent
@@ -67,13 +104,7 @@ func newUsageFile(t *tabular.Reader, f *inputFlags, defaults client.UsageEvent) 
 	if u.cloud {
 		u.source = t.Find("source")
 	}
-	usual := map[string][]string{
-		"id": eventIDKeys, "time": occurredKeys, "agent": trace.AgentKeys, "model": modelKeys, "input": trace.InputKeys, "output": trace.OutputKeys,
-		"cached": cachedKeys, "reasoning": reasoningKeys, "requests": trace.RequestsKeys, "session": sessionKeys,
-		"written": writtenKeys, "audio-in": audioInKeys, "audio-out": audioOutKeys, "tier": tierKeys, "tag": {"tag"},
-		"images": {"images"}, "seconds": {"seconds"}, "characters": {"characters"}, "searches": {"searches", "usageservertoolusewebsearchrequests"},
-	}
-	for name, keys := range usual {
+	for name, keys := range usualColumns {
 		if u.column[name], err = u.find(name, keys, f.columns[name]); err != nil {
 			return nil, err
 		}
@@ -86,7 +117,7 @@ func newUsageFile(t *tabular.Reader, f *inputFlags, defaults client.UsageEvent) 
 	if err := u.check(); err != nil {
 		return nil, err
 	}
-	used := u.findOthers(usual, f.columns)
+	used := u.findOthers(f.columns)
 	for _, i := range u.column {
 		if i >= 0 {
 			used = append(used, i)
@@ -95,7 +126,31 @@ func newUsageFile(t *tabular.Reader, f *inputFlags, defaults client.UsageEvent) 
 	if u.source >= 0 {
 		used = append(used, u.source)
 	}
+	u.sums = u.column["id"] < 0 && (t.Find("usagedateutc") >= 0 || t.Find("nummodelrequests") >= 0 && t.Find("endtime") >= 0)
+	if err := u.findUnused(used, f.columns["input"] == "-"); err != nil {
+		return nil, err
+	}
 	return u, t.Use(used...)
+}
+
+var (
+	tokenColumn = regexp.MustCompile(`token|cache`)
+	// otherColumn matches names such as max_tokens and time_to_first_token.
+	otherColumn = regexp.MustCompile(`max|limit|cost|price|firsttoken|persecond|cachekey`)
+)
+
+// findUnused notes the columns whose tokens the import would drop. Without a column of input, one of them probably is that.
+func (u *usageFile) findUnused(used []int, noInput bool) error {
+	for i, key := range u.keys {
+		if tokenColumn.MatchString(key) && !otherColumn.MatchString(key) && !slices.Contains(used, i) {
+			u.unused = append(u.unused, u.table.Columns[i])
+		}
+	}
+	if len(u.unused) > 0 && u.column["input"] < 0 && !noInput {
+		return withHint(fmt.Errorf("no column has the input tokens, and these are not understood: %s", strings.Join(u.unused, ", ")),
+			"name the input with --columns input=NAME, or pass --columns input=- if the file has none")
+	}
+	return nil
 }
 
 // find returns the column that the user names, or the first one with a usual name and a value, or
@@ -125,14 +180,14 @@ func (u *usageFile) find(name string, keys []string, given string) (int, error) 
 
 // findOthers finds the columns that single rows may have instead, and returns them all. A log can mix the
 // responses of several providers, and the first cached call can come after the rows of the sample.
-func (u *usageFile) findOthers(usual map[string][]string, given map[string]string) (all []int) {
+func (u *usageFile) findOthers(given map[string]string) (all []int) {
 	u.others, u.read = make(map[string][]int), make(map[int]bool)
 	for _, name := range usageColumns {
 		// Another column of IDs, times, agents or models would have another meaning.
 		if given[name] != "" || name == "id" || name == "time" || u.column[name] >= 0 && (name == "agent" || name == "model") {
 			continue
 		}
-		for _, key := range usual[name] {
+		for _, key := range usualColumns[name] {
 			if u.cloud {
 				key = "data" + key
 			}
@@ -150,11 +205,15 @@ func (u *usageFile) findOthers(usual map[string][]string, given map[string]strin
 // columnIn returns the column in which a row has a value, else the usual one, which may be -1.
 func (u *usageFile) columnIn(row *tabular.Row, name string) int {
 	usual := u.column[name]
-	if usual >= 0 && !tabular.Missing(row.Fields[usual]) {
+	absent := isAbsent
+	if slices.Contains(textColumns, name) {
+		absent = tabular.Missing
+	}
+	if usual >= 0 && !absent(row.Fields[usual]) {
 		return usual
 	}
 	for _, i := range u.others[name] {
-		if row.Fields[i] != "" && !tabular.Missing(row.Fields[i]) {
+		if row.Fields[i] != "" && !absent(row.Fields[i]) {
 			u.read[i] = true
 			return i
 		}
@@ -163,20 +222,36 @@ func (u *usageFile) columnIn(row *tabular.Row, name string) int {
 }
 
 // besideInput returns the columns of a row whose tokens its input does not contain. Anthropic counts cached
-// tokens beside input_tokens, all others within it.
+// tokens beside input_tokens, most others within it.
 func (u *usageFile) besideInput(row *tabular.Row, input int) (columns []int) {
-	if input < 0 || !strings.HasSuffix(u.keys[input], "inputtokens") {
+	if input < 0 {
 		return nil
 	}
-	for _, part := range [][2]string{{"cached", "cachereadinputtokens"}, {"written", "cachecreationinputtokens"}} {
-		if i := u.columnIn(row, part[0]); i >= 0 && strings.HasSuffix(u.keys[i], part[1]) {
-			columns = append(columns, i)
-			if !slices.Contains(u.separate, i) {
-				u.separate = append(u.separate, i)
-			}
+	for _, part := range [][2]string{{"cached", "cacheread"}, {"written", "cachecreation"}} {
+		i := u.columnIn(row, part[0])
+		anthropic := i >= 0 && strings.HasSuffix(u.keys[input], "inputtokens") && strings.Contains(u.keys[i], part[1]) &&
+			strings.HasSuffix(u.keys[i], "inputtokens")
+		if !anthropic && (i < 0 || !slices.Contains(uncachedKeys, u.keys[input])) {
+			continue
+		}
+		if columns = append(columns, i); part[0] == "written" {
+			columns = append(columns, u.besideWritten(row, i)...)
+		}
+	}
+	for _, i := range columns {
+		if !slices.Contains(u.separate, i) {
+			u.separate = append(u.separate, i)
 		}
 	}
 	return columns
+}
+
+// besideWritten returns the column of cache writes for an hour, if the column of writes has only those for five minutes.
+func (u *usageFile) besideWritten(row *tabular.Row, written int) []int {
+	if hour := u.columnIn(row, "written-1h"); written >= 0 && hour >= 0 && strings.Contains(u.keys[written], "5m") {
+		return []int{hour}
+	}
+	return nil
 }
 
 // check reports what is missing, and learns how times and numbers are written.
@@ -221,6 +296,8 @@ func (u *usageFile) describe() (columns []trace.Column) {
 		}
 		from := strings.Join(names, " or ")
 		switch {
+		case name == "id" && u.sums:
+			columns = append(columns, trace.Column{Name: name, From: "none: a row is the sum of a period, and replaces that of an earlier import"})
 		case name == "id" && i < 0:
 			columns = append(columns, trace.Column{Name: name, From: "none: made from the content of the event, so that a repeated import counts nothing twice"})
 		case from == "":
@@ -240,6 +317,9 @@ func (u *usageFile) describe() (columns []trace.Column) {
 			columns = append(columns, trace.Column{Name: name, From: from})
 		}
 	}
+	if len(u.unused) > 0 {
+		columns = append(columns, trace.Column{Name: "unused", From: strings.Join(u.unused, ", ") + ": not read; see --columns"})
+	}
 	return columns
 }
 
@@ -248,11 +328,23 @@ type filedEvent struct {
 	client.UsageEvent
 	source string // of a CloudEvent
 	line   int
+	// period identifies a sum, and version counts the exports that have stated it; see nextVersion.
+	period  string
+	version int
+}
+
+// nextVersion gives a sum the ID under which it replaces its present version.
+func (e *filedEvent) nextVersion() {
+	e.version++
+	e.EventID = fmt.Sprintf("%s-v%d", e.period, e.version)
 }
 
 // next returns io.EOF at the end, and a *tabular.RowError for an invalid row.
 func (u *usageFile) next() (filedEvent, error) {
 	row, err := u.table.Next()
+	for err == nil && u.sums && u.isIdle(&row) {
+		row, err = u.table.Next()
+	}
 	if err != nil {
 		return filedEvent{}, err
 	}
@@ -261,6 +353,14 @@ func (u *usageFile) next() (filedEvent, error) {
 		return e, &tabular.RowError{Line: row.Line, Reason: err.Error()}
 	}
 	return e, nil
+}
+
+// isIdle reports whether a row stands for a period without usage: it has nothing but its time.
+func (u *usageFile) isIdle(row *tabular.Row) bool {
+	return !slices.ContainsFunc(usageColumns, func(name string) bool {
+		i := u.columnIn(row, name)
+		return name != "time" && i >= 0 && tabular.Clean(row.Fields[i]) != ""
+	})
 }
 
 func (u *usageFile) event(row *tabular.Row) (e filedEvent, err error) {
@@ -282,7 +382,9 @@ func (u *usageFile) event(row *tabular.Row) (e filedEvent, err error) {
 			return e, fmt.Errorf("%s is not UTF-8: name the encoding with --encoding", field.name)
 		}
 	}
-	e.ServiceTier = strings.ToLower(e.ServiceTier)
+	if e.ServiceTier = strings.ToLower(e.ServiceTier); strings.EqualFold(text("batch"), "true") {
+		e.ServiceTier = "batch"
+	}
 	switch {
 	case e.Agent == "":
 		return e, errors.New("agent is empty")
@@ -312,6 +414,8 @@ func (u *usageFile) event(row *tabular.Row) (e filedEvent, err error) {
 }
 
 func (u *usageFile) quantities(row *tabular.Row, e *filedEvent) error {
+	var total uint64
+	stated := false
 	for _, q := range []struct {
 		name string
 		to   *uint64
@@ -322,43 +426,74 @@ func (u *usageFile) quantities(row *tabular.Row, e *filedEvent) error {
 		{"reasoning", &e.ReasoningTokens},
 		{"requests", &e.Requests},
 		{"written", &e.CacheWriteTokens},
+		{"written-1h", &e.CacheWriteHourTokens},
 		{"audio-in", &e.AudioInputTokens},
 		{"audio-out", &e.AudioOutputTokens},
+		{"image-in", &e.ImageInputTokens},
+		{"image-out", &e.ImageOutputTokens},
 		{"images", &e.Images},
 		{"seconds", &e.Seconds},
 		{"characters", &e.Characters},
 		{"searches", &e.Searches},
+		{"total", &total},
 	} {
 		columns := []int{u.columnIn(row, q.name)}
-		if q.name == "input" {
+		switch q.name {
+		case "input":
 			columns = append(columns, u.besideInput(row, columns[0])...)
+		case "written":
+			columns = append(columns, u.besideWritten(row, columns[0])...)
 		}
 		for _, i := range columns {
-			if i < 0 || tabular.Missing(row.Fields[i]) {
+			if i < 0 || isAbsent(row.Fields[i]) {
 				continue
 			}
 			n, err := u.numbers.Whole(row.Fields[i])
 			if _, unclear := errors.AsType[*tabular.AmbiguousError](err); unclear {
 				return fmt.Errorf("%s: %w: write it without a separator", u.table.Columns[i], err)
 			}
-			if err != nil || n < 0 {
-				return fmt.Errorf("%s is %.100q: want a whole number", u.table.Columns[i], row.Fields[i])
+			if err != nil || n < 0 || n > rating.MaxQuantity {
+				return fmt.Errorf("%s is %.100q: want a whole number up to 10^12", u.table.Columns[i], row.Fields[i])
 			}
-			*q.to += uint64(n)
+			*q.to, stated = *q.to+uint64(n), true
 		}
+	}
+	// JSON omits what is zero. A table has a field for it, so an empty input is unknown, unless the row is about other units.
+	input := u.columnIn(row, "input")
+	if empty := u.others["input"]; input < 0 && len(empty) > 0 {
+		input = empty[0]
+	}
+	switch {
+	case !stated:
+		return errors.New("the row states no usage: write 0 if there was none")
+	case u.table.Kind != tabular.JSON && input >= 0 && isAbsent(row.Fields[input]) && e.Units == rating.Units{}:
+		return fmt.Errorf("%s is empty: write 0 if there was no input", u.table.Columns[input])
+	case total > e.InputTokens+e.OutputTokens:
+		return fmt.Errorf("%s is more than input and output: name their columns with --columns, or pass --columns total=-",
+			u.table.Columns[u.columnIn(row, "total")])
 	}
 	return e.Validate()
 }
 
-// identify gives an event an ID that follows from its content. Equal events are numbered, so that
-// each counts; their order does not matter.
+// isAbsent reports whether a field has no value. "NaN" and "n/a" are values: they say that the number is unknown.
+func isAbsent(field string) bool {
+	return tabular.Missing(field) && !strings.ContainsAny(field, "aA")
+}
+
+// identify gives an event an ID that follows from its content, or a sum one that follows from its period and its names. Equal
+// ones are numbered, so that each counts; their order does not matter.
 func (u *usageFile) identify(e *filedEvent) error {
 	h := sha256.New()
 	for _, s := range []string{e.Agent, e.Model, e.Session, e.Tag} {
 		fmt.Fprintf(h, "%d:%s", len(s), s)
 	}
 	quantities := e.Quantities()
-	_ = binary.Write(h, binary.BigEndian, append(quantities[:], e.Images, e.Seconds, e.Characters, e.Searches, uint64(e.OccurredAt))) // a hash returns no error
+	content := append(quantities[:], e.Images, e.Seconds, e.Characters, e.Searches, uint64(e.OccurredAt))
+	if u.sums {
+		content = content[len(content)-1:]
+		fmt.Fprint(h, e.ServiceTier)
+	}
+	_ = binary.Write(h, binary.BigEndian, content) // a hash returns no error
 	sum := h.Sum(nil)
 	key := [8]byte(sum)
 	if len(u.seen) >= maxWithoutID {
@@ -366,5 +501,9 @@ func (u *usageFile) identify(e *filedEvent) error {
 	}
 	u.seen[key]++
 	e.EventID = fmt.Sprintf("import-%s-%d", hex.EncodeToString(sum[:16]), u.seen[key])
+	if u.sums {
+		e.period = e.EventID
+		e.nextVersion()
+	}
 	return nil
 }

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +21,7 @@ import (
 	"github.com/openclaw/clawd/internal/tabular"
 	"github.com/openclaw/clawd/internal/trace"
 	"github.com/openclaw/clawd/rating"
+	"github.com/openclaw/clawd/rating/catalog"
 )
 
 func (c *cli) usageImportCommand() *cobra.Command {
@@ -35,7 +38,11 @@ says how it understood the columns.
 
 Each event counts once, however often you import it. To continue after an
 interruption, run the command again. Events without an ID get one that follows from
-their content.`,
+their content.
+
+The usage exports of OpenAI, Anthropic, OpenRouter and Cursor need no flags. The first
+two have sums of periods. A sum replaces the one that an earlier import had for the
+same period, so import such exports in the order in which you made them.`,
 		Example: `  clawd usage import usage.jsonl --dry-run
   clawd usage import spend.csv --columns agent=team_id --zone Europe/Berlin`,
 		Args: cobra.ExactArgs(1),
@@ -48,11 +55,16 @@ their content.`,
 				defaults.OccurredAt = rating.UnixMS(t.UnixMilli())
 			}
 			i := &usageImport{cli: c, client: cl, line: progress.New(c.stderr), dry: dry, pause: sleep}
+			if dry {
+				if err := i.askNode(ctx); err != nil {
+					fmt.Fprintf(c.stderr, "note: the age and the prices of the events are not checked: %v\n", err)
+				}
+			}
 			return i.run(ctx, args[0], tabular.Options{Kind: kind, Encoding: f.encoding}, &f, defaults)
 		}),
 	})
 	s := cmd.Flags()
-	s.BoolVar(&dry, "dry-run", false, "only read and check the file")
+	s.BoolVar(&dry, "dry-run", false, "only read the file, and check the age and the prices of its events")
 	s.StringVar(&defaults.Agent, "agent", "", "agent of events without one")
 	s.StringVar(&defaults.Model, "model", "", "model of events without one")
 	s.StringVar(&at, "at", "", "time of events without one, such as 2026-01-31T12:00:00Z")
@@ -77,6 +89,10 @@ type usageImport struct {
 	dry    bool
 	pause  func(context.Context, time.Duration) error
 
+	// What a dry run has learnt from the node; book is nil if it did not answer.
+	closing client.UsageClosing
+	book    *rating.Book
+
 	mu     sync.Mutex
 	report importReport
 	failed error
@@ -87,6 +103,8 @@ type importReport struct {
 	Input    trace.Input      `json:"input"`
 	Counted  int              `json:"counted"`
 	Before   int              `json:"already_counted"`
+	Replaced int              `json:"replaced,omitempty"` // of Counted: sums that replace those of an earlier import
+	Unpriced int              `json:"unpriced,omitempty"` // of Counted: events whose model had no price at their time
 	Rejected int              `json:"rejected"`
 	Reasons  []tabular.Reason `json:"rejected_because,omitempty"`
 
@@ -123,9 +141,53 @@ func (i *usageImport) run(ctx context.Context, path string, o tabular.Options, f
 		return withHint(fmt.Errorf("%s: %w", name, err), "run the command again to continue: events that are counted do not count twice")
 	}
 	if i.report.Rejected > 0 {
-		return fmt.Errorf("%s: %d of %d events were rejected", name, i.report.Rejected, i.report.Input.Rows)
+		err = fmt.Errorf("%s: %d of %d events were rejected", name, i.report.Rejected, i.report.Input.Rows)
 	}
-	return nil
+	if slices.ContainsFunc(i.report.Reasons, func(r tabular.Reason) bool { return strings.HasPrefix(r.Text, tooOld) }) {
+		return withHint(err, "to accept usage of up to %d days ago, run clawd usage closing DAYS --backfill", wire.MaxClosingDays)
+	}
+	return err
+}
+
+// tooOld is how a node begins the reason for an event before the closing period.
+const tooOld = "the event is too old"
+
+// askNode reads what a dry run needs to predict the answers of the node.
+func (i *usageImport) askNode(ctx context.Context) (err error) {
+	if i.closing, err = i.client.Usage.Closing(ctx); err != nil {
+		return err
+	}
+	prices, err := storedPrices(ctx, i.client)
+	if err == nil {
+		i.book = rating.NewBook(prices)
+	}
+	return err
+}
+
+// predict counts events as a node would, except that it cannot know which it has counted before.
+func (i *usageImport) predict(batch []filedEvent) {
+	if i.book == nil {
+		i.count(importCounts{fresh: len(batch)})
+		return
+	}
+	var counts importCounts
+	all := i.closing.IncludedPrices != nil && *i.closing.IncludedPrices
+	for k := range batch {
+		e := &batch[k]
+		switch age := time.Since(time.UnixMilli(int64(e.OccurredAt))); {
+		case age > time.Duration(i.closing.Days)*24*time.Hour:
+			i.reject(e.line, tooOld)
+		case age < -5*time.Minute:
+			i.reject(e.line, "the event is in the future")
+		default:
+			counts.fresh++
+			t := i.book.Tariff(catalog.Included, rating.ModelNames{Requested: e.Model}, int64(e.OccurredAt))
+			if _, err := t.Cost(&e.Usage); err != nil && !t.Priced() && (!all || len(t.Unpublished()) == 0) {
+				counts.unpriced++
+			}
+		}
+	}
+	i.count(counts)
 }
 
 // withUsageAdvice names the file, and keeps the hint.
@@ -151,6 +213,12 @@ func (i *usageImport) print(w io.Writer, name string) error {
 	fmt.Fprintf(w, "\n%s  %d\n", verb, i.report.Counted)
 	if !i.dry {
 		fmt.Fprintf(w, "already counted  %d\n", i.report.Before)
+	}
+	if i.report.Replaced > 0 {
+		fmt.Fprintf(w, "replaced  %d\n", i.report.Replaced)
+	}
+	if i.report.Unpriced > 0 {
+		fmt.Fprintf(w, "without a price at their time  %d  (publish one with --from; see clawd price set)\n", i.report.Unpriced)
 	}
 	_, err := fmt.Fprintf(w, "rejected  %d\n", i.report.Rejected)
 	for _, reason := range i.report.Reasons {
@@ -232,7 +300,7 @@ func (i *usageImport) read(ctx context.Context, file *usageFile, batches chan<- 
 // fault, each half is sent on its own.
 func (i *usageImport) sendBatch(ctx context.Context, cloud bool, batch []filedEvent) error {
 	if i.dry {
-		i.count(len(batch), 0)
+		i.predict(batch)
 		return nil
 	}
 	r, err := i.record(ctx, cloud, batch)
@@ -253,17 +321,40 @@ func (i *usageImport) sendBatch(ctx context.Context, cloud bool, batch []filedEv
 	if len(r.Results) != len(batch) {
 		return fmt.Errorf("the node answered %d of %d events", len(r.Results), len(batch))
 	}
-	i.count(r.Accepted, r.Duplicates)
+	counts := importCounts{fresh: r.Accepted, before: r.Duplicates}
+	var changed []filedEvent
 	for k := range r.Results {
-		if p := r.Results[k].Problem; p != nil {
-			reason := p.Detail
-			if reason == "" {
-				reason = p.Title
+		switch res, p := &r.Results[k], r.Results[k].Problem; {
+		case p != nil && p.Status == http.StatusConflict && batch[k].period != "":
+			changed = append(changed, batch[k])
+		case p != nil:
+			i.reject(batch[k].line, plainReason(cmp.Or(p.Detail, p.Title)))
+		case !res.Duplicate:
+			if res.Total == nil {
+				counts.unpriced++
 			}
-			i.reject(batch[k].line, plainReason(reason))
+			if batch[k].version > 1 {
+				counts.replaced++
+			}
 		}
 	}
-	return nil
+	i.count(counts)
+	return i.replace(ctx, changed)
+}
+
+// replace voids the sums that earlier exports had, and sends the new ones under their next IDs. Those may be taken, too. Voiding
+// is idempotent, so every import finds the last version of a sum in this way, also after an interruption.
+func (i *usageImport) replace(ctx context.Context, sums []filedEvent) error {
+	if len(sums) == 0 {
+		return nil
+	}
+	for k := range sums {
+		if _, err := i.client.Usage.Void(ctx, sums[k].EventID, "replaced by a later export"); err != nil {
+			return fmt.Errorf("line %d: void the sum that an earlier import had: %w", sums[k].line, err)
+		}
+		sums[k].nextVersion()
+	}
+	return i.sendBatch(ctx, false, sums)
 }
 
 // plainReason removes the position in the request, which is not that in the file.
@@ -274,11 +365,16 @@ func plainReason(s string) string {
 	return s
 }
 
-func (i *usageImport) count(fresh, before int) {
+// importCounts are what one batch adds to the report.
+type importCounts struct{ fresh, before, replaced, unpriced int }
+
+func (i *usageImport) count(c importCounts) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.report.Counted += fresh
-	i.report.Before += before
+	i.report.Counted += c.fresh
+	i.report.Before += c.before
+	i.report.Replaced += c.replaced
+	i.report.Unpriced += c.unpriced
 }
 
 func (i *usageImport) reject(line int, reason string) {

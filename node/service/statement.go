@@ -167,13 +167,14 @@ func statementGroup(by, agent, parent string, r *rating.Rated) wire.StatementIte
 }
 
 func addToItem(s *wire.Statement, item *wire.StatementItem, r *rating.Rated) {
+	unpricedBefore := item.Amount == nil && item.Usage != rating.Usage{}
 	r.AddTo(&item.Usage)
 	if !r.Priced {
-		s.Unpriced = true
+		s.Unpriced, item.Incomplete = true, item.Amount != nil
 		return
 	}
 	if item.Amount == nil {
-		item.Amount = new(wire.Money)
+		item.Amount, item.Incomplete = new(wire.Money), unpricedBefore
 	}
 	*item.Amount += r.Charge.Total
 	s.Total += r.Charge.Total

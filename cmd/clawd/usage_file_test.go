@@ -1,0 +1,69 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/openclaw/clawd/rating"
+)
+
+func TestExportsOfProviders(t *testing.T) {
+	cached := rating.Usage{InputTokens: 260, CachedInputTokens: 200, OutputTokens: 3}
+	written, hour, batch := cached, cached, cached
+	written.CacheWriteTokens, hour.CacheWriteTokens, hour.CacheWriteHourTokens = 10, 10, 4
+	batch.ServiceTier, batch.Requests = "batch", 13
+	for name, c := range map[string]struct {
+		text string
+		want rating.Usage
+	}{
+		"Anthropic": {
+			"usage_date_utc,model_version,api_key,usage_input_tokens_no_cache,usage_input_tokens_cache_write_5m," +
+				"usage_input_tokens_cache_write_1h,usage_input_tokens_cache_read,usage_output_tokens\n2026-12-26,m,ada,50,6,4,200,3\n", hour,
+		},
+		"Cursor": {
+			"Date,User,Model,Input (w/ Cache Write),Input (w/o Cache Write),Cache Read,Output Tokens,Total Tokens\n" +
+				"2026-12-26T00:00:00.000Z,ada,m,10,50,200,3,263\n", written,
+		},
+		"logged messages": {
+			`{"timestamp":"2026-12-26T00:00:00Z","user":"ada","message":{"model":"m","usage":{"input_tokens":50,"cache_read_input_tokens":200,` +
+				`"cache_creation_input_tokens":10,"cache_creation":{"ephemeral_5m_input_tokens":6,"ephemeral_1h_input_tokens":4},"output_tokens":3}}}`, hour,
+		},
+		"logged completions": {
+			`{"id":"c","created":1798243200,"user":"ada","model":"m","usage":{"prompt_tokens":260,"completion_tokens":3,"total_tokens":263,` +
+				`"prompt_tokens_details":{"cached_tokens":200}}}`, cached,
+		},
+		"OpenAI with an idle day": {
+			"start_time,end_time,num_model_requests,user_id,model,batch,input_tokens,input_cached_tokens,output_tokens\n" +
+				"1798156800,1798243200,,,,,,,\n1798243200,1798329600,13.0,ada,m,True,260.0,200.0,3.0\n", batch,
+		},
+		"OpenRouter": {
+			"generation_id,created_at,tokens_prompt,tokens_completion,tokens_reasoning,tokens_cached,model_permaslug,user,api_key_name\n" +
+				"g,2026-12-26 00:00:00.000,260,3,0,200,m,,ada\n", cached,
+		},
+	} {
+		got, columns, err := eventsOf(c.text)
+		if err != nil || len(got) != 1 || got[0].Usage != c.want || got[0].Agent != "ada" || strings.Contains(columns, "unused") {
+			t.Errorf("%s: %v\ngot  %+v\nwant %+v\n%s", name, err, got, c.want, columns)
+		}
+	}
+}
+
+func TestImportDropsNoTokens(t *testing.T) {
+	for rest, want := range map[string]string{
+		"input_tokens,output_tokens\nT,n/a,5":              `input_tokens is "n/a"`,
+		"input_tokens,output_tokens\nT,5,NaN":              `output_tokens is "NaN"`,
+		"input_tokens,output_tokens\nT,1,1\nT,,5":          "input_tokens is empty",
+		"input_tokens,output_tokens\nT,1,1\nT,,":           "states no usage",
+		"input_tokens,output_tokens,total_tokens\nT,1,2,9": "total_tokens is more than input and output",
+		"tokens_sent,output_tokens\nT,1,2":                 "these are not understood: tokens_sent",
+		"input_tokens,tool_tokens,max_tokens\nT,1,2,3":     "{unused tool_tokens: not read",
+	} {
+		_, said, err := eventsOf("time,agent,model," + strings.ReplaceAll(rest, "T,", "1798243200,a,m,") + "\n")
+		if err != nil {
+			said = err.Error()
+		}
+		if !strings.Contains(said, want) {
+			t.Errorf("%s: %s, want %q", rest, said, want)
+		}
+	}
+}
