@@ -192,7 +192,7 @@ func tabledPrices(path string, content []byte) (*priceFile, error) {
 	}
 	f := &priceTableFile{table: t, model: t.Find("model", "modelname", "modelid", "name", "id")}
 	if f.model < 0 {
-		return nil, fmt.Errorf("%s has no column model: the columns are %s", path, strings.Join(t.Columns, ", "))
+		return nil, fmt.Errorf("%s has no column model: the columns are %s", path, t.Names())
 	}
 	out := &priceFile{}
 	if out.notes, err = f.readHeader(); err != nil {
@@ -250,7 +250,7 @@ func (f *priceTableFile) readHeader() (notes []string, err error) {
 		}
 	}
 	if len(f.columns) == 0 {
-		return nil, fmt.Errorf("no column has prices, such as input_per_million: the columns are %s", strings.Join(t.Columns, ", "))
+		return nil, fmt.Errorf("no column has prices, such as input_per_million: the columns are %s", t.Names())
 	}
 	if f.from >= 0 && len(t.Values(f.from)) > 0 {
 		if err := f.instants.Learn("", t.Values(f.from)); err != nil {
@@ -292,7 +292,7 @@ func (f *priceTableFile) readRow(row *tabular.Row) ([]client.Price, error) {
 	}
 	for i := range f.columns {
 		c := &f.columns[i]
-		name, text := f.table.Columns[c.index], field(c.index)
+		name, text := printable(f.table.Columns[c.index]), field(c.index)
 		if text == "" || text == "-" {
 			if c.required() && text == "" {
 				return nil, fmt.Errorf("%s of %q is empty: write 0 if it is free", name, m.name)

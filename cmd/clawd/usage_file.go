@@ -147,7 +147,7 @@ func (u *usageFile) findUnused(used []int, noInput bool) error {
 		}
 	}
 	if len(u.unused) > 0 && u.column["input"] < 0 && !noInput {
-		return withHint(fmt.Errorf("no column has the input tokens, and these are not understood: %s", strings.Join(u.unused, ", ")),
+		return withHint(fmt.Errorf("no column has the input tokens, and these are not understood: %s", printable(strings.Join(u.unused, ", "))),
 			"name the input with --columns input=NAME, or pass --columns input=- if the file has none")
 	}
 	return nil
@@ -258,7 +258,7 @@ func (u *usageFile) besideWritten(row *tabular.Row, written int) []int {
 func (u *usageFile) check() error {
 	t, c := u.table, u.column
 	missing := func(what, remedy string) error {
-		return withHint(fmt.Errorf("no column has the %s: the columns are %s", what, strings.Join(t.Columns, ", ")), "%s", remedy)
+		return withHint(fmt.Errorf("no column has the %s: the columns are %s", what, t.Names()), "%s", remedy)
 	}
 	switch {
 	case c["agent"] < 0 && u.defaults.Agent == "":

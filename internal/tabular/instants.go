@@ -1,6 +1,7 @@
 package tabular
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -23,13 +24,16 @@ type Instants struct {
 	Order string
 	// Unit is that of numbers. Default: determined by Learn.
 	Unit time.Duration
+	// RelativeUnit is the default of Unit for numbers that are not times since 1970. Default: from the name of the column.
+	RelativeUnit time.Duration
 
 	// Relative reports that the times are numbers since an unknown instant.
 	Relative bool
 	// Zoneless reports that a time had no zone.
 	Zoneless bool
 
-	layout int // of textLayouts, that matched last
+	layout int  // of textLayouts, that matched last
+	comma  bool // numbers have a decimal comma
 }
 
 var errInstant = errors.New("want a time such as 2026-01-31T12:00:00Z")
@@ -57,8 +61,11 @@ func (c *Instants) Learn(name string, values []string) error {
 	var numbers []string
 	var last error
 	good := 0
+	var separator Numbers
+	separator.Learn(values)
+	c.comma = separator.Comma == ','
 	for _, v := range values {
-		if isNumber(v) {
+		if v = c.withPoint(v); isNumber(v) {
 			numbers = append(numbers, v)
 		}
 	}
@@ -87,6 +94,14 @@ func (c *Instants) Learn(name string, values []string) error {
 	return nil
 }
 
+// withPoint replaces the decimal comma of a number.
+func (c *Instants) withPoint(s string) string {
+	if c.comma && !strings.Contains(s, ".") {
+		return strings.Replace(s, ",", ".", 1)
+	}
+	return s
+}
+
 func isNumber(s string) bool {
 	return s != "" && strings.Trim(s, "0123456789.eE+-") == "" && strings.LastIndexByte(s, '-') <= 0 && strings.Count(s, ".") <= 1
 }
@@ -108,7 +123,7 @@ func (c *Instants) learnUnit(name string, numbers []string) error {
 	}
 	c.Relative = true
 	if c.Unit == 0 {
-		c.Unit = unitOf(name)
+		c.Unit = cmp.Or(c.RelativeUnit, unitOf(name))
 	}
 	if c.Unit == 0 {
 		return &AmbiguousError{numbers[0], "seconds or milliseconds", ChoiceUnit}
@@ -186,7 +201,7 @@ func (c *Instants) Parse(s string) (int64, error) {
 		return nanoseconds(t)
 	}
 	if c.Unit != 0 {
-		return c.number(s)
+		return c.number(c.withPoint(s))
 	}
 	if isNumber(s) {
 		return 0, errInstant

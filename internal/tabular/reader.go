@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 )
@@ -230,7 +233,18 @@ func (t *Reader) Column(name string) (int, error) {
 	if i := t.Find(Key(name)); i >= 0 && Key(name) != "" {
 		return i, nil
 	}
-	return -1, fmt.Errorf("there is no column %q: the columns are %s", name, strings.Join(t.Columns, ", "))
+	return -1, fmt.Errorf("there is no column %q: the columns are %s", name, t.Names())
+}
+
+// Names lists the columns for a message. It quotes a name that would control a terminal.
+func (t *Reader) Names() string {
+	names := slices.Clone(t.Columns)
+	for i, name := range names {
+		if !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) {
+			names[i] = strconv.Quote(name)
+		}
+	}
+	return strings.Join(names, ", ")
 }
 
 // Values returns the values of a column in the sample that are not empty.

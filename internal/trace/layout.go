@@ -81,9 +81,7 @@ func (s *Source) bind(t *tabular.Reader, l *layout) (*binding, error) {
 	b := &binding{layout: l, agent: -1, address: -1, requests: -1, money: -1}
 	b.instants = tabular.Instants{Zone: s.Zone, Order: s.DateOrder, Unit: s.TimeUnit}
 	if l != nil {
-		if b.instants.Unit == 0 {
-			b.instants.Unit = l.unit
-		}
+		b.instants.RelativeUnit = l.unit
 	}
 	if err := b.findTime(t, s.Columns["time"]); err != nil {
 		return nil, err
@@ -146,7 +144,7 @@ func (b *binding) findTime(t *tabular.Reader, name string) error {
 	}
 	switch len(found) {
 	case 0:
-		return fmt.Errorf("no column has times such as 2026-01-31T12:00:00Z: the columns are %s", strings.Join(t.Columns, ", "))
+		return fmt.Errorf("no column has times such as 2026-01-31T12:00:00Z: the columns are %s", t.Names())
 	case 1:
 		return b.learnTime(t, found[0])
 	}
