@@ -132,8 +132,8 @@ func (f *FastPath) answerHold(
 	if err != nil {
 		return f.refuse(ctx, req, out, of, err)
 	}
-	if caller.Scoped() && of != &f.opening {
-		return out, false // finding the agent of a hold may have to wait for another node
+	if caller.Scoped() && of != &f.opening && !f.knowsHold(ctx, caller, name) {
+		return out, false // the check of the scope would wait for the hold to arrive from another node
 	}
 	call := newHoldCall()
 	defer call.release()
@@ -142,6 +142,14 @@ func (f *FastPath) answerHold(
 		return f.refuse(ctx, req, out, of, err)
 	}
 	return f.respond(ctx, req, out, of, call.status, call.contentType, call.shown, call.out), true
+}
+
+// knowsHold reports whether a hold has reached this node. It does not wait.
+func (f *FastPath) knowsHold(ctx context.Context, caller *access.Caller, id string) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	cancel()
+	_, err := f.holds.GetHold(ctx, tenantName(caller), id)
+	return err == nil
 }
 
 // answerUsage answers usage events that are plain JSON.

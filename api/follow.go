@@ -20,10 +20,18 @@ type streams struct {
 	every    time.Duration // interval of the comments that keep an idle stream open
 	patience time.Duration // maximum time for which a write may block
 	stopping <-chan struct{}
+	now      func() time.Time
 }
 
 func newStreams(of string, most int, o Options) streams {
-	return streams{of: of, places: access.NewShares(int64(most)), every: o.Heartbeat, patience: o.PieceTimeout, stopping: o.Stopping}
+	return streams{
+		of: of, places: access.NewShares(int64(most)), every: o.Heartbeat, patience: o.PieceTimeout, stopping: o.Stopping, now: o.Now,
+	}
+}
+
+// admits returns a function that reports whether the key that opened a stream is still valid.
+func (s *streams) admits(c *access.Caller) func() bool {
+	return func() bool { return Recheck(c, s.now()) == nil }
 }
 
 // enter counts a new stream for the node and for the caller's tenant, or returns an error if a maximum is reached. leave

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strings"
 
@@ -75,9 +76,6 @@ func PermitHold(c *access.Caller, agent string, opener access.Opener) error {
 
 // permitEvents returns an error unless the caller may report all events.
 func permitEvents(c *access.Caller, events []rating.Event) error {
-	if !c.Scoped() {
-		return nil
-	}
 	for i := range events {
 		if err := cmp.Or(PermitAgent(c, events[i].Agent), permitEventID(c, events[i].EventID)); err != nil {
 			return err
@@ -86,13 +84,20 @@ func permitEvents(c *access.Caller, events []rating.Event) error {
 	return nil
 }
 
-// permitEventID keeps an agent from reporting an event under the ID of a hold. The usage of a hold is billed under that ID, and only the
-// first event with an ID counts.
-func permitEventID(c *access.Caller, id string) error {
-	if _, err := hold.ParseID(id); err == nil {
-		return permitRight(c, access.Adjust, errEventID)
+// permitEventID keeps a caller from voiding the bill of a hold that it may not end. The usage of a hold is billed under its ID, and only
+// the first event with an ID counts. The hold need not exist yet, since IDs can be predicted.
+func permitEventID(c *access.Caller, text string) error {
+	const year2020, year2100 = 1_577_836_800_000, 4_102_444_800_000 // unix ms; other texts only resemble an ID
+	id, err := hold.ParseID(text)
+	if err != nil || id.Opened() < year2020 || id.Opened() > year2100 {
+		return nil
 	}
-	return nil
+	return cmp.Or(permitRight(c, access.Adjust, errEventID), permitRight(c, openerOf(id).Needs(), errEventID))
+}
+
+// PermitEnd is PermitHold for the ID of a hold, which it looks up if the caller has a scope.
+func PermitEnd(ctx context.Context, backend Holds, c *access.Caller, id string) error {
+	return holds{Holds: backend}.permitEnd(ctx, c, tenantName(c), id)
 }
 
 // KeyUse is what a request does with a key of the store.

@@ -13,16 +13,15 @@ import (
 // (event history) and continues with one sample per second (event pulse). It ends like a change stream; a client that resumes
 // with its last ID gets the samples that it missed, as far as the node still stores them.
 type pulse struct {
-	of   Cluster
-	keys *watch // checks whether a key is still valid
+	of Cluster
 	streams
 }
 
 // maxPulseStreams bounds the open streams of a node. Consoles use them.
 const maxPulseStreams = 64
 
-func newPulse(b Cluster, o Options, keys *watch) *pulse {
-	return &pulse{of: b, keys: keys, streams: newStreams("streams of figures", maxPulseStreams, o)}
+func newPulse(b Cluster, o Options) *pulse {
+	return &pulse{of: b, streams: newStreams("streams of figures", maxPulseStreams, o)}
 }
 
 func (p *pulse) routes() []route {
@@ -54,7 +53,7 @@ func (p *pulse) serve(w http.ResponseWriter, r *http.Request) error {
 	defer leave()
 	defer countStream(w)()
 	s := pulseStream{pulse: p, view: viewOf(callerOf(w)), seen: after}
-	s.run(r.Context(), w, once, func() bool { return p.keys.stillAdmitted(r) })
+	s.run(r.Context(), w, once, p.admits(callerOf(w)))
 	return nil
 }
 

@@ -4,9 +4,7 @@ import (
 	"context"
 	"net/http"
 	"strings"
-	"time"
 
-	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
 )
 
@@ -20,8 +18,6 @@ import (
 // the node stops. In each case the client resumes with the last ID that it received, and misses nothing.
 type watch struct {
 	watcher Store
-	gate    Gate
-	now     func() time.Time
 	streams
 }
 
@@ -30,7 +26,7 @@ const maxTokenBytes = 1024
 
 func newWatch(b Store, o Options) *watch {
 	return &watch{
-		watcher: b, gate: o.Gate, now: o.Now,
+		watcher: b,
 		streams: newStreams("change streams", o.MaxWatchers, o),
 	}
 }
@@ -94,17 +90,8 @@ func (s *watch) serve(w http.ResponseWriter, r *http.Request, prefix string) err
 		return err
 	}
 	defer countStream(w)()
-	s.stream(ctx, w, sub, func() bool { return s.stillAdmitted(r) })
+	s.stream(ctx, w, sub, s.admits(callerOf(w)))
 	return nil
-}
-
-// stillAdmitted reports whether the key that opened a stream is still valid.
-func (s *watch) stillAdmitted(r *http.Request) bool {
-	if s.gate == nil {
-		return true
-	}
-	_, verdict := s.gate.Identify(tokenOf(r), isLocal(r.RemoteAddr), s.now().UnixMilli())
-	return verdict == access.Admitted
 }
 
 // stream writes changes until follow ends.

@@ -18,6 +18,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/fastpath"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/node/hold"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -28,7 +29,7 @@ func TestAnAgentCannotUndoItsLimit(t *testing.T) {
 	const limit = `"policy":{"capacity":1000000,"refill_rate":1,"interval_seconds":1}`
 	var held wire.Hold
 	g.expect(http.StatusCreated, "POST", "/v1/agents/mine/reservations", `{"tokens":1}`, key, &held)
-	otherHold := strings.Repeat("0", len(held.ID))
+	otherHold := hold.NewID(time.Now().UnixMilli(), 1, 1).String()
 	for _, c := range [][2]string{
 		{"/v1/agents/mine/consume", `{` + limit + `}`},
 		{"/v1/consume", `{"checks":[{"agent":"mine",` + limit + `}]}`},
@@ -71,6 +72,37 @@ func TestOnlyTheSidecarEndsItsHold(t *testing.T) {
 		envoy := dialEnvoy(t, g.node)
 		envoy.key = key
 		envoy.expect("+0 clawd.settle=" + open.Holds[0].ID + " -> PermissionDenied")
+	}
+}
+
+func TestAnAgentCannotEndAHoldOfEnvoy(t *testing.T) {
+	t.Parallel()
+	g := withAllListeners(t, answerAsModel)
+	importEnvoy(t, g.node, foreign, tenAMinute)
+	envoy := dialEnvoy(t, g.node)
+	envoy.key = g.key(foreign, access.Consumer)
+	envoy.expect("u=a clawd.hold=h +5 -> ok 5/10…")
+	g.expect(http.StatusForbidden, "DELETE", "/v1/reservations/"+envoy.hold, "", g.key(foreign, access.Agent), nil)
+	envoy.expect("+1 clawd.settle=" + envoy.hold + " -> ok 0")
+}
+
+func TestAScopedSettlementStaysOnTheFastPath(t *testing.T) {
+	t.Parallel()
+	g := newGated(t)
+	key := g.bound(access.Agent).Key
+	handler, err := api.NewFastPath(api.Options{Public: g.node.public(), Gate: g.node.guard})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for agent, want := range map[string]bool{"mine": true, "other": false} {
+		var held wire.Hold
+		g.expect(http.StatusCreated, "POST", "/v1/agents/"+agent+"/reservations", `{"tokens":1}`, g.key(foreign, access.Consumer), &held)
+		req := fastpath.Request{
+			Path: []byte("/v1/reservations/" + held.ID + "/settle"), Body: []byte(`{"tokens":1}`), Authorization: []byte("Bearer " + key),
+		}
+		if out, answered := handler.Answer(t.Context(), &req, nil); answered != want {
+			t.Errorf("%s: answered %v: %s", agent, answered, out)
+		}
 	}
 }
 
@@ -348,7 +380,7 @@ func BenchmarkScopedKey(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	requests := make([]fastpath.Request, 1000)
+	requests := make([]fastpath.Request, 100) // few, so that most rounds run without an interruption
 	for i := range requests {
 		requests[i] = fastpath.Request{Path: fmt.Appendf(nil, "/v1/agents/bot-%04d/consume", i), Body: []byte(`{"tokens":1}`)}
 	}

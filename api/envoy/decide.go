@@ -94,7 +94,7 @@ func (s *Server) decide(ctx context.Context, caller *access.Caller, tenant strin
 	together := s.Atomic && len(items) > 1
 	for i := range items {
 		if it := &items[i]; it.result == undecided && (!together || it.op != opConsume) {
-			if err := s.run(ctx, it); failed == nil { // the other descriptors still count
+			if err := s.run(ctx, caller, it); failed == nil { // the other descriptors still count
 				failed = err
 			}
 		}
@@ -120,7 +120,7 @@ func (s *Server) decide(ctx context.Context, caller *access.Caller, tenant strin
 // permit returns an error unless the key of the gateway allows a descriptor.
 func permit(caller *access.Caller, it *item) error {
 	switch {
-	case it.op == opSettle: // the hold knows its agent
+	case it.op == opSettle: // run looks up the agent of the hold
 		return nil
 	case it.op == opRefund:
 		return cmp.Or(api.PermitAgent(caller, it.request.Agent), api.PermitRefund(caller))
@@ -192,7 +192,7 @@ func replace(items []item) {
 }
 
 // run performs the operation of one descriptor.
-func (s *Server) run(ctx context.Context, it *item) (err error) {
+func (s *Server) run(ctx context.Context, caller *access.Caller, it *item) (err error) {
 	q := &it.request
 	switch it.op {
 	case opConsume:
@@ -200,7 +200,11 @@ func (s *Server) run(ctx context.Context, it *item) (err error) {
 	case opQuery:
 		return s.query(ctx, it)
 	case opHold:
-		d, err := s.Limiter.OpenHold(ctx, &hold.Request{Request: *q, TTL: it.ttl}, nil)
+		request := hold.Request{Request: *q, TTL: it.ttl}
+		if caller == nil || caller.May(access.Adjust) { // like a sidecar, the gateway meters the agent, which must not end the hold
+			request.Marks = hold.ByStandalone
+		}
+		d, err := s.Limiter.OpenHold(ctx, &request, nil)
 		if err != nil {
 			return s.denyExcess(ctx, it, err)
 		}
@@ -216,6 +220,9 @@ func (s *Server) run(ctx context.Context, it *item) (err error) {
 		// Envoy gives up after 20 ms and never repeats a report, but the hold may still be on its way from another node.
 		patient, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.CallTimeout)
 		defer cancel()
+		if err := api.PermitEnd(patient, s.Limiter, caller, it.argument); err != nil {
+			return err
+		}
 		_, err = s.Limiter.SettleHold(patient, it.argument, &hold.Settlement{Tenant: q.Tenant, Used: q.Tokens, Final: true}, false)
 	}
 	if err == nil {

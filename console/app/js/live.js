@@ -1,7 +1,7 @@
 // The live samples of the node, shared by all pages.
 import { store } from './dom.js';
 import { follow } from './events.js';
-import { session } from './session.js';
+import { scoped, session } from './session.js';
 
 const remembered = 300;
 
@@ -12,7 +12,7 @@ let stop = null;
 let forKey = '';
 
 session.listen((s) => {
-  const may = s.state === 'ready' && s.who.rights.includes('view');
+  const may = s.state === 'ready' && s.who.rights.includes('view') && !scoped(s.who);
   const name = may ? `${s.who.tenant}/${s.who.key || ''}` : '';
   if (name === forKey && (stop || !may)) return;
   if (!may && s.state === 'lost' && stop) return; // the stream reconnects

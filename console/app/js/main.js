@@ -1,6 +1,6 @@
 // The frame of the console: navigation, routing, keyboard shortcuts, and notices for all pages.
 import { html, render, useEffect, useRef, useState, useStore } from './dom.js';
-import { can, session, signIn, signOut } from './session.js';
+import { can, scoped, session, signIn, signOut } from './session.js';
 import { live } from './live.js';
 import { Dialog, Empty, Fault, Field, Icon, Loading, Notice, Toasts } from './parts.js';
 import { key } from './api.js';
@@ -18,7 +18,10 @@ const pages = [
   { id: 'audit', name: 'Audit log', needs: ['inspect'], load: () => import('./pages/audit.js'), at: 'd' },
 ];
 
-const shown = (s) => pages.filter((p) => p.needs.every((r) => s.who?.rights.includes(r)));
+// inScope reports whether a page has anything to show to a key. Most are about the whole tenant.
+const inScope = (p, who) => !scoped(who) || Boolean({ overview: true, access: true, cluster: true, agents: who.agents, store: who.kv_prefix }[p.id]);
+
+const shown = (s) => pages.filter((p) => inScope(p, s.who) && p.needs.every((r) => s.who?.rights.includes(r)));
 
 // address reads #/page/segment?name=value.
 function address() {

@@ -27,6 +27,9 @@ export function signOut() {
 // can reports whether the user has a permission.
 export const can = (right) => session.get().who?.rights.includes(right) ?? false;
 
+// scoped reports whether a key reaches only a part of its tenant.
+export const scoped = (key) => Boolean(key?.agents || key?.kv_prefix);
+
 let held = false;
 
 // hold keeps the page open while a new key is shown, although all requests without a key fail after the first

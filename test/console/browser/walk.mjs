@@ -520,6 +520,7 @@ async function keys() {
     await page.getByRole('dialog').getByLabel('Agents', { exact: true }).fill('scout*');
     await page.getByRole('dialog').getByLabel('Budget').fill('5/day');
     await page.getByRole('button', { name: 'Create key' }).click();
+    await see(page, 'in the policy');
     await page.getByRole('button', { name: 'Close', exact: true }).click();
     const row = page.getByRole('row').filter({ hasText: 'to be revoked' }).filter({ hasText: 'scout*' });
     await row.getByRole('button', { name: /^Revoke/ }).click();

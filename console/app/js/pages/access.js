@@ -1,6 +1,6 @@
 // Tenants with their quotas, and API keys.
 import { html, useState } from '../dom.js';
-import { can, hold, session } from '../session.js';
+import { can, hold, scoped, session } from '../session.js';
 import { useLoad } from '../load.js';
 import { call, get, path } from '../api.js';
 import { Badge, Card, Confirm, Dialog, Empty, Facts, Field, Icon, Loaded, Notice, Page, Table, copy, tell } from '../parts.js';
@@ -21,8 +21,6 @@ export default function Access() {
     ${can('issue') && html`<${Keys} who=${who} show=${setSecret} />`}
   <//>`;
 }
-
-const scoped = (k) => Boolean(k.agents || k.kv_prefix);
 
 const Scope = ({ of }) => (scoped(of)
   ? html`${of.agents && html`agents <code>${of.agents.join(' ')}</code>`} ${of.kv_prefix && html`store <code>${of.kv_prefix}</code>`}`

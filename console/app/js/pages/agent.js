@@ -37,7 +37,7 @@ export default function Agent({ agent }) {
   const crumbs = html`<a href="#/agents">Agents</a>`;
   const may = can('manage');
   const actions = html`
-    ${can('consume') && html`<button class="button" onClick=${() => setAct('refund')}>Refund</button>`}
+    ${can('adjust') && html`<button class="button" onClick=${() => setAct('refund')}>Refund</button>`}
     ${may && html`<button class="button" onClick=${() => setAct('reset')}>Reset</button>
     ${!load.data?.state.stopped && html`<button class="button danger" onClick=${() => setAct('stop')}>Stop</button>`}
     <button class="button danger" onClick=${() => setAct('forget')}>Delete</button>`}`;

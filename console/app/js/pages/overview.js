@@ -1,7 +1,7 @@
 // Decisions, latency and overshoot of the node and the cluster.
 import { html, useState, useStore } from '../dom.js';
 import { live } from '../live.js';
-import { can } from '../session.js';
+import { can, scoped, session } from '../session.js';
 import { useLoad } from '../load.js';
 import { get } from '../api.js';
 import { Chart } from '../chart.js';
@@ -16,7 +16,7 @@ export default function Overview() {
   const l = useStore(live);
   const hint = l.node ? `Node ${l.node}, last five minutes.` : 'Last five minutes.';
   return html`<${Page} title="Overview" hint=${hint}>
-    ${can('view') ? html`<${Figures} l=${l} />` : html`<section class="card"><${Empty} icon="overview" title="No live data with this key">Live data requires permission to view the cluster.<//></section>`}
+    ${can('view') && !scoped(session.get().who) ? html`<${Figures} l=${l} />` : html`<section class="card"><${Empty} icon="overview" title="No live data with this key">Live data requires permission to view the cluster, and a key without a scope.<//></section>`}
     ${can('read') && html`<${Busiest} />`}
   <//>`;
 }
