@@ -218,7 +218,8 @@ func (f *frameStream) take(frame []byte) {
 	s := scanner{data: event}
 	s.object(func(name []byte) {
 		if string(name) == "bytes" { // an invocation wraps the event of its model
-			event, _ = base64.StdEncoding.AppendDecode(nil, bytes.ReplaceAll(s.escaped(), []byte(`\/`), []byte("/"))) // the rest is unreadable
+			encoded := bytes.ReplaceAll(s.escaped(), []byte(`\/`), []byte("/"))
+			event, _ = base64.StdEncoding.AppendDecode(nil, encoded) // what follows an error is unreadable
 		}
 	})
 	a := parseAnswer(event)

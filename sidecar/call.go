@@ -21,10 +21,11 @@ var (
 	errNoUpstream = fmt.Errorf("%w: the path must start with the name of an upstream, as in /openai/v1, and have no . or .. as a segment",
 		api.ErrNotFound)
 	errUnmeterable = fmt.Errorf("%w: the tokens of this call cannot be metered: call the provider directly", api.ErrInvalid)
-	errEncoded     = fmt.Errorf("%w: the tokens of a compressed call cannot be estimated: send it without Content-Encoding", api.ErrUnsupported)
-	errKeyInPath   = fmt.Errorf("%w: the path would send a key of clawd to the upstream: put /key/KEY before the upstream", api.ErrInvalid)
-	errPage        = fmt.Errorf("%w: a page of another origin may not call the sidecar without a key", api.ErrForbidden)
-	errNotLent     = fmt.Errorf("%w: the sidecar lends its credential only for routes that it meters or knows to be free: "+
+	errEncoded     = fmt.Errorf("%w: the tokens of a compressed call cannot be estimated: send it without Content-Encoding",
+		api.ErrUnsupported)
+	errKeyInPath = fmt.Errorf("%w: the path would send a key of clawd to the upstream: put /key/KEY before the upstream", api.ErrInvalid)
+	errPage      = fmt.Errorf("%w: a page of another origin may not call the sidecar without a key", api.ErrForbidden)
+	errNotLent   = fmt.Errorf("%w: the sidecar lends its credential only for routes that it meters or knows to be free: "+
 		"send the provider's key with this call", api.ErrForbidden)
 	errNoCallerKey = fmt.Errorf("%w: the sidecar lends its credential only to callers with a key: "+
 		"send an API key of the node, or the caller key of a standalone sidecar", api.ErrForbidden)
@@ -42,6 +43,12 @@ type call struct {
 	writer patientWriter
 	sent   atomic.Bool // the upstream has got the request
 
+	// See begin and watch.
+	done          <-chan struct{}
+	interrupt     context.CancelCauseFunc
+	forgetProgram func() bool
+	unwatch       func()
+
 	buffered bool // prompt has the body
 	prompt   prompt
 
@@ -54,9 +61,6 @@ type call struct {
 	meter       meter
 	stream      bool
 	hide        bool // see eventStream
-
-	outlivesProgram bool   // the request to the upstream does not end with that of the program
-	abandon         func() // reports that the program has left such a call
 }
 
 // serve limits and forwards a request.
@@ -68,11 +72,20 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	defer s.calls.RUnlock()
 	c := &call{server: s, writer: patientWriter{w, http.NewResponseController(w), s.opts.Listener.Patience.Answer}}
 	c.writer.disarm()
+	ctx := c.begin(r.Context())
 	defer func() {
+		c.finish()
 		_ = c.prompt.Close() // never fails
 		c.writer.arm()       // for what net/http writes after the handler
 	}()
-	switch denial, err := s.admit(c, r); {
+	denial, err := s.admit(ctx, c, r)
+	if cause := endedBy(ctx); cause != nil {
+		if denial == nil && err == nil {
+			c.cancel()
+		}
+		err = cause
+	}
+	switch {
 	case errors.Is(err, errWebSocket): // this status makes Codex change to HTTP
 		s.gateway.Count(api.GatewayRejected, 1)
 		refuse(&c.writer, http.StatusUpgradeRequired, "clawd: "+err.Error(), 0)
@@ -82,12 +95,12 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		s.deny(&c.writer, denial)
 	default:
 		s.gateway.Count(api.GatewayAnswered, 1)
-		s.forward(c, r)
+		s.forward(ctx, c, r)
 	}
 }
 
 // admit decides whether a call may take place, and opens its hold. It does not read the body before it knows the caller.
-func (s *Server) admit(c *call, r *http.Request) (*Denial, error) {
+func (s *Server) admit(ctx context.Context, c *call, r *http.Request) (*Denial, error) {
 	var found bool
 	c.route, found = parseRoute(r.URL.EscapedPath(), s.upstreams)
 	shown := takeKey(r)
@@ -105,15 +118,16 @@ func (s *Server) admit(c *call, r *http.Request) (*Denial, error) {
 	if err := s.readPayer(c, r.Header); err != nil {
 		return nil, err
 	}
-	cost, err := takeHeader(r.Header, costHeader)
+	c.watch()
+	stated, err := takeHeader(r.Header, costHeader)
 	if err != nil {
 		return nil, err
 	}
 	if c.to.service {
-		if c.hold.Tokens, err = serviceCost(cost); err != nil {
+		if c.hold.Tokens, err = serviceCost(stated); err != nil {
 			return nil, err
 		}
-		return s.acquire(r.Context(), &c.hold, nil)
+		return s.acquire(ctx, &c.hold, nil)
 	}
 	e, err := c.classify(r)
 	if err == nil {
@@ -122,7 +136,7 @@ func (s *Server) admit(c *call, r *http.Request) (*Denial, error) {
 	if err != nil || e.cost == free || e.cost == own {
 		return nil, err
 	}
-	return s.admitModel(c, r, &e)
+	return s.admitModel(ctx, c, r, &e)
 }
 
 // identify authenticates the caller, and reports whether it has a valid key.
@@ -205,7 +219,7 @@ func (c *call) borrow(r *http.Request, e *endpoint, shown presented, hasKey bool
 }
 
 // admitModel opens the hold of a call of a model, and prepares its body and its meter.
-func (s *Server) admitModel(c *call, r *http.Request, e *endpoint) (*Denial, error) {
+func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *endpoint) (*Denial, error) {
 	q := &request{body: c.prompt.data, contentType: r.Header.Get("Content-Type"), dialect: c.to.dialect, aliases: c.to.models}
 	q.parse(e)
 	q.readBedrockHeaders(r.Header)
@@ -220,7 +234,7 @@ func (s *Server) admitModel(c *call, r *http.Request, e *endpoint) (*Denial, err
 			return c.countInput(ctx, path, body)
 		}
 	}
-	if denial, err := s.acquire(r.Context(), &c.hold, count); denial != nil || err != nil {
+	if denial, err := s.acquire(ctx, &c.hold, count); denial != nil || err != nil {
 		return denial, err
 	}
 	c.prompt.data, c.hide = q.edited(c.hold.MaxOutput), q.usage.text != ""

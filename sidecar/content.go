@@ -40,6 +40,8 @@ func (r *request) part() {
 			}
 		case "images": // of Ollama
 			r.readImages()
+		case "tools": // that an item adds
+			r.readOpenAITools(0)
 		case "id":
 			hasID = true
 			r.plain()
@@ -77,10 +79,10 @@ func (r *request) part() {
 // isTextPart reports whether the request contains all that the model reads of a part.
 func isTextPart(kind []byte) bool {
 	switch string(kind) {
-	case "", "message", "refusal", "reasoning", "thinking", "redacted_thinking", "compaction", "tool_reference":
+	case "", "refusal", "reasoning", "thinking", "redacted_thinking", "compaction", "tool_reference", "additional_tools":
 		return true
 	}
-	for _, suffix := range [...]string{"text", "_call", "_output", "_result", "_error", "tool_use"} {
+	for _, suffix := range [...]string{"text", "message", "_call", "_output", "_result", "_error", "tool_use"} {
 		if bytes.HasSuffix(kind, []byte(suffix)) {
 			return true
 		}

@@ -72,7 +72,8 @@ func TestACredentialIsLentOnlyWithAKeyAndForKnownRoutes(t *testing.T) {
 		} {
 			status := map[bool]int{true: http.StatusOK, false: http.StatusForbidden}[c.want != ""]
 			got := w.send(status, c.method, c.path, map[string]string{post: chat}[c.method], c.fields...)
-			if (got == "") != (c.want == "") || !strings.Contains(got, c.want) || strings.Contains(got, "ock_") || strings.Count(got, "sk-") > 1 {
+			leaks := strings.Contains(got, "ock_") || strings.Count(got, "sk-") > 1
+			if (got == "") != (c.want == "") || !strings.Contains(got, c.want) || leaks {
 				t.Errorf("%s %s %q: the provider got %s", c.method, c.path, c.fields, got)
 			}
 		}

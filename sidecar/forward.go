@@ -3,51 +3,32 @@ package sidecar
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptrace"
 	"net/http/httputil"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/api"
 )
 
-const (
-	// uploadTime is the time limit for a body that passes through, and so arrives at the pace of the upstream.
-	uploadTime = 10 * time.Minute
-	// After its program has left, a call goes on for at most usageTime if only the usage is missing, and for at most answerTime if
-	// the sidecar needs the whole answer.
-	usageTime, answerTime = 3 * time.Second, 10 * time.Minute
-)
+// uploadTime is the time limit for a body that passes through, and so arrives at the pace of the upstream.
+const uploadTime = 10 * time.Minute
 
 type callKey struct{}
 
 func callOf(r *http.Request) *call { return r.Context().Value(callKey{}).(*call) }
 
 // forward sends an admitted call to its upstream, and settles it however it ends.
-func (s *Server) forward(c *call, r *http.Request) {
+func (s *Server) forward(ctx context.Context, c *call, r *http.Request) {
 	c.to.metrics.open.Inc()
 	defer c.to.metrics.open.Dec()
 	defer c.settle() // ReverseProxy panics to abort a broken answer
 	if !c.buffered && r.ContentLength != 0 {
 		_ = c.writer.control.SetReadDeadline(time.Now().Add(uploadTime)) // the next read reports a closed connection
 	}
-	program := r.Context()
-	ctx := program
-	if c.outlivesProgram = c.stream || c.needsAnswer(); c.outlivesProgram {
-		ctx = context.WithoutCancel(program)
-	}
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	if c.outlivesProgram {
-		c.abandon = sync.OnceFunc(func() { go c.awaitUsage(ctx.Done(), end) })
-		defer context.AfterFunc(program, c.abandon)()
-	}
-	defer s.watch(c, end)()
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { c.sent.Store(true) }})
 	r = r.WithContext(context.WithValue(traced, callKey{}, c))
 	if r.Header["Upgrade"] != nil {
@@ -55,65 +36,6 @@ func (s *Server) forward(c *call, r *http.Request) {
 		return
 	}
 	s.proxy.ServeHTTP(&c.writer, r)
-}
-
-// endedError is why the sidecar has ended a call that it had admitted.
-type endedError struct{ error }
-
-// watch ends a call when its key is no longer valid or its agent is stopped.
-func (s *Server) watch(c *call, end context.CancelCauseFunc) (stop func()) {
-	var mayContinue func() error
-	if c.hold.Tokens > 0 { // free requests are short, and a stopped agent may send them
-		tenant, agent := c.hold.Tenant, c.hold.Agent
-		mayContinue = func() error { return s.opts.Limiter.MayContinue(&Hold{Tenant: tenant, Agent: agent}) }
-	}
-	return s.gateway.Watch(c.caller, mayContinue, func(cause error) { end(endedError{cause}) })
-}
-
-// needsAnswer reports whether the sidecar reads the answer to its end even without the program. A strict limit must count hidden
-// reasoning, and the rest of an answer that the provider finishes anyway. Only the answer names a response in the background.
-func (c *call) needsAnswer() bool { return c.meter.bounded && !c.to.free || c.meter.expects.background }
-
-// awaitUsage ends a call whose program has left, once its usage is no longer worth waiting for.
-func (c *call) awaitUsage(done <-chan struct{}, end context.CancelCauseFunc) {
-	defer end(nil)
-	wait := usageTime
-	switch {
-	case !c.sent.Load():
-		return
-	case c.needsAnswer():
-		wait = answerTime
-	case !c.meter.finished.Load():
-		return
-	}
-	select {
-	case <-time.After(wait):
-	case <-done:
-	case <-c.server.closing.Done():
-	}
-}
-
-// outliving is the body of an answer that the meter may still need when the program has left.
-type outliving struct {
-	io.ReadCloser
-	call  *call
-	ended bool
-}
-
-func (o *outliving) Read(p []byte) (int, error) {
-	n, err := o.ReadCloser.Read(p)
-	o.ended = err != nil
-	return n, err
-}
-
-func (o *outliving) Close() error {
-	if c := o.call; !o.ended {
-		c.abandon()
-		for p := make([]byte, copyBytes); !o.ended && c.hold.Tokens > 0 && !c.meter.pending(); {
-			_, _ = o.Read(p) // the meter reads along
-		}
-	}
-	return o.ReadCloser.Close()
 }
 
 // lender adds the credential of the upstream to a request, as the last change: a signature covers the rest.
@@ -171,7 +93,7 @@ func answered(r *http.Response) error {
 	case r.StatusCode >= http.StatusMultipleChoices:
 		c.cancel() // the provider charges nothing for an error
 	default:
-		if c.readAnswer(r); c.outlivesProgram {
+		if c.readAnswer(r); c.stream || c.needsAnswer() {
 			r.Body = &outliving{ReadCloser: r.Body, call: c}
 		}
 	}
@@ -222,11 +144,11 @@ func (s *Server) unanswered(w http.ResponseWriter, r *http.Request, err error) {
 		if !c.sent.Load() {
 			c.cancel()
 		}
-		if ended, ok := errors.AsType[endedError](context.Cause(r.Context())); ok {
+		if cause := endedBy(r.Context()); cause != nil {
 			c.settle()
-			message, _ := s.gateway.Explain(r.Context(), ended.error)
+			message, _ := s.gateway.Explain(r.Context(), cause)
 			w.Header().Set("X-Should-Retry", "false")
-			refuse(w, api.HTTPStatus(ended.error), "clawd: "+message, 0)
+			refuse(w, api.HTTPStatus(cause), "clawd: "+message, 0)
 			return
 		}
 		panic(http.ErrAbortHandler) // a program that has only closed its half must not get an empty 200

@@ -64,7 +64,9 @@ func FuzzScanner(f *testing.F) {
 
 // FuzzRequest: every stream asks for its usage, and nothing else in a request changes.
 func FuzzRequest(f *testing.F) {
-	for _, options := range []string{`null`, `{ }`, `{"a":1}`, `{"include_usage": false}`, `{"include_usage":true}`, `{"include_usage":true},"stream_options":7`} {
+	for _, options := range []string{
+		`null`, `{ }`, `{"a":1}`, `{"include_usage": false}`, `{"include_usage":true}`, `{"include_usage":true},"stream_options":7`,
+	} {
 		f.Add([]byte(`{"stream":true,"stream_options": ` + options + `,"n":-1,"max_tokens":-5}`))
 	}
 	f.Add([]byte(` {"model":"m","str\u0065am":true,"messages":[{"content":"a"}],"max_tokens":1e30,"n":3}`))
@@ -150,8 +152,10 @@ func FuzzFrames(f *testing.F) {
 
 // FuzzStream: a stream passes unchanged, and its usage is valid and does not depend on how it is divided.
 func FuzzStream(f *testing.F) {
-	f.Add("data: {\"choices\":[{\"delta\":{\"content\":\"a\"}}]}\n\ndata: {\"choices\":[],\ndata: \"usage\":{\"prompt_tokens\":3,\"completion_tokens\":4}}\r\n\r\ndata: [DONE]\n\n")
-	f.Add("event: x\rdata: {}\r\rdata: {\"usage\":{\"input_tokens\":18446744073709551615,\"output_tokens\":1e99}}\n\ndata: {\"delta\":\"a\"}")
+	f.Add("data: {\"choices\":[{\"delta\":{\"content\":\"a\"}}]}\n\ndata: {\"choices\":[],\n" +
+		"data: \"usage\":{\"prompt_tokens\":3,\"completion_tokens\":4}}\r\n\r\ndata: [DONE]\n\n")
+	f.Add("event: x\rdata: {}\r\r" +
+		"data: {\"usage\":{\"input_tokens\":18446744073709551615,\"output_tokens\":1e99}}\n\ndata: {\"delta\":\"a\"}")
 	f.Add("\n\n\r\n\n\ndata:\n\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		plain, first := passStream(t, text, false, copyBytes)
@@ -180,7 +184,9 @@ func FuzzDocument(f *testing.F) {
 
 // FuzzRoute: no path leads out of the URL of an upstream.
 func FuzzRoute(f *testing.F) {
-	for _, seed := range []string{"/agent/a%2Fb/openai/v1/files", "/openai/%2e%2E/x", "/openai/a/..%2f..", "/openai//@a/b", "/agent/", "/a/%"} {
+	for _, seed := range []string{
+		"/agent/a%2Fb/openai/v1/files", "/openai/%2e%2E/x", "/openai/a/..%2f..", "/openai//@a/b", "/agent/", "/a/%",
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, escaped string) {
@@ -189,7 +195,8 @@ func FuzzRoute(f *testing.F) {
 			return
 		}
 		endpointOf(http.MethodPost, r.path, true)
-		if decoded, err := url.PathUnescape(r.escaped); err != nil || decoded != r.path || !strings.HasPrefix(path.Clean("/base"+decoded)+"/", "/base/") {
+		if decoded, err := url.PathUnescape(r.escaped); err != nil || decoded != r.path ||
+			!strings.HasPrefix(path.Clean("/base"+decoded)+"/", "/base/") {
 			t.Errorf("accepted %+v", r)
 		}
 	})
@@ -203,7 +210,8 @@ func FuzzHeaders(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		const key = "ock_0123456789abcdef_secret"
 		r := &http.Request{URL: &url.URL{RawQuery: text + key + "&key=" + url.QueryEscape(text+key)}, Header: http.Header{
-			"Authorization": {"Bearer " + key + ":" + text}, "X-Api-Key": {text + key + text + key}, "Other": {text + key}, keyHeader: {key},
+			"Authorization": {"Bearer " + key + ":" + text}, "X-Api-Key": {text + key + text + key},
+			"Other": {text + key}, keyHeader: {key},
 		}}
 		takeKey(r)
 		if sent := fmt.Sprint(r.Header, r.URL); strings.Contains(sent, key) {

@@ -10,6 +10,7 @@ import (
 	"mime/multipart"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -73,9 +74,12 @@ func TestTheTokenCounterAndALowerMaximumLetACallFit(t *testing.T) {
 		"/v1/messages": {
 			`{"model":"m","max_tokens":9000,"messages":[{"content":"%s"}]}`, "/v1/messages/count_tokens", "input_tokens", `"max_tokens":`,
 		},
-		"/v1/responses": {`{"model":"m","max_output_tokens":9000,"input":"%s"}`, "/v1/responses/input_tokens", "input_tokens", `_tokens":`},
+		"/v1/responses": {
+			`{"model":"m","max_output_tokens":9000,"input":"%s"}`, "/v1/responses/input_tokens", "input_tokens", `_tokens":`,
+		},
 		"/v1beta/models/m:generateContent": {
-			`{"contents":[{"parts":[{"text":"%s"}]}]}`, "/v1beta/models/m:countTokens", "totalTokens", `"generationConfig":{"maxOutputTokens":`,
+			`{"contents":[{"parts":[{"text":"%s"}]}]}`, "/v1beta/models/m:countTokens", "totalTokens",
+			`"generationConfig":{"maxOutputTokens":`,
 		},
 		"/model/m/converse": {
 			`{"messages":[{"content":[{"text":"%s"}]}],"inferenceConfig":{}}`, "/model/m/count-tokens", "inputTokens", `{"maxTokens":`,
@@ -199,7 +203,8 @@ func TestAWebSocketForResponsesGets426(t *testing.T) {
 
 func TestSessionAndTagAreBilled(t *testing.T) {
 	inBoth(t, setup{}, func(t *testing.T, w *world) {
-		if got := w.send(http.StatusOK, http.MethodPost, "/session/s1"+completions, chat, "X-Clawd-Tag", "t1"); strings.Contains(got, "Clawd") {
+		got := w.send(http.StatusOK, http.MethodPost, "/session/s1"+completions, chat, "X-Clawd-Tag", "t1")
+		if strings.Contains(got, "Clawd") {
 			t.Errorf("the provider got %s", got)
 		}
 		for by, want := range map[string]string{"session": `"session":"s1"`, "tag": `"tag":"t1"`} {
@@ -226,7 +231,8 @@ func (w *world) openTunnel(key string) io.Reader {
 	})
 	c := must(net.Dial("tcp", strings.TrimPrefix(w.url, "http://")))
 	w.t.Cleanup(func() { c.Close() })
-	must(fmt.Fprintf(c, "GET /agent/a/search/ HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: echo\r\nX-Clawd-Key: %s\r\n\r\n", key))
+	must(io.WriteString(c, "GET /agent/a/search/ HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: echo\r\n"+
+		"X-Clawd-Key: "+key+"\r\n\r\n"))
 	r := bufio.NewReader(c)
 	if status := must(http.ReadResponse(r, nil)).StatusCode; status != http.StatusSwitchingProtocols {
 		w.t.Fatalf("got %d", status)
@@ -260,4 +266,27 @@ func TestARevocationEndsTunnelsAndSlowCalls(t *testing.T) {
 	w.call(http.StatusUnauthorized, "a", chat, "X-Clawd-Key", key.Key)
 	must(io.ReadAll(tunnel))
 	w.charged("a", 1+chatPrompt)
+}
+
+func TestARevocationEndsACallThatWaitsForOpenHolds(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, setup{inNode: true, keys: true})
+	w.capAt(3, "strict")
+	const body = `{"model":"m","max_tokens":2000,"messages":[]}`
+	key, finish := must(w.cl.Keys.Create(t.Context(), client.NewAPIKey{Role: "consumer", Tenant: "default"})), make(chan struct{})
+	defer close(finish)
+	w.answerWith(func(out http.ResponseWriter, _ *http.Request) { sendEvent(out); <-finish })
+	defer must(w.http.Do(w.request(http.MethodPost, completions, "a", body, "X-Clawd-Key", w.cl.Options().APIKey))).Body.Close()
+	// The sidecar asks for the body after it has accepted the key.
+	trace := &httptrace.ClientTrace{Got100Continue: func() {
+		if err := w.cl.Keys.Revoke(t.Context(), key.ID); err != nil {
+			t.Error(err)
+		}
+	}}
+	r := w.request(http.MethodPost, completions, "a", body, "X-Clawd-Key", key.Key, "Expect", "100-continue")
+	resp := must(w.http.Do(r.WithContext(httptrace.WithClientTrace(t.Context(), trace))))
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusUnauthorized || w.calls.Load() != 1 {
+		t.Errorf("got %d, after %d calls of the model", resp.StatusCode, w.calls.Load())
+	}
 }

@@ -43,14 +43,19 @@ func passDocument(text string, piece int) (string, Used) {
 
 func TestClassesOfUsage(t *testing.T) {
 	for text, want := range map[string]rating.Usage{
-		`{"service_tier":"priority","usage":{"prompt_tokens":100,"completion_tokens":20,"prompt_tokens_details":{"cached_tokens":5,"cache_write_tokens":7,"audio_tokens":9},"completion_tokens_details":{"reasoning_tokens":3,"audio_tokens":4}}}`: {
+		`{"service_tier":"priority","usage":{"prompt_tokens":100,"completion_tokens":20,` +
+			`"prompt_tokens_details":{"cached_tokens":5,"cache_write_tokens":7,"audio_tokens":9},` +
+			`"completion_tokens_details":{"reasoning_tokens":3,"audio_tokens":4}}}`: {
 			InputTokens: 100, CachedInputTokens: 5, OutputTokens: 20, ReasoningTokens: 3,
 			Classes: rating.Classes{CacheWriteTokens: 7, AudioInputTokens: 9, AudioOutputTokens: 4, ServiceTier: "priority"},
 		},
-		`{"message":{"usage":{"input_tokens":10,"cache_creation_input_tokens":400,"cache_read_input_tokens":90,"output_tokens":1,"service_tier":"standard"}}}`: {
+		`{"message":{"usage":{"input_tokens":10,"cache_creation_input_tokens":400,"cache_read_input_tokens":90,` +
+			`"output_tokens":1,"service_tier":"standard"}}}`: {
 			InputTokens: 500, CachedInputTokens: 90, OutputTokens: 1, Classes: rating.Classes{CacheWriteTokens: 400},
 		},
-		`{"response":{"service_tier":"flex","usage":{"input_tokens":5.0,"input_tokens_details":null}}}`: {InputTokens: 5, Classes: rating.Classes{ServiceTier: "flex"}},
+		`{"response":{"service_tier":"flex","usage":{"input_tokens":5.0,"input_tokens_details":null}}}`: {
+			InputTokens: 5, Classes: rating.Classes{ServiceTier: "flex"},
+		},
 		`{"service_tier":"No Tier","usage":{"prompt_tokens":10,"prompt_tokens_details":{"cached_tokens":8,"audio_tokens":8}}}`: {
 			InputTokens: 10, CachedInputTokens: 8, Classes: rating.Classes{AudioInputTokens: 2},
 		},
@@ -66,7 +71,8 @@ func TestClassesOfUsage(t *testing.T) {
 
 func TestLargeEventsPassUnchanged(t *testing.T) {
 	const usage = "data: {\"choices\":[],\"usage\":{\"prompt_tokens\":3}}\n\n"
-	for size, tokens := range map[int]int64{maxHidden - 100: 1002, maxHidden: 1027, 400_000: 100_003, 2 << 20: 3} { // the last finds no room
+	// The last event finds no room.
+	for size, tokens := range map[int]int64{maxHidden - 100: 1002, maxHidden: 1027, 400_000: 100_003, 2 << 20: 3} {
 		event := `data: {"delta":"` + strings.Repeat("a", size) + "\"}\n\n"
 		out, used := passStream(t, usage+event+"data: [DONE]\n\n", true, 1000)
 		if out != event+"data: [DONE]\n\n" || used.Tokens() != tokens {
@@ -88,5 +94,21 @@ func TestAPromptOfUnknownLengthIsBounded(t *testing.T) {
 	b := buffer{memory: api.NewBodyMemory(0)}
 	if err := b.fill(strings.NewReader(strings.Repeat(" ", maxBuffer+1)), -1); !errors.Is(err, api.ErrTooLarge) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// BenchmarkReadCall reads the request and the answer of a chat completion.
+func BenchmarkReadCall(b *testing.B) {
+	body := append(make([]byte, 0, 2048), `{"model":"m","max_tokens":500,"messages":[{"role":"system","content":"`+
+		strings.Repeat("A rule. ", 60)+`"},{"role":"user","content":"`+strings.Repeat(`A line of the question.\n`, 20)+`"}]}`...)
+	text := []byte(`{"id":"c","object":"chat.completion","created":1,"model":"m","choices":[{"message":{"content":"` +
+		strings.Repeat("A sentence. ", 40) + `"}}],"usage":{"prompt_tokens":250,"completion_tokens":100,"total_tokens":350,` +
+		`"prompt_tokens_details":{"cached_tokens":0},"completion_tokens_details":{"reasoning_tokens":0}},"service_tier":"default"}`)
+	b.ReportAllocs()
+	for b.Loop() {
+		r, d := parseRequest("/v1/chat/completions", body), document{meter: new(meter)}
+		if d.split(text); r.call.MaxOutputTokens != 500 || d.meter.total().OutputTokens != 100 {
+			b.Fatalf("read %+v and %+v", r.call, d.meter.total())
+		}
 	}
 }

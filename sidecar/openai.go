@@ -11,8 +11,8 @@ import (
 // openAIReader reads the interface of OpenAI, which Azure and most other providers and model servers offer, too.
 var openAIReader = reader{
 	paid: openAIEndpoint,
-	free: regexp.MustCompile(`^/(files|uploads(/[^/]+/(parts|complete|cancel))?|conversations/[^/]+/items|responses/(input_tokens|[^/]+/cancel)` +
-		`|tokenize|detokenize|apply-template)$`),
+	free: regexp.MustCompile(`^/(files|uploads(/[^/]+/(parts|complete|cancel))?|conversations/[^/]+/items` +
+		`|responses/(input_tokens|[^/]+/cancel)|tokenize|detokenize|apply-template)$`),
 	freeReads: regexp.MustCompile(`^(/(models(/.+)?|files(/[^/]+(/content)?)?|responses/[^/]+(/input_items)?|videos/[^/]+(/content)?` +
 		`|conversations/[^/]+(/items(/[^/]+)?)?|health|props))?$`),
 	own: regexp.MustCompile(`^/((organization|files|uploads|skills|webhook_endpoints|vaults|assistants|compliance|tunnels` +
@@ -95,6 +95,10 @@ func readChat(r *request) {
 			if r.present() {
 				r.call.Searches, r.expects.units.Searches = 1, 1
 			}
+		case "extra_body": // of Gemini
+			r.s.object(func([]byte) {
+				r.s.object(func(name []byte) { r.call.StoredInput = r.call.StoredInput || bytes.HasPrefix(name, []byte("cached")) })
+			})
 		case "plugins", "search_parameters", "models", "data_sources": // of OpenRouter, xAI and Azure
 			if r.present() {
 				r.unbounded("with " + quoted(name) + ", the provider can add input or use another model: remove that member")
@@ -110,8 +114,11 @@ func readChat(r *request) {
 	default:
 		r.lowerable("", "max_tokens")
 	}
-	if strings.HasSuffix(model, ":online") {
-		r.unbounded("a model with :online searches the web, which adds input: remove that suffix")
+	switch {
+	case strings.HasSuffix(model, ":online"), strings.HasPrefix(model, "groq/compound"):
+		r.unbounded("this model has the provider run tools, which add input: use another model")
+	case strings.HasPrefix(model, "gpt-") && strings.Contains(model, "-search-"): // it always searches
+		r.call.Searches, r.expects.units.Searches = 1, 1
 	}
 }
 

@@ -120,7 +120,7 @@ func (s *Settings) checkValues() error {
 	case s.BudgetStatus != 0 && s.BudgetStatus != http.StatusPaymentRequired && s.BudgetStatus != http.StatusTooManyRequests:
 		return fmt.Errorf("the budget status is %d: use 402 or 429", s.BudgetStatus)
 	case s.CallerKey != "" && !isCallerKey(s.CallerKey):
-		return fmt.Errorf("the caller key is invalid: use ock_, 16 hex digits, _ and at least %d random letters and digits", minCallerSecret)
+		return fmt.Errorf("the caller key is invalid: use ock_, 16 hex digits, _ and at least %d random characters", minCallerSecret)
 	}
 	return nil
 }
@@ -189,13 +189,15 @@ const nameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123
 func parseUpstream(text string) (*upstream, error) {
 	name, address, found := strings.Cut(text, "=")
 	if !found || name == "" || strings.Trim(name, nameCharacters) != "" {
-		return nil, errors.New("an upstream has no name of letters, digits, - and _: use NAME=URL, such as local=http://127.0.0.1:11434")
+		return nil, errors.New("an upstream has no name of letters, digits, - and _: " +
+			"use NAME=URL, such as local=http://127.0.0.1:11434")
 	}
 	if name == agentSegment {
 		return nil, fmt.Errorf("the path /%s names the agent: give the upstream another name", name)
 	}
 	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
+		u.User != nil || u.RawQuery != "" || u.Fragment != "" {
 		return nil, fmt.Errorf("the upstream %s needs an http or https URL without user, query and fragment", name)
 	}
 	return &upstream{name: name, url: u, dialect: dialectOf(name, u)}, nil

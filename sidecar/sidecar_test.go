@@ -21,7 +21,8 @@ func TestACallCostsWhatTheModelReports(t *testing.T) {
 		if got := last.URL.String(); got != "/base/v1/chat/completions?a=b%2Fc" {
 			t.Errorf("the provider got %s", got)
 		}
-		if last.Header.Get("Authorization") != "Bearer provider-key" || last.Header.Get("X-Clawd-Agent") != "" || last.Header.Get("X-Forwarded-For") != "" {
+		if last.Header.Get("Authorization") != "Bearer provider-key" || last.Header.Get("X-Clawd-Agent") != "" ||
+			last.Header.Get("X-Forwarded-For") != "" {
 			t.Errorf("the provider got the headers %v", last.Header)
 		}
 		w.charged("a", used)
@@ -34,7 +35,8 @@ func TestACallCostsWhatTheModelReports(t *testing.T) {
 		if err != nil || len(statement.Items) == 0 {
 			t.Errorf("the usage is not on the bill: %+v, %v", statement, err)
 		}
-		w.counted(`clawd_gateway_requests_total{gateway="sidecar",result="answered"} 2`, `clawd_sidecar_tokens_total{upstream="openai"} 240`,
+		w.counted(`clawd_gateway_requests_total{gateway="sidecar",result="answered"} 2`,
+			`clawd_sidecar_tokens_total{upstream="openai"} 240`,
 			`clawd_sidecar_upstream_calls_total{result="ok",upstream="openai"} 2`, `clawd_sidecar_settlements_lost_total 0`)
 	})
 }
@@ -63,7 +65,8 @@ func TestADenialReachesNoModel(t *testing.T) {
 			t.Fatal(err)
 		}
 		resp, text := w.do(http.MethodPost, completions, "a", chat)
-		if resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("X-Should-Retry") != "false" || resp.Header.Get("Retry-After") == "" {
+		if resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("X-Should-Retry") != "false" ||
+			resp.Header.Get("Retry-After") == "" {
 			t.Errorf("got %d %v", resp.StatusCode, resp.Header)
 		}
 		if !strings.Contains(text, `"rate_limit_exceeded"`) || !strings.Contains(text, "a has used up its budget") {
@@ -79,7 +82,8 @@ func TestADenialReachesNoModel(t *testing.T) {
 		if _, err := w.cl.Agents.Stop(t.Context(), "c", "runs in a loop"); err != nil {
 			t.Fatal(err)
 		}
-		if resp, text = w.do(http.MethodPost, completions, "c", chat); resp.StatusCode != http.StatusTooManyRequests || !strings.Contains(text, "c is stopped: runs in a loop") {
+		if resp, text = w.do(http.MethodPost, completions, "c", chat); resp.StatusCode != http.StatusTooManyRequests ||
+			!strings.Contains(text, "c is stopped: runs in a loop") {
 			t.Errorf("a stopped agent: got %d %s", resp.StatusCode, text)
 		}
 		w.counted(`clawd_gateway_requests_total{gateway="sidecar",result="denied"} 3`)
@@ -149,18 +153,21 @@ func classified(w http.ResponseWriter, _ *http.Request) {
 
 func TestClassesHaveTheirPricesAndUseUpMoney(t *testing.T) {
 	inBoth(t, setup{}, func(t *testing.T, w *world) {
-		for model, perToken := range map[string]rating.Nano{"gpt-4o": 1, "gpt-4o#priority": 2, "gpt-4o#priority#cache-write": 3} { // in thousandths
+		thousandths := map[string]rating.Nano{"gpt-4o": 1, "gpt-4o#priority": 2, "gpt-4o#priority#cache-write": 3}
+		for model, perToken := range thousandths {
 			must(w.cl.Prices.Put(t.Context(), client.Price{Model: model, Currency: "USD", InputPerMillion: perToken * 1000 * rating.Unit}))
 		}
 		var budget client.Policy
-		w.check(json.Unmarshal([]byte(`{"name":"a","limits":[{"name":"spend","unit":"money","capacity":"1","refill_rate":"1","interval_seconds":86400}]}`), &budget))
+		w.check(json.Unmarshal([]byte(`{"name":"a","limits":[{"name":"spend","unit":"money","capacity":"1",
+			"refill_rate":"1","interval_seconds":86400}]}`), &budget))
 		must(w.cl.Policies.Put(t.Context(), budget))
 		w.answerWith(classified)
 		w.call(http.StatusOK, "a", chat)
 		var bill client.Statement
 		if !eventually(func() bool {
 			bill = must(w.cl.Usage.Statement(t.Context(), "a", client.StatementOptions{}))
-			return bill.Total == (2*100+3*400)*rating.Unit/1000 && len(must(w.cl.Holds.List(t.Context(), "a", client.ListOptions{})).Holds) == 0
+			return bill.Total == (2*100+3*400)*rating.Unit/1000 &&
+				len(must(w.cl.Holds.List(t.Context(), "a", client.ListOptions{})).Holds) == 0
 		}) {
 			t.Fatalf("the bill is %+v", bill)
 		}

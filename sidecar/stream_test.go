@@ -111,7 +111,8 @@ func TestAHoldThatTheNodeHasLostIsChargedAsAUsageEvent(t *testing.T) {
 	finish := make(chan struct{})
 	answer := w.openStream("", finish)
 	w.check(w.node.Close(t.Context()))
-	w.options.DataDir, w.options.Now = t.TempDir(), func() time.Time { return time.Now().Add(time.Minute) } // too late for the hold to arrive
+	// The clock of the new node is too late for the hold to arrive.
+	w.options.DataDir, w.options.Now = t.TempDir(), func() time.Time { return time.Now().Add(time.Minute) }
 	w.startNode("http://", "")
 	link.leadTo(w)
 	close(finish)
@@ -239,7 +240,8 @@ func TestAStoppingNodeAnswersEachCallThatItStarted(t *testing.T) {
 		if granted == 20 {
 			go func() { stopped <- w.node.Close(context.Background()) }()
 		}
-		if _, err := c.Do(holdstream.Call{Operation: holdstream.Open, Name: "b", Body: []byte(`{"tokens":1}`)}, time.Minute); errors.Is(err, holdstream.ErrNoAnswer) {
+		_, err := c.Do(holdstream.Call{Operation: holdstream.Open, Name: "b", Body: []byte(`{"tokens":1}`)}, time.Minute)
+		if errors.Is(err, holdstream.ErrNoAnswer) {
 			break
 		}
 	}

@@ -24,7 +24,8 @@ func TestFailuresCostNothing(t *testing.T) {
 			t.Errorf("got %d %s", resp.StatusCode, text)
 		}
 		w.charged("a", 0)
-		w.counted(`clawd_sidecar_upstream_calls_total{result="error",upstream="openai"} 1`, `clawd_sidecar_upstream_calls_total{result="unanswered",upstream="openai"} 1`)
+		w.counted(`clawd_sidecar_upstream_calls_total{result="error",upstream="openai"} 1`,
+			`clawd_sidecar_upstream_calls_total{result="unanswered",upstream="openai"} 1`)
 	})
 }
 

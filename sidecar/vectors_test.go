@@ -174,7 +174,8 @@ func TestVectorsOfAnswers(t *testing.T) {
 			}
 			got := c.meter.total()
 			if got.Requests = 0; got != want.Usage || c.meter.model != want.Model || c.meter.failed != want.Failed {
-				t.Errorf("%s as %s: model %q, failed %v,\n got %+v\nwant %+v", want.Name, kind, c.meter.model, c.meter.failed, got, want.Usage)
+				t.Errorf("%s as %s: model %q, failed %v,\n got %+v\nwant %+v",
+					want.Name, kind, c.meter.model, c.meter.failed, got, want.Usage)
 			}
 		}
 	}

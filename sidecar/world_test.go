@@ -84,8 +84,10 @@ func (p *provider) answer(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case strings.HasSuffix(r.URL.Path, "/messages") && stream:
 		w.Header().Set("Content-Type", "text/event-stream")
-		_, _ = io.WriteString(w, "event: message_start\ndata: {\"type\":\"message_start\",\"message\":{\"usage\":{\"input_tokens\":100,\"output_tokens\":1}}}\n\n"+
-			"event: message_delta\ndata: {\"type\":\"message_delta\",\"usage\":{\"output_tokens\":20}}\n\nevent: message_stop\ndata: {\"type\":\"message_stop\"}\n\n")
+		_, _ = io.WriteString(w, "event: message_start\n"+
+			"data: {\"type\":\"message_start\",\"message\":{\"usage\":{\"input_tokens\":100,\"output_tokens\":1}}}\n\n"+
+			"event: message_delta\ndata: {\"type\":\"message_delta\",\"usage\":{\"output_tokens\":20}}\n\n"+
+			"event: message_stop\ndata: {\"type\":\"message_stop\"}\n\n")
 	case stream:
 		w.Header().Set("Content-Type", "text/event-stream")
 		_, _ = io.WriteString(w, "data: {\"choices\":[{\"delta\":{\"content\":\"Hello\"}}]}\n\n")
@@ -168,14 +170,18 @@ func newWorld(t *testing.T, s setup) *world {
 	w := &world{provider: newProvider(t), t: t, http: &http.Client{
 		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
-	settings := sidecar.Settings{Models: []string{"openai=" + w.URL + "/base"}, Services: []string{"search=" + w.URL}, FixedAgent: s.fixedAgent}
+	settings := sidecar.Settings{
+		Models: []string{"openai=" + w.URL + "/base"}, Services: []string{"search=" + w.URL}, FixedAgent: s.fixedAgent,
+	}
 	if s.settings != nil {
 		s.settings(w, &settings)
 	}
 	w.options = node.Options{
 		Name: "n1", DataDir: t.TempDir(), HTTPAddr: anyPort, PeerAddr: anyPort, GossipAddr: anyPort, DrainTimeout: time.Minute,
-		DefaultPolicy: client.Policy{Name: "default", Capacity: capacity, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(86400)},
-		OpenMetrics:   true, MaxHeldBytes: s.maxHeld, FlushInterval: s.flushInterval,
+		DefaultPolicy: client.Policy{
+			Name: "default", Capacity: capacity, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(86400),
+		},
+		OpenMetrics: true, MaxHeldBytes: s.maxHeld, FlushInterval: s.flushInterval,
 	}
 	scheme, key := "http://", ""
 	if s.tls {
@@ -196,7 +202,10 @@ func newWorld(t *testing.T, s setup) *world {
 	w.startNode(scheme, key)
 	w.url, w.metrics = scheme+w.node.Gateways().Sidecar.Addr, w.cl.BaseURL()+"/metrics"
 	if !s.inNode {
-		o := standalone.Options{Settings: settings, Client: w.cl, HoldTimeout: time.Minute, Addr: anyPort, AdminAddr: anyPort, TLS: w.options.TLS, Patience: s.patience}
+		o := standalone.Options{
+			Settings: settings, Client: w.cl, HoldTimeout: time.Minute, Addr: anyPort, AdminAddr: anyPort,
+			TLS: w.options.TLS, Patience: s.patience,
+		}
 		if s.standalone != nil {
 			s.standalone(w, &o)
 		}

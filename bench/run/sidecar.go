@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -20,8 +22,22 @@ const (
 	alone = "-1"
 )
 
-var chatRequest = `{"model":"gpt-4o","max_tokens":500,"messages":[{"role":"system","content":"` + strings.Repeat("A rule for the model. ", 20) +
+var chatRequest = `{"model":"gpt-4o","max_tokens":500,"messages":[{"role":"system","content":"` +
+	strings.Repeat("A rule for the model. ", 20) +
 	`"},{"role":"user","content":"` + strings.Repeat(`A line of the question.\n`, 20) + `"}]}`
+
+// sidecarGoals are the most CPU time that a sidecar and its node may take, relative to a plain proxy.
+var sidecarGoals = map[string]float64{"in-node": 1.3, "standalone": 1.5}
+
+// sidecarPolicy gives each agent a limit of money in a mode, which no run reaches.
+const sidecarPolicy = `{"name":"spend","match":"` + fullAgents + `-*",
+	"limits":[{"name":"spend","unit":"money","capacity":"100000","window":{"unit":"month"},"mode":%q}]}`
+
+// kindOfProxy divides the name of a target, such as "in-node+strict".
+func kindOfProxy(name string) (kind, mode string) {
+	kind, mode, _ = strings.Cut(name, "+")
+	return kind, mode
+}
 
 // sidecarCost compares both kinds of sidecar with a proxy that limits nothing.
 func sidecarCost(ctx context.Context, b *bench) (section, error) {
@@ -35,7 +51,10 @@ func sidecarCost(ctx context.Context, b *bench) (section, error) {
 		if memory[t.name], err = memoryPerStream(ctx, t); err != nil {
 			return section{}, fmt.Errorf("streams of %s: %w", t.name, err)
 		}
-		t.load = wrkLoad{script: "chat", connections: b.connections, duration: b.duration, agents: sidecarAgents, prefix: fullAgents, checks: 1, body: chatRequest}
+		t.load = wrkLoad{
+			script: "chat", connections: b.connections, duration: b.duration, agents: sidecarAgents,
+			prefix: fullAgents, checks: 1, body: chatRequest,
+		}
 		single := *t
 		single.name, single.load.connections = t.name+alone, 1
 		targets = append(targets, &single)
@@ -44,21 +63,25 @@ func sidecarCost(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return section{}, err
 	}
-	s := section{Setup: fmt.Sprintf("Chat completions of %d bytes from %d agents to a model on loopback that answers at once. "+
-		"Calls/s and CPU with %d connections, p50 with one, resident memory with %d open streams. %s.", len(chatRequest), sidecarAgents, b.connections, sidecarStreams, r)}
+	s := section{Setup: fmt.Sprintf("Chat completions of %d bytes from %d agents, each with a limit of money, "+
+		"to a model on loopback that answers at once. "+
+		"Calls/s and CPU with %d connections, p50 with one, resident memory with %d open streams. %s.",
+		len(chatRequest), sidecarAgents, b.connections, sidecarStreams, r)}
 	s.head("proxy", "calls/s", "CPU µs/call", "CPU ÷ plain", "p50", "KiB/open stream")
 	for _, t := range proxies {
 		cpu, p50 := r.ratios(t.name, "proxy", sample.cpuPerRequest), r.median(t.name+alone, sample.p50)
 		s.row(t.label, fmt.Sprintf("%.0f", r.median(t.name, sample.perSecond)), fmt.Sprintf("%.0f", r.median(t.name, sample.cpuPerRequest)),
 			spread(cpu), micros(p50), fmt.Sprintf("%.0f", memory[t.name]/1024))
-		if t.name == "in-node" || t.name == "standalone" {
+		if kind, _ := kindOfProxy(t.name); sidecarGoals[kind] > 0 {
 			s.Goals = append(s.Goals,
 				atMost(t.label+": p50 above a plain proxy, µs", p50-r.median("proxy"+alone, sample.p50), 150, "%.0f"),
-				atMost(t.label+": CPU ÷ plain proxy", median(cpu), 1.3, "%.2f"))
+				atMost(t.label+": CPU ÷ plain proxy", median(cpu), sidecarGoals[kind], "%.2f"))
 		}
 	}
-	s.note("The CPU time of a sidecar includes its node, which holds, settles, prices and stores each call. The bill grew by one request for each answer.")
-	s.note("Without its node, `clawd sidecar` takes %s times the CPU of the plain proxy.", spread(r.ratios("standalone", "proxy", sample.firstCPUPerRequest)))
+	s.note("The CPU time of a sidecar includes its node, which prices, holds, settles and stores each call. " +
+		"The bill grew by one request for each answer.")
+	s.note("Without its node, `clawd sidecar` takes %s times the CPU of the plain proxy.",
+		spread(r.ratios("standalone+eventual", "proxy", sample.firstCPUPerRequest)))
 	return s, nil
 }
 
@@ -71,8 +94,10 @@ func (b *bench) startProxies(ctx context.Context) ([]*target, error) {
 	proxies := []*target{
 		{name: "proxy", label: "plain `httputil.ReverseProxy`"},
 		{name: "pooled", label: "the same with a `BufferPool`, on one processor"},
-		{name: "in-node", label: "`clawd serve --sidecar-addr`"},
-		{name: "standalone", label: "`clawd sidecar`"},
+		{name: "in-node+eventual", label: "`clawd serve --sidecar-addr`"},
+		{name: "in-node+strict", label: "`clawd serve --sidecar-addr`, strict limit"},
+		{name: "standalone+eventual", label: "`clawd sidecar`"},
+		{name: "standalone+strict", label: "`clawd sidecar`, strict limit"},
 	}
 	for _, t := range proxies {
 		addr, err := process.FreeAddr()
@@ -92,7 +117,7 @@ func (b *bench) startProxies(ctx context.Context) ([]*target, error) {
 
 func (b *bench) startProxy(ctx context.Context, t *target, addr, model string) error {
 	argv := []string{b.baseline, "-addr", addr, "-kind", t.name, "-upstream", model}
-	switch t.name {
+	switch kind, _ := kindOfProxy(t.name); kind {
 	case "pooled":
 		argv = append([]string{"env", "GOMAXPROCS=1"}, argv...) // as `clawd sidecar`
 	case "in-node":
@@ -126,12 +151,22 @@ func (b *bench) startBilling(ctx context.Context, t *target, flags ...string) (*
 		for _, item := range bill.Items {
 			calls.total += item.Requests
 		}
+		if err == nil && calls.total > 0 && bill.Total == 0 {
+			err = errors.New("the calls have no price")
+		}
 		return calls, err
 	}
-	if _, err := n.Prices.Put(ctx, client.Price{Model: "gpt-4o", Currency: "USD", InputPerMillion: 2 * rating.Unit, OutputPerMillion: 10 * rating.Unit}); err != nil {
+	price := client.Price{Model: "gpt-4o", Currency: "USD", InputPerMillion: 2 * rating.Unit, OutputPerMillion: 10 * rating.Unit}
+	if _, err := n.Prices.Put(ctx, price); err != nil {
 		return nil, err
 	}
-	return n, n.prepare(ctx)
+	var policy client.Policy
+	_, mode := kindOfProxy(t.name)
+	if err := json.Unmarshal(fmt.Appendf(nil, sidecarPolicy, mode), &policy); err != nil {
+		return nil, err
+	}
+	_, err = n.Policies.Put(ctx, policy)
+	return n, err
 }
 
 // memoryPerStream returns by how many bytes each open stream lets a proxy grow.

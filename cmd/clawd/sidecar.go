@@ -72,13 +72,17 @@ sidecar inside a node: clawd serve --sidecar-addr.`,
 	f.StringVar(&o.AdminAddr, "admin-addr", "", "listen address for /metrics and /livez, without TLS (default: none)")
 	f.StringVar(&o.TLS.Cert, "tls-cert-file", "", "PEM certificate chain of --listen; reloaded when it changes and on SIGHUP")
 	f.StringVar(&o.TLS.Key, "tls-key-file", "", "PEM private key of tls-cert-file")
-	f.StringVar(&o.TLS.ClientCA, "tls-client-ca-file", "", "PEM certificate authorities; programs must present a certificate from one of them")
+	f.StringVar(&o.TLS.ClientCA, "tls-client-ca-file", "",
+		"PEM certificate authorities; programs must present a certificate from one of them")
 	f.StringVar(&callerKeyFile, "caller-key-file", "", "file with the key that programs send to borrow a --credential")
 	f.BoolVar(&o.Insecure, "insecure", false, "listen beyond loopback although callers are not authenticated")
 	f.StringSliceVar(&o.AllowedHosts, "allowed-hosts", nil, "additional host names that programs may use, such as models.example.com")
-	f.StringVar((*string)(&o.OnUnavailable), "on-unavailable", string(standalone.Local), "while no node can be reached: local (half of the last known limit), deny or allow")
-	f.DurationVar(&o.HoldTimeout, "hold-timeout", standalone.DefaultHoldTimeout, "time that a call waits for a node before --on-unavailable decides")
-	f.DurationVar(&drain, "drain-timeout", time.Minute, "time limit for a graceful stop, of which open calls get half; a second signal stops at once")
+	f.StringVar((*string)(&o.OnUnavailable), "on-unavailable", string(standalone.Local),
+		"while no node can be reached: local (half of the last known limit), deny or allow")
+	f.DurationVar(&o.HoldTimeout, "hold-timeout", standalone.DefaultHoldTimeout,
+		"time that a call waits for a node before --on-unavailable decides")
+	f.DurationVar(&drain, "drain-timeout", time.Minute,
+		"time limit for a graceful stop, of which open calls get half; a second signal stops at once")
 	return cmd
 }
 
@@ -102,7 +106,8 @@ func registerSidecarSettings(f *pflag.FlagSet, prefix string, s *sidecar.Setting
 		"NAME/ALIAS=MODEL: the model whose price applies to an alias or a deployment; can be repeated")
 	f.IntVar(&s.BudgetStatus, prefix+"budget-status", 0, "status of a denial that waiting does not resolve soon: 402 or 429 (default: 429)")
 	f.BoolVar(&s.LowerOutput, prefix+"lower-output", false, "lower the maximum output of a request to what a strict budget has left")
-	f.DurationVar(&s.MaxDelay, prefix+"max-delay", 0, "longest delay of a call that a rate denies; negative: calls never wait (default: 5s)")
+	f.DurationVar(&s.MaxDelay, prefix+"max-delay", 0,
+		"longest delay of a call that a rate denies; negative: calls never wait (default: 5s)")
 	f.StringVar(&s.Agent, prefix+"agent", sidecar.DefaultAgent, "agent of calls that name none")
 	f.BoolVar(&s.FixedAgent, prefix+"fixed-agent", false, "reject calls that choose another agent by path or header")
 	f.IntVar(&s.DefaultOutput, prefix+"default-output", sidecar.DefaultOutput, "output tokens to hold for a call without a maximum")
@@ -126,7 +131,8 @@ func runSidecar(ctx context.Context, o standalone.Options, drain time.Duration) 
 	if err != nil {
 		return err
 	}
-	o.Logger.Info("the sidecar is ready", "addr", s.Addr(), "admin_addr", s.AdminAddr(), "models", o.Models, "services", o.Services, "clawd", o.Client.BaseURL())
+	o.Logger.Info("the sidecar is ready", "addr", s.Addr(), "admin_addr", s.AdminAddr(),
+		"models", o.Models, "services", o.Services, "clawd", o.Client.BaseURL())
 	heap, second := gcpacer.Pacer{Headroom: sidecarHeadroom}, time.NewTicker(time.Second)
 	defer second.Stop()
 	for ctx.Err() == nil {
