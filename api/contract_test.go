@@ -175,7 +175,7 @@ func TestContractSchemas(t *testing.T) {
 
 		"UsageConflictList": wire.UsageConflictList{}, "UsageClaim": wire.UsageClaim{},
 		"HoldEstimate": wire.HoldEstimate{}, "Hold": wire.Hold{}, "HoldList": wire.HoldList{}, "SettleRequest": wire.SettleRequest{},
-		"HoldUsage": wire.HoldUsage{}, "SettleResponse": wire.SettleResponse{},
+		"ModelCall": wire.ModelCall{}, "HeldCall": wire.HeldCall{}, "HoldUsage": wire.HoldUsage{}, "SettleResponse": wire.SettleResponse{},
 		"Agent": wire.Agent{}, "Origin": wire.Origin{}, "Bucket": wire.Bucket{}, "Refill": wire.Refill{},
 		"Explanation": wire.Explanation{}, "PolicyMatch": wire.PolicyMatch{}, "LastDenial": wire.LastDenial{},
 		"AgentSummary": wire.AgentSummary{}, "AgentList": wire.AgentList{}, "RefundRequest": wire.RefundRequest{},

@@ -859,7 +859,8 @@ paths:
       description: |
         The subprotocol is `clawd.holds.1`. Text messages carry lines, and each line of at most 8 KiB is a call: `NUMBER open
         AGENT JSON` with a `HoldRequest`, or `NUMBER end ID JSON` with a final `SettleRequest`. The client chooses the number,
-        and percent-encodes the name. `end` cancels a hold of which nothing was used. Keys and quotas apply to each call.
+        and percent-encodes the name. `open:KEY` is `open` with an idempotency key, which a request with the same body can repeat.
+        `end` cancels a hold of which nothing was used. Keys and quotas apply to each call.
 
         Calls start in their order, and their answers can have another one: `NUMBER STATUS JSON`, with the status and body of
         the request that the call replaces. `end` gets 204 without a body, after the next flush. A node that stops answers all

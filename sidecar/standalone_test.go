@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -18,6 +19,7 @@ import (
 	"github.com/openclaw/clawd/api/holdstream"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/pki"
+	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/sidecar/standalone"
 )
 
@@ -212,4 +214,93 @@ func TestADenialWaitsForEarlierSettlements(t *testing.T) {
 	w.call(http.StatusOK, "a", chatWith(`"max_tokens":600`))
 	w.call(http.StatusOK, "a", chatWith(`"max_tokens":600`))
 	w.call(http.StatusTooManyRequests, "a", chatWith(`"max_tokens":900`))
+}
+
+func TestWithoutClawdALimitOfMoneyGrantsNoCallOfAModel(t *testing.T) {
+	w, _ := withOutage(t, standalone.Local, func(p *client.Policy) {
+		p.Limits = append(p.Limits, ratelimit.LimitSpec{Name: "spend", Unit: ratelimit.Money, Capacity: ratelimit.WholeQuantity(5)})
+		p.Limits[1].Window = &ratelimit.Window{Unit: ratelimit.Daily}
+	})
+	if text := w.call(http.StatusTooManyRequests, "a", chat); !strings.Contains(text, "limit of money") {
+		t.Errorf("got %s", text)
+	}
+	if resp, text := w.do(http.MethodGet, "/search/q", "a", ""); resp.StatusCode != http.StatusOK {
+		t.Errorf("a service costs no money, and got %s", text)
+	}
+}
+
+func TestARequestRepeatsAHoldOfTheStream(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, setup{inNode: true})
+	const agent, body = "team/a b", `{"tokens":7,"sidecar":true}`
+	c := must(w.dial(""))
+	first := w.ask(c, holdstream.OpenOnce+"k", agent, body)
+	d := must(w.cl.Holds.Create(client.WithIdempotencyKey(t.Context(), "k"), agent, client.HoldRequest{Tokens: new(int64(7)), Sidecar: true}))
+	if again := w.ask(c, holdstream.OpenOnce+"k", agent, body); strings.TrimSpace(again) != first || !strings.Contains(first, d.ID) {
+		t.Errorf("got %s, then the hold %s, then %s", first, d.ID, again)
+	}
+	if got := w.ask(c, holdstream.OpenOnce+"k", agent, `{"tokens":8}`); !strings.HasPrefix(got, "422") {
+		t.Errorf("another call with the key got %s", got)
+	}
+	must(w.cl.Holds.Cancel(t.Context(), d.ID))
+	w.charged(agent, 0)
+}
+
+func TestAHoldWhoseAnswerIsLostIsCancelled(t *testing.T) {
+	t.Parallel()
+	var lost atomic.Bool
+	w := newWorld(t, setup{standalone: func(w *world, o *standalone.Options) {
+		node := w.proxyToNode()
+		link := httptest.NewServer(withoutStream(func(w http.ResponseWriter, r *http.Request) {
+			if lost.CompareAndSwap(false, true) {
+				node.ServeHTTP(httptest.NewRecorder(), r)
+				panic(http.ErrAbortHandler)
+			}
+			node.ServeHTTP(w, r)
+		}))
+		t.Cleanup(link.Close)
+		o.Client, o.OnUnavailable = w.client(link.URL, ""), standalone.Deny
+	}})
+	w.call(http.StatusTooManyRequests, "a", chat)
+	w.charged("a", 0)
+}
+
+func TestNodesOfEarlierReleasesGetTheirFormOfAHold(t *testing.T) {
+	t.Parallel()
+	w := behind(t, standalone.Deny, func(w http.ResponseWriter, body []byte) bool {
+		for _, member := range []string{"call", "sidecar", "provider", "answer_model"} {
+			if bytes.Contains(body, []byte(`"`+member+`":`)) {
+				w.Header().Set("Content-Type", "application/problem+json")
+				w.WriteHeader(http.StatusBadRequest)
+				_, _ = io.WriteString(w, `{"status":400,"field":"`+member+`"}`)
+				return false
+			}
+		}
+		return true
+	})
+	w.call(http.StatusOK, "a", chat)
+	w.do(http.MethodGet, "/search/q", "a", "")
+	w.charged("a", used+1)
+	w.counted("clawd_sidecar_settlements_waiting 0", "clawd_sidecar_settlements_lost_total 0")
+}
+
+func TestTheKeyOfAnAgentCannotEndTheHoldOfASidecar(t *testing.T) {
+	inBoth(t, setup{keys: true}, func(t *testing.T, w *world) {
+		admin := w.cl.Options().APIKey
+		finish := make(chan struct{})
+		defer close(finish)
+		w.answerWith(func(w http.ResponseWriter, _ *http.Request) { sendEvent(w); <-finish })
+		resp := must(w.http.Do(w.request(http.MethodPost, completions, "a", chatWith(`"stream":true`), "X-Clawd-Key", admin)))
+		defer resp.Body.Close()
+		id := must(w.cl.Holds.List(t.Context(), "a", client.ListOptions{})).Holds[0].ID
+		var request client.NewAPIKey
+		w.check(json.Unmarshal([]byte(`{"role":"agent","agents":["a"]}`), &request))
+		agent := w.client(w.cl.BaseURL(), must(w.cl.Keys.Create(t.Context(), request)).Key)
+		_, cancelErr := agent.Holds.Cancel(t.Context(), id)
+		if _, err := agent.Holds.Settle(t.Context(), id, 0); !errors.Is(err, client.ErrForbidden) || !errors.Is(cancelErr, client.ErrForbidden) {
+			t.Errorf("got %v and %v", err, cancelErr)
+		}
+		own := must(agent.Holds.Create(t.Context(), "a", client.HoldRequest{Tokens: new(int64(1))}))
+		must(agent.Holds.Settle(t.Context(), own.ID, 0))
+	})
 }

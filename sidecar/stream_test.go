@@ -210,8 +210,10 @@ func TestKeysAndTenantsApplyToEachCallOfTheStream(t *testing.T) {
 		t.Error("the quota does not apply")
 	}
 	w.check(w.cl.Keys.Revoke(t.Context(), key.ID))
-	if got := w.ask(c, holdstream.Open, "a", `{"tokens":1}`); !strings.HasPrefix(got, "401") {
-		t.Errorf("after the revocation: got %s", got)
+	// The node also closes an idle stream, and may do so before the call.
+	a, err := c.Do(holdstream.Call{Operation: holdstream.Open, Name: "a", Body: []byte(`{"tokens":1}`)}, time.Minute)
+	if a.Status != http.StatusUnauthorized && !errors.Is(err, holdstream.ErrNoAnswer) {
+		t.Errorf("after the revocation: got %d %s, %v", a.Status, a.Body, err)
 	}
 	<-c.Done()
 }

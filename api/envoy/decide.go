@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/node/hold"
 	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/rating"
 )
 
 // Limiter has the operations that descriptors ask for.
@@ -200,11 +201,11 @@ func (s *Server) run(ctx context.Context, caller *access.Caller, it *item) (err 
 	case opQuery:
 		return s.query(ctx, it)
 	case opHold:
-		request := hold.Request{Request: *q, TTL: it.ttl}
+		request := it.opening()
 		if caller == nil || caller.May(access.Adjust) { // like a sidecar, the gateway meters the agent, which must not end the hold
 			request.Marks = hold.ByStandalone
 		}
-		d, err := s.Limiter.OpenHold(ctx, &request, nil)
+		d, err := s.Limiter.OpenHold(ctx, request, nil)
 		if err != nil {
 			return s.denyExcess(ctx, it, err)
 		}
@@ -223,12 +224,35 @@ func (s *Server) run(ctx context.Context, caller *access.Caller, it *item) (err 
 		if err := api.PermitEnd(patient, s.Limiter, caller, it.argument); err != nil {
 			return err
 		}
-		_, err = s.Limiter.SettleHold(patient, it.argument, &hold.Settlement{Tenant: q.Tenant, Used: q.Tokens, Final: true}, false)
+		_, err = s.Limiter.SettleHold(patient, it.argument, it.settlement(), false)
 	}
 	if err == nil {
 		it.result = reported
 	}
 	return err
+}
+
+// opening returns the request for a hold. With a model, the hits are the input, and the node adds the output and the money.
+func (it *item) opening() *hold.Request {
+	q := &hold.Request{Request: it.request, TTL: it.ttl}
+	if call := it.call; call.Model != "" || call.Unmetered != "" {
+		call.MaxInputTokens = int64(it.hits)
+		call.InputTokens = cmp.Or(call.InputTokens, call.MaxInputTokens)
+		q.Call = &call
+	}
+	return q
+}
+
+// settlement returns the end of a hold. Hits beyond a stated input are output; with a model, they are billed.
+func (it *item) settlement() *hold.Settlement {
+	s := &hold.Settlement{Tenant: it.request.Tenant, Used: it.request.Tokens, Final: true}
+	if input := min(uint64(it.call.InputTokens), it.hits); input > 0 {
+		used := rating.Usage{InputTokens: input, OutputTokens: it.hits - input, Requests: 1}
+		if s.Classes = hold.ClassesOf(&used); it.call.Model != "" {
+			s.Usage = &rating.Event{Model: it.call.Model, Usage: used, Session: it.session}
+		}
+	}
+	return s
 }
 
 func (s *Server) consume(ctx context.Context, it *item) error {

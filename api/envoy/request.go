@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/envoy/descriptor"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 const (
@@ -40,6 +41,7 @@ type item struct {
 	argument       string // of opHold, the key of its ID in the metadata; of opSettle, the ID
 	ttl            time.Duration
 	limit          sentLimit
+	call           ratelimit.ModelCall // has a Model, or is Unmetered, if the node prices the hold
 
 	answer
 }
@@ -191,9 +193,24 @@ func (p *parser) entry(key, value []byte, it *item) {
 		if it.session = string(value); api.CheckSession("", it.session) != nil { // an error would let the request pass
 			it.session = descriptor.Shorten(it.session, "*", api.MaxNameBytes)
 		}
+	case "model": // these three values come from the agent or the provider, and an error would let the request pass
+		if it.call.Model = string(value); api.CheckAgent("", it.call.Model) != nil {
+			it.call.Model, it.call.Unmetered = "", "clawd.model is not a valid name: correct the model of the request"
+		}
+	case "max_tokens":
+		it.call.MaxOutputTokens = tokensOf(value)
+	case "input_tokens":
+		it.call.InputTokens = tokensOf(value)
 	default:
-		p.fail(api.Invalid("key", "%.64q is reserved: use clawd.hold, clawd.ttl, clawd.settle, clawd.charge or clawd.session", key))
+		p.fail(api.Invalid("key", "%.64q is reserved: use clawd.hold, clawd.ttl, clawd.settle, clawd.charge, clawd.session, "+
+			"clawd.model, clawd.max_tokens or clawd.input_tokens", key))
 	}
+}
+
+// tokensOf reads a number of tokens. Any other text is 0.
+func tokensOf(value []byte) int64 {
+	n, _ := strconv.ParseInt(string(value), 10, 64) // saturates
+	return min(max(n, 0), api.MaxTokens)
 }
 
 func (p *parser) choose(it *item, op operation, argument []byte) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,8 +15,8 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// maxReductions bounds how often one call is priced again. Parallel calls can take what was left a moment ago.
-const maxReductions = 4
+// maxRepeats bounds how often the node decides one call again. Parallel calls can take what was left a moment ago.
+const maxRepeats = 4
 
 // openModelHold opens the hold of a call that the node prices.
 func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.Once) (out api.HoldDecision, err error) {
@@ -35,14 +36,24 @@ func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.
 	if cause, detail := s.refusalOf(&p); cause != "" {
 		return s.refuse(ctx, q, cause, detail)
 	}
-	for n := 0; ; n++ {
+	for n, flushed := 0, false; ; n++ {
 		out = api.HoldDecision{}
 		if q.Call != nil {
 			out.Call = new(p.held)
 		} else {
 			out.Estimate = estimateOf(&forecast, q.Classes.Output/ratelimit.Token)
 		}
-		if err = s.decideHold(ctx, q, once, &out); err != nil || out.Allowed || n == maxReductions || !p.reduceAfter(&out.Decision) {
+		if err = s.decideHold(ctx, q, once, &out); err != nil || out.Allowed || n == maxRepeats {
+			break
+		}
+		if p.reduceAfter(&out.Decision) {
+			continue
+		}
+		if flushed || !slices.ContainsFunc(out.Limits, lacksOnlyRights) {
+			break
+		}
+		// A hold that has just ended returns its rights with the next flush.
+		if flushed, err = true, s.Wait(ctx, s.replica.Node.RequestFlush()); err != nil {
 			break
 		}
 	}
@@ -58,6 +69,8 @@ func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.
 	}
 	return out, nil
 }
+
+func lacksOnlyRights(l ratelimit.LimitState) bool { return l.LacksRights && l.Rule.Budget != nil }
 
 // refusalOf returns why no state of the limits would allow a call, or "". A stop takes precedence.
 func (s *Service) refusalOf(p *quote) (wire.Cause, string) {

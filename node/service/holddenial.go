@@ -88,13 +88,13 @@ func waitText(d time.Duration) string {
 	return (min(d, ratelimit.Never-time.Second) + time.Second - 1).Truncate(time.Second).String()
 }
 
-// amountText formats an amount of a limit with its unit. Money has cents, or two significant digits if it is less than ten cents.
+// amountText formats an amount of a limit with its unit. Money has cents, and at least three significant digits.
 func (s *Service) amountText(tenant string, u ratelimit.Unit, n int64) string {
 	if u != ratelimit.Money {
 		return fmt.Sprintf("%d %s", n/u.Scale(), strings.ReplaceAll(u.String(), "_", " "))
 	}
 	places := 2
-	for rest := n; rest > 0 && rest < u.Scale()/10 && places < 9; rest *= 10 {
+	for rest := n; rest > 0 && rest < u.Scale() && places < 9; rest *= 10 {
 		places++
 	}
 	amount := fmt.Sprintf("%.*f", places, float64(n)/float64(u.Scale()))
