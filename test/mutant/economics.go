@@ -23,7 +23,7 @@ var economics = []Mutant{
 	{
 		Name:   "onemorehold",
 		Why:    "an agent may have one more open hold than its policy allows",
-		Edits:  []Edit{{"node/replica.(*holdBook).OpenHold", "b.buckets.holds.AgentOpen(owner) >= most", "b.buckets.holds.AgentOpen(owner) > most"}},
+		Edits:  []Edit{{"node/replica.(*Holds).Open", "b.table.AgentOpen(owner) >=", "b.table.AgentOpen(owner) >"}},
 		Breaks: []string{"X8"},
 	},
 	{
@@ -68,19 +68,19 @@ var economics = []Mutant{
 	{
 		Name:   "keepboth",
 		Why:    "if two nodes execute a call with one idempotency key, neither reverses its effects",
-		Edits:  []Edit{{"node/replica.(*idempotentCalls).resolveCall", "own == nil || own.Applied == wins", "own == nil || own.Applied == wins || !wins"}},
+		Edits:  []Edit{{"node/replica.(*Calls).resolveCall", "own == nil || own.Applied == wins", "own == nil || own.Applied == wins || !wins"}},
 		Breaks: []string{"X4"},
 	},
 	{
 		Name:   "billstays",
 		Why:    "if two nodes count one event, the losing claim is marked as reversed, but its usage stays in the rows",
-		Edits:  []Edit{{"node/replica.(*billing).resolveEvent", "err := b.countEvent(now, id.Tenant, own, wins)", "err := error(nil)"}},
+		Edits:  []Edit{{"node/billing.(*Ledger).resolveEvent", "err := b.countEvent(tx, id.Tenant, own, wins)", "err := error(nil)"}},
 		Breaks: []string{"I4", "X5", "X7"},
 	},
 	{
 		Name:   "tokensstay",
 		Why:    "if two nodes count one event, the losing claim keeps the tokens that it has consumed",
-		Edits:  []Edit{{"node/replica.(*billing).resolveEvent", "err := b.buckets.applyAll(now, own.Effects, wins)", "err := error(nil)"}},
+		Edits:  []Edit{{"node/billing.(*Ledger).resolveEvent", "apply(tx.Now, own.Effects)", "apply(tx.Now, nil)"}},
 		Breaks: []string{"I4", "X5"},
 	},
 	{
@@ -92,41 +92,41 @@ var economics = []Mutant{
 	{
 		Name:   "store429",
 		Why:    "a denied call with an idempotency key is remembered, so that its repetitions are always denied",
-		Edits:  []Edit{{"node/replica.(*idempotentCalls).ConsumeOnce", "if len(taken) == 0 {", "if len(taken) < 0 {"}},
+		Edits:  []Edit{{"node/replica.(*Calls).Consume", "if len(taken) == 0 {", "if len(taken) < 0 {"}},
 		Breaks: []string{"X4"},
 		Seeds:  20000,
 	},
 	{
 		Name:   "denytakes",
 		Why:    "a batch with an idempotency key that has to wait for the disk keeps what it consumed, and consumes it again",
-		Edits:  []Edit{{"node/replica.(*idempotentCalls).ConsumeOnce", "undo := ic.buckets.applyAll(now, taken, false)", "var undo error"}},
+		Edits:  []Edit{{"node/replica.(*Calls).Consume", "undo := ic.buckets.Revert(now, taken)", "var undo error"}},
 		Breaks: []string{"I4"},
 	},
 	{
 		Name:   "anyanswer",
 		Why:    "a repeated call gets the answer of the first claim found, not that of the winner",
-		Edits:  []Edit{{"node/replica.(*idempotentCalls).Recall", "claim.Winner(claims, ic.members.former.has)", "claims[0]"}},
+		Edits:  []Edit{{"node/replica.(*Calls).Recall", "claim.Winner(claims, ic.claims.Gone(tx))", "claims[0]"}},
 		Breaks: []string{"X4"},
 	},
 	{
 		Name:   "claimearly",
 		Why:    "claims are deleted some time before they expire",
-		Edits:  []Edit{{"node/replica.(*registerStore).expired", "cut = now.Wall", "cut = now.Wall + s.opts.Idle.Milliseconds()"}},
+		Edits:  []Edit{{"node/register.(*Store).outdated", "if reg.ExpiresAt != 0 {", "if s.spaceOf(key).ShortLived {\nwall += s.opts.Tombstones.Milliseconds()\n}\nif reg.ExpiresAt != 0 {"}},
 		Breaks: []string{"I6", "X4"},
 	},
 	{
 		Name:   "noaccept",
 		Why:    "events of any age are counted, although their duplicates can no longer be recognised",
-		Edits:  []Edit{{"node/replica.closingRecord.checkAge", "age > closingPeriod(c.Days).Milliseconds()", "occurred < 0"}},
+		Edits:  []Edit{{"node/billing.closingRecord.checkAge", "age > closingPeriod(c.Days).Milliseconds()", "occurred < 0"}},
 		Breaks: []string{Failed},
-		Test:   "node/replica.TestTheAgeOfEvents", Seeds: 1,
+		Test:   "node/billing.TestTheAgeOfEvents", Seeds: 1,
 	},
 	{
 		Name:   "closingretroactive",
 		Why:    "a longer closing period accepts events whose IDs were forgotten under the shorter one",
-		Edits:  []Edit{{"node/replica.closingRecord.checkAge", "occurred <= c.Lengthened", "occurred < 0"}},
+		Edits:  []Edit{{"node/billing.closingRecord.checkAge", "occurred <= c.Lengthened", "occurred < 0"}},
 		Breaks: []string{Failed},
-		Test:   "node/replica.TestLengthenedClosingPeriodBillsNoEventTwice", Seeds: 1,
+		Test:   "node/billing.TestLengthenedClosingPeriodBillsNoEventTwice", Seeds: 1,
 	},
 	{
 		Name:   "noforget",

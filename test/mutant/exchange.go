@@ -23,19 +23,19 @@ var exchange = []Mutant{
 	{
 		Name:   "upto",
 		Why:    "a cut-off page of a pull claims to reach as far as the whole session",
-		Edits:  []Edit{{"node/replica.(*answer).run", "g := a.r.pager(head, a.emit)", "head.Complete, head.Upto = true, v.Seq\ng := a.r.pager(head, a.emit)"}},
+		Edits:  []Edit{{"node/replication.(*answer).run", "g := a.s.pager(head, a.emit)", "head.Complete, head.Upto = true, v.Seq\ng := a.s.pager(head, a.emit)"}},
 		Breaks: []string{"I2", "I3"},
 	},
 	{
 		Name:   "vvahead",
 		Why:    "an answer to a pull reads rows from the view on disk and says how far they reach from memory",
-		Edits:  []Edit{{"node/replica.(*Replica).AnswerPull", "v, listed := a.vectors[o.run.Origin]\n", "v, listed := a.vectors[o.run.Origin]\nr.merge.Lock()\nv.Seq = max(v.Seq, r.recv.Vector(o.run.Origin).Seq)\nr.merge.Unlock()\n"}},
+		Edits:  []Edit{{"node/replication.(*State).AnswerPull", "v, listed := a.vectors[o.run.Origin]\n", "v, listed := a.vectors[o.run.Origin]\ns.merge.Lock()\nv.Seq = max(v.Seq, s.recv.Vector(o.run.Origin).Seq)\ns.merge.Unlock()\n"}},
 		Breaks: []string{"I2", "I3"},
 	},
 	{
 		Name:   "droprow",
 		Why:    "an implausible row is left out of a page, whose vector is taken all the same",
-		Edits:  []Edit{{"node/replica.(*merger).joinRow", "if r.superseded(e) {", "if r.superseded(e) || e.Row.TS > m.now.Wall+5000 {"}},
+		Edits:  []Edit{{"node/bucket.(*Table).Join", "if t.superseded(e.Kind, e.Key) {", "if t.superseded(e.Kind, e.Key) || e.Row.TS > tx.Now.Wall+5000 {"}},
 		Breaks: []string{"I2", "I3", "I4"},
 	},
 	{
@@ -65,7 +65,7 @@ var exchange = []Mutant{
 	{
 		Name:   "earlyack",
 		Why:    "what is acknowledged is what is in memory, not what survives a crash",
-		Edits:  []Edit{{"node/replica.(*replication).acknowledged", "rep.durableVV", "rep.recv.Version()"}},
+		Edits:  []Edit{{"node/replication.(*State).acknowledged", "s.durableVV", "s.recv.Version()"}},
 		Breaks: []string{"I2", "I3", "I4"},
 		Seeds:  20000,
 	},
@@ -78,7 +78,7 @@ var exchange = []Mutant{
 	{
 		Name:   "unsyncedpull",
 		Why:    "pulls are answered from what the store shows, which a crash may still undo",
-		Edits:  []Edit{{"node/replica.(*Replica).BeginFlush", "r.synced.Freeze(r.store)\n", "\n"}},
+		Edits:  []Edit{{"node/replication.(*State).BeginFlush", "s.synced.Freeze(s.node.Store)\n", "\n"}},
 		Breaks: []string{"E2", "D4"},
 	},
 }

@@ -5,26 +5,26 @@ var limiting = []Mutant{
 	{
 		Name:   "severalpartly",
 		Why:    "of several limits those that have enough are taken from, though one of them denies",
-		Edits:  []Edit{{"node/replica.(*limiter).takeAll", "denier = denierOf(debits); denier != nil {", "denier = denierOf(debits); denier != nil {\nif d := &debits[0]; d.verdict == fits && d.c != nil && d.amount > 0 {\nlim.debitLocked(d.sh, d.c, now, d.amount, lim.view.Load())\n}"}},
+		Edits:  []Edit{{"node/bucket.(*Table).takeAll", "denier = denierOf(debits); denier != nil {", "denier = denierOf(debits); denier != nil {\nif d := &debits[0]; d.verdict == fits && d.c != nil && d.amount > 0 {\nt.debitLocked(d.sh, d.c, now, d.amount, t.view.Load())\n}"}},
 		Breaks: []string{"I4", "X6"},
 	},
 	{
 		Name:   "bindingfirst",
 		Why:    "the first limit of several that denies is named, though another one passes later",
-		Edits:  []Edit{{"node/replica.denierOf", "d.verdict == denied && (denier == nil || d.wait > denier.wait)", "d.verdict == denied && denier == nil"}},
+		Edits:  []Edit{{"node/bucket.denierOf", "d.verdict == denied && (denier == nil || d.wait > denier.wait)", "d.verdict == denied && denier == nil"}},
 		Breaks: []string{"X6"},
 	},
 	{
 		Name:   "settleperiod",
 		Why:    "a settlement gives back to the period that runs, not to the one that was taken from",
-		Edits:  []Edit{{"node/replica.(*limiter).bookBucket", "name := appendCellKey(nil, crdt.KindBucket, key)", "if k, err := crdt.ParseBucketKey(key); err == nil && k.Limit.Unit == 'd' {\nk.Limit.Start = now.Wall / 86_400_000 * 86_400\nkey = k.Encode()\n}\nname := appendCellKey(nil, crdt.KindBucket, key)"}},
+		Edits:  []Edit{{"node/bucket.(*Table).Book", "if t.Deleted(key) {", "if k, err := crdt.ParseBucketKey(key); err == nil && k.Limit.Unit == 'd' {\nk.Limit.Start = now.Wall / 86_400_000 * 86_400\nkey = k.Encode()\n}\nif t.Deleted(key) {"}},
 		Breaks: []string{"I4", "X10"},
 		Seeds:  20000,
 	},
 	{
 		Name:   "carrystored",
 		Why:    "what a day leaves to the next is settled at the first look, and what comes late is not taken off",
-		Edits:  []Edit{{"node/replica.(*limiter).findBucket", "d.before[i] = c.spent()", "first := &c.needRare().warnings.of\nif *first == 0 {\n*first = c.spent() + 1\n}\nd.before[i] = *first - 1"}},
+		Edits:  []Edit{{"node/bucket.(*Table).findBucket", "d.before[i] = c.spent()", "first := &c.needExtra().warnings.of\nif *first == 0 {\n*first = c.spent() + 1\n}\nd.before[i] = *first - 1"}},
 		Breaks: []string{"X10"},
 		Seeds:  20000,
 	},
@@ -37,22 +37,22 @@ var limiting = []Mutant{
 	{
 		Name:   "budgetown",
 		Why:    "a budget is what this node took of it, not what all did",
-		Edits:  []Edit{{"node/replica.(*limiter).checkLocked", "spent := d.c.spent()", "spent := int64(d.c.ownConsumed())"}},
+		Edits:  []Edit{{"node/bucket.(*Table).checkLocked", "spent := d.c.spent()", "spent := int64(d.c.ownConsumed())"}},
 		Breaks: []string{"X10"},
 	},
 	{
 		Name:   "budgetrate",
 		Why:    "a mark on a budget is raised by what something that is refilled gets in a second",
-		Edits:  []Edit{{"node/replica.reserveStep", "if !p.Unfolded {", "{"}},
+		Edits:  []Edit{{"node/bucket.reserveStep", "if !p.Unfolded {", "{"}},
 		Breaks: []string{"I10"},
 	},
 	{
 		// One goroutine cannot wait for itself.
 		Name:   "parentfirst",
 		Why:    "a call locks what the agents above share first that is locked last in a batch",
-		Edits:  []Edit{{"node/replica.(*limiter).lockGroups", "n := lim.groupsOf(tenant, plan, numbers[:0])", "n := lim.groupsOf(tenant, plan, numbers[:0])\nslices.Reverse(n)"}},
+		Edits:  []Edit{{"node/bucket.(*Table).lockGroups", "n := t.groupsOf(tenant, plan, numbers[:0])", "n := t.groupsOf(tenant, plan, numbers[:0])\nslices.Reverse(n)"}},
 		Breaks: []string{Failed},
-		Test:   "node/replica.TestGroupsAreLockedInOneOrder", Seeds: 1,
+		Test:   "node/bucket.TestGroupsAreLockedInOneOrder", Seeds: 1,
 	},
 	{
 		Name:   "tierorder",

@@ -6,7 +6,7 @@ var registers = []Mutant{
 	{
 		Name:   "wallversion",
 		Why:    "a write takes the time of the clock, though what it replaces is of a later one",
-		Edits:  []Edit{{"node/replica.(*registerStore).writeRegister", "s.clock.NowAfter(now.Wall, have.Version)", "s.clock.Now(now.Wall)"}},
+		Edits:  []Edit{{"node/register.(*Store).stamp", "s.node.Clock.NowAfter(tx.Now.Wall, replaces)", "s.node.Clock.Now(tx.Now.Wall)"}},
 		Breaks: []string{"E4"},
 	},
 	{
@@ -31,31 +31,31 @@ var registers = []Mutant{
 	{
 		Name:   "oldepoch",
 		Why:    "rows of an agent that was deleted are joined when they arrive late",
-		Edits:  []Edit{{"node/replica.(*cellTable).bucketDeleted", "k.Epoch < t.agentEpochs.of(agentName(k.Tenant, k.Agent)).epoch", "k.Epoch+1 == 0"}},
+		Edits:  []Edit{{"node/bucket.(*Table).Deleted", "k.Epoch < t.agentEpochs.of(agentName(k.Tenant, k.Agent)).epoch", "k.Epoch+1 == 0"}},
 		Breaks: []string{"I4"},
 	},
 	{
 		Name:   "oldcounter",
 		Why:    "increments of a counter that was deleted are joined when they arrive late",
-		Edits:  []Edit{{"node/replica.(*keyValues).counterSuperseded", "k.Epoch < keyvalue.OldestEpoch(&reg)", "k.Epoch < reg.Version && reg.Seq == 0"}},
+		Edits:  []Edit{{"node/keyvalue.(*Store).counterSuperseded", "k.Epoch < OldestEpoch(&reg)", "k.Epoch < reg.Version && reg.Seq == 0"}},
 		Breaks: []string{"I4", "E6"},
 	},
 	{
 		Name:   "regindex",
 		Why:    "a register that is written again leaves its old place in the index",
-		Edits:  []Edit{{"node/replica.(*registerStore).leaveIndex", "f.Batch.DeleteIndex(old.Origin, old.Seq)", "_ = old"}},
+		Edits:  []Edit{{"node/register.(*Store).leaveIndex", "batch.DeleteIndex(old.Origin, old.Seq)", "_ = old"}},
 		Breaks: []string{"I5", "index"},
 	},
 	{
 		Name:   "regpresync",
 		Why:    "a register is pushed before its fsync",
-		Edits:  []Edit{{"node/replica.(*Flush).joinCaptures", "f.PushEarly = false // a register leaves the node only after its fsync", "_ = w"}},
+		Edits:  []Edit{{"node/replication.(*State).assemble", "afterSync = true // a register leaves the node only after its fsync", "_ = reg"}},
 		Breaks: []string{"E2"},
 	},
 	{
 		Name:   "expiresalone",
 		Why:    "a node whose clock is ahead replaces values that are live on the others with tombstones",
-		Edits:  []Edit{{"node/replica.(*replication).expiryTime", "clocks[(len(clocks)-1)/2]", "now.Wall"}},
+		Edits:  []Edit{{"node/replication.(*State).ExpiryTime", "clocks[(len(clocks)-1)/2]", "now.Wall"}},
 		Breaks: []string{"I6"},
 	},
 }
