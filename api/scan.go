@@ -2,9 +2,9 @@ package api
 
 import (
 	"errors"
-	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/jsonlex"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -351,25 +351,12 @@ func inlineLimit(p *wire.InlinePolicy) (ratelimit.Limit, error) {
 func twice(field string) error { return Invalid(field, "is given twice") }
 
 // space skips white space.
-func (s *scanner) space() {
-	for s.i < len(s.b) {
-		switch s.b[s.i] {
-		case ' ', '\t', '\n', '\r':
-			s.i++
-		default:
-			return
-		}
-	}
-}
+func (s *scanner) space() { s.i = jsonlex.Space(s.b, s.i) }
 
 // take skips white space, then c if it is there.
-func (s *scanner) take(c byte) bool {
-	s.space()
-	if s.i < len(s.b) && s.b[s.i] == c {
-		s.i++
-		return true
-	}
-	return false
+func (s *scanner) take(c byte) (found bool) {
+	s.i, found = jsonlex.Take(s.b, s.i, c)
+	return found
 }
 
 // word skips white space, then the literal if it is there.
@@ -453,91 +440,30 @@ func (s *scanner) text(field string) (string, error) {
 }
 
 // quoted reads a string and returns its content: part of the input when it has no escapes.
-func (s *scanner) quoted() ([]byte, error) {
-	if s.i >= len(s.b) || s.b[s.i] != '"' {
+func (s *scanner) quoted() (content []byte, err error) {
+	start := s.i
+	switch content, s.i, err = jsonlex.String(s.b, start); {
+	case err == nil:
+		return content, nil
+	case errors.Is(err, jsonlex.ErrSyntax):
 		return nil, s.malformed()
+	case errors.Is(err, jsonlex.ErrEscape):
+		return nil, Invalid("body", "is not JSON: a string at byte %d %s", start+1, err)
 	}
-	start := s.i + 1
-	escaped, ascii := false, true
-	for i := start; i < len(s.b); i++ {
-		switch c := s.b[i]; {
-		case c == '"':
-			s.i = i + 1
-			raw := s.b[start:i]
-			if !ascii && !utf8.Valid(raw) {
-				return nil, Invalid("body", "is not valid UTF-8")
-			}
-			if !escaped {
-				return raw, nil
-			}
-			return s.unescape(start-1, i+1)
-		case c == '\\':
-			escaped = true
-			i++
-		case c < 0x20:
-			s.i = i
-			return nil, s.malformed()
-		case c >= utf8.RuneSelf:
-			ascii = false
-		}
-	}
-	s.i = len(s.b)
-	return nil, s.malformed()
-}
-
-// unescape decodes the quoted string at [from,to). Escapes are rare in names, so encoding/json reads them.
-func (s *scanner) unescape(from, to int) ([]byte, error) {
-	t, err := unescaped(s.b[from:to])
-	if err != nil && fieldOf(err) == "" {
-		return nil, Invalid("body", "is not JSON: a string at byte %d has a bad escape", from+1)
-	}
-	return t, err
+	return nil, Invalid("body", "%s", err)
 }
 
 // number reads a JSON number and returns its text. A plain one has neither a point nor an exponent.
 func (s *scanner) number(field string) (text []byte, plain bool, err error) {
-	s.space()
-	start := s.i
-	if s.i < len(s.b) && s.b[s.i] == '-' {
-		s.i++
-	}
-	switch {
-	case s.i < len(s.b) && s.b[s.i] == '0':
-		s.i++
-	case s.digits():
+	start := jsonlex.Space(s.b, s.i)
+	var ok bool
+	switch s.i, plain, ok = jsonlex.Number(s.b, start); {
+	case ok:
+		return s.b[start:s.i], plain, nil
 	case s.i == start:
 		return nil, false, Invalid(field, "must be a number")
-	default:
-		return nil, false, s.malformed()
 	}
-	plain = true
-	if s.i < len(s.b) && s.b[s.i] == '.' {
-		plain = false
-		s.i++
-		if !s.digits() {
-			return nil, false, s.malformed()
-		}
-	}
-	if s.i < len(s.b) && (s.b[s.i] == 'e' || s.b[s.i] == 'E') {
-		plain = false
-		s.i++
-		if s.i < len(s.b) && (s.b[s.i] == '+' || s.b[s.i] == '-') {
-			s.i++
-		}
-		if !s.digits() {
-			return nil, false, s.malformed()
-		}
-	}
-	return s.b[start:s.i], plain, nil
-}
-
-// digits skips digits and reports whether there was one.
-func (s *scanner) digits() bool {
-	start := s.i
-	for s.i < len(s.b) && s.b[s.i]-'0' <= 9 {
-		s.i++
-	}
-	return s.i > start
+	return nil, false, s.malformed()
 }
 
 // integer reads a whole number.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/openclaw/clawd/internal/jsonlex"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -91,7 +92,7 @@ func (w *walker) value(t reflect.Type) error {
 		t = t.Elem()
 	}
 	own := t != nil && (reflect.PointerTo(t).Implements(unmarshaler) || reflect.PointerTo(t).Implements(textUnmarshaler))
-	w.space()
+	w.i = jsonlex.Space(w.data, w.i)
 	start := w.i
 	inner := t
 	if own {
@@ -114,9 +115,7 @@ func (w *walker) content(t reflect.Type) error {
 		return err
 	}
 	start := w.i
-	for w.i < len(w.data) && !strings.ContainsRune(",]} \t\r\n", rune(w.data[w.i])) {
-		w.i++
-	}
+	w.i = jsonlex.Value(w.data, start)
 	if t != nil && t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 {
 		w.number(start)
 	}
@@ -142,7 +141,7 @@ func (w *walker) array(t reflect.Type) error {
 		t = nil
 	}
 	w.i++
-	for i := 0; !w.end(']'); i++ {
+	for i := 0; w.more(); i++ {
 		if err := w.value(t); err != nil {
 			return inside("["+strconv.Itoa(i)+"]", err)
 		}
@@ -157,8 +156,7 @@ func (w *walker) object(t reflect.Type) error {
 	}
 	w.i++
 	seen := make(map[string]struct{}, min(len(members), 16))
-	for !w.end('}') {
-		w.space()
+	for w.more() {
 		text, err := w.text()
 		if err != nil {
 			return err
@@ -174,8 +172,7 @@ func (w *walker) object(t reflect.Type) error {
 			of = t.Elem()
 		}
 		seen[name] = struct{}{}
-		w.space()
-		w.i++ // the colon
+		w.i, _ = jsonlex.Take(w.data, w.i, ':')
 		if err := w.value(of); err != nil {
 			return inside(name, err)
 		}
@@ -183,81 +180,21 @@ func (w *walker) object(t reflect.Type) error {
 	return nil
 }
 
-// end skips the separator between two elements, or the end of an array or object.
-func (w *walker) end(closing byte) bool {
-	w.space()
-	if w.data[w.i] == ',' {
-		w.i++
-		return false
-	}
-	if w.data[w.i] == closing {
-		w.i++
-		return true
-	}
-	return false
+// more skips to the next element of an array or object, or behind its end.
+func (w *walker) more() (more bool) {
+	w.i, more = jsonlex.Next(w.data, w.i)
+	return more
 }
 
-func (w *walker) space() {
-	for strings.IndexByte(" \t\r\n", w.data[w.i]) >= 0 {
-		w.i++
-	}
-}
-
-// text skips a string and returns it with its quotes.
+// text skips a string and returns its content.
 func (w *walker) text() ([]byte, error) {
 	start := w.i
-	escaped := false
-	for w.i++; w.data[w.i] != '"'; w.i++ {
-		if w.data[w.i] == '\\' {
-			escaped = true
-			w.i++
-		}
+	w.i = jsonlex.Value(w.data, start)
+	content, err := jsonlex.Unquote(w.data[start:w.i])
+	if err != nil {
+		return nil, Invalid("body", "%s", err)
 	}
-	w.i++
-	if !escaped {
-		return w.data[start+1 : w.i-1], nil
-	}
-	return unescaped(w.data[start:w.i])
-}
-
-// unescaped decodes a quoted string with escapes.
-func unescaped(quoted []byte) ([]byte, error) {
-	if halfPair(quoted) {
-		return nil, Invalid("body", `has half of a surrogate pair (\ud800 to \udfff) in a string`)
-	}
-	var t string
-	if err := json.Unmarshal(quoted, &t); err != nil {
-		return nil, err
-	}
-	return []byte(t), nil
-}
-
-// halfPair reports whether a string has an escaped surrogate without its other half.
-func halfPair(quoted []byte) bool {
-	const none = -1
-	other := none // position at which the other half must start
-	for i := 0; i < len(quoted); i++ {
-		if quoted[i] != '\\' {
-			continue
-		}
-		start := i
-		if i++; i+4 >= len(quoted) || quoted[i] != 'u' {
-			continue
-		}
-		unit, err := strconv.ParseUint(string(quoted[i+1:i+5]), 16, 16)
-		if err != nil {
-			return false // malformed: the decoder rejects it
-		}
-		low := unit >= 0xdc00 && unit <= 0xdfff
-		if low != (other == start) || other != none && !low {
-			return true
-		}
-		i += 4
-		if other = none; unit >= 0xd800 && unit <= 0xdbff {
-			other = i + 1
-		}
-	}
-	return other != none
+	return content, nil
 }
 
 // inside prefixes the field of an error with its parent object or array.

@@ -2,10 +2,11 @@ package sidecar
 
 import (
 	"bytes"
-	"encoding/json"
 	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/openclaw/clawd/internal/jsonlex"
 )
 
 // maxDepth bounds the recursion of a scanner. It skips what is nested more deeply.
@@ -23,20 +24,15 @@ type scanner struct {
 
 // peek returns the first byte of the next token, or 0 at the end.
 func (s *scanner) peek() byte {
-	for ; s.at < len(s.data); s.at++ {
-		if c := s.data[s.at]; c > ' ' {
-			return c
-		}
+	if s.at = jsonlex.Space(s.data, s.at); s.at == len(s.data) {
+		return 0
 	}
-	return 0
+	return s.data[s.at]
 }
 
-func (s *scanner) take(c byte) bool {
-	if s.peek() != c {
-		return false
-	}
-	s.at++
-	return true
+func (s *scanner) take(c byte) (found bool) {
+	s.at, found = jsonlex.Take(s.data, s.at, c)
+	return found
 }
 
 // object calls member for each member, and skips the values that it does not consume.
@@ -75,40 +71,9 @@ func (s *scanner) sequence(first, last byte, item func()) {
 
 // skip returns a value of any type as it is written.
 func (s *scanner) skip() []byte {
-	s.peek()
-	start := s.at
-	for depth := 0; s.at < len(s.data); {
-		switch c := s.data[s.at]; {
-		case c == '"':
-			s.skipString()
-			if depth == 0 {
-				return s.data[start:s.at]
-			}
-			continue
-		case c == '{' || c == '[':
-			depth++
-		case depth == 0 && (c == '}' || c == ']' || c == ',' || c <= ' '):
-			return s.data[start:s.at]
-		case c == '}' || c == ']':
-			depth--
-		}
-		s.at++
-	}
-	return s.data[start:]
-}
-
-func (s *scanner) skipString() {
-	for s.at++; ; {
-		n := bytes.IndexByte(s.data[s.at:], '"')
-		if n < 0 {
-			s.at = len(s.data)
-			return
-		}
-		backslashes := n - len(bytes.TrimRight(s.data[s.at:s.at+n], `\`))
-		if s.at += n + 1; backslashes%2 == 0 {
-			return
-		}
-	}
+	start := jsonlex.Space(s.data, s.at)
+	s.at = jsonlex.Value(s.data, start)
+	return s.data[start:s.at]
 }
 
 // escaped returns what stands between the quotes of a string.
@@ -123,20 +88,11 @@ func (s *scanner) escaped() []byte {
 const maxText = 1 << 10
 
 // text returns a short string.
-func (s *scanner) text() []byte {
-	start := s.at
-	value := s.escaped()
-	if len(value) > maxText {
-		return nil
+func (s *scanner) text() (content []byte) {
+	if value := s.skip(); len(value) <= maxText+len(`""`) {
+		content, _ = jsonlex.Unquote(value) // nil for another type
 	}
-	if bytes.IndexByte(value, '\\') < 0 {
-		return value
-	}
-	var decoded string
-	if json.Unmarshal(s.data[start:s.at], &decoded) != nil {
-		return nil
-	}
-	return []byte(decoded)
+	return content
 }
 
 // count returns a number that is not negative, rounded down and limited to most.

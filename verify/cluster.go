@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/errkind"
 )
 
 // contactNodes reads the identity and health of every node.
@@ -183,7 +184,7 @@ func errorText(err error) string {
 	case errors.Is(err, errNotANode):
 		return err.Error()
 	case errors.Is(err, client.ErrUnreachable):
-		return "cannot be reached: " + strings.TrimPrefix(err.Error(), client.ErrUnreachable.Error()+": ")
+		return "cannot be reached: " + errkind.Cause(err, client.ErrUnreachable).Error()
 	case errors.Is(err, client.ErrUnauthorized):
 		return "requires a valid API key in OPENCLAW_API_KEY: " + err.Error()
 	case errors.Is(err, client.ErrForbidden):

@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/node"
 )
 
@@ -113,8 +114,5 @@ func cause(err error) error {
 	if errors.As(err, &errno) {
 		return errno
 	}
-	if rest, ok := strings.CutPrefix(err.Error(), client.ErrUnreachable.Error()+": "); ok {
-		return errors.New(rest)
-	}
-	return err
+	return errkind.Cause(err, client.ErrUnreachable)
 }

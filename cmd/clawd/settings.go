@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/literal"
 	"github.com/openclaw/clawd/internal/textfile"
 	"github.com/openclaw/clawd/node"
@@ -253,13 +254,11 @@ func (s *settings) checkZeros() error {
 
 // validate removes the prefix of package node from its errors.
 func validate(o node.Options) error {
-	err := o.Validate()
-	if err == nil {
-		return nil
-	}
 	var errs []error
-	for _, line := range strings.Split(err.Error(), "\n") {
-		errs = append(errs, errors.New(strings.TrimPrefix(line, node.ErrInvalidOptions.Error()+": ")))
+	if all, ok := o.Validate().(interface{ Unwrap() []error }); ok {
+		for _, complaint := range all.Unwrap() {
+			errs = append(errs, errkind.Cause(complaint, node.ErrInvalidOptions))
+		}
 	}
 	return errors.Join(errs...)
 }

@@ -89,7 +89,9 @@ var packages = []packageRule{
 	{path: "node/owner", job: "distinguishes the user that runs the node from other users of the machine", imports: []string{"access", "node/network"}},
 	{path: "node/webhook", job: "delivers signed events to the URL of the operator, with retries", imports: []string{"access", "node/task", "internal/textfile"}, stdlib: true},
 
-	{path: "api", job: "the REST interface, also over the hold stream: routes, parsing, errors and the OpenAPI document", imports: []string{"ratelimit", "rating", "api/wire", "api/fastpath", "api/holdstream", "access", "node/hold", "internal/literal", "internal/textfile"}},
+	{path: "api", job: "the REST interface, also over the hold stream: routes, parsing, errors and the OpenAPI document", imports: []string{
+		"access", "api/fastpath", "api/holdstream", "api/wire", "internal/jsonlex", "internal/literal", "internal/textfile", "node/hold", "ratelimit", "rating",
+	}},
 	{path: "api/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`", imports: []string{"api/readloop"}, stdlib: true},
 	{path: "api/holdstream", job: "the WebSocket over which a standalone sidecar opens and ends its holds"},
 	{path: "api/readloop", job: "accepts connections, and reads their requests with one system call each", stdlib: true},
@@ -99,7 +101,9 @@ var packages = []packageRule{
 	{path: "api/envoy/config", job: "translates the configuration of envoyproxy/ratelimit into policies", imports: []string{"api/envoy/descriptor", "ratelimit", "internal/document", "internal/glob"}, pure: true, stdlib: true},
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{"api/wire"}, stdlib: true},
-	{path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd", imports: []string{"access", "api", "api/wire", "ratelimit", "rating", "node/listener", "node/report", "internal/textfile"}},
+	{path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd", imports: []string{
+		"access", "api", "api/wire", "internal/jsonlex", "internal/textfile", "node/listener", "node/report", "ratelimit", "rating",
+	}},
 	{path: "sidecar/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
 		"access", "api", "api/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "node/connlimit", "node/listener", "node/network", "node/report", "node/task",
 	}},
@@ -124,13 +128,18 @@ var packages = []packageRule{
 	{path: "internal/top", job: "the terminal display of `clawd top`", imports: []string{"client"}},
 	{path: "internal/cost", job: "estimates machines and cost of a cluster from measured figures", stdlib: true},
 	{path: "internal/trace", job: "reads recorded traffic: the meaning of the columns of access logs, exports and published traces", imports: []string{"internal/tabular"}, stdlib: true},
-	{path: "internal/tabular", job: "reads tables from files as people save them: CSV, JSON and access logs"},
+	{path: "internal/tabular", job: "reads tables from files as people save them: CSV, JSON and access logs", imports: []string{
+		"internal/jsonlex",
+	}},
 	{path: "internal/progress", job: "the progress line of long commands", stdlib: true},
 	{path: "internal/errkind", job: "the kinds of errors; every package may import it", pure: true, stdlib: true},
+	{path: "internal/jsonlex", job: "finds the tokens of JSON text", pure: true, stdlib: true},
 	{path: "internal/glob", job: "matches names against patterns", pure: true},
 	{path: "internal/textfile", job: "reads the short texts that users pass: keys, addresses, PEM files, variables", stdlib: true},
 	{path: "internal/literal", job: "parses the values that users write: numbers, sizes, durations, rates, dates", pure: true, stdlib: true},
-	{path: "internal/document", job: "reads YAML and JSON files and says where an error is", imports: []string{"internal/literal", "internal/textfile"}},
+	{path: "internal/document", job: "reads YAML and JSON files and says where an error is", imports: []string{
+		"internal/jsonlex", "internal/literal", "internal/textfile",
+	}},
 	{path: "internal/buildinfo", job: "the version and commit of the binary", stdlib: true},
 }
 

@@ -5,7 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"strings"
+
+	"github.com/openclaw/clawd/internal/jsonlex"
 )
 
 // parseJSON parses one or more JSON values. encoding/json checks the syntax and bounds the depth.
@@ -19,7 +20,7 @@ func parseJSON(text []byte) (list []Value, failed *Error) {
 			return list, nil
 		}
 		if err != nil {
-			return nil, p.syntaxError(text[p.i:])
+			return nil, p.syntaxError(text[p.i:], errors.Is(err, io.ErrUnexpectedEOF))
 		}
 		v, failed := p.value()
 		if failed != nil {
@@ -37,35 +38,28 @@ type jsonParser struct {
 }
 
 // syntaxError describes the error in the rest of the text.
-func (p *jsonParser) syntaxError(rest []byte) *Error {
+func (p *jsonParser) syntaxError(rest []byte, truncated bool) *Error {
 	var syntax *json.SyntaxError
 	err := json.Unmarshal(rest, new(json.RawMessage))
 	if !errors.As(err, &syntax) {
 		return &Error{Line: int(p.line), Reason: "is not JSON"}
 	}
 	reason := "is not JSON: " + syntax.Error()
-	if strings.HasPrefix(syntax.Error(), "unexpected end") {
+	if truncated {
 		reason = "is not JSON: the file ends too early"
 	}
 	before := rest[:min(max(syntax.Offset-1, 0), int64(len(rest)))]
 	return &Error{Line: int(p.line) + bytes.Count(before, []byte{'\n'}), Reason: reason}
 }
 
-func (p *jsonParser) space() {
-	for p.i < len(p.text) {
-		switch p.text[p.i] {
-		case '\n':
-			p.line++
-		case ' ', '\t', '\r':
-		default:
-			return
-		}
-		p.i++
-	}
+// skipTo moves to a position, and counts the lines before it.
+func (p *jsonParser) skipTo(end int) {
+	p.line += int32(bytes.Count(p.text[p.i:end], []byte{'\n'}))
+	p.i = end
 }
 
 func (p *jsonParser) value() (v Value, failed *Error) {
-	p.space()
+	p.skipTo(jsonlex.Space(p.text, p.i))
 	v.Line = p.line
 	switch p.text[p.i] {
 	case '{':
@@ -73,7 +67,7 @@ func (p *jsonParser) value() (v Value, failed *Error) {
 		v.Items, failed = p.members()
 	case '[':
 		v.Kind = List
-		for p.i++; !p.end(']'); {
+		for p.i++; p.more(); {
 			item, failed := p.value()
 			if failed != nil {
 				return v, failed
@@ -84,11 +78,7 @@ func (p *jsonParser) value() (v Value, failed *Error) {
 		v.Kind, v.Quoted = Scalar, true
 		v.Text, failed = p.string()
 	default:
-		start := p.i
-		for p.i < len(p.text) && strings.IndexByte(",]} \t\r\n", p.text[p.i]) < 0 {
-			p.i++
-		}
-		if v.Text = string(p.text[start:p.i]); v.Text != "null" {
+		if v.Text = string(p.token()); v.Text != "null" {
 			v.Kind = Scalar
 		}
 	}
@@ -96,14 +86,12 @@ func (p *jsonParser) value() (v Value, failed *Error) {
 }
 
 func (p *jsonParser) members() (items []Value, failed *Error) {
-	for p.i++; !p.end('}'); {
-		p.space()
+	for p.i++; p.more(); {
 		name := Value{Kind: Scalar, Quoted: true, Line: p.line}
 		if name.Text, failed = p.string(); failed != nil {
 			return nil, failed
 		}
-		p.space()
-		p.i++ // the colon
+		p.skipTo(jsonlex.Space(p.text, p.i) + 1) // and the colon
 		value, failed := p.value()
 		if failed != nil {
 			return nil, failed
@@ -113,37 +101,26 @@ func (p *jsonParser) members() (items []Value, failed *Error) {
 	return items, twice(items)
 }
 
-// end skips the separator between two elements, or the end of an array or object.
-func (p *jsonParser) end(closing byte) bool {
-	p.space()
-	if p.text[p.i] == ',' {
-		p.i++
-		return false
-	}
-	if p.text[p.i] == closing {
-		p.i++
-		return true
-	}
-	return false
+// more skips to the next element of an array or object, or behind its end.
+func (p *jsonParser) more() bool {
+	end, more := jsonlex.Next(p.text, p.i)
+	p.skipTo(end)
+	return more
+}
+
+// token skips a string, a number or a literal, and returns it as it is written.
+func (p *jsonParser) token() []byte {
+	start := p.i
+	p.i = jsonlex.Value(p.text, start)
+	return p.text[start:p.i]
 }
 
 func (p *jsonParser) string() (string, *Error) {
-	start, escaped := p.i, false
-	for p.i++; p.text[p.i] != '"'; p.i++ {
-		if p.text[p.i] == '\\' {
-			escaped = true
-			p.i++
-		}
-	}
-	p.i++
-	if !escaped {
-		return string(p.text[start+1 : p.i-1]), nil
-	}
-	var s string
-	if err := json.Unmarshal(p.text[start:p.i], &s); err != nil || strings.Contains(s, "\ufffd") && !bytes.Contains(p.text[start:p.i], []byte("\ufffd")) {
+	content, err := jsonlex.Unquote(p.token())
+	if err != nil {
 		return "", &Error{Line: int(p.line), Reason: `has a string with half of a surrogate pair (\ud800 to \udfff)`}
 	}
-	return s, nil
+	return string(content), nil
 }
 
 // fewMembers can be compared with each other faster than with a map.

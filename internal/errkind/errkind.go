@@ -4,6 +4,8 @@
 // The text of an error with a kind reaches the client, so it must not contain secrets.
 package errkind
 
+import "errors"
+
 // Kind is a class of errors that a client can react to. It is an error itself, so that %w can add it.
 type Kind string
 
@@ -38,3 +40,16 @@ func (e *kindError) Error() string { return e.text }
 
 // Unwrap returns the kind.
 func (e *kindError) Unwrap() error { return e.kind }
+
+// Cause returns the cause of an error that fmt.Errorf("%w: %w", kind, cause) has made, for a message that states the kind in
+// its own words. It returns any other error as it is.
+func Cause(err, kind error) error {
+	for e := err; e != nil; e = errors.Unwrap(e) {
+		if both, ok := e.(interface{ Unwrap() []error }); ok {
+			if parts := both.Unwrap(); len(parts) == 2 && errors.Is(kind, parts[0]) {
+				return parts[1]
+			}
+		}
+	}
+	return err
+}

@@ -9,6 +9,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/openclaw/clawd/internal/jsonlex"
 )
 
 // maxDepth is how deep members of members become columns, such as usage.prompt_tokens.
@@ -287,21 +289,21 @@ func jsonFault(b []byte) string {
 // the name of the object and a dot.
 func (m *members) object(b []byte, i int, path []byte, depth int) int {
 	for i++; ; i++ {
-		i = skipSpace(b, i)
+		i = jsonlex.Space(b, i)
 		switch b[i] {
 		case '}':
 			return i + 1
 		case ',':
 			continue
 		}
-		end := stringEnd(b, i)
+		end := jsonlex.Value(b, i)
 		name := appendText(path, b[i:end])
-		i = skipSpace(b, skipSpace(b, end)+1) // behind the colon
+		i = jsonlex.Space(b, jsonlex.Space(b, end)+1) // behind the colon
 		if b[i] == '{' && depth < maxDepth {
 			i = m.object(b, i, append(name, '.'), depth+1) - 1
 			continue
 		}
-		end = valueEnd(b, i)
+		end = jsonlex.Value(b, i)
 		if b[i] != '[' && b[i] != '{' && string(b[i:end]) != "null" {
 			m.set(name, b[i:end])
 		}
@@ -344,54 +346,8 @@ func (m *members) set(name, value []byte) {
 	}
 }
 
-func skipSpace(b []byte, i int) int {
-	for b[i] == ' ' || b[i] == '\t' || b[i] == '\n' || b[i] == '\r' {
-		i++
-	}
-	return i
-}
-
-// stringEnd returns the position behind the string at b[i].
-func stringEnd(b []byte, i int) int {
-	for i++; b[i] != '"'; i++ {
-		if b[i] == '\\' {
-			i++
-		}
-	}
-	return i + 1
-}
-
-// valueEnd returns the position behind the value at b[i].
-func valueEnd(b []byte, i int) int {
-	switch b[i] {
-	case '"':
-		return stringEnd(b, i)
-	case '{', '[':
-		for depth := 0; ; i++ {
-			switch b[i] {
-			case '"':
-				i = stringEnd(b, i) - 1
-			case '{', '[':
-				depth++
-			case '}', ']':
-				if depth--; depth == 0 {
-					return i + 1
-				}
-			}
-		}
-	}
-	for i < len(b) && strings.IndexByte(",}] \t\r\n", b[i]) < 0 {
-		i++
-	}
-	return i
-}
-
-// appendText appends the text of a string literal.
+// appendText appends the text of a valid string literal.
 func appendText(to, literal []byte) []byte {
-	if bytes.IndexByte(literal, '\\') < 0 {
-		return append(to, literal[1:len(literal)-1]...)
-	}
-	var s string
-	_ = json.Unmarshal(literal, &s) // the literal is valid
-	return append(to, s...)
+	content, _ := jsonlex.Unquote(literal)
+	return append(to, content...)
 }
