@@ -168,6 +168,7 @@ func TestContractSchemas(t *testing.T) {
 		"Decision": wire.Decision{}, "BatchRequest": wire.BatchRequest{}, "BatchCheck": wire.BatchCheck{},
 		"BatchResponse": wire.BatchResponse{}, "Policy": wire.Policy{}, "PolicyList": wire.PolicyList{},
 		"Price": wire.Price{}, "PriceList": wire.PriceList{}, "Tiers": rating.Tiers{}, "Tier": rating.Tier{}, "Item": wire.Item{},
+		"PriceInput": wire.Price{}, "TiersInput": rating.Tiers{}, "TierInput": rating.Tier{},
 		"UsageEvent": wire.UsageEvent{}, "UsageRequest": wire.UsageRequest{}, "UsageResult": wire.UsageResult{},
 		"UsageResponse": wire.UsageResponse{}, "PriceVersion": wire.PriceVersion{}, "Statement": wire.Statement{}, "TenantStatement": wire.TenantStatement{},
 		"StatementItem": wire.StatementItem{}, "HoldRequest": wire.HoldRequest{}, "HoldGranted": wire.HoldGranted{},

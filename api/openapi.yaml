@@ -1179,7 +1179,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: { $ref: "#/components/schemas/Price" }
+            schema: { $ref: "#/components/schemas/PriceInput" }
             examples:
               price: { value: { currency: USD, input_per_million: "2.50", output_per_million: "10" } }
       responses:
@@ -3044,7 +3044,7 @@ components:
       additionalProperties: false
       properties:
         up_to: { type: integer, minimum: 1, description: "The last quantity at this price; absent in the last tier." }
-        price: { $ref: "#/components/schemas/MoneyInput" }
+        price: { $ref: "#/components/schemas/Money" }
     Ladder:
       type: array
       maxItems: 16
@@ -3068,12 +3068,56 @@ components:
       properties:
         model: { $ref: "#/components/schemas/Name" }
         currency: { type: string, pattern: "^[A-Z]{3}$", examples: [USD] }
+        input_per_million: { $ref: "#/components/schemas/Money" }
+        output_per_million: { $ref: "#/components/schemas/Money" }
+        cached_input_per_million: { $ref: "#/components/schemas/Money", description: "That of the input when absent." }
+        reasoning_per_million: { $ref: "#/components/schemas/Money", description: "That of the output when absent." }
+        per_request: { $ref: "#/components/schemas/Money" }
+        tiers: { $ref: "#/components/schemas/Tiers" }
+        context_window: { type: integer, minimum: 0, description: "The most input tokens of a call, for holds." }
+        max_output_tokens: { type: integer, minimum: 0, description: "The most output tokens of a call, for holds." }
+        source: { type: string, description: "The list that an included price comes from. Ignored in a request." }
+        effective_from: { type: string, format: date-time, description: "Now when absent." }
+        corrections:
+          type: array
+          readOnly: true
+          items: { $ref: "#/components/schemas/PriceCorrection" }
+          description: Former amounts, the oldest first.
+    TierInput:
+      type: object
+      required: [price]
+      additionalProperties: false
+      properties:
+        up_to: { type: integer, minimum: 1, description: "The last quantity at this price; absent in the last tier." }
+        price: { $ref: "#/components/schemas/MoneyInput" }
+    LadderInput:
+      type: array
+      maxItems: 16
+      items: { $ref: "#/components/schemas/TierInput" }
+    TiersInput:
+      type: object
+      description: Tiers in a request.
+      additionalProperties: false
+      properties:
+        input: { $ref: "#/components/schemas/LadderInput" }
+        cached_input: { $ref: "#/components/schemas/LadderInput" }
+        output: { $ref: "#/components/schemas/LadderInput" }
+        reasoning: { $ref: "#/components/schemas/LadderInput" }
+        requests: { $ref: "#/components/schemas/LadderInput" }
+    PriceInput:
+      type: object
+      description: A price in a request, where amounts can also be numbers.
+      required: [currency]
+      additionalProperties: false
+      properties:
+        model: { $ref: "#/components/schemas/Name" }
+        currency: { type: string, pattern: "^[A-Z]{3}$", examples: [USD] }
         input_per_million: { $ref: "#/components/schemas/MoneyInput" }
         output_per_million: { $ref: "#/components/schemas/MoneyInput" }
         cached_input_per_million: { $ref: "#/components/schemas/MoneyInput", description: "That of the input when absent." }
         reasoning_per_million: { $ref: "#/components/schemas/MoneyInput", description: "That of the output when absent." }
         per_request: { $ref: "#/components/schemas/MoneyInput" }
-        tiers: { $ref: "#/components/schemas/Tiers" }
+        tiers: { $ref: "#/components/schemas/TiersInput" }
         context_window: { type: integer, minimum: 0, description: "The most input tokens of a call, for holds." }
         max_output_tokens: { type: integer, minimum: 0, description: "The most output tokens of a call, for holds." }
         source: { type: string, description: "The list that an included price comes from. Ignored in a request." }
@@ -3123,7 +3167,7 @@ components:
         cached_input_per_million: { $ref: "#/components/schemas/MoneyInput" }
         reasoning_per_million: { $ref: "#/components/schemas/MoneyInput" }
         per_request: { $ref: "#/components/schemas/MoneyInput" }
-        tiers: { $ref: "#/components/schemas/Tiers" }
+        tiers: { $ref: "#/components/schemas/TiersInput" }
         context_window: { type: integer, minimum: 0, description: "The most input tokens of a call, for holds." }
         max_output_tokens: { type: integer, minimum: 0, description: "The most output tokens of a call, for holds." }
         source: { type: string, description: "The list that an included price comes from. Ignored in a request." }

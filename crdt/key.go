@@ -128,22 +128,25 @@ func ParseCounterKey(s string) (CounterKey, error) {
 
 // The name spaces of registers. The values are part of the format.
 const (
-	SpaceKV     byte = 'k' // entries of the key-value store
-	SpacePolicy byte = 'p' // policies
-	SpaceAgent  byte = 'a' // deletion of agents: its version is the epoch that begins
-	SpaceReset  byte = 'r' // reset of agents and groups: its version is the time. See GroupResetName
-	SpaceMember byte = 'm' // control of members: left, forgotten
-	SpaceAPIKey byte = 'y' // API keys
-	SpaceTenant byte = 't' // tenants
-	SpaceClaim  byte = 'e' // claims of usage events
-	SpaceOnce   byte = 'i' // claims of calls with an idempotency key
-	SpacePrice  byte = 'c' // versions of prices
-	SpaceHold   byte = 'h' // parts of holds, many to a register: node, slash, run, slash, number
-	SpacePool   byte = 'd' // pools: capacities of downstream services
-	SpaceLedger byte = 'l' // founding members of a pool, by the pool's name
-	SpaceShare  byte = 's' // statement of a node about its share of a pool: pool, slash, node
-	SpaceRates  byte = 'f' // forecasts and rates of a node: node
-	SpaceRights byte = 'g' // who has a part of the strict limits: "roster", and the statement of each node
+	SpaceKV         byte = 'k' // entries of the key-value store
+	SpacePolicy     byte = 'p' // policies
+	SpaceAgent      byte = 'a' // deletion of agents: its version is the epoch that begins
+	SpaceReset      byte = 'r' // reset of agents and groups: its version is the time. See GroupResetName
+	SpaceMember     byte = 'm' // control of members: left, forgotten
+	SpaceAPIKey     byte = 'y' // API keys
+	SpaceTenant     byte = 't' // tenants
+	SpaceClaim      byte = 'e' // claims of usage events
+	SpaceOnce       byte = 'i' // claims of calls with an idempotency key
+	SpacePrice      byte = 'c' // versions of prices
+	SpaceHold       byte = 'h' // parts of holds, many to a register: node, slash, run, slash, number
+	SpacePool       byte = 'd' // pools: capacities of downstream services
+	SpaceLedger     byte = 'l' // founding members of a pool, by the pool's name
+	SpaceShare      byte = 's' // statement of a node about its share of a pool: pool, slash, node
+	SpaceRates      byte = 'f' // forecasts and rates of a node: node
+	SpaceStop       byte = 'x' // stopped agents: the name or pattern
+	SpaceCorrection byte = 'q' // corrections of usage events: hash of the event ID, slash, node
+	SpaceClosing    byte = 'u' // closing periods of usage
+	SpaceRights     byte = 'g' // who has a part of the strict limits: "roster", and the statement of each node
 )
 
 // GroupResetName is the name of the register that resets the group limits of a policy. It is longer

@@ -3,11 +3,15 @@
 # that internal/upgrade/previous names where there is no such tag. Exits with 3 when this clone does not have that commit.
 #   scripts/previous.sh          builds it, prints its path
 #   scripts/previous.sh --name   only prints what it is called: v1.2.0, or the commit
+#   scripts/previous.sh --first  builds the first release instead, which internal/upgrade/first names
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
+if [ "${1:-}" = --first ]; then
+	commit=$(grep -v '^#' internal/upgrade/first)
+	name=${commit:0:12}
 # The tag of this very commit is this version, not the one before.
-if tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null); then
+elif tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null); then
 	name=$tag
 	commit=$(git rev-list -n 1 "$tag")
 else

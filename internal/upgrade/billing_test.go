@@ -15,9 +15,9 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// Two nodes of the previous version bill usage. One is upgraded, and uses features that the other lacks.
-func TestBillsAndBudgetsBesideTheVersionBefore(t *testing.T) {
-	before, now := binaries(t)
+// Two nodes of the first release bill usage. One is upgraded, and uses features that the other lacks.
+func TestBillsAndBudgetsBesideTheFirstRelease(t *testing.T) {
+	before, now := binaries(t, firstRelease)
 	f, ctx := cluster.New(now, t.TempDir()), within(t)
 	t.Cleanup(func() { end(t, f) })
 	for _, name := range []string{"a", "b"} {

@@ -14,10 +14,10 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// Two nodes transfer tokens, and the third one has the previous version. The load moves from node to node.
+// Two nodes transfer tokens, and the third one has the first release. The load moves from node to node.
 func TestBothVersionsShareAPool(t *testing.T) {
 	const rate, burst = 60, 29 // rate × (√3 × 200 ms + 70 ms) + 3, rounded up
-	before, now := binaries(t)
+	before, now := binaries(t, firstRelease)
 	f := cluster.New(now, t.TempDir())
 	t.Cleanup(func() { end(t, f) })
 	for _, name := range []string{"a", "b", "c"} {

@@ -13,9 +13,9 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-// A budget becomes strict only after the last member was upgraded, and keeps what the previous version consumed.
+// A budget becomes strict only after the last member was upgraded, and keeps what the first release consumed.
 func TestAStrictLimitWaitsForTheUpgrade(t *testing.T) {
-	before, now := binaries(t)
+	before, now := binaries(t, firstRelease)
 	f := cluster.New(now, t.TempDir())
 	t.Cleanup(func() { end(t, f) })
 	for _, name := range []string{"a", "b"} {
@@ -39,7 +39,7 @@ func TestAStrictLimitWaitsForTheUpgrade(t *testing.T) {
 
 	p.Mode = ratelimit.ModeStrict
 	if _, err := a.Client.Policies.Put(t.Context(), p); err == nil || !strings.Contains(err.Error(), "upgrade") {
-		t.Fatalf("beside the previous version, a strict limit is answered with %v", err)
+		t.Fatalf("beside the first release, a strict limit is answered with %v", err)
 	}
 	must(t, b.Kill())
 	b.SetBinary(now)

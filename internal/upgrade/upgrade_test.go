@@ -45,7 +45,12 @@ func dwell() time.Duration {
 }
 
 func TestRollingUpgradeUnderLoadForgetsNothing(t *testing.T) {
-	before, now := binaries(t)
+	t.Run("first release", func(t *testing.T) { upgradeUnderLoad(t, firstRelease) })
+	t.Run("last release", func(t *testing.T) { upgradeUnderLoad(t, lastRelease) })
+}
+
+func upgradeUnderLoad(t *testing.T, release string) {
+	before, now := binaries(t, release)
 	f := cluster.New(now, t.TempDir())
 	t.Cleanup(func() { end(t, f) })
 	var nodes []*cluster.Node
@@ -156,11 +161,17 @@ func (c *callers) stop() {
 	c.wg.Wait()
 }
 
-func binaries(t *testing.T) (before, now string) {
+// The variables with the binaries of the releases.
+const (
+	firstRelease = "UPGRADE_FROM_FIRST"
+	lastRelease  = "UPGRADE_FROM_LAST"
+)
+
+func binaries(t *testing.T, release string) (before, now string) {
 	t.Helper()
-	before = os.Getenv("UPGRADE_FROM")
+	before = os.Getenv(release)
 	if before == "" {
-		t.Fatal("UPGRADE_FROM does not name the binary of the version before: run make upgrade-test")
+		t.Fatalf("%s does not name the binary of a release: run make upgrade-test", release)
 	}
 	now, err := cluster.Binary()
 	must(t, err)
