@@ -53,9 +53,10 @@ func NewNodeID() string {
 }
 
 func checkHost(host string) error {
+	domain, wildcard := strings.CutPrefix(host, "*.")
 	switch {
-	case host == "" || len(host) > 253 || strings.ContainsAny(host, " *\x00/:@"):
-		return fmt.Errorf("host %q: want a DNS name or an IP address, without a wildcard", host)
+	case host == "" || len(host) > 253 || strings.ContainsAny(domain, " *\x00/:@") || (wildcard && !strings.Contains(domain, ".")):
+		return fmt.Errorf("host %q: want an IP address, a DNS name, or a wildcard such as *.example.com", host)
 	case strings.HasSuffix(strings.ToLower(strings.TrimSuffix(host, ".")), nodeDomain):
 		return fmt.Errorf("host %q: names that end in %s are reserved for nodes", host, nodeDomain)
 	}

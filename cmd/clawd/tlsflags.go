@@ -3,9 +3,11 @@ package main
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -24,7 +26,8 @@ const (
 )
 
 func (t *tlsFlags) register(f *pflag.FlagSet) {
-	f.StringVar(&t.ca, "ca-file", textfile.Getenv(envCA), "PEM certificate authorities of the node, instead of the system's ("+envCA+")")
+	f.StringVar(&t.ca, "ca-file", textfile.Getenv(envCA),
+		"PEM certificate authorities of the node, instead of the system's, or its own certificate, for any address ("+envCA+")")
 	f.StringVar(&t.cert, "client-cert-file", textfile.Getenv(envCert), "PEM client certificate ("+envCert+")")
 	f.StringVar(&t.key, "client-key-file", textfile.Getenv(envKey), "PEM private key of the client certificate ("+envKey+")")
 }
@@ -38,14 +41,15 @@ func (t *tlsFlags) client() (*http.Client, error) {
 	}
 	conf := &tls.Config{MinVersion: tls.VersionTLS12}
 	if t.ca != "" {
-		pem, err := pki.ReadPEM(t.ca)
+		trusted, err := pki.ReadPEM(t.ca)
 		if err != nil {
 			return nil, err
 		}
 		conf.RootCAs = x509.NewCertPool()
-		if !conf.RootCAs.AppendCertsFromPEM(pem) {
+		if !conf.RootCAs.AppendCertsFromPEM(trusted) {
 			return nil, fmt.Errorf("%s contains no CA certificate", t.ca)
 		}
+		conf.ServerName = nameOfServer(trusted)
 	}
 	if (t.cert == "") != (t.key == "") {
 		return nil, errors.New("--client-cert-file and --client-key-file must be used together")
@@ -59,6 +63,28 @@ func (t *tlsFlags) client() (*http.Client, error) {
 	}
 	transport.TLSClientConfig = conf
 	return &http.Client{Transport: transport, CheckRedirect: noRedirect}, nil
+}
+
+// nameOfServer returns a name in the only server certificate among trusted, or "" if there is none
+// or more than one. A caller that has the certificate itself knows which server it wants, so it can
+// call an address that the certificate does not name, such as 127.0.0.1 on the node's machine.
+func nameOfServer(trusted []byte) string {
+	var names []string
+	for block, rest := pem.Decode(trusted); block != nil; block, rest = pem.Decode(rest) {
+		c, err := x509.ParseCertificate(block.Bytes)
+		switch {
+		case err != nil || (c.IsCA && c.KeyUsage&x509.KeyUsageCertSign != 0 && len(c.ExtKeyUsage) == 0):
+			// An authority can have names, too, but they are not those of the node.
+		case len(c.DNSNames) > 0:
+			names = append(names, strings.Replace(c.DNSNames[0], "*", "clawd", 1))
+		case len(c.IPAddresses) > 0:
+			names = append(names, c.IPAddresses[0].String())
+		}
+	}
+	if len(names) != 1 {
+		return ""
+	}
+	return names[0]
 }
 
 // noRedirect returns redirects as responses: credentials go only to the address that the user
