@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds dist/clawd_VERSION_ARCH.deb and .rpm for amd64 and arm64 (or for PACKAGE_ARCHS), and their checksums.
 #   scripts/package.sh NFPM VERSION LDFLAGS
-# With PACKAGE_BINARY=FILE it packs that program instead of building one, and PACKAGE_DIR is another directory than dist/.
+# With PACKAGE_BINARY=FILE it packs that program instead of building one, and PACKAGE_DIR is another directory than dist/. PACKAGE_FORMATS selects deb or rpm.
 # Times in the packages are those of the commit, so that the same commit gives the same packages.
 set -euo pipefail
 
@@ -63,6 +63,7 @@ cat >"$stage/changelog.yaml" <<-TEXT
 TEXT
 
 pack() { # FORMAT UNIT-DIRECTORY: nfpm itself puts variables into a few fields only
+	[[ ${PACKAGE_FORMATS:-deb rpm} = *$1* ]] || return 0
 	sed -e "s|\${STAGE}|$stage|g; s|\${UNIT_DIR}|$2|g; s|\${ARCH}|$arch|g; s|\${VERSION}|$version|g" deploy/package/nfpm.yaml >"$stage/nfpm.yaml"
 	"$nfpm" package --config "$stage/nfpm.yaml" --packager "$1" --target "$out/" >&2
 }
@@ -79,5 +80,5 @@ for arch in ${PACKAGE_ARCHS:-amd64 arm64}; do
 	pack deb /lib/systemd/system
 	pack rpm /usr/lib/systemd/system
 done
-(cd "$out" && sha256sum ./*.deb ./*.rpm >SHA256SUMS)
+(cd "$out" && shopt -s nullglob && sha256sum ./*.deb ./*.rpm >SHA256SUMS)
 ls -l "$out" >&2

@@ -14,28 +14,34 @@ step() { echo "terraform-test: $*" >&2; }
 ok() { passed=$((passed + 1)); }
 
 tf=$(scripts/terraform.sh)
-scripts/need.sh cloud-init=cloud-init shellcheck=shellcheck openssl=openssl promtool=prometheus systemd-analyze=systemd
+provider=$(scripts/conda-tool.sh terraform-provider-aws terraform-provider-aws 6.46.0)
+scripts/need.sh cloud-init=cloud-init shellcheck=shellcheck promtool=prometheus systemd-analyze=systemd
 
-step "the stand-in provider, its tests, and the boot scripts"
-(cd terraform/test && CGO_ENABLED=0 go build -trimpath -o "$work/plugins/terraform-provider-aws" ./provider && go vet ./... && go test ./...)
+step "the boot scripts"
+(cd terraform/test && go mod tidy -diff && go vet ./... && go test -count=1 ./...)
+shellcheck terraform/test/apply/*.sh
 ok
 
 # Everything happens in a copy: nothing of Terraform's is left in the tree, and no state or lock file of the tree is used.
-mkdir "$work/terraform"
-tar -C terraform --exclude=.terraform --exclude='*.tfstate*' -cf - modules examples | tar -C "$work/terraform" -xf -
+mkdir "$work/terraform" "$work/plugins"
+ln -s "$provider" "$work/plugins/terraform-provider-aws"
+tar -C terraform --exclude=.terraform --exclude='*.tfstate*' --exclude=credentials -cf - modules examples | tar -C "$work/terraform" -xf -
 cat >"$work/terraform.rc" <<RC
 provider_installation {
   dev_overrides {
     "hashicorp/aws" = "$work/plugins"
   }
-  direct {}
 }
 disable_checkpoint = true
 RC
-export TF_CLI_CONFIG_FILE=$work/terraform.rc TF_IN_AUTOMATION=1 CHECKPOINT_DISABLE=1
+# The tests replace the calls of the provider. Should one be missed, it finds no account and no endpoint.
+terraform() {
+	env -i PATH="$PATH" HOME="$work" TF_CLI_CONFIG_FILE="$work/terraform.rc" TF_IN_AUTOMATION=1 CHECKPOINT_DISABLE=1 \
+		AWS_ACCESS_KEY_ID=testing AWS_SECRET_ACCESS_KEY=testing AWS_EC2_METADATA_DISABLED=true AWS_ENDPOINT_URL=http://127.0.0.1:1 "$tf" "$@"
+}
 
 step "fmt and documentation"
-"$tf" fmt -check -diff -recursive terraform
+terraform fmt -check -diff -recursive terraform
 ok
 (cd terraform/test && go run ./docs -check "$root"/terraform/modules/{cluster,network,observability})
 ok
@@ -59,38 +65,33 @@ if [ -z "$(node_of "$work/before.crt")" ] || [ "$(node_of "$work/before.crt")" !
 fi
 ok
 
-while read -r module; do
-	name=${module#"$work"/terraform/}
-	step "$name: validate and test"
-	(
-		cd "$module"
-		# With the override there is nothing to initialise but modules; one without providers has not even these.
-		quietly "$tf" get
-		quietly "$tf" validate -no-color
-		if [ -d tests ]; then quietly "$tf" test -no-color && grep -E '^Success' "$work/log"; fi
-	)
+# The provider starts several times for each run of a test. The refusals need only the variables, so they run without it.
+step "refused inputs"
+for module in cluster network observability; do
+	mkdir -p "$work/refusals/$module/tests"
+	cp "$work/terraform/modules/$module/variables.tf" "$work/refusals/$module/"
+	grep -v '^mock_provider' "$work/terraform/modules/$module/tests/refusals.tftest.hcl" >"$work/refusals/$module/tests/refusals.tftest.hcl"
+	rm "$work/terraform/modules/$module/tests/refusals.tftest.hcl"
+	(cd "$work/refusals/$module" && quietly terraform test -no-color && grep '^Success' "$work/log")
 	ok
-done < <(find "$work/terraform" -name versions.tf -printf '%h\n' | sort)
+done
 
-# A misspelt argument has to be found, or all of the above says nothing.
-step "the stand-in finds a misspelt argument"
-mkdir "$work/wrong"
-cp terraform/modules/network/*.tf "$work/wrong/"
-sed -i 's/enable_dns_hostnames/enable_dns_hostname/' "$work/wrong/main.tf"
-if (cd "$work/wrong" && "$tf" validate -no-color) >"$work/log" 2>&1 || ! grep -q 'enable_dns_hostname' "$work/log"; then
-	cat "$work/log" >&2
-	exit 1
-fi
-ok
+# terraform-apply-test applies the example quickstart.
+for module in modules/{user-data,network,cluster,observability} examples/{minimal,complete}; do
+	step "$module"
+	# With the override, only modules need to be initialised.
+	(cd "$work/terraform/$module" && quietly terraform get && quietly terraform test -no-color && grep '^Success' "$work/log")
+	ok
+done
 
 # The modules that render user data have no provider, so they can be applied for real.
 render() { # MODULE VARIABLES: prints the user data
 	(
 		cd "$work/terraform/modules/$1"
 		printf '%s\n' "$2" >check.auto.tfvars
-		quietly "$tf" init -input=false
-		quietly "$tf" apply -auto-approve -input=false
-		"$tf" output -raw text
+		quietly terraform init -input=false
+		quietly terraform apply -auto-approve -input=false
+		terraform output -raw text
 	)
 }
 sum=$(printf 0%.0s {1..64})
@@ -103,6 +104,7 @@ package_sha256 = \"$sum\"
 secrets = {
 $(printf '  "%s" = "/clawd/prod/secret"\n' gossip.key admin.key peer-ca.crt peer.crt peer.key server.crt server.key)
 }
+limits_parameter = \"/clawd/prod/limits\"
 settings = { default_policy = { capacity = 5, refill_rate = 5, interval_seconds = 60 } }" >"$work/node.yaml"
 render observability/user-data "
 name = \"prod\"
@@ -116,6 +118,7 @@ api_port = 8080
 retention = \"30d\"
 grafana_password_parameter = \"/clawd/prod/grafana\"
 scrape_secrets = { \"metrics.key\" = \"/clawd/prod/metrics-key\", \"ca.crt\" = \"/clawd/prod/peer-ca\" }
+alertmanagers = [\"https://alerts.example.com:9093\"]
 server_name = \"clawd.internal\"" >"$work/monitoring.yaml"
 for file in node monitoring; do
 	cloud-init schema --config-file "$work/$file.yaml"
@@ -127,7 +130,7 @@ step "what the user data writes: units, scripts, clawd.yaml"
 /usr/bin/python3 scripts/unpack_user_data.py "$work/monitoring.yaml" "$work/monitoring"
 cp deploy/systemd/clawd.service "$work/files/etc/systemd/system/"
 scripts/verify-units.sh "$work"/files/etc/systemd/system/*.service "$work"/files/etc/systemd/system/*.timer
-(cd "$work/files/usr/local/lib/clawd" && shellcheck -x -P SCRIPTDIR ./*)
+(cd "$work/files/usr/local/lib/clawd" && shellcheck -x -P SCRIPTDIR ./* "$work/files/usr/bin/clawd-local")
 # What clawd is told, with the files that a node would have fetched.
 run=$work/run
 mkdir "$run"

@@ -45,6 +45,8 @@ module "clawd" {
   }
 
   certificate_arn         = var.certificate_arn
+  api_host                = var.api_host
+  deletion_protection     = var.deletion_protection
   api_cidrs               = [module.network.cidr]
   metrics_security_groups = { monitoring = module.monitoring.security_group_id }
   alarm_actions           = var.alarm_actions
@@ -60,6 +62,7 @@ module "monitoring" {
 
   package_url                = var.package_url
   package_sha256             = var.package_sha256
+  alertmanagers              = var.alertmanagers
   grafana_password_parameter = "/clawd/${var.name}/grafana"
   metrics_key_parameter      = "/clawd/${var.name}/metrics-key"
   tls                        = { ca_parameter = module.clawd.parameters["peer-ca.crt"], server_name = "clawd.internal" }

@@ -17,3 +17,8 @@ output "next" {
   description = "Keys to make."
   value       = module.clawd.next
 }
+
+output "dns_name" {
+  description = "Name of the load balancer."
+  value       = module.clawd.dns_name
+}

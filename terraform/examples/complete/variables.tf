@@ -42,3 +42,21 @@ variable "alarm_actions" {
   type        = list(string)
   default     = []
 }
+
+variable "api_host" {
+  description = "The name in that certificate. Point it to the output dns_name."
+  type        = string
+  default     = null
+}
+
+variable "deletion_protection" {
+  description = "Apply false before terraform destroy."
+  type        = bool
+  default     = true
+}
+
+variable "alertmanagers" {
+  description = "Alertmanagers that receive the alerts of clawd, as http://HOST:PORT."
+  type        = list(string)
+  default     = []
+}

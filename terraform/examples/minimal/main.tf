@@ -18,7 +18,10 @@ module "clawd" {
   package_sha256  = var.package_sha256
   api_cidrs       = var.api_cidrs
   certificate_arn = var.certificate_arn
+  api_host        = var.api_host
   credentials     = local.credentials
+
+  deletion_protection = var.deletion_protection
 }
 
 # Read where Terraform runs, and written to the parameter store; neither plan nor state has them.

@@ -39,3 +39,15 @@ variable "credentials_dir" {
   type        = string
   default     = "./credentials"
 }
+
+variable "api_host" {
+  description = "The name in that certificate. Point it to the output dns_name."
+  type        = string
+  default     = null
+}
+
+variable "deletion_protection" {
+  description = "Apply false before terraform destroy."
+  type        = bool
+  default     = true
+}

@@ -1,4 +1,4 @@
-# What a node may do in the account: find its peers and a volume by tag, read its own secrets, answer its own group's hooks, publish one metric.
+# What a node may do in the account: find its peers and a volume by tag, read its own secrets, answer its own group's hooks, publish one metric, write backups.
 
 locals {
   prefix = coalesce(var.parameter_prefix, "/clawd/${var.name}")
@@ -33,7 +33,7 @@ locals {
       "${slot}/peer.key" = try(var.credentials.peers[slot].key, null)
     }]...
   )
-  secret_parameters = sort(distinct(concat([for parameter in values(local.credentials) : replace(parameter, "{slot}", "*")], values(var.secrets))))
+  secret_parameters = sort(distinct(concat([for parameter in values(local.credentials) : replace(parameter, "{slot}", "*")], values(var.secrets), compact([local.limits_parameter]))))
   arn               = "arn:${data.aws_partition.current.partition}"
   package_bucket    = try(regex("^s3://([^/]+)/(.+)$", var.package_url), null)
 
@@ -42,8 +42,8 @@ locals {
       {
         Sid      = "FindPeersAndVolumes"
         Effect   = "Allow"
-        Action   = ["ec2:DescribeInstances", "ec2:DescribeVolumes"]
-        Resource = "*" # these two know no narrower one
+        Action   = ["ec2:DescribeInstances", "ec2:DescribeVolumes", "autoscaling:DescribeAutoScalingInstances"]
+        Resource = "*" # these actions accept no narrower one
       },
       {
         Sid       = "ClaimVolume"
@@ -85,7 +85,7 @@ locals {
     var.kms_key_arn == null ? [] : [{
       Sid      = "UseKey"
       Effect   = "Allow"
-      Action   = ["kms:Decrypt", "kms:DescribeKey", "kms:GenerateDataKeyWithoutPlaintext", "kms:ReEncrypt*"]
+      Action   = ["kms:Decrypt", "kms:DescribeKey", "kms:GenerateDataKey", "kms:GenerateDataKeyWithoutPlaintext", "kms:ReEncrypt*"]
       Resource = var.kms_key_arn
     }],
     var.kms_key_arn == null ? [] : [{
@@ -101,6 +101,7 @@ locals {
       Action   = "s3:GetObject"
       Resource = "${local.arn}:s3:::${local.package_bucket[0]}/${local.package_bucket[1]}"
     }],
+    local.backup_statements,
   )
 }
 

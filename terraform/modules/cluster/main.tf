@@ -12,7 +12,15 @@ locals {
   burstable = startswith(var.instance_type, "t")
   # Percent of each vCPU that a burstable instance of a size earns credits for.
   baseline = lookup({ nano = 5, micro = 10, small = 20, medium = 20, large = 30 }, split(".", var.instance_type)[1], 40)
-  image    = coalesce(var.image_id, "resolve:ssm:/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-${var.architecture}")
+  # AWS refuses an instance refresh with skip matching if the launch template names its image by a parameter, so Terraform reads the parameter.
+  image_parameter = var.image_id == null ? "/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-${var.architecture}" : try(regex("^resolve:ssm:(.+)$", var.image_id)[0], null)
+  image           = local.image_parameter == null ? var.image_id : data.aws_ssm_parameter.image[0].insecure_value
+
+  settings = merge(
+    { for gateway, port in var.gateways : "${gateway}_addr" => "0.0.0.0:${port}" },
+    local.backup_settings,
+    var.settings,
+  )
 
   hooks = { ready = "ready", drained = "drained" }
 
@@ -28,18 +36,48 @@ locals {
   }
 }
 
+data "aws_ssm_parameter" "image" {
+  count = local.image_parameter == null ? 0 : 1
+  name  = local.image_parameter
+}
+
+# The provider does not add its default tags to what a launch template starts.
+data "aws_default_tags" "current" {}
+
+# AWS does not delete an attached volume, but Terraform would delete the certificate of its node before it finds that out.
+data "aws_ebs_volumes" "surplus" {
+  tags = { "clawd-cluster" = var.name, "clawd-role" = "data" }
+
+  filter {
+    name   = "status"
+    values = ["in-use"]
+  }
+  filter {
+    name   = "tag:clawd-slot"
+    values = [for pair in setproduct(local.zones, range(local.slots, ceil(48 / length(local.zones)) + 1)) : "${pair[0]}-${pair[1]}"]
+  }
+
+  lifecycle {
+    postcondition {
+      condition     = length(self.ids) == 0
+      error_message = "size.max would remove volumes that nodes still use (${join(", ", self.ids)}): first move the nodes to the remaining slots, as 'Fewer nodes' in terraform/README.md describes."
+    }
+  }
+}
+
 module "user_data" {
   source = "../user-data"
 
-  name           = var.name
-  group          = var.name
-  package_url    = var.package_url
-  package_sha256 = var.package_sha256
-  secrets        = merge(var.secrets, local.credentials)
-  settings       = var.settings
-  insecure       = var.insecure
-  launch_hook    = local.hooks.ready
-  terminate_hook = local.hooks.drained
+  name             = var.name
+  group            = var.name
+  package_url      = var.package_url
+  package_sha256   = var.package_sha256
+  secrets          = merge(var.secrets, local.credentials)
+  settings         = local.settings
+  limits_parameter = local.limits_parameter
+  insecure         = var.insecure
+  launch_hook      = local.hooks.ready
+  terminate_hook   = local.hooks.drained
 }
 
 resource "aws_ebs_volume" "data" {
@@ -110,6 +148,7 @@ resource "aws_launch_template" "node" {
       resource_type = tag_specifications.value
       # The root volume is no data volume: it must not be claimed, so it goes without the cluster's tag.
       tags = merge(
+        data.aws_default_tags.current.tags,
         tag_specifications.value == "volume" ? var.tags : local.tags,
         { Name = var.name },
         tag_specifications.value == "instance" ? { "clawd-role" = "node" } : {},
@@ -136,7 +175,7 @@ resource "aws_autoscaling_group" "nodes" {
   max_size            = var.size.max
   desired_capacity    = var.target_requests_per_node == null ? var.size.min : null
   vpc_zone_identifier = [for zone in local.zones : var.subnets[zone]]
-  target_group_arns   = [aws_lb_target_group.api.arn]
+  target_group_arns   = concat([aws_lb_target_group.api.arn], [for group in aws_lb_target_group.gateway : group.arn])
 
   health_check_type         = "ELB"
   health_check_grace_period = 300
@@ -163,8 +202,8 @@ resource "aws_autoscaling_group" "nodes" {
     max_healthy_percentage = 100
   }
 
-  # A new launch template is rolled out at once: terminate, drain, launch, ready, next. An alarm stops it; to go back, apply the previous configuration.
-  # AWS cannot roll back itself: it refuses to for images that are named by a parameter, and would find the new template in the group.
+  # A new launch template is rolled out at once: terminate, drain, launch, ready, next. A version that does not become ready never passes the hook, so
+  # the refresh stops at its first node. The refresh watches no alarm: AWS refuses to start it while one is raised, which would block the repair.
   instance_refresh {
     strategy = "Rolling"
     preferences {
@@ -175,9 +214,6 @@ resource "aws_autoscaling_group" "nodes" {
       auto_rollback                = false
       scale_in_protected_instances = "Wait"
       standby_instances            = "Wait"
-      alarm_specification {
-        alarms = [aws_cloudwatch_metric_alarm.unhealthy.alarm_name]
-      }
     }
   }
 
@@ -209,10 +245,21 @@ resource "aws_autoscaling_group" "nodes" {
     aws_ebs_volume.data,
     aws_iam_role_policy.node,
     aws_ssm_parameter.credential,
+    aws_ssm_parameter.limits,
     aws_vpc_security_group_ingress_rule.between_nodes,
     aws_vpc_security_group_egress_rule.between_nodes,
     aws_vpc_security_group_egress_rule.https,
   ]
+}
+
+# Terraform starts a refresh and does not wait for it. If the refresh fails, only the instances show that they are out of date.
+data "aws_instances" "outdated" {
+  instance_tags = { "clawd-cluster" = var.name, "clawd-role" = "node" }
+
+  filter {
+    name   = "tag:aws:ec2launchtemplate:version"
+    values = range(max(0, aws_launch_template.node.latest_version - 100), aws_launch_template.node.latest_version)
+  }
 }
 
 resource "aws_autoscaling_policy" "requests" {

@@ -5,6 +5,7 @@ locals {
   # A network load balancer with a certificate ends TLS, and begins it anew with nodes that speak it; one without passes on what it gets.
   tls           = var.certificate_arn != null || var.node_tls
   listener_port = local.tls ? 443 : 80
+  ssl_policy    = "ELBSecurityPolicy-TLS13-1-2-2021-06"
 }
 
 resource "aws_security_group" "load_balancer" {
@@ -166,7 +167,7 @@ resource "aws_lb_listener" "api" {
   port              = local.listener_port
   protocol          = var.certificate_arn == null ? "TCP" : "TLS"
   certificate_arn   = var.certificate_arn
-  ssl_policy        = var.certificate_arn == null ? null : "ELBSecurityPolicy-TLS13-1-2-2021-06"
+  ssl_policy        = var.certificate_arn == null ? null : local.ssl_policy
   tags              = local.tags
 
   default_action {

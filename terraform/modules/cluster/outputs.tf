@@ -1,9 +1,10 @@
 locals {
-  url = "${local.tls ? "https" : "http"}://${aws_lb.api.dns_name}"
+  url   = "${local.tls ? "https" : "http"}://${coalesce(var.api_host, aws_lb.api.dns_name)}"
+  group = "--region ${data.aws_region.current.region} --auto-scaling-group-name ${aws_autoscaling_group.nodes.name}"
 }
 
 output "url" {
-  description = "Base URL of the API. With TLS, call it by a name of the certificate that leads here."
+  description = "Base URL of the API, with api_host if that is set."
   value       = local.url
 }
 
@@ -70,4 +71,22 @@ output "next" {
     "(umask 077; clawd key create --role metrics -o json | jq -r .key >metrics.key)   # no key among the arguments, which other users can read",
     "aws ssm put-parameter --type SecureString --name ${local.prefix}/metrics-key --value file://metrics.key && rm metrics.key",
   ])
+}
+
+output "limits" {
+  description = "The policies, pools and prices as a file for clawd apply, whose --dry-run checks them."
+  value       = jsonencode(local.limits)
+}
+
+output "outdated_instances" {
+  description = "Instances that ran an earlier launch template when Terraform last looked. After a complete refresh, there are none."
+  value       = data.aws_instances.outdated.ids
+}
+
+output "refresh" {
+  description = "Commands that show the latest instance refresh (watch), and start another one (start)."
+  value = {
+    watch = "aws autoscaling describe-instance-refreshes ${local.group} --max-records 1"
+    start = "aws autoscaling start-instance-refresh ${local.group} --preferences MinHealthyPercentage=${local.healthy_percentage},MaxHealthyPercentage=100"
+  }
 }

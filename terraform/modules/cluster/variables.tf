@@ -52,7 +52,7 @@ variable "cpu_credits" {
 }
 
 variable "image_id" {
-  description = "AMI. Default: the newest Amazon Linux 2023 at the time an instance starts. Another image needs systemd, cloud-init, curl and the AWS CLI."
+  description = "AMI ID, or resolve:ssm:PARAMETER. Default: the newest Amazon Linux 2023 at the time of the plan, so an apply replaces the nodes after AWS has published a new image. Another image needs systemd, cloud-init, curl, e2fsprogs and the AWS CLI."
   type        = string
   default     = null
 
@@ -80,6 +80,10 @@ variable "package_url" {
   validation {
     condition     = can(regex("^(https|s3)://.+\\.(rpm|deb)$", var.package_url))
     error_message = "package_url must be an https:// or s3:// address of an .rpm or .deb."
+  }
+  validation {
+    condition     = var.image_id != null || !endswith(var.package_url, ".deb")
+    error_message = "The default image, Amazon Linux, cannot install a .deb: use the .rpm, or set image_id."
   }
 }
 
@@ -191,8 +195,8 @@ variable "credentials" {
     error_message = "credentials.gossip_key must be the base64 form of 32 bytes: openssl rand -base64 32. Nodes do not gossip in clear."
   }
   validation {
-    condition     = !var.create_parameters || var.insecure || can(regex("^ock_[A-Za-z0-9_-]+\\s*$", var.credentials.admin_key))
-    error_message = "credentials.admin_key must be a key of clawd key new: without one nothing authenticates callers."
+    condition     = !var.create_parameters || var.insecure || can(regex("^(ock_[A-Za-z0-9_-]+\\s*)+$", var.credentials.admin_key))
+    error_message = "credentials.admin_key must have keys of clawd key new, one per line: without one nothing authenticates callers."
   }
   validation {
     condition     = !var.create_parameters || var.insecure || var.authentication != "secret" || try(length(var.credentials.peer_secret) >= 32, false)
@@ -238,7 +242,7 @@ variable "parameter_prefix" {
 }
 
 variable "secrets" {
-  description = "More files for the nodes, by name, each with the SecureString parameter it is read from, such as a client authority for settings.tls_client_ca_file. A node finds them in /run/clawd-aws."
+  description = "More files for the nodes, by name, each with the SecureString parameter it is read from, such as a client authority for settings.tls_client_ca_file. A node finds them in /run/clawd-aws. If clients need certificates, add client.crt and client.key for the scripts on the node."
   type        = map(string)
   default     = {}
 
@@ -252,6 +256,82 @@ variable "settings" {
   description = "Lines of clawd.yaml on top of the module's, as 'clawd serve --help' lists them with '_' for '-'."
   type        = any
   default     = {}
+}
+
+variable "policies" {
+  description = "Policies with the fields of the API. The nodes store them within five minutes, and revert changes that were made in another way."
+  type        = any
+  default     = null
+
+  validation {
+    condition     = var.policies == null || can(concat(var.policies, []))
+    error_message = "policies must be a list."
+  }
+}
+
+variable "pools" {
+  description = "Pools, in the same way as policies."
+  type        = any
+  default     = null
+
+  validation {
+    condition     = var.pools == null || can(concat(var.pools, []))
+    error_message = "pools must be a list."
+  }
+}
+
+variable "prices" {
+  description = "Prices, in the same way as policies."
+  type        = any
+  default     = null
+
+  validation {
+    condition     = var.prices == null || can(concat(var.prices, []))
+    error_message = "prices must be a list."
+  }
+}
+
+variable "prune" {
+  description = "Delete stored policies, pools and prices that are missing from their list. A list that is null prunes nothing."
+  type        = bool
+  default     = false
+}
+
+variable "backup" {
+  description = "Scheduled backups to s3://BUCKET/PREFIX. The bucket must exist in the region of the cluster, and use the keys of S3 or kms_key_arn."
+  type        = object({ to = string, interval = optional(string, "1h"), retention = optional(string, "168h") })
+  default     = null
+
+  validation {
+    condition     = var.backup == null || can(regex("^s3://[a-z0-9][a-z0-9.-]+(/[^*?]*)?$", var.backup.to))
+    error_message = "backup.to must have the form s3://BUCKET/PREFIX."
+  }
+}
+
+variable "restore" {
+  description = "A new cluster starts from this backup, s3://BUCKET/PREFIX/NAME-TIME.tar.gz, unless it is older than max_age. Nodes that have data ignore it."
+  type        = object({ from = string, max_age = optional(string, "24h") })
+  default     = null
+
+  validation {
+    condition     = var.restore == null || can(regex("^s3://[a-z0-9][a-z0-9.-]+/[^*?]+\\.tar\\.gz$", var.restore.from))
+    error_message = "restore.from must name one backup, s3://BUCKET/PREFIX/NAME-TIME.tar.gz: clawd backup --list shows them."
+  }
+}
+
+variable "gateways" {
+  description = "Further ports of the load balancer, such as { sidecar = 8088, redis = 6379, check = 8090, envoy = 8083 }. They have the callers, keys and TLS of the API."
+  type        = map(number)
+  default     = {}
+
+  validation {
+    condition     = length(setsubtract(keys(var.gateways), ["sidecar", "redis", "check", "envoy"])) == 0
+    error_message = "gateways can have the keys sidecar, redis, check and envoy."
+  }
+  validation {
+    condition     = length(distinct(values(var.gateways))) == length(var.gateways) && alltrue([for port in values(var.gateways) : port >= 1024 && port <= 65535 && !contains([8080, 8081, 7946], port)])
+    error_message = "Each gateway needs its own port from 1024 to 65535, other than 8080, 8081 and 7946."
+  }
 }
 
 variable "insecure" {
@@ -299,6 +379,12 @@ variable "certificate_arn" {
   }
 }
 
+variable "api_host" {
+  description = "Name in the certificate of the API, for the outputs. Point it to dns_name. Default: the name of the load balancer."
+  type        = string
+  default     = null
+}
+
 variable "public" {
   description = "Give the load balancer public addresses."
   type        = bool
@@ -339,7 +425,7 @@ variable "alarm_actions" {
 }
 
 variable "deletion_protection" {
-  description = "Refuse to delete the load balancer."
+  description = "Refuse to delete the load balancer. Apply false before terraform destroy, which otherwise removes the nodes and then fails."
   type        = bool
   default     = true
 }

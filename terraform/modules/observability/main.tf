@@ -54,6 +54,7 @@ module "user_data" {
   api_port                   = var.api_port
   retention                  = var.retention
   grafana_password_parameter = var.grafana_password_parameter
+  alertmanagers              = var.alertmanagers
   scrape_secrets             = local.scrape_secrets
   server_name                = try(var.tls.server_name, null)
 }
@@ -149,6 +150,19 @@ resource "aws_vpc_security_group_egress_rule" "https" {
   ip_protocol       = "tcp"
   from_port         = 443
   to_port           = 443
+  tags              = local.tags
+}
+
+# AWS refuses a second rule for a port that is already open.
+resource "aws_vpc_security_group_egress_rule" "alerts" {
+  for_each = setsubtract([for url in var.alertmanagers : split(":", url)[2]], ["443", tostring(var.api_port)])
+
+  security_group_id = aws_security_group.this.id
+  description       = "Alerts to Alertmanager"
+  cidr_ipv4         = "0.0.0.0/0"
+  ip_protocol       = "tcp"
+  from_port         = each.value
+  to_port           = each.value
   tags              = local.tags
 }
 

@@ -48,6 +48,10 @@ variable "package_url" {
     condition     = can(regex("^(https|s3)://.+\\.(rpm|deb)$", var.package_url))
     error_message = "package_url must be an https:// or s3:// address of an .rpm or .deb."
   }
+  validation {
+    condition     = var.image_id != null || !endswith(var.package_url, ".deb")
+    error_message = "The default image, Amazon Linux, cannot install a .deb: use the .rpm, or set image_id."
+  }
 }
 
 variable "package_sha256" {
@@ -163,4 +167,15 @@ variable "tags" {
   description = "Tags of everything that is created."
   type        = map(string)
   default     = {}
+}
+
+variable "alertmanagers" {
+  description = "Alertmanagers that receive the alerts of clawd, as http://HOST:PORT or https://HOST:PORT. Without one, the alerts notify nobody."
+  type        = list(string)
+  default     = []
+
+  validation {
+    condition     = alltrue([for url in var.alertmanagers : can(regex("^https?://[A-Za-z0-9.-]+:[0-9]{1,5}$", url))])
+    error_message = "alertmanagers must have the form http://HOST:PORT or https://HOST:PORT."
+  }
 }

@@ -7,15 +7,13 @@ locals {
 
   # What clawd.yaml says when nobody asks for more. Addresses are the instance's own; 0.0.0.0 is advertised as its private one.
   defaults = merge({
-    cluster     = var.name
-    data_dir    = local.data_dir
-    http_addr   = "0.0.0.0:8080"
-    peer_addr   = "0.0.0.0:8081"
-    gossip_addr = "0.0.0.0:7946"
-    insecure    = var.insecure
-    log_format  = "json"
-    # Half of the 4 GiB of a t3.medium is left to the system's file cache.
-    cache_size    = "512MiB"
+    cluster       = var.name
+    data_dir      = local.data_dir
+    http_addr     = "0.0.0.0:8080"
+    peer_addr     = "0.0.0.0:8081"
+    gossip_addr   = "0.0.0.0:7946"
+    insecure      = var.insecure
+    log_format    = "json"
     drain_timeout = "30s"
     # The instances that carry the cluster's tag; clawd asks EC2 with the instance's role, again while it is alone.
     join = ["aws:tag=clawd-cluster:${var.name},tag=clawd-role:node,port=${local.gossip_port}"]
@@ -38,16 +36,18 @@ locals {
   scheme      = try(local.config.tls_cert_file, "") == "" ? "http" : "https"
 
   environment = {
-    CLUSTER        = var.name
-    GROUP          = var.group
-    DATA_DIR       = local.data_dir
-    API            = "${local.scheme}://127.0.0.1:${element(split(":", local.config.http_addr), -1)}"
-    LAUNCH_HOOK    = var.launch_hook
-    TERMINATE_HOOK = var.terminate_hook
-    SECRETS        = join("\n", [for file, parameter in var.secrets : "${file}=${parameter}"])
+    CLUSTER            = var.name
+    GROUP              = var.group
+    DATA_DIR           = local.data_dir
+    API                = "${local.scheme}://127.0.0.1:${element(split(":", local.config.http_addr), -1)}"
+    LAUNCH_HOOK        = var.launch_hook
+    TERMINATE_HOOK     = var.terminate_hook
+    SERVER_CERTIFICATE = try(local.config.tls_cert_file, "")
+    LIMITS_PARAMETER   = var.limits_parameter == null ? "" : var.limits_parameter
+    SECRETS            = join("\n", [for file, parameter in var.secrets : "${file}=${parameter}"])
   }
 
-  scripts = ["claim-volume", "fetch-secrets", "install-package", "lifecycle", "mount-volume", "publish-load"]
+  scripts = ["apply-limits", "claim-volume", "fetch-secrets", "grow-volume", "install-package", "lifecycle", "mount-volume", "prepare", "publish-load"]
 
   # Secrets are files in memory that root and clawd's group may read: not credentials of the unit, which systemd copies once, so that a certificate
   # that is replaced would need a restart.
@@ -56,11 +56,10 @@ locals {
     Requires=clawd-prepare.service
     After=clawd-prepare.service
     RequiresMountsFor=${local.data_dir}
-
-    [Service]
-    Environment=GOMEMLIMIT=3GiB
+    ${var.limits_parameter == null ? "" : "Wants=clawd-limits.service"}
   EOT
 
+  # The unit stays active, so a restart of clawd does not need AWS.
   prepare = <<-EOT
     [Unit]
     Description=Volume and secrets for clawd
@@ -70,9 +69,8 @@ locals {
 
     [Service]
     Type=oneshot
-    TimeoutStartSec=900
-    ExecStart=${local.lib}/claim-volume
-    ExecStart=${local.lib}/fetch-secrets
+    RemainAfterExit=yes
+    ExecStart=${local.lib}/prepare
   EOT
 
   lifecycle = <<-EOT
@@ -91,50 +89,40 @@ locals {
     WantedBy=multi-user.target
   EOT
 
-  load = <<-EOT
-    [Unit]
-    Description=Requests per second of clawd, for the scaling policy
+  # Each job is a service clawd-NAME with a timer.
+  jobs = { for name, job in {
+    load    = { does = "Publish the requests per second of clawd", command = "publish-load", every = "60", spread = "0" }
+    secrets = { does = "Fetch the secrets of clawd", command = "fetch-secrets", every = "15min", spread = "5min" }
+    volume  = { does = "Extend the file system of clawd", command = "grow-volume ${local.data_dir}", every = "5min", spread = "0" }
+    limits  = { does = "Apply the policies, pools and prices of clawd", command = "apply-limits", every = "4min", spread = "1min" }
+  } : name => job if name != "limits" || var.limits_parameter != null }
 
-    [Service]
-    Type=oneshot
-    ExecStart=${local.lib}/publish-load
-  EOT
+  job_units = merge([for name, job in local.jobs : {
+    "clawd-${name}.service" = <<-EOT
+      [Unit]
+      Description=${job.does}
+      After=${name == "limits" ? "clawd.service" : "clawd-prepare.service"}
 
-  secrets_unit = <<-EOT
-    [Unit]
-    Description=Secrets of clawd, from the parameter store
-    After=clawd-prepare.service
+      [Service]
+      Type=oneshot
+      TimeoutStartSec=5min
+      ExecStart=${local.lib}/${job.command}
+    EOT
 
-    [Service]
-    Type=oneshot
-    ExecStart=${local.lib}/fetch-secrets
-  EOT
+    "clawd-${name}.timer" = <<-EOT
+      [Unit]
+      Description=${job.does}
 
-  secrets_timer = <<-EOT
-    [Unit]
-    Description=Secrets of clawd, as they are rotated
+      [Timer]
+      OnActiveSec=${job.every}
+      OnUnitActiveSec=${job.every}
+      RandomizedDelaySec=${job.spread}
+      AccuracySec=1
 
-    [Timer]
-    OnActiveSec=15min
-    OnUnitActiveSec=15min
-    RandomizedDelaySec=5min
-
-    [Install]
-    WantedBy=timers.target
-  EOT
-
-  load_timer = <<-EOT
-    [Unit]
-    Description=Requests per second of clawd, every minute
-
-    [Timer]
-    OnActiveSec=60
-    OnUnitActiveSec=60
-    AccuracySec=1
-
-    [Install]
-    WantedBy=timers.target
-  EOT
+      [Install]
+      WantedBy=timers.target
+    EOT
+  }]...)
 
   files = concat(
     [for script in local.scripts : {
@@ -149,11 +137,9 @@ locals {
       { path = "/etc/systemd/system/clawd.service.d/aws.conf", permissions = "0644", content = local.drop_in },
       { path = "/etc/systemd/system/clawd-prepare.service", permissions = "0644", content = local.prepare },
       { path = "/etc/systemd/system/clawd-lifecycle.service", permissions = "0644", content = local.lifecycle },
-      { path = "/etc/systemd/system/clawd-load.service", permissions = "0644", content = local.load },
-      { path = "/etc/systemd/system/clawd-load.timer", permissions = "0644", content = local.load_timer },
-      { path = "/etc/systemd/system/clawd-secrets.service", permissions = "0644", content = local.secrets_unit },
-      { path = "/etc/systemd/system/clawd-secrets.timer", permissions = "0644", content = local.secrets_timer },
+      { path = "/usr/bin/clawd-local", permissions = "0755", content = file("${path.module}/files/clawd-local") },
     ],
+    [for name, unit in local.job_units : { path = "/etc/systemd/system/${name}", permissions = "0644", content = unit }],
   )
 
   cloud_config = {
@@ -162,7 +148,7 @@ locals {
     runcmd = [
       ["${local.lib}/install-package", var.package_url, var.package_sha256],
       ["systemctl", "daemon-reload"],
-      ["systemctl", "enable", "--now", "clawd-lifecycle.service", "clawd-load.timer", "clawd-secrets.timer"],
+      concat(["systemctl", "enable", "--now", "clawd-lifecycle.service"], [for name in keys(local.jobs) : "clawd-${name}.timer"]),
       ["systemctl", "enable", "--now", "clawd.service"],
     ]
   }

@@ -19,7 +19,7 @@ variable "package_sha256" {
 }
 
 variable "secrets" {
-  description = "Files the node needs, by name, with the SSM parameter each is read from, at every start and every quarter of an hour. {slot} in a parameter's name is the slot of the data volume. clawd is told to use gossip.key, admin.key, peer.secret, peer-ca.crt, peer.crt, peer.key, server.crt and server.key."
+  description = "Files the node needs, by name, with the SSM parameter each is read from, at boot and every quarter of an hour. {slot} in a parameter's name is the slot of the data volume. clawd is told to use gossip.key, admin.key, peer.secret, peer-ca.crt, peer.crt, peer.key, server.crt and server.key."
   type        = map(string)
 }
 
@@ -45,4 +45,10 @@ variable "terminate_hook" {
   description = "Lifecycle hook that waits until the node has drained."
   type        = string
   default     = "drained"
+}
+
+variable "limits_parameter" {
+  description = "SSM parameter with the input of clawd apply: --prune=true or --prune=false, a space, and the file as base64 of gzip."
+  type        = string
+  default     = null
 }

@@ -87,7 +87,7 @@ func (h *host) fake(name, body string) {
 // run runs a script to its end.
 func (h *host) run(script string, args ...string) {
 	h.t.Helper()
-	ctx, cancel := context.WithTimeout(h.t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(h.t.Context(), 2*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", append([]string{filepath.Join(scripts, script)}, args...)...)
 	cmd.Env = h.env
@@ -122,54 +122,56 @@ const clusterEnv = "CLUSTER='prod'\nGROUP='prod'\nDATA_DIR='/var/lib/clawd'\n" +
 	"LAUNCH_HOOK='ready'\nTERMINATE_HOOK='drained'\nAPI='https://127.0.0.1:8080'\n" +
 	"SECRETS='gossip.key=/clawd/prod/gossip-key\nadmin.key=/clawd/prod/admin-key\npeer.crt=/clawd/prod/peers/{slot}/certificate'\n"
 
-// diskHost has two volumes in its zone, neither attached.
-func diskHost(t *testing.T) *host {
+// diskHost is in a zone with these volumes, as lines of slot, ID and instance. The group is terminating the instance i-old, which releases
+// its volume after it was asked for twice.
+func diskHost(t *testing.T, volumes ...string) *host {
 	h := newHost(t, clusterEnv)
 	h.fake("mountpoint", "exit 1")
-	h.fake("mkdir", "exit 0")
-	h.fake("mount", "exit 0")
-	h.fake("mkfs.ext4", "exit 0")
+	for _, name := range []string{"mkdir", "mount", "mkfs.ext4", "resize2fs"} {
+		h.fake(name, "exit 0")
+	}
 	h.fake("blkid", "echo ext4")
+	h.write("state", strings.Join(volumes, "\n")+"\n")
 	h.fake("aws", `
 case "$*" in
-*describe-volumes*vol-free*clawd-slot*) echo eu-central-1b-0 ;;
-*describe-volumes*attachment.instance-id*) echo None ;;
-*describe-volumes*) printf 'vol-taken\tvol-free\n' ;;
-*attach-volume*vol-taken*) echo "VolumeInUse" >&2; exit 254 ;;
+*describe-volumes*) cat "$STATE" ;;
+*attach-volume*vol-taken*) sed -i 's/vol-taken None/vol-taken i-fast/' "$STATE"; echo "VolumeInUse" >&2; exit 254 ;;
+*describe-auto-scaling-instances*i-old*) echo Terminating:Wait; [ "$(grep -c i-old "$CALLS")" -lt 2 ] || sed -i 's/i-old/None/' "$STATE" ;;
+*describe-auto-scaling-instances*) echo InService ;;
 esac`)
 	h.write("devices/nvme-Amazon_Elastic_Block_Store_volfree", "")
-	h.write("devices/nvme-Amazon_Elastic_Block_Store_volmine", "")
 	return h
 }
 
-func TestClaimVolumeTakesTheNextWhenOneIsTaken(t *testing.T) {
-	h := diskHost(t)
-	h.succeeds("claim-volume")
-	want := "mount -o noatime,nodev,nosuid,noexec " + h.path("devices/nvme-Amazon_Elastic_Block_Store_volfree") + " /var/lib/clawd"
-	if got := h.calls("mount "); !slices.Equal(got, []string{want}) {
-		t.Errorf("mounted %q, want %q", got, want)
-	}
-	if got := h.calls("mkfs"); len(got) != 0 {
-		t.Errorf("formatted a volume with data: %q", got)
-	}
-	if got := h.read("run/slot"); got != "eu-central-1b-0\n" {
-		t.Errorf("the slot of the volume is %q", got)
-	}
-	if asked := h.calls("aws ec2 describe-volumes"); !strings.Contains(asked[0], "Name=tag:clawd-cluster,Values=prod") ||
-		!strings.Contains(asked[0], "Name=availability-zone,Values=eu-central-1b") {
-		t.Errorf("asked for volumes of others: %q", asked[0])
-	}
-}
-
-func TestClaimVolumeKeepsItsOwn(t *testing.T) {
-	h := diskHost(t)
-	h.fake("aws", `case "$*" in *attachment.instance-id,Values=i-self*) echo vol-mine ;; esac`)
-	h.succeeds("claim-volume")
-	if got := h.calls("aws ec2 attach-volume"); len(got) != 0 {
-		t.Errorf("attached a second volume: %q", got)
-	}
-	if got := h.calls("mount "); len(got) != 1 || !strings.Contains(got[0], "volmine") {
-		t.Errorf("mounted %q", got)
+func TestClaimVolumeTakesTheLowestSlotWithoutALastingOwner(t *testing.T) {
+	for name, c := range map[string]struct {
+		volumes  []string
+		slot     string
+		attaches int
+	}{
+		"in any order":         {[]string{"b-10 vol-blank None", "b-2 vol-free None", "b-0 vol-used i-other"}, "b-2", 1},
+		"of its predecessor":   {[]string{"b-1 vol-blank None", "b-0 vol-free i-old"}, "b-0", 1},
+		"after it lost a race": {[]string{"b-0 vol-taken None", "b-1 vol-free None"}, "b-1", 2},
+		"that it already has":  {[]string{"b-0 vol-blank None", "b-1 vol-free i-self"}, "b-1", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := diskHost(t, c.volumes...)
+			h.succeeds("claim-volume")
+			device := h.path("devices/nvme-Amazon_Elastic_Block_Store_volfree")
+			if got, want := h.calls("mount "), "mount -o noatime,nodev,nosuid,noexec "+device+" /var/lib/clawd"; !slices.Equal(got, []string{want}) {
+				t.Errorf("mounted %q, want %q", got, want)
+			}
+			if got := h.calls("aws ec2 attach-volume"); len(got) != c.attaches || h.read("run/slot") != c.slot+"\n" {
+				t.Errorf("has slot %q after %q, want %s", h.read("run/slot"), got, c.slot)
+			}
+			if len(h.calls("mkfs")) != 0 || len(h.calls("resize2fs "+device)) != 1 {
+				t.Errorf("want the file system extended and not formatted:\n%s", h.read("calls"))
+			}
+			if asked := h.calls("aws ec2 describe-volumes"); !strings.Contains(asked[0], "Name=tag:clawd-cluster,Values=prod") ||
+				!strings.Contains(asked[0], "Name=availability-zone,Values=eu-central-1b") {
+				t.Errorf("asked for volumes of others: %q", asked[0])
+			}
+		})
 	}
 }
 
@@ -183,8 +185,7 @@ func TestClaimVolumeIsDoneWhenMounted(t *testing.T) {
 }
 
 func TestClaimVolumeGivesUpWithoutAFreeOne(t *testing.T) {
-	h := diskHost(t)
-	h.fake("aws", `case "$*" in *describe-volumes*) echo None ;; esac`)
+	h := diskHost(t, "b-0 vol-used i-other")
 	h.run("claim-volume")
 	if h.code == 0 || !strings.Contains(h.out, "no free volume of prod in eu-central-1b") {
 		t.Errorf("ended with %d:\n%s", h.code, h.out)
@@ -329,7 +330,8 @@ func TestPublishLoadSendsTheRate(t *testing.T) {
 	if got := h.calls("aws"); len(got) != 1 || !strings.Contains(got[0], "--value 20.000 --dimensions AutoScalingGroupName=prod") {
 		t.Errorf("published %q", got)
 	}
-	if got := h.calls("curl"); !strings.Contains(h.read("calls"), "Authorization: Bearer ock_1\n") || strings.Contains(got[len(got)-1], "ock_1") {
+	sent := strings.Contains(h.read("calls"), "Authorization: Bearer ock_1\n")
+	if got := h.calls("curl"); !sent || strings.Contains(got[len(got)-1], "ock_1") {
 		t.Errorf("asked with %q: the key must be sent, and seen by no other process", got)
 	}
 	h.env = append(h.env, "NOW=220")

@@ -236,3 +236,51 @@ run "tags_of_the_module" {
   variables { tags = { clawd-cluster = "other" } }
   expect_failures = [var.tags]
 }
+
+run "deb_on_the_default_image" {
+  command = plan
+  variables { package_url = "https://packages.example.com/clawd.deb" }
+  expect_failures = [var.package_url]
+}
+
+run "backup_on_the_root_volume" {
+  command = plan
+  variables { backup = { to = "/var/backups" } }
+  expect_failures = [var.backup]
+}
+
+run "restore_from_a_prefix" {
+  command = plan
+  variables { restore = { from = "s3://backups/clawd" } }
+  expect_failures = [var.restore]
+}
+
+run "gateway_on_the_peer_port" {
+  command = plan
+  variables { gateways = { redis = 8081 } }
+  expect_failures = [var.gateways]
+}
+
+run "unknown_gateway" {
+  command = plan
+  variables { gateways = { smtp = 2525 } }
+  expect_failures = [var.gateways]
+}
+
+run "policy_outside_a_list" {
+  command = plan
+  variables { policies = { name = "bots" } }
+  expect_failures = [var.policies]
+}
+
+run "two_admin_keys_are_accepted_for_a_rotation" {
+  command = plan
+  variables {
+    authentication = "secret"
+    credentials = {
+      gossip_key  = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
+      admin_key   = "ock_57e3a2cd58c28964_new\nock_57e3a2cd58c28965_old\n"
+      peer_secret = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
+    }
+  }
+}

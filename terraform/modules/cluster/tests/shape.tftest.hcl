@@ -1,4 +1,4 @@
-# What is asked of AWS, against a provider that knows the shape of its resources and makes their results up.
+# What the module asks of AWS, with the schema of the real provider and invented results. Each run starts the provider, so one run checks many things.
 
 mock_provider "aws" {
   mock_data "aws_partition" {
@@ -6,6 +6,22 @@ mock_provider "aws" {
   }
   mock_data "aws_region" {
     defaults = { region = "eu-central-1" }
+  }
+  mock_data "aws_ssm_parameter" {
+    defaults = { insecure_value = "ami-0123456789abcdef0" }
+  }
+  # The provider checks the form of these values where other resources use them.
+  mock_resource "aws_iam_instance_profile" {
+    defaults = { arn = "arn:aws:iam::123456789012:instance-profile/node" }
+  }
+  mock_resource "aws_launch_template" {
+    defaults = { id = "lt-0123456789abcdef0", latest_version = 1 }
+  }
+  mock_resource "aws_lb" {
+    defaults = { arn = "arn:aws:elasticloadbalancing:eu-central-1:123456789012:loadbalancer/net/prod/1" }
+  }
+  mock_resource "aws_lb_target_group" {
+    defaults = { arn = "arn:aws:elasticloadbalancing:eu-central-1:123456789012:targetgroup/prod/1" }
   }
 }
 
@@ -28,8 +44,21 @@ variables {
   api_cidrs = ["10.0.0.0/8"]
 }
 
-run "instances" {
-  command = plan
+run "defaults" {
+  command = apply
+
+  override_data {
+    target = data.aws_subnet.node["eu-central-1a"]
+    values = { cidr_block = "10.0.1.0/24" }
+  }
+  override_data {
+    target = data.aws_subnet.node["eu-central-1b"]
+    values = { cidr_block = "10.0.2.0/24" }
+  }
+  override_data {
+    target = data.aws_subnet.node["eu-central-1c"]
+    values = { cidr_block = "10.0.3.0/24" }
+  }
 
   assert {
     condition     = aws_launch_template.node.instance_type == "t3.medium"
@@ -52,14 +81,9 @@ run "instances" {
     error_message = "Nodes have no public addresses."
   }
   assert {
-    condition     = aws_launch_template.node.image_id == "resolve:ssm:/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64"
-    error_message = "The default image is Amazon Linux 2023."
+    condition     = aws_launch_template.node.image_id == "ami-0123456789abcdef0" && endswith(data.aws_ssm_parameter.image[0].name, "al2023-ami-kernel-default-x86_64")
+    error_message = "The default image is Amazon Linux 2023, by its ID: AWS does not skip matching instances otherwise."
   }
-}
-
-run "data_volumes" {
-  command = plan
-
   assert {
     condition     = length(aws_ebs_volume.data) == 3 && toset([for v in aws_ebs_volume.data : v.availability_zone]) == toset(keys(var.subnets))
     error_message = "Every zone has one data volume."
@@ -76,11 +100,6 @@ run "data_volumes" {
     condition     = alltrue([for t in aws_launch_template.node.tag_specifications : !contains(keys(t.tags), "clawd-cluster") if t.resource_type == "volume"])
     error_message = "A root volume must not look like a data volume."
   }
-}
-
-run "group" {
-  command = plan
-
   assert {
     condition     = aws_autoscaling_group.nodes.min_size == 3 && aws_autoscaling_group.nodes.max_size == 3 && length(aws_autoscaling_group.nodes.vpc_zone_identifier) == 3
     error_message = "Three nodes in three zones."
@@ -116,11 +135,6 @@ run "group" {
     condition     = length(aws_autoscaling_policy.requests) == 0
     error_message = "Nobody asked for scaling."
   }
-}
-
-run "rules" {
-  command = plan
-
   assert {
     condition = { for name, r in aws_vpc_security_group_ingress_rule.between_nodes : name => "${r.ip_protocol}/${r.from_port}-${r.to_port}" } == {
       rows = "tcp/8081-8081", gossip-tcp = "tcp/7946-7946", gossip-udp = "udp/7946-7946"
@@ -139,11 +153,6 @@ run "rules" {
     condition     = keys(aws_vpc_security_group_egress_rule.https) == ["0.0.0.0/0"] && aws_vpc_security_group_egress_rule.https["0.0.0.0/0"].to_port == 443
     error_message = "Nodes speak HTTPS to the outside and nothing else."
   }
-}
-
-run "load_balancer" {
-  command = plan
-
   assert {
     condition     = aws_lb.api.internal && aws_lb.api.load_balancer_type == "network" && aws_lb.api.enable_cross_zone_load_balancing
     error_message = "An internal network load balancer over all zones."
@@ -164,12 +173,95 @@ run "load_balancer" {
     condition     = aws_lb_target_group.api.protocol == "TCP" && module.user_data.config.tls == "off"
     error_message = "The certificate is the load balancer's: the last hop stays in the VPC."
   }
+  assert {
+    condition     = !strcontains(aws_iam_role_policy.node.policy, "\"Action\":\"*\"") && !strcontains(aws_iam_role_policy.node.policy, ":*\"]")
+    error_message = "No action is a wildcard."
+  }
+  assert {
+    condition     = [for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Resource if s.Sid == "ReadSecrets"][0] == [for name in ["admin-key", "gossip-key", "peer-ca", "peers/*/certificate", "peers/*/key"] : "arn:aws:ssm:*:*:parameter/clawd/prod/${name}"]
+    error_message = "A node reads its own secrets only."
+  }
+  assert {
+    condition     = [for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Condition.StringEquals["aws:ResourceTag/clawd-cluster"] if s.Sid == "ClaimVolume"] == ["prod"]
+    error_message = "A node attaches its own cluster's volumes only."
+  }
+  assert {
+    condition     = join(" ", sort([for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Sid if s.Resource == "*"])) == "FindPeersAndVolumes PublishLoad"
+    error_message = "Only what AWS cannot bound by resource is unbounded."
+  }
+  assert {
+    condition     = [for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Resource if s.Sid == "FetchPackage"] == ["arn:aws:s3:::packages.example.com/clawd/clawd-1.2.3.x86_64.rpm"]
+    error_message = "A package on S3 is readable, nothing beside it."
+  }
+  assert {
+    condition = { for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Resource => "${s.Action} ${s.Condition.NotIpAddress["aws:Ec2InstanceSourcePrivateIPv4"]}" if s.Effect == "Deny" } == {
+      "arn:aws:ssm:*:*:parameter/clawd/prod/peers/eu-central-1a-*" = "ssm:GetParameter* 10.0.1.0/24"
+      "arn:aws:ssm:*:*:parameter/clawd/prod/peers/eu-central-1b-*" = "ssm:GetParameter* 10.0.2.0/24"
+      "arn:aws:ssm:*:*:parameter/clawd/prod/peers/eu-central-1c-*" = "ssm:GetParameter* 10.0.3.0/24"
+    }
+    error_message = "The key of a data volume is for instances in the subnet of its zone."
+  }
+  assert {
+    condition = { for file, p in aws_ssm_parameter.credential : file => p.name } == {
+      "gossip.key"               = "/clawd/prod/gossip-key"
+      "admin.key"                = "/clawd/prod/admin-key"
+      "peer-ca.crt"              = "/clawd/prod/peer-ca"
+      "eu-central-1a-0/peer.crt" = "/clawd/prod/peers/eu-central-1a-0/certificate"
+      "eu-central-1a-0/peer.key" = "/clawd/prod/peers/eu-central-1a-0/key"
+      "eu-central-1b-0/peer.crt" = "/clawd/prod/peers/eu-central-1b-0/certificate"
+      "eu-central-1b-0/peer.key" = "/clawd/prod/peers/eu-central-1b-0/key"
+      "eu-central-1c-0/peer.crt" = "/clawd/prod/peers/eu-central-1c-0/certificate"
+      "eu-central-1c-0/peer.key" = "/clawd/prod/peers/eu-central-1c-0/key"
+    }
+    error_message = "Keys and certificates have parameters: those of a node one for each data volume."
+  }
+  assert {
+    condition     = alltrue([for p in aws_ssm_parameter.credential : p.type == "SecureString" && p.value_wo == null && p.value_wo_version == 1])
+    error_message = "They are written, and kept nowhere."
+  }
+  assert {
+    condition     = !strcontains(module.user_data.text, "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=") && !strcontains(module.user_data.text, "ock_57e3a2cd58c28964") && !strcontains(module.user_data.text, "-----BEGIN")
+    error_message = "None may be in user data."
+  }
+  assert {
+    condition = { for setting, path in module.user_data.config : setting => path if endswith(setting, "_file") } == {
+      gossip_key_file = "/run/clawd-aws/gossip.key"
+      admin_key_file  = "/run/clawd-aws/admin.key"
+      peer_ca_file    = "/run/clawd-aws/peer-ca.crt"
+      peer_cert_file  = "/run/clawd-aws/peer.crt"
+      peer_key_file   = "/run/clawd-aws/peer.key"
+    }
+    error_message = "clawd is told to use each."
+  }
+  assert {
+    condition     = !module.user_data.config.insecure && strcontains(module.user_data.text, "peer.key=/clawd/prod/peers/{slot}/key")
+    error_message = "Nothing is open, and a node fetches the certificate of its volume's slot."
+  }
+  assert {
+    condition     = one([for q in aws_cloudwatch_metric_alarm.cpu_credits[0].metric_query : q.expression if q.id == "low"]) == "IF(credits < 60 AND busy > 20, 1, 0)" && aws_cloudwatch_metric_alarm.cpu_surplus[0].metric_name == "CPUSurplusCreditsCharged"
+    error_message = "Credits are watched."
+  }
+  assert {
+    condition     = aws_cloudwatch_metric_alarm.none_healthy.treat_missing_data == "breaching"
+    error_message = "No data on healthy nodes is no good news."
+  }
+  assert {
+    condition     = strcontains(output.try, "/v1/agents/demo/consume") && startswith(output.url, "https://") && strcontains(output.try, "Authorization: Bearer") && strcontains(output.next, "clawd key create --role metrics")
+    error_message = "The outputs tell how to call it."
+  }
 }
 
-run "tls_to_the_nodes" {
+run "tls_own_key_gateways_and_backups" {
   command = apply
   variables {
-    node_tls = true
+    kms_key_arn = "arn:aws:kms:eu-central-1:123456789012:key/0a1b"
+    api_host    = "clawd.example.com"
+    gateways    = { envoy = 8083 }
+    backup      = { to = "s3://backups/clawd/" }
+    restore     = { from = "s3://old/clawd/prod-20261201T120000Z.tar.gz" }
+    pools       = []
+    prune       = true
+    node_tls    = true
     credentials = {
       gossip_key = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
       admin_key  = "ock_57e3a2cd58c28964_EufiaN0eH4DAr47JbrqCNRhJIMc1HLdn0tc_fC4f345"
@@ -193,6 +285,34 @@ run "tls_to_the_nodes" {
   assert {
     condition     = aws_ssm_parameter.credential["server.key"].name == "/clawd/prod/server/key" && strcontains(module.user_data.text, "API='https://127.0.0.1:8080'")
     error_message = "Scripts on the node follow, and the key has its parameter."
+  }
+  assert {
+    condition     = [for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Condition.Bool["kms:GrantIsForAWSResource"] if s.Sid == "LetVolumesUseKey"] == ["true"]
+    error_message = "A node attaches its encrypted volume, for which EC2 needs a grant of the key."
+  }
+  assert {
+    condition     = strcontains(output.try, "https://clawd.example.com/") && strcontains(output.next, "CLAWD_ADDR=https://clawd.example.com ")
+    error_message = "The outputs use the name in the certificate."
+  }
+  assert {
+    condition     = module.user_data.config.envoy_addr == "0.0.0.0:8083" && aws_lb_listener.gateway["envoy"].protocol == "TLS" && keys(aws_vpc_security_group_ingress_rule.gateway_caller) == ["envoy from 10.0.0.0/8"]
+    error_message = "A gateway has the callers and the TLS of the API."
+  }
+  assert {
+    condition = { for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Sid => s.Resource if strcontains(s.Sid, "Backup") } == {
+      FindBackups  = "arn:aws:s3:::backups"
+      WriteBackups = "arn:aws:s3:::backups/clawd/prod-*"
+      ReadBackup   = "arn:aws:s3:::old/clawd/prod-20261201T120000Z.tar.gz"
+    }
+    error_message = "A node writes only the backups of its cluster, and reads only the one to restore."
+  }
+  assert {
+    condition     = module.user_data.config.restore_from == var.restore.from && module.user_data.config.backup_interval == "1h"
+    error_message = "The nodes have the settings for backups."
+  }
+  assert {
+    condition     = output.limits == jsonencode({ pools = [] }) && startswith(aws_ssm_parameter.limits[0].value, "--prune=true ")
+    error_message = "An empty list is managed, and a missing one is not."
   }
 }
 
@@ -231,100 +351,8 @@ run "trial" {
   }
 }
 
-run "permissions" {
-  command = apply
-
-  assert {
-    condition     = !strcontains(aws_iam_role_policy.node.policy, "\"Action\":\"*\"") && !strcontains(aws_iam_role_policy.node.policy, ":*\"]")
-    error_message = "No action is a wildcard."
-  }
-  assert {
-    condition     = [for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Resource if s.Sid == "ReadSecrets"][0] == [for name in ["admin-key", "gossip-key", "peer-ca", "peers/*/certificate", "peers/*/key"] : "arn:aws:ssm:*:*:parameter/clawd/prod/${name}"]
-    error_message = "A node reads its own secrets only."
-  }
-  assert {
-    condition     = [for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Condition.StringEquals["aws:ResourceTag/clawd-cluster"] if s.Sid == "ClaimVolume"] == ["prod"]
-    error_message = "A node attaches its own cluster's volumes only."
-  }
-  assert {
-    condition     = join(" ", sort([for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Sid if s.Resource == "*"])) == "FindPeersAndVolumes PublishLoad"
-    error_message = "Only what AWS cannot bound by resource is unbounded."
-  }
-  assert {
-    condition     = [for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Resource if s.Sid == "FetchPackage"] == ["arn:aws:s3:::packages.example.com/clawd/clawd-1.2.3.x86_64.rpm"]
-    error_message = "A package on S3 is readable, nothing beside it."
-  }
-}
-
-run "keys_of_other_zones" {
-  command = apply
-
-  override_data {
-    target = data.aws_subnet.node["eu-central-1a"]
-    values = { cidr_block = "10.0.1.0/24" }
-  }
-  override_data {
-    target = data.aws_subnet.node["eu-central-1b"]
-    values = { cidr_block = "10.0.2.0/24" }
-  }
-  override_data {
-    target = data.aws_subnet.node["eu-central-1c"]
-    values = { cidr_block = "10.0.3.0/24" }
-  }
-
-  assert {
-    condition = { for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Resource => "${s.Action} ${s.Condition.NotIpAddress["aws:Ec2InstanceSourcePrivateIPv4"]}" if s.Effect == "Deny" } == {
-      "arn:aws:ssm:*:*:parameter/clawd/prod/peers/eu-central-1a-*" = "ssm:GetParameter* 10.0.1.0/24"
-      "arn:aws:ssm:*:*:parameter/clawd/prod/peers/eu-central-1b-*" = "ssm:GetParameter* 10.0.2.0/24"
-      "arn:aws:ssm:*:*:parameter/clawd/prod/peers/eu-central-1c-*" = "ssm:GetParameter* 10.0.3.0/24"
-    }
-    error_message = "The key of a data volume is for instances in the subnet of its zone."
-  }
-}
-
-run "secrets" {
-  command = apply
-
-  assert {
-    condition = { for file, p in aws_ssm_parameter.credential : file => p.name } == {
-      "gossip.key"               = "/clawd/prod/gossip-key"
-      "admin.key"                = "/clawd/prod/admin-key"
-      "peer-ca.crt"              = "/clawd/prod/peer-ca"
-      "eu-central-1a-0/peer.crt" = "/clawd/prod/peers/eu-central-1a-0/certificate"
-      "eu-central-1a-0/peer.key" = "/clawd/prod/peers/eu-central-1a-0/key"
-      "eu-central-1b-0/peer.crt" = "/clawd/prod/peers/eu-central-1b-0/certificate"
-      "eu-central-1b-0/peer.key" = "/clawd/prod/peers/eu-central-1b-0/key"
-      "eu-central-1c-0/peer.crt" = "/clawd/prod/peers/eu-central-1c-0/certificate"
-      "eu-central-1c-0/peer.key" = "/clawd/prod/peers/eu-central-1c-0/key"
-    }
-    error_message = "Keys and certificates have parameters: those of a node one for each data volume."
-  }
-  assert {
-    condition     = alltrue([for p in aws_ssm_parameter.credential : p.type == "SecureString" && p.value_wo == null && p.value_wo_version == 1])
-    error_message = "They are written, and kept nowhere."
-  }
-  assert {
-    condition     = !strcontains(module.user_data.text, "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=") && !strcontains(module.user_data.text, "ock_57e3a2cd58c28964") && !strcontains(module.user_data.text, "-----BEGIN")
-    error_message = "None may be in user data."
-  }
-  assert {
-    condition = { for setting, path in module.user_data.config : setting => path if endswith(setting, "_file") } == {
-      gossip_key_file = "/run/clawd-aws/gossip.key"
-      admin_key_file  = "/run/clawd-aws/admin.key"
-      peer_ca_file    = "/run/clawd-aws/peer-ca.crt"
-      peer_cert_file  = "/run/clawd-aws/peer.crt"
-      peer_key_file   = "/run/clawd-aws/peer.key"
-    }
-    error_message = "clawd is told to use each."
-  }
-  assert {
-    condition     = !module.user_data.config.insecure && strcontains(module.user_data.text, "peer.key=/clawd/prod/peers/{slot}/key")
-    error_message = "Nothing is open, and a node fetches the certificate of its volume's slot."
-  }
-}
-
 run "a_secret_between_nodes" {
-  command = apply
+  command = plan
   variables {
     authentication      = "secret"
     credentials_version = 7
@@ -345,23 +373,14 @@ run "a_secret_between_nodes" {
   }
 }
 
-run "parameters_of_your_own" {
+run "scaling_on_arm_with_own_parameters" {
   command = plan
   variables {
-    credentials       = {}
-    create_parameters = false
-    parameter_prefix  = "/shared/clawd"
-  }
-
-  assert {
-    condition     = length(aws_ssm_parameter.credential) == 0 && strcontains(module.user_data.text, "gossip.key=/shared/clawd/gossip-key")
-    error_message = "Existing parameters are read, not made."
-  }
-}
-
-run "scaling" {
-  command = plan
-  variables {
+    instance_type            = "m7g.large"
+    architecture             = "arm64"
+    image_id                 = "resolve:ssm:/images/clawd"
+    credentials              = {}
+    parameter_prefix         = "/shared/clawd"
     size                     = { min = 3, max = 7 }
     target_requests_per_node = 2000
     create_parameters        = false
@@ -375,51 +394,16 @@ run "scaling" {
     condition     = aws_autoscaling_policy.requests[0].target_tracking_configuration[0].target_value == 2000 && aws_autoscaling_policy.requests[0].target_tracking_configuration[0].customized_metric_specification[0].metric_name == "RequestsPerSecond"
     error_message = "Scaling follows the requests per node."
   }
-}
-
-run "not_burstable" {
-  command = plan
-  variables {
-    instance_type = "m7g.large"
-    architecture  = "arm64"
-  }
-
   assert {
     condition     = length(aws_launch_template.node.credit_specification) == 0 && length(aws_cloudwatch_metric_alarm.cpu_credits) == 0
     error_message = "There are no credits to speak of."
   }
-}
-
-run "alarms" {
-  command = apply
-
   assert {
-    condition     = one([for q in aws_cloudwatch_metric_alarm.cpu_credits[0].metric_query : q.expression if q.id == "low"]) == "IF(credits < 60 AND busy > 20, 1, 0)" && aws_cloudwatch_metric_alarm.cpu_surplus[0].metric_name == "CPUSurplusCreditsCharged"
-    error_message = "Credits are watched."
+    condition     = length(aws_ssm_parameter.credential) == 0 && strcontains(module.user_data.text, "gossip.key=/shared/clawd/gossip-key")
+    error_message = "Existing parameters are read, not made."
   }
   assert {
-    condition     = aws_cloudwatch_metric_alarm.none_healthy.treat_missing_data == "breaching"
-    error_message = "No data on healthy nodes is no good news."
-  }
-}
-
-run "tells_how_to_call_it" {
-  command = apply
-
-  assert {
-    condition     = strcontains(output.try, "/v1/agents/demo/consume") && startswith(output.url, "https://") && strcontains(output.try, "Authorization: Bearer") && strcontains(output.next, "clawd key create --role metrics")
-    error_message = "The outputs tell how to call it."
-  }
-}
-
-run "own_key" {
-  command = apply
-  variables {
-    kms_key_arn = "arn:aws:kms:eu-central-1:123456789012:key/0a1b"
-  }
-
-  assert {
-    condition     = [for s in jsondecode(aws_iam_role_policy.node.policy).Statement : s.Condition.Bool["kms:GrantIsForAWSResource"] if s.Sid == "LetVolumesUseKey"] == ["true"]
-    error_message = "A node attaches its encrypted volume, for which EC2 needs a grant of the key."
+    condition     = data.aws_ssm_parameter.image[0].name == "/images/clawd" && aws_launch_template.node.image_id == "ami-0123456789abcdef0"
+    error_message = "Terraform resolves an image that a parameter names."
   }
 }

@@ -24,7 +24,7 @@ variables {
 }
 
 run "host" {
-  command = plan
+  command = apply
 
   assert {
     condition     = aws_instance.this.ami == "ami-0123456789abcdef0"
@@ -42,11 +42,6 @@ run "host" {
     condition     = length(aws_vpc_security_group_ingress_rule.grafana) == 0
     error_message = "Nobody reaches Grafana unless viewer_cidrs says so."
   }
-}
-
-run "finds_the_nodes" {
-  command = apply
-
   assert {
     condition     = yamldecode(module.user_data.prometheus).scrape_configs[0].ec2_sd_configs[0].filters[0].values[0] == "prod"
     error_message = "Prometheus looks for the cluster's tag."
@@ -59,11 +54,17 @@ run "finds_the_nodes" {
     condition     = length(module.user_data.base64gzip) * 3 / 4 <= 16384
     error_message = "EC2 takes 16384 bytes of user data."
   }
+  assert {
+    condition     = yamldecode(module.user_data.prometheus).rule_files == ["/etc/clawd/rules/*.rules.yml"] && strcontains(module.user_data.text, "/usr/share/clawd/prometheus:/etc/clawd/rules:ro") && strcontains(module.user_data.text, "/usr/share/clawd/grafana:/etc/clawd/dashboards:ro")
+    error_message = "Rules and dashboards are those of the package."
+  }
 }
 
-run "scrapes_with_a_key_by_tls" {
+run "with_key_tls_viewers_and_alerts" {
   command = apply
   variables {
+    viewer_cidrs          = ["10.0.0.0/8"]
+    alertmanagers         = ["http://10.0.0.5:9093", "https://alerts.example.com:443"]
     metrics_key_parameter = "/clawd/prod/metrics-key"
     tls                   = { ca_parameter = "/clawd/prod/peer-ca", server_name = "clawd.internal" }
   }
@@ -80,47 +81,12 @@ run "scrapes_with_a_key_by_tls" {
     condition     = [for s in jsondecode(aws_iam_role_policy.this.policy).Statement : s.Resource if s.Sid == "ReadSecrets"][0] == [for name in ["grafana", "peer-ca", "metrics-key"] : "arn:aws:ssm:*:*:parameter/clawd/prod/${name}"]
     error_message = "The host reads these parameters and no others."
   }
-}
-
-run "shows_and_watches_what_the_package_has" {
-  command = apply
-
-  assert {
-    condition     = yamldecode(module.user_data.prometheus).rule_files == ["/etc/clawd/rules/*.rules.yml"] && strcontains(module.user_data.text, "/usr/share/clawd/prometheus:/etc/clawd/rules:ro") && strcontains(module.user_data.text, "/usr/share/clawd/grafana:/etc/clawd/dashboards:ro")
-    error_message = "Rules and dashboards are those of the package."
-  }
-}
-
-run "refuses_a_certificate_without_a_name" {
-  command = plan
-  variables { tls = { ca_parameter = "/clawd/prod/peer-ca", server_name = "" } }
-  expect_failures = [var.tls]
-}
-
-run "viewers" {
-  command = plan
-  variables { viewer_cidrs = ["10.0.0.0/8"] }
-
   assert {
     condition     = aws_vpc_security_group_ingress_rule.grafana["10.0.0.0/8"].from_port == 3000
     error_message = "Viewers open Grafana."
   }
-}
-
-run "refuses_everyone" {
-  command = plan
-  variables { viewer_cidrs = ["0.0.0.0/0"] }
-  expect_failures = [var.viewer_cidrs]
-}
-
-run "refuses_latest" {
-  command = plan
-  variables { grafana_image = "docker.io/grafana/grafana:latest" }
-  expect_failures = [var.grafana_image]
-}
-
-run "refuses_a_strange_retention" {
-  command = plan
-  variables { retention = "forever" }
-  expect_failures = [var.retention]
+  assert {
+    condition     = keys(aws_vpc_security_group_egress_rule.alerts) == ["9093"] && yamldecode(module.user_data.prometheus).alerting.alertmanagers[1].static_configs[0].targets == ["alerts.example.com:443"]
+    error_message = "Prometheus knows and reaches each Alertmanager."
+  }
 }

@@ -8,6 +8,7 @@ locals {
   prometheus = {
     global     = { scrape_interval = "15s", evaluation_interval = "15s", external_labels = { cluster = var.name } }
     rule_files = ["/etc/clawd/rules/*.rules.yml"]
+    alerting   = { alertmanagers = [for url in var.alertmanagers : { scheme = split("://", url)[0], static_configs = [{ targets = [split("://", url)[1]] }] }] }
     scrape_configs = [merge({
       job_name = "clawd"
       ec2_sd_configs = [{
@@ -129,7 +130,7 @@ locals {
     # The device is named after the volume, so a restart of the host finds it by the same line in fstab.
     runcmd = [
       ["${local.lib}/mount-volume", var.volume_id, local.data],
-      ["bash", "-c", "echo '/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${replace(var.volume_id, "-", "")} ${local.data} ext4 noatime,nodev,nosuid,noexec,nofail 0 2' >>/etc/fstab"],
+      ["bash", "-c", "echo '/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${replace(var.volume_id, "-", "")} ${local.data} ext4 noatime,nodev,nosuid,noexec,nofail,x-systemd.growfs 0 2' >>/etc/fstab"],
       # The users of the two images.
       ["install", "-d", "-o", "65534", "-g", "65534", "${local.data}/prometheus"],
       ["install", "-d", "-o", "472", "-g", "0", "${local.data}/grafana"],

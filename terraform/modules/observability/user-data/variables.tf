@@ -59,3 +59,9 @@ variable "server_name" {
   type        = string
   default     = null
 }
+
+variable "alertmanagers" {
+  description = "URLs of Alertmanagers, without a path."
+  type        = list(string)
+  default     = []
+}

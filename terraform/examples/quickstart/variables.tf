@@ -1,0 +1,80 @@
+variable "api_cidrs" {
+  description = "IPv4 ranges that may call the API, such as your own address."
+  type        = list(string)
+}
+
+variable "name" {
+  description = "Name of the cluster."
+  type        = string
+  default     = "clawd"
+}
+
+variable "credentials_dir" {
+  description = "Directory that terraform/credentials wrote. Its certificates determine the zones and the region."
+  type        = string
+  default     = "./credentials"
+
+  validation {
+    condition     = fileexists("${var.credentials_dir}/server.crt")
+    error_message = "credentials_dir has no server.crt: run terraform/credentials with --host, as terraform/README.md shows."
+  }
+}
+
+variable "credentials_version" {
+  description = "Raise it after you have renewed the credentials."
+  type        = number
+  default     = 1
+}
+
+variable "package" {
+  description = "Path of the .rpm for x86_64. Default: the one in dist/."
+  type        = string
+  default     = null
+
+  validation {
+    condition     = var.package != null || length(fileset("${path.module}/../../../dist", "clawd-*.x86_64.rpm")) == 1
+    error_message = "dist/ has no package for x86_64: run make package."
+  }
+}
+
+variable "size" {
+  description = "Number of nodes (min) and of data volumes (max)."
+  type        = object({ min = number, max = number })
+  default     = { min = 3, max = 3 }
+}
+
+variable "gateways" {
+  description = "Further ports, such as { sidecar = 8088 }."
+  type        = map(number)
+  default     = {}
+}
+
+variable "policies" {
+  description = "Policies with the fields of the API."
+  type        = any
+  default     = null
+}
+
+variable "pools" {
+  description = "Pools with the fields of the API."
+  type        = any
+  default     = null
+}
+
+variable "prices" {
+  description = "Prices with the fields of the API."
+  type        = any
+  default     = null
+}
+
+variable "restore" {
+  description = "Backup from which a new cluster starts."
+  type        = object({ from = string, max_age = optional(string) })
+  default     = null
+}
+
+variable "deletion_protection" {
+  description = "Protect the load balancer and the backups. Without it, terraform destroy deletes the bucket with all backups."
+  type        = bool
+  default     = false
+}

@@ -1,0 +1,182 @@
+"""Applies examples/quickstart to a mock of AWS, upgrades it, boots a node, and destroys it. run.sh calls it."""
+
+import base64
+import gzip
+import json
+import os
+import pathlib
+import shlex
+import shutil
+import subprocess
+import sys
+import time
+from typing import Any
+from unittest import mock
+
+import yaml
+
+ROOT = pathlib.Path.cwd()
+WORK, TERRAFORM, PROVIDER, AWS = map(pathlib.Path, sys.argv[1:])
+EXAMPLE = WORK / "terraform/examples/quickstart"
+ZONES = [mock.REGION + letter for letter in "abc"]
+POLICY = {"name": "bots", "match": "bot-*", "capacity": 500, "refill_rate": 500, "interval_seconds": 3600}
+STARTED = time.monotonic()
+passed = 0
+
+
+def step(text: str) -> None:
+    global passed
+    passed += 1
+    print(f"terraform-apply-test: {time.monotonic() - STARTED:3.0f} s: {text}", file=sys.stderr, flush=True)
+
+
+def run(*args: object, **options: Any) -> str:
+    return subprocess.run([str(arg) for arg in args], check=True, stdout=subprocess.PIPE, text=True, **options).stdout
+
+
+def terraform(*args: str, fails_with: str = "") -> str:
+    # The proxy catches the endpoints that the provider prefixes with an account.
+    environment = {
+        **os.environ,
+        **mock.ENVIRONMENT,
+        "HTTP_PROXY": mock.URL,
+        "CHECKPOINT_DISABLE": "1",
+        "TF_CLI_CONFIG_FILE": f"{WORK}/terraform.rc",
+    }
+    done = subprocess.run(
+        [TERRAFORM, args[0], "-no-color", *args[1:]], cwd=EXAMPLE, env=environment, capture_output=True, text=True, timeout=1200
+    )
+    assert bool(done.returncode) == bool(fails_with) and fails_with in " ".join(done.stderr.split()), done.stdout[-3000:] + done.stderr
+    return done.stdout
+
+
+def apply(fails_with: str = "", **changes: object) -> None:
+    variables.update(changes)
+    (EXAMPLE / "terraform.tfvars.json").write_text(json.dumps(variables))
+    terraform("apply", "-auto-approve", "-input=false", "-parallelism=30", fails_with=fails_with)
+
+
+def output(name: str) -> Any:
+    return json.loads((EXAMPLE / "terraform.tfstate").read_text())["outputs"][name]["value"]
+
+
+def group() -> dict[str, Any]:
+    [found] = mock.client("autoscaling").describe_auto_scaling_groups()["AutoScalingGroups"]
+    return found
+
+
+def user_data() -> dict[str, Any]:
+    return yaml.safe_load(gzip.decompress(base64.b64decode(mock.launch_template(group())["UserData"])))
+
+
+def volumes() -> dict[str, dict[str, Any]]:
+    found = mock.client("ec2").describe_volumes(Filters=[{"Name": "tag:clawd-role", "Values": ["data"]}])["Volumes"]
+    return {tag["Value"]: volume for volume in found for tag in volume["Tags"] if tag["Key"] == "clawd-slot"}
+
+
+def write(path: pathlib.Path, text: str, mode: int = 0o644) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+    path.chmod(mode)
+
+
+def boot(instance: str) -> None:
+    """Does what cloud-init does with the user data, on a machine with the real systemd and AWS CLI, and runs node.sh there."""
+    [described] = mock.client("ec2").describe_instances(InstanceIds=[instance])["Reservations"][0]["Instances"]
+    zone, root, config = described["Placement"]["AvailabilityZone"], WORK / "machine", user_data()
+    aws.values |= {"instance-id": instance, "placement/availability-zone": zone}
+    for command in (
+        "link add eth0 type veth peer name wire",
+        f"address add {described['PrivateIpAddress']}/16 dev eth0",
+        "link set eth0 up",
+        "link set wire up",
+    ):
+        run("ip", *command.split())
+
+    for entry in config["write_files"]:
+        write(root / entry["path"].lstrip("/"), entry["content"], int(entry["permissions"], 8))
+    write(root / "runcmd", "\n".join(shlex.join(command) for command in config["runcmd"]))
+    environment = {**mock.ENVIRONMENT, "IMDS": mock.URL, "PAUSE": "1"}
+    write(
+        root / "etc/systemd/system.conf",
+        "[Manager]\nDefaultEnvironment=" + " ".join(f"{key}={value}" for key, value in environment.items()),
+    )
+    write(root / "usr/local/bin/aws", f'#!/bin/sh\nexec {AWS} "$@"\n', 0o755)
+    # The database of rpm is empty on this machine, and systemd reads only one directory.
+    write(
+        root / "usr/local/bin/rpm",
+        '#!/bin/sh\n/usr/bin/rpm --nodeps "$@" && cp /usr/lib/systemd/system/clawd.service /etc/systemd/system/\n',
+        0o755,
+    )
+    write(root / "test.env", f"VOLUME={volumes()[zone + '-0']['VolumeId']} SLOT={zone}-0 BACKUPS={output('backups')}\n")
+    run(ROOT / "scripts/with-systemd.sh", root, ROOT / "terraform/test/apply/node.sh", env={**os.environ, "KEEP_NETWORK": "yes"})
+
+
+run("ip", "link", "set", "lo", "up")
+os.environ |= {"MOTO_IAM_LOAD_MANAGED_POLICIES": "true"}
+aws = mock.Mock()
+for directory in ("modules", "examples"):
+    shutil.copytree(
+        ROOT / "terraform" / directory,
+        WORK / "terraform" / directory,
+        ignore=shutil.ignore_patterns(".terraform*", "*.tfstate*", "*.tfvars*", "credentials"),
+    )
+(WORK / "plugins").mkdir()
+(WORK / "plugins/terraform-provider-aws").symlink_to(PROVIDER)
+write(WORK / "terraform.rc", f'provider_installation {{\n  dev_overrides {{ "hashicorp/aws" = "{WORK}/plugins" }}\n}}\n')
+[package] = (WORK / "dist").glob("*.rpm")
+variables: dict[str, object] = {"api_cidrs": ["203.0.113.7/32"], "package": str(WORK / "earlier.rpm"), "gateways": {"sidecar": 8088}}
+write(WORK / "earlier.rpm", "an earlier version")
+
+step("apply")
+run(ROOT / "terraform/credentials", EXAMPLE / "credentials", "--nodes-per-zone", 2, "--host", f"*.elb.{mock.REGION}.amazonaws.com", *ZONES)
+terraform("get")
+apply(size={"min": 3, "max": 6})
+template = mock.launch_template(group())
+assert (
+    len(group()["Instances"]) == 3
+    and len(volumes()) == 6
+    and template["InstanceType"] == "t3.medium"
+    and template["ImageId"].startswith("ami-")
+)
+assert all({"Key": "project", "Value": "clawd"} in tags["Tags"] for tags in template["TagSpecifications"]), (
+    "default_tags do not reach the instances"
+)
+[balancer] = mock.client("elbv2").describe_load_balancers()["LoadBalancers"]
+assert {
+    listener["Port"] for listener in mock.client("elbv2").describe_listeners(LoadBalancerArn=balancer["LoadBalancerArn"])["Listeners"]
+} == {443, 8088}
+key = (EXAMPLE / "credentials/admin.key").read_text().strip()
+assert run("bash", "-c", output("environment") + '; echo "$CLAWD_ADDR $OPENCLAW_API_KEY"').split() == [
+    f"https://{balancer['DNSName']}",
+    key,
+]
+assert key not in (EXAMPLE / "terraform.tfstate").read_text()
+
+step("a smaller size.max is refused while a node uses a slot that it would remove")
+instance, last = group()["Instances"][0]["InstanceId"], volumes()[f"{ZONES[0]}-1"]["VolumeId"]
+mock.client("ec2").attach_volume(VolumeId=last, InstanceId=instance, Device="/dev/sdf")
+apply(size={"min": 3, "max": 3}, fails_with=f"volumes that nodes still use ({last})")
+mock.client("ec2").detach_volume(VolumeId=last, InstanceId=instance, Device="/dev/sdf")
+
+step("upgrade while an alarm is raised")
+mock.client("cloudwatch").set_alarm_state(AlarmName="clawd-node-not-ready", StateValue="ALARM", StateReason="a node is not ready")
+apply(package=str(package), size={"min": 1, "max": 6}, policies=[POLICY])
+[refresh] = aws.calls["StartInstanceRefresh"]
+assert refresh["Preferences.MaxHealthyPercentage"] == "100", "the old instance must release its volume first"
+
+step("boot a node")
+[instance] = group()["Instances"]
+boot(instance["InstanceId"])
+
+step("destroy")
+for volume in volumes().values():
+    for attachment in volume["Attachments"]:  # AWS does this when the instance ends
+        mock.client("ec2").detach_volume(VolumeId=volume["VolumeId"], InstanceId=attachment["InstanceId"], Device=attachment["Device"])
+terraform("destroy", "-auto-approve", "-input=false", "-parallelism=30")
+assert (
+    not volumes()
+    and not mock.client("s3").list_buckets()["Buckets"]
+    and not mock.client("autoscaling").describe_auto_scaling_groups()["AutoScalingGroups"]
+)
+print(f"terraform-apply-test: {passed} passed, 0 failed")
