@@ -2,8 +2,7 @@
 
 NFPM_VERSION := v2.45.0 # later ones need modules that the Go proxy does not have
 NFPM = $$(scripts/tool.sh nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm $(strip $(NFPM_VERSION)))
-HELM_VERSION := v4.3.1
-HELM = $$(scripts/tool.sh helm helm.sh/helm/v4/cmd/helm $(HELM_VERSION))
+HELM = $$(scripts/conda-tool.sh helm kubernetes-helm 4.2.0)
 
 ##@ Ship
 
@@ -11,15 +10,25 @@ HELM = $$(scripts/tool.sh helm helm.sh/helm/v4/cmd/helm $(HELM_VERSION))
 package: ## dist/*.deb and *.rpm for amd64 and arm64, with checksums
 	@nfpm=$(NFPM); scripts/package.sh "$$nfpm" '$(VERSION)' '$(LDFLAGS)'
 
-package-test: package ## Install, start, upgrade and remove the deb and rpm packages, with lintian and systemd checks (root)
+package-test: package systemd-test ## Install, start, upgrade and remove the deb and rpm packages, with lintian and systemd checks (root)
 	@nfpm=$(NFPM); scripts/package-test.sh "$$nfpm" '$(LDFLAGS)'
+
+.PHONY: systemd-test
+systemd-test: build ## Crash a node under the real systemd, with the unit of the packages (root)
+	@scripts/systemd-test.sh bin/clawd
 
 .PHONY: package-short
 package-short: ## The same, only for the package format of this machine
 	@PACKAGE_ARCHS=$$(dpkg --print-architecture) $(MAKE) package-test
 
-deploy-test: ## Lint and render the Helm chart; check the compose file and the bill of materials
+.PHONY: deploy-check helm-test
+deploy-test: deploy-check helm-test ## Both of the following
+
+deploy-check: ## Lint and render the Helm chart; check the compose file, the sidecar's examples and the bill of materials
 	@helm=$(HELM); scripts/deploy-test.sh "$$helm"
+
+helm-test: build ## Install, upgrade, scale and restore the chart against a real API server (root)
+	@helm=$(HELM); deploy/helm/test/run.sh "$$helm"
 
 .PHONY: aws-test
 aws-test: ## Nodes find each other by EC2 tag, with a local substitute for EC2

@@ -57,6 +57,9 @@ def certificates(work: pathlib.Path, name: str) -> None:
     assert {item["key"] for item in volumes["secrets"]["secret"]["items"]} == {"gossip.key", "admin.key", "ca.crt"}
     [endpoint] = next(doc for doc in docs if doc["kind"] == "ServiceMonitor")["spec"]["endpoints"]
     assert endpoint["scheme"] == "https" and endpoint["authorization"]["credentials"] == {"name": "m", "key": "key"}
+    assert endpoint["relabelings"][0]["replacement"] == "clawd-prod", "the alerts do not select this job"
+    scrapers = next(doc for doc in docs if doc["kind"] == "NetworkPolicy")["spec"]["ingress"][-1]
+    assert "namespaceSelector" in scrapers["from"][0] and scrapers["ports"] == [{"port": 8080, "protocol": "TCP"}], "Prometheus cannot reach the nodes"
 
 
 def gateways(work: pathlib.Path, name: str, ports: dict[str, int]) -> None:
@@ -69,7 +72,11 @@ def gateways(work: pathlib.Path, name: str, ports: dict[str, int]) -> None:
     of_pod = {port["name"]: port["containerPort"] for port in docs["StatefulSet"]["spec"]["template"]["spec"]["containers"][0]["ports"]}
     served = {port["port"]: of_pod[port["targetPort"]] for port in docs["Service"]["spec"]["ports"]}
     assert served == {port: port for port in ports.values()}, f"{name}: the service has {served}"
-    assert {port["port"] for port in docs["NetworkPolicy"]["spec"]["ingress"][1]["ports"]} == set(served), f"{name}: the network policy has other ports"
+    rules = docs["NetworkPolicy"]["spec"]["ingress"][1:]
+    assert {port["port"] for rule in rules for port in rule["ports"]} == set(served), f"{name}: the network policy has other ports"
+    if len(ports) > 1:  # the example of the sidecar
+        everybody = {port["port"] for rule in rules if {"podSelector": {}} in rule["from"] for port in rule["ports"]}
+        assert everybody == set(served) - {8080}, f"{name}: agents reach {everybody}"
 
 
 def scaling(work: pathlib.Path) -> None:

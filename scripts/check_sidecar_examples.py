@@ -1,6 +1,6 @@
 """Runs the examples in deploy/sidecar without an engine: check_sidecar_examples.py DIRECTORY, as deploy-test.sh has filled it.
 
-clawd gets the arguments, variables and configuration of each example, with free ports of loopback and with a local model in place of the providers.
+clawd gets the arguments, variables and configuration of each example, with free ports and a local model in place of the providers.
 """
 
 import contextlib
@@ -15,6 +15,7 @@ import sys
 import tempfile
 import threading
 import time
+import urllib.error
 import urllib.request
 from collections.abc import Iterator
 
@@ -57,7 +58,9 @@ class Pod:
         return f"127.0.0.1:{self.ports[port]}"
 
     def mocks(self, upstreams: list[str]) -> None:
-        assert upstreams == [f"openai={self.model}", f"anthropic={self.model}"], f"the test would call {upstreams or 'the default providers'}"
+        assert upstreams == [f"openai={self.model}", f"anthropic={self.model}"], (
+            f"the test would call {upstreams or 'the default providers'}"
+        )
 
 
 def call(url: str, key: str = "", body: object = None) -> bytes:
@@ -90,14 +93,27 @@ def act_as_agent(pod: Pod, environment: dict[str, str]) -> None:
         call(pod.local(url), "sk-1", {"model": "m", "max_tokens": 4096})
 
 
+def refused(url: str, key: str = "", body: object = None) -> None:
+    try:
+        call(url, key, body)
+    except urllib.error.HTTPError as error:
+        assert error.code in (400, 401, 403, 404), f"{url}: {error}"
+    else:
+        raise AssertionError(f"the agent can call {url}")
+
+
 def billed(node: str, key: str, calls: int) -> None:
     items = json.loads(call(f"{node}/v1/agents/support-bot/usage", key))["items"]
     assert sum(item["input_tokens"] for item in items) == 100 * calls, f"{calls} calls were billed as {items}"
 
 
 def compose(pod: Pod) -> None:
-    services = yaml.safe_load((EXAMPLES / "compose.yaml").read_text())["services"]
-    assert services["agent"]["network_mode"] == "service:clawd" and "ports" not in services["clawd"]
+    example = yaml.safe_load((EXAMPLES / "compose.yaml").read_text())
+    services = example["services"]
+    # The agent's network has no route to the providers, and only the sidecar listens beyond the node's loopback address.
+    [network] = services["agent"]["networks"]
+    assert example["networks"][network]["internal"] and "network_mode" not in services["agent"] and "ports" not in services["clawd"]
+    assert [name for name in services["clawd"]["environment"] if name.endswith("_ADDR")] == ["CLAWD_SIDECAR_ADDR"]
     assert (EXAMPLES / services["clawd"]["build"]["context"] / services["clawd"]["build"]["dockerfile"]).exists()
     environment = {name: pod.local(value) for name, value in services["clawd"]["environment"].items()}
     pod.mocks(environment["CLAWD_SIDECAR_MODEL"].split(","))
@@ -106,6 +122,8 @@ def compose(pod: Pod) -> None:
     with clawd([*args, f"--data-dir={tempfile.mkdtemp(dir=WORK)}"], environment, f"{node}/readyz"):
         act_as_agent(pod, services["agent"]["environment"])
         billed(node, "", 2)
+        refused(pod.local("http://clawd:8088/v1/policies"))
+        refused(pod.local("http://clawd:8088/agent/other/openai/v1/chat/completions"), "sk-1", {"model": "m"})
 
 
 def helm(pod: Pod) -> None:
@@ -114,20 +132,30 @@ def helm(pod: Pod) -> None:
     (WORK / "local.yaml").write_text(yaml.safe_dump({**config, "join": [], "data_dir": tempfile.mkdtemp(dir=WORK)}))
     node = pod.local("https://clawd:8080")
     with clawd(["serve", f"--config={WORK}/local.yaml"], {}, f"{node}/readyz"):
-        key = json.loads(call(f"{node}/v1/keys", (WORK / "admin.key").read_text().strip(), {"role": "consumer", "name": "support-bot"}))["key"]
-        call(pod.local("https://clawd:8088/openai/v1/chat/completions"), f"{key}:sk-1", {"model": "m"})
-        billed(node, key, 1)
+        admin = (WORK / "admin.key").read_text().strip()
+        of_agent, of_sidecar = (
+            json.loads(call(f"{node}/v1/keys", admin, {"role": role, "agents": ["support-bot"]}))["key"] for role in ("agent", "consumer")
+        )
+        call(pod.local("https://clawd:8088/openai/v1/chat/completions"), f"{of_agent}:sk-1", {"model": "m"})
+        billed(node, admin, 1)
+        for key in ("", of_agent):
+            refused(f"{node}/v1/agents/support-bot/refund", key, {"tokens": 1})
         other = Pod(pod.model)
         other.ports["8080"] = pod.ports["8080"]
-        kubernetes(other, key)
-        billed(node, key, 3)
+        kubernetes(other, of_sidecar)
+        billed(node, admin, 3)
 
 
 def kubernetes(pod: Pod, key: str) -> None:
     spec = yaml.safe_load((EXAMPLES / "kubernetes.yaml").read_text())["spec"]["template"]["spec"]
     [sidecar], [agent] = spec["initContainers"], spec["containers"]
+    assert not spec["automountServiceAccountToken"] and "volumeMounts" not in agent and all("value" in entry for entry in agent["env"])
     [mount], [secret], probe = sidecar["volumeMounts"], sidecar["env"], sidecar["startupProbe"]["httpGet"]
-    assert sidecar["restartPolicy"] == "Always" and sidecar["livenessProbe"]["httpGet"] == probe and mount["name"] == spec["volumes"][0]["name"]
+    assert (
+        sidecar["restartPolicy"] == "Always"
+        and sidecar["livenessProbe"]["httpGet"] == probe
+        and mount["name"] == spec["volumes"][0]["name"]
+    )
     args = [pod.local(arg).replace(mount["mountPath"], str(WORK)) for arg in sidecar["args"]]
     pod.mocks([arg.removeprefix("--model=") for arg in args if arg.startswith("--model=")])
     with clawd(args, {secret["name"]: key}, pod.local(f"http://:{probe['port']}{probe['path']}")):

@@ -1,5 +1,5 @@
 # One static binary and the certificates of public authorities. Build from the root of the repository, after `make build`:
-#   docker build -f deploy/docker/Dockerfile -t clawd .
+#   docker build -f deploy/docker/Dockerfile -t clawd -t clawd:0.1.0 .
 FROM debian:12-slim AS roots
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && install -d -o 65532 -g 65532 -m 0750 /data
 
@@ -8,7 +8,7 @@ COPY --from=roots /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=roots --chown=65532:65532 /data /data
 COPY --chmod=0755 bin/clawd /clawd
 USER 65532:65532
-ENV CLAWD_DATA_DIR=/data
+ENV CLAWD_DATA_DIR=/data PATH=/
 VOLUME /data
 EXPOSE 8080 8081 7946/tcp 7946/udp
 HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 CMD ["/clawd", "healthcheck"]

@@ -1,5 +1,8 @@
-# An agent with a sidecar in its pod, next to the Helm release "clawd" (Kubernetes 1.29 or later). Only the sidecar has clawd's key:
+# An agent with a sidecar in its pod, next to the release "clawd" of helm-values.yaml (Kubernetes 1.29 or later):
+#   clawd key create --role consumer --agents support-bot
 #   kubectl create secret generic support-bot-clawd --from-literal=key=ock_… --from-file=ca.crt
+# The containers of a pod share its network, so the key protects the API: only the sidecar has it, and the agent has no token with which it could read
+# the secret. The network policy of the chart closes the peer port.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -9,12 +12,14 @@ spec:
     matchLabels: {app: support-bot}
   template:
     metadata:
-      labels: {app: support-bot}
+      labels: {app: support-bot, clawd-api: "true"}
     spec:
+      automountServiceAccountToken: false
+      securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       terminationGracePeriodSeconds: 60
       initContainers:
         - name: clawd
-          image: clawd
+          image: clawd:0.1.0
           restartPolicy: Always # starts before the agent and stops after it
           args:
             - sidecar
@@ -35,7 +40,7 @@ spec:
           resources:
             requests: {cpu: 20m, memory: 64Mi}
             limits: {memory: 512Mi}
-          securityContext: {runAsNonRoot: true, allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts: [{name: trust, mountPath: /trust, readOnly: true}]
       containers:
         - name: agent
@@ -43,6 +48,7 @@ spec:
           env:
             - {name: OPENAI_BASE_URL, value: "http://127.0.0.1:8088/openai/v1"}
             - {name: ANTHROPIC_BASE_URL, value: "http://127.0.0.1:8088/anthropic"}
+          securityContext: {runAsUser: 1000, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
       volumes:
         - name: trust
           secret: {secretName: support-bot-clawd, items: [{key: ca.crt, path: ca.crt}]}

@@ -1,9 +1,12 @@
+# docs/operate/kubernetes.md has the procedures. As a dependency, set `enabled: true`: the objects are then named RELEASE-clawd instead of RELEASE.
+fullnameOverride: ""
 # Nodes of the cluster.
 replicas: 3
 image:
   repository: clawd
   tag: "" # default: the chart's appVersion
   pullPolicy: IfNotPresent
+imagePullSecrets: []
 # Lines of the configuration, as `clawd serve --help` lists them with '_' for '-'. The cluster is called NAMESPACE-RELEASE unless `cluster` is set here.
 # A release that exists keeps its name; tools that render the chart without asking Kubernetes (helm template, Argo CD) need `cluster` for such a release.
 settings: {}
@@ -20,14 +23,46 @@ tls:
   elsewhere: false
 # Neither callers nor nodes are authenticated: for a trial, where the network policy is all that keeps others out.
 insecure: false
+# Lists with the fields of the API, which a job stores after each install, upgrade and rollback. A list that is null is not managed.
+policies: null
+pools: null
+prices: null
+apply:
+  prune: false # delete what is stored and missing from its list
+  # A secret with a key of the role operator. Default: admin.key of secrets.name, which must then be a key and not its hash.
+  keySecret: {name: "", key: key}
+  podAnnotations: {}
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 256Mi}
+  # For a client certificate, which extraEnv names in CLAWD_CLIENT_CERT_FILE and CLAWD_CLIENT_KEY_FILE.
+  extraVolumes: []
+  extraVolumeMounts: []
+# Scheduled backups, to s3://BUCKET/PREFIX or to a directory of extraVolumeMounts that all pods share. S3 takes its credentials from serviceAccount,
+# extraEnv or extraEnvFrom, and its region from AWS_REGION.
+backup:
+  to: ""
+  interval: 1h
+  retention: 168h
+# A new cluster starts from this backup, unless it is older than maxAge. Pods that have data ignore it.
+restore:
+  from: ""
+  maxAge: 24h
 storage:
   size: 10Gi
   className: ""
+# A node derives its memory bounds from the limit, which must be at least 256Mi.
 resources:
   requests: {cpu: 250m, memory: 512Mi}
   limits: {memory: 2Gi}
 service:
+  type: ClusterIP
   port: 8080
+  labels: {}
+  annotations: {}
+  loadBalancerClass: ""
+  loadBalancerSourceRanges: []
+  externalTrafficPolicy: ""
 # Further ports of the service; 0 = closed. The API keys, the certificate and the network policy of the API apply to them.
 gateways:
   sidecar: 0 # proxy for calls of language models, such as 8088; settings.sidecar_model lists its providers
@@ -36,11 +71,18 @@ gateways:
   envoy: 0 # rate limit service for Envoy, such as 8083
 networkPolicy:
   enabled: true
-  # Who may call the API and the gateways; default: pods of the same namespace.
+  # Who may call the API and the gateways; default: pods of the same namespace. An empty list admits everybody.
   clients:
     - podSelector: {}
+  # If set, these may call the gateways and not the API, and clients may call only the API.
+  gatewayClients: null
+  # Who may scrape the nodes if serviceMonitor is enabled.
+  monitoring:
+    - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
+      podSelector: {matchLabels: {app.kubernetes.io/name: prometheus}}
 serviceMonitor:
   enabled: false
+  labels: {} # those that your Prometheus selects, such as {release: prometheus}
   interval: 15s
   # An existing secret with an API key of role metrics (clawd key create --role metrics), which the cluster wants unless it is insecure.
   keySecret: {name: "", key: key}
@@ -56,3 +98,21 @@ dashboards:
   labels: {grafana_dashboard: "1"}
 nodeSelector: {}
 tolerations: []
+affinity: {}
+topologySpreadConstraints: null # default: over zones and hosts, where possible
+priorityClassName: ""
+podLabels: {}
+podAnnotations: {}
+podDisruptionBudget: {enabled: true, maxUnavailable: 1}
+terminationGracePeriodSeconds: 60
+# For IAM roles for service accounts or EKS Pod Identity. With a name and without create, the account must exist.
+serviceAccount: {create: false, name: "", annotations: {}}
+# These satisfy Pod Security "restricted". Where the platform assigns users, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+initContainers: []
+extraContainers: []

@@ -16,12 +16,21 @@ spec:
         - {port: 8081, protocol: TCP}
         - {port: 7946, protocol: TCP}
         - {port: 7946, protocol: UDP}
-    - from: {{- toYaml .Values.networkPolicy.clients | nindent 8 }}
-      ports:
-        - {port: 8080, protocol: TCP}
-        {{- range $gateway, $port := .Values.gateways }}{{ if $port }}
-        - {port: {{ $port }}, protocol: TCP}
-        {{- end }}{{ end }}
+    {{- $gateways := list }}
+    {{- range $port := values .Values.gateways | toStrings | sortAlpha }}{{ if atoi $port }}{{ $gateways = append $gateways (dict "port" (atoi $port) "protocol" "TCP") }}{{ end }}{{ end }}
+    {{- $api := list (dict "port" 8080 "protocol" "TCP") }}
+    {{- $separate := kindIs "slice" .Values.networkPolicy.gatewayClients }}
+    - {{ toJson (dict "from" .Values.networkPolicy.clients "ports" (concat $api (ternary list $gateways $separate))) }}
+    {{- /* A rule without peers or ports admits everybody. */}}
+    {{- if and .Values.networkPolicy.gatewayClients $gateways }}
+    - {{ toJson (dict "from" .Values.networkPolicy.gatewayClients "ports" $gateways) }}
+    {{- end }}
+    {{- if and .Values.serviceMonitor.enabled .Values.networkPolicy.monitoring }}
+    - {{ toJson (dict "from" .Values.networkPolicy.monitoring "ports" $api) }}
+    {{- end }}
+    {{- if include "clawd.limits" . }}
+    - {{ toJson (dict "from" (list (dict "podSelector" (dict "matchLabels" (include "clawd.applyLabels" . | fromYaml)))) "ports" $api) }}
+    {{- end }}
 {{- end }}
 {{- if .Values.prometheusRule.enabled }}
 ---
@@ -55,6 +64,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ include "clawd.name" . }}
   labels: {{- include "clawd.labels" . | nindent 4 }}
+  {{- with .Values.serviceMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
   selector:
     matchLabels: {{- include "clawd.labels" . | nindent 6 }}
@@ -62,6 +72,10 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval | quote }}
+      {{- if not (hasPrefix "clawd" (include "clawd.name" .)) }}
+      # The alerts select jobs whose names begin with clawd.
+      relabelings: [{action: replace, targetLabel: job, replacement: clawd-{{ include "clawd.name" . }} }]
+      {{- end }}
       {{- if .Values.tls.secretName }}
       scheme: https
       tlsConfig: {{- toYaml .Values.serviceMonitor.tlsConfig | nindent 8 }}

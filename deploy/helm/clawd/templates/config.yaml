@@ -13,6 +13,12 @@
 {{- $taken = append $taken (int $port) }}
 {{- $_ := set $config (printf "%s_addr" $gateway) (printf "0.0.0.0:%d" (int $port)) }}
 {{- end }}{{ end }}
+{{- with .Values.backup }}{{ if .to }}
+{{- $config = merge $config (dict "backup_to" .to "backup_interval" .interval "backup_retention" .retention) }}
+{{- end }}{{ end }}
+{{- with .Values.restore }}{{ if .from }}
+{{- $config = merge $config (dict "restore_from" .from "restore_max_age" .maxAge) }}
+{{- end }}{{ end }}
 {{- if .Values.secrets.name }}
 {{- $_ := set $config "gossip_key_file" "/secrets/gossip.key" }}
 {{- $_ := set $config "admin_key_file" "/secrets/admin.key" }}

@@ -1,4 +1,15 @@
+{{- if not (hasKey .Values "podDisruptionBudget") }}
+{{- fail "--reuse-values has dropped the defaults of this version of the chart: use --reset-then-reuse-values" }}
+{{- end }}
 {{- $certificates := and .Values.secrets.name (eq .Values.secrets.authentication "certificates") }}
+{{- $name := include "clawd.name" . }}
+{{- /* Kubernetes would refuse the StatefulSet after Helm has changed the other objects, and would not name a remedy. */}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $size := (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
+{{- if ne (include "clawd.mebibytes" $size) (include "clawd.mebibytes" $.Values.storage.size) }}
+{{- fail (printf "storage.size: the StatefulSet has %s and cannot change it: first extend the volumes, as 'Larger volumes' in docs/operate/kubernetes.md describes" $size) }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -12,13 +23,22 @@ spec:
     matchLabels: {{- include "clawd.labels" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "clawd.labels" . | nindent 8 }}
+      labels: {{- toYaml (merge (include "clawd.labels" . | fromYaml) .Values.podLabels) | nindent 8 }}
       annotations:
         checksum/config: {{ include (print $.Template.BasePath "/config.yaml") . | sha256sum }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 60
-      securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      {{- include "clawd.pod" . | nindent 6 }}
+      {{- with .Values.serviceAccount }}{{ if or .create .name }}
+      serviceAccountName: {{ .name | default $name | quote }}
+      {{- end }}{{ end }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      {{- with .Values.affinity }}
+      affinity: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- if kindIs "slice" .Values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{- toYaml .Values.topologySpreadConstraints | nindent 8 }}
+      {{- else }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
@@ -30,15 +50,13 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- include "clawd.labels" . | nindent 14 }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
+      {{- with .Values.initContainers }}
+      initContainers: {{- toYaml . | nindent 8 }}
       {{- end }}
       containers:
         - name: clawd
-          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+          image: {{ include "clawd.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [serve, --config, /config/clawd.yaml]
           env:
@@ -52,6 +70,14 @@ spec:
             - {name: CLAWD_PEER_CERT_FILE, value: /peer/peer.crt}
             - {name: CLAWD_PEER_KEY_FILE, value: /peer/peer.key}
             {{- end }}
+            {{- include "clawd.clientEnv" (dict "Values" .Values "address" "127.0.0.1:8080") | nindent 12 }}
+            {{- if .Values.secrets.name }}
+            - {name: OPENCLAW_API_KEY_FILE, value: /secrets/admin.key}
+            {{- end }}
+            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+          {{- with .Values.extraEnvFrom }}
+          envFrom: {{- toYaml . | nindent 12 }}
+          {{- end }}
           ports:
             - {name: http, containerPort: 8080}
             - {name: rows, containerPort: 8081}
@@ -64,7 +90,7 @@ spec:
           livenessProbe: {httpGet: {path: /livez, port: http{{ if .Values.tls.secretName }}, scheme: HTTPS{{ end }}}, periodSeconds: 10, failureThreshold: 3}
           readinessProbe: {httpGet: {path: /readyz, port: http{{ if .Values.tls.secretName }}, scheme: HTTPS{{ end }}}, periodSeconds: 2, failureThreshold: 2}
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: config, mountPath: /config, readOnly: true}
@@ -79,6 +105,8 @@ spec:
             {{- if .Values.tls.secretName }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+        {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
         - name: config
           configMap: {name: {{ include "clawd.name" . | quote }} }
@@ -104,6 +132,7 @@ spec:
         - name: tls
           secret: {secretName: {{ .Values.tls.secretName | quote }}, defaultMode: 0440}
         {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
@@ -112,6 +141,7 @@ spec:
         storageClassName: {{ . }}
         {{- end }}
         resources: {requests: {storage: {{ .Values.storage.size | quote }} }}
+{{- if .Values.podDisruptionBudget.enabled }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -119,6 +149,18 @@ metadata:
   name: {{ include "clawd.name" . }}
   labels: {{- include "clawd.labels" . | nindent 4 }}
 spec:
-  maxUnavailable: 1
+  maxUnavailable: {{ .Values.podDisruptionBudget.maxUnavailable }}
   selector:
     matchLabels: {{- include "clawd.labels" . | nindent 6 }}
+{{- end }}
+{{- if .Values.serviceAccount.create }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ .Values.serviceAccount.name | default $name | quote }}
+  labels: {{- include "clawd.labels" . | nindent 4 }}
+  {{- with .Values.serviceAccount.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+{{- end }}
