@@ -3,10 +3,12 @@ package api
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
@@ -30,6 +32,8 @@ type Cluster interface {
 	// Backup writes a checkpoint of the store into a new or empty directory of the node. Errors: ErrConflict (it is not
 	// empty), ErrInvalid (field directory), ErrUnavailable.
 	Backup(ctx context.Context, directory string) (wire.BackupResponse, error)
+	// WriteBackup writes a checkpoint of the store to w as an archive. Errors: ErrUnavailable.
+	WriteBackup(ctx context.Context, w io.Writer) error
 	// Pulses returns the name of the node, its samples with a number above after, oldest first and at most a few hundred,
 	// and a channel that is closed when the next one exists. all adds the sums of the cluster, for which the first call
 	// waits up to half a second. The samples are read-only.
@@ -48,6 +52,7 @@ func (c cluster) routes() []route {
 		{http.MethodGet, "/v1/cluster/gossip-keys", access.Operate, c.gossipKeys},
 		{http.MethodPost, "/v1/cluster/gossip-keys", access.Operate, c.rotateGossipKey},
 		{http.MethodPost, "/v1/backup", access.Operate, c.backUp},
+		{http.MethodPost, "/v1/backup/archive", access.Govern, c.sendBackup}, // it has the data of all tenants
 	}
 }
 
@@ -126,4 +131,22 @@ func (c cluster) backUp(w http.ResponseWriter, r *http.Request) error {
 	auditAs(w, body.Directory, "")
 	answer, err := c.Backup(r.Context(), filepath.Clean(body.Directory))
 	return respond(w, http.StatusOK, answer, err)
+}
+
+// backupPatience is how long the caller of a backup may pause, for example to pass a part on to S3.
+const backupPatience = 5 * time.Minute
+
+// sendBackup answers POST /v1/backup/archive. An error after the first byte closes the connection.
+func (c cluster) sendBackup(w http.ResponseWriter, r *http.Request) error {
+	if err := nothingElse(w, r); err != nil {
+		return err
+	}
+	// The checkpoint of a large store can take longer than an ordinary response. The writer of a test has no deadlines.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
+	out := &lateHeader{w: w, contentType: "application/gzip", piece: backupPatience}
+	err := c.WriteBackup(r.Context(), out)
+	if out.gone {
+		return context.Canceled
+	}
+	return err
 }

@@ -581,6 +581,15 @@ func (d *double) Backup(_ context.Context, directory string) (wire.BackupRespons
 	return wire.BackupResponse{Directory: directory, Bytes: 4096, Files: 3}, err
 }
 
+func (d *double) WriteBackup(_ context.Context, w io.Writer) error {
+	leave, err := d.enter(true)
+	defer leave()
+	if err == nil {
+		_, err = io.WriteString(w, "archive")
+	}
+	return err
+}
+
 func (d *double) Merge(_ context.Context, r api.PeerRequest) ([]byte, error) {
 	leave, err := d.enter(true)
 	defer leave()

@@ -1640,6 +1640,22 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/backup/archive:
+    post:
+      operationId: backupArchive
+      tags: [cluster]
+      summary: Download a consistent checkpoint of this node's store, with the data of all tenants. Needs the role admin.
+      responses:
+        "200":
+          description: An archive for `clawd restore`. If the node fails meanwhile, it closes the connection before the end.
+          content:
+            application/gzip: {}
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /v1/keys:
     get:
       operationId: listAPIKeys

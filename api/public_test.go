@@ -271,6 +271,7 @@ func TestCluster(t *testing.T) {
 			`{"type":"about:blank","title":"Conflict","status":409,"detail":"conflict: not reached: n2",…`,
 		},
 		{"POST /v1/backup", `{"directory":"/var/backups/clawd/"}`, nil, 200, `{"directory":"/var/backups/clawd","bytes":4096,"files":3}`},
+		{"POST /v1/backup/archive", "", nil, 200, "archive"},
 		{"GET /openapi.yaml", "", nil, 200, "openapi: 3.1.0\n…"},
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -94,6 +95,16 @@ func (c *Cluster) RotateGossipKey(ctx context.Context, key string, withoutAbsent
 func (c *Client) Backup(ctx context.Context, directory string) (BackupInfo, error) {
 	var out BackupInfo
 	return out, c.t.json(ctx, call{method: http.MethodPost, path: "/v1/backup", slow: true}, wire.BackupRequest{Directory: directory}, &out)
+}
+
+// BackupArchive returns a consistent copy of the node's store as an archive for `clawd restore`. The caller closes it; a
+// read error means that the archive is incomplete. It needs the role admin. Only ctx limits its duration.
+func (c *Client) BackupArchive(ctx context.Context) (io.ReadCloser, error) {
+	resp, err := c.t.stream(ctx, call{method: http.MethodPost, path: "/v1/backup/archive"})
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
 }
 
 // Health checks whether a node is alive and ready.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
@@ -26,7 +25,7 @@ func (n *Node) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(vectors) == 0 && len(n.options.Join) > 0 {
+	if len(vectors) == 0 && n.founding == nil && (len(n.options.Join) > 0 || n.options.Backups.RestoreFrom != "") {
 		n.group.Go("bootstrap", n.beginFromPeers)
 		return nil
 	}
@@ -44,6 +43,10 @@ func (n *Node) begin(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := n.checkFounding(); err != nil {
+		return err
+	}
+	hasPeers = hasPeers && (n.founding == nil || !n.restored) // the first node of a new cluster has nobody to catch up with
 	err = n.openReplica()
 	if err == nil && hasPeers && n.exchange.WasForgotten(ctx, n.replica.Peers.IdlePage(n.now())) {
 		err = errors.Join(ErrForgotten, n.markForgotten()) // Open starts a new node, before this one has answered a call
@@ -52,10 +55,8 @@ func (n *Node) begin(ctx context.Context) error {
 		n.forgotten = errors.Is(err, ErrForgotten)
 		return err
 	}
-	if n.restored {
-		if err := os.Remove(restoredMark(n.options.DataDir)); err != nil {
-			return err
-		}
+	if err := n.finishRestore(); err != nil {
+		return err
 	}
 	n.catchUp = hasPeers
 	n.startServing()
@@ -71,8 +72,14 @@ func (n *Node) beginFromPeers(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) loadAndBegin(ctx context.Context) error {
-	loaded, err := n.newBootstrap().Run(ctx)
+func (n *Node) loadAndBegin(ctx context.Context) (err error) {
+	bootstrap, loaded := n.newBootstrap(), false
+	if len(n.options.Join) > 0 {
+		loaded, err = bootstrap.Run(ctx)
+	}
+	if !loaded && err == nil && ctx.Err() == nil && n.options.Backups.RestoreFrom != "" {
+		loaded, err = n.restoreFirst(ctx, bootstrap.Run)
+	}
 	if errors.Is(err, api.ErrGone) {
 		err = errors.Join(ErrForgotten, n.markForgotten())
 	}
@@ -83,6 +90,9 @@ func (n *Node) loadAndBegin(ctx context.Context) error {
 		return err
 	}
 	if err := n.openReplica(); err != nil {
+		return err
+	}
+	if err := n.finishRestore(); err != nil {
 		return err
 	}
 	n.catchUp = loaded
@@ -178,7 +188,8 @@ func (n *Node) openReplica() error {
 			Store: n.store, Default: n.options.DefaultPolicy,
 			Idle: t.idle, ForgetAfter: t.forgetAfter, ReleaseAfter: t.releaseAfter,
 			MergeInterval: n.options.mergeInterval(), ResidentCells: n.options.HotAgents, Seed: randomID(), Refill: n.refill,
-			Setting: n.service.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin,
+			WaitingBytes: int(memoryDefaults().MaxHeldBytes), // the same share of the memory
+			Setting:      n.service.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin,
 		}, now)
 	})
 	if err != nil {
@@ -211,6 +222,7 @@ func (n *Node) startLoops() {
 		{"file admins", n.service.FileAdminLoop},
 		{"quota recount", n.service.RecountLoop},
 		{"webhook", n.webhook.Run},
+		{"backups", n.backupLoop},
 		{"activity samples", func(ctx context.Context) error { // also while nobody watches: the console shows the last minutes
 			return task.Every(ctx, telemetry.SampleInterval, n.state.NewSampler().Sample)
 		}},

@@ -68,7 +68,7 @@ func (p public) Backup(_ context.Context, directory string) (wire.BackupResponse
 		return wire.BackupResponse{}, err
 	}
 	began := p.n.options.Now()
-	m, err := p.n.store.Backup(directory)
+	m, err := p.n.store.BackupAt(directory, began)
 	switch {
 	case errors.Is(err, storage.ErrNotEmpty):
 		return wire.BackupResponse{}, fmt.Errorf("%w: %w", api.ErrConflict, err)

@@ -14,6 +14,9 @@ import (
 // openStore opens the data directory. A corrupt one is moved aside when the options allow it, so that the node starts as
 // a new one and loads everything from a peer; rebuilt reports that this happened.
 func openStore(o Options, certified crdt.NodeID, hooks storage.Options) (store *storage.Store, rebuilt bool, err error) {
+	if err := replaceStore(o); err != nil {
+		return nil, false, err
+	}
 	if err := setForgottenAside(o, certified); err != nil {
 		return nil, false, err
 	}

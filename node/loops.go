@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -36,6 +37,7 @@ func (n *Node) tickLoop(ctx context.Context) error {
 		n.clusterID.Follow(now)
 		clock.Tick(time.Duration(now.Wall-last.Wall)*time.Millisecond, time.Duration(now.Mono-last.Mono))
 		last = now
+		n.noteBlockedUDP()
 		alive, silent := n.peers.Count()
 		if alive == 0 && silent > 0 {
 			n.health.Degrade(health.ReasonAlone, fmt.Sprintf("none of the %d other members is in reach", silent))
@@ -43,6 +45,15 @@ func (n *Node) tickLoop(ctx context.Context) error {
 			n.health.Degrade(health.ReasonAlone, "")
 		}
 	})
+}
+
+func (n *Node) noteBlockedUDP() {
+	note := ""
+	if names := n.membership.WithoutUDP(); len(names) > 0 {
+		note = "gossip reaches " + strings.Join(names, ", ") + " over TCP but not over UDP, so live members may be shown as failed: " +
+			"open the gossip port for UDP in both directions"
+	}
+	n.health.Note(health.ReasonUDP, note)
 }
 
 // collectLoop deletes idle rows, the rows of ended runs, and old registers. It pauses after

@@ -114,6 +114,7 @@ var matrix = map[string]attempt{
 	"GET /v1/cluster/gossip-keys":  {"/v1/cluster/gossip-keys", "", operators, wholeTenant},
 	"POST /v1/cluster/gossip-keys": {"/v1/cluster/gossip-keys", `{"key":"c2hvcnQ="}`, operators, wholeTenant},
 	"POST /v1/backup":              {"/v1/backup", `{}`, operators, wholeTenant},
+	"POST /v1/backup/archive":      {"/v1/backup/archive?x=1", "", admins, wholeTenant},
 	"GET /v1/keys":                 {"/v1/keys", "", issuers, filtered},
 	"POST /v1/keys":                {"/v1/keys", `{"role":"king"}`, issuers, nameless},
 	"POST /v1/keys/{id}/rotate":    {"/v1/keys/SHAREDKEY/rotate", "", issuers, named},

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/node/flush"
+	"github.com/openclaw/clawd/node/memlimit"
 	"github.com/openclaw/clawd/node/peering"
 	"github.com/openclaw/clawd/node/telemetry"
 )
@@ -22,6 +23,8 @@ type metrics struct {
 }
 
 func newMetrics(r *telemetry.Registry) *metrics {
+	r.Gauge("clawd_memory_limit_bytes", "Memory limit of the control group, or else memory of the machine; 0 if unknown.").
+		Set(float64(memlimit.Bytes()))
 	return &metrics{
 		Metrics: peering.NewMetrics(r),
 		flushes: flush.NewMetrics(r),

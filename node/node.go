@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/mlrefill"
 	"github.com/openclaw/clawd/node/auditlog"
+	"github.com/openclaw/clawd/node/backup"
 	"github.com/openclaw/clawd/node/flush"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/listener"
@@ -68,8 +69,11 @@ type Node struct {
 	catchUp   bool       // pull missing rows before being ready
 	forgotten bool       // a peer reported during the start that this node was forgotten
 
-	restored    bool // the store comes from a backup, and no node has started on it since
-	newIdentity bool // the node that wrote the backup runs: take another identity
+	restored    bool             // the store comes from a backup, and no node has started on it since
+	newIdentity bool             // the node that wrote the backup runs: take another identity
+	founding    *founding        // nil unless this node begins a new cluster from a backup
+	backups     *backup.Schedule // nil without scheduled backups
+	checkpoints atomic.Int32     // archives that are being written
 	replica     *replica.Replica
 	refill      *refill.Controller
 	model       *mlrefill.Model

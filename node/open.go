@@ -85,10 +85,7 @@ func (n *Node) openStore() error {
 	}
 	n.disk.Watch(n.store)
 	n.forgetFailure()
-	if n.restored, err = isRestored(n.options.DataDir); err == nil && n.restored {
-		err = takeOver(n.store, n.options, n.certified, n.newIdentity)
-	}
-	if err != nil {
+	if err := errors.Join(n.openBackups(), n.adoptRestored(n.certified)); err != nil {
 		return err
 	}
 	if n.id, err = identify(n.store, n.options, n.certified, n.options.Now()); err != nil {
@@ -300,16 +297,11 @@ func (n *Node) servePublic(s *sockets) error {
 		})
 	}
 	if n.options.TLS.Used() {
-		certs, err := listener.LoadCertificates(n.options.TLS, listener.PublicConfig)
-		if err != nil {
+		if err := n.encrypt(s, o); err != nil {
 			return err
 		}
-		n.certs = certs
-		s.http = certs.Wrap(s.http, n.options.Patience.Header)
-		if s.admin != nil {
-			s.admin = certs.Wrap(s.admin, n.options.Patience.Header)
-		}
 	}
+	n.exportCertificates()
 	if n.certs != nil || n.peerCerts != nil || n.options.AdminKeyFile != "" {
 		n.group.Go("files", n.reloadLoop)
 	}

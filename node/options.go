@@ -78,7 +78,7 @@ type Options struct {
 	// AdvertiseHTTP, AdvertisePeer and AdvertiseGossip are the host:port that others use if they
 	// differ from the listener (NAT, containers, 0.0.0.0). AdvertiseGossip needs an IP address.
 	// Without a port, that of the listener is used. Default: the address of the listener; for an
-	// unspecified host (0.0.0.0, ::) the first private address of the machine.
+	// unspecified host (0.0.0.0, ::) a private address of the machine that is not a container bridge.
 	AdvertiseHTTP   string
 	AdvertisePeer   string
 	AdvertiseGossip string
@@ -189,7 +189,8 @@ type Options struct {
 	SyncWait time.Duration
 
 	// HotAgents is the number of buckets in memory, about 200 B each; the others are read from the
-	// store. Default 1 000 000.
+	// store. Default 1 000 000. With less than 2 GiB of memory, this default and those of CacheBytes,
+	// HeapHeadroom and MaxHeldBytes are lower: see package memlimit.
 	HotAgents int
 	// PeerRows is how many rows per second each peer may push. This node pulls further rows at its
 	// own pace. Default 500 000.
@@ -217,6 +218,9 @@ type Options struct {
 	// Patience has the timeouts of HTTPAddr and AdminAddr. Patience.Answer applies to other nodes,
 	// too.
 	Patience Patience
+
+	// Backups has the schedule of backups, and the backup with which a new cluster begins. Default none.
+	Backups Backups
 
 	// AutoRebuild permits a node with a corrupt store to move it aside, take a new identity and load
 	// everything from a peer. This needs Join. Default false: the node does not start.
@@ -268,14 +272,15 @@ func (o Options) WithDefaults() Options {
 	orDefault(&o.AuditInterval, DefaultAuditInterval)
 	orDefault(&o.DrainTimeout, DefaultDrainTimeout)
 	orDefault(&o.SyncWait, DefaultSyncWait)
-	orDefault(&o.HotAgents, DefaultHotAgents)
+	memory := memoryDefaults()
+	orDefault(&o.HotAgents, memory.HotAgents)
 	orDefault(&o.PeerRows, DefaultPeerRows)
-	orDefault(&o.CacheBytes, DefaultCacheBytes)
-	orDefault(&o.HeapHeadroom, DefaultHeapHeadroom)
+	orDefault(&o.CacheBytes, memory.CacheBytes)
+	orDefault(&o.HeapHeadroom, memory.HeapHeadroom)
 	orDefault(&o.MaxConnections, DefaultMaxConnections)
 	orDefault(&o.MaxWatchers, DefaultMaxWatchers)
-	orDefault(&o.MaxHeldBytes, DefaultMaxHeldBytes)
-	o.Patience = o.Patience.WithDefaults()
+	orDefault(&o.MaxHeldBytes, memory.MaxHeldBytes)
+	o.Patience, o.Backups = o.Patience.WithDefaults(), o.Backups.WithDefaults()
 	if reflect.ValueOf(o.DefaultPolicy).IsZero() {
 		o.DefaultPolicy = SeedPolicy()
 	}
@@ -374,6 +379,7 @@ func (o Options) Validate() error {
 	} else if o.OTLPEndpoint != "" && (u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
 		c.add("otlp endpoint %q is not an http or https URL", u.Redacted())
 	}
+	o.Backups.Check(c.add)
 	if err := o.Webhook.Validate(); err != nil {
 		c.add("%v", err)
 	}

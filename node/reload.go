@@ -26,29 +26,18 @@ func (n *Node) Reload() error {
 		}
 		errs = append(errs, err)
 	}
+	n.checkCertificates()
 	return errors.Join(append(errs, n.loadAdminKeys())...)
 }
 
-// warnOfEnd logs certificates that expire soon, once a day.
-func (n *Node) warnOfEnd() {
-	now := n.options.Now()
-	for listener, c := range map[string]*listener.Certificates{"http": n.certs, "peer": n.peerCerts} {
-		if c != nil && c.Ends().Sub(now) < certNotice {
-			n.log.Warn("a certificate expires soon: renew its file; the node reloads it while it runs",
-				"listener", listener, "file", c.Files.Cert, "valid_until", c.Ends().UTC().Format(time.RFC3339))
-		}
-	}
-}
-
-// certNotice is how long before its end a certificate is warned of.
-const certNotice = 30 * 24 * time.Hour
-
 func (n *Node) reloadLoop(ctx context.Context) error {
-	warned := time.Time{}
+	warned := n.options.Now() // the start has logged it
 	return task.Every(ctx, certInterval, func() {
 		if now := n.options.Now(); now.Sub(warned) >= 24*time.Hour {
 			warned = now
-			n.warnOfEnd()
+			if note := n.checkCertificates(); note != "" {
+				n.log.Warn(note + "; the node reloads the file while it runs")
+			}
 		}
 		if err := n.Reload(); err != nil {
 			n.log.Error("cannot reload a file; the previous content stays in use", "error", err)

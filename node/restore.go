@@ -1,8 +1,8 @@
 package node
 
 import (
+	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,18 +18,12 @@ import (
 // learns from its peers what happened since. It may be another node than the
 // one that wrote the backup: see takeOver.
 func Restore(backup, dataDir string, progress func(done float64)) error {
-	if err := os.MkdirAll(dataDir, 0o750); err != nil {
-		return fmt.Errorf("the data directory cannot be used: %w", err)
-	}
-	m, err := storage.Restore(backup, storeDir(dataDir), progress)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(restoredMark(dataDir), []byte(m.Node), 0o600)
+	_, err := RestoreWith(context.Background(), RestoreOptions{Source: backup, DataDir: dataDir, Progress: progress})
+	return err
 }
 
 // restoredMark is a file that exists if the store comes from a backup and no node has started on
-// it since. It names the node that wrote the backup.
+// it since.
 func restoredMark(dataDir string) string { return filepath.Join(dataDir, "restored") }
 
 // isRestored reports whether the store of a data directory was restored from a backup and not

@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"github.com/openclaw/clawd/node/memlimit"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -53,4 +54,11 @@ func (t tuning) withDefaults(drain time.Duration) tuning {
 		t.openStore = storage.OpenPebble
 	}
 	return t
+}
+
+// memoryDefaults are the defaults of the options that determine the memory, for the limit of this process.
+func memoryDefaults() memlimit.Bounds {
+	return memlimit.Bounds{
+		HotAgents: DefaultHotAgents, CacheBytes: DefaultCacheBytes, HeapHeadroom: DefaultHeapHeadroom, MaxHeldBytes: DefaultMaxHeldBytes,
+	}.Within(memlimit.Bytes())
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -45,19 +46,22 @@ func (e *pebbleEngine) fileSystem() vfs.FS { return e.fs }
 // Backup writes a consistent copy of all commits so far to dir, which must be empty or missing.
 // Commits continue meanwhile. On the same file system, tables are hard links: this is cheap,
 // but copy them to another disk to protect them against the failure of this one.
-func (s *Store) Backup(dir string) (BackupManifest, error) {
+func (s *Store) Backup(dir string) (BackupManifest, error) { return s.BackupAt(dir, time.Now()) }
+
+// BackupAt is Backup with the time to record in the manifest.
+func (s *Store) BackupAt(dir string, now time.Time) (BackupManifest, error) {
 	e, ok := s.engine.(checkpointer)
 	if !ok {
 		return BackupManifest{}, fmt.Errorf("storage: backup: %w", ErrUnsupported)
 	}
-	m, err := s.backup(e, dir)
+	m, err := s.backup(e, dir, now)
 	if err != nil {
 		return BackupManifest{}, fmt.Errorf("storage: backup to %s: %w", dir, err)
 	}
 	return m, nil
 }
 
-func (s *Store) backup(e checkpointer, dir string) (BackupManifest, error) {
+func (s *Store) backup(e checkpointer, dir string, now time.Time) (BackupManifest, error) {
 	fsys := e.fileSystem()
 	if err := mustBeEmpty(fsys, dir); err != nil {
 		return BackupManifest{}, err
@@ -73,7 +77,7 @@ func (s *Store) backup(e checkpointer, dir string) (BackupManifest, error) {
 	if err := privateCheckpoint(e, dir, data); err != nil {
 		return BackupManifest{}, err
 	}
-	m := BackupManifest{Version: backupVersion, Schema: SchemaVersion, Cluster: self.Cluster}
+	m := BackupManifest{Version: backupVersion, Schema: SchemaVersion, Cluster: self.Cluster, Created: now.UTC().Truncate(time.Second)}
 	if found {
 		m.Node = self.Node.String()
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -27,6 +28,7 @@ type BackupManifest struct {
 	Schema  int          `json:"schema"`  // SchemaVersion of the data
 	Node    string       `json:"node"`    // owner of the data; empty before InitSelf
 	Cluster string       `json:"cluster"`
+	Created time.Time    `json:"created,omitzero"` // zero in backups of earlier versions
 	Files   []BackupFile `json:"files"`
 }
 
@@ -101,6 +103,10 @@ func readManifest(fsys vfs.FS, dir string) (m BackupManifest, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return m, err
 	}
+	return parseManifest(fsys, body, sum)
+}
+
+func parseManifest(fsys vfs.FS, body, sum []byte) (m BackupManifest, err error) {
 	if string(sum) != manifestSum(body) {
 		return m, fmt.Errorf("%s does not match its checksum: %w", backupManifest, ErrCorrupt)
 	}
@@ -119,6 +125,25 @@ func (m BackupManifest) check(fsys vfs.FS) error {
 	for _, f := range m.Files {
 		if fsys.PathBase(f.Name) != f.Name || f.Name == "." || f.Name == ".." {
 			return fmt.Errorf("%s contains the invalid file name %q: %w", backupManifest, f.Name, ErrCorrupt)
+		}
+	}
+	return nil
+}
+
+// verifyFiles calls read for each file, and compares the size and checksum that it returns with the manifest. It calls
+// progress, unless that is nil, with the fraction that is done.
+func (m BackupManifest) verifyFiles(progress func(float64), read func(BackupFile) (BackupFile, error)) error {
+	all, done := m.Bytes(), int64(0)
+	for _, want := range m.Files {
+		got, err := read(want)
+		if err != nil {
+			return err
+		}
+		if got.Bytes != want.Bytes || got.SHA256 != want.SHA256 {
+			return fmt.Errorf("file %s of the backup does not match its checksum: %w", want.Name, ErrCorrupt)
+		}
+		if done += got.Bytes; progress != nil && all > 0 {
+			progress(float64(done) / float64(all))
 		}
 	}
 	return nil

@@ -19,6 +19,11 @@ func copyFile(fsys vfs.FS, from, to string) (_ BackupFile, err error) {
 		return BackupFile{}, err
 	}
 	defer func() { err = errors.Join(err, src.Close()) }()
+	return createFrom(fsys, to, src)
+}
+
+// createFrom writes and syncs a file, and returns the size and checksum of what it read.
+func createFrom(fsys vfs.FS, to string, src io.Reader) (_ BackupFile, err error) {
 	dst, err := fsys.Create(to, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return BackupFile{}, err

@@ -96,6 +96,15 @@ func openEngine(dir string, o Options) (*pebbleEngine, error) {
 	return e, nil
 }
 
+// CheckUnlocked returns an error that wraps ErrLocked if a process has the store in dir open.
+func CheckUnlocked(dir string) error {
+	lock, err := lockDir(dir, Options{}.withDefaults())
+	if err != nil {
+		return err
+	}
+	return lock.Close()
+}
+
 // lockDir creates the directory and locks it.
 func lockDir(dir string, o Options) (*pebble.Lock, error) {
 	if !o.ReadOnly {

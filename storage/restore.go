@@ -21,52 +21,42 @@ func Restore(backupDir, dataDir string, progress func(done float64)) (BackupMani
 }
 
 func restore(fsys vfs.FS, backupDir, dataDir string, progress func(float64)) (BackupManifest, error) {
-	dataDir = fsys.PathJoin(dataDir) // without a trailing slash
 	m, err := readManifest(fsys, backupDir)
 	if err != nil {
 		return BackupManifest{}, err
 	}
-	if err := mustBeEmpty(fsys, dataDir); err != nil {
-		return BackupManifest{}, err
-	}
-	part := dataDir + ".restoring"
-	if err := mustBeEmpty(fsys, part); err != nil {
-		return BackupManifest{}, fmt.Errorf("%s is left over from an earlier restore: delete it and try again: %w", part, err)
-	}
-	if err := copyBackup(fsys, m, fsys.PathJoin(backupDir, backupData), part, progress); err != nil {
-		return BackupManifest{}, errors.Join(err, fsys.RemoveAll(part))
-	}
-	if err := removeIfExists(fsys, dataDir); err != nil {
-		return BackupManifest{}, err
-	}
-	if err := fsys.Rename(part, dataDir); err != nil {
-		return BackupManifest{}, err
-	}
-	return m, syncDir(fsys, fsys.PathDir(dataDir))
+	return m, fillWhole(fsys, dataDir, func(part string) error {
+		return m.verifyFiles(progress, func(want BackupFile) (BackupFile, error) {
+			got, err := copyFile(fsys, fsys.PathJoin(backupDir, backupData, want.Name), fsys.PathJoin(part, want.Name))
+			if errors.Is(err, fs.ErrNotExist) {
+				err = fmt.Errorf("file %s of the backup is missing: %w", want.Name, ErrCorrupt)
+			}
+			return got, err
+		})
+	})
 }
 
-func copyBackup(fsys vfs.FS, m BackupManifest, from, to string, progress func(float64)) error {
-	if err := makeDir(fsys, to); err != nil {
+// fillWhole lets fill write the files of dir, which must be empty or missing, to a directory beside it. Then it renames that.
+func fillWhole(fsys vfs.FS, dir string, fill func(part string) error) error {
+	dir = fsys.PathJoin(dir) // without a trailing slash
+	if err := mustBeEmpty(fsys, dir); err != nil {
 		return err
 	}
-	var all, done int64
-	for i := range m.Files {
-		all += m.Files[i].Bytes
+	part := dir + ".restoring"
+	if err := mustBeEmpty(fsys, part); err != nil {
+		return fmt.Errorf("%s is left over from an earlier restore: delete it and try again: %w", part, err)
 	}
-	for _, want := range m.Files {
-		got, err := copyFile(fsys, fsys.PathJoin(from, want.Name), fsys.PathJoin(to, want.Name))
-		if errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("file %s of the backup is missing: %w", want.Name, ErrCorrupt)
-		}
-		if err != nil {
-			return err
-		}
-		if got.Bytes != want.Bytes || got.SHA256 != want.SHA256 {
-			return fmt.Errorf("file %s of the backup does not match its checksum: %w", want.Name, ErrCorrupt)
-		}
-		if done += got.Bytes; progress != nil && all > 0 {
-			progress(float64(done) / float64(all))
-		}
+	if err := makeDir(fsys, part); err != nil {
+		return err
 	}
-	return syncDir(fsys, to)
+	if err := firstError(fill(part), syncDir(fsys, part)); err != nil {
+		return errors.Join(err, fsys.RemoveAll(part))
+	}
+	if err := removeIfExists(fsys, dir); err != nil {
+		return err
+	}
+	if err := fsys.Rename(part, dir); err != nil {
+		return err
+	}
+	return syncDir(fsys, fsys.PathDir(dir))
 }

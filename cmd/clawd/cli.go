@@ -26,6 +26,7 @@ type cli struct {
 	stdout, stderr io.Writer
 
 	addr    string
+	keyFile string
 	tls     tlsFlags
 	timeout time.Duration
 	format  format
@@ -102,7 +103,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 	}
 	add(groupNode, c.serveCommand(), c.configCommand(), c.backupCommand(), c.restoreCommand(), c.healthcheckCommand())
 	add(groupLimit, c.sidecarCommand(), c.consumeCommand(), c.holdCommand(), c.peekCommand(), c.explainCommand(), c.refundCommand(), c.resetCommand(),
-		c.agentsCommand(), c.policyCommand(), c.poolCommand(), c.replayCommand())
+		c.agentsCommand(), c.policyCommand(), c.poolCommand(), c.applyCommand(), c.replayCommand())
 	add(groupMoney, c.priceCommand(), c.usageCommand())
 	add(groupStore, c.kvCommand())
 	add(groupCluster, c.topCommand(), c.statusCommand(), c.membersCommand(), c.verifyCommand(), c.debugCommand())
@@ -131,6 +132,7 @@ func (c *cli) nodeCommand(cmd *cobra.Command) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&c.addr, "addr", cmp.Or(textfile.Getenv("CLAWD_ADDR"), defaultAddr), "URL of the node to call (CLAWD_ADDR)")
 	c.tls.register(f)
+	c.registerKeyFile(f)
 	f.DurationVar(&c.timeout, "timeout", client.DefaultTimeout, "time limit for the response of the node")
 	return c.withOutput(cmd)
 }
@@ -220,12 +222,15 @@ func (c *cli) client() (*client.Client, error) { return c.connect(c.addr, client
 
 // connect returns a client for a node. Without a key in o, it uses that of OPENCLAW_API_KEY.
 func (c *cli) connect(addr string, o client.Options) (*client.Client, error) {
-	o.APIKey = cmp.Or(o.APIKey, apiKey())
+	key, err := c.key()
+	if err != nil {
+		return nil, usageError{err}
+	}
+	o.APIKey = cmp.Or(o.APIKey, key)
 	if !inHeader(o.APIKey) {
 		return nil, usagef("OPENCLAW_API_KEY is not an API key: it has the end of a line, or a character that keys do not have")
 	}
 	o.Timeout = c.timeout
-	var err error
 	if o.HTTPClient, err = c.tls.client(); err != nil {
 		return nil, usageError{err}
 	}

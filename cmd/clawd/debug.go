@@ -160,7 +160,7 @@ func (c *cli) fetch(ctx context.Context, base, path string, patience time.Durati
 	if err != nil {
 		return nil, err
 	}
-	if key := apiKey(); key != "" {
+	if key, _ := c.key(); key != "" { // connect has reported an error
 		req.Header.Set("Authorization", "Bearer "+key)
 	}
 	asking, err := c.tls.client()

@@ -147,6 +147,8 @@ func (c *cli) writeStatus(w io.Writer, s status) error {
 	for _, check := range s.Health.Checks {
 		if check.Status != client.HealthOK {
 			fmt.Fprintf(w, "%s  %s: %s\n", c.coloured(check.Status, healthColours[check.Status]), check.Name, printable(check.Detail))
+		} else if check.Detail != "" && check.Name != "phase" {
+			fmt.Fprintf(w, "%s  %s: %s\n", c.coloured("warning", yellow), check.Name, printable(check.Detail))
 		}
 	}
 	if n := s.Cluster.UnpricedUsage; n > 0 {

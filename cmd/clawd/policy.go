@@ -7,9 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
+	"time"
 
 	"github.com/spf13/cobra"
 	yaml "go.yaml.in/yaml/v3"
@@ -72,12 +73,14 @@ func blockStyle(n *yaml.Node) {
 
 func (c *cli) policyApplyCommand() *cobra.Command {
 	var path string
+	var flags applyFlags
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "apply -f FILE",
 		Short: "Create or replace policies from a YAML or JSON file",
 		Long: `Create or replace the policies in a file: one policy, a list, an object with
 "policies", or several YAML documents. All policies are validated before the
-first one is sent. '-f -' reads standard input.`,
+first one is sent. '-f -' reads standard input. With --dry-run or --prune, the
+command shows the differences to the stored policies, as 'clawd apply' does.`,
 		Example: `  clawd policy apply -f - <<END
   name: paid
   match: "paid:*"
@@ -86,9 +89,12 @@ first one is sent. '-f -' reads standard input.`,
   interval_seconds: 3600
   END`,
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
-			policies, err := c.readPolicies(path)
+			policies, err := c.readPolicies(path, flags.prune)
 			if err != nil {
 				return err
+			}
+			if flags.dryRun || flags.prune {
+				return c.applyDesired(ctx, cl, &desired{lists: map[string]bool{listPolicies: true}, policies: policies}, flags)
 			}
 			stored, err := c.putPolicies(ctx, cl, policies)
 			if err != nil {
@@ -101,64 +107,83 @@ first one is sent. '-f -' reads standard input.`,
 		}),
 	})
 	cmd.Flags().StringVarP(&path, "file", "f", "", "file with the policies, or - for standard input")
+	flags.register(cmd.Flags())
 	return cmd
 }
 
-// putTogether is the number of policies that are sent at once: each waits for the disk of the node, which
-// writes them together.
-const putTogether = 16
-
-// putPolicies stores policies, and prints their names in the order of the file. After an error, it sends
-// no further ones.
+// putPolicies stores policies, parents first, and prints their names. After an error, it sends no further ones.
 func (c *cli) putPolicies(ctx context.Context, cl *client.Client, policies []client.Policy) ([]client.Policy, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	stored, errs, done := make([]client.Policy, len(policies)), make([]error, len(policies)), make([]chan struct{}, len(policies))
-	for i := range done {
-		done[i] = make(chan struct{})
-	}
-	var next atomic.Int64
-	var senders sync.WaitGroup
-	defer senders.Wait()
-	defer cancel()
-	for range min(putTogether, len(policies)) {
-		senders.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(policies)) && ctx.Err() == nil; i = next.Add(1) - 1 {
-				stored[i], errs[i] = cl.Policies.Put(ctx, policies[i])
-				close(done[i])
-			}
-		})
-	}
+	named := policiesByName(nil, policies)
+	stored, changes := make([]client.Policy, len(policies)), make([]change, len(policies))
 	for i, p := range policies {
-		select {
-		case <-done[i]:
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-		if errs[i] != nil {
-			err := fmt.Errorf("policy %s: %w", printable(p.Name), errs[i])
-			if len(policies) > 1 {
-				err = withHint(err, "some policies of the file are applied: correct this one and run the command again")
-			}
-			return nil, err
-		}
-		c.printf("applied  %s", printable(p.Name))
+		changes[i] = change{kind: "policy", name: p.Name, after: p, stage: depthOf(named, p.Name), do: func(ctx context.Context) (err error) {
+			stored[i], err = cl.Policies.Put(ctx, p)
+			return err
+		}}
 	}
-	return stored, nil
+	slices.SortStableFunc(changes, compareOrder)
+	return stored, runChanges(ctx, changes, func(ch *change) { c.printf("applied  %s", printable(ch.name)) })
+}
+
+// policiesByName returns the policies that exist when wanted are stored beside those in kept.
+func policiesByName(kept map[string]client.Policy, wanted []client.Policy) map[string]client.Policy {
+	all := make(map[string]client.Policy, len(kept)+len(wanted))
+	maps.Copy(all, kept)
+	for _, p := range wanted {
+		all[p.Name] = p
+	}
+	return all
+}
+
+// depthOf returns the number of policies above a policy. It is ratelimit.MaxChain for a circle and a chain that is too long.
+func depthOf(policies map[string]client.Policy, name string) (depth int) {
+	for name = policies[name].Parent; name != "" && depth < ratelimit.MaxChain; name = policies[name].Parent {
+		depth++
+	}
+	return depth
+}
+
+// planPolicies returns the changes to the stored policies. A parent is created before its children, and deleted after them.
+func planPolicies(ctx context.Context, cl *client.Client, wanted []client.Policy, prune bool) ([]change, error) {
+	r := resource[client.Policy]{"policy", func(p *client.Policy) string { return p.Name }, cl.Policies.Put, cl.Policies.Delete}
+	stored, err := r.byName(cl.Policies.All(ctx))
+	if err != nil {
+		return nil, err
+	}
+	result := policiesByName(stored, wanted)
+	if prune {
+		result = policiesByName(nil, wanted)
+	}
+	for i := range wanted {
+		p, before := &wanted[i], stored[wanted[i].Name]
+		if _, found := result[p.Parent]; p.Parent != "" && !found {
+			return nil, usagef("policy %s has the parent %s: add that policy to the files", printable(p.Name), printable(p.Parent))
+		}
+		if depthOf(result, p.Name) == ratelimit.MaxChain {
+			return nil, usagef("the parents of policy %s form a circle, or a chain of more than %d policies", printable(p.Name), ratelimit.MaxChain)
+		}
+		p.SetSince(&before, time.Time{}) // the node keeps the start of a rollover, so that is no difference
+	}
+	changes, err := r.plan(stored, wanted, prune)
+	for i := range changes {
+		if ch := &changes[i]; ch.after != nil {
+			ch.stage = depthOf(result, ch.name)
+		} else {
+			ch.stage = -depthOf(stored, ch.name)
+		}
+	}
+	return changes, err
 }
 
 // maxPolicyFile limits the size of a file of policies, in bytes.
 const maxPolicyFile = 64 << 20
 
 // readPolicies reads the policies of a file, and none of them if one is invalid.
-func (c *cli) readPolicies(path string) ([]client.Policy, error) {
+func (c *cli) readPolicies(path string, prune bool) ([]client.Policy, error) {
 	if path == "" {
 		return nil, usagef("policy apply needs -f FILE (or -f - for standard input)")
 	}
-	content, path, err := c.readInput(path, maxPolicyFile)
-	if err != nil {
-		return nil, usageError{err}
-	}
-	f, err := document.Parse(path, content)
+	f, err := c.readDocument(path, prune)
 	if err != nil {
 		return nil, usageError{err}
 	}
@@ -166,17 +191,7 @@ func (c *cli) readPolicies(path string) ([]client.Policy, error) {
 	if err != nil {
 		return nil, usageError{err}
 	}
-	c.notePage(f)
 	return policies, nil
-}
-
-// notePage warns about the output of 'policy list' if it is not the whole list.
-func (c *cli) notePage(f *document.File) {
-	for i := range f.Documents {
-		if next := f.Documents[i].Member("next"); next != nil && next.Text != "" {
-			fmt.Fprintf(c.stderr, "%s is one page of a list: the policies after %s are not in it\n", f.Name, printable(next.Text))
-		}
-	}
 }
 
 func policiesOf(f *document.File) ([]client.Policy, error) {
@@ -223,17 +238,21 @@ func located(f *document.File, item *document.Value, err error) error {
 
 // validPolicy checks what the node would reject, so that no policy of a file is stored if one is invalid.
 func validPolicy(p *client.Policy) error {
+	return cmp.Or(validName(p.Name), p.Validate())
+}
+
+func validName(name string) error {
 	switch {
-	case p.Name == "":
+	case name == "":
 		return &ratelimit.FieldError{Field: "name", Reason: "is missing"}
-	case p.Name == ".", p.Name == "..":
+	case name == ".", name == "..":
 		return &ratelimit.FieldError{Field: "name", Reason: "must not be . or .."}
-	case len(p.Name) > maxNameBytes:
+	case len(name) > maxNameBytes:
 		return &ratelimit.FieldError{Field: "name", Reason: fmt.Sprintf("is longer than %d bytes", maxNameBytes)}
-	case strings.ContainsFunc(p.Name, func(r rune) bool { return r < 0x20 || r == 0x7f }):
+	case strings.ContainsFunc(name, func(r rune) bool { return r < 0x20 || r == 0x7f }):
 		return &ratelimit.FieldError{Field: "name", Reason: "has a control character, such as the end of a line"}
 	}
-	return p.Validate()
+	return nil
 }
 
 // maxNameBytes is the maximum size of a name in the API.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/document"
 )
 
 func (c *cli) poolCommand() *cobra.Command {
@@ -22,7 +23,7 @@ func (c *cli) poolCommand() *cobra.Command {
 		Long: `A pool is the capacity of a downstream service that many agents share. In a
 policy, "pool" selects the pool of its agents and "guarantee" the rate that each
 agent always has. Unused capacity is lent to other agents.`,
-	}, c.poolGetCommand(), c.poolSetCommand(), c.poolListCommand(), c.poolDeleteCommand())
+	}, c.poolGetCommand(), c.poolSetCommand(), c.poolApplyCommand(), c.poolListCommand(), c.poolDeleteCommand())
 }
 
 func (c *cli) poolGetCommand() *cobra.Command {
@@ -179,6 +180,75 @@ from feedback, up to --hard-max. With both, feedback can raise it above
 	f.DurationVar(&delay, "max-queue-delay", client.DefaultQueueDelayMS*time.Millisecond, "maximum time that requests wait in the downstream")
 	f.StringVar(&tuner, "tuner", "", "automatic tuning of the pool's settings: `mode` off, shadow (only show changes) or on")
 	return cmd
+}
+
+func (c *cli) poolApplyCommand() *cobra.Command {
+	var path string
+	var flags applyFlags
+	cmd := c.nodeCommand(&cobra.Command{
+		Use:   "apply -f FILE",
+		Short: "Create or replace pools from a YAML or JSON file",
+		Long: `Create or replace the pools in a file: one pool, a list, an object with "pools",
+or several YAML documents. The command validates all pools, shows the differences,
+and writes only what differs. '-f -' reads standard input.`,
+		Example: `  clawd pool list -o json > pools.json
+  clawd pool apply -f pools.json --prune --dry-run`,
+		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
+			if path == "" {
+				return usagef("pool apply needs -f FILE (or -f - for standard input)")
+			}
+			f, err := c.readDocument(path, flags.prune)
+			if err != nil {
+				return usageError{err}
+			}
+			pools, err := poolsOf(f)
+			if err != nil {
+				return usageError{err}
+			}
+			return c.applyDesired(ctx, cl, &desired{lists: map[string]bool{listPools: true}, pools: pools}, flags)
+		}),
+	})
+	cmd.Flags().StringVarP(&path, "file", "f", "", "file with the pools, or - for standard input")
+	flags.register(cmd.Flags())
+	return cmd
+}
+
+// poolsOf reads the pools of a file, and none of them if one is invalid.
+func poolsOf(f *document.File) (pools []client.Pool, err error) {
+	lines := make(map[string]int32)
+	for _, item := range f.Elements(listPools) {
+		var p client.Pool
+		if err := f.Decode(item, &p); err != nil {
+			return nil, err
+		}
+		if err := cmp.Or(validName(p.Name), p.Validate()); err != nil {
+			return nil, located(f, item, err)
+		}
+		if first, twice := lines[p.Name]; twice {
+			return nil, f.Errorf(item, "name", "is that of the pool in line %d, too", first)
+		}
+		pools, lines[p.Name] = append(pools, p), item.Line
+	}
+	if len(pools) == 0 {
+		return nil, &document.Error{File: f.Name, Reason: "contains no pool"}
+	}
+	return pools, nil
+}
+
+// planPools returns the changes to the stored pools. A pool is created before all policies, and deleted after them.
+func planPools(ctx context.Context, cl *client.Client, wanted []client.Pool, prune bool) ([]change, error) {
+	r := resource[client.Pool]{"pool", func(p *client.Pool) string { return p.Name }, cl.Pools.Put, cl.Pools.Delete}
+	stored, err := r.byName(cl.Pools.All(ctx))
+	if err != nil {
+		return nil, err
+	}
+	changes, err := r.plan(stored, wanted, prune)
+	for i := range changes {
+		if changes[i].stage = -1; changes[i].after == nil {
+			changes[i].stage = 1
+		}
+	}
+	return changes, err
 }
 
 func (c *cli) poolListCommand() *cobra.Command {

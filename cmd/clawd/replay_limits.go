@@ -54,7 +54,7 @@ func (c *cli) policySet(f *replayFlags) (set replay.PolicySet, err error) {
 		}
 	}
 	if f.trial.policies != "" {
-		set.Policies, err = c.readPolicies(f.trial.policies)
+		set.Policies, err = c.readPolicies(f.trial.policies, false)
 	}
 	return set, err
 }

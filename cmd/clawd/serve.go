@@ -18,6 +18,7 @@ import (
 	"github.com/openclaw/clawd/internal/buildinfo"
 	"github.com/openclaw/clawd/internal/progress"
 	"github.com/openclaw/clawd/node"
+	"github.com/openclaw/clawd/node/memlimit"
 )
 
 // errForcedStop is the error after a second signal.
@@ -66,6 +67,7 @@ func (c *cli) serve(cfg *config) error {
 		return usageError{err}
 	}
 	c.dataDir = o.DataDir
+	memlimit.LimitHeap()
 	line := progress.New(c.stderr)
 	o.Logger = newLogger(c.stderr, line.Above(c.stderr), &cfg.settings)
 	o.Loading = func(peer string, bytes int64, over bool) {

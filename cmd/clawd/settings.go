@@ -26,6 +26,7 @@ type settings struct {
 	name, dataDir, cluster          string
 	http, peer, gossip, admin       string
 	gateways                        node.Gateways
+	backups                         node.Backups
 	advHTTP, advPeer, advGossip     string
 	join                            []string
 	gossipKeyFile, refillModel      string
@@ -123,6 +124,8 @@ func (s *settings) register(f *pflag.FlagSet) {
 	f.Var(&s.headroom, "heap-headroom", "garbage that accumulates before a collection; 0, or the variable GOGC, selects Go's own rule")
 	f.BoolVar(&s.autoRebuild, "auto-rebuild", false, "move a corrupt store aside and load all data from a peer")
 
+	registerBackups(f, &s.backups)
+
 	f.StringVar(&s.logLevel, "log-level", "info", "debug, info, warn or error")
 	f.Float64Var(&s.accessLog, "access-log", 0, "fraction of successful requests to log, 0 to 1; above 0, all denied and failed requests are logged, too")
 	f.StringVar(&s.otlp, "otlp-endpoint", "", "URL of an OTLP/HTTP collector for the traces of callers, such as http://127.0.0.1:4318")
@@ -170,6 +173,7 @@ func (s *settings) options() (node.Options, error) {
 		PeerRows:        int64(s.peerRows),
 		CacheBytes:      int64(s.cache),
 		HeapHeadroom:    int64(s.headroom),
+		Backups:         s.backups,
 		AutoRebuild:     s.autoRebuild,
 		MaxConnections:  s.maxConns,
 		MaxWatchers:     s.maxWatchers,
@@ -236,6 +240,8 @@ func (s *settings) checkZeros() error {
 		"header-timeout": int64(s.headerTime), "body-timeout": int64(s.bodyTime), "answer-timeout": int64(s.answerTime), "idle-timeout": int64(s.idle),
 		"hot-agents": int64(s.hotAgents), "cache-size": int64(s.cache), "max-connections": int64(s.maxConns), "max-watchers": int64(s.maxWatchers),
 		"max-held-bytes": int64(s.maxHeld), "max-header-bytes": int64(s.maxHeader),
+		"backup-interval": int64(s.backups.Interval), "backup-retention": int64(s.backups.Retention),
+		"restore-max-age": int64(s.backups.RestoreMaxAge),
 	} {
 		if n == 0 {
 			errs = append(errs, fmt.Errorf("%s must not be 0", name))

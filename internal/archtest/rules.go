@@ -25,9 +25,11 @@ type packageRule struct {
 var packages = []packageRule{
 	{path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators", imports: []string{
 		"access", "pki", "node", "node/gcpacer", "node/owner", "client", "api/wire", "ratelimit", "rating", "rating/catalog", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
+		"node/backup", "node/memlimit",
 		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone", "api/envoy/config",
 	}},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
+		"node/backup", "node/memlimit",
 		"access", "api", "api/envoy", "api/fastpath", "api/resp", "api/wire", "console", "crdt", "internal/textfile", "mlrefill", "mlrefill/tflite", "node/antientropy", "node/auditlog", "node/bucket", "node/commit", "node/connlimit", "node/discovery", "node/flush", "node/gcpacer", "node/health", "node/hold", "node/listener", "node/membership", "node/network", "node/owner", "node/peering", "node/refill", "node/replica", "node/replication", "node/report", "node/service", "node/task", "node/telemetry", "node/webhook", "ratelimit", "rating", "sidecar", "storage",
 	}},
 	{path: "node/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
@@ -47,6 +49,8 @@ var packages = []packageRule{
 	{path: "node/network", job: "opens the sockets of a node and chooses its addresses", stdlib: true},
 	{path: "node/report", job: "formats errors and limits repeated log lines", stdlib: true},
 	{path: "node/gcpacer", job: "starts a garbage collection after a constant amount of garbage", stdlib: true},
+	{path: "node/memlimit", job: "derives the memory bounds of a node from its control group", stdlib: true},
+	{path: "node/backup", job: "keeps the backups of a cluster in a directory or in S3", imports: []string{"storage", "node/task", "internal/s3"}},
 	{path: "node/task", job: "goroutines with an owner, and waiting", stdlib: true},
 	{path: "node/telemetry", job: "records what a node does: metrics, activity samples, busiest agents, denials, traces", imports: []string{
 		"access", "api", "api/wire", "crdt", "internal/buildinfo", "node/health", "node/refill", "node/replica", "ratelimit", "rating", "storage",
@@ -83,7 +87,7 @@ var packages = []packageRule{
 	{path: "node/refill", job: "pools and adaptive refill rates of one node", imports: []string{"ratelimit", "mlrefill"}, pure: true, stdlib: true},
 	{path: "node/rights", job: "divides strict limits among the nodes: who has a part, and the transfer of tokens", imports: []string{"ratelimit"}, pure: true, stdlib: true},
 	{path: "node/antientropy", job: "the synchronisation protocol without the network: the messages, and when a page may be applied", imports: []string{"crdt"}, pure: true, stdlib: true},
-	{path: "node/discovery", job: "finds the gossip addresses of other nodes: host names, DNS records, EC2 tags", imports: []string{"internal/textfile"}},
+	{path: "node/discovery", job: "finds the gossip addresses of other nodes: host names, DNS records, EC2 tags", imports: []string{"internal/awsconfig", "internal/textfile"}},
 	{path: "node/connlimit", job: "limits the connections of a listener, in total and per client address", stdlib: true},
 	{path: "node/auditlog", job: "the log of administrative changes on one node, in files of bounded size", imports: []string{"api/wire"}, stdlib: true},
 	{path: "node/owner", job: "distinguishes the user that runs the node from other users of the machine", imports: []string{"access", "node/network"}},
@@ -140,6 +144,8 @@ var packages = []packageRule{
 	{path: "internal/document", job: "reads YAML and JSON files and says where an error is", imports: []string{
 		"internal/jsonlex", "internal/literal", "internal/textfile",
 	}},
+	{path: "internal/awsconfig", job: "finds the region and the credentials for calls to AWS"},
+	{path: "internal/s3", job: "writes, reads, lists and deletes the objects of an S3 bucket", imports: []string{"internal/awsconfig"}},
 	{path: "internal/buildinfo", job: "the version and commit of the binary", stdlib: true},
 }
 
@@ -159,7 +165,7 @@ var libraries = []library{
 	{"github.com/cockroachdb/pebble", []string{"storage", "test/crash", "test/faults"}, "use storage.Store"},
 	{"github.com/hashicorp/serf", []string{"node", "node/membership"}, "membership belongs to node"},
 	{"github.com/hashicorp/memberlist", []string{"node", "node/membership"}, "membership belongs to node"},
-	{"github.com/aws/aws-sdk-go-v2", []string{"node/discovery", "sidecar"}, "node/discovery finds peers, and sidecar signs calls of Bedrock"},
+	{"github.com/aws/aws-sdk-go-v2", []string{"node/discovery", "sidecar", "internal/awsconfig", "internal/s3"}, "use one of them"},
 	{"github.com/coder/websocket", []string{"api/holdstream"}, "use holdstream.Conn"},
 	{"github.com/gorilla/mux", []string{"api"}, "take an http.Handler"},
 }

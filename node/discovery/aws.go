@@ -5,9 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
-	"net/netip"
-	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
@@ -15,9 +12,8 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
-	"github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/smithy-go/logging"
+
+	"github.com/openclaw/clawd/internal/awsconfig"
 )
 
 // awsEvery is how often EC2 is asked when peers are known. It costs one call a
@@ -115,19 +111,14 @@ func (a *ec2Tags) describe(ctx context.Context) ([]string, error) {
 	return c.privateAddresses(ctx, a.tags)
 }
 
-// load asks the SDK for region and credentials: environment, shared files,
-// roles of ECS, EKS and the instance. The SDK renews credentials that expire.
+// load returns the region and the credentials, and keeps them once it has a region.
 func (a *ec2Tags) load(ctx context.Context) (*aws.Config, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.config != nil {
 		return a.config, nil
 	}
-	options := []func(*config.LoadOptions) error{
-		config.WithHTTPClient(client()), config.WithEC2IMDSRegion(), config.WithRetryMaxAttempts(1), config.WithRegion(a.region),
-		config.WithLogger(logging.Nop{}), // what matters is in the errors
-	}
-	cfg, err := config.LoadDefaultConfig(ctx, options...)
+	cfg, err := awsconfig.Load(ctx, a.region)
 	if err != nil {
 		return nil, fmt.Errorf("AWS settings: %w; outside of AWS add region=NAME to the join address and set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", err)
 	}
@@ -138,29 +129,5 @@ func (a *ec2Tags) load(ctx context.Context) (*aws.Config, error) {
 	return a.config, nil
 }
 
-// client is the SDK's own, which honours AWS_CA_BUNDLE. It uses the proxy of the
-// environment except for the metadata of this machine.
-func client() *awshttp.BuildableClient {
-	return awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
-		t.Proxy = func(req *http.Request) (*url.URL, error) {
-			if ip, err := netip.ParseAddr(req.URL.Hostname()); err == nil && ip.IsLinkLocalUnicast() {
-				return nil, nil //nolint:nilnil // which means none
-			}
-			return http.ProxyFromEnvironment(req)
-		}
-		t.DisableKeepAlives = true // a minute passes until the next call
-	})
-}
-
-// ec2URL is the public endpoint of EC2 in a region. China and the European
-// Sovereign Cloud have domains of their own.
-func ec2URL(region string) string {
-	domain := "amazonaws.com"
-	switch {
-	case strings.HasPrefix(region, "cn-"):
-		domain = "amazonaws.com.cn"
-	case strings.HasPrefix(region, "eusc-"):
-		domain = "amazonaws.eu"
-	}
-	return "https://ec2." + region + "." + domain
-}
+// ec2URL is the public endpoint of EC2 in a region.
+func ec2URL(region string) string { return "https://" + awsconfig.Host("ec2", region) }

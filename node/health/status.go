@@ -59,11 +59,15 @@ const (
 	ReasonSkew     Reason = "clock_skew"     // the clocks of members differ
 	ReasonDefaults Reason = "default_policy" // members have different default policies
 	ReasonRights   Reason = "rights"         // the node has no rights to strict limits, since its data were copied or restored
+
+	ReasonCertificate Reason = "certificate" // a certificate has expired; before that, a note
+	ReasonUDP         Reason = "udp"         // gossip reaches members over TCP only; only a note, since data travel over TCP
+	ReasonBackup      Reason = "backup"      // scheduled backups fail; only a note, since the node serves as well as before
 )
 
 var reasons = []Reason{
 	ReasonFlush, ReasonSlow, ReasonDisk, ReasonAlone, ReasonClock, ReasonRejected, ReasonIdentity, ReasonMembers, ReasonSkew, ReasonDefaults,
-	ReasonRights,
+	ReasonRights, ReasonCertificate, ReasonUDP, ReasonBackup,
 }
 
 // Status is the condition of one node.

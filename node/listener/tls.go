@@ -6,7 +6,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -34,6 +36,8 @@ type Certificates struct {
 	Files  TLSFiles
 	build  func(TLSFiles) (*tls.Config, error)
 	Config atomic.Pointer[tls.Config]
+
+	validities atomic.Pointer[validities]
 
 	mu   sync.Mutex
 	seen [3]os.FileInfo
@@ -71,6 +75,11 @@ func (c *Certificates) Reload() (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	periods, err := readValidities(conf, c.Files.ClientCA)
+	if err != nil {
+		return false, fmt.Errorf("tls: %w", err)
+	}
+	c.validities.Store(periods)
 	c.Config.Store(conf)
 	c.seen = infos
 	return true, nil
@@ -119,18 +128,30 @@ func (c *Certificates) Ends() time.Time { return c.Config.Load().Certificates[0]
 
 // Wrap makes the connections of l speak TLS.
 func (c *Certificates) Wrap(l net.Listener, patience time.Duration) net.Listener {
-	return &tlsListener{Listener: l, patience: patience, conf: &tls.Config{
+	return c.WrapAllowing(l, patience, nil)
+}
+
+// WrapAllowing is Wrap for a listener that requires client certificates, but answers clients without one with the handler
+// anonymous, unless that is nil. For the reader of the listener, their connections are empty.
+func (c *Certificates) WrapAllowing(l net.Listener, patience time.Duration, anonymous http.Handler) net.Listener {
+	return &tlsListener{Listener: l, patience: patience, anonymous: anonymous, conf: &tls.Config{
 		MinVersion: tls.VersionTLS12,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			return c.Config.Load(), nil
+			conf := c.Config.Load()
+			if anonymous != nil {
+				conf = conf.Clone()
+				conf.ClientAuth = tls.VerifyClientCertIfGiven
+			}
+			return conf, nil
 		},
 	}}
 }
 
 type tlsListener struct {
 	net.Listener
-	conf     *tls.Config
-	patience time.Duration // with a handshake
+	conf      *tls.Config
+	patience  time.Duration // with a handshake
+	anonymous http.Handler
 }
 
 // Accept never waits for a handshake: that is up to the connection's reader.
@@ -140,16 +161,17 @@ func (l *tlsListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	secure := tls.Server(c, l.conf)
-	return &TLSConn{Conn: secure, Secure: secure, patience: l.patience}, nil
+	return &TLSConn{Conn: secure, Secure: secure, patience: l.patience, anonymous: l.anonymous}, nil
 }
 
 // TLSConn makes the handshake with its first read, within the time a head has. It does not show the state of the TLS
 // connection: net/http looks for HTTP/2 only on connections that have none, or are its own.
 type TLSConn struct {
 	net.Conn
-	Secure   *tls.Conn // the same
-	patience time.Duration
-	greeted  bool
+	Secure    *tls.Conn // the same
+	patience  time.Duration
+	greeted   bool
+	anonymous http.Handler // may be nil
 }
 
 // CloseWrite ends this side's half, so that the client reads the last answer.
@@ -163,6 +185,10 @@ func (c *TLSConn) Read(b []byte) (int, error) {
 		cancel()
 		if err != nil {
 			return 0, err
+		}
+		if c.anonymous != nil && len(c.Secure.ConnectionState().PeerCertificates) == 0 {
+			serveAnonymous(c.Conn, c.anonymous)
+			return 0, io.EOF
 		}
 		c.greeted = true
 	}

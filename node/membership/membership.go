@@ -70,6 +70,8 @@ type Membership struct {
 	yielded bool                   // the name belongs to another process
 	foreign report.LogLimiter      // the line about members of other clusters
 
+	udp udpWatch
+
 	refused   atomic.Int64 // members turned away by NotifyMerge
 	unclaimed atomic.Bool  // an earlier process is listed under this node's name
 
@@ -125,7 +127,7 @@ func Open(c Config) (*Membership, error) {
 }
 
 func (m *Membership) serfConfig(c Config) *serf.Config {
-	logger := log.New(gossipLog{c.Log}, "", 0)
+	logger := log.New(gossipLog{c.Log, &m.udp}, "", 0)
 
 	list := memberlist.DefaultLANConfig()
 	list.Transport = c.Transport
@@ -355,10 +357,14 @@ func (m *Membership) Close() error {
 
 // gossipLog passes the log lines of Serf and memberlist to slog. Their information level
 // covers every probe and join, so it becomes debug.
-type gossipLog struct{ log *slog.Logger }
+type gossipLog struct {
+	log *slog.Logger
+	udp *udpWatch
+}
 
 func (g gossipLog) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
+	g.udp.read(text, time.Now())
 	level := slog.LevelInfo
 	for _, l := range gossipLevels {
 		if rest, ok := strings.CutPrefix(text, l.prefix); ok {

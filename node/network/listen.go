@@ -50,39 +50,9 @@ func Advertised(option string, bound net.Addr) (string, error) {
 	if err != nil || !ip.IsUnspecified() {
 		return bound.String(), nil
 	}
-	addrs, err := net.InterfaceAddrs()
+	addrs, err := candidates()
 	if err != nil {
 		return "", fmt.Errorf("no address to advertise for %s: %w", bound, err)
 	}
 	return net.JoinHostPort(reachable(addrs).String(), port), nil
-}
-
-// reachable returns the address of this machine that others can most likely reach: private
-// before public before loopback, IPv4 before IPv6.
-func reachable(addrs []net.Addr) netip.Addr {
-	best, score := netip.IPv6LinkLocalAllNodes(), -1
-	for _, a := range addrs {
-		prefix, err := netip.ParsePrefix(a.String())
-		if err != nil {
-			continue
-		}
-		ip := prefix.Addr().Unmap()
-		s := 0
-		switch {
-		case ip.IsPrivate():
-			s = 4
-		case ip.IsLoopback():
-		case ip.IsGlobalUnicast():
-			s = 2
-		default:
-			continue // link-local and the like need a zone
-		}
-		if ip.Is4() {
-			s++
-		}
-		if s > score {
-			best, score = ip, s
-		}
-	}
-	return best
 }

@@ -1,0 +1,221 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/spf13/pflag"
+)
+
+// change is one write that brings the cluster closer to the files of an apply command.
+type change struct {
+	kind, name string
+	// before is nil for an item to create, and after for one to delete. Both are encoded as JSON.
+	before, after any
+	// stage orders changes that depend on each other: all of a lower stage come first. Deletions follow all other changes,
+	// unless they are early: then they precede them.
+	stage int
+	early bool
+	do    func(context.Context) error
+}
+
+// applyFlags are the flags of all apply commands.
+type applyFlags struct{ dryRun, prune bool }
+
+func (a *applyFlags) register(f *pflag.FlagSet) {
+	f.BoolVar(&a.dryRun, "dry-run", false, "show the differences and change nothing")
+	f.BoolVar(&a.prune, "prune", false, "also delete stored items that the files lack")
+}
+
+// The actions of a change.
+const (
+	actionCreate = "create"
+	actionUpdate = "update"
+	actionDelete = "delete"
+)
+
+func (ch *change) action() string {
+	switch {
+	case ch.before == nil:
+		return actionCreate
+	case ch.after == nil:
+		return actionDelete
+	}
+	return actionUpdate
+}
+
+// compareOrder orders changes by the time at which they may run.
+func compareOrder(a, b change) int {
+	phase := func(ch *change) int {
+		switch {
+		case ch.early:
+			return -1
+		case ch.after == nil:
+			return 1
+		}
+		return 0
+	}
+	return cmp.Or(cmp.Compare(phase(&a), phase(&b)), cmp.Compare(a.stage, b.stage))
+}
+
+// fieldChange is a field that differs, with its values as JSON. A missing value is empty.
+type fieldChange struct {
+	Field  string          `json:"field"` // a path such as limits[0].capacity
+	Before json.RawMessage `json:"before,omitempty"`
+	After  json.RawMessage `json:"after,omitempty"`
+}
+
+// differences compares the JSON forms of two values, either of which may be nil.
+func differences(before, after any) (list []fieldChange, err error) {
+	var fields [2]map[string]json.RawMessage
+	for i, v := range []any{before, after} {
+		fields[i] = make(map[string]json.RawMessage)
+		if v == nil {
+			continue
+		}
+		var text bytes.Buffer
+		enc := json.NewEncoder(&text)
+		enc.SetEscapeHTML(false)
+		if err := enc.Encode(v); err != nil {
+			return nil, err
+		}
+		flatten(fields[i], "", bytes.TrimSpace(text.Bytes()))
+	}
+	all := maps.Clone(fields[0])
+	maps.Copy(all, fields[1])
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if from, to := fields[0][name], fields[1][name]; !bytes.Equal(from, to) {
+			list = append(list, fieldChange{name, from, to})
+		}
+	}
+	return list, nil
+}
+
+// flatten adds the values below path to fields. A list without objects is one value.
+func flatten(fields map[string]json.RawMessage, path string, value json.RawMessage) {
+	var members map[string]json.RawMessage
+	var items []json.RawMessage
+	switch {
+	case value[0] == '{' && json.Unmarshal(value, &members) == nil:
+		for name, member := range members {
+			flatten(fields, strings.TrimPrefix(path+"."+name, "."), member)
+		}
+	case bytes.HasPrefix(value, []byte("[{")) && json.Unmarshal(value, &items) == nil:
+		for i, item := range items {
+			flatten(fields, fmt.Sprintf("%s[%d]", path, i), item)
+		}
+	default:
+		fields[path] = value
+	}
+}
+
+// shownChange is a change in the output.
+type shownChange struct {
+	Kind   string        `json:"kind"`
+	Name   string        `json:"name"`
+	Action string        `json:"action"`
+	Fields []fieldChange `json:"fields"`
+}
+
+// carryOut shows the changes and, unless dryRun is set, makes them. unchanged is the number of the other items in the files.
+func (c *cli) carryOut(ctx context.Context, changes []change, unchanged int, dryRun bool) error {
+	slices.SortStableFunc(changes, compareOrder)
+	shown, count := make([]shownChange, len(changes)), make(map[string]int)
+	for i := range changes {
+		ch := &changes[i]
+		fields, err := differences(ch.before, ch.after)
+		if err != nil {
+			return err
+		}
+		shown[i] = shownChange{ch.kind, ch.name, ch.action(), fields}
+		count[ch.action()]++
+		c.printChange(&shown[i])
+	}
+	summary := "%d to create, %d to change, %d to delete, %d unchanged"
+	if !dryRun {
+		if err := runChanges(ctx, changes, func(*change) {}); err != nil {
+			return err
+		}
+		summary = "%d created, %d changed, %d deleted, %d unchanged"
+	}
+	result := map[string]any{"changes": shown, "unchanged": unchanged, "dry_run": dryRun}
+	return c.showResult(result, summary, count[actionCreate], count[actionUpdate], count[actionDelete], unchanged)
+}
+
+func (c *cli) printChange(ch *shownChange) {
+	added, removed := c.coloured("+", green), c.coloured("-", red)
+	sign := map[string]string{actionCreate: added, actionUpdate: c.coloured("~", yellow), actionDelete: removed}[ch.Action]
+	c.printf("%s %s %s", sign, ch.Kind, printable(ch.Name))
+	for _, f := range ch.Fields {
+		if f.Field == "name" {
+			continue
+		}
+		if f.Before != nil {
+			c.printf("    %s %s: %s", removed, printable(f.Field), printable(string(f.Before)))
+		}
+		if f.After != nil {
+			c.printf("    %s %s: %s", added, printable(f.Field), printable(string(f.After)))
+		}
+	}
+}
+
+// changesTogether is the number of changes that are sent at once: each waits for the disk of the node, which writes them
+// together.
+const changesTogether = 16
+
+// runChanges makes changes that are sorted by compareOrder, and calls made for each in that order. After an error, it begins
+// no further ones.
+func runChanges(ctx context.Context, changes []change, made func(*change)) error {
+	for rest := changes; len(rest) > 0; {
+		n := slices.IndexFunc(rest, func(ch change) bool { return compareOrder(ch, rest[0]) != 0 })
+		if n < 0 {
+			n = len(rest)
+		}
+		if err := runTogether(ctx, rest[:n], made); err != nil && len(changes) > 1 {
+			return withHint(err, "some changes may be made: correct this one and run the command again")
+		} else if err != nil {
+			return err
+		}
+		rest = rest[n:]
+	}
+	return nil
+}
+
+func runTogether(ctx context.Context, changes []change, made func(*change)) error {
+	ctx, cancel := context.WithCancel(ctx)
+	results := make([]chan error, len(changes))
+	for i := range results {
+		results[i] = make(chan error, 1)
+	}
+	var next atomic.Int64
+	var senders sync.WaitGroup
+	defer senders.Wait()
+	defer cancel()
+	for range min(changesTogether, len(changes)) {
+		senders.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(changes)) && ctx.Err() == nil; i = next.Add(1) - 1 {
+				results[i] <- changes[i].do(ctx)
+			}
+		})
+	}
+	for i := range changes {
+		select {
+		case err := <-results[i]:
+			if err != nil {
+				return fmt.Errorf("%s %s: %w", changes[i].kind, printable(changes[i].name), err)
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		made(&changes[i])
+	}
+	return nil
+}

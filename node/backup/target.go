@@ -1,0 +1,223 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/openclaw/clawd/internal/s3"
+)
+
+// Archive is a backup in a target.
+type Archive struct {
+	Location string    `json:"location"` // a path or an s3:// URL
+	Cluster  string    `json:"cluster"`
+	Created  time.Time `json:"created"`
+	Bytes    int64     `json:"bytes"`
+}
+
+const (
+	timeLayout = "20060102T150405Z"
+	extension  = ".tar.gz"
+	scheme     = "s3://"
+)
+
+// Name is the name of an archive in its target.
+func Name(cluster string, created time.Time) string {
+	return cluster + "-" + created.UTC().Format(timeLayout) + extension
+}
+
+var (
+	archiveName = regexp.MustCompile(`^(.+)-(\d{8}T\d{6}Z)\.tar\.gz$`)
+	bucketName  = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+)
+
+// IsS3 reports whether a location is an s3:// URL.
+func IsS3(location string) bool { return strings.HasPrefix(location, scheme) }
+
+// IsArchive reports whether a location names one archive instead of a target.
+func IsArchive(location string) bool { return strings.HasSuffix(location, extension) }
+
+// parseS3 splits a URL into the bucket and the key, without slashes at its end.
+func parseS3(location string) (bucket, key string, err error) {
+	bucket, key, _ = strings.Cut(strings.TrimPrefix(location, scheme), "/")
+	key = strings.TrimRight(key, "/")
+	if !bucketName.MatchString(bucket) || key != "" && !fs.ValidPath(key) || key == "." {
+		return "", "", fmt.Errorf("%q is not a location in S3: want s3://BUCKET/PREFIX", location)
+	}
+	return bucket, key, nil
+}
+
+// Target is a directory, or a prefix in a bucket, with archives.
+type Target struct {
+	location string // with a slash at its end
+	bucket   *s3.Bucket
+	prefix   string
+}
+
+// OpenTarget returns the target at a path or an s3:// URL. It does not check that the target exists.
+func OpenTarget(ctx context.Context, location string) (*Target, error) {
+	t := &Target{location: strings.TrimRight(location, "/") + "/"}
+	if !IsS3(location) {
+		return t, nil
+	}
+	bucket, key, err := parseS3(location)
+	if err != nil {
+		return nil, err
+	}
+	t.prefix = strings.TrimPrefix(key+"/", "/")
+	t.bucket, err = s3.Open(ctx, bucket)
+	return t, err
+}
+
+// List returns the archives of all clusters, the newest first. It ignores other files.
+func (t *Target) List(ctx context.Context) ([]Archive, error) {
+	var list []Archive
+	add := func(name string, size int64) {
+		if m := archiveName.FindStringSubmatch(name); m != nil {
+			if created, err := time.Parse(timeLayout, m[2]); err == nil {
+				list = append(list, Archive{Location: t.location + name, Cluster: m[1], Created: created, Bytes: size})
+			}
+		}
+	}
+	var err error
+	if t.bucket != nil {
+		err = t.bucket.List(ctx, t.prefix, func(o s3.Object) { add(strings.TrimPrefix(o.Key, t.prefix), o.Size) })
+	} else {
+		err = listDir(t.location, add)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list %s: %w", t.location, err)
+	}
+	slices.SortFunc(list, func(a, b Archive) int { return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(a.Cluster, b.Cluster)) })
+	return list, nil
+}
+
+func listDir(dir string, add func(name string, size int64)) error {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && info.Mode().IsRegular() { // else another node has just deleted it
+			add(e.Name(), info.Size())
+		}
+	}
+	return err
+}
+
+// Put stores what write writes under a name, and returns the location.
+func (t *Target) Put(ctx context.Context, name string, write func(io.Writer) error) (location string, err error) {
+	location = t.location + name
+	if t.bucket != nil {
+		err = t.bucket.Put(ctx, t.prefix+name, write)
+	} else if err = os.MkdirAll(t.location, 0o700); err == nil {
+		t.removeAbandoned()
+		err = WriteFile(location, write)
+	}
+	if err != nil {
+		return "", fmt.Errorf("write %s: %w", location, err)
+	}
+	return location, nil
+}
+
+// partSuffix marks a file that is being written.
+const partSuffix = ".part"
+
+// removeAbandoned deletes the incomplete archives of processes that were killed. A failure is harmless: they are no backups.
+func (t *Target) removeAbandoned() {
+	_ = listDir(t.location, func(name string, _ int64) {
+		if !strings.Contains(name, extension+".") || !strings.HasSuffix(name, partSuffix) {
+			return
+		}
+		if info, err := os.Stat(t.location + name); err == nil && time.Since(info.ModTime()) > time.Hour {
+			_ = os.Remove(t.location + name)
+		}
+	})
+}
+
+// WriteFile stores what write writes in a file that only its owner can read. The file appears complete and durable, or
+// not at all.
+func WriteFile(name string, write func(io.Writer) error) error {
+	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*"+partSuffix)
+	if err != nil {
+		return err
+	}
+	if err = write(f); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), name)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return SyncDir(filepath.Dir(name))
+}
+
+// SyncDir makes the names in a directory durable.
+func SyncDir(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}
+
+// Delete deletes an archive of the target's listing, if it still exists.
+func (t *Target) Delete(ctx context.Context, a Archive) (err error) {
+	if t.bucket != nil {
+		err = t.bucket.Delete(ctx, t.prefix+path.Base(a.Location))
+	} else {
+		err = os.Remove(a.Location)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("delete %s: %w", a.Location, err)
+	}
+	return nil
+}
+
+// Newest returns the location of the newest archive in a target, whose archives must be of one cluster.
+func Newest(ctx context.Context, location string) (string, error) {
+	t, err := OpenTarget(ctx, location)
+	if err != nil {
+		return "", err
+	}
+	list, err := t.List(ctx)
+	if err != nil {
+		return "", err
+	}
+	if len(list) == 0 {
+		return "", fmt.Errorf("%s has no backup", location)
+	}
+	if slices.ContainsFunc(list, func(a Archive) bool { return a.Cluster != list[0].Cluster }) {
+		return "", fmt.Errorf("%s has backups of several clusters: choose one with clawd backup --list", location)
+	}
+	return list[0].Location, nil
+}
+
+// Open returns the content of the archive at a path or an s3:// URL. The caller closes it.
+func Open(ctx context.Context, location string) (io.ReadCloser, error) {
+	if !IsS3(location) {
+		return os.Open(location)
+	}
+	name, key, err := parseS3(location)
+	if err != nil {
+		return nil, err
+	}
+	bucket, err := s3.Open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return bucket.Get(ctx, key)
+}

@@ -1,0 +1,133 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/node/backup"
+	"github.com/openclaw/clawd/node/health"
+	"github.com/openclaw/clawd/node/report"
+	"github.com/openclaw/clawd/storage"
+)
+
+// Backups say where the backups of a cluster go, and from which one it starts.
+type Backups = backup.Settings
+
+// checkpointDir has the checkpoints from which archives are being written. It is in the data directory, which may be the only
+// writable one, and where tables need no space because they are hard links.
+func checkpointDir(dataDir string) string { return filepath.Join(dataDir, "checkpoints") }
+
+// maxCheckpoints limits the archives that a node writes at a time: each keeps replaced tables on the disk.
+const maxCheckpoints = 4
+
+// WriteBackup implements api.Cluster.
+func (p public) WriteBackup(ctx context.Context, w io.Writer) error {
+	if err := p.n.started(); err != nil {
+		return err
+	}
+	if err := p.n.writeArchive(ctx, w); err != nil {
+		return fmt.Errorf("%w: %w", api.ErrUnavailable, err)
+	}
+	return nil
+}
+
+func (n *Node) writeArchive(ctx context.Context, w io.Writer) (err error) {
+	defer n.checkpoints.Add(-1)
+	if n.checkpoints.Add(1) > maxCheckpoints {
+		return fmt.Errorf("this node already writes %d backups: try again later", maxCheckpoints)
+	}
+	if n.store.Full() {
+		return errors.New("the disk is nearly full, so the store lacks recent changes: back up another node")
+	}
+	if err := os.MkdirAll(checkpointDir(n.options.DataDir), 0o700); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(checkpointDir(n.options.DataDir), "")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	if _, err := n.store.BackupAt(dir, n.options.Now()); err != nil {
+		return err
+	}
+	return storage.WriteArchive(dir, writerFunc(func(p []byte) (int, error) {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
+		return w.Write(p)
+	}))
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+
+// openBackups deletes the checkpoints of a process that was killed, and registers the metrics of scheduled backups. It
+// must be called with the store open, whose lock keeps other processes out.
+func (n *Node) openBackups() error {
+	if err := os.RemoveAll(checkpointDir(n.options.DataDir)); err != nil {
+		return err
+	}
+	s := n.options.Backups
+	if s.To == "" {
+		return nil
+	}
+	if !backup.IsS3(s.To) && n.checkBackupDir(s.To) != nil {
+		return fmt.Errorf("%w: backup-to is in the data directory %s: choose a directory on another disk", ErrInvalidOptions, n.options.DataDir)
+	}
+	r := n.registry
+	r.Gauge("clawd_backup_interval_seconds", "Time between two scheduled backups.").Set(s.Interval.Seconds())
+	newest := r.Gauge("clawd_backup_last_success_timestamp_seconds", "Time of the newest backup of the cluster; 0 if none is known.")
+	size := r.Gauge("clawd_backup_size_bytes", "Size of the newest backup of the cluster.")
+	failures := r.Counter("clawd_backup_failures_total", "Failed attempts to write, list or delete scheduled backups.")
+	n.backups = &backup.Schedule{
+		Settings: s, Cluster: n.options.Cluster, Write: n.writeArchive, Rank: n.backupRank, Now: n.options.Now, Log: n.log,
+		OnNewest: func(a backup.Archive) {
+			newest.Set(float64(max(a.Created.Unix(), 0)))
+			size.Set(float64(a.Bytes))
+		},
+		OnResult: func(err error) {
+			detail := ""
+			if err != nil {
+				failures.Inc()
+				// Callers without a key can read the note, and the error may name the bucket and the account.
+				detail = "scheduled backups fail: the log has the cause"
+				n.log.Warn("a scheduled backup failed; will retry", "error", report.OneLine(err))
+			}
+			n.health.Note(health.ReasonBackup, detail)
+		},
+	}
+	return nil
+}
+
+// backupLoop writes the scheduled backups once the node has caught up with its peers.
+func (n *Node) backupLoop(ctx context.Context) error {
+	if n.backups == nil {
+		return nil
+	}
+	select {
+	case <-n.health.Ready():
+		n.backups.Run(ctx)
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+// backupRank is the number of ready members with a smaller ID. A node that is cut off lets all others go first, because
+// its data are the least complete.
+func (n *Node) backupRank() (rank int) {
+	if alive, silent := n.peers.Count(); alive == 0 {
+		return min(silent, 3)
+	}
+	for _, m := range n.membership.Alive() {
+		if m.Node < n.id.node && m.Phase == health.Ready.String() {
+			rank++
+		}
+	}
+	return rank
+}

@@ -1,0 +1,107 @@
+// Package memlimit derives the memory bounds of a node from the limit of its control group.
+//
+// It reads the limit once. All functions are safe for concurrent use.
+package memlimit
+
+import (
+	"io/fs"
+	"math"
+	"os"
+	"path"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// Bytes returns the memory that this process may use: the lowest limit of its control group and of those above it, or
+// else the memory of the machine. It returns 0 where both are unknown.
+func Bytes() int64 { return once() }
+
+var once = sync.OnceValue(func() int64 { return read(os.DirFS("/")) })
+
+func read(root fs.FS) int64 {
+	var limits []int64
+	for _, line := range lines(root, "proc/meminfo") {
+		if f := strings.Fields(line); len(f) == 3 && f[0] == "MemTotal:" {
+			limits = appendLimit(limits, f[1], 1<<10)
+		}
+	}
+	for _, line := range lines(root, "proc/self/cgroup") {
+		f := strings.SplitN(line, ":", 3) // ID, controllers, path
+		if len(f) < 3 {
+			continue
+		}
+		mount, files := "sys/fs/cgroup", []string{"memory.max", "memory.high"}
+		if slices.Contains(strings.Split(f[1], ","), "memory") {
+			mount, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
+		} else if f[1] != "" {
+			continue
+		}
+		// A container may see its own group at the mount point although the path is that of the host, so the walk
+		// goes on where a directory is missing.
+		for dir := path.Join("/", f[2]); ; dir = path.Dir(dir) {
+			for _, file := range files {
+				limits = appendLimit(limits, lines(root, path.Join(mount, dir, file))[0], 1)
+			}
+			if dir == "/" {
+				break
+			}
+		}
+	}
+	if len(limits) == 0 {
+		return 0
+	}
+	return slices.Min(limits)
+}
+
+// lines returns the lines of a file; one empty line if it cannot be read.
+func lines(root fs.FS, name string) []string {
+	text, _ := fs.ReadFile(root, name)
+	return strings.Split(string(text), "\n")
+}
+
+// appendLimit ignores "max", and the huge number by which version 1 says the same.
+func appendLimit(limits []int64, text string, unit int64) []int64 {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > 0 && n < 1<<50 {
+		return append(limits, n*unit)
+	}
+	return limits
+}
+
+// Bounds are the settings that determine the memory of a node.
+type Bounds struct {
+	HotAgents    int
+	CacheBytes   int64
+	HeapHeadroom int64
+	MaxHeldBytes int64
+}
+
+const (
+	// fixedBytes are needed whatever the bounds are: the program, memtables, write buffers and compactions.
+	fixedBytes = 160 << 20
+	// agentBytes is the memory to allow for an agent: its bucket, its rows on their way to the disk, and garbage.
+	agentBytes = 800
+)
+
+// Within lowers the bounds so that a node fits into limit bytes. From 2 GiB on, or with the limit 0, they stay as they are.
+func (b Bounds) Within(limit int64) Bounds {
+	if limit <= 0 {
+		return b
+	}
+	return Bounds{
+		HotAgents:    int(min(int64(b.HotAgents), max((limit-fixedBytes)/agentBytes, 20_000))),
+		CacheBytes:   min(b.CacheBytes, max(limit/16, 4<<20)>>20<<20),
+		HeapHeadroom: min(b.HeapHeadroom, max(limit/8, 8<<20)>>20<<20),
+		MaxHeldBytes: min(b.MaxHeldBytes, max(limit/8, 16<<20)>>20<<20),
+	}
+}
+
+// LimitHeap makes the garbage collector keep the process below its limit, unless GOMEMLIMIT is set. A quarter, and at most
+// 512 MiB, stays free for the program's code and the kernel's buffers.
+func LimitHeap() {
+	if limit := Bytes(); limit > 0 && os.Getenv("GOMEMLIMIT") == "" && debug.SetMemoryLimit(-1) == math.MaxInt64 {
+		debug.SetMemoryLimit(limit - min(limit/4, 512<<20))
+	}
+}

@@ -1,0 +1,50 @@
+package memlimit
+
+import (
+	"testing"
+	"testing/fstest"
+)
+
+func TestTheLowestLimitCounts(t *testing.T) {
+	const machine, v1, v2 = 8 << 30, "sys/fs/cgroup/memory/", "sys/fs/cgroup/"
+	for _, c := range []struct {
+		name, groups string
+		files        map[string]string
+		want         int64
+	}{
+		{"no control group", "", nil, machine},
+		{"a container", "0::/\n", map[string]string{v2 + "memory.max": "268435456\n", v2 + "memory.high": "max\n"}, 256 << 20},
+		{"a slice above the service", "0::/a.slice/clawd.service\n", map[string]string{
+			v2 + "a.slice/clawd.service/memory.max": "max\n", v2 + "a.slice/memory.max": "1000\n",
+		}, 1000},
+		{"MemoryHigh", "0::/a\n", map[string]string{v2 + "a/memory.max": "2000\n", v2 + "a/memory.high": "1000\n"}, 1000},
+		{"more than the machine has", "0::/\n", map[string]string{v2 + "memory.max": "99999999999\n"}, machine},
+		{"version 1", "5:cpu:/x\n4:memory:/a\n0::/\n", map[string]string{v1 + "a/memory.limit_in_bytes": "1000\n"}, 1000},
+		{"version 1 with the path of the host", "4:memory:/docker/a\n", map[string]string{v1 + "memory.limit_in_bytes": "1000\n"}, 1000},
+		{"version 1 without a limit", "4:memory:/\n", map[string]string{v1 + "memory.limit_in_bytes": "9223372036854771712\n"}, machine},
+	} {
+		root := fstest.MapFS{"proc/meminfo": {Data: []byte("MemTotal:        8388608 kB\n")}, "proc/self/cgroup": {Data: []byte(c.groups)}}
+		for name, text := range c.files {
+			root[name] = &fstest.MapFile{Data: []byte(text)}
+		}
+		if got := read(root); got != c.want {
+			t.Errorf("%s: got %d, want %d", c.name, got, c.want)
+		}
+	}
+	if got := read(fstest.MapFS{}); got != 0 {
+		t.Errorf("without /proc: %d", got)
+	}
+}
+
+func TestBoundsFollowTheLimit(t *testing.T) {
+	full := Bounds{1_000_000, 32 << 20, 48 << 20, 256 << 20}
+	for limit, want := range map[int64]Bounds{
+		0: full, 2 << 30: full, 1 << 30: {1_000_000, 32 << 20, 48 << 20, 128 << 20},
+		512 << 20: {461_373, 32 << 20, 48 << 20, 64 << 20}, 256 << 20: {125_829, 16 << 20, 32 << 20, 32 << 20},
+		1: {20_000, 4 << 20, 8 << 20, 16 << 20},
+	} {
+		if got := full.Within(limit); got != want {
+			t.Errorf("%d: got %+v, want %+v", limit, got, want)
+		}
+	}
+}

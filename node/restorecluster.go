@@ -1,0 +1,206 @@
+package node
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/backup"
+	"github.com/openclaw/clawd/node/commit"
+	"github.com/openclaw/clawd/node/health"
+	"github.com/openclaw/clawd/node/replication"
+	"github.com/openclaw/clawd/storage"
+)
+
+// A backup lists the members of its cluster, and their parts of strict limits and pools. In a new cluster, they would be
+// failed members for ever, and their parts unusable. The first node of a new cluster therefore takes a new identity,
+// forgets them, and begins a new division. As for a budget that becomes strict, the nodes divide what is not spent.
+
+// founding is what the first node of a new cluster has to do. It is a file in the store, which the node deletes when the
+// result is durable.
+type founding struct {
+	Version int           `json:"version"`
+	Members []crdt.NodeID `json:"members"` // of the old cluster
+	Strict  bool          `json:"strict"`  // they had divided strict limits
+	// ClusterID makes nodes of the old cluster that still run reject the new one, which would tell them that they are
+	// forgotten. It depends on the backup alone, so that two nodes that restore it at the same time form one cluster.
+	ClusterID crdt.NodeID `json:"cluster_id"`
+}
+
+const foundingVersion = 1
+
+func foundingFile(store string) string { return filepath.Join(store, "new-cluster.json") }
+
+// detach removes the old members' parts from a restored store in dir, and leaves the rest to its first start.
+func detach(store *storage.Store, dir string, m *storage.BackupManifest) error {
+	self, _, err := store.Self()
+	if err != nil {
+		return err
+	}
+	others, err := replication.KnownMembers(store, self.Node)
+	if err != nil {
+		return err
+	}
+	f := founding{Version: foundingVersion, Members: append(others, self.Node)}
+	sum := sha256.New()
+	for _, file := range m.Files {
+		sum.Write([]byte(file.SHA256))
+	}
+	f.ClusterID = crdt.NodeID(binary.BigEndian.Uint64(sum.Sum(nil)) | 1)
+	b := storage.NewBatch()
+	for _, space := range []byte{crdt.SpaceRights, crdt.SpaceLedger, crdt.SpaceShare, crdt.SpaceRates} {
+		err := store.Registers(string(space), "", func(key string, reg crdt.Register) bool {
+			f.Strict = f.Strict || space == crdt.SpaceRights
+			b.DeleteRegister(key)
+			b.DeleteIndex(reg.Origin, reg.Seq)
+			return true
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if err := store.Commit(b, true); err != nil {
+		return err
+	}
+	return backup.WriteFile(foundingFile(dir), func(w io.Writer) error { return json.NewEncoder(w).Encode(f) })
+}
+
+// adoptRestored gives a restored store the identity of this node. certified is that identity if it is fixed already.
+func (n *Node) adoptRestored(certified crdt.NodeID) error {
+	file := foundingFile(storeDir(n.options.DataDir))
+	text, err := os.ReadFile(file)
+	if err == nil {
+		n.founding = new(founding)
+		if err := json.Unmarshal(text, n.founding); err != nil || n.founding.Version != foundingVersion {
+			return fmt.Errorf("%s is damaged or of a newer version: restore the backup again", file)
+		}
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if n.restored, err = isRestored(n.options.DataDir); err != nil || !n.restored {
+		return err
+	}
+	if n.founding == nil {
+		return takeOver(n.store, n.options, certified, n.newIdentity)
+	}
+	if slices.Contains(n.founding.Members, certified) {
+		return fmt.Errorf("%s: %w: node %s was a member of the cluster that wrote the backup; "+
+			"issue new certificates for the nodes of a new cluster (clawd ca issue)", n.options.PeerTLS.Cert, ErrOtherIdentity, certified)
+	}
+	self, _, err := n.store.Self()
+	if err != nil {
+		return err
+	}
+	self.Cluster = n.options.Cluster
+	if err := n.store.InitSelf(self); err != nil {
+		return err
+	}
+	return takeOver(n.store, n.options, certified, true)
+}
+
+var errPeerHasData = errors.New("a peer has data")
+
+// restoreFirst fills the empty store of a node that begins a cluster from Backups.RestoreFrom. The download takes time, in
+// which a peer may become ready, so it runs bootstrap again before it uses the backup.
+func (n *Node) restoreFirst(ctx context.Context, bootstrap func(context.Context) (bool, error)) (loaded bool, err error) {
+	o := n.options
+	n.health.WaitFor("restoring " + o.Backups.RestoreFrom)
+	created, err := stage(ctx, &RestoreOptions{
+		Source: o.Backups.RestoreFrom, DataDir: o.DataDir, NewCluster: true, MaxAge: o.Backups.RestoreMaxAge, Now: o.Now,
+		confirm: func() (err error) {
+			if len(o.Join) > 0 {
+				loaded, err = bootstrap(ctx)
+			}
+			if loaded {
+				return errPeerHasData
+			}
+			return errors.Join(err, ctx.Err())
+		},
+	})
+	if errors.Is(err, errPeerHasData) {
+		return true, nil
+	}
+	if errors.Is(err, ErrBackupTooOld) {
+		err = fmt.Errorf("%w; to begin a new cluster with it, raise restore-max-age; "+
+			"if the cluster runs, check why this node reaches no peer", err)
+	}
+	if err != nil {
+		return false, fmt.Errorf("restore-from: %w", err)
+	}
+	if err := n.store.Close(); err != nil {
+		return false, err
+	}
+	n.store = nil
+	if err := os.RemoveAll(storeDir(o.DataDir)); err != nil {
+		return false, err
+	}
+	if _, err := activateNextStore(o.DataDir, o.Now()); err != nil {
+		return false, err
+	}
+	if n.store, err = o.tuning.openStore(storeDir(o.DataDir), n.storeHooks()); err != nil {
+		return false, err
+	}
+	n.disk.Watch(n.store)
+	n.log.Info("restored a backup", "location", o.Backups.RestoreFrom, "created", created)
+	return false, n.adoptRestored(n.id.node)
+}
+
+// checkFounding refuses to begin a new cluster beside a member that has data. The member might be one of the old cluster,
+// and would be forgotten. Otherwise, it would receive only the recent part of the restored consumption.
+func (n *Node) checkFounding() error {
+	if n.founding == nil || !n.restored {
+		return nil
+	}
+	for _, m := range n.membership.Alive() {
+		if m.Phase != health.Joining.String() || slices.Contains(n.founding.Members, m.Node) {
+			return fmt.Errorf("this node is to begin a new cluster from a backup, but its peer %s runs with data: "+
+				"stop all other nodes, start this one, and then start them with empty data directories", m.Name)
+		}
+	}
+	return nil
+}
+
+// finishRestore ends the restore of a node whose replica has just been opened, before its first flush.
+func (n *Node) finishRestore() error {
+	if n.restored {
+		if err := os.Remove(restoredMark(n.options.DataDir)); err != nil {
+			return err
+		}
+	}
+	if n.founding == nil {
+		return nil
+	}
+	n.clusterID.Adopt(n.founding.ClusterID)
+	var durable commit.Wait // all of this is in the first flush
+	for _, m := range n.replica.Peers.Members(n.now()) {
+		if m.Self || m.Gone != "" || !slices.Contains(n.founding.Members, m.Node) {
+			continue
+		}
+		var err error
+		if durable, err = n.replica.Peers.Forget(n.now(), m.Node); err != nil {
+			return err
+		}
+	}
+	if n.founding.Strict {
+		if _, _, err := n.replica.Rights.Prepare(n.now()); err != nil {
+			return err
+		}
+	}
+	n.log.Info("beginning a new cluster with the data of a backup", "forgotten_members", len(n.founding.Members))
+	n.group.Go("new cluster", func(ctx context.Context) error {
+		if n.waiters.Wait(ctx, durable.Flush) != nil {
+			return nil //nolint:nilerr // the next start repeats the work
+		}
+		return os.Remove(foundingFile(storeDir(n.options.DataDir)))
+	})
+	return nil
+}
