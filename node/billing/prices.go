@@ -123,7 +123,7 @@ func (b *Ledger) priceChanged(tx commit.Tx, key crdt.RegisterKey, reg crdt.Regis
 }
 
 // PutPrice publishes a version of a price; EffectiveFrom 0 means now. A version cannot be changed from that time on. A
-// version for the past is accepted only if nothing that it matches had a price. Repeating a call changes nothing.
+// version for the past is accepted only if nothing that it matches had a price at that time. Repeating a call changes nothing.
 func (b *Ledger) PutPrice(now crdt.Instant, tenant string, p rating.Price) (stored rating.Price, created bool, wait commit.Wait, err error) {
 	if err := p.Validate(); err != nil {
 		return p, false, commit.Wait{}, err
@@ -147,7 +147,7 @@ func (b *Ledger) PutPrice(now crdt.Instant, tenant string, p rating.Price) (stor
 			return have, nil
 		case currency != "" && currency != p.Currency:
 			return have, fmt.Errorf("%s: %w (%s)", p.Currency, ErrCurrency, currency)
-		case int64(p.EffectiveFrom) < now.Wall && (!created || b.Book(tenant).Priced(p.Model, now.Wall)):
+		case int64(p.EffectiveFrom) < now.Wall && (!created || b.Book(tenant).Priced(p.Model, int64(p.EffectiveFrom))):
 			return have, fmt.Errorf("price of %q: %w", p.Model, ErrPriceFrozen)
 		}
 		return crdt.Register{Value: value}, nil

@@ -33,9 +33,9 @@ func TestPricesAreFrozen(t *testing.T) {
 	changed := old
 	changed.InputPerMillion = 2 * USD
 	put(changed, billing.ErrPriceFrozen)
-	earlier := old
-	earlier.EffectiveFrom--
-	put(earlier, billing.ErrPriceFrozen)
+	later := old
+	later.EffectiveFrom++
+	put(later, billing.ErrPriceFrozen)
 	all := inputPrice("*", USD)
 	all.EffectiveFrom = past
 	put(all, billing.ErrPriceFrozen) // what it matches may have a price
