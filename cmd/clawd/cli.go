@@ -102,7 +102,8 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 		}
 	}
 	add(groupNode, c.serveCommand(), c.configCommand(), c.backupCommand(), c.restoreCommand(), c.healthcheckCommand())
-	add(groupLimit, c.sidecarCommand(), c.consumeCommand(), c.holdCommand(), c.peekCommand(), c.explainCommand(), c.refundCommand(), c.resetCommand(),
+	add(groupLimit, c.runCommand(), c.sidecarCommand())
+	add(groupLimit, c.consumeCommand(), c.holdCommand(), c.peekCommand(), c.explainCommand(), c.refundCommand(), c.resetCommand(),
 		c.agentsCommand(), c.policyCommand(), c.poolCommand(), c.applyCommand(), c.replayCommand())
 	add(groupMoney, c.priceCommand(), c.usageCommand())
 	add(groupStore, c.kvCommand())
@@ -254,6 +255,9 @@ func inHeader(s string) bool {
 // withClient adapts a function that needs a client to cobra.
 func (c *cli) withClient(verb func(ctx context.Context, cl *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
+		if c.usesRunState(cmd) {
+			return withRunState(cmd.Context(), func(cl *client.Client) error { return verb(cmd.Context(), cl, args) })
+		}
 		cl, err := c.client()
 		if err != nil {
 			return err

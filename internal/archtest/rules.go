@@ -26,7 +26,7 @@ var packages = []packageRule{
 	{path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators", imports: []string{
 		"access", "pki", "node", "node/gcpacer", "node/owner", "client", "api/wire", "ratelimit", "rating", "rating/catalog", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
 		"node/backup", "node/memlimit",
-		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone", "api/envoy/config",
+		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone", "api/envoy/config", "launch",
 	}},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
 		"node/backup", "node/memlimit",
@@ -110,6 +110,9 @@ var packages = []packageRule{
 	}},
 	{path: "sidecar/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
 		"access", "api", "api/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "node/connlimit", "node/listener", "node/network", "node/report", "node/task",
+	}},
+	{path: "launch", job: "runs a program under a budget of money, for `clawd run`", imports: []string{
+		"access", "api/wire", "client", "node", "node/task", "ratelimit", "rating", "sidecar", "sidecar/standalone",
 	}},
 	{path: "console", job: "the web console at `/ui/`: static files that call the API with the key of their user", imports: []string{"console/reference"}, stdlib: true},
 	{path: "console/reference", job: "renders the OpenAPI document as a web page"},

@@ -1,0 +1,69 @@
+package launch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/rating"
+)
+
+// A journal is a file with the IDs of the holds of one run, one on each line. The run locks it, and removes it when its calls
+// are settled. A journal without a lock is therefore that of a killed run, whose open holds would make other calls wait
+// until they expire.
+
+// openJournal creates the journal of a session. The caller has the lock of setupFile.
+func (s *State) openJournal(session string) (*os.File, error) {
+	return s.lock(filepath.Join(runsDir, session), exclusive)
+}
+
+// settleKilled ends the open holds of killed runs, and returns their money. Nobody knows what these calls have used, so each
+// counts with all that it holds. The caller has the lock of setupFile.
+func (s *State) settleKilled(ctx context.Context) (charged rating.Nano, err error) {
+	entries, err := os.ReadDir(filepath.Join(s.dir, runsDir))
+	if err != nil {
+		return 0, err
+	}
+	for _, entry := range entries {
+		name := filepath.Join(runsDir, entry.Name())
+		if !s.canLock(name, exclusive) {
+			continue
+		}
+		text, err := os.ReadFile(filepath.Join(s.dir, name))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // Its run has just ended.
+		}
+		if err != nil {
+			return charged, err
+		}
+		for id := range strings.FieldsSeq(string(text)) {
+			money, err := settleOpen(ctx, s.Client, id)
+			if err != nil {
+				return charged, fmt.Errorf("cannot settle the calls of the killed run %s: %w", entry.Name(), err)
+			}
+			charged += money
+		}
+		if err := os.Remove(filepath.Join(s.dir, name)); err != nil {
+			return charged, err
+		}
+	}
+	return charged, nil
+}
+
+// settleOpen settles a hold with its held amounts if it is open, and returns its money.
+func settleOpen(ctx context.Context, cl *client.Client, id string) (rating.Nano, error) {
+	h, err := cl.Holds.Get(ctx, id)
+	if err == nil && h.State == "open" && h.Money != nil {
+		_, err = cl.Holds.SettleWith(ctx, id, client.Settlement{Tokens: &h.Tokens, Amounts: &client.SettleAmounts{Money: &h.Money.Held}})
+		return h.Money.Held, err
+	}
+	if _, answered := errors.AsType[*client.Error](err); answered {
+		return 0, nil // The node has forgotten the hold, or the line is incomplete.
+	}
+	return 0, err
+}

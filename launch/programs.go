@@ -1,0 +1,84 @@
+package launch
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// programName returns the name of the program in a command line. It looks through the launchers of npm packages.
+func programName(args []string) string {
+	name := filepath.Base(args[0])
+	if name == "npx" || name == "bunx" || name == "pnpx" {
+		if at := slices.IndexFunc(args[1:], func(arg string) bool { return !strings.HasPrefix(arg, "-") }); at >= 0 {
+			name, _, _ = strings.Cut(filepath.Base(args[1+at]), "@")
+		}
+	}
+	return name
+}
+
+// arguments returns the command line with the settings of a program that ignores the variables of its provider.
+func (p *proxy) arguments(args []string) []string {
+	if programName(args) != "codex" {
+		return args
+	}
+	openai := p.upstreams[slices.IndexFunc(p.upstreams, func(u *upstream) bool { return u.Name == "openai" })]
+	login := "requires_openai_auth=true"
+	if openai.credential != "" || openai.named {
+		login = fmt.Sprintf("env_key=%q", keyVariable)
+	}
+	// Other users can read the arguments, so the key stays in a variable.
+	url := "http://" + p.addr + "/openai" + openai.BaseURLs["OPENAI_BASE_URL"]
+	provider := fmt.Sprintf(`{name="clawd",base_url=%q,wire_api="responses",%s,env_http_headers={X-Clawd-Key=%q}}`, url, login, keyVariable)
+	// The settings come last, because those after a subcommand replace those before it.
+	at := len(args)
+	if end := slices.Index(args, "--"); end >= 0 {
+		at = end
+	}
+	// Codex does not limit the number of its web searches, so a call with that tool has no upper bound.
+	settings := []string{"-c", `web_search="disabled"`, "-c", "model_providers.clawd=" + provider, "-c", `model_provider="clawd"`}
+	return slices.Insert(slices.Clone(args), at, settings...)
+}
+
+// opencodeVariable has settings of opencode that take precedence over its files.
+const opencodeVariable = "OPENCODE_CONFIG_CONTENT"
+
+// opencodeProviders has, for each upstream, the name that opencode uses and the path in its base URL.
+var opencodeProviders = map[string]struct{ name, path string }{
+	"openai": {"openai", "/v1"}, "anthropic": {"anthropic", "/v1"}, "gemini": {"google", "/v1beta"}, "openrouter": {"openrouter", "/v1"},
+	"xai": {"xai", "/v1"}, "mistral": {"mistral", "/v1"}, "groq": {"groq", "/openai/v1"}, "deepseek": {"deepseek", "/v1"},
+	"together": {"togetherai", "/v1"},
+}
+
+// configureOpencode adds the base URLs to the settings of opencode, which reads variables for few providers, and prefers its files.
+func (p *proxy) configureOpencode(env environment) error {
+	config := map[string]any{}
+	if text := env[opencodeVariable]; text != "" {
+		if err := json.Unmarshal([]byte(text), &config); err != nil || config == nil {
+			return fmt.Errorf("%w: %s is not a JSON object: remove its comments, or unset it", ErrInvalid, opencodeVariable)
+		}
+	}
+	for _, u := range p.upstreams {
+		provider, known := opencodeProviders[u.Name]
+		if !known {
+			continue
+		}
+		if path, has := u.BaseURLs["OPENAI_BASE_URL"]; has {
+			provider.path = path
+		}
+		options := config
+		for _, name := range []string{"provider", provider.name, "options"} {
+			inner, ok := options[name].(map[string]any)
+			if !ok {
+				inner = map[string]any{}
+			}
+			options[name], options = inner, inner
+		}
+		options["baseURL"] = p.baseURL(u.Name) + provider.path
+	}
+	text, err := json.Marshal(config)
+	env[opencodeVariable] = string(text)
+	return err
+}

@@ -1,0 +1,123 @@
+package launch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/rating"
+)
+
+// Report is the outcome of a run.
+type Report struct {
+	Exit
+	Agent, Session string
+	// Calls is the number of admitted calls.
+	Calls int
+	// Denial is why the last denied call was denied, or "".
+	Denial string
+	// Spent is the cost of the run, in Currency.
+	Spent    rating.Nano
+	Currency string
+	// Budget is the one with the least money left.
+	Budget Standing
+}
+
+// Standing is the state of a budget.
+type Standing struct {
+	Amount, Spent rating.Nano
+	// Period is PerRun, a unit of the calendar, or "" for a limit that the operator has named.
+	Period string
+	// Resets is when the next period begins. It is zero for PerRun.
+	Resets time.Time
+}
+
+// read asks the node what the run, which began at start, has cost. perRun is its own budget, or nil.
+func (r *Report) read(ctx context.Context, cl *client.Client, start time.Time, perRun *Budget) error {
+	statement, err := cl.Usage.Statement(ctx, r.Agent, client.StatementOptions{From: start.UTC(), GroupBy: "session"})
+	if err != nil {
+		return err
+	}
+	r.Currency = statement.Currency
+	for _, item := range statement.Items {
+		if item.Session == r.Session && item.Amount != nil {
+			r.Spent = *item.Amount
+		}
+	}
+	agent, err := cl.Agents.Get(ctx, r.Agent)
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+	found := perRun != nil
+	if found {
+		r.Budget = Standing{Amount: perRun.Amount, Spent: r.Spent, Period: PerRun}
+	}
+	for _, l := range agent.Limits {
+		if l.Unit != ratelimit.Money || l.Shadow || found && rating.Nano(l.Remaining) >= r.Budget.Amount-r.Budget.Spent {
+			continue
+		}
+		found, r.Budget = true, Standing{Amount: rating.Nano(l.Limit), Spent: rating.Nano(l.Limit - l.Remaining)}
+		if periods[l.Name] != "" {
+			r.Budget.Period = l.Name
+		}
+		if l.ResetMS > 0 {
+			r.Budget.Resets = time.Now().Add(time.Duration(l.ResetMS) * time.Millisecond).Round(time.Minute)
+		}
+	}
+	return nil
+}
+
+// Line returns the report in one line for the user, who reads it at the time now.
+func (r *Report) Line(now time.Time) string {
+	b := r.Budget
+	period := periods[b.Period]
+	if b.Period == PerRun {
+		period = "in this run"
+	}
+	line := strings.TrimSpace(fmt.Sprintf("%s spent %s of %s %s", r.Agent, r.money(b.Spent), r.money(b.Amount), period))
+	switch {
+	case r.Calls == 0 && r.Denial == "":
+		return "warning: no call reached clawd, so nothing was limited: if the program called a model, it ignored the base URL; " + line
+	case r.money(r.Spent) == r.money(b.Spent):
+		line += " in " + calls(r.Calls)
+	default:
+		line += fmt.Sprintf(", %s of it in %s of this run", r.money(r.Spent), calls(r.Calls))
+	}
+	switch resets := b.Resets.In(now.Location()); {
+	case r.Denial != "":
+		line += "; a call was denied: " + r.Denial
+	case b.Resets.IsZero():
+	case resets.Sub(now) <= 24*time.Hour:
+		line += "; the budget starts again at " + resets.Format("15:04")
+	default:
+		line += "; the budget starts again on " + resets.Format("2 January at 15:04")
+	}
+	return line
+}
+
+func (r *Report) money(amount rating.Nano) string { return formatMoney(amount, r.Currency) }
+
+// formatMoney rounds an amount to cents. An amount below a cent keeps its digits, so that it does not look free.
+func formatMoney(amount rating.Nano, currency string) string {
+	const cent = 10_000_000
+	text := amount.String()
+	if amount == 0 || amount >= cent {
+		cents := (amount + cent/2) / cent
+		text = fmt.Sprintf("%d.%02d", cents/100, cents%100)
+	}
+	if currency == "" || currency == "USD" {
+		return "$" + text
+	}
+	return text + " " + currency
+}
+
+func calls(n int) string {
+	if n == 1 {
+		return "1 call"
+	}
+	return fmt.Sprintf("%d calls", n)
+}

@@ -1,0 +1,70 @@
+//go:build unix
+
+package launch
+
+import (
+	"errors"
+	"os"
+	"os/signal"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// lockKind is a mode of flock.
+type lockKind int
+
+const (
+	shared      lockKind = unix.LOCK_SH
+	exclusive   lockKind = unix.LOCK_EX
+	nonBlocking lockKind = unix.LOCK_NB
+)
+
+// errLocked is the error of a non-blocking lock that another open file has.
+var errLocked error = unix.EWOULDBLOCK
+
+func flock(f *os.File, kind lockKind) error {
+	for {
+		if err := unix.Flock(int(f.Fd()), int(kind)); !errors.Is(err, unix.EINTR) {
+			return err
+		}
+	}
+}
+
+// detached starts a process that signals of the terminal do not reach.
+func detached() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
+
+func ignoreBrokenPipes() { signal.Ignore(unix.SIGPIPE) }
+
+// closeInherited closes the descriptors that the shell has passed to the run, whose readers would otherwise wait for the node.
+// Go opens its own descriptors with FD_CLOEXEC.
+func closeInherited() {
+	entries, _ := os.ReadDir("/dev/fd") // Without the list, they stay open.
+	for _, entry := range entries {
+		if fd, err := strconv.Atoi(entry.Name()); err == nil && fd > nodeLockDescriptor {
+			if flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err == nil && flags&unix.FD_CLOEXEC == 0 {
+				_ = unix.Close(fd) // Nothing was written.
+			}
+		}
+	}
+}
+
+// relayed are the signals that a run passes on to its program.
+var relayed = []os.Signal{unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGHUP, unix.SIGUSR1, unix.SIGUSR2}
+
+// fromTerminal reports whether a signal is that of a key, which the terminal has sent to the program as well. Many programs
+// take a second interrupt as the order to quit at once.
+func fromTerminal(sig os.Signal) bool {
+	if sig != unix.SIGINT && sig != unix.SIGQUIT {
+		return false
+	}
+	tty, err := unix.Open("/dev/tty", unix.O_RDONLY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(tty) //nolint:errcheck // Nothing was written.
+	foreground, err := unix.IoctlGetInt(tty, unix.TIOCGPGRP)
+	own, _ := unix.Getpgid(0) // A process can always read its own group.
+	return err == nil && foreground == own
+}

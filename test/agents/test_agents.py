@@ -1,0 +1,170 @@
+"""Real agents and clients under `clawd run`. They stop at the cap, by the provider's own bill, and show why."""
+
+import json
+import os
+import pty
+import socket
+import subprocess
+import threading
+import time
+import urllib.request
+from pathlib import Path
+
+import pytest
+
+from provider import Provider
+
+PROGRAM = ["python", str(Path(__file__).with_name("program.py"))]
+SECRET = "sk-the-key-of-the-provider"
+PATIENCE = 600
+
+
+@pytest.fixture(autouse=True)
+def _isolated(tmp_path, monkeypatch):
+    assert [name for _, name in socket.if_nameindex()] == ["lo"], "run these tests with make agents-test"
+    monkeypatch.setenv("HOME", str(tmp_path))
+    (tmp_path / "project").mkdir()
+    monkeypatch.chdir(tmp_path / "project")
+
+
+@pytest.fixture
+def provider():
+    with Provider() as server:
+        threading.Thread(target=server.serve_forever).start()
+        yield server
+        server.shutdown()
+
+
+def clawd(*args, **env):
+    return subprocess.run(
+        ["clawd", *args],
+        env=os.environ | env,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE,
+    )
+
+
+def billed():
+    """The total of `clawd usage`, which finds the data of the runs without a node."""
+    return float(json.loads(clawd("usage", "-o", "json").stdout)["total"])
+
+
+def assert_stopped_at(cap, run, provider, least=0.9, credential=SECRET):
+    *shown, closing = (run.stdout + run.stderr).strip().splitlines()
+    assert least * cap <= provider.bill <= cap, run.stderr
+    assert billed() == pytest.approx(provider.bill)
+    assert run.returncode != 0
+    assert closing.startswith("clawd: "), closing
+    assert f"of ${cap:.2f} today" in closing
+    reason = closing.partition("denied: ")[2]
+    assert "budget" in reason
+    assert reason[:40] in "\n".join(shown), "the program does not show the reason"
+    assert all(credential in headers and "ock_" not in headers for headers in provider.headers)
+
+
+@pytest.mark.parametrize(
+    ("client", "key", "url", "path"),
+    [
+        ("openai", "OPENAI_API_KEY", "OPENAI_BASE_URL", "/v1"),
+        ("azure", "AZURE_OPENAI_API_KEY", "AZURE_OPENAI_ENDPOINT", ""),
+        ("anthropic", "ANTHROPIC_API_KEY", "ANTHROPIC_BASE_URL", ""),
+        ("gemini", "GEMINI_API_KEY", "GOOGLE_GEMINI_BASE_URL", ""),
+    ],
+)
+def test_parallel_calls_of_a_client_stop_at_the_cap(client, key, url, path, provider):
+    run = clawd("run", "--budget", "5/day", "--", *PROGRAM, client, "16", **{key: SECRET, url: provider.url + path})
+    assert_stopped_at(5, run, provider)
+
+
+def test_bedrock_stops_at_the_cap(provider):
+    aws = {"AWS_ACCESS_KEY_ID": "AKIAOFTHETEST", "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_DEFAULT_REGION": "us-east-1"}
+    run = clawd("run", "--budget", "1/day", "--model", f"bedrock={provider.url}", "--", *PROGRAM, "bedrock", "4", **aws)
+    assert_stopped_at(1, run, provider, credential="Credential=AKIAOFTHETEST/")
+
+
+def test_ollama_is_counted_and_free(provider):
+    host = provider.url.removeprefix("http://")
+    run = clawd("run", "--budget", "0.01/day", "--", *PROGRAM, "ollama", "1", "3", OLLAMA_HOST=host)
+    assert run.returncode == 0, run.stderr
+    assert "spent $0.00 of $0.01 today in 3 calls" in run.stderr
+    assert json.loads(clawd("usage", "-o", "json").stdout)["items"][0]["output_tokens"] == 60_000
+
+
+def test_codex_stops_at_the_cap(provider):
+    codex = ["codex", "exec", "--skip-git-repo-check", "-c", 'model="gpt-5"', "Never stop."]
+    run = clawd("run", "--budget", "2/day", "--model", f"openai={provider.url}", "--", *codex, OPENAI_API_KEY=SECRET)
+    assert_stopped_at(2, run, provider)
+
+
+@pytest.mark.parametrize(("name", "model"), [("anthropic", "claude-sonnet-4-5"), ("openai", "gpt-5")])
+def test_opencode_stops_at_the_cap(name, model, provider):
+    Path("opencode.json").write_text(json.dumps({"small_model": f"{name}/{model}"}))
+    opencode = ["opencode", "run", "--model", f"{name}/{model}", "Never stop."]
+    env = {f"{name.upper()}_API_KEY": SECRET, "OPENCODE_DISABLE_MODELS_FETCH": "1", "npm_config_offline": "true"}
+    run = clawd("run", "--budget", "2/day", "--model", f"{name}={provider.url}", "--", *opencode, **env)
+    assert_stopped_at(2, run, provider)
+
+
+def test_llama_cpp_stops_at_the_cap():
+    url = "http://127.0.0.1:8999"
+    command = [
+        "llama-server",
+        "--model",
+        os.environ["MODEL_FILE"],
+        "--alias",
+        "smol",
+        "--port",
+        "8999",
+        "--threads",
+        "1",
+    ]
+    with subprocess.Popen([*command, "--ctx-size", "512", "--no-cache-prompt"], stderr=subprocess.DEVNULL) as server:
+        try:
+            wait_until_healthy(url, server)
+            run = ["run", "--budget", "0.50/day", "--model", f"openai={url}"]
+            unpriced = clawd(*run, "--", *PROGRAM, "local")
+            assert (unpriced.stdout, unpriced.returncode) == ("", 1)
+            assert "clawd price set" in unpriced.stderr
+            price = clawd("price", "set", "smol", "--input-per-million", "1000", "--output-per-million", "2000")
+            assert price.returncode == 0, price.stderr
+            priced = clawd(*run, "--", *PROGRAM, "local")
+        finally:
+            server.terminate()
+    answers = [json.loads(line) for line in priced.stdout.splitlines()]
+    assert all(answer["choices"][0]["message"]["content"] for answer in answers)
+    cost = sum(a["usage"]["prompt_tokens"] + 2 * a["usage"]["completion_tokens"] for a in answers) / 1000
+    assert 0 < cost <= 0.5, priced.stderr
+    assert billed() == pytest.approx(cost)
+    assert "budget" in priced.stderr.splitlines()[-1].partition("denied: ")[2]
+
+
+def wait_until_healthy(url, server):
+    deadline = time.monotonic() + PATIENCE
+    while server.poll() is None and time.monotonic() < deadline:
+        try:
+            return urllib.request.urlopen(url + "/health").close()
+        except OSError:
+            time.sleep(0.2)
+    pytest.fail("llama-server did not start")
+
+
+def test_program_has_the_terminal_and_gets_one_interrupt():
+    script = """
+import signal
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
+print("ready", input(), flush=True)
+signal.sigwait([signal.SIGINT])
+raise SystemExit(8 if signal.sigtimedwait([signal.SIGINT], 1) else 7)
+"""
+    pid, terminal = pty.fork()
+    if pid == 0:
+        os.execvp("clawd", ["clawd", "run", "--budget", "1/day", "--", "python", "-c", script])
+    os.write(terminal, b"now\n")
+    shown = b""
+    while b"ready now" not in shown:
+        shown += os.read(terminal, 1000)
+    os.write(terminal, b"\x03")
+    assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 7
+    os.close(terminal)
