@@ -28,6 +28,7 @@ type AccessControl interface {
 	PutTenant(ctx context.Context, name string, t wire.NewTenant) (tenant wire.Tenant, created bool, err error)
 	// DeleteTenant drops the quotas. Errors: ErrNotFound, ErrConflict (it has live keys).
 	DeleteTenant(ctx context.Context, name string) error
-	// AuditEntries returns up to limit entries that the caller may see, newest first, with a seq lower than before (0 = all). Errors: ErrUnavailable.
+	// AuditEntries returns up to limit entries that the caller may see, newest first, with a seq lower than before (0 = all). Errors:
+	// ErrUnavailable.
 	AuditEntries(ctx context.Context, by *access.Caller, before uint64, limit int) (page wire.AuditPage, more bool, err error)
 }

@@ -47,7 +47,8 @@ func (l *AccessLog) write(ctx context.Context, a *accessLine) {
 		attrs = append(attrs, slog.String("request_id", a.id))
 	}
 	if a.trace != nil && a.trace.known {
-		attrs = append(attrs, slog.String("trace_id", hex.EncodeToString(a.trace.trace[:])), slog.String("span_id", hex.EncodeToString(a.trace.id[:])))
+		attrs = append(attrs, slog.String("trace_id", hex.EncodeToString(a.trace.trace[:])),
+			slog.String("span_id", hex.EncodeToString(a.trace.id[:])))
 	}
 	l.log.LogAttrs(ctx, slog.LevelInfo, "access", attrs...)
 }

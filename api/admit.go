@@ -26,13 +26,14 @@ var (
 	errUnsure   = fmt.Errorf("%w: this node is out of contact, so that it may not know of a revocation (strict-auth)", ErrUnavailable)
 	errLoading  = fmt.Errorf("%w: this node is still loading the cluster's keys", ErrUnavailable)
 	errCross    = fmt.Errorf("%w: a page of another origin may not do this as long as there are no API keys", ErrForbidden)
-	errProxied  = fmt.Errorf("%w; none exists yet, and a proxy forwarded this request from another machine: create the first key on the node's machine (clawd key create --role admin), or serve callers without keys (--insecure)", ErrUnauthorized)
+	errProxied  = fmt.Errorf("%w; none exists yet, and a proxy forwarded this request from another machine: "+
+		"create the first key on the node's machine (clawd key create --role admin), or serve callers without keys (--insecure)", ErrUnauthorized)
 )
 
 // QuotaError reports that a request exceeds a quota of the caller's tenant.
 type QuotaError struct {
 	Tenant string
-	Quota  string        // as the tenant's members are called: requests_per_second, …
+	Quota  string        // the name of the quota's JSON member, such as requests_per_second
 	Wait   time.Duration // until the same request might pass, 0 = unknown
 	Delay  time.Duration // back-pressure: how long to wait before sending the refusal
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -229,3 +231,26 @@ func typeText(t reflect.Type) string {
 
 // notADecimal is the reason for rejecting a number that is not a ratelimit.Decimal.
 const notADecimal = "must be a number, not negative, with at most six digits after the point"
+
+// detachedGrace is how long a call may go on after its client has ended the connection.
+const detachedGrace = 30 * time.Second
+
+// detached returns the context of a call that has to complete. net/http cancels the context of a request when the client
+// ends its half of the connection, but such a client may still read the response, and a change that was applied must not be
+// reported as cancelled. So the call goes on for detachedGrace. Call release when it has returned.
+func detached(ctx context.Context) (_ context.Context, release func()) {
+	outliving, cancel := context.WithCancel(context.WithValue(context.WithoutCancel(ctx), clientKey{}, ctx))
+	stop := context.AfterFunc(ctx, func() {
+		timer := time.NewTimer(detachedGrace)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+			cancel()
+		case <-outliving.Done():
+		}
+	})
+	return outliving, func() {
+		stop()
+		cancel()
+	}
+}

@@ -19,7 +19,9 @@ func readClasses(in wire.TokenClasses, tokens *int64) (c ratelimit.Classes, tota
 			return c, nil, Invalid("amounts."+f.name, "must be a whole number from 0 to %d", int64(MaxTokens))
 		}
 	}
-	c = ratelimit.Classes{Input: in.InputTokens * ratelimit.Token, Cached: in.CachedInputTokens * ratelimit.Token, Output: in.OutputTokens * ratelimit.Token}
+	c = ratelimit.Classes{
+		Input: in.InputTokens * ratelimit.Token, Cached: in.CachedInputTokens * ratelimit.Token, Output: in.OutputTokens * ratelimit.Token,
+	}
 	if tokens == nil {
 		tokens = new(in.InputTokens + in.OutputTokens)
 	}

@@ -56,7 +56,8 @@ func NewFastPath(o Options) (*FastPath, error) {
 		usage:    usage{Billing: o.Public},
 		feedback: feedback{Pools: o.Public}, reporting: post(feedbackTemplate),
 		gate: o.Gate, log: o.Logger, now: o.Now, access: o.Access, tracing: o.tracing(),
-		single: post(consumeTemplate), batch: post(batchTemplate), opening: post(openTemplate), settling: post(settleTemplate), rating: post(usageTemplate),
+		single: post(consumeTemplate), batch: post(batchTemplate), opening: post(openTemplate), settling: post(settleTemplate),
+		rating: post(usageTemplate),
 	}, nil
 }
 
@@ -336,4 +337,26 @@ func requestID(req *fastpath.Request) []byte {
 		return nil
 	}
 	return req.ID
+}
+
+// handover is the context of a call that runs in the goroutine of a read loop. Nearly all calls return at once, and a goroutine
+// for each would cost more than the call. A call that has to wait asks its context for Done first; then another goroutine takes
+// over the loop.
+type handover struct {
+	context.Context
+	takeOver func() bool // starts the other goroutine, or returns false
+	decision sync.Once
+	taken    bool
+}
+
+// Done implements context.Context.
+func (h *handover) Done() <-chan struct{} {
+	h.decision.Do(func() { h.taken = h.takeOver() })
+	return h.Context.Done()
+}
+
+// keepsLoop reports, after the call, that its goroutine still runs the loop.
+func (h *handover) keepsLoop() bool {
+	h.decision.Do(func() {})
+	return !h.taken
 }

@@ -165,7 +165,9 @@ func (f feedback) stream(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
-		return &FieldError{Field: fmt.Sprintf("line[%d]", number+1), Reason: fmt.Sprintf("is larger than %d bytes", maxFeedbackLine), Kind: ErrTooLarge}
+		return &FieldError{
+			Field: fmt.Sprintf("line[%d]", number+1), Reason: fmt.Sprintf("is larger than %d bytes", maxFeedbackLine), Kind: ErrTooLarge,
+		}
 	}
 	// The connection was closed or idle for too long: the lines so far count.
 	return t.answer(w)

@@ -16,7 +16,7 @@ func TestHolds(t *testing.T) {
 			`{"id":"h2","allowed":true,"agent":"bot","tokens":30,"limit":1000,"remaining":870,"retry_after_ms":0,"reset_ms":468000,"expires_at":"2026-01-31T12:00:00Z","on_expiry":"cancel","estimate":{"output_tokens":20,"source":"agent","samples":30,"coverage":0.5}}`,
 		},
 		{"POST /v1/agents/bot/reservations", `{"tokens":900}`, nil, 429, `{"type":"https://iana.org/…`},
-		{"POST /v1/agents/bot/reservations", `{"tokens":1}`, nil, 429, `{"type":"https://iana.org/assignments/http-problem-types#quota-exceeded","title":"Quota exceeded","status":429,"detail":"2 holds of the agent are open, no more may be","violated-policies":["default"],"allowed":false,"agent":"bot","tokens":1,…`},
+		{"POST /v1/agents/bot/reservations", `{"tokens":1}`, nil, 429, `{"type":"https://iana.org/assignments/http-problem-types#quota-exceeded","title":"Quota exceeded","status":429,"detail":"2 holds of the agent are open, which is its limit; settle or cancel one","violated-policies":["default"],"allowed":false,"agent":"bot","tokens":1,…`},
 		{"GET /v1/agents/bot/reservations?limit=1", "", nil, 200, `{"holds":[` + first + `],"next":"h1"}`},
 		{"GET /v1/agents/bot/reservations?after=h2", "", nil, 200, `{"holds":[]}`},
 		{"GET /v1/reservations/h1", "", nil, 200, first},

@@ -41,8 +41,8 @@ func (s *scanner) members(member func(name string) bool) bool {
 	return err == nil && s.end() == nil
 }
 
-// whole reads a number, unless the member has one already.
-func (s *scanner) whole(into **int64) bool {
+// wholeNumber reads a number, unless the member has one already.
+func (s *scanner) wholeNumber(into **int64) bool {
 	n, err := s.integer("")
 	if err != nil || *into != nil {
 		return false
@@ -118,9 +118,9 @@ func scanHold(body []byte, out *wire.HoldRequest) bool {
 	return s.members(func(name string) bool {
 		switch name {
 		case "tokens":
-			return s.whole(&out.Tokens)
+			return s.wholeNumber(&out.Tokens)
 		case "ttl_seconds":
-			return s.whole(&out.TTLSeconds)
+			return s.wholeNumber(&out.TTLSeconds)
 		case "amounts":
 			return out.Amounts == nil && s.onlyMoney(&out.Amounts)
 		case "call":
@@ -163,9 +163,9 @@ func scanSettlement(body []byte, out *wire.SettleRequest) bool {
 	return s.members(func(name string) bool {
 		switch name {
 		case "tokens":
-			return s.whole(&out.Tokens)
+			return s.wholeNumber(&out.Tokens)
 		case "ttl_seconds":
-			return s.whole(&out.TTLSeconds)
+			return s.wholeNumber(&out.TTLSeconds)
 		case "usage":
 			return out.Usage == nil && s.holdUsage(&out.Usage)
 		case "provider":
@@ -219,7 +219,8 @@ func appendHold(b []byte, h *wire.Hold) []byte {
 		for _, x := range [...]struct {
 			name string
 			n    wire.Money
-		}{{`,"money":{"held":"`, m.Held}, {`","used":"`, m.Used}, {`","charged":"`, m.Charged}, {`","returned":"`, m.Returned}, {`","overrun":"`, m.Overrun}} {
+		}{{`,"money":{"held":"`, m.Held}, {`","used":"`, m.Used}, {`","charged":"`, m.Charged}, {`","returned":"`, m.Returned},
+			{`","overrun":"`, m.Overrun}} {
 			b = x.n.Append(append(b, x.name...))
 		}
 		b = append(b, `"}`...)
@@ -279,7 +280,7 @@ func appendHoldDenial(b []byte, agent string, a *HoldDecision) []byte {
 		b = appendString(b, stoppedDetail(d))
 	case a.Open > 0:
 		b = strconv.AppendInt(append(b, '"'), int64(a.Open), 10)
-		b = append(b, ` holds of the agent are open, no more may be"`...)
+		b = append(b, ` holds of the agent are open, which is its limit; settle or cancel one"`...)
 	case d.Binding != nil:
 		b = appendString(b, "limit "+d.Binding.Label+" has too little left")
 	default:

@@ -94,7 +94,7 @@ func TestHoldsAreWrittenAsTheLibraryWould(t *testing.T) {
 			decision.Allowed, decision.RetryAfterMS = false, 1500
 			problem := wire.Problem{Type: wire.ProblemQuotaExceeded, Title: "Quota exceeded", Status: 429, Detail: "7 tokens asked, 2 of 9 left", Violated: []string{"p"}}
 			if rare {
-				d.Open, problem.Detail = 3, "3 holds of the agent are open, no more may be"
+				d.Open, problem.Detail = 3, "3 holds of the agent are open, which is its limit; settle or cancel one"
 			}
 			same(appendHoldDenial(nil, agent, &d), wire.Denial{Problem: problem, Decision: decision})
 		}

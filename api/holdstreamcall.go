@@ -190,7 +190,9 @@ func (s *holdStream) reply(c streamCall, status int, body []byte) bool {
 	took := s.Now().Sub(c.began)
 	c.series.observe(status, took, c.series == &s.ending) // which waits for the next flush on purpose
 	if s.Access.wants(status) {
-		s.Access.write(s.ctx, &accessLine{method: http.MethodGet, path: holdstream.Path, status: status, took: took, remote: s.request.RemoteAddr})
+		s.Access.write(s.ctx, &accessLine{
+			method: http.MethodGet, path: holdstream.Path, status: status, took: took, remote: s.request.RemoteAddr,
+		})
 	}
 	return sent
 }

@@ -26,7 +26,8 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 			Name: "clawd_http_requests_total", Help: "Requests by route template, method and status code.",
 		}, []string{"route", "method", "code"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "clawd_http_request_duration_seconds", Help: "Time from the request headers to the end of the response, without change streams and delayed rejections.",
+			Name:    "clawd_http_request_duration_seconds",
+			Help:    "Time from the request headers to the end of the response, without change streams and delayed rejections.",
 			Buckets: []float64{.00005, .0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10},
 		}, []string{"route", "method"}),
 		inFlight: prometheus.NewGaugeVec(prometheus.GaugeOpts{

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api/wire"
 )
 
@@ -187,7 +188,9 @@ func peerName(r *http.Request) string {
 
 // stream writes the answer of source. An error after the first byte closes the connection, so that an incomplete answer is
 // never mistaken for a complete one.
-func (p peer) stream(w http.ResponseWriter, r *http.Request, m PeerRequest, source func(context.Context, PeerRequest, io.Writer) error) error {
+func (p peer) stream(
+	w http.ResponseWriter, r *http.Request, m PeerRequest, source func(context.Context, PeerRequest, io.Writer) error,
+) error {
 	out := &lateHeader{w: w, contentType: mediaType(m.Encoding), piece: p.piece}
 	err := source(r.Context(), m, out)
 	if out.gone {
@@ -218,4 +221,25 @@ func (l *lateHeader) Write(b []byte) (int, error) {
 	n, err := l.w.Write(b)
 	l.gone = l.gone || err != nil
 	return n, err
+}
+
+// PeerRights answers the questions of other nodes for rights to strict limits and for tokens of pools. A [PeerBackend] may implement it.
+type PeerRights interface {
+	// Rights returns the answer to a question, both as JSON.
+	Rights(ctx context.Context, r PeerRequest) (answer []byte, err error)
+}
+
+// rightsRoute returns the route for such questions.
+func rightsRoute(b PeerRights) route {
+	return route{http.MethodPost, "/v1/rights", access.Open, func(w http.ResponseWriter, r *http.Request) error {
+		return withMessage(w, r, func(m PeerRequest) error {
+			answer, err := b.Rights(r.Context(), m)
+			if err != nil {
+				return err
+			}
+			w.Header().Set("Content-Type", wire.ContentTypeJSON)
+			_, _ = w.Write(answer) // if the node has disconnected, the next answer repeats a budget, and a bucket refills
+			return nil
+		})
+	}}
 }

@@ -42,7 +42,8 @@ func permitPattern(c *access.Caller, pattern string) error {
 }
 
 func outsideAgents(c *access.Caller, agent string) error {
-	return fmt.Errorf("%w: agent %.128q is outside the scope of this API key, which has the agents %q", ErrForbidden, agent, c.Scope().Patterns())
+	return fmt.Errorf("%w: agent %.128q is outside the scope of this API key, which has the agents %q", ErrForbidden, agent,
+		c.Scope().Patterns())
 }
 
 // PermitOwnLimit returns an error unless the caller may send a limit with a request.

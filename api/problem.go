@@ -102,6 +102,7 @@ func RefusedConnection() []byte {
 	if err != nil {
 		panic(err) // a problem always has a JSON form
 	}
-	return fmt.Appendf(nil, "HTTP/1.1 503 Service Unavailable\r\nContent-Type: %s\r\nRetry-After: 1\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s",
+	return fmt.Appendf(nil, "HTTP/1.1 503 Service Unavailable\r\nContent-Type: %s\r\nRetry-After: 1\r\nConnection: "+
+		"close\r\nContent-Length: %d\r\n\r\n%s",
 		typeProblem[0], len(body), body)
 }

@@ -37,9 +37,12 @@ func NewPublic(o Options) (http.Handler, error) {
 		return nil, err
 	}
 	// The most frequent calls come first, since the router tries the routes in this order.
-	routes := slices.Concat(limitRoutes(b, o), agents{b}.routes(b), stops{b}.routes(), corrections{b}.routes(), closings{b}.routes(), policies{b}.routes(), pools{b}.routes(), keys{b}.routes(w), cluster{b}.routes(),
+	routes := slices.Concat(limitRoutes(b, o), agents{b}.routes(b), stops{b}.routes(), corrections{b}.routes(), closings{b}.routes(),
+		policies{b}.routes(), pools{b}.routes(), keys{b}.routes(w), cluster{b}.routes(),
 		apiKeys{b}.routes(), tenants{b}.routes(), auditLog{b}.routes(), newPulse(b, o).routes(), streams.routes())
-	routes = append(routes, route{http.MethodGet, "/v1/whoami", access.Known, serveIdentity}, route{http.MethodGet, "/openapi.yaml", access.Open, serveContract})
+	routes = append(routes, route{http.MethodGet, "/v1/whoami", access.Known, serveIdentity}, route{
+		http.MethodGet, "/openapi.yaml", access.Open, serveContract,
+	})
 	routes = append(routes, probes(b)...)
 	if !o.SeparateMetrics {
 		routes = append(routes, o.metricsRoutes()...)

@@ -473,7 +473,7 @@ func (s *scanner) integer(field string) (int64, error) {
 		return 0, err
 	}
 	if !plain {
-		n, ok := whole(text)
+		n, ok := parseWhole(text)
 		if !ok {
 			return 0, Invalid(field, "must be a whole number within its range")
 		}

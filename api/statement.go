@@ -75,7 +75,8 @@ func (u usage) query(w http.ResponseWriter, r *http.Request, groups ...string) (
 	ask = StatementQuery{Tenant: tenantOf(w), GroupBy: groups[0]}
 	if by := q.Get("group_by"); by != "" {
 		if ask.GroupBy = by; !slices.Contains(groups, by) {
-			return ask, p, Invalid("group_by", "must be one of %s", strings.Join(slices.DeleteFunc(groups, func(g string) bool { return g == "" }), ", "))
+			return ask, p, Invalid("group_by", "must be one of %s",
+				strings.Join(slices.DeleteFunc(groups, func(g string) bool { return g == "" }), ", "))
 		}
 	}
 	today := u.now()

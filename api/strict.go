@@ -59,7 +59,8 @@ func misfit(data []byte, t reflect.Type) error {
 func fits(value []byte, t reflect.Type, own bool) error {
 	switch kind := t.Kind(); {
 	case own:
-	case kind == reflect.Interface, value[0] == '{' && (kind == reflect.Struct || kind == reflect.Map), value[0] == '[' && (kind == reflect.Slice || kind == reflect.Array):
+	case kind == reflect.Interface, value[0] == '{' && (kind == reflect.Struct || kind == reflect.Map),
+		value[0] == '[' && (kind == reflect.Slice || kind == reflect.Array):
 		return nil
 	}
 	err := json.Unmarshal(value, reflect.New(t).Interface())
@@ -128,7 +129,7 @@ func (w *walker) number(start int) {
 	if !bytes.ContainsAny(text, ".eE") {
 		return
 	}
-	if n, ok := whole(text); ok {
+	if n, ok := parseWhole(text); ok {
 		w.out = strconv.AppendInt(append(w.out, w.data[w.copied:start]...), n, 10)
 		w.copied = w.i
 	}
@@ -231,8 +232,8 @@ func membersOf(t reflect.Type) map[string]reflect.Type {
 	return members
 }
 
-// whole parses a JSON number that is a whole number in any notation: 5, 5.0, 5e0.
-func whole(text []byte) (n int64, ok bool) {
+// parseWhole parses a JSON number that is a whole number in any notation: 5, 5.0, 5e0.
+func parseWhole(text []byte) (n int64, ok bool) {
 	digits, exponent := text, 0
 	if i := bytes.IndexAny(text, "eE"); i >= 0 {
 		var err error

@@ -48,7 +48,8 @@ func (o *Options) traceparent(h http.Header) (t traceContext) {
 // parseTraceparent accepts "00-<32 hex>-<16 hex>-<2 hex>" in lower case. Later versions may add fields.
 func parseTraceparent(s string) (t traceContext) {
 	const length = 2 + 1 + 32 + 1 + 16 + 1 + 2
-	if len(s) < length || s[2] != '-' || s[35] != '-' || s[52] != '-' || s[:2] == "ff" || s[:2] == "00" && len(s) != length || len(s) > length && s[length] != '-' {
+	if len(s) < length || s[2] != '-' || s[35] != '-' || s[52] != '-' || s[:2] == "ff" || s[:2] == "00" && len(s) != length ||
+		len(s) > length && s[length] != '-' {
 		return traceContext{}
 	}
 	var version, flags [1]byte

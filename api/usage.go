@@ -99,7 +99,8 @@ func (u usage) standings(ctx context.Context, tenant string, events []rating.Eve
 			return nil, err
 		}
 		list = append(list, wire.Standing{
-			Agent: key[0], Policy: policyName(&d), Limit: limitOf(&d), Remaining: remainingOf(&d), ResetMS: millis(d.Reset), Limits: LimitStates(d.Limits),
+			Agent: key[0], Policy: policyName(&d), Limit: limitOf(&d), Remaining: remainingOf(&d), ResetMS: millis(d.Reset),
+			Limits: LimitStates(d.Limits),
 		})
 	}
 	return list, nil

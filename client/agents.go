@@ -293,3 +293,11 @@ func allPages[T any](page func(after string) ([]T, string, error)) iter.Seq2[T, 
 		}
 	}
 }
+
+// TokenClasses is wire.TokenClasses.
+type TokenClasses = wire.TokenClasses
+
+// RefundClasses is Refund for tokens that were consumed with their classes.
+func (a *Agents) RefundClasses(ctx context.Context, agent string, c TokenClasses) (Refund, error) {
+	return a.refund(ctx, agent, wire.RefundRequest{Tokens: c.InputTokens + c.OutputTokens, Amounts: c})
+}

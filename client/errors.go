@@ -11,24 +11,24 @@ import (
 
 // Kinds of errors, for errors.Is. An *Error also contains the status and the problem document.
 var (
-	// ErrDenied: a limit denied the call. Nothing was consumed.
+	// ErrDenied reports that a limit denied the call. Nothing was consumed.
 	ErrDenied = errors.New("denied by the rate limit")
-	// ErrInvalid: the node rejected the request (400, 405, 413, 415, 422). Repeating it has the
+	// ErrInvalid reports that the node rejected the request (400, 405, 413, 415, 422). Repeating it has the
 	// same result.
 	ErrInvalid = errors.New("invalid request")
-	// ErrUnauthorized: the API key is missing or invalid (401).
+	// ErrUnauthorized reports that the API key is missing or invalid (401).
 	ErrUnauthorized = errors.New("unauthorized")
-	// ErrForbidden: the role of the API key does not allow the call (403).
+	// ErrForbidden reports that the role of the API key does not allow the call (403).
 	ErrForbidden = errors.New("forbidden")
-	// ErrNotFound: the policy, key, member or other object does not exist (404).
+	// ErrNotFound reports that the policy, key, member or other object does not exist (404).
 	ErrNotFound = errors.New("not found")
-	// ErrConflict: the state of the object does not allow the call (409).
+	// ErrConflict reports that the state of the object does not allow the call (409).
 	ErrConflict = errors.New("conflict")
 	// ErrPrecondition: If-Match or If-None-Match did not match (412).
 	ErrPrecondition = errors.New("precondition failed")
-	// ErrUnavailable: the node cannot process the call now (502, 503, 504); another node may.
+	// ErrUnavailable reports that the node cannot process the call now (502, 503, 504); another node may.
 	ErrUnavailable = errors.New("node unavailable")
-	// ErrUnreachable: no connection was established, so the node did not receive the call.
+	// ErrUnreachable reports that no connection was established, so the node did not receive the call.
 	ErrUnreachable = errors.New("node unreachable")
 )
 
@@ -55,7 +55,8 @@ func (e *Error) Error() string {
 	case e.Problem.Title != "":
 		return e.Problem.Title
 	case e.Location != "":
-		return fmt.Sprintf("%s %s is redirected to %s (%d): the client sends the API key only to the configured address; if the new address is correct, configure it",
+		return fmt.Sprintf("%s %s is redirected to %s (%d): the client sends the API key only to the configured address; "+
+			"if the new address is correct, configure it",
 			e.Method, e.Path, e.Location, e.Status)
 	default:
 		return fmt.Sprintf("%s %s answered %d %s", e.Method, e.Path, e.Status, http.StatusText(e.Status))

@@ -100,7 +100,9 @@ func (h *Holds) Get(ctx context.Context, id string) (Hold, error) {
 // ignores Prefix.
 func (h *Holds) List(ctx context.Context, agent string, o ListOptions) (HoldList, error) {
 	var out HoldList
-	return out, h.t.json(ctx, call{method: http.MethodGet, path: agentPath(agent, "/reservations"), query: ListOptions{After: o.After, Limit: o.Limit}.query()}, nil, &out)
+	return out, h.t.json(ctx, call{
+		method: http.MethodGet, path: agentPath(agent, "/reservations"), query: ListOptions{After: o.After, Limit: o.Limit}.query(),
+	}, nil, &out)
 }
 
 func holdPath(id string) string { return "/v1/reservations/" + segment(id) }

@@ -70,7 +70,9 @@ func keySegment(key string) string {
 // List returns one page of keys, sorted by ID. A limit of 0 means the node's default.
 func (k *Keys) List(ctx context.Context, after string, limit int) (APIKeyList, error) {
 	var out APIKeyList
-	return out, k.t.json(ctx, call{method: http.MethodGet, path: "/v1/keys", query: ListOptions{After: after, Limit: limit}.query()}, nil, &out)
+	return out, k.t.json(ctx, call{
+		method: http.MethodGet, path: "/v1/keys", query: ListOptions{After: after, Limit: limit}.query(),
+	}, nil, &out)
 }
 
 // All iterates over all keys. It ends after the first error.

@@ -17,7 +17,8 @@ type (
 // be a pattern such as "research-*". Open holds can still be settled.
 func (a *Agents) Stop(ctx context.Context, agent, reason string) (Stop, error) {
 	var out Stop
-	return out, a.t.json(ctx, call{method: http.MethodPost, path: agentPath(agent, "/stop"), idempotent: true}, wire.StopRequest{Reason: reason}, &out)
+	return out, a.t.json(ctx, call{method: http.MethodPost, path: agentPath(agent, "/stop"), idempotent: true},
+		wire.StopRequest{Reason: reason}, &out)
 }
 
 // Resume ends the stop of an agent or a pattern. It returns ErrNotFound if there is none.

@@ -36,9 +36,9 @@ type call struct {
 	body   []byte
 	// accept contains statuses >= 400 that are valid results, not errors.
 	accept []int
-	// idempotent: the call accepts an idempotency key.
+	// idempotent is set if the call accepts an idempotency key.
 	idempotent bool
-	// slow: only the caller's context limits the duration.
+	// slow is set if only the caller's context limits the duration.
 	slow bool
 }
 

@@ -110,3 +110,9 @@ func (c *Clock) Observe(remote HLC, wallMS int64) (within bool) {
 func withinSkew(t HLC, wallMS int64) bool {
 	return t.WallMS() <= NewHLC(wallMS, 0).WallMS()+MaxSkew.Milliseconds()
 }
+
+// Instant is the present as the caller's two clocks show it.
+type Instant struct {
+	Wall int64 // unix milliseconds; may jump
+	Mono int64 // nanoseconds of a clock that never goes back
+}

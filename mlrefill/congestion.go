@@ -41,14 +41,14 @@ const (
 	delayError     = 0.25 // of the delay at the cut: tolerance of the expected delay
 	fallenCapacity = 0.9  // of the admission rate: fewer completions mean that the capacity fell
 	outageShare    = 0.5  // fraction of errors that never becomes the baseline
-	exceedsFactor  = 1.05 // times a presumed capacity: more completions disprove it
+	exceedsFactor  = 1.05 // completions above this multiple of a presumed capacity disprove it
 	hiccupMemory   = 60   // seconds without congestion after which a hiccup is forgotten
 	sameRate       = 0.03 // relative difference up to which two queues show the same capacity
-	noiseCount     = 3    // congestions in a row, each under lower load, that are noise
-	lowerLoad      = 0.97 // times the earlier load is a lower one
+	noiseCount     = 3    // this many congestions in a row, each under a lower load, count as noise
+	lowerLoad      = 0.97 // a load is lower if it is below this fraction of the earlier one
 	noiseHalfLife  = 60   // seconds
 	hiccupWindow   = 3    // seconds after an undone cut in which more completions prove a hiccup
-	hiccupPart     = 0.5  // of the delay of a proven hiccup that counts as noise
+	hiccupPart     = 0.5  // this fraction of the delay of a proven hiccup counts as noise
 )
 
 // observable reports whether the requests completing now were admitted after the cut.

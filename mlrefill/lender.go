@@ -47,11 +47,11 @@ const (
 type Occupancy uint8
 
 const (
-	// SingleAgent: no reserve is needed.
+	// SingleAgent needs no reserve.
 	SingleAgent Occupancy = iota
-	// Shared: several agents, whose expected demand is below the capacity.
+	// Shared has several agents, whose expected demand is below the capacity.
 	Shared
-	// Contended: several agents, whose expected demand exceeds the capacity.
+	// Contended has several agents, whose expected demand exceeds the capacity.
 	Contended
 )
 

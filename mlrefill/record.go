@@ -212,7 +212,8 @@ func (r *Record) scoreWindow(y, n float64) {
 		}
 		r.windowRegrets.update(&loss, windowDecay)
 	}
-	r.trust.Score(y, float64(r.windowMean), float64(r.windowForecasts[expertSlowest]), 1-float64(r.exceeded)/n, windowNoise(float64(r.meanError), n))
+	r.trust.Score(y, float64(r.windowMean), float64(r.windowForecasts[expertSlowest]), 1-float64(r.exceeded)/n,
+		windowNoise(float64(r.meanError), n))
 }
 
 // windowNoise returns the random error of a window's mean over n seconds with mean error s.

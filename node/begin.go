@@ -139,7 +139,8 @@ func (n *Node) firstOfItsName() error {
 	}
 	for _, run := range runs {
 		if run.Node == n.certified {
-			return errors.Join(fmt.Errorf("%s: %w: node %s was here before with data that this directory lacks; forget it (clawd members forget) and issue a new certificate (clawd ca issue)",
+			return errors.Join(fmt.Errorf("%s: %w: node %s was here before with data that this directory lacks; "+
+				"forget it (clawd members forget) and issue a new certificate (clawd ca issue)",
 				n.options.PeerTLS.Cert, ErrOtherIdentity, n.certified), n.markForgotten())
 		}
 	}

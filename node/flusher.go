@@ -14,8 +14,10 @@ import (
 func (n *Node) newFlusher() *flush.Flusher {
 	t := &n.options.tuning
 	return &flush.Flusher{
-		Replica: n.replica, Store: n.store, Push: n.exchange.Push, Now: n.now, Waiters: n.waiters, Health: n.health, Metrics: n.metrics.flushes, Log: n.log,
-		Interval: n.options.FlushInterval, SlowAfter: t.slowFlush, StalledAfter: t.stalledFlush, Patience: t.flushPatience, LastPatience: n.options.DrainTimeout / 4,
+		Replica: n.replica, Store: n.store, Push: n.exchange.Push, Now: n.now, Waiters: n.waiters, Health: n.health, Metrics: n.metrics.flushes,
+		Log:      n.log,
+		Interval: n.options.FlushInterval, SlowAfter: t.slowFlush, StalledAfter: t.stalledFlush, Patience: t.flushPatience,
+		LastPatience: n.options.DrainTimeout / 4,
 		Spent: func(s bucket.Spent) { // once a flush, which keeps the locks of the ranking off the hot path
 			tenant, agent, _ := strings.Cut(s.Owner, "\x00")
 			n.telemetry.TenantTokens.Add(tenant, uint64(max(0, s.Amount)))

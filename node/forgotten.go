@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// ErrForgotten: the node was removed from the cluster (clawd members forget, or
+// ErrForgotten reports that the node was removed from the cluster (clawd members forget, or
 // leave), which no longer keeps what it would need to come back.
 var ErrForgotten = errors.New("this node was removed from the cluster; its next start moves its data aside and joins as a new node")
 

@@ -12,10 +12,10 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// ErrOtherCluster: the data directory belongs to another cluster.
+// ErrOtherCluster reports that the data directory belongs to another cluster.
 var ErrOtherCluster = errors.New("the data directory belongs to another cluster")
 
-// ErrOtherIdentity: the node's certificate was issued to another node.
+// ErrOtherIdentity reports that the node's certificate was issued to another node.
 var ErrOtherIdentity = errors.New("the certificate is another node's")
 
 // identity names this process in the cluster.

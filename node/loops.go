@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -12,9 +13,10 @@ import (
 	"github.com/openclaw/clawd/node/gcpacer"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/task"
+	"github.com/openclaw/clawd/node/webhook"
 )
 
-// ErrReplaced: the peers take the newer of two processes with one identity for
+// ErrReplaced reports that the peers take the newer of two processes with one identity for
 // the living one, and will drop what the other one consumes.
 var ErrReplaced = errors.New("a process that started later runs with the identity of this node, on a copy of its data; " +
 	"start one of the two with an empty data directory")
@@ -97,4 +99,12 @@ func (n *Node) inSteps(ctx context.Context, hurry int64, step func(crdt.Instant)
 		task.Sleep(ctx, time.Duration(max(took, min(9*took, hurry-ended))))
 	}
 	return nil
+}
+
+func (n *Node) newWebhook() *webhook.Sender {
+	results := n.registry.Counters("clawd_webhook_events_total", "Webhook events by result: delivered, retried or dropped.",
+		"result", webhook.Delivered, webhook.Retried, webhook.Dropped)
+	return webhook.New(n.options.Webhook, filepath.Join(n.options.DataDir, "webhook"), n.log, func(result string) {
+		results.WithLabelValues(result).Inc()
+	})
 }

@@ -1,8 +1,11 @@
 package node
 
 import (
+	"context"
+
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/node/flush"
 	"github.com/openclaw/clawd/node/memlimit"
 	"github.com/openclaw/clawd/node/peering"
@@ -38,4 +41,47 @@ func newMetrics(r *telemetry.Registry) *metrics {
 
 		refused: refusedConnections(r),
 	}
+}
+
+// exportState registers the metrics that read the replica.
+func (n *Node) exportState() error {
+	n.state = &telemetry.State{
+		Recorder: n.telemetry, Now: n.now, Replica: n.replica, Store: n.store, Refill: n.refill, Guard: n.guard, Health: n.health,
+		Latency: n.latency,
+		Peers:   func() (alive, silent int) { return n.peers.Count() }, QuotaUse: n.service.QuotaUsed, PushedBytes: n.metrics.PushBytes,
+		PulledBytes: n.metrics.PullBytes,
+	}
+	return n.state.Register(n.registry, n.options.TopAgents)
+}
+
+// Pulses implements api.Cluster.
+func (p public) Pulses(ctx context.Context, after uint64, all bool) (string, []wire.Pulse, <-chan struct{}) {
+	if all {
+		p.n.statistics.Watch(ctx)
+	}
+	list, next := p.n.telemetry.Activity.Since(after)
+	if all {
+		list = p.n.statistics.AddTo(p.n.id.name, list, p.n.peers.Names())
+	}
+	return p.n.id.name, list, next
+}
+
+// followWaiting reports how many calls wait for tokens, and ends them when the node stops, because the listener waits for them.
+func (n *Node) followWaiting() {
+	n.registry.MustRegister(
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "clawd_limiter_waiting_calls", Help: "Calls that wait for tokens.",
+		}, func() float64 { now, _ := n.service.WaitingCalls(); return float64(now) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "clawd_limiter_waiting_refused_total", Help: "Calls that were decided at once because too many others waited.",
+		}, func() float64 { _, refused := n.service.WaitingCalls(); return float64(refused) }),
+	)
+	n.group.Go("waiting calls", func(ctx context.Context) error {
+		select {
+		case <-n.health.Draining():
+			n.service.EndWaiting()
+		case <-ctx.Done():
+		}
+		return nil
+	})
 }

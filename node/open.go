@@ -216,7 +216,10 @@ func (n *Node) makeGroup(ctx context.Context) {
 }
 
 func (n *Node) servePeers(s *sockets) error {
-	h, err := api.NewPeer(api.Options{Peer: peering.Backend{Exchange: n.exchange}, Logger: n.log, Registerer: n.registry, Now: n.options.Now, PieceTimeout: n.options.Patience.Answer})
+	h, err := api.NewPeer(api.Options{
+		Peer: peering.Backend{Exchange: n.exchange}, Logger: n.log, Registerer: n.registry, Now: n.options.Now,
+		PieceTimeout: n.options.Patience.Answer,
+	})
 	if err != nil {
 		return err
 	}
@@ -277,7 +280,8 @@ var errGossipEnded = errors.New("gossip stopped unexpectedly")
 func (n *Node) servePublic(s *sockets) error {
 	o := api.Options{
 		Public: n.public(), Logger: n.log, Registerer: n.registry, Now: n.options.Now,
-		Gate: n.guard, Audit: n.auditor.Record, OpenMetrics: n.options.OpenMetrics, LegacyHeaders: n.options.LegacyHeaders, Stopping: n.health.Draining(),
+		Gate: n.guard, Audit: n.auditor.Record, OpenMetrics: n.options.OpenMetrics, LegacyHeaders: n.options.LegacyHeaders,
+		Stopping:        n.health.Draining(),
 		Metrics:         promhttp.HandlerFor(telemetry.OpenMetrics(n.options.Registry), promhttp.HandlerOpts{EnableOpenMetrics: true}),
 		TenantMetrics:   func(t *access.Tenant) http.Handler { return n.telemetry.TenantMetrics(t, n.service.QuotaUsed) },
 		SeparateMetrics: s.admin != nil,

@@ -44,7 +44,8 @@ func (n *Node) isCopy() (bool, error) {
 	}
 	if !has {
 		if err := errors.Join(writeOrigin(dir), unlessMissing(os.Remove(confirmed))); err != nil {
-			n.log.Warn("cannot mark the data directory as the original: after a restart, this node may have no rights to strict limits", "error", err)
+			n.log.Warn("cannot mark the data directory as the original: after a restart, this node may have no rights to strict limits", "error",
+				err)
 		}
 		return false, nil
 	}

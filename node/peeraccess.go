@@ -55,7 +55,8 @@ func (n *Node) peerConfig(f TLSFiles) (*tls.Config, error) {
 func (n *Node) protectSnapshot(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, signed := api.PeerOf(r.Context())
-		if n.client.Auth != nil && !signed && r.URL.Path == "/v1/snapshot" && r.Header.Get("Accept") != wire.ContentTypeMerge && n.started() == nil {
+		if n.client.Auth != nil && !signed && r.URL.Path == "/v1/snapshot" && r.Header.Get("Accept") != wire.ContentTypeMerge &&
+			n.started() == nil {
 			api.Refuse(w, fmt.Errorf("%w: only a node may read a snapshot: %w", api.ErrForbidden, peering.ErrNotSigned))
 			return
 		}

@@ -23,8 +23,9 @@ func (n *Node) public() public { return public{service.Public{Service: n.service
 
 func (n *Node) newService() *service.Service {
 	return service.New(service.Options{
-		Now: n.now, Wait: n.wait, Guard: n.guard, Telemetry: n.telemetry, Logger: n.log, Name: n.Name, AuditLog: func() *auditlog.Log { return n.auditor.File },
-		Notify: n.webhook.Send, Degraded: n.health.Details, WritesFail: func() bool { return n.health.IsDegraded(health.ReasonFlush) },
+		Now: n.now, Wait: n.wait, Guard: n.guard, Telemetry: n.telemetry, Logger: n.log, Name: n.Name,
+		AuditLog: func() *auditlog.Log { return n.auditor.File },
+		Notify:   n.webhook.Send, Degraded: n.health.Details, WritesFail: func() bool { return n.health.IsDegraded(health.ReasonFlush) },
 		StrictAuth: n.options.StrictAuth, BecameReady: n.health.Ready(),
 		Go:          func(name string, task func(context.Context) error) { n.group.Go(name, task) },
 		ClusterName: n.options.Cluster, Self: n.selfMember, Membership: func() *membership.Membership { return n.membership },

@@ -81,7 +81,8 @@ func (a *Authority) Issue(r Request, now time.Time) (*Pair, error) {
 		return nil, err
 	}
 	if now.After(a.Cert.NotAfter) {
-		return nil, fmt.Errorf("the certificate of the authority expired on %s: create a new authority with 'clawd ca init'", a.Cert.NotAfter.UTC().Format(time.DateOnly))
+		return nil, fmt.Errorf("the certificate of the authority expired on %s: create a new authority with 'clawd ca init'",
+			a.Cert.NotAfter.UTC().Format(time.DateOnly))
 	}
 	key, err := newKey()
 	if err != nil {
@@ -193,4 +194,25 @@ func sign(template, parent *x509.Certificate, public crypto.PublicKey, signer cr
 		return nil, fmt.Errorf("sign a certificate: %w", err)
 	}
 	return x509.ParseCertificate(der)
+}
+
+// Describe returns the request for which a certificate was issued, without its lifetime. The purpose of an authority is
+// "authority".
+func Describe(c *x509.Certificate) Request {
+	r := Request{Name: c.Subject.CommonName, Purpose: ForClient}
+	if c.IsCA {
+		r.Purpose = "authority"
+		return r
+	}
+	if id, err := NodeOf(c); err == nil {
+		r.Purpose, r.Node = ForNode, id
+		return r
+	}
+	for _, ip := range c.IPAddresses {
+		r.Hosts = append(r.Hosts, ip.String())
+	}
+	if r.Hosts = append(r.Hosts, c.DNSNames...); len(r.Hosts) > 0 {
+		r.Purpose = ForServer
+	}
+	return r
 }

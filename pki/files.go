@@ -93,7 +93,8 @@ func LoadAuthority(dir string) (*Authority, error) {
 		return nil, err
 	}
 	if info.Mode().Perm()&0o077 != 0 {
-		return nil, fmt.Errorf("%s is readable by other users (mode %04o): run chmod 600, and replace the authority if somebody may have copied the key", f.Key, info.Mode().Perm())
+		return nil, fmt.Errorf("%s is readable by other users (mode %04o): run chmod 600, and replace the authority if somebody may have "+
+			"copied the key", f.Key, info.Mode().Perm())
 	}
 	cert, err := ReadCert(f.Cert)
 	if err != nil {

@@ -46,7 +46,7 @@ type LimitState struct {
 	Reading, Earlier Reading
 	// Elsewhere are other nodes that had rights to a strict limit when this node last asked them.
 	Elsewhere []Holder
-	// NoRights: the strict limit denied because this node may not use it at present.
+	// NoRights is set if the strict limit denied because this node may not use it at present.
 	NoRights bool
 	// Of a limit that denies: the key of its Bucket, whether only this node LacksRights to the amount, and, if a hold was denied, how
 	// much of the limit is Held by open holds.

@@ -126,7 +126,9 @@ func newRule(p *Policy, s *LimitSpec, scope string) *Rule {
 		}
 		r.Budget = b
 	}
-	r.Compiled = &Compiled{Policy: *p, Limit: limit, Rule: r, Limited: true, Strict: r.Strict, Unfolded: r.Budget != nil || r.Unit == Concurrency || r.Strict}
+	r.Compiled = &Compiled{
+		Policy: *p, Limit: limit, Rule: r, Limited: true, Strict: r.Strict, CountsOnly: r.Budget != nil || r.Unit == Concurrency || r.Strict,
+	}
 	if s.OnExhaustion == ExhaustionThrottle {
 		r.Throttle = &Compiled{Policy: *p, Limit: p.throttleLimit(s), Rule: r, Limited: true}
 	}
@@ -252,7 +254,8 @@ func ChainError(policies []Policy, p *Policy) error {
 		case plan.Cut:
 			return fieldError("parent", "would make a chain of more than %d policies: %s …", MaxChain, strings.Join(plan.Chain, " > "))
 		case len(plan.Rules) > MaxChainLimits:
-			return fieldError("limits", "would be %d for the agents of policy %q, with those of the policies above; at most %d", len(plan.Rules), other.Name, MaxChainLimits)
+			return fieldError("limits", "would be %d for the agents of policy %q, with those of the policies above; at most %d", len(plan.Rules),
+				other.Name, MaxChainLimits)
 		}
 	}
 	return nil

@@ -240,7 +240,8 @@ func (t *Terms) validate(unit Unit, most Quantity) error {
 		return fieldError("on_exhaustion", "must be deny, throttle or allow_and_flag")
 	case (t.OnExhaustion == ExhaustionThrottle) != (t.ThrottleRate != 0):
 		return fieldError("throttle_rate", "goes with on_exhaustion: throttle, and that needs it")
-	case t.ThrottleRate < 0 || t.ThrottleRate > min(most, WholeQuantity(MaxTokens)) || t.ThrottleRate != 0 && unit.Quantity(unit.Amount(t.ThrottleRate)) != t.ThrottleRate:
+	case t.ThrottleRate < 0 || t.ThrottleRate > min(most, WholeQuantity(MaxTokens)) ||
+		t.ThrottleRate != 0 && unit.Quantity(unit.Amount(t.ThrottleRate)) != t.ThrottleRate:
 		return fieldError("throttle_rate", "must be greater than 0, with at most six digits after the point unless it is money")
 	}
 	for i, f := range t.WarnAt {

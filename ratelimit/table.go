@@ -24,23 +24,23 @@ type Compiled struct {
 	Plan *Plan
 	// Rule is the limit that the bucket is of, nil for an agent's own.
 	Rule *Rule
-	// Limited: the bucket is that of a limit, not an agent's own.
+	// Limited is set if the bucket is that of a limit, not an agent's own.
 	Limited bool
-	// Unfolded: the bucket has no level, since it follows from totals.
-	Unfolded bool
-	// Inline: the policy was sent with a request.
+	// CountsOnly is set if the bucket has no level, since it follows from totals.
+	CountsOnly bool
+	// Inline is set if the policy was sent with a request.
 	Inline bool
-	// Single: the agent's own bucket is its only limit.
+	// Single is set if the agent's own bucket is its only limit.
 	Single bool
-	// Strict: the bucket is that of a strict limit. It only counts, and the rights of the node decide.
+	// Strict is set if the bucket is that of a strict limit. It only counts, and the rights of the node decide.
 	Strict bool
 }
 
 func (pl *planner) compile(p *Policy) *Compiled {
 	c := &Compiled{Policy: *p, Limit: p.Limit(), Adaptive: p.Adaptive(), Plan: pl.plan(p), Single: !p.Several()}
-	c.Unfolded = p.Capacity == 0 && !p.ZeroCapacity() || p.Window != nil
-	if !c.Unfolded && p.strict(&p.Terms) {
-		c.Strict, c.Unfolded = true, true
+	c.CountsOnly = p.Capacity == 0 && !p.ZeroCapacity() || p.Window != nil
+	if !c.CountsOnly && p.strict(&p.Terms) {
+		c.Strict, c.CountsOnly = true, true
 		if c.Limit.Durability == Async {
 			c.Limit.Durability = Reserve
 		}
@@ -51,7 +51,7 @@ func (pl *planner) compile(p *Policy) *Compiled {
 // Orphan is the policy of a limit's bucket whose policy does not exist, or is not known yet. Such a bucket only counts consumption.
 func Orphan() *Compiled {
 	p := Policy{}
-	return &Compiled{Limit: p.uncounted(), Limited: true, Unfolded: true}
+	return &Compiled{Limit: p.uncounted(), Limited: true, CountsOnly: true}
 }
 
 // Table is an immutable set of policies that answers which one is an agent's:
@@ -122,5 +122,6 @@ func (t *Table) InlineAllowed(agent string) bool {
 	return c.Policy.InlineAllowed()
 }
 
-// Matching yields the policies that match an agent, the one in force first, and whether each is for exactly this name. The default policy is not among them.
+// Matching yields the policies that match an agent, the one in force first, and whether each is for exactly this name. The default policy
+// is not among them.
 func (t *Table) Matching(agent string) iter.Seq2[*Compiled, bool] { return t.matching.All(agent) }

@@ -14,7 +14,8 @@ func (p *Policy) ZeroCapacity() bool {
 }
 
 func isZeroCapacity(s LimitSpec) bool {
-	return s.Name == CapacityName && s.Capacity == 0 && s.Unit == Tokens && s.Scope == "" && s.RefillRate == 0 && s.Window == nil && !s.Shadow &&
+	return s.Name == CapacityName && s.Capacity == 0 && s.Unit == Tokens && s.Scope == "" && s.RefillRate == 0 && s.Window == nil &&
+		!s.Shadow &&
 		s.OnExhaustion == ""
 }
 

@@ -72,7 +72,9 @@ type agentState struct {
 
 func newCluster(e *engine, m *mlrefill.Model) *cluster {
 	l, o := e.load, e.opts
-	c := &cluster{load: l, opts: o, model: m, capacity: mlrefill.NewCapacity(o.Believed), depths: mlrefill.NewQueueFactor(o.Nodes), lastFeedback: start}
+	c := &cluster{
+		load: l, opts: o, model: m, capacity: mlrefill.NewCapacity(o.Believed), depths: mlrefill.NewQueueFactor(o.Nodes), lastFeedback: start,
+	}
 	c.network, c.decided = &e.network, e.decided
 	c.fair = shares(l)
 	for i := range c.fair {
@@ -86,7 +88,9 @@ func newCluster(e *engine, m *mlrefill.Model) *cluster {
 		ids[i] = uint64(i + 1)
 	}
 	for i := range ids {
-		n := &node{c: c, id: i, agents: make([]*agentState, len(l.Agents)), scale: 1, ghat: o.Believed, depth: c.depths.Value(), use: mlrefill.Shared}
+		n := &node{
+			c: c, id: i, agents: make([]*agentState, len(l.Agents)), scale: 1, ghat: o.Believed, depth: c.depths.Value(), use: mlrefill.Shared,
+		}
 		if o.Nodes > 1 {
 			n.view = &ratelimit.View{Members: o.Nodes}
 			for range o.Nodes - 1 {
@@ -107,7 +111,8 @@ func newCluster(e *engine, m *mlrefill.Model) *cluster {
 
 func (n *node) size() refill.Size {
 	return refill.Size{
-		Rate: n.rate, Capacity: n.shares.Capacity(n.ghat), Delay: n.c.opts.MaxDelay.Seconds(), QueueFactor: n.depth, Headroom: 1, Occupancy: n.use,
+		Rate: n.rate, Capacity: n.shares.Capacity(n.ghat), Delay: n.c.opts.MaxDelay.Seconds(), QueueFactor: n.depth, Headroom: 1,
+		Occupancy: n.use,
 	}
 }
 

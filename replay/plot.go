@@ -24,7 +24,8 @@ const (
 // that the chart can be read without colours.
 const plotStyle = `<style>
 :root { --page: #ffffff; --ink: #1b1f24; --quiet: #57606a; --line: #d0d7de; --admitted: #4c8fd6; --denied: #c9372c; }
-@media (prefers-color-scheme: dark) { :root { --page: #0d1117; --ink: #e6edf3; --quiet: #9aa4af; --line: #30363d; --admitted: #4c8fd6; --denied: #f0715f; } }
+@media (prefers-color-scheme: dark) { :root { --page: #0d1117; --ink: #e6edf3; --quiet: #9aa4af; --line: #30363d; ` +
+	`--admitted: #4c8fd6; --denied: #f0715f; } }
 text { font: 13px system-ui, sans-serif; fill: var(--ink) }
 .title { font-size: 17px; font-weight: 600 }
 .quiet { fill: var(--quiet); font-size: 12px }

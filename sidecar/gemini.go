@@ -233,7 +233,7 @@ func (a *answer) readCandidates(s *scanner) {
 		s.object(func(name []byte) {
 			switch string(name) {
 			case "content":
-				a.generated += added(s)
+				a.generated += generatedBytes(s)
 			case "finishReason":
 				a.finished = len(s.text()) > 0
 			case "groundingMetadata":

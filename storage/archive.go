@@ -85,7 +85,9 @@ func RestoreArchive(r io.Reader, dataDir string, progress func(done float64)) (m
 }
 
 // readArchive passes the files of an archive to keep, which returns the size and checksum of what it read.
-func readArchive(r io.Reader, keep func(name string, content io.Reader) (BackupFile, error), progress func(float64)) (BackupManifest, error) {
+func readArchive(
+	r io.Reader, keep func(name string, content io.Reader) (BackupFile, error), progress func(float64),
+) (BackupManifest, error) {
 	m, err := readEntries(r, keep, progress)
 	var damaged flate.CorruptInputError
 	switch {

@@ -80,7 +80,9 @@ func (b *Batch) Join(o *Batch) {
 	shift := len(b.cells)
 	b.cells = append(b.cells, o.cells...)
 	for _, op := range o.cellOps {
-		b.cellOps = append(b.cellOps, cellOp{op.start + shift, op.keyStart + shift, op.keyEnd + shift, op.end + shift, op.entriesBefore + b.entryCount})
+		b.cellOps = append(b.cellOps, cellOp{
+			op.start + shift, op.keyStart + shift, op.keyEnd + shift, op.end + shift, op.entriesBefore + b.entryCount,
+		})
 	}
 	b.entryCount += o.entryCount
 	// The deletions of o may concern entries of b.
@@ -336,7 +338,7 @@ func (b *Batch) addEntry(origin crdt.Origin, seq uint64, from []byte, at int) {
 	b.index = append(b.index, b.value...)
 }
 
-// putJournal adds journal record n. Once the batch is committed, records before oldest are no
+// putJournal adds journal record n. Once the batch is committed, the records before from are no
 // longer needed. Only the log contains the record; it does not count as an operation and must
 // come first.
 func (b *Batch) putJournal(n, from uint64, value []byte) {

@@ -208,7 +208,9 @@ func (s *bufferedSnapshot) originOverlay(ops []batchOp, layer int, origin *origi
 
 // entryOverlay adds a batch of entries that starts at a seq, and returns where the next batch
 // starts. Entries with the same seq stay in one batch.
-func (s *bufferedSnapshot) entryOverlay(ops []batchOp, layer int, origin *originIndex, from uint64, lower, upper []byte) (_ []batchOp, next uint64, more bool) {
+func (s *bufferedSnapshot) entryOverlay(
+	ops []batchOp, layer int, origin *originIndex, from uint64, lower, upper []byte,
+) (_ []batchOp, next uint64, more bool) {
 	s.engine.mu.RLock()
 	defer s.engine.mu.RUnlock()
 	l := s.layers[layer]

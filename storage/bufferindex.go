@@ -148,7 +148,8 @@ func (x *originIndex) deleteBefore(d *indexEntry) (deleted int) {
 // search returns the position of the first entry with at least this seq.
 func (x *originIndex) search(seq uint64) int {
 	if n := x.entries.len; n > 0 { // the seqs of the own run have almost no gaps
-		if i := uint64(n-1) - (x.entries.at(n-1).seq - seq); i > 0 && i < uint64(n) && x.entries.at(int(i)).seq == seq && x.entries.at(int(i)-1).seq < seq {
+		if i := uint64(n-1) - (x.entries.at(n-1).seq - seq); i > 0 && i < uint64(n) && x.entries.at(int(i)).seq == seq &&
+			x.entries.at(int(i)-1).seq < seq {
 			return int(i)
 		}
 	}

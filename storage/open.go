@@ -192,10 +192,12 @@ func (e *pebbleEngine) pebbleOptions(o Options) *pebble.Options {
 		onFull = func() {}
 	}
 	opts := &pebble.Options{
-		Cache:                       pebble.NewCache(o.CacheBytes + cacheReserved*int64(o.MemTableBytes)),
-		CompactionConcurrencyRange:  e.compactions,
-		EventListener:               e.events.listener(o.Logger, e.failure, e.flushEnded, e.dir),
-		FS:                          &failStopFS{FS: yieldingFS{vfs.OnDiskFull(o.FS, onFull), runtime.Gosched}, dir: e.dir, failure: e.failure, events: e.events, logs: e.logs},
+		Cache:                      pebble.NewCache(o.CacheBytes + cacheReserved*int64(o.MemTableBytes)),
+		CompactionConcurrencyRange: e.compactions,
+		EventListener:              e.events.listener(o.Logger, e.failure, e.flushEnded, e.dir),
+		FS: &failStopFS{
+			FS: yieldingFS{vfs.OnDiskFull(o.FS, onFull), runtime.Gosched}, dir: e.dir, failure: e.failure, events: e.events, logs: e.logs,
+		},
 		FormatMajorVersion:          formatVersion,
 		L0CompactionThreshold:       l0Compact,
 		L0StopWritesThreshold:       l0Stop,

@@ -55,7 +55,9 @@ func (p *peer) identify(ctx context.Context) (err error) {
 func (r *run) checkMembership() bool {
 	r.report.Cluster = r.peers[0].info.Name
 	complaint := r.membershipError()
-	r.report.addResult("one cluster", complaint, "%q%s", r.report.Cluster, map[bool]string{true: ", each node sees the others as ready"}[len(r.peers) > 1])
+	r.report.addResult("one cluster", complaint, "%q%s", r.report.Cluster, map[bool]string{
+		true: ", each node sees the others as ready",
+	}[len(r.peers) > 1])
 	if others := r.otherMembers(); len(others) > 0 {
 		r.report.add("not asked", Note, "the cluster has other members, which are not checked: %s", strings.Join(others, ", "))
 	}
@@ -80,7 +82,8 @@ func (r *run) membershipError() string {
 			switch m := memberOf(p.info, o.id); {
 			case o == p || m.State == client.StateReady:
 			case m.State == "":
-				return fmt.Sprintf("%s (%s) does not know %s (%s): both belong to a cluster %q, but were never joined (clawd members join)", p.name, p.url, o.name, o.url, p.info.Name)
+				return fmt.Sprintf("%s (%s) does not know %s (%s): both belong to a cluster %q, but were never joined (clawd members join)", p.name,
+					p.url, o.name, o.url, p.info.Name)
 			default:
 				return fmt.Sprintf("%s (%s) sees %s as %s", p.name, p.url, o.name, m.State)
 			}
@@ -175,7 +178,8 @@ func (r *run) checkClocks(ctx context.Context) {
 		status = Note
 	}
 	r.report.add("clocks", status, "the largest difference is %v%s; writes are ordered correctly up to %v", rounded(skew), between, maxSkew)
-	r.report.add("lag", Note, "at the end, the last update from a peer was at most %v old, and a peer had not acknowledged at most %s", rounded(silent), countText(int(lag), "row"))
+	r.report.add("lag", Note, "at the end, the last update from a peer was at most %v old, and a peer had not acknowledged at most %s",
+		rounded(silent), countText(int(lag), "row"))
 }
 
 // errorText describes the error of a call to a node that the user has named.

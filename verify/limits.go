@@ -69,14 +69,16 @@ func (r *run) checkDecisions() {
 			if len(undecided) > 0 {
 				when = fmt.Sprintf(", first %v after the start", rounded(undecided[0].Sent))
 			}
-			complaints = append(complaints, fmt.Sprintf("%s (%s) stopped answering%s: %s received no decision. It %s", p.name, p.url, when, countText(len(undecided), "request"), errorText(p.down)))
+			complaints = append(complaints, fmt.Sprintf("%s (%s) stopped answering%s: %s received no decision. It %s", p.name, p.url, when,
+				countText(len(undecided), "request"), errorText(p.down)))
 		case len(undecided) > 0:
 			complaints = append(complaints, fmt.Sprintf("%s received no decision from %s, the first %v after the start: it %s",
 				countText(len(undecided), "request"), p.name, rounded(undecided[0].Sent), errorText(undecided[0].Err)))
 		}
 	}
 	all := r.book.Answers()
-	r.report.addResult("decisions", strings.Join(complaints, "; "), "all of %s received one; the slowest took %v", countText(len(all), "request"), rounded(slowest(all)))
+	r.report.addResult("decisions", strings.Join(complaints, "; "), "all of %s received one; the slowest took %v",
+		countText(len(all), "request"), rounded(slowest(all)))
 }
 
 func slowest(answers []witness.Answer) (most time.Duration) {
@@ -194,7 +196,8 @@ func (r *run) checkTotals(ctx context.Context) {
 		return mergeErrors(peers, eachPeer(peers, func(p *peer) error { return r.checkTotalsOf(ctx, p) }))
 	})
 	if err != nil {
-		r.report.add("totals", Fail, "after %v, the nodes do not count the granted tokens: %s%s", r.o.Within, oneLine(err), r.findLosses(ctx, peers))
+		r.report.add("totals", Fail, "after %v, the nodes do not count the granted tokens: %s%s", r.o.Within, oneLine(err),
+			r.findLosses(ctx, peers))
 		return
 	}
 	r.report.ConvergedMS = millis(took)

@@ -73,7 +73,8 @@ func (r *run) putPolicies(ctx context.Context) bool {
 		})...)
 	})
 	if err != nil {
-		r.failUnlessInterrupted(ctx, "policies", "stored on %s, but not in effect on all nodes after %v: %s", first.name, r.o.Within, oneLine(err))
+		r.failUnlessInterrupted(ctx, "policies", "stored on %s, but not in effect on all nodes after %v: %s", first.name, r.o.Within,
+			oneLine(err))
 		return false
 	}
 	r.report.PoliciesMS = millis(took)

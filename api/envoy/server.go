@@ -59,7 +59,8 @@ const (
 // Serve answers the connections of l until Stop.
 func Serve(l net.Listener, o Options) (*Server, error) {
 	descriptors := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "clawd_envoy_descriptors_total", Help: "Descriptors in requests of Envoy, by result; unmatched ones have no policy and are not limited.",
+		Name: "clawd_envoy_descriptors_total",
+		Help: "Descriptors in requests of Envoy, by result; unmatched ones have no policy and are not limited.",
 	}, []string{"result"})
 	if err := o.Registerer.Register(descriptors); err != nil {
 		return nil, err

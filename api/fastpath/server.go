@@ -75,7 +75,10 @@ func Listen(l net.Listener, o Options) *Server {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	s := &Server{opts: o, inner: l, general: make(chan net.Conn), conns: make(map[*conn]struct{}), closing: make(chan struct{}), acceptor: make(chan struct{})}
+	s := &Server{
+		opts: o, inner: l, general: make(chan net.Conn), conns: make(map[*conn]struct{}), closing: make(chan struct{}),
+		acceptor: make(chan struct{}),
+	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.wg.Add(1)
 	go s.accept()

@@ -47,7 +47,9 @@ func Dial(ctx context.Context, baseURL string, client *http.Client, header http.
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	//nolint:bodyclose // the socket is the body
-	socket, _, err := websocket.Dial(ctx, baseURL+Path, &websocket.DialOptions{HTTPClient: client, HTTPHeader: header, Subprotocols: []string{Protocol}})
+	socket, _, err := websocket.Dial(ctx, baseURL+Path, &websocket.DialOptions{
+		HTTPClient: client, HTTPHeader: header, Subprotocols: []string{Protocol},
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -99,7 +99,8 @@ func (s *socket) send(p []byte) (n int) {
 	if raceDetector { // which orders goroutines by syscall.Write
 		return 0
 	}
-	sent, _, errno := syscall.RawSyscall6(syscall.SYS_SENDTO, s.fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), syscall.MSG_NOSIGNAL, 0, 0)
+	sent, _, errno := syscall.RawSyscall6(syscall.SYS_SENDTO, s.fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)),
+		syscall.MSG_NOSIGNAL, 0, 0)
 	if errno != 0 {
 		return 0
 	}

@@ -72,7 +72,9 @@ func runThrottle(c *conn, tenant string, args [][]byte) {
 // consume answers with the decision about tokens of a key.
 func (c *conn) consume(tenant string, key []byte, limit *ratelimit.Limit, tokens int64) {
 	q := &c.throttle.request
-	*q = ratelimit.Request{Tenant: tenant, Agent: alias(key), Tokens: tokens, Calls: ratelimit.Token, Inline: *limit, Limits: c.throttle.states[:0]}
+	*q = ratelimit.Request{
+		Tenant: tenant, Agent: alias(key), Tokens: tokens, Calls: ratelimit.Token, Inline: *limit, Limits: c.throttle.states[:0],
+	}
 	if err := cmp.Or(api.CheckAgent("key", q.Agent), api.PermitAgent(c.caller, q.Agent), api.PermitOwnLimit(c.caller)); err != nil {
 		c.refuse(err)
 		return

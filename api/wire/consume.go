@@ -117,10 +117,11 @@ type LimitState struct {
 	Rights []RightsHolder `json:"rights,omitempty"`
 }
 
-// ReasonRightsElsewhere: other nodes have the rights that the call needs.
+// ReasonRightsElsewhere states that other nodes have the rights that the call needs.
 const ReasonRightsElsewhere = "rights_elsewhere"
 
-// ReasonNoRights: the node may not use the limit, because its data directory was copied or restored, or the members are changing.
+// ReasonNoRights states that the node may not use the limit, because its data directory was copied or restored, or the members are
+// changing.
 const ReasonNoRights = "no_rights"
 
 // RightsHolder is a node that has rights to a strict limit.
@@ -166,7 +167,7 @@ type Denial struct {
 
 // BatchRequest is the body of POST /v1/consume.
 type BatchRequest struct {
-	// Atomic: consume all checks or none.
+	// Atomic is set if consume all checks or none.
 	Atomic bool         `json:"atomic,omitempty"`
 	Checks []BatchCheck `json:"checks"`
 }

@@ -23,12 +23,13 @@ type LimiterPulse struct {
 	DeniedTokens  float64  `json:"denied_tokens"`
 	P50MS         *float64 `json:"p50_ms,omitempty"` // of consume calls, from the first byte to the response; absent without calls
 	P99MS         *float64 `json:"p99_ms,omitempty"`
-	Overshoot     int64    `json:"overshoot_bound"` // tokens that peers may have admitted without the knowledge of this node, maximum of the busiest agents
-	Debt          int64    `json:"overshoot_debt"`  // largest debt of their buckets, from consumption on peers
-	Agents        int64    `json:"hot_agents"`      // buckets and counters in memory
-	MergedRows    float64  `json:"merged_rows"`     // changed rows from peers per second
-	PushedBytes   float64  `json:"pushed_bytes"`    // per second
-	PulledBytes   float64  `json:"pulled_bytes"`    // per second
+	// tokens that peers may have admitted without the knowledge of this node, maximum of the busiest agents
+	Overshoot   int64   `json:"overshoot_bound"`
+	Debt        int64   `json:"overshoot_debt"` // largest debt of their buckets, from consumption on peers
+	Agents      int64   `json:"hot_agents"`     // buckets and counters in memory
+	MergedRows  float64 `json:"merged_rows"`    // changed rows from peers per second
+	PushedBytes float64 `json:"pushed_bytes"`   // per second
+	PulledBytes float64 `json:"pulled_bytes"`   // per second
 }
 
 // ClusterPulse contains the sums of all nodes from which this one has received samples.

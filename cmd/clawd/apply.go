@@ -52,7 +52,8 @@ deletes all pools, and files without "pools" leave them alone.`,
 			return c.applyDesired(ctx, cl, d, flags)
 		}),
 	})
-	cmd.Flags().StringArrayVarP(&paths, "file", "f", nil, "`path` of a file or of a directory with files, or - for standard input; can be repeated")
+	cmd.Flags().StringArrayVarP(&paths, "file", "f", nil,
+		"`path` of a file or of a directory with files, or - for standard input; can be repeated")
 	cmd.Flags().DurationVar(&wait, "wait", 0, "wait this long for the node to become ready")
 	flags.register(cmd.Flags())
 	return cmd

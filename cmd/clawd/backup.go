@@ -27,7 +27,8 @@ func registerBackups(f *pflag.FlagSet, b *node.Backups) {
 	f.StringVar(&b.To, "backup-to", "", "s3://BUCKET/PREFIX or directory for scheduled backups; one node writes each (default: none)")
 	f.DurationVar(&b.Interval, "backup-interval", d.Interval, "time between two scheduled backups")
 	f.DurationVar(&b.Retention, "backup-retention", d.Retention, "age at which scheduled backups are deleted; the newest three stay")
-	f.StringVar(&b.RestoreFrom, "restore-from", "", "archive (s3:// URL or file) with which an empty node begins a new cluster if no peer has data")
+	f.StringVar(&b.RestoreFrom, "restore-from", "",
+		"archive (s3:// URL or file) with which an empty node begins a new cluster if no peer has data")
 	f.DurationVar(&b.RestoreMaxAge, "restore-max-age", d.RestoreMaxAge, "age above which restore-from is refused")
 }
 
@@ -211,7 +212,8 @@ empty data directories.`,
 	})
 	f := cmd.Flags()
 	f.StringVar(&o.DataDir, "data-dir", node.DefaultDataDir, "data directory to restore")
-	f.BoolVar(&o.Replace, "replace", false, "accept a data directory with a store, also while its node runs; the next start moves that store aside")
+	f.BoolVar(&o.Replace, "replace", false,
+		"accept a data directory with a store, also while its node runs; the next start moves that store aside")
 	f.BoolVar(&o.NewCluster, "new-cluster", false, "begin a new cluster with the data, and forget the members of the old one")
 	f.DurationVar(&o.MaxAge, "max-age", backup.DefaultMaxAge, "refuse an older backup; 0 means no limit, the default with --new-cluster")
 	return cmd

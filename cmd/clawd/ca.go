@@ -178,7 +178,8 @@ func (c *cli) showCertificate(f pki.Files, p *pki.Pair, note string) error {
 	}
 	return c.show(v, func(w io.Writer) error {
 		t := newTable("name", "for", "node", "valid until", "certificate", "key")
-		t.add(text(v.Name), text(v.Purpose), text(cmp.Or(v.Node, "-")), text(v.ValidUntil), text(filepath.Clean(v.Cert)), text(cmp.Or(v.Key, "-")))
+		t.add(text(v.Name), text(v.Purpose), text(cmp.Or(v.Node, "-")), text(v.ValidUntil), text(filepath.Clean(v.Cert)),
+			text(cmp.Or(v.Key, "-")))
 		if err := c.showTable(t); err != nil || note == "" {
 			return err
 		}

@@ -199,7 +199,8 @@ func (c *cli) needsSubcommand(cmd *cobra.Command, args []string) error {
 
 // amountFlags are the text flags for amounts, of all commands.
 var amountFlags = append([]string{
-	"money", "capacity", "hard-max", "refill", "limit", "floor", "guarantee", "min-rate", "max-rate", "max-holds", "throttle-rate", "rollover", "weight",
+	"money", "capacity", "hard-max", "refill", "limit", "floor", "guarantee", "min-rate", "max-rate", "max-holds", "throttle-rate", "rollover",
+	"weight",
 }, priceFlags...)
 
 // checkAmounts rejects empty and negative amounts that would select the default, such as an unset

@@ -39,7 +39,8 @@ func (c *cli) usageClosingCommand() *cobra.Command {
 			return c.showResult(have, "usage is accepted for %d days after it occurred", have.Days)
 		}),
 	})
-	cmd.Flags().BoolVar(&backfill, "backfill", false, "accept earlier usage, too; an event whose ID is forgotten is billed again if it is sent again")
+	cmd.Flags().BoolVar(&backfill, "backfill", false,
+		"accept earlier usage, too; an event whose ID is forgotten is billed again if it is sent again")
 	return cmd
 }
 

@@ -26,7 +26,8 @@ var otherEnv = []string{"addr", "config", "ca_file", "client_cert_file", "client
 // kubernetesEnv matches the variables that the kubelet sets in every pod for a service whose
 // name begins with clawd, as NAME=value in lower case. They are ignored, whereas
 // CLAWD_PORT=8080 is an error.
-var kubernetesEnv = regexp.MustCompile(`^([a-z0-9_]+_)?(service_(host|port)(_[a-z0-9_]+)?=|port_[0-9]+_(tcp|udp|sctp)(_[a-z]+)?=|port=(tcp|udp|sctp)://)`)
+var kubernetesEnv = regexp.MustCompile(`^([a-z0-9_]+_)?(service_(host|port)(_[a-z0-9_]+)?=|` +
+	`port_[0-9]+_(tcp|udp|sctp)(_[a-z]+)?=|port=(tcp|udp|sctp)://)`)
 
 // source is the origin of a setting's value.
 type source string
@@ -98,10 +99,13 @@ func (c *config) readFile() (map[string]setting, error) {
 		return found, fmt.Errorf("config file: %w", err)
 	}
 	f, err := document.Parse(path, content)
-	isMap := err == nil && !slices.ContainsFunc(f.Documents, func(v document.Value) bool { return v.Kind == document.Scalar || v.Kind == document.List })
+	isMap := err == nil && !slices.ContainsFunc(f.Documents, func(v document.Value) bool {
+		return v.Kind == document.Scalar || v.Kind == document.List
+	})
 	switch {
 	case !isMap && strings.Contains("\n"+string(content), "\nCLAWD_"):
-		return found, fmt.Errorf("%s has environment variables, want YAML: export them, or write data_dir: value instead of CLAWD_DATA_DIR=value", path)
+		return found, fmt.Errorf("%s has environment variables, want YAML: export them, or write data_dir: value instead of CLAWD_DATA_DIR=value",
+			path)
 	case !isMap && tomlLine.Match(content):
 		return found, fmt.Errorf("%s is in TOML, want YAML: write name: value instead of name = value", path)
 	case err != nil:

@@ -137,7 +137,8 @@ func publishedPrice(ctx context.Context, cl *client.Client, model string, at tim
 		}
 	}
 	if found.Model == "" {
-		return found, withHint(fmt.Errorf("no price of %q is in effect at this time", printable(model)), "clawd price list shows the patterns and times")
+		return found, withHint(fmt.Errorf("no price of %q is in effect at this time", printable(model)),
+			"clawd price list shows the patterns and times")
 	}
 	return found, nil
 }

@@ -47,7 +47,8 @@ explains each figure.`,
 	f.Float64Var(&l.Agents, "agents", l.Agents, "number of simultaneously active agents")
 	f.Float64Var(&l.DiskGB, "disk-gb", l.DiskGB, "disk size per node")
 	f.Float64Var(&l.Headroom, "headroom", l.Headroom, "fraction of CPU capacity to keep free at peak load")
-	f.Float64Var(&l.CPUMicros, "cpu-us", l.CPUMicros, fmt.Sprintf("CPU time per decision on all nodes together, in µs; with one zone %v", measured.CPUAlone))
+	f.Float64Var(&l.CPUMicros, "cpu-us", l.CPUMicros,
+		fmt.Sprintf("CPU time per decision on all nodes together, in µs; with one zone %v", measured.CPUAlone))
 	f.Float64Var(&l.RequestBytes, "request-bytes", l.RequestBytes, "bytes of a request and its response on the network")
 	f.Float64Var(&l.RowBytes, "row-bytes", l.RowBytes, "bytes of a changed row on the network to a peer")
 	f.Float64Var(&p.Instance, "price", p.Instance, "price of an instance per hour, in dollars")

@@ -70,7 +70,8 @@ func (c *cli) holdCreateCommand() *cobra.Command {
 	f.StringVar(&money, "money", "", "maximum cost of the call, for limits on money; settling corrects it")
 	f.StringVar(&in.Session, "session", "", "session of the agent, for limits per session")
 	f.DurationVar(&ttl, "ttl", 5*time.Minute, "time until the hold expires, 1s to 24h")
-	f.StringVar(&in.OnExpiry, "on-expiry", "", "estimate: the tokens of an expired hold count as used; cancel: they are returned (default: by the policy)")
+	f.StringVar(&in.OnExpiry, "on-expiry", "",
+		"estimate: the tokens of an expired hold count as used; cancel: they are returned (default: by the policy)")
 	return cmd
 }
 

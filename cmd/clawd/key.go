@@ -33,7 +33,8 @@ that is started with --admin-key-file needs a key from the start.
 Roles: admin, operator (the cluster and its own tenant), tenant-admin
 (everything in a tenant), consumer (consumes and refunds tokens, and uses the
 store), agent (spends and reads its own state), read-only, metrics.`,
-	}, c.keyCreateCommand(), c.keyLinkCommand(), c.keyNewCommand(), c.keyHashCommand(), c.keyListCommand(), c.keyRotateCommand(), c.keyRevokeCommand())
+	}, c.keyCreateCommand(), c.keyLinkCommand(), c.keyNewCommand(), c.keyHashCommand(), c.keyListCommand(), c.keyRotateCommand(),
+		c.keyRevokeCommand())
 }
 
 func (c *cli) keyCreateCommand() *cobra.Command {

@@ -126,5 +126,6 @@ func (c *cli) acceptedPass(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
-	return "", fmt.Errorf("this user cannot read the owner secret of the node at %s: run the command on the node's machine as the user that runs the node", printable(c.addr))
+	return "", fmt.Errorf("this user cannot read the owner secret of the node at %s: run the command on the node's machine as the user "+
+		"that runs the node", printable(c.addr))
 }

@@ -25,7 +25,8 @@ func (c *cli) policyCommand() *cobra.Command {
 		Use:     "policy",
 		Aliases: []string{"policies"},
 		Short:   "Manage policies, which define the limits of agents",
-	}, c.policyGetCommand(), c.policySetCommand(), c.policyApplyCommand(), c.policyImportCommand(), c.policyListCommand(), c.policyDeleteCommand())
+	}, c.policyGetCommand(), c.policySetCommand(), c.policyApplyCommand(), c.policyImportCommand(), c.policyListCommand(),
+		c.policyDeleteCommand())
 }
 
 func (c *cli) policyGetCommand() *cobra.Command {

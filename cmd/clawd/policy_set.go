@@ -23,7 +23,10 @@ type policyFlag struct {
 var policyFlags = []policyFlag{
 	{member: "match", about: "`glob` pattern of agent names (default: the agent with the name of the policy)"},
 	{member: "capacity", about: "maximum `tokens` in the bucket, or per period of --window; 0 denies every call"},
-	{member: "window", about: "make the capacity a budget per calendar `period`: hour, day, week or month, with an optional time zone as in day@Europe/Berlin"},
+	{
+		member: "window", about: "make the capacity a budget per calendar `period`: hour, day, week or month, " +
+			"with an optional time zone as in day@Europe/Berlin",
+	},
 	{member: "rollover", about: "maximum unused `tokens` that carry over to the next period"},
 	{member: "parent", about: "parent `policy`, whose limits all agents below it share"},
 	{member: "warn_at", about: "`fractions` of the capacity at which calls return a warning, such as 0.8,0.95"},
@@ -116,7 +119,8 @@ pass all limits; otherwise it consumes nothing.`,
 		return c.showResult(stored, "set  %s", printable(stored.Name))
 	})
 	f := cmd.Flags()
-	f.StringVar(&refill, "refill", "", "`tokens` that refill per interval, such as 1000/1h; also sets the capacity, unless --capacity is given")
+	f.StringVar(&refill, "refill", "",
+		"`tokens` that refill per interval, such as 1000/1h; also sets the capacity, unless --capacity is given")
 	f.StringArrayVar(&limits, "limit", nil, "additional `limit`, such as requests=60/1m or money=25,window=month; can be repeated")
 	for i, x := range policyFlags {
 		f.StringVar(&values[i], policyFlagName(x.member), "", x.about)

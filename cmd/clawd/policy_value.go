@@ -109,7 +109,8 @@ func (v *policyValue) read(s *setting) error {
 	p := client.Policy{}
 	err := s.file.Decode(&s.value, &p)
 	if field, reason, ok := faultyField(err); ok {
-		return s.file.Errorf(&document.Value{Kind: document.Map, Items: []document.Value{textField(s.key), s.value}}, s.key+"."+field, "%s", reason)
+		return s.file.Errorf(&document.Value{Kind: document.Map, Items: []document.Value{textField(s.key), s.value}}, s.key+"."+field, "%s",
+			reason)
 	}
 	if err != nil {
 		return err

@@ -108,7 +108,9 @@ func documentPrices(path string, content []byte) (*priceFile, error) {
 }
 
 // priceMembers are the members of a price that contain amounts.
-var priceMembers = []string{"input_per_million", "output_per_million", "cached_input_per_million", "reasoning_per_million", "per_request", "tiers"}
+var priceMembers = []string{
+	"input_per_million", "output_per_million", "cached_input_per_million", "reasoning_per_million", "per_request", "tiers",
+}
 
 func priceError(f *document.File, item *document.Value, err error) error {
 	var field *rating.FieldError

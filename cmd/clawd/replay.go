@@ -68,13 +68,16 @@ func (f *replayFlags) define(cmd *cobra.Command) {
 	s.Float64Var(&f.options.Capacity, "pool-capacity", 0, "capacity of the downstream, in requests per second")
 	s.Float64Var(&f.options.Believed, "believed-capacity", 0, "capacity that the limiter assumes (default: --pool-capacity)")
 	s.DurationVar(&f.options.MaxDelay, "max-queue-delay", 500*time.Millisecond, "maximum time that requests wait in the downstream")
-	s.StringVar(&f.options.Policy, "policy", "", "limit to try, such as 10/1s,capacity=100; for a pool, the refill policy: "+strings.Join(replay.Policies, ", ")+` (default "adaptive")`)
+	s.StringVar(&f.options.Policy, "policy", "",
+		"limit to try, such as 10/1s,capacity=100; for a pool, the refill policy: "+strings.Join(replay.Policies, ", ")+` (default "adaptive")`)
 	f.trial.define(s)
 	s.IntVar(&f.options.Nodes, "nodes", 1, "number of nodes")
 	s.DurationVar(&f.options.MergeInterval, "merge-interval", time.Second, "interval at which nodes exchange their state")
-	s.StringVar(&f.options.Placement, "placement", replay.Sticky, "sticky: an agent always uses the same node; spread: each request uses a random node")
+	s.StringVar(&f.options.Placement, "placement", replay.Sticky,
+		"sticky: an agent always uses the same node; spread: each request uses a random node")
 	s.StringVar(&f.options.Parts, "parts", replay.PartsForecast, "how nodes divide the capacity: forecast or equal")
-	s.DurationVar(&f.options.RoundTrip, "round-trip", replay.DefaultRoundTrip, "mean time in which a node answers another one that asks for tokens")
+	s.DurationVar(&f.options.RoundTrip, "round-trip", replay.DefaultRoundTrip,
+		"mean time in which a node answers another one that asks for tokens")
 	s.BoolVar(&f.options.NoTransfers, "no-transfers", false, "nodes do not ask each other for tokens of the pool")
 	s.StringArrayVar(&f.brownouts, "brownout", nil, "multiply the capacity by FACTOR between two seconds: FROM:TO:FACTOR; can be repeated")
 	s.StringArrayVar(&f.slowdowns, "slowdown", nil, "delay requests between two seconds, whatever the load: FROM:TO:DURATION; can be repeated")

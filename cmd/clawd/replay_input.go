@@ -23,7 +23,8 @@ type inputFlags struct {
 }
 
 func (f *inputFlags) define(s *pflag.FlagSet, columns string) {
-	s.StringToStringVar(&f.columns, "columns", nil, "names of columns that are not detected, as in time=ts,agent=login: "+columns+"; - is none")
+	s.StringToStringVar(&f.columns, "columns", nil,
+		"names of columns that are not detected, as in time=ts,agent=login: "+columns+"; - is none")
 	s.StringVar(&f.encoding, "encoding", "", "encoding of the file, such as windows-1252 (default: UTF-8 or UTF-16)")
 	s.StringVar(&f.zone, "zone", "", "time zone of times without one, such as Europe/Berlin (default: UTC)")
 	s.StringVar(&f.dateOrder, "date-order", "", "dmy or mdy, for dates such as 05/06/2026")
@@ -63,7 +64,8 @@ func withInputAdvice(err error) error {
 	case errors.As(err, &columns):
 		return withHint(err, "name it with --columns %s=%s", columns.Meaning, shellQuote(columns.Columns[0]))
 	case !errors.As(err, &unclear):
-		return withHint(err, "the command reads access logs, and CSV and JSON Lines files with a column of times; --format and --columns select what it does not detect")
+		return withHint(err, "the command reads access logs, and CSV and JSON Lines files with a column of times; "+
+			"--format and --columns select what it does not detect")
 	case unclear.Choice == tabular.ChoiceUnit:
 		return withHint(err, "pass --time-unit s or --time-unit ms")
 	case unclear.Choice == tabular.ChoiceOrder:

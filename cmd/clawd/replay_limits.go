@@ -180,7 +180,8 @@ func slowRefill(t *replay.Trial, l *replay.LimitTrial) string {
 	}
 	top := slices.MaxFunc(t.Agents, func(a, b replay.AgentTrial) int { return cmp.Compare(a.Tokens, b.Tokens) })
 	if asked := float64(top.Tokens) / minutes; asked > 60*l.Refill {
-		return fmt.Sprintf("\nThe refill of %s per minute is below the average demand of %s, %s per minute.", perMinute(60*l.Refill), printable(replay.AgentName(top.Agent)), perMinute(asked))
+		return fmt.Sprintf("\nThe refill of %s per minute is below the average demand of %s, %s per minute.", perMinute(60*l.Refill),
+			printable(replay.AgentName(top.Agent)), perMinute(asked))
 	}
 	return ""
 }

@@ -59,7 +59,8 @@ func (s *settings) register(f *pflag.FlagSet) {
 	s.cache, s.headroom = sizeValue(d.CacheBytes), sizeValue(d.HeapHeadroom)
 	s.maxHeld, s.maxHeader = sizeValue(d.MaxHeldBytes), sizeValue(d.Patience.HeaderBytes)
 
-	f.StringVar(&s.configFile, "config", textfile.Getenv("CLAWD_CONFIG"), "YAML file with these settings; write '_' instead of '-' in their names")
+	f.StringVar(&s.configFile, "config", textfile.Getenv("CLAWD_CONFIG"),
+		"YAML file with these settings; write '_' instead of '-' in their names")
 
 	f.StringVar(&s.name, "name", "", "name of this node (default: hostname and four digits of the node ID)")
 	f.StringVar(&s.dataDir, "data-dir", d.DataDir, "data directory; only one process can use it at a time")
@@ -69,52 +70,66 @@ func (s *settings) register(f *pflag.FlagSet) {
 	f.StringVar(&s.http, "http-addr", d.HTTPAddr, "listen address of the API; port 0 selects a free port")
 	f.StringVar(&s.peer, "peer-addr", d.PeerAddr, "listen address for replication between nodes")
 	f.StringVar(&s.gossip, "gossip-addr", d.GossipAddr, "listen address for cluster membership, TCP and UDP")
-	f.StringVar(&s.admin, "admin-addr", d.AdminAddr, "listen address for metrics, health checks and pprof (default: metrics on http-addr, no pprof)")
+	f.StringVar(&s.admin, "admin-addr", d.AdminAddr,
+		"listen address for metrics, health checks and pprof (default: metrics on http-addr, no pprof)")
 	registerGateways(f, &s.gateways)
 	f.StringVar(&s.advHTTP, "advertise-http", "", "host:port at which others reach http-addr, if it differs")
 	f.StringVar(&s.advPeer, "advertise-peer", "", "host:port at which others reach peer-addr, if it differs")
 	f.StringVar(&s.advGossip, "advertise-gossip", "", "ip:port at which others reach gossip-addr, if it differs")
 
-	f.StringSliceVar(&s.allowedHosts, "allowed-hosts", nil, "additional host names that callers without an API key may use, such as clawd.example.com or .example.com")
-	f.StringVar(&s.gossipKeyFile, "gossip-key-file", "", "file with the base64 key (16, 24 or 32 bytes) that encrypts gossip; the same on all nodes")
-	f.StringVar(&s.peerSecretFile, "peer-secret-file", "", "file with the secret (at least 32 bytes) that signs requests and responses between nodes, for clusters without certificates")
+	f.StringSliceVar(&s.allowedHosts, "allowed-hosts", nil,
+		"additional host names that callers without an API key may use, such as clawd.example.com or .example.com")
+	f.StringVar(&s.gossipKeyFile, "gossip-key-file", "",
+		"file with the base64 key (16, 24 or 32 bytes) that encrypts gossip; the same on all nodes")
+	f.StringVar(&s.peerSecretFile, "peer-secret-file", "",
+		"file with the secret (at least 32 bytes) that signs requests and responses between nodes, for clusters without certificates")
 	f.StringVar(&s.peerCert, "peer-cert-file", "", "PEM certificate of this node for its peers, with its node ID (clawd ca issue)")
 	f.StringVar(&s.peerKey, "peer-key-file", "", "PEM private key of peer-cert-file")
 	f.StringVar(&s.peerCA, "peer-ca-file", "", "PEM certificate of the authority that issued the nodes' certificates (clawd ca init)")
-	f.StringVar(&s.adminKeyFile, "admin-key-file", "", "file with an API key, or its hash (clawd key hash), that has the role admin on this node; reloaded on SIGHUP")
+	f.StringVar(&s.adminKeyFile, "admin-key-file", "",
+		"file with an API key, or its hash (clawd key hash), that has the role admin on this node; reloaded on SIGHUP")
 	f.StringVar(&s.tlsCert, "tls-cert-file", "", "PEM certificate chain of http-addr; reloaded when it changes and on SIGHUP")
 	f.StringVar(&s.tlsKey, "tls-key-file", "", "PEM private key of tls-cert-file")
 	f.StringVar(&s.tlsCA, "tls-client-ca-file", "", "PEM certificate authorities; clients must present a certificate from one of them")
 	f.StringVar(&s.tlsMode, "tls", "", "off: a load balancer terminates TLS, so http-addr may listen beyond loopback without it")
 	f.BoolVar(&s.insecure, "insecure", false, "listen beyond loopback although callers are not authenticated")
 
-	f.BoolVar(&s.strictAuth, "strict-auth", false, "return 503 while the node has no contact with most members, because keys may have been revoked")
+	f.BoolVar(&s.strictAuth, "strict-auth", false,
+		"return 503 while the node has no contact with most members, because keys may have been revoked")
 	f.BoolVar(&s.openMetrics, "open-metrics", false, "serve /metrics without an API key")
 
 	f.Var(&s.policy, "default-policy", "limit of agents without a matching policy: 1000/1h, or capacity=…,refill_rate=…,interval_seconds=…")
 	f.BoolVar(&s.console, "console", true, "serve the web console at /ui/")
 	f.BoolVar(&s.legacy, "legacy-headers", false, "add the headers X-RateLimit-* and retry-after-ms to decisions")
-	f.IntVar(&s.topAgents, "top-agents", d.TopAgents, "number of agents with a series of their own in openclaw_tokens_used_total; the others share 'other'; 0 disables the metric")
+	f.IntVar(&s.topAgents, "top-agents", d.TopAgents,
+		"number of agents with a series of their own in openclaw_tokens_used_total; the others share 'other'; 0 disables the metric")
 
 	f.StringVar(&s.webhookURL, "webhook-url", "", "URL that receives the warnings of limits (warn_at) as signed POST requests")
-	f.StringVar(&s.webhookSecretFile, "webhook-secret-file", "", "file with the base64 key (at least 24 bytes) that signs requests to webhook-url")
+	f.StringVar(&s.webhookSecretFile, "webhook-secret-file", "",
+		"file with the base64 key (at least 24 bytes) that signs requests to webhook-url")
 	f.BoolVar(&s.webhookPrivate, "webhook-allow-private", false, "let webhook-url lead to a loopback or private address")
 
 	f.StringVar(&s.refillModel, "refill-model", "", "`.tflite` file with a dense network that adds a forecast for pools (default: none)")
 
-	f.DurationVar(&s.flush, "flush-interval", d.FlushInterval, "interval at which changed rows are written to disk and sent to peers; a crash loses at most this much")
+	f.DurationVar(&s.flush, "flush-interval", d.FlushInterval,
+		"interval at which changed rows are written to disk and sent to peers; a crash loses at most this much")
 	f.DurationVar(&s.pull, "pull-interval", d.PullInterval, "interval at which the node fetches missed rows from a random peer")
 	f.DurationVar(&s.audit, "audit-interval", d.AuditInterval, "interval of the consistency check with a random peer")
 	f.DurationVar(&s.drain, "drain-timeout", d.DrainTimeout, "time limit for a graceful stop; a second signal stops at once")
 	f.DurationVar(&s.wait, "sync-wait", d.SyncWait, "time to wait for known peers before the node becomes ready without them")
 
-	f.IntVar(&s.peerRows, "peer-rows-per-second", int(d.PeerRows), "rows per second that one peer may push; this node pulls the others at its own rate")
-	f.IntVar(&s.maxConns, "max-connections", d.MaxConnections, "maximum number of client connections (at most half of the file descriptor limit); further connections receive 503")
-	f.IntVar(&s.maxConnsAddr, "max-connections-per-address", 0, "maximum number of connections from one IP address or IPv6 /64 (default: half of max-connections)")
+	f.IntVar(&s.peerRows, "peer-rows-per-second", int(d.PeerRows),
+		"rows per second that one peer may push; this node pulls the others at its own rate")
+	f.IntVar(&s.maxConns, "max-connections", d.MaxConnections,
+		"maximum number of client connections (at most half of the file descriptor limit); further connections receive 503")
+	f.IntVar(&s.maxConnsAddr, "max-connections-per-address", 0,
+		"maximum number of connections from one IP address or IPv6 /64 (default: half of max-connections)")
 	f.IntVar(&s.maxWatchers, "max-watchers", d.MaxWatchers, "maximum number of open change streams; further ones receive 503")
-	f.Var(&s.maxHeld, "max-held-bytes", "memory for large requests and responses in progress; further ones receive 503; one tenant can use half of it")
+	f.Var(&s.maxHeld, "max-held-bytes",
+		"memory for large requests and responses in progress; further ones receive 503; one tenant can use half of it")
 	f.Var(&s.maxHeader, "max-header-bytes", "maximum size of the request headers; larger ones receive 431")
-	f.DurationVar(&s.headerTime, "header-timeout", d.Patience.Header, "time limit for receiving the request headers, including the TLS handshake")
+	f.DurationVar(&s.headerTime, "header-timeout", d.Patience.Header,
+		"time limit for receiving the request headers, including the TLS handshake")
 	f.DurationVar(&s.bodyTime, "body-timeout", d.Patience.Body, "time limit for receiving the request body")
 	f.DurationVar(&s.answerTime, "answer-timeout", d.Patience.Answer, "time limit for sending a response, or one part of a stream")
 	f.DurationVar(&s.idle, "idle-timeout", d.Patience.Idle, "time limit for a connection without requests")
@@ -127,7 +142,8 @@ func (s *settings) register(f *pflag.FlagSet) {
 	registerBackups(f, &s.backups)
 
 	f.StringVar(&s.logLevel, "log-level", "info", "debug, info, warn or error")
-	f.Float64Var(&s.accessLog, "access-log", 0, "fraction of successful requests to log, 0 to 1; above 0, all denied and failed requests are logged, too")
+	f.Float64Var(&s.accessLog, "access-log", 0,
+		"fraction of successful requests to log, 0 to 1; above 0, all denied and failed requests are logged, too")
 	f.StringVar(&s.otlp, "otlp-endpoint", "", "URL of an OTLP/HTTP collector for the traces of callers, such as http://127.0.0.1:4318")
 	f.StringVar(&s.logFormat, "log-format", "", "json or text (default: text on a terminal, else json)")
 }
@@ -237,8 +253,10 @@ func (s *settings) checkZeros() error {
 	for name, n := range map[string]int64{
 		"flush-interval": int64(s.flush), "pull-interval": int64(s.pull), "audit-interval": int64(s.audit),
 		"drain-timeout": int64(s.drain), "sync-wait": int64(s.wait),
-		"header-timeout": int64(s.headerTime), "body-timeout": int64(s.bodyTime), "answer-timeout": int64(s.answerTime), "idle-timeout": int64(s.idle),
-		"hot-agents": int64(s.hotAgents), "cache-size": int64(s.cache), "max-connections": int64(s.maxConns), "max-watchers": int64(s.maxWatchers),
+		"header-timeout": int64(s.headerTime), "body-timeout": int64(s.bodyTime), "answer-timeout": int64(s.answerTime),
+		"idle-timeout": int64(s.idle),
+		"hot-agents":   int64(s.hotAgents), "cache-size": int64(s.cache), "max-connections": int64(s.maxConns),
+		"max-watchers":   int64(s.maxWatchers),
 		"max-held-bytes": int64(s.maxHeld), "max-header-bytes": int64(s.maxHeader),
 		"backup-interval": int64(s.backups.Interval), "backup-retention": int64(s.backups.Retention),
 		"restore-max-age": int64(s.backups.RestoreMaxAge),

@@ -27,13 +27,15 @@ var usualColumns = map[string][]string{
 	"model":  strings.Fields("model modelname modelid requestmodel providedmodelname responsemodel messagemodel modelversion modelpermaslug"),
 	"input":  slices.Concat(trace.InputKeys, strings.Fields("messageusageinputtokens tokensprompt"), uncachedKeys),
 	"output": slices.Concat(trace.OutputKeys, strings.Fields("messageusageoutputtokens tokenscompletion")),
-	"cached": slices.Concat(strings.Fields(`cachedinputtokens inputcachedtokens cachedtokens tokenscached usageinputtokenscacheread cacheread`),
+	"cached": slices.Concat(strings.Fields(`cachedinputtokens inputcachedtokens cachedtokens tokenscached usageinputtokenscacheread
+		cacheread`),
 		inUsage("cachereadinputtokens prompttokensdetailscachedtokens inputtokensdetailscachedtokens")),
 	"reasoning": slices.Concat(strings.Fields("reasoningtokens outputreasoningtokens tokensreasoning"),
 		inUsage("completiontokensdetailsreasoningtokens outputtokensdetailsreasoningtokens")),
 	"written": slices.Concat(strings.Fields("cachewritetokens inputwcachewrite usageinputtokenscachewrite5m"),
 		inUsage("cachecreationinputtokens cachecreationephemeral5minputtokens")),
-	"written-1h": slices.Concat(strings.Fields("cachewrite1htokens usageinputtokenscachewrite1h"), inUsage("cachecreationephemeral1hinputtokens")),
+	"written-1h": slices.Concat(strings.Fields("cachewrite1htokens usageinputtokenscachewrite1h"),
+		inUsage("cachecreationephemeral1hinputtokens")),
 	"audio-in":   slices.Concat([]string{"audioinputtokens"}, inUsage("prompttokensdetailsaudiotokens")),
 	"audio-out":  slices.Concat([]string{"audiooutputtokens"}, inUsage("completiontokensdetailsaudiotokens")),
 	"image-in":   {"imageinputtokens"},
@@ -268,7 +270,8 @@ func (u *usageFile) check() error {
 	case max(c["input"], c["output"], c["images"], c["seconds"], c["characters"], c["searches"]) < 0:
 		return missing("input or output tokens", "name them with --columns input=NAME,output=NAME")
 	case c["time"] < 0 && u.defaults.OccurredAt == 0:
-		return missing("time", "name it with --columns time=NAME, or pass --at for all events; without it, a later import would count the events again")
+		return missing("time", "name it with --columns time=NAME, or pass --at for all events; without it, "+
+			"a later import would count the events again")
 	}
 	if c["time"] >= 0 {
 		if err := u.instants.Learn(t.Columns[c["time"]], t.Values(c["time"])); err != nil {
@@ -299,7 +302,9 @@ func (u *usageFile) describe() (columns []trace.Column) {
 		case name == "id" && u.sums:
 			columns = append(columns, trace.Column{Name: name, From: "none: a row is the sum of a period, and replaces that of an earlier import"})
 		case name == "id" && i < 0:
-			columns = append(columns, trace.Column{Name: name, From: "none: made from the content of the event, so that a repeated import counts nothing twice"})
+			columns = append(columns, trace.Column{
+				Name: name, From: "none: made from the content of the event, so that a repeated import counts nothing twice",
+			})
 		case from == "":
 			continue
 		case name == "input" && len(u.separate) > 0:

@@ -118,7 +118,8 @@ func announcement(r verify.Report, nodes int) string {
 	if nodes > 1 {
 		many = fmt.Sprintf("%d nodes", nodes)
 	}
-	return indented(fmt.Sprintf("verify: calls %s of %q %g times per second for %v (%.0f calls, and about %d reads per second), with temporary agents, policies and keys named %s…",
+	return indented(fmt.Sprintf("verify: calls %s of %q %g times per second for %v (%.0f calls, and about %d reads per second), "+
+		"with temporary agents, policies and keys named %s…",
 		many, printable(r.Cluster), r.PerSecond, took, r.PerSecond*took.Seconds(), verify.ReadsPerSecond(nodes), r.Prefix), 0)
 }
 

@@ -40,7 +40,7 @@ func TestRulesReportViolations(t *testing.T) {
 		},
 		{
 			"api imports node", "api/a.go", "package api\nimport " + ours + `node"`,
-			[]string{"api may import ratelimit, rating, api/wire"},
+			[]string{"api may import access, api/fastpath"},
 		},
 		{"node imports all", "node/a.go", "package node\nimport (\n" + ours + "api\"\n" + ours + "storage\"\n)", nil},
 		{

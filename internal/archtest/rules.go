@@ -23,41 +23,65 @@ type packageRule struct {
 
 // packages lists every package of the product. After a change, `make architecture` updates the page.
 var packages = []packageRule{
-	{path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators", imports: []string{
-		"access", "pki", "node", "node/gcpacer", "node/owner", "client", "api/wire", "ratelimit", "rating", "rating/catalog", "replay", "internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
-		"node/backup", "node/memlimit",
-		"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone", "api/envoy/config", "launch",
-	}},
+	{path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators",
+		imports: []string{
+			"access", "pki", "node", "node/gcpacer", "node/owner", "client", "api/wire", "ratelimit", "rating", "rating/catalog", "replay",
+			"internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
+			"node/backup", "node/memlimit",
+			"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone",
+			"api/envoy/config", "launch",
+		}},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
 		"node/backup", "node/memlimit",
-		"access", "api", "api/envoy", "api/fastpath", "api/resp", "api/wire", "console", "crdt", "internal/textfile", "mlrefill", "mlrefill/tflite", "node/antientropy", "node/auditlog", "node/bucket", "node/commit", "node/connlimit", "node/discovery", "node/flush", "node/gcpacer", "node/health", "node/hold", "node/listener", "node/membership", "node/network", "node/owner", "node/peering", "node/refill", "node/replica", "node/replication", "node/report", "node/service", "node/task", "node/telemetry", "node/webhook", "ratelimit", "rating", "sidecar", "storage",
+		"access", "api", "api/envoy", "api/fastpath", "api/resp", "api/wire", "console", "crdt", "internal/textfile", "mlrefill",
+		"mlrefill/tflite", "node/antientropy", "node/auditlog", "node/bucket", "node/commit", "node/connlimit", "node/discovery", "node/flush",
+		"node/gcpacer", "node/health", "node/hold", "node/listener", "node/membership", "node/network", "node/owner", "node/peering",
+		"node/refill", "node/replica", "node/replication", "node/report", "node/service", "node/task", "node/telemetry", "node/webhook",
+		"ratelimit", "rating", "sidecar", "storage",
 	}},
 	{path: "node/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
-		"access", "api", "api/wire", "crdt", "internal/glob", "mlrefill", "mlrefill/sizing", "node/auditlog", "node/billing", "node/bucket", "node/claim", "node/commit", "node/health", "node/hold", "node/keyvalue", "node/membership", "node/refill", "node/replica", "node/replication", "node/task", "node/telemetry", "node/webhook", "ratelimit", "rating", "rating/catalog",
+		"access", "api", "api/wire", "crdt", "internal/glob", "mlrefill", "mlrefill/sizing", "node/auditlog", "node/billing", "node/bucket",
+		"node/claim", "node/commit", "node/health", "node/hold", "node/keyvalue", "node/membership", "node/refill", "node/replica",
+		"node/replication", "node/task", "node/telemetry", "node/webhook", "ratelimit", "rating", "rating/catalog",
 	}},
 	{path: "node/health", job: "the phase of a node and the reasons for which it is degraded", imports: []string{"api/wire"}, stdlib: true},
 	{path: "node/membership", job: "finds the other nodes of the cluster with Serf: identity, addresses, presence", imports: []string{
 		"crdt", "node/discovery", "node/health", "node/network", "node/report", "node/task",
 	}},
-	{path: "node/peering", job: "exchanges data with the other nodes over HTTP, and watches them: push, pull, bootstrap, authentication, consistency check", imports: []string{
-		"access", "api", "api/wire", "crdt", "node/antientropy", "node/bucket", "node/commit", "node/health", "node/listener", "node/membership", "node/network", "node/refill", "node/replica", "node/replication", "node/report", "node/rights", "node/task", "node/telemetry", "pki", "ratelimit", "storage",
+	{path: "node/peering", job: "exchanges data with the other nodes over HTTP, and watches them: push, pull, bootstrap, authentication, " +
+		"consistency check", imports: []string{
+		"access", "api", "api/wire", "crdt", "node/antientropy", "node/bucket", "node/commit", "node/health", "node/listener", "node/membership",
+		"node/network", "node/refill", "node/replica", "node/replication", "node/report", "node/rights", "node/task", "node/telemetry", "pki",
+		"ratelimit", "storage",
 	}},
 	{path: "node/flush", job: "commits the flushes of the replica, and wakes the callers that wait for them", imports: []string{
 		"crdt", "node/antientropy", "node/bucket", "node/health", "node/replica", "node/replication", "node/task", "node/telemetry", "storage",
 	}},
-	{path: "node/listener", job: "serves HTTP with limits, and TLS with certificates that are reloaded", imports: []string{"pki", "node/network"}, stdlib: true},
+	{
+		path: "node/listener", job: "serves HTTP with limits, and TLS with certificates that are reloaded",
+		imports: []string{"pki", "node/network"}, stdlib: true,
+	},
 	{path: "node/network", job: "opens the sockets of a node and chooses its addresses", stdlib: true},
 	{path: "node/report", job: "formats errors and limits repeated log lines", stdlib: true},
 	{path: "node/gcpacer", job: "starts a garbage collection after a constant amount of garbage", stdlib: true},
 	{path: "node/memlimit", job: "derives the memory bounds of a node from its control group", stdlib: true},
-	{path: "node/backup", job: "keeps the backups of a cluster in a directory or in S3", imports: []string{"storage", "node/task", "internal/s3"}},
+	{
+		path: "node/backup", job: "keeps the backups of a cluster in a directory or in S3", imports: []string{
+			"storage", "node/task", "internal/s3",
+		},
+	},
 	{path: "node/task", job: "goroutines with an owner, and waiting", stdlib: true},
 	{path: "node/telemetry", job: "records what a node does: metrics, activity samples, busiest agents, denials, traces", imports: []string{
 		"access", "api", "api/wire", "crdt", "internal/buildinfo", "node/health", "node/refill", "node/replica", "ratelimit", "rating", "storage",
 	}},
-	{path: "node/policy", job: "finds the policy of a bucket among those of all tenants", imports: []string{"crdt", "ratelimit"}, pure: true, stdlib: true},
-	{path: "node/replica", job: "assembles the state machine of a node, and has the features that span its parts: configuration, rights, holds, idempotent calls", pure: true, imports: []string{
-		"access", "crdt", "ratelimit", "rating", "storage", "node/commit", "node/register", "node/bucket", "node/replication", "node/quota", "node/billing", "node/claim", "node/keyvalue", "node/hold", "node/policy", "node/refill", "node/rights",
+	{
+		path: "node/policy", job: "finds the policy of a bucket among those of all tenants", imports: []string{"crdt", "ratelimit"}, pure: true,
+		stdlib: true,
+	},
+	{path: "node/replica", job: "assembles the state machine of a node, and has the features that span its parts: configuration, rights, " +
+		"holds, idempotent calls", pure: true, imports: []string{
+		"access", "crdt", "ratelimit", "rating", "storage", "node/commit", "node/register", "node/bucket", "node/replication", "node/quota",
+		"node/billing", "node/claim", "node/keyvalue", "node/hold", "node/policy", "node/refill", "node/rights",
 	}},
 	{path: "node/billing", job: "the ledger: usage events, prices, corrections, statements", pure: true, stdlib: true, imports: []string{
 		"crdt", "ratelimit", "rating", "storage", "node/commit", "node/register", "node/bucket", "node/replication", "node/claim", "node/hold",
@@ -65,76 +89,153 @@ var packages = []packageRule{
 	{path: "node/keyvalue", job: "the key-value store, with the feed of its changes", pure: true, stdlib: true, imports: []string{
 		"access", "crdt", "storage", "node/commit", "node/register", "node/bucket", "node/replication", "node/quota",
 	}},
-	{path: "node/claim", job: "resolves conflicts when two nodes accept the same idempotency key or usage event", pure: true, stdlib: true, imports: []string{
-		"crdt", "ratelimit", "rating", "node/commit", "node/register", "node/replication", "node/hold",
-	}},
-	{path: "node/replication", job: "core: flushes, merges, answers pulls, follows runs and members, collects", pure: true, stdlib: true, imports: []string{
-		"crdt", "ratelimit", "storage", "node/commit", "node/register", "node/bucket", "node/antientropy", "node/refill",
-	}},
+	{path: "node/claim", job: "resolves conflicts when two nodes accept the same idempotency key or usage event", pure: true, stdlib: true,
+		imports: []string{
+			"crdt", "ratelimit", "rating", "node/commit", "node/register", "node/replication", "node/hold",
+		}},
+	{path: "node/replication", job: "core: flushes, merges, answers pulls, follows runs and members, collects", pure: true, stdlib: true,
+		imports: []string{
+			"crdt", "ratelimit", "storage", "node/commit", "node/register", "node/bucket", "node/antientropy", "node/refill",
+		}},
 	{path: "node/bucket", job: "core: owns all cells; decides, counts, captures and joins rows", pure: true, imports: []string{
-		"access", "crdt", "ratelimit", "storage", "node/commit", "node/register", "node/quota", "node/policy", "node/refill", "node/rights", "internal/glob",
+		"access", "crdt", "ratelimit", "storage", "node/commit", "node/register", "node/quota", "node/policy", "node/refill", "node/rights",
+		"internal/glob",
 	}},
 	{path: "node/register", job: "core: stores registers, and calls the owner of each space", pure: true, stdlib: true, imports: []string{
 		"crdt", "storage", "node/commit", "node/quota",
 	}},
-	{path: "node/commit", job: "core: the state lock, the generations of flushes, and what a call waits for", pure: true, stdlib: true, imports: []string{
-		"crdt", "storage",
-	}},
+	{path: "node/commit", job: "core: the state lock, the generations of flushes, and what a call waits for", pure: true, stdlib: true,
+		imports: []string{
+			"crdt", "storage",
+		}},
 	{path: "node/quota", job: "finds the tenants whose use of a replica is bounded", pure: true, stdlib: true, imports: []string{
 		"access", "crdt",
 	}},
-	{path: "node/hold", job: "holds: the table, the archive, amounts, expiry and the encoding", imports: []string{"crdt", "ratelimit", "rating"}, pure: true, stdlib: true},
-	{path: "node/refill", job: "pools and adaptive refill rates of one node", imports: []string{"ratelimit", "mlrefill"}, pure: true, stdlib: true},
-	{path: "node/rights", job: "divides strict limits among the nodes: who has a part, and the transfer of tokens", imports: []string{"ratelimit"}, pure: true, stdlib: true},
-	{path: "node/antientropy", job: "the synchronisation protocol without the network: the messages, and when a page may be applied", imports: []string{"crdt"}, pure: true, stdlib: true},
-	{path: "node/discovery", job: "finds the gossip addresses of other nodes: host names, DNS records, EC2 tags", imports: []string{"internal/awsconfig", "internal/textfile"}},
+	{
+		path: "node/hold", job: "holds: the table, the archive, amounts, expiry and the encoding",
+		imports: []string{"crdt", "ratelimit", "rating"}, pure: true, stdlib: true,
+	},
+	{
+		path: "node/refill", job: "pools and adaptive refill rates of one node", imports: []string{"ratelimit", "mlrefill"}, pure: true,
+		stdlib: true,
+	},
+	{
+		path: "node/rights", job: "divides strict limits among the nodes: who has a part, and the transfer of tokens",
+		imports: []string{"ratelimit"}, pure: true, stdlib: true,
+	},
+	{
+		path: "node/antientropy", job: "the synchronisation protocol without the network: the messages, and when a page may be applied",
+		imports: []string{"crdt"}, pure: true, stdlib: true,
+	},
+	{
+		path: "node/discovery", job: "finds the gossip addresses of other nodes: host names, DNS records, EC2 tags", imports: []string{
+			"internal/awsconfig", "internal/textfile",
+		},
+	},
 	{path: "node/connlimit", job: "limits the connections of a listener, in total and per client address", stdlib: true},
-	{path: "node/auditlog", job: "the log of administrative changes on one node, in files of bounded size", imports: []string{"api/wire"}, stdlib: true},
-	{path: "node/owner", job: "distinguishes the user that runs the node from other users of the machine", imports: []string{"access", "node/network"}},
-	{path: "node/webhook", job: "delivers signed events to the URL of the operator, with retries", imports: []string{"access", "node/task", "internal/textfile"}, stdlib: true},
+	{
+		path: "node/auditlog", job: "the log of administrative changes on one node, in files of bounded size", imports: []string{"api/wire"},
+		stdlib: true,
+	},
+	{
+		path: "node/owner", job: "distinguishes the user that runs the node from other users of the machine",
+		imports: []string{"access", "node/network"},
+	},
+	{
+		path: "node/webhook", job: "delivers signed events to the URL of the operator, with retries", imports: []string{
+			"access", "node/task", "internal/textfile",
+		}, stdlib: true,
+	},
 
 	{path: "api", job: "the REST interface, also over the hold stream: routes, parsing, errors and the OpenAPI document", imports: []string{
-		"access", "api/fastpath", "api/holdstream", "api/wire", "internal/jsonlex", "internal/literal", "internal/textfile", "node/hold", "ratelimit", "rating",
+		"access", "api/fastpath", "api/holdstream", "api/wire", "internal/jsonlex", "internal/literal", "internal/textfile", "node/hold",
+		"ratelimit", "rating",
 	}},
-	{path: "api/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`", imports: []string{"api/readloop"}, stdlib: true},
+	{
+		path: "api/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`",
+		imports: []string{"api/readloop"}, stdlib: true,
+	},
 	{path: "api/holdstream", job: "the WebSocket over which a standalone sidecar opens and ends its holds"},
 	{path: "api/readloop", job: "accepts connections, and reads their requests with one system call each", stdlib: true},
-	{path: "api/resp", job: "serves clients of Redis: translates their commands into operations of the API", imports: []string{"access", "api", "api/readloop", "api/wire", "ratelimit", "internal/glob"}, stdlib: true},
-	{path: "api/envoy", job: "serves the rate limit service of Envoy: translates descriptors into operations of the API", imports: []string{"access", "api", "api/envoy/descriptor", "api/wire", "node/hold", "ratelimit"}},
+	{
+		path: "api/resp", job: "serves clients of Redis: translates their commands into operations of the API", imports: []string{
+			"access", "api", "api/readloop", "api/wire", "ratelimit", "internal/glob",
+		}, stdlib: true,
+	},
+	{
+		path: "api/envoy", job: "serves the rate limit service of Envoy: translates descriptors into operations of the API", imports: []string{
+			"access", "api", "api/envoy/descriptor", "api/wire", "node/hold", "ratelimit",
+		},
+	},
 	{path: "api/envoy/descriptor", job: "names the agent of a descriptor of Envoy", pure: true, stdlib: true},
-	{path: "api/envoy/config", job: "translates the configuration of envoyproxy/ratelimit into policies", imports: []string{"api/envoy/descriptor", "ratelimit", "internal/document", "internal/glob"}, pure: true, stdlib: true},
+	{
+		path: "api/envoy/config", job: "translates the configuration of envoyproxy/ratelimit into policies", imports: []string{
+			"api/envoy/descriptor", "ratelimit", "internal/document", "internal/glob",
+		}, pure: true, stdlib: true,
+	},
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{"api/wire"}, stdlib: true},
-	{path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd", imports: []string{
-		"access", "api", "api/wire", "internal/jsonlex", "internal/textfile", "node/listener", "node/report", "ratelimit", "rating",
-	}},
+	{path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd",
+		imports: []string{
+			"access", "api", "api/wire", "internal/jsonlex", "internal/textfile", "node/listener", "node/report", "ratelimit", "rating",
+		}},
 	{path: "sidecar/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
-		"access", "api", "api/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "node/connlimit", "node/listener", "node/network", "node/report", "node/task",
+		"access", "api", "api/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "node/connlimit", "node/listener",
+		"node/network", "node/report", "node/task",
 	}},
 	{path: "launch", job: "runs a program under a budget of money, for `clawd run`", imports: []string{
 		"access", "api/wire", "client", "node", "node/task", "ratelimit", "rating", "sidecar", "sidecar/standalone",
 	}},
-	{path: "console", job: "the web console at `/ui/`: static files that call the API with the key of their user", imports: []string{"console/reference"}, stdlib: true},
+	{
+		path: "console", job: "the web console at `/ui/`: static files that call the API with the key of their user",
+		imports: []string{"console/reference"}, stdlib: true,
+	},
 	{path: "console/reference", job: "renders the OpenAPI document as a web page"},
 
-	{path: "storage", job: "counter rows and registers on disk: atomic batches, the by-seq index, snapshots, backup", imports: []string{"crdt"}},
-	{path: "crdt", job: "the replicated counter rows and registers, their join, and their encoding for disk and network", pure: true, stdlib: true},
+	{
+		path: "storage", job: "counter rows and registers on disk: atomic batches, the by-seq index, snapshots, backup",
+		imports: []string{"crdt"},
+	},
+	{
+		path: "crdt", job: "the replicated counter rows and registers, their join, and their encoding for disk and network", pure: true,
+		stdlib: true,
+	},
 	{path: "ratelimit", job: "policies, token buckets, calendars and decisions", imports: []string{"internal/glob"}, pure: true, stdlib: true},
-	{path: "rating", job: "prices and tiers: turns usage into charges, in integers", imports: []string{"internal/glob"}, pure: true, stdlib: true},
+	{
+		path: "rating", job: "prices and tiers: turns usage into charges, in integers", imports: []string{"internal/glob"}, pure: true,
+		stdlib: true,
+	},
 	{path: "rating/catalog", job: "the included prices of public providers", imports: []string{"rating"}, pure: true, stdlib: true},
-	{path: "access", job: "API keys, roles, tenants and quotas: decides who may do what", imports: []string{"internal/glob"}, pure: true, stdlib: true},
+	{
+		path: "access", job: "API keys, roles, tenants and quotas: decides who may do what", imports: []string{"internal/glob"}, pure: true,
+		stdlib: true,
+	},
 	{path: "pki", job: "creates and reads the certificates of a cluster", imports: []string{"internal/textfile"}, stdlib: true},
 	{path: "mlrefill", job: "forecasts demand and plans refill rates and shares of pools", pure: true, stdlib: true},
 	{path: "mlrefill/sizing", job: "forecasts the number of tokens of a model's answer", pure: true, stdlib: true},
 	{path: "mlrefill/tflite", job: "reads small dense networks from `.tflite` files", pure: true, stdlib: true},
 
-	{path: "replay", job: "runs recorded traffic through the limiter in virtual time and reports the effect of a policy", imports: []string{"ratelimit", "mlrefill", "internal/trace", "node/refill"}},
-	{path: "verify", job: "checks a running cluster from outside: limits, totals, replication", imports: []string{"client", "ratelimit", "internal/load", "internal/witness"}, stdlib: true},
-	{path: "internal/load", job: "sends consume calls at a given rate and records the answers", imports: []string{"client", "internal/witness"}, stdlib: true},
+	{
+		path: "replay", job: "runs recorded traffic through the limiter in virtual time and reports the effect of a policy", imports: []string{
+			"ratelimit", "mlrefill", "internal/trace", "node/refill",
+		},
+	},
+	{
+		path: "verify", job: "checks a running cluster from outside: limits, totals, replication", imports: []string{
+			"client", "ratelimit", "internal/load", "internal/witness",
+		}, stdlib: true,
+	},
+	{
+		path: "internal/load", job: "sends consume calls at a given rate and records the answers",
+		imports: []string{"client", "internal/witness"}, stdlib: true,
+	},
 	{path: "internal/witness", job: "compares recorded answers with the totals of the cluster and with one central bucket", stdlib: true},
 	{path: "internal/top", job: "the terminal display of `clawd top`", imports: []string{"client"}},
 	{path: "internal/cost", job: "estimates machines and cost of a cluster from measured figures", stdlib: true},
-	{path: "internal/trace", job: "reads recorded traffic: the meaning of the columns of access logs, exports and published traces", imports: []string{"internal/tabular"}, stdlib: true},
+	{
+		path: "internal/trace", job: "reads recorded traffic: the meaning of the columns of access logs, exports and published traces",
+		imports: []string{"internal/tabular"}, stdlib: true,
+	},
 	{path: "internal/tabular", job: "reads tables from files as people save them: CSV, JSON and access logs", imports: []string{
 		"internal/jsonlex",
 	}},
@@ -292,7 +393,8 @@ func noVagueNames() rule {
 			dir := f.pkg[strings.LastIndex(f.pkg, "/")+1:]
 			for _, bad := range vagueNames {
 				if f.name == bad || dir == bad {
-					lines = append(lines, fmt.Sprintf("%s: package name %q does not state its content; move the code to the package of its concept (not allowed: %s)",
+					lines = append(lines, fmt.Sprintf("%s: package name %q does not state its content; move the code to the package of its concept "+
+						"(not allowed: %s)",
 						f.path, bad, list(vagueNames)))
 				}
 			}

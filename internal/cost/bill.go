@@ -50,7 +50,10 @@ func Estimate(l Load, p Prices) Bill {
 		{"instances", n * p.Instance * hoursDay, "t3.medium, on demand"},
 		{"CPU above the baseline", credits(b.Mean*vcpu, n) * p.CPUCredits * hoursDay, "unlimited credits: daily average above 20 % of each vCPU"},
 		{"disks", n * l.DiskGB * p.DiskGBMonth * hoursDay / hoursMonth, "gp3"},
-		{"load balancer", (p.Balancer + p.NLCU*callGB/hoursDay/nlcuGB) * hoursDay, "network load balancer; capacity units for the bytes of persistent connections"},
+		{
+			"load balancer", (p.Balancer + p.NLCU*callGB/hoursDay/nlcuGB) * hoursDay,
+			"network load balancer; capacity units for the bytes of persistent connections",
+		},
 		{"calls between zones", callGB * float64(l.Zones-1) / float64(l.Zones) * p.ZoneGB, "the load balancer uses all zones equally"},
 		{"synchronisation between zones", syncGB * p.ZoneGB, "changed rows, sent to every peer"},
 	}

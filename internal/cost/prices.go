@@ -64,9 +64,17 @@ func alternatives(mean, serviceCost float64) []Other {
 	// HTTP requests as clawd on the same number of instances.
 	cache := 24*2*elastiCacheHour + serviceCost
 	list := []Other{
-		{Name: "ElastiCache and your own service", PerDay: cache, Note: "2 × cache.t3.medium at $0.068/h, plus instances, load balancer and traffic as for clawd; you write the service"},
-		{Name: "API Gateway, HTTP API throttling", PerDay: perDay * 1.00, Note: "$1.00 per million up to 300 million per month; limits routes, not agents"},
-		{Name: "API Gateway, REST API usage plans", PerDay: perDay * 3.50, Note: "$3.50 per million up to 333 million per month; limits API keys"},
+		{
+			Name: "ElastiCache and your own service", PerDay: cache,
+			Note: "2 × cache.t3.medium at $0.068/h, plus instances, load balancer and traffic as for clawd; you write the service",
+		},
+		{
+			Name: "API Gateway, HTTP API throttling", PerDay: perDay * 1.00,
+			Note: "$1.00 per million up to 300 million per month; limits routes, not agents",
+		},
+		{
+			Name: "API Gateway, REST API usage plans", PerDay: perDay * 3.50, Note: "$3.50 per million up to 333 million per month; limits API keys",
+		},
 		{Name: "hosted Redis, billed per command", PerDay: perDay * 2 * 2.00, Note: "$0.20 per 100,000 commands, two commands per decision"},
 	}
 	for i := range list {

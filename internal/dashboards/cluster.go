@@ -7,7 +7,8 @@ func cluster() Dashboard {
 		Rows: []Row{
 			{Title: "Members", Panels: []Panel{
 				{
-					Title: "Reachable peers", About: "Peers that each node can reach. Different values per node indicate a partition.", Kind: Series, Unit: "short",
+					Title: "Reachable peers", About: "Peers that each node can reach. Different values per node indicate a partition.", Kind: Series,
+					Unit: "short",
 					Asks: ask("clawd_peers_alive{@}", "{{instance}}"),
 				},
 				{
@@ -15,7 +16,8 @@ func cluster() Dashboard {
 					Asks: ask("clawd_replica_staleness_seconds{@}", "{{instance}}"),
 				},
 				{
-					Title: "Overshoot bound", About: "Maximum number of tokens that peers may have admitted for one agent without this node knowing.", Kind: Series, Unit: "short",
+					Title: "Overshoot bound", About: "Maximum number of tokens that peers may have admitted for one agent without this node knowing.",
+					Kind: Series, Unit: "short",
 					Asks: ask("clawd_replica_overshoot_bound_tokens{@}", "{{instance}}"),
 				},
 				{
@@ -27,7 +29,8 @@ func cluster() Dashboard {
 					Asks: ask("clawd_peer_lag_rows{@}", "{{instance}} to {{peer}}"),
 				},
 				{
-					Title: "Clock skew", About: "Wall clock of the peer minus that of the node. It affects registers and holds only. Synchronise the clocks if it exceeds one second.", Kind: Series, Unit: "s",
+					Title: "Clock skew", About: "Wall clock of the peer minus that of the node. It affects registers and holds only. " +
+						"Synchronise the clocks if it exceeds one second.", Kind: Series, Unit: "s",
 					Asks: ask("clawd_peer_clock_skew_seconds{@}", "{{instance}} sees {{peer}}"),
 				},
 				{
@@ -39,7 +42,8 @@ func cluster() Dashboard {
 					Asks: ask("clawd_replica_released_shares_total{@}", "{{instance}}"),
 				},
 				{
-					Title: "Tokens charged after a crash", About: "Tokens charged at a start for consumption that a crash may have lost.", Kind: Series, Unit: "short",
+					Title: "Tokens charged after a crash", About: "Tokens charged at a start for consumption that a crash may have lost.", Kind: Series,
+					Unit: "short",
 					Asks: ask("clawd_replica_recovered_tokens_total{@}", "{{instance}}"),
 				},
 			}},
@@ -54,7 +58,10 @@ func cluster() Dashboard {
 				},
 				{
 					Title: "Bytes between nodes", About: "Bytes pushed and pulled per second.", Kind: Series, Unit: "Bps", Stack: true,
-					Asks: []Ask{{Expr: perSecond("clawd_push_bytes_total", ""), Legend: "pushed"}, {Expr: perSecond("clawd_pull_bytes_total", ""), Legend: "pulled"}, {Expr: perSecond("clawd_snapshot_bytes_total", ""), Legend: "loaded by empty nodes"}},
+					Asks: []Ask{
+						{Expr: perSecond("clawd_push_bytes_total", ""), Legend: "pushed"}, {Expr: perSecond("clawd_pull_bytes_total", ""), Legend: "pulled"},
+						{Expr: perSecond("clawd_snapshot_bytes_total", ""), Legend: "loaded by empty nodes"},
+					},
 				},
 				{
 					Title: "Bytes per merged row", About: "Network cost of sending one row to one peer.", Kind: Series, Unit: "bytes",
@@ -62,11 +69,17 @@ func cluster() Dashboard {
 				},
 				{
 					Title: "Pull rounds", About: "Anti-entropy rounds per second, and those that failed.", Kind: Series, Unit: "ops",
-					Asks: []Ask{{Expr: perSecond("clawd_pull_rounds_total", ""), Legend: "begun"}, {Expr: perSecond("clawd_pull_errors_total", ""), Legend: "failed"}},
+					Asks: []Ask{
+						{Expr: perSecond("clawd_pull_rounds_total", ""), Legend: "begun"}, {Expr: perSecond("clawd_pull_errors_total", ""), Legend: "failed"},
+					},
 				},
 				{
-					Title: "Failed pushes", About: "Errors, pages dropped by full queues, and pages rejected because an earlier one is missing. Pulls repair all of them.", Kind: Series, Unit: "ops",
-					Asks: []Ask{{Expr: perSecond("clawd_push_errors_total", ""), Legend: "errors"}, {Expr: perSecond("clawd_push_dropped_total", ""), Legend: "dropped"}, {Expr: perSecond("clawd_push_gaps_total", ""), Legend: "gaps"}},
+					Title: "Failed pushes", About: "Errors, pages dropped by full queues, and pages rejected because an earlier one is missing. " +
+						"Pulls repair all of them.", Kind: Series, Unit: "ops",
+					Asks: []Ask{
+						{Expr: perSecond("clawd_push_errors_total", ""), Legend: "errors"},
+						{Expr: perSecond("clawd_push_dropped_total", ""), Legend: "dropped"}, {Expr: perSecond("clawd_push_gaps_total", ""), Legend: "gaps"},
+					},
 				},
 				{
 					Title: "Registers merged", About: "Policies, API keys, prices and other registers per second.", Kind: Series, Unit: "ops",
@@ -79,7 +92,8 @@ func cluster() Dashboard {
 			}},
 			{Title: "Strict limits", Panels: []Panel{
 				{
-					Title: "Parts of the nodes", About: "Part of each refilling limit that a node has. What is missing to 100 % is unusable.", Kind: Series, Unit: "percentunit", Stack: true,
+					Title: "Parts of the nodes", About: "Part of each refilling limit that a node has. What is missing to 100 % is unusable.",
+					Kind: Series, Unit: "percentunit", Stack: true,
 					Asks: ask("clawd_rights_part_ratio{@}", "{{instance}}"),
 				},
 				{
@@ -88,7 +102,10 @@ func cluster() Dashboard {
 				},
 				{
 					Title: "Denials without rights", About: "Denials per second although the limit may not be exhausted.", Kind: Series, Unit: "ops",
-					Asks: []Ask{{Expr: perSecond("clawd_rights_unreachable_denials_total", ""), Legend: "a node does not answer"}, {Expr: perSecond("clawd_rights_closed_denials_total", ""), Legend: "no rights on the node"}},
+					Asks: []Ask{
+						{Expr: perSecond("clawd_rights_unreachable_denials_total", ""), Legend: "a node does not answer"},
+						{Expr: perSecond("clawd_rights_closed_denials_total", ""), Legend: "no rights on the node"},
+					},
 				},
 				{
 					Title: "Awaited members", About: "Members for which a new division of the limits waits.", Kind: Series, Unit: "short",
@@ -97,11 +114,13 @@ func cluster() Dashboard {
 			}},
 			{Title: "Must stay at zero", Panels: []Panel{
 				{
-					Title: "Rejected messages", About: "Messages that were malformed, from another cluster, or from a sender that failed authentication.", Kind: Series, Unit: "ops",
+					Title: "Rejected messages", About: "Messages that were malformed, from another cluster, or from a sender that failed authentication.",
+					Kind: Series, Unit: "ops",
 					Asks: ask(perSecond("clawd_merge_rejected_total", "reason"), "{{reason}}"),
 				},
 				{
-					Title: "Rows repaired by consistency checks", About: "Rows that were missing although the version vector covered them. Each one indicates a bug or a damaged disk.", Kind: Series, Unit: "short",
+					Title: "Rows repaired by consistency checks", About: "Rows that were missing although the version vector covered them. " +
+						"Each one indicates a bug or a damaged disk.", Kind: Series, Unit: "short",
 					Asks: []Ask{{Expr: "sum by (instance) (clawd_audit_repaired_rows_total{@})", Legend: "{{instance}}"}},
 				},
 				{
@@ -114,7 +133,10 @@ func cluster() Dashboard {
 				},
 				{
 					Title: "Consistency checks", About: "Digest comparisons per hour, and those that failed.", Kind: Series, Unit: "short",
-					Asks: []Ask{{Expr: "sum (increase(clawd_audit_rounds_total{@}[1h]))", Legend: "done"}, {Expr: "sum (increase(clawd_audit_errors_total{@}[1h]))", Legend: "failed"}},
+					Asks: []Ask{
+						{Expr: "sum (increase(clawd_audit_rounds_total{@}[1h]))", Legend: "done"},
+						{Expr: "sum (increase(clawd_audit_errors_total{@}[1h]))", Legend: "failed"},
+					},
 				},
 				{
 					Title: "Panics", About: "Panics of request handlers. Each one is a bug.", Kind: Series, Unit: "short",

@@ -52,7 +52,10 @@ func restarts() object {
 
 func (d Dashboard) variables() []any {
 	list := []any{
-		object{"name": "datasource", "label": "Data source", "type": "datasource", "query": "prometheus", "refresh": 1, "hide": 0, "current": object{"text": "", "value": ""}, "options": []any{}, "regex": "", "includeAll": false, "multi": false},
+		object{
+			"name": "datasource", "label": "Data source", "type": "datasource", "query": "prometheus", "refresh": 1, "hide": 0,
+			"current": object{"text": "", "value": ""}, "options": []any{}, "regex": "", "includeAll": false, "multi": false,
+		},
 		variable(Variable{"job", "Job", "label_values(clawd_build_info, job)"}),
 		variable(Variable{"instance", "Node", `label_values(clawd_build_info{job=~"$job"}, instance)`}),
 	}
@@ -142,13 +145,18 @@ func (p Panel) options() object {
 		}
 	case Bars:
 		return object{
-			"reduceOptions": reduce, "displayMode": "gradient", "orientation": "horizontal", "showUnfilled": true, "minVizHeight": 10, "maxVizHeight": 300, "minVizWidth": 0,
-			"valueMode": "color", "namePlacement": "auto", "sizing": "auto", "legend": object{"displayMode": "list", "placement": "bottom", "showLegend": false, "calcs": []string{}},
+			"reduceOptions": reduce, "displayMode": "gradient", "orientation": "horizontal", "showUnfilled": true, "minVizHeight": 10,
+			"maxVizHeight": 300, "minVizWidth": 0,
+			"valueMode": "color", "namePlacement": "auto", "sizing": "auto", "legend": object{
+				"displayMode": "list", "placement": "bottom", "showLegend": false, "calcs": []string{},
+			},
 		}
 	case Heatmap:
 		return object{
 			"calculate": false, "yAxis": object{"unit": p.Unit, "axisPlacement": "left"}, "rowsFrame": object{"layout": "auto"}, "cellGap": 1,
-			"color":   object{"mode": "scheme", "scheme": "Blues", "steps": 64, "exponent": 0.5, "fill": "blue", "scale": "exponential", "reverse": false},
+			"color": object{
+				"mode": "scheme", "scheme": "Blues", "steps": 64, "exponent": 0.5, "fill": "blue", "scale": "exponential", "reverse": false,
+			},
 			"tooltip": object{"mode": "single", "yHistogram": false, "showColorScale": false}, "legend": object{"show": true},
 			"exemplars": object{"color": "orange"}, "filterValues": object{"le": 1e-9}, "showValue": "never",
 		}

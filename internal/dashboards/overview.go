@@ -14,23 +14,27 @@ func overview() Dashboard {
 					Asks: ask(perSecond("clawd_limiter_decisions_total", ""), ""),
 				},
 				{
-					Title: "Denied", About: "Share of the decisions that were denials. A sudden rise means that an agent misbehaves or a limit is too low.", Kind: Stat, Unit: "percentunit", Width: 4, Alarm: [2]float64{.3, .6},
+					Title: "Denied", About: "Share of the decisions that were denials. A sudden rise means that an agent misbehaves or a limit is " +
+						"too low.", Kind: Stat, Unit: "percentunit", Width: 4, Alarm: [2]float64{.3, .6},
 					Asks: ask(perSecond(`clawd_limiter_decisions_total{result="denied"}`, "")+" / "+perSecond("clawd_limiter_decisions_total", ""), ""),
 				},
 				{
-					Title: "Latency p99", About: "Server-side latency of consume calls, 99th percentile.", Kind: Stat, Unit: "s", Width: 4, Alarm: [2]float64{.01, .05},
-					Asks: ask(quantile("0.99", consumeLatency, ""), ""),
+					Title: "Latency p99", About: "Server-side latency of consume calls, 99th percentile.", Kind: Stat, Unit: "s", Width: 4,
+					Alarm: [2]float64{.01, .05},
+					Asks:  ask(quantile("0.99", consumeLatency, ""), ""),
 				},
 				{
 					Title: "Nodes", About: "Nodes that answer the scrape.", Kind: Stat, Unit: "short", Width: 4,
 					Asks: ask("count(clawd_build_info{@})", ""),
 				},
 				{
-					Title: "Degraded", About: "Nodes with a degraded service. The panel by cause, below, shows the reason.", Kind: Stat, Unit: "short", Width: 4, Alarm: [2]float64{1, 2},
+					Title: "Degraded", About: "Nodes with a degraded service. The panel by cause, below, shows the reason.", Kind: Stat, Unit: "short",
+					Width: 4, Alarm: [2]float64{1, 2},
 					Asks: ask("sum(max by (instance) (clawd_node_degraded{@}))", ""),
 				},
 				{
-					Title: "Overshoot bound", About: "Maximum number of tokens that peers may have admitted for one agent without this node knowing, over the busiest agents.", Kind: Stat, Unit: "short", Width: 4,
+					Title: "Overshoot bound", About: "Maximum number of tokens that peers may have admitted for one agent without this node knowing, " +
+						"over the busiest agents.", Kind: Stat, Unit: "short", Width: 4,
 					Asks: ask("max(clawd_replica_overshoot_bound_tokens{@})", ""),
 				},
 			}},
@@ -44,12 +48,18 @@ func overview() Dashboard {
 					Asks: ask(perSecond("clawd_limiter_tokens_total", "result"), "{{result}}"),
 				},
 				{
-					Title: TokensPerAgent, About: "Tokens used per second, for the busiest agents of each node; the others are summed as other.", Kind: Series, Unit: "short", Min: "5m",
+					Title: TokensPerAgent, About: "Tokens used per second, for the busiest agents of each node; the others are summed as other.",
+					Kind: Series, Unit: "short", Min: "5m",
 					Asks: ask("sum by (agent_id) (rate(openclaw_tokens_used_total{@}[5m]))", "{{agent_id}}"),
 				},
 				{
 					Title: "Busiest agents", About: "Tokens used in the selected time range.", Kind: Bars, Unit: "short",
-					Asks: []Ask{{Expr: `topk(10, sum by (agent_id) (increase(openclaw_tokens_used_total{@,agent_id!="other"}[$__range])))`, Legend: "{{agent_id}}", Instant: true}},
+					Asks: []Ask{
+						{
+							Expr: `topk(10, sum by (agent_id) (increase(openclaw_tokens_used_total{@,agent_id!="other"}[$__range])))`, Legend: "{{agent_id}}",
+							Instant: true,
+						},
+					},
 				},
 				{
 					Title: "Decisions by node", About: "Shows whether the load balancer distributes calls evenly.", Kind: Series, Unit: "ops", Stack: true,
@@ -62,15 +72,20 @@ func overview() Dashboard {
 			}},
 			{Title: "Calls", Panels: []Panel{
 				{
-					Title: "Latency of decisions", About: "From the request headers to the end of the response, measured by the node.", Kind: Series, Unit: "s",
-					Asks: []Ask{{Expr: quantile("0.5", consumeLatency, ""), Legend: "p50"}, {Expr: quantile("0.9", consumeLatency, ""), Legend: "p90"}, {Expr: quantile("0.99", consumeLatency, ""), Legend: "p99"}},
+					Title: "Latency of decisions", About: "From the request headers to the end of the response, measured by the node.", Kind: Series,
+					Unit: "s",
+					Asks: []Ask{
+						{Expr: quantile("0.5", consumeLatency, ""), Legend: "p50"}, {Expr: quantile("0.9", consumeLatency, ""), Legend: "p90"},
+						{Expr: quantile("0.99", consumeLatency, ""), Legend: "p99"},
+					},
 				},
 				{
 					Title: "Calls by route", About: "Requests per second.", Kind: Series, Unit: "reqps", Stack: true,
 					Asks: ask(perSecond("clawd_http_requests_total", "method,route"), "{{method}} {{route}}"),
 				},
 				{
-					Title: "Calls that failed", About: "Responses per second with status 500 or above. 429 is a decision, not a failure.", Kind: Series, Unit: "reqps",
+					Title: "Calls that failed", About: "Responses per second with status 500 or above. 429 is a decision, not a failure.", Kind: Series,
+					Unit: "reqps",
 					Asks: ask(perSecond(`clawd_http_requests_total{code=~"5.."}`, "code,route"), "{{code}} {{route}}"),
 				},
 				{
@@ -78,7 +93,8 @@ func overview() Dashboard {
 					Asks: ask(perSecond("clawd_http_requests_total", "code"), "{{code}}"),
 				},
 				{
-					Title: "Requests in flight", About: "Requests that the router is serving, including open change streams. Calls on the fast path are not counted.", Kind: Series, Unit: "short",
+					Title: "Requests in flight", About: "Requests that the router is serving, including open change streams. " +
+						"Calls on the fast path are not counted.", Kind: Series, Unit: "short",
 					Asks: ask("sum by (instance) (clawd_http_requests_in_flight{@})", "{{instance}}"),
 				},
 				{
@@ -88,11 +104,13 @@ func overview() Dashboard {
 			}},
 			{Title: "Health", Panels: []Panel{
 				{
-					Title: "Degraded, by cause", About: "1 while the service of a node is degraded for this reason. docs/operate/operations.md has a runbook for each.", Kind: Series, Unit: "short",
+					Title: "Degraded, by cause", About: "1 while the service of a node is degraded for this reason. " +
+						"docs/operate/operations.md has a runbook for each.", Kind: Series, Unit: "short",
 					Asks: ask("max by (instance,reason) (clawd_node_degraded{@})", "{{instance}} {{reason}}"),
 				},
 				{
-					Title: "Free disk", About: "Free share of the data disk. An alert fires below 10 %; the node stops writing below 5 %.", Kind: Series, Unit: "percentunit",
+					Title: "Free disk", About: "Free share of the data disk. An alert fires below 10 %; the node stops writing below 5 %.", Kind: Series,
+					Unit: "percentunit",
 					Asks: ask("clawd_disk_free_bytes{@} / clawd_disk_size_bytes{@}", "{{instance}}"),
 				},
 				{

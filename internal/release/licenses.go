@@ -89,7 +89,8 @@ func escape(path string) string {
 
 func writeLicenses(out io.Writer, p parts) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "clawd %s (%s) is made of the modules below and of the Go %s standard library (BSD-3-Clause).\n\n", p.version, p.target, p.golang)
+	fmt.Fprintf(&b, "clawd %s (%s) is made of the modules below and of the Go %s standard library (BSD-3-Clause).\n\n", p.version, p.target,
+		p.golang)
 	for _, m := range p.modules {
 		fmt.Fprintf(&b, "%-14s %s %s\n", m.license, m.path, m.version)
 	}

@@ -93,7 +93,8 @@ func moduleOf(dep *debug.Module) (module, error) {
 	}
 	m.text = text
 	if m.license = classify(text); m.license == "" {
-		return m, fmt.Errorf("%s %s: its license is not one of those that are known: look at it, and add it to licenses.go", dep.Path, dep.Version)
+		return m, fmt.Errorf("%s %s: its license is not one of those that are known: look at it, and add it to licenses.go", dep.Path,
+			dep.Version)
 	}
 	return m, nil
 }

@@ -22,11 +22,14 @@ type logFormat struct {
 }
 
 var logFormats = map[string]*logFormat{
-	Combined: {name: "access log of Apache or nginx", columns: strings.Fields("client user time request status bytes"), arrange: arrangeCombined},
-	ALB: {name: "ALB access log", least: 13, columns: strings.Fields(`type time elb client target request_processing_time target_processing_time
+	Combined: {name: "access log of Apache or nginx", columns: strings.Fields("client user time request status bytes"),
+		arrange: arrangeCombined},
+	ALB: {name: "ALB access log", least: 13, columns: strings.Fields(`type time elb client target request_processing_time
+		target_processing_time
 		response_processing_time elb_status_code target_status_code received_bytes sent_bytes request user_agent ssl_cipher ssl_protocol
 		target_group_arn trace_id domain_name chosen_cert_arn matched_rule_priority request_creation_time`)},
-	Envoy: {name: "Envoy access log", least: 10, columns: strings.Fields(`start_time request response_code response_flags bytes_received bytes_sent
+	Envoy: {name: "Envoy access log", least: 10, columns: strings.Fields(`start_time request response_code response_flags
+		bytes_received bytes_sent
 		duration upstream_service_time x_forwarded_for user_agent request_id authority upstream_host`)},
 	W3C: {name: "W3C extended log"},
 }
@@ -37,7 +40,8 @@ func kindOf(head []byte) string {
 	line, _, _ := strings.Cut(text, "\n")
 	fields := splitLog(nil, line)
 	switch {
-	case strings.HasPrefix(text, "{"), strings.HasPrefix(text, "[") && strings.ContainsAny(strings.TrimSpace(text[1:])[:min(1, len(strings.TrimSpace(text[1:])))], "{]"):
+	case strings.HasPrefix(text, "{"),
+		strings.HasPrefix(text, "[") && strings.ContainsAny(strings.TrimSpace(text[1:])[:min(1, len(strings.TrimSpace(text[1:])))], "{]"):
 		return JSON
 	case strings.HasPrefix(text, "#Version:"), strings.HasPrefix(text, "#Software:"), strings.HasPrefix(text, "#Fields:"):
 		return W3C

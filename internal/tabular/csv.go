@@ -55,7 +55,8 @@ func detectDialect(head []byte, whole bool) (best dialect, err error) {
 	}
 	if best.header == nil {
 		first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
-		return best, fmt.Errorf("no header: the first line is %.200q, want the names of the columns, such as time,agent", strings.TrimSpace(first))
+		return best, fmt.Errorf("no header: the first line is %.200q, want the names of the columns, such as time,agent",
+			strings.TrimSpace(first))
 	}
 	return best, nil
 }
@@ -169,7 +170,8 @@ func (s *csvSource) next() (Row, error) {
 				continue
 			}
 			if bad.Line > bad.StartLine { // it is unknown how many rows the quotes enclose
-				return Row{}, fmt.Errorf("line %d: a quote is opened that is not closed properly: write a quote inside of a quoted field twice", bad.StartLine)
+				return Row{}, fmt.Errorf("line %d: a quote is opened that is not closed properly: write a quote inside of a quoted field twice",
+					bad.StartLine)
 			}
 			return Row{}, &RowError{bad.StartLine, `has a quote in the wrong place: write a field with quotes as "a ""b"" c"`}
 		}

@@ -99,7 +99,8 @@ func encodingOf(head []byte, name string) (encoding.Encoding, string, error) {
 		}
 		for _, e := range charmap.All {
 			known := Key(fmt.Sprint(e))
-			if given := Key(name); given == known || given == strings.Replace(known, "windows", "cp", 1) || given == "latin1" && e == charmap.ISO8859_1 {
+			if given := Key(name); given == known || given == strings.Replace(known, "windows", "cp", 1) ||
+				given == "latin1" && e == charmap.ISO8859_1 {
 				return e, fmt.Sprint(e), nil
 			}
 		}

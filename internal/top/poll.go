@@ -106,7 +106,8 @@ func (p *Poller) sampleNodes(ctx context.Context, s *Snapshot, info client.Clust
 	slices.SortFunc(s.Nodes, func(a, b Node) int { return strings.Compare(a.Name, b.Name) })
 	p.nodes = next
 	if unread > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("no metrics of %d of %d nodes: unreachable, moved by --admin-addr, or not allowed for this API key", unread, len(info.Members)))
+		s.Notes = append(s.Notes, fmt.Sprintf("no metrics of %d of %d nodes: unreachable, moved by --admin-addr, or not allowed for this API key",
+			unread, len(info.Members)))
 	}
 }
 

@@ -41,7 +41,10 @@ type layout struct {
 var layouts = []layout{
 	{format: Counts, kind: tabular.CSV, known: []string{"second", "requests"}, time: "second"},
 	{format: Azure, kind: tabular.CSV, known: []string{"timestamp", "contexttokens", "generatedtokens"}, time: "timestamp"},
-	{format: BurstGPT, kind: tabular.CSV, known: []string{"timestamp", "model", "requesttokens", "responsetokens"}, time: "timestamp", unit: time.Second, agent: "model"},
+	{
+		format: BurstGPT, kind: tabular.CSV, known: []string{"timestamp", "model", "requesttokens", "responsetokens"}, time: "timestamp",
+		unit: time.Second, agent: "model",
+	},
 	{format: Mooncake, kind: tabular.JSON, known: []string{"timestamp", "inputlength"}, time: "timestamp", unit: time.Millisecond},
 	{format: ServeGen, kind: tabular.CSV, known: []string{"windowstarts", "client", "raterps", "cv"}, time: "windowstarts", unit: time.Second},
 }
@@ -53,10 +56,12 @@ var (
 		timestamp time ts datetime eventtime occurredat timelocal timeiso8601 msec date endtime`)
 	AgentKeys = strings.Fields(`agent agentid agentname user userid enduser enduserid username requestuserid useridentifier customer customerid
 		consumer remoteuser tenant account apikeyalias keyalias keyname apikeyid apikey`)
-	addressKeys  = strings.Fields("client clientip remoteaddr remoteaddress xforwardedfor cip sourceip ip downstreamremoteaddress")
-	tokenKeys    = strings.Fields("tokens totaltokens tokencount usagetotaltokens usagetotal")
-	InputKeys    = strings.Fields("prompttokens inputtokens contexttokens requesttokens inputlength usageprompttokens usageinputtokens usageinput")
-	OutputKeys   = strings.Fields("completiontokens outputtokens generatedtokens responsetokens outputlength usagecompletiontokens usageoutputtokens usageoutput")
+	addressKeys = strings.Fields("client clientip remoteaddr remoteaddress xforwardedfor cip sourceip ip downstreamremoteaddress")
+	tokenKeys   = strings.Fields("tokens totaltokens tokencount usagetotaltokens usagetotal")
+	InputKeys   = strings.Fields("prompttokens inputtokens contexttokens requesttokens inputlength usageprompttokens usageinputtokens " +
+		"usageinput")
+	OutputKeys = strings.Fields("completiontokens outputtokens generatedtokens responsetokens outputlength usagecompletiontokens " +
+		"usageoutputtokens usageoutput")
 	moneyKeys    = strings.Fields("money spend cost totalcost costusd responsecost calculatedtotalcost")
 	RequestsKeys = strings.Fields("requests requestcount numrequests nummodelrequests")
 	endKeys      = strings.Fields("endtime endedat")
@@ -156,7 +161,7 @@ func (b *binding) findTime(t *tabular.Reader, name string) error {
 }
 
 // ErrTotals reports a file that does not tell when the requests arrived.
-var ErrTotals = errors.New("the file has no single requests")
+var ErrTotals = errors.New("replay needs a row for each request or each second")
 
 // ColumnError reports that several columns can have a meaning.
 type ColumnError struct {
@@ -173,7 +178,8 @@ func (b *binding) learnTime(t *tabular.Reader, i int) error {
 	values := t.Values(i)
 	trial := b.instants
 	columns := []int{i}
-	if date := t.Find("date"); date >= 0 && date != i && len(values) > 0 && strings.Count(values[0], ":") > 0 && len(values[0]) <= len("15:04:05.000000") {
+	if date := t.Find("date"); date >= 0 && date != i && len(values) > 0 && strings.Count(values[0], ":") > 0 &&
+		len(values[0]) <= len("15:04:05.000000") {
 		columns = []int{date, i}
 		values = nil
 		for _, row := range t.Sample {

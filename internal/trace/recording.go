@@ -14,9 +14,9 @@ type Recording struct {
 	// Agents are the names that Request.Agent refers to. A recording without agents has one, "".
 	Agents   []string
 	Requests []Request
-	// Relative: the times are since an unknown instant, not since 1970.
+	// Relative is set if the times are since an unknown instant, not since 1970.
 	Relative bool
-	// Totals: each element has the requests of one second, at an unknown time within it.
+	// Totals is set if each element has the requests of one second, at an unknown time within it.
 	Totals bool
 	Input  Input
 }

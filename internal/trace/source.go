@@ -166,7 +166,7 @@ func (b *binding) request(row *tabular.Row, names *agents) (q Request, err error
 	}
 	q.Count = 1
 	if b.requests >= 0 {
-		n, err := b.whole(row, "requests", f[b.requests])
+		n, err := b.wholeNumber(row, "requests", f[b.requests])
 		if err != nil {
 			return q, err
 		}
@@ -182,7 +182,7 @@ func (b *binding) request(row *tabular.Row, names *agents) (q Request, err error
 			if f[i] == "" || tabular.Missing(f[i]) { // a failed call has none
 				continue
 			}
-			n, err := b.whole(row, "tokens", f[i])
+			n, err := b.wholeNumber(row, "tokens", f[i])
 			if err != nil {
 				return q, err
 			}
@@ -213,7 +213,7 @@ func rowError(row *tabular.Row, what, value string, err error) error {
 	return &tabular.RowError{Line: row.Line, Reason: fmt.Sprintf("%s is %.100q: %v", what, value, err)}
 }
 
-func (b *binding) whole(row *tabular.Row, what, value string) (int64, error) {
+func (b *binding) wholeNumber(row *tabular.Row, what, value string) (int64, error) {
 	n, err := b.numbers.Whole(value)
 	if err == nil && (n < 0 || n > maxRequests) {
 		err = errors.New("want a whole number")

@@ -11,13 +11,13 @@ import (
 type Verdict uint8
 
 const (
-	// Admitted: acknowledged, so the cluster must count it.
+	// Admitted means that the request was acknowledged, so the cluster must count it.
 	Admitted Verdict = iota
-	// Denied: nothing was consumed.
+	// Denied means that nothing was consumed.
 	Denied
-	// Unknown: no response, or one that does not tell whether the request was counted.
+	// Unknown means that there was no response, or one that does not tell whether the request was counted.
 	Unknown
-	// Refused: no node processed the request.
+	// Refused means that no node processed the request.
 	Refused
 )
 

@@ -163,7 +163,8 @@ type registerJSON struct {
 func (p *Page) JSON() ([]byte, error) {
 	j := pageJSON{
 		Cluster: text(p.Cluster), From: p.From, Clock: p.Clock, Run: runToJSON(p.Run), Session: fmt.Sprintf("%016x", p.Session),
-		FromSeq: p.FromSeq, AfterSeq: p.AfterSeq, Upto: p.Upto, Stable: p.Stable, Complete: p.Complete, Collected: p.Collected, Entries: []entryJSON{},
+		FromSeq: p.FromSeq, AfterSeq: p.AfterSeq, Upto: p.Upto, Stable: p.Stable, Complete: p.Complete, Collected: p.Collected,
+		Entries: []entryJSON{},
 	}
 	for i := range p.Entries {
 		e, err := entryToJSON(&p.Entries[i])
@@ -269,7 +270,10 @@ func (j *entryJSON) entry() (crdt.Entry, error) {
 	switch {
 	case j.Kind == crdt.KindBucket.String() && j.Bucket != nil && j.Row != nil:
 		e.Kind = crdt.KindBucket
-		e.Key = crdt.BucketKey{Tenant: string(j.Bucket.Tenant), Agent: string(j.Bucket.Agent), Epoch: j.Bucket.Epoch, Inline: string(j.Bucket.Inline), Limit: j.Bucket.Limit.key()}.Encode()
+		e.Key = crdt.BucketKey{
+			Tenant: string(j.Bucket.Tenant), Agent: string(j.Bucket.Agent), Epoch: j.Bucket.Epoch, Inline: string(j.Bucket.Inline),
+			Limit: j.Bucket.Limit.key(),
+		}.Encode()
 	case j.Kind == crdt.KindCounter.String() && j.Counter != nil && j.Row != nil:
 		e.Kind = crdt.KindCounter
 		e.Key = crdt.CounterKey{Tenant: string(j.Counter.Tenant), Name: string(j.Counter.Name), Epoch: j.Counter.Epoch}.Encode()

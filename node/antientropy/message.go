@@ -22,22 +22,22 @@ const (
 
 // Errors of the protocol. A page that is rejected with one of them has changed nothing.
 var (
-	// ErrForeignCluster: the message belongs to another cluster.
+	// ErrForeignCluster reports that the message belongs to another cluster.
 	ErrForeignCluster = errors.New("message of another cluster")
-	// ErrMalformed: the bytes are not a message of this protocol, or its fields contradict each
+	// ErrMalformed reports that the bytes are not a message of this protocol, or its fields contradict each
 	// other.
 	ErrMalformed = errors.New("malformed message")
-	// ErrOwnOrigin: a peer sent rows of the receiving process's own run.
+	// ErrOwnOrigin reports that a peer sent rows of the receiving process's own run.
 	ErrOwnOrigin = errors.New("rows of the receiver's own run")
-	// ErrForeignOrigin: a push has rows of a run of another node than the sender. Only answers to
+	// ErrForeignOrigin reports that a push has rows of a run of another node than the sender. Only answers to
 	// pulls may relay rows.
 	ErrForeignOrigin = errors.New("push of a run of another node than the sender")
-	// ErrForgotten: the cluster has forgotten the sender, which must start again under a new
+	// ErrForgotten reports that the cluster has forgotten the sender, which must start again under a new
 	// identity.
 	ErrForgotten = errors.New("sender was forgotten by the cluster")
-	// ErrCollected: a push of a run that was collected, since a newer run of the sender's node exists.
+	// ErrCollected reports that a push of a run that was collected, since a newer run of the sender's node exists.
 	ErrCollected = errors.New("push of a collected run: a newer process of the sender's node exists")
-	// ErrTooManyRuns: a peer has sent more new runs than processes can start.
+	// ErrTooManyRuns reports that a peer has sent more new runs than processes can start.
 	ErrTooManyRuns = errors.New("too many new runs from one peer")
 )
 
@@ -47,7 +47,7 @@ type GapError struct {
 	Origin crdt.Origin
 	Have   uint64
 	From   uint64
-	// Relayed: the page is not from the run's own node, which keeps the receiver up to date. There
+	// Relayed is set if the page is not from the run's own node, which keeps the receiver up to date. There
 	// may be no gap. See Receiver.NeedsNoRelay.
 	Relayed bool
 }
@@ -79,7 +79,7 @@ type Page struct {
 	Upto     uint64
 	Stable   int64
 	Complete bool
-	// Collected: every member has all of this sealed run, and the sender has collected it. The
+	// Collected is set if every member has all of this sealed run, and the sender has collected it. The
 	// receiver may do the same.
 	Collected bool
 

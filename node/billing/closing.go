@@ -36,7 +36,8 @@ type closingRecord struct {
 }
 
 // ErrBeforeClosing reports an event that only the present closing period would accept, but that occurred under a shorter one.
-var ErrBeforeClosing = fmt.Errorf("%w: it occurred before the closing period was lengthened, so it may have been billed and its ID forgotten; "+
+var ErrBeforeClosing = fmt.Errorf("%w: it occurred before the closing period was lengthened, "+
+	"so it may have been billed and its ID forgotten; "+
 	"to accept such events, set the closing period again with backfill", ErrTooLate)
 
 func closingPeriod(days int) time.Duration {

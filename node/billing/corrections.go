@@ -44,7 +44,9 @@ type correctionState struct {
 
 // CorrectUsage corrects a usage event once, whichever nodes have counted it. The rows of this node get the difference. repeated
 // reports that the same correction was made before.
-func (b *Ledger) CorrectUsage(now crdt.Instant, tenant string, ch *UsageChange) (c *claim.Correction, repeated bool, wait commit.Wait, err error) {
+func (b *Ledger) CorrectUsage(
+	now crdt.Instant, tenant string, ch *UsageChange,
+) (c *claim.Correction, repeated bool, wait commit.Wait, err error) {
 	if err := b.regs.Admit(now, tenant); err != nil {
 		return nil, false, commit.Wait{}, err
 	}
@@ -66,7 +68,9 @@ func (b *Ledger) CorrectUsage(now crdt.Instant, tenant string, ch *UsageChange) 
 }
 
 // correctPart is CorrectUsage for an event that was billed as a whole, or for one of its parts.
-func (b *Ledger) correctPart(tx commit.Tx, tenant string, ch *UsageChange) (c *claim.Correction, repeated bool, wait commit.Wait, err error) {
+func (b *Ledger) correctPart(
+	tx commit.Tx, tenant string, ch *UsageChange,
+) (c *claim.Correction, repeated bool, wait commit.Wait, err error) {
 	id := claim.ForEvent(tenant, ch.EventID)
 	events, _, err := claim.Find(tx, b.claims, id, claim.DecodeEvent)
 	if err != nil {

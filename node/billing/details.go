@@ -78,7 +78,8 @@ func (d dayDetails) set(key string, total *crdt.Total) {
 }
 
 // ErrTooDetailed reports more detail rows of one agent and day than a statement reads into memory.
-var ErrTooDetailed = errkind.New(errkind.Unprocessable, "an agent has too many sessions and tags on one day: use UTC, and group by something else")
+var ErrTooDetailed = errkind.New(errkind.Unprocessable,
+	"an agent has too many sessions and tags on one day: use UTC, and group by something else")
 
 const maxDayDetails = 1_000_000
 

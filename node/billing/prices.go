@@ -22,7 +22,8 @@ import (
 // Errors of prices.
 var (
 	// ErrPriceFrozen reports a change of a version that is or was in force.
-	ErrPriceFrozen = errkind.New(errkind.Conflict, "a price that is in force changes only by a correction; give the new one a later effective_from")
+	ErrPriceFrozen = errkind.New(errkind.Conflict,
+		"a price that is in force changes only by a correction; give the new one a later effective_from")
 	// ErrCurrency reports a second currency of one tenant.
 	ErrCurrency = errkind.New(errkind.Unprocessable, "the tenant's prices are in another currency")
 )
@@ -124,7 +125,9 @@ func (b *Ledger) priceChanged(tx commit.Tx, key crdt.RegisterKey, reg crdt.Regis
 
 // PutPrice publishes a version of a price; EffectiveFrom 0 means now. A version cannot be changed from that time on. A
 // version for the past is accepted only if nothing that it matches had a price at that time. Repeating a call changes nothing.
-func (b *Ledger) PutPrice(now crdt.Instant, tenant string, p rating.Price) (stored rating.Price, created bool, wait commit.Wait, err error) {
+func (b *Ledger) PutPrice(
+	now crdt.Instant, tenant string, p rating.Price,
+) (stored rating.Price, created bool, wait commit.Wait, err error) {
 	if err := p.Validate(); err != nil {
 		return p, false, commit.Wait{}, err
 	}
@@ -193,7 +196,9 @@ func samePrice(have, value []byte) bool {
 
 // CorrectPrice replaces the amounts of a version that is or was in force, from the beginning. p.EffectiveFrom selects the
 // version; 0 is the one in force.
-func (b *Ledger) CorrectPrice(now crdt.Instant, tenant string, p rating.Price, c rating.PriceCorrection) (stored rating.Price, wait commit.Wait, err error) {
+func (b *Ledger) CorrectPrice(
+	now crdt.Instant, tenant string, p rating.Price, c rating.PriceCorrection,
+) (stored rating.Price, wait commit.Wait, err error) {
 	if p.EffectiveFrom == 0 {
 		for _, v := range b.Book(tenant).Prices() {
 			if v.Model == p.Model && int64(v.EffectiveFrom) <= now.Wall {

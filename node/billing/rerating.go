@@ -171,7 +171,9 @@ func (b *Ledger) rerateEvent(tx commit.Tx, id claim.ID) error {
 }
 
 // reprice sets the effects on money to a cost, and books the difference if the effects are in the rows of this node.
-func (b *Ledger) reprice(tx commit.Tx, effects []ratelimit.Effect, cost int64, applied bool, isMoney func(*ratelimit.Effect) bool) (changed bool, err error) {
+func (b *Ledger) reprice(
+	tx commit.Tx, effects []ratelimit.Effect, cost int64, applied bool, isMoney func(*ratelimit.Effect) bool,
+) (changed bool, err error) {
 	for i := range effects {
 		e := &effects[i]
 		if e.Tokens == cost || !isMoney(e) {

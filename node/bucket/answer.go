@@ -102,7 +102,7 @@ func (t *Table) resetOf(d *debit, now crdt.Instant) time.Duration {
 		return time.Duration(max(d.period.End-now.Wall, 0)) * time.Millisecond
 	case d.c != nil && d.c.policy.Strict:
 		return ceilMillis(d.c.limit().TimeFor(d.size - d.left))
-	case d.c == nil || d.c.policy.Unfolded:
+	case d.c == nil || d.c.policy.CountsOnly:
 		return d.wait
 	}
 	return d.c.bucket.TimeToFull(now.Mono, d.c.limit(), t.view.Load())
@@ -115,7 +115,7 @@ func windowOf(d *debit) time.Duration {
 		return time.Duration(d.period.End-d.period.Start) * time.Millisecond
 	case d.c != nil && d.c.policy.Strict:
 		return d.c.limit().TimeToFill()
-	case d.c == nil || d.c.policy.Unfolded:
+	case d.c == nil || d.c.policy.CountsOnly:
 		return time.Second
 	}
 	return d.c.limit().TimeToFill()

@@ -31,7 +31,9 @@ func (e *BatchError) Unwrap() error { return e.Err }
 // ConsumeBatch decides several requests. In an atomic batch, all are allowed or nothing is taken; otherwise each has its own
 // decision. Requests are checked before anything is taken, and the error is a *BatchError. It appends to effects, if not nil,
 // what it took of each bucket.
-func (t *Table) ConsumeBatch(now crdt.Instant, qs []ratelimit.Request, atomic bool, effects *[]ratelimit.Effect, outs []Outcome) (BatchOutcome, error) {
+func (t *Table) ConsumeBatch(
+	now crdt.Instant, qs []ratelimit.Request, atomic bool, effects *[]ratelimit.Effect, outs []Outcome,
+) (BatchOutcome, error) {
 	if bad, err := t.admitBatch(now, qs); err != nil {
 		return BatchOutcome{}, &BatchError{bad, err}
 	}
@@ -41,7 +43,8 @@ func (t *Table) ConsumeBatch(now crdt.Instant, qs []ratelimit.Request, atomic bo
 	b := BatchOutcome{Allowed: true, Binding: -1}
 	least := t.policies.Load().MinCapacity
 	for i := range qs {
-		if q := &qs[i]; q.Inline.Capacity == 0 && q.Tokens <= least && q.Money|q.Holds|q.Classes.Input|q.Classes.Output == 0 && q.Calls <= ratelimit.Token {
+		if q := &qs[i]; q.Inline.Capacity == 0 && q.Tokens <= least && q.Money|q.Holds|q.Classes.Input|q.Classes.Output == 0 &&
+			q.Calls <= ratelimit.Token {
 			continue // fits whichever policy it is
 		}
 		if err := t.checkCapacity(now, &qs[i]); err != nil {

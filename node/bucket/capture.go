@@ -106,7 +106,7 @@ func (t *Table) captureLocked(sh *shard, k *capture, c *cell) {
 	if c.present && c.kind == crdt.KindBucket && c.bound != t.policies.Load().Gen {
 		t.bindLocked(c, k.now) // readers take the stored level for one under the present policy
 	}
-	if c.present && !c.policy.Unfolded {
+	if c.present && !c.policy.CountsOnly {
 		t.writeCheckpoint(c, k.now, &rec.Check)
 	}
 	t.writeStrict(c, k.now, &rec.Check)
@@ -122,7 +122,8 @@ func (t *Table) writeOwnRow(k *capture, c *cell, seq uint64) {
 	consumed, refunded := c.pending()
 	if row := &c.own; !c.hasOwn() {
 		t.beginOwnRow(c, seq)
-	} else if Outdated(k.stamp.Stable, row, t.opts.Idle) || row.Seq <= k.stamp.AckedByAll && max(row.Consumed+consumed, row.Refunded+refunded) > crdt.MaxCounter {
+	} else if Outdated(k.stamp.Stable, row, t.opts.Idle) ||
+		row.Seq <= k.stamp.AckedByAll && max(row.Consumed+consumed, row.Refunded+refunded) > crdt.MaxCounter {
 		if c.reserves() {
 			c.needExtra().marks.rebase(row.Consumed)
 		}

@@ -91,7 +91,7 @@ func (t *Table) forgettable(c *cell, k *crdt.LimitKey, now crdt.Instant) bool {
 		return !s.stock.Transferred()
 	case c.policy.Strict:
 		return s == nil || t.strictOf(c, now).full(now.Mono)
-	case c.policy.Unfolded:
+	case c.policy.CountsOnly:
 		return true
 	}
 	return c.bucket.Level(now.Mono, c.limit(), t.view.Load()) >= c.limit().Capacity

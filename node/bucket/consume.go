@@ -51,7 +51,9 @@ func (t *Table) consume(now crdt.Instant, q *ratelimit.Request, m mode, effects 
 }
 
 // decideLocked decides a request by the plan of its agent, whose own bucket c is.
-func (t *Table) decideLocked(sh *shard, hash uint64, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome) error {
+func (t *Table) decideLocked(
+	sh *shard, hash uint64, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
+) error {
 	if c.policy.Single {
 		return t.decideSingleLocked(sh, hash, c, now, q, effects, out)
 	}
@@ -63,7 +65,9 @@ func (t *Table) decideLocked(sh *shard, hash uint64, c *cell, now crdt.Instant, 
 
 // decideSingleLocked is decidePlanLocked for a plan of one limit, the agent's own bucket, as nearly all agents have it. It needs no
 // list of debits and looks at the bucket once instead of three times, which saves 40 % of the decision (170 ns instead of 285 ns).
-func (t *Table) decideSingleLocked(sh *shard, hash uint64, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome) error {
+func (t *Table) decideSingleLocked(
+	sh *shard, hash uint64, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
+) error {
 	n, limit, view := q.Tokens, c.limit(), t.view.Load()
 	if n > limit.Capacity {
 		return &LimitError{c.policy.Plan.Rules[0]}

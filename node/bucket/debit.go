@@ -31,7 +31,7 @@ func (t *Table) checkLocked(d *debit, now crdt.Instant, q *ratelimit.Request) er
 	case rule.Unit == ratelimit.Concurrency:
 		t.checkHolds(d, now, q)
 		return nil
-	case d.c.policy.Unfolded:
+	case d.c.policy.CountsOnly:
 		d.left, d.size = rule.Size, rule.Size // a policy that changes this very moment
 	default:
 		if a := d.c.adaptive(); a != nil {
@@ -81,7 +81,7 @@ func (t *Table) checkThrottle(d *debit, now crdt.Instant) error {
 		return err
 	}
 	view := t.view.Load()
-	if c.policy.Unfolded || d.amount > c.limit().Capacity {
+	if c.policy.CountsOnly || d.amount > c.limit().Capacity {
 		return nil
 	}
 	if c.bucket.Level(now.Mono, c.limit(), view) >= d.amount {
@@ -145,7 +145,7 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 
 // debitLocked takes n of one bucket, as debt if it has less.
 func (t *Table) debitLocked(sh *shard, c *cell, now crdt.Instant, n int64, view *ratelimit.View) {
-	if !c.policy.Unfolded && !c.bucket.Admit(now.Mono, c.limit(), view, n) {
+	if !c.policy.CountsOnly && !c.bucket.Admit(now.Mono, c.limit(), view, n) {
 		c.bucket.Charge(now.Mono, c.limit(), view, n)
 	}
 	t.adjustRights(now, c, n)

@@ -79,7 +79,7 @@ func (t *Table) giveBackLocked(sh *shard, c *cell, now crdt.Instant, n int64) (g
 func (t *Table) returnLocked(sh *shard, c *cell, now crdt.Instant, n uint64) {
 	t.noteChangeLocked(sh, c, now, true)
 	c.giveBack(n)
-	if !c.policy.Unfolded {
+	if !c.policy.CountsOnly {
 		c.bucket.Refund(now.Mono, c.limit(), t.view.Load(), int64(n))
 	}
 	if c.policy.Inline {
@@ -122,7 +122,7 @@ func (t *Table) Book(now crdt.Instant, key string, diff int64) error {
 	return t.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
 		t.bindIfDueLocked(sh, c, now)
 		if diff > 0 {
-			if !c.policy.Unfolded {
+			if !c.policy.CountsOnly {
 				c.bucket.Charge(now.Mono, c.limit(), t.view.Load(), diff)
 			}
 			t.bookLocked(sh, c, now, uint64(diff))

@@ -67,7 +67,7 @@ func (t *Table) evictable(c *cell, now crdt.Instant) bool {
 	if s := c.strict(); s != nil && c.policy.Strict && s.kind == refilling && !t.strictOf(c, now).full(now.Mono) {
 		return false // the time in which it refills counts only here
 	}
-	return c.kind != crdt.KindBucket || c.policy.Unfolded || c.bucket.Level(now.Mono, c.limit(), t.view.Load()) >= 0
+	return c.kind != crdt.KindBucket || c.policy.CountsOnly || c.bucket.Level(now.Mono, c.limit(), t.view.Load()) >= 0
 }
 
 // errNoRoom bounds the cells that wait for a flush while the disk hangs, because they cannot be evicted.

@@ -140,7 +140,7 @@ func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (Bucke
 		_, b.Source = t.policies.Load().Table(k.Tenant).Lookup(k.Agent)
 	}
 	b.Staleness = time.Duration(view.Staleness(now.Mono))
-	if c.policy.Unfolded { // it only counts, see AgentView.Plan
+	if c.policy.CountsOnly { // it only counts, see AgentView.Plan
 		return b, nil
 	}
 	b.Level = c.bucket.Level(now.Mono, c.limit(), view)
@@ -181,7 +181,7 @@ func (t *Table) Overshoot(now crdt.Instant, tenant, agent string) (unseen, debt 
 	defer sh.mu.Unlock()
 	sh.each(hash, base, func(c *cell) {
 		t.bindIfDueLocked(sh, c, now)
-		if !c.policy.Unfolded {
+		if !c.policy.CountsOnly {
 			unseen = max(unseen, c.bucket.Unseen(now.Mono, c.limit(), view))
 			debt = max(debt, -c.bucket.Level(now.Mono, c.limit(), view))
 		}

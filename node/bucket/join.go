@@ -62,7 +62,7 @@ func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Sourc
 	if c.kind != crdt.KindBucket {
 		return
 	}
-	if c.policy.Unfolded {
+	if c.policy.CountsOnly {
 		t.collectDebt(c, now)
 		return
 	}
@@ -108,7 +108,7 @@ const longestQuiet = 5 * time.Second
 // most the capacity, the largest debt and the refill. The factor 2 allows for a policy that changed. An implausible row is counted,
 // and merged nevertheless, since nodes would otherwise disagree on consumption; the bucket bounds its effect.
 func (c *cell) plausible(from *Source, before, joined *crdt.Row, d crdt.Delta) bool {
-	if c.kind != crdt.KindBucket || c.policy.Unfolded || c.policy.Adaptive {
+	if c.kind != crdt.KindBucket || c.policy.CountsOnly || c.policy.Adaptive {
 		return true // no bound is known here
 	}
 	since := before.TS

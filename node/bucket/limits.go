@@ -24,7 +24,7 @@ func (e *LimitError) Error() string {
 	if e.Rule.Own() {
 		return fmt.Sprintf("%v of %v", ErrLimit, most)
 	}
-	return fmt.Sprintf("more than limit %q ever lets pass: %v", e.Rule.Label, most)
+	return fmt.Sprintf("more than the capacity of limit %q (%v), so the call can never be allowed", e.Rule.Label, most)
 }
 
 // Unwrap is ErrLimit.
@@ -67,7 +67,9 @@ const (
 )
 
 // decidePlanLocked is decideLocked for any plan.
-func (t *Table) decidePlanLocked(sh *shard, hash uint64, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome) error {
+func (t *Table) decidePlanLocked(
+	sh *shard, hash uint64, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
+) error {
 	var space [usualDebits]debit
 	groups := t.lockGroups(q.Tenant, c.policy.Plan)
 	defer groups.unlock()
@@ -190,7 +192,9 @@ func (t *Table) groupsOf(tenant string, plan *ratelimit.Plan, numbers []int) []i
 
 // appendDebits appends what q takes of each bucket that the plan of its agent names. own is the agent's own bucket. All
 // their shards are locked.
-func (t *Table) appendDebits(debits []debit, sh *shard, hash uint64, own *cell, now crdt.Instant, q *ratelimit.Request, m mode) ([]debit, error) {
+func (t *Table) appendDebits(
+	debits []debit, sh *shard, hash uint64, own *cell, now crdt.Instant, q *ratelimit.Request, m mode,
+) ([]debit, error) {
 	plan := own.policy.Plan
 	if plan.Sessions && q.Session == "" && m&allLimits == 0 {
 		return nil, ErrSession

@@ -8,17 +8,17 @@ import (
 // bindLocked binds the cell to its policy in the present table, and resizes its bucket to that policy's limit.
 func (t *Table) bindLocked(c *cell, now crdt.Instant) {
 	set := t.policies.Load()
-	if c.bound == set.Gen && (c.present || c.policy.Unfolded) {
+	if c.bound == set.Gen && (c.present || c.policy.CountsOnly) {
 		return
 	}
 	old := c.policy
 	t.bindPolicy(c, now)
 	t.bindRights(c, now)
-	if c.policy.Unfolded {
+	if c.policy.CountsOnly {
 		return
 	}
 	switch {
-	case !c.present, old != nil && old.Unfolded: // no level was kept
+	case !c.present, old != nil && old.CountsOnly: // no level was kept
 		c.bucket = ratelimit.NewBucket(now.Mono, c.limit(), t.view.Load())
 		c.present = true
 		t.leaveStrict(c, now)

@@ -75,7 +75,9 @@ type TransferQuestion struct {
 }
 
 // round asks the nodes once, and returns what they gave.
-func (g *Transfer) round(results []TransferResult, ask func([]TransferQuestion), amount func(*TransferResult) (need, wish int64)) (given int64) {
+func (g *Transfer) round(
+	results []TransferResult, ask func([]TransferQuestion), amount func(*TransferResult) (need, wish int64),
+) (given int64) {
 	var list []TransferQuestion
 	for i := range results {
 		if a := &results[i]; !a.Silent && a.Left != 0 {

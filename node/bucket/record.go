@@ -142,7 +142,7 @@ func (t *Table) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 // since the start of this process. A bucket that was used since then leaves the memory only when it is full.
 func (t *Table) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) bool {
 	at := slices.IndexFunc(k.Marks, func(m storage.Mark) bool { return m.Node == strictMark })
-	if at < 0 || !c.policy.Unfolded {
+	if at < 0 || !c.policy.CountsOnly {
 		return false
 	}
 	if k.Marks[at].Mark == uint64(t.node.ID) {

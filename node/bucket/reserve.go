@@ -47,7 +47,7 @@ func (t *Table) coverLocked(sh *shard, c *cell, n int64, out *Outcome) bool {
 // refill, whichever is more. Nothing refills a budget.
 func reserveStep(p *ratelimit.Compiled) uint64 {
 	step := p.Limit.Capacity / 100
-	if !p.Unfolded {
+	if !p.CountsOnly {
 		step = max(step, p.Limit.PerSecond())
 	}
 	return uint64(step)
@@ -152,7 +152,7 @@ func (t *Table) chargeLost(now crdt.Instant, key string, amount uint64) error {
 		if c.marks().mark != 0 {
 			c.needExtra().marks.mark = 0
 		}
-		if !c.policy.Unfolded {
+		if !c.policy.CountsOnly {
 			c.bucket.Charge(now.Mono, c.limit(), t.view.Load(), int64(min(amount, crdt.MaxCounter)))
 		}
 		t.adjustRights(now, c, int64(min(amount, crdt.MaxCounter)))

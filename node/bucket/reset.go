@@ -51,7 +51,7 @@ func (t *Table) fillShared(now crdt.Instant, tenant, agent string) error {
 	defer l.unlock()
 	for i := range debits {
 		d := &debits[i]
-		if d.rule != nil && d.rule.Scope == ratelimit.ScopeGroup && d.c != nil && !d.c.policy.Unfolded {
+		if d.rule != nil && d.rule.Scope == ratelimit.ScopeGroup && d.c != nil && !d.c.policy.CountsOnly {
 			t.giveBackLocked(d.sh, d.c, now, d.c.limit().Capacity-d.c.bucket.Level(now.Mono, d.c.limit(), t.view.Load()))
 		}
 	}
@@ -148,7 +148,7 @@ func (c *cell) followReset(now crdt.Instant, version crdt.HLC) bool {
 	if version <= c.extra().reset {
 		return false
 	}
-	if !c.policy.Unfolded {
+	if !c.policy.CountsOnly {
 		c.bucket.Reset(now.Mono, c.limit())
 	}
 	if s := c.strict(); s != nil {

@@ -131,7 +131,7 @@ func (t *Table) sessionWait(c *cell, k *crdt.LimitKey, view *ratelimit.View, now
 			return time.Duration(max(p.End-now.Wall, 1)) * time.Millisecond
 		}
 		return 0
-	case c.policy.Unfolded:
+	case c.policy.CountsOnly:
 		return 0
 	}
 	return c.bucket.TimeToFull(now.Mono, c.limit(), view)

@@ -29,7 +29,9 @@ func (t *Table) explainLimits(now crdt.Instant, q *ratelimit.Request, v *AgentVi
 
 // standing fills in what the limits of an agent would decide about q, and returns the agent's policy. never reports that one of
 // them never allows as much.
-func (t *Table) standing(now crdt.Instant, q *ratelimit.Request, m mode, out *ratelimit.Decision) (own *ratelimit.Compiled, never bool, err error) {
+func (t *Table) standing(
+	now crdt.Instant, q *ratelimit.Request, m mode, out *ratelimit.Decision,
+) (own *ratelimit.Compiled, never bool, err error) {
 	tx := t.node.Begin(now)
 	defer tx.End()
 	t.opts.Holds.Expire(tx)

@@ -118,7 +118,8 @@ func (t *Table) ResumeAgent(now crdt.Instant, tenant, agent string) (wait commit
 			return crdt.Register{Deleted: true}, nil
 		}
 		if s := t.StopOf(tenant, agent); s != nil {
-			return have, fmt.Errorf("a stop of agent %q: %w; it is stopped by the pattern %q, which must be resumed as a whole", agent, errkind.NotFound, s.Agent)
+			return have, fmt.Errorf("a stop of agent %q: %w; it is stopped by the pattern %q, which must be resumed as a whole", agent,
+				errkind.NotFound, s.Agent)
 		}
 		return have, fmt.Errorf("a stop of agent %q: %w", agent, errkind.NotFound)
 	})

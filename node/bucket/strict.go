@@ -194,7 +194,9 @@ func (s *strictCell) closed() bool {
 
 // allowStrictLocked allows a request if a strict limit, for which this node has rights, is the only limit
 // of the agent. It returns false if the request needs a look at the whole plan.
-func (t *Table) allowStrictLocked(sh *shard, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome) bool {
+func (t *Table) allowStrictLocked(
+	sh *shard, c *cell, now crdt.Instant, q *ratelimit.Request, effects *[]ratelimit.Effect, out *Outcome,
+) bool {
 	rules := c.policy.Plan.Rules
 	if len(rules) != 1 || !rules[0].Own() || rules[0].Size == 0 || len(rules[0].WarnAt) > 0 || len(q.Pending) > 0 {
 		return false

@@ -120,7 +120,8 @@ func (a *ec2Tags) load(ctx context.Context) (*aws.Config, error) {
 	}
 	cfg, err := awsconfig.Load(ctx, a.region)
 	if err != nil {
-		return nil, fmt.Errorf("AWS settings: %w; outside of AWS add region=NAME to the join address and set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", err)
+		return nil, fmt.Errorf("AWS settings: %w; outside of AWS add region=NAME to the join address and set AWS_ACCESS_KEY_ID and "+
+			"AWS_SECRET_ACCESS_KEY", err)
 	}
 	if !regionName.MatchString(cfg.Region) {
 		return nil, fmt.Errorf("region %q: add region=NAME to the join address, or set AWS_REGION", cfg.Region)

@@ -69,7 +69,7 @@ type Marks uint32
 
 // The marks.
 const (
-	// Priced: the node has computed the money of the hold from the price of its model.
+	// Priced states that the node has computed the money of the hold from the price of its model.
 	Priced Marks = 1 << (29 + iota)
 	// ByStandalone and ByNode: a standalone sidecar, or the sidecar inside a node, has opened the hold for an agent.
 	ByStandalone

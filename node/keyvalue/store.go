@@ -189,7 +189,9 @@ func (s *Store) Count(now crdt.Instant, tenant, key string) error {
 var errIsCounter = fmt.Errorf("the key is a counter: %w", ErrType)
 
 // replace writes the register of a key within the quotas of its tenant.
-func (s *Store) replace(now crdt.Instant, tenant, key string, next func(have *crdt.Register) (crdt.Register, error)) (wait commit.Wait, err error) {
+func (s *Store) replace(
+	now crdt.Instant, tenant, key string, next func(have *crdt.Register) (crdt.Register, error),
+) (wait commit.Wait, err error) {
 	_, wait, err = s.regs.Update(now, Key(tenant, key), func(have crdt.Register, _ bool) (crdt.Register, error) {
 		reg, err := next(&have)
 		if err == nil {

@@ -177,7 +177,9 @@ func (w *Watch) scan(now crdt.Instant, view *storage.SyncedView, o crdt.Origin, 
 	return upto, err
 }
 
-func (w *Watch) changeAt(now crdt.Instant, view *storage.SyncedView, o crdt.Origin, seq uint64, kind crdt.Kind, key string) (Change, error) {
+func (w *Watch) changeAt(
+	now crdt.Instant, view *storage.SyncedView, o crdt.Origin, seq uint64, kind crdt.Kind, key string,
+) (Change, error) {
 	switch kind {
 	case crdt.KindRegister:
 		k, err := crdt.ParseRegisterKey(key)

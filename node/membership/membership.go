@@ -8,6 +8,7 @@ import (
 	"log"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"path/filepath"
 	"slices"
@@ -256,7 +257,8 @@ func (m *Membership) describe(s serf.Member) (Member, error) {
 		return Member{}, errForeignMember
 	}
 	o := Member{
-		Node: t.Node, Name: s.Name, Run: t.Run, ClusterID: t.ClusterID, Phase: t.Phase, HTTP: t.HTTP, Peer: t.Peer, Version: t.Version, Defaults: t.Defaults,
+		Node: t.Node, Name: s.Name, Run: t.Run, ClusterID: t.ClusterID, Phase: t.Phase, HTTP: t.HTTP, Peer: t.Peer, Version: t.Version,
+		Defaults: t.Defaults,
 		Gossip:   net.JoinHostPort(s.Addr.String(), strconv.Itoa(int(s.Port))),
 		Presence: Failed,
 	}
@@ -386,4 +388,19 @@ var gossipLevels = []struct {
 	{"[WARN]", slog.LevelDebug},
 	{"[ERR]", slog.LevelInfo},
 	{"[ERROR]", slog.LevelInfo},
+}
+
+// Pick returns a random member.
+func Pick(list []Member) (Member, bool) {
+	if len(list) == 0 {
+		return Member{}, false
+	}
+	return list[rand.IntN(len(list))], true
+}
+
+// Shuffled returns the members in random order.
+func Shuffled(list []Member) []Member {
+	list = slices.Clone(list)
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	return list
 }

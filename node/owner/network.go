@@ -26,7 +26,8 @@ type userNetwork struct {
 	refused  sync.Once
 }
 
-var errGossipOfOtherUser = errors.New("the node belongs to another user of this machine: to connect nodes of several users, set --peer-secret-file on all of them")
+var errGossipOfOtherUser = errors.New("the node belongs to another user of this machine: to connect nodes of several users, " +
+	"set --peer-secret-file on all of them")
 
 // Network restricts a network to the processes of this user and of root, if the system reports the users of sockets.
 func Network(n network.Network, log *slog.Logger) network.Network {

@@ -84,7 +84,9 @@ func (a *Auth) Sign(req *http.Request, to crdt.NodeID, body []byte) {
 
 func (a *Auth) mac(method, target string, h http.Header) []byte {
 	m := hmac.New(sha256.New, a.secret)
-	for _, part := range []string{"clawd peer 2", method, target, h.Get(FieldNode), h.Get(FieldTo), h.Get(FieldTime), h.Get(FieldNonce), h.Get(FieldBody)} {
+	for _, part := range []string{
+		"clawd peer 2", method, target, h.Get(FieldNode), h.Get(FieldTo), h.Get(FieldTime), h.Get(FieldNonce), h.Get(FieldBody),
+	} {
 		_, _ = io.WriteString(m, strconv.Itoa(len(part))+":"+part)
 	}
 	return m.Sum(nil)

@@ -38,7 +38,7 @@ type Bootstrap struct {
 	failures report.LogLimiter // about peers whose state cannot be loaded
 }
 
-// ErrNoStore: there is no store left into which a state could be loaded.
+// ErrNoStore reports that there is no store left into which a state could be loaded.
 var ErrNoStore = errors.New("the store cannot be used")
 
 // Run loads the state, and returns when the node may serve. Until then there is no replica, and requests get 503.
@@ -107,7 +107,8 @@ func (b *Bootstrap) loadFromAny(ctx context.Context, donors []membership.Member)
 		if ctx.Err() != nil {
 			return false, nil
 		}
-		if errors.Is(err, api.ErrGone) || errors.Is(err, ErrNoStore) { // peers that authenticate each other do not give a state to a node that was forgotten
+		// peers that authenticate each other do not give a state to a node that was forgotten
+		if errors.Is(err, api.ErrGone) || errors.Is(err, ErrNoStore) {
 			return false, err
 		}
 		why := fmt.Sprintf("cannot load the state of %s: %s", donor.Name, report.OneLine(err))

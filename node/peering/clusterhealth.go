@@ -142,10 +142,12 @@ func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
 	}
 	var parts []string
 	if len(failed) > 0 {
-		parts = append(parts, fmt.Sprintf("no answer from %s; a node that is lost for good must be removed with 'clawd members forget'", strings.Join(failed, ", ")))
+		parts = append(parts, fmt.Sprintf("no answer from %s; a node that is lost for good must be removed with 'clawd members forget'",
+			strings.Join(failed, ", ")))
 	}
 	if len(serving) > 0 {
-		parts = append(parts, fmt.Sprintf("%s serves under the name of another member: start it with another --name", strings.Join(serving, ", ")))
+		parts = append(parts, fmt.Sprintf("%s serves under the name of another member: start it with another --name",
+			strings.Join(serving, ", ")))
 	}
 	return strings.Join(parts, "; ")
 }

@@ -67,7 +67,8 @@ func (x *Exchange) CheckConsistency(ctx context.Context, m membership.Member) er
 	}
 	if repaired > 0 {
 		x.Metrics.AuditRepaired.Add(float64(repaired))
-		x.Log.Error("consistency check: repaired rows that were missing although the version vector covers them", "peer", m.Name, "rows", repaired)
+		x.Log.Error("consistency check: repaired rows that were missing although the version vector covers them", "peer", m.Name, "rows",
+			repaired)
 	}
 	return nil
 }

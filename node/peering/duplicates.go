@@ -20,11 +20,11 @@ import (
 // for another one with its ID or name, and exits if there is one. The ID belongs to the data directory, so two processes
 // with one ID run on copies of it. Peers consider the newest run live, so a second run would seal the first.
 
-// ErrNameTaken: another live member has the name of this node, which came
+// ErrNameTaken reports that another live member has the name of this node, which came
 // later.
 var ErrNameTaken = errors.New("another member of the cluster has the name of this node")
 
-// ErrIdentityInUse: another live member runs with the identity of this node's
+// ErrIdentityInUse reports that another live member runs with the identity of this node's
 // data directory, which came later.
 var ErrIdentityInUse = errors.New("another member of the cluster has the identity of this data directory")
 
@@ -86,7 +86,8 @@ func (d *Duplicates) confirmRival(ctx context.Context, rival membership.Member) 
 	}
 	if d.Client.Authenticates() {
 		if err := d.Client.Greet(ctx, now); err != nil {
-			d.Log.Warn("a stranger claims the name or the identity of this node", "member", now.Name, "address", now.Gossip, "error", report.OneLine(err))
+			d.Log.Warn("a stranger claims the name or the identity of this node", "member", now.Name, "address", now.Gossip, "error",
+				report.OneLine(err))
 			return membership.Member{}, false
 		}
 	}
@@ -147,7 +148,8 @@ func describeRivals(names, ids []string) string {
 	slices.Sort(ids)
 	var parts []string
 	if len(ids) > 0 {
-		parts = append(parts, fmt.Sprintf("%s runs on a copy of this node's data: give one of the two an empty data directory", strings.Join(ids, ", ")))
+		parts = append(parts, fmt.Sprintf("%s runs on a copy of this node's data: give one of the two an empty data directory",
+			strings.Join(ids, ", ")))
 	}
 	if len(names) > 0 {
 		parts = append(parts, fmt.Sprintf("the node at %s has the same name: give one of the two another name", strings.Join(names, ", ")))
@@ -171,6 +173,7 @@ func (d *Duplicates) errDuplicate(rival membership.Member) error {
 	if rival.Node != d.Node {
 		return fmt.Errorf("%w: %q runs at %s; stop that node, or start this one with another --name", ErrNameTaken, rival.Name, rival.Gossip)
 	}
-	return fmt.Errorf("%s: %w: it is a copy of the data of %q, which runs at %s; start this node with an empty data directory, or fill it from a backup with 'clawd restore'",
+	return fmt.Errorf("%s: %w: it is a copy of the data of %q, which runs at %s; start this node with an empty data directory, "+
+		"or fill it from a backup with 'clawd restore'",
 		d.DataDir, ErrIdentityInUse, rival.Name, rival.Gossip)
 }

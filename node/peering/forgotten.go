@@ -23,7 +23,9 @@ const (
 
 // WasForgotten asks some peers whether this node was forgotten while it was down.
 func (x *Exchange) WasForgotten(ctx context.Context, idle *antientropy.Page) (forgotten bool) {
-	peers := slices.DeleteFunc(membership.Shuffled(x.Membership.Alive()), func(m membership.Member) bool { return m.Phase == health.Joining.String() })
+	peers := slices.DeleteFunc(membership.Shuffled(x.Membership.Alive()), func(m membership.Member) bool {
+		return m.Phase == health.Joining.String()
+	})
 	peers = peers[:min(len(peers), askedMembers)]
 	ctx, cancel := context.WithTimeout(ctx, askPatience)
 	defer cancel()

@@ -61,7 +61,9 @@ func (x *Exchange) HandOver(ctx context.Context, reserved time.Duration) error {
 // receivers calls give for all peers in parallel and returns how many succeeded. One is enough to
 // survive the end of this node, but not the failure of that peer. So receivers waits for each live
 // member, which takes one or two flushes, and for a failed member only if no live one has the data.
-func receivers(ctx context.Context, peers []membership.Member, give func(context.Context, membership.Member) error, missed func(membership.Member, error)) (have int) {
+func receivers(
+	ctx context.Context, peers []membership.Member, give func(context.Context, membership.Member) error, missed func(membership.Member, error),
+) (have int) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {

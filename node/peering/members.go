@@ -52,7 +52,8 @@ func (x *Exchange) logMembers(before map[crdt.Origin]membership.Presence) {
 				"if it belongs to another cluster, stop it and give the clusters different names (--cluster)",
 				"member", m.Name, "address", m.Gossip, "failed", failed.Name)
 		}
-		x.Log.Info("member "+presenceNames[m.Presence], "member", m.Name, "node", m.Node, "address", m.Gossip, "state", m.Phase, "version", m.Version)
+		x.Log.Info("member "+presenceNames[m.Presence], "member", m.Name, "node", m.Node, "address", m.Gossip, "state", m.Phase, "version",
+			m.Version)
 	}
 	for run := range before {
 		if !listed[run] {

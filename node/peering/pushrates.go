@@ -38,7 +38,8 @@ func (p *PushRates) take(mono int64, peer string, page *antientropy.Page) error 
 	}
 	wait := p.of(peer).Take(mono, int64(len(page.Entries))+pageCost, 0, p.rows, 1)
 	if wait > 0 {
-		return fmt.Errorf("%w: node %s may push %d rows a second; it may go on in %v", errPushedTooFast, peer, p.rows, wait.Round(time.Millisecond))
+		return fmt.Errorf("%w: node %s may push %d rows a second; it may go on in %v", errPushedTooFast, peer, p.rows,
+			wait.Round(time.Millisecond))
 	}
 	return nil
 }

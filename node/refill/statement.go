@@ -71,7 +71,8 @@ func (p *Pool) publishLocked(now int64, seconds float64) (mlrefill.Statement, bo
 	if p.ledger.Version() == 0 {
 		return mlrefill.Statement{}, false
 	}
-	idle := p.window.offered == 0 && p.lastWindow.offered == 0 && p.ledger.Settled() && p.feedback.completed == 0 && !p.peersExpectDemandLocked()
+	idle := p.window.offered == 0 && p.lastWindow.offered == 0 && p.ledger.Settled() && p.feedback.completed == 0 &&
+		!p.peersExpectDemandLocked()
 	if m.count() == 1 && p.ledger.Settled() && p.exchange.sent != 0 || idle && p.exchange.sent != 0 && now-p.exchange.sent < quietStatement {
 		return mlrefill.Statement{}, false
 	}

@@ -74,7 +74,8 @@ func (p *Pool) View(now int64) PoolView {
 		Share: float64(p.ledger.Held()) / mlrefill.Whole, Part: p.rate,
 		Level: float64(max(p.part.level(now), 0)) / ratelimit.Token,
 		Depth: float64(p.part.limit.Capacity) / ratelimit.Token, Settled: p.ledger.Settled(), Ledger: p.ledger.Version(), Scale: p.scale(),
-		Forecast: p.demand.Forecast(), WindowBound: p.demand.WindowBound(), Network: p.demand.NetWeight(), Trust: *p.demand.Trust(), Plan: p.lastPlan,
+		Forecast: p.demand.Forecast(), WindowBound: p.demand.WindowBound(), Network: p.demand.NetWeight(), Trust: *p.demand.Trust(),
+		Plan:   p.lastPlan,
 		Totals: p.totals, FedAt: p.feedback.lastReport, Delay: p.feedback.delay, Latency: p.feedback.latency, Errors: p.feedback.errors,
 		Reports: p.feedback.reports, Refused: p.feedback.refused, Transfers: p.part.totals,
 	}

@@ -98,7 +98,9 @@ func (ic *Calls) Consume(now crdt.Instant, qs []ratelimit.Request, atomic bool, 
 }
 
 // Refund is bucket.Table.Refund for a call with a key. render returns the answer to remember.
-func (ic *Calls) Refund(now crdt.Instant, q *ratelimit.Request, once *Once, render func(given int64, out *bucket.Outcome) []byte) (given int64, out bucket.Outcome, err error) {
+func (ic *Calls) Refund(
+	now crdt.Instant, q *ratelimit.Request, once *Once, render func(given int64, out *bucket.Outcome) []byte,
+) (given int64, out bucket.Outcome, err error) {
 	defer ic.node.Group().End()
 	var back []ratelimit.Effect
 	if given, out, err = ic.buckets.Refund(now, q, &back); err != nil {
@@ -109,7 +111,9 @@ func (ic *Calls) Refund(now crdt.Instant, q *ratelimit.Request, once *Once, rend
 
 // OpenHold is Holds.Open for a call with a key: if nodes open several holds for one key, one of them stays. render returns
 // the answer to remember; kept reports that it is remembered.
-func (ic *Calls) OpenHold(now crdt.Instant, q *hold.Request, once *Once, render func(*HoldOutcome) []byte) (out HoldOutcome, kept bool, err error) {
+func (ic *Calls) OpenHold(
+	now crdt.Instant, q *hold.Request, once *Once, render func(*HoldOutcome) []byte,
+) (out HoldOutcome, kept bool, err error) {
 	defer ic.node.Group().End()
 	if out, err = ic.holds.Open(now, q); err != nil || out.Again || !out.Decision.Allowed {
 		return out, false, err

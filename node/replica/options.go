@@ -33,7 +33,7 @@ type Options struct {
 	// rates are static.
 	Refill *refill.Controller
 
-	// Copied: the data directory was copied or restored from a backup, so that another process may
+	// Copied is set if the data directory was copied or restored from a backup, so that another process may
 	// use its rights to strict limits.
 	Copied bool
 	// RolledBack is called when other nodes show that the data directory went back in time, before that is

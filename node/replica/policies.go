@@ -18,7 +18,9 @@ var ErrParent = errkind.New(errkind.Conflict, "is the parent")
 
 // PutPolicy stores a policy of a tenant for the whole cluster. It takes effect here at once,
 // and on other nodes when they receive it.
-func (cfg *Config) PutPolicy(now crdt.Instant, tenant string, p ratelimit.Policy, cond Cond) (version crdt.HLC, created bool, wait commit.Wait, err error) {
+func (cfg *Config) PutPolicy(
+	now crdt.Instant, tenant string, p ratelimit.Policy, cond Cond,
+) (version crdt.HLC, created bool, wait commit.Wait, err error) {
 	if !p.Several() {
 		return cfg.putNamed(now, policy.Key(tenant, p.Name), p, cond)
 	}

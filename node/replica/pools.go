@@ -28,7 +28,9 @@ func poolKey(tenant, name string) crdt.RegisterKey {
 }
 
 // PutPool stores a pool of a tenant for the whole cluster.
-func (cfg *Config) PutPool(now crdt.Instant, tenant string, p ratelimit.Pool, cond Cond) (version crdt.HLC, created bool, wait commit.Wait, err error) {
+func (cfg *Config) PutPool(
+	now crdt.Instant, tenant string, p ratelimit.Pool, cond Cond,
+) (version crdt.HLC, created bool, wait commit.Wait, err error) {
 	return cfg.putNamed(now, poolKey(tenant, p.Name), p, cond)
 }
 

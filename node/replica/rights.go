@@ -173,7 +173,8 @@ func (rk *Rights) tick(now crdt.Instant, first bool) (wait commit.Wait, err erro
 		next, due = rk.rosters.Next(rk.node.Clock.Now(now.Wall).WallMS(), budgetHorizon.Milliseconds())
 		due = due && next.First == first
 	}
-	if horizon := now.Wall + budgetHorizon.Milliseconds(); rk.rosters.Agreed() && rk.buckets.Shares().Horizon() < horizon-budgetHorizon.Milliseconds()/2 {
+	if horizon := now.Wall + budgetHorizon.Milliseconds(); rk.rosters.Agreed() &&
+		rk.buckets.Shares().Horizon() < horizon-budgetHorizon.Milliseconds()/2 {
 		rk.rosters.Extend(horizon)
 	}
 	rk.holds.table.Expire(now.Mono)

@@ -190,7 +190,9 @@ func (a *answer) add(g *antientropy.Pager, only crdt.Kind) (found bool, err erro
 
 // entryAt reads the row or register of an index entry. ok is false if a later version has
 // replaced it, or if it was collected.
-func entryAt(v *storage.SyncedView, rec *storage.Cell, o crdt.Origin, seq uint64, kind crdt.Kind, key string) (e crdt.Entry, ok bool, err error) {
+func entryAt(
+	v *storage.SyncedView, rec *storage.Cell, o crdt.Origin, seq uint64, kind crdt.Kind, key string,
+) (e crdt.Entry, ok bool, err error) {
 	if kind == crdt.KindRegister {
 		reg, found, err := v.Register(key)
 		if err != nil || !found || reg.Origin != o || reg.Seq != seq {

@@ -3,6 +3,7 @@ package report
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 )
 
@@ -28,4 +29,17 @@ func (r *LogLimiter) Log(log *slog.Logger, level slog.Level, now time.Time, line
 		r.next = now.Add(r.pause)
 	}
 	log.Log(context.Background(), level, line, args...)
+}
+
+// SharedLogLimiter is a LogLimiter for several goroutines.
+type SharedLogLimiter struct {
+	mu      sync.Mutex
+	limiter LogLimiter
+}
+
+// Log writes the line at the given level when it is due.
+func (s *SharedLogLimiter) Log(log *slog.Logger, level slog.Level, now time.Time, line string, args ...any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limiter.Log(log, level, now, line, args...)
 }

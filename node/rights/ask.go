@@ -11,7 +11,7 @@ type Ask struct {
 
 // Answer is the answer to an Ask.
 type Answer struct {
-	// Strict: the node knows the limit, it is strict, and the node may use its rights to it.
+	// Strict is set if the node knows the limit, it is strict, and the node may use its rights to it.
 	Strict bool  `json:"strict"`
 	Given  int64 `json:"given"` // with this answer
 	Total  int64 `json:"total"` // ever given of a budget

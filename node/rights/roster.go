@@ -15,10 +15,10 @@ type Roster struct {
 	Nodes   []uint64 `json:"nodes"` // ascending
 	// From is the earliest start, in unix ms, of the periods whose budgets are divided by this roster.
 	From int64 `json:"from,omitempty"`
-	// First: the creator knew of no earlier roster.
+	// First is set if the creator knew of no earlier roster.
 	First bool `json:"first,omitempty"`
 
-	// Agreed: the node that publishes the roster knows that no node uses an earlier one any more.
+	// Agreed is set if the node that publishes the roster knows that no node uses an earlier one any more.
 	Agreed bool `json:"agreed,omitempty"`
 	// Age is the time, in ns, for which that node has had its part since then.
 	Age int64 `json:"age,omitempty"`

@@ -41,10 +41,12 @@ func (s *Service) revokeSuperseded(ids []string, byFile bool) {
 			_, err = s.replica.Config.DeleteSetting(now, keyRegister(id))
 		}
 		if err != nil {
-			s.Logger.Error("an administrative key of before this node joined the cluster is still valid: revoke it", "key", access.PrefixOf(id), "error", err)
+			s.Logger.Error("an administrative key of before this node joined the cluster is still valid: revoke it", "key", access.PrefixOf(id),
+				"error", err)
 			continue
 		}
-		s.Logger.Warn("an administrative key of this node was revoked: the node has joined a cluster that has its own administrator", "key", access.PrefixOf(id))
+		s.Logger.Warn("an administrative key of this node was revoked: the node has joined a cluster that has its own administrator", "key",
+			access.PrefixOf(id))
 	}
 }
 

@@ -51,7 +51,7 @@ func agentOf(v *bucket.AgentView) wire.Agent {
 		Agent: v.Agent, Tenant: v.Tenant,
 		Policy: b.Policy, PolicySource: b.Source,
 		Level: wholeDown(b.Level), Limit: b.Decision.Capacity / ratelimit.Token,
-		Consumed: whole(v.Total.Consumed), Refunded: whole(v.Total.Refunded),
+		Consumed: wholeTokens(v.Total.Consumed), Refunded: wholeTokens(v.Total.Refunded),
 		RetryAfterMS: millisUp(v.RetryAfter), ResetMS: millisUp(b.Decision.Reset),
 		OvershootBound: (b.Overshoot + ratelimit.Token - 1) / ratelimit.Token,
 		StalenessMS:    b.Staleness.Milliseconds(),
@@ -70,7 +70,7 @@ func bucketOf(b *bucket.BucketView) wire.Bucket {
 	return wire.Bucket{
 		Policy: b.Policy, Source: b.Source,
 		Level: wholeDown(b.Level), Limit: b.Decision.Capacity / ratelimit.Token,
-		Consumed: whole(b.Total.Consumed), Refunded: whole(b.Total.Refunded),
+		Consumed: wholeTokens(b.Total.Consumed), Refunded: wholeTokens(b.Total.Refunded),
 	}
 }
 
@@ -138,7 +138,7 @@ func summaryOf(tenant string, a *bucket.Summary) wire.AgentSummary {
 	return wire.AgentSummary{
 		Agent: a.Agent, Tenant: tenant, Policy: a.Policy,
 		Level: wholeDown(a.Level), Limit: a.Limit / ratelimit.Token,
-		Consumed: whole(a.Total.Consumed), Refunded: whole(a.Total.Refunded),
+		Consumed: wholeTokens(a.Total.Consumed), Refunded: wholeTokens(a.Total.Refunded),
 	}
 }
 
@@ -183,7 +183,7 @@ func (s *Service) ranked(r telemetry.RankedAgent) (wire.AgentSummary, error) {
 	return wire.AgentSummary{
 		Agent: r.Name, Tenant: r.Tenant, Policy: v.Buckets[0].Policy.Name,
 		Level: wholeDown(level), Limit: size / ratelimit.Token,
-		Consumed: whole(v.Total.Consumed), Refunded: whole(v.Total.Refunded),
+		Consumed: wholeTokens(v.Total.Consumed), Refunded: wholeTokens(v.Total.Refunded),
 		Admitted: r.Used / ratelimit.Token, Denied: d.Count,
 	}, nil
 }
@@ -239,8 +239,8 @@ func (s *Service) DeleteAgent(ctx context.Context, tenant, agent string) error {
 	return s.Durably(ctx, wait, err)
 }
 
-// whole is µtok as whole tokens, rounded down and saturating.
-func whole(u crdt.Uint128) uint64 {
+// wholeTokens is µtok as whole tokens, rounded down and saturating.
+func wholeTokens(u crdt.Uint128) uint64 {
 	q := u.Div64(ratelimit.Token)
 	if q.Hi > 0 {
 		return math.MaxUint64
@@ -270,4 +270,25 @@ func perSecond(p *ratelimit.Policy) float64 {
 		return 0
 	}
 	return float64(p.RefillRate.Millionths()) / float64(p.IntervalSeconds.Millionths())
+}
+
+// Peek returns what a call would get now. It takes nothing and leaves no trace of the agent.
+func (s *Service) Peek(_ context.Context, q *ratelimit.Request) (ratelimit.Decision, error) {
+	if err := s.loaded(); err != nil {
+		return ratelimit.Decision{}, err
+	}
+	v, err := s.replica.Explain(s.Now(), q)
+	if err != nil {
+		return ratelimit.Decision{}, apiError(err)
+	}
+	if v.Plan != nil {
+		return v.Decision, nil
+	}
+	return v.Buckets[0].Decision, nil
+}
+
+// Peek is Service.Peek for any spelling of the agent's name.
+func (p Public) Peek(ctx context.Context, q *ratelimit.Request) (ratelimit.Decision, error) {
+	q.Agent = p.Spelling(q.Tenant, q.Agent)
+	return p.Service.Peek(ctx, q)
 }

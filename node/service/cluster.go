@@ -133,7 +133,8 @@ func (s *Service) lookup(name string) (replication.MemberInfo, error) {
 	case rank == forgetAlive:
 		return replication.MemberInfo{}, fmt.Errorf("%w: %s is alive: stop it first", api.ErrConflict, best[0].Name)
 	case len(best) > 1 && rank != forgetGone:
-		return replication.MemberInfo{}, fmt.Errorf("%w: %d members have the name %s: give the node id instead: %s", api.ErrConflict, len(best), name, s.candidates(best))
+		return replication.MemberInfo{},
+			fmt.Errorf("%w: %d members have the name %s: give the node id instead: %s", api.ErrConflict, len(best), name, s.candidates(best))
 	}
 	return best[0], nil
 }
@@ -156,7 +157,8 @@ func (s *Service) forgettable(m *replication.MemberInfo) int {
 	switch {
 	case m.Gone != "":
 		return forgetGone
-	case m.State == replication.PeerAlive && s.Unreachable(m.Run), m.State != replication.PeerAlive && m.State != replication.PeerLeft && s.Recent(m):
+	case m.State == replication.PeerAlive && s.Unreachable(m.Run),
+		m.State != replication.PeerAlive && m.State != replication.PeerLeft && s.Recent(m):
 		return forgetRecent
 	case m.Self, m.State == replication.PeerAlive:
 		return forgetAlive

@@ -17,7 +17,9 @@ func (s *Service) CorrectUsage(ctx context.Context, tenant string, ch api.UsageC
 	if err := s.loaded(); err != nil {
 		return wire.Correction{}, err
 	}
-	c, repeated, wait, err := s.replica.Billing.CorrectUsage(s.Now(), tenant, &billing.UsageChange{EventID: ch.EventID, Usage: ch.Usage, Reason: ch.Reason, By: ch.By})
+	c, repeated, wait, err := s.replica.Billing.CorrectUsage(s.Now(), tenant, &billing.UsageChange{
+		EventID: ch.EventID, Usage: ch.Usage, Reason: ch.Reason, By: ch.By,
+	})
 	if err := s.Durably(ctx, wait, err); err != nil {
 		return wire.Correction{}, err
 	}

@@ -13,7 +13,8 @@ import (
 // amountFields are the fields of a request with the amount of each unit.
 var amountFields = map[ratelimit.Unit]string{
 	ratelimit.Tokens: "tokens", ratelimit.Requests: "amounts.requests", ratelimit.Money: "amounts.money",
-	ratelimit.InputTokens: "amounts.input_tokens", ratelimit.CachedTokens: "amounts.cached_input_tokens", ratelimit.OutputTokens: "amounts.output_tokens",
+	ratelimit.InputTokens: "amounts.input_tokens", ratelimit.CachedTokens: "amounts.cached_input_tokens",
+	ratelimit.OutputTokens: "amounts.output_tokens",
 }
 
 // apiError says which field of a request, or which quota, an error of the replica is about. Other errors have their kind already.

@@ -52,21 +52,27 @@ func (s *Service) matches(tenant, agent string, state *wire.Agent) []wire.Policy
 		out = append(out, wire.PolicyMatch{Name: state.Policy.Name, InForce: true, Reason: "callers send this limit with their requests"})
 	}
 	for i := range list {
-		m := wire.PolicyMatch{Name: list[i].Name, Match: list[i].Match, InForce: i == 0 && !inline, Reason: "an earlier one of this list wins: a longer literal prefix, then fewer wildcards, then the smaller name"}
+		m := wire.PolicyMatch{
+			Name: list[i].Name, Match: list[i].Match, InForce: i == 0 && !inline,
+			Reason: "an earlier one of this list wins: a longer literal prefix, then fewer wildcards, then the smaller name",
+		}
 		switch {
 		case i == 0 && inline:
 			m.Reason = "it has allow_inline, so the limit that callers send replaces it"
 		case i == 0 && exact[0]:
 			m.Reason = "it is for just this name"
 		case i == 0:
-			m.Reason = "of the patterns that match, its literal prefix is the longest, then its wildcards are the fewest, then its name is the smallest"
+			m.Reason = "of the patterns that match, its literal prefix is the longest, then its wildcards are the fewest, " +
+				"then its name is the smallest"
 		case exact[0]:
 			m.Reason = "the policy for just this name wins over patterns"
 		}
 		out = append(out, m)
 	}
 	if len(out) == 0 {
-		out = append(out, wire.PolicyMatch{Name: state.Policy.Name, InForce: true, Reason: "no policy matches the name; this is the node's default"})
+		out = append(out, wire.PolicyMatch{
+			Name: state.Policy.Name, InForce: true, Reason: "no policy matches the name; this is the node's default",
+		})
 	}
 	return out
 }
@@ -114,7 +120,8 @@ func (s *Service) why(x *wire.Explanation, asked int64) []string {
 	case binds != nil && binds.Limit == 0:
 		say("Limit %s is 0: it denies every call until it is raised.", a.Binding)
 	case binds != nil:
-		say("Limit %s denies %s now: %s of %s%s left; it would pass %s.", a.Binding, askedText(asked), binds.Remaining, binds.Limit, unitText(binds.Unit), inText(binds.RetryAfterMS))
+		say("Limit %s denies %s now: %s of %s%s left; it would pass %s.", a.Binding, askedText(asked), binds.Remaining, binds.Limit,
+			unitText(binds.Unit), inText(binds.RetryAfterMS))
 	case len(a.Limits) > 0 && asked > 0 && a.WouldAllow != nil && *a.WouldAllow:
 		say("%s would pass now: none of %d limits denies them.", tokensText(asked), len(a.Limits))
 	case len(a.Limits) > 0:
@@ -124,7 +131,8 @@ func (s *Service) why(x *wire.Explanation, asked int64) []string {
 	case a.WouldAllow != nil && asked > a.Limit:
 		say("%s never pass: the bucket holds %d at most.", tokensText(asked), a.Limit)
 	case a.WouldAllow != nil:
-		say("%s would be denied now: %d of %d are in the bucket; they can be had %s.", tokensText(asked), a.Level, a.Limit, inText(a.RetryAfterMS))
+		say("%s would be denied now: %d of %d are in the bucket; they can be had %s.", tokensText(asked), a.Level, a.Limit,
+			inText(a.RetryAfterMS))
 	case a.Level >= 1:
 		say("The bucket holds %d of %d tokens: up to so many pass now.", a.Level, a.Limit)
 	default:
@@ -182,7 +190,8 @@ func policyText(x *wire.Explanation) string {
 // ignoredText says that callers sent a limit that did not count.
 func ignoredText(d *telemetry.Denial, a *wire.Agent) string {
 	p := ratelimit.CompileInline(d.IgnoredLimit).Policy
-	text := fmt.Sprintf("%d call%s sent a limit of %s, which this node ignored: a stored policy wins.", d.IgnoredLimits, plural(int(min(d.IgnoredLimits, 2))), capacityText(&p))
+	text := fmt.Sprintf("%d call%s sent a limit of %s, which this node ignored: a stored policy wins.", d.IgnoredLimits,
+		plural(int(min(d.IgnoredLimits, 2))), capacityText(&p))
 	if a.PolicySource == ratelimit.SourceInline {
 		return text + " None is stored now."
 	}
@@ -279,7 +288,8 @@ func viewText(a *wire.Agent) string {
 	}
 	text := fmt.Sprintf("Consumption of %d node%s is counted", len(nodes), plural(len(nodes)))
 	if a.OvershootBound > 0 {
-		return text + fmt.Sprintf("; the view of the others is %s old, and up to %s may have been admitted there unseen.", spanText(a.StalenessMS), tokensText(a.OvershootBound))
+		return text + fmt.Sprintf("; the view of the others is %s old, and up to %s may have been admitted there unseen.",
+			spanText(a.StalenessMS), tokensText(a.OvershootBound))
 	}
 	return text + "; nothing may have been admitted elsewhere unseen."
 }

@@ -76,7 +76,8 @@ func (s *Service) RotateGossipKey(_ context.Context, r wire.RotateGossipKey) (wi
 	s.rotating.Lock()
 	defer s.rotating.Unlock()
 	if absent := s.absent(); len(absent) > 0 && !r.WithoutAbsent {
-		return wire.GossipKeys{}, fmt.Errorf("%w: not reached: %s. They would be locked out, and need the new key in their gossip key file to come back; "+
+		return wire.GossipKeys{}, fmt.Errorf("%w: not reached: %s. They would be locked out, and need the new key in their gossip key file to "+
+			"come back; "+
 			"wait for them, forget them, or rotate without them (without_absent)", api.ErrConflict, strings.Join(absent, ", "))
 	}
 	if _, err := s.Membership().InstallKey(r.Key); err != nil {

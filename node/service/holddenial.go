@@ -25,7 +25,8 @@ func (s *Service) explainDenial(q *hold.Request, d *api.HoldDecision, needs func
 			continue
 		}
 		cause := causeOf(l, needs(l.Rule))
-		if worst == nil || slices.Index(causeOrder, cause) > slices.Index(causeOrder, d.Cause) || cause == d.Cause && l.RetryAfter > worst.RetryAfter {
+		if worst == nil || slices.Index(causeOrder, cause) > slices.Index(causeOrder, d.Cause) ||
+			cause == d.Cause && l.RetryAfter > worst.RetryAfter {
 			worst, d.Cause = l, cause
 		}
 	}

@@ -159,7 +159,9 @@ func (p *quote) price(input, output int64) {
 		return
 	}
 	u := rating.Usage{InputTokens: uint64(input), OutputTokens: uint64(output), Requests: uint64(max(c.Requests, 1))}
-	u.Units = rating.Units{Images: uint64(c.Images), Seconds: uint64(c.Seconds), Characters: uint64(c.Characters), Searches: uint64(c.Searches)}
+	u.Units = rating.Units{
+		Images: uint64(c.Images), Seconds: uint64(c.Seconds), Characters: uint64(c.Characters), Searches: uint64(c.Searches),
+	}
 	u.ServiceTier = c.ServiceTier
 	var err error
 	if p.strictMoney {

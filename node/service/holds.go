@@ -183,7 +183,9 @@ func (s *Service) ListHolds(_ context.Context, page api.Page, agent string) ([]w
 
 // withHold calls do, which works on a hold, and waits for the disk if the answer needs it. A patient call also waits for a
 // hold that another node has just opened and that has not arrived here yet.
-func (s *Service) withHold(ctx context.Context, tenant, text string, patient bool, do func(id hold.ID) (wait commit.Wait, err error)) error {
+func (s *Service) withHold(
+	ctx context.Context, tenant, text string, patient bool, do func(id hold.ID) (wait commit.Wait, err error),
+) error {
 	id, err := s.holdID(text)
 	if err != nil {
 		return err
@@ -239,7 +241,8 @@ func (s *Service) awaitHold(ctx context.Context, tenant string, id hold.ID, do f
 // holdPatience is how long a call waits for a hold from another node: a few flushes.
 const holdPatience = time.Second
 
-var errHoldOnItsWay = fmt.Errorf("%w: this node does not know the hold yet; repeat the call, or send it to the node that opened the hold", api.ErrUnavailable)
+var errHoldOnItsWay = fmt.Errorf("%w: this node does not know the hold yet; repeat the call, or send it to the node that opened the hold",
+	api.ErrUnavailable)
 
 // maxHoldsAwaited bounds the calls that wait for a hold, since callers may send invented IDs. A tenant gets at most half.
 const maxHoldsAwaited = 2048

@@ -82,7 +82,9 @@ func (s *Service) undo(q *ratelimit.Request, out *bucket.Outcome) (err error) {
 }
 
 // ConsumeBatch implements api.Limiter.
-func (s *Service) ConsumeBatch(ctx context.Context, qs []ratelimit.Request, atomic bool, once *api.Once, out []ratelimit.Decision) (binding int, err error) {
+func (s *Service) ConsumeBatch(
+	ctx context.Context, qs []ratelimit.Request, atomic bool, once *api.Once, out []ratelimit.Decision,
+) (binding int, err error) {
 	if err := s.loaded(); err != nil {
 		return -1, err
 	}

@@ -62,7 +62,9 @@ func (p Public) Consume(ctx context.Context, q *ratelimit.Request, once *api.Onc
 }
 
 // ConsumeBatch implements api.Limiter.
-func (p Public) ConsumeBatch(ctx context.Context, qs []ratelimit.Request, atomic bool, once *api.Once, out []ratelimit.Decision) (int, error) {
+func (p Public) ConsumeBatch(
+	ctx context.Context, qs []ratelimit.Request, atomic bool, once *api.Once, out []ratelimit.Decision,
+) (int, error) {
 	for i := range qs {
 		qs[i].Agent = p.Spelling(qs[i].Tenant, qs[i].Agent)
 	}

@@ -99,7 +99,8 @@ func (s *Service) newBill(q api.StatementQuery) (*bill, error) {
 		return nil, api.Invalid("from", "must not be after to")
 	}
 	b := &bill{query: q, days: days, at: make(map[wire.StatementItem]int), whole: wire.Statement{
-		Agent: q.Agent, From: dayText(days.From), To: dayText(days.To), Currency: s.replica.Billing.Currency(q.Tenant), Items: []wire.StatementItem{},
+		Agent: q.Agent, From: dayText(days.From), To: dayText(days.To), Currency: s.replica.Billing.Currency(q.Tenant),
+		Items: []wire.StatementItem{},
 	}}
 	if q.Zone != nil {
 		b.whole.Zone = q.Zone.String()
@@ -138,7 +139,9 @@ func (s *Service) addAgent(b *bill, agent string) error {
 }
 
 func statementDays(q api.StatementQuery, wall int64) (days billing.StatementRange) {
-	days.Breakdown = rating.Breakdown{Zone: cmp.Or(q.Zone, time.UTC), Sessions: q.GroupBy == api.GroupBySession, Tags: q.GroupBy == api.GroupByTag}
+	days.Breakdown = rating.Breakdown{
+		Zone: cmp.Or(q.Zone, time.UTC), Sessions: q.GroupBy == api.GroupBySession, Tags: q.GroupBy == api.GroupByTag,
+	}
 	if days.To = rating.DayIn(wall, days.Zone); !q.To.IsZero() {
 		days.To = rating.DayOf(q.To.UnixMilli())
 	}

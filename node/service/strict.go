@@ -38,7 +38,8 @@ func (s *Service) prepareStrict(ctx context.Context, p *ratelimit.Policy) error 
 			return fmt.Errorf("%w: %s", api.ErrUnavailable, suspendedText)
 		}
 		if len(missing) == 0 {
-			return fmt.Errorf("%w: a strict limit needs the agreement of all members, and this node does not reach a majority of them", api.ErrConflict)
+			return fmt.Errorf("%w: a strict limit needs the agreement of all members, and this node does not reach a majority of them",
+				api.ErrConflict)
 		}
 		names := make([]string, len(missing))
 		for i, id := range missing {

@@ -143,7 +143,8 @@ func (s *Service) AwaitTokens(
 		if lacksRights {
 			wait = 0
 		}
-		if ended || state.RetryAfter == ratelimit.Never || first && (state.Allowed || lacksRights) || s.replica.Buckets.StopOf(q.Tenant, q.Agent) != nil {
+		if ended || state.RetryAfter == ratelimit.Never || first && (state.Allowed || lacksRights) ||
+			s.replica.Buckets.StopOf(q.Tenant, q.Agent) != nil {
 			d, err := decide()
 			if err != nil || d.Allowed || d.Reason != "" || ended || d.RetryAfter > left {
 				return d, err

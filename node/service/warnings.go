@@ -83,7 +83,8 @@ func checkNew(w *wire.LimitWarning, have *keyvalue.Entry, found bool, wall, rese
 	if !found || have.Counter || json.Unmarshal(have.Value, &before) != nil {
 		return nil
 	}
-	same := before.Limit.Warned >= w.Limit.Warned && before.ResetsAt == w.ResetsAt && before.Limit.Limit == w.Limit.Limit && int64(before.At) >= reset
+	same := before.Limit.Warned >= w.Limit.Warned && before.ResetsAt == w.ResetsAt && before.Limit.Limit == w.Limit.Limit &&
+		int64(before.At) >= reset
 	if w.ResetsAt == 0 {
 		same = same && wall-int64(before.At) < warningAgain.Milliseconds()
 	}

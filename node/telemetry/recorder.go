@@ -43,7 +43,8 @@ const (
 func NewRecorder(r *Registry, topAgents int) *Recorder {
 	decisions := r.Counters("clawd_limiter_decisions_total", "Decisions by result.", "result", "allowed", "denied")
 	tokens := r.Counters("clawd_limiter_tokens_total", "Requested tokens by result.", "result", "allowed", "denied")
-	inline := r.Counters("clawd_limiter_inline_limits_total", "Calls with an inline limit, by whether it was applied.", "result", "applied", "ignored")
+	inline := r.Counters("clawd_limiter_inline_limits_total", "Calls with an inline limit, by whether it was applied.", "result", "applied",
+		"ignored")
 	return &Recorder{
 		Allowed: decisions.WithLabelValues("allowed"), Denied: decisions.WithLabelValues("denied"),
 		AllowedTokens: tokens.WithLabelValues("allowed"), DeniedTokens: tokens.WithLabelValues("denied"),
@@ -51,7 +52,8 @@ func NewRecorder(r *Registry, topAgents int) *Recorder {
 		LimitDenials: r.Counters("clawd_limiter_limit_denials_total", "Calls denied by one of multiple limits, by unit.", "unit",
 			ratelimit.Tokens.String(), ratelimit.Requests.String(), ratelimit.Money.String(), ratelimit.Concurrency.String(),
 			ratelimit.InputTokens.String(), ratelimit.CachedTokens.String(), ratelimit.OutputTokens.String()),
-		LimitEvents: r.Counters("clawd_limiter_limit_events_total", "Warnings, shadow denials, throttled and flagged calls of multiple limits.", "event",
+		LimitEvents: r.Counters("clawd_limiter_limit_events_total", "Warnings, shadow denials, throttled and flagged calls of multiple limits.",
+			"event",
 			LimitWarning, LimitFlagged, LimitThrottled, LimitShadowDenied),
 		InlineApplied: inline.WithLabelValues("applied"), InlineIgnored: inline.WithLabelValues("ignored"),
 

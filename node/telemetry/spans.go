@@ -118,13 +118,15 @@ func newSpanExporter(to sdktrace.SpanExporter, node, version string, sent, dropp
 	e.stopped, e.stop = context.WithCancel(context.Background())
 	about, _ := resource.New(context.Background(), // an error is about a malformed variable; the rest counts
 		resource.WithTelemetrySDK(),
-		resource.WithAttributes(attribute.String("service.name", "clawd"), attribute.String("service.instance.id", node), attribute.String("service.version", version)),
+		resource.WithAttributes(attribute.String("service.name", "clawd"), attribute.String("service.instance.id", node),
+			attribute.String("service.version", version)),
 		resource.WithFromEnv())
 	batches := []sdktrace.BatchSpanProcessorOption{sdktrace.WithMaxQueueSize(spanQueue)}
 	if os.Getenv("OTEL_BSP_SCHEDULE_DELAY") == "" {
 		batches = append(batches, sdktrace.WithBatchTimeout(spanInterval))
 	}
-	e.provider = sdktrace.NewTracerProvider(sdktrace.WithResource(about), sdktrace.WithIDGenerator(givenIDs{}), sdktrace.WithBatcher(e, batches...))
+	e.provider = sdktrace.NewTracerProvider(sdktrace.WithResource(about), sdktrace.WithIDGenerator(givenIDs{}),
+		sdktrace.WithBatcher(e, batches...))
 	e.tracer = e.provider.Tracer("clawd", trace.WithInstrumentationVersion(version))
 	return e
 }
@@ -139,7 +141,8 @@ func (e *SpanExporter) Finished(s api.Span) {
 	parent := trace.NewSpanContext(trace.SpanContextConfig{TraceID: s.Trace, SpanID: s.Parent, TraceFlags: trace.FlagsSampled, Remote: true})
 	ctx := trace.ContextWithSpanContext(context.WithValue(context.Background(), givenIDs{}, trace.SpanID(s.ID)), parent)
 	attributes := []attribute.KeyValue{
-		attribute.String("http.request.method", s.Method), attribute.String("http.route", s.Route), attribute.Int("http.response.status_code", s.Status),
+		attribute.String("http.request.method", s.Method), attribute.String("http.route", s.Route),
+		attribute.Int("http.response.status_code", s.Status),
 	}
 	if s.RequestID != "" {
 		attributes = append(attributes, attribute.String("clawd.request_id", s.RequestID))

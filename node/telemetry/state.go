@@ -100,43 +100,97 @@ func newStateCollector(s *State) *stateCollector {
 
 func replicaNumbers() []number {
 	return []number{
-		gaugeOf("clawd_replica_hot_cells", "Buckets and counters in memory.", func(s *scrape) float64 { return float64(s.replica.Buckets.Resident) }),
-		gaugeOf("clawd_replica_dirty_cells", "Buckets and counters waiting for a flush.", func(s *scrape) float64 { return float64(s.replica.Buckets.Dirty) }),
-		gaugeOf("clawd_replica_staleness_seconds", "Maximum time since the last update from an active peer.", func(s *scrape) float64 { return s.replica.Buckets.Staleness.Seconds() }),
-		gaugeOf("clawd_replica_overshoot_bound_tokens", "Maximum number of tokens that peers may have admitted without this node knowing, for the busiest agents.", func(s *scrape) float64 { return float64(s.overshoot) / ratelimit.Token }),
-		gaugeOf("clawd_durability_degraded", "1 while changes are stored in memory only.", func(s *scrape) float64 { return oneIf(s.memoryOnly) }),
-		counterOf("clawd_replica_recovered_tokens_total", "Tokens charged at the start because a crash may have lost their consumption.", func(s *scrape) float64 { return float64(s.replica.Buckets.Recovered) / ratelimit.Token }),
+		gaugeOf("clawd_replica_hot_cells", "Buckets and counters in memory.", func(s *scrape) float64 {
+			return float64(s.replica.Buckets.Resident)
+		}),
+		gaugeOf("clawd_replica_dirty_cells", "Buckets and counters waiting for a flush.", func(s *scrape) float64 {
+			return float64(s.replica.Buckets.Dirty)
+		}),
+		gaugeOf("clawd_replica_staleness_seconds", "Maximum time since the last update from an active peer.", func(s *scrape) float64 {
+			return s.replica.Buckets.Staleness.Seconds()
+		}),
+		gaugeOf("clawd_replica_overshoot_bound_tokens", "Maximum number of tokens that peers may have admitted without this node knowing, "+
+			"for the busiest agents.", func(s *scrape) float64 { return float64(s.overshoot) / ratelimit.Token }),
+		gaugeOf("clawd_durability_degraded", "1 while changes are stored in memory only.", func(s *scrape) float64 {
+			return oneIf(s.memoryOnly)
+		}),
+		counterOf("clawd_replica_recovered_tokens_total", "Tokens charged at the start because a crash may have lost their consumption.",
+			func(s *scrape) float64 { return float64(s.replica.Buckets.Recovered) / ratelimit.Token }),
 		counterOf("clawd_merge_pages_total", "Merged pages.", func(s *scrape) float64 { return float64(s.replica.Peers.Pages) }),
-		counterOf("clawd_merge_rows_total", "Merged rows with new consumption.", func(s *scrape) float64 { return float64(s.replica.Buckets.Merged) }),
-		counterOf("clawd_merge_registers_total", "Registers written or merged with a new version.", func(s *scrape) float64 { return float64(s.replica.Registers.Written) }),
-		counterOf("clawd_merge_implausible_rows_total", "Merged rows that grew by more than their bucket can have granted.", func(s *scrape) float64 { return float64(s.replica.Buckets.Implausible) }),
-		counterOf("clawd_merge_echoes_total", "Forged pages: they contain more of this run than it wrote.", func(s *scrape) float64 { return float64(s.replica.Peers.Echoes) }),
-		counterOf("clawd_replica_births_total", "Rows of this run that started with a new birth after an idle time.", func(s *scrape) float64 { return float64(s.replica.Buckets.Births) }),
-		counterOf("clawd_replica_collected_rows_total", "Deleted rows: idle ones, and those of collected runs.", func(s *scrape) float64 { return float64(s.replica.Buckets.Collected) }),
-		counterOf("clawd_replica_evicted_cells_total", "Buckets and counters evicted from memory.", func(s *scrape) float64 { return float64(s.replica.Buckets.Evicted) }),
-		counterOf("clawd_usage_events_total", "Usage events billed on this node.", func(s *scrape) float64 { return float64(s.replica.Billing.Events) }),
-		counterOf("clawd_usage_duplicates_total", "Repeated usage events.", func(s *scrape) float64 { return float64(s.replica.Billing.Duplicates) }),
+		counterOf("clawd_merge_rows_total", "Merged rows with new consumption.", func(s *scrape) float64 {
+			return float64(s.replica.Buckets.Merged)
+		}),
+		counterOf("clawd_merge_registers_total", "Registers written or merged with a new version.", func(s *scrape) float64 {
+			return float64(s.replica.Registers.Written)
+		}),
+		counterOf("clawd_merge_implausible_rows_total", "Merged rows that grew by more than their bucket can have granted.",
+			func(s *scrape) float64 { return float64(s.replica.Buckets.Implausible) }),
+		counterOf("clawd_merge_echoes_total", "Forged pages: they contain more of this run than it wrote.", func(s *scrape) float64 {
+			return float64(s.replica.Peers.Echoes)
+		}),
+		counterOf("clawd_replica_births_total", "Rows of this run that started with a new birth after an idle time.", func(s *scrape) float64 {
+			return float64(s.replica.Buckets.Births)
+		}),
+		counterOf("clawd_replica_collected_rows_total", "Deleted rows: idle ones, and those of collected runs.", func(s *scrape) float64 {
+			return float64(s.replica.Buckets.Collected)
+		}),
+		counterOf("clawd_replica_evicted_cells_total", "Buckets and counters evicted from memory.", func(s *scrape) float64 {
+			return float64(s.replica.Buckets.Evicted)
+		}),
+		counterOf("clawd_usage_events_total", "Usage events billed on this node.", func(s *scrape) float64 {
+			return float64(s.replica.Billing.Events)
+		}),
+		counterOf("clawd_usage_duplicates_total", "Repeated usage events.", func(s *scrape) float64 {
+			return float64(s.replica.Billing.Duplicates)
+		}),
 		counterOf("clawd_usage_unpriced_total", "Usage events that had no price when they were recorded.",
 			func(s *scrape) float64 { return float64(s.replica.Billing.Unpriced) }),
-		counterOf("clawd_usage_conflicts_total", "Usage events rejected because their ID was billed with different contents.", func(s *scrape) float64 { return float64(s.replica.Billing.Conflicts) }),
-		counterOf("clawd_usage_corrections_total", "Charges reversed or applied again, because another node had billed the same event.", func(s *scrape) float64 { return float64(s.replica.Billing.Corrected) }),
-		gaugeOf("clawd_rights_part_ratio", "Part of each strict refilling limit that this node has.", func(s *scrape) float64 { return s.rights.Part }),
-		gaugeOf("clawd_rights_awaited_nodes", "Members for which a new division of the strict limits waits.", func(s *scrape) float64 { return float64(s.rights.Awaited) }),
-		counterOf("clawd_rights_unreachable_denials_total", "Denials by strict limits while a node with rights did not answer.", func(s *scrape) float64 { return float64(s.replica.Buckets.DeniedElsewhere) }),
-		counterOf("clawd_rights_closed_denials_total", "Denials by strict limits that this node may not use.", func(s *scrape) float64 { return float64(s.replica.Buckets.DeniedNoRights) }),
+		counterOf("clawd_usage_conflicts_total", "Usage events rejected because their ID was billed with different contents.",
+			func(s *scrape) float64 { return float64(s.replica.Billing.Conflicts) }),
+		counterOf("clawd_usage_corrections_total", "Charges reversed or applied again, because another node had billed the same event.",
+			func(s *scrape) float64 { return float64(s.replica.Billing.Corrected) }),
+		gaugeOf("clawd_rights_part_ratio", "Part of each strict refilling limit that this node has.", func(s *scrape) float64 {
+			return s.rights.Part
+		}),
+		gaugeOf("clawd_rights_awaited_nodes", "Members for which a new division of the strict limits waits.", func(s *scrape) float64 {
+			return float64(s.rights.Awaited)
+		}),
+		counterOf("clawd_rights_unreachable_denials_total", "Denials by strict limits while a node with rights did not answer.",
+			func(s *scrape) float64 { return float64(s.replica.Buckets.DeniedElsewhere) }),
+		counterOf("clawd_rights_closed_denials_total", "Denials by strict limits that this node may not use.", func(s *scrape) float64 {
+			return float64(s.replica.Buckets.DeniedNoRights)
+		}),
 		gaugeOf("clawd_holds_open", "Open holds of all nodes.", func(s *scrape) float64 { return float64(s.replica.Holds.Open) }),
 		gaugeOf("clawd_holds_ended", "Ended holds in memory.", func(s *scrape) float64 { return float64(s.replica.Holds.Ended) }),
 		counterOf("clawd_holds_opened_total", "Holds opened on this node.", func(s *scrape) float64 { return float64(s.replica.Holds.Opened) }),
-		counterOf("clawd_holds_settled_total", "Holds settled on this node.", func(s *scrape) float64 { return float64(s.replica.Holds.Settled) }),
-		counterOf("clawd_holds_cancelled_total", "Holds cancelled on this node.", func(s *scrape) float64 { return float64(s.replica.Holds.Cancelled) }),
-		counterOf("clawd_hold_overrun_tokens_total", "Tokens charged by settlements above the held amount.", func(s *scrape) float64 { return float64(s.replica.Holds.Overrun) / ratelimit.Token }),
-		counterOf("clawd_hold_conflicts_total", "Holds that two nodes closed differently; the greater amount counts.", func(s *scrape) float64 { return float64(s.replica.Holds.Conflicts) }),
-		counterOf("clawd_hold_corrections_total", "Holds corrected by this node, because several nodes settled them or a node was lost.", func(s *scrape) float64 { return float64(s.replica.Holds.Corrected) }),
-		counterOf("clawd_idempotency_kept_total", "Calls with an idempotency key that took effect on this node.", func(s *scrape) float64 { return float64(s.replica.Calls.Kept) }),
-		counterOf("clawd_idempotency_replayed_total", "Repeated calls that got the response of the first call.", func(s *scrape) float64 { return float64(s.replica.Calls.Replayed) }),
-		counterOf("clawd_idempotency_corrections_total", "Calls reversed or applied again, because another node had accepted the same idempotency key.", func(s *scrape) float64 { return float64(s.replica.Calls.Corrected) }),
-		counterOf("clawd_replica_released_shares_total", "Shares of failed peers that this node has taken over.", func(s *scrape) float64 { return float64(s.replica.Peers.Releases) }),
-		counterOf("clawd_replica_unreadable_registers_total", "Registers that this version cannot read.", func(s *scrape) float64 { return float64(s.replica.Registers.Unreadable) }),
+		counterOf("clawd_holds_settled_total", "Holds settled on this node.", func(s *scrape) float64 {
+			return float64(s.replica.Holds.Settled)
+		}),
+		counterOf("clawd_holds_cancelled_total", "Holds cancelled on this node.", func(s *scrape) float64 {
+			return float64(s.replica.Holds.Cancelled)
+		}),
+		counterOf("clawd_hold_overrun_tokens_total", "Tokens charged by settlements above the held amount.", func(s *scrape) float64 {
+			return float64(s.replica.Holds.Overrun) / ratelimit.Token
+		}),
+		counterOf("clawd_hold_conflicts_total", "Holds that two nodes closed differently; the greater amount counts.", func(s *scrape) float64 {
+			return float64(s.replica.Holds.Conflicts)
+		}),
+		counterOf("clawd_hold_corrections_total", "Holds corrected by this node, because several nodes settled them or a node was lost.",
+			func(s *scrape) float64 { return float64(s.replica.Holds.Corrected) }),
+		counterOf("clawd_idempotency_kept_total", "Calls with an idempotency key that took effect on this node.", func(s *scrape) float64 {
+			return float64(s.replica.Calls.Kept)
+		}),
+		counterOf("clawd_idempotency_replayed_total", "Repeated calls that got the response of the first call.", func(s *scrape) float64 {
+			return float64(s.replica.Calls.Replayed)
+		}),
+		counterOf("clawd_idempotency_corrections_total", "Calls reversed or applied again, because another node had accepted the same "+
+			"idempotency key.", func(s *scrape) float64 { return float64(s.replica.Calls.Corrected) }),
+		counterOf("clawd_replica_released_shares_total", "Shares of failed peers that this node has taken over.", func(s *scrape) float64 {
+			return float64(s.replica.Peers.Releases)
+		}),
+		counterOf("clawd_replica_unreadable_registers_total", "Registers that this version cannot read.", func(s *scrape) float64 {
+			return float64(s.replica.Registers.Unreadable)
+		}),
 	}
 }
 
@@ -144,12 +198,20 @@ func storeNumbers() []number {
 	return []number{
 		gaugeOf("clawd_storage_disk_bytes", "Size of all files of the store.", func(s *scrape) float64 { return float64(s.store.DiskBytes) }),
 		gaugeOf("clawd_storage_wal_bytes", "Size of the write-ahead log.", func(s *scrape) float64 { return float64(s.store.WALBytes) }),
-		counterOf("clawd_storage_wal_written_bytes_total", "Bytes written to the write-ahead log.", func(s *scrape) float64 { return float64(s.store.WALWritten) }),
+		counterOf("clawd_storage_wal_written_bytes_total", "Bytes written to the write-ahead log.", func(s *scrape) float64 {
+			return float64(s.store.WALWritten)
+		}),
 		gaugeOf("clawd_storage_memtable_bytes", "Size of the memtables.", func(s *scrape) float64 { return float64(s.store.MemTableBytes) }),
 		gaugeOf("clawd_storage_l0_files", "Files in level 0.", func(s *scrape) float64 { return float64(s.store.L0Files) }),
-		gaugeOf("clawd_storage_l0_sublevels", "Sublevels of level 0; writes stall at 24.", func(s *scrape) float64 { return float64(s.store.L0Sublevels) }),
-		gaugeOf("clawd_storage_read_amplification", "Maximum number of tables per read.", func(s *scrape) float64 { return float64(s.store.ReadAmp) }),
-		gaugeOf("clawd_storage_compaction_debt_bytes", "Estimated number of bytes to compact.", func(s *scrape) float64 { return float64(s.store.CompactionDebt) }),
+		gaugeOf("clawd_storage_l0_sublevels", "Sublevels of level 0; writes stall at 24.", func(s *scrape) float64 {
+			return float64(s.store.L0Sublevels)
+		}),
+		gaugeOf("clawd_storage_read_amplification", "Maximum number of tables per read.", func(s *scrape) float64 {
+			return float64(s.store.ReadAmp)
+		}),
+		gaugeOf("clawd_storage_compaction_debt_bytes", "Estimated number of bytes to compact.", func(s *scrape) float64 {
+			return float64(s.store.CompactionDebt)
+		}),
 		counterOf("clawd_storage_compactions_total", "Compactions done.", func(s *scrape) float64 { return float64(s.store.Compactions) }),
 		counterOf("clawd_storage_memtable_flushes_total", "Flushed memtables.", func(s *scrape) float64 { return float64(s.store.Flushes) }),
 		gaugeOf("clawd_storage_cache_bytes", "Size of the block cache.", func(s *scrape) float64 { return float64(s.store.CacheBytes) }),
@@ -157,9 +219,14 @@ func storeNumbers() []number {
 		counterOf("clawd_storage_cache_misses_total", "Block cache misses.", func(s *scrape) float64 { return float64(s.store.CacheMisses) }),
 		gaugeOf("clawd_storage_views", "Open snapshots.", func(s *scrape) float64 { return float64(s.store.Snapshots) }),
 		counterOf("clawd_storage_write_stalls_total", "Write stalls.", func(s *scrape) float64 { return float64(s.store.Stalls) }),
-		counterOf("clawd_storage_write_stall_seconds_total", "Time in write stalls.", func(s *scrape) float64 { return s.store.StallTime.Seconds() }),
-		counterOf("clawd_storage_slow_writes_total", "File operations that took more than 5 s.", func(s *scrape) float64 { return float64(s.store.SlowWrites) }),
-		counterOf("clawd_storage_background_errors_total", "Failed Pebble flushes and compactions, which are repeated.", func(s *scrape) float64 { return float64(s.store.BackgroundFails) }),
+		counterOf("clawd_storage_write_stall_seconds_total", "Time in write stalls.", func(s *scrape) float64 {
+			return s.store.StallTime.Seconds()
+		}),
+		counterOf("clawd_storage_slow_writes_total", "File operations that took more than 5 s.", func(s *scrape) float64 {
+			return float64(s.store.SlowWrites)
+		}),
+		counterOf("clawd_storage_background_errors_total", "Failed Pebble flushes and compactions, which are repeated.",
+			func(s *scrape) float64 { return float64(s.store.BackgroundFails) }),
 	}
 }
 
@@ -177,7 +244,10 @@ func (c *stateCollector) Describe(ch chan<- *prometheus.Desc) {
 func (c *stateCollector) Collect(ch chan<- prometheus.Metric) {
 	now := c.state.Now()
 	bound, _ := c.state.overshoot(now)
-	s := scrape{replica: c.state.Replica.Stats(now), rights: c.state.Replica.Rights.Stats(), store: c.state.Store.Metrics(), overshoot: bound, memoryOnly: c.state.Health.IsDegraded(health.ReasonFlush)}
+	s := scrape{
+		replica: c.state.Replica.Stats(now), rights: c.state.Replica.Rights.Stats(), store: c.state.Store.Metrics(), overshoot: bound,
+		memoryOnly: c.state.Health.IsDegraded(health.ReasonFlush),
+	}
 	for _, x := range c.numbers {
 		ch <- prometheus.MustNewConstMetric(x.desc, x.kind, x.value(&s))
 	}

@@ -143,7 +143,8 @@ type oneTenant struct {
 }
 
 var (
-	oneTenantTokens   = prometheus.NewDesc("openclaw_tokens_used_total", "Tokens used at this node, for the tenant's agents among the busiest.", []string{"agent_id"}, nil)
+	oneTenantTokens = prometheus.NewDesc("openclaw_tokens_used_total",
+		"Tokens used at this node, for the tenant's agents among the busiest.", []string{"agent_id"}, nil)
 	oneTenantRefused  = prometheus.NewDesc("clawd_tenant_refused_total", "Requests rejected by a quota of the tenant.", []string{"quota"}, nil)
 	oneTenantQuota    = prometheus.NewDesc("clawd_tenant_quota", "Quotas of the tenant.", []string{"quota"}, nil)
 	oneTenantUsed     = prometheus.NewDesc("clawd_tenant_quota_used", "Used part of the quotas.", []string{"quota"}, nil)

@@ -99,7 +99,10 @@ func (s *topShard) add(hash uint64, tenant, agent string, amount int64) {
 	n := len(s.entries)
 	s.entries = s.entries[:n+1]
 	e := &s.entries[n]
-	*e = topEntry{hash: hash, tenant: len(tenant), name: append(append(e.name[:0], tenant...), agent...), count: s.evicted + uint64(amount), gain: uint64(amount)}
+	*e = topEntry{
+		hash: hash, tenant: len(tenant), name: append(append(e.name[:0], tenant...), agent...), count: s.evicted + uint64(amount),
+		gain: uint64(amount),
+	}
 	s.at[hash] = int32(n)
 }
 

@@ -52,7 +52,8 @@ func (e Endpoint) Validate() error {
 func (e Endpoint) key() ([]byte, error) {
 	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(e.Secret, "whsec_"))
 	if err != nil || len(key) < minKeyBytes {
-		return nil, fmt.Errorf("webhook-url needs a webhook-secret-file with at least %d bytes in base64, as 'openssl rand -base64 32' prints them", minKeyBytes)
+		return nil, fmt.Errorf("webhook-url needs a webhook-secret-file with at least %d bytes in base64, "+
+			"as 'openssl rand -base64 32' prints them", minKeyBytes)
 	}
 	return key, nil
 }
@@ -67,7 +68,9 @@ func sign(key []byte, id, timestamp string, body []byte) string {
 // newClient returns a client that uses no proxy and follows no redirect: both would reach addresses that nobody checked.
 func (e Endpoint) newClient() *http.Client {
 	return &http.Client{
-		Transport:     &http.Transport{DialContext: newDialer(e.AllowPrivate).DialContext, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10},
+		Transport: &http.Transport{
+			DialContext: newDialer(e.AllowPrivate).DialContext, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10,
+		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Timeout:       requestTimeout,
 	}

@@ -81,7 +81,9 @@ func (l *limiter) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 		return &sidecar.Denial{Message: message, Wait: time.Second}, nil
 	case l.mode == Local:
 		if ok, wait := l.local.take(h.Agent, h.Tokens, time.Now()); !ok {
-			return &sidecar.Denial{Message: "clawd cannot be reached, and " + h.Agent + " has no budget left for the time without it", Wait: wait}, nil
+			return &sidecar.Denial{
+				Message: "clawd cannot be reached, and " + h.Agent + " has no budget left for the time without it", Wait: wait,
+			}, nil
 		}
 	}
 	return nil, nil

@@ -65,7 +65,8 @@ func (o *Options) Validate() error {
 	case o.TLS != listener.TLSFiles{} && (o.TLS.Cert == "" || o.TLS.Key == ""):
 		return errors.New("TLS needs a certificate and its key: set --tls-cert-file and --tls-key-file")
 	case !network.IsLoopback(host) && o.TLS.ClientCA == "" && !o.Insecure:
-		return fmt.Errorf("%q listens beyond loopback and nothing authenticates its callers: use a loopback address, --tls-client-ca-file, or --insecure", o.Addr)
+		return fmt.Errorf("%q listens beyond loopback and nothing authenticates its callers: use a loopback address, --tls-client-ca-file, "+
+			"or --insecure", o.Addr)
 	case o.OnUnavailable != "" && o.OnUnavailable != Local && o.OnUnavailable != Deny && o.OnUnavailable != Allow:
 		return fmt.Errorf("invalid mode %q: use local, deny or allow", o.OnUnavailable)
 	}

@@ -126,7 +126,9 @@ func (s *Sidecar) listen(ctx context.Context, name string, addr *string, most in
 		ConstLabels: prometheus.Labels{"listener": name, "bound": "total"},
 	})
 	s.registry.MustRegister(refused)
-	return connlimit.New(l, connlimit.Options{Bounds: connlimit.Bounds{Total: most}, Refused: func(net.Addr, bool) { refused.Inc() }}), hosts, nil
+	return connlimit.New(l, connlimit.Options{
+		Bounds: connlimit.Bounds{Total: most}, Refused: func(net.Addr, bool) { refused.Inc() },
+	}), hosts, nil
 }
 
 func (s *Sidecar) serving(most int) listener.Options {

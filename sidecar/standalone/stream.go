@@ -28,7 +28,8 @@ type stream struct {
 func startStream(o *Options, registry prometheus.Registerer, group *task.Group) *stream {
 	s := &stream{client: o.Client, log: o.Logger}
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "clawd_sidecar_stream_open", Help: "1 while the sidecar has a hold stream to a node, 0 while it sends a request for each hold and settlement.",
+		Name: "clawd_sidecar_stream_open",
+		Help: "1 while the sidecar has a hold stream to a node, 0 while it sends a request for each hold and settlement.",
 	}, func() float64 {
 		if s.open.Load() == nil {
 			return 0

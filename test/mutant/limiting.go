@@ -43,7 +43,7 @@ var limiting = []Mutant{
 	{
 		Name:   "budgetrate",
 		Why:    "a mark on a budget is raised by what something that is refilled gets in a second",
-		Edits:  []Edit{{"node/bucket.reserveStep", "if !p.Unfolded {", "{"}},
+		Edits:  []Edit{{"node/bucket.reserveStep", "if !p.CountsOnly {", "{"}},
 		Breaks: []string{"I10"},
 	},
 	{

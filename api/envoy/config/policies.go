@@ -20,7 +20,8 @@ var units = map[string]struct {
 	window  ratelimit.CalendarUnit
 }{
 	"second": {seconds: 1}, "minute": {seconds: 60}, "year": {seconds: 365 * 86400},
-	"hour": {window: ratelimit.Hourly}, "day": {window: ratelimit.Daily}, "week": {window: ratelimit.Weekly}, "month": {window: ratelimit.Monthly},
+	"hour": {window: ratelimit.Hourly}, "day": {window: ratelimit.Daily}, "week": {window: ratelimit.Weekly},
+	"month": {window: ratelimit.Monthly},
 }
 
 // Translate returns the policies for some files, each named by its pattern. An error is about a file that is not valid.
@@ -56,7 +57,9 @@ type translator struct {
 func (t *translator) full() bool { return len(t.taken) > maxRules }
 
 func (t *translator) unsupported(d *rule, format string, args ...any) {
-	t.remarks = append(t.remarks, Remark{Error: document.Error{File: d.file, Line: d.line, Field: "the descriptor", Reason: fmt.Sprintf(format, args...)}})
+	t.remarks = append(t.remarks, Remark{
+		Error: document.Error{File: d.file, Line: d.line, Field: "the descriptor", Reason: fmt.Sprintf(format, args...)},
+	})
 }
 
 func (t *translator) domain(domain *rule) {

@@ -74,7 +74,9 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	written, err := pageOf(string(page), map[string]string{"measured": measuredTable(m), "adaptive": adaptiveTable(s, v)}, func(command string) (string, error) {
+	written, err := pageOf(string(page), map[string]string{
+		"measured": measuredTable(m), "adaptive": adaptiveTable(s, v),
+	}, func(command string) (string, error) {
 		out, err := exec.CommandContext(ctx, "bash", "-c", command).Output()
 		return string(out), err
 	})
@@ -141,7 +143,8 @@ type virtual struct {
 func replayed(ctx context.Context, clawd string) (v map[string]virtual, err error) {
 	v = map[string]virtual{}
 	for _, policy := range []string{"static", "adaptive"} {
-		out, err := exec.CommandContext(ctx, clawd, "replay", "--world", "surge", "--pool-capacity", "28000", "--max-queue-delay", "50ms", "--policy", policy, "--json").Output()
+		out, err := exec.CommandContext(ctx, clawd, "replay", "--world", "surge", "--pool-capacity", "28000", "--max-queue-delay", "50ms",
+			"--policy", policy, "--json").Output()
 		if err != nil {
 			return nil, fmt.Errorf("clawd replay: %w", err)
 		}
