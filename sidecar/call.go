@@ -208,7 +208,10 @@ func (c *call) borrow(r *http.Request, e *endpoint, shown presented, hasKey bool
 	case c.to.credential == nil:
 	case hasKey && (e.cost == metered || e.cost == free):
 		dropCredentials(r)
-		c.lentIn = cmp.Or(shown.header, e.keyHeader, c.to.dialect.keyHeader, authorization)
+		if e.cost == free { // several interfaces have the same routes for models and files
+			e.keyHeader = cmp.Or(e.keyHeader, c.to.dialect.keyHeader)
+		}
+		c.lentIn = cmp.Or(shown.header, e.keyHeader, authorization)
 	case shown.own:
 	case hasKey:
 		return errNotLent

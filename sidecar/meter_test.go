@@ -112,3 +112,15 @@ func BenchmarkReadCall(b *testing.B) {
 		}
 	}
 }
+
+func TestMembersThatOnlySomeServersReadDoNotLowerTheBound(t *testing.T) {
+	if c := parseRequest("/v1/chat/completions", []byte(`{"n_predict":1}`)).call; c.MaxOutputTokens != 0 || c.Unbounded == "" {
+		t.Errorf("n_predict: got %+v", c)
+	}
+	for _, modalities := range []string{`["TEXT","AUDIO"]`, `"audio"`, `[3]`} {
+		body := `{"generationConfig":{"responseModalities":` + modalities + `}}`
+		if c := parseRequest("/v1/models/m:generateContent", []byte(body)).call; !c.Audio {
+			t.Errorf("%s: got %+v", modalities, c)
+		}
+	}
+}

@@ -158,8 +158,12 @@ func (r *request) readCompletionMembers(other func(name []byte)) {
 		case "stream_options":
 			hasOptions = true
 			r.readStreamOptions()
-		case "max_tokens", "n_predict":
+		case "max_tokens":
 			r.readMaximum()
+		case "n_predict":
+			if r.present() {
+				r.unbounded("n_predict overrides the maximum on some servers, and others ignore it: use max_tokens")
+			}
 		case "n", "N", "n_cmpl":
 			r.readChoices()
 		default:
@@ -220,12 +224,15 @@ func (r *request) readStreamOptions() {
 
 // readModalities reads the kinds of output that a request asks for.
 func (r *request) readModalities() {
-	r.s.array(func() {
-		switch kind := r.s.text(); {
-		case bytes.EqualFold(kind, []byte("audio")):
+	r.oneOrMany(func() {
+		switch strings.ToLower(string(r.s.skip())) {
+		case "null", `"text"`:
+		case `"audio"`:
 			r.call.Audio = true
-		case !bytes.EqualFold(kind, []byte("text")):
+		case `"image"`:
 			r.call.ImageTokens = true
+		default: // Gemini also accepts numbers
+			r.call.Audio, r.call.ImageTokens = true, true
 		}
 	})
 }
