@@ -10,13 +10,13 @@ import (
 )
 
 // envKeyFile names the default of --api-key-file.
-const envKeyFile = "CLAWD_API_KEY_FILE"
+const envKeyFile = "OPENCLAW_API_KEY_FILE"
 
 func (c *cli) registerKeyFile(f *pflag.FlagSet) {
 	f.StringVar(&c.keyFile, "api-key-file", "", "file whose first key is used instead of OPENCLAW_API_KEY ("+envKeyFile+")")
 }
 
-// key returns the API key of a command: that of --api-key-file, of OPENCLAW_API_KEY, or of the file in CLAWD_API_KEY_FILE.
+// key returns the API key of a command: that of --api-key-file, of OPENCLAW_API_KEY, or of the file in OPENCLAW_API_KEY_FILE.
 // The file has the format of --admin-key-file.
 func (c *cli) key() (string, error) {
 	path := c.keyFile

@@ -57,14 +57,16 @@ def pods() -> set[str]:
 
 def settled(nodes: int, policies: set[str]) -> None:
     """All nodes are members, and have these policies and the consumption from before."""
+
+    def agrees(pod: int) -> bool:
+        states = [member["state"] for member in clawd("members", pod)["members"] if member["state"] != "left"]
+        names = {policy["name"] for policy in clawd("policy list", pod)["policies"]}
+        seen = (states, names, clawd("peek bot-1", pod)["consumed"])
+        (WORK / "logs/settled").write_text(f"clawd-{pod}: {seen}")
+        return seen == (["ready"] * nodes, policies, 700)
+
     for pod in range(nodes):
-        cluster.until(
-            f"clawd-{pod} has {nodes} members", lambda pod=pod: [m["state"] for m in clawd("members", pod)["members"]] == ["ready"] * nodes
-        )
-        cluster.until(f"clawd-{pod} has the consumption", lambda pod=pod: clawd("peek bot-1", pod)["consumed"] == 700)
-        cluster.until(
-            f"clawd-{pod} has {policies}", lambda pod=pod: {policy["name"] for policy in clawd("policy list", pod)["items"]} == policies
-        )
+        cluster.until(f"clawd-{pod} has {nodes} members, {policies} and the consumption", lambda pod=pod: agrees(pod))
 
 
 def admit(template: dict[str, Any], fails_with: str = "") -> None:

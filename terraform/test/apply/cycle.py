@@ -11,14 +11,14 @@ import subprocess
 import sys
 import time
 from typing import Any
-from unittest import mock
 
+import cloud
 import yaml
 
 ROOT = pathlib.Path.cwd()
 WORK, TERRAFORM, PROVIDER, AWS = map(pathlib.Path, sys.argv[1:])
 EXAMPLE = WORK / "terraform/examples/quickstart"
-ZONES = [mock.REGION + letter for letter in "abc"]
+ZONES = [cloud.REGION + letter for letter in "abc"]
 POLICY = {"name": "bots", "match": "bot-*", "capacity": 500, "refill_rate": 500, "interval_seconds": 3600}
 STARTED = time.monotonic()
 passed = 0
@@ -38,8 +38,8 @@ def terraform(*args: str, fails_with: str = "") -> str:
     # The proxy catches the endpoints that the provider prefixes with an account.
     environment = {
         **os.environ,
-        **mock.ENVIRONMENT,
-        "HTTP_PROXY": mock.URL,
+        **cloud.ENVIRONMENT,
+        "HTTP_PROXY": cloud.URL,
         "CHECKPOINT_DISABLE": "1",
         "TF_CLI_CONFIG_FILE": f"{WORK}/terraform.rc",
     }
@@ -61,16 +61,16 @@ def output(name: str) -> Any:
 
 
 def group() -> dict[str, Any]:
-    [found] = mock.client("autoscaling").describe_auto_scaling_groups()["AutoScalingGroups"]
+    [found] = cloud.client("autoscaling").describe_auto_scaling_groups()["AutoScalingGroups"]
     return found
 
 
 def user_data() -> dict[str, Any]:
-    return yaml.safe_load(gzip.decompress(base64.b64decode(mock.launch_template(group())["UserData"])))
+    return yaml.safe_load(gzip.decompress(base64.b64decode(cloud.launch_template(group())["UserData"])))
 
 
 def volumes() -> dict[str, dict[str, Any]]:
-    found = mock.client("ec2").describe_volumes(Filters=[{"Name": "tag:clawd-role", "Values": ["data"]}])["Volumes"]
+    found = cloud.client("ec2").describe_volumes(Filters=[{"Name": "tag:clawd-role", "Values": ["data"]}])["Volumes"]
     return {tag["Value"]: volume for volume in found for tag in volume["Tags"] if tag["Key"] == "clawd-slot"}
 
 
@@ -82,7 +82,7 @@ def write(path: pathlib.Path, text: str, mode: int = 0o644) -> None:
 
 def boot(instance: str) -> None:
     """Does what cloud-init does with the user data, on a machine with the real systemd and AWS CLI, and runs node.sh there."""
-    [described] = mock.client("ec2").describe_instances(InstanceIds=[instance])["Reservations"][0]["Instances"]
+    [described] = cloud.client("ec2").describe_instances(InstanceIds=[instance])["Reservations"][0]["Instances"]
     zone, root, config = described["Placement"]["AvailabilityZone"], WORK / "machine", user_data()
     aws.values |= {"instance-id": instance, "placement/availability-zone": zone}
     for command in (
@@ -96,7 +96,7 @@ def boot(instance: str) -> None:
     for entry in config["write_files"]:
         write(root / entry["path"].lstrip("/"), entry["content"], int(entry["permissions"], 8))
     write(root / "runcmd", "\n".join(shlex.join(command) for command in config["runcmd"]))
-    environment = {**mock.ENVIRONMENT, "IMDS": mock.URL, "PAUSE": "1"}
+    environment = {**cloud.ENVIRONMENT, "IMDS": cloud.URL, "PAUSE": "1"}
     write(
         root / "etc/systemd/system.conf",
         "[Manager]\nDefaultEnvironment=" + " ".join(f"{key}={value}" for key, value in environment.items()),
@@ -114,7 +114,7 @@ def boot(instance: str) -> None:
 
 run("ip", "link", "set", "lo", "up")
 os.environ |= {"MOTO_IAM_LOAD_MANAGED_POLICIES": "true"}
-aws = mock.Mock()
+aws = cloud.Mock()
 for directory in ("modules", "examples"):
     shutil.copytree(
         ROOT / "terraform" / directory,
@@ -129,10 +129,10 @@ variables: dict[str, object] = {"api_cidrs": ["203.0.113.7/32"], "package": str(
 write(WORK / "earlier.rpm", "an earlier version")
 
 step("apply")
-run(ROOT / "terraform/credentials", EXAMPLE / "credentials", "--nodes-per-zone", 2, "--host", f"*.elb.{mock.REGION}.amazonaws.com", *ZONES)
+run(ROOT / "terraform/credentials", EXAMPLE / "credentials", "--nodes-per-zone", 2, "--host", f"*.elb.{cloud.REGION}.amazonaws.com", *ZONES)
 terraform("get")
 apply(size={"min": 3, "max": 6})
-template = mock.launch_template(group())
+template = cloud.launch_template(group())
 assert (
     len(group()["Instances"]) == 3
     and len(volumes()) == 6
@@ -142,9 +142,9 @@ assert (
 assert all({"Key": "project", "Value": "clawd"} in tags["Tags"] for tags in template["TagSpecifications"]), (
     "default_tags do not reach the instances"
 )
-[balancer] = mock.client("elbv2").describe_load_balancers()["LoadBalancers"]
+[balancer] = cloud.client("elbv2").describe_load_balancers()["LoadBalancers"]
 assert {
-    listener["Port"] for listener in mock.client("elbv2").describe_listeners(LoadBalancerArn=balancer["LoadBalancerArn"])["Listeners"]
+    listener["Port"] for listener in cloud.client("elbv2").describe_listeners(LoadBalancerArn=balancer["LoadBalancerArn"])["Listeners"]
 } == {443, 8088}
 key = (EXAMPLE / "credentials/admin.key").read_text().strip()
 assert run("bash", "-c", output("environment") + '; echo "$CLAWD_ADDR $OPENCLAW_API_KEY"').split() == [
@@ -155,12 +155,12 @@ assert key not in (EXAMPLE / "terraform.tfstate").read_text()
 
 step("a smaller size.max is refused while a node uses a slot that it would remove")
 instance, last = group()["Instances"][0]["InstanceId"], volumes()[f"{ZONES[0]}-1"]["VolumeId"]
-mock.client("ec2").attach_volume(VolumeId=last, InstanceId=instance, Device="/dev/sdf")
+cloud.client("ec2").attach_volume(VolumeId=last, InstanceId=instance, Device="/dev/sdf")
 apply(size={"min": 3, "max": 3}, fails_with=f"volumes that nodes still use ({last})")
-mock.client("ec2").detach_volume(VolumeId=last, InstanceId=instance, Device="/dev/sdf")
+cloud.client("ec2").detach_volume(VolumeId=last, InstanceId=instance, Device="/dev/sdf")
 
 step("upgrade while an alarm is raised")
-mock.client("cloudwatch").set_alarm_state(AlarmName="clawd-node-not-ready", StateValue="ALARM", StateReason="a node is not ready")
+cloud.client("cloudwatch").set_alarm_state(AlarmName="clawd-node-not-ready", StateValue="ALARM", StateReason="a node is not ready")
 apply(package=str(package), size={"min": 1, "max": 6}, policies=[POLICY])
 [refresh] = aws.calls["StartInstanceRefresh"]
 assert refresh["Preferences.MaxHealthyPercentage"] == "100", "the old instance must release its volume first"
@@ -172,11 +172,11 @@ boot(instance["InstanceId"])
 step("destroy")
 for volume in volumes().values():
     for attachment in volume["Attachments"]:  # AWS does this when the instance ends
-        mock.client("ec2").detach_volume(VolumeId=volume["VolumeId"], InstanceId=attachment["InstanceId"], Device=attachment["Device"])
+        cloud.client("ec2").detach_volume(VolumeId=volume["VolumeId"], InstanceId=attachment["InstanceId"], Device=attachment["Device"])
 terraform("destroy", "-auto-approve", "-input=false", "-parallelism=30")
 assert (
     not volumes()
-    and not mock.client("s3").list_buckets()["Buckets"]
-    and not mock.client("autoscaling").describe_auto_scaling_groups()["AutoScalingGroups"]
+    and not cloud.client("s3").list_buckets()["Buckets"]
+    and not cloud.client("autoscaling").describe_auto_scaling_groups()["AutoScalingGroups"]
 )
 print(f"terraform-apply-test: {passed} passed, 0 failed")
