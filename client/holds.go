@@ -53,16 +53,20 @@ func (h *Holds) Create(ctx context.Context, agent string, in HoldRequest) (HoldD
 	if err != nil {
 		return HoldDecision{}, err
 	}
-	if ans.status == http.StatusTooManyRequests {
-		d, err := ans.denial(c)
+	return ans.holdDecision(c)
+}
+
+func (a response) holdDecision(c call) (HoldDecision, error) {
+	if a.status == http.StatusTooManyRequests {
+		d, err := a.denial(c)
 		var why wire.HoldDenial
-		if err != nil || ans.decode(c, &why) != nil || why.Cause == "" {
+		if err != nil || a.decode(c, &why) != nil || why.Cause == "" {
 			return HoldDecision{Decision: d}, err
 		}
 		return HoldDecision{Decision: d, Cause: why.Cause, Detail: why.Detail}, nil
 	}
 	var granted wire.HoldGranted
-	if err := ans.decode(c, &granted); err != nil {
+	if err := a.decode(c, &granted); err != nil {
 		return HoldDecision{}, err
 	}
 	return HoldDecision{

@@ -31,16 +31,7 @@ func (h *Holds) CreateWithin(ctx context.Context, agent string, wait time.Durati
 	if err != nil {
 		return HoldDecision{}, err
 	}
-	if ans.status == http.StatusTooManyRequests {
-		d, err := ans.denial(c)
-		return HoldDecision{Decision: d}, err
-	}
-	var granted wire.HoldGranted
-	err = ans.decode(c, &granted)
-	return HoldDecision{
-		Decision: Decision{Decision: granted.Decision}, ID: granted.ID,
-		ExpiresAt: granted.ExpiresAt, OnExpiry: granted.OnExpiry, Estimate: granted.Estimate,
-	}, err
+	return ans.holdDecision(c)
 }
 
 // decideWithin is decide for a call that may wait. The time limit of a call begins after that.

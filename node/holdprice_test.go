@@ -15,7 +15,8 @@ func TestEnvoyHoldsMoney(t *testing.T) {
 	t.Parallel()
 	n, _ := envoyNode(t, withEnvoy(t, "a"), "")
 	var p wire.Policy
-	policy := `{"name":"all","match":"*","limits":[{"name":"spend","unit":"money","capacity":"10","mode":"strict","window":{"unit":"month"}}]}`
+	policy := `{"name":"all","match":"*",
+		"limits":[{"name":"spend","unit":"money","capacity":"10","mode":"strict","window":{"unit":"month"}}]}`
 	if err := json.Unmarshal([]byte(policy), &p); err != nil {
 		t.Fatal(err)
 	}

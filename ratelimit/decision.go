@@ -48,11 +48,10 @@ type LimitState struct {
 	Elsewhere []Holder
 	// NoRights is set if the strict limit denied because this node may not use it at present.
 	NoRights bool
-	// Of a limit that denies: the key of its Bucket, whether only this node LacksRights to the amount, and, if a hold was denied, how
-	// much of the limit is Held by open holds.
-	Bucket      string
+	// LacksRights: the strict limit denied because this node has too few rights, whatever is left of it.
 	LacksRights bool
-	Held        int64
+	// Held is how much of the limit open holds take. Only a limit that denies or has warnings has it, and not in a consume call.
+	Held int64
 	// Rights are the rights of each node to a strict limit, this node first. Only explanations have them.
 	Rights []Holder
 }

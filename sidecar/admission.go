@@ -86,7 +86,8 @@ func (s *Server) completeCall(h *Hold) error {
 func (s *Server) ask(ctx context.Context, h *Hold) (*Denial, error) {
 	d, err := s.opts.Limiter.Hold(ctx, h)
 	if field, ok := errors.AsType[*api.FieldError](err); ok && field.Field == "tokens" {
-		return &Denial{Message: "the call may use more than " + h.Agent + " can ever have: " + field.Error(), Cause: wire.CauseTooLarge}, nil
+		message := "the call may use more than " + h.Agent + " can ever have: " + field.Error()
+		return &Denial{Message: message, Cause: wire.CauseTooLarge}, nil
 	}
 	return d, err
 }

@@ -34,6 +34,7 @@ const (
 // biller is a provider that keeps its own bill. The member "user" of a request seeds what the model does with it.
 type biller struct {
 	bill, calls, lowered atomic.Int64
+	count                atomic.Int64 // the answer of its token counter; 0 = it has none
 }
 
 func (b *biller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -44,6 +45,10 @@ func (b *biller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		N        int64
 		Stream   bool
 		User     uint64 `json:",string"`
+	}
+	if n := b.count.Load(); n > 0 && strings.HasSuffix(r.URL.Path, "/count_tokens") {
+		fmt.Fprintf(w, `{"input_tokens":%d}`, n)
+		return
 	}
 	if json.NewDecoder(r.Body).Decode(&q) != nil || strings.HasSuffix(r.URL.Path, "/count_tokens") {
 		w.WriteHeader(http.StatusNotFound)
@@ -338,7 +343,7 @@ func TestSessionsHaveTheirOwnBudgets(t *testing.T) {
 }
 
 func (c *capped) hold(in client.HoldRequest) client.HoldDecision {
-	return must(c.cl.Holds.Create(c.t.Context(), "default", in))
+	return must(c.cl.Holds.CreateWithin(c.t.Context(), "default", 0, in))
 }
 
 func TestTheAPIPricesHolds(t *testing.T) {
@@ -426,5 +431,30 @@ func TestUsageThatIsPricedLaterCountsInItsBudget(t *testing.T) {
 		return left == ratelimit.WholeQuantity(1)
 	}) {
 		t.Errorf("%v of 5 are left after usage of 4", left)
+	}
+}
+
+func TestTheCountOfTheProviderReplacesTheBoundOfTheInput(t *testing.T) {
+	inBothCapped(t, sidecar.Settings{LowerOutput: true}, dollars("0.20", ""), func(t *testing.T, c *capped) {
+		body := `{"model":"m","user":"1","max_tokens":1000,"messages":[{"role":"user","content":"` + strings.Repeat("word", 20_000) + `"}]}`
+		for _, step := range []struct{ count, status int }{{0, http.StatusTooManyRequests}, {20_000, http.StatusOK}} {
+			c.count.Store(int64(step.count))
+			if resp, text := c.post(c.sidecars[0]+"/p/v1/messages", body); resp.StatusCode != step.status || c.lowered.Load() > 0 {
+				t.Errorf("with a count of %d: got %d %s", step.count, resp.StatusCode, text)
+			}
+		}
+	})
+}
+
+func TestABudgetWarnsOfWhatIsSettledAndNotOfWhatIsHeld(t *testing.T) {
+	t.Parallel()
+	c := newCapped(t, 1, false, sidecar.Settings{}, dollars("1", `,"warn_at":[0.8]`))
+	for _, used := range []int64{100, 33_000} {
+		d := c.hold(client.HoldRequest{Call: &client.ModelCall{Model: "m", MaxOutputTokens: 36_000}})
+		must(c.cl.Agents.Get(t.Context(), "default"))
+		must(c.cl.Holds.Settle(t.Context(), d.ID, used))
+		if _, err := c.cl.KV.Get(t.Context(), wire.WarningPrefix+"cap/spend/default"); (err == nil) != (used > 100) {
+			t.Errorf("the warning after %d tokens: %v", used, err)
+		}
 	}
 }

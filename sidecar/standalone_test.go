@@ -235,7 +235,8 @@ func TestARequestRepeatsAHoldOfTheStream(t *testing.T) {
 	const agent, body = "team/a b", `{"tokens":7,"sidecar":true}`
 	c := must(w.dial(""))
 	first := w.ask(c, holdstream.OpenOnce+"k", agent, body)
-	d := must(w.cl.Holds.Create(client.WithIdempotencyKey(t.Context(), "k"), agent, client.HoldRequest{Tokens: new(int64(7)), Sidecar: true}))
+	same := client.HoldRequest{Tokens: new(int64(7)), Sidecar: true}
+	d := must(w.cl.Holds.Create(client.WithIdempotencyKey(t.Context(), "k"), agent, same))
 	if again := w.ask(c, holdstream.OpenOnce+"k", agent, body); strings.TrimSpace(again) != first || !strings.Contains(first, d.ID) {
 		t.Errorf("got %s, then the hold %s, then %s", first, d.ID, again)
 	}
@@ -297,10 +298,23 @@ func TestTheKeyOfAnAgentCannotEndTheHoldOfASidecar(t *testing.T) {
 		w.check(json.Unmarshal([]byte(`{"role":"agent","agents":["a"]}`), &request))
 		agent := w.client(w.cl.BaseURL(), must(w.cl.Keys.Create(t.Context(), request)).Key)
 		_, cancelErr := agent.Holds.Cancel(t.Context(), id)
-		if _, err := agent.Holds.Settle(t.Context(), id, 0); !errors.Is(err, client.ErrForbidden) || !errors.Is(cancelErr, client.ErrForbidden) {
+		_, err := agent.Holds.Settle(t.Context(), id, 0)
+		if !errors.Is(err, client.ErrForbidden) || !errors.Is(cancelErr, client.ErrForbidden) {
 			t.Errorf("got %v and %v", err, cancelErr)
 		}
 		own := must(agent.Holds.Create(t.Context(), "a", client.HoldRequest{Tokens: new(int64(1))}))
 		must(agent.Holds.Settle(t.Context(), own.ID, 0))
 	})
+}
+
+// The nodes cancel a hold if an earlier attempt has opened another one.
+func TestTheUsageOfACancelledHoldStillCounts(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, setup{})
+	w.answerWith(func(answer http.ResponseWriter, r *http.Request) {
+		must(w.cl.Holds.Cancel(r.Context(), must(w.cl.Holds.List(r.Context(), "a", client.ListOptions{})).Holds[0].ID))
+		_, _ = io.WriteString(answer, `{"usage":{"prompt_tokens":100,"completion_tokens":20}}`)
+	})
+	w.call(http.StatusOK, "a", chat)
+	w.charged("a", used)
 }

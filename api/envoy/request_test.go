@@ -11,7 +11,9 @@ import (
 
 // What the parser accepts is protobuf, and has names and amounts that the limiter accepts.
 func FuzzRequest(f *testing.F) {
-	for _, key := range []string{"user", "clawd.hold", "clawd.settle", "clawd.ttl", "clawd.session", "clawd.charge", "clawd.model", "clawd.max_tokens"} {
+	for _, key := range []string{
+		"user", "clawd.hold", "clawd.settle", "clawd.ttl", "clawd.session", "clawd.charge", "clawd.model", "clawd.max_tokens",
+	} {
 		var e encoder
 		e.text(1, "edge")
 		e.message(2, func() {

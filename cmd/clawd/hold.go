@@ -107,6 +107,9 @@ func setTokens(in *client.HoldRequest, tokens int64) error {
 
 func (c *cli) showHoldDecision(d *client.HoldDecision) error {
 	if !d.Allowed {
+		if d.Detail != "" && !d.Cause.Passing() {
+			fmt.Fprintln(c.stderr, printable(d.Detail))
+		}
 		return c.showDecision(d.Decision)
 	}
 	return c.show(d, func(w io.Writer) error {

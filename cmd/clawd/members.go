@@ -152,8 +152,8 @@ func (c *cli) writeStatus(w io.Writer, s status) error {
 		}
 	}
 	if n := s.Cluster.UnpricedUsage; n > 0 {
-		fmt.Fprintf(w, "%s  usage events without a price since this node started: %d; clawd usage names the models\n", c.coloured("note", yellow),
-			n)
+		fmt.Fprintf(w, "%s  usage events without a price since this node started: %d; clawd usage names the models\n",
+			c.coloured("note", yellow), n)
 	}
 	fmt.Fprintln(w)
 	return c.showTable(memberTable(s.Cluster))

@@ -65,9 +65,7 @@ func (t *Table) stateOf(d *debit, now crdt.Instant, isDenied bool) ratelimit.Lim
 	if !isDenied {
 		s.Flagged, s.Throttled, s.ShadowDenied = d.verdict == flagged, d.verdict == throttled, d.verdict == shadowed
 	}
-	if d.verdict == denied && d.c != nil {
-		s.Bucket, s.LacksRights = d.c.key(), d.rights != nil
-	}
+	s.Held, s.LacksRights = d.held, d.rights != nil
 	if d.rights != nil {
 		if s.NoRights = d.rights.closed(); !s.NoRights {
 			s.Elsewhere = d.rights.elsewhere
@@ -125,7 +123,7 @@ func windowOf(d *debit) time.Duration {
 // warns once per period. A refilling limit warns again after its consumption has fallen below half of the first
 // fraction. A limit whose size has changed warns again at once.
 func (d *debit) warned() (at ratelimit.Decimal, crossed bool) {
-	used := d.size - d.left
+	used := d.size - d.left - d.held // a hold may be many times what its call uses
 	n := uint8(0)
 	for int(n) < len(d.rule.WarnAt) && used >= d.rule.WarnAt[n] {
 		n++

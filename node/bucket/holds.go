@@ -22,6 +22,8 @@ type OpenHolds interface {
 	// OpenAt counts only the holds that occupy places of this node: its own, and those of nodes without places. owner is
 	// tenant 0x00 name.
 	OpenAt(owner string, group bool, shares *rights.Shares) int
+	// Amount returns how much of a bucket the open holds take.
+	Amount(bucket string) int64
 	// Delay estimates the time until one of the holds ends.
 	Delay(mono int64, tenant, name string, group bool) time.Duration
 }
@@ -55,6 +57,19 @@ func (t *Table) Hold(tx commit.Tx, q *ratelimit.Request, admit func() bool, out 
 	err = t.decideLocked(sh, hash, c, tx.Now, &ask, &out.Taken, &out.Outcome)
 	q.Pending = ask.Pending
 	return err
+}
+
+// noteHeld finds how much of the limits that deny or warn is in open holds. opens reports that the debits were taken for a new one.
+func (t *Table) noteHeld(debits []debit, opens bool) {
+	for i := range debits {
+		d := &debits[i]
+		if d.c == nil || d.rule == nil || d.rule.Unit == ratelimit.Requests || d.verdict != denied && len(d.rule.WarnAt) == 0 {
+			continue
+		}
+		if d.held = t.opts.Holds.Amount(d.c.key()); opens {
+			d.held += d.amount
+		}
+	}
 }
 
 // checkHolds is checkLocked for a limit on the number of open holds.

@@ -45,6 +45,7 @@ type debit struct {
 	rights   *strictCell               // of this node, to a strict limit
 
 	size, left   int64
+	held         int64 // in open holds, of what is not left
 	verdict      verdict
 	awaitsFlush  bool          // this node has the rights, but not yet on disk
 	unclassified bool          // the request has tokens that may be of the class that the limit counts
@@ -85,6 +86,9 @@ func (t *Table) decidePlanLocked(
 	denier := t.takeAll(debits, now, q, out)
 	if out.Again {
 		return nil
+	}
+	if q.Holds > 0 {
+		t.noteHeld(debits, denier == nil)
 	}
 	t.answer(debits, now, q, denier, &out.Decision)
 	if denier == nil && effects != nil {

@@ -60,6 +60,7 @@ func (t *Table) standing(
 	if denier == nil && m&withPools != 0 {
 		denier = askPools(debits, now, t.view.Load())
 	}
+	t.noteHeld(debits, false)
 	t.answer(debits, now, q, denier, out)
 	for i := range out.Limits {
 		out.Limits[i].Rights = holders[out.Limits[i].Rule]

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/ratelimit"
 )
 
 // group is the open holds of all agents below a policy that limits them together.
@@ -63,14 +62,8 @@ func (t *Table) addHeld(h *Hold, sign int64) {
 	}
 }
 
-// NoteHeld adds to a denial how much of each denying limit is in open holds.
-func (t *Table) NoteHeld(d *ratelimit.Decision) {
-	for i := range d.Limits {
-		if l := &d.Limits[i]; l.Bucket != "" {
-			l.Held = t.held[l.Bucket]
-		}
-	}
-}
+// HeldIn returns how much of a bucket the open holds take. It leaves out the holds of agents with one plain bucket.
+func (t *Table) HeldIn(bucket string) int64 { return t.held[bucket] }
 
 // TenantOpen is the number of open holds of a tenant.
 func (t *Table) TenantOpen(tenant string) int { return t.tenants[tenant] }

@@ -32,6 +32,8 @@ func (o openHolds) OpenAt(owner string, group bool, shares *rights.Shares) int {
 	return o.table.AgentOpenedBy(owner, counts)
 }
 
+func (o openHolds) Amount(bucket string) int64 { return o.table.HeldIn(bucket) }
+
 func (o openHolds) Delay(mono int64, tenant, name string, group bool) time.Duration {
 	if group {
 		return o.table.GroupDelay(mono, hold.Owner(tenant, name))

@@ -99,7 +99,6 @@ func (b *Holds) Open(now crdt.Instant, q *hold.Request) (out HoldOutcome, err er
 		return out, nil
 	}
 	if err != nil || out.Again || !out.Decision.Allowed {
-		b.table.NoteHeld(&out.Decision)
 		return out, err
 	}
 

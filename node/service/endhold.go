@@ -2,10 +2,12 @@ package service
 
 import (
 	"context"
+	"slices"
 
 	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/hold"
 	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // EndHold implements api.Holds.
@@ -20,6 +22,7 @@ func (s *Service) EndHold(id string, settlement *hold.Settlement) (flush uint64,
 	} else if err = s.priceSettlement(settlement); err == nil {
 		if out, wait, err = s.replica.Holds.Settle(s.Now(), settlement); err == nil {
 			s.learnSize(settlement, &out)
+			s.warnAfter(settlement, out.Hold.Agent)
 		}
 	}
 	if err != nil {
@@ -27,6 +30,21 @@ func (s *Service) EndHold(id string, settlement *hold.Settlement) (flush uint64,
 	}
 	s.queues.returned(settlement.Tenant, out.Hold.Agent)
 	return wait.Flush, nil
+}
+
+// warnAfter reports the limits that a final settlement has taken to a fraction of their warn_at. Open holds do not count for that.
+func (s *Service) warnAfter(settlement *hold.Settlement, agent string) {
+	policy, _ := s.replica.Buckets.Policies().Table(settlement.Tenant).Lookup(agent)
+	if !settlement.Final || !slices.ContainsFunc(policy.Plan.Rules, func(r *ratelimit.Rule) bool { return len(r.WarnAt) > 0 }) {
+		return
+	}
+	q := ratelimit.Request{Tenant: settlement.Tenant, Agent: agent}
+	if settlement.Usage != nil {
+		q.Session = settlement.Usage.Session
+	}
+	if d, err := s.replica.Buckets.Standing(s.Now(), &q); err == nil { // after an error, the next call warns
+		s.warn(&q, &d)
+	}
 }
 
 // RequestFlush implements api.Holds.

@@ -82,8 +82,8 @@ func (s *Service) refusalOf(p *quote) (wire.Cause, string) {
 		switch {
 		case !r.NeedsCost || !p.setsMoney || p.call.Free:
 		case p.unpriced != "":
-			return wire.CauseUnpriced,
-				fmt.Sprintf("%s has a limit of money, and the cost of this call is unknown: %s%s", q.Agent, p.unpriced, optOut(r))
+			return wire.CauseUnpriced, fmt.Sprintf("%s has a limit of money, and the cost of this call is unknown: %s%s",
+				q.Agent, p.unpriced, optOut(r))
 		case p.unbounded != "" && r.Strict:
 			return wire.CauseUnbounded, fmt.Sprintf("%s has a strict limit of money, and the cost of this call has no upper bound: %s%s",
 				q.Agent, p.unbounded, optOut(r))
@@ -113,9 +113,8 @@ const refusalPause = time.Minute
 
 // refuse denies a call without asking its limits. The decision has their states, like any other.
 func (s *Service) refuse(ctx context.Context, q *hold.Request, cause wire.Cause, detail string) (out api.HoldDecision, err error) {
-	if out.Decision, err = s.Standing(ctx, &ratelimit.Request{
-		Tenant: q.Tenant, Agent: q.Agent, Session: q.Session, Inline: q.Inline,
-	}); err != nil {
+	nothing := ratelimit.Request{Tenant: q.Tenant, Agent: q.Agent, Session: q.Session, Inline: q.Inline}
+	if out.Decision, err = s.Standing(ctx, &nothing); err != nil {
 		return out, err
 	}
 	out.Allowed, out.RetryAfter, out.Tokens, out.Cause, out.Detail = false, refusalPause, q.Tokens/ratelimit.Token, cause, detail

@@ -25,8 +25,8 @@ func (s *Service) explainDenial(q *hold.Request, d *api.HoldDecision, needs func
 			continue
 		}
 		cause := causeOf(l, needs(l.Rule))
-		if worst == nil || slices.Index(causeOrder, cause) > slices.Index(causeOrder, d.Cause) ||
-			cause == d.Cause && l.RetryAfter > worst.RetryAfter {
+		later := slices.Index(causeOrder, cause) > slices.Index(causeOrder, d.Cause)
+		if worst == nil || later || cause == d.Cause && l.RetryAfter > worst.RetryAfter {
 			worst, d.Cause = l, cause
 		}
 	}
@@ -75,10 +75,11 @@ func (s *Service) denialText(q *hold.Request, cause wire.Cause, l *ratelimit.Lim
 	case cause == wire.CauseHolds:
 		return fmt.Sprintf("%s has to wait for open calls, which hold %s: %s", q.Agent, text(l.Held), state)
 	case cause == wire.CauseRights:
-		return fmt.Sprintf("this node lacks the rights to %s of limit %s: if that lasts, see clawd explain %s", text(need), r.Label, q.Agent)
+		return fmt.Sprintf("this node lacks the rights to %s of limit %s: if that lasts, see clawd explain %s",
+			text(need), r.Label, q.Agent)
 	case cause == wire.CauseBudget:
-		again := time.UnixMilli(r.Budget.Period(l.Reading.At).End).In(r.Budget.Zone())
-		return fmt.Sprintf("%s has used up its budget: %s; the budget starts again at %s", q.Agent, state, again.Format("2006-01-02 15:04 MST"))
+		again := time.UnixMilli(r.Budget.Period(l.Reading.At).End).In(r.Budget.Zone()).Format("2006-01-02 15:04 MST")
+		return fmt.Sprintf("%s has used up its budget: %s; the budget starts again at %s", q.Agent, state, again)
 	case r.Unit == ratelimit.Concurrency:
 		return fmt.Sprintf("%s has to wait for open calls: limit %s allows %d at once", q.Agent, r.Label, l.Capacity/ratelimit.Token)
 	}

@@ -159,9 +159,7 @@ func (p *quote) price(input, output int64) {
 		return
 	}
 	u := rating.Usage{InputTokens: uint64(input), OutputTokens: uint64(output), Requests: uint64(max(c.Requests, 1))}
-	u.Units = rating.Units{
-		Images: uint64(c.Images), Seconds: uint64(c.Seconds), Characters: uint64(c.Characters), Searches: uint64(c.Searches),
-	}
+	u.Images, u.Seconds, u.Characters, u.Searches = uint64(c.Images), uint64(c.Seconds), uint64(c.Characters), uint64(c.Searches)
 	u.ServiceTier = c.ServiceTier
 	var err error
 	if p.strictMoney {
@@ -255,7 +253,7 @@ func (p *quote) reduceAfter(d *ratelimit.Decision) bool {
 
 // deniesByAmount reports whether a budget has less left than a call takes.
 func deniesByAmount(l *ratelimit.LimitState) bool {
-	return l.Bucket != "" && l.Rule.Budget != nil && !l.LacksRights
+	return !l.WouldAllow && !l.Rule.Shadow && l.Rule.Budget != nil && !l.LacksRights
 }
 
 // priceSettlement chooses the model that a settlement bills. For a settlement of tokens alone, it prices these if the node has

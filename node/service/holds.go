@@ -126,6 +126,7 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 	}
 	s.queues.returned(settlement.Tenant, out.Hold.Agent)
 	s.learnSize(settlement, &out)
+	s.warnAfter(settlement, out.Hold.Agent)
 	answer := wire.SettleResponse{Hold: holdOf(&out.Hold), Repeated: out.Again}
 	if settlement.Usage != nil {
 		eventID := settlement.Usage.EventID
@@ -183,9 +184,7 @@ func (s *Service) ListHolds(_ context.Context, page api.Page, agent string) ([]w
 
 // withHold calls do, which works on a hold, and waits for the disk if the answer needs it. A patient call also waits for a
 // hold that another node has just opened and that has not arrived here yet.
-func (s *Service) withHold(
-	ctx context.Context, tenant, text string, patient bool, do func(id hold.ID) (wait commit.Wait, err error),
-) error {
+func (s *Service) withHold(ctx context.Context, tenant, text string, patient bool, do func(id hold.ID) (commit.Wait, error)) error {
 	id, err := s.holdID(text)
 	if err != nil {
 		return err

@@ -171,8 +171,10 @@ func (l *limiter) request(
 		d, err = last.send(ctx, l.client)
 	}
 	switch {
-	case lost && d.Allowed:
-		l.orphans.watch(d.ID, first)
+	case d.Allowed && lost:
+		l.orphans.watch(d.ID, attempt{first, true})
+	case d.Allowed: // the client may have repeated the request on another node
+		l.orphans.watch(d.ID, attempt{last, false})
 	case lost:
 		l.orphans.add(first, "")
 	case err != nil && refusalOf(err) == nil && !errors.Is(err, client.ErrUnreachable):

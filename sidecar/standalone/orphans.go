@@ -34,7 +34,13 @@ type orphans struct {
 	queue  chan orphan
 
 	mu      sync.Mutex
-	watched map[string]opening // by the ID of the hold that a second attempt has got
+	watched map[string]attempt // by the ID of the hold that a request has got
+}
+
+// attempt is the first request for a hold. lost reports that its answer is known to be lost.
+type attempt struct {
+	opening
+	lost bool
 }
 
 type orphan struct {
@@ -44,21 +50,21 @@ type orphan struct {
 }
 
 func startOrphans(c *client.Client, group *task.Group) *orphans {
-	o := &orphans{client: c, queue: make(chan orphan, maxOrphans), watched: make(map[string]opening)}
+	o := &orphans{client: c, queue: make(chan orphan, maxOrphans), watched: make(map[string]attempt)}
 	group.Go("orphaned holds", o.run)
 	return o
 }
 
-// watch notes a hold that a second attempt has got. If the attempts reached different nodes at once, there are two holds, and the
-// nodes keep the first one. It covers the call, so the search begins after the settlement.
-func (o *orphans) watch(id string, first opening) {
+// watch notes a hold that a request has got. If two attempts reached different nodes at once, there are two holds, and the nodes
+// cancel the second one. The first covers the call, so the search begins after the settlement.
+func (o *orphans) watch(id string, first attempt) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.watched[id] = first
 }
 
 // take returns the first attempt at a watched hold, or nil.
-func (o *orphans) take(id string) *opening {
+func (o *orphans) take(id string) *attempt {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	first, ok := o.watched[id]

@@ -36,7 +36,7 @@ type settlement struct {
 	// provider and free are those of a call that a node has priced.
 	provider string
 	free     bool
-	first    *opening // if the answer to an earlier attempt at the hold was lost
+	first    *attempt // if a request has got the hold
 
 	finished chan struct{} // the reporter closes it when it has delivered or dropped the settlement
 }
@@ -92,7 +92,7 @@ func startReporter(o *Options, stream *stream, orphans *orphans, registry promet
 
 func (r *reporter) add(s *settlement) {
 	r.pending.Add(1)
-	if s.first = r.orphans.take(s.hold.ID); s.hold.ID == "" || s.first != nil {
+	if s.first = r.orphans.take(s.hold.ID); s.hold.ID == "" || s.first != nil && s.first.lost {
 		r.enqueue(s)
 		return
 	}
@@ -143,15 +143,16 @@ func (r *reporter) countFinished() {
 
 // deliver reports as much of a settlement as the nodes accept.
 func (r *reporter) deliver(ctx context.Context, s *settlement) error {
-	if s.first != nil {
-		defer r.orphans.add(*s.first, s.hold.ID)
-	}
 	err := r.repeat(ctx, s)
 	if errors.Is(err, client.ErrInvalid) && s.dropNames() { // earlier releases do not know them
 		err = r.repeat(ctx, s)
 	}
-	// A node has crashed before it stored the hold, or the nodes have kept that of the first attempt.
-	if s.hold.ID != "" && (errors.Is(err, client.ErrNotFound) || s.first != nil && errors.Is(err, client.ErrConflict)) {
+	closed := errors.Is(err, client.ErrConflict)
+	if s.first != nil && (s.first.lost || closed) {
+		defer r.orphans.add(s.first.opening, s.hold.ID)
+	}
+	// A node has crashed before it stored the hold, or has cancelled it. The usage still counts, once: its event has the same ID.
+	if s.hold.ID != "" && (errors.Is(err, client.ErrNotFound) || closed) {
 		if !s.used.TookPlace() {
 			return nil
 		}
