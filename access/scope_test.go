@@ -63,7 +63,8 @@ func TestScopesAgreeWithTheirPatterns(t *testing.T) {
 func TestEarlierVersionsRejectARecordWithAScope(t *testing.T) {
 	r := KeyRecord{Role: Consumer, Tenant: "t", Hash: strings.Repeat("0", 64), Scope: Scope{Agents: "a\nb*", KVPrefix: "a/"}}
 	stored := string(r.Encode())
-	if want := `{"role":"scoped:consumer","tenant":"t","hash":"` + r.Hash + `","created":0,"scope":{"agents":"a\nb*","kv_prefix":"a/"}}`; stored != want {
+	want := `{"role":"scoped:consumer","tenant":"t","hash":"` + r.Hash + `","created":0,"scope":{"agents":"a\nb*","kv_prefix":"a/"}}`
+	if stored != want {
 		t.Errorf("stored as %s", stored)
 	}
 	var old struct{ Role Role }

@@ -16,6 +16,9 @@ import (
 // that waits blocks its stream, and settlements are rejected.
 const maxStreamCalls = 16_384
 
+// maxHoldStreams bounds the open streams. A sidecar that gets none sends requests instead.
+const maxHoldStreams = 4096
+
 var errStopping = fmt.Errorf("%w: the node is shutting down", ErrUnavailable)
 
 // holdStreams serves the streams of package holdstream. It admits, validates, counts and logs each call like a request.
@@ -24,7 +27,7 @@ type holdStreams struct {
 	holds           holds
 	metrics         *metrics
 	opening, ending series
-	waiting         *access.Shares
+	waiting, places *access.Shares
 }
 
 func newHoldStreams(o Options) (*holdStreams, error) {
@@ -33,7 +36,8 @@ func newHoldStreams(o Options) (*holdStreams, error) {
 		return nil, err
 	}
 	return &holdStreams{
-		Options: o, holds: holds{Holds: o.Public}, metrics: m, waiting: access.NewShares(2 * maxStreamCalls),
+		Options: o, holds: holds{Holds: o.Public}, metrics: m,
+		waiting: access.NewShares(2 * maxStreamCalls), places: access.NewShares(maxHoldStreams),
 		opening: m.series(http.MethodPost, openTemplate), ending: m.series(http.MethodPost, settleTemplate),
 	}, nil
 }
@@ -56,6 +60,10 @@ func (h *holdStreams) serve(w http.ResponseWriter, r *http.Request) error {
 	default:
 	}
 	caller := callerOf(w)
+	if !h.places.TakeAs(caller, 1) {
+		return fmt.Errorf("%w: too many hold streams are open already, on this node or of this tenant", ErrUnavailable)
+	}
+	defer h.places.Give(caller.TenantName(), 1)
 	if caller != nil {
 		if !caller.Tenant.Watch() {
 			return &QuotaError{Tenant: caller.Tenant.Name(), Quota: "watchers"}

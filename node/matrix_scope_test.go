@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -49,6 +50,9 @@ func has(roles string, role access.Role) bool {
 	return roles == everybody || slices.Contains(strings.Fields(roles), string(role))
 }
 
+// furnished finds the names of the other agents, keys of the store and roles of a furnished tenant.
+var furnished = regexp.MustCompile(`shared|halted|metrics`)
+
 var scopableRoles = []access.Role{access.TenantAdmin, access.Consumer, access.Agent, access.ReadOnly}
 
 // A key with a scope can neither see nor change the rest of its own tenant, by any route.
@@ -72,7 +76,7 @@ func TestNoRouteLeavesTheScope(t *testing.T) {
 			}
 			text = strings.ReplaceAll(text, foreign, "")
 			if !strings.Contains(route, "/v1/prices") && (strings.Contains(text, "marker") || markedNumber.MatchString(text)) ||
-				a.scope == filtered && (strings.Contains(text, "shared") || strings.Contains(text, "halted") || strings.Contains(text, "metrics")) {
+				a.scope == filtered && furnished.MatchString(text) {
 				t.Errorf("%s as %s shows what is outside the scope:\n%s", route, role, text)
 			}
 		}
@@ -102,7 +106,8 @@ func TestRolesWithinTheScope(t *testing.T) {
 				"shared", "mine", "halted", "mine-halted")
 			method, _, _ := strings.Cut(route, " ")
 			status, text := g.call(method, names.Replace(a.path), names.Replace(a.body), key)
-			if has(a.may, role) == (status == http.StatusForbidden) || status >= 500 || status == http.StatusNotFound && strings.Contains(route, "{id}") {
+			if has(a.may, role) == (status == http.StatusForbidden) || status >= 500 ||
+				status == http.StatusNotFound && strings.Contains(route, "{id}") {
 				t.Errorf("%s as %s: %d\n%s", route, role, status, text)
 			}
 		}
@@ -146,7 +151,8 @@ func byHTTP(addr func(Gateways) string, method, path, body, keyField string) gat
 			key = "Bearer " + key
 		}
 		url := "http://" + addr(g.node.Gateways()) + path
-		return statusFor(g.t, method, url, "", body, keyField, key, "X-Clawd-Agent", name, "Content-Type", "application/json") == http.StatusOK
+		status := statusFor(g.t, method, url, "", body, keyField, key, "X-Clawd-Agent", name, "Content-Type", "application/json")
+		return status == http.StatusOK
 	}}
 }
 
@@ -161,7 +167,8 @@ var gatewayMatrix = map[string]map[string]gatewayCall{
 		"service": byHTTP(sidecarOf, "POST", "/search/q", `{}`, "X-Clawd-Key"),
 	},
 	"envoy": {
-		"consume": byEnvoy(spenders, "u=NAME"), "query": byEnvoy(spenders, "u=NAME +0"), "hold": byEnvoy(spenders, "u=NAME clawd.hold=h +1"),
+		"consume": byEnvoy(spenders, "u=NAME"), "query": byEnvoy(spenders, "u=NAME +0"),
+		"hold":   byEnvoy(spenders, "u=NAME clawd.hold=h +1"),
 		"charge": byEnvoy(spenders, "u=NAME clawd.charge=1 +1"), "settle": byEnvoy(spenders, "+1 clawd.settle=HOLD"),
 		"refund": byEnvoy(tenantly, "u=NAME -1"), "own limit": byEnvoy(tenantly, "u=NAME @900/2/1"),
 	},
@@ -169,20 +176,22 @@ var gatewayMatrix = map[string]map[string]gatewayCall{
 		"CL.THROTTLE": byRedis(tenantly, "CL.THROTTLE NAME 100 100 1"),
 		"GET":         byRedis(selfReaders, "GET NAME/k"), "MGET": byRedis(selfReaders, "MGET mine/k NAME/k"),
 		"EXISTS": byRedis(selfReaders, "EXISTS mine/k NAME/k"), "TYPE": byRedis(selfReaders, "TYPE NAME/k"),
-		"TTL": byRedis(selfReaders, "TTL NAME/k"), "PTTL": byRedis(selfReaders, "PTTL NAME/k"), "SCAN": byRedis(selfReaders, "SCAN 0 MATCH NAME/*"),
-		"SET": byRedis(spenders, "SET NAME/k 1"), "DEL": byRedis(spenders, "DEL mine/k NAME/k"),
+		"TTL": byRedis(selfReaders, "TTL NAME/k"), "PTTL": byRedis(selfReaders, "PTTL NAME/k"),
+		"SCAN": byRedis(selfReaders, "SCAN 0 MATCH NAME/*"),
+		"SET":  byRedis(spenders, "SET NAME/k 1"), "DEL": byRedis(spenders, "DEL mine/k NAME/k"),
 		"INCR": byRedis(spenders, "INCR NAME/n"), "INCRBY": byRedis(spenders, "INCRBY NAME/n 2"),
 		"DECR": byRedis(spenders, "DECR NAME/n"), "DECRBY": byRedis(spenders, "DECRBY NAME/n 2"),
 		"EXPIRE": byRedis(spenders, "EXPIRE NAME/k 9"), "PEXPIRE": byRedis(spenders, "PEXPIRE NAME/k 9"),
 		"PERSIST": byRedis(spenders, "PERSIST NAME/k"),
-		"HELLO":   byRedis(anyKey, "HELLO"), "PING": byRedis(anyKey, "PING"), "ECHO": byRedis(anyKey, "ECHO a"), "SELECT": byRedis(anyKey, "SELECT 0"),
+		"HELLO":   byRedis(anyKey, "HELLO"), "PING": byRedis(anyKey, "PING"), "ECHO": byRedis(anyKey, "ECHO a"),
+		"SELECT": byRedis(anyKey, "SELECT 0"),
 		"CLIENT": byRedis(anyKey, "CLIENT ID"), "COMMAND": byRedis(anyKey, "COMMAND"), "INFO": byRedis(anyKey, "INFO"),
 		"CONFIG": byRedis(anyKey, "CONFIG GET a"), "QUIT": byRedis(everybody, "QUIT"), "AUTH": byRedis("", "AUTH wrong"),
 	},
 }
 
 // withAllListeners starts a node with keys and all gateways. upstream answers the calls of the sidecar.
-func withAllListeners(t *testing.T, upstream http.HandlerFunc) *gated {
+func withAllListeners(t *testing.T, upstream http.HandlerFunc, changes ...func(*Options)) *gated {
 	server := httptest.NewServer(upstream)
 	t.Cleanup(server.Close)
 	o := peered(t, "a")
@@ -190,6 +199,9 @@ func withAllListeners(t *testing.T, upstream http.HandlerFunc) *gated {
 		*gw.addr = "127.0.0.1:0"
 	}
 	o.Gateways.Sidecar.Models, o.Gateways.Sidecar.Services = []string{"openai=" + server.URL}, []string{"search=" + server.URL}
+	for _, change := range changes {
+		change(&o)
+	}
 	return gatedOn(t, o)
 }
 
@@ -206,7 +218,8 @@ func TestRolesAndScopesByGateway(t *testing.T) {
 	commands.expect(fmt.Sprintf("AUTH %s -> OK\nCOMMAND COUNT -> %d", g.key(own, access.Metrics), len(gatewayMatrix["redis"])))
 	bound := map[access.Role]string{}
 	for _, role := range scopableRoles {
-		bound[role] = g.issue(foreign, wire.NewAPIKey{Role: string(role), Agents: wire.PatternsOf("mine", "d/u=mine"), KVPrefix: "mine/"}).Key
+		key := wire.NewAPIKey{Role: string(role), Agents: wire.PatternsOf("mine", "d/u=mine"), KVPrefix: "mine/"}
+		bound[role] = g.issue(foreign, key).Key
 	}
 	for _, gw := range new(Gateways).list() {
 		if len(gatewayMatrix[gw.name]) == 0 {

@@ -189,7 +189,8 @@ func TestTheBudgetOfAKeyBindsAllItsNames(t *testing.T) {
 	t.Parallel()
 	g := newGated(t)
 	admin := g.key(own, access.TenantAdmin)
-	g.expect(http.StatusCreated, "PUT", "/v1/policies/all", `{"match":"*","capacity":70,"refill_rate":1,"interval_seconds":3600}`, admin, nil)
+	const broad = `{"match":"*","capacity":70,"refill_rate":1,"interval_seconds":3600}`
+	g.expect(http.StatusCreated, "PUT", "/v1/policies/all", broad, admin, nil)
 	var made wire.APIKey
 	body := `{"role":"agent","tenant":"` + own + `","agents":["bot*"],"budget":"tokens=100/month,5/day@Europe/Berlin"}`
 	if g.expect(http.StatusCreated, "POST", "/v1/keys", body, g.key("default", access.Admin), &made); made.Policy != "bot*" {
@@ -341,11 +342,35 @@ func TestRedisTenantsHaveShares(t *testing.T) {
 	quiet.expect("SET large " + strings.Repeat("x", 500_000) + " -> OK")
 }
 
+func TestOneTenantCannotTakeAllCallsOfTheSidecar(t *testing.T) {
+	t.Parallel()
+	const places = 20
+	arrived, release := make(chan struct{}, places), make(chan struct{})
+	g := withAllListeners(t, func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/slow" {
+			arrived <- struct{}{}
+			<-release
+		}
+	}, func(o *Options) { o.MaxConnections, o.MaxConnectionsPerAddress = places, places })
+	defer close(release)
+	addr := g.node.Gateways().Sidecar.Addr
+	for range places / 2 {
+		g.begin(addr, "GET /search/slow HTTP/1.1\r\nHost: x\r\nX-Clawd-Key: "+g.key(foreign, access.Consumer)+"\r\n\r\n")
+		<-arrived
+	}
+	for tenant, want := range map[string]int{foreign: http.StatusServiceUnavailable, own: http.StatusOK} {
+		if got := statusFor(t, "GET", "http://"+addr+"/search/q", "", "", "X-Clawd-Key", g.key(tenant, access.Consumer)); got != want {
+			t.Errorf("%s: %d", tenant, got)
+		}
+	}
+}
+
 func TestEachKeyOfACommandCountsAsARequest(t *testing.T) {
 	t.Parallel()
 	g := gatedOn(t, withRedis(t, "a"))
 	for _, tenant := range []string{own, foreign} {
-		g.expect(http.StatusCreated, "PUT", "/v1/tenants/"+tenant, `{"quota":{"requests_per_second":10}}`, g.key("default", access.Admin), nil)
+		const quota = `{"quota":{"requests_per_second":10}}`
+		g.expect(http.StatusCreated, "PUT", "/v1/tenants/"+tenant, quota, g.key("default", access.Admin), nil)
 	}
 	c := dialRedis(t, g.node)
 	c.expect("AUTH " + g.key(own, access.Consumer) + " -> OK\nDEL" + strings.Repeat(" a", 5000) + " -> 0\nGET a -> -ERR tenant…")
@@ -372,7 +397,8 @@ func BenchmarkScopedKey(b *testing.B) {
 		}
 		keys = append(keys, []byte("Bearer "+made.Key))
 	}
-	plenty := wire.Policy{Name: "all", Match: "*", Capacity: api.MaxTokens, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(1)}
+	one := ratelimit.Whole(1)
+	plenty := wire.Policy{Name: "all", Match: "*", Capacity: api.MaxTokens, RefillRate: one, IntervalSeconds: one}
 	if _, err := n.service.PutPolicy(b.Context(), api.DefaultTenant, plenty, api.Condition{}); err != nil {
 		b.Fatal(err)
 	}

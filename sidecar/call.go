@@ -23,6 +23,7 @@ var (
 	errUnmeterable = fmt.Errorf("%w: the tokens of this call cannot be metered: call the provider directly", api.ErrInvalid)
 	errEncoded     = fmt.Errorf("%w: the tokens of a compressed call cannot be estimated: send it without Content-Encoding",
 		api.ErrUnsupported)
+	errCrowded   = fmt.Errorf("%w: too many calls are open, on this node or of this tenant (max-connections)", api.ErrUnavailable)
 	errKeyInPath = fmt.Errorf("%w: the path would send a key of clawd to the upstream: put /key/KEY before the upstream", api.ErrInvalid)
 	errPage      = fmt.Errorf("%w: a page of another origin may not call the sidecar without a key", api.ErrForbidden)
 	errNotLent   = fmt.Errorf("%w: the sidecar lends its credential only for routes that it meters or knows to be free: "+
@@ -36,6 +37,7 @@ var (
 type call struct {
 	server *Server
 	caller *access.Caller
+	placed bool // it counts in Server.places
 	route  route
 	to     *upstream
 	lentIn string // the header for the credential of the upstream; "" = the caller brings its own
@@ -75,6 +77,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	ctx := c.begin(r.Context())
 	defer func() {
 		c.finish()
+		if c.placed {
+			s.places.Give(c.caller.TenantName(), 1)
+		}
 		_ = c.prompt.Close() // never fails
 		c.writer.arm()       // for what net/http writes after the handler
 	}()
@@ -113,6 +118,9 @@ func (s *Server) admit(ctx context.Context, c *call, r *http.Request) (*Denial, 
 		return nil, errNoUpstream
 	case containsKey(c.route.path):
 		return nil, errKeyInPath
+	}
+	if c.placed = s.places.TakeAs(c.caller, 1); !c.placed {
+		return nil, errCrowded
 	}
 	c.to, c.prompt.buffer = s.upstreams[c.route.upstream], buffer{memory: s.memory, tenant: c.caller.Tenant}
 	if err := s.readPayer(c, r.Header); err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -13,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/node/listener"
 	"github.com/openclaw/clawd/node/report"
@@ -27,6 +29,8 @@ type Options struct {
 	API api.Options
 	// Listener has the time limits and bounds of connections.
 	Listener listener.Options
+	// MaxCalls bounds the open calls, of which each tenant gets a share. 0 = no bound.
+	MaxCalls int
 }
 
 // Server is the proxy on one listener.
@@ -35,6 +39,7 @@ type Server struct {
 	upstreams map[string]*upstream
 	gateway   *api.Gateway
 	memory    *api.BodyMemory
+	places    *access.Shares // of calls
 	transport *http.Transport
 	proxy     *httputil.ReverseProxy
 	http      *listener.Server
@@ -76,6 +81,7 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 	o.Agent, o.DefaultOutput = cmp.Or(o.Agent, DefaultAgent), cmp.Or(o.DefaultOutput, DefaultOutput)
 	o.Listener.Patience = o.Listener.Patience.WithDefaults()
 	s := &Server{opts: o, upstreams: upstreams, gateway: gateway, memory: api.NewBodyMemory(o.API.MaxHeldBytes)}
+	s.places = access.NewShares(int64(cmp.Or(o.MaxCalls, math.MaxInt32)))
 	s.closing, s.cutOff = context.WithCancel(context.Background())
 	s.transport = http.DefaultTransport.(*http.Transport).Clone()
 	s.transport.MaxIdleConns, s.transport.MaxIdleConnsPerHost = 0, idleConnections

@@ -66,7 +66,8 @@ func parseBudgets(text string, shared bool) (limits []ratelimit.LimitSpec, err e
 		unit, known := units[unitName]
 		capacity, err := ratelimit.ParseQuantity(strings.TrimPrefix(amount, "$"))
 		if err != nil || !known || !slices.Contains([]string{"hour", "day", "week", "month"}, period) {
-			return nil, api.Invalid("budget", "has %q: want an amount per hour, day, week or month, such as 5/day or tokens=2000000/month", part)
+			return nil, api.Invalid("budget",
+				"has %q: want an amount per hour, day, week or month, such as 5/day or tokens=2000000/month", part)
 		}
 		l := ratelimit.LimitSpec{Name: unitName + "-" + period, Unit: unit, Capacity: capacity}
 		if unit == ratelimit.Money {

@@ -99,8 +99,8 @@ function Keys({ who, show }) {
       { name: 'Expires', hide: true, cell: (k) => html`<span class="soft">${k.expires_at ? date(k.expires_at) : 'never'}</span>` },
       { name: html`<span class="hidden-visually">Actions</span>`, num: true, cell: (k) => k.state === 'live' && html`
         <button class="button small" aria-label=${`Rotate ${k.prefix}`} onClick=${() => setAct({ verb: 'rotate', k })}>Rotate</button> <button class="button small danger" aria-label=${`Revoke ${k.prefix}`} onClick=${() => setAct({ verb: 'revoke', k })}>Revoke</button>` },
-    ]} />` : html`<${Empty} icon="key" title="No API key exists yet">To create the first one, run <code>clawd key link</code> as the user that runs the node, and open the link. From then on, every request needs a key, including this page.<//>`)}<//>
-    ${act?.verb === 'create' && html`<${Create} who=${who} first=${!load.data?.keys.length} close=${close} done=${(k) => { close(); show(k); load.reload(); }} />`}
+    ]} />` : who.key ? html`<${Empty} icon="key" title="No API key is stored">Your key is from a file of this node.<//>` : html`<${Empty} icon="key" title="No API key exists yet">To create the first one, run <code>clawd key link</code> as the user that runs the node, and open the link. From then on, every request needs a key, including this page.<//>`)}<//>
+    ${act?.verb === 'create' && html`<${Create} who=${who} first=${!who.key} close=${close} done=${(k) => { close(); show(k); load.reload(); }} />`}
     ${act?.verb === 'rotate' && html`<${Confirm} title=${`Rotate ${act.k.prefix}…?`} verb="Rotate key" close=${close} act=${async () => {
       const { data } = await call('POST', path`/v1/keys/${act.k.id}/rotate`, { body: { grace_seconds: 3600 } });
       show(data);
