@@ -233,13 +233,13 @@ def _chat() -> dict[str, object]:
     return {"model": "m", "choices": [{"message": {"content": "x"}}]}
 
 
-def test_usage_is_recorded_where_it_can_be(key: str) -> None:
+def test_usage_is_billed_with_the_settlement(key: str) -> None:
     events: list[dict[str, object]] = []
 
     def node(request: httpx2.Request) -> httpx2.Response:
-        if request.url.path == "/v1/usage":
-            events.append(json.loads(request.content))
-            return httpx2.Response(200, json={"event_id": "e", "total": "0.06", "currency": "USD", "items": []})
+        assert request.url.path != "/v1/usage", "the call is billed twice"
+        if request.url.path.endswith("/settle"):
+            events.append(json.loads(request.content)["usage"])
         if request.url.path.startswith("/v1/chat"):
             return httpx2.Response(200, json={**_chat(), "usage": {"prompt_tokens": 3, "completion_tokens": 4}})
         if request.url.path.endswith("/reservations"):
@@ -251,7 +251,4 @@ def test_usage_is_recorded_where_it_can_be(key: str) -> None:
         OpenClawClient(base_url="http://node", ai_base_url="http://model/v1", http_client=http) as ai,
     ):
         assert ai.invoke_ai(prompt="Hi", model="m", agent=key, record_usage=True)["charged"] == 7
-        eventually(lambda: len(events) == 1)
-    assert events[0]["input_tokens"] == 3
-    assert events[0]["output_tokens"] == 4
-    assert events[0]["event_id"]
+    assert events == [{"model": "m", "input_tokens": 3, "output_tokens": 4}]

@@ -201,6 +201,51 @@ def test_paths(call: str, path: str, empty: TokenBucket) -> None:
             ai.post(f"http://provider{path}?a=/v1/b", cast_to=object, body={})
 
 
+def of_wrappers(name: str) -> pytest.MarkDecorator:
+    cases = [case for case in VECTORS[name] if case["interface"] in ("openai", "anthropic")]
+    return pytest.mark.parametrize("case", cases, ids=lambda case: case["name"])
+
+
+def exchange(case: dict[str, Any]) -> list[dict[str, Any]]:
+    """What a wrapped client sends to a node for a call."""
+    sent: list[dict[str, Any]] = []
+
+    def node(request: httpx2.Request) -> httpx2.Response:
+        sent.append(json.loads(request.content))
+        return answer(200, {"id": "h", "call": {"money": "0"}})
+
+    events = "".join(f"data: {json.dumps(event)}\n\n" for event in case.get("events", ()))
+    streamed = httpx2.Response(200, content=iter([events.encode()]), headers={"content-type": "text/event-stream"})
+    provider = httpx2.MockTransport(lambda _: streamed if events else httpx2.Response(200, json=case.get("answer", {})))
+    with (
+        httpx2.Client(transport=httpx2.MockTransport(node)) as http,
+        httpx2.Client(transport=provider) as model,
+        OpenClawClient(base_url="http://node", http_client=http) as client,
+    ):
+        bucket = TokenBucket(client)
+        ai = wrap_openai(openai.OpenAI(api_key="k", base_url="http://model", http_client=model), bucket, agent="a")
+        ai.post(case["path"], body=case["request"], cast_to=httpx2.Response, stream=bool(events)).read()
+    return sent
+
+
+@of_wrappers("requests")
+def test_requests(case: dict[str, Any]) -> None:
+    call = exchange(case)[0]["call"]
+    for flag in ("unbounded", "unmetered"):
+        assert bool(call.pop(flag, "")) == case.get(flag, False)
+    bound = {name: value for name, value in case["bound"].items() if name != "min_output_tokens"}  # nothing is lowered
+    assert call == {**bound, "provider": "model", "default_output_tokens": 512}
+
+
+@of_wrappers("answers")
+def test_answers(case: dict[str, Any]) -> None:
+    settlement = exchange(case)[1]
+    usage = settlement.get("usage", {})
+    assert {name: value for name, value in usage.items() if name != "model"} == case["usage"]
+    assert settlement["tokens"] == usage.get("input_tokens", 0) + usage.get("output_tokens", 0)
+    assert settlement.get("answer_model", "") == case["model"]
+
+
 @each("estimates")
 def test_estimates(case: dict[str, Any], empty: TokenBucket) -> None:
     assert Meter(empty, "a", 512).call(case["request"]).estimate == case["tokens"]

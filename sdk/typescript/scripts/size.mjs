@@ -3,15 +3,17 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
 const LIMIT = 10_000;
-const entries = ["index", "fetch", "ai", "store", "edge", "openclaw"];
+// The limit is for code that programs bundle. The plugin is the client together with the metering of `fetch`, and only
+// the gateway loads it, from disk.
+const entries = { index: LIMIT, fetch: LIMIT, ai: LIMIT, store: LIMIT, edge: LIMIT, openclaw: 15_000 };
 
-for (const entry of entries) {
+for (const [entry, limit] of Object.entries(entries)) {
   const options = { bundle: true, minify: true, write: false, format: "esm", target: "es2022" };
   const { outputFiles } = await build({ ...options, entryPoints: [`src/${entry}.ts`] });
   const size = gzipSync(outputFiles[0].contents, { level: 9 }).length;
   console.log(`${entry}: ${size} bytes compressed`);
-  if (size > LIMIT) {
-    console.error(`${entry} is larger than ${LIMIT} bytes`);
+  if (size > limit) {
+    console.error(`${entry} is larger than ${limit} bytes`);
     process.exitCode = 1;
   }
 }

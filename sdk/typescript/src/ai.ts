@@ -1,54 +1,69 @@
-import type { LanguageModelV4Middleware, LanguageModelV4StreamPart, LanguageModelV4Usage } from "@ai-sdk/provider";
+import type {
+  LanguageModelV4,
+  LanguageModelV4CallOptions,
+  LanguageModelV4Middleware,
+  LanguageModelV4StreamPart,
+  LanguageModelV4Usage,
+} from "@ai-sdk/provider";
+import { usageOf } from "./answer.js";
 import type { TokenBucket } from "./bucket.js";
-import type { TokenClasses } from "./types.js";
-import { estimateOf, StreamMeter, totalOf } from "./usage.js";
+import { type CallOptions, ModelCall } from "./call.js";
+import { renamed, snake } from "./client.js";
+import type { TokenUsage } from "./types.js";
+import { totalOf } from "./usage.js";
 
-export interface MiddlewareOptions {
+export interface MiddlewareOptions extends CallOptions {
   /** Whose tokens a call costs. */
   readonly agent: string;
-  /** Tokens of output that are reserved for a call without `maxOutputTokens`. Default: 512. */
-  readonly defaultOutput?: number;
 }
 
 /**
- * Middleware for `wrapLanguageModel` of the AI SDK. A denied call throws a `RateLimitError`, which the AI SDK does not
- * retry.
+ * Middleware for `wrapLanguageModel` of the AI SDK, which holds the price of each call and bills its usage. A denied call
+ * throws a `RateLimitError`, which the AI SDK does not retry.
  */
 export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOptions): LanguageModelV4Middleware {
-  const reserve = (params: { prompt: unknown; tools?: unknown; maxOutputTokens?: number | undefined }) => {
-    const { prompt, tools, maxOutputTokens } = params;
-    const request = { messages: prompt, tools, max_tokens: maxOutputTokens };
-    return bucket.reserve(options.agent, estimateOf(request, options.defaultOutput));
+  const reserve = async (params: LanguageModelV4CallOptions, model: LanguageModelV4): Promise<ModelCall> => {
+    const { prompt, tools, maxOutputTokens, responseFormat, providerOptions } = params;
+    const [provider = ""] = model.provider.split(".");
+    // The options of the provider have members of its request, such as the tier or the previous response.
+    const own = renamed(providerOptions?.[provider], snake) as object | undefined;
+    const request = {
+      model: model.modelId,
+      messages: prompt,
+      tools,
+      max_tokens: maxOutputTokens,
+      responseFormat,
+      ...own,
+    };
+    const call = new ModelCall(request, "", { ...options, provider: options.provider ?? provider });
+    await call.reserve(bucket, options.agent);
+    return call;
   };
   return {
     specificationVersion: "v4",
-    wrapGenerate: async ({ doGenerate, params }) => {
-      const reservation = await reserve(params);
+    wrapGenerate: async ({ doGenerate, params, model }) => {
+      const call = await reserve(params, model);
       try {
         const result = await doGenerate();
-        const classes = classesOf(result.usage);
-        reservation.settleLater(classes ? totalOf(classes) : reservation.tokens, classes);
+        call.add({ model: result.response?.modelId });
+        call.state(usageIn(result.usage));
+        call.settle(true);
         return result;
       } catch (error) {
-        reservation.settleLater(0);
+        call.cancel();
         throw error;
       }
     },
-    wrapStream: async ({ doStream, params }) => {
-      const reservation = await reserve(params);
+    wrapStream: async ({ doStream, params, model }) => {
+      const call = await reserve(params, model);
       try {
         const { stream, ...rest } = await doStream();
-        reservation.keepAlive();
-        const meter = new StreamMeter(estimateOf({ messages: params.prompt, tools: params.tools }, 0));
-        let reported: TokenClasses | undefined;
-        const settle = (): Promise<void> => {
-          const classes = reported ?? meter.classes;
-          return reservation.settleLater(totalOf(classes), classes);
-        };
+        call.reservation?.keepAlive();
+        const settle = (): Promise<void> => call.settle(false);
         const metered = new TransformStream<LanguageModelV4StreamPart, LanguageModelV4StreamPart>({
           transform(part, controller) {
-            meter.add(part);
-            if (part.type === "finish") reported = classesOf(part.usage);
+            if (part.type === "finish") call.state(usageIn(part.usage));
+            else call.add(part.type === "response-metadata" ? { model: part.modelId } : part);
             controller.enqueue(part);
           },
           flush: settle,
@@ -57,15 +72,24 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
         });
         return { stream: stream.pipeThrough(metered), ...rest };
       } catch (error) {
-        reservation.settleLater(0);
+        call.cancel();
         throw error;
       }
     },
   };
 }
 
-function classesOf(usage: LanguageModelV4Usage | undefined): TokenClasses | undefined {
-  const [inputTokens, outputTokens] = [usage?.inputTokens.total, usage?.outputTokens.total];
-  if (inputTokens === undefined && outputTokens === undefined) return undefined;
-  return { inputTokens, outputTokens, cachedInputTokens: usage?.inputTokens.cacheRead };
+/** The usage as the provider has stated it, which has all token classes, or else as the AI SDK has read it. */
+function usageIn(usage: LanguageModelV4Usage | undefined): TokenUsage | undefined {
+  const { total: input, cacheRead, cacheWrite } = usage?.inputTokens ?? {};
+  const read = usageOf({
+    usage: {
+      input_tokens: input,
+      output_tokens: usage?.outputTokens.total,
+      input_tokens_details: { cached_tokens: cacheRead, cache_write_tokens: cacheWrite },
+      output_tokens_details: { reasoning_tokens: usage?.outputTokens.reasoning },
+    },
+  });
+  const stated = usageOf({ usage: usage?.raw });
+  return stated && totalOf(stated) >= totalOf(read) ? stated : read;
 }

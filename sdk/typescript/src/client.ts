@@ -361,7 +361,7 @@ export function bodyOf(tokens: number | undefined, limit: Bucket["limit"], amoun
 
 /** A decision as a node states it. */
 export function decisionOf(agent: string, tokens: number, body: Answer["body"]): Decision {
-  const { allowed, limit = 0, remaining = 0, retry_after_ms, reset_ms, binding, reason } = body;
+  const { allowed, limit = 0, remaining = 0, retry_after_ms, reset_ms, binding, reason, cause, detail } = body;
   const limits = renamed(body.limits, camel) as LimitState[] | undefined;
   const nodes = new Set(limits?.flatMap(({ elsewhere = [] }) => elsewhere.map(({ node }) => node)));
   const rest = { ...(limits && { limits }), ...(binding && { binding }), ...(reason !== undefined && { reason }) };
@@ -375,6 +375,7 @@ export function decisionOf(agent: string, tokens: number, body: Answer["body"]):
     resetMs: reset_ms,
     source: "node",
     ...rest,
+    ...(cause && { cause, detail }),
     ...(limits?.some(({ mode }) => mode === "strict") && { strict: true }),
     ...(nodes.size > 0 && { rightsElsewhere: [...nodes] }),
   };
@@ -400,7 +401,7 @@ export function unavailable(error: unknown): boolean {
 }
 
 export const camel = (name: string): string => name.replace(/_(\w)/g, (_, letter: string) => letter.toUpperCase());
-export const snake = (name: string): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+export const snake = (name: string): string => name.replace(/[A-Z]|1h/g, (letter) => `_${letter.toLowerCase()}`);
 
 /** A copy of a JSON value with its members renamed. */
 export function renamed(value: unknown, rename: (name: string) => string): unknown {

@@ -1,13 +1,12 @@
 import type { TokenBucket } from "./bucket.js";
+import { type CallOptions, ModelCall } from "./call.js";
 import { RateLimitError } from "./errors.js";
-import type { TokenClasses } from "./types.js";
-import { estimateOf, promptOf, StreamMeter, totalOf } from "./usage.js";
 
-export interface MeteredFetchOptions {
+export { usageOf } from "./answer.js";
+
+export interface MeteredFetchOptions extends CallOptions {
   /** Whose tokens a request costs: a key, or a function of the request. */
   readonly agent: string | ((request: MeteredRequest) => string);
-  /** Tokens of output that are reserved for a request without a bound. Default: 512. */
-  readonly defaultOutput?: number;
   /** Makes the requests. Default: the global `fetch`. */
   readonly fetch?: typeof fetch;
 }
@@ -15,7 +14,7 @@ export interface MeteredFetchOptions {
 export interface MeteredRequest {
   readonly url: string;
   readonly headers: Headers;
-  /** The JSON body, or `{}`. */
+  /** The JSON body or the form, or `{}`. */
   readonly body: Readonly<Record<string, unknown>>;
 }
 
@@ -26,19 +25,18 @@ const FREE = new RegExp(
   "^/((organizations?|files|uploads|vector_stores|containers|conversations|skills|webhook_endpoints|vaults|assistants" +
     "|compliance|tunnels|user_profiles|environments|memory_stores|agents/(environments|history_stores|memory_stores)" +
     "|projects/[^/]+/(groups|roles|users))(/.*)?" +
-    "|(agents(?!/(sessions|automations)$)|evals|deployments)(/[^/]+)?|threads(/(?!runs$)[^/]+(/messages(/.*)?)?)?" +
+    "|(agents(?!/(sessions|automations|completions)$)|evals|deployments)(/[^/]+)?|threads(/(?!runs$)[^/]+(/messages(/.*)?)?)?" +
     "|chat/completions/[^/]+|.*[/:](count_tokens|countTokens|input_tokens|validate|cancel|archive|pause|hangup|reject))$",
 );
 /** Paths after which a model works on files or for others: their tokens are unknown. */
 const UNMETERABLE = /^\/(batches|fine_tuning\/jobs(\/[^/]+\/resume)?|evals\/[^/]+\/runs|(realtime|live|chatkit)\/.*)$/;
 /** Characters of an answer that are kept to find its usage. A larger one costs the estimate. */
 const LARGEST_ANSWER = 32 << 20;
-const NO_OUTPUT = /\/(embeddings|moderations)$/;
 const LAST_EVENT = /^(message_stop|response\.(completed|incomplete|failed))$/;
 
 /**
- * A `fetch` that meters the calls of a model, for `new OpenAI({ fetch })` and `new Anthropic({ fetch })`. It reserves an
- * estimate before a request and settles it with the usage that the model reports. A denial is a response with status
+ * A `fetch` that meters the calls of a model, for `new OpenAI({ fetch })` and `new Anthropic({ fetch })`. It holds the
+ * tokens and the price of a request, and bills the usage that the model reports. A denial is a response with status
  * 429 in the provider's format, which the clients do not retry.
  */
 export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions): typeof fetch {
@@ -57,9 +55,9 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
     }
     const headers = new Headers((request ?? init)?.headers);
     const content = request ? await request.arrayBuffer() : (text as string);
-    const body = parsed(typeof content === "string" ? content : new TextDecoder().decode(content));
+    const body = await bodyOf(content, headers.get("content-type") ?? "");
     const agent = typeof options.agent === "string" ? options.agent : options.agent({ url, headers, body });
-    const estimate = NO_OUTPUT.test(path) ? Math.max(1, promptOf(body)) : estimateOf(body, options.defaultOutput);
+    const call = new ModelCall(body, path, { ...options, provider: options.provider ?? new URL(url).hostname });
 
     // A stream of chat completions reports its usage only on request.
     const streamOptions = body.stream_options as { include_usage?: boolean } | undefined;
@@ -68,9 +66,8 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
       ? JSON.stringify({ ...body, stream_options: { ...streamOptions, include_usage: true } })
       : content;
 
-    let reservation: Awaited<ReturnType<TokenBucket["reserve"]>>;
     try {
-      reservation = await bucket.reserve(agent, estimate);
+      await call.reserve(bucket, agent);
     } catch (error) {
       if (error instanceof RateLimitError) return denial(error, headers.has("anthropic-version"));
       throw error;
@@ -79,16 +76,17 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
     try {
       response = await (request ? send(new Request(request, { body: asked })) : send(input, { ...init, body: asked }));
     } catch (error) {
-      reservation.settleLater(0);
+      call.cancel();
       throw error;
     }
     if (!response.ok || !response.body) {
-      reservation.settleLater(response.ok ? estimate : 0);
+      if (response.ok) call.settle(true);
+      else call.cancel();
       return response;
     }
-    reservation.keepAlive();
-    const reader = new BodyMeter(response.headers.get("content-type") ?? "", promptOf(body), estimate, asks);
-    const stream = metered(response.body, reader, (tokens) => reservation.settleLater(tokens, reader.classes));
+    call.reservation?.keepAlive();
+    const reader = new BodyMeter(response.headers.get("content-type") ?? "", call, asks);
+    const stream = metered(response.body, reader);
     const answer = new Response(stream, response);
     // The body is decoded already.
     answer.headers.delete("content-encoding");
@@ -97,12 +95,23 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
   };
 }
 
+/** The members of a JSON body, or the fields of a form. */
+async function bodyOf(content: string | ArrayBuffer, type: string): Promise<Record<string, unknown>> {
+  const body = new Response(content, { headers: { "content-type": type } });
+  if (!type.startsWith("multipart/")) return parsed(typeof content === "string" ? content : await body.text());
+  const fields: Record<string, unknown> = {};
+  (await body.formData().catch(() => undefined))?.forEach((value, name) => {
+    fields[name in fields ? `${name}${Object.keys(fields).length}` : name] = value; // a name may have several files
+  });
+  return fields;
+}
+
 function parsed(text: string): Record<string, unknown> {
   try {
     const body = JSON.parse(text);
     return body && typeof body === "object" ? body : {};
   } catch {
-    return {}; // a form, for example: the default output is reserved
+    return {}; // without a model, a limit of money refuses the call
   }
 }
 
@@ -123,11 +132,7 @@ function refusal(status: number, error: object, headers: Record<string, string> 
 }
 
 /** Pass on a body, and settle once: when it ends, fails, or is cancelled by its reader. */
-function metered(
-  body: ReadableStream<Uint8Array>,
-  meter: BodyMeter,
-  settle: (tokens: number) => void,
-): ReadableStream<Uint8Array> {
+function metered(body: ReadableStream<Uint8Array>, meter: BodyMeter): ReadableStream<Uint8Array> {
   const reader = body.getReader();
   return new ReadableStream<Uint8Array>(
     {
@@ -139,18 +144,18 @@ function metered(
             passed = done ? meter.end() : meter.add(value);
             if (passed.length) controller.enqueue(passed);
             if (done) {
-              settle(meter.tokens);
+              meter.settle();
               return controller.close();
             }
           } catch (error) {
-            settle(meter.tokens);
+            meter.settle();
             return controller.error(error);
           }
           if (passed.length) return;
         }
       },
       cancel(reason) {
-        settle(meter.tokens);
+        meter.settle();
         return reader.cancel(reason);
       },
     },
@@ -160,7 +165,6 @@ function metered(
 
 /** Reads a body along with its caller. */
 class BodyMeter {
-  readonly #meter: StreamMeter;
   readonly #events: boolean;
   readonly #decoder = new TextDecoder();
   readonly #encoder = new TextEncoder();
@@ -170,13 +174,11 @@ class BodyMeter {
 
   constructor(
     type: string,
-    promptTokens: number,
-    readonly estimate: number,
+    readonly call: ModelCall,
     /** Leave out the event that only reports usage: the caller did not ask for it. */
     readonly hideUsage: boolean,
   ) {
     this.#events = type.includes("event-stream");
-    this.#meter = new StreamMeter(promptTokens);
   }
 
   /** Add bytes. The result is what the caller gets now. */
@@ -215,19 +217,13 @@ class BodyMeter {
     if (data.trim() === "[DONE]") this.#complete = true;
     const body = parsed(data) as { type?: string; choices?: unknown[] };
     if (LAST_EVENT.test(body.type ?? "")) this.#complete = true;
-    return this.#meter.add(body) !== undefined && body.choices?.length === 0;
+    return this.call.add(body) !== undefined && body.choices?.length === 0;
   }
 
-  /** Tokens of the call, as far as the body tells. */
-  get tokens(): number {
-    if (this.#events) return this.#meter.began || !this.#complete ? this.#meter.tokens : this.estimate;
-    // An answer that is not read to its end, or does not report usage, costs the estimate: the model did its work.
-    const usage = this.#meter.add(parsed(this.#text));
-    return usage ? totalOf(usage) : this.estimate;
-  }
-
-  /** The classes of what `tokens` returned last. */
-  get classes(): TokenClasses {
-    return this.#meter.classes;
+  /** Settle with what the body has told. */
+  settle(): void {
+    // A document that is not read to its end costs as much as one without usage: the model did its work.
+    if (!this.#events) this.call.add(parsed(this.#text));
+    this.call.settle(this.#complete || !this.#events);
   }
 }

@@ -1,10 +1,11 @@
+import { combined, modelName } from "./answer.js";
+import { ModelCall } from "./call.js";
 import { OpenClawClient } from "./client.js";
 import { RateLimitError } from "./errors.js";
 import { sleep } from "./http.js";
 import { limitOf } from "./limit.js";
 import { type Reservation, reserve } from "./reservation.js";
-import type { Decision, OnUnavailable, TokenClasses } from "./types.js";
-import { estimateOf } from "./usage.js";
+import type { Decision, OnUnavailable, TokenUsage } from "./types.js";
 
 interface Config {
   readonly url?: string;
@@ -83,14 +84,19 @@ const plugin = {
       onUnavailable: config.onUnavailable,
     });
     const limit = capacity === undefined ? undefined : limitOf({ capacity, refillRate, intervalSeconds });
-    const runs = new Map<string, { reservation: Reservation; used: number; classes?: TokenClasses; ended: boolean }>();
+    const runs = new Map<
+      string,
+      { reservation: Reservation; used: number; usage?: TokenUsage | undefined; ended: boolean }
+    >();
 
     /** Reserve tokens, or return why the agent may not go on. */
-    async function admit(agentId: string | undefined, tokens: number): Promise<Reservation | string | undefined> {
+    async function admit<T>(
+      agentId: string | undefined,
+      hold: (name: string) => Promise<T>,
+    ): Promise<T | string | undefined> {
       const agent = agentId ?? "main";
       try {
-        const size = Math.min(tokens, capacity ?? tokens);
-        return await reserve(client, { agent: `openclaw:${agent}`, limit }, size, { ttlSeconds: RUN_SECONDS });
+        return await hold(`openclaw:${agent}`);
       } catch (error) {
         if (error instanceof RateLimitError) return explained(agent, error.decision);
         // OpenClaw blocks a run whose hook fails: a mistake in the configuration must not stop every agent.
@@ -101,7 +107,10 @@ const plugin = {
 
     api.on("before_agent_run", async (_event, { runId, agentId, modelProviderId }) => {
       if (modelProviderId && providers.includes(modelProviderId)) return undefined; // metered call by call
-      const reservation = await admit(agentId, config.runTokens ?? RUN_TOKENS);
+      const size = Math.min(config.runTokens ?? RUN_TOKENS, capacity ?? Infinity);
+      const reservation = await admit(agentId, (agent) =>
+        reserve(client, { agent, limit }, size, { ttlSeconds: RUN_SECONDS }),
+      );
       if (typeof reservation === "string") {
         return { outcome: "block", reason: "budget", message: reservation, category: "budget" };
       }
@@ -110,11 +119,13 @@ const plugin = {
     });
 
     // An attempt reports its usage when it ends: before or after the end of its run.
-    api.on("llm_output", async ({ runId, usage }: { runId: string; usage?: Usage }) => {
+    api.on("llm_output", async ({ runId, model, usage }: { runId: string; model?: string; usage?: Usage }) => {
       const run = runs.get(runId);
       if (!run) return;
       run.used += totalOf(usage);
-      run.classes = classesOf(usage, run.classes);
+      run.usage = combined([run.usage, usageIn(usage)], (a, b) => a + b);
+      // After a fallback, the whole run has the price of its last model.
+      if (run.usage && model && modelName(model)) run.reservation.use(run.usage, { model });
       if (run.ended) finish(runId);
       else await run.reservation.update(run.used);
     });
@@ -128,7 +139,7 @@ const plugin = {
     function finish(runId: string): void {
       const run = runs.get(runId);
       runs.delete(runId);
-      run?.reservation.settleLater(run.used, run.classes);
+      run?.reservation.settleLater(run.used, run.usage);
     }
     api.on("gateway_stop", () => client.close());
 
@@ -141,20 +152,21 @@ const plugin = {
           streamFn &&
           (async (model, context, options) => {
             const { messages, systemPrompt, tools } = context;
-            const estimate = estimateOf({ messages, system: systemPrompt, tools, max_tokens: options?.maxTokens });
-            const reservation = await admit(agentId, estimate);
+            const request = { model: model.id, messages, system: systemPrompt, tools, max_tokens: options?.maxTokens };
+            const call = new ModelCall(request, "", { provider: model.provider });
+            call.estimate = Math.min(call.estimate, capacity ?? Infinity);
+            const refusal = await admit(agentId, (agent) => call.reserve({ client, limit }, agent));
             // A finished message ends the run. After an error, OpenClaw would try again.
-            if (typeof reservation === "string") return finished(model, reservation);
+            if (typeof refusal === "string") return finished(model, refusal);
             const stream = (async () => streamFn(model, context, options))();
             stream
               .then((started) => started.result())
               .then(
-                (message) =>
-                  reservation?.settleLater(
-                    totalOf(message.usage) || estimateOf({ messages }, 0),
-                    classesOf(message.usage),
-                  ),
-                () => reservation?.settleLater(0),
+                (message) => {
+                  call.state(usageIn(message.usage));
+                  return call.settle(false);
+                },
+                () => call.cancel(),
               );
             return stream;
           }),
@@ -170,21 +182,21 @@ function totalOf(usage: Usage = {}): number {
   return usage.total ?? usage.totalTokens ?? input + output + cacheRead + cacheWrite;
 }
 
-/** The classes of a usage, added to those of earlier calls. */
-function classesOf(usage: Usage = {}, earlier: TokenClasses = {}): TokenClasses {
+/** A usage of OpenClaw, which counts cached tokens beside the input. */
+function usageIn(usage: Usage = {}): TokenUsage | undefined {
   const { input = 0, output = 0, cacheRead = 0, cacheWrite = 0 } = usage;
-  const { inputTokens = 0, outputTokens = 0, cachedInputTokens = 0 } = earlier;
-  return {
-    inputTokens: inputTokens + input + cacheRead + cacheWrite,
-    outputTokens: outputTokens + output,
-    cachedInputTokens: cachedInputTokens + cacheRead,
-  };
+  const inputTokens = input + cacheRead + cacheWrite;
+  const outputTokens = Math.max(output, totalOf(usage) - inputTokens);
+  if (!inputTokens && !outputTokens) return undefined;
+  return { inputTokens, outputTokens, cachedInputTokens: cacheRead, cacheWriteTokens: cacheWrite, reasoningTokens: 0 };
 }
 
 const unchecked = (agent: string): string => `The budget of ${agent} cannot be checked.`;
 
 /** A denial for the user of an agent. */
-function explained(agent: string, { reason, source, limit, tokens, retryAfterMs, rightsElsewhere }: Decision): string {
+function explained(agent: string, decision: Decision): string {
+  const { reason, source, limit, tokens, retryAfterMs, rightsElsewhere, cause, detail } = decision;
+  if (detail && (cause === "unpriced" || cause === "unbounded")) return detail;
   if (reason !== undefined) return `${agent} is stopped: ${reason}`;
   if (rightsElsewhere || (source !== "node" && !limit)) return unchecked(agent);
   if (retryAfterMs === undefined) return `${agent} needs ${tokens} tokens, more than its whole budget.`;

@@ -1,6 +1,6 @@
 import { bodyOf, denied, type OpenClawClient, renamed, segment, snake, tooMuch, unavailable } from "./client.js";
 import { APIStatusError, RateLimitError } from "./errors.js";
-import { type Call, newKey } from "./http.js";
+import { type Answer, type Call, newKey } from "./http.js";
 import type { Bucket } from "./ledger.js";
 import { whole } from "./limit.js";
 import type { Amounts, Decision, Settlement, TokenClasses, TokenUsage } from "./types.js";
@@ -15,6 +15,8 @@ export interface ReserveOptions extends Amounts {
   readonly onExpiry?: "estimate" | "cancel";
   /** Have the node estimate the tokens from earlier calls of a model; `tokens` is then 0. */
   readonly estimate?: { readonly model: string; readonly inputTokens: number; readonly maxTokens: number };
+  /** @internal Other bodies for the request of the hold. */
+  readonly request?: Pick<Call, "body" | "older">;
 }
 
 export interface SettleOptions {
@@ -28,6 +30,10 @@ export interface SettleOptions {
   readonly tag?: string;
   /** The classes of the used tokens, which are not billed. Default: those of `usage`. */
   readonly classes?: TokenClasses | undefined;
+  /** @internal Further members of the settlement. */
+  readonly members?: object | undefined;
+  /** @internal Without a hold, the usage takes from the limits, because only the node knows its price. */
+  readonly consume?: true | undefined;
 }
 
 /** One attempt to reserve tokens, which may wait `waitMs` on a node. It throws its denial. */
@@ -39,7 +45,7 @@ export async function reserve(
   waitMs?: number,
 ): Promise<Reservation> {
   const { agent, limit } = bucket;
-  const { ttlSeconds, onExpiry, estimate, ...amounts } = options;
+  const { ttlSeconds, onExpiry, estimate, request, ...amounts } = options;
   const most = estimate ? estimate.inputTokens + estimate.maxTokens : Math.max(tokens, totalOf(amounts.classes));
   whole("tokens", most, options.money === undefined ? 1 : 0);
   const auto = estimate && { estimate: "auto", ...estimate };
@@ -49,14 +55,14 @@ export async function reserve(
   );
   const call = { method: "POST", path: `/v1/agents/${segment(agent)}/reservations`, body, key: newKey(), waitMs };
   let decision: Decision;
-  let id: string | undefined;
+  let granted: Answer["body"];
   try {
     if (client.ledger.waitFor(bucket) !== undefined && client.http.usable) await client.ledger.pay();
-    const answer = await client.http.execute(call, client.mode !== "raise");
+    const answer = await client.http.execute({ ...call, ...request }, client.mode !== "raise");
     decision = client.heard(agent, answer.body.tokens ?? most, answer.body, amounts);
     // What is left of money or of holds says nothing about tokens.
     if (answer.headers.get("ratelimit-policy")?.includes('"llm-tokens"')) client.noteLevel(bucket, answer);
-    id = answer.body.id;
+    granted = answer.body;
   } catch (error) {
     if (tooMuch(error)) throw new RateLimitError(denied(agent, most, "node"));
     if (client.mode === "raise" || !unavailable(error)) throw error;
@@ -64,7 +70,7 @@ export async function reserve(
     decision = client.decideHere(bucket, Math.max(most, 1), () => true);
   }
   if (!decision.allowed) throw new RateLimitError(decision);
-  return new Reservation(client, bucket, decision, id, amounts);
+  return new Reservation(client, bucket, decision, granted?.id, amounts, granted?.call);
 }
 
 /** Tokens that are reserved until they are settled or cancelled. */
@@ -86,6 +92,8 @@ export class Reservation {
     /** Identifies the hold on the nodes; undefined if it was granted without them. */
     readonly id: string | undefined,
     readonly amounts: Amounts,
+    /** How the node has priced the call of a model. If it is bounded, the call cannot use more tokens. */
+    readonly call?: { readonly bounded?: boolean; readonly input_tokens: number; readonly output_tokens: number },
   ) {}
 
   get tokens(): number {
@@ -142,24 +150,28 @@ export class Reservation {
 
   async #settle(used: number): Promise<Settlement> {
     whole("tokens", used, 0);
-    const { money, usage, model, tag } = this.#options;
+    const { money, usage, model, tag, members, consume } = this.#options;
     if (usage && !model) throw new TypeError("usage needs the model that was called");
     const { client, bucket, id } = this;
     const { agent } = bucket;
     const event = usage && { model, tag, session: this.amounts.session, ...usage };
     if (!id) {
       client.giveBack(bucket, Math.max(0, this.tokens - used));
-      this.#owe(used, money);
-      if (event) client.ledger.report(usageCall(newKey(), agent, event));
+      if (!consume) this.#owe(used, money);
+      if (event) client.ledger.report(usageCall({ eventId: newKey(), agent, consume }, event));
       return { state: "settled", charged: used, pending: true };
     }
-    const body = { ...bodyOf(used, undefined, { money, classes: this.#classes(used) }), usage: renamed(event, snake) };
+    const body = {
+      ...bodyOf(used, undefined, { money, classes: this.#classes(used) }),
+      usage: renamed(event, snake),
+      ...members,
+    };
     const older = { ...bodyOf(used, undefined, { money }), usage: event && renamed(basic(event), snake) };
     const call = { method: "POST", path: `/v1/reservations/${id}/settle`, body, older, repeatable: true };
     const answer = await this.#send(call);
     if (answer === "lost") {
       // The node that kept it failed before another one knew of it, or it was settled too late: bill its usage alone.
-      if (event) client.ledger.report(usageCall(id, agent, event));
+      if (event) client.ledger.report(usageCall({ eventId: id, agent }, event));
       return { state: "expired", charged: this.tokens };
     }
     return { state: "settled", charged: answer?.charged ?? used, ...(!answer && { pending: true }) };
@@ -209,10 +221,10 @@ function basic(event: TokenUsage & { model?: string | undefined; tag?: string | 
   return { model, tag, inputTokens, outputTokens, cachedInputTokens, reasoningTokens };
 }
 
-const usageCall = (eventId: string, agent: string, event: TokenUsage): Call => ({
+const usageCall = (head: object, event: TokenUsage): Call => ({
   method: "POST",
   path: "/v1/usage",
-  body: renamed({ eventId, agent, ...event }, snake),
-  older: renamed({ eventId, agent, ...basic(event) }, snake),
+  body: renamed({ ...head, ...event }, snake),
+  older: renamed({ ...head, ...basic(event) }, snake),
   repeatable: true,
 });

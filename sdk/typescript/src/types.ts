@@ -56,6 +56,9 @@ export interface Decision {
   readonly strict?: boolean;
   /** The nodes that may have the rest of a strict limit that denied although it is not used up. */
   readonly rightsElsewhere?: readonly string[];
+  /** Why a call of a model was denied, such as `budget`, `holds` or `unpriced`, and the node's sentence about it. */
+  readonly cause?: string;
+  readonly detail?: string;
 }
 
 /** One limit of an agent. Amounts of money are decimal strings. */
@@ -107,6 +110,10 @@ export interface TokenUsage {
   readonly cachedInputTokens: number;
   readonly reasoningTokens: number;
   readonly cacheWriteTokens?: number;
+  /** Part of `cacheWriteTokens` that is kept for an hour. */
+  readonly cacheWrite1hTokens?: number;
+  readonly imageInputTokens?: number;
+  readonly imageOutputTokens?: number;
   readonly audioInputTokens?: number;
   readonly audioOutputTokens?: number;
   readonly searches?: number;

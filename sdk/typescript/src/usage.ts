@@ -1,23 +1,20 @@
 import type { TokenClasses, TokenUsage } from "./types.js";
 
 // biome-ignore lint/suspicious/noExplicitAny: answers of models have many shapes
-type Json = any;
+export type Json = any;
 
-const DEFAULT_OUTPUT = 512;
-const BYTES_PER_TOKEN = 4;
-/** An image or a recording counts as about a thousand tokens, however long its encoding is. */
-const ATTACHMENT = 4000;
+export const BYTES_PER_TOKEN = 4;
 const NOT_GENERATED = /^(role|id|type|object|signature|data|encrypted_content|finish_reason)$/;
 /** One text under several names: some interfaces send it under more than one of them. */
 const REASONING = /^(reasoning|reasoning_content|reasoning_details|thinking)$/;
 const SPECIAL_TIER = /^(?!(default|standard|auto)$)[a-z0-9_-]{1,32}$/;
 
 const encoder = new TextEncoder();
-const size = (text: string): number => encoder.encode(text).length;
-const largest = (...values: number[]): number => Math.max(0, ...values);
+export const size = (text: string): number => encoder.encode(text).length;
 
 /** The first whole number among the values. */
-const first = (...values: unknown[]): number | undefined => values.find(Number.isSafeInteger) as number | undefined;
+export const first = (...values: unknown[]): number | undefined =>
+  values.find(Number.isSafeInteger) as number | undefined;
 
 export const totalOf = ({ inputTokens = 0, outputTokens = 0 }: TokenClasses = {}): number => inputTokens + outputTokens;
 
@@ -37,7 +34,8 @@ export function usageOf(answer: Json): TokenUsage | undefined {
   const written = first(usage.cache_creation_input_tokens) ?? 0;
   const separate = usage.prompt_tokens === undefined ? read + written : 0;
   const inputTokens = (stated ?? 0) + separate;
-  const outputTokens = output ?? 0;
+  // Some providers count reasoning in the total, and not in the output.
+  const outputTokens = Math.max(output ?? 0, usage.total_tokens - inputTokens || 0);
   const cachedInputTokens = first(details?.cached_tokens) ?? read;
   const reasoningTokens = first(outputDetails?.reasoning_tokens) ?? 0;
   const cacheWriteTokens = first(details?.cache_write_tokens) ?? written;
@@ -59,35 +57,6 @@ export function usageOf(answer: Json): TokenUsage | undefined {
   };
 }
 
-/** Tokens that a request may cost: its text, and all that the model may generate. */
-export function estimateOf(request: Json, defaultOutput = DEFAULT_OUTPUT): number {
-  return Math.max(1, promptOf(request) + outputOf(request, defaultOutput));
-}
-
-function outputOf(request: Json, defaultOutput: number): number {
-  // A batch of messages contains the requests of its calls.
-  if (Array.isArray(request?.requests)) {
-    return request.requests.reduce((sum: number, one: Json) => sum + outputOf(one?.params, defaultOutput), 0);
-  }
-  const bounds = [request?.max_tokens, request?.max_completion_tokens, request?.max_output_tokens];
-  return (first(...bounds) ?? defaultOutput) * (first(request?.n) ?? 1);
-}
-
-/** Tokens of a request's prompt, estimated from its size. */
-export function promptOf(request: Json): number {
-  const { messages, input, prompt, system, instructions, tools, requests } = request ?? {};
-  return Math.ceil(textBytes([messages, input, prompt, system, instructions, tools, requests]) / BYTES_PER_TOKEN);
-}
-
-function textBytes(value: Json): number {
-  if (typeof value === "string") return value.startsWith("data:") ? Math.min(value.length, ATTACHMENT) : size(value);
-  if (!value || typeof value !== "object") return 0;
-  const encoded = typeof value.data === "string" && (value.type === "base64" || "format" in value);
-  let total = encoded ? Math.min(value.data.length, ATTACHMENT) : 0;
-  for (const [name, one] of Object.entries(value)) if (!encoded || name !== "data") total += textBytes(one);
-  return total;
-}
-
 /** Bytes that a chunk adds to the answer: text, reasoning, and names and arguments of tools. */
 export function generatedBytes(chunk: Json): number {
   if (typeof chunk === "string") return size(chunk);
@@ -104,7 +73,7 @@ function added(part: Json): number {
   let total = 0;
   let thought = 0;
   for (const [name, value] of Object.entries(part)) {
-    if (REASONING.test(name)) thought = largest(thought, added(value));
+    if (REASONING.test(name)) thought = Math.max(thought, added(value));
     else if (Array.isArray(part) || !NOT_GENERATED.test(name)) total += added(value);
   }
   return total + thought;
@@ -128,10 +97,10 @@ export class StreamMeter {
     // Each number is a total so far.
     const known = this.#usage ?? usage;
     this.#usage = {
-      inputTokens: largest(known.inputTokens, usage.inputTokens),
-      outputTokens: largest(known.outputTokens, usage.outputTokens),
-      cachedInputTokens: largest(known.cachedInputTokens, usage.cachedInputTokens),
-      reasoningTokens: largest(known.reasoningTokens, usage.reasoningTokens),
+      inputTokens: Math.max(known.inputTokens, usage.inputTokens),
+      outputTokens: Math.max(known.outputTokens, usage.outputTokens),
+      cachedInputTokens: Math.max(known.cachedInputTokens, usage.cachedInputTokens),
+      reasoningTokens: Math.max(known.reasoningTokens, usage.reasoningTokens),
     };
     this.#bytes = 0;
     return usage;

@@ -68,7 +68,7 @@ test("statements group by tag and session", async () => {
   const from = new Date(Date.now() - 86_400_000).toISOString().slice(0, 10);
   const { zone, items } = await client.usage.get(undefined, { from, groupBy: "tag", zone: "Asia/Tokyo" });
   assert.deepEqual(
-    [zone, ...items.map(({ tag, amount }) => `${tag} ${amount}`)],
+    [zone, ...items.filter(({ tag }) => tag).map(({ tag, amount }) => `${tag} ${amount}`)],
     ["Asia/Tokyo", "art 0.08", "chat 0.0005"],
   );
   assert.equal((await client.usage.get("d", { from, groupBy: "session" })).items[0]?.session, "s");

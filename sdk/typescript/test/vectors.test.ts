@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { ModelCall } from "../src/call.js";
 import { seconds } from "../src/duration.js";
 import { meteredFetch } from "../src/fetch.js";
 import { remedy, retryAfterMs } from "../src/http.js";
 import { OpenClawClient, type RateLimitError, TokenBucket } from "../src/index.js";
 import { LocalBuckets } from "../src/local.js";
 import { secret, urls } from "../src/settings.js";
-import { estimateOf, generatedBytes, usageOf } from "../src/usage.js";
+import { generatedBytes, usageOf } from "../src/usage.js";
 
 // biome-ignore lint/suspicious/noExplicitAny: the cases that both SDKs share
 type Case = any;
@@ -125,8 +126,48 @@ each("generated_bytes", ({ chunk, bytes }) => {
 });
 
 each("estimates", ({ request, tokens }) => {
-  assert.equal(estimateOf(request), tokens);
+  assert.equal(new ModelCall(request, "", {}).estimate, tokens);
 });
+
+/** What a metered call sends to a node. */
+async function exchange({ path, request, answer = {}, events }: Case): Promise<Case[]> {
+  const sent: Case[] = [];
+  const background: Promise<unknown>[] = [];
+  const client = new OpenClawClient({
+    fetch: async (_, init) => {
+      sent.push(JSON.parse(String(init?.body ?? "{}")));
+      return Response.json({ allowed: true, id: "h", call: { money: "0" } });
+    },
+    waitUntil: (work) => void background.push(work),
+  });
+  const stream = events?.map((event: Case) => `data: ${JSON.stringify(event)}\n\n`).join("");
+  const headers = { "content-type": "text/event-stream" };
+  const fetch = async () => (events ? new Response(stream, { headers }) : Response.json(answer));
+  const send = meteredFetch(new TokenBucket(client), { agent: "a", fetch });
+  await (await send(`http://model${path}`, { method: "POST", body: JSON.stringify(request) })).text();
+  await Promise.all(background);
+  return sent;
+}
+
+const ofWrappers = (name: string): Case[] =>
+  (vectors[name] ?? []).filter((one) => /openai|anthropic/.test(one.interface));
+
+for (const one of ofWrappers("requests")) {
+  test(`the bound of ${one.name}`, async () => {
+    const { unbounded, unmetered, ...call } = (await exchange(one))[0].call;
+    const { min_output_tokens: _, ...bound } = one.bound; // nothing is lowered
+    assert.deepEqual(call, { ...bound, provider: "model", default_output_tokens: 512 });
+    assert.deepEqual([!unbounded, !unmetered], [!one.unbounded, !one.unmetered]);
+  });
+}
+
+for (const one of ofWrappers("answers")) {
+  test(`the usage of ${one.name}`, async () => {
+    const { usage = {}, answer_model = "" } = (await exchange(one))[1];
+    const stated = Object.entries(usage).filter(([name, value]) => value && name !== "model");
+    assert.deepEqual([Object.fromEntries(stated), answer_model], [one.usage, one.model]);
+  });
+}
 
 test("paths", async () => {
   const denial = { allowed: false, limit: 1, remaining: 0, retry_after_ms: 9000 };

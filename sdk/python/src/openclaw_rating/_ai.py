@@ -6,18 +6,20 @@ import json
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
+from urllib.parse import urlsplit
 
 import httpx2
 
 from . import _calls as calls
 from . import _holds as holds
+from ._bound import priced
 from ._errors import ConfigurationError, UpstreamError
 from ._flow import Close, Flow, Send
 from ._local import SECOND
-from ._models import Completion, InlinePolicy, TokenUsage, UsageEvent
+from ._models import Completion, InlinePolicy, PricedCall, TokenUsage, UsageEvent
 from ._observe import ModelCall
 from ._settings import shown
-from ._usage import Progress, estimate, member, usage_of
+from ._usage import Progress, member, usage_of
 
 if TYPE_CHECKING:
     from ._core import Core
@@ -35,7 +37,8 @@ class Ask:
     policy: InlinePolicy | None
     tokens: int
     max_tokens: int | None
-    record_usage: bool
+    priced: PricedCall
+    estimated: bool
     timeout: httpx2.Timeout | None
     extra: Mapping[str, Any]
 
@@ -50,7 +53,6 @@ def ask(
     policy: InlinePolicy | None,
     estimate_tokens: int | None,
     max_tokens: int | None,
-    record_usage: bool,
     timeout: float | None,
     extra: Mapping[str, Any],
 ) -> Ask:
@@ -58,14 +60,17 @@ def ask(
     if (prompt is None) == (messages is None):
         raise ValueError("give either prompt or messages")
     said = tuple(messages) if messages is not None else ({"role": "user", "content": prompt},)
+    request = {"model": model, "messages": said, "max_tokens": max_tokens, **extra}
+    call = priced(request, "/chat/completions", urlsplit(core.settings.ai_url or "").hostname or "", 512)
     return Ask(
         model,
         said,
         agent or core.settings.agent,
         policy,
-        calls.whole(estimate_tokens) if estimate_tokens is not None else estimate(said, max_tokens),
+        calls.whole(estimate_tokens) if estimate_tokens is not None else call.most,
         max_tokens,
-        record_usage,
+        call,
+        estimate_tokens is not None,
         None if timeout is None else httpx2.Timeout(timeout, connect=min(timeout, 5.0)),
         extra,
     )
@@ -99,8 +104,8 @@ def _request(core: Core, call: Ask, *, stream: bool) -> httpx2.Request:
 def invoke(core: Core, call: Ask) -> Flow[Completion]:
     """Ask a model and wait for the whole answer."""
     request = _request(core, call, stream=False)
-    held = yield from _reserve(core, call)
-    meter = Meter(core, call, held)
+    meter = yield from _reserve(core, call)
+    held = meter.held
     try:
         response = yield from _send(request, stream=False)
         completion = _completion(response)
@@ -123,8 +128,8 @@ def invoke(core: Core, call: Ask) -> Flow[Completion]:
 def open_stream(core: Core, call: Ask) -> Flow[tuple[httpx2.Response, Meter]]:
     """Ask a model; the answer is read by the caller, and each line of it goes to the meter."""
     request = _request(core, call, stream=True)
-    held = yield from _reserve(core, call)
-    meter = Meter(core, call, held)
+    meter = yield from _reserve(core, call)
+    held = meter.held
     try:
         response = yield from _send(request, stream=True)
     except UpstreamError as exc:
@@ -139,10 +144,15 @@ def open_stream(core: Core, call: Ask) -> Flow[tuple[httpx2.Response, Meter]]:
     return response, meter
 
 
-def _reserve(core: Core, call: Ask) -> Flow[holds.Held | None]:
-    if call.agent is None:
-        return None
-    return (yield from holds.reserve(core, call.agent, call.tokens, call.policy))
+def _reserve(core: Core, call: Ask) -> Flow[Meter]:
+    progress = Progress(call.priced)
+    held = None
+    if call.agent is not None and call.estimated:  # the caller has said how many tokens to keep
+        held = yield from holds.reserve(core, call.agent, call.tokens, call.policy)
+        held.call, held.classes = progress, progress.classes
+    elif call.agent is not None:
+        held = yield from holds.reserve_call(core, call.agent, call.policy, call.priced, progress)
+    return Meter(core, call, held, progress)
 
 
 def _send(request: httpx2.Request, *, stream: bool) -> Flow[httpx2.Response]:
@@ -193,13 +203,11 @@ def _text(message: Any) -> str:
 class Meter:
     """Adds up what a call of a model costs, and tells those who want to know when it ends."""
 
-    def __init__(self, core: Core, call: Ask, held: holds.Held | None) -> None:
+    def __init__(self, core: Core, call: Ask, held: holds.Held | None, progress: Progress) -> None:
         self._core = core
         self._call = call
         self._started = core.now()
-        self._progress = Progress(estimate(call.messages, 0))
-        if held is not None:
-            held.classes = self._progress.classes
+        self._progress = progress
         self._answered = False
         self._done = False
         self.held = held
@@ -214,7 +222,9 @@ class Meter:
     @property
     def cost(self) -> int:
         """Tokens to settle with: what the model says, else what can be counted, else the estimate."""
-        return self._progress.tokens if self._answered or self.usage is not None else self._call.tokens
+        if self._call.estimated and not self._answered and self.usage is None:
+            return self._call.tokens
+        return self._progress.tokens
 
     def answers(self) -> None:
         """The model accepted the call, and reads the prompt: from now on that is charged, however little comes."""
@@ -250,6 +260,7 @@ class Meter:
         if self._done:
             return
         self._done = True
+        self._progress.complete = self.finish_reason is not None or not self._answered
         core, call = self._core, self._call
         core.note_model_call(
             ModelCall(
@@ -262,9 +273,6 @@ class Meter:
                 None if error is None else type(error).__name__,
             )
         )
-        wanted = call.record_usage and error is None and not core.lacks("usage")
-        if wanted and call.agent is not None and self.usage is not None:
-            core.report(calls.bill(event(call.agent, self.model or call.model, self.usage)))
 
     def broken_off(self, error: BaseException | None = None) -> None:
         """The caller went away: settle what came so far, without waiting for anything."""

@@ -244,6 +244,7 @@ class Reserved:
     decision: m.Decision
     id: str | None
     quota: str
+    priced: m.JSON | None = None
 
 
 def reserve(
@@ -252,23 +253,25 @@ def reserve(
     policy: m.InlinePolicy | None = None,
     ttl_seconds: int | None = None,
     beside: m.Beside | None = None,
-    estimate: m.Estimate | None = None,
+    estimate: m.Estimate | m.PricedCall | None = None,
 ) -> Call[Reserved]:
     def read(response: httpx2.Response) -> Reserved:
         body = {"allowed": True, "agent": agent, "tokens": tokens, "limit": 0, "remaining": 0, **decode(response)}
         quota = response.headers.get("ratelimit-policy", "")
-        return Reserved(m.Decision.parse(body), body["id"] if body["allowed"] else None, quota)
+        return Reserved(m.Decision.parse(body), body["id"] if body["allowed"] else None, quota, body.get("call"))
 
     body = consume_body(tokens, policy, beside)
+    if ttl_seconds is not None:
+        body["ttl_seconds"] = ttl_seconds
+    # Older nodes do not price calls. With the smallest amount, they deny a call once its budget of money is spent.
+    older = encode({**body, "amounts": {"money": "0.000000001"}}) if isinstance(estimate, m.PricedCall) else None
     if estimate is not None:
         del body["tokens"]
         body.update(estimate.members())
     elif not tokens:
         del body["tokens"]  # of money alone
-    if ttl_seconds is not None:
-        body["ttl_seconds"] = ttl_seconds
     path = f"/v1/agents/{segment(agent)}/reservations"
-    return _post(path, read, body, answers=(429,), missing_means="holds", keyed=True)
+    return _post(path, read, body, answers=(429,), missing_means="holds", keyed=True, older=older)
 
 
 def settle(
@@ -279,7 +282,9 @@ def settle(
     money: str | None = None,
     usage: m.UsageEvent | None = None,
     classes: m.TokenUsage | None = None,
+    names: m.JSON | None = None,
 ) -> Call[m.Settlement]:
+    """`names` are the provider and the model of the answer, for a hold that the node has priced."""
     if tokens < 0:
         raise ValueError(f"tokens must not be negative, not {tokens}")
     path = f"/v1/reservations/{segment(hold_id)}/settle"
@@ -288,7 +293,7 @@ def settle(
         body["amounts"] = {"money": money}
     older = dict(body)
     if usage is not None:
-        body["usage"] = usage.of_hold()
+        body.update(names or {}, usage=usage.of_hold())
         older["usage"] = _without(body["usage"], "session", *m.PRICED_APART)
     elif classes is not None:
         body["amounts"] = {**body.get("amounts", {}), **classes.amounts()}

@@ -168,6 +168,8 @@ class RateLimitError(APIStatusError, RuntimeError):
             cause = f": the rest of its strict limit is on other nodes ({', '.join(decision.rights_elsewhere)})"
         elif decision.strict and decision.source != "node":
             cause = ": its limit is strict, and no node can be reached"
+        elif decision.cause not in ("", "rate"):
+            cause, wait = f": {decision.detail}", ""
         denial = f"{decision.agent} may not take {decision.tokens} tokens now{cause}{wait}"
         return cls(
             f"{decision.agent} is stopped: {decision.reason}" if decision.reason else denial,

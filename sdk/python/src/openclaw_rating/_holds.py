@@ -20,7 +20,9 @@ from ._errors import (
     NotFoundError,
     RateLimitError,
 )
-from ._models import Decision, Settlement
+from ._flow import Pause
+from ._local import SECOND
+from ._models import NEW_CLASSES, Decision, PricedCall, Settlement
 from ._observe import log
 
 if TYPE_CHECKING:
@@ -29,10 +31,15 @@ if TYPE_CHECKING:
     from ._core import Core
     from ._flow import Flow
     from ._local import BucketKey
-    from ._models import Beside, Estimate, InlinePolicy, TokenUsage, UsageEvent
+    from ._models import JSON, Beside, Estimate, InlinePolicy, TokenUsage, UsageEvent
+    from ._usage import Progress
 
 HOLDS = "holds"
 HOLDS_WITH_POLICY = "holds with a policy in the request"
+CALL_SECONDS = 3600
+"""The lifetime of the hold of a call, which is long enough for a slow answer."""
+WAIT_FOR_HOLDS = 60
+"""Seconds that a call waits if only the upper bounds of open calls keep it from a strict limit."""
 
 
 @dataclass(slots=True)
@@ -47,6 +54,8 @@ class Held:
         noted: how much of it those who watch were told of.
         settlement: the outcome, once it is final.
         classes: tells the classes of the tokens that were used until now, where they are known.
+        call: the call of a model that is billed when the reservation is settled.
+        priced: how the node has priced that call.
     """
 
     key: BucketKey
@@ -59,6 +68,18 @@ class Held:
     noted: int = 0
     settlement: Settlement | None = None
     classes: Callable[[], TokenUsage | None] | None = None
+    call: Progress | None = None
+    priced: JSON | None = None
+
+    def billed(self, used: int) -> UsageEvent | None:
+        """The usage of the call, unless it has used no tokens."""
+        event = self.call.event(self.key[0]) if self.call and used else None
+        unknown: JSON = {} if self.priced else dict.fromkeys(NEW_CLASSES, 0)
+        return event and replace(event, **unknown)
+
+    def names(self) -> JSON | None:
+        """What a node that has priced the call needs to find the price of its usage."""
+        return self.call.names() if self.call and self.priced else None
 
     def classes_of(self, used: int) -> TokenUsage | None:
         """The classes to settle so many tokens with. An agent with a single bucket has no limit that needs them."""
@@ -74,7 +95,7 @@ def reserve(
     policy: InlinePolicy | None,
     ttl_seconds: int | None = None,
     beside: Beside | None = None,
-    estimate: Estimate | None = None,
+    estimate: Estimate | PricedCall | None = None,
     wait_ms: int = 0,
 ) -> Flow[Held]:
     """Keep tokens, or raise the denial."""
@@ -86,7 +107,7 @@ def reserve(
         if held is not None:
             return held
     tokens = max(tokens, 1)  # consumption is never of money alone
-    if beside is not None and not core.endpoints.usable() and core.settings.on_unavailable != "raise":
+    if _told_later(beside, estimate) and not core.endpoints.usable() and core.settings.on_unavailable != "raise":
         return _reserve_here(core, key, tokens, beside)
     decision = yield from core.decide(agent, tokens, policy, beside, reserves=True)
     if not decision.allowed:
@@ -94,7 +115,32 @@ def reserve(
     return Held(key, tokens, decision, "node" if decision.source == "node" else "local")
 
 
-def _reserve_here(core: Core, key: BucketKey, tokens: int, beside: Beside) -> Held:
+def reserve_call(
+    core: Core, agent: str, policy: InlinePolicy | None, call: PricedCall, progress: Progress
+) -> Flow[Held]:
+    """Keep what a call of a model may cost. Its settlement bills what `progress` has seen."""
+    deadline, pause = core.now() + WAIT_FOR_HOLDS * SECOND, 0.01
+    while True:
+        try:
+            held = yield from reserve(core, agent, call.most, policy, CALL_SECONDS, estimate=call)
+        except RateLimitError as denial:
+            decision = denial.decision
+            if decision is None or decision.cause != "holds" or not decision.strict or core.now() > deadline:
+                raise
+        else:
+            held.call, held.classes = progress, progress.classes
+            progress.held(held.priced or {})
+            return held
+        yield Pause(pause)
+        pause = min(2 * pause, 1.0)
+
+
+def _told_later(beside: Beside | None, estimate: Estimate | PricedCall | None) -> bool:
+    """Whether a reservation may cost money, which cannot be given back."""
+    return beside is not None or isinstance(estimate, PricedCall)
+
+
+def _reserve_here(core: Core, key: BucketKey, tokens: int, beside: Beside | None) -> Held:
     """Keep in an outage what could not be given back if a node knew of it."""
     started = core.now()
     decision = core.without_node(key, tokens, told_later=True)
@@ -114,7 +160,7 @@ def _reserve_at_node(
     tokens: int,
     ttl_seconds: int | None,
     beside: Beside | None,
-    estimate: Estimate | None,
+    estimate: Estimate | PricedCall | None,
     wait_ms: int,
 ) -> Flow[Held | None]:
     """A hold, or None where plain consumption has to do."""
@@ -134,14 +180,14 @@ def _reserve_at_node(
         # A hold whose answer got lost ends by itself; what is granted instead is decided without a node.
         if core.settings.on_unavailable == "raise":
             raise
-        return None if beside is None else _reserve_here(core, key, max(tokens, 1), beside)
+        return _reserve_here(core, key, max(tokens, 1), beside) if _told_later(beside, estimate) else None
     decision = core.heard(answer.decision, agent, beside)
     if '"llm-tokens"' in answer.quota:  # what is left of money or of holds says nothing about tokens
         core.note_level(decision, key, answer.quota)
     core.note_decision(decision, started)
     if not decision.allowed:
         raise RateLimitError.of(decision)
-    return Held(key, decision.tokens, decision, "hold", answer.id, beside)
+    return Held(key, decision.tokens, decision, "hold", answer.id, beside, priced=answer.priced)
 
 
 def settle(
@@ -161,6 +207,8 @@ def settle(
     if used < held.used:
         raise ValueError(f"{used} tokens are less than the {held.used} said before: the amount is the total so far")
     held.used = used
+    if final and usage is None:
+        usage = held.billed(used)
     if held.kind == "hold":
         settlement = yield from _settle_hold(core, held, used, final=final, money=money, usage=usage)
     elif not final:
@@ -185,7 +233,9 @@ def _note(core: Core, held: Held, charged: int) -> None:
 def _settle_hold(
     core: Core, held: Held, used: int, *, final: bool, money: str | None, usage: UsageEvent | None
 ) -> Flow[Settlement]:
-    call = calls.settle(held.id or "", used, final=final, money=money, usage=usage, classes=held.classes_of(used))
+    call = calls.settle(
+        held.id or "", used, final=final, money=money, usage=usage, classes=held.classes_of(used), names=held.names()
+    )
     # Without its hold the usage is billed under the same id.
     alone = None if usage is None else replace(usage, event_id=held.id or "")
     try:
@@ -212,6 +262,15 @@ def _bill(core: Core, usage: UsageEvent | None) -> None:
     """Report usage that no settlement takes along."""
     if usage is not None and not core.lacks("usage"):
         core.report(calls.bill(usage))
+
+
+def charge(core: Core, key: BucketKey, tokens: int, usage: UsageEvent | None) -> None:
+    """Report a call for which nothing was kept. Only a stored policy has limits of money, which its usage consumes."""
+    if usage is not None and key[1] is None and not core.lacks("usage"):
+        _bill(core, replace(usage, consume=True))
+    else:
+        core.owe(key, tokens)
+        _bill(core, usage)
 
 
 def _tell(core: Core, held: Held, used: int, money: str | None, usage: UsageEvent | None) -> Settlement:
@@ -287,13 +346,17 @@ def abandon(core: Core, held: Held, used: int | None = None) -> None:
         return
     used = held.used if used is None else used
     _note(core, held, used)
+    usage = held.billed(used)
     if held.kind == "untold" and used:
-        held.settlement = _tell(core, held, used, None, None)
+        held.settlement = _tell(core, held, used, None, usage)
         return
+    if held.kind != "hold":
+        _bill(core, usage)
     call: calls.Call[Any] | None = None
     if held.kind == "hold":
         classes = held.classes_of(used)
-        call = calls.settle(held.id or "", used, classes=classes) if used else calls.cancel(held.id or "")
+        settlement = calls.settle(held.id or "", used, usage=usage, classes=classes, names=held.names())
+        call = settlement if used else calls.cancel(held.id or "")
     elif held.kind == "untold":
         core.local.give(held.key, held.tokens, core.now())
     elif used > held.tokens:

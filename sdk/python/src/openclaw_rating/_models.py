@@ -18,8 +18,11 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
 JSON = dict[str, Any]
+NEW_CLASSES = ("cache_write_1h_tokens", "image_input_tokens", "image_output_tokens")
+"""Token classes that only nodes with priced holds know."""
 PRICED_APART = (
     "cache_write_tokens",
+    *NEW_CLASSES,
     "audio_input_tokens",
     "audio_output_tokens",
     "service_tier",
@@ -110,6 +113,8 @@ class Decision:
         reason: why an operator stopped the agent; empty when a limit decided.
         strict: the agent has a strict limit, whose tokens only a node can grant.
         rights_elsewhere: the nodes that may have the rest of a strict limit that denied although it is not used up.
+        cause: why a call of a model was denied, such as `budget`, `holds` or `unpriced`; empty for other decisions.
+        detail: with `cause`, the node's sentence about it.
     """
 
     allowed: bool
@@ -126,6 +131,8 @@ class Decision:
     reason: str = ""
     strict: bool = False
     rights_elsewhere: tuple[str, ...] = ()
+    cause: str = ""
+    detail: str = field(default="", repr=False, compare=False)
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -149,6 +156,8 @@ class Decision:
             body.get("reason", ""),
             any(one.get("mode") == "strict" for one in limits),
             tuple(dict.fromkeys(holder["node"] for one in limits for holder in one.get("elsewhere", ()))),
+            body.get("cause", ""),
+            body.get("detail", "") if "cause" in body else "",
         )
 
 
@@ -243,6 +252,27 @@ class Estimate:
             "input_tokens": self.input_tokens,
             "max_tokens": self.max_tokens,
         }
+
+
+@dataclass(frozen=True, slots=True)
+class PricedCall:
+    """A call of a model, as the node needs to know it to hold its tokens and its price.
+
+    Attributes:
+        call: the member `call` of a hold: the model, and what the request can use at most.
+        most: the tokens to keep where no node prices the call.
+        units: what is billed beside tokens, such as `images`, if the answer does not state it.
+        output_class: the class of all output, such as `image_output_tokens`, if the answer does not state it.
+    """
+
+    call: JSON
+    most: int = 0
+    units: JSON = field(default_factory=dict)
+    output_class: str = ""
+
+    def members(self) -> JSON:
+        """As a request has them."""
+        return {"call": self.call}
 
 
 @dataclass(frozen=True, slots=True)
@@ -734,6 +764,9 @@ class UsageEvent:
     seconds: int = 0
     characters: int = 0
     searches: int = 0
+    cache_write_1h_tokens: int = 0
+    image_input_tokens: int = 0
+    image_output_tokens: int = 0
 
     def body(self, event_id: str) -> JSON:
         """As a request has it: zeros and what is not set stay out."""
@@ -856,6 +889,9 @@ class TokenUsage:
     audio_output_tokens: int = 0
     searches: int = 0
     service_tier: str = ""
+    cache_write_1h_tokens: int = 0
+    image_input_tokens: int = 0
+    image_output_tokens: int = 0
 
     def amounts(self) -> JSON:
         """The token classes, as a request has them."""

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import math
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, fields, replace
 from typing import Any
 
-from ._models import TokenUsage
+from ._models import JSON, PricedCall, TokenUsage, UsageEvent
 
-_SPECIAL_TIER = re.compile(r"(?!(default|standard|auto)$)[a-z0-9_-]{1,32}")
+_SPECIAL_TIER = re.compile(r"(?!(default|standard|standard_only|on_demand|auto)$)[a-z0-9_-]{1,32}")
+_QUANTITIES = tuple(one.name for one in fields(TokenUsage) if one.name != "service_tier")
+_MODEL = re.compile(r"[ -~]{1,128}")
 
 
 def usage_of(answer: Any) -> TokenUsage | None:
@@ -18,7 +22,9 @@ def usage_of(answer: Any) -> TokenUsage | None:
     streams (`message_start`, `message_delta`, `response.completed`), of what imitates them, and `usage_metadata` as
     LangChain has it.
     """
-    for holder in (answer, member(answer, "response"), member(answer, "message")):
+    choices = member(answer, "choices")
+    choice = choices[0] if isinstance(choices, list) and choices else None
+    for holder in (answer, member(answer, "response"), member(answer, "message"), member(answer, "x_groq"), choice):
         for name in ("usage", "usage_metadata"):
             found = member(holder, name)
             if found is not None and (usage := _read(found, holder)) is not None:
@@ -27,14 +33,38 @@ def usage_of(answer: Any) -> TokenUsage | None:
 
 
 def _read(usage: Any, holder: Any) -> TokenUsage | None:
+    # Anthropic's totals leave out the steps in which it has compacted the conversation.
+    steps = [step for one in listed(usage, "iterations") if (step := _counts(one)) is not None]
+    found = merged(_counts(usage), summed(steps) if steps else None)
+    if found is None:
+        return None
+    searches = number(member(usage, "server_tool_use"), "web_search_requests") or sum(
+        member(item, "type") == "web_search_call" for item in listed(holder, "output")
+    )
+    return replace(found, searches=searches, service_tier=tier_of(usage) or tier_of(holder))
+
+
+def tier_of(holder: Any) -> str:
+    """The name of the prices that a request asks for, or that a usage states; empty for the ordinary ones."""
+    tier = "fast" if member(holder, "speed") == "fast" else str(member(holder, "service_tier") or "")
+    tier = tier if _SPECIAL_TIER.fullmatch(tier) else ""
+    return f"{tier}-us".lstrip("-") if member(holder, "inference_geo") == "us" else tier
+
+
+def _counts(usage: Any) -> TokenUsage | None:
     inputs = number(usage, "prompt_tokens", "input_tokens")
     outputs = number(usage, "completion_tokens", "output_tokens")
-    if inputs is None and outputs is None:
+    total = number(usage, "total_tokens")
+    if inputs is None and outputs is None and total is None:
         return None
-    inputs = inputs or 0
+    inputs, outputs = inputs or (0 if outputs else total or 0), outputs or 0  # embeddings may state only the total
     details_in = _first(usage, "prompt_tokens_details", "input_tokens_details", "input_token_details")
     details_out = _first(usage, "completion_tokens_details", "output_tokens_details", "output_token_details")
-    cached = number(details_in, "cached_tokens", "cache_read") or 0
+    cached = (
+        number(details_in, "cached_tokens", "cache_read")
+        or number(usage, "prompt_cache_hit_tokens", "cached_tokens")
+        or 0
+    )
     written = number(details_in, "cache_write_tokens", "cache_creation") or 0
     # Anthropic counts what came from the cache, or went there, beside the input and not in it.
     read = number(usage, "cache_read_input_tokens")
@@ -43,41 +73,46 @@ def _read(usage: Any, holder: Any) -> TokenUsage | None:
         cached, written = cached or read or 0, written or created or 0
         if number(usage, "prompt_tokens") is None:
             inputs += cached + written
-    reasoning = number(details_out, "reasoning_tokens", "reasoning") or 0
-    outputs = outputs or 0
-    # Audio from a cache is stated twice, and billed once.
-    audio_in = max(0, min(number(details_in, "audio_tokens", "audio") or 0, inputs - cached - written))
-    audio_out = max(0, min(number(details_out, "audio_tokens", "audio") or 0, outputs - reasoning))
-    searches = number(member(usage, "server_tool_use"), "web_search_requests") or 0
-    tier = str(member(usage, "service_tier") or member(holder, "service_tier") or "")
-    tier = tier if _SPECIAL_TIER.fullmatch(tier) else ""
-    return TokenUsage(inputs, outputs, cached, written, reasoning, audio_in, audio_out, searches, tier)
+    lifetimes = member(usage, "cache_creation") or member(details_in, "cache_write_tokens_details") or details_in
+    for_an_hour = number(lifetimes, "ephemeral_1h_input_tokens", "ttl_12h_tokens") or 0
+    reasoning = number(details_out, "reasoning_tokens", "thinking_tokens", "reasoning") or 0
+    # Some providers count reasoning in the total, and not in the output.
+    if total is not None:
+        outputs = max(outputs, total - inputs)
+    elif reasoning > outputs:
+        outputs += reasoning
+    # No part may exceed its whole: audio from a cache, for example, is stated twice and billed once.
+    cached, written, audio_in, image_in = _parts(
+        inputs, cached, written, number(details_in, "audio_tokens", "audio"), number(details_in, "image_tokens")
+    )
+    reasoning, audio_out, image_out = _parts(
+        outputs, reasoning, number(details_out, "audio_tokens", "audio"), number(details_out, "image_tokens")
+    )
+    hour = min(for_an_hour, written)
+    return TokenUsage(
+        inputs, outputs, cached, written, reasoning, audio_in, audio_out, 0, "", hour, image_in, image_out
+    )
+
+
+def _parts(whole: int, *parts: int | None) -> Iterator[int]:
+    for part in parts:
+        taken = min(part or 0, whole)
+        whole -= taken
+        yield taken
 
 
 def merged(so_far: TokenUsage | None, news: TokenUsage | None) -> TokenUsage | None:
     """The usage of a stream from the usages of its events: each number is a total so far."""
     if so_far is None or news is None:
         return news or so_far
-    return TokenUsage(
-        max(so_far.input_tokens, news.input_tokens),
-        max(so_far.output_tokens, news.output_tokens),
-        max(so_far.cached_input_tokens, news.cached_input_tokens),
-        max(so_far.cache_write_tokens, news.cache_write_tokens),
-        max(so_far.reasoning_tokens, news.reasoning_tokens),
-        max(so_far.audio_input_tokens, news.audio_input_tokens),
-        max(so_far.audio_output_tokens, news.audio_output_tokens),
-        max(so_far.searches, news.searches),
-        news.service_tier or so_far.service_tier,
-    )
+    largest: Any = {name: max(getattr(so_far, name), getattr(news, name)) for name in _QUANTITIES}
+    return TokenUsage(**largest, service_tier=news.service_tier or so_far.service_tier)
 
 
 def summed(usages: Sequence[TokenUsage]) -> TokenUsage:
-    """The token classes of several calls together."""
-    return TokenUsage(
-        sum(one.input_tokens for one in usages),
-        sum(one.output_tokens for one in usages),
-        sum(one.cached_input_tokens for one in usages),
-    )
+    """The usage of several calls together."""
+    sums: Any = {name: sum(getattr(one, name) for one in usages) for name in _QUANTITIES}
+    return TokenUsage(**sums, service_tier=usages[-1].service_tier if usages else "")
 
 
 def first_of(usage: TokenUsage, tokens: int) -> TokenUsage:
@@ -88,28 +123,57 @@ def first_of(usage: TokenUsage, tokens: int) -> TokenUsage:
 
 
 class Progress:
-    """What a call of a model has used so far: the usage that its answer states, and the text that came after that."""
+    """What a call of a model has used so far: the usage that its answer states, and the text that came after that.
 
-    def __init__(self, prompt_tokens: int) -> None:
-        """`prompt_tokens` stand for the prompt until the model says how many it has."""
-        self._prompt_tokens = prompt_tokens
-        self._bytes_since = 0
+    Attributes:
+        model: as the answer names it.
+        failed: the answer reports an error.
+        complete: the model has generated the whole answer.
+    """
+
+    def __init__(self, request: PricedCall) -> None:
+        self._request = request
+        # These count if the answer states no usage.
+        self._input = max(1, request.call.get("input_tokens", 0))
+        self._output = max(0, request.most - self._input)
+        self._bounded = False
+        self._bytes_since = self._seconds = 0
         self.usage: TokenUsage | None = None
+        self.model = ""
+        self.failed = self.complete = False
+
+    def held(self, call: JSON) -> None:
+        """Take in how a node has priced the call. Under a strict limit, an answer without usage costs the bound."""
+        self._bounded = bool(call.get("bounded"))
+        if self._bounded and not (self._request.units and self._request.call.get("no_output")):
+            self._input, self._output = max(1, call["input_tokens"]), call["output_tokens"]
 
     def saw(self, chunk: Any) -> TokenUsage | None:
         """Take in a chunk of a stream, or a whole answer; returns the usage that it states."""
-        stated = usage_of(chunk)
-        if stated is None:
-            self._bytes_since += generated_bytes(chunk)
-        else:
-            self.usage = merged(self.usage, stated)
-            self._bytes_since = 0
+        for holder in (chunk, member(chunk, "response"), member(chunk, "message")):
+            self.model = self.model or model_name(member(holder, "model"))
+            self.failed = self.failed or bool(member(holder, "error")) or member(holder, "type") == "error"
+        if isinstance(seconds := member(member(chunk, "usage"), "seconds") or member(chunk, "duration"), (int, float)):
+            self._seconds = math.ceil(seconds)
+        self._bytes_since += generated_bytes(chunk)
+        if (stated := usage_of(chunk)) is not None:
+            self.state(stated)
         return stated
 
-    @property
-    def began(self) -> bool:
-        """Whether anything was stated or generated."""
-        return self.usage is not None or self._bytes_since > 0
+    def state(self, usage: TokenUsage) -> None:
+        """Take in the usage so far. Some servers repeat the same numbers, such as zeros, in each chunk."""
+        if usage.output_tokens > (self.usage.output_tokens if self.usage else 0):
+            self._bytes_since = 0
+        if usage.total:
+            self.usage = merged(self.usage, usage)
+
+    def finish(self, answer: Any = None) -> int:
+        """The model has ended, with this whole answer unless it was streamed; returns the tokens of the call."""
+        answer = None if isinstance(answer, str) else answer  # such as a transcript, which says nothing of its usage
+        if self.saw(answer) is not None and self.usage is None:  # zeros, as from the cache of a gateway
+            self._output = min(self._output, tokens_in(text_bytes(answer)))
+        self.complete = True
+        return self.tokens
 
     @property
     def tokens(self) -> int:
@@ -117,10 +181,40 @@ class Progress:
         return self.classes().total
 
     def classes(self) -> TokenUsage:
-        """These tokens as input, cached and output tokens."""
-        stated = self.usage or TokenUsage()
-        output = stated.output_tokens + tokens_in(self._bytes_since)
-        return TokenUsage(stated.input_tokens or self._prompt_tokens, output, stated.cached_input_tokens)
+        """These tokens with their classes."""
+        stated, unstated = self.usage, tokens_in(self._bytes_since)
+        if self.failed:
+            if stated is None and not unstated:
+                return TokenUsage()
+        elif self._bounded and not self.complete:
+            unstated = min(self._bytes_since, self._output)
+        elif stated is None and self.complete and (self._bounded or not unstated):
+            unstated = self._output
+        stated = stated or TokenUsage(service_tier=tier_of(self._request.call))
+        inputs = stated.input_tokens or self._input
+        return replace(stated, input_tokens=inputs, output_tokens=stated.output_tokens + unstated)
+
+    def event(self, agent: str) -> UsageEvent | None:
+        """The bill of the call; None if nothing names its model."""
+        request, usage = self._request, asdict(self.classes())
+        if request.output_class and not usage[request.output_class]:
+            usage[request.output_class] = usage["output_tokens"] - usage["reasoning_tokens"]
+        for name, usual in request.units.items():
+            most = request.call[name] if self._bounded else usual
+            usage[name] = usage.get(name) or (name == "seconds" and self._seconds) or most
+        model = model_name(request.call.get("model")) or self.model
+        return UsageEvent(agent, model, **usage) if model else None
+
+    def names(self) -> JSON:
+        """The members of a settlement with which a node finds the price."""
+        call = self._request.call
+        names = {"provider": call.get("provider"), "free": call.get("free"), "answer_model": self.model}
+        return {name: value for name, value in names.items() if value}
+
+
+def model_name(name: Any) -> str:
+    """The name of a model if a node accepts it; otherwise empty."""
+    return name if isinstance(name, str) and _MODEL.fullmatch(name) else ""
 
 
 NOT_GENERATED = frozenset({"role", "id", "type", "object", "signature", "data", "encrypted_content", "finish_reason"})
@@ -156,9 +250,9 @@ def _added(part: Any) -> int:
         return len(part.encode())
     if isinstance(part, (list, tuple)):
         return sum(map(_added, part))
-    fields = _fields(part)
-    thought = max((_added(value) for name, value in fields.items() if name in REASONING), default=0)
-    return thought + sum(_added(value) for name, value in fields.items() if name not in NOT_GENERATED | REASONING)
+    members = _fields(part)
+    thought = max((_added(value) for name, value in members.items() if name in REASONING), default=0)
+    return thought + sum(_added(value) for name, value in members.items() if name not in NOT_GENERATED | REASONING)
 
 
 def _fields(holder: Any) -> Mapping[str, Any]:
@@ -173,27 +267,15 @@ def tokens_in(size: int) -> int:
     return -(-size // 4)
 
 
-def estimate(prompt: Any, max_tokens: int | None, default_output: int = 512) -> int:
-    """Tokens a call may cost, before it is made: four bytes to a token, and all it may answer with."""
-    return max(1, tokens_in(text_bytes(prompt)) + (default_output if max_tokens is None else max_tokens))
-
-
 ATTACHMENT = 4000
 """What an image or a sound counts in bytes of text: about a thousand tokens, however long its encoding is."""
 
 
 def text_bytes(value: Any) -> int:
-    """Bytes of all text in a prompt, a list of messages, or whatever else goes to a model."""
+    """Bytes of all text in a value."""
     if isinstance(value, str):
-        return min(len(value), ATTACHMENT) if value.startswith("data:") else len(value.encode())
-    if isinstance(value, Mapping):
-        encoded = value.get("data") if value.get("type") == "base64" or "format" in value else None
-        rest = sum(text_bytes(one) for name, one in value.items() if name != "data" or encoded is None)
-        return rest + min(len(encoded) if isinstance(encoded, str) else 0, ATTACHMENT)
-    if isinstance(value, (list, tuple)):
-        return sum(text_bytes(one) for one in value)
-    content = getattr(value, "content", None)
-    return 0 if content is None or content is value else text_bytes(content)
+        return len(value.encode())
+    return sum(map(text_bytes, value if isinstance(value, (list, tuple)) else _fields(value).values()))
 
 
 def member(holder: Any, name: str) -> Any:
@@ -209,9 +291,15 @@ def number(holder: Any, *names: str) -> int | None:
     """The first of these members that is a whole number."""
     for name in names:
         value = member(holder, name)
-        if isinstance(value, int) and not isinstance(value, bool):
+        if isinstance(value, int) and not isinstance(value, bool) and value >= 0:
             return value
     return None
+
+
+def listed(holder: Any, name: str) -> Sequence[Any]:
+    """A member that is a list; empty when there is none."""
+    value = member(holder, name)
+    return value if isinstance(value, (list, tuple)) else ()
 
 
 def _first(holder: Any, *names: str) -> Any:

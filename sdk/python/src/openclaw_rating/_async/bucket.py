@@ -19,6 +19,7 @@ from .._waiting import acquire, until_granted
 if TYPE_CHECKING:
     from types import TracebackType
 
+    from ..integrations._metering import MeteredCall
     from .client import AsyncOpenClawClient
 
 P = ParamSpec("P")
@@ -164,6 +165,11 @@ class AsyncTokenBucket:
         attempt = functools.partial(holds.reserve, self._core, key, least, self.policy, ttl_seconds, beside, auto)
         flow = until_granted(self._core, wait, attempt)
         return AsyncReservation(self.client, await self._run(flow), model)
+
+    async def _reserve_call(self, call: MeteredCall) -> AsyncReservation:
+        """Keep what the call of an integration may cost; its settlement is billed."""
+        flow = holds.reserve_call(self._core, call.agent, self.policy, call.priced, call.progress)
+        return AsyncReservation(self.client, await self._run(flow))
 
     def limit(
         self,

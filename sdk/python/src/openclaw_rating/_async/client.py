@@ -170,7 +170,7 @@ class AsyncOpenClawClient:
             bucket: the bucket whose limit counts for the agent; the node's policy when None.
             estimate: tokens to reserve; when None, a token for every four bytes, and `max_tokens` or 512.
             max_tokens: the most the model may answer with.
-            record_usage: also have the usage rated, in the background.
+            record_usage: has no effect: the usage of an agent is always billed.
             timeout: seconds for this call.
             **extra: further members of the request's body, such as `temperature`.
 
@@ -179,7 +179,7 @@ class AsyncOpenClawClient:
             UpstreamError: the model's interface did not answer, or not with a success.
             ConfigurationError: no interface is configured.
         """
-        call = self._ask(prompt, model, messages, agent, bucket, estimate, max_tokens, record_usage, timeout, extra)
+        call = self._ask(prompt, model, messages, agent, bucket, estimate, max_tokens, timeout, extra)
         return await self._driver.run(ai.invoke(self._core, call))
 
     async def stream_ai(
@@ -200,7 +200,7 @@ class AsyncOpenClawClient:
 
         Settled when the stream ends. One that is left early, or breaks off, is settled with what had come until then.
         """
-        call = self._ask(prompt, model, messages, agent, bucket, estimate, max_tokens, record_usage, timeout, extra)
+        call = self._ask(prompt, model, messages, agent, bucket, estimate, max_tokens, timeout, extra)
         response, meter = await self._driver.run(ai.open_stream(self._core, call))
         try:
             async for line in response.aiter_lines():
@@ -228,7 +228,6 @@ class AsyncOpenClawClient:
         bucket: AsyncTokenBucket | None,
         estimate: int | None,
         max_tokens: int | None,
-        record_usage: bool,
         timeout: float | None,
         extra: Mapping[str, Any],
     ) -> ai.Ask:
@@ -243,7 +242,6 @@ class AsyncOpenClawClient:
             policy=None if bucket is None else bucket.policy,
             estimate_tokens=estimate,
             max_tokens=max_tokens,
-            record_usage=record_usage,
             timeout=timeout,
             extra=extra,
         )

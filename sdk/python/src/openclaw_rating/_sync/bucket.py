@@ -20,6 +20,7 @@ from .._waiting import acquire, until_granted
 if TYPE_CHECKING:
     from types import TracebackType
 
+    from ..integrations._metering import MeteredCall
     from .client import OpenClawClient
 
 P = ParamSpec("P")
@@ -165,6 +166,11 @@ class TokenBucket:
         attempt = functools.partial(holds.reserve, self._core, key, least, self.policy, ttl_seconds, beside, auto)
         flow = until_granted(self._core, wait, attempt)
         return Reservation(self.client, self._run(flow), model)
+
+    def _reserve_call(self, call: MeteredCall) -> Reservation:
+        """Keep what the call of an integration may cost; its settlement is billed."""
+        flow = holds.reserve_call(self._core, call.agent, self.policy, call.priced, call.progress)
+        return Reservation(self.client, self._run(flow))
 
     def limit(
         self,

@@ -171,7 +171,7 @@ class OpenClawClient:
             bucket: the bucket whose limit counts for the agent; the node's policy when None.
             estimate: tokens to reserve; when None, a token for every four bytes, and `max_tokens` or 512.
             max_tokens: the most the model may answer with.
-            record_usage: also have the usage rated, in the background.
+            record_usage: has no effect: the usage of an agent is always billed.
             timeout: seconds for this call.
             **extra: further members of the request's body, such as `temperature`.
 
@@ -180,7 +180,7 @@ class OpenClawClient:
             UpstreamError: the model's interface did not answer, or not with a success.
             ConfigurationError: no interface is configured.
         """
-        call = self._ask(prompt, model, messages, agent, bucket, estimate, max_tokens, record_usage, timeout, extra)
+        call = self._ask(prompt, model, messages, agent, bucket, estimate, max_tokens, timeout, extra)
         return self._driver.run(ai.invoke(self._core, call))
 
     def stream_ai(
@@ -201,7 +201,7 @@ class OpenClawClient:
 
         Settled when the stream ends. One that is left early, or breaks off, is settled with what had come until then.
         """
-        call = self._ask(prompt, model, messages, agent, bucket, estimate, max_tokens, record_usage, timeout, extra)
+        call = self._ask(prompt, model, messages, agent, bucket, estimate, max_tokens, timeout, extra)
         response, meter = self._driver.run(ai.open_stream(self._core, call))
         try:
             for line in response.iter_lines():
@@ -229,7 +229,6 @@ class OpenClawClient:
         bucket: TokenBucket | None,
         estimate: int | None,
         max_tokens: int | None,
-        record_usage: bool,
         timeout: float | None,
         extra: Mapping[str, Any],
     ) -> ai.Ask:
@@ -244,7 +243,6 @@ class OpenClawClient:
             policy=None if bucket is None else bucket.policy,
             estimate_tokens=estimate,
             max_tokens=max_tokens,
-            record_usage=record_usage,
             timeout=timeout,
             extra=extra,
         )

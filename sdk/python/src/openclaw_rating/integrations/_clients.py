@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from .._errors import ConfigurationError
 from .._sync.bucket import TokenBucket
+from .._usage import member
 from ._bodies import meter_async_body, meter_body, unread, whole
 from ._objects import ask_for_usage, meter_function
 
@@ -30,14 +31,13 @@ FREE = re.compile(
     r"/(organizations?|files|uploads|vector_stores|containers|conversations|skills|webhook_endpoints|vaults|assistants"
     r"|compliance|tunnels|user_profiles|environments|memory_stores|agents/(environments|history_stores|memory_stores)"
     r"|projects/[^/]+/(groups|roles|users))(/.*)?"
-    r"|/(agents(?!/(sessions|automations)$)|evals|deployments)(/[^/]+)?|/threads(/(?!runs$)[^/]+(/messages(/.*)?)?)?"
+    r"|/(agents(?!/(sessions|automations|completions)$)|evals|deployments)(/[^/]+)?|/threads(/(?!runs$)[^/]+(/messages(/.*)?)?)?"
     # What only counts or checks, or ends something.
     r"|/chat/completions/[^/]+|.*[/:](count_tokens|countTokens|input_tokens|validate|cancel|archive|pause|hangup|reject)"
 )
 """Paths that do not have a model generate anything. What is not listed is metered."""
 UNMETERABLE = re.compile(r"/(batches|fine_tuning/jobs(/[^/]+/resume)?|evals/[^/]+/runs)|/(realtime|live|chatkit)/.*")
 """Paths after which a model works on files, or for somebody else: nobody can say here how many tokens that takes."""
-NO_OUTPUT = re.compile(r"/(embeddings|moderations)")
 SOCKETS = frozenset({"websocket_base_url", "_configure_realtime", "_configure_realtime_with_api_key"})
 """What a client is asked for when a WebSocket is opened, whose messages do not come through `request`."""
 
@@ -141,7 +141,7 @@ class _Request:
         hide_usage: the caller did not ask for the event of a stream that states usage.
     """
 
-    def __init__(self, meter: Meter, options: Any) -> None:
+    def __init__(self, meter: Meter, options: Any, client: Any) -> None:
         path = PREFIX.sub("", options.url, count=1).partition("?")[0].rstrip("/")
         self.call: MeteredCall | None = None
         if options.method.lower() in ("get", "head", "delete") or FREE.fullmatch(path):
@@ -158,17 +158,18 @@ class _Request:
             options.extra_json = {name: value for name, value in extra.items() if name != "stream_options"} or None
         # The names are those that the caller of a method gives.
         arguments.update(extra_headers=options.headers or {}, extra_body=extra)
-        self.call = meter.call(arguments, generates=NO_OUTPUT.fullmatch(path) is None)
+        if files := member(options, "files"):
+            arguments["extra_files"] = list(files.items() if isinstance(files, Mapping) else files)
+        self.call = meter.call(arguments, path=path, host=member(member(client, "base_url"), "host") or "")
 
 
 class _Client(_Metered):
     def request(self, cast_to: Any, options: Any, *args: Any, **kwargs: Any) -> Any:
-        request = _Request(self._openclaw_meter, options)
+        request = _Request(self._openclaw_meter, options, self._openclaw_root)
         if (call := request.call) is None:
             return self._openclaw_client.request(cast_to, options, *args, **kwargs)
         bucket = cast("TokenBucket", self._openclaw_meter.bucket)
-        reservation = bucket.reserve(call.agent, call.estimate)
-        reservation.classify(call.classes)
+        reservation = bucket._reserve_call(call)
         try:
             answer = self._openclaw_client.request(cast_to, options, *args, **kwargs)
         except Exception as exc:
@@ -189,12 +190,11 @@ class _Client(_Metered):
 
 class _AsyncClient(_Metered):
     async def request(self, cast_to: Any, options: Any, *args: Any, **kwargs: Any) -> Any:
-        request = _Request(self._openclaw_meter, options)
+        request = _Request(self._openclaw_meter, options, self._openclaw_root)
         if (call := request.call) is None:
             return await self._openclaw_client.request(cast_to, options, *args, **kwargs)
         bucket = cast("AsyncTokenBucket", self._openclaw_meter.bucket)
-        reservation = await bucket.reserve(call.agent, call.estimate)
-        reservation.classify(call.classes)
+        reservation = await bucket._reserve_call(call)
         try:
             answer = await self._openclaw_client.request(cast_to, options, *args, **kwargs)
         except Exception as exc:

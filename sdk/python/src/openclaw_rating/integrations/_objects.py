@@ -7,7 +7,7 @@ that no model is called.
 from __future__ import annotations
 
 import inspect
-from collections.abc import AsyncIterator, Callable, Generator, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Generator, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from .._sync.bucket import TokenBucket
@@ -24,7 +24,13 @@ FREE = frozenset(
 )
 """Names of functions that do not have a model generate anything."""
 SAME_CLIENT = frozenset({"with_options", "copy"})
-NO_OUTPUT = frozenset({"embeddings", "moderations"})
+ROUTES = {
+    "embeddings": "/embeddings",
+    "moderations": "/moderations",
+    "images": "/images/generations",
+    "speech": "/audio/speech",
+}
+"""The routes of those parts of a client whose calls cost something else than a chat does."""
 PLAIN = (str, bytes, int, float, complex, type(None), Mapping, list, tuple, set, frozenset, type)
 
 
@@ -113,10 +119,9 @@ def _blocking(
     bucket: TokenBucket, meter: Meter, function: Callable[..., Any], path: tuple[str, ...]
 ) -> Callable[..., Any]:
     def call(*args: Any, **kwargs: Any) -> Any:
-        metered = meter.call(kwargs, generates=not NO_OUTPUT & set(path))
+        metered = meter.call(kwargs, path=route_of(path))
         hide_usage = _ask_for_usage(path, kwargs)
-        reservation = bucket.reserve(metered.agent, metered.estimate)
-        reservation.classify(metered.classes)
+        reservation = bucket._reserve_call(metered)
         try:
             answer = function(*args, **kwargs)
             if inspect.isawaitable(answer):
@@ -146,10 +151,9 @@ def _awaiting(
     bucket: AsyncTokenBucket, meter: Meter, function: Callable[..., Any], path: tuple[str, ...]
 ) -> Callable[..., Any]:
     async def call(*args: Any, **kwargs: Any) -> Any:
-        metered = meter.call(kwargs, generates=not NO_OUTPUT & set(path))
+        metered = meter.call(kwargs, path=route_of(path))
         hide_usage = _ask_for_usage(path, kwargs)
-        reservation = await bucket.reserve(metered.agent, metered.estimate)
-        reservation.classify(metered.classes)
+        reservation = await bucket._reserve_call(metered)
         try:
             answer = function(*args, **kwargs)
             if inspect.isawaitable(answer):
@@ -172,6 +176,11 @@ def _awaiting(
         return answer
 
     return call
+
+
+def route_of(names: Sequence[str]) -> str:
+    """The route of a function, by the names that lead to it; empty for a chat and for all that is unknown."""
+    return next((ROUTES[name] for name in names if name in ROUTES), "")
 
 
 def _drop(awaitable: Any) -> None:

@@ -1,4 +1,4 @@
-"""Budgets for agent frameworks: each call of a model reserves tokens, and is charged what it used.
+"""Budgets for agent frameworks: each call of a model holds its tokens and its price, and is billed what it used.
 
 Each function here imports its framework when it is called.
 """
@@ -11,9 +11,13 @@ from collections import defaultdict, deque
 from collections.abc import AsyncIterator, Callable
 from typing import TYPE_CHECKING, Any
 
+from .._ai import event
+from .._bound import MAXIMA
+from .._calls import bill
 from .._errors import RateLimitError
-from .._models import TokenUsage
-from .._usage import estimate, first_of, summed, usage_of
+from .._models import TokenUsage, UsageEvent
+from .._usage import first_of, listed, member, number, summed, usage_of
+from ._metering import Meter, MeteredCall
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncReservation, AsyncTokenBucket
@@ -38,33 +42,47 @@ def langchain_middleware(
         default_output: tokens that an answer is expected to have at most.
     """
     from langchain.agents.middleware import AgentMiddleware
+    from langchain_core.messages import convert_to_openai_messages
+    from langchain_core.utils.function_calling import convert_to_openai_tool
 
-    def expected(request: Any) -> int:
-        return estimate([request.system_message, *request.messages], None, default_output)
+    def described(request: Any) -> dict[str, Any]:
+        tools = [convert_to_openai_tool(tool) for tool in request.tools]
+        messages = convert_to_openai_messages([one for one in (request.system_message, *request.messages) if one])
+        return {**_settings_of(request.model), **request.model_settings, "messages": messages, "tools": tools}
 
-    def use(hold: Reservation | AsyncReservation, response: Any) -> None:
-        usages = [usage for message in response.result if (usage := usage_of(message)) is not None]
-        hold.use(summed(usages).total if usages else hold.tokens)
-        hold.classify(summed(usages))
+    def cost(call: MeteredCall, response: Any) -> int:
+        for message in response.result:
+            call.saw({"model": message.response_metadata.get("model_name")})
+        if usages := [usage for message in response.result if (usage := usage_of(message)) is not None]:
+            call.progress.state(summed(usages))
+        return call.cost(None)
 
     class Budget(AgentMiddleware):  # type: ignore[type-arg, misc, unused-ignore]
         def wrap_model_call(self, request: Any, handler: Callable[[Any], Any]) -> Any:
             if bucket is None:
                 raise TypeError("a blocking call needs a bucket, not only an async_bucket")
-            with bucket.reserve(agent, expected(request)) as hold:
+            call = Meter(bucket, agent, default_output).call(described(request))
+            with bucket._reserve_call(call) as hold:
                 response = handler(request)
-                use(hold, response)
+                hold.use(cost(call, response))
                 return response
 
         async def awrap_model_call(self, request: Any, handler: Callable[[Any], Any]) -> Any:
             if async_bucket is None:
                 raise TypeError("an awaiting call needs an async_bucket")
-            async with await async_bucket.reserve(agent, expected(request)) as hold:
+            call = Meter(async_bucket, agent, default_output).call(described(request))
+            async with await async_bucket._reserve_call(call) as hold:
                 response = await handler(request)
-                use(hold, response)
+                hold.use(cost(call, response))
                 return response
 
     return Budget()
+
+
+def _settings_of(model: Any) -> dict[str, Any]:
+    """The members of a request that the model object of a framework determines."""
+    name = member(model, "model_name") or member(model, "model") or member(model, "model_id")
+    return {"model": name, **{setting: member(model, setting) for setting in (*MAXIMA, "n", "service_tier")}}
 
 
 def crewai_limit(
@@ -85,26 +103,27 @@ def crewai_limit(
     from crewai.hooks.dispatch import HookAborted
 
     # CrewAI does not say which call an event belongs to: those of one agent are settled in their order.
-    open_calls: defaultdict[str, deque[Reservation]] = defaultdict(deque)
+    open_calls: defaultdict[str, deque[tuple[MeteredCall, Reservation]]] = defaultdict(deque)
 
     def before(context: Any) -> None:
         role = str(getattr(context.agent, "role", "") or "")
+        tools = [member(tool, "description") for tool in listed(context.agent, "tools")]
+        request = {**_settings_of(context.llm), "messages": context.messages, "tools": tools}
+        call = Meter(bucket, agent(role), default_output).call(request)
         try:
-            hold = bucket.reserve(agent(role), estimate(context.messages, None, default_output))
+            hold = bucket._reserve_call(call)
         except RateLimitError as denied:
             raise HookAborted(str(denied), source="openclaw_rating") from denied
-        open_calls[role].append(hold)
+        open_calls[role].append((call, hold))
 
-    def settle(event: Any, used: Callable[[Reservation], int], usage: TokenUsage | None = None) -> None:
+    def settle(event: Any, used: Callable[[MeteredCall], int]) -> None:
         calls = open_calls.get(event.agent_role or "")
         if calls:
-            hold = calls.popleft()
-            hold.classify(usage)
-            hold.abandon(used(hold))
+            call, hold = calls.popleft()
+            hold.abandon(used(call))
 
     def completed(_: Any, event: Any) -> None:
-        usage = usage_of(event)
-        settle(event, lambda hold: hold.tokens if usage is None else usage.total, usage)
+        settle(event, lambda call: call.cost({"usage": member(event, "usage")}))
 
     def failed(_: Any, event: Any) -> None:
         settle(event, lambda _: 0)
@@ -136,7 +155,7 @@ def google_adk_plugin(
     from google.adk.plugins.base_plugin import BasePlugin
     from google.genai import types
 
-    open_calls: dict[tuple[str, str], AsyncReservation] = {}
+    open_calls: dict[tuple[str, str], tuple[MeteredCall, AsyncReservation]] = {}
 
     def key(context: Any) -> tuple[str, str]:
         return context.invocation_id, context.agent_name
@@ -144,32 +163,39 @@ def google_adk_plugin(
     class Budget(BasePlugin):
         async def before_model_callback(self, *, callback_context: Any, llm_request: Any) -> Any:
             config = llm_request.config
-            prompt = [part.text or "" for content in llm_request.contents for part in content.parts or ()]
-            expected = estimate(prompt, config and config.max_output_tokens, default_output)
+            request = {
+                "model": llm_request.model,
+                "messages": [part for content in llm_request.contents for part in content.parts or ()],
+                "system": member(config, "system_instruction"),
+                "tools": member(config, "tools"),
+                "max_tokens": member(config, "max_output_tokens"),
+                "n": member(config, "candidate_count"),
+            }
+            call = Meter(bucket, agent(callback_context.agent_name), default_output).call(request)
             try:
-                hold = await bucket.reserve(agent(callback_context.agent_name), expected)
+                hold = await bucket._reserve_call(call)
             except RateLimitError as denied:
                 text = types.Part(text=str(denied))
                 return LlmResponse(content=types.Content(role="model", parts=[text]), error_code="RESOURCE_EXHAUSTED")
-            open_calls[key(callback_context)] = hold
+            open_calls[key(callback_context)] = call, hold
             return None
 
         async def after_model_callback(self, *, callback_context: Any, llm_response: Any) -> Any:
             if llm_response.partial:
                 return None
-            hold = open_calls.pop(key(callback_context), None)
-            usage = llm_response.usage_metadata
-            if hold is not None:
-                if usage and usage.total_token_count and (prompt := usage.prompt_token_count):
-                    cached = usage.cached_content_token_count or 0
-                    hold.classify(TokenUsage(prompt, usage.total_token_count - prompt, cached))
-                await hold.settle((usage and usage.total_token_count) or hold.tokens)
+            if (opened := open_calls.pop(key(callback_context), None)) is not None:
+                call, hold = opened
+                usage = llm_response.usage_metadata
+                if total := number(usage, "total_token_count"):
+                    prompt = (usage.prompt_token_count or 0) + (usage.tool_use_prompt_token_count or 0)
+                    cached, thoughts = usage.cached_content_token_count or 0, usage.thoughts_token_count or 0
+                    call.progress.state(TokenUsage(prompt, total - prompt, cached, reasoning_tokens=thoughts))
+                await hold.settle(call.cost(None))
             return None
 
         async def on_model_error_callback(self, *, callback_context: Any, llm_request: Any, error: Exception) -> Any:
-            hold = open_calls.pop(key(callback_context), None)
-            if hold is not None:
-                hold.abandon()
+            if (opened := open_calls.pop(key(callback_context), None)) is not None:
+                opened[1].abandon()
             return None
 
     return Budget(name="clawd_budget")
@@ -197,6 +223,7 @@ async def claude_query(
 
     hold = await bucket.reserve(agent, estimate, money=money)
     steps: dict[str, int] = {}
+    bills: dict[str, UsageEvent] = {}
     beyond = 0
     messages = run(**query)
     try:
@@ -205,11 +232,12 @@ async def claude_query(
                 total = usage_of(message)
                 cost = message.total_cost_usd
                 used = sum(steps.values()) if total is None else total.total
-                spent = None if money is None or cost is None else f"{cost:.9f}"
+                spent = None if cost is None else f"{cost:.9f}"
                 hold.classify(total and first_of(total, used - beyond))
                 await hold.settle(max(0, used - beyond), money=spent)
             elif isinstance(message, AssistantMessage) and (usage := usage_of(message)) is not None:
-                steps[message.message_id or str(len(steps))] = usage.total
+                step = message.message_id or str(len(steps))
+                steps[step], bills[step] = usage.total, event(agent, message.model, usage)
                 missing = sum(steps.values()) - hold.tokens - beyond
                 if missing > 0:
                     await bucket.acquire(agent, missing, wait=False)
@@ -217,4 +245,6 @@ async def claude_query(
             yield message
     finally:
         hold.abandon(min(sum(steps.values()), hold.tokens))
+        for usage_event in bills.values():
+            bucket.client._core.report(bill(usage_event))
         await messages.aclose()  # type: ignore[attr-defined]

@@ -19,12 +19,15 @@ from typing import TYPE_CHECKING, Any
 
 from .._calls import name_of
 from .._errors import RateLimitError
+from .._holds import charge
+from .._models import PricedCall
 from .._observe import log
 from .._sync.bucket import TokenBucket
-from .._usage import member, usage_of
+from .._usage import Progress, member, usage_of
 from ._bodies import Body
 from ._http import retry_after_seconds
 from ._metering import Meter
+from ._objects import ROUTES
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncReservation, AsyncTokenBucket
@@ -76,11 +79,9 @@ class LiteLLMHooks:
         if isinstance(self._bucket, TokenBucket):
             raise TypeError("the hook before a call awaits: give an AsyncTokenBucket")
         try:
-            call = self._meter.call(
-                data, agent=self._name(data, user_api_key_dict), generates="embedding" not in str(call_type)
-            )
-            reservation = await self._bucket.reserve(call.agent, call.estimate)
-            reservation.classify(call.classes)
+            path = next((route for word, route in ROUTES.items() if word.removesuffix("s") in str(call_type)), "")
+            call = self._meter.call(data, agent=self._name(data, user_api_key_dict), path=path)
+            reservation = await self._bucket._reserve_call(call)
         except RateLimitError as exc:
             raise _for_proxy(exc) from exc
         self._keep(_id(data), _Open(call, reservation))
@@ -160,7 +161,9 @@ class LiteLLMHooks:
             )  # LiteLLM would only say that it failed
             return
         core = self._bucket.client._core
-        core.owe((agent, self._bucket.policy), usage.total)
+        progress = Progress(PricedCall({"model": data.get("model")}))
+        progress.saw(response)
+        charge(core, (agent, self._bucket.policy), usage.total, progress.event(agent))
         core.note_usage(agent, usage.total)
 
     def _name(self, data: Mapping[str, Any], caller: Any = None) -> str:
@@ -186,7 +189,7 @@ class LiteLLMHooks:
             self._calls[call_id] = opened
             forgotten = self._calls.popitem(last=False)[1] if len(self._calls) > MAX_CALLS else None
         if forgotten is not None:
-            forgotten.reservation.abandon(forgotten.reservation.tokens)
+            forgotten.reservation.abandon(forgotten.call.total)
         return True
 
     def _take(self, data: Mapping[str, Any]) -> _Open | None:

@@ -4,8 +4,8 @@
     client.chat.completions.create(model="gpt-4", messages=[...])
 
 What is returned behaves like the client that was given, and is of its class. Every method that has a model generate
-something reserves an estimate first, and is settled with the usage its answer states. Awaiting clients go with an
-`AsyncTokenBucket`, blocking ones with a `TokenBucket`.
+something holds its tokens and its price first, and is billed by the usage its answer states. Awaiting clients go
+with an `AsyncTokenBucket`, blocking ones with a `TokenBucket`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,12 @@ ClientT = TypeVar("ClientT")
 
 
 def wrap_openai(
-    client: ClientT, bucket: TokenBucket | AsyncTokenBucket, agent: Agent, *, default_output: int = 512
+    client: ClientT,
+    bucket: TokenBucket | AsyncTokenBucket,
+    agent: Agent,
+    *,
+    default_output: int = 512,
+    provider: str = "",
 ) -> ClientT:
     """A client like `openai.OpenAI` or `openai.AsyncOpenAI`, metered.
 
@@ -39,18 +44,24 @@ def wrap_openai(
         bucket: what limits it.
         agent: whose tokens; or a function of the arguments of the call.
         default_output: tokens of an answer to reserve when the call does not bound it.
+        provider: whose prices apply, such as `azure`, or `free` for a local model; by default, the host of the client.
     """
-    return _wrap(client, Meter(bucket, agent, default_output))
+    return _wrap(client, Meter(bucket, agent, default_output, provider))
 
 
 def wrap_anthropic(
-    client: ClientT, bucket: TokenBucket | AsyncTokenBucket, agent: Agent, *, default_output: int = 512
+    client: ClientT,
+    bucket: TokenBucket | AsyncTokenBucket,
+    agent: Agent,
+    *,
+    default_output: int = 512,
+    provider: str = "",
 ) -> ClientT:
     """A client like `anthropic.Anthropic` or `anthropic.AsyncAnthropic`, metered as `wrap_openai` does.
 
     The arguments are those of `wrap_openai`.
     """
-    return _wrap(client, Meter(bucket, agent, default_output))
+    return _wrap(client, Meter(bucket, agent, default_output, provider))
 
 
 def _wrap(client: ClientT, meter: Meter) -> ClientT:

@@ -1,0 +1,333 @@
+"""What a request for a model can use at most. The sidecar has the same rules and the same test vectors."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from ._models import JSON, PricedCall
+from ._usage import ATTACHMENT, listed, member, model_name, number, tier_of, tokens_in
+
+MAXIMA = ("max_tokens", "max_completion_tokens", "max_output_tokens")
+
+# A token covers at least one byte of text. These bounds are for the tokens that a provider adds to a request.
+TEMPLATE, TOOLS, DEFINED_TOOL = 256, 1024, 8192
+IMAGE, MINI_IMAGE, GENERATED_IMAGE = 16_384, 50_000, 32_768
+MOST_CHOICES, MOST_TOKENS = 1_000_000, 1 << 31
+
+# For each route of text: the members with its prompt, and those with its maximum.
+CHAT = ("messages",), ("max_tokens", "max_completion_tokens", "n_predict")
+COMPLETIONS = ("prompt", "suffix"), ("max_tokens", "n_predict")
+RESPONSES = ("input", "instructions"), ("max_output_tokens",)
+MESSAGES = ("messages", "system"), ("max_tokens",)
+ANY = ("messages", "system", "input", "instructions", "prompt"), MAXIMA
+Route = tuple[tuple[str, ...], tuple[str, ...]]
+
+STORED = ("previous_response_id", "conversation", "container", "thread", "resumption")
+"""Members with which the provider adds input that it has stored."""
+UNBOUNDED = ("plugins", "search_parameters", "models", "data_sources", "mcp_servers", "fallbacks")
+KNOWN = frozenset(
+    {*ANY[0], *MAXIMA, *STORED, *UNBOUNDED, "model", "requests", "n", "best_of", "tools", "functions", "max_tool_calls"}
+    | {"response_format", "text", "modalities", "web_search_options", "service_tier", "speed", "inference_geo"}
+    | {"cache_control", "prompt_cache_options", "context_management"}
+)
+"""What counts of the arguments of a framework, which also have its own objects."""
+MEDIA = re.compile(r"(image|audio|video|document|file)_url|input_audio|file|file_id|(file|inline)_data")
+IMAGE_PART = re.compile(r"image|image_url|input_image|image_generation_call|computer_screenshot")
+TEXT_PART = re.compile(
+    r"|message|refusal|reasoning|(redacted_)?thinking|compaction|tool_reference"
+    r"|.*(text|_call|_output|_result|_error|tool_use)"
+)
+DEFINED = re.compile(
+    r"(local_)?shell|apply_patch|computer(_use_preview)?|tool_search"
+    r"|(bash|text_editor|computer|computer_toolset|browser_toolset|memory)_20\d+"
+)
+MODEL_IN_PATH = re.compile(r"/(?:deployments|engines|anthropic/models)/([^/:]+)[/:]")
+
+
+def priced(request: Mapping[str, Any], path: str, provider: str, default_output: int) -> PricedCall:
+    """Describe a request. `path` is its route without a version, or empty for the arguments of a framework."""
+    files = [_file_size(file) for _, file in listed(request, "extra_files")]
+    members = {
+        name: value
+        for name, value in request.items()
+        if value is not None and not name.startswith("extra_") and (path or name in KNOWN)
+    }
+    reader = _Reader(json.loads(json.dumps(members, default=_as_json, skipkeys=True)), files)
+    call = reader.read(path) | {"provider": model_name(provider), "free": provider == "free"}
+    call["default_output_tokens"] = default_output
+    most = (
+        0 if call.get("no_output") else (call.get("max_output_tokens") or default_output) * (call.get("choices") or 1)
+    )
+    output = reader.usual_output or most
+    bound = {name: value for name, value in call.items() if value}
+    return PricedCall(bound, max(1, call["input_tokens"] + output), reader.units, reader.output_class)
+
+
+def _as_json(value: Any) -> Any:
+    if type(value).__name__ in ("NotGiven", "Omit"):  # what the clients pass for an argument that was left out
+        return None
+    if isinstance(value, Mapping):
+        return dict(value)
+    if isinstance(value, bytes):
+        return "." * len(value)
+    if hasattr(value, "model_dump") and not isinstance(value, type):
+        return value.model_dump(exclude_none=True)
+    if isinstance(value, Iterator):  # reading it would use it up, so it counts as a part of unknown size
+        return {"type": "iterator"}
+    return list(value) if isinstance(value, Sequence) else str(value)
+
+
+def _file_size(file: Any) -> int:
+    """The bytes of an upload; 0 if they are unknown."""
+    content = file[1] if isinstance(file, tuple) else file
+    if isinstance(content, (bytes, str)):
+        return len(content)
+    try:
+        at, end = content.tell(), content.seek(0, os.SEEK_END)
+        content.seek(at)
+    except (AttributeError, OSError):
+        return 0
+    return int(end)
+
+
+def _size(value: Any) -> int:
+    return len(json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode(errors="replace"))
+
+
+class _Reader:
+    """Reads one request.
+
+    Attributes:
+        units: what is billed beside tokens, if the answer does not state it.
+        usual_output: the estimate for an answer whose maximum is far too high.
+        output_class: the class of all output, if the answer does not state it.
+    """
+
+    def __init__(self, body: JSON, files: list[int]) -> None:
+        self.body, self.files = body, files
+        self.call: JSON = {}
+        self.units: JSON = {}
+        self.usual_output, self.output_class = 0, ""
+        self.text = 0  # bytes of the prompt, for the estimate
+        self.attached = 0  # bytes of the body that are not text
+        self.added = 0  # tokens that the provider may add
+        self.images = 0
+        self.reruns = 0  # how often the provider may run the model again, on a prompt that has grown
+
+    def read(self, path: str) -> JSON:
+        body, call = self.body, self.call
+        in_path = MODEL_IN_PATH.search(path)
+        call["model"] = model_name(in_path[1] if in_path else body.get("model"))
+        if path == "/messages/batches" or (not path and "requests" in body):
+            self.batch()
+        elif route := _text_route(path):
+            self.generation(body, route)
+        elif path.endswith(("/embeddings", "/moderations")):
+            call["no_output"] = True
+            self.content(body.get("input"))
+        elif re.search(r"/images/\w+$|/audio/(speech|transcriptions|translations)$|^/videos$", path):
+            self.media(path)
+        else:
+            call["unmetered"] = f"clawd does not know the route {path[:200]}: reserve its cost with bucket.reserve()"
+            self.content([value for name, value in body.items() if name != "model"])
+            self.limits(body, MAXIMA)
+        if self.reruns:
+            call.update(stored_input=True, requests=min(call.get("requests", 1) + self.reruns, MOST_CHOICES))
+        if self.images and not call.get("no_output"):
+            call["image_tokens"] = True
+        images = self.images * (MINI_IMAGE if "4o-mini" in call["model"] else IMAGE)
+        call["input_tokens"] = tokens_in(self.text)
+        call["max_input_tokens"] = max(_size(body) - self.attached + self.added + images, call["input_tokens"])
+        return call
+
+    def count(self, holder: Any, name: str) -> int:
+        """A number of answers or units, which a form has as text; 0 if it is absent."""
+        value = member(holder, name)
+        if value is not None and number(holder, name) is None and not (name == "seconds" and str(value).isdecimal()):
+            self.call["unbounded"] = f"{name} is not a whole number: correct it"
+            return 0
+        return min(int(value or 0), MOST_CHOICES)
+
+    def limits(self, body: JSON, names: tuple[str, ...]) -> None:
+        # Servers differ in which maximum they prefer, and some read one that is not positive as no limit.
+        maxima = [number(body, name) or 0 for name in names if body.get(name) is not None]
+        covers = all(maxima) and "grok" not in self.call["model"]  # its maximum does not cover reasoning
+        self.call["max_output_tokens"] = min(max(maxima, default=0), MOST_TOKENS) if covers else 0
+        self.call["choices"] = max(self.count(body, "n"), self.count(body, "best_of"))
+
+    def generation(self, body: JSON, route: Route) -> None:
+        call = self.call
+        self.added += TEMPLATE
+        self.content([body.get(name) for name in route[0]])
+        self.plain({name: body[name] for name in ("cache_control", "functions") if name in body})
+        self.limits(body, route[1])
+        self.added += TOOLS * sum(bool(body.get(name)) for name in ("tools", "functions"))
+        self.tools(body)
+        if route is not MESSAGES:
+            call["cache_write"] = True  # the provider may cache any prompt
+        if member(body.get("prompt_cache_options"), "ttl") not in (None, "30m"):
+            call["long_cache_write"] = True
+        call["service_tier"] = "auto" if body.get("service_tier") == "auto" and route is not MESSAGES else tier_of(body)
+        for kind in listed(body, "modalities"):
+            if kind != "text":
+                call["audio" if kind == "audio" else "image_tokens"] = True
+        if body.get("web_search_options") is not None:
+            call["searches"] = self.units["searches"] = 1
+        if any(body.get(name) for name in STORED):
+            call["stored_input"] = True
+        for name in (*UNBOUNDED, "prompt") if route is RESPONSES else UNBOUNDED:
+            if body.get(name):
+                call["unbounded"] = f"with {name}, the provider can add input or run other models: remove that member"
+        if call["model"].endswith(":online"):
+            call["unbounded"] = "a model with :online searches the web, which adds input: remove that suffix"
+        self.reruns += bool(body.get("compaction")) or "compact" in str(body.get("context_management"))
+        if self.reruns and route in (MESSAGES, ANY):
+            call["choices"] = min(self.reruns + 1, MOST_CHOICES)  # the maximum applies to each run
+        if route is COMPLETIONS:
+            prompts = sum(not isinstance(one, int) for one in listed(body, "prompt"))
+            call["choices"] = min(max(call["choices"], 1) * max(prompts, 1), MOST_CHOICES)
+
+    def tools(self, body: JSON) -> None:
+        call, shared = self.call, 0
+        for tool in listed(body, "tools"):
+            kind = str(member(tool, "type") or "")[:64]
+            dated = re.search(r"_20\d{6}$", kind)  # one of Anthropic's
+            self.plain({**tool, "type": None} if dated else tool)
+            if kind in ("", "function", "custom", "namespace"):
+                continue
+            if DEFINED.fullmatch(kind) and member(member(tool, "environment"), "type") in (None, "local"):
+                self.added += DEFINED_TOOL
+            elif kind.startswith(("web_search", "web_fetch", "mcp", "tool_search_tool")):
+                limit = "max_uses" if dated else "max_tool_calls"
+                uses = self.count(tool if dated else body, limit)
+                if not uses:
+                    call["unbounded"] = f"the provider can run the tool {kind} any number of times: set {limit}"
+                if kind.startswith("web_search"):
+                    call["searches"] = uses + (call.get("searches", 0) if dated else 0)
+                self.reruns += uses if dated else 0
+                shared = shared if dated else uses
+            else:
+                call["unmetered"] = f"the answer does not state the fee of the tool {kind}: remove the tool"
+        self.reruns += shared
+
+    def batch(self) -> None:
+        call, maxima, models = self.call, [], []
+        for request in listed(self.body, "requests"):
+            params = member(request, "params") or {}
+            self.plain(member(request, "custom_id"))
+            self.generation(params, MESSAGES)
+            maxima.append(call["max_output_tokens"])
+            models.append(model_name(params.get("model")))
+        if len(set(models)) > 1 or self.reruns or "unbounded" in call:
+            call["unmetered"] = "the answer of a batch states no usage: use one model, and no tools of the provider"
+        calls = min(max(len(maxima), 1), MOST_CHOICES)
+        call.update(model=models[-1] if models else "", choices=calls, requests=calls)
+        call["max_output_tokens"] = -(-sum(maxima) // calls) if all(maxima) else 0
+        call["service_tier"] = "batch-us" if call.get("service_tier", "").endswith("us") else "batch"
+
+    def media(self, path: str) -> None:
+        """Models whose names have gpt- are priced by tokens, and the others by images, characters or seconds."""
+        body, call = self.body, self.call
+        self.plain([body.get(name) for name in ("prompt", "instructions", "input")])
+        by_tokens = "gpt-" in call["model"]
+        if path == "/videos":
+            call["model"] = call["model"] or "sora-2"
+            unit, most = "seconds", self.count(body, "seconds") or 4
+            usual, by_tokens = most, False
+        elif "/images/" in path:
+            call["model"] = call["model"] or "dall-e-2"
+            unit, most = "images", self.count(body, "n") or 1
+            usual = most
+            self.images += len(self.files) + len(listed(body, "images")) + bool(body.get("mask"))
+            if by_tokens:
+                call.update(choices=most, max_output_tokens=GENERATED_IMAGE, image_tokens=True)
+                self.usual_output, self.output_class = 4160 * most, "image_output_tokens"
+        elif path.endswith("/speech"):
+            unit, most = "characters", len(str(body.get("input", "")))
+            usual = most
+            if by_tokens:
+                call.update(audio=True, max_output_tokens=8 * most + TEMPLATE)
+                self.usual_output, self.output_class = 2 * most, "audio_output_tokens"
+        else:
+            if not sum(self.files):
+                call["unbounded"] = "the length of the recording is unknown: pass a file or its bytes"
+            # A second has at least 500 bytes, usually 16,000, and at most 40 tokens of audio and 20 of text.
+            unit, most, usual = "seconds", sum(self.files) // 500 + 1, sum(self.files) // 16_000 + 1
+            if by_tokens:
+                call.update(audio=True, max_output_tokens=20 * most + TEMPLATE)
+                self.added, self.usual_output = 40 * most + TEMPLATE, 20 * usual
+        if not by_tokens:
+            call.update({"no_output": True, unit: most})
+            self.units[unit] = usual
+
+    def plain(self, value: Any) -> None:
+        """Read a value that the model gets as text, whatever its members are called."""
+        if isinstance(value, str):
+            self.text += len(value.encode(errors="replace"))
+        elif isinstance(value, list):
+            for one in value:
+                self.plain(one)
+        elif isinstance(value, dict):
+            for name, one in value.items():
+                if name != "cache_control":
+                    self.plain(one)
+                    continue
+                self.call["cache_write"] = True
+                if member(one, "ttl") not in (None, "5m"):
+                    self.call["long_cache_write"] = True
+
+    def content(self, value: Any) -> None:
+        """Read messages and their parts. Only a part can be an attachment: text that looks like one counts in full."""
+        if isinstance(value, list):
+            for one in value:
+                self.content(one)
+        elif isinstance(value, dict):
+            self.part(value)
+        else:
+            self.plain(value)
+
+    def part(self, part: JSON) -> None:
+        kind, source = str(part.get("type") or ""), part.get("source")
+        payloads = []
+        for name, value in part.items():
+            if name in ("content", "output"):
+                self.content(value)
+            elif name == "source" and isinstance(value, dict):
+                self.content(value.get("content"))
+                payloads += [one for key, one in value.items() if key not in ("type", "content")]
+            elif MEDIA.fullmatch(name) or name in ("result", "source", "data"):
+                payloads.append(value)
+            else:
+                self.plain({name: value})
+        before = self.text
+        self.plain(payloads)
+        if "audio" in kind or part.get("audio"):
+            self.call["audio"] = True
+        # The provider looks up an item that is little more than its ID.
+        lacks = (
+            "encrypted_content" not in part if kind == "reasoning" else not (kind or {"content", "output"} & set(part))
+        )
+        stored = ("id" in part and lacks) or part.get("audio") or any(map(MEDIA.fullmatch, part))
+        is_text = member(source, "type") in ("text", "content") if kind == "document" else TEXT_PART.fullmatch(kind)
+        if IMAGE_PART.fullmatch(kind):
+            self.images += 1
+        elif is_text and not stored:
+            return
+        else:  # the size of a file does not bound its tokens, because it may be compressed or stored elsewhere
+            self.call["stored_input"] = True
+        self.attached += sum(map(_size, payloads))
+        self.text = min(self.text, before + ATTACHMENT)
+
+
+def _text_route(path: str) -> Route | None:
+    if path.endswith("/completions") and path != "/agents/completions":
+        return CHAT if path.endswith("/chat/completions") else COMPLETIONS
+    if path.endswith(("/responses", "/responses/compact")):
+        return RESPONSES
+    if path == "/messages" or path.lower().endswith("rawpredict"):
+        return MESSAGES
+    return None if path else ANY

@@ -1,0 +1,158 @@
+import { combined, modelName, tierOf, usageOf } from "./answer.js";
+import { type CallBound, RequestReader, type Unit } from "./bound.js";
+import { bodyOf, type OpenClawClient, renamed, snake } from "./client.js";
+import { RateLimitError } from "./errors.js";
+import { sleep } from "./http.js";
+import { type Reservation, reserve } from "./reservation.js";
+import type { Limit, TokenUsage } from "./types.js";
+import { BYTES_PER_TOKEN, generatedBytes, type Json, totalOf } from "./usage.js";
+
+const DEFAULT_OUTPUT = 512;
+/** The lifetime of a hold, which is long enough for a slow answer. */
+const CALL_SECONDS = 3600;
+/** How long a call waits if only the upper bounds of open calls keep it from a strict limit. */
+const WAIT_FOR_HOLDS_MS = 60_000;
+
+/** For each client, when the settlements that it has begun in the background are done. */
+const settlements = new WeakMap<OpenClawClient, Promise<unknown>>();
+
+export interface CallOptions {
+  /** Tokens of output that are reserved for a request without a maximum, under limits that are not strict. Default: 512. */
+  readonly defaultOutput?: number | undefined;
+  /** Whose prices apply, such as `azure`, or `free` for a local model. Default: the host or the provider that is called. */
+  readonly provider?: string | undefined;
+}
+
+/** One call of a model: it holds what the request can cost, and bills what the answer has used. */
+export class ModelCall {
+  /** Tokens to reserve where no node prices the call. */
+  estimate: number;
+  reservation: Reservation | undefined;
+  readonly #request: RequestReader;
+  readonly #bound: CallBound;
+  // These count if the answer states no usage.
+  #input: number;
+  #output: number;
+  #storedPolicy = false;
+  // From the answer:
+  #usage: TokenUsage | undefined;
+  /** Generated since the output was stated. */
+  #bytes = 0;
+  #model: string | undefined;
+  #failed = false;
+  #seconds = 0;
+
+  /** `path` is the route of the request without a version, or empty for the arguments of a framework. */
+  constructor(request: Json, path: string, { defaultOutput = DEFAULT_OUTPUT, provider }: CallOptions) {
+    this.#request = new RequestReader(request, path);
+    const { bound, usualOutput } = this.#request;
+    const all = {
+      ...bound,
+      provider: modelName(provider),
+      free: provider === "free",
+      defaultOutputTokens: defaultOutput,
+    };
+    this.#bound = Object.fromEntries(Object.entries(all).filter(([, value]) => value)) as CallBound;
+    this.#output = bound.noOutput ? 0 : usualOutput || (bound.maxOutputTokens || defaultOutput) * (bound.choices || 1);
+    this.estimate = Math.max(1, bound.inputTokens + this.#output);
+    this.#input = Math.max(1, bound.inputTokens);
+  }
+
+  /** @throws RateLimitError if the call may not take place. */
+  async reserve({ client, limit }: { client: OpenClawClient; limit: Limit | undefined }, agent: string): Promise<void> {
+    const common = { ...bodyOf(undefined, limit, {}), ttl_seconds: CALL_SECONDS };
+    const request = {
+      body: { ...common, call: renamed(this.#bound, snake) },
+      // Older nodes do not price calls. With the smallest amount, they deny a call once its budget of money is spent.
+      older: { ...common, tokens: this.estimate, amounts: { money: "0.000000001" } },
+    };
+    const deadline = client.http.now() + WAIT_FOR_HOLDS_MS;
+    let earlier = settlements.get(client);
+    for (let pause = 10; !this.reservation; pause = Math.min(2 * pause, 1000)) {
+      try {
+        this.reservation = await reserve(client, { agent, limit }, this.estimate, { request });
+      } catch (error) {
+        if (!(error instanceof RateLimitError)) throw error;
+        if (earlier) {
+          // The previous call may still hold its estimate.
+          earlier = await earlier.then(() => undefined);
+          continue;
+        }
+        const { cause = "rate", detail, strict } = error.decision;
+        if (detail && !/rate|stopped|rights/.test(cause)) error.message = detail;
+        if (cause !== "holds" || !strict || client.http.now() > deadline) throw error;
+        await sleep(pause);
+      }
+    }
+    this.#storedPolicy = !limit;
+    // Under a strict limit, an answer without usage costs the bound. Tokens of a call that is priced by units cost nothing.
+    const held = this.reservation.call;
+    if (held?.bounded && !(this.#bound.noOutput && Object.keys(this.#request.units).length)) {
+      [this.#input, this.#output] = [Math.max(1, held.input_tokens), held.output_tokens];
+    }
+  }
+
+  /** Add a chunk of a stream, or a whole answer. The result is the usage that it reports. */
+  add(chunk: Json): TokenUsage | undefined {
+    for (const holder of [chunk, chunk?.response, chunk?.message]) {
+      this.#model ??= modelName(holder?.model);
+      this.#failed ||= Boolean(holder?.error) || holder?.type === "error";
+    }
+    this.#seconds ||= Math.ceil(chunk?.usage?.seconds ?? chunk?.duration) || 0;
+    this.#bytes += generatedBytes(chunk);
+    const usage = usageOf(chunk);
+    this.state(usage);
+    return usage;
+  }
+
+  /** Add a usage, each number of which is a total so far. Some servers repeat the same ones, such as zeros, in each chunk. */
+  state(usage: TokenUsage | undefined): void {
+    if (usage && usage.outputTokens > (this.#usage?.outputTokens ?? 0)) this.#bytes = 0;
+    if (totalOf(usage)) this.#usage = combined([this.#usage, usage], Math.max);
+  }
+
+  /** The output that the answer does not account for. */
+  #unstated(complete: boolean, bounded: boolean): number {
+    const generated = Math.ceil(this.#bytes / BYTES_PER_TOKEN);
+    if (this.#failed) return generated;
+    if (bounded && !complete) return Math.min(this.#bytes, this.#output);
+    return complete && !this.#usage && (bounded || !generated) ? this.#output : generated;
+  }
+
+  /** Settle in the background, and bill the usage. `complete` tells whether the model has generated the whole answer. */
+  async settle(complete: boolean): Promise<void> {
+    const { reservation } = this;
+    if (!reservation || reservation.settlement) return;
+    if (this.#failed && !this.#usage && !this.#bytes) return reservation.settleLater(0);
+    const { provider, free, serviceTier } = this.#bound;
+    const { units, outputClass } = this.#request;
+    const bounded = Boolean(reservation.call?.bounded);
+    const usage: Json = {
+      outputTokens: 0,
+      reasoningTokens: 0,
+      ...(this.#usage ?? { serviceTier: tierOf({ service_tier: serviceTier }) }),
+    };
+    usage.inputTokens ||= this.#input;
+    usage.outputTokens += this.#unstated(complete, bounded);
+    if (outputClass) usage[outputClass] ||= usage.outputTokens - usage.reasoningTokens;
+    for (const [unit, usual] of Object.entries(units)) {
+      usage[unit] ||= (unit === "seconds" && this.#seconds) || (bounded ? this.#bound[unit as Unit] : usual);
+    }
+    const model = this.#bound.model ?? this.#model;
+    const members = reservation.call && { provider, free, answer_model: this.#model };
+    // A node that does not price calls does not know these classes either.
+    if (!members) usage.cacheWrite1hTokens = usage.imageInputTokens = usage.imageOutputTokens = undefined;
+    if (model) reservation.use(usage, { model, members, consume: this.#storedPolicy || undefined });
+    const { client } = reservation;
+    const all = Promise.all([settlements.get(client), reservation.settleLater(totalOf(usage), usage)]).then(() => {
+      if (settlements.get(client) === all) settlements.delete(client);
+    });
+    settlements.set(client, all);
+    await all;
+  }
+
+  /** Return everything in the background: the call did not take place. */
+  cancel(): void {
+    this.reservation?.settleLater(0);
+  }
+}
