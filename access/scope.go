@@ -77,12 +77,18 @@ func (c *Caller) Scope() Scope {
 	return c.reach.Scope
 }
 
-// Agent returns the agent of a key whose scope is exactly one name, else "".
-func (c *Caller) Agent() string {
-	if !c.Scoped() || len(c.reach.patterns) != 1 || glob.IsPattern(c.reach.Agents) {
-		return ""
+// DefaultAgent returns the agent of a call that names none: usual if the scope includes it, else the first name of the scope, for which
+// bot* counts as bot. If there is no such name, it returns usual.
+func (c *Caller) DefaultAgent(usual string) string {
+	if c.ReachesAgent(usual) {
+		return usual
 	}
-	return c.reach.Agents
+	for _, p := range c.reach.patterns {
+		if p.prefix != "" && c.ReachesAgent(p.prefix) {
+			return p.prefix
+		}
+	}
+	return usual
 }
 
 // ReachesAgent reports whether the scope includes an agent. It does not allocate for ASCII names.

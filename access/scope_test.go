@@ -27,6 +27,9 @@ func TestAScopeReachesOnlyWhatItNames(t *testing.T) {
 			t.Errorf("agent %q: %v", name, got)
 		}
 	}
+	if got := c.DefaultAgent("default") + " " + c.DefaultAgent("x"); got != "bote x" {
+		t.Errorf("calls without a name are those of %s", got)
+	}
 	if _, ok := c.KeyPrefix(""); ok || c.ReachesKey("") || c.ReachesKey("bote") {
 		t.Error("a scope without a prefix reaches the store")
 	}

@@ -123,7 +123,8 @@ func refusalOf(v access.Verdict) error {
 // meter counts requests against the tenant's rate. had is how many of the same call are counted already.
 func meter(caller *access.Caller, mono, n, had int64) error {
 	if wait := caller.Tenant.TakeMore(mono, n, had); wait > 0 {
-		return &QuotaError{Tenant: caller.Tenant.Name(), Quota: "requests_per_second", Wait: wait, Delay: caller.Tenant.RejectionDelay(mono)}
+		t := caller.Tenant
+		return &QuotaError{Tenant: t.Name(), Quota: "requests_per_second", Wait: wait, Delay: t.RejectionDelay(mono)}
 	}
 	return nil
 }

@@ -357,7 +357,10 @@ func TestNoRouteShowsAnotherTenant(t *testing.T) {
 func (g *gated) inventory() string {
 	admin := g.key(foreign, access.TenantAdmin)
 	var all []string
-	for _, path := range []string{"/v1/policies", "/v1/kv?values=1", "/v1/keys", "/v1/stops", "/v1/prices", "/v1/usage", "/v1/usage/closing", "/v1/reservations/" + g.hold} {
+	for _, path := range []string{
+		"/v1/policies", "/v1/kv?values=1", "/v1/keys", "/v1/stops", "/v1/prices", "/v1/usage", "/v1/usage/closing",
+		"/v1/reservations/" + g.hold,
+	} {
 		status, text := g.call("GET", path, "", admin)
 		if status != http.StatusOK {
 			g.t.Fatalf("%s: %d", path, status)

@@ -167,7 +167,7 @@ func (s *Server) readPayer(c *call, h http.Header) error {
 	if err := cmp.Or(agentErr, sessionErr, tagErr); err != nil {
 		return err
 	}
-	usual := cmp.Or(c.caller.Agent(), c.caller.Name, s.opts.Agent)
+	usual := c.caller.DefaultAgent(cmp.Or(c.caller.Name, s.opts.Agent))
 	c.hold = Hold{
 		Tenant: c.caller.Tenant.Name(), Agent: cmp.Or(c.route.agent, agent, usual),
 		Session: cmp.Or(c.route.session, session, s.opts.Session), Tag: cmp.Or(c.route.tag, tag),

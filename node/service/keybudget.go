@@ -95,7 +95,7 @@ func (s *Service) policyForBudget(ctx context.Context, tenant, name string) (p r
 	p, version, err := s.Policy(ctx, tenant, name)
 	switch {
 	case err == nil && p.Match != match && p.Match != name:
-		return p, cond, fmt.Errorf("%w: the policy %q exists and limits other agents: add the budget to their policy instead", api.ErrConflict,
+		return p, cond, fmt.Errorf("%w: the policy %q limits other agents: rename it, or use its pattern", api.ErrConflict,
 			name)
 	case err == nil:
 		return p, api.Condition{Match: []string{version}}, nil
