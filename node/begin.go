@@ -133,6 +133,10 @@ func (n *Node) firstOfItsName() error {
 	if n.certified == 0 {
 		return nil
 	}
+	// A node of a cluster without data loads the state at each start, and then finds its own earlier runs.
+	if _, ranHere, err := n.store.CurrentRun(); err != nil || ranHere {
+		return err
+	}
 	runs, err := n.store.Runs()
 	if err != nil {
 		return err

@@ -138,3 +138,21 @@ func TestOnlyProbesNeedNoClientCertificate(t *testing.T) {
 		t.Errorf("a draining node answers %d", status)
 	}
 }
+
+func TestANodeWithACertificateRestartsInAClusterWithoutData(t *testing.T) {
+	t.Parallel()
+	ca := newAuthority(t)
+	first := peered(t, "a")
+	first.PeerTLS = ca.node("a", pki.NewNodeID())
+	a := open(t, first)
+	o := peered(t, "b", a)
+	o.PeerTLS = ca.node("b", pki.NewNodeID())
+	for range 3 {
+		b := open(t, o)
+		eventually(t, "a stores the run of b, or b ends", func() bool {
+			_, stored, err := a.store.Run(b.id.run)
+			return stored || err != nil || b.group.Err() != nil
+		})
+		closeNode(t, b)
+	}
+}

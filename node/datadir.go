@@ -65,8 +65,10 @@ func moveAside(dir string, stamp int64) (string, error) {
 	return aside, os.Rename(dir, aside)
 }
 
-// resetStore replaces a store that is loaded in part by an empty one with the same identity.
+// resetStore replaces a store that is loaded in part by an empty one with the same identity. It keeps the last run, which
+// shows that the identity belongs to this directory.
 func (n *Node) resetStore() error {
+	last, ranHere, _ := n.store.CurrentRun() // a store that cannot be read is replaced, too
 	if err := n.store.Close(); err != nil {
 		return err
 	}
@@ -77,7 +79,12 @@ func (n *Node) resetStore() error {
 	}
 	n.store = store
 	n.disk.Watch(store)
-	return nil
+	if !ranHere {
+		return nil
+	}
+	b := storage.NewBatch()
+	b.PutCurrentRun(last)
+	return store.Commit(b, true)
 }
 
 // emptyStore replaces the store of a data directory by one that contains the identity only.

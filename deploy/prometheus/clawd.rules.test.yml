@@ -138,3 +138,37 @@ tests:
               summary: "down:8080 does not respond to scrapes"
               description: The other nodes continue. Clients of this node must use another one.
               runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdnodedown
+  - name: a backup is old if no node knows a recent one
+    interval: 1m
+    input_series:
+      - {series: 'clawd_backup_interval_seconds{job="well",instance="a"}', values: '3600x200'}
+      - {series: 'clawd_backup_last_success_timestamp_seconds{job="well",instance="a"}', values: '0+60x200'}
+      - {series: 'clawd_backup_last_success_timestamp_seconds{job="well",instance="new"}', values: '0x200'}
+      - {series: 'clawd_backup_interval_seconds{job="stuck",instance="a"}', values: '3600x200'}
+      - {series: 'clawd_backup_last_success_timestamp_seconds{job="stuck",instance="a"}', values: '600x200'}
+    promql_expr_test:
+      - expr: 'ALERTS'
+        eval_time: 2h
+        exp_samples: []
+      - expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})'
+        eval_time: 3h
+        exp_samples:
+          - {labels: '{alertname="ClawdBackupOld",job="stuck"}', value: 1}
+  - name: certificates of a year with 31, 20 and 2 days left, and one of a day with 8 hours left
+    interval: 1m
+    input_series:
+      - {series: 'clawd_certificate_expiry_timestamp_seconds{job="clawd",certificate="peer_authority"}', values: '2678400x60'}
+      - {series: 'clawd_certificate_lifetime_seconds{job="clawd",certificate="peer_authority"}', values: '31536000x60'}
+      - {series: 'clawd_certificate_expiry_timestamp_seconds{job="clawd",certificate="client_authority"}', values: '1728000x60'}
+      - {series: 'clawd_certificate_lifetime_seconds{job="clawd",certificate="client_authority"}', values: '31536000x60'}
+      - {series: 'clawd_certificate_expiry_timestamp_seconds{job="clawd",certificate="peer"}', values: '172800x60'}
+      - {series: 'clawd_certificate_lifetime_seconds{job="clawd",certificate="peer"}', values: '31536000x60'}
+      - {series: 'clawd_certificate_expiry_timestamp_seconds{job="clawd",certificate="server"}', values: '28800x60'}
+      - {series: 'clawd_certificate_lifetime_seconds{job="clawd",certificate="server"}', values: '86400x60'}
+    promql_expr_test:
+      - expr: 'count by (alertname, certificate) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="ClawdCertificateExpiresSoon",certificate="client_authority"}', value: 1}
+          - {labels: '{alertname="ClawdCertificateExpiresSoon",certificate="peer"}', value: 1}
+          - {labels: '{alertname="ClawdCertificateExpiring",certificate="peer"}', value: 1}

@@ -46,6 +46,20 @@ func machine() Dashboard {
 					Stack: true, Asks: ask("count by (version) (clawd_build_info{@})", "{{version}}"),
 				},
 			}},
+			{Title: "Backups and limits of the deployment", Panels: []Panel{
+				{
+					Title: "Age of the last backup", About: "Empty without scheduled backups, and before the first one.", Kind: Series, Unit: "s",
+					Asks: ask("time() - max by (job) (clawd_backup_last_success_timestamp_seconds{@} > 0)", "{{job}}"),
+				},
+				{
+					Title: "Certificates expire in", About: "The earliest expiry among the nodes.", Kind: Series, Unit: "s",
+					Asks: ask("min by (certificate) (clawd_certificate_expiry_timestamp_seconds{@}) - time()", "{{certificate}}"),
+				},
+				{
+					Title: "Memory limit in use", About: "Resident memory divided by the limit of the control group.", Kind: Series, Unit: "percentunit",
+					Asks: ask("process_resident_memory_bytes{@} / (clawd_memory_limit_bytes{@} > 0)", "{{instance}}"),
+				},
+			}},
 			{Title: "Cells", Panels: []Panel{
 				{
 					Title: "Buckets and counters", About: "Resident buckets and counters. Idle ones are evicted.", Kind: Series, Unit: "short",

@@ -100,12 +100,13 @@ func (n *Node) StateOf(ctx context.Context, member string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", n.Name, err)
 	}
+	state := ""
 	for _, m := range c.Members {
-		if m.Name == member {
-			return m.State, nil
+		if m.Name == member && (state == "" || state == client.StateLeft) { // a successor may have the name of a former member
+			state = m.State
 		}
 	}
-	return "", nil
+	return state, nil
 }
 
 // Totals waits until all nodes report the same total for an agent, and returns it.

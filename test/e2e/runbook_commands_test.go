@@ -7,11 +7,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/internal/witness"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/cluster"
+	"github.com/openclaw/clawd/test/netns"
 )
 
 // operator runs the commands of docs/operate/operations.md, as they are written, on the
@@ -21,13 +24,14 @@ type operator struct {
 	blocks  map[string][]string // shell blocks that were not run yet, by section
 	path    string              // has clawd
 	backups string
+	home    string // the working directory, and /etc/clawd
 }
 
 func newOperator(t *testing.T) *operator {
 	t.Helper()
 	bin, err := cluster.Binary()
 	must(t, err)
-	o := &operator{t: t, blocks: make(map[string][]string), path: t.TempDir(), backups: t.TempDir()}
+	o := &operator{t: t, blocks: make(map[string][]string), path: t.TempDir(), backups: t.TempDir(), home: t.TempDir()}
 	must(t, os.Symlink(bin, filepath.Join(o.path, "clawd")))
 	page, err := os.ReadFile("../../docs/operate/operations.md")
 	must(t, err)
@@ -41,7 +45,40 @@ func newOperator(t *testing.T) *operator {
 	return o
 }
 
-// run runs the next block of a section and returns what it printed.
+// onMountPoint adds a node whose data directory is the root of a file system, as on a volume: it cannot be renamed, and
+// nothing can be renamed into it.
+func onMountPoint(t *testing.T, f *cluster.Cluster, name string, flags ...string) *cluster.Node {
+	t.Helper()
+	disk, err := netns.NewDisk(1 << 30)
+	must(t, err)
+	t.Cleanup(func() { must(t, disk.Close()) })
+	n := add(t, f, name, flags...)
+	n.SetDataDir(disk.Path() + "/")
+	return n
+}
+
+func startedOnMountPoints(t *testing.T, names ...string) (*cluster.Cluster, []*cluster.Node) {
+	t.Helper()
+	f := newCluster(t)
+	for _, name := range names {
+		onMountPoint(t, f, name)
+	}
+	must(t, f.StartAll(within(t, patience)))
+	return f, f.Nodes()
+}
+
+// loseDisk kills a node and empties its data directory.
+func loseDisk(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	must(t, n.Kill())
+	entries, err := os.ReadDir(n.DataDir())
+	must(t, err)
+	for _, e := range entries {
+		must(t, os.RemoveAll(filepath.Join(n.DataDir(), e.Name())))
+	}
+}
+
+// run runs the next block of a section.
 func (o *operator) run(section string, on *cluster.Node, name string) {
 	o.t.Helper()
 	blocks := o.blocks[section]
@@ -56,6 +93,9 @@ func (o *operator) repeat(block string, on *cluster.Node, name string) string {
 	o.t.Helper()
 	here := strings.NewReplacer(
 		"/var/lib/clawd-backups", o.backups, "/var/lib/clawd", on.DataDir(), "NAME", name, "clawd:clawd", fmt.Sprintf("%d:%d", os.Getuid(), os.Getgid()),
+		"-g clawd", fmt.Sprint("-g ", os.Getgid()), "/etc/clawd", o.home+"/etc",
+		// The node stands for the pod. What kubectl exec runs has the streams of the caller.
+		"kubectl exec clawd-0 -- ", "", "kubectl exec -i clawd-0 -- ", "", "--data-dir /data", "--data-dir "+on.DataDir(),
 	)
 	var printed strings.Builder
 	for line := range strings.Lines(block) {
@@ -65,7 +105,9 @@ func (o *operator) repeat(block string, on *cluster.Node, name string) string {
 			must(o.t, on.Stop())
 		case "systemctl start clawd":
 			must(o.t, on.Launch())
-		case "systemctl restart clawd":
+		case "systemctl kill -s HUP clawd":
+			must(o.t, on.Process().Signal(syscall.SIGHUP))
+		case "systemctl restart clawd", "kubectl delete pod clawd-0":
 			must(o.t, on.Stop())
 			must(o.t, on.Launch())
 		default:
@@ -81,6 +123,7 @@ func (o *operator) shell(command string, on *cluster.Node) []byte {
 	ctx := within(o.t, patience)
 	for {
 		cmd := exec.CommandContext(ctx, "sh", "-c", command)
+		cmd.Dir = o.home
 		cmd.Env = append(os.Environ(), "PATH="+o.path+":"+os.Getenv("PATH"), "CLAWD_ADDR=http://"+on.HTTP)
 		out, err := cmd.CombinedOutput()
 		if err == nil {
@@ -101,7 +144,7 @@ func TestRunbookCommandsWorkAsWritten(t *testing.T) {
 func runRunbook(t *testing.T, names ...string) {
 	t.Parallel()
 	o := newOperator(t)
-	f, nodes := started(t, names...)
+	f, nodes := startedOnMountPoints(t, names...)
 	putPolicy(t, unlimited("unlimited", "load", ratelimit.Sync), nodes...)
 	consume := func() {
 		t.Helper()
@@ -135,11 +178,13 @@ func runRunbook(t *testing.T, names ...string) {
 	o.run("Back up and restore", nodes[1], "")
 	consume()
 	settled(t, f, nodes...)
-	o.run("Back up and restore", nodes[0], "")
-	must(t, nodes[0].WaitReady(within(t, patience)))
-	must(t, f.Assembled(within(t, patience), nodes...))
-	consume()
-	settled(t, f, nodes...)
+	for range 2 { // with systemctl, and with kubectl
+		o.run("Back up and restore", nodes[0], "")
+		must(t, nodes[0].WaitReady(within(t, patience)))
+		must(t, f.Assembled(within(t, patience), nodes...))
+		consume()
+		settled(t, f, nodes...)
+	}
 	well(nodes[1])
 
 	o.run("A node has no rights", nodes[0], "")
@@ -147,8 +192,7 @@ func runRunbook(t *testing.T, names ...string) {
 	must(t, f.Assembled(within(t, patience), nodes...))
 
 	lost := nodes[len(nodes)-1]
-	must(t, lost.Kill())
-	must(t, os.RemoveAll(lost.DataDir()))
+	loseDisk(t, lost)
 	must(t, lost.Start(within(t, patience)))
 	o.run("Replace a node", nodes[0], lost.Name)
 	for _, n := range nodes {
@@ -163,6 +207,8 @@ func runRunbook(t *testing.T, names ...string) {
 	}
 	settled(t, f, nodes[:len(nodes)-1]...)
 	well(nodes[0])
+	delete(o.blocks, newClusterSection) // the tests below run these two
+	delete(o.blocks, renewalSection)
 	for section, left := range o.blocks {
 		if len(left) > 0 {
 			t.Errorf("commands of section %q were not run: %q", section, left)
@@ -173,7 +219,7 @@ func runRunbook(t *testing.T, names ...string) {
 func TestRunbookConfirmRights(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t)
-	_, nodes := started(t, "a")
+	_, nodes := startedOnMountPoints(t, "a")
 	putStrict(t, nodes)
 	admits := func(requests, want int) {
 		t.Helper()
@@ -188,4 +234,91 @@ func TestRunbookConfirmRights(t *testing.T) {
 	admits(1, 0)
 	o.run("A node has no rights", nodes[0], "")
 	admits(strictBudget, strictBudget-10)
+}
+
+const (
+	newClusterSection = "Start a new cluster from a backup"
+	renewalSection    = "Renew certificates"
+)
+
+// All disks of a cluster are lost. The new cluster admits exactly the rest of a strict budget.
+func TestRunbookStartANewCluster(t *testing.T) {
+	t.Parallel()
+	for i, block := range newOperator(t).blocks[newClusterSection] {
+		t.Run(fmt.Sprint("form ", i+1), func(t *testing.T) {
+			t.Parallel()
+			o := newOperator(t)
+			f, nodes := startedOnMountPoints(t, "a", "b", "c")
+			putStrict(t, nodes)
+			spent, err := spend(within(t, patience), 10, nodes...)
+			must(t, err)
+			_, err = cluster.Converged(within(t, patience), nodes...)
+			must(t, err)
+			o.run("Back up and restore", nodes[1], "")
+			o.shell("cp "+o.backups+"/clawd.tar.gz .", nodes[1])
+			for _, n := range nodes {
+				loseDisk(t, n)
+			}
+
+			must(t, nodes[0].Launch("--sync-wait", "1ms"))
+			must(t, nodes[0].WaitReady(within(t, patience)))
+			o.repeat(block, nodes[0], "")
+			must(t, nodes[0].WaitReady(within(t, patience)))
+			for _, n := range nodes[1:] {
+				must(t, n.Start(within(t, patience)))
+			}
+			must(t, f.Assembled(within(t, patience), nodes...))
+			must(t, cluster.Until(within(t, patience), func(ctx context.Context) error {
+				more, err := spend(ctx, strictBudget/2, nodes...)
+				if spent += more; err == nil && spent < strictBudget {
+					err = fmt.Errorf("only %d are admitted", spent)
+				}
+				return err
+			}))
+			if more, err := spend(within(t, patience), 10, nodes...); err != nil || spent+more != strictBudget {
+				t.Errorf("both clusters admitted %d of a budget of %d, %v", spent+more, strictBudget, err)
+			}
+			for _, n := range nodes {
+				o.untilStatus(n, func(said string) bool { return strings.Contains(said, ": ok") && !strings.Contains(said, "failed") })
+			}
+		})
+	}
+}
+
+func (o *operator) untilStatus(on *cluster.Node, ok func(said string) bool) {
+	o.t.Helper()
+	must(o.t, cluster.Until(within(o.t, patience), func(context.Context) error {
+		if said := string(o.shell("clawd status", on)); !ok(said) {
+			return fmt.Errorf("%s says:\n%s", on.Name, said)
+		}
+		return nil
+	}))
+}
+
+func TestRunbookRenewCertificates(t *testing.T) {
+	t.Parallel()
+	o, f := newOperator(t), newCluster(t)
+	files := o.home + "/etc/pki/"
+	for _, name := range []string{"a", "b"} {
+		add(t, f, name, "--peer-ca-file", o.home+"/clawd-ca/ca.crt", "--peer-cert-file", files+name+".crt", "--peer-key-file", files+name+".key")
+	}
+	nodes := f.Nodes()
+	o.shell("clawd ca init && for n in a b; do clawd ca issue $n --out pki --valid 48h; done && mkdir etc && cp -r pki etc", nodes[0])
+	must(t, f.StartAll(within(t, patience)))
+	const warning = "warning  certificate: the peer certificate expires at"
+	for _, n := range nodes {
+		o.untilStatus(n, func(said string) bool { return strings.Contains(said, warning) })
+		for _, block := range o.blocks[renewalSection] {
+			o.repeat(block, n, n.Name)
+		}
+		o.untilStatus(n, func(said string) bool { return !strings.Contains(said, warning) })
+		expiry, err := n.Metric(within(t, patience), `clawd_certificate_expiry_timestamp_seconds{certificate="peer"}`)
+		if left := time.Until(time.Unix(int64(expiry), 0)); err != nil || left < 364*24*time.Hour {
+			t.Errorf("%s: %v are left, %v", n.Name, left, err)
+		}
+	}
+	// A restart makes new connections, which use the new certificates.
+	must(t, nodes[1].Stop())
+	must(t, nodes[1].Start(within(t, patience)))
+	putPolicy(t, unlimited("unlimited", "load", ratelimit.Sync), nodes...)
 }

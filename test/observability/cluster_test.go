@@ -20,6 +20,7 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/dashboards"
+	"github.com/openclaw/clawd/pki"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/cluster"
 	"github.com/openclaw/clawd/test/process"
@@ -48,7 +49,7 @@ func TestARealPrometheusAnswersEveryQuestion(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	traces := newCollector(t)
-	f := threeNodes(t, ctx, "--otlp-endpoint", traces.url, "--access-log", "0.1")
+	f := threeNodes(t, ctx, "--otlp-endpoint", traces.url, "--access-log", "0.1", "--backup-to", t.TempDir())
 	stop := underLoad(ctx, t, f)
 	p := startPrometheus(t, ctx, f)
 
@@ -126,8 +127,16 @@ func threeNodes(t *testing.T, ctx context.Context, flags ...string) *cluster.Clu
 			}
 		}
 	})
+	ca, err := pki.NewAuthority("clawd", time.Now(), pki.DefaultAuthorityLife)
+	must(t, err)
+	dir := t.TempDir()
+	must(t, pki.AuthorityFiles(dir).Create(&ca.Pair))
 	for _, name := range []string{"a", "b", "c"} {
-		_, err := f.Add(name)
+		pair, err := ca.Issue(pki.Request{Name: name, Purpose: pki.ForNode, Node: pki.NewNodeID(), Life: pki.DefaultLife}, time.Now())
+		must(t, err)
+		files := pki.FilesOf(dir, name)
+		must(t, files.Create(pair))
+		_, err = f.Add(name, "--peer-ca-file", pki.AuthorityFiles(dir).Cert, "--peer-cert-file", files.Cert, "--peer-key-file", files.Key)
 		must(t, err)
 	}
 	must(t, f.StartAll(ctx))

@@ -210,3 +210,28 @@ groups:
           summary: '{{ $labels.instance }} has started {{ $value }} times in half an hour'
           description: 'Each crash can lose up to one flush interval of async consumption.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdrestartsoften
+      - alert: ClawdBackupOld
+        expr: 'time() - max by (job) (clawd_backup_last_success_timestamp_seconds) > 2 * max by (job) (clawd_backup_interval_seconds)'
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.job }} has no backup from the last two intervals'
+          description: 'If all nodes are lost, so is everything since the last backup.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdbackupold
+      # The share of the lifetime keeps these two alerts silent while short-lived certificates are renewed on time.
+      - alert: ClawdCertificateExpiresSoon
+        expr: 'clawd_certificate_expiry_timestamp_seconds - time() < clamp_max(clawd_certificate_lifetime_seconds / 4, 30 * 86400)'
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+          description: 'Renew it. The node loads the new file while it runs.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdcertificateexpiressoon
+      - alert: ClawdCertificateExpiring
+        expr: 'clawd_certificate_expiry_timestamp_seconds - time() < clamp_max(clawd_certificate_lifetime_seconds / 10, 7 * 86400)'
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The {{ $labels.certificate }} certificate of {{ $labels.instance }} has {{ $value | humanizeDuration }} left'
+          description: 'Without peer certificates, each node admits the whole of an eventual limit. Without a server certificate, clients cannot connect.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdcertificateexpiring
