@@ -56,10 +56,14 @@ func (n *Node) writeArchive(ctx context.Context, w io.Writer) (err error) {
 		return err
 	}
 	return storage.WriteArchive(dir, writerFunc(func(p []byte) (int, error) {
-		if err := ctx.Err(); err != nil {
-			return 0, err
+		select {
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		case <-n.health.Draining(): // the last flush and push need the time
+			return 0, errors.New("this node is stopping: back up another node")
+		default:
+			return w.Write(p)
 		}
-		return w.Write(p)
 	}))
 }
 
@@ -77,8 +81,8 @@ func (n *Node) openBackups() error {
 	if s.To == "" {
 		return nil
 	}
-	if !backup.IsS3(s.To) && n.checkBackupDir(s.To) != nil {
-		return fmt.Errorf("%w: backup-to is in the data directory %s: choose a directory on another disk", ErrInvalidOptions, n.options.DataDir)
+	if err := n.checkBackupTarget(); err != nil {
+		return err
 	}
 	r := n.registry
 	r.Gauge("clawd_backup_interval_seconds", "Time between two scheduled backups.").Set(s.Interval.Seconds())
@@ -93,7 +97,7 @@ func (n *Node) openBackups() error {
 		},
 		OnResult: func(err error) {
 			detail := ""
-			if err != nil {
+			if err != nil && n.health.Phase() != health.Draining {
 				failures.Inc()
 				// Callers without a key can read the note, and the error may name the bucket and the account.
 				detail = "scheduled backups fail: the log has the cause"
@@ -101,6 +105,13 @@ func (n *Node) openBackups() error {
 			}
 			n.health.Note(health.ReasonBackup, detail)
 		},
+	}
+	return nil
+}
+
+func (n *Node) checkBackupTarget() error {
+	if to := n.options.Backups.To; to != "" && !backup.IsS3(to) && n.checkBackupDir(to) != nil {
+		return fmt.Errorf("backup-to is in the data directory %s: choose a directory on another disk", n.options.DataDir)
 	}
 	return nil
 }

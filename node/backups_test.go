@@ -82,6 +82,11 @@ func TestANewClusterStartsFromABackup(t *testing.T) {
 			first.Cluster = "second"
 			nodes := []*Node{start(t, first)}
 			waitReady(t, nodes[0])
+			rate := 0
+			eventually(t, "the refilling limit is usable", func() bool { rate += admitted(t, "rate", 30, nodes...); return rate > 0 })
+			if rate += admitted(t, "rate", 30, nodes...); rate != 20 {
+				t.Errorf("admitted %d of a capacity of 20", rate)
+			}
 			for _, name := range []string{"b", "c"} {
 				o := peered(t, name, nodes[0])
 				o.Cluster, o.Backups.RestoreFrom = "second", "/is/not/read/while/a/peer/has/data.tar.gz"
@@ -93,10 +98,6 @@ func TestANewClusterStartsFromABackup(t *testing.T) {
 			eventually(t, "the rest of the budget is usable", func() bool { got += admitted(t, "bot", 9, nodes...); return got >= 60 })
 			if got += admitted(t, "bot", 9, nodes...); got != 60 {
 				t.Errorf("admitted %d of the budget, want 60", got)
-			}
-			// The parts of members that have joined begin empty.
-			if got := admitted(t, "rate", 30, nodes...); got < 20/3 || got > 20 {
-				t.Errorf("admitted %d of a capacity of 20", got)
 			}
 			eventually(t, "the nodes are healthy and share the whole pool", func() bool {
 				share := 0.0
@@ -252,5 +253,25 @@ func TestEveryNodeReportsTheScheduledBackups(t *testing.T) {
 	archive, err := backup.Newest(t.Context(), blocked)
 	if err := errors.Join(err, Restore(archive, t.TempDir(), nil)); err != nil {
 		t.Error(err)
+	}
+}
+
+// Earlier versions wrote no time into the manifest.
+func TestTheAgeOfABackupWithoutATime(t *testing.T) {
+	t.Parallel()
+	n := open(t, peered(t, "a"))
+	consume(t, n, "x", 1)
+	settle(t, n)
+	r := RestoreOptions{Source: filepath.Join(t.TempDir(), "backup"), DataDir: t.TempDir(), MaxAge: backup.DefaultMaxAge}
+	if _, err := n.store.BackupAt(r.Source, time.Time{}); err != nil {
+		t.Fatal(err)
+	}
+	r.Now = func() time.Time { return time.Now().Add(25 * time.Hour) }
+	if _, err := RestoreWith(t.Context(), r); !errors.Is(err, ErrBackupTooOld) {
+		t.Errorf("after 25 hours: %v", err)
+	}
+	r.Now = func() time.Time { return time.Now().Add(23 * time.Hour) }
+	if _, err := RestoreWith(t.Context(), r); err != nil {
+		t.Errorf("after 23 hours: %v", err)
 	}
 }

@@ -26,6 +26,7 @@ func (o Options) CheckFiles() error {
 	}
 	_, err := loadModel(o.RefillModel)
 	check(err)
+	check((&Node{options: o.WithDefaults()}).checkBackupTarget())
 	check(discovery.CheckFiles(o.Join))
 	return errors.Join(errs...)
 }

@@ -149,6 +149,9 @@ func (t *Target) removeAbandoned() {
 // WriteFile stores what write writes in a file that only its owner can read. The file appears complete and durable, or
 // not at all.
 func WriteFile(name string, write func(io.Writer) error) error {
+	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() { // the rename would replace a device or a link
+		return fmt.Errorf("%s is not a regular file: choose another name", name)
+	}
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*"+partSuffix)
 	if err != nil {
 		return err
