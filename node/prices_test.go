@@ -19,13 +19,16 @@ func TestNodesPublishTheSameIncludedPrice(t *testing.T) {
 	nodes := trio(t)
 	restUser{t, nodes[0]}.send(200, "PUT usage/closing", `{"days":1,"included_prices":true}`)
 	for _, n := range nodes {
-		eventually(t, "the setting arrives", func() bool { return restUser{t, n}.send(200, "GET usage/closing", "")["included_prices"] == true })
+		eventually(t, "the setting arrives", func() bool {
+			return restUser{t, n}.send(200, "GET usage/closing", "")["included_prices"] == true
+		})
 	}
 	var calls sync.WaitGroup
 	for i, n := range nodes {
 		calls.Go(func() {
-			event := fmt.Sprintf(`{"event_id":"e%d","agent":"a","model":"gpt-4o-mini-20990101","input_tokens":1000000,"service_tier":"batch"}`, i)
-			if status, res := call[wire.UsageResult](t, http.MethodPost, n.HTTPAddr(), "/v1/usage", json.RawMessage(event)); res.Total == nil {
+			const event = `{"event_id":"e%d","agent":"a","model":"gpt-4o-mini-20990101","input_tokens":1000000,"service_tier":"batch"}`
+			status, res := call[wire.UsageResult](t, http.MethodPost, n.HTTPAddr(), "/v1/usage", json.RawMessage(fmt.Sprintf(event, i)))
+			if res.Total == nil {
 				t.Errorf("%s: %d %+v", n.Name(), status, res)
 			}
 		})
@@ -45,7 +48,8 @@ func TestNodesPublishTheSameIncludedPrice(t *testing.T) {
 func TestIncludedPricesLeaveTheCurrencyToTheOperator(t *testing.T) {
 	u := newRestUser(t)
 	event := func(id string) any {
-		return u.send(200, "POST usage", `{"event_id":"`+id+`","agent":"a","model":"gpt-4o","input_tokens":1000000,"consume":true}`)["total"]
+		body := `{"event_id":"` + id + `","agent":"a","model":"gpt-4o","input_tokens":1000000,"consume":true}`
+		return u.send(200, "POST usage", body)["total"]
 	}
 	if total := event("before"); total != nil {
 		t.Errorf("without a limit of money, the event costs %v", total)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 )
 
 // Quantity is an amount of a limit: a non-negative decimal
@@ -141,7 +142,7 @@ func (u Unit) MarshalText() ([]byte, error) { return []byte(u.String()), nil }
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (u *Unit) UnmarshalText(b []byte) error {
 	for i, name := range unitNames {
-		if string(b) == name {
+		if strings.EqualFold(string(b), name) {
 			*u = Unit(i)
 			return nil
 		}

@@ -27,11 +27,20 @@ type Book struct {
 
 // NewBook returns the book of valid prices. If two versions of one pattern have the same EffectiveFrom, the last one counts.
 func NewBook(prices []Price) *Book {
-	b := &Book{prices: slices.Clone(prices), versions: make(map[string][]Price)}
-	slices.SortStableFunc(b.prices, func(a, b Price) int {
-		return cmp.Or(cmp.Compare(a.Model, b.Model), cmp.Compare(a.EffectiveFrom, b.EffectiveFrom))
+	// A node compiles the book for each model that it publishes, and a Price is too large to move in a sort.
+	order := make([]int, len(prices))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(i, k int) int {
+		p, q := &prices[i], &prices[k]
+		return cmp.Or(strings.Compare(p.Model, q.Model), cmp.Compare(p.EffectiveFrom, q.EffectiveFrom), i-k)
 	})
-	var entries []glob.Entry[[]Price]
+	b := &Book{prices: make([]Price, len(prices)), versions: make(map[string][]Price, len(prices))}
+	for i, k := range order {
+		b.prices[i] = prices[k]
+	}
+	entries := make([]glob.Entry[[]Price], 0, len(prices))
 	for from, to := 0, 0; from < len(b.prices); from = to {
 		pattern := b.prices[from].Model
 		for to < len(b.prices) && b.prices[to].Model == pattern {

@@ -147,7 +147,8 @@ func (t *Tariff) check(u *Usage) error {
 	case byUnits:
 		return nil
 	case lacking != "" && (t.base == nil || free):
-		return fmt.Errorf("%w for this call: model %q is priced by %s, and the call does not state their number", ErrNoPrice, t.Model, lacking)
+		return fmt.Errorf("%w for this call: model %q is priced by %s, and the call does not state their number",
+			ErrNoPrice, t.Model, lacking)
 	case t.base == nil:
 		return t.errUnpriced()
 	}

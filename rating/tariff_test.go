@@ -87,7 +87,8 @@ func TestBoundCoversEveryCall(t *testing.T) {
 			ServiceTier: rapid.SampledFrom([]string{"", "batch", "priority"}).Draw(t, "tier"),
 		}}
 		used := Usage{
-			InputTokens: n(most.InputTokens), CachedInputTokens: n(300), OutputTokens: n(most.OutputTokens), ReasoningTokens: n(300), Requests: 1,
+			InputTokens: n(most.InputTokens), CachedInputTokens: n(300), OutputTokens: n(most.OutputTokens), ReasoningTokens: n(300),
+			Requests: 1,
 			Classes: Classes{
 				CacheWriteTokens: n(1000), CacheWriteHourTokens: n(most.CacheWriteHourTokens), Units: Units{Searches: n(most.Searches)},
 				AudioInputTokens: n(most.AudioInputTokens), AudioOutputTokens: n(most.AudioOutputTokens),

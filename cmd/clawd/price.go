@@ -49,7 +49,8 @@ func (c *cli) priceSetCommand() *cobra.Command {
 			return withHint(usagef("no price is given: a version cannot be withdrawn once it is in effect"),
 				"give at least one amount, such as --input-per-million 2.50; for a free model, give --per-request 0")
 		}
-		price := client.Price{Model: args[0], Currency: strings.ToUpper(p.currency), ContextWindow: contextWindow, MaxOutputTokens: maxOutput}
+		price := client.Price{Model: args[0], Currency: strings.ToUpper(p.currency)}
+		price.ContextWindow, price.MaxOutputTokens = contextWindow, maxOutput
 		for _, f := range []struct {
 			flag, text string
 			set        func(client.Money)
@@ -183,8 +184,8 @@ first price fixes the currency of a tenant.`,
 				return err
 			}
 			if !off && len(have.Prices) > 0 && have.Prices[0].Currency != catalog.Currency {
-				return withHint(fmt.Errorf("the included prices are in %s, and the tenant's are in %s", catalog.Currency, have.Prices[0].Currency),
-					"publish prices in your currency with clawd price apply")
+				err := fmt.Errorf("the included prices are in %s, and the tenant's are in %s", catalog.Currency, have.Prices[0].Currency)
+				return withHint(err, "publish prices in your currency with clawd price apply")
 			}
 			if err := cl.Usage.SetIncludedPrices(ctx, !off); err != nil {
 				return err

@@ -131,16 +131,6 @@ func storedPrices(ctx context.Context, cl *client.Client) (all []client.Price, e
 	}
 }
 
-// priceChanges returns the prices that differ from the versions in force.
-func priceChanges(ctx context.Context, cl *client.Client, prices []filedPrice, now time.Time) ([]priceChange, error) {
-	stored, err := storedPrices(ctx, cl)
-	if err != nil {
-		return nil, err
-	}
-	plan, err := planPriceFile(stored, prices, false, now)
-	return plan.publish, err
-}
-
 // pricePlan is what makes the prices of the operator equal to those of a file.
 type pricePlan struct {
 	// withdraw are future versions. The API withdraws all of a model, so this comes first, and publish has those that remain.
@@ -166,7 +156,8 @@ func planPriceFile(stored []client.Price, filed []filedPrice, prune bool, now ti
 	currency := book.Currency()
 	for _, p := range filed {
 		if currency = cmp.Or(currency, p.Currency); p.Currency != currency {
-			return plan, fmt.Errorf("%s: %q is in %s, and other prices are in %s: a tenant has one currency", p.place, p.Model, p.Currency, currency)
+			return plan, fmt.Errorf("%s: %q is in %s, and other prices are in %s: a tenant has one currency",
+				p.place, p.Model, p.Currency, currency)
 		}
 		before := versionAt(versions[p.Model], p.EffectiveFrom, now)
 		if before != nil && sameAmounts(*before, p.Price) {

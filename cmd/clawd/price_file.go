@@ -62,7 +62,8 @@ func (f *priceFile) checkRepeats() error {
 		if i, repeated := seen[version]; !repeated {
 			seen[version], kept = len(kept), append(kept, p)
 		} else if !sameAmounts(kept[i].Price, p.Price) {
-			return fmt.Errorf("%s: %q has another price in %s: remove one, or give each its effective_from", p.place, p.Model, kept[i].place)
+			return fmt.Errorf("%s: %q has another price in %s: remove one, or give each its effective_from",
+				p.place, p.Model, kept[i].place)
 		}
 	}
 	f.prices = kept
@@ -85,7 +86,7 @@ func documentPrices(path string, content []byte) (*priceFile, error) {
 		}
 		if err := f.Decode(item, &p); err != nil {
 			if item.Member("model") == nil { // probably the list of another product
-				err = withHint(err, "the formats are the fields of the API in YAML or JSON, LiteLLM's list, and CSV: see clawd price apply --help")
+				err = withHint(err, "the formats are the fields of the API in YAML or JSON, LiteLLM's list, and CSV")
 			}
 			return nil, err
 		}

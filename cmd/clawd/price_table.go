@@ -128,10 +128,13 @@ func newPriceColumn(index int, name string) (c priceColumn, err error) {
 	}
 	c = priceColumn{index: index, amount: w[aspectMeter]}
 	switch part := w[aspectPart]; {
-	case part == "" || part == "audio" && c.amount != "request":
-		c.class = map[string]string{"audio": rating.Audio}[part]
+	case part == "":
+	case part == "audio" && c.amount != "request":
+		c.class = rating.Audio
 	case part == "write" && cmp.Or(c.amount, "input") == "input":
-		c.amount, c.class = "input", map[string]string{"": rating.CacheWrite, "5m": rating.CacheWrite, "1h": rating.CacheWriteHour}[w[aspectLife]]
+		if c.amount, c.class = "input", rating.CacheWrite; w[aspectLife] == "1h" {
+			c.class = rating.CacheWriteHour
+		}
 	case part == "cached" && cmp.Or(c.amount, "input") == "input", part == "reasoning" && cmp.Or(c.amount, "output") == "output":
 		c.amount = part
 	default:
@@ -228,9 +231,10 @@ func (f *priceTableFile) readHeader() (notes []string, err error) {
 	}
 	var unused []string
 	for i, name := range t.Columns {
-		if key := tabular.Key(name); slices.Contains([]int{f.model, f.currency, f.from, f.unit}, i) {
+		if slices.Contains([]int{f.model, f.currency, f.from, f.unit}, i) {
 			continue
-		} else if !priceLike.MatchString(key) || limitLike.MatchString(key) || unsupported.MatchString(key) {
+		}
+		if key := tabular.Key(name); !priceLike.MatchString(key) || limitLike.MatchString(key) || unsupported.MatchString(key) {
 			unused = append(unused, strconv.Quote(name))
 			continue
 		}

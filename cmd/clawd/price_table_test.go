@@ -11,20 +11,23 @@ import (
 
 func TestPriceTablesAreReadCompletely(t *testing.T) {
 	for text, want := range map[string]string{
-		"model,\"Input per 1,000,000 tokens\",\"Output per 1.000.000 tokens\"\nm,2.50,10":        "m USD 2.5 - 10 - 0",
-		"model,Input cents per 1K tokens,Output cents per 1K tokens\nm,0.25,1":                   "m USD 2.5 - 10 - 0",
-		"model,Uncached input per 1M,Cached input per 1M,Output per 1M\nm,2.50,1.25,10":          "m USD 2.5 1.25 10 - 0",
-		"model,Input per 1M,Output per 1M\nm,$2.50 / MTok,$10 / MTok":                            "m USD 2.5 - 10 - 0",
-		"model,inputPerMillion,max_input_tokens,input_modalities\nm,2.5,100,text":                "m USD 2.5 - 0 - 0",
-		"model,input_token_cost,price per 1K requests\nm,0.0000025,5":                            "m USD 2.5 - 0 - 0.005",
-		"model,input_token_cost,per_request\nm,0.0000025,5":                                      "m USD 2.5 - 0 - 5",
-		"model;Input per 1M\nm;2,50 €":                                                           "m EUR 2.5 - 0 - 0",
-		"model,Input (EUR/1M)\nm,2.5":                                                            "m EUR 2.5 - 0 - 0",
-		"model,currency,Input $/1M\nm,cad,2.5":                                                   "m CAD 2.5 - 0 - 0",
-		"model,Input per 1M,Output per 1M,Input per 1M above 200k\nm,2.5,10,5":                   "m USD 2.5 - 10 - 0; m#above-200000 USD 5 - 10 - 0",
-		"model,input/MTok,5m cache writes/MTok,1h cache writes/MTok,batch input/MTok\nm,3,4,6,1": "m USD 3 - 0 - 0; m#batch USD 1 - 0 - 0; m#cache-write USD 4 - 0 - 0; m#cache-write-1h USD 6 - 0 - 0",
-		"model,date,input_per_mtok\nm,2026/6/1,2.5\nm,2026-01-01,5":                              "m USD 2.5 - 0 - 0; m USD 5 - 0 - 0",
-		"model,input_per_mtok\nm,2.5\nm,2.50":                                                    "m USD 2.5 - 0 - 0",
+		"model,\"Input per 1,000,000 tokens\",\"Output per 1.000.000 tokens\"\nm,2.50,10": "m USD 2.5 - 10 - 0",
+		"model,Input cents per 1K tokens,Output cents per 1K tokens\nm,0.25,1":            "m USD 2.5 - 10 - 0",
+		"model,Uncached input per 1M,Cached input per 1M,Output per 1M\nm,2.50,1.25,10":   "m USD 2.5 1.25 10 - 0",
+		"model,Input per 1M,Output per 1M\nm,$2.50 / MTok,$10 / MTok":                     "m USD 2.5 - 10 - 0",
+		"model,inputPerMillion,max_input_tokens,input_modalities\nm,2.5,100,text":         "m USD 2.5 - 0 - 0",
+		"model,input_token_cost,price per 1K requests\nm,0.0000025,5":                     "m USD 2.5 - 0 - 0.005",
+		"model,input_token_cost,per_request\nm,0.0000025,5":                               "m USD 2.5 - 0 - 5",
+		"model;Input per 1M\nm;2,50 €":                                                    "m EUR 2.5 - 0 - 0",
+		"model,Input (EUR/1M)\nm,2.5":                                                     "m EUR 2.5 - 0 - 0",
+		"model,currency,Input $/1M\nm,cad,2.5":                                            "m CAD 2.5 - 0 - 0",
+		"model,Input per 1M,Output per 1M,Input per 1M above 200k\nm,2.5,10,5": "m USD 2.5 - 10 - 0; " +
+			"m#above-200000 USD 5 - 10 - 0",
+		"model,5m cache writes/MTok,1h cache writes/MTok\nm,4,6": "m#cache-write USD 4 - 0 - 0; " +
+			"m#cache-write-1h USD 6 - 0 - 0",
+		"model,input/MTok,batch input/MTok\nm,3,1":                  "m USD 3 - 0 - 0; m#batch USD 1 - 0 - 0",
+		"model,date,input_per_mtok\nm,2026/6/1,2.5\nm,2026-01-01,5": "m USD 2.5 - 0 - 0; m USD 5 - 0 - 0",
+		"model,input_per_mtok\nm,2.5\nm,2.50":                       "m USD 2.5 - 0 - 0",
 	} {
 		if f, err := pricesOf(text + "\n"); err != nil || amountsText(f) != want {
 			t.Errorf("%s\n%+v, %v; want %s", text, f, err, want)
@@ -65,7 +68,10 @@ func TestPriceHeadersAreRightOrRefused(t *testing.T) {
 		{"per million", 1e6}, {"per 1M tokens", 1e6}, {"/MTok", 1e6}, {"per 1,000,000 tokens", 1e6}, {"per 1 000 000", 1e6}, {"/ M", 1e6},
 		{"per thousand", 1e3}, {"per 1K", 1e3}, {"per 1,000 tokens", 1e3}, {"/1000 tokens", 1e3}, {"per token", 1},
 	}
-	currencies := [][2]string{{"", "USD"}, {"$", "USD"}, {"USD", "USD"}, {"in EUR", "EUR"}, {"(€)", "EUR"}, {"£", "GBP"}, {"cents", "USD"}, {"euro cents", "EUR"}}
+	currencies := [][2]string{
+		{"", "USD"}, {"$", "USD"}, {"USD", "USD"}, {"in EUR", "EUR"}, {"(€)", "EUR"}, {"£", "GBP"},
+		{"cents", "USD"}, {"euro cents", "EUR"},
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		scale, currency := rapid.SampledFrom(scales).Draw(t, "scale"), rapid.SampledFrom(currencies).Draw(t, "currency")
 		unknown := rapid.SampledFrom([]string{"", "", "net", "discount", "x10", "yen", "credits"}).Draw(t, "unknown")

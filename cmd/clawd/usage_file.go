@@ -21,10 +21,11 @@ import (
 // usualColumns are the names of columns as keys of package tabular, by the names for --columns. They include those in the
 // exports of OpenAI, Anthropic, OpenRouter and Cursor.
 var usualColumns = map[string][]string{
-	"id":     strings.Fields("eventid requestid callid generationid id"),
-	"time":   slices.Concat([]string{"occurredat"}, trace.TimeKeys, strings.Fields("created usagedateutc")),
-	"agent":  slices.Concat(trace.AgentKeys, strings.Fields("apikeyname projectid workspace")),
-	"model":  strings.Fields("model modelname modelid requestmodel providedmodelname responsemodel messagemodel modelversion modelpermaslug"),
+	"id":    strings.Fields("eventid requestid callid generationid id"),
+	"time":  slices.Concat([]string{"occurredat"}, trace.TimeKeys, strings.Fields("created usagedateutc")),
+	"agent": slices.Concat(trace.AgentKeys, strings.Fields("apikeyname projectid workspace")),
+	"model": strings.Fields(`model modelname modelid requestmodel providedmodelname responsemodel
+		messagemodel modelversion modelpermaslug`),
 	"input":  slices.Concat(trace.InputKeys, strings.Fields("messageusageinputtokens tokensprompt"), uncachedKeys),
 	"output": slices.Concat(trace.OutputKeys, strings.Fields("messageusageoutputtokens tokenscompletion")),
 	"cached": slices.Concat(strings.Fields(`cachedinputtokens inputcachedtokens cachedtokens tokenscached usageinputtokenscacheread
@@ -149,8 +150,8 @@ func (u *usageFile) findUnused(used []int, noInput bool) error {
 		}
 	}
 	if len(u.unused) > 0 && u.column["input"] < 0 && !noInput {
-		return withHint(fmt.Errorf("no column has the input tokens, and these are not understood: %s", printable(strings.Join(u.unused, ", "))),
-			"name the input with --columns input=NAME, or pass --columns input=- if the file has none")
+		err := fmt.Errorf("no column has the input tokens, and these are not understood: %s", printable(strings.Join(u.unused, ", ")))
+		return withHint(err, "name the input with --columns input=NAME, or pass --columns input=- if the file has none")
 	}
 	return nil
 }
@@ -300,7 +301,7 @@ func (u *usageFile) describe() (columns []trace.Column) {
 		from := strings.Join(names, " or ")
 		switch {
 		case name == "id" && u.sums:
-			columns = append(columns, trace.Column{Name: name, From: "none: a row is the sum of a period, and replaces that of an earlier import"})
+			columns = append(columns, trace.Column{Name: name, From: "none: the sum of a period replaces that of an earlier import"})
 		case name == "id" && i < 0:
 			columns = append(columns, trace.Column{
 				Name: name, From: "none: made from the content of the event, so that a repeated import counts nothing twice",

@@ -18,19 +18,21 @@ func TestExportsOfProviders(t *testing.T) {
 	}{
 		"Anthropic": {
 			"usage_date_utc,model_version,api_key,usage_input_tokens_no_cache,usage_input_tokens_cache_write_5m," +
-				"usage_input_tokens_cache_write_1h,usage_input_tokens_cache_read,usage_output_tokens\n2026-12-26,m,ada,50,6,4,200,3\n", hour,
+				"usage_input_tokens_cache_write_1h,usage_input_tokens_cache_read,usage_output_tokens\n" +
+				"2026-12-26,m,ada,50,6,4,200,3\n", hour,
 		},
 		"Cursor": {
 			"Date,User,Model,Input (w/ Cache Write),Input (w/o Cache Write),Cache Read,Output Tokens,Total Tokens\n" +
 				"2026-12-26T00:00:00.000Z,ada,m,10,50,200,3,263\n", written,
 		},
 		"logged messages": {
-			`{"timestamp":"2026-12-26T00:00:00Z","user":"ada","message":{"model":"m","usage":{"input_tokens":50,"cache_read_input_tokens":200,` +
-				`"cache_creation_input_tokens":10,"cache_creation":{"ephemeral_5m_input_tokens":6,"ephemeral_1h_input_tokens":4},"output_tokens":3}}}`, hour,
+			`{"timestamp":"2026-12-26T00:00:00Z","user":"ada","message":{"model":"m","usage":{"input_tokens":50,` +
+				`"cache_read_input_tokens":200,"cache_creation_input_tokens":10,` +
+				`"cache_creation":{"ephemeral_5m_input_tokens":6,"ephemeral_1h_input_tokens":4},"output_tokens":3}}}`, hour,
 		},
 		"logged completions": {
-			`{"id":"c","created":1798243200,"user":"ada","model":"m","usage":{"prompt_tokens":260,"completion_tokens":3,"total_tokens":263,` +
-				`"prompt_tokens_details":{"cached_tokens":200}}}`, cached,
+			`{"id":"c","created":1798243200,"user":"ada","model":"m","usage":{"prompt_tokens":260,"completion_tokens":3,` +
+				`"total_tokens":263,"prompt_tokens_details":{"cached_tokens":200}}}`, cached,
 		},
 		"OpenAI with an idle day": {
 			"start_time,end_time,num_model_requests,user_id,model,batch,input_tokens,input_cached_tokens,output_tokens\n" +

@@ -1,8 +1,10 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -14,28 +16,54 @@ import (
 // tariff returns the prices and the limits of a call's model. limited reports that the call is under a limit of money, for which
 // the node publishes an included price. A missing price is no error. Once the price exists, tariff does not allocate.
 func (s *Service) tariff(tenant string, names rating.ModelNames, limited bool) (*rating.Tariff, error) {
-	return s.tariffAt(tenant, names, s.Now().Wall, func() bool { return limited })
-}
-
-// tariffAt is tariff at an instant in unix ms. It calls limited only if the answer matters.
-func (s *Service) tariffAt(tenant string, names rating.ModelNames, ms int64, limited func() bool) (*rating.Tariff, error) {
+	ms := s.Now().Wall
 	t := s.replica.Billing.Book(tenant).Tariff(catalog.Included, names, ms)
-	missing := t.Unpublished()
-	if len(missing) == 0 {
+	if len(t.Unpublished()) == 0 {
 		return t, nil
 	}
-	// The first price fixes the currency of a tenant, so it needs a reason. A model that has a price already has an outdated one,
-	// or that of a similar name. A free model takes the currency that there is.
+	// A free model takes the currency that there is.
 	free := names.Provider == rating.FreeProvider && s.replica.Billing.Currency(tenant) != ""
-	if !t.Priced() && !free && !s.replica.Billing.IncludesPrices(tenant) && !limited() {
+	if !limited && !free && !s.publishesAlways(tenant, t) {
 		return t, nil
 	}
-	for _, p := range missing {
-		if err := s.replica.Billing.PublishPrice(s.Now(), tenant, p); err != nil {
-			return nil, apiError(err)
-		}
+	if err := s.publish(tenant, t); err != nil {
+		return nil, err
 	}
 	return s.replica.Billing.Book(tenant).Tariff(catalog.Included, names, ms), nil
+}
+
+// publishesAlways reports whether included prices are published also without a limit of money. The first price fixes the currency
+// of a tenant, so it needs a reason. A model that has a price already has an outdated one, or that of a similar name.
+func (s *Service) publishesAlways(tenant string, t *rating.Tariff) bool {
+	return t.Priced() || s.replica.Billing.IncludesPrices(tenant)
+}
+
+func (s *Service) publish(tenant string, t *rating.Tariff) error {
+	for _, p := range t.Unpublished() {
+		if err := s.replica.Billing.PublishPrice(s.Now(), tenant, p); err != nil {
+			return apiError(err)
+		}
+	}
+	return nil
+}
+
+// publishPricesOf publishes the included prices that events need. It reads the book once, because each change makes the next read
+// compile it again. Without a provider, an event keeps the name of its model.
+func (s *Service) publishPricesOf(tenant string, events []rating.Event) error {
+	book, now := s.replica.Billing.Book(tenant), s.Now().Wall
+	var published []string
+	for i := range events {
+		e := &events[i]
+		t := book.Tariff(catalog.Included, rating.ModelNames{Requested: e.Model}, cmp.Or(int64(e.OccurredAt), now))
+		if len(t.Unpublished()) == 0 || slices.Contains(published, e.Model) || !s.publishesAlways(tenant, t) && !s.takesMoney(tenant, e) {
+			continue
+		}
+		if err := s.publish(tenant, t); err != nil {
+			return err
+		}
+		published = append(published, e.Model)
+	}
+	return nil
 }
 
 // ListPrices implements api.Billing.

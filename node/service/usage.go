@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -18,12 +17,11 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 	if err := s.loaded(); err != nil {
 		return err
 	}
+	if err := s.publishPricesOf(tenant, events); err != nil {
+		return err
+	}
 	var last commit.Wait
 	for i := range events {
-		if err := s.publishPriceOf(tenant, &events[i]); err != nil {
-			out[i] = api.UsageOutcome{Err: err}
-			continue
-		}
 		res, wait, err := s.replica.Billing.RecordUsage(s.Now(), tenant, &events[i])
 		out[i] = api.UsageOutcome{Err: apiError(err)}
 		if err == nil {
@@ -38,18 +36,15 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 	return s.Wait(ctx, last)
 }
 
-// publishPriceOf publishes the included price that an event needs. Without a provider, the event keeps the name of its model.
-func (s *Service) publishPriceOf(tenant string, e *rating.Event) error {
-	_, err := s.tariffAt(tenant, rating.ModelNames{Requested: e.Model}, cmp.Or(int64(e.OccurredAt), s.Now().Wall), func() bool {
-		if !e.Consume {
-			return false
-		}
-		// If the limits cannot be read, recording the event reports why.
-		d, _ := s.replica.Buckets.Standing(s.Now(), &ratelimit.Request{Tenant: tenant, Agent: e.Agent, Session: e.Session})
-		return d.Unit == ratelimit.Money ||
-			slices.ContainsFunc(d.Limits, func(l ratelimit.LimitState) bool { return l.Rule.Unit == ratelimit.Money })
-	})
-	return err
+// takesMoney reports whether an event counts in a limit of money.
+func (s *Service) takesMoney(tenant string, e *rating.Event) bool {
+	if !e.Consume {
+		return false
+	}
+	// If the limits cannot be read, recording the event reports why.
+	d, _ := s.replica.Buckets.Standing(s.Now(), &ratelimit.Request{Tenant: tenant, Agent: e.Agent, Session: e.Session})
+	return d.Unit == ratelimit.Money ||
+		slices.ContainsFunc(d.Limits, func(l ratelimit.LimitState) bool { return l.Rule.Unit == ratelimit.Money })
 }
 
 // Standing implements api.Billing.

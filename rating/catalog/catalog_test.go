@@ -58,7 +58,9 @@ func TestAnnouncedPriceBeginsAtItsDate(t *testing.T) {
 }
 
 func TestInvalidLinesHaveNoListing(t *testing.T) {
-	for _, line := range []string{"l\t0\t0", "x\t0\t0\t=1", "l\tmany\t0\t=1", "l\t0\t0\t=cheap", "l\t0\t0\t=-1", "l\t0\t0\t#batch=1", "l\t0\t0\tfrom May\t=1"} {
+	for _, line := range []string{
+		"l\t0\t0", "x\t0\t0\t=1", "l\tmany\t0\t=1", "l\t0\t0\t=cheap", "l\t0\t0\t=-1", "l\t0\t0\t#batch=1", "l\t0\t0\tfrom May\t=1",
+	} {
 		table := New(small + "openai/bad\t" + line + "\n")
 		if _, ok := table.Find("", "bad"); ok || table.Check() == nil {
 			t.Errorf("%q is accepted", line)

@@ -58,6 +58,9 @@ PROVIDERS: dict[str, str | None] = {
 }
 SAME_PROVIDER = {"bedrock_converse": "bedrock", "cohere_chat": "cohere", "azure_text": "azure", "text-completion-openai": "openai"}
 
+# The lists have only a part of what these cost: a router's fee without its model, input without output, or text without video.
+INCOMPLETE = r"model.router|^azure/(text-)?(babbage|curie|davinci)|twelvelabs\.pegasus"
+
 # The kinds of tokens: their keys in LiteLLM (per token) and in genai-prices (per million).
 KINDS = {
     "input": ("input_cost_per_token", "input_mtok"),
@@ -289,6 +292,8 @@ def complete(listing: Listing, entry: dict[str, Any], model: Any, today: date) -
 
 def is_known(name: str, prices: Prices) -> bool:
     """The lists also have zeros for subscriptions and for unknown prices, so only the name can say that a model is free."""
+    if re.search(INCOMPLETE, name):
+        return False
     paid = prices.by_tokens() or prices.request > 0 or any(unit != "search" for unit in prices.units)
     return paid or name.endswith(":free") or "omni-moderation" in name
 
