@@ -50,6 +50,7 @@ type call struct {
 	interrupt     context.CancelCauseFunc
 	forgetProgram func() bool
 	unwatch       func()
+	settled       atomic.Bool
 
 	buffered bool // prompt has the body
 	prompt   prompt
@@ -291,5 +292,6 @@ func (c *call) end(used Used) {
 		c.server.opts.Limiter.Settle(c.hold, used)
 		c.to.metrics.tokens.Add(float64(used.Tokens()))
 		c.hold.Tokens = 0
+		c.settled.Store(true)
 	}
 }

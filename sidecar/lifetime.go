@@ -57,6 +57,8 @@ func (c *call) awaitUsage() {
 	switch {
 	case !c.sent.Load(): // until then, the handler still changes the call
 		return
+	case c.settled.Load():
+		return
 	case c.needsAnswer():
 		wait = answerTime
 	case !c.meter.finished.Load():

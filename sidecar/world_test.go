@@ -214,7 +214,7 @@ func newWorld(t *testing.T, s setup) *world {
 	}
 	t.Cleanup(func() {
 		transport.CloseIdleConnections()
-		_ = w.stopSidecar(time.Minute) // the tests of shutdown look at the error
+		_ = w.stopSidecar(10 * time.Second) // it takes that long without a node; the tests of shutdown look at the error
 		w.check(w.node.Close(context.Background()))
 	})
 	return w
