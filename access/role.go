@@ -44,8 +44,9 @@ const (
 	Witness       // no role has it: see Caller.Waits
 )
 
-// Rights are the rights in which roles differ.
-var Rights = []Right{Consume, Adjust, Read, Store, Manage, Issue, View, Operate, Govern, Scrape, Inspect}
+// Rights are the rights that callers are told of. Clients that were generated from the released contract reject any other name, so
+// Adjust is left out: all roles with Consume have it, except Agent.
+var Rights = []Right{Consume, Read, Store, Manage, Issue, View, Operate, Govern, Scrape, Inspect}
 
 var rightNames = map[Right]string{
 	Nobody: "nobody", Open: "open", Known: "known", Consume: "consume", Read: "read", Store: "store", Manage: "manage",

@@ -4254,11 +4254,11 @@ components:
         rights:
           type: array
           description: |
-            consume: take tokens, report usage. adjust: refund, send a limit, give feedback, open the hold stream.
+            consume: take tokens, report usage; unless the role is agent, also refund, send a limit, give feedback, open the hold stream.
             read: agents, policies, the store. store: write the store. manage:
             policies, resets. issue: keys. view: members. operate: join, leave, forget, backup. govern: tenants. scrape:
             metrics. inspect: the audit log.
-          items: { type: string, enum: [consume, adjust, read, store, manage, issue, view, operate, govern, scrape, inspect] }
+          items: { type: string, enum: [consume, read, store, manage, issue, view, operate, govern, scrape, inspect] }
     NewTenant:
       type: object
       additionalProperties: false

@@ -27,6 +27,9 @@ export function signOut() {
 // can reports whether the user has a permission.
 export const can = (right) => session.get().who?.rights.includes(right) ?? false;
 
+// mayRefund reports whether the user may give tokens back, which the key of an agent may not.
+export const mayRefund = () => can('consume') && session.get().who?.role !== 'agent';
+
 // scoped reports whether a key reaches only a part of its tenant.
 export const scoped = (key) => Boolean(key?.agents || key?.kv_prefix);
 

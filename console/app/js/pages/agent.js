@@ -1,6 +1,6 @@
 // The page of one agent: level, explanation, limits and last denial.
 import { html, useEffect, useRef, useState } from '../dom.js';
-import { can } from '../session.js';
+import { can, mayRefund } from '../session.js';
 import { useLoad } from '../load.js';
 import { call, get, path, query } from '../api.js';
 import { Chart } from '../chart.js';
@@ -37,7 +37,7 @@ export default function Agent({ agent }) {
   const crumbs = html`<a href="#/agents">Agents</a>`;
   const may = can('manage');
   const actions = html`
-    ${can('adjust') && html`<button class="button" onClick=${() => setAct('refund')}>Refund</button>`}
+    ${mayRefund() && html`<button class="button" onClick=${() => setAct('refund')}>Refund</button>`}
     ${may && html`<button class="button" onClick=${() => setAct('reset')}>Reset</button>
     ${!load.data?.state.stopped && html`<button class="button danger" onClick=${() => setAct('stop')}>Stop</button>`}
     <button class="button danger" onClick=${() => setAct('forget')}>Delete</button>`}`;
