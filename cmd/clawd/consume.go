@@ -28,7 +28,7 @@ func (q *tokenArgs) flags(cmd *cobra.Command) {
 }
 
 func (q *tokenArgs) policyFlag(cmd *cobra.Command) {
-	cmd.Flags().Var(&q.policy, "policy", "limit to apply instead of the stored policy, such as 100/1m")
+	cmd.Flags().Var(&q.policy, "policy", "limit to apply unless a stored policy matches, such as 100/1m")
 }
 
 // onceFlag adds the idempotency key, for calls that a script may repeat.
