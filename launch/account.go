@@ -22,6 +22,8 @@ type account struct {
 	holds   *client.Holds
 	budget  *Budget  // nil = the run has none of its own
 	journal *os.File // nil with a cluster
+	// settleKilled ends the holds of killed runs. It is nil with a cluster.
+	settleKilled func(context.Context)
 
 	asking   sync.Mutex // Under budget, calls ask in turn, so that each knows what the others have left.
 	charging sync.WaitGroup
@@ -46,6 +48,9 @@ func (a *account) Hold(ctx context.Context, h *sidecar.Hold) (d *sidecar.Denial,
 		d, err = a.holdWithinBudget(ctx, h)
 	} else {
 		d, err = a.Limiter.Hold(ctx, h)
+	}
+	if d != nil && d.Cause == wire.CauseHolds && a.settleKilled != nil {
+		a.settleKilled(ctx) // The sidecar asks again.
 	}
 	if d == nil && err == nil && h.Call != nil && !h.Priced {
 		a.Limiter.Settle(*h, sidecar.Used{})

@@ -182,6 +182,7 @@ func (p *proxy) environment(own environment) environment {
 			replace("AWS_ACCESS_KEY_ID", p.key)
 			replace("AWS_SECRET_ACCESS_KEY", p.key)
 			replace("AWS_SESSION_TOKEN", "")
+			replace("AWS_BEARER_TOKEN_BEDROCK", "") // boto3 sends it only over HTTPS.
 		}
 	}
 	for _, secret := range secrets { // Other variables may have copies.

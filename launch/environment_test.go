@@ -24,7 +24,7 @@ func TestEnvironment(t *testing.T) {
 		{"host alone", "OLLAMA_HOST=box.test", "", "ollama=http://box.test:11434", "OLLAMA_HOST=" + base + "ollama"},
 		{"new provider", "MY_AI_API_KEY=k", "my-ai=http://b.test", "my-ai=env:MY_AI_API_KEY", "MY_AI_BASE_URL=" + base + "my-ai/v1"},
 		{"keys of AWS stay", "AWS_SECRET_ACCESS_KEY=s", "", "bedrock=aws", "AWS_SECRET_ACCESS_KEY=s"},
-		{"AWS", "AWS_SECRET_ACCESS_KEY=s AWS_SESSION_TOKEN=t", "bedrock", "bedrock=aws", "AWS_SECRET_ACCESS_KEY=KEY AWS_SESSION_TOKEN="},
+		{"AWS", "AWS_SESSION_TOKEN=t", "bedrock", "bedrock=aws", "AWS_SECRET_ACCESS_KEY=KEY AWS_SESSION_TOKEN= AWS_BEARER_TOKEN_BEDROCK="},
 		{"proxy", "HTTP_PROXY=http://p.test no_proxy=a.test", "", "openai", "NO_PROXY=a.test,127.0.0.1"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

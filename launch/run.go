@@ -86,6 +86,10 @@ func Run(ctx context.Context, o Options) (report *Report, err error) {
 		}
 		defer func() { err = errors.Join(err, r.account.closeJournal(), state.Close(ctx)) }()
 		r.client = state.Client
+		r.account.settleKilled = func(ctx context.Context) {
+			// After an error, the call waits as it does for any open hold.
+			_ = state.exclusively(func() error { _, err := state.settleKilled(ctx); return err })
+		}
 		err = state.exclusively(func() error { return r.prepare(ctx, state) })
 	}
 	if err != nil {

@@ -74,7 +74,7 @@ the provider directly.`,
 	}
 	f := cmd.Flags()
 	f.SetInterspersed(false) // The flags after the program are its own.
-	f.StringSliceVar(&budgets, "budget", nil, "AMOUNT per run, hour, day, week or month, as in 5/day; can be repeated; none/day removes one")
+	f.StringSliceVar(&budgets, "budget", nil, "money per run, hour, day, week or month: 5/day; can be repeated; none/day removes one")
 	f.StringVar(&o.Agent, "agent", "", "agent whose budget and usage count (default: the name of the program)")
 	f.StringSliceVar(&o.Models, "model", nil, "NAME=URL of another provider, or another URL of a known one; can be repeated")
 	f.StringSliceVar(&o.Free, "free", nil, "NAME of a provider whose models cost no money; can be repeated")

@@ -230,16 +230,19 @@ func TestRunsHaveBudgetsOfTheirOwn(t *testing.T) {
 
 func TestRunAfterAKilledRun(t *testing.T) {
 	u := newRunUser(t)
-	bystander, killed := u.start("--budget", "4/day"), u.start("--budget", "4/day")
-	var caller sync.WaitGroup
-	caller.Go(func() { killed.call("hang") })
-	<-u.arrived
-	must(killed.cmd.Process.Kill())
-	caller.Wait()
-	killed.end()
-	bystander.expect(200)
-	next := u.start("--budget", "4/day")
-	next.expect(200, 200, 402)
+	killDuringCall := func() {
+		killed := u.start("--budget", "4/day")
+		var caller sync.WaitGroup
+		caller.Go(func() { killed.call("hang") })
+		<-u.arrived
+		must(killed.cmd.Process.Kill())
+		caller.Wait()
+		killed.end()
+	}
+	killDuringCall()
+	next := u.start()
+	killDuringCall()
+	next.expect(200, 200, 402) // The last call must not wait for the second killed one.
 	u.contains(next.end(), "a run was killed during calls, which count with their upper bound of $1.00")
 	u.billed(4, 4)
 }

@@ -11,6 +11,8 @@ OUTPUT = 20_000
 PRICES = {"gpt-5": (1.25, 10), "claude-sonnet-4-5": (3, 15), "gemini-2.5-pro": (1.25, 10), "nova-pro": (0.8, 3.2)}
 """The providers' dollars for a million tokens of input and of output."""
 
+PROMPT = "system", "instructions", "tools", "messages", "input", "contents"
+
 Json = dict[str, Any]
 
 
@@ -34,7 +36,7 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         text = self.rfile.read(int(self.headers["Content-Length"]))
         request, path = json.loads(text), self.path.partition("?")[0]
-        inputs = len(text) // 4
+        inputs = len(json.dumps([request.get(name) for name in PROMPT])) // 4
         if path.endswith(("count_tokens", "input_tokens", "ountTokens", "count-tokens")):
             return self.send({"input_tokens": inputs, "totalTokens": inputs, "inputTokens": inputs})
         limits = request | request.get("generationConfig", {}) | request.get("inferenceConfig", {})
