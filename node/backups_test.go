@@ -32,7 +32,8 @@ func archiveOf(t *testing.T, n *Node) string {
 func admitted(t *testing.T, agent string, calls int, nodes ...*Node) (n int) {
 	t.Helper()
 	for i := range calls {
-		status, _ := call[map[string]any](t, "POST", nodes[i%len(nodes)].HTTPAddr(), "/v1/agents/"+agent+"/consume", map[string]any{"tokens": 1})
+		addr := nodes[i%len(nodes)].HTTPAddr()
+		status, _ := call[map[string]any](t, "POST", addr, "/v1/agents/"+agent+"/consume", map[string]any{"tokens": 1})
 		if status == http.StatusOK {
 			n++
 		}
@@ -49,8 +50,8 @@ func TestANewClusterStartsFromABackup(t *testing.T) {
 		body map[string]any
 	}{
 		{"/v1/pools/gpu", map[string]any{"capacity_per_second": 1000}},
-		{"/v1/policies/rate", map[string]any{"match": "rate", "capacity": 20, "refill_rate": 1, "interval_seconds": 86400, "mode": "strict"}},
-		{"/v1/policies/budget", map[string]any{"match": "bot", "capacity": 90, "window": map[string]any{"unit": "month"}, "mode": "strict"}},
+		{"/v1/policies/r", map[string]any{"match": "rate", "capacity": 20, "refill_rate": 1, "interval_seconds": 9999, "mode": "strict"}},
+		{"/v1/policies/b", map[string]any{"match": "bot", "capacity": 90, "window": map[string]any{"unit": "month"}, "mode": "strict"}},
 	} {
 		if status, answer := call[map[string]any](t, "PUT", old[0].HTTPAddr(), put.path, put.body); status != http.StatusCreated {
 			t.Fatal(put.path, answer)
@@ -168,7 +169,8 @@ func TestANewClusterNeedsNewCertificates(t *testing.T) {
 	old := open(t, o)
 	archive := archiveOf(t, old)
 	closeNode(t, old)
-	if _, err := RestoreWith(t.Context(), RestoreOptions{Source: archive, DataDir: o.DataDir, NewCluster: true, Replace: true}); err != nil {
+	r := RestoreOptions{Source: archive, DataDir: o.DataDir, NewCluster: true, Replace: true}
+	if _, err := RestoreWith(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(t.Context(), o); !errors.Is(err, ErrOtherIdentity) {

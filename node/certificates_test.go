@@ -64,7 +64,8 @@ func TestTheExpiryOfEveryCertificateIsReported(t *testing.T) {
 
 	ahead.Store(int64(30 * time.Minute))
 	n.checkCertificates()
-	if c := healthOf(n, health.ReasonCertificate); c.Status != wire.HealthDegraded || !strings.HasPrefix(c.Detail, "the peer certificate expired") {
+	c := healthOf(n, health.ReasonCertificate)
+	if c.Status != wire.HealthDegraded || !strings.HasPrefix(c.Detail, "the peer certificate expired") {
 		t.Errorf("after the expiry: %+v", c)
 	}
 
@@ -125,7 +126,8 @@ func TestOnlyProbesNeedNoClientCertificate(t *testing.T) {
 			{newAuthority(t), "POST", consume, 0},
 			{ca, "POST", consume, 200},
 		} {
-			if status, body := ask(c.issuer, http2, c.method, c.target); status != c.want || c.issuer == nil && status == 200 && body != "" {
+			status, body := ask(c.issuer, http2, c.method, c.target)
+			if status != c.want || c.issuer == nil && status == 200 && body != "" {
 				t.Errorf("HTTP/2 %v: %s: got %d %q, want %d", http2, c.target, status, body, c.want)
 			}
 		}

@@ -161,7 +161,8 @@ func (d *desired) addFile(f *document.File) error {
 			switch {
 			case name == "next":
 			case !slices.Contains(known, name):
-				return f.Errorf(doc, name, "is none of the lists policies, pools and prices%s", document.Suggest(name, slices.Values(known)))
+				meant := document.Suggest(name, slices.Values(known))
+				return f.Errorf(doc, name, "is none of the lists policies, pools and prices%s", meant)
 			case list.Kind == document.Null: // a template that rendered nothing must not prune everything
 			case list.Kind != document.List:
 				return f.Errorf(doc, name, "must be a list")

@@ -117,10 +117,11 @@ func (c *cli) putPolicies(ctx context.Context, cl *client.Client, policies []cli
 	named := policiesByName(nil, policies)
 	stored, changes := make([]client.Policy, len(policies)), make([]change, len(policies))
 	for i, p := range policies {
-		changes[i] = change{kind: "policy", name: p.Name, after: p, stage: depthOf(named, p.Name), do: func(ctx context.Context) (err error) {
+		put := func(ctx context.Context) (err error) {
 			stored[i], err = cl.Policies.Put(ctx, p)
 			return err
-		}}
+		}
+		changes[i] = change{kind: "policy", name: p.Name, after: p, stage: depthOf(named, p.Name), do: put}
 	}
 	slices.SortStableFunc(changes, compareOrder)
 	return stored, runChanges(ctx, changes, func(ch *change) { c.printf("applied  %s", printable(ch.name)) })
@@ -161,7 +162,8 @@ func planPolicies(ctx context.Context, cl *client.Client, wanted []client.Policy
 			return nil, usagef("policy %s has the parent %s: add that policy to the files", printable(p.Name), printable(p.Parent))
 		}
 		if depthOf(result, p.Name) == ratelimit.MaxChain {
-			return nil, usagef("the parents of policy %s form a circle, or a chain of more than %d policies", printable(p.Name), ratelimit.MaxChain)
+			return nil, usagef("the parents of policy %s form a circle, or a chain of more than %d policies",
+				printable(p.Name), ratelimit.MaxChain)
 		}
 		p.SetSince(&before, time.Time{}) // the node keeps the start of a rollover, so that is no difference
 	}

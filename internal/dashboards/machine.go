@@ -48,7 +48,8 @@ func machine() Dashboard {
 			}},
 			{Title: "Backups and limits of the deployment", Panels: []Panel{
 				{
-					Title: "Age of the last backup", About: "Empty without scheduled backups, and before the first one.", Kind: Series, Unit: "s",
+					Title: "Age of the last backup", About: "Empty without scheduled backups, and before the first one.",
+					Kind: Series, Unit: "s",
 					Asks: ask("time() - max by (job) (clawd_backup_last_success_timestamp_seconds{@} > 0)", "{{job}}"),
 				},
 				{
@@ -56,7 +57,8 @@ func machine() Dashboard {
 					Asks: ask("min by (certificate) (clawd_certificate_expiry_timestamp_seconds{@}) - time()", "{{certificate}}"),
 				},
 				{
-					Title: "Memory limit in use", About: "Resident memory divided by the limit of the control group.", Kind: Series, Unit: "percentunit",
+					Title: "Memory limit in use", About: "Resident memory divided by the limit of the control group.",
+					Kind: Series, Unit: "percentunit",
 					Asks: ask("process_resident_memory_bytes{@} / (clawd_memory_limit_bytes{@} > 0)", "{{instance}}"),
 				},
 			}},

@@ -96,7 +96,8 @@ func TestARefusalNamesItsRemedy(t *testing.T) {
 		w.Header().Set("X-Amz-Bucket-Region", "us-west-2")
 		w.WriteHeader(http.StatusMovedPermanently)
 	})
-	if _, err := b.Get(t.Context(), "k"); err == nil || !strings.Contains(err.Error(), "set AWS_REGION to us-west-2") || len(requests()) != 1 {
+	_, err := b.Get(t.Context(), "k")
+	if err == nil || !strings.Contains(err.Error(), "set AWS_REGION to us-west-2") || len(requests()) != 1 {
 		t.Errorf("got %v after %q", err, requests())
 	}
 }

@@ -90,8 +90,10 @@ func TestTheNextNodeStepsIn(t *testing.T) {
 
 func TestSettingsAreChecked(t *testing.T) {
 	for s, valid := range map[Settings]bool{
-		{}: true, {To: "s3://bucket"}: true, {To: "s3://bucket/a/b/"}: true, {To: "/backups"}: true, {RestoreFrom: "s3://bucket/a.tar.gz"}: true,
-		{To: "backups"}: false, {To: "s3://"}: false, {To: "s3://Bucket/a"}: false, {To: "s3://bucket/a/../b"}: false, {To: "gs://bucket"}: false,
+		{}: true, {To: "s3://bucket"}: true, {To: "s3://bucket/a/b/"}: true, {To: "/backups"}: true,
+		{RestoreFrom: "s3://bucket/a.tar.gz"}: true,
+		{To: "backups"}:                       false, {To: "s3://"}: false, {To: "s3://Bucket/a"}: false, {To: "s3://bucket/a/../b"}: false,
+		{To: "gs://bucket"}:                 false,
 		{RestoreFrom: "s3://bucket/prefix"}: false, {Interval: time.Millisecond}: false, {Retention: time.Minute}: false,
 	} {
 		complaints := 0

@@ -41,8 +41,9 @@ exec %q "$@"`, limit, bin)
 		for i := range checks {
 			checks[i] = fmt.Sprintf(`{"agent":"agent-%d","tokens":1}`, first+i)
 		}
+		body := `{"checks":[` + strings.Join(checks, ",") + "]}"
 		must(t, cluster.Until(ctx, func(context.Context) error { // 503 asks to wait for the disk
-			resp, err := http.Post("http://"+n.HTTP+"/v1/consume", "application/json", strings.NewReader(`{"checks":[`+strings.Join(checks, ",")+"]}"))
+			resp, err := http.Post("http://"+n.HTTP+"/v1/consume", "application/json", strings.NewReader(body))
 			must(t, err)
 			defer resp.Body.Close()
 			if _, err := io.Copy(io.Discard, resp.Body); err != nil || resp.StatusCode != http.StatusOK {

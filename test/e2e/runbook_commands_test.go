@@ -300,7 +300,8 @@ func TestRunbookRenewCertificates(t *testing.T) {
 	o, f := newOperator(t), newCluster(t)
 	files := o.home + "/etc/pki/"
 	for _, name := range []string{"a", "b"} {
-		add(t, f, name, "--peer-ca-file", o.home+"/clawd-ca/ca.crt", "--peer-cert-file", files+name+".crt", "--peer-key-file", files+name+".key")
+		add(t, f, name, "--peer-ca-file", o.home+"/clawd-ca/ca.crt",
+			"--peer-cert-file", files+name+".crt", "--peer-key-file", files+name+".key")
 	}
 	nodes := f.Nodes()
 	o.shell("clawd ca init && for n in a b; do clawd ca issue $n --out pki --valid 48h; done && mkdir etc && cp -r pki etc", nodes[0])

@@ -74,6 +74,10 @@ const checked = {
   members: 'All members reachable',
   clock_skew: 'Clocks synchronised',
   default_policy: 'Same default policy on all nodes',
+  rights: 'Rights to strict limits',
+  certificate: 'Certificates valid',
+  udp: 'Gossip over UDP',
+  backup: 'Scheduled backups',
 };
 
 // Topology draws this node and its connections to the other members.
