@@ -1,4 +1,4 @@
-# `make help` lists the targets. Each target installs what it needs beyond Go, git and a C compiler (for the race detector):
+# `make help-all` lists the targets. Each target installs what it needs beyond Go, git and a C compiler (for the race detector):
 # pinned Go and Python tools into .tools/, and Debian packages if a command is missing.
 
 SHELL := bash
@@ -59,8 +59,12 @@ SEED      ?=
 
 ##@ Use
 
-.PHONY: help build run demo
-help: ## Print this list
+.PHONY: help help-all build run demo
+help: ## Print the main targets
+	@echo "usage: make TARGET"
+	@$(MAKE) help-all | grep -E '^  (help-all|build|run|demo|test|release-check|fmt|lint|bench|clean) '
+
+help-all: ## Print all targets
 	@awk 'BEGIN { FS = ":.*## "; print "usage: make TARGET" } \
 		/^##@/ { printf "\n%s\n", substr($$0, 5) } \
 		/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -87,7 +91,7 @@ test: build ## Install what the tests need and test clawd: unit tests, processes
 
 release-check: ## What a release needs besides: race detector, chaos, rolling upgrade, lint, fuzzing, dashboards, packages, Helm chart, Terraform
 	@scripts/steps.sh "race-short chaos-short upgrade-test" # these judge what a node does in time
-	@scripts/steps.sh "observe-test gateway-test bench-short fuzz-short repro license-test" "vet check sdk-lint package-short deploy-test aws-test terraform-test"
+	@scripts/steps.sh "observe-test gateway-test bench-short fuzz-short repro license-test" "vet check compat-test sdk-lint package-short deploy-test aws-test terraform-test"
 
 vet: ## go vet, formatting and an unaltered module: the part of `make check` that does not need golangci-lint
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "vet: run make fmt: $$unformatted" >&2; exit 1; }
@@ -181,6 +185,11 @@ gosec: ## gosec with the rules and exceptions of .gosec.yml
 
 repro: ## Check that builds in two directories give the same static binary
 	@scripts/repro-test.sh '$(LDFLAGS)'
+
+.PHONY: compat-test
+compat-test: ## Compare the stable Go packages, both SDKs and openapi.yaml with the last release
+	@scripts/need.sh python3=python3 node=nodejs npm=npm
+	@scripts/compat-test.sh
 
 .PHONY: license-test
 license-test: ## Check the licenses of everything in the binary, and the tool that writes a release

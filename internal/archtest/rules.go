@@ -164,8 +164,8 @@ var packages = []packageRule{
 	},
 	{
 		path: "api/envoy", job: "serves the rate limit service of Envoy: translates descriptors into operations of the API", imports: []string{
-		"access", "api", "api/envoy/descriptor", "api/wire", "node/hold", "ratelimit", "rating",
-	},
+			"access", "api", "api/envoy/descriptor", "api/wire", "node/hold", "ratelimit", "rating",
+		},
 	},
 	{path: "api/envoy/descriptor", job: "names the agent of a descriptor of Envoy", pure: true, stdlib: true},
 	{
