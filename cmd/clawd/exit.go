@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"syscall"
+	"unicode"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/client"
@@ -64,7 +65,7 @@ func (c *cli) report(err error) int {
 	c.printError(err)
 	var hint hintError
 	if errors.As(err, &hint) {
-		fmt.Fprintf(c.stderr, "  hint: %s\n", hint.hint)
+		fmt.Fprintf(c.stderr, "  hint: %s\n", harmless(hint.hint))
 	}
 	switch {
 	case isUsage:
@@ -80,7 +81,7 @@ func (c *cli) report(err error) int {
 
 // printError prints an error on one line, or several errors as a list.
 func (c *cli) printError(err error) {
-	lines := strings.Split(strings.TrimSpace(access.Mask(err.Error())), "\n")
+	lines := strings.Split(harmless(strings.TrimSpace(err.Error())), "\n")
 	if len(lines) == 1 {
 		fmt.Fprintf(c.stderr, "clawd: %s\n", lines[0])
 		return
@@ -89,6 +90,16 @@ func (c *cli) printError(err error) {
 	for _, line := range lines {
 		fmt.Fprintf(c.stderr, "  - %s\n", line)
 	}
+}
+
+// harmless masks API keys in a message and replaces its control characters, because it may quote arguments and files.
+func harmless(message string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) && r != '\n' && r != '\t' {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, access.Mask(message))
 }
 
 // withAdvice adds hints to common errors of the client and of package node.
