@@ -35,6 +35,8 @@ type Statement struct {
 	// Awaits lists the members that this node waits for before it first uses the pool. Nodes
 	// that receive this also wait for them.
 	Awaits []uint64 `json:"awaits,omitempty"`
+	// Stopped reports that the node stops in order, and gets no further grants.
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 func (s *Statement) chapter(version uint64) *Chapter {
@@ -81,6 +83,7 @@ type Ledger struct {
 	demand      Demand
 	capacity    float64
 	completed   float64
+	stopped     bool
 }
 
 type openLedger struct {
@@ -129,7 +132,7 @@ func entryOf(s Statement, version uint64) (Entry, bool) {
 	}
 	return Entry{
 		Node: s.Node, Epoch: s.Epoch, Forecast: s.Forecast, Deviation: s.Deviation, Protected: s.Protected,
-		Offered: s.Offered, Admitted: s.Admitted, Capacity: s.Capacity, Given: c.Given,
+		Offered: s.Offered, Admitted: s.Admitted, Capacity: s.Capacity, Given: c.Given, Stopped: s.Stopped,
 	}, true
 }
 
@@ -312,12 +315,27 @@ func (l *Ledger) Publish(d Demand, capacity, own, completed float64, level int64
 	}
 	l.demand, l.capacity, l.completed = d, own, completed
 	for _, v := range l.open {
-		v.shares.own.Epoch = l.epoch - 1
+		v.shares.own.Epoch, v.shares.own.Stopped = l.epoch-1, l.stopped
 		if _, t := v.shares.publish(d, capacity, level, l.Settled()); t > 0 {
 			tokens = t
 		}
 	}
 	return l.Statement(), tokens
+}
+
+// Stop asks the other nodes for no further grants, and divides this node's part among the heirs, if there are any. It returns the
+// statement to send. After a restart, the node gets a part like a new member.
+func (l *Ledger) Stop(heirs []uint64) Statement {
+	l.stopped, l.demand, l.capacity = true, Demand{}, 0
+	if l.Settled() {
+		s := l.open[0].shares
+		for i, id := range heirs {
+			g := s.own.Given[id]
+			g.Units += s.Held() / uint64(len(heirs)-i)
+			s.own.Given[id] = g
+		}
+	}
+	return l.Announce()
 }
 
 // Announce repeats the last statement with the ledgers that are open now. Other nodes wait for
@@ -335,6 +353,7 @@ func (l *Ledger) Statement() Statement {
 	s := Statement{
 		Node: l.self, Epoch: l.epoch, Forecast: l.demand.Forecast, Deviation: l.demand.Deviation, Protected: l.demand.Protected,
 		Offered: l.demand.Offered, Admitted: l.demand.Admitted, Completed: l.completed, Capacity: l.capacity, Awaits: l.awaits(),
+		Stopped: l.stopped,
 	}
 	for i := range l.open {
 		s.Chapters = append(s.Chapters, l.open[i].chapter())

@@ -28,6 +28,7 @@ type Entry struct {
 	Offered, Admitted              float64 // of the last period, a second
 	Capacity                       float64 // Ĝ as estimated by this node
 	Given                          map[uint64]Grant
+	Stopped                        bool // the node stops, and gets no further grants
 }
 
 // Shares divides a pool among nodes without any agreement. Each node holds a part of Whole and
@@ -169,6 +170,9 @@ func (s *Shares) publish(d Demand, capacity float64, level int64, give bool) (e 
 const minGrant = Whole / 10_000
 
 func (s *Shares) give(capacity float64, level uint64) (tokens uint64) {
+	if s.own.Stopped {
+		return 0
+	}
 	nodes, target := s.Targets(capacity)
 	held := make([]uint64, len(nodes))
 	var lack []uint64
@@ -218,7 +222,11 @@ func mulDiv(a, b, c uint64) uint64 {
 // first.
 func (s *Shares) Targets(capacity float64) (nodes []uint64, units []uint64) {
 	s.claims = s.claims[:0]
-	s.forEachEntry(func(e *Entry) { nodes = append(nodes, e.Node) })
+	s.forEachEntry(func(e *Entry) {
+		if !e.Stopped {
+			nodes = append(nodes, e.Node)
+		}
+	})
 	slices.Sort(nodes)
 	n := float64(len(nodes))
 	for _, id := range nodes {

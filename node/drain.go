@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -15,6 +16,7 @@ func (n *Node) lastFlush(ctx context.Context) error {
 		return nil
 	}
 	defer n.waiters.Close()
+	handed := n.group.Err() == nil && !n.stalled() && n.handOver()
 	pages, err := n.flusher.Last(ctx, n.group.Err())
 	if err != nil {
 		return n.exchange.PushUnstored(ctx, err)
@@ -23,8 +25,41 @@ func (n *Node) lastFlush(ctx context.Context) error {
 	if n.leaving.Load() {
 		return n.exchange.HandOver(ctx, n.options.DrainTimeout/4)
 	}
+	if handed {
+		ctx, cancel := context.WithTimeout(ctx, min(handOverTimeout, n.options.DrainTimeout/4))
+		defer cancel()
+		if err := n.exchange.HandOver(ctx, 0); err != nil {
+			n.log.Warn("the others may lack this node's part of the strict budgets and pools until it returns", "error", err)
+		}
+	}
 	return nil
 }
+
+// handOver gives up, with the last flush, what the others would miss while this node is down: its part of the strict budgets and of
+// the pools, and its vote. It reports whether there is anything that a peer must receive.
+func (n *Node) handOver() bool {
+	var heirs []uint64
+	for _, m := range n.membership.Alive() {
+		if m.Phase == health.Ready.String() {
+			heirs = append(heirs, uint64(m.Node))
+		}
+	}
+	budgets, pools := n.handOverRights(false), n.handOverPools(heirs)
+	vote, err := n.replica.Peers.Stop(n.now())
+	if err != nil {
+		n.log.Warn("cannot record that this node stops in order: it counts for majorities until it is forgotten", "error", err)
+	}
+	return len(heirs) > 0 && (budgets || pools || vote)
+}
+
+func (n *Node) handOverPools(heirs []uint64) bool {
+	writes := n.refill.Stop(n.now().Mono, heirs)
+	n.newPlanner().publish(n.now(), writes)
+	return len(writes) > 0
+}
+
+// handOverTimeout bounds the wait for peers, which may be stopping, too.
+const handOverTimeout = 2 * time.Second
 
 // stalled reports whether a flush is in progress that the disk has not finished.
 func (n *Node) stalled() bool { return n.started() == nil && n.replica.Peers.Flushing() }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -59,7 +60,11 @@ func TestADenialNamesTheNodesWithRights(t *testing.T) {
 	meet(t, a, b)
 	putStrict(t, a, 10, a, b)
 	id := b.id.node.String()
-	closeNode(t, b)
+	crash := errors.New("a node that fails hands nothing over")
+	b.group.Fail(crash)
+	if err := b.Close(t.Context()); !errors.Is(err, crash) {
+		t.Fatalf("the node ends with %v", err)
+	}
 	for range 5 {
 		if !consume(t, a, "x", 1) {
 			t.Fatal("a node cannot use its own part")
@@ -75,6 +80,23 @@ func TestADenialNamesTheNodesWithRights(t *testing.T) {
 	}
 	if s := a.replica.Rights.Stats(); a.replica.Buckets.Stats(a.now()).DeniedElsewhere != 1 || s.Part != 0.5 {
 		t.Errorf("the figures are %+v, want one denial and half of each limit", s)
+	}
+}
+
+func TestANodeThatStopsHandsOverItsBudgets(t *testing.T) {
+	a := open(t, peered(t, "a"))
+	b, err := Open(t.Context(), peered(t, "b", a))
+	if err != nil {
+		t.Fatal(err)
+	}
+	waitReady(t, a, b)
+	meet(t, a, b)
+	putStrict(t, a, 10, a, b)
+	eventually(t, "the node uses its part", func() bool { return consume(t, b, "x", 2) })
+	closeNode(t, b)
+	eventually(t, "the other node admits the rest", func() bool { return consume(t, a, "x", 8) })
+	if consume(t, a, "x", 1) {
+		t.Error("more than the budget is admitted")
 	}
 }
 

@@ -116,7 +116,7 @@ func (b *Bucket) TimeToFull(now int64, l *Limit, v *View) time.Duration {
 }
 
 // timeTo returns the time until the level is n, if only the predicted consumption occurs. Shares that are held now count as held
-// throughout, so that the result is too late rather than too early.
+// throughout, so that the result is too late rather than too early. The prediction for a connected peer only lasts until its next page.
 func (b *Bucket) timeTo(n int64, l *Limit, v *View) time.Duration {
 	need := n - b.level
 	if need <= 0 {
@@ -127,7 +127,8 @@ func (b *Bucket) timeTo(n int64, l *Limit, v *View) time.Duration {
 	}
 	// The prediction of each peer may lower the level up to a µtok early.
 	need += int64(len(b.peers))
-	t := math.Ceil(float64(need) / b.netRate(l, v))
+	all, silent := b.netRates(l, v)
+	t := math.Ceil(min(float64(need)/all, float64(need)/silent+float64(connectedSilence)))
 	if t >= math.MaxInt64 {
 		return Never
 	}

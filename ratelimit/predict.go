@@ -133,14 +133,19 @@ func (b *Bucket) predict(scaled float64) (taken uint64) {
 	return taken
 }
 
-// netRate is the refill less the predicted consumption at the last update, in µtok per ns.
-func (b *Bucket) netRate(l *Limit, v *View) float64 {
+// connectedSilence is the longest time between two pages of a connected peer. Idle peers send one each second.
+const connectedSilence = 3 * time.Second
+
+// netRates returns the refill rate minus the predictions for all peers, and minus that of the silent ones only, in µtok per ns.
+func (b *Bucket) netRates(l *Limit, v *View) (all, silent float64) {
 	_, share := b.setPredictedRates(b.last, b.last, l, v)
-	var total float64
+	var total, ofSilent float64
 	for _, p := range b.states() {
-		total += p.rate
+		if total += p.rate; b.last-p.at > int64(connectedSilence) {
+			ofSilent += p.rate
+		}
 	}
-	return l.rate() - share*total
+	return l.rate() - share*total, l.rate() - share*ofSilent
 }
 
 // Unseen estimates the consumption of this agent that peers have not reported yet, in µtok. It is the most by which the

@@ -195,3 +195,15 @@ func TestRetryAfterAmongPeers(t *testing.T) {
 		t.Error("denied after the wait")
 	}
 }
+
+// The next page of a connected peer replaces its prediction, so a long wait follows the whole refill.
+func TestLongRetryAfterAllowsOnlyForSilentPeers(t *testing.T) {
+	l := tenASecond()
+	b, v, now := steady(&l, 3, 4)
+	if wait := b.RetryAfter(now, &l, v, 90*Token); wait < 9*time.Second || wait > 9*time.Second+connectedSilence+time.Millisecond {
+		t.Errorf("retry after %v among connected peers, want 9 s and at most the time until their next pages", wait)
+	}
+	if wait := b.RetryAfter(now+5*sec, &l, v, 90*Token); wait < 24*time.Second {
+		t.Errorf("retry after %v among silent peers, want 25 s", wait)
+	}
+}

@@ -92,13 +92,17 @@ func (t *Table) writeCheckpoint(c *cell, now crdt.Instant, k *storage.Checkpoint
 // nodes. The first mark names the node: a new member begins with the records of another one. Each transfer
 // has two marks under the number of the other node: given and received.
 const (
-	strictMark    = usedMark - 3
-	strictUsed    = usedMark - 4 // of every budget
-	strictBefore  = usedMark - 5
-	strictPaused  = usedMark - 6
-	strictCarried = usedMark - 7
-	strictRoster  = usedMark - 8 // of every limit of concurrency
+	strictMark     = usedMark - 3
+	strictUsed     = usedMark - 4 // of every budget
+	strictBefore   = usedMark - 5
+	strictPaused   = usedMark - 6
+	strictCarried  = usedMark - 7
+	strictRoster   = usedMark - 8 // of every limit of concurrency
+	strictUpRoster = usedMark - 9 // with the next one, the rights.Uptime of the level
+	strictUpAge    = usedMark - 10
 )
+
+func isStrictMark(m storage.Mark) bool { return m.Node == strictMark }
 
 // writeStrict adds the rights of a bucket to its record. A stock stays there while its limit is not strict, or
 // does not exist: other nodes still have what this one gave them.
@@ -115,6 +119,9 @@ func (t *Table) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 	switch s.kind {
 	case refilling:
 		k.Level = t.strictOf(c, now).left(now.Mono)
+		up := s.shares.Uptime(now.Mono)
+		mark(strictUpRoster, int64(up.Roster))
+		mark(strictUpAge, up.Age)
 	case concurrent:
 		mark(strictRoster, int64(s.roster))
 	case periodic:
@@ -138,18 +145,20 @@ func (t *Table) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 // readStrict continues from the rights in a record. It returns false if the record is to be read as the level
 // of an eventual limit.
 //
-// The time since the record was written does not count: the wall clock may have jumped. What counts is the time
-// since the start of this process. A bucket that was used since then leaves the memory only when it is full.
+// The wall clock may have jumped since the record was written. What counts is the time for which earlier processes have
+// stated that they ran, and that since the start of this one.
+// A bucket that was used since then leaves the memory only when it is full.
 func (t *Table) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) bool {
-	at := slices.IndexFunc(k.Marks, func(m storage.Mark) bool { return m.Node == strictMark })
+	at := slices.IndexFunc(k.Marks, isStrictMark)
 	if at < 0 || !c.policy.CountsOnly {
 		return false
 	}
 	if k.Marks[at].Mark == uint64(t.node.ID) {
 		s := emptyStrict(c)
-		if s.readStock(k.Marks[at+1:]); s.kind == refilling {
+		if stored := s.readStock(k.Marks[at+1:]); s.kind == refilling {
 			s.shares = t.strict.shares.Load()
-			s.bucket = s.shares.Resume(t.strict.startMono, k.Level, c.limit(), s.unit, s.seed)
+			level := s.shares.AtStart(k.Level, stored, c.limit(), s.unit, s.seed)
+			s.bucket = s.shares.Resume(t.strict.startMono, level, c.limit(), s.unit, s.seed)
 		}
 		c.needExtra().strict = s
 	}
@@ -157,7 +166,7 @@ func (t *Table) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) boo
 	return true
 }
 
-func (s *strictCell) readStock(marks []storage.Mark) {
+func (s *strictCell) readStock(marks []storage.Mark) (stored rights.Uptime) {
 	s.kind = refilling
 	for ; len(marks) > 0; marks = marks[1:] {
 		switch number, value := marks[0].Node, int64(marks[0].Mark); {
@@ -171,9 +180,14 @@ func (s *strictCell) readStock(marks []storage.Mark) {
 			s.stock.Carried = value
 		case number == strictRoster:
 			s.kind, s.roster = concurrent, uint64(value)
+		case number == strictUpRoster:
+			stored.Roster = uint64(value)
+		case number == strictUpAge:
+			stored.Age = value
 		case len(marks) > 1 && marks[1].Node == number:
 			marks = marks[1:]
 			s.stock.Transfers = append(s.stock.Transfers, rights.Transfer{Node: uint64(number), Given: value, Received: int64(marks[0].Mark)})
 		}
 	}
+	return stored
 }

@@ -35,6 +35,7 @@ type strictCell struct {
 	ahead     int64     // mono ns: until then, no question in the background
 	fruitless uint8     // questions in a row that brought nothing
 	elsewhere []ratelimit.Holder
+	lost      int   // of the nodes in elsewhere, which are gone and never answer
 	asked     int64 // mono ns when the last question ended; 0 = never
 }
 
@@ -281,6 +282,9 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 	missing := d.amount - s.left(now.Mono) - d.transfer.credit()
 	switch {
 	case missing > 0:
+		if s.kind == periodic && len(s.elsewhere) == 0 { // a node without peers asks nobody
+			s.noteLost()
+		}
 		d.verdict, d.wait, d.rights = denied, t.waitForRights(d, s, now), s
 		d.transfer = t.prepareTransfer(c, d.transfer, now, q, missing)
 	case s.carryFlush > t.node.Durable(): // a crash would return these rights to the period before
@@ -292,7 +296,7 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 // waitForRights is the time after which a request that lacks rights may succeed.
 func (t *Table) waitForRights(d *debit, s *strictCell, now crdt.Instant) time.Duration {
 	wait := time.Duration(max(s.quiet-now.Mono, 0))
-	exhausted := len(s.elsewhere) == 0 && (wait > 0 || len(s.shares.Others()) == 0)
+	exhausted := len(s.elsewhere) <= s.lost && (wait > 0 || len(s.shares.Others()) == 0)
 	switch {
 	case s.closed():
 		wait = time.Second

@@ -34,6 +34,14 @@ type Transfer struct {
 	tries   int
 	waits   int
 	ended   chan struct{}
+	late    *Transfer // takes over the room that is still free when this one ends
+}
+
+// ExpectLate returns a transfer for the answers that have not arrived when g ends. No request waits for it. The caller ends g first,
+// and then the result. The room stays reserved until then, so that the tokens in those answers are not lost.
+func (g *Transfer) ExpectLate() *Transfer {
+	g.late = &Transfer{Bucket: g.Bucket, Budget: g.Budget, purpose: forLateAnswers, roster: g.roster, owner: g.owner}
+	return g.late
 }
 
 // Ended implements ratelimit.Pending.
@@ -53,9 +61,10 @@ func transferOf(q *ratelimit.Request, c *cell) *Transfer {
 type transferPurpose uint8
 
 const (
-	forRequests transferPurpose = iota // all that is needed or nothing, and more for the next requests
-	forDebt                            // as much of it as there is
-	forSurvey                          // nothing
+	forRequests    transferPurpose = iota // all that is needed or nothing, and more for the next requests
+	forDebt                               // as much of it as there is
+	forSurvey                             // nothing
+	forLateAnswers                        // it was asked before
 )
 
 func (s *strictCell) newTransfer(c *cell, purpose transferPurpose, need int64) *Transfer {
@@ -269,7 +278,9 @@ func (t *Table) EnableTransfers() { t.transfers.enabled.Store(true) }
 
 // EndTransfer adds the rights that have arrived, and wakes the caller of the request.
 func (t *Table) EndTransfer(now crdt.Instant, g *Transfer, results []TransferResult) {
-	defer t.transfers.end(g)
+	if g.started {
+		defer t.transfers.end(g)
+	}
 	sh, c, _ := t.lockCell(now, crdt.KindBucket, g.Bucket, lookup{}) // the transfer ends even if there is no cell
 	defer sh.mu.Unlock()
 	g.done = true
@@ -299,37 +310,61 @@ func (t *Table) EndTransfer(now crdt.Instant, g *Transfer, results []TransferRes
 // receive takes the answers to a question, and reports whether rights have arrived.
 func (s *strictCell) receive(now crdt.Instant, g *Transfer, results []TransferResult) bool {
 	had := s.stock.Left(0)
-	var got, others int64
-	s.elsewhere = nil
-	for _, id := range s.shares.Others() {
-		if !slices.ContainsFunc(results, func(a TransferResult) bool { return uint64(a.Node) == id && !a.Silent && a.Strict }) {
-			s.elsewhere = append(s.elsewhere, ratelimit.Holder{Node: id, Left: unknownLeft})
-		}
-	}
+	var got int64
 	for i := range results {
-		a := &results[i]
-		switch {
-		case a.Silent:
-			continue
-		case s.kind != refilling:
-			s.stock.Receive(uint64(a.Node), a.Total)
-		}
-		got += a.Given
-		if a.Left > 0 {
-			others += a.Left
-			s.elsewhere = append(s.elsewhere, ratelimit.Holder{Node: uint64(a.Node), Left: a.Left})
+		if a := &results[i]; !a.Silent {
+			if got += a.Given; s.kind != refilling {
+				s.stock.Receive(uint64(a.Node), a.Total)
+			}
 		}
 	}
 	if s.kind == refilling {
 		debt := min(got, max(-s.bucket.Left(now.Mono), 0))
 		s.bucket.Return(now.Mono, debt)
 		g.extra += max(got-debt-g.Room, 0)
-		s.bucket.Receive(now.Mono, g.Room, min(got-debt, g.Room), 0)
+		filled, freed := min(got-debt, g.Room), g.Room
+		if g.late != nil {
+			g.late.Room, freed = g.Room-filled, filled
+		}
+		s.bucket.Receive(now.Mono, freed, filled, 0)
 	}
-	if s.asked = now.Mono; g.purpose != forSurvey {
-		s.backOff(now, g, got, others)
+	if g.purpose != forLateAnswers {
+		others := s.noteHolders(results)
+		if s.asked = now.Mono; g.purpose != forSurvey {
+			s.backOff(now, g, got, others)
+		}
 	}
 	return got > 0 || s.stock.Left(0) != had
+}
+
+// noteHolders lists the nodes that may have rights, and returns what those that answered have left.
+func (s *strictCell) noteHolders(results []TransferResult) (others int64) {
+	holders := s.shares.Others()
+	if s.elsewhere = nil; s.kind == periodic {
+		holders = s.noteLost()
+	}
+	for _, id := range holders {
+		if !slices.ContainsFunc(results, func(a TransferResult) bool { return uint64(a.Node) == id && !a.Silent && a.Strict }) {
+			s.elsewhere = append(s.elsewhere, ratelimit.Holder{Node: id, Left: unknownLeft})
+		}
+	}
+	for i := range results {
+		if a := &results[i]; !a.Silent && a.Left > 0 {
+			others += a.Left
+			s.elsewhere = append(s.elsewhere, ratelimit.Holder{Node: uint64(a.Node), Left: a.Left})
+		}
+	}
+	return others
+}
+
+// noteLost begins the list of the nodes that have rights to a budget with those that are gone. It returns the members.
+func (s *strictCell) noteLost() (members []uint64) {
+	members, lost := s.shares.Holders(s.start)
+	for _, id := range lost {
+		s.elsewhere = append(s.elsewhere, ratelimit.Holder{Node: id, Left: unknownLeft})
+	}
+	s.lost = len(lost)
+	return members
 }
 
 // backOff notes for how long this node does not ask again. If the others had little, it waits until they
@@ -357,7 +392,7 @@ func (s *strictCell) backOff(now crdt.Instant, g *Transfer, got, others int64) {
 		s.fruitless = 0
 	}
 	pause := min(least<<min(s.fruitless, 10), most)
-	if len(s.elsewhere) > 0 { // a node that does not answer now may do so soon
+	if len(s.elsewhere) > s.lost { // a node that does not answer now may do so soon
 		pause = min(pause, time.Second)
 	}
 	s.fruitless = min(s.fruitless+1, 100)

@@ -58,7 +58,7 @@ const (
 	ReasonMembers  Reason = "members"        // a member has failed, or has the name of another one
 	ReasonSkew     Reason = "clock_skew"     // the clocks of members differ
 	ReasonDefaults Reason = "default_policy" // members have different default policies
-	ReasonRights   Reason = "rights"         // the node has no rights to strict limits, since its data were copied or restored
+	ReasonRights   Reason = "rights"         // rights to strict limits are unusable: of copied data, or of stopped members
 
 	ReasonCertificate Reason = "certificate" // a certificate has expired; before that, a note
 	ReasonUDP         Reason = "udp"         // gossip reaches members over TCP only; only a note, since data travel over TCP

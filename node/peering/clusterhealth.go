@@ -130,7 +130,7 @@ func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
 	for i := range infos {
 		m := &infos[i]
 		switch {
-		case m.Self || m.Gone != "" || m.State == replication.PeerLeft:
+		case m.Self || m.Gone != "" || m.State == replication.PeerLeft || m.Stopped && m.State != replication.PeerAlive:
 		case m.State == replication.PeerAlive && !h.Refuses(m.Run):
 		case m.State != replication.PeerAlive && h.HeardRecently(m):
 			serving = append(serving, fmt.Sprintf("%s (%s)", m.Name, m.Node))

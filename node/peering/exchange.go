@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -50,6 +51,8 @@ type Exchange struct {
 	FlushInterval time.Duration // after which a peer acknowledges what it has received
 	IdleInterval  time.Duration // after which a peer gets an empty page
 	AuditInterval time.Duration // between consistency checks
+
+	rightsRoundTrip atomic.Int64 // ns; a decaying maximum
 }
 
 // PullLoop pulls missing rows from a random peer at an interval, and at once from a peer

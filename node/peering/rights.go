@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -15,8 +14,12 @@ import (
 	"github.com/openclaw/clawd/node/rights"
 )
 
-// rightsTimeout is how long a request waits for another node before it is denied.
-const rightsTimeout = 250 * time.Millisecond
+const (
+	// A request waits for other nodes twice as long as the slowest of their recent answers took, within these bounds.
+	minRightsWait, maxRightsWait = 250 * time.Millisecond, time.Second
+	// lateRightsTimeout is how long the node still takes an answer. The giver has deducted the tokens, so a later one loses them.
+	lateRightsTimeout = 3 * time.Second
+)
 
 var _ api.PeerRights = Backend{}
 
@@ -65,18 +68,57 @@ func (x *Exchange) Transfer(ctx context.Context, self crdt.NodeID, g *bucket.Tra
 	for i := range members {
 		nodes[i] = members[i].Node
 	}
-	ctx, cancel := context.WithTimeout(ctx, rightsTimeout)
-	defer cancel()
 	began := x.Now().Mono
-	defer func() { x.Metrics.rightsSeconds.Observe(time.Duration(x.Now().Mono - began).Seconds()) }()
+	var overdue []<-chan bucket.TransferQuestion
 	results := g.Collect(nodes, func(list []bucket.TransferQuestion) {
-		var all sync.WaitGroup
-		for i := range list {
-			all.Go(func() { x.askRights(ctx, self, members, &list[i]) })
-		}
-		all.Wait()
+		overdue = append(overdue, x.askRound(ctx, self, members, list)...)
 	})
+	x.Metrics.rightsSeconds.Observe(time.Duration(x.Now().Mono - began).Seconds())
+	if len(overdue) == 0 {
+		x.Replica.Buckets.EndTransfer(x.Now(), g, results)
+		return
+	}
+	late := g.ExpectLate()
 	x.Replica.Buckets.EndTransfer(x.Now(), g, results)
+	results = nil
+	for _, answer := range overdue {
+		q := <-answer
+		results = append(results, bucket.TransferResult{Node: q.Node, Silent: !q.Answered, Answer: q.Answer})
+	}
+	x.Replica.Buckets.EndTransfer(x.Now(), late, results)
+}
+
+// askRound sends the questions of one round, and stores the answers for which a request can wait. It returns the other questions.
+func (x *Exchange) askRound(
+	ctx context.Context, self crdt.NodeID, members []membership.Member, list []bucket.TransferQuestion,
+) (overdue []<-chan bucket.TransferQuestion) {
+	answers := make([]chan bucket.TransferQuestion, len(list))
+	for i, q := range list {
+		answers[i] = make(chan bucket.TransferQuestion, 1)
+		go func() { // the caller receives each answer
+			ctx, cancel := context.WithTimeout(ctx, lateRightsTimeout)
+			defer cancel()
+			began := x.Now().Mono
+			if x.askRights(ctx, self, members, &q); q.Answered {
+				x.rightsRoundTrip.Store(max(x.Now().Mono-began, x.rightsRoundTrip.Load()/8*7))
+			}
+			answers[i] <- q
+		}()
+	}
+	patience, cancel := context.WithTimeout(ctx, min(max(2*time.Duration(x.rightsRoundTrip.Load()), minRightsWait), maxRightsWait))
+	defer cancel()
+	for i, answer := range answers {
+		select {
+		case list[i] = <-answer:
+		case <-patience.Done():
+			if len(answer) > 0 {
+				list[i] = <-answer
+			} else {
+				overdue = append(overdue, answer)
+			}
+		}
+	}
+	return overdue
 }
 
 func (x *Exchange) askRights(ctx context.Context, self crdt.NodeID, members []membership.Member, q *bucket.TransferQuestion) {

@@ -162,6 +162,23 @@ func (p *Pool) beginLocked() (Beginning, bool) {
 	return Beginning{Founders: founders, First: unbegun && !p.ledger.HasStatements()}, true
 }
 
+// Stop returns the statements by which a node that stops hands its part of each pool to the heirs. Without heirs, the statements
+// only end the grants to this node.
+func (c *Controller) Stop(now int64, heirs []uint64) (writes []Write) {
+	if c.members.Load().count() == 1 {
+		return nil
+	}
+	for _, p := range c.Pools() {
+		p.mu.Lock()
+		if p.ledger.Version() != 0 {
+			writes = p.appendStatementLocked(p.ledger.Stop(heirs), writes)
+			p.adoptLocked(now)
+		}
+		p.mu.Unlock()
+	}
+	return writes
+}
+
 // Begin returns the register that begins the first ledger of a pool, for the node that creates
 // the pool. It returns false if a ledger exists.
 func (c *Controller) Begin(tenant, name string) (Write, bool) {

@@ -229,9 +229,10 @@ func (s *Store) replacing(tx commit.Tx, key string, have, next *crdt.Register, o
 
 // stage makes w the newest state of its register.
 func (s *Store) stage(tx commit.Tx, w *write) {
+	changed := w.changed // the buffer also sets it if a write that w replaces had it
 	s.buffer.stage(w, s.node.Run)
 	s.written.Add(1)
-	if w.changed {
+	if changed {
 		s.changed(tx, w.key, w.reg)
 	}
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -42,8 +43,9 @@ type Rights struct {
 	statedEpoch  uint64 // of the last statement written
 	writtenEpoch uint64 // of the last one that this process began to write
 	unsaved      []unsavedStatement
-	caughtUp     bool           // this process has had all that some other member had
-	postponed    *rights.Roster // until then
+	caughtUp     bool                   // this process has had all that some other member had
+	postponed    *rights.Roster         // until then
+	wills        map[string]*storedWill // by name
 }
 
 // unsavedStatement is a statement of this node on its way to the disk.
@@ -55,12 +57,13 @@ type unsavedStatement struct {
 func newRights(r *Replica, o *Options) *Rights {
 	rk := &Rights{
 		node: r.Node, regs: r.Registers, buckets: r.Buckets, peers: r.Peers, holds: r.Holds, rolledBack: o.RolledBack,
-		rightsDue: make(chan struct{}, 1), rosters: rights.NewRosters(uint64(o.Node)),
+		rightsDue: make(chan struct{}, 1), rosters: rights.NewRosters(uint64(o.Node)), wills: make(map[string]*storedWill),
 	}
 	if o.Copied {
 		rk.rosters.Suspend()
 	}
 	rk.regs.Add(register.Space{ID: crdt.SpaceRights, Load: true, Changed: rk.rosterChanged})
+	rk.regs.Add(register.Space{ID: crdt.SpaceWill, Load: true, Changed: rk.willChanged, Collect: isPage})
 	rk.peers.Add(replication.Hooks{Left: rk.end})
 	tx := rk.node.Read()
 	defer tx.End()
@@ -173,37 +176,49 @@ func (rk *Rights) tick(now crdt.Instant, first bool) (wait commit.Wait, err erro
 		next, due = rk.rosters.Next(rk.node.Clock.Now(now.Wall).WallMS(), budgetHorizon.Milliseconds())
 		due = due && next.First == first
 	}
-	if horizon := now.Wall + budgetHorizon.Milliseconds(); rk.rosters.Agreed() &&
+	if horizon := now.Wall + budgetHorizon.Milliseconds(); rk.rosters.Begun() &&
 		rk.buckets.Shares().Horizon() < horizon-budgetHorizon.Milliseconds()/2 {
 		rk.rosters.Extend(horizon)
 	}
 	rk.holds.table.Expire(now.Mono)
 	rk.rosters.StatePlaces(func() []rights.Occupied { return rk.holds.occupiedPlaces(tx) })
-	statement := rk.rosters.Statement(now.Mono)
+	rk.rosters.Serve()
 	rk.refreshShares(tx)
 	tx.End()
 	if due {
 		if _, err := rk.writeJSON(now, rightsKey(rosterName), next); err != nil {
 			return commit.Wait{}, err
 		}
-		tx = rk.node.Begin(now)
-		statement = rk.rosters.Statement(now.Mono)
-		tx.End()
-	}
-	if statement.Epoch == rk.statedEpoch || rk.Suspended() {
-		return commit.Wait{}, nil
-	}
-	tx = rk.node.Begin(now)
-	rk.writtenEpoch = statement.Epoch
-	tx.End()
-	if wait, err = rk.writeJSON(now, rightsKey(rk.node.ID.String()), statement); err != nil {
-		return commit.Wait{}, err
 	}
 	tx = rk.node.Begin(now)
 	defer tx.End()
+	failed := rk.inherit(tx)
+	wait, err = rk.putStatement(tx)
+	return wait, errors.Join(failed, err)
+}
+
+// putStatement writes the statement of this node if it has changed.
+func (rk *Rights) putStatement(tx commit.Tx) (commit.Wait, error) {
+	statement := rk.rosters.Statement(tx.Now.Mono)
+	if statement.Epoch == rk.statedEpoch || rk.rosters.Suspended() {
+		return commit.Wait{}, nil
+	}
+	rk.writtenEpoch = statement.Epoch
+	if err := rk.putJSON(tx, rightsKey(rk.node.ID.String()).Encode(), statement); err != nil {
+		return commit.Wait{}, err
+	}
+	wait := rk.node.RequestFlush()
 	rk.statedEpoch = statement.Epoch
 	rk.unsaved = append(rk.unsaved, unsavedStatement{statement, wait})
 	return wait, nil
+}
+
+func (rk *Rights) putJSON(tx commit.Tx, key string, v any) error {
+	value, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return rk.regs.Put(tx, key, crdt.Register{Value: value}, 0)
 }
 
 // saveStatements tells the rosters which statements are on disk.

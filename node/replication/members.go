@@ -3,6 +3,7 @@ package replication
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -126,7 +127,12 @@ func (s *State) Leave(now crdt.Instant) (wait commit.Wait, err error) {
 
 // memberChanged follows a member's control register.
 func (s *State) memberChanged(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) {
-	n, err := crdt.ParseNodeID(key.Name)
+	name, isVote := strings.CutSuffix(key.Name, stoppedSuffix)
+	n, err := crdt.ParseNodeID(name)
+	if err == nil && isVote {
+		s.stopped[n] = !reg.Deleted
+		return
+	}
 	if err != nil || !s.former.follow(n, &reg, tx.Now) {
 		return
 	}
@@ -180,6 +186,7 @@ type MemberInfo struct {
 	Self      bool
 	State     PeerState
 	Gone      string // "left" or "forgotten" if it is a former member
+	Stopped   bool   // it has stopped in order, and has no vote
 	Heard     bool   // since this process began
 	Staleness time.Duration
 	ClockSkew time.Duration
@@ -189,16 +196,22 @@ type MemberInfo struct {
 
 // Members lists all members and former members, this node first.
 func (s *State) Members(now crdt.Instant) []MemberInfo {
-	defer s.node.Begin(now).End()
+	tx := s.node.Begin(now)
+	defer tx.End()
+	return s.members(tx)
+}
+
+func (s *State) members(tx commit.Tx) []MemberInfo {
 	list := []MemberInfo{{Node: s.self, Name: s.opts.Name, Run: s.node.Run, Self: true, State: PeerAlive, Gone: s.former.reason(s.self)}}
+	list[0].Stopped = s.stopped[s.self]
 	for _, n := range sortedKeys(s.peers) {
 		p := s.peers[n]
 		m := MemberInfo{
-			Node: n, Name: p.name, Run: p.run, State: p.state, Gone: s.former.reason(n),
+			Node: n, Name: p.name, Run: p.run, State: p.state, Gone: s.former.reason(n), Stopped: s.stopped[n],
 			ClockSkew: time.Duration(p.skew) * time.Millisecond, Released: p.facts.Released.Load() != held,
 		}
 		heard := p.facts.Heard.Load()
-		m.Heard, m.Staleness = heard > 0, time.Duration(now.Mono-max(heard, 0))
+		m.Heard, m.Staleness = heard > 0, time.Duration(tx.Now.Mono-max(heard, 0))
 		if acked := s.acks.Of(n, s.node.Run); acked < s.own.pushed {
 			m.Lag = s.own.pushed - acked
 		}
@@ -256,40 +269,3 @@ func (s *State) Heard(_ commit.Tx, n crdt.NodeID) (mono int64, alive, ok bool) {
 
 // NodeOf returns the node of a run, or 0 if the run is unknown.
 func (s *State) NodeOf(_ commit.Tx, run crdt.Origin) crdt.NodeID { return s.runs.of(run).Node }
-
-// Quorum counts the members that a node is in contact with. Self is one of them.
-type Quorum struct {
-	members, reached int
-	first            crdt.NodeID
-	firstReached     bool
-}
-
-// Add counts a member.
-func (q *Quorum) Add(member crdt.NodeID, reached bool) {
-	q.members++
-	if reached {
-		q.reached++
-	}
-	if q.members == 1 || member < q.first {
-		q.first, q.firstReached = member, reached
-	}
-}
-
-// Majority reports whether more than half of the members were reached. Of two halves, the
-// one with the smallest node ID is the majority.
-func (q *Quorum) Majority() bool {
-	return 2*q.reached > q.members || 2*q.reached == q.members && q.firstReached
-}
-
-// ReachesMajority reports whether this node and the members that it heard from recently are
-// a majority. The node that revokes a key also reaches one. So both have a member in common,
-// or are on the same side of a partition, where a push delivers the revocation.
-func ReachesMajority(members []MemberInfo, maxSilence time.Duration) bool {
-	var q Quorum
-	for i := range members {
-		if m := &members[i]; m.Gone == "" {
-			q.Add(m.Node, m.Self || m.State == PeerAlive && m.Staleness <= maxSilence)
-		}
-	}
-	return q.Majority()
-}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/replication"
+	"github.com/openclaw/clawd/test/replicatest"
 )
 
 func TestQuorum(t *testing.T) {
@@ -38,6 +39,9 @@ func TestReachesMajority(t *testing.T) {
 	far := replication.MemberInfo{Node: 4, State: replication.PeerAlive, Staleness: time.Minute}
 	dead := replication.MemberInfo{Node: 1, State: replication.PeerFailed}
 	gone := replication.MemberInfo{Node: 1, State: replication.PeerFailed, Gone: "left"}
+	stopped := replication.MemberInfo{Node: 5, State: replication.PeerLeft, Stopped: true}
+	returned := replication.MemberInfo{Node: 6, Self: true, Stopped: true}
+	returnedToo := replication.MemberInfo{Node: 7, State: replication.PeerAlive, Stopped: true}
 	for _, c := range []struct {
 		why  string
 		list []replication.MemberInfo
@@ -49,9 +53,39 @@ func TestReachesMajority(t *testing.T) {
 		{"two of three", []replication.MemberInfo{self, near, far}, true},
 		{"one of three", []replication.MemberInfo{self, far, dead}, false},
 		{"who left does not count", []replication.MemberInfo{self, gone}, true},
+		{"who stopped in order does not count", []replication.MemberInfo{self, near, far, stopped, stopped, stopped}, true},
+		{"nor after its return", []replication.MemberInfo{returned, returnedToo, returnedToo, returnedToo, dead, far, near}, false},
+		{"all stopped at once", []replication.MemberInfo{returned, returnedToo, stopped}, true},
 	} {
 		if got := replication.ReachesMajority(c.list, 3*time.Second); got != c.want {
 			t.Errorf("%s: %v", c.why, got)
 		}
+	}
+}
+
+func TestAStoppedMemberVotesAgainAfterItHasReachedTheOthers(t *testing.T) {
+	w := replicatest.NewWorld(t, 4, replicatest.PerHour(10))
+	for _, h := range w.Nodes {
+		h.Take("a", 1)
+	}
+	w.Settle()
+	first, second := w.Nodes[0], w.Nodes[1]
+	if gaveUp, err := first.Peers.Stop(w.Now); err != nil || !gaveUp {
+		t.Fatalf("the fourth member keeps its vote: %v", err)
+	}
+	w.Settle()
+	if gaveUp, err := second.Peers.Stop(w.Now); err != nil || gaveUp {
+		t.Errorf("the third member gives up its vote: %v", err)
+	}
+	first.Crash()
+	first.SeePeers()
+	if first.Tick(w.Now); !first.Peers.Members(w.Now)[0].Stopped {
+		t.Error("the member votes before it has heard from the others")
+	}
+	w.Pass(time.Second)
+	w.Settle()
+	first.Tick(w.Now)
+	if w.Settle(); second.Peers.Members(w.Now)[1].Stopped {
+		t.Error("the member does not get its vote back")
 	}
 }

@@ -72,7 +72,7 @@ func New(node *commit.Node, regs *register.Store, cells *bucket.Table, o Options
 	s := &State{
 		node: node, regs: regs, cells: cells, opts: o, startMono: now.Mono, runs: newRunTable(node.Run), vectorState: newVectorState(),
 		memberTable: memberTable{
-			self: node.ID, buckets: cells, peers: make(map[crdt.NodeID]*peer),
+			self: node.ID, buckets: cells, peers: make(map[crdt.NodeID]*peer), stopped: make(map[crdt.NodeID]bool),
 			former: formerMembers{left: make(map[crdt.NodeID]crdt.HLC), forgotten: make(map[crdt.NodeID]crdt.HLC)},
 		},
 	}
@@ -103,6 +103,7 @@ func (s *State) Tick(now crdt.Instant) {
 	defer tx.End()
 	s.stats.releases.Add(s.releaseShares(now, s.opts.ReleaseAfter))
 	s.restamp(tx)
+	s.resumeVote(tx)
 	s.call(tx, func(h *Hooks) func(commit.Tx) { return h.Tick })
 }
 

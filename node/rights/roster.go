@@ -38,10 +38,18 @@ type part struct {
 // unit more than the others.
 func (r *Roster) part(node uint64, size, unit int64, seed uint64) part {
 	at, found := slices.BinarySearch(r.Nodes, node)
-	if !found || size <= 0 {
+	if !found {
 		return part{}
 	}
-	n := int64(len(r.Nodes))
+	return partAt(at, len(r.Nodes), size, unit, seed)
+}
+
+// partAt returns the part of the node at a position among a number of nodes.
+func partAt(at, nodes int, size, unit int64, seed uint64) part {
+	if size <= 0 || at < 0 || at >= nodes {
+		return part{}
+	}
+	n := int64(nodes)
 	rank := int64((uint64(at) + seed%uint64(n)) % uint64(n))
 	units := size / unit
 	p := part{amount: units / n * unit, ways: int(min(n, max(units, 1)))}

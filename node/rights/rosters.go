@@ -19,6 +19,16 @@ type Statement struct {
 	// Awaits are the members that this node knows while no roster is agreed.
 	Awaits []uint64 `json:"awaits,omitempty"`
 	Places Places   `json:"places,omitzero"`
+
+	// Seats are the node's parts of budgets beside Rosters: inherited ones, and those of rosters that it no longer lists.
+	Seats Seats `json:"seats,omitempty"`
+	// Term grows with each will of the node. It is 0 for versions of clawd that cannot inherit.
+	Term uint64 `json:"term,omitempty"`
+	// Accepted has all wills that the node has accepted in the terms after Unlisted.
+	Accepted []Acceptance `json:"accepted,omitempty"`
+	Unlisted uint64       `json:"unlisted,omitempty"`
+	// Stopped: the process has stopped in order.
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 // find returns a roster of the statement, or nil.
@@ -41,8 +51,7 @@ func (s *Statement) inUse() []Roster {
 	return s.Rosters
 }
 
-// maxRosters bounds the rosters in a statement. Budgets of periods that are older than all of them
-// cannot be used any more.
+// maxRosters bounds the rosters in a statement. Older ones become seats.
 const maxRosters = 64
 
 // Rosters is the protocol by which nodes agree on who has a part of the strict limits, from the view
@@ -71,8 +80,12 @@ type Rosters struct {
 	changes uint64
 	closed  bool
 
-	savedPlaces Places // on disk
-	history     []division
+	declining, stopping bool
+	restored            []Roster // with their ages at the start of this process
+
+	savedPlaces   Places // on disk
+	savedAccepted []Acceptance
+	history       []division
 }
 
 // NewRosters returns the state of a node that has no part yet.
@@ -83,13 +96,13 @@ func NewRosters(node uint64) *Rosters {
 // Restore continues from this node's last statement on disk.
 func (r *Rosters) Restore(s Statement) {
 	r.own = s.clone()
-	r.saved, r.savedPlaces = s.Horizon, s.Places
+	r.saved, r.savedPlaces, r.savedAccepted, r.restored = s.Horizon, s.Places, s.Accepted, s.Rosters
 	r.changes++
 }
 
 func (s *Statement) clone() Statement {
 	c := *s
-	c.Rosters = slices.Clone(s.Rosters)
+	c.Rosters, c.Accepted = slices.Clone(s.Rosters), slices.Clone(s.Accepted)
 	return c
 }
 
@@ -115,7 +128,7 @@ func (r *Rosters) newest() *Roster {
 // part may be smaller, so that time does not count.
 func (r *Rosters) count(now int64) {
 	if x := r.newest(); x != nil && x.Agreed && r.counted != 0 {
-		x.Age = min(x.Age+max(now-r.counted, 0), forever)
+		x.Age = min(x.Age+max(now-r.counted, 0), 2*forever)
 	}
 	r.counted = now
 }
@@ -130,7 +143,10 @@ func (r *Rosters) Adopt(now int64, in Roster) bool {
 	r.count(now)
 	in.Agreed, in.Age = false, 0
 	r.own.Rosters = append(r.own.Rosters, in)
+	r.own.Seats = r.own.Seats.endedBy(&in)
 	if extra := len(r.own.Rosters) - maxRosters; extra > 0 && r.own.Rosters[extra].Agreed {
+		dropped := slices.DeleteFunc(r.own.rosterSeats(), func(s Seat) bool { return s.Roster >= r.own.Rosters[extra].Version })
+		r.own.Seats = append(dropped, r.own.Seats...).bounded()
 		r.own.Rosters = slices.Delete(r.own.Rosters, 0, extra)
 	}
 	r.changed()
@@ -294,6 +310,10 @@ func (r *Rosters) Known() bool { return r.newest() != nil }
 // Agreed reports whether there is a roster by which this node has its part.
 func (r *Rosters) Agreed() bool { return len(r.own.Rosters) > 0 && r.own.inUse()[0].Agreed }
 
+// Begun reports whether the cluster has begun to divide, so that this node can use the budgets that others give it. That needs no part:
+// a new member would otherwise deny all calls while a stopped one delays the next roster.
+func (r *Rosters) Begun() bool { return r.Agreed() || r.Known() && !r.newest().First }
+
 // untouched reports whether no node has ever had another roster, so that all buckets are full.
 func (r *Rosters) untouched(version uint64) bool {
 	alone := func(s *Statement) bool {
@@ -315,6 +335,7 @@ func (r *Rosters) Extend(until int64) bool {
 
 // Saved notes that a statement of this node is on disk.
 func (r *Rosters) Saved(s *Statement) {
+	r.savedAccepted = s.Accepted
 	if s.Horizon > r.saved || !s.Places.equal(r.savedPlaces) {
 		r.saved, r.savedPlaces = max(r.saved, s.Horizon), s.Places
 		r.changes++
@@ -374,6 +395,7 @@ func (r *Rosters) Shares(now int64) *Shares {
 	return &Shares{
 		Generation: r.changes, self: r.own.Node, rosters: slices.Clone(r.own.Rosters), counted: now, horizon: r.saved, closed: r.closed,
 		history: r.history, places: places, crowded: crowded,
+		holders: r.holders(), seats: r.own.Seats, stopping: r.stopping, restored: r.restored,
 	}
 }
 

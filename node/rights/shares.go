@@ -21,6 +21,11 @@ type Shares struct {
 	history []division
 	places  *Roster // nil while the nodes change it
 	crowded []uint16
+
+	holders  []holder
+	seats    Seats
+	stopping bool
+	restored []Roster
 }
 
 // part returns the smallest part in all rosters that other nodes may use for the periods that begin
@@ -71,12 +76,17 @@ func (s *Shares) Fraction() float64 {
 const Closed = -maxDebt
 
 // Budget returns this node's part of the budget of a period that begins at start, in unix ms. It is
-// Closed on a suspended node and beyond the horizon; see [Rosters.Extend].
+// Closed on a suspended or stopping node and beyond the horizon; see [Rosters.Extend].
 func (s *Shares) Budget(start, size, unit int64, seed uint64) int64 {
-	if s.closed || start >= s.horizon {
+	if s.closed || s.stopping || start >= s.horizon {
 		return Closed
 	}
-	return s.part(start, size, unit, seed).amount
+	return s.Part(start, size, unit, seed)
+}
+
+// Part is Budget, whether or not the node may use the part yet.
+func (s *Shares) Part(start, size, unit int64, seed uint64) int64 {
+	return s.part(start, size, unit, seed).amount + s.seats.Budget(start, size, unit, seed)
 }
 
 // Fill returns the tokens in a bucket of which this node has no record. Such a bucket began empty
@@ -88,9 +98,47 @@ func (s *Shares) Fill(now int64, whole *ratelimit.Limit, unit int64, seed uint64
 		if r.Agreed && i == len(s.rosters)-1 {
 			age += max(now-s.counted, 0)
 		}
-		l := r.part(s.self, whole.Capacity, unit, seed).limit(whole)
-		b := ratelimit.Restore(0, 0, &l, nil, ratelimit.Checkpoint{Level: level})
-		level = b.Level(age, &l, nil)
+		level = refill(level, age, r.part(s.self, whole.Capacity, unit, seed).limit(whole))
 	}
 	return min(level, s.Limit(whole, unit, seed).Capacity)
+}
+
+func refill(level, duration int64, l ratelimit.Limit) int64 {
+	b := ratelimit.Restore(0, 0, &l, nil, ratelimit.Checkpoint{Level: level})
+	return b.Level(duration, &l, nil)
+}
+
+// Uptime is an instant on a clock that runs only while the node has its part, and that continues after a restart. The zero value is
+// an unknown instant.
+type Uptime struct {
+	Roster uint64
+	Age    int64
+}
+
+// Uptime returns the present instant.
+func (s *Shares) Uptime(now int64) Uptime {
+	for i, r := range slices.Backward(s.rosters) {
+		if !r.Agreed {
+			continue
+		}
+		if i == len(s.rosters)-1 {
+			r.Age += max(now-s.counted, 0)
+		}
+		return Uptime{r.Version, r.Age}
+	}
+	return Uptime{}
+}
+
+// AtStart returns the level that a stored bucket had when this process started. It adds the refill of the time for which earlier
+// processes have provably run since they stored the level.
+func (s *Shares) AtStart(level int64, stored Uptime, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
+	for _, r := range s.restored {
+		if r.Version == stored.Roster {
+			r.Age -= stored.Age
+		}
+		if stored.Roster != 0 && r.Version >= stored.Roster && r.Age >= 0 {
+			level = refill(level, r.Age, r.part(s.self, whole.Capacity, unit, seed).limit(whole))
+		}
+	}
+	return level
 }

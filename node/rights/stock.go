@@ -78,3 +78,23 @@ func (s *Stock) Receive(from uint64, total int64) {
 func (s *Stock) Transferred() bool {
 	return slices.ContainsFunc(s.Transfers, func(t Transfer) bool { return t.Given|t.Received != 0 })
 }
+
+// wills is the node under which a stock lists what it has ceded and inherited. Earlier versions of clawd count it as a transfer.
+const wills = 0
+
+// Cede returns what the stock has beside the node's part, and leaves nothing.
+func (s *Stock) Cede() Balance {
+	b := Balance{Beyond: s.Left(0) - s.Carried, Carried: s.Carried}
+	s.Inherit(Balance{Beyond: -b.Beyond, Carried: -b.Carried})
+	return b
+}
+
+// Inherit adds the balance of another node.
+func (s *Stock) Inherit(b Balance) {
+	s.Carried += b.Carried
+	if b.Beyond != 0 {
+		t := s.transfer(wills)
+		net := t.Received - t.Given + b.Beyond
+		t.Received, t.Given = max(net, 0), max(-net, 0)
+	}
+}

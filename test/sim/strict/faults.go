@@ -113,6 +113,7 @@ func (w *world) remove(m *machine) {
 	}
 	if leaves {
 		w.note(o, "member leaves")
+		w.handOver(o, true)
 		_, err := o.Peers.Leave(w.instant(o))
 		w.must(err)
 		w.flush(o)

@@ -128,15 +128,17 @@ func (w *world) pull(m, from *machine, pages int) {
 func (w *world) synchronise(*machine) {
 	w.logf("the nodes synchronise")
 	for range pick(w, 1, 2, 4) {
-		for _, m := range w.machines {
-			if !m.runs() {
-				continue
-			}
-			for _, from := range w.machines {
-				w.pull(m, from, link.AllPages)
-			}
-			w.tick(m)
-			w.flush(m)
+		w.exchange()
+	}
+}
+
+// exchange lets each running machine pull from all others, tick and flush.
+func (w *world) exchange() {
+	for _, m := range w.running() {
+		for _, from := range w.machines {
+			w.pull(m, from, link.AllPages)
 		}
+		w.tick(m)
+		w.flush(m)
 	}
 }

@@ -18,6 +18,7 @@ type gather struct {
 	round   []bucket.TransferQuestion
 	givers  []giver // by question
 	results []bucket.TransferResult
+	late    *gather // has the requests whose responses were overdue
 }
 
 // giver is a process that has received a request for rights. It responds when a flush is durable.
@@ -83,6 +84,21 @@ func (w *world) deliver(g *gather, i int) {
 	}
 }
 
+// postpone keeps a request open after its transfer has ended.
+func (g *gather) postpone(i int) {
+	if g.late == nil {
+		late := &gather{at: g.at, stop: func() {}}
+		late.next = func() ([]bucket.TransferQuestion, bool) {
+			for _, q := range late.round {
+				late.results = append(late.results, bucket.TransferResult{Node: q.Node, Silent: !q.Answered, Answer: q.Answer})
+			}
+			return nil, false
+		}
+		g.late = late
+	}
+	g.late.round, g.late.givers = append(g.late.round, g.round[i]), append(g.late.givers, g.givers[i])
+}
+
 // endRound takes the responses that were sent, and abandons the others.
 func (w *world) endRound(g *gather) {
 	for i, from := range g.givers {
@@ -90,11 +106,19 @@ func (w *world) endRound(g *gather) {
 		if q.Answered = from.Replica != nil && from.Node.Durable() >= from.wait && !w.oneIn(12); q.Answered && q.Answer.Given > 0 {
 			w.note(g.at, "rights arrive")
 		}
+		if !q.Answered && w.oneIn(2) {
+			g.postpone(i)
+		}
 	}
 	var more bool
 	if g.round, more = g.next(); more {
 		g.givers = make([]giver, len(g.round))
 		return
+	}
+	if g.late != nil {
+		w.note(g.at, "overdue response")
+		g.late.Transfer = g.ExpectLate()
+		w.gathers = append(w.gathers, g.late)
 	}
 	g.at.Buckets.EndTransfer(w.instant(g.at), g.Transfer, g.results)
 	w.gathers = slices.DeleteFunc(w.gathers, func(o *gather) bool { return o == g })

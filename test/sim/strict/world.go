@@ -37,8 +37,8 @@ type world struct {
 // violation ends a schedule.
 type violation struct{ error }
 
-// Run executes the schedule of a seed, and returns an error if a limit was exceeded or a replica failed. It adds
-// the events to seen, and describes them to story unless that is nil.
+// Run executes the schedule of a seed, and returns an error if a limit was exceeded or unusable, or a replica failed.
+// It adds the events to seen, and describes them to story unless that is nil.
 func Run(seed uint64, seen Seen, story io.Writer) (err error) {
 	w := &world{
 		rand: rand.New(rand.NewPCG(seed, 0x571c7)), seen: seen, story: story,
@@ -56,7 +56,11 @@ func Run(seed uint64, seen Seen, story io.Writer) (err error) {
 			panic(fmt.Sprintf("strict schedule %d: %v", seed, r))
 		}
 	}()
-	w.begin()
+	if w.oneIn(8) {
+		w.runOrderly()
+		return nil
+	}
+	w.begin(pick(w, agents...), pick(w, agents...))
 	events := w.events()
 	for range pick(w, 60, 150, 300) {
 		m := pick(w, w.machines...)
@@ -101,11 +105,12 @@ func (w *world) events() (list []func(*machine)) {
 	add(3, w.pass, w.pullAny, w.tick, w.endHold)
 	add(1, w.synchronise, w.collect)
 	for _, fault := range []func(*machine){
-		w.crash, w.partition, w.suspend, w.stepClock, w.refuseFlush, w.join, w.remove, w.passHours,
+		w.crash, w.partition, w.suspend, w.stepClock, w.refuseFlush, w.join, w.remove, w.passHours, w.stop,
 	} {
 		add(pick(w, 0, 0, 1, 2), fault)
 	}
 	add(pick(w, 0, 0, 0, 1), w.backUp, w.restore)
+	add(pick(w, 0, 0, 0, 2), w.stop, w.stopAndCrash, w.synchronise, w.synchronise)
 	if slices.Contains(w.agents, switchAgent) {
 		add(4, w.switchPolicy)
 		add(1, w.crash, w.drain)
@@ -114,9 +119,9 @@ func (w *world) events() (list []func(*machine)) {
 }
 
 // begin starts a cluster, and stores the policies as soon as its members have agreed on a roster.
-func (w *world) begin() {
+func (w *world) begin(used ...string) {
 	w.durability, w.hotCells = pick(w, ratelimit.Async, ratelimit.Reserve, ratelimit.Sync), pick(w, 1, 1000)
-	w.agents = slices.Compact([]string{pick(w, agents...), pick(w, agents...)})
+	w.agents = slices.Compact(used)
 	for range pick(w, 1, 2, 2, 3, 3) {
 		w.start(w.newMachine())
 	}

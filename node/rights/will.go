@@ -1,0 +1,332 @@
+package rights
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+)
+
+// A node that stops in order cannot know whether it returns, so it hands its budgets to another node:
+//
+//	will on disk ──► an heir accepts ──► acceptance on disk ──► the heir executes the will
+//
+// The will is binding. It names several heirs, because they may be stopping, too. Only the first that has not declined may accept. A
+// node declines by making a will of its own, which ends its term.
+
+// Seat is one node's part of the budgets of all periods that begin in an interval.
+type Seat struct {
+	Roster uint64 `json:"roster"` // the version
+	From   int64  `json:"from"`   // unix ms
+	Until  int64  `json:"until"`
+	At     int    `json:"at"` // position among the nodes of the roster
+	Of     int    `json:"of"` // number of these nodes
+}
+
+// Seats are parts of budgets that no roster of their holder describes.
+type Seats []Seat
+
+// Budget returns the part of a budget whose period begins at start, in unix ms.
+func (s Seats) Budget(start, size, unit int64, seed uint64) (amount int64) {
+	for _, seat := range s {
+		if seat.covers(start) {
+			amount += partAt(seat.At, seat.Of, size, unit, seed).amount
+		}
+	}
+	return amount
+}
+
+func (s Seat) covers(start int64) bool { return s.From <= start && start < s.Until }
+
+// between returns the seats for the periods that begin in an interval.
+func (s Seats) between(from, until int64) (cut Seats) {
+	for _, seat := range s {
+		if seat.From, seat.Until = max(seat.From, from), min(seat.Until, until); seat.From < seat.Until {
+			cut = append(cut, seat)
+		}
+	}
+	return cut
+}
+
+// endedBy returns the seats without the periods that a later roster divides.
+func (s Seats) endedBy(r *Roster) Seats {
+	if !slices.ContainsFunc(s, func(seat Seat) bool { return seat.Roster < r.Version && seat.Until > r.From }) {
+		return s
+	}
+	s = slices.Clone(s)
+	for i := range s {
+		if s[i].Roster < r.Version {
+			s[i].Until = min(s[i].Until, r.From)
+		}
+	}
+	return s.between(math.MinInt64, math.MaxInt64)
+}
+
+// maxSeats bounds the size of a statement.
+const maxSeats = 256
+
+// bounded drops the shortest seats, in which a period is least likely to begin.
+func (s Seats) bounded() Seats {
+	if len(s) <= maxSeats {
+		return s
+	}
+	return slices.SortedStableFunc(slices.Values(s), func(a, b Seat) int { return cmp.Compare(b.Until-b.From, a.Until-a.From) })[:maxSeats]
+}
+
+// rosterSeats returns the seats that the agreed rosters give to the node.
+func (s *Statement) rosterSeats() (seats Seats) {
+	until := int64(math.MaxInt64)
+	for _, r := range slices.Backward(s.Rosters) {
+		if at, listed := slices.BinarySearch(r.Nodes, s.Node); listed && r.Agreed && r.From < until {
+			seats = append(seats, Seat{Roster: r.Version, From: r.From, Until: until, At: at, Of: len(r.Nodes)})
+		}
+		until = min(until, r.From)
+	}
+	return seats
+}
+
+// weight is the node's part of the budgets of this month, plus that of a period that begins now.
+func (s *Statement) weight(wall int64) (weight float64) {
+	for _, start := range []int64{wall, monthStart(wall)} {
+		for _, seat := range append(s.rosterSeats(), s.Seats...) {
+			if seat.covers(start) {
+				weight += 1 / float64(seat.Of)
+			}
+		}
+	}
+	return weight
+}
+
+// holder is what another node has stated about its parts of budgets.
+type holder struct {
+	node          uint64
+	seats         Seats
+	stopped, gone bool
+}
+
+// holders returns the other nodes that have seats, or have stopped.
+func (r *Rosters) holders() (list []holder) {
+	for i := range r.peers {
+		s := &r.peers[i]
+		h := holder{s.Node, append(s.rosterSeats(), s.Seats...), s.Stopped, slices.Contains(r.gone, s.Node)}
+		if h.gone && len(h.seats) > 0 {
+			h.seats = r.Inheritance(&Will{Seats: h.seats})
+		}
+		if len(h.seats) > 0 || !h.gone {
+			list = append(list, h)
+		}
+	}
+	return list
+}
+
+// Holders returns the other nodes that may have rights to the budgets of a period: members, and nodes that are gone without a will.
+func (s *Shares) Holders(start int64) (members, lost []uint64) {
+	members = s.Others()
+	for _, h := range s.holders {
+		seated := slices.ContainsFunc(h.seats, func(seat Seat) bool { return seat.covers(start) })
+		if h.gone || h.stopped && !seated {
+			members = slices.DeleteFunc(members, func(id uint64) bool { return id == h.node })
+		}
+		if h.gone && seated {
+			lost = append(lost, h.node)
+		}
+	}
+	return members, lost
+}
+
+// Stopped returns the members that have stopped in order. They keep their part of refilling limits, of concurrency and of later periods.
+func (s *Shares) Stopped() (nodes []uint64) {
+	for _, h := range s.holders {
+		if h.stopped && !h.gone {
+			nodes = append(nodes, h.node)
+		}
+	}
+	return nodes
+}
+
+// Lost returns the part of the budgets of this month, from 0 to 1, that nodes had which are gone without a will.
+func (s *Shares) Lost(wall int64) (part float64) {
+	for _, h := range s.holders {
+		if h.gone {
+			part += float64(h.seats.Budget(monthStart(wall), maxDebt, 1, 0)) / maxDebt
+		}
+	}
+	return part
+}
+
+// monthStart returns the start of the month in UTC, which is that of the longest usual period. Both instants are in unix ms.
+func monthStart(wall int64) int64 {
+	year, month, _ := time.UnixMilli(wall).UTC().Date()
+	return time.Date(year, month, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
+}
+
+// WillID identifies a will by its node, and by the term that the will has ended.
+type WillID struct {
+	Node uint64 `json:"node"`
+	Term uint64 `json:"term"`
+}
+
+// Heir is a node that may accept a will during one of its terms.
+type Heir struct {
+	Node uint64 `json:"node"`
+	Term uint64 `json:"term"`
+}
+
+// Will hands over the budgets of all periods that begin before Until. Most budgets have no record on the node, so the seats describe
+// them. For each of the others, the caller adds a [Balance].
+type Will struct {
+	WillID
+	Heirs []Heir `json:"heirs"`
+	Seats Seats  `json:"seats"`
+	Until int64  `json:"until"` // unix ms
+}
+
+// Valid reports whether the seats of a received will are parts of a roster.
+func (w *Will) Valid() bool {
+	return !slices.ContainsFunc(w.Seats, func(s Seat) bool { return s.At < 0 || s.At >= s.Of || s.From < 0 })
+}
+
+// Balance is the state of one budget in a will.
+type Balance struct {
+	Bucket  []byte `json:"bucket"`
+	Beyond  int64  `json:"beyond,omitempty"`  // what the node had left, minus Carried and the part of its seats
+	Carried int64  `json:"carried,omitempty"` // see [Stock]
+}
+
+// Acceptance states that a node is the one heir of a will.
+type Acceptance struct {
+	Will     WillID `json:"will"`
+	Term     uint64 `json:"term"` // of the heir
+	Executed bool   `json:"executed,omitempty"`
+}
+
+// maxAccepted bounds the size of a statement.
+const maxAccepted = 64
+
+// Serve makes this node an heir for others. The caller calls it periodically.
+func (r *Rosters) Serve() {
+	if r.closed || r.stopping || !r.Known() || r.own.Term != 0 && !r.own.Stopped {
+		return
+	}
+	r.changed()
+	if r.own.Stopped = false; r.own.Term == 0 { // an earlier version may have dropped the acceptances
+		r.own.Term, r.own.Unlisted = r.own.Epoch, r.own.Epoch-1
+	}
+}
+
+// Decline makes this process accept no further wills, because it is about to stop.
+func (r *Rosters) Decline() { r.declining = true }
+
+// Stop ends the use of budgets in this process, and states for how long the node has run.
+func (r *Rosters) Stop() {
+	if r.stopping = true; !r.closed && r.Known() {
+		r.own.Stopped = true
+		r.changed()
+	}
+}
+
+// Will returns what this node can hand to one of the reachable nodes, and changes nothing. A node that may return keeps the periods
+// beyond its horizon, and is its own last heir. The nodes with the smallest parts come first, so that rights do not gather on one.
+func (r *Rosters) Will(wall int64, reachable []uint64, permanent bool) (w Will, ok bool) {
+	x := r.newest()
+	pending := slices.ContainsFunc(r.own.Accepted, func(a Acceptance) bool { return !a.Executed })
+	// No seat describes the periods that two rosters divide.
+	if r.closed || r.own.Term == 0 || pending || r.Agreed() && !x.Agreed && x.From < r.own.Horizon {
+		return w, false
+	}
+	var heirs, listed []*Statement
+	for i := range r.peers {
+		s := &r.peers[i] // without a horizon, a node cannot use what it inherits
+		if s.Term != 0 && !s.Stopped && s.Horizon > 0 && slices.Contains(reachable, s.Node) && !slices.Contains(r.gone, s.Node) {
+			if heirs = append(heirs, s); r.Agreed() && slices.Contains(r.own.inUse()[0].Nodes, s.Node) {
+				listed = append(listed, s)
+			}
+		}
+	}
+	w = Will{WillID: WillID{r.own.Node, r.own.Term}, Until: r.own.Horizon}
+	if permanent && len(listed) > 0 { // no later roster is agreed without them, so they learn where the seats end
+		heirs, w.Until = listed, math.MaxInt64
+	}
+	slices.SortStableFunc(heirs, func(a, b *Statement) int { return cmp.Compare(a.weight(wall), b.weight(wall)) })
+	for _, s := range heirs {
+		w.Heirs = append(w.Heirs, Heir{s.Node, s.Term})
+	}
+	if !permanent {
+		w.Heirs = append(w.Heirs, Heir{r.own.Node, r.own.Term + 1})
+	}
+	w.Seats = append(r.own.rosterSeats(), r.own.Seats...).between(math.MinInt64, w.Until)
+	return w, len(heirs) > 0
+}
+
+// Cede gives up what a will hands over. The statement, the will and the emptied stocks must reach the disk together. The rosters
+// themselves lose the periods, so that earlier versions of clawd are bound, too.
+func (r *Rosters) Cede(w *Will) {
+	for i := range r.own.Rosters {
+		r.own.Rosters[i].From = max(r.own.Rosters[i].From, w.Until)
+	}
+	r.own.Seats = r.own.Seats.between(w.Until, math.MaxInt64)
+	r.own.Term++
+	r.changed()
+}
+
+// IsHeir reports whether this node may accept a will, or has accepted it and has yet to execute it.
+func (r *Rosters) IsHeir(w *Will) bool {
+	if a := r.own.acceptance(w.WillID); a != nil || r.closed {
+		return !r.closed && !a.Executed
+	}
+	for _, h := range w.Heirs {
+		if h == (Heir{r.own.Node, r.own.Term}) {
+			return !r.declining
+		}
+		s := r.statement(h.Node)
+		if h.Node == r.own.Node {
+			s = &r.own
+		}
+		if s == nil || !s.declines(w.WillID, h.Term) {
+			return false
+		}
+	}
+	return false
+}
+
+func (s *Statement) acceptance(id WillID) *Acceptance {
+	if at := slices.IndexFunc(s.Accepted, func(a Acceptance) bool { return a.Will == id }); at >= 0 {
+		return &s.Accepted[at]
+	}
+	return nil
+}
+
+func (s *Statement) declines(id WillID, term uint64) bool {
+	return s.Term > term && s.Unlisted < term && s.acceptance(id) == nil
+}
+
+// Accept accepts a will for which IsHeir is true. It reports whether the acceptance is on disk, so that the caller can execute the
+// will. Otherwise, a crash could make this node decline a will whose rights it has spent.
+func (r *Rosters) Accept(w *Will) (saved bool) {
+	if r.own.acceptance(w.WillID) == nil {
+		r.own.Accepted = append(r.own.Accepted, Acceptance{Will: w.WillID, Term: r.own.Term})
+		r.changed()
+	}
+	return slices.ContainsFunc(r.savedAccepted, func(a Acceptance) bool { return a.Will == w.WillID })
+}
+
+// Inheritance returns the seats of a will that no later roster has ended.
+func (r *Rosters) Inheritance(w *Will) Seats {
+	seats := w.Seats
+	for i := range r.own.Rosters {
+		seats = seats.endedBy(&r.own.Rosters[i])
+	}
+	return seats
+}
+
+// Execute takes the seats of an accepted will. The caller has added the balances to its stocks, and stores them together with the
+// statement and the deletion of the will.
+func (r *Rosters) Execute(w *Will) {
+	r.own.Seats = slices.Concat(r.own.Seats, r.Inheritance(w)).bounded()
+	r.own.acceptance(w.WillID).Executed = true
+	for len(r.own.Accepted) > maxAccepted && r.own.Accepted[0].Executed {
+		r.own.Unlisted = max(r.own.Unlisted, r.own.Accepted[0].Term)
+		r.own.Accepted = r.own.Accepted[1:]
+	}
+	r.changed()
+}

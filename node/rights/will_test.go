@@ -1,0 +1,89 @@
+package rights
+
+import (
+	"encoding/json"
+	"testing"
+)
+
+// followRoster makes all nodes adopt a roster of them, and agree on it.
+func followRoster(version uint64, from int64, nodes ...*Rosters) {
+	next := Roster{Version: version, From: from, First: version == 1}
+	for _, r := range nodes {
+		next.Nodes = append(next.Nodes, r.own.Node)
+	}
+	for _, r := range nodes {
+		r.Adopt(1, next)
+		r.Serve()
+	}
+	exchangeStatements(nodes...)
+}
+
+func exchangeStatements(nodes ...*Rosters) {
+	for range 2 {
+		for _, r := range nodes {
+			own := r.Statement(1)
+			r.Saved(&own)
+			for _, o := range nodes {
+				o.Hear(1, own)
+			}
+		}
+	}
+}
+
+func TestABudgetKeepsItsPartOverAThousandRosters(t *testing.T) {
+	const month = 1_000_000
+	r := NewRosters(1)
+	followRoster(1, 0, r)
+	for version := range uint64(1000) {
+		followRoster(version+2, month+int64(version+1)*1000, r)
+	}
+	if part := r.Shares(1).Part(month, 300, 1, 0); part != 300 {
+		t.Errorf("the part is %d, expected 300", part)
+	}
+	if text, err := json.Marshal(r.Statement(1)); err != nil || len(text) > 32<<10 {
+		t.Errorf("the statement has %d bytes, error %v", len(text), err)
+	}
+}
+
+func TestOnlyOneHeirAcceptsAWill(t *testing.T) {
+	for _, firstAccepts := range []bool{false, true} {
+		a, b, c := NewRosters(1), NewRosters(2), NewRosters(3)
+		followRoster(1, 0, a, b, c)
+		for _, r := range []*Rosters{a, b, c} {
+			r.Extend(1000)
+		}
+		exchangeStatements(a, b, c)
+		will, ok := a.Will(1, []uint64{2, 3}, false)
+		if a.Cede(&will); !ok || !b.IsHeir(&will) || c.IsHeir(&will) || a.IsHeir(&will) {
+			t.Fatalf("node 2 is not the only heir of %+v", will)
+		}
+		if firstAccepts {
+			if b.Accept(&will) {
+				t.Error("the heir may execute a will before its acceptance is on disk")
+			}
+			b.Execute(&will)
+		}
+		next, _ := b.Will(1, []uint64{3}, false)
+		b.Cede(&next)
+		if exchangeStatements(a, b, c); c.IsHeir(&will) == firstAccepts || b.IsHeir(&will) {
+			t.Errorf("the first heir has accepted: %v; the second may accept: %v", firstAccepts, c.IsHeir(&will))
+		}
+	}
+}
+
+func TestALaterRosterEndsAnInheritedSeat(t *testing.T) {
+	a, b := NewRosters(1), NewRosters(2)
+	followRoster(1, 0, a, b)
+	b.Extend(1000)
+	exchangeStatements(a, b)
+	will, _ := a.Will(1, []uint64{2}, true)
+	b.Accept(&will)
+	b.Execute(&will)
+	b.SetMembers(1, []uint64{2}, []uint64{1})
+	followRoster(2, 5000, b)
+	for _, start := range []int64{0, 4999, 5000} {
+		if part := b.Shares(1).Part(start, 300, 1, 0); part != 300 {
+			t.Errorf("the part of the period from %d is %d, expected 300", start, part)
+		}
+	}
+}

@@ -1,0 +1,147 @@
+package strict
+
+import (
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/bucket"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A limiter that denies everything exceeds no limit. So some schedules have orderly changes only, and must admit the whole budget.
+
+// stop ends a process as SIGTERM does. Its peers may miss the last flush.
+func (w *world) stop(m *machine) {
+	w.handOver(m, false)
+	for _, o := range w.machines {
+		w.pull(o, m, pick(w, 0, 1, 100, 100))
+	}
+	w.crash(m)
+}
+
+// handOver hands over the budgets of a machine, and makes its last flush.
+func (w *world) handOver(m *machine, permanent bool) {
+	w.calls = slices.DeleteFunc(w.calls, func(c *call) bool { return c.at == m })
+	handed, err := m.Rights.Stop(w.instant(m), permanent)
+	if w.must(err); handed {
+		w.note(m, "will")
+	}
+	if m.flushing != nil {
+		w.flushHalf(m)
+	}
+	m.flushing, err = m.Peers.BeginLastFlush(w.instant(m))
+	w.must(err)
+	w.flushHalf(m)
+}
+
+// stopAndCrash crashes a machine while it stops.
+func (w *world) stopAndCrash(m *machine) {
+	_, err := m.Rights.Stop(w.instant(m), false)
+	w.must(err)
+	w.flushHalf(m)
+	w.crash(m)
+}
+
+func (w *world) running() []*machine {
+	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return !m.runs() })
+}
+
+// converge lets the running machines complete all that they have begun.
+func (w *world) converge() {
+	for range 5 {
+		w.exchange()
+	}
+	w.now += 35_000 // ends all pauses between questions
+}
+
+// runOrderly runs a schedule without faults, within one period of the budget.
+func (w *world) runOrderly() {
+	w.begin(heldAgent)
+	w.converge()
+	for range pick(w, 3, 6, 10) {
+		running := w.running()
+		m := pick(w, running...)
+		w.consume(m, pick[int64](w, 0, 0, 1, 2))
+		switch change := w.rand.IntN(5); {
+		case change == 0:
+			w.stopTogether(running)
+			for _, o := range running {
+				w.revive(o)
+			}
+		case change == 1:
+			w.revive(pick(w, w.machines...))
+		case change == 2 || len(running) == 1:
+			w.join(m)
+		case change == 3:
+			w.stopTogether(running[:1+w.rand.IntN(len(running)-1)])
+		default:
+			w.handOver(m, true)
+			_, err := m.Peers.Leave(w.instant(m))
+			w.must(err)
+			w.flush(m)
+			w.depart(m)
+			w.gone = append(w.gone, m.node)
+		}
+		w.converge()
+	}
+	for range 2 {
+		for _, m := range w.running() {
+			for w.consume(m, 1) {
+			}
+		}
+		w.converge()
+	}
+	w.seen["orderly schedule"]++
+	if spent := w.spent[heldAgent][epoch/hourMS*hourMS+hourMS]; spent != size*ratelimit.Token {
+		w.fail("after orderly changes, only %d of %d tokens are usable", spent/ratelimit.Token, size)
+	}
+}
+
+// stopTogether stops machines before any of them has learned of the others' stop.
+func (w *world) stopTogether(machines []*machine) {
+	for _, m := range machines {
+		w.handOver(m, false)
+	}
+	for _, m := range machines {
+		w.depart(m)
+	}
+}
+
+// depart ends a process after its peers have received everything.
+func (w *world) depart(m *machine) {
+	for _, o := range w.machines {
+		w.pull(o, m, 100)
+	}
+	w.crash(m)
+}
+
+// consume makes a call whose messages all arrive, and reports whether it was allowed.
+func (w *world) consume(m *machine, tokens int64) bool {
+	if tokens == 0 {
+		return false
+	}
+	var nodes []crdt.NodeID
+	for _, o := range w.machines {
+		if m.reaches(o) {
+			nodes = append(nodes, o.node)
+		}
+	}
+	c := w.newCall(m, heldAgent, tokens)
+	for answered := false; !answered; w.flush(m) {
+		answered = w.advance(c)
+		for _, g := range m.Buckets.Transfers() {
+			m.Buckets.EndTransfer(w.instant(m), g, g.Collect(nodes, func(round []bucket.TransferQuestion) { w.answer(m, round) }))
+		}
+	}
+	return c.out.Decision.Allowed
+}
+
+func (w *world) answer(m *machine, round []bucket.TransferQuestion) {
+	for i := range round {
+		q, o := &round[i], w.machines[round[i].Node-1]
+		answer, _, err := o.Buckets.GiveRights(w.instant(o), m.node, &q.Ask)
+		w.must(err)
+		w.flush(o)
+		q.Answer, q.Answered = answer, true
+	}
+}
