@@ -41,7 +41,8 @@ func whatThereIs(t *testing.T) *book {
 		b.manual[strings.TrimSuffix(filepath.Base(p), ".1")] = strings.ReplaceAll(string(text), `\-`, "-")
 	}
 	target := regexp.MustCompile(`(?m)^([a-z][a-z-]*):`)
-	for _, name := range []string{"Makefile", "deploy/deploy.mk", "terraform/terraform.mk"} {
+	included := regexp.MustCompile(`(?m)^include (.*)$`).FindStringSubmatch(read(t, "Makefile"))
+	for _, name := range append(strings.Fields(included[1]), "Makefile") {
 		for _, m := range target.FindAllStringSubmatch(read(t, name), -1) {
 			b.targets = append(b.targets, m[1])
 		}

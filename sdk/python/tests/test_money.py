@@ -90,12 +90,14 @@ def test_litellm(node: ClawdProcess, capped: TokenBucket, key: str) -> None:
 
 
 def test_a_node_that_does_not_price_calls(node: ClawdProcess, capped: TokenBucket, key: str) -> None:
+    direct = httpx2.HTTPTransport()
+
     def released(request: httpx2.Request) -> httpx2.Response:
         if re.search(rb'"(call|provider|answer_model)"', request.content):
             return httpx2.Response(400, content=json.dumps({"detail": "unknown field"}))
         return direct.handle_request(request)
 
-    with httpx2.HTTPTransport() as direct, httpx2.Client(transport=httpx2.MockTransport(released)) as http:
+    with direct, httpx2.Client(transport=httpx2.MockTransport(released)) as http:
         with OpenClawClient(base_url=node.url, http_client=http) as client:
             ai = wrap_openai(SimpleNamespace(create=lambda **_: ANSWER), TokenBucket(client), key)
             for _ in range(5):

@@ -57,7 +57,7 @@ def priced(request: Mapping[str, Any], path: str, provider: str, default_output:
         if value is not None and not name.startswith("extra_") and (path or name in KNOWN)
     }
     reader = _Reader(json.loads(json.dumps(members, default=_as_json, skipkeys=True)), files)
-    call = reader.read(path) | {"provider": model_name(provider), "free": provider == "free"}
+    call: JSON = reader.read(path) | {"provider": model_name(provider), "free": provider == "free"}
     call["default_output_tokens"] = default_output
     most = (
         0 if call.get("no_output") else (call.get("max_output_tokens") or default_output) * (call.get("choices") or 1)

@@ -188,6 +188,7 @@ def google_adk_plugin(
                 usage = llm_response.usage_metadata
                 if total := number(usage, "total_token_count"):
                     prompt = (usage.prompt_token_count or 0) + (usage.tool_use_prompt_token_count or 0)
+                    prompt = prompt or min(total, call.priced.call.get("input_tokens", 1))
                     cached, thoughts = usage.cached_content_token_count or 0, usage.thoughts_token_count or 0
                     call.progress.state(TokenUsage(prompt, total - prompt, cached, reasoning_tokens=thoughts))
                 await hold.settle(call.cost(None))
