@@ -25,7 +25,7 @@ BUGS = [
     (
         "an abandoned stream is not settled",
         FETCH,
-        "cancel(reason) {\n        settle(meter.tokens);",
+        "cancel(reason) {\n        meter.settle();",
         "cancel(reason) {",
         "fetch",
     ),

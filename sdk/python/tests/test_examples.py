@@ -35,8 +35,12 @@ def load(name: str, monkeypatch: pytest.MonkeyPatch) -> ModuleType:
 
 
 def test_agent_loop(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+    started = time.monotonic()
     load("agent_loop", monkeypatch).main("m", ["Why?", "And then?"])
-    assert capsys.readouterr().out.splitlines() == ["Hello there, general. "] * 2 + ["28 tokens used, 19972 left"]
+    refilled = (time.monotonic() - started) * 20_000 / 3600
+    *answers, summary = capsys.readouterr().out.splitlines()
+    assert answers == ["Hello there, general. "] * 2
+    assert summary in [f"28 tokens used, {19_972 + more} left" for more in range(int(refilled) + 1)]
 
 
 async def test_fastapi_service(client: OpenClawClient, upstream: FakeUpstream, monkeypatch: pytest.MonkeyPatch) -> None:
