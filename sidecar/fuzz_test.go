@@ -107,6 +107,7 @@ func FuzzReaders(f *testing.F) {
 		f.Add("/api/chat", []byte(`{"options":`+settings+`}`))
 	}
 	f.Add("/v1/messages", []byte(`{ }`))
+	f.Add("/v1/responses", []byte(`{"MAX_output_tokens":9000}`))
 	f.Fuzz(func(t *testing.T, path string, body []byte) {
 		const most = 7
 		e := endpointOf(http.MethodPost, path, true)

@@ -124,3 +124,11 @@ func TestMembersThatOnlySomeServersReadDoNotLowerTheBound(t *testing.T) {
 		}
 	}
 }
+
+func TestAProviderThatMayIgnoreOneMaximumGetsBoth(t *testing.T) {
+	r := request{body: []byte(`{"max_completion_tokens":900}`), dialect: dialect{onlyMaxTokens: true}}
+	r.parse(&chatEndpoint)
+	if got := string(r.edited(300)); r.call.MaxOutputTokens != 0 || got != `{"max_tokens":300,"max_completion_tokens":300}` {
+		t.Errorf("a maximum of %d, lowered to %s", r.call.MaxOutputTokens, got)
+	}
+}

@@ -76,14 +76,14 @@ func onlyStoresItems(body []byte) bool {
 
 func readChat(r *request) {
 	r.added = templateTokens
+	hasNewName := false
 	r.readCompletionMembers(func(name []byte) {
 		switch string(name) {
 		case "messages":
 			r.content()
 		case "max_completion_tokens":
-			if !r.dialect.onlyMaxTokens {
-				r.readMaximum()
-			}
+			hasNewName = true
+			r.readMaximum()
 		case "tools":
 			r.readOpenAITools(0)
 		case "functions":
@@ -105,6 +105,7 @@ func readChat(r *request) {
 			}
 		}
 	})
+	r.maximum.ignored = r.dialect.onlyMaxTokens && hasNewName && len(r.maximum.values) == 1
 	model := r.call.Model
 	switch {
 	case strings.Contains(model, "grok"): // its maximum does not cover reasoning

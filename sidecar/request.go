@@ -79,6 +79,7 @@ type edit struct {
 // maximum is where a request states its maximum output.
 type maximum struct {
 	values  []edit // the places of the stated values
+	ignored bool   // the provider may ignore all of them
 	invalid bool   // a value is not a positive number, which some servers read as no limit
 	// insert adds the member if there are no values, and suffix follows the number. Without a text, the maximum cannot be lowered.
 	insert edit
@@ -108,7 +109,7 @@ func (r *request) parse(e *endpoint) {
 	if r.reruns > 0 {
 		c.StoredInput, c.Requests = true, min(max(c.Requests, 1)+r.reruns, ratelimit.MaxChoices)
 	}
-	if r.maximum.invalid {
+	if r.maximum.invalid || r.maximum.ignored {
 		c.MaxOutputTokens = 0
 	}
 	if r.maximum.insert.text != "" {
@@ -161,13 +162,29 @@ func (r *request) distinct(member func(name []byte)) {
 	seen := room[:0]
 	r.s.object(func(name []byte) {
 		same := func(other []byte) bool { return bytes.EqualFold(name, other) }
-		if len(name) == 0 || len(seen) == maxMembers || slices.ContainsFunc(seen, same) {
+		if len(name) == 0 || len(seen) == maxMembers || slices.ContainsFunc(seen, same) || isMisspelt(name) {
 			r.unreadable = true
 			return
 		}
 		seen = append(seen, name)
 		member(name)
 	})
+}
+
+// editedMembers are the members that the sidecar may add to a request.
+var editedMembers = [...]string{
+	"max_tokens", "max_completion_tokens", "max_output_tokens", "maxOutputTokens", "maxTokens", "num_predict",
+	"generationConfig", "inferenceConfig", "options", "stream_options",
+}
+
+// isMisspelt reports whether a name differs from one of editedMembers only in case, so that it could override that member.
+func isMisspelt(name []byte) bool {
+	for _, member := range editedMembers {
+		if strings.EqualFold(string(name), member) {
+			return string(name) != member
+		}
+	}
+	return false
 }
 
 func (r *request) readModel() { r.setModel(string(r.s.text())) }
@@ -253,7 +270,7 @@ func (r *request) edited(most int64) []byte {
 				edits = append(edits, edit{value.at, value.end, number})
 			}
 		}
-		if len(m.values) == 0 {
+		if len(m.values) == 0 || m.ignored {
 			edits = append(edits, edit{m.insert.at, m.insert.end, m.insert.text + number + m.suffix})
 		}
 	}
