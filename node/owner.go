@@ -27,8 +27,10 @@ func (n *Node) loadOwnerSecret() {
 	}
 	secret, err := owner.LoadSecret(o.user.stateDir, absolute(o.DataDir), n.log)
 	if err != nil {
-		n.log.Warn("the owner secret cannot be stored: use --admin-key-file for the first API key and --peer-secret-file for other nodes",
-			"error", err)
+		if o.AdminKeyFile == "" || len(o.PeerSecret) == 0 && o.PeerTLS.Cert == "" { // otherwise, nothing needs it
+			n.log.Warn("the owner secret cannot be stored: use --admin-key-file for the first API key and --peer-secret-file for other nodes",
+				"error", err)
+		}
 		return
 	}
 	n.guard.TrustOwner(func(token []byte, now int64) bool {
