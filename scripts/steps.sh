@@ -2,7 +2,7 @@
 # Runs make targets and prints the time of each. It stops at the first failure.
 #   scripts/steps.sh "TARGET..." ["TARGET..."]...
 # Each argument is a list of targets that run one after the other. Several lists run at the same time; the output of a
-# target is then printed when it ends, and that of failed targets last.
+# target is then printed when it ends, and that of failed targets last. The summary repeats each line with "NOT TESTED".
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
@@ -26,6 +26,7 @@ run() { # TARGET
 		echo "==> make $1"
 		cat "$work/$1"
 	fi
+	[ "$lists" -eq 1 ] || grep 'NOT TESTED' "$work/$1" >>"$work/untested" || true
 	[ "$status" -ne 0 ] || echo "==> make $1: ok, $((SECONDS - started)) s"
 	flock -u 9
 }
@@ -51,4 +52,9 @@ if [ -e "$work/failed" ]; then
 	done <"$work/failed"
 	exit 1
 fi
-echo "==> all steps passed in $SECONDS s"
+if [ -s "$work/untested" ]; then
+	echo "==> no step failed in $SECONDS s, but this machine cannot run these checks:"
+	cat "$work/untested"
+else
+	echo "==> all steps passed in $SECONDS s"
+fi
