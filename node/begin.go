@@ -194,7 +194,7 @@ func (n *Node) openReplica() error {
 			Idle: t.idle, ForgetAfter: t.forgetAfter, ReleaseAfter: t.releaseAfter,
 			MergeInterval: n.options.mergeInterval(), ResidentCells: n.options.HotAgents, Seed: randomID(), Refill: n.refill,
 			WaitingBytes: int(memoryDefaults().MaxHeldBytes), // the same share of the memory
-			Setting:      n.service.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin,
+			Setting:      n.service.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin, Restored: n.restored,
 		}, now)
 	})
 	if err != nil {

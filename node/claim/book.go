@@ -20,20 +20,66 @@ type Book struct {
 
 	others atomic.Pointer[[]crdt.NodeID] // the other nodes that may have claims; the list is replaced, never changed
 	lives  []func() time.Duration
+
+	// A backup may have own claims as applied that an earlier run has since reversed. Until a restored node has caught up, it
+	// therefore resolves no claims. The state lock guards these.
+	restored  bool
+	postponed []func(commit.Tx) error
 }
 
-// NewBook returns the book of a node, and adds its hooks.
-func NewBook(node *commit.Node, regs *register.Store, peers *replication.State) *Book {
-	b := &Book{node: node, regs: regs, peers: peers}
+// maxPostponed bounds the claims that wait in memory. The collection walk resolves the others.
+const maxPostponed = 100_000
+
+// NewBook returns the book of a node, and adds its hooks. restored reports that the store comes from a backup.
+func NewBook(node *commit.Node, regs *register.Store, peers *replication.State, restored bool) *Book {
+	b := &Book{node: node, regs: regs, peers: peers, restored: restored}
 	b.others.Store(new([]crdt.NodeID))
 	peers.Add(replication.Hooks{PeerAdded: b.updateOthers, Tick: b.updateOthers})
+	peers.Add(replication.Hooks{Tick: b.resolvePostponed})
 	return b
+}
+
+// afterCatchingUp returns a function that calls resolve, at once or when a restored node has caught up.
+func (b *Book) afterCatchingUp(resolve func(commit.Tx, ID) error) func(commit.Tx, ID) error {
+	return func(tx commit.Tx, id ID) error {
+		if !b.restored {
+			return resolve(tx, id)
+		}
+		if len(b.postponed) < maxPostponed {
+			b.postponed = append(b.postponed, func(tx commit.Tx) error { return resolve(tx, id) })
+		}
+		return nil
+	}
+}
+
+// resolvePostponed resolves the postponed claims once this node has all that the reachable members have.
+func (b *Book) resolvePostponed(tx commit.Tx) {
+	if !b.restored {
+		return
+	}
+	if others := b.peers.Others(tx); len(others) > 0 {
+		others = slices.DeleteFunc(others, func(n crdt.NodeID) bool {
+			_, alive, _ := b.peers.Heard(tx, n)
+			return !alive
+		})
+		if _, known := b.peers.CaughtUp(tx, others...); !known || len(others) == 0 {
+			return
+		}
+	}
+	postponed := b.postponed
+	b.restored, b.postponed = false, nil
+	for _, resolve := range postponed {
+		if err := resolve(tx); err != nil {
+			b.node.Store.Fail(err) // otherwise both nodes would keep their effects
+			return
+		}
+	}
 }
 
 // Space returns a space of claims. life returns how long its claims last at most. The book calls resolve when the winner of an ID
 // may have changed; resolve then applies or reverses the effects of the own claim.
 func (b *Book) Space(id byte, life func() time.Duration, resolve func(commit.Tx, ID) error) register.Space {
-	b.lives = append(b.lives, life)
+	b.lives, resolve = append(b.lives, life), b.afterCatchingUp(resolve)
 	var last ID // that the collection walk has met; the claims of an ID are adjacent
 	var lastNode crdt.NodeID
 	return register.Space{

@@ -36,6 +36,8 @@ type Options struct {
 	// Copied is set if the data directory was copied or restored from a backup, so that another process may
 	// use its rights to strict limits.
 	Copied bool
+	// Restored is set for the first start on a backup.
+	Restored bool
 	// RolledBack is called when other nodes show that the data directory went back in time, before that is
 	// stored. The next start must set Copied. It may be nil, and must not call the replica.
 	RolledBack func()
