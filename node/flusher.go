@@ -53,5 +53,8 @@ const maxMergeInterval = 2 * time.Second
 
 // mergeInterval is twenty flushes: enough for most rows to be outdated by then.
 func (o *Options) mergeInterval() time.Duration {
+	if memoryIsScarce() {
+		return o.FlushInterval // rows that wait cannot be evicted
+	}
 	return max(o.FlushInterval, min(20*o.FlushInterval, maxMergeInterval))
 }

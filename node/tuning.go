@@ -51,7 +51,10 @@ func (t tuning) withDefaults(drain time.Duration) tuning {
 	orDefault(&t.gapStorm, 100)
 	orDefault(&t.drainNotice, drain/20)
 	if t.openStore == nil {
-		t.openStore = storage.OpenPebble
+		t.openStore = func(dir string, o storage.Options) (*storage.Store, error) {
+			o.MemTableBytes = uint64(memoryDefaults().CacheBytes / 2) // the store's default, unless memory is scarce
+			return storage.OpenPebble(dir, o)
+		}
 	}
 	return t
 }

@@ -79,6 +79,7 @@ func pushedBy(peer string, page *antientropy.Page) error {
 }
 
 func (p Backend) mergeOne(page *antientropy.Page) error {
+	p.AwaitRoom()
 	_, err := p.Replica.Peers.MergePush(p.Now(), page)
 	var gap *antientropy.GapError
 	if errors.As(err, &gap) {

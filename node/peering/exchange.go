@@ -50,6 +50,9 @@ type Exchange struct {
 	PullInterval  time.Duration
 	FlushInterval time.Duration // after which a peer acknowledges what it has received
 	IdleInterval  time.Duration // after which a peer gets an empty page
+
+	// AwaitRoom is called before a page is merged, and delays that while too many rows wait for the disk.
+	AwaitRoom     func()
 	AuditInterval time.Duration // between consistency checks
 
 	rightsRoundTrip atomic.Int64 // ns; a decaying maximum
@@ -149,6 +152,7 @@ func (x *Exchange) takePulled(from *membership.Member, message []byte) error {
 	if err != nil {
 		return err
 	}
+	x.AwaitRoom()
 	err = x.Replica.Peers.MergePulled(x.Now(), page)
 	var gap *antientropy.GapError
 	if errors.As(err, &gap) {
