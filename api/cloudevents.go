@@ -41,7 +41,11 @@ func (e *cloudEvent) UnmarshalJSON(b []byte) error {
 	var base64Data *string
 	var version, kind, contentType string
 	for _, a := range []attribute{
-		{"specversion", &version}, {"id", &e.id}, {"source", &e.source}, {"type", &kind}, {"datacontenttype", &contentType},
+		{"specversion", &version},
+		{"id", &e.id},
+		{"source", &e.source},
+		{"type", &kind},
+		{"datacontenttype", &contentType},
 		{"data_base64", &base64Data},
 	} {
 		if value, ok := members[a.name]; ok && json.Unmarshal(value, a.into) != nil {

@@ -219,8 +219,13 @@ func appendHold(b []byte, h *wire.Hold) []byte {
 		for _, x := range [...]struct {
 			name string
 			n    wire.Money
-		}{{`,"money":{"held":"`, m.Held}, {`","used":"`, m.Used}, {`","charged":"`, m.Charged}, {`","returned":"`, m.Returned},
-			{`","overrun":"`, m.Overrun}} {
+		}{
+			{`,"money":{"held":"`, m.Held},
+			{`","used":"`, m.Used},
+			{`","charged":"`, m.Charged},
+			{`","returned":"`, m.Returned},
+			{`","overrun":"`, m.Overrun},
+		} {
 			b = x.n.Append(append(b, x.name...))
 		}
 		b = append(b, `"}`...)

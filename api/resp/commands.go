@@ -58,8 +58,10 @@ func init() { // not a literal, because COMMAND refers to it
 var alternatives = func() map[string]string {
 	m := map[string]string{}
 	for text, names := range map[string][]string{
-		"scripts do not run here; CL.THROTTLE limits a key in one command": {"EVAL", "EVALSHA", "EVAL_RO", "EVALSHA_RO", "SCRIPT", "FCALL",
-			"FUNCTION"},
+		"scripts do not run here; CL.THROTTLE limits a key in one command": {
+			"EVAL", "EVALSHA", "EVAL_RO", "EVALSHA_RO", "SCRIPT", "FCALL",
+			"FUNCTION",
+		},
 		"there are no transactions; send the commands in one pipeline": {"MULTI", "EXEC", "DISCARD", "WATCH", "UNWATCH"},
 		"CL.THROTTLE limits a key without a list of its calls":         {"ZADD", "ZCARD", "ZREMRANGEBYSCORE", "ZCOUNT", "ZRANGE"},
 		"use SET with the options EX, PX, NX or XX":                    {"SETEX", "PSETEX", "SETNX", "GETSET", "GETEX"},
@@ -69,8 +71,10 @@ var alternatives = func() map[string]string {
 		"use SCAN and DEL":                                             {"FLUSHDB", "FLUSHALL"},
 		"use EXPIRE or PEXPIRE":                                        {"EXPIREAT", "PEXPIREAT"},
 		"use INCRBY with a smaller unit":                               {"INCRBYFLOAT"},
-		"store the whole value with SET": {"HSET", "HGET", "HGETALL", "HMGET", "HMSET", "HINCRBY", "LPUSH",
-			"RPUSH", "SADD", "APPEND", "SETRANGE"},
+		"store the whole value with SET": {
+			"HSET", "HGET", "HGETALL", "HMGET", "HMSET", "HINCRBY", "LPUSH",
+			"RPUSH", "SADD", "APPEND", "SETRANGE",
+		},
 		"the HTTP API has a stream of all changes": {"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "PUBLISH", "XADD", "XREAD"},
 	} {
 		for _, name := range names {

@@ -65,12 +65,27 @@ func TestPriceHeadersAreRightOrRefused(t *testing.T) {
 		value int64
 	}
 	scales := []spelling{
-		{"per million", 1e6}, {"per 1M tokens", 1e6}, {"/MTok", 1e6}, {"per 1,000,000 tokens", 1e6}, {"per 1 000 000", 1e6}, {"/ M", 1e6},
-		{"per thousand", 1e3}, {"per 1K", 1e3}, {"per 1,000 tokens", 1e3}, {"/1000 tokens", 1e3}, {"per token", 1},
+		{"per million", 1e6},
+		{"per 1M tokens", 1e6},
+		{"/MTok", 1e6},
+		{"per 1,000,000 tokens", 1e6},
+		{"per 1 000 000", 1e6},
+		{"/ M", 1e6},
+		{"per thousand", 1e3},
+		{"per 1K", 1e3},
+		{"per 1,000 tokens", 1e3},
+		{"/1000 tokens", 1e3},
+		{"per token", 1},
 	}
 	currencies := [][2]string{
-		{"", "USD"}, {"$", "USD"}, {"USD", "USD"}, {"in EUR", "EUR"}, {"(€)", "EUR"}, {"£", "GBP"},
-		{"cents", "USD"}, {"euro cents", "EUR"},
+		{"", "USD"},
+		{"$", "USD"},
+		{"USD", "USD"},
+		{"in EUR", "EUR"},
+		{"(€)", "EUR"},
+		{"£", "GBP"},
+		{"cents", "USD"},
+		{"euro cents", "EUR"},
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		scale, currency := rapid.SampledFrom(scales).Draw(t, "scale"), rapid.SampledFrom(currencies).Draw(t, "currency")

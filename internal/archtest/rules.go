@@ -23,14 +23,16 @@ type packageRule struct {
 
 // packages lists every package of the product. After a change, `make architecture` updates the page.
 var packages = []packageRule{
-	{path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators",
+	{
+		path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators",
 		imports: []string{
 			"access", "pki", "node", "node/gcpacer", "node/owner", "client", "api/wire", "ratelimit", "rating", "rating/catalog", "replay",
 			"internal/cost", "verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/top",
 			"node/backup", "node/memlimit",
 			"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "sidecar/standalone",
 			"api/envoy/config", "launch",
-		}},
+		},
+	},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
 		"node/backup", "node/memlimit",
 		"access", "api", "api/envoy", "api/fastpath", "api/resp", "api/wire", "console", "crdt", "internal/textfile", "mlrefill",
@@ -89,14 +91,18 @@ var packages = []packageRule{
 	{path: "node/keyvalue", job: "the key-value store, with the feed of its changes", pure: true, stdlib: true, imports: []string{
 		"access", "crdt", "storage", "node/commit", "node/register", "node/bucket", "node/replication", "node/quota",
 	}},
-	{path: "node/claim", job: "resolves conflicts when two nodes accept the same idempotency key or usage event", pure: true, stdlib: true,
+	{
+		path: "node/claim", job: "resolves conflicts when two nodes accept the same idempotency key or usage event", pure: true, stdlib: true,
 		imports: []string{
 			"crdt", "ratelimit", "rating", "node/commit", "node/register", "node/replication", "node/hold",
-		}},
-	{path: "node/replication", job: "core: flushes, merges, answers pulls, follows runs and members, collects", pure: true, stdlib: true,
+		},
+	},
+	{
+		path: "node/replication", job: "core: flushes, merges, answers pulls, follows runs and members, collects", pure: true, stdlib: true,
 		imports: []string{
 			"crdt", "ratelimit", "storage", "node/commit", "node/register", "node/bucket", "node/antientropy", "node/refill",
-		}},
+		},
+	},
 	{path: "node/bucket", job: "core: owns all cells; decides, counts, captures and joins rows", pure: true, imports: []string{
 		"access", "crdt", "ratelimit", "storage", "node/commit", "node/register", "node/quota", "node/policy", "node/refill", "node/rights",
 		"internal/glob",
@@ -104,10 +110,12 @@ var packages = []packageRule{
 	{path: "node/register", job: "core: stores registers, and calls the owner of each space", pure: true, stdlib: true, imports: []string{
 		"crdt", "storage", "node/commit", "node/quota",
 	}},
-	{path: "node/commit", job: "core: the state lock, the generations of flushes, and what a call waits for", pure: true, stdlib: true,
+	{
+		path: "node/commit", job: "core: the state lock, the generations of flushes, and what a call waits for", pure: true, stdlib: true,
 		imports: []string{
 			"crdt", "storage",
-		}},
+		},
+	},
 	{path: "node/quota", job: "finds the tenants whose use of a replica is bounded", pure: true, stdlib: true, imports: []string{
 		"access", "crdt",
 	}},
@@ -175,10 +183,12 @@ var packages = []packageRule{
 	},
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
 	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{"api/wire"}, stdlib: true},
-	{path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd",
+	{
+		path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd",
 		imports: []string{
 			"access", "api", "api/wire", "internal/jsonlex", "internal/textfile", "node/listener", "node/report", "ratelimit", "rating",
-		}},
+		},
+	},
 	{path: "sidecar/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
 		"access", "api", "api/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "node/connlimit", "node/listener",
 		"node/network", "node/report", "node/task",

@@ -59,7 +59,8 @@ func cluster() Dashboard {
 				{
 					Title: "Bytes between nodes", About: "Bytes pushed and pulled per second.", Kind: Series, Unit: "Bps", Stack: true,
 					Asks: []Ask{
-						{Expr: perSecond("clawd_push_bytes_total", ""), Legend: "pushed"}, {Expr: perSecond("clawd_pull_bytes_total", ""), Legend: "pulled"},
+						{Expr: perSecond("clawd_push_bytes_total", ""), Legend: "pushed"},
+						{Expr: perSecond("clawd_pull_bytes_total", ""), Legend: "pulled"},
 						{Expr: perSecond("clawd_snapshot_bytes_total", ""), Legend: "loaded by empty nodes"},
 					},
 				},
@@ -78,7 +79,8 @@ func cluster() Dashboard {
 						"Pulls repair all of them.", Kind: Series, Unit: "ops",
 					Asks: []Ask{
 						{Expr: perSecond("clawd_push_errors_total", ""), Legend: "errors"},
-						{Expr: perSecond("clawd_push_dropped_total", ""), Legend: "dropped"}, {Expr: perSecond("clawd_push_gaps_total", ""), Legend: "gaps"},
+						{Expr: perSecond("clawd_push_dropped_total", ""), Legend: "dropped"},
+						{Expr: perSecond("clawd_push_gaps_total", ""), Legend: "gaps"},
 					},
 				},
 				{

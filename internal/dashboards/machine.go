@@ -146,8 +146,10 @@ func machine() Dashboard {
 				{
 					Title: "Cache and memtables", About: "Block cache and memory tables.", Kind: Series, Unit: "bytes",
 					Asks: []Ask{
-						{Expr: "clawd_storage_cache_bytes{@}", Legend: "{{instance}} cache"}, {Expr: "clawd_storage_memtable_bytes{@}",
-							Legend: "{{instance}} tables"}, {Expr: "clawd_storage_wal_bytes{@}", Legend: "{{instance}} live logs"},
+						{Expr: "clawd_storage_cache_bytes{@}", Legend: "{{instance}} cache"}, {
+							Expr:   "clawd_storage_memtable_bytes{@}",
+							Legend: "{{instance}} tables",
+						}, {Expr: "clawd_storage_wal_bytes{@}", Legend: "{{instance}} live logs"},
 					},
 				},
 				{
@@ -158,8 +160,10 @@ func machine() Dashboard {
 					Title: "Slow operations and failures", About: "Stalls, file operations longer than 5 s, and failed background work, since the start.",
 					Kind: Series, Unit: "short",
 					Asks: []Ask{
-						{Expr: "sum (clawd_storage_write_stalls_total{@})", Legend: "stalls"}, {Expr: "sum (clawd_storage_slow_writes_total{@})",
-							Legend: "slow"}, {Expr: "sum (clawd_storage_background_errors_total{@})", Legend: "failed"},
+						{Expr: "sum (clawd_storage_write_stalls_total{@})", Legend: "stalls"}, {
+							Expr:   "sum (clawd_storage_slow_writes_total{@})",
+							Legend: "slow",
+						}, {Expr: "sum (clawd_storage_background_errors_total{@})", Legend: "failed"},
 					},
 				},
 				{

@@ -75,7 +75,8 @@ func overview() Dashboard {
 					Title: "Latency of decisions", About: "From the request headers to the end of the response, measured by the node.", Kind: Series,
 					Unit: "s",
 					Asks: []Ask{
-						{Expr: quantile("0.5", consumeLatency, ""), Legend: "p50"}, {Expr: quantile("0.9", consumeLatency, ""), Legend: "p90"},
+						{Expr: quantile("0.5", consumeLatency, ""), Legend: "p50"},
+						{Expr: quantile("0.9", consumeLatency, ""), Legend: "p90"},
 						{Expr: quantile("0.99", consumeLatency, ""), Legend: "p99"},
 					},
 				},

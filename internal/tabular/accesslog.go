@@ -22,8 +22,10 @@ type logFormat struct {
 }
 
 var logFormats = map[string]*logFormat{
-	Combined: {name: "access log of Apache or nginx", columns: strings.Fields("client user time request status bytes"),
-		arrange: arrangeCombined},
+	Combined: {
+		name: "access log of Apache or nginx", columns: strings.Fields("client user time request status bytes"),
+		arrange: arrangeCombined,
+	},
 	ALB: {name: "ALB access log", least: 13, columns: strings.Fields(`type time elb client target request_processing_time
 		target_processing_time
 		response_processing_time elb_status_code target_status_code received_bytes sent_bytes request user_agent ssl_cipher ssl_protocol
