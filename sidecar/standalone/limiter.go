@@ -261,6 +261,9 @@ func (l *limiter) Settle(h sidecar.Hold, used sidecar.Used) {
 }
 
 func (l *limiter) MayContinue(h *sidecar.Hold) error {
+	if err := l.stops.of(anyAgent, l.askForAnyStop); !errors.Is(err, errAskForEach) {
+		return err
+	}
 	return l.stops.of(h.Agent, func() error {
 		if !l.available() {
 			return nil
@@ -275,6 +278,23 @@ func (l *limiter) MayContinue(h *sidecar.Hold) error {
 		}
 		return nil
 	})
+}
+
+// askForAnyStop returns nil if no agent is stopped, which saves a question for each agent with an open call.
+func (l *limiter) askForAnyStop() error {
+	if !l.available() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), l.timeout)
+	defer cancel()
+	// A key with a scope does not see the stop of a wider pattern in the list.
+	if who, err := l.client.Keys.WhoAmI(ctx); err != nil || len(who.Agents) > 0 {
+		return errAskForEach
+	}
+	if list, err := l.client.Agents.Stops(ctx, client.ListOptions{Limit: 1}); err != nil || len(list.Stops) > 0 {
+		return errAskForEach
+	}
+	return nil
 }
 
 func (l *limiter) available() bool {

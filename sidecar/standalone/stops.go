@@ -1,12 +1,18 @@
 package standalone
 
 import (
+	"errors"
 	"sync"
 	"time"
 )
 
 // stopLife is how long the answer of a node about a stop applies to the open calls of an agent.
 const stopLife = time.Second
+
+// anyAgent, which is no valid name, stands for the question whether any agent is stopped. errAskForEach is the answer if one may be.
+const anyAgent = ""
+
+var errAskForEach = errors.New("an agent may be stopped")
 
 // stops remembers whether agents are stopped, so that parallel calls share one question. The zero value is empty.
 type stops struct {
@@ -30,7 +36,7 @@ func (s *stops) of(agent string, ask func() error) error {
 	if s.agents == nil || len(s.agents) >= maxAgents {
 		s.agents = make(map[string]stop)
 	}
-	s.agents[agent] = stop{asked: time.Now()}
+	s.agents[agent] = stop{time.Now(), last.err}
 	s.mu.Unlock()
 	err := ask()
 	s.mu.Lock()
