@@ -203,8 +203,9 @@ empty data directories.`,
 			if o.MaxAge < 0 {
 				return usagef("--max-age must not be negative: pass 0 for no limit")
 			}
-			if o.NewCluster && !cmd.Flags().Changed("max-age") {
-				o.MaxAge = 0 // no peer has data that the backup could contradict
+			// In a new cluster, no peer has data that the backup could contradict. Released versions restore a directory of any age.
+			if info, err := os.Stat(args[0]); !cmd.Flags().Changed("max-age") && (o.NewCluster || err == nil && info.IsDir()) {
+				o.MaxAge = 0
 			}
 			o.Source, c.dataDir = args[0], o.DataDir
 			return c.restore(cmd.Context(), o)
@@ -215,7 +216,8 @@ empty data directories.`,
 	f.BoolVar(&o.Replace, "replace", false,
 		"accept a data directory with a store, also while its node runs; the next start moves that store aside")
 	f.BoolVar(&o.NewCluster, "new-cluster", false, "begin a new cluster with the data, and forget the members of the old one")
-	f.DurationVar(&o.MaxAge, "max-age", backup.DefaultMaxAge, "refuse an older backup; 0 means no limit, the default with --new-cluster")
+	f.DurationVar(&o.MaxAge, "max-age", backup.DefaultMaxAge,
+		"refuse an older backup; 0 means no limit, the default for a directory or --new-cluster")
 	return cmd
 }
 
@@ -249,6 +251,9 @@ func (c *cli) restore(ctx context.Context, o node.RestoreOptions) (err error) {
 	next := ""
 	if r.Pending {
 		next = "; it replaces the store at the next start of the node"
+	}
+	if !o.NewCluster && time.Since(r.Created) > backup.DefaultMaxAge {
+		next += "; peers send only the consumption of the last day, so start with an empty data directory instead if another node runs"
 	}
 	age := durationText(time.Since(r.Created).Milliseconds())
 	return c.showResult(result, "restored  %s  from %s, %s old%s", o.DataDir, o.Source, age, next)
