@@ -14,7 +14,7 @@ type AgentView struct {
 	Total         crdt.Total // of all buckets and runs, for ever
 	// Buckets begins with the deciding one: that of the request's inline limit, else that of
 	// the last call if callers send their limits, else that of the policy.
-	Buckets    []BucketView
+	Buckets    []View
 	WouldAllow bool          // the tokens asked for
 	RetryAfter time.Duration // until they would be allowed
 
@@ -23,8 +23,8 @@ type AgentView struct {
 	Decision ratelimit.Decision
 }
 
-// BucketView is one bucket of an agent: that of its policy, or that of an inline limit.
-type BucketView struct {
+// View is one bucket of an agent: that of its policy, or that of an inline limit.
+type View struct {
 	Inline    bool
 	Policy    ratelimit.Policy
 	Source    string
@@ -97,7 +97,7 @@ func (v *AgentView) latest() (at int) {
 }
 
 // Own returns the bucket of the agent's policy.
-func (v *AgentView) Own() *BucketView {
+func (v *AgentView) Own() *View {
 	for i := range v.Buckets {
 		if !v.Buckets[i].Inline {
 			return &v.Buckets[i]
@@ -115,7 +115,7 @@ func (t *Table) bucketsOf(tenant, agent string) ([]string, error) {
 	}), err
 }
 
-func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (BucketView, error) {
+func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (View, error) {
 	name := appendCellKey(nil, crdt.KindBucket, key)
 	sh, hash := t.locate(name)
 	sh.mu.Lock()
@@ -125,16 +125,16 @@ func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (Bucke
 	if !resident {
 		var err error
 		if c, err = t.readLocked(sh, key, now); err != nil {
-			return BucketView{}, err
+			return View{}, err
 		}
 	}
 	t.bindIfDueLocked(sh, c, now)
 	view := t.view.Load()
 	k, err := crdt.ParseBucketKey(key)
 	if err != nil {
-		return BucketView{}, err
+		return View{}, err
 	}
-	b := BucketView{Inline: k.Inline != "", Policy: c.policy.Policy, Total: c.total(), Rows: t.rowViews(c, now)}
+	b := View{Inline: k.Inline != "", Policy: c.policy.Policy, Total: c.total(), Rows: t.rowViews(c, now)}
 	b.used = t.lastUse(c, resident, b.Rows, now)
 	if b.Source = ratelimit.SourceInline; !b.Inline {
 		_, b.Source = t.policies.Load().Table(k.Tenant).Lookup(k.Agent)

@@ -66,7 +66,7 @@ func agentOf(v *bucket.AgentView) wire.Agent {
 	return a
 }
 
-func bucketOf(b *bucket.BucketView) wire.Bucket {
+func bucketOf(b *bucket.View) wire.Bucket {
 	return wire.Bucket{
 		Policy: b.Policy, Source: b.Source,
 		Level: wholeDown(b.Level), Limit: b.Decision.Capacity / ratelimit.Token,

@@ -58,7 +58,7 @@ func (w *world) running() (list []*process) {
 	return list
 }
 
-func (w *world) bucketOf(p *process, q *ratelimit.Request) (b bucket.BucketView) {
+func (w *world) bucketOf(p *process, q *ratelimit.Request) (b bucket.View) {
 	v, err := p.rep.Explain(w.instant(p), q)
 	if w.must(err); err == nil {
 		b = *v.Own()
