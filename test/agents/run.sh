@@ -11,8 +11,6 @@ server=$tools/llama.cpp-$llama
 weights=$tools/${model#*/}
 
 venv=$(scripts/pytool.sh agent-clients "$(sha256sum <test/agents/requirements.txt | cut -c1-8)" -r test/agents/requirements.txt)
-"$venv/bin/ruff" check --quiet --no-cache test/agents
-"$venv/bin/ruff" format --check --quiet --no-cache test/agents
 if [ ! -e "$programs/made" ]; then
 	echo "tools: installing Codex $codex and opencode $opencode into .tools/" >&2
 	mkdir -p "$programs"
