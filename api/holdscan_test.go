@@ -18,6 +18,8 @@ func FuzzScanHold(f *testing.F) {
 	for _, s := range []string{
 		`{"tokens":5}`, `{ "tokens" : 5, "ttl_seconds":9 }`, `{"tokens":-0,"final":true}`, `{"final":null}`, `{}`, `null`, `{"Tokens":1}`, `{"tokens":1,"tokens":2}`, `{"tokens":1e3}`,
 		`{"amounts":{"money":"0.000000001"}}`, `{"amounts":{"money":"-1"}}`, `{"amounts":{"money":"1","money":"2"}}`, `{"amounts":{}}`, `{"amounts":{"money":"1e3"}}`,
+		`{"call":{"model":"m","provider":"p","input_tokens":5,"cache_write":true},"sidecar":true,"session":"s"}`, `{"call":{"free":false}}`,
+		`{"call":{"choices":1,"choices":2}}`, `{"call":{},"call":{}}`, `{"call":null}`, `{"provider":"p","answer_model":"m","free":true}`,
 		`{"usage":{"model":"m","input_tokens":5,"service_tier":"flex"}}`, `{"usage":{"agent":null}}`, `{"usage":{},"usage":{}}`, `{"usage":null}`,
 	} {
 		f.Add([]byte(s))

@@ -58,11 +58,49 @@ func readGrant(answer []byte, h *sidecar.Hold) bool {
 	}
 	var call *wire.HeldCall
 	_, rest, priced := bytes.Cut(rest, []byte(`,"call":`))
-	if priced != (h.Call != nil) || priced && json.Unmarshal(bytes.TrimSuffix(rest, []byte{'}'}), &call) != nil {
+	if priced {
+		call = readHeldCall(string(rest))
+	}
+	if (call == nil) != (h.Call == nil) {
 		return false
 	}
 	h.Grant(string(id), tokens, call)
 	return true
+}
+
+// readHeldCall reads the last member of a granted hold. It returns nil if that has another form than the usual one.
+func readHeldCall(text string) *wire.HeldCall {
+	var c wire.HeldCall
+	valid := !strings.Contains(text, `\`)
+	// member removes the name of the next member, and its value up to one of the ends.
+	member := func(name, ends string) (value string, found bool) {
+		rest, found := strings.CutPrefix(text, name)
+		end := strings.IndexAny(rest, ends)
+		if !found || end < 0 {
+			return "", false
+		}
+		text = rest[end:]
+		return rest[:end], true
+	}
+	number := func(name string) int64 {
+		digits, found := member(name, ",}")
+		if !found {
+			return 0
+		}
+		n, err := strconv.ParseInt(digits, 10, 64)
+		valid = valid && err == nil
+		return n
+	}
+	c.Model, _ = member(`{"model":"`, `"`)
+	amount, _ := member(`","money":"`, `"`)
+	money, err := rating.ParseMoney(amount)
+	c.Money, c.InputTokens, c.OutputTokens = money, number(`","input_tokens":`), number(`,"output_tokens":`)
+	text, c.Bounded = strings.CutPrefix(text, `,"bounded":true`)
+	text, c.Unpriced = strings.CutPrefix(text, `,"unpriced":true`)
+	if c.MaxOutputTokens = number(`,"max_output_tokens":`); !valid || err != nil || text != "}}" {
+		return nil
+	}
+	return &c
 }
 
 // body returns the JSON of s.request.

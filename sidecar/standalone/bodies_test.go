@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/sidecar"
 )
@@ -53,6 +54,25 @@ func TestTheStreamHasTheBytesOfTheRequestForAHold(t *testing.T) {
 		}
 		if want, err := json.Marshal(holdRequest(&h)); err != nil || string(holdBody(&h)) != string(want) {
 			t.Fatalf("got %s, want %s, %v", holdBody(&h), want, err)
+		}
+	})
+}
+
+func TestAGrantIsReadAsTheLibraryWould(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		number := rapid.Int64Range(0, 1e12)
+		call := wire.HeldCall{
+			Model: names.Draw(t, "model"), Money: wire.Money(number.Draw(t, "money")), InputTokens: number.Draw(t, "input"),
+			OutputTokens: number.Draw(t, "output"), Bounded: rapid.Bool().Draw(t, "bounded"), Unpriced: rapid.Bool().Draw(t, "unpriced"),
+			MaxOutputTokens: number.Draw(t, "maximum"),
+		}
+		granted := wire.HoldGranted{ID: "id", Decision: wire.Decision{Agent: names.Draw(t, "agent"), Tokens: 7}, Call: &call}
+		answer, err := json.Marshal(granted)
+		got := sidecar.Hold{Call: new(wire.ModelCall)}
+		want := got
+		want.Grant("id", 7, &call)
+		if read := readGrant(answer, &got); err != nil || read && got != want || !read && call.Model == "gpt-4o" {
+			t.Fatalf("%s became %+v, %v", answer, got, err)
 		}
 	})
 }
