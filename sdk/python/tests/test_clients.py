@@ -58,6 +58,12 @@ def used(client: OpenClawClient, key: str) -> int:
     return agent.consumed - agent.refunded
 
 
+def settled(clawd: ClawdProcess, client: OpenClawClient, key: str) -> int:
+    """The tokens that were used, as soon as the agent has no open hold."""
+    eventually(lambda: not httpx2.get(f"{clawd.url}/v1/agents/{key}/reservations", trust_env=False).json()["holds"])
+    return used(client, key)
+
+
 # --- every way to a whole answer or to a stream that is read to its end -----------------------------------------------
 
 
@@ -163,7 +169,7 @@ def leave(stream: Any) -> None:
 @pytest.mark.parametrize("says", ["text", "reasoning", "tool"])
 @pytest.mark.parametrize("interface", ["chat", "responses", "messages"])
 def test_a_stream_that_is_left_costs_its_prompt_and_what_came(
-    says: Any, interface: str, upstream: FakeUpstream, large: TokenBucket, key: str
+    says: Any, interface: str, clawd: ClawdProcess, upstream: FakeUpstream, large: TokenBucket, key: str
 ) -> None:
     upstream.reply = Reply(text=LONG.text, says=says, input_tokens=10_000)
     messages: Any = [{"role": "user", "content": PROMPT}]
@@ -181,26 +187,26 @@ def test_a_stream_that_is_left_costs_its_prompt_and_what_came(
                 leave(ai.chat.completions.create(model="m", max_tokens=4000, messages=messages, stream=True))
             else:
                 leave(ai.responses.create(model="m", max_output_tokens=4000, input=PROMPT, stream=True))
-    eventually(lambda: used(large.client, key) < 14_000)
-    assert 10_900 <= used(large.client, key) <= 11_300
+    assert 10_900 <= settled(clawd, large.client, key) <= 11_300
 
 
 def test_a_stream_whose_connection_breaks_costs_what_came(
-    upstream: FakeUpstream, plain: openai.OpenAI, large: TokenBucket, key: str
+    clawd: ClawdProcess, upstream: FakeUpstream, plain: openai.OpenAI, large: TokenBucket, key: str
 ) -> None:
     upstream.reply = Reply(text=LONG.text, says="tool", break_after=100)
     stream = wrap_openai(plain, large, agent=key).chat.completions.create(**ASK, stream=True, max_tokens=4000)
     with pytest.raises((openai.APIError, httpx2.TransportError)):
         read(stream)
-    eventually(lambda: used(large.client, key) < 4000)
-    assert used(large.client, key) >= 900
+    assert 900 <= settled(clawd, large.client, key) < 4000
 
 
-def test_a_stream_that_is_dropped_costs_what_came(plain: openai.OpenAI, large: TokenBucket, key: str) -> None:
+def test_a_stream_that_is_dropped_costs_what_came(
+    clawd: ClawdProcess, plain: openai.OpenAI, large: TokenBucket, key: str
+) -> None:
     stream = wrap_openai(plain, large, agent=key).chat.completions.create(**ASK, stream=True)
     next(stream)
     del stream
-    eventually(lambda: used(large.client, key) < 10)
+    assert settled(clawd, large.client, key) < 10
 
 
 # --- awaiting ---------------------------------------------------------------------------------------------------------

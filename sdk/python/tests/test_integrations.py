@@ -85,8 +85,9 @@ def test_openai(large: TokenBucket, upstream: FakeUpstream, key: str) -> None:
         assert used(large.client, key) == 28
         upstream.reply = Reply()
         asked = len(upstream.requests)
+        large.acquire(key, 971)  # one token is left
         with pytest.raises(RateLimitError):
-            ai.chat.completions.create(model="m", messages=MESSAGES, max_tokens=980)
+            ai.chat.completions.create(model="m", messages=MESSAGES)
         assert len(upstream.requests) == asked
 
 
