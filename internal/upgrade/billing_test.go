@@ -101,7 +101,10 @@ func sameStatements(t *testing.T, a, b *cluster.Node) string {
 			if err != nil || tenant.Total == 0 {
 				t.Fatalf("%+v, %v", tenant, err)
 			}
-			must(t, json.NewEncoder(&texts[i]).Encode([]any{agent, tenant}))
+			text, err := json.Marshal([]any{agent, tenant})
+			must(t, err)
+			// The releases do not mark an amount that lacks usage without a price. The amounts themselves must be equal.
+			fmt.Fprintln(&texts[i], strings.ReplaceAll(string(text), `,"incomplete":true`, ""))
 		}
 	}
 	if texts[0].String() != texts[1].String() {
