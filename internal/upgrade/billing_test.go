@@ -86,6 +86,14 @@ func billUsage(t *testing.T, n *cluster.Node) []client.UsageEvent {
 // statementsFrom is so early that statements read the keys of detail rows, too.
 var statementsFrom = time.Now().AddDate(0, 0, -390)
 
+// comparableJSON leaves out the mark of an amount that lacks usage without a price, because the releases do not set it.
+func comparableJSON(t *testing.T, values ...any) string {
+	t.Helper()
+	text, err := json.Marshal(values)
+	must(t, err)
+	return strings.ReplaceAll(string(text), `,"incomplete":true`, "")
+}
+
 // sameStatements returns all statements of two nodes, which must be equal once the nodes have the same data.
 func sameStatements(t *testing.T, a, b *cluster.Node) string {
 	t.Helper()
@@ -101,10 +109,7 @@ func sameStatements(t *testing.T, a, b *cluster.Node) string {
 			if err != nil || tenant.Total == 0 {
 				t.Fatalf("%+v, %v", tenant, err)
 			}
-			text, err := json.Marshal([]any{agent, tenant})
-			must(t, err)
-			// The releases do not mark an amount that lacks usage without a price. The amounts themselves must be equal.
-			fmt.Fprintln(&texts[i], strings.ReplaceAll(string(text), `,"incomplete":true`, ""))
+			fmt.Fprintln(&texts[i], comparableJSON(t, agent, tenant))
 		}
 	}
 	if texts[0].String() != texts[1].String() {

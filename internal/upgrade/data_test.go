@@ -4,7 +4,6 @@ package upgrade
 
 import (
 	"context"
-	"encoding/json"
 	"testing"
 	"time"
 
@@ -57,9 +56,7 @@ func TestDataOfTheLastReleaseOpensCompletely(t *testing.T) {
 		must(t, err)
 		closing, err := c.Usage.Closing(ctx)
 		must(t, err)
-		text, err := json.Marshal([]any{sessions.Items, stops, hold.State, hold.Tokens, closing.Days})
-		must(t, err)
-		return string(text)
+		return comparableJSON(t, sessions.Items, stops, hold.State, hold.Tokens, closing.Days)
 	}
 	want := sameStatements(t, upgraded, old) + state(c)
 	must(t, upgraded.Stop())
