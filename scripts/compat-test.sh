@@ -55,7 +55,7 @@ compare_typescript() {
 		TYPESCRIPT
 	done
 	echo '{"extends": "./tsconfig.build.json", "compilerOptions": {"rootDir": "."}, "include": ["*.check.ts"]}' >"$work/check.json"
-	(cd "$work" && node_modules/.bin/tsc -p check.json --noEmit --pretty false || true) | sed 's/^/typescript /'
+	{ "$sdk/node_modules/.bin/tsc" -p "$work/check.json" --noEmit --pretty false || echo "the check does not compile"; } | sed 's/^/typescript /'
 }
 
 compare_contract() {
