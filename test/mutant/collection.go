@@ -17,7 +17,7 @@ var collection = []Mutant{
 	{
 		Name:   "stampnow",
 		Why:    "a page is stamped with the time it leaves, though its rows are of an earlier one and some members miss others",
-		Edits:  []Edit{{"node/replication.(*State).IdlePage", "s.own.pushed, s.own.stable, true", "s.own.pushed, now.Wall, true"}, {"node/replication.(*State).sessionOf", "g.Close(upto, s.own.stable)", "g.Close(upto, now.Wall)"}},
+		Edits:  []Edit{{"node/replication.(*State).IdlePage", "s.own.pushed, s.own.stable, true", "s.own.pushed, now.Wall, true"}, {"node/replication.(*State).sessionOf", "g.Close(upto, s.own.stable)", "g.Close(upto, tx.Now.Wall)"}},
 		Breaks: []string{"I1", "I3", "I4"},
 	},
 	{

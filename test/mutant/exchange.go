@@ -29,7 +29,7 @@ var exchange = []Mutant{
 	{
 		Name:   "vvahead",
 		Why:    "an answer to a pull reads rows from the view on disk and says how far they reach from memory",
-		Edits:  []Edit{{"node/replication.(*State).AnswerPull", "v, listed := a.vectors[o.run.Origin]\n", "v, listed := a.vectors[o.run.Origin]\ns.merge.Lock()\nv.Seq = max(v.Seq, s.recv.Vector(o.run.Origin).Seq)\ns.merge.Unlock()\n"}},
+		Edits:  []Edit{{"node/replication.(*State).AnswerPull", "v, listed := a.vectors[o.run.Origin]\n", "v, listed := a.vectors[o.run.Origin]\nlater := s.node.Read()\nv.Seq = max(v.Seq, s.recv.Vector(o.run.Origin).Seq)\nlater.End()\n"}},
 		Breaks: []string{"I2", "I3"},
 	},
 	{

@@ -55,7 +55,7 @@ var folding = []Mutant{
 	{
 		Name:   "kmerge",
 		Why:    "the level is written down with own consumption only, not when a peer's is merged",
-		Edits:  []Edit{{"node/bucket.(*Table).captureLocked", "if c.present && !c.policy.CountsOnly {", "if c.present && !c.policy.CountsOnly && (c.hasOwn() && c.own.TS == k.rowTime || len(c.slots()) == 0) {"}},
+		Edits:  []Edit{{"node/bucket.(*Table).captureLocked", "if c.present && !c.policy.CountsOnly {", "if c.present && !c.policy.CountsOnly && (c.hasOwn() && c.own.TS == k.stamp.Time || len(c.slots()) == 0) {"}},
 		Breaks: []string{"I7", "I8"},
 	},
 	{

@@ -55,7 +55,7 @@ var registers = []Mutant{
 	{
 		Name:   "expiresalone",
 		Why:    "a node whose clock is ahead replaces values that are live on the others with tombstones",
-		Edits:  []Edit{{"node/replication.(*State).ExpiryTime", "clocks[(len(clocks)-1)/2]", "now.Wall"}},
+		Edits:  []Edit{{"node/replication.(*State).ExpiryTime", "clocks[(len(clocks)-1)/2]", "tx.Now.Wall"}},
 		Breaks: []string{"I6"},
 	},
 }
