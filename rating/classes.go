@@ -134,7 +134,7 @@ func suffixesOf(patterns map[string][]Price) (list []variant) {
 	return list
 }
 
-// reaches reports whether the variant applies to a call with so many input tokens.
+// reaches reports whether a call's input tokens exceed the threshold of the variant, if it has one.
 func (v *variant) reaches(input uint64) bool { return v.above == 0 || input > v.above }
 
 // Part is a part of an event with a price of its own.

@@ -50,7 +50,7 @@ func (c *call) watch() {
 // reasoning, and the rest of an answer that the provider finishes anyway. Only the answer names a response in the background.
 func (c *call) needsAnswer() bool { return c.meter.bounded && !c.to.free || c.meter.expects.background }
 
-// awaitUsage ends a call whose program has left, once its usage is no longer worth waiting for.
+// awaitUsage ends a call after its client has disconnected. It may first wait for the provider to report the usage.
 func (c *call) awaitUsage() {
 	defer c.interrupt(nil)
 	wait := usageTime

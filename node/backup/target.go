@@ -134,7 +134,7 @@ func (t *Target) Put(ctx context.Context, name string, write func(io.Writer) err
 // partSuffix marks a file that is being written.
 const partSuffix = ".part"
 
-// removeAbandoned deletes the incomplete archives of processes that were killed. A failure is harmless: they are no backups.
+// removeAbandoned deletes the incomplete archives of processes that were killed. A failure is harmless: nothing restores them.
 func (t *Target) removeAbandoned() {
 	_ = listDir(t.location, func(name string, _ int64) {
 		if !strings.Contains(name, extension+".") || !strings.HasSuffix(name, partSuffix) {

@@ -38,7 +38,7 @@ type Bootstrap struct {
 	failures report.LogLimiter // about peers whose state cannot be loaded
 }
 
-// ErrNoStore reports that there is no store left into which a state could be loaded.
+// ErrNoStore reports that the node has no usable store, so it cannot load a peer's state.
 var ErrNoStore = errors.New("the store cannot be used")
 
 // Run loads the state, and returns when the node may serve. Until then there is no replica, and requests get 503.

@@ -77,7 +77,7 @@ func (b *buffer) stage(next *write, run crdt.Origin) {
 // errNoRoom bounds the registers that wait for a flush while the disk hangs.
 var errNoRoom = fmt.Errorf("%w: nothing can be stored", commit.ErrBacklog)
 
-// RoomToWrite returns an error if so many registers wait for the disk that callers may add none.
+// RoomToWrite returns an error if the buffer of registers that wait for the disk is full.
 func (s *Store) RoomToWrite() error { return s.room(s.opts.WaitingBytes) }
 
 // RoomToMerge is RoomToWrite for the registers of a peer. Its bound is twice as high, since other nodes have answered for these
