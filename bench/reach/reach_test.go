@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/openclaw/clawd/replay"
+	"github.com/openclaw/clawd/test/process"
 )
 
 // No row is met if all figures are too high. With zeros, only the rows without a lower bound are met.
@@ -66,7 +67,7 @@ case "$*" in
 *) echo 'refused downstream       5.92 %   0.00 %' ;;
 esac
 `
-	if err := os.WriteFile(clawd, []byte(program), 0o700); err != nil {
+	if err := process.WriteFile(clawd, []byte(program), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	p := &player{clawd: clawd, known: map[string]replay.Result{}}

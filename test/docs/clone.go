@@ -2,11 +2,12 @@ package docs
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/openclaw/clawd/test/process"
 )
 
 // clone copies the current contents of the tracked and untracked files in root, so that a page can be tested before it
@@ -24,7 +25,7 @@ func clone(root, to string) error {
 	return nil
 }
 
-func copyFile(from, to string) (err error) {
+func copyFile(from, to string) error {
 	info, err := os.Stat(from)
 	if os.IsNotExist(err) {
 		return nil // deleted, not yet committed
@@ -32,21 +33,12 @@ func copyFile(from, to string) (err error) {
 	if err != nil {
 		return err
 	}
+	content, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close() //nolint:errcheck // opened for reading
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_WRONLY|os.O_EXCL, info.Mode().Perm())
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, in)
-	if closeErr := out.Close(); err == nil {
-		err = closeErr
-	}
-	return err
+	return process.WriteFile(to, content, info.Mode().Perm())
 }

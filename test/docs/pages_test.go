@@ -50,8 +50,8 @@ func TestEveryCurlExampleIsRun(t *testing.T) {
 	}
 }
 
-// TestPagesDoWhatTheyShow types every page. Each page has its own copy of the repository and its own ports, so pages run in
-// parallel. The README has to build clawd by itself, as its reader does; the other pages find bin/clawd built.
+// TestPagesDoWhatTheyShow types every page. Each page has its own directory and its own ports, so pages run in
+// parallel. The README has to install clawd by itself, as its reader does; the other pages find it installed.
 func TestPagesDoWhatTheyShow(t *testing.T) {
 	var typed int
 	for _, name := range pages(t) {
@@ -74,21 +74,25 @@ func TestPagesDoWhatTheyShow(t *testing.T) {
 }
 
 func typePage(t *testing.T, name string, all []step) {
-	dir := t.TempDir()
-	if err := clone(root, dir); err != nil {
-		t.Fatal(err)
-	}
-	if name != "README.md" {
+	s := newSession(t, t.TempDir())
+	if name == "README.md" {
+		if err := clone(root, s.dir); err != nil {
+			t.Fatal(err)
+		}
+	} else {
 		bin, err := cluster.Binary()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := copyFile(bin, filepath.Join(dir, "bin", "clawd")); err != nil {
+		if err := os.Symlink(bin, filepath.Join(s.bin, "clawd")); err != nil {
 			t.Fatal(err)
 		}
-		all = slices.DeleteFunc(all, func(s step) bool { return s.command == "make build" })
+		if err := os.Symlink(s.bin, filepath.Join(s.dir, "bin")); err != nil { // TRANSITION
+			t.Fatal(err)
+		}
+		all = slices.DeleteFunc(all, func(s step) bool { return s.command == "make build" }) // TRANSITION
 	}
-	if err := newSession(t, dir).run(t.Context(), all); err != nil {
+	if err := s.run(t.Context(), all); err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +24,8 @@ const (
 
 // session types the commands of one page.
 type session struct {
-	dir   string // where the commands run: a copy of the repository
+	dir   string // where the commands run
+	bin   string // is first on the PATH, and receives what make install builds
 	logs  string // where the nodes write
 	ports *ports
 	nodes []*process.Process
@@ -80,7 +82,7 @@ func (s *session) step(ctx context.Context, st step) error {
 
 // startsNode reports whether a command is a server that does not return.
 func startsNode(command string) bool {
-	return strings.HasPrefix(command, "bin/clawd serve") || strings.HasPrefix(command, "make run")
+	return strings.HasPrefix(strings.TrimPrefix(command, "bin/"), "clawd serve") || strings.HasPrefix(command, "make run")
 }
 
 var changes = regexp.MustCompile(` (-X|-d|-T|-F|--json|--data[a-z-]*|--request|--upload-file)\b`)
@@ -90,8 +92,8 @@ func onlyReads(command string) bool {
 	if strings.HasPrefix(command, "curl ") {
 		return !changes.MatchString(command)
 	}
-	for _, verb := range []string{"status", "members", "peek", "kv get", "kv list", "policy get", "policy list"} {
-		if strings.HasPrefix(command, "bin/clawd "+verb) {
+	for _, verb := range []string{"status", "members", "peek", "kv get", "kv list", "policy get", "policy list", "budget list"} {
+		if strings.HasPrefix(strings.TrimPrefix(command, "bin/"), "clawd "+verb) {
 			return true
 		}
 	}
@@ -116,7 +118,7 @@ func (s *session) start(ctx context.Context, command string) error {
 	p, err := process.Start(process.Command{
 		Argv: []string{"bash", "-c", "exec " + strings.TrimSuffix(strings.TrimSpace(command), "&")},
 		Dir:  s.dir,
-		Env:  env,
+		Env:  append(env, s.env()...),
 		Log:  filepath.Join(s.logs, fmt.Sprintf("node-%d.log", len(s.nodes))),
 	})
 	if err != nil {
@@ -126,6 +128,11 @@ func (s *session) start(ctx context.Context, command string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
 	return p.WaitReady(ctx, "http://"+public)
+}
+
+// env makes the commands use the binary and the state directory of this session, not those of the person who runs the test.
+func (s *session) env() []string {
+	return []string{"PATH=" + s.bin + string(os.PathListSeparator) + os.Getenv("PATH"), "GOBIN=" + s.bin, "XDG_STATE_HOME=" + s.logs}
 }
 
 // defaults are the settings of a node that has no flags for them: the default
@@ -152,7 +159,7 @@ func (s *session) try(ctx context.Context, command string, want []string) error 
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-c", command)
 	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), "CLAWD_ADDR=http://"+public)
+	cmd.Env = slices.Concat(os.Environ(), s.env(), []string{"CLAWD_ADDR=http://" + public})
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	err = cmd.Run()

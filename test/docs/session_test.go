@@ -7,7 +7,7 @@ import (
 
 func newSession(t *testing.T, dir string) *session {
 	t.Helper()
-	s := &session{dir: dir, logs: t.TempDir(), ports: newPorts()}
+	s := &session{dir: dir, bin: t.TempDir(), logs: t.TempDir(), ports: newPorts()}
 	t.Cleanup(func() {
 		if err := s.stop(); err != nil {
 			t.Error(err)
@@ -44,7 +44,7 @@ func TestASessionFailsWhereThePageIsWrong(t *testing.T) {
 	}{
 		{"other output", step{command: "echo a", want: []string{"b"}}, "the page shows"},
 		{"a command that fails", step{command: "echo why; false"}, "why"},
-		{"a node that does not start", step{command: "bin/clawd serve"}, "ended before it was ready"},
+		{"a node that does not start", step{command: "clawd serve --no-such-flag"}, "ended before it was ready"},
 	} {
 		err := s.run(t.Context(), []step{row.step})
 		if err == nil || !strings.Contains(err.Error(), row.says) {
@@ -63,9 +63,9 @@ func TestOnlyReadingCommandsAreRepeated(t *testing.T) {
 		"curl -s -X DELETE localhost:8080/v1/kv/a":        false,
 		"curl -s -T file localhost:8080/v1/kv/a":          false,
 		"curl -s --data-binary @f localhost:8080/v1/kv/a": false,
-		"bin/clawd peek a":                                true,
-		"bin/clawd consume a":                             false,
-		"echo a":                                          false,
+		"clawd peek a":    true,
+		"clawd consume a": false,
+		"echo a":          false,
 	} {
 		if got := onlyReads(command); got != want {
 			t.Errorf("%s: %v, want %v", command, got, want)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/test/cluster"
+	"github.com/openclaw/clawd/test/process"
 )
 
 // Control groups cannot be created everywhere. The node therefore gets a mount namespace with the files of one, and the test
@@ -30,7 +31,7 @@ mount -t tmpfs none /sys/fs/cgroup
 mkdir /sys/fs/cgroup/memory
 echo %d | tee /sys/fs/cgroup/memory.max >/sys/fs/cgroup/memory/memory.limit_in_bytes
 exec %q "$@"`, limit, bin)
-	must(t, os.WriteFile(wrapper, []byte("#!/bin/sh\nexec unshare --mount --propagation private sh -c '"+script+"' sh \"$@\"\n"), 0o700))
+	must(t, process.WriteFile(wrapper, []byte("#!/bin/sh\nexec unshare --mount --propagation private sh -c '"+script+"' sh \"$@\"\n"), 0o700))
 	n := add(t, newCluster(t), "a")
 	n.SetBinary(wrapper)
 	must(t, n.Start(within(t, patience)))

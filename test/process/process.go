@@ -157,3 +157,11 @@ func (p *Process) Log() string {
 	}
 	return string(said)
 }
+
+// WriteFile is os.WriteFile for a file that the test executes afterwards. A child process that another goroutine starts during
+// the write would inherit the descriptor for a moment, and the kernel would then refuse to execute the file ("text file busy").
+func WriteFile(path string, content []byte, mode os.FileMode) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, content, mode)
+}

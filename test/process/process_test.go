@@ -5,10 +5,12 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -128,4 +130,24 @@ func TestACommandThatDoesNotExistIsAnError(t *testing.T) {
 	if _, err := Start(Command{Argv: []string{"/does/not/exist"}, Log: filepath.Join(t.TempDir(), "log")}); err == nil {
 		t.Fatal("started nothing")
 	}
+}
+
+func TestAWrittenProgramRunsWhileOtherProgramsStart(t *testing.T) {
+	dir := t.TempDir()
+	program := []byte("#!/bin/sh\nexit 0\n" + strings.Repeat("#", 1<<20)) // large, so that the write takes a moment
+	var wg sync.WaitGroup
+	for writer := range 8 {
+		wg.Go(func() {
+			for i := range 20 {
+				path := filepath.Join(dir, strconv.Itoa(writer*100+i))
+				if err := WriteFile(path, program, 0o700); err != nil {
+					t.Error(err)
+				}
+				if err := exec.CommandContext(t.Context(), path).Run(); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/openclaw/clawd/test/process"
 )
 
 const scripts = "../../modules/user-data/files"
@@ -79,7 +81,7 @@ func (h *host) read(name string) string {
 func (h *host) fake(name, body string) {
 	h.t.Helper()
 	text := "#!/usr/bin/env bash\necho \"" + name + " $*\" >>\"$CALLS\"\n" + body + "\n"
-	if err := os.WriteFile(h.path("bin/"+name), []byte(text), 0o755); err != nil {
+	if err := process.WriteFile(h.path("bin/"+name), []byte(text), 0o755); err != nil {
 		h.t.Fatal(err)
 	}
 }
