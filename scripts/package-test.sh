@@ -31,7 +31,7 @@ scripts/verify-units.sh deploy/systemd/clawd.service
 systemd-analyze security --offline=true --threshold=20 deploy/systemd/clawd.service | tail -n 1
 ok
 
-# A clone without tags is 0.0.0~dev, so the previous version is below that. previous.sh names the remedy when the clone lacks its commit.
+# Without tags, the previous version has no name, so it gets one below all others. previous.sh names the remedy when the clone lacks its commit.
 binary=$(scripts/previous.sh)
 before=$(scripts/previous.sh --name)
 case $before in v*) ;; *) before=v0.0.0-before ;; esac
@@ -57,7 +57,7 @@ while read -r older newer; do
 	[ "$(rpm --eval "%{lua: print(rpm.vercmp('$older', '$newer'))}")" = -1 ]
 	ok
 done <<'VERSIONS'
-0.0.0~dev 0.1.0
+0.1.0 0.1.0+dev
 0.1.0~rc.1 0.1.0
 0.1.0 0.1.0+5.gabc1234
 0.1.0+5.gabc1234 0.1.0+12.g0123456

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 nfpm=$1 version=$2 ldflags=$3
 case $version in
 *.dirty) echo "release: $version: commit first; a release is what a commit says" >&2 && exit 1 ;;
-*+* | v0.0.0-dev) echo "release: $version is no tag: this is a rehearsal" >&2 ;;
+*+*) echo "release: $version is no tag: this is a rehearsal" >&2 ;;
 esac
 
 all() { # NFPM VERSION LDFLAGS: everything, into dist/ of this directory

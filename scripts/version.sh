@@ -3,11 +3,15 @@
 #   v1.2.0                   the tag itself
 #   v1.2.0+5.gabc1234        five commits later; packages sort it after 1.2.0, where v1.2.0-5-gabc1234 would be a version before it
 #   v1.2.0+0.gabc1234.dirty  with changes that are not committed
-#   v0.0.0-dev               a clone without tags
+#   v1.2.0+dev               a clone without tags: the last release of the changelog, with what came since
 set -euo pipefail
 
 cd "${1:-$(dirname "$0")/..}"
-described=$(git describe --tags --long --dirty --match 'v[0-9]*' 2>/dev/null) || { echo v0.0.0-dev && exit 0; }
+described=$(git describe --tags --long --dirty --match 'v[0-9]*' 2>/dev/null) || {
+	released=$(sed -n 's/^## \[\([0-9][^]]*\)\].*/\1/p' CHANGELOG.md | sed -n 1p)
+	echo "v${released:?CHANGELOG.md names no release}+dev"
+	exit 0
+}
 dirty=
 case $described in *-dirty) dirty=.dirty described=${described%-dirty} ;; esac
 commit=${described##*-} rest=${described%-*}

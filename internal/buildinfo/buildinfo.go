@@ -14,12 +14,12 @@ var (
 	commit  string
 )
 
-// unreleased is the version of a build that nobody gave one.
-const unreleased = "dev"
+// unreleased is the version of a build that nobody gave one: the last release of the changelog, with what came since.
+const unreleased = "v0.2.0+dev"
 
 // Info describes a build. Its JSON form is what `clawd version -o json` prints.
 type Info struct {
-	Version  string `json:"version"`            // of the release or the module, "dev" for neither
+	Version  string `json:"version"`            // of the release or the module; ends in "+dev" for neither
 	Commit   string `json:"commit,omitempty"`   // empty when built outside of a checkout
 	Time     string `json:"time,omitempty"`     // of the commit, RFC 3339
 	Modified bool   `json:"modified,omitempty"` // the checkout differed from the commit
@@ -38,7 +38,7 @@ func describe(version, commit string, recorded *debug.BuildInfo) Info {
 	info := Info{Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	module := ""
 	if recorded != nil {
-		if v := recorded.Main.Version; v != "(devel)" {
+		if v := recorded.Main.Version; v != "(devel)" && !strings.HasPrefix(v, "v0.0.0-") { // Go found no tag
 			module = v
 		}
 		for _, s := range recorded.Settings {

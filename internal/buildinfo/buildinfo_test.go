@@ -1,7 +1,9 @@
 package buildinfo
 
 import (
+	"os"
 	"os/exec"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -25,12 +27,13 @@ func TestDescribe(t *testing.T) {
 		want            Info
 		line            string // before Go and platform are filled in
 	}{
-		{"no modules", "", "", nil, Info{Version: "dev"}, "dev (GO, OS)"},
+		{"no modules", "", "", nil, Info{Version: unreleased}, unreleased + " (GO, OS)"},
 		{
 			"from a checkout", "", "", checkout,
-			Info{Version: "dev", Commit: revision, Time: "2026-01-02T03:04:05Z", Modified: true},
-			"dev (GO, OS, commit 0123456789ab, modified)",
+			Info{Version: unreleased, Commit: revision, Time: "2026-01-02T03:04:05Z", Modified: true},
+			unreleased + " (GO, OS, commit 0123456789ab, modified)",
 		},
+		{"from a clone without tags", "", "", recorded("v0.0.0-20260102030405-0123456789ab"), Info{Version: unreleased}, unreleased + " (GO, OS)"},
 		{"as a module", "", "", recorded("v1.2.3"), Info{Version: "v1.2.3"}, "v1.2.3 (GO, OS)"},
 		{
 			"released", "v2.0.0", "abc", recorded("v1.2.3", "vcs.revision", revision),
@@ -65,5 +68,16 @@ func TestLinkerFlagsReachTheVariables(t *testing.T) {
 	out, err := exec.Command("go", "run", "-ldflags", flags, "./testdata/print").CombinedOutput()
 	if err != nil || string(out) != "v9.9.9 feed\n" {
 		t.Errorf("got %q, %v", out, err)
+	}
+}
+
+func TestABuildWithoutAVersionNamesTheLastReleaseOfTheChangelog(t *testing.T) {
+	changelog, err := os.ReadFile("../../CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	last := regexp.MustCompile(`(?m)^## \[([0-9][^]]*)\]`).FindSubmatch(changelog)
+	if want := "v" + string(last[1]) + "+dev"; unreleased != want {
+		t.Errorf("the constant unreleased is %s, want %s", unreleased, want)
 	}
 }

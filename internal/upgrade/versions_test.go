@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/openclaw/clawd/test/process"
 )
 
 // repository is a separate clone with the scripts that determine this version and the previous one.
@@ -35,7 +37,7 @@ func (r repository) write(path, text string, mode os.FileMode) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		r.t.Fatal(err)
 	}
-	if err := os.WriteFile(path, []byte(text), mode); err != nil {
+	if err := process.WriteFile(path, []byte(text), mode); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -120,8 +122,9 @@ func TestACloneWithoutTheVersionBeforeSaysSo(t *testing.T) {
 
 func TestTheVersionOfACheckout(t *testing.T) {
 	r := newRepository(t)
+	r.write("CHANGELOG.md", "## [Unreleased]\n\n## [0.9.0] - 2026-02-01\n\n## [0.8.0] - 2026-01-01\n", 0o600)
 	first := r.commit("first")
-	r.says("version.sh", 0, "v0.0.0-dev")
+	r.says("version.sh", 0, "v0.9.0+dev")
 	r.git("tag", "v1.0.0-rc.1")
 	r.says("version.sh", 0, "v1.0.0-rc.1")
 	r.write("file", "changed", 0o600)
