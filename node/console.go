@@ -16,7 +16,7 @@ func withConsole(h http.Handler) http.Handler {
 		switch path := r.URL.Path; {
 		case strings.HasPrefix(path, "/ui/"):
 			page.ServeHTTP(w, r)
-		case path == "/ui", path == "/" && wantsPage(r):
+		case path == "/ui", path == "/" && r.Method == http.MethodGet:
 			http.Redirect(w, r, "/ui/", http.StatusFound)
 		case path == "/docs", path == "/docs/":
 			http.Redirect(w, r, "/ui/docs", http.StatusFound)
@@ -24,9 +24,4 @@ func withConsole(h http.Handler) http.Handler {
 			h.ServeHTTP(w, r)
 		}
 	})
-}
-
-// wantsPage reports whether a browser has sent the request. Other clients get a 404 for the same path.
-func wantsPage(r *http.Request) bool {
-	return r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html")
 }

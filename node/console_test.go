@@ -34,7 +34,7 @@ func TestTheConsoleIsBesideTheAPI(t *testing.T) {
 		{with, "/ui/", "", 200, "text/html"},
 		{with, "/ui", "", 200, "text/html"},
 		{with, "/", "text/html,*/*", 200, "text/html"},
-		{with, "/", "application/json", 404, "application/problem+json"},
+		{with, "/", "*/*", 200, "text/html"},
 		{with, "/v1/cluster", "", 200, "application/json"},
 		{without, "/ui/", "text/html", 404, "application/problem+json"},
 		{without, "/", "text/html", 404, "application/problem+json"},

@@ -314,7 +314,8 @@ func (m *Membership) Join(addrs []string) (int, error) {
 type noAnswerError struct{ detail string }
 
 func (e noAnswerError) Error() string {
-	return "no node with the name and the gossip key of this cluster answered: " + e.detail
+	return "no node with the name and the gossip key of this cluster answered: " + e.detail +
+		"; check that the address has the gossip port, by default 7946, and not the port of the API"
 }
 func (noAnswerError) Unwrap() error { return errkind.Unprocessable }
 
