@@ -5,27 +5,59 @@ import (
 	"strings"
 )
 
-// headlines lists the goals that the README reports, with its wording.
-var headlines = []struct{ goal, says string }{
-	{"CPU of a consume call ÷ gorilla/mux no-op", "A decision over HTTP takes **%s** of the processor time in which a gorilla/mux server answers without deciding anything."},
-	{"decisions a second over HTTP in batches of 1000, million", "In batches, **%s million** decisions a second on two cores."},
-	{"visible on the peers at 10,000 updated agents/s, p99 ms", "The other nodes know of a decision within **%s ms** (p99)."},
-	{"resident memory with 1,000,000 agents, MB", "A million agents take **%s MB** of memory."},
-	{"restart with 1,000,000 agents, s", "A node with a million agents is back after **%s s**."},
+// figure names a cell in the table of a part or, without a column, the result of one of its goals.
+type figure struct{ part, row, column string }
+
+// headlines lists the sentences of the README, with the figures that they contain.
+var headlines = []struct {
+	says    string
+	figures []figure
+}{
+	{
+		"A decision over HTTP takes **%s µs** of processor time. A service that keeps its buckets in Redis takes %s µs.",
+		[]figure{{"consume", "clawd", "CPU µs/request"}, {"consume", "net/http + Redis with Lua", "CPU µs/request"}},
+	},
+	{
+		"For Envoy, a node makes **%s** decisions a second. Envoy's own service with Redis makes %s.",
+		[]figure{{"envoy", "clawd", "decisions/s"}, {"envoy", "envoyproxy/ratelimit + Redis", "decisions/s"}},
+	},
+	{"In batches, a node makes **%s** decisions a second.", []figure{{"batch", "`POST /v1/consume`", "decisions/s"}}},
+	{
+		"The other nodes know of a decision within **%s ms** (p99).",
+		[]figure{{part: "sync", row: "visible on the peers at 10,000 updated agents/s, p99 ms"}},
+	},
+	{
+		"A million agents take **%s MB** of memory, and their node restarts in %s s.",
+		[]figure{{part: "agents", row: "resident memory with 1,000,000 agents, MB"}, {part: "agents", row: "restart with 1,000,000 agents, s"}},
+	},
 }
 
-// headlinesOf formats the headlines that were measured.
-func headlinesOf(known map[string]section) string {
-	got := map[string]string{}
-	for _, s := range known {
-		for _, g := range s.Goals {
-			got[g.What] = g.Got
+// in returns the figure, or "" if it was not measured.
+func (f figure) in(known map[string]section) string {
+	s := known[f.part]
+	if f.column != "" {
+		return s.cell(f.row, f.column)
+	}
+	for _, g := range s.Goals {
+		if g.What == f.row {
+			return g.Got
 		}
 	}
+	return ""
+}
+
+// headlinesOf formats the headlines whose figures were measured.
+func headlinesOf(known map[string]section) string {
 	var b strings.Builder
 	for _, h := range headlines {
-		if got[h.goal] != "" {
-			fmt.Fprintf(&b, "- "+h.says+"\n", got[h.goal])
+		var values []any
+		for _, f := range h.figures {
+			if value := f.in(known); value != "" {
+				values = append(values, value)
+			}
+		}
+		if len(values) == len(h.figures) {
+			fmt.Fprintf(&b, "- "+h.says+"\n", values...)
 		}
 	}
 	return b.String()

@@ -41,13 +41,13 @@ var parts = []part{
 	{name: "check", about: "the check endpoint beside a service with Redis", run: checkEndpoint},
 	{name: "envoy", about: "the rate limit service beside the envoyproxy/ratelimit that -ratelimit names", run: envoyService},
 	{name: "redis", about: "CL.THROTTLE for clients of Redis beside a script in Redis", run: redisClients},
-	{name: "sidecar", about: "calls of a model through the sidecar beside a plain reverse proxy", run: sidecarCost, page: "docs/guide/sidecar.md"},
+	{name: "sidecar", about: "calls of a model through the sidecar beside a plain reverse proxy", run: sidecarCost},
 	{name: "openloop", about: "latency at a constant rate, with three nodes syncing", run: openLoop},
 	{name: "usage", about: "usage events rated at a constant rate, alone and in batches", run: usageEvents},
 	{name: "crash", about: "what a kill -9 under load forgets", run: crash},
 	{name: "agents", about: "a million agents: memory, speed, restart", run: agents},
 	{name: "sync", about: "bytes, CPU and delay of replication", run: syncCost},
-	{name: "capacity", about: "servers with the resources of a t3.medium (root, cgroup v1)", run: capacity, apart: true, page: "docs/operate/cost.md"},
+	{name: "capacity", about: "servers with the resources of a t3.medium (root, cgroup v1)", run: capacity, apart: true, page: "docs/internals/performance.md"},
 	{name: "neighbour", about: "a tenant at fifty times its quota beside a quiet one", run: neighbour, apart: true, page: "docs/internals/security-tests.md"},
 	{name: "versions", about: "each kind of call beside the binary that -before names", run: versions, apart: true, printed: true},
 	{name: "soak", about: "steady load for long: what grows", run: soak, apart: true},
@@ -123,7 +123,7 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) (done []s
 		}
 		s.Name, s.Machine, s.Took = p.name, machine, time.Since(began).Round(time.Second).String()
 		done = append(done, s)
-		fmt.Fprintf(stdout, "## %s\n\n%s\n", p.name, s.markdown())
+		fmt.Fprintf(stdout, "## %s\n\n%s\n\n%s", p.name, s.markdown(), goalTable(s.Goals))
 		if slices.Contains(o.only, p.name) {
 			failed = errors.Join(failed, s.missed())
 		}
@@ -179,8 +179,10 @@ func (o options) validate(names, rest []string) error {
 		}
 	}
 	switch {
-	case slices.Contains(o.only, "versions") && (o.before == "" || o.write):
-		return errors.New("-only versions compares with the binary of -before, and writes no page")
+	case slices.Contains(o.only, "versions") && o.before == "":
+		return errors.New("-only versions compares with the binary of -before: name it")
+	case o.before != "" && o.write:
+		return errors.New("the page has only the figures of the current binary: omit -before or -write")
 	case len(rest) > 0:
 		return fmt.Errorf("unexpected argument %q", rest[0])
 	case o.rounds < 1, o.agents < 1000, o.many < 1000, o.connections < 1:

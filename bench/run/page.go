@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/openclaw/clawd/internal/marked"
 )
@@ -70,32 +69,21 @@ func writeResults(file string, known map[string]section) error {
 	return os.WriteFile(file, append(text, '\n'), 0o644)
 }
 
-// writePage rewrites the sections that have no page of their own, and the list of missed goals.
+// writePage rewrites the sections that have no page of their own.
 func writePage(page string, known map[string]section) error {
 	old, err := os.ReadFile(page)
 	if err != nil {
 		return err
 	}
 	text := string(old)
-	goals, missed := 0, ""
 	for _, p := range parts {
 		s, ok := known[p.name]
 		if !ok || p.page != "" {
 			continue
 		}
-		goals += len(s.Goals)
-		for _, g := range s.Goals {
-			if !g.Met {
-				missed += "- " + g.What + "\n"
-			}
-		}
 		if text, err = marked.Replace(text, "bench:"+p.name, s.markdown()+"\n"); err != nil {
 			return fmt.Errorf("%s: %w", page, err)
 		}
-	}
-	summary := fmt.Sprintf("%d of %d goals are met. Missed:\n\n%s", goals-strings.Count(missed, "\n"), goals, missed)
-	if text, err = marked.Replace(text, "bench:goals", summary); err != nil {
-		return fmt.Errorf("%s: %w", page, err)
 	}
 	return os.WriteFile(page, []byte(text), 0o644)
 }

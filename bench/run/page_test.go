@@ -12,7 +12,7 @@ import (
 
 // emptyPage has the markers of all parts.
 func emptyPage() string {
-	page := "# Title\n\n<!-- bench:goals:begin -->\nold\n<!-- bench:goals:end -->\n\nkept\n"
+	page := "# Title\n\nkept\n"
 	for _, p := range parts {
 		page += "\n<!-- bench:" + p.name + ":begin -->\nold " + p.name + "\n<!-- bench:" + p.name + ":end -->\n"
 	}
@@ -28,7 +28,9 @@ func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	if err := os.WriteFile(o.readme, []byte("# Us\n<!-- bench:headlines:begin -->\nold\n<!-- bench:headlines:end -->\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	first := section{Name: "batch", Setup: "how", Goals: []goal{atLeast("speed", 2, 1, "%.1f"), atLeast(headlines[1].goal, 2.5, 1, "%.2f")}}
+	first := section{Name: "batch", Setup: "how", Goals: []goal{atLeast("speed", 2, 1, "%.1f")}}
+	first.head("call", "decisions/s")
+	first.row("`POST /v1/consume`", "2.50 M")
 	first.draw("batch.svg", "a plot", "<svg/>")
 	second := section{Name: "crash", Setup: "when", Goals: []goal{atMost("loss", 2, 1, "%.1f")}}
 	for _, s := range []section{first, second} { // as two runs; the second keeps the results of the first
@@ -42,7 +44,7 @@ func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	}
 	page := string(text)
 	for _, want := range []string{
-		"# Title", "kept", "old consume", "2 of 3 goals are met. Missed:\n\n- loss\n", "| speed | ≥ 1.0 | 2.0 | met |", "| loss | ≤ 1.0 | 2.0 | **missed** |",
+		"# Title", "kept", "old consume", "| 2.50 M |",
 		"![a plot](../plots/batch.svg)", "-only crash",
 	} {
 		if !strings.Contains(page, want) {
@@ -52,7 +54,10 @@ func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	if strings.Contains(page, "old batch") || strings.Contains(page, "old crash") {
 		t.Errorf("a measured part was kept:\n%s", page)
 	}
-	if readme, err := os.ReadFile(o.readme); err != nil || !strings.Contains(string(readme), "**2.50 million** decisions") || strings.Contains(string(readme), "old") {
+	if strings.Contains(page, "missed") {
+		t.Errorf("the page has goals:\n%s", page)
+	}
+	if readme, err := os.ReadFile(o.readme); err != nil || !strings.Contains(string(readme), "**2.50 M** decisions") || strings.Contains(string(readme), "old") {
 		t.Errorf("the README: %s, %v", readme, err)
 	}
 	if svg, err := os.ReadFile(filepath.Join(o.plots, "batch.svg")); err != nil || string(svg) != "<svg/>" {
@@ -60,7 +65,7 @@ func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	}
 }
 
-var update = flag.Bool("update", false, "write docs/internals/performance.md from bench/results.json")
+var update = flag.Bool("update", false, "write docs/internals/performance.md and the figures of the README from bench/results.json")
 
 func TestThePageShowsTheResults(t *testing.T) {
 	known, err := readResults("../results.json")
@@ -87,11 +92,16 @@ func TestThePageShowsTheResults(t *testing.T) {
 	}
 }
 
-// The README shows the results that were measured last, and each of its figures is a goal.
+// The README shows the results that were measured last.
 func TestTheReadmeStatesTheMeasuredFigures(t *testing.T) {
 	known, err := readResults("../results.json")
 	if err != nil {
 		t.Fatal(err)
+	}
+	if *update {
+		if err := marked.Rewrite("../../README.md", "bench:headlines", headlinesOf(known)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	readme, err := os.ReadFile("../../README.md")
 	if err != nil {
@@ -110,7 +120,7 @@ func TestTheReadmeStatesTheMeasuredFigures(t *testing.T) {
 }
 
 func TestThePageHasAPlaceForEveryPart(t *testing.T) {
-	for _, p := range append(parts, part{name: "goals"}) {
+	for _, p := range parts {
 		if p.printed {
 			continue
 		}

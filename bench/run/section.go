@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -66,7 +67,7 @@ func (s *section) note(format string, args ...any) {
 	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
 }
 
-// markdown formats the section with its setup and the command that repeats it.
+// markdown formats the section with its setup and the command that repeats it. Goals are for developers, and only printed.
 func (s *section) markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n", s.Setup)
@@ -82,9 +83,6 @@ func (s *section) markdown() string {
 	if len(s.Notes) > 0 {
 		b.WriteString("\n")
 	}
-	if len(s.Goals) > 0 {
-		b.WriteString(goalTable(s.Goals) + "\n\n")
-	}
 	fmt.Fprintf(&b, "<sub>`make bench BENCHARGS=\"-only %s%s\"`, %s, at commit %s on %s; %s.</sub>", s.Name, s.Flags, s.Took, s.Machine.Commit, s.Machine.Date, s.Machine)
 	return b.String()
 }
@@ -99,12 +97,26 @@ func (s *section) missed() (err error) {
 	return err
 }
 
+// cell returns the text of the table in the row that begins with label and in the named column, or "".
+func (s *section) cell(label, column string) string {
+	cells := func(line string) []string { return strings.Split(strings.Trim(line, "| "), " | ") }
+	for _, line := range s.Table {
+		if row, at := cells(line), slices.Index(cells(s.Table[0]), column); row[0] == label && at >= 0 {
+			return row[at]
+		}
+	}
+	return ""
+}
+
 func goalTable(goals []goal) string {
+	if len(goals) == 0 {
+		return ""
+	}
 	lines := []string{"| goal | wanted | measured | |", "|---|--:|--:|---|"}
 	for _, g := range goals {
 		lines = append(lines, fmt.Sprintf("| %s | %s | %s | %s |", g.What, g.Want, g.Got, g.verdict()))
 	}
-	return strings.Join(lines, "\n")
+	return strings.Join(lines, "\n") + "\n\n"
 }
 
 func (g goal) verdict() string {

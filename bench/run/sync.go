@@ -76,8 +76,6 @@ func (s *section) simulate(b *bench) (merging float64, err error) {
 		}
 	}
 	s.note("Simulated nodes are replicas in one process with their stores in memory, in virtual time; their messages are real ([bench/run/mesh.go](../../bench/run/mesh.go)).")
-	s.note("Rows are sent whenever they change. A significance filter (a row goes out when 1 %% of the capacity is pending, below a quarter of it, or after 5 s) would, by its formula " +
-		"min(1/T, q/εC) + 1/5 s, send at most 0.2 rows/s of such an agent instead of 1. It is not part of clawd: a page that leaves out a row is not complete, and peers would take its silence for rest.")
 	return merging, nil
 }
 
