@@ -82,12 +82,14 @@ func (q *tokenArgs) inlinePolicy() (p client.InlinePolicy, given bool) {
 
 func (c *cli) consumeCommand() *cobra.Command {
 	var classes client.TokenClasses
+	var money string
 	var q tokenArgs
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "consume AGENT [TOKENS]",
 		Short: "Consume tokens of an agent; exit code 3 if denied",
 		Example: `  clawd consume agent-42
   clawd consume agent-42 --tokens 250 --wait 30s
+  clawd consume agent-42 1200 --money 0.03
   clawd consume agent-42 5 --policy 100/1m -o json`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
@@ -100,8 +102,12 @@ func (c *cli) consumeCommand() *cobra.Command {
 			if p, given := q.inlinePolicy(); given {
 				in.Policy = &p
 			}
+			if in.Amounts, err = moneyAmounts(money); err != nil {
+				return err
+			}
 			if classes != (client.TokenClasses{}) {
-				in.Amounts = &client.Amounts{TokenClasses: classes}
+				in.Amounts = cmp.Or(in.Amounts, &client.Amounts{})
+				in.Amounts.TokenClasses = classes
 			}
 			d, err := cl.Agents.ConsumeWithin(ctx, agent, q.wait, in)
 			if err != nil {
@@ -114,6 +120,7 @@ func (c *cli) consumeCommand() *cobra.Command {
 	q.policyFlag(cmd)
 	q.onceFlag(cmd)
 	q.waitFlag(cmd)
+	cmd.Flags().StringVar(&money, "money", "", "cost of the call, for limits on money")
 	cmd.Flags().Int64Var(&classes.InputTokens, "input-tokens", 0, "input tokens of the call, for limits by token class")
 	cmd.Flags().Int64Var(&classes.CachedInputTokens, "cached-input-tokens", 0, "input tokens that were cached")
 	cmd.Flags().Int64Var(&classes.OutputTokens, "output-tokens", 0, "output tokens of the call")

@@ -42,7 +42,7 @@ func (c *cli) holdCreateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := setMoney(&in, money); err != nil {
+			if in.Amounts, err = moneyAmounts(money); err != nil {
 				return err
 			}
 			if err := setTokens(&in, tokens); err != nil {
@@ -75,17 +75,16 @@ func (c *cli) holdCreateCommand() *cobra.Command {
 	return cmd
 }
 
-// setMoney sets the amount of money to hold.
-func setMoney(in *client.HoldRequest, money string) error {
+// moneyAmounts returns the amounts of a call with the value of --money, or nil without that flag.
+func moneyAmounts(money string) (*client.Amounts, error) {
 	if money == "" {
-		return nil
+		return nil, nil
 	}
 	m, err := parseMoney(money)
 	if err != nil || m <= 0 {
-		return usagef("--money must be an amount such as 0.10")
+		return nil, usagef("--money must be an amount such as 0.10")
 	}
-	in.Amounts = client.AmountOf(m)
-	return nil
+	return client.AmountOf(m), nil
 }
 
 // setTokens sets the number of tokens to hold, or requests an estimate.
