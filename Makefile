@@ -59,10 +59,10 @@ SEED      ?=
 
 ##@ Use
 
-.PHONY: help help-all build run demo
+.PHONY: help help-all build install run demo
 help: ## Print the main targets
 	@echo "usage: make TARGET"
-	@$(MAKE) help-all | grep -E '^  (help-all|build|run|demo|test|release-check|fmt|lint|bench|clean) '
+	@$(MAKE) help-all | grep -E '^  (help-all|build|install|run|demo|test|release-check|fmt|lint|bench|clean) '
 
 help-all: ## Print all targets
 	@awk 'BEGIN { FS = ":.*## "; print "usage: make TARGET" } \
@@ -72,6 +72,9 @@ help-all: ## Print all targets
 build: ## Build bin/clawd, one static binary
 	@CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=auto -ldflags '$(LDFLAGS)' -o bin/clawd ./cmd/clawd
 	@echo "bin/clawd $(VERSION)"
+
+install: ## Install clawd as go install does: into GOBIN, by default ~/go/bin
+	@CGO_ENABLED=0 $(GO) install -trimpath -buildvcs=auto -ldflags '$(LDFLAGS)' ./cmd/clawd
 
 run: build ## Build and start one node on 127.0.0.1:8080, data in ./clawd-data
 	@exec bin/clawd serve
@@ -208,6 +211,11 @@ gateway-test: ## The listeners for other protocols, with real client libraries a
 .PHONY: architecture
 architecture: ## Write the table of packages in docs/internals/architecture.md from the rules of internal/archtest
 	@$(GO) test ./internal/archtest -count=1 -run TestPageHasTheTable -update
+
+.PHONY: reference
+reference: ## Write docs/reference from the commands, the contract and the metrics of running nodes
+	@$(GO) test ./cmd/clawd ./console/reference -count=1 -run TestTheReference -update
+	@$(MAKE) observe-test OBSERVEARGS=-write
 
 dashboards: ## Write deploy/grafana, and the copies of dashboards and alerts in the Helm chart
 	@$(GO) run ./internal/dashboards/write

@@ -23,7 +23,7 @@ func (c *cli) agentsStopCommand() *cobra.Command {
 		Long: `Stop denies every call of an agent on all nodes, whatever its limits allow. The
 denials contain the reason. Open holds can still be settled. AGENT can be a
 pattern such as 'research-*'.`,
-		Example: `  clawd agents stop research-7 --reason "loops since 14:00, ask Kim"
+		Example: `  clawd agents stop research-7 --reason "loops since 14:00"
   clawd agents stop 'research-*'`,
 		Args: cobra.ExactArgs(1),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {

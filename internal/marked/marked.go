@@ -43,3 +43,19 @@ func Rewrite(path, name, part string) error {
 	}
 	return os.WriteFile(path, []byte(text), 0o600)
 }
+
+// Check returns an error if the part of the page in a file is not the given one.
+func Check(path, name, part string) error {
+	page, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	_, have, _, err := Between(string(page), name)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if have != part {
+		return fmt.Errorf("%s: the section %s is out of date", path, name)
+	}
+	return nil
+}

@@ -1,4 +1,4 @@
-// Package observability compares dashboards, alert rules and the table of metrics in docs/operate/observability.md with
+// Package observability compares dashboards, alert rules and the table of metrics in docs/reference/metrics.md with
 // what nodes export.
 //
 // A real Prometheus scrapes three nodes under a load that uses every feature, and evaluates each query of each panel and

@@ -15,12 +15,12 @@ import (
 	"github.com/openclaw/clawd/test/cluster"
 )
 
-var write = flag.Bool("write", false, "write the table of metrics of docs/operate/observability.md")
+var write = flag.Bool("write", false, "write the table of metrics of docs/reference/metrics.md")
 
 // tableIsTrue checks that the page lists exactly the metrics that nodes export, with the same descriptions.
 func tableIsTrue(t *testing.T, ctx context.Context, f *cluster.Cluster) {
 	t.Helper()
-	path := filepath.Join(root, "docs/operate/observability.md")
+	path := filepath.Join(root, "docs/reference/metrics.md")
 	page, err := os.ReadFile(path)
 	must(t, err)
 	_, have, _, err := marked.Between(string(page), "metrics")
@@ -35,15 +35,15 @@ func tableIsTrue(t *testing.T, ctx context.Context, f *cluster.Cluster) {
 	}
 	for line := range strings.Lines(want) {
 		if !strings.Contains(have, line) {
-			t.Errorf("docs/operate/observability.md lacks: %s", line)
+			t.Errorf("docs/reference/metrics.md lacks: %s", line)
 		}
 	}
 	for line := range strings.Lines(have) {
 		if !strings.Contains(want, line) {
-			t.Errorf("docs/operate/observability.md says what no node shows: %s", line)
+			t.Errorf("docs/reference/metrics.md says what no node shows: %s", line)
 		}
 	}
-	t.Log("make observe-test OBSERVEARGS=-write brings it up to date")
+	t.Log("make reference brings it up to date")
 }
 
 func table(metrics map[string]metric) string {
