@@ -1,0 +1,95 @@
+package api
+
+import (
+	"context"
+	"time"
+)
+
+// Bounds of the key-value store. A call above one of them fails with ErrTooLarge and has no effect.
+const (
+	MaxSetMembers       = 10_000
+	MaxSetBytes         = 1 << 20 // of all members of a set
+	MaxMemberBytes      = 64 << 10
+	MaxPrefixDeletion   = 10_000 // keys
+	MaxTransactionKeys  = 10_000
+	MaxTransactionBytes = 16 << 20 // of the values that a transaction reads and writes
+	MaxPositions        = 32       // in one request
+)
+
+// Transactor runs transactions on the keys of one tenant, on this node.
+type Transactor interface {
+	// Transact calls fn once, and applies all of its writes, or none if it returns an error. No other write of the tenant on this node
+	// comes in between; other tenants proceed. It does not wait for the disk. Errors: that of fn, ErrUnavailable, quotas.
+	Transact(tenant string, fn func(Transaction) error) (Commit, error)
+	// AwaitCommit returns when a transaction, and all with a smaller Commit, are on disk. Errors: ErrUnavailable.
+	AwaitCommit(ctx context.Context, c Commit) error
+}
+
+// Commit names the flush that stores a transaction. It is 0 if the transaction wrote nothing.
+type Commit uint64
+
+// Transaction reads and writes keys, and sees its own writes. A method that fails has no effect, and the transaction may continue.
+// Times are unix ms, and 0 is never. The transaction keeps keys and values, so the caller must not reuse their memory.
+type Transaction interface {
+	// Now is the one reading of the clock.
+	Now() time.Time
+	// Get reads a key. It leaves out the members of a set.
+	Get(key string) (r Record, found bool, err error)
+	// Set replaces a key of any type with bytes. A whole number under a new key begins a counter that all nodes share.
+	Set(key string, value []byte, expiresAt int64) error
+	// Increment adds to a counter or to a value that is a whole number. Errors: ErrConflict (another type), ErrInvalid (overflow).
+	Increment(key string, by int64) (int64, error)
+	// Expire sets or removes the expiry; a time that has passed deletes the key. It also applies to a key that has not arrived yet.
+	Expire(key string, at int64) (found bool, err error)
+	// Delete deletes a key, also one that has not arrived yet.
+	Delete(key string) (found bool, err error)
+}
+
+// Session is the context of one request to the store. Calls that receive it, or a context derived from it, move its position.
+type Session interface {
+	context.Context
+	// Position covers the positions with which the session began, and all that its calls have read and written. It is never empty,
+	// and has only the characters of base64url.
+	Position() string
+}
+
+// Replicas is a number of nodes, this one included, or one of the constants below.
+type Replicas int
+
+// Numbers of nodes that depend on the size of the cluster.
+const (
+	ReplicasMajority Replicas = -1
+	ReplicasAll      Replicas = -2
+)
+
+// Sessions orders the requests of one client across nodes.
+type Sessions interface {
+	// BeginSession returns when this node has reached the positions in after, which commas separate. after may be empty.
+	// Errors: ErrInvalid (no position), ErrUnavailable (not reached within a bounded wait).
+	BeginSession(ctx context.Context, after string) (Session, error)
+	// CheckReplicas returns ErrInvalid if the cluster has fewer members than want, and ErrUnavailable if fewer are alive. Call it
+	// before the write.
+	CheckReplicas(want Replicas) error
+	// AwaitReplicas waits until want nodes have on disk what this node has written so far, and returns how many do. After patience
+	// (0 = 5 seconds), it returns their number with ErrUnavailable; the writes stay.
+	AwaitReplicas(ctx context.Context, want Replicas, patience time.Duration) (have int, err error)
+}
+
+// Keyspace has the calls of the key-value store that Store lacks. All return after the change is on disk.
+type Keyspace interface {
+	// ExpireKey sets when a key of any type expires; the zero time is never. Errors: ErrNotFound (it applies nevertheless).
+	ExpireKey(ctx context.Context, tenant, key string, at time.Time) error
+	// AddMembers adds to a set, which it creates, and returns how many members were new. A ttl above 0 also sets the expiry.
+	// Errors: ErrConflict (another type), ErrTooLarge.
+	AddMembers(ctx context.Context, tenant, key string, members []string, ttl time.Duration) (added int, err error)
+	// RemoveMembers removes from a set, and returns how many members it had. Errors: ErrConflict (another type).
+	RemoveMembers(ctx context.Context, tenant, key string, members []string) (removed int, err error)
+	// DeleteKeys deletes the keys with a prefix. With a limit, it deletes at most so many, and reports whether more are left.
+	// With the limit 0, it deletes all. Errors: ErrTooLarge (more than MaxPrefixDeletion).
+	DeleteKeys(ctx context.Context, tenant, prefix string, limit int) (deleted int, more bool, err error)
+	// WatchContent is WatchKeys without a token, but begins with a Reset and the present content.
+	WatchContent(ctx context.Context, tenant, prefix string) (Subscription, error)
+	// BatchKeysOnce is BatchKeys for a call with an idempotency key, after BeginOnce. It calls answer when out is filled, stores
+	// the result in the same flush as the writes, and sets o.Kept. It keeps nothing if answer returns nil.
+	BatchKeysOnce(ctx context.Context, o *Once, ops []Operation, out []Outcome, answer func() []byte) error
+}
