@@ -34,9 +34,11 @@ type Record struct {
 	Key         string
 	Counter     bool
 	Number      int64 // value of a counter
+	Set         bool
+	Members     []string // of a set, in the order of their addition
 	Value       []byte
 	ContentType string
-	Version     string // of a register; "" for a counter, which has none
+	Version     string // of a register; "" for a counter or a set, which have none
 	ExpiresAt   int64  // unix ms, 0 = never
 }
 
@@ -74,6 +76,7 @@ type Outcome struct {
 type Change struct {
 	Token   string // resumes after this change: opaque, printable ASCII without spaces; "" = use the previous token
 	Reset   bool   // the stream restarts: discard all known keys; the current content of every watched key follows
+	Synced  bool   // the stream has caught up with the store for the first time; there is no Record
 	Deleted bool   // Record has only the key
 	Record  Record
 }

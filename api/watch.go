@@ -128,6 +128,7 @@ func (e *eventWriter) drain(changes <-chan Change) {
 
 func (e *eventWriter) change(c *Change) {
 	switch {
+	case c.Synced:
 	case c.Reset:
 		e.event(c.Token, wire.EventReset, wire.Event{})
 	case c.Deleted:
