@@ -167,9 +167,10 @@ var packages = []packageRule{
 	{path: "api/readloop", job: "accepts connections, and reads their requests with one system call each", stdlib: true},
 	{
 		path: "api/resp", job: "serves clients of Redis: translates their commands into operations of the API", imports: []string{
-			"access", "api", "api/readloop", "api/wire", "ratelimit", "internal/glob",
+			"access", "api", "api/readloop", "api/resp/script", "api/wire", "ratelimit", "internal/glob",
 		}, stdlib: true,
 	},
+	{path: "api/resp/script", job: "runs the Lua scripts of Redis clients within bounds on instructions, time and memory"},
 	{
 		path: "api/envoy", job: "serves the rate limit service of Envoy: translates descriptors into operations of the API", imports: []string{
 			"access", "api", "api/envoy/descriptor", "api/wire", "node/hold", "ratelimit", "rating",
@@ -277,6 +278,7 @@ type library struct {
 var libraries = []library{
 	// The crash tests take the disk away under the store.
 	{"github.com/cockroachdb/pebble", []string{"storage", "test/crash", "test/faults"}, "use storage.Store"},
+	{"github.com/yuin/gopher-lua", []string{"api/resp/script"}, "use script.Compile, which bounds what a script can do"},
 	{"github.com/hashicorp/serf", []string{"node", "node/membership"}, "membership belongs to node"},
 	{"github.com/hashicorp/memberlist", []string{"node", "node/membership"}, "membership belongs to node"},
 	{"github.com/aws/aws-sdk-go-v2", []string{"node/discovery", "sidecar", "internal/awsconfig", "internal/s3"}, "use one of them"},
