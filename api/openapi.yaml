@@ -2632,8 +2632,8 @@ components:
           type: object
           additionalProperties: false
           description: |
-            Makes the policy one for descriptors of Envoy: the wildcards of `match` do not match `/`. Only the rate limit
-            service for Envoy reads the members.
+            Makes the policy one for descriptors of Envoy: the wildcards of `match` do not match `/`. Of several such
+            patterns, the one that is more specific in the first different entry wins.
           properties:
             always:
               type: string
@@ -2644,6 +2644,27 @@ components:
               maxItems: 64
               items: { type: string, minLength: 1, maxLength: 128 }
               description: Other policies, which do not apply to a request in which this one matches a descriptor.
+            fixed_window:
+              type: boolean
+              description: |
+                Makes each refilling limit a fixed window: the whole `refill_rate` arrives at each multiple of `interval_seconds`
+                since 1970. For windows of up to a minute, the default `floor` is four times the capacity. Not with a strict
+                limit, a pool or an adaptive rate.
+            alias:
+              type: string
+              maxLength: 2048
+              description: |
+                A second pattern, which an import sets for long descriptors. The longer of `match` and `alias` matches the
+                descriptors, and the shorter one the abbreviated names of their agents.
+            imported:
+              type: boolean
+              description: |
+                Makes responses those of envoyproxy/ratelimit: they add no HTTP fields, and call the limit `name`. An import with
+                `--prune` deletes such a policy if the files of its domain lack it.
+            name:
+              type: string
+              maxLength: 128
+              description: The name of an imported limit in its file.
     TokenClasses:
       type: object
       additionalProperties: false

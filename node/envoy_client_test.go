@@ -49,7 +49,7 @@ func envoyNode(t *testing.T, o Options, descriptors string) (*Node, *testClock) 
 }
 
 // importEnvoy imports descriptors of the domain d, one a line.
-func importEnvoy(t *testing.T, n *Node, tenant, descriptors string) {
+func importEnvoy(t testing.TB, n *Node, tenant, descriptors string) {
 	t.Helper()
 	f, err := document.Parse("d.yaml", []byte("domain: d\ndescriptors:\n"+strings.ReplaceAll(descriptors, "\t", "")))
 	if err != nil {

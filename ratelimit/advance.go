@@ -94,7 +94,7 @@ func (b *Bucket) advanceSpan(end int64, share float64, l *Limit) {
 		b.add(added, l)
 	case added >= taken:
 		b.add(added-taken, l)
-	default: // only by rounding: less than a µtok per peer
+	default: // within a fixed window, or by rounding: less than a µtok per peer
 		b.level = max(b.level-int64(taken-added), -l.Floor)
 	}
 

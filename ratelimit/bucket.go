@@ -16,7 +16,7 @@ package ratelimit
 type Bucket struct {
 	level int64  // L in whole µtok, after predictions
 	last  int64  // the time of L
-	carry uint64 // fraction of a µtok that has been refilled, in 1/RateDen
+	carry uint64 // fraction of a µtok that has been refilled, in 1/RateDen; of a fixed window, ns since its beginning
 	born  int64  // since when a page without a row for this agent means no consumption
 
 	// The state for clusters is allocated on first use: a million buckets of a single node must fit into its memory.
@@ -117,7 +117,11 @@ func (b *Bucket) Relimit(now int64, old, next *Limit, v *View) {
 // Reset fills the bucket and discards all observations and predictions.
 func (b *Bucket) Reset(now int64, l *Limit) {
 	now = max(now, b.last)
-	*b = Bucket{level: l.Capacity, last: now, born: now, others: b.others}
+	var carry uint64
+	if l.Period > 0 { // a fixed window keeps its end
+		_, carry = l.refill(now-b.last, b.carry)
+	}
+	*b = Bucket{level: l.Capacity, last: now, carry: carry, born: now, others: b.others}
 	if o := b.others; o != nil {
 		*o = others{base: mark{at: now}, old: mark{at: now}, peers: o.peers[:0]}
 	}

@@ -45,7 +45,7 @@ func (b *Bucket) Checkpoint(now, wallMS int64, l *Limit, v *View, marks []Mark) 
 	over := max(level-l.Capacity, 0)
 	level -= over
 	ck := Checkpoint{
-		Level: level, WallMS: wallMS, Forfeited: uint64(over), Marks: marks,
+		Level: level, WallMS: b.checkpointTime(now, wallMS, l), Forfeited: uint64(over), Marks: marks,
 		Used: uint64(l.Capacity-level) + b.above(), Known: true,
 	}
 	if b.others != nil {
@@ -67,6 +67,7 @@ func (b *Bucket) Checkpoint(now, wallMS int64, l *Limit, v *View, marks []Mark) 
 func Restore(now, wallMS int64, l *Limit, v *View, ck Checkpoint) Bucket {
 	at := now - awayNanos(wallMS, ck.WallMS)
 	b := Bucket{level: min(max(ck.Level, -l.Floor), l.Capacity), last: at, born: at}
+	b.Align(at, ck.WallMS, l)
 	if ck.Forfeited|ck.Base != 0 || !v.alone() {
 		b.others = newOthers(mark{at: at, f: ck.Base})
 		b.forfeited = min(ck.Forfeited, maxForfeited)

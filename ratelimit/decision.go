@@ -21,7 +21,7 @@ type Decision struct {
 	// With several limits, the decision describes the denying limit with the longest wait, or else the limit with the
 	// smallest fraction left.
 	Unit    Unit
-	Fixed   bool  // of a budget: nothing refills before Reset
+	Fixed   bool  // of a budget or a fixed window: nothing refills before Reset
 	Binding *Rule // nil when nothing denied
 	Limits  []LimitState
 }
@@ -85,7 +85,8 @@ func (b *Bucket) describe(c *Compiled, v *View, n int64, allowed bool) Decision 
 		Tokens:    n,
 		Capacity:  l.Capacity,
 		Remaining: max(b.level, 0),
-		Reset:     roundUp(b.timeTo(l.Capacity, l, v)),
+		Reset:     b.timeToReset(l, v),
+		Fixed:     l.Period > 0,
 		Window:    l.TimeToFill(),
 	}
 	if !allowed {
@@ -122,7 +123,7 @@ func (b *Bucket) timeTo(n int64, l *Limit, v *View) time.Duration {
 	if need <= 0 {
 		return 0
 	}
-	if len(b.states()) == 0 {
+	if len(b.states()) == 0 || l.Period > 0 {
 		return l.timeFor(need, b.carry)
 	}
 	// The prediction of each peer may lower the level up to a µtok early.

@@ -86,12 +86,15 @@ func (b *Bucket) Resize(now int64, old, next *Limit, v *View) {
 	b.Advance(now, old, v)
 	used := uint64(old.Capacity-b.level) + b.above()
 	b.fit(used, next)
-	b.carry = rescale(b.carry, old.RateDen, next.RateDen)
+	b.carry = carryFor(b.carry, old, next)
 }
 
 // fit sets the level for a limit of which an amount is used.
 func (b *Bucket) fit(used uint64, l *Limit) {
 	left := l.Capacity - int64(min(used, maxForfeited))
+	if l.Period > 0 { // what a fixed window has used counts against a lower capacity, too
+		b.level = min(b.level, max(left, 0))
+	}
 	b.level = max(min(max(b.level, left), l.Capacity), -l.Floor)
 	b.setAbove(used - min(used, uint64(l.Capacity-b.level)))
 }

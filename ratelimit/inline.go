@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"time"
 )
 
 // ErrInvalidInline is the kind of every error of ParseInline.
@@ -17,6 +18,9 @@ const inlineName = "inline"
 // varint. All other fields of an inline policy have their defaults, so equal limits have equal bytes, and every peer can
 // derive the limit from the key.
 func (l Limit) AppendInline(b []byte) []byte {
+	if l.Period > 0 {
+		return l.appendInlineWindow(b)
+	}
 	b = binary.AppendUvarint(b, uint64(l.Capacity/Token))
 	b = binary.AppendUvarint(b, l.RateNum)
 	return binary.AppendUvarint(b, l.RateDen)
@@ -28,6 +32,9 @@ func ParseInline(s string) (Limit, error) {
 	capacity, ok1 := cutUvarint(&rest)
 	num, ok2 := cutUvarint(&rest)
 	den, ok3 := cutUvarint(&rest)
+	if ok1 && ok2 && ok3 && num|den == 0 {
+		return parseInlineWindow(capacity, rest)
+	}
 	if !ok1 || !ok2 || !ok3 || rest != "" {
 		return Limit{}, fmt.Errorf("%w: want three varints", ErrInvalidInline)
 	}
@@ -48,6 +55,9 @@ func ParseInline(s string) (Limit, error) {
 // CompileInline returns l as the policy it stands for.
 func CompileInline(l Limit) *Compiled {
 	p := readable(inlinePolicy(l.Capacity/Token, l.RateNum, l.RateDen))
+	if l.Period > 0 {
+		p = windowPolicy(l.Capacity/Token, l.Period/int64(time.Second), &EnvoyTerms{FixedWindow: true})
+	}
 	return &Compiled{Policy: p, Limit: l, Inline: true, Single: true, Plan: singlePlan(&p)}
 }
 

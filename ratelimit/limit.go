@@ -13,7 +13,9 @@ type Limit struct {
 	Floor    int64 // D: a bucket never owes more
 	// RateNum/RateDen is the refill in µtok per ns, reduced.
 	RateNum, RateDen uint64
-	Durability       Durability
+	// Period is the length of a fixed window in ns, whose whole refill arrives at its beginning; 0 refills continuously.
+	Period     int64
+	Durability Durability
 	// HoldForever keeps the predicted share of a silent peer for ever.
 	HoldForever bool
 }
@@ -26,6 +28,9 @@ type Limit struct {
 // It uses 128 bits, so it is exact for any dt, and refilling for a and then for b equals refilling for a+b. An amount
 // beyond 2^64 is reported as 2^64-1, with the correct remainder.
 func (l *Limit) refill(dt int64, carry uint64) (added, rest uint64) {
+	if l.Period > 0 {
+		return l.refillWindows(dt, carry)
+	}
 	hi, lo := bits.Mul64(uint64(dt), l.RateNum)
 	lo, c := bits.Add64(lo, carry, 0)
 	hi += c
@@ -48,6 +53,9 @@ func (l *Limit) timeFor(micro int64, carry uint64) time.Duration {
 	if micro <= 0 {
 		return 0
 	}
+	if l.Period > 0 {
+		return l.timeForWindows(micro, carry)
+	}
 	hi, lo := bits.Mul64(uint64(micro), l.RateDen)
 	lo, borrow := bits.Sub64(lo, carry, 0)
 	hi -= borrow // micro ≥ 1 and carry < RateDen: never below zero
@@ -63,7 +71,7 @@ func (l *Limit) timeFor(micro int64, carry uint64) time.Duration {
 
 // PerSecond is the refill in whole µtok a second, rounded down.
 func (l *Limit) PerSecond() int64 {
-	added, _ := l.refill(int64(time.Second), 0)
+	added, _ := l.continuous().refill(int64(time.Second), 0)
 	return int64(min(added, math.MaxInt64))
 }
 

@@ -144,6 +144,7 @@ func (p *Policy) limitOf(s *LimitSpec) Limit {
 	l := Limit{Capacity: size, Floor: size, RateNum: 1, RateDen: 1, Durability: p.durability(), HoldForever: p.Minority == MinorityHold}
 	if s.Window == nil && s.Unit != Concurrency {
 		l.setRate(uint64(s.Unit.Amount(s.RefillRate)), uint64(s.IntervalSeconds)*1000)
+		return p.windowed(l, s.IntervalSeconds)
 	}
 	return l
 }

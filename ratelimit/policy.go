@@ -160,7 +160,7 @@ func (p Policy) Validate() error {
 	if err := p.validateAdaptive(); err != nil {
 		return err
 	}
-	if err := p.Envoy.validate(p.Name); err != nil {
+	if err := p.Envoy.validate(&p); err != nil {
 		return err
 	}
 	return validateMatch(p.Match)
@@ -240,7 +240,7 @@ func (p Policy) Limit() Limit {
 		l.Floor = *p.Floor * Token
 	}
 	l.Durability = p.durability()
-	return l
+	return p.windowed(l, p.IntervalSeconds)
 }
 
 func (p *Policy) durability() Durability {

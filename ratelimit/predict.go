@@ -70,6 +70,9 @@ func (p *peerState) heldShare(t int64, l *Limit, v *View) (part float64, until i
 	if t < p.at {
 		return 0, p.at
 	}
+	if until, nothing := l.unpredicted(p.at, t); nothing {
+		return 0, until
+	}
 	released := v.released(p.slot)
 	silent := t - p.at
 	switch {

@@ -77,6 +77,10 @@ func NewTable(policies []Policy, def Policy) *Table {
 			e.Pattern, e.Literal = p.Name, true
 		}
 		entries = append(entries, e)
+		if p.Envoy != nil && p.Envoy.Alias != "" {
+			e.Pattern, e.Literal = p.Envoy.Alias, false
+			entries = append(entries, e)
+		}
 	}
 	return &Table{matching: glob.NewTable(entries), def: planner.compile(&def), planner: planner}
 }

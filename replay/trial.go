@@ -349,6 +349,8 @@ func newGauge(rule *ratelimit.Rule, limit ratelimit.Limit, first int64) *gauge {
 	g.wide.Capacity, g.wide.Floor = widest, widest
 	g.bucket = ratelimit.NewBucket(start, &g.limit, nil)
 	g.demand = ratelimit.NewBucket(start, &g.wide, nil)
+	g.bucket.Align(start, first/int64(time.Millisecond), &g.limit)
+	g.demand.Align(start, first/int64(time.Millisecond), &g.wide)
 	if rule.Throttle != nil {
 		g.excess = ratelimit.NewBucket(start, &rule.Throttle.Limit, nil)
 	}

@@ -37,6 +37,7 @@ func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, d
 	out.Policy, out.Unit, out.Tokens = shown.rule.Label, shown.rule.Unit, shown.amount
 	out.Capacity, out.Remaining = shown.size, max(shown.left, 0)
 	out.Reset, out.Window, out.Fixed = t.resetOf(shown, now), windowOf(shown), shown.period != nil
+	out.Fixed = out.Fixed || shown.c != nil && shown.c.limit().Period > 0
 	if denier == nil {
 		return
 	}
@@ -103,7 +104,7 @@ func (t *Table) resetOf(d *debit, now crdt.Instant) time.Duration {
 	case d.c == nil || d.c.policy.CountsOnly:
 		return d.wait
 	}
-	return d.c.bucket.TimeToFull(now.Mono, d.c.limit(), t.view.Load())
+	return d.c.bucket.TimeToReset(now.Mono, d.c.limit(), t.view.Load())
 }
 
 // windowOf is the time in which a whole limit refills.

@@ -110,7 +110,7 @@ func (t *Table) eachSiblingLocked(sh *shard, c *cell, now crdt.Instant, fn func(
 		return
 	}
 	sh.eachOf(hash, inlineBase(key), func(other *cell) {
-		if other == c || !other.policy.Inline {
+		if other == c || !other.policy.Inline || !c.limit().CountsWith(other.limit()) {
 			return
 		}
 		t.captureIfDueLocked(sh, other)

@@ -51,7 +51,7 @@ func (t *Table) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 			return true
 		}
 		ck := checkpointOf(&rec.Check)
-		if old, err := ratelimit.ParseInline(key[len(base):]); err == nil {
+		if old, err := ratelimit.ParseInline(key[len(base):]); err == nil && l.CountsWith(&old) {
 			ck.Level = relimited(ck.Level, &old, l)
 			b := ratelimit.Restore(now.Mono, now.Wall, l, view, ck)
 			lower(b.Level(now.Mono, l, view))

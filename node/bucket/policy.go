@@ -20,11 +20,15 @@ func (t *Table) bindLocked(c *cell, now crdt.Instant) {
 	switch {
 	case !c.present, old != nil && old.CountsOnly: // no level was kept
 		c.bucket = ratelimit.NewBucket(now.Mono, c.limit(), t.view.Load())
+		c.bucket.Align(now.Mono, now.Wall, c.limit())
 		c.present = true
 		t.leaveStrict(c, now)
 	case old != nil && old.Limit != c.policy.Limit:
 		// As of the time at which the policy arrived, so that it does not matter when the bucket is used.
 		c.bucket.Resize(min(now.Mono, set.Since), &old.Limit, c.limit(), t.view.Load())
+		if old.Limit.Period != c.limit().Period {
+			c.bucket.Align(now.Mono, now.Wall, c.limit())
+		}
 	}
 }
 

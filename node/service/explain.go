@@ -200,6 +200,9 @@ func ignoredText(d *telemetry.Denial, a *wire.Agent) string {
 
 // capacityText says what a bucket holds and how it refills.
 func capacityText(p *ratelimit.Policy) string {
+	if p.FixedWindow() && p.RefillRate == ratelimit.Whole(p.Capacity) {
+		return fmt.Sprintf("%d tokens in each fixed window of %s", p.Capacity, spanText(int64(p.IntervalSeconds.Float()*1000)))
+	}
 	return fmt.Sprintf("%d tokens, refilled at %s in %s", p.Capacity, p.RefillRate, spanText(int64(p.IntervalSeconds.Float()*1000)))
 }
 
