@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -23,6 +24,8 @@ type Billing interface {
 	// TenantStatement sums the usage of a tenant's agents: with GroupByAgent those of one page, otherwise all. Errors:
 	// ErrInvalid.
 	TenantStatement(ctx context.Context, q StatementQuery) (wire.TenantStatement, error)
+	// UsageSummary ranks the teams, agents and models of a tenant. Limit is the length of each ranking. Errors: ErrInvalid.
+	UsageSummary(ctx context.Context, q StatementQuery) (wire.UsageSummary, error)
 	// UsageConflicts returns events that nodes accepted with different contents, in the order of the hashes of their IDs.
 	// next is the After of the following page, or "". A page may have fewer than p.Limit events although another one
 	// follows, since a call reads a limited number of claims.
@@ -66,12 +69,20 @@ type StatementQuery struct {
 	Tenant, Agent string
 	From, To      time.Time
 	Zone          *time.Location // nil = UTC
-	GroupBy       string
+	GroupBy       string         // one dimension, or two with a comma
 	After         string
 	Limit         int
 }
 
-// Values of StatementQuery.GroupBy.
+// Dimensions returns the parts of GroupBy.
+func (q *StatementQuery) Dimensions() []string {
+	if q.GroupBy == "" {
+		return nil
+	}
+	return strings.Split(q.GroupBy, ",")
+}
+
+// Dimensions of StatementQuery.GroupBy.
 const (
 	GroupByModel   = "model"
 	GroupByDay     = "day"

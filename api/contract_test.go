@@ -153,7 +153,8 @@ func TestContractExamples(t *testing.T) {
 			if op.RequestBody == nil || op.RequestBody.Value.Content["application/x-clawd-merge"] != nil { // pages of rows
 				continue
 			}
-			if !slices.ContainsFunc(slices.Collect(maps.Values(op.RequestBody.Value.Content)), func(m *openapi3.MediaType) bool { return len(m.Examples) > 0 }) {
+			if !slices.ContainsFunc(slices.Collect(maps.Values(op.RequestBody.Value.Content)),
+				func(m *openapi3.MediaType) bool { return len(m.Examples) > 0 }) {
 				t.Errorf("%s %s: the body has no example", method, path)
 			}
 		}
@@ -170,7 +171,9 @@ func TestContractSchemas(t *testing.T) {
 		"Price": wire.Price{}, "PriceList": wire.PriceList{}, "Tiers": rating.Tiers{}, "Tier": rating.Tier{}, "Item": wire.Item{},
 		"PriceInput": wire.Price{}, "TiersInput": rating.Tiers{}, "TierInput": rating.Tier{},
 		"UsageEvent": wire.UsageEvent{}, "UsageRequest": wire.UsageRequest{}, "UsageResult": wire.UsageResult{},
-		"UsageResponse": wire.UsageResponse{}, "PriceVersion": wire.PriceVersion{}, "Statement": wire.Statement{}, "TenantStatement": wire.TenantStatement{},
+		"UsageResponse": wire.UsageResponse{}, "PriceVersion": wire.PriceVersion{}, "Statement": wire.Statement{},
+		"TenantStatement": wire.TenantStatement{},
+		"UsageSummary":    wire.UsageSummary{}, "Ranking": wire.Ranking{}, "RankedItem": wire.RankedItem{},
 		"StatementItem": wire.StatementItem{}, "HoldRequest": wire.HoldRequest{}, "HoldGranted": wire.HoldGranted{},
 		"HoldMoney": wire.HoldMoney{}, "SettleAmounts": wire.SettleAmounts{}, "Standing": wire.Standing{},
 
@@ -198,10 +201,13 @@ func TestContractSchemas(t *testing.T) {
 		"FeedbackResponse": wire.FeedbackResponse{}, "Identity": wire.Identity{},
 		"PulseHistory": wire.PulseHistory{}, "Pulse": wire.Pulse{}, "LimiterPulse": wire.LimiterPulse{}, "PoolPulse": wire.PoolPulse{},
 		"ClusterPulse": wire.ClusterPulse{}, "NodePulse": wire.NodePulse{}, "PeerPulses": wire.PeerPulses{},
-		"PriceCorrection": rating.PriceCorrection{}, "PriceCorrectionRequest": wire.PriceCorrectionRequest{}, "UsageCorrectionRequest": wire.UsageCorrectionRequest{},
-		"Correction": wire.Correction{}, "UsageClosing": wire.UsageClosing{}, "Quantities": rating.Usage{}, "Stop": wire.Stop{}, "StopRequest": wire.StopRequest{}, "StopList": wire.StopList{}, "ResumeResponse": wire.ResumeResponse{},
+		"PriceCorrection": rating.PriceCorrection{}, "PriceCorrectionRequest": wire.PriceCorrectionRequest{},
+		"UsageCorrectionRequest": wire.UsageCorrectionRequest{},
+		"Correction":             wire.Correction{}, "UsageClosing": wire.UsageClosing{}, "Quantities": rating.Usage{}, "Stop": wire.Stop{},
+		"StopRequest": wire.StopRequest{}, "StopList": wire.StopList{}, "ResumeResponse": wire.ResumeResponse{},
 		"Amounts": wire.Amounts{}, "LimitState": wire.LimitState{}, "RightsHolder": wire.RightsHolder{},
-		"Weights": ratelimit.Weights{}, "TokenClasses": wire.TokenClasses{}, "Limit": ratelimit.LimitSpec{}, "Window": ratelimit.Window{}, "WindowAnchor": ratelimit.WindowAnchor{},
+		"Weights": ratelimit.Weights{}, "TokenClasses": wire.TokenClasses{}, "Limit": ratelimit.LimitSpec{}, "Window": ratelimit.Window{},
+		"WindowAnchor": ratelimit.WindowAnchor{},
 	}
 	for name, v := range types {
 		ref := c.doc.Components.Schemas[name]

@@ -101,9 +101,13 @@ func (d *double) TenantStatement(_ context.Context, q api.StatementQuery) (wire.
 	leave, err := d.enter(false)
 	defer leave()
 	amount := rating.Unit
-	s := wire.TenantStatement{Tenant: q.Tenant, From: q.From.Format(time.DateOnly), To: q.To.Format(time.DateOnly), Currency: "USD", Total: amount}
+	s := wire.TenantStatement{
+		Tenant: q.Tenant, From: q.From.Format(time.DateOnly), To: q.To.Format(time.DateOnly), Currency: "USD", Total: amount,
+	}
 	if q.GroupBy == api.GroupByAgent {
-		s.Items, s.Next = []wire.StatementItem{{Agent: "a" + q.After, Usage: rating.Usage{InputTokens: uint64(q.Limit)}, Amount: &amount}}, "a"+q.After
+		s.Items, s.Next = []wire.StatementItem{
+			{Agent: "a" + q.After, Usage: rating.Usage{InputTokens: uint64(q.Limit)}, Amount: &amount},
+		}, "a"+q.After
 		return s, err
 	}
 	for _, m := range []string{"y", "x", "z"} {
@@ -112,9 +116,22 @@ func (d *double) TenantStatement(_ context.Context, q api.StatementQuery) (wire.
 	return s, err
 }
 
+func (d *double) UsageSummary(_ context.Context, q api.StatementQuery) (wire.UsageSummary, error) {
+	leave, err := d.enter(false)
+	defer leave()
+	one := wire.Ranking{Count: 1, Items: []wire.RankedItem{{Name: "a", Amount: new(wire.Money(5)), Daily: []wire.Money{5}}}}
+	return wire.UsageSummary{
+		Tenant: q.Tenant, From: "2026-01-01", To: "2026-01-01", Total: 5, Daily: []wire.Money{5},
+		Parents: one, Agents: one, Models: one, Unpriced: wire.Ranking{Items: []wire.RankedItem{}},
+	}, err
+}
+
 func (d *double) UsageConflicts(_ context.Context, p api.Page) ([]wire.UsageConflict, string, error) {
 	leave, err := d.enter(false)
 	defer leave()
-	claims := []wire.UsageClaim{{Node: "n1", AcceptedAt: 1, Billed: true, Agent: "a", Model: "m", OccurredAt: 1}, {Node: "n2", AcceptedAt: 2, Agent: "a", Model: "x", OccurredAt: 1}}
+	claims := []wire.UsageClaim{
+		{Node: "n1", AcceptedAt: 1, Billed: true, Agent: "a", Model: "m", OccurredAt: 1},
+		{Node: "n2", AcceptedAt: 2, Agent: "a", Model: "x", OccurredAt: 1},
+	}
 	return []wire.UsageConflict{{Event: "e" + p.After, Claims: claims}}, "", err
 }

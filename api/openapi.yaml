@@ -894,8 +894,8 @@ paths:
           schema: { $ref: "#/components/schemas/Day" }
         - name: group_by
           in: query
-          description: An item for each of these.
-          schema: { type: string, enum: [agent, model, day, parent, session, tag], default: agent }
+          description: "One dimension, or two with a comma, as in `day,parent`. With `agent`, `limit` counts agents."
+          schema: { type: string, pattern: "^(agent|model|day|parent|session|tag)(,(agent|model|day|parent|session|tag))?$", default: agent }
         - name: zone
           in: query
           description: Time zone of the days, such as Asia/Tokyo. UTC when absent.
@@ -903,7 +903,7 @@ paths:
         - name: after
           in: query
           description: "Only items after this, the `next` of the page before; the header field `Link` has the address of the page after."
-          schema: { type: string, maxLength: 139 }
+          schema: { type: string, maxLength: 260 }
         - name: limit
           in: query
           description: So many items at most; when absent, 1000 by agent and all of the others.
@@ -964,6 +964,43 @@ paths:
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/Unsupported" }
         "422": { $ref: "#/components/responses/Unprocessable" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/usage/summary:
+    get:
+      operationId: getUsageSummary
+      tags: [rating]
+      summary: What the tenant has spent by day, and its leading teams, agents and models.
+      description: |
+        The amounts are those of the statements. A team is the parent of an agent's present policy. `unpriced` ranks the usage
+        that the total lacks.
+      parameters:
+        - name: from
+          in: query
+          description: First day. The first of the month of `to` when absent.
+          schema: { $ref: "#/components/schemas/Day" }
+        - name: to
+          in: query
+          description: Last day, included; at most 400 days from the first. Today when absent.
+          schema: { $ref: "#/components/schemas/Day" }
+        - name: zone
+          in: query
+          description: Time zone of the days, such as Asia/Tokyo. UTC when absent.
+          schema: { type: string }
+        - name: limit
+          in: query
+          description: The length of each ranking.
+          schema: { type: integer, minimum: 1, maximum: 100, default: 10 }
+      responses:
+        "200":
+          description: The summary.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/UsageSummary" }
+        "400": { $ref: "#/components/responses/Invalid" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Denied" }
         "429": { $ref: "#/components/responses/Quota" }
@@ -1091,8 +1128,8 @@ paths:
           schema: { $ref: "#/components/schemas/Day" }
         - name: group_by
           in: query
-          description: Group the items; the default is an item for each model and day.
-          schema: { type: string, enum: [model, day, session, tag] }
+          description: One dimension, or two with a comma. The default is an item for each model and day.
+          schema: { type: string, pattern: "^(model|day|session|tag)(,(model|day|session|tag))?$" }
         - name: zone
           in: query
           description: Time zone of the days, such as Asia/Tokyo. UTC when absent.
@@ -1100,7 +1137,7 @@ paths:
         - name: after
           in: query
           description: "Only items after this, the `next` of the page before; the header field `Link` has the address of the page after."
-          schema: { type: string, maxLength: 139 }
+          schema: { type: string, maxLength: 260 }
         - name: limit
           in: query
           description: So many items at most; all of them when absent.
@@ -3612,6 +3649,53 @@ components:
           items: { $ref: "#/components/schemas/Correction" }
           description: Of the usage and the prices in the statement, at most the latest 1000.
         next: { $ref: "#/components/schemas/Next" }
+    UsageSummary:
+      type: object
+      required: [tenant, from, to, total, usage, daily, parents, agents, models, unpriced]
+      properties:
+        tenant: { type: string }
+        zone: { type: string, description: "Of the days, if the request names one." }
+        from: { $ref: "#/components/schemas/Day" }
+        to: { $ref: "#/components/schemas/Day" }
+        currency: { type: string }
+        total: { $ref: "#/components/schemas/Money" }
+        usage: { $ref: "#/components/schemas/Quantities" }
+        daily: { type: array, items: { $ref: "#/components/schemas/Money" }, description: "The amount of each day from `from` to `to`." }
+        parents: { $ref: "#/components/schemas/Ranking", description: "The teams. The item without a name has the agents without one." }
+        agents: { $ref: "#/components/schemas/Ranking" }
+        models: { $ref: "#/components/schemas/Ranking", description: "Each with all parts of its usage, such as cache writes." }
+        unpriced: { $ref: "#/components/schemas/Ranking", description: "The usage that the total lacks, by the name that needs a price." }
+        approximate: { type: boolean, description: "Some usage has no details: it counts on its UTC day." }
+    Ranking:
+      type: object
+      required: [count, items]
+      properties:
+        count: { type: integer, description: "Of all items, also of those that are left out." }
+        items: { type: array, items: { $ref: "#/components/schemas/RankedItem" }, description: "The highest amount first." }
+    RankedItem:
+      type: object
+      required: [name, input_tokens, output_tokens]
+      properties:
+        name: { type: string }
+        input_tokens: { type: integer }
+        cached_input_tokens: { type: integer }
+        output_tokens: { type: integer }
+        reasoning_tokens: { type: integer }
+        requests: { type: integer }
+        cache_write_tokens: { type: integer }
+        cache_write_1h_tokens: { type: integer }
+        image_input_tokens: { type: integer }
+        image_output_tokens: { type: integer }
+        audio_input_tokens: { type: integer }
+        audio_output_tokens: { type: integer }
+        service_tier: { type: string }
+        images: { type: integer }
+        seconds: { type: integer }
+        characters: { type: integer }
+        searches: { type: integer }
+        amount: { $ref: "#/components/schemas/Money", description: "Absent if no part of the usage has a price." }
+        incomplete: { type: boolean, description: "The amount lacks a part of the usage, which has no price." }
+        daily: { type: array, items: { $ref: "#/components/schemas/Money" } }
     UsageConflictList:
       type: object
       required: [conflicts]

@@ -2,15 +2,15 @@ package api
 
 import (
 	"cmp"
-	"encoding/csv"
+	"io"
 	"mime"
 	"net/http"
 	"net/url"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/literal"
@@ -38,8 +38,8 @@ func (u usage) statement(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	s.Items, s.Next = p.cut(s.Items, ask.GroupBy)
-	return writeStatement(w, r, s.Next, s, func(out *csv.Writer) { writeItems(out, s.Agent, s.Currency, ask.GroupBy, s.Items) })
+	s.Items, s.Next = p.cut(s.Items, ask.Dimensions())
+	return writeStatement(w, r, s.Next, &s, ask.GroupBy)
 }
 
 // ofTenant answers GET /v1/usage, as JSON or CSV.
@@ -48,11 +48,9 @@ func (u usage) ofTenant(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if ask.GroupBy == GroupByAgent {
-		ask.After, ask.Limit = p.after, p.limit
-		if p.limit == 0 {
-			ask.Limit = maxPage
-		}
+	byAgent := slices.Contains(ask.Dimensions(), GroupByAgent)
+	if byAgent {
+		ask.After, ask.Limit, p = p.after, cmp.Or(p.limit, maxPage), itemPage{}
 	}
 	ctx, release := detached(r.Context()) // reading a month may take long
 	defer release()
@@ -60,34 +58,54 @@ func (u usage) ofTenant(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if ask.GroupBy != GroupByAgent {
-		s.Items, s.Next = p.cut(s.Items, ask.GroupBy)
+	var next string
+	if s.Items, next = p.cut(s.Items, ask.Dimensions()); !byAgent {
+		s.Next = next
 	}
-	return writeStatement(w, r, s.Next, s, func(out *csv.Writer) { writeItems(out, "", s.Currency, ask.GroupBy, s.Items) })
+	return writeStatement(w, r, s.Next, &s, ask.GroupBy)
 }
 
-// query reads the parameters of a statement. groups are the valid values of group_by, the default first.
+// The number of items in each ranking of a summary.
+const (
+	defaultRanked = 10
+	maxRanked     = 100
+)
+
+// summary answers GET /v1/usage/summary.
+func (u usage) summary(w http.ResponseWriter, r *http.Request) error {
+	q, err := query(r, "from", "to", "zone", "limit")
+	if err != nil {
+		return err
+	}
+	ask, err := u.period(w, q)
+	if err != nil {
+		return err
+	}
+	limit, err := queryInt(q, "limit", maxRanked, defaultRanked)
+	if err != nil {
+		return err
+	}
+	ask.Limit = int(limit)
+	ctx, release := detached(r.Context()) // reading a month may take long
+	defer release()
+	s, err := u.UsageSummary(ctx, ask)
+	return respond(w, http.StatusOK, s, err)
+}
+
+// query reads the parameters of a statement. groups are the valid dimensions, the default first.
 func (u usage) query(w http.ResponseWriter, r *http.Request, groups ...string) (ask StatementQuery, p itemPage, err error) {
 	q, err := query(r, "from", "to", "zone", "group_by", "after", "limit")
 	if err != nil {
 		return ask, p, err
 	}
-	ask = StatementQuery{Tenant: tenantOf(w), GroupBy: groups[0]}
-	if by := q.Get("group_by"); by != "" {
-		if ask.GroupBy = by; !slices.Contains(groups, by) {
-			return ask, p, Invalid("group_by", "must be one of %s",
-				strings.Join(slices.DeleteFunc(groups, func(g string) bool { return g == "" }), ", "))
-		}
-	}
-	today := u.now()
-	if name := q.Get("zone"); name != "" {
-		if ask.Zone, err = (&ratelimit.Window{Zone: name}).Location(); err != nil {
-			return ask, p, Invalid("zone", "is not a time zone of the IANA data base, such as Europe/Berlin")
-		}
-		today = time.UnixMilli(rating.DayStart(rating.DayIn(today.UnixMilli(), ask.Zone)))
-	}
-	if ask.From, ask.To, err = days(q, today); err != nil {
+	if ask, err = u.period(w, q); err != nil {
 		return ask, p, err
+	}
+	ask.GroupBy = cmp.Or(q.Get("group_by"), groups[0])
+	groups = slices.DeleteFunc(groups, func(g string) bool { return g == "" })
+	by := ask.Dimensions()
+	if len(by) > 2 || len(by) == 2 && by[0] == by[1] || slices.ContainsFunc(by, func(g string) bool { return !slices.Contains(groups, g) }) {
+		return ask, p, Invalid("group_by", "must be one of %s, or two of them with a comma", strings.Join(groups, ", "))
 	}
 	if p.after = q.Get("after"); checkPrefix("after", p.after, maxItemKeyBytes) != nil {
 		return ask, p, Invalid("after", "is not the next of a page")
@@ -97,8 +115,22 @@ func (u usage) query(w http.ResponseWriter, r *http.Request, groups ...string) (
 	return ask, p, err
 }
 
-// maxItemKeyBytes bounds the after of a statement: a day, a slash and a model.
-const maxItemKeyBytes = len(time.DateOnly) + 1 + MaxNameBytes
+// period reads the parameters that select the days of a statement.
+func (u usage) period(w http.ResponseWriter, q url.Values) (ask StatementQuery, err error) {
+	ask.Tenant = tenantOf(w)
+	today := u.now()
+	if name := q.Get("zone"); name != "" {
+		if ask.Zone, err = (&ratelimit.Window{Zone: name}).Location(); err != nil {
+			return ask, Invalid("zone", "is not a time zone of the IANA data base, such as Europe/Berlin")
+		}
+		today = time.UnixMilli(rating.DayStart(rating.DayIn(today.UnixMilli(), ask.Zone)))
+	}
+	ask.From, ask.To, err = days(q, today)
+	return ask, err
+}
+
+// maxItemKeyBytes bounds the after of a statement: two names, and the length of the first.
+const maxItemKeyBytes = len("128:") + 2*MaxNameBytes
 
 // itemPage is the requested page of a statement's items. Each page computes the whole statement again, so that the node
 // keeps no state between pages.
@@ -107,34 +139,59 @@ type itemPage struct {
 	limit int // 0 = all
 }
 
-// cut returns the items of the page, and the after of the next page.
-func (p itemPage) cut(items []wire.StatementItem, by string) (page []wire.StatementItem, next string) {
-	slices.SortStableFunc(items, func(a, b wire.StatementItem) int { return cmp.Compare(itemKey(&a, by), itemKey(&b, by)) })
-	for len(items) > 0 && p.after != "" && itemKey(&items[0], by) <= p.after {
-		items = items[1:]
+// cut sorts the items, and returns those of the page and the after of the next page.
+func (p itemPage) cut(items []wire.StatementItem, by []string) (page []wire.StatementItem, next string) {
+	sort.SliceStable(items, func(i, k int) bool { return keyOf(&items[i], by).precedes(keyOf(&items[k], by)) })
+	if p.after != "" {
+		after := parseItemKey(p.after, by)
+		items = items[sort.Search(len(items), func(i int) bool { return after.precedes(keyOf(&items[i], by)) }):]
 	}
 	if p.limit == 0 || len(items) <= p.limit {
 		return items, ""
 	}
-	return items[:p.limit], itemKey(&items[p.limit-1], by)
+	return items[:p.limit], keyOf(&items[p.limit-1], by).text(by)
 }
 
-// itemKey is the position of an item in its statement, for the parameter after.
-func itemKey(it *wire.StatementItem, by string) string {
-	switch by {
-	case GroupByModel:
-		return it.Model
-	case GroupByDay:
-		return it.Day
+// itemKey is the position of an item in its statement.
+type itemKey [2]string
+
+func keyOf(it *wire.StatementItem, by []string) itemKey {
+	switch {
+	case len(by) == 2:
+		return itemKey{it.Dimension(by[0]), it.Dimension(by[1])}
+	case len(by) == 0:
+		return itemKey{it.Day + "/" + it.Model}
+	case by[0] == GroupByParent || by[0] == GroupBySession || by[0] == GroupByTag:
+		return itemKey{"/" + it.Dimension(by[0])} // never empty, also for the item without a label
 	}
-	return it.Day + "/" + it.Model + labelOf(it) // never empty, also for the item without a label
+	return itemKey{it.Dimension(by[0])}
 }
 
-// labelOf returns the parent, the session or the tag of an item, which has at most one of them.
-func labelOf(it *wire.StatementItem) string { return cmp.Or(it.Parent, it.Session, it.Tag) }
+func (k itemKey) precedes(o itemKey) bool { return k[0] < o[0] || k[0] == o[0] && k[1] < o[1] }
+
+// text returns the key as the parameter after. A name can contain any separator, so the first of two has its length in front.
+func (k itemKey) text(by []string) string {
+	if len(by) < 2 {
+		return k[0]
+	}
+	return strconv.Itoa(len(k[0])) + ":" + k[0] + k[1]
+}
+
+func parseItemKey(text string, by []string) itemKey {
+	length, names, _ := strings.Cut(text, ":")
+	if n, err := strconv.Atoi(length); len(by) == 2 && err == nil && n >= 0 && n <= len(names) {
+		return itemKey{names[:n], names[n:]}
+	}
+	return itemKey{text}
+}
+
+// statement is that of an agent or of a tenant.
+type statement interface {
+	WriteCSV(w io.Writer, groupBy string) error
+}
 
 // writeStatement writes a statement as JSON or CSV, as requested, with a link to its next page if there is one.
-func writeStatement(w http.ResponseWriter, r *http.Request, next string, s any, lines func(*csv.Writer)) error {
+func writeStatement(w http.ResponseWriter, r *http.Request, next string, s statement, groupBy string) error {
 	w.Header().Set("Vary", "Accept")
 	if next != "" {
 		q := r.URL.Query()
@@ -146,9 +203,7 @@ func writeStatement(w http.ResponseWriter, r *http.Request, next string, s any, 
 		return nil
 	}
 	w.Header().Set("Content-Type", wire.ContentTypeCSV+"; charset=utf-8")
-	out := csv.NewWriter(w)
-	lines(out)
-	out.Flush() // later errors are those of the connection
+	_ = s.WriteCSV(w, groupBy) // errors are those of the connection
 	return nil
 }
 
@@ -190,44 +245,4 @@ func wantsCSV(h http.Header) bool {
 		}
 	}
 	return false
-}
-
-// textCell returns the cell for a name. A spreadsheet evaluates cells that begin like a formula; the added quote prevents
-// that and is not shown.
-func textCell(name string) string {
-	if first, _ := utf8.DecodeRuneInString(name); strings.ContainsRune("=+-@＝＋－＠", first) {
-		return "'" + name
-	}
-	return name
-}
-
-// writeItems writes items as lines of CSV. agent is the agent of items that do not name one. A label that the statement is
-// grouped by is the last column, so that the others keep their positions.
-func writeItems(out *csv.Writer, agent, currency, by string, items []wire.StatementItem) {
-	// An empty amount says that all of an item has no price. Only a statement with partial amounts needs another column.
-	partial := slices.ContainsFunc(items, func(it wire.StatementItem) bool { return it.Incomplete })
-	write := func(label, incomplete string, cells []string) {
-		if by == GroupByParent || by == GroupBySession || by == GroupByTag {
-			cells = append(cells, textCell(label))
-		}
-		if partial {
-			cells = append(cells, incomplete)
-		}
-		_ = out.Write(cells)
-	}
-	write(by, "incomplete", []string{
-		"agent", "day", "model", "requests", "input_tokens", "cached_input_tokens", "output_tokens", "reasoning_tokens", "amount", "currency",
-	})
-	n := func(v uint64) string { return strconv.FormatUint(v, 10) }
-	for i := range items {
-		it := &items[i]
-		amount, in := "", ""
-		if it.Amount != nil {
-			amount, in = it.Amount.String(), currency
-		}
-		write(labelOf(it), strconv.FormatBool(it.Incomplete), []string{
-			textCell(cmp.Or(it.Agent, agent)), it.Day, textCell(it.Model), n(it.Count()), n(it.InputTokens),
-			n(it.CachedInputTokens), n(it.OutputTokens), n(it.ReasoningTokens), amount, in,
-		})
-	}
 }

@@ -26,6 +26,7 @@ func (u usage) routes(keeper OnceKeeper) []route {
 	return []route{
 		{http.MethodPost, usageTemplate, access.Consume, once(keeper, maxBatchBody, u.serve)},
 		{http.MethodGet, "/v1/usage", access.Read, u.ofTenant},
+		{http.MethodGet, "/v1/usage/summary", access.Read, u.summary},
 		{http.MethodGet, "/v1/usage/conflicts", access.Read, u.conflicts},
 		{http.MethodGet, "/v1/agents/{agent}/usage", access.Read, u.statement},
 	}

@@ -17,7 +17,8 @@ func TestPrices(t *testing.T) {
 		{"PUT /v1/prices/gpt-*", flatPrice, nil, 200, flatPrice},
 		{"GET /v1/prices/gpt-*", "", nil, 200, flatPrice},
 		{"GET /v1/prices/gpt-*?at=2026-01-31T12:00:00Z", "", nil, 200, flatPrice},
-		{"GET /v1/prices/gpt-*?at=yesterday", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"at must be an RFC 3339 time…`},
+		{"GET /v1/prices/gpt-*?at=yesterday", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"at must be an RFC 3339 time…`},
 		{
 			"PUT /v1/prices/a%2Fb", `{"currency":"USD","effective_from":"2030-01-31T12:00:00+02:00","tiers":{"input":[{"up_to":5,"price":"2"},{"price":"1"}]}}`, nil, 201,
 			`{"model":"a/b","currency":"USD","input_per_million":"0","output_per_million":"0","tiers":{"input":[{"up_to":5,"price":"2"},{"price":"1"}]},"effective_from":"2030-01-31T10:00:00Z"}`,
@@ -36,13 +37,14 @@ func TestBadPrices(t *testing.T) {
 		``:                   `body is empty`,
 		`{}`:                 `currency must be three capital letters`,
 		`{"currency":"usd"}`: `currency must be three capital letters`,
-		`{"currency":"USD","input_per_million":"2,5"}`:                                                     `input_per_million is not valid: invalid amount of money`,
-		`{"currency":"USD","input_per_million":"-1"}`:                                                      `input_per_million must be between 0 and 1000000`,
-		`{"currency":"USD","effective_from":"soon"}`:                                                       `effective_from is not valid: not an RFC 3339 time`,
-		`{"currency":"USD","tiers":{"input":[{"up_to":5,"price":"1"}]}}`:                                   `tiers.input[0].up_to must be left out`,
-		`{"currency":"USD","per_token":"1"}`:                                                               `per_token is not a known field`,
-		`{"currency":"USD","model":"other"}`:                                                               `model is \"other\", but the path says \"m\"`,
-		`{"currency":"USD","tiers":{"input":[` + strings.Repeat(`{"price":"1"},`, 16) + `{"price":"1"}]}}`: `tiers.input must have at most 16 tiers`,
+		`{"currency":"USD","input_per_million":"2,5"}`:                   `input_per_million is not valid: invalid amount of money`,
+		`{"currency":"USD","input_per_million":"-1"}`:                    `input_per_million must be between 0 and 1000000`,
+		`{"currency":"USD","effective_from":"soon"}`:                     `effective_from is not valid: not an RFC 3339 time`,
+		`{"currency":"USD","tiers":{"input":[{"up_to":5,"price":"1"}]}}`: `tiers.input[0].up_to must be left out`,
+		`{"currency":"USD","per_token":"1"}`:                             `per_token is not a known field`,
+		`{"currency":"USD","model":"other"}`:                             `model is \"other\", but the path says \"m\"`,
+		`{"currency":"USD","tiers":{"input":[` + strings.Repeat(`{"price":"1"},`, 16) +
+			`{"price":"1"}]}}`: `tiers.input must have at most 16 tiers`,
 	} {
 		res, answer := b.do("PUT /v1/prices/m", body)
 		if res.StatusCode != 400 || !strings.Contains(answer, `"detail":"`+detail) {
@@ -64,9 +66,11 @@ func TestUsageEvents(t *testing.T) {
 		{"POST /v1/usage", event, nil, 200, `{"event_id":"e1","items":[],"standing":` + stands + `}`},
 		{"PUT /v1/prices/gpt-*", flatPrice, nil, 201, flatPrice},
 		{"POST /v1/usage", event, nil, 200, `{"event_id":"e1",` + priced + `,"duplicate":true,"standing":` + stands + `}`},
-		{"POST /v1/usage", strings.Replace(event, "e1", "old", 1), nil, 422, `{"type":"about:blank","title":"Unprocessable Entity","status":422,"detail":"cannot be done: the event is too old",…`},
+		{"POST /v1/usage", strings.Replace(event, "e1", "old", 1), nil, 422,
+			`{"type":"about:blank","title":"Unprocessable Entity","status":422,"detail":"cannot be done: the event is too old",…`},
 		{
-			"POST /v1/usage", `{"events":[` + event + `,{"event_id":"e2","agent":"bot","model":"x"},{"event_id":"old","agent":"bot","model":"x"}]}`, nil, 200,
+			"POST /v1/usage", `{"events":[` + event + `,{"event_id":"e2","agent":"bot","model":"x"},{"event_id":"old","agent":"bot","model":"x"}]}`,
+			nil, 200,
 			`{"results":[{"event_id":"e1",` + priced + `,"duplicate":true,"status":200},{"event_id":"e2","items":[],"status":200},` +
 				`{"event_id":"old","items":[],"status":422,"problem":{"type":"about:blank","title":"Unprocessable Entity","status":422,…`,
 		},
@@ -78,7 +82,8 @@ func TestUsageEvents(t *testing.T) {
 		{
 			"POST /v1/usage", `[{"specversion":"1.0","id":"8","source":"/gateway","type":"ai.call","data":{"agent":"bot","model":"x"}}]`,
 			[]string{"Content-Type: application/cloudevents-batch+json"},
-			200, `{"results":[{"event_id":"/gateway 8","items":[],"status":200}],"accepted":1,"duplicates":0,"rejected":0,"standings":[` + stands + `]}`,
+			200, `{"results":[{"event_id":"/gateway 8","items":[],"status":200}],"accepted":1,"duplicates":0,"rejected":0,"standings":[` + stands +
+				`]}`,
 		},
 		{ // the first event again, with its data in base64 and its time in lower case
 			"POST /v1/usage", `{"specversion":"1.0","id":"7","source":"/gateway","type":"ai.call","time":"2026-01-31t12:00:00z","data_base64":"eyJhZ2VudCI6ImJvdCIsIm1vZGVsIjoieCJ9"}`,
@@ -108,7 +113,10 @@ func TestBadUsageEvents(t *testing.T) {
 		{"", `{"event_id":"e","agent":"a"}`, `model is empty`},
 		{"", `{"event_id":"e\u0000","agent":"a","model":"m"}`, `event_id has a control character`},
 		{"", `{"event_id":"e","agent":"a","model":"m","input_tokens":-1}`, `input_tokens must be a whole number from 0 on, not a JSON number -1`},
-		{"", `{"event_id":"e","agent":"a","model":"m","input_tokens":1,"cached_input_tokens":2}`, `cached_input_tokens must be at most input_tokens`},
+		{
+			"", `{"event_id":"e","agent":"a","model":"m","input_tokens":1,"cached_input_tokens":2}`,
+			`cached_input_tokens must be at most input_tokens`,
+		},
 		{"", `{"event_id":"e","agent":"a","model":"m","occurred_at":"now"}`, `occurred_at is not valid`},
 		{"", `{"event_id":"e","agent":"a","model":"m","tokens":1}`, `tokens is not a known field`},
 		{"", `{"events":[]}`, `events must have from 1 to 1000 elements`},
@@ -155,12 +163,18 @@ func TestStatement(t *testing.T) {
 			200,
 			"agent,day,model,requests,input_tokens,cached_input_tokens,output_tokens,reasoning_tokens,amount,currency\nbot,,m,1,5,0,0,0,1,USD",
 		},
-		{"GET /v1/agents/bot/usage?from=2026-01-32", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"from must be a day such as 2026-01-31",…`},
-		{"GET /v1/agents/bot/usage?from=2026-02-01&to=2026-01-01", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must not be before from",…`},
-		{"GET /v1/agents/bot/usage?from=2020-02-01&to=2026-01-01", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`},
-		{"GET /v1/agents/bot/usage?from=1970-01-01", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`},
-		{"GET /v1/usage?from=1970-01-01", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`},
-		{"GET /v1/agents/bot/usage?group_by=hour", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"group_by must be one of model, day, session, tag",…`},
+		{"GET /v1/agents/bot/usage?from=2026-01-32", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"from must be a day such as 2026-01-31",…`},
+		{"GET /v1/agents/bot/usage?from=2026-02-01&to=2026-01-01", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must not be before from",…`},
+		{"GET /v1/agents/bot/usage?from=2020-02-01&to=2026-01-01", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`},
+		{"GET /v1/agents/bot/usage?from=1970-01-01", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`},
+		{"GET /v1/usage?from=1970-01-01", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`},
+		{"GET /v1/agents/bot/usage?group_by=hour", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"group_by must be one of model, day, session, tag, or two of them with a comma",…`},
 		{"GET /v1/agents/bot/usage?days=3", "", nil, 400, `{…`},
 	})
 }
@@ -176,20 +190,35 @@ func TestPagesOfAStatement(t *testing.T) {
 			"GET /v1/usage?from=2026-01-01&to=2026-01-31&limit=7&after=b", "", nil, 200,
 			`{"tenant":"default","from":"2026-01-01","to":"2026-01-31","currency":"USD","total":"1","items":[{"agent":"ab","input_tokens":7,"output_tokens":0,"amount":"1"}],"next":"ab"}`,
 		},
-		{"GET /v1/usage?group_by=model&limit=2", "", nil, 200, tenantly + `{"model":"x","input_tokens":0,"output_tokens":0,"requests":1},{"model":"y","input_tokens":0,"output_tokens":0,"requests":1}],"next":"y"}`},
-		{"GET /v1/usage?group_by=model&limit=2&after=y", "", nil, 200, tenantly + `{"model":"z","input_tokens":0,"output_tokens":0,"requests":1}]}`},
+		{
+			"GET /v1/usage?group_by=model&limit=2", "", nil, 200,
+			tenantly + `{"model":"x","input_tokens":0,"output_tokens":0,"requests":1},{"model":"y","input_tokens":0,"output_tokens":0,"requests":1},
+		],"next":"y"}`},
+		{
+			"GET /v1/usage?group_by=model&limit=2&after=y", "", nil, 200, tenantly + `{"model":"z","input_tokens":0,"output_tokens":0,"requests":1},
+		]}`},
 		{
 			"GET /v1/usage?group_by=model", "",
 			[]string{"Accept: text/csv"},
 			200,
 			"agent,day,model,requests,input_tokens,cached_input_tokens,output_tokens,reasoning_tokens,amount,currency\n,,x,1,0,0,0,0,,\n,,y,1,0,0,0,0,,\n,,z,1,0,0,0,0,,",
 		},
-		{"GET /v1/usage?group_by=hour", "", nil, 400, invalid + `group_by must be one of agent, model, day, parent, session, tag",…`},
-		{"GET /v1/agents/bot/usage?group_by=agent", "", nil, 400, invalid + `group_by must be one of model, day, session, tag",…`},
+		{
+			"GET /v1/usage?group_by=hour", "", nil, 400,
+			invalid + `group_by must be one of agent, model, day, parent, session, tag, or two of them with a comma",…`,
+		},
+		{
+			"GET /v1/agents/bot/usage?group_by=agent", "", nil, 400,
+			invalid + `group_by must be one of model, day, session, tag, or two of them with a comma",…`,
+		},
 		{"GET /v1/agents/bot/usage?limit=0", "", nil, 400, invalid + `limit must be a whole number from 1 to 1000",…`},
 		{"GET /v1/agents/bot/usage?limit=1&after=%00", "", nil, 400, invalid + `after is not the next of a page",…`},
-		{"GET /v1/agents/bot/usage?limit=1&after=/l", "", nil, 200, `{"agent":"bot","from":"0001-01-01","to":"0001-01-01","currency":"USD","total":"1","items":[{"model":"m",…`},
-		{"GET /v1/agents/bot/usage?limit=1&after=/m", "", nil, 200, `{"agent":"bot","from":"0001-01-01","to":"0001-01-01","currency":"USD","total":"1","items":[]}`},
+		{"GET /v1/agents/bot/usage?limit=1&after=/l", "", nil, 200,
+			`{"agent":"bot","from":"0001-01-01","to":"0001-01-01","currency":"USD","total":"1","items":[{"model":"m",…`},
+		{
+			"GET /v1/agents/bot/usage?limit=1&after=/m", "", nil, 200,
+			`{"agent":"bot","from":"0001-01-01","to":"0001-01-01","currency":"USD","total":"1","items":[]}`,
+		},
 	})
 	res, _ := b.do("GET /v1/usage?group_by=model&limit=2", "", "Accept: text/csv")
 	if link := res.Header.Get("Link"); link != `</v1/usage?after=y&group_by=model&limit=2>; rel="next"` {
@@ -200,7 +229,9 @@ func TestPagesOfAStatement(t *testing.T) {
 func TestUsageConflicts(t *testing.T) {
 	b := newBench(t, api.Options{})
 	b.run([]exchange{
-		{"GET /v1/usage/conflicts?after=x", "", nil, 200, `{"conflicts":[{"event":"ex","claims":[{"node":"n1","accepted_at":"1970-01-01T00:00:00.001Z","billed":true,"agent":"a","model":"m",…`},
-		{"GET /v1/usage/conflicts?prefix=x", "", nil, 400, `{"type":"about:blank","title":"Bad Request","status":400,"detail":"prefix is not a known parameter",…`},
+		{"GET /v1/usage/conflicts?after=x", "", nil, 200,
+			`{"conflicts":[{"event":"ex","claims":[{"node":"n1","accepted_at":"1970-01-01T00:00:00.001Z","billed":true,"agent":"a","model":"m",…`},
+		{"GET /v1/usage/conflicts?prefix=x", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"prefix is not a known parameter",…`},
 	})
 }

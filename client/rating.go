@@ -4,7 +4,9 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -21,6 +23,7 @@ type (
 	Statement         = wire.Statement
 	StatementItem     = wire.StatementItem
 	TenantStatement   = wire.TenantStatement
+	UsageSummary      = wire.UsageSummary
 	UsageConflictList = wire.UsageConflictList
 )
 
@@ -75,8 +78,9 @@ func (u *Usage) RecordAll(ctx context.Context, events []UsageEvent) (UsageRespon
 
 // StatementOptions select the days of a statement (in Zone, both included; default: the current
 // month) and the grouping of its items: "model", "day" or "" for both, "session", "tag", and
-// "agent" or "parent" for the statement of a tenant. Limit is the maximum number of items,
-// After is Next of the previous page.
+// "agent" or "parent" for the statement of a tenant, or two of these, as in "day,parent". Limit
+// is the maximum number of items, or of agents if they are a dimension. After is Next of the
+// previous page.
 type StatementOptions struct {
 	From, To time.Time
 	GroupBy  string
@@ -125,7 +129,7 @@ func (u *Usage) WholeTenant(ctx context.Context, o StatementOptions) (whole Tena
 		}
 		before := whole
 		whole = page
-		if o.GroupBy == "" || o.GroupBy == "agent" { // other groupings return the total of all pages
+		if o.GroupBy == "" || slices.Contains(strings.Split(o.GroupBy, ","), "agent") { // others return the total of all pages
 			whole.Total += before.Total
 			whole.Unpriced = page.Unpriced || before.Unpriced
 			whole.Approximate = page.Approximate || before.Approximate
@@ -137,6 +141,13 @@ func (u *Usage) WholeTenant(ctx context.Context, o StatementOptions) (whole Tena
 			return whole, nil
 		}
 	}
+}
+
+// Summary returns the total of the tenant by day, and its leading teams, agents and models.
+// Limit is the length of each ranking; GroupBy and After must be empty.
+func (u *Usage) Summary(ctx context.Context, o StatementOptions) (UsageSummary, error) {
+	var out UsageSummary
+	return out, u.t.json(ctx, call{method: http.MethodGet, path: "/v1/usage/summary", query: o.query()}, nil, &out)
 }
 
 // Conflicts returns events that nodes accepted with different contents, or that two nodes

@@ -87,3 +87,12 @@ func ParseUsageKey(s string) (UsageKey, error) {
 	}
 	return k, nil
 }
+
+// CutUsageKey splits what follows the names in a usage key. Rows with the same day and line differ only in their meter. Unlike
+// ParseUsageKey, it does not validate the line.
+func CutUsageKey(s string) (day uint32, meter byte, line string, ok bool) {
+	if len(s) < usageKeyFixed {
+		return 0, 0, "", false
+	}
+	return binary.BigEndian.Uint32([]byte(s[:4])), s[4], s[5:], true
+}

@@ -87,6 +87,7 @@ var matrix = map[string]attempt{
 	"POST /v1/feedback":          {"/v1/feedback", `{}`, tenantly, wholeTenant},
 	"POST /v1/usage":             {"/v1/usage", `{"event_id":"shared","agent":"shared","model":"shared"}`, spenders, named},
 	"GET /v1/usage":              {"/v1/usage", "", readers, wholeTenant},
+	"GET /v1/usage/summary":      {"/v1/usage/summary", "", readers, wholeTenant},
 	"GET /v1/usage/conflicts":    {"/v1/usage/conflicts", "", readers, wholeTenant},
 	"POST /v1/usage/corrections": {
 		"/v1/usage/corrections", `{"event_id":"shared","reason":"mine","void":true}`, managers, wholeTenant,

@@ -53,6 +53,10 @@ func TestStatementsByZoneAndLabel(t *testing.T) {
 	u.wantStatement("usage?group_by=tag&zone=Asia/Tokyo&from="+day(1), "=4 web=2", false)
 	u.wantStatement(all+"&group_by=parent", "=4 team=3", false)
 	u.wantStatement("agents/a/"+all+"&group_by=session", "s1=1 s2=2", false)
+	u.wantStatement(all+"&group_by=parent,session", "=4 teams1=1 teams2=2", false)
+	u.wantStatement(all+"&group_by=tag,day&zone=Asia/Kathmandu", day(1)+"=4 "+day(0)+"web=3", false)
+	u.wantStatement(all+"&group_by=session,agent", "as1=1 as2=2 b=4", false)
+	u.wantStatement("agents/a/"+all+"&group_by=session,tag", "s1web=1 s2web=2", false)
 
 	u.send(200, "PUT usage/closing", `{"days":7,"details":false}`)
 	u.send(200, "PUT usage/closing", `{"days":8}`)
@@ -61,7 +65,10 @@ func TestStatementsByZoneAndLabel(t *testing.T) {
 	u.wantStatement(all+"&group_by=session", "=12 s1=1 s2=20", true)
 	u.send(200, "POST usage/corrections", `{"event_id":"e8","reason":"r","void":true}`)
 	u.wantStatement(all+"&group_by=session", "=4 s1=1 s2=20", false)
-	for _, bad := range []string{"usage?zone=Mars", "usage?zone=Local", "agents/a/usage?group_by=parent"} {
+	for _, bad := range []string{
+		"usage?zone=Mars", "usage?zone=Local", "agents/a/usage?group_by=parent", "usage?group_by=day,day",
+		"usage?group_by=day,", "usage?group_by=day,tag,model", "usage/summary?limit=101",
+	} {
 		u.send(400, "GET "+bad, "")
 	}
 }
@@ -80,7 +87,8 @@ func TestUnitsAndPartsHaveTheirOwnPrices(t *testing.T) {
 		u.send(200, "POST usage", `{"event_id":"told","agent":"told","consume":true,`+usage+`}`)
 	}
 	u.wantStatement("usage?group_by=model", "m#cache-write=40 m#image=0 m-20260101=3 m-20260101#second=<nil>", false)
-	if _, s := call[wire.Statement](t, http.MethodGet, u.n.HTTPAddr(), "/v1/usage", nil); s.Items[0].Requests != 1 || s.Items[0].Images != 3 || s.Items[0].Seconds != 60 {
+	if _, s := call[wire.Statement](t, http.MethodGet, u.n.HTTPAddr(), "/v1/usage", nil); s.Items[0].Requests != 1 || s.Items[0].Images != 3 ||
+		s.Items[0].Seconds != 60 {
 		t.Errorf("%+v", s.Items)
 	}
 	u.send(200, "POST prices/m%23cache-write/corrections", `{"reason":"r","input_per_million":"2"}`)

@@ -83,6 +83,14 @@ func clamp(total uint64, parts ...*uint64) {
 	}
 }
 
+// Stem returns the name of a model without the suffixes of its prices.
+func Stem(model string) string {
+	if i := strings.Index(model, classMark); i > 0 {
+		return model[:i]
+	}
+	return model
+}
+
 // HasClasses reports whether some prices are for classes of usage.
 func (b *Book) HasClasses() bool { return len(b.suffixes) > 0 }
 

@@ -22,9 +22,9 @@ func (p *Price) Original() (original Price, corrected bool) {
 }
 
 // former returns what usage cost before each correction of the price.
-func (p *Price) former(u, before Usage) (costs []Nano, err error) {
+func (p *Price) former(u, before *Usage) (costs []Nano, err error) {
 	for i := range p.Corrections {
-		was, err := p.Corrections[i].Former.Rate(u, before)
+		was, err := p.Corrections[i].Former.Rate(*u, *before)
 		if err != nil {
 			return nil, err
 		}

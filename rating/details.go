@@ -94,7 +94,7 @@ func (d *division) take(s share, q Quantities) error {
 	if part.Priced {
 		sum := part
 		sum.Usage = d.sofar.Usage.Plus(part.Usage)
-		if err := sum.rate(d.line.before); err != nil {
+		if err := sum.rate(&d.line.before); err != nil {
 			return err
 		}
 		part.Charge.Total = sum.Charge.Total - d.sofar.Charge.Total

@@ -125,7 +125,7 @@ func validCurrency(s string) bool {
 func validPrice(n Nano) bool { return 0 <= n && n <= MaxPrice }
 
 // flat returns the price of a meter without tiers, and the quantity that it is for.
-func (p Price) flat(m Meter) (price Nano, per uint64) {
+func (p *Price) flat(m Meter) (price Nano, per uint64) {
 	switch m {
 	case Input:
 		return p.InputPerMillion, perMillion

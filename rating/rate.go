@@ -60,7 +60,7 @@ func (p Price) Bill(sum Usage) (Charge, error) {
 	return charge, err
 }
 
-func (p Price) item(m Meter, before, quantity uint64) (Item, error) {
+func (p *Price) item(m Meter, before, quantity uint64) (Item, error) {
 	item := Item{Meter: m, Quantity: quantity}
 	price, per := p.flat(m)
 	tiers := p.Tiers.of(m)

@@ -2,7 +2,9 @@ package rating
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"sort"
 	"time"
 )
 
@@ -33,12 +35,14 @@ type Rated struct {
 	before Usage // of the month, for tiers
 }
 
-// rate sets the amounts of a line that has a price.
-func (r *Rated) rate(before Usage) (err error) {
-	r.before = before
-	if r.Charge, err = r.Price.Rate(r.Usage, before); err == nil {
-		r.Former, err = r.Price.former(r.Usage, before)
+// rate sets the amounts of a line that has a price. The charge gets only its total.
+func (r *Rated) rate(before *Usage) (err error) {
+	total, ok := r.Price.amount(&r.Usage, before)
+	if !ok {
+		return fmt.Errorf("%w for model %q", ErrTooMuch, r.Model)
 	}
+	r.before, r.Charge.Total = *before, total
+	r.Former, err = r.Price.former(&r.Usage, before)
 	return err
 }
 
@@ -48,33 +52,65 @@ func (r *Rated) rate(before Usage) (err error) {
 //
 // The result is ordered by day, model and price, and does not depend on the order of the lines.
 func (b *Book) Statement(lines []Line) ([]Rated, error) {
-	lines = slices.Clone(lines)
-	slices.SortFunc(lines, func(a, b Line) int {
-		return cmp.Or(cmp.Compare(a.Day, b.Day), cmp.Compare(a.Model, b.Model), cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.From, b.From))
+	rated := make([]Rated, 0, len(lines))
+	err := b.EachRated(slices.Clone(lines), func(r *Rated) (err error) {
+		if rated = append(rated, *r); r.Priced {
+			rated[len(rated)-1].Charge, err = r.Price.Rate(r.Usage, r.before)
+		}
+		return err
 	})
+	if err != nil {
+		return nil, err
+	}
+	return rated, nil
+}
+
+// EachRated is Statement for callers that only add up totals: the charges have no items. It sorts the lines in place. The argument
+// of fn is valid until fn returns, and fn must not change it.
+func (b *Book) EachRated(lines []Line, fn func(*Rated) error) error {
+	sort.Slice(lines, func(i, k int) bool { return lines[i].precedes(&lines[k]) })
 	type account struct {
 		month          time.Month
 		model, pattern string
 		from           int64
 	}
 	sofar := make(map[account]Usage)
-	rated := make([]Rated, 0, len(lines))
-	for _, l := range lines {
-		r := Rated{Line: l}
-		r.Price, r.Priced = b.of(l)
-		if r.Priced {
-			a := account{month(l.Day), l.Model, r.Price.Model, int64(r.Price.EffectiveFrom)}
-			if err := r.rate(sofar[a]); err != nil {
-				return nil, err
-			}
-			sofar[a] = sofar[a].Plus(l.Usage)
+	var r Rated
+	for i := range lines {
+		l := &lines[i]
+		if l.Pattern == "" || l.Pattern != r.Pattern || l.From != r.From {
+			r.Price, r.Priced = b.of(l)
 		}
-		rated = append(rated, r)
+		r.Line = *l
+		var err error
+		switch {
+		case !r.Priced:
+			r = Rated{Line: *l}
+		case r.Price.Tiers.IsZero() && len(r.Price.Corrections) == 0:
+			err = r.rate(&Usage{})
+		default:
+			a := account{month(l.Day), l.Model, r.Price.Model, int64(r.Price.EffectiveFrom)}
+			before := sofar[a]
+			sofar[a], err = before.Plus(l.Usage), r.rate(&before)
+		}
+		if err != nil {
+			return err
+		}
+		if err := fn(&r); err != nil {
+			return err
+		}
 	}
-	return rated, nil
+	return nil
 }
 
-func (b *Book) of(l Line) (Price, bool) {
+func (l *Line) precedes(o *Line) bool {
+	if l.Day != o.Day {
+		return l.Day < o.Day
+	}
+	return cmp.Or(cmp.Compare(l.Model, o.Model), cmp.Compare(l.Pattern, o.Pattern), cmp.Compare(l.From, o.From)) < 0
+}
+
+func (b *Book) of(l *Line) (Price, bool) {
 	if l.Pattern == "" {
 		return b.At(l.Model, DayStart(l.Day+1)-1)
 	}

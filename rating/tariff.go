@@ -114,7 +114,8 @@ func (t *Tariff) Cost(u *Usage) (Nano, error) {
 		if s.variant == nil {
 			continue
 		}
-		amount, ok := s.variant.price.amount(s.quantities)
+		share := s.quantities.Usage()
+		amount, ok := s.variant.price.amount(&share, &Usage{})
 		if total += amount; !ok || total > MaxAmount {
 			return 0, ErrTooMuch
 		}
@@ -253,9 +254,8 @@ func (p *Price) ceiling(m Meter) Nano {
 	return (price + Nano(per) - 1) / Nano(per)
 }
 
-// amount is the total of Rate at the start of a month.
-func (p *Price) amount(q Quantities) (total Nano, ok bool) {
-	u := q.Usage()
+// amount is the total of Rate. It does not allocate.
+func (p *Price) amount(u, before *Usage) (total Nano, ok bool) {
 	for _, m := range meters {
 		n := u.of(m)
 		if n == 0 {
@@ -264,7 +264,7 @@ func (p *Price) amount(q Quantities) (total Nano, ok bool) {
 		var amount Nano
 		price, per := p.flat(m)
 		if tiers := p.Tiers.of(m); len(tiers) > 0 {
-			amount, ok = tierAmount(tiers, 0, n, per)
+			amount, ok = tierAmount(tiers, before.of(m), before.of(m)+n, per)
 		} else {
 			amount, ok = product{}.plus(n, price).divided(per)
 		}
@@ -272,5 +272,5 @@ func (p *Price) amount(q Quantities) (total Nano, ok bool) {
 			return 0, false
 		}
 	}
-	return total, true
+	return total, total <= MaxAmount
 }

@@ -24,15 +24,10 @@ const maxTiers = 16
 
 // IsZero reports whether no meter has tiers.
 func (t Tiers) IsZero() bool {
-	for _, m := range meters {
-		if len(t.of(m)) > 0 {
-			return false
-		}
-	}
-	return true
+	return len(t.Input)+len(t.CachedInput)+len(t.Output)+len(t.Reasoning)+len(t.Requests) == 0
 }
 
-func (t Tiers) of(m Meter) []Tier {
+func (t *Tiers) of(m Meter) []Tier {
 	switch m {
 	case Input:
 		return t.Input

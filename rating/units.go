@@ -39,6 +39,9 @@ func (u *Units) fields() [len(unitKinds)]*uint64 {
 
 // unitKind returns the index of the kind whose suffix a model has, or -1.
 func unitKind(model string) int {
+	if strings.IndexByte(model, classMark[0]) < 0 {
+		return -1
+	}
 	for i := range unitKinds {
 		if strings.HasSuffix(model, unitKinds[i].suffix) {
 			return i
@@ -61,11 +64,14 @@ func (u *Units) validate() error {
 
 // AddTo adds the usage of a line to a sum, in which units do not count as requests.
 func (l *Line) AddTo(sum *Usage) {
-	units, used := sum.Units, l.Usage
+	u := &l.Usage
+	sum.InputTokens += u.InputTokens
+	sum.CachedInputTokens += u.CachedInputTokens
+	sum.OutputTokens += u.OutputTokens
+	sum.ReasoningTokens += u.ReasoningTokens
 	if i := unitKind(l.Model); i >= 0 {
-		*units.fields()[i] += used.Requests
-		used.Requests = 0
+		*sum.fields()[i] += u.Requests
+	} else {
+		sum.Requests += u.Requests
 	}
-	*sum = sum.Plus(used)
-	sum.Units = units
 }

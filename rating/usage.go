@@ -75,6 +75,11 @@ func (u Usage) Quantities() Quantities {
 	return Quantities{u.InputTokens, u.CachedInputTokens, u.OutputTokens, u.ReasoningTokens, u.Requests}
 }
 
+// Quantity returns the field of the i-th of the quantities.
+func (u *Usage) Quantity(i int) *uint64 {
+	return [...]*uint64{&u.InputTokens, &u.CachedInputTokens, &u.OutputTokens, &u.ReasoningTokens, &u.Requests}[i]
+}
+
 // Usage is the reverse of Usage.Quantities.
 func (q Quantities) Usage() Usage {
 	return Usage{InputTokens: q[0], CachedInputTokens: q[1], OutputTokens: q[2], ReasoningTokens: q[3], Requests: q[4]}
@@ -82,7 +87,7 @@ func (q Quantities) Usage() Usage {
 
 // of returns the quantity of a meter. A sum that is still incomplete may have more cached than input tokens, or more
 // reasoning than output tokens; the difference then counts as 0.
-func (u Usage) of(m Meter) uint64 {
+func (u *Usage) of(m Meter) uint64 {
 	switch m {
 	case Input:
 		return u.InputTokens - min(u.CachedInputTokens, u.InputTokens)

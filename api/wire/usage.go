@@ -102,8 +102,8 @@ type Statement struct {
 	Next string `json:"next,omitempty"`
 }
 
-// TenantStatement answers GET /v1/usage: the usage of the agents of a tenant. Grouped by agent it has pages, and Total and
-// Unpriced are about the items of one page.
+// TenantStatement answers GET /v1/usage: the usage of the agents of a tenant. Grouped by agent, alone or with a second dimension,
+// it has pages of agents, and Total and Unpriced are about the items of one page.
 type TenantStatement struct {
 	Tenant   string          `json:"tenant"`
 	Zone     string          `json:"zone,omitempty"`
@@ -120,8 +120,7 @@ type TenantStatement struct {
 	Corrections []Correction `json:"corrections,omitempty"`
 }
 
-// StatementItem is the usage of one model, of one day, or of one model on one day; in the statement of a tenant, also of one
-// agent.
+// StatementItem is the usage with one value of each dimension by which the statement is grouped.
 type StatementItem struct {
 	Agent string `json:"agent,omitempty"`
 	Day   string `json:"day,omitempty"`
@@ -142,6 +141,62 @@ func (it *StatementItem) Count() uint64 {
 		return it.Images + it.Seconds + it.Characters + it.Searches
 	}
 	return it.Requests
+}
+
+// Dimension returns the value of an item for a name of group_by, such as "model".
+func (it *StatementItem) Dimension(name string) string {
+	switch name {
+	case "agent":
+		return it.Agent
+	case "day":
+		return it.Day
+	case "model":
+		return it.Model
+	case "parent":
+		return it.Parent
+	case "session":
+		return it.Session
+	case "tag":
+		return it.Tag
+	}
+	return ""
+}
+
+// UsageSummary answers GET /v1/usage/summary: what a tenant has spent, when, and on what.
+type UsageSummary struct {
+	Tenant   string       `json:"tenant"`
+	Zone     string       `json:"zone,omitempty"`
+	From     string       `json:"from"`
+	To       string       `json:"to"`
+	Currency string       `json:"currency,omitempty"`
+	Total    Money        `json:"total"`
+	Usage    rating.Usage `json:"usage"`
+	// Daily has the amount of each day from From to To.
+	Daily []Money `json:"daily"`
+	// Parents are the teams: the parents of the agents' present policies. The item without a name has the agents without one.
+	Parents Ranking `json:"parents"`
+	Agents  Ranking `json:"agents"`
+	// Models has each model with all parts of its usage, such as cache writes.
+	Models Ranking `json:"models"`
+	// Unpriced is the usage that Total lacks, by the name that needs a price.
+	Unpriced Ranking `json:"unpriced"`
+	// Approximate reports usage without details, which has its UTC date.
+	Approximate bool `json:"approximate,omitempty"`
+}
+
+// Ranking has the items with the highest amounts, and of equal amounts those with the most tokens.
+type Ranking struct {
+	Count int          `json:"count"` // of all items, also of those that are left out
+	Items []RankedItem `json:"items"`
+}
+
+// RankedItem is the usage of one team, agent or model.
+type RankedItem struct {
+	Name string `json:"name"`
+	rating.Usage
+	Amount     *Money  `json:"amount,omitempty"`     // absent if no part has a price
+	Incomplete bool    `json:"incomplete,omitempty"` // Amount lacks a part of the usage, which has no price
+	Daily      []Money `json:"daily,omitempty"`      // as in UsageSummary; absent without an amount
 }
 
 // UsageConflictList answers GET /v1/usage/conflicts. A page may have few items or none; the last page has no Next.

@@ -3,8 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,10 +23,11 @@ func (c *cli) usageCommand() *cobra.Command {
 		Short: "Show the model usage of an agent or a whole tenant, and its cost",
 		Example: `  clawd usage bot
   clawd usage bot --from 2026-01-01 --to 2026-01-31 --group-by model
-  clawd usage --group-by tag --zone Asia/Tokyo`,
+  clawd usage --group-by tag --zone Asia/Tokyo
+  clawd usage --group-by parent,model -o csv`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
-			o := client.StatementOptions{GroupBy: by, Zone: zone}
+			o := client.StatementOptions{Zone: zone}
 			for _, day := range []struct {
 				flag, text string
 				to         *time.Time
@@ -37,45 +41,85 @@ func (c *cli) usageCommand() *cobra.Command {
 				}
 				*day.to = t
 			}
-			if len(args) == 0 {
+			by = strings.ReplaceAll(by, " ", "")
+			if o.GroupBy = by; len(args) == 0 {
 				s, err := cl.Usage.WholeTenant(ctx, o)
 				if err != nil {
 					return err
 				}
-				return c.show(s, func(w io.Writer) error {
-					return c.showItems(w, s.Items, by, s.Approximate, s.Unpriced,
-						fmt.Sprintf("tenant %s from %s to %s: %s %s", printable(s.Tenant), s.From, s.To, s.Total, s.Currency))
-				})
+				return c.showStatement(s, &client.Statement{
+					From: s.From, To: s.To, Currency: s.Currency, Total: s.Total, Items: s.Items, Unpriced: s.Unpriced, Approximate: s.Approximate,
+				}, cmp.Or(by, "agent"), "tenant "+printable(s.Tenant))
 			}
 			s, err := cl.Usage.Statement(ctx, args[0], o)
 			if err != nil {
 				return err
 			}
-			return c.show(s, func(w io.Writer) error {
-				return c.showItems(w, s.Items, by, s.Approximate, s.Unpriced,
-					fmt.Sprintf("%s from %s to %s: %s %s", printable(s.Agent), s.From, s.To, s.Total, s.Currency))
-			})
+			if len(s.Items) == 0 && (s.Agent == "list" || s.Agent == "show") {
+				fmt.Fprintf(c.stderr, "note: %q is read as the name of an agent; clawd usage lists all agents\n", s.Agent)
+			}
+			return c.showStatement(s, &s, by, printable(s.Agent))
 		}),
 	})
+	output := cmd.Flags().Lookup("output")
+	output.Value, output.Usage = statementFormat{&c.format}, "output format: table, json (one document) or csv"
 	cmd.Flags().StringVar(&from, "from", "", "first day (default: the first of the month)")
 	cmd.Flags().StringVar(&to, "to", "", "last day, included (default: today)")
-	cmd.Flags().StringVar(&by, "group-by", "", "group by model, day, session or tag; for a tenant also by agent or parent")
+	cmd.Flags().StringVar(&by, "group-by", "",
+		"model, day, session or tag, for a tenant also agent or parent (the team); or two, as in day,model")
 	cmd.Flags().StringVar(&zone, "zone", "", "time zone of the days, such as Europe/Berlin (default: UTC)")
 	cmd.AddCommand(c.usageImportCommand(), c.usageVoidCommand(), c.usageAmendCommand(), c.usageClosingCommand(), c.usageDetailsCommand())
 	return cmd
 }
 
-// showItems prints the items of a statement, grouped by a name or by day and model, and their
-// total.
-func (c *cli) showItems(w io.Writer, items []client.StatementItem, by string, approximate, unpriced bool, sum string) error {
-	named := len(items) > 0 && items[0].Day == "" && items[0].Model == ""
-	columns := []string{"requests", "input", "cached", "output", "reasoning", "amount"}
-	if named {
-		columns = append([]string{cmp.Or(by, "agent")}, columns...)
-	} else {
-		columns = append([]string{"day", "model"}, columns...)
+// formatCSV is a format that only statements have.
+const formatCSV format = "csv"
+
+// statementFormat is the value of -o for statements.
+type statementFormat struct{ *format }
+
+// Set also accepts csv.
+func (f statementFormat) Set(s string) error {
+	if format(s) == formatCSV {
+		*f.format = formatCSV
+	} else if f.format.Set(s) != nil {
+		return errors.New("want table, json or csv")
 	}
-	t := newTable(columns...)
+	return nil
+}
+
+// showStatement prints a statement, and what its total lacks. document is its JSON form.
+func (c *cli) showStatement(document any, s *client.Statement, by, whose string) error {
+	dimensions := strings.Split(by, ",")
+	if len(dimensions) == 2 { // pages of agents are sorted one by one
+		slices.SortStableFunc(s.Items, func(a, b client.StatementItem) int {
+			return cmp.Compare(a.Dimension(dimensions[0]), b.Dimension(dimensions[0]))
+		})
+	} else if by == "" || by == "day" || by == "model" {
+		dimensions = []string{"day", "model"}
+	}
+	lacks := ""
+	if s.Unpriced {
+		lacks += "the total lacks usage that has no price: --group-by model shows the models; clawd price set --from prices past usage\n"
+	}
+	if s.Approximate {
+		lacks += "some usage has no details: it counts on its UTC day, without session and tag\n"
+	}
+	return c.show(document, func(w io.Writer) error {
+		if c.format == formatCSV {
+			fmt.Fprint(c.stderr, lacks)
+			return s.WriteCSV(w, by)
+		}
+		if err := c.showTable(itemTable(s.Items, dimensions)); err != nil {
+			return err
+		}
+		_, err := fmt.Fprintf(w, "\n%s from %s to %s: %s %s\n%s", whose, s.From, s.To, s.Total, s.Currency, lacks)
+		return err
+	})
+}
+
+func itemTable(items []client.StatementItem, dimensions []string) *table {
+	t := newTable(slices.Concat(dimensions, []string{"requests", "input", "cached", "output", "reasoning", "amount"})...)
 	for i := range items {
 		it := &items[i]
 		amount := "no price"
@@ -85,22 +129,12 @@ func (c *cli) showItems(w io.Writer, items []client.StatementItem, by string, ap
 		if it.Incomplete {
 			amount = "at least " + amount
 		}
-		about := []cell{text(cmp.Or(it.Day, "-")), text(cmp.Or(it.Model, "-"))}
-		if named {
-			about = []cell{text(cmp.Or(it.Agent, it.Parent, it.Session, it.Tag, "-"))}
+		var about []cell
+		for _, name := range dimensions {
+			about = append(about, text(cmp.Or(it.Dimension(name), "-")))
 		}
 		t.add(append(about, num(utoa(it.Count())), num(utoa(it.InputTokens)),
 			num(utoa(it.CachedInputTokens)), num(utoa(it.OutputTokens)), num(utoa(it.ReasoningTokens)), num(amount))...)
 	}
-	if err := c.showTable(t); err != nil {
-		return err
-	}
-	if unpriced {
-		sum += "\nthe total lacks usage that has no price: --group-by model shows the models; clawd price set --from prices past usage"
-	}
-	if approximate {
-		sum += "\nsome usage has no details: it counts on its UTC day, without session and tag"
-	}
-	_, err := fmt.Fprintf(w, "\n%s\n", sum)
-	return err
+	return t
 }

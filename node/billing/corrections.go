@@ -175,7 +175,7 @@ func (b *Ledger) replaceCorrection(tx commit.Tx, id claim.ID, old, next *claim.C
 		for i := range diff {
 			diff[i] *= step.sign
 		}
-		if err := b.buckets.AddUsage(tx, step.c.Base.RowKeys(id.Tenant), diff[:]); err != nil {
+		if err := b.addUsage(tx, step.c.Base.RowKeys(id.Tenant), diff[:]); err != nil {
 			return err
 		}
 		if err := step.apply(tx.Now, step.c.Effects); err != nil {

@@ -1,6 +1,7 @@
 package billing
 
 import (
+	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -17,10 +18,12 @@ const DetailDays = uint32(UsageLife/(24*time.Hour)) - claim.DetailShift
 type StatementRange struct {
 	From, To uint32
 	rating.Breakdown
+	// AllAgents reports that the statement is about a whole tenant, so that its lines are worth keeping in memory.
+	AllAgents bool
 }
 
 // EachLine calls fn with the priced and divided lines of an agent, for all UTC days that overlap the range: the caller skips those
-// with other dates. It has the details of one day in memory at a time.
+// with other dates. It has the details of one day in memory at a time. A line is valid until fn returns.
 func (b *Ledger) EachLine(now crdt.Instant, tenant, agent string, in StatementRange, fn func(*rating.Rated) error) error {
 	from, to := in.From, in.To
 	if in.Zone != time.UTC { // the range may overlap the UTC days next to it
@@ -31,31 +34,42 @@ func (b *Ledger) EachLine(now crdt.Instant, tenant, agent string, in StatementRa
 			to++
 		}
 	}
-	lines, err := b.Statement(tenant, agent, from, to)
+	reader := lineReaders.Get().(*lineReader)
+	defer lineReaders.Put(reader)
+	var err error
+	month := rating.MonthStart(from) // tiers count the whole month
+	if reader.lines = reader.lines[:0]; in.AllAgents {
+		err = b.readCached(reader, now, tenant, agent, month, to)
+	} else {
+		err = b.readLines(reader, tenant, agent, month, to)
+	}
 	if err != nil {
 		return err
 	}
 	var details dayDetails
-	for i := range lines {
-		line, parts := &lines[i], lines[i:i+1]
-		if !in.IsPlain() {
-			if i == 0 || line.Day != lines[i-1].Day {
-				if details, err = b.detailsOf(now, tenant, agent, line.Day); err != nil {
-					return err
-				}
-			}
-			if parts, err = in.Divide(line, details[claim.LineOf(line.Model, claim.PriceRef{Pattern: line.Pattern, From: line.From})]); err != nil {
+	var detailed uint32 // the day of the details
+	return b.Book(tenant).EachRated(reader.lines, func(line *rating.Rated) (err error) {
+		switch {
+		case line.Day < from:
+			return nil
+		case in.IsPlain():
+			return fn(line)
+		case details == nil || line.Day != detailed:
+			if details, err = b.detailsOf(now, tenant, agent, line.Day); err != nil {
 				return err
 			}
+			detailed = line.Day
 		}
-		for k := range parts {
-			if err := fn(&parts[k]); err != nil {
-				return err
-			}
+		parts, err := in.Divide(line, details[claim.LineOf(line.Model, claim.PriceRef{Pattern: line.Pattern, From: line.From})])
+		for i := 0; err == nil && i < len(parts); i++ {
+			err = fn(&parts[i])
 		}
-	}
-	return nil
+		return err
+	})
 }
+
+// lineReaders lets the statement of a tenant read all agents into the same memory.
+var lineReaders = sync.Pool{New: func() any { return new(lineReader) }}
 
 // dayDetails are the detail rows of one agent and UTC day.
 type dayDetails map[claim.LineID]map[rating.Detail]rating.Quantities

@@ -24,6 +24,7 @@ type Ledger struct {
 	closing  atomic.Pointer[map[string]closingRecord] // by tenant
 	unpriced atomic.Bool                              // own claims may lack a price; the walk of rerating finds out
 	stats    struct{ events, unpriced, duplicates, conflicts, corrected atomic.Uint64 }
+	lines    lineCache
 
 	// The state lock guards these.
 	corrections correctionState
@@ -49,7 +50,7 @@ func New(node *commit.Node, regs *register.Store, buckets *bucket.Table, peers *
 		register.Space{ID: crdt.SpaceClosing, Load: true, Changed: b.closingChanged},
 		register.Space{ID: crdt.SpaceCorrection, Load: true, Changed: b.correctionChanged, Round: b.reviewCorrections},
 	)
-	buckets.Add(bucket.Counters{Kind: crdt.KindUsage, Obsolete: obsolete})
+	buckets.Add(bucket.Counters{Kind: crdt.KindUsage, Obsolete: obsolete, Merged: b.lines.merged})
 	peers.Add(replication.Hooks{AfterPage: b.resolveDueCorrections, Tick: b.reviewCorrections})
 	return b
 }

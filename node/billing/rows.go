@@ -31,7 +31,14 @@ func (b *Ledger) countEvent(tx commit.Tx, tenant string, c *claim.Event, count b
 		}
 	}
 	var keys [keysPerEvent]crdt.UsageKey
-	return b.buckets.AddUsage(tx, c.AppendRowKeys(keys[:0], tenant), amounts[:])
+	return b.addUsage(tx, c.AppendRowKeys(keys[:0], tenant), amounts[:])
+}
+
+// addUsage changes the rows of a day, whose key is the first, and their details.
+func (b *Ledger) addUsage(tx commit.Tx, keys []crdt.UsageKey, amounts []int64) error {
+	err := b.buckets.AddUsage(tx, keys, amounts)
+	b.lines.changed(keys[0].Tenant, keys[0].Agent, keys[0].Day)
+	return err
 }
 
 // keysPerEvent counts the key of the day and that of the detail.
@@ -39,33 +46,43 @@ const keysPerEvent = 2
 
 // Usage returns what an agent used from one day to another, both included, in the order of days.
 func (b *Ledger) Usage(tenant, agent string, from, to uint32) ([]rating.Line, error) {
-	keys, err := b.usageKeys(tenant, agent, from, to)
-	if err != nil {
-		return nil, err
+	var r lineReader
+	err := b.readLines(&r, tenant, agent, from, to)
+	return r.lines, err
+}
+
+// lineReader collects usage rows into lines. Its memory can be used again for the next agent.
+type lineReader struct {
+	lines []rating.Line
+	day   uint32
+	at    map[string]int // the lines of that day, by the part of the key that follows the meter
+}
+
+// readLines appends the lines of an agent to those of the reader.
+func (b *Ledger) readLines(r *lineReader, tenant, agent string, from, to uint32) error {
+	if r.at == nil {
+		r.at = make(map[string]int)
 	}
-	var lines []rating.Line
-	var quantities rating.Quantities
-	at := make(map[crdt.UsageKey]int)
-	for _, k := range keys {
-		total, _, err := b.buckets.Total(crdt.KindUsage, string(k.Append(nil)))
-		if err != nil {
-			return nil, err
+	clear(r.at)
+	err := b.eachRow(tenant, agent, from, to, func(row *usageRow) bool {
+		if row.day != r.day {
+			r.day = row.day
+			clear(r.at)
 		}
-		meter := int(k.Meter)
-		if meter < 1 || meter > len(quantities) {
-			continue // written by a newer version
+		i, known := r.at[row.line]
+		if !known {
+			k, err := crdt.ParseUsageKey(row.key)
+			if err != nil {
+				return true
+			}
+			i, r.at[row.line] = len(r.lines), len(r.lines)
+			r.lines = append(r.lines, rating.Line{Day: k.Day, Model: k.Model, Pattern: k.Price, From: k.From})
 		}
-		k.Meter = 0
-		i, ok := at[k]
-		if !ok {
-			i, at[k] = len(lines), len(lines)
-			lines = append(lines, rating.Line{Day: k.Day, Model: k.Model, Pattern: k.Price, From: k.From})
-		}
-		quantities = lines[i].Usage.Quantities()
-		quantities[meter-1] = total.Consumed.Sub(total.Refunded).Uint64() // a reversal may arrive before the event that it reverses
-		lines[i].Usage = quantities.Usage()
-	}
-	return slices.DeleteFunc(lines, func(l rating.Line) bool { return l.Usage == rating.Usage{} }), nil
+		*r.lines[i].Usage.Quantity(row.quantity) = row.sum
+		return true
+	})
+	r.lines = slices.DeleteFunc(r.lines, func(l rating.Line) bool { return l.Usage.Quantities() == rating.Quantities{} })
+	return err
 }
 
 // UsageAgents returns the agents of a tenant that used something, in the order of their names, after the given one. It
@@ -91,33 +108,57 @@ func (b *Ledger) UsageAgents(tenant, after string, limit int) (agents []string, 
 	return agents, nil
 }
 
-// usageKeys returns the keys of an agent's usage rows, including those that wait for a flush.
-func (b *Ledger) usageKeys(tenant, agent string, from, to uint32) ([]crdt.UsageKey, error) {
-	found := make(map[string]crdt.UsageKey)
-	consider := func(key string) (within bool) {
-		k, err := crdt.ParseUsageKey(key)
-		if err != nil || k.Tenant != tenant || k.Agent != agent || k.Day > to {
-			return false
-		}
-		if _, _, _, detail := claim.DetailOf(&k); k.Day >= from && !detail {
-			found[key] = k
-		}
-		return true
-	}
+// usageRow is the sum of one quantity of a line.
+type usageRow struct {
+	key      string
+	day      uint32
+	quantity int    // the index in rating.Quantities
+	line     string // the end of the key: the price and the model
+	sum      uint64
+}
+
+// eachRow calls fn with the usage rows of an agent in the order of their keys, including those that wait for a flush. It reads
+// memory first: a row that leaves the memory afterwards is on the disk.
+func (b *Ledger) eachRow(tenant, agent string, from, to uint32, fn func(*usageRow) (more bool)) error {
 	prefix := crdt.UsagePrefix(tenant, agent, 0)
-	b.buckets.Unsaved(crdt.KindUsage, prefix, func(key string, _ crdt.Total) { consider(key) })
-	err := b.node.Store.Cells(crdt.KindUsage, prefix, crdt.UsagePrefix(tenant, agent, from), func(key string, _ *storage.Cell) bool {
-		return consider(key)
-	})
-	keys := make([]crdt.UsageKey, 0, len(found))
-	for _, name := range slices.Sorted(maps.Keys(found)) {
-		keys = append(keys, found[name])
+	var row usageRow
+	visit := func(key string, total *crdt.Total) bool {
+		day, meter, line, ok := crdt.CutUsageKey(key[len(prefix):])
+		if !ok || day < from || meter < 1 || int(meter) > len(rating.Quantities{}) {
+			return day <= to // a detail row, or one of a newer version
+		}
+		// A reversal may arrive before the event that it reverses, so the difference stops at 0.
+		row = usageRow{key, day, int(meter) - 1, line, total.Consumed.Sub(total.Refunded).Uint64()}
+		return day <= to && fn(&row)
 	}
-	return keys, err
+	unsaved := make(map[string]crdt.Total)
+	b.buckets.Unsaved(crdt.KindUsage, prefix, func(key string, total crdt.Total) { unsaved[key] = total })
+	waiting, more := slices.Sorted(maps.Keys(unsaved)), true
+	visitWaiting := func() (key string) {
+		key, waiting = waiting[0], waiting[1:]
+		more = visit(key, new(unsaved[key]))
+		return key
+	}
+	err := b.node.Store.Cells(crdt.KindUsage, prefix, crdt.UsagePrefix(tenant, agent, from), func(key string, c *storage.Cell) bool {
+		for more && len(waiting) > 0 && waiting[0] <= key {
+			if visitWaiting() == key {
+				return more
+			}
+		}
+		more = more && visit(key, &c.Total)
+		return more
+	})
+	for err == nil && more && len(waiting) > 0 {
+		visitWaiting()
+	}
+	return err
 }
 
 // HasUsage reports whether this node has usage of an agent with exactly this name.
-func (b *Ledger) HasUsage(tenant, agent string) (bool, error) {
-	keys, err := b.usageKeys(tenant, agent, 0, math.MaxUint32)
-	return len(keys) > 0, err
+func (b *Ledger) HasUsage(tenant, agent string) (found bool, err error) {
+	err = b.eachRow(tenant, agent, 0, math.MaxUint32, func(*usageRow) bool {
+		found = true
+		return false
+	})
+	return found, err
 }

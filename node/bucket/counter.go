@@ -11,13 +11,15 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// Counters describes cells that only count, for the feature that owns them. Both functions may be nil, and must not call the table.
+// Counters describes cells that only count, for the feature that owns them. Its functions may be nil, and must not call the table.
 type Counters struct {
 	Kind crdt.Kind
 	// Superseded reports whether a counter was deleted. Its rows are then ignored when they arrive late.
 	Superseded func(key string) bool
 	// Obsolete reports whether a counter may be deleted as soon as its last row is collected. Other totals stay for ever.
 	Obsolete func(now crdt.Instant, key string) bool
+	// Merged is called when the row of another run changes a total, under the lock that readers of the total take.
+	Merged func(key string)
 }
 
 // Add adds the description of counters, before any row is merged.
@@ -29,6 +31,15 @@ func (t *Table) superseded(kind crdt.Kind, key string) bool {
 		return t.Deleted(key)
 	}
 	return slices.ContainsFunc(t.counters, func(c Counters) bool { return c.Kind == kind && c.Superseded != nil && c.Superseded(key) })
+}
+
+// reportMerged calls the Merged function of a counter.
+func (t *Table) reportMerged(kind crdt.Kind, key string) {
+	for i := range t.counters {
+		if c := &t.counters[i]; c.Kind == kind && c.Merged != nil {
+			c.Merged(key)
+		}
+	}
 }
 
 // ErrOverflow reports that a counter would leave the range of a signed 64-bit integer.

@@ -60,6 +60,7 @@ func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Sourc
 	}
 	c.setTotal(c.total().Add(d))
 	if c.kind != crdt.KindBucket {
+		t.reportMerged(c.kind, c.borrowKey())
 		return
 	}
 	if c.policy.CountsOnly {

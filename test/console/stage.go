@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/openclaw/clawd/test/cluster"
 )
@@ -67,13 +69,25 @@ func (s *Stage) Node(name string) (*cluster.Node, error) {
 // furniture is the sample data that is stored before the traffic starts.
 var furniture = [][3]string{
 	{"PUT", "/v1/pools/" + poolName, `{"capacity_per_second":60,"hard_max":90,"max_queue_delay_ms":800}`},
-	{"PUT", "/v1/policies/chats", `{"match":"chat:*","capacity":60,"refill_rate":8,"interval_seconds":1,"pool":"gpt-4o","guarantee":6,"max_rate":40}`},
+	{
+		"PUT", "/v1/policies/chats",
+		`{"match":"chat:*","capacity":60,"refill_rate":8,"interval_seconds":1,"pool":"gpt-4o","guarantee":6,"max_rate":40}`,
+	},
 	{"PUT", "/v1/policies/services", `{"match":"agent:*","capacity":5000,"refill_rate":120000,"interval_seconds":3600}`},
 	{"PUT", "/v1/policies/agent:scraper", `{"capacity":60,"refill_rate":60,"interval_seconds":60,"durability":"reserve"}`},
-	{"PUT", "/v1/policies/paid", `{"match":"paid:*","capacity":50000,"refill_rate":1000000,"interval_seconds":86400,"durability":"reserve","floor":0}`},
+	{
+		"PUT", "/v1/policies/paid",
+		`{"match":"paid:*","capacity":50000,"refill_rate":1000000,"interval_seconds":86400,"durability":"reserve","floor":0}`,
+	},
 	{"PUT", "/v1/policies/acme", `{"limits":[{"name":"spend","unit":"money","capacity":"25","window":{"unit":"month"},"warn_at":[0.8]}]}`},
-	{"PUT", "/v1/policies/research", `{"parent":"acme","limits":[{"name":"tokens","capacity":5000,"window":{"unit":"month"}},{"name":"open","unit":"concurrency","capacity":10}]}`},
-	{"PUT", "/v1/policies/researchers", `{"match":"research-*","parent":"research","capacity":9000,"refill_rate":9000,"interval_seconds":60,"limits":[{"name":"trial","unit":"requests","capacity":1,"refill_rate":1,"interval_seconds":86400,"shadow":true}]}`},
+	{
+		"PUT", "/v1/policies/research",
+		`{"parent":"acme","limits":[{"name":"tokens","capacity":5000,"window":{"unit":"month"}},{"name":"open","unit":"concurrency","capacity":10}]}`,
+	},
+	{
+		"PUT", "/v1/policies/researchers",
+		`{"match":"research-*","parent":"research","capacity":9000,"refill_rate":9000,"interval_seconds":60,"limits":[{"name":"trial","unit":"requests","capacity":1,"refill_rate":1,"interval_seconds":86400,"shadow":true}]}`,
+	},
 	{"POST", "/v1/agents/research-1/consume", `{"tokens":4400,"amounts":{"money":"21.40"}}`},
 	{"POST", "/v1/agents/research-1/reservations", `{"tokens":400,"ttl_seconds":3600}`},
 	{"POST", "/v1/agents/research-1/reservations", `{"tokens":200,"ttl_seconds":1800,"on_expiry":"cancel"}`},
@@ -95,13 +109,60 @@ func (s *Stage) furnish(ctx context.Context) error {
 	for i, service := range services {
 		for event := range 3 {
 			body := fmt.Sprintf(`{"event_id":"%s-%d","agent":"agent:%[1]s","model":"%[3]s","input_tokens":%[4]d,"cached_input_tokens":%[5]d,"output_tokens":%[6]d,"requests":%[7]d}`,
-				service, event, []string{"gpt-4o", "small-1", "gpt-4o-mini"}[event], 412_000*(i+1)+event*31_000, 90_000*i, 71_000*(i+2), 130*(i+1)+event)
+				service, event, []string{"gpt-4o", "small-1", "gpt-4o-mini"}[event], 412_000*(i+1)+event*31_000, 90_000*i, 71_000*(i+2),
+				130*(i+1)+event)
 			if err := s.ask(ctx, "POST", "/v1/usage", body); err != nil {
 				return err
 			}
 		}
 	}
+	if err := s.history(ctx); err != nil {
+		return err
+	}
 	return s.people(ctx)
+}
+
+// teams have a monthly budget, and members that each use one model.
+var teams = []struct {
+	name    string
+	budget  int
+	members []string
+	model   string
+}{
+	{"engineering", 2400, []string{"reviewer", "coder", "tester"}, "claude-sonnet-4-5"},
+	{"helpdesk", 520, []string{"triage", "writer"}, "gpt-5"},
+	{"marketing", 600, []string{"writer"}, "gemini-2.5-pro"},
+}
+
+// history adds the usage of the teams for a month, with less of it on weekends.
+func (s *Stage) history(ctx context.Context) error {
+	calls := [][3]string{{"PUT", "/v1/usage/closing", `{"days":35,"backfill":true}`}}
+	var events []string
+	random := rand.New(rand.NewPCG(1, 1))
+	for i, team := range teams {
+		budget := fmt.Sprintf(`{"limits":[{"name":"spend","unit":"money","capacity":%d,"window":{"unit":"month"}}]}`, team.budget)
+		price := fmt.Sprintf(`{"currency":"USD","input_per_million":%d,"output_per_million":12,"effective_from":"2020-01-01T00:00:00Z"}`, 3-i)
+		calls = append(calls, [3]string{"PUT", "/v1/policies/" + team.name, budget}, [3]string{"PUT", "/v1/prices/" + team.model, price},
+			[3]string{"PUT", "/v1/policies/" + team.name + "-agents", fmt.Sprintf(`{"match":"%s-*","parent":%[1]q}`, team.name)})
+		for age := range 33 {
+			at := time.Now().UTC().AddDate(0, 0, -age)
+			for k, member := range team.members {
+				requests := (160 - 2*age + random.IntN(90)) * (4 - k) / 4
+				if at.Weekday() == time.Saturday || at.Weekday() == time.Sunday {
+					requests /= 3
+				}
+				events = append(events, fmt.Sprintf(
+					`{"event_id":"%d","agent":"%s-%s","model":%q,"input_tokens":%d,"output_tokens":%d,"requests":%d,"occurred_at":%q,"consume":true}`,
+					len(events), team.name, member, team.model, 45_000*requests, 3_100*requests, 4*requests, at.Format(time.RFC3339)))
+			}
+		}
+	}
+	for _, c := range append(calls, [3]string{"POST", "/v1/usage", `{"events":[` + strings.Join(events, ",") + `]}`}) {
+		if err := s.ask(ctx, c[0], c[1], c[2]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // people adds agents with one request each, in batches, at the last node. The pictures show the first node.

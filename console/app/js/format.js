@@ -76,12 +76,43 @@ export const lately = (text) => (new Date(text).getFullYear() === new Date().get
 export const date = (text) => (text ? moment.format(new Date(text)) : '–');
 export const clock = (ms) => clockTime.format(new Date(ms));
 
-// Money is a decimal string of up to nine digits after the point: it is never converted to a number.
-export function money(text, currency) {
-  if (text === null || text === undefined || text === '') return '–';
-  const [left, right = ''] = String(text).replace('-', '').split('.');
-  const grouped = left.replace(/\B(?=(\d{3})+(?!\d))/g, ',');
-  return `${String(text).startsWith('-') ? '−' : ''}${grouped}.${right.padEnd(2, '0')}${currency ? ` ${currency}` : ''}`;
+// Money is a decimal string of up to nine digits after the point. Sums and rounding use whole numbers of 10⁻⁹.
+export function nanos(text) {
+  const [left, right = ''] = (typeof text === 'number' ? text.toFixed(9) : text || '0').split('.');
+  return BigInt(left + right.padEnd(9, '0'));
 }
+
+export function decimal(n) {
+  const digits = String(n < 0n ? -n : n).padStart(10, '0');
+  return `${n < 0n ? '-' : ''}${digits.slice(0, -9)}.${digits.slice(-9)}`.replace(/\.?0+$/, '');
+}
+
+const symbols = { USD: '$', EUR: '€', GBP: '£' };
+
+function written(n, currency, places) {
+  const [left, right = ''] = decimal(n < 0n ? -n : n).split('.');
+  const digits = `${left.replace(/\B(?=(\d{3})+(?!\d))/g, ',')}.${right.padEnd(places, '0')}`.replace(/\.$/, '');
+  return `${n < 0n ? '−' : ''}${symbols[currency] || ''}${digits}${currency && !symbols[currency] ? ` ${currency}` : ''}`;
+}
+
+const absent = (text) => text === null || text === undefined || text === '';
+
+// price has all digits of an amount.
+export const price = (text, currency) => (absent(text) ? '–' : written(nanos(text), currency, 2));
+
+// money rounds an amount to cents, or to four places if it is below 1. A column passes its places, so that it aligns at the point.
+// An amount that is not zero never appears as zero.
+export function money(text, currency, places) {
+  if (absent(text)) return '–';
+  const n = nanos(text);
+  const size = n < 0n ? -n : n;
+  const step = 10n ** BigInt(9 - (places ?? (size < 1_000_000_000n ? 4 : 2)));
+  const rounded = ((size + step / 2n) / step) * step;
+  if (size && !rounded) return n < 0n ? `> ${written(-step, currency, 2)}` : `< ${written(step, currency, 2)}`;
+  return written(n < 0n ? -rounded : rounded, currency, places ?? 2);
+}
+
+// placesOf returns the places for a column of amounts.
+export const placesOf = (amounts) => (amounts.some((a) => Math.abs(Number(a)) >= 1) ? 2 : 4);
 
 export const plural = (n, one, many = `${one}s`) => `${count(n)} ${n === 1 ? one : many}`;

@@ -8,12 +8,13 @@ import { key } from './api.js';
 // pages lists the pages by the first segment of their address. A page is loaded on its first use.
 const pages = [
   { id: 'overview', name: 'Overview', needs: [], load: () => import('./pages/overview.js'), at: 'o' },
+  { id: 'spending', name: 'Spending', needs: ['read'], load: () => import('./pages/spending.js'), at: 'm' },
   { id: 'cluster', name: 'Cluster', needs: ['view'], load: () => import('./pages/cluster.js'), at: 'c' },
   { id: 'agents', name: 'Agents', group: 'Limits', needs: ['read'], load: () => import('./pages/agents.js'), at: 'a' },
   { id: 'pools', name: 'Pools and refill', needs: ['read'], load: () => import('./pages/pools.js'), at: 'p' },
   { id: 'policies', name: 'Policies', needs: ['read'], load: () => import('./pages/policies.js'), at: 'l' },
   { id: 'store', name: 'Store', group: 'Data', needs: ['read'], load: () => import('./pages/store.js'), at: 's' },
-  { id: 'usage', name: 'Usage and money', needs: ['read'], load: () => import('./pages/usage.js'), at: 'u' },
+  { id: 'usage', name: 'Statements and prices', needs: ['read'], load: () => import('./pages/usage.js'), at: 'u' },
   { id: 'access', name: 'Tenants and keys', group: 'Administration', needs: ['read'], load: () => import('./pages/access.js'), at: 't' },
   { id: 'audit', name: 'Audit log', needs: ['inspect'], load: () => import('./pages/audit.js'), at: 'd' },
 ];

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { number, parsed, whole } from '../../../console/app/js/checks.js';
 import { csv } from '../../../console/app/js/csv.js';
+import { decimal, money, nanos, price } from '../../../console/app/js/format.js';
 
 test('numbers are read as on the command line', () => {
   for (const [text, want] of [['010', 10], [' 5 ', 5], ['1_000', 1000], ['1e3', 1000], ['.5', 0.5], ['-2', -2], ['2.50', 2.5], ['', undefined], ['\u00a07\n', 7]]) {
@@ -18,4 +19,15 @@ test('numbers are read as on the command line', () => {
 test('names stay text in a spreadsheet', () => {
   const lines = csv(['agent', 'n'], [['=1+1', 1], ['-1+1', -5], ['-2+3+cmd', 0], ['@a', 1], ['＝x', 1], ['-1.5', 2], ['zoë, "a"', 3]]).split('\r\n');
   assert.deepEqual(lines, ['\ufeffagent,n', "'=1+1,1", "'-1+1,-5", "'-2+3+cmd,0", "'@a,1", "'＝x,1", '-1.5,2', '"zoë, ""a""",3', '']);
+});
+
+test('money has its currency and sensible digits, and is never rounded to nothing', () => {
+  for (const [args, want] of [
+    [['104.58416765', 'USD'], '$104.58'], [['1234567.995', 'EUR'], '€1,234,568.00'], [['0.0075', 'CHF'], '0.0075 CHF'], [['0.5'], '0.50'],
+    [['0', 'USD'], '$0.00'], [['-2.345', 'USD'], '−$2.35'], [['0.00000001', 'USD'], '< $0.0001'], [['0.004', 'USD', 2], '< $0.01'],
+    [['0.5', 'USD', 4], '$0.5000'], [[1500, 'USD', 0], '$1,500'], [[0, 'USD', 0], '$0'], [[undefined], '–'],
+  ]) assert.equal(money(...args), want);
+  assert.equal(price('0.000000125'), '0.000000125');
+  assert.equal(decimal(nanos('999999999.999999999') + nanos('-0.000000009')), '999999999.99999999');
+  assert.equal(decimal(nanos('100')), '100');
 });

@@ -80,6 +80,7 @@ async function fits(page, where) {
 
 const pages = [
   ['overview', 'Overview', 'Busiest agents'],
+  ['spending', 'Spending', 'engineering-reviewer'],
   ['cluster', 'Cluster', 'Members'],
   ['agents', 'Agents', 'agent:checkout'],
   ['agents/agent%3Ascraper', 'agent:scraper', 'Last denial'],
@@ -91,7 +92,7 @@ const pages = [
   ['policies/research', 'research', 'Limit value'],
   ['agents/research-1', 'research-1', 'longest wait'],
   ['store', 'Store', 'config/models'],
-  ['usage/agent%3Acheckout', 'Usage and money', 'Download CSV'],
+  ['usage/agent%3Acheckout', 'Statements and prices', 'Download CSV'],
   ['access', 'Tenants and keys', 'globex'],
   ['audit', 'Audit log', 'PUT policies/chats'],
 ];
@@ -218,7 +219,6 @@ async function clicks() {
   await limits(page);
   await policies(page);
   await store(page);
-  await money(page);
   await conflicts(page);
   await page.context().close();
 }
@@ -409,20 +409,59 @@ async function store(page) {
 
 async function money(page) {
   await step('a statement is read and taken along as CSV', page, async () => {
-    await go(page, 'usage', 'Usage and money');
-    await see(page, 'No agent selected');
+    await go(page, 'usage', 'Statements and prices');
+    await see(page, 'engineering-reviewer');
     await page.getByLabel('Agent', { exact: true }).fill('agent:checkout');
     await see(page, 'gpt-4o-mini');
-    await page.getByLabel('Group by').selectOption('model');
+    await page.getByLabel('Then by').selectOption('day');
+    await page.getByRole('columnheader', { name: 'Day' }).waitFor();
     await see(page, 'small-1');
     const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download CSV' }).click()]);
     check(/^usage-agent_checkout-.*\.csv$/.test(file.suggestedFilename()), file.suggestedFilename());
     const text = (await import('node:fs')).readFileSync(await file.path(), 'utf8');
-    check(text.startsWith('agent,currency,day,model') && text.includes('agent:checkout,USD,'), text.slice(0, 200));
+    check(text.includes('agent,model,day,requests') && text.includes('agent:checkout,small-1,'), text.slice(0, 200));
     await page.getByLabel('Time zone').selectOption('Asia/Tokyo');
     await page.getByLabel('Group by').selectOption('tag');
     await page.getByRole('columnheader', { name: 'Tag' }).waitFor();
   });
+}
+
+// spending compares the page with the statements of the API. It comes after the pictures, because it adds usage without a price.
+async function spending() {
+  const page = await open();
+  const dollars = (text) => Number(text.replace(/[^\d.]/g, ''));
+  const near = (a, b, what) => check(Math.abs(a - b) < 0.05, `${what} is ${a}, want ${b}`);
+  const from = new Date(Date.now() - 80 * 86400000).toISOString().slice(0, 10); // before all usage, also if the month ends meanwhile
+  await step('the total, the chart, the rankings and the CSV file agree with the statement', page, async () => {
+    const s = await (await fetch(`${stage.urls[0]}/v1/usage?group_by=parent&from=${from}`)).json();
+    await go(page, 'spending', 'Spending');
+    await page.getByRole('button', { name: '90 days' }).click();
+    near(dollars(await tile(page, 'Total')), Number(s.total), 'the total');
+    const first = page.getByRole('region', { name: 'Teams by spending' }).getByRole('row').nth(1);
+    near(dollars(await first.innerText()), Number(s.items.find((i) => i.parent === 'engineering').amount), 'the first team');
+    await page.getByRole('button', { name: 'Agent', exact: true }).click();
+    await page.locator('.legend').getByText('Others').waitFor();
+    near((await page.locator('.legend b').allInnerTexts()).reduce((sum, text) => sum + dollars(text), 0), Number(s.total), 'the sum of the layers');
+    await page.locator('.stack').press('ArrowLeft');
+    await page.locator('.stack-day').getByText(/^\d+ \w+: \$/).waitFor();
+    const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download CSV' }).click()]);
+    const [header, ...rows] = (await import('node:fs')).readFileSync(await file.path(), 'utf8').trim().split('\r\n').map((line) => line.split(','));
+    check(header.slice(0, 2).join() === 'day,agent', header.join());
+    near(rows.reduce((sum, row) => sum + Number(row[header.indexOf('amount')]), 0), Number(s.total), 'the sum of the file');
+  });
+  await step('a total says that it lacks usage, and names stay text', page, async () => {
+    const event = { event_id: 'unpriced', agent: 'engineering-reviewer', model: '<b>new</b>', input_tokens: 26000 };
+    await fetch(`${stage.urls[0]}/v1/usage`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(event) });
+    await page.reload();
+    await page.getByRole('button', { name: '90 days' }).click();
+    await page.locator('.tile', { hasText: 'Total' }).getByText('at least').waitFor();
+    await see(page, '<b>new</b> (26,000 tokens)');
+    await page.getByRole('region', { name: 'Teams by spending' }).getByText('at least').waitFor();
+    await accessible(page, 'a total that lacks usage');
+    await picture(page, 'light-spending-lacks');
+  });
+  await money(page);
+  await page.context().close();
 }
 
 // conflicts takes two nodes that cannot hear each other, so that here the answer is a made one.
@@ -433,7 +472,7 @@ async function conflicts(page) {
       ? { conflicts: [{ event: 'c0nflict', claims: [{ ...claim, node: 'amber', billed: true, input_tokens: 10 }, { ...claim, node: 'birch', billed: false, input_tokens: 20 }] }] }
       : { conflicts: [], next: 'more' } }));
     await go(page, 'overview', 'Overview');
-    await go(page, 'usage', 'Usage and money');
+    await go(page, 'usage', 'Statements and prices');
     await page.getByRole('row').filter({ hasText: 'birch' }).getByText('not billed').waitFor();
     await accessible(page, 'conflicts');
     await page.unroute('**/v1/usage/conflicts*');
@@ -603,6 +642,11 @@ async function control(order) {
 async function forDocs() {
   const page = await open({ width: 1180, height: 760 });
   await step('pictures for the documentation', page, async () => {
+    await go(page, 'spending', 'Spending');
+    await see(page, 'engineering-reviewer');
+    await page.setViewportSize({ width: 1180, height: 1000 });
+    await page.screenshot({ path: `${stage.docs}/console-spending.png`, animations: 'disabled' });
+    await page.setViewportSize({ width: 1180, height: 760 });
     await go(page, 'overview', 'Overview');
     await page.waitForTimeout(60000);
     await page.screenshot({ path: `${stage.docs}/console-overview.png`, animations: 'disabled' });
@@ -627,6 +671,7 @@ try {
   } else if (stage.short) {
     await everyPage({ theme: 'light' }, 'light');
     await reference({ theme: 'dark' }, 'dark');
+    await spending();
     await onlyReading();
   } else {
     await everyPage({ theme: 'light' }, 'light');
@@ -636,6 +681,7 @@ try {
     await reference({ theme: 'dark' }, 'dark');
     await reference({ width: 390, height: 844 }, 'phone');
     await clicks();
+    await spending();
     await trouble();
     await keys();
   }

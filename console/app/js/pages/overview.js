@@ -1,4 +1,4 @@
-// Decisions, latency and overshoot of the node and the cluster.
+// This month's spending, and the decisions, latency and overshoot of the node and the cluster.
 import { html, useState, useStore } from '../dom.js';
 import { live } from '../live.js';
 import { can, scoped, session } from '../session.js';
@@ -9,16 +9,29 @@ import { DemandChart } from '../demand.js';
 import { Badge, Card, Empty, Level, Loaded, Loading, Notice, Page, Segments, Table, Tile, Tiles } from '../parts.js';
 import { count, millis, percent, rate, span } from '../format.js';
 import { FirstSteps } from '../first.js';
+import { MonthTiles, amountOf, useSummary } from '../spending.js';
 
 const pick = (pulses, f) => pulses.map((p) => (p.limiter ? f(p.limiter) ?? null : null));
 
 export default function Overview() {
   const l = useStore(live);
-  const hint = l.node ? `Node ${l.node}, last five minutes.` : 'Last five minutes.';
+  const hint = l.node ? `Spending of this month, and the last five minutes of node ${l.node}.` : 'Spending of this month, and the last five minutes.';
   return html`<${Page} title="Overview" hint=${hint}>
+    ${can('read') && !scoped(session.get().who) && html`<${Money} />`}
     ${can('view') && !scoped(session.get().who) ? html`<${Figures} l=${l} />` : html`<section class="card"><${Empty} icon="overview" title="No live data with this key">Live data requires permission to view the cluster, and a key without a scope.<//></section>`}
     ${can('read') && html`<${Busiest} />`}
   <//>`;
+}
+
+// Money is absent until the tenant has usage.
+function Money() {
+  const load = useSummary();
+  const s = load.data;
+  if (load.error && !s) return html`<${Notice} tone="warn" title="The spending is not available">${load.error.message}<//>`;
+  if (!s?.agents.count) return null;
+  const [first] = s.agents.items;
+  return html`<${Tiles}><${MonthTiles} s=${s} />
+    <${Tile} name="Highest spender" value=${amountOf(first, s.currency)} note=${html`<a class="name clip" href="#/spending">${first.name}</a>`} /><//>`;
 }
 
 function Figures({ l }) {

@@ -1,37 +1,36 @@
-// Statements of agents, conflicting usage events, and prices.
+// Statements of the tenant and its agents, conflicting usage events, and prices.
 import { html, useEffect, useState } from '../dom.js';
 import { useLoad } from '../load.js';
-import { get, path, query } from '../api.js';
-import { Badge, Card, Empty, Field, Icon, Loaded, Notice, Page, Table, Tile, Tiles } from '../parts.js';
-import { csv, download } from '../csv.js';
+import { get, query } from '../api.js';
+import { Badge, Card, Empty, Field, Loaded, Notice, Page, Table, Tile, Tiles } from '../parts.js';
 import { Corrections, CorrectPrice, VoidEvent } from '../corrections.js';
 import { can } from '../session.js';
-import { count, date, money } from '../format.js';
+import { count, date, decimal, nanos, placesOf, price } from '../format.js';
+import { DownloadCSV, Total, amountOf, countOf, dimensionNames, statementPath, todayIn } from '../spending.js';
 
-const day = (d) => d.toISOString().slice(0, 10);
-const firstOfMonth = () => { const d = new Date(); return day(new Date(Date.UTC(d.getUTCFullYear(), d.getUTCMonth(), 1))); };
-const todayIn = (zone) => new Date().toLocaleDateString('sv', { timeZone: zone || 'UTC' }); // Swedish dates are those of ISO 8601
-const groups = [['', 'Day and model'], ['day', 'Day'], ['model', 'Model'], ['session', 'Session'], ['tag', 'Tag']];
-
-export default function Usage({ rest }) {
+export default function Usage({ rest, query: asked }) {
   const [agent, setAgent] = useState(rest.join('/'));
-  const [from, setFrom] = useState(firstOfMonth());
-  const [to, setTo] = useState(day(new Date()));
-  const [group, setGroup] = useState('');
-  const [zone, setZone] = useState('');
+  const [from, setFrom] = useState(asked.get('from') || `${todayIn('').slice(0, 8)}01`);
+  const [to, setTo] = useState(asked.get('to') || todayIn(''));
+  const [chosen, setBy] = useState(agent ? ['day', 'model'] : [asked.get('by'), '']);
+  const [zone, setZone] = useState(asked.get('zone') || '');
   const chooseZone = (next) => { if (to === todayIn(zone)) setTo(todayIn(next)); setZone(next); };
-  return html`<${Page} title="Usage and money" hint="Usage of models by agent, and its cost.">
+  const offered = Object.keys(dimensionNames).filter((d) => !agent || (d !== 'agent' && d !== 'parent'));
+  const first = offered.includes(chosen[0]) ? chosen[0] : agent ? 'model' : 'agent';
+  const second = offered.includes(chosen[1]) && chosen[1] !== first ? chosen[1] : '';
+  const options = (list) => list.map((d) => html`<option value=${d}>${dimensionNames[d]}</option>`);
+  return html`<${Page} title="Statements and prices" hint="The usage of all agents or of one, line by line.">
     <${Card} title="Statement"><div class="fields">
       <${Who} agent=${agent} choose=${setAgent} />
       <${Field} label="From">${(a) => html`<input ...${a} type="date" value=${from} max=${to} onChange=${(e) => setFrom(e.target.value)} />`}<//>
       <${Field} label="To">${(a) => html`<input ...${a} type="date" value=${to} min=${from} onChange=${(e) => setTo(e.target.value)} />`}<//>
-      <${Field} label="Group by">${(a) => html`<select ...${a} value=${group} onChange=${(e) => setGroup(e.target.value)}>
-        ${groups.map(([value, name]) => html`<option value=${value}>${name}</option>`)}</select>`}<//>
       <${Field} label="Time zone">${(a) => html`<select ...${a} value=${zone} onChange=${(e) => chooseZone(e.target.value)}>
         <option value="">UTC</option>${Intl.supportedValuesOf('timeZone').map((z) => html`<option value=${z}>${z}</option>`)}</select>`}<//>
+      <${Field} label="Group by">${(a) => html`<select ...${a} value=${first} onChange=${(e) => setBy([e.target.value, second])}>${options(offered)}</select>`}<//>
+      <${Field} label="Then by">${(a) => html`<select ...${a} value=${second} onChange=${(e) => setBy([first, e.target.value])}>
+        <option value="">Nothing</option>${options(offered.filter((d) => d !== first))}</select>`}<//>
     </div><//>
-    ${agent ? html`<${Statement} agent=${agent} from=${from} to=${to} group=${group} zone=${zone} />`
-      : html`<section class="card"><${Empty} icon="usage" title="No agent selected">Select an agent above. Programs report usage with <code>POST /v1/usage</code>.<//></section>`}
+    <${Statement} agent=${agent} from=${from} to=${to} by=${[first, second].filter(Boolean)} zone=${zone} />
     <${Conflicts} />
     <${Prices} />
   <//>`;
@@ -75,42 +74,57 @@ function Who({ agent, choose }) {
   const found = useLoad((signal) => get(`/v1/agents${query({ prefix: text, limit: 20 })}`, { signal }), [text]);
   const names = found.data?.agents.map((a) => a.agent) || [];
   useEffect(() => { if (names.includes(text)) choose(text); }, [names.join('\n')]);
-  return html`<${Field} label="Agent" help="Enter a name or a prefix.">${(a) => html`
+  return html`<${Field} label="Agent" help="Leave it empty for all agents.">${(a) => html`
     <input ...${a} type="search" data-search list="agents-known" spellcheck="false" value=${text} onInput=${(e) => set(e.target.value)} onChange=${(e) => choose(e.target.value.trim())} />
     <datalist id="agents-known">${names.map((n) => html`<option value=${n}></option>`)}</datalist>`}<//>`;
 }
 
-const usualColumns = ['day', 'model', 'requests', 'input_tokens', 'cached_input_tokens', 'output_tokens', 'reasoning_tokens', 'amount'];
+// The page draws a part of a long statement, and reads a bounded number of lines for its totals.
+const drawnLines = 500;
+const readLines = 20000;
 
-function Statement({ agent, from, to, group, zone }) {
-  const label = { session: 'Session', tag: 'Tag' }[group];
-  const columns = label ? [...usualColumns, group] : usualColumns;
+// statement adds up the pages of a statement. Only one by agent has several, each with a total of its own.
+async function statement(address, values, signal) {
+  const s = await get(address + query(values), { signal });
+  while (s.next && s.items.length < readLines) {
+    const page = await get(address + query({ ...values, after: s.next }), { signal });
+    Object.assign(s, { items: s.items.concat(page.items), next: page.next, total: decimal(nanos(s.total) + nanos(page.total)),
+      unpriced: s.unpriced || page.unpriced, approximate: s.approximate || page.approximate });
+  }
+  return s;
+}
+
+// ordered sorts the lines by day if that is the first dimension, and otherwise puts the highest amounts first.
+const ordered = (items, by) => items.toSorted((a, b) => (by[0] === 'day' || by.length > 1 ? (a[by[0]] || '').localeCompare(b[by[0]] || '') : 0)
+  || (by[1] === 'day' ? 0 : Number(b.amount || 0) - Number(a.amount || 0)));
+
+function Statement({ agent, from, to, by, zone }) {
   const [voiding, setVoiding] = useState(false);
-  const load = useLoad((signal) => get(path`/v1/agents/${agent}/usage` + query({ from, to, zone, group_by: group }), { signal }), [agent, from, to, group, zone], { every: 10000 });
-  const save = (s) => download(`usage-${agent.replace(/[^\w.-]+/g, '_')}-${s.from}-${s.to}.csv`,
-    csv(['agent', 'currency', ...columns], s.items.map((i) => [agent, s.currency, ...columns.map((c) => i[c])])));
+  const load = useLoad((signal) => statement(statementPath(agent), { from, to, zone, group_by: by.join(',') }, signal),
+    [agent, from, to, by.join(), zone], { every: agent ? 10000 : 60000 });
+  const places = placesOf(load.data?.items.map((i) => i.amount) || []);
   return html`<${Loaded} of=${load} lines=${5}>${(s) => html`
     <${Tiles}>
-      <${Tile} name="Total" value=${money(s.total)} unit=${s.currency} note=${`${s.from} to ${s.to}`} />
+      <${Total} name="Total" total=${s.total} currency=${s.currency} lacks=${s.unpriced || Boolean(s.next)} note=${`${s.from} to ${s.to}`} />
       <${Tile} name="Requests" value=${count(sum(s, 'requests'))} />
       <${Tile} name="Input tokens" value=${count(sum(s, 'input_tokens'))} note=${`${count(sum(s, 'cached_input_tokens'))} of them cached`} />
       <${Tile} name="Output tokens" value=${count(sum(s, 'output_tokens'))} note=${`${count(sum(s, 'reasoning_tokens'))} of them reasoning`} />
     <//>
+    ${s.next && html`<${Notice} tone="warn" title="The totals lack some agents">They end with <code>${s.next}</code>. The CSV file and the spending page have all agents.<//>`}
     ${s.approximate && html`<${Notice} tone="warn" title="Missing details">Some usage counts on its UTC day, without session and tag.<//>`}
-    ${s.unpriced && html`<${Notice} tone="warn" title="Missing prices">Some models have no price. Their usage is priced when a price exists.<//>`}
+    ${s.unpriced && html`<${Notice} tone="warn" title="The total lacks usage that has no price">Group by model to see which. <code>clawd price set --from</code> prices past usage.<//>`}
     <${Card} flush title="Lines" actions=${html`${can('manage') && html`<button class="button small" onClick=${() => setVoiding(true)}>Void an event</button>`}
-      <button class="button small" disabled=${!s.items.length} onClick=${() => save(s)}><${Icon} name="download" />Download CSV</button>`}>
-      ${s.items.length ? html`<${Table} caption="Statement" rows=${s.items} rowKey=${(i) => `${i.day} ${i.model} ${i.session} ${i.tag}`} columns=${[
-        label && { name: label, cell: (i) => html`<span class="name">${i[group] || '–'}</span>` },
-        !label && group !== 'model' && { name: 'Day', cell: (i) => i.day },
-        !label && group !== 'day' && { name: 'Model', cell: (i) => html`<span class="name">${i.model}</span>` },
-        { name: 'Requests', num: true, hide: true, cell: (i) => count(i.requests || i.images || i.seconds || i.characters || i.searches || 0) },
+      <${DownloadCSV} small agent=${agent} by=${by} from=${from} to=${to} zone=${zone} />`}>
+      ${s.items.length ? html`<${Table} caption="Statement" rows=${ordered(s.items, by).slice(0, drawnLines)} rowKey=${(i) => JSON.stringify(by.map((d) => i[d]))} columns=${[
+        ...by.map((d) => ({ name: dimensionNames[d], cell: (i) => html`<span class="name">${i[d] || '–'}</span>` })),
+        { name: 'Requests', num: true, hide: true, cell: (i) => count(countOf(i)) },
         { name: 'Input', num: true, cell: (i) => count(i.input_tokens) },
         { name: 'Cached', num: true, hide: true, cell: (i) => count(i.cached_input_tokens || 0) },
         { name: 'Output', num: true, cell: (i) => count(i.output_tokens) },
         { name: 'Reasoning', num: true, hide: true, cell: (i) => count(i.reasoning_tokens || 0) },
-        { name: 'Amount', num: true, cell: (i) => money(i.amount) }].filter(Boolean)} />`
-      : html`<${Empty} icon="usage" title="No usage in this period" />`}<//>
+        { name: 'Amount', num: true, cell: (i) => amountOf(i, s.currency, places) }]} />`
+      : html`<${Empty} icon="usage" title="No usage in this period" />`}
+      ${s.items.length > drawnLines && html`<p class="status-line">The first ${drawnLines} of ${count(s.items.length)} lines. The CSV file has all.</p>`}<//>
     <${Corrections} of=${s.corrections} />
     ${voiding && html`<${VoidEvent} close=${() => setVoiding(false)} done=${load.reload} />`}`}<//>`;
 }
@@ -124,10 +138,10 @@ function Prices() {
   return html`<${Card} flush title="Prices" hint="per million tokens, or per request">
     <${Loaded} of=${load}>${(d) => (d.prices.length ? html`<${Table} caption="Prices" rows=${d.prices} rowKey=${(p) => p.model + p.effective_from} columns=${[
       { name: 'Model', cell: (p) => html`<span class="name">${p.model}</span>` },
-      { name: 'Input', num: true, cell: (p) => (p.tiers?.input ? 'tiers' : money(p.input_per_million)) },
-      { name: 'Cached', num: true, hide: true, cell: (p) => (p.tiers?.cached_input ? 'tiers' : money(p.cached_input_per_million)) },
-      { name: 'Output', num: true, cell: (p) => (p.tiers?.output ? 'tiers' : money(p.output_per_million)) },
-      { name: 'Request', num: true, hide: true, cell: (p) => (p.tiers?.requests ? 'tiers' : money(p.per_request)) },
+      { name: 'Input', num: true, cell: (p) => (p.tiers?.input ? 'tiers' : price(p.input_per_million)) },
+      { name: 'Cached', num: true, hide: true, cell: (p) => (p.tiers?.cached_input ? 'tiers' : price(p.cached_input_per_million)) },
+      { name: 'Output', num: true, cell: (p) => (p.tiers?.output ? 'tiers' : price(p.output_per_million)) },
+      { name: 'Request', num: true, hide: true, cell: (p) => (p.tiers?.requests ? 'tiers' : price(p.per_request)) },
       { name: 'Currency', cell: (p) => p.currency },
       { name: 'Effective from', cell: (p) => html`${date(p.effective_from)} ${Date.parse(p.effective_from) > now && html`<${Badge} tone="accent">future<//>`} ${p.corrections && html`<${Badge}>corrected<//>`}` },
       can('manage') && { name: 'Correction', cell: (p) => Date.parse(p.effective_from) <= now && html`<button class="button small" onClick=${() => setWrong(p)}>Correct</button>` }].filter(Boolean)} />`

@@ -1,0 +1,63 @@
+package wire
+
+import (
+	"cmp"
+	"encoding/csv"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// WriteCSV writes the items of a statement that is grouped by groupBy, such as "day,tag". Parent, session and tag follow the other
+// columns, so that these keep their positions.
+func (s *Statement) WriteCSV(w io.Writer, groupBy string) error {
+	header := []string{
+		"agent", "day", "model", "requests", "input_tokens", "cached_input_tokens", "output_tokens", "reasoning_tokens", "amount", "currency",
+	}
+	labels := slices.DeleteFunc(strings.Split(groupBy, ","), func(by string) bool { return by == "" || slices.Contains(header, by) })
+	header = append(header, labels...)
+	// An empty amount says that all of an item has no price. Only a statement with partial amounts needs another column.
+	partial := slices.ContainsFunc(s.Items, func(it StatementItem) bool { return it.Incomplete })
+	if partial {
+		header = append(header, "incomplete")
+	}
+	out := csv.NewWriter(w)
+	_ = out.Write(header) // out keeps the error
+	n := func(v uint64) string { return strconv.FormatUint(v, 10) }
+	for i := range s.Items {
+		it := &s.Items[i]
+		amount, currency := "", ""
+		if it.Amount != nil {
+			amount, currency = it.Amount.String(), s.Currency
+		}
+		cells := []string{
+			textCell(cmp.Or(it.Agent, s.Agent)), it.Day, textCell(it.Model), n(it.Count()), n(it.InputTokens),
+			n(it.CachedInputTokens), n(it.OutputTokens), n(it.ReasoningTokens), amount, currency,
+		}
+		for _, label := range labels {
+			cells = append(cells, textCell(it.Dimension(label)))
+		}
+		if partial {
+			cells = append(cells, strconv.FormatBool(it.Incomplete))
+		}
+		_ = out.Write(cells)
+	}
+	out.Flush()
+	return out.Error()
+}
+
+// WriteCSV is as for the statement of an agent.
+func (s *TenantStatement) WriteCSV(w io.Writer, groupBy string) error {
+	return (&Statement{Currency: s.Currency, Items: s.Items}).WriteCSV(w, groupBy)
+}
+
+// textCell returns the cell for a name. A spreadsheet evaluates cells that begin like a formula; the added quote prevents
+// that and is not shown.
+func textCell(name string) string {
+	if first, _ := utf8.DecodeRuneInString(name); strings.ContainsRune("=+-@＝＋－＠", first) {
+		return "'" + name
+	}
+	return name
+}

@@ -1,0 +1,98 @@
+// What a tenant has spent: the parts that the overview, the spending page and the statements share.
+import { html, useState } from './dom.js';
+import { useLoad } from './load.js';
+import { get, path, query } from './api.js';
+import { Icon, Notice, Tile, tell } from './parts.js';
+import { csv, download } from './csv.js';
+import { count, decimal, money, nanos, plural } from './format.js';
+
+const dayMS = 86400000;
+export const isoDay = (ms) => new Date(ms).toISOString().slice(0, 10);
+export const addDays = (day, n) => isoDay(Date.parse(day) + n * dayMS);
+export const monthEnd = (day) => addDays(`${addDays(`${day.slice(0, 8)}01`, 31).slice(0, 8)}01`, -1);
+export const todayIn = (zone) => new Date().toLocaleDateString('sv', { timeZone: zone || 'UTC' }); // Swedish dates are those of ISO 8601
+const shortDay = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short', timeZone: 'UTC' });
+export const dayName = (day) => shortDay.format(Date.parse(day));
+
+// useSummary loads the spending of a period, by default this month. The node reads all usage of the period each time.
+export const useSummary = ({ from, to, zone } = {}) => useLoad(
+  (signal) => get(`/v1/usage/summary${query({ from, to, zone })}`, { signal }), [from, to, zone], { every: 60000 });
+
+// amountOf writes the amount of an item, and says if it lacks something.
+export function amountOf(item, currency, places) {
+  if (item.amount === undefined) return html`<span class="lacking">no price</span>`;
+  return html`${item.incomplete && html`<small class="lacking">at least </small>`}<span title=${item.amount}>${money(item.amount, currency, places)}</span>`;
+}
+
+// Total is the tile of a total, which may lack usage without a price.
+export function Total({ name, total, currency, lacks, note }) {
+  if (lacks && !Number(total)) return html`<${Tile} name=${name} value="Unknown" tone="warn" note="the usage has no price" />`;
+  return html`<${Tile} name=${name} value=${html`${lacks && html`<small class="lacking">at least </small>`}${money(total, currency)}`} note=${note} />`;
+}
+
+// projection returns the total at the end of the month, if the rest of it costs as much per day as the last seven whole days.
+export function projection(s) {
+  const whole = s.daily.slice(-8, -1);
+  if (!whole.length) return null;
+  const perDay = whole.reduce((sum, a) => sum + nanos(a), 0n) / BigInt(whole.length);
+  const today = nanos(s.daily.at(-1));
+  const left = BigInt((Date.parse(monthEnd(s.to)) - Date.parse(s.to)) / dayMS);
+  return { total: decimal(nanos(s.total) + perDay * left + (perDay > today ? perDay - today : 0n)), days: whole.length };
+}
+
+// MonthTiles are the figures of a summary of the running month.
+export function MonthTiles({ s }) {
+  const lacks = s.unpriced.count > 0;
+  const end = Number(s.total) > 0 && projection(s);
+  return html`<${Total} name="This month" total=${s.total} currency=${s.currency} lacks=${lacks} note=${`${dayName(s.from)} to ${dayName(s.to)}`} />
+    ${s.currency && html`<${Tile} name="Today" value=${money(s.daily.at(-1), s.currency)} note=${s.daily.length > 1 && `yesterday ${money(s.daily.at(-2), s.currency)}`} />`}
+    ${end && html`<${Tile} name="Month's end" value=${money(end.total, s.currency, Number(end.total) >= 100 ? 0 : undefined)} note=${`at the rate of the last ${plural(end.days, 'day')}`} />`}`;
+}
+
+const units = ['images', 'seconds', 'characters', 'searches'];
+export const countOf = (item) => item.requests || units.reduce((sum, unit) => sum + (item[unit] || 0), 0);
+
+function quantity(item) {
+  const unit = units.find((name) => item[name]);
+  return unit ? `${count(item[unit])} ${unit}` : plural(item.input_tokens + item.output_tokens, 'token');
+}
+
+// Lacks names what the total of a summary lacks.
+export function Lacks({ s }) {
+  const named = s.unpriced.items.slice(0, 3);
+  const more = s.unpriced.count - named.length;
+  return html`${named.length > 0 && html`<${Notice} tone="warn" title="The total lacks usage that has no price">
+      ${named.map((m, i) => html`${i > 0 && ', '}<code>${m.name}</code> (${quantity(m)})`)}${more > 0 && ` and ${count(more)} more`}.${' '}
+      To price it, run <code>clawd price set MODEL --from ${s.from}</code> with the amounts.<//>`}
+    ${s.approximate && html`<${Notice} tone="warn" title="Missing details">Some usage counts on its UTC day, because its time was not kept.<//>`}`;
+}
+
+export const statementPath = (agent) => (agent ? path`/v1/agents/${agent}/usage` : '/v1/usage');
+export const dimensionNames = { parent: 'Team', agent: 'Agent', model: 'Model', day: 'Day', session: 'Session', tag: 'Tag' };
+const quantities = ['input_tokens', 'cached_input_tokens', 'output_tokens', 'reasoning_tokens'];
+
+// saveStatement downloads all pages of a statement. The last column says which amounts lack usage without a price.
+async function saveStatement({ agent, by, ...period }) {
+  const rows = [];
+  let s = {};
+  do {
+    s = await get(statementPath(agent) + query({ ...period, group_by: by.join(','), after: s.next }));
+    for (const i of s.items) {
+      rows.push([...(agent ? [agent] : []), ...by.map((name) => i[name]), countOf(i), ...quantities.map((name) => i[name] || 0),
+        i.amount, s.currency, i.amount === undefined || Boolean(i.incomplete)]);
+    }
+  } while (s.next);
+  const header = [...(agent ? ['agent'] : []), ...by.map((name) => dimensionNames[name].toLowerCase()), 'requests', ...quantities, 'amount', 'currency', 'incomplete'];
+  download(`usage-${(agent || by.join('-')).replace(/[^\w.-]+/g, '_')}-${s.from}-${s.to}.csv`, csv(header, rows));
+}
+
+// DownloadCSV saves the statement of the tenant, or of an agent, grouped by the dimensions in by.
+export function DownloadCSV({ small, ...statement }) {
+  const [busy, setBusy] = useState(false);
+  const save = async () => {
+    setBusy(true);
+    await saveStatement(statement).catch((err) => tell(err.message, 'bad'));
+    setBusy(false);
+  };
+  return html`<button class=${`button ${small ? 'small' : ''}`} disabled=${busy} onClick=${save}><${Icon} name="download" />Download CSV</button>`;
+}

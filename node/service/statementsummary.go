@@ -1,0 +1,132 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/rating"
+)
+
+// UsageSummary implements api.Billing. It reads each usage row once, and keeps only the leading agents in memory.
+func (s *Service) UsageSummary(ctx context.Context, q api.StatementQuery) (wire.UsageSummary, error) {
+	length := q.Limit
+	q.Limit = 0
+	b, err := s.newBill(q)
+	if err != nil {
+		return wire.UsageSummary{}, err
+	}
+	sum := wire.UsageSummary{Daily: make([]wire.Money, b.days.To-b.days.From+1)}
+	var parents, agents, models, unpriced ranking
+	_, err = s.eachBilled(ctx, q, func(name string) (bool, error) {
+		var parent, agent *ranked
+		defer agents.trim(length)
+		return true, s.eachLine(b, name, func(r *rating.Rated) error {
+			if agent == nil {
+				parent, agent = parents.of(s.parentOf(q.Tenant, name)), agents.of(name)
+			}
+			day := int(r.Day - b.days.From)
+			sum.Daily[day] += r.Charge.Total
+			r.AddTo(&sum.Usage)
+			parent.add(r, day)
+			agent.add(r, day)
+			models.of(rating.Stem(r.Model)).add(r, day)
+			if !r.Priced {
+				unpriced.of(r.Model).add(r, day)
+			}
+			if max(models.count, unpriced.count) > maxItems {
+				return errTooManyItems
+			}
+			return nil
+		})
+	})
+	w, days := &b.whole, len(sum.Daily)
+	sum.Tenant, sum.Zone, sum.From, sum.To = q.Tenant, w.Zone, w.From, w.To
+	sum.Currency, sum.Total, sum.Approximate = w.Currency, w.Total, w.Approximate
+	sum.Parents, sum.Agents = parents.result(length, days), agents.result(length, days)
+	sum.Models, sum.Unpriced = models.result(length, days), unpriced.result(length, days)
+	return sum, apiError(err)
+}
+
+// ranking sums usage by name.
+type ranking struct {
+	items map[string]*ranked
+	count int // includes the items that trim has dropped
+}
+
+// ranked is an item of a ranking. Its amounts by day begin with its first day, since callers can report many names for one day each.
+type ranked struct {
+	wire.RankedItem
+	first int
+}
+
+func (k *ranking) of(name string) *ranked {
+	item := k.items[name]
+	if item == nil {
+		if k.items == nil {
+			k.items = make(map[string]*ranked)
+		}
+		item = &ranked{RankedItem: wire.RankedItem{Name: name}}
+		k.items[name] = item
+		k.count++
+	}
+	return item
+}
+
+func (it *ranked) add(r *rating.Rated, day int) {
+	if addLine(r, &it.Usage, &it.Amount, &it.Incomplete); r.Priced {
+		it.cover(day)
+		it.Daily[day-it.first] += r.Charge.Total
+	}
+}
+
+// cover extends the amounts by day to a day.
+func (it *ranked) cover(day int) {
+	switch end := it.first + len(it.Daily); {
+	case it.Daily == nil:
+		it.Daily, it.first = make([]wire.Money, 1), day
+	case day < it.first:
+		it.Daily, it.first = append(make([]wire.Money, it.first-day), it.Daily...), day
+	case day >= end:
+		it.Daily = append(it.Daily, make([]wire.Money, day+1-end)...)
+	}
+}
+
+// trim drops the items that can no longer be among the leaders. All items must be complete.
+func (k *ranking) trim(leaders int) {
+	if len(k.items) < 2*leaders {
+		return
+	}
+	for _, item := range k.sorted()[leaders:] {
+		delete(k.items, item.Name)
+	}
+}
+
+func (k *ranking) sorted() []*ranked {
+	amount := func(it *ranked) wire.Money {
+		if it.Amount == nil {
+			return 0
+		}
+		return *it.Amount
+	}
+	return slices.SortedFunc(maps.Values(k.items), func(a, b *ranked) int {
+		return cmp.Or(
+			cmp.Compare(amount(b), amount(a)), cmp.Compare(b.InputTokens+b.OutputTokens, a.InputTokens+a.OutputTokens), cmp.Compare(a.Name, b.Name),
+		)
+	})
+}
+
+func (k *ranking) result(leaders, days int) wire.Ranking {
+	out := wire.Ranking{Count: k.count, Items: []wire.RankedItem{}}
+	for _, item := range k.sorted()[:min(leaders, len(k.items))] {
+		if item.Amount != nil {
+			item.cover(0)
+			item.cover(days - 1)
+		}
+		out.Items = append(out.Items, item.RankedItem)
+	}
+	return out
+}
