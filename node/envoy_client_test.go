@@ -55,11 +55,11 @@ func importEnvoy(t testing.TB, n *Node, tenant, descriptors string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	policies, remarks, err := envoyconfig.Translate(f)
-	if err != nil || len(remarks) > 0 {
-		t.Fatal(remarks, err)
+	limits, err := envoyconfig.Translate(f)
+	if err != nil || len(limits.Remarks) > 0 {
+		t.Fatal(limits, err)
 	}
-	for _, p := range policies {
+	for _, p := range limits.Policies {
 		if _, err := n.service.PutPolicy(t.Context(), tenant, p, api.Condition{}); err != nil {
 			t.Fatal(err)
 		}
@@ -149,7 +149,7 @@ func envoyRequest(text string) protoMessage {
 	return request
 }
 
-// send returns the code of an error, or for each status: code, remaining/limit, unit, time until reset.
+// send returns the code of an error, or for each status: code, remaining/limit, unit, time until reset, shadow.
 func (c *envoyClient) send(request protoMessage) string {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
@@ -175,6 +175,9 @@ func (c *envoyClient) send(request protoMessage) string {
 				unit = fmt.Sprint(times, unit)
 			}
 			text += fmt.Sprintf("/%d %s %ds", s.number(2, 1), unit, s.number(4, 1))
+		}
+		if s.number(6) == 1 {
+			text += " shadow"
 		}
 		statuses, worst = append(statuses, text), max(worst, s.number(1))
 	}

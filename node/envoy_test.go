@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -26,12 +27,26 @@ import (
 
 const tenAMinute = "- {key: u, rate_limit: {unit: minute, requests_per_unit: 10}}\n"
 
+// refillingNode has the policy that version 0.2.0 imports for tenAMinute.
+func refillingNode(t *testing.T, o Options) *Node {
+	t.Helper()
+	n, _ := envoyNode(t, o, "")
+	p := wire.Policy{
+		Name: "d/u=*", Match: "d/u=*", Capacity: 10, RefillRate: ratelimit.Whole(10), IntervalSeconds: ratelimit.Whole(60),
+		AllowInline: new(true), Envoy: &ratelimit.EnvoyTerms{},
+	}
+	if _, err := n.service.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
 // The behaviour that envoyproxy/ratelimit documents, with an imported configuration.
 func TestEnvoyGetsTheAnswersOfItsOwnService(t *testing.T) {
 	t.Parallel()
 	n, clock := envoyNode(t, withEnvoy(t, "a"), `
 		- {key: ip, rate_limit: {unit: second, requests_per_unit: 50}, descriptors: [{key: path, rate_limit: {unit: day, requests_per_unit: 5}}]}
-		- {key: ip, value: blocked, rate_limit: {unit: second, requests_per_unit: 0}}
+		- {key: ip, value: blocked, rate_limit: {unit: minute, requests_per_unit: 0}}
 		- {key: ip, value: office, rate_limit: {unlimited: true}}
 		- {key: ip, value: listed}
 		- {key: trial, shadow_mode: true, rate_limit: {unit: hour, requests_per_unit: 1}}
@@ -49,21 +64,21 @@ func TestEnvoyGetsTheAnswersOfItsOwnService(t *testing.T) {
 		ip=a path=x deeper=y -> ok 0
 		ip=a path=x #5 -> over 0/5 day 86400s
 		ip=a path=x +0 -> over 0/5 day 86400s
-		ip=a path=x @7/2/1 -> ok 6/7 minute 9s
-		ip=blocked -> over 0/0 second 0s
+		ip=a path=x @7/2/1 -> ok 6/7 minute 60s
+		ip=blocked -> over 0/0 minute 0s
 		ip=office; ip=listed; ip=listed path=x -> ok 4294967295; ok 4294967295; ok 4294967295
 		file=/own/a; file=/own/b -> ok 1/2 hour 3600s; ok 1/2 hour 3600s
 		file=/all/a; file=/all/b; file=/all/c -> ok 1/2 hour 3600s; ok 0/2 hour 3600s; over 0/2 hour 3600s
 		free=a; paid=a -> ok 0; ok 8/9 hour 3600s
 		free=a -> ok 0/1 hour 3600s
 		plan=a -> ok 8/9 month …
-		trial=a; trial=a -> ok 0/1 hour 3600s; ok 0/1 hour 3600s
+		trial=a; trial=a -> ok 0/1 hour 3600s; ok 0/1 hour 3600s shadow
 	`)
 	c.expectHeader("RateLimit", "")
 	clock.advance(time.Hour)
 	c.expect("ip=a; free=a -> ok 49/50 second 1s; ok 0/1 hour 3600s")
 	importEnvoy(t, n, api.DefaultTenant, "- {key: free, rate_limit: {unit: minute, requests_per_unit: 60}}")
-	c.expect("free=b -> ok 59/60 minute 1s")
+	c.expect("free=b -> ok 59/60 minute 60s")
 	if err := testutil.ScrapeAndCompare("http://"+n.HTTPAddr()+"/metrics", strings.NewReader(`
 		# HELP clawd_envoy_descriptors_total Descriptors in requests of Envoy, by result; unmatched ones have no policy and are not limited.
 		# TYPE clawd_envoy_descriptors_total counter
@@ -78,9 +93,92 @@ func TestEnvoyGetsTheAnswersOfItsOwnService(t *testing.T) {
 	}
 }
 
-func TestEnvoyHits(t *testing.T) {
+func TestImportedAndSentLimitsAreFixedWindows(t *testing.T) {
 	t.Parallel()
-	n, _ := envoyNode(t, withEnvoy(t, "a"), tenAMinute)
+	n, clock := envoyNode(t, withEnvoy(t, "a"), `
+		- {key: u, rate_limit: {unit: minute, requests_per_unit: 10}}
+		- {key: f, value: "a*", share_threshold: true, rate_limit: {name: files, unit: minute, requests_per_unit: 2}}
+		- {key: trial, shadow_mode: true, rate_limit: {unit: minute, requests_per_unit: 1}}
+		- {key: trial, value: none, shadow_mode: true, rate_limit: {unit: minute, requests_per_unit: 0}}`)
+	c := dialEnvoy(t, n)
+	clock.advance(20 * time.Second)
+	c.expect(`
+		u=a +0 -> ok 10/10 minute 40s
+		u=a +10; f=a1; f=a2 -> ok 0/10 minute 40s; ok 1/2 minute 40s; ok 0/2 minute 40s
+		trial=a; trial=a +5; trial=a +0; trial=none -> ok 0/1 minute 40s; ok 0/1 minute 40s shadow; ok 0/1 minute 40s shadow; ok 4294967295 shadow
+		x=a @100/2/1 +3; x=a @6/4/1 +3 -> ok 97/100 minute 40s; ok 3/6 day 86380s
+		x=a @100/2/1 +3; x=a @6/4/1 +3 -> ok 94/100 minute 40s; ok 0/6 day 86380s
+		x=b @1/1/55 -> ok 0/1 55second …
+	`)
+	if got := c.last.all(3); len(got) != 2 || strings.Contains(string(c.last), "clawd-unit") {
+		t.Errorf("fields of a sent limit: %q", got)
+	}
+	clock.advance(39 * time.Second)
+	c.expect("u=a; f=a3 -> over 0/10 minute 1s; over 0/2 minute 1s")
+	if statuses := c.last.all(2); c.last.at(3) != nil || statuses[0].at(2, 3) != nil || string(statuses[1].at(2, 3)) != "files" {
+		t.Errorf("want no fields, and only the name from the file: %q", c.last)
+	}
+	clock.advance(time.Second)
+	c.expect(`
+		u=a +10; f=a3; trial=a -> ok 0/10 minute 60s; ok 1/2 minute 60s; ok 0/1 minute 60s
+		x=a @100/2/1; x=a @6/4/1 -> ok 99/100 minute 60s; over 0/6 day 86340s
+		x=a @8/4/1 -> ok 1/8 day 86340s
+	`)
+}
+
+// A gateway asks with 0 hits, and sends the cost after the call. Envoy does not mark that request.
+func TestCostsThatEnvoyReportsAfterwardsCount(t *testing.T) {
+	t.Parallel()
+	for _, atomic := range []bool{false, true} {
+		o := withEnvoy(t, "a")
+		o.Gateways.EnvoyAtomic = atomic
+		n, clock := envoyNode(t, o, `
+			- {key: minute, rate_limit: {unit: minute, requests_per_unit: 1000}}
+			- {key: hour, rate_limit: {unit: hour, requests_per_unit: 1000}}`)
+		c := dialEnvoy(t, n)
+		for range 2 {
+			for _, d := range []string{"minute=%d", "hour=%d", "sent=%d @1000/2/1", "minute=x%d; hour=other"} {
+				for cost, want := range map[int]int{1500: 1, 600: 2, 250: 4} {
+					first, others, _ := strings.Cut(fmt.Sprintf(d, cost), ";")
+					if others != "" {
+						others = ";" + others
+					}
+					admitted := 0
+					for ; admitted < 20 && strings.HasPrefix(c.send(envoyRequest(first+" +0"+others)), "ok"); admitted++ {
+						c.send(envoyRequest(fmt.Sprintf("%s +%d%s", first, cost, others)))
+					}
+					if admitted != want {
+						t.Errorf("atomic %v, %s: %d calls that cost %d, want %d", atomic, d, admitted, cost, want)
+					}
+				}
+			}
+			clock.advance(time.Hour)
+		}
+	}
+}
+
+func TestLongDescriptorsHaveALimitEach(t *testing.T) {
+	t.Parallel()
+	route := "httproute/shop/checkout/rule/0/match/0/*_shop_example_com"
+	n, _ := envoyNode(t, withEnvoy(t, "a"), strings.ReplaceAll(`
+		- {key: "ROUTE", value: "ROUTE", descriptors: [
+		  {key: u, rate_limit: {name: users, unit: minute, requests_per_unit: 1}},
+		  {key: u, value: vip, rate_limit: {unit: day, requests_per_unit: 7, replaces: [{name: users}]}}]}
+		- {key: p, value: `+strings.Repeat("p", 120)+`, descriptors: [{key: u, rate_limit: {unit: minute, requests_per_unit: 1}}]}`, "ROUTE", route))
+	c, above := dialEnvoy(t, n), route+"="+route
+	for _, entry := range []string{above, "p=" + strings.Repeat("p", 120)} {
+		for _, user := range []string{"", "a", "ada", "bob", "2001:db8::1", strings.Repeat("x", 500) + "1", strings.Repeat("x", 500) + "2"} {
+			d := entry + " u=" + user
+			c.expect(d + " -> ok 0/1 minute 60s\n" + d + " -> over 0/1 minute 60s")
+		}
+	}
+	c.expect(above + " u=ada; " + above + " u=vip -> ok 0; ok 6/7 day 86400s")
+	c.expect(strings.ReplaceAll(above, "*", "www") + " u=ada -> ok 0")
+}
+
+func TestEnvoyHitsOfARefillingLimit(t *testing.T) {
+	t.Parallel()
+	n := refillingNode(t, withEnvoy(t, "a"))
 	c := dialEnvoy(t, n)
 	c.expect(`
 		u=a #0 -> ok 9/10 minute 6s
@@ -96,10 +194,10 @@ func TestEnvoyHits(t *testing.T) {
 		u=a clawd.charge=1 +12 -> ok 0
 		u=a +0 -> over 0/10 minute 30s
 		u=a; clawd.settle=unknown -> over 0/10 minute 30s; ok 0
-		x=a @2/2/5 -> ok 1/2 5minute 150s
-		x=a @2/2/5 +0 -> ok 1/2 5minute 150s
-		x=a @2/2/5 +3 -> over 1/2 …
-		x=a @0/2/1 -> over 0/0 …
+		x=a @2/2/5 -> ok 1/2 5minute 300s
+		x=a @2/2/5 +0 -> ok 1/2 5minute 300s
+		x=a @2/2/5 +3 -> over 0/2 …
+		x=a @0/2/1 -> over 0/0 minute 0s
 	`)
 	if _, err := n.public().StopAgent(t.Context(), api.DefaultTenant, wire.Stop{Agent: "d/y=*", Reason: "loop"}); err != nil {
 		t.Fatal(err)
@@ -129,8 +227,7 @@ func TestAtomicRequestsOfEnvoy(t *testing.T) {
 	t.Parallel()
 	o := withEnvoy(t, "a")
 	o.Gateways.EnvoyAtomic = true
-	n, _ := envoyNode(t, o, tenAMinute)
-	dialEnvoy(t, n).expect(`
+	dialEnvoy(t, refillingNode(t, o)).expect(`
 		u=a +10; x=y; u=b -> ok 0/10 minute 60s; ok 0; ok 9/10 minute 6s
 		u=b; u=a -> ok 9/10 minute 6s; over 0/10 minute 6s
 		u=b; u=a +0 -> ok 9/10 minute 6s; over 0/10 minute 6s
@@ -264,7 +361,17 @@ func TestStoppingAnswersTheCallsOfEnvoy(t *testing.T) {
 	c := dialEnvoy(t, n)
 	begun := c.begin()
 	c.expect("u=a -> ok …") // so the other call has arrived
+	watch, err := healthpb.NewHealthClient(c).Watch(t.Context(), &healthpb.HealthCheckRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := watch.Recv(); got.GetStatus() != healthpb.HealthCheckResponse_SERVING {
+		t.Errorf("watch: %v, %v", got, err)
+	}
 	n.health.Advance(health.Draining)
+	if got, err := watch.Recv(); got.GetStatus() != healthpb.HealthCheckResponse_NOT_SERVING {
+		t.Errorf("watch: %v, %v", got, err)
+	}
 	if got, err := healthpb.NewHealthClient(c).Check(t.Context(), &healthpb.HealthCheckRequest{}); got.GetStatus() != healthpb.HealthCheckResponse_NOT_SERVING {
 		t.Errorf("health: %v, %v", got, err)
 	}
@@ -276,6 +383,9 @@ func TestStoppingAnswersTheCallsOfEnvoy(t *testing.T) {
 	}
 	if err := begun.RecvMsg(new(emptypb.Empty)); err != nil {
 		t.Error(err)
+	}
+	if _, err := watch.Recv(); status.Code(err) != codes.Unavailable {
+		t.Errorf("the watch ends with %v", err)
 	}
 	if err := <-closed; err != nil {
 		t.Error(err)

@@ -25,7 +25,7 @@ type Gateways struct {
 	Sidecar SidecarGateway
 	// Envoy is for the rate limit filters of Envoy, with gRPC.
 	Envoy string
-	// EnvoyAtomic makes a request of Envoy consume nothing if one of its descriptors is denied.
+	// EnvoyAtomic makes the descriptors of a request from Envoy consume nothing if another one is denied.
 	EnvoyAtomic bool
 }
 

@@ -23,6 +23,9 @@ type callerKey struct{}
 
 // begin authenticates a call when its metadata arrives, and limits its time. It runs in the goroutine that reads the connection.
 func (s *Server) begin(ctx context.Context, info *tap.Info) (context.Context, error) {
+	if info.FullMethodName == "/"+healthService+"/Watch" { // open, and lasts until the node stops
+		return ctx, nil
+	}
 	if info.FullMethodName != "/"+healthService+"/Check" { // open, as /readyz
 		var key []byte
 		if values := info.Header["authorization"]; len(values) == 1 {

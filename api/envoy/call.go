@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/api/wire"
 )
 
 // call is the memory for answering one request. Calls are pooled.
@@ -98,17 +96,4 @@ func (s *Server) holdBack(ctx context.Context, err error) {
 		case <-s.running.Done():
 		}
 	}
-}
-
-// serveHealth answers a health check as /readyz does, for any name of a service. It does not read the request, so that callers
-// without a key cannot make the node wait for one.
-func (s *Server) serveHealth(_ any, stream grpc.ServerStream) error {
-	const serving, notServing = 1, 2
-	state := int64(serving)
-	if slices.ContainsFunc(s.Health.Ready(), func(c wire.HealthCheck) bool { return c.Status == wire.HealthFailed }) {
-		state = notServing
-	}
-	var e encoder
-	e.number(1, state)
-	return stream.SendMsg(&e.b)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
@@ -58,12 +59,23 @@ type answer struct {
 	decided  bool // there is a decision
 	decision api.Decision
 	hold     string // ID
+
+	terms  *ratelimit.EnvoyTerms   // of the policy that matches, even if the limit of the descriptor applies
+	sent   bool                    // the limit of the descriptor applies
+	shadow bool                    // a limit in shadow mode would have denied
+	limits [1]ratelimit.LimitState // memory for the decision
 }
+
+// imported reports whether the answer must be that of envoyproxy/ratelimit.
+func (a *answer) imported() bool { return a.terms != nil && a.terms.Imported }
 
 func (a *answer) set(d api.Decision) {
 	a.result, a.decided, a.decision = denied, true, d
 	if d.Allowed {
 		a.result = allowed
+	}
+	for i := range d.Limits {
+		a.shadow = a.shadow || d.Allowed && d.Limits[i].Rule.Shadow && !d.Limits[i].WouldAllow
 	}
 }
 
@@ -102,6 +114,11 @@ func (s *Server) decide(ctx context.Context, caller *access.Caller, tenant strin
 	}
 	if together {
 		failed = errors.Join(failed, s.consumeTogether(ctx, items))
+		for i := range items {
+			if it := &items[i]; it.op == opConsume {
+				s.exhaust(ctx, it)
+			}
+		}
 	}
 	if failed == nil && !anyDenied(items) && ctx.Err() == nil {
 		return nil
@@ -135,6 +152,7 @@ func permit(caller *access.Caller, it *item) error {
 func (s *Server) match(tenant string, it *item) error {
 	q := &it.request
 	*q = ratelimit.Request{Tenant: tenant, Agent: it.agent, Session: it.session, Tokens: int64(it.hits) * ratelimit.Token}
+	q.Limits = it.limits[:0]
 	if it.op == opSettle { // the hold knows its agent
 		return nil
 	}
@@ -145,36 +163,68 @@ func (s *Server) match(tenant string, it *item) error {
 	if err != nil {
 		return err
 	}
-	if d, stopped := s.Limiter.Stopped(q); stopped && !it.op.reports() {
+	if p != nil {
+		it.terms = p.Envoy
+	}
+	d, stopped := s.Limiter.Stopped(q)
+	if q.Agent = agentOf(it.agent, p); !stopped && q.Agent != it.agent { // an operator may have stopped either name
+		d, stopped = s.Limiter.Stopped(q)
+	}
+	if stopped && !it.op.reports() {
 		it.set(d)
 		return nil
 	}
-	if len(it.agent) > api.MaxNameBytes {
-		pattern := ""
-		if p != nil {
-			pattern = p.Match
-		}
-		q.Agent = descriptor.Shorten(it.agent, pattern, api.MaxNameBytes)
-	}
-	always := ""
-	switch sent := it.limit.seconds > 0 && s.Limiter.InlineAllowed(tenant, it.agent); {
-	case sent && it.limit.requests == 0:
-		always = ratelimit.AlwaysDeny
-	case sent:
-		q.Inline, err = api.InlineLimit(it.limit.requests, it.limit.requests, it.limit.seconds)
+	switch it.sent = it.limit.seconds > 0 && s.Limiter.InlineAllowed(tenant, it.agent); {
+	case it.sent && it.limit.requests == 0:
+		it.forbid(time.Duration(min(it.limit.seconds, api.MaxTokens)) * time.Second)
+	case it.sent:
+		q.Inline, err = ratelimit.InlineWindow(it.limit.requests, it.limit.seconds)
 	case p == nil:
 		it.result = unmatched
 	default:
-		if it.policy = p; p.Envoy != nil {
-			always = p.Envoy.Always
-		}
-	}
-	if always == ratelimit.AlwaysDeny && !it.op.reports() && (it.policy == nil || !it.policy.Shadow) {
-		it.set(api.Decision{Policy: ratelimit.AlwaysDeny, RetryAfter: ratelimit.Never})
-	} else if always != "" {
-		it.result = unlimited
+		it.follow(p)
 	}
 	return err
+}
+
+// agentOf returns the agent that counts the hits of a descriptor. p matches its name, or is nil.
+func agentOf(name string, p *ratelimit.Policy) string {
+	aliased := p != nil && p.Envoy != nil && p.Envoy.Alias != ""
+	switch {
+	case aliased && len(p.Envoy.Alias) > api.MaxNameBytes:
+		return descriptor.Abbreviate(name, p.Envoy.Alias, p.Match, api.MaxNameBytes)
+	case len(name) <= api.MaxNameBytes:
+		return name
+	case aliased && len(p.Envoy.Alias) < len(p.Match):
+		return descriptor.Abbreviate(name, p.Match, p.Envoy.Alias, api.MaxNameBytes)
+	case p != nil:
+		return descriptor.Shorten(name, p.Match, api.MaxNameBytes)
+	}
+	return descriptor.Shorten(name, "", api.MaxNameBytes)
+}
+
+// follow makes a policy that of the descriptor, and answers if the policy always gives the same answer.
+func (it *item) follow(p *ratelimit.Policy) {
+	switch it.policy = p; {
+	case p.Envoy == nil || p.Envoy.Always == "":
+	case p.Envoy.Always == ratelimit.AlwaysAllow:
+		it.result = unlimited
+	case p.Shadow:
+		it.result, it.shadow = unlimited, !it.op.reports()
+	case p.Envoy.Imported:
+		it.forbid(time.Duration(p.IntervalSeconds) * time.Microsecond)
+	default:
+		it.forbid(0)
+	}
+}
+
+// forbid answers a descriptor whose limit is 0 in each window.
+func (it *item) forbid(window time.Duration) {
+	if it.op.reports() {
+		it.result = unlimited
+		return
+	}
+	it.set(api.Decision{Policy: ratelimit.AlwaysDeny, RetryAfter: ratelimit.Never, Window: window})
 }
 
 // replace answers the descriptors whose policy that of another descriptor replaces.
@@ -262,23 +312,28 @@ func (s *Server) consume(ctx context.Context, it *item) error {
 	} else if err := s.denyExcess(ctx, it, err); err != nil {
 		return err
 	}
-	if it.result == denied && !s.Atomic {
-		s.exhaust(ctx, it)
-	}
+	s.exhaust(ctx, it)
 	return nil
 }
 
-// exhaust consumes the rest of a budget that has denied a descriptor, because envoyproxy/ratelimit counts denied hits, too.
+// exhaust consumes the rest of a window that had too little for a descriptor, because envoyproxy/ratelimit counts denied hits, too.
 // Gateways rely on it that query before a request and add its cost afterwards: a small rest would let all requests pass.
-// A limit that refills keeps its rest, or callers that retry would never collect enough.
+// A limit that refills continuously keeps its rest, or callers that retry would never collect enough.
 func (s *Server) exhaust(ctx context.Context, it *item) {
-	d := &it.decision
-	if !d.Fixed || d.Unit != ratelimit.Tokens || d.Remaining < ratelimit.Token {
-		return
-	}
-	it.request.Tokens = d.Remaining - d.Remaining%ratelimit.Token
-	if rest, err := s.Limiter.Consume(ctx, &it.request, nil); err == nil && rest.Allowed {
-		d.Remaining = 0
+	const attempts = 4 // concurrent calls may take a part of the rest
+	d, q := &it.decision, &it.request
+	for range attempts {
+		if it.result != denied || !d.Fixed || d.Unit != ratelimit.Tokens || d.Remaining < ratelimit.Token || d.Remaining >= q.Tokens {
+			return
+		}
+		q.Tokens = d.Remaining - d.Remaining%ratelimit.Token
+		rest, err := s.Limiter.Consume(ctx, q, nil)
+		if err != nil || !rest.Allowed && (!rest.Fixed || rest.Unit != ratelimit.Tokens) {
+			return
+		}
+		if d.Remaining = rest.Remaining; rest.Allowed {
+			d.Remaining = 0
+		}
 	}
 }
 

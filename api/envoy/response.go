@@ -72,7 +72,7 @@ func (e *encoder) response(items []item, legacy bool) {
 		e.message(2, func() { e.status(&items[i].answer) }) // statuses
 		holds = holds || items[i].hold != ""
 	}
-	if a := tightest(items); a != nil {
+	if a := tightest(items); a != nil && (legacy || !a.imported()) {
 		e.headers(a, legacy)
 	}
 	if holds {
@@ -86,15 +86,20 @@ func (e *encoder) status(a *answer) {
 	if a.result == unlimited {
 		e.number(3, math.MaxUint32) // limit_remaining
 	}
+	if a.shadow {
+		e.number(6, 1) // shadow_over_limit
+	}
 	if !a.decided {
 		return
 	}
 	d := &a.decision
 	e.message(2, func() { // current_limit
-		unit, multiplier := unitOf(d)
+		unit, multiplier := unitOf(d.Window, a.calendar())
 		e.number(1, min(d.Capacity/d.Unit.Scale(), math.MaxUint32)) // requests_per_unit
 		e.number(2, unit)
-		e.text(3, d.Policy) // name
+		if name := a.limitName(); name != "" {
+			e.text(3, name)
+		}
 		if multiplier > 1 {
 			e.message(4, func() { e.number(1, min(multiplier, math.MaxUint32)) })
 		}
@@ -107,12 +112,28 @@ func (e *encoder) status(a *answer) {
 	e.message(4, func() { e.number(1, int64(math.Ceil(reset.Seconds()))) }) // duration_until_reset; Envoy reads only the seconds
 }
 
+// limitName returns the name of the limit in a status. Envoy may show it to clients.
+func (a *answer) limitName() string {
+	switch {
+	case a.sent:
+		return ""
+	case a.imported():
+		return a.terms.Name
+	}
+	return a.decision.Policy
+}
+
+// calendar reports whether a calendar budget has decided.
+func (a *answer) calendar() bool {
+	return a.decision.Fixed && a.policy != nil && !a.policy.FixedWindow()
+}
+
 // unitOf returns the time in which a limit refills as a multiple of the largest unit.
-func unitOf(d *api.Decision) (unit, multiplier int64) {
-	seconds := max(int64(d.Window.Round(time.Second)/time.Second), 1)
+func unitOf(window time.Duration, calendar bool) (unit, multiplier int64) {
+	seconds := max(int64(window.Round(time.Second)/time.Second), 1)
 	for _, unit := range [...]int64{year, month, week, day, hour, minute} {
 		size := unitSeconds[unit]
-		if d.Fixed && max(seconds-size, size-seconds) <= size/10 { // days and months of a calendar vary
+		if calendar && max(seconds-size, size-seconds) <= size/10 { // days and months of a calendar vary
 			return unit, 1
 		}
 		if seconds%size == 0 {
@@ -152,6 +173,9 @@ func (a *answer) waits() bool { return a.result == denied && a.decision.RetryAft
 func (e *encoder) headers(a *answer, legacy bool) {
 	d := a.decision
 	d.Allowed = !a.waits() // no Retry-After if waiting does not help
+	if d.Unit == ratelimit.Tokens && (a.sent || a.imported()) {
+		d.Unit = ratelimit.Requests // the protocol counts requests_per_unit
+	}
 	e.fields = api.AppendRateFields(e.fields[:0], &d, legacy)
 	for line := range bytes.SplitSeq(e.fields, []byte("\r\n")) {
 		if name, value, found := bytes.Cut(line, []byte(": ")); found {

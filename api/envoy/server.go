@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -22,9 +23,9 @@ type Options struct {
 	Health     api.Health
 	Registerer prometheus.Registerer
 
-	// Atomic makes a request consume nothing if one of its descriptors is denied.
+	// Atomic makes the descriptors of a request consume nothing if another one is denied.
 	Atomic bool
-	// LegacyHeaders adds the fields X-RateLimit-*.
+	// LegacyHeaders adds the fields X-RateLimit-*, and makes imported limits add all fields.
 	LegacyHeaders bool
 
 	// FirstTimeout is how long the handshake of a connection may take, CallTimeout a call, and IdleTimeout how long a
@@ -43,6 +44,7 @@ type Server struct {
 	Options
 	grpc        *grpc.Server
 	calls       callLimit
+	watches     atomic.Int64 // of the health
 	descriptors [results]prometheus.Counter
 	running     context.Context // until Stop
 	stop        context.CancelFunc
@@ -81,8 +83,8 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: o.IdleTimeout, Time: o.IdleTimeout, Timeout: o.CallTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 500 * time.Millisecond, PermitWithoutStream: true}),
 	)
-	s.register(limitService, "ShouldRateLimit", s.serveLimit)
-	s.register(healthService, "Check", s.serveHealth)
+	s.register(limitService, map[string]grpc.StreamHandler{"ShouldRateLimit": s.serveLimit})
+	s.register(healthService, map[string]grpc.StreamHandler{"Check": s.serveHealth, "Watch": s.watchHealth})
 	go func() {
 		defer close(s.ended)
 		if err := s.grpc.Serve(impatientListener{l, s.running}); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
@@ -92,11 +94,13 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 	return s, nil
 }
 
-// register declares a method as a stream, so that its handler can reject a call before the request is read.
-func (s *Server) register(service, method string, handler grpc.StreamHandler) {
-	s.grpc.RegisterService(&grpc.ServiceDesc{
-		ServiceName: service, Streams: []grpc.StreamDesc{{StreamName: method, Handler: handler, ServerStreams: true}},
-	}, nil)
+// register declares methods as streams, so that a handler can reject a call before the request is read.
+func (s *Server) register(service string, methods map[string]grpc.StreamHandler) {
+	desc := grpc.ServiceDesc{ServiceName: service}
+	for name, handler := range methods {
+		desc.Streams = append(desc.Streams, grpc.StreamDesc{StreamName: name, Handler: handler, ServerStreams: true})
+	}
+	s.grpc.RegisterService(&desc, nil)
 }
 
 // Stop closes the listener, tells clients to go elsewhere, and waits for calls in progress. When ctx ends, it closes the

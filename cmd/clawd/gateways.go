@@ -12,7 +12,7 @@ func registerGateways(f *pflag.FlagSet, g *node.Gateways) {
 	f.StringVar(&g.Check, "check-addr", "", "listen address for HTTP gateways that ask before they forward a request (default: none)")
 	registerSidecarGateway(f, &g.Sidecar)
 	f.StringVar(&g.Envoy, "envoy-addr", "", "listen address of the rate limit service for Envoy, gRPC (default: none)")
-	f.BoolVar(&g.EnvoyAtomic, "envoy-atomic", false, "consume nothing if one descriptor of a request from Envoy is denied")
+	f.BoolVar(&g.EnvoyAtomic, "envoy-atomic", false, "if one descriptor of a request from Envoy is denied, the others consume nothing")
 }
 
 // gatewayAddrs lists the flags with their values.

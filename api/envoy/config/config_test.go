@@ -17,7 +17,11 @@ func translate(text []byte) ([]ratelimit.Policy, []Remark, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return Translate(f)
+	limits, err := Translate(f)
+	if err != nil {
+		return nil, nil, err
+	}
+	return limits.Policies, limits.Remarks, nil
 }
 
 // branch is a descriptor of a file.
@@ -50,14 +54,15 @@ func TestPoliciesMatchAsTheTreeDoes(t *testing.T) {
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		tree := randomBranches(rng, 3)
-		text, _ := json.Marshal(map[string]any{"domain": "d", "descriptors": tree})
+		domain := strings.Repeat("d", []int{1, 100, 120}[seed%3]) // so that patterns need an alias
+		text, _ := json.Marshal(map[string]any{"domain": domain, "descriptors": tree})
 		policies, remarks, err := translate(text)
 		if err != nil || len(remarks) > 0 {
 			t.Fatal(seed, remarks, err)
 		}
 		table := ratelimit.NewTable(policies, ratelimit.Policy{})
 		for range 300 {
-			at, name := branch{Children: tree}, []byte("d")
+			at, name := branch{Children: tree}, []byte(domain)
 			for range 1 + rng.IntN(3) {
 				key, value := []string{"j", "k"}[rng.IntN(2)], []string{"a", "a/b", "a/c", "a/cb", "ab", "ac", "b", "c"}[rng.IntN(8)]
 				at, name = at.next(key, value), descriptor.AppendEntry(name, key, value)
@@ -100,10 +105,11 @@ var complaints = [][2]string{
 	{"- key: a\n  quota_mode: true", "f:4 quota_mode is not supported"},
 	{"- key: a\n  metadata: {a: b}", "f:4 metadata is not supported"},
 	{"- key: a\n  ratelimit: {}", "f:4 ratelimit is not known"},
+	{"- {key: a*}", "f:3 key begins with clawd. or has a wildcard"},
 	{"- {key: clawd.hold}", "f:3 key begins with clawd."},
 	{"- {key: a, value: b*}\n- {key: a, value: bc*}", "f:4 the descriptor wins over the wildcard in line 3"},
 	{"- {key: a, value: b*, share_threshold: true, descriptors: [{key: c, " + hourly + "}]}", "f:3 the descriptor has share_threshold for only some"},
-	{"- {key: " + strings.Repeat("a", 130) + ", " + hourly + "}", "f:3 the descriptor gets no policy"},
+	{"- {key: " + strings.Repeat("a", 3000) + ", " + hourly + "}", "f:3 the descriptor gets no policy"},
 }
 
 func TestComplaintsNameTheLine(t *testing.T) {
@@ -115,6 +121,34 @@ func TestComplaintsNameTheLine(t *testing.T) {
 		if err == nil || !strings.HasPrefix(err.Error(), c[1]) {
 			t.Errorf("%s: got %v %v, want %s", c[0], err, remarks, c[1])
 		}
+	}
+}
+
+// Envoy Gateway writes all members, and the name of a route as key and as value.
+func TestConfigurationOfEnvoyGateway(t *testing.T) {
+	const route = "httproute/store/cart/rule/0/match/0/*"
+	policies, remarks, err := translate([]byte(strings.ReplaceAll(`
+name: store/edge/https
+domain: store/edge/https
+descriptors:
+  - key: ROUTE
+    value: ROUTE
+    rate_limit: null
+    metadata: {}
+    descriptors:
+      - key: remote_address
+        value: ""
+        rate_limit: {requests_per_unit: 9, unit: SECOND, unlimited: false, name: "", replaces: []}
+        descriptors: []
+        quota_mode: false
+`, "ROUTE", route)))
+	if err != nil || len(remarks) > 0 {
+		t.Fatal(remarks, err)
+	}
+	name := descriptor.AppendEntry(descriptor.Append(nil, "store/edge/https"), route, route)
+	c, _ := ratelimit.NewTable(policies, ratelimit.Policy{}).Lookup(string(descriptor.AppendEntry(name, "remote_address", "::1")))
+	if c.Policy.Capacity != 9 || !c.Policy.FixedWindow() {
+		t.Errorf("%+v", c.Policy)
 	}
 }
 

@@ -6,26 +6,55 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/openclaw/clawd/api/envoy/descriptor"
 	"github.com/openclaw/clawd/internal/document"
 	"github.com/openclaw/clawd/internal/glob"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// maxRules bounds the descriptors and the policies of an import.
-const maxRules = 10_000
+const (
+	// maxRules bounds the descriptors and the policies of an import.
+	maxRules = 10_000
+	// maxName is the maximum length of the name of an agent or a policy, in bytes.
+	maxName = 128
 
-// units are the periods of limits. clawd has calendar windows from an hour to a month; limits with other units refill.
+	day = 86400 // seconds
+)
+
+// units are the periods of limits. Those from an hour to a month are calendar budgets, and the others fixed windows.
 var units = map[string]struct {
 	seconds int64
 	window  ratelimit.CalendarUnit
 }{
-	"second": {seconds: 1}, "minute": {seconds: 60}, "year": {seconds: 365 * 86400},
-	"hour": {window: ratelimit.Hourly}, "day": {window: ratelimit.Daily}, "week": {window: ratelimit.Weekly},
-	"month": {window: ratelimit.Monthly},
+	"second": {1, ""}, "minute": {60, ""}, "hour": {3600, ratelimit.Hourly}, "day": {day, ratelimit.Daily},
+	"week": {7 * day, ratelimit.Weekly}, "month": {30 * day, ratelimit.Monthly}, "year": {365 * day, ""},
 }
 
-// Translate returns the policies for some files, each named by its pattern. An error is about a file that is not valid.
-func Translate(files ...*document.File) ([]ratelimit.Policy, []Remark, error) {
+// Import is the translation of some files.
+type Import struct {
+	// Policies are named by their pattern, or by its abbreviation.
+	Policies []ratelimit.Policy
+	Remarks  []Remark
+
+	domains, names map[string]bool
+}
+
+// Outdates reports whether an earlier import has stored a policy for a domain of the files, which do not contain it any more.
+func (i *Import) Outdates(p *ratelimit.Policy) bool {
+	// Imports of version 0.2.0 have no mark.
+	if p.Envoy == nil || !p.Envoy.Imported && (p.Name != p.Match || !p.InlineAllowed()) {
+		return false
+	}
+	pattern := p.Match
+	if len(p.Envoy.Alias) > maxName {
+		pattern = p.Envoy.Alias
+	}
+	domain, _, _ := strings.Cut(pattern, "/")
+	return i.domains[domain] && !i.names[p.Name]
+}
+
+// Translate returns the policies for some files. An error is about a file that is not valid.
+func Translate(files ...*document.File) (*Import, error) {
 	var r reader
 	for _, f := range files {
 		r.file = f.Name
@@ -34,24 +63,26 @@ func Translate(files ...*document.File) ([]ratelimit.Policy, []Remark, error) {
 		}
 	}
 	if r.err != nil {
-		return nil, nil, r.err
+		return nil, r.err
 	}
 	t := translator{remarks: r.remarks, taken: map[string]bool{}}
+	domains := map[string]bool{}
 	for _, domain := range r.root.children {
+		domains[domain.segment] = true
 		t.domain(domain)
 	}
 	if t.full() {
-		return nil, nil, fmt.Errorf("the files need more than %d policies: use fewer nested descriptors", maxRules)
+		return nil, fmt.Errorf("the files need more than %d policies: use fewer nested descriptors", maxRules)
 	}
 	slices.SortStableFunc(t.remarks, func(a, b Remark) int { return cmp.Or(strings.Compare(a.File, b.File), a.Line-b.Line) })
-	return t.policies, slices.Compact(t.remarks), nil
+	return &Import{Policies: t.policies, Remarks: slices.Compact(t.remarks), domains: domains, names: t.taken}, nil
 }
 
 // translator collects policies.
 type translator struct {
 	policies []ratelimit.Policy
 	remarks  []Remark
-	taken    map[string]bool // patterns
+	taken    map[string]bool // names of policies
 }
 
 func (t *translator) full() bool { return len(t.taken) > maxRules }
@@ -63,10 +94,10 @@ func (t *translator) unsupported(d *rule, format string, args ...any) {
 }
 
 func (t *translator) domain(domain *rule) {
-	named := map[string][]string{} // patterns by the name of their limit
+	named := map[string][]string{} // policies by the name of their limit
 	domain.walk(nil, func(at path) {
 		if l := at.last().limit; l != nil && l.name != "" {
-			named[l.name] = append(named[l.name], at.pattern())
+			named[l.name] = append(named[l.name], nameOf(at.pattern()))
 		}
 	})
 	domain.walk(nil, func(at path) {
@@ -117,29 +148,46 @@ func (t *translator) shared(at path) bool {
 	return true
 }
 
+// nameOf returns the name of the policy for a pattern.
+func nameOf(pattern string) string {
+	if len(pattern) <= maxName {
+		return pattern
+	}
+	short, _ := descriptor.Abbreviation(pattern, maxName)
+	return short
+}
+
 func policyOf(pattern string, l *limit, shared bool) ratelimit.Policy {
 	// In envoyproxy/ratelimit, the limit in a descriptor wins.
-	p := ratelimit.Policy{Name: pattern, Match: pattern, AllowInline: new(true), Envoy: &ratelimit.EnvoyTerms{}}
+	terms := &ratelimit.EnvoyTerms{Imported: true, Name: l.name}
+	p := ratelimit.Policy{Name: nameOf(pattern), Match: nameOf(pattern), AllowInline: new(true), Envoy: terms}
+	if terms.Alias, _ = descriptor.Abbreviation(pattern, maxName); p.Match != pattern {
+		terms.Alias = pattern
+	}
 	unit, size := units[l.unit], l.requests
 	switch { // a policy needs a limit even if Envoy never asks it
 	case l.unlimited:
-		p.Envoy.Always, unit, size = ratelimit.AlwaysAllow, units["second"], ratelimit.MaxTokens
+		terms.Always, unit, size = ratelimit.AlwaysAllow, units["second"], ratelimit.MaxTokens
 	case size == 0:
-		p.Envoy.Always, unit, size = ratelimit.AlwaysDeny, units["year"], 1
+		terms.Always, p.RefillRate, p.IntervalSeconds = ratelimit.AlwaysDeny, ratelimit.Whole(1), ratelimit.Whole(unit.seconds)
+		p.SetCapacity(0)
+		return p
+	default:
+		terms.FixedWindow = unit.window == ""
 	}
 	var window *ratelimit.Window
-	refill := size
+	refill, seconds := size, unit.seconds
 	if unit.window != "" {
-		window, refill = &ratelimit.Window{Unit: unit.window}, 0
+		window, refill, seconds = &ratelimit.Window{Unit: unit.window}, 0, 0
 	}
 	if shared {
 		p.Limits = []ratelimit.LimitSpec{{
 			Name: "shared", Scope: ratelimit.ScopeGroup, Capacity: ratelimit.WholeQuantity(size),
-			RefillRate: ratelimit.WholeQuantity(refill), IntervalSeconds: ratelimit.Whole(unit.seconds), Terms: ratelimit.Terms{Window: window},
+			RefillRate: ratelimit.WholeQuantity(refill), IntervalSeconds: ratelimit.Whole(seconds), Terms: ratelimit.Terms{Window: window},
 		}}
 		return p
 	}
-	p.Capacity, p.RefillRate, p.IntervalSeconds, p.Window = size, ratelimit.Whole(refill), ratelimit.Whole(unit.seconds), window
+	p.Capacity, p.RefillRate, p.IntervalSeconds, p.Window = size, ratelimit.Whole(refill), ratelimit.Whole(seconds), window
 	return p
 }
 
@@ -163,7 +211,7 @@ func (t *translator) separate(at path) {
 				t.unsupported(narrow, "wins over the wildcard in line %d, because it is more specific: move it before that one", wide.line)
 			}
 			for _, shape := range shapes {
-				if pattern := above + narrow.segment + shape; !t.taken[pattern] {
+				if pattern := above + narrow.segment + shape; !t.taken[nameOf(pattern)] {
 					t.add(narrow, policyOf(pattern, &limit{unlimited: true}, false))
 				}
 			}

@@ -112,7 +112,7 @@ func (r *reader) flag(v *document.Value, name string) bool {
 }
 
 func (r *reader) domain(v *document.Value) {
-	if !r.object(v, "the file", "domain", "descriptors") {
+	if !r.object(v, "the file", "domain", "descriptors", "name") {
 		return
 	}
 	name := string(descriptor.Append(nil, r.text(v, "domain")))
@@ -148,11 +148,11 @@ func (r *reader) descriptor(v *document.Value, parent *rule) {
 	}
 	key, value := r.text(v, "key"), r.text(v, "value")
 	d := &rule{file: r.file, line: int(v.Line), keyOnly: value == "", shadow: r.flag(v, "shadow_mode"), shared: r.flag(v, "share_threshold")}
-	d.segment = string(descriptor.Append(nil, key)) + "=" + strings.ReplaceAll(string(descriptor.Append(nil, cmp.Or(value, "*"))), "%2A", "*")
+	d.segment = segmentOf(key, value)
 	switch twin := parent.child(d.segment); {
 	case key == "":
 		r.fail(v, "key", "is missing")
-	case strings.HasPrefix(key, descriptor.Reserved), strings.Contains(key, "*"):
+	case strings.HasPrefix(key, descriptor.Reserved), strings.Contains(key, "*") && key != value:
 		r.remark(v, "key", "begins with "+descriptor.Reserved+" or has a wildcard: rename it", false)
 		return
 	case d.shared && !strings.Contains(value, "*"):
@@ -168,6 +168,16 @@ func (r *reader) descriptor(v *document.Value, parent *rule) {
 	r.descriptors(v, d)
 }
 
+// segmentOf returns the pattern for an entry. Envoy Gateway writes the name of a route as key and as value. A '*' in it is part of
+// the name, such as that of a host, and Envoy sends it as it is.
+func segmentOf(key, value string) string {
+	encoded := string(descriptor.Append(nil, cmp.Or(value, "*")))
+	if key != value {
+		encoded = strings.ReplaceAll(encoded, "%2A", "*")
+	}
+	return string(descriptor.Append(nil, key)) + "=" + encoded
+}
+
 // unsupported reports the members of a descriptor that policies do not have.
 func (r *reader) unsupported(v *document.Value) {
 	for _, name := range []string{"detailed_metric", "value_to_metric"} {
@@ -178,7 +188,7 @@ func (r *reader) unsupported(v *document.Value) {
 	if r.flag(v, "quota_mode") {
 		r.remark(v.Member("quota_mode"), "quota_mode", "is not supported: this limit alone denies a request", false)
 	}
-	if m := v.Member("metadata"); m != nil {
+	if m := v.Member("metadata"); m != nil && m.Kind != document.Null && (m.Kind != document.Map || len(m.Items) > 0) {
 		r.remark(m, "metadata", "is not supported: responses do not contain it", false)
 	}
 }

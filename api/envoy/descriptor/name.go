@@ -43,9 +43,50 @@ func Shorten(name, pattern string, most int) string {
 	if pattern == "" {
 		pattern = name[:most-hashBytes] + "*"
 	}
-	sum := sha256.Sum256([]byte(name))
-	hash := "%~" + base64.RawURLEncoding.EncodeToString(sum[:]) // Append never writes "%~"
-	return fillWildcards.Replace(strings.Replace(pattern, "*", hash[:min(hashBytes, most-len(pattern)+1)], 1))
+	return fillWildcards.Replace(strings.Replace(pattern, "*", hashOf(name)[:min(hashBytes, most-len(pattern)+1)], 1))
+}
+
+// Abbreviation returns a short pattern for the agents of a long one: its beginning, a hash, and a wildcard if it has any. It reports
+// false if the pattern needs none, because its names fit or Shorten has room for the whole hash.
+func Abbreviation(pattern string, most int) (short string, needed bool) {
+	const beginning, hash = 64, 12
+	wild := strings.Contains(pattern, "*")
+	if len(pattern) <= most && (!wild || len(pattern)-1+hashBytes <= most) {
+		return "", false
+	}
+	short = fillWildcards.Replace(pattern[:beginning]) + hashOf(pattern)[:len("%~")+hash]
+	if wild {
+		short += "/*"
+	}
+	return short, true
+}
+
+// Abbreviate returns the agent for a name that matches a long pattern. It is the abbreviation of the pattern with the values that
+// its wildcards match, or with their hash if they do not fit.
+func Abbreviate(name, pattern, short string, most int) string {
+	head, wild := strings.CutSuffix(short, "*")
+	if !wild {
+		return short
+	}
+	agent, separator := append(make([]byte, 0, 128), head...), ""
+	rest := name
+	for segment := range strings.SplitSeq(pattern, "/") {
+		var entry string
+		if entry, rest, _ = strings.Cut(rest, "/"); strings.Contains(segment, "*") {
+			agent = append(append(agent, separator...), entry[strings.IndexByte(entry, '=')+1:]...)
+			separator = "=" // no value contains it
+		}
+	}
+	if len(agent) > most {
+		return Shorten(name, short, most)
+	}
+	return string(agent)
+}
+
+// hashOf returns a hash with its mark, which Append never writes.
+func hashOf(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return "%~" + base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
 var fillWildcards = strings.NewReplacer("*", "%", "?", "%")
