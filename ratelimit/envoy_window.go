@@ -56,10 +56,11 @@ func InlineWindow(tokens, seconds int64) (Limit, error) {
 	if min(tokens, seconds) < 1 || max(tokens, seconds) > MaxTokens {
 		return Limit{}, fieldError("limit", "has a number that is not between 1 and %d", int64(MaxTokens))
 	}
-	terms := EnvoyTerms{FixedWindow: true}
-	p := windowPolicy(tokens, seconds, &terms)
-	return p.Limit(), nil
+	return windowPolicy(tokens, seconds, &inlineTerms).Limit(), nil
 }
+
+// inlineTerms never change. They save an allocation in each request.
+var inlineTerms = EnvoyTerms{FixedWindow: true}
 
 func windowPolicy(tokens, seconds int64, terms *EnvoyTerms) Policy {
 	return Policy{Name: inlineName, Capacity: tokens, RefillRate: Whole(tokens), IntervalSeconds: Whole(seconds), Envoy: terms}

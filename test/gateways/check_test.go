@@ -3,6 +3,7 @@ package gateways
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -49,18 +51,39 @@ type gateway struct {
 	command []string          // in the directory of the files
 }
 
-// start runs the program in front of an application and a node, and returns its address.
-func (g gateway) start(t *testing.T, app, check, key string) (url string) {
+// edited returns the gateway with a change of its files, which must have an effect.
+func (g gateway) edited(t *testing.T, pattern, replacement string) gateway {
 	t.Helper()
-	addr, err := process.FreeAddr()
-	if err != nil {
-		t.Fatal(err)
+	files := map[string]string{}
+	for name, text := range g.files {
+		files[name] = regexp.MustCompile(pattern).ReplaceAllString(text, replacement)
 	}
+	if maps.Equal(files, g.files) {
+		t.Fatalf("the configuration of %s lacks %s", g.command[0], pattern)
+	}
+	return gateway{files, g.command}
+}
+
+// patient returns the gateway with timeouts that a busy machine does not exceed.
+func (g gateway) patient(t *testing.T) gateway {
+	t.Helper()
+	return g.edited(t, `\b(1s|0\.25s|2s)\b`, "120s")
+}
+
+// allowing returns the gateway with the change that a comment in its configuration describes.
+func (g gateway) allowing(t *testing.T) gateway {
+	t.Helper()
+	return g.edited(t, `\w+(\W*)  # without clawd: (.*) allows`, "${2}${1}")
+}
+
+// start runs the program in front of an application and two nodes, and returns its address. The key must not reach its log.
+func (g gateway) start(t *testing.T, app string, nodes *relays, key string) (url string) {
+	t.Helper()
+	addr, own := freeAddr(t), freeAddr(t)
 	dir := t.TempDir()
 	pairs := []string{"ock_KEY", key, "$DIR", dir}
-	for port, used := range map[string]string{"8000": addr, "9000": app, "8090": check, "8083": check} {
-		const ofEnvoy = ", port_value: "
-		pairs = append(pairs, "127.0.0.1:"+port, used, "127.0.0.1"+ofEnvoy+port, strings.Replace(used, ":", ofEnvoy, 1))
+	for port, used := range map[string]string{"8000": addr, "9000": app, "8099": own, "8090": nodes.gateway, "8083": nodes.gateway, "8080": nodes.api} {
+		pairs = append(pairs, port, portOf(used))
 	}
 	real := strings.NewReplacer(pairs...)
 	for name, text := range g.files {
@@ -86,7 +109,11 @@ func (g gateway) start(t *testing.T, app, check, key string) (url string) {
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		<-ended
-		if text, err := os.ReadFile(log.Name()); err == nil && t.Failed() {
+		text, err := os.ReadFile(log.Name())
+		if err != nil || strings.Contains(string(text), key) {
+			t.Errorf("the log has the key, or cannot be read: %v", err)
+		}
+		if t.Failed() {
 			t.Logf("%s said:\n%s", g.command[0], text)
 		}
 		_ = log.Close()
@@ -111,21 +138,31 @@ func (g gateway) start(t *testing.T, app, check, key string) (url string) {
 	}
 }
 
-// The configurations in the guide limit each user, whatever headers the user sends.
-func TestConfigurationsOfGateways(t *testing.T) {
+func freeAddr(t *testing.T) string {
+	t.Helper()
+	addr, err := process.FreeAddr()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return addr
+}
+
+func portOf(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
+
+// httpGateways returns the gateways that use checks.
+func httpGateways(t *testing.T) map[string]gateway {
+	t.Helper()
 	run(t, "../../scripts/need.sh", "nginx=nginx-light", "haproxy=haproxy", "caddy=caddy")
 	t.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin")
-	n, key := startNode(t)
-	served := make(chan string, 100)
-	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		served <- r.URL.Path
-		if r.URL.Path == "/forbidden" {
-			w.WriteHeader(http.StatusForbidden)
+	file := func(name string) string {
+		text, err := os.ReadFile("../../deploy/gateways/" + name)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}))
-	t.Cleanup(app.Close)
+		return string(text)
+	}
 	const hash = "$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW" // of the password, bcrypt with the lowest cost
-	for name, g := range map[string]gateway{
+	return map[string]gateway{
 		"nginx": {map[string]string{
 			"nginx.conf": "user root; daemon off; master_process off; pid $DIR/pid; error_log stderr; events {}\nhttp { access_log off;\n" + block(t, "nginx") + "}\n",
 			"users":      "ada:{PLAIN}secret\n",
@@ -134,21 +171,39 @@ func TestConfigurationsOfGateways(t *testing.T) {
 			"Caddyfile": "{\n  admin off\n}\n" + strings.Replace(block(t, "caddy"), "PASSWORD_HASH", hash, 1),
 		}, []string{"caddy", "run", "--config", "Caddyfile", "--adapter", "caddyfile"}},
 		"Traefik": {map[string]string{
-			"traefik.yaml": "global: {checkNewVersion: false, sendAnonymousUsage: false}\nentryPoints: {web: {address: '127.0.0.1:8000'}}\nproviders: {file: {filename: routes.yaml}}\n",
-			"routes.yaml":  strings.Replace(block(t, "yaml"), "PASSWORD_HASH", hash, 1),
-		}, []string{run(t, "./traefik.sh"), "--configFile", "traefik.yaml"}},
+			"traefik.yaml": "global: {checkNewVersion: false, sendAnonymousUsage: false}\nproviders: {file: {filename: routes.yaml}}\n" +
+				"entryPoints: {web: {address: '127.0.0.1:8000'}, checks: {address: '127.0.0.1:8099'}}\n",
+			"routes.yaml": strings.Replace(block(t, "yaml"), "PASSWORD_HASH", hash, 1),
+		}, []string{run(t, "../../scripts/conda-tool.sh", "traefik", "traefik", "3.7.1"), "--configFile", "traefik.yaml"}},
 		"HAProxy": {map[string]string{
-			"haproxy.cfg": block(t, "haproxy"), "clawd.lua": block(t, "lua"),
+			"haproxy.cfg": file("haproxy.cfg"), "clawd.lua": file("clawd.lua"),
 		}, []string{"haproxy", "-db", "-f", "haproxy.cfg"}},
-	} {
+	}
+}
+
+// The configurations in the guide limit each user, whatever headers the user sends.
+func TestConfigurationsOfGateways(t *testing.T) {
+	n, key := startNode(t)
+	served := make(chan string, 100)
+	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		served <- r.URL.Path
+		if strings.Contains(r.Header.Get("Authorization"), key) {
+			t.Error("the application has received the key")
+		}
+		if r.URL.Path == "/forbidden" {
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	t.Cleanup(app.Close)
+	for name, g := range httpGateways(t) {
 		t.Run(name, func(t *testing.T) {
 			limit(t, n, "ada", 3)
-			url := g.start(t, strings.TrimPrefix(app.URL, "http://"), n.Gateways().Check, key)
+			url := g.patient(t).start(t, app.Listener.Addr().String(), relay(t, n, n.Gateways().Check), key)
 			if resp := get(t, url+"/", "", nil); resp.StatusCode != http.StatusUnauthorized {
 				t.Errorf("without a user: %d", resp.StatusCode)
 			}
 			for i, want := range []int{200, 403, 200, 429, 429} {
-				path := fmt.Sprintf("/%d", i)
+				path := fmt.Sprintf("/%d?deny_status=403", i)
 				if want == 403 { // of the application, which the gateway must not take for a denial
 					path = "/forbidden"
 				}
@@ -156,9 +211,16 @@ func TestConfigurationsOfGateways(t *testing.T) {
 				if resp.StatusCode != want || want == 429 && resp.Header.Get("Retry-After") == "" {
 					t.Errorf("call %d: %d %v, want %d", i, resp.StatusCode, resp.Header, want)
 				}
+				if i == 0 && name != "Traefik" && !strings.HasPrefix(resp.Header.Get("RateLimit"), `"ada";r=2;`) {
+					t.Errorf("call 0 has the fields %v, want RateLimit", resp.Header)
+				}
 			}
 			if len(served) != 3 {
 				t.Errorf("%d calls reached the application, want 3", len(served))
+			}
+			url = g.allowing(t).patient(t).start(t, app.Listener.Addr().String(), relay(t, n, n.Gateways().Check), "ock_wrong")
+			if resp := get(t, url+"/", "ada", nil); resp.StatusCode < 400 || len(served) > 3 {
+				t.Errorf("with a wrong key: %d", resp.StatusCode)
 			}
 			for len(served) > 0 {
 				<-served
