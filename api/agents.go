@@ -13,6 +13,8 @@ import (
 
 // Agents reads and changes the state of agents, as this node knows it.
 type Agents interface {
+	Budgets
+
 	// Explain returns a full, unused bucket for an unknown agent. With Tokens > 0, WouldAllow and RetryAfterMS answer
 	// whether that many could be consumed now. It consumes nothing.
 	Explain(ctx context.Context, q *ratelimit.Request) (wire.Agent, error)
@@ -48,6 +50,8 @@ func (a agents) routes(k OnceKeeper) []route {
 		{http.MethodPost, "/v1/agents/{agent}/refund", access.Adjust, once(k, maxJSONBody, a.refund)},
 		{http.MethodPost, "/v1/agents/{agent}/reset", access.Manage, a.reset},
 		{http.MethodDelete, "/v1/agents/{agent}", access.Manage, a.delete},
+		{http.MethodGet, "/v1/budgets", access.Read, a.listBudgets},
+		{http.MethodPost, "/v1/budgets/top-ups", access.Manage, a.topUp},
 	}
 }
 
@@ -60,6 +64,9 @@ func (a agents) explain(w http.ResponseWriter, r *http.Request) error {
 	answer, err := a.Explain(r.Context(), &q)
 	if err != nil {
 		return err
+	}
+	if callerOf(w).Scoped() {
+		answer.Team = nil
 	}
 	answer.Origins = orEmpty(answer.Origins)
 	answer.Buckets = orEmpty(answer.Buckets)
@@ -77,19 +84,22 @@ func (a agents) reasons(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if callerOf(w).Scoped() { // the first sentences are about the team
+		answer.Why, answer.State.Team = answer.Why[TeamSentences(&answer.State):], nil
+	}
 	answer.Why, answer.Policies, answer.Degraded = orEmpty(answer.Why), orEmpty(answer.Policies), orEmpty(answer.Degraded)
 	answer.State.Origins, answer.State.Buckets = orEmpty(answer.State.Origins), orEmpty(answer.State.Buckets)
 	writeJSON(w, http.StatusOK, answer)
 	return nil
 }
 
-// peeked parses a request that consumes nothing: about an agent, the amounts in ?tokens= and ?money=, and ?session=.
+// peeked parses a request that consumes nothing: about an agent, the amounts in ?tokens= and ?money=, ?session= and ?model=.
 func peeked(w http.ResponseWriter, r *http.Request) (q ratelimit.Request, err error) {
 	q.Tenant, q.Calls = tenantOf(w), ratelimit.Token
 	if q.Agent, err = pathName(r, "agent", MaxNameBytes); err != nil {
 		return q, err
 	}
-	params, err := query(r, "tokens", "money", "session")
+	params, err := query(r, "tokens", "money", "session", "model")
 	if err != nil {
 		return q, err
 	}
@@ -105,6 +115,12 @@ func peeked(w http.ResponseWriter, r *http.Request) (q ratelimit.Request, err er
 			return q, Invalid("money", `must be an amount of at most nine digits after the point, such as 0.0125, and more than 0`)
 		}
 		q.Money = int64(m)
+	}
+	if params.Has("model") {
+		q.ModelName = params.Get("model")
+		if err := checkName("model", q.ModelName, MaxNameBytes); err != nil {
+			return q, err
+		}
 	}
 	if params.Has("session") {
 		q.Session = params.Get("session")
@@ -174,7 +190,10 @@ func (a agents) refund(w http.ResponseWriter, r *http.Request) error {
 	if body.Tokens < 1 || body.Tokens > MaxTokens {
 		return tokensOutOfRange()
 	}
-	q := ratelimit.Request{Tenant: tenantOf(w), Agent: agent, Tokens: body.Tokens * ratelimit.Token}
+	q := ratelimit.Request{Tenant: tenantOf(w), Agent: agent, Tokens: body.Tokens * ratelimit.Token, ModelName: body.Model}
+	if err := checkPrefix("model", body.Model, MaxNameBytes); err != nil {
+		return err
+	}
 	if q.Classes, _, err = readClasses(body.Amounts, &body.Tokens); err != nil {
 		return err
 	}

@@ -81,6 +81,9 @@ func appendLimit(b []byte, s *ratelimit.LimitState) []byte {
 	b = strconv.AppendInt(b, millis(s.Reset), 10)
 	b = append(b, `,"would_allow":`...)
 	b = strconv.AppendBool(b, s.WouldAllow)
+	if s.Currency != "" {
+		b = appendString(append(b, `,"currency":`...), s.Currency)
+	}
 	if r.Strict {
 		b = append(b, `,"mode":"`+ratelimit.ModeStrict+`"`...)
 	}
@@ -137,13 +140,19 @@ func appendQuotaProblem(b []byte, status int, q *ratelimit.Request, d *Decision)
 		return append(b, ']')
 	}
 	b = append(b, `,"detail":"`...)
-	if d.Unit == ratelimit.Tokens && (d.Binding == nil || d.Binding.Factors == nil) {
+	switch {
+	case d.Unit == ratelimit.Money:
+		if d.Tokens > 0 {
+			b = append(b, d.Unit.Text(d.Tokens, d.Currency)+" asked, "...)
+		}
+		b = append(b, d.Unit.Share(d.Remaining, d.Capacity, d.Currency)...) // a currency has three letters
+	case d.Unit == ratelimit.Tokens && (d.Binding == nil || d.Binding.Factors == nil):
 		b = strconv.AppendInt(b, q.Tokens/ratelimit.Token, 10)
 		b = append(b, ` tokens asked, `...)
 		b = strconv.AppendInt(b, remainingOf(d), 10)
 		b = append(b, ` of `...)
 		b = strconv.AppendInt(b, limitOf(d), 10)
-	} else {
+	default:
 		b = d.Unit.Quantity(d.Tokens).Append(b)
 		b = append(b, ' ')
 		b = append(b, d.Unit.String()...)
@@ -202,7 +211,7 @@ func LimitStates(states []ratelimit.LimitState) []wire.LimitState {
 		s := &states[i]
 		r := s.Rule
 		out = append(out, wire.LimitState{
-			Policy: r.Policy, Name: r.Name, Scope: r.Scope, Unit: r.Unit,
+			Policy: r.Policy, Name: r.Name, Scope: r.Scope, Unit: r.Unit, Currency: s.Currency,
 			Limit: shown(r.Unit, s.Capacity), Remaining: shown(r.Unit, s.Remaining),
 			RetryAfterMS: millis(s.RetryAfter), ResetMS: millis(s.Reset), WouldAllow: s.WouldAllow, Shadow: r.Shadow,
 			Flagged: s.Flagged, Throttled: s.Throttled, ShadowDenied: s.ShadowDenied, Warned: s.Warned,

@@ -249,6 +249,10 @@ paths:
           in: query
           description: Of which session, for limits that count sessions. They are left out without it.
           schema: { type: string, maxLength: 64 }
+        - name: model
+          in: query
+          description: The model of the call, for limits for certain models.
+          schema: { $ref: "#/components/schemas/Name" }
       responses:
         "200":
           description: The agent as this node sees it.
@@ -298,6 +302,10 @@ paths:
           in: query
           description: Of which session, for limits that count sessions. They are left out without it.
           schema: { type: string, maxLength: 64 }
+        - name: model
+          in: query
+          description: The model of the call, for limits for certain models.
+          schema: { $ref: "#/components/schemas/Name" }
       responses:
         "200":
           description: Why, as this node sees it.
@@ -433,6 +441,88 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/StopList" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/budgets:
+    get:
+      operationId: listBudgets
+      tags: [limiter]
+      summary: List the budgets of agents and teams, with used, left, forecast and period.
+      description: |
+        A budget is a limit with a window, or a prepaid one. An agent is listed once it has consumed something, has a top-up, or has a
+        policy with its name. Budgets of sessions are not listed. A key with a scope sees the budgets of its agents, and with `agent`
+        those of that agent's teams.
+      parameters:
+        - name: agent
+          in: query
+          description: Only the budgets of this agent or team, and those of the teams above it.
+          schema: { $ref: "#/components/schemas/NamePrefix" }
+        - name: policy
+          in: query
+          description: Only the budgets that this policy defines.
+          schema: { $ref: "#/components/schemas/NamePrefix" }
+        - name: unit
+          in: query
+          description: Only the budgets with this unit.
+          schema: { $ref: "#/components/schemas/Unit" }
+        - name: sort
+          in: query
+          description: "`nearest` lists the largest `used_fraction` first. A budget that changes between two such pages may be left out."
+          schema: { type: string, enum: [name, nearest], default: name }
+        - name: after
+          in: query
+          description: The `next` of the previous page.
+          schema: { type: string, maxLength: 256 }
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: A page of budgets, as this node knows them.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/BudgetList" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/budgets/top-ups:
+    post:
+      operationId: topUpBudget
+      tags: [limiter]
+      summary: Add an amount to a budget for its running period, or to a prepaid balance.
+      description: |
+        A top-up counts once for each `id`, however often and at however many nodes it is sent. The nodes remember the ID until 35 days
+        after the period, and for ever in a prepaid balance. A key with a scope can top up only its agents.
+      parameters:
+        - $ref: "#/components/parameters/idempotency_key"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/TopUpRequest" }
+            examples:
+              team: { value: { id: ticket-4711, owner: research, amount: "50" } }
+      responses:
+        "200":
+          description: An earlier call with this ID has added the amount.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/TopUp" }
+        "201":
+          description: The amount was added.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/TopUp" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "422": { $ref: "#/components/responses/KeyReused" }
         "400": { $ref: "#/components/responses/Invalid" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Denied" }
@@ -2442,6 +2532,7 @@ components:
           type: [string, "null"]
           maxLength: 64
           description: Whose call it is within the agent. Limits that count sessions need it.
+        model: { type: [string, "null"], maxLength: 128, description: "The model of the call. Limits for certain models count only calls that name one." }
     Decision:
       type: object
       required: [allowed, agent, tokens, limit, remaining, retry_after_ms, reset_ms]
@@ -2522,6 +2613,7 @@ components:
           type: [string, "null"]
           maxLength: 64
           description: Whose call it is within the agent. Limits that count sessions need it.
+        model: { type: [string, "null"], maxLength: 128, description: "The model of the call. Limits for certain models count only calls that name one." }
     BatchResponse:
       type: object
       required: [allowed, results]
@@ -2722,7 +2814,7 @@ components:
       type: object
       additionalProperties: false
       required: [name, capacity]
-      description: One limit of a policy. It refills, or has a window, or counts open holds.
+      description: One limit of a policy. It refills, has a window, is prepaid, or counts open holds.
       properties:
         name:
           type: string
@@ -2749,6 +2841,15 @@ components:
           description: |
             What a limit of money does with the hold of a model call that has no price or, if the limit is strict, no upper bound.
             The default is `deny`. With `allow`, such calls can exceed the limit.
+        prepaid:
+          type: boolean
+          description: Makes the limit a balance without a window or a refill. It begins with `capacity`, and top-ups add to it.
+        models:
+          type: array
+          maxItems: 16
+          items: { type: string, minLength: 1, maxLength: 128 }
+          description: |
+            Patterns such as `gpt-5*`. The limit then counts only calls of these models, in any letter case and with any prefix of a provider.
         window: { $ref: "#/components/schemas/Window" }
         rollover:
           allOf: [{ $ref: "#/components/schemas/LimitAmount" }]
@@ -2828,6 +2929,10 @@ components:
         remaining: { $ref: "#/components/schemas/LimitAmount" }
         retry_after_ms: { type: integer, minimum: 0, description: "Until the limit alone lets the call pass." }
         reset_ms: { type: integer, minimum: 0, description: "Until all of it is there again." }
+        currency: { type: string, description: "Of a limit of money." }
+        period: { type: string, description: "Of a budget: `hour`, `day`, `week`, `month`, or `none` if it is prepaid. Only views of agents and warnings have it." }
+        topped_up: { $ref: "#/components/schemas/BudgetAmount" }
+        models: { type: array, items: { type: string }, description: "The limit counts only calls of these models." }
         exhausted_at:
           type: string
           format: date-time
@@ -3803,9 +3908,82 @@ components:
           items: { $ref: "#/components/schemas/LimitState" }
           description: What each limit says. `level` and `limit` are those of the one that denies, else of the one with the least left.
         binding: { type: string, description: "The limit that would deny for longest." }
+        unit: { $ref: "#/components/schemas/Unit" }
+        currency: { type: string, description: "If `unit`, that of `limit`, is money." }
+        exact_level: { $ref: "#/components/schemas/BudgetAmount" }
+        exact_limit: { $ref: "#/components/schemas/BudgetAmount" }
+        team:
+          type: array
+          items: { $ref: "#/components/schemas/Budget" }
+          description: The budgets that the agents below a policy of this name share. All other members describe an agent of that name.
         broken: { type: string, description: "What is wrong with the chain: a policy above that does not exist, or a circle." }
         would_allow: { type: boolean, description: "Answer to `tokens=`; absent when not asked." }
         stopped: { $ref: "#/components/schemas/Stop" }
+    BudgetAmount:
+      type: string
+      pattern: "^-?[0-9]+(\\.[0-9]+)?$"
+      description: A decimal number in the unit of the budget.
+    Budget:
+      type: object
+      required: [owner, scope, policy, name, unit, limit, used, left, used_fraction, exhausted, period]
+      properties:
+        owner: { type: string, description: "The agent, or with the scope `group` the team: the policy whose agents share the budget." }
+        scope: { type: string, enum: [agent, group] }
+        policy: { type: string, description: "The policy that defines the limit." }
+        name: { type: string, description: "Of the limit." }
+        unit: { $ref: "#/components/schemas/Unit" }
+        currency: { type: string, description: "Of a budget of money." }
+        limit:
+          allOf: [{ $ref: "#/components/schemas/BudgetAmount" }]
+          description: With the rollover and the top-ups. For a prepaid balance, what it had after its last top-up.
+        used:
+          allOf: [{ $ref: "#/components/schemas/BudgetAmount" }]
+          description: In this period, with open holds. For a prepaid balance, since its last top-up.
+        left:
+          allOf: [{ $ref: "#/components/schemas/BudgetAmount" }]
+          description: Negative in debt.
+        held:
+          allOf: [{ $ref: "#/components/schemas/BudgetAmount" }]
+          description: The part of `used` that open holds take.
+        topped_up: { $ref: "#/components/schemas/BudgetAmount" }
+        used_fraction: { type: number, minimum: 0, description: "At least 1 if the budget is exhausted." }
+        exhausted: { type: boolean }
+        period: { type: string, enum: [hour, day, week, month, none], description: "`none` is a prepaid balance." }
+        period_start: { type: string, format: date-time }
+        period_end: { type: string, format: date-time }
+        forecast:
+          allOf: [{ $ref: "#/components/schemas/BudgetAmount" }]
+          description: What `used` would be at the end of the period at the recent rate.
+        exhausted_at: { type: string, format: date-time, description: "When nothing is left at the recent rate, if that is within the period." }
+        strict: { type: boolean }
+        models: { type: array, items: { type: string } }
+    BudgetList:
+      type: object
+      required: [budgets]
+      properties:
+        budgets:
+          type: array
+          items: { $ref: "#/components/schemas/Budget" }
+        next: { $ref: "#/components/schemas/Next" }
+    TopUpRequest:
+      type: object
+      additionalProperties: false
+      required: [owner, amount]
+      properties:
+        id: { type: string, maxLength: 255, description: "Names the top-up. It or the header `Idempotency-Key` is required." }
+        owner: { $ref: "#/components/schemas/Name" }
+        name: { type: string, description: "Of the limit, if the owner has several budgets." }
+        scope: { type: string, enum: ["", agent, group], description: "Needed only if an agent has the name of a team." }
+        amount: { type: [string, number], description: "In the unit of the budget. A negative amount takes earlier top-ups back." }
+    TopUp:
+      type: object
+      required: [id, amount, at, repeated, budget]
+      properties:
+        id: { type: string }
+        amount: { $ref: "#/components/schemas/BudgetAmount" }
+        at: { type: string, format: date-time }
+        repeated: { type: boolean }
+        budget: { $ref: "#/components/schemas/Budget" }
     Stop:
       type: object
       required: [agent, reason, stopped_at]
@@ -3921,6 +4099,10 @@ components:
         limit: { type: integer }
         consumed: { type: integer, minimum: 0 }
         refunded: { type: integer, minimum: 0 }
+        unit: { $ref: "#/components/schemas/Unit" }
+        currency: { type: string, description: "If `unit`, that of `limit`, is money." }
+        exact_level: { $ref: "#/components/schemas/BudgetAmount" }
+        exact_limit: { $ref: "#/components/schemas/BudgetAmount" }
         admitted: { type: integer, minimum: 0, description: "With `top`: tokens this node admitted, never too low." }
         denied: { type: integer, minimum: 0, description: "With `top`: how often this node denied it since it remembers." }
     AgentList:
@@ -3943,6 +4125,7 @@ components:
             - $ref: "#/components/schemas/InlinePolicy"
             - type: "null"
           description: To refund the bucket of this inline policy.
+        model: { type: string, maxLength: 128, description: "That of the consume call, for limits for certain models." }
     RefundResponse:
       type: object
       required: [agent, tokens, refunded, limit, remaining]
@@ -3950,6 +4133,10 @@ components:
         agent: { type: string }
         tokens: { type: integer, description: "Asked for." }
         refunded: { type: integer, minimum: 0, description: "Given back." }
+        unit: { $ref: "#/components/schemas/Unit" }
+        currency: { type: string, description: "If `unit`, that of `limit`, is money." }
+        exact_level: { $ref: "#/components/schemas/BudgetAmount" }
+        exact_limit: { $ref: "#/components/schemas/BudgetAmount" }
         limit: { type: integer }
         remaining: { type: integer, minimum: 0 }
     ResetResponse:

@@ -165,7 +165,7 @@ func (s *scanner) check(q *ratelimit.Request) error {
 }
 
 // members is a set of the members of a request that were read, and of those that were not null.
-type members uint16
+type members uint32
 
 const (
 	memberAgent members = 1 << iota
@@ -173,6 +173,7 @@ const (
 	memberPolicy
 	memberAmounts
 	memberSession
+	memberModel
 	memberAmountsTokens
 	memberAmountsRequests
 	memberAmountsMoney
@@ -222,6 +223,13 @@ func (s *scanner) member(name []byte, q *ratelimit.Request, seen *members) (err 
 		}
 		if q.Session, err = s.text("session"); err == nil && q.Session != "" {
 			err = checkName("session", q.Session, maxSessionBytes)
+		}
+	case "model":
+		if err = seen.first(memberModel, "model"); err != nil {
+			return err
+		}
+		if q.ModelName, err = s.text("model"); err == nil && q.ModelName != "" {
+			err = checkName("model", q.ModelName, MaxNameBytes)
 		}
 	default:
 		return unknown("body", string(name), "field")

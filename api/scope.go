@@ -37,6 +37,8 @@ var scopeRules = map[string]scopeRule{
 	"DELETE /v1/reservations/{id}":   byHandler,
 	"GET /v1/hold-stream":            byHandler,
 	"GET /v1/agents":                 byHandler,
+	"GET /v1/budgets":                byHandler,
+	"POST /v1/budgets/top-ups":       byHandler,
 	"GET /v1/stops":                  byHandler,
 	"GET /v1/kv":                     byHandler,
 	"POST /v1/kv":                    byHandler,

@@ -61,6 +61,9 @@ func (d Decision) Err() error {
 	if why := d.LackOfRights(); why != "" {
 		return fmt.Errorf("%w: %q: %s, retry in %v", ErrDenied, d.Agent, why, d.RetryAfter())
 	}
+	if l := d.Deciding(); l != nil && l.Currency != "" {
+		return fmt.Errorf("%w: %q has %s left, retry in %v", ErrDenied, d.Agent, l.LeftText(), d.RetryAfter())
+	}
 	return fmt.Errorf("%w: %q asked for %d tokens, %d of %d are left, retry in %v",
 		ErrDenied, d.Agent, d.Tokens, d.Remaining, d.Limit, d.RetryAfter())
 }
@@ -153,6 +156,7 @@ type Question struct {
 	Tokens  int64
 	Money   string // an amount such as "0.10"
 	Session string
+	Model   string // for limits for certain models
 }
 
 func (q Question) values() url.Values {
@@ -165,6 +169,9 @@ func (q Question) values() url.Values {
 	}
 	if q.Session != "" {
 		v.Set("session", q.Session)
+	}
+	if q.Model != "" {
+		v.Set("model", q.Model)
 	}
 	return v
 }

@@ -72,6 +72,7 @@ func (o Options) withDefaults() Options {
 // calls like the REST API.
 type Client struct {
 	Agents   *Agents
+	Budgets  *Budgets
 	Policies *Policies
 	Pools    *Pools
 	Prices   *Prices
@@ -97,6 +98,7 @@ func New(baseURL string, o Options) (*Client, error) {
 	t := &transport{base: base, opts: o.withDefaults()}
 	return &Client{
 		Agents:   &Agents{t},
+		Budgets:  &Budgets{t},
 		Policies: &Policies{t},
 		Pools:    &Pools{t},
 		Prices:   &Prices{t},

@@ -68,7 +68,8 @@ func setBudgets(ctx context.Context, cl *client.Client, agent string, budgets []
 		return err
 	}
 	capped := slices.ContainsFunc(state.Limits, func(l client.LimitState) bool {
-		return l.Unit == ratelimit.Money && l.Mode == ratelimit.ModeStrict && !l.Shadow && (l.Name != ceilingName || len(budgets) > 0)
+		return l.Unit == ratelimit.Money && l.Mode == ratelimit.ModeStrict && !l.Shadow && len(l.Models) == 0 &&
+			(l.Name != ceilingName || len(budgets) > 0)
 	})
 	switch stores := slices.ContainsFunc(budgets, func(b Budget) bool { return b.Period != PerRun }); {
 	case capped && !stores:

@@ -28,6 +28,7 @@ func (n *Node) tickLoop(ctx context.Context) error {
 	return task.Every(ctx, n.options.tuning.tickInterval, func() {
 		now := n.now()
 		n.replica.Tick(now)
+		n.service.ReportDueWarnings()
 		heap.Adjust()
 		if n.replica.Peers.Replaced() {
 			n.group.Fail(ErrReplaced)

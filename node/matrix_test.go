@@ -74,6 +74,8 @@ var matrix = map[string]attempt{
 	"POST /v1/agents/{agent}/stop":         {"/v1/agents/halted/stop", `{"reason":"mine"}`, managers, named},
 	"POST /v1/agents/{agent}/resume":       {"/v1/agents/halted/resume", "", managers, named},
 	"GET /v1/stops":                        {"/v1/stops", "", selfReaders, filtered},
+	"GET /v1/budgets":                      {"/v1/budgets", "", selfReaders, filtered},
+	"POST /v1/budgets/top-ups":             {"/v1/budgets/top-ups", `{"id":"mine","owner":"shared","amount":1}`, managers, named},
 	"GET /v1/policies":                     {"/v1/policies", "", readers, wholeTenant},
 	"GET /v1/policies/{name}":              {"/v1/policies/shared", "", readers, wholeTenant},
 	"PUT /v1/policies/{name}": {

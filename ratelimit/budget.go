@@ -10,14 +10,16 @@ import (
 const MaxCarry = 3
 
 // Budget is a limit per calendar period. Each period has a consumption sum under a key of its own, so that a new period starts at zero
-// and late rows count in their own period.
+// and late rows count in their own period. A prepaid balance is a budget with one period, which never ends.
 //
 // All instants are unix milliseconds of the wall clock.
 type Budget struct {
-	calendar Calendar
-	rollover int64 // µ
-	since    int64 // periods before it carry nothing over
-	now      atomic.Pointer[Period]
+	calendar  Calendar
+	prepaid   bool
+	continued Continued
+	rollover  int64 // µ
+	since     int64 // periods before it carry nothing over
+	now       atomic.Pointer[Period]
 }
 
 // Period is one period of a budget.
@@ -28,21 +30,63 @@ type Period struct {
 	Carry  int // how many of Before there are
 }
 
-// newBudget compiles the terms of a limit that has a window.
-func newBudget(t *Terms, unit Unit) (*Budget, error) {
-	zone, err := t.Window.Location()
-	if err != nil {
-		return nil, err
+// The period of prepaid balances, in unix ms. Its sum has the key of a month that begins in the first second of 1970.
+const (
+	prepaidStart = 1000
+	prepaidEnd   = 1 << 52
+)
+
+// prepaidPause is the time after which a call that a prepaid balance has denied may ask again: a top-up can come at any time.
+const prepaidPause = 30 * time.Second
+
+// Endless reports whether the period is that of a prepaid balance.
+func (p *Period) Endless() bool { return p.End == prepaidEnd }
+
+// Wait is the time after which an exhausted budget may allow a call again.
+func (p *Period) Wait(wallMS int64) time.Duration {
+	if p.Endless() {
+		return prepaidPause
 	}
-	b := &Budget{calendar: t.Window.Calendar(zone), rollover: unit.Amount(t.Rollover)}
-	if !t.Since.IsZero() {
-		b.since = t.Since.UnixMilli()
-	}
-	return b, nil
+	return time.Duration(max(p.End-wallMS, 1)) * time.Millisecond
 }
+
+// newBudget compiles a limit that has a window or is prepaid.
+func newBudget(s *LimitSpec) *Budget {
+	if s.Prepaid {
+		return &Budget{calendar: Window{Unit: Monthly}.Calendar(time.UTC), prepaid: true}
+	}
+	zone, err := s.Window.Location()
+	if err != nil {
+		zone = time.UTC // the node that stored the policy knew the zone; if this machine does not, UTC is better than no limit
+	}
+	b := &Budget{calendar: s.Window.Calendar(zone), continued: s.Continued, rollover: s.Unit.Amount(s.Rollover)}
+	if !s.Since.IsZero() {
+		b.since = s.Since.UnixMilli()
+	}
+	return b
+}
+
+// Prepaid reports whether the budget is a balance without periods.
+func (b *Budget) Prepaid() bool { return b.prepaid }
+
+// Every is the unit of the window. It has no meaning for a prepaid balance.
+func (b *Budget) Every() CalendarUnit { return b.calendar.window.Unit }
 
 // Unit is the letter of the window's unit in keys.
 func (b *Budget) Unit() byte { return b.calendar.window.Unit[0] }
+
+// UnitAt is the letter in the key of the sum that begins at an instant. A sum that an edited window continues keeps its own.
+func (b *Budget) UnitAt(startMS int64) byte {
+	if c := &b.continued; c.Start <= startMS && startMS < c.End {
+		return c.Unit[0]
+	}
+	return b.Unit()
+}
+
+// Has reports whether the sum with a unit and a start in its key belongs to the budget.
+func (b *Budget) Has(unit byte, startMS int64) bool {
+	return unit == b.UnitAt(startMS) && b.prepaid == (startMS == prepaidStart)
+}
 
 // Rolls reports whether unused amounts carry over to the next period.
 func (b *Budget) Rolls() bool { return b.rollover > 0 }
@@ -66,20 +110,39 @@ func (b *Budget) Period(wallMS int64) *Period {
 
 // PeriodAt returns the period of any instant, also of a past one.
 func (b *Budget) PeriodAt(wallMS int64) *Period {
-	start, end := b.calendar.Period(time.UnixMilli(wallMS))
-	p := &Period{Start: start.UnixMilli(), End: end.UnixMilli()}
-	if !b.Rolls() {
+	p := new(Period)
+	if p.Start, p.End = b.bounds(wallMS); !b.Rolls() {
 		return p
 	}
-	for at := start; p.Carry < MaxCarry; p.Carry++ {
-		before, until := b.calendar.Period(at.Add(-time.Millisecond))
-		if until.UnixMilli() <= b.since || before.Unix() < 0 {
+	for at := p.Start; p.Carry < MaxCarry; p.Carry++ {
+		before, until := b.bounds(at - 1)
+		// The sums of an earlier window have other keys. Under the keys of this one they would look unused.
+		if until <= b.since || before < 0 || before < b.continued.Start || b.UnitAt(before) != b.Unit() {
 			break
 		}
-		p.Before[p.Carry] = before.UnixMilli()
-		at = before
+		p.Before[p.Carry], at = before, before
 	}
 	return p
+}
+
+// bounds returns the start and the end of the period of an instant. A continued sum shortens the periods next to it.
+func (b *Budget) bounds(wallMS int64) (start, end int64) {
+	c := &b.continued
+	switch {
+	case b.prepaid:
+		return prepaidStart, prepaidEnd
+	case c.Start <= wallMS && wallMS < c.End:
+		return c.Start, c.End
+	}
+	from, to := b.calendar.Period(time.UnixMilli(wallMS))
+	switch start, end = from.UnixMilli(), to.UnixMilli(); {
+	case c.End == 0:
+	case wallMS < c.Start:
+		end = min(end, c.Start)
+	default:
+		start = max(start, c.End)
+	}
+	return start, end
 }
 
 // Left is the remainder of the limit after spent was consumed in the period, and before[i] in the period that began at Before[i]. Each
@@ -95,17 +158,22 @@ func (b *Budget) carry(limit int64, p *Period, before *[MaxCarry]int64) (carry i
 	return carry
 }
 
-// Most is the largest amount that a call can ever take of a limit.
-func (b *Budget) Most(limit int64) int64 { return limit + b.rollover }
+// Most is the largest amount that a call can ever take of a limit. A top-up can raise a prepaid balance to any amount.
+func (b *Budget) Most(limit int64) int64 {
+	if b.prepaid {
+		return math.MaxInt64
+	}
+	return limit + b.rollover
+}
 
 // Closed reports whether the sum of the period that began at an instant can be deleted: the period carries nothing over any more, and
 // no late row can arrive.
 func (b *Budget) Closed(startMS, wallMS int64) bool {
-	at := time.UnixMilli(startMS)
+	at := startMS
 	for range MaxCarry + 1 {
-		_, at = b.calendar.Period(at)
+		_, at = b.bounds(at)
 	}
-	return wallMS >= max(at.UnixMilli()+dayMS*2, startMS+keepPeriods(b.Unit()))
+	return wallMS >= max(at+dayMS*2, startMS+keepPeriods(b.Unit()))
 }
 
 const dayMS = 24 * 60 * 60 * 1000
@@ -121,9 +189,9 @@ func keepPeriods(unit byte) int64 {
 	return 165 * dayMS
 }
 
-// ClosedUnit is Closed for a period whose limit is not known any more.
+// ClosedUnit is Closed for a period whose limit is not known any more. A prepaid balance stays, since its limit may return.
 func ClosedUnit(unit byte, startMS, wallMS int64) bool {
-	return wallMS >= startMS+keepPeriods(unit)
+	return startMS != prepaidStart && wallMS >= startMS+keepPeriods(unit)
 }
 
 // Spent is consumed less refunded, saturating.

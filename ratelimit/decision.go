@@ -20,10 +20,11 @@ type Decision struct {
 
 	// With several limits, the decision describes the denying limit with the longest wait, or else the limit with the
 	// smallest fraction left.
-	Unit    Unit
-	Fixed   bool  // of a budget or a fixed window: nothing refills before Reset
-	Binding *Rule // nil when nothing denied
-	Limits  []LimitState
+	Unit     Unit
+	Currency string // if Unit is Money
+	Fixed    bool   // of a budget or a fixed window: nothing refills before Reset
+	Binding  *Rule  // nil when nothing denied
+	Limits   []LimitState
 }
 
 // LimitState is the decision of one limit about a call.
@@ -39,11 +40,17 @@ type LimitState struct {
 	// The call passed as debt (Flagged), within the rate that an exhausted limit still allows (Throttled), or only because the limit is a
 	// shadow (ShadowDenied).
 	Flagged, Throttled, ShadowDenied bool
-	// Warned is the largest fraction of WarnAt that is consumed. Crossed reports that it was not consumed at this node's last look.
+	// Warned is the largest fraction of WarnAt that is consumed. Crossed reports that this node has not warned of it yet.
 	Warned  Decimal
 	Crossed bool
-	// Of a budget: its consumption now, and an earlier one for a forecast. Earlier is zero if this node has none.
+	// FirstDenial reports that a budget denies the call, and that this node has not reported a denial of it yet.
+	FirstDenial bool
+	// Of a budget: its consumption now, and an earlier one for a forecast. Earlier is zero if the recent rate is unknown.
 	Reading, Earlier Reading
+	// ToppedUp is the sum of the top-ups of a budget in this period.
+	ToppedUp int64
+	// Currency is that of a limit of money.
+	Currency string
 	// Elsewhere are other nodes that had rights to a strict limit when this node last asked them.
 	Elsewhere []Holder
 	// NoRights is set if the strict limit denied because this node may not use it at present.

@@ -50,3 +50,31 @@ func placeholder(i int, denies bool) LimitSpec {
 		RefillRate: Requests.Quantity(1), IntervalSeconds: Whole(9_000_000_000), Terms: Terms{Shadow: !denies},
 	}
 }
+
+// Simplified returns the policy for nodes that know no prepaid balances, limits for certain models or continued sums, and whether it
+// differs. exact is false if such a node would count in other buckets than this one, which a strict limit cannot allow.
+//
+//   - A renamed limit has the name in its keys.
+//   - A prepaid balance admits one call of all its agents together.
+//   - A limit for certain models never denies.
+func (p Policy) Simplified() (old Policy, differs, exact bool) {
+	old = p
+	old.Continued, old.Limits = Continued{}, slices.Clone(p.Limits)
+	differs = p.Continued != Continued{}
+	exact = !differs
+	for i := range old.Limits {
+		s := &old.Limits[i]
+		switch {
+		case s.Prepaid || len(s.Models) > 0:
+			*s = placeholder(i, len(s.Models) == 0 && !s.Shadow && s.OnExhaustion != ExhaustionFlag)
+			differs, exact = true, false
+		case s.Continued != Continued{}:
+			differs, exact = true, exact && s.Continued.End == 0 && s.key() != CapacityName
+			if s.key() != CapacityName {
+				s.Name = s.key()
+			}
+			s.Continued = Continued{}
+		}
+	}
+	return old, differs, exact
+}

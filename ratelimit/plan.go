@@ -8,14 +8,16 @@ import (
 
 // Rule is one limit of a policy, compiled, as it counts in one scope.
 type Rule struct {
-	Policy  string // the policy's name
-	Name    string // the limit's; CapacityName for the policy's own
-	Label   string // both, for display
-	Scope   string // ScopeAgent, ScopeSession or ScopeGroup
+	Policy  string   // the policy's name
+	Name    string   // the limit's; CapacityName for the policy's own
+	Label   string   // both, for display
+	Key     string   // the name in the keys of its buckets, which a renamed limit keeps
+	Models  []string // patterns of the models whose calls it counts; none = all calls
+	Scope   string   // ScopeAgent, ScopeSession or ScopeGroup
 	Unit    Unit
 	Factors *Factors // of a limit that distinguishes token classes
 	Size    int64    // capacity of the bucket, or of one period; 0 denies every call
-	Budget  *Budget  // of a limit with a window
+	Budget  *Budget  // of a limit with a window, or of a prepaid balance
 	Shadow  bool
 	Strict  bool // a node allows calls only with rights; see node/rights
 	// NeedsCost makes a limit of money deny calls of models whose cost is unknown.
@@ -23,7 +25,7 @@ type Rule struct {
 	// Flag makes an exhausted limit allow every call, as debt. Throttle is the bucket that an exhausted limit allows calls from.
 	Flag     bool
 	Throttle *Compiled
-	// WarnAt are the consumed amounts at which to warn, ascending, and Warnings the same as fractions of the limit.
+	// WarnAt are the consumed amounts at which to warn without top-ups, ascending, and Warnings the same as fractions of the limit.
 	WarnAt   []int64
 	Warnings []Decimal
 
@@ -33,6 +35,33 @@ type Rule struct {
 
 // Own reports whether the rule is the capacity of the agent's own bucket.
 func (r *Rule) Own() bool { return r.Name == CapacityName && r.Scope == ScopeAgent && r.Budget == nil }
+
+// Prepaid reports whether the rule is a prepaid balance.
+func (r *Rule) Prepaid() bool { return r.Budget != nil && r.Budget.prepaid }
+
+// Closed reports whether the rule denies every call. A prepaid balance of 0 only waits for its first top-up.
+func (r *Rule) Closed() bool { return r.Size == 0 && !r.Prepaid() }
+
+// Threshold returns the consumption at which the rule gives its i-th warning while it has a size.
+func (r *Rule) Threshold(i int, size int64) int64 {
+	if size == r.Size {
+		return r.WarnAt[i]
+	}
+	return mulDiv(max(size, 0), int64(r.Warnings[i]), decimalOne)
+}
+
+// withKey returns a copy of the rule that counts under another key.
+func (r *Rule) withKey(key string) *Rule {
+	c := *r
+	c.Key = key
+	for _, compiled := range []**Compiled{&c.Compiled, &c.Throttle} {
+		if *compiled != nil {
+			*compiled = new(**compiled)
+			(*compiled).Rule = &c
+		}
+	}
+	return &c
+}
 
 // Plan is the list of limits that all calls of an agent have to pass: those of the policy that matches it, then those of the policies
 // above.
@@ -46,12 +75,24 @@ type Plan struct {
 	Cut     bool
 	// Sessions reports whether some rule needs to know the session.
 	Sessions bool
+	// Models reports whether some rule is for certain models only.
+	Models bool
 }
 
 // Find returns the rule of a name in a scope, nil if there is none.
 func (p *Plan) Find(scope, name string) *Rule {
 	for _, r := range p.Rules {
 		if r.Scope == scope && r.Name == name {
+			return r
+		}
+	}
+	return nil
+}
+
+// ByKey returns the rule whose buckets have a name in their keys, nil if there is none.
+func (p *Plan) ByKey(scope, key string) *Rule {
+	for _, r := range p.Rules {
+		if r.Scope == scope && r.Key == key {
 			return r
 		}
 	}
@@ -96,7 +137,7 @@ func newRule(p *Policy, s *LimitSpec, scope string) *Rule {
 	r := &Rule{
 		Policy: p.Name, Name: s.Name, Label: p.Name + "/" + s.Name, Scope: scope, Unit: s.Unit,
 		Size: s.Unit.Amount(s.Capacity), Shadow: s.Shadow || p.Shadow, Flag: s.OnExhaustion == ExhaustionFlag,
-		Warnings: s.WarnAt, Strict: p.strict(&s.Terms),
+		Key: s.key(), Models: s.Models, Warnings: s.WarnAt, Strict: p.strict(&s.Terms),
 	}
 	r.NeedsCost = s.Unit == Money && !r.Shadow && !r.Flag && s.UnknownCost != UnknownCostAllow
 	if s.Name == CapacityName {
@@ -104,8 +145,9 @@ func newRule(p *Policy, s *LimitSpec, scope string) *Rule {
 	}
 	r.Factors, _ = s.factors()
 	if s.Capacity == 0 {
-		s = s.smallest()
-		s.WarnAt = nil // a limit of 0 cannot warn
+		if s = s.smallest(); !s.Prepaid {
+			s.WarnAt = nil // a limit of 0 cannot warn
+		}
 	}
 	for _, f := range s.WarnAt {
 		r.WarnAt = append(r.WarnAt, mulDiv(r.Size, int64(f), decimalOne))
@@ -114,17 +156,8 @@ func newRule(p *Policy, s *LimitSpec, scope string) *Rule {
 	if r.Strict && limit.Durability == Async {
 		limit.Durability = Reserve
 	}
-	if s.Window != nil {
-		// The node that stored the policy knew the zone. If this machine does not, UTC is better than no limit.
-		b, err := newBudget(&s.Terms, s.Unit)
-		if err != nil {
-			utc := s.Terms
-			w := *s.Window
-			w.Zone = ""
-			utc.Window = &w
-			b, _ = newBudget(&utc, s.Unit)
-		}
-		r.Budget = b
+	if s.isBudget() {
+		r.Budget = newBudget(s)
 	}
 	r.Compiled = &Compiled{
 		Policy: *p, Limit: limit, Rule: r, Limited: true, Strict: r.Strict, CountsOnly: r.Budget != nil || r.Unit == Concurrency || r.Strict,
@@ -142,7 +175,7 @@ func (p *Policy) limitOf(s *LimitSpec) Limit {
 	}
 	size := s.Unit.Amount(s.Capacity)
 	l := Limit{Capacity: size, Floor: size, RateNum: 1, RateDen: 1, Durability: p.durability(), HoldForever: p.Minority == MinorityHold}
-	if s.Window == nil && s.Unit != Concurrency {
+	if !s.isBudget() && s.Unit != Concurrency {
 		l.setRate(uint64(s.Unit.Amount(s.RefillRate)), uint64(s.IntervalSeconds)*1000)
 		return p.windowed(l, s.IntervalSeconds)
 	}
@@ -196,7 +229,7 @@ func (pl *planner) rulesOf(p *Policy) rules {
 
 // singlePlan is the plan of agents that have one limit, their own bucket.
 func singlePlan(p *Policy) *Plan {
-	own := &Rule{Policy: p.Name, Name: CapacityName, Label: p.Name, Scope: ScopeAgent, Size: p.Capacity * Token}
+	own := &Rule{Policy: p.Name, Name: CapacityName, Key: CapacityName, Label: p.Name, Scope: ScopeAgent, Size: p.Capacity * Token}
 	return &Plan{Rules: []*Rule{own}, Chain: []string{p.Name}}
 }
 
@@ -217,8 +250,12 @@ func (pl *planner) plan(p *Policy) *Plan {
 			if r.Scope != ScopeGroup && plan.Find(r.Scope, r.Name) != nil {
 				continue
 			}
+			for n := 2; r.Scope != ScopeGroup && plan.ByKey(r.Scope, r.Key) != nil; n++ {
+				r = r.withKey(numbered(r.Name, n)) // a nearer limit had this name before it was renamed
+			}
 			plan.Rules = append(plan.Rules, r)
 			plan.Sessions = plan.Sessions || r.Scope == ScopeSession
+			plan.Models = plan.Models || len(r.Models) > 0
 		}
 		if at.Parent == "" {
 			return plan

@@ -158,6 +158,78 @@ func (u Unit) Scale() int64 {
 	return Token
 }
 
+// DefaultCurrency is that of a tenant without prices of its own, since the included prices have it.
+const DefaultCurrency = "USD"
+
+// Text formats smallest amounts with their unit, for people: "250 output tokens", "$24.50", "0.0075 EUR". Money has cents, and at
+// least three significant digits.
+func (u Unit) Text(n int64, currency string) string {
+	switch {
+	case n < 0:
+		return "-" + u.Text(-max(n, -math.MaxInt64), currency)
+	case u != Money:
+		return u.count(n / Token)
+	}
+	places, grain := 2, uint64(quantityOne/100)
+	for ; n > 0 && uint64(n) < 100*grain && grain > 1; grain /= 10 {
+		places++
+	}
+	rounded := (uint64(n) + grain/2) / grain * grain
+	fraction := fmt.Sprintf("%09d", rounded%quantityOne)
+	amount := fmt.Sprintf("%d.%s%s", rounded/quantityOne, fraction[:2], strings.TrimRight(fraction[2:places], "0"))
+	if currency == "" || currency == DefaultCurrency {
+		return "$" + amount
+	}
+	return amount + " " + currency
+}
+
+func (u Unit) count(n int64) string {
+	word := strings.ReplaceAll(u.String(), "_", " ")
+	if u == Concurrency {
+		word = "holds"
+	}
+	if n == 1 {
+		word = strings.TrimSuffix(word, "s")
+	}
+	return strconv.FormatInt(n, 10) + " " + word
+}
+
+// Share formats a part of a whole: "$24.50 of $25.00", "3 of 60 requests".
+func (u Unit) Share(part, whole int64, currency string) string {
+	if u == Money {
+		return u.Text(part, currency) + " of " + u.Text(whole, currency)
+	}
+	return strconv.FormatInt(part/Token, 10) + " of " + u.Text(whole, currency)
+}
+
+// Decimal formats smallest amounts as a decimal number: money to the last digit, anything else rounded down to a whole number.
+func (u Unit) Decimal(n int64) string {
+	switch {
+	case n < 0 && u == Money:
+		return "-" + u.Decimal(-max(n, -math.MaxInt64))
+	case u == Money:
+		return u.Quantity(n).String()
+	case n < 0:
+		n -= Token - 1
+	}
+	return strconv.FormatInt(n/Token, 10)
+}
+
+// ParseAmount is the reverse of Decimal.
+func (u Unit) ParseAmount(s string) (int64, error) {
+	digits, negative := strings.CutPrefix(s, "-")
+	q, err := ParseQuantity(digits)
+	switch {
+	case err != nil:
+		return 0, err
+	case u != Money && !q.Whole():
+		return 0, fmt.Errorf("%w: %q is not a whole number", ErrInvalidQuantity, s)
+	case negative:
+		return -u.Amount(q), nil
+	}
+	return u.Amount(q), nil
+}
+
 // Amount is q in smallest amounts, saturating. For anything but money it must have at most six digits after the point.
 func (u Unit) Amount(q Quantity) int64 {
 	whole, rest := q.parts()

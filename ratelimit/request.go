@@ -7,6 +7,9 @@ type Request struct {
 	Tenant, Agent string
 	// Session is needed by limits that count each session separately.
 	Session string
+	// ModelName is the model that the call names, and PricedAs the name under which it is billed. They select the limits for certain
+	// models.
+	ModelName, PricedAs string
 
 	// What the call consumes, in the smallest amounts that limits know, see Unit.Scale: µtok, millionths of calls and of
 	// holds, 10⁻⁹ of a unit of money.

@@ -72,6 +72,8 @@ type Terms struct {
 	Shadow bool `json:"shadow,omitempty"`
 	// Mode is "", ModeEventual or ModeStrict. For a policy, it applies to all its limits.
 	Mode string `json:"mode,omitempty"`
+	// Continued belongs to the node, which sets it when it stores an edited limit.
+	Continued Continued `json:"-"`
 }
 
 // strict reports whether a limit of the policy is strict.
@@ -116,6 +118,10 @@ type LimitSpec struct {
 	Weights Weights `json:"weights,omitzero"`
 	// UnknownCost is "", UnknownCostDeny or UnknownCostAllow.
 	UnknownCost string `json:"unknown_cost,omitempty"`
+	// Prepaid makes the limit a balance, which has no period and no refill. It begins with Capacity, and top-ups add to it.
+	Prepaid bool `json:"prepaid,omitempty"`
+	// Models are patterns of model names. With them, the limit applies only to calls of these models.
+	Models []string `json:"models,omitempty"`
 	Terms
 }
 
@@ -151,18 +157,21 @@ func (s *LimitSpec) validate() error {
 	if s.UnknownCost != "" && (s.Unit != Money || s.UnknownCost != UnknownCostDeny && s.UnknownCost != UnknownCostAllow) {
 		return fieldError("unknown_cost", "must be deny or allow, and is only for limits of money")
 	}
+	if err := validateModels(s.Models); err != nil {
+		return err
+	}
 	if s.Capacity == 0 {
 		s = s.smallest()
 	}
 	most, text := Quantity(MaxTokens*quantityOne), fmt.Sprint(int64(MaxTokens))
 	switch {
-	case s.Unit == Money && s.Window == nil:
+	case s.Unit == Money && !s.isBudget():
 		most, text = maxMoneyBucket*quantityOne, fmt.Sprint(maxMoneyBucket)
 	case s.Unit == Money:
 		most, text = maxMoneyBudget*quantityOne, fmt.Sprint(maxMoneyBudget)
 	case s.Unit == Concurrency:
 		most, text = maxHolds*quantityOne, fmt.Sprint(maxHolds)
-	case s.Window != nil:
+	case s.isBudget():
 		most, text = WholeQuantity(MaxBudget), fmt.Sprint(int64(MaxBudget))
 	}
 	if s.Capacity < 0 || s.Capacity > most || s.Unit != Money && !s.Capacity.Whole() {
@@ -176,6 +185,9 @@ func (s *LimitSpec) validate() error {
 	}
 	return s.Terms.validate(s.Unit, most)
 }
+
+// isBudget reports whether the limit is a sum that nothing refills.
+func (s *LimitSpec) isBudget() bool { return s.Window != nil || s.Prepaid }
 
 func (s *LimitSpec) wholeText() string {
 	if s.Unit == Money {
@@ -191,14 +203,21 @@ func (s *LimitSpec) validateHolds() error {
 		return fieldError("scope", "of concurrency is agent or group")
 	case s.RefillRate != 0 || s.IntervalSeconds != 0:
 		return fieldError("refill_rate", "has no meaning for concurrency: a hold counts until it ends")
-	case s.Window != nil || s.Rollover != 0 || len(s.WarnAt) > 0 || s.OnExhaustion != "" || s.ThrottleRate != 0:
+	case s.isBudget() || len(s.Models) > 0 || s.Rollover != 0 || len(s.WarnAt) > 0 || s.OnExhaustion != "" || s.ThrottleRate != 0:
 		return fieldError("unit", "concurrency goes with a name, a scope, a capacity, a mode and shadow, and nothing else")
 	}
 	return s.validateStrict()
 }
 
 func (s *LimitSpec) validateRefill() error {
-	if s.Window != nil {
+	switch {
+	case !s.Prepaid:
+	case s.Window != nil || s.RefillRate != 0 || s.IntervalSeconds != 0:
+		return fieldError("prepaid", "does not go with a window or a refill: only top-ups add to a balance")
+	case s.Scope == ScopeSession:
+		return fieldError("scope", "of a prepaid balance is agent or group")
+	}
+	if s.isBudget() {
 		if s.RefillRate != 0 || s.IntervalSeconds != 0 {
 			return fieldError("refill_rate", "does not go with a window: a budget begins anew instead of refilling")
 		}
@@ -206,8 +225,10 @@ func (s *LimitSpec) validateRefill() error {
 	}
 	rate := s.Unit.Amount(s.RefillRate)
 	switch {
-	case s.RefillRate <= 0 || rate > maxMicro || rate == 0 || s.Unit.Quantity(rate) != s.RefillRate:
-		return fieldError("refill_rate", "must be greater than 0, with at most six digits after the point unless it is money; or give a window")
+	case s.RefillRate == 0:
+		return fieldError("refill_rate", "is missing: set it, or a window for a budget, or prepaid for a balance")
+	case s.RefillRate < 0 || rate > maxMicro || rate == 0 || s.Unit.Quantity(rate) != s.RefillRate:
+		return fieldError("refill_rate", "must be greater than 0, with at most six digits after the point unless it is money")
 	case s.IntervalSeconds <= 0 || s.IntervalSeconds > maxMicro:
 		return fieldError("interval_seconds", "must be greater than 0 and at most %v", Decimal(maxMicro))
 	case !plausibleRate(uint64(rate), uint64(s.IntervalSeconds)):
@@ -335,7 +356,7 @@ func (p *Policy) SetSince(before *Policy, now time.Time) {
 	for i := range p.Limits {
 		var had *Terms
 		for j := range before.Limits {
-			if before.Limits[j].Name == p.Limits[i].Name {
+			if before.Limits[j].key() == p.Limits[i].key() {
 				had = &before.Limits[j].Terms
 			}
 		}

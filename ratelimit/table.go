@@ -61,6 +61,7 @@ type Table struct {
 	matching *glob.Table[*Compiled]
 	def      *Compiled
 	planner  *planner
+	parents  map[string]bool
 }
 
 // NewTable compiles valid policies; def is for agents that none of them matches.
@@ -70,8 +71,12 @@ func NewTable(policies []Policy, def Policy) *Table {
 		planner.policies[def.Name] = &def
 	}
 	entries := make([]glob.Entry[*Compiled], 0, len(policies))
+	parents := make(map[string]bool)
 	for i := range policies {
 		p := &policies[i]
+		if p.Parent != "" {
+			parents[p.Parent] = true
+		}
 		e := glob.Entry[*Compiled]{Pattern: p.Match, Path: p.Envoy != nil, Name: p.Name, Value: planner.compile(p)}
 		if p.Match == "" {
 			e.Pattern, e.Literal = p.Name, true
@@ -82,22 +87,42 @@ func NewTable(policies []Policy, def Policy) *Table {
 			entries = append(entries, e)
 		}
 	}
-	return &Table{matching: glob.NewTable(entries), def: planner.compile(&def), planner: planner}
+	return &Table{matching: glob.NewTable(entries), def: planner.compile(&def), planner: planner, parents: parents}
 }
 
-// Group returns the rule of a limit that the agents under a policy share, nil
-// when there is none.
-func (t *Table) Group(policy, name string) *Rule {
+// Group returns the rule of a limit that the agents under a policy share, by the name in its keys; nil when there is none.
+func (t *Table) Group(policy, key string) *Rule {
 	c := t.planner.compiled[t.planner.policies[policy]]
 	for _, list := range [...][]*Rule{c.above, c.leaf} {
 		for _, r := range list {
-			if r.Scope == ScopeGroup && r.Name == name {
+			if r.Scope == ScopeGroup && r.Key == key {
 				return r
 			}
 		}
 	}
 	return nil
 }
+
+// IsParent reports whether another policy has this one as its parent.
+func (t *Table) IsParent(policy string) bool { return t.parents[policy] }
+
+// Shared returns the limits of a policy that several agents share: those with the scope group, and in a parent those without a scope.
+func (t *Table) Shared(policy string) (shared []*Rule) {
+	c := t.planner.compiled[t.planner.policies[policy]]
+	list := c.leaf
+	if t.parents[policy] {
+		list = c.above
+	}
+	for _, r := range list {
+		if r.Scope == ScopeGroup {
+			shared = append(shared, r)
+		}
+	}
+	return shared
+}
+
+// Default returns the policy of the agents that no other one matches.
+func (t *Table) Default() *Compiled { return t.def }
 
 // Lookup returns the policy of an agent, and by which kind of match.
 func (t *Table) Lookup(agent string) (c *Compiled, source string) {

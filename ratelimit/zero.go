@@ -60,7 +60,7 @@ func (s LimitSpec) smallest() *LimitSpec {
 	if s.Capacity = WholeQuantity(1); s.Unit == Money {
 		s.Capacity = 1
 	}
-	if s.Window == nil && s.RefillRate == 0 && s.Unit != Concurrency {
+	if !s.isBudget() && s.RefillRate == 0 && s.Unit != Concurrency {
 		s.RefillRate, s.IntervalSeconds = s.Capacity, idleInterval
 	}
 	return &s

@@ -244,6 +244,9 @@ func (t *trial) newAgent(i int32) *tried {
 		case rule.Factors != nil:
 			t.note("the limit %q is not tried: a recording has no token classes", rule.Label)
 			continue
+		case len(rule.Models) > 0 || rule.Prepaid():
+			t.note("the limit %q is not tried: a recording has no models and no top-ups", rule.Label)
+			continue
 		case rule.Scope == ratelimit.ScopeSession:
 			t.note("the limit %q is not tried: it counts sessions", rule.Label)
 			continue

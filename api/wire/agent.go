@@ -25,6 +25,9 @@ type Agent struct {
 	Chain   []string     `json:"chain,omitempty"`
 	Limits  []LimitState `json:"limits,omitempty"`
 	Binding string       `json:"binding,omitempty"`
+	LevelUnit
+	// Team has the budgets that the agents below a policy of this name share. All other members describe an agent of that name.
+	Team []Budget `json:"team,omitempty"`
 	// Broken describes an error in the chain: a missing parent policy, or a cycle.
 	Broken string `json:"broken,omitempty"`
 	// WouldAllow is set by ?tokens=n: whether this number could be consumed now.
@@ -75,6 +78,7 @@ type AgentSummary struct {
 	Admitted uint64 `json:"admitted,omitempty"`
 	// Denied is set by ?top=: the denials of this node. It remembers those of some thousand agents.
 	Denied uint64 `json:"denied,omitempty"`
+	LevelUnit
 }
 
 // AgentList answers GET /v1/agents, ordered by name; with ?top= the busiest first and no next.
@@ -89,6 +93,8 @@ type RefundRequest struct {
 	Policy *InlinePolicy `json:"policy,omitempty"` // to refund the bucket of that inline policy
 	// Amounts are parts of Tokens.
 	Amounts TokenClasses `json:"amounts,omitzero"`
+	// Model is that of the consume call, for limits for certain models.
+	Model string `json:"model,omitempty"`
 }
 
 // RefundResponse is the result of a refund, which is at most the consumption that this node knows.
@@ -98,6 +104,7 @@ type RefundResponse struct {
 	Refunded  int64  `json:"refunded"` // returned to the bucket
 	Limit     int64  `json:"limit"`
 	Remaining int64  `json:"remaining"`
+	LevelUnit
 }
 
 // ResetResponse answers POST /v1/agents/{agent}/reset: all buckets of the agent are full on this node, and on the peers when

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/json"
+	"fmt"
 
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -16,6 +17,8 @@ type ConsumeRequest struct {
 	Amounts *Amounts `json:"amounts,omitempty"`
 	// Session identifies the session within the agent, for limits per session.
 	Session string `json:"session,omitempty"`
+	// Model is the model that the call uses, for limits for certain models.
+	Model string `json:"model,omitempty"`
 }
 
 // Amounts is the consumption of a call, by unit. Units without a limit are not counted.
@@ -85,6 +88,29 @@ type Decision struct {
 	Binding string `json:"binding,omitempty"`
 }
 
+// Deciding returns the limit to which Limit and Remaining belong, with their unit and all digits. It is nil for an agent with one limit.
+func (d Decision) Deciding() (found *LimitState) {
+	for i := range d.Limits {
+		l := &d.Limits[i]
+		if d.Binding == l.Policy+"/"+l.Name || d.Binding == l.Policy && l.Name == ratelimit.CapacityName {
+			return l
+		}
+		whole := func(q ratelimit.Quantity) int64 { return l.Unit.Amount(q) / l.Unit.Scale() }
+		if found == nil && whole(l.Limit) == d.Limit && whole(l.Remaining) == d.Remaining {
+			found = l
+		}
+	}
+	return found
+}
+
+// LeftText formats Remaining and Limit for people. Tokens are plain numbers, and all other amounts have their unit.
+func (d Decision) LeftText() string {
+	if l := d.Deciding(); l != nil && l.Unit != ratelimit.Tokens && !l.Unit.IsClass() {
+		return l.LeftText()
+	}
+	return fmt.Sprintf("%d of %d", d.Remaining, d.Limit)
+}
+
 // LimitState is the state of one of several limits for a call. Amounts are numbers; amounts of money are decimal strings.
 type LimitState struct {
 	Policy       string             `json:"policy"`
@@ -96,11 +122,18 @@ type LimitState struct {
 	RetryAfterMS int64              `json:"retry_after_ms"` // until this limit permits the call
 	ResetMS      int64              `json:"reset_ms"`       // until it is full
 	WouldAllow   bool               `json:"would_allow"`
+	// Currency is that of a limit of money.
+	Currency string `json:"currency,omitempty"`
 	// Mode is ratelimit.ModeStrict for a limit that is never exceeded, else absent. A client must not grant its tokens without a node.
 	Mode string `json:"mode,omitempty"`
 	// ExhaustedAt is when a budget is exhausted at the current rate, if that is before its period ends. Only views of agents
 	// and warnings have it.
 	ExhaustedAt Time `json:"exhausted_at,omitzero"`
+	// Period is that of a budget, as in Budget, and ToppedUp the sum of its top-ups. Models are the patterns of a limit for certain models.
+	// Only views of agents and warnings have these, too.
+	Period   string   `json:"period,omitempty"`
+	ToppedUp string   `json:"topped_up,omitempty"`
+	Models   []string `json:"models,omitempty"`
 	// Shadow limits report their decision, but never deny.
 	Shadow bool `json:"shadow,omitempty"`
 	// Why the call passed beyond the limit: as debt, within the rate of the throttle, or because the limit is a shadow.
@@ -115,6 +148,11 @@ type LimitState struct {
 	Elsewhere []RightsHolder `json:"elsewhere,omitempty"`
 	// Rights are the rights of each node to a strict limit, the responding node first. Only explanations have them.
 	Rights []RightsHolder `json:"rights,omitempty"`
+}
+
+// LeftText formats the remainder and the size of the limit for people: "$24.50 of $25.00", "3 of 60 requests".
+func (s *LimitState) LeftText() string {
+	return s.Unit.Share(s.Unit.Amount(s.Remaining), s.Unit.Amount(s.Limit), s.Currency)
 }
 
 // ReasonRightsElsewhere states that other nodes have the rights that the call needs.
@@ -136,9 +174,12 @@ type RightsHolder struct {
 // followed by POLICY/LIMIT, and by /AGENT or /AGENT/SESSION for limits with this scope.
 const WarningPrefix = "clawd/warnings/"
 
-// LimitWarning is the value of such a key: the call with which a limit reached a fraction, and the state of the limit.
+// DenialPrefix is WarningPrefix for the first call that a budget with warn_at denies in a period.
+const DenialPrefix = "clawd/denials/"
+
+// LimitWarning is the value of such a key: the call with which a limit reached a fraction or that it denied, and the state of the limit.
 type LimitWarning struct {
-	Agent    string     `json:"agent"`
+	Agent    string     `json:"agent"` // empty if the budget of a team reached the fraction without a call
 	Session  string     `json:"session,omitempty"`
 	At       Time       `json:"at"`
 	Node     string     `json:"node"`               // that decided the call
@@ -183,6 +224,7 @@ type BatchCheck struct {
 	// As in ConsumeRequest.
 	Amounts *Amounts `json:"amounts,omitempty"`
 	Session string   `json:"session,omitempty"`
+	Model   string   `json:"model,omitempty"`
 }
 
 // BatchResponse answers a batch. Results are in the order of the checks. A denied atomic batch consumes

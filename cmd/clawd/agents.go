@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -52,11 +53,12 @@ func agentTable(agents []client.AgentSummary, admitted bool) *table {
 		t.header = append(t.header, "admitted")
 	}
 	for _, a := range agents {
-		level := num(itoa(a.Level))
-		if a.Level <= 0 {
+		left, limit := a.Texts(a.Level, a.Limit)
+		level := num(left)
+		if a.Level < 0 || a.Level == 0 && !strings.ContainsAny(a.ExactLevel, "123456789") {
 			level.colour = red
 		}
-		row := []cell{text(a.Agent), text(a.Policy), level, num(itoa(a.Limit)), num(utoa(used(a.Consumed, a.Refunded))), num(utoa(a.Refunded))}
+		row := []cell{text(a.Agent), text(a.Policy), level, num(limit), num(utoa(used(a.Consumed, a.Refunded))), num(utoa(a.Refunded))}
 		if admitted {
 			row = append(row, num(utoa(a.Admitted)))
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/literal"
 )
@@ -84,6 +85,7 @@ func (c *cli) consumeCommand() *cobra.Command {
 	var classes client.TokenClasses
 	var money string
 	var q tokenArgs
+	var model, session string
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "consume AGENT [TOKENS]",
 		Short: "Consume tokens of an agent; exit code 3 if denied",
@@ -98,7 +100,7 @@ func (c *cli) consumeCommand() *cobra.Command {
 				return err
 			}
 			ctx = q.withKey(ctx)
-			in := client.ConsumeRequest{Tokens: &tokens}
+			in := client.ConsumeRequest{Tokens: &tokens, Model: model, Session: session}
 			if p, given := q.inlinePolicy(); given {
 				in.Policy = &p
 			}
@@ -121,6 +123,8 @@ func (c *cli) consumeCommand() *cobra.Command {
 	q.onceFlag(cmd)
 	q.waitFlag(cmd)
 	cmd.Flags().StringVar(&money, "money", "", "cost of the call, for limits on money")
+	cmd.Flags().StringVar(&model, "model", "", "model of the call, for limits for certain models")
+	cmd.Flags().StringVar(&session, "session", "", "session of the agent, for limits per session")
 	cmd.Flags().Int64Var(&classes.InputTokens, "input-tokens", 0, "input tokens of the call, for limits by token class")
 	cmd.Flags().Int64Var(&classes.CachedInputTokens, "cached-input-tokens", 0, "input tokens that were cached")
 	cmd.Flags().Int64Var(&classes.OutputTokens, "output-tokens", 0, "output tokens of the call")
@@ -141,8 +145,8 @@ func (c *cli) showDecision(d client.Decision) error {
 			_, err := fmt.Fprintf(w, "%s  %s  stopped: %s\n", verdict, printable(d.Agent), printable(d.Reason))
 			return err
 		}
-		_, err := fmt.Fprintf(w, "%s  %s  %s, %d of %d left%s\n",
-			verdict, printable(d.Agent), tokens(d.Tokens), d.Remaining, d.Limit, wait)
+		_, err := fmt.Fprintf(w, "%s  %s  %s, %s left%s\n",
+			verdict, printable(d.Agent), tokens(d.Tokens), d.LeftText(), wait)
 		return err
 	})
 	if err == nil && !d.Allowed {
@@ -188,6 +192,12 @@ func (c *cli) peekCommand() *cobra.Command {
 
 // explainAgent prints the state that determines an agent's decisions.
 func (c *cli) explainAgent(a client.Agent, asked int64) error {
+	if len(a.Team) > 0 {
+		if err := c.showTable(budgetTable(a.Team)); err != nil || asked == 0 && a.Consumed == 0 {
+			return err
+		}
+		c.printf("\nA single agent with the name of this team:")
+	}
 	switch {
 	case a.WouldAllow == nil:
 	case *a.WouldAllow:
@@ -198,17 +208,20 @@ func (c *cli) explainAgent(a client.Agent, asked int64) error {
 		c.printf("%s would be %s, retry in %s", tokens(asked), c.coloured("denied", red), durationText(a.RetryAfterMS))
 	}
 	policy := policyValue{a.Policy}
+	level, limit := a.Texts(a.Level, a.Limit)
 	facts := []struct{ name, value string }{
 		{"agent", printable(a.Agent)},
 		{"policy", fmt.Sprintf("%s (%s, %s)", printable(cmp.Or(a.Policy.Name, "-")), policy.String(), a.PolicySource)},
-		{"level", fmt.Sprintf("%d of %d", a.Level, a.Limit)},
+		{"level", level + " of " + limit},
 		{"full in", durationText(a.ResetMS)},
 		{"refill", fmt.Sprintf("%.6g tokens/s (%s)", a.Refill.TokensPerSecond, a.Refill.Source)},
 		{"consumed", fmt.Sprintf("%d, refunded %d (lifetime)", a.Consumed, a.Refunded)},
 		{"overshoot", fmt.Sprintf("at most %d tokens, view is %s old", a.OvershootBound, durationText(a.StalenessMS))},
 	}
 	for _, f := range facts {
-		c.printf("%-10s %s", f.name, f.value)
+		if refills := a.Refill.TokensPerSecond > 0; refills || f.name != "refill" && f.name != "overshoot" {
+			c.printf("%-10s %s", f.name, f.value)
+		}
 	}
 	if len(a.Limits) > 0 {
 		c.printf("")
@@ -235,8 +248,14 @@ func limitTable(limits []client.LimitState) *table {
 		if !l.WouldAllow {
 			note = "denies"
 		}
-		t.add(text(l.Policy+"/"+l.Name), text(l.Scope), text(l.Unit.String()),
-			num(l.Remaining.String()), num(l.Limit.String()), num(durationText(l.ResetMS)), text(note))
+		left, size, full := l.Remaining.String(), l.Limit.String(), durationText(l.ResetMS)
+		if l.Currency != "" {
+			left, size = l.Unit.Text(l.Unit.Amount(l.Remaining), l.Currency), l.Unit.Text(l.Unit.Amount(l.Limit), l.Currency)
+		}
+		if l.Period == wire.PeriodNone {
+			full = "prepaid"
+		}
+		t.add(text(l.Policy+"/"+l.Name), text(l.Scope), text(l.Unit.String()), num(left), num(size), num(full), text(note))
 	}
 	return t
 }
@@ -267,8 +286,8 @@ func (c *cli) refundCommand() *cobra.Command {
 				return err
 			}
 			return c.show(r, func(w io.Writer) error {
-				_, err := fmt.Fprintf(w, "refunded  %s  %d of %d tokens, %d of %d left\n",
-					printable(r.Agent), r.Refunded, r.Tokens, r.Remaining, r.Limit)
+				left, limit := r.Texts(r.Remaining, r.Limit)
+				_, err := fmt.Fprintf(w, "refunded  %s  %d of %d tokens, %s of %s left\n", printable(r.Agent), r.Refunded, r.Tokens, left, limit)
 				return err
 			})
 		}),

@@ -45,6 +45,7 @@ TOKENS, check whether a request for them would pass now; exit code 3 = no.`,
 	})
 	q.flags(cmd)
 	cmd.Flags().StringVar(&ask.Money, "money", "", "also check an amount of money, such as 0.10")
+	cmd.Flags().StringVar(&ask.Model, "model", "", "model of the call, for limits for certain models")
 	cmd.Flags().StringVar(&ask.Session, "session", "", "session of the agent, for limits per session")
 	return cmd
 }

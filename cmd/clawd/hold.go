@@ -112,8 +112,8 @@ func (c *cli) showHoldDecision(d *client.HoldDecision) error {
 		return c.showDecision(d.Decision)
 	}
 	return c.show(d, func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, "%s  %s  %s, %d of %d left, until %s\n%s\n", c.coloured("held", green), printable(d.Agent),
-			tokens(d.Tokens), d.Remaining, d.Limit, timeText(int64(d.ExpiresAt)), d.ID)
+		_, err := fmt.Fprintf(w, "%s  %s  %s, %s left, until %s\n%s\n", c.coloured("held", green), printable(d.Agent),
+			tokens(d.Tokens), d.LeftText(), timeText(int64(d.ExpiresAt)), d.ID)
 		return err
 	})
 }

@@ -206,6 +206,7 @@ func policiesOf(f *document.File) ([]client.Policy, error) {
 	lines := make(map[string]int32)
 	for i, item := range items {
 		policies = append(policies, client.Policy{})
+		spellOut(item)
 		err := f.Decode(item, &policies[i])
 		if err == nil {
 			err = readCapacities(item, &policies[i])

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -29,7 +31,7 @@ var policyFlags = []policyFlag{
 	},
 	{member: "rollover", about: "maximum unused `tokens` that carry over to the next period"},
 	{member: "parent", about: "parent `policy`, whose limits all agents below it share"},
-	{member: "warn_at", about: "`fractions` of the capacity at which calls return a warning, such as 0.8,0.95"},
+	{member: "warn_at", about: "`fractions` of the capacity at which calls return a warning, such as 80%,95%"},
 	{member: "on_exhaustion", about: "`action` for calls beyond the capacity: deny, throttle or allow_and_flag"},
 	{member: "throttle_rate", about: "`tokens` per second that still pass with --on-exhaustion throttle"},
 	{member: "shadow", about: "record decisions but never deny", isSwitch: true},
@@ -59,14 +61,16 @@ field, edit the output of 'clawd policy get' and apply it.
 
 --limit adds a limit in addition to the capacity. Its form is UNIT=AMOUNT, where
 UNIT is tokens, input_tokens, cached_tokens, output_tokens, requests, money or
-concurrency (open holds), followed by the refill interval, as in requests=60/1m,
-or by fields: window=month, name, scope, rollover, warn_at, on_exhaustion,
-throttle_rate, shadow, mode, unknown_cost, weights.input, weights.cached,
-weights.output. It replaces an existing limit with the same name. A call must
+concurrency (open holds). tokens=100k/1h refills, money=25/month and
+money=5,window=day are budgets, and money=0,prepaid is a balance for top-ups.
+Further fields are name, scope, models, rollover, warn_at, on_exhaustion,
+throttle_rate, shadow, mode, unknown_cost, weights.input, weights.cached and
+weights.output. A limit replaces an existing one with the same name. A call must
 pass all limits; otherwise it consumes nothing.`,
 		Example: `  clawd policy set paid --match 'paid:*' --refill 5000/1h
   clawd policy set paid --capacity 10000
-  clawd policy set acme --limit money=25,window=month,warn_at=0.8,warn_at=0.95
+  clawd policy set acme --limit money=25/month,warn_at=80%,warn_at=95%
+  clawd policy set acme --limit 'money=10/month,models=gpt-5*,models=o3'
   clawd policy set bots --match 'bot-*' --parent acme --limit requests=60/1m --limit concurrency=10`,
 		Args: cobra.ExactArgs(1),
 	})
@@ -98,9 +102,10 @@ pass all limits; otherwise it consumes nothing.`,
 				return usagef("--limit %s: %w", text, err)
 			}
 			given.setLimit(limit)
+			c.noteRefillingMoney(text)
 		}
 		var p client.Policy
-		if err := given.decode(&p); err != nil {
+		if err := given.decodePolicy(&p); err != nil {
 			return usageError{withFlagName(err, given)}
 		}
 		if err := readCapacities(new(given.value()), &p); err != nil {
@@ -120,8 +125,8 @@ pass all limits; otherwise it consumes nothing.`,
 	})
 	f := cmd.Flags()
 	f.StringVar(&refill, "refill", "",
-		"`tokens` that refill per interval, such as 1000/1h; also sets the capacity, unless --capacity is given")
-	f.StringArrayVar(&limits, "limit", nil, "additional `limit`, such as requests=60/1m or money=25,window=month; can be repeated")
+		"`tokens` that refill per interval, such as 100k/1h; also sets the capacity, unless --capacity is given")
+	f.StringArrayVar(&limits, "limit", nil, "additional `limit`, such as requests=60/1m or money=25/month; can be repeated")
 	for i, x := range policyFlags {
 		f.StringVar(&values[i], policyFlagName(x.member), "", x.about)
 		if x.isSwitch {
@@ -129,6 +134,14 @@ pass all limits; otherwise it consumes nothing.`,
 		}
 	}
 	return cmd
+}
+
+// noteRefillingMoney points out that money=5/day, unlike money=25/month, is no budget.
+func (c *cli) noteRefillingMoney(limit string) {
+	first, _, _ := strings.Cut(limit, ",")
+	if amount, period, _ := strings.Cut(first, "/"); strings.HasPrefix(amount, "money=") && (period == "day" || period == "week") {
+		fmt.Fprintf(c.stderr, "note: %s refills continuously; for a budget per calendar %s, write %s,window=%s\n", first, period, amount, period)
+	}
 }
 
 // readCapacities tells a decoded policy which capacities its text states.
@@ -166,7 +179,7 @@ func (f fields) setRefill(text string) error {
 	if err := f.setRate(text); err != nil {
 		return err
 	}
-	if independent {
+	if _, budget := f["window"]; independent && !budget {
 		f["capacity"] = capacity
 	}
 	return nil
@@ -241,14 +254,16 @@ func limitFields(text string) (fields, error) {
 		if err := given.setRate(amount); err != nil {
 			return nil, err
 		}
-		given["capacity"] = given["refill_rate"]
+		if rate, refills := given["refill_rate"]; refills {
+			given["capacity"] = rate
+		}
 	}
 	if !more {
 		return given, nil
 	}
 	for part := range strings.SplitSeq(rest, ",") {
 		member, value, ok := strings.Cut(strings.TrimSpace(part), "=")
-		if !ok && member == "shadow" {
+		if !ok && (member == "shadow" || member == "prepaid") {
 			value, ok = "true", true
 		}
 		if !ok {
@@ -258,16 +273,32 @@ func limitFields(text string) (fields, error) {
 			return nil, err
 		}
 	}
+	if models := given["models"].Items; len(models) > 0 && given["name"].Text == unit {
+		given["name"] = textField(nameForModels(unit, models[0].Text))
+	}
 	return given, nil
 }
+
+// nameForModels is the default name of a limit for certain models, which must not replace the limit for all calls: money-gpt-5.
+func nameForModels(unit, pattern string) string {
+	words := strings.FieldsFunc(pattern, func(r rune) bool {
+		return r != '.' && (r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r))
+	})
+	name := unit + "-" + cmp.Or(strings.Join(words, "-"), "models")
+	return name[:min(len(name), maxLimitName)]
+}
+
+// maxLimitName is the maximum length of the name of a limit.
+const maxLimitName = 32
 
 // add sets a field of a policy or limit, or adds an element to a list.
 func (f fields) add(member, value string) error {
 	switch member {
 	case "window":
-		unit, zone, _ := strings.Cut(value, "@")
-		f[member] = fields{"unit": textField(unit), "zone": textField(zone)}.value()
-	case "warn_at":
+		f[member] = windowOf(value)
+	case "model":
+		return f.add("models", value)
+	case "warn_at", "models":
 		list := f[member]
 		list.Kind, list.Items = document.List, append(slices.Clone(list.Items), textField(value))
 		f[member] = list

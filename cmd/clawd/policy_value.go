@@ -8,12 +8,12 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/document"
-	"github.com/openclaw/clawd/internal/literal"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // policyValue is a policy in the text form of a flag: "1000/1h" (refill rate and capacity),
 // JSON fields as key=value, or both, where later parts override earlier ones:
-// "1000/1h,capacity=5000".
+// "1000/1h,capacity=5000". A unit begins a further limit, as in --limit: "1000/1h,money=25/month,warn_at=80%".
 type policyValue struct{ policy client.Policy }
 
 // Type implements pflag.Value.
@@ -80,7 +80,7 @@ func limitsText(p *client.Policy) string {
 // limitNames returns the names of the additional limits and of the parent.
 func limitNames(p *client.Policy) (names []string) {
 	for i := range p.Limits {
-		names = append(names, p.Limits[i].Name)
+		names = append(names, limitName(&p.Limits[i]))
 	}
 	if p.Parent != "" {
 		names = append(names, "below "+p.Parent)
@@ -88,12 +88,32 @@ func limitNames(p *client.Policy) (names []string) {
 	return names
 }
 
+// limitName is the name of a limit, and the amount of a budget: "money 25/month".
+func limitName(l *ratelimit.LimitSpec) string {
+	switch {
+	case l.Prepaid:
+		return l.Name + " prepaid"
+	case l.Window != nil:
+		return fmt.Sprintf("%s %v/%s", l.Name, l.Capacity, l.Window.Unit)
+	}
+	return l.Name
+}
+
 // Set parses s into a new policy and does not validate its numbers.
 func (v *policyValue) Set(s string) error {
 	given := fields{}
+	var limits []string
 	for part := range strings.SplitSeq(s, ",") {
 		part = strings.TrimSpace(part)
-		if name, value, isPair := strings.Cut(part, "="); isPair {
+		name, value, isPair := strings.Cut(part, "=")
+		switch {
+		case isPair && new(ratelimit.Unit).UnmarshalText([]byte(name)) == nil:
+			limits = append(limits, part)
+			continue
+		case len(limits) > 0:
+			limits[len(limits)-1] += "," + part
+			continue
+		case isPair:
 			given[strings.TrimSpace(name)] = textField(strings.TrimSpace(value))
 			continue
 		}
@@ -101,12 +121,20 @@ func (v *policyValue) Set(s string) error {
 			return err
 		}
 	}
+	for _, text := range limits {
+		limit, err := limitFields(text)
+		if err != nil {
+			return fmt.Errorf("%s: %w", text, err)
+		}
+		given.setLimit(limit)
+	}
 	return v.decode(given)
 }
 
 // read sets the policy to an object in a configuration file.
 func (v *policyValue) read(s *setting) error {
 	p := client.Policy{}
+	spellOut(&s.value)
 	err := s.file.Decode(&s.value, &p)
 	if field, reason, ok := faultyField(err); ok {
 		return s.file.Errorf(&document.Value{Kind: document.Map, Items: []document.Value{textField(s.key), s.value}}, s.key+"."+field, "%s",
@@ -122,26 +150,11 @@ func (v *policyValue) read(s *setting) error {
 
 func (v *policyValue) decode(given fields) error {
 	p := client.Policy{}
-	if err := given.decode(&p); err != nil {
+	if err := given.decodePolicy(&p); err != nil {
 		return err
 	}
 	p.Name = cmp.Or(p.Name, v.policy.Name)
 	v.policy = p
-	return nil
-}
-
-// setRate sets the refill rate and, if it is a whole number, the capacity: 1000/1h. A fraction cannot be
-// the capacity, which the caller must set as well.
-func (f fields) setRate(s string) error {
-	amount, per, err := literal.Rate(s)
-	if err != nil {
-		return fmt.Errorf("%q: %w", s, err)
-	}
-	f["refill_rate"] = textField(amount)
-	f["interval_seconds"] = textField(literal.Seconds(per))
-	if _, err := strconv.ParseInt(amount, 10, 64); err == nil {
-		f["capacity"] = textField(amount)
-	}
 	return nil
 }
 

@@ -230,7 +230,7 @@ func sameEvent(claimed rating.Event, e *rating.Event) bool {
 // requestOf is the request for what a usage event takes from the limits of its agent.
 func requestOf(e *rating.Event, tenant string, c *rating.Charge) *ratelimit.Request {
 	q := &ratelimit.Request{
-		Tenant: tenant, Agent: e.Agent, Session: e.Session,
+		Tenant: tenant, Agent: e.Agent, Session: e.Session, ModelName: e.Model,
 		Tokens: int64(e.InputTokens+e.OutputTokens) * ratelimit.Token, Calls: int64(e.Requests) * ratelimit.Token,
 		Money: min(int64(c.Total), hold.MaxAmount), Classes: hold.ClassesOf(&e.Usage),
 	}

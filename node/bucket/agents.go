@@ -15,6 +15,7 @@ type Summary struct {
 	Total  crdt.Total
 	Level  int64 // as AgentView.Standing
 	Limit  int64
+	Exact  Level
 }
 
 // Agents lists the agents after the given name, in order, up to limit.
@@ -29,7 +30,7 @@ func (t *Table) Agents(now crdt.Instant, tenant, prefix, after string, limit int
 		if err != nil {
 			return nil, err
 		}
-		s := Summary{Agent: name, Policy: v.Buckets[0].Policy.Name, Total: v.Total}
+		s := Summary{Agent: name, Policy: v.Buckets[0].Policy.Name, Total: v.Total, Exact: v.Level()}
 		s.Level, s.Limit = v.Standing()
 		list = append(list, s)
 	}

@@ -77,7 +77,8 @@ type extra struct {
 	adaptive        *refill.Agent // of a policy with a pool or an adaptive rate
 	strict          *strictCell   // of a strict limit
 	warnings        warnings
-	trend           *ratelimit.Trend         // of a budget with warnings
+	trend           *ratelimit.Trend         // of a budget
+	topUps          *topUpSum                // of a budget
 	sessions        map[string]*sessionCount // of an agent, by the limit that counts them
 }
 

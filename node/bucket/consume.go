@@ -17,7 +17,8 @@ type mode uint8
 
 const (
 	admitted  mode = 1 << iota // do not ask the tenant's quotas: they allowed the request, or it begins nothing new
-	allLimits                  // include limits of open holds, and leave out those of sessions if q names none
+	allLimits                  // include limits of open holds and of other models, and leave out those of sessions if q names none
+	reporting                  // the caller reports the warnings that are due
 	withPools                  // ask pools, too, and draw nothing
 )
 
@@ -70,7 +71,7 @@ func (t *Table) decideSingleLocked(
 ) error {
 	n, limit, view := q.Tokens, c.limit(), t.view.Load()
 	if n > limit.Capacity {
-		return &LimitError{c.policy.Plan.Rules[0]}
+		return &LimitError{Rule: c.policy.Plan.Rules[0]}
 	}
 	if limit.Durability == ratelimit.Reserve && c.bucket.Level(now.Mono, limit, view) >= n && !t.coverLocked(sh, c, n, out) {
 		return nil
@@ -105,6 +106,7 @@ func (t *Table) bookLocked(sh *shard, c *cell, now crdt.Instant, n uint64) {
 // consumed.
 func (t *Table) countLocked(sh *shard, c *cell, now crdt.Instant, n uint64) {
 	t.noteChangeLocked(sh, c, now, true)
+	t.noteSpendingLocked(c, now)
 	c.consume(n)
 	t.markDirtyLocked(sh, c)
 	if !c.policy.Limited {

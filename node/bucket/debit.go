@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"errors"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -16,18 +17,17 @@ func (t *Table) checkLocked(d *debit, now crdt.Instant, q *ratelimit.Request) er
 	view := t.view.Load()
 	most := rule.Size
 	switch {
-	case rule.Size == 0:
-		t.checkZero(d, now)
+	case rule.Closed():
+		if !d.idle {
+			t.checkZero(d, now)
+		}
 		return nil
 	case d.unclassified && d.amount == 0:
 		return t.checkUnclassified(d, now, q)
 	case rule.Strict:
-		return t.checkStrict(d, now, q)
+		return t.withCurrency(t.checkStrict(d, now, q), q)
 	case rule.Budget != nil:
-		spent := d.c.spent()
-		d.left = rule.Budget.Left(rule.Size, d.period, spent, &d.before)
-		d.size = d.left + spent
-		most = rule.Budget.Most(rule.Size)
+		most = d.measureBudget()
 	case rule.Unit == ratelimit.Concurrency:
 		t.checkHolds(d, now, q)
 		return nil
@@ -48,7 +48,7 @@ func (t *Table) checkLocked(d *debit, now crdt.Instant, q *ratelimit.Request) er
 	case rule.Flag:
 		d.verdict = flagged
 	case d.amount > most:
-		return &LimitError{rule}
+		return t.withCurrency(&LimitError{Rule: rule}, q)
 	default:
 		d.verdict = denied
 	}
@@ -59,10 +59,18 @@ func (t *Table) checkLocked(d *debit, now crdt.Instant, q *ratelimit.Request) er
 	return nil
 }
 
+// withCurrency completes a *LimitError.
+func (t *Table) withCurrency(err error, q *ratelimit.Request) error {
+	if e, ok := errors.AsType[*LimitError](err); ok {
+		e.Currency = t.currencyOf(q.Tenant, e.Rule)
+	}
+	return err
+}
+
 // waitFor is the time until the limit allows a debit.
 func (t *Table) waitFor(d *debit, now crdt.Instant, view *ratelimit.View) time.Duration {
 	if d.rule.Budget != nil {
-		return time.Duration(max(d.period.End-now.Wall, 1)) * time.Millisecond
+		return d.period.Wait(now.Wall)
 	}
 	return max(d.c.bucket.RetryAfter(now.Mono, d.c.limit(), view, d.amount), time.Millisecond)
 }

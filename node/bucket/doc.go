@@ -5,6 +5,7 @@
 // a cell for a change.
 //
 //	consume.go, limits.go, debit.go, batch.go, answer.go   decisions
+//	budgets.go, topups.go, warnings.go                     lists, top-ups and warnings of budgets
 //	strict*.go, transfer.go, questions.go                  strict limits, and rights from other nodes
 //	adaptive.go, pooltransfer.go                           adaptive rates and pools
 //	effects.go, counter.go                                 changes without a decision

@@ -1,15 +1,19 @@
 package bucket
 
 import (
+	"slices"
+
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/commit"
+	"github.com/openclaw/clawd/node/policy"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
 // The calls of this file change buckets without a decision.
 
-// Charge takes what was consumed already: no limit denies it, and what a bucket lacks becomes debt. It returns what it took of
-// each bucket. With an error nothing was taken.
+// Charge takes what was consumed already: no limit denies it, and what a bucket lacks becomes debt. Usage of the past counts only in
+// the budgets of its time, since all other limits have refilled since. It returns what it took of each bucket. With an error nothing
+// was taken.
 func (t *Table) Charge(tx commit.Tx, q *ratelimit.Request) (taken []ratelimit.Effect, err error) {
 	var space [usualDebits]debit
 	l, debits, err := t.lockLimits(space[:0], tx.Now, q, allLimits)
@@ -17,18 +21,46 @@ func (t *Table) Charge(tx commit.Tx, q *ratelimit.Request) (taken []ratelimit.Ef
 		return nil, err
 	}
 	defer l.unlock()
+	debits = slices.DeleteFunc(debits, func(d debit) bool {
+		return d.c == nil || d.idle || q.Occurred != 0 && d.rule != nil && d.rule.Budget == nil
+	})
 	view := t.view.Load()
 	for i := range debits {
-		if d := &debits[i]; d.c != nil && d.amount > 0 {
+		if d := &debits[i]; d.amount > 0 {
 			t.debitLocked(d.sh, d.c, tx.Now, d.amount, view)
-		}
-	}
-	for i := range debits {
-		if d := &debits[i]; d.amount == 0 && d.unit() == ratelimit.Money { // a price of 0 may be corrected, too
+		} else if d.unit() == ratelimit.Money { // a price of 0 may be corrected, too
 			taken = append(taken, ratelimit.Effect{Bucket: d.c.key(), Unit: ratelimit.Money})
 		}
 	}
 	return appendTaken(taken, debits, q), nil
+}
+
+// ChargeModel is Charge for a settlement that names a model which its hold did not name. It takes only from the limits of tokens and
+// money for that model that are not among the buckets of the hold. It fails only if the store does.
+func (t *Table) ChargeModel(tx commit.Tx, q *ratelimit.Request, held []string) (taken []ratelimit.Effect, err error) {
+	c, _ := t.policies.Load().Table(q.Tenant).Lookup(q.Agent)
+	for _, rule := range c.Plan.Rules {
+		if len(rule.Models) == 0 || rule.Unit == ratelimit.Requests || !rule.AppliesTo(q) ||
+			rule.Scope == ratelimit.ScopeSession && q.Session == "" ||
+			slices.ContainsFunc(held, func(key string) bool { return isBucketOf(rule, key) }) {
+			continue
+		}
+		err := t.withLimit(tx.Now, q, &debit{rule: rule, peeks: true}, func(d *debit) {
+			e := ratelimit.Effect{Bucket: d.c.key(), Tokens: q.Amount(rule.Unit, rule.Factors), Unit: rule.Unit, Factors: rule.Factors}
+			taken = append(taken, e)
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return taken, t.Apply(tx.Now, taken)
+}
+
+// isBucketOf reports whether a key is that of a bucket of a rule, in any period.
+func isBucketOf(rule *ratelimit.Rule, key string) bool {
+	k, err := crdt.ParseBucketKey(key)
+	return err == nil && k.Limit.Name == rule.Key && k.Limit.Scope == policy.LimitKey(rule, "", 0).Scope &&
+		(k.Limit.Scope != crdt.ScopeGroup || k.Agent == rule.Policy)
 }
 
 // Refund gives back what q says, of a budget to the current period: at most what was consumed and not refunded yet as far as
@@ -78,6 +110,7 @@ func (t *Table) giveBackLocked(sh *shard, c *cell, now crdt.Instant, n int64) (g
 // returnLocked books n µtok as given back by this node. Like bookLocked, the node's sum leaves out buckets of limits.
 func (t *Table) returnLocked(sh *shard, c *cell, now crdt.Instant, n uint64) {
 	t.noteChangeLocked(sh, c, now, true)
+	t.noteSpendingLocked(c, now)
 	c.giveBack(n)
 	if !c.policy.CountsOnly {
 		c.bucket.Refund(now.Mono, c.limit(), t.view.Load(), int64(n))

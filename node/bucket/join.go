@@ -57,6 +57,7 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Source, d crdt.Delta) {
 	if c.kind == crdt.KindBucket {
 		t.bindIfDueLocked(sh, c, now)
+		t.noteSpendingLocked(c, now)
 	}
 	c.setTotal(c.total().Add(d))
 	if c.kind != crdt.KindBucket {

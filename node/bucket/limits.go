@@ -16,15 +16,19 @@ var ErrSession = errors.New("is required: a limit counts each session separately
 
 // LimitError refuses a request for more than a limit ever allows.
 type LimitError struct {
-	Rule *ratelimit.Rule
+	Rule     *ratelimit.Rule
+	Currency string // of a limit of money
 }
 
 func (e *LimitError) Error() string {
-	most := e.Rule.Unit.Quantity(e.Rule.Size)
+	most := e.Rule.Unit.Quantity(e.Rule.Size).String()
 	if e.Rule.Own() {
-		return fmt.Sprintf("%v of %v", ErrLimit, most)
+		return fmt.Sprintf("%v of %s", ErrLimit, most)
 	}
-	return fmt.Sprintf("more than the capacity of limit %q (%v), so the call can never be allowed", e.Rule.Label, most)
+	if e.Rule.Unit == ratelimit.Money {
+		most = ratelimit.Money.Text(e.Rule.Size, e.Currency)
+	}
+	return fmt.Sprintf("more than the capacity of limit %q (%s), so the call can never be allowed", e.Rule.Label, most)
 }
 
 // Unwrap is ErrLimit.
@@ -39,6 +43,7 @@ type debit struct {
 	first  int // index of the first request that takes of the bucket, in a batch
 
 	period   *ratelimit.Period         // the current one, of a budget
+	began    int64                     // unix ms, of its sum
 	before   [ratelimit.MaxCarry]int64 // consumed in the periods before it
 	excess   *cell                     // the bucket of the throttle that lets the debit pass
 	transfer *Transfer                 // what other nodes give for the debit, of a strict limit
@@ -48,6 +53,8 @@ type debit struct {
 	held         int64 // in open holds, of what is not left
 	verdict      verdict
 	awaitsFlush  bool          // this node has the rights, but not yet on disk
+	idle         bool          // the limit is for other models, and is only shown
+	peeks        bool          // the buckets are only read, and stay out of memory
 	unclassified bool          // the request has tokens that may be of the class that the limit counts
 	wait         time.Duration // until the limit allows the amount
 }
@@ -102,7 +109,7 @@ func (t *Table) decidePlanLocked(
 func appendTaken(effects []ratelimit.Effect, debits []debit, q *ratelimit.Request) []ratelimit.Effect {
 	for i := range debits {
 		d := &debits[i]
-		if d.c != nil && (d.amount > 0 || d.factors() != nil || q.Holds > 0 && d.unit() == ratelimit.Money) {
+		if d.c != nil && !d.idle && (d.amount > 0 || d.factors() != nil || q.Holds > 0 && d.unit() == ratelimit.Money) {
 			effects = append(effects, ratelimit.Effect{Bucket: d.c.key(), Tokens: d.amount, Unit: d.unit(), Factors: d.factors()})
 		}
 		if d.verdict == throttled {
@@ -210,7 +217,14 @@ func (t *Table) appendDebits(
 		if rule.Unit == ratelimit.Concurrency && q.Holds == 0 && m&allLimits == 0 || rule.Scope == ratelimit.ScopeSession && q.Session == "" {
 			continue
 		}
-		debits = append(debits, debit{sh: sh, c: own, rule: rule, amount: q.Amount(rule.Unit, rule.Factors), unclassified: rule.MayCount(q)})
+		switch {
+		case rule.AppliesTo(q):
+			debits = append(debits, debit{sh: sh, c: own, rule: rule, amount: q.Amount(rule.Unit, rule.Factors), unclassified: rule.MayCount(q)})
+		case m&allLimits != 0:
+			debits = append(debits, debit{sh: sh, c: own, rule: rule, idle: true})
+		default:
+			continue
+		}
 		if rule.Own() {
 			counted = true
 		} else if err := t.findBucket(&debits[len(debits)-1], hash, owner, now, q); err != nil {
@@ -247,23 +261,34 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 		sums.reset = t.lastReset(rule, owner)
 	}
 	key := policy.LimitKey(rule, q.Session, sums.of(d.period))
-	if rule.Scope == ratelimit.ScopeSession {
+	if d.began = key.Start * 1000; rule.Scope == ratelimit.ScopeSession {
 		hash = sessionHash(hash, key.Session)
 	}
-	if d.c, err = t.limitCell(d.sh, hash, key.Append(owner), now, rule); err != nil || rule.Budget == nil {
+	if d.c, err = t.cellOf(d, hash, key.Append(owner), now); err != nil || rule.Budget == nil {
 		return err
 	}
 	for i := range d.period.Carry {
 		if key.Start = sums.before(d.period, i); key.Start == forgiven {
 			continue
 		}
-		c, err := t.limitCell(d.sh, hash, key.Append(owner), now, rule)
+		c, err := t.cellOf(d, hash, key.Append(owner), now)
 		if err != nil {
 			return err
 		}
 		d.before[i] = c.spent()
 	}
 	return nil
+}
+
+// cellOf returns a bucket of the limit of a debit.
+func (t *Table) cellOf(d *debit, hash uint64, key []byte, now crdt.Instant) (*cell, error) {
+	if !d.peeks {
+		return t.limitCell(d.sh, hash, key, now, d.rule)
+	}
+	if c := d.sh.find(hash, key); c != nil {
+		return c, nil
+	}
+	return t.readLocked(d.sh, string(key[1:]), now)
 }
 
 // limitCell is bucketLocked for the bucket of a limit.

@@ -40,6 +40,7 @@ func (t *Table) bindPolicy(c *cell, now crdt.Instant) {
 	}
 	c.policy = set.Of(c.key())
 	c.bound = set.Gen
+	t.bindTopUps(c)
 	if t.opts.Refill != nil {
 		t.bindAdaptive(c, now)
 	}

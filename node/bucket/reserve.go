@@ -37,7 +37,7 @@ func (t *Table) coverLocked(sh *shard, c *cell, n int64, out *Outcome) bool {
 		return true
 	}
 	m := &c.needExtra().marks
-	m.want = max(m.want, need+reserveStep(c.policy))
+	m.want = max(m.want, need+reserveStep(c.policy)+c.toppedUpStep())
 	t.markDirtyLocked(sh, c)
 	out.Wait, out.Again = t.node.RequestFlush(), true
 	return false

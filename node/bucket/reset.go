@@ -60,6 +60,9 @@ func (t *Table) fillShared(now crdt.Instant, tenant, agent string) error {
 
 // LastReset is when what a limit counts for an agent was last reset, in unix ms; 0 for never.
 func (t *Table) LastReset(tenant, agent string, rule *ratelimit.Rule) int64 {
+	if rule.Prepaid() {
+		return 0
+	}
 	if rule.Scope == ratelimit.ScopeGroup {
 		agent = crdt.GroupResetName(rule.Policy)
 	}
@@ -78,9 +81,9 @@ func (c *cell) forgives(o crdt.Origin) bool {
 }
 
 // lastReset is when the budgets of an owner were last reset, 0 for never. owner is what the key of the agent's or the
-// group's buckets begins with.
+// group's buckets begins with. A prepaid balance has been paid for, so a reset neither fills nor empties it.
 func (t *Table) lastReset(rule *ratelimit.Rule, owner []byte) crdt.HLC {
-	if !t.agentEpochs.any() {
+	if !t.agentEpochs.any() || rule.Prepaid() {
 		return 0
 	}
 	name := placement(owner)[1:]

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/ratelimit"
@@ -63,7 +64,10 @@ func (t *Table) standing(
 	t.noteHeld(debits, false)
 	t.answer(debits, now, q, denier, out)
 	for i := range out.Limits {
-		out.Limits[i].Rights = holders[out.Limits[i].Rule]
+		s := &out.Limits[i]
+		if s.Rights = holders[s.Rule]; m&reporting != 0 && (s.Crossed || s.FirstDenial) {
+			debits[slices.IndexFunc(debits, func(d debit) bool { return d.rule == s.Rule })].noteReported(s)
+		}
 	}
 	return l.own.policy, never, nil
 }
@@ -71,19 +75,32 @@ func (t *Table) standing(
 // Standing is the level and the size of the bucket that decides: that of the limit that denies, else of the one with the least
 // left. One unit of a limit that does not count tokens is a token here.
 func (v *AgentView) Standing() (level, size int64) {
+	l := v.Level()
+	grain := l.Unit.Scale() / ratelimit.Token
+	return l.Left / grain, l.Size / grain
+}
+
+// Level is the state of one limit in the smallest amounts of its unit.
+type Level struct {
+	Unit       ratelimit.Unit
+	Currency   string
+	Left, Size int64
+}
+
+// Level is Standing with the unit.
+func (v *AgentView) Level() Level {
 	if v.Plan == nil {
 		b := &v.Buckets[0]
-		return b.Level, b.Decision.Capacity
+		return Level{Left: b.Level, Size: b.Decision.Capacity}
 	}
 	d := &v.Decision
-	level = d.Remaining
+	l := Level{d.Unit, d.Currency, d.Remaining, d.Capacity}
 	for i := range d.Limits {
 		if s := &d.Limits[i]; s.Rule.Label == d.Policy {
-			level = s.Left
+			l.Left = s.Left
 		}
 	}
-	grain := d.Unit.Scale() / ratelimit.Token
-	return level / grain, d.Capacity / grain
+	return l
 }
 
 // look decides a request and takes nothing.

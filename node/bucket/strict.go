@@ -272,7 +272,7 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 		t.checkHolds(d, now, q)
 	default:
 		if d.left = s.estimate(s.left(now.Mono), d.size); d.amount > d.size {
-			err = &LimitError{d.rule}
+			err = &LimitError{Rule: d.rule}
 		}
 	}
 	if err != nil || d.verdict == denied || d.amount == 0 {

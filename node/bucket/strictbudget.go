@@ -22,7 +22,7 @@ type budgetRights struct {
 // divideBudget sets this node's part. If the budget was eventual for a while, all nodes reduce their rights
 // by the same fraction, so that together they have what is left.
 func (s *strictCell) divideBudget(c *cell) {
-	size := c.policy.Rule.Size
+	size := c.budgetSize()
 	s.part = s.shares.Budget(s.start, size-s.before, s.unit, s.seed)
 	if !s.paused || s.part == rights.Closed {
 		return
@@ -36,13 +36,10 @@ func (s *strictCell) divideBudget(c *cell) {
 // checkBudget denies what the rows do not allow. Rights alone would allow it if another node is in debt, after
 // an overrun or because the budget was lowered.
 func (t *Table) checkBudget(d *debit, s *strictCell, now crdt.Instant) error {
-	rule, spent := d.rule, d.c.spent()
-	d.left = rule.Budget.Left(rule.Size, d.period, spent, &d.before)
-	d.size = d.left + spent
-	switch {
+	switch most := d.measureBudget(); {
 	case d.amount == 0:
-	case d.amount > rule.Budget.Most(rule.Size):
-		return &LimitError{rule}
+	case d.amount > most:
+		return &LimitError{Rule: d.rule}
 	case d.amount > d.left:
 		d.verdict, d.wait = denied, untilEnd(d.period, now)
 	case d.amount > s.left(now.Mono):
@@ -51,9 +48,7 @@ func (t *Table) checkBudget(d *debit, s *strictCell, now crdt.Instant) error {
 	return nil
 }
 
-func untilEnd(p *ratelimit.Period, now crdt.Instant) time.Duration {
-	return time.Duration(max(p.End-now.Wall, 1)) * time.Millisecond
-}
+func untilEnd(p *ratelimit.Period, now crdt.Instant) time.Duration { return p.Wait(now.Wall) }
 
 // rollOver moves unused rights of earlier periods into that of c, if it is the present one. Each node moves at
 // most its part of the rollover. The earlier period loses them: a clock may go back.

@@ -97,7 +97,7 @@ func (t *Table) CedeBudgets(tx commit.Tx, w *rights.Will, earlier *rights.Shares
 		err := t.editStock(tx.Now, key, func(c *cell, s *strictCell) {
 			b := s.stock.Cede()
 			if b.Bucket = []byte(key); c.policy.Strict { // what was consumed before the budget became strict reduces the part
-				size := c.policy.Rule.Size
+				size := c.budgetSize()
 				b.Beyond += earlier.Part(s.start, size-s.before, s.unit, s.seed) - w.Seats.Budget(s.start, size, s.unit, s.seed)
 			} else {
 				b.Beyond -= s.before
@@ -123,7 +123,7 @@ func (t *Table) InheritBudgets(tx commit.Tx, seats rights.Seats, balances []righ
 	for i, b := range balances {
 		err := t.editStock(tx.Now, keys[i], func(c *cell, s *strictCell) {
 			if c.policy.Strict { // the balance already lacks what the shares will subtract from the seats
-				size := c.policy.Rule.Size
+				size := c.budgetSize()
 				b.Beyond += seats.Budget(s.start, size, s.unit, s.seed) - seats.Budget(s.start, size-s.before, s.unit, s.seed)
 			}
 			s.stock.Inherit(b)

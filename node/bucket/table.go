@@ -35,6 +35,7 @@ type Options struct {
 	Seed          uint64
 	Quotas        quota.Tenants
 	Holds         OpenHolds
+	Currency      func(tenant string) string // of a tenant's prices, "" without any; it is called with shards locked
 }
 
 // groupShards is the number of shards for buckets that agents share, a power of two. They come after the other shards, and are locked
@@ -54,6 +55,8 @@ type Table struct {
 	view     atomic.Pointer[ratelimit.View]
 
 	agentEpochs epochTable
+	topUps      topUpTable
+	watched     watchList
 	strict      strictTable
 	transfers   transfers
 	counters    []Counters
@@ -76,9 +79,10 @@ func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *
 	return t
 }
 
-// Spaces returns the spaces of the registers that delete, reset and stop agents.
+// Spaces returns the spaces of the registers that top up budgets, and that delete, reset and stop agents.
 func (t *Table) Spaces() []register.Space {
 	return []register.Space{
+		t.topUpSpace(), // first, because a reset loads buckets
 		{ID: crdt.SpaceAgent, Load: true, Changed: t.agentChanged},
 		{ID: crdt.SpaceReset, Load: true, Changed: t.agentChanged},
 		{ID: crdt.SpaceStop, Load: true, Changed: t.stopChanged},

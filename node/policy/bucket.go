@@ -28,7 +28,7 @@ func (s *Set) Of(key string) *ratelimit.Compiled {
 func (s *Set) limitOf(k *crdt.BucketKey) *ratelimit.Compiled {
 	rule := s.ruleOf(k)
 	switch {
-	case rule == nil, rule.Compiled == nil, unitOf(rule) != k.Limit.Unit && !k.Limit.Excess, k.Limit.Excess && rule.Throttle == nil:
+	case rule == nil, rule.Compiled == nil, !k.Limit.Excess && !hasBucket(rule, &k.Limit), k.Limit.Excess && rule.Throttle == nil:
 		return s.orphan
 	case k.Limit.Excess:
 		return rule.Throttle
@@ -43,7 +43,7 @@ func (s *Set) ruleOf(k *crdt.BucketKey) *ratelimit.Rule {
 		return table.Group(k.Agent, k.Limit.Name)
 	}
 	c, _ := table.Lookup(k.Agent)
-	return c.Plan.Find(scopeNames[k.Limit.Scope], k.Limit.Name)
+	return c.Plan.ByKey(scopeNames[k.Limit.Scope], k.Limit.Name)
 }
 
 // Unit returns what the limit of a bucket counts. It reports false if no policy has the limit.
@@ -72,7 +72,10 @@ func (s *Set) Factors(key string) *ratelimit.Factors {
 
 // LimitKey returns the key of a rule's bucket. start selects the sum of a budget.
 func LimitKey(rule *ratelimit.Rule, session string, start int64) crdt.LimitKey {
-	k := crdt.LimitKey{Scope: scopeOf(rule), Name: rule.Name, Unit: unitOf(rule), Start: start}
+	k := crdt.LimitKey{Scope: scopeOf(rule), Name: rule.Key, Start: start}
+	if rule.Budget != nil {
+		k.Unit = rule.Budget.UnitAt(start * 1000)
+	}
 	if k.Scope == crdt.ScopeSession {
 		k.Session = session
 	}
@@ -94,10 +97,10 @@ func scopeOf(rule *ratelimit.Rule) crdt.Scope {
 	return crdt.ScopeAgent
 }
 
-// unitOf is the unit of a rule's windows in keys, 0 if it has none.
-func unitOf(rule *ratelimit.Rule) byte {
+// hasBucket reports whether a key has the kind of the rule's buckets. A key of an earlier form of the limit may not.
+func hasBucket(rule *ratelimit.Rule, k *crdt.LimitKey) bool {
 	if rule.Budget == nil {
-		return 0
+		return k.Unit == 0
 	}
-	return rule.Budget.Unit()
+	return rule.Budget.Has(k.Unit, k.Start*1000)
 }

@@ -2,7 +2,9 @@ package policy
 
 import (
 	"encoding/json"
+	"fmt"
 
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -14,17 +16,54 @@ type Stored struct {
 	Strict *ratelimit.Policy `json:"strict,omitempty"`
 	// Full is the policy if older versions read its Fallback.
 	Full *ratelimit.Policy `json:"full,omitempty"`
+	// Latest is the policy if older versions read its Simplified form. Continued has what its edited limits keep, by their names.
+	Latest    *ratelimit.Policy              `json:"latest,omitempty"`
+	Continued map[string]ratelimit.Continued `json:"continued,omitempty"`
 }
 
 // Store returns the value for a policy.
 func Store(p ratelimit.Policy) Stored {
+	old, differs, exact := p.Simplified()
+	if !differs {
+		return storeSimple(p)
+	}
+	s := refusing(&p)
+	if exact || !p.Strict() {
+		s = storeSimple(old)
+	}
+	s.Latest, s.Continued = &p, make(map[string]ratelimit.Continued)
+	eachContinued(&p, func(name string, c *ratelimit.Continued) {
+		if *c != (ratelimit.Continued{}) {
+			s.Continued[name] = *c
+		}
+	})
+	return s
+}
+
+func eachContinued(p *ratelimit.Policy, fn func(name string, c *ratelimit.Continued)) {
+	fn(ratelimit.CapacityName, &p.Continued)
+	for i := range p.Limits {
+		if l := &p.Limits[i]; l.Name != ratelimit.CapacityName {
+			fn(l.Name, &l.Continued)
+		}
+	}
+}
+
+func storeSimple(p ratelimit.Policy) Stored {
 	if !p.Strict() {
 		if old, differs := p.Fallback(); differs {
 			return Stored{Policy: old, Full: &p}
 		}
 		return Stored{Policy: p}
 	}
-	s := Stored{Strict: &p, Policy: ratelimit.Policy{Name: p.Name, Match: p.Match}}
+	s := refusing(&p)
+	s.Strict = &p
+	return s
+}
+
+// refusing returns the value for nodes that would exceed a strict policy.
+func refusing(p *ratelimit.Policy) Stored {
+	s := Stored{Policy: ratelimit.Policy{Name: p.Name, Match: p.Match}}
 	for _, unit := range []ratelimit.Unit{ratelimit.Tokens, ratelimit.Requests, ratelimit.Money} {
 		least := ratelimit.WholeQuantity(1)
 		if unit == ratelimit.Money {
@@ -40,6 +79,14 @@ func Store(p ratelimit.Policy) Stored {
 
 // Validate checks the policy that this version applies.
 func (s Stored) Validate() error {
+	for name, c := range s.Continued {
+		if c.Key != "" && crdt.ValidLimitName(c.Key) != nil || c.End != 0 && (ratelimit.Window{Unit: c.Unit}).Validate() != nil {
+			return fmt.Errorf("%w: limit %q continues an invalid sum", ratelimit.ErrInvalidPolicy, name)
+		}
+	}
+	if s.Latest != nil {
+		return s.Latest.Validate()
+	}
 	if s.Strict != nil {
 		return s.Strict.Validate()
 	}
@@ -54,6 +101,10 @@ func load(value []byte) (p ratelimit.Policy, readable bool) {
 	var s Stored
 	if json.Unmarshal(value, &s) != nil || s.Validate() != nil {
 		return p, false
+	}
+	if s.Latest != nil {
+		eachContinued(s.Latest, func(name string, c *ratelimit.Continued) { *c = s.Continued[name] })
+		return *s.Latest, true
 	}
 	if s.Full != nil {
 		return *s.Full, true

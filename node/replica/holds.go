@@ -187,6 +187,10 @@ func (b *Holds) Settle(now crdt.Instant, s *hold.Settlement) (out SettleOutcome,
 			}
 			return out, commit.Wait{}, err
 		}
+		if err := b.chargeModel(tx, s, h, &out.Usage); err != nil {
+			b.node.Store.Fail(err) // the usage is billed and does not count in its limits
+			return out, commit.Wait{}, err
+		}
 		if err := b.ledger.KeepCharge(tx, s, h, event.EventID, &out.Usage); err != nil {
 			b.node.Store.Fail(err) // a correction would not find the budgets
 			return out, commit.Wait{}, err
@@ -197,6 +201,31 @@ func (b *Holds) Settle(now crdt.Instant, s *hold.Settlement) (out SettleOutcome,
 		wait = b.node.WaitForNext()
 	}
 	return out, wait, nil
+}
+
+// chargeModel counts the usage of a settlement in the limits for its model that the hold has not met, because it named no model or an
+// alias.
+func (b *Holds) chargeModel(tx commit.Tx, s *hold.Settlement, h *hold.Hold, billed *billing.Outcome) error {
+	e := s.Usage
+	if e == nil || billed.Duplicate {
+		return nil
+	}
+	if c, _ := b.buckets.Policies().Table(s.Tenant).Lookup(h.Agent); !c.Plan.Models {
+		return nil
+	}
+	q := ratelimit.Request{
+		Tenant: s.Tenant, Agent: h.Agent, Session: e.Session, ModelName: e.Model, PricedAs: s.Names.Answered,
+		Money: min(int64(billed.Charge.Total), hold.MaxAmount), Classes: hold.ClassesOf(&e.Usage),
+	}
+	if q.Tokens = q.Classes.Input + q.Classes.Output; s.MoneyGiven && s.Final {
+		q.Money = s.Money
+	}
+	held := slices.Concat(h.Buckets, h.MoneyBuckets)
+	for i := range h.Weighted {
+		held = append(held, h.Weighted[i].Bucket)
+	}
+	_, err := b.buckets.ChargeModel(tx, &q, held)
+	return err
 }
 
 // usageOfHold returns the usage event of a settlement, and what must be read for it before the state lock is taken.

@@ -24,7 +24,11 @@ func (cfg *Config) PutPolicy(
 	if !p.Several() {
 		return cfg.putNamed(now, policy.Key(tenant, p.Name), p, cond)
 	}
+	if err := p.Validate(); err != nil {
+		return 0, false, wait, err
+	}
 	have, _, _ := cfg.Policy(tenant, p.Name)
+	p.Continue(&have, time.UnixMilli(now.Wall))
 	p.SetSince(&have, time.UnixMilli(now.Wall))
 	return cfg.putNamed(now, policy.Key(tenant, p.Name), policy.Store(p), func(have crdt.HLC, found bool) error {
 		if cond != nil {

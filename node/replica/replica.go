@@ -59,6 +59,7 @@ func assemble(o *Options, now crdt.Instant) *Replica {
 	r.Buckets = bucket.New(r.Node, r.Registers, bucket.Options{
 		Default: o.Default, Refill: o.Refill, Idle: o.Idle, ResidentCells: o.ResidentCells, WaitingCells: o.WaitingCells,
 		Shards: o.Shards, Seed: o.Seed, Quotas: quotas, Holds: openHolds{&r.Holds.table},
+		Currency: func(tenant string) string { return r.Billing.Currency(tenant) },
 	}, now)
 	r.Peers = replication.New(r.Node, r.Registers, r.Buckets, replication.Options{
 		Cluster: o.Cluster, Name: o.Name, Idle: o.Idle, MessageLife: o.MessageLife, ForgetAfter: o.ForgetAfter,

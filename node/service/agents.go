@@ -29,11 +29,11 @@ func (s *Service) Explain(_ context.Context, q *ratelimit.Request) (wire.Agent, 
 	if err != nil {
 		return wire.Agent{}, apiError(err)
 	}
-	s.warn(q, &v.Decision)
+	s.warn(q, &v.Decision, false)
 	a := agentOf(&v)
 	addLimits(&a, &v)
-	for i := range a.Limits {
-		a.Limits[i].ExhaustedAt = s.exhaustedAt(q, &v.Decision.Limits[i])
+	if a.Team, err = s.teamBudgets(q.Tenant, q.Agent); err != nil {
+		return wire.Agent{}, err
 	}
 	a.Refill = s.RefillOf(q.Tenant, q.Agent, a.Refill)
 	if asked {
@@ -81,7 +81,10 @@ func addLimits(a *wire.Agent, v *bucket.AgentView) {
 	}
 	level, size := v.Standing()
 	a.Level, a.Limit, a.ResetMS = wholeDown(level), size/ratelimit.Token, millisUp(v.Decision.Reset)
-	a.Chain, a.Limits = v.Plan.Chain, api.LimitStates(v.Decision.Limits)
+	a.Chain, a.LevelUnit = v.Plan.Chain, levelUnit(v.Level())
+	for i := range v.Decision.Limits {
+		a.Limits = append(a.Limits, limitState(&v.Decision.Limits[i]))
+	}
 	if v.Decision.Binding != nil {
 		a.Binding = v.Decision.Binding.Label
 	}
@@ -91,6 +94,14 @@ func addLimits(a *wire.Agent, v *bucket.AgentView) {
 	case v.Plan.Cut:
 		a.Broken = fmt.Sprintf("the parents are a circle, or more than %d", ratelimit.MaxChain)
 	}
+}
+
+// levelUnit says what a level counts.
+func levelUnit(l bucket.Level) wire.LevelUnit {
+	if l.Unit != ratelimit.Money {
+		return wire.LevelUnit{Unit: l.Unit}
+	}
+	return wire.LevelUnit{Unit: l.Unit, Currency: l.Currency, ExactLevel: l.Unit.Decimal(l.Left), ExactLimit: l.Unit.Decimal(l.Size)}
 }
 
 // addOrigins sums the rows of several buckets by run.
@@ -137,7 +148,7 @@ func (s *Service) ListAgents(_ context.Context, page api.Page) ([]wire.AgentSumm
 func summaryOf(tenant string, a *bucket.Summary) wire.AgentSummary {
 	return wire.AgentSummary{
 		Agent: a.Agent, Tenant: tenant, Policy: a.Policy,
-		Level: wholeDown(a.Level), Limit: a.Limit / ratelimit.Token,
+		Level: wholeDown(a.Level), Limit: a.Limit / ratelimit.Token, LevelUnit: levelUnit(a.Exact),
 		Consumed: wholeTokens(a.Total.Consumed), Refunded: wholeTokens(a.Total.Refunded),
 	}
 }
@@ -182,7 +193,7 @@ func (s *Service) ranked(r telemetry.RankedAgent) (wire.AgentSummary, error) {
 	d, _ := s.Telemetry.Denials.Last(r.Agent)
 	return wire.AgentSummary{
 		Agent: r.Name, Tenant: r.Tenant, Policy: v.Buckets[0].Policy.Name,
-		Level: wholeDown(level), Limit: size / ratelimit.Token,
+		Level: wholeDown(level), Limit: size / ratelimit.Token, LevelUnit: levelUnit(v.Level()),
 		Consumed: wholeTokens(v.Total.Consumed), Refunded: wholeTokens(v.Total.Refunded),
 		Admitted: r.Used / ratelimit.Token, Denied: d.Count,
 	}, nil
@@ -198,6 +209,7 @@ func (s *Service) Refund(ctx context.Context, q *ratelimit.Request, once *api.On
 		return wire.RefundResponse{
 			Agent: q.Agent, Tokens: q.Tokens / ratelimit.Token, Refunded: given / ratelimit.Token,
 			Limit: d.Capacity / d.Unit.Scale(), Remaining: d.Remaining / d.Unit.Scale(),
+			LevelUnit: levelUnit(bucket.Level{Unit: d.Unit, Currency: d.Currency, Left: d.Remaining, Size: d.Capacity}),
 		}
 	}
 	var given int64

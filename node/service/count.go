@@ -1,6 +1,8 @@
 package service
 
 import (
+	"strings"
+
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/telemetry"
 	"github.com/openclaw/clawd/ratelimit"
@@ -26,8 +28,8 @@ func (s *Service) count(q *ratelimit.Request, d *ratelimit.Decision) {
 func (s *Service) remember(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision) {
 	s.Telemetry.Denials.Add(telemetry.Denial{
 		Agent: telemetry.Agent{Tenant: q.Tenant, Name: q.Agent}, Wall: now.Wall, Mono: now.Mono,
-		Tokens: q.Tokens, Calls: q.Calls, Money: q.Money, Unit: d.Unit, Remaining: d.Remaining / d.Unit.Scale() * ratelimit.Token,
-		RetryAfter: d.RetryAfter, Policy: d.Policy, Inline: inlineApplied(q, d),
+		Tokens: q.Tokens, Calls: q.Calls, Money: q.Money, Unit: d.Unit, Remaining: d.Remaining,
+		RetryAfter: d.RetryAfter, Policy: d.Policy, Model: strings.Clone(q.ModelName), Inline: inlineApplied(q, d),
 	})
 }
 
@@ -90,5 +92,5 @@ func (s *Service) countLimits(q *ratelimit.Request, d *ratelimit.Decision) {
 			}
 		}
 	}
-	s.warn(q, d)
+	s.warn(q, d, !d.Allowed)
 }

@@ -43,7 +43,7 @@ func (s *Service) warnAfter(settlement *hold.Settlement, agent string) {
 		q.Session = settlement.Usage.Session
 	}
 	if d, err := s.replica.Buckets.Standing(s.Now(), &q); err == nil { // after an error, the next call warns
-		s.warn(&q, &d)
+		s.warn(&q, &d, false)
 	}
 }
 

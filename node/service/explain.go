@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,7 +32,7 @@ func (s *Service) ExplainAgent(ctx context.Context, q *ratelimit.Request) (wire.
 	if x.LastDenial, err = s.lastDenial(q.Tenant, q.Agent, &seen); err != nil {
 		return wire.Explanation{}, err
 	}
-	x.Why = s.why(&x, q.Tokens/ratelimit.Token)
+	x.Why = append(teamText(&state), s.why(&x, q, &seen)...)
 	if seen.IgnoredLimits > 0 {
 		x.Why = append(x.Why, ignoredText(&seen, &state))
 	}
@@ -54,18 +55,18 @@ func (s *Service) matches(tenant, agent string, state *wire.Agent) []wire.Policy
 	for i := range list {
 		m := wire.PolicyMatch{
 			Name: list[i].Name, Match: list[i].Match, InForce: i == 0 && !inline,
-			Reason: "an earlier one of this list wins: a longer literal prefix, then fewer wildcards, then the smaller name",
+			Reason: "a policy earlier in this list is more specific",
 		}
 		switch {
 		case i == 0 && inline:
 			m.Reason = "it has allow_inline, so the limit that callers send replaces it"
 		case i == 0 && exact[0]:
-			m.Reason = "it is for just this name"
+			m.Reason = "it has the name of the agent"
 		case i == 0:
-			m.Reason = "of the patterns that match, its literal prefix is the longest, then its wildcards are the fewest, " +
-				"then its name is the smallest"
+			m.Reason = "its pattern is the most specific one: the longest literal prefix wins, then the fewest wildcards, " +
+				"then the smallest name"
 		case exact[0]:
-			m.Reason = "the policy for just this name wins over patterns"
+			m.Reason = "the policy with the name of the agent wins over patterns"
 		}
 		out = append(out, m)
 	}
@@ -86,10 +87,10 @@ func (s *Service) lastDenial(tenant, agent string, d *telemetry.Denial) (*wire.L
 	now := s.Now()
 	out := &wire.LastDenial{
 		At: instantText(d.Wall), AgeMS: max(0, now.Mono-d.Mono) / int64(time.Millisecond),
-		Tokens: d.Tokens / ratelimit.Token, Remaining: d.Remaining / ratelimit.Token,
+		Tokens: d.Tokens / ratelimit.Token, Remaining: d.Remaining / d.Unit.Scale(),
 		Policy: d.Policy, RetryAfterMS: millisUp(d.RetryAfter), Count: d.Count,
 	}
-	again := ratelimit.Request{Tenant: tenant, Agent: agent, Tokens: d.Tokens, Calls: d.Calls, Money: d.Money}
+	again := ratelimit.Request{Tenant: tenant, Agent: agent, Tokens: d.Tokens, Calls: d.Calls, Money: d.Money, ModelName: d.Model}
 	if d.Unit == ratelimit.Concurrency {
 		again.Holds = ratelimit.Token
 	}
@@ -106,167 +107,186 @@ func (s *Service) lastDenial(tenant, agent string, d *telemetry.Denial) (*wire.L
 }
 
 // why puts an explanation into words, most important first.
-func (s *Service) why(x *wire.Explanation, asked int64) []string {
-	a := &x.State
-	var out []string
-	say := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
-	binds := bindingLimit(a)
+func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, denial *telemetry.Denial) (out []string) {
+	a, currency := &x.State, s.replica.Billing.Currency(q.Tenant)
 	if a.Stopped != nil {
-		say("%s", stopText(a.Stopped))
+		out = append(out, stopText(a.Stopped))
 	}
-	switch {
-	case a.Broken != "":
-		say("The chain of policies is broken: %s.", a.Broken)
-	case binds != nil && binds.Limit == 0:
-		say("Limit %s is 0: it denies every call until it is raised.", a.Binding)
-	case binds != nil:
-		say("Limit %s denies %s now: %s of %s%s left; it would pass %s.", a.Binding, askedText(asked), binds.Remaining, binds.Limit,
-			unitText(binds.Unit), inText(binds.RetryAfterMS))
-	case len(a.Limits) > 0 && asked > 0 && a.WouldAllow != nil && *a.WouldAllow:
-		say("%s would pass now: none of %d limits denies them.", tokensText(asked), len(a.Limits))
-	case len(a.Limits) > 0:
-		say("None of %d limits denies a call now; the nearest that counts tokens has %d of %d left.", len(a.Limits), a.Level, a.Limit)
-	case a.WouldAllow != nil && *a.WouldAllow:
-		say("%s would pass now: %d of %d are in the bucket.", tokensText(asked), a.Level, a.Limit)
-	case a.WouldAllow != nil && asked > a.Limit:
-		say("%s never pass: the bucket holds %d at most.", tokensText(asked), a.Limit)
-	case a.WouldAllow != nil:
-		say("%s would be denied now: %d of %d are in the bucket; they can be had %s.", tokensText(asked), a.Level, a.Limit,
-			inText(a.RetryAfterMS))
-	case a.Level >= 1:
-		say("The bucket holds %d of %d tokens: up to so many pass now.", a.Level, a.Limit)
-	default:
-		say("The bucket holds %d of %d tokens: everything is denied; the next token can be had %s.", a.Level, a.Limit, inText(a.RetryAfterMS))
+	if a.Broken != "" {
+		out = append(out, fmt.Sprintf("The chain of policies is broken: %s.", a.Broken))
+	}
+	if len(a.Limits) > 0 {
+		out = append(out, limitsVerdict(a, callText(q.Tokens, q.Money, currency)))
+	} else {
+		out = append(out, bucketVerdict(a, q.Tokens/ratelimit.Token))
 	}
 	if a.Level < 0 {
-		say("It is in debt: tokens were taken at other nodes before this one heard of them, and the refill pays them back first.")
+		out = append(out, debtText(a))
 	}
-	if d := x.LastDenial; d != nil {
-		out = append(out, denialText(d))
+	if x.LastDenial != nil {
+		out = append(out, denialText(x.LastDenial, denial, currency))
 	}
 	out = append(out, policyText(x))
-	say("%s", refillText(&a.Refill))
-	if name := a.Policy.Pool; name != "" && a.Refill.Pool == "" && x.State.PolicySource != ratelimit.SourceInline {
-		say("The policy draws on pool %q, which does not exist: until it does, nothing is shared or lent.", name)
+	if a.Refill.TokensPerSecond > 0 || a.Refill.Pool != "" {
+		out = append(out, refillText(&a.Refill))
 	}
-	if text := viewText(a); text != "" {
-		out = append(out, text)
+	if name := a.Policy.Pool; name != "" && a.Refill.Pool == "" && a.PolicySource != ratelimit.SourceInline {
+		out = append(out, fmt.Sprintf("The policy names the pool %q, which does not exist. Until it does, the agent only has its own rate.",
+			name))
 	}
+	out = append(out, viewText(a))
 	if len(x.Degraded) > 0 {
-		say("This node is degraded: %s.", strings.Join(x.Degraded, "; "))
+		out = append(out, fmt.Sprintf("This node is degraded: %s.", strings.Join(x.Degraded, "; ")))
 	}
 	return out
 }
 
-func denialText(d *wire.LastDenial) string {
-	text := fmt.Sprintf("This node denied it last %s ago: %s asked, %d left.", spanText(d.AgeMS), tokensText(d.Tokens), d.Remaining)
-	switch {
-	case d.Passes == nil:
-		return text + fmt.Sprintf(" Limit %q decided, which the last call did not use.", d.Policy)
-	case *d.Passes:
-		return text + " The same would pass now."
+// limitsVerdict says what several limits decide about a call.
+func limitsVerdict(a *wire.Agent, call string) string {
+	at := slices.IndexFunc(a.Limits, func(l wire.LimitState) bool { return labelOf(&l) == a.Binding })
+	if at < 0 {
+		level, limit := a.Texts(a.Level, a.Limit)
+		if a.Unit == ratelimit.Tokens {
+			limit = tokensText(a.Limit)
+		}
+		if a.Limit == ratelimit.MaxTokens {
+			return fmt.Sprintf("No limit applies to %s.", call)
+		}
+		return fmt.Sprintf("The limits allow %s now. The one that is nearest to its end has %s of %s left.", call, level, limit)
 	}
-	return text + fmt.Sprintf(" The same passes %s if nobody takes tokens meanwhile.", inText(*d.PassesInMS))
+	l := &a.Limits[at]
+	denies := fmt.Sprintf("Limit %q denies %s now: it has %s left.", a.Binding, call, l.LeftText())
+	switch {
+	case l.Period == wire.PeriodNone && l.Reason == "":
+		return denies + " The call can pass after a top-up."
+	case l.Limit == 0:
+		return fmt.Sprintf("Limit %q is 0, so it denies every call until it is raised.", a.Binding)
+	case l.RetryAfterMS >= millisUp(ratelimit.Never):
+		return fmt.Sprintf("The call exceeds the capacity of limit %q (%s), so it can never be allowed.", a.Binding,
+			l.Unit.Text(l.Unit.Amount(l.Limit), l.Currency))
+	}
+	return fmt.Sprintf("%s The call can pass %s.", denies, inText(l.RetryAfterMS))
 }
 
-func policyText(x *wire.Explanation) string {
-	p := &x.State.Policy
-	limit := limitText(x)
-	switch x.State.PolicySource {
-	case ratelimit.SourceInline:
-		return fmt.Sprintf("Callers send the limit with their requests, and no stored policy replaces it: %s.", limit)
-	case ratelimit.SourceExact:
-		return fmt.Sprintf("Policy %q is in force, since it is for just this name: %s.", p.Name, limit)
-	case ratelimit.SourceMatch:
-		also := ""
-		if more := len(x.Policies) - 1; more > 0 {
-			also = fmt.Sprintf("; it goes before %d more that match", more)
-		}
-		return fmt.Sprintf("Policy %q is in force, since its pattern %q matches%s: %s.", p.Name, p.Match, also, limit)
+// bucketVerdict says what the only bucket of an agent decides about the tokens that were asked for, or about any if that is 0.
+func bucketVerdict(a *wire.Agent, asked int64) string {
+	has := fmt.Sprintf("%d of %s", a.Level, tokensText(a.Limit))
+	switch {
+	case asked > 0 && a.WouldAllow != nil && *a.WouldAllow:
+		return fmt.Sprintf("A call for %s would pass now: the bucket has %s.", tokensText(asked), has)
+	case asked > a.Limit:
+		return fmt.Sprintf("A call for %s exceeds the capacity of the bucket (%s), so it can never be allowed.", tokensText(asked),
+			tokensText(a.Limit))
+	case asked > 0:
+		return fmt.Sprintf("A call for %s would be denied now: the bucket has %s. The call can pass %s.", tokensText(asked), has,
+			inText(a.RetryAfterMS))
+	case a.Level >= 1:
+		return fmt.Sprintf("The bucket has %s, so a call for up to %s passes now.", has, tokensText(a.Level))
 	}
-	return fmt.Sprintf("No policy matches the name, so the node's default is in force: %s.", limit)
+	return fmt.Sprintf("The bucket has %s, so every call is denied. The next token arrives %s.", has, inText(a.RetryAfterMS))
+}
+
+// debtText lists the causes of debt. Other nodes are one only if they have counted something.
+func debtText(a *wire.Agent) string {
+	text := "The agent is in debt: a settlement or a usage event reported more than was left"
+	if nodesOf(a) > 1 {
+		text += ", or several nodes allowed calls at the same time"
+	}
+	return text + "."
+}
+
+// callText names a call by its amounts.
+func callText(tokens, money int64, currency string) string {
+	var amounts []string
+	if tokens > 0 {
+		amounts = append(amounts, ratelimit.Tokens.Text(tokens, ""))
+	}
+	if money > 0 {
+		amounts = append(amounts, ratelimit.Money.Text(money, currency))
+	}
+	if len(amounts) == 0 {
+		return "a call"
+	}
+	return "a call for " + strings.Join(amounts, " and ")
+}
+
+func denialText(d *wire.LastDenial, seen *telemetry.Denial, currency string) string {
+	text := fmt.Sprintf("This node last denied %s %s ago, with %s left.", callText(seen.Tokens, seen.Money, currency), spanText(d.AgeMS),
+		seen.Unit.Text(seen.Remaining, currency))
+	switch {
+	case d.Passes == nil:
+		return text + fmt.Sprintf(" The limit %q denied it, and the latest call had another limit.", d.Policy)
+	case *d.Passes:
+		return text + " The same call would pass now."
+	case *d.PassesInMS >= millisUp(ratelimit.Never):
+		return text + " The same call can never pass."
+	}
+	return text + fmt.Sprintf(" The earliest time for the same call is %s.", inText(*d.PassesInMS))
+}
+
+// policyText says which policy applies, why, and what it limits.
+func policyText(x *wire.Explanation) string {
+	p, a := &x.State.Policy, &x.State
+	var text string
+	switch a.PolicySource {
+	case ratelimit.SourceInline:
+		text = "The limit that callers send with their requests applies, because no stored policy replaces it."
+	case ratelimit.SourceExact:
+		text = fmt.Sprintf("The policy %q applies, because it has the agent's name.", p.Name)
+	case ratelimit.SourceMatch:
+		text = fmt.Sprintf("The policy %q applies, because its pattern %q matches.", p.Name, p.Match)
+		if len(x.Policies) > 1 {
+			text += fmt.Sprintf(" It is the most specific of %d matching policies.", len(x.Policies))
+		}
+	default:
+		text = "The default policy of the node applies, because no other policy matches the name."
+	}
+	switch {
+	case p.Capacity > 0 && p.Window != nil:
+		text += fmt.Sprintf(" It allows %s per %s.", tokensText(p.Capacity), p.Window.Unit)
+	case p.Capacity > 0:
+		text += fmt.Sprintf(" Its bucket holds %s.", capacityText(p))
+	}
+	if parents := a.Chain[min(len(a.Chain), 1):]; len(parents) > 0 {
+		text += fmt.Sprintf(` The limits of its parent%s "%s" also apply.`, plural(len(parents)), strings.Join(parents, `" and "`))
+	}
+	return text
 }
 
 // ignoredText says that callers sent a limit that did not count.
 func ignoredText(d *telemetry.Denial, a *wire.Agent) string {
 	p := ratelimit.CompileInline(d.IgnoredLimit).Policy
-	text := fmt.Sprintf("%d call%s sent a limit of %s, which this node ignored: a stored policy wins.", d.IgnoredLimits,
+	text := fmt.Sprintf("%d call%s sent a limit of %s. This node ignored it, because a stored policy wins.", d.IgnoredLimits,
 		plural(int(min(d.IgnoredLimits, 2))), capacityText(&p))
 	if a.PolicySource == ratelimit.SourceInline {
-		return text + " None is stored now."
+		return text + " No policy is stored now."
 	}
 	return text + " Set allow_inline in the policy to let callers replace it."
 }
 
 // capacityText says what a bucket holds and how it refills.
 func capacityText(p *ratelimit.Policy) string {
+	interval := spanText(int64(p.IntervalSeconds.Float() * 1000))
 	if p.FixedWindow() && p.RefillRate == ratelimit.Whole(p.Capacity) {
-		return fmt.Sprintf("%d tokens in each fixed window of %s", p.Capacity, spanText(int64(p.IntervalSeconds.Float()*1000)))
+		return fmt.Sprintf("%s in each fixed window of %s", tokensText(p.Capacity), interval)
 	}
-	return fmt.Sprintf("%d tokens, refilled at %s in %s", p.Capacity, p.RefillRate, spanText(int64(p.IntervalSeconds.Float()*1000)))
-}
-
-// bindingLimit is the limit to wait for, nil when none of several denies.
-func bindingLimit(a *wire.Agent) *wire.LimitState {
-	for i := range a.Limits {
-		l := &a.Limits[i]
-		if a.Binding == l.Policy+"/"+l.Name || a.Binding == l.Policy && l.Name == "capacity" {
-			return l
-		}
-	}
-	return nil
-}
-
-func askedText(asked int64) string {
-	if asked == 0 {
-		return "a call"
-	}
-	return tokensText(asked)
-}
-
-func unitText(u ratelimit.Unit) string {
-	switch u {
-	case ratelimit.Money:
-		return ""
-	case ratelimit.Concurrency:
-		return " holds"
-	}
-	return " " + u.String()
-}
-
-// limitText says what the policy in force limits.
-func limitText(x *wire.Explanation) string {
-	p, a := &x.State.Policy, &x.State
-	var parts []string
-	switch {
-	case p.Capacity > 0 && p.Window != nil:
-		parts = append(parts, fmt.Sprintf("%d tokens in each %s", p.Capacity, p.Window.Unit))
-	case p.Capacity > 0:
-		parts = append(parts, capacityText(p))
-	}
-	if n := len(p.Limits); n > 0 {
-		parts = append(parts, fmt.Sprintf("%d limit%s more", n, plural(n)))
-	}
-	if len(a.Chain) > 1 {
-		parts = append(parts, "those of "+strings.Join(a.Chain[1:], " and ")+" above it")
-	}
-	return strings.Join(parts, "; ")
+	return fmt.Sprintf("%s, with a refill of %s every %s", tokensText(p.Capacity), p.RefillRate, interval)
 }
 
 func refillText(r *wire.Refill) string {
-	rate := "Tokens come back at " + rateText(r.TokensPerSecond)
+	rate := "Tokens refill at " + rateText(r.TokensPerSecond)
 	if r.Pool != "" {
-		rate += fmt.Sprintf(" out of pool %q", r.Pool)
+		rate += fmt.Sprintf(" from the pool %q", r.Pool)
 	}
 	switch r.Source {
 	case "plan":
-		return rate + ", as this node's forecast of the demand has it."
+		return rate + ". This node has planned that rate from its forecast of the demand."
 	case "owner":
-		return rate + ", as the node that plans for this agent has decided."
+		return rate + ". Another node has planned that rate for this agent."
 	case "fallback":
-		return rate + ": the forecast is not trusted at present, so the static rate is used."
+		return rate + ". That is the static rate, because the forecast is not reliable at present."
 	}
-	return rate + ", as the policy says."
+	return rate + "."
 }
 
 // rateText is a rate in the unit in which it is not a fraction.
@@ -282,19 +302,25 @@ func rateText(perSecond float64) string {
 
 // viewText describes the data on which the answer is based.
 func viewText(a *wire.Agent) string {
-	if len(a.Origins) == 0 {
-		return "No consumption is on record."
+	nodes := nodesOf(a)
+	if nodes == 0 {
+		return "No node has reported tokens of this agent recently."
 	}
+	text := fmt.Sprintf("These numbers include the consumption on %d node%s.", nodes, plural(nodes))
+	if a.OvershootBound > 0 {
+		text += fmt.Sprintf(" The last report of another node is %s old, so the other nodes may have allowed up to %s more.",
+			spanText(a.StalenessMS), tokensText(a.OvershootBound))
+	}
+	return text
+}
+
+// nodesOf is the number of nodes that have counted tokens of an agent.
+func nodesOf(a *wire.Agent) int {
 	nodes := map[string]bool{}
 	for _, o := range a.Origins {
 		nodes[o.Node] = true
 	}
-	text := fmt.Sprintf("Consumption of %d node%s is counted", len(nodes), plural(len(nodes)))
-	if a.OvershootBound > 0 {
-		return text + fmt.Sprintf("; the view of the others is %s old, and up to %s may have been admitted there unseen.",
-			spanText(a.StalenessMS), tokensText(a.OvershootBound))
-	}
-	return text + "; nothing may have been admitted elsewhere unseen."
+	return len(nodes)
 }
 
 func tokensText(n int64) string { return fmt.Sprintf("%d token%s", n, plural(int(min(n, 2)))) }

@@ -10,45 +10,85 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// leftText describes the remainder of one limit, its scope, and its decision.
+// leftText describes one limit in sentences: its remainder, whom it counts, and its decision.
 func leftText(s *wire.LimitState) string {
-	whose := "of this agent"
+	whose := "this agent"
 	switch s.Scope {
 	case ratelimit.ScopeGroup:
-		whose = fmt.Sprintf("of all agents under %q together", s.Policy)
+		whose = fmt.Sprintf("the team %q", s.Policy)
 	case ratelimit.ScopeSession:
-		whose = "of the session"
+		whose = "the session"
 	}
-	text := fmt.Sprintf("Limit %q, %s %s: %s of %s left", s.Policy+"/"+s.Name, s.Unit, whose, s.Remaining, s.Limit)
-	if s.ResetMS > 0 && s.Unit != ratelimit.Concurrency {
-		text += ", all of it again " + inText(s.ResetMS)
-	}
+	text := fmt.Sprintf("Limit %q has %s left for %s.", labelOf(s), s.LeftText(), whose) + modelsText(s.Models) + renewalText(s)
 	switch {
 	case s.Shadow && !s.WouldAllow:
-		text += "; a shadow: it would deny, and does not"
+		text += " It would deny the call, but it is a shadow limit."
 	case s.Shadow:
-		text += "; a shadow: it never denies"
+		text += " It is a shadow limit, and never denies."
 	case s.WouldAllow:
-	case s.Limit == 0:
-		text += "; it denies until it is raised"
-	case s.RetryAfterMS >= millisUp(ratelimit.Never):
-		text += "; it never lets so much pass"
+	case s.Limit == 0 && s.Period != wire.PeriodNone:
+		text += " It denies every call until it is raised."
 	default:
-		text += "; it denies, and passes " + inText(s.RetryAfterMS)
+		text += " It denies the call."
 	}
 	if s.Warned > 0 {
-		text += fmt.Sprintf("; the warning at %.4g %% of it is reached", 100*s.Warned.Float())
+		text += fmt.Sprintf(" The warning at %s has been reached.", percentText(s.Warned))
 	}
-	return text + forecastText(s) + "."
+	return text + forecastText(s.ExhaustedAt)
+}
+
+// labelOf is the name of a limit, as in Binding.
+func labelOf(l *wire.LimitState) string {
+	if l.Name == ratelimit.CapacityName {
+		return l.Policy
+	}
+	return l.Policy + "/" + l.Name
+}
+
+func modelsText(models []string) string {
+	if len(models) == 0 {
+		return ""
+	}
+	return " It counts only calls of " + strings.Join(models, ", ") + "."
+}
+
+// renewalText is the sentence about how a limit gets full again, with a space before it; "" if there is nothing to say.
+func renewalText(l *wire.LimitState) string {
+	switch {
+	case l.Period == wire.PeriodNone:
+		return " It is prepaid, so only a top-up adds to it."
+	case l.ResetMS == 0 || l.Unit == ratelimit.Concurrency:
+		return ""
+	case l.Period != "":
+		return fmt.Sprintf(" The next %s begins %s.", l.Period, inText(l.ResetMS))
+	}
+	return fmt.Sprintf(" It is full again %s.", inText(l.ResetMS))
+}
+
+func percentText(fraction ratelimit.Decimal) string {
+	return fmt.Sprintf("%.4g %%", 100*fraction.Float())
+}
+
+// teamText describes the budgets of a team that has the name of an agent. It has as many sentences as api.TeamSentences says.
+func teamText(a *wire.Agent) (out []string) {
+	for i := range a.Team {
+		b := &a.Team[i]
+		out = append(out, fmt.Sprintf("The team %q has used %s of its budget %q of %s, and has %s left.%s%s", b.Owner, b.Text(b.Used), b.Name,
+			b.Text(b.Limit), b.Text(b.Left), modelsText(b.Models), forecastText(b.ExhaustedAt)))
+	}
+	if len(out) > 0 {
+		out = append(out, fmt.Sprintf("The rest describes a single agent with the name %q, not the team.", a.Agent))
+	}
+	return out
 }
 
 // rightsText says which nodes have the rights to a strict limit; "" if that is not known.
 func rightsText(l *wire.LimitState) (text string) {
 	switch {
 	case len(l.Rights) > 0:
-		text = " It is strict, and these nodes have the rights: " + holdersText(l.Rights) + "."
+		text = " It is strict, and these nodes have the rights: " + holdersText(l, l.Rights) + "."
 	case len(l.Elsewhere) > 0:
-		text = " It is strict, and these nodes may have the rest: " + holdersText(l.Elsewhere) + "."
+		text = " It is strict, and these nodes may have the rest: " + holdersText(l, l.Elsewhere) + "."
 	}
 	if l.Reason == wire.ReasonNoRights {
 		text += " This node may not use it: its data directory was copied or restored, or the members are changing."
@@ -56,36 +96,25 @@ func rightsText(l *wire.LimitState) (text string) {
 	return text
 }
 
-func holdersText(list []wire.RightsHolder) string {
+func holdersText(l *wire.LimitState, list []wire.RightsHolder) string {
 	texts := make([]string, len(list))
 	for i, h := range list {
 		left := "no answer"
 		if h.Remaining != nil {
-			left = h.Remaining.String() + " left"
+			if left = h.Remaining.String(); l.Unit == ratelimit.Money {
+				left = l.Unit.Text(l.Unit.Amount(*h.Remaining), l.Currency)
+			}
+			left += " left"
 		}
 		texts[i] = fmt.Sprintf("%s (%s)", cmp.Or(h.Name, h.Node), left)
 	}
 	return strings.Join(texts, ", ")
 }
 
-// exhaustedAt forecasts when a budget is exhausted. It is 0 for other limits, and if the budget lasts until its period ends.
-func (s *Service) exhaustedAt(q *ratelimit.Request, l *ratelimit.LimitState) wire.Time {
-	if l.Rule.Budget == nil {
-		return 0
-	}
-	period := l.Rule.Budget.Period(l.Reading.At)
-	since := l.Earlier
-	if since.At == 0 {
-		since.At = max(period.Start, s.replica.Buckets.LastReset(q.Tenant, q.Agent, l.Rule))
-	}
-	at, _ := ratelimit.Forecast(since, l.Reading, l.Capacity, period.End)
-	return wire.Time(at)
-}
-
-// forecastText is the clause about the forecast of a limit, empty without one.
-func forecastText(l *wire.LimitState) string {
-	if l.ExhaustedAt == 0 {
+// forecastText is the sentence about the forecast of a budget, with a space before it; "" without one.
+func forecastText(exhausted wire.Time) string {
+	if exhausted == 0 {
 		return ""
 	}
-	return "; at the current rate it lasts until " + time.UnixMilli(int64(l.ExhaustedAt)).UTC().Format("2 January 15:04 MST")
+	return " At the current rate it lasts until " + time.UnixMilli(int64(exhausted)).UTC().Format("2 January 15:04 MST") + "."
 }

@@ -93,7 +93,7 @@ func (s *Service) refusalOf(p *quote) (wire.Cause, string) {
 	if r == nil || q.Call == nil { // an estimate that is too large is an invalid request, like any other amount
 		return "", ""
 	}
-	need, most := s.amountText(q.Tenant, r.Unit, p.needs(r)), s.amountText(q.Tenant, r.Unit, mostOf(r))
+	need, most := s.amountText(q.Tenant, r.Unit, p.needs(r)), s.amountText(q.Tenant, r.Unit, p.most(r))
 	if r.Label == "" {
 		return wire.CauseBudget, fmt.Sprintf("%s has %s left, and this call may use %s", q.Agent, most, need)
 	}

@@ -3,7 +3,6 @@ package service
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -50,7 +49,7 @@ func (s *Service) explainDenial(q *hold.Request, d *api.HoldDecision, needs func
 func causeOf(l *ratelimit.LimitState, need int64) wire.Cause {
 	budget := l.Rule.Budget != nil
 	switch {
-	case l.Rule.Size == 0:
+	case l.Rule.Closed():
 		return wire.CauseTooLarge
 	case l.Held > 0 && (need <= l.Left+l.Held || budget && l.LacksRights):
 		return wire.CauseHolds
@@ -77,6 +76,8 @@ func (s *Service) denialText(q *hold.Request, cause wire.Cause, l *ratelimit.Lim
 	case cause == wire.CauseRights:
 		return fmt.Sprintf("this node lacks the rights to %s of limit %s: if that lasts, see clawd explain %s",
 			text(need), r.Label, q.Agent)
+	case cause == wire.CauseBudget && r.Prepaid():
+		return fmt.Sprintf("%s has used up its prepaid balance: %s; it needs a top-up", q.Agent, state)
 	case cause == wire.CauseBudget:
 		again := time.UnixMilli(r.Budget.Period(l.Reading.At).End).In(r.Budget.Zone()).Format("2006-01-02 15:04 MST")
 		return fmt.Sprintf("%s has used up its budget: %s; the budget starts again at %s", q.Agent, state, again)
@@ -90,21 +91,7 @@ func waitText(d time.Duration) string {
 	return (min(d, ratelimit.Never-time.Second) + time.Second - 1).Truncate(time.Second).String()
 }
 
-// amountText formats an amount of a limit with its unit. Money has cents, and at least three significant digits.
+// amountText formats an amount of a limit with its unit.
 func (s *Service) amountText(tenant string, u ratelimit.Unit, n int64) string {
-	if u != ratelimit.Money {
-		return fmt.Sprintf("%d %s", n/u.Scale(), strings.ReplaceAll(u.String(), "_", " "))
-	}
-	places := 2
-	for rest := n; rest > 0 && rest < u.Scale() && places < 9; rest *= 10 {
-		places++
-	}
-	amount := fmt.Sprintf("%.*f", places, float64(n)/float64(u.Scale()))
-	for ; places > 2 && strings.HasSuffix(amount, "0"); places-- {
-		amount = amount[:len(amount)-1]
-	}
-	if currency := s.replica.Billing.Currency(tenant); currency != "" && currency != "USD" {
-		return amount + " " + currency
-	}
-	return "$" + amount
+	return u.Text(n, s.replica.Billing.Currency(tenant))
 }

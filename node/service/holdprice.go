@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"sort"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -26,10 +27,11 @@ const (
 // quote computes what a hold takes for a call of a model. Tokens are an upper bound if a strict limit counts tokens, and money
 // is one if a strict limit counts money. Otherwise, each is an estimate.
 type quote struct {
-	q      *hold.Request
-	call   *ratelimit.ModelCall
-	rules  []*ratelimit.Rule
-	tariff *rating.Tariff
+	q       *hold.Request
+	call    *ratelimit.ModelCall
+	rules   []*ratelimit.Rule
+	tariff  *rating.Tariff
+	service *Service
 
 	limitsMoney, strictMoney, strictTokens bool
 	setsMoney                              bool // the caller has not stated an amount
@@ -51,9 +53,17 @@ type quote struct {
 // quoteCall prices a call and sets the amounts of its request.
 func (s *Service) quoteCall(p *quote, q *hold.Request, call *ratelimit.ModelCall) (forecast sizing.Forecast, err error) {
 	policy, _ := s.replica.Buckets.Policies().Table(q.Tenant).Lookup(q.Agent)
-	*p = quote{q: q, call: call, rules: policy.Plan.Rules, setsMoney: q.Money == 0 || q.Marks&hold.Priced != 0}
-	p.readRules()
+	*p = quote{service: s, q: q, call: call, rules: policy.Plan.Rules, setsMoney: q.Money == 0 || q.Marks&hold.Priced != 0}
 	names := rating.ModelNames{Provider: hold.ProviderOf(call.Provider, call.Free), Requested: call.Model}
+	if q.ModelName = call.Model; policy.Plan.Models {
+		t, err := s.tariff(q.Tenant, names, false)
+		if err != nil {
+			return forecast, err
+		}
+		q.PricedAs = t.Model
+		p.rules = slices.DeleteFunc(slices.Clone(p.rules), func(r *ratelimit.Rule) bool { return !r.AppliesTo(&q.Request) })
+	}
+	p.readRules()
 	if p.tariff, err = s.tariff(q.Tenant, names, p.limitsMoney && p.setsMoney); err != nil {
 		return forecast, err
 	}
@@ -216,11 +226,21 @@ func (p *quote) reduce(least int64, fit func() bool) bool {
 // tooLarge returns a limit that never allows what the request takes, or nil.
 func (p *quote) tooLarge() *ratelimit.Rule {
 	for _, r := range p.rules {
-		if r.Size > 0 && !r.Shadow && !r.Flag && (r.Strict || !r.Own()) && p.q.Amount(r.Unit, r.Factors) > mostOf(r) {
+		amount := p.q.Amount(r.Unit, r.Factors)
+		if r.Size > 0 && !r.Shadow && !r.Flag && (r.Strict || !r.Own()) && amount > mostOf(r) && amount > p.most(r) {
 			return r
 		}
 	}
 	return nil
+}
+
+// most is mostOf with the top-ups of the running period.
+func (p *quote) most(r *ratelimit.Rule) int64 {
+	if r.Budget == nil {
+		return r.Size
+	}
+	l, _ := p.service.replica.Buckets.Budget(p.service.Now(), &p.q.Request, r) // after an error, the decision reports it
+	return r.Budget.Most(r.Size + l.ToppedUp)
 }
 
 func mostOf(r *ratelimit.Rule) int64 {

@@ -56,7 +56,7 @@ func (s *Service) Standing(_ context.Context, q *ratelimit.Request) (api.Decisio
 	if err != nil {
 		return d, apiError(err)
 	}
-	s.warn(q, &d)
+	s.warn(q, &d, false)
 	return d, nil
 }
 

@@ -40,8 +40,9 @@ type Denial struct {
 	Count      uint64 // denials since the agent entered the table
 	Wall, Mono int64  // as in replica.Instant
 
-	Tokens, Calls, Money int64 // requested
-	Remaining            int64
+	Tokens, Calls, Money int64          // requested
+	Model                string         // that the call named
+	Remaining            int64          // in the smallest amounts of Unit
 	Unit                 ratelimit.Unit // of the limit that denied
 	RetryAfter           time.Duration
 	Policy               string

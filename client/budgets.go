@@ -1,0 +1,88 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"iter"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/openclaw/clawd/api/wire"
+)
+
+// The types of package wire, under the names that callers use.
+type (
+	Budget       = wire.Budget
+	BudgetList   = wire.BudgetList
+	TopUp        = wire.TopUp
+	TopUpRequest = wire.TopUpRequest
+)
+
+// Budgets lists the budgets of agents and teams, and tops them up.
+type Budgets struct{ t *transport }
+
+// BudgetOptions select budgets. The zero value selects the first page of all, by owner and name.
+type BudgetOptions struct {
+	// Agent selects the budgets of an agent or a team, and those of the teams above it.
+	Agent string
+	// Policy selects the budgets that one policy defines.
+	Policy string
+	// Unit is "tokens", "money" or another unit of limits.
+	Unit string
+	// Nearest orders by the used fraction, the largest first.
+	Nearest bool
+	// After is the Next of the previous page, and Limit the size of a page.
+	After string
+	Limit int
+}
+
+// List returns one page of budgets.
+func (b *Budgets) List(ctx context.Context, o BudgetOptions) (BudgetList, error) {
+	query := url.Values{}
+	for name, value := range map[string]string{"agent": o.Agent, "policy": o.Policy, "unit": o.Unit, "after": o.After} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	if o.Nearest {
+		query.Set("sort", "nearest")
+	}
+	if o.Limit > 0 {
+		query.Set("limit", strconv.Itoa(o.Limit))
+	}
+	var out BudgetList
+	return out, b.t.json(ctx, call{method: http.MethodGet, path: "/v1/budgets", query: query}, nil, &out)
+}
+
+// All yields the budgets of all pages. It ends after an error. With Nearest, a budget that changes in between may be left out.
+func (b *Budgets) All(ctx context.Context, o BudgetOptions) iter.Seq2[Budget, error] {
+	return func(yield func(Budget, error) bool) {
+		for o := o; ; {
+			page, err := b.List(ctx, o)
+			if err != nil {
+				yield(Budget{}, err)
+				return
+			}
+			for i := range page.Budgets {
+				if !yield(page.Budgets[i], nil) {
+					return
+				}
+			}
+			if o.After = page.Next; o.After == "" {
+				return
+			}
+		}
+	}
+}
+
+// TopUp adds an amount to a budget for its running period, or to a prepaid balance. It counts once for each ID. Without an ID, it takes
+// the key of WithIdempotencyKey, or else a random one, which covers only the repetitions of this call.
+func (b *Budgets) TopUp(ctx context.Context, in TopUpRequest) (TopUp, error) {
+	c := call{method: http.MethodPost, path: "/v1/budgets/top-ups", idempotent: true}
+	if c.idempotencyKey(ctx) == "" {
+		ctx = WithIdempotencyKey(ctx, rand.Text()) // an ID takes precedence; the key lets the client repeat the call
+	}
+	var out TopUp
+	return out, b.t.json(ctx, c, in, &out)
+}

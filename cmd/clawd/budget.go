@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/literal"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+func (c *cli) budgetCommand() *cobra.Command {
+	return c.group(&cobra.Command{
+		Use:     "budget",
+		Aliases: []string{"budgets"},
+		Short:   "List and top up the budgets of agents and teams",
+	}, c.budgetListCommand(), c.budgetTopUpCommand())
+}
+
+func (c *cli) budgetListCommand() *cobra.Command {
+	var o client.BudgetOptions
+	var order string
+	cmd := c.nodeCommand(&cobra.Command{
+		Use:   "list [AGENT|TEAM]",
+		Short: "List budgets with used, left, forecast and period",
+		Long: `List the budgets of all agents and teams, or those that the calls of one agent
+or team have to pass. A budget is a limit with a window, or a prepaid one. The
+forecast continues the recent consumption until the period ends.`,
+		Example: `  clawd budget list --sort nearest --limit 10
+  clawd budget list research-ada`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
+			if o.Nearest = order == "nearest"; !o.Nearest && order != "name" {
+				return usagef("--sort must be name or nearest")
+			}
+			if len(args) > 0 {
+				o.Agent = args[0]
+			}
+			page, err := cl.Budgets.List(ctx, o)
+			if err != nil {
+				return err
+			}
+			return c.showPage(page, budgetTable(page.Budgets), page.Next)
+		}),
+	})
+	f := cmd.Flags()
+	f.StringVar(&order, "sort", "name", "`order` of the budgets: name, or nearest for those nearest to their end first")
+	f.StringVar(&o.Policy, "policy", "", "list only the budgets that this `policy` defines")
+	f.StringVar(&o.Unit, "unit", "", "list only the budgets with this `unit`, such as money or tokens")
+	f.StringVar(&o.After, "after", "", "continue a listing at this `position`")
+	f.IntVar(&o.Limit, "limit", 1000, "maximum number of budgets, up to 1000")
+	return cmd
+}
+
+func budgetTable(budgets []client.Budget) *table {
+	t := newTable("owner", "kind", "budget", "used", "of", "left", "period", "forecast")
+	for i := range budgets {
+		b := &budgets[i]
+		kind, name, left := "agent", b.Name, num(b.Text(b.Left))
+		if b.Scope == ratelimit.ScopeGroup {
+			kind = "team"
+		}
+		if len(b.Models) > 0 {
+			name += " (" + strings.Join(b.Models, ", ") + ")"
+		}
+		if b.Exhausted {
+			left.colour = red
+		}
+		t.add(text(b.Owner), text(kind), text(name), num(b.Text(b.Used)), num(b.Text(b.Limit)), left, text(periodText(b)), forecastCell(b))
+	}
+	return t
+}
+
+func periodText(b *client.Budget) string {
+	if b.Period == wire.PeriodNone {
+		return "prepaid"
+	}
+	return b.Period + " until " + minuteText(b.PeriodEnd)
+}
+
+func minuteText(at wire.Time) string {
+	return time.UnixMilli(int64(at)).UTC().Format("2006-01-02T15:04Z")
+}
+
+func forecastCell(b *client.Budget) cell {
+	switch {
+	case b.Exhausted:
+		return tinted("exhausted", red)
+	case b.ExhaustedAt != 0:
+		return tinted("runs out "+minuteText(b.ExhaustedAt), yellow)
+	case b.Forecast != "":
+		return text("will use " + b.Text(b.Forecast))
+	}
+	return text("-")
+}
+
+func (c *cli) budgetTopUpCommand() *cobra.Command {
+	var in client.TopUpRequest
+	var takeBack bool
+	cmd := c.nodeCommand(&cobra.Command{
+		Use:     "top-up AGENT|TEAM AMOUNT",
+		Aliases: []string{"topup"},
+		Short:   "Add an amount to a budget for this period, or to a prepaid balance",
+		Long: `Add an amount to the budget of an agent or a team, on all nodes. It ends with
+the period; in a prepaid balance it stays. Commands with the same --id add the
+amount only once.`,
+		Example: `  clawd budget top-up research 50 --id ticket-4711
+  clawd budget top-up research-ada 100k --name tokens`,
+		Args: cobra.ExactArgs(2),
+		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
+			amount, err := literal.Number(plainAmount(args[1]))
+			if err != nil || strings.HasPrefix(amount, "-") {
+				return usagef("AMOUNT is %q: want a positive number such as 12.50 or 100k", args[1])
+			}
+			if takeBack {
+				amount = "-" + amount
+			}
+			in.Owner, in.Amount = args[0], json.Number(amount)
+			done, err := cl.Budgets.TopUp(ctx, in)
+			if err != nil {
+				return err
+			}
+			return c.show(done, func(w io.Writer) error {
+				b, verb := &done.Budget, "topped up"
+				if done.Repeated {
+					verb = "already topped up"
+				}
+				_, err := fmt.Fprintf(w, "%s  %s  %s, %s of %s left\n", verb, printable(b.Owner), b.Text(done.Amount), b.Text(b.Left), b.Text(b.Limit))
+				return err
+			})
+		}),
+	})
+	f := cmd.Flags()
+	f.StringVar(&in.ID, "id", "", "`name` of this top-up, such as the ID of a payment (default: a random one)")
+	f.StringVar(&in.Name, "name", "", "name of the `limit`, if the agent or team has several budgets")
+	f.StringVar(&in.Scope, "scope", "", "agent or group, if an agent has the name of a team")
+	f.BoolVar(&takeBack, "take-back", false, "subtract the amount, to correct an earlier top-up")
+	return cmd
+}

@@ -1,0 +1,168 @@
+package bucket
+
+import (
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// measureBudget sets the size and the remainder of a budget, and returns the most that a call can take of it. The size of a prepaid
+// balance is what it had after its last top-up.
+func (d *debit) measureBudget() (most int64) {
+	rule, spent, extra := d.rule, d.c.spent(), d.c.toppedUp()
+	d.left = rule.Budget.Left(rule.Size, d.period, spent, &d.before) + extra.amount
+	if d.size = d.left + spent; rule.Prepaid() {
+		d.size = max(d.size-min(extra.spent, spent), 0)
+	}
+	return rule.Budget.Most(rule.Size + extra.amount)
+}
+
+// noteSpendingLocked is called before the sum of a bucket changes. It keeps the trend of a budget, and has its warnings checked.
+func (t *Table) noteSpendingLocked(c *cell, now crdt.Instant) {
+	rule := c.policy.Rule
+	if rule == nil || rule.Budget == nil || !c.policy.CountsOnly {
+		return
+	}
+	if len(rule.WarnAt) > 0 {
+		t.watchLocked(c)
+	} else if rule.Scope == ratelimit.ScopeSession {
+		return // an agent may have thousands of sessions
+	}
+	x := c.needExtra()
+	if x.trend == nil {
+		x.trend = new(ratelimit.Trend)
+	}
+	x.trend.Observe(ratelimit.Reading{At: now.Wall, Spent: c.spent()}, rule.Budget.Period(now.Wall))
+}
+
+// readings returns the consumption of a budget without the open holds that the debit knows, and the reading for its forecast.
+func (d *debit) readings(now crdt.Instant) (reading, earlier ratelimit.Reading) {
+	var trend ratelimit.Trend
+	if have := d.c.extra().trend; have != nil {
+		trend = *have
+	}
+	began := d.began
+	if d.period.Endless() {
+		began = 0
+	}
+	reading = ratelimit.Reading{At: now.Wall, Spent: d.c.spent() - d.held}
+	return reading, trend.Since(reading, d.period, began)
+}
+
+// withLimit finds the bucket of d.rule for the agent of q, which a group's limit does not need. It measures a budget, and calls fn with
+// the shard locked.
+func (t *Table) withLimit(now crdt.Instant, q *ratelimit.Request, d *debit, fn func(*debit)) error {
+	var space [keySpace]byte
+	var owner []byte
+	var hash uint64
+	if d.rule.Scope == ratelimit.ScopeGroup {
+		var at int
+		owner = appendGroup(space[:0], q.Tenant, d.rule.Policy)
+		at, hash = t.locateGroup(owner, q.Tenant, d.rule.Policy)
+		d.sh = &t.shards[at]
+	} else {
+		owner = t.appendBucketCellKey(space[:0], q.Tenant, q.Agent)
+		d.sh, hash = t.locateOwner(owner[:ownerLen(q)])
+	}
+	d.sh.mu.Lock()
+	defer d.sh.mu.Unlock()
+	if err := t.findBucket(d, hash, owner, now, q); err != nil {
+		return err
+	}
+	switch {
+	case d.rule.Budget == nil:
+	case d.rule.Closed():
+		d.left = -d.c.spent()
+	default:
+		d.measureBudget()
+	}
+	fn(d)
+	return nil
+}
+
+// Budget returns the state of one budget of q's agent or of a group, in which open holds count as consumed. It loads no bucket into
+// memory, and does not take the state lock.
+func (t *Table) Budget(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (s ratelimit.LimitState, err error) {
+	err = t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) { s = t.stateOf(d, now, q.Tenant, false) })
+	return s, err
+}
+
+// SettledBudget is Budget with the amount of the open holds, which then do not count for the forecast.
+func (t *Table) SettledBudget(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (s ratelimit.LimitState, err error) {
+	tx := t.node.Begin(now)
+	defer tx.End()
+	t.opts.Holds.Expire(tx)
+	err = t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) {
+		d.held = t.opts.Holds.Amount(d.c.key())
+		s = t.stateOf(d, now, q.Tenant, false)
+	})
+	return s, err
+}
+
+// IsAgent reports whether an agent of a name has consumed anything. Unlike HasAgent, it does not mistake the limits of a policy with
+// that name, or a bucket that was only looked at, for consumption.
+func (t *Table) IsAgent(tenant, name string) (bool, error) {
+	if name == "" {
+		return false, nil
+	}
+	names, err := t.agentNames(tenant, name+"\x00", "", 1)
+	return len(names) > 0, err
+}
+
+// namesPerScan is the number of names that BudgetOwners has in memory, beside those of policies and top-ups.
+const namesPerScan = 4096
+
+// BudgetOwners calls fn with the names that may have budgets, in order and from the given one on, until it returns false. agent is
+// false for the name of a policy that no agent has. An agent is known by its consumption, a top-up, or a policy for just its name.
+func (t *Table) BudgetOwners(tenant, from string, fn func(name string, agent bool) bool) error {
+	set := t.policies.Load()
+	table, policies := set.Table(tenant), set.Policies(tenant)
+	isAgent := map[string]bool{table.Default().Policy.Name: false}
+	anyBudget := slices.ContainsFunc(table.Default().Plan.Rules, func(r *ratelimit.Rule) bool { return r.Budget != nil })
+	for i := range policies {
+		p := &policies[i]
+		isAgent[p.Name] = p.Match == "" && !table.IsParent(p.Name)
+		anyBudget = anyBudget || p.Window != nil ||
+			slices.ContainsFunc(p.Limits, func(s ratelimit.LimitSpec) bool { return s.Window != nil || s.Prepaid })
+	}
+	if !anyBudget {
+		return nil
+	}
+	t.toppedUpAgents(tenant, func(agent string) { isAgent[agent] = true })
+	if found, err := t.IsAgent(tenant, from); err != nil {
+		return err
+	} else if found {
+		isAgent[from] = true // the scan begins after it
+	}
+	var named []string
+	for name := range isAgent {
+		if name >= from {
+			named = append(named, name)
+		}
+	}
+	slices.Sort(named)
+	for after, more := from, true; more; {
+		used, err := t.agentNames(tenant, "", after, namesPerScan)
+		if err != nil {
+			return err
+		}
+		more = len(used) == namesPerScan
+		for _, after = range used {
+			for ; len(named) > 0 && named[0] <= after; named = named[1:] {
+				if named[0] < after && !fn(named[0], isAgent[named[0]]) {
+					return nil
+				}
+			}
+			if !fn(after, true) {
+				return nil
+			}
+		}
+	}
+	for _, name := range named {
+		if !fn(name, isAgent[name]) {
+			break
+		}
+	}
+	return nil
+}

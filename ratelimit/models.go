@@ -1,0 +1,42 @@
+package ratelimit
+
+import (
+	"strings"
+
+	"github.com/openclaw/clawd/internal/glob"
+)
+
+// MaxModels is the number of patterns of models that a limit may have.
+const MaxModels = 16
+
+func validateModels(patterns []string) error {
+	if len(patterns) > MaxModels {
+		return fieldError("models", "has more than %d patterns", MaxModels)
+	}
+	for _, p := range patterns {
+		if p == "" || len(p) > maxMatchLen || !withoutControls(p) || strings.TrimSpace(p) != p {
+			return fieldError("models", "must be names or patterns such as gpt-5*, of 1 to %d bytes", maxMatchLen)
+		}
+	}
+	return nil
+}
+
+// AppliesTo reports whether the rule counts a call. A limit for certain models counts calls that name one of them, or that have the
+// price of one.
+func (r *Rule) AppliesTo(q *Request) bool {
+	return len(r.Models) == 0 || r.hasModel(q.ModelName) || r.hasModel(q.PricedAs)
+}
+
+// hasModel ignores the letter case, the prefixes of providers and the class of a price after '#', so that another spelling of a
+// model does not escape its limit.
+func (r *Rule) hasModel(name string) bool {
+	name, _, _ = strings.Cut(strings.ToLower(name), "#")
+	for more := name != ""; more; _, name, more = strings.Cut(name, "/") {
+		for _, pattern := range r.Models {
+			if glob.Match(strings.ToLower(pattern), name) {
+				return true
+			}
+		}
+	}
+	return false
+}
