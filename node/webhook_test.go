@@ -31,7 +31,7 @@ func withAprilBudget(t *testing.T, o Options) (n *Node, setDay func(day int)) {
 	return n, setDay
 }
 
-func dayOf(at wire.Time) time.Time { return time.UnixMilli(int64(at)).UTC().Round(time.Hour) }
+func dayOf(at wire.Time) time.Time { return time.UnixMilli(int64(at)).UTC().Add(time.Minute).Truncate(24 * time.Hour) }
 
 func TestTheForecastFollowsTheRecentRate(t *testing.T) {
 	t.Parallel()
@@ -40,11 +40,11 @@ func TestTheForecastFollowsTheRecentRate(t *testing.T) {
 		day    int
 		tokens int64
 		until  int // 0: the budget lasts
-	}{{11, 500, 0}, {13, 500, 21}, {15, 1000, 17}, {17, 10, 0}} {
+	}{{11, 500, 11}, {13, 500, 17}, {15, 1000, 16}, {17, 10, 0}} {
 		setDay(step.day)
 		consume(t, n, "bot", step.tokens)
 		_, x := call[wire.Explanation](t, http.MethodGet, n.HTTPAddr(), "/v1/agents/bot/explain", nil)
-		at, said := x.State.Limits[0].ExhaustedAt, strings.Contains(strings.Join(x.Why, ""), "at the current rate it lasts until")
+		at, said := x.State.Limits[0].ExhaustedAt, strings.Contains(strings.Join(x.Why, ""), "At the current rate it lasts until")
 		if said != (step.until > 0) || said && !dayOf(at).Equal(april(step.until)) {
 			t.Errorf("%+v: %v, %q", step, dayOf(at), x.Why)
 		}
@@ -59,7 +59,7 @@ func TestNodesSendTheSameWarningWithTheSameID(t *testing.T) {
 		var w wire.LimitWarning
 		e := webhook.Event{Data: &w}
 		err := json.NewDecoder(r.Body).Decode(&e)
-		if err != nil || e.Type != "limit.warning" || e.Tenant != "default" || w.Agent != "bot" || !dayOf(w.Limit.ExhaustedAt).Equal(april(16)) {
+		if err != nil || e.Type != "limit.warning" || e.Tenant != "default" || w.Agent != "bot" || !dayOf(w.Limit.ExhaustedAt).Equal(april(11)) {
 			t.Errorf("%+v %+v %v", e, w, err)
 		}
 		ids <- r.Header.Get("Webhook-Id")

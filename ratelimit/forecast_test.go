@@ -24,3 +24,33 @@ func TestForecast(t *testing.T) {
 		}
 	}
 }
+
+func TestTheTrendHasTheRecentRate(t *testing.T) {
+	const hour, start = 3_600_000, 1_000_000_000
+	month := &Period{Start: start, End: start + 720*hour} // a step has 30 hours
+	steady := make([][2]int64, 300)
+	for h := range steady {
+		steady[h] = [2]int64{int64(h), 10}
+	}
+	for name, c := range map[string]struct {
+		calls       [][2]int64 // hour and amount
+		now         int64
+		least, most int64 // expected in the next 100 hours
+	}{
+		"steady":                      {steady, 300, 990, 1010},
+		"stopped days ago":            {steady, 400, 0, 0},
+		"a first burst late":          {[][2]int64{{600, 800}}, 600, 800, 100_000},
+		"a burst after a quiet month": {[][2]int64{{1, 10}, {600, 900}}, 600, 3000, 3000},
+	} {
+		var trend Trend
+		spent := int64(0)
+		for _, call := range c.calls {
+			trend.Observe(Reading{start + call[0]*hour, spent}, month)
+			spent += call[1]
+		}
+		now := Reading{start + c.now*hour, spent}
+		if got := Expected(trend.Since(now, month, start), now, now.At+100*hour); got < c.least || got > c.most {
+			t.Errorf("%s: %d are expected, want %d to %d", name, got, c.least, c.most)
+		}
+	}
+}

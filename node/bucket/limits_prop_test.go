@@ -251,6 +251,9 @@ func TestABudgetOverDays(t *testing.T) {
 	if s := d.Limits[0]; !d.Allowed || s.Remaining != 5*Dollar || s.Warned != 500_000 || !s.Crossed {
 		t.Errorf("%+v", d)
 	}
+	if _, err := a.Buckets.TakeWarnings(w.Now, &ratelimit.Request{Tenant: "default", Agent: "bot"}); err != nil {
+		t.Fatal(err)
+	}
 	if s := ask(a, "bot", 1, 0).Limits[0]; s.Warned != 500_000 || s.Crossed {
 		t.Errorf("warned again: %+v", s)
 	}

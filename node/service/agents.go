@@ -23,7 +23,7 @@ func (s *Service) Explain(_ context.Context, q *ratelimit.Request) (wire.Agent, 
 	ask := *q
 	asked := q.Tokens > 0 || q.Money > 0
 	if !asked {
-		ask.Tokens = ratelimit.Token // RetryAfter is then about one token
+		ask.Tokens, ask.Money = ratelimit.Token, 1 // RetryAfter is then about the smallest call
 	}
 	v, err := s.replica.Explain(s.Now(), &ask)
 	if err != nil {

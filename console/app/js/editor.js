@@ -13,8 +13,8 @@ const pretty = (v) => JSON.stringify(v, null, 2);
 const bare = (v, drop) => Object.fromEntries(Object.entries(v).filter(([k]) => k !== 'name' && !drop.includes(k)));
 
 // Editor edits what is at base/name. kind has {one, base, back, title, groups, fresh, check, drop, after}: groups of fields for
-// the form; basic: number of groups that a new value shows at first; fresh: a new value; check(value) → {field: fault}; drop: fields that the node adds; about(value): content
-// above the form. A field may convert between stored value and text with view(stored) and make(typed, stored).
+// the form; basic: number of groups that a new value shows at first; fresh: a new value; check(value) → {field: fault}; drop: fields that the node adds; about(value, name): content
+// above the form. A group has fields, or content of its own. A field may convert between stored value and text with view(stored) and make(typed, stored).
 export function Editor({ kind, name, children }) {
   const creating = name === 'new' || name === undefined;
   const [stored, setStored] = useState(null); // {value, etag} as the node has it
@@ -115,7 +115,7 @@ export function Editor({ kind, name, children }) {
   const invalid = Object.keys(local).length > 0 || Boolean(parsed.fault);
   return html`<${Page} title=${creating ? `New ${kind.one.toLowerCase()}` : name} mono=${!creating} crumbs=${html`<a href=${kind.back}>${kind.title}</a>`}
       actions=${may && !creating && html`<button class="button danger" onClick=${() => setRemoving(true)}>Delete</button>`}>
-    ${!creating && kind.about?.(stored.value)}
+    ${!creating && kind.about?.(stored.value, name)}
     ${children}
     <${Card} title=${creating ? 'Settings' : may ? 'Settings' : 'Settings (read-only)'} actions=${html`<${Segments} label="How to edit" value=${mode} choose=${turn} options=${[['form', 'Form'], ['text', 'JSON']]} />`}>
       <form onSubmit=${(e) => { e.preventDefault(); if (!invalid && changed && may) setReview(true); }} novalidate>
@@ -142,13 +142,14 @@ export function Editor({ kind, name, children }) {
 // Groups shows all groups of fields. For a new value, it first shows only kind.basic groups.
 function Groups({ kind, creating, ...given }) {
   const [more, setMore] = useState(!creating || !kind.basic);
-  const list = kind.groups.map((g) => html`<${Group} g=${g} ...${given} />`);
+  const list = kind.groups.map((g) => html`<${Group} g=${g} creating=${creating} ...${given} />`);
   if (more) return list;
   return html`${list.slice(0, kind.basic)}<div class="row"><button type="button" class="button" aria-expanded="false" onClick=${() => setMore(true)}>More settings</button>
     <span class="hint">${kind.groups.slice(kind.basic).map((g) => g.title).join(', ')}</span></div>`;
 }
 
-function Group({ g, draft, set, faults, may }) {
+function Group({ g, draft, set, faults, may, creating }) {
+  if (g.content) return html`<fieldset><legend>${g.title}</legend>${g.content({ draft, set, may, creating })}</fieldset>`;
   return html`<fieldset><legend>${g.title}</legend><div class="fields">${g.fields.map((f) => html`
     <${Field} label=${f.label} help=${f.help} fault=${faults[f.name]}>${(a) => html`<${Input} f=${f} attributes=${a} value=${f.view ? f.view(draft[f.name]) : draft[f.name]}
       set=${(v) => set(f.name, f.make ? f.make(v, draft[f.name]) : v)} may=${may} />`}<//>`)}</div></fieldset>`;

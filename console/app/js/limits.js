@@ -1,12 +1,20 @@
 // Limits of policies in words, and their current state for an agent.
 import { html } from './dom.js';
+import { useLoad } from './load.js';
+import { get } from './api.js';
 import { Badge, Empty, Meter, Notice, Table } from './parts.js';
-import { count, date, exact, money, percent, span } from './format.js';
+import { amount, units } from './budgets.js';
+import { date, exact, money, percent, span } from './format.js';
 
-const units = { tokens: 'tokens', input_tokens: 'input tokens', cached_tokens: 'cached tokens', output_tokens: 'output tokens', requests: 'requests', money: 'money', concurrency: 'open holds' };
 const scopes = { agent: 'each agent', session: 'each session', group: 'all agents of the group' };
 
-const amount = (v, unit) => (unit === 'money' ? money(v) : count(Number(v)));
+const modelsOf = (l) => (l.models ? `, only ${l.models.join(', ')}` : '');
+
+// useCurrency returns the currency of the tenant's prices, which policies do not state. It is undefined until it is known.
+export function useCurrency() {
+  const { data } = useLoad((signal) => get('/v1/prices?limit=1', { signal }), []);
+  return data ? data.prices[0]?.currency || 'USD' : undefined;
+}
 
 // every is the interval of a rate: "/min", "/5 min".
 function every(seconds) {
@@ -14,23 +22,25 @@ function every(seconds) {
   return unit ? `/${unit}` : ` in ${span(seconds * 1000)}`;
 }
 
-// bucketOf describes a limit: "60/min, burst 60", "25.00 per day", "10 open holds".
-export function bucketOf(l) {
+// bucketOf describes a limit: "60/min, burst 60", "$25.00 per day", "10 open holds".
+export function bucketOf(l, currency) {
   if (l.capacity === undefined) return '';
+  if (l.prepaid) return Number(l.capacity) ? `prepaid, from ${amount(l.unit, l.capacity, currency)}` : 'prepaid';
   if (Number(l.capacity) === 0) return '0: denies every call';
-  const much = l.unit === 'money' ? money(String(l.capacity)) : exact(Number(l.capacity));
+  const much = l.unit === 'money' ? money(String(l.capacity), currency) : exact(Number(l.capacity));
   if (l.window) return `${much} per ${l.window.unit}${l.window.zone ? ` (${l.window.zone})` : ''}`;
   if (l.unit === 'concurrency') return `${much} open holds`;
   if (!l.refill_rate) return much;
-  return `${exact(Number(l.refill_rate))}${every(Number(l.interval_seconds))}, burst ${much}`;
+  return `${l.unit === 'money' ? money(l.refill_rate, currency) : exact(Number(l.refill_rate))}${every(Number(l.interval_seconds))}, burst ${much}`;
 }
 
 // summary describes all limits of a policy in one line.
-export function summary(p) {
-  const own = bucketOf(p);
-  const more = p.limits?.length || 0;
-  if (!own && !more) return p.parent ? 'limits of the parent' : '–';
-  return [own, more > 0 && `${own ? '+ ' : ''}${more} ${more === 1 ? 'limit' : 'limits'}`].filter(Boolean).join(' ');
+export function summary(p, currency) {
+  const budgets = (p.limits || []).filter((l) => l.window || l.prepaid).slice(0, 2);
+  const named = [bucketOf(p), ...budgets.map((l) => `${l.unit === 'money' ? '' : `${units[l.unit]}: `}${bucketOf(l, currency)}`)].filter(Boolean);
+  const more = (p.limits?.length || 0) - budgets.length;
+  if (!named.length && !more) return p.parent ? 'limits of the parent' : '–';
+  return [...named, more > 0 && `${more} ${more === 1 ? 'limit' : 'limits'}`].filter(Boolean).join(' + ');
 }
 
 // beyond lists the actions of a limit that is exceeded; empty if it denies.
@@ -51,16 +61,16 @@ export function Standing({ a }) {
     ${a.broken && html`<${Notice} tone="bad" title="The parent policies are invalid">${a.broken}<//>`}
     <${Table} caption="Limits of this agent" rows=${a.limits} rowKey=${(l) => `${l.policy}/${l.name}`} columns=${[
       { name: 'Limit', cell: (l) => html`<a class="name" href=${`#/policies/${encodeURIComponent(l.policy)}`}>${l.policy}</a>${l.name !== 'capacity' && html`<span class="name soft"> / ${l.name}</span>`}` },
-      { name: 'Unit', hide: true, cell: (l) => html`<span class="soft">${units[l.unit] || l.unit} for ${scopes[l.scope] || l.scope}</span>` },
+      { name: 'Unit', hide: true, cell: (l) => html`<span class="soft">${units[l.unit] || l.unit} for ${scopes[l.scope] || l.scope}${modelsOf(l)}</span>` },
       { name: 'Remaining', cell: (l) => html`<${Meter} label=${`Remaining of ${l.policy}/${l.name}`} part=${Number(l.limit) ? Number(l.remaining) / Number(l.limit) : 0}
-        said=${html`${amount(l.remaining, l.unit)} <span class="soft">/ ${amount(l.limit, l.unit)}</span>`} />` },
-      { name: 'Full in', num: true, hide: true, cell: (l) => (l.reset_ms ? span(l.reset_ms) : 'now') },
+        said=${html`${amount(l.unit, l.remaining, l.currency)} <span class="soft">/ ${amount(l.unit, l.limit, l.currency)}</span>`} />` },
+      { name: 'Full in', num: true, hide: true, cell: (l) => (l.period === 'none' ? 'prepaid' : l.reset_ms ? span(l.reset_ms) : 'now') },
       { name: 'Result', cell: (l) => html`<${Says} l=${l} a=${a} />` }]} />`;
 }
 
 function Says({ l, a }) {
   const binds = a.binding === (l.name === 'capacity' ? l.policy : `${l.policy}/${l.name}`);
-  const wait = l.retry_after_ms ? `, ${span(l.retry_after_ms)}` : '';
+  const wait = l.retry_after_ms && l.period !== 'none' ? `, ${span(l.retry_after_ms)}` : '';
   const word = l.would_allow && !l.shadow_denied ? html`<${Badge} tone="good">allows<//>${l.shadow && html`<${Badge} tone="accent">shadow<//>`}`
     : l.shadow || l.shadow_denied ? html`<${Badge} tone="accent">shadow: would deny${wait}<//>` : html`<${Badge} tone="bad">denies${wait}<//>`;
   return html`<span class="row tight">${word}
@@ -69,7 +79,7 @@ function Says({ l, a }) {
     ${l.reason === 'no_rights' && html`<${Badge} tone="warn">no rights on this node<//>`}
     ${l.mode === 'strict' && html`<${Badge}>strict<//>`}
     ${l.rights?.map((h) => (h.remaining === undefined ? html`<${Badge} tone="warn">${h.name || h.node}: no answer<//>`
-      : html`<${Badge}>${h.name || h.node} has ${amount(h.remaining, l.unit)}<//>`))}
+      : html`<${Badge}>${h.name || h.node} has ${amount(l.unit, h.remaining, l.currency)}<//>`))}
     ${l.flagged && html`<${Badge} tone="warn">flagged<//>`}
     ${l.throttled && html`<${Badge} tone="warn">throttled<//>`}
     ${l.exhausted_at && html`<${Badge} tone="warn">lasts until ${date(l.exhausted_at)}<//>`}
@@ -78,6 +88,7 @@ function Says({ l, a }) {
 
 // LimitsOf shows the limits of a stored policy.
 export function LimitsOf({ p }) {
+  const currency = useCurrency();
   const rows = [
     ...(p.capacity === undefined ? [] : [{ ...p, name: 'capacity', unit: 'tokens' }]),
     ...(p.limits || []),
@@ -85,7 +96,7 @@ export function LimitsOf({ p }) {
   if (!rows.length) return html`<${Empty} icon="policies" title="No limits">The limits of the parent policies apply.<//>`;
   return html`<${Table} caption="Limits of this policy" rows=${rows} rowKey=${(l) => l.name} columns=${[
     { name: 'Limit', cell: (l) => html`<span class="name">${l.name}</span>` },
-    { name: 'Unit', cell: (l) => html`<span class="soft">${units[l.unit || 'tokens']}${l.scope ? ` for ${scopes[l.scope]}` : ''}</span>` },
-    { name: 'Limit value', cell: (l) => [bucketOf(l), ...Object.entries(l.weights || {}).map(([name, w]) => `${name} × ${w}`)].join(', ') },
+    { name: 'Unit', cell: (l) => html`<span class="soft">${units[l.unit || 'tokens']}${l.scope ? ` for ${scopes[l.scope]}` : ''}${modelsOf(l)}</span>` },
+    { name: 'Limit value', cell: (l) => [bucketOf(l, currency), ...Object.entries(l.weights || {}).map(([name, w]) => `${name} × ${w}`)].join(', ') },
     { name: 'When exceeded', hide: true, cell: (l) => (beyond(l).length ? beyond(l) : html`<span class="soft">denied</span>`) }]} />`;
 }

@@ -217,6 +217,7 @@ async function clicks() {
   });
   await agents(page);
   await limits(page);
+  await budgets(page);
   await policies(page);
   await store(page);
   await conflicts(page);
@@ -315,7 +316,7 @@ async function limits(page) {
     await go(page, 'policies/new', 'New policy');
     await page.getByLabel('Name', { exact: true }).fill('daily');
     await page.getByRole('button', { name: 'More settings' }).click();
-    await page.getByLabel('Budget period').selectOption('day');
+    await page.getByLabel('Period of the token limit').selectOption('day');
     await see(page, 'Not used with a budget.');
     await page.getByLabel('Refill, tokens').fill('');
     await page.getByLabel('Interval, seconds').fill('');
@@ -329,6 +330,48 @@ async function limits(page) {
     await see(page, 'warns at 80 %, 95 %');
     const stored = await (await fetch(`${stage.urls[0]}/v1/policies/daily`)).json();
     check(stored.window.unit === 'day' && stored.parent === 'acme' && stored.refill_rate === undefined, JSON.stringify(stored));
+  });
+}
+
+async function budgets(page) {
+  const row = (owner) => page.getByRole('region', { name: 'Budgets', exact: true }).getByRole('row').filter({ hasText: owner });
+  const spend = (money) => fetch(`${stage.urls[0]}/v1/agents/design-ada/consume`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify({ amounts: { money } }) });
+  await step('a team gets a budget of money in the form, and shows what it has spent', page, async () => {
+    await go(page, 'policies/new', 'New policy');
+    await page.getByLabel('Name', { exact: true }).fill('design');
+    await page.getByLabel('Pattern').fill('design-*');
+    await page.getByRole('button', { name: 'Add budget' }).click();
+    await page.getByLabel('Amount', { exact: true }).fill('lots');
+    await see(page, 'Enter an amount such as');
+    await page.getByLabel('Amount', { exact: true }).fill('0.3k');
+    await page.getByLabel('For', { exact: true }).selectOption('group');
+    await page.getByLabel('Warnings').fill('80%');
+    await page.getByRole('button', { name: 'Review and save' }).click();
+    await page.getByRole('button', { name: 'Create policy' }).click();
+    await row('design').getByText('$0.00 of $300.00').waitFor();
+    await spend('221');
+    await page.getByLabel('Budget name').fill('spend');
+    await page.getByRole('button', { name: 'Review and save' }).click();
+    await page.getByRole('button', { name: 'Save changes' }).click();
+    await row('spend').getByText('$221.00 of $300.00').waitFor();
+    await accessible(page, 'a policy with a budget');
+    await picture(page, 'light-policy-budget');
+    await go(page, 'agents/design', 'design');
+    await row('design').getByText('$79.00').waitFor();
+  });
+  await step('an exhausted agent is alarming until its budget is topped up', page, async () => {
+    await spend('79');
+    await go(page, 'agents/design-ada', 'design-ada');
+    const alarm = page.getByRole('alert').filter({ hasText: 'The team design has reached its budget' });
+    await alarm.waitFor();
+    await row('design').getByText('exhausted').waitFor();
+    await accessible(page, 'an exhausted agent');
+    await picture(page, 'light-agent-exhausted');
+    await page.getByRole('button', { name: 'Top up design spend' }).click();
+    await page.getByRole('dialog').getByLabel('Amount, USD').fill('12.50');
+    await page.getByRole('button', { name: 'Add amount' }).click();
+    await row('design').getByText('$300.00 of $312.50').waitFor();
+    await alarm.waitFor({ state: 'detached' });
   });
 }
 

@@ -8,8 +8,10 @@ import { Badge, Card, Confirm, Dialog, Empty, Facts, Field, Loaded, Meter, Notic
 import { Holds } from '../holds.js';
 import { Halt, StopNotice } from '../stop.js';
 import { Standing, bucketOf } from '../limits.js';
+import { Budgets, amount, levelOf, units, withUnit } from '../budgets.js';
+import { statementPath } from '../spending.js';
 import { parsed, whole } from '../checks.js';
-import { count, exact, percent, plural, rate, span } from '../format.js';
+import { count, exact, money, percent, plural, rate, span } from '../format.js';
 
 const remembered = 600;
 
@@ -18,10 +20,10 @@ function useLevels(state) {
   const kept = useRef({ times: [], level: [], consumed: [] });
   const seen = useRef(null);
   if (state && seen.current !== state) {
+    const k = seen.current?.unit === state.unit ? kept.current : { times: [], level: [], consumed: [] }; // another limit is nearest now
     seen.current = state;
-    const k = kept.current;
     k.times.push(Date.now());
-    k.level.push(state.level);
+    k.level.push(levelOf(state)[0]);
     k.consumed.push(state.consumed);
     if (k.times.length > remembered) for (const list of Object.values(k)) list.shift();
     kept.current = { ...k };
@@ -51,21 +53,27 @@ export default function Agent({ agent }) {
 
 function View({ x, levels, asked, ask, reload }) {
   const a = x.state;
+  const [, limit] = levelOf(a);
+  const budgets = (a.team || a.limits?.some((l) => l.period)) && html`<${Budgets} agent=${a.agent} />`;
+  const team = a.team && html`<${Notice} title="This is the name of a team" action=${html`<a class="button small" href=${`#/policies/${encodeURIComponent(a.agent)}`}>Open the policy</a>`}>
+    The agents below the policy share its budgets.<//>`;
+  if (team && !a.consumed) return html`${team}${budgets}`;
   return html`
+    ${team}<${Exhausted} a=${a} />${budgets}
     <div class="grid">
       <${Card} wide="w4" title="Level"><${Level} a=${a} /><//>
-      <${Card} wide="w8" title="Level over time" hint="tokens, since this page was opened">
-        <${Chart} label="Level in tokens" times=${levels.times} say=${count} height=${180} min=${Math.min(0, ...levels.level)} floor=${a.limit} empty="Waiting for data…" series=${[
+      <${Card} wide="w8" title="Level over time" hint=${`${a.currency || units[a.unit || 'tokens']}, since this page was opened`}>
+        <${Chart} label="Level" times=${levels.times} say=${(n) => (n === null || n === undefined ? '–' : amount(a.unit, n, a.currency))} height=${180} min=${Math.min(0, ...levels.level)} floor=${limit} empty="Waiting for data…" series=${[
           { name: 'Level', colour: 1, fill: true, values: levels.level },
-          { name: 'Capacity', colour: 5, dash: [4, 4], width: 1, values: levels.times.map(() => a.limit) }]} /><//>
+          { name: 'Capacity', colour: 5, dash: [4, 4], width: 1, values: levels.times.map(() => limit) }]} /><//>
     </div>
     <div class="grid">
       <${Card} wide="w6" title="Explanation"><${Why} x=${x} /><//>
       <${Card} wide="w6" title="Check a call"><${Ask} a=${a} asked=${asked} ask=${ask} /><${Denial} x=${x} /><//>
     </div>
     <div class="grid">
-      <${Card} wide="w6" title="Policy" actions=${html`<${Badge} tone="accent">${sources[a.policy_source] || a.policy_source}<//>`}><${Policy} x=${x} /><//>
-      <${Card} wide="w6" title="Refill" actions=${html`<${Badge}>${refills[a.refill.source] || a.refill.source}<//>`}><${Refill} r=${a.refill} limit=${a.limit} /><//>
+      <${Card} wide=${refilling(a) && 'w6'} title="Policy" actions=${html`<${Badge} tone="accent">${sources[a.policy_source] || a.policy_source}<//>`}><${Policy} x=${x} /><//>
+      ${refilling(a) && html`<${Card} wide="w6" title="Refill" actions=${html`<${Badge}>${refills[a.refill.source] || a.refill.source}<//>`}><${Refill} r=${a.refill} limit=${a.policy.capacity ?? a.limit} /><//>`}
     </div>
     ${a.limits?.length > 0 && html`<${Card} flush title="Limits" hint="a call passes all limits or takes nothing"><${Standing} a=${a} /><//>`}
     <${Holds} agent=${a.agent} done=${reload} />
@@ -76,17 +84,39 @@ function View({ x, levels, asked, ask, reload }) {
 const sources = { exact: 'exact name', match: 'pattern', default: 'default', inline: 'limit in the request' };
 const refills = { policy: 'rate of the policy', plan: 'adaptive', owner: 'adaptive, set by another node', fallback: 'fallback' };
 
+const refilling = (a) => a.refill.tokens_per_second > 0 || Boolean(a.refill.pool);
+
+// Exhausted warns of a limit that denies the agent for longer than a moment.
+function Exhausted({ a }) {
+  const l = a.limits?.find((one) => a.binding === (one.name === 'capacity' ? one.policy : `${one.policy}/${one.name}`));
+  if (a.stopped || (l ? l.reason || (!l.period && l.retry_after_ms < 10000) : a.limits || a.retry_after_ms < 10000)) return null;
+  if (!l) return html`<${Notice} tone="bad" title="This agent is out of tokens">Its calls are denied for ${span(a.retry_after_ms)}.<//>`;
+  const until = l.period === 'none' ? 'until it gets a top-up' : Number(l.limit) ? `for ${span(l.retry_after_ms)}` : 'until the limit is raised';
+  return html`<${Notice} tone="bad" title=${`${l.scope === 'group' ? `The team ${l.policy}` : 'This agent'} has reached its ${l.period ? 'budget' : 'limit'}`}>
+    ${a.binding} has ${amount(l.unit, l.remaining, l.currency)} of ${withUnit(l.unit, l.limit, l.currency)} left. Calls that need more are denied ${until}.<//>`;
+}
+
+// Cost is what an agent has spent this month.
+function Cost({ agent }) {
+  const { data: s } = useLoad((signal) => get(`${statementPath(agent)}?group_by=day`, { signal }), [agent], { every: 30000 });
+  if (!s?.items.length) return html`<span class="soft">${s ? 'no usage' : '–'}</span>`;
+  const lacks = s.items.some((i) => i.amount === undefined || i.incomplete);
+  return html`<a href=${`#/usage/${encodeURIComponent(agent)}`}>${lacks && !Number(s.total) ? 'no price' : `${lacks ? 'at least ' : ''}${money(s.total, s.currency)}`}</a>`;
+}
+
 function Level({ a }) {
+  const [level, limit] = levelOf(a);
   return html`<div class="level">
-    <div class="big">${count(a.level)}<small> of ${count(a.limit)}</small></div>
-    <${Meter} part=${a.limit ? a.level / a.limit : 0} label="Tokens left" />
+    <div class="big">${amount(a.unit, level, a.currency)}<small> of ${withUnit(a.unit, limit, a.currency)} left</small></div>
+    <${Meter} part=${limit ? level / limit : 0} label="Left of the nearest limit" />
     <${Facts} of=${[
-      ['Full in', a.reset_ms ? span(a.reset_ms) : 'now'],
-      ['Next token in', a.retry_after_ms ? span(a.retry_after_ms) : 'now'],
-      ['Maximum overshoot', plural(a.overshoot_bound, 'token')],
+      (a.reset_ms > 0 || level >= limit) && ['Full in', a.reset_ms ? span(a.reset_ms) : 'now'],
+      ['Next call in', a.retry_after_ms ? span(a.retry_after_ms) : 'now'],
+      refilling(a) && ['Maximum overshoot', plural(a.overshoot_bound, 'token')],
       ['Staleness', span(a.staleness_ms)],
-      ['Total consumed', count(a.consumed)],
-      a.refunded > 0 && ['Refunded', count(a.refunded)],
+      ['Billed this month', html`<${Cost} agent=${a.agent} />`],
+      ['Total consumed', plural(a.consumed, 'token')],
+      a.refunded > 0 && ['Refunded', plural(a.refunded, 'token')],
     ]} /></div>`;
 }
 
@@ -114,7 +144,7 @@ function Denial({ x }) {
   return html`<h3>Last denial</h3>
     <${Facts} of=${[
       ['Time', `${span(d.age_ms)} ago`],
-      ['Requested', `${count(d.tokens)} tokens, ${count(d.remaining)} were available`],
+      ['Requested', `${plural(d.tokens, 'token')}${x.state.limits ? '' : `, ${count(d.remaining)} were available`}`],
       ['Denied by', html`<code>${d.policy || 'default'}</code>`],
       ['Retry-After', span(d.retry_after_ms)],
       ['Denials', plural(d.count, 'time')],
@@ -175,7 +205,7 @@ function Act({ agent, act, close, done }) {
       await call('POST', path`/v1/agents/${agent}/reset`);
       tell('Agent reset.');
       done();
-    }}><p>All limits of ${name} become full on all nodes, including those that it shares with other agents. Its totals remain.</p><//>`;
+    }}><p>All limits of ${name} become full on all nodes, including those that it shares with other agents. Its totals and prepaid balances remain.</p><//>`;
   }
   if (act === 'forget') {
     return html`<${Confirm} title="Delete this agent?" danger verb="Delete agent" close=${close} act=${async () => {

@@ -2,10 +2,11 @@
 import { html, useState } from '../dom.js';
 import { useLoad } from '../load.js';
 import { get, query } from '../api.js';
-import { Card, Empty, Level, Loaded, Page, Search, Segments, Table } from '../parts.js';
+import { Card, Empty, Loaded, Page, Search, Segments, Table } from '../parts.js';
 import { VirtualTable, usePages } from '../virtual.js';
 import { count } from '../format.js';
 import { FirstSteps } from '../first.js';
+import { AgentLevel } from '../budgets.js';
 import Agent from './agent.js';
 
 const link = (a) => html`<a class="name clip" href=${`#/agents/${encodeURIComponent(a.agent)}`} title=${a.agent}>${a.agent}</a>`;
@@ -13,7 +14,7 @@ const link = (a) => html`<a class="name clip" href=${`#/agents/${encodeURICompon
 const columns = (top) => [
   { name: 'Agent', cell: link, width: '38%' },
   { name: 'Policy', hide: true, width: '16%', cell: (a) => html`<span class="soft">${a.policy || 'default'}</span>` },
-  { name: 'Level', width: '24%', cell: (a) => html`<${Level} level=${a.level} limit=${a.limit} />` },
+  { name: 'Level', width: '24%', cell: (a) => html`<${AgentLevel} a=${a} />` },
   top && { name: 'Allowed here', num: true, cell: (a) => count(a.admitted) },
   top && { name: 'Denied here', num: true, hide: true, cell: (a) => (a.denied ? count(a.denied) : html`<span class="soft">–</span>`) },
   { name: 'Consumed', num: true, hide: top, cell: (a) => count(Math.max(a.consumed - a.refunded, 0)) },

@@ -6,7 +6,8 @@ import { useLoad } from '../load.js';
 import { get } from '../api.js';
 import { Chart } from '../chart.js';
 import { DemandChart } from '../demand.js';
-import { Badge, Card, Empty, Level, Loaded, Loading, Notice, Page, Segments, Table, Tile, Tiles } from '../parts.js';
+import { Badge, Card, Empty, Loaded, Loading, Notice, Page, Segments, Table, Tile, Tiles } from '../parts.js';
+import { AgentLevel } from '../budgets.js';
 import { count, millis, percent, rate, span } from '../format.js';
 import { FirstSteps } from '../first.js';
 import { MonthTiles, amountOf, useSummary } from '../spending.js';
@@ -132,7 +133,7 @@ function Demand({ l }) {
 }
 
 const agent = { name: 'Agent', cell: (a) => html`<a class="name" href=${`#/agents/${encodeURIComponent(a.agent)}`}>${a.agent}</a>` };
-const level = { name: 'Level', cell: (a) => html`<${Level} level=${a.level} limit=${a.limit} />` };
+const level = { name: 'Level', cell: (a) => html`<${AgentLevel} a=${a} />` };
 const rows = 8;
 
 // Busiest shows the busiest and the most denied agents. The node ranks both in one list.

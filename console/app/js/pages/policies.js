@@ -6,22 +6,14 @@ import { Badge, Card, Empty, Icon, Page, Search } from '../parts.js';
 import { VirtualTable, usePages } from '../virtual.js';
 import { Editor } from '../editor.js';
 import { faults, number, whole } from '../checks.js';
-import { LimitsOf, summary } from '../limits.js';
+import { LimitsOf, summary, useCurrency } from '../limits.js';
+import { BudgetFields, Budgets, checkBudgets, checkWarnings, fractions, scaled } from '../budgets.js';
 
 // A policy needs a refill rate unless it has a budget, limits or a parent.
 const several = (p) => Boolean(p.window || p.limits?.length || p.parent);
 
 // A node returns a capacity of 0 among the limits.
 const zero = (p) => p.limits?.some?.((l) => l?.name === 'capacity');
-
-const fractions = (text) => text.split(/[\s,;]+/).filter(Boolean).map((t) => (t.endsWith('%') ? Number(t.slice(0, -1)) / 100 : Number(t)));
-
-function checkWarnings(list) {
-  if (list === undefined) return '';
-  if (!Array.isArray(list) || list.some((w) => typeof w !== 'number' || !(w > 0 && w <= 1))) return 'Enter fractions above 0, at most 1, such as 0.8, 0.95.';
-  if (list.length > 4) return 'Enter at most four values.';
-  return list.some((w, i) => i > 0 && w <= list[i - 1]) ? 'Enter ascending values.' : '';
-}
 
 // shadowOf shows whether all or some limits of a policy are in shadow mode.
 function shadowOf(p) {
@@ -32,6 +24,14 @@ function shadowOf(p) {
 
 const yesNo = (v) => (v === '' ? undefined : v === 'true');
 
+const suggested = { capacity: 1000, refill_rate: 1000, interval_seconds: 3600 };
+
+// budgetGroup removes the suggested token limit from a new policy that gets a budget, unless it was edited.
+function budgetGroup({ draft, set, may, creating }) {
+  const untouched = creating && Object.entries(suggested).every(([name, value]) => draft[name] === value);
+  return html`<${BudgetFields} draft=${draft} set=${set} may=${may} added=${() => untouched && Object.keys(suggested).forEach((name) => set(name, undefined))} />`;
+}
+
 const kind = {
   one: 'Policy',
   title: 'Policies',
@@ -39,29 +39,30 @@ const kind = {
   back: '#/policies',
   nameHelp: 'Without a pattern, the policy applies to the agent with this name.',
   after: 'Its agents then use the next matching policy, or the default policy.',
-  fresh: { match: '', capacity: 1000, refill_rate: 1000, interval_seconds: 3600 },
-  basic: 1, // five fields with the name
+  fresh: { match: '', ...suggested },
+  basic: 2,
   groups: [
-    { title: 'Limit', fields: [
+    { title: 'Agents and token limit', fields: [
       { name: 'match', label: 'Pattern', placeholder: 'paid:*', help: '* matches any text, ? one byte. Empty: the agent with the name of the policy.' },
-      { name: 'capacity', label: 'Capacity, tokens', number: true, help: 'Largest burst. 0 denies every call.' },
-      { name: 'refill_rate', label: 'Refill, tokens', number: true, help: 'Tokens added per interval.' },
+      { name: 'capacity', label: 'Capacity, tokens', number: true, make: scaled, help: 'Largest burst. 0 denies every call.' },
+      { name: 'refill_rate', label: 'Refill, tokens', number: true, make: scaled, help: 'Tokens added per interval.' },
       { name: 'interval_seconds', label: 'Interval, seconds', number: true, help: '60: minute, 3600: hour, 86400: day.' },
     ] },
-    { title: 'Budget and parent', fields: [
-      { name: 'window', label: 'Budget period', options: [['', 'none: the limit refills'], ['hour', 'hour'], ['day', 'day'], ['week', 'week'], ['month', 'month']],
+    { title: 'Budgets', content: budgetGroup },
+    { title: 'Parent and enforcement', fields: [
+      { name: 'window', label: 'Period of the token limit', options: [['', 'none: it refills'], ['hour', 'hour'], ['day', 'day'], ['week', 'week'], ['month', 'month']],
         help: 'Replaces refill and interval. Use JSON for time zone and anchor.', view: (w) => w?.unit || '', make: (unit, w) => (unit ? { ...w, unit } : undefined) },
       { name: 'parent', label: 'Parent policy', placeholder: 'none', help: 'Its limits apply to all of its agents in total.' },
       { name: 'on_exhaustion', label: 'When exceeded', options: [['', 'deny'], ['throttle', 'allow some calls as debt (throttle)'], ['allow_and_flag', 'allow and flag all calls (allow_and_flag)']] },
       { name: 'throttle_rate', label: 'Throttle rate, per second', number: true, placeholder: 'with throttle' },
-      { name: 'warn_at', label: 'Warn at', typed: true, placeholder: '0.8, 0.95', view: (list) => (Array.isArray(list) ? list.join(', ') : list ?? ''), make: (text) => (text?.trim() ? fractions(text) : undefined) },
+      { name: 'warn_at', label: 'Warn at', typed: true, placeholder: '80%, 95%', view: (list) => (Array.isArray(list) ? list.join(', ') : list ?? ''), make: (text) => (text?.trim() ? fractions(text) : undefined) },
       { name: 'shadow', label: 'Mode', options: [['', 'enforce'], ['true', 'only record denials (shadow)']], view: (v) => (v ? 'true' : ''), make: (v) => (v === 'true' ? true : undefined) },
       { name: 'mode', label: 'Several nodes together', options: [['', 'may exceed the limit for a moment (eventual)'], ['eventual', 'may exceed the limit for a moment (eventual, explicit)'], ['strict', 'never exceed the limit (strict)']],
         help: 'With strict, a node denies calls while nodes that it cannot reach have the rights.' },
     ] },
     { title: 'Durability and inline limits', fields: [
       { name: 'durability', label: 'Lost in a crash', options: [['', 'at most 100 ms (async)'], ['async', 'at most 100 ms (async, explicit)'], ['reserve', 'nothing (reserve)'], ['sync', 'nothing; responses wait for the disk (sync)']] },
-      { name: 'floor', label: 'Maximum debt, tokens', number: true, placeholder: 'the capacity', help: 'Debt comes from late reports of other nodes. 0: none.' },
+      { name: 'floor', label: 'Maximum debt, tokens', number: true, placeholder: 'the capacity', help: 'Debt comes from settlements and from other nodes. 0: none.' },
       { name: 'allow_inline', label: 'Limits in requests', options: [['', 'ignore'], ['true', 'replace this policy'], ['false', 'ignore (explicit)']], read: yesNo },
       { name: 'minority', label: 'Share of unreachable nodes', options: [['', 'release after five minutes'], ['hold', 'never release on the minority side (hold)']] },
     ] },
@@ -73,7 +74,7 @@ const kind = {
       { name: 'max_rate', label: 'Maximum rate, per second', number: true, placeholder: 'own rate' },
     ] },
   ],
-  about: (p) => several(p) && html`<${Card} flush title="Limits" hint="a call passes all limits or takes nothing"
+  about: (p, name) => several(p) && html`<${Budgets} policy=${name} version=${JSON.stringify(p)} /><${Card} flush title="Limits" hint="a call passes all limits or takes nothing"
     actions=${p.parent && html`<a class="button small" href=${`#/policies/${encodeURIComponent(p.parent)}`}>Parent: ${p.parent}</a>`}><${LimitsOf} p=${p} /><//>`,
   check: (p) => faults({
     capacity: whole(p.capacity, { need: !zero(p) && (!several(p) || p.window !== undefined || p.refill_rate !== undefined) }),
@@ -81,6 +82,7 @@ const kind = {
     interval_seconds: p.window && p.interval_seconds !== undefined ? 'Not used with a budget.' : number(p.interval_seconds, { above: true, need: !several(p) }),
     throttle_rate: p.on_exhaustion === 'throttle' ? number(Number(p.throttle_rate ?? NaN), { above: true }) : '',
     warn_at: checkWarnings(p.warn_at),
+    limits: checkBudgets(p),
     floor: whole(p.floor),
     guarantee: number(p.guarantee),
     weight: number(p.weight),
@@ -96,6 +98,7 @@ export default function Policies({ rest }) {
 
 function List() {
   const [prefix, setPrefix] = useState('');
+  const currency = useCurrency();
   const pages = usePages(async (after, signal) => {
     const d = await get(`/v1/policies${query({ prefix, after, limit: 200 })}`, { signal });
     return { rows: d.policies, next: d.next };
@@ -106,7 +109,7 @@ function List() {
     <${Card} flush><${VirtualTable} caption="Policies" of=${pages} what="policies" rowKey=${(p) => p.name} columns=${[
       { name: 'Policy', width: '21%', cell: (p) => html`<a class="name clip" href=${`#/policies/${encodeURIComponent(p.name)}`}>${p.name}</a>` },
       { name: 'Pattern', hide: true, width: '15%', cell: (p) => (p.match ? html`<code>${p.match}</code>` : html`<span class="soft">exact name</span>`) },
-      { name: 'Limits', cell: (p) => html`${summary(p)} ${shadowOf(p)}` },
+      { name: 'Limits', cell: (p) => html`${summary(p, currency)} ${shadowOf(p)}` },
       { name: 'Parent', hide: true, width: '6.5rem', cell: (p) => (p.parent ? html`<a class="name" href=${`#/policies/${encodeURIComponent(p.parent)}`}>${p.parent}</a>` : html`<span class="soft">–</span>`) },
       { name: 'Pool', hide: true, width: '5.5rem', cell: (p) => (p.pool ? html`<a href=${`#/pools/${encodeURIComponent(p.pool)}`}>${p.pool}</a>` : html`<span class="soft">–</span>`) },
       { name: 'Durability', hide: true, width: '6.5rem', cell: (p) => html`<${Badge} tone=${p.durability && p.durability !== 'async' ? 'accent' : ''}>${p.durability || 'async'}<//>` },
