@@ -31,7 +31,9 @@ func withAprilBudget(t *testing.T, o Options) (n *Node, setDay func(day int)) {
 	return n, setDay
 }
 
-func dayOf(at wire.Time) time.Time { return time.UnixMilli(int64(at)).UTC().Add(time.Minute).Truncate(24 * time.Hour) }
+func dayOf(at wire.Time) time.Time {
+	return time.UnixMilli(int64(at)).UTC().Add(time.Minute).Truncate(24 * time.Hour)
+}
 
 func TestTheForecastFollowsTheRecentRate(t *testing.T) {
 	t.Parallel()

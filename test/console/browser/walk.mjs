@@ -712,6 +712,7 @@ try {
   if (stage.docs) {
     await forDocs();
   } else if (stage.short) {
+    await budgets(await open());
     await everyPage({ theme: 'light' }, 'light');
     await reference({ theme: 'dark' }, 'dark');
     await spending();
