@@ -13,7 +13,6 @@ const (
 	MaxPrefixDeletion   = 10_000 // keys
 	MaxTransactionKeys  = 10_000
 	MaxTransactionBytes = 16 << 20 // of the values that a transaction reads and writes
-	MaxPositions        = 32       // in one request
 )
 
 // Transactor runs transactions on the keys of one tenant, on this node.
@@ -35,7 +34,8 @@ type Transaction interface {
 	Now() time.Time
 	// Get reads a key. It leaves out the members of a set.
 	Get(key string) (r Record, found bool, err error)
-	// Set replaces a key of any type with bytes. A whole number under a new key begins a counter that all nodes share.
+	// Set replaces a key of any type with bytes. On a cluster, a whole number with an expiry begins a counter that all nodes share
+	// if Get has found the key absent.
 	Set(key string, value []byte, expiresAt int64) error
 	// Increment adds to a counter or to a value that is a whole number. Errors: ErrConflict (another type), ErrInvalid (overflow).
 	Increment(key string, by int64) (int64, error)
@@ -48,8 +48,8 @@ type Transaction interface {
 // Session is the context of one request to the store. Calls that receive it, or a context derived from it, move its position.
 type Session interface {
 	context.Context
-	// Position covers the positions with which the session began, and all that its calls have read and written. It is never empty,
-	// and has only the characters of base64url.
+	// Position covers the positions with which the session began, and all that its calls have read and written. It is never empty.
+	// Commas separate its items, which have the form NAME.NUMBER; of two items with one name, the higher number (base 36) covers both.
 	Position() string
 }
 
@@ -64,7 +64,7 @@ const (
 
 // Sessions orders the requests of one client across nodes.
 type Sessions interface {
-	// BeginSession returns when this node has reached the positions in after, which commas separate. after may be empty.
+	// BeginSession returns when this node has reached a position, or several that commas join. after may be empty.
 	// Errors: ErrInvalid (no position), ErrUnavailable (not reached within a bounded wait).
 	BeginSession(ctx context.Context, after string) (Session, error)
 	// CheckReplicas returns ErrInvalid if the cluster has fewer members than want, and ErrUnavailable if fewer are alive. Call it

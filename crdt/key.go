@@ -129,6 +129,9 @@ func ParseCounterKey(s string) (CounterKey, error) {
 // The name spaces of registers. The values are part of the format.
 const (
 	SpaceKV         byte = 'k' // entries of the key-value store
+	SpaceExpiry     byte = 'v' // the latest change of the expiry of such an entry
+	SpaceInitial    byte = 'j' // the number with which such an entry began to count
+	SpaceSet        byte = 'n' // members of sets: hash of the key, hash of the member, node
 	SpacePolicy     byte = 'p' // policies
 	SpaceAgent      byte = 'a' // deletion of agents: its version is the epoch that begins
 	SpaceReset      byte = 'r' // reset of agents and groups: its version is the time. See GroupResetName

@@ -1,6 +1,10 @@
 package node
 
 import (
+	"context"
+	"fmt"
+
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/peering"
@@ -22,6 +26,16 @@ func (n *Node) newExchange() *peering.Exchange {
 func (n *Node) startExchange() {
 	n.peers = n.newPeerTable()
 	n.exchange.Replica, n.exchange.Peers, n.exchange.PushRates = n.replica, n.peers, peering.NewPushRates(n.options.PeerRows)
+}
+
+// pullFrom pulls from a member that is alive.
+func (n *Node) pullFrom(ctx context.Context, member crdt.NodeID) error {
+	for _, m := range n.peers.Alive() {
+		if m.Node == member {
+			return n.exchange.Pull(ctx, m)
+		}
+	}
+	return fmt.Errorf("member %s is not alive", member)
 }
 
 // newPeerTable creates the table of peers.

@@ -30,6 +30,6 @@ func (n *Node) newService() *service.Service {
 		Go:          func(name string, task func(context.Context) error) { n.group.Go(name, task) },
 		ClusterName: n.options.Cluster, Self: n.selfMember, Membership: func() *membership.Membership { return n.membership },
 		Unreachable: n.clusterHealth.Refuses, Recent: n.clusterHealth.HeardRecently, RetryInterval: n.options.tuning.joinInterval / 10,
-		HasPeers: func() bool { alive, _ := n.peers.Count(); return alive > 0 },
+		HasPeers: func() bool { alive, _ := n.peers.Count(); return alive > 0 }, Pull: n.pullFrom,
 	})
 }

@@ -1,13 +1,13 @@
 package bucket
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"strings"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/commit"
+	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -45,28 +45,70 @@ func (t *Table) reportMerged(kind crdt.Kind, key string) {
 // ErrOverflow reports that a counter would leave the range of a signed 64-bit integer.
 var ErrOverflow = errors.New("counter out of range")
 
-// Increment adds to a cell of crdt.KindCounter, which begins at 0, and returns its new value on this node. admit, unless it is nil,
-// may refuse the change; fresh reports that the counter has no row yet. It must not call the table.
-func (t *Table) Increment(now crdt.Instant, key string, by int64, admit func(fresh bool) error) (n int64, wait commit.Wait, err error) {
-	var refused error
-	err = t.edit(now, crdt.KindCounter, key, lookup{create: true, needsRoom: true}, func(sh *shard, c *cell) bool {
-		if admit != nil {
-			if refused = admit(!c.active()); refused != nil {
-				return false
-			}
+// Tally is a cell of crdt.KindCounter as this node knows it.
+type Tally struct {
+	Total   crdt.Total
+	Found   bool
+	Unsaved bool  // this node has added something that no flush has taken yet
+	Refusal error // why this node cannot add to it now
+}
+
+// Tally reads a counter, and calls row, unless it is nil, with the place of each of its rows. row must not call the table.
+func (t *Table) Tally(key string, row func(run crdt.Origin, seq uint64)) (tally Tally, err error) {
+	var space [keySpace]byte
+	name := appendCellKey(space[:0], crdt.KindCounter, key)
+	sh, hash := t.locate(name)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	c := sh.find(hash, name)
+	if c == nil {
+		tally.Found, err = t.node.Store.Cell(crdt.KindCounter, key, &sh.scratch)
+		for i := 0; row != nil && i < len(sh.scratch.Slots); i++ {
+			row(sh.scratch.Slots[i].Origin, sh.scratch.Slots[i].Row.Seq)
 		}
-		have, exact := c.total().Int64()
-		// The own row grows until all members have it; see writeOwnRow.
-		up, down := c.own.Consumed+c.pendingConsumed, c.own.Refunded+c.extra().pendingRefunded
-		if sum := have + by; !exact || by > 0 && sum < have || by < 0 && sum > have || max(up, down) > 1<<63 {
-			refused = ErrOverflow
-			return false
+		tally.Total, tally.Refusal = sh.scratch.Total, t.roomLocked(sh)
+		return tally, err
+	}
+	if row != nil {
+		row(t.node.Run, c.own.Seq)
+		for _, s := range c.slots() {
+			row(s.origin, s.row.Seq)
+		}
+	}
+	up, down := c.pending()
+	tally = Tally{Total: c.total(), Found: true, Unsaved: up|down != 0}
+	if max(c.own.Consumed+up, c.own.Refunded+down) > 1<<63 { // the own row grows until all members have it; see writeOwnRow
+		tally.Refusal = ErrOverflow
+	}
+	return tally, nil
+}
+
+// Count adds to a cell of crdt.KindCounter, which begins at 0. The caller has asked Tally for a refusal.
+func (t *Table) Count(now crdt.Instant, key string, by int64) error {
+	return t.edit(now, crdt.KindCounter, key, lookup{create: true}, func(sh *shard, c *cell) bool {
+		if by == 0 && !c.active() { // without a row, no peer would learn that the counter exists
+			t.addLocked(sh, c, now, 1)
+			by = -1
 		}
 		t.addLocked(sh, c, now, by)
-		n, wait = have+by, t.node.RequestFlush()
 		return true
 	})
-	return n, wait, cmp.Or(err, refused)
+}
+
+// counterEffect begins the bucket of an effect on a counter. No key of a bucket begins with it.
+const counterEffect = "\x00"
+
+// CounterEffect returns the effect of Count, for Apply and Revert.
+func CounterEffect(key string, by int64) ratelimit.Effect {
+	return ratelimit.Effect{Bucket: counterEffect + key, Tokens: by}
+}
+
+// recount is Count for an effect. A counter that was deleted since stays deleted.
+func (t *Table) recount(now crdt.Instant, key string, by int64) error {
+	if t.superseded(crdt.KindCounter, key) {
+		return nil
+	}
+	return t.Count(now, key, by)
 }
 
 // addLocked adds to the own row of a counter.

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/commit"
@@ -136,6 +137,12 @@ func (t *Table) Revert(now crdt.Instant, effects []ratelimit.Effect) error {
 
 func (t *Table) apply(now crdt.Instant, effects []ratelimit.Effect, sign int64) error {
 	for _, e := range effects {
+		if key, counts := strings.CutPrefix(e.Bucket, counterEffect); counts {
+			if err := t.recount(now, key, sign*e.Tokens); err != nil {
+				return err
+			}
+			continue
+		}
 		if err := t.Book(now, e.Bucket, sign*e.Tokens); err != nil {
 			return err
 		}

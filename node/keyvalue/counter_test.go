@@ -8,7 +8,7 @@ import (
 
 // Clients cannot write a register that refers to a counter, and a damaged one is a value.
 func TestReferences(t *testing.T) {
-	good := ReferenceTo(300, 1)
+	good := derivedReference(300, 1, 1)
 	if want := "\x01\xac\x02"; string(good.Value) != want {
 		t.Errorf("the value is %q, want %q: the format on disk has changed", good.Value, want)
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/node/keyvalue"
 	"github.com/openclaw/clawd/storage"
 	. "github.com/openclaw/clawd/test/replicatest"
@@ -20,9 +19,25 @@ func expire(h *Host, key string, after time.Duration) {
 	if after > 0 {
 		at = h.World.Now.Wall + after.Milliseconds()
 	}
-	if _, err := h.KV.Expire(h.World.Now, "default", key, at); err != nil {
+	update(h, func(t *keyvalue.Txn) error { return second(t.Expire(key, at)) })
+}
+
+// update runs a transaction that must succeed.
+func update(h *Host, fn func(*keyvalue.Txn) error) {
+	h.World.T.Helper()
+	if err := try(h, fn); err != nil {
 		h.World.T.Fatal(err)
 	}
+}
+
+func try(h *Host, fn func(*keyvalue.Txn) error) error {
+	return second(h.KV.Update(h.World.Now, "default", fn))
+}
+
+func second[T any](_ T, err error) error { return err }
+
+func count(key string, by int64) func(*keyvalue.Txn) error {
+	return func(t *keyvalue.Txn) error { return second(t.Count(key, by)) }
 }
 
 // countersOnDisk is how many epochs of counters are on disk.
@@ -89,9 +104,13 @@ func TestFixedWindowsCountAllCalls(t *testing.T) {
 func TestExpiryOfCountersAndValues(t *testing.T) {
 	w := NewWorld(t, 2, PerHour(1000))
 	a, b := w.Nodes[0], w.Nodes[1]
-	if _, err := a.KV.Expire(w.Now, "default", "none", w.Now.Wall+1000); !errors.Is(err, errkind.NotFound) {
-		t.Errorf("a key that does not exist: %v", err)
-	}
+	update(a, func(txn *keyvalue.Txn) error {
+		found, err := txn.Expire("none", w.Now.Wall+1000)
+		if found {
+			t.Error("a key that does not exist was found")
+		}
+		return err
+	})
 	a.Incr("n", 5)
 	a.Put("v", "text")
 	s := b.Watch("", "")
@@ -100,7 +119,8 @@ func TestExpiryOfCountersAndValues(t *testing.T) {
 	w.Settle()
 	for _, h := range w.Nodes {
 		list, _, err := h.KV.List(w.Now, "default", keyvalue.Page{Limit: 10, Values: true})
-		if err != nil || len(list) != 2 || list[0].Number != 5 || !list[0].Counter || list[0].ExpiresAt != w.Now.Wall+60_000 || string(list[1].Value) != "text" {
+		if err != nil || len(list) != 2 || list[0].Number != 5 || !list[0].Counter || list[0].ExpiresAt != w.Now.Wall+60_000 ||
+			string(list[1].Value) != "text" {
 			t.Errorf("node %s lists %+v, %v", h.ID, list, err)
 		}
 	}
@@ -144,10 +164,7 @@ func TestCountersContinueFromNumbers(t *testing.T) {
 	w.Settle()
 	for range 3 {
 		for _, h := range w.Nodes { // they do not know of each other's calls
-			if err := h.KV.Count(w.Now, "default", "k"); err != nil {
-				t.Fatal(err)
-			}
-			h.Incr("k", 1)
+			update(h, count("k", 1))
 		}
 	}
 	w.Settle()
@@ -155,14 +172,13 @@ func TestCountersContinueFromNumbers(t *testing.T) {
 	w.Pass(time.Minute)
 	w.ExpectKV("k", "")
 	a.Put("k", "seven")
-	if err := a.KV.Count(w.Now, "default", "k"); !errors.Is(err, keyvalue.ErrType) {
+	if err := try(a, count("k", 1)); !errors.Is(err, keyvalue.ErrType) {
 		t.Errorf("a text became a counter: %v", err)
 	}
 	a.Put("k", "7")
 	w.Settle()
-	if err := b.KV.Count(w.Now, "default", "k"); err != nil {
-		t.Fatal(err)
-	}
+	update(a, count("k", -1))
+	update(b, count("k", -1))
 	w.Settle()
-	w.ExpectKV("k", "#7")
+	w.ExpectKV("k", "#5")
 }

@@ -1,22 +1,41 @@
 package keyvalue
 
 import (
-	"math"
-
 	"github.com/openclaw/clawd/crdt"
 )
 
-// Entry is one key of the key-value store: a register of bytes, or a counter.
+// Entry is one key of the key-value store: a register of bytes, a counter or a set.
 type Entry struct {
 	Key         string
 	Counter     bool
 	Number      int64
+	Set         bool
+	Members     []string // in the order of their addition
 	Value       []byte
-	Size        int // of Value, also if Value is omitted
+	Size        int // of Value or Members, also if they are omitted
 	ContentType string
 	Version     crdt.HLC
 	Writer      crdt.NodeID // two nodes may write at the same version
 	ExpiresAt   int64       // unix ms, 0 = never
+}
+
+// kind names the type of an entry in errors.
+func (e *Entry) kind() string {
+	switch {
+	case e.Counter:
+		return "counter"
+	case e.Set:
+		return "set"
+	}
+	return "value"
+}
+
+// bytes is about what the content of an entry takes in memory.
+func (e *Entry) bytes() int {
+	if e.Members != nil {
+		return e.Size + 16*len(e.Members)
+	}
+	return len(e.Value)
 }
 
 // Key returns the register of a key.
@@ -30,15 +49,4 @@ func EntryOf(key string, reg crdt.Register) Entry {
 		Key: key, Value: reg.Value, Size: len(reg.Value), ContentType: reg.Meta, Version: reg.Version, Writer: reg.Writer,
 		ExpiresAt: reg.ExpiresAt,
 	}
-}
-
-// clamp returns the value of a counter, which may have left the range by a merge.
-func clamp(t crdt.Total) int64 {
-	if n, exact := t.Int64(); exact {
-		return n
-	}
-	if _, negative := t.Net(); negative {
-		return math.MinInt64
-	}
-	return math.MaxInt64
 }

@@ -28,30 +28,36 @@ type Change struct {
 	Tenant  string
 	Deleted bool // Entry has only the key
 	Entry   Entry
+	// partial marks the change of a part of a counter or a set, of which the watch has yet to read the whole.
+	partial bool
 }
 
-// CounterChange is the change of a counter.
-func CounterChange(key string, total crdt.Total) Change {
+// counterChange is the change of a counter's cell.
+func counterChange(key string) Change {
 	k, err := crdt.ParseCounterKey(key)
 	if err != nil {
 		return Change{}
 	}
-	return Change{Tenant: k.Tenant, Entry: Entry{Key: k.Name, Counter: true, Number: clamp(total)}}
+	return Change{Tenant: k.Tenant, Entry: Entry{Key: k.Name}, partial: true}
 }
 
-// RegisterChange is the change of a register. It has no key if watchers need not know of it.
-func RegisterChange(wall int64, key string, reg crdt.Register) Change {
-	k, err := crdt.ParseRegisterKey(key)
-	if err != nil || k.Space != crdt.SpaceKV {
+// registerChange is the change of a register. It has no key if watchers need not know of it.
+func registerChange(wall int64, key string, reg *crdt.Register) Change {
+	if key[0] != crdt.SpaceKV && key[0] != crdt.SpaceSet {
 		return Change{}
 	}
-	if !reg.Visible(wall) {
-		return Change{Tenant: k.Tenant, Deleted: true, Entry: Entry{Key: k.Name}}
+	k, err := crdt.ParseRegisterKey(key)
+	switch {
+	case err != nil:
+		return Change{}
+	case k.Space == crdt.SpaceSet:
+		return Change{Tenant: k.Tenant, Entry: Entry{Key: reg.Meta}, partial: true}
+	case !reg.Visible(wall):
+		return Change{Tenant: k.Tenant, Deleted: true, Entry: Entry{Key: k.Name}, partial: reg.ExpiresAt != 0} // a counter may have followed
+	case !IsValue(reg, wall):
+		return Change{Tenant: k.Tenant, Entry: Entry{Key: k.Name}, partial: true}
 	}
-	if _, refers := IsReference(&reg); refers {
-		return Change{} // only the expiry of the counter has changed
-	}
-	return Change{Tenant: k.Tenant, Entry: EntryOf(k.Name, reg)}
+	return Change{Tenant: k.Tenant, Entry: EntryOf(k.Name, *reg)}
 }
 
 // Feed keeps the changes of the latest flushes for watchers that keep up. Slower ones resume from
@@ -83,7 +89,7 @@ const (
 )
 
 // bytes is about what a change takes in memory.
-func (c *Change) bytes() int { return 128 + len(c.Entry.Key) + len(c.Entry.Value) }
+func (c *Change) bytes() int { return 128 + len(c.Entry.Key) + c.Entry.bytes() }
 
 // NewFeed returns a feed of the changes on disk.
 func NewFeed(s Source, tombstones time.Duration) *Feed {
@@ -99,11 +105,9 @@ func (f *Feed) follow(flush *replication.Flush) {
 		}
 	}
 	for key, reg := range flush.Registers.Changed() {
-		if key[0] == crdt.SpaceKV {
-			add(RegisterChange(flush.Began.Wall, key, *reg))
-		}
+		add(registerChange(flush.Began.Wall, key, reg))
 	}
-	flush.Cells.Counters(func(key string, total crdt.Total) { add(CounterChange(key, total)) })
+	flush.Cells.Counters(func(key string, _ crdt.Total) { add(counterChange(key)) })
 	if len(changes) > 0 {
 		f.Append(flush.Gen, changes, f.source.Stored())
 	}

@@ -1,11 +1,14 @@
 package keyvalue
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -18,12 +21,20 @@ type Page struct {
 	// which they exceed it.
 	Values   bool
 	MaxBytes int
+	// Position, unless it is nil, receives what the listing has read.
+	Position *Position
+
+	keysOnly bool // sets are not read
 }
 
 // List lists keys in order; more reports whether others follow. It needs little more memory
 // than for the page, however large the store is.
 func (s *Store) List(now crdt.Instant, tenant string, page Page) (list []Entry, more bool, err error) {
 	l := lister{store: s, now: now, tenant: tenant, page: &page, unsaved: s.unsavedKeys(tenant)}
+	if page.Position != nil {
+		defer s.NoteAll(page.Position)
+		page.Position.Unsaved = page.Position.Unsaved || len(l.unsaved.registers)+len(l.unsaved.counters) > 0
+	}
 	size := 0
 	for after, end := page.After, false; !end; {
 		var found map[string]Entry
@@ -35,11 +46,46 @@ func (s *Store) List(now crdt.Instant, tenant string, page Page) (list []Entry, 
 				return list, true, nil
 			}
 			e := found[key]
+			if e.Set && !page.keysOnly {
+				var still bool
+				if e, still, err = s.read(now, tenant, key, page.Position); err != nil {
+					return nil, false, err
+				} else if !still {
+					continue
+				}
+				l.strip(&e)
+			}
 			list = append(list, e)
-			size += len(e.Value)
+			size += e.bytes()
 		}
 	}
 	return list, false, nil
+}
+
+// MaxPrefixKeys bounds the keys that one call deletes by prefix.
+const MaxPrefixKeys = MaxTxnKeys
+
+// DeletePrefix deletes the keys with a prefix that this node knows. With a limit, it deletes at most so many, and reports whether
+// more are left. With the limit 0, it deletes all. After an error, the caller must not commit.
+func (t *Txn) DeletePrefix(prefix string, limit int) (deleted int, more bool, err error) {
+	if limit > MaxPrefixKeys {
+		return 0, false, fmt.Errorf("%w: the limit is %d, at most %d", errkind.TooLarge, limit, MaxPrefixKeys)
+	}
+	list, more, err := t.store.List(t.Now, t.tenant, Page{Prefix: prefix, Limit: cmp.Or(limit, MaxPrefixKeys), keysOnly: true})
+	if err != nil {
+		return 0, false, err
+	}
+	if more && limit == 0 {
+		return 0, false, fmt.Errorf("%w: more than %d keys have the prefix %q: give a limit, and repeat the call while more are left",
+			errkind.TooLarge, MaxPrefixKeys, prefix)
+	}
+	t.forgetsValues = true
+	for i := range list {
+		if _, err := t.Delete(list[i].Key, nil); err != nil {
+			return 0, false, err
+		}
+	}
+	return len(list), more, nil
 }
 
 // lister walks over the keys of a tenant, a range at a time.
@@ -96,9 +142,7 @@ func (l *lister) next(after string, n int) (found map[string]Entry, upto string,
 		upto = counters.end
 	}
 	for key, reg := range l.unsaved.registers {
-		if IsValue(&reg, l.now.Wall) && l.within(key, after) {
-			e := EntryOf(key, reg)
-			l.strip(&e)
+		if e, listed := l.entry(key, &reg); listed && l.within(key, after) {
 			registers.found[key] = e
 		}
 	}
@@ -116,8 +160,18 @@ func (l *lister) within(key, after string) bool {
 
 func (l *lister) strip(e *Entry) {
 	if !l.page.Values {
-		e.Value = nil
+		e.Value, e.Members = nil, nil
 	}
+}
+
+// entry returns the entry of a value, or that of a set without its members.
+func (l *lister) entry(key string, reg *crdt.Register) (e Entry, listed bool) {
+	if isSet(reg, l.now.Wall) {
+		return Entry{Key: key, Set: true}, true
+	}
+	e = EntryOf(key, *reg)
+	l.strip(&e)
+	return e, IsValue(reg, l.now.Wall)
 }
 
 // registers finds the registers whose present version is on disk.
@@ -128,11 +182,10 @@ func (l *lister) registers(after string, n int, r *keyRange) error {
 	}
 	return l.store.node.Store.Registers(start, from, func(key string, reg crdt.Register) bool {
 		k, err := crdt.ParseRegisterKey(key)
-		if _, unsaved := l.unsaved.registers[k.Name]; err != nil || unsaved || !l.within(k.Name, after) || !IsValue(&reg, l.now.Wall) {
+		e, listed := l.entry(k.Name, &reg)
+		if _, unsaved := l.unsaved.registers[k.Name]; err != nil || unsaved || !listed || !l.within(k.Name, after) {
 			return true
 		}
-		e := EntryOf(k.Name, reg)
-		l.strip(&e)
 		r.found[k.Name] = e
 		r.bytes += len(e.Value)
 		if len(r.found) < n && (l.page.MaxBytes == 0 || r.bytes <= l.page.MaxBytes) {
@@ -169,7 +222,7 @@ func (l *lister) counters(after string, n int, r *keyRange) error {
 		}
 	}
 	for name := range names {
-		e, live, err := l.store.read(l.now, l.tenant, name)
+		e, live, err := l.store.read(l.now, l.tenant, name, nil)
 		if err != nil {
 			return err
 		}

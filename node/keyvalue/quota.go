@@ -7,81 +7,94 @@ import (
 	"github.com/openclaw/clawd/node/quota"
 )
 
-// CounterSize returns the entry of a counter in its tenant's count of stored bytes, and its size there. Counters come before values.
+// CounterSize returns the entry of a counter in its tenant's count of stored bytes, and its size there. A recount needs the entries
+// in ascending order: counters, values, members.
 func CounterSize(tenant, key string) (entry string, size int64) {
-	return "c" + tenant + "\x00" + key, int64(len(tenant) + 1 + len(key) + 8)
+	return "c" + tenant + "\x00" + key, counterBytes(tenant, key)
 }
 
-// ValueSize is CounterSize for a register.
-func ValueSize(key string, reg *crdt.Register, wall int64) (entry string, size int64) {
-	return "r" + key, visibleSize(key, reg, wall)
+// RegisterSize is CounterSize for a value or the member of a set.
+func RegisterSize(space byte, name string, reg *crdt.Register, wall int64) (entry string, size int64) {
+	return string(space) + name, visibleBytes(name, reg, wall)
 }
 
-func visibleSize(key string, reg *crdt.Register, wall int64) int64 {
+func counterBytes(tenant, key string) int64 { return int64(len(tenant) + 1 + len(key) + 8) }
+
+func visibleBytes(name string, reg *crdt.Register, wall int64) int64 {
 	if !reg.Visible(wall) {
 		return 0
 	}
-	return registerSize(key, reg)
+	return registerBytes(name, reg)
 }
 
-func registerSize(key string, reg *crdt.Register) int64 {
-	return int64(len(key) + len(reg.Value) + len(reg.Meta))
+func registerBytes(name string, reg *crdt.Register) int64 {
+	return int64(len(name) + len(reg.Value) + len(reg.Meta))
 }
 
-// mayStore checks the tenant's quotas and the write backlog for a key that grows from one size to another.
-func (s *Store) mayStore(now crdt.Instant, tenant string, from, to int64) error {
-	if err := s.regs.RoomToWrite(); err != nil {
+// admit checks the write backlog and the tenant's quotas for a change by which the stored bytes grow.
+func (t *Txn) admit(growth int64) error {
+	if err := t.store.regs.RoomToWrite(); err != nil {
 		return err
 	}
-	t := s.quotas.Of(tenant)
-	if t == nil {
+	return t.checkQuotas(growth)
+}
+
+func (t *Txn) checkQuotas(growth int64) error {
+	tenant := t.store.quotas.Of(t.tenant)
+	if tenant == nil {
 		return nil
 	}
-	if err := quota.CheckChange(now, t); err != nil {
+	if err := quota.CheckChange(t.Now, tenant); err != nil {
 		return err
 	}
-	if most := t.Quota().KVBytes; most > 0 && to > from && t.KVBytes.Size()+to-from > most {
-		return t.Exceeds(access.KVBytes, 0)
+	if most := tenant.Quota().KVBytes; most > 0 && growth > 0 && tenant.KVBytes.Size()+t.growth+growth > most {
+		return tenant.Exceeds(access.KVBytes, 0)
 	}
+	t.growth += growth
 	return nil
 }
 
-// countValue counts the change of a register against the tenant's quotas.
-func (s *Store) countValue(tx commit.Tx, key string, have, next crdt.Register, own bool) {
+// tenantOf returns the tenant of a register if a quota bounds it.
+func (s *Store) tenantOf(name string) (*access.Tenant, crdt.RegisterKey) {
 	if !s.quotas.Any() {
-		return
+		return nil, crdt.RegisterKey{}
 	}
-	k, err := crdt.ParseRegisterKey(key)
+	k, err := crdt.ParseRegisterKey(name)
 	if err != nil {
-		return
+		return nil, k
 	}
-	t := s.quotas.Of(k.Tenant)
+	return s.quotas.Of(k.Tenant), k
+}
+
+// countRegister counts the change of a value or a member against the tenant's quotas.
+func (s *Store) countRegister(tx commit.Tx, name string, have, next *crdt.Register, own bool) {
+	t, k := s.tenantOf(name)
 	if t == nil {
 		return
 	}
 	if own {
 		t.Changed(tx.Now.Mono, 1)
 	}
-	entry, size := ValueSize(k.Name, &next, tx.Now.Wall)
-	t.KVBytes.Change(entry, visibleSize(k.Name, &have, tx.Now.Wall), size)
+	entry, size := RegisterSize(k.Space, k.Name, next, tx.Now.Wall)
+	t.KVBytes.Change(entry, visibleBytes(k.Name, have, tx.Now.Wall), size)
 }
 
-// admitIncrement checks the quotas for a change of a counter, and counts it.
-func (s *Store) admitIncrement(now crdt.Instant, tenant, key string, fresh bool) error {
+// chargeChange counts a register that this node writes against the tenant's share of changes.
+func (s *Store) chargeChange(tx commit.Tx, name string) {
+	if t, _ := s.tenantOf(name); t != nil {
+		t.Changed(tx.Now.Mono, 1)
+	}
+}
+
+// chargeIncrement counts the change of a counter, which may be new.
+func (s *Store) chargeIncrement(tx commit.Tx, tenant, key string, fresh bool) {
 	t := s.quotas.Of(tenant)
 	if t == nil {
-		return nil
+		return
 	}
-	entry, size := "", int64(0)
-	if fresh {
-		entry, size = CounterSize(tenant, key)
-	}
-	if err := s.mayStore(now, tenant, 0, size); err != nil {
-		return err
-	}
-	t.Changed(now.Mono, 1)
-	if size > 0 && t.Quota().KVBytes > 0 {
+	t.Changed(tx.Now.Mono, 1)
+	if fresh && t.Quota().KVBytes > 0 {
+		entry, size := CounterSize(tenant, key)
 		t.KVBytes.Change(entry, 0, size)
 	}
-	return nil
 }

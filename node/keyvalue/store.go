@@ -2,7 +2,8 @@ package keyvalue
 
 import (
 	"fmt"
-	"strconv"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -17,244 +18,183 @@ import (
 // ErrType reports that a key holds a value of another type.
 var ErrType = errkind.New(errkind.Conflict, "key holds a value of another type")
 
-// Store is the key-value store: values are registers, and counters are rows.
+// Store is the key-value store: values and the members of sets are registers, and counters are rows.
 type Store struct {
 	node   *commit.Node
 	regs   *register.Store
 	cells  *bucket.Table
+	peers  *replication.State
 	quotas quota.Tenants
 	feed   *Feed
+
+	tenants  tenantLocks
+	txns     sync.Pool
+	sizes    setSizes
+	applying atomic.Bool                        // a transaction with several writes is half applied
+	settled  atomic.Pointer[crdt.VersionVector] // what every member had at the last tick
+
+	// The state lock guards these.
+	alone    bool                // a transaction of a node without peers is being applied
+	reviews  map[string]crdt.HLC // keys that reconcile has to examine, with the least epoch that they may have
+	arrivals chan struct{}       // is closed when a page has been merged; nil if no call waits for that
 }
 
-// New returns the store of a node, and adds its space, its counters and its hook. Deleted keys are remembered for the time of
+// New returns the store of a node, and adds its spaces, its counters and its hooks. Deleted keys are remembered for the time of
 // tombstones.
 func New(
 	node *commit.Node, regs *register.Store, cells *bucket.Table, peers *replication.State, quotas quota.Tenants, tombstones time.Duration,
 ) *Store {
-	s := &Store{node: node, regs: regs, cells: cells, quotas: quotas, feed: NewFeed(peers, tombstones)}
-	regs.Add(register.Space{ID: crdt.SpaceKV, Changed: s.changed, Replacing: s.countValue, Expire: s.expired, Collect: s.mayDrop})
+	s := &Store{
+		node: node, regs: regs, cells: cells, peers: peers, quotas: quotas, feed: NewFeed(peers, tombstones),
+		tenants: tenantLocks{locks: make(map[string]*tenantLock)}, reviews: make(map[string]crdt.HLC),
+	}
+	s.settled.Store(new(crdt.VersionVector))
+	always := func(commit.Tx, crdt.RegisterKey, crdt.Register) bool { return true }
+	regs.Add(
+		register.Space{
+			ID: crdt.SpaceKV, Changed: s.changed, Replacing: s.replacing, Joining: s.joining, Lingers: lingers, Expire: s.expired,
+			Collect: s.mayDrop,
+		},
+		register.Space{ID: crdt.SpaceExpiry, Replacing: s.replacingExpiry, Collect: always},
+		register.Space{ID: crdt.SpaceInitial, Replacing: s.yieldInitial, Collect: always},
+		register.Space{ID: crdt.SpaceSet, Replacing: s.replacingMember, Examine: s.examineMember, Collect: always},
+	)
 	cells.Add(bucket.Counters{Kind: crdt.KindCounter, Superseded: s.counterSuperseded})
-	peers.Add(replication.Hooks{Durable: s.feed.follow})
+	peers.Add(replication.Hooks{Durable: s.feed.follow, AfterPage: s.afterPage, Tick: s.tick})
 	return s
 }
 
-// Write is what to store under a key.
-type Write struct {
-	Value       []byte
-	ContentType string
-	TTL         time.Duration // 0 = no expiry
-	// Cond decides whether the write may replace the present entry. No other write of this node
-	// comes in between. nil allows all.
-	Cond func(have Entry, found bool) error
+// Clustered reports whether this node knows of other nodes, present or former.
+func (s *Store) Clustered() bool { return len(s.cells.View().Peers) > 0 }
+
+// check makes the store fail if a change could not be completed.
+func (s *Store) check(err error) {
+	if err != nil {
+		s.node.Store.Fail(err)
+	}
 }
+
+// note returns a register that states something about a key. It is a tombstone, so that it is collected like one.
+func (s *Store) note(text string, version crdt.HLC) crdt.Register {
+	return crdt.Register{Deleted: true, Meta: text, Version: version, Writer: s.node.ID}
+}
+
+func notFound(key string) error { return fmt.Errorf("key %q: %w", key, errkind.NotFound) }
 
 // Get reads a key.
 func (s *Store) Get(now crdt.Instant, tenant, key string) (Entry, error) {
-	e, found, err := s.read(now, tenant, key)
+	e, found, err := s.Read(now, tenant, key, nil)
 	if err == nil && !found {
-		err = fmt.Errorf("key %q: %w", key, errkind.NotFound)
+		err = notFound(key)
 	}
 	return e, err
 }
 
-func (s *Store) read(now crdt.Instant, tenant, key string) (Entry, bool, error) {
-	reg, found, err := s.regs.Get(Key(tenant, key).Encode())
+// Read reads a key, with the members of a set. It adds what it has seen to p, unless that is nil.
+func (s *Store) Read(now crdt.Instant, tenant, key string, p *Position) (e Entry, found bool, err error) {
+	e, found, err = s.read(now, tenant, key, p)
+	if s.applying.Load() {
+		s.node.Read().End() // the next read sees all of that transaction
+		return s.read(now, tenant, key, p)
+	}
+	return e, found, err
+}
+
+func (s *Store) read(now crdt.Instant, tenant, key string, p *Position) (Entry, bool, error) {
+	reg, _, err := s.regs.Get(Key(tenant, key).Encode())
 	if err != nil {
 		return Entry{}, false, err
 	}
-	if found && IsValue(&reg, now.Wall) {
-		return EntryOf(key, reg), true, nil
+	state, err := s.resolve(now, tenant, key, &reg, p)
+	if err == nil && state.entry.Set {
+		err = s.readSet(tenant, key, OldestEpoch(&reg), p).fill(&state.entry)
 	}
-	n, live, err := s.counterValue(tenant, key, EpochOf(&reg, now.Wall))
-	return Entry{Key: key, Counter: true, Number: n, ExpiresAt: CounterExpiry(&reg, now.Wall)}, live, err
+	return state.entry, state.found, err
 }
 
-// counterValue reads a counter of an epoch; see EpochOf.
-func (s *Store) counterValue(tenant, key string, epoch crdt.HLC) (n int64, live bool, err error) {
-	total, live, err := s.cells.Total(crdt.KindCounter, crdt.CounterKey{Tenant: tenant, Name: key, Epoch: epoch}.Encode())
-	n, _ = total.Int64()
-	return n, live, err
+// keyState is what a key is at one instant.
+type keyState struct {
+	entry   Entry // without members
+	found   bool
+	refusal error // why this node cannot count under the key now
 }
 
-// Put stores a register. The caller may answer after the wait.
-func (s *Store) Put(now crdt.Instant, tenant, key string, w Write) (e Entry, created bool, wait commit.Wait, err error) {
-	reg, wait, err := s.regs.Update(now, Key(tenant, key), func(have crdt.Register, found bool) (crdt.Register, error) {
-		visible := found && IsValue(&have, now.Wall)
-		if !visible {
-			if _, live, err := s.counterValue(tenant, key, EpochOf(&have, now.Wall)); err != nil {
-				return crdt.Register{}, err
-			} else if live {
-				return crdt.Register{}, fmt.Errorf("key %q is a counter: %w", key, ErrType)
-			}
-		}
-		created = !visible
-		if w.Cond != nil {
-			if err := w.Cond(EntryOf(key, have), visible); err != nil {
-				return crdt.Register{}, err
-			}
-		}
-		next := crdt.Register{Value: w.Value, Meta: w.ContentType}
-		if w.TTL > 0 {
-			next.ExpiresAt = now.Wall + w.TTL.Milliseconds()
-		}
-		return next, s.mayStore(now, tenant, visibleSize(key, &have, now.Wall), registerSize(key, &next))
-	})
-	return EntryOf(key, reg), created, wait, err
-}
-
-// Delete deletes a register or a counter, leaving a tombstone.
-func (s *Store) Delete(now crdt.Instant, tenant, key string, cond func(have Entry, found bool) error) (wait commit.Wait, err error) {
-	if err := s.mayStore(now, tenant, 0, 0); err != nil {
-		return commit.Wait{}, err
+// resolve returns the state of a key with the given register.
+func (s *Store) resolve(now crdt.Instant, tenant, key string, reg *crdt.Register, p *Position) (keyState, error) {
+	p.noteRegister(reg)
+	if IsValue(reg, now.Wall) {
+		return keyState{entry: EntryOf(key, *reg), found: true}, nil
 	}
-	_, wait, err = s.regs.Update(now, Key(tenant, key), func(have crdt.Register, found bool) (crdt.Register, error) {
-		e, visible := EntryOf(key, have), found && IsValue(&have, now.Wall)
-		tombstone := crdt.Register{Deleted: true}
-		if !visible {
-			tombstone.Meta = counterTombstone
-			n, live, err := s.counterValue(tenant, key, EpochOf(&have, now.Wall))
-			if err != nil {
-				return crdt.Register{}, err
-			}
-			if !live {
-				return crdt.Register{}, fmt.Errorf("key %q: %w", key, errkind.NotFound)
-			}
-			e = Entry{Key: key, Counter: true, Number: n}
-		}
-		if cond != nil {
-			if err := cond(e, true); err != nil {
-				return crdt.Register{}, err
-			}
-		}
-		return tombstone, nil
-	})
-	return wait, err
+	if isSet(reg, now.Wall) {
+		return keyState{entry: Entry{Key: key, Set: true, ExpiresAt: reg.ExpiresAt}, found: true}, nil
+	}
+	var row func(crdt.Origin, uint64)
+	if p != nil {
+		row = p.Note
+	}
+	tally, err := s.cells.Tally(counterKey(tenant, key, EpochOf(reg, now.Wall)), row)
+	state := keyState{entry: Entry{Key: key}, found: tally.Found, refusal: tally.Refusal}
+	if !tally.Found {
+		return state, err
+	}
+	if p != nil && tally.Unsaved {
+		p.Unsaved = true
+	}
+	n, exact := tally.Total.Int64()
+	if !exact {
+		state.refusal = bucket.ErrOverflow
+	}
+	state.entry.Counter, state.entry.Number, state.entry.ExpiresAt = true, n, CounterExpiry(reg, now.Wall)
+	return state, err
 }
 
-// counterTombstone marks the tombstone of a counter. Its version is the epoch in which the
-// counter begins again, so it is never deleted: members would delete it one after the other,
-// and count in two epochs meanwhile.
-const counterTombstone = "counter"
-
-// Increment adds to a counter, which begins at 0, and returns its new value on this node.
-func (s *Store) Increment(now crdt.Instant, tenant, key string, by int64) (n int64, wait commit.Wait, err error) {
-	reg, found, err := s.regs.Get(Key(tenant, key).Encode())
-	if err != nil {
-		return 0, wait, err
-	}
-	if found && IsValue(&reg, now.Wall) {
-		return 0, wait, fmt.Errorf("key %q is not a counter: %w", key, ErrType)
-	}
-	name := crdt.CounterKey{Tenant: tenant, Name: key, Epoch: EpochOf(&reg, now.Wall)}.Encode()
-	return s.cells.Increment(now, name, by, func(fresh bool) error { return s.admitIncrement(now, tenant, key, fresh) })
-}
-
-// Expire sets when a value or a counter expires, in unix ms; 0 is never. The caller may answer after the wait.
-func (s *Store) Expire(now crdt.Instant, tenant, key string, at int64) (wait commit.Wait, err error) {
-	return s.replace(now, tenant, key, func(have *crdt.Register) (crdt.Register, error) {
-		if have.Visible(now.Wall) {
-			return crdt.Register{Value: have.Value, Meta: have.Meta, ExpiresAt: at}, nil
-		}
-		_, live, err := s.counterValue(tenant, key, have.Version)
-		if err == nil && !live {
-			err = fmt.Errorf("key %q: %w", key, errkind.NotFound)
-		}
-		return ReferenceTo(have.Version, at), err
-	})
-}
-
-// Count makes a counter of a value that is a number; its expiry stays. Nodes that do so at the same time count together, but
-// a number other than 0 then counts once for each.
-func (s *Store) Count(now crdt.Instant, tenant, key string) error {
-	n := int64(0)
-	_, err := s.replace(now, tenant, key, func(have *crdt.Register) (next crdt.Register, err error) {
-		if !IsValue(have, now.Wall) {
-			return crdt.Register{}, errIsCounter
-		}
-		if n, err = strconv.ParseInt(string(have.Value), 10, 64); err != nil {
-			return crdt.Register{}, fmt.Errorf("key %q is not a number: %w", key, ErrType)
-		}
-		return ReferenceTo(have.Version, have.ExpiresAt), nil
-	})
-	if err == nil {
-		_, _, err = s.Increment(now, tenant, key, n)
-	}
-	if err == errIsCounter { //nolint:errorlint // it is never wrapped
+// count applies the increments of a transaction. overtaken reports that a peer may have deleted the counter meanwhile.
+func (s *Store) count(tx commit.Tx, tenant string, it *item, overtaken bool) error {
+	key := counterKey(tenant, it.entry.Key, it.epoch)
+	if overtaken && s.counterSuperseded(key) {
 		return nil
 	}
-	return err
+	s.chargeIncrement(tx, tenant, it.entry.Key, it.begun)
+	return s.cells.Count(tx.Now, key, it.delta)
 }
 
-// errIsCounter ends Count if there is nothing to do.
-var errIsCounter = fmt.Errorf("the key is a counter: %w", ErrType)
+// Update runs a transaction at a given time, and commits it unless fn returns an error. The caller may answer after the wait.
+func (s *Store) Update(now crdt.Instant, tenant string, fn func(*Txn) error) (commit.Wait, error) {
+	t := s.Begin(tenant, func() crdt.Instant { return now })
+	defer t.End()
+	if err := fn(t); err != nil {
+		return commit.Wait{}, err
+	}
+	return t.Commit()
+}
 
-// replace writes the register of a key within the quotas of its tenant.
-func (s *Store) replace(
-	now crdt.Instant, tenant, key string, next func(have *crdt.Register) (crdt.Register, error),
-) (wait commit.Wait, err error) {
-	_, wait, err = s.regs.Update(now, Key(tenant, key), func(have crdt.Register, _ bool) (crdt.Register, error) {
-		reg, err := next(&have)
-		if err == nil {
-			err = s.mayStore(now, tenant, visibleSize(key, &have, now.Wall), registerSize(key, &reg))
-		}
-		return reg, err
+// Put is a transaction of one Txn.Put.
+func (s *Store) Put(now crdt.Instant, tenant, key string, w Write) (e Entry, created bool, wait commit.Wait, err error) {
+	wait, err = s.Update(now, tenant, func(t *Txn) (err error) {
+		e, created, err = t.Put(key, w)
+		return err
 	})
+	return e, created, wait, err
+}
+
+// Increment is a transaction of one Txn.Increment.
+func (s *Store) Increment(now crdt.Instant, tenant, key string, by int64) (n int64, wait commit.Wait, err error) {
+	wait, err = s.Update(now, tenant, func(t *Txn) (err error) {
+		n, err = t.Increment(key, by)
+		return err
+	})
+	return n, wait, err
+}
+
+// Delete is a transaction of one Txn.Delete. The error errkind.NotFound may come with a wait.
+func (s *Store) Delete(now crdt.Instant, tenant, key string, cond Condition) (wait commit.Wait, err error) {
+	found := false
+	wait, err = s.Update(now, tenant, func(t *Txn) (err error) {
+		found, err = t.Delete(key, cond)
+		return err
+	})
+	if err == nil && !found {
+		err = notFound(key)
+	}
 	return wait, err
-}
-
-// counterSuperseded reports whether a register or a deletion has ended the epoch of a counter
-// row.
-func (s *Store) counterSuperseded(key string) bool {
-	k, err := crdt.ParseCounterKey(key)
-	if err != nil {
-		return true
-	}
-	reg, found, err := s.regs.Get(Key(k.Tenant, k.Name).Encode())
-	if err != nil {
-		s.node.Store.Fail(err)
-	}
-	return err == nil && found && k.Epoch < OldestEpoch(&reg)
-}
-
-// changed deletes the counter that a register has replaced or deleted.
-func (s *Store) changed(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
-	keys, err := s.cells.Keys(crdt.KindCounter, crdt.AgentPrefix(k.Tenant, k.Name))
-	if err != nil {
-		s.node.Store.Fail(err)
-		return
-	}
-	for _, key := range keys {
-		if ck, err := crdt.ParseCounterKey(key); err != nil || ck.Epoch >= OldestEpoch(&reg) {
-			continue
-		}
-		hadRows, err := s.cells.Delete(tx, crdt.KindCounter, key)
-		if err != nil {
-			s.node.Store.Fail(err)
-			return
-		}
-		if t := s.quotas.Of(k.Tenant); t != nil && hadRows {
-			entry, size := CounterSize(k.Tenant, k.Name)
-			t.KVBytes.Change(entry, size, 0)
-		}
-	}
-}
-
-// expired deletes the counter of a reference that has expired. It reports whether watchers learn of a deletion: since the expiry,
-// the key may have become a counter, of which they know.
-func (s *Store) expired(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) (deleted bool, err error) {
-	_, counter, err := s.counterValue(k.Tenant, k.Name, reg.Version)
-	if _, refers := IsReference(&reg); refers && err == nil {
-		s.changed(tx, k, crdt.Register{Version: reg.Version, Deleted: true})
-	}
-	return !counter, err
-}
-
-// mayDrop reports whether a deleted or expired register is not the epoch of a counter, deleted or live, which nodes would not find
-// without it.
-func (s *Store) mayDrop(_ commit.Tx, k crdt.RegisterKey, reg crdt.Register) bool {
-	if reg.Meta == counterTombstone && reg.Deleted {
-		return false
-	}
-	_, live, err := s.counterValue(k.Tenant, k.Name, reg.Version)
-	return !live && err == nil
 }

@@ -84,7 +84,8 @@ func TestKVConditionReceivesThePresentEntry(t *testing.T) {
 		}
 		return nil
 	}
-	if _, _, _, err := h.KV.Put(w.Now, "default", "k", keyvalue.Write{Value: []byte("2"), Cond: refuse}); !errors.Is(err, errkind.Precondition) {
+	if _, _, _, err := h.KV.Put(w.Now, "default", "k", keyvalue.Write{Value: []byte("2"), Cond: refuse}); !errors.Is(err,
+		errkind.Precondition) {
 		t.Errorf("condition: %v", err)
 	}
 	if got := h.Read("k"); got != "1" {

@@ -18,6 +18,12 @@ type Watch struct {
 	live           bool               // reads the feed; else the index
 	delivered      uint64             // generation up to which the index has delivered everything
 	reset          bool               // begins with a full listing
+	listing        bool               // rest belongs to a Reset, after which no key needs a deletion
+	synced         bool               // a batch has reported Synced
+
+	// rest has the changes up to version that no batch has had room for, and before is the version without them.
+	rest   Batch
+	before crdt.VersionVector
 }
 
 // Watch begins a change stream: with an empty token from now on, else from the state at which a
@@ -50,12 +56,21 @@ func (w *Watch) Ahead() bool { return w.feed.source.Lacks(w.version) }
 func (w *Watch) Reset() { w.reset, w.live = true, false }
 
 // Token resumes after everything delivered so far.
-func (w *Watch) Token(now crdt.Instant) string { return encodeToken(w.version, now.Wall) }
+func (w *Watch) Token(now crdt.Instant) string {
+	switch {
+	case w.reset:
+		return encodeToken(nil, 0) // so old that it begins with a listing, too
+	case len(w.rest.Changes) > 0:
+		return encodeToken(w.before, now.Wall)
+	}
+	return encodeToken(w.version, now.Wall)
+}
 
 // Batch is what Next delivers.
 type Batch struct {
 	Reset   bool // the receiver must discard its state: all present entries follow
 	Changes []Change
+	Synced  bool // with these changes, the watch has caught up with the store for the first time
 	// Ready is closed when there may be more changes; nil if there are more already.
 	Ready <-chan struct{}
 	Bytes int // about what Changes take in memory
@@ -66,7 +81,91 @@ type Batch struct {
 const maxBatchBytes = 256 << 10
 
 // Next returns the changes since the last call; it never blocks.
-func (w *Watch) Next(now crdt.Instant) (Batch, error) {
+func (w *Watch) Next(now crdt.Instant) (b Batch, err error) {
+	if len(w.rest.Changes) == 0 {
+		if w.before = w.version; w.reset {
+			w.before = nil
+		}
+		if w.rest, err = w.changes(now); err != nil {
+			return Batch{}, err
+		}
+		w.rest.Changes = lastOfEach(w.rest.Changes)
+	}
+	b.Reset, w.rest.Reset = w.rest.Reset, false
+	w.listing = w.listing || b.Reset
+	if err := w.takeRest(now, &b); err != nil {
+		return Batch{}, err
+	}
+	if len(w.rest.Changes) == 0 {
+		b.Ready, b.Synced = w.rest.Ready, w.live && !w.synced
+		w.rest, w.synced, w.listing = Batch{}, w.synced || w.live, false
+	}
+	return b, nil
+}
+
+// takeRest moves changes to a batch. It completes partial ones from the disk, so that no crash undoes what a watcher has received.
+func (w *Watch) takeRest(now crdt.Instant, b *Batch) (err error) {
+	var view *storage.SyncedView
+	if slices.ContainsFunc(w.rest.Changes, func(c Change) bool { return c.partial }) {
+		if view, err = w.feed.source.View(); err != nil {
+			return err
+		}
+		defer view.Release()
+	}
+	for completed := 0; len(w.rest.Changes) > 0 && completed < maxBatchBytes; w.rest.Changes = w.rest.Changes[1:] {
+		c := w.rest.Changes[0]
+		if c.partial {
+			if c, err = storedChange(now, &view.Queries, c.Tenant, c.Entry.Key); err != nil {
+				return err
+			}
+			completed += c.Entry.bytes()
+		}
+		if !c.Deleted || !w.listing {
+			b.Changes, b.Bytes = append(b.Changes, c), b.Bytes+c.bytes()
+		}
+	}
+	return nil
+}
+
+// storedChange returns the state of a key on disk.
+func storedChange(now crdt.Instant, disk *storage.Queries, tenant, key string) (Change, error) {
+	c := Change{Tenant: tenant, Entry: Entry{Key: key}}
+	reg, _, err := disk.Register(Key(tenant, key).Encode())
+	switch {
+	case err != nil:
+	case IsValue(&reg, now.Wall):
+		c.Entry = EntryOf(key, reg)
+	case isSet(&reg, now.Wall):
+		c.Entry.Set, c.Entry.ExpiresAt = true, reg.ExpiresAt
+		err = setReader{disk: disk, prefix: setPrefix(tenant, key), epoch: OldestEpoch(&reg)}.fill(&c.Entry)
+	default:
+		var cell storage.Cell
+		c.Entry.Counter, err = disk.Cell(crdt.KindCounter, counterKey(tenant, key, EpochOf(&reg, now.Wall)), &cell)
+		if c.Deleted = !c.Entry.Counter; c.Entry.Counter {
+			c.Entry.Number, _ = cell.Total.Int64() // the nearest value, if a merge has left the range
+			c.Entry.ExpiresAt = CounterExpiry(&reg, now.Wall)
+		}
+	}
+	return c, err
+}
+
+// lastOfEach leaves out the partial changes that another one of the same key follows, so that a set is read once.
+func lastOfEach(changes []Change) []Change {
+	var later map[string]bool
+	for i := len(changes) - 1; i >= 0; i-- {
+		if c := &changes[i]; c.partial && later[c.Entry.Key] {
+			c.Entry.Key = ""
+		} else if c.partial {
+			if later == nil {
+				later = make(map[string]bool)
+			}
+			later[c.Entry.Key] = true
+		}
+	}
+	return slices.DeleteFunc(changes, func(c Change) bool { return c.Entry.Key == "" })
+}
+
+func (w *Watch) changes(now crdt.Instant) (Batch, error) {
 	if w.live {
 		if b, kept := w.fromFeed(); kept {
 			return b, nil
@@ -161,7 +260,7 @@ func (w *Watch) scan(now crdt.Instant, view *storage.SyncedView, o crdt.Origin, 
 		if c, failed = w.changeAt(now, view, o, seq, kind, key); failed != nil {
 			return false
 		}
-		if c.Entry.Key != "" && !(b.Reset && c.Deleted) {
+		if c.Entry.Key != "" {
 			b.Changes = append(b.Changes, c)
 			b.Bytes += c.bytes()
 		}
@@ -180,28 +279,26 @@ func (w *Watch) scan(now crdt.Instant, view *storage.SyncedView, o crdt.Origin, 
 func (w *Watch) changeAt(
 	now crdt.Instant, view *storage.SyncedView, o crdt.Origin, seq uint64, kind crdt.Kind, key string,
 ) (Change, error) {
-	switch kind {
-	case crdt.KindRegister:
-		k, err := crdt.ParseRegisterKey(key)
-		if err != nil || k.Space != crdt.SpaceKV || k.Tenant != w.tenant || !strings.HasPrefix(k.Name, w.prefix) {
-			return Change{}, nil
-		}
+	var c Change
+	switch {
+	case kind == crdt.KindCounter:
+		c = counterChange(key)
+	case kind == crdt.KindRegister && w.mayWant(key):
 		reg, found, err := view.Register(key)
 		if err != nil || !found || reg.Origin != o || reg.Seq != seq {
 			return Change{}, err
 		}
-		return RegisterChange(now.Wall, key, reg), nil
-	case crdt.KindCounter:
-		k, err := crdt.ParseCounterKey(key)
-		if err != nil || k.Tenant != w.tenant || !strings.HasPrefix(k.Name, w.prefix) {
-			return Change{}, nil
-		}
-		var rec storage.Cell
-		found, err := view.Cell(kind, key, &rec)
-		if err != nil || !found {
-			return Change{}, err
-		}
-		return Change{Tenant: k.Tenant, Entry: Entry{Key: k.Name, Counter: true, Number: clamp(rec.Total)}}, nil
+		c = registerChange(now.Wall, key, &reg)
+		c.partial = c.partial || c.Deleted // a counter may have followed, whose rows come earlier in the index
 	}
-	return Change{}, nil
+	if !w.wants(c) {
+		return Change{}, nil
+	}
+	return c, nil
+}
+
+// mayWant reports whether the change of a register may concern the watch, without reading it.
+func (w *Watch) mayWant(key string) bool {
+	k, err := crdt.ParseRegisterKey(key)
+	return err == nil && k.Tenant == w.tenant && (k.Space == crdt.SpaceSet || k.Space == crdt.SpaceKV && strings.HasPrefix(k.Name, w.prefix))
 }

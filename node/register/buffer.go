@@ -28,6 +28,14 @@ type write struct {
 	drop    bool // collected: to be deleted on disk
 	// fresh reports that the disk has nothing under the key, so a flush need not look for its former place in the index.
 	fresh bool
+	// former is that place, if it is known.
+	former place
+}
+
+// place is an entry of the by-sequence index. The zero value is none.
+type place struct {
+	Origin crdt.Origin
+	Seq    uint64
 }
 
 // bytes is about what the write takes in memory.
@@ -69,7 +77,7 @@ func (b *buffer) stage(next *write, run crdt.Origin) {
 	if w := b.pending[next.key]; w != nil {
 		next.changed = next.changed || w.changed
 		next.own = next.own || w.own && next.reg.Origin == run
-		next.fresh = w.fresh
+		next.fresh, next.former = w.fresh, w.former
 	}
 	b.put(next)
 }

@@ -23,6 +23,8 @@ const (
 type Members interface {
 	// ExpiryTime returns the wall time by which values have expired.
 	ExpiryTime(commit.Tx) int64
+	// HeardAll returns a wall time up to which this node has all that the members wrote, or 0.
+	HeardAll(commit.Tx) int64
 	// AllHave reports whether every member has the changes of a run up to a seq.
 	AllHave(tx commit.Tx, run crdt.Origin, seq uint64) bool
 }
@@ -64,7 +66,7 @@ func (s *Store) Collect(now crdt.Instant, members Members) (more bool, err error
 	if s.nextWalk(tx) == nil {
 		s.beginRound(tx)
 	}
-	st := step{walk: s.nextWalk(tx), wall: now.Wall, expiry: members.ExpiryTime(tx)}
+	st := step{walk: s.nextWalk(tx), wall: now.Wall, expiry: members.ExpiryTime(tx), heard: members.HeardAll(tx)}
 	tx.End()
 	if err := s.read(&st); err != nil {
 		return false, err
@@ -108,6 +110,7 @@ func (s *Store) beginRound(tx commit.Tx) {
 type step struct {
 	walk         *walk
 	wall, expiry int64
+	heard        int64    // see Members.HeardAll
 	ended        bool     // the walk begins again
 	expired      []string // keys of values that become tombstones
 	outdated     []foundRegister
@@ -159,7 +162,9 @@ func (s *Store) examine(st *step, key string, reg crdt.Register) {
 	}
 	switch {
 	case s.isExpiredValue(st.expiry, key, &reg):
-		st.expired = append(st.expired, key)
+		if !s.lingers(st.expiry, st.heard, key, &reg) {
+			st.expired = append(st.expired, key)
+		}
 	case space.Collect != nil && s.outdated(wall, key, &reg):
 		reg.Value = bytes.Clone(reg.Value)
 		st.outdated = append(st.outdated, foundRegister{key, reg})
@@ -169,7 +174,7 @@ func (s *Store) examine(st *step, key string, reg crdt.Register) {
 // finishStep acts on what a step has found.
 func (s *Store) finishStep(tx commit.Tx, st *step, members Members) error {
 	for _, key := range st.expired {
-		s.expiring.add(st.expiry, key)
+		s.expiring.add(expiringKey{at: st.expiry, key: key})
 	}
 	if st.ended && st.walk.space == 0 {
 		s.expiring.walked()

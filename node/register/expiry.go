@@ -26,6 +26,8 @@ const maxExpiring = 1 << 18
 type expiringKey struct {
 	at  int64 // unix ms
 	key string
+	// lingers reports that the value has expired, and that a flush has listed it as changed for that.
+	lingers bool
 }
 
 type expiryHeap []expiringKey
@@ -46,20 +48,20 @@ func (h *expiryHeap) Pop() any {
 	return x
 }
 
-func (q *expiryQueue) add(at int64, key string) {
+func (q *expiryQueue) add(k expiringKey) {
 	if len(q.keys) >= maxExpiring {
 		q.complete, q.dropped = false, true
 		return
 	}
-	heap.Push(&q.keys, expiringKey{at, key})
+	heap.Push(&q.keys, k)
 }
 
 // due removes the next key if its time has come.
-func (q *expiryQueue) due(wall int64) (key string, found bool) {
+func (q *expiryQueue) due(wall int64) (k expiringKey, found bool) {
 	if len(q.keys) == 0 || q.keys[0].at > wall {
-		return "", false
+		return k, false
 	}
-	return heap.Pop(&q.keys).(expiringKey).key, true
+	return heap.Pop(&q.keys).(expiringKey), true
 }
 
 // walked ends a walk over all registers.
@@ -91,7 +93,7 @@ func (s *Store) expireBatch(now crdt.Instant, members Members) (more bool) {
 	tx := s.node.Begin(now)
 	defer tx.End()
 	var smaller storage.Batch
-	wall := members.ExpiryTime(tx)
+	wall, heard := members.ExpiryTime(tx), members.HeardAll(tx)
 	more = true
 	for range expiryBatch {
 		key, found := s.expiring.due(wall)
@@ -99,7 +101,7 @@ func (s *Store) expireBatch(now crdt.Instant, members Members) (more bool) {
 			more = false
 			break
 		}
-		if err := s.expireValue(tx, wall, key, &smaller); err != nil {
+		if err := s.expireValue(tx, wall, heard, key, &smaller); err != nil {
 			s.node.Store.Fail(err)
 			return false
 		}
@@ -112,10 +114,18 @@ func (s *Store) expireBatch(now crdt.Instant, members Members) (more bool) {
 
 // expireValue stages the tombstone of one value. While the disk is full, the store refuses flushes, so the tombstone is also in a
 // batch that only frees space.
-func (s *Store) expireValue(tx commit.Tx, wall int64, key string, smaller *storage.Batch) error {
+func (s *Store) expireValue(tx commit.Tx, wall, heard int64, due expiringKey, smaller *storage.Batch) error {
+	key := due.key
 	reg, found, err := s.Get(key)
 	if err != nil || !found || !s.isExpiredValue(wall, key, &reg) {
 		return err
+	}
+	if s.lingers(wall, heard, key, &reg) {
+		s.expiring.add(expiringKey{wall + max(1, (wall-reg.ExpiresAt)/2), key, true})
+		if !due.lingers {
+			s.buffer.stage(&write{key: key, reg: reg, changed: true}, s.node.Run)
+		}
+		return nil
 	}
 	k, err := crdt.ParseRegisterKey(key)
 	if err != nil {
@@ -134,6 +144,18 @@ func (s *Store) expireValue(tx commit.Tx, wall int64, key string, smaller *stora
 	w.changed = changed
 	s.buffer.mu.Unlock()
 	return nil
+}
+
+// lingers reports whether an expired value cannot become a tombstone yet.
+func (s *Store) lingers(wall, heard int64, key string, reg *crdt.Register) bool {
+	lingers := s.spaceOf(key).Lingers
+	return lingers != nil && lingers(*reg) && !s.Final(wall, heard, reg.ExpiresAt)
+}
+
+// Final reports whether no member can have extended an expiry without this node knowing it. heard is the result of Members.HeardAll.
+// A member that stays silent is not awaited for ever.
+func (s *Store) Final(wall, heard, expiresAt int64) bool {
+	return expiresAt <= max(heard, wall-s.opts.Tombstones.Milliseconds()/2)
 }
 
 func (s *Store) isExpiredValue(wall int64, key string, reg *crdt.Register) bool {

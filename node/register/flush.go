@@ -74,12 +74,16 @@ func (s *Store) Write(c Changes, batch *storage.Batch) {
 
 // leaveIndex deletes the entry that a register has in the index on disk, unless it stays the same.
 func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
-	old, found, err := s.node.Store.Register(w.key)
-	if err != nil {
-		s.node.Store.Fail(err) // the old entry would stay for ever
-	}
-	if !found {
-		return false
+	old := w.former
+	if old.Seq == 0 {
+		reg, found, err := s.node.Store.Register(w.key)
+		if err != nil {
+			s.node.Store.Fail(err) // the old entry would stay for ever
+		}
+		if !found {
+			return false
+		}
+		old = place{reg.Origin, reg.Seq}
 	}
 	if old.Origin == w.reg.Origin && old.Seq == w.reg.Seq {
 		return true
@@ -109,7 +113,7 @@ func (s *Store) RevertFlush(c Changes) {
 		if w.own {
 			w.reg.Seq = 0
 		}
-		w.fresh = false // the failed commit may have written it
+		w.fresh, w.former = false, place{} // the failed commit may have written it
 		b.put(w)
 	}
 }

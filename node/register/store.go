@@ -23,6 +23,10 @@ type Space struct {
 	Changed func(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register)
 	// Replacing is called before next replaces have. own reports that this node writes it.
 	Replacing func(tx commit.Tx, key string, have, next crdt.Register, own bool)
+	// Joining is called with a register of a peer and the one that this node has, whichever wins.
+	Joining func(tx commit.Tx, key string, have, in crdt.Register)
+	// Lingers reports whether an expired value needs Members.HeardAll to pass its expiry before it becomes a tombstone.
+	Lingers func(value crdt.Register) bool
 	// Expire turns expired values into tombstones; see expiry.go. The store calls it for each of them instead of Changed. It
 	// reports whether the next flush lists the register as changed.
 	Expire func(tx commit.Tx, key crdt.RegisterKey, value crdt.Register) (changed bool, err error)
@@ -173,11 +177,76 @@ func (s *Store) Put(tx commit.Tx, key string, reg crdt.Register, m Mode) error {
 	return nil
 }
 
-// stamp makes reg a write of this node. Its version is later than the one that it replaces, and than any that this node has seen.
+// VersionAfter returns a version that is later than the one that it replaces, and than any that this node has seen.
+func (s *Store) VersionAfter(now crdt.Instant, replaces crdt.HLC) crdt.HLC {
+	return s.node.Clock.NowAfter(now.Wall, replaces)
+}
+
+// stamp makes reg a write of this node.
 func (s *Store) stamp(tx commit.Tx, reg crdt.Register, replaces crdt.HLC) crdt.Register {
-	reg.Version = s.node.Clock.NowAfter(tx.Now.Wall, replaces)
+	reg.Version = s.VersionAfter(tx.Now, replaces)
 	reg.Writer, reg.Origin, reg.Gen, reg.Seq = s.node.ID, s.node.Run, 0, 0
 	return reg
+}
+
+// Seen is a register as a caller read it without the state lock. The zero value stands for one that was not read.
+type Seen struct {
+	crdt.Register
+	Found bool
+	flush uint64 // takes what has been staged since
+}
+
+// See is Get for a caller that may pass the result to Offer.
+func (s *Store) See(key string) (seen Seen, err error) {
+	seen.flush = s.node.NextFlush()
+	seen.Register, seen.Found, err = s.Get(key)
+	return seen, err
+}
+
+// WithoutValue frees the value. Offer then reads the register again.
+func (seen Seen) WithoutValue() Seen {
+	seen.Value, seen.flush = nil, 0
+	return seen
+}
+
+// Overtaken reports whether a register may have changed since the caller has seen it.
+func (s *Store) Overtaken(_ commit.Tx, key string, seen *Seen) bool {
+	s.buffer.mu.Lock()
+	defer s.buffer.mu.Unlock()
+	if have, waiting := s.buffer.get(key); waiting {
+		return have.Version != seen.Version || have.Writer != seen.Writer || have.Deleted != seen.Deleted
+	}
+	return s.buffer.completed >= seen.flush
+}
+
+// Offer writes a register whose version and writer the caller has chosen, unless this node has a later one. It does not request a
+// flush. seen usually saves both lookups: that of the present register, and that of its place in the index.
+func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (err error) {
+	s.buffer.mu.Lock()
+	have, waiting := s.buffer.get(key)
+	current := s.buffer.completed < seen.flush
+	s.buffer.mu.Unlock()
+	found := true
+	switch {
+	case waiting:
+	case current:
+		have, found = seen.Register, seen.Found
+	default:
+		if have, found, err = s.node.Store.Register(key); err != nil {
+			return err
+		}
+	}
+	if _, later, _ := have.Join(reg); !later {
+		return nil
+	}
+	reg.Origin, reg.Gen, reg.Seq = s.node.Run, 0, 0
+	w := &write{key: key, reg: reg, own: true, changed: true, fresh: !found}
+	if !waiting {
+		w.former = place{have.Origin, have.Seq}
+	}
+	s.replacing(tx, key, &have, &reg, true)
+	s.stage(tx, w)
+	return nil
 }
 
 // Join joins a register from a peer.
@@ -190,6 +259,9 @@ func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
 		s.replacing(tx, key, &have, &in, false)
 		s.stage(tx, &write{key: key, reg: in, changed: true, fresh: true})
 		return nil
+	}
+	if joining := s.spaceOf(key).Joining; joining != nil {
+		joining(tx, key, have, in)
 	}
 	joined, value, index := have.Join(in)
 	if s.expiredTooEarly(tx.Now.Wall, key, &have, &in) {
@@ -245,7 +317,7 @@ func (s *Store) changed(tx commit.Tx, key string, reg crdt.Register) {
 	s.walkOf(key).owed++
 	space := s.spaceOf(key)
 	if space.Expire != nil && reg.ExpiresAt != 0 && !reg.Deleted {
-		s.expiring.add(reg.ExpiresAt, key)
+		s.expiring.add(expiringKey{at: reg.ExpiresAt, key: key})
 	}
 	if space.Changed != nil {
 		space.Changed(tx, k, reg)

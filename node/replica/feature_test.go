@@ -91,7 +91,7 @@ func TestAFeatureNeedsNoChangeInTheCore(t *testing.T) {
 	}
 	vote := func(h *Host, name string, n int64) {
 		t.Helper()
-		if _, _, err := h.Buckets.Increment(w.Now, votesKey(name), n, nil); err != nil {
+		if err := h.Buckets.Count(w.Now, votesKey(name), n); err != nil {
 			t.Fatal(err)
 		}
 	}

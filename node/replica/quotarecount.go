@@ -31,7 +31,7 @@ func (r *Replica) NewQuotaRecount(t *access.Tenant) *QuotaRecount {
 	}
 	if t.Quota().KVBytes > 0 {
 		t.KVBytes.BeginRecount()
-		c.steps = append(c.steps, c.counters, c.registers)
+		c.steps = append(c.steps, c.counters, c.registers(crdt.SpaceKV), c.registers(crdt.SpaceSet))
 	}
 	r.Node.RequestFull() // deferred rows count, too
 	c.wait = r.Node.RequestFlush()
@@ -87,15 +87,17 @@ func (c *QuotaRecount) cells(kind crdt.Kind, budget int, see func(key string, ce
 	return n < budget, err
 }
 
-// registers counts the registers of the store.
-func (c *QuotaRecount) registers(now crdt.Instant, budget int) (done bool, err error) {
-	prefix := keyvalue.Key(c.t.Name(), "").Encode()
-	n := 0
-	err = c.r.Node.Store.Registers(prefix, c.from, func(key string, reg crdt.Register) bool {
-		c.t.KVBytes.Recount(keyvalue.ValueSize(strings.TrimPrefix(key, prefix), &reg, now.Wall))
-		c.from = key + "\x00"
-		n++
-		return n < budget
-	})
-	return n < budget, err
+// registers returns the step that counts the values of the store, or the members of its sets.
+func (c *QuotaRecount) registers(space byte) func(now crdt.Instant, budget int) (done bool, err error) {
+	prefix := crdt.RegisterKey{Space: space, Tenant: c.t.Name()}.Encode()
+	return func(now crdt.Instant, budget int) (done bool, err error) {
+		n := 0
+		err = c.r.Node.Store.PeekRegisters(prefix, c.from, func(key string, reg crdt.Register) bool {
+			c.t.KVBytes.Recount(keyvalue.RegisterSize(space, strings.TrimPrefix(key, prefix), &reg, now.Wall))
+			c.from = key + "\x00"
+			n++
+			return n < budget
+		})
+		return n < budget, err
+	}
 }

@@ -39,6 +39,7 @@ func (s *State) AnswerPull(now crdt.Instant, q *antientropy.Pull, emit func(*ant
 		s.peerOf(tx, q.Run.Node, q.Run.Name) // a member from now on: collection waits for it
 	}
 	known := s.offers(tx)
+	s.hurryFor(tx, q)
 	tx.End()
 
 	a := answer{s: s, now: now, q: q, emit: emit}

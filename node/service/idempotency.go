@@ -41,7 +41,7 @@ func (u *underWay) end(k onceName) {
 }
 
 // BeginOnce implements api.OnceKeeper.
-func (s *Service) BeginOnce(_ context.Context, o *api.Once) ([]byte, error) {
+func (s *Service) BeginOnce(ctx context.Context, o *api.Once) ([]byte, error) {
 	if err := s.loaded(); err != nil {
 		return nil, err
 	}
@@ -55,6 +55,7 @@ func (s *Service) BeginOnce(_ context.Context, o *api.Once) ([]byte, error) {
 	answer, found, err := s.replica.Calls.Recall(s.Now(), o.Tenant, o.Key, o.Digest)
 	if err != nil || found {
 		s.once.end(name)
+		s.coverReplay(ctx)
 		return answer, apiError(err)
 	}
 	return nil, nil

@@ -45,6 +45,8 @@ type Options struct {
 	Go func(name string, task func(context.Context) error)
 	// HasPeers reports whether another member is alive, from which missing changes could arrive.
 	HasPeers func() bool
+	// Pull exchanges changes and acknowledgements with a member. It fails at once if the member is not alive.
+	Pull func(context.Context, crdt.NodeID) error
 
 	// What the cluster operations use. Membership is called after gossip has started.
 	ClusterName   string
@@ -64,6 +66,7 @@ type Service struct {
 	watchMemory  *watchMemory
 	rotating     sync.Mutex // held while the gossip key is replaced
 	once         underWay
+	pulls        pulls
 	billing      chan struct{} // held by the one tenant statement that is computed at a time
 	sizes        *holdSizes
 	holdsAwaited *access.Shares // bounds the calls about holds that this node does not know yet

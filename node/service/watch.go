@@ -15,6 +15,15 @@ const watchPatience = 30 * time.Second
 
 // WatchKeys implements api.Store.
 func (s *Service) WatchKeys(ctx context.Context, tenant, prefix, token string) (api.Subscription, error) {
+	return s.watch(ctx, tenant, prefix, token, false)
+}
+
+// WatchContent implements api.Keyspace.
+func (s *Service) WatchContent(ctx context.Context, tenant, prefix string) (api.Subscription, error) {
+	return s.watch(ctx, tenant, prefix, "", true)
+}
+
+func (s *Service) watch(ctx context.Context, tenant, prefix, token string, content bool) (api.Subscription, error) {
 	if err := s.loaded(); err != nil {
 		return api.Subscription{}, err
 	}
@@ -24,6 +33,14 @@ func (s *Service) WatchKeys(ctx context.Context, tenant, prefix, token string) (
 	}
 	if err != nil {
 		return api.Subscription{}, apiError(err)
+	}
+	if content {
+		// The listing reads the disk, which must have what the client has seen on other nodes.
+		s.replica.Node.RequestFull()
+		if err := s.coverReads(ctx, &keyvalue.Position{Unsaved: true}); err != nil {
+			return api.Subscription{}, err
+		}
+		w.Reset()
 	}
 	begin := w.Token(s.Now())        // before its goroutine uses the watch
 	changes := make(chan api.Change) // unbuffered, because watchMemory counts whole batches
@@ -106,6 +123,9 @@ func changesOf(b *keyvalue.Batch, token string) []api.Change {
 	}
 	if len(list) > 0 {
 		list[len(list)-1].Token = token
+	}
+	if b.Synced {
+		list = append(list, api.Change{Synced: true, Token: token})
 	}
 	return list
 }

@@ -6,7 +6,7 @@ var registers = []Mutant{
 	{
 		Name:   "wallversion",
 		Why:    "a write takes the time of the clock, though what it replaces is of a later one",
-		Edits:  []Edit{{"node/register.(*Store).stamp", "s.node.Clock.NowAfter(tx.Now.Wall, replaces)", "s.node.Clock.Now(tx.Now.Wall)"}},
+		Edits:  []Edit{{"node/register.(*Store).VersionAfter", "s.node.Clock.NowAfter(now.Wall, replaces)", "s.node.Clock.Now(now.Wall)"}},
 		Breaks: []string{"E4"},
 	},
 	{

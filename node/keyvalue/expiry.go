@@ -1,0 +1,142 @@
+package keyvalue
+
+import (
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/openclaw/clawd/crdt"
+)
+
+// A change of an expiry is a register of its own, so that it needs no value and applies to one that has not arrived yet. Each node
+// that has both folds the expiry into the register of the key: it writes that register again with the same version and the next
+// higher writer. The result replaces what it was made of and loses against every later write. Readers, and nodes of earlier releases,
+// need only the register of the key.
+
+// expiry is such a change. One that was issued at 0 applies to nothing.
+type expiry struct {
+	at      int64 // unix ms, 0 = never
+	issued  int64 // by the wall clock of its node
+	version crdt.HLC
+}
+
+func expiryKey(tenant, key string) string {
+	return crdt.RegisterKey{Space: crdt.SpaceExpiry, Tenant: tenant, Name: key}.Encode()
+}
+
+func (e expiry) String() string {
+	return strconv.FormatInt(e.at, 10) + " " + strconv.FormatInt(e.issued, 10)
+}
+
+func expiryOf(reg *crdt.Register) expiry {
+	first, second, ok := strings.Cut(reg.Meta, " ")
+	if !ok {
+		return expiry{version: reg.Version}
+	}
+	at, errAt := strconv.ParseInt(first, 10, 64)
+	issued, errIssued := strconv.ParseInt(second, 10, 64)
+	if errAt != nil || errIssued != nil {
+		return expiry{version: reg.Version}
+	}
+	return expiry{at, issued, reg.Version}
+}
+
+// changes reports whether e is later than the expiry that a register has, and differs from it. If the register was not visible at
+// the time, e applies to the counter that followed it.
+func (e expiry) changes(reg *crdt.Register) bool {
+	switch {
+	case e.issued == 0:
+		return false
+	case !reg.Visible(e.issued):
+		// The tombstone of an expired value cannot be extended; a node that still has the value does that.
+		return e.at != 0 && e.version > reg.Version && reg.ExpiresAt <= e.issued
+	case e.at == reg.ExpiresAt:
+		return false
+	case isDerived(reg):
+		return e.version > crdt.HLC(reg.Writer)
+	case isSet(reg, e.issued):
+		// Each addition writes the reference again, with the expiry that it has read.
+		return e.version > OldestEpoch(reg) && (e.at == 0 || e.at > reg.Version.WallMS())
+	}
+	return e.version > reg.Version
+}
+
+// fold returns the register of a key with this expiry.
+func (e expiry) fold(reg crdt.Register) crdt.Register {
+	if !reg.Visible(e.issued) {
+		return derivedReference(reg.Version, e.at, e.version)
+	}
+	reg.ExpiresAt = e.at
+	if reg = successor(reg); isDerived(&reg) {
+		reg.Writer = max(reg.Writer, crdt.NodeID(e.version))
+	}
+	return reg
+}
+
+// successor returns a register that wins against reg, but against no later version.
+func successor(reg crdt.Register) crdt.Register {
+	if reg.Writer < math.MaxUint64 {
+		reg.Writer++
+	}
+	return reg
+}
+
+// Expire sets when a key expires, in unix ms; 0 is never, and a time that has passed deletes the key. If the key is not found, the
+// expiry applies to what other nodes have.
+func (t *Txn) Expire(key string, at int64) (found bool, err error) {
+	if at != 0 && at <= t.Now.Wall {
+		return t.Delete(key, nil)
+	}
+	it, err := t.item(key)
+	if err != nil || !it.found && !t.clustered {
+		return false, err
+	}
+	if err := t.loadExpiry(it); err != nil {
+		return false, err
+	}
+	grows := int64(0)
+	if it.found && at != 0 && !it.reg.Visible(t.Now.Wall) {
+		reference := derivedReference(it.reg.Version, at, 0)
+		grows = registerBytes(key, &reference)
+	}
+	if err := t.admit(grows); err != nil {
+		return false, err
+	}
+	t.expire(it, at)
+	return it.found, nil
+}
+
+// expire needs loadExpiry.
+func (t *Txn) expire(it *item, at int64) {
+	t.setExpiry(it, expiry{at: at, issued: t.Now.Wall})
+	if it.found && at != it.entry.ExpiresAt {
+		it.reg, it.written = it.expiry.fold(it.reg), true
+		if it.entry.ExpiresAt = at; !it.entry.Counter && !it.entry.Set {
+			it.entry.Writer = it.reg.Writer
+		}
+	}
+}
+
+// cancelExpiry keeps an expiry from before a counter or a set existed from applying to it. It needs loadExpiry.
+func (t *Txn) cancelExpiry(it *item) {
+	if it.expiry.issued != 0 && it.expiry.at != 0 && it.expiry.version > it.reg.Version && it.expiry.issued >= it.reg.ExpiresAt {
+		t.setExpiry(it, expiry{})
+	}
+}
+
+func (t *Txn) setExpiry(it *item, e expiry) {
+	e.version = t.store.regs.VersionAfter(t.Now, max(it.reg.Version, it.expiry.version))
+	it.expiry, it.expiryWritten = e, t.clustered
+}
+
+// loadExpiry reads the last change of a key's expiry. A node without peers needs none, because all that it writes is in order.
+func (t *Txn) loadExpiry(it *item) (err error) {
+	if !t.clustered || it.expiryName != "" {
+		return nil
+	}
+	name := expiryKey(t.tenant, it.entry.Key)
+	if it.seenExpiry, err = t.store.regs.See(name); err == nil {
+		it.expiryName, it.expiry = name, expiryOf(&it.seenExpiry.Register)
+	}
+	return err
+}

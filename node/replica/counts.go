@@ -1,0 +1,18 @@
+package replica
+
+import (
+	"github.com/openclaw/clawd/node/claim"
+	"github.com/openclaw/clawd/node/commit"
+	"github.com/openclaw/clawd/node/keyvalue"
+)
+
+// Commit is keyvalue.Txn.Commit for a call with a key. The writes and the claim enter one flush. If another node has executed the
+// key, too, one of both reverses its increments.
+func (ic *Calls) Commit(t *keyvalue.Txn, once *Once, answer []byte) (commit.Wait, error) {
+	defer ic.node.Group().End()
+	if _, err := t.Commit(); err != nil {
+		return commit.Wait{}, err
+	}
+	err := ic.keep(t.Now, once, &claim.Call{Effects: t.Increments(), Answer: answer})
+	return ic.node.RequestFlush(), err
+}
