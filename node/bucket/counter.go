@@ -86,7 +86,7 @@ func (t *Table) Tally(key string, row func(run crdt.Origin, seq uint64)) (tally 
 // Count adds to a cell of crdt.KindCounter, which begins at 0. The caller has asked Tally for a refusal.
 func (t *Table) Count(now crdt.Instant, key string, by int64) error {
 	return t.edit(now, crdt.KindCounter, key, lookup{create: true}, func(sh *shard, c *cell) bool {
-		if by == 0 && !c.active() { // without a row, no peer would learn that the counter exists
+		if by == 0 { // a row that does not grow is not written, and no peer would learn that the counter exists
 			t.addLocked(sh, c, now, 1)
 			by = -1
 		}

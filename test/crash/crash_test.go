@@ -113,7 +113,7 @@ func (w *world) writeKV(p *process) error {
 		value := make([]byte, w.rng.IntN(12_000)) // so that the store has tables to write
 		_, _, wait, err = p.rep.KV.Put(p.n.now(), tenant, key, keyvalue.Write{Value: value})
 	}
-	if err == nil {
+	if !wait.None() { // also after the deletion of an unknown key
 		p.wroteRegister(crdt.RegisterKey{Space: crdt.SpaceKV, Tenant: tenant, Name: key}, wait)
 	}
 	return err

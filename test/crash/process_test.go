@@ -160,6 +160,9 @@ func (p *process) increment(key string, by int64) error {
 		return err
 	}
 	a := amount{consumed: uint64(max(by, 0)), refunded: uint64(max(-by, 0))}
+	if by == 0 {
+		a = amount{consumed: 1, refunded: 1} // see bucket.Table.Count
+	}
 	k := cellKey{crdt.KindCounter, crdt.CounterKey{Tenant: tenant, Name: key, Epoch: epoch}.Encode()}
 	p.accepted(k, ratelimit.Sync, ratelimit.Sync, a, wait)
 	return nil

@@ -43,10 +43,15 @@ func (w *world) putRegister(p *process, name string, op *Op, c *chance) {
 func (w *world) opKVDelete(m *machine, _ *Op, c *chance) {
 	p := m.proc
 	name := registerName(c.below(w.plan.Keys))
+	var cond keyvalue.Condition
 	if c.permille(300) {
-		name = counterName(c.below(w.plan.Keys))
+		// With a condition, only a counter that the node knows is deleted. The tombstone of an unknown key is that of a register.
+		name, cond = counterName(c.below(w.plan.Keys)), func(keyvalue.Entry, bool) error { return nil }
 	}
-	wait, err := p.rep.KV.Delete(w.instant(p), tenant, name, nil)
+	wait, err := p.rep.KV.Delete(w.instant(p), tenant, name, cond)
+	if errors.Is(err, errkind.NotFound) && !wait.None() {
+		err = nil // the deletion applies to what other nodes have
+	}
 	if w.refused(p, "kv delete", err, errkind.NotFound) {
 		return
 	}
@@ -68,6 +73,9 @@ func (w *world) opKVIncrement(m *machine, _ *Op, c *chance) {
 		return
 	}
 	a := amount{consumed: uint64(max(by, 0)), refunded: uint64(max(-by, 0))}
+	if by == 0 {
+		a = amount{consumed: 1, refunded: 1} // see bucket.Table.Count
+	}
 	w.accept(p, k, a)
 	known := w.ledger.sum(&p.know, k).plus(p.pending[k])
 	if want := int64(known.consumed - known.refunded); n != want && !p.know.lossy && !w.forgotLiveNode && !w.ledger.doubtful(&p.know, k) {
