@@ -1,6 +1,9 @@
 package ratelimit
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Advance updates the bucket to now. It applies the refill, the predicted consumption, and the complete pages of peers
 // that had no row for this agent.
@@ -39,6 +42,9 @@ func (b *Bucket) advanceWithPeers(now int64, l *Limit, v *View) {
 	}
 	b.withOthers()
 	b.applySilence(now, l, v)
+	if len(b.peers) >= manyPeers && b.last < now {
+		b.advanceInOnePass(now, l, v)
+	}
 	for b.last < now {
 		end, share := b.setPredictedRates(b.last, now, l, v)
 		b.advanceSpan(end, share, l)
@@ -53,16 +59,27 @@ func (b *Bucket) advanceWithPeers(now int64, l *Limit, v *View) {
 // of the factors. Nothing is predicted for the time before the page. Otherwise, an idle bucket would accumulate hours of
 // predictions, and their return would count as forfeited refill that other peers could use.
 func (b *Bucket) applySilence(now int64, l *Limit, v *View) {
+	var tau float64
+	var owing bool
 	for i := range b.peers {
 		p := &b.peers[i]
 		h := v.heard(p.slot)
 		if h <= p.at || h > now {
 			continue
 		}
-		p.learn(h-p.at, 0, l)
-		predicted, owed := p.takeBack()
-		b.returnPrediction(predicted, owed, p.at, h, l)
+		if tau == 0 {
+			tau, owing = l.averagingTime(), slices.ContainsFunc(b.peers, func(p peerState) bool { return p.owed > 0 })
+		}
+		p.learnSilence(h-p.at, tau)
+		if predicted, owed := p.takeBack(); owing {
+			b.returnPrediction(predicted, owed, p.at, h, l)
+		} else { // without its loops over all peers
+			b.returnUnowed(predicted, p.at, h, l)
+		}
 		b.moveMark(&p.mark, h)
+	}
+	if len(b.peers) >= v.members()+manyPeers { // former members must not slow the bucket down
+		b.peers = slices.DeleteFunc(b.peers, func(p peerState) bool { return v.left(p.slot) && p.ph < 1 })
 	}
 	held, all := v.oldest(now)
 	if held > b.base.at {
@@ -84,20 +101,7 @@ func (b *Bucket) moveMark(m *mark, at int64) {
 // advanceSpan advances to the end of a span with constant rates, L += refill − predictions, and sets the marks that are
 // due then.
 func (b *Bucket) advanceSpan(end int64, share float64, l *Limit) {
-	dt := end - b.last
-	added, carry := l.refill(dt, b.carry)
-	taken := b.predict(share * float64(dt))
-	b.last, b.carry = end, carry
-
-	switch {
-	case added == math.MaxUint64: // a thousand times the largest capacity
-		b.add(added, l)
-	case added >= taken:
-		b.add(added-taken, l)
-	default: // within a fixed window, or by rounding: less than a µtok per peer
-		b.level = max(b.level-int64(taken-added), -l.Floor)
-	}
-
+	b.refillLess(end, b.predict(share*float64(end-b.last)), l)
 	if b.base.at == end {
 		b.base.f = b.forfeited
 	}
@@ -108,5 +112,113 @@ func (b *Bucket) advanceSpan(end int64, share float64, l *Limit) {
 		if p := &b.peers[i]; p.at == end {
 			p.f = b.forfeited
 		}
+	}
+}
+
+// manyPeers is the number of peers from which it matters that the spans between their marks each loop over all of them.
+const manyPeers = 3
+
+// dueMark is a mark that the bucket reaches while it advances. The prediction for a peer begins at its mark.
+type dueMark struct {
+	at   int64
+	peer int // index in Bucket.peers, or one of the following
+}
+
+const (
+	baseMark = -1 - iota
+	oldMark
+)
+
+// advanceInOnePass has the result of the spans up to now, apart from rounding. It keeps the sum of the predicted rates, and gives each
+// peer its part at the end. It does nothing if the share of a peer changes before now.
+func (b *Bucket) advanceInOnePass(now int64, l *Limit, v *View) {
+	var space [16]dueMark
+	due, total, ok := b.dueMarks(space[:0], now, l, v)
+	if !ok {
+		return
+	}
+	most := l.rate() * (1 - 1/(2*float64(v.members())))
+	var scaled, predicted float64 // since the beginning: time, scaled by the share, and predicted consumption
+	var taken uint64
+	scale := func(end int64) {
+		dt := float64(end - b.last)
+		if total > most {
+			dt *= most / total
+		}
+		scaled, predicted = scaled+dt, predicted+total*dt
+	}
+	var before, after uint64 // whole µtok of the predictions, which is what the level must lose
+	for i := range b.peers {
+		before += uint64(b.peers[i].ph)
+	}
+	for _, m := range due {
+		scale(m.at)
+		b.refillLess(m.at, uint64(predicted)-taken, l)
+		taken = uint64(predicted)
+		switch m.peer {
+		case baseMark:
+			b.base.f = b.forfeited
+		case oldMark:
+			b.old.f = b.forfeited
+		default:
+			p := &b.peers[m.peer]
+			p.f, p.ph, total = b.forfeited, p.ph-p.rate*scaled, total+p.rate // the end adds the whole time
+		}
+	}
+	scale(now)
+	for i := range b.peers {
+		p := &b.peers[i]
+		p.ph = max(p.ph+p.rate*scaled, float64(p.owed))
+		after += uint64(p.ph)
+	}
+	before += taken
+	b.refillLess(now, after-min(after, before), l)
+	b.add(before-min(after, before), l)
+}
+
+// dueMarks sets the predicted rate of each peer, and appends the marks up to now in their order. total is the sum of the rates that
+// apply from the beginning.
+func (b *Bucket) dueMarks(due []dueMark, now int64, l *Limit, v *View) (_ []dueMark, total float64, ok bool) {
+	const exact = 1 << 50 // the rounding of floats up to this stays below a µtok
+	add := func(at int64, peer int) {
+		i := len(due)
+		for due = append(due, dueMark{}); i > 0 && due[i-1].at > at; i-- {
+			due[i] = due[i-1]
+		}
+		due[i] = dueMark{at, peer}
+	}
+	for i := range b.peers {
+		p := &b.peers[i]
+		part, until := p.heldShare(max(p.at, b.last), l, v)
+		p.rate = part * p.lambda()
+		switch {
+		case until < now || p.ph+p.rate*float64(now-b.last) > exact:
+			return nil, 0, false
+		case p.at > b.last:
+			add(p.at, i)
+		default:
+			total += p.rate
+		}
+	}
+	if b.base.at > b.last {
+		add(b.base.at, baseMark)
+	}
+	if b.old.at > b.last {
+		add(b.old.at, oldMark)
+	}
+	return due, total, true
+}
+
+// refillLess advances to end: L += refill − taken.
+func (b *Bucket) refillLess(end int64, taken uint64, l *Limit) {
+	added, carry := l.refill(end-b.last, b.carry)
+	b.last, b.carry = end, carry
+	switch {
+	case added == math.MaxUint64: // a thousand times the largest capacity
+		b.add(added, l)
+	case added >= taken:
+		b.add(added-taken, l)
+	default: // within a fixed window, or by rounding: less than a µtok per peer
+		b.level = max(b.level-int64(taken-added), -l.Floor)
 	}
 }

@@ -38,7 +38,7 @@ func (b *Bucket) Checkpoint(now, wallMS int64, l *Limit, v *View, marks []Mark) 
 	level := b.level
 	for _, p := range b.states() {
 		level += int64(uint64(p.ph) - p.owed)
-		if !v.alone() && p.slot < len(v.Peers) {
+		if !v.alone() && p.slot < len(v.Peers) && !v.left(p.slot) {
 			marks = append(marks, Mark{Peer: v.Peers[p.slot].ID, Mark: p.f})
 		}
 	}
@@ -56,6 +56,15 @@ func (b *Bucket) Checkpoint(now, wallMS int64, l *Limit, v *View, marks []Mark) 
 		}
 	}
 	return ck
+}
+
+// Undo returns n µtok that peers have consumed to a checkpoint, because their rows are not stored with it and will arrive again after
+// a restart. The part above the capacity counts as forfeited.
+func (ck *Checkpoint) Undo(n int64, l *Limit) {
+	level := max(ck.Level+n, -l.Floor)
+	ck.Level = min(level, l.Capacity)
+	ck.Forfeited += uint64(level - ck.Level)
+	ck.Used = uint64(max(int64(ck.Used)-n, 0))
 }
 
 // Restore creates a bucket from a checkpoint: L = min(C, level + r·(wallMS − ck.WallMS)). A wall clock that went back

@@ -33,6 +33,11 @@ func (b *Bucket) returnPrediction(n, owed uint64, since, until int64, l *Limit) 
 		p.owed -= x
 		n -= x
 	}
+	b.returnUnowed(n, since, until, l)
+}
+
+// returnUnowed is the rest of returnPrediction, when no prediction owes anything.
+func (b *Bucket) returnUnowed(n uint64, since, until int64, l *Limit) {
 	before := b.forfeited
 	b.add(n, l)
 	if b.forfeited > before && until-since >= silence {

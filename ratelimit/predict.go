@@ -47,13 +47,24 @@ func (p *peerState) learn(gap, grown int64, l *Limit) {
 	if gap <= 0 {
 		return
 	}
-	g := float64(gap)
-	tau := float64(min(max(l.TimeToFill()/10, minAverage), maxAverage))
+	g, tau := float64(gap), l.averagingTime()
 	keep := math.Exp(-g / tau)
 	fresh := -math.Expm1(-g / tau)
 	most := float64(l.Capacity+l.Floor) + l.rate()*g
 	p.s = p.s*keep + fresh*min(float64(grown), most)/g
 	p.w = p.w*keep + fresh
+}
+
+// averagingTime is τ in ns.
+func (l *Limit) averagingTime() float64 {
+	return float64(min(max(l.TimeToFill()/10, minAverage), maxAverage))
+}
+
+// learnSilence is learn without consumption. It runs for every peer of a bucket after each of its pages, so it must be cheap.
+func (p *peerState) learnSilence(gap int64, tau float64) {
+	keep := math.Exp(-float64(gap) / tau)
+	p.s *= keep
+	p.w = p.w*keep + (1 - keep)
 }
 
 // takeBack resets the prediction. It returns the whole µtok by which the prediction has lowered the level, and the part

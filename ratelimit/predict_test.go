@@ -2,6 +2,7 @@ package ratelimit
 
 import (
 	"math"
+	"math/rand/v2"
 	"testing"
 	"time"
 )
@@ -205,5 +206,49 @@ func TestLongRetryAfterAllowsOnlyForSilentPeers(t *testing.T) {
 	}
 	if wait := b.RetryAfter(now+5*sec, &l, v, 90*Token); wait < 24*time.Second {
 		t.Errorf("retry after %v among silent peers, want 25 s", wait)
+	}
+}
+
+// The single pass for many peers must give the level, the marks and the predictions of the spans.
+func TestOnePassEqualsTheSpans(t *testing.T) {
+	for seed := range uint64(300) {
+		random, l := rand.New(rand.NewPCG(seed, 1)), tenASecond()
+		rates := make([]int64, 3+random.IntN(20))
+		for i := range rates {
+			rates[i] = random.Int64N(1 + int64(seed%4))
+		}
+		fast, v, now := steady(&l, rates...)
+		slow, _, _ := steady(&l, rates...)
+		fast.level = random.Int64N(l.Capacity+l.Floor) - l.Floor
+		slow.level = fast.level
+		for range 5 {
+			step := 1 + random.Int64N(20*sec)
+			for _, p := range v.Peers {
+				if random.IntN(4) > 0 {
+					p.Heard.Store(now + random.Int64N(step+1))
+				}
+			}
+			now += step
+			fast.applySilence(now, &l, v)
+			fast.advanceInOnePass(now, &l, v)
+			slow.applySilence(now, &l, v)
+			for slow.last < now {
+				end, share := slow.setPredictedRates(slow.last, now, &l, v)
+				slow.advanceSpan(end, share, &l)
+			}
+			same := func(what string, a, b uint64) {
+				if distance(int64(a), int64(b)) > 10*int64(len(rates)) { // µtok
+					t.Fatalf("seed %d: %s is %d, and %d by spans", seed, what, int64(a), int64(b))
+				}
+			}
+			same("the time", uint64(fast.last), uint64(slow.last))
+			same("the level", uint64(fast.level), uint64(slow.level))
+			same("the forfeited refill", fast.forfeited, slow.forfeited)
+			same("the shared mark", fast.base.f, slow.base.f)
+			for i := range fast.peers {
+				same("a mark", fast.peers[i].f, slow.peers[i].f)
+				same("a prediction", uint64(fast.peers[i].ph), uint64(slow.peers[i].ph))
+			}
+		}
 	}
 }
