@@ -92,9 +92,14 @@ func (b *Batch) Join(o *Batch) {
 	b.index = append(append(b.index, o.indexDeletes...), o.index...)
 }
 
-// PutCell writes the whole record of one counter key. The batch does not retain c.
+// PutCell writes the record of one counter key, without its annexes. The batch does not retain c.
 func (b *Batch) PutCell(kind crdt.Kind, key string, c *Cell) {
 	b.value = c.append(b.value[:0])
+	b.putCellValue(kind, key)
+}
+
+// putCellValue writes b.value under the key of a cell.
+func (b *Batch) putCellValue(kind crdt.Kind, key string) {
 	op := b.cellOp(pebble.InternalKeyKindSet, kind, key)
 	b.cells = binary.AppendUvarint(b.cells, uint64(len(b.value)))
 	b.cells = append(b.cells, b.value...)

@@ -6,8 +6,8 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// Cell is everything that this node stores for one counter key. It is a single record, so that
-// its parts stay consistent.
+// Cell is everything that this node stores for one counter key. One commit writes it, so that
+// its parts stay consistent. It is a single record, unless many runs have ended: see annex.go.
 type Cell struct {
 	// Total is the sum of all increments ever applied on this node, including its own.
 	Total crdt.Total
@@ -16,12 +16,15 @@ type Cell struct {
 	Check Checkpoint
 	// Slots are the rows that were not collected yet, one per origin, in any order.
 	Slots []Slot
+	// Annexes is the number of further records that contain slots of this cell.
+	Annexes uint8
 }
 
 // Slot is the row of one origin.
 type Slot struct {
 	Origin crdt.Origin
 	Row    crdt.Row
+	Annex  uint8 // number of the annex that contains it, from 1; 0 = the record of the cell
 }
 
 // Checkpoint is the state of a bucket's level at WallMS. It is local: nodes neither send nor
@@ -88,8 +91,11 @@ func (c *Cell) Clone() *Cell {
 
 const cellVersion = 1
 
-// cellHasCheckpoint is a flag of an encoded cell.
-const cellHasCheckpoint = 1
+// Flags of an encoded cell.
+const (
+	cellHasCheckpoint = 1 << iota
+	cellHasAnnexes
+)
 
 func (c *Cell) append(b []byte) []byte {
 	start := len(b)
@@ -97,17 +103,42 @@ func (c *Cell) append(b []byte) []byte {
 	if c.Check.Present {
 		flags |= cellHasCheckpoint
 	}
+	if c.Annexes > 0 {
+		flags |= cellHasAnnexes
+	}
 	b = append(b, cellVersion, flags)
 	b = crdt.AppendTotal(b, c.Total)
 	if c.Check.Present {
 		b = c.Check.append(b)
 	}
-	b = binary.AppendUvarint(b, uint64(len(c.Slots)))
-	for i := range c.Slots {
-		b = binary.BigEndian.AppendUint64(b, uint64(c.Slots[i].Origin))
-		b = crdt.AppendRow(b, c.Slots[i].Row)
+	b = appendSlots(b, c.Slots, 0)
+	if c.Annexes > 0 {
+		b = append(b, c.Annexes)
 	}
 	return crdt.Seal(b, start)
+}
+
+// appendSlots appends the slots that belong to an annex or, for 0, to the record of the cell.
+func appendSlots(b []byte, slots []Slot, annex uint8) []byte {
+	var n uint64
+	for i := range slots {
+		if slots[i].Annex == annex {
+			n++
+		}
+	}
+	b = binary.AppendUvarint(b, n)
+	for i := range slots {
+		if s := &slots[i]; s.Annex == annex {
+			b = crdt.AppendRow(binary.BigEndian.AppendUint64(b, uint64(s.Origin)), s.Row)
+		}
+	}
+	return b
+}
+
+func (c *Cell) decodeSlots(d *crdt.Reader, annex uint8) {
+	for n := d.Count(minSlotBytes); n > 0; n-- {
+		c.Slots = append(c.Slots, Slot{Origin: crdt.Origin(d.Uint64()), Row: d.Row(), Annex: annex})
+	}
 }
 
 func (k *Checkpoint) append(b []byte) []byte {
@@ -141,10 +172,13 @@ func (c *Cell) decode(b []byte) error {
 	if flags&cellHasCheckpoint != 0 {
 		c.Check.decode(d)
 	}
-	for n := d.Count(minSlotBytes); n > 0; n-- {
-		c.Slots = append(c.Slots, Slot{Origin: crdt.Origin(d.Uint64()), Row: d.Row()})
+	c.decodeSlots(d, 0)
+	if flags&cellHasAnnexes != 0 {
+		if c.Annexes = d.Byte(); c.Annexes == 0 || c.Annexes > MaxAnnexes {
+			d.Fail(crdt.ErrCorrupt)
+		}
 	}
-	if flags&^cellHasCheckpoint != 0 {
+	if flags&^(cellHasCheckpoint|cellHasAnnexes) != 0 {
 		d.Fail(crdt.ErrCorrupt)
 	}
 	if err := d.End(); err != nil {

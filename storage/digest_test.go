@@ -70,7 +70,7 @@ func TestDigestCoversEachField(t *testing.T) {
 	build := func(kind crdt.Kind, key string, o crdt.Origin, row crdt.Row, r crdt.Register) *Store {
 		s := mustNew(t, NewMemory())
 		commit(t, s, false, func(b *Batch) {
-			b.PutCell(kind, key, &Cell{Slots: []Slot{{o, row}}})
+			b.PutCell(kind, key, &Cell{Slots: []Slot{{Origin: o, Row: row}}})
 			b.PutRegister("r", r)
 		})
 		return s
@@ -115,8 +115,8 @@ func TestDigestCoversEachField(t *testing.T) {
 func TestDigestFilter(t *testing.T) {
 	s := mustNew(t, NewMemory())
 	commit(t, s, false, func(b *Batch) {
-		b.PutCell(crdt.KindBucket, "k", &Cell{Slots: []Slot{{7, crdt.Row{}}, {8, crdt.Row{}}}})
-		b.PutCell(crdt.KindCounter, "k", &Cell{Slots: []Slot{{7, crdt.Row{}}}})
+		b.PutCell(crdt.KindBucket, "k", &Cell{Slots: []Slot{{Origin: 7}, {Origin: 8}}})
+		b.PutCell(crdt.KindCounter, "k", &Cell{Slots: []Slot{{Origin: 7}}})
 		b.PutRegister("live", crdt.Register{Version: 1})
 		b.PutRegister("dead", crdt.Register{Version: 1, Deleted: true})
 	})

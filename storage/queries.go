@@ -48,6 +48,9 @@ func (q Queries) Cell(kind crdt.Kind, key string, c *Cell) (found bool, err erro
 	if err := c.decode(val); err != nil {
 		return false, decodeError(s.key, err)
 	}
+	if c.Annexes > 0 {
+		return q.addAnnexes(kind, key, c)
+	}
 	return true, nil
 }
 
@@ -120,6 +123,11 @@ func (q Queries) Cells(kind crdt.Kind, prefix, from string, fn func(key string, 
 	return q.scanNamed(cellSpace+string(rune(kind)), prefix, from, func(k []byte, key string, v []byte) (bool, error) {
 		if err := c.decode(v); err != nil {
 			return false, decodeError(k, err)
+		}
+		if c.Annexes > 0 {
+			if found, err := q.addAnnexes(kind, key, &c); !found {
+				return true, err // deleted since the scan began
+			}
 		}
 		return fn(key, &c), nil
 	})

@@ -39,6 +39,11 @@ func Export(v *View, w io.Writer) error {
 	x := exporter{w: w, chunk: []byte{chunkVersion}}
 	for _, space := range transferSpaces {
 		err := v.reader.Scan([]byte(space), prefixEnd([]byte(space)), func(k, val []byte) bool {
+			if space == cellSpace {
+				if val, x.err = v.withoutAnnexes(k, val); val == nil {
+					return x.err == nil
+				}
+			}
 			x.err = x.add(k, val)
 			return x.err == nil
 		})

@@ -25,6 +25,8 @@ type capture struct {
 	marks      []raisedMark
 	totals     []keyTotal // of the cells of crdt.KindCounter
 	afterSync  bool       // rows here may not leave before the fsync
+	full       bool       // it contains the rows of peers that have waited
+	annexed    []*cell    // whose annexes it writes
 }
 
 // movedSlot remembers the former place of a row in the index, in case the commit fails.
@@ -53,11 +55,12 @@ func (k *capture) reset() {
 	clear(k.moved)
 	clear(k.dropped)
 	clear(k.erased)
+	clear(k.annexed)
 	clear(k.marks)
 	k.batch.Reset()
 	*k = capture{
 		list: k.list[:0], batch: k.batch, rows: k.rows[:0], spent: k.spent[:0],
-		moved: k.moved[:0], dropped: k.dropped[:0], erased: k.erased[:0], marks: k.marks[:0],
+		moved: k.moved[:0], dropped: k.dropped[:0], erased: k.erased[:0], marks: k.marks[:0], annexed: k.annexed[:0],
 	}
 }
 
@@ -91,17 +94,28 @@ func (t *Table) captureLocked(sh *shard, k *capture, c *cell) {
 		t.writeOwnRow(k, c, k.base+uint64(c.order)+1)
 	}
 	c.resend = false
+	if k.full {
+		c.endWaiting()
+	}
 	k.moveOwn(t.node.Run, c, key)
 	k.moveSlots(c, key)
 	k.raiseMark(c, key)
 	rec := &sh.scratch
 	rec.Reset()
-	rec.Total = c.total()
+	k.writeAnnexes(c, key, rec)
+	rec.Total, rec.Annexes = c.total(), c.extra().annexes
+	if w := c.waiting(); w != nil { // the record has the rows of peers as the last full flush left them
+		rec.Total = crdt.Total{Consumed: rec.Total.Consumed.Sub(w.total.Consumed), Refunded: rec.Total.Refunded.Sub(w.total.Refunded)}
+		rec.Slots = append(rec.Slots, w.stored...)
+		c.dirty = deferred
+	}
 	if c.hasOwn() {
 		rec.Slots = append(rec.Slots, storage.Slot{Origin: t.node.Run, Row: c.own})
 	}
-	for _, s := range c.slots() {
-		rec.Slots = append(rec.Slots, storage.Slot{Origin: s.origin, Row: s.row})
+	for i, slots := 0, c.slots(); i < len(slots); i++ {
+		if s := &slots[i]; !s.waiting && s.annex == 0 {
+			rec.Slots = append(rec.Slots, storage.Slot{Origin: s.origin, Row: s.row})
+		}
 	}
 	if c.present && c.kind == crdt.KindBucket && c.bound != t.policies.Load().Gen {
 		t.bindLocked(c, k.now) // readers take the stored level for one under the present policy
@@ -192,13 +206,16 @@ func (k *capture) moveSlots(c *cell, key string) {
 	kept := slots[:0]
 	for _, s := range slots {
 		if s.collected {
+			if s.annex != 0 {
+				c.more.annexesStale = true
+			}
 			if s.disk != 0 {
 				k.batch.DeleteIndex(s.origin, s.disk)
 				k.dropped = append(k.dropped, droppedSlot{c, s})
 			}
 			continue
 		}
-		if s.disk != s.row.Seq {
+		if s.disk != s.row.Seq && !s.waiting {
 			if s.disk != 0 {
 				k.batch.DeleteIndex(s.origin, s.disk)
 			}
@@ -222,6 +239,9 @@ func (k *capture) erase(run crdt.Origin, c *cell, key string) {
 		}
 	}
 	k.batch.DeleteCell(c.kind, key)
+	if x := c.extra(); x.annexes > 0 || x.annexesStale {
+		k.deleteAnnexes(c, key, 1)
+	}
 	if c.kind == crdt.KindBucket {
 		k.batch.DeleteHighWater(key)
 	}
@@ -261,6 +281,9 @@ func (t *Table) revertShard(sh *shard, k *capture, pushed bool) {
 	for _, d := range k.dropped {
 		m := d.cell.needMore()
 		m.slots = append(m.slots, d.slot)
+	}
+	for _, c := range k.annexed {
+		c.more.annexesStale = true
 	}
 	for _, m := range k.marks {
 		if m.cell.own.Birth == m.birth { // else it applies to an earlier generation

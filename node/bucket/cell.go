@@ -62,7 +62,8 @@ func (c *cell) changed() bool { return c.dirty != clean && c.dirty != deferred }
 
 // more is the state of an agent that other nodes serve, too, or that was used before this run.
 type more struct {
-	slots []slot // rows of other origins
+	slots   []slot       // rows of other origins
+	waiting *waitingRows // nil if no row waits for a full flush
 	*extra
 }
 
@@ -73,6 +74,8 @@ type extra struct {
 	consumedHi      uint64
 	refundedHi      uint64
 	reset           crdt.HLC // newest reset that was applied
+	annexes         uint8    // number of annexes of its record
+	annexesStale    bool     // the next flush writes them anew
 	marks           reserveMarks
 	adaptive        *refill.Agent // of a policy with a pool or an adaptive rate
 	strict          *strictCell   // of a strict limit
@@ -88,6 +91,8 @@ type slot struct {
 	row       crdt.Row
 	disk      uint64 // seq under which the by-seq index on disk lists it, 0 = not listed
 	collected bool   // the next flush deletes it
+	waiting   bool   // the row waits for a full flush
+	annex     uint8  // as storage.Slot.Annex
 }
 
 // is reports whether the cell is that of a key.

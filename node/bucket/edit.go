@@ -148,7 +148,7 @@ func (t *Table) markDirtyLocked(sh *shard, c *cell) {
 	switch c.dirty {
 	case clean:
 	case deferred:
-		t.node.RequestFull()
+		t.mixLocked(c)
 	default:
 		return
 	}

@@ -15,6 +15,8 @@ type Stamp struct {
 	Stable     int64  // the largest stable time in any page so far, by which peers may have collected a row
 	AckedByAll uint64 // the last seq that all members have for certain
 	NoPeers    bool   // no page needs the rows
+	// Ended has the runs that are sealed. Nobody changes the map.
+	Ended map[crdt.Origin]bool
 }
 
 // Changes are the cells of one flush.
@@ -63,7 +65,7 @@ func (t *Table) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) (c 
 	t.node.Advance(tx, 1)
 	for i := range t.shards {
 		sh, k := &t.shards[i], &c.captures[i]
-		k.generation, k.base, k.now, k.stamp = generation, seq, tx.Now, stamp
+		k.generation, k.base, k.now, k.stamp, k.full = generation, seq, tx.Now, stamp, full
 		k.list, sh.dirty = sh.dirty, k.list
 		seq += uint64(len(k.list))
 		sh.capturing, sh.flushing = k, k

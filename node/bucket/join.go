@@ -6,6 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/commit"
+	"github.com/openclaw/clawd/storage"
 )
 
 // Source describes the run whose rows a page carries.
@@ -35,15 +36,18 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		if joined == before {
 			return false
 		}
+		var taken int64
 		if news = delta.Changed; news {
-			t.applyRowLocked(sh, c, tx.Now, from, delta)
+			taken = t.applyRowLocked(sh, c, tx.Now, from, delta)
 			if from.Peer >= 0 && !c.plausible(from, &before, &joined, delta) {
 				t.stats.implausible.Add(1)
 			}
 			t.stats.merged.Add(1)
 		}
-		if from.Deferred && c.kind == crdt.KindBucket {
-			t.deferLocked(sh, c)
+		if have.annex != 0 {
+			c.more.annexesStale = true
+		} else if from.Deferred && c.kind == crdt.KindBucket {
+			t.deferLocked(sh, c).add(have, before, delta, taken)
 			return false
 		}
 		t.node.RequestFull()
@@ -53,8 +57,8 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 }
 
 // applyRowLocked adds the difference that a row made to the totals and to the bucket. If the row belongs to an inline limit, it
-// counts in all inline buckets of the agent.
-func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Source, d crdt.Delta) {
+// counts in all inline buckets of the agent. The result is what the row takes from the level.
+func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Source, d crdt.Delta) int64 {
 	if c.kind == crdt.KindBucket {
 		t.bindIfDueLocked(sh, c, now)
 		t.noteSpendingLocked(c, now)
@@ -62,11 +66,11 @@ func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Sourc
 	c.setTotal(c.total().Add(d))
 	if c.kind != crdt.KindBucket {
 		t.reportMerged(c.kind, c.borrowKey())
-		return
+		return 0
 	}
 	if c.policy.CountsOnly {
 		t.collectDebt(c, now)
-		return
+		return 0
 	}
 	diff := signed(d)
 	if c.forgives(from.Run) {
@@ -76,6 +80,7 @@ func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Sourc
 	if c.policy.Inline {
 		t.eachSiblingLocked(sh, c, now, func(other *cell) { t.foldLocked(other, now.Mono, from.Peer, diff) })
 	}
+	return diff
 }
 
 // foldLocked applies consumption that arrived with a row to the level of a bucket.
@@ -124,32 +129,75 @@ func (c *cell) plausible(from *Source, before, joined *crdt.Row, d crdt.Delta) b
 }
 
 // Peers have their own rows on their disks. This node must know them, but need not write them
-// with each flush: the next rows of the same agents soon replace them. So buckets with nothing
-// new but rows of peers are deferred, in a list of their own, until a full flush, which also
-// writes the version vectors that cover them. A crash before it loses rows and vectors
-// together, and the next pull brings the rows again. Acknowledgements cover only what is on
-// disk, so no peer relies on deferred rows.
+// with each flush: the next rows of the same agents soon replace them. So rows of peers in
+// buckets wait for a full flush, which also writes the version vectors that cover them. A crash
+// before it loses rows and vectors together, and the next pull brings the rows again.
+// Acknowledgements cover only what is on disk, so no peer relies on waiting rows.
+//
+// If a row were on disk without the vector that covers it, and its run were lost, no node would
+// know that the row is complete, and none could collect it. So a flush that writes such a bucket
+// for a change of this node writes it as it would be without the waiting rows.
 //
 // Everything else has the next flush be a full one: registers, counters, usage, sealed runs,
-// repairs, collection, which depends on the stable times on disk, and a bucket with new rows
-// of its own and of peers. If a row were on disk without the vector that covers it, and its
-// run were lost, no node would know that the row is complete, and none could collect it.
+// repairs, and collection, which depends on the stable times on disk.
 
-// deferLocked has c wait for a full flush.
-func (t *Table) deferLocked(sh *shard, c *cell) {
-	switch c.dirty {
-	case clean:
-	case deferred:
-		return
-	default:
-		t.node.RequestFull()
+// waitingRows is what the rows of peers have changed in a bucket since the last full flush.
+type waitingRows struct {
+	stored []storage.Slot // the rows that they have replaced
+	total  crdt.Total
+	taken  int64 // from the level
+}
+
+// add records that a row has replaced before.
+func (w *waitingRows) add(s *slot, before crdt.Row, d crdt.Delta, taken int64) {
+	if !s.waiting && before != (crdt.Row{}) {
+		w.stored = append(w.stored, storage.Slot{Origin: s.origin, Row: before})
+	}
+	const most = 1 << 61 // above every capacity, and the sum cannot overflow
+	s.waiting, w.total = true, w.total.Add(d)
+	w.taken = min(max(w.taken+min(max(taken, -most), most), -most), most)
+}
+
+func (c *cell) waiting() *waitingRows {
+	if c.more == nil {
+		return nil
+	}
+	return c.more.waiting
+}
+
+func (c *cell) endWaiting() {
+	if c.waiting() == nil {
 		return
 	}
-	c.dirty = deferred
-	sh.deferred = append(sh.deferred, c)
-	if len(sh.deferred) == dirtyHigh {
+	c.more.waiting = nil
+	for i := range c.more.slots {
+		c.more.slots[i].waiting = false
+	}
+}
+
+// deferLocked has the next full flush write c.
+func (t *Table) deferLocked(sh *shard, c *cell) *waitingRows {
+	if c.dirty == clean {
+		c.dirty = deferred
+	} else if c.dirty != deferred {
+		t.mixLocked(c)
+	}
+	if c.more.waiting == nil {
+		c.more.waiting = new(waitingRows)
+		sh.deferred = append(sh.deferred, c)
+		if len(sh.deferred) == dirtyHigh {
+			t.node.RequestFull()
+			t.node.RequestFlush()
+		}
+	}
+	return c.more.waiting
+}
+
+// mixLocked is for a bucket with waiting rows and a change of this node. The rights to a strict limit and the levels of inline limits
+// depend on those rows in ways that a flush cannot undo.
+func (t *Table) mixLocked(c *cell) {
+	if c.strict() != nil || c.policy.Strict || c.policy.Inline {
 		t.node.RequestFull()
-		t.node.RequestFlush()
 	}
 }
 

@@ -21,7 +21,10 @@ func (t *Table) readRecord(c *cell, rec *storage.Cell, now crdt.Instant) {
 		if m.slots == nil {
 			m.slots = make([]slot, 0, len(rec.Slots))
 		}
-		m.slots = append(m.slots, slot{origin: s.Origin, row: s.Row, disk: s.Row.Seq})
+		m.slots = append(m.slots, slot{origin: s.Origin, row: s.Row, disk: s.Row.Seq, annex: s.Annex})
+	}
+	if rec.Annexes > 0 {
+		c.needExtra().annexes = rec.Annexes
 	}
 	if c.kind != crdt.KindBucket || !rec.Check.Present {
 		return
@@ -72,6 +75,9 @@ func checkpointOf(k *storage.Checkpoint) ratelimit.Checkpoint {
 
 func (t *Table) writeCheckpoint(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 	ck := c.bucket.Checkpoint(now.Mono, now.Wall, c.limit(), t.view.Load(), nil)
+	if w := c.waiting(); w != nil {
+		ck.Undo(w.taken, c.limit())
+	}
 	if c.rows() == 0 && ck.Level >= c.limit().Capacity {
 		return // an unused full bucket equals an unknown one
 	}
@@ -190,4 +196,62 @@ func (s *strictCell) readStock(marks []storage.Mark) (stored rights.Uptime) {
 		}
 	}
 	return stored
+}
+
+// A cell gets its first annex (see storage.MaxAnnexes) at firstAnnex rows of ended runs, which the restarts of a small cluster do not
+// reach, and a further one at nextAnnex such rows.
+const (
+	firstAnnex = 8
+	nextAnnex  = 3
+)
+
+// writeAnnexes moves the rows of ended runs out of the record that every change of the cell rewrites.
+func (k *capture) writeAnnexes(c *cell, key string, rec *storage.Cell) {
+	slots, before, stale := c.slots(), c.extra().annexes, c.extra().annexesStale
+	if before == 0 && !stale && (len(slots) < firstAnnex || len(k.stamp.Ended) < firstAnnex) {
+		return
+	}
+	movable := func(s *slot) bool { return s.annex == 0 && !s.waiting && k.stamp.Ended[s.origin] }
+	count := 0
+	for i := range slots {
+		if movable(&slots[i]) {
+			count++
+		}
+	}
+	if !stale && (count < nextAnnex || before == 0 && count < firstAnnex) {
+		return
+	}
+	number, anew := before+1, stale || before == storage.MaxAnnexes
+	if anew {
+		number = 1
+	}
+	for i := range slots {
+		s := &slots[i]
+		if anew {
+			s.annex = 0
+		}
+		if movable(s) {
+			s.annex = number
+			rec.Slots = append(rec.Slots, storage.Slot{Origin: s.origin, Row: s.row, Annex: number})
+		}
+	}
+	if len(rec.Slots) > 0 {
+		k.batch.PutAnnex(c.kind, key, number, rec.Slots)
+	} else {
+		number = 0
+	}
+	if anew {
+		k.deleteAnnexes(c, key, number+1)
+	}
+	rec.Slots = rec.Slots[:0]
+	x := c.needExtra()
+	x.annexes, x.annexesStale = number, false
+	k.annexed = append(k.annexed, c)
+}
+
+// deleteAnnexes deletes all annexes from a number on. After a failed flush, it is unknown how many the disk has.
+func (k *capture) deleteAnnexes(c *cell, key string, from uint8) {
+	for number := from; number <= storage.MaxAnnexes; number++ {
+		k.batch.DeleteAnnex(c.kind, key, number)
+	}
 }

@@ -75,10 +75,9 @@ func TestPullRestoresDeferredRowsAfterACrash(t *testing.T) {
 func TestChangesThatNeedAFullFlush(t *testing.T) {
 	t.Parallel()
 	for name, news := range map[string]func(a, b *Host){
-		"own consumption of the same bucket": func(_, b *Host) { b.Take("x", 1) },
-		"a counter of another node":          func(a, _ *Host) { a.Incr("k", 1) },
-		"a register of another node":         func(a, _ *Host) { a.Put("k", "v") },
-		"a caller that wants it":             func(_, b *Host) { b.Node.RequestFull() },
+		"a counter of another node":  func(a, _ *Host) { a.Incr("k", 1) },
+		"a register of another node": func(a, _ *Host) { a.Put("k", "v") },
+		"a caller that wants it":     func(_, b *Host) { b.Node.RequestFull() },
 	} {
 		w, a, b := Patient(t)
 		a.Take("x", 5)
@@ -109,5 +108,51 @@ func TestRefusedFullFlushIsRepeated(t *testing.T) {
 	}
 	if row, vector := stored(b, a.Node.Run); row.Consumed != 5*Token || vector == 0 {
 		t.Errorf("on disk: %+v, vector %d", row, vector)
+	}
+}
+
+// Behind a load balancer, every bucket has changes of this node and rows of peers. The own change must be on disk at once, and the rows
+// must not be there before their vector.
+func TestOwnChangesAreStoredWithoutTheRowsThatWait(t *testing.T) {
+	t.Parallel()
+	w, a, b := Patient(t)
+	a.Take("x", 2)
+	a.FlushTo(b)
+	w.Pass(2 * time.Second)
+	b.Flush()
+	for range 2 {
+		a.Take("x", 5)
+		a.FlushTo(b)
+		b.Take("x", 3)
+		if f := b.Flush(); f.Full {
+			t.Fatal("the flush is a full one")
+		}
+	}
+	if row, _ := stored(b, a.Node.Run); row.Consumed != 2*Token {
+		t.Errorf("the row of the peer on disk: %+v, want that of the last full flush", row)
+	}
+	level := b.Level("x")
+	b.Crash()
+	if got := b.Consumed("x"); got != 2+6 {
+		t.Errorf("consumed after the crash: %d, want 8", got)
+	}
+	b.Pull(a)
+	if got, after := b.Consumed("x"), b.Level("x"); got != 18 || after != level {
+		t.Errorf("after the pull: consumed %d and level %d, want 18 and %d", got, after, level)
+	}
+}
+
+func TestAFullFlushStoresTheRowsOfABucketThatWasWrittenWithoutThem(t *testing.T) {
+	t.Parallel()
+	w, a, b := Patient(t)
+	a.Take("x", 5)
+	a.FlushTo(b)
+	b.Take("x", 3)
+	b.Flush()
+	w.Pass(2 * time.Second)
+	b.Flush()
+	b.Crash()
+	if got := b.Consumed("x"); got != 8 {
+		t.Errorf("consumed after the crash: %d, want 8", got)
 	}
 }

@@ -99,6 +99,7 @@ func (s *State) takeChanges(tx commit.Tx, f *Flush) {
 	f.Batch.Reset()
 	s.deferring = s.opts.MergeInterval > 0
 	stamp := s.stamp(tx)
+	stamp.Ended = s.runs.endedRuns()
 	f.Gen, f.rowTime, f.noPeers, f.base = s.node.NextFlush(), stamp.Time, stamp.NoPeers, s.own.seq
 
 	// Registers come before the rows: a peer learns a policy before the buckets under it.

@@ -74,6 +74,7 @@ type runTable struct {
 	vectors *antientropy.Receiver // up to where each run is known
 	all     map[crdt.Origin]*knownRun
 	dirty   map[crdt.Origin]bool // descriptions to be written
+	ended   map[crdt.Origin]bool // the last result of endedRuns
 	// collected and purged are the runs that reached these stages since the last flush.
 	collected, purged []crdt.Origin
 }
@@ -92,6 +93,19 @@ func (t *runTable) load(description crdt.Run, collected bool) {
 		u.stage = runCollected
 	}
 	t.all[description.Origin] = u
+}
+
+// endedRuns returns the sealed runs, in a map that nobody changes. Call it before takeDirty.
+func (t *runTable) endedRuns() map[crdt.Origin]bool {
+	if t.ended == nil || len(t.dirty) > 0 {
+		t.ended = make(map[crdt.Origin]bool)
+		for o, run := range t.all {
+			if run.Sealed() {
+				t.ended[o] = true
+			}
+		}
+	}
+	return t.ended
 }
 
 // of returns the description of a run; the zero value if it is unknown.

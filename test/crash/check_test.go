@@ -368,7 +368,8 @@ func same(a, b *stored, collects bool) error {
 		rows := func(c *storage.Cell) []storage.Slot {
 			return slices.SortedFunc(slices.Values(c.Slots), func(x, y storage.Slot) int { return int(x.Origin) - int(y.Origin) })
 		}
-		if !collects && !slices.Equal(rows(c), rows(d)) {
+		sameRow := func(x, y storage.Slot) bool { return x.Origin == y.Origin && x.Row == y.Row } // the annex is a local choice
+		if !collects && !slices.EqualFunc(rows(c), rows(d), sameRow) {
 			return fmt.Errorf("rows of %q: %v and %v", k.key, rows(c), rows(d))
 		}
 	}

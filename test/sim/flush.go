@@ -111,7 +111,7 @@ func (w *world) noteFlush(p *process, f *replication.Flush, _ *chance) {
 	p.flush = &flush{f: f, know: w.written(p, f), regs: p.regs.clone(), begun: w.now, upto: w.ledger.runs[p.run].lastSeq}
 }
 
-// written returns the state of the disk once a flush is durable: all that the process has, or only the keys in the
+// written returns the state of the disk once a flush is durable: all that the process has, or only its own rows in the
 // flush.
 func (w *world) written(p *process, f *replication.Flush) knowledge {
 	if f.Full {
@@ -122,11 +122,8 @@ func (w *world) written(p *process, f *replication.Flush) knowledge {
 	know.lossy = p.know.lossy
 	know.parts = slices.Clone(p.know.parts) // parts of holds are registers, which are not deferred
 	f.Cells.Keys(func(kind crdt.Kind, key string) {
-		k := w.ledger.key(kind, key)
-		for run := range w.ledger.runs {
-			if k >= 0 && p.know.get(run, k) > 0 {
-				know.learn(run, k, p.know.get(run, k))
-			}
+		if k := w.ledger.key(kind, key); k >= 0 && p.know.get(p.run, k) > 0 {
+			know.learn(p.run, k, p.know.get(p.run, k))
 		}
 	})
 	return know
