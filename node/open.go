@@ -223,7 +223,8 @@ func (n *Node) servePeers(s *sockets) error {
 	if err != nil {
 		return err
 	}
-	h = n.clusterID.RejectOthers(n.refuseForgotten(h))
+	streams := &peering.Streams{Backend: peering.Backend{Exchange: n.exchange}}
+	h = n.clusterID.RejectOthers(n.refuseForgotten(streams.Accept(h)))
 	if n.peerCerts != nil {
 		s.peer, h = n.peerCerts.Wrap(s.peer, DefaultHeaderTimeout), peering.RequireCertificate(h)
 	} else {
@@ -233,6 +234,7 @@ func (n *Node) servePeers(s *sockets) error {
 		Patience: Patience{Answer: n.options.Patience.Answer}.WithDefaults(), MaxRequests: maxPeerConnections,
 		Log: n.log, OnFailure: n.group.Fail, ConnContext: peering.WithConn,
 	})
+	n.cleanups.add("peer streams", func(context.Context) error { streams.Close(); return nil })
 	n.cleanups.add("peer listener", srv.Stop)
 	n.cleanups.add("peer client", func(context.Context) error { n.client.Close(); return nil })
 	return nil

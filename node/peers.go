@@ -42,6 +42,7 @@ func (n *Node) pullFrom(ctx context.Context, member crdt.NodeID) error {
 func (n *Node) newPeerTable() *peering.Peers {
 	t := peering.NewPeers(n.client, n.group, n.metrics.Metrics)
 	t.Log = n.log
+	t.AckInterval = n.options.tuning.idleInterval // as often as the peers of an idle node answer
 	t.OnAck = func(a *antientropy.Ack) { n.replica.Peers.NoteAck(n.now(), a) }
 	t.OnForgotten = n.stopForgotten
 	t.OnAuthenticated = func() { task.Signal(n.membership.Changed) }

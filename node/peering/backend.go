@@ -25,25 +25,7 @@ var _ api.PeerBackend = Backend{}
 // Merge implements api.PeerBackend. A binary body is one framed page or
 // several; a JSON body is one page.
 func (p Backend) Merge(_ context.Context, r api.PeerRequest) ([]byte, error) {
-	if err := p.Started(); err != nil {
-		return nil, err
-	}
-	pages, err := decodePages(r)
-	if err != nil {
-		p.Metrics.rejected(err)
-		return nil, peerError(err)
-	}
-	for _, page := range pages {
-		if err = p.mayPush(r.Peer, page); err == nil {
-			err = p.mergeOne(page)
-		}
-		if err == nil && r.Peer != "" {
-			p.Peers.heardFrom(page.Run.Origin)
-		}
-		if err != nil {
-			break
-		}
-	}
+	err := p.mergeAll(r)
 	if err != nil && !errors.Is(err, api.ErrGap) {
 		return nil, err
 	}
@@ -53,6 +35,30 @@ func (p Backend) Merge(_ context.Context, r api.PeerRequest) ([]byte, error) {
 		return answer, errors.Join(err, jsonErr)
 	}
 	return ack.Append(nil), err
+}
+
+// mergeAll merges the pages of a push, up to the first that it rejects.
+func (p Backend) mergeAll(r api.PeerRequest) error {
+	if err := p.Started(); err != nil {
+		return err
+	}
+	pages, err := decodePages(r)
+	if err != nil {
+		p.Metrics.rejected(err)
+		return peerError(err)
+	}
+	for _, page := range pages {
+		if err := p.mayPush(r.Peer, page); err != nil {
+			return err
+		}
+		if err := p.mergeOne(page); err != nil {
+			return err
+		}
+		if r.Peer != "" {
+			p.Peers.heardFrom(page.Run.Origin)
+		}
+	}
+	return nil
 }
 
 // mayPush checks the sender of a page and its rate.
@@ -80,7 +86,7 @@ func pushedBy(peer string, page *antientropy.Page) error {
 
 func (p Backend) mergeOne(page *antientropy.Page) error {
 	p.AwaitRoom()
-	_, err := p.Replica.Peers.MergePush(p.Now(), page)
+	err := p.Replica.Peers.MergePushed(p.Now(), page)
 	var gap *antientropy.GapError
 	if errors.As(err, &gap) {
 		p.Metrics.Gaps.Inc()

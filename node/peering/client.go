@@ -134,7 +134,8 @@ func (c *Client) Snapshot(ctx context.Context, m membership.Member) (io.ReadClos
 	return c.call(ctx, http.MethodGet, m, "/v1/snapshot", nil)
 }
 
-func (c *Client) call(ctx context.Context, method string, m membership.Member, path string, body []byte) (io.ReadCloser, error) {
+// request returns a signed request to a peer.
+func (c *Client) request(ctx context.Context, method string, m membership.Member, path string, body []byte) (*http.Request, error) {
 	var content io.Reader
 	if body != nil {
 		content = bytes.NewReader(body)
@@ -152,6 +153,14 @@ func (c *Client) call(ctx context.Context, method string, m membership.Member, p
 		req.Header.Set(FieldClusterID, id.String())
 	}
 	c.Auth.Sign(req, m.Node, body)
+	return req, nil
+}
+
+func (c *Client) call(ctx context.Context, method string, m membership.Member, path string, body []byte) (io.ReadCloser, error) {
+	req, err := c.request(ctx, method, m, path, body)
+	if err != nil {
+		return nil, err
+	}
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, err

@@ -28,10 +28,12 @@ const (
 type delivery interface {
 	// ready returns when the peer is authenticated, or when ctx ends.
 	ready(ctx context.Context)
-	// send makes one request of framed pages.
+	// send delivers framed pages.
 	send(ctx context.Context, frames []byte) error
 	// dropped counts pushes that were given up.
 	dropped(pushes int)
+	// close releases the connection when the outbox ends.
+	close()
 }
 
 func newOutbox(g *task.Group, name string, d delivery) *outbox {
@@ -62,6 +64,7 @@ func (o *outbox) close() {
 }
 
 func (o *outbox) run(ctx context.Context, d delivery) {
+	defer d.close()
 	d.ready(ctx)
 	for {
 		select {

@@ -25,6 +25,8 @@ type post struct {
 
 func (p *post) ready(context.Context) {}
 
+func (p *post) close() {}
+
 func (p *post) send(ctx context.Context, frames []byte) error {
 	select {
 	case <-p.open:

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
@@ -27,7 +28,11 @@ type Peers struct {
 	OnRejected      func(string)                // peers refuse this node, "" = they no longer do
 	Stored          func() map[crdt.NodeID]bool // the nodes of which the store has rows
 	Log             *slog.Logger
-	metrics         *Metrics
+	// AckInterval is the time after which a push asks for an acknowledgement. 0 = every push asks.
+	AckInterval time.Duration
+	metrics     *Metrics
+
+	urgent atomic.Int64 // mono ns of the last push for whose acknowledgement something may wait
 
 	assessing sync.Mutex // taken before mu
 
@@ -45,6 +50,11 @@ type peer struct {
 	address   atomic.Pointer[string]            // where it has answered authentically; nil = nowhere yet
 	authentic atomic.Bool                       // it has proved to be a node of this cluster, by an answer or by a push
 	refuses   atomic.Bool                       // its last answer to a push, or to the first request, was a refusal
+
+	// Only the goroutine of the outbox uses these.
+	stream   *stream // nil = pushes are requests
+	noStream bool    // its version has none
+	asked    int64   // the value of sent at the last acknowledgement
 }
 
 // NewPeers returns an empty table. Set its fields before the first Update.
@@ -217,20 +227,12 @@ func (p *peer) dropped(pushes int) { p.table.metrics.pushDropped.Add(float64(pus
 
 // send implements delivery.
 func (p *peer) send(ctx context.Context, frames []byte) error {
-	t := p.table
+	t, to := p.table, p.member.Load()
 	t.metrics.PushBytes.Add(float64(len(frames)))
-	to := p.member.Load()
-	answer, err := t.client.Merge(ctx, *to, frames)
-	if errors.Is(err, api.ErrGap) { // the peer pulls what it lacks
-		t.metrics.pushGaps.Inc()
-		p.note(nil)
-		return nil
-	}
-	var ack *antientropy.Ack
-	if err == nil {
-		ack, err = antientropy.DecodeAck(answer)
-	}
-	if err == nil {
+	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
+	defer cancel()
+	ack, gap, err := p.push(ctx, to, frames)
+	if err == nil && ack != nil {
 		err = AckOf(ack, to)
 	}
 	p.note(err)
@@ -238,8 +240,50 @@ func (p *peer) send(ctx context.Context, frames []byte) error {
 		t.metrics.pushErrors.Inc()
 		return err
 	}
-	t.OnAck(ack)
+	if gap { // the peer pulls what it lacks
+		t.metrics.pushGaps.Inc()
+	}
+	if ack != nil {
+		t.OnAck(ack)
+	}
 	return nil
+}
+
+// push sends framed pages on the stream, or else in a request. ack is nil if there is no answer.
+func (p *peer) push(ctx context.Context, to *membership.Member, frames []byte) (ack *antientropy.Ack, gap bool, err error) {
+	t := p.table
+	if p.stream != nil {
+		now, interval := p.sent.Load(), t.AckInterval.Nanoseconds()
+		ask := now-p.asked >= interval || now-t.urgent.Load() < interval
+		if ask {
+			p.asked = now
+		}
+		if ack, gap, err = p.stream.push(ctx, frames, ask); err == nil {
+			return ack, gap, nil
+		}
+		p.close()
+	}
+	answer, err := t.client.Merge(ctx, *to, frames)
+	if gap = errors.Is(err, api.ErrGap); gap {
+		return nil, true, nil
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	if !p.noStream {
+		p.stream, err = t.client.openStream(ctx, *to)
+		p.noStream = errors.Is(err, errNoStream) // after another error, the next push tries again
+	}
+	ack, err = antientropy.DecodeAck(answer)
+	return ack, false, err
+}
+
+// close implements delivery.
+func (p *peer) close() {
+	if p.stream != nil {
+		_ = p.stream.conn.Close()
+		p.stream = nil
+	}
 }
 
 // AckOf checks that an acknowledgement is from the node that was called. A node may only

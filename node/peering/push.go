@@ -2,7 +2,9 @@ package peering
 
 import (
 	"context"
+	"slices"
 
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
 	"github.com/openclaw/clawd/node/task"
 )
@@ -13,6 +15,11 @@ func (x *Exchange) Push(pages []*antientropy.Page) {
 		return
 	}
 	mono := x.Now().Mono
+	for _, page := range pages { // nothing waits for the acknowledgement of buckets, and peers store them late anyway
+		if slices.ContainsFunc(page.Entries, func(e crdt.Entry) bool { return e.Kind != crdt.KindBucket }) {
+			x.Peers.urgent.Store(mono)
+		}
+	}
 	for _, frames := range Frames(pages...) {
 		x.Peers.Broadcast(frames, mono)
 	}

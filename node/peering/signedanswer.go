@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
 
@@ -62,9 +63,10 @@ func (m *answerMAC) next(piece []byte, last bool) []byte {
 // signedAnswer signs what a handler writes.
 type signedAnswer struct {
 	http.ResponseWriter
-	mac     answerMAC
-	begun   bool
-	pending []byte
+	mac      answerMAC
+	begun    bool
+	hijacked bool
+	pending  []byte
 }
 
 func (a *Auth) signAnswer(w http.ResponseWriter, r *http.Request) *signedAnswer {
@@ -99,8 +101,18 @@ func (s *signedAnswer) Write(b []byte) (int, error) {
 // Unwrap is for http.ResponseController.
 func (s *signedAnswer) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
+// Hijack implements http.Hijacker, for a stream, which signs its own messages.
+func (s *signedAnswer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, buffered, err := http.NewResponseController(s.ResponseWriter).Hijack()
+	s.hijacked = err == nil
+	return conn, buffered, err
+}
+
 // end writes the last piece. It is not called if the handler aborts its response with a panic.
 func (s *signedAnswer) end() {
+	if s.hijacked {
+		return
+	}
 	s.WriteHeader(http.StatusOK)
 	_ = s.piece(s.pending, true) // an error means that the peer has disconnected
 }

@@ -12,20 +12,28 @@ import (
 	"github.com/openclaw/clawd/node/commit"
 )
 
-// MergePush merges a page that its sender pushed. A peer pushes only its own runs.
+// MergePush is MergePushed, followed by Ack.
 func (s *State) MergePush(now crdt.Instant, p *antientropy.Page) (antientropy.Ack, error) {
+	if err := s.MergePushed(now, p); err != nil {
+		return antientropy.Ack{}, err
+	}
+	return s.Ack(now), nil
+}
+
+// MergePushed merges a page that its sender pushed. A peer pushes only its own runs.
+func (s *State) MergePushed(now crdt.Instant, p *antientropy.Page) error {
 	if p.Run.Node != p.From {
-		return antientropy.Ack{}, s.reject(antientropy.ErrForeignOrigin)
+		return s.reject(antientropy.ErrForeignOrigin)
 	}
 	if s.HasCollected(p.Run.Origin) {
 		// Rows of a collected run are ignored; the error lets its process stop. The answer to
 		// its next pull names the newer run, see answer.newerRun.
-		return antientropy.Ack{}, s.reject(antientropy.ErrCollected)
+		return s.reject(antientropy.ErrCollected)
 	}
 	if err := s.mergePage(now, p, true); err != nil {
-		return antientropy.Ack{}, s.reject(err)
+		return s.reject(err)
 	}
-	return s.Ack(now), nil
+	return nil
 }
 
 // HasCollected reports whether this node has collected a run, and therefore ignores its rows.
