@@ -58,7 +58,7 @@ func consumeGoals(r rounds) []goal {
 			What: "requests/s ÷ gorilla/mux no-op, or ÷ fasthttp no-op", Want: "≥ 1.30, or ≥ 0.90",
 			Got: fmt.Sprintf("%.2f, %.2f", rate, fast), Met: rate >= 1.30 || fast >= 0.90,
 		},
-		atMost("three nodes, load on one: CPU of all ÷ that of one node alone", median(r.ratios("clawd3", "clawd", sample.cpuPerRequest)), 1.5, "%.2f"),
+		atMost("three nodes, load on all: CPU of all ÷ that of one node alone", median(r.ratios("clawd3", "clawd", sample.cpuPerRequest)), 1.5, "%.2f"),
 		atLeast("three nodes: requests/s ÷ gorilla/mux no-op (twice patrol's 0.36)", median(r.ratios("clawd3", "mux", sample.perSecond)), 0.72, "%.2f"),
 	}
 }
@@ -90,7 +90,12 @@ func (b *bench) comparison(ctx context.Context) ([]*target, error) {
 		if err := converge(ctx, nodes); err != nil {
 			return nil, err
 		}
-		targets = append(targets, b.target(s.name, s.label, nodes...))
+		t := b.target(s.name, s.label, nodes...)
+		if len(nodes) > 1 { // as behind a load balancer
+			t = b.targetAll(nodes)
+			t.name, t.label, t.load.connections = s.name, s.label, max(1, b.connections/len(nodes))
+		}
+		targets = append(targets, t)
 	}
 	return targets, nil
 }

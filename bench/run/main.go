@@ -47,6 +47,7 @@ var parts = []part{
 	{name: "crash", about: "what a kill -9 under load forgets", run: crash},
 	{name: "agents", about: "a million agents: memory, speed, restart", run: agents},
 	{name: "sync", about: "bytes, CPU and delay of replication", run: syncCost},
+	{name: "growth", about: "the cost of a decision, a row and a message by the size of the cluster", run: growth},
 	{name: "capacity", about: "servers with the resources of a t3.medium (root, cgroup v1)", run: capacity, apart: true, page: "docs/internals/performance.md"},
 	{name: "neighbour", about: "a tenant at fifty times its quota beside a quiet one", run: neighbour, apart: true, page: "docs/internals/security-tests.md"},
 	{name: "versions", about: "each kind of call beside the binary that -before names", run: versions, apart: true, printed: true},

@@ -132,7 +132,7 @@ func (n *node) meet(ctx context.Context, prefix string, count int) error {
 	for w := range workers {
 		group.Go(func() {
 			for from := w * size; from < count; from += workers * size {
-				if err := n.meetSome(ctx, prefix, from, min(from+size, count)); err != nil {
+				if err := n.consumeBatch(ctx, prefix, min(size, count-from), func(i int) int { return from + i }); err != nil {
 					failed <- err
 					return
 				}
@@ -144,14 +144,15 @@ func (n *node) meet(ctx context.Context, prefix string, count int) error {
 	return <-failed // nil when none failed
 }
 
-func (n *node) meetSome(ctx context.Context, prefix string, from, to int) error {
+// consumeBatch takes one token for each check of a batch. agent returns the number of the agent of a check.
+func (n *node) consumeBatch(ctx context.Context, prefix string, size int, agent func(check int) int) error {
 	var body bytes.Buffer
 	body.WriteString(`{"checks":[`)
-	for i := from; i < to; i++ {
-		if i > from {
+	for i := range size {
+		if i > 0 {
 			body.WriteByte(',')
 		}
-		fmt.Fprintf(&body, `{"agent":"%s-%05d","tokens":1}`, prefix, i)
+		fmt.Fprintf(&body, `{"agent":"%s-%05d","tokens":1}`, prefix, agent(i))
 	}
 	body.WriteString(`]}`)
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.url+"/v1/consume", &body)
@@ -168,7 +169,7 @@ func (n *node) meetSome(ctx context.Context, prefix string, from, to int) error 
 		Allowed bool `json:"allowed"`
 	}
 	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil || !answer.Allowed {
-		return fmt.Errorf("a batch of new agents: %s, allowed %v, %w", resp.Status, answer.Allowed, err)
+		return fmt.Errorf("a batch: %s, allowed %v, %w", resp.Status, answer.Allowed, err)
 	}
 	_, err = io.Copy(io.Discard, resp.Body)
 	return err

@@ -22,8 +22,8 @@ load balancer and traffic between zones, and the cost of the same decisions with
 other services.
 
 The command calls no service and measures nothing. It uses AWS's list prices for
-us-east-1 and measured CPU times; flags override both. docs/operate/cost.md
-explains each figure.`,
+us-east-1 and measured CPU times; flags override both. Each node merges the rows
+of all others, so the command refuses a load that no cluster can carry.`,
 		Example: `  clawd cost --rps 10000 --surge 30000
   clawd cost --rps 29 --zones 1 --price 0.0416 -o json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -36,7 +36,11 @@ explains each figure.`,
 			if err := errors.Join(l.Validate(), p.Validate()); err != nil {
 				return usageError{err}
 			}
-			return c.showBill(cost.Estimate(l, p))
+			bill, err := cost.Estimate(l, p)
+			if err != nil {
+				return err
+			}
+			return c.showBill(bill)
 		},
 	})
 	f := cmd.Flags()
@@ -48,7 +52,7 @@ explains each figure.`,
 	f.Float64Var(&l.DiskGB, "disk-gb", l.DiskGB, "disk size per node")
 	f.Float64Var(&l.Headroom, "headroom", l.Headroom, "fraction of CPU capacity to keep free at peak load")
 	f.Float64Var(&l.CPUMicros, "cpu-us", l.CPUMicros,
-		fmt.Sprintf("CPU time per decision on all nodes together, in µs; with one zone %v", measured.CPUAlone))
+		fmt.Sprintf("CPU time per decision on three nodes together, in µs; with one zone, on one node: %v", measured.CPUAlone))
 	f.Float64Var(&l.RequestBytes, "request-bytes", l.RequestBytes, "bytes of a request and its response on the network")
 	f.Float64Var(&l.RowBytes, "row-bytes", l.RowBytes, "bytes of a changed row on the network to a peer")
 	f.Float64Var(&p.Instance, "price", p.Instance, "price of an instance per hour, in dollars")

@@ -1,6 +1,9 @@
 package cost
 
-import "math"
+import (
+	"fmt"
+	"math"
+)
 
 const (
 	hoursDay   = 24.0
@@ -30,25 +33,26 @@ type Line struct {
 	Note   string  `json:"note"`
 }
 
-// Estimate computes the bill. Both arguments must be valid.
-func Estimate(l Load, p Prices) Bill {
+// Estimate computes the bill. Both arguments must be valid. It returns an error if no cluster can carry the load.
+func Estimate(l Load, p Prices) (b Bill, err error) {
 	l = l.WithDefaults()
-	b := Bill{Mean: l.Mean()}
-	vcpu := l.CPUMicros / 1e6 // CPU seconds per decision
-	b.NodeCapacity = VCPUs * (1 - l.Headroom) / vcpu
-	b.BaselineRPS = VCPUs * Baseline / vcpu
-	b.Instances, b.Why = instances(l, b.NodeCapacity)
-	n := float64(b.Instances)
-	b.Utilisation = b.Mean * vcpu / (n * VCPUs)
-	b.SurgeLoad = l.Surge * vcpu / (remaining(b.Instances, l.Zones) * VCPUs)
+	if b.Instances, b.Why, err = instances(l); err != nil {
+		return Bill{}, err
+	}
+	n, left := float64(b.Instances), remaining(b.Instances, l.Zones)
+	b.Mean = l.Mean()
+	b.NodeCapacity = l.capacity(left, 1-l.Headroom) / left
+	b.BaselineRPS = l.capacity(n, Baseline) / n
+	b.Utilisation = l.processors(n, b.Mean) / (n * VCPUs)
+	b.SurgeLoad = l.processors(left, l.Surge) / (left * VCPUs)
 
-	rows := n * math.Min(l.Agents/FlushSeconds, b.Mean/n) // rows per second that all nodes send
-	peers := n * float64(l.Zones-1) / float64(l.Zones)    // number of peers of a node in other zones
+	rows := l.rows(n, b.Mean)
+	peers := n * float64(l.Zones-1) / float64(l.Zones) // number of peers of a node in other zones
 	syncGB := rows * l.RowBytes * peers * 3600 * hoursDay / bytesGB
 	callGB := b.Mean * l.RequestBytes * 3600 * hoursDay / bytesGB
 	b.Lines = []Line{
 		{"instances", n * p.Instance * hoursDay, "t3.medium, on demand"},
-		{"CPU above the baseline", credits(b.Mean*vcpu, n) * p.CPUCredits * hoursDay, "unlimited credits: daily average above 20 % of each vCPU"},
+		{"CPU above the baseline", credits(l.processors(n, b.Mean), n) * p.CPUCredits * hoursDay, "unlimited credits: daily average above 20 % of each vCPU"},
 		{"disks", n * l.DiskGB * p.DiskGBMonth * hoursDay / hoursMonth, "gp3"},
 		{
 			"load balancer", (p.Balancer + p.NLCU*callGB/hoursDay/nlcuGB) * hoursDay,
@@ -63,26 +67,33 @@ func Estimate(l Load, p Prices) Bill {
 	b.PerMillion = b.PerDay / (b.Mean * 86400 / 1e6)
 	const disks, rowsSent = 2, 5 // items that a service with a cache does not need
 	b.Others = alternatives(b.Mean, b.PerDay-b.Lines[disks].PerDay-b.Lines[rowsSent].PerDay)
-	return b
+	return b, nil
 }
 
 // credits returns the vCPUs used above the baseline, averaged over a day, in which earned and
 // spent credits balance.
 func credits(used, n float64) float64 { return math.Max(0, used-n*VCPUs*Baseline) }
 
+// maxInstances is the largest cluster of full nodes that was measured.
+const maxInstances = 48
+
 // instances returns the number of nodes that handle the peak load after the failure of a zone,
 // at least one per zone.
-func instances(l Load, capacity float64) (n int, why string) {
-	n = l.Zones
+func instances(l Load) (n int, why string, err error) {
+	var most float64
 	why = "one per zone"
-	for remaining(n, l.Zones)*capacity < l.Surge {
-		n++
-		why = "the peak load without one zone"
-		if l.Zones == 1 {
+	for n = l.Zones; n <= maxInstances; n++ {
+		capacity := l.capacity(remaining(n, l.Zones), 1-l.Headroom)
+		if capacity >= l.Surge {
+			return n, why, nil
+		}
+		most = max(most, capacity)
+		if why = "the peak load without one zone"; l.Zones == 1 {
 			why = "the peak load"
 		}
 	}
-	return n, why
+	return 0, "", fmt.Errorf("no cluster of t3.medium instances can carry %.0f decisions per second, because each node merges the rows of all "+
+		"others; the limit is about %.0f: use larger instances, or divide the agents among several clusters", l.Surge, most)
 }
 
 // remaining returns the number of nodes without the largest zone. A single zone is assumed not

@@ -12,7 +12,7 @@ func near(a, b float64) bool { return math.Abs(a-b) <= 1e-9*math.Max(1, math.Abs
 func TestEstimateByHand(t *testing.T) {
 	l := Load{RPS: 1000, Zones: 1, Agents: 100, DiskGB: 10, Headroom: 0.5, CPUMicros: 20, RequestBytes: 1000, RowBytes: 50}
 	p := Prices{Instance: 1, CPUCredits: 2, DiskGBMonth: 73, Balancer: 3, NLCU: 5, ZoneGB: 7}
-	b := Estimate(l, p)
+	b := estimate(t, l, p)
 	if b.Instances != 1 || !near(b.NodeCapacity, 50_000) || !near(b.BaselineRPS, 20_000) || !near(b.Mean, 1000) {
 		t.Fatalf("got %+v", b)
 	}
@@ -39,7 +39,7 @@ func TestEstimateByHand(t *testing.T) {
 
 func TestTrafficBetweenThreeZones(t *testing.T) {
 	l := Load{RPS: 3000, Zones: 3, Agents: 100, CPUMicros: 20, RequestBytes: 1000, RowBytes: 50}
-	b := Estimate(l, Prices{ZoneGB: 1})
+	b := estimate(t, l, Prices{ZoneGB: 1})
 	// 100 agents change at most 1000 rows a second on each of the 3 nodes, which sends them to 2
 	// peers in other zones.
 	rows := 3 * 1000.0
@@ -50,7 +50,7 @@ func TestTrafficBetweenThreeZones(t *testing.T) {
 		t.Errorf("calls %v, want %v", got, want)
 	}
 	l.Agents = 1 // ten rows a second and node, however busy
-	if got, want := lineOf(t, Estimate(l, Prices{ZoneGB: 1}), "synchronisation between zones"), 30.0*50*2*86400/1e9; !near(got, want) {
+	if got, want := lineOf(t, estimate(t, l, Prices{ZoneGB: 1}), "synchronisation between zones"), 30.0*50*2*86400/1e9; !near(got, want) {
 		t.Errorf("of one agent %v, want %v", got, want)
 	}
 }
@@ -66,17 +66,27 @@ func lineOf(t *testing.T, b Bill, name string) float64 {
 	return 0
 }
 
+func estimate(t *testing.T, l Load, p Prices) Bill {
+	t.Helper()
+	b, err := Estimate(l, p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// A node decides 100 calls per second. At such rates, merging takes a few per cent of that.
 func TestInstancesHandlePeakWithoutOneZone(t *testing.T) {
 	for _, c := range []struct {
 		surge float64
 		zones int
 		want  int
 	}{
-		{1, 3, 3}, {200, 3, 3}, {201, 3, 5}, {300, 3, 5}, {301, 3, 6}, {400, 3, 6}, {401, 3, 8}, {100, 1, 1}, {101, 1, 2}, {100, 2, 2}, {101, 2, 4},
+		{1, 3, 3}, {200, 3, 3}, {201, 3, 5}, {300, 3, 5}, {301, 3, 6}, {390, 3, 6}, {401, 3, 8}, {100, 1, 1}, {101, 1, 2}, {100, 2, 2}, {101, 2, 4},
 	} {
-		n, why := instances(Load{Surge: c.surge, Zones: c.zones}, 100)
-		if n != c.want || remaining(n, c.zones)*100 < c.surge {
-			t.Errorf("surge %v over %d zones: %d, want %d", c.surge, c.zones, n, c.want)
+		n, why, err := instances(Load{Surge: c.surge, Zones: c.zones, Agents: 1, Headroom: 0.5, CPUMicros: 10_000})
+		if n != c.want || err != nil {
+			t.Errorf("surge %v over %d zones: %d, %v; want %d", c.surge, c.zones, n, err, c.want)
 		}
 		if (n == c.zones) != (why == "one per zone") {
 			t.Errorf("surge %v over %d zones: %d because of %s", c.surge, c.zones, n, why)
@@ -84,11 +94,22 @@ func TestInstancesHandlePeakWithoutOneZone(t *testing.T) {
 	}
 }
 
+func TestEachFurtherNodeMergesEveryRow(t *testing.T) {
+	l, m := Load{Zones: 3, Agents: 1e6, CPUMicros: 20}, Measure()
+	want := (50_000*(20+9*m.MergeMicros) + (12*11-3*2)*10*m.MessageMicros) / 1e6
+	if got := l.processors(12, 50_000); !near(got, want) {
+		t.Errorf("12 nodes need %v processors for 50,000 decisions per second, want %v", got, want)
+	}
+	if b, err := Estimate(Load{RPS: 1e6, Agents: 1e6}, ListPrices()); err == nil {
+		t.Errorf("a million decisions per second: %d nodes", b.Instances)
+	}
+}
+
 // Only the load above the baseline is billed.
 func TestCreditsAboveBaselineAreBilled(t *testing.T) {
 	p := Prices{CPUCredits: 0.05}
 	at := func(rps float64) float64 {
-		return lineOf(t, Estimate(Load{RPS: rps, Zones: 1, CPUMicros: 10, Headroom: 0.01}, p), "CPU above the baseline")
+		return lineOf(t, estimate(t, Load{RPS: rps, Zones: 1, CPUMicros: 10, Headroom: 0.01}, p), "CPU above the baseline")
 	}
 	if got := at(40_000); got != 0 {
 		t.Errorf("at the baseline: %v", got)
@@ -105,9 +126,9 @@ func TestMeanIncludesPeakHours(t *testing.T) {
 }
 
 func TestAllItemsHaveACost(t *testing.T) {
-	for _, rps := range []float64{0.001, 1, 29, 1e4, 1e6} {
+	for _, rps := range []float64{0.001, 1, 29, 1e4, 3e4} {
 		for zones := 1; zones <= 6; zones++ {
-			b := Estimate(Load{RPS: rps, Surge: 3 * rps, Zones: zones}, ListPrices())
+			b := estimate(t, Load{RPS: rps, Surge: 3 * rps, Zones: zones}, ListPrices())
 			for _, l := range b.Lines {
 				if !(l.PerDay >= 0) || math.IsInf(l.PerDay, 0) {
 					t.Errorf("%v over %d: %s is %v", rps, zones, l.Name, l.PerDay)

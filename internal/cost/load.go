@@ -80,3 +80,34 @@ func (l Load) Validate() error {
 func (l Load) Mean() float64 {
 	return (l.RPS*(24-l.SurgeHours) + l.Surge*l.SurgeHours) / 24
 }
+
+// rows returns how many rows n nodes change per second, if each agent calls all of them.
+func (l Load) rows(n, rps float64) float64 { return math.Min(n*l.Agents/FlushSeconds, rps) }
+
+// processors returns how many vCPUs n nodes need together. CPUMicros applies to the smallest cluster. Each further node merges
+// every row, and exchanges a message with each other node after every flush.
+func (l Load) processors(n, rps float64) float64 {
+	smallest := 3.0
+	if l.Zones == 1 {
+		smallest = 1
+	}
+	further, m, rows := math.Max(n-smallest, 0), Measure(), l.rows(n, rps)
+	messages := further * (n + smallest - 1) * math.Min(1/FlushSeconds, rows/n)
+	return (rps*l.CPUMicros + further*rows*m.MergeMicros + messages*m.MessageMicros) / 1e6
+}
+
+// capacity returns the decisions per second at which n nodes use a fraction of their vCPUs.
+func (l Load) capacity(n, fraction float64) float64 {
+	low, high := 0.0, n*VCPUs*fraction/l.CPUMicros*1e6
+	if l.processors(n, high) <= high*l.CPUMicros/1e6 {
+		return high // the smallest cluster
+	}
+	for range 60 {
+		if middle := (low + high) / 2; l.processors(n, middle) <= n*VCPUs*fraction {
+			low = middle
+		} else {
+			high = middle
+		}
+	}
+	return low
+}

@@ -15,15 +15,16 @@ type Measured struct {
 	// CPUAlone is the CPU time of a consume call on a node without peers, in µs, from the
 	// socket to the disk.
 	CPUAlone float64 `json:"cpu_us_alone"`
-	// CPUOfThree is the same for three nodes together: two of them merge the decision of the
-	// third.
+	// CPUOfThree is the same for three nodes together, which share the calls and merge each
+	// other's rows.
 	CPUOfThree float64 `json:"cpu_us_of_three"`
 	// RowBytes is the size of a changed row on the network, per peer.
 	RowBytes float64 `json:"row_bytes"`
-	// MergeMicros is the CPU time of a peer for such a row.
-	MergeMicros float64 `json:"merge_us"`
-	Commit      string  `json:"commit"`
-	Date        string  `json:"date"`
+	// MergeMicros is the CPU time of a peer for such a row, and MessageMicros that of both nodes for a message, among twelve nodes.
+	MergeMicros   float64 `json:"merge_us"`
+	MessageMicros float64 `json:"message_us"`
+	Commit        string  `json:"commit"`
+	Date          string  `json:"date"`
 }
 
 // Measure returns the benchmark results.

@@ -1,6 +1,6 @@
 // Command page updates the benchmark results that `clawd cost` uses, and regenerates the
-// figures in docs/operate/cost.md: the table of measurements, the comparison of static and
-// adaptive refill, and the output of each `clawd cost` command on the page.
+// figures in docs/operate/cost.md: the table of measurements and the output of each `clawd cost` command.
+// It also writes the comparison of static and adaptive refill in docs/internals/pools.md.
 //
 //	bench/results.json (make bench)       ─┐
 //	bench/surge.json   (make bench-surge) ─┼─► internal/cost/measured.json ─► docs/operate/cost.md
@@ -29,6 +29,7 @@ const (
 	surgeFile    = "bench/surge.json"
 	measuredFile = "internal/cost/measured.json"
 	pageFile     = "docs/operate/cost.md"
+	poolsFile    = "docs/internals/pools.md"
 )
 
 func main() {
@@ -74,10 +75,8 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	written, err := pageOf(string(page), map[string]string{
-		"measured": measuredTable(m), "adaptive": adaptiveTable(s, v),
-	}, func(command string) (string, error) {
-		out, err := exec.CommandContext(ctx, "bash", "-c", command).Output()
+	written, err := pageOf(string(page), map[string]string{"measured": measuredTable(m)}, func(command string) (string, error) {
+		out, err := exec.CommandContext(ctx, "bash", "-c", "bin/"+command).Output()
 		return string(out), err
 	})
 	if err != nil {
@@ -87,7 +86,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	fmt.Printf("wrote %s and %s\n", measuredFile, pageFile)
-	return nil
+	return marked.Rewrite(poolsFile, "adaptive", adaptiveTable(s, v))
 }
 
 // pageOf replaces the marked parts of a page and the output below each of its console commands.

@@ -64,7 +64,8 @@ func measuredIn(results []byte) (m cost.Measured, err error) {
 		{&m.CPUAlone, consume, "clawd", "CPU µs/request"},
 		{&m.CPUOfThree, consume, "clawd, three nodes", "CPU µs/request"},
 		{&m.RowBytes, sync, "3", "bytes a row and peer"},
-		{&m.MergeMicros, sync, "3", "CPU µs a merged row"},
+		{&m.MergeMicros, parts["growth"], "12", "CPU µs a row and node"},
+		{&m.MessageMicros, parts["growth"], "12", "CPU µs a message"},
 	} {
 		x, err := f.from.cell(f.row, f.col)
 		if err != nil {

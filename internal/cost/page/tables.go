@@ -9,15 +9,12 @@ import (
 
 func measuredTable(m cost.Measured) string {
 	var b strings.Builder
-	b.WriteString("| measured at commit " + m.Commit + ", " + m.Date + " | is | by |\n|---|---|---|\n")
-	fmt.Fprintf(&b, "| processor time of a decision, from the socket to the disk, without TLS, "+
-		"a node alone (`--cpu-us` with one zone) | %v µs | `make bench`, [performance.md](../internals/performance.md): "+
-		"CPU µs/request of clawd |\n", m.CPUAlone)
-	fmt.Fprintf(&b, "| the same of three nodes together, two of which merge what one decides (`--cpu-us`) | %v µs | there: clawd, "+
-		"three nodes |\n", m.CPUOfThree)
-	fmt.Fprintf(&b, "| a changed row on the wire to a peer (`--row-bytes`) | %v bytes | there: bytes a row and peer |\n", m.RowBytes)
-	fmt.Fprintf(&b, "| what each node beyond three adds to a decision, when every call changes a row | %v µs | there: CPU µs a merged row |\n",
-		m.MergeMicros)
+	b.WriteString("| Figure | Value | Flag |\n|---|--:|---|\n")
+	fmt.Fprintf(&b, "| CPU time of a decision on one node, without TLS | %v µs | `--cpu-us`, with one zone |\n", m.CPUAlone)
+	fmt.Fprintf(&b, "| the same on three nodes together | %v µs | `--cpu-us` |\n", m.CPUOfThree)
+	fmt.Fprintf(&b, "| what each further node adds for a changed row | %v µs | |\n", m.MergeMicros)
+	fmt.Fprintf(&b, "| a message between two nodes, ten times per second | %v µs | |\n", m.MessageMicros)
+	fmt.Fprintf(&b, "| a row on its way to a peer | %v bytes | `--row-bytes` |\n", m.RowBytes)
 	return b.String()
 }
 
