@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import shlex
+import shlex
 import shutil
 import subprocess
 import sys
@@ -32,6 +33,12 @@ def step(text: str) -> None:
 
 def run(*args: object, **options: Any) -> str:
     return subprocess.run([str(arg) for arg in args], check=True, stdout=subprocess.PIPE, text=True, **options).stdout
+
+
+def guide(command: str) -> str:
+    """Returns the line of the guide that begins with a command."""
+    [line] = [line for line in (ROOT / "docs/guide/aws.md").read_text().splitlines() if line.startswith(command + " ")]
+    return line.replace("eu-central-1", cloud.REGION)
 
 
 def terraform(*args: str, fails_with: str = "") -> str:
@@ -129,7 +136,8 @@ variables: dict[str, object] = {"api_cidrs": ["203.0.113.7/32"], "package": str(
 write(WORK / "earlier.rpm", "an earlier version")
 
 step("apply")
-run(ROOT / "terraform/credentials", EXAMPLE / "credentials", "--nodes-per-zone", 2, "--host", f"*.elb.{cloud.REGION}.amazonaws.com", *ZONES)
+_, directory, *options = shlex.split(guide("terraform/credentials"))
+run(ROOT / "terraform/credentials", WORK / directory, "--nodes-per-zone", 2, *options)
 terraform("get")
 apply(size={"min": 3, "max": 6})
 template = cloud.launch_template(group())
@@ -147,7 +155,8 @@ assert {
     listener["Port"] for listener in cloud.client("elbv2").describe_listeners(LoadBalancerArn=balancer["LoadBalancerArn"])["Listeners"]
 } == {443, 8088}
 key = (EXAMPLE / "credentials/admin.key").read_text().strip()
-assert run("bash", "-c", output("environment") + '; echo "$CLAWD_ADDR $OPENCLAW_API_KEY"').split() == [
+script = f'terraform() {{ "{TERRAFORM}" "$@"; }}; {guide("eval")}; echo "$CLAWD_ADDR $OPENCLAW_API_KEY"'
+assert run("bash", "-c", script, cwd=WORK, env={**os.environ, "CHECKPOINT_DISABLE": "1"}).split() == [
     f"https://{balancer['DNSName']}",
     key,
 ]
