@@ -62,6 +62,9 @@ func appendUsageResult(b []byte, r *wire.UsageResult) []byte {
 	if r.Provisional {
 		b = append(b, `,"provisional":true`...)
 	}
+	if r.Reported {
+		b = append(b, `,"reported":true`...)
+	}
 	if r.Duplicate {
 		b = append(b, `,"duplicate":true`...)
 	}

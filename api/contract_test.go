@@ -174,6 +174,7 @@ func TestContractSchemas(t *testing.T) {
 		"UsageResponse": wire.UsageResponse{}, "PriceVersion": wire.PriceVersion{}, "Statement": wire.Statement{},
 		"TenantStatement": wire.TenantStatement{},
 		"UsageSummary":    wire.UsageSummary{}, "Ranking": wire.Ranking{}, "RankedItem": wire.RankedItem{},
+		"Cost": wire.Cost{}, "ContextPrice": rating.ContextPrice{}, "ContextPriceInput": rating.ContextPrice{},
 		"StatementItem": wire.StatementItem{}, "HoldRequest": wire.HoldRequest{}, "HoldGranted": wire.HoldGranted{},
 		"HoldMoney": wire.HoldMoney{}, "SettleAmounts": wire.SettleAmounts{}, "Standing": wire.Standing{},
 

@@ -48,8 +48,8 @@ func (c corrections) usage(w http.ResponseWriter, r *http.Request) error {
 		if err := ch.Usage.Validate(); err != nil {
 			return within("usage", err)
 		}
-		if ch.Usage.Classes != (rating.Classes{}) {
-			return Invalid("usage", "must not have classes of tokens, other units or a service tier; void the event and report it under a new ID")
+		if ch.Usage.Units != (rating.Units{}) {
+			return Invalid("usage", "must not have images, seconds, characters or searches; void the event and report it under a new ID")
 		}
 	}
 	auditAs(w, body.EventID, body.Reason)

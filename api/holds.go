@@ -379,7 +379,9 @@ func readUsed(s *hold.Settlement, body *wire.SettleRequest) (err error) {
 		if err := checkHoldUsage(u); err != nil {
 			return within("usage", err)
 		}
-		s.Usage = &rating.Event{EventID: u.EventID, Model: u.Model, OccurredAt: u.OccurredAt, Usage: u.Usage, Session: u.Session, Tag: u.Tag}
+		s.Usage = &rating.Event{
+			EventID: u.EventID, Model: u.Model, OccurredAt: u.OccurredAt, Usage: u.Usage, Session: u.Session, Tag: u.Tag, Cost: u.Cost,
+		}
 		if s.Classes == (ratelimit.Classes{}) {
 			s.Classes = hold.ClassesOf(&u.Usage)
 		}
@@ -423,6 +425,9 @@ func checkHoldUsage(u *wire.HoldUsage) error {
 		u.Requests = 1
 	}
 	if err := checkLabels(u.Session, u.Tag); err != nil {
+		return err
+	}
+	if err := u.Cost.Validate(); err != nil {
 		return err
 	}
 	return u.Validate()

@@ -3252,6 +3252,10 @@ components:
         cached_input_per_million: { $ref: "#/components/schemas/Money", description: "That of the input when absent." }
         reasoning_per_million: { $ref: "#/components/schemas/Money", description: "That of the output when absent." }
         per_request: { $ref: "#/components/schemas/Money" }
+        cache_write_per_million: { $ref: "#/components/schemas/Money", description: "Input tokens written to a cache. That of the input when absent." }
+        cache_write_1h_per_million: { $ref: "#/components/schemas/Money", description: "Those that are kept for an hour. That of other cache writes when absent." }
+        per_search: { $ref: "#/components/schemas/Money", description: "One web search. Searches have no price when absent." }
+        long_context: { type: array, maxItems: 8, items: { $ref: "#/components/schemas/ContextPrice" }, description: "In ascending order." }
         tiers: { $ref: "#/components/schemas/Tiers" }
         context_window: { type: integer, minimum: 0, description: "The most input tokens of a call, for holds." }
         max_output_tokens: { type: integer, minimum: 0, description: "The most output tokens of a call, for holds." }
@@ -3262,6 +3266,32 @@ components:
           readOnly: true
           items: { $ref: "#/components/schemas/PriceCorrection" }
           description: Former amounts, the oldest first.
+    ContextPrice:
+      type: object
+      description: The amounts for all tokens of a call with a long input. It must state each amount that its price has.
+      required: [above]
+      additionalProperties: false
+      properties:
+        above: { type: integer, minimum: 1, description: "It applies to calls with more input tokens than this." }
+        input_per_million: { $ref: "#/components/schemas/Money" }
+        output_per_million: { $ref: "#/components/schemas/Money" }
+        cached_input_per_million: { $ref: "#/components/schemas/Money" }
+        reasoning_per_million: { $ref: "#/components/schemas/Money" }
+        cache_write_per_million: { $ref: "#/components/schemas/Money" }
+        cache_write_1h_per_million: { $ref: "#/components/schemas/Money" }
+    ContextPriceInput:
+      type: object
+      description: The amounts for all tokens of a call with a long input. It must state each amount that its price has.
+      required: [above]
+      additionalProperties: false
+      properties:
+        above: { type: integer, minimum: 1, description: "It applies to calls with more input tokens than this." }
+        input_per_million: { $ref: "#/components/schemas/MoneyInput" }
+        output_per_million: { $ref: "#/components/schemas/MoneyInput" }
+        cached_input_per_million: { $ref: "#/components/schemas/MoneyInput" }
+        reasoning_per_million: { $ref: "#/components/schemas/MoneyInput" }
+        cache_write_per_million: { $ref: "#/components/schemas/MoneyInput" }
+        cache_write_1h_per_million: { $ref: "#/components/schemas/MoneyInput" }
     TierInput:
       type: object
       required: [price]
@@ -3296,6 +3326,10 @@ components:
         cached_input_per_million: { $ref: "#/components/schemas/MoneyInput", description: "That of the input when absent." }
         reasoning_per_million: { $ref: "#/components/schemas/MoneyInput", description: "That of the output when absent." }
         per_request: { $ref: "#/components/schemas/MoneyInput" }
+        cache_write_per_million: { $ref: "#/components/schemas/MoneyInput", description: "Input tokens written to a cache. That of the input when absent." }
+        cache_write_1h_per_million: { $ref: "#/components/schemas/MoneyInput", description: "Those that are kept for an hour. That of other cache writes when absent." }
+        per_search: { $ref: "#/components/schemas/MoneyInput", description: "One web search. Searches have no price when absent." }
+        long_context: { type: array, maxItems: 8, items: { $ref: "#/components/schemas/ContextPriceInput" }, description: "In ascending order." }
         tiers: { $ref: "#/components/schemas/TiersInput" }
         context_window: { type: integer, minimum: 0, description: "The most input tokens of a call, for holds." }
         max_output_tokens: { type: integer, minimum: 0, description: "The most output tokens of a call, for holds." }
@@ -3346,6 +3380,10 @@ components:
         cached_input_per_million: { $ref: "#/components/schemas/MoneyInput" }
         reasoning_per_million: { $ref: "#/components/schemas/MoneyInput" }
         per_request: { $ref: "#/components/schemas/MoneyInput" }
+        cache_write_per_million: { $ref: "#/components/schemas/MoneyInput", description: "Input tokens written to a cache. That of the input when absent." }
+        cache_write_1h_per_million: { $ref: "#/components/schemas/MoneyInput", description: "Those that are kept for an hour. That of other cache writes when absent." }
+        per_search: { $ref: "#/components/schemas/MoneyInput", description: "One web search. Searches have no price when absent." }
+        long_context: { type: array, maxItems: 8, items: { $ref: "#/components/schemas/ContextPriceInput" }, description: "In ascending order." }
         tiers: { $ref: "#/components/schemas/TiersInput" }
         context_window: { type: integer, minimum: 0, description: "The most input tokens of a call, for holds." }
         max_output_tokens: { type: integer, minimum: 0, description: "The most output tokens of a call, for holds." }
@@ -3606,6 +3644,7 @@ components:
         searches: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
         session: { type: string, maxLength: 64, description: "For statements." }
         tag: { type: string, maxLength: 64, description: "A label by which statements can group usage, such as a project." }
+        cost: { $ref: "#/components/schemas/Cost" }
         occurred_at: { type: string, format: date-time, description: "Now when absent." }
     SettleResponse:
       type: object
@@ -3647,6 +3686,16 @@ components:
             happened is never denied. Once, as the bill.
         session: { type: string, maxLength: 64, description: "Whose call it was, for limits and statements." }
         tag: { type: string, maxLength: 64, description: "A label by which statements can group usage, such as a project." }
+        cost: { $ref: "#/components/schemas/Cost" }
+    Cost:
+      type: object
+      description: What the provider reported as the cost of the call. It is billed instead of the price of the usage.
+      required: [amount, currency]
+      additionalProperties: false
+      properties:
+        amount: { $ref: "#/components/schemas/MoneyInput" }
+        currency: { type: string, pattern: "^[A-Z]{3}$", description: "Another one than that of the tenant gets 422." }
+        unless_priced: { type: boolean, description: "Ignore the cost if the operator has a price for the model, or the tenant has another currency." }
     UsageRequest:
       type: object
       required: [events]
@@ -3695,6 +3744,7 @@ components:
           items: { $ref: "#/components/schemas/Item" }
         price_version: { $ref: "#/components/schemas/PriceVersion" }
         provisional: { type: boolean, description: "With tiers: the bill of the month decides." }
+        reported: { type: boolean, description: "The total is the `cost` of the event. There are no items." }
         duplicate: { type: boolean, description: "Billed before; nothing was added." }
         dedupe_until: { type: string, format: date-time }
         standing: { $ref: "#/components/schemas/Standing", description: "After the event; of several events see standings." }

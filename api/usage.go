@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"mime"
@@ -236,7 +237,7 @@ func checkUsage(e *rating.Event) error {
 			return Invalid("requests", "must be at most %d to be consumed", wire.MaxRequests)
 		}
 	}
-	return e.Validate()
+	return cmp.Or(e.Validate(), e.Cost.Validate())
 }
 
 const maxTagBytes = 64

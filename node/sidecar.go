@@ -86,7 +86,7 @@ func (l *sidecarLimiter) Settle(h sidecar.Hold, used sidecar.Used) {
 func (l *sidecarLimiter) settle(h sidecar.Hold, used sidecar.Used) error {
 	s := hold.Settlement{Tenant: h.Tenant, Used: used.Tokens() * ratelimit.Token, Final: true}
 	if model, other := h.Models(&used); model != "" {
-		s.Usage = &rating.Event{Model: model, Usage: used.Usage, Session: h.Session, Tag: h.Tag}
+		s.Usage = &rating.Event{Model: model, Usage: used.Usage, Session: h.Session, Tag: h.Tag, Cost: used.Cost}
 		if s.Names.Answered = other; h.Call != nil {
 			s.Names.Provider = hold.ProviderOf(h.Call.Provider, h.Call.Free)
 		}

@@ -98,7 +98,7 @@ func TestUnitsAndPartsHaveTheirOwnPrices(t *testing.T) {
 		return u.left("held") == "96.38 9" && u.left("told") == "96.38 9"
 	})
 	u.send(200, "POST usage/corrections", `{"event_id":"held","reason":"r","usage":{"input_tokens":1000000}}`)
-	u.wantLeft("held", "98.38 9")
+	u.wantLeft("held", "97.38 9") // the tokens that were written to the cache keep their price
 	u.send(200, "POST usage/corrections", `{"event_id":"told","reason":"r","void":true}`)
 	u.wantLeft("told", "100 10")
 }

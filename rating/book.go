@@ -12,8 +12,10 @@ import (
 // Book is an immutable set of price versions. It is safe for concurrent use.
 type Book struct {
 	prices   []Price            // in the order of Prices
-	versions map[string][]Price // parts of prices, by pattern
+	versions map[string][]Price // by pattern, with the parts of prices
 	models   *glob.Table[[]Price]
+	reported []Price // see IsReported; they are in no other field
+	currency string
 
 	starts   []int64   // the instants at which versions begin, ascending
 	tiers    bool      // some prices have tiers
@@ -36,18 +38,34 @@ func NewBook(prices []Price) *Book {
 		p, q := &prices[i], &prices[k]
 		return cmp.Or(strings.Compare(p.Model, q.Model), cmp.Compare(p.EffectiveFrom, q.EffectiveFrom), i-k)
 	})
-	b := &Book{prices: make([]Price, len(prices)), versions: make(map[string][]Price, len(prices))}
-	for i, k := range order {
-		b.prices[i] = prices[k]
+	b := &Book{prices: make([]Price, 0, len(prices)), versions: make(map[string][]Price, len(prices))}
+	for _, k := range order {
+		if IsReported(prices[k].Model) {
+			b.reported = append(b.reported, prices[k])
+		} else {
+			b.prices = append(b.prices, prices[k])
+		}
 	}
-	entries := make([]glob.Entry[[]Price], 0, len(prices))
+	if len(b.prices) > 0 {
+		b.currency = b.prices[0].Currency
+	} else if len(b.reported) > 0 {
+		b.currency = b.reported[0].Currency
+	}
+	patterns := make([][]Price, 0, len(prices))
 	for from, to := 0, 0; from < len(b.prices); from = to {
 		pattern := b.prices[from].Model
 		for to < len(b.prices) && b.prices[to].Model == pattern {
 			to++
 		}
 		b.versions[pattern] = b.prices[from:to]
-		entries = append(entries, glob.Entry[[]Price]{Pattern: pattern, Name: pattern, Value: b.prices[from:to]})
+		patterns = append(patterns, b.prices[from:to])
+	}
+	for _, versions := range patterns {
+		b.addParts(versions)
+	}
+	entries := make([]glob.Entry[[]Price], 0, len(b.versions))
+	for pattern, versions := range b.versions {
+		entries = append(entries, glob.Entry[[]Price]{Pattern: pattern, Name: pattern, Value: versions})
 	}
 	b.models = glob.NewTable(entries)
 	b.tiers = slices.ContainsFunc(b.prices, func(p Price) bool { return !p.Tiers.IsZero() })
@@ -69,13 +87,9 @@ func (b *Book) Prices() []Price { return b.prices }
 // HasTiers reports whether the charge of some usage may depend on earlier usage.
 func (b *Book) HasTiers() bool { return b.tiers }
 
-// Currency returns the currency of the prices, or "" if there are none. All prices of a tenant have the same one.
-func (b *Book) Currency() string {
-	if len(b.prices) == 0 {
-		return ""
-	}
-	return b.prices[0].Currency
-}
+// Currency returns the currency of the prices, or "" if there are none. All prices of a tenant have the same one. Until
+// it has any, its reported costs determine the currency.
+func (b *Book) Currency() string { return b.currency }
 
 // Priced reports whether any model that a pattern matches may have a price of the operator at an instant in unix ms.
 func (b *Book) Priced(pattern string, ms int64) bool {
@@ -83,7 +97,11 @@ func (b *Book) Priced(pattern string, ms int64) bool {
 		_, ok := b.own.At(pattern, ms)
 		return ok
 	}
-	return slices.ContainsFunc(b.own.prices, func(p Price) bool { return int64(p.EffectiveFrom) <= ms })
+	literal := func(pattern string) string { return pattern[:strings.IndexAny(pattern+"*", "*?")] }
+	return slices.ContainsFunc(b.own.prices, func(p Price) bool {
+		mine, other := literal(pattern), literal(p.Model) // a name that both match begins with both
+		return int64(p.EffectiveFrom) <= ms && (strings.HasPrefix(mine, other) || strings.HasPrefix(other, mine))
+	})
 }
 
 // At returns the price of a model at an instant in unix ms. Of the patterns that match and have a version by then, it takes
@@ -154,13 +172,16 @@ func (b *Book) first(model string, ms int64, suffix string) (Price, bool) {
 
 // Version returns the version of a pattern with exactly this EffectiveFrom.
 func (b *Book) Version(pattern string, from int64) (Price, bool) {
+	if IsReported(pattern) {
+		return b.reportedVersion(pattern, from)
+	}
 	p, ok := at(b.versions[pattern], from)
 	return p, ok && int64(p.EffectiveFrom) == from
 }
 
 func at(versions []Price, ms int64) (Price, bool) {
 	i := sort.Search(len(versions), func(i int) bool { return int64(versions[i].EffectiveFrom) > ms })
-	if i == 0 {
+	if i == 0 || versions[i-1].IsPart() && ms >= versions[i-1].until {
 		return Price{}, false
 	}
 	return versions[i-1], true

@@ -149,6 +149,7 @@ func (v *variant) reaches(input uint64) bool { return v.above == 0 || input > v.
 type Part struct {
 	Event
 	Class string // suffix of the model; "" is the rest of the event
+	Price *Price // of an event with a reported cost; nil is the price of the model
 }
 
 // Split divides an event by the prices that exist: the first part has all that no other price applies to. Each part is billed as
@@ -156,8 +157,15 @@ type Part struct {
 //
 // Units without a price get a part, too: unlike tokens, they count nowhere else, and a statement prices them as soon as it can.
 func (b *Book) Split(e *Event) []Part {
+	if e.Cost != (Cost{}) {
+		return splitReported(e)
+	}
+	return b.Tariff(nil, ModelNames{Requested: e.Model}, int64(e.OccurredAt)).split(e)
+}
+
+func (t *Tariff) split(e *Event) []Part {
 	var space [maxShares]usageShare
-	shares := b.Tariff(nil, ModelNames{Requested: e.Model}, int64(e.OccurredAt)).divide(space[:0], &e.Usage)
+	shares := t.divide(space[:0], &e.Usage)
 	parts := make([]Part, len(shares))
 	for i, s := range shares {
 		parts[i] = Part{Event: *e, Class: s.class}
@@ -169,6 +177,31 @@ func (b *Book) Split(e *Event) []Part {
 		}
 	}
 	return parts
+}
+
+// Unsplit returns the model and the service tier of the call whose first part was billed under a name and a price pattern.
+func Unsplit(billed, pattern string) (model, tier string) {
+	for i := 1; i < len(billed); i++ {
+		if billed[i] == classMark[0] && len(pattern) > len(billed)-i && strings.HasSuffix(pattern, billed[i:]) {
+			v, _ := parseSuffix(billed[i:])
+			return billed[:i], v.tier
+		}
+	}
+	return billed, ""
+}
+
+// AddPart adds the tokens of a part to their class, but not to the totals.
+func (c *Classes) AddPart(class string, u *Usage) {
+	switch class {
+	case CacheWrite:
+		c.CacheWriteTokens += u.InputTokens
+	case CacheWriteHour:
+		c.CacheWriteTokens, c.CacheWriteHourTokens = c.CacheWriteTokens+u.InputTokens, u.InputTokens
+	case Audio:
+		c.AudioInputTokens, c.AudioOutputTokens = u.InputTokens, u.OutputTokens
+	case ImageTokens:
+		c.ImageInputTokens, c.ImageOutputTokens = u.InputTokens, u.OutputTokens
+	}
 }
 
 // Meter returns the name of a part's meter in a charge.

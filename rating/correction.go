@@ -1,6 +1,9 @@
 package rating
 
-import "reflect"
+import (
+	"cmp"
+	"reflect"
+)
 
 // PriceCorrection reports that a version of a price was wrong from the beginning.
 type PriceCorrection struct {
@@ -34,9 +37,14 @@ func (p *Price) former(u, before *Usage) (costs []Nano, err error) {
 }
 
 // Corrected returns next as a correction of p. It keeps the history of p, and the model, the currency, the source and the
-// time, which a correction cannot change.
+// time, which a correction cannot change, and the parts that next does not state.
 func (p *Price) Corrected(next Price, c PriceCorrection) Price {
 	c.Former = p.amounts()
+	next.CacheWritePerMillion = cmp.Or(next.CacheWritePerMillion, p.CacheWritePerMillion)
+	next.CacheWriteHourPerMillion = cmp.Or(next.CacheWriteHourPerMillion, p.CacheWriteHourPerMillion)
+	if next.PerSearch = cmp.Or(next.PerSearch, p.PerSearch); len(next.LongContext) == 0 {
+		next.LongContext = p.LongContext
+	}
 	next.Model, next.Currency, next.Source, next.EffectiveFrom = p.Model, p.Currency, p.Source, p.EffectiveFrom
 	next.Corrections = append(p.Corrections[:len(p.Corrections):len(p.Corrections)], c)
 	return next
@@ -45,7 +53,7 @@ func (p *Price) Corrected(next Price, c PriceCorrection) Price {
 // amounts returns the price without its names, times and history.
 func (p *Price) amounts() Price {
 	a := *p
-	a.Model, a.Source, a.EffectiveFrom, a.Corrections = "", "", 0, nil
+	a.Model, a.Source, a.EffectiveFrom, a.Corrections, a.until = "", "", 0, nil, 0
 	return a
 }
 

@@ -1,6 +1,7 @@
 package rating
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 )
@@ -36,6 +37,15 @@ type Price struct {
 	ReasoningPerMillion *Nano `json:"reasoning_per_million,omitempty"`
 	PerRequest          Nano  `json:"per_request,omitempty"`
 
+	// CacheWritePerMillion is for input tokens that are written to a cache, and defaults to InputPerMillion.
+	// CacheWriteHourPerMillion is for those that are kept for an hour, and defaults to CacheWritePerMillion.
+	CacheWritePerMillion     *Nano `json:"cache_write_per_million,omitempty"`
+	CacheWriteHourPerMillion *Nano `json:"cache_write_1h_per_million,omitempty"`
+	// PerSearch is for one web search. Without it, searches have no price.
+	PerSearch *Nano `json:"per_search,omitempty"`
+	// LongContext replaces the amounts of tokens for calls with a long input. The ranges are in ascending order.
+	LongContext []ContextPrice `json:"long_context,omitempty"`
+
 	// Tiers replace the flat price of the meters that they name.
 	Tiers Tiers `json:"tiers,omitzero"`
 
@@ -52,6 +62,8 @@ type Price struct {
 
 	// Corrections are the former amounts of this version, the oldest first.
 	Corrections []PriceCorrection `json:"corrections,omitempty"`
+
+	until int64 `json:"-"` // of a part: when its price ends, in unix ms
 }
 
 const (
@@ -78,6 +90,9 @@ func (p Price) Validate() error {
 		{"cached_input_per_million", p.CachedInputPerMillion},
 		{"reasoning_per_million", p.ReasoningPerMillion},
 		{"per_request", &p.PerRequest},
+		{"cache_write_per_million", p.CacheWritePerMillion},
+		{"cache_write_1h_per_million", p.CacheWriteHourPerMillion},
+		{"per_search", p.PerSearch},
 	} {
 		if amount.n != nil && !validPrice(*amount.n) {
 			return fieldError(amount.field, fmt.Sprintf("must be between 0 and %v", MaxPrice))
@@ -92,7 +107,7 @@ func (p Price) Validate() error {
 	if p.EffectiveFrom < 0 || p.EffectiveFrom > maxInstant {
 		return fieldError("effective_from", "must be between 1970 and 9999")
 	}
-	return p.Tiers.validate()
+	return cmp.Or(p.Tiers.validate(), p.validateParts())
 }
 
 // Included reports whether a node published the price from its catalog.

@@ -71,7 +71,7 @@ func (l *Line) AddTo(sum *Usage) {
 	sum.ReasoningTokens += u.ReasoningTokens
 	if i := unitKind(l.Model); i >= 0 {
 		*sum.fields()[i] += u.Requests
-	} else {
+	} else if !CountsCost(l.Pattern) {
 		sum.Requests += u.Requests
 	}
 }

@@ -116,4 +116,6 @@ type Event struct {
 	Session string `json:"session,omitempty"`
 	// Tag is a label of the caller's choice, such as a project, by which statements can group usage.
 	Tag string `json:"tag,omitempty"`
+	// Cost is billed instead of the price of the usage.
+	Cost Cost `json:"cost,omitzero"`
 }

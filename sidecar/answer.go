@@ -15,6 +15,7 @@ type answer struct {
 	id, model, status   []byte
 	tier, speed, region []byte
 	usage               rating.Usage
+	cost                statedCost
 	stated              bool // usage has tokens
 	zeros               bool // it reports usage, but no token
 	noChoices           bool // it has an empty list of choices
@@ -167,6 +168,8 @@ func (a *answer) readUsage(s *scanner) {
 			a.speed = s.text()
 		case "inference_geo":
 			a.region = s.text()
+		case "cost", "cost_details", "is_byok":
+			a.cost.read(s, name)
 		case "iterations":
 			a.state(sumOfIterations(s))
 		case "billed_units": // of Cohere
@@ -177,6 +180,50 @@ func (a *answer) readUsage(s *scanner) {
 	})
 	a.state(t.usage())
 	a.zeros = a.zeros && !a.stated
+}
+
+// statedCost is what OpenRouter reports as the cost of a call, in US dollars.
+type statedCost struct {
+	stated            bool
+	ownKey            bool // the model's provider bills the user directly, and OpenRouter only its fee
+	charged, upstream rating.Nano
+}
+
+func (c *statedCost) read(s *scanner, name []byte) {
+	switch string(name) {
+	case "cost":
+		c.charged, c.stated = dollars(s)
+	case "is_byok":
+		c.ownKey = string(s.skip()) == "true"
+	default:
+		s.object(func(name []byte) {
+			if string(name) == "upstream_inference_cost" {
+				c.upstream, _ = dollars(s)
+			}
+		})
+	}
+}
+
+// total returns the zero value if the cost is unknown.
+func (c *statedCost) total() rating.Cost {
+	cost := rating.Cost{Amount: c.charged, Currency: "USD", UnlessPriced: true}
+	if c.ownKey {
+		cost.Amount += c.upstream
+	}
+	if !c.stated || c.ownKey && c.upstream == 0 || cost.Validate() != nil {
+		return rating.Cost{}
+	}
+	return cost
+}
+
+// dollars reads an amount that the provider has computed as a float, and rounds it to 10⁻⁹.
+func dollars(s *scanner) (amount rating.Nano, ok bool) {
+	value := s.skip()
+	n, err := strconv.ParseFloat(string(value), 64)
+	if ok = err == nil && n >= 0 && n <= float64(rating.MaxPrice/rating.Unit); ok {
+		amount = rating.Nano(math.Round(n * float64(rating.Unit)))
+	}
+	return amount, ok
 }
 
 // sumOfIterations adds up the runs of a model. Anthropic reports those of a compaction nowhere else.

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
@@ -57,6 +58,7 @@ type call struct {
 
 	// Of a call that has a model generate something:
 	metered     bool
+	admitted    time.Time
 	description ratelimit.ModelCall
 	renamed     bool // the model of the request is an alias or a deployment
 	header      http.Header
@@ -251,7 +253,7 @@ func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *en
 	}
 	c.prompt.data, c.hide = q.edited(c.hold.MaxOutput), q.usage.text != ""
 	c.meter.expect(&c.hold, q.expects, int64(s.opts.DefaultOutput))
-	c.meter.onEnd, c.meter.streamed = c.settle, q.stream
+	c.meter.onEnd, c.meter.streamed, c.admitted = c.settle, q.stream, time.Now()
 	return nil, nil
 }
 
@@ -268,12 +270,16 @@ func (c *call) settle() {
 
 // used returns what a call of a model has used so far.
 func (c *call) used() Used {
+	c.meter.estimateReasoning(&c.description, time.Since(c.admitted))
 	used := Used{Usage: c.meter.total()}
 	if used.Usage == (rating.Usage{}) {
 		return used
 	}
 	if c.meter.estimated() {
 		c.to.metrics.estimated.Inc()
+	}
+	if c.to.dialect.statesCost && !c.to.free {
+		used.Cost = c.meter.cost.total()
 	}
 	if isModelName(c.meter.model) {
 		used.AnswerModel = c.meter.model

@@ -74,6 +74,8 @@ type Used struct {
 	// that has a price. Without either, the usage counts against limits, and is not billed.
 	Model, AnswerModel string
 	rating.Usage
+	// Cost is what the provider reported, or the zero value.
+	Cost rating.Cost
 }
 
 // TookPlace reports whether the call has used anything: tokens, or only units such as images.

@@ -2,8 +2,11 @@ package sidecar
 
 import (
 	"cmp"
+	"regexp"
 	"sync/atomic"
+	"time"
 
+	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -16,9 +19,11 @@ type meter struct {
 	onEnd         func() // settles the call; may be nil
 
 	// From the answer:
+	hidden              uint64 // see estimateReasoning
 	model, id, status   string
 	tier, speed, region string
 	usage               rating.Usage
+	cost                statedCost
 	stated, zeros       bool
 	failed              bool
 	searches            uint64
@@ -41,6 +46,9 @@ func (m *meter) add(a *answer) {
 	update(&m.tier, a.tier)
 	update(&m.speed, a.speed)
 	update(&m.region, a.region)
+	if a.cost.stated {
+		m.cost = a.cost
+	}
 	if a.search {
 		m.searches++
 	}
@@ -118,7 +126,9 @@ func (m *meter) unstatedOutput() uint64 {
 	switch {
 	case m.failed:
 	case m.bounded && cutOff:
-		return min(uint64(m.bytes), m.output)
+		return min(max(uint64(m.bytes), m.hidden), m.output)
+	case cutOff:
+		return max(tokensIn(m.bytes), m.hidden)
 	case m.stated:
 	case m.zeros && !m.streamed: // as from a gateway's cache
 		return min(tokensIn(m.size), m.output)
@@ -126,6 +136,24 @@ func (m *meter) unstatedOutput() uint64 {
 		return m.output
 	}
 	return tokensIn(m.bytes)
+}
+
+// reasoningPerSecond is a low estimate of how fast a model generates tokens.
+const reasoningPerSecond = 50
+
+// reasoningModel matches the models that reason by default, without showing it in a stream.
+var reasoningModel = regexp.MustCompile(`(^|[/.])(o[134]\b|gpt-[5-9]|grok-[4-9]|gemini-(2\.5|[3-9]))`)
+
+// estimateReasoning estimates the output of a stream that was cut off from its duration, if the model hides its reasoning.
+// Otherwise, a program could have a model think for minutes and pay only for the input.
+func (m *meter) estimateReasoning(c *ratelimit.ModelCall, duration time.Duration) {
+	if !m.streamed || m.complete || m.stated && m.finished.Load() {
+		return
+	}
+	if m.expects.reasons || reasoningModel.MatchString(c.Model) || reasoningModel.MatchString(m.model) {
+		tokens := uint64(c.Output(min(int64(duration/time.Second)*reasoningPerSecond, cmp.Or(c.MaxOutputTokens, maxOutput))))
+		m.hidden = tokens - min(tokens, m.usage.OutputTokens)
+	}
 }
 
 // expect sets what the call costs if its answer states no usage: the bound under a strict limit, and otherwise the estimate.

@@ -5,8 +5,10 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -130,5 +132,42 @@ func TestAProviderThatMayIgnoreOneMaximumGetsBoth(t *testing.T) {
 	r.parse(&chatEndpoint)
 	if got := string(r.edited(300)); r.call.MaxOutputTokens != 0 || got != `{"max_tokens":300,"max_completion_tokens":300}` {
 		t.Errorf("a maximum of %d, lowered to %s", r.call.MaxOutputTokens, got)
+	}
+}
+
+func TestAStreamThatIsCutOffPaysForHiddenReasoning(t *testing.T) {
+	const text, usage = `{"choices":[{"delta":{"content":"12345678"}}]}`, `{"choices":[{"finish_reason":"stop"}],"usage":{"completion_tokens":9}}`
+	for _, c := range []struct {
+		call    ratelimit.ModelCall
+		reasons bool
+		event   string
+		want    uint64
+	}{
+		{ratelimit.ModelCall{Model: "gpt-4o"}, false, text, 2},
+		{ratelimit.ModelCall{Model: "openai/o3"}, false, text, 3000},
+		{ratelimit.ModelCall{Model: "deployment"}, false, `{"model":"gpt-5-mini"}`, 3000},
+		{ratelimit.ModelCall{Model: "gpt-5", MaxOutputTokens: 700}, false, text, 700},
+		{ratelimit.ModelCall{Model: "gpt-5"}, false, usage, 9},
+		{ratelimit.ModelCall{Model: "claude"}, true, `{"message":{"usage":{"input_tokens":5,"output_tokens":1}}}`, 3000},
+	} {
+		m := meter{streamed: true, expects: expectation{reasons: c.reasons}}
+		m.add(new(parseAnswer([]byte(c.event))))
+		if m.estimateReasoning(&c.call, time.Minute); m.total().OutputTokens != c.want {
+			t.Errorf("%+v: %d tokens", c, m.total().OutputTokens)
+		}
+	}
+}
+
+func TestTheCostThatOpenRouterStates(t *testing.T) {
+	const own = `"cost_details":{"upstream_inference_cost":2}`
+	for members, want := range map[string]string{
+		`"cost":0.00012345678912`: "0.000123457 USD", `"cost":1.5e-5`: "0.000015 USD", `"cost":0`: "0 USD",
+		`"cost":2,"is_byok":false,` + own: "2 USD", own + `,"cost":0.1,"is_byok":true`: "2.1 USD",
+		`"cost":0.1,"is_byok":true`: "0 ", `"cost":-1`: "0 ", `"cost":1e99`: "0 ", `"cost":null`: "0 ", `"cost":{"total":1}`: "0 ",
+	} {
+		a := parseAnswer([]byte(`{"usage":{` + members + `,"prompt_tokens":3}}`))
+		if cost := a.cost.total(); cost.Amount.String()+" "+cost.Currency != want || a.usage.InputTokens != 3 {
+			t.Errorf("%s: %+v, want %s", members, cost, want)
+		}
 	}
 }

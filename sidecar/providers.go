@@ -64,6 +64,7 @@ type dialect struct {
 	openAI          bool   // its newer models reject max_tokens
 	onlyMaxTokens   bool   // it may ignore max_completion_tokens
 	noStreamOptions bool   // it may reject stream_options, and reports the usage of a stream without being asked
+	statesCost      bool   // its usage has the cost of the call in US dollars
 }
 
 // dialectOf recognises a provider by the name of its upstream or by its host.
@@ -85,5 +86,6 @@ func dialectOf(name string, address *url.URL) dialect {
 		openAI:          is("openai", "openai.com") || is("azure", "openai.azure.com"),
 		onlyMaxTokens:   mistral || is("deepseek", "deepseek.com") || is("together", "together.xyz") || name == "ollama",
 		noStreamOptions: mistral,
+		statesCost:      is("openrouter", "openrouter.ai"),
 	}
 }

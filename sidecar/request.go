@@ -64,6 +64,7 @@ type expectation struct {
 	imageOutput bool         // all output is images
 	audioOutput bool         // all output is audio
 	searches    bool         // the model may search, which only the content of the answer shows
+	reasons     bool         // the request asks for reasoning, of which a stream shows only a summary
 	background  bool         // the provider goes on after its answer
 	requests    uint64       // of a batch
 	// Tokens that count as written to a cache if the answer states no usage.
@@ -348,7 +349,10 @@ func (r *request) attachFile(p payload) {
 // readThinking reads Anthropic's settings for reasoning. The maximum output must exceed their budget.
 func (r *request) readThinking() {
 	r.s.object(func(name []byte) {
-		if string(name) == "budget_tokens" {
+		switch string(name) {
+		case "type":
+			r.expects.reasons = string(r.s.text()) != "disabled"
+		case "budget_tokens":
 			n, _ := r.number(maxOutput)
 			r.call.MinOutputTokens = max(r.call.MinOutputTokens, n+1)
 		}

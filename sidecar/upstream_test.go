@@ -9,7 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/node"
+	"github.com/openclaw/clawd/rating"
+	"github.com/openclaw/clawd/sidecar"
 )
 
 func TestFailuresCostNothing(t *testing.T) {
@@ -154,5 +157,31 @@ func TestAStreamIsSettledBeforeItsLastEvent(t *testing.T) {
 			w.charged(agent, used)
 			w.check(resp.Body.Close())
 		}
+	})
+}
+
+// Only OpenRouter states what a call costs, and a price of the operator takes precedence.
+func TestOpenRouterIsBilledAtItsOwnCost(t *testing.T) {
+	inBoth(t, setup{settings: func(w *world, s *sidecar.Settings) {
+		s.Models = append(s.Models, "openrouter="+w.URL+"/base")
+	}}, func(t *testing.T, w *world) {
+		w.answerWith(func(out http.ResponseWriter, _ *http.Request) {
+			out.Header().Set("Content-Type", "application/json")
+			_, _ = io.WriteString(out, `{"usage":{"prompt_tokens":10,"completion_tokens":5,"cost":0.25}}`)
+		})
+		costs := func(agent, upstream string, want client.Money) {
+			w.do(http.MethodPost, "/"+upstream+"/v1/chat/completions", agent, `{"model":"acme/new","messages":[]}`)
+			var s client.Statement
+			if !eventually(func() bool {
+				s = must(w.cl.Usage.Statement(t.Context(), agent, client.StatementOptions{From: time.Now().AddDate(0, 0, -2)}))
+				return len(s.Items) == 1 && s.Items[0].Requests == 1 && s.Items[0].InputTokens == 10 && s.Total == want
+			}) {
+				t.Errorf("%+v, want %v", s, want)
+			}
+		}
+		costs("reported", "openrouter", rating.Unit/4)
+		costs("other", "openai", 0)
+		must(w.cl.Prices.Put(t.Context(), client.Price{Model: "acme/*", Currency: "USD", PerRequest: rating.Unit}))
+		costs("own", "openrouter", rating.Unit)
 	})
 }

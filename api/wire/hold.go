@@ -168,6 +168,8 @@ type HoldUsage struct {
 	// Session and Tag are for statements.
 	Session string `json:"session,omitempty"`
 	Tag     string `json:"tag,omitempty"`
+	// Cost is billed instead of the price of the usage.
+	Cost Cost `json:"cost,omitzero"`
 }
 
 // SettleResponse is the response to a settlement.

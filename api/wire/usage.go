@@ -20,6 +20,8 @@ type (
 	Price = rating.Price
 	// UsageEvent is what one call of a model used.
 	UsageEvent = rating.Event
+	// Cost is what a provider reported as the cost of a call.
+	Cost = rating.Cost
 	// Item is a line of a charge.
 	Item = rating.Item
 	// Money is an amount; its JSON form is a decimal string.
@@ -58,6 +60,7 @@ type UsageResult struct {
 	Items        []Item        `json:"items"`
 	PriceVersion *PriceVersion `json:"price_version,omitempty"`
 	Provisional  bool          `json:"provisional,omitempty"` // tiers apply: the price depends on the whole month
+	Reported     bool          `json:"reported,omitempty"`    // Total is the cost that the event states; there are no items
 	Duplicate    bool          `json:"duplicate,omitempty"`   // billed before; nothing was added
 	DedupeUntil  Time          `json:"dedupe_until,omitzero"` // the node remembers the ID until then
 	Standing     *Standing     `json:"standing,omitempty"`    // of the agent, after the event

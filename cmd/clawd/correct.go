@@ -52,6 +52,9 @@ func (c *cli) usageAmendCommand() *cobra.Command {
 	f.Uint64Var(&q.CachedInputTokens, "cached-input-tokens", 0, "cached input tokens")
 	f.Uint64Var(&q.OutputTokens, "output-tokens", 0, "output tokens, including reasoning")
 	f.Uint64Var(&q.ReasoningTokens, "reasoning-tokens", 0, "reasoning tokens")
+	f.Uint64Var(&q.CacheWriteTokens, "cache-write-tokens", 0, "input tokens written to a cache (default: those of the event)")
+	f.Uint64Var(&q.CacheWriteHourTokens, "cache-write-1h-tokens", 0, "those of them that are kept for an hour")
+	f.StringVar(&q.ServiceTier, "service-tier", "", "such as batch or priority (default: that of the event)")
 	f.Uint64Var(&q.Requests, "requests", 1, "requests")
 	cmd.MarkFlagsOneRequired("input-tokens", "output-tokens")
 	reasonFlag(cmd, &reason)
@@ -77,7 +80,6 @@ func (c *cli) showCorrection(done *client.Correction, err error) error {
 
 func (c *cli) priceCorrectCommand() *cobra.Command {
 	var reason, from string
-	amounts := make([]string, len(priceFlags))
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "correct MODEL --input-per-million 2.50 --reason TEXT",
 		Short: "Correct a price from its beginning, and rate its usage again",
@@ -99,15 +101,8 @@ stay as they are.`,
 		if err != nil {
 			return err
 		}
-		for i, flag := range priceFlags {
-			if !cmd.Flags().Changed(flag) {
-				continue
-			}
-			m, err := parseMoney(amounts[i])
-			if err != nil {
-				return usagef("--%s: %w", flag, err)
-			}
-			*amountOf(&price, flag) = m
+		if err := readPriceFlags(cmd, &price); err != nil {
+			return err
 		}
 		stored, err := cl.Prices.Correct(ctx, price, reason)
 		if err != nil {
@@ -116,9 +111,7 @@ stay as they are.`,
 		return c.showPage(stored, priceTable([]client.Price{stored}), "")
 	})
 	f := cmd.Flags()
-	for i, flag := range priceFlags {
-		f.StringVar(&amounts[i], flag, "", "correct amount")
-	}
+	addPriceFlags(cmd)
 	cmd.MarkFlagsOneRequired(priceFlags...)
 	f.StringVar(&from, "from", "", "a time at which the price is in effect, RFC 3339 (default: now)")
 	reasonFlag(cmd, &reason)
@@ -141,23 +134,4 @@ func publishedPrice(ctx context.Context, cl *client.Client, model string, at tim
 			"clawd price list shows the patterns and times")
 	}
 	return found, nil
-}
-
-// amountOf returns the amount of a price that one of priceFlags sets.
-func amountOf(p *client.Price, flag string) *client.Money {
-	optional := func(m **client.Money) *client.Money {
-		*m = new(client.Money)
-		return *m
-	}
-	switch flag {
-	case "input-per-million":
-		return &p.InputPerMillion
-	case "output-per-million":
-		return &p.OutputPerMillion
-	case "cached-input-per-million":
-		return optional(&p.CachedInputPerMillion)
-	case "reasoning-per-million":
-		return optional(&p.ReasoningPerMillion)
-	}
-	return &p.PerRequest
 }

@@ -33,16 +33,101 @@ money, or to all usage after 'clawd price include'. Your prices take precedence.
 }
 
 // priceFlags are the flags for the amounts of a price.
-var priceFlags = []string{"input-per-million", "output-per-million", "cached-input-per-million", "reasoning-per-million", "per-request"}
+var priceFlags = []string{
+	"input-per-million", "output-per-million", "cached-input-per-million", "reasoning-per-million", "per-request",
+	"cache-write-per-million", "cache-write-1h-per-million", "per-search", "long-context",
+}
+
+// addPriceFlags defines priceFlags.
+func addPriceFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.String("input-per-million", "", "price per million input tokens")
+	f.String("output-per-million", "", "price per million output tokens")
+	f.String("cached-input-per-million", "", "price per million cached input tokens; without one, the input price applies")
+	f.String("reasoning-per-million", "", "price per million reasoning tokens; without one, the output price applies")
+	f.String("per-request", "", "price per request")
+	f.String("cache-write-per-million", "", "price per million tokens written to a cache; without one, the input price applies")
+	f.String("cache-write-1h-per-million", "", "price per million tokens written to a cache for an hour")
+	f.String("per-search", "", "price per web search")
+	f.StringArray("long-context", nil, "prices per million for calls with a long input: above=200000,input=6,output=22.5, "+
+		"with cached, reasoning, cache-write and cache-write-1h if the price has them; repeat it for more ranges")
+}
+
+// readPriceFlags sets the amounts of a price that the command line states.
+func readPriceFlags(cmd *cobra.Command, p *client.Price) error {
+	optional := map[string]**client.Money{
+		"cached-input-per-million": &p.CachedInputPerMillion, "reasoning-per-million": &p.ReasoningPerMillion, "per-search": &p.PerSearch,
+		"cache-write-per-million": &p.CacheWritePerMillion, "cache-write-1h-per-million": &p.CacheWriteHourPerMillion,
+	}
+	always := map[string]*client.Money{
+		"input-per-million": &p.InputPerMillion, "output-per-million": &p.OutputPerMillion, "per-request": &p.PerRequest,
+	}
+	for _, flag := range priceFlags {
+		if text, err := cmd.Flags().GetString(flag); err == nil && text != "" {
+			if err := setAmount(flag, text, always, optional); err != nil {
+				return usagef("--%s: %w", flag, err)
+			}
+		}
+	}
+	ranges, err := cmd.Flags().GetStringArray("long-context")
+	if len(ranges) > 0 {
+		p.LongContext = make([]rating.ContextPrice, len(ranges))
+	}
+	for i, text := range ranges {
+		if err := readContextPrice(text, &p.LongContext[i]); err != nil {
+			return usagef("--long-context: %w", err)
+		}
+	}
+	return err
+}
+
+// readContextPrice reads a value of --long-context.
+func readContextPrice(text string, c *rating.ContextPrice) error {
+	always := map[string]*client.Money{"input": &c.InputPerMillion, "output": &c.OutputPerMillion}
+	optional := map[string]**client.Money{
+		"cached": &c.CachedInputPerMillion, "reasoning": &c.ReasoningPerMillion,
+		"cache-write": &c.CacheWritePerMillion, "cache-write-1h": &c.CacheWriteHourPerMillion,
+	}
+	for member := range strings.SplitSeq(text, ",") {
+		name, value, _ := strings.Cut(strings.TrimSpace(member), "=")
+		if name != "above" {
+			if err := setAmount(name, value, always, optional); err != nil {
+				return err
+			}
+			continue
+		}
+		n, err := literal.Whole(value)
+		if err != nil || n < 1 {
+			return fmt.Errorf("above is %q: want a number of tokens, such as 200000", value)
+		}
+		c.Above = uint64(n)
+	}
+	return nil
+}
+
+func setAmount(name, text string, always map[string]*client.Money, optional map[string]**client.Money) error {
+	m, err := parseMoney(text)
+	switch {
+	case always[name] != nil:
+		*always[name] = m
+	case optional[name] != nil:
+		*optional[name] = &m
+	default:
+		return fmt.Errorf("%q is not known: write it as above=200000,input=6,output=22.5", name)
+	}
+	return err
+}
 
 func (c *cli) priceSetCommand() *cobra.Command {
-	var p struct{ currency, input, output, cached, reasoning, request, from string }
+	var p struct{ currency, from string }
 	var contextWindow, maxOutput uint64
 	cmd := c.nodeCommand(&cobra.Command{
-		Use:     "set MODEL --input-per-million 2.50 --output-per-million 10",
-		Short:   "Publish a new version of a price",
-		Example: `  clawd price set 'gpt-4*' --input-per-million 2.50 --output-per-million 10`,
-		Args:    cobra.ExactArgs(1),
+		Use:   "set MODEL --input-per-million 2.50 --output-per-million 10",
+		Short: "Publish a new version of a price",
+		Example: `  clawd price set 'gpt-4*' --input-per-million 2.50 --output-per-million 10
+  clawd price set sonnet --input-per-million 3 --output-per-million 15 --per-search 0.01 \
+    --long-context above=200000,input=6,output=22.5`,
+		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
 		if !slices.ContainsFunc(priceFlags, cmd.Flags().Changed) {
@@ -51,24 +136,8 @@ func (c *cli) priceSetCommand() *cobra.Command {
 		}
 		price := client.Price{Model: args[0], Currency: strings.ToUpper(p.currency)}
 		price.ContextWindow, price.MaxOutputTokens = contextWindow, maxOutput
-		for _, f := range []struct {
-			flag, text string
-			set        func(client.Money)
-		}{
-			{"input-per-million", p.input, func(m client.Money) { price.InputPerMillion = m }},
-			{"output-per-million", p.output, func(m client.Money) { price.OutputPerMillion = m }},
-			{"cached-input-per-million", p.cached, func(m client.Money) { price.CachedInputPerMillion = &m }},
-			{"reasoning-per-million", p.reasoning, func(m client.Money) { price.ReasoningPerMillion = &m }},
-			{"per-request", p.request, func(m client.Money) { price.PerRequest = m }},
-		} {
-			if f.text == "" {
-				continue
-			}
-			m, err := parseMoney(f.text)
-			if err != nil {
-				return usagef("--%s: %w", f.flag, err)
-			}
-			f.set(m)
+		if err := readPriceFlags(cmd, &price); err != nil {
+			return err
 		}
 		if p.from != "" {
 			t, err := literal.Instant(p.from)
@@ -85,12 +154,9 @@ func (c *cli) priceSetCommand() *cobra.Command {
 	})
 	f := cmd.Flags()
 	f.StringVar(&p.currency, "currency", "USD", "currency code; a tenant has one currency")
-	f.StringVar(&p.input, "input-per-million", "", "price per million input tokens")
-	f.StringVar(&p.output, "output-per-million", "", "price per million output tokens")
-	f.StringVar(&p.cached, "cached-input-per-million", "", "price per million cached input tokens (default: the input price)")
-	f.StringVar(&p.reasoning, "reasoning-per-million", "", "price per million reasoning tokens (default: the output price)")
-	f.StringVar(&p.request, "per-request", "", "price per request")
-	f.StringVar(&p.from, "from", "", "time at which the price takes effect, RFC 3339 (default: now)")
+	addPriceFlags(cmd)
+	f.StringVar(&p.from, "from", "",
+		"time at which the price takes effect, RFC 3339 or a day; the past prices usage that has no price (default: now)")
 	f.Uint64Var(&contextWindow, "context-window", 0, "most input tokens of a call, for strict limits (default: the included value)")
 	f.Uint64Var(&maxOutput, "max-output-tokens", 0, "most output tokens of a call, for strict limits (default: the included value)")
 	return cmd
@@ -214,8 +280,12 @@ func priceTable(prices []client.Price) *table {
 		columns = columns[:len(columns)-1]
 	}
 	t := newTable(columns...)
+	var rows []client.Price
 	for i := range prices {
-		p := &prices[i]
+		rows = append(append(rows, prices[i]), prices[i].Parts()...)
+	}
+	for i := range rows {
+		p := &rows[i]
 		t.add([]cell{
 			text(p.Model), text(timeText(int64(p.EffectiveFrom))), text(p.Currency),
 			num(metered(&p.InputPerMillion, p.Tiers.Input)), num(metered(p.CachedInputPerMillion, p.Tiers.CachedInput)),

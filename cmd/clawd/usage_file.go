@@ -66,7 +66,10 @@ func inUsage(list string) (keys []string) {
 	return keys
 }
 
-// usageColumns are the names for --columns, in the order in which they are shown.
+// namedColumns are all names for --columns.
+var namedColumns = slices.Concat(usageColumns, []string{"cost", "currency"})
+
+// usageColumns are the names of the usage for --columns, in the order in which they are shown.
 var usageColumns = []string{
 	"id", "time", "agent", "model", "input", "output", "cached", "reasoning", "written", "written-1h", "audio-in", "audio-out",
 	"image-in", "image-out", "total", "images", "seconds", "characters", "searches", "requests", "tier", "batch", "session", "tag",
@@ -89,6 +92,7 @@ type usageFile struct {
 	unused   []string // columns that may have tokens and are not read
 	instants tabular.Instants
 	numbers  tabular.Numbers
+	cost     costColumn
 	defaults client.UsageEvent
 	seen     map[[8]byte]uint32 // events without an ID, by content
 }
@@ -113,14 +117,18 @@ func newUsageFile(t *tabular.Reader, f *inputFlags, defaults client.UsageEvent) 
 		}
 	}
 	for name := range f.columns {
-		if !slices.Contains(usageColumns, name) {
-			return nil, usagef("--columns has %q, want one of %s", name, strings.Join(usageColumns, ", "))
+		if !slices.Contains(namedColumns, name) {
+			return nil, usagef("--columns has %q, want one of %s", name, strings.Join(namedColumns, ", "))
 		}
 	}
 	if err := u.check(); err != nil {
 		return nil, err
 	}
-	used := u.findOthers(f.columns)
+	used, err := u.findCost(f.columns)
+	if err != nil {
+		return nil, err
+	}
+	used = append(used, u.findOthers(f.columns)...)
 	for _, i := range u.column {
 		if i >= 0 {
 			used = append(used, i)
@@ -323,6 +331,9 @@ func (u *usageFile) describe() (columns []trace.Column) {
 			columns = append(columns, trace.Column{Name: name, From: from})
 		}
 	}
+	if from := u.cost.describe(u.table); from != "" {
+		columns = append(columns, trace.Column{Name: "cost", From: from})
+	}
 	if len(u.unused) > 0 {
 		columns = append(columns, trace.Column{Name: "unused", From: strings.Join(u.unused, ", ") + ": not read; see --columns"})
 	}
@@ -408,6 +419,9 @@ func (u *usageFile) event(row *tabular.Row) (e filedEvent, err error) {
 		return e, errors.New("time is empty")
 	}
 	if err := u.quantities(row, &e); err != nil {
+		return e, err
+	}
+	if e.Cost, err = u.cost.read(row); err != nil {
 		return e, err
 	}
 	if u.cloud && e.EventID != "" && u.column["id"] == u.table.Find("id") {

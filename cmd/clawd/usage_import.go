@@ -42,7 +42,10 @@ their content.
 
 The usage exports of OpenAI, Anthropic, OpenRouter and Cursor need no flags. The first
 two have sums of periods. A sum replaces the one that an earlier import had for the
-same period, so import such exports in the order in which you made them.`,
+same period, so import such exports in the order in which you made them.
+
+With --columns cost=NAME, each event is billed at the cost in that column instead of
+its price. OpenRouter's costs are read by themselves, for models without your price.`,
 		Example: `  clawd usage import usage.jsonl --dry-run
   clawd usage import spend.csv --columns agent=team_id --zone Europe/Berlin`,
 		Args: cobra.ExactArgs(1),
@@ -67,10 +70,11 @@ same period, so import such exports in the order in which you made them.`,
 	s.BoolVar(&dry, "dry-run", false, "only read the file, and check the age and the prices of its events")
 	s.StringVar(&defaults.Agent, "agent", "", "agent of events without one")
 	s.StringVar(&defaults.Model, "model", "", "model of events without one")
+	s.StringVar(&defaults.Cost.Currency, "currency", "", "currency of the column cost, if the file does not state it")
 	s.StringVar(&at, "at", "", "time of events without one, such as 2026-01-31T12:00:00Z")
 	s.BoolVar(&defaults.Consume, "consume", false, "also take the events from the limits of their agents")
 	s.StringVar(&kind, "format", "", "csv or json (default: detected)")
-	f.define(s, strings.Join(usageColumns, ", "))
+	f.define(s, strings.Join(namedColumns, ", "))
 	return cmd
 }
 
@@ -179,6 +183,10 @@ func (i *usageImport) predict(batch []filedEvent) {
 			i.reject(e.line, tooOld)
 		case age < -5*time.Minute:
 			i.reject(e.line, "the event is in the future")
+		case i.book.AcceptsCost(&e.UsageEvent):
+			counts.fresh++
+		case e.Cost != rating.Cost{} && !e.Cost.UnlessPriced:
+			i.reject(e.line, fmt.Sprintf("cost in %s: the tenant's prices are in another currency (%s)", e.Cost.Currency, i.book.Currency()))
 		default:
 			counts.fresh++
 			t := i.book.Tariff(catalog.Included, rating.ModelNames{Requested: e.Model}, int64(e.OccurredAt))

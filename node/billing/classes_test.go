@@ -64,3 +64,33 @@ func TestAnEventIsBilledInParts(t *testing.T) {
 		}
 	}
 }
+
+// Two partitioned nodes amend an event so that other prices apply. The earlier amendment counts, also after a crash.
+func TestAmendmentsWithOtherPricesConverge(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(100))
+	a, b := w.Nodes[0], w.Nodes[1]
+	Family(a)
+	price := inputPrice("gpt-4", USD)
+	price.CacheWritePerMillion = new(rating.Nano(2 * USD))
+	price.LongContext = []rating.ContextPrice{{Above: 2_000_000, InputPerMillion: 3 * USD, CacheWritePerMillion: new(rating.Nano(4 * USD))}}
+	a.Price(price)
+	w.Pass(time.Second)
+	e := paid(w, "e", 2_000_000)
+	e.CacheWriteTokens = 1_000_000
+	a.Bill(e)
+	w.Settle()
+	for i, tokens := range []uint64{3_000_000, 5_000_000} {
+		if _, _, err := change(w.Nodes[i], billing.UsageChange{EventID: "e", Usage: rating.Usage{InputTokens: tokens, Requests: 1}}); err != nil {
+			t.Fatal(err)
+		}
+		w.Pass(time.Second)
+	}
+	b.Flush()
+	b.Crash()
+	workOff(w)
+	for _, h := range w.Nodes {
+		if usage, total, _ := statement(h); usage.InputTokens != 3_000_000 || total != 10*USD || h.Purse() != int64(90*Dollar) {
+			t.Errorf("n%d counts %+v for %v and has %d left", h.ID, usage, total, h.Purse())
+		}
+	}
+}

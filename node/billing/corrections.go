@@ -2,7 +2,6 @@ package billing
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -21,6 +20,9 @@ var (
 	ErrUnknownEvent = errkind.New(errkind.NotFound, "no usage event with this id is remembered")
 	// ErrCorrected reports that the event was corrected in another way. It is an ErrEventConflict.
 	ErrCorrected = errkind.New(ErrEventConflict, "the usage event was corrected before, in another way")
+	// ErrClassesRemain reports an amendment with fewer tokens than the classes of its event have.
+	ErrClassesRemain = errkind.New(errkind.Unprocessable, "the event has more tokens of cache writes, audio or images than the amendment "+
+		"has in all: state their number, too, or void the event and report it under a new ID")
 	// ErrNoChange reports a correction of a price that corrects nothing. It is an ErrPriceFrozen.
 	ErrNoChange = errkind.New(ErrPriceFrozen, "the price has these amounts")
 )
@@ -42,68 +44,109 @@ type correctionState struct {
 	due []claim.ID // that the page concerns
 }
 
+// Corrected is the correction of an event, with those that void the parts which were billed apart from its first.
+type Corrected struct {
+	*claim.Correction
+	Parts []*claim.Correction
+}
+
 // CorrectUsage corrects a usage event once, whichever nodes have counted it. The rows of this node get the difference. repeated
 // reports that the same correction was made before.
-func (b *Ledger) CorrectUsage(
-	now crdt.Instant, tenant string, ch *UsageChange,
-) (c *claim.Correction, repeated bool, wait commit.Wait, err error) {
+func (b *Ledger) CorrectUsage(now crdt.Instant, tenant string, ch *UsageChange) (c Corrected, repeated bool, wait commit.Wait, err error) {
 	if err := b.regs.Admit(now, tenant); err != nil {
-		return nil, false, commit.Wait{}, err
+		return c, false, commit.Wait{}, err
 	}
 	tx := b.node.Begin(now)
 	defer tx.End()
-	if c, repeated, wait, err = b.correctPart(tx, tenant, ch); err != nil {
-		return c, repeated, wait, err
+	event, _, err := b.countedClaim(tx, claim.ForEvent(tenant, ch.EventID))
+	if err == nil && event == nil {
+		err = fmt.Errorf("event %q: %w", ch.EventID, ErrUnknownEvent)
 	}
-	for _, class := range rating.PartClasses { // what was billed apart counts no more
-		if rating.CountsUnits(class) && !c.Void() {
+	if err != nil {
+		return c, false, commit.Wait{}, err
+	}
+	parts, err := b.claimedParts(tx, tenant, ch.EventID)
+	if err != nil {
+		return c, false, commit.Wait{}, err
+	}
+	lines, err := amendedLines(b.Book(tenant), ch.Usage, event, parts)
+	if err != nil {
+		return c, false, commit.Wait{}, err
+	}
+	if c.Correction, repeated, err = b.correctPart(tx, tenant, ch, event, lines); err != nil {
+		return c, repeated, commit.Wait{}, err
+	}
+	for _, part := range parts {
+		if (rating.CountsUnits(part.class) || part.class == rating.CostClass) && !c.Void() {
 			continue // an amendment states only tokens and requests
 		}
-		part := UsageChange{EventID: ch.EventID + class, Reason: ch.Reason, By: ch.By}
-		if _, _, _, err := b.correctPart(tx, tenant, &part); err != nil && !errors.Is(err, ErrUnknownEvent) {
-			return c, repeated, wait, err
+		void, _, err := b.correctPart(tx, tenant, &UsageChange{EventID: ch.EventID + part.class, Reason: ch.Reason, By: ch.By}, part.Event, nil)
+		if err != nil {
+			return c, repeated, commit.Wait{}, err
 		}
+		c.Parts = append(c.Parts, void)
 	}
 	return c, repeated, b.node.RequestFlush(), nil
 }
 
-// correctPart is CorrectUsage for an event that was billed as a whole, or for one of its parts.
+// amendedLines divides amended usage as a new event would be divided. It returns nil if all of it belongs to the line of the event.
+// The event keeps its service tier and its classes of tokens, unless the amendment states any.
+func amendedLines(book *rating.Book, u rating.Usage, event *claim.Event, parts []claimedPart) (lines []claim.Line, err error) {
+	if u == (rating.Usage{}) || rating.IsReported(event.Price.Pattern) {
+		return nil, nil
+	}
+	model, tier := rating.Unsplit(event.Event.Model, event.Price.Pattern)
+	if u.Classes == (rating.Classes{ServiceTier: u.ServiceTier}) {
+		for _, part := range parts {
+			u.AddPart(part.class, &part.Event.Event.Usage)
+		}
+		if u.Validate() != nil {
+			return nil, ErrClassesRemain
+		}
+	}
+	u.ServiceTier = cmp.Or(u.ServiceTier, tier)
+	for _, part := range book.Split(&rating.Event{Model: model, Usage: u, OccurredAt: event.Event.OccurredAt}) {
+		line := claim.Line{Model: part.Model, Price: event.Price, Usage: part.Usage}
+		if part.Model != event.Event.Model {
+			line.Price = priceOf(book, &part)
+		}
+		lines = append(lines, line)
+	}
+	if len(lines) == 1 && lines[0].Model == event.Event.Model {
+		return nil, nil
+	}
+	return lines, nil
+}
+
+// correctPart corrects the claim of one part of an event.
 func (b *Ledger) correctPart(
-	tx commit.Tx, tenant string, ch *UsageChange,
-) (c *claim.Correction, repeated bool, wait commit.Wait, err error) {
-	id := claim.ForEvent(tenant, ch.EventID)
-	events, _, err := claim.Find(tx, b.claims, id, claim.DecodeEvent)
-	if err != nil {
-		return nil, false, commit.Wait{}, err
-	}
-	if events = claim.Unexpired(tx.Now.Wall, events); len(events) == 0 {
-		return nil, false, commit.Wait{}, fmt.Errorf("event %q: %w", ch.EventID, ErrUnknownEvent)
-	}
-	event := claim.Winner(events, b.claims.Gone(tx))
+	tx commit.Tx, tenant string, ch *UsageChange, event *claim.Event, lines []claim.Line,
+) (c *claim.Correction, repeated bool, err error) {
+	id, usage := claim.ForEvent(tenant, ch.EventID), ch.Usage.Quantities().Usage()
 	all, _, err := claim.Find(tx, b.claims, id.Corrections(), claim.DecodeCorrection)
 	if err != nil {
-		return nil, false, commit.Wait{}, err
+		return nil, false, err
 	}
 	if known := claim.Rivals(all, event.At); len(known) > 0 {
 		first := claim.Winner(known, b.claims.Gone(tx))
-		if first.Usage != ch.Usage {
-			return nil, false, commit.Wait{}, fmt.Errorf("event %q: %w: %s", ch.EventID, ErrCorrected, first.Reason)
+		if first.Usage != usage || usage != ch.Usage && !slices.Equal(first.Lines, lines) {
+			return nil, false, fmt.Errorf("event %q: %w: %s", ch.EventID, ErrCorrected, first.Reason)
 		}
-		return first, true, b.node.RequestFlush(), nil
+		return first, true, nil
 	}
 	at := b.node.Clock.Now(tx.Now.Wall)
 	c = &claim.Correction{
 		Header:  claim.Header{Node: b.node.ID, At: at, Applied: true, Expires: at.WallMS() + claim.CorrectionLife.Milliseconds()},
-		EventID: ch.EventID, Usage: ch.Usage, Reason: ch.Reason, By: ch.By,
+		EventID: ch.EventID, Usage: usage, Lines: lines, Reason: ch.Reason, By: ch.By,
 	}
 	if err := b.aimCorrection(id, c, event); err != nil {
-		return nil, false, commit.Wait{}, err
+		return nil, false, err
 	}
 	if err := b.replaceCorrection(tx, id, nil, c); err != nil {
-		return nil, false, commit.Wait{}, err
+		return nil, false, err
 	}
 	b.stats.corrected.Add(1)
-	return c, false, b.node.RequestFlush(), nil
+	return c, false, nil
 }
 
 // aimCorrection computes the effects of a correction from the claim that it is about.
@@ -112,22 +155,28 @@ func (b *Ledger) aimCorrection(id claim.ID, c *claim.Correction, event *claim.Ev
 	if err != nil {
 		return err
 	}
-	corrected := event.Event
-	corrected.Usage = c.Usage
 	was, err := b.requestFor(id.Tenant, &event.Event, event.Price)
 	if err != nil {
 		return err
 	}
-	now, err := b.requestFor(id.Tenant, &corrected, event.Price)
-	if err != nil {
-		return err
-	}
 	c.Base, c.Effects = claim.BaseOf(event), nil
+	var now []*ratelimit.Request
+	for _, line := range c.Counted() {
+		q, err := b.requestFor(id.Tenant, &c.BaseOfLine(&line).Event, line.Price)
+		if err != nil {
+			return err
+		}
+		now = append(now, q)
+	}
 	for _, e := range taken {
 		left := int64(0)
 		if !c.Void() {
 			f := b.buckets.Policies().Factors(e.Bucket)
-			left = max(0, e.Tokens+now.Amount(e.Unit, f)-was.Amount(e.Unit, f))
+			left = e.Tokens - was.Amount(e.Unit, f)
+			for _, q := range now {
+				left += q.Amount(e.Unit, f)
+			}
+			left = max(0, left)
 		}
 		if left != e.Tokens {
 			c.Effects = append(c.Effects, ratelimit.Effect{Bucket: e.Bucket, Tokens: left - e.Tokens})
@@ -158,7 +207,7 @@ func (b *Ledger) requestFor(tenant string, e *rating.Event, ref claim.PriceRef) 
 			return nil, err
 		}
 	}
-	return requestOf(e, tenant, &charge), nil
+	return requestOf(e, tenant, ref.Pattern, &charge), nil
 }
 
 // replaceCorrection changes the rows of this node from one state of its correction to another, and writes it.
@@ -177,6 +226,14 @@ func (b *Ledger) replaceCorrection(tx commit.Tx, id claim.ID, old, next *claim.C
 		}
 		if err := b.addUsage(tx, step.c.Base.RowKeys(id.Tenant), diff[:]); err != nil {
 			return err
+		}
+		for _, line := range step.c.Lines {
+			for i, n := range line.Usage.Quantities() {
+				diff[i] = step.sign * int64(n)
+			}
+			if err := b.addUsage(tx, step.c.BaseOfLine(&line).RowKeys(id.Tenant), diff[:]); err != nil {
+				return err
+			}
 		}
 		if err := step.apply(tx.Now, step.c.Effects); err != nil {
 			return err

@@ -44,7 +44,7 @@ func workOff(w *World) {
 
 func change(h *Host, ch billing.UsageChange) (*claim.Correction, bool, error) {
 	c, repeated, _, err := h.Billing.CorrectUsage(h.World.Now, "default", &ch)
-	return c, repeated, err
+	return c.Correction, repeated, err
 }
 
 // statement returns the usage and the cost of bot-1.

@@ -26,6 +26,9 @@ var (
 		"a price that is in force changes only by a correction; give the new one a later effective_from")
 	// ErrCurrency reports a second currency of one tenant.
 	ErrCurrency = errkind.New(errkind.Unprocessable, "the tenant's prices are in another currency")
+	// ErrOtherParts reports a correction that would have to divide usage which is billed already.
+	ErrOtherParts = errkind.New(errkind.Unprocessable, "a correction cannot add cache writes or searches to a price, "+
+		"or change its ranges of context length, because past usage was not divided by them: publish a new version")
 )
 
 var noPrices = rating.NewBook(nil)
@@ -63,12 +66,14 @@ func (p *tenantPrices) change(name string, version *rating.Price) {
 	p.book.Store(nil)
 }
 
-// currency returns the currency of some version, or "" if there is none.
+// currency returns the currency of some version, or "" if there is none. Reported costs do not bind the operator.
 func (p *tenantPrices) currency() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, v := range p.versions {
-		return v.Currency
+		if !rating.IsReported(v.Model) {
+			return v.Currency
+		}
 	}
 	return ""
 }
@@ -130,6 +135,9 @@ func (b *Ledger) PutPrice(
 ) (stored rating.Price, created bool, wait commit.Wait, err error) {
 	if err := p.Validate(); err != nil {
 		return p, false, commit.Wait{}, err
+	}
+	if rating.IsReported(p.Model) {
+		return p, false, commit.Wait{}, fmt.Errorf("%w: the name %q is reserved", errkind.Invalid, p.Model)
 	}
 	if p.EffectiveFrom == 0 {
 		p.EffectiveFrom = rating.UnixMS(now.Wall)
@@ -210,7 +218,7 @@ func (b *Ledger) CorrectPrice(
 	_, wait, err = b.regs.Update(now, priceKey(tenant, p.Model, p.EffectiveFrom), func(crdt.Register, bool) (crdt.Register, error) {
 		have, found := b.Book(tenant).Version(p.Model, int64(p.EffectiveFrom))
 		switch {
-		case !found:
+		case !found || have.IsPart() || rating.IsReported(p.Model):
 			return crdt.Register{}, fmt.Errorf("price of %q at this effective_from: %w", p.Model, errkind.NotFound)
 		case p.Currency != "" && p.Currency != have.Currency:
 			return crdt.Register{}, fmt.Errorf("%s: %w (%s)", p.Currency, ErrCurrency, have.Currency)
@@ -219,6 +227,9 @@ func (b *Ledger) CorrectPrice(
 		}
 		if stored = have.Corrected(p, c); have.SameAmounts(&stored) {
 			return crdt.Register{}, fmt.Errorf("price of %q: %w", p.Model, ErrNoChange)
+		}
+		if !have.SameParts(&stored) {
+			return crdt.Register{}, fmt.Errorf("price of %q: %w", p.Model, ErrOtherParts)
 		}
 		if err := stored.Validate(); err != nil {
 			return crdt.Register{}, err

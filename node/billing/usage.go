@@ -3,6 +3,7 @@ package billing
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -36,6 +37,7 @@ type Outcome struct {
 	Charge      rating.Charge
 	Price       rating.Price
 	Priced      bool // false: there is no price for the model; the quantities are kept
+	Reported    bool // the total is the cost that the event states, and there are no items
 	Duplicate   bool // billed before; Charge is that of the first report
 	DedupeUntil int64
 	parts       []billedPart // beside the first one, that were billed as events of their own
@@ -78,6 +80,11 @@ func (b *Ledger) Prepare(now crdt.Instant, tenant string, e *rating.Event) (p Pr
 	if err := b.closingOf(tenant).checkAge(now, int64(p.event.OccurredAt)); err != nil {
 		return p, err
 	}
+	if e.Cost != (rating.Cost{}) {
+		if err := b.admitCost(now, tenant, &p.event); err != nil {
+			return p, err
+		}
+	}
 	if b.Book(tenant).HasTiers() {
 		p.before, err = b.usedBefore(tenant, &p.event)
 	}
@@ -100,141 +107,253 @@ func (b *Ledger) usedBefore(tenant string, e *rating.Event) (sum rating.Usage, e
 	return sum, err
 }
 
-// Record is RecordUsage for a caller that changes something else in the same flush. An event with classes of usage that have
-// prices of their own is billed in parts. Each part counts once, so a repeated call completes what an error has interrupted.
-func (b *Ledger) Record(tx commit.Tx, tenant string, e *rating.Event, p *Prepared) (out Outcome, wait commit.Wait, err error) {
+// admitCost publishes the prices that bill the reported cost of an event, or removes a cost that gives way to the tenant's prices.
+func (b *Ledger) admitCost(now crdt.Instant, tenant string, e *rating.Event) error {
 	book := b.Book(tenant)
-	if !book.HasClasses() && e.Classes == (rating.Classes{}) {
-		return b.recordPart(tx, tenant, e, p)
+	switch {
+	case book.AcceptsCost(e):
+	case e.Cost.UnlessPriced:
+		e.Cost = rating.Cost{}
+		return nil
+	default:
+		return fmt.Errorf("cost in %s: %w (%s)", e.Cost.Currency, ErrCurrency, book.Currency())
 	}
-	parts := book.Split(&p.event)
-	main, reported := *p, *e
-	main.event = parts[0].Event
-	reported.Model, reported.Usage = main.event.Model, main.event.Usage
-	out, wait, err = b.recordPart(tx, tenant, &reported, &main)
-	if errors.Is(err, ErrEventConflict) { // it may have been billed as a whole, before there were prices for its classes
-		reported.Model, reported.Usage = e.Model, e.Usage
-		reported.Classes = rating.Classes{}
-		main.event = reported
-		out, wait, err = b.recordPart(tx, tenant, &reported, &main)
-		parts = parts[:1]
-	}
-	for i := range parts[1:] {
-		if err != nil {
-			break
+	for _, p := range e.Cost.Prices() {
+		if _, published := book.Version(p.Model, int64(p.EffectiveFrom)); !published {
+			if err := b.PublishPrice(now, tenant, p); err != nil {
+				return err
+			}
 		}
-		part := &parts[i+1]
-		if e.OccurredAt == 0 {
-			part.OccurredAt = p.event.OccurredAt
-		}
-		err = b.addPart(tx, tenant, part, e.OccurredAt == 0, &out)
 	}
-	return out, wait, err
-}
-
-// addPart bills a part of an event, and adds it to the outcome of the event.
-func (b *Ledger) addPart(tx commit.Tx, tenant string, part *rating.Part, undated bool, out *Outcome) error {
-	reported := part.Event
-	if undated {
-		reported.OccurredAt = 0
-	}
-	p := Prepared{event: part.Event, lookup: claim.Lookup{ID: claim.ForEvent(tenant, part.EventID)}}
-	of, _, err := b.recordPart(tx, tenant, &reported, &p)
-	if err != nil {
-		return err
-	}
-	if of.Priced && !out.Priced { // a model that has prices of units only
-		out.Priced, out.Price, out.Charge.Currency = true, of.Price, of.Charge.Currency
-	}
-	out.Charge.Total += of.Charge.Total
-	for _, item := range of.Charge.Items {
-		item.Meter = part.Meter(item.Meter)
-		out.Charge.Items = append(out.Charge.Items, item)
-	}
-	out.parts = append(out.parts, billedPart{p.lookup.ID, requestOf(&part.Event, tenant, &of.Charge)})
 	return nil
 }
 
-// recordPart bills an event whose usage has one price. After an error nothing has changed.
-func (b *Ledger) recordPart(tx commit.Tx, tenant string, e *rating.Event, p *Prepared) (out Outcome, wait commit.Wait, err error) {
-	id := p.lookup.ID
-	var all []*claim.Event
+// partClasses are the classes of all parts that an event can have beside its first.
+var partClasses = append(slices.Clone(rating.PartClasses), rating.CostClass)
+
+// Record is RecordUsage for a caller that changes something else in the same flush. An event with classes of usage that have
+// prices of their own is billed in parts, each with a claim. It is new, repeated or in conflict as a whole.
+func (b *Ledger) Record(tx commit.Tx, tenant string, e *rating.Event, p *Prepared) (out Outcome, wait commit.Wait, err error) {
+	book, parts := b.Book(tenant), []rating.Part{{Event: p.event}}
+	if book.HasClasses() || e.Classes != (rating.Classes{}) || p.event.Cost != (rating.Cost{}) {
+		parts = book.Split(&p.event)
+	}
+	var first *claim.Event
 	fresh := b.claims.Unclaimed(tx, &p.lookup)
 	if !fresh {
-		if all, fresh, err = claim.Find(tx, b.claims, id, claim.DecodeEvent); err != nil {
-			return out, commit.Wait{}, err
-		}
+		first, fresh, err = b.countedClaim(tx, p.lookup.ID)
 	}
-	book := b.Book(tenant)
-	if claims := claim.Unexpired(tx.Now.Wall, all); len(claims) > 0 {
-		first := claim.Winner(claims, b.claims.Gone(tx))
-		if !sameEvent(first.Event, e) {
-			b.stats.conflicts.Add(1)
-			return out, commit.Wait{}, fmt.Errorf("event %q: %w", e.EventID, ErrEventConflict)
-		}
-		b.stats.duplicates.Add(1)
-		out, err = outcomeOf(book, first, p.before)
-		out.Duplicate = true
-		return out, b.node.WaitForNext(), err
+	switch {
+	case err != nil:
+	case first != nil:
+		out, err = b.repeat(tx, tenant, e, p, first, parts)
+	case len(parts) == 1:
+		out, err = b.bill(tx, tenant, &parts[0], &p.lookup, fresh, &p.before)
+	default:
+		out, err = b.billParts(tx, tenant, p, parts, fresh)
 	}
-	c := claim.Event{Header: claim.Header{Node: b.node.ID, At: b.node.Clock.Now(tx.Now.Wall), Applied: true}, Event: p.event}
-	c.Expires = c.At.WallMS() + b.eventLife(tenant).Milliseconds()
-	if b.keepsDetails(tenant) {
-		c.Detail = claim.Detail{Kept: true, Labels: rating.Labels{Session: e.Session, Tag: e.Tag}}
-	}
-	if price, ok := book.Of(p.event.Model, int64(p.event.OccurredAt)); ok {
-		c.Price = claim.PriceRef{Pattern: price.Model, From: int64(price.EffectiveFrom)}
-	}
-	if out, err = outcomeOf(book, &c, p.before); err != nil {
-		return out, commit.Wait{}, err
-	}
-	if p.event.Consume {
-		q := requestOf(&p.event, tenant, &out.Charge)
-		if at := int64(p.event.OccurredAt); at < tx.Now.Wall-MaxEventAge.Milliseconds() {
-			q.Occurred = at // within a day, usage counts in the current period, as on nodes of version 0.1.0
-		}
-		if c.Effects, err = b.buckets.Charge(tx, q); err != nil {
-			return out, commit.Wait{}, err
-		}
-	}
-	if err := b.countEvent(tx, tenant, &c, true); err != nil {
-		return out, commit.Wait{}, errors.Join(err, b.buckets.Revert(tx.Now, c.Effects))
-	}
-	if fresh {
-		err = b.claims.WriteFirst(tx, &p.lookup, c.Encode(), c.Detail, c.ForgetAt())
-	} else {
-		err = b.claims.Write(tx, id, c.Encode(), c.Detail, c.ForgetAt())
+	if errors.Is(err, ErrEventConflict) {
+		b.stats.conflicts.Add(1)
+		err = fmt.Errorf("event %q: %w", e.EventID, err)
 	}
 	if err != nil {
-		return out, commit.Wait{}, err
+		return Outcome{}, commit.Wait{}, err
 	}
-	b.stats.events.Add(1)
-	if !out.Priced {
-		b.unpriced.Store(true)
-		if p.event.InputTokens+p.event.OutputTokens > 0 || rating.CountsUnits(p.event.Model) {
-			b.stats.unpriced.Add(1)
-		}
+	if out.Reported = rating.IsReported(out.Price.Model); out.Reported {
+		out.Charge.Items = out.Charge.Items[:0]
 	}
 	return out, b.node.WaitForNext(), nil
 }
 
-// sameEvent reports whether a claimed event is the one that is reported again. The caller found the claim by its ID.
-func sameEvent(claimed rating.Event, e *rating.Event) bool {
-	claimed.EventID, claimed.Session, claimed.Tag = e.EventID, e.Session, e.Tag
-	if e.OccurredAt == 0 {
-		claimed.OccurredAt = 0
+// countedClaim returns the claim that counts for an ID, or nil. none reports that this node has no register for the ID.
+func (b *Ledger) countedClaim(tx commit.Tx, id claim.ID) (c *claim.Event, none bool, err error) {
+	all, none, err := claim.Find(tx, b.claims, id, claim.DecodeEvent)
+	if all = claim.Unexpired(tx.Now.Wall, all); len(all) > 0 {
+		c = claim.Winner(all, b.claims.Gone(tx))
 	}
-	return claimed == *e
+	return c, none, err
 }
 
-// requestOf is the request for what a usage event takes from the limits of its agent.
-func requestOf(e *rating.Event, tenant string, c *rating.Charge) *ratelimit.Request {
+// claimedPart is a part of an event, beside the first, as it was billed.
+type claimedPart struct {
+	class string
+	*claim.Event
+}
+
+func (b *Ledger) claimedParts(tx commit.Tx, tenant, eventID string) (parts []claimedPart, err error) {
+	for _, class := range partClasses {
+		c, _, err := b.countedClaim(tx, claim.ForEvent(tenant, eventID+class))
+		if err != nil {
+			return nil, err
+		}
+		if c != nil {
+			parts = append(parts, claimedPart{class, c})
+		}
+	}
+	return parts, nil
+}
+
+// repeat answers an event whose ID has a claim. It changes nothing.
+func (b *Ledger) repeat(
+	tx commit.Tx, tenant string, e *rating.Event, p *Prepared, first *claim.Event, parts []rating.Part,
+) (out Outcome, err error) {
+	claimed, err := b.claimedParts(tx, tenant, e.EventID)
+	if err != nil {
+		return out, err
+	}
+	same := func(parts []rating.Part) bool { return sameParts(first, claimed, parts, e.OccurredAt != 0) }
+	// It may have been billed before there were prices for its classes, or for its model.
+	if !same(parts) && !same(noPrices.Split(&p.event)) && !same(b.splitOtherwise(tenant, e, p)) {
+		return out, ErrEventConflict
+	}
+	b.stats.duplicates.Add(1)
+	book := b.Book(tenant)
+	if out, err = outcomeOf(book, first, p.before); err != nil {
+		return out, err
+	}
+	for _, part := range claimed {
+		of, err := outcomeOf(book, part.Event, rating.Usage{})
+		if err != nil {
+			return out, err
+		}
+		out.add(&rating.Part{Class: part.class}, &of)
+	}
+	out.Duplicate = true
+	return out, nil
+}
+
+// splitOtherwise divides an event whose cost gives way to prices as if the opposite had applied to it.
+func (b *Ledger) splitOtherwise(tenant string, e *rating.Event, p *Prepared) []rating.Part {
+	other := p.event
+	if e.Cost.UnlessPriced && other.Cost == e.Cost {
+		other.Cost = rating.Cost{}
+	} else {
+		other.Cost = e.Cost
+	}
+	return b.Book(tenant).Split(&other)
+}
+
+// sameParts reports whether the claims of an ID are about the event with these parts. Without dated, its time does not matter.
+func sameParts(first *claim.Event, claimed []claimedPart, parts []rating.Part, dated bool) bool {
+	was, is := &first.Event, &parts[0]
+	return was.Agent == is.Agent && was.Model == is.Model && was.Usage == is.Usage && was.Consume == is.Consume &&
+		(!dated || was.OccurredAt == is.OccurredAt) && rating.IsReported(first.Price.Pattern) == (is.Price != nil) &&
+		slices.EqualFunc(claimed, parts[1:], func(c claimedPart, p rating.Part) bool {
+			return c.class == p.Class && c.Event.Event.Usage == p.Usage
+		})
+}
+
+// billParts bills a new event with several parts. It first finds what would reject one of them, so that all count or none.
+func (b *Ledger) billParts(tx commit.Tx, tenant string, p *Prepared, parts []rating.Part, fresh bool) (out Outcome, err error) {
+	type state struct {
+		lookup  claim.Lookup
+		fresh   bool
+		counted *claim.Event // it has arrived from another node before the claim of the first part
+	}
+	book, states := b.Book(tenant), make([]state, len(parts))
+	for i := 1; i < len(parts); i++ {
+		part, s := &parts[i], &states[i]
+		s.lookup.ID = claim.ForEvent(tenant, part.EventID)
+		if s.counted, s.fresh, err = b.countedClaim(tx, s.lookup.ID); err != nil {
+			return out, err
+		}
+		if s.counted != nil && (s.counted.Event.Agent != part.Agent || s.counted.Event.Usage != part.Usage) {
+			return out, ErrEventConflict
+		}
+		if _, err = outcomeOf(book, &claim.Event{Event: part.Event, Price: priceOf(book, part)}, rating.Usage{}); err != nil {
+			return out, err
+		}
+	}
+	out, err = b.bill(tx, tenant, &parts[0], &p.lookup, fresh, &p.before)
+	for i := 1; err == nil && i < len(parts); i++ {
+		var of Outcome
+		part, s := &parts[i], &states[i]
+		if s.counted != nil {
+			of, err = outcomeOf(book, s.counted, rating.Usage{})
+		} else {
+			of, err = b.bill(tx, tenant, part, &s.lookup, s.fresh, &rating.Usage{})
+		}
+		out.add(part, &of)
+		out.parts = append(out.parts, billedPart{s.lookup.ID, requestOf(&part.Event, tenant, of.Price.Model, &of.Charge)})
+	}
+	return out, err
+}
+
+// add adds the outcome of a part to that of its event.
+func (o *Outcome) add(part *rating.Part, of *Outcome) {
+	if of.Priced && !o.Priced { // a model that has prices of units only
+		o.Priced, o.Price, o.Charge.Currency = true, of.Price, of.Charge.Currency
+	}
+	o.Charge.Total += of.Charge.Total
+	for _, item := range of.Charge.Items {
+		item.Meter = part.Meter(item.Meter)
+		o.Charge.Items = append(o.Charge.Items, item)
+	}
+}
+
+// priceOf returns the version that prices a part, or the zero value.
+func priceOf(book *rating.Book, part *rating.Part) claim.PriceRef {
+	if p := part.Price; p != nil {
+		return claim.PriceRef{Pattern: p.Model, From: int64(p.EffectiveFrom)}
+	}
+	if p, ok := book.Of(part.Model, int64(part.OccurredAt)); ok {
+		return claim.PriceRef{Pattern: p.Model, From: int64(p.EffectiveFrom)}
+	}
+	return claim.PriceRef{}
+}
+
+// bill counts a part that has no claim. fresh reports that this node has no register for it. After an error nothing has changed.
+func (b *Ledger) bill(
+	tx commit.Tx, tenant string, e *rating.Part, lookup *claim.Lookup, fresh bool, before *rating.Usage,
+) (out Outcome, err error) {
+	book := b.Book(tenant)
+	c := claim.Event{Header: claim.Header{Node: b.node.ID, At: b.node.Clock.Now(tx.Now.Wall), Applied: true}, Event: e.Event}
+	c.Expires = c.At.WallMS() + b.eventLife(tenant).Milliseconds()
+	if b.keepsDetails(tenant) {
+		c.Detail = claim.Detail{Kept: true, Labels: rating.Labels{Session: e.Session, Tag: e.Tag}}
+	}
+	c.Price = priceOf(book, e)
+	if out, err = outcomeOf(book, &c, *before); err != nil {
+		return out, err
+	}
+	if e.Consume {
+		q := requestOf(&e.Event, tenant, c.Price.Pattern, &out.Charge)
+		if at := int64(e.OccurredAt); at < tx.Now.Wall-MaxEventAge.Milliseconds() {
+			q.Occurred = at // within a day, usage counts in the current period, as on nodes of version 0.1.0
+		}
+		if c.Effects, err = b.buckets.Charge(tx, q); err != nil {
+			return out, err
+		}
+	}
+	if err := b.countEvent(tx, tenant, &c, true); err != nil {
+		return out, errors.Join(err, b.buckets.Revert(tx.Now, c.Effects))
+	}
+	if fresh {
+		err = b.claims.WriteFirst(tx, lookup, c.Encode(), c.Detail, c.ForgetAt())
+	} else {
+		err = b.claims.Write(tx, lookup.ID, c.Encode(), c.Detail, c.ForgetAt())
+	}
+	if err != nil {
+		return out, err
+	}
+	b.stats.events.Add(1)
+	if !out.Priced {
+		b.unpriced.Store(true)
+		if e.InputTokens+e.OutputTokens > 0 || rating.CountsUnits(e.Model) {
+			b.stats.unpriced.Add(1)
+		}
+	}
+	return out, nil
+}
+
+// requestOf is the request for what a usage event takes from the limits of its agent, under the price with a pattern.
+func requestOf(e *rating.Event, tenant, pattern string, c *rating.Charge) *ratelimit.Request {
 	q := &ratelimit.Request{
 		Tenant: tenant, Agent: e.Agent, Session: e.Session, ModelName: e.Model,
 		Tokens: int64(e.InputTokens+e.OutputTokens) * ratelimit.Token, Calls: int64(e.Requests) * ratelimit.Token,
 		Money: min(int64(c.Total), hold.MaxAmount), Classes: hold.ClassesOf(&e.Usage),
 	}
-	if rating.CountsUnits(e.Model) {
+	if rating.CountsUnits(e.Model) || rating.CountsCost(pattern) {
 		q.Calls = 0
 	}
 	return q

@@ -24,6 +24,30 @@ type Correction struct {
 	Usage   rating.Usage
 	Base    Base
 	Effects []ratelimit.Effect
+	// Lines divide Usage if other prices apply to it than that of the base, whose rows then count nothing of the event.
+	Lines []Line
+}
+
+// Line is a part of an amended event.
+type Line struct {
+	Model string
+	Price PriceRef
+	Usage rating.Usage
+}
+
+// Counted returns what counts of the event, by price.
+func (c *Correction) Counted() []Line {
+	if len(c.Lines) > 0 {
+		return c.Lines
+	}
+	return []Line{{c.Base.Event.Model, c.Base.Price, c.Usage}}
+}
+
+// BaseOfLine returns the base of a correction as if the event had been billed as one of its lines.
+func (c *Correction) BaseOfLine(l *Line) *Base {
+	base := c.Base
+	base.Event.Model, base.Event.Usage, base.Price = l.Model, l.Usage, l.Price
+	return &base
 }
 
 // Base is the claim that a correction is about.
@@ -50,6 +74,9 @@ func (c *Correction) Void() bool { return c.Usage == rating.Usage{} }
 func (c *Correction) Difference() (diff [len(rating.Quantities{})]int64) {
 	was := c.Base.Event.Quantities()
 	for i, n := range c.Usage.Quantities() {
+		if len(c.Lines) > 0 {
+			n = 0
+		}
 		diff[i] = int64(n) - int64(was[i])
 	}
 	return diff
@@ -85,7 +112,11 @@ func Corrected(base *Base, events []*Event, gone func(crdt.NodeID) bool) *Event 
 	return Winner(rivals, gone)
 }
 
-const correctionFormat = 1
+// Only corrections with lines have the second format, so that older nodes can read the others.
+const (
+	correctionFormat      = 1
+	correctionLinesFormat = 2
+)
 
 // The flags of an encoded correction.
 const (
@@ -116,6 +147,15 @@ func (c *Correction) Encode() []byte {
 	b = appendQuantities(b, c.Base.Event.Usage)
 	b = crdt.AppendString(b, c.Base.Price.Pattern)
 	b = binary.AppendUvarint(b, uint64(c.Base.Price.From))
+	if len(c.Lines) > 0 {
+		b = append(b, byte(len(c.Lines)))
+		b[0] = correctionLinesFormat
+	}
+	for i := range c.Lines {
+		l := &c.Lines[i]
+		b = binary.AppendUvarint(crdt.AppendString(crdt.AppendString(b, l.Model), l.Price.Pattern), uint64(l.Price.From))
+		b = appendQuantities(b, l.Usage)
+	}
 	return appendEffects(b, c.Effects)
 }
 
@@ -156,7 +196,15 @@ func DecodeCorrection(node crdt.NodeID, reg *crdt.Register) (*Correction, bool) 
 	c.Base.Event.Consume = flags&correctionConsume != 0
 	c.Base.Price.Pattern = d.String(crdt.MaxNameBytes)
 	c.Base.Price.From = int64(d.Uvarint())
+	if format == correctionLinesFormat {
+		for range min(int(d.Byte()), len(rating.PartClasses)) {
+			c.Lines = append(c.Lines, Line{
+				d.String(crdt.MaxNameBytes), PriceRef{d.String(crdt.MaxNameBytes), int64(d.Uvarint())}, readQuantities(d),
+			})
+		}
+	}
 	c.Effects = readEffects(d)
 	c.Base.Detail = decodeDetail(reg.Meta)
-	return &c, d.End() == nil && format == correctionFormat && flags <= correctionApplied|correctionConsume && len(c.Effects) <= MaxEffects
+	known := format == correctionFormat || len(c.Lines) > 0
+	return &c, d.End() == nil && known && flags <= correctionApplied|correctionConsume && len(c.Effects) <= MaxEffects
 }

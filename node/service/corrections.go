@@ -23,8 +23,15 @@ func (s *Service) CorrectUsage(ctx context.Context, tenant string, ch api.UsageC
 	if err := s.Durably(ctx, wait, err); err != nil {
 		return wire.Correction{}, err
 	}
-	out := s.eventCorrection(tenant, c)
+	out := s.eventCorrection(tenant, c.Correction)
 	out.Repeated = repeated
+	for _, part := range c.Parts {
+		void := s.eventCorrection(tenant, part)
+		(&rating.Line{Model: void.Model, Usage: *void.OriginalUsage}).AddTo(out.OriginalUsage)
+		if out.Original != nil && void.Original != nil {
+			*out.Original += *void.Original
+		}
+	}
 	return out, nil
 }
 
@@ -42,21 +49,32 @@ func (s *Service) eventCorrection(tenant string, c *claim.Correction) wire.Corre
 	out := wire.Correction{
 		Kind: wire.CorrectionAmend, At: wire.Time(c.At.WallMS()), By: c.By, Reason: c.Reason, EventID: c.EventID,
 		Agent: c.Base.Event.Agent, Model: c.Base.Event.Model, OccurredAt: c.Base.Event.OccurredAt,
-		OriginalUsage: &c.Base.Event.Usage, Usage: &c.Usage,
+		OriginalUsage: new(c.Base.Event.Usage), Usage: &c.Usage,
+	}
+	if rating.CountsCost(c.Base.Price.Pattern) {
+		*out.OriginalUsage = rating.Usage{}
 	}
 	if c.Void() {
 		out.Kind = wire.CorrectionVoid
 	}
-	price, ok := s.replica.Billing.PriceVersion(tenant, c.Base.Price)
-	if !ok {
-		return out
-	}
-	was, err := price.Rate(c.Base.Event.Usage, rating.Usage{})
-	is, other := price.Rate(c.Usage, rating.Usage{})
-	if err == nil && other == nil {
-		out.Original, out.Amount = &was.Total, &is.Total
+	was, priced := s.costOf(tenant, claim.Line{Price: c.Base.Price, Usage: c.Base.Event.Usage})
+	if is, ok := s.costOf(tenant, c.Counted()...); ok && priced {
+		out.Original, out.Amount = &was, &is
 	}
 	return out
+}
+
+// costOf returns the cost of lines, if all have a price.
+func (s *Service) costOf(tenant string, lines ...claim.Line) (total wire.Money, ok bool) {
+	for i := range lines {
+		price, ok := s.replica.Billing.PriceVersion(tenant, lines[i].Price)
+		charge, err := price.Rate(lines[i].Usage, rating.Usage{})
+		if !ok || err != nil {
+			return 0, false
+		}
+		total += charge.Total
+	}
+	return total, true
 }
 
 // maxStatementCorrections bounds the corrections in one statement. It has the latest ones.

@@ -54,6 +54,9 @@ func (s *Service) publishPricesOf(tenant string, events []rating.Event) error {
 	var published []string
 	for i := range events {
 		e := &events[i]
+		if book.AcceptsCost(e) {
+			continue
+		}
 		t := book.Tariff(catalog.Included, rating.ModelNames{Requested: e.Model}, cmp.Or(int64(e.OccurredAt), now))
 		if len(t.Unpublished()) == 0 || slices.Contains(published, e.Model) || !s.publishesAlways(tenant, t) && !s.takesMoney(tenant, e) {
 			continue

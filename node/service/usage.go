@@ -65,7 +65,9 @@ func usageResult(id string, o *billing.Outcome) wire.UsageResult {
 	if o.Priced {
 		total := o.Charge.Total // a pointer into o would allocate all of o
 		res.Total, res.Currency, res.Items, res.Provisional = &total, o.Charge.Currency, o.Charge.Items, o.Charge.Provisional
-		res.PriceVersion = &wire.PriceVersion{Model: o.Price.Model, EffectiveFrom: o.Price.EffectiveFrom}
+		if res.Reported = o.Reported; !o.Reported {
+			res.PriceVersion = &wire.PriceVersion{Model: o.Price.Model, EffectiveFrom: o.Price.EffectiveFrom}
+		}
 	}
 	return res
 }

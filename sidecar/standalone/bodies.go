@@ -106,7 +106,8 @@ func readHeldCall(text string) *wire.HeldCall {
 // body returns the JSON of s.request.
 func (s *settlement) body() ([]byte, error) {
 	u := &s.used
-	if u.Classes != (rating.Classes{}) || u.Model == "" || needsEscape(u.Model, u.AnswerModel, s.provider, s.hold.Session, s.hold.Tag) {
+	if u.Classes != (rating.Classes{}) || u.Cost != (rating.Cost{}) || u.Model == "" ||
+		needsEscape(u.Model, u.AnswerModel, s.provider, s.hold.Session, s.hold.Tag) {
 		return json.Marshal(s.request())
 	}
 	b := strconv.AppendInt(append(make([]byte, 0, 256), `{"tokens":`...), u.Tokens(), 10)

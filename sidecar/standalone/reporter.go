@@ -46,7 +46,7 @@ func (s *settlement) request() *client.Settlement {
 	tokens := s.used.Tokens()
 	request := &client.Settlement{Tokens: &tokens}
 	if s.used.Model != "" {
-		request.Usage = &client.HoldUsage{Model: s.used.Model, Usage: s.used.Usage, Session: s.hold.Session, Tag: s.hold.Tag}
+		request.Usage = &client.HoldUsage{Model: s.used.Model, Usage: s.used.Usage, Session: s.hold.Session, Tag: s.hold.Tag, Cost: s.used.Cost}
 		request.Provider, request.Free, request.AnswerModel = s.provider, s.free, s.used.AnswerModel
 	}
 	return request
@@ -143,7 +143,7 @@ func (r *reporter) countFinished() {
 
 // deliver reports as much of a settlement as the nodes accept.
 func (r *reporter) deliver(ctx context.Context, s *settlement) error {
-	err := r.repeat(ctx, s)
+	err := r.repeatWithCost(ctx, s)
 	if errors.Is(err, client.ErrInvalid) && s.dropNames() { // earlier releases do not know them
 		err = r.repeat(ctx, s)
 	}
@@ -158,7 +158,7 @@ func (r *reporter) deliver(ctx context.Context, s *settlement) error {
 		}
 		s.dropNames()
 		s.eventID, s.hold.ID = s.hold.ID, ""
-		err = r.repeat(ctx, s)
+		err = r.repeatWithCost(ctx, s)
 	}
 	if c := &s.used.Classes; errors.Is(err, client.ErrInvalid) && c.CacheWriteHourTokens+c.ImageInputTokens+c.ImageOutputTokens > 0 {
 		c.CacheWriteHourTokens, c.ImageInputTokens, c.ImageOutputTokens = 0, 0, 0 // nor these classes
@@ -171,6 +171,16 @@ func (r *reporter) deliver(ctx context.Context, s *settlement) error {
 	if errors.Is(err, client.ErrInvalid) && s.hold.ID != "" && s.used.Model != "" {
 		s.used.Model = "" // usage that cannot be billed must not keep the hold open
 		err = errors.Join(err, r.repeat(ctx, s))
+	}
+	return err
+}
+
+// repeatWithCost is repeat, and leaves out the reported cost if a node of an earlier release does not know it.
+func (r *reporter) repeatWithCost(ctx context.Context, s *settlement) error {
+	err := r.repeat(ctx, s)
+	if errors.Is(err, client.ErrInvalid) && s.used.Cost != (rating.Cost{}) {
+		s.used.Cost = rating.Cost{}
+		err = r.repeat(ctx, s)
 	}
 	return err
 }
@@ -189,7 +199,7 @@ func (r *reporter) send(ctx context.Context, s *settlement) (err error) {
 	case s.hold.ID == "":
 		_, err = r.client.Usage.Record(ctx, client.UsageEvent{
 			EventID: s.eventID, Agent: s.hold.Agent, Model: cmp.Or(s.used.Model, unknownModel), Usage: s.used.Usage, Consume: true,
-			Session: s.hold.Session, Tag: s.hold.Tag,
+			Session: s.hold.Session, Tag: s.hold.Tag, Cost: s.used.Cost,
 		})
 	case !s.used.TookPlace():
 		_, err = r.client.Holds.Cancel(ctx, s.hold.ID)
