@@ -57,7 +57,15 @@ func IsReference(reg *crdt.Register) (epoch crdt.HLC, ok bool) {
 		return 0, false
 	}
 	n, size := binary.Uvarint(reg.Value[1:])
-	return crdt.HLC(n), size == len(reg.Value)-1
+	return crdt.HLC(n), size > 0 && len(reg.Value) == 1+size+len(tailOf(reg))
+}
+
+// tailOf returns what follows the epoch in the reference to a set: the version of the last expiry from before the set began.
+func tailOf(reg *crdt.Register) []byte {
+	if reg.Meta != setReference {
+		return nil
+	}
+	return reg.Value[max(0, len(reg.Value)-8):]
 }
 
 // IsValue reports whether a reader sees the value of a register. Otherwise, the key may be a counter or a set.

@@ -1,9 +1,8 @@
 package keyvalue
 
 import (
+	"encoding/binary"
 	"math"
-	"strconv"
-	"strings"
 
 	"github.com/openclaw/clawd/crdt"
 )
@@ -15,8 +14,9 @@ import (
 
 // expiry is such a change. One that was issued at 0 applies to nothing.
 type expiry struct {
-	at      int64 // unix ms, 0 = never
-	issued  int64 // by the wall clock of its node
+	at      int64    // unix ms, 0 = never
+	issued  int64    // by the wall clock of its node
+	expired crdt.HLC // a version of the key that had expired by then, and must not return
 	version crdt.HLC
 }
 
@@ -24,21 +24,11 @@ func expiryKey(tenant, key string) string {
 	return crdt.RegisterKey{Space: crdt.SpaceExpiry, Tenant: tenant, Name: key}.Encode()
 }
 
-func (e expiry) String() string {
-	return strconv.FormatInt(e.at, 10) + " " + strconv.FormatInt(e.issued, 10)
-}
+func (e expiry) String() string { return noteText(e.at, e.issued, int64(e.expired)) }
 
 func expiryOf(reg *crdt.Register) expiry {
-	first, second, ok := strings.Cut(reg.Meta, " ")
-	if !ok {
-		return expiry{version: reg.Version}
-	}
-	at, errAt := strconv.ParseInt(first, 10, 64)
-	issued, errIssued := strconv.ParseInt(second, 10, 64)
-	if errAt != nil || errIssued != nil {
-		return expiry{version: reg.Version}
-	}
-	return expiry{at, issued, reg.Version}
+	n, _ := noteNumbers(reg.Meta)
+	return expiry{at: n[0], issued: n[1], expired: crdt.HLC(n[2]), version: reg.Version}
 }
 
 // changes reports whether e is later than the expiry that a register has, and differs from it. If the register was not visible at
@@ -50,13 +40,14 @@ func (e expiry) changes(reg *crdt.Register) bool {
 	case !reg.Visible(e.issued):
 		// The tombstone of an expired value cannot be extended; a node that still has the value does that.
 		return e.at != 0 && e.version > reg.Version && reg.ExpiresAt <= e.issued
-	case e.at == reg.ExpiresAt:
+	case e.at == reg.ExpiresAt || reg.Version <= e.expired:
 		return false
 	case isDerived(reg):
 		return e.version > crdt.HLC(reg.Writer)
 	case isSet(reg, e.issued):
 		// Each addition writes the reference again, with the expiry that it has read.
-		return e.version > OldestEpoch(reg) && (e.at == 0 || e.at > reg.Version.WallMS())
+		before := max(OldestEpoch(reg), crdt.HLC(binary.BigEndian.Uint64(tailOf(reg))))
+		return e.version > before && (e.at == 0 || e.at > reg.Version.WallMS())
 	}
 	return e.version > reg.Version
 }
@@ -108,7 +99,11 @@ func (t *Txn) Expire(key string, at int64) (found bool, err error) {
 
 // expire needs loadExpiry.
 func (t *Txn) expire(it *item, at int64) {
-	t.setExpiry(it, expiry{at: at, issued: t.Now.Wall})
+	e := expiry{at: at, issued: t.Now.Wall}
+	if it.reg.ExpiresAt != 0 && !it.reg.Visible(e.issued) {
+		e.expired = it.reg.Version
+	}
+	t.setExpiry(it, e)
 	if it.found && at != it.entry.ExpiresAt {
 		it.reg, it.written = it.expiry.fold(it.reg), true
 		if it.entry.ExpiresAt = at; !it.entry.Counter && !it.entry.Set {
@@ -117,7 +112,7 @@ func (t *Txn) expire(it *item, at int64) {
 	}
 }
 
-// cancelExpiry keeps an expiry from before a counter or a set existed from applying to it. It needs loadExpiry.
+// cancelExpiry keeps an expiry from before a counter existed from applying to it. It needs loadExpiry.
 func (t *Txn) cancelExpiry(it *item) {
 	if it.expiry.issued != 0 && it.expiry.at != 0 && it.expiry.version > it.reg.Version && it.expiry.issued >= it.reg.ExpiresAt {
 		t.setExpiry(it, expiry{})

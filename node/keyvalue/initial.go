@@ -1,8 +1,6 @@
 package keyvalue
 
 import (
-	"fmt"
-
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/commit"
 )
@@ -18,19 +16,15 @@ type initial struct {
 	number    int64
 }
 
-const initialFormat = "%d %d %d"
-
 func initialKey(tenant, key string) string {
 	return crdt.RegisterKey{Space: crdt.SpaceInitial, Tenant: tenant, Name: key}.Encode()
 }
 
-func (i initial) String() string {
-	return fmt.Sprintf(initialFormat, uint64(i.epoch), uint64(i.reference), i.number)
-}
+func (i initial) String() string { return noteText(int64(i.epoch), int64(i.reference), i.number) }
 
 func initialOf(reg *crdt.Register) (i initial, ok bool) {
-	_, err := fmt.Sscanf(reg.Meta, initialFormat, (*uint64)(&i.epoch), (*uint64)(&i.reference), &i.number)
-	return i, err == nil
+	n, ok := noteNumbers(reg.Meta)
+	return initial{epoch: crdt.HLC(n[0]), reference: crdt.HLC(n[1]), number: n[2]}, ok
 }
 
 // maxWindowStart bounds the number with which Set begins a counter, so that the sum of all nodes' numbers stays in range.

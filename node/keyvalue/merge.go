@@ -96,7 +96,7 @@ func raiseEpoch(reg crdt.Register, least crdt.HLC) crdt.Register {
 	if epoch, refers := IsReference(&reg); !refers || epoch >= least || least >= reg.Version {
 		return reg
 	}
-	reg.Value = referenceValue(least)
+	reg.Value = append(referenceValue(least), tailOf(&reg)...)
 	return successor(reg)
 }
 

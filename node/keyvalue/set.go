@@ -187,8 +187,11 @@ func (t *Txn) Add(key string, members []string, expiresAt int64) (added int, err
 		return 0, err
 	}
 	reference := crdt.Register{
-		Value: referenceValue(e.epoch), Meta: setReference, ExpiresAt: it.entry.ExpiresAt, Writer: s.node.ID,
+		Value: it.reg.Value, Meta: setReference, ExpiresAt: it.entry.ExpiresAt, Writer: s.node.ID,
 		Version: s.regs.VersionAfter(t.Now, max(it.reg.Version, it.expiry.version)),
+	}
+	if !it.found {
+		reference.Value = binary.BigEndian.AppendUint64(referenceValue(e.epoch), uint64(it.expiry.version))
 	}
 	writes, more := make([]memberWrite, len(e.members)), setSize{}
 	growth := registerBytes(key, &reference) - visibleBytes(key, &it.reg, t.Now.Wall)
@@ -214,9 +217,6 @@ func (t *Txn) Add(key string, members []string, expiresAt int64) (added int, err
 	}
 	if err := t.admit(growth); err != nil {
 		return 0, err
-	}
-	if !it.found {
-		t.cancelExpiry(it)
 	}
 	t.members = append(t.members, writes...)
 	it.reg, it.written, it.found, it.entry = reference, true, true, Entry{Key: key, Set: true, ExpiresAt: reference.ExpiresAt}
@@ -273,7 +273,7 @@ func (s *Store) examineMember(name string, reg crdt.Register) func(commit.Tx) er
 		if err != nil || reg.Version > OldestEpoch(&owner) {
 			return err
 		}
-		if owner.Deleted && !s.regs.Final(tx.Now.Wall, s.peers.HeardAll(tx), owner.ExpiresAt) {
+		if owner.Deleted && owner.ExpiresAt > s.regs.FinalTime(tx.Now.Wall, s.peers.HeardAll(tx)) {
 			return nil // a peer has sent this tombstone, and another one may have extended the set
 		}
 		w := memberWrite{name, reg}

@@ -2,6 +2,8 @@ package keyvalue
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -77,6 +79,29 @@ func (s *Store) check(err error) {
 // note returns a register that states something about a key. It is a tombstone, so that it is collected like one.
 func (s *Store) note(text string, version crdt.HLC) crdt.Register {
 	return crdt.Register{Deleted: true, Meta: text, Version: version, Writer: s.node.ID}
+}
+
+// noteText returns the text of a note: three decimal numbers.
+func noteText(a, b, c int64) string {
+	var space [64]byte
+	text := append(strconv.AppendInt(space[:0], a, 10), ' ')
+	text = append(strconv.AppendInt(text, b, 10), ' ')
+	return string(strconv.AppendInt(text, c, 10))
+}
+
+// noteNumbers reads such a text, and returns zeros for any other. Later versions may append to it.
+func noteNumbers(text string) (numbers [3]int64, ok bool) {
+	for i := range numbers {
+		var word string
+		var err error
+		if word, text, _ = strings.Cut(text, " "); word == "" {
+			return [3]int64{}, false
+		}
+		if numbers[i], err = strconv.ParseInt(word, 10, 64); err != nil {
+			return [3]int64{}, false
+		}
+	}
+	return numbers, true
 }
 
 func notFound(key string) error { return fmt.Errorf("key %q: %w", key, errkind.NotFound) }

@@ -96,7 +96,7 @@ func (s *Store) beginRound(tx commit.Tx) {
 		w.steps = maxWalkSteps
 		w.owed += walkPerRound
 	}
-	if !s.expiring.complete {
+	if s.expiring.incomplete {
 		s.walks[0].owed += walkToFill
 	}
 	for _, space := range s.order {
@@ -174,7 +174,7 @@ func (s *Store) examine(st *step, key string, reg crdt.Register) {
 // finishStep acts on what a step has found.
 func (s *Store) finishStep(tx commit.Tx, st *step, members Members) error {
 	for _, key := range st.expired {
-		s.expiring.add(expiringKey{at: st.expiry, key: key})
+		s.expiring.add(st.expiry, key)
 	}
 	if st.ended && st.walk.space == 0 {
 		s.expiring.walked()

@@ -15,9 +15,9 @@ import (
 // expiryQueue has the keys whose values will expire, the next one first. A key may be in it
 // several times, and may have another value by then. The state lock guards it.
 type expiryQueue struct {
-	keys     expiryHeap
-	complete bool // no key is missing; else the walk over all registers finds the others
-	dropped  bool // the queue was full at some time since that walk began
+	keys       expiryHeap
+	incomplete bool // keys are missing, which the walk over all registers finds
+	dropped    bool // the queue was full at some time since that walk began
 }
 
 // maxExpiring bounds the memory of the queue, some 100 bytes a key.
@@ -26,8 +26,6 @@ const maxExpiring = 1 << 18
 type expiringKey struct {
 	at  int64 // unix ms
 	key string
-	// lingers reports that the value has expired, and that a flush has listed it as changed for that.
-	lingers bool
 }
 
 type expiryHeap []expiringKey
@@ -48,24 +46,24 @@ func (h *expiryHeap) Pop() any {
 	return x
 }
 
-func (q *expiryQueue) add(k expiringKey) {
+func (q *expiryQueue) add(at int64, key string) {
 	if len(q.keys) >= maxExpiring {
-		q.complete, q.dropped = false, true
+		q.incomplete, q.dropped = true, true
 		return
 	}
-	heap.Push(&q.keys, k)
+	heap.Push(&q.keys, expiringKey{at, key})
 }
 
 // due removes the next key if its time has come.
-func (q *expiryQueue) due(wall int64) (k expiringKey, found bool) {
+func (q *expiryQueue) due(wall int64) (key string, found bool) {
 	if len(q.keys) == 0 || q.keys[0].at > wall {
-		return k, false
+		return "", false
 	}
-	return heap.Pop(&q.keys).(expiringKey), true
+	return heap.Pop(&q.keys).(expiringKey).key, true
 }
 
 // walked ends a walk over all registers.
-func (q *expiryQueue) walked() { q.complete, q.dropped = !q.dropped, false }
+func (q *expiryQueue) walked() { q.incomplete, q.dropped = q.dropped, false }
 
 // expiryBatch is the number of values that expire per lock acquisition, maxExpiriesPerTick per
 // call of Tick.
@@ -82,11 +80,55 @@ func tombstoneOf(reg crdt.Register) crdt.Register {
 
 // Expire turns values that have expired into tombstones. Call it about once a second.
 func (s *Store) Expire(now crdt.Instant, members Members) {
+	if err := s.requeue(now); err != nil {
+		s.node.Store.Fail(err)
+	}
 	for n := 0; n < maxExpiriesPerTick; n += expiryBatch {
 		if !s.expireBatch(now, members) {
 			return
 		}
 	}
+}
+
+// The bounds of one call of requeue.
+const (
+	requeueRegisters = 20_000
+	requeueBytes     = 128 << 20
+)
+
+// requeueing is how far requeue has come.
+type requeueing struct {
+	space int // index in Store.order
+	from  string
+}
+
+// requeue takes one step of the scan that queues the values of earlier runs.
+func (s *Store) requeue(now crdt.Instant) error {
+	r := &s.requeued
+	for r.space < len(s.order) && s.order[r.space].Expire == nil {
+		r.space++
+	}
+	if r.space == len(s.order) {
+		return nil
+	}
+	var found []expiringKey
+	registers, bytes, ended := 0, 0, true
+	err := s.node.Store.PeekRegisters(string(s.order[r.space].ID), r.from, func(key string, reg crdt.Register) bool {
+		if reg.ExpiresAt != 0 && !reg.Deleted {
+			found = append(found, expiringKey{at: reg.ExpiresAt, key: key})
+		}
+		r.from, registers, bytes = key, registers+1, bytes+len(reg.Value)
+		ended = registers < requeueRegisters && bytes < requeueBytes
+		return ended
+	})
+	if ended {
+		*r = requeueing{space: r.space + 1}
+	}
+	defer s.node.Begin(now).End()
+	for _, k := range found {
+		s.expiring.add(k.at, k.key)
+	}
+	return err
 }
 
 func (s *Store) expireBatch(now crdt.Instant, members Members) (more bool) {
@@ -97,6 +139,9 @@ func (s *Store) expireBatch(now crdt.Instant, members Members) (more bool) {
 	more = true
 	for range expiryBatch {
 		key, found := s.expiring.due(wall)
+		if !found {
+			key, found = s.lingering.due(s.FinalTime(wall, heard))
+		}
 		if !found {
 			more = false
 			break
@@ -114,17 +159,14 @@ func (s *Store) expireBatch(now crdt.Instant, members Members) (more bool) {
 
 // expireValue stages the tombstone of one value. While the disk is full, the store refuses flushes, so the tombstone is also in a
 // batch that only frees space.
-func (s *Store) expireValue(tx commit.Tx, wall, heard int64, due expiringKey, smaller *storage.Batch) error {
-	key := due.key
+func (s *Store) expireValue(tx commit.Tx, wall, heard int64, key string, smaller *storage.Batch) error {
 	reg, found, err := s.Get(key)
 	if err != nil || !found || !s.isExpiredValue(wall, key, &reg) {
 		return err
 	}
 	if s.lingers(wall, heard, key, &reg) {
-		s.expiring.add(expiringKey{wall + max(1, (wall-reg.ExpiresAt)/2), key, true})
-		if !due.lingers {
-			s.buffer.stage(&write{key: key, reg: reg, changed: true}, s.node.Run)
-		}
+		s.lingering.add(reg.ExpiresAt, key)
+		s.buffer.stage(&write{key: key, reg: reg, changed: true}, s.node.Run) // watchers need not wait
 		return nil
 	}
 	k, err := crdt.ParseRegisterKey(key)
@@ -149,13 +191,13 @@ func (s *Store) expireValue(tx commit.Tx, wall, heard int64, due expiringKey, sm
 // lingers reports whether an expired value cannot become a tombstone yet.
 func (s *Store) lingers(wall, heard int64, key string, reg *crdt.Register) bool {
 	lingers := s.spaceOf(key).Lingers
-	return lingers != nil && lingers(*reg) && !s.Final(wall, heard, reg.ExpiresAt)
+	return lingers != nil && lingers(*reg) && reg.ExpiresAt > s.FinalTime(wall, heard)
 }
 
-// Final reports whether no member can have extended an expiry without this node knowing it. heard is the result of Members.HeardAll.
-// A member that stays silent is not awaited for ever.
-func (s *Store) Final(wall, heard, expiresAt int64) bool {
-	return expiresAt <= max(heard, wall-s.opts.Tombstones.Milliseconds()/2)
+// FinalTime returns the latest expiry that no member can have extended without this node knowing it. heard is the result of
+// Members.HeardAll. A member that stays silent is not awaited for ever.
+func (s *Store) FinalTime(wall, heard int64) int64 {
+	return max(min(wall, heard), wall-s.opts.Tombstones.Milliseconds()/2)
 }
 
 func (s *Store) isExpiredValue(wall int64, key string, reg *crdt.Register) bool {

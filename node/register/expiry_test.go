@@ -87,7 +87,26 @@ func TestExpiryKeepsALaterCounter(t *testing.T) {
 	}
 }
 
-// After a restart, and when more values expire than the queue holds, the walk over all
+// Values of an earlier run expire at the same tick as others would, without a walk.
+func TestValuesExpireAfterARestart(t *testing.T) {
+	w := NewWorld(t, 1, PerHour(1000))
+	a := w.Nodes[0]
+	a.PutFor("before", "1", time.Minute)
+	a.PutFor("after", "22", time.Hour)
+	a.Flush()
+	w.Pass(time.Minute)
+	a.Crash()
+	for _, want := range []int{2, 0} {
+		a.Tick(w.Now)
+		a.Flush()
+		if n := valueBytes(a); n != want {
+			t.Errorf("%d bytes of values are left, want %d", n, want)
+		}
+		w.Pass(time.Hour)
+	}
+}
+
+// When more values expire than the queue holds, the walk over all
 // registers finds them.
 func TestWalkFindsExpiredValuesMissingInTheQueue(t *testing.T) {
 	w := NewWorld(t, 1, PerHour(1000))

@@ -6,6 +6,8 @@ const WalkPerRound, WalkBatch = walkPerRound, walkBatch
 
 var TombstoneOf = tombstoneOf
 
-func (s *Store) Walks() int             { return len(s.walks) }
-func (s *Store) ForgetExpiring()        { s.expiring = expiryQueue{} }
-func (s *Store) KnowsAllExpiring() bool { return s.expiring.complete }
+func (s *Store) Walks() int { return len(s.walks) }
+func (s *Store) ForgetExpiring() {
+	s.expiring, s.requeued = expiryQueue{incomplete: true}, requeueing{space: len(s.order)}
+}
+func (s *Store) KnowsAllExpiring() bool { return !s.expiring.incomplete }

@@ -56,17 +56,19 @@ type Options struct {
 
 // Store has the replicated registers: all on disk, and those that wait for a flush in memory.
 type Store struct {
-	node   *commit.Node
-	opts   Options
-	spaces [256]*Space // by ID
-	order  []*Space    // as they were added
-	loaded bool
-	buffer buffer
+	node     *commit.Node
+	opts     Options
+	spaces   [256]*Space // by ID
+	order    []*Space    // as they were added
+	loaded   bool
+	buffer   buffer
+	requeued requeueing // has one caller at a time
 
 	// The state lock guards these.
-	walks    []*walk
-	dropped  int // registers that were collected
-	expiring expiryQueue
+	walks     []*walk
+	dropped   int // registers that were collected
+	expiring  expiryQueue
+	lingering expiryQueue // values that have expired; see Space.Lingers
 
 	written, unreadable atomic.Uint64
 }
@@ -317,7 +319,7 @@ func (s *Store) changed(tx commit.Tx, key string, reg crdt.Register) {
 	s.walkOf(key).owed++
 	space := s.spaceOf(key)
 	if space.Expire != nil && reg.ExpiresAt != 0 && !reg.Deleted {
-		s.expiring.add(expiringKey{at: reg.ExpiresAt, key: key})
+		s.expiring.add(reg.ExpiresAt, key)
 	}
 	if space.Changed != nil {
 		space.Changed(tx, k, reg)

@@ -46,13 +46,16 @@ func (s *State) Acknowledged(_ commit.Tx, member crdt.NodeID, run crdt.Origin, s
 	return s.acks.Of(member, run) >= seq || s.runs.everyMemberHas(run)
 }
 
-// HeardAll returns a wall time up to which this node has all that the members had on their disks, or 0.
+// flushAllowance is how long a change may have waited for the disk of a member, so that its acknowledgement did not name it.
+const flushAllowance = time.Second
+
+// HeardAll returns a wall time up to which this node has all that the members wrote, or 0.
 func (s *State) HeardAll(tx commit.Tx) int64 {
 	mono, ok := s.CaughtUp(tx, s.otherMembers()...)
 	if !ok {
 		return 0
 	}
-	return tx.Now.Wall - max(0, tx.Now.Mono-mono)/int64(time.Millisecond)
+	return tx.Now.Wall - max(0, tx.Now.Mono-(mono-flushAllowance.Nanoseconds()))/int64(time.Millisecond)
 }
 
 // hurryFor starts a full flush if the asking node may be waiting for this node to acknowledge its writes.

@@ -16,9 +16,14 @@ var registers = []Mutant{
 		Breaks: []string{"I3", "I6"},
 	},
 	{
-		Name:   "tiebreak",
-		Why:    "two values of one version are taken for the same, whoever wrote them",
-		Edits:  []Edit{{"crdt.Register.compareValue", "cmp.Compare(r.Writer, o.Writer),\n\t\tcompareBool(r.Deleted, o.Deleted),\n\t\tbytes.Compare(r.Value, o.Value),", ""}},
+		Name: "tiebreak",
+		Why:  "two values of one version are taken for the same, whoever wrote them",
+		Edits: []Edit{
+			{
+				"crdt.Register.compareValue",
+				"cmp.Compare(r.Writer, o.Writer),\n\t\tcompareBool(r.Deleted, o.Deleted),\n\t\tbytes.Compare(r.Value, o.Value),", "",
+			},
+		},
 		Breaks: []string{"I3", "I6"},
 		Seeds:  20000,
 	},
@@ -58,4 +63,34 @@ var registers = []Mutant{
 		Edits:  []Edit{{"node/replication.(*State).ExpiryTime", "clocks[(len(clocks)-1)/2]", "tx.Now.Wall"}},
 		Breaks: []string{"I6"},
 	},
+	storeBug("positionignored", "a node serves a request before it has reached its position",
+		Edit{"node/keyvalue.(*Store).Missing", "s.peers.Reached(tx, d.run, d.seq)", "d.seq > 0"}),
+	storeBug("readsunnoted", "a position does not cover the registers that the client has read",
+		Edit{"node/keyvalue.(*Position).noteRegister", "p.Note(reg.Origin, reg.Seq)", "_ = reg"}),
+	storeBug("rowsunnoted", "a position does not cover the rows of a counter that the client has read",
+		Edit{"node/keyvalue.(*Store).resolve", "row = p.Note", "row = nil"}),
+	storeBug("settledearly", "a position leaves out what only this node has",
+		Edit{
+			"node/replication.(*State).Settled", "min(s.knownUpTo(tx, o), s.acks.Min(o, others))", "s.knownUpTo(tx, o) + 0*uint64(len(others))",
+		}),
+	storeBug("writebyclock", "a write of a session takes the time of the clock, though the key has a later version",
+		Edit{"node/keyvalue.(*Txn).stamp", "max(it.reg.Version, it.expiry.version, floor)", "floor"}),
+	storeBug("expirywritesback", "an expiry writes the value that its node has again, at a new version",
+		Edit{"node/keyvalue.expiry.fold", "reg.ExpiresAt = e.at", "reg.ExpiresAt, reg.Version = e.at, e.version"}),
+	storeBug("unknownkept", "the deletion of a key that has not arrived does nothing",
+		Edit{"node/keyvalue.(*Txn).Delete", "cond != nil || !t.clustered", "true"}),
+	storeBug("initialtwice", "each node that begins a window counts its first number",
+		Edit{"node/keyvalue.(*Store).yieldInitial", "mine.epoch != theirs.epoch", "mine.epoch == theirs.epoch"}),
+	storeBug("windowsapart", "each node begins a window in an epoch of its own",
+		Edit{"node/keyvalue.(*Txn).beginsWindow", "!t.clustered ||", "t.clustered ||"}),
+	storeBug("removalwins", "a removal wins against an addition that it has not seen",
+		Edit{"node/keyvalue.(*memberWrite).removed", "Version: w.reg.Version", "Version: crdt.NewHLC(wall, 0)"}),
+	storeBug("removalpartial", "a removal leaves the additions of all nodes but one",
+		Edit{"node/keyvalue.(*Txn).Remove", "range e.present[hash] {", "range e.present[hash][:min(1, len(e.present[hash]))] {"}),
+	storeBug("replicaassumed", "a member counts as a replica of a write that it has not acknowledged",
+		Edit{"node/replication.(*State).Acknowledged", "s.acks.Of(member, run) >= seq", "s.acks.Of(member, run)+1 >= seq"}),
+}
+
+func storeBug(name, why string, edit Edit) Mutant {
+	return Mutant{Name: name, Why: why, Edits: []Edit{edit}, Breaks: []string{"promise"}, Test: "test/sim/store.TestNoScheduleBreaksAPromise"}
 }

@@ -1,0 +1,281 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/node/keyvalue"
+)
+
+// client sends each request after the response to the one before it, to any node.
+type client struct {
+	name     string
+	careless bool   // it sends no position
+	position string // as a node has written it
+	open     *request
+	own      *ownKey
+
+	// The latest state of the shared keys that it has seen.
+	version crdt.HLC
+	count   int64
+}
+
+// request waits for the disk of its node, or for other nodes.
+type request struct {
+	at       *machine
+	position keyvalue.Position
+	flush    uint64 // 0 = none
+	majority bool
+	answered func()
+}
+
+// request lets an idle client call a node, as package service does.
+func (w *world) request(m *machine, call func(*client, *machine)) {
+	c := pick(w, w.clients...)
+	if c.open != nil {
+		return
+	}
+	r := &request{at: m, answered: func() {}}
+	w.must(r.position.Parse(c.position))
+	if from, arrival := m.KV.Missing(&r.position); arrival != nil {
+		w.note(m, "wait for a position")
+		w.pullFrom(m, from)
+	}
+	if _, arrival := m.KV.Missing(&r.position); arrival != nil {
+		w.note(m, "position not reached")
+		return
+	}
+	c.open = r
+	call(c, m)
+	if r.position.Unsaved {
+		r.flush = m.Node.RequestFlush().Flush
+	}
+}
+
+// respond answers the requests that need not wait any more.
+func (w *world) respond() {
+	for _, c := range w.clients {
+		r := c.open
+		if r == nil || !r.at.runs() || r.at.Node.Durable() < r.flush {
+			continue
+		}
+		if r.flush != 0 {
+			r.at.KV.Saved(&r.position)
+			r.flush = 0
+		}
+		if members, lacking := r.at.KV.Lacking(&r.position); r.majority && members-len(lacking) <= members/2 {
+			if w.oneIn(30) {
+				c.open = nil // it gives up
+			}
+			continue
+		}
+		if c.open = nil; !c.careless {
+			c.position = r.at.KV.Text(&r.position)
+		}
+		w.logf("%v answers %s with the position %s", r.at, c.name, c.position)
+		r.answered()
+	}
+}
+
+// abandon ends the requests of a process that has crashed. They may or may not have taken effect.
+func (w *world) abandon(m *machine) {
+	for _, c := range w.clients {
+		if c.open != nil && c.open.at == m {
+			if c.open = nil; c.own.uncertain {
+				w.finished = slices.DeleteFunc(w.finished, func(k *ownKey) bool { return k == c.own })
+				w.newKey(c)
+			}
+		}
+	}
+}
+
+// update runs the transaction of a request.
+func (w *world) update(c *client, what string, fn func(*keyvalue.Txn) error) {
+	r := c.open
+	w.logf("%s at %v: %s", c.name, r.at, what)
+	_, err := r.at.KV.Update(w.instant(r.at), tenant, func(t *keyvalue.Txn) error {
+		t.Position = &r.position
+		return fn(t)
+	})
+	w.must(err)
+}
+
+func (w *world) read(m *machine, key string, p *keyvalue.Position) (keyvalue.Entry, bool) {
+	e, found, err := m.KV.Read(w.instant(m), tenant, key, p)
+	w.must(err)
+	return e, found
+}
+
+func second[T any](_ T, err error) error { return err }
+
+// useOwnKey reads or changes the key that only this client uses, and follows it in a model.
+func (w *world) useOwnKey(c *client, m *machine) {
+	k, wall := c.own, w.instant(m).Wall
+	k.expire(wall)
+	if !c.careless {
+		e, found := w.read(m, k.name, &c.open.position)
+		if got := describe(&e, found); got != k.String() {
+			w.fail("session", "%s reads %s at %v: expected %s, got %s", c.name, k.name, m, k, got)
+		}
+		w.seen["read of an own write"]++
+	}
+	k.uncertain, c.open.answered = true, func() { k.uncertain = false }
+	at := wall + dayMS + w.rand.Int64N(1000)
+	if !w.skewed && !c.careless && w.oneIn(2) {
+		at = wall + 1 + w.rand.Int64N(60_000)
+	}
+	switch draw := w.rand.IntN(10); {
+	case draw < 3 || c.careless && draw > 6:
+		value, at := strconv.Itoa(w.rand.IntN(1000)), pick(w, 0, at)
+		w.update(c, fmt.Sprintf("set %s to %s until %d", k.name, value, at), func(t *keyvalue.Txn) error {
+			if !c.careless && w.oneIn(2) {
+				_, _, err := t.Get(k.name)
+				w.must(err)
+			}
+			return t.Set(k.name, []byte(value), "", at)
+		})
+		k.state = state{found: true, text: value, expires: at}
+	case draw < 6:
+		at := pick(w, 0, at, at)
+		w.update(c, fmt.Sprintf("expire %s at %d", k.name, at), func(t *keyvalue.Txn) error { return second(t.Expire(k.name, at)) })
+		if k.found {
+			k.expires = at
+		}
+	case draw < 7:
+		w.update(c, "delete "+k.name, func(t *keyvalue.Txn) error { return second(t.Delete(k.name, nil)) })
+		k.state = state{}
+	case k.set || !k.found && w.oneIn(2):
+		w.changeOwnSet(c, pick(w, 0, 0, at))
+	default:
+		w.update(c, "increment "+k.name, func(t *keyvalue.Txn) error { return second(t.Count(k.name, 1)) })
+		n, _ := strconv.Atoi(k.text) // an absent key counts as 0
+		k.found, k.text = true, strconv.Itoa(n+1)
+	}
+}
+
+func (w *world) changeOwnSet(c *client, at int64) {
+	k, member := c.own, pick(w, "x", "y", "z")
+	if w.oneIn(3) {
+		w.update(c, "remove "+member+" from "+k.name, func(t *keyvalue.Txn) error { return second(t.Remove(k.name, []string{member})) })
+		k.members = slices.DeleteFunc(k.members, func(m string) bool { return m == member })
+		return
+	}
+	w.update(c, fmt.Sprintf("add %s to %s until %d", member, k.name, at), func(t *keyvalue.Txn) error {
+		return second(t.Add(k.name, []string{member}, at))
+	})
+	if k.found, k.set = true, true; !slices.Contains(k.members, member) {
+		k.members = append(k.members, member)
+	}
+	if at != 0 {
+		k.expires = at
+	}
+}
+
+// useShared reads and changes a value and a counter that all clients use.
+func (w *world) useShared(c *client, m *machine) {
+	value, _ := w.read(m, "value", &c.open.position)
+	counter, _ := w.read(m, "counter", &c.open.position)
+	if !c.careless && (value.Version < c.version || counter.Number < c.count) {
+		w.fail("monotonic", "%s reads at %v: expected at least version %v and count %d, got %v and %d", c.name, m, c.version, c.count,
+			value.Version, counter.Number)
+	}
+	if w.oneIn(3) {
+		w.update(c, "write the shared keys", func(t *keyvalue.Txn) (err error) {
+			var errPut error
+			value, _, errPut = t.Put("value", keyvalue.Write{Value: []byte(c.name)})
+			counter.Number, err = t.Increment("counter", 1)
+			return errors.Join(errPut, err)
+		})
+	}
+	c.open.answered = func() { c.version, c.count = value.Version, counter.Number }
+}
+
+// useWindow counts a call as the limiters for Redis do.
+func (w *world) useWindow(c *client, m *machine) {
+	at := w.instant(m).Wall + dayMS
+	w.update(c, "count in the window", func(t *keyvalue.Txn) error {
+		_, found, err := t.Get("window")
+		begins := !found && (w.window.first != 0 || w.oneIn(2))
+		if err == nil && begins {
+			err = t.Set("window", strconv.AppendInt(nil, w.window.first, 10), "", at)
+		}
+		if err == nil {
+			_, err = t.Count("window", 1)
+		}
+		if err == nil && !found && !begins {
+			_, err = t.Expire("window", at)
+		}
+		if !found {
+			w.seen["window begins"]++
+		}
+		return err
+	})
+	w.window.sent++
+	c.open.answered = func() { w.window.answered++ }
+}
+
+// useSet adds to or removes from the set that all clients use.
+func (w *world) useSet(c *client, m *machine) {
+	member := strconv.Itoa(w.rand.IntN(4))
+	tx := m.Node.Read()
+	visible := m.Peers.Visible(tx)
+	tx.End()
+	if w.oneIn(2) {
+		a := &addition{member: member, at: m, run: m.Node.Run, after: visible[m.Node.Run]}
+		w.additions = append(w.additions, a)
+		w.update(c, "add "+member, func(t *keyvalue.Txn) error { return second(t.Add("set", []string{member}, 0)) })
+		r := c.open
+		r.answered = func() { a.position = m.KV.Text(&r.position) }
+		return
+	}
+	var seen []*addition
+	for _, a := range w.additions {
+		if a.member != member {
+			continue
+		}
+		if a.at == m || visible[a.run] > a.after {
+			a.mayBeRemoved = true
+		} else if a.position != "" {
+			w.seen["removal concurrent with an addition"]++
+		}
+		var p keyvalue.Position
+		w.must(p.Parse(a.position))
+		if _, arrival := m.KV.Missing(&p); a.position != "" && arrival == nil {
+			seen = append(seen, a)
+		}
+	}
+	w.update(c, "remove "+member, func(t *keyvalue.Txn) error { return second(t.Remove("set", []string{member})) })
+	c.open.answered = func() {
+		for _, a := range seen {
+			a.removed = true
+		}
+	}
+}
+
+func (w *world) writeToMajority(c *client, m *machine) {
+	w.keys++
+	key := fmt.Sprint("kept", w.keys)
+	w.update(c, "write "+key+" to a majority", func(t *keyvalue.Txn) error {
+		if w.oneIn(2) {
+			return second(t.Increment(key, 1))
+		}
+		return t.Set(key, []byte("1"), "", 0)
+	})
+	c.open.majority, c.open.answered = true, func() {
+		w.note(m, "write on a majority")
+		w.kept = append(w.kept, key)
+	}
+}
+
+func (w *world) exists(m *machine, key string) bool {
+	_, err := m.KV.Get(w.instant(m), tenant, key)
+	if errors.Is(err, errkind.NotFound) {
+		return false
+	}
+	w.must(err)
+	return true
+}

@@ -1,0 +1,16 @@
+// Package store runs clusters of real replicas with clients of the key-value store, in virtual time and from one seed, and checks what
+// the clients were promised.
+//
+//	session     a client with a position reads its own keys exactly as one server would show them: read-your-writes, monotonic writes
+//	monotonic   it never sees an earlier state of a shared value or counter than before
+//	sequence    without a position, its writes, expiries and deletions end in the state of their order, if the clocks agree
+//	window      a window that several nodes begin has its first number once, and all increments
+//	set         an addition stays unless a removal has seen it, and a member that was removed stays away
+//	majority    a write that a majority has acknowledged survives the loss of a disk
+//	agreement   in the end, all nodes have the same keys, members in the same order, and equal digests
+//
+// Each step is one event. Pushes are late, reordered, repeated and lost, and pulls break off. The faults are partitions, crashes, refused
+// flushes, suspended machines, clock steps, members that join, and a lost disk.
+//
+// The schedules of package sim check registers and rows one by one. They have no room for registers that a node derives from others.
+package store

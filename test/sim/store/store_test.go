@@ -1,0 +1,50 @@
+package store
+
+import (
+	"flag"
+	"os"
+	"strings"
+	"testing"
+)
+
+var (
+	schedules = flag.Uint64("schedules", 300, "number of schedules")
+	story     = flag.Uint64("story", 0, "describe the schedule of this seed")
+)
+
+func TestNoScheduleBreaksAPromise(t *testing.T) {
+	seen := Seen{}
+	if *story != 0 {
+		if err := Run(*story, seen, os.Stdout); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	for seed := uint64(1); seed <= *schedules; seed++ {
+		if err := Run(seed, seen, nil); err != nil {
+			t.Fatalf("seed %d: promise: %v\ngo test ./test/sim/store -story %d tells the story", seed, err, seed)
+		}
+	}
+	for _, event := range []string{
+		"read of an own write", "wait for a position", "position not reached", "window begins", "removal concurrent with an addition",
+		"write on a majority", "crash", "partition", "refused flush", "clock step", "new member", "lost disk",
+	} {
+		if seen[event] == 0 {
+			t.Errorf("never seen: %s", event)
+		}
+	}
+}
+
+func TestSameSeedSameStory(t *testing.T) {
+	for seed := range uint64(10) {
+		var stories [2]strings.Builder
+		for i := range stories {
+			if err := Run(seed, Seen{}, &stories[i]); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if stories[0].String() != stories[1].String() {
+			t.Errorf("seed %d:\n%s\nand then\n%s", seed, &stories[0], &stories[1])
+		}
+	}
+}
