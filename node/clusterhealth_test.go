@@ -2,13 +2,17 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"log/slog"
+	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/node/health"
+	"github.com/openclaw/clawd/node/network"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -130,11 +134,25 @@ func TestDifferentDefaultPoliciesAreReported(t *testing.T) {
 	}
 }
 
+// heldDials is the network of the system, on which a test can stop new connections.
+type heldDials struct {
+	network.System
+	held atomic.Bool
+}
+
+func (h *heldDials) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if h.held.Load() {
+		return nil, net.ErrClosed
+	}
+	return h.System.Dial(ctx, addr)
+}
+
 func TestANodeOfAnotherClusterAtTheAddressOfAFailedMemberIsReported(t *testing.T) {
 	t.Parallel()
 	var said lockedBuffer
 	o := peered(t, "a")
-	o.Logger = slog.New(slog.NewTextHandler(&said, nil))
+	var dials heldDials
+	o.Logger, o.Network = slog.New(slog.NewTextHandler(&said, nil)), &dials
 	a := open(t, o)
 	b := open(t, peered(t, "b", a))
 	waitReady(t, a, b)
@@ -142,10 +160,12 @@ func TestANodeOfAnotherClusterAtTheAddressOfAFailedMemberIsReported(t *testing.T
 	at := b.GossipAddr()
 	ended(t, b)
 	eventually(t, "a lost b", func() bool { alive, silent := a.peers.Count(); return alive == 0 && silent == 1 })
+	dials.held.Store(true) // a node that gossip finds while it starts looks like a new member
 	o = peered(t, "staging")
 	o.GossipAddr = at
 	staging := open(t, o)
 	waitReady(t, staging)
+	dials.held.Store(false)
 	eventually(t, "a warns", func() bool {
 		return bytes.Contains(said.Bytes(), []byte("--cluster")) && bytes.Contains(said.Bytes(), []byte("member=staging"))
 	})

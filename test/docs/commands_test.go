@@ -54,6 +54,9 @@ func TestEveryCommandThatIsNamedIsThere(t *testing.T) {
 	b := whatThereIs(t)
 	named := 0
 	for _, name := range append(pages(t), "CONTRIBUTING.md", "SECURITY.md") {
+		if name == "docs/reference/commands.md" { // the help texts, some of whose sentences begin with "clawd"
+			continue
+		}
 		commands, err := commandsOf(read(t, name))
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
