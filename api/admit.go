@@ -173,10 +173,10 @@ func callerOf(w http.ResponseWriter) *access.Caller {
 	return nil
 }
 
-// recorderOf returns the recorder of a request, also behind a capture.
+// recorderOf returns the recorder of a request, also behind captures.
 func recorderOf(w http.ResponseWriter) *recorder {
 	if c, ok := w.(*capture); ok {
-		w = c.ResponseWriter
+		return recorderOf(c.ResponseWriter)
 	}
 	rec, _ := w.(*recorder)
 	return rec

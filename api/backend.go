@@ -14,7 +14,7 @@ type PublicBackend interface {
 	Agents
 	Policies
 	Pools
-	Store
+	KeyValueStore
 	Cluster
 	Health
 	AccessControl

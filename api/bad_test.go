@@ -302,7 +302,7 @@ func problem(t *testing.T, res *http.Response, answer string) (p wire.Problem) {
 func TestNoSuchRoute(t *testing.T) {
 	b := newBench(t, api.Options{})
 	for _, line := range []string{
-		"GET /", "GET /v1", "GET /v2/agents", "POST /v1/agents/x/consume/", "POST /v1//agents/x/consume", "GET /v1/agents/a/b", "GET /v1/kv/a/b",
+		"GET /", "GET /v1", "GET /v2/agents", "POST /v1/agents/x/consume/", "POST /v1//agents/x/consume", "GET /v1/agents/a/b",
 		"POST /v1/agents/x/leases", "POST /v1/reservations/r/close", "DELETE /v1/reservations",
 		"GET /v1/nothing", "GET /v1/events", "GET /ui/", "POST /v1/merge", "GET /v1/snapshot", "GET /metrics", "GET /debug/pprof/",
 		"GET /openapi.yaml/", "GET /v1/cluster/../kv",
@@ -314,7 +314,7 @@ func TestNoSuchRoute(t *testing.T) {
 	}
 	for line, allow := range map[string]string{
 		"GET /v1/agents/x/consume": "POST", "PUT /v1/agents/x": "DELETE, GET, HEAD", "PATCH /v1/kv/k": "DELETE, GET, HEAD, PUT",
-		"OPTIONS /v1/kv": "GET, HEAD, POST", "HEAD /v1/consume": "POST", "POST /livez": "GET, HEAD", "DELETE /v1/policies": "GET, HEAD",
+		"OPTIONS /v1/kv": "DELETE, GET, HEAD, POST", "HEAD /v1/consume": "POST", "POST /livez": "GET, HEAD", "DELETE /v1/policies": "GET, HEAD",
 		"BREW /v1/cluster/join": "POST",
 	} {
 		res, answer := b.do(line, "")

@@ -22,6 +22,6 @@ const (
 	maxConsumeBody = 16 << 10
 	maxJSONBody    = 64 << 10
 	maxValueBody   = wire.MaxValueBytes
-	maxBatchBody   = 4 << 20 // consume batch and kv batch
+	maxBatchBody   = 4 << 20 // of consume calls
 	maxPeerBody    = 4 << 20
 )

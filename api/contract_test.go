@@ -187,6 +187,7 @@ func TestContractSchemas(t *testing.T) {
 		"RefundResponse": wire.RefundResponse{}, "ResetResponse": wire.ResetResponse{}, "KeyInfo": wire.KeyInfo{},
 		"KeyList": wire.KeyList{}, "WatchEvent": wire.Event{}, "Counter": wire.Counter{},
 		"IncrementRequest": wire.IncrementRequest{}, "KVBatchRequest": wire.KVBatchRequest{},
+		"MembersRequest": wire.MembersRequest{}, "SetChange": wire.SetChange{}, "ExpireRequest": wire.ExpireRequest{}, "DeletedKeys": wire.DeletedKeys{},
 		"KVOperation": wire.KVOperation{}, "KVBatchResponse": wire.KVBatchResponse{}, "KVResult": wire.KVResult{},
 		"Cluster": wire.Cluster{}, "Member": wire.Member{}, "JoinRequest": wire.JoinRequest{},
 		"JoinResponse": wire.JoinResponse{}, "LeaveResponse": wire.LeaveResponse{}, "ForgetRequest": wire.ForgetRequest{},

@@ -55,6 +55,7 @@ var statuses = []struct {
 	{ErrQuota, http.StatusTooManyRequests, wire.ProblemQuotaExceeded},
 	{ErrThrottled, http.StatusTooManyRequests, wire.ProblemBlank},
 	{ErrUnavailable, http.StatusServiceUnavailable, wire.ProblemReducedCapacity},
+	{errUnconfirmed, http.StatusGatewayTimeout, wire.ProblemBlank},
 	{context.DeadlineExceeded, http.StatusServiceUnavailable, wire.ProblemReducedCapacity},
 	{context.Canceled, statusClientGone, wire.ProblemBlank},
 }

@@ -13,7 +13,7 @@ func Routes(h http.Handler) (list []string) {
 		template, _ := r.GetPathTemplate()
 		methods, _ := r.GetMethods()
 		for _, m := range methods {
-			list = append(list, m+" "+strings.ReplaceAll(template, ":[^/]*}", "}"))
+			list = append(list, m+" "+strings.NewReplacer(":[^/]*}", "}", ":.*}", "}").Replace(template))
 		}
 		return nil
 	})

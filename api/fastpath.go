@@ -18,8 +18,8 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// FastPath answers consume calls, batches, holds, their settlements, usage events and feedback without net/http and the router, by the
-// same functions as the router's handlers. That is why it is in this package, and only the connection in fastpath.
+// FastPath answers consume calls, batches, holds, their settlements, usage events, feedback and calls for one key without net/http and
+// the router, by the same functions as the router's handlers. That is why it is in this package, and only the connection in fastpath.
 //
 // It answers successes, denials, and requests over a quota of the tenant, since rejecting an over-quota request must not cost
 // more than serving one. Any other request takes the general path, which reports what is wrong with it. After an error nothing
@@ -29,6 +29,7 @@ type FastPath struct {
 	holds     holds
 	usage     usage
 	feedback  feedback
+	keys      keys
 	id        func() string
 	gate      Gate
 	access    *AccessLog
@@ -38,6 +39,7 @@ type FastPath struct {
 	firstHost atomic.Pointer[string] // see servedAt
 
 	single, batch, opening, settling, rating, reporting series
+	getting, putting, deleting, incrementing            series
 }
 
 var _ fastpath.Handler = (*FastPath)(nil)
@@ -58,6 +60,8 @@ func NewFastPath(o Options) (*FastPath, error) {
 		gate: o.Gate, log: o.Logger, now: o.Now, access: o.Access, tracing: o.tracing(),
 		single: post(consumeTemplate), batch: post(batchTemplate), opening: post(openTemplate), settling: post(settleTemplate),
 		rating: post(usageTemplate),
+		keys:   keys{o.Public}, incrementing: post(incrementTemplate), getting: m.series(http.MethodGet, keyTemplate),
+		putting: m.series(http.MethodPut, keyTemplate), deleting: m.series(http.MethodDelete, keyTemplate),
 	}, nil
 }
 
@@ -65,6 +69,9 @@ func NewFastPath(o Options) (*FastPath, error) {
 func (f *FastPath) Answer(ctx context.Context, req *fastpath.Request, out []byte) ([]byte, bool) {
 	if req.Traced && f.tracing || f.log.Enabled(ctx, slog.LevelDebug) {
 		return out, false // the general path exports traces, and logs every request
+	}
+	if path, ok := bytes.CutPrefix(req.Path, []byte(fastpath.KeyPath)); ok {
+		return f.answerKey(ctx, req, path, out)
 	}
 	const agents = "/v1/agents/"
 	switch string(req.Path) {
@@ -265,7 +272,7 @@ func (f *FastPath) finish(ctx context.Context, req *fastpath.Request, of *series
 		return
 	}
 	line := accessLine{
-		method: http.MethodPost, path: string(req.Path), status: status, took: req.Done.Sub(req.Began), id: string(requestID(req)),
+		method: req.Method, path: string(req.Path), status: status, took: req.Done.Sub(req.Began), id: string(requestID(req)),
 	}
 	if req.Remote != nil {
 		line.remote = req.Remote.String()
@@ -276,14 +283,19 @@ func (f *FastPath) finish(ctx context.Context, req *fastpath.Request, of *series
 // errGeneral is for callers that the general path has to refuse, or to look at more closely.
 var errGeneral = errors.New("not admitted on the fast path")
 
-// admit is server.admit for the fast path. A request that passes here and takes the general path after all counts twice against
-// the tenant's rate: that is the price of an invalid one.
+// admit is admitAs for a call that consumes.
 func (f *FastPath) admit(req *fastpath.Request) (*access.Caller, error) {
+	return f.admitAs(req, access.Consume)
+}
+
+// admitAs is server.admit for the fast path. A request that passes here and takes the general path after all counts twice against
+// the tenant's rate: that is the price of an invalid one.
+func (f *FastPath) admitAs(req *fastpath.Request, needs access.Right) (*access.Caller, error) {
 	if f.gate == nil {
 		return nil, nil
 	}
 	caller, verdict := f.gate.Identify(access.Bearer(req.Authorization), req.Local, req.Began.UnixMilli())
-	if verdict != access.Admitted || !caller.May(access.Consume) {
+	if verdict != access.Admitted || !caller.May(needs) {
 		return nil, errGeneral
 	}
 	if caller.Key == "" && (req.Forwarded || !f.servedAt(caller, req.Host)) {

@@ -65,7 +65,11 @@ func once(keeper OnceKeeper, maxBody int64, h handler) handler {
 			return h(w, r)
 		}
 		var body bytes.Buffer
-		if err := readBody(w, r, maxBody, &body); err != nil {
+		read := readBody
+		if r.Method == http.MethodPut {
+			read = readBytes // a value of the store is not text
+		}
+		if err := read(w, r, maxBody, &body); err != nil {
 			return err
 		}
 		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body.Bytes())), int64(body.Len())
@@ -178,7 +182,7 @@ const maxOnceAnswer = 64 << 10
 
 // answerFields are the header fields of a stored response.
 var answerFields = []string{
-	"Content-Type", "Location", "Ratelimit", "Ratelimit-Policy", "X-Ratelimit-Limit", "X-Ratelimit-Remaining", "X-Ratelimit-Reset",
+	"Content-Type", "Etag", "Location", "Ratelimit", "Ratelimit-Policy", "X-Ratelimit-Limit", "X-Ratelimit-Remaining", "X-Ratelimit-Reset",
 }
 
 // encodeAnswer is the stored form of a response: its HTTP/1.1 message.

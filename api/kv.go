@@ -2,12 +2,14 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"mime"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -15,21 +17,67 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 )
 
-// keys serves /v1/kv.
-type keys struct{ Store }
+// KeyValueStore answers the requests under /v1/kv.
+type KeyValueStore interface {
+	Store
+	Keyspace
+	Sessions
+}
 
-func (k keys) routes(w *watch) []route {
+// keys serves /v1/kv.
+type keys struct{ KeyValueStore }
+
+const (
+	keyTemplate       = "/v1/kv/{key}"
+	incrementTemplate = keyTemplate + "/increment"
+)
+
+// routes has only POST below a key, and no POST for a key itself. That is why a key may contain plain slashes.
+func (k keys) routes(w *watch, keeper OnceKeeper) []route {
+	write := func(maxBody int64, h handler) handler { return k.inSession(k.replicated(once(keeper, maxBody, h))) }
 	return []route{
-		{http.MethodGet, "/v1/kv", access.Read, w.orElse(k.list)},
-		{http.MethodPost, "/v1/kv", access.Store, k.serveBatch},
-		{http.MethodGet, "/v1/kv/{key}", access.Read, k.get},
-		{http.MethodPut, "/v1/kv/{key}", access.Store, k.put},
-		{http.MethodDelete, "/v1/kv/{key}", access.Store, k.delete},
-		{http.MethodPost, "/v1/kv/{key}/increment", access.Store, k.increment},
+		{http.MethodGet, "/v1/kv", access.Read, k.inSession(w.orElse(k.list))},
+		{http.MethodPost, "/v1/kv", access.Store, write(wire.MaxKVBatchBytes, k.serveBatch)},
+		{http.MethodDelete, "/v1/kv", access.Store, write(maxJSONBody, k.deletePrefix)},
+		{http.MethodGet, keyTemplate, access.Read, k.inSession(k.get)},
+		{http.MethodPut, keyTemplate, access.Store, write(maxValueBody, k.put)},
+		{http.MethodDelete, keyTemplate, access.Store, write(maxJSONBody, k.delete)},
+		{http.MethodPost, incrementTemplate, access.Store, write(maxJSONBody, k.increment)},
+		{http.MethodPost, keyTemplate + "/add", access.Store, write(wire.MaxKVBatchBytes, k.add)},
+		{http.MethodPost, keyTemplate + "/remove", access.Store, write(wire.MaxKVBatchBytes, k.remove)},
+		{http.MethodPost, keyTemplate + "/expire", access.Store, write(maxJSONBody, k.expire)},
+		{http.MethodPost, keyTemplate + "/persist", access.Store, write(maxJSONBody, k.persist)},
 	}
 }
 
-// get answers GET /v1/kv/{key}: the stored bytes of a register, or a counter as JSON.
+// keyIn returns the valid key of a part of a path, which is still percent-encoded.
+func keyIn(path, method string) (string, error) {
+	if strings.Contains(path, "/") {
+		if padded := "/" + path + "/"; strings.Contains("/"+path, "//") || strings.Contains(padded, "/./") || strings.Contains(padded, "/../") {
+			return "", Invalid("key", "has a part that clients and proxies remove from paths (empty, . or ..): write its slashes as %%2F")
+		}
+	}
+	key, err := url.PathUnescape(path)
+	if err != nil {
+		return "", Invalid("key", "is not percent-encoded properly")
+	}
+	if method == http.MethodGet || method == http.MethodDelete {
+		return key, checkName("key", key, wire.MaxKeyBytes)
+	}
+	return key, checkNewName("key", key, wire.MaxKeyBytes)
+}
+
+// writtenKey returns the key of a write that has no query parameters of its own.
+func writtenKey(w http.ResponseWriter, r *http.Request) (string, error) {
+	key, err := pathKey(w, r, Writing)
+	if err != nil {
+		return "", err
+	}
+	_, err = query(r, replicasParam)
+	return key, err
+}
+
+// get answers GET /v1/kv/{key}: the stored bytes of a register, or a counter or a set as JSON.
 func (k keys) get(w http.ResponseWriter, r *http.Request) error {
 	key, err := pathKey(w, r, Reading)
 	if err != nil {
@@ -42,39 +90,36 @@ func (k keys) get(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if rec.Counter { // it has no entity tag
+	if rec.ExpiresAt != 0 {
+		w.Header().Set("Expires", time.UnixMilli(rec.ExpiresAt).UTC().Format(http.TimeFormat))
+	}
+	if presentSet(&rec); rec.Counter { // it has no entity tag
 		writeJSON(w, http.StatusOK, wire.Counter{Key: key, Value: rec.Number})
 		return nil
 	}
 	if err := acquireMemory(w, int64(len(rec.Value))-freeBytes); err != nil {
 		return err
 	}
-	setRegister(w.Header(), rec)
+	w.Header().Set("ETag", tagOf(&rec))
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Content-Security-Policy", valuePolicy)
 	if done, err := unmodified(w, r, rec.Version); done || err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", typeOf(rec))
+	w.Header().Set("Content-Type", typeOf(&rec))
 	w.Header().Set("Content-Length", strconv.Itoa(len(rec.Value)))
 	_, _ = w.Write(rec.Value) // the client may be gone
 	return nil
 }
 
-// setRegister writes the headers of a register. They prevent browsers from running the value as a page of this origin,
-// whatever its content type.
-func setRegister(h http.Header, rec Record) {
-	h.Set("ETag", etag(rec.Version))
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Content-Security-Policy", "sandbox; default-src 'none'")
-	if rec.ExpiresAt != 0 {
-		h.Set("Expires", time.UnixMilli(rec.ExpiresAt).UTC().Format(http.TimeFormat))
-	}
-}
+// valuePolicy, with nosniff, prevents browsers from running a value as a page of this origin, whatever its content type.
+const valuePolicy = "sandbox; default-src 'none'"
 
-func typeOf(rec Record) string {
-	if rec.ContentType == "" {
-		return wire.ContentTypeBytes
+func typeOf(rec *Record) string {
+	if rec.Set {
+		return wire.ContentTypeSet
 	}
-	return rec.ContentType
+	return cmp.Or(rec.ContentType, wire.ContentTypeBytes)
 }
 
 // put answers PUT /v1/kv/{key}. The body is the value, of any content type.
@@ -97,7 +142,7 @@ func readPut(w http.ResponseWriter, r *http.Request) (p Put, err error) {
 	if p.Key, err = pathKey(w, r, Writing); err != nil {
 		return p, err
 	}
-	q, err := query(r, "ttl_seconds")
+	q, err := query(r, "ttl_seconds", replicasParam)
 	if err != nil {
 		return p, err
 	}
@@ -126,58 +171,144 @@ func storedType(field, s string) (string, error) {
 	if len(s) > maxTypeBytes {
 		return "", Invalid(field, "is longer than %d bytes", maxTypeBytes)
 	}
-	if _, _, err := mime.ParseMediaType(s); err != nil {
+	base, _, err := mime.ParseMediaType(s)
+	if err != nil {
 		return "", Invalid(field, "is not a media type")
+	}
+	if base == wire.ContentTypeSet {
+		return "", Invalid(field, "is that of a set: add its members with POST /v1/kv/{key}/add")
 	}
 	return s, checkPrefix(field, s, maxTypeBytes)
 }
 
 // delete answers DELETE /v1/kv/{key}.
 func (k keys) delete(w http.ResponseWriter, r *http.Request) error {
-	if _, err := pathKey(w, r, Deleting); err != nil {
+	key, err := pathKey(w, r, Deleting)
+	if err != nil {
 		return err
 	}
-	return remove(w, r, "key", wire.MaxKeyBytes, k.DeleteKey)
+	if _, err := query(r, replicasParam); err != nil {
+		return err
+	}
+	if err := noBody(w, r); err != nil {
+		return err
+	}
+	cond, err := condition(r.Header)
+	if err != nil {
+		return err
+	}
+	return noContent(w, k.DeleteKey(r.Context(), tenantOf(w), key, cond))
+}
+
+// noBody accepts only an empty body or an empty JSON object.
+func noBody(w http.ResponseWriter, r *http.Request) error {
+	return readJSON(w, r, maxJSONBody, &struct{}{}, true)
+}
+
+// deletePrefix answers DELETE /v1/kv?prefix=….
+func (k keys) deletePrefix(w http.ResponseWriter, r *http.Request) error {
+	q, err := query(r, "prefix", replicasParam)
+	if err != nil {
+		return err
+	}
+	prefix := q.Get("prefix")
+	if err := checkName("prefix", prefix, wire.MaxKeyBytes); err != nil { // not empty: an unset variable must not delete everything
+		return err
+	}
+	if err := cmp.Or(PermitPrefixDeletion(callerOf(w), prefix), noBody(w, r)); err != nil {
+		return err
+	}
+	deleted, more, err := k.DeleteKeys(r.Context(), tenantOf(w), prefix, MaxPrefixDeletion)
+	return respond(w, http.StatusOK, wire.DeletedKeys{Deleted: deleted, More: more}, err)
+}
+
+// expire answers POST /v1/kv/{key}/expire.
+func (k keys) expire(w http.ResponseWriter, r *http.Request) error {
+	key, err := writtenKey(w, r)
+	if err != nil {
+		return err
+	}
+	var body wire.ExpireRequest
+	if err := readJSON(w, r, maxJSONBody, &body, false); err != nil {
+		return err
+	}
+	ttl, err := checkTTL(&body.TTLSeconds)
+	if err != nil {
+		return err
+	}
+	return noContent(w, k.ExpireKey(r.Context(), tenantOf(w), key, recorderOf(w).now().Add(ttl)))
+}
+
+// persist answers POST /v1/kv/{key}/persist.
+func (k keys) persist(w http.ResponseWriter, r *http.Request) error {
+	key, err := writtenKey(w, r)
+	if err != nil {
+		return err
+	}
+	if err := noBody(w, r); err != nil {
+		return err
+	}
+	return noContent(w, k.ExpireKey(r.Context(), tenantOf(w), key, time.Time{}))
+}
+
+// checkTTL validates a time to live; nil is 0.
+func checkTTL(seconds *int64) (time.Duration, error) {
+	switch {
+	case seconds == nil:
+		return 0, nil
+	case *seconds < 1 || *seconds > maxTTL:
+		return 0, Invalid("ttl_seconds", "must be a whole number from 1 to %d", maxTTL)
+	}
+	return time.Duration(*seconds) * time.Second, nil
 }
 
 // increment answers POST /v1/kv/{key}/increment, with {"by":n} or ?by=n; the default is 1.
 func (k keys) increment(w http.ResponseWriter, r *http.Request) error {
-	key, err := pathKey(w, r, Writing)
+	op, err := readIncrement(w, r)
 	if err != nil {
 		return err
 	}
-	by, err := readBy(w, r)
-	if err != nil {
+	out := make([]Outcome, 1)
+	answer := func() any {
+		if out[0].Err != nil {
+			return nil
+		}
+		return wire.Counter{Key: op.Put.Key, Value: out[0].Record.Number}
+	}
+	if err := k.apply(r, op.Put.Tenant, []Operation{op}, out, answer); err != nil {
 		return err
 	}
-	value, err := k.IncrementKey(r.Context(), tenantOf(w), key, by)
-	if err != nil {
-		return err
-	}
-	writeJSON(w, http.StatusOK, wire.Counter{Key: key, Value: value})
-	return nil
+	return respond(w, http.StatusOK, answer(), out[0].Err)
 }
 
-func readBy(w http.ResponseWriter, r *http.Request) (int64, error) {
-	q, err := query(r, "by")
+func readIncrement(w http.ResponseWriter, r *http.Request) (op Operation, err error) {
+	op = Operation{Op: wire.OpIncrement, Put: Put{Tenant: tenantOf(w)}}
+	if op.Put.Key, err = pathKey(w, r, Writing); err != nil {
+		return op, err
+	}
+	q, err := query(r, "by", replicasParam)
 	if err != nil {
-		return 0, err
+		return op, err
 	}
 	var body wire.IncrementRequest
 	if err := readJSON(w, r, maxJSONBody, &body, true); err != nil {
-		return 0, err
+		return op, err
 	}
-	if !q.Has("by") {
-		return checkBy(body.By)
+	if q.Has("by") {
+		if body.By != nil {
+			return op, Invalid("by", "is given in the query and in the body")
+		}
+		by, err := parseInt("by", q.Get("by"), -maxIncrement, maxIncrement)
+		if err != nil {
+			return op, err
+		}
+		body.By = &by
 	}
-	if body.By != nil {
-		return 0, Invalid("by", "is given in the query and in the body")
+	if op.By, err = checkBy(body.By); err != nil {
+		return op, err
 	}
-	by, err := parseInt("by", q.Get("by"), -maxIncrement, maxIncrement)
-	if err != nil {
-		return 0, err
-	}
-	return checkBy(&by)
+	op.Put.TTL, err = checkTTL(body.TTLSeconds)
+	return op, err
 }
 
 // checkBy validates an increment; nil is 1.
@@ -241,8 +372,11 @@ func listing(tenant string, q url.Values) (p Page, values bool, err error) {
 
 func keyInfo(l *Listed, values bool) wire.KeyInfo {
 	info := wire.KeyInfo{Key: l.Key, Kind: kindOf(&l.Record), ExpiresAt: instant(l.ExpiresAt)}
+	if values {
+		presentSet(&l.Record)
+	}
 	if !l.Counter {
-		info.ContentType, info.Size, info.ETag = typeOf(l.Record), l.Size, etag(l.Version)
+		info.ContentType, info.Size, info.ETag = typeOf(&l.Record), l.Size, tagOf(&l.Record)
 	}
 	if values || l.Counter {
 		info.Value = content(&l.Record)

@@ -1,11 +1,13 @@
 package api
 
 import (
+	"bytes"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
-	"time"
+	"sync"
 
 	"github.com/openclaw/clawd/api/wire"
 )
@@ -13,8 +15,11 @@ import (
 // serveBatch answers POST /v1/kv. An invalid operation rejects the whole batch before any is applied. An operation that fails
 // later does not affect the others.
 func (k keys) serveBatch(w http.ResponseWriter, r *http.Request) error {
-	body, err := readRequest[wire.KVBatchRequest](w, r, maxBatchBody)
-	if err != nil {
+	if _, err := query(r, replicasParam); err != nil {
+		return err
+	}
+	var body wire.KVBatchRequest
+	if err := readJSON(w, r, wire.MaxKVBatchBytes, &body, false); err != nil {
 		return err
 	}
 	if n := len(body.Operations); n == 0 || n > wire.MaxBatchOperations {
@@ -39,16 +44,49 @@ func (k keys) serveBatch(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	out := make([]Outcome, len(ops))
-	if err := k.BatchKeys(r.Context(), tenantOf(w), ops, out); err != nil {
+	answer := sync.OnceValue(func() any {
+		results := make([]wire.KVResult, len(ops))
+		for i := range ops {
+			results[i] = result(&ops[i], &out[i])
+		}
+		return wire.KVBatchResponse{Results: results}
+	})
+	if err := k.apply(r, tenantOf(w), ops, out, answer); err != nil {
 		return err
 	}
-	answer := wire.KVBatchResponse{Results: make([]wire.KVResult, len(ops))}
-	for i := range ops {
-		answer.Results[i] = result(&ops[i], &out[i])
-	}
-	writeJSON(w, http.StatusOK, answer)
+	writeJSON(w, http.StatusOK, answer())
 	return nil
 }
+
+// apply runs operations. With an idempotency key, it stores the response together with their writes. answer returns the body of that
+// response when out is filled, or nil if nothing has changed.
+func (k keys) apply(r *http.Request, tenant string, ops []Operation, out []Outcome, answer func() any) error {
+	o := onceOf(r)
+	if o == nil {
+		return k.BatchKeys(r.Context(), tenant, ops, out)
+	}
+	return k.BatchKeysOnce(r.Context(), o, ops, out, func() []byte {
+		body := answer()
+		if body == nil {
+			return nil
+		}
+		if stored := o.JSON(http.StatusOK, body); len(stored) <= maxOnceAnswer {
+			return stored
+		}
+		return unkeptAnswer()
+	})
+}
+
+// unkeptAnswer is stored instead of a response that is too large, so that a repetition of its batch still changes nothing.
+var unkeptAnswer = sync.OnceValue(func() []byte {
+	p := blank(http.StatusConflict)
+	p.Field = "Idempotency-Key"
+	p.Detail = fmt.Sprintf("the batch with this Idempotency-Key has taken effect, but its response exceeded the %d bytes that "+
+		"are stored: read the keys to learn the results", maxOnceAnswer)
+	var body bytes.Buffer
+	_ = json.NewEncoder(&body).Encode(p) // a problem has a JSON form
+	return encodeAnswer(p.Status, http.Header{"Content-Type": typeProblem}, body.Bytes())
+})
 
 // operation validates one operation, and rejects members that belong to other kinds of operations.
 func operation(tenant string, in *wire.KVOperation) (op Operation, err error) {
@@ -67,7 +105,10 @@ func operation(tenant string, in *wire.KVOperation) (op Operation, err error) {
 	case wire.OpGet:
 		return op, nil
 	case wire.OpIncrement:
-		op.By, err = checkBy(in.By)
+		if op.By, err = checkBy(in.By); err != nil {
+			return op, err
+		}
+		op.Put.TTL, err = checkTTL(in.TTLSeconds)
 		return op, err
 	case wire.OpPut:
 		if err := putOperation(in, &op.Put); err != nil {
@@ -95,7 +136,7 @@ func foreignMember(in *wire.KVOperation) error {
 		{"value", in.Text != nil, put},
 		{"value_base64", in.Base64 != nil, put},
 		{"content_type", in.ContentType != "", put},
-		{"ttl_seconds", in.TTLSeconds != nil, put},
+		{"ttl_seconds", in.TTLSeconds != nil, put || inc},
 		{"by", in.By != nil, inc},
 		{"if_match", in.IfMatch != "", put || del},
 		{"if_none_match", in.IfNoneMatch != "", put || del},
@@ -138,11 +179,8 @@ func putOperation(in *wire.KVOperation, p *Put) (err error) {
 	if len(p.Value) > wire.MaxValueBytes {
 		return &FieldError{Field: "value", Reason: fmt.Sprintf("is larger than %d bytes", wire.MaxValueBytes), Kind: ErrTooLarge}
 	}
-	if in.TTLSeconds != nil {
-		if *in.TTLSeconds < 1 || *in.TTLSeconds > maxTTL {
-			return Invalid("ttl_seconds", "must be a whole number from 1 to %d", maxTTL)
-		}
-		p.TTL = time.Duration(*in.TTLSeconds) * time.Second
+	if p.TTL, err = checkTTL(in.TTLSeconds); err != nil {
+		return err
 	}
 	p.ContentType = in.ContentType
 	if in.Text != nil && p.ContentType == "" {
@@ -169,11 +207,10 @@ func result(op *Operation, out *Outcome) wire.KVResult {
 	}
 	switch op.Op {
 	case wire.OpGet:
-		res.Status = http.StatusOK
-		res.Value = content(&out.Record)
+		presentSet(&out.Record)
+		res.Status, res.Value, res.ExpiresAt = http.StatusOK, content(&out.Record), instant(out.Record.ExpiresAt)
 		if !out.Record.Counter {
-			res.ContentType, res.ETag = typeOf(out.Record), etag(out.Record.Version)
-			res.ExpiresAt = instant(out.Record.ExpiresAt)
+			res.ContentType, res.ETag = typeOf(&out.Record), tagOf(&out.Record)
 		}
 	case wire.OpIncrement:
 		res.Status = http.StatusOK

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/access"
+	"github.com/openclaw/clawd/api/wire"
 )
 
 // unmatched is the route label of requests without a route, so that a scan of paths creates no series.
@@ -37,6 +38,8 @@ type recorder struct {
 	mono   int64 // when the request was admitted
 	now    func() time.Time
 
+	session Session // of a request to the store
+
 	memory *memoryBudget
 	held   int64 // memory counted for this request
 	safe   bool  // changes nothing, so that it can be rejected until the response starts
@@ -46,18 +49,24 @@ var recorders = sync.Pool{New: func() any { return new(recorder) }}
 
 // WriteHeader implements http.ResponseWriter.
 func (rec *recorder) WriteHeader(status int) {
-	if rec.status == 0 {
-		rec.status = status
-	}
+	rec.begin(status)
 	rec.ResponseWriter.WriteHeader(status)
 }
 
 // Write implements http.ResponseWriter.
 func (rec *recorder) Write(b []byte) (int, error) {
-	if rec.status == 0 {
-		rec.status = http.StatusOK
-	}
+	rec.begin(http.StatusOK)
 	return rec.ResponseWriter.Write(b)
+}
+
+// begin notes the status, and adds the position of a session, before the first byte of the response.
+func (rec *recorder) begin(status int) {
+	if rec.status != 0 {
+		return
+	}
+	if rec.status = status; rec.session != nil {
+		rec.Header()[wire.HeaderPosition] = []string{rec.session.Position()}
+	}
 }
 
 // Unwrap is for http.ResponseController.
@@ -158,9 +167,6 @@ func (s *server) fail(rec *recorder, r *http.Request, err error) {
 	if rec.status != 0 {
 		panic(http.ErrAbortHandler)
 	}
-	if p.Status == http.StatusServiceUnavailable {
-		rec.Header().Set("Retry-After", "1")
-	}
 	explain(rec.Header(), p.Status, err)
 	p.RequestID = rec.id
 	writeProblem(rec, p)
@@ -171,7 +177,7 @@ func explain(h http.Header, status int, err error) {
 	if status == http.StatusUnauthorized {
 		h.Set("WWW-Authenticate", `Bearer realm="clawd"`)
 	}
-	if errors.Is(err, ErrUnderWay) {
+	if status == http.StatusServiceUnavailable || errors.Is(err, ErrUnderWay) {
 		h.Set("Retry-After", "1")
 	}
 	var quota *QuotaError

@@ -12,7 +12,8 @@ info:
     digits after the point.
 
     **Names** are 1 to 128 bytes of UTF-8 (keys of the store: 1 to 1024) without control characters, percent-encoded in
-    a path: `agent:42:tokens` unchanged, `a/b` as `a%2Fb`.
+    a path: `agent:42:tokens` unchanged, `a/b` as `a%2Fb`. A key of the store may keep its slashes, unless it begins with one or has
+    an empty part, `.` or `..` between them.
 
     **Requests** with unknown fields or unknown query parameters get a 400 that names the field. Bodies are
     `application/json` unless stated otherwise, also without a Content-Type. The names of members are case-sensitive, and
@@ -1399,8 +1400,12 @@ paths:
         - `put`: the key has this content now;
         - `delete`: the key was deleted or has expired;
         - `reset`: the node cannot continue from the given id. The content of every watched key follows as `put` events;
-          a key that does not follow no longer exists.
+          a key that does not follow no longer exists;
+        - `synced`, only with `initial`: the stream has caught up with the store.
+
+        With `initial` and without `Last-Event-ID`, the stream begins with `reset` and the present content, and `open` has no `id`.
       parameters:
+        - $ref: "#/components/parameters/position"
         - name: prefix
           in: query
           description: Only keys that begin with this.
@@ -1420,6 +1425,11 @@ paths:
           description: A change stream instead.
           allowEmptyValue: true
           schema: { $ref: "#/components/schemas/Switch" }
+        - name: initial
+          in: query
+          description: Begin the change stream with the present content, and mark its end with the event `synced`. Only with watch.
+          allowEmptyValue: true
+          schema: { $ref: "#/components/schemas/Switch" }
         - name: Last-Event-ID
           in: header
           description: Resume a change stream after this event.
@@ -1427,6 +1437,8 @@ paths:
       responses:
         "200":
           description: Keys in order, or a stream of events.
+          headers:
+            Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/KeyList" }
@@ -1443,7 +1455,13 @@ paths:
       summary: Do up to 1000 operations in order, each on its own.
       description: |
         A batch with something invalid in it is refused whole. After that an operation fails alone: its result has the
-        status and the problem the same request alone would have had.
+        status and the problem the same request alone would have had. The body can have 8 MiB.
+
+        With an `Idempotency-Key`, a batch takes effect once. If its response exceeded 64 KiB, a repetition gets 409 instead of that response.
+      parameters:
+        - $ref: "#/components/parameters/position"
+        - $ref: "#/components/parameters/replicas"
+        - $ref: "#/components/parameters/idempotency_key"
       requestBody:
         required: true
         content:
@@ -1454,17 +1472,59 @@ paths:
       responses:
         "200":
           description: One result for each operation.
+          headers:
+            Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/KVBatchResponse" }
         "400": { $ref: "#/components/responses/Invalid" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/Unsupported" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "422": { $ref: "#/components/responses/KeyReused" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Denied" }
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+        "504": { $ref: "#/components/responses/Unconfirmed" }
+    delete:
+      operationId: deleteKeys
+      tags: [store]
+      summary: Delete up to 10,000 keys that begin with a prefix.
+      description: |
+        Repeat the request while `more` is true. It deletes the keys that this node knows; with `Clawd-After`, these include all
+        that the client has written. An API key with a scope needs a prefix inside that scope. A prefix that includes `clawd/`
+        needs a role that manages policies.
+      parameters:
+        - name: prefix
+          in: query
+          required: true
+          description: The beginning of the keys; not empty.
+          example: scratch/
+          schema: { $ref: "#/components/schemas/Key" }
+        - $ref: "#/components/parameters/position"
+        - $ref: "#/components/parameters/replicas"
+        - $ref: "#/components/parameters/idempotency_key"
+      responses:
+        "200":
+          description: How many keys were deleted.
+          headers:
+            Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/DeletedKeys" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "422": { $ref: "#/components/responses/KeyReused" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "504": { $ref: "#/components/responses/Unconfirmed" }
   /v1/kv/{key}:
     parameters:
       - $ref: "#/components/parameters/key"
@@ -1473,21 +1533,24 @@ paths:
       tags: [store]
       summary: Get the value of a key.
       description: |
-        A register returns its bytes, its content type and an ETag, and Expires if it has a TTL. A counter returns
-        `{"key","value"}` as JSON, without an ETag. A value can change at any time, so Cache-Control makes caches revalidate
+        A register returns its bytes, its content type and an ETag. Every key with an expiry has Expires. A counter returns
+        `{"key","value"}` as JSON, without an ETag. A set returns the JSON array of its members in the order of their addition,
+        with the content type `application/vnd.clawd.set+json` and a weak ETag. A value can change at any time, so Cache-Control makes caches revalidate
         it, whatever Expires says.
       parameters:
+        - $ref: "#/components/parameters/position"
         - $ref: "#/components/parameters/read_if_match"
         - $ref: "#/components/parameters/read_if_none_match"
       responses:
         "200":
           description: The content.
           headers:
+            Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
             ETag:
               description: Version of the register; absent for a counter.
               schema: { type: string }
             Expires:
-              description: When the register expires; absent when it does not.
+              description: When the key expires; absent when it does not.
               schema: { type: string }
           content:
             "*/*": {}
@@ -1511,6 +1574,9 @@ paths:
           schema: { type: integer, minimum: 1, maximum: 315360000 }
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
+        - $ref: "#/components/parameters/position"
+        - $ref: "#/components/parameters/replicas"
+        - $ref: "#/components/parameters/idempotency_key"
       requestBody:
         required: false
         description: The value, of any content type; application/octet-stream when none is given.
@@ -1522,28 +1588,36 @@ paths:
         "201":
           description: Created.
           headers:
+            Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
             ETag: { $ref: "#/components/headers/ETag" }
         "204":
           description: Replaced.
           headers:
+            Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
             ETag: { $ref: "#/components/headers/ETag" }
         "400": { $ref: "#/components/responses/Invalid" }
         "409": { $ref: "#/components/responses/Conflict" }
         "412": { $ref: "#/components/responses/Precondition" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/Unsupported" }
+        "422": { $ref: "#/components/responses/KeyReused" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Denied" }
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+        "504": { $ref: "#/components/responses/Unconfirmed" }
     delete:
       operationId: deleteKey
       tags: [store]
-      summary: Delete a register or a counter.
+      summary: Delete a key of any kind.
+      description: The deletion also applies to an earlier write that has not reached this node yet, although the response is then 404.
       parameters:
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
+        - $ref: "#/components/parameters/position"
+        - $ref: "#/components/parameters/replicas"
+        - $ref: "#/components/parameters/idempotency_key"
       responses:
         "204": { description: "Deleted." }
         "400": { $ref: "#/components/responses/Invalid" }
@@ -1551,17 +1625,20 @@ paths:
         "412": { $ref: "#/components/responses/Precondition" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/Unsupported" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "422": { $ref: "#/components/responses/KeyReused" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Denied" }
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+        "504": { $ref: "#/components/responses/Unconfirmed" }
   /v1/kv/{key}/increment:
     parameters:
       - name: key
         in: path
         required: true
-        description: A key of the store, percent-encoded.
+        description: A key of the store, percent-encoded except for slashes.
         example: count:sessions
         schema: { $ref: "#/components/schemas/Key" }
     post:
@@ -1573,6 +1650,9 @@ paths:
           in: query
           description: What to add, not 0; not together with by in the body.
           schema: { $ref: "#/components/schemas/By" }
+        - $ref: "#/components/parameters/position"
+        - $ref: "#/components/parameters/replicas"
+        - $ref: "#/components/parameters/idempotency_key"
       requestBody:
         required: false
         content:
@@ -1583,6 +1663,8 @@ paths:
       responses:
         "200":
           description: The value as this node sees it now.
+          headers:
+            Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Counter" }
@@ -1590,11 +1672,179 @@ paths:
         "409": { $ref: "#/components/responses/Conflict" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/Unsupported" }
+        "422": { $ref: "#/components/responses/KeyReused" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Denied" }
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+        "504": { $ref: "#/components/responses/Unconfirmed" }
+  /v1/kv/{key}/add:
+    parameters:
+      - name: key
+        in: path
+        required: true
+        description: A key of the store, percent-encoded except for slashes.
+        example: seen:jobs
+        schema: { $ref: "#/components/schemas/Key" }
+    post:
+      operationId: addMembers
+      tags: [store]
+      summary: Add members to a set, creating it if necessary.
+      description: |
+        An addition wins over a concurrent removal on another node. A set can have 10,000 members of 64 KiB each and 1 MiB in
+        all; a request beyond that gets 413 and adds nothing.
+      parameters:
+        - $ref: "#/components/parameters/position"
+        - $ref: "#/components/parameters/replicas"
+        - $ref: "#/components/parameters/idempotency_key"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/MembersRequest" }
+            examples:
+              add: { value: { members: [job-1, job-2] } }
+      responses:
+        "200":
+          description: How many members were new.
+          headers:
+            Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SetChange" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "422": { $ref: "#/components/responses/KeyReused" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "504": { $ref: "#/components/responses/Unconfirmed" }
+  /v1/kv/{key}/remove:
+    parameters:
+      - name: key
+        in: path
+        required: true
+        description: A key of the store, percent-encoded except for slashes.
+        example: seen:jobs
+        schema: { $ref: "#/components/schemas/Key" }
+    post:
+      operationId: removeMembers
+      tags: [store]
+      summary: Remove members from a set.
+      description: |
+        A set without members exists until it is deleted or expires.
+      parameters:
+        - $ref: "#/components/parameters/position"
+        - $ref: "#/components/parameters/replicas"
+        - $ref: "#/components/parameters/idempotency_key"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/MembersRequest" }
+            examples:
+              remove: { value: { members: [job-1] } }
+      responses:
+        "200":
+          description: How many of the members the set had.
+          headers:
+            Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SetChange" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "422": { $ref: "#/components/responses/KeyReused" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "504": { $ref: "#/components/responses/Unconfirmed" }
+  /v1/kv/{key}/expire:
+    parameters:
+      - name: key
+        in: path
+        required: true
+        description: A key of the store, percent-encoded except for slashes.
+        example: count:sessions
+        schema: { $ref: "#/components/schemas/Key" }
+    post:
+      operationId: expireKey
+      tags: [store]
+      summary: Set the expiry of a key of any kind, without writing its value again.
+      description: |
+        It also applies to an earlier write that has not reached this node yet, although the response is then 404.
+      parameters:
+        - $ref: "#/components/parameters/position"
+        - $ref: "#/components/parameters/replicas"
+        - $ref: "#/components/parameters/idempotency_key"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/ExpireRequest" }
+            examples:
+              expire: { value: { ttl_seconds: 3600 } }
+      responses:
+        "204":
+          description: The expiry is set.
+          headers:
+            Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "422": { $ref: "#/components/responses/KeyReused" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "504": { $ref: "#/components/responses/Unconfirmed" }
+  /v1/kv/{key}/persist:
+    parameters:
+      - name: key
+        in: path
+        required: true
+        description: A key of the store, percent-encoded except for slashes.
+        example: count:sessions
+        schema: { $ref: "#/components/schemas/Key" }
+    post:
+      operationId: persistKey
+      tags: [store]
+      summary: Remove the expiry of a key.
+      description: |
+        It also applies to an earlier write that has not reached this node yet, although the response is then 404.
+      parameters:
+        - $ref: "#/components/parameters/position"
+        - $ref: "#/components/parameters/replicas"
+        - $ref: "#/components/parameters/idempotency_key"
+      responses:
+        "204":
+          description: The key does not expire.
+          headers:
+            Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "422": { $ref: "#/components/responses/KeyReused" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "504": { $ref: "#/components/responses/Unconfirmed" }
   /v1/cluster:
     get:
       operationId: getCluster
@@ -2230,7 +2480,7 @@ components:
       name: key
       in: path
       required: true
-      description: A key of the store, percent-encoded.
+      description: A key of the store, percent-encoded except for slashes.
       example: config/models
       schema: { $ref: "#/components/schemas/Key" }
     prefix:
@@ -2248,6 +2498,22 @@ components:
       in: query
       description: Maximum number of entries.
       schema: { type: integer, minimum: 1, maximum: 1000, default: 100 }
+    position:
+      name: Clawd-After
+      in: header
+      description: |
+        The `Clawd-Position` of the client's last response, or of several with commas between them. The node first fetches what it
+        lacks of that position, so that the request sees everything that the client has written or seen, and a write wins over it.
+        After a second, it answers 503 with the field `Clawd-After`, and the request has had no effect.
+      schema: { type: string }
+    replicas:
+      name: replicas
+      in: query
+      description: |
+        Answer when so many nodes, this one included, have the write on disk: a number, `majority` or `all`. If the cluster has too
+        few members (400) or too few of them are alive (503), nothing is written. If they do not confirm within 5 seconds, the
+        response is 504.
+      schema: { type: string, pattern: "^([0-9]+|majority|all)$" }
     idempotency_key:
       name: Idempotency-Key
       in: header
@@ -2298,6 +2564,12 @@ components:
       description: Return 304 if the current value has one of these entity tags.
       schema: { type: string }
   headers:
+    Clawd-Position:
+      description: |
+        What this response depends on, for `Clawd-After`; errors such as 404 and 412 have it, too. It is valid on every node. It consists
+        of items `NAME.NUMBER` with commas between them. A client with parallel calls can join positions: of two items with one
+        name, keep the longer one, or else the one that sorts later.
+      schema: { type: string }
     Idempotent-Replayed:
       description: The answer is that of an earlier call with the same Idempotency-Key; nothing was taken.
       schema: { type: string, enum: ["true"] }
@@ -2331,6 +2603,11 @@ components:
         application/json:
           schema: { type: object }
   responses:
+    Unconfirmed:
+      description: The write is in effect, but fewer nodes than `replicas` asks for have confirmed it in time. The others receive it when they can.
+      content:
+        application/problem+json:
+          schema: { $ref: "#/components/schemas/Problem" }
     KeyReused:
       description: The Idempotency-Key was used for another request.
       content:
@@ -4201,8 +4478,10 @@ components:
       properties:
         key: { type: string }
         kind: { type: string, enum: [register, counter] }
-        content_type: { type: string }
-        size: { type: integer, minimum: 0, description: "Bytes of a register; absent means 0." }
+        content_type:
+          type: string
+          description: A set is listed as a register of the type `application/vnd.clawd.set+json`, whose value is the JSON array of its members.
+        size: { type: integer, minimum: 0, description: "Bytes of a register, or of the members of a set; absent means 0." }
         etag: { type: string, description: "Of a register, with its quotes." }
         expires_at: { $ref: "#/components/schemas/Instant" }
         value: { type: string, description: "Content of a register that is valid UTF-8." }
@@ -4218,7 +4497,7 @@ components:
         next: { $ref: "#/components/schemas/Next" }
     WatchEvent:
       type: object
-      description: Data of an event of the change stream; empty for `open` and `reset`.
+      description: Data of an event of the change stream; empty for `open`, `reset` and `synced`.
       properties:
         key: { type: string }
         kind: { type: string, enum: [register, counter] }
@@ -4243,6 +4522,32 @@ components:
             - $ref: "#/components/schemas/By"
             - type: "null"
           description: Absent or null means 1.
+        ttl_seconds: { type: integer, minimum: 1, maximum: 315360000, description: "Sets the expiry if the counter has none." }
+    MembersRequest:
+      type: object
+      additionalProperties: false
+      required: [members]
+      properties:
+        members: { type: array, maxItems: 10000, items: { type: string } }
+        ttl_seconds: { type: integer, minimum: 1, maximum: 315360000, description: "Only for add: also sets the expiry of the whole set." }
+    SetChange:
+      type: object
+      required: [key, changed]
+      properties:
+        key: { type: string }
+        changed: { type: integer, minimum: 0, description: "Members that were added or removed." }
+    ExpireRequest:
+      type: object
+      additionalProperties: false
+      required: [ttl_seconds]
+      properties:
+        ttl_seconds: { type: integer, minimum: 1, maximum: 315360000 }
+    DeletedKeys:
+      type: object
+      required: [deleted, more]
+      properties:
+        deleted: { type: integer, minimum: 0 }
+        more: { type: boolean, description: "Keys with the prefix remain." }
     KVBatchRequest:
       type: object
       additionalProperties: false
@@ -4263,7 +4568,7 @@ components:
         value: { type: string, description: "put: the content as text. Either this or value_base64." }
         value_base64: { type: string, contentEncoding: base64, description: "put: the content as bytes." }
         content_type: { type: string, maxLength: 255, description: "put: text/plain with value, application/octet-stream with value_base64, when absent." }
-        ttl_seconds: { type: integer, minimum: 1, maximum: 315360000, description: "put." }
+        ttl_seconds: { type: integer, minimum: 1, maximum: 315360000, description: "put; increment: only if the counter has no expiry." }
         by: { allOf: [{ $ref: "#/components/schemas/By" }], description: "increment: 1 when absent." }
         if_match: { type: string, description: "put and delete: as the header If-Match." }
         if_none_match: { type: string, description: "put and delete: as the header If-None-Match." }

@@ -125,6 +125,15 @@ func PermitKey(c *access.Caller, key string, use KeyUse) error {
 	return errReserved
 }
 
+// PermitPrefixDeletion returns an error unless the caller may delete every key with a prefix.
+func PermitPrefixDeletion(c *access.Caller, prefix string) error {
+	if err := PermitKey(c, prefix, Deleting); err != nil || !strings.HasPrefix(access.ReservedPrefix, prefix) {
+		return err
+	}
+	return permitRight(c, access.Manage, fmt.Errorf("%w: the prefix includes the keys under %s, which belong to the nodes: use a longer one",
+		ErrForbidden, access.ReservedPrefix))
+}
+
 // PermitPrefix returns the prefix with which to list or watch the store for a caller that has asked for one.
 func PermitPrefix(c *access.Caller, asked string) (prefix string, err error) {
 	prefix, ok := c.KeyPrefix(asked)

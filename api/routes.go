@@ -38,7 +38,7 @@ func NewPublic(o Options) (http.Handler, error) {
 	}
 	// The most frequent calls come first, since the router tries the routes in this order.
 	routes := slices.Concat(limitRoutes(b, o), agents{b}.routes(b), stops{b}.routes(), corrections{b}.routes(), closings{b}.routes(),
-		policies{b}.routes(), pools{b}.routes(), keys{b}.routes(w), cluster{b}.routes(),
+		policies{b}.routes(), pools{b}.routes(), keys{b}.routes(w, b), cluster{b}.routes(),
 		apiKeys{b}.routes(), tenants{b}.routes(), auditLog{b}.routes(), newPulse(b, o).routes(), streams.routes())
 	routes = append(routes, route{http.MethodGet, "/v1/whoami", access.Known, serveIdentity}, route{
 		http.MethodGet, "/openapi.yaml", access.Open, serveContract,
@@ -160,8 +160,10 @@ func newServer(o Options, table []route) (http.Handler, error) {
 }
 
 // pattern returns the pattern of a template for the router. It matches empty parameters, so that an empty name gets another
-// error than an unknown route.
-func pattern(template string) string { return strings.ReplaceAll(template, "}", ":[^/]*}") }
+// error than an unknown route. Only a key of the store may contain slashes.
+func pattern(template string) string {
+	return strings.NewReplacer("{key}", "{key:.*}", "}", ":[^/]*}").Replace(template)
+}
 
 // ServeHTTP implements http.Handler. It answers HEAD like GET; net/http omits the body.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {

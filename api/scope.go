@@ -9,7 +9,6 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/openclaw/clawd/access"
-	"github.com/openclaw/clawd/api/wire"
 )
 
 // scopeRule checks a request against the scope of its caller before the handler runs.
@@ -42,10 +41,15 @@ var scopeRules = map[string]scopeRule{
 	"GET /v1/stops":                  byHandler,
 	"GET /v1/kv":                     byHandler,
 	"POST /v1/kv":                    byHandler,
+	"DELETE /v1/kv":                  byHandler,
 	"GET /v1/kv/{key}":               byHandler,
 	"PUT /v1/kv/{key}":               byHandler,
 	"DELETE /v1/kv/{key}":            byHandler,
 	"POST /v1/kv/{key}/increment":    byHandler,
+	"POST /v1/kv/{key}/add":          byHandler,
+	"POST /v1/kv/{key}/remove":       byHandler,
+	"POST /v1/kv/{key}/expire":       byHandler,
+	"POST /v1/kv/{key}/persist":      byHandler,
 	"GET /v1/keys":                   byHandler,
 	"POST /v1/keys":                  byHandler,
 	"POST /v1/keys/{id}/rotate":      byHandler,
@@ -92,7 +96,7 @@ func permitPath(c *access.Caller, r *http.Request, permit func(*access.Caller, s
 
 // pathKey returns the key of the store in the path, if the caller may use it.
 func pathKey(w http.ResponseWriter, r *http.Request, use KeyUse) (string, error) {
-	key, err := pathName(r, "key", wire.MaxKeyBytes)
+	key, err := keyIn(mux.Vars(r)["key"], r.Method)
 	if err != nil {
 		return "", err
 	}

@@ -11,20 +11,20 @@ import (
 // watch is the change stream: GET /v1/kv?watch=1, as server-sent events.
 //
 //	id: <token>         resumes after this event, by Last-Event-ID
-//	event: put          open, put, delete or reset
+//	event: put          open, put, delete, reset or synced
 //	data: {"key":…}     one line of JSON
 //
 // A comment every Heartbeat keeps an idle stream open. A stream ends when the client disconnects or reads too slowly, or when
 // the node stops. In each case the client resumes with the last ID that it received, and misses nothing.
 type watch struct {
-	watcher Store
+	watcher KeyValueStore
 	streams
 }
 
 // maxTokenBytes bounds Last-Event-ID.
 const maxTokenBytes = 1024
 
-func newWatch(b Store, o Options) *watch {
+func newWatch(b KeyValueStore, o Options) *watch {
 	return &watch{
 		watcher: b,
 		streams: newStreams("change streams", o.MaxWatchers, o),
@@ -37,7 +37,7 @@ func (s *watch) orElse(list handler) handler {
 		if !strings.Contains(r.URL.RawQuery, "watch") { // fast check, since most requests are listings
 			return list(w, r)
 		}
-		q, err := query(r, append([]string{"watch"}, listParams...)...)
+		q, err := query(r, append([]string{"watch", "initial"}, listParams...)...)
 		if err != nil {
 			return err
 		}
@@ -54,7 +54,7 @@ func (s *watch) orElse(list handler) handler {
 			return list(w, &plain)
 		}
 		for name := range q {
-			if name != "watch" && name != "prefix" {
+			if name != "watch" && name != "prefix" && name != "initial" {
 				return Invalid(name, "does not go with watch")
 			}
 		}
@@ -65,11 +65,15 @@ func (s *watch) orElse(list handler) handler {
 		if prefix, err = PermitPrefix(callerOf(w), prefix); err != nil {
 			return err
 		}
-		return s.serve(w, r, prefix)
+		initial, err := queryFlag(q, "initial")
+		if err != nil {
+			return err
+		}
+		return s.serve(w, r, prefix, initial)
 	}
 }
 
-func (s *watch) serve(w http.ResponseWriter, r *http.Request, prefix string) error {
+func (s *watch) serve(w http.ResponseWriter, r *http.Request, prefix string, initial bool) error {
 	if isHead(w) {
 		w.Header().Set("Content-Type", wire.ContentTypeEvents)
 		return nil
@@ -85,17 +89,23 @@ func (s *watch) serve(w http.ResponseWriter, r *http.Request, prefix string) err
 	defer leave()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel() // releases the subscription
-	sub, err := s.watcher.WatchKeys(ctx, tenantOf(w), prefix, token)
+	var sub Subscription
+	if initial && token == "" {
+		sub, err = s.watcher.WatchContent(ctx, tenantOf(w), prefix)
+		sub.Token = "" // a client that resumed from the opening event would miss the reset
+	} else {
+		sub, err = s.watcher.WatchKeys(ctx, tenantOf(w), prefix, token)
+	}
 	if err != nil {
 		return err
 	}
 	defer countStream(w)()
-	s.stream(ctx, w, sub, s.admits(callerOf(w)))
+	s.stream(ctx, w, sub, initial, s.admits(callerOf(w)))
 	return nil
 }
 
 // stream writes changes until follow ends.
-func (s *watch) stream(ctx context.Context, w http.ResponseWriter, sub Subscription, admitted func() bool) {
+func (s *watch) stream(ctx context.Context, w http.ResponseWriter, sub Subscription, initial bool, admitted func() bool) {
 	out := newEventWriter(w, s.streams.patience)
 	if sub.Sent != nil {
 		out.sent = sub.Sent
@@ -105,40 +115,45 @@ func (s *watch) stream(ctx context.Context, w http.ResponseWriter, sub Subscript
 		if !ok {
 			return nil
 		}
-		out.change(&c)
-		out.drain(sub.Changes)
+		out.change(&c, initial)
+		out.drain(sub.Changes, initial)
 		return sub.Changes
 	})
 }
 
 // drain adds further changes that are ready, up to the size of one write, so that a burst needs few writes.
-func (e *eventWriter) drain(changes <-chan Change) {
+func (e *eventWriter) drain(changes <-chan Change, initial bool) {
 	for e.buf.Len() < 64<<10 {
 		select {
 		case c, ok := <-changes:
 			if !ok {
 				return // the next receive finds it closed
 			}
-			e.change(&c)
+			e.change(&c, initial)
 		default:
 			return
 		}
 	}
 }
 
-func (e *eventWriter) change(c *Change) {
+// change adds an event. Only a client that has asked for the initial content expects the event synced.
+func (e *eventWriter) change(c *Change, initial bool) {
 	switch {
 	case c.Synced:
+		if initial {
+			e.event(c.Token, wire.EventSynced, wire.Event{})
+		}
 	case c.Reset:
 		e.event(c.Token, wire.EventReset, wire.Event{})
 	case c.Deleted:
 		e.event(c.Token, wire.EventDelete, wire.Event{Key: c.Record.Key})
 	default:
+		presentSet(&c.Record)
 		ev := wire.Event{
 			Key: c.Record.Key, Kind: kindOf(&c.Record), ExpiresAt: instant(c.Record.ExpiresAt), Value: content(&c.Record),
 		}
 		if !c.Record.Counter {
-			ev.ContentType, ev.ETag = typeOf(c.Record), etag(c.Record.Version)
+			ev.ContentType, ev.ETag = typeOf(&c.Record), tagOf(&c.Record)
 		}
 		e.event(c.Token, wire.EventPut, ev)
 	}

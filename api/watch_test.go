@@ -241,3 +241,25 @@ type deadlineRecorder struct {
 }
 
 func (d *deadlineRecorder) SetWriteDeadline(time.Time) error { return d.set() }
+
+// Only a stream with ?initial begins with the content, and has the event synced.
+func TestAWatchBeginsWithThePresentContent(t *testing.T) {
+	for _, c := range []struct {
+		query, lastID, from, want string
+	}{
+		{"&initial=1", "", "content", "retry: 1000\nevent: open\ndata: {}\nevent: synced\ndata: {}\n"},
+		{"&initial=1", "t7", "t7", "retry: 1000\nid: t0\nevent: open\ndata: {}\nevent: synced\ndata: {}\n"},
+		{"", "", "", "retry: 1000\nid: t0\nevent: open\ndata: {}\nevent: delete\ndata: {\"key\":\"k\"}\n"},
+	} {
+		d, h := watchBench(t, api.Options{})
+		d.changes <- api.Change{Synced: true}
+		d.changes <- api.Change{Deleted: true, Record: api.Record{Key: "k"}}
+		stream := watch(h, "/v1/kv?watch=1"+c.query, "Last-Event-ID: "+c.lastID)
+		got := stream.event(t) + stream.event(t)
+		stream.end()
+		<-stream.done
+		if got != c.want || d.token != c.from {
+			t.Errorf("%q after %q: resumed from %q, and sent %q", c.query, c.lastID, d.token, got)
+		}
+	}
+}

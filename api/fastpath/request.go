@@ -3,6 +3,7 @@ package fastpath
 import (
 	"bytes"
 	"net"
+	"net/http"
 	"time"
 )
 
@@ -12,12 +13,22 @@ const (
 	maxBody = 256 << 10
 )
 
+// KeyPath begins the only paths for which other methods than POST are served here.
+const KeyPath = "/v1/kv/"
+
+// beginnings are those of the requests that are served here.
+var beginnings = [...]struct{ method, text string }{
+	{http.MethodPost, "POST /"}, {http.MethodGet, "GET " + KeyPath}, {http.MethodPut, "PUT " + KeyPath},
+	{http.MethodDelete, "DELETE " + KeyPath},
+}
+
 // Request is one request as it stands in the connection's buffer. Its slices
 // are valid until Answer returns.
 type Request struct {
-	Path  []byte // as sent, still percent-encoded
-	Query []byte // without the question mark
-	Body  []byte
+	Method string
+	Path   []byte // as sent, still percent-encoded
+	Query  []byte // without the question mark
+	Body   []byte
 
 	// Began is when its last byte was read. Answer may set Done to when the response was ready, which saves the connection a look
 	// at the clock, and Delay to how long the response is to be held back.
@@ -32,6 +43,12 @@ type Request struct {
 	Authorization []byte
 	// ID is the value of X-Request-Id, nil when there is none.
 	ID []byte
+	// ContentType is the value of that field. Only a PUT can have another type than JSON.
+	ContentType []byte
+	// After is the value of Clawd-After.
+	After []byte
+	// Conditional is whether the request has an If-Match or If-None-Match field.
+	Conditional bool
 	// Forwarded is whether a proxy may have passed the request on: it has an X-Forwarded-For, X-Real-Ip or Forwarded field.
 	Forwarded bool
 	// Traced is whether the request has a traceparent field.
@@ -55,14 +72,8 @@ const (
 // parse reads a request from the beginning of b. size is its length when it is
 // whole.
 func parse(b []byte, req *Request) (size int, result parsed) {
-	if len(b) < len("POST /") {
-		if bytes.HasPrefix([]byte("POST /"), b) {
-			return 0, partial
-		}
-		return 0, foreign
-	}
-	if string(b[:len("POST /")]) != "POST /" {
-		return 0, foreign
+	if req.Method, result = parseMethod(b); result != whole {
+		return 0, result
 	}
 	line, rest, result := cutLine(b)
 	if result != whole {
@@ -85,7 +96,10 @@ func parse(b []byte, req *Request) (size int, result parsed) {
 			return 0, foreign
 		}
 	}
-	if h.host == nil || h.length > maxBody || len(b)-len(rest) > maxHead || h.length > 0 && !h.json {
+	if h.host == nil || h.length > maxBody || len(b)-len(rest) > maxHead {
+		return 0, foreign
+	}
+	if req.Method != http.MethodPut && (h.length > 0 || h.typed) && !isJSON(h.contentType) {
 		return 0, foreign
 	}
 	if len(rest) < h.length {
@@ -93,7 +107,21 @@ func parse(b []byte, req *Request) (size int, result parsed) {
 	}
 	req.Body, req.Host, req.Authorization, req.ID = rest[:h.length], h.host, h.authorization, h.id
 	req.Forwarded, req.Traced = h.forwarded, h.traced
+	req.ContentType, req.After, req.Conditional = h.contentType, h.after, h.conditional
 	return len(b) - len(rest) + h.length, whole
+}
+
+// parseMethod returns the method of a request that may be served here.
+func parseMethod(b []byte) (string, parsed) {
+	for i := range beginnings {
+		switch known := &beginnings[i]; {
+		case len(b) >= len(known.text) && string(b[:len(known.text)]) == known.text:
+			return known.method, whole
+		case len(b) < len(known.text) && string(b) == known.text[:len(b)]:
+			return "", partial
+		}
+	}
+	return "", foreign
 }
 
 // tooLong makes a head that does not end within its bound foreign.
@@ -119,10 +147,10 @@ func cutLine(b []byte) (line, rest []byte, result parsed) {
 	return b[:i-1], b[i+1:], whole
 }
 
-// parseTarget reads "POST <path>[?<query>] HTTP/1.1".
+// parseTarget reads "<method> <path>[?<query>] HTTP/1.1".
 func parseTarget(line []byte, req *Request) bool {
-	const before, after = len("POST "), " HTTP/1.1"
-	end := len(line) - len(after)
+	const after = " HTTP/1.1"
+	before, end := len(req.Method)+1, len(line)-len(after)
 	if end <= before || string(line[end:]) != after {
 		return false
 	}
@@ -173,12 +201,13 @@ func isHex(c byte) bool { return c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20
 type head struct {
 	length int
 	sized  bool
-	json   bool
+	typed  bool
 
-	forwarded bool
-	traced    bool
+	forwarded   bool
+	traced      bool
+	conditional bool
 
-	host, authorization, id []byte // nil = absent
+	host, authorization, id, contentType, after []byte // nil = absent
 }
 
 // field takes one header field. It is false for any field that has to do with
@@ -217,13 +246,15 @@ func (h *head) field(line []byte) bool {
 			return true
 		}
 		if fold(name, "content-type") {
-			if h.json {
+			if h.typed {
 				return false
 			}
-			h.json = isJSON(value)
-			return h.json
+			h.typed, h.contentType = true, value
 		}
-	case len("Authorization"):
+	case len("If-Match"):
+		h.conditional = h.conditional || fold(name, "if-match")
+	case len("Authorization"): // also If-None-Match
+		h.conditional = h.conditional || fold(name, "if-none-match")
 		if fold(name, "authorization") {
 			if h.authorization != nil {
 				return false
@@ -231,7 +262,13 @@ func (h *head) field(line []byte) bool {
 			h.authorization = value
 			return len(value) > 0
 		}
-	case len("Traceparent"):
+	case len("Traceparent"): // also Clawd-After
+		if fold(name, "clawd-after") {
+			if h.after != nil {
+				return false
+			}
+			h.after = value
+		}
 		h.traced = h.traced || fold(name, "traceparent")
 	case len("Forwarded"): // also X-Real-Ip
 		h.forwarded = h.forwarded || fold(name, "forwarded") || fold(name, "x-real-ip")

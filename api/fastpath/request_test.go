@@ -23,6 +23,11 @@ func TestParse(t *testing.T) {
 		{"half a head", post, partial},
 		{"half a body", post + "Content-Type: application/json\r\nContent-Length: 20\r\n\r\n{}", headed},
 		{"another method", "GET /v1/agents/a HTTP/1.1\r\n", foreign},
+		{"a read of a key", "GET /v1/kv/a/b HTTP/1.1\r\nHost: x\r\nClawd-After: a.1\r\n\r\n", whole},
+		{"a value of any type", "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1\r\n\r\nv", whole},
+		{"a deletion", "DELETE /v1/kv/a HTTP/1.1\r\nHost: x\r\n\r\n", whole},
+		{"two positions", post + "Clawd-After: a.1\r\nClawd-After: b.1\r\n\r\n", foreign},
+		{"two types", "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\nContent-Type: a/c\r\n\r\n", foreign},
 		{"a method that begins alike", "POSTX /a HTTP/1.1\r\n", foreign},
 		{"an old version", "POST /a HTTP/1.0\r\nHost: x\r\n\r\n", foreign},
 		{"no version", "POST /a\r\nHost: x\r\n\r\n", foreign},
@@ -83,6 +88,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("POST /v1/agents/a/consume?tokens=2 HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}POST"))
 	f.Add([]byte("POST /a HTTP/1.1\r\nHost: x:80\r\nContent-Length: 0\r\nX: y\r\n\r\n"))
 	f.Add([]byte("POST /a HTTP/1.1\r\nHost: x\r\nX-Request-Id: 1\r\nx-request-id: 2\r\nAuthorization: Bearer k\r\n\r\n"))
+	f.Add([]byte("PUT /v1/kv/a/b?ttl_seconds=5 HTTP/1.1\r\nHost: x\r\nClawd-After: a.1\r\nContent-Length: 1\r\n\r\nvGET"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var req Request
 		size, got := parse(b, &req)
@@ -105,7 +111,7 @@ func FuzzParse(f *testing.F) {
 		if std.URL.EscapedPath() != string(req.Path) && std.URL.Path != string(req.Path) || std.URL.RawQuery != string(req.Query) || !bytes.Equal(body, req.Body) {
 			t.Fatalf("read %q ? %q %q, net/http %q ? %q %q", req.Path, req.Query, req.Body, std.URL.EscapedPath(), std.URL.RawQuery, body)
 		}
-		if std.Host != string(req.Host) || std.Header.Get("X-Request-Id") != string(req.ID) || std.Header.Get("Authorization") != string(req.Authorization) {
+		if std.Method != req.Method || std.Host != string(req.Host) || std.Header.Get("X-Request-Id") != string(req.ID) || std.Header.Get("Authorization") != string(req.Authorization) {
 			t.Fatalf("read host %q, id %q, authorization %q; net/http %v", req.Host, req.ID, req.Authorization, std)
 		}
 		if std.Close || len(std.TransferEncoding) > 0 || std.Header.Get("Expect") != "" {

@@ -7,23 +7,34 @@ import (
 	"time"
 )
 
-// AppendHead begins a response with its status and the type of its body. Further fields may follow, each with "\r\n" before it.
-func AppendHead(b []byte, status int, contentType string) []byte {
-	switch status {
-	case http.StatusOK:
-		b = append(b, "HTTP/1.1 200 OK\r\nContent-Type: "...)
-	case http.StatusCreated:
-		b = append(b, "HTTP/1.1 201 Created\r\nContent-Type: "...)
-	case http.StatusTooManyRequests:
-		b = append(b, "HTTP/1.1 429 Too Many Requests\r\nContent-Type: "...)
-	default:
-		b = append(b, "HTTP/1.1 403 Forbidden\r\nContent-Type: "...)
+// AppendStatus begins a response. Fields may follow, each with "\r\n" before it.
+func AppendStatus(b []byte, status int) []byte {
+	if status == http.StatusOK {
+		return append(b, "HTTP/1.1 200 OK"...)
 	}
-	return append(b, contentType...)
+	b = strconv.AppendInt(append(b, "HTTP/1.1 "...), int64(status), 10)
+	return append(append(b, ' '), http.StatusText(status)...)
+}
+
+// AppendHead is AppendStatus, followed by the type of the body.
+func AppendHead(b []byte, status int, contentType string) []byte {
+	return append(append(AppendStatus(b, status), "\r\nContent-Type: "...), contentType...)
 }
 
 // AppendBody ends the head of the response to req, and appends the body. id is the value of X-Request-Id, empty for none.
 func AppendBody[T string | []byte](b []byte, req *Request, id T, body []byte) []byte {
+	b = append(appendLastFields(b, req, id), "\r\nContent-Length: "...)
+	b = strconv.AppendInt(b, int64(len(body)), 10)
+	b = append(b, "\r\n\r\n"...)
+	return append(b, body...)
+}
+
+// AppendNoBody is AppendBody for status 204, which must not state a length.
+func AppendNoBody(b []byte, req *Request, id []byte) []byte {
+	return append(appendLastFields(b, req, id), "\r\n\r\n"...)
+}
+
+func appendLastFields[T string | []byte](b []byte, req *Request, id T) []byte {
 	if len(id) > 0 {
 		b = append(b, "\r\nX-Request-Id: "...)
 		b = append(b, id...)
@@ -33,10 +44,7 @@ func AppendBody[T string | []byte](b []byte, req *Request, id T, body []byte) []
 	if req.Closing {
 		b = append(b, "\r\nConnection: close"...)
 	}
-	b = append(b, "\r\nContent-Length: "...)
-	b = strconv.AppendInt(b, int64(len(body)), 10)
-	b = append(b, "\r\n\r\n"...)
-	return append(b, body...)
+	return b
 }
 
 // date is the Date field of one second.

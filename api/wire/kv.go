@@ -1,11 +1,41 @@
 package wire
 
+import "time"
+
 // Limits of the store.
 const (
 	MaxKeyBytes        = 1 << 10
 	MaxValueBytes      = 1 << 20
 	MaxBatchOperations = 1000
+	// MaxKVBatchBytes bounds the body of a batch, and of a change of a set. It fits the largest value in its largest encoding: JSON has six
+	// bytes for a control character.
+	MaxKVBatchBytes = 8 << 20
 )
+
+// Header fields of session guarantees. A position is a list of items NAME.NUMBER with commas between them. To join two positions,
+// keep the larger number of each name; the numbers have no leading zeros, so they compare by length and then as text.
+const (
+	// HeaderPosition is in every response of the store. It covers what the response depends on, and the HeaderAfter of the request.
+	HeaderPosition = "Clawd-Position"
+	// HeaderAfter makes a request wait until its node has reached a position.
+	HeaderAfter = "Clawd-After"
+)
+
+// Values of the parameter replicas, besides a number of nodes.
+const (
+	ReplicasMajority = "majority"
+	ReplicasAll      = "all"
+)
+
+// The longest times for which a request to the store waits for other nodes.
+const (
+	MaxPositionWait = time.Second
+	MaxReplicasWait = 5 * time.Second
+)
+
+// ContentTypeSet marks a set. A set reads like a register whose value is the JSON array of its members, so that programs which know
+// only registers and counters can list and watch every key.
+const ContentTypeSet = "application/vnd.clawd.set+json"
 
 // Kinds of a key.
 const (
@@ -21,7 +51,31 @@ type Counter struct {
 
 // IncrementRequest is the body of POST /v1/kv/{key}/increment. An empty body adds one.
 type IncrementRequest struct {
-	By *int64 `json:"by,omitempty"` // may be negative, not 0; nil = 1
+	By         *int64 `json:"by,omitempty"`          // may be negative, not 0; nil = 1
+	TTLSeconds *int64 `json:"ttl_seconds,omitempty"` // sets the expiry if the counter has none
+}
+
+// MembersRequest is the body of POST /v1/kv/{key}/add and /remove.
+type MembersRequest struct {
+	Members    []string `json:"members"`
+	TTLSeconds *int64   `json:"ttl_seconds,omitempty"` // add: also sets the expiry of the set
+}
+
+// SetChange answers an addition to a set or a removal from it.
+type SetChange struct {
+	Key     string `json:"key"`
+	Changed int    `json:"changed"` // members that were added or removed
+}
+
+// ExpireRequest is the body of POST /v1/kv/{key}/expire.
+type ExpireRequest struct {
+	TTLSeconds int64 `json:"ttl_seconds"`
+}
+
+// DeletedKeys answers DELETE /v1/kv.
+type DeletedKeys struct {
+	Deleted int  `json:"deleted"`
+	More    bool `json:"more"` // keys with the prefix remain: repeat the request
 }
 
 // Value is the content of a key in JSON. Exactly one field is set: Counter for counters; for registers Text if the bytes are
@@ -70,7 +124,7 @@ type KVOperation struct {
 	Text        *string `json:"value,omitempty"`        // put: UTF-8 content …
 	Base64      *string `json:"value_base64,omitempty"` // … or bytes; exactly one of the two
 	ContentType string  `json:"content_type,omitempty"` // put
-	TTLSeconds  *int64  `json:"ttl_seconds,omitempty"`  // put
+	TTLSeconds  *int64  `json:"ttl_seconds,omitempty"`  // put, increment
 	By          *int64  `json:"by,omitempty"`           // increment
 	IfMatch     string  `json:"if_match,omitempty"`     // put, delete: as the header
 	IfNoneMatch string  `json:"if_none_match,omitempty"`
@@ -104,6 +158,8 @@ const (
 	// EventReset reports that the stream cannot resume at the requested position. The current value of every key follows as a
 	// put event. Keys that do not follow no longer exist.
 	EventReset = "reset"
+	// EventSynced reports that the present content has been sent. Only a stream with ?initial has it, once for each connection.
+	EventSynced = "synced"
 )
 
 // Event is the data of a server-sent event, whose ID is the token to resume from.
