@@ -33,6 +33,9 @@ type Options struct {
 	// Context ("00-…-…-01"), or "". An HTTPClient with tracing sets the header itself. Default:
 	// none.
 	Traceparent func(context.Context) string
+	// KVSession decides whether calls to the store see the effects of earlier calls that reached
+	// other nodes. Default: SessionFallback.
+	KVSession SessionMode
 }
 
 // Defaults of Options.
@@ -104,7 +107,7 @@ func New(baseURL string, o Options) (*Client, error) {
 		Prices:   &Prices{t},
 		Usage:    &Usage{t},
 		Holds:    &Holds{t},
-		KV:       &KV{t},
+		KV:       &KV{t: t},
 		Cluster:  &Cluster{t},
 		Health:   &Health{t},
 		Keys:     &Keys{t},

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"iter"
 	"net/http"
 	"net/url"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"github.com/openclaw/clawd/api/wire"
 )
@@ -23,9 +26,34 @@ type (
 	Value       = wire.Value
 )
 
-// KV is the key-value store: registers (last write wins) and counters, both eventually
-// consistent. Reads and conditions use the node's own view.
-type KV struct{ t *transport }
+// KV is the key-value store: registers (last write wins), counters and sets. A call sees the
+// effects of the earlier calls of its Client on every node: see Options.KVSession. Writes of
+// different clients on different nodes are not ordered, even if they have conditions.
+type KV struct {
+	t        *transport
+	replicas string
+}
+
+// Arguments of WithReplicas.
+const (
+	ReplicasMajority = wire.ReplicasMajority
+	ReplicasAll      = wire.ReplicasAll
+)
+
+// WithReplicas returns a view of the store whose writes return when several nodes have them on
+// disk: a number such as "2", ReplicasMajority or ReplicasAll. If too few nodes confirm a write in
+// time, the error has status 504 and the field "replicas". The write then remains in effect.
+func (k *KV) WithReplicas(replicas string) *KV { return &KV{t: k.t, replicas: replicas} }
+
+// request returns a call to the store.
+func (k *KV) request(method, path string) call {
+	c := call{method: method, path: path, query: url.Values{}, header: http.Header{}, store: true, patience: wire.MaxPositionWait}
+	if c.idempotent = method != http.MethodGet; c.idempotent && k.replicas != "" {
+		c.query.Set("replicas", k.replicas)
+		c.patience += wire.MaxReplicasWait
+	}
+	return c
+}
 
 // Entry is the value of a key.
 type Entry struct {
@@ -38,9 +66,12 @@ type Entry struct {
 	Counter *int64
 }
 
+// ContentTypeSet is the content type of a set, whose value is the JSON array of its members.
+const ContentTypeSet = wire.ContentTypeSet
+
 // Get returns the value of a key, or ErrNotFound.
 func (k *KV) Get(ctx context.Context, key string) (Entry, error) {
-	c := call{method: http.MethodGet, path: keyPath(key, "")}
+	c := k.request(http.MethodGet, keyPath(key, ""))
 	a, err := k.t.do(ctx, c)
 	if err != nil {
 		return Entry{}, err
@@ -74,13 +105,13 @@ type PutOptions struct {
 // Put stores a value of at most wire.MaxValueBytes and returns its ETag. The value is durable
 // on the node when Put returns.
 func (k *KV) Put(ctx context.Context, key string, value []byte, o PutOptions) (etag string, err error) {
-	c := call{method: http.MethodPut, path: keyPath(key, ""), query: url.Values{}, body: value}
-	if value == nil {
+	c := k.request(http.MethodPut, keyPath(key, ""))
+	if c.body = value; value == nil {
 		c.body = []byte{}
 	}
-	c.header = withHeader(nil, "Content-Type", cmp.Or(o.ContentType, wire.ContentTypeBytes))
+	c.header.Set("Content-Type", cmp.Or(o.ContentType, wire.ContentTypeBytes))
 	if o.TTL > 0 {
-		c.query.Set("ttl_seconds", strconv.FormatInt(int64((o.TTL+time.Second-1)/time.Second), 10))
+		c.query.Set("ttl_seconds", strconv.FormatInt(wholeSeconds(o.TTL), 10))
 	}
 	conditions(c.header, o.IfMatch, o.IfNoneMatch)
 	a, err := k.t.do(ctx, c)
@@ -92,7 +123,7 @@ func (k *KV) Put(ctx context.Context, key string, value []byte, o PutOptions) (e
 
 // Delete deletes a key. If ifMatch is not empty, the key must have this ETag.
 func (k *KV) Delete(ctx context.Context, key, ifMatch string) error {
-	c := call{method: http.MethodDelete, path: keyPath(key, ""), header: http.Header{}}
+	c := k.request(http.MethodDelete, keyPath(key, ""))
 	conditions(c.header, ifMatch, "")
 	_, err := k.t.do(ctx, c)
 	return err
@@ -101,8 +132,97 @@ func (k *KV) Delete(ctx context.Context, key, ifMatch string) error {
 // Increment adds by, which can be negative, to a counter and returns the value from the node's
 // view. Concurrent increments on other nodes are added, never lost.
 func (k *KV) Increment(ctx context.Context, key string, by int64) (Counter, error) {
+	return k.IncrementWithTTL(ctx, key, by, 0)
+}
+
+// IncrementWithTTL is Increment, and makes a counter without an expiry expire after ttl. It counts
+// in windows of that length.
+func (k *KV) IncrementWithTTL(ctx context.Context, key string, by int64, ttl time.Duration) (Counter, error) {
 	var out Counter
-	return out, k.t.json(ctx, call{method: http.MethodPost, path: keyPath(key, "/increment")}, wire.IncrementRequest{By: &by}, &out)
+	in := wire.IncrementRequest{By: &by, TTLSeconds: optionalSeconds(ttl)}
+	return out, k.t.json(ctx, k.request(http.MethodPost, keyPath(key, "/increment")), in, &out)
+}
+
+// DeletePrefix deletes the keys that start with a prefix, which must not be empty, and returns
+// their number. It sends one request for each 10,000 keys, so it is not atomic, and a key that is
+// written meanwhile may remain. It ignores an idempotency key.
+func (k *KV) DeletePrefix(ctx context.Context, prefix string) (deleted int, err error) {
+	c := k.request(http.MethodDelete, "/v1/kv")
+	c.idempotent = false
+	c.query.Set("prefix", prefix)
+	for {
+		var page wire.DeletedKeys
+		err := k.t.json(ctx, c, nil, &page)
+		if deleted += page.Deleted; err != nil || !page.More {
+			return deleted, err
+		}
+	}
+}
+
+// Add adds members to a set, which it creates if necessary, and returns how many were new. An
+// addition wins over a concurrent removal on another node.
+func (k *KV) Add(ctx context.Context, key string, members ...string) (added int, err error) {
+	return k.AddWithTTL(ctx, key, 0, members...)
+}
+
+// AddWithTTL is Add, and makes the whole set expire after ttl. With 0, the expiry stays as it is.
+func (k *KV) AddWithTTL(ctx context.Context, key string, ttl time.Duration, members ...string) (added int, err error) {
+	return k.changeSet(ctx, keyPath(key, "/add"), wire.MembersRequest{Members: members, TTLSeconds: optionalSeconds(ttl)})
+}
+
+// Remove removes members from a set and returns how many it had.
+func (k *KV) Remove(ctx context.Context, key string, members ...string) (removed int, err error) {
+	return k.changeSet(ctx, keyPath(key, "/remove"), wire.MembersRequest{Members: members})
+}
+
+func (k *KV) changeSet(ctx context.Context, path string, in wire.MembersRequest) (int, error) {
+	if in.Members == nil {
+		in.Members = []string{}
+	}
+	for _, m := range in.Members {
+		if !utf8.ValidString(m) { // JSON would replace its bytes
+			return 0, fmt.Errorf("%w: the member %.40q is not valid UTF-8", ErrInvalid, m)
+		}
+	}
+	var out wire.SetChange
+	err := k.t.json(ctx, k.request(http.MethodPost, path), in, &out)
+	return out.Changed, err
+}
+
+// Members returns the members of a set in the order of their addition. A key that does not exist
+// is an empty set. A key of another kind is an ErrConflict.
+func (k *KV) Members(ctx context.Context, key string) (members []string, err error) {
+	e, err := k.Get(ctx, key)
+	switch {
+	case errors.Is(err, ErrNotFound):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case e.ContentType != ContentTypeSet:
+		return nil, fmt.Errorf("%w: the key %q is not a set", ErrConflict, key)
+	}
+	err = json.Unmarshal(e.Value, &members)
+	return members, err
+}
+
+// Expire makes a key of any kind expire after ttl, which is rounded up to whole seconds. It does
+// not write the value again.
+func (k *KV) Expire(ctx context.Context, key string, ttl time.Duration) error {
+	return k.t.json(ctx, k.request(http.MethodPost, keyPath(key, "/expire")), wire.ExpireRequest{TTLSeconds: wholeSeconds(ttl)}, nil)
+}
+
+// Persist removes the expiry of a key.
+func (k *KV) Persist(ctx context.Context, key string) error {
+	return k.t.json(ctx, k.request(http.MethodPost, keyPath(key, "/persist")), nil, nil)
+}
+
+func wholeSeconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }
+
+func optionalSeconds(d time.Duration) *int64 {
+	if d == 0 {
+		return nil
+	}
+	return new(wholeSeconds(d))
 }
 
 // KeyListOptions select a page of keys.
@@ -116,11 +236,11 @@ type KeyListOptions struct {
 // List returns one page of keys.
 func (k *KV) List(ctx context.Context, o KeyListOptions) (KeyList, error) {
 	var out KeyList
-	q := o.query()
-	if o.Values {
-		q.Set("values", "1")
+	c := k.request(http.MethodGet, "/v1/kv")
+	if c.query = o.query(); o.Values {
+		c.query.Set("values", "1")
 	}
-	return out, k.t.json(ctx, call{method: http.MethodGet, path: "/v1/kv", query: q}, nil, &out)
+	return out, k.t.json(ctx, c, nil, &out)
 }
 
 // All iterates over all keys that start with prefix, without values. It ends after the first
@@ -136,7 +256,7 @@ func (k *KV) All(ctx context.Context, prefix string) iter.Seq2[KeyInfo, error] {
 // own.
 func (k *KV) Batch(ctx context.Context, ops []KVOperation) ([]KVResult, error) {
 	var out wire.KVBatchResponse
-	err := k.t.json(ctx, call{method: http.MethodPost, path: "/v1/kv"}, wire.KVBatchRequest{Operations: ops}, &out)
+	err := k.t.json(ctx, k.request(http.MethodPost, "/v1/kv"), wire.KVBatchRequest{Operations: ops}, &out)
 	return out.Results, err
 }
 

@@ -39,6 +39,9 @@ func retryable(method string, keyed bool, err error) bool {
 	if errors.Is(err, ErrUnreachable) {
 		return true // the node did not receive the call
 	}
+	if refusesPosition(err) {
+		return errors.Is(err, ErrUnavailable) // the node did nothing, and may have caught up by then
+	}
 	if method != http.MethodGet && method != http.MethodHead && !keyed {
 		return false
 	}

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// maxEventBytes limits one line of an event stream. It fits a value of 1 MiB in base64.
-const maxEventBytes = 4 << 20
+// maxEventBytes limits one line of an event stream. JSON can make a value of 1 MiB six times as
+// long, and a set seven times.
+const maxEventBytes = 16 << 20
 
 var errEventTooLong = errors.New("an event in the stream is too long")
 

@@ -24,8 +24,9 @@ const maxAnswerBytes = 64 << 20
 
 // transport sends calls to one base URL. All groups of calls share it.
 type transport struct {
-	base string
-	opts Options
+	base    string
+	opts    Options
+	session session
 }
 
 type call struct {
@@ -40,6 +41,10 @@ type call struct {
 	idempotent bool
 	// slow is set if only the caller's context limits the duration.
 	slow bool
+	// store is set if the call belongs to the session with the key-value store.
+	store bool
+	// patience is how long the node may wait for other nodes, in addition to the time limit.
+	patience time.Duration
 }
 
 // response is a complete response.
@@ -55,7 +60,7 @@ func (t *transport) do(ctx context.Context, c call) (response, error) {
 	return retry(ctx, t, c, func(ctx context.Context) (response, error) {
 		if !c.slow {
 			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, t.opts.Timeout)
+			ctx, cancel = context.WithTimeout(ctx, t.opts.Timeout+c.patience)
 			defer cancel()
 		}
 		resp, err := t.attempt(ctx, c)
@@ -119,8 +124,22 @@ func (a response) decode(c call, out any) error {
 	return nil
 }
 
-// attempt sends the request once.
+// attempt makes the call once.
 func (t *transport) attempt(ctx context.Context, c call) (*http.Response, error) {
+	if !c.store || t.opts.KVSession == SessionOff {
+		return t.send(ctx, c, nil)
+	}
+	after := t.session.position()
+	resp, err := t.send(ctx, c, after)
+	if t.opts.KVSession == SessionFallback && refusesPosition(err) {
+		t.session.advance(after, "") // or every later call would wait for it, too
+		return t.send(ctx, c, nil)
+	}
+	return resp, err
+}
+
+// send sends one request.
+func (t *transport) send(ctx context.Context, c call, after position) (*http.Response, error) {
 	target := t.base + c.path
 	if len(c.query) > 0 {
 		target += "?" + c.query.Encode()
@@ -148,12 +167,18 @@ func (t *transport) attempt(ctx context.Context, c call) (*http.Response, error)
 	if key := c.idempotencyKey(ctx); key != "" {
 		req.Header.Set("Idempotency-Key", `"`+key+`"`)
 	}
+	if len(after) > 0 {
+		req.Header.Set(wire.HeaderAfter, after.String())
+	}
 	resp, err := t.opts.HTTPClient.Do(req)
 	if err != nil {
 		if notConnected(err) {
 			return nil, fmt.Errorf("%w: %w", ErrUnreachable, withoutURL(err))
 		}
 		return nil, c.wrap(withoutURL(err))
+	}
+	if reached := resp.Header.Get(wire.HeaderPosition); reached != "" && t.opts.KVSession != SessionOff {
+		t.session.advance(after, reached)
 	}
 	if resp.StatusCode >= 300 && !slices.Contains(c.accept, resp.StatusCode) {
 		defer resp.Body.Close()

@@ -10,6 +10,7 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -20,12 +21,14 @@ const (
 	EventPut    = wire.EventPut
 	EventDelete = wire.EventDelete
 	EventReset  = wire.EventReset
+	EventSynced = wire.EventSynced
 )
 
 // Event is a change of a key.
 type Event struct {
 	// Type is EventPut, EventDelete or EventReset. After EventReset, the current value of every
-	// watched key follows: discard your copies.
+	// watched key follows: discard your copies. With WatchOptions.Initial, EventSynced marks the
+	// end of the present content.
 	Type string `json:"type"`
 	// ID identifies the event. To resume after it, pass it as WatchOptions.After.
 	ID string `json:"id"`
@@ -38,6 +41,9 @@ type WatchOptions struct {
 	// After is the ID of the last received event; the watch starts with the changes since then.
 	// If it is empty, the watch starts with the next change.
 	After string
+	// Initial begins the watch with the present content: EventReset, an EventPut for every key,
+	// and EventSynced. With After, EventSynced follows the changes since then.
+	Initial bool
 	// GiveUp is how long the client tries to restore a broken stream. Default: 1 min.
 	GiveUp time.Duration
 	// Idle is how long a stream can be silent before the client regards it as broken. It must
@@ -82,6 +88,7 @@ type watch struct {
 	options        WatchOptions
 	lastID         string        // ID of the last received event
 	retry          time.Duration // pause requested by the node
+	synced         bool          // EventSynced was delivered
 	connected      bool          // a connection was established before
 	disconnectedAt time.Time     // zero while connected
 	attempts       int           // since disconnectedAt
@@ -94,6 +101,10 @@ func (w *watch) follow(ctx context.Context, yield func(Event, error) bool) (more
 		path:   "/v1/kv",
 		query:  url.Values{"watch": {"1"}},
 		header: withHeader(nil, "Accept", wire.ContentTypeEvents),
+		store:  true,
+	}
+	if w.options.Initial && !w.synced {
+		c.query.Set("initial", "1")
 	}
 	if w.options.Prefix != "" {
 		c.query.Set("prefix", w.options.Prefix)
@@ -113,7 +124,16 @@ func (w *watch) follow(ctx context.Context, yield func(Event, error) bool) (more
 		return true, err
 	}
 	defer resp.Body.Close()
-	w.connected, w.disconnectedAt, w.attempts = true, time.Time{}, 0
+	if kind := resp.Header.Get("Content-Type"); kind != "" && !strings.HasPrefix(kind, wire.ContentTypeEvents) {
+		return true, &badEventError{errors.New("the response is not an event stream (is this the right address?)")}
+	}
+	w.connected = true
+	began := time.Now()
+	defer func() {
+		if time.Since(began) >= steadyStream {
+			w.disconnectedAt, w.attempts = time.Time{}, 0
+		}
+	}()
 	silent.Reset(w.options.Idle)
 	events := newSSEReader(activityReader{resp.Body, silent, w.options.Idle})
 	for {
@@ -137,11 +157,17 @@ func (w *watch) follow(ctx context.Context, yield func(Event, error) bool) (more
 			}
 			continue
 		}
+		w.disconnectedAt, w.attempts = time.Time{}, 0
+		w.synced = w.synced || e.Type == EventSynced
 		if !yield(e, nil) {
 			return false, nil
 		}
 	}
 }
+
+// steadyStream is how long a connection without a change must last to count as restored. A
+// stream that breaks each time it has opened would otherwise never end with an error.
+const steadyStream = 5 * time.Second
 
 // errIdle ends an attempt without any response from the node.
 var errIdle = errors.New("the node does not respond")

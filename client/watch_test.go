@@ -274,3 +274,32 @@ func FuzzSSE(f *testing.F) {
 		}
 	})
 }
+
+// A stream that breaks each time it has opened ends the watch with an error.
+func TestWatchGivesUpOnAStreamThatAlwaysBreaks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := (&fakeNode{t: t}).client(Options{})
+		client.t.opts.HTTPClient.Transport = roundTrip(cut(200, "id: 0\nevent: open\ndata: {}\n\nid: 1\nevent: put\ndata: {"))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		var last error
+		for _, err := range client.KV.Watch(ctx, WatchOptions{}) {
+			last = err
+		}
+		if !errors.Is(last, io.ErrUnexpectedEOF) {
+			t.Errorf("the watch ended with %v", last)
+		}
+	})
+}
+
+// Responses to parallel calls arrive in any order, and none takes back what another has added.
+func TestASessionJoinsPositions(t *testing.T) {
+	var s session
+	s.advance(nil, "a.9,old.1")
+	sent := s.position()
+	s.advance(sent, "a.10,b.z")
+	s.advance(sent, "a.9,b.5,c.1")
+	if got := s.position().String(); got != "a.10,b.z,c.1" {
+		t.Errorf("the position is %s", got)
+	}
+}
