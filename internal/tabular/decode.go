@@ -134,3 +134,9 @@ func (l lineFeeds) Read(b []byte) (int, error) {
 	}
 	return n, err
 }
+
+// Text returns the text of a file as New reads it, for callers that need its values unchanged.
+func Text(r io.Reader, encodingName string) (io.Reader, error) {
+	text, _, err := decode(r, encodingName)
+	return text, err
+}
