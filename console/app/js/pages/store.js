@@ -9,6 +9,9 @@ import { parsed, whole } from '../checks.js';
 import { bytes, clock, count, date } from '../format.js';
 
 const remembered = 200;
+// The API lists a set as a register of this type.
+const setType = 'application/vnd.clawd.set+json';
+const kindOf = (k) => (k.content_type === setType ? 'set' : k.kind);
 
 export default function Store({ query: q }) {
   const [prefix, setPrefix] = useState(q.get('prefix') || '');
@@ -28,7 +31,7 @@ export default function Store({ query: q }) {
     const t = setTimeout(() => { if (pages.rows.length <= 200) pages.reload(); }, 1000);
     return () => clearTimeout(t);
   }, [watch.events[0]?.n]);
-  return html`<${Page} title="Store" hint="Values and counters, as known to this node." actions=${can('store') && html`<button class="button primary" onClick=${() => create(true)}><${Icon} name="plus" />New key</button>`}>
+  return html`<${Page} title="Store" hint="Values, counters and sets, as known to this node." actions=${can('store') && html`<button class="button primary" onClick=${() => create(true)}><${Icon} name="plus" />New key</button>`}>
     <div class="toolbar">
       <${Search} label="Search keys by prefix" placeholder="Prefix…" value=${prefix} search=${setPrefix} />
       <label class="check"><input type="checkbox" checked=${watching} onChange=${(e) => setWatching(e.target.checked)} />Watch live</label>
@@ -36,9 +39,9 @@ export default function Store({ query: q }) {
     <div class=${`split ${aside ? 'on' : ''}`}>
       <${Card} flush><${VirtualTable} caption="Keys" of=${{ ...pages, rows }} what="keys" rowKey=${(k) => k.key} columns=${[
         { name: 'Key', width: '50%', cell: (k) => html`<button class="button ghost small name clip" aria-pressed=${String(k.key === chosen)} title=${k.key} onClick=${() => choose(k.key)}>${k.key}</button>` },
-        { name: 'Kind', width: '7rem', cell: (k) => html`<${Badge} tone=${k.kind === 'counter' ? 'accent' : ''}>${k.kind}<//>` },
+        { name: 'Kind', width: '7rem', cell: (k) => html`<${Badge} tone=${kindOf(k) === 'register' ? '' : 'accent'}>${kindOf(k)}<//>` },
         { name: 'Size', num: true, width: '6rem', cell: (k) => (k.kind === 'counter' ? html`<span class="soft">–</span>` : bytes(k.size || 0)) },
-        !aside && { name: 'Type', hide: true, cell: (k) => html`<span class="soft">${k.content_type || '–'}</span>` },
+        !aside && { name: 'Type', hide: true, cell: (k) => html`<span class="soft">${(kindOf(k) === 'register' && k.content_type) || '–'}</span>` },
         !aside && { name: 'Expires', hide: true, width: '10rem', cell: (k) => html`<span class="soft">${k.expires_at ? date(k.expires_at) : 'never'}</span>` },
       ].filter(Boolean)} empty=${prefix
         ? html`<${Empty} icon="search" title="No matching keys" />`
@@ -82,14 +85,16 @@ function Watched({ watch, prefix, choose }) {
 
 const said = (e) => (e.counter !== undefined ? `= ${count(e.counter)}` : e.value !== undefined ? e.value.slice(0, 80) : e.value_base64 ? 'bytes' : '');
 
-// fetchEntry reads a value or a counter. Both can have the content type of JSON, but a counter has no ETag.
+// fetchEntry reads a value, a counter or a set. All can have the content type of JSON, but a counter has no ETag.
 async function fetchEntry(name, signal) {
   const r = await call('GET', path`/v1/kv/${name}`, { signal, raw: true });
   const type = r.headers.get('Content-Type') || '';
-  if (!r.etag) return { counter: JSON.parse(new TextDecoder().decode(r.data)).value };
+  const expires = r.headers.get('Expires');
+  if (!r.etag) return { counter: JSON.parse(new TextDecoder().decode(r.data)).value, expires };
+  if (type === setType) return { members: JSON.parse(new TextDecoder().decode(r.data)), expires };
   let text = null;
   try { text = new TextDecoder('utf-8', { fatal: true }).decode(r.data); } catch { /* not text */ }
-  return { type, etag: r.etag, size: r.data.length, text: text !== null && !text.includes('\0') ? text : null, data: r.data, expires: r.headers.get('Expires') };
+  return { type, etag: r.etag, size: r.data.length, text: text !== null && !text.includes('\0') ? text : null, data: r.data, expires };
 }
 
 function Entry({ name, changed, close, gone }) {
@@ -105,14 +110,17 @@ function Entry({ name, changed, close, gone }) {
   const add = async (by) => {
     try {
       const { data } = await call('POST', path`/v1/kv/${name}/increment`, { body: { by } });
-      setEntry({ counter: data.value });
+      setEntry({ ...entry, counter: data.value });
     } catch (err) { tell(err.message, 'bad'); }
   };
   const may = can('store');
   return html`<${Card} title=${html`<span class="mono">${name}</span>`} actions=${html`<button class="button ghost small" onClick=${close}>Close</button>`}>
     ${fault ? html`<${Fault} error=${fault} retry=${() => load()} />` : !entry ? html`<${Loading} />` : entry.counter !== undefined ? html`
       <div class="level"><div class="big">${count(entry.counter)}</div></div>
+      ${entry.expires && html`<${Facts} of=${[['Expires', date(entry.expires)]]} />`}
       ${may && html`<div class="row"><button class="button" onClick=${() => add(1)}>+1</button><button class="button" onClick=${() => add(-1)}>−1</button></div>`}`
+    : entry.members ? html`<${Content} e=${{ type: setType, text: JSON.stringify(entry.members) }} />
+      <${Facts} of=${[['Members', count(entry.members.length)], ['Expires', entry.expires ? date(entry.expires) : 'never']]} />`
     : html`<${Content} e=${entry} />
       <${Facts} of=${[['Type', entry.type], ['Size', bytes(entry.size)], ['Version', html`<code>${entry.etag.replaceAll('"', '')}</code>`], ['Expires', entry.expires ? date(entry.expires) : 'never']]} />`}
     ${entry && html`<div class="row">
