@@ -21,7 +21,7 @@ RULES = [
     (r"\b__aenter__\b", "__enter__"),
     (r"\b__aexit__\b", "__exit__"),
     (r"\baclose\b", "close"),
-    (r"\baiter_lines\b", "iter_lines"),
+    (r"\baiter_(lines|bytes)\b", r"iter_\1"),
     (r"\bAsync(?=[A-Z])", ""),
     (r"\b_Async(?=[A-Z])", "_"),
     (r"`_sync` is made from here by `scripts/unasync.py`", "written by `scripts/unasync.py`"),

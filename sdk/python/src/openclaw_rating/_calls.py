@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, datetime
 from secrets import token_hex
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 from unicodedata import normalize
 from urllib.parse import quote
 
@@ -36,6 +36,7 @@ class Call(Generic[T]):
         missing_means: a 404 says that the node does not have this route, since the route knows no other.
         wait_ms: how long the call may wait for tokens on a node; its answer may take so much longer.
         older: the content for a node that does not know a member which this package added by itself.
+        store: the call belongs to the session with the key-value store.
     """
 
     method: str
@@ -50,6 +51,7 @@ class Call(Generic[T]):
     missing_means: str | None = None
     wait_ms: int = 0
     older: bytes | None = None
+    store: bool = False
 
 
 def name_of(key: str | int) -> str:
@@ -352,13 +354,19 @@ def _conditional(call: Call[T], if_match: str | None, if_none_match: str | None)
 # --- store ------------------------------------------------------------------------------------------------------------
 
 
+def in_store(call: Call[T], replicas: int | str | None = None, key: str | None = None) -> Call[T]:
+    """A call as part of the session, with the nodes that must have its write, and its idempotency key."""
+    return replace(call, store=True, params={**call.params, "replicas": replicas}, key=key)
+
+
 def get_key(key: str) -> Call[m.Entry]:
     def read(response: httpx2.Response) -> m.Entry:
         etag = response.headers.get("etag")
         kind = response.headers.get("content-type", "")
+        expires = _http_date(response.headers.get("expires"))
         if etag is None:
-            return m.Entry(key, "counter", counter=decode(response)["value"])
-        return m.Entry(key, "register", response.content, None, kind, etag, _http_date(response.headers.get("expires")))
+            return m.Entry(key, "counter", counter=decode(response)["value"], expires_at=expires)
+        return m.Entry(key, "register", response.content, None, kind, etag, expires)
 
     return Call("GET", f"/v1/kv/{segment(key)}", read)
 
@@ -371,6 +379,8 @@ def put_key(
     if_match: str | None,
     if_none_match: str | None,
 ) -> Call[str]:
+    if isinstance(given := cast("object", value), (Mapping, list, int, float)) or given is None:
+        raise TypeError(f"a value must be bytes or text, not {type(given).__name__}: convert it with json.dumps")
     kind = content_type or ("text/plain; charset=utf-8" if isinstance(value, str) else "application/octet-stream")
     raw = value.encode() if isinstance(value, str) else value
     call = Call(
@@ -388,8 +398,30 @@ def delete_key(key: str, if_match: str | None) -> Call[None]:
     return _conditional(_write("DELETE", f"/v1/kv/{segment(key)}", _nothing), if_match, None)
 
 
-def increment(key: str, by: int) -> Call[int]:
-    return _post(f"/v1/kv/{segment(key)}/increment", lambda r: int(decode(r)["value"]), {"by": by})
+def delete_prefix(prefix: str) -> Call[m.JSON]:
+    return Call("DELETE", "/v1/kv", decode, {"prefix": prefix})
+
+
+def increment(key: str, by: int, ttl_seconds: int | None = None) -> Call[int]:
+    body = _with_ttl({"by": by}, ttl_seconds)
+    return _post(f"/v1/kv/{segment(key)}/increment", lambda r: int(decode(r)["value"]), body)
+
+
+def change_set(key: str, verb: str, members: Sequence[str], ttl_seconds: int | None = None) -> Call[int]:
+    body = _with_ttl({"members": list(members)}, ttl_seconds)
+    return _post(f"/v1/kv/{segment(key)}/{verb}", lambda r: int(decode(r)["changed"]), body, repeatable=True)
+
+
+def expire(key: str, ttl_seconds: int) -> Call[None]:
+    return _post(f"/v1/kv/{segment(key)}/expire", _nothing, {"ttl_seconds": ttl_seconds}, repeatable=True)
+
+
+def persist(key: str) -> Call[None]:
+    return _post(f"/v1/kv/{segment(key)}/persist", _nothing, repeatable=True)
+
+
+def _with_ttl(body: m.JSON, ttl_seconds: int | None) -> m.JSON:
+    return body if ttl_seconds is None else {**body, "ttl_seconds": ttl_seconds}
 
 
 def list_keys(prefix: str, after: str | None, limit: int | None, *, values: bool) -> Call[m.Page]:
@@ -409,16 +441,6 @@ def _operation(operation: Mapping[str, Any]) -> m.JSON:
         body.pop("value")
         body["value_base64"] = base64.b64encode(value).decode()
     return body
-
-
-def watch(prefix: str) -> Params:
-    return {"watch": "1", "prefix": prefix or None}
-
-
-def change(event: str, event_id: str, data: str) -> m.Change:
-    """Read one event of the change stream."""
-    body = json.loads(data) if data else {}
-    return m.Change(event, event_id, m.Entry.parse(body) if body.get("key") else None)
 
 
 def _http_date(text: str | None) -> datetime | None:

@@ -40,6 +40,7 @@ from ._ledger import Ledger, Report
 from ._local import SECOND, BucketKey, LocalBuckets, Seen, per_second
 from ._models import BatchDecision, Beside, Decision, InlinePolicy, Source
 from ._observe import ModelCall, Observers, log
+from ._session import AFTER, POSITION_WAIT, REPLICAS_WAIT, Position, Session, text_of
 from ._settings import DEFAULT_SHARE, Settings
 from ._version import __version__
 
@@ -83,12 +84,14 @@ class Core:
         self.ledger = Ledger(settings.max_local_keys)
         self.feedback = Feedback()
         self.observers = Observers()
+        self.session = Session()
         self.waiting_places = threading.Semaphore(MAX_WAITING)
         self._stopped: dict[str, str] = {}  # agents, with the reason that the nodes last gave
         self.wake: Callable[[], None] = _nothing_to_wake
         self.forked: Callable[[], None] = _nothing_to_wake
         self._missing: dict[str, int] = {}
         self._keys_known: tuple[bool, int] | None = None
+        self._store_knows_keys = False
         self._share_due = 0 if settings.local_share is None else None
         self._headers = [("User-Agent", _USER_AGENT), ("Accept", "application/json, application/problem+json, */*")]
         if settings.api_key:
@@ -106,10 +109,13 @@ class Core:
             headers.append(("Idempotency-Key", f'"{call.key}"'))
         params = {name: _param(value) for name, value in call.params.items() if value is not None}
         timeouts = (timeout or self.settings.timeout).as_dict()
+        waits = call.wait_ms / 1000
         if call.wait_ms:
             params["wait_ms"] = str(call.wait_ms)
-            if (read := timeouts["read"]) is not None:
-                timeouts["read"] = read + call.wait_ms / 1000
+        if call.store:
+            waits += POSITION_WAIT * any(name == AFTER for name, _ in headers) + REPLICAS_WAIT * ("replicas" in params)
+        if waits and (read := timeouts["read"]) is not None:
+            timeouts["read"] = read + waits
         return httpx2.Request(
             call.method,
             _url(endpoint.url, call.path),
@@ -120,9 +126,30 @@ class Core:
         )
 
     def _send(self, call: calls.Call[Any], endpoint: Endpoint, timeout: httpx2.Timeout | None) -> Flow[httpx2.Response]:
+        if call.store:
+            return (yield from self._send_in_session(call, endpoint, timeout))
         response: httpx2.Response = yield Send(self.request(call, endpoint, timeout))
         if call.older is not None and response.status_code == 400:
             response = yield Send(self.request(replace(call, content=call.older), endpoint, timeout))
+        return response
+
+    def _send_in_session(
+        self, call: calls.Call[Any], endpoint: Endpoint, timeout: httpx2.Timeout | None, *, stream: bool = False
+    ) -> Flow[httpx2.Response]:
+        """Send a call of the store with the position of the client."""
+        mode = self.settings.kv_session
+        sent: Position = {} if mode == "off" else self.session.position
+        ordered = replace(call, headers=(*call.headers, (AFTER, text_of(sent)))) if sent else call
+        response: httpx2.Response = yield Send(self.request(ordered, endpoint, timeout), stream)
+        refused = sent and mode == "fallback" and response.status_code in (400, 503)
+        # Only the head of a stream is read, so its problem is unknown.
+        if refused and (stream or self._status_error(call, response).field == AFTER):
+            yield Close(response)
+            self.session.advance(sent, "")  # or every later call would wait for it, too
+            sent = {}
+            response = yield Send(self.request(call, endpoint, timeout), stream)
+        if reached := response.headers.get("clawd-position"):
+            self.session.advance(sent, reached)
         return response
 
     def execute(
@@ -192,7 +219,7 @@ class Core:
                 yield Pause(_backoff(retry - 1))
                 continue
             try:
-                response: httpx2.Response = yield Send(self.request(call, endpoint, timeout), stream=True)
+                response = yield from self._send_in_session(call, endpoint, timeout, stream=True)
             except httpx2.TransportError as exc:
                 error: OpenClawError = self._unreachable(endpoint, exc)
             else:
@@ -271,7 +298,7 @@ class Core:
     ) -> Literal["elsewhere", "later"] | None:
         """What may help against an answer that is no success; None when nothing does."""
         status = response.status_code
-        if status >= 500:
+        if status >= 500 and error.field not in (AFTER, "replicas"):  # those are about other nodes
             if self.endpoints.answered_badly(endpoint, self.now(), error.retry_after if status == 503 else None):
                 self.observers.unavailable(endpoint.name, str(error))
             self.wake()
@@ -291,7 +318,9 @@ class Core:
 
     def _repeatable(self, call: calls.Call[Any], asked: Endpoint) -> Flow[bool]:
         """Whether the call may be made again although it may have been done."""
-        return call.repeatable or (call.key is not None and (yield from self._knows_keys(asked)))
+        if call.repeatable or call.key is None:
+            return call.repeatable
+        return (yield from self._knows_keys(asked)) and (self._store_knows_keys or not call.store)
 
     def _knows_keys(self, asked: Endpoint) -> Flow[bool]:
         """Whether the nodes answer a repeated idempotency key with the first answer. Their contract tells."""
@@ -307,6 +336,7 @@ class Core:
             self._unreachable(endpoint, exc)
             return False
         knows = response.status_code == 200 and "idempotency-key" in response.text.lower()
+        self._store_knows_keys = AFTER in response.text  # the store got both in one release
         self._keys_known = knows, self.now() + 10 * FORGET_MISSING
         return knows
 
@@ -639,6 +669,7 @@ class Core:
         self.local.after_fork()
         self.ledger.after_fork()
         self.feedback.after_fork()
+        self.session.after_fork()
         self.waiting_places = threading.Semaphore(MAX_WAITING)
         self.forked()
 

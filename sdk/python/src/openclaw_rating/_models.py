@@ -7,6 +7,7 @@ value has one.
 from __future__ import annotations
 
 import base64
+import json
 from dataclasses import dataclass, field
 from datetime import date, datetime, timezone
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
@@ -526,7 +527,8 @@ class Entry:
     """What a key of the store holds.
 
     Attributes:
-        value: the bytes of a register; None for a counter and in listings without values.
+        value: the bytes of a register; None for a counter and in listings without values. A set reads like a
+            register with a JSON array: see `members`.
         counter: the value of a counter.
         etag: version of a register, for `if_match`.
     """
@@ -543,6 +545,13 @@ class Entry:
     def text(self) -> str:
         """The value as text."""
         return "" if self.value is None else self.value.decode()
+
+    @property
+    def members(self) -> tuple[str, ...] | None:
+        """The members of a set in the order of their addition; None for other keys and in listings without values."""
+        if self.content_type != "application/vnd.clawd.set+json" or self.value is None:
+            return None
+        return tuple(json.loads(self.value))
 
     @classmethod
     def parse(cls, body: JSON) -> Entry:
@@ -585,9 +594,9 @@ class Change:
     """One event of the change stream.
 
     Attributes:
-        event: `open`, `put`, `delete` or `reset`.
+        event: `open`, `put`, `delete`, `reset` or `synced`.
         id: where to resume after this event.
-        entry: what the key holds now; None for `open` and `reset`.
+        entry: what the key holds now; None for `open`, `reset` and `synced`.
     """
 
     event: str

@@ -19,6 +19,7 @@ import httpx2
 from ._errors import ConfigurationError
 from ._literal import number, seconds
 
+KVSession = Literal["fallback", "strict", "off"]
 OnUnavailable = Literal["local", "deny", "allow", "raise"]
 LocalShare = float | Literal["auto"]
 
@@ -47,6 +48,7 @@ class Settings:
     ai_timeout: httpx2.Timeout = field(default_factory=lambda: DEFAULT_AI_TIMEOUT)
     tls: ssl.SSLContext | None = None  # None: the system's authorities, and no certificate of our own
     clock: Callable[[], int] = time.monotonic_ns
+    kv_session: KVSession = "fallback"
 
     def __reduce__(self) -> tuple[Any, ...]:
         """What is pickled: everything but secrets, and what belongs to this process."""
@@ -80,6 +82,7 @@ def settings(
     client_cert_file: str | None,
     client_key_file: str | None,
     clock: Callable[[], int] | None,
+    kv_session: KVSession = "fallback",
 ) -> Settings:
     """Check what was given, and fill in the rest."""
     max_retries = number("max_retries", max_retries, whole=True)
@@ -90,6 +93,8 @@ def settings(
         raise ValueError(f"max_retries must not be negative, not {max_retries}")
     if on_unavailable not in ("local", "deny", "allow", "raise"):
         raise ValueError(f"on_unavailable must be local, deny, allow or raise, not {on_unavailable!r}")
+    if kv_session not in ("fallback", "strict", "off"):
+        raise ValueError(f"kv_session must be fallback, strict or off, not {kv_session!r}")
     if max_local_keys < 1:
         raise ValueError(f"max_local_keys must be at least 1, not {max_local_keys}")
     ai_url, ai_key = _upstream(ai_base_url, ai_api_key)
@@ -108,6 +113,7 @@ def settings(
         ai_timeout=_timeout("ai_timeout", ai_timeout, DEFAULT_AI_TIMEOUT),
         tls=_tls(ca_file, client_cert_file, client_key_file),
         clock=clock or time.monotonic_ns,
+        kv_session=kv_session,
     )
 
 

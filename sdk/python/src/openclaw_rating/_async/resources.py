@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from datetime import date, datetime
-from typing import TYPE_CHECKING, Any
+from secrets import token_hex
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import httpx2
 
 from .. import _calls as calls
+from .._errors import ConflictError, NotFoundError
 from .._models import (
     Agent,
     AgentSummary,
@@ -34,9 +36,13 @@ from .._models import (
     UsageReport,
     rfc3339,
 )
+from .._session import text_of
+from .._watch import Watch
 
 if TYPE_CHECKING:
     from .client import AsyncOpenClawClient
+
+T = TypeVar("T")
 
 
 class _AsyncResource:
@@ -214,11 +220,31 @@ class AsyncPolicies(_AsyncResource):
 
 
 class AsyncKV(_AsyncResource):
-    """The key-value store: registers hold bytes, the last writer wins; counters add up."""
+    """The key-value store: registers hold bytes, the last writer wins; counters add up; sets keep every addition.
+
+    A call sees the effects of this client's earlier calls on every node: see `kv_session`. A write with `replicas` (a
+    number, `"majority"` or `"all"`) returns when so many nodes have it on disk. If too few confirm it in time, the
+    error has the status 504 and the field `replicas`, and the write remains in effect.
+    """
+
+    @property
+    def position(self) -> str:
+        """What this client has written and seen so far, as text for `after`."""
+        return text_of(self._client._core.session.position)
+
+    def after(self, position: str) -> None:
+        """Make later calls see everything that the client with this `position` had written or seen."""
+        self._client._core.session.advance({}, position)
+
+    async def _store(self, call: calls.Call[T], replicas: int | str | None = None, key: str | None = None) -> T:
+        return await self._call(calls.in_store(call, replicas, key))
+
+    def _key(self, given: str | None) -> str | None:
+        return token_hex(16) if given is None and self._client._core.settings.exactly_once else given
 
     async def get(self, key: str) -> Entry:
         """What a key holds; `NotFoundError` when it holds nothing."""
-        return await self._call(calls.get_key(key))
+        return await self._store(calls.get_key(key))
 
     async def put(
         self,
@@ -229,23 +255,73 @@ class AsyncKV(_AsyncResource):
         ttl_seconds: int | None = None,
         if_match: str | None = None,
         if_none_match: str | None = None,
+        replicas: int | str | None = None,
     ) -> str:
-        """Store bytes or text; returns the entity tag of the new version."""
-        return await self._call(calls.put_key(key, value, content_type, ttl_seconds, if_match, if_none_match))
+        """Store bytes or text of at most 1 MiB; returns the entity tag of the new version."""
+        call = calls.put_key(key, value, content_type, ttl_seconds, if_match, if_none_match)
+        return await self._store(call, replicas)
 
-    async def delete(self, key: str, *, if_match: str | None = None) -> None:
-        """Delete a register or a counter."""
-        await self._call(calls.delete_key(key, if_match))
+    async def delete(self, key: str, *, if_match: str | None = None, replicas: int | str | None = None) -> None:
+        """Delete a key of any kind."""
+        await self._store(calls.delete_key(key, if_match), replicas)
 
-    async def increment(self, key: str, by: int = 1) -> int:
-        """Add to a counter, creating it at 0; returns its value as the node sees it."""
-        return await self._call(calls.increment(key, by))
+    async def delete_prefix(self, prefix: str, *, replicas: int | str | None = None) -> int:
+        """Delete the keys that begin with a prefix, 10,000 at a time; returns their number."""
+        deleted = 0
+        while True:
+            answer = await self._store(calls.delete_prefix(prefix), replicas)
+            deleted += int(answer["deleted"])
+            if not answer["more"]:
+                return deleted
+
+    async def increment(
+        self,
+        key: str,
+        by: int = 1,
+        *,
+        ttl_seconds: int | None = None,
+        idempotency_key: str | None = None,
+        replicas: int | str | None = None,
+    ) -> int:
+        """Add to a counter, creating it at 0; returns its value as the node sees it.
+
+        `ttl_seconds` sets the expiry of a counter that has none. Calls with the same `idempotency_key` count once.
+        """
+        return await self._store(calls.increment(key, by, ttl_seconds), replicas, self._key(idempotency_key))
+
+    async def add(
+        self, key: str, *members: str, ttl_seconds: int | None = None, replicas: int | str | None = None
+    ) -> int:
+        """Add members to a set, creating it; returns how many were new. `ttl_seconds` is for the whole set."""
+        return await self._store(calls.change_set(key, "add", members, ttl_seconds), replicas)
+
+    async def remove(self, key: str, *members: str, replicas: int | str | None = None) -> int:
+        """Remove members from a set; returns how many it had."""
+        return await self._store(calls.change_set(key, "remove", members), replicas)
+
+    async def members(self, key: str) -> tuple[str, ...]:
+        """The members of a set in the order of their addition; none if the key does not exist."""
+        try:
+            members = (await self.get(key)).members
+        except NotFoundError:
+            return ()
+        if members is None:
+            raise ConflictError(f"the key {key!r} is not a set", status_code=409)
+        return members
+
+    async def expire(self, key: str, ttl_seconds: int, *, replicas: int | str | None = None) -> None:
+        """Make a key of any kind expire, without writing its value again."""
+        await self._store(calls.expire(key, ttl_seconds), replicas)
+
+    async def persist(self, key: str, *, replicas: int | str | None = None) -> None:
+        """Remove the expiry of a key."""
+        await self._store(calls.persist(key), replicas)
 
     async def list(
         self, *, prefix: str = "", after: str | None = None, limit: int | None = None, values: bool = False
     ) -> Page:
         """One page of entries, by key, with their values if asked for."""
-        return await self._call(calls.list_keys(prefix, after, limit, values=values))
+        return await self._store(calls.list_keys(prefix, after, limit, values=values))
 
     async def iterate(self, *, prefix: str = "", values: bool = False) -> AsyncIterator[Entry]:
         """All entries, by key, page by page."""
@@ -257,36 +333,46 @@ class AsyncKV(_AsyncResource):
             if not (after := page.next):
                 return
 
-    async def batch(self, operations: Iterable[Mapping[str, Any]]) -> tuple[KVResult, ...]:
+    async def batch(
+        self,
+        operations: Iterable[Mapping[str, Any]],
+        *,
+        idempotency_key: str | None = None,
+        replicas: int | str | None = None,
+    ) -> tuple[KVResult, ...]:
         """Up to 1000 operations in order, each on its own.
 
         An operation is a mapping: `{"op": "put", "key": "a", "value": b"…"}`, with `op` one of get, put, delete and
         increment, and the members `content_type`, `ttl_seconds`, `by`, `if_match`, `if_none_match` where they fit.
         """
-        return await self._call(calls.kv_batch(operations))
+        return await self._store(calls.kv_batch(operations), replicas, self._key(idempotency_key))
 
-    async def watch(self, *, prefix: str = "", last_id: str | None = None) -> AsyncIterator[Change]:
+    async def watch(
+        self, *, prefix: str = "", last_id: str | None = None, initial: bool = False
+    ) -> AsyncIterator[Change]:
         """Changes as they happen, without end.
 
         When the connection is lost it is made again, with the next node if need be, and goes on after the last change
         that was seen: nothing is missed, though a change may be seen twice. `reset` says that the content of every
-        watched key follows.
+        watched key follows. With `initial`, the watch begins that way, and `synced` marks the end of the content.
+        A watch that cannot continue raises an `OpenClawError`.
         """
         core = self._client._core
+        watch = Watch(prefix, last_id, initial=initial)
         again = False
         while True:
-            headers = () if last_id is None else (("Last-Event-ID", last_id),)
-            call = calls.Call("GET", "/v1/kv", calls.decode, calls.watch(prefix), headers=headers)
-            response = await self._client._driver.run(core.open_stream(call, again=again))
-            again = True
+            response = await self._client._driver.run(core.open_stream(watch.call(), again=again))
+            again, cause = True, None
             try:
-                async for event in httpx2.EventSource(response):
-                    last_id = event.id or last_id
-                    yield calls.change(event.event, event.id, event.data)
-            except httpx2.TransportError:
-                continue
+                watch.begin(response, core.now())
+                async for data in response.aiter_bytes():
+                    for change in watch.read(data):
+                        yield change
+            except httpx2.RequestError as exc:
+                cause = exc
             finally:
                 await response.aclose()
+            watch.ended(core.now(), cause)
 
 
 class AsyncUsage(_AsyncResource):

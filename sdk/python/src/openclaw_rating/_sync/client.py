@@ -14,7 +14,7 @@ from .._core import Core
 from .._drive import Driver
 from .._errors import UpstreamError
 from .._models import Completion
-from .._settings import LocalShare, OnUnavailable, settings
+from .._settings import KVSession, LocalShare, OnUnavailable, settings
 from .resources import KV, Agents, ClusterView, Policies, Prices, Usage
 
 if TYPE_CHECKING:
@@ -44,7 +44,9 @@ class OpenClawClient:
         max_local_keys: how many buckets are kept in this process, and how many agents' debts.
         exactly_once: send an idempotency key with every `consume`, too, so that one whose answer got lost is never
             counted twice. Each costs every node about 500 bytes for a day; without, at most one call per broken
-            connection may be counted once more.
+            connection may be counted once more. Increments and batches of the store get a key, too.
+        kv_session: calls of `kv` see the effects of this client's earlier calls on other nodes. If a node cannot get
+            those within 1 s, `fallback` repeats the call without the guarantee, and `strict` raises. `off` never waits.
         agent: whose tokens `invoke_ai` uses when it is not told; `OPENCLAW_AGENT` when None.
         ai_base_url: base URL of an OpenAI-compatible interface for `invoke_ai`; `OPENCLAW_AI_URL`, else
             `OPENAI_BASE_URL`, when None.
@@ -81,6 +83,7 @@ class OpenClawClient:
         local_share: LocalShare = 0.5,
         max_local_keys: int = 10_000,
         exactly_once: bool = False,
+        kv_session: KVSession = "fallback",
         agent: str | None = None,
         ai_base_url: str | None = None,
         ai_api_key: str | None = None,
@@ -109,6 +112,7 @@ class OpenClawClient:
                 client_cert_file,
                 client_key_file,
                 clock,
+                kv_session,
             )
         )
         self._driver = Driver(self._core, http_client)
