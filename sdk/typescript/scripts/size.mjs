@@ -5,7 +5,7 @@ import { build } from "esbuild";
 const LIMIT = 10_000;
 // The limit is for code that programs bundle. The plugin is the client together with the metering of `fetch`, and only
 // the gateway loads it, from disk.
-const entries = { index: LIMIT, fetch: LIMIT, ai: LIMIT, store: LIMIT, edge: LIMIT, openclaw: 15_000 };
+const entries = { index: LIMIT, fetch: LIMIT, ai: LIMIT, store: LIMIT, kv: LIMIT, edge: LIMIT, openclaw: 15_000 };
 
 for (const [entry, limit] of Object.entries(entries)) {
   const options = { bundle: true, minify: true, write: false, format: "esm", target: "es2022" };

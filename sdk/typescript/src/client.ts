@@ -30,7 +30,7 @@ export class OpenClawClient {
   readonly #local: LocalBuckets;
   readonly #ledger: Ledger;
   readonly #mode: OnUnavailable;
-  readonly #exactlyOnce: boolean;
+  readonly #exactlyOnce: boolean | undefined;
   /** Why agents are stopped, as the nodes last said. */
   readonly #stopped = new Map<string, string>();
   /** Agents whose calls met a strict limit. Only calls in a session meet the limits of sessions, so they have their own entry. */
@@ -57,7 +57,7 @@ export class OpenClawClient {
     this.#local = new LocalBuckets(share === "auto" ? DEFAULT_SHARE : share, maxKeys);
     this.#ledger = new Ledger(this.#http, maxKeys);
     this.#mode = mode;
-    this.#exactlyOnce = options.exactlyOnce ?? false;
+    this.#exactlyOnce = options.exactlyOnce;
     this.#waitUntil = options.waitUntil;
     if (share === "auto") this.#shareDue = 0;
   }
@@ -72,12 +72,16 @@ export class OpenClawClient {
     return this.#ledger.total;
   }
 
-  /** Call any route of the [contract](https://github.com/openclaw/clawd/blob/main/api/openapi.yaml). Names are converted between `camelCase` and `snake_case`. */
+  /**
+   * Call any route of the [contract](https://github.com/openclaw/clawd/blob/main/api/openapi.yaml). Names are converted
+   * between `camelCase` and `snake_case`, except in the values of the store.
+   */
   async request<T>(method: string, path: string, options: Pick<Call, "body" | "query" | "headers"> = {}): Promise<T> {
-    const body = options.body === undefined ? undefined : renamed(options.body, snake);
+    const stored = method !== "POST" && path.startsWith("/v1/kv/");
+    const body = stored ? options.body : renamed(options.body, snake);
     const repeatable = method !== "POST" && !options.headers;
     const answer = await this.#http.execute({ ...options, method, path, body, repeatable });
-    return renamed(answer.body, camel) as T;
+    return (stored ? answer.body : renamed(answer.body, camel)) as T;
   }
 
   /** Agents and the state of their limits. */
@@ -364,7 +368,6 @@ export function decisionOf(agent: string, tokens: number, body: Answer["body"]):
   const { allowed, limit = 0, remaining = 0, retry_after_ms, reset_ms, binding, reason, cause, detail } = body;
   const limits = renamed(body.limits, camel) as LimitState[] | undefined;
   const nodes = new Set(limits?.flatMap(({ elsewhere = [] }) => elsewhere.map(({ node }) => node)));
-  const rest = { ...(limits && { limits }), ...(binding && { binding }), ...(reason !== undefined && { reason }) };
   return {
     allowed,
     agent,
@@ -374,7 +377,9 @@ export function decisionOf(agent: string, tokens: number, body: Answer["body"]):
     retryAfterMs: retry_after_ms,
     resetMs: reset_ms,
     source: "node",
-    ...rest,
+    ...(limits && { limits }),
+    ...(binding && { binding }),
+    ...(reason !== undefined && { reason }),
     ...(cause && { cause, detail }),
     ...(limits?.some(({ mode }) => mode === "strict") && { strict: true }),
     ...(nodes.size > 0 && { rightsElsewhere: [...nodes] }),

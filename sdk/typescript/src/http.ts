@@ -15,7 +15,12 @@ export interface Call {
   readonly key?: string | undefined;
   /** How long the call may wait for tokens on a node. Its answer may take so much longer. */
   readonly waitMs?: number | undefined;
+  /** Sends the request and reads its answer, if they are not plain JSON. */
+  readonly exchange?: (send: Send, init: RequestInit) => Promise<Answer>;
 }
+
+/** Sends a request to the node that was chosen. */
+export type Send = (init: RequestInit) => Promise<Response>;
 
 export interface Answer {
   readonly status: number;
@@ -98,6 +103,17 @@ export function pauseMs(error: Error, round: number, atOnce: boolean, random = M
   return atOnce && error.status >= 500 ? undefined : backoff;
 }
 
+/** The members of an object that have a value. Requests convert them to text. */
+const given = (members: object = {}): [string, string][] =>
+  Object.entries(members).filter(([, value]) => value !== undefined);
+
+/** Read an answer, as JSON if it has that type. */
+export async function answerOf(response: Response): Promise<Answer> {
+  const { status, headers } = response;
+  const text = await response.text();
+  return { status, headers, body: text && /json/.test(headers.get("content-type") ?? "") ? JSON.parse(text) : text };
+}
+
 /** Sends calls to the first healthy node, and remembers which nodes are not. */
 export class Http {
   readonly now: () => number;
@@ -171,9 +187,10 @@ export class Http {
         return answer;
       }
       const wait = retryAfterMs(headers);
-      const detail = body?.detail ?? body?.title ?? String(body ?? "").slice(0, 200);
+      const detail = body?.detail ?? body?.title ?? String(body).slice(0, 200);
       error = new APIStatusError(`${call.method} ${call.path}: ${status}: ${detail}`, status, Object(body), wait);
-      if (status < 500) this.#healthy(endpoint);
+      // A node that names a field is well: it has waited in vain for other nodes.
+      if (status < 500 || body?.field) this.#healthy(endpoint);
       else if (++endpoint.errors >= ERRORS_UNTIL_DOWN || (status === 503 && wait !== undefined)) {
         this.#unhealthy(endpoint, wait);
       }
@@ -199,18 +216,17 @@ export class Http {
 
   #pick(tried: Set<Endpoint>, downToo: boolean): Endpoint | undefined {
     const left = this.#endpoints.filter((one) => !tried.has(one));
-    const found = left.find((one) => !one.down) ?? (downToo ? left[0] : undefined);
-    if (found) return found;
+    const found = left.find((one) => !one.down);
+    if (found || downToo) return found ?? left[0];
     const abandoned = left.find((one) => this.now() >= one.probeAt + ABANDONED);
     if (abandoned) abandoned.probeAt = this.now(); // one caller tries it
     return abandoned;
   }
 
   async #send(endpoint: Endpoint, call: Call): Promise<Answer> {
-    const query = Object.entries({ wait_ms: call.waitMs, ...call.query }).filter(([, value]) => value !== undefined);
-    const search = query.length ? `?${new URLSearchParams(query.map(([name, value]) => [name, String(value)]))}` : "";
-    const headers: Record<string, string> = { ...this.#headers };
-    for (const [name, value] of Object.entries(call.headers ?? {})) if (value !== undefined) headers[name] = value;
+    const query = given({ wait_ms: call.waitMs, ...call.query });
+    const url = endpoint.url + call.path + (query.length ? `?${new URLSearchParams(query)}` : "");
+    const headers: Record<string, string> = { ...this.#headers, ...Object.fromEntries(given(call.headers)) };
     if (call.key) headers["idempotency-key"] = `"${call.key}"`;
     // The API key goes to the configured node only.
     const init: RequestInit = { method: call.method, headers, redirect: "manual" };
@@ -219,18 +235,16 @@ export class Http {
       init.body = JSON.stringify(call.body);
     }
     try {
-      const [response, text] = await inTime(this.#timeout + (call.waitMs ?? 0), async (signal) => {
-        const response = await this.#fetch(endpoint.url + call.path + search, signal ? { ...init, signal } : init);
-        return [response, await response.text()] as const;
+      return await inTime(this.#timeout + (call.waitMs ?? 0), (signal) => {
+        const send: Send = (init) => this.#fetch(url, init);
+        if (signal) init.signal = signal;
+        return call.exchange?.(send, init) ?? send(init).then(answerOf);
       });
-      const json = text && /json/.test(response.headers.get("content-type") ?? "");
-      return { status: response.status, headers: response.headers, body: json ? JSON.parse(text) : text };
     } catch (cause) {
       this.#unhealthy(endpoint);
       const reason = (cause as { cause?: { code?: string } }).cause?.code ?? (cause as { code?: string }).code;
-      const maybeDone = !NOT_SENT.test(String(reason));
       const text = `${endpoint.url}: ${reason ?? (cause as Error).message}`;
-      throw new APIConnectionError(text, maybeDone, { cause });
+      throw new APIConnectionError(text, !NOT_SENT.test(String(reason)), { cause });
     }
   }
 

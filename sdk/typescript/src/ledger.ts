@@ -150,7 +150,7 @@ export class Ledger {
   }
 
   #owed(bucket: Bucket, tokens: number, notBefore: number, ask?: number): void {
-    this.owe(bucket, tokens) || this.#drop(tokens);
+    if (!this.owe(bucket, tokens)) this.dropped += tokens;
     const debt = this.#debts.get(keyOf(bucket));
     if (debt) Object.assign(debt, { notBefore, ask });
   }
@@ -168,11 +168,7 @@ export class Ledger {
     // More than the capacity, for example: smaller amounts may pass.
     if (status === 400 && parts.length && sum(report) > parts.length) {
       for (const part of parts) this.#owed(part, part.tokens, 0, Math.ceil(part.tokens / 2));
-    } else this.#drop(sum(report));
-  }
-
-  #drop(tokens: number): void {
-    this.dropped += tokens;
+    } else this.dropped += sum(report);
   }
 }
 
