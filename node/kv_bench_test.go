@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 )
 
 // BenchmarkGetOverREST reads values of 256 bytes. Its baseline is a consume call for as many agents, over the same connection.
@@ -55,13 +53,4 @@ func (c *caller) another() *caller {
 		c.tb.Fatal(err)
 	}
 	return &caller{c.tb, conn, c.answer}
-}
-
-// processTime returns the CPU time of the process, which includes that of the caller.
-func processTime(tb testing.TB) time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		tb.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
