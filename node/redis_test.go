@@ -147,8 +147,7 @@ func TestThrottleRepliesAreThoseOfRedisCell(t *testing.T) {
 		CL.THROTTLE user123 x 30 60 -> -ERR argument is not an integer
 		CL.THROTTLE user123 -1 30 60 -> -ERR max_burst must be between 0 and…
 		CL.THROTTLE user123 15 0 60 -> -ERR limit has a number that is not between 1 and…
-		CL.THROTTLE user123 15 30 60 -1 -> -ERR quantity must be between 0 and…
-		CL.THROTTLE .. 15 30 60 -> -ERR key is…
+		CL.THROTTLE user123 15 30 60 -9999999999999999 -> -ERR quantity must be between…
 	`)
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, limit := range []cellLimit{{15, 30, 60}, {0, 1, 1}, {4, 1000, 1}, {99, 5, 1}, {2, 1, 3600}, {1000, 8, 3}} {
@@ -239,7 +238,7 @@ func TestKeysForClientsOfRedis(t *testing.T) {
 		PTTL a -> 1500
 		SET a x EX 0 -> -ERR expire time must be positive
 		SET a x EX -> -ERR SET has a syntax error…
-		SET a x KEEPTTL -> -ERR SET has the options…
+		SET a x PERSIST -> -ERR SET has the options…
 		SET a x NX XX -> -ERR SET accepts NX or XX…
 		DEL a b c -> 2
 		DEL a -> 0
@@ -271,9 +270,9 @@ func TestKeysForClientsOfRedis(t *testing.T) {
 		TTL fixed -> 60
 		SET fixed 0 EX 60 NX -> nil
 		SELECT 0 -> OK
-		SELECT 1 -> -ERR there is only database 0…
+		SELECT -1 -> -ERR DB index is out of range…
 		KEYS * -> -ERR unknown command "KEYS": use SCAN
-		EVAL x 0 -> -ERR unknown command "EVAL": scripts do not run here…
+		EVAL x 0 -> -ERR the script does not compile…
 		NONSENSE -> -ERR unknown command "NONSENSE": this is not Redis…
 		CONFIG GET save -> []
 		COMMAND DOCS -> []
@@ -402,7 +401,7 @@ func TestAPipelineOfEqualThrottlesIsDecidedAndCountedInOrder(t *testing.T) {
 		}
 		if i == 10 {
 			script.WriteString(redisCommand("CL.THROTTLE", "..", "99", "1", "3600", "2") + redisCommand("SET", "k", "v"))
-			want = append(want, `-ERR key is "..", which clients remove from paths`, "OK")
+			want = append(want, "[0 100 98 -1 7200]", "OK")
 		}
 	}
 	if _, err := io.WriteString(c, script.String()); err != nil {
@@ -415,7 +414,7 @@ func TestAPipelineOfEqualThrottlesIsDecidedAndCountedInOrder(t *testing.T) {
 	}
 	m := n.telemetry
 	got := [...]float64{testutil.ToFloat64(m.Allowed), testutil.ToFloat64(m.AllowedTokens), testutil.ToFloat64(m.Denied), testutil.ToFloat64(m.InlineApplied)}
-	if got != [...]float64{50, 100, 100, 150} {
+	if got != [...]float64{51, 102, 100, 151} {
 		t.Errorf("allowed, their tokens, denied and inline are %v", got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
@@ -14,43 +15,87 @@ import (
 type command struct {
 	least, most int          // arguments, with the name; most 0 = any number
 	needs       access.Right // Open: no key is needed
-	run         func(c *conn, tenant string, args [][]byte)
+	keys        keyArguments
+	// run answers the command. Without it, do answers in a transaction of its own.
+	run func(c *conn, tenant string, args [][]byte)
+	// do answers the command as a part of a transaction or script. keys are the names of its keys in the store. If it returns an error,
+	// the caller removes its reply.
+	do func(c *conn, keys []string, args [][]byte) error
 }
 
+// keyArguments says which arguments of a command are keys of the store.
+type keyArguments uint8
+
+const (
+	noKeys     keyArguments = iota
+	firstKey                // the first argument
+	keyPairs                // every second one
+	allKeys                 // all
+	oneLimited              // as firstKey, and it may be a key of CL.THROTTLE
+	allLimited              // as allKeys, and each may be a key of CL.THROTTLE
+)
+
+func (k keyArguments) all() bool { return k == allKeys || k == allLimited }
+
+func (cmd *command) writes() bool { return cmd.needs == access.Store }
+
+func (cmd *command) inScripts() bool { return cmd != nil && cmd.run == nil }
+
 // commands are all commands by name. Those that clients send on their own are in this file.
-var commands map[string]command
+var commands map[string]*command
 
-func init() { // not a literal, because COMMAND refers to it
-	commands = map[string]command{
-		"CL.THROTTLE": {5, 6, access.Consume, runThrottle},
+func init() { // not a literal, because commands refer to it
+	commands = map[string]*command{}
+	for names, cmd := range map[string]*command{
+		"CL.THROTTLE": {5, 6, access.Consume, noKeys, runThrottle, nil},
 
-		"GET":     {2, 2, access.Read, runGet},
-		"MGET":    {2, 0, access.Read, runMultiGet},
-		"EXISTS":  {2, 0, access.Read, runExists},
-		"TYPE":    {2, 2, access.Read, runType},
-		"TTL":     {2, 2, access.Read, runTTL},
-		"PTTL":    {2, 2, access.Read, runTTL},
-		"SCAN":    {2, 0, access.Read, runScan},
-		"SET":     {3, 0, access.Store, runSet},
-		"DEL":     {2, 0, access.Store, runDelete},
-		"INCR":    {2, 2, access.Store, runIncrement},
-		"INCRBY":  {3, 3, access.Store, runIncrement},
-		"DECR":    {2, 2, access.Store, runIncrement},
-		"DECRBY":  {3, 3, access.Store, runIncrement},
-		"EXPIRE":  {3, 4, access.Store, runExpire},
-		"PEXPIRE": {3, 4, access.Store, runExpire},
-		"PERSIST": {2, 2, access.Store, runPersist},
+		"GET":                             {2, 2, access.Read, firstKey, nil, doGet},
+		"STRLEN":                          {2, 2, access.Read, firstKey, nil, doLength},
+		"MGET":                            {2, 0, access.Read, allKeys, nil, doMultiGet},
+		"EXISTS":                          {2, 0, access.Read, allLimited, nil, doExists},
+		"TYPE":                            {2, 2, access.Read, oneLimited, nil, doType},
+		"TTL PTTL EXPIRETIME PEXPIRETIME": {2, 2, access.Read, oneLimited, nil, doTTL},
+		"SCAN":                            {2, 0, access.Read, noKeys, runScan, nil},
 
-		"HELLO":   {1, 0, access.Open, runHello},
-		"AUTH":    {2, 3, access.Open, runAuth},
-		"QUIT":    {1, 1, access.Open, runQuit},
-		"PING":    {1, 2, access.Known, runPing},
-		"ECHO":    {2, 2, access.Known, runPing},
-		"SELECT":  {2, 2, access.Known, runSelect},
-		"CLIENT":  {2, 0, access.Known, runClient},
-		"COMMAND": {1, 0, access.Known, runCommand},
-		"INFO":    {1, 0, access.Known, runInfo},
-		"CONFIG":  {2, 0, access.Known, runConfig},
+		"SET":                               {3, 0, access.Store, firstKey, nil, doSet},
+		"SETEX PSETEX":                      {4, 4, access.Store, firstKey, nil, doSetExpiring},
+		"SETNX":                             {3, 3, access.Store, firstKey, nil, doSetNew},
+		"MSET":                              {3, 0, access.Store, keyPairs, nil, doMultiSet},
+		"MSETNX":                            {3, 0, access.Store, keyPairs, nil, doSetNew},
+		"GETSET":                            {3, 3, access.Store, firstKey, nil, doGetSet},
+		"GETDEL":                            {2, 2, access.Store, firstKey, nil, doGetDelete},
+		"GETEX":                             {2, 0, access.Store, firstKey, nil, doGetExpire},
+		"DEL UNLINK":                        {2, 0, access.Store, allLimited, nil, doDelete},
+		"INCR DECR":                         {2, 2, access.Store, firstKey, nil, doIncrement},
+		"INCRBY DECRBY":                     {3, 3, access.Store, firstKey, nil, doIncrement},
+		"INCRBYFLOAT":                       {3, 3, access.Store, firstKey, nil, doIncrementFloat},
+		"EXPIRE PEXPIRE EXPIREAT PEXPIREAT": {3, 0, access.Store, firstKey, nil, doExpire},
+		"PERSIST":                           {2, 2, access.Store, firstKey, nil, doPersist},
+		"WAIT":                              {3, 3, access.Store, noKeys, runWait, nil},
+
+		"EVAL EVALSHA EVAL_RO EVALSHA_RO": {3, 0, access.Read, noKeys, runEval, doEval},
+		"SCRIPT":                          {2, 0, access.Read, noKeys, runScript, nil},
+		"MULTI":                           {1, 1, access.Open, noKeys, runMulti, nil},
+		"EXEC":                            {1, 1, access.Open, noKeys, runExec, nil},
+		"DISCARD":                         {1, 1, access.Open, noKeys, runDiscard, nil},
+		"WATCH":                           {2, 0, access.Open, noKeys, runWatch, nil},
+		"UNWATCH":                         {1, 1, access.Known, noKeys, nil, doUnwatch},
+
+		"HELLO":   {1, 0, access.Open, noKeys, runHello, nil},
+		"AUTH":    {2, 3, access.Open, noKeys, runAuth, nil},
+		"QUIT":    {1, 1, access.Open, noKeys, runQuit, nil},
+		"PING":    {1, 2, access.Known, noKeys, nil, doPing},
+		"ECHO":    {2, 2, access.Known, noKeys, nil, doPing},
+		"TIME":    {1, 1, access.Known, noKeys, nil, doTime},
+		"SELECT":  {2, 2, access.Known, noKeys, runSelect, nil},
+		"CLIENT":  {2, 0, access.Known, noKeys, runClient, nil},
+		"COMMAND": {1, 0, access.Known, noKeys, runCommand, nil},
+		"INFO":    {1, 0, access.Known, noKeys, runInfo, nil},
+		"CONFIG":  {2, 0, access.Known, noKeys, runConfig, nil},
+	} {
+		for name := range strings.FieldsSeq(names) {
+			commands[name] = cmd
+		}
 	}
 }
 
@@ -58,23 +103,17 @@ func init() { // not a literal, because COMMAND refers to it
 var alternatives = func() map[string]string {
 	m := map[string]string{}
 	for text, names := range map[string][]string{
-		"scripts do not run here; CL.THROTTLE limits a key in one command": {
-			"EVAL", "EVALSHA", "EVAL_RO", "EVALSHA_RO", "SCRIPT", "FCALL",
-			"FUNCTION",
+		"use EVAL": {"FCALL", "FCALL_RO", "FUNCTION"},
+		"nodes cannot share a log of calls; choose the fixed window of your library, or CL.THROTTLE": {
+			"ZADD", "ZCARD", "ZREMRANGEBYSCORE", "ZREMRANGEBYRANK", "ZCOUNT", "ZRANGE", "ZRANGEBYSCORE", "LINDEX", "LRANGE", "LTRIM", "LPUSH",
 		},
-		"there are no transactions; send the commands in one pipeline": {"MULTI", "EXEC", "DISCARD", "WATCH", "UNWATCH"},
-		"CL.THROTTLE limits a key without a list of its calls":         {"ZADD", "ZCARD", "ZREMRANGEBYSCORE", "ZCOUNT", "ZRANGE"},
-		"use SET with the options EX, PX, NX or XX":                    {"SETEX", "PSETEX", "SETNX", "GETSET", "GETEX"},
-		"use SET for each key, in one pipeline":                        {"MSET", "MSETNX"},
-		"use DEL":                                                      {"UNLINK", "GETDEL"},
-		"use SCAN":                                                     {"KEYS", "DBSIZE", "RANDOMKEY"},
-		"use SCAN and DEL":                                             {"FLUSHDB", "FLUSHALL"},
-		"use EXPIRE or PEXPIRE":                                        {"EXPIREAT", "PEXPIREAT"},
-		"use INCRBY with a smaller unit":                               {"INCRBYFLOAT"},
-		"store the whole value with SET": {
-			"HSET", "HGET", "HGETALL", "HMGET", "HMSET", "HINCRBY", "LPUSH",
-			"RPUSH", "SADD", "APPEND", "SETRANGE",
+		"nodes cannot move a counter that others increment; choose the fixed window of your library, or CL.THROTTLE": {"RENAME"},
+		"use SCAN":         {"KEYS", "DBSIZE", "RANDOMKEY"},
+		"use SCAN and DEL": {"FLUSHDB", "FLUSHALL"},
+		"store the whole value with SET; for a token bucket, use CL.THROTTLE": {
+			"HSET", "HGET", "HGETALL", "HMGET", "HMSET", "HINCRBY", "RPUSH", "APPEND", "SETRANGE",
 		},
+		"the HTTP API has sets":                    {"SADD", "SREM", "SMEMBERS"},
 		"the HTTP API has a stream of all changes": {"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "PUBLISH", "XADD", "XREAD"},
 	} {
 		for _, name := range names {
@@ -89,58 +128,66 @@ func (c *conn) execute(args [][]byte) {
 	c.counts[api.GatewayAnswered]++
 	name := args[0]
 	upper(name)
-	cmd, known := commands[string(name)]
-	if !known {
-		c.flushWrites()
-		c.became(api.GatewayRejected)
-		c.out.fail("ERR", unknownCommand(name))
+	cmd := commands[string(name)]
+	if cmd == nil {
+		c.reject("%s", unknownCommand(name))
 		return
-	}
-	if cmd.needs != access.Store { // the replies of writes wait for the disk together
-		c.flushWrites()
 	}
 	tenant, admitted := "", true
 	if cmd.needs != access.Open {
-		tenant, admitted = c.admit(cmd.needs)
-	}
-	switch {
-	case !admitted:
-	case len(args) < cmd.least || cmd.most > 0 && len(args) > cmd.most:
-		c.reject("wrong number of arguments for '%s' command", bytes.ToLower(name))
-	default:
-		if err := c.permitKeys(&cmd, args); err != nil {
-			c.refuse(err)
+		if tenant, admitted = c.admit(cmd.needs); !admitted {
 			return
 		}
+	}
+	var err error
+	if c.keys, err = c.keysOf(cmd, args, c.keys[:0]); err == nil {
+		err = c.server.Gateway.AdmitMore(c.caller, len(c.keys)-1, c.now) // each key counts as a request
+	}
+	switch {
+	case err != nil:
+		c.refuse(err)
+	case c.multi.open && !hasWord("EXEC DISCARD MULTI WATCH QUIT", alias(name)):
+		c.enqueue(cmd, c.keys, args)
+	case cmd.run != nil:
 		cmd.run(c, tenant, args)
+	default:
+		c.perform(cmd, c.keys, args)
 	}
 }
 
-// permitKeys checks the keys of a command for the store, and counts each as a request. SCAN has no keys, and restricts its prefix.
-func (c *conn) permitKeys(cmd *command, args [][]byte) error {
-	if cmd.needs != access.Read && cmd.needs != access.Store || string(args[0]) == "SCAN" {
-		return nil
+// keysOf checks the number of arguments and the scope of the caller, and appends the names of a command's keys in the store.
+func (c *conn) keysOf(cmd *command, args [][]byte, keys []string) ([]string, error) {
+	if len(args) < cmd.least || cmd.most > 0 && len(args) > cmd.most || cmd.keys == keyPairs && len(args)%2 == 0 {
+		return keys, &codedError{"ERR", fmt.Sprintf("wrong number of arguments for '%s' command", bytes.ToLower(args[0]))}
 	}
-	keys, use := args[1:2], api.Writing
-	switch {
-	case string(args[0]) == "DEL":
-		keys, use = args[1:], api.Deleting
-	case cmd.needs == access.Read: // these commands have no other arguments
-		keys, use = args[1:], api.Reading
+	end, step, use := len(args), 1, api.Reading
+	switch cmd.keys {
+	case noKeys:
+		return keys, nil
+	case firstKey, oneLimited:
+		end = 2
+	case keyPairs:
+		step = 2
+	case allKeys, allLimited:
 	}
-	for _, key := range keys {
-		if err := api.PermitKey(c.caller, alias(key), use); err != nil {
-			return err
+	if cmd.writes() {
+		if use = api.Writing; cmd.keys == allLimited {
+			use = api.Deleting
 		}
 	}
-	return c.server.Gateway.AdmitMore(c.caller, len(keys)-1, c.now)
+	for i := 1; i < end; i += step {
+		key := storeNames.name(string(args[i]), c.database)
+		if err := api.PermitKey(c.caller, key, use); err != nil && (cmd.keys < oneLimited || !c.onlyThrottles(key, args[i])) {
+			return keys, err
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
 }
 
 // reject replies that a command is invalid.
 func (c *conn) reject(format string, args ...any) {
-	c.flushWrites()
-	c.became(api.GatewayRejected)
-	c.out.fail("ERR", fmt.Sprintf(format, args...))
+	c.refuse(&codedError{"ERR", fmt.Sprintf(format, args...)})
 }
 
 func unknownCommand(name []byte) string {
@@ -246,20 +293,23 @@ func runQuit(c *conn, _ string, _ [][]byte) {
 	c.closes = true
 }
 
-// runPing answers PING and ECHO.
-func runPing(c *conn, _ string, args [][]byte) {
+// doPing answers PING and ECHO.
+func doPing(c *conn, _ []string, args [][]byte) error {
 	if len(args) == 1 {
 		c.out.simple("PONG")
-		return
+	} else {
+		c.out.bulk(args[1])
 	}
-	c.out.bulk(args[1])
+	return nil
 }
 
 func runSelect(c *conn, _ string, args [][]byte) {
-	if string(args[1]) != "0" {
-		c.reject("there is only database 0; use a prefix for the names of keys, or a tenant with its own API key")
+	n, ok := parseInteger(args[1])
+	if !ok || n < 0 || n >= databases {
+		c.reject("DB index is out of range: want 0 to %d", databases-1)
 		return
 	}
+	c.database = databaseSuffix(int(n))
 	c.out.ok()
 }
 
@@ -268,7 +318,11 @@ func runClient(c *conn, _ string, args [][]byte) {
 	case "ID":
 		c.out.integer(c.id)
 	case "GETNAME":
-		c.out.text(c.name)
+		if c.name == "" {
+			c.out.null()
+		} else {
+			c.out.text(c.name)
+		}
 	case "SETNAME":
 		if len(args) != 3 || len(args[2]) > greeting.arg {
 			c.reject("want CLIENT SETNAME name")

@@ -58,16 +58,32 @@ type conn struct {
 	delay  time.Duration  // by which to delay the replies: back-pressure
 	counts [4]int         // by api.GatewayResult
 
+	tenant   string   // of the present command
+	database string   // the suffix of the names in the selected database
+	keys     []string // of the present command
+
+	tx      api.Transaction // nil outside a transaction
+	step    func() error    // what the present transaction does
+	enter   func(api.Transaction) error
+	wrote   bool // the present command has changed the store
+	unsaved unsaved
+	multi   multi
+
+	running      *evaluation // nil outside a script
+	evaluation   evaluation  // its memory
+	scriptsBegan time.Time   // the first script of the present EXEC
+
 	throttle throttle
-	writes   writes
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
 	a, ok := nc.RemoteAddr().(*net.TCPAddr)
-	return &conn{
+	c := &conn{
 		Conn: nc, server: s, id: s.ids.Add(1), local: ok && a.IP.IsLoopback(), out: reply{resp: 2},
 		throttle: throttle{pipeline: s.Limiter.NewPipeline()},
 	}
+	c.enter = c.enterTransaction
+	return c
 }
 
 // serve answers commands until the connection ends.
@@ -197,7 +213,7 @@ func (c *conn) answer() {
 			c.closes = true
 		}
 	}
-	c.flushWrites()
+	c.awaitDisk()
 	c.n = copy(c.in, c.in[at:c.n])
 	c.timed = c.timed && at == 0
 	// A client that sends many commands at a time gets a buffer for fewer reads, as long as most memory remains for large commands.
@@ -205,7 +221,7 @@ func (c *conn) answer() {
 		c.resize(2 * len(c.in))
 	}
 	if cap(c.args) > greeting.args {
-		c.args = nil
+		c.args, c.keys = nil, nil
 	}
 }
 
@@ -222,7 +238,6 @@ func (c *conn) answerFirst(b []byte) (size int) {
 	}
 	var err error
 	if c.args, size, c.need, err = parse(b, c.args[:0], most); err != nil {
-		c.flushWrites()
 		if !c.known {
 			err = fmt.Errorf("%w; send AUTH before longer commands", err)
 		}
@@ -235,32 +250,58 @@ func (c *conn) answerFirst(b []byte) (size int) {
 	return size
 }
 
-// admit authorises a command and returns the tenant of its sender.
-func (c *conn) admit(needs access.Right) (tenant string, ok bool) {
+// identify finds the sender of the present commands.
+func (c *conn) identify() error {
 	if c.caller == nil && c.failed == nil {
 		c.caller, c.failed = c.server.Gateway.Identify(c.key, c.local, c.now)
 	}
-	err := c.failed
+	return c.failed
+}
+
+// admit authorises a command and returns the tenant of its sender.
+func (c *conn) admit(needs access.Right) (tenant string, ok bool) {
+	err := c.identify()
 	if err == nil {
-		tenant, err = c.server.Gateway.Admit(c.caller, needs, c.now)
+		c.tenant, err = c.server.Gateway.Admit(c.caller, needs, c.now)
 	}
 	if err != nil {
 		c.refuse(err)
 		return "", false
 	}
-	return tenant, true
+	return c.tenant, true
 }
 
-// refuse replies with an error.
+// codedError is an error reply with its own code, about one command.
+type codedError struct{ code, text string }
+
+func (e *codedError) Error() string { return e.text }
+
+// abortError is an error reply that ends the whole transaction. A script cannot catch it.
+type abortError struct{ reply codedError }
+
+func (e *abortError) Error() string { return e.reply.text }
+
+// refuse replies to a command of the client with an error. After MULTI, the transaction then fails as a whole.
 func (c *conn) refuse(err error) {
-	c.flushWrites() // whose replies come first
-	text, result := c.server.Gateway.Explain(c.server.ctx, err)
-	c.became(result)
-	var quota *api.QuotaError
-	if errors.As(err, &quota) {
+	c.became(c.fail(err))
+	c.multi.refused = c.multi.refused || c.multi.open
+}
+
+// fail writes an error reply.
+func (c *conn) fail(err error) api.GatewayResult {
+	if abort, ok := errors.AsType[*abortError](err); ok {
+		err = &abort.reply
+	}
+	if coded, ok := errors.AsType[*codedError](err); ok {
+		c.out.fail(coded.code, coded.text)
+		return api.GatewayRejected
+	}
+	if quota, ok := errors.AsType[*api.QuotaError](err); ok {
 		c.delay = max(c.delay, quota.Delay)
 	}
+	text, result := c.server.Gateway.Explain(c.server.ctx, err)
 	c.out.fail(codeOf(err), text)
+	return result
 }
 
 // became changes the result of a command, which execute has counted as answered.
@@ -290,8 +331,9 @@ func (c *conn) count() {
 	c.counts = [4]int{}
 }
 
-// send writes the replies, after the delay that a quota demands.
+// send writes the replies, after the disk and the delay that a quota demands.
 func (c *conn) send() bool {
+	c.awaitDisk()
 	if c.delay > 0 {
 		select {
 		case <-time.After(c.delay):

@@ -2,8 +2,7 @@
 // operations of the API. CL.THROTTLE is the command of the module redis-cell; the other commands read and write the
 // key-value store.
 //
-// The package accepts commands only as arrays of strings, as all client libraries send them. A web page can make a browser
-// send an HTTP request to this port, but no such array.
+// Every write runs in a transaction of the store: one for a command, for EXEC, or for a script. A transaction that fails changes nothing.
 //
 // Each connection has a goroutine. Stop waits for commands in progress. The replies to writes are sent when the writes are on
 // disk; the writes that a client sends together share one wait.

@@ -1,78 +1,145 @@
 package resp
 
 import (
-	"errors"
+	"bytes"
+	"math"
+	"strconv"
 	"time"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/api/wire"
 )
 
-// runExpire answers EXPIRE and PEXPIRE key time [NX | XX | GT | LT]: 1 if the expiry was set.
-func runExpire(c *conn, tenant string, args [][]byte) {
-	ttl, err := parseTTL(args[2], args[0][0] == 'E')
-	if err != nil {
-		c.refuse(err)
-		return
+// maxLifetime is when a key expires that should expire later, in ms from now. Limiters with an exponential backoff ask for any time.
+const maxLifetime = int64(100 * 365 * 24 * time.Hour / time.Millisecond)
+
+var (
+	errTime     = api.Invalid("expire time", "must be a whole number that fits 64 bits as milliseconds")
+	errLifetime = api.Invalid("expire time", "must be positive")
+)
+
+// clock returns the time of the present command. It stands still in a transaction.
+func (c *conn) clock() time.Time {
+	if c.tx != nil {
+		return c.tx.Now()
 	}
-	rec, found, ok := c.readForWrite(tenant, args[1])
-	if !ok {
-		return
+	return c.server.Gateway.Now()
+}
+
+func (c *conn) millis() int64 { return c.clock().UnixMilli() }
+
+// parseExpiry returns the time that an argument names, in unix ms. It is above 0, which would mean never.
+func (c *conn) parseExpiry(arg []byte, seconds, absolute bool) (int64, error) {
+	n, ok := parseInteger(arg)
+	if seconds {
+		n, ok = n*1000, ok && n <= math.MaxInt64/1000 && n >= math.MinInt64/1000
 	}
-	at := c.now.Add(ttl)
-	if len(args) == 4 {
-		allowed, known := expiryAllowed(option(args[3]), rec.ExpiresAt, at.UnixMilli())
-		if !known {
-			c.reject("EXPIRE has the options NX, XX, GT and LT only")
-			return
+	now, base := c.millis(), int64(0)
+	if !absolute {
+		base = now
+	}
+	if !ok || n > math.MaxInt64-base {
+		return 0, errTime
+	}
+	return max(min(base+n, now+maxLifetime), 1), nil
+}
+
+// parseLifetime is parseExpiry for the commands that accept only positive numbers.
+func (c *conn) parseLifetime(arg []byte, seconds, absolute bool) (int64, error) {
+	at, err := c.parseExpiry(arg, seconds, absolute)
+	if err == nil && (arg[0] == '-' || arg[0] == '0') {
+		err = errLifetime
+	}
+	return at, err
+}
+
+// doExpire answers EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT key time [NX | XX | GT | LT]...: 1 if the expiry was set.
+func doExpire(c *conn, keys []string, args [][]byte) error {
+	var nx, xx, gt, lt bool
+	for _, arg := range args[3:] {
+		switch option(arg) {
+		case "NX":
+			nx = true
+		case "XX":
+			xx = true
+		case "GT":
+			gt = true
+		case "LT":
+			lt = true
+		default:
+			return api.Invalid("EXPIRE", "has the options NX, XX, GT and LT only")
 		}
-		found = found && allowed
 	}
+	if nx && (xx || gt || lt) || gt && lt {
+		return api.Invalid("EXPIRE", "accepts NX alone, or XX with one of GT and LT")
+	}
+	at, err := c.parseExpiry(args[2], args[0][0] == 'E', bytes.HasSuffix(args[0], []byte("AT")))
+	if err != nil {
+		return err
+	}
+	if len(args) > 3 {
+		rec, found, err := c.tx.Get(keys[0])
+		present := int64(math.MaxInt64) // a key that never expires, or has not arrived yet
+		if found && rec.ExpiresAt != 0 {
+			present = rec.ExpiresAt
+		}
+		if expires := present != math.MaxInt64; err != nil || nx && expires || xx && !expires || gt && at <= present || lt && at >= present {
+			c.out.integer(0)
+			return err
+		}
+	}
+	found, err := c.tx.Expire(keys[0], at)
+	c.out.boolean(found)
+	return err
+}
+
+// doPersist answers PERSIST key: 1 if an expiry was removed.
+func doPersist(c *conn, keys []string, _ [][]byte) error {
+	rec, found, err := c.tx.Get(keys[0])
+	if err == nil {
+		_, err = c.tx.Expire(keys[0], 0) // another node may have set an expiry that has not arrived yet
+	}
+	c.out.boolean(found && rec.ExpiresAt != 0)
+	return err
+}
+
+// doGetExpire answers GETEX key [EX seconds | PX ms | EXAT time | PXAT time | PERSIST].
+func doGetExpire(c *conn, keys []string, args [][]byte) error {
+	s, err := c.parseSetting("GETEX", "EX PX EXAT PXAT PERSIST", args[2:])
+	if err == nil {
+		err = doGet(c, keys, args)
+	}
+	if err == nil && s.expiry != "" {
+		_, err = c.tx.Expire(keys[0], s.expiresAt)
+	}
+	return err
+}
+
+// doTTL answers TTL, PTTL, EXPIRETIME and PEXPIRETIME: -2 without a key, -1 without an expiry.
+func doTTL(c *conn, keys []string, args [][]byte) error {
+	rec, found, err := c.readOrThrottled(keys[0], args[1])
+	n := rec.ExpiresAt
 	switch {
 	case !found:
-		c.out.integer(0)
-	case ttl <= 0:
-		c.write(replyCount, tenant, api.Operation{Op: wire.OpDelete, Put: api.Put{Key: string(args[1])}})
+		n = -2
+	case n == 0:
+		n = -1
 	default:
-		c.expire(tenant, args[1], at)
+		if bytes.HasSuffix(args[0], []byte("TTL")) {
+			n = max(n-c.millis(), 0)
+		}
+		if args[0][0] != 'P' {
+			n = (n + 500) / 1000
+		}
 	}
+	c.out.integer(n)
+	return err
 }
 
-// expiryAllowed evaluates an option of EXPIRE. present is 0 for a key that never expires, which counts as the latest time.
-func expiryAllowed(option string, present, next int64) (allowed, known bool) {
-	switch option {
-	case "NX":
-		return present == 0, true
-	case "XX":
-		return present != 0, true
-	case "GT":
-		return present != 0 && next > present, true
-	case "LT":
-		return present == 0 || next < present, true
-	}
-	return false, false
-}
-
-// runPersist answers PERSIST key: 1 if an expiry was removed.
-func runPersist(c *conn, tenant string, args [][]byte) {
-	rec, found, ok := c.readForWrite(tenant, args[1])
-	switch {
-	case !ok:
-	case !found || rec.ExpiresAt == 0:
-		c.out.integer(0)
-	default:
-		c.expire(tenant, args[1], time.Time{})
-	}
-}
-
-func (c *conn) expire(tenant string, key []byte, at time.Time) {
-	err := c.server.Store.ExpireKey(c.server.ctx, tenant, string(key), at)
-	switch {
-	case errors.Is(err, api.ErrNotFound): // it expired just now
-		c.out.integer(0)
-	case err != nil:
-		c.refuse(err)
-	default:
-		c.out.integer(1)
-	}
+// doTime answers TIME: unix seconds and microseconds.
+func doTime(c *conn, _ []string, _ [][]byte) error {
+	now := c.clock()
+	c.out.array(2)
+	c.out.text(strconv.FormatInt(now.Unix(), 10))
+	c.out.text(strconv.Itoa(now.Nanosecond() / 1000))
+	return nil
 }

@@ -1,254 +1,398 @@
 package resp
 
 import (
+	"bytes"
 	"errors"
 	"math"
+	"math/big"
 	"slices"
 	"strconv"
-	"time"
+	"strings"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/api/wire"
 )
 
-// runGet answers GET key.
-func runGet(c *conn, tenant string, args [][]byte) {
-	if rec, found, ok := c.read(tenant, args[1]); ok {
-		c.value(&rec, found)
+var (
+	errNoNumber = api.Invalid("value", "is not an integer or out of range")
+	errNoFloat  = api.Invalid("value", "is not a valid float")
+	errSet      = &codedError{"WRONGTYPE", "the key holds a set: use the HTTP API for it"}
+)
+
+// parseInteger accepts only the shortest form of a number, as Redis does.
+func parseInteger(arg []byte) (int64, bool) {
+	n, err := strconv.ParseInt(alias(arg), 10, 64)
+	return n, err == nil && (len(arg) == 1 || arg[0] != '+' && bytes.TrimPrefix(arg, []byte{'-'})[0] != '0')
+}
+
+// read reads a key, in the present transaction if there is one.
+func (c *conn) read(key string) (rec api.Record, found bool, err error) {
+	if c.tx != nil {
+		return c.tx.Get(key)
+	}
+	if rec, err = c.server.Store.GetKey(c.server.ctx, c.tenant, key); errors.Is(err, api.ErrNotFound) {
+		return rec, false, nil
+	}
+	return rec, err == nil, err
+}
+
+// readValue returns the value of a key as text.
+func (c *conn) readValue(key string) (rec api.Record, found bool, err error) {
+	if rec, found, err = c.read(key); found && rec.Set {
+		return rec, false, errSet
+	}
+	if found && rec.Counter {
+		rec.Value = strconv.AppendInt(nil, rec.Number, 10)
+	}
+	c.running.noteRead(key, found)
+	return rec, found, err
+}
+
+func (c *conn) replyValue(rec *api.Record, found bool) {
+	if found {
+		c.out.bulk(rec.Value)
+	} else {
+		c.out.null()
 	}
 }
 
-// runMultiGet answers MGET key... It sends long replies while it reads.
-func runMultiGet(c *conn, tenant string, args [][]byte) {
-	for _, arg := range args[1:] {
-		if err := api.CheckKey("key", alias(arg)); err != nil {
-			c.refuse(err)
-			return
+// doGet answers GET key.
+func doGet(c *conn, keys []string, _ [][]byte) error {
+	rec, found, err := c.readValue(keys[0])
+	c.replyValue(&rec, found)
+	return err
+}
+
+// doMultiGet answers MGET key... Outside a transaction, it sends a long reply while it reads.
+func doMultiGet(c *conn, keys []string, _ [][]byte) error {
+	c.out.array(len(keys))
+	for _, key := range keys {
+		rec, found, err := c.readValue(key)
+		switch {
+		case err == nil || errors.Is(err, errSet):
+			c.replyValue(&rec, found)
+		case c.tx != nil:
+			return err
+		default:
+			c.fail(err)
 		}
-	}
-	c.out.array(len(args) - 1)
-	for _, arg := range args[1:] {
-		rec, err := c.server.Store.GetKey(c.server.ctx, tenant, string(arg))
-		if err != nil && !errors.Is(err, api.ErrNotFound) {
-			text, _ := c.server.Gateway.Explain(c.server.ctx, err)
-			c.out.fail(codeOf(err), text)
-			continue
+		if c.tx != nil && len(c.out.b) > maxReplyBytes {
+			return errLongReply
 		}
-		c.value(&rec, err == nil)
-		if len(c.out.b) >= pipeBuffer && !c.send() {
+		if c.tx == nil && len(c.out.b) >= pipeBuffer && !c.send() {
 			c.closes = true
-			return
+			break
 		}
 	}
+	return nil
 }
 
 // maxExistsBytes bounds the values that one EXISTS loads. Unlike those of MGET, the client does not have to receive them.
 const maxExistsBytes = 64 << 20
 
-// runExists answers EXISTS key... It reads a repeated key once.
-func runExists(c *conn, tenant string, args [][]byte) {
+// doExists answers EXISTS key... It reads a repeated key once.
+func doExists(c *conn, keys []string, args [][]byte) error {
 	n, loaded, exists := int64(0), 0, map[string]bool{}
-	for _, arg := range args[1:] {
-		found, known := exists[alias(arg)]
+	for i, key := range keys {
+		found, known := exists[key]
 		if !known {
 			if loaded > maxExistsBytes {
-				c.reject("the values of these keys have more than %d bytes: send EXISTS with fewer keys", maxExistsBytes)
-				return
+				return api.Invalid("keys", "have more than %d bytes of values: send EXISTS with fewer keys", maxExistsBytes)
 			}
-			rec, there, ok := c.read(tenant, arg)
-			if !ok {
-				return
+			rec, there, err := c.readOrThrottled(key, args[1+i])
+			if err != nil {
+				return err
 			}
-			found, exists[alias(arg)], loaded = there, there, loaded+len(rec.Value)
+			found, exists[key], loaded = there, there, loaded+len(rec.Value)
 		}
 		if found {
 			n++
 		}
 	}
 	c.out.integer(n)
+	return nil
 }
 
-func runType(c *conn, tenant string, args [][]byte) {
-	if _, found, ok := c.read(tenant, args[1]); ok && found {
-		c.out.simple("string")
-	} else if ok {
+func doType(c *conn, keys []string, args [][]byte) error {
+	rec, found, err := c.readOrThrottled(keys[0], args[1])
+	if found {
+		c.out.simple(typeOf(&rec))
+	} else {
 		c.out.simple("none")
 	}
+	return err
 }
 
-// runTTL answers TTL and PTTL: -2 without a key, -1 without an expiry.
-func runTTL(c *conn, tenant string, args [][]byte) {
-	rec, found, ok := c.read(tenant, args[1])
-	switch {
-	case !ok:
-	case !found:
-		c.out.integer(-2)
-	case rec.ExpiresAt == 0:
-		c.out.integer(-1)
-	default:
-		left := max(rec.ExpiresAt-c.now.UnixMilli(), 0)
-		if args[0][0] == 'T' {
-			left = (left + 500) / 1000
-		}
-		c.out.integer(left)
+func typeOf(rec *api.Record) string {
+	if rec.Set {
+		return "set"
 	}
+	return "string"
 }
 
-// read reads a key. If that fails, it replies with the error, and ok is false.
-func (c *conn) read(tenant string, key []byte) (rec api.Record, found, ok bool) {
-	err := api.CheckKey("key", alias(key))
-	if err == nil {
-		rec, err = c.server.Store.GetKey(c.server.ctx, tenant, string(key))
-	}
-	if err != nil && !errors.Is(err, api.ErrNotFound) {
-		c.refuse(err)
-		return rec, false, false
-	}
-	return rec, err == nil, true
+func doLength(c *conn, keys []string, _ [][]byte) error {
+	rec, _, err := c.readValue(keys[0])
+	c.out.integer(int64(len(rec.Value)))
+	return err
 }
 
-func (c *conn) value(rec *api.Record, found bool) {
-	switch {
-	case !found:
-		c.out.null()
-	case rec.Counter:
-		c.out.text(strconv.FormatInt(rec.Number, 10))
-	default:
-		c.out.bulk(rec.Value)
-	}
-}
-
-// setting is what SET key value [NX | XX] [EX seconds | PX milliseconds] asks for.
+// setting is the options of SET and GETEX.
 type setting struct {
-	ttl    time.Duration
-	nx, xx bool
+	expiry          string // the option that says what becomes of it
+	expiresAt       int64
+	nx, xx, replies bool // replies: with the old value
 }
 
-func parseSet(options [][]byte) (s setting, err error) {
+// parseSetting reads options of a command, which has those in known.
+func (c *conn) parseSetting(command, known string, options [][]byte) (s setting, err error) {
+	var time []byte
 	for i := 0; i < len(options); i++ {
-		switch word := option(options[i]); word {
-		case "NX":
+		upper(options[i])
+		switch word := alias(options[i]); {
+		case !hasWord(known, word):
+			return s, api.Invalid(command, "has the options %s only", known)
+		case word == "NX":
 			s.nx = true
-		case "XX":
+		case word == "XX":
 			s.xx = true
-		case "EX", "PX":
-			if i++; i == len(options) || s.ttl != 0 {
-				return s, api.Invalid("SET", "has a syntax error: want one time after EX or PX")
-			}
-			if s.ttl, err = parseTTL(options[i], word == "EX"); err != nil {
-				return s, err
-			}
-			if s.ttl <= 0 {
-				return s, api.Invalid("expire time", "must be positive")
-			}
+		case word == "GET":
+			s.replies = true
+		case s.expiry != "" && s.expiry != word:
+			return s, api.Invalid(command, "has a syntax error: want one option for the expiry")
+		case word == "KEEPTTL" || word == "PERSIST":
+			s.expiry = word
+		case i+1 == len(options):
+			return s, api.Invalid(command, "has a syntax error: want a time after %s", word)
 		default:
-			return s, api.Invalid("SET", "has the options EX, PX, NX and XX only")
+			i++
+			s.expiry, time = word, options[i]
 		}
 	}
 	if s.nx && s.xx {
-		return s, api.Invalid("SET", "accepts NX or XX, not both")
+		return s, api.Invalid(command, "accepts NX or XX, not both")
 	}
-	return s, nil
+	if time != nil {
+		s.expiresAt, err = c.parseLifetime(time, s.expiry[0] == 'E', strings.HasSuffix(s.expiry, "AT"))
+	}
+	return s, err
 }
 
-// maxTTL is the longest time until a key expires.
-const maxTTL = 10 * 365 * 24 * time.Hour
-
-func parseTTL(arg []byte, seconds bool) (time.Duration, error) {
-	n, err := strconv.ParseInt(alias(arg), 10, 64)
-	unit := time.Millisecond
-	if seconds {
-		unit = time.Second
+func hasWord(words, word string) bool {
+	for w := range strings.SplitSeq(words, " ") {
+		if w == word {
+			return true
+		}
 	}
-	if err != nil || n > int64(maxTTL/unit) {
-		return 0, api.Invalid("expire time", "must be a whole number, and at most 10 years")
-	}
-	return time.Duration(max(n, -1)) * unit, nil
+	return false
 }
 
-func runSet(c *conn, tenant string, args [][]byte) {
-	s, err := parseSet(args[3:])
+// doSet answers SET key value [NX | XX] [GET] [EX seconds | PX ms | EXAT time | PXAT time | KEEPTTL].
+func doSet(c *conn, keys []string, args [][]byte) error {
+	s, err := c.parseSetting("SET", "NX EX PX XX GET EXAT PXAT KEEPTTL", args[3:])
 	if err != nil {
-		c.refuse(err)
-		return
+		return err
 	}
-	put := api.Put{Key: string(args[1]), Value: slices.Clone(args[2]), ContentType: wire.ContentTypeBytes, TTL: s.ttl}
-	if !s.nx && !s.xx && c.pending(args[1]) == wire.OpPut {
-		c.write(replySet, tenant, api.Operation{Op: wire.OpPut, Put: put})
-		return
+	done, err := c.set(keys[0], args[2], &s)
+	switch {
+	case s.replies:
+	case done:
+		c.out.ok()
+	default:
+		c.out.null()
 	}
-	rec, found, ok := c.readForWrite(tenant, args[1])
-	if !ok {
-		return
+	return err
+}
+
+// set stores a value if the conditions allow it. If the setting says so, it replies with the old value.
+func (c *conn) set(key string, value []byte, s *setting) (done bool, err error) {
+	first := string(value) == "1" && c.setIsFirstCount(key, s)
+	var old api.Record
+	var found bool
+	if s.nx || s.xx || s.replies || first || s.expiry == "KEEPTTL" {
+		if old, found, err = c.tx.Get(key); err != nil {
+			return false, err
+		}
+	}
+	if s.replies {
+		if old.Set {
+			return false, errSet
+		}
+		if old.Counter {
+			old.Value = strconv.AppendInt(nil, old.Number, 10)
+		}
+		c.replyValue(&old, found)
+	}
+	if s.nx && found || s.xx && !found {
+		return false, nil
+	}
+	if c.running.overwrites(key) && c.server.Store.Clustered() {
+		return false, errOverwrite
+	}
+	if s.expiry == "KEEPTTL" && found {
+		s.expiresAt = old.ExpiresAt
 	}
 	switch {
-	case s.nx && found, s.xx && !found:
-		c.flushWrites()
-		c.out.null()
-		return
-	case found && rec.Counter: // the store does not replace a counter
-		c.write(replySet, tenant, api.Operation{Op: wire.OpDelete, Put: api.Put{Key: put.Key}}, api.Operation{Op: wire.OpPut, Put: put})
-		return
-	case s.nx:
-		put.Cond.NoneMatch = anyVersion
-	case s.xx:
-		put.Cond.Match = anyVersion
-	}
-	c.write(replySet, tenant, api.Operation{Op: wire.OpPut, Put: put})
-}
-
-var anyVersion = []string{"*"}
-
-func runDelete(c *conn, tenant string, args [][]byte) {
-	ops := make([]api.Operation, 0, len(args)-1)
-	for _, arg := range args[1:] {
-		if err := api.CheckKey("key", alias(arg)); err != nil {
-			c.refuse(err)
-			return
+	case s.expiresAt != 0 && s.expiresAt <= c.millis():
+		_, err = c.tx.Delete(key)
+	case first && !found:
+		if _, err = c.tx.Increment(key, 1); err == nil && s.expiresAt != 0 {
+			_, err = c.tx.Expire(key, s.expiresAt)
 		}
-		ops = append(ops, api.Operation{Op: wire.OpDelete, Put: api.Put{Key: string(arg)}})
+	default:
+		err = c.tx.Set(key, slices.Clone(value), s.expiresAt)
 	}
-	c.write(replyCount, tenant, ops...)
+	return true, err
 }
 
-// runIncrement answers INCR, INCRBY, DECR and DECRBY.
-func runIncrement(c *conn, tenant string, args [][]byte) {
-	by := int64(1)
+// doSetExpiring answers SETEX and PSETEX key time value.
+func doSetExpiring(c *conn, keys []string, args [][]byte) error {
+	at, err := c.parseLifetime(args[2], args[0][0] == 'S', false)
+	if err == nil {
+		_, err = c.set(keys[0], args[3], &setting{expiresAt: at})
+	}
+	c.out.ok()
+	return err
+}
+
+// doGetSet answers GETSET key value.
+func doGetSet(c *conn, keys []string, args [][]byte) error {
+	_, err := c.set(keys[0], args[2], &setting{replies: true})
+	return err
+}
+
+// doMultiSet answers MSET key value...
+func doMultiSet(c *conn, keys []string, args [][]byte) error {
+	c.out.ok()
+	return c.setAll(keys, args)
+}
+
+// doSetNew answers SETNX and MSETNX key value...: 1 if none of the keys existed.
+func doSetNew(c *conn, keys []string, args [][]byte) error {
+	for _, key := range keys {
+		if _, found, err := c.tx.Get(key); found || err != nil {
+			c.out.integer(0)
+			return err
+		}
+	}
+	c.out.integer(1)
+	return c.setAll(keys, args)
+}
+
+func (c *conn) setAll(keys []string, args [][]byte) error {
+	for i, key := range keys {
+		if _, err := c.set(key, args[2+2*i], &setting{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// doGetDelete answers GETDEL key.
+func doGetDelete(c *conn, keys []string, args [][]byte) error {
+	err := doGet(c, keys, args)
+	if err == nil {
+		_, err = c.tx.Delete(keys[0])
+	}
+	return err
+}
+
+// doDelete answers DEL and UNLINK key...
+func doDelete(c *conn, keys []string, args [][]byte) error {
+	n := int64(0)
+	for i, key := range keys {
+		found, err := c.delete(key)
+		if err != nil {
+			return err
+		}
+		throttled, err := c.deleteThrottled(args[1+i])
+		if err != nil {
+			return err
+		}
+		if found || throttled {
+			n++
+		}
+	}
+	c.out.integer(n)
+	return nil
+}
+
+func (c *conn) delete(key string) (found bool, err error) {
+	switch {
+	case !c.caller.ReachesKey(key): // the scope has only the agent of that name
+		return false, nil
+	case c.tx != nil:
+		return c.tx.Delete(key)
+	}
+	err = c.transact(func() (err error) {
+		found, err = c.tx.Delete(key)
+		return err
+	})
+	return found, err
+}
+
+// doIncrement answers INCR, INCRBY, DECR and DECRBY.
+func doIncrement(c *conn, keys []string, args [][]byte) error {
+	by, ok := int64(1), true
 	if len(args) == 3 {
-		var err error
-		if by, err = strconv.ParseInt(alias(args[2]), 10, 64); err != nil {
-			c.refuse(errInteger)
-			return
-		}
+		by, ok = parseInteger(args[2])
 	}
 	if args[0][0] == 'D' {
-		if by == math.MinInt64 {
-			c.refuse(errInteger)
-			return
-		}
-		by = -by
+		by, ok = -by, ok && by != math.MinInt64
 	}
-	key := string(args[1])
-	increment := api.Operation{Op: wire.OpIncrement, Put: api.Put{Key: key}, By: by}
-	if c.pending(args[1]) == wire.OpIncrement {
-		c.write(replyNumber, tenant, increment)
-		return
-	}
-	rec, found, ok := c.readForWrite(tenant, args[1])
 	if !ok {
-		return
+		return errInteger
 	}
-	if found && !rec.Counter { // SET has stored a number, from which the counter continues
-		if _, err := strconv.ParseInt(string(rec.Value), 10, 64); err != nil {
-			c.refuse(errNoNumber)
-			return
+	n, err := c.tx.Increment(keys[0], by)
+	if errors.Is(err, api.ErrConflict) {
+		if rec, _, _ := c.tx.Get(keys[0]); rec.Set {
+			return errSet
 		}
-		if err := c.server.Store.CountKey(c.server.ctx, tenant, key); err != nil {
-			c.refuse(err)
-			return
-		}
+		return errNoNumber
 	}
-	c.write(replyNumber, tenant, increment)
+	c.running.noteRead(keys[0], true)
+	c.out.integer(n)
+	return err
 }
 
-var errNoNumber = api.Invalid("value", "is not an integer or out of range")
+var errFloatOnCluster = api.Invalid("INCRBYFLOAT", "would lose the increments of other nodes: use INCRBY with a smaller unit")
+
+// doIncrementFloat answers INCRBYFLOAT key amount. Counters are integers, so it overwrites the value.
+func doIncrementFloat(c *conn, keys []string, args [][]byte) error {
+	if c.server.Store.Clustered() {
+		return errFloatOnCluster
+	}
+	rec, found, err := c.readValue(keys[0])
+	if err != nil {
+		return err
+	}
+	if !found {
+		rec = api.Record{Value: []byte{'0'}}
+	}
+	sum, by := parseFloat(rec.Value), parseFloat(args[2])
+	if sum == nil || by == nil {
+		return errNoFloat
+	}
+	const decimals = 17
+	text := bytes.TrimSuffix(bytes.TrimRight(sum.Add(sum, by).Append(nil, 'f', decimals), "0"), []byte{'.'})
+	if string(text) == "-0" {
+		text = text[1:]
+	}
+	c.out.bulk(text)
+	return c.tx.Set(keys[0], text, rec.ExpiresAt)
+}
+
+// parseFloat returns a number with the precision of the long double in which Redis adds, or nil.
+func parseFloat(text []byte) *big.Float {
+	const longest, mantissaBits = 400, 64
+	if len(text) > longest {
+		return nil
+	}
+	rounded, err := strconv.ParseFloat(alias(text), 64) // which bounds the exponent
+	if err != nil || math.IsInf(rounded, 0) {
+		return nil
+	}
+	if rounded == 0 {
+		text = []byte{'0'}
+	}
+	f, _, _ := big.ParseFloat(alias(text), 10, mantissaBits, big.ToNearestEven)
+	return f
+}

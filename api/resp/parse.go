@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 )
@@ -18,6 +19,12 @@ type bounds struct {
 // parse appends the arguments of the first command in b to args. They point into b. size is the length of the command, 0 if it
 // is incomplete: then need is the length that b must have at least before another attempt.
 func parse(b []byte, args [][]byte, most *bounds) (list [][]byte, size, need int, err error) {
+	if len(b) > 0 && b[0] != '*' {
+		return parseInline(b, args, most)
+	}
+	if len(b) > 1 && b[1] == '-' {
+		return parseNull(b, args)
+	}
 	count, at, err := header(b, 0, '*', most.args)
 	if err != nil || at == 0 {
 		return args, 0, len(b) + 1, err
@@ -41,6 +48,39 @@ func parse(b []byte, args [][]byte, most *bounds) (list [][]byte, size, need int
 		at = end + 2
 	}
 	return args, at, 0, nil
+}
+
+// parseNull skips the null array, as Redis does.
+func parseNull(b []byte, args [][]byte) (list [][]byte, size, need int, err error) {
+	null := []byte("*-1\r\n")
+	switch {
+	case bytes.HasPrefix(b, null):
+		return args, len(null), 0, nil
+	case bytes.HasPrefix(null, b):
+		return args, 0, len(b) + 1, nil
+	}
+	return args, 0, 0, fmt.Errorf("%w: invalid length after '*'", errProtocol)
+}
+
+// maxInlineBytes bounds a command that is a line of words.
+const maxInlineBytes = 4 << 10
+
+// parseInline is parse for a line of words, which health checks and people send. A web page can make a browser send a request with
+// commands in its body to this port. So a line that is no command, or that begins an HTTP request, ends the connection.
+func parseInline(b []byte, args [][]byte, most *bounds) (list [][]byte, size, need int, err error) {
+	line, _, complete := bytes.Cut(b[:min(len(b), maxInlineBytes)], []byte{'\n'})
+	words := bytes.Fields(line)
+	switch {
+	case !complete && len(b) >= maxInlineBytes || len(words) > most.args:
+		return args, 0, 0, fmt.Errorf("%w: the inline command is too long: send it as an array of strings", errProtocol)
+	case bytes.ContainsFunc(line, func(r rune) bool { return r == '"' || r == '\'' || r < ' ' && r != '\t' && r != '\r' }):
+		return args, 0, 0, fmt.Errorf("%w: an inline command cannot have quotes or binary data: send it as an array of strings", errProtocol)
+	case !complete:
+		return args, 0, len(b) + 1, nil
+	case len(words) > 0 && (commands[string(bytes.ToUpper(words[0]))] == nil || bytes.HasPrefix(words[len(words)-1], []byte("HTTP/"))):
+		return args, 0, 0, fmt.Errorf("%w: expected '*', got %q: send commands as arrays of strings", errProtocol, b[0])
+	}
+	return append(args, words...), len(line) + 1, 0, nil
 }
 
 // maxDigits bounds the numbers in headers.

@@ -32,9 +32,19 @@ func TestParse(t *testing.T) {
 		{"*2\r\n$4\r\nECHO\r\n$2\r\nhi\r", "…"},
 		{"*1\r\n$0\r\n\r\n", ""},
 		{"*0\r\n", ""},
-		{"PING\r\n", "expected '*', got 'P'"},
+		{"PING\r\n", "PING"},
+		{"echo  hi\n", "echo,hi"},
+		{"PING\r", "…"},
+		{"\r\n", ""},
+		{"NONSENSE\r\n", "expected '*', got 'N'"},
+		{"GET / HTTP/1.1\r\n", "expected '*', got 'G'"},
+		{"SET a \"b c\"\r\n", "cannot have quotes"},
+		{"\x16\x03\x01", "binary data"},
+		{"GET /" + strings.Repeat("x", maxInlineBytes), "too long"},
 		{"POST / HTTP/1.1\r\n", "expected '*', got 'P'"},
-		{"*-1\r\n", "invalid length"},
+		{"*-1\r\n", ""},
+		{"*-1", "…"},
+		{"*-2\r\n", "invalid length"},
 		{"*\r\n", "invalid length"},
 		{"*1\n", "invalid length"},
 		{"*1\rx", "invalid length"},
@@ -95,7 +105,10 @@ func TestParseFindsCommandsInAnyFragments(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	for _, seed := range []string{"*1\r\n$4\r\nPING\r\n", "*2\r\n$3\r\nGET\r\n$1\r\na\r\n*1", "*3\r\n$3\r\nSET\r\n$1048576\r\n", "GET / HTTP/1.1\r\n", "*0\r\n*-1\r\n"} {
+	for _, seed := range []string{
+		"*1\r\n$4\r\nPING\r\n", "*2\r\n$3\r\nGET\r\n$1\r\na\r\n*1", "*3\r\n$3\r\nSET\r\n$1048576\r\n", "GET / HTTP/1.1\r\n", "*0\r\n*-1\r\n",
+		"PING a\r\n",
+	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

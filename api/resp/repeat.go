@@ -51,6 +51,9 @@ func (l *lastThrottle) match(b []byte) (key []byte, size int) {
 
 // repeatThrottles answers the commands at the start of b that repeat the remembered one, as execute would. It returns their size.
 func (c *conn) repeatThrottles(b []byte) (total int) {
+	if c.multi.open {
+		return 0
+	}
 	last := &c.throttle.last
 	for range maxRepeats {
 		key, size := last.match(b[total:])
@@ -59,7 +62,6 @@ func (c *conn) repeatThrottles(b []byte) (total int) {
 		}
 		total += size
 		c.counts[api.GatewayAnswered]++
-		c.flushWrites()
 		if tenant, admitted := c.admit(access.Consume); admitted {
 			c.consume(tenant, key, &last.limit, last.tokens)
 		}

@@ -21,6 +21,15 @@ func (r *reply) line(kind byte, n int64) {
 
 func (r *reply) integer(n int64) { r.line(':', n) }
 
+// boolean is 1 or 0.
+func (r *reply) boolean(yes bool) {
+	if yes {
+		r.integer(1)
+	} else {
+		r.integer(0)
+	}
+}
+
 func (r *reply) simple(s string) {
 	r.b = append(r.b, '+')
 	r.b = append(r.b, s...)
@@ -61,10 +70,7 @@ func (r *reply) pairs(n int) {
 // fail replies with an error. Clients recognise its kind by the code.
 func (r *reply) fail(code, text string) {
 	r.b = append(r.b, '-')
-	r.b = append(r.b, code...)
-	r.b = append(r.b, ' ')
-	for i := 0; i < len(text); i++ {
-		c := text[i]
+	for _, c := range []byte(code + " " + text) {
 		if c < ' ' { // a line break would end the reply
 			c = ' '
 		}

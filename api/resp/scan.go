@@ -93,7 +93,7 @@ func runScan(c *conn, tenant string, args [][]byte) {
 			return
 		}
 	}
-	pattern, all, ok := c.parseScan(args[2:], &page)
+	pattern, kind, ok := c.parseScan(args[2:], &page)
 	if !ok {
 		return
 	}
@@ -115,8 +115,10 @@ func runScan(c *conn, tenant string, args [][]byte) {
 	c.out.text(strconv.FormatUint(next, 10))
 	names := make([]string, 0, len(list))
 	for i := range list {
-		if all && (pattern == "" || glob.Match(pattern, list[i].Key)) {
-			names = append(names, list[i].Key)
+		key, here := keyOf(list[i].Key, c.database)
+		sameType := kind == "" || strings.EqualFold(kind, typeOf(&list[i].Record))
+		if here && sameType && (pattern == "" || glob.Match(pattern, key)) && !strings.HasPrefix(key, sharedScripts) {
+			names = append(names, key)
 		}
 	}
 	c.out.array(len(names))
@@ -125,39 +127,38 @@ func runScan(c *conn, tenant string, args [][]byte) {
 	}
 }
 
-// parseScan reads the options of SCAN. all is false if the client wants keys of another type than strings, which do not exist.
-func (c *conn) parseScan(options [][]byte, page *api.Page) (pattern string, all, ok bool) {
-	all = true
+// parseScan reads the options of SCAN. kind is the type of keys that the client wants, or empty.
+func (c *conn) parseScan(options [][]byte, page *api.Page) (pattern, kind string, ok bool) {
 	for ; len(options) >= 2; options = options[2:] {
 		value := string(options[1])
 		switch option(options[0]) {
 		case "MATCH":
 			if strings.ContainsAny(value, `[\`) {
 				c.reject(`the pattern has [ or \: only * and ? are supported`)
-				return "", false, false
+				return "", "", false
 			}
 			if len(value) > maxMatchWork {
 				c.reject("the pattern is longer than %d bytes", maxMatchWork)
-				return "", false, false
+				return "", "", false
 			}
-			pattern, page.Prefix = value, glob.Prefix(value)
+			pattern, page.Prefix = value, namePrefix(glob.Prefix(value))
 		case "COUNT":
 			n, err := strconv.Atoi(value)
 			if err != nil || n < 1 {
 				c.reject("COUNT must be a positive number")
-				return "", false, false
+				return "", "", false
 			}
 			page.Limit = min(n, maxCount)
 		case "TYPE":
-			all = strings.EqualFold(value, "string")
+			kind = value
 		default:
 			c.reject("SCAN has the options MATCH, COUNT and TYPE only")
-			return "", false, false
+			return "", "", false
 		}
 	}
 	if len(options) > 0 {
 		c.reject("syntax error in SCAN: an option has no value")
-		return "", false, false
+		return "", "", false
 	}
-	return pattern, all, true
+	return pattern, kind, true
 }

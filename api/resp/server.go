@@ -15,22 +15,29 @@ import (
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/readloop"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // Limiter decides about CL.THROTTLE.
 type Limiter interface {
 	api.Peeker
 	NewPipeline() api.Pipeline
+	// Refund gives tokens back.
+	Refund(ctx context.Context, q *ratelimit.Request, once *api.Once) (wire.RefundResponse, error)
+	// UntilFull returns when the limits that callers have sent for an agent are full again, or 0. It ignores stored policies.
+	UntilFull(tenant, agent string) (time.Duration, error)
+	// FillSent fills those limits.
+	FillSent(ctx context.Context, tenant, agent string) error
 }
 
 // Store is the store of keys.
 type Store interface {
 	api.Store
-	// ExpireKey sets when a key expires; the zero time is never. Errors: api.ErrNotFound, api.ErrUnavailable.
-	ExpireKey(ctx context.Context, tenant, key string, at time.Time) error
-	// CountKey makes a counter of a value that is a number, so that it can be incremented. Errors: api.ErrConflict,
-	// api.ErrUnavailable.
-	CountKey(ctx context.Context, tenant, key string) error
+	api.Transactor
+	api.Sessions
+	// Clustered reports whether the cluster has another member, even one that is unreachable.
+	Clustered() bool
 }
 
 // Options configures a Server.
@@ -57,6 +64,7 @@ type Options struct {
 type Server struct {
 	Options
 	cursors cursors
+	scripts scriptCache
 
 	listener             net.Listener
 	ctx                  context.Context // of the commands; ends when Stop gives up
@@ -134,6 +142,7 @@ func (s *Server) end(c *conn) {
 	}
 	_ = c.Close()
 	c.resize(0)
+	c.endMulti()
 	c.leavePlace()
 	s.mu.Lock()
 	delete(s.conns, c)

@@ -3,7 +3,9 @@ package resp
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unsafe"
 
@@ -18,6 +20,8 @@ type throttle struct {
 	pipeline api.Pipeline
 	request  ratelimit.Request
 	states   []ratelimit.LimitState
+	peeked   api.Decision
+	refills  []string // the agents that the present command has deleted; their buckets are filled if it succeeds
 }
 
 // knownLimit is a limit that a client has sent. Programs use few, and compiling one costs as much as a decision.
@@ -57,8 +61,8 @@ func runThrottle(c *conn, tenant string, args [][]byte) {
 		n[i] = int64(v)
 	}
 	limit, err := c.throttle.limit(n[0], n[1], n[2])
-	if quantity := n[3]; err == nil && (quantity < 0 || quantity > api.MaxTokens) {
-		err = api.Invalid("quantity", "must be between 0 and %d", int64(api.MaxTokens))
+	if quantity := n[3]; err == nil && (quantity < -api.MaxTokens || quantity > api.MaxTokens) {
+		err = api.Invalid("quantity", "must be between -%[1]d and %[1]d", int64(api.MaxTokens))
 	}
 	if err != nil {
 		c.refuse(err)
@@ -71,33 +75,103 @@ func runThrottle(c *conn, tenant string, args [][]byte) {
 
 // consume answers with the decision about tokens of a key.
 func (c *conn) consume(tenant string, key []byte, limit *ratelimit.Limit, tokens int64) {
-	q := &c.throttle.request
+	c.decided(c.decide(tenant, key, limit, tokens))
+}
+
+// decide takes tokens from the bucket of a key, or returns them if they are negative. The decision is valid until the next one.
+func (c *conn) decide(tenant string, key []byte, limit *ratelimit.Limit, tokens int64) (*api.Decision, error) {
+	t, limiter, ctx := &c.throttle, c.server.Limiter, c.server.ctx
+	clear(t.states) // do not keep policies alive
+	q := &t.request
 	*q = ratelimit.Request{
-		Tenant: tenant, Agent: alias(key), Tokens: tokens, Calls: ratelimit.Token, Inline: *limit, Limits: c.throttle.states[:0],
+		Tenant: tenant, Agent: agentNames.name(alias(key), c.database), Tokens: tokens, Calls: ratelimit.Token, Inline: *limit,
+		Limits: t.states[:0],
 	}
-	if err := cmp.Or(api.CheckAgent("key", q.Agent), api.PermitAgent(c.caller, q.Agent), api.PermitOwnLimit(c.caller)); err != nil {
-		c.refuse(err)
-		return
-	}
-	ctx := c.server.ctx
-	if q.Tokens == 0 {
-		q.Calls = 0
-		d, err := c.server.Limiter.Peek(ctx, q)
-		c.decided(&d, err)
-		return
-	}
-	d, err := c.throttle.pipeline.Consume(ctx, q)
-	if errors.Is(err, api.ErrInvalid) { // more than the bucket can hold is a denial for Redis
-		if now, peekErr := c.server.Limiter.Peek(ctx, q); peekErr == nil && now.Capacity < q.Tokens {
-			now.Allowed, now.RetryAfter = false, ratelimit.Never
-			d, err = &now, nil
+	err := cmp.Or(api.PermitAgent(c.caller, q.Agent), api.PermitOwnLimit(c.caller))
+	if err == nil && tokens < 0 {
+		q.Agent, q.Tokens, q.Calls = strings.Clone(q.Agent), -tokens, 0
+		if err = api.PermitRefund(c.caller); err == nil {
+			_, err = limiter.Refund(ctx, q, nil)
 		}
 	}
-	c.decided(d, err)
-	if d != nil && d.Limits != nil {
-		clear(d.Limits) // do not keep policies alive
-		c.throttle.states = d.Limits
+	if err != nil {
+		return nil, err
 	}
+	if tokens <= 0 {
+		q.Tokens, q.Calls = 0, 0
+		t.peeked, err = limiter.Peek(ctx, q)
+		return &t.peeked, err
+	}
+	d, err := t.pipeline.Consume(ctx, q)
+	if err != nil && errors.Is(err, api.ErrInvalid) { // more than the bucket can hold is a denial for Redis
+		if now, peekErr := limiter.Peek(ctx, q); peekErr == nil && now.Capacity < q.Tokens {
+			now.Allowed, now.RetryAfter = false, ratelimit.Never
+			t.peeked = now
+			d, err = &t.peeked, nil
+		}
+	}
+	if d != nil && d.Limits != nil {
+		t.states = d.Limits
+	}
+	return d, err
+}
+
+// redis-cell keeps a bucket in a key that expires when the bucket is full. So EXISTS, TYPE and TTL see such a bucket, and DEL fills it.
+// Scripts cannot call CL.THROTTLE, and do not see its keys.
+
+// throttledAgent returns the agent of a key, if the caller could send CL.THROTTLE for it.
+func (c *conn) throttledAgent(key []byte) (agent string, ok bool) {
+	if c.running != nil {
+		return "", false
+	}
+	agent = agentNames.name(string(key), c.database)
+	return agent, c.caller.ReachesAgent(agent) && api.PermitRefund(c.caller) == nil
+}
+
+// onlyThrottles reports whether the scope of the caller has a key as an agent, and not in the store.
+func (c *conn) onlyThrottles(name string, key []byte) bool {
+	_, ok := c.throttledAgent(key)
+	return ok && !c.caller.ReachesKey(name)
+}
+
+// readOrThrottled reads a key of the store by its name. If there is none, it describes the bucket of the key.
+func (c *conn) readOrThrottled(name string, key []byte) (rec api.Record, found bool, err error) {
+	if c.caller.ReachesKey(name) {
+		if rec, found, err = c.read(name); found || err != nil {
+			return rec, found, err
+		}
+	}
+	agent, ok := c.throttledAgent(key)
+	if !ok {
+		return rec, false, nil
+	}
+	left, err := c.server.Limiter.UntilFull(c.tenant, agent)
+	return api.Record{ExpiresAt: c.millis() + min(left.Milliseconds(), maxLifetime)}, left > 0, err
+}
+
+// deleteThrottled notes that the bucket of a key is to be filled, and reports whether it lacks tokens.
+func (c *conn) deleteThrottled(key []byte) (found bool, err error) {
+	agent, ok := c.throttledAgent(key)
+	if !ok {
+		return false, nil
+	}
+	left, err := c.server.Limiter.UntilFull(c.tenant, agent)
+	if left == 0 || slices.Contains(c.throttle.refills, agent) {
+		return false, err
+	}
+	c.throttle.refills = append(c.throttle.refills, agent)
+	return true, err
+}
+
+// refillThrottled fills the buckets that deleteThrottled has noted.
+func (c *conn) refillThrottled() error {
+	for _, agent := range c.throttle.refills {
+		if err := c.server.Limiter.FillSent(c.server.ctx, c.tenant, agent); err != nil {
+			return err
+		}
+	}
+	c.throttle.refills = nil
+	return nil
 }
 
 // decided writes a decision: limited, limit, remaining, seconds to wait (-1 if allowed or impossible), seconds until full.

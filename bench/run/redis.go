@@ -60,15 +60,8 @@ func redisClients(ctx context.Context, b *bench) (section, error) {
 	ping.counted = func(ctx context.Context) (uint64, error) { return ping.executed(ctx, "ping") }
 	single, pipelined := redisLoad{true, 1}, redisLoad{true, 64}
 	servers, loads := []*redisServer{ping, redis, clawd}, []redisLoad{{false, 1}, single, {false, 64}, pipelined}
-	for round := range b.options.rounds + 1 { // the first does not count: caches fill
-		for i := range servers {
-			s := servers[(i+round)%len(servers)]
-			for _, load := range loads {
-				if err := s.load(ctx, b, load, round > 0); err != nil {
-					return section{}, fmt.Errorf("%s: %w", s.label, err)
-				}
-			}
-		}
+	if err := b.loadInTurns(ctx, servers, loads); err != nil {
+		return section{}, err
 	}
 	s := section{Setup: fmt.Sprintf("%d connections from the same machine, one token a call, %d agents. %d rounds, in which the servers take turns; medians.", redisConnections, b.agents, b.options.rounds)}
 	s.head("pipeline", "client", "server", "decisions/s", "CPU µs/decision")
@@ -85,6 +78,21 @@ func redisClients(ctx context.Context, b *bench) (section, error) {
 		atLeast("decisions/s in pipelines, million", median(clawd.perSecond[pipelined])/1e6, 1, "%.2f"),
 	}
 	return s, nil
+}
+
+// loadInTurns sends each load to each server in every round.
+func (b *bench) loadInTurns(ctx context.Context, servers []*redisServer, loads []redisLoad) error {
+	for round := range b.options.rounds + 1 { // the first does not count: caches fill
+		for i := range servers {
+			s := servers[(i+round)%len(servers)]
+			for _, load := range loads {
+				if err := s.load(ctx, b, load, round > 0); err != nil {
+					return fmt.Errorf("%s: %w", s.label, err)
+				}
+			}
+		}
+	}
+	return nil
 }
 
 func ratios(a, b []float64) []float64 {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestClientsOfRedis(t *testing.T) {
-	tools := run(t, "clients/install.sh")
+	tools := installRedisTools(t)
 	classpath, err := os.ReadFile(filepath.Join(tools, "classpath"))
 	if err != nil {
 		t.Fatal(err)

@@ -74,7 +74,7 @@ func (m *machine) module(prefix string, from *lua.LTable, names string, own func
 		t.RawSetString(name, from.RawGetString(name))
 	}
 	t.Metatable = m.lookIn(m.lua.NewFunction(func(l *lua.LState) int {
-		l.RaiseError("%s%.64s does not exist in the scripts of clawd: the guide for Redis clients lists what does", prefix, l.ToString(2))
+		l.RaiseError("%s%.64s does not exist in the scripts of clawd: see the guide for Redis clients", prefix, l.ToString(2))
 		return 0
 	}))
 	return t

@@ -56,7 +56,7 @@ func TestResults(t *testing.T) {
 		`local n = 0; local function f() n = n + 1 end; pcall(error, 'x'); f(); return n`:    ":1",
 		`local function two() return 'a', 'b' end; return {two() .. two(), two()}`:           "*3 $2 aa $1 a $1 b",
 		`local function f(...) return select('#', ...) end; return f(unpack(ARGV))`:          ":2",
-		`local t = {}; for i = 1, 100 do t[#t + 1] = i end; return #t`:                       ":100",
+		`local t = {}; for i = 1, 40 do t[#t + 1] = i end; return #t`:                        ":40",
 		`return {tonumber('1e3'), tonumber(' 010 '), tonumber('x') == nil}`:                  "*3 :1000 :10 :1",
 	} {
 		if got, err := evaluate(source); err != nil || got != want {

@@ -68,6 +68,6 @@ with ThreadPoolExecutor(12) as pool:
         futures = [pool.submit(call, user) for call in calls]
         errors = [e for e in (f.exception() for f in futures) if e]
         if errors:
-            print(f"error: {errors[0]!r}", flush=True)
+            print(f"error: {type(errors[0]).__name__}: {errors[0]}", flush=True)
         else:
             print(sum(bool(f.result()) for f in futures) if action == "call" else "done", flush=True)

@@ -19,7 +19,8 @@ const versionOf = (name) => createRequire(import.meta.url)(`${name}/package.json
   const found = [];
   for await (const keys of r.scanStream({ match: "ioredis:*", count: 1 })) found.push(...keys);
   assert.deepEqual(found.sort(), ["ioredis:a", "ioredis:n"]);
-  await assert.rejects(r.eval("return 1", 0), /CL.THROTTLE limits a key in one command/);
+  assert.equal(await r.eval("return 1", 0), 1);
+  assert.deepEqual(await r.multi().incr("ioredis:n").persist("ioredis:n").exec(), [[null, 101], [null, 1]]);
   await r.quit();
 }
 for (const RESP of [2, 3]) {
@@ -32,6 +33,7 @@ for (const RESP of [2, 3]) {
   assert.equal(await r.get(`${prefix}:a`), "x");
   assert.equal(await r.get(`${prefix}:missing`), null);
   assert.equal(await r.incrBy(`${prefix}:n`, 5), 5);
+  assert.deepEqual(await r.multi().incr(`${prefix}:n`).ttl(`${prefix}:n`).exec(), [6, -1]);
   assert.equal(await r.del([`${prefix}:a`, `${prefix}:n`]), 2);
   await r.close();
 }

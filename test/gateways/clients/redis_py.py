@@ -23,6 +23,8 @@ for protocol in (2, 3):
     assert r.expire(f"{prefix}:n", 50) and 48 <= r.ttl(f"{prefix}:n") <= 50
     assert r.mget(f"{prefix}:a", f"{prefix}:n", f"{prefix}:missing") == ["x", "100", None]
     assert sorted(r.scan_iter(f"{prefix}:*", count=1)) == [f"{prefix}:a", f"{prefix}:n"]
+    assert r.pipeline().incr(f"{prefix}:n").persist(f"{prefix}:n").execute() == [101, True]
+    assert r.register_script("return {false, ARGV[1]}")(args=["x"]) == [None, "x"]
     assert r.delete(f"{prefix}:a", f"{prefix}:n") == 2
     try:
         r.hset("h", "f", "v")

@@ -1,0 +1,37 @@
+package resp
+
+import (
+	"context"
+	"testing"
+
+	"github.com/openclaw/clawd/api"
+)
+
+// failingDisk accepts increments, and never stores them.
+type failingDisk struct {
+	Store
+	api.Transaction
+}
+
+func (d failingDisk) Transact(_ string, fn func(api.Transaction) error) (api.Commit, error) {
+	return 1, fn(d)
+}
+func (failingDisk) Increment(string, int64) (int64, error)        { return 1, nil }
+func (failingDisk) AwaitCommit(context.Context, api.Commit) error { return api.ErrUnavailable }
+
+func TestAWriteThatMissesTheDiskIsNotAcknowledged(t *testing.T) {
+	gateway, err := api.NewGateway("redis", api.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &conn{server: &Server{Options: Options{Gateway: gateway, Store: failingDisk{}}, ctx: t.Context()}, known: true}
+	c.enter = c.enterTransaction
+	c.in = []byte("ECHO a\nINCR n\nECHO b\nMULTI\nINCR n\nEXEC\nECHO c\n")
+	c.n = len(c.in)
+	c.answer()
+	text, _ := gateway.Explain(t.Context(), api.ErrUnavailable)
+	failure := "-TRYAGAIN " + text + "\r\n"
+	if want := "$1\r\na\r\n" + failure + "$1\r\nb\r\n+OK\r\n+QUEUED\r\n" + failure + "$1\r\nc\r\n"; string(c.out.b) != want {
+		t.Errorf("got %q, want %q", c.out.b, want)
+	}
+}
