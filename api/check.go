@@ -23,6 +23,10 @@ const checkTemplate = "check"
 // consumes tokens of the agent in its header, and gets the response of a consume call. The path is that of the application in
 // some gateways, so none has a meaning here.
 func NewCheck(o Options) (http.Handler, error) {
+	return newCheck(o, func(h handler) handler { return h })
+}
+
+func newCheck(o Options, around func(handler) handler) (http.Handler, error) {
 	if o.Public == nil {
 		return nil, errors.New("api: Options.Public is missing")
 	}
@@ -33,7 +37,7 @@ func NewCheck(o Options) (http.Handler, error) {
 	}
 	s := h.(*server)
 	c := &consumer{limiter: o.Public, legacy: o.LegacyHeaders}
-	s.router.NotFoundHandler = s.wrap(route{method: http.MethodPost, template: checkTemplate, needs: access.Consume, handle: c.serveCheck})
+	s.router.NotFoundHandler = s.wrap(route{http.MethodPost, checkTemplate, access.Consume, around(c.serveCheck)})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		keyFromPassword(r)
 		s.router.ServeHTTP(w, r)

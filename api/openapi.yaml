@@ -4597,11 +4597,23 @@ components:
       required: [name, self, members]
       properties:
         name: { type: string }
-        self: { type: string, description: "Name of this node." }
+        self: { type: string, description: "Name of this node. An edge node returns the view of its home, which is the first member." }
         unpriced_usage: { type: integer, description: "Usage events that this node has recorded without a price since its start." }
         members:
           type: array
           items: { $ref: "#/components/schemas/Member" }
+        edges:
+          type: array
+          description: The edge nodes that are in contact. They are no members. Omitted if there are none.
+          items:
+            type: object
+            required: [name, http_addr, staleness_ms]
+            properties:
+              name: { type: string }
+              http_addr: { type: string }
+              version: { type: string }
+              home: { type: string, description: "Name of the full node that it reports to." }
+              staleness_ms: { type: integer, minimum: 0, description: "Since its last message to this node." }
     Member:
       type: object
       required: [name, node, run, state, http_addr, peer_addr, staleness_ms, clock_skew_ms, lag_rows]

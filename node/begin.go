@@ -195,6 +195,7 @@ func (n *Node) openReplica() error {
 			MergeInterval: n.options.mergeInterval(), ResidentCells: n.options.HotAgents, Seed: randomID(), Refill: n.refill,
 			WaitingBytes: int(memoryDefaults().MaxHeldBytes), // the same share of the memory
 			Setting:      n.service.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin, Restored: n.restored,
+			Features: []func(*replica.Replica){n.home.Attach},
 		}, now)
 	})
 	if err != nil {
@@ -234,6 +235,7 @@ func (n *Node) startLoops() {
 		{"cluster statistics", n.statistics.Run},
 		{"duplicates", n.duplicates.Loop},
 		{"cluster", n.clusterHealth.Run},
+		{"edge nodes", n.homeLoop},
 	} {
 		n.group.Go(loop.name, loop.run)
 	}

@@ -102,8 +102,12 @@ func (n *Node) gatewayOptions() api.Options {
 
 func (n *Node) serveCheck(l net.Listener) (stop func(context.Context) error, err error) {
 	o := n.gatewayOptions()
-	o.Public, o.LegacyHeaders = n.public(), n.options.LegacyHeaders
-	h, err := api.NewCheck(o)
+	o.Public, o.LegacyHeaders = n.backend(), n.options.LegacyHeaders
+	newHandler := api.NewCheck
+	if n.edge != nil {
+		newHandler = n.edge.api().NewCheck
+	}
+	h, err := newHandler(o)
 	if err != nil {
 		return nil, err
 	}
@@ -113,21 +117,29 @@ func (n *Node) serveCheck(l net.Listener) (stop func(context.Context) error, err
 }
 
 func (n *Node) serveEnvoy(l net.Listener) (stop func(context.Context) error, err error) {
-	gateway, err := api.NewGateway("envoy", n.gatewayOptions())
+	o, err := n.envoyOptions()
 	if err != nil {
 		return nil, err
 	}
-	p := n.options.Patience
-	s, err := envoy.Serve(l, envoy.Options{
-		Gateway: gateway, Limiter: n.public(), Health: n.public(), Registerer: n.registry,
-		Atomic: n.options.Gateways.EnvoyAtomic, LegacyHeaders: n.options.LegacyHeaders,
-		FirstTimeout: p.Header, CallTimeout: p.Body, IdleTimeout: p.Idle, HeaderBytes: p.HeaderBytes, MaxHeldBytes: n.options.MaxHeldBytes,
-		OnFailure: n.group.Fail,
-	})
+	if n.edge != nil {
+		o.Limiter, o.Edge = n.edge.limiter.ForDescriptors(), &envoy.Edge{Edge: n.edge.api(), Decides: n.edge.limiter.Decides}
+	}
+	s, err := envoy.Serve(l, o)
 	if err != nil {
 		return nil, err
 	}
 	return s.Stop, nil
+}
+
+func (n *Node) envoyOptions() (envoy.Options, error) {
+	gateway, err := api.NewGateway("envoy", n.gatewayOptions())
+	p := n.options.Patience
+	return envoy.Options{
+		Gateway: gateway, Limiter: n.public(), Health: n.backend(), Registerer: n.registry,
+		Atomic: n.options.Gateways.EnvoyAtomic, LegacyHeaders: n.options.LegacyHeaders,
+		FirstTimeout: p.Header, CallTimeout: p.Body, IdleTimeout: p.Idle, HeaderBytes: p.HeaderBytes, MaxHeldBytes: n.options.MaxHeldBytes,
+		OnFailure: n.group.Fail,
+	}, err
 }
 
 func (n *Node) serveRedis(l net.Listener) (stop func(context.Context) error, err error) {

@@ -46,8 +46,15 @@ func refusedConnections(r *telemetry.Registry) *prometheus.CounterVec {
 // connections of each. All share the file descriptors of the process: without limits, clients
 // could keep the store from opening its files.
 func (n *Node) limitListeners(s *sockets) {
-	n.guard.ServeAt(n.hosts(s.http.Addr().String(), n.bound.admin))
 	n.noteStandalone()
+	total := n.limitPublicListeners(s)
+	s.peer = n.limitConnections(s.peer, listenerPeer, connlimit.Bounds{Total: min(maxPeerConnections, total)}, nil)
+	s.gossip.Listener = n.limitConnections(s.gossip.Listener, listenerGossip, connlimit.Bounds{Total: min(maxGossipConnections, total)}, nil)
+}
+
+// limitPublicListeners does so for the public and the admin listener, and returns the limit of the public one.
+func (n *Node) limitPublicListeners(s *sockets) (total int) {
+	n.guard.ServeAt(n.hosts(s.http.Addr().String(), n.bound.admin))
 	total, perAddress := n.options.MaxConnections, n.options.MaxConnectionsPerAddress
 	if perAddress == 0 {
 		perAddress = max(total/2, 1)
@@ -62,11 +69,10 @@ func (n *Node) limitListeners(s *sockets) {
 		refusal = nil
 	}
 	s.http = n.limitConnections(s.http, listenerHTTP, connlimit.Bounds{Total: total, PerAddress: min(perAddress, total)}, refusal)
-	s.peer = n.limitConnections(s.peer, listenerPeer, connlimit.Bounds{Total: min(maxPeerConnections, total)}, nil)
 	if s.admin != nil {
 		s.admin = n.limitConnections(s.admin, listenerAdmin, connlimit.Bounds{Total: min(maxAdminConnections, total)}, nil)
 	}
-	s.gossip.Listener = n.limitConnections(s.gossip.Listener, listenerGossip, connlimit.Bounds{Total: min(maxGossipConnections, total)}, nil)
+	return total
 }
 
 // hosts are the names and addresses at which callers that nothing authenticates

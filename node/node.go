@@ -105,6 +105,9 @@ type Node struct {
 	search        *membership.Search
 	group         *task.Group
 
+	home *home     // of a full node
+	edge *edgeRole // of an edge node, which has no store, no gossip and no peers
+
 	done     chan struct{}
 	doneOnce sync.Once
 	unhook   func() bool // detaches the node from the context of Open
@@ -126,7 +129,11 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		return nil, err
 	}
 	n := newNode(o.WithDefaults())
-	err := n.open(ctx)
+	open := n.open
+	if o.Edge.Enabled {
+		open = n.openEdge
+	}
+	err := open(ctx)
 	switch {
 	case err == nil:
 	case n.damaged(err):
@@ -200,14 +207,17 @@ func newNode(o Options) *Node {
 	}
 	n.client = peering.NewClient(o.Network, &n.clusterID.ClusterID, peering.NewAuth(o.PeerSecret, o.Now))
 	n.telemetry = telemetry.NewRecorder(n.registry, o.TopAgents)
-	n.metrics = newMetrics(n.registry)
+	n.webhook = n.newWebhook()
+	n.cleanups.add("metrics", func(context.Context) error { n.registry.Release(); return nil })
+	if o.Edge.Enabled {
+		return n
+	}
+	n.metrics, n.home = newMetrics(n.registry), n.newHome()
 	n.exchange = n.newExchange()
 	n.clusterID.Exchange = n.exchange
 	n.clusterHealth = n.newClusterHealth()
-	n.webhook = n.newWebhook()
 	n.service = n.newService()
 	n.statistics = peering.NewClusterStatistics(n.exchange)
-	n.cleanups.add("metrics", func(context.Context) error { n.registry.Release(); return nil })
 	return n
 }
 
@@ -262,8 +272,10 @@ func (n *Node) Close(ctx context.Context) error {
 		defer cancel()
 		began := n.options.Now()
 		n.health.Advance(health.Draining)
-		n.membership.Announce(n.health.Phase)
-		if len(n.membership.Alive()) > 0 {
+		if n.edge == nil {
+			n.membership.Announce(n.health.Phase)
+		}
+		if n.edge != nil || len(n.membership.Alive()) > 0 || len(n.home.Contacts(n.now())) > 0 {
 			task.Sleep(ctx, n.options.tuning.drainNotice) // balancers see the 503 and send no more
 		}
 		n.closeErr = n.end(ctx, nil)

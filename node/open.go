@@ -230,6 +230,7 @@ func (n *Node) servePeers(s *sockets) error {
 	} else {
 		h = n.client.Auth.Require(n.confirmAddress(h))
 	}
+	h = n.acceptEdges(h)
 	srv := listener.Serve(s.peer, h, listener.Options{
 		Patience: Patience{Answer: n.options.Patience.Answer}.WithDefaults(), MaxRequests: maxPeerConnections,
 		Log: n.log, OnFailure: n.group.Fail, ConnContext: peering.WithConn,
@@ -281,7 +282,7 @@ var errGossipEnded = errors.New("gossip stopped unexpectedly")
 
 func (n *Node) servePublic(s *sockets) error {
 	o := api.Options{
-		Public: n.public(), Logger: n.log, Registerer: n.registry, Now: n.options.Now,
+		Public: n.backend(), Logger: n.log, Registerer: n.registry, Now: n.options.Now,
 		Gate: n.guard, Audit: n.auditor.Record, OpenMetrics: n.options.OpenMetrics, LegacyHeaders: n.options.LegacyHeaders,
 		Stopping:        n.health.Draining(),
 		Metrics:         promhttp.HandlerFor(telemetry.OpenMetrics(n.options.Registry), promhttp.HandlerOpts{EnableOpenMetrics: true}),
@@ -311,7 +312,7 @@ func (n *Node) servePublic(s *sockets) error {
 	if n.certs != nil || n.peerCerts != nil || n.options.AdminKeyFile != "" {
 		n.group.Go("files", n.reloadLoop)
 	}
-	h, err := api.NewPublic(o)
+	h, err := n.publicHandler(o)
 	if err != nil {
 		return err
 	}

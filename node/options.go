@@ -62,6 +62,9 @@ type Options struct {
 	// digits, '-' and '.'. Default: the hostname, a dash and four hex digits of the node id.
 	Name string
 
+	// Edge makes the node an edge node. Default: a full node.
+	Edge EdgeOptions
+
 	// DataDir contains the store, the identity and the gossip snapshot. Only one process can use
 	// it at a time. Default ./clawd-data, created if it does not exist.
 	DataDir string
@@ -326,6 +329,7 @@ func (o Options) Validate() error {
 	encrypted := o.Insecure || o.TLS.Used() || o.TLSElsewhere
 	const toClients = "TLS and API keys (--tls-cert-file, or --tls off behind a balancer with TLS, and --admin-key-file)"
 	c.listener("http address", o.HTTPAddr, encrypted, toClients)
+	o = o.forRole(&c)
 	c.listener("peer address", o.PeerAddr, o.Insecure || len(o.PeerSecret) > 0 || o.PeerTLS.Used(), "--peer-cert-file or --peer-secret-file")
 	if o.TLS.Used() && (o.TLS.Cert == "" || o.TLS.Key == "") || o.TLS.ClientCA != "" && !o.TLS.Used() {
 		c.add("tls needs a certificate and its key; a client authority needs both")

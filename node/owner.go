@@ -38,7 +38,8 @@ func (n *Node) loadOwnerSecret() {
 	})
 	host, _, _ := net.SplitHostPort(o.PeerAddr)
 	if len(o.PeerSecret) == 0 && !o.PeerTLS.Used() && network.IsLoopback(host) {
-		n.client.Auth = peering.NewAuth([]byte(secret.Reveal()), o.Now)
+		n.home.secret = []byte(secret.Reveal())
+		n.client.Auth = peering.NewAuth(n.home.secret, o.Now)
 		n.client.Auth.Generated, n.client.Auth.Owner = true, owner.OfOtherEnd
 		if o.user.otherEnd != nil {
 			n.client.Auth.Owner = o.user.otherEnd

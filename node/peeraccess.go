@@ -13,8 +13,12 @@ import (
 )
 
 // loadPeerCertificate loads the certificate of this node and the authority of the cluster.
-func (n *Node) loadPeerCertificate() (err error) {
+func (n *Node) loadPeerCertificate() error {
 	n.loadOwnerSecret()
+	return n.loadPeerTLS()
+}
+
+func (n *Node) loadPeerTLS() (err error) {
 	if !n.options.PeerTLS.Used() {
 		return nil
 	}

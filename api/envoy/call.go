@@ -69,6 +69,9 @@ func (s *Server) answer(ctx context.Context, caller *access.Caller, tenant strin
 	if err := s.Gateway.AdmitMore(caller, len(c.items)-1, s.Gateway.Now()); err != nil {
 		return err
 	}
+	if s.Edge != nil && !s.decidesHere(tenant, c.items) {
+		return s.forward(ctx, c)
+	}
 	if err := s.decide(ctx, caller, tenant, c.items); err != nil {
 		return err
 	}

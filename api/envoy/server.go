@@ -22,6 +22,7 @@ type Options struct {
 	Limiter    Limiter
 	Health     api.Health
 	Registerer prometheus.Registerer
+	Edge       *Edge // nil on a full node
 
 	// Atomic makes the descriptors of a request consume nothing if another one is denied.
 	Atomic bool
@@ -58,12 +59,16 @@ const (
 	workers    = 128  // goroutines that keep their grown stacks between calls; further calls get new ones
 )
 
-// Serve answers the connections of l until Stop.
-func Serve(l net.Listener, o Options) (*Server, error) {
-	descriptors := prometheus.NewCounterVec(prometheus.CounterOpts{
+func newDescriptorCounts() *prometheus.CounterVec {
+	return prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "clawd_envoy_descriptors_total",
 		Help: "Descriptors in requests of Envoy, by result; unmatched ones have no policy and are not limited.",
 	}, []string{"result"})
+}
+
+// Serve answers the connections of l until Stop.
+func Serve(l net.Listener, o Options) (*Server, error) {
+	descriptors := newDescriptorCounts()
 	if err := o.Registerer.Register(descriptors); err != nil {
 		return nil, err
 	}

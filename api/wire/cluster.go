@@ -14,6 +14,8 @@ type Cluster struct {
 	Name    string   `json:"name"`
 	Self    string   `json:"self"` // name of this node
 	Members []Member `json:"members"`
+	// Edges are the edge nodes that are in contact. They are no members.
+	Edges []Edge `json:"edges,omitempty"`
 	// UnpricedUsage counts the usage events that this node has recorded without a price since its start.
 	UnpricedUsage uint64 `json:"unpriced_usage,omitempty"`
 }
@@ -31,6 +33,15 @@ type Member struct {
 	StalenessMS int64  `json:"staleness_ms"`
 	ClockSkewMS int64  `json:"clock_skew_ms"`
 	LagRows     int64  `json:"lag_rows"` // rows of the responding node that it has not acknowledged
+}
+
+// Edge is an edge node, as a full node sees it.
+type Edge struct {
+	Name        string `json:"name"`
+	HTTPAddr    string `json:"http_addr"`
+	Version     string `json:"version,omitempty"`
+	Home        string `json:"home,omitempty"` // name of the full node that it reports to; "" while it starts
+	StalenessMS int64  `json:"staleness_ms"`   // since its last message to the responding node
 }
 
 // JoinRequest is the body of POST /v1/cluster/join.

@@ -156,5 +156,9 @@ func (c *cli) writeStatus(w io.Writer, s status) error {
 			c.coloured("note", yellow), n)
 	}
 	fmt.Fprintln(w)
-	return c.showTable(memberTable(s.Cluster))
+	if err := c.showTable(memberTable(s.Cluster)); err != nil || len(s.Cluster.Edges) == 0 {
+		return err
+	}
+	fmt.Fprintln(w)
+	return c.showTable(edgeTable(s.Cluster))
 }

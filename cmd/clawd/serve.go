@@ -53,6 +53,30 @@ func (c *config) declare(f *pflag.FlagSet) {
 	readQuantities(f)
 }
 
+// roleSettings select the role of a node.
+type roleSettings struct {
+	name  string
+	grace time.Duration
+}
+
+func (s *roleSettings) register(f *pflag.FlagSet) {
+	f.StringVar(&s.name, "role", "full",
+		"full, or edge: a node without a disk or a vote, which decides under eventual limits and forwards all other calls to a full node")
+	f.DurationVar(&s.grace, "edge-grace", node.DefaultEdgeGrace,
+		"time for which an edge node decides without contact to a full node; then it answers 503")
+}
+
+func (s *roleSettings) check() error {
+	if s.grace == 0 {
+		return errors.New("edge-grace must not be 0")
+	}
+	return oneOf("role", &s.name, "full", "edge")
+}
+
+func (s *roleSettings) options() node.EdgeOptions {
+	return node.EdgeOptions{Enabled: s.name == "edge", Grace: s.grace}
+}
+
 // options merges all sources and returns the resulting options.
 func (c *config) options() (node.Options, error) {
 	loadErr := c.load()
@@ -150,13 +174,17 @@ func logServing(o node.Options, n *node.Node) {
 		"name", n.Name(),
 		"cluster", o.Cluster,
 		"http", n.HTTPAddr(),
-		"peer", n.PeerAddr(),
-		"gossip", n.GossipAddr(),
-		"data_dir", o.DataDir,
+	}
+	if o.Edge.Enabled {
+		attrs = append(attrs, "role", "edge")
+	} else {
+		attrs = append(attrs, "peer", n.PeerAddr(), "gossip", n.GossipAddr(), "data_dir", o.DataDir)
+	}
+	attrs = append(attrs,
 		"default_policy", policy.String(),
 		"version", buildinfo.Get().Version,
-		"try", "curl -X POST " + scheme(o) + n.HTTPAddr() + "/v1/agents/demo/consume",
-	}
+		"try", "curl -X POST "+scheme(o)+n.HTTPAddr()+"/v1/agents/demo/consume",
+	)
 	if !o.NoConsole {
 		attrs = append(attrs, "console", scheme(o)+localAddr(n.HTTPAddr())+"/ui/")
 	}

@@ -27,6 +27,7 @@ type settings struct {
 	http, peer, gossip, admin       string
 	gateways                        node.Gateways
 	backups                         node.Backups
+	role                            roleSettings
 	advHTTP, advPeer, advGossip     string
 	join                            []string
 	gossipKeyFile, refillModel      string
@@ -63,6 +64,7 @@ func (s *settings) register(f *pflag.FlagSet) {
 		"YAML file with these settings; write '_' instead of '-' in their names")
 
 	f.StringVar(&s.name, "name", "", "name of this node (default: hostname and four digits of the node ID)")
+	s.role.register(f)
 	f.StringVar(&s.dataDir, "data-dir", d.DataDir, "data directory; only one process can use it at a time")
 	f.StringVar(&s.cluster, "cluster", d.Cluster, "name of the cluster; nodes of other clusters are rejected")
 	f.StringSliceVar(&s.join, "join", nil, "node to join: host:port, dns:NAME, file:PATH or aws:tag=KEY:VALUE[,region=NAME]; can be repeated")
@@ -151,9 +153,10 @@ func (s *settings) register(f *pflag.FlagSet) {
 // options converts settings to node.Options. It returns all errors together, so that `config
 // check` can show them at once.
 func (s *settings) options() (node.Options, error) {
-	wordsErr := errors.Join(s.checkTLS(), s.checkFormat())
+	wordsErr := errors.Join(s.checkTLS(), s.checkFormat(), s.role.check())
 	o := node.Options{
 		Name:            s.name,
+		Edge:            s.role.options(),
 		DataDir:         s.dataDir,
 		HTTPAddr:        s.http,
 		PeerAddr:        s.peer,

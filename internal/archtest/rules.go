@@ -37,6 +37,7 @@ var packages = []packageRule{
 		"node/backup", "node/memlimit",
 		"access", "api", "api/envoy", "api/fastpath", "api/resp", "api/wire", "console", "crdt", "internal/textfile", "mlrefill",
 		"mlrefill/tflite", "node/antientropy", "node/auditlog", "node/bucket", "node/commit", "node/connlimit", "node/discovery", "node/flush",
+		"node/edge", "node/edge/tunnel", "pki",
 		"node/gcpacer", "node/health", "node/hold", "node/listener", "node/membership", "node/network", "node/owner", "node/peering",
 		"node/refill", "node/replica", "node/replication", "node/report", "node/service", "node/task", "node/telemetry", "node/webhook",
 		"ratelimit", "rating", "sidecar", "storage",
@@ -44,8 +45,11 @@ var packages = []packageRule{
 	{path: "node/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
 		"access", "api", "api/wire", "crdt", "internal/glob", "mlrefill", "mlrefill/sizing", "node/auditlog", "node/billing", "node/bucket",
 		"node/claim", "node/commit", "node/health", "node/hold", "node/keyvalue", "node/membership", "node/refill", "node/replica",
-		"node/replication", "node/task", "node/telemetry", "node/webhook", "ratelimit", "rating", "rating/catalog",
+		"node/replication", "node/task", "node/telemetry", "node/webhook", "ratelimit", "rating", "rating/catalog", "node/edge",
 	}},
+	{path: "node/edge", job: "the protocol between edge nodes and their homes, without the network: reports, notices, the choice of a home",
+		imports: []string{"crdt", "node/bucket", "node/replica", "node/replication", "ratelimit", "storage"}, pure: true, stdlib: true},
+	{path: "node/edge/tunnel", job: "connects an edge node to the peer listener of a full node", stdlib: true},
 	{path: "node/health", job: "the phase of a node and the reasons for which it is degraded", imports: []string{"api/wire"}, stdlib: true},
 	{path: "node/membership", job: "finds the other nodes of the cluster with Serf: identity, addresses, presence", imports: []string{
 		"crdt", "node/discovery", "node/health", "node/network", "node/report", "node/task",

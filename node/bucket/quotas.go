@@ -57,9 +57,10 @@ func (t *Table) hasActive(sh *shard, hash uint64, owner []byte) (found bool) {
 	return found
 }
 
-// noteChangeLocked counts the first change of a bucket since the last flush against the tenant's quotas. here is whether this node
-// causes the change, and not the row of a peer.
+// noteChangeLocked lists a change for ReadChanged, and counts the first one of a bucket since the last flush against the tenant's quotas.
+// here is whether this node causes the change, and not the row of a peer.
 func (t *Table) noteChangeLocked(sh *shard, c *cell, now crdt.Instant, here bool) {
+	sh.changes.add(c)
 	if !t.opts.Quotas.Any() || c.kind != crdt.KindBucket || c.changed() && c.active() {
 		return
 	}

@@ -24,6 +24,7 @@ type shard struct {
 	flushing  *capture // of the flush in progress until it ends, else nil
 	hand      uint32   // where eviction continues
 	refunded  uint64   // µtok refunded here since the start
+	changes   changeList
 	scratch   storage.Cell
 	_         [64]byte // keeps the locks of two shards on different cache lines
 }

@@ -35,13 +35,7 @@ type State struct {
 // Register adds the collectors that read the state at each scrape. topAgents is how
 // many agents openclaw_tokens_used_total names.
 func (s *State) Register(r *Registry, topAgents int) error {
-	b := buildinfo.Get()
-	build := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "clawd_build_info", Help: "1; the labels contain the version.",
-		ConstLabels: prometheus.Labels{"version": b.Version, "commit": b.Commit, "goversion": b.Go},
-	})
-	build.Set(1)
-	collectors := []prometheus.Collector{newStateCollector(s), newPoolCollector(s), newTenantCollector(s), build}
+	collectors := []prometheus.Collector{newStateCollector(s), newPoolCollector(s), newTenantCollector(s), BuildInfo()}
 	if s.Recorder.TopAgents != nil {
 		collectors = append(collectors, newUsedTokens(s.Recorder.TopAgents, topAgents))
 	}
@@ -51,6 +45,17 @@ func (s *State) Register(r *Registry, topAgents int) error {
 		}
 	}
 	return nil
+}
+
+// BuildInfo returns the metric with the version of the build.
+func BuildInfo() prometheus.Collector {
+	b := buildinfo.Get()
+	build := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "clawd_build_info", Help: "1; the labels contain the version.",
+		ConstLabels: prometheus.Labels{"version": b.Version, "commit": b.Commit, "goversion": b.Go},
+	})
+	build.Set(1)
+	return build
 }
 
 // stateCollector exports the numbers of the replica, the store and the health of the

@@ -41,24 +41,27 @@ function View({ c, forget, checks }) {
   const silent = others.filter((m) => toneOf(m, selfOf(c)) === 'bad');
   const worst = (f) => others.reduce((most, m) => Math.max(most, Math.abs(f(m))), 0);
   const reached = others.length - silent.length + 1;
+  const home = c.members[0]?.name;
   return html`
+    ${home && home !== c.self && html`<${Notice} title=${`${c.self} is an edge node`}>${`The members are those that its home, ${home}, sees.`}<//>`}
     ${silent.length > 0 && html`<${Notice} tone=${reached * 2 > live.length ? 'warn' : 'bad'} title=${`${silent.map((m) => m.name).join(', ')} ${silent.length === 1 ? 'does' : 'do'} not respond`}>
       ${`This node reaches ${reached} of ${live.length} members, including itself. It continues to respond.`}<//>`}
     <${Tiles}>
-      <${Tile} name="Cluster" value=${c.name} note=${plural(live.length, 'member')} />
+      <${Tile} name="Cluster" value=${c.name} note=${plural(live.length, 'member') + (c.edges ? `, ${plural(c.edges.length, 'edge node')}` : '')} />
       <${Tile} name="Reachable" value=${`${reached} of ${live.length}`} tone=${silent.length ? 'warn' : ''} note="including this node" />
       <${Tile} name="Staleness" value=${others.length ? span(worst((m) => m.staleness_ms)) : '–'} note="longest time without an update" />
       <${Tile} name="Unacknowledged" value=${count(worst((m) => m.lag_rows))} unit="rows" note="maximum of all members" />
       <${Tile} name="Clock difference" value=${others.length ? span(worst((m) => m.clock_skew_ms)) : '–'} note="maximum, to this node" />
     <//>
     <div class="grid">
-      <${Card} wide="w5" title="Connections"><${Topology} members=${live} self=${selfOf(c)} name=${c.self} /><//>
+      <${Card} wide="w5" title="Connections"><${Topology} members=${live} self=${selfOf(c)} name=${home || c.self} /><//>
       <${Card} wide="w7" flush title="Health of this node"><${Loaded} of=${checks}>${(h) => html`
         <${Table} caption="Checks of this node" rows=${h.checks || []} rowKey=${(x) => x.name} columns=${[
           { name: 'Check', cell: (x) => html`${checked[x.name] || x.name.replaceAll('_', ' ')}${x.detail && x.detail !== 'ready' && html`<br /><small class="soft breaks">${x.detail}</small>`}` },
           { name: 'State', num: true, cell: (x) => html`<${Badge} tone=${{ ok: 'good', degraded: 'warn', failed: 'bad' }[x.status]}>${x.status}<//>` }]} />`}<//><//>
     </div>
-    <${Card} flush title="Members"><${Members} c=${c} forget=${forget} /><//>`;
+    <${Card} flush title="Members"><${Members} c=${c} forget=${forget} /><//>
+    ${c.edges && html`<${Card} flush title="Edge nodes"><${Edges} edges=${c.edges} /><//>`}`;
 }
 
 // checked names the checks of a node.
@@ -117,7 +120,7 @@ const consoleOf = (m) => `${location.protocol}//${m.http_addr}/ui/`;
 function Members({ c, forget }) {
   if (!c.members.length) return html`<${Empty} title="No members" />`;
   return html`<${Table} caption="Members of the cluster" rows=${c.members} rowKey=${(m) => m.node + m.run} columns=${[
-    { name: 'Member', cell: (m) => html`<strong>${m.name}</strong> ${m.node === selfOf(c) && html`<${Badge} tone="accent">this node<//>`}<code class="soft hide-narrow block">${m.node}</code>` },
+    { name: 'Member', cell: (m) => html`<strong>${m.name}</strong> ${m.node === selfOf(c) && html`<${Badge} tone="accent">${m.name === c.self ? 'this node' : 'home'}<//>`}<code class="soft hide-narrow block">${m.node}</code>` },
     { name: 'State', cell: (m) => html`<${Badge} tone=${stateTone[m.state]}>${m.state}<//>` },
     { name: 'Last update', num: true, cell: (m) => (m.node === selfOf(c) ? '–' : span(m.staleness_ms)) },
     { name: 'Lag', num: true, cell: (m) => (m.node === selfOf(c) ? '–' : plural(m.lag_rows, 'row')) },
@@ -131,3 +134,19 @@ function Members({ c, forget }) {
 }
 
 const Addresses = ({ m }) => html`<small class="soft mono">${m.http_addr || '–'}<br />peers ${m.peer_addr || '–'}</small>`;
+
+// Edges has one row for the edge nodes with the same home and version, so that a hundred of them stay readable.
+function Edges({ edges }) {
+  const groups = new Map();
+  for (const e of edges) {
+    const key = `${e.home || ''} ${e.version || ''}`;
+    if (!groups.has(key)) groups.set(key, { key, home: e.home, version: e.version, names: [] });
+    groups.get(key).names.push(e.name);
+  }
+  const rows = [...groups.values()].sort((a, b) => a.key.localeCompare(b.key));
+  return html`<${Table} caption="Edge nodes by their home" rows=${rows} rowKey=${(g) => g.key} columns=${[
+    { name: 'Home', cell: (g) => html`<strong>${g.home || 'starting'}</strong>` },
+    { name: 'Edge nodes', cell: (g) => html`<details><summary>${plural(g.names.length, 'edge node')}</summary><small class="soft breaks">${g.names.join(', ')}</small></details>` },
+    { name: 'Version', hide: true, cell: (g) => html`<span class="soft">${g.version || '–'}</span>` },
+  ]} />`;
+}

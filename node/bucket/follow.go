@@ -1,0 +1,139 @@
+package bucket
+
+import (
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A table that is never flushed has no rows. Its owner takes what it has admitted with TakeAdmitted, and corrects its buckets with the
+// gauges of a table that has all rows.
+
+// Eventual returns the plan of a request, nil for an inline limit, and reports whether gauges suffice to decide it. A limit that refills
+// and has warnings needs more, because only a decision notices that it has reached one.
+func (t *Table) Eventual(q *ratelimit.Request) (plan *ratelimit.Plan, ok bool) {
+	table := t.policies.Load().Table(q.Tenant)
+	if q.Inline.Capacity > 0 && table.InlineAllowed(q.Agent) {
+		return nil, q.Inline.Durability == ratelimit.Async
+	}
+	c, _ := table.Lookup(q.Agent)
+	for _, r := range c.Plan.Rules {
+		if r.Compiled != nil && r.Unit != ratelimit.Concurrency && (!eventual(r.Compiled) || r.Budget == nil && len(r.WarnAt) > 0) {
+			return c.Plan, false
+		}
+	}
+	return c.Plan, eventual(c)
+}
+
+// WouldDeny reports whether a request would be denied now. It takes nothing.
+func (t *Table) WouldDeny(now crdt.Instant, q *ratelimit.Request) bool {
+	var d ratelimit.Decision
+	return t.StopOf(q.Tenant, q.Agent) != nil || t.look(now, q, &d) == nil && !d.Allowed
+}
+
+// TakeAdmitted returns what up to most buckets have admitted since they were last taken. more reports that others are left.
+func (t *Table) TakeAdmitted(most int) (taken []ratelimit.Effect, more bool) {
+	var keys keyArena
+	for i := range t.shards {
+		sh := &t.shards[i]
+		sh.mu.Lock()
+		// The oldest changes of each shard go first, so that no bucket waits for ever.
+		n := min(len(sh.dirty), max((most-len(taken))/(len(t.shards)-i), 1))
+		for _, c := range sh.dirty[:n] {
+			if c.dirty = clean; c.void {
+				t.removeLocked(sh, c)
+			} else if c.pendingConsumed > 0 {
+				taken = append(taken, ratelimit.Effect{Bucket: keys.of(c), Tokens: int64(min(c.pendingConsumed, crdt.MaxCounter))})
+				c.pendingConsumed = 0
+			}
+		}
+		sh.dirty = append(sh.dirty[:0], sh.dirty[n:]...)
+		more = more || len(sh.dirty) > 0
+		sh.mu.Unlock()
+	}
+	return taken, more
+}
+
+// InMemory returns the number of cells in memory.
+func (t *Table) InMemory() int { return int(t.stats.resident.Load()) }
+
+// Follow sets a bucket to a gauge that a node has read ageMS before its clock showed wallMS. What the bucket has admitted since
+// TakeAdmitted counts in addition, and so does unseen, which was taken and is not in the gauge.
+func (t *Table) Follow(now crdt.Instant, g *Gauge, wallMS, ageMS, unseen int64) error {
+	if t.Deleted(g.Key) {
+		return nil
+	}
+	return t.edit(now, crdt.KindBucket, g.Key, lookup{create: true}, func(sh *shard, c *cell) bool {
+		t.bindIfDueLocked(sh, c, now)
+		own := min(c.pendingConsumed+uint64(unseen), crdt.MaxCounter)
+		switch {
+		case c.policy.CountsOnly:
+			c.setTotal(crdt.Total{}.Add(crdt.Delta{Consumed: uint64(g.Used) + own}))
+		case g.Reset >= c.extra().reset:
+			c.followReset(now, g.Reset) // its register may arrive later, and must not fill the bucket again
+			if c.limit().Period == 0 {
+				wallMS = now.Wall // only a fixed window depends on the other clock: the gauge must not empty the next window
+			}
+			c.bucket = bucketAt(now, c.limit(), g.Used, wallMS-ageMS)
+			c.bucket.Charge(now.Mono, c.limit(), nil, int64(own))
+		}
+		return false
+	})
+}
+
+// Relieve lowers the use of all buckets to what most returns for them, plus what they have admitted since TakeAdmitted. most must not
+// call the table.
+func (t *Table) Relieve(now crdt.Instant, most func(*Reading) int64) {
+	for i := range t.shards {
+		t.eachResident(i, now, func(_ *shard, c *cell, r *Reading) {
+			if r == nil {
+				return
+			}
+			switch excess := r.Used - int64(c.pendingConsumed) - most(r); {
+			case excess <= 0:
+			case r.Limit == nil:
+				c.setTotal(crdt.Total{}.Add(crdt.Delta{Consumed: uint64(r.Used - excess)}))
+			default:
+				c.bucket = bucketAt(now, r.Limit, r.Used-excess, now.Wall)
+			}
+		})
+	}
+}
+
+// The times without a call after which a bucket leaves memory: if it is full, and if it is a budget with little use.
+const (
+	fullIdle   = 30 * time.Second
+	budgetIdle = 10 * time.Minute
+)
+
+// DropIdle removes the buckets that a new one can replace, from one shard. The caller increases round with each call.
+func (t *Table) DropIdle(now crdt.Instant, round int) {
+	t.eachResident(round%len(t.shards), now, func(sh *shard, c *cell, r *Reading) {
+		idle := tickOf(now.Mono) - c.used
+		switch {
+		case c.dirty != clean || idle <= tickOf(fullIdle.Nanoseconds()):
+		case r == nil, r.Used <= 0, r.Limit == nil && r.Most == r.Size && r.Used < r.Size/100 && idle > tickOf(budgetIdle.Nanoseconds()):
+			t.removeLocked(sh, c)
+		}
+	})
+}
+
+// eachResident calls fn with the buckets of a shard. The reading is nil if no eventual limit depends on the bucket.
+func (t *Table) eachResident(index int, now crdt.Instant, fn func(*shard, *cell, *Reading)) {
+	sh := &t.shards[index]
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	var r Reading
+	for number := range sh.slab.next {
+		c := sh.slab.at(number)
+		if c.kind != crdt.KindBucket || c.void {
+			continue
+		}
+		if t.bindIfDueLocked(sh, c, now); t.read(c, now, &r) {
+			fn(sh, c, &r)
+		} else {
+			fn(sh, c, nil)
+		}
+	}
+}

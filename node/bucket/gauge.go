@@ -1,0 +1,164 @@
+package bucket
+
+import (
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/storage"
+)
+
+// A gauge states how much of an eventual limit is used, without the rows behind it. This file reads gauges from a table that has all
+// rows, and follow.go applies them to a table that has none.
+
+// Gauge is the use of one bucket.
+type Gauge struct {
+	Key   string
+	Used  int64    // the capacity minus the level, or the sum of a budget
+	Reset crdt.HLC // the last reset that it includes
+}
+
+// Reading is a gauge with its limit.
+type Reading struct {
+	Gauge
+	Size  int64            // the capacity, or the size of a budget without what other periods carry over
+	Most  int64            // the largest size with that
+	Limit *ratelimit.Limit // nil for a budget
+}
+
+// Refilled returns what is still used now, if used was the use at an earlier wall time.
+func (r *Reading) Refilled(now crdt.Instant, used, wallMS int64) int64 {
+	if r.Limit == nil {
+		return used
+	}
+	b := bucketAt(now, r.Limit, used, wallMS)
+	return r.Size - b.Level(now.Mono, r.Limit, nil)
+}
+
+func bucketAt(now crdt.Instant, l *ratelimit.Limit, used, wallMS int64) ratelimit.Bucket {
+	return ratelimit.Restore(now.Mono, now.Wall, l, nil, ratelimit.Checkpoint{Level: l.Capacity - used, WallMS: wallMS})
+}
+
+// changeList has the buckets of a shard that have changed since the last ReadChanged, some of them repeatedly. A cell that was evicted
+// meanwhile is free or has another key, which only costs a reading.
+type changeList struct {
+	on    bool
+	cells []*cell
+}
+
+func (l *changeList) add(c *cell) {
+	if n := len(l.cells); l.on && c.kind == crdt.KindBucket && (n == 0 || l.cells[n-1] != c) {
+		l.cells = append(l.cells, c)
+	}
+}
+
+// ListChanges starts or ends the list that ReadChanged empties. The list begins with all buckets in memory.
+func (t *Table) ListChanges(on bool) {
+	for i := range t.shards {
+		sh := &t.shards[i]
+		sh.mu.Lock()
+		sh.changes = changeList{on: on}
+		for number := uint32(0); on && number < sh.slab.next; number++ {
+			sh.changes.add(sh.slab.at(number))
+		}
+		sh.mu.Unlock()
+	}
+}
+
+// ReadChanged calls fn with the eventual limits that this node or a peer has changed since the last call. fn must not call the table,
+// and must clone the key to keep it.
+func (t *Table) ReadChanged(now crdt.Instant, fn func(*Reading)) {
+	var r Reading
+	for i := range t.shards {
+		sh := &t.shards[i]
+		sh.mu.Lock()
+		for _, c := range sh.changes.cells {
+			if c.kind != crdt.KindBucket || c.void {
+				continue
+			}
+			t.captureIfDueLocked(sh, c)
+			if t.bindIfDueLocked(sh, c, now); t.read(c, now, &r) {
+				fn(&r)
+			}
+		}
+		sh.changes.cells = sh.changes.cells[:0]
+		sh.mu.Unlock()
+	}
+}
+
+// ReadGauge reads one bucket, and does not load it into memory. ok is false if no eventual limit depends on it any more.
+func (t *Table) ReadGauge(now crdt.Instant, key string) (r Reading, ok bool, err error) {
+	if t.Deleted(key) {
+		return r, false, nil
+	}
+	var space [keySpace]byte
+	name := appendCellKey(space[:0], crdt.KindBucket, key)
+	sh, hash := t.locate(name)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if c := t.residentLocked(sh, hash, name); c != nil {
+		t.bindIfDueLocked(sh, c, now)
+		ok = t.read(c, now, &r)
+	} else if ok, err = t.node.Store.Cell(crdt.KindBucket, key, &sh.scratch); ok {
+		ok = t.readStored(key, &sh.scratch, now, &r)
+	}
+	r.Key = key
+	return r, ok, err
+}
+
+// UsedKeys examines up to most stored buckets after a key, and returns those of eventual limits that are not full. next is where to
+// continue, "" at the end.
+func (t *Table) UsedKeys(now crdt.Instant, from string, most int) (keys []string, next string, err error) {
+	var r Reading
+	err = t.node.Store.Cells(crdt.KindBucket, "", from, func(key string, rec *storage.Cell) bool {
+		if t.readStored(key, rec, now, &r) && r.Used > 0 {
+			keys = append(keys, key)
+		}
+		if most--; most == 0 {
+			next = key
+		}
+		return most > 0
+	})
+	return keys, next, err
+}
+
+func (t *Table) readStored(key string, rec *storage.Cell, now crdt.Instant, r *Reading) bool {
+	if !eventual(t.policies.Load().Of(key)) {
+		return false // binding the cell would create rights or an adaptive state
+	}
+	c := new(cell)
+	c.begin(crdt.KindBucket, key, now)
+	t.readRecord(c, rec, now)
+	t.bindLocked(c, now)
+	t.applyReset(c, now)
+	return t.read(c, now, r)
+}
+
+// eventual reports whether a decision under a limit needs nothing but the use of its bucket: no rights, no pool and no disk.
+func eventual(p *ratelimit.Compiled) bool {
+	return !p.Strict && !p.Adaptive && p.Limit.Durability == ratelimit.Async
+}
+
+// read fills in the reading of a bound cell, and reports whether an eventual limit depends on it.
+func (t *Table) read(c *cell, now crdt.Instant, r *Reading) bool {
+	if !eventual(c.policy) {
+		return false
+	}
+	if !c.policy.CountsOnly {
+		l := c.limit()
+		used := l.Capacity - c.bucket.Level(now.Mono, l, t.view.Load())
+		*r = Reading{Gauge: Gauge{c.borrowKey(), used, c.extra().reset}, Size: l.Capacity, Most: l.Capacity, Limit: l}
+		return true
+	}
+	rule := c.policy.Rule
+	if rule == nil || rule.Budget == nil {
+		return false
+	}
+	size := max(rule.Size+c.toppedUp().amount, 0)
+	*r = Reading{Gauge: Gauge{Key: c.borrowKey(), Used: c.spent()}, Size: size, Most: size}
+	p := rule.Budget.Period(now.Wall)
+	oldest := p.Start
+	if p.Carry > 0 {
+		oldest, r.Most = p.Before[p.Carry-1], rule.Budget.Most(size)
+	}
+	k, err := crdt.ParseBucketKey(r.Key)
+	return err == nil && k.Limit.Start*1000 >= oldest
+}

@@ -1,0 +1,212 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/node/edge"
+	"github.com/openclaw/clawd/node/health"
+	"github.com/openclaw/clawd/node/network"
+	"github.com/openclaw/clawd/node/peering"
+	"github.com/openclaw/clawd/node/replica"
+	"github.com/openclaw/clawd/node/service"
+	"github.com/openclaw/clawd/node/telemetry"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/storage"
+)
+
+// DefaultEdgeGrace is the default of EdgeOptions.Grace.
+const DefaultEdgeGrace = time.Minute
+
+// EdgeOptions configure an edge node. It decides consume calls under eventual limits from memory, and forwards all other calls to a
+// full node that it finds through Options.Join. It is no member and uses no disk, so it ignores the data directory, the listeners for
+// peers and gossip, and the webhook.
+type EdgeOptions struct {
+	Enabled bool
+	// Grace is how long the node decides without contact to a full node. A revocation or a stop takes at most this long to hold.
+	// Default 1 min.
+	Grace time.Duration
+}
+
+// forRole checks the options that depend on the role, and resets those that an edge node ignores.
+func (o Options) forRole(c *complaints) Options {
+	if !o.Edge.Enabled {
+		return o
+	}
+	c.between("edge grace", cmp.Or(o.Edge.Grace, DefaultEdgeGrace), time.Second, 24*time.Hour)
+	if len(o.Join) == 0 {
+		c.add("an edge node needs full nodes: name them with --join")
+	}
+	if o.Gateways.Redis != "" {
+		c.add("an edge node has no Redis listener, because it has no store: point clients of Redis at the full nodes")
+	}
+	if o.Gateways.Sidecar.Addr != "" {
+		c.add("an edge node has no sidecar listener, because it has no holds: run clawd sidecar with the address of a full or an edge node")
+	}
+	if o.Backups.To != "" || o.Backups.RestoreFrom != "" {
+		c.add("an edge node has no data to back up or restore: give these settings to the full nodes")
+	}
+	o.PeerAddr, o.GossipAddr, o.AdvertisePeer, o.AdvertiseGossip = DefaultPeerAddr, DefaultGossipAddr, "", ""
+	return o
+}
+
+// openEdge is open for an edge node. The cleanups stop the listeners, then send the last report.
+func (n *Node) openEdge(ctx context.Context) (err error) {
+	o := &n.options
+	n.metrics = &metrics{refused: refusedConnections(n.registry)}
+	if err := errors.Join(n.registry.RegisterRuntime(), n.loadAdminKeys(), n.loadPeerTLS()); err != nil {
+		return err
+	}
+	n.id = identity{node: crdt.NodeID(randomID()), run: crdt.Origin(randomID())}
+	n.id.name = cmp.Or(o.Name, defaultName(n.id.node))
+	s, err := n.listenAsEdge(ctx)
+	if err != nil {
+		return err
+	}
+	n.makeGroup(ctx)
+	// The service of the listeners never starts, so all its calls are unavailable, and are forwarded. Only that of the limiter does.
+	n.service = n.newService()
+	limiter := service.Edge{Local: n.newService()}
+	limiter.Node = edge.NewNode(edge.Options{
+		Session: uint64(n.id.run), Self: edge.Self{Name: n.id.name, HTTP: n.advertise.http, Version: o.Version},
+		Grace: cmp.Or(o.Edge.Grace, DefaultEdgeGrace), MaxBuckets: o.HotAgents, Defaults: peering.DefaultsHash(o.DefaultPolicy),
+		Open: func(store *storage.Store) (*replica.Replica, error) { return n.openEdgeReplica(store, limiter.Local) },
+	})
+	n.edge = n.newEdgeRole(limiter)
+	n.exportEdge()
+	n.cleanups.add("last report", n.edge.lastReport)
+	n.group.Go("reports", n.edge.run)
+	n.group.Go("search", n.edge.search)
+	if err := n.servePublic(s); err != nil {
+		return err
+	}
+	n.gateways, err = n.openGateways(ctx, o.Gateways)
+	return err
+}
+
+func (n *Node) listenAsEdge(ctx context.Context) (_ *sockets, err error) {
+	s, o := &sockets{}, &n.options
+	n.cleanups.add("sockets", func(context.Context) error { return s.close() })
+	if s.http, err = network.Listen(ctx, o.Network, "http", o.HTTPAddr); err != nil {
+		return nil, err
+	}
+	if o.AdminAddr != "" {
+		if s.admin, err = network.Listen(ctx, o.Network, "admin", o.AdminAddr); err != nil {
+			return nil, err
+		}
+		n.bound.admin = s.admin.Addr().String()
+	}
+	n.limitPublicListeners(s)
+	n.bound.http = s.http.Addr().String()
+	if n.advertise.http, err = network.Advertised(o.AdvertiseHTTP, s.http.Addr()); err != nil {
+		n.advertise.http = n.bound.http // only operators read it
+	}
+	return s, nil
+}
+
+func (n *Node) openEdgeReplica(store *storage.Store, local *service.Service) (r *replica.Replica, err error) {
+	n.guard.Load(func() {
+		r, err = replica.Open(replica.Options{
+			Cluster: n.options.Cluster, Node: n.id.node, Name: n.id.name, Run: n.id.run, Store: store, Default: n.options.DefaultPolicy,
+			WaitingCells: 2 * n.options.HotAgents, Seed: randomID(), Setting: n.service.LearnSetting,
+		}, n.now())
+	})
+	if err == nil {
+		local.Start(n.id.node, r, nil)
+	}
+	return r, err
+}
+
+// exportEdge registers the metrics that read the state of an edge node.
+func (n *Node) exportEdge() {
+	state := n.edge.limiter.Node
+	gauge := func(name, help string, labels prometheus.Labels, value func() float64) {
+		n.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, value))
+	}
+	gauge("clawd_edge_staleness_seconds", "Time since the last complete answer of a full node to this edge node.", nil, func() float64 {
+		return time.Duration(n.now().Mono - state.Status().Heard).Seconds()
+	})
+	gauge("clawd_edge_buckets", "Buckets in the memory of this edge node.", nil, func() float64 {
+		if r := state.Replica(); r != nil {
+			return float64(r.Buckets.InMemory())
+		}
+		return 0
+	})
+	for reason := range n.health.Degraded() {
+		gauge("clawd_node_degraded", "1 while the node is degraded for this reason.", prometheus.Labels{"reason": reason}, func() float64 {
+			if n.health.IsDegraded(health.Reason(reason)) {
+				return 1
+			}
+			return 0
+		})
+	}
+	n.registry.MustRegister(telemetry.BuildInfo(), prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "clawd_edge_notices_total", Help: "Levels and sums that this edge node has received.",
+	}, func() float64 { return float64(state.Status().Notices) }))
+}
+
+// backend returns what answers the public listener.
+func (n *Node) backend() api.PublicBackend {
+	if n.edge != nil {
+		return edgePublic{n.public(), n.edge}
+	}
+	return n.public()
+}
+
+// publicHandler returns the handler of the public listener. A full node also serves it to edge nodes.
+func (n *Node) publicHandler(o api.Options) (http.Handler, error) {
+	if n.edge != nil {
+		return n.edge.api().NewPublic(o)
+	}
+	h, err := api.NewPublic(o)
+	if err != nil {
+		return nil, err
+	}
+	return h, n.serveEdges(h, o)
+}
+
+// edgePublic is the backend of an edge node.
+type edgePublic struct {
+	public
+	role *edgeRole
+}
+
+// Consume implements api.Limiter.
+func (p edgePublic) Consume(ctx context.Context, q *ratelimit.Request, once *api.Once) (ratelimit.Decision, error) {
+	return p.role.limiter.Consume(ctx, q, once)
+}
+
+// ConsumeBatch implements api.Limiter.
+func (p edgePublic) ConsumeBatch(
+	ctx context.Context, qs []ratelimit.Request, atomic bool, once *api.Once, out []ratelimit.Decision,
+) (int, error) {
+	return p.role.limiter.ConsumeBatch(ctx, qs, atomic, once, out)
+}
+
+// AwaitTokens implements api.Waiting. The calls of an agent wait at a full node, in one queue.
+func (edgePublic) AwaitTokens(
+	context.Context, *ratelimit.Request, time.Duration, func() (ratelimit.Decision, error),
+) (ratelimit.Decision, error) {
+	return ratelimit.Decision{}, api.ErrUnavailable
+}
+
+// Ready implements api.Health.
+func (p edgePublic) Ready() []wire.HealthCheck {
+	checks := p.public.Ready()
+	if p.role.cutOff.Load() {
+		for i := range checks {
+			if checks[i].Name == string(health.ReasonAlone) {
+				checks[i].Status = wire.HealthFailed
+			}
+		}
+	}
+	return checks
+}

@@ -1,0 +1,39 @@
+package mutant
+
+// edgeNodes are bugs that let edge nodes exceed a limit, block it, or change its total.
+var edgeNodes = []Mutant{
+	edgeBug("reporttwice", "a home books a repeated report again", "TotalsAreExactWhateverTheNetworkLoses",
+		Edit{"node/edge.(*Home).bookLocked", "m.Number == s.number {", "m.Number == s.number && len(m.Changes) == 0 {"},
+		Edit{"node/edge.(*Home).bookLocked", "m.Confirmed < s.number &&", "m.Confirmed < s.number && m.Number != s.number &&"}),
+	edgeBug("reportkept", "a home keeps a report that went to another home, too", "TotalsAreExactWhateverTheNetworkLoses",
+		Edit{"node/edge.(*Home).bookLocked", "m.Confirmed < s.number &&", "false &&"}),
+	edgeBug("reportlate", "a home books a report that arrives after its withdrawal", "TotalsAreExactWhateverTheNetworkLoses",
+		Edit{"node/edge.(*Home).bookLocked", "m.Number < s.number", "false"}),
+	edgeBug("reportdropped", "an edge node drops the unconfirmed report when it changes its home", "TotalsAreExactWhateverTheNetworkLoses",
+		Edit{"node/edge.(*Node).Due", "n.address.Store(&address)", "n.address.Store(&address); n.changes = nil"}),
+	edgeBug("noticecoarse", "the threshold of notices does not shrink with what is left", "FloodsStayWithinTheBound",
+		Edit{"node/edge.threshold", "max(r.Size-r.Used, r.Used-r.Most, 0)/4", "r.Size"}),
+	edgeBug("noticeonlydown", "a home announces only levels that have fallen", "ALimitIsUsableAfterARefundAResetAndANewPolicy",
+		Edit{"node/edge.(*noticeLog).check", "max(difference, -difference)", "difference"}),
+	edgeBug("noticeoldreset", "a notice from before a reset empties the bucket again", "ALimitIsUsableAfterARefundAResetAndANewPolicy",
+		Edit{"node/bucket.(*Table).Follow", "g.Reset >= c.extra().reset", "true"}),
+	edgeBug("noticepending", "a notice returns what the edge node has not reported yet", "AnAgentAtOneEdgeNodeGetsExactlyItsBudget",
+		Edit{"node/bucket.(*Table).Follow", "c.pendingConsumed+uint64(unseen)", "uint64(unseen)"}),
+	edgeBug("noticeearly", "a notice returns the report that the home booked after it", "ANoticeKeepsWhatItsHomeHadNotBooked",
+		Edit{"node/edge.(*noticeLog).fill", "p.number <= early", "early == 1<<63"}),
+	edgeBug("noticepeers", "a home ignores the rows of its peers", "FloodsStayWithinTheBound",
+		Edit{"node/bucket.(*Table).noteChangeLocked", "sh.changes.add(c)", "if here { sh.changes.add(c) }"},
+		Edit{"node/edge.(*Home).Tick", "return h.notices.recheck(now, h.replica.Buckets)", "return nil"}),
+	edgeBug("noticestore", "a home looks for notices only in its memory", "AHomeFindsNoticesInItsStore",
+		Edit{"node/edge.(*Home).scanLocked", `next != ""`, "false"}),
+	edgeBug("noticeoutdated", "the notices of an earlier home stay in force", "AnotherHomeEndsOutdatedNotices",
+		Edit{"node/edge.(*Node).followLocked", "n.loading[g.Key]", "true"}),
+	edgeBug("nocontention", "edge nodes keep allowing calls of a bucket at its floor", "ASmallBucketHoldsAgainstALastingFlood",
+		Edit{"node/edge.(*entry).contention", "case r.Limit == nil:", "case true:"}),
+	edgeBug("nograce", "an edge node that is cut off decides for ever", "ACutOffEdgeNodeContinuesWithinItsBound",
+		Edit{"node/edge.(*Node).Decides", "now.Mono >= n.until.Load()", "n.until.Load() == 0"}),
+}
+
+func edgeBug(name, why, test string, edits ...Edit) Mutant {
+	return Mutant{Name: name, Why: why, Edits: edits, Breaks: []string{Failed}, Test: "test/sim/edge.Test" + test, Seeds: 1}
+}
