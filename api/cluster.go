@@ -22,8 +22,9 @@ type Cluster interface {
 	Join(ctx context.Context, addresses []string) (int, error)
 	// Leave starts the graceful leave and returns at once.
 	Leave(ctx context.Context) error
-	// Forget removes a failed member permanently. Errors: ErrNotFound, ErrConflict (it is alive, or this node).
-	Forget(ctx context.Context, member string) (wire.ForgetResponse, error)
+	// Forget removes a failed member permanently. Errors: ErrNotFound, ErrConflict (it is alive, is this node, or may have
+	// passed its rights to a member that this node does not know).
+	Forget(ctx context.Context, r wire.ForgetRequest) (wire.ForgetResponse, error)
 	// GossipKeys returns which members have which keys. Errors: ErrConflict (gossip is not encrypted), ErrUnavailable.
 	GossipKeys(ctx context.Context) (wire.GossipKeys, error)
 	// RotateGossipKey distributes a new key and removes the others. Errors: ErrConflict (gossip is not encrypted, or a
@@ -114,8 +115,12 @@ func (c cluster) forget(w http.ResponseWriter, r *http.Request) error {
 	if err := checkName("member", body.Member, MaxNameBytes); err != nil {
 		return err
 	}
-	auditAs(w, body.Member, "")
-	answer, err := c.Forget(r.Context(), body.Member)
+	var detail string
+	if body.AcceptRisk {
+		detail = "accepts the risk of dividing the strict budgets again"
+	}
+	auditAs(w, body.Member, detail)
+	answer, err := c.Forget(r.Context(), wire.ForgetRequest{Member: body.Member, AcceptRisk: body.AcceptRisk})
 	return respond(w, http.StatusOK, answer, err)
 }
 

@@ -193,6 +193,7 @@ func TestContractSchemas(t *testing.T) {
 		"JoinResponse": wire.JoinResponse{}, "LeaveResponse": wire.LeaveResponse{}, "ForgetRequest": wire.ForgetRequest{},
 		"AuditPage": wire.AuditPage{}, "AuditEntry": wire.AuditEntry{},
 		"GossipKeys": wire.GossipKeys{}, "RotateGossipKey": wire.RotateGossipKey{},
+		"StrictState": wire.StrictState{}, "Recovery": wire.Recovery{},
 		"ForgetResponse": wire.ForgetResponse{}, "Health": wire.Health{}, "HealthCheck": wire.HealthCheck{},
 		"APIKey": wire.APIKey{}, "NewAPIKey": wire.NewAPIKey{}, "RotateAPIKey": wire.RotateAPIKey{},
 		"APIKeyList": wire.APIKeyList{}, "Quota": wire.Quota{}, "NewTenant": wire.NewTenant{}, "Tenant": wire.Tenant{},

@@ -533,7 +533,8 @@ func (d *double) Leave(context.Context) error {
 	return err
 }
 
-func (d *double) Forget(_ context.Context, member string) (wire.ForgetResponse, error) {
+func (d *double) Forget(_ context.Context, r wire.ForgetRequest) (wire.ForgetResponse, error) {
+	member := r.Member
 	leave, err := d.enter(true)
 	defer leave()
 	if member == "n1" && err == nil {

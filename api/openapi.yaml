@@ -4614,6 +4614,16 @@ components:
               version: { type: string }
               home: { type: string, description: "Name of the full node that it reports to." }
               staleness_ms: { type: integer, minimum: 0, description: "Since its last message to this node." }
+        strict: { $ref: "#/components/schemas/StrictState" }
+    StrictState:
+      type: object
+      description: Parts of the strict limits, from 0 to 1, that no node can use. Absent without strict limits.
+      required: [lost_budgets, stranded, awaited, no_rights]
+      properties:
+        lost_budgets: { type: number, description: "Part of the running budgets that forgotten nodes had." }
+        stranded: { type: number, description: "Part of refilling limits and of concurrency that stopped members have kept." }
+        awaited: { type: integer, description: "Members for which a new division waits." }
+        no_rights: { type: boolean, description: "This node may not use its part." }
     Member:
       type: object
       required: [name, node, run, state, http_addr, peer_addr, staleness_ms, clock_skew_ms, lag_rows]
@@ -4753,12 +4763,27 @@ components:
         member:
           allOf: [{ $ref: "#/components/schemas/Name" }]
           description: Name or node id.
+        accept_risk:
+          type: boolean
+          description: |
+            Divide the rest of all running strict budgets again. What a lost node had admitted without telling a peer can
+            then be spent a second time. The member may have been forgotten before.
+    Recovery:
+      type: object
+      description: What the removal of a member returns of the strict limits, as parts from 0 to 1. Absent without strict limits.
+      required: [refill, recovered_budgets, lost_budgets]
+      properties:
+        refill: { type: number, description: "The member's part of refilling limits, of concurrency and of later periods." }
+        recovered_budgets: { type: number, description: "Part of the running budgets that was divided again." }
+        lost_budgets: { type: number, description: "Part of the running budgets that forgotten nodes keep." }
+        pending: { type: boolean, description: "The members have not yet agreed on the new division." }
     ForgetResponse:
       type: object
       required: [member, node]
       properties:
         member: { type: string }
         node: { type: string }
+        strict: { $ref: "#/components/schemas/Recovery" }
     AuditPage:
       type: object
       required: [node, entries]

@@ -74,6 +74,14 @@ func (c *Cluster) Forget(ctx context.Context, member string) (Forgotten, error) 
 	return out, c.t.json(ctx, call{method: http.MethodPost, path: "/v1/cluster/forget"}, wire.ForgetRequest{Member: member}, &out)
 }
 
+// ForgetAndDivide is Forget, and divides the rest of all running strict budgets again. What a lost node had admitted without telling a
+// peer can then be spent a second time. The member may have been forgotten before.
+func (c *Cluster) ForgetAndDivide(ctx context.Context, member string) (Forgotten, error) {
+	var out Forgotten
+	body := wire.ForgetRequest{Member: member, AcceptRisk: true}
+	return out, c.t.json(ctx, call{method: http.MethodPost, path: "/v1/cluster/forget"}, body, &out)
+}
+
 // GossipKeys returns the encryption keys of gossip and the number of members that have each.
 func (c *Cluster) GossipKeys(ctx context.Context) (GossipKeys, error) {
 	var out GossipKeys

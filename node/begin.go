@@ -160,6 +160,9 @@ func (n *Node) becomeReady(ctx context.Context) error {
 			return nil
 		}
 	}
+	if n.awaitRights(ctx); ctx.Err() != nil {
+		return nil
+	}
 	if n.health.Advance(health.Ready) {
 		n.membership.Announce(n.health.Phase)
 	}
@@ -183,7 +186,7 @@ func (n *Node) openReplica() error {
 	now := n.now()
 	t := n.options.tuning
 	n.refill = n.newRefill()
-	copied, err := n.isCopy()
+	copied, confirmed, err := n.checkOrigin()
 	if err != nil {
 		return err
 	}
@@ -195,7 +198,8 @@ func (n *Node) openReplica() error {
 			MergeInterval: n.options.mergeInterval(), ResidentCells: n.options.HotAgents, Seed: randomID(), Refill: n.refill,
 			WaitingBytes: int(memoryDefaults().MaxHeldBytes), // the same share of the memory
 			Setting:      n.service.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin, Restored: n.restored,
-			Features: []func(*replica.Replica){n.home.Attach},
+			Features:    []func(*replica.Replica){n.home.Attach},
+			Unconfirmed: !confirmed,
 		}, now)
 	})
 	if err != nil {
@@ -204,6 +208,7 @@ func (n *Node) openReplica() error {
 	if n.replica.Peers.Forgotten() { // its mark was lost, with a crash or by a copy of the data
 		return errors.Join(ErrForgotten, n.markForgotten())
 	}
+	n.replica.Rights.Confirm(now)
 	return n.exportState()
 }
 
@@ -241,7 +246,8 @@ func (n *Node) startLoops() {
 	}
 }
 
-func (n *Node) stopLoops(context.Context) error {
+func (n *Node) stopLoops(ctx context.Context) error {
+	n.leaveRoster(ctx)
 	n.membership.Interrupt()
 	_ = n.group.Stop() // what a task failed with is reported by end, once
 	return nil

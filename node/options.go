@@ -36,11 +36,13 @@ const (
 	DefaultPullInterval  = 2 * time.Second
 	DefaultAuditInterval = time.Hour
 	DefaultDrainTimeout  = 10 * time.Second
-	DefaultSyncWait      = 5 * time.Second
-	DefaultHotAgents     = 1_000_000
-	DefaultPeerRows      = 500_000
-	DefaultCacheBytes    = 32 << 20
-	DefaultHeapHeadroom  = 48 << 20
+
+	DefaultGossipProbeInterval = time.Second
+	DefaultSyncWait            = 5 * time.Second
+	DefaultHotAgents           = 1_000_000
+	DefaultPeerRows            = 500_000
+	DefaultCacheBytes          = 32 << 20
+	DefaultHeapHeadroom        = 48 << 20
 
 	DefaultMaxConnections = 10_000
 	DefaultMaxWatchers    = 1000
@@ -184,6 +186,9 @@ type Options struct {
 	// AuditInterval is how often a consistency check compares digests with a random peer. Default
 	// 1 h.
 	AuditInterval time.Duration
+	// GossipProbeInterval is how often gossip probes a member, which must answer within half of it. A member counts as failed after
+	// about five intervals. Between regions, choose ten times the longest round trip. Default DefaultGossipProbeInterval.
+	GossipProbeInterval time.Duration
 	// DrainTimeout limits a graceful stop: requests in progress, last flush, last push, leaving
 	// gossip. Default 10 s.
 	DrainTimeout time.Duration
@@ -297,6 +302,8 @@ func (o Options) WithDefaults() Options {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	orDefault(&o.GossipProbeInterval, DefaultGossipProbeInterval)
+	orDefault(&o.tuning.probeInterval, o.GossipProbeInterval)
 	o.tuning = o.tuning.withDefaults(o.DrainTimeout)
 	return o
 }
@@ -373,6 +380,7 @@ func (o Options) Validate() error {
 	c.between("flush interval", o.FlushInterval, time.Millisecond, 10*time.Second)
 	c.between("pull interval", o.PullInterval, 10*time.Millisecond, 10*time.Minute)
 	c.between("audit interval", o.AuditInterval, time.Second, 30*24*time.Hour)
+	c.between("gossip probe interval", o.GossipProbeInterval, 100*time.Millisecond, 30*time.Second)
 	c.between("drain timeout", o.DrainTimeout, 10*time.Millisecond, 10*time.Minute)
 	c.between("sync wait", o.SyncWait, time.Millisecond, time.Hour)
 	if !(o.AccessLog >= 0 && o.AccessLog <= 1) {

@@ -14,7 +14,8 @@ import (
 // store, or on a restored backup, must not use them again. The origin file therefore contains the
 // identity of itself and of the store's directory in the file system, which a copy does not have.
 //
-// A copy of the whole block device cannot be told from the original.
+// Files that are copied back in place, or a snapshot of the block device, keep that identity. Only a peer can tell those from the
+// original, so a node in a cluster also waits for one after each start.
 
 func originFile(dataDir string) string { return filepath.Join(dataDir, "origin") }
 
@@ -26,6 +27,20 @@ func confirmedFile(dataDir string) string { return filepath.Join(dataDir, "origi
 func noRights(dataDir string) string {
 	return "this node has no rights to strict limits, because its data directory was copied or restored; " +
 		"if no other process uses the original, create the file " + confirmedFile(dataDir) + " and restart"
+}
+
+// unconfirmedRights explains why a node that has started alone uses no rights.
+func unconfirmedRights(dataDir string) string {
+	return "this node uses no rights to strict limits until another member confirms that its data directory is up to date; start one, " +
+		"forget those that are lost, or create the file " + confirmedFile(dataDir) + " and restart"
+}
+
+// checkOrigin reports whether the store is a copy, and whether an operator has vouched for it.
+func (n *Node) checkOrigin() (copied, confirmed bool, err error) {
+	_, err = os.Stat(confirmedFile(n.options.DataDir))
+	confirmed = err == nil
+	copied, err = n.isCopy()
+	return copied, confirmed, err
 }
 
 // isCopy reports whether the store was copied or restored since this node got its rights.

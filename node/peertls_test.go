@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/pki"
 )
 
@@ -128,7 +129,7 @@ func TestPeersWithCertificates(t *testing.T) {
 	// Forgetting a node revokes its certificate, whatever it asks.
 	closeNode(t, b)
 	eventually(t, "a knows that b is gone", func() bool {
-		_, err := a.public().Forget(t.Context(), "b")
+		_, err := a.public().Forget(t.Context(), wire.ForgetRequest{Member: "b"})
 		return err == nil
 	})
 	if status := ca.ask(ca.clientOf(ca.node("x", ids[1])), a); status != http.StatusGone {

@@ -8,16 +8,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/backup"
 	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/health"
 	"github.com/openclaw/clawd/node/replication"
+	"github.com/openclaw/clawd/node/task"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -74,16 +76,21 @@ func detach(store *storage.Store, dir string, m *storage.BackupManifest) error {
 	return backup.WriteFile(foundingFile(dir), func(w io.Writer) error { return json.NewEncoder(w).Encode(f) })
 }
 
+// readFounding returns the founding in a store, or nil if there is none.
+func readFounding(store string) (f *founding, err error) {
+	text, err := os.ReadFile(foundingFile(store))
+	if err != nil {
+		return nil, unlessMissing(err)
+	}
+	if json.Unmarshal(text, &f) != nil || f == nil || f.Version != foundingVersion {
+		return nil, fmt.Errorf("%s is damaged or of a newer version: restore the backup again", foundingFile(store))
+	}
+	return f, nil
+}
+
 // adoptRestored gives a restored store the identity of this node. certified is that identity if it is fixed already.
-func (n *Node) adoptRestored(certified crdt.NodeID) error {
-	file := foundingFile(storeDir(n.options.DataDir))
-	text, err := os.ReadFile(file)
-	if err == nil {
-		n.founding = new(founding)
-		if err := json.Unmarshal(text, n.founding); err != nil || n.founding.Version != foundingVersion {
-			return fmt.Errorf("%s is damaged or of a newer version: restore the backup again", file)
-		}
-	} else if !errors.Is(err, fs.ErrNotExist) {
+func (n *Node) adoptRestored(certified crdt.NodeID) (err error) {
+	if n.founding, err = readFounding(storeDir(n.options.DataDir)); err != nil {
 		return err
 	}
 	if n.restored, err = isRestored(n.options.DataDir); err != nil || !n.restored {
@@ -116,15 +123,7 @@ func (n *Node) restoreFirst(ctx context.Context, bootstrap func(context.Context)
 	n.health.WaitFor("restoring " + o.Backups.RestoreFrom)
 	created, err := stage(ctx, &RestoreOptions{
 		Source: o.Backups.RestoreFrom, DataDir: o.DataDir, NewCluster: true, MaxAge: o.Backups.RestoreMaxAge, Now: o.Now,
-		confirm: func() (err error) {
-			if len(o.Join) > 0 {
-				loaded, err = bootstrap(ctx)
-			}
-			if loaded {
-				return errPeerHasData
-			}
-			return errors.Join(err, ctx.Err())
-		},
+		confirm: func(store string) error { return n.confirmRestore(ctx, store, bootstrap) },
 	})
 	if errors.Is(err, errPeerHasData) {
 		return true, nil
@@ -152,6 +151,48 @@ func (n *Node) restoreFirst(ctx context.Context, bootstrap func(context.Context)
 	n.disk.Watch(n.store)
 	n.log.Info("restored a backup", "location", o.Backups.RestoreFrom, "created", created)
 	return false, n.adoptRestored(n.id.node)
+}
+
+// A backup with strict limits may begin one cluster only. An empty node that is cut off from that cluster would otherwise restore it
+// again, and admit the rest of each budget a second time. The first node therefore leaves a mark beside the backup.
+const restoredSuffix = ".restored"
+
+// confirmRestore returns nil if this node may begin a cluster with the backup that is staged in a directory. If the backup has a mark,
+// it waits for a peer with data.
+func (n *Node) confirmRestore(ctx context.Context, store string, bootstrap func(context.Context) (bool, error)) error {
+	f, err := readFounding(store)
+	if err != nil {
+		return err
+	}
+	mark := strings.TrimRight(n.options.Backups.RestoreFrom, "/") + restoredSuffix
+	used := fmt.Errorf("this backup has begun a cluster before, which may still run and spend its strict budgets: "+
+		"check why this node reaches no peer; if that cluster is lost, too, delete %s", mark)
+	for warned := false; ; warned = true {
+		var loaded bool
+		if len(n.options.Join) > 0 {
+			loaded, err = bootstrap(ctx)
+		}
+		switch {
+		case loaded:
+			return errPeerHasData
+		case err != nil || ctx.Err() != nil || !f.Strict:
+			return errors.Join(err, ctx.Err())
+		}
+		first, err := backup.Mark(ctx, mark, n.options.Now().UTC().Format(time.RFC3339)+" "+n.id.name+"\n")
+		switch {
+		case err != nil:
+			return fmt.Errorf("a backup with strict limits must be marked as restored: %w; allow this node to read and write that file, "+
+				"or use clawd restore --new-cluster", err)
+		case first:
+			return nil
+		case len(n.options.Join) == 0:
+			return used
+		case !warned:
+			n.log.Warn("waiting for a peer with data", "reason", used)
+		}
+		n.health.WaitFor(used.Error())
+		task.Sleep(ctx, n.options.tuning.joinInterval)
+	}
 }
 
 // checkFounding refuses to begin a new cluster beside a member that has data. The member might be one of the old cluster,

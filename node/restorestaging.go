@@ -49,7 +49,7 @@ type RestoreOptions struct {
 	// Now is the clock. Default time.Now.
 	Now func() time.Time
 
-	confirm func() error // is called last before the backup becomes the next store; may be nil
+	confirm func(store string) error // is called last before the backup in that directory becomes the next store; may be nil
 }
 
 // Restored describes the backup that RestoreWith has restored.
@@ -105,7 +105,7 @@ func stage(ctx context.Context, o *RestoreOptions) (created time.Time, err error
 		return created, fmt.Errorf("%s: %w", o.Source, err)
 	}
 	if o.confirm != nil {
-		if err := o.confirm(); err != nil {
+		if err := o.confirm(dir); err != nil {
 			return created, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/health"
+	"github.com/openclaw/clawd/node/task"
 )
 
 // rightsLoop divides the strict limits with the other nodes.
@@ -51,6 +52,12 @@ func (n *Node) reportRights(before map[uint64]int64) (stopped map[uint64]int64) 
 		}
 		return nil
 	}
+	if n.replica.Rights.Unconfirmed() {
+		if n.health.Phase() == health.Ready && n.replica.Buckets.Policies().Strict {
+			n.health.Degrade(health.ReasonRights, unconfirmedRights(n.options.DataDir))
+		}
+		return nil
+	}
 	shares, now := n.replica.Buckets.Shares(), n.now()
 	stopped = make(map[uint64]int64)
 	var names []string
@@ -62,8 +69,8 @@ func (n *Node) reportRights(before map[uint64]int64) (stopped map[uint64]int64) 
 			}
 		}
 		if part := shares.Lost(now.Wall); part > 0 {
-			lost = fmt.Sprintf("forgotten nodes had %.0f %% of the strict budgets of this month, and what they had not spent is "+
-				"unusable until each period ends; to compensate, raise the capacity", 100*part)
+			lost = fmt.Sprintf("forgotten nodes had %.0f %% of the running strict budgets, and what they had not spent is "+
+				"unusable until each period ends; 'clawd members forget NAME --accept-risk' divides the rest again", 100*part)
 		}
 	}
 	if len(names) > 0 {
@@ -106,6 +113,42 @@ func (n *Node) transferLoop(ctx context.Context) error {
 			})
 		}
 	}
+}
+
+// rosterPatience bounds how long a start or a stop waits for the next roster, which takes a few flushes on each member.
+const rosterPatience = 5 * time.Second
+
+// awaitRights delays readiness until this node has its part of the strict limits, if the members can agree on that.
+func (n *Node) awaitRights(ctx context.Context) {
+	if n.replica.Buckets.Policies().Strict {
+		n.tickRightsWhile(ctx, rosterPatience, n.replica.Rights.Joining)
+	}
+}
+
+// leaveRoster gives this node's part of refilling limits, of concurrency and of later periods to the others. The loops must still run.
+func (n *Node) leaveRoster(ctx context.Context) {
+	if n.started() != nil || n.group.Err() != nil || n.store.Full() || !n.replica.Rights.Leave(n.now()) {
+		return
+	}
+	if !n.tickRightsWhile(ctx, min(rosterPatience, n.options.DrainTimeout/3), n.replica.Rights.Leaving) {
+		n.log.Warn("the members have not agreed in time on strict limits without this node: it may keep its part until it returns")
+	}
+}
+
+// tickRightsWhile runs the protocol of the strict limits without pauses while waits is true, and reports whether that ended in time.
+func (n *Node) tickRightsWhile(ctx context.Context, patience time.Duration, waits func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for ctx.Err() == nil && n.group.Err() == nil {
+		if _, err := n.replica.Rights.Tick(n.now()); err != nil {
+			n.log.Debug("cannot publish who has a part of the strict limits", "error", err) // the loop reports it
+		}
+		if !waits() {
+			return true
+		}
+		task.Sleep(ctx, 10*time.Millisecond)
+	}
+	return false
 }
 
 // handOverRights hands the strict budgets to another node with the next flush, and reports whether there is one.

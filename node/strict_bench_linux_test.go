@@ -38,7 +38,7 @@ func newStrictBench(b *testing.B, mode string, capacity, seconds int64) *strictB
 	first := s.nodes[0]
 	s.await(func(n *Node) bool {
 		ready, _, _ := first.replica.Rights.Prepare(first.now())
-		return ready && n.replica.Rights.Stats().Part > 0
+		return ready && n.replica.Rights.Stats(n.now()).Part > 0
 	})
 	p := ratelimit.Policy{
 		Name: "p", Match: "*", Capacity: capacity, RefillRate: ratelimit.Whole(capacity), IntervalSeconds: ratelimit.Whole(seconds),

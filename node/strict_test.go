@@ -78,7 +78,7 @@ func TestADenialNamesTheNodesWithRights(t *testing.T) {
 	if l.Reason != wire.ReasonRightsElsewhere || !slices.ContainsFunc(l.Elsewhere, func(h wire.RightsHolder) bool { return h.Node == id }) {
 		t.Errorf("the denial says %q and %+v, want the node that does not answer", l.Reason, l.Elsewhere)
 	}
-	if s := a.replica.Rights.Stats(); a.replica.Buckets.Stats(a.now()).DeniedElsewhere != 1 || s.Part != 0.5 {
+	if s := a.replica.Rights.Stats(a.now()); a.replica.Buckets.Stats(a.now()).DeniedElsewhere != 1 || s.Part != 0.5 {
 		t.Errorf("the figures are %+v, want one denial and half of each limit", s)
 	}
 }

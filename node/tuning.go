@@ -40,7 +40,6 @@ func (t tuning) withDefaults(drain time.Duration) tuning {
 	orDefault(&t.collectRest, 6*t.collectInterval)
 	orDefault(&t.diskInterval, 5*time.Second)
 	orDefault(&t.joinInterval, time.Second)
-	orDefault(&t.probeInterval, time.Second)
 	orDefault(&t.idle, 24*time.Hour)
 	orDefault(&t.forgetAfter, 30*24*time.Hour)
 	orDefault(&t.releaseAfter, 10*time.Second)

@@ -137,6 +137,33 @@ func (r *run) findFailedNodes(ctx context.Context) {
 	}
 }
 
+// checkStrict reports the parts of strict limits that no node could use at the start. A cluster without such limits has no result.
+func (r *run) checkStrict() {
+	var complaints []string
+	strict := false
+	for _, p := range r.peers {
+		s := p.info.Strict
+		if s == nil {
+			continue
+		}
+		if strict = true; s.NoRights {
+			complaints = append(complaints, p.name+" may not use its part")
+		}
+		if s.Awaited > 0 {
+			complaints = append(complaints, "a new division waits for "+countText(s.Awaited, "member"))
+		}
+		if s.Stranded > 0 {
+			complaints = append(complaints, fmt.Sprintf("stopped members keep %.0f %% of refill and concurrency", 100*s.Stranded))
+		}
+		if s.LostBudgets > 0 {
+			complaints = append(complaints, fmt.Sprintf("forgotten nodes had %.0f %% of the running budgets", 100*s.LostBudgets))
+		}
+	}
+	if slices.Sort(complaints); strict {
+		r.report.addResult("strict limits", strings.Join(slices.Compact(complaints), "; "), "all parts are usable")
+	}
+}
+
 // Clock differences affect the order of registers, but not limits.
 const (
 	// maxSkew is the difference up to which a node adapts its version clock to a peer.

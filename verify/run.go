@@ -79,6 +79,7 @@ func (r *run) measure(ctx context.Context) {
 	r.checkLimits()
 	r.checkTotals(ctx)
 	r.checkStore()
+	r.checkStrict()
 	r.checkClocks(ctx)
 }
 

@@ -18,6 +18,20 @@ type Cluster struct {
 	Edges []Edge `json:"edges,omitempty"`
 	// UnpricedUsage counts the usage events that this node has recorded without a price since its start.
 	UnpricedUsage uint64 `json:"unpriced_usage,omitempty"`
+	// Strict is nil without strict limits.
+	Strict *StrictState `json:"strict,omitempty"`
+}
+
+// StrictState shows which parts of the strict limits no node can use. Parts are from 0 to 1.
+type StrictState struct {
+	// LostBudgets is the part of the running budgets that forgotten nodes had.
+	LostBudgets float64 `json:"lost_budgets"`
+	// Stranded is the part of refilling limits and of concurrency that stopped members have kept.
+	Stranded float64 `json:"stranded"`
+	// Awaited counts the members for which a new division waits.
+	Awaited int `json:"awaited"`
+	// NoRights is set if the responding node may not use its part.
+	NoRights bool `json:"no_rights"`
 }
 
 // Member is a node of the cluster, as the responding node sees it. The numbers of the responding node itself are 0.
@@ -63,12 +77,28 @@ type LeaveResponse struct {
 // collection, and a node with its identity cannot return.
 type ForgetRequest struct {
 	Member string `json:"member"` // name or node id
+	// AcceptRisk divides the rest of all running strict budgets again, by the consumption that the members know. What a lost node had
+	// admitted without telling a peer can then be spent a second time. The member may have been forgotten before.
+	AcceptRisk bool `json:"accept_risk,omitempty"`
 }
 
 // ForgetResponse names the removed member.
 type ForgetResponse struct {
 	Member string `json:"member"`
 	Node   string `json:"node"`
+	// Strict is nil without strict limits.
+	Strict *Recovery `json:"strict,omitempty"`
+}
+
+// Recovery is what the removal of a member returns of the strict limits. Parts are from 0 to 1.
+type Recovery struct {
+	// Refill is the member's part of refilling limits, of concurrency and of later periods, which the others take over.
+	Refill float64 `json:"refill"`
+	// RecoveredBudgets is the part of the running budgets that was divided again, and LostBudgets the part that forgotten nodes keep.
+	RecoveredBudgets float64 `json:"recovered_budgets"`
+	LostBudgets      float64 `json:"lost_budgets"`
+	// Pending is set if the members have not yet agreed on the new division. They continue without a further call.
+	Pending bool `json:"pending,omitempty"`
 }
 
 // GossipKey is a key that encrypts gossip, identified by the first eight hex

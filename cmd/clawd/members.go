@@ -91,7 +91,8 @@ func (c *cli) membersLeaveCommand() *cobra.Command {
 }
 
 func (c *cli) membersForgetCommand() *cobra.Command {
-	return c.nodeCommand(&cobra.Command{
+	var acceptRisk bool
+	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "forget MEMBER",
 		Short: "Permanently remove a failed member (name or node ID)",
 		Long: `Permanently remove a failed member, so that the others no longer wait for it. It
@@ -99,16 +100,49 @@ must be stopped. If it starts again, it moves its data aside and joins as a new
 node.
 
 If several members have the same name, the name refers to the failed one. If
-several of these have failed, the command lists their node IDs.`,
+several of these have failed, the command lists their node IDs.
+
+The others take over the member's part of strict refilling limits, of
+concurrency and of later periods. Its part of the running strict budgets stays
+unusable, because it may have spent it. --accept-risk divides the rest of these
+budgets again, also after the member was forgotten. What the member admitted
+without telling a peer can then be spent a second time.`,
 		Args: cobra.ExactArgs(1),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
-			f, err := cl.Cluster.Forget(ctx, args[0])
+			forget := cl.Cluster.Forget
+			if acceptRisk {
+				forget = cl.Cluster.ForgetAndDivide
+			}
+			f, err := forget(ctx, args[0])
 			if err != nil {
 				return err
 			}
-			return c.showResult(f, "forgotten  %s (%s)", printable(f.Member), f.Node)
+			return c.showResult(f, "forgotten  %s (%s)%s", printable(f.Member), f.Node, recoveryText(f))
 		}),
 	})
+	cmd.Flags().BoolVar(&acceptRisk, "accept-risk", false, "divide the rest of the running strict budgets again")
+	return cmd
+}
+
+// recoveryText returns the lines that say what the removal of a member returns of the strict limits.
+func recoveryText(f client.Forgotten) (text string) {
+	r := f.Strict
+	if r == nil {
+		return ""
+	}
+	if r.Refill > 0 {
+		text += fmt.Sprintf("\nrecovered  %.0f %% of strict refilling limits, of concurrency and of later periods", 100*r.Refill)
+	}
+	if r.RecoveredBudgets > 0 {
+		text += fmt.Sprintf("\nrecovered  %.0f %% of the running strict budgets, minus what is known as spent", 100*r.RecoveredBudgets)
+	}
+	if r.Pending {
+		return text + "\npending    the members have not yet agreed on the new division: see clawd status"
+	}
+	if r.LostBudgets > 0 {
+		text += fmt.Sprintf("\nlost       up to %.0f %% of the running strict budgets; --accept-risk divides them again", 100*r.LostBudgets)
+	}
+	return text
 }
 
 // status is the JSON output of the command status.

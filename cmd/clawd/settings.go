@@ -44,6 +44,7 @@ type settings struct {
 	logLevel, logFormat, otlp       string
 	accessLog                       float64
 	flush, pull, audit, drain, wait time.Duration
+	probe                           time.Duration
 	topAgents, hotAgents            int
 	peerRows                        int
 	cache, headroom                 sizeValue
@@ -116,6 +117,8 @@ func (s *settings) register(f *pflag.FlagSet) {
 	f.DurationVar(&s.flush, "flush-interval", d.FlushInterval,
 		"interval at which changed rows are written to disk and sent to peers; a crash loses at most this much")
 	f.DurationVar(&s.pull, "pull-interval", d.PullInterval, "interval at which the node fetches missed rows from a random peer")
+	f.DurationVar(&s.probe, "gossip-probe-interval", d.GossipProbeInterval,
+		"interval of the probes that detect failed members; between regions, ten times the longest round trip")
 	f.DurationVar(&s.audit, "audit-interval", d.AuditInterval, "interval of the consistency check with a random peer")
 	f.DurationVar(&s.drain, "drain-timeout", d.DrainTimeout, "time limit for a graceful stop; a second signal stops at once")
 	f.DurationVar(&s.wait, "sync-wait", d.SyncWait, "time to wait for known peers before the node becomes ready without them")
@@ -186,17 +189,20 @@ func (s *settings) options() (node.Options, error) {
 		FlushInterval:   s.flush,
 		PullInterval:    s.pull,
 		AuditInterval:   s.audit,
-		DrainTimeout:    s.drain,
-		SyncWait:        s.wait,
-		HotAgents:       s.hotAgents,
-		PeerRows:        int64(s.peerRows),
-		CacheBytes:      int64(s.cache),
-		HeapHeadroom:    int64(s.headroom),
-		Backups:         s.backups,
-		AutoRebuild:     s.autoRebuild,
-		MaxConnections:  s.maxConns,
-		MaxWatchers:     s.maxWatchers,
-		MaxHeldBytes:    int64(s.maxHeld),
+
+		GossipProbeInterval: s.probe,
+
+		DrainTimeout:   s.drain,
+		SyncWait:       s.wait,
+		HotAgents:      s.hotAgents,
+		PeerRows:       int64(s.peerRows),
+		CacheBytes:     int64(s.cache),
+		HeapHeadroom:   int64(s.headroom),
+		Backups:        s.backups,
+		AutoRebuild:    s.autoRebuild,
+		MaxConnections: s.maxConns,
+		MaxWatchers:    s.maxWatchers,
+		MaxHeldBytes:   int64(s.maxHeld),
 		Patience: node.Patience{
 			Header: s.headerTime, Body: s.bodyTime, Answer: s.answerTime, Idle: s.idle, HeaderBytes: int(s.maxHeader),
 		},
@@ -255,7 +261,8 @@ func (s *settings) checkZeros() error {
 	var errs []error
 	for name, n := range map[string]int64{
 		"flush-interval": int64(s.flush), "pull-interval": int64(s.pull), "audit-interval": int64(s.audit),
-		"drain-timeout": int64(s.drain), "sync-wait": int64(s.wait),
+		"gossip-probe-interval": int64(s.probe),
+		"drain-timeout":         int64(s.drain), "sync-wait": int64(s.wait),
 		"header-timeout": int64(s.headerTime), "body-timeout": int64(s.bodyTime), "answer-timeout": int64(s.answerTime),
 		"idle-timeout": int64(s.idle),
 		"hot-agents":   int64(s.hotAgents), "cache-size": int64(s.cache), "max-connections": int64(s.maxConns),

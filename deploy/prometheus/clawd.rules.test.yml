@@ -33,6 +33,7 @@ tests:
       - {series: 'clawd_rights_unreachable_denials_total{job="clawd",instance="a:8080"}', values: '3x600'}
       - {series: 'clawd_rights_closed_denials_total{job="clawd",instance="a:8080"}', values: '0x600'}
       - {series: 'clawd_rights_awaited_nodes{job="clawd",instance="a:8080"}', values: '0x600'}
+      - {series: 'clawd_rights_unusable_ratio{job="clawd",instance="a:8080"}', values: '0x600'}
       - {series: 'process_open_fds{job="clawd",instance="a:8080"}', values: '100x600'}
       - {series: 'process_max_fds{job="clawd",instance="a:8080"}', values: '1000x600'}
       - {series: 'process_start_time_seconds{job="clawd",instance="a:8080"}', values: '5x600'}
@@ -87,6 +88,7 @@ tests:
       - {series: 'clawd_rights_unreachable_denials_total{job="clawd",instance="bad:8080"}', values: '0+1x600'}
       - {series: 'clawd_rights_closed_denials_total{job="clawd",instance="bad:8080"}', values: '0x600'}
       - {series: 'clawd_rights_awaited_nodes{job="clawd",instance="bad:8080"}', values: '1x600'}
+      - {series: 'clawd_rights_unusable_ratio{job="clawd",instance="bad:8080"}', values: '1x600'}
       - {series: 'process_open_fds{job="clawd",instance="bad:8080"}', values: '900x600'}
       - {series: 'process_max_fds{job="clawd",instance="bad:8080"}', values: '1000x600'}
       - {series: 'process_start_time_seconds{job="clawd",instance="bad:8080"}', values: '0+100x600'}
@@ -111,6 +113,7 @@ tests:
           - {labels: '{alertname="ClawdPanics"}', value: 1}
           - {labels: '{alertname="ClawdPeerSilent"}', value: 1}
           - {labels: '{alertname="ClawdRestartsOften"}', value: 1}
+          - {labels: '{alertname="ClawdRightsLost"}', value: 1}
           - {labels: '{alertname="ClawdRightsUndivided"}', value: 1}
           - {labels: '{alertname="ClawdRightsUnusable"}', value: 1}
           - {labels: '{alertname="ClawdRowsWereMissing"}', value: 1}

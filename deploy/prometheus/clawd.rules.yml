@@ -79,6 +79,14 @@ groups:
           summary: 'The nodes of {{ $labels.job }} cannot finish a new division of the strict limits'
           description: 'A member has not confirmed a change of members. A part of each strict limit is unusable.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdrightsundivided
+      - alert: ClawdRightsLost
+        expr: 'max by (job) (clawd_rights_unusable_ratio) > 0.05'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'No node can use {{ $value | humanizePercentage }} of some strict limits'
+          description: 'A forgotten node had this part of the running budgets, or a stopped member has kept it.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdrightslost
       - alert: ClawdDiskFillingUp
         expr: 'clawd_disk_free_bytes / clawd_disk_size_bytes < 0.10'
         for: 5m

@@ -224,3 +224,34 @@ func Open(ctx context.Context, location string) (io.ReadCloser, error) {
 	}
 	return bucket.Get(ctx, key)
 }
+
+// Mark creates a small file at a path or an s3:// URL unless it exists, and reports whether it did. Two calls at the same moment may both
+// create it.
+func Mark(ctx context.Context, location, text string) (created bool, err error) {
+	content, err := Open(ctx, location)
+	refusal, isS3 := errors.AsType[*s3.Error](err)
+	switch {
+	case err == nil:
+		return false, content.Close()
+	case errors.Is(err, fs.ErrNotExist):
+	case isS3 && (refusal.Code == "NoSuchKey" || refusal.Code == "AccessDenied"): // only those who may list learn that a key is missing
+	default:
+		return false, fmt.Errorf("read %s: %w", location, err)
+	}
+	at := strings.LastIndex(location, "/") + 1
+	t, err := OpenTarget(ctx, location[:at])
+	if err != nil {
+		return false, err
+	}
+	_, err = t.Put(ctx, location[at:], func(w io.Writer) error {
+		_, err := io.WriteString(w, text)
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	if content, err = Open(ctx, location); err != nil { // the next call would not see the file either
+		return false, fmt.Errorf("read %s: %w", location, err)
+	}
+	return true, content.Close()
+}

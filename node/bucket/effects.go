@@ -102,7 +102,7 @@ func (t *Table) Refund(now crdt.Instant, q *ratelimit.Request, effects *[]rateli
 func (t *Table) giveBackLocked(sh *shard, c *cell, now crdt.Instant, n int64) (given int64) {
 	given = int64(min(uint64(n), c.refundable()))
 	if given > 0 {
-		t.adjustRights(now, c, -min(given, c.ownNet())) // two nodes may refund the same consumption
+		t.refundRights(now, c, given)
 		t.returnLocked(sh, c, now, uint64(given))
 	}
 	return given
@@ -146,7 +146,7 @@ func (t *Table) apply(now crdt.Instant, effects []ratelimit.Effect, sign int64) 
 		if err := t.Book(now, e.Bucket, sign*e.Tokens); err != nil {
 			return err
 		}
-		if err := t.SpendRights(now, e.Bucket, sign*e.Tokens); err != nil {
+		if err := t.correctRights(now, e.Bucket, sign*e.Tokens); err != nil {
 			return err
 		}
 	}

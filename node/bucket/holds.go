@@ -19,9 +19,11 @@ type OpenHolds interface {
 	Expire(commit.Tx)
 	// Open returns the number of open holds.
 	Open(tenant, name string, group bool) int
-	// OpenAt counts only the holds that occupy places of this node: its own, and those of nodes without places. owner is
+	// OpenAt counts only the holds that occupy places of this node: its own, and those of nodes without places or leases. owner is
 	// tenant 0x00 name.
 	OpenAt(owner string, group bool, shares *rights.Shares) int
+	// Leased counts the leases whose holds may be open.
+	Leased(now crdt.Instant, leases []rights.Lease) int
 	// Amount returns how much of a bucket the open holds take.
 	Amount(bucket string) int64
 	// Delay estimates the time until one of the holds ends.
@@ -118,8 +120,10 @@ func (t *Table) PlacesSeed(tenant, agent string, rule *ratelimit.Rule) uint64 {
 	return xxh3.Hash(t.placesKey(tenant, agent, rule)[1:])
 }
 
-// countPlaces sets the places that are occupied on this node.
-func (t *Table) countPlaces(c *cell, s *strictCell) {
+// countPlaces sets the places that are occupied on this node. It returns how many this node withholds for the holds of others.
+func (t *Table) countPlaces(c *cell, s *strictCell, now crdt.Instant) (withheld int64) {
 	open := t.opts.Holds.OpenAt(placement(c.key()), c.policy.Rule.Scope == ratelimit.ScopeGroup, s.shares)
-	s.stock.Used = int64(open) * ratelimit.Token
+	leased := int64(t.opts.Holds.Leased(now, s.shares.Leases(s.seed))) * ratelimit.Token
+	s.stock.Used = int64(open)*ratelimit.Token + leased
+	return leased + s.shares.Excess(s.seed)
 }

@@ -22,6 +22,10 @@ func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]TransferQuestion)) []
 	for i, node := range nodes {
 		results[i] = TransferResult{Node: node, Answer: rights.Answer{Left: unknownLeft}}
 	}
+	if g.purpose == forRefund {
+		g.forwardRefund(results, ask)
+		return nil
+	}
 	missing := g.Need
 	if g.purpose == forSurvey || !g.Budget && g.Need > g.Room { // what has no room would be lost if the others have too little
 		g.round(results, ask, func(*TransferResult) (need, wish int64) { return 0, 0 })

@@ -106,6 +106,7 @@ const (
 	strictRoster   = usedMark - 8 // of every limit of concurrency
 	strictUpRoster = usedMark - 9 // with the next one, the rights.Uptime of the level
 	strictUpAge    = usedMark - 10
+	strictDivision = usedMark - 11
 )
 
 func isStrictMark(m storage.Mark) bool { return m.Node == strictMark }
@@ -132,6 +133,9 @@ func (t *Table) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 		mark(strictRoster, int64(s.roster))
 	case periodic:
 		mark(strictUsed, s.stock.Used)
+		if s.roster != 0 {
+			mark(strictDivision, int64(s.roster))
+		}
 		if s.before != 0 {
 			mark(strictBefore, s.before)
 		}
@@ -178,6 +182,8 @@ func (s *strictCell) readStock(marks []storage.Mark) (stored rights.Uptime) {
 		switch number, value := marks[0].Node, int64(marks[0].Mark); {
 		case number == strictUsed:
 			s.kind, s.stock.Used = periodic, value
+		case number == strictDivision:
+			s.roster = uint64(value)
 		case number == strictBefore:
 			s.before = value
 		case number == strictPaused:

@@ -3,6 +3,7 @@ package bucket
 import (
 	"math"
 	"math/bits"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,12 +28,13 @@ type strictCell struct {
 	// Of the other kinds.
 	part   int64
 	stock  rights.Stock
-	roster uint64 // in which places were transferred
+	roster uint64 // in which places were transferred; of a budget, its division
 	budgetRights
 
 	transfer  *Transfer // the last one
 	quiet     int64     // mono ns: until then, the other nodes have too little
 	ahead     int64     // mono ns: until then, no question in the background
+	refunded  uint64    // of the rows, when the pause began
 	fruitless uint8     // questions in a row that brought nothing
 	elsewhere []ratelimit.Holder
 	lost      int   // of the nodes in elsewhere, which are gone and never answer
@@ -69,9 +71,23 @@ func kindOf(c *cell) (kind strictKind, unit int64) {
 type strictTable struct {
 	shares    atomic.Pointer[rights.Shares]
 	startMono int64
+	used      atomic.Bool // see TakeRightsUsed
+	loadedFor uint32      // generation of the policies; see LoadPartlyFilled
+	answers   answerMemory
+	starts    sync.Map // see TakeStarts
 
 	deniedElsewhere, deniedNoRights atomic.Uint64
 }
+
+// noteUse records that this node spends or gives rights. Most calls only read, so that processors share the cache line.
+func (st *strictTable) noteUse() {
+	if !st.used.Load() {
+		st.used.Store(true)
+	}
+}
+
+// TakeRightsUsed reports whether this node has spent or given rights since the last call.
+func (t *Table) TakeRightsUsed() bool { return t.strict.used.Swap(false) }
 
 // strictOf returns the rights to the strict limit that a bucket belongs to, by the present shares and
 // policies. Called with the shard locked and the policy bound.
@@ -86,7 +102,9 @@ func (t *Table) strictOf(c *cell, now crdt.Instant) *strictCell {
 		c.needExtra().strict = s
 	}
 	s.unit = unit
-	s.follow(c, shares)
+	if s.follow(c, shares); s.kind == periodic && now.Wall-s.start > longPeriod.Milliseconds() {
+		t.strict.starts.LoadOrStore(s.start, true)
+	}
 	return s
 }
 
@@ -182,13 +200,13 @@ func (s *strictCell) giveBack(mono, n int64) {
 
 // full reports whether a bucket without a record would have the same rights.
 func (s *strictCell) full(mono int64) bool {
-	return s.kind == refilling && s.transfer == nil && s.bucket.Left(mono) >= s.bucket.Capacity()
+	return s.kind == refilling && s.transfer == nil && s.bucket.Left(mono) >= s.bucket.Capacity() && !s.shares.Releasing(&s.bucket)
 }
 
 // closed reports whether this node has no part of a limit at present, whatever is left of it.
 func (s *strictCell) closed() bool {
 	if s.kind == refilling {
-		return s.shares.Fraction() == 0
+		return s.shares.Frozen() || s.shares.Fraction() == 0
 	}
 	return s.part == rights.Closed
 }
@@ -203,12 +221,16 @@ func (t *Table) allowStrictLocked(
 		return false
 	}
 	n, s, limit := q.Tokens, t.strictOf(c, now), c.limit()
+	if s.shares.Frozen() {
+		return false
+	}
 	if limit.Durability == ratelimit.Reserve && c.ownConsumed()+uint64(n) > c.more.marks.mark {
 		return s.bucket.Left(now.Mono) >= n && !t.coverLocked(sh, c, n, out)
 	}
 	if !s.bucket.Take(now.Mono, n) {
 		return false
 	}
+	t.strict.noteUse()
 	t.bookLocked(sh, c, now, uint64(n))
 	left := s.bucket.Left(now.Mono)
 	if left < s.bucket.Capacity()/4 {
@@ -253,7 +275,7 @@ func (t *Table) rightsOf(d *debit, now crdt.Instant, q *ratelimit.Request) (c *c
 		return c, nil, nil // the policy changes this very moment
 	}
 	if s = t.strictOf(c, now); s.kind == concurrent {
-		t.countPlaces(c, s)
+		t.countPlaces(c, s, now)
 	}
 	return c, s, nil
 }
@@ -281,6 +303,8 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 	d.transfer = transferOf(q, c)
 	missing := d.amount - s.left(now.Mono) - d.transfer.credit()
 	switch {
+	case s.shares.Frozen():
+		d.verdict, d.wait, d.rights, d.transfer = denied, time.Second, s, nil
 	case missing > 0:
 		if s.kind == periodic && len(s.elsewhere) == 0 { // a node without peers asks nobody
 			s.noteLost()
@@ -330,6 +354,7 @@ func (t *Table) adjustRights(now crdt.Instant, c *cell, diff int64) {
 	if c.policy == nil || !c.policy.Strict {
 		return
 	}
+	t.strict.noteUse()
 	if s := t.strictOf(c, now); diff >= 0 {
 		s.charge(now.Mono, diff)
 		t.collectDebt(c, now)

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -19,9 +20,32 @@ type budgetRights struct {
 	carryFlush uint64 // the flush that has the last move of rights from the period before
 }
 
+// longPeriod is the age from which a period needs seats that the nodes might otherwise drop.
+const longPeriod = 24 * time.Hour
+
+// TakeStarts returns the starts of the long periods whose budgets were used since the last call, in unix ms.
+func (t *Table) TakeStarts() (starts []int64) {
+	for key := range t.strict.starts.Range {
+		if start, ok := key.(int64); ok {
+			starts = append(starts, start)
+		}
+		t.strict.starts.Delete(key)
+	}
+	slices.Sort(starts)
+	return starts
+}
+
+// followDivision voids the stock if the nodes have divided the running periods again. They then divide what the rows leave.
+func (s *strictCell) followDivision(c *cell, shares *rights.Shares) {
+	if number, ok := shares.Division(); ok && number > s.roster {
+		s.roster, s.stock, s.before, s.pausedAt = number, rights.Stock{}, c.spent(), c.spent()
+	}
+}
+
 // divideBudget sets this node's part. If the budget was eventual for a while, all nodes reduce their rights
 // by the same fraction, so that together they have what is left.
 func (s *strictCell) divideBudget(c *cell) {
+	s.followDivision(c, s.shares)
 	size := c.budgetSize()
 	s.part = s.shares.Budget(s.start, size-s.before, s.unit, s.seed)
 	if !s.paused || s.part == rights.Closed {

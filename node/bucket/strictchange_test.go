@@ -272,7 +272,7 @@ func TestStrictConcurrency(t *testing.T) {
 		w.Pass(time.Minute)
 		opens("after the expiry", 4, 4, w.Nodes[1])
 		w.addMember()
-		opens("while a node has more than its new part", 0, 9, w.Nodes...)
+		opens("while a node has more than its new part", 2, 9, w.Nodes...)
 		w.Pass(time.Minute)
 		w.divide()
 		opens("on the new member", 2, 2, w.Nodes[2])

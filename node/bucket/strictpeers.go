@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -34,11 +35,20 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 		}
 		c.used = tickOf(now.Mono)
 		s := t.strictOf(c, now)
+		var repeated bool
+		a, wait, repeated = t.strict.answers.recall(to, ask.ID)
 		switch {
+		case repeated:
+			return false
 		case s.closed() || s.roster != ask.Roster:
 			return false
+		case ask.Refund > 0:
+			s.giveBack(now.Mono, min(ask.Refund, s.refundable(now.Mono)))
+			a = rights.Answer{Strict: true, Left: max(s.left(now.Mono), 0)}
+			return true
 		case s.kind == concurrent:
-			t.countPlaces(c, s)
+			// A node must have the places of foreign holds to spare when it opens a hold, but may pass them to one that needs them.
+			s.stock.Used -= t.countPlaces(c, s, now)
 		case s.kind == periodic:
 			if failed = t.rollOver(sh, c, now); failed != nil {
 				return false
@@ -47,7 +57,10 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 		if a = s.give(now, to, ask); a.Given == 0 && a.Total == 0 {
 			return false
 		}
-		wait = t.node.RequestFlush()
+		t.strict.noteUse()
+		if wait = t.node.RequestFlush(); s.kind == refilling {
+			t.strict.answers.remember(now, to, ask.ID, a, wait)
+		}
 		return true
 	})
 	return a, wait, cmp.Or(err, failed)
@@ -64,8 +77,54 @@ func (s *strictCell) give(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) rig
 		a.Total = s.stock.Give(s.part, uint64(to), need, wish)
 		a.Given = left - s.left(now.Mono)
 	}
-	a.Left = max(s.left(now.Mono), 0)
+	a.Left, a.Spent = max(s.left(now.Mono), 0), s.refundable(now.Mono)
 	return a
+}
+
+// answerMemory has the recent answers about refilling limits, so that a node can ask again for one that was lost. A budget needs none,
+// because each answer contains the total.
+type answerMemory struct {
+	mu           sync.Mutex
+	recent, past map[questionID]givenAnswer
+	since        int64 // mono ns
+}
+
+type questionID struct {
+	node   crdt.NodeID
+	number uint64
+}
+
+type givenAnswer struct {
+	rights.Answer
+	wait commit.Wait
+}
+
+// A node remembers an answer for at least answerLife, unless maxAnswers follow. It would otherwise give again, and lose those tokens.
+const (
+	answerLife = int64(15 * time.Second)
+	maxAnswers = 1 << 15
+)
+
+func (m *answerMemory) remember(now crdt.Instant, node crdt.NodeID, number uint64, a rights.Answer, wait commit.Wait) {
+	if number == 0 {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.recent == nil || now.Mono-m.since >= answerLife || len(m.recent) >= maxAnswers {
+		m.past, m.recent, m.since = m.recent, make(map[questionID]givenAnswer), now.Mono
+	}
+	m.recent[questionID{node, number}] = givenAnswer{a, wait}
+}
+
+func (m *answerMemory) recall(node crdt.NodeID, number uint64) (a rights.Answer, wait commit.Wait, found bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	given, found := m.recent[questionID{node, number}]
+	if !found {
+		given, found = m.past[questionID{node, number}]
+	}
+	return given.Answer, given.wait, found
 }
 
 // surveyLife is how long the answers of other nodes describe their rights.

@@ -85,6 +85,7 @@ func (t *Table) editStock(now crdt.Instant, key string, change func(*cell, *stri
 			s.kind, s.budgetRights = periodic, budgetRights{start: start, before: c.spent(), paused: true, pausedAt: c.spent()}
 			c.needExtra().strict = s
 		}
+		c.strict().followDivision(c, t.Shares())
 		change(c, c.strict())
 		return true
 	})
@@ -95,7 +96,7 @@ func (t *Table) editStock(now crdt.Instant, key string, change func(*cell, *stri
 func (t *Table) CedeBudgets(tx commit.Tx, w *rights.Will, earlier *rights.Shares) (balances []rights.Balance, err error) {
 	for _, key := range slices.Sorted(maps.Keys(t.residentBudgets(w.Until))) {
 		err := t.editStock(tx.Now, key, func(c *cell, s *strictCell) {
-			b := s.stock.Cede()
+			b := s.stock.Cede(t.opts.Holds.Amount(key))
 			if b.Bucket = []byte(key); c.policy.Strict { // what was consumed before the budget became strict reduces the part
 				size := c.budgetSize()
 				b.Beyond += earlier.Part(s.start, size-s.before, s.unit, s.seed) - w.Seats.Budget(s.start, size, s.unit, s.seed)

@@ -17,6 +17,10 @@ import (
 type Transfer struct {
 	// Pool is set if the tokens are those of a pool and not of a strict limit.
 	Pool *PoolTransfer
+	// Hold is set if the question is about a hold and not about tokens.
+	Hold *HoldQuestion
+	// After must be over before the first question leaves.
+	After commit.Wait
 
 	// Bucket is the key of the limit's bucket. The request lacks Need, of which Room fits into the
 	// bucket of this node.
@@ -44,6 +48,25 @@ func (g *Transfer) ExpectLate() *Transfer {
 	return g.late
 }
 
+// HoldQuestion is about a hold under a strict limit of concurrency. With a TTL, it asks the opener to extend the hold. Without one, it
+// asks all nodes to answer when they know that the hold has ended.
+type HoldQuestion struct {
+	Tenant string        `json:"tenant"`
+	ID     string        `json:"id"`
+	TTL    time.Duration `json:"ttl,omitempty"`
+
+	Opener crdt.NodeID `json:"-"`
+	Err    error       `json:"-"` // of the opener; it is set when the wait is over
+}
+
+// AskAboutHold starts a question. ok is false if too many are open.
+func (t *Table) AskAboutHold(q *HoldQuestion) (wait commit.Wait, ok bool) {
+	if !t.transfers.available() {
+		return wait, false
+	}
+	return t.transfers.start(&Transfer{Hold: q}), true
+}
+
 // Ended implements ratelimit.Pending.
 func (g *Transfer) Ended() <-chan struct{} { return g.ended }
 
@@ -65,6 +88,7 @@ const (
 	forDebt                               // as much of it as there is
 	forSurvey                             // nothing
 	forLateAnswers                        // it was asked before
+	forRefund                             // nothing: the others take back what they have spent
 )
 
 func (s *strictCell) newTransfer(c *cell, purpose transferPurpose, need int64) *Transfer {
@@ -119,10 +143,12 @@ func (ts *transfers) end(g *Transfer) {
 // maxOpenTransfers bounds the requests that wait for other nodes. More are denied at once.
 const maxOpenTransfers = 2048
 
-func (ts *transfers) available() bool {
+func (ts *transfers) available() bool { return ts.fewerThan(maxOpenTransfers) }
+
+func (ts *transfers) fewerThan(n int) bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	return ts.enabled.Load() && ts.open < maxOpenTransfers
+	return ts.enabled.Load() && ts.open < n
 }
 
 // maxTries is how often a request asks the other nodes for the same rights. Other requests of this
@@ -141,6 +167,9 @@ func (t *Table) prepareTransfer(c *cell, before *Transfer, now crdt.Instant, q *
 	if before != nil && before.tries >= maxTries {
 		before.tries = 0 // a call that waits for tokens repeats the request later
 		return nil
+	}
+	if s.refunded != c.refunded { // some node has rights again
+		s.refunded, s.fruitless, s.quiet = c.refunded, 0, min(s.quiet, s.asked+aheadPause.Nanoseconds())
 	}
 	if !t.mayTransfer(s, now) {
 		return nil
@@ -194,7 +223,7 @@ func (t *Table) askForDebt(c *cell, s *strictCell, now crdt.Instant, debt int64)
 
 // mayTransfer reports whether it is useful to ask the other nodes.
 func (t *Table) mayTransfer(s *strictCell, now crdt.Instant) bool {
-	return now.Mono >= s.quiet && len(t.view.Load().Peers) > 0 && s.part != rights.Closed && t.transfers.available()
+	return now.Mono >= s.quiet && len(t.view.Load().Peers) > 0 && s.part != rights.Closed && !s.shares.Frozen() && t.transfers.available()
 }
 
 // transferAll starts the questions for all debits that were denied, if all of them lack rights only. The
@@ -281,6 +310,9 @@ func (t *Table) EndTransfer(now crdt.Instant, g *Transfer, results []TransferRes
 	if g.started {
 		defer t.transfers.end(g)
 	}
+	if g.Hold != nil {
+		return
+	}
 	sh, c, _ := t.lockCell(now, crdt.KindBucket, g.Bucket, lookup{}) // the transfer ends even if there is no cell
 	defer sh.mu.Unlock()
 	g.done = true
@@ -301,7 +333,9 @@ func (t *Table) EndTransfer(now crdt.Instant, g *Transfer, results []TransferRes
 	if s.kind != g.owner.kind || s.roster != g.roster || g.Room > 0 && s != g.owner {
 		return // the limit or its division has changed
 	}
-	if s.receive(now, g, results) {
+	if g.purpose == forRefund {
+		s.quiet, s.fruitless = 0, 0
+	} else if s.receive(now, g, results) {
 		t.markDirtyLocked(sh, c)
 		t.collectDebt(c, now)
 	}
@@ -376,7 +410,7 @@ func (s *strictCell) backOff(now crdt.Instant, g *Transfer, got, others int64) {
 	if s.kind != refilling {
 		enough = others+max(s.left(now.Mono), 0) > 0
 	}
-	if enough {
+	if enough || s.kind == concurrent && !s.unanswered() { // a node asks for places only if it knows of fewer holds than places
 		s.quiet, s.fruitless = 0, 0
 		return
 	}

@@ -135,7 +135,7 @@ func (m *Membership) serfConfig(c Config) *serf.Config {
 	list.Logger = logger
 	list.Label = c.Cluster
 	list.Keyring = m.Keyring
-	list.TCPTimeout = 3 * time.Second
+	list.TCPTimeout = 3 * max(time.Second, c.ProbeInterval)
 	list.ProbeInterval = c.ProbeInterval
 	list.ProbeTimeout = c.ProbeInterval / 2
 	list.GossipInterval = min(list.GossipInterval, c.ProbeInterval/2)

@@ -3,7 +3,11 @@ package peering
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
 	"net/http"
 	"time"
 
@@ -17,9 +21,19 @@ import (
 const (
 	// A request waits for other nodes twice as long as the slowest of their recent answers took, within these bounds.
 	minRightsWait, maxRightsWait = 250 * time.Millisecond, time.Second
-	// lateRightsTimeout is how long the node still takes an answer. The giver has deducted the tokens, so a later one loses them.
-	lateRightsTimeout = 3 * time.Second
+	// The node still takes an answer for eight times as long, within these bounds, and repeats a question whose answer is lost. The giver
+	// has deducted the tokens, so a later answer loses them.
+	minRightsTimeout, maxRightsTimeout = 3 * time.Second, 10 * time.Second
+	rightsAttempts                     = 3
 )
+
+func (x *Exchange) rightsWait() time.Duration {
+	return min(max(2*time.Duration(x.rightsRoundTrip.Load()), minRightsWait), maxRightsWait)
+}
+
+func (x *Exchange) rightsTimeout() time.Duration {
+	return min(max(8*time.Duration(x.rightsRoundTrip.Load()), minRightsTimeout), maxRightsTimeout)
+}
 
 var _ api.PeerRights = Backend{}
 
@@ -38,6 +52,9 @@ func (p Backend) Rights(ctx context.Context, r api.PeerRequest) ([]byte, error) 
 	if q.Pool != nil {
 		return p.givePoolTokens(q.Pool)
 	}
+	if q.Hold != nil {
+		return p.answerAboutHold(ctx, q.Hold)
+	}
 	if _, err := crdt.ParseBucketKey(string(q.Bucket)); err != nil {
 		return nil, fmt.Errorf("%w: bucket: %w", api.ErrInvalid, err)
 	}
@@ -54,13 +71,21 @@ func (p Backend) Rights(ctx context.Context, r api.PeerRequest) ([]byte, error) 
 type rightsQuestion struct {
 	Node crdt.NodeID `json:"node"`
 	rights.Ask
-	Pool *poolAsk `json:"pool,omitempty"` // instead of Ask
+	Pool *poolAsk             `json:"pool,omitempty"` // instead of Ask
+	Hold *bucket.HoldQuestion `json:"hold,omitempty"` // likewise
 }
 
 // Transfer asks the other nodes for rights, and passes what they give to the replica.
 func (x *Exchange) Transfer(ctx context.Context, self crdt.NodeID, g *bucket.Transfer) {
 	if g.Pool != nil {
 		x.transferPool(ctx, self, g)
+		return
+	}
+	if g.Hold != nil {
+		x.askAboutHold(ctx, self, g.Hold)
+	}
+	if g.Hold != nil || x.Wait(ctx, g.After) != nil {
+		x.Replica.Buckets.EndTransfer(x.Now(), g, nil)
 		return
 	}
 	members := x.Peers.Alive()
@@ -96,7 +121,7 @@ func (x *Exchange) askRound(
 	for i, q := range list {
 		answers[i] = make(chan bucket.TransferQuestion, 1)
 		go func() { // the caller receives each answer
-			ctx, cancel := context.WithTimeout(ctx, lateRightsTimeout)
+			ctx, cancel := context.WithTimeout(ctx, x.rightsTimeout())
 			defer cancel()
 			began := x.Now().Mono
 			if x.askRights(ctx, self, members, &q); q.Answered {
@@ -105,7 +130,7 @@ func (x *Exchange) askRound(
 			answers[i] <- q
 		}()
 	}
-	patience, cancel := context.WithTimeout(ctx, min(max(2*time.Duration(x.rightsRoundTrip.Load()), minRightsWait), maxRightsWait))
+	patience, cancel := context.WithTimeout(ctx, x.rightsWait())
 	defer cancel()
 	for i, answer := range answers {
 		select {
@@ -126,11 +151,15 @@ func (x *Exchange) askRights(ctx context.Context, self crdt.NodeID, members []me
 		if members[i].Node != q.Node {
 			continue
 		}
+		q.Ask.ID = rand.Uint64() | 1
 		body, err := json.Marshal(rightsQuestion{Node: self, Ask: q.Ask})
 		if err != nil {
 			return
 		}
 		answer, err := x.Client.Rights(ctx, members[i], body)
+		for n := 1; n < rightsAttempts && q.Ask.Refund == 0 && answerLost(err) && ctx.Err() == nil; n++ {
+			answer, err = x.Client.Rights(ctx, members[i], body)
+		}
 		if err != nil || json.Unmarshal(answer, &q.Answer) != nil || min(q.Answer.Given, q.Answer.Total, q.Answer.Left) < 0 {
 			x.Metrics.rightsAsked.WithLabelValues("failed").Inc()
 			return
@@ -143,6 +172,12 @@ func (x *Exchange) askRights(ctx context.Context, self crdt.NodeID, members []me
 		}
 		return
 	}
+}
+
+// answerLost reports whether a connection broke, so that the peer may have answered.
+func answerLost(err error) bool {
+	op, isNetwork := errors.AsType[*net.OpError](err)
+	return isNetwork && op.Op != "dial" || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // Rights asks a node for rights.

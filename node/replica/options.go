@@ -36,6 +36,9 @@ type Options struct {
 	// Copied is set if the data directory was copied or restored from a backup, so that another process may
 	// use its rights to strict limits.
 	Copied bool
+	// Unconfirmed makes the replica use no rights to strict limits until another member has confirmed that the data directory did not go
+	// back in time. It also resolves no duplicates until then.
+	Unconfirmed bool
 	// Restored is set for the first start on a backup.
 	Restored bool
 	// RolledBack is called when other nodes show that the data directory went back in time, before that is

@@ -70,7 +70,7 @@ func assemble(o *Options, now crdt.Instant) *Replica {
 	r.Registers.Add(r.Buckets.Spaces()...)
 	r.Registers.Add(r.Peers.Space())
 	r.Config = newConfig(r, o)
-	r.Claims = claim.NewBook(r.Node, r.Registers, r.Peers, o.Restored)
+	r.Claims = claim.NewBook(r.Node, r.Registers, r.Peers, o.Restored || o.Unconfirmed)
 	r.Billing = billing.New(r.Node, r.Registers, r.Buckets, r.Peers, r.Claims)
 	r.Holds.init(r, o, now)
 	r.Calls = newCalls(r)

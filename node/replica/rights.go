@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/commit"
+	"github.com/openclaw/clawd/node/refill"
 	"github.com/openclaw/clawd/node/register"
 	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/node/rights"
@@ -35,6 +36,7 @@ type Rights struct {
 	peers      *replication.State
 	holds      *Holds
 	rolledBack func()
+	doubted    bool          // see Options.Unconfirmed
 	rightsDue  chan struct{} // signals that Tick has something to publish
 	rightsTick sync.Mutex    // held by one tick at a time
 
@@ -43,8 +45,9 @@ type Rights struct {
 	statedEpoch  uint64 // of the last statement written
 	writtenEpoch uint64 // of the last one that this process began to write
 	unsaved      []unsavedStatement
-	caughtUp     bool                   // this process has had all that some other member had
-	postponed    *rights.Roster         // until then
+	caughtUp     bool           // this process has had all that some other member had
+	postponed    *rights.Roster // until then, or until the next tick
+	useCount     uint64
 	wills        map[string]*storedWill // by name
 }
 
@@ -56,10 +59,10 @@ type unsavedStatement struct {
 
 func newRights(r *Replica, o *Options) *Rights {
 	rk := &Rights{
-		node: r.Node, regs: r.Registers, buckets: r.Buckets, peers: r.Peers, holds: r.Holds, rolledBack: o.RolledBack,
+		node: r.Node, regs: r.Registers, buckets: r.Buckets, peers: r.Peers, holds: r.Holds, rolledBack: o.RolledBack, doubted: o.Unconfirmed,
 		rightsDue: make(chan struct{}, 1), rosters: rights.NewRosters(uint64(o.Node)), wills: make(map[string]*storedWill),
 	}
-	if o.Copied {
+	if rk.rosters.MoveTokens(); o.Copied {
 		rk.rosters.Suspend()
 	}
 	rk.regs.Add(register.Space{ID: crdt.SpaceRights, Load: true, Changed: rk.rosterChanged})
@@ -102,7 +105,9 @@ func (rk *Rights) rosterChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Regis
 		next.Version = uint64(reg.Version)
 		rk.postponed = &next
 		rk.caughtUp = rk.caughtUp || reg.Writer == rk.node.ID && reg.Origin == rk.node.Run
-		rk.adoptRoster(tx)
+		if !rk.rosters.Agreed() { // a node with a part adopts in its tick, which may have to read the store first
+			rk.adoptRoster(tx)
+		}
 	} else {
 		var s rights.Statement
 		if json.Unmarshal(reg.Value, &s) != nil || crdt.NodeID(s.Node).String() != k.Name {
@@ -121,27 +126,22 @@ func (rk *Rights) hearStatement(tx commit.Tx, s rights.Statement) {
 		rk.rosters.Hear(tx.Now.Mono, s)
 	case !rk.regs.Loaded():
 		rk.rosters.Restore(s)
+		rk.rosters.Freeze(rk.doubted)
 		rk.statedEpoch = s.Epoch
-	case s.Epoch > rk.writtenEpoch && s.Epoch > rk.statedEpoch: // the disk went back in time
-		rk.rosters.Suspend()
-		if rk.rolledBack != nil {
-			rk.rolledBack()
-		}
+	case s.Epoch > rk.writtenEpoch && s.Epoch > rk.statedEpoch:
+		rk.wentBack()
 	}
 }
 
 // adoptRoster adopts the newest roster. If that lists this node although it has stated nothing, the node may run on a backup
 // from before the first roster. It therefore first catches up with another member, who would have its statement.
-func (rk *Rights) adoptRoster(tx commit.Tx) {
+func (rk *Rights) adoptRoster(tx commit.Tx) (adopted bool) {
 	next := rk.postponed
-	if next == nil {
-		return
-	}
 	if !rk.rosters.Known() && slices.Contains(next.Nodes, uint64(rk.node.ID)) && len(next.Nodes) > 1 && !rk.catchUp(tx) {
-		return
+		return false
 	}
 	rk.postponed = nil
-	rk.rosters.Adopt(tx.Now.Mono, *next)
+	return rk.rosters.Adopt(tx.Now.Mono, *next)
 }
 
 // Tick follows the members, creates a roster if they have changed, and publishes what this
@@ -168,32 +168,65 @@ func (rk *Rights) tick(now crdt.Instant, first bool) (wait commit.Wait, err erro
 	defer rk.rightsTick.Unlock()
 	m := rk.peers.RefillMembers(now)
 	tx := rk.node.Begin(now)
-	rk.saveStatements(tx)
-	rk.rosters.SetMembers(now.Mono, m.Nodes, rk.formerNodes(tx))
-	rk.adoptRoster(tx)
-	next, due := rights.Roster{}, false
-	if !m.Minority && (first || slices.Min(m.Ready) == uint64(rk.node.ID)) {
-		next, due = rk.rosters.Next(rk.node.Clock.Now(now.Wall).WallMS(), budgetHorizon.Milliseconds())
-		due = due && next.First == first
+	rk.followMembers(tx, &m)
+	waits := rk.rosters.Frozen() && !rk.catchUp(tx) && !rk.rosters.Alone()
+	adopts := rk.postponed != nil && rk.rosters.Newer(rk.postponed)
+	tx.End()
+	if waits {
+		return commit.Wait{}, nil
 	}
-	if horizon := now.Wall + budgetHorizon.Milliseconds(); rk.rosters.Begun() &&
+	if adopts {
+		_ = rk.buckets.LoadPartlyFilled(now) // without the state lock; the adoption repeats it after an error
+	}
+	tx = rk.node.Begin(now)
+	wait, err = rk.advance(tx)
+	next, due := rights.Roster{}, false
+	if (!m.Minority || rk.rosters.Complete()) && (first || slices.Min(m.Ready) == uint64(rk.node.ID)) {
+		next, due = rk.rosters.Next(rk.node.Clock.Now(now.Wall).WallMS(), budgetHorizon.Milliseconds())
+		next.From += (fromStep - next.From%fromStep) % fromStep
+	}
+	tx.End()
+	if !due || next.First != first {
+		return wait, err
+	}
+	if _, failed := rk.writeJSON(now, rightsKey(rosterName), next); failed != nil {
+		return wait, errors.Join(err, failed)
+	}
+	_ = rk.buckets.LoadPartlyFilled(now) // as above
+	tx = rk.node.Begin(now)
+	defer tx.End()
+	later, failed := rk.advance(tx)
+	return wait.Join(later), errors.Join(err, failed)
+}
+
+// fromStep is the grid, in ms, of the instants from which rosters apply. Rosters that follow each other closely then leave no seats.
+const fromStep = int64(15 * time.Minute / time.Millisecond)
+
+func (rk *Rights) followMembers(tx commit.Tx, m *refill.Members) {
+	rk.rosters.SetReachable(m.Ready)
+	rk.rosters.SetMembers(tx.Now.Mono, m.Nodes, rk.formerNodes(tx))
+}
+
+// advance takes all steps that depend on this node alone, and writes its statement with their results.
+func (rk *Rights) advance(tx commit.Tx) (commit.Wait, error) {
+	rk.saveStatements(tx)
+	failed := errors.Join(rk.adoptAndRelease(tx), rk.conclude(tx))
+	if rk.rosters.Frozen() {
+		rk.rosters.Freeze(false)
+	}
+	if horizon := tx.Now.Wall + budgetHorizon.Milliseconds(); rk.rosters.Begun() &&
 		rk.buckets.Shares().Horizon() < horizon-budgetHorizon.Milliseconds()/2 {
 		rk.rosters.Extend(horizon)
 	}
-	rk.holds.table.Expire(now.Mono)
+	rk.holds.table.Expire(tx.Now.Mono)
 	rk.rosters.StatePlaces(func() []rights.Occupied { return rk.holds.occupiedPlaces(tx) })
 	rk.rosters.Serve()
-	rk.refreshShares(tx)
-	tx.End()
-	if due {
-		if _, err := rk.writeJSON(now, rightsKey(rosterName), next); err != nil {
-			return commit.Wait{}, err
-		}
+	for _, start := range rk.buckets.TakeStarts() {
+		rk.rosters.NoteStart(start)
 	}
-	tx = rk.node.Begin(now)
-	defer tx.End()
-	failed := rk.inherit(tx)
-	wait, err = rk.putStatement(tx)
+	rk.refreshShares(tx)
+	failed = errors.Join(failed, rk.inherit(tx), rk.countUse(tx))
+	wait, err := rk.putStatement(tx)
 	return wait, errors.Join(failed, err)
 }
 
@@ -292,14 +325,47 @@ func (rk *Rights) end(tx commit.Tx) {
 type RightsStats struct {
 	Part    float64 // of each refilling limit that this node has
 	Awaited int     // members for which a new division waits
+	// Lost is the part of the budgets of this month that forgotten nodes had, and Stranded the part of each refilling limit that stopped
+	// members have kept.
+	Lost, Stranded float64
 }
 
 // Stats returns the present figures.
-func (rk *Rights) Stats() RightsStats {
+func (rk *Rights) Stats(now crdt.Instant) RightsStats {
 	defer rk.node.Read().End()
-	s := RightsStats{Part: rk.buckets.Shares().Fraction()}
+	shares := rk.buckets.Shares()
+	s := RightsStats{Part: shares.Fraction()}
 	if rk.buckets.Policies().Strict {
-		s.Awaited = len(rk.rosters.Missing())
+		s.Awaited, s.Lost = len(rk.rosters.Missing()), shares.Lost(now.Wall)
+		for _, id := range shares.Stopped() {
+			s.Stranded += shares.FractionOf(id)
+		}
 	}
 	return s
+}
+
+// Redivide asks the members to divide the rest of all running budgets again; see rights.Rosters.Redivide. They have done so when Divided
+// is true for the result. The result is 0 if a member cannot take part.
+func (rk *Rights) Redivide(now crdt.Instant) (division uint64) {
+	m := rk.peers.RefillMembers(now)
+	tx := rk.node.Begin(now)
+	defer tx.End()
+	defer rk.signalRights()
+	rk.followMembers(tx, &m)
+	return rk.rosters.Redivide()
+}
+
+// Divided reports whether this node uses a division, or a later one.
+func (rk *Rights) Divided(division uint64) bool {
+	number, ok := rk.buckets.Shares().Division()
+	return ok && number >= division
+}
+
+// MayForget reports whether this node can know that no other node has taken over the part of a member. That needs a part of its own,
+// without which no later roster is agreed, or contact with a member that has one.
+func (rk *Rights) MayForget(now crdt.Instant, member crdt.NodeID) bool {
+	m := rk.peers.RefillMembers(now)
+	defer rk.node.Begin(now).End()
+	shares := rk.buckets.Shares()
+	return shares.FractionOf(uint64(member)) == 0 || slices.ContainsFunc(m.Ready, func(id uint64) bool { return shares.FractionOf(id) > 0 })
 }

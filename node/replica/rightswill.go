@@ -40,6 +40,10 @@ func isPage(_ commit.Tx, k crdt.RegisterKey, _ crdt.Register) bool {
 func (rk *Rights) willChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
 	var w storedWill
 	switch {
+	case k == useCountKey(rk.node.ID):
+		rk.useCountChanged(tx, reg)
+	case strings.HasSuffix(k.Name, "/used"):
+		return
 	case isPage(tx, k, reg):
 	case reg.Deleted:
 		delete(rk.wills, k.Name)
@@ -66,7 +70,7 @@ func (rk *Rights) Stop(now crdt.Instant, permanent bool) (handed bool, err error
 	reachable := rk.peers.RefillMembers(now).Ready
 	tx := rk.node.Begin(now)
 	defer tx.End()
-	if !rk.rosters.Known() || rk.rosters.Suspended() {
+	if !rk.rosters.Known() || rk.rosters.Suspended() || rk.rosters.Frozen() {
 		return false, nil
 	}
 	rk.rosters.Decline()
@@ -115,6 +119,9 @@ func (rk *Rights) inherit(tx commit.Tx) error {
 		}
 		if !complete || !rk.rosters.Accept(&w.Will) {
 			continue
+		}
+		if rk.rosters.Void(&w.Will) {
+			balances = nil
 		}
 		if err := rk.buckets.InheritBudgets(tx, rk.rosters.Inheritance(&w.Will), balances); err != nil {
 			return err

@@ -5,8 +5,12 @@ type Ask struct {
 	Bucket []byte `json:"bucket"` // key of the limit's bucket
 	Need   int64  `json:"need"`   // what a request lacks
 	Wish   int64  `json:"wish"`   // what would be useful in addition
-	// Roster is that of a limit of concurrency. A node that uses another one gives nothing.
+	// Roster is that of a limit of concurrency, or the division of a budget. A node that uses another one gives nothing.
 	Roster uint64 `json:"roster,omitempty"`
+	// ID, unless it is 0, makes a question about a refilling limit repeatable: the node gives once, and repeats its answer.
+	ID uint64 `json:"id,omitempty"`
+	// Refund, instead of Need and Wish, asks the node to take back rights that it has spent.
+	Refund int64 `json:"refund,omitempty"`
 }
 
 // Answer is the answer to an Ask.
@@ -16,4 +20,6 @@ type Answer struct {
 	Given  int64 `json:"given"` // with this answer
 	Total  int64 `json:"total"` // ever given of a budget
 	Left   int64 `json:"left"`  // what the node has after that
+	// Spent is what a refund can return to the node.
+	Spent int64 `json:"spent,omitempty"`
 }

@@ -18,6 +18,9 @@ type Bucket struct {
 	limit    ratelimit.Limit // this node's part, without the reserved room
 	capacity int64           // of this node's part
 	reserved int64
+
+	shortfall  int64  // see Shares.Shortfall
+	releasedIn uint64 // number of that division
 }
 
 // NewBucket returns a bucket with a level. l is from [Shares.Limit].
@@ -29,6 +32,15 @@ func NewBucket(now, level int64, l ratelimit.Limit) Bucket {
 func (b *Bucket) SetLimit(now int64, l ratelimit.Limit) {
 	b.capacity = l.Capacity
 	b.relimit(now, l)
+}
+
+// release is SetLimit for a new division. It notes how many tokens were missing in the capacity that the bucket loses, and its debt.
+func (b *Bucket) release(now int64, l ratelimit.Limit, division uint64) {
+	lost, before := b.capacity-l.Capacity, max(b.Left(now), 0)
+	if b.SetLimit(now, l); lost > 0 {
+		after := b.Left(now)
+		b.shortfall, b.releasedIn = lost-(before-max(after, 0))+max(-after, 0), division
+	}
 }
 
 func (b *Bucket) relimit(now int64, l ratelimit.Limit) {
@@ -52,9 +64,12 @@ func (b *Bucket) Take(now, n int64) bool { return b.tokens.Admit(now, &b.limit, 
 // Charge spends n tokens that were used already, into debt if necessary.
 func (b *Bucket) Charge(now, n int64) { b.tokens.Charge(now, &b.limit, nil, n) }
 
+// Room returns how many tokens Return can add.
+func (b *Bucket) Room(now int64) int64 { return b.limit.Capacity - b.Left(now) }
+
 // Return gives back n tokens that were not used. What does not fit is lost.
 func (b *Bucket) Return(now, n int64) {
-	if room := b.limit.Capacity - b.Left(now); room > 0 {
+	if room := b.Room(now); room > 0 {
 		b.tokens.Refund(now, &b.limit, nil, min(n, room))
 	}
 }

@@ -11,8 +11,10 @@ import (
 
 // division is how the refilling limits were divided from an instant of this process on.
 type division struct {
+	number  uint64 // from 1
 	since   int64
 	rosters []Roster // none on a suspended node
+	before  Roster   // that the node had adopted before them
 }
 
 // maxDivisions bounds the history. A bucket that is older begins empty.
@@ -28,29 +30,63 @@ func (r *Rosters) noteDivision(now int64) {
 	if n := len(r.history); n > 0 && slices.EqualFunc(r.history[n-1].rosters, rosters, same) {
 		return
 	}
-	r.history = append(r.history[max(len(r.history)+1-maxDivisions, 0):], division{now, slices.Clone(rosters)})
+	d := division{number: lastDivision(r.history) + 1, since: now, rosters: slices.Clone(rosters)}
+	if at := len(r.own.Rosters) - len(rosters); at > 0 {
+		d.before = r.own.Rosters[at-1]
+	}
+	r.history = append(r.history[max(len(r.history)+1-maxDivisions, 0):], d)
+}
+
+func lastDivision(history []division) uint64 {
+	if len(history) == 0 {
+		return 0
+	}
+	return history[len(history)-1].number
+}
+
+// Shortfall returns what was missing in the capacity that a bucket has released with the last change of these shares.
+func (s *Shares) Shortfall(b *Bucket) int64 {
+	if b.releasedIn != lastDivision(s.history) {
+		return 0
+	}
+	return b.shortfall
+}
+
+// Releasing reports whether the node may have yet to list the shortfall of a bucket.
+func (s *Shares) Releasing(b *Bucket) bool {
+	return s.Shortfall(b) > 0 && len(s.rosters) > 0 && !s.rosters[len(s.rosters)-1].Agreed
 }
 
 // Follow brings a bucket from earlier shares to these, and to the present limit.
 func (s *Shares) Follow(b *Bucket, earlier *Shares, whole *ratelimit.Limit, unit int64, seed uint64) {
-	s.replay(b, earlier.counted, whole, unit, seed)
+	s.replay(b, earlier.counted, lastDivision(earlier.history), whole, unit, seed)
 }
 
 // Resume returns a bucket that had a level when this process started, and was not used since.
 func (s *Shares) Resume(start, level int64, whole *ratelimit.Limit, unit int64, seed uint64) Bucket {
 	b := NewBucket(start, level, part{amount: whole.Capacity}.limit(whole))
-	s.replay(&b, start, whole, unit, seed)
+	s.replay(&b, start, 1, whole, unit, seed)
 	return b
 }
 
-func (s *Shares) replay(b *Bucket, since int64, whole *ratelimit.Limit, unit int64, seed uint64) {
-	if len(s.history) == 0 || s.history[0].since > since {
+// replay applies the division with the number known from an instant on, and then all later ones.
+func (s *Shares) replay(b *Bucket, since int64, known uint64, whole *ratelimit.Limit, unit int64, seed uint64) {
+	if len(s.history) == 0 || s.history[0].number > known {
 		b.SetLimit(since, part{}.limit(whole))
 	}
-	for i, d := range s.history {
-		if i+1 == len(s.history) || s.history[i+1].since > since {
-			then := Shares{self: s.self, rosters: d.rosters}
-			b.SetLimit(max(d.since, since), then.Limit(whole, unit, seed))
+	for i := range s.history {
+		d := &s.history[i]
+		if d.number < known {
+			continue
+		}
+		at, then := max(d.since, since), Shares{self: s.self, rosters: d.rosters}
+		if d.number == known {
+			b.SetLimit(at, then.Limit(whole, unit, seed))
+			continue
+		}
+		b.release(at, then.Limit(whole, unit, seed), d.number)
+		if len(d.rosters) == 1 && fills(d.rosters[0].Idle, whole) {
+			b.Return(at, growth(&d.before, &d.rosters[0], s.self, whole.Capacity, unit, seed))
 		}
 	}
 }

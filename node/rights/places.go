@@ -1,6 +1,7 @@
 package rights
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/openclaw/clawd/ratelimit"
@@ -10,18 +11,48 @@ import (
 // that opened it. Nodes transfer free places like a budget, in a [Stock].
 //
 // A new roster divides all places again and ends all transfers, but holds stay open. So a node first
-// stops using the earlier division, and states the limits under which it has more open holds than its
-// new part. The new division begins when all nodes have stated that. The crowded limits stay closed on
-// all nodes until enough of their holds have ended.
+// stops using the earlier division, and states by how much its open holds exceed its new part. The new
+// division begins when all nodes have stated that. Each other node subtracts the excess from its part.
+//
+// A node outside the roster may stop, and could then not withdraw an excess. It lists its holds instead.
 type Places struct {
 	// Roster is the version of the only roster by which the node opens holds.
 	Roster uint64 `json:"roster"`
-	// Crowded are the classes of the crowded limits, ascending.
+	// Crowded are the classes of the limits with an excess, ascending. They are closed on all nodes if there are too many to list, and
+	// on nodes of earlier versions.
 	Crowded []uint16 `json:"crowded,omitempty"`
+	Excess  []Excess `json:"excess,omitempty"`
+	Leases  []Lease  `json:"leases,omitempty"`
 }
 
-func (p Places) equal(q Places) bool {
-	return p.Roster == q.Roster && slices.Equal(p.Crowded, q.Crowded)
+// Excess is what the open holds of a node occupy of one limit beyond its part.
+type Excess struct {
+	Seed   uint64 `json:"seed"`
+	Amount int64  `json:"amount"`
+}
+
+// Lease is an open hold of a node outside the roster, under one limit.
+type Lease struct {
+	Seed    uint64 `json:"seed"`
+	Hold    string `json:"hold"`
+	Expires int64  `json:"expires"` // unix ms
+	// Heard is when this process learned of the lease, mono ns.
+	Heard int64 `json:"-"`
+}
+
+// MaxListed bounds the excesses and the leases in a statement.
+const MaxListed = 4096
+
+func (p *Places) equal(q *Places) bool {
+	return p.Roster == q.Roster && slices.Equal(p.Crowded, q.Crowded) && slices.Equal(p.Excess, q.Excess) && slices.Equal(p.Leases, q.Leases)
+}
+
+// closes returns the classes that no node may use.
+func (p *Places) closes() []uint16 {
+	if len(p.Excess)+len(p.Leases) > 0 {
+		return nil
+	}
+	return p.Crowded
 }
 
 // classOf bounds the size of a statement. A limit is closed together with all others of its class.
@@ -31,26 +62,39 @@ func classOf(seed uint64) uint16 { return uint16(seed >> 52) }
 type Occupied struct {
 	Seed       uint64
 	Open, Size int64
+	Leases     []Lease
 }
 
-// StatePlaces moves this node to the last agreed roster, and updates its crowded limits. It calls
-// occupied only if there is something to state. No hold may be opened until the caller has new shares.
+// StatePlaces moves this node to the last agreed roster, and updates its excess. It calls occupied only
+// if there is something to state. No hold may be opened until the caller has new shares.
 func (r *Rosters) StatePlaces(occupied func() []Occupied) {
 	if r.closed || !r.Agreed() {
 		return
 	}
-	x, have := &r.own.inUse()[0], r.own.Places
+	x, have := &r.own.inUse()[0], &r.own.Places
 	if have.Roster == x.Version && len(have.Crowded) == 0 {
 		return
 	}
 	next := Places{Roster: x.Version}
 	for _, o := range occupied() {
-		// Under a limit that is open, a node may have received places.
-		_, closed := slices.BinarySearch(have.Crowded, classOf(o.Seed))
-		if (closed || have.Roster != x.Version) && o.Open > x.part(r.own.Node, o.Size, ratelimit.Token, o.Seed).amount {
-			next.Crowded = append(next.Crowded, classOf(o.Seed))
+		amount := o.Open - x.part(r.own.Node, o.Size, ratelimit.Token, o.Seed).amount
+		if have.Roster == x.Version && x.lists(r.own.Node) {
+			amount = min(amount, have.mostExcess(o.Seed))
+		}
+		if amount <= 0 {
+			continue
+		}
+		if next.Crowded = append(next.Crowded, classOf(o.Seed)); x.lists(r.own.Node) {
+			next.Excess = append(next.Excess, Excess{o.Seed, amount})
+		} else {
+			next.Leases = append(next.Leases, o.Leases...)
 		}
 	}
+	if len(next.Excess)+len(next.Leases) > MaxListed {
+		next.Excess, next.Leases = nil, nil
+	}
+	slices.SortFunc(next.Excess, func(a, b Excess) int { return cmp.Compare(a.Seed, b.Seed) })
+	slices.SortFunc(next.Leases, func(a, b Lease) int { return cmp.Or(cmp.Compare(a.Seed, b.Seed), cmp.Compare(a.Hold, b.Hold)) })
 	slices.Sort(next.Crowded)
 	if next.Crowded = slices.Compact(next.Crowded); !next.equal(have) {
 		r.own.Places = next
@@ -58,39 +102,81 @@ func (r *Rosters) StatePlaces(occupied func() []Occupied) {
 	}
 }
 
-// places returns the roster by which all nodes open holds, or nil, and the crowded limits of all nodes.
-func (r *Rosters) places() (x *Roster, crowded []uint16) {
-	x = r.own.find(r.own.Places.Roster)
-	if r.closed || x == nil || r.savedPlaces.Roster != x.Version || len(r.unplaced(x)) > 0 {
-		return nil, nil
+// mostExcess bounds the excess of a limit within one roster. It never grows: further holds occupy places that the node has received.
+func (p *Places) mostExcess(seed uint64) int64 {
+	if _, closed := slices.BinarySearch(p.closes(), classOf(seed)); closed {
+		return maxDebt
 	}
-	crowded = slices.Clone(r.savedPlaces.Crowded)
+	if at, found := slices.BinarySearchFunc(p.Excess, seed, func(e Excess, seed uint64) int { return cmp.Compare(e.Seed, seed) }); found {
+		return p.Excess[at].Amount
+	}
+	return 0
+}
+
+// placement is how the nodes divide the limits of concurrency.
+type placement struct {
+	places  *Roster // nil while the nodes change it
+	crowded []uint16
+	excess  map[uint64]int64   // of the other nodes, by seed
+	leases  map[uint64][]Lease // likewise
+	leasing []uint64           // their nodes
+}
+
+// places returns the roster by which all nodes open holds, and what they have stated.
+func (r *Rosters) places() (p placement) {
+	x := r.own.find(r.own.Places.Roster)
+	if r.closed || r.frozen || x == nil || r.savedPlaces.Roster != x.Version || len(r.unplaced(x)) > 0 {
+		return p
+	}
+	p = placement{
+		places: &Roster{Version: x.Version, Nodes: x.Nodes}, crowded: slices.Clone(r.savedPlaces.closes()),
+		excess: make(map[uint64]int64), leases: make(map[uint64][]Lease),
+	}
 	for i := range r.peers {
-		if p := &r.peers[i].Places; p.Roster == x.Version {
-			crowded = append(crowded, p.Crowded...)
+		s := &r.peers[i]
+		if s.Places.Roster == x.Version || !slices.Contains(r.gone, s.Node) && s.placeless() {
+			p.crowded = append(p.crowded, s.Places.closes()...)
+			for _, e := range s.Places.Excess {
+				p.excess[e.Seed] += min(max(e.Amount, 0), maxDebt/MaxListed)
+			}
+		}
+		if len(s.Places.Leases) > 0 {
+			p.leasing = append(p.leasing, s.Node)
+		}
+		for _, l := range s.Places.Leases {
+			l.Heard = s.heard
+			p.leases[l.Seed] = append(p.leases[l.Seed], l)
 		}
 	}
-	slices.Sort(crowded)
-	return &Roster{Version: x.Version, Nodes: x.Nodes}, crowded
+	slices.Sort(p.crowded)
+	return p
+}
+
+// placeless reports whether a node opens holds by a roster that gives it no places.
+func (s *Statement) placeless() bool {
+	z := s.find(s.Places.Roster)
+	return z != nil && !z.lists(s.Node)
 }
 
 // unplaced returns the other nodes that may open holds by another roster than x.
 func (r *Rosters) unplaced(x *Roster) (nodes []uint64) {
-	each := func(of *Statement) {
+	seen := make(map[uint64]bool)
+	for of := range r.statements {
 		for _, y := range of.Rosters {
+			if y.Version > x.Version || seen[y.Version] {
+				continue
+			}
+			seen[y.Version] = true
 			for _, id := range y.Nodes {
-				if y.Version > x.Version || id == r.own.Node || slices.Contains(r.gone, id) && !slices.Contains(x.Nodes, id) {
+				if id == r.own.Node || slices.Contains(r.gone, id) && !x.lists(id) || slices.Contains(nodes, id) {
 					continue
 				}
-				if s := r.statement(id); (s == nil || s.Places.Roster != x.Version) && !slices.Contains(nodes, id) {
+				s := r.statement(id)
+				if s == nil || s.Places.Roster != x.Version && (s.Places.Roster <= y.Version || !s.placeless()) {
 					nodes = append(nodes, id)
 				}
 			}
 		}
-	}
-	each(&r.own)
-	for i := range r.peers {
-		each(&r.peers[i])
 	}
 	return nodes
 }
@@ -101,7 +187,7 @@ func (s *Shares) Places(size int64, seed uint64) (part int64, roster uint64) {
 	if _, crowded := slices.BinarySearch(s.crowded, classOf(seed)); crowded || !s.HasPlaces(s.self) {
 		return Closed, 0
 	}
-	return s.places.part(s.self, size, ratelimit.Token, seed).amount, s.places.Version
+	return s.places.part(s.self, size, ratelimit.Token, seed).amount - s.excess[seed], s.places.Version
 }
 
 // HasPlaces reports whether the open holds of a node occupy its own places. Those of a former member
@@ -109,3 +195,12 @@ func (s *Shares) Places(size int64, seed uint64) (part int64, roster uint64) {
 func (s *Shares) HasPlaces(node uint64) bool {
 	return s.places != nil && slices.Contains(s.places.Nodes, node)
 }
+
+// Excess returns the excess of the other nodes under a limit, which Places has subtracted.
+func (s *Shares) Excess(seed uint64) int64 { return s.excess[seed] }
+
+// Leases returns the holds that nodes outside the roster have listed under a limit. They count on every node.
+func (s *Shares) Leases(seed uint64) []Lease { return s.leases[seed] }
+
+// HasLeases reports whether a node has listed its open holds.
+func (s *Shares) HasLeases(node uint64) bool { return slices.Contains(s.leasing, node) }

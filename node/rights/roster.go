@@ -17,11 +17,21 @@ type Roster struct {
 	From int64 `json:"from,omitempty"`
 	// First is set if the creator knew of no earlier roster.
 	First bool `json:"first,omitempty"`
+	// Division counts how often the running periods were divided again; see [Rosters.Redivide]. Anew is set if this roster does so.
+	Division uint64 `json:"division,omitempty"`
+	Anew     bool   `json:"anew,omitempty"`
 
 	// Agreed is set if the node that publishes the roster knows that no node uses an earlier one any more.
 	Agreed bool `json:"agreed,omitempty"`
 	// Age is the time, in ns, for which that node has had its part since then.
 	Age int64 `json:"age,omitempty"`
+	// Idle is the least Idle of the releases from which that node got its part; 0 if a larger part came empty.
+	Idle int64 `json:"idle,omitempty"`
+}
+
+func (r *Roster) lists(node uint64) bool {
+	_, found := slices.BinarySearch(r.Nodes, node)
+	return found
 }
 
 // forever is the age of a part that no bucket has to wait for.

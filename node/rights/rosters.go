@@ -29,6 +29,17 @@ type Statement struct {
 	Unlisted uint64       `json:"unlisted,omitempty"`
 	// Stopped: the process has stopped in order.
 	Stopped bool `json:"stopped,omitempty"`
+	// Leaving is the version of the newest roster that the node knew when it asked for one without itself.
+	Leaving uint64  `json:"leaving,omitempty"`
+	Release Release `json:"release,omitzero"`
+	// Starts are those of long periods whose budgets the node has used, in unix ms, the last one first.
+	Starts []int64 `json:"starts,omitempty"`
+
+	// Division is that to which the node's seats and stocks belong, and Redivide the one that it asks for.
+	Division uint64 `json:"division,omitempty"`
+	Redivide uint64 `json:"redivide,omitempty"`
+
+	heard int64 // when this process received the statement
 }
 
 // find returns a roster of the statement, or nil.
@@ -80,6 +91,11 @@ type Rosters struct {
 	changes uint64
 	closed  bool
 
+	reachable   []uint64 // nil = all members
+	frozen      bool
+	movesTokens bool
+	concludable Uptime // since when the newest roster waits for releases
+
 	declining, stopping bool
 	restored            []Roster // with their ages at the start of this process
 
@@ -96,7 +112,7 @@ func NewRosters(node uint64) *Rosters {
 // Restore continues from this node's last statement on disk.
 func (r *Rosters) Restore(s Statement) {
 	r.own = s.clone()
-	r.saved, r.savedPlaces, r.savedAccepted, r.restored = s.Horizon, s.Places, s.Accepted, s.Rosters
+	r.saved, r.savedPlaces, r.savedAccepted, r.restored, r.history = s.Horizon, s.Places, s.Accepted, s.Rosters, nil
 	r.changes++
 }
 
@@ -116,6 +132,36 @@ func (r *Rosters) Suspend() {
 // Suspended reports whether this node lost its rights.
 func (r *Rosters) Suspended() bool { return r.closed }
 
+// Freeze stops or resumes the use of all rights, which keep refilling. It is for a node that cannot know yet whether its disk went
+// back in time.
+func (r *Rosters) Freeze(frozen bool) {
+	r.frozen = frozen
+	r.changes++
+}
+
+// Frozen reports the last argument of Freeze.
+func (r *Rosters) Frozen() bool { return r.frozen }
+
+// Alone reports whether no other member may have rights or may run.
+func (r *Rosters) Alone() bool {
+	others := r.members
+	if x := r.newest(); x != nil {
+		others = slices.Concat(others, x.Nodes)
+	}
+	return !slices.ContainsFunc(others, func(id uint64) bool {
+		s := r.statement(id)
+		return id != r.own.Node && !slices.Contains(r.gone, id) && (s == nil || !s.Stopped || s.outside() == nil)
+	})
+}
+
+// statements yields the statements of all nodes, the own one first.
+func (r *Rosters) statements(yield func(*Statement) bool) {
+	more := yield(&r.own)
+	for i := 0; more && i < len(r.peers); i++ {
+		more = yield(&r.peers[i])
+	}
+}
+
 // newest returns the newest roster, or nil.
 func (r *Rosters) newest() *Roster {
 	if len(r.own.Rosters) == 0 {
@@ -133,20 +179,36 @@ func (r *Rosters) count(now int64) {
 	r.counted = now
 }
 
+// Version returns that of the newest roster, or 0.
+func (r *Rosters) Version() uint64 {
+	if x := r.newest(); x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+// Newer reports whether a roster is newer than all that this node has adopted.
+func (r *Rosters) Newer(in *Roster) bool { return !r.Known() || in.Version > r.Version() }
+
 // Adopt takes a roster that another node or this one has created. It returns false if the roster is
 // not newer, or if this node has used the budget of a period to which it applies. After true, the
 // caller saves and publishes the statement.
 func (r *Rosters) Adopt(now int64, in Roster) bool {
-	if x := r.newest(); r.closed || x != nil && in.Version <= x.Version || r.own.Horizon > in.From {
+	if r.closed || !r.Newer(&in) || r.own.Horizon > in.From {
 		return false
 	}
 	r.count(now)
-	in.Agreed, in.Age = false, 0
+	in.Agreed, in.Age, in.Idle = false, 0, 0
+	if in.Division > r.own.Division {
+		r.own.Division = in.Division
+		r.own.cede(in.From)
+		r.own.Seats = nil
+	}
 	r.own.Rosters = append(r.own.Rosters, in)
 	r.own.Seats = r.own.Seats.endedBy(&in)
 	if extra := len(r.own.Rosters) - maxRosters; extra > 0 && r.own.Rosters[extra].Agreed {
 		dropped := slices.DeleteFunc(r.own.rosterSeats(), func(s Seat) bool { return s.Roster >= r.own.Rosters[extra].Version })
-		r.own.Seats = append(dropped, r.own.Seats...).bounded()
+		r.own.Seats = r.bounded(append(dropped, r.own.Seats...))
 		r.own.Rosters = slices.Delete(r.own.Rosters, 0, extra)
 	}
 	r.changed()
@@ -164,6 +226,7 @@ func (r *Rosters) Hear(now int64, s Statement) bool {
 		}
 		return false
 	}
+	s.heard = now
 	at, found := r.search(s.Node)
 	switch {
 	case !found:
@@ -202,16 +265,24 @@ func (r *Rosters) changed() {
 // agree ends a transition if no other node can use an earlier roster any more.
 func (r *Rosters) agree(now int64) bool {
 	x := r.newest()
-	if x == nil || x.Agreed || r.closed || !r.agreed(x) {
+	if x == nil || x.Agreed || r.closed || r.movesTokens && !x.First || !r.agreed(x) {
 		return false
 	}
+	r.conclude(now)
+	return true
+}
+
+func (r *Rosters) conclude(now int64) {
 	r.count(now)
+	x := r.newest()
 	x.Agreed = true
 	if x.First && r.untouched(x.Version) {
 		x.Age = forever
 	}
+	if at, listed := slices.BinarySearch(x.Nodes, r.own.Node); listed && x.Anew && x.Division == r.own.Division {
+		r.own.Seats = Seats{{Roster: x.Version, Until: x.From, At: at, Of: len(x.Nodes)}}
+	}
 	r.changed()
-	return true
 }
 
 func (r *Rosters) agreed(x *Roster) bool {
@@ -233,7 +304,7 @@ func (r *Rosters) agreed(x *Roster) bool {
 	present := func(nodes []uint64) bool {
 		return !slices.ContainsFunc(nodes, func(id uint64) bool { return slices.Contains(r.gone, id) })
 	}
-	return r.others(x, present) || announced(r.members)
+	return r.others(x, present) || announced(r.deciders(x))
 }
 
 // others calls fn with the nodes of all rosters that any node may use, except x, until it returns
@@ -241,11 +312,11 @@ func (r *Rosters) agreed(x *Roster) bool {
 func (r *Rosters) others(x *Roster, fn func(nodes []uint64) bool) bool {
 	each := func(s *Statement) bool {
 		for _, y := range s.inUse() {
-			if y.Version != x.Version && !fn(y.Nodes) {
+			if y.Version != x.Version && !fn(r.staying(y.Nodes, y.Version, x)) {
 				return false
 			}
 		}
-		return fn(s.Awaits)
+		return fn(r.staying(s.Awaits, 0, x))
 	}
 	for i := range r.peers {
 		if !each(&r.peers[i]) {
@@ -296,7 +367,7 @@ func (r *Rosters) Missing() (nodes []uint64) {
 	if x.Agreed {
 		return r.unplaced(x)
 	}
-	for _, id := range r.members {
+	for _, id := range r.deciders(x) {
 		if !r.announced(x, []uint64{id}) {
 			nodes = append(nodes, id)
 		}
@@ -336,7 +407,7 @@ func (r *Rosters) Extend(until int64) bool {
 // Saved notes that a statement of this node is on disk.
 func (r *Rosters) Saved(s *Statement) {
 	r.savedAccepted = s.Accepted
-	if s.Horizon > r.saved || !s.Places.equal(r.savedPlaces) {
+	if s.Horizon > r.saved || !s.Places.equal(&r.savedPlaces) {
 		r.saved, r.savedPlaces = max(r.saved, s.Horizon), s.Places
 		r.changes++
 	}
@@ -352,33 +423,60 @@ func (r *Rosters) Saved(s *Statement) {
 // limit must know a roster, too. Otherwise, it could begin a division that exists already.
 func (r *Rosters) Next(wall, margin int64) (next Roster, due bool) {
 	x := r.newest()
-	if r.closed || x == nil && len(r.peers) > 0 {
+	if r.closed || r.stopping || x == nil && len(r.peers) > 0 {
 		return next, false // a roster exists, and will arrive
 	}
-	next.Nodes = slices.DeleteFunc(slices.Clone(r.members), func(id uint64) bool {
-		return slices.Contains(r.gone, id) || x != nil && id != r.own.Node && r.statement(id) == nil
-	})
 	if x == nil {
+		next.Nodes = slices.DeleteFunc(slices.Sorted(slices.Values(r.members)), func(id uint64) bool { return slices.Contains(r.gone, id) })
 		next.First = true
-		slices.Sort(next.Nodes)
 		return next, true
 	}
-	for _, id := range x.Nodes {
-		if !slices.Contains(r.gone, id) && !slices.Contains(next.Nodes, id) {
-			next.Nodes = append(next.Nodes, id)
-		}
-	}
-	slices.Sort(next.Nodes)
+	var awaited bool
+	next.Nodes, awaited = r.wanted(x)
 	next.From = max(r.own.Horizon, wall)
 	refused := !x.First && slices.ContainsFunc(x.Nodes, func(id uint64) bool {
 		return slices.Contains(r.gone, id) && !r.announced(x, []uint64{id})
 	})
 	for i := range r.peers {
-		next.From = max(next.From, r.peers[i].Horizon)
-		refused = refused || r.peers[i].Horizon > x.From && r.peers[i].find(x.Version) == nil
+		s := &r.peers[i]
+		next.From = max(next.From, s.Horizon)
+		refused = refused || s.Horizon > x.From && s.find(x.Version) == nil
 	}
-	next.From += margin
-	return next, refused || x.Agreed && !slices.Equal(x.Nodes, next.Nodes)
+	earliest := r.earliestFrom()
+	next.From = max(next.From+margin, earliest)
+	refused = refused || !x.Agreed && x.From < earliest
+	next.Division, next.Anew = r.nextDivision(x)
+	changed := awaited || next.Anew || !slices.Equal(x.Nodes, next.Nodes)
+	return next, len(next.Nodes) > 0 && (refused || changed && r.settled(x))
+}
+
+// Redivide asks for a roster that divides the rest of all running periods again, by what the rows show as consumed. This returns the
+// budgets of nodes that are gone without a will, at a risk: what they admitted without telling a peer can be spent again. It returns
+// the number of that division, or 0 if a member could not take part.
+func (r *Rosters) Redivide() (division uint64) {
+	absent := func(id uint64) bool { return !r.responds(id) }
+	if r.closed || !r.Known() || !r.current() || slices.ContainsFunc(r.members, absent) {
+		return 0
+	}
+	for s := range r.statements {
+		division = max(division, s.Division+1)
+	}
+	r.own.Redivide = division
+	r.changed()
+	return division
+}
+
+// nextDivision returns the division of the roster after x. A node drops its seats when it adopts a new division, so the next roster
+// divides again if the last attempt may not have ended on all nodes.
+func (r *Rosters) nextDivision(x *Roster) (division uint64, anew bool) {
+	division, anew = x.Division, x.Anew && !r.settled(x)
+	for s := range r.statements {
+		division, anew = max(division, s.Division), anew || max(s.Division, s.Redivide) > x.Division
+	}
+	if anew {
+		division++
+	}
+	return division, anew
 }
 
 // Statement returns what this node publishes.
@@ -391,11 +489,11 @@ func (r *Rosters) Statement(now int64) Statement {
 func (r *Rosters) Shares(now int64) *Shares {
 	r.count(now)
 	r.noteDivision(now)
-	places, crowded := r.places()
+	x := r.newest()
 	return &Shares{
 		Generation: r.changes, self: r.own.Node, rosters: slices.Clone(r.own.Rosters), counted: now, horizon: r.saved, closed: r.closed,
-		history: r.history, places: places, crowded: crowded,
-		holders: r.holders(), seats: r.own.Seats, stopping: r.stopping, restored: r.restored,
+		history: r.history, placement: r.places(), frozen: r.frozen, division: r.own.Division, dividing: x != nil && x.Anew && !x.Agreed,
+		holders: r.holders(), seats: r.own.Seats, stopping: r.stopping, restored: r.restored, endless: r.endless(),
 	}
 }
 

@@ -19,8 +19,12 @@ type Shares struct {
 	horizon int64    // the budgets of periods that begin earlier may be used
 	closed  bool
 	history []division
-	places  *Roster // nil while the nodes change it
-	crowded []uint16
+	frozen  bool
+	placement
+
+	division uint64
+	dividing bool
+	endless  bool
 
 	holders  []holder
 	seats    Seats
@@ -51,6 +55,13 @@ func (s *Shares) part(start, size, unit int64, seed uint64) part {
 // Horizon is the beginning, in unix ms, of the first period whose budget may not be used yet.
 func (s *Shares) Horizon() int64 { return s.horizon }
 
+// Frozen reports whether the node must neither spend nor give any rights at present.
+func (s *Shares) Frozen() bool { return s.frozen }
+
+// Division returns how often the running periods were divided again. A stock of an earlier division is void. ok is false while the
+// nodes change it.
+func (s *Shares) Division() (number uint64, ok bool) { return s.division, !s.dividing }
+
 // Others returns the other nodes that have a part.
 func (s *Shares) Others() (nodes []uint64) {
 	if n := len(s.rosters); n > 0 {
@@ -72,13 +83,21 @@ func (s *Shares) Fraction() float64 {
 	return 0
 }
 
+// FractionOf returns the part of any node in the last roster that this node knows as agreed, or else in its oldest one.
+func (s *Shares) FractionOf(node uint64) float64 {
+	if in := (&Statement{Rosters: s.rosters}).inUse(); len(in) > 0 && in[0].lists(node) {
+		return 1 / float64(len(in[0].Nodes))
+	}
+	return 0
+}
+
 // Closed is the part of a node that must not use a budget, whatever it has received from others.
 const Closed = -maxDebt
 
 // Budget returns this node's part of the budget of a period that begins at start, in unix ms. It is
-// Closed on a suspended or stopping node and beyond the horizon; see [Rosters.Extend].
+// Closed on a suspended, frozen or stopping node and beyond the horizon; see [Rosters.Extend].
 func (s *Shares) Budget(start, size, unit int64, seed uint64) int64 {
-	if s.closed || s.stopping || start >= s.horizon {
+	if s.closed || s.frozen || s.dividing || s.stopping || start >= s.horizon {
 		return Closed
 	}
 	return s.Part(start, size, unit, seed)
@@ -90,15 +109,22 @@ func (s *Shares) Part(start, size, unit int64, seed uint64) int64 {
 }
 
 // Fill returns the tokens in a bucket of which this node has no record. Such a bucket began empty
-// when the node got its part, and nobody has taken anything from it since.
+// when the node got its part, unless the part came with its tokens, and nobody has taken anything from it since.
 func (s *Shares) Fill(now int64, whole *ratelimit.Limit, unit int64, seed uint64) (level int64) {
+	var idle int64
 	for i := range s.rosters {
 		r := &s.rosters[i]
 		age := r.Age
 		if r.Agreed && i == len(s.rosters)-1 {
 			age += max(now-s.counted, 0)
 		}
+		if r.Agreed {
+			idle = r.Idle + age
+		}
 		level = refill(level, age, r.part(s.self, whole.Capacity, unit, seed).limit(whole))
+	}
+	if fills(idle, whole) {
+		level = whole.Capacity
 	}
 	return min(level, s.Limit(whole, unit, seed).Capacity)
 }
@@ -132,9 +158,15 @@ func (s *Shares) Uptime(now int64) Uptime {
 // AtStart returns the level that a stored bucket had when this process started. It adds the refill of the time for which earlier
 // processes have provably run since they stored the level.
 func (s *Shares) AtStart(level int64, stored Uptime, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
-	for _, r := range s.restored {
+	if !slices.ContainsFunc(s.restored, func(r Roster) bool { return r.Agreed && r.Version >= stored.Roster }) {
+		return min(level, 0) // the level may contain tokens that came with a roster, and the node will conclude that transition again
+	}
+	for i, r := range s.restored {
 		if r.Version == stored.Roster {
 			r.Age -= stored.Age
+		}
+		if i > 0 && stored.Roster != 0 && r.Version > stored.Roster && fills(r.Idle, whole) {
+			level += growth(&s.restored[i-1], &r, s.self, whole.Capacity, unit, seed)
 		}
 		if stored.Roster != 0 && r.Version >= stored.Roster && r.Age >= 0 {
 			level = refill(level, r.Age, r.part(s.self, whole.Capacity, unit, seed).limit(whole))

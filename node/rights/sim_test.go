@@ -440,7 +440,14 @@ func (w *simWorld) step() {
 
 // fault changes the members, clocks and processes.
 func (w *simWorld) fault(p *simNode) {
-	switch w.n(12) {
+	switch w.n(13) {
+	case 12: // it asks for a roster without itself, or for a part again
+		if p.rosters.Known() && p.rosters.own.Leaving == 0 {
+			p.rosters.own.Leaving = p.rosters.Version()
+		} else {
+			p.rosters.own.Leaving = 0
+		}
+		p.rosters.changed()
 	case 0, 1, 2:
 		p.running = false
 	case 3:

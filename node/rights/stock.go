@@ -82,19 +82,19 @@ func (s *Stock) Transferred() bool {
 // wills is the node under which a stock lists what it has ceded and inherited. Earlier versions of clawd count it as a transfer.
 const wills = 0
 
-// Cede returns what the stock has beside the node's part, and leaves nothing.
-func (s *Stock) Cede() Balance {
-	b := Balance{Beyond: s.Left(0) - s.Carried, Carried: s.Carried}
-	s.Inherit(Balance{Beyond: -b.Beyond, Carried: -b.Carried})
+// Cede returns what the stock has beside the node's part, and leaves nothing. held is in open holds, whose rest returns to this node.
+func (s *Stock) Cede(held int64) Balance {
+	b := Balance{Beyond: s.Left(0) - s.Carried, Carried: s.Carried, Used: max(s.Used-held, 0)}
+	s.Inherit(Balance{Beyond: -b.Beyond, Carried: -b.Carried, Used: -b.Used})
 	return b
 }
 
 // Inherit adds the balance of another node.
 func (s *Stock) Inherit(b Balance) {
 	s.Carried += b.Carried
-	if b.Beyond != 0 {
+	if s.Used += b.Used; b.Beyond+b.Used != 0 {
 		t := s.transfer(wills)
-		net := t.Received - t.Given + b.Beyond
+		net := t.Received - t.Given + b.Beyond + b.Used
 		t.Received, t.Given = max(net, 0), max(-net, 0)
 	}
 }

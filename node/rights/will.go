@@ -65,12 +65,60 @@ func (s Seats) endedBy(r *Roster) Seats {
 // maxSeats bounds the size of a statement.
 const maxSeats = 256
 
-// bounded drops the shortest seats, in which a period is least likely to begin.
-func (s Seats) bounded() Seats {
+// bounded joins adjacent seats, and drops those in which a period is least likely to begin: the shortest ones that no budget needs.
+func (r *Rosters) bounded(s Seats) Seats {
 	if len(s) <= maxSeats {
 		return s
 	}
-	return slices.SortedStableFunc(slices.Values(s), func(a, b Seat) int { return cmp.Compare(b.Until-b.From, a.Until-a.From) })[:maxSeats]
+	var joined Seats
+	for _, seat := range slices.SortedStableFunc(slices.Values(s), func(a, b Seat) int {
+		return cmp.Or(cmp.Compare(a.Of, b.Of), cmp.Compare(a.At, b.At), cmp.Compare(a.From, b.From))
+	}) {
+		if n := len(joined) - 1; n >= 0 && joined[n].Until == seat.From && joined[n].At == seat.At && joined[n].Of == seat.Of {
+			joined[n].Until, joined[n].Roster = seat.Until, max(joined[n].Roster, seat.Roster)
+		} else {
+			joined = append(joined, seat)
+		}
+	}
+	var starts []int64
+	for of := range r.statements {
+		starts = append(starts, of.Starts...)
+	}
+	slices.Sort(starts)
+	slices.SortStableFunc(joined, func(a, b Seat) int {
+		return cmp.Or(cmp.Compare(b.need(starts, r.own.Horizon), a.need(starts, r.own.Horizon)), cmp.Compare(b.Until-b.From, a.Until-a.From))
+	})
+	return joined[:min(len(joined), maxSeats)]
+}
+
+const dayMS = int64(24 * time.Hour / time.Millisecond)
+
+// need ranks a seat. Most needed are those in which a known or a recent period begins, and the first one, which has the budgets without
+// periods. Next are those in which this month or the last one begins in some time zone.
+func (s Seat) need(starts []int64, horizon int64) int {
+	const zones = dayMS * 14 / 24
+	at, _ := slices.BinarySearch(starts, s.From)
+	month := monthStart(min(s.Until, horizon) + zones)
+	switch {
+	case s.From == 0, s.Until > horizon-2*dayMS, at < len(starts) && starts[at] < s.Until:
+		return 2
+	case s.From <= month+zones && month > horizon-63*dayMS:
+		return 1
+	}
+	return 0
+}
+
+// maxStarts bounds the size of a statement.
+const maxStarts = 128
+
+// NoteStart states that a budget is in use whose period began at start, more than a day ago. All nodes then keep its seats.
+func (r *Rosters) NoteStart(start int64) {
+	if at := slices.Index(r.own.Starts, start); r.closed || !r.Known() || at >= 0 && at < maxStarts/2 {
+		return
+	}
+	starts := slices.DeleteFunc(slices.Clone(r.own.Starts), func(s int64) bool { return s == start })
+	r.own.Starts = slices.Insert(starts[:min(len(starts), maxStarts-1)], 0, start)
+	r.changed()
 }
 
 // rosterSeats returns the seats that the agreed rosters give to the node.
@@ -99,16 +147,20 @@ func (s *Statement) weight(wall int64) (weight float64) {
 
 // holder is what another node has stated about its parts of budgets.
 type holder struct {
-	node          uint64
-	seats         Seats
-	stopped, gone bool
+	node                   uint64
+	seats                  Seats
+	stopped, outside, gone bool
+	earlier                bool // it runs a version of clawd that knows no wills
 }
 
 // holders returns the other nodes that have seats, or have stopped.
 func (r *Rosters) holders() (list []holder) {
 	for i := range r.peers {
 		s := &r.peers[i]
-		h := holder{s.Node, append(s.rosterSeats(), s.Seats...), s.Stopped, slices.Contains(r.gone, s.Node)}
+		h := holder{node: s.Node, stopped: s.Stopped, outside: s.outside() != nil, gone: slices.Contains(r.gone, s.Node), earlier: s.Term == 0}
+		if s.Division >= r.own.Division {
+			h.seats = append(s.rosterSeats(), s.Seats...)
+		}
 		if h.gone && len(h.seats) > 0 {
 			h.seats = r.Inheritance(&Will{Seats: h.seats})
 		}
@@ -129,29 +181,65 @@ func (s *Shares) Holders(start int64) (members, lost []uint64) {
 		}
 		if h.gone && seated {
 			lost = append(lost, h.node)
+		} else if seated && !slices.Contains(members, h.node) {
+			members = append(members, h.node)
 		}
 	}
 	return members, lost
 }
 
-// Stopped returns the members that have stopped in order. They keep their part of refilling limits, of concurrency and of later periods.
+// Stopped returns the members that have stopped in order, but could not leave the roster. They keep their part of refilling limits, of
+// concurrency and of later periods.
 func (s *Shares) Stopped() (nodes []uint64) {
 	for _, h := range s.holders {
-		if h.stopped && !h.gone {
+		if h.stopped && !h.outside && !h.gone {
 			nodes = append(nodes, h.node)
 		}
 	}
 	return nodes
 }
 
-// Lost returns the part of the budgets of this month, from 0 to 1, that nodes had which are gone without a will.
-func (s *Shares) Lost(wall int64) (part float64) {
-	for _, h := range s.holders {
-		if h.gone {
-			part += float64(h.seats.Budget(monthStart(wall), maxDebt, 1, 0)) / maxDebt
+// Keeps reports whether another node has places for its holds, and extends them when it is asked to.
+func (s *Shares) Keeps(node uint64) bool {
+	return slices.ContainsFunc(s.holders, func(h holder) bool { return h.node == node && !h.outside && !h.gone && !h.earlier })
+}
+
+// Lost returns the part of the running budgets, from 0 to 1, that nodes had which are gone without a will.
+func (s *Shares) Lost(wall int64) float64 {
+	return s.running(wall, func(h *holder) bool { return h.gone })
+}
+
+// Running returns another node's part of the running budgets, from 0 to 1.
+func (s *Shares) Running(wall int64, node uint64) float64 {
+	return s.running(wall, func(h *holder) bool { return h.node == node })
+}
+
+// running returns the largest part that some nodes have of a period that begins now, of this month, or of a budget without periods.
+func (s *Shares) running(wall int64, of func(*holder) bool) (most float64) {
+	starts := []int64{wall, monthStart(wall)}
+	if s.endless {
+		starts = append(starts, 0)
+	}
+	for _, start := range starts {
+		var part float64
+		for i := range s.holders {
+			if h := &s.holders[i]; of(h) {
+				part += float64(h.seats.Budget(start, maxDebt, 1, 0)) / maxDebt
+			}
+		}
+		most = max(most, part)
+	}
+	return most
+}
+
+// endless reports whether a node has used a budget without periods, whose start is in 1970.
+func (r *Rosters) endless() bool {
+	for s := range r.statements {
+		if slices.ContainsFunc(s.Starts, func(start int64) bool { return start < dayMS }) {
+			return true
 		}
 	}
-	return part
+	return false
 }
 
 // monthStart returns the start of the month in UTC, which is that of the longest usual period. Both instants are in unix ms.
@@ -179,6 +267,8 @@ type Will struct {
 	Heirs []Heir `json:"heirs"`
 	Seats Seats  `json:"seats"`
 	Until int64  `json:"until"` // unix ms
+	// Division is that of the seats and balances. A later one makes them void.
+	Division uint64 `json:"division,omitempty"`
 }
 
 // Valid reports whether the seats of a received will are parts of a roster.
@@ -191,6 +281,7 @@ type Balance struct {
 	Bucket  []byte `json:"bucket"`
 	Beyond  int64  `json:"beyond,omitempty"`  // what the node had left, minus Carried and the part of its seats
 	Carried int64  `json:"carried,omitempty"` // see [Stock]
+	Used    int64  `json:"used,omitempty"`    // what a refund may return; Beyond already lacks it
 }
 
 // Acceptance states that a node is the one heir of a will.
@@ -205,11 +296,11 @@ const maxAccepted = 64
 
 // Serve makes this node an heir for others. The caller calls it periodically.
 func (r *Rosters) Serve() {
-	if r.closed || r.stopping || !r.Known() || r.own.Term != 0 && !r.own.Stopped {
+	if r.closed || r.stopping || !r.Known() || r.own.Term != 0 && !r.own.Stopped && (r.own.Leaving == 0 || r.declining) {
 		return
 	}
 	r.changed()
-	if r.own.Stopped = false; r.own.Term == 0 { // an earlier version may have dropped the acceptances
+	if r.own.Stopped, r.own.Leaving = false, 0; r.own.Term == 0 { // an earlier version may have dropped the acceptances
 		r.own.Term, r.own.Unlisted = r.own.Epoch, r.own.Epoch-1
 	}
 }
@@ -220,31 +311,39 @@ func (r *Rosters) Decline() { r.declining = true }
 // Stop ends the use of budgets in this process, and states for how long the node has run.
 func (r *Rosters) Stop() {
 	if r.stopping = true; !r.closed && r.Known() {
-		r.own.Stopped = true
+		if r.own.Stopped = true; r.newest().lists(r.own.Node) {
+			r.own.Leaving = 0 // the others could not agree on a roster without this node any more
+		}
 		r.changed()
 	}
 }
 
 // Will returns what this node can hand to one of the reachable nodes, and changes nothing. A node that may return keeps the periods
-// beyond its horizon, and is its own last heir. The nodes with the smallest parts come first, so that rights do not gather on one.
+// beyond its horizon unless it has left the roster, and is its own last heir.
+// The nodes with the smallest parts come first, so that rights do not gather on one.
 func (r *Rosters) Will(wall int64, reachable []uint64, permanent bool) (w Will, ok bool) {
 	x := r.newest()
 	pending := slices.ContainsFunc(r.own.Accepted, func(a Acceptance) bool { return !a.Executed })
 	// No seat describes the periods that two rosters divide.
-	if r.closed || r.own.Term == 0 || pending || r.Agreed() && !x.Agreed && x.From < r.own.Horizon {
+	if r.closed || r.own.Term == 0 || pending || !x.Agreed && (x.Anew || r.Agreed() && x.From < r.own.Horizon) {
 		return w, false
 	}
 	var heirs, listed []*Statement
 	for i := range r.peers {
 		s := &r.peers[i] // without a horizon, a node cannot use what it inherits
-		if s.Term != 0 && !s.Stopped && s.Horizon > 0 && slices.Contains(reachable, s.Node) && !slices.Contains(r.gone, s.Node) {
+		if s.Term != 0 && !s.Stopped && s.Leaving == 0 && s.Horizon > 0 && slices.Contains(reachable, s.Node) &&
+			!slices.Contains(r.gone, s.Node) {
 			if heirs = append(heirs, s); r.Agreed() && slices.Contains(r.own.inUse()[0].Nodes, s.Node) {
 				listed = append(listed, s)
 			}
 		}
 	}
-	w = Will{WillID: WillID{r.own.Node, r.own.Term}, Until: r.own.Horizon}
-	if permanent && len(listed) > 0 { // no later roster is agreed without them, so they learn where the seats end
+	w = Will{WillID: WillID{r.own.Node, r.own.Term}, Until: r.own.Horizon, Division: r.own.Division}
+	switch z := r.own.outside(); { // no later roster is agreed without the listed nodes, so they learn where the seats end
+	case len(listed) == 0:
+	case z != nil:
+		heirs, w.Until = listed, max(w.Until, z.From)
+	case permanent:
 		heirs, w.Until = listed, math.MaxInt64
 	}
 	slices.SortStableFunc(heirs, func(a, b *Statement) int { return cmp.Compare(a.weight(wall), b.weight(wall)) })
@@ -261,16 +360,24 @@ func (r *Rosters) Will(wall int64, reachable []uint64, permanent bool) (w Will, 
 // Cede gives up what a will hands over. The statement, the will and the emptied stocks must reach the disk together. The rosters
 // themselves lose the periods, so that earlier versions of clawd are bound, too.
 func (r *Rosters) Cede(w *Will) {
-	for i := range r.own.Rosters {
-		r.own.Rosters[i].From = max(r.own.Rosters[i].From, w.Until)
-	}
-	r.own.Seats = r.own.Seats.between(w.Until, math.MaxInt64)
+	r.own.cede(w.Until)
 	r.own.Term++
 	r.changed()
 }
 
+// cede gives up the budgets of all periods that begin before until.
+func (s *Statement) cede(until int64) {
+	for i := range s.Rosters {
+		s.Rosters[i].From = max(s.Rosters[i].From, until)
+	}
+	s.Seats = s.Seats.between(until, math.MaxInt64)
+}
+
 // IsHeir reports whether this node may accept a will, or has accepted it and has yet to execute it.
 func (r *Rosters) IsHeir(w *Will) bool {
+	if x := r.newest(); w.Division > r.own.Division || x != nil && x.Anew && !x.Agreed {
+		return false
+	}
 	if a := r.own.acceptance(w.WillID); a != nil || r.closed {
 		return !r.closed && !a.Executed
 	}
@@ -310,6 +417,9 @@ func (r *Rosters) Accept(w *Will) (saved bool) {
 	return slices.ContainsFunc(r.savedAccepted, func(a Acceptance) bool { return a.Will == w.WillID })
 }
 
+// Void reports whether the budgets of a will were divided again since.
+func (r *Rosters) Void(w *Will) bool { return w.Division < r.own.Division }
+
 // Inheritance returns the seats of a will that no later roster has ended.
 func (r *Rosters) Inheritance(w *Will) Seats {
 	seats := w.Seats
@@ -322,7 +432,9 @@ func (r *Rosters) Inheritance(w *Will) Seats {
 // Execute takes the seats of an accepted will. The caller has added the balances to its stocks, and stores them together with the
 // statement and the deletion of the will.
 func (r *Rosters) Execute(w *Will) {
-	r.own.Seats = slices.Concat(r.own.Seats, r.Inheritance(w)).bounded()
+	if !r.Void(w) {
+		r.own.Seats = r.bounded(slices.Concat(r.own.Seats, r.Inheritance(w)))
+	}
 	r.own.acceptance(w.WillID).Executed = true
 	for len(r.own.Accepted) > maxAccepted && r.own.Accepted[0].Executed {
 		r.own.Unlisted = max(r.own.Unlisted, r.own.Accepted[0].Term)

@@ -87,3 +87,28 @@ func TestALaterRosterEndsAnInheritedSeat(t *testing.T) {
 		}
 	}
 }
+
+// Each change gives the node another position, so that no two seats can be joined.
+func TestSeatsThatBudgetsNeedSurviveAThousandChanges(t *testing.T) {
+	const step = 40 * 60_000
+	month := monthStart(1_800_000_000_000)
+	anchor := month + 300*step + step/4 // of a budget whose month begins on the ninth
+	a, b := NewRosters(1), NewRosters(2)
+	followRoster(1, 0, a, b)
+	for i := range int64(1100) {
+		from, nodes := month+(i-50)*step+1, []*Rosters{a, b}
+		if from > anchor+dayMS {
+			a.NoteStart(anchor)
+		}
+		for _, r := range nodes {
+			r.Extend(from)
+			r.Adopt(1, Roster{Version: uint64(i + 2), From: from, Nodes: [][]uint64{{1, 2}, {1}}[i%2]})
+		}
+		exchangeStatements(nodes...)
+	}
+	for _, start := range []int64{1000, month, month - 9*3600_000, anchor, month + 1040*step} {
+		if sum := a.Shares(1).Part(start, 300, 1, 0) + b.Shares(1).Part(start, 300, 1, 0); sum != 300 {
+			t.Errorf("the nodes have %d of 300 in the period that begins %d ms after the month", sum, start-month)
+		}
+	}
+}

@@ -28,6 +28,7 @@ func (s *Service) Cluster(context.Context) (wire.Cluster, error) {
 	c := wire.Cluster{Name: s.ClusterName, Self: s.Name(), Members: []wire.Member{s.Self()}}
 	if s.loaded() == nil {
 		c.UnpricedUsage = s.replica.Stats(s.Now()).Billing.Unpriced
+		c.Strict = s.strictState()
 		for _, info := range s.replica.Peers.Members(s.Now()) {
 			if !info.Self {
 				c.Members = append(c.Members, s.memberOf(&info, seen))
@@ -81,7 +82,8 @@ func (s *Service) Join(_ context.Context, addresses []string) (int, error) {
 }
 
 // Forget implements api.Cluster.
-func (s *Service) Forget(ctx context.Context, name string) (wire.ForgetResponse, error) {
+func (s *Service) Forget(ctx context.Context, r wire.ForgetRequest) (wire.ForgetResponse, error) {
+	name := r.Member
 	if err := s.loaded(); err != nil {
 		return wire.ForgetResponse{}, err
 	}
@@ -94,6 +96,11 @@ func (s *Service) Forget(ctx context.Context, name string) (wire.ForgetResponse,
 	if err != nil {
 		return wire.ForgetResponse{}, err
 	}
+	if info.Gone == "" && !r.AcceptRisk && !s.replica.Rights.MayForget(s.Now(), info.Node) {
+		return wire.ForgetResponse{}, fmt.Errorf("%w: this node reaches no member with a part of the strict limits, so it cannot know "+
+			"whether another one has taken over from %s: use such a member, or, if all are lost, --accept-risk", api.ErrConflict, info.Name)
+	}
+	refill := s.replica.Buckets.Shares().FractionOf(uint64(info.Node))
 	wait, err := s.replica.Peers.Forget(s.Now(), info.Node)
 	if err := s.Durably(ctx, wait, err); err != nil {
 		return wire.ForgetResponse{}, err
@@ -103,7 +110,8 @@ func (s *Service) Forget(ctx context.Context, name string) (wire.ForgetResponse,
 			s.Logger.Warn("gossip still lists the forgotten member", "member", info.Name, "error", err)
 		}
 	}
-	return wire.ForgetResponse{Member: info.Name, Node: info.Node.String()}, nil
+	recovery, err := s.recoverRights(ctx, info.Node, refill, r.AcceptRisk)
+	return wire.ForgetResponse{Member: info.Name, Node: info.Node.String(), Strict: recovery}, err
 }
 
 // lookup returns the member to forget, by node ID or name. If several members had the name one after the other, it prefers a

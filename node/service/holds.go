@@ -106,6 +106,9 @@ func (s *Service) WithdrawHold(once *api.Once) error {
 
 // SettleHold implements api.Holds.
 func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Settlement, prompt bool) (wire.SettleResponse, error) {
+	if err := s.keepPlace(ctx, id, settlement); err != nil {
+		return wire.SettleResponse{}, err
+	}
 	var out replica.SettleOutcome
 	err := s.withHold(ctx, settlement.Tenant, id, !prompt, func(id hold.ID) (wait commit.Wait, err error) {
 		settlement.ID = id
@@ -123,6 +126,8 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 		if err := s.mayContinue(settlement.Tenant, out.Hold.Agent); err != nil {
 			return wire.SettleResponse{}, err
 		}
+	} else {
+		s.freePlace(ctx, settlement.Tenant, id)
 	}
 	s.queues.returned(settlement.Tenant, out.Hold.Agent)
 	s.learnSize(settlement, &out)
@@ -147,6 +152,7 @@ func (s *Service) CancelHold(ctx context.Context, tenant, id string) (out wire.H
 		return wait, err
 	})
 	if err == nil {
+		s.freePlace(ctx, tenant, id)
 		s.queues.returned(tenant, out.Agent)
 	}
 	return out, err

@@ -160,6 +160,9 @@ func replicaNumbers() []number {
 		gaugeOf("clawd_rights_awaited_nodes", "Members for which a new division of the strict limits waits.", func(s *scrape) float64 {
 			return float64(s.rights.Awaited)
 		}),
+		gaugeOf("clawd_rights_unusable_ratio", "Part of the strict limits that forgotten or stopped nodes have.", func(s *scrape) float64 {
+			return max(s.rights.Lost, s.rights.Stranded)
+		}),
 		counterOf("clawd_rights_unreachable_denials_total", "Denials by strict limits while a node with rights did not answer.",
 			func(s *scrape) float64 { return float64(s.replica.Buckets.DeniedElsewhere) }),
 		counterOf("clawd_rights_closed_denials_total", "Denials by strict limits that this node may not use.", func(s *scrape) float64 {
@@ -250,7 +253,7 @@ func (c *stateCollector) Collect(ch chan<- prometheus.Metric) {
 	now := c.state.Now()
 	bound, _ := c.state.overshoot(now)
 	s := scrape{
-		replica: c.state.Replica.Stats(now), rights: c.state.Replica.Rights.Stats(), store: c.state.Store.Metrics(), overshoot: bound,
+		replica: c.state.Replica.Stats(now), rights: c.state.Replica.Rights.Stats(now), store: c.state.Store.Metrics(), overshoot: bound,
 		memoryOnly: c.state.Health.IsDegraded(health.ReasonFlush),
 	}
 	for _, x := range c.numbers {

@@ -25,8 +25,6 @@ const (
 
 	exactClientsPerNode = 2
 	leaseSeconds        = 2 // of holds that nobody closes
-	maxEventTokens      = 1000
-	maxKeyedTokens      = 10
 )
 
 // exactCalls records the calls of the exact clients, and what they must add up to.
@@ -143,7 +141,7 @@ func (d *exactClient) from() []*cluster.Node {
 
 // report reports a usage event up to three times.
 func (d *exactClient) report(ctx context.Context) {
-	tokens := 1 + d.chance.Int64N(maxEventTokens)
+	tokens := 1 + d.chance.Int64N(1000)
 	e := client.UsageEvent{EventID: d.name("event"), Agent: billedAgent, Model: pricedModel, Usage: rating.Usage{InputTokens: uint64(tokens)}}
 	d.claim(ctx, &d.t.exact.events, tokens, func(ctx context.Context, c *client.Client) error {
 		_, err := c.Usage.Record(ctx, e)
@@ -153,7 +151,7 @@ func (d *exactClient) report(ctx context.Context) {
 
 // consume repeats a call with an idempotency key up to three times.
 func (d *exactClient) consume(ctx context.Context) {
-	tokens, key := 1+d.chance.Int64N(maxKeyedTokens), d.name("key")
+	tokens, key := 1+d.chance.Int64N(10), d.name("key")
 	d.claim(ctx, &d.t.exact.keys, tokens, func(ctx context.Context, c *client.Client) error {
 		_, err := c.Agents.Consume(client.WithIdempotencyKey(ctx, key), keyedAgent, tokens)
 		return err

@@ -34,10 +34,7 @@ type ExactResult struct {
 	Unsure, UnsureHolds int64
 
 	twins bool // see Fault
-	// reversedTwice is the number of calls that may be missing, because two processes with one identity have both
-	// reversed a duplicate: one for each client that was making a call when the data directory was copied.
-	reversedTwice int64
-	odd           []string
+	odd   []string
 }
 
 // mostSettle is the time after the last call by which all results must be correct: the lease of the last hold, plus the
@@ -51,9 +48,7 @@ func (t *trial) checkExactCalls(ctx context.Context, twins bool) ExactResult {
 	if !t.scale.Exact {
 		deadline = deadline.Add(patience)
 	}
-	if d.twins = twins; twins {
-		d.reversedTwice = int64(exactClientsPerNode * len(t.nodes))
-	}
+	d.twins = twins
 	for {
 		seen, err := t.look(ctx, d)
 		if err == nil {
@@ -122,8 +117,8 @@ func (d *ExactResult) ask(ctx context.Context, n *cluster.Node) (err error) {
 
 // wrong lists the counts that are wrong.
 func (d *ExactResult) wrong() (all []string) {
-	between := func(what string, counted, wanted, missing, unsure int64) {
-		if counted < wanted-missing || counted > wanted+unsure {
+	between := func(what string, counted, wanted, unsure int64) {
+		if counted < wanted || counted > wanted+unsure {
 			all = append(all, fmt.Sprintf("%s: counted %d tokens, want %d (plus at most %d without a response)", what, counted, wanted, unsure))
 		}
 	}
@@ -131,10 +126,10 @@ func (d *ExactResult) wrong() (all []string) {
 		all = append(all, fmt.Sprintf("%d holds are open after their expiry", d.Leaked))
 	}
 	if !d.twins {
-		between("holds", d.Held, d.Wanted, 0, d.UnsureHolds)
+		between("holds", d.Held, d.Wanted, d.UnsureHolds)
 	}
-	between("the bill", d.Billed, d.Used, d.reversedTwice*maxEventTokens, d.Unsure)
-	between("idempotent calls", d.Consumed, d.Asked, d.reversedTwice*maxKeyedTokens, d.Unsure)
+	between("the bill", d.Billed, d.Used, d.Unsure)
+	between("idempotent calls", d.Consumed, d.Asked, d.Unsure)
 	return all
 }
 

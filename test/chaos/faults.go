@@ -20,7 +20,7 @@ type Fault struct {
 	times   float64  // the tight agent is offered this multiple of its rate; 0 = twice
 	size    int      // nodes; 0 means 3
 	onWire  bool     // the network is a wire, not a switch
-	twins   bool     // two processes run as one node, so both may book a hold or reverse a duplicate
+	twins   bool     // two processes book holds as one node, so their charges may be wrong
 	flags   []string // of all nodes
 	prepare func(context.Context, *trial) error
 	do      func(context.Context, *trial) error // injects the fault and ends it
@@ -44,17 +44,26 @@ func (f Fault) overload() float64 {
 func Faults() []Fault {
 	return []Fault{
 		{Name: "none", About: "no fault, only load", do: lasting},
-		{Name: "slow links", About: "100 ms ± 50 ms each way", onWire: true, do: onWire(netns.Link{Delay: 100 * time.Millisecond, Jitter: 50 * time.Millisecond})},
+		{
+			Name: "slow links", About: "100 ms ± 50 ms each way", onWire: true, do: onWire(netns.Link{
+				Delay: 100 * time.Millisecond, Jitter: 50 * time.Millisecond,
+			}),
+		},
 		{
 			Name: "bad links", About: "30 ms ± 20 ms; 10 % lost, 5 % duplicated, 5 % reordered, 2 % corrupted", onWire: true,
-			do: onWire(netns.Link{Delay: 30 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.1, Duplicate: 0.05, Reorder: 0.05, Corrupt: 0.02}),
+			do: onWire(netns.Link{
+				Delay: 30 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.1, Duplicate: 0.05, Reorder: 0.05, Corrupt: 0.02,
+			}),
 		},
 		{
 			Name: "forged packets", About: "a flipped bit with a valid checksum in 2 % of the packets", onWire: true,
 			do: onWire(netns.Link{Delay: 5 * time.Millisecond, Forge: 0.02}),
 		},
 		{Name: "partition", About: "one of three nodes is isolated", do: partition([]string{"a", "b"}, []string{"c"})},
-		{Name: "partition, under the limit", About: "the same, with 0.9 times the rate", times: 0.9, do: partition([]string{"a", "b"}, []string{"c"})},
+		{
+			Name: "partition, under the limit", About: "the same, with 0.9 times the rate", times: 0.9,
+			do: partition([]string{"a", "b"}, []string{"c"}),
+		},
 		{Name: "partition, flooded", About: "the same, with ten times the rate", times: 10, do: partition([]string{"a", "b"}, []string{"c"})},
 		{Name: "partition of five", About: "two of five nodes are isolated", size: 5, do: partition([]string{"a", "b", "c"}, []string{"d", "e"})},
 		{Name: "one-way partition", About: "c receives from the others, but they do not receive from c", do: oneWay},
@@ -64,8 +73,15 @@ func Faults() []Fault {
 		{Name: "rolling restart", About: "each node is drained and restarted", do: rolling},
 		{Name: "restart loop", About: "one node is killed or stopped, in turn, and restarted each time", do: restarting},
 		{Name: "disk full", About: "the disk of one node is filled completely, then freed", prepare: onSmallDisk, do: filling},
-		{Name: "copied data directory", About: "a second node runs, at first isolated, on a copy of a node's data; the older process ends when they meet, and restarts after the copy has stopped", size: 4, twins: true, prepare: withoutLast, do: copying},
-		{Name: "byte flips", About: "bits are flipped in the tables of a stopped node, which then loads its data from its peers", flags: []string{"--auto-rebuild"}, do: flipping},
+		{
+			Name: "copied data directory", About: "a second node runs, at first isolated, on a copy of a node's data; " +
+				"the older process ends when they meet, and restarts after the copy has stopped", size: 4, twins: true, prepare: withoutLast,
+			do: copying,
+		},
+		{
+			Name: "byte flips", About: "bits are flipped in the tables of a stopped node, which then loads its data from its peers",
+			flags: []string{"--auto-rebuild"}, do: flipping,
+		},
 	}
 }
 

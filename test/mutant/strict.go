@@ -1,7 +1,7 @@
 package mutant
 
-// strictLimits are bugs that let a cluster exceed a strict limit. ADR 26 relates the first five to the mistakes of a
-// protocol with leases.
+// strictLimits are bugs that let a cluster exceed a strict limit, or make one unusable.
+// ADR 26 relates the first five to the mistakes of a protocol with leases.
 var strictLimits = []Mutant{
 	strictBug("roomonarrival", "a node makes room for tokens when they arrive, not when it asks",
 		Edit{"node/rights.(*Bucket).relimit", "b.capacity-b.reserved", "b.capacity"}),
@@ -16,7 +16,7 @@ var strictLimits = []Mutant{
 	strictBug("carrycopied", "rights that roll over also stay in their period",
 		Edit{"node/rights.(*Stock).Carry", "from.Used += moved", "_ = from"}),
 	strictBug("seatskept", "a node keeps the part of the budgets that it has handed over",
-		Edit{"node/rights.(*Rosters).Cede", "max(r.own.Rosters[i].From, w.Until)", "r.own.Rosters[i].From"}),
+		Edit{"node/rights.(*Statement).cede", "max(s.Rosters[i].From, until)", "s.Rosters[i].From"}),
 	strictBug("balancelost", "an heir ignores what the stopped node has spent",
 		Edit{"node/bucket.(*Table).InheritBudgets", "s.stock.Inherit(b)", "_ = b"}),
 	strictBug("seatslost", "an heir does not take the part of the stopped node, which is then unusable",
@@ -26,7 +26,26 @@ var strictLimits = []Mutant{
 	strictBug("uptimetwice", "a restart adds the refill of the time before a level was stored",
 		Edit{"node/rights.(*Shares).AtStart", "r.Age -= stored.Age", "r.Age += 0"}),
 	strictBug("placesuncrowded", "a new roster divides places that open holds still occupy",
-		Edit{"node/rights.(*Shares).Places", "crowded || ", "crowded && false || "}),
+		Edit{"node/rights.(*Shares).Places", " - s.excess[seed]", ""}),
+	strictBug("shortfalllost", "a larger part comes full although the node that released it had spent from it",
+		Edit{"node/rights.(*Handover).Deduction", "own == 0 ||", "own >= 0 ||"}),
+	strictBug("releasemissing", "a larger part comes full although a node has not listed its shortfalls",
+		Edit{"node/rights.(*Rosters).handover", " || len(h.Nodes) != len(h.from.Nodes)", ""}),
+	strictBug("tokensdropped", "a new roster discards the tokens of refilling limits, which are then unusable",
+		Edit{"node/rights.(*Rosters).Conclude", "h.idle", "0"}),
+	strictBug("neverleaves", "a node that stops keeps its part of refilling limits and of concurrency, which is then unusable",
+		Edit{"node/rights.(*Rosters).Leave", "r.closed ||", "!r.closed ||"}),
+	strictBug("stoppedblocks", "a roster waits for nodes that have left, so that new members get no part",
+		Edit{"node/rights.(*Rosters).hasLeft", "s == nil", "s == nil || x != nil"}),
+	strictBug("stockkept", "a node keeps its stock when the budgets are divided again",
+		Edit{"node/bucket.(*strictCell).followDivision", "rights.Stock{}", "s.stock"}),
+	strictBug("leaseignored", "the holds of a node that has left the roster occupy no places",
+		Edit{"node/rights.(*Shares).Leases", "s.leases[seed]", "s.leases[seed][:0]"}),
+	{
+		Name: "rollbackunseen", Why: "a node on files that were copied back uses its rights before a peer has confirmed them",
+		Edits:  []Edit{{"node/replica.(*Rights).hearStatement", "Freeze(rk.doubted)", "Freeze(false)"}},
+		Breaks: []string{Failed}, Test: "node/bucket.TestStrictFilesCopiedBackHaveNoRights", Seeds: 1,
+	},
 	strictBug("placesunsaved", "a hold under a strict limit of concurrency is answered before it is on disk",
 		Edit{"node/replica.termsOf", "slices.ContainsFunc(held.Policy.Plan.Rules, bucket.LimitsPlaces)", "false"}),
 	strictBug("placesbywall", "after a restart, the wall clock decides whether a hold still occupies its place",

@@ -29,6 +29,12 @@ locals {
       Action   = "s3:GetObject"
       Resource = "${local.arn}:s3:::${trimprefix(var.restore.from, "s3://")}"
     }],
+    var.restore == null ? [] : [{
+      Sid      = "MarkRestored"
+      Effect   = "Allow"
+      Action   = ["s3:GetObject", "s3:PutObject"]
+      Resource = "${local.arn}:s3:::${trimprefix(var.restore.from, "s3://")}.restored"
+    }],
   )
 
   # A kind that is left out is not managed, and so it is never pruned.

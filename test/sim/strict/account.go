@@ -16,7 +16,10 @@ const (
 	rollover = 5
 	places   = 4
 
+	slowSeconds = 30 * 24 * 3600
+
 	rateAgent   = "rate"
+	slowAgent   = "slow"   // a bucket that refills in a month, so that no refill hides a token too many or too few
 	teamAgent   = "team"   // below a parent with a bucket of tokens and a budget of money
 	rollAgent   = "roll"   // a budget with rollover
 	switchAgent = "switch" // a budget that is not always strict
@@ -26,7 +29,7 @@ const (
 	hourMS = int64(time.Hour / time.Millisecond)
 )
 
-var agents = []string{rateAgent, teamAgent, rollAgent, switchAgent, heldAgent, placesAgent}
+var agents = []string{rateAgent, slowAgent, teamAgent, rollAgent, switchAgent, heldAgent, placesAgent}
 
 // policiesOf returns the policy of an agent, after its parent.
 func (w *world) policiesOf(agent string) []ratelimit.Policy {
@@ -35,6 +38,8 @@ func (w *world) policiesOf(agent string) []ratelimit.Policy {
 	switch agent {
 	case rateAgent:
 		p.RefillRate, p.IntervalSeconds = ratelimit.Whole(size), ratelimit.Whole(60)
+	case slowAgent:
+		p.RefillRate, p.IntervalSeconds = ratelimit.Whole(size), ratelimit.Whole(slowSeconds)
 	case teamAgent:
 		p.Name, p.RefillRate, p.IntervalSeconds = "parent", ratelimit.Whole(size), ratelimit.Whole(60)
 		p.Limits = []ratelimit.LimitSpec{{Name: "cost", Unit: ratelimit.Money, Capacity: 4 * size, Terms: ratelimit.Terms{Window: hourly}}}
@@ -43,7 +48,9 @@ func (w *world) policiesOf(agent string) []ratelimit.Policy {
 		p.Window, p.Rollover = hourly, ratelimit.WholeQuantity(rollover)
 	case placesAgent:
 		scope := pick(w, ratelimit.ScopeAgent, ratelimit.ScopeGroup)
-		p.Capacity, p.Limits = 0, []ratelimit.LimitSpec{{Name: "open", Unit: ratelimit.Concurrency, Scope: scope, Capacity: ratelimit.WholeQuantity(places)}}
+		p.Capacity, p.Limits = 0, []ratelimit.LimitSpec{
+			{Name: "open", Unit: ratelimit.Concurrency, Scope: scope, Capacity: ratelimit.WholeQuantity(places)},
+		}
 	default:
 		p.Window = hourly
 	}
@@ -100,10 +107,13 @@ func (w *world) checkRate(limit string, t taking) {
 	list := w.taken[limit]
 	at, _ := slices.BinarySearchFunc(list, t, func(a, b taking) int { return int(a.began - b.began) })
 	w.taken[limit] = slices.Insert(list, at, t)
-	var sum int64
+	sum, fill := int64(0), int64(60_000)
+	if limit == slowAgent {
+		fill = slowSeconds * 1000
+	}
 	for _, t := range slices.Backward(w.taken[limit]) {
 		sum += t.amount
-		if most := size*ratelimit.Token + (w.now-t.began)*size*ratelimit.Token/60_000; sum > most {
+		if most := size*ratelimit.Token + (w.now-t.began)*size*ratelimit.Token/fill; sum > most {
 			w.fail("%s admits %d µtok in %d ms, expected at most %d", limit, sum, w.now-t.began, most)
 		}
 	}

@@ -9,7 +9,8 @@
 // The account knows only the responses to clients. It cannot see unused rights, so from time to time clients take all
 // that each node has.
 //
-// One schedule in eight has no faults, only stops, restarts, joins and departures. The remaining nodes must then admit the whole budget.
+// One schedule in eight has no faults, only stops, restarts, joins and departures. The remaining nodes must then admit all
+// that is left of a budget, a refilling limit or a limit of concurrency.
 //
 // The schedules of package sim have no strict limits: its ledger checks rows, and rights are not in rows.
 package strict

@@ -7,7 +7,6 @@ import (
 
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/node/replica"
-	"github.com/openclaw/clawd/node/replication"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/sim/link"
@@ -108,11 +107,12 @@ func (w *world) remove(m *machine) {
 		return
 	}
 	leaves := m.reaches(o) && w.oneIn(2)
-	if !leaves && !w.mayForget(m, o) {
+	if !leaves && !m.Rights.MayForget(w.instant(m), o.node) {
 		return
 	}
 	if leaves {
 		w.note(o, "member leaves")
+		w.leaveRoster(pick(w, 0, 1, 2, 8), o)
 		w.handOver(o, true)
 		_, err := o.Peers.Leave(w.instant(o))
 		w.must(err)
@@ -133,17 +133,6 @@ func (w *world) remove(m *machine) {
 	if _, err := m.Peers.Forget(w.instant(m), o.node); !errors.Is(err, errkind.NotFound) {
 		w.must(err)
 	}
-}
-
-// mayForget checks the condition that the guarantee imposes on operators: a node without a part must know all other
-// members, because it cannot know whether they have replaced the roster of the forgotten node.
-func (w *world) mayForget(m, forgotten *machine) bool {
-	known := m.Peers.Members(w.instant(m))
-	unknown := func(o *machine) bool {
-		listed := slices.ContainsFunc(known, func(k replication.MemberInfo) bool { return k.Node == o.node })
-		return !listed && o.node != m.node && o.node != forgotten.node && !slices.Contains(w.gone, o.node)
-	}
-	return m.Rights.Stats().Part > 0 || !slices.ContainsFunc(w.machines, unknown)
 }
 
 // switchPolicy makes a budget eventual or strict, or deletes it.

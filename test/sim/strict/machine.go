@@ -63,11 +63,12 @@ func (w *world) start(m *machine) {
 	m.run, m.booted = crdt.Origin(w.runs), w.now
 	m.Replica, err = replica.Open(replica.Options{
 		Cluster: "sim", Node: m.node, Name: m.node.String(), Run: m.run, Store: m.store, Seed: 1, Shards: 1, ResidentCells: w.hotCells,
-		Default: ratelimit.Policy{Capacity: size, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(60)},
-		Copied:  m.copied, RolledBack: func() { m.copied = true }, MergeInterval: pick(w, 0, time.Minute),
+		Default:     ratelimit.Policy{Capacity: size, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(60)},
+		Unconfirmed: w.oneIn(2), Copied: m.copied, RolledBack: func() { m.copied = true }, MergeInterval: pick(w, 0, time.Minute),
 	}, w.instant(m))
 	w.must(err)
 	w.logf("%v starts", m)
+	m.Rights.Confirm(w.instant(m))
 	m.Buckets.EnableTransfers()
 }
 

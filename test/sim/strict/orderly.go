@@ -2,21 +2,40 @@ package strict
 
 import (
 	"slices"
+	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// A limiter that denies everything exceeds no limit. So some schedules have orderly changes only, and must admit the whole budget.
+// A limiter that denies everything exceeds no limit. So some schedules have orderly changes only, and must then admit all that is
+// left of a budget, of a refilling limit or of a limit of concurrency.
 
 // stop ends a process as SIGTERM does. Its peers may miss the last flush.
 func (w *world) stop(m *machine) {
+	w.leaveRoster(pick(w, 0, 1, 2, 8, 8), m)
 	w.handOver(m, false)
 	for _, o := range w.machines {
 		w.pull(o, m, pick(w, 0, 1, 100, 100))
 	}
 	w.crash(m)
+}
+
+// beginToLeave asks for a roster without a machine, which serves calls until a later event stops it.
+func (w *world) beginToLeave(m *machine) { w.leaveRoster(0, m) }
+
+// leaveRoster lets machines wait for a roster without them, for up to a number of exchanges.
+func (w *world) leaveRoster(exchanges int, machines ...*machine) {
+	for _, m := range machines {
+		w.tick(m)
+		if m.Rights.Leave(w.instant(m)) {
+			w.note(m, "node leaves the roster")
+		}
+	}
+	for ; exchanges > 0 && slices.ContainsFunc(machines, func(m *machine) bool { return m.Rights.Leaving() }); exchanges-- {
+		w.exchange()
+	}
 }
 
 // handOver hands over the budgets of a machine, and makes its last flush.
@@ -48,7 +67,7 @@ func (w *world) running() []*machine {
 
 // converge lets the running machines complete all that they have begun.
 func (w *world) converge() {
-	for range 5 {
+	for range 8 {
 		w.exchange()
 	}
 	w.now += 35_000 // ends all pauses between questions
@@ -56,7 +75,7 @@ func (w *world) converge() {
 
 // runOrderly runs a schedule without faults, within one period of the budget.
 func (w *world) runOrderly() {
-	w.begin(heldAgent)
+	w.begin(pick(w, heldAgent, heldAgent, slowAgent, slowAgent, placesAgent))
 	w.converge()
 	for range pick(w, 3, 6, 10) {
 		running := w.running()
@@ -74,7 +93,10 @@ func (w *world) runOrderly() {
 			w.join(m)
 		case change == 3:
 			w.stopTogether(running[:1+w.rand.IntN(len(running)-1)])
+		case w.agents[0] == heldAgent && w.oneIn(2):
+			w.loseAndRedivide(m)
 		default:
+			w.leaveRoster(20, m)
 			w.handOver(m, true)
 			_, err := m.Peers.Leave(w.instant(m))
 			w.must(err)
@@ -92,13 +114,45 @@ func (w *world) runOrderly() {
 		w.converge()
 	}
 	w.seen["orderly schedule"]++
-	if spent := w.spent[heldAgent][epoch/hourMS*hourMS+hourMS]; spent != size*ratelimit.Token {
-		w.fail("after orderly changes, only %d of %d tokens are usable", spent/ratelimit.Token, size)
+	w.checkUsed()
+}
+
+// loseAndRedivide forgets a machine that has crashed after its peers received its consumption. The operator then risks nothing.
+func (w *world) loseAndRedivide(m *machine) {
+	w.converge()
+	w.depart(m)
+	w.gone = append(w.gone, m.node)
+	o := pick(w, w.running()...)
+	_, err := o.Peers.Forget(w.instant(o), m.node)
+	w.must(err)
+	if w.tick(o); o.Rights.Redivide(w.instant(o)) == 0 {
+		w.fail("%v refuses to divide the budgets again", o)
+	}
+	w.note(o, "new division")
+}
+
+// checkUsed fails unless the clients have got the whole limit of an orderly schedule.
+func (w *world) checkUsed() {
+	var got, want int64
+	switch w.agents[0] {
+	case heldAgent:
+		got, want = w.spent[heldAgent][epoch/hourMS*hourMS+hourMS]/ratelimit.Token, size
+	case slowAgent:
+		for _, t := range w.taken[slowAgent] {
+			got += t.amount / ratelimit.Token
+		}
+		want = size
+	default: // the holds of a node that has left for good are abandoned, but still occupy places
+		got, want = int64(len(w.holds)), places
+	}
+	if got != want {
+		w.fail("after orderly changes, %d of %d are usable by %s", got, want, w.agents[0])
 	}
 }
 
-// stopTogether stops machines before any of them has learned of the others' stop.
+// stopTogether stops machines at the same time.
 func (w *world) stopTogether(machines []*machine) {
+	w.leaveRoster(20, machines...)
 	for _, m := range machines {
 		w.handOver(m, false)
 	}
@@ -126,7 +180,10 @@ func (w *world) consume(m *machine, tokens int64) bool {
 			nodes = append(nodes, o.node)
 		}
 	}
-	c := w.newCall(m, heldAgent, tokens)
+	c := w.newCall(m, w.agents[0], tokens)
+	if c.q.TTL > 0 {
+		c.q.TTL = 10 * time.Hour
+	}
 	for answered := false; !answered; w.flush(m) {
 		answered = w.advance(c)
 		for _, g := range m.Buckets.Transfers() {

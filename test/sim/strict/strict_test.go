@@ -18,7 +18,7 @@ func TestNoScheduleExceedsALimit(t *testing.T) {
 	for _, event := range []string{
 		"call under a refilling limit", "call under a budget", "call with rights that rolled over", "all places occupied", "rights arrive",
 		"settled hold", "crash", "restored backup", "copied disk", "new member", "member leaves", "forgotten member", "changed policy",
-		"will", "overdue response", "orderly schedule",
+		"will", "new division", "node leaves the roster", "overdue response", "orderly schedule",
 	} {
 		if seen[event] == 0 {
 			t.Errorf("never seen: %s", event)

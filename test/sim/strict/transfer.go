@@ -73,6 +73,9 @@ func (w *world) deliver(g *gather, i int) {
 		if o.node != q.Node || !g.at.reaches(o) || w.oneIn(8) {
 			continue
 		}
+		if q.Ask.ID == 0 && !w.oneIn(4) { // earlier versions send none
+			q.Ask.ID = w.rand.Uint64()
+		}
 		answer, wait, err := o.Buckets.GiveRights(w.instant(o), g.at.node, &q.Ask)
 		w.must(err)
 		w.logf("%v answers %v about %q: %+v", o, g.at, g.Bucket, answer)

@@ -111,6 +111,7 @@ func (w *world) events() (list []func(*machine)) {
 	}
 	add(pick(w, 0, 0, 0, 1), w.backUp, w.restore)
 	add(pick(w, 0, 0, 0, 2), w.stop, w.stopAndCrash, w.synchronise, w.synchronise)
+	add(pick(w, 0, 0, 0, 1), w.beginToLeave, w.join, w.synchronise)
 	if slices.Contains(w.agents, switchAgent) {
 		add(4, w.switchPolicy)
 		add(1, w.crash, w.drain)

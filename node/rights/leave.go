@@ -1,0 +1,154 @@
+package rights
+
+import (
+	"math"
+	"slices"
+)
+
+// A node that stops in order cannot know whether it returns, so it first leaves the roster:
+//
+//	it states that it is leaving ──► the others create a roster without it ──► it agrees on that roster ──► it stops
+//
+// It is then outside: it has no part, and later rosters do not need its announcement. If it returns, it is like a new member.
+
+// SetReachable sets the members that respond, this node among them.
+func (r *Rosters) SetReachable(nodes []uint64) { r.reachable = nodes }
+
+func (r *Rosters) reaches(node uint64) bool {
+	return r.reachable == nil || slices.Contains(r.reachable, node)
+}
+
+// Leave asks for a roster without this node, and reports whether the others can agree on one.
+func (r *Rosters) Leave() bool {
+	if r.closed || r.frozen || !r.mayLeave() {
+		return false
+	}
+	r.own.Leaving = r.newest().Version
+	r.changed()
+	return true
+}
+
+// mayLeave reports whether some node stays, and all nodes with a part respond and know wills.
+func (r *Rosters) mayLeave() bool {
+	return r.Complete() && r.current() && slices.ContainsFunc(r.peers, func(s Statement) bool { return r.serves(&s) })
+}
+
+// Complete reports whether all nodes with a part respond. They can then agree on a roster, however many members have stopped.
+func (r *Rosters) Complete() bool {
+	absent := func(id uint64) bool { return !r.responds(id) }
+	return r.Known() && !slices.ContainsFunc(r.own.inUse(), func(x Roster) bool { return slices.ContainsFunc(x.Nodes, absent) })
+}
+
+// responds reports whether a node can announce a roster, or need not.
+func (r *Rosters) responds(node uint64) bool {
+	s := r.statement(node)
+	return node == r.own.Node || slices.Contains(r.gone, node) || s != nil && (s.outside() != nil || r.reaches(node) && !s.Stopped)
+}
+
+// current reports whether no member runs a version of clawd that knows no wills.
+func (r *Rosters) current() bool {
+	return !slices.ContainsFunc(r.peers, func(s Statement) bool { return s.Term == 0 && !slices.Contains(r.gone, s.Node) })
+}
+
+// serves reports whether a member runs and wants a part.
+func (r *Rosters) serves(s *Statement) bool {
+	return s.Leaving == 0 && !s.Stopped && r.reaches(s.Node) && !slices.Contains(r.gone, s.Node)
+}
+
+// Leaving reports whether a node that has called Leave should still wait. The roster must be a later one than it knew then: one that
+// was created before might list it again.
+func (r *Rosters) Leaving() bool {
+	if r.own.Leaving == 0 || r.closed {
+		return false
+	}
+	x := r.newest()
+	if r.own.outside() == x && x.Version > r.own.Leaving {
+		return r.own.Places.Roster != x.Version
+	}
+	return r.mayLeave() || !x.Agreed && !x.lists(r.own.Node)
+}
+
+// Joining reports whether this node serves but has no part yet, although the others can agree on a roster with it.
+func (r *Rosters) Joining() bool {
+	x := r.newest()
+	if x == nil || r.closed || r.own.Leaving != 0 || !r.mayLeave() {
+		return false
+	}
+	return !x.Agreed || !x.lists(r.own.Node) || len(r.unplaced(x)) > 0
+}
+
+// outside returns the last roster that a node knows as agreed, if that does not list it.
+func (s *Statement) outside() *Roster {
+	if in := s.inUse(); len(in) > 0 && in[0].Agreed && !in[0].lists(s.Node) {
+		return &in[0]
+	}
+	return nil
+}
+
+// hasLeft reports whether a node has given up its part in the roster of a version, for all periods to which x applies.
+func (r *Rosters) hasLeft(node, version uint64, x *Roster) bool {
+	s := r.statement(node)
+	if s == nil {
+		return false
+	}
+	z := s.outside()
+	return z != nil && version < z.Version && z.Version < x.Version && z.From <= x.From
+}
+
+// staying returns the nodes that have not left the roster of a version.
+func (r *Rosters) staying(nodes []uint64, version uint64, x *Roster) []uint64 {
+	left := func(id uint64) bool { return r.hasLeft(id, version, x) }
+	if !slices.ContainsFunc(nodes, left) {
+		return nodes
+	}
+	return slices.DeleteFunc(slices.Clone(nodes), left)
+}
+
+// deciders returns the members that must announce a roster which replaces one with a gone node. Nodes outside are not needed if this
+// node has a part, because a competing roster then needs the announcement of this node.
+func (r *Rosters) deciders(x *Roster) []uint64 {
+	if !r.Agreed() || r.own.outside() != nil {
+		return r.members
+	}
+	return r.staying(r.members, 0, x)
+}
+
+// wanted returns the nodes that the roster after x should list, ascending, and whether one waits for a roster in order to stop.
+func (r *Rosters) wanted(x *Roster) (nodes []uint64, awaited bool) {
+	for _, id := range slices.Concat(r.members, x.Nodes) {
+		s := r.statement(id)
+		if id == r.own.Node {
+			s = &r.own
+		}
+		switch {
+		case slices.Contains(r.gone, id):
+		case s != nil && s.Leaving != 0:
+			awaited = awaited || s.Leaving >= x.Version && !s.Stopped
+		case x.lists(id) || s != nil && r.serves(s):
+			nodes = append(nodes, id)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes), awaited
+}
+
+// settled reports whether all nodes of a roster use it. A node that skipped it would lose the tokens that come with it.
+func (r *Rosters) settled(x *Roster) bool {
+	return x.Agreed && (!r.movesTokens || !slices.ContainsFunc(x.Nodes, func(id uint64) bool {
+		if id == r.own.Node || slices.Contains(r.gone, id) {
+			return false
+		}
+		s := r.statement(id)
+		return s == nil || s.find(x.Version) == nil || !s.find(x.Version).Agreed
+	}))
+}
+
+// earliestFrom returns the earliest From of a roster that needs no announcement of the nodes outside.
+func (r *Rosters) earliestFrom() (from int64) {
+	for s := range r.statements {
+		if z := s.outside(); z != nil && z.From != math.MaxInt64 && !slices.Contains(r.gone, s.Node) {
+			from = max(from, z.From)
+		}
+	}
+	return from
+}

@@ -1,0 +1,139 @@
+package rights
+
+import (
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A new roster takes capacity from some nodes and gives it to others. The tokens in that capacity move with it:
+//
+//	a node adopts the roster ──► it drops what no longer fits, and lists the buckets that were not full
+//	all nodes have done so   ──► a larger part comes full, minus what the lists say is missing
+//
+// No node refills the capacity in between, so the tokens cannot count twice. If a list is missing, or another roster came in between,
+// a larger part comes empty.
+
+// Release states that a node went from an agreed roster directly to the next one, and has listed its shortfalls.
+type Release struct {
+	Roster uint64 `json:"roster"` // the next one
+	Pages  int    `json:"pages,omitempty"`
+	// Idle is the time, in ns, for which nobody has spent from the node's part of the buckets that it does not list.
+	Idle int64 `json:"idle"`
+}
+
+// Shortfall is what was missing in the capacity that a node has released of one bucket.
+type Shortfall struct {
+	Bucket  []byte `json:"bucket"`
+	Missing int64  `json:"missing"`
+}
+
+// fills reports whether a part of a limit is full after nobody has spent from it for a time. Rounding can double the time that a part
+// needs, and a node with a partly filled bucket releases the empty end of it.
+func fills(idle int64, whole *ratelimit.Limit) bool {
+	return idle >= forever || idle > 0 && idle/4 >= whole.TimeToFill().Nanoseconds()
+}
+
+// growth returns the capacity that a node gains from one roster to the next.
+func growth(from, to *Roster, node uint64, size, unit int64, seed uint64) int64 {
+	return max(to.part(node, size, unit, seed).amount-from.part(node, size, unit, seed).amount, 0)
+}
+
+// MoveTokens makes each transition wait for [Rosters.Conclude], so that the caller can apply the shortfalls first.
+func (r *Rosters) MoveTokens() { r.movesTokens = true }
+
+// Releases reports whether the roster that this node has just adopted directly follows an agreed one in which it had a part.
+func (r *Rosters) Releases() bool {
+	n := len(r.own.Rosters)
+	return n > 1 && !r.own.Rosters[n-1].Agreed && r.own.Rosters[n-2].Agreed && r.own.Rosters[n-2].lists(r.own.Node)
+}
+
+// Released states that the caller stores the shortfalls in a number of pages, together with the adoption.
+func (r *Rosters) Released(pages int) {
+	before := &r.own.Rosters[len(r.own.Rosters)-2]
+	r.own.Release = Release{Roster: r.newest().Version, Pages: pages, Idle: min(before.Idle+before.Age, forever)}
+	r.changed()
+}
+
+// Handover has the releases of all nodes of the earlier roster.
+type Handover struct {
+	Releases []Release
+	Nodes    []uint64 // of the releases
+
+	self     uint64
+	from, to Roster
+	idle     int64
+}
+
+// Deduction returns this node's part of what all nodes together list as missing in a bucket.
+func (h *Handover) Deduction(missing int64, whole *ratelimit.Limit, unit int64, seed uint64) int64 {
+	own := growth(&h.from, &h.to, h.self, whole.Capacity, unit, seed)
+	if own == 0 || !fills(h.idle, whole) {
+		return 0
+	}
+	var all int64
+	for _, id := range h.to.Nodes {
+		all += growth(&h.from, &h.to, id, whole.Capacity, unit, seed)
+	}
+	hi, lo := bits.Mul64(uint64(own), uint64(min(missing, all)))
+	part, rest := bits.Div64(hi, lo, uint64(all))
+	return int64(part + min(rest, 1))
+}
+
+// releasePatience is how long a node waits for releases after the nodes have agreed on a roster.
+const releasePatience = int64(10 * time.Second)
+
+// Concludable reports whether the transition to the newest roster may end. h is nil if a larger part must come empty. If the pages of h
+// have not arrived, the caller tries again later, unless the transition is overdue.
+func (r *Rosters) Concludable(now int64) (h *Handover, may, overdue bool) {
+	x := r.newest()
+	if x == nil || x.Agreed || r.closed || !r.agreed(x) {
+		return nil, false, false
+	}
+	if r.concludable.Roster != x.Version {
+		r.concludable = Uptime{x.Version, now}
+	}
+	h, overdue = r.handover(x), now-r.concludable.Age >= releasePatience
+	return h, h != nil || overdue || r.others(x, func(nodes []uint64) bool { return r.announced(x, nodes) }), overdue
+}
+
+// handover returns the releases for a roster, or nil if one is missing. All nodes of the earlier roster went directly to x, so no
+// roster in between can have been agreed.
+func (r *Rosters) handover(x *Roster) *Handover {
+	released := func(s *Statement) *Roster {
+		at := slices.IndexFunc(s.Rosters, func(y Roster) bool { return y.Version == x.Version })
+		if at < 1 || s.Release.Roster != x.Version {
+			return nil
+		}
+		return &s.Rosters[at-1]
+	}
+	var h *Handover
+	for s := range r.statements {
+		from := released(s)
+		if from == nil {
+			continue
+		}
+		if h == nil {
+			h = &Handover{self: r.own.Node, from: *from, to: *x, idle: forever}
+		}
+		if from.Version != h.from.Version || !from.lists(s.Node) {
+			return nil
+		}
+		h.Nodes, h.Releases, h.idle = append(h.Nodes, s.Node), append(h.Releases, s.Release), min(h.idle, s.Release.Idle)
+	}
+	if h == nil || len(h.Nodes) != len(h.from.Nodes) {
+		return nil
+	}
+	return h
+}
+
+// Conclude ends a transition for which Concludable is true. With a handover, the caller has charged the deductions, and stores them
+// together with the statement.
+func (r *Rosters) Conclude(now int64, h *Handover) {
+	if h != nil {
+		r.newest().Idle = h.idle
+	}
+	r.conclude(now)
+}
