@@ -5,45 +5,46 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 )
 
-// BenchmarkGetOverREST reads values of 256 bytes. Its baseline is a consume call for as many agents, over the same connection.
+// BenchmarkGetOverREST reads values of 256 bytes under 100,000 keys. Its baseline is a consume call for as many agents. The rows take
+// turns on one connection, so that a busy machine slows them alike. The CPU time includes that of the caller.
 func BenchmarkGetOverREST(b *testing.B) {
-	const keys = 100_000
+	const keys, turn = 100_000, 1000
 	c := hotNode(b)
-	var gets, misses, consumes [][]byte
+	var consumes, gets, misses [][]byte
 	for len(gets) < keys {
-		var puts []string
-		for range 200 {
+		puts := make([]string, 200)
+		for i := range puts {
 			name := fmt.Sprintf("full-%06d", len(gets)*7919%keys)
-			puts = append(puts, fmt.Sprintf(`{"op":"put","key":%q,"value":"%0256d"}`, name, len(gets)))
+			puts[i] = fmt.Sprintf(`{"op":"put","key":%q,"value":"%0256d"}`, name, len(gets))
 			gets = append(gets, []byte("GET /v1/kv/"+name+" HTTP/1.1\r\nHost: x\r\nClawd-After: 0.0\r\n\r\n"))
 			misses = append(misses, []byte("GET /v1/kv/no-"+name+" HTTP/1.1\r\nHost: x\r\n\r\n"))
 			consumes = append(consumes, rawPost("/v1/agents/"+name+"/consume", `{"tokens":1}`))
+			c.ask(consumes[len(consumes)-1])
 		}
 		loader := c.another() // a batch moves its connection to the general path
 		loader.ask(rawPost("/v1/kv", `{"operations":[`+strings.Join(puts, ",")+`]}`))
 		_ = loader.Close()
 	}
-	for _, row := range []struct {
-		name, status string
-		requests     [][]byte
-	}{{"consume", "200", consumes}, {"get", "200", gets}, {"miss", "404", misses}} {
-		b.Run(row.name, func(b *testing.B) {
-			b.ReportAllocs()
-			for _, r := range row.requests[:min(keys, 10*b.N)] {
-				c.ask(r)
-			}
-			b.ResetTimer()
-			before := processTime(b)
-			for i := range b.N {
-				if status := c.ask(row.requests[i%keys]); string(status) != row.status {
-					b.Fatalf("status %s", status)
+	var spent [3]time.Duration
+	rounds := 0
+	for ; b.Loop(); rounds++ {
+		for row, requests := range [][][]byte{consumes, gets, misses} {
+			want, before := []string{"200", "200", "404"}[row], processTime(b)
+			for _, r := range requests[rounds*turn%keys:][:turn] {
+				if status := c.ask(r); string(status) != want {
+					b.Fatalf("%s: status %s", r, status)
 				}
 			}
-			b.ReportMetric(float64(processTime(b)-before)/float64(b.N), "cpu-ns/op")
-		})
+			spent[row] += processTime(b) - before
+		}
 	}
+	b.ReportMetric(float64(spent[0])/float64(rounds*turn), "cpu-ns/consume")
+	b.ReportMetric(float64(spent[1])/float64(rounds*turn), "cpu-ns/get")
+	b.ReportMetric(float64(spent[1])/float64(spent[0]), "get/consume")
+	b.ReportMetric(float64(spent[2])/float64(spent[0]), "miss/consume")
 }
 
 // another opens a second connection to the node.

@@ -114,7 +114,7 @@ var matrix = map[string]attempt{
 	"POST /v1/kv/{key}/remove":     {"/v1/kv/set/remove", `{"members":["a"]}`, spenders, named},
 	"POST /v1/kv/{key}/expire":     {"/v1/kv/shared/expire", `{"ttl_seconds":3600}`, spenders, named},
 	"POST /v1/kv/{key}/persist":    {"/v1/kv/shared/persist", "", spenders, named},
-	"DELETE /v1/kv":                {"/v1/kv?prefix=shared", "", spenders, named},
+	"DELETE /v1/kv":                {"/v1/kv?prefix=shared/", "", spenders, named},
 	"GET /v1/cluster":              {"/v1/cluster", "", viewers, nameless},
 	"POST /v1/cluster/join":        {"/v1/cluster/join", `{}`, operators, wholeTenant},
 	"POST /v1/cluster/leave":       {"/v1/cluster/leave?no=1", "", operators, wholeTenant},

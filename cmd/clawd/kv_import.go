@@ -174,8 +174,10 @@ var placeInBatch = regexp.MustCompile(`^operations\[\d+]\.`)
 // concernsKey reports whether the node has refused a request because of a key in it.
 func concernsKey(err error) bool {
 	var e *client.Error
-	return errors.As(err, &e) && e.Problem.Status != 0 && e.Problem.Field != "replicas" &&
-		(errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrConflict))
+	if errors.As(err, &e) && (e.Problem.Status == 0 || e.Problem.Field == "replicas") {
+		return false // a gateway has answered, or the flag is wrong
+	}
+	return errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrConflict)
 }
 
 // whileBusy repeats a call while the node is overloaded or the tenant exceeds its rate. The call must be safe to repeat.

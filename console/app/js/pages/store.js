@@ -40,7 +40,7 @@ export default function Store({ query: q }) {
       <${Card} flush><${VirtualTable} caption="Keys" of=${{ ...pages, rows }} what="keys" rowKey=${(k) => k.key} columns=${[
         { name: 'Key', width: '50%', cell: (k) => html`<button class="button ghost small name clip" aria-pressed=${String(k.key === chosen)} title=${k.key} onClick=${() => choose(k.key)}>${k.key}</button>` },
         { name: 'Kind', width: '7rem', cell: (k) => html`<${Badge} tone=${kindOf(k) === 'register' ? '' : 'accent'}>${kindOf(k)}<//>` },
-        { name: 'Size', num: true, width: '6rem', cell: (k) => (k.kind === 'counter' ? html`<span class="soft">–</span>` : bytes(k.size || 0)) },
+        { name: 'Count or size', num: true, width: '8rem', cell: (k) => (k.kind === 'counter' ? count(k.counter) : html`<span class="soft">${bytes(k.size || 0)}</span>`) },
         !aside && { name: 'Type', hide: true, cell: (k) => html`<span class="soft">${(kindOf(k) === 'register' && k.content_type) || '–'}</span>` },
         !aside && { name: 'Expires', hide: true, width: '10rem', cell: (k) => html`<span class="soft">${k.expires_at ? date(k.expires_at) : 'never'}</span>` },
       ].filter(Boolean)} empty=${prefix
