@@ -183,6 +183,7 @@ func TestContractSchemas(t *testing.T) {
 		"ModelCall": wire.ModelCall{}, "HeldCall": wire.HeldCall{}, "HoldUsage": wire.HoldUsage{}, "SettleResponse": wire.SettleResponse{},
 		"Agent": wire.Agent{}, "Origin": wire.Origin{}, "Bucket": wire.Bucket{}, "Refill": wire.Refill{},
 		"Explanation": wire.Explanation{}, "PolicyMatch": wire.PolicyMatch{}, "LastDenial": wire.LastDenial{},
+		"Budget": wire.Budget{}, "BudgetList": wire.BudgetList{}, "TopUpRequest": wire.TopUpRequest{}, "TopUp": wire.TopUp{},
 		"AgentSummary": wire.AgentSummary{}, "AgentList": wire.AgentList{}, "RefundRequest": wire.RefundRequest{},
 		"RefundResponse": wire.RefundResponse{}, "ResetResponse": wire.ResetResponse{}, "KeyInfo": wire.KeyInfo{},
 		"KeyList": wire.KeyList{}, "WatchEvent": wire.Event{}, "Counter": wire.Counter{},

@@ -287,7 +287,7 @@ func appendHoldDenial(b []byte, agent string, a *HoldDecision) []byte {
 		b = strconv.AppendInt(append(b, '"'), int64(a.Open), 10)
 		b = append(b, ` holds of the agent are open, which is its limit; settle or cancel one"`...)
 	case d.Binding != nil:
-		b = appendString(b, "limit "+d.Binding.Label+" has too little left")
+		b = appendString(b, "limit "+d.Binding.Label+" has only "+d.Unit.Share(d.Remaining, d.Capacity, d.Currency)+" left")
 	default:
 		b = strconv.AppendInt(append(b, '"'), a.Tokens, 10)
 		b = strconv.AppendInt(append(b, ` tokens asked, `...), remainingOf(d), 10)

@@ -203,3 +203,37 @@ func TestTheFirstDenialOfABudgetIsAnEvent(t *testing.T) {
 		return len(texts) > 0
 	})
 }
+
+// BenchmarkListBudgets lists the ten nearest budgets, which reads all, and the first hundred by name.
+func BenchmarkListBudgets(b *testing.B) {
+	for _, agents := range []int{10_000, 100_000} {
+		n, err := Open(b.Context(), Options{Name: "a", DataDir: b.TempDir(), HTTPAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0"})
+		if err != nil {
+			b.Fatal(err)
+		}
+		<-n.Ready()
+		p := wire.Policy{Name: "all", Match: "*", Capacity: 1_000_000, Terms: ratelimit.Terms{Window: &ratelimit.Window{Unit: ratelimit.Monthly}}}
+		if _, err := n.service.PutPolicy(b.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
+			b.Fatal(err)
+		}
+		for i := range agents {
+			q := ratelimit.Request{Tenant: api.DefaultTenant, Agent: fmt.Sprint("agent-", i), Tokens: int64(i+1) * ratelimit.Token}
+			if _, err := n.service.Consume(b.Context(), &q, nil); err != nil {
+				b.Fatal(err)
+			}
+		}
+		for name, q := range map[string]api.BudgetQuery{"nearest": {Nearest: true, Limit: 10}, "name": {Limit: 100}} {
+			b.Run(fmt.Sprintf("%s/%d", name, agents), func(b *testing.B) {
+				for q.Tenant = api.DefaultTenant; b.Loop(); {
+					list, err := n.service.ListBudgets(b.Context(), &q)
+					if err != nil || len(list.Budgets) != q.Limit || q.Nearest && list.Budgets[0].Used != fmt.Sprint(agents) {
+						b.Fatal(list, err)
+					}
+				}
+			})
+		}
+		if err := n.Close(b.Context()); err != nil {
+			b.Fatal(err)
+		}
+	}
+}

@@ -44,17 +44,17 @@ func TestAnExplanationSaysWhatDecides(t *testing.T) {
 	}
 	words := strings.Join(x.Why, "\n")
 	for _, want := range []string{
-		"4 tokens would be denied now: 1 of 10 are in the bucket; they can be had in ", "This node denied it last",
-		`Policy "bots" is in force, since its pattern "bot:*" matches; it goes before 1 more`, "1 node is counted",
+		"A call for 4 tokens would be denied now: the bucket has 1 of 10 tokens.", "This node last denied a call for 4 tokens",
+		`The policy "bots" applies, because its pattern "bot:*" matches. It is the most specific of 2`, "the consumption on 1 node.",
 	} {
 		if !strings.Contains(words, want) {
 			t.Errorf("the reasons do not say %q:\n%s", want, words)
 		}
 	}
-	if !regexp.MustCompile(`can be had in (3 h|2 h 59 min)`).MatchString(words) {
+	if !regexp.MustCompile(`call can pass in (3 h|2 h 59 min)`).MatchString(words) {
 		t.Errorf("no time until the tokens are there:\n%s", words)
 	}
-	if x := explanation(t, a, "bot:1", "?tokens=11"); !strings.Contains(x.Why[0], "never pass") || x.State.RetryAfterMS < 0 {
+	if x := explanation(t, a, "bot:1", "?tokens=11"); !strings.Contains(x.Why[0], "can never be allowed") || x.State.RetryAfterMS < 0 {
 		t.Errorf("more than the bucket holds: %q, retry after %d", x.Why[0], x.State.RetryAfterMS)
 	}
 	if x := explanation(t, a, "other", ""); x.Policies[0].Name != "all" || x.LastDenial != nil {
@@ -143,19 +143,19 @@ func TestAnExplanationNamesTheLimitThatBinds(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if x := explanation(t, a, "member-1", ""); !strings.HasPrefix(x.Why[0], "None of 2 limits denies") {
+	if x := explanation(t, a, "member-1", ""); !strings.HasPrefix(x.Why[0], "The limits allow a call now.") {
 		t.Errorf("at first: %q", x.Why)
 	}
 	if !consume(t, a, "member-1", 45) || consume(t, a, "member-1", 20) {
 		t.Fatal("45 of 50 should pass, then 20 should not")
 	}
 	words := strings.Join(explanation(t, a, "member-1", "?tokens=20").Why, "\n")
-	for _, want := range []string{"Limit team/tokens denies 20 tokens now: 5 of 50 tokens left", "80 tokens, refilled at 80 in 1 s; those of team above it"} {
+	for _, want := range []string{`Limit "team/tokens" denies a call for 20 tokens now: it has 5 of 50 tokens left.`, `a refill of 80 every 1 s. The limits of its parent "team" also apply.`} {
 		if !strings.Contains(words, want) {
 			t.Errorf("the reasons do not say %q:\n%s", want, words)
 		}
 	}
-	if x := explanation(t, a, "member-1", "?tokens=5"); x.Why[0] != "5 tokens would pass now: none of 2 limits denies them." {
+	if x := explanation(t, a, "member-1", "?tokens=5"); !strings.HasPrefix(x.Why[0], "The limits allow a call for 5 tokens now.") {
 		t.Errorf("5 of 5: %q", x.Why[0])
 	}
 }

@@ -25,11 +25,11 @@ func TestAnExplanationOfSeveralLimits(t *testing.T) {
 		}
 	}
 	for query, want := range map[string][]string{
-		"?tokens=3":             {"3 tokens would pass now", `Limit "acme/spend", money of all agents under "acme" together: 5 of 5 left`},
-		"?money=5.01":           {`"acme/spend"`, "it never lets so much pass"},
-		"?tokens=3&session=s":   {`Limit "bots/each", tokens of the session: 10 of 10 left`},
-		"?tokens=11&session=s":  {"it never lets so much pass"},
-		"?money=5&session=late": {`5 of 5 left`},
+		"?tokens=3":             {"allow a call for 3 tokens now", `Limit "acme/spend" has $5.00 of $5.00 left for the team "acme".`},
+		"?money=5.01":           {`"acme/spend"`, "($5.00), so it can never be allowed"},
+		"?tokens=3&session=s":   {`Limit "bots/each" has 10 of 10 tokens left for the session.`},
+		"?tokens=11&session=s":  {"(10 tokens), so it can never be allowed"},
+		"?money=5&session=late": {"allow a call for $5.00 now"},
 	} {
 		x := explanation(t, a, "bot:1", query)
 		words := strings.Join(x.Why, "\n")

@@ -31,7 +31,7 @@ func TestACallerCannotReplaceAStoredLimit(t *testing.T) {
 		}
 	}
 	words := strings.Join(explanation(t, n, "bot:1", "").Why, "\n")
-	if want := "2 calls sent a limit of 1000 tokens, refilled at 1000 in 1 s, which this node ignored"; !strings.Contains(words, want) {
+	if want := "2 calls sent a limit of 1000 tokens, with a refill of 1000 every 1 s. This node ignored it"; !strings.Contains(words, want) {
 		t.Errorf("the reasons do not say %q:\n%s", want, words)
 	}
 	yes := true

@@ -42,7 +42,7 @@ func TestTheForecastFollowsTheRecentRate(t *testing.T) {
 		day    int
 		tokens int64
 		until  int // 0: the budget lasts
-	}{{11, 500, 11}, {13, 500, 17}, {15, 1000, 16}, {17, 10, 0}} {
+	}{{11, 500, 11}, {13, 500, 17}, {15, 1000, 16}, {17, 10, 18}, {20, 10, 0}} {
 		setDay(step.day)
 		consume(t, n, "bot", step.tokens)
 		_, x := call[wire.Explanation](t, http.MethodGet, n.HTTPAddr(), "/v1/agents/bot/explain", nil)

@@ -39,7 +39,7 @@ func (p *Policy) Continue(before *Policy, now time.Time) {
 	}
 	for i := range all {
 		s := &all[i]
-		if s.Continued.Key == "" { // a new limit may have the name under which a renamed one counts
+		if s.Continued.Key == "" && !isZeroCapacity(*s) { // a new limit may have the name under which a renamed one counts
 			for n := 2; keys[s.key()]; n++ {
 				s.Continued.Key = numbered(s.Name, n)
 			}

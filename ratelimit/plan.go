@@ -18,8 +18,11 @@ type Rule struct {
 	Factors *Factors // of a limit that distinguishes token classes
 	Size    int64    // capacity of the bucket, or of one period; 0 denies every call
 	Budget  *Budget  // of a limit with a window, or of a prepaid balance
-	Shadow  bool
-	Strict  bool // a node allows calls only with rights; see node/rights
+	// Quiet reports that a budget keeps no trend and reports no denial. Without WarnAt, those of sessions and of Envoy's descriptors are too
+	// many.
+	Quiet  bool
+	Shadow bool
+	Strict bool // a node allows calls only with rights; see node/rights
 	// NeedsCost makes a limit of money deny calls of models whose cost is unknown.
 	NeedsCost bool
 	// Flag makes an exhausted limit allow every call, as debt. Throttle is the bucket that an exhausted limit allows calls from.
@@ -139,6 +142,7 @@ func newRule(p *Policy, s *LimitSpec, scope string) *Rule {
 		Size: s.Unit.Amount(s.Capacity), Shadow: s.Shadow || p.Shadow, Flag: s.OnExhaustion == ExhaustionFlag,
 		Key: s.key(), Models: s.Models, Warnings: s.WarnAt, Strict: p.strict(&s.Terms),
 	}
+	r.Quiet = len(s.WarnAt) == 0 && (scope == ScopeSession || p.Envoy != nil)
 	r.NeedsCost = s.Unit == Money && !r.Shadow && !r.Flag && s.UnknownCost != UnknownCostAllow
 	if s.Name == CapacityName {
 		r.Label = p.Name

@@ -152,7 +152,7 @@ func permit(caller *access.Caller, it *item) error {
 func (s *Server) match(tenant string, it *item) error {
 	q := &it.request
 	*q = ratelimit.Request{Tenant: tenant, Agent: it.agent, Session: it.session, Tokens: int64(it.hits) * ratelimit.Token}
-	q.Limits = it.limits[:0]
+	q.Limits, q.ModelName = it.limits[:0], it.call.Model
 	if it.op == opSettle { // the hold knows its agent
 		return nil
 	}

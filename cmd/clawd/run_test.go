@@ -199,7 +199,7 @@ func TestRunKeepsItsBudgetBetweenRuns(t *testing.T) {
 	usage := u.clawd(0, "usage", "bot", "--addr", "run", "--group-by", "session")
 	u.contains(usage, first.vars["CLAWD_RUN_SESSION"], second.vars["CLAWD_RUN_SESSION"], "3.5 USD")
 
-	third := u.start("--budget", "none/day", "--budget", "1/month")
+	third := u.start("--budget", "none/day", "--budget", "4.50/month") // what was spent today still counts
 	third.expect(200, 402)
 }
 

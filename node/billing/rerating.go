@@ -202,13 +202,14 @@ func (b *Ledger) repriceCharge(tx commit.Tx, id claim.ID, cost int64, event *cla
 	return true, b.writeCharge(tx, id, &c, event.ForgetAt())
 }
 
-// KeepCharge remembers what the settlement of a hold took from budgets, if its agent has any.
-func (b *Ledger) KeepCharge(tx commit.Tx, s *hold.Settlement, h *hold.Hold, eventID string, out *Outcome) error {
-	if s.Usage == nil || out.Duplicate || len(h.Buckets) < 2 && len(h.MoneyBuckets) == 0 && len(h.Weighted) == 0 {
+// KeepCharge remembers what the settlement of a hold took from budgets, if its agent has any. more is what it took beside
+// the buckets of the hold.
+func (b *Ledger) KeepCharge(tx commit.Tx, s *hold.Settlement, h *hold.Hold, eventID string, out *Outcome, more []ratelimit.Effect) error {
+	if s.Usage == nil || out.Duplicate || len(more) == 0 && len(h.Buckets) < 2 && len(h.MoneyBuckets) == 0 && len(h.Weighted) == 0 {
 		return nil
 	}
 	v := h.View(tx.Now.Mono)
-	c := claim.Charge{Stated: s.MoneyGiven, Effects: h.WeightedCharges(tx.Now.Mono)}
+	c := claim.Charge{Stated: s.MoneyGiven, Effects: append(h.WeightedCharges(tx.Now.Mono), more...)}
 	for _, bucket := range h.Buckets {
 		c.Effects = append(c.Effects, ratelimit.Effect{Bucket: bucket, Tokens: v.Charged})
 	}

@@ -21,13 +21,11 @@ func (d *debit) measureBudget() (most int64) {
 // noteSpendingLocked is called before the sum of a bucket changes. It keeps the trend of a budget, and has its warnings checked.
 func (t *Table) noteSpendingLocked(c *cell, now crdt.Instant) {
 	rule := c.policy.Rule
-	if rule == nil || rule.Budget == nil || !c.policy.CountsOnly {
+	if rule == nil || rule.Budget == nil || rule.Quiet {
 		return
 	}
 	if len(rule.WarnAt) > 0 {
 		t.watchLocked(c)
-	} else if rule.Scope == ratelimit.ScopeSession {
-		return // an agent may have thousands of sessions
 	}
 	x := c.needExtra()
 	if x.trend == nil {

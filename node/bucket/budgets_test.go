@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/openclaw/clawd/node/billing"
 	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/hold"
 	"github.com/openclaw/clawd/ratelimit"
@@ -302,6 +303,10 @@ func TestALimitForCertainModels(t *testing.T) {
 			}
 		}
 		expect("a settlement of a hold for "+named, 5)
+		if _, _, _, err := h.Billing.CorrectUsage(w.Now, "default", &billing.UsageChange{EventID: id.String(), Reason: "test"}); err != nil {
+			t.Fatal(err)
+		}
+		expect("its void", -5)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -59,5 +60,56 @@ func TestAnEventualPolicyIsStoredUnchanged(t *testing.T) {
 	}
 	if string(got) != string(want) {
 		t.Errorf("stored as %s, want %s", got, want)
+	}
+}
+
+// release020 is what version 0.2.0 reads of a value.
+func release020(t *testing.T, value []byte) ratelimit.Policy {
+	t.Helper()
+	var s Stored
+	if err := json.Unmarshal(value, &s); err != nil {
+		t.Fatal(err)
+	}
+	s.Latest, s.Continued = nil, nil
+	value, _ = json.Marshal(s)
+	p, readable := load(value)
+	if !readable {
+		t.Fatalf("version 0.2.0 cannot read %s", value)
+	}
+	return p
+}
+
+func TestWhatVersion020ReadsOfNewerLimits(t *testing.T) {
+	const month = `"unit":"money","capacity":"5","window":{"unit":"month"}`
+	parse := func(mode, limit string) (p ratelimit.Policy) {
+		if err := json.Unmarshal([]byte(`{"name":"p","mode":"`+mode+`","limits":[{`+limit+`}]}`), &p); err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	for _, c := range []struct {
+		mode, limit, want string
+		shadow            bool
+	}{
+		{"", `"name":"renamed",` + month, "a", false},
+		{"strict", `"name":"renamed",` + month, "a", false},
+		{"", `"name":"a","unit":"money","capacity":"5","window":{"unit":"day"}`, "a", false},
+		{"strict", `"name":"a","unit":"money","capacity":"5","window":{"unit":"day"}`, "upgrade-this-node.tokens", false},
+		{"", `"name":"a","unit":"money","capacity":"5","prepaid":true`, "upgrade-this-node.0", false},
+		{"", `"name":"a","models":["m"],` + month, "upgrade-this-node.0", true},
+		{"strict", `"name":"a","models":["m"],` + month, "upgrade-this-node.tokens", false},
+	} {
+		before, p := parse(c.mode, `"name":"a",`+month), parse(c.mode, c.limit)
+		p.Continue(&before, time.UnixMilli(1_700_000_000_000))
+		value, err := json.Marshal(Store(p))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, readable := load(value); !readable || !reflect.DeepEqual(got, p) {
+			t.Errorf("this version reads %+v, want %+v", got, p)
+		}
+		if l := release020(t, value).Limits[0]; l.Name != c.want || l.Shadow != c.shadow || l.Prepaid || l.Models != nil {
+			t.Errorf("%s %s: version 0.2.0 reads %+v", c.mode, c.limit, l)
+		}
 	}
 }

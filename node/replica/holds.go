@@ -187,11 +187,12 @@ func (b *Holds) Settle(now crdt.Instant, s *hold.Settlement) (out SettleOutcome,
 			}
 			return out, commit.Wait{}, err
 		}
-		if err := b.chargeModel(tx, s, h, &out.Usage); err != nil {
+		more, err := b.chargeModel(tx, s, h, &out.Usage)
+		if err != nil {
 			b.node.Store.Fail(err) // the usage is billed and does not count in its limits
 			return out, commit.Wait{}, err
 		}
-		if err := b.ledger.KeepCharge(tx, s, h, event.EventID, &out.Usage); err != nil {
+		if err := b.ledger.KeepCharge(tx, s, h, event.EventID, &out.Usage, more); err != nil {
 			b.node.Store.Fail(err) // a correction would not find the budgets
 			return out, commit.Wait{}, err
 		}
@@ -205,13 +206,13 @@ func (b *Holds) Settle(now crdt.Instant, s *hold.Settlement) (out SettleOutcome,
 
 // chargeModel counts the usage of a settlement in the limits for its model that the hold has not met, because it named no model or an
 // alias.
-func (b *Holds) chargeModel(tx commit.Tx, s *hold.Settlement, h *hold.Hold, billed *billing.Outcome) error {
+func (b *Holds) chargeModel(tx commit.Tx, s *hold.Settlement, h *hold.Hold, billed *billing.Outcome) ([]ratelimit.Effect, error) {
 	e := s.Usage
 	if e == nil || billed.Duplicate {
-		return nil
+		return nil, nil
 	}
 	if c, _ := b.buckets.Policies().Table(s.Tenant).Lookup(h.Agent); !c.Plan.Models {
-		return nil
+		return nil, nil
 	}
 	q := ratelimit.Request{
 		Tenant: s.Tenant, Agent: h.Agent, Session: e.Session, ModelName: e.Model, PricedAs: s.Names.Answered,
@@ -224,8 +225,7 @@ func (b *Holds) chargeModel(tx commit.Tx, s *hold.Settlement, h *hold.Hold, bill
 	for i := range h.Weighted {
 		held = append(held, h.Weighted[i].Bucket)
 	}
-	_, err := b.buckets.ChargeModel(tx, &q, held)
-	return err
+	return b.buckets.ChargeModel(tx, &q, held)
 }
 
 // usageOfHold returns the usage event of a settlement, and what must be read for it before the state lock is taken.

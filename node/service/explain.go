@@ -127,7 +127,7 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, denial *telemet
 		out = append(out, denialText(x.LastDenial, denial, currency))
 	}
 	out = append(out, policyText(x))
-	if a.Refill.TokensPerSecond > 0 || a.Refill.Pool != "" {
+	if a.Refill.Source != "policy" || a.Refill.Pool != "" {
 		out = append(out, refillText(&a.Refill))
 	}
 	if name := a.Policy.Pool; name != "" && a.Refill.Pool == "" && a.PolicySource != ratelimit.SourceInline {
@@ -221,7 +221,7 @@ func denialText(d *wire.LastDenial, seen *telemetry.Denial, currency string) str
 	case *d.PassesInMS >= millisUp(ratelimit.Never):
 		return text + " The same call can never pass."
 	}
-	return text + fmt.Sprintf(" The earliest time for the same call is %s.", inText(*d.PassesInMS))
+	return text + fmt.Sprintf(" It can pass %s, unless other calls come first.", inText(*d.PassesInMS))
 }
 
 // policyText says which policy applies, why, and what it limits.

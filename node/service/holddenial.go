@@ -14,6 +14,9 @@ import (
 // causeOrder has the causes of denials by limits, from the one that passes soonest.
 var causeOrder = []wire.Cause{wire.CauseHolds, wire.CauseRights, wire.CauseRate, wire.CauseBudget, wire.CauseTooLarge}
 
+// topUpPause is the RetryAfter of a model call that needs a top-up. Clients repeat a call with a short one, and hide its message.
+const topUpPause = time.Hour
+
 // explainDenial adds the cause and a message to the denial of a hold. needs returns the least that the call can take of a limit.
 func (s *Service) explainDenial(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) {
 	d.Call, d.Cause = nil, wire.CauseRate
@@ -41,6 +44,9 @@ func (s *Service) explainDenial(q *hold.Request, d *api.HoldDecision, needs func
 	default:
 		if d.RetryAfter = worst.RetryAfter; d.Cause != wire.CauseRate && d.Cause.Passing() && d.RetryAfter > time.Minute {
 			d.RetryAfter = time.Second // and not the end of the period
+		}
+		if d.Cause == wire.CauseBudget && worst.Rule.Prepaid() {
+			d.RetryAfter = topUpPause
 		}
 		d.Detail = s.denialText(q, d.Cause, worst, needs(worst.Rule))
 	}

@@ -93,7 +93,7 @@ func (s *Service) report(q *ratelimit.Request, l *ratelimit.LimitState) {
 			"consumed", l.Warned.String(), "remaining", left())
 		s.announce(&warningNotice, q, l)
 	}
-	if l.FirstDenial && (l.Rule.Scope != ratelimit.ScopeSession || len(l.Rule.WarnAt) > 0) {
+	if l.FirstDenial {
 		s.announce(&denialNotice, q, l)
 	}
 }

@@ -3,28 +3,46 @@ package mutant
 // limiting are bugs in several limits that decide one call, in budgets, and in bills.
 var limiting = []Mutant{
 	{
-		Name:   "severalpartly",
-		Why:    "of several limits those that have enough are taken from, though one of them denies",
-		Edits:  []Edit{{"node/bucket.(*Table).takeAll", "denier = denierOf(debits); denier != nil {", "denier = denierOf(debits); denier != nil {\nif d := &debits[0]; d.verdict == fits && d.c != nil && d.amount > 0 {\nt.debitLocked(d.sh, d.c, now, d.amount, t.view.Load())\n}"}},
+		Name: "severalpartly",
+		Why:  "of several limits those that have enough are taken from, though one of them denies",
+		Edits: []Edit{
+			{
+				"node/bucket.(*Table).takeAll", "denier = denierOf(debits); denier != nil {",
+				"denier = denierOf(debits); denier != nil {\nif d := &debits[0]; d.verdict == fits && d.c != nil && d.amount > 0 " +
+					"{\nt.debitLocked(d.sh, d.c, now, d.amount, t.view.Load())\n}",
+			},
+		},
 		Breaks: []string{"I4", "X6"},
 	},
 	{
-		Name:   "bindingfirst",
-		Why:    "the first limit of several that denies is named, though another one passes later",
-		Edits:  []Edit{{"node/bucket.denierOf", "d.verdict == denied && (denier == nil || d.wait > denier.wait)", "d.verdict == denied && denier == nil"}},
+		Name: "bindingfirst",
+		Why:  "the first limit of several that denies is named, though another one passes later",
+		Edits: []Edit{
+			{"node/bucket.denierOf", "d.verdict == denied && (denier == nil || d.wait > denier.wait)", "d.verdict == denied && denier == nil"},
+		},
 		Breaks: []string{"X6"},
 	},
 	{
-		Name:   "settleperiod",
-		Why:    "a settlement gives back to the period that runs, not to the one that was taken from",
-		Edits:  []Edit{{"node/bucket.(*Table).Book", "if t.Deleted(key) {", "if k, err := crdt.ParseBucketKey(key); err == nil && k.Limit.Unit == 'd' {\nk.Limit.Start = now.Wall / 86_400_000 * 86_400\nkey = k.Encode()\n}\nif t.Deleted(key) {"}},
+		Name: "settleperiod",
+		Why:  "a settlement gives back to the period that runs, not to the one that was taken from",
+		Edits: []Edit{
+			{
+				"node/bucket.(*Table).Book", "if t.Deleted(key) {", "if k, err := crdt.ParseBucketKey(key); " +
+					"err == nil && k.Limit.Unit == 'd' {\nk.Limit.Start = now.Wall / 86_400_000 * 86_400\nkey = k.Encode()\n}\nif t.Deleted(key) {",
+			},
+		},
 		Breaks: []string{"I4", "X10"},
 		Seeds:  20000,
 	},
 	{
-		Name:   "carrystored",
-		Why:    "what a day leaves to the next is settled at the first look, and what comes late is not taken off",
-		Edits:  []Edit{{"node/bucket.(*Table).findBucket", "d.before[i] = c.spent()", "first := &c.needExtra().warnings.of\nif *first == 0 {\n*first = c.spent() + 1\n}\nd.before[i] = *first - 1"}},
+		Name: "carrystored",
+		Why:  "what a day leaves to the next is settled at the first look, and what comes late is not taken off",
+		Edits: []Edit{
+			{
+				"node/bucket.(*Table).findBucket", "d.before[i] = c.spent()",
+				"first := &c.needExtra().warnings.of\nif *first == 0 {\n*first = c.spent() + 1\n}\nd.before[i] = *first - 1",
+			},
+		},
 		Breaks: []string{"X10"},
 		Seeds:  20000,
 	},
@@ -37,7 +55,7 @@ var limiting = []Mutant{
 	{
 		Name:   "budgetown",
 		Why:    "a budget is what this node took of it, not what all did",
-		Edits:  []Edit{{"node/bucket.(*Table).checkLocked", "spent := d.c.spent()", "spent := int64(d.c.ownConsumed())"}},
+		Edits:  []Edit{{"node/bucket.(*debit).measureBudget", "d.c.spent()", "int64(d.c.ownConsumed())"}},
 		Breaks: []string{"X10"},
 	},
 	{
@@ -48,9 +66,14 @@ var limiting = []Mutant{
 	},
 	{
 		// One goroutine cannot wait for itself.
-		Name:   "parentfirst",
-		Why:    "a call locks what the agents above share first that is locked last in a batch",
-		Edits:  []Edit{{"node/bucket.(*Table).lockGroups", "n := t.groupsOf(tenant, plan, numbers[:0])", "n := t.groupsOf(tenant, plan, numbers[:0])\nslices.Reverse(n)"}},
+		Name: "parentfirst",
+		Why:  "a call locks what the agents above share first that is locked last in a batch",
+		Edits: []Edit{
+			{
+				"node/bucket.(*Table).lockGroups", "n := t.groupsOf(tenant, plan, numbers[:0])",
+				"n := t.groupsOf(tenant, plan, numbers[:0])\nslices.Reverse(n)",
+			},
+		},
 		Breaks: []string{Failed},
 		Test:   "node/bucket.TestGroupsAreLockedInOneOrder", Seeds: 1,
 	},

@@ -113,7 +113,7 @@ func topWorks(t *testing.T, ctx context.Context, f *cluster.Cluster) {
 	x := openTerminal(t, ctx, 80, 24, "top", "--addr", addr, "--every", "500ms")
 	t.Logf("80x24:\n%s", x.shows(t, ctx, 80, 24, `3 of 3 nodes ready`, `[1-9][0-9.k]* decisions/s`, `(?m)^b +ready +[1-9]`, `(?m)^research +default`, `q quit`))
 	x.types(t, "\x1b[B\r")
-	x.shows(t, ctx, 80, 24, "is in force", "any key to return")
+	x.shows(t, ctx, 80, 24, "applies, because", "any key to return")
 	x.types(t, " ")
 	x.types(t, "\x1b[C")
 	must(t, pty.Setsize(x.pty, &pty.Winsize{Cols: 46, Rows: 12}))
