@@ -173,6 +173,9 @@ func TestAnEdgeNodeDecidesEventualLimitsAndForwardsTheRest(t *testing.T) {
 			t.Errorf("%s has consumed %d tokens, want %d", agent, got, want)
 		}
 	}
+	if got := full.home.Counts(); got[0] != 4 || got[1] != 1 {
+		t.Errorf("the activity of the home includes %d allowed and %d denied calls of the edge node, want 4 and 1", got[0], got[1])
+	}
 	c.want(200, e, "POST /v1/agents/eventual/reset")
 	c.await(200, e, "POST /v1/agents/eventual/consume?tokens=10")
 	if _, err := os.Stat(o.DataDir); !errors.Is(err, fs.ErrNotExist) {
@@ -184,23 +187,29 @@ func TestAnEdgeNodeDecidesEventualLimitsAndForwardsTheRest(t *testing.T) {
 	})
 }
 
-func TestAnEdgeNodeForwardsAChangeStreamAndEndsIt(t *testing.T) {
+func TestAnEdgeNodeForwardsChangeStreamsAndEndsThem(t *testing.T) {
 	t.Parallel()
 	full := openReady(t, peered(t, "a"))
 	e := openReady(t, asEdge(t, "e", full))
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+e.HTTPAddr()+"/v1/kv?watch=1", http.NoBody)
-	if err != nil {
-		t.Fatal(err)
+	var streams []*bufio.Scanner
+	for range 120 { // more than one tunnel carries
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+e.HTTPAddr()+"/v1/kv?watch=1", http.NoBody)
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp, err := testClient.Do(r) //nolint:bodyclose // by the cleanup
+		if err != nil || resp.StatusCode != http.StatusOK {
+			t.Fatal(resp, err)
+		}
+		t.Cleanup(func() { _ = resp.Body.Close() })
+		streams = append(streams, bufio.NewScanner(resp.Body))
 	}
-	resp, err := testClient.Do(r)
-	if err != nil || resp.StatusCode != http.StatusOK {
-		t.Fatal(resp, err)
-	}
-	defer func() { _ = resp.Body.Close() }()
-	edgeCaller{t: t}.want(201, full, "PUT /v1/kv/watched 1")
-	for lines := bufio.NewScanner(resp.Body); !strings.Contains(lines.Text(), "watched"); {
-		if !lines.Scan() {
-			t.Fatal("the stream has ended: ", lines.Err())
+	edgeCaller{t: t}.want(201, e, "PUT /v1/kv/watched 1")
+	for _, lines := range streams {
+		for !strings.Contains(lines.Text(), "watched") {
+			if !lines.Scan() {
+				t.Fatal("the stream has ended: ", lines.Err())
+			}
 		}
 	}
 	closeNode(t, e)

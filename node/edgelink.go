@@ -198,6 +198,7 @@ func (e *edgeRole) call(ctx context.Context, c *edge.Call) {
 func (e *edgeRole) send(ctx context.Context, c *edge.Call) (*edge.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
+	c.Report.Counts = e.n.telemetry.Decisions()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, reportPath, bytes.NewReader(c.Report.Append(nil)))
 	if err != nil {
 		return nil, err

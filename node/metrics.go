@@ -47,7 +47,7 @@ func newMetrics(r *telemetry.Registry) *metrics {
 func (n *Node) exportState() error {
 	n.state = &telemetry.State{
 		Recorder: n.telemetry, Now: n.now, Replica: n.replica, Store: n.store, Refill: n.refill, Guard: n.guard, Health: n.health,
-		Latency: n.latency,
+		Latency: n.latency, OfEdges: n.home.Counts,
 		Peers:   func() (alive, silent int) { return n.peers.Count() }, QuotaUse: n.service.QuotaUsed, PushedBytes: n.metrics.PushBytes,
 		PulledBytes: n.metrics.PullBytes,
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,16 +24,17 @@ const (
 
 // growth measures how the cost of a decision depends on the size of the cluster, if a load balancer spreads each agent over all nodes.
 func growth(ctx context.Context, b *bench) (section, error) {
-	s := section{Setup: fmt.Sprintf("Clusters on one machine. Each of %d agents has called every node. Then each node gets a batch for random agents "+
+	s := section{Setup: fmt.Sprintf("Clusters on one machine. Each of %d agents has called every node. "+
+		"Then each node gets a batch for random agents "+
 		"every %s, for %s at each load. CPU time is that of all nodes, with storage.", b.agents, batchInterval, 2*b.duration)}
 	s.head("nodes", fmt.Sprintf("CPU µs a decision at %d/s", lowLoad), fmt.Sprintf("at %d/s", highLoad), "CPU µs a row and node",
 		"CPU µs a message", "bytes a message")
 	low, high := chart.Series{Label: fmt.Sprintf("%d decisions/s", lowLoad)}, chart.Series{Label: fmt.Sprintf("%d decisions/s", highLoad)}
-	var alone, c clusterCost
+	var alone, three, c clusterCost
 	var row, message, bytes float64
 	for _, size := range []int{1, 3, 6, 12} {
 		var err error
-		if c, err = b.clusterCost(ctx, size); err != nil {
+		if c, err = b.clusterCost(ctx, size, 0); err != nil {
 			return s, fmt.Errorf("%d nodes: %w", size, err)
 		}
 		n := float64(size)
@@ -47,18 +49,33 @@ func growth(ctx context.Context, b *bench) (section, error) {
 			}
 			cells = append(cells, fmt.Sprintf("%.1f", row), fmt.Sprintf("%.0f", message), fmt.Sprintf("%.0f", bytes))
 		}
-		s.row(cells...)
+		if s.row(cells...); size == 3 {
+			three = c
+		}
 		b.say("%s", strings.Join(cells, ", "))
 		low.X, low.Y = append(low.X, n), append(low.Y, c.low.cpu/c.low.decisions)
 		high.X, high.Y = append(high.X, n), append(high.Y, c.high.cpu/c.high.decisions)
 	}
+	edges, err := b.clusterCost(ctx, 3, 9)
+	if err != nil {
+		return s, fmt.Errorf("edge nodes: %w", err)
+	}
+	s.row("3, and 9 edge nodes", fmt.Sprintf("%.1f", edges.low.cpu/edges.low.decisions),
+		fmt.Sprintf("%.1f", edges.high.cpu/edges.high.decisions),
+		"–", "–", "–")
 	s.draw("growth.svg", "CPU time of a decision by the size of the cluster", chart.Lines{
-		Title: "CPU time of all nodes for a decision", Subtitle: "each agent calls all nodes", X: "full nodes", Y: "µs", Series: []chart.Series{low, high},
+		Title: "CPU time of all nodes for a decision", Subtitle: "each agent calls all nodes", X: "full nodes", Y: "µs",
+		Series: []chart.Series{low, high},
 	}.SVG())
 	s.note("The cost of a row is the difference between the two loads, divided by the further rows that each node has written or merged.")
-	s.note("The cost of a message is measured with one row in each flush: what the cluster needs beyond as many single nodes, divided by the " +
+	s.note("The cost of a message is measured with one row in each flush: what the cluster needs beyond as many single nodes, " +
+		"divided by the " +
 		"pages. It includes that row, gossip and pulls. Bytes are those of loopback, with the headers of TCP and IP.")
+	s.note("With edge nodes, only they get calls, and the CPU time is that of all twelve nodes.")
 	s.Goals = []goal{
+		atMost("3 full and 9 edge nodes ÷ 3 full nodes: CPU a decision",
+			edges.high.cpu/edges.high.decisions/(three.high.cpu/three.high.decisions),
+			2, "%.2f"),
 		atMost("12 nodes: CPU a row and node, µs", row, 4, "%.1f"),
 		atMost("12 nodes: CPU a message, µs", message, 60, "%.0f"),
 		atMost("12 nodes: bytes a message", bytes, 200, "%.0f"),
@@ -72,8 +89,8 @@ type clusterCost struct{ sparse, low, high clusterUse }
 // clusterUse is what all nodes used under one load. cpu is in µs; rows and pages are the merged ones.
 type clusterUse struct{ decisions, cpu, rows, pages, bytes float64 }
 
-func (b *bench) clusterCost(ctx context.Context, size int) (c clusterCost, err error) {
-	nodes, err := b.startNodes(ctx, size)
+func (b *bench) clusterCost(ctx context.Context, full, edges int) (c clusterCost, err error) {
+	nodes, err := b.startNodes(ctx, full)
 	if err != nil {
 		return c, err
 	}
@@ -81,38 +98,63 @@ func (b *bench) clusterCost(ctx context.Context, size int) (c clusterCost, err e
 	if err := converge(ctx, nodes); err != nil {
 		return c, err
 	}
-	if c.sparse, err = b.useOf(ctx, nodes, 1, func(node int) int { return node }); err != nil {
+	targets := nodes
+	if edges > 0 {
+		if targets, err = b.startEdges(ctx, nodes[0], edges); err != nil {
+			return c, err
+		}
+	}
+	size := len(targets)
+	if c.sparse, err = b.useOf(ctx, nodes, targets, 1, func(node int) int { return node }); err != nil {
 		return c, err
 	}
-	for _, n := range nodes {
+	for _, n := range targets {
 		if err := n.meet(ctx, fullAgents, b.agents); err != nil {
 			return c, err
 		}
 	}
 	anyAgent := func(int) int { return rand.IntN(b.agents) }
 	batch := func(load int) int { return int(float64(load) * batchInterval.Seconds() / float64(size)) }
-	if c.low, err = b.useOf(ctx, nodes, batch(lowLoad), anyAgent); err != nil {
+	if c.low, err = b.useOf(ctx, nodes, targets, batch(lowLoad), anyAgent); err != nil {
 		return c, err
 	}
-	if c.high, err = b.useOf(ctx, nodes, batch(highLoad), anyAgent); err != nil {
+	if c.high, err = b.useOf(ctx, nodes, targets, batch(highLoad), anyAgent); err != nil {
 		return c, err
 	}
 	want := uint64(c.sparse.decisions+c.low.decisions+c.high.decisions) + uint64(size*b.agents)
 	if err := pause(ctx, 3*time.Second); err != nil {
 		return c, err
 	}
-	got, err := nodes[size-1].consumed(ctx, fullAgents)
+	got, err := nodes[full-1].consumed(ctx, fullAgents)
 	if err == nil && got.total != want {
 		err = fmt.Errorf("the agents have consumed %d tokens, but %d calls were allowed", got.total, want)
 	}
 	return c, err
 }
 
-// useOf sends each node batches of a size, and returns what the cluster has used when the rows are on its disks.
-func (b *bench) useOf(ctx context.Context, nodes []*node, size int, agent func(node int) int) (u clusterUse, err error) {
+// startEdges starts edge nodes.
+func (b *bench) startEdges(ctx context.Context, join *node, count int) (edges []*node, err error) {
+	for i := range count {
+		n, err := b.newNode(fmt.Sprintf("e%d", i+1), join.gossip, b.dir("data"))
+		if err != nil {
+			return nil, err
+		}
+		n.argv = append(n.argv, "--role", "edge")
+		if err := n.start(ctx); err != nil {
+			return nil, err
+		}
+		edges = append(edges, n)
+	}
+	return edges, nil
+}
+
+// useOf sends each target batches of a size, and returns what they and the full nodes have used when the rows are on the disks.
+func (b *bench) useOf(ctx context.Context, nodes, targets []*node, size int, agent func(node int) int) (u clusterUse, err error) {
 	var procs []*process.Process
-	for _, n := range nodes {
-		procs = append(procs, n.proc)
+	for _, n := range slices.Concat(nodes, targets) {
+		if !slices.Contains(procs, n.proc) {
+			procs = append(procs, n.proc)
+		}
 	}
 	const fullFlush = 2100 * time.Millisecond
 	count := func(sign float64) error {
@@ -133,8 +175,8 @@ func (b *bench) useOf(ctx context.Context, nodes []*node, size int, agent func(n
 		return errors.Join(err, bytesErr)
 	}
 	batches := int(2 * b.duration / batchInterval)
-	u.decisions = float64(len(nodes) * batches * size)
-	err = errors.Join(pause(ctx, fullFlush), settle(ctx, procs), count(-1), meter(-1), sendBatches(ctx, nodes, batches, size, agent))
+	u.decisions = float64(len(targets) * batches * size)
+	err = errors.Join(pause(ctx, fullFlush), settle(ctx, procs), count(-1), meter(-1), sendBatches(ctx, targets, batches, size, agent))
 	return u, errors.Join(err, pause(ctx, fullFlush), meter(1), count(1))
 }
 

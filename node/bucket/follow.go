@@ -32,9 +32,17 @@ func (t *Table) WouldDeny(now crdt.Instant, q *ratelimit.Request) bool {
 	return t.StopOf(q.Tenant, q.Agent) != nil || t.look(now, q, &d) == nil && !d.Allowed
 }
 
+// Admitted is what a bucket has admitted.
+type Admitted struct {
+	Key    string
+	Amount int64
+	Used   int64 // of the bucket afterwards, as this table sees it; 0 if that is negligible
+}
+
 // TakeAdmitted returns what up to most buckets have admitted since they were last taken. more reports that others are left.
-func (t *Table) TakeAdmitted(most int) (taken []ratelimit.Effect, more bool) {
+func (t *Table) TakeAdmitted(now crdt.Instant, most int) (taken []Admitted, more bool) {
 	var keys keyArena
+	var r Reading
 	for i := range t.shards {
 		sh := &t.shards[i]
 		sh.mu.Lock()
@@ -44,8 +52,11 @@ func (t *Table) TakeAdmitted(most int) (taken []ratelimit.Effect, more bool) {
 			if c.dirty = clean; c.void {
 				t.removeLocked(sh, c)
 			} else if c.pendingConsumed > 0 {
-				taken = append(taken, ratelimit.Effect{Bucket: keys.of(c), Tokens: int64(min(c.pendingConsumed, crdt.MaxCounter))})
-				c.pendingConsumed = 0
+				a := Admitted{Key: keys.of(c), Amount: int64(min(c.pendingConsumed, crdt.MaxCounter))}
+				if t.read(c, now, &r) && r.Used > r.Size/20 {
+					a.Used = r.Used
+				}
+				taken, c.pendingConsumed = append(taken, a), 0
 			}
 		}
 		sh.dirty = append(sh.dirty[:0], sh.dirty[n:]...)

@@ -33,8 +33,9 @@ type session struct {
 	self    Self
 	heard   int64 // mono ns
 	number  uint64
-	changes []ratelimit.Effect // of that report, until it is confirmed or withdrawn
-	early   uint64             // the last notice before that report
+	counts  Counts
+	changes []bucket.Admitted // of that report, until it is confirmed or withdrawn
+	early   uint64            // the last notice before that report
 }
 
 // Home is the part of a full node that serves edge nodes. It costs nothing while there are none.
@@ -50,6 +51,7 @@ type Home struct {
 	scanning bool       // some stored buckets were not examined yet
 	scanFrom string
 	inTouch  int
+	counts   Counts // of the edge nodes, while this node was their home
 }
 
 // NewHome returns a home that keeps up to maxNotices notices. Pass its method Attach in replica.Options.Features.
@@ -74,7 +76,10 @@ func (h *Home) Answer(now crdt.Instant, m *Report) (*Answer, error) {
 	if err := h.bookLocked(now, s, m); err != nil {
 		return nil, err
 	}
-	s.self, s.heard = m.Self, now.Mono
+	for i := 0; i < len(s.counts) && m.Follows && s.self != (Self{}); i++ {
+		h.counts[i] += m.Counts[i] - min(s.counts[i], m.Counts[i])
+	}
+	s.self, s.counts, s.heard = m.Self, m.Counts, now.Mono
 	a := &Answer{Edges: h.inTouch, WallMS: now.Wall}
 	if m.Follows {
 		anew := m.Cursor.Run != h.replica.Node.Run
@@ -83,7 +88,7 @@ func (h *Home) Answer(now crdt.Instant, m *Report) (*Answer, error) {
 		}
 		h.readChangesLocked(now)
 		h.notices.fill(now, a, s.early)
-		err = h.config.fill(a, h.replica.Node.Store, anew)
+		err = errors.Join(h.correctLocked(now, m, a), h.config.fill(a, h.replica.Node.Store, anew))
 	}
 	if h.scanning {
 		a.Condition |= Loading
@@ -125,20 +130,54 @@ func (h *Home) bookLocked(now crdt.Instant, s *session, m *Report) error {
 	if m.Number == s.number {
 		return nil
 	}
-	buckets := h.replica.Buckets
 	defer h.replica.Node.Group().End() // a call may count in several buckets
-	for ; m.Confirmed < s.number && len(s.changes) > 0; s.changes = s.changes[1:] {
-		if err := buckets.Revert(now, s.changes[:1]); err != nil {
+	if m.Confirmed < s.number {
+		if err := h.book(now, s.changes, -1); err != nil {
 			return err
 		}
+		s.changes = nil
 	}
-	for i := range m.Changes {
-		if err := buckets.Apply(now, m.Changes[i:i+1]); err != nil {
-			return errors.Join(err, buckets.Revert(now, m.Changes[:i]))
-		}
+	if err := h.book(now, m.Changes, 1); err != nil {
+		return err
 	}
 	s.number, s.changes, s.early = m.Number, m.Changes, h.notices.last
 	h.rows.Add(uint64(len(m.Changes)))
+	return nil
+}
+
+// book adds changes to the rows of this node with a sign: all of them or none.
+func (h *Home) book(now crdt.Instant, changes []bucket.Admitted, sign int64) error {
+	apply := func(c *bucket.Admitted, sign int64) error {
+		return h.replica.Buckets.Apply(now, []ratelimit.Effect{{Bucket: c.Key, Tokens: sign * c.Amount}})
+	}
+	for i := range changes {
+		if err := apply(&changes[i], sign); err != nil {
+			for i--; i >= 0; i-- {
+				_ = apply(&changes[i], -sign) // these buckets are in memory now, so only the first error can occur
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// correctLocked adds a notice for this edge node alone where it counts significantly more than is used. Its own consumption accumulates
+// there if refunds keep the true use near what the others assume.
+func (h *Home) correctLocked(now crdt.Instant, m *Report, a *Answer) error {
+	for i := range m.Changes {
+		c := &m.Changes[i]
+		if c.Used == 0 {
+			continue
+		}
+		r, ok, err := h.replica.Buckets.ReadGauge(now, c.Key)
+		if err != nil {
+			return err
+		}
+		if ok && c.Used-r.Used > threshold(&r) {
+			e := h.notices.entries[c.Key]
+			a.Notices = append(a.Notices, Notice{Gauge: r.Gauge, Contended: e != nil && e.contended != 0})
+		}
+	}
 	return nil
 }
 
@@ -223,3 +262,10 @@ func (h *Home) Contacts(now crdt.Instant) (list []Contact) {
 
 // Rows returns the number of changes that the home has booked.
 func (h *Home) Rows() uint64 { return h.rows.Load() }
+
+// Counts returns the sum of what edge nodes have decided while this node was their home.
+func (h *Home) Counts() Counts {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.counts
+}

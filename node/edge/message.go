@@ -31,6 +31,9 @@ type Self struct {
 	Home                string // name of the full node that it reports to
 }
 
+// Counts are the allowed and the denied decisions since the start of a process, and their whole tokens.
+type Counts = [4]uint64
+
 // Cursor is what an edge node has received from its home. It is valid for one run of one home.
 type Cursor struct {
 	Run    crdt.Origin
@@ -43,13 +46,14 @@ type Cursor struct {
 type Report struct {
 	Session uint64 // random for each process
 	Self    Self
+	Counts  Counts
 	// Number counts the messages to this full node; a repetition keeps its number. Confirmed is the last one whose answer has arrived.
 	// A message that skips an unconfirmed one withdraws it: its changes go to another home.
 	Number, Confirmed uint64
 	// Follows is set in messages to the home. The others only show that both nodes are alive, and have no cursor and no changes.
 	Follows bool
 	Cursor  Cursor
-	Changes []ratelimit.Effect // Bucket and Tokens
+	Changes []bucket.Admitted
 	// Denials are the first calls that budgets have denied, with their names and amounts. The home announces them.
 	Denials []ratelimit.Request
 }
@@ -168,9 +172,10 @@ func (m *Report) Append(b []byte) []byte {
 	for _, text := range [...]string{m.Self.Name, m.Self.HTTP, m.Self.Version, m.Self.Home} {
 		b = appendText(b, text[:min(len(text), maxText)])
 	}
-	b = appendNumbers(m.Cursor.append(b), uint64(len(m.Changes)))
+	b = appendNumbers(m.Cursor.append(appendNumbers(b, m.Counts[:]...)), uint64(len(m.Changes)))
 	for i := range m.Changes {
-		b = appendNumbers(appendText(b, m.Changes[i].Bucket), uint64(min(m.Changes[i].Tokens, maxAmount)))
+		c := &m.Changes[i]
+		b = appendNumbers(appendText(b, c.Key), uint64(min(c.Amount, maxAmount)), uint64(min(c.Used, maxAmount)))
 	}
 	b = appendNumbers(b, uint64(len(m.Denials)))
 	for i := range m.Denials {
@@ -188,8 +193,10 @@ func DecodeReport(b []byte) (*Report, error) {
 	r := newReader(b)
 	m := &Report{Session: r.Uvarint(), Number: r.Uvarint(), Confirmed: r.Uvarint(), Follows: r.Uvarint() != 0}
 	m.Self = Self{Name: r.String(maxText), HTTP: r.String(maxText), Version: r.String(maxText), Home: r.String(maxText)}
-	m.Cursor = readCursor(r)
-	m.Changes = readList(r, 7, func() ratelimit.Effect { return ratelimit.Effect{Bucket: readBucket(r), Tokens: readAmount(r)} })
+	m.Counts, m.Cursor = Counts{r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()}, readCursor(r)
+	m.Changes = readList(r, 8, func() bucket.Admitted {
+		return bucket.Admitted{Key: readBucket(r), Amount: readAmount(r), Used: readAmount(r)}
+	})
 	m.Denials = readList(r, 12, func() ratelimit.Request {
 		q := ratelimit.Request{
 			Tenant: r.String(maxText), Agent: r.String(maxText), Session: r.String(crdt.MaxSessionBytes), ModelName: r.String(maxText),

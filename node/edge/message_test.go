@@ -14,7 +14,7 @@ var (
 	sampleKey    = crdt.BucketKey{Tenant: "t", Agent: "a"}.Encode()
 	sampleReport = Report{
 		Session: 1, Self: Self{"e", "h", "v", "n"}, Number: 3, Confirmed: 2, Follows: true, Cursor: Cursor{4, 5, 6, "p"},
-		Changes: []ratelimit.Effect{{Bucket: sampleKey, Tokens: 300}},
+		Changes: []bucket.Admitted{{Key: sampleKey, Amount: 300, Used: 7}}, Counts: Counts{8, 9, 10, 11},
 		Denials: []ratelimit.Request{{Tenant: "t", Agent: "a", Tokens: 1, Calls: 2, Money: 3, Classes: ratelimit.Classes{Input: 4}}},
 	}
 	sampleAnswer = Answer{
@@ -28,7 +28,7 @@ var (
 
 func TestMessagesKeepTheirFormat(t *testing.T) {
 	const (
-		report = "0101030201016501680176016e040506017001057400610000ac02" + "01017401610000010203040000"
+		report = "0101030201016501680176016e08090a0b040506017001057400610000ac0207" + "01017401610000010203040000"
 		answer = "011002030101640405060170" + "0101016e03683a31" + "010370006e0176016d010708090a0b0c" + "010574006100000d0e0f0101"
 	)
 	if got := hex.EncodeToString(sampleReport.Append(nil)); got != report {

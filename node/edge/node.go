@@ -47,7 +47,7 @@ type Node struct {
 	cursor  Cursor
 	loading map[string]bool // the buckets with a notice, while the node loads all of them
 	flagged map[string]bool // the contended buckets
-	changes []ratelimit.Effect
+	changes []bucket.Admitted
 	denials []ratelimit.Request
 	repeats bool  // the home may have booked changes under its last number
 	backlog bool  // the table has further changes
@@ -212,7 +212,7 @@ func (n *Node) reportLocked(now crdt.Instant) *Call {
 	}
 	fresh := len(n.changes) == 0
 	if n.backlog = !fresh; fresh && n.Replica() != nil {
-		n.changes, n.backlog = n.Replica().Buckets.TakeAdmitted(maxEntries)
+		n.changes, n.backlog = n.Replica().Buckets.TakeAdmitted(now, maxEntries)
 	}
 	n.repeats = len(n.changes) > 0
 	if now.Mono-n.status.Answered > maxGap.Nanoseconds() {
@@ -354,7 +354,7 @@ func (n *Node) noticeLocked(now crdt.Instant, c *Call, a *Answer) error {
 			if reported == nil {
 				reported = make(map[string]int64, len(c.Report.Changes))
 				for _, e := range c.Report.Changes {
-					reported[e.Bucket] = e.Tokens
+					reported[e.Key] = e.Amount
 				}
 			}
 			unseen = reported[notice.Key]

@@ -85,11 +85,20 @@ type totals struct {
 
 func (s *State) totals() totals {
 	r, now := s.Recorder, s.Now()
+	var edges [4]uint64 // they have no samples of their own
+	if s.OfEdges != nil {
+		edges = s.OfEdges()
+	}
 	return totals{
-		at: now, allowed: valueOf(r.Allowed), denied: valueOf(r.Denied),
-		allowedTokens: valueOf(r.AllowedTokens), deniedTokens: valueOf(r.DeniedTokens),
+		at: now, allowed: valueOf(r.Allowed) + float64(edges[0]), denied: valueOf(r.Denied) + float64(edges[1]),
+		allowedTokens: valueOf(r.AllowedTokens) + float64(edges[2]), deniedTokens: valueOf(r.DeniedTokens) + float64(edges[3]),
 		pushed: valueOf(s.PushedBytes), pulled: valueOf(s.PulledBytes), replica: s.Replica.Stats(now),
 	}
+}
+
+// Decisions returns the allowed and the denied decisions of this node, and their whole tokens.
+func (r *Recorder) Decisions() [4]uint64 {
+	return [4]uint64{uint64(valueOf(r.Allowed)), uint64(valueOf(r.Denied)), uint64(valueOf(r.AllowedTokens)), uint64(valueOf(r.DeniedTokens))}
 }
 
 func valueOf(c prometheus.Counter) float64 {

@@ -27,6 +27,7 @@ type State struct {
 	Health   *health.Status
 	Latency  *api.Latency               // for the Sampler alone
 	Peers    func() (alive, silent int) // other members
+	OfEdges  func() [4]uint64           // as Recorder.Decisions, of the edge nodes of this node; nil = none
 	QuotaUse func(*access.Tenant, access.QuotaName) int64
 
 	PushedBytes, PulledBytes prometheus.Counter

@@ -191,6 +191,24 @@ func TestAnAgentAtOneEdgeNodeGetsExactlyItsBudget(t *testing.T) {
 	}
 }
 
+// Each call is refunded before the next one, so the true use never becomes significant.
+func TestRefundsOfSmallCallsReachTheirEdgeNode(t *testing.T) {
+	w := newWorld(t, 6, replicatest.PerHour(100))
+	w.put(monthly("budget", 100))
+	e := w.start(1)[0]
+	w.run(time.Second, nil)
+	for i := range 100 {
+		for _, agent := range []string{"rate", "budget"} {
+			if !w.take(e, agent, 4) {
+				t.Fatalf("call %d of %s is denied", i, agent)
+			}
+			w.run(300*time.Millisecond, nil)
+			_, _, err := w.full[e.Home().Node-1].Buckets.Refund(w.Now, request(agent, 4), nil)
+			w.must(err)
+		}
+	}
+}
+
 func TestANoticeKeepsWhatItsHomeHadNotBooked(t *testing.T) {
 	w := newWorld(t, 6, monthly("default", 1000))
 	e := w.start(1)[0]

@@ -222,7 +222,7 @@ func (w *world) answer(f *fullNode, request []byte) []byte {
 		return nil
 	}
 	for _, c := range m.Changes {
-		w.countRow(c.Bucket)
+		w.countRow(c.Key)
 	}
 	a.Members = w.addresses()
 	return a.Append(nil)
