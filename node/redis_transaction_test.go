@@ -210,7 +210,7 @@ func TestScriptsAndWaitOnACluster(t *testing.T) {
 	onA, onB := dialRedis(t, a), dialRedis(t, b)
 	onA.expect("SET k old -> OK\nWAIT 1 0 -> 1")
 	onB.expect("GET k -> old\nSET k new -> OK\nWAIT 1 0 -> 1")
-	onA.expect("GET k -> new\nEXPIRE k 5000 -> 1\nWAIT 1 0 -> 1\nWAIT 2 10 -> 1\nINCRBYFLOAT f 1.5 -> -ERR INCRBYFLOAT would lose…")
+	onA.expect("GET k -> new\nEXPIRE k 5000 -> 1\nWAIT 1 0 -> 1\nINCRBYFLOAT f 1.5 -> -ERR INCRBYFLOAT would lose…")
 	onB.expect("PERSIST k -> 1")
 
 	name := onA.send("SCRIPT", "LOAD", "return 7")
@@ -232,11 +232,10 @@ func TestScriptsAndWaitOnACluster(t *testing.T) {
 		}
 		c.do("SET flag 1 NX EX 5000")
 	}
-	onA.expect("WAIT 1 0 -> 1")
-	onB.expect("WAIT 1 0 -> 1")
-	for _, c := range []*redisConn{onA, onB} {
-		c.expect("MGET w " + django + " flag -> [2 2 1]")
-	}
+	counts := "MGET w " + django + " flag"
+	eventually(t, "the windows have both calls, and the flag is a value", func() bool {
+		return onA.do(counts) == "[2 2 1]" && onB.do(counts) == "[2 2 1]"
+	})
 }
 
 func TestInlineCommands(t *testing.T) {

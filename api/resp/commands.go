@@ -133,9 +133,8 @@ func (c *conn) execute(args [][]byte) {
 		c.reject("%s", unknownCommand(name))
 		return
 	}
-	tenant, admitted := "", true
 	if cmd.needs != access.Open {
-		if tenant, admitted = c.admit(cmd.needs); !admitted {
+		if _, admitted := c.admit(cmd.needs); !admitted {
 			return
 		}
 	}
@@ -149,7 +148,7 @@ func (c *conn) execute(args [][]byte) {
 	case c.multi.open && !hasWord("EXEC DISCARD MULTI WATCH QUIT", alias(name)):
 		c.enqueue(cmd, c.keys, args)
 	case cmd.run != nil:
-		cmd.run(c, tenant, args)
+		cmd.run(c, c.tenant, args)
 	default:
 		c.perform(cmd, c.keys, args)
 	}

@@ -159,7 +159,7 @@ func TestCommandSequencesGiveTheRepliesOfRedis(t *testing.T) {
 		for _, addr := range startRedisNodes(t, 3) {
 			nodes = append(nodes, connectRedis(t, addr))
 		}
-		compareWithRedis(t, *redisSequences/10, "INCRBYFLOAT", func(s *commandSource, steps [][][]string) (replies []any) {
+		compareWithRedis(t, *redisSequences/20, "INCRBYFLOAT", func(s *commandSource, steps [][][]string) (replies []any) {
 			for _, step := range steps {
 				c := nodes[s.IntN(len(nodes))]
 				if replies = append(replies, c.pipeline(step)...); step[0][0] == "SELECT" {

@@ -28,6 +28,7 @@ const (
 	callGrow    = "(grow)"
 	callIndex   = "(index)"
 	callCreated = "(created)"
+	callCommand = "(call)"
 )
 
 // Script is a compiled script.
@@ -61,7 +62,8 @@ func compile(source []byte) (_ *Script, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var r rewriter
+	// Without a variable of that name, redis.call is always the same function, and one lookup finds it instead of three.
+	r := rewriter{direct: bytes.Count(source, []byte("redis")) == bytes.Count(source, []byte("redis."))}
 	if chunk = r.block(chunk); r.tooDeep {
 		return nil, fmt.Errorf("it has more than %d levels of syntax", maxDepth)
 	}
@@ -96,6 +98,7 @@ func confine(p *lua.FunctionProto) error {
 type rewriter struct {
 	depth    int
 	tooDeep  bool
+	direct   bool // the script declares no variable named redis
 	commands []string
 }
 
@@ -240,7 +243,7 @@ func (r *rewriter) expression(expr ast.Expr) ast.Expr {
 	return expr
 }
 
-// noteCommand records the command of a call such as redis.call('INCR', …).
+// noteCommand records the command of a call such as redis.call('INCR', …), and shortens the call if it can.
 func (r *rewriter) noteCommand(e *ast.FuncCallExpr) {
 	f, ok := e.Func.(*ast.AttrGetExpr)
 	if !ok || len(e.Args) == 0 {
@@ -251,6 +254,9 @@ func (r *rewriter) noteCommand(e *ast.FuncCallExpr) {
 	command, _ := e.Args[0].(*ast.StringExpr)
 	if object == nil || method == nil || command == nil || object.Value != "redis" || method.Value != "call" {
 		return
+	}
+	if r.direct {
+		e.Func = at(e, &ast.IdentExpr{Value: callCommand})
 	}
 	if name := strings.ToUpper(command.Value); !slices.Contains(r.commands, name) {
 		r.commands = append(r.commands, name)

@@ -55,6 +55,7 @@ func (m *machine) openLibrary() {
 		"log":                func(*lua.LState) int { return 0 },
 		"sha1hex":            m.digest,
 	})
+	globals.RawSetString(callCommand, redis.RawGetString("call"))
 	for level, name := range []string{"LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"} {
 		redis.RawSetString(name, lua.LNumber(level))
 	}

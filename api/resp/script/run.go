@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -117,10 +118,18 @@ func (m *machine) execute(s *Script, q *Request, out []byte) ([]byte, error) {
 	return m.appendReply(out, result, 0)
 }
 
+// list returns a table of strings, which share one allocation.
 func (m *machine) list(items [][]byte) *lua.LTable {
+	size := 0
+	for _, item := range items {
+		size += len(item)
+	}
+	var all strings.Builder
+	all.Grow(size)
 	t := m.lua.CreateTable(len(items), 0)
 	for i, item := range items {
-		t.RawSetInt(i+1, lua.LString(item))
+		all.Write(item)
+		t.RawSetInt(i+1, lua.LString(all.String()[all.Len()-len(item):]))
 	}
 	return t
 }

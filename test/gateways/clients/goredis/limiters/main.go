@@ -1,4 +1,5 @@
-// Command limiters is applications with the limiter libraries of Go: limiters LIMIT SECONDS. redis_libraries_test.go describes the protocol.
+// Command limiters runs applications with the limiter libraries of Go: limiters LIMIT SECONDS.
+// redis_libraries_test.go describes the protocol.
 package main
 
 import (
