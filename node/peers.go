@@ -44,6 +44,7 @@ func (n *Node) newPeerTable() *peering.Peers {
 	t.Log = n.log
 	t.AckInterval = n.options.tuning.idleInterval // as often as the peers of an idle node answer
 	t.OnAck = func(a *antientropy.Ack) { n.replica.Peers.NoteAck(n.now(), a) }
+	t.OnLostPush = func() { n.replica.Peers.NoteLostPush() }
 	t.OnForgotten = n.stopForgotten
 	t.OnAuthenticated = func() { task.Signal(n.membership.Changed) }
 	t.OnRejected = func(detail string) { n.health.Degrade(health.ReasonRejected, detail) }

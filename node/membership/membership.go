@@ -267,6 +267,12 @@ func (m *Membership) describe(s serf.Member) (Member, error) {
 		o.Presence = Alive
 	case serf.StatusLeft:
 		o.Presence = Left
+	case serf.StatusFailed:
+		// Serf forgets a leave if the node refutes a suspicion afterwards, and sends none if it suspects all others. A node that has
+		// begun to drain never serves again.
+		if t.Phase == health.Draining.String() {
+			o.Presence = Left
+		}
 	}
 	return o, nil
 }

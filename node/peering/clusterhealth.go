@@ -76,6 +76,10 @@ func (h *ClusterHealth) Run(ctx context.Context) error {
 			failed = h.describeFailed(infos)
 		}
 		h.Health.Degrade(health.ReasonMembers, failed)
+		if h.Replica.Peers.Stats().Missed > 0 {
+			h.Health.Note(health.ReasonMembers, "the peers have deleted old consumption that this node never received, so its budgets and "+
+				"statements may be too low; start it with an empty data directory")
+		}
 		h.Health.Degrade(health.ReasonSkew, describeSkew(infos))
 		h.Health.Degrade(health.ReasonDefaults, describeDefaults(h.Defaults, h.introduced(listed)))
 	})

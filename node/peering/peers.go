@@ -24,6 +24,7 @@ type Peers struct {
 	group           *task.Group
 	OnAck           func(*antientropy.Ack)      // a peer reported what it has
 	OnForgotten     func(error)                 // a peer reported that the cluster has forgotten this node
+	OnLostPush      func()                      // a push may not have arrived; optional
 	OnAuthenticated func()                      // a peer has authenticated itself
 	OnRejected      func(string)                // peers refuse this node, "" = they no longer do
 	Stored          func() map[crdt.NodeID]bool // the nodes of which the store has rows
@@ -223,7 +224,12 @@ func (p *peer) offer(frames []byte, mono int64) {
 }
 
 // dropped implements delivery.
-func (p *peer) dropped(pushes int) { p.table.metrics.pushDropped.Add(float64(pushes)) }
+func (p *peer) dropped(pushes int) {
+	p.table.metrics.pushDropped.Add(float64(pushes))
+	if p.table.OnLostPush != nil {
+		p.table.OnLostPush()
+	}
+}
 
 // send implements delivery.
 func (p *peer) send(ctx context.Context, frames []byte) error {

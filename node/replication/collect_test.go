@@ -2,6 +2,7 @@ package replication_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/keyvalue"
@@ -128,5 +129,31 @@ func TestUnknownRunIsNotCollectedAsEmpty(t *testing.T) {
 		if got := h.Consumed("x"); got != 5 {
 			t.Errorf("%s has counted %d of 5", h.ID, got)
 		}
+	}
+}
+
+func TestARestoredNodeNoticesThatItMissedACollectedRun(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	a.Take("x", 1)
+	w.Settle()
+	backup := b.Disk.Clone()
+	a.Take("x", 1)
+	w.Settle()
+	a.Crash()
+	for range 4 {
+		w.Pass(25 * time.Hour)
+		w.Settle()
+		if _, err := a.Collect(w.Now, 100); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if w.Settle(); b.Peers.Stats().Missed != 0 {
+		t.Error("a node that has all rows reports that it has missed some")
+	}
+	b.Disk = backup
+	b.Crash()
+	if w.Settle(); b.Consumed("x") != 1 || b.Peers.Stats().Missed != 1 {
+		t.Errorf("the restored node counts %d of 2 tokens, and reports %+v", b.Consumed("x"), b.Peers.Stats())
 	}
 }

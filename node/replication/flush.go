@@ -3,6 +3,7 @@ package replication
 import (
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
@@ -41,6 +42,8 @@ type flushState struct {
 	spareBatch    *storage.Batch // the memory of the last completed flush
 	deferring     bool           // rows of other runs may wait for a full flush
 	lastFullFlush int64          // mono ns
+	pushLost      atomic.Bool
+	repeated      int64 // mono ns; see NoteLostPush
 }
 
 // maxSpareRows and maxSpareBytes bound the flush whose memory is kept for the next one.

@@ -3,6 +3,7 @@ package replication
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -138,6 +139,9 @@ func (m *merger) finish(p *antientropy.Page) {
 func (s *State) mergeCollected(tx commit.Tx, p *antientropy.Page) error {
 	run := s.runs.all[p.Run.Origin]
 	before := run.stage >= runCollected
+	if have := s.recv.Vector(run.Origin).Seq; run.stage < runCollectedByPeer && have > 0 && have < run.Final {
+		s.stats.missed.Add(1) // the disk went back in time, or the peers did not know this member
+	}
 	run.on(peerCollectsRun)
 	for i := range p.Entries {
 		e := &p.Entries[i]
@@ -168,6 +172,9 @@ func (s *State) mergerOf(tx commit.Tx, p *antientropy.Page) merger {
 	m := merger{s: s, tx: tx, from: bucket.Source{
 		Run: p.Run.Origin, Started: run.Started.WallMS(), Known: s.recv.Vector(p.Run.Origin).Seq, Peer: -1,
 	}}
+	if m.from.Stable = s.recv.Vector(p.Run.Origin).Stable; run.Sealed() {
+		m.from.Stable = math.MaxInt64
+	}
 	if p.Run.Node != s.self {
 		m.peer = s.peerOf(tx, p.Run.Node, p.Run.Name)
 		m.from.Peer, m.from.Deferred = m.peer.index, s.deferring && !run.Sealed()

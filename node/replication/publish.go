@@ -1,6 +1,8 @@
 package replication
 
 import (
+	"time"
+
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/antientropy"
 	"github.com/openclaw/clawd/node/bucket"
@@ -33,6 +35,13 @@ type Publication struct {
 // a flush does not return, but never at the same time as BeginFlush or EndFlush.
 func (s *State) Publish(now crdt.Instant) *Publication { return s.publish(now, false) }
 
+// NoteLostPush makes a publication repeat the rows of the earlier ones. Their pages may move no vector, so the peer sees no gap and would
+// lack the rows until its next periodic pull.
+func (s *State) NoteLostPush() { s.pushLost.Store(true) }
+
+// repeatPause is the minimum time between two such repetitions.
+const repeatPause = int64(time.Second)
+
 // publish leaves out the rows that have to wait for the disk. last states that the process ends.
 func (s *State) publish(now crdt.Instant, last bool) *Publication {
 	tx := s.node.Begin(now)
@@ -41,7 +50,11 @@ func (s *State) publish(now crdt.Instant, last bool) *Publication {
 	// The pages of a flush that waits for its fsync come before those of the next one. Until they are sent, no page can say that
 	// the peers have everything. Nor can it if the disk may have a flush that no peer will ever receive.
 	what.Complete = (f == nil || f.PushEarly) && !s.own.uncertain
-	what.Again = what.Complete || f == nil
+	repeat := now.Mono-s.repeated >= repeatPause && s.pushLost.Swap(false)
+	if repeat {
+		s.repeated = now.Mono
+	}
+	what.Again = what.Complete || f == nil || repeat
 	p := &Publication{Gen: s.node.NextFlush()}
 	if f == nil {
 		s.node.Advance(tx, 2) // as after a refused flush, so that dirty cells keep their generation
@@ -51,7 +64,7 @@ func (s *State) publish(now crdt.Instant, last bool) *Publication {
 		return p // a node that joins receives the rows later; after a failed read they may be wrong
 	}
 
-	if f != nil && !f.PushEarly && !f.published {
+	if f != nil && !f.PushEarly && (!f.published || repeat) {
 		f.published, what.Unsent = true, &f.Cells
 	}
 	var rows []crdt.Entry

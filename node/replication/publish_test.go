@@ -153,3 +153,20 @@ func TestPublishAllRepeatsWhatIsNotStored(t *testing.T) {
 		})
 	}
 }
+
+// While a flush with a register stalls, published pages move no vector, so a peer cannot see that it has missed one.
+func TestRowsOfALostPublicationAreRepeated(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	w.Pass(time.Minute)
+	putKey(b, "k", "v")
+	b.Take("in the flush", 1)
+	b.Peers.BeginFlush(w.Now)
+	b.Take("after it", 2)
+	b.Peers.Publish(w.Now)
+	b.Peers.NoteLostPush()
+	sendPublished(b, a)
+	if x, y := a.Consumed("in the flush"), a.Consumed("after it"); x != 1 || y != 2 {
+		t.Errorf("the peer knows of %d and %d tokens, want 1 and 2", x, y)
+	}
+}

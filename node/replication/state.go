@@ -64,7 +64,7 @@ type State struct {
 
 	sessions atomic.Uint64 // of pages
 	replaced atomic.Bool
-	stats    struct{ pages, releases, repaired, echoes, gaps, foreign, malformed, refused atomic.Uint64 }
+	stats    struct{ pages, releases, repaired, echoes, missed, gaps, foreign, malformed, refused atomic.Uint64 }
 }
 
 // New returns the state of a node that knows no peers. The caller adds hooks, and then calls Load and Recover.
@@ -119,6 +119,7 @@ type Stats struct {
 	Releases uint64 // shares of failed peers that were released
 	Repaired uint64 // by consistency checks; more than 0 means a bug or a disk fault
 	Echoes   uint64 // pages with rows of this run that it never wrote: forgery
+	Missed   uint64 // runs that the peers have collected although this node lacks their last rows
 	// Rejected messages: those after a gap, of another cluster, malformed ones, and all others.
 	Gaps, Foreign, Malformed, Refused uint64
 }
@@ -127,7 +128,7 @@ type Stats struct {
 func (s *State) Stats() Stats {
 	c := &s.stats
 	return Stats{
-		Pages: c.pages.Load(), Releases: c.releases.Load(), Repaired: c.repaired.Load(), Echoes: c.echoes.Load(),
+		Pages: c.pages.Load(), Releases: c.releases.Load(), Repaired: c.repaired.Load(), Echoes: c.echoes.Load(), Missed: c.missed.Load(),
 		Gaps: c.gaps.Load(), Foreign: c.foreign.Load(), Malformed: c.malformed.Load(), Refused: c.refused.Load(),
 	}
 }
