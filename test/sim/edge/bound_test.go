@@ -81,12 +81,14 @@ func TestRowsPerDecision(t *testing.T) {
 	}
 }
 
-// A flood exceeds its limit by at most C/10 + d·τ, and gets all of it.
+// A flood exceeds its limit by at most θ + d·τ, and gets all of it. θ is at most C/100 when the limit is nearly used up.
 func TestFloodsStayWithinTheBound(t *testing.T) {
 	w := newWorld(t, 2, replicatest.PerHour(1000))
 	floods := map[string]float64{"rate-10": 10, "rate-100": 100, "rate-1000": 1000, "budget-100": 100, "budget-1000": 1000}
 	w.put(monthly("budget-100", 1000))
 	w.put(monthly("budget-1000", 1000))
+	w.full[0].Take("budget-100", 150) // so that notices for each tenth would not happen to meet the end of the budget
+	w.admitted["budget-100"] = 150
 	w.run(time.Second, nil)
 	w.start(*edges)
 	began := w.steps
@@ -103,7 +105,7 @@ func TestFloodsStayWithinTheBound(t *testing.T) {
 		}
 		admitted := float64(w.admitted[agent])
 		t.Logf("%s: %.0f of 1000", agent, admitted)
-		if admitted < 1000 || admitted > min(allowed+100+rate*staleness.Seconds(), 1300) {
+		if admitted < 1000 || admitted > min(allowed+10+rate*staleness.Seconds(), 1300) {
 			t.Errorf("%s: %.0f calls were admitted", agent, admitted)
 		}
 	}
@@ -205,6 +207,18 @@ func TestRefundsOfSmallCallsReachTheirEdgeNode(t *testing.T) {
 			w.run(300*time.Millisecond, nil)
 			_, _, err := w.full[e.Home().Node-1].Buckets.Refund(w.Now, request(agent, 4), nil)
 			w.must(err)
+		}
+	}
+}
+
+func TestEdgeNodesLearnWhatAnyFullNodeAdmits(t *testing.T) {
+	w := newWorld(t, 6, replicatest.PerHour(100))
+	e := w.start(1)[0]
+	for _, f := range w.full {
+		agent := fmt.Sprint("at-", f.ID)
+		f.Take(agent, 100)
+		if w.run(staleness, nil); w.take(e, agent, 1) {
+			t.Errorf("the edge node does not know what node %s has admitted", f.ID)
 		}
 	}
 }
