@@ -34,8 +34,11 @@ func NewHLC(ms int64, logical uint16) HLC {
 func (t HLC) WallMS() int64 { return int64(t >> logicalBits) }
 
 // String returns milliseconds, a dot and the logical count: "1700000000000.3".
-func (t HLC) String() string {
-	return fmt.Sprintf("%d.%d", t.WallMS(), uint16(t))
+func (t HLC) String() string { return string(t.Append(nil)) }
+
+// Append appends the result of String.
+func (t HLC) Append(b []byte) []byte {
+	return strconv.AppendUint(append(strconv.AppendInt(b, t.WallMS(), 10), '.'), uint64(uint16(t)), 10)
 }
 
 // ParseHLC reads what HLC.String wrote; anything else is ErrBadHLC.

@@ -197,6 +197,7 @@ func (n *Node) openReplica() error {
 			Idle: t.idle, ForgetAfter: t.forgetAfter, ReleaseAfter: t.releaseAfter,
 			MergeInterval: n.options.mergeInterval(), ResidentCells: n.options.HotAgents, Seed: randomID(), Refill: n.refill,
 			WaitingBytes: int(memoryDefaults().MaxHeldBytes), // the same share of the memory
+			CachedBytes:  int(memoryDefaults().MaxHeldBytes / 3),
 			Setting:      n.service.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin, Restored: n.restored,
 			Features:    []func(*replica.Replica){n.home.Attach},
 			Unconfirmed: !confirmed,

@@ -24,9 +24,34 @@ type bufferIndex struct {
 }
 
 type originIndex struct {
-	origin     crdt.Origin
-	entries    chunkedList[indexEntry]     // by seq, then by age
-	tombstones chunkedList[indexTombstone] // by seq
+	origin  crdt.Origin
+	entries chunkedList[indexEntry] // by seq, then by age
+	// Both lists are sorted by seq. A commit adds to the second one, so that it does not move all earlier tombstones.
+	tombstones [2]chunkedList[indexTombstone]
+}
+
+// maxRecentTombstones is the length at which the second list joins the first.
+const maxRecentTombstones = 1024
+
+// addTombstones adds the sorted tombstones of a commit.
+func (x *originIndex) addTombstones(added []indexTombstone) {
+	inOrder := func(a, b *indexTombstone) bool { return a.seq <= b.seq }
+	recent := &x.tombstones[1]
+	if recent.merge(added, inOrder); recent.len >= maxRecentTombstones {
+		x.tombstones[0].merge(slices.Concat(recent.chunks...), inOrder)
+		*recent = chunkedList[indexTombstone]{}
+	}
+}
+
+// tombstone returns the i-th tombstone of both lists, or nil after the last one.
+func (x *originIndex) tombstone(i int) *indexTombstone {
+	for l := range x.tombstones {
+		if i < x.tombstones[l].len {
+			return x.tombstones[l].at(i)
+		}
+		i -= x.tombstones[l].len
+	}
+	return nil
 }
 
 // indexEntry is an index entry that is encoded at records[commit][offset].
@@ -127,7 +152,7 @@ func (x *bufferIndex) apply(c *indexChange) {
 		}
 	}
 	slices.SortFunc(tombstones, func(a, b indexTombstone) int { return cmp.Compare(a.seq, b.seq) })
-	origin.tombstones.merge(tombstones, func(a, b *indexTombstone) bool { return a.seq <= b.seq })
+	origin.addTombstones(tombstones)
 	x.entryCount += len(c.entries)
 	x.tombstoneCount += len(tombstones)
 }
@@ -158,6 +183,12 @@ func (x *originIndex) search(seq uint64) int {
 
 // hides reports whether the first n commits deleted the engine's entry with this seq.
 func (x *originIndex) hides(seq uint64, n int) bool {
-	i := x.tombstones.search(func(t *indexTombstone) bool { return t.seq >= seq }) // the oldest tombstone of a seq comes first
-	return i < x.tombstones.len && x.tombstones.at(i).seq == seq && int(x.tombstones.at(i).commit) < n
+	for l := range x.tombstones {
+		list := &x.tombstones[l]
+		i := list.search(func(t *indexTombstone) bool { return t.seq >= seq }) // the oldest tombstone of a seq comes first
+		if i < list.len && list.at(i).seq == seq {
+			return int(list.at(i).commit) < n
+		}
+	}
+	return false
 }

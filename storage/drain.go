@@ -30,11 +30,11 @@ func (d *drainCursor) next(b *Batch, budget int) (done bool) {
 	for ; d.origin < len(buffer.index.origins); d.origin, d.entry, d.tombstone = d.origin+1, 0, 0 {
 		o := buffer.index.origins[d.origin]
 		// Deletions first: an entry may replace a deleted one.
-		for ; d.tombstone < o.tombstones.len; d.tombstone++ {
+		for ; o.tombstone(d.tombstone) != nil; d.tombstone++ {
 			if budget--; budget < 0 {
 				return false
 			}
-			b.DeleteIndex(o.origin, o.tombstones.at(d.tombstone).seq)
+			b.DeleteIndex(o.origin, o.tombstone(d.tombstone).seq)
 		}
 		for ; d.entry < o.entries.len; d.entry++ {
 			p := o.entries.at(d.entry)

@@ -109,6 +109,7 @@ func (s *Store) renewInitial(tx commit.Tx, k crdt.RegisterKey, reg *crdt.Registe
 		return nil
 	}
 	mine.epoch = epoch
+	s.counters.add(k.Name)
 	if err := s.cells.Count(tx.Now, counterKey(k.Tenant, k.Name, epoch), mine.number); err != nil {
 		return err
 	}

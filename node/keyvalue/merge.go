@@ -55,6 +55,7 @@ func (s *Store) afterPage(tx commit.Tx) {
 func (s *Store) tick(tx commit.Tx) {
 	s.reconcile(tx) // after a repair, which is no page
 	if s.Clustered() {
+		s.check(s.counters.load(s.node.Store))
 		settled := s.peers.Settled(tx)
 		s.settled.Store(&settled)
 	}
@@ -128,6 +129,7 @@ func (s *Store) counterSuperseded(key string) bool {
 	if err != nil {
 		return true
 	}
+	s.counters.add(k.Name) // each row of a peer passes here
 	reg, found, err := s.regs.Get(Key(k.Tenant, k.Name).Encode())
 	s.check(err)
 	return err == nil && found && k.Epoch < OldestEpoch(&reg)
@@ -136,7 +138,7 @@ func (s *Store) counterSuperseded(key string) bool {
 // changed deletes the counters that a register has replaced or deleted.
 func (s *Store) changed(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
 	oldest := OldestEpoch(&reg)
-	if s.alone || oldest == 0 {
+	if s.alone || oldest == 0 || !s.counters.mayHave(k.Name) {
 		return
 	}
 	keys, err := s.cells.Keys(crdt.KindCounter, crdt.AgentPrefix(k.Tenant, k.Name))

@@ -32,6 +32,7 @@ type Store struct {
 	tenants  tenantLocks
 	txns     sync.Pool
 	sizes    setSizes
+	counters counterNames
 	applying atomic.Bool                        // a transaction with several writes is half applied
 	settled  atomic.Pointer[crdt.VersionVector] // what every member had at the last tick
 
@@ -54,7 +55,7 @@ func New(
 	always := func(commit.Tx, crdt.RegisterKey, crdt.Register) bool { return true }
 	regs.Add(
 		register.Space{
-			ID: crdt.SpaceKV, Changed: s.changed, Replacing: s.replacing, Joining: s.joining, Lingers: lingers, Expire: s.expired,
+			ID: crdt.SpaceKV, Cached: true, Changed: s.changed, Replacing: s.replacing, Joining: s.joining, Lingers: lingers, Expire: s.expired,
 			Collect: s.mayDrop,
 		},
 		register.Space{ID: crdt.SpaceExpiry, Replacing: s.replacingExpiry, Collect: always},
@@ -179,6 +180,7 @@ func (s *Store) count(tx commit.Tx, tenant string, it *item, overtaken bool) err
 	if overtaken && s.counterSuperseded(key) {
 		return nil
 	}
+	s.counters.add(it.entry.Key)
 	s.chargeIncrement(tx, tenant, it.entry.Key, it.begun)
 	return s.cells.Count(tx.Now, key, it.delta)
 }

@@ -17,6 +17,7 @@ type buffer struct {
 	pendingBytes  int
 	flushingBytes int
 	completed     uint64 // newest generation whose registers are on disk, and no longer here
+	cache         cache
 }
 
 // write is one register on its way to disk.
@@ -49,6 +50,19 @@ func (b *buffer) get(key string) (crdt.Register, bool) {
 		return w.reg, true
 	}
 	return crdt.Register{}, false
+}
+
+// lookup returns the newest state of a register, if memory knows it.
+func (b *buffer) lookup(key string) (reg crdt.Register, found, known bool) {
+	if reg, found = b.get(key); found {
+		return reg, true, true
+	}
+	e := b.cache.entries[key]
+	if e == nil {
+		return reg, false, false
+	}
+	e.used = true
+	return e.reg, e.found, true
 }
 
 // has reports whether a register is on its way to disk.

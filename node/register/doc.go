@@ -2,7 +2,7 @@
 // means.
 //
 // A register is a value with a version; the later version wins. The store keeps those that wait for a flush in memory, and reads
-// all others from the disk. A write is durable when the flush that its commit.Wait names has ended.
+// all others from the disk or a cache of it. A write is durable when the flush that its commit.Wait names has ended.
 //
 // Add and Load must be called before anything else. All other methods are safe for concurrent use, except that there is one flush,
 // one collection and one call of Expire at a time.

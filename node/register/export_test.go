@@ -11,3 +11,4 @@ func (s *Store) ForgetExpiring() {
 	s.expiring, s.requeued = expiryQueue{incomplete: true}, requeueing{space: len(s.order)}
 }
 func (s *Store) KnowsAllExpiring() bool { return !s.expiring.incomplete }
+func (s *Store) CachedBytes() int       { return s.buffer.cache.bytes }

@@ -97,6 +97,15 @@ func (s *Store) EndFlush(generation uint64) {
 	b := &s.buffer
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	for key, w := range b.flushing {
+		switch {
+		case !s.caches(key):
+		case w.drop:
+			b.cache.put(key, &crdt.Register{}, false, s.opts.CachedBytes)
+		default:
+			b.cache.put(key, &w.reg, true, s.opts.CachedBytes)
+		}
+	}
 	b.flushing, b.flushingBytes, b.completed = nil, 0, generation
 }
 

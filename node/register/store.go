@@ -19,6 +19,8 @@ type Space struct {
 	// ShortLived marks registers that end as fast as clients create them. They have a collection walk of their own, they are
 	// outdated as soon as they expire, and consistency checks leave them out.
 	ShortLived bool
+	// Cached keeps registers that were read or written in memory, within Options.CachedBytes.
+	Cached bool
 	// Changed updates what memory derives from a register, after a write of this node or of a peer.
 	Changed func(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register)
 	// Replacing is called before next replaces have. own reports that this node writes it.
@@ -51,6 +53,7 @@ var unknownSpace Space
 type Options struct {
 	Tombstones   time.Duration // how long deleted registers are kept
 	WaitingBytes int           // of the registers that wait for a flush
+	CachedBytes  int           // of the copies of stored registers; 0 = none
 	Quotas       quota.Tenants
 }
 
@@ -116,14 +119,26 @@ func (s *Store) Loaded() bool { return s.loaded }
 // Get returns the newest state of a register on this node, tombstones and expired values included. The caller must not change
 // the value.
 func (s *Store) Get(key string) (reg crdt.Register, found bool, err error) {
-	s.buffer.mu.Lock()
-	reg, found = s.buffer.get(key)
-	s.buffer.mu.Unlock()
-	if found {
-		return reg, true, nil
+	b := &s.buffer
+	b.mu.Lock()
+	reg, found, known := b.lookup(key)
+	completed := b.completed
+	b.mu.Unlock()
+	if known {
+		return reg, found, nil
 	}
-	return s.node.Store.Register(key)
+	if reg, found, err = s.node.Store.Register(key); err != nil || !s.caches(key) {
+		return reg, found, err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.completed == completed { // else the disk may have a newer one by now
+		b.cache.put(key, &reg, found, s.opts.CachedBytes)
+	}
+	return reg, found, nil
 }
+
+func (s *Store) caches(key string) bool { return s.opts.CachedBytes > 0 && s.spaceOf(key).Cached }
 
 // Update replaces a register by what decide makes of it. No other write of this node comes in between. An error of decide ends
 // the call and changes nothing.

@@ -71,6 +71,8 @@ type Options struct {
 	// WaitingBytes bounds the registers that wait for a flush. At the bound, the replica accepts
 	// no registers from callers, and at twice the bound none from peers. Default 256 MiB.
 	WaitingBytes int
+	// CachedBytes bounds the keys of the key-value store that memory keeps after they were used. Default none.
+	CachedBytes int
 	// PageRows and PageBytes bound a page of the sync protocol. Defaults 4096 and 256 KiB.
 	PageRows, PageBytes int
 	// MaxHolds bounds the open holds that a node knows, and the ended holds that it remembers.

@@ -55,7 +55,9 @@ func Open(o Options, now crdt.Instant) (*Replica, error) {
 func assemble(o *Options, now crdt.Instant) *Replica {
 	r := &Replica{Node: commit.NewNode(o.Node, o.Run, o.Store), Holds: new(Holds)}
 	quotas := quota.Tenants{Source: o.Quotas}
-	r.Registers = register.New(r.Node, register.Options{Tombstones: o.Tombstones, WaitingBytes: o.WaitingBytes, Quotas: quotas})
+	r.Registers = register.New(r.Node, register.Options{
+		Tombstones: o.Tombstones, WaitingBytes: o.WaitingBytes, CachedBytes: o.CachedBytes, Quotas: quotas,
+	})
 	r.Buckets = bucket.New(r.Node, r.Registers, bucket.Options{
 		Default: o.Default, Refill: o.Refill, Idle: o.Idle, ResidentCells: o.ResidentCells, WaitingCells: o.WaitingCells,
 		Shards: o.Shards, Seed: o.Seed, Quotas: quotas, Holds: openHolds{&r.Holds.table},

@@ -2,6 +2,8 @@ package service
 
 import (
 	"context"
+	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"time"
@@ -54,7 +56,10 @@ func versionOf(e *keyvalue.Entry) string {
 	if e.Counter || e.Set {
 		return ""
 	}
-	return revisionText(e.Version, e.Writer)
+	var space [48]byte // this is revisionText, with one allocation
+	var writer [8]byte
+	binary.BigEndian.PutUint64(writer[:], uint64(e.Writer))
+	return string(hex.AppendEncode(append(e.Version.Append(space[:0]), '-'), writer[:]))
 }
 
 // ListKeys implements api.Store.

@@ -1,0 +1,64 @@
+package keyvalue
+
+import (
+	"hash/crc32"
+	"sync"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/storage"
+)
+
+// counterNames is a filter of the keys that have had a counter on this node. Each write has to delete the counters of its key, and
+// the search for them costs more than the write. Most keys never had one.
+type counterNames struct {
+	mu       sync.Mutex
+	pages    [256]*[512]uint64 // 8 million bits, allocated when they are needed
+	complete bool              // it has the counters of earlier runs
+	from     string            // where the scan for those continues
+}
+
+// namesPerTick bounds a step of that scan, which holds the state lock.
+const namesPerTick = 5000
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func bitOf(key string) (page, word, bit uint32) {
+	h := crc32.Checksum([]byte(key), castagnoli)
+	return h >> 24, h >> 6 & 511, h & 63
+}
+
+func (f *counterNames) add(key string) {
+	page, word, bit := bitOf(key)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.pages[page] == nil {
+		f.pages[page] = new([512]uint64)
+	}
+	f.pages[page][word] |= 1 << bit
+}
+
+func (f *counterNames) mayHave(key string) bool {
+	page, word, bit := bitOf(key)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return !f.complete || f.pages[page] != nil && f.pages[page][word]&(1<<bit) != 0
+}
+
+// load takes one step of the scan. It has one caller at a time.
+func (f *counterNames) load(disk *storage.Store) error {
+	if f.complete {
+		return nil
+	}
+	n := 0
+	err := disk.Cells(crdt.KindCounter, "", f.from, func(key string, _ *storage.Cell) bool {
+		if k, err := crdt.ParseCounterKey(key); err == nil {
+			f.add(k.Name)
+		}
+		f.from, n = key, n+1
+		return n < namesPerTick
+	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.complete = err == nil && n < namesPerTick
+	return err
+}
