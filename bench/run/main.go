@@ -42,6 +42,7 @@ var parts = []part{
 	{name: "envoy", about: "the rate limit service beside the envoyproxy/ratelimit that -ratelimit names", run: envoyService},
 	{name: "redis", about: "CL.THROTTLE for clients of Redis beside a script in Redis", run: redisClients},
 	{name: "scripts", about: "the script of rate-limiter-flexible in clawd and in Redis", run: redisScripts},
+	{name: "store", about: "the key-value store beside Redis, a consume call and etcd", run: keyValueStore},
 	{name: "sidecar", about: "calls of a model through the sidecar beside a plain reverse proxy", run: sidecarCost},
 	{name: "openloop", about: "latency at a constant rate, with three nodes syncing", run: openLoop},
 	{name: "usage", about: "usage events rated at a constant rate, alone and in batches", run: usageEvents},

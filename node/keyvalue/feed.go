@@ -3,6 +3,7 @@ package keyvalue
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -66,6 +67,8 @@ type Feed struct {
 	source     Source
 	tombstones time.Duration // how long deletions are kept
 
+	watched atomic.Bool // a watch has begun; each one covers the flushes before it
+
 	mu     sync.Mutex
 	first  uint64 // number of the oldest flush kept
 	kept   []fedFlush
@@ -98,6 +101,9 @@ func NewFeed(s Source, tombstones time.Duration) *Feed {
 
 // follow adds the changes of a flush that concern watchers.
 func (f *Feed) follow(flush *replication.Flush) {
+	if !f.watched.Load() {
+		return
+	}
 	var changes []Change
 	add := func(c Change) {
 		if c.Entry.Key != "" {

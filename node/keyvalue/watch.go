@@ -30,6 +30,7 @@ type Watch struct {
 // node issued the token.
 func (s *Store) Watch(now crdt.Instant, tenant, prefix, token string) (*Watch, error) {
 	f := s.feed
+	f.watched.Store(true)
 	w := &Watch{feed: f, tenant: tenant, prefix: prefix}
 	if token == "" {
 		f.mu.Lock()

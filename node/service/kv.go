@@ -350,12 +350,3 @@ func applyWrite(t *keyvalue.Txn, op *api.Operation, out *api.Outcome) {
 	}
 	out.Err = keyError(op.Put.Key, found, rangeError(err))
 }
-
-// CountKey makes a counter of a value that is a number. Errors: api.ErrConflict (it is no number), api.ErrUnavailable, quotas.
-func (s *Service) CountKey(_ context.Context, tenant, key string) error {
-	_, err := s.Transact(tenant, func(t api.Transaction) error {
-		_, err := t.Increment(key, 0)
-		return err
-	})
-	return err
-}

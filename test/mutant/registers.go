@@ -92,5 +92,8 @@ var registers = []Mutant{
 }
 
 func storeBug(name, why string, edit Edit) Mutant {
-	return Mutant{Name: name, Why: why, Edits: []Edit{edit}, Breaks: []string{"promise"}, Test: "test/sim/store.TestNoScheduleBreaksAPromise"}
+	return Mutant{
+		Name: name, Why: why, Edits: []Edit{edit}, Breaks: []string{"promise"},
+		Test: "test/sim/store.TestNoScheduleBreaksAPromise", Seeds: 8000,
+	}
 }

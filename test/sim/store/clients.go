@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/node/keyvalue"
 )
@@ -18,10 +17,7 @@ type client struct {
 	position string // as a node has written it
 	open     *request
 	own      *ownKey
-
-	// The latest state of the shared keys that it has seen.
-	version crdt.HLC
-	count   int64
+	shared   map[string]keyvalue.Entry // the latest state that it has seen
 }
 
 // request waits for the disk of its node, or for other nodes.
@@ -175,23 +171,25 @@ func (w *world) changeOwnSet(c *client, at int64) {
 	}
 }
 
-// useShared reads and changes a value and a counter that all clients use.
+// useShared reads and changes a value or a counter that all clients use.
 func (w *world) useShared(c *client, m *machine) {
-	value, _ := w.read(m, "value", &c.open.position)
-	counter, _ := w.read(m, "counter", &c.open.position)
-	if !c.careless && (value.Version < c.version || counter.Number < c.count) {
-		w.fail("monotonic", "%s reads at %v: expected at least version %v and count %d, got %v and %d", c.name, m, c.version, c.count,
-			value.Version, counter.Number)
+	key := pick(w, "value", "counter")
+	e, _ := w.read(m, key, &c.open.position)
+	if had := c.shared[key]; !c.careless && (e.Version < had.Version || e.Number < had.Number) {
+		w.fail("monotonic", "%s reads the %s at %v: expected at least version %v and count %d, got %v and %d", c.name, key, m,
+			had.Version, had.Number, e.Version, e.Number)
 	}
 	if w.oneIn(3) {
-		w.update(c, "write the shared keys", func(t *keyvalue.Txn) (err error) {
-			var errPut error
-			value, _, errPut = t.Put("value", keyvalue.Write{Value: []byte(c.name)})
-			counter.Number, err = t.Increment("counter", 1)
-			return errors.Join(errPut, err)
+		w.update(c, "write the "+key, func(t *keyvalue.Txn) (err error) {
+			if key == "value" {
+				e, _, err = t.Put(key, keyvalue.Write{Value: []byte(c.name)})
+			} else {
+				e.Number, err = t.Increment(key, 1)
+			}
+			return err
 		})
 	}
-	c.open.answered = func() { c.version, c.count = value.Version, counter.Number }
+	c.open.answered = func() { c.shared[key] = e }
 }
 
 // useWindow counts a call as the limiters for Redis do.

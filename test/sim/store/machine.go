@@ -274,7 +274,8 @@ func (w *world) loseDisk(m *machine) {
 	w.note(m, "lost disk")
 	m.disk, w.lostDisk, w.finished = nil, true, nil
 	for _, c := range w.clients {
-		*c = client{name: c.name, careless: c.careless}
+		*c = client{name: c.name, careless: c.careless, shared: c.shared}
+		clear(c.shared)
 		w.newKey(c)
 	}
 }

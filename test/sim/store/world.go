@@ -5,6 +5,8 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+
+	"github.com/openclaw/clawd/node/keyvalue"
 )
 
 // epoch is the time of a correct wall clock at the start of a schedule, unix ms.
@@ -73,7 +75,7 @@ func (w *world) begin() {
 	}
 	w.exchange()
 	for i := range 3 {
-		w.clients = append(w.clients, &client{name: fmt.Sprint("client", i), careless: i == 0 && !w.skewed})
+		w.clients = append(w.clients, &client{name: fmt.Sprint("client", i), careless: i == 0 && !w.skewed, shared: map[string]keyvalue.Entry{}})
 		w.newKey(w.clients[i])
 	}
 }

@@ -1,0 +1,142 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// The store has ten keys for each agent of the other parts.
+const keysPerAgent, valueBytes = 10, 256
+
+const keyPrefix = "key:"
+
+var storedValue = strings.Repeat("v", valueBytes)
+
+// keyValueStore compares the key-value store with Redis, with a consume call, and on three nodes with etcd.
+func keyValueStore(ctx context.Context, b *bench) (section, error) {
+	s := section{Setup: fmt.Sprintf(
+		"%d keys with values of %d bytes, and %d connections from the same machine. All servers reply to a write when it is on disk. "+
+			"%d rounds, in which the servers take turns; medians.", keysPerAgent*b.agents, valueBytes, redisConnections, b.options.rounds)}
+	s.head("operation", "server", "operations/s", "CPU µs/operation")
+	for _, compare := range []func(context.Context, *section) error{b.storeBesideRedis, b.getBesideConsume, b.storeBesideEtcd} {
+		if err := compare(ctx, &s); err != nil {
+			return section{}, err
+		}
+		if err := b.stopAll(); err != nil {
+			return section{}, err
+		}
+	}
+	return s, nil
+}
+
+func (s *section) storeRow(operation, server string, perSecond, cpu float64) {
+	s.row(operation, server, fmt.Sprintf("%.0f", perSecond), fmt.Sprintf("%.1f", cpu))
+}
+
+func (b *bench) storeBesideRedis(ctx context.Context, s *section) error {
+	clawd, err := b.startForRedisClients(ctx)
+	if err != nil {
+		return err
+	}
+	redis, err := b.startScriptedRedis(ctx)
+	if err != nil {
+		return err
+	}
+	if reply, err := redis.cli(ctx, "CONFIG", "SET", "appendfsync", "always"); reply != "OK" {
+		return fmt.Errorf("set appendfsync: %q, %w", reply, err)
+	}
+	agents := b.agents // which redis-benchmark takes as the number of keys
+	defer func() { b.agents = agents }()
+	b.agents *= keysPerAgent
+	for _, addr := range []string{clawd.addr, redis.addr} {
+		if err := fill(ctx, addr, b.agents); err != nil {
+			return err
+		}
+	}
+	load := redisLoad{pipeline: 1}
+	for _, command := range [][]string{
+		{"SET", keyPrefix + randomAgent, storedValue}, {"INCR", "counter:" + randomAgent}, {"GET", keyPrefix + randomAgent},
+	} {
+		ours, theirs := *clawd, *redis
+		ours.label, theirs.label, ours.command, theirs.command = "clawd", "Redis, `appendfsync always`", command, command
+		theirs.counted = func(ctx context.Context) (uint64, error) { return redis.executed(ctx, strings.ToLower(command[0])) }
+		servers := []*redisServer{&theirs, &ours}
+		if err := b.loadInTurns(ctx, servers, []redisLoad{load}); err != nil {
+			return err
+		}
+		for _, t := range servers {
+			s.storeRow("`"+command[0]+"` by redis-benchmark", t.label, median(t.perSecond[load]), median(t.cpu[load]))
+		}
+		s.Goals = append(s.Goals, atLeast(command[0]+"/s ÷ Redis", median(ratios(ours.perSecond[load], theirs.perSecond[load])), 1, "%.2f"))
+	}
+	return nil
+}
+
+// fill stores each key once, so that no read misses.
+func fill(ctx context.Context, addr string, keys int) error {
+	const length = 500
+	var sent atomic.Int64
+	return sendPipelines(ctx, addr, length, func() (pipeline []byte) {
+		from := int(sent.Add(length)) - length
+		for i := from; from < keys && i < from+length; i++ {
+			pipeline = appendCommand(pipeline, []string{"SET", keyPrefix + randomAgent, storedValue}, i%keys)
+		}
+		return pipeline
+	})
+}
+
+func (b *bench) getBesideConsume(ctx context.Context, s *section) error {
+	n, addr, err := b.startWithGateway(ctx, "--redis-addr")
+	if err != nil {
+		return err
+	}
+	if err := n.prepare(ctx); err != nil {
+		return err
+	}
+	if err := fill(ctx, addr, keysPerAgent*b.agents); err != nil {
+		return err
+	}
+	consume, read := b.target("consume", "", n), b.target("get", "", n)
+	read.load.script, read.load.prefix, read.load.agents = "get", keyPrefix, keysPerAgent*b.agents
+	read.answered = sumOf([]string{n.url}, "clawd_http_requests_total{", `route="/v1/kv/{key}"`, `code="200"`)
+	consume.load.connections, read.load.connections = redisConnections, redisConnections
+	r, err := b.rounds(ctx, []*target{consume, read}, b.options.rounds)
+	if err != nil {
+		return err
+	}
+	s.storeRow("consume over REST, by wrk", "clawd", r.median("consume", sample.perSecond), r.median("consume", sample.cpuPerRequest))
+	s.storeRow("`GET` over REST, by wrk", "clawd", r.median("get", sample.perSecond), r.median("get", sample.cpuPerRequest))
+	s.note("REST: %s.", r)
+	s.Goals = append(s.Goals, atMost("CPU of a GET ÷ consume", median(r.ratios("get", "consume", sample.cpuPerRequest)), 1.2, "%.2f"))
+	return nil
+}
+
+// sumOf returns a function that adds up the series of some servers that contain all of the given texts.
+func sumOf(urls []string, texts ...string) func(context.Context) (tally, error) {
+	return func(ctx context.Context) (sum tally, err error) {
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		for _, url := range urls {
+			page, err := get(ctx, url+"/metrics")
+			if err != nil {
+				return tally{}, err
+			}
+			for line := range strings.Lines(string(page)) {
+				if slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(line, text) }) {
+					continue
+				}
+				n, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]), 64)
+				if err != nil {
+					return tally{}, err
+				}
+				sum.total += uint64(n)
+			}
+		}
+		return sum, nil
+	}
+}

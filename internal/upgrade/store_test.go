@@ -1,0 +1,104 @@
+//go:build upgrade
+
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/test/cluster"
+)
+
+func TestTheStoreBesideEarlierReleases(t *testing.T) {
+	t.Run("first release", func(t *testing.T) { storeBeside(t, firstRelease) })
+	t.Run("last release", func(t *testing.T) { storeBeside(t, lastRelease) })
+}
+
+// An old node keeps the sets and expiries that it does not understand: after its upgrade, it has them without any peer.
+func storeBeside(t *testing.T, release string) {
+	before, now := binaries(t, release)
+	f, ctx := cluster.New(now, t.TempDir()), within(t)
+	t.Cleanup(func() { end(t, f) })
+	for _, name := range []string{"a", "b"} {
+		n, err := f.Add(name)
+		must(t, err)
+		n.SetBinary(before)
+	}
+	must(t, f.StartAll(ctx))
+	upgraded, old := f.Nodes()[0], f.Nodes()[1]
+	expect := func(n *cluster.Node, want map[string]string) {
+		t.Helper()
+		must(t, cluster.Until(ctx, func(ctx context.Context) error { return hasKeys(ctx, n, want) }))
+	}
+	upgrade := func(n *cluster.Node) {
+		must(t, n.Stop())
+		n.SetBinary(now)
+		must(t, n.Start(ctx))
+	}
+
+	kv := old.Client.KV
+	for _, key := range []string{"session", "persisted", "deleted"} {
+		must(t, failure(kv.Put(ctx, key, []byte(key), client.PutOptions{TTL: time.Hour})))
+	}
+	must(t, failure(kv.Increment(ctx, "counter", 3)))
+	must(t, kv.Delete(ctx, "counter", ""))
+	must(t, failure(kv.Increment(ctx, "counter", 5)))
+	want := map[string]string{"session": "session for 1h0m0s", "persisted": "persisted for 1h0m0s", "deleted": "deleted for 1h0m0s", "counter": "5"}
+	expect(upgraded, want)
+	upgrade(upgraded)
+	expect(upgraded, want)
+
+	must(t, f.Assembled(ctx, upgraded, old))
+	kv = upgraded.Client.KV
+	must(t, kv.Expire(ctx, "session", 24*time.Hour))
+	must(t, kv.Persist(ctx, "persisted"))
+	must(t, kv.Delete(ctx, "deleted", ""))
+	must(t, failure(kv.Increment(ctx, "counter", 1)))
+	must(t, failure(kv.AddWithTTL(ctx, "set", 2*time.Hour, "z", "y", "x")))
+	must(t, failure(kv.Remove(ctx, "set", "y")))
+	must(t, cluster.Until(ctx, func(ctx context.Context) error {
+		return failure(kv.WithReplicas("all").Put(ctx, "last", []byte("last"), client.PutOptions{}))
+	}))
+	want = map[string]string{"session": "session for 24h0m0s", "persisted": "persisted", "counter": "6", "last": "last"}
+	expect(old, want)
+
+	must(t, upgraded.Stop())
+	upgrade(old)
+	want["set"] = "[z x] for 2h0m0s"
+	expect(old, want)
+	if _, err := old.Client.KV.Get(ctx, "deleted"); err == nil {
+		t.Error("a deleted key has returned")
+	}
+}
+
+func failure[T any](_ T, err error) error { return err }
+
+// hasKeys compares keys with their content and the hours until they expire.
+func hasKeys(ctx context.Context, n *cluster.Node, want map[string]string) error {
+	for key, text := range want {
+		e, err := n.Client.KV.Get(ctx, key)
+		if err != nil {
+			return err
+		}
+		got := string(e.Value)
+		if e.Counter != nil {
+			got = fmt.Sprint(*e.Counter)
+		} else if key == "set" {
+			members, err := n.Client.KV.Members(ctx, key)
+			if err != nil {
+				return err
+			}
+			got = fmt.Sprint(members)
+		}
+		if !e.ExpiresAt.IsZero() {
+			got += fmt.Sprint(" for ", time.Until(e.ExpiresAt).Round(time.Hour))
+		}
+		if got != text {
+			return fmt.Errorf("%s has %q under %s, want %q", n.Name, got, key, text)
+		}
+	}
+	return nil
+}
