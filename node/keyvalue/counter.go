@@ -8,7 +8,6 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/bucket"
-	"github.com/openclaw/clawd/ratelimit"
 )
 
 // A counter that expires has a register that refers to it. While the register is visible, the key is the counter of the epoch
@@ -192,14 +191,13 @@ func (t *Txn) Count(key string, by int64) (int64, error) {
 	return it.count(by), nil
 }
 
-// Increments returns what the transaction has added to counters, so that the caller can reverse it.
-func (t *Txn) Increments() (effects []ratelimit.Effect) {
+// Increments calls fn with each cell to which the transaction has added, so that the caller can reverse that.
+func (t *Txn) Increments(fn func(cell string, by int64)) {
 	for _, it := range t.items {
 		if it.counted {
-			effects = append(effects, bucket.CounterEffect(counterKey(t.tenant, it.entry.Key, it.epoch), it.delta))
+			fn(counterKey(t.tenant, it.entry.Key, it.epoch), it.delta)
 		}
 	}
-	return effects
 }
 
 func (it *item) beginCounter(wall int64) {

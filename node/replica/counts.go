@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/openclaw/clawd/node/bucket"
 	"github.com/openclaw/clawd/node/claim"
 	"github.com/openclaw/clawd/node/commit"
 	"github.com/openclaw/clawd/node/keyvalue"
@@ -13,6 +14,8 @@ func (ic *Calls) Commit(t *keyvalue.Txn, once *Once, answer []byte) (commit.Wait
 	if _, err := t.Commit(); err != nil {
 		return commit.Wait{}, err
 	}
-	err := ic.keep(t.Now, once, &claim.Call{Effects: t.Increments(), Answer: answer})
+	call := claim.Call{Answer: answer}
+	t.Increments(func(cell string, by int64) { call.Effects = append(call.Effects, bucket.CounterEffect(cell, by)) })
+	err := ic.keep(t.Now, once, &call)
 	return ic.node.RequestFlush(), err
 }
