@@ -33,8 +33,8 @@ type filedKey struct {
 	expires     time.Time // zero = never
 }
 
-// keyFile reads the objects of JSON Lines. It also accepts what people make of them: comment lines, objects on several lines, and
-// an array around them. After a broken object, it continues with the next line that begins one.
+// keyFile reads the objects of JSON Lines. It also accepts what people make of them: comments, fences of Markdown, objects on several
+// lines, and an array around them. After a broken object, it continues with the next line that begins one.
 type keyFile struct {
 	text   *bufio.Reader
 	line   int
@@ -70,11 +70,12 @@ func (f *keyFile) seekObject() error {
 			f.line++
 		case unicode.IsSpace(r) || strings.ContainsRune(",[]\ufeff\x00\x1a\x1e", r):
 		default:
-			line := f.line
+			second, _ := f.text.Peek(1)
+			line, comment := f.line, r == '#' || r == '`' || r == '/' && string(second) == "/"
 			if err := f.skipLine(); err != nil {
 				return err
 			}
-			if r != '#' && r != '/' {
+			if !comment {
 				return &tabular.RowError{Line: line, Reason: `want a JSON object such as {"key":"a","value":"b"}`}
 			}
 		}

@@ -42,6 +42,7 @@ func TestKeyFilesAsPeopleSaveThem(t *testing.T) {
 		"Windows":  "\ufeff" + a + "\r\n\r\n" + n + "\r\n\x1a",
 		"UTF-16":   "\xff\xfe" + strings.Join(strings.Split(a+"\n"+n, ""), "\x00") + "\x00",
 		"joined":   a + "\n\ufeff" + n,
+		"Markdown": "```json\n" + a + "\n" + n + "\n```\n",
 		"array":    "[" + a + ", " + n + "]",
 		"comments": "# keys {\n" + a + " // the first\n" + n,
 		"indented": "[\n  " + a + ",\n  {\n    \"Key\": \"n\",\n    \"counter\": \"5.0\",\n    \"expiresAt\": null\n  }\n]\n",
@@ -54,7 +55,7 @@ func TestKeyFilesAsPeopleSaveThem(t *testing.T) {
 
 func TestAKeyFileNamesItsFaults(t *testing.T) {
 	for line, want := range map[string]string{
-		`key,value`:                                                "want a JSON object",
+		`/a/key,value`:                                             "want a JSON object",
 		`{"key":"a","value":{`:                                     "incomplete",
 		`{"key":"a"}`:                                              "exactly one of",
 		`{"key":"a","value":"1","counter":1}`:                      "exactly one of",

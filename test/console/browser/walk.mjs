@@ -448,6 +448,14 @@ async function store(page) {
     await page.getByRole('button', { name: 'Delete key' }).click();
     await see(page, 'notes/one deleted.');
   });
+  await step('a set shows its members', page, async () => {
+    await fetch(`${stage.urls[0]}/v1/kv/notes/seen/add`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: '{"members":["job-1"]}' });
+    await page.getByLabel('Watch live').uncheck();
+    await page.getByLabel('Search keys by prefix').fill('notes/');
+    await page.getByRole('button', { name: 'notes/seen' }).click();
+    await page.locator('.snippet').filter({ hasText: '"job-1"' }).waitFor();
+    check((await page.getByRole('button', { name: 'Edit' }).count()) === 0, 'a set can be edited as text');
+  });
 }
 
 async function money(page) {
