@@ -41,7 +41,7 @@ func (o Options) forRole(c *complaints) Options {
 	if !o.Edge.Enabled {
 		return o
 	}
-	c.between("edge grace", cmp.Or(o.Edge.Grace, DefaultEdgeGrace), time.Second, 24*time.Hour)
+	c.between("edge grace", o.Edge.Grace, time.Second, 24*time.Hour)
 	if len(o.Join) == 0 {
 		c.add("an edge node needs full nodes: name them with --join")
 	}
@@ -77,7 +77,7 @@ func (n *Node) openEdge(ctx context.Context) (err error) {
 	limiter := service.Edge{Local: n.newService()}
 	limiter.Node = edge.NewNode(edge.Options{
 		Session: uint64(n.id.run), Self: edge.Self{Name: n.id.name, HTTP: n.advertise.http, Version: o.Version},
-		Grace: cmp.Or(o.Edge.Grace, DefaultEdgeGrace), MaxBuckets: o.HotAgents, Defaults: peering.DefaultsHash(o.DefaultPolicy),
+		Grace: o.Edge.Grace, MaxBuckets: o.HotAgents, Defaults: peering.DefaultsHash(o.DefaultPolicy),
 		Open: func(store *storage.Store) (*replica.Replica, error) { return n.openEdgeReplica(store, limiter.Local) },
 	})
 	n.edge = n.newEdgeRole(limiter)

@@ -264,7 +264,7 @@ func (e *edgeRole) lastReport(ctx context.Context) error {
 // assess updates the health of the node and informs the guard.
 func (e *edgeRole) assess() {
 	n, s := e.n, e.limiter.Node.Status()
-	now, grace := n.now().Mono, cmp.Or(n.options.Edge.Grace, DefaultEdgeGrace)
+	now, grace := n.now().Mono, n.options.Edge.Grace
 	problem := s.Problem
 	if err := e.searchErr.Load(); problem != nil && err != nil {
 		problem = errors.Join(problem, *err)

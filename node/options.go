@@ -280,6 +280,7 @@ func (o Options) WithDefaults() Options {
 	orDefault(&o.AuditInterval, DefaultAuditInterval)
 	orDefault(&o.DrainTimeout, DefaultDrainTimeout)
 	orDefault(&o.SyncWait, DefaultSyncWait)
+	orDefault(&o.Edge.Grace, DefaultEdgeGrace)
 	memory := memoryDefaults()
 	orDefault(&o.HotAgents, memory.HotAgents)
 	orDefault(&o.PeerRows, DefaultPeerRows)
