@@ -26,7 +26,7 @@ change a price, publish a new version; to repair a mistake, correct it. MODEL ca
 a glob pattern such as "gpt-4*". An exact name takes precedence over patterns, and a
 pattern with a longer prefix over a shorter one.
 
-clawd includes the list prices of public providers. They apply under a limit of
+The list prices of public providers are included. They apply under a limit of
 money, or to all usage after 'clawd price include'. Your prices take precedence.`,
 	}, c.priceSetCommand(), c.priceCorrectCommand(), c.priceApplyCommand(), c.priceListCommand(), c.priceDeleteCommand(),
 		c.priceIncludeCommand())

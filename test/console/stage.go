@@ -129,8 +129,8 @@ var teams = []struct {
 	members []string
 	model   string
 }{
-	{"engineering", 2400, []string{"reviewer", "coder", "tester"}, "claude-sonnet-4-5"},
-	{"helpdesk", 520, []string{"triage", "writer"}, "gpt-5"},
+	{"engineering", 1650, []string{"reviewer", "coder", "tester"}, "claude-sonnet-4-5"},
+	{"helpdesk", 800, []string{"triage", "writer"}, "gpt-5"},
 	{"marketing", 600, []string{"writer"}, "gemini-2.5-pro"},
 }
 

@@ -18,6 +18,9 @@ export const dayName = (day) => shortDay.format(Date.parse(day));
 export const useSummary = ({ from, to, zone } = {}) => useLoad(
   (signal) => get(`/v1/usage/summary${query({ from, to, zone })}`, { signal }), [from, to, zone], { every: 60000 });
 
+// useNearestBudgets loads the budgets of which the largest part is used.
+export const useNearestBudgets = (limit) => useLoad((signal) => get(`/v1/budgets${query({ sort: 'nearest', limit })}`, { signal }), [], { every: 30000 });
+
 // amountOf writes the amount of an item, and says if it lacks something.
 export function amountOf(item, currency, places) {
   if (item.amount === undefined) return html`<span class="lacking">no price</span>`;
@@ -46,7 +49,7 @@ export function MonthTiles({ s }) {
   const end = Number(s.total) > 0 && projection(s);
   return html`<${Total} name="This month" total=${s.total} currency=${s.currency} lacks=${lacks} note=${`${dayName(s.from)} to ${dayName(s.to)}`} />
     ${s.currency && html`<${Tile} name="Today" value=${money(s.daily.at(-1), s.currency)} note=${s.daily.length > 1 && `yesterday ${money(s.daily.at(-2), s.currency)}`} />`}
-    ${end && html`<${Tile} name="Month's end" value=${money(end.total, s.currency, Number(end.total) >= 100 ? 0 : undefined)} note=${`at the rate of the last ${plural(end.days, 'day')}`} />`}`;
+    ${end && html`<${Tile} name="Month's forecast" value=${money(end.total, s.currency, Number(end.total) >= 100 ? 0 : undefined)} note=${`at the ${end.days}-day average`} />`}`;
 }
 
 const units = ['images', 'seconds', 'characters', 'searches'];

@@ -486,6 +486,7 @@ async function spending() {
   await step('the total, the chart, the rankings and the CSV file agree with the statement', page, async () => {
     const s = await (await fetch(`${stage.urls[0]}/v1/usage?group_by=parent&from=${from}`)).json();
     await go(page, 'spending', 'Spending');
+    await page.getByRole('region', { name: 'Budgets nearest to their end' }).getByRole('row').filter({ hasText: /\$[\d,.]+ of \$/ }).first().waitFor();
     await page.getByRole('button', { name: '90 days' }).click();
     near(dollars(await tile(page, 'Total')), Number(s.total), 'the total');
     const first = page.getByRole('region', { name: 'Teams by spending' }).getByRole('row').nth(1);
@@ -695,7 +696,7 @@ async function forDocs() {
   await step('pictures for the documentation', page, async () => {
     await go(page, 'spending', 'Spending');
     await see(page, 'engineering-reviewer');
-    await page.setViewportSize({ width: 1180, height: 1000 });
+    await page.setViewportSize({ width: 1280, height: 1090 });
     await page.screenshot({ path: `${stage.docs}/console-spending.png`, animations: 'disabled' });
     await page.setViewportSize({ width: 1180, height: 760 });
     await go(page, 'overview', 'Overview');

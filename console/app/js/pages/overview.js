@@ -10,7 +10,7 @@ import { Badge, Card, Empty, Loaded, Loading, Notice, Page, Segments, Table, Til
 import { AgentLevel } from '../budgets.js';
 import { count, millis, percent, rate, span } from '../format.js';
 import { FirstSteps } from '../first.js';
-import { MonthTiles, amountOf, useSummary } from '../spending.js';
+import { MonthTiles, amountOf, useNearestBudgets, useSummary } from '../spending.js';
 
 const pick = (pulses, f) => pulses.map((p) => (p.limiter ? f(p.limiter) ?? null : null));
 
@@ -28,11 +28,14 @@ export default function Overview() {
 function Money() {
   const load = useSummary();
   const s = load.data;
+  const budget = useNearestBudgets(1).data?.budgets[0];
   if (load.error && !s) return html`<${Notice} tone="warn" title="The spending is not available">${load.error.message}<//>`;
   if (!s?.agents.count) return null;
   const [first] = s.agents.items;
   return html`<${Tiles}><${MonthTiles} s=${s} />
-    <${Tile} name="Highest spender" value=${amountOf(first, s.currency)} note=${html`<a class="name clip" href="#/spending">${first.name}</a>`} /><//>`;
+    <${Tile} name="Highest spender" value=${amountOf(first, s.currency)} note=${html`<a class="name clip" href="#/spending">${first.name}</a>`} />
+    ${budget && html`<${Tile} name="Nearest budget" value=${percent(budget.used_fraction)} unit="used" tone=${budget.exhausted ? 'bad' : budget.exhausted_at && 'warn'}
+      note=${html`<a class="name clip" href="#/spending">${budget.owner}</a>`} />`}<//>`;
 }
 
 function Figures({ l }) {

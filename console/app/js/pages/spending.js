@@ -1,8 +1,9 @@
 // The page for the person who pays: the total, its days, and who spent it on what.
 import { html, useState } from '../dom.js';
-import { Card, Empty, Loaded, Page, Segments, Table, Tile, Tiles } from '../parts.js';
+import { Card, Empty, Loaded, Notice, Page, Segments, Table, Tile, Tiles } from '../parts.js';
 import { count, percent, placesOf, plural } from '../format.js';
-import { DownloadCSV, Lacks, MonthTiles, Total, addDays, amountOf, dayName, dimensionNames, monthEnd, todayIn, useSummary } from '../spending.js';
+import { DownloadCSV, Lacks, MonthTiles, Total, addDays, amountOf, dayName, dimensionNames, monthEnd, todayIn, useNearestBudgets, useSummary } from '../spending.js';
+import { BudgetTable } from '../budgets.js';
 import { Stack, layersOf } from '../stack.js';
 
 const periods = [['month', 'This month'], ['last', 'Last month'], ['90', '90 days']];
@@ -28,19 +29,20 @@ export default function Spending() {
   const [chosen, choose] = useState('');
   const period = periodOf(name, zone);
   const load = useSummary(period);
+  const budgets = html`<${NearestBudgets} load=${useNearestBudgets(5)} />`;
   const by = chosen || (load.data?.parents.items.some((i) => i.name) ? 'parent' : 'model');
   const local = Intl.DateTimeFormat().resolvedOptions().timeZone;
   return html`<${Page} title="Spending" hint=${`What the calls of models cost. Days are in ${zone || 'UTC'}.`} actions=${html`
       <${Segments} label="Period" options=${periods} value=${name} choose=${setName} />
       ${local !== 'UTC' && html`<${Segments} label="Time zone" options=${[['', 'UTC'], [local, 'Local']]} value=${zone} choose=${setZone} />`}
       <${DownloadCSV} by=${['day', by]} ...${period} />`}>
-    <${Loaded} of=${load} lines=${6}>${(s) => (s.agents.count ? html`<${Summary} s=${s} running=${name === 'month'} by=${by} choose=${choose} />`
+    <${Loaded} of=${load} lines=${6}>${(s) => (s.agents.count ? html`<${Summary} s=${s} running=${name === 'month'} by=${by} choose=${choose} budgets=${budgets} />`
     : html`<section class="card"><${Empty} icon="usage" title="No usage in this period">The sidecar and the SDKs report the calls of models.
-        Other programs use <code>POST /v1/usage</code>, and <code>clawd usage import</code> reads the export of a provider.<//></section>`)}<//>
+        Other programs use <code>POST /v1/usage</code>, and <code>clawd usage import</code> reads the export of a provider.<//></section>${budgets}`)}<//>
   <//>`;
 }
 
-function Summary({ s, running, by, choose }) {
+function Summary({ s, running, by, choose, budgets }) {
   const u = s.usage;
   return html`<${Tiles}>
       ${running ? html`<${MonthTiles} s=${s} />`
@@ -52,7 +54,14 @@ function Summary({ s, running, by, choose }) {
     ${Number(s.total) > 0 && html`<${Card} title="By day" actions=${html`<${Segments} label="Stack by" value=${by} choose=${choose} options=${Object.keys(rankings).map((d) => [d, dimensionNames[d]])} />`}>
       <${Stack} s=${s} layers=${layersOf(s, rankings[by].of(s), (i) => i.name || 'No team')} length=${running ? Number(monthEnd(s.to).slice(8)) : 0}
         label=${`Spending by day and ${dimensionNames[by].toLowerCase()}`} /><//>`}
+    ${budgets}
     <div class="grid">${Object.keys(rankings).map((d) => html`<${Ranking} s=${s} by=${d} />`)}</div>`;
+}
+
+function NearestBudgets({ load }) {
+  if (load.error && !load.data) return html`<${Notice} tone="warn" title="The budgets cannot be loaded">${load.error.message}<//>`;
+  if (!load.data?.budgets.length) return null;
+  return html`<${Card} flush title="Budgets nearest to their end" hint="in their running period"><${BudgetTable} budgets=${load.data.budgets} /><//>`;
 }
 
 function Ranking({ s, by }) {
