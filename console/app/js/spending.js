@@ -16,7 +16,7 @@ export const dayName = (day) => shortDay.format(Date.parse(day));
 
 // useSummary loads the spending of a period, by default this month. The node reads all usage of the period each time.
 export const useSummary = ({ from, to, zone } = {}) => useLoad(
-  (signal) => get(`/v1/usage/summary${query({ from, to, zone })}`, { signal }), [from, to, zone], { every: 60000 });
+  (signal) => get(`/v1/usage/summary${query({ from, to, zone, limit: 5 })}`, { signal }), [from, to, zone], { every: 60000 });
 
 // useNearestBudgets loads the budgets of which the largest part is used.
 export const useNearestBudgets = (limit) => useLoad((signal) => get(`/v1/budgets${query({ sort: 'nearest', limit })}`, { signal }), [], { every: 30000 });

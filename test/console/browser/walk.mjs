@@ -91,7 +91,7 @@ const pages = [
   ['policies/new', 'New policy', 'Interval, seconds'],
   ['policies/research', 'research', 'Limit value'],
   ['agents/research-1', 'research-1', 'longest wait'],
-  ['store', 'Store', 'config/models'],
+  ['store', 'Store', 'Good morning'],
   ['usage/agent%3Acheckout', 'Statements and prices', 'Download CSV'],
   ['access', 'Tenants and keys', 'globex'],
   ['audit', 'Audit log', 'PUT policies/chats'],
@@ -696,7 +696,7 @@ async function forDocs() {
   await step('pictures for the documentation', page, async () => {
     await go(page, 'spending', 'Spending');
     await see(page, 'engineering-reviewer');
-    await page.setViewportSize({ width: 1280, height: 1090 });
+    await page.setViewportSize({ width: 1320, height: 960 });
     await page.screenshot({ path: `${stage.docs}/console-spending.png`, animations: 'disabled' });
     await page.setViewportSize({ width: 1180, height: 760 });
     await go(page, 'overview', 'Overview');

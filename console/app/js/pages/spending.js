@@ -54,8 +54,8 @@ function Summary({ s, running, by, choose, budgets }) {
     ${Number(s.total) > 0 && html`<${Card} title="By day" actions=${html`<${Segments} label="Stack by" value=${by} choose=${choose} options=${Object.keys(rankings).map((d) => [d, dimensionNames[d]])} />`}>
       <${Stack} s=${s} layers=${layersOf(s, rankings[by].of(s), (i) => i.name || 'No team')} length=${running ? Number(monthEnd(s.to).slice(8)) : 0}
         label=${`Spending by day and ${dimensionNames[by].toLowerCase()}`} /><//>`}
-    ${budgets}
-    <div class="grid">${Object.keys(rankings).map((d) => html`<${Ranking} s=${s} by=${d} />`)}</div>`;
+    <div class="grid">${Object.keys(rankings).map((d) => html`<${Ranking} s=${s} by=${d} />`)}</div>
+    ${budgets}`;
 }
 
 function NearestBudgets({ load }) {

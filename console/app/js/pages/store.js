@@ -6,12 +6,18 @@ import { follow } from '../events.js';
 import { Badge, Card, Confirm, Dialog, Empty, Facts, Fault, Field, Icon, Loading, Notice, Page, Search, Segments, copy, tell } from '../parts.js';
 import { VirtualTable, usePages } from '../virtual.js';
 import { parsed, whole } from '../checks.js';
-import { bytes, clock, count, date } from '../format.js';
+import { bytes, clock, count, date, exact } from '../format.js';
 
 const remembered = 200;
 // The API lists a set as a register of this type.
 const setType = 'application/vnd.clawd.set+json';
 const kindOf = (k) => (k.content_type === setType ? 'set' : k.kind);
+
+// withPreview replaces the content of a listed key with its beginning, so that a long list keeps no large values.
+function withPreview({ value, value_base64: binary, counter, ...k }) {
+  const preview = k.kind === 'counter' ? exact(counter) : binary ? 'binary data' : [...(value || '').slice(0, 100)].join('');
+  return { ...k, preview };
+}
 
 export default function Store({ query: q }) {
   const [prefix, setPrefix] = useState(q.get('prefix') || '');
@@ -19,8 +25,8 @@ export default function Store({ query: q }) {
   const [chosen, choose] = useState('');
   const [creating, create] = useState(false);
   const pages = usePages(async (after, signal) => {
-    const d = await get(`/v1/kv${query({ prefix, after, limit: 200 })}`, { signal });
-    return { rows: d.keys, next: d.next };
+    const d = await get(`/v1/kv${query({ prefix, after, limit: 200, values: true })}`, { signal });
+    return { rows: d.keys.map(withPreview), next: d.next };
   }, [prefix]);
   const watch = useWatch(prefix, watching);
   const touched = new Set(watch.events.slice(0, 8).map((e) => e.key));
@@ -38,10 +44,10 @@ export default function Store({ query: q }) {
     </div>
     <div class=${`split ${aside ? 'on' : ''}`}>
       <${Card} flush><${VirtualTable} caption="Keys" of=${{ ...pages, rows }} what="keys" rowKey=${(k) => k.key} columns=${[
-        { name: 'Key', width: '50%', cell: (k) => html`<button class="button ghost small name clip" aria-pressed=${String(k.key === chosen)} title=${k.key} onClick=${() => choose(k.key)}>${k.key}</button>` },
-        { name: 'Kind', width: '7rem', cell: (k) => html`<${Badge} tone=${kindOf(k) === 'register' ? '' : 'accent'}>${kindOf(k)}<//>` },
-        { name: 'Count or size', num: true, width: '8rem', cell: (k) => (k.kind === 'counter' ? count(k.counter) : html`<span class="soft">${bytes(k.size || 0)}</span>`) },
-        !aside && { name: 'Type', hide: true, cell: (k) => html`<span class="soft">${(kindOf(k) === 'register' && k.content_type) || '–'}</span>` },
+        { name: 'Key', width: '35%', cell: (k) => html`<button class="button ghost small name clip" aria-pressed=${String(k.key === chosen)} title=${k.key} onClick=${() => choose(k.key)}>${k.key}</button>` },
+        { name: 'Value', cell: (k) => html`<span class="name">${k.preview}</span>` },
+        !aside && { name: 'Kind', hide: true, width: '7rem', cell: (k) => html`<${Badge} tone=${kindOf(k) === 'register' ? '' : 'accent'}>${kindOf(k) === 'register' ? 'value' : kindOf(k)}<//>` },
+        !aside && { name: 'Size', num: true, hide: true, width: '6rem', cell: (k) => (k.kind === 'counter' ? html`<span class="soft">–</span>` : bytes(k.size || 0)) },
         !aside && { name: 'Expires', hide: true, width: '10rem', cell: (k) => html`<span class="soft">${k.expires_at ? date(k.expires_at) : 'never'}</span>` },
       ].filter(Boolean)} empty=${prefix
         ? html`<${Empty} icon="search" title="No matching keys" />`
