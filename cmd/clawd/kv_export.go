@@ -75,8 +75,9 @@ func (c *cli) exportKeys(ctx context.Context, kv *client.KV, prefix string, to i
 			if err != nil {
 				return 0, err
 			}
-			total++
-			line.Say("counting keys: %d", total)
+			if total++; total%1000 == 0 {
+				line.Say("counting keys: %d", total)
+			}
 		}
 	}
 	w := bufio.NewWriter(to)
