@@ -3002,7 +3002,7 @@ components:
           type: array
           maxItems: 4
           items: { type: number, exclusiveMinimum: 0, maximum: 1 }
-          description: "Fractions of the limit, ascending, at which a warning is given: `warned` in answers, and a key under `clawd/warnings/` on the change stream, once a period."
+          description: "Fractions of the limit, ascending, at which a warning is given: `warned` in answers, and a key under `clawd/warnings/` on the change stream, once a period. With 1, a budget also reports its first denial."
         on_exhaustion:
           type: string
           enum: ["", deny, throttle, allow_and_flag]

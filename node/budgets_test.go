@@ -185,7 +185,10 @@ func TestTheFirstDenialOfABudgetIsAnEvent(t *testing.T) {
 	o := peered(t, "a")
 	o.Webhook = webhook.Endpoint{URL: receiver.URL, Secret: strings.Repeat("Y2xh", 8), AllowPrivate: true}
 	n, _ := withAprilBudget(t, o)
-	storeBudgetPolicy(t, n, "a", `{"limits":[`+monthlyMoney+`"1"}]}`)
+	storeBudgetPolicy(t, n, "a", `{"limits":[`+monthlyMoney+`"1","warn_at":[1]}]}`)
+	storeBudgetPolicy(t, n, "quiet", `{"limits":[`+monthlyMoney+`"1"}]}`)
+	spendMoney(t, n, "quiet", "0.9")
+	spendMoney(t, n, "quiet", "0.9")
 	spendMoney(t, n, "a", "0.9")
 	call[wire.Agent](t, http.MethodGet, n.HTTPAddr(), "/v1/agents/a?money=0.3", nil) // a question is no denial
 	spendMoney(t, n, "a", "0.05")
@@ -196,7 +199,7 @@ func TestTheFirstDenialOfABudgetIsAnEvent(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, text := range texts {
-			if len(texts) > 1 || !strings.HasPrefix(text, `limit.denied Agent "a" was denied a call, because limit "a/money" has only $0.05 of $1.00 left.`) {
+			if len(texts) > 1 || !strings.HasPrefix(text, `limit.denied Agent "a" was denied a call, because limit "a/money" has $0.05 of $1.00 left.`) {
 				t.Errorf("the events are %q", texts)
 			}
 		}

@@ -18,8 +18,7 @@ type Rule struct {
 	Factors *Factors // of a limit that distinguishes token classes
 	Size    int64    // capacity of the bucket, or of one period; 0 denies every call
 	Budget  *Budget  // of a limit with a window, or of a prepaid balance
-	// Quiet reports that a budget keeps no trend and reports no denial. Without WarnAt, those of sessions and of Envoy's descriptors are too
-	// many.
+	// Quiet reports that a budget keeps no trend. Without WarnAt, those of sessions and of Envoy's descriptors are too many.
 	Quiet  bool
 	Shadow bool
 	Strict bool // a node allows calls only with rights; see node/rights
@@ -44,6 +43,12 @@ func (r *Rule) Prepaid() bool { return r.Budget != nil && r.Budget.prepaid }
 
 // Closed reports whether the rule denies every call. A prepaid balance of 0 only waits for its first top-up.
 func (r *Rule) Closed() bool { return r.Size == 0 && !r.Prepaid() }
+
+// ReportsDenial reports whether the first denial of a budget is an event. A warning at the whole limit asks for that: calls rarely use
+// up the last of a budget, so the warning itself may never be due.
+func (r *Rule) ReportsDenial() bool {
+	return len(r.WarnAt) > 0 && r.Warnings[len(r.Warnings)-1] == decimalOne
+}
 
 // Threshold returns the consumption at which the rule gives its i-th warning while it has a size.
 func (r *Rule) Threshold(i int, size int64) int64 {

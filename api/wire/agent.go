@@ -19,13 +19,13 @@ type Agent struct {
 	Origins        []Origin `json:"origins"`
 	Buckets        []Bucket `json:"buckets"`
 	Refill         Refill   `json:"refill"`
+	LevelUnit
 	// For an agent with several limits: the policies with these limits, starting with the one that matches; the state of each
 	// limit; and the limit that would deny. level and limit then belong to the limit that denies, else to the one with the
 	// least remaining, in its whole units.
 	Chain   []string     `json:"chain,omitempty"`
 	Limits  []LimitState `json:"limits,omitempty"`
 	Binding string       `json:"binding,omitempty"`
-	LevelUnit
 	// Team has the budgets that the agents below a policy of this name share. All other members describe an agent of that name.
 	Team []Budget `json:"team,omitempty"`
 	// Broken describes an error in the chain: a missing parent policy, or a cycle.

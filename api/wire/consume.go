@@ -174,7 +174,7 @@ type RightsHolder struct {
 // followed by POLICY/LIMIT, and by /AGENT or /AGENT/SESSION for limits with this scope.
 const WarningPrefix = "clawd/warnings/"
 
-// DenialPrefix is WarningPrefix for the first call that a budget with warn_at denies in a period.
+// DenialPrefix is WarningPrefix for the first call that a budget denies in a period, if its warn_at includes 1.
 const DenialPrefix = "clawd/denials/"
 
 // LimitWarning is the value of such a key: the call with which a limit reached a fraction or that it denied, and the state of the limit.

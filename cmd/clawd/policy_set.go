@@ -69,7 +69,7 @@ weights.output. A limit replaces an existing one with the same name. A call must
 pass all limits; otherwise it consumes nothing.`,
 		Example: `  clawd policy set paid --match 'paid:*' --refill 5000/1h
   clawd policy set paid --capacity 10000
-  clawd policy set acme --limit money=25/month,warn_at=80%,warn_at=95%
+  clawd policy set acme --limit money=25/month,warn_at=80%,warn_at=100%
   clawd policy set acme --limit 'money=10/month,models=gpt-5*,models=o3'
   clawd policy set bots --match 'bot-*' --parent acme --limit requests=60/1m --limit concurrency=10`,
 		Args: cobra.ExactArgs(1),

@@ -363,7 +363,9 @@ func TestNodesWarnOfWhatTheyConsumedTogether(t *testing.T) {
 }
 
 func TestOnlyADenialBySettledConsumptionIsTheFirst(t *testing.T) {
-	w := warningWorld(t, 1)
+	l := budgetOf("a", 100, month)
+	l.WarnAt = []ratelimit.Decimal{1_000_000}
+	w := newStrictWorld(t, 1, policyOf("", l))
 	h, call := w.Nodes[0], &ratelimit.Request{Tenant: "default", Agent: "a", Tokens: 20 * Token}
 	first := func() bool {
 		d, _ := h.Buckets.TakeWarnings(w.Now, call)

@@ -63,7 +63,7 @@ func (d *debit) warned() (at ratelimit.Decimal, due bool) {
 
 // isFirstDenial reports whether a budget has too little left for the call even after all open holds, and this node has not said so.
 func (d *debit) isFirstDenial() bool {
-	return d.verdict == denied && !d.rule.Closed() && !d.rule.Quiet && max(d.amount, 1) > d.left+d.held && !d.reported().denial
+	return d.verdict == denied && d.rule.ReportsDenial() && max(d.amount, 1) > d.left+d.held && !d.reported().denial
 }
 
 // noteReported records that the caller reports what a state shows.

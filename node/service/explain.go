@@ -124,7 +124,7 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, denial *telemet
 		out = append(out, debtText(a))
 	}
 	if x.LastDenial != nil {
-		out = append(out, denialText(x.LastDenial, denial, currency))
+		out = append(out, denialText(x, denial, currency))
 	}
 	out = append(out, policyText(x))
 	if a.Refill.Source != "policy" || a.Refill.Pool != "" {
@@ -210,14 +210,18 @@ func callText(tokens, money int64, currency string) string {
 	return "a call for " + strings.Join(amounts, " and ")
 }
 
-func denialText(d *wire.LastDenial, seen *telemetry.Denial, currency string) string {
-	text := fmt.Sprintf("This node last denied %s %s ago, with %s left.", callText(seen.Tokens, seen.Money, currency), spanText(d.AgeMS),
+func denialText(x *wire.Explanation, seen *telemetry.Denial, currency string) string {
+	d := x.LastDenial
+	text := fmt.Sprintf("The last denial on this node was %s ago: %s, with %s left.", spanText(d.AgeMS),
+		callText(seen.Tokens, seen.Money, currency),
 		seen.Unit.Text(seen.Remaining, currency))
 	switch {
 	case d.Passes == nil:
 		return text + fmt.Sprintf(" The limit %q denied it, and the latest call had another limit.", d.Policy)
 	case *d.Passes:
 		return text + " The same call would pass now."
+	case slices.ContainsFunc(x.State.Limits, func(l wire.LimitState) bool { return labelOf(&l) == d.Policy && l.Period == wire.PeriodNone }):
+		return text + " It needs a top-up."
 	case *d.PassesInMS >= millisUp(ratelimit.Never):
 		return text + " The same call can never pass."
 	}

@@ -98,9 +98,8 @@ func (s *Service) report(q *ratelimit.Request, l *ratelimit.LimitState) {
 	}
 }
 
-// announce sends an event to the webhook. For a limit with warn_at, it also stores the event under a key of the tenant, so that it reaches
-// the change streams of all nodes, and clients that resume a stream later. Each bucket of a limit has one such key. An event that
-// another node has stored is not repeated.
+// announce sends an event to the webhook, and stores it under a key of the tenant. So it reaches the change streams of all nodes, and
+// clients that resume a stream later. Each bucket of a limit has one such key. An event that another node has stored is not repeated.
 func (s *Service) announce(n *notice, q *ratelimit.Request, l *ratelimit.LimitState) {
 	w := warningOf(q, l, s.Now().Wall, s.Name())
 	key, reset := n.prefix+bucketName(q, l.Rule), s.replica.Buckets.LastReset(q.Tenant, q.Agent, l.Rule)
@@ -108,16 +107,14 @@ func (s *Service) announce(n *notice, q *ratelimit.Request, l *ratelimit.LimitSt
 	if n == &denialNotice {
 		fraction = 0
 	}
-	if len(l.Rule.WarnAt) > 0 {
-		err := s.storeWarning(q.Tenant, key, &w, l, func(before *wire.LimitWarning) bool {
-			return before.Limit.Warned >= fraction && int64(before.At) >= reset && isRepetition(&w, before)
-		})
-		if errors.Is(err, errKnownWarning) {
-			return
-		}
-		if err != nil {
-			s.Logger.Warn("cannot store a warning; change streams will not report it", "limit", l.Rule.Label, "agent", q.Agent, "error", err)
-		}
+	err := s.storeWarning(q.Tenant, key, &w, l, func(before *wire.LimitWarning) bool {
+		return before.Limit.Warned >= fraction && int64(before.At) >= reset && isRepetition(&w, before)
+	})
+	if errors.Is(err, errKnownWarning) {
+		return
+	}
+	if err != nil {
+		s.Logger.Warn("cannot store a warning; change streams will not report it", "limit", l.Rule.Label, "agent", q.Agent, "error", err)
 	}
 	period := int64(w.ResetsAt)
 	if l.Rule.Budget == nil {
@@ -197,7 +194,7 @@ func warningText(w *wire.LimitWarning) string {
 
 func firstDenialText(w *wire.LimitWarning) string {
 	l := &w.Limit
-	return fmt.Sprintf("%s was denied a call, because limit %q has only %s left.%s", spenderText(w), labelOf(l), l.LeftText(), renewalText(l))
+	return fmt.Sprintf("%s was denied a call, because limit %q has %s left.%s", spenderText(w), labelOf(l), l.LeftText(), renewalText(l))
 }
 
 func spenderText(w *wire.LimitWarning) string {

@@ -151,7 +151,7 @@ function BudgetRow({ l, all, change, remove, may }) {
       options=${[['month', 'month'], ['week', 'week'], ['day', 'day'], ['hour', 'hour'], ['none', 'none: a prepaid balance']]} />
     <${Choice} label="For" value=${l.scope || ''} set=${(s) => change({ scope: s || undefined })} may=${may}
       options=${[['', 'each agent; as a parent, the team'], ['agent', 'each agent'], ['group', 'all agents together'], ['session', 'each session']]} />
-    <${Typed} label="Warnings" placeholder="80%, 95%" fault=${fault.warn_at} may=${may} value=${l.warn_at?.map?.((w) => `${Number((w * 100).toFixed(4))}%`).join(', ')}
+    <${Typed} label="Warnings" placeholder="80%, 100%" help="100% also reports the first denial." fault=${fault.warn_at} may=${may} value=${l.warn_at?.map?.((w) => `${Number((w * 100).toFixed(4))}%`).join(', ')}
       set=${(text) => change({ warn_at: text.trim() ? fractions(text) : undefined })} />
     <${Typed} label="Only for models" placeholder="all; or gpt-5*, o3" may=${may} value=${l.models?.join?.(', ')}
       set=${(text) => change({ models: text.trim() ? list(text) : undefined })} />
