@@ -83,7 +83,7 @@ function Says({ l, a }) {
     ${l.flagged && html`<${Badge} tone="warn">flagged<//>`}
     ${l.throttled && html`<${Badge} tone="warn">throttled<//>`}
     ${l.exhausted_at && html`<${Badge} tone="warn">lasts until ${date(l.exhausted_at)}<//>`}
-    ${l.warned > 0 && html`<${Badge} tone="warn">${percent(l.warned)} used<//>`}</span>`;
+    ${l.warned > 0 && Number(l.remaining) > 0 && html`<${Badge} tone="warn">${percent(l.warned)} used<//>`}</span>`;
 }
 
 // LimitsOf shows the limits of a stored policy.
