@@ -283,3 +283,20 @@ func bound(h *Host, q access.Quota) *access.Tenant {
 	tenant, _ := h.Guard.Tenant("default")
 	return tenant
 }
+
+// Peers could not decode a claim above the size of a register.
+func TestAClaimThatIsTooLargeHasNoEffect(t *testing.T) {
+	w := NewWorld(t, 1, PerHour(1000))
+	h := w.Nodes[0]
+	txn := h.KV.Begin("default", func() crdt.Instant { return w.Now })
+	defer txn.End()
+	for i := range 1024 {
+		if _, err := txn.Increment(fmt.Sprintf("%01024d", i), 1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err := h.Calls.Commit(txn, &replica.Once{Tenant: "default", Key: "once"}, nil)
+	if !errors.Is(err, errkind.TooLarge) || h.Read(fmt.Sprintf("%01024d", 0)) != "" {
+		t.Errorf("the batch has counted: %v", err)
+	}
+}
