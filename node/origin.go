@@ -14,10 +14,48 @@ import (
 // store, or on a restored backup, must not use them again. The origin file therefore contains the
 // identity of itself and of the store's directory in the file system, which a copy does not have.
 //
-// Files that are copied back in place, or a snapshot of the block device, keep that identity. Only a peer can tell those from the
-// original, so a node in a cluster also waits for one after each start.
+// Files that are copied back in place, or a snapshot of the block device, keep that identity. A peer can tell those from the original,
+// so a node in a cluster also waits for one after each start. If none answers, the node relies on its seal: each process rewrites one
+// file and notes its time of change in another. A copy changes that time; a snapshot does not.
 
 func originFile(dataDir string) string { return filepath.Join(dataDir, "origin") }
+
+func startFile(dataDir string) string { return filepath.Join(dataDir, "origin.start") }
+func sealFile(dataDir string) string  { return filepath.Join(dataDir, "origin.seal") }
+
+// writeSeal seals a data directory for a run. The start file differs in each, so that no tool skips it when it copies old files back.
+func writeSeal(dir, run string) error {
+	if err := writeSynced(startFile(dir), run); err != nil {
+		return err
+	}
+	changed, err := changeTimeOf(startFile(dir))
+	if errors.Is(err, errors.ErrUnsupported) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return writeSynced(sealFile(dir), changed)
+}
+
+func writeSynced(path, text string) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// sealIntact reports whether nothing has touched the start file since the last process wrote it.
+func sealIntact(dir string) bool {
+	noted, err := os.ReadFile(sealFile(dir))
+	if err != nil {
+		return false
+	}
+	changed, err := changeTimeOf(startFile(dir))
+	return err == nil && changed == string(noted)
+}
 
 // confirmedFile is created by an operator who confirms that no other process uses the rights of a
 // restored data directory.
@@ -31,7 +69,7 @@ func noRights(dataDir string) string {
 
 // unconfirmedRights explains why a node that has started alone uses no rights.
 func unconfirmedRights(dataDir string) string {
-	return "this node uses no rights to strict limits until another member confirms that its data directory is up to date; start one, " +
+	return "files of this node may have been copied back, so it uses no rights to strict limits until a member confirms them; start one, " +
 		"forget those that are lost, or create the file " + confirmedFile(dataDir) + " and restart"
 }
 

@@ -3,6 +3,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"os"
 )
@@ -15,3 +16,6 @@ func identityOf(path string) (string, error) {
 	}
 	return fmt.Sprint(info.IsDir()), nil
 }
+
+// changeTimeOf reports that this platform cannot show that a file is untouched, so a node in a cluster always waits for a peer.
+func changeTimeOf(string) (string, error) { return "", errors.ErrUnsupported }

@@ -18,7 +18,7 @@ func (n *Node) rightsLoop(ctx context.Context) error {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	draining, stopped := n.health.Draining(), make(map[uint64]int64)
-	for {
+	for sealed := false; ; {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -36,8 +36,20 @@ func (n *Node) rightsLoop(ctx context.Context) error {
 			}
 			again = !wait.None() && n.wait(ctx, wait) == nil
 		}
+		sealed = sealed || n.sealOrigin()
 		stopped = n.reportRights(stopped)
 	}
+}
+
+// sealOrigin seals the data directory once this process has rights, and reports whether it has tried.
+func (n *Node) sealOrigin() bool {
+	if n.replica.Buckets.Shares().Horizon() == 0 || n.replica.Rights.Unconfirmed() {
+		return false
+	}
+	if err := writeSeal(n.options.DataDir, n.id.run.String()); err != nil {
+		n.log.Warn("cannot seal the data directory: after a restart, this node needs a peer to use strict limits", "error", err)
+	}
+	return true
 }
 
 // restartGrace is how long a member may be stopped before the status reports its part of the strict limits as unusable.
@@ -119,7 +131,11 @@ func (n *Node) transferLoop(ctx context.Context) error {
 const rosterPatience = 5 * time.Second
 
 // awaitRights delays readiness until this node has its part of the strict limits, if the members can agree on that.
+// The node has tried to catch up with a peer before.
 func (n *Node) awaitRights(ctx context.Context) {
+	if n.replica.Rights.Unconfirmed() && sealIntact(n.options.DataDir) {
+		n.replica.Rights.Vouch()
+	}
 	if n.replica.Buckets.Policies().Strict {
 		n.tickRightsWhile(ctx, rosterPatience, n.replica.Rights.Joining)
 	}

@@ -48,6 +48,7 @@ type Rights struct {
 	caughtUp     bool           // this process has had all that some other member had
 	postponed    *rights.Roster // until then, or until the next tick
 	useCount     uint64
+	vouched      bool
 	wills        map[string]*storedWill // by name
 }
 
@@ -169,7 +170,7 @@ func (rk *Rights) tick(now crdt.Instant, first bool) (wait commit.Wait, err erro
 	m := rk.peers.RefillMembers(now)
 	tx := rk.node.Begin(now)
 	rk.followMembers(tx, &m)
-	waits := rk.rosters.Frozen() && !rk.catchUp(tx) && !rk.rosters.Alone()
+	waits := rk.rosters.Frozen() && !rk.vouched && !rk.catchUp(tx) && !rk.rosters.Alone()
 	adopts := rk.postponed != nil && rk.rosters.Newer(rk.postponed)
 	tx.End()
 	if waits {

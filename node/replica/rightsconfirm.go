@@ -10,7 +10,7 @@ import (
 
 // Old files that are copied back into a data directory look like the original. Only a peer can tell that the node has since used its
 // rights: it has a later statement, or a higher count of the seconds in which the node used them. A process therefore uses no rights
-// until it has all that another member has.
+// until it has all that another member has, or the caller vouches for its files.
 
 func useCountKey(node crdt.NodeID) crdt.RegisterKey {
 	return crdt.RegisterKey{Space: crdt.SpaceWill, Name: node.String() + "/used"}
@@ -56,6 +56,13 @@ func (rk *Rights) Confirm(now crdt.Instant) {
 		rk.rosters.Freeze(false)
 	}
 	rk.refreshShares(tx)
+}
+
+// Vouch lets the next Tick use the rights without a peer, because the caller has evidence that no files were copied back.
+func (rk *Rights) Vouch() {
+	defer rk.node.Read().End()
+	rk.vouched = true
+	rk.signalRights()
 }
 
 // Unconfirmed reports whether this process has yet to reach a member that confirms its rights.

@@ -50,6 +50,9 @@ func (s *Service) memberOf(info *replication.MemberInfo, seen map[crdt.NodeID]me
 		StalenessMS: info.Staleness.Milliseconds(), ClockSkewMS: info.ClockSkew.Milliseconds(),
 		LagRows: int64(min(info.Lag, 1<<53)),
 	}
+	if info.Stopped { // gossip forgets a member that has left when this node restarts
+		m.State = wire.StateLeft
+	}
 	if seen, ok := seen[info.Node]; ok {
 		m.HTTPAddr, m.PeerAddr, m.GossipAddr, m.Version = seen.HTTP, seen.Peer, seen.Gossip, seen.Version
 		m.State = presenceState(seen)
