@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/access"
+	"github.com/openclaw/clawd/api/fastpath"
 	"github.com/openclaw/clawd/api/holdstream"
 	"github.com/openclaw/clawd/api/wire"
 )
@@ -68,6 +69,22 @@ func (e Edge) NewPublic(o Options) (http.Handler, error) {
 		}
 		s.ServeHTTP(w, r)
 	}), nil
+}
+
+// NewFastPath is the function NewFastPath for an edge node. It leaves all but consume calls to the general path, which forwards them.
+func (Edge) NewFastPath(o Options) (fastpath.Handler, error) {
+	f, err := NewFastPath(o)
+	return consumeOnly{f}, err
+}
+
+type consumeOnly struct{ next *FastPath }
+
+// Answer implements fastpath.Handler.
+func (c consumeOnly) Answer(ctx context.Context, req *fastpath.Request, out []byte) ([]byte, bool) {
+	if bytes.HasPrefix(req.Path, []byte(fastpath.KeyPath)) || !bytes.HasSuffix(req.Path, []byte("/consume")) {
+		return out, false
+	}
+	return c.next.Answer(ctx, req, out)
 }
 
 // NewCheck is the function NewCheck for an edge node.

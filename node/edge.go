@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/fastpath"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/node/edge"
@@ -171,6 +172,14 @@ func (n *Node) publicHandler(o api.Options) (http.Handler, error) {
 		return nil, err
 	}
 	return h, n.serveEdges(h, o)
+}
+
+// fastHandler returns the handler of the fast path of the public listener.
+func (n *Node) fastHandler(o api.Options) (fastpath.Handler, error) {
+	if n.edge != nil {
+		return n.edge.api().NewFastPath(o)
+	}
+	return api.NewFastPath(o)
 }
 
 // edgePublic is the backend of an edge node.

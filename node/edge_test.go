@@ -116,6 +116,37 @@ func forwardedBy(t *testing.T, n *Node) (count int) {
 	return count
 }
 
+// The fast path only takes connections that stay open, and testClient closes its own.
+func TestAnEdgeNodeForwardsFromItsFastPath(t *testing.T) {
+	t.Parallel()
+	e := openReady(t, asEdge(t, "e", openReady(t, peered(t, "a"))))
+	for _, step := range []struct {
+		method, path, body string
+		status, forwarded  int
+	}{
+		{"POST", "/v1/agents/x/consume", "", 200, 0},
+		{"PUT", "/v1/kv/consume", "1", 201, 1},
+		{"GET", "/v1/kv/consume", "", 200, 1},
+		{"POST", "/v1/agents/x/reservations", `{"tokens":1}`, 201, 1},
+	} {
+		client, before := &http.Client{Transport: &http.Transport{}}, forwardedBy(t, e)
+		r, err := http.NewRequestWithContext(t.Context(), step.method, "http://"+e.HTTPAddr()+step.path, strings.NewReader(step.body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header.Set("Content-Type", "application/json")
+		resp, err := client.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = resp.Body.Close()
+		client.CloseIdleConnections()
+		if forwarded := forwardedBy(t, e) - before; resp.StatusCode != step.status || forwarded != step.forwarded {
+			t.Errorf("%s %s answers %d and was forwarded %d times", step.method, step.path, resp.StatusCode, forwarded)
+		}
+	}
+}
+
 func TestAnEdgeNodeDecidesEventualLimitsAndForwardsTheRest(t *testing.T) {
 	t.Parallel()
 	full := openReady(t, peered(t, "a"))

@@ -332,7 +332,7 @@ func (n *Node) servePublic(s *sockets) error {
 		})
 		n.cleanups.add("admin listener", srv.Stop)
 	}
-	handler, err := api.NewFastPath(o)
+	handler, err := n.fastHandler(o)
 	if err != nil {
 		return err
 	}
