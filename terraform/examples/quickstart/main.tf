@@ -69,6 +69,7 @@ module "clawd" {
   vpc_id  = module.network.vpc_id
   subnets = module.network.private_subnets
   size    = var.size
+  edge    = var.edge
 
   package_url    = "s3://${aws_s3_object.package.bucket}/${aws_s3_object.package.key}"
   package_sha256 = local.sha256
@@ -93,6 +94,7 @@ module "clawd" {
     admin_key  = file("${local.dir}/admin.key")
     peer_ca    = file("${local.dir}/ca/ca.crt")
     server     = { certificate = file("${local.dir}/server.crt"), key = file("${local.dir}/server.key") }
+    edge       = fileexists("${local.dir}/edge.crt") ? { certificate = file("${local.dir}/edge.crt"), key = file("${local.dir}/edge.key") } : null
     peers = { for slot in local.slots : slot => {
       certificate = file("${local.dir}/peers/${slot}.crt")
       key         = file("${local.dir}/peers/${slot}.key")

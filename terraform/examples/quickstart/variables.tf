@@ -43,6 +43,12 @@ variable "size" {
   default     = { min = 3, max = 3 }
 }
 
+variable "edge" {
+  description = "Edge nodes, such as { min = 2, max = 20 }. Run terraform/credentials with --edge first."
+  type        = any
+  default     = null
+}
+
 variable "gateways" {
   description = "Further ports, such as { sidecar = 8088 }."
   type        = map(number)

@@ -16,6 +16,7 @@ locals {
   # The parameters one by one: file, or file of a slot.
   parameters = merge(
     { for file, parameter in local.credentials : file => parameter if !strcontains(parameter, "{slot}") },
+    { for file, parameter in local.edge_certificate : "edge/${file}" => parameter },
     [for file, parameter in local.credentials : { for slot in keys(local.volumes) : "${slot}/${file}" => replace(parameter, "{slot}", slot) } if strcontains(parameter, "{slot}")]...
   )
   # Ephemeral: only write-only arguments may have it.
@@ -27,6 +28,9 @@ locals {
       "peer-ca.crt" = var.credentials.peer_ca
       "server.crt"  = try(var.credentials.server.certificate, null)
       "server.key"  = try(var.credentials.server.key, null)
+
+      "edge/peer.crt" = try(var.credentials.edge.certificate, null)
+      "edge/peer.key" = try(var.credentials.edge.key, null)
     },
     [for slot in keys(local.volumes) : {
       "${slot}/peer.crt" = try(var.credentials.peers[slot].certificate, null)
@@ -36,6 +40,15 @@ locals {
   secret_parameters = sort(distinct(concat([for parameter in values(local.credentials) : replace(parameter, "{slot}", "*")], values(var.secrets), compact([local.limits_parameter]))))
   arn               = "arn:${data.aws_partition.current.partition}"
   package_bucket    = try(regex("^s3://([^/]+)/(.+)$", var.package_url), null)
+
+  assume_role_policy = jsonencode({
+    Version = "2012-10-17"
+    Statement = [{
+      Effect    = "Allow"
+      Action    = "sts:AssumeRole"
+      Principal = { Service = "ec2.amazonaws.com" }
+    }]
+  })
 
   statements = concat(
     [
@@ -81,6 +94,13 @@ locals {
       Resource  = "${local.arn}:ssm:*:*:parameter${local.prefix}/peers/${zone}-*"
       Condition = { NotIpAddress = { "aws:Ec2InstanceSourcePrivateIPv4" = data.aws_subnet.node[zone].cidr_block } }
     }],
+    # A full node that is forgotten must not keep access with the certificate of the edge nodes.
+    length(local.edge_certificate) == 0 ? [] : [{
+      Sid      = "KeepCertificateOfEdgeNodes"
+      Effect   = "Deny"
+      Action   = "ssm:GetParameter*"
+      Resource = "${local.arn}:ssm:*:*:parameter${local.prefix}/edge/*"
+    }],
     # Secrets and the data volume, which the node attaches itself, are encrypted with this key.
     var.kms_key_arn == null ? [] : [{
       Sid      = "UseKey"
@@ -119,16 +139,8 @@ resource "aws_iam_role" "node" {
   name_prefix          = "${var.name}-node-"
   description          = "Nodes of the clawd cluster ${var.name}"
   permissions_boundary = var.permissions_boundary
+  assume_role_policy   = local.assume_role_policy
   tags                 = local.tags
-
-  assume_role_policy = jsonencode({
-    Version = "2012-10-17"
-    Statement = [{
-      Effect    = "Allow"
-      Action    = "sts:AssumeRole"
-      Principal = { Service = "ec2.amazonaws.com" }
-    }]
-  })
 }
 
 resource "aws_iam_role_policy" "node" {

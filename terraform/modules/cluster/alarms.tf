@@ -97,3 +97,37 @@ resource "aws_cloudwatch_metric_alarm" "cpu_surplus" {
 
   dimensions = { AutoScalingGroupName = aws_autoscaling_group.nodes.name }
 }
+
+# Scaling hides a growing load until one of these two limits is reached.
+resource "aws_cloudwatch_metric_alarm" "busy" {
+  for_each = var.edge == null ? {} : {
+    edge = {
+      group     = aws_autoscaling_group.edge[0].name
+      statistic = "Average"
+      threshold = (var.edge.target_cpu + 100) / 2
+      text      = "The edge nodes of the clawd cluster ${var.name} stay far above their target CPU load: raise edge.max, or find out why new instances fail."
+    }
+    full = {
+      group     = aws_autoscaling_group.nodes.name
+      statistic = "Maximum"
+      threshold = 80
+      text      = "A full node of the clawd cluster ${var.name} is close to its CPU limit. It merges the consumption of all edge nodes: choose a larger instance_type."
+    }
+  }
+
+  alarm_name          = "${var.name}-${each.key}-nodes-busy"
+  alarm_description   = each.value.text
+  namespace           = "AWS/EC2"
+  metric_name         = "CPUUtilization"
+  statistic           = each.value.statistic
+  comparison_operator = "GreaterThanThreshold"
+  threshold           = each.value.threshold
+  period              = 300
+  evaluation_periods  = 3
+  treat_missing_data  = "notBreaching"
+  alarm_actions       = var.alarm_actions
+  ok_actions          = var.alarm_actions
+  tags                = local.tags
+
+  dimensions = { AutoScalingGroupName = each.value.group }
+}

@@ -1,6 +1,8 @@
 locals {
   url   = "${local.tls ? "https" : "http"}://${coalesce(var.api_host, aws_lb.api.dns_name)}"
   group = "--region ${data.aws_region.current.region} --auto-scaling-group-name ${aws_autoscaling_group.nodes.name}"
+
+  edge_group = "--region ${data.aws_region.current.region} --auto-scaling-group-name ${local.edge_name}"
 }
 
 output "url" {
@@ -88,5 +90,18 @@ output "refresh" {
   value = {
     watch = "aws autoscaling describe-instance-refreshes ${local.group} --max-records 1"
     start = "aws autoscaling start-instance-refresh ${local.group} --preferences MinHealthyPercentage=${local.healthy_percentage},MaxHealthyPercentage=100"
+  }
+}
+
+output "edge" {
+  description = "Autoscaling group, security group and IAM role of the edge nodes, and commands for their instance refresh. Null without edge nodes."
+  value = var.edge == null ? null : {
+    group_name        = aws_autoscaling_group.edge[0].name
+    security_group_id = aws_security_group.edge[0].id
+    role_name         = aws_iam_role.edge[0].name
+    refresh = {
+      watch = "aws autoscaling describe-instance-refreshes ${local.edge_group} --max-records 1"
+      start = "aws autoscaling start-instance-refresh ${local.edge_group} --preferences MinHealthyPercentage=100,MaxHealthyPercentage=150"
+    }
   }
 }

@@ -123,6 +123,33 @@ variable "target_requests_per_node" {
   }
 }
 
+variable "edge" {
+  description = "Edge nodes, which have no data volume and share the calls of the API, check and envoy with the full nodes. The group keeps its mean CPU load at target_cpu percent. instance_type defaults to that of the full nodes, and must have their architecture; a burstable type has unlimited credits. settings apply on top of the common ones."
+  type        = object({ min = optional(number, 2), max = number, target_cpu = optional(number, 50), instance_type = optional(string), settings = optional(any, {}) })
+  default     = null
+
+  validation {
+    condition     = var.edge == null || try(var.edge.min >= 1 && var.edge.max >= var.edge.min && floor(var.edge.min) == var.edge.min && floor(var.edge.max) == var.edge.max, false)
+    error_message = "edge must have whole numbers with 1 <= min <= max: an empty group has no CPU load, and would never grow."
+  }
+  validation {
+    condition     = var.edge == null || try(var.edge.target_cpu >= 10 && var.edge.target_cpu <= 90, false)
+    error_message = "edge.target_cpu must be a percentage from 10 to 90."
+  }
+  validation {
+    condition     = try(var.edge.instance_type, null) == null || can(regex("^[a-z][a-z0-9-]*\\.[a-z0-9-]+$", var.edge.instance_type))
+    error_message = "edge.instance_type must look like c7i.large."
+  }
+  validation {
+    condition     = var.edge == null || try(alltrue([for setting in keys(var.edge.settings) : !can(regex("^(role|cluster|default_policy|(http|peer|gossip|check|envoy)_addr)$", setting))]), false)
+    error_message = "edge.settings must be a map without role, cluster, default_policy and the addresses of listeners: set them for all nodes, in settings or gateways."
+  }
+  validation {
+    condition     = var.edge == null || var.target_requests_per_node == null
+    error_message = "With edge nodes, the number of full nodes is fixed: remove target_requests_per_node."
+  }
+}
+
 variable "volume" {
   description = "The gp3 data volume of each node. It is encrypted, and survives the instance."
   type        = object({ size = optional(number, 20), iops = optional(number, 3000), throughput = optional(number, 125) })
@@ -177,7 +204,7 @@ variable "node_tls" {
 }
 
 variable "credentials" {
-  description = "What nodes authenticate with, as terraform/credentials makes it: gossip_key (base64 of 32 bytes), admin_key (clawd key new), peer_ca and peers (certificate and key by slot, 'eu-central-1a-0') or peer_secret, server (certificate and key). They go to SecureString parameters, and are kept neither in the plan nor in the state."
+  description = "What nodes authenticate with, as terraform/credentials makes it: gossip_key (base64 of 32 bytes), admin_key (clawd key new), peer_ca and peers (certificate and key by slot, 'eu-central-1a-0') or peer_secret, server and edge (each a certificate and its key). They go to SecureString parameters, and are kept neither in the plan nor in the state."
   type = object({
     gossip_key  = optional(string)
     admin_key   = optional(string)
@@ -185,6 +212,7 @@ variable "credentials" {
     peer_ca     = optional(string)
     peers       = optional(map(object({ certificate = string, key = string })), {})
     server      = optional(object({ certificate = string, key = string }))
+    edge        = optional(object({ certificate = string, key = string }))
   })
   default   = {}
   sensitive = true
@@ -215,6 +243,10 @@ variable "credentials" {
   validation {
     condition     = !var.create_parameters || !var.node_tls || can(regex("^-----BEGIN CERTIFICATE-----", var.credentials.server.certificate))
     error_message = "credentials.server must be the certificate and key of the API in PEM form when node_tls is set: clawd ca issue --for server."
+  }
+  validation {
+    condition     = !var.create_parameters || var.insecure || var.authentication != "certificates" || var.edge == null || can(regex("^-----BEGIN CERTIFICATE-----", var.credentials.edge.certificate))
+    error_message = "credentials.edge must be the certificate and key that all edge nodes share: terraform/credentials --edge makes them."
   }
 }
 

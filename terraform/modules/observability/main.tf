@@ -52,6 +52,7 @@ module "user_data" {
   prometheus_image           = var.prometheus_image
   grafana_image              = var.grafana_image
   api_port                   = var.api_port
+  edge_nodes                 = var.edge_nodes
   retention                  = var.retention
   grafana_password_parameter = var.grafana_password_parameter
   alertmanagers              = var.alertmanagers

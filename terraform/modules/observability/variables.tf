@@ -179,3 +179,9 @@ variable "alertmanagers" {
     error_message = "alertmanagers must have the form http://HOST:PORT or https://HOST:PORT."
   }
 }
+
+variable "edge_nodes" {
+  description = "Scrape the edge nodes, too. Set it if the cluster has any. A change replaces the host, which keeps its data volume."
+  type        = bool
+  default     = false
+}

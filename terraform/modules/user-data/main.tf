@@ -32,8 +32,13 @@ locals {
     tls_key_file     = "server.key"
   }
   gossip_port = try(element(split(":", var.settings.gossip_addr), -1), "7946")
-  config      = { for setting, value in merge(local.defaults, var.settings) : setting => value if value != null }
   scheme      = try(local.config.tls_cert_file, "") == "" ? "http" : "https"
+
+  # An edge node refuses to start with a Redis listener, a sidecar or backups.
+  config = {
+    for setting, value in merge(local.defaults, var.settings, var.edge ? { role = "edge" } : {}) : setting => value
+    if value != null && !(var.edge && can(regex("^(redis|sidecar|backup|restore)_", setting)))
+  }
 
   environment = {
     CLUSTER            = var.name
@@ -47,7 +52,16 @@ locals {
     SECRETS            = join("\n", [for file, parameter in var.secrets : "${file}=${parameter}"])
   }
 
-  scripts = ["apply-limits", "claim-volume", "fetch-secrets", "grow-volume", "install-package", "lifecycle", "mount-volume", "prepare", "publish-load"]
+  # Any change to a file of the full nodes replaces their instances. An edge node therefore has its own prepare, and loses the line that unmounts.
+  scripts = var.edge ? {
+    fetch-secrets   = file("${path.module}/files/fetch-secrets")
+    install-package = file("${path.module}/files/install-package")
+    lifecycle       = replace(file("${path.module}/files/lifecycle"), "/(?m)^umount .*\\n/", "")
+    prepare         = file("${path.module}/files/prepare-edge")
+    } : {
+    for script in ["apply-limits", "claim-volume", "fetch-secrets", "grow-volume", "install-package", "lifecycle", "mount-volume", "prepare", "publish-load"] :
+    script => file("${path.module}/files/${script}")
+  }
 
   # Secrets are files in memory that root and clawd's group may read: not credentials of the unit, which systemd copies once, so that a certificate
   # that is replaced would need a restart.
@@ -62,7 +76,7 @@ locals {
   # The unit stays active, so a restart of clawd does not need AWS.
   prepare = <<-EOT
     [Unit]
-    Description=Volume and secrets for clawd
+    Description=${var.edge ? "Secrets" : "Volume and secrets"} for clawd
     Wants=network-online.target
     After=network-online.target
     Before=clawd.service
@@ -95,7 +109,7 @@ locals {
     secrets = { does = "Fetch the secrets of clawd", command = "fetch-secrets", every = "15min", spread = "5min" }
     volume  = { does = "Extend the file system of clawd", command = "grow-volume ${local.data_dir}", every = "5min", spread = "0" }
     limits  = { does = "Apply the policies, pools and prices of clawd", command = "apply-limits", every = "4min", spread = "1min" }
-  } : name => job if name != "limits" || var.limits_parameter != null }
+  } : name => job if var.edge ? name == "secrets" : name != "limits" || var.limits_parameter != null }
 
   job_units = merge([for name, job in local.jobs : {
     "clawd-${name}.service" = <<-EOT
@@ -125,11 +139,7 @@ locals {
   }]...)
 
   files = concat(
-    [for script in local.scripts : {
-      path        = "${local.lib}/${script}"
-      permissions = "0755"
-      content     = file("${path.module}/files/${script}")
-    }],
+    [for script, content in local.scripts : { path = "${local.lib}/${script}", permissions = "0755", content = content }],
     [
       { path = "${local.lib}/aws.sh", permissions = "0644", content = file("${path.module}/files/aws.sh") },
       { path = "/etc/clawd/aws.env", permissions = "0644", content = join("", [for k, v in local.environment : "${k}='${v}'\n"]) },

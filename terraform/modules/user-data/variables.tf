@@ -8,6 +8,12 @@ variable "group" {
   type        = string
 }
 
+variable "edge" {
+  description = "Whether the instance is an edge node, which has no data volume."
+  type        = bool
+  default     = false
+}
+
 variable "package_url" {
   description = "Where the clawd package (.rpm or .deb) is: https:// or s3://."
   type        = string

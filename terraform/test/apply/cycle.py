@@ -1,11 +1,10 @@
-"""Applies examples/quickstart to a mock of AWS, upgrades it, boots a node, and destroys it. run.sh calls it."""
+"""Applies examples/quickstart to a mock of AWS, upgrades it, boots a node of each role, and destroys it. run.sh calls it."""
 
 import base64
 import gzip
 import json
 import os
 import pathlib
-import shlex
 import shlex
 import shutil
 import subprocess
@@ -67,13 +66,18 @@ def output(name: str) -> Any:
     return json.loads((EXAMPLE / "terraform.tfstate").read_text())["outputs"][name]["value"]
 
 
-def group() -> dict[str, Any]:
-    [found] = cloud.client("autoscaling").describe_auto_scaling_groups()["AutoScalingGroups"]
+def group(name: str = "clawd") -> dict[str, Any]:
+    [found] = cloud.client("autoscaling").describe_auto_scaling_groups(AutoScalingGroupNames=[name])["AutoScalingGroups"]
     return found
 
 
-def user_data() -> dict[str, Any]:
-    return yaml.safe_load(gzip.decompress(base64.b64decode(cloud.launch_template(group())["UserData"])))
+def user_data(name: str) -> dict[str, Any]:
+    return yaml.safe_load(gzip.decompress(base64.b64decode(cloud.launch_template(group(name))["UserData"])))
+
+
+def only_instance(name: str) -> dict[str, Any]:
+    [instance] = group(name)["Instances"]
+    return cloud.client("ec2").describe_instances(InstanceIds=[instance["InstanceId"]])["Reservations"][0]["Instances"][0]
 
 
 def volumes() -> dict[str, dict[str, Any]]:
@@ -87,18 +91,12 @@ def write(path: pathlib.Path, text: str, mode: int = 0o644) -> None:
     path.chmod(mode)
 
 
-def boot(instance: str) -> None:
-    """Does what cloud-init does with the user data, on a machine with the real systemd and AWS CLI, and runs node.sh there."""
-    [described] = cloud.client("ec2").describe_instances(InstanceIds=[instance])["Reservations"][0]["Instances"]
-    zone, root, config = described["Placement"]["AvailabilityZone"], WORK / "machine", user_data()
-    aws.values |= {"instance-id": instance, "placement/availability-zone": zone}
-    for command in (
-        "link add eth0 type veth peer name wire",
-        f"address add {described['PrivateIpAddress']}/16 dev eth0",
-        "link set eth0 up",
-        "link set wire up",
-    ):
-        run("ip", *command.split())
+def boot(name: str, script: str) -> None:
+    """Does what cloud-init does with the user data of a group, on a machine with the real systemd and AWS CLI, and runs a script there."""
+    instance, root, config = only_instance(name), WORK / f"machine-{name}", user_data(name)
+    zone = instance["Placement"]["AvailabilityZone"]
+    aws.values |= {"instance-id": instance["InstanceId"], "placement/availability-zone": zone}
+    aws.values |= {"autoscaling/target-lifecycle-state": "InService", "hook-ready": "", "hook-drained": ""}
 
     for entry in config["write_files"]:
         write(root / entry["path"].lstrip("/"), entry["content"], int(entry["permissions"], 8))
@@ -116,7 +114,32 @@ def boot(instance: str) -> None:
         0o755,
     )
     write(root / "test.env", f"VOLUME={volumes()[zone + '-0']['VolumeId']} SLOT={zone}-0 BACKUPS={output('backups')}\n")
-    run(ROOT / "scripts/with-systemd.sh", root, ROOT / "terraform/test/apply/node.sh", env={**os.environ, "KEEP_NETWORK": "yes"})
+    run(ROOT / "scripts/with-systemd.sh", root, ROOT / "terraform/test/apply" / script, env={**os.environ, "KEEP_NETWORK": "yes"})
+
+
+def boot_edge_node() -> None:
+    """The machines share one network and its ports, so a plain process stands in for the full node, at the address of its instance."""
+    keys, address = EXAMPLE / "credentials", only_instance("clawd")["PrivateIpAddress"]
+    settings = {
+        "cluster": "clawd",
+        "data-dir": WORK / "full",
+        "http-addr": "127.0.0.1:9080",
+        "peer-addr": f"{address}:8081",
+        "gossip-addr": f"{address}:7946",
+        "gossip-key-file": keys / "gossip.key",
+        "admin-key-file": keys / "admin.key",
+        "peer-ca-file": keys / "ca/ca.crt",
+        "peer-cert-file": keys / f"peers/{ZONES[0]}-0.crt",
+        "peer-key-file": keys / f"peers/{ZONES[0]}-0.key",
+        "log-level": "warn",
+    }
+    with subprocess.Popen([ROOT / "bin/clawd", "serve", *(f"--{flag}={value}" for flag, value in settings.items())]) as full:
+        try:
+            boot("clawd-edge", "edge.sh")
+            peek = run(ROOT / "bin/clawd", "peek", "bot", "-ojson", "--addr=http://127.0.0.1:9080", f"--api-key-file={keys}/admin.key")
+            assert json.loads(peek)["consumed"] == 7, peek
+        finally:
+            full.kill()
 
 
 run("ip", "link", "set", "lo", "up")
@@ -137,7 +160,7 @@ write(WORK / "earlier.rpm", "an earlier version")
 
 step("apply")
 _, directory, *options = shlex.split(guide("terraform/credentials"))
-run(ROOT / "terraform/credentials", WORK / directory, "--nodes-per-zone", 2, *options)
+run(ROOT / "terraform/credentials", WORK / directory, "--nodes-per-zone", 2, "--edge", *options)
 terraform("get")
 apply(size={"min": 3, "max": 6})
 template = cloud.launch_template(group())
@@ -168,15 +191,26 @@ cloud.client("ec2").attach_volume(VolumeId=last, InstanceId=instance, Device="/d
 apply(size={"min": 3, "max": 3}, fails_with=f"volumes that nodes still use ({last})")
 cloud.client("ec2").detach_volume(VolumeId=last, InstanceId=instance, Device="/dev/sdf")
 
-step("upgrade while an alarm is raised")
+step("upgrade while an alarm is raised, and add edge nodes")
 cloud.client("cloudwatch").set_alarm_state(AlarmName="clawd-node-not-ready", StateValue="ALARM", StateReason="a node is not ready")
-apply(package=str(package), size={"min": 1, "max": 6}, policies=[POLICY])
+apply(package=str(package), size={"min": 1, "max": 6}, policies=[POLICY], edge={"min": 1, "max": 4})
 [refresh] = aws.calls["StartInstanceRefresh"]
 assert refresh["Preferences.MaxHealthyPercentage"] == "100", "the old instance must release its volume first"
 
 step("boot a node")
-[instance] = group()["Instances"]
-boot(instance["InstanceId"])
+for command in (
+    "link add eth0 type veth peer name wire",
+    f"address add {only_instance('clawd')['PrivateIpAddress']}/16 dev eth0",
+    "link set eth0 up",
+    "link set wire up",
+):
+    run("ip", *command.split())
+boot("clawd", "node.sh")
+
+step("boot an edge node")
+assert len(group()["TargetGroupARNs"]) == 2 and set(group("clawd-edge")["TargetGroupARNs"]) < set(group()["TargetGroupARNs"])
+boot_edge_node()
+assert {call["AutoScalingGroupName"] for call in aws.calls["CompleteLifecycleAction"][-2:]} == {"clawd-edge"}
 
 step("destroy")
 for volume in volumes().values():

@@ -284,3 +284,49 @@ run "two_admin_keys_are_accepted_for_a_rotation" {
     }
   }
 }
+
+run "edge_group_that_can_be_empty" {
+  command = plan
+  variables {
+    edge              = { min = 0, max = 4 }
+    create_parameters = false
+  }
+  expect_failures = [var.edge]
+}
+
+run "edge_target_as_a_fraction" {
+  command = plan
+  variables {
+    edge              = { max = 4, target_cpu = 0.5 }
+    create_parameters = false
+  }
+  expect_failures = [var.edge]
+}
+
+run "edge_nodes_on_another_port" {
+  command = plan
+  variables {
+    edge              = { max = 4, settings = { http_addr = "0.0.0.0:9000" } }
+    create_parameters = false
+  }
+  expect_failures = [var.edge]
+}
+
+run "two_groups_that_scale" {
+  command = plan
+  variables {
+    edge                     = { max = 4 }
+    size                     = { min = 3, max = 6 }
+    target_requests_per_node = 2000
+    create_parameters        = false
+  }
+  expect_failures = [var.edge]
+}
+
+run "edge_nodes_without_a_certificate" {
+  command = plan
+  variables {
+    edge = { max = 4 }
+  }
+  expect_failures = [var.credentials]
+}

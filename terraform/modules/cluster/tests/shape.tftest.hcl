@@ -136,6 +136,10 @@ run "defaults" {
     error_message = "Nobody asked for scaling."
   }
   assert {
+    condition     = output.edge == null && length(aws_vpc_security_group_ingress_rule.edge_to_nodes) + length(aws_cloudwatch_metric_alarm.busy) == 0
+    error_message = "Edge nodes are optional."
+  }
+  assert {
     condition = { for name, r in aws_vpc_security_group_ingress_rule.between_nodes : name => "${r.ip_protocol}/${r.from_port}-${r.to_port}" } == {
       rows = "tcp/8081-8081", gossip-tcp = "tcp/7946-7946", gossip-udp = "udp/7946-7946"
     }
@@ -251,6 +255,95 @@ run "defaults" {
   }
 }
 
+# This run is the first with gateways, because an override applies only to a new resource.
+run "edge_nodes" {
+  command = apply
+  variables {
+    edge                    = { max = 20, settings = { edge_grace = "5m" } }
+    cpu_credits             = "standard"
+    gateways                = { envoy = 8083, redis = 6379, sidecar = 8088 }
+    settings                = { default_policy = "50/1m", sidecar_model = ["openai=https://models.example.com"] }
+    backup                  = { to = "s3://backups/clawd/" }
+    restore                 = { from = "s3://old/clawd/prod-20261201T120000Z.tar.gz" }
+    pools                   = []
+    metrics_security_groups = { monitoring = "sg-0123456789abcdef0" }
+    create_parameters       = false
+  }
+  override_resource {
+    target = aws_lb_target_group.gateway["envoy"]
+    values = { arn = "arn:aws:elasticloadbalancing:eu-central-1:123456789012:targetgroup/envoy/1" }
+  }
+  override_resource {
+    target = aws_lb_target_group.gateway["redis"]
+    values = { arn = "arn:aws:elasticloadbalancing:eu-central-1:123456789012:targetgroup/redis/1" }
+  }
+  override_resource {
+    target = aws_lb_target_group.gateway["sidecar"]
+    values = { arn = "arn:aws:elasticloadbalancing:eu-central-1:123456789012:targetgroup/sidecar/1" }
+  }
+
+  assert {
+    condition     = !strcontains(module.user_data.text, "edge_grace") && !strcontains(module.user_data.text, "/edge/") && !contains(keys(module.user_data.config), "role") && length(aws_ebs_volume.data) == 3
+    error_message = "Edge nodes must not change the full nodes, which would be replaced."
+  }
+  assert {
+    condition     = toset([for arn in aws_autoscaling_group.edge[0].target_group_arns : split("/", arn)[1]]) == toset(["prod", "envoy"]) && length(aws_autoscaling_group.nodes.target_group_arns) == 4
+    error_message = "Edge nodes share the API and Envoy with the full nodes, which alone serve Redis and the sidecar."
+  }
+  assert {
+    condition     = setsubtract(keys(module.user_data.config), keys(module.edge_user_data[0].config)) == toset(["backup_interval", "backup_retention", "backup_to", "redis_addr", "restore_from", "restore_max_age", "sidecar_addr", "sidecar_model"])
+    error_message = "An edge node has all settings except those that it refuses."
+  }
+  assert {
+    condition     = module.edge_user_data[0].config.role == "edge" && module.edge_user_data[0].config.edge_grace == "5m" && module.edge_user_data[0].config.join == module.user_data.config.join
+    error_message = "An edge node has its role and its own settings, and joins the full nodes."
+  }
+  assert {
+    condition     = contains([for t in aws_autoscaling_group.edge[0].tag : "${t.key}=${t.value}"], "clawd-role=edge") && one([for t in aws_launch_template.edge[0].tag_specifications : t.tags["clawd-role"] if t.resource_type == "instance"]) == "edge"
+    error_message = "No node may try to join an edge node."
+  }
+  assert {
+    condition     = !anytrue([for f in yamldecode(module.edge_user_data[0].text).write_files : can(regex("(?m)^[^#\\n]*(-volume|umount|publish-load|apply-limits)", f.content))]) && strcontains(module.edge_user_data[0].text, "GROUP='prod-edge'")
+    error_message = "An edge node uses no volume, and answers the hooks of its own group."
+  }
+  assert {
+    condition     = aws_autoscaling_policy.edge_cpu[0].target_tracking_configuration[0].target_value == 50 && aws_autoscaling_group.edge[0].min_size == 2 && aws_autoscaling_group.edge[0].max_size == 20 && aws_launch_template.edge[0].credit_specification[0].cpu_credits == "unlimited"
+    error_message = "The group follows its CPU load, which credits must not cap."
+  }
+  assert {
+    condition     = aws_autoscaling_group.edge[0].health_check_type == "EC2" && aws_autoscaling_group.edge[0].instance_refresh[0].preferences[0].min_healthy_percentage == 100
+    error_message = "An edge node that is cut off stays, and an upgrade keeps the capacity."
+  }
+  assert {
+    condition = alltrue([for rules in [aws_vpc_security_group_ingress_rule.load_balancer_to_edge, aws_vpc_security_group_egress_rule.load_balancer_to_edge] :
+      toset([for r in rules : r.from_port]) == toset([8080, 8083])
+    ]) && keys(aws_vpc_security_group_ingress_rule.edge_metrics) == ["monitoring"]
+    error_message = "The load balancer and Prometheus reach the listeners of an edge node."
+  }
+  assert {
+    condition = alltrue([for rules in [aws_vpc_security_group_ingress_rule.edge_to_nodes, aws_vpc_security_group_egress_rule.edge_to_nodes] :
+      toset([for r in rules : "${r.ip_protocol}/${r.from_port}"]) == toset(["tcp/7946", "tcp/8081"])
+    ])
+    error_message = "An edge node reaches the gossip and peer ports of the full nodes by TCP."
+  }
+  assert {
+    condition     = [for s in jsondecode(aws_iam_role_policy.edge[0].policy).Statement : "${s.Effect} ${s.Sid}"] == ["Allow FindFullNodes", "Allow ReadSecrets", "Deny KeepCertificatesOfFullNodes", "Allow AnswerHooks", "Allow FetchPackage"]
+    error_message = "An edge node has no access to volumes, backups or the certificates of full nodes."
+  }
+  assert {
+    condition     = jsondecode(aws_iam_role_policy.edge[0].policy).Statement[1].Resource == [for name in ["admin-key", "edge/certificate", "edge/key", "gossip-key", "peer-ca"] : "arn:aws:ssm:*:*:parameter/clawd/prod/${name}"]
+    error_message = "An edge node reads its own secrets only."
+  }
+  assert {
+    condition     = output.parameters["edge/peer.key"] == "/clawd/prod/edge/key" && strcontains(aws_iam_role_policy.node.policy, "KeepCertificateOfEdgeNodes")
+    error_message = "The edge nodes share one certificate, which full nodes cannot read."
+  }
+  assert {
+    condition     = { for role, alarm in aws_cloudwatch_metric_alarm.busy : alarm.dimensions.AutoScalingGroupName => alarm.threshold } == { prod = 80, prod-edge = 75 }
+    error_message = "An alarm reports each group that runs out of CPU."
+  }
+}
+
 run "tls_own_key_gateways_and_backups" {
   command = apply
   variables {
@@ -339,8 +432,13 @@ run "trial" {
   variables {
     insecure        = true
     certificate_arn = null
+    edge            = { max = 4, instance_type = "c7i.large" }
   }
 
+  assert {
+    condition     = module.edge_user_data[0].config.insecure && aws_launch_template.edge[0].instance_type == "c7i.large" && length(aws_launch_template.edge[0].credit_specification) == 0
+    error_message = "Edge nodes of a trial need no certificate, and can have their own instance type."
+  }
   assert {
     condition     = aws_lb_listener.api.port == 80 && aws_lb_listener.api.protocol == "TCP" && startswith(output.url, "http://") && module.user_data.config.insecure
     error_message = "Plain HTTP inside, for who asks for it."

@@ -64,6 +64,7 @@ run "with_key_tls_viewers_and_alerts" {
   command = apply
   variables {
     viewer_cidrs          = ["10.0.0.0/8"]
+    edge_nodes            = true
     alertmanagers         = ["http://10.0.0.5:9093", "https://alerts.example.com:443"]
     metrics_key_parameter = "/clawd/prod/metrics-key"
     tls                   = { ca_parameter = "/clawd/prod/peer-ca", server_name = "clawd.internal" }
@@ -84,6 +85,10 @@ run "with_key_tls_viewers_and_alerts" {
   assert {
     condition     = aws_vpc_security_group_ingress_rule.grafana["10.0.0.0/8"].from_port == 3000
     error_message = "Viewers open Grafana."
+  }
+  assert {
+    condition     = yamldecode(module.user_data.prometheus).scrape_configs[0].ec2_sd_configs[0].filters[1].values == ["node", "edge"]
+    error_message = "Both roles are in one job, which the rules take for one cluster."
   }
   assert {
     condition     = keys(aws_vpc_security_group_egress_rule.alerts) == ["9093"] && yamldecode(module.user_data.prometheus).alerting.alertmanagers[1].static_configs[0].targets == ["alerts.example.com:443"]

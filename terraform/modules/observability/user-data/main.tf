@@ -16,7 +16,7 @@ locals {
         port   = var.api_port
         filters = [
           { name = "tag:clawd-cluster", values = [var.name] },
-          { name = "tag:clawd-role", values = ["node"] },
+          { name = "tag:clawd-role", values = var.edge_nodes ? ["node", "edge"] : ["node"] },
           { name = "instance-state-name", values = ["running"] },
         ]
       }]

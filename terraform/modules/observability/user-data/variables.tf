@@ -65,3 +65,9 @@ variable "alertmanagers" {
   type        = list(string)
   default     = []
 }
+
+variable "edge_nodes" {
+  description = "Scrape the edge nodes, too."
+  type        = bool
+  default     = false
+}

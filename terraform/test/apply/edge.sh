@@ -1,0 +1,15 @@
+# shellcheck shell=bash
+# The life of an edge instance, on the machine that cycle.py boots. It has no data volume.
+say() { echo "terraform-apply-test:   $*"; }
+mock_has() { [ "$(curl -fsS "$IMDS/mock/$1")" = "$2" ]; }
+
+say "the node finds the full node by its tag, and decides"
+bash -e /runcmd
+eventually mock_has hook-ready CONTINUE
+clawd-local consume bot --tokens 7 >/dev/null
+[ -z "$(ls -A /var/lib/clawd)" ]
+
+say "the node sends its last report before the instance ends"
+curl -fsS -o /dev/null -X POST "$IMDS/mock/autoscaling/target-lifecycle-state?Terminated"
+eventually mock_has hook-drained CONTINUE
+[ "$(systemctl show clawd --value --property ActiveState)" = inactive ]
