@@ -1,6 +1,6 @@
 # docs/operate/kubernetes.md has the procedures. As a dependency, set `enabled: true`: the objects are then named RELEASE-clawd instead of RELEASE.
 fullnameOverride: ""
-# Nodes of the cluster.
+# Full nodes, each with a volume. For more throughput, keep three and enable edge.
 replicas: 3
 image:
   repository: clawd
@@ -69,6 +69,25 @@ gateways:
   redis: 0 # clients of Redis, such as 6379
   check: 0 # nginx, Caddy and other gateways that ask before they forward, such as 8090
   envoy: 0 # rate limit service for Envoy, such as 8083
+# Edge nodes: a Deployment without volumes behind the service RELEASE-edge, which has the API and the gateways check and envoy. With
+# authentication: certificates, the secret needs edge.crt and edge.key (clawd ca issue edge), which all edge nodes share.
+edge:
+  enabled: false
+  minReplicas: 2
+  maxReplicas: 10
+  targetCPU: 60 # percent of resources.requests.cpu; the autoscaler needs metrics-server
+  settings: {} # on top of settings, such as {edge_grace: 5m}
+  resources:
+    requests: {cpu: 500m, memory: 256Mi}
+    limits: {memory: 1Gi}
+  service: {type: ClusterIP} # the fields of service; only port is inherited
+  # These are not inherited, so that edge pods neither keep a full node from being scheduled nor get its access to backups.
+  podLabels: {}
+  affinity: {}
+  topologySpreadConstraints: null
+  serviceAccountName: ""
+  # These are inherited unless you set them here: nodeSelector, tolerations, priorityClassName, podAnnotations, extraEnv, extraEnvFrom, extraVolumes,
+  # extraVolumeMounts, initContainers and extraContainers.
 networkPolicy:
   enabled: true
   # Who may call the API and the gateways; default: pods of the same namespace. An empty list admits everybody.

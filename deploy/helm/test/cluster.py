@@ -88,7 +88,9 @@ def start(work: pathlib.Path) -> "Kubelet":
     until("the API server starts", lambda: answers("https://127.0.0.1:6443/readyz"))
     serve(
         f"kube-controller-manager --kubeconfig={work}/kubeconfig --leader-elect=false --secure-port=0"
-        " --controllers=statefulset,job,garbagecollector,serviceaccount,pvc-protection,disruption"
+        " --horizontal-pod-autoscaler-sync-period=3s"
+        " --controllers=statefulset,deployment,replicaset,horizontalpodautoscaling,job,garbagecollector,serviceaccount"
+        ",pvc-protection,disruption"
     )
     until("the controllers start", lambda: api("GET", "/api/v1/namespaces/default/serviceaccounts")["items"])
     return Kubelet(work)

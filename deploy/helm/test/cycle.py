@@ -55,6 +55,53 @@ def pods() -> set[str]:
     return {pod["metadata"]["uid"] for pod in cluster.api("GET", cluster.PODS + "?labelSelector=app.kubernetes.io/name%3Dclawd")["items"]}
 
 
+def selected(group: str, resource: str) -> dict[str, str]:
+    """Returns the names of the pods that an object selects, by their UID."""
+    spec = cluster.api("GET", f"/{group}/namespaces/default/{resource}")["spec"]
+    selector = spec.get("selector") or spec["podSelector"]
+    found = [pod["metadata"] for pod in cluster.api("GET", cluster.PODS)["items"]]
+    return {pod["uid"]: pod["name"] for pod in found if selector.get("matchLabels", selector).items() <= pod["labels"].items()}
+
+
+def edge_nodes() -> None:
+    """Edge pods start without a restart of the full nodes, which count what they admit."""
+    before = pods()
+    follow("Upgrade", **yaml.safe_load(block("Edge nodes", "yaml")))
+    # No metrics server runs, so the autoscaler only raises the deployment to its minimum.
+    path = "/apis/apps/v1/namespaces/default/deployments/clawd-edge"
+    cluster.until("two ready edge pods", lambda: cluster.api("GET", path)["status"].get("readyReplicas") == 2)
+    for group, resource in (
+        ("apis/apps/v1", "statefulsets/clawd"),
+        ("api/v1", "services/clawd-peers"),
+        ("apis/policy/v1", "poddisruptionbudgets/clawd"),
+        ("apis/networking.k8s.io/v1", "networkpolicies/clawd"),
+    ):
+        assert selected(group, resource).keys() == before, f"{resource} selects other pods"
+    edges = selected("api/v1", "services/clawd-edge")
+    assert len(edges) == 2 and edges == selected("apis/networking.k8s.io/v1", "networkpolicies/clawd-edge")
+    for name in edges.values():
+        shell(f"kubectl exec {name} -- clawd consume bot-2 --tokens 100")
+    cluster.until("the full nodes list the edge nodes", lambda: len(clawd("members").get("edges", [])) == 2)
+    cluster.until("the consumption of the edge nodes", lambda: clawd("peek bot-2")["consumed"] == 200)
+    del values["edge"]  # the next upgrade removes them
+
+
+def edge_settings() -> None:
+    """An edge node accepts its settings with a certificate, and with the listeners that only full nodes have."""
+    rendered = shell(
+        "helm template clawd deploy/helm/clawd --values deploy/sidecar/helm-values.yaml"
+        " --set edge.enabled=true,secrets.authentication=certificates,gateways.redis=6379,gateways.envoy=8083"
+    )
+    edge = {item["kind"]: item for item in yaml.safe_load_all(rendered) if item and item["metadata"]["name"] == "clawd-edge"}
+    assert [port["name"] for port in edge["Service"]["spec"]["ports"]] == ["http", "envoy"]
+    assert {port["port"] for rule in edge["NetworkPolicy"]["spec"]["ingress"] for port in rule["ports"]} == {8080, 8083}
+    config = edge["ConfigMap"]["data"]["clawd.yaml"]
+    [secret] = [volume["secret"] for volume in edge["Deployment"]["spec"]["template"]["spec"]["volumes"] if volume["name"] == "secrets"]
+    assert set(re.findall(r"/secrets/(\S+)", config)) == {item["path"] for item in secret["items"]}
+    pathlib.Path("edge.yaml").write_text(re.sub(r"/(secrets|tls)/", "", config))
+    shell("clawd ca issue edge && cp clawd-ca/ca.crt . && clawd config check --config edge.yaml")
+
+
 def settled(nodes: int, policies: set[str]) -> None:
     """All nodes are members, and have these policies and the consumption from before."""
 
@@ -114,6 +161,10 @@ def cycle() -> None:
     follow("Fewer nodes")
     settled(3, {"renamed"})
 
+    step("edge nodes")
+    edge_nodes()
+    edge_settings()
+
     step("larger volumes")
     follow("Upgrade", "Larger volumes", storage={"size": "20Gi"})
     follow("Larger volumes")
@@ -125,10 +176,8 @@ def cycle() -> None:
         assert archive.getnames()
     earlier = set(backups.glob("*.tar.gz"))
     newest = max(cluster.until("a scheduled backup", lambda: set(backups.glob("*.tar.gz")) - earlier))
-    shell(
-        "helm uninstall clawd --wait --cascade foreground && kubectl delete pvc data-clawd-{0,1,2}"
-        " && kubectl wait --for=delete pod/clawd-{0,1,2} --timeout=5m"
-    )
+    # With --wait, Helm sometimes fails at once because a resource is still terminating.
+    shell("helm uninstall clawd && kubectl delete pvc data-clawd-{0,1,2} && kubectl wait --for=delete pod/clawd-{0,1,2} --timeout=5m")
     del values["policies"]
     shell(
         "helm install clawd deploy/helm/clawd --values - --wait --timeout 10m",
@@ -162,6 +211,11 @@ def cycle() -> None:
         cluster.api("GET", "/api/v1/namespaces/shop/serviceaccounts/shop-clawd")["metadata"]["annotations"].items()
         >= usual["serviceAccount"]["annotations"].items()
     )
+
+    template = cluster.api("GET", "/apis/apps/v1/namespaces/shop/deployments/shop-clawd-edge")["spec"]["template"]
+    assert template["spec"]["tolerations"] == usual["tolerations"] and template["spec"]["nodeSelector"] == usual["edge"]["nodeSelector"]
+    assert len(template["spec"]["containers"]) == 1
+    assert "team" not in template["metadata"]["labels"], "the anti-affinity of the full nodes selects edge pods"
 
     step("an existing dependency keeps its name")
     shell(

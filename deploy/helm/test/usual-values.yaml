@@ -27,3 +27,7 @@ extraVolumes: [{name: scratch, emptyDir: {}}]
 extraVolumeMounts: [{name: scratch, mountPath: /scratch}]
 initContainers: [{name: before, image: example/before}]
 extraContainers: [{name: beside, image: example/beside}]
+edge:
+  enabled: true
+  nodeSelector: {pool: spot}
+  extraContainers: []

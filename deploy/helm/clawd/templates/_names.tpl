@@ -26,6 +26,12 @@ app.kubernetes.io/name: {{ include "clawd.name" . }}-apply
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
+{{- /* No selector of the full nodes matches these: nodes must not join an edge node, and it must not count in their disruption budget. */}}
+{{- define "clawd.edgeLabels" -}}
+app.kubernetes.io/name: {{ include "clawd.name" . }}-edge
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
 {{- define "clawd.image" -}}
 {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 {{- end }}

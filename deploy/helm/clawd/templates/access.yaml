@@ -16,20 +16,17 @@ spec:
         - {port: 8081, protocol: TCP}
         - {port: 7946, protocol: TCP}
         - {port: 7946, protocol: UDP}
-    {{- $gateways := list }}
-    {{- range $port := values .Values.gateways | toStrings | sortAlpha }}{{ if atoi $port }}{{ $gateways = append $gateways (dict "port" (atoi $port) "protocol" "TCP") }}{{ end }}{{ end }}
-    {{- $api := list (dict "port" 8080 "protocol" "TCP") }}
-    {{- $separate := kindIs "slice" .Values.networkPolicy.gatewayClients }}
-    - {{ toJson (dict "from" .Values.networkPolicy.clients "ports" (concat $api (ternary list $gateways $separate))) }}
-    {{- /* A rule without peers or ports admits everybody. */}}
-    {{- if and .Values.networkPolicy.gatewayClients $gateways }}
-    - {{ toJson (dict "from" .Values.networkPolicy.gatewayClients "ports" $gateways) }}
+    {{- if (.Values.edge).enabled }}
+    - from:
+        - podSelector:
+            matchLabels: {{- include "clawd.edgeLabels" . | nindent 14 }}
+      ports:
+        - {port: 8081, protocol: TCP}
+        - {port: 7946, protocol: TCP}
     {{- end }}
-    {{- if and .Values.serviceMonitor.enabled .Values.networkPolicy.monitoring }}
-    - {{ toJson (dict "from" .Values.networkPolicy.monitoring "ports" $api) }}
-    {{- end }}
+    {{- include "clawd.callers" (dict "Values" .Values "gateways" .Values.gateways) | nindent 4 }}
     {{- if include "clawd.limits" . }}
-    - {{ toJson (dict "from" (list (dict "podSelector" (dict "matchLabels" (include "clawd.applyLabels" . | fromYaml)))) "ports" $api) }}
+    - {{ toJson (dict "from" (list (dict "podSelector" (dict "matchLabels" (include "clawd.applyLabels" . | fromYaml)))) "ports" (list (dict "port" 8080 "protocol" "TCP"))) }}
     {{- end }}
 {{- end }}
 {{- if .Values.prometheusRule.enabled }}
@@ -75,6 +72,9 @@ spec:
       {{- if not (hasPrefix "clawd" (include "clawd.name" .)) }}
       # The alerts select jobs whose names begin with clawd.
       relabelings: [{action: replace, targetLabel: job, replacement: clawd-{{ include "clawd.name" . }} }]
+      {{- else if (.Values.edge).enabled }}
+      # The job is the name of the service by default, but the rules take each job for a cluster.
+      relabelings: [{action: replace, targetLabel: job, replacement: {{ include "clawd.name" . }} }]
       {{- end }}
       {{- if .Values.tls.secretName }}
       scheme: https

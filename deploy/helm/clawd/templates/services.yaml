@@ -1,23 +1,6 @@
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "clawd.name" . }}
-  labels: {{- include "clawd.labels" . | nindent 4 }}
-  {{- with .Values.service.labels }}{{ toYaml . | nindent 4 }}{{ end }}
-  {{- with .Values.service.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  type: {{ .Values.service.type }}
-  {{- range $field := list "loadBalancerClass" "loadBalancerSourceRanges" "externalTrafficPolicy" }}
-  {{- with get $.Values.service $field }}{{ toYaml (dict $field .) | nindent 2 }}{{ end }}
-  {{- end }}
-  selector: {{- include "clawd.labels" . | nindent 4 }}
-  ports:
-    - {name: http, port: {{ .Values.service.port }}, targetPort: http}
-    {{- range $gateway, $port := .Values.gateways }}{{ if $port }}
-    - {name: {{ $gateway }}, port: {{ $port }}, targetPort: {{ $gateway }} }
-    {{- end }}{{ end }}
+{{ include "clawd.service" (dict "root" . "name" (include "clawd.name" .) "service" .Values.service "selector" (include "clawd.labels" .) "gateways" .Values.gateways) }}
 ---
 # Nodes find each other before they are ready.
 apiVersion: v1

@@ -36,21 +36,7 @@ spec:
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- if kindIs "slice" .Values.topologySpreadConstraints }}
-      topologySpreadConstraints: {{- toYaml .Values.topologySpreadConstraints | nindent 8 }}
-      {{- else }}
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: topology.kubernetes.io/zone
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {{- include "clawd.labels" . | nindent 14 }}
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {{- include "clawd.labels" . | nindent 14 }}
-      {{- end }}
+      topologySpreadConstraints: {{- include "clawd.spread" (dict "constraints" .Values.topologySpreadConstraints "labels" (include "clawd.labels" .)) | nindent 8 }}
       {{- with .Values.initContainers }}
       initContainers: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -86,9 +72,7 @@ spec:
             {{- range $gateway, $port := .Values.gateways }}{{ if $port }}
             - {name: {{ $gateway }}, containerPort: {{ $port }} }
             {{- end }}{{ end }}
-          startupProbe: {httpGet: {path: /livez, port: http{{ if .Values.tls.secretName }}, scheme: HTTPS{{ end }}}, periodSeconds: 2, failureThreshold: 150}
-          livenessProbe: {httpGet: {path: /livez, port: http{{ if .Values.tls.secretName }}, scheme: HTTPS{{ end }}}, periodSeconds: 10, failureThreshold: 3}
-          readinessProbe: {httpGet: {path: /readyz, port: http{{ if .Values.tls.secretName }}, scheme: HTTPS{{ end }}}, periodSeconds: 2, failureThreshold: 2}
+          {{- include "clawd.probes" . | nindent 10 }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           volumeMounts:
