@@ -47,6 +47,7 @@ func cluster() Dashboard {
 					Asks: ask("clawd_replica_recovered_tokens_total{@}", "{{instance}}"),
 				},
 			}},
+			edgeRow(),
 			{Title: "Replication", Panels: []Panel{
 				{
 					Title: "Rows merged", About: "New rows received from peers per second.", Kind: Series, Unit: "ops",
@@ -142,9 +143,52 @@ func cluster() Dashboard {
 				},
 				{
 					Title: "Panics", About: "Panics of request handlers. Each one is a bug.", Kind: Series, Unit: "short",
-					Asks: ask("sum by (instance) (clawd_http_panics_total{@})", "{{instance}}"),
+					Asks: summed("sum by (instance) (clawd_http_panics_total{@})"),
 				},
 			}},
 		},
 	}
+}
+
+func edgeRow() Row {
+	return Row{Title: "Edge nodes", Panels: []Panel{
+		{
+			Title: "Edge nodes", About: "Edge nodes that the full nodes know, that answer the scrape, and that have had no answer for 5 s.",
+			Kind: Series, Unit: "short",
+			Asks: []Ask{
+				{Expr: "max(clawd_edge_nodes{@})", Legend: "in contact"},
+				{Expr: "count(" + edgeNodes + ")", Legend: "scraped"},
+				{Expr: "sum(" + edgeNodes + " > bool 5)", Legend: "cut off"},
+			},
+		},
+		{
+			Title: "Staleness of edge nodes", About: "Time since the last complete answer of a full node. Overshoot grows with it.",
+			Kind: Series, Unit: "s",
+			Asks: []Ask{{Expr: "max(" + edgeNodes + ")", Legend: "highest"}, {Expr: "quantile(0.5, " + edgeNodes + ")", Legend: "median"}},
+		},
+		{
+			Title: "Stalest edge nodes", About: "The ten with the oldest answer. Select one under Node to see only its lines.",
+			Kind: Bars, Unit: "s",
+			Asks: []Ask{{Expr: "topk(10, " + edgeNodes + ")", Legend: "{{instance}}", Instant: true}},
+		},
+		{
+			Title: "Decided and forwarded", About: "Per second, over all edge nodes. They relieve the full nodes only of what they decide.",
+			Kind: Series, Unit: "ops",
+			Asks: []Ask{
+				{Expr: "sum(" + onEdgeNodes(perSecond("clawd_limiter_decisions_total", "instance")) + ")", Legend: "decisions"},
+				{Expr: perSecond("clawd_edge_forwarded_total", ""), Legend: "forwarded requests"},
+			},
+		},
+		{
+			Title: "Reports and notices", About: "Reports that edge nodes send per second, and levels that they receive.", Kind: Series, Unit: "ops",
+			Asks: []Ask{
+				{Expr: perSecond("clawd_edge_reports_total", "result"), Legend: "reports {{result}}"},
+				{Expr: perSecond("clawd_edge_notices_total", ""), Legend: "notices"},
+			},
+		},
+		{
+			Title: "Rows of edge nodes", About: "Rows that each full node books for edge nodes per second.", Kind: Series, Unit: "ops", Stack: true,
+			Asks: ask(perSecond("clawd_edge_rows_total", "instance"), "{{instance}}"),
+		},
+	}}
 }

@@ -8,7 +8,7 @@ func machine() Dashboard {
 			{Title: "Process", Panels: []Panel{
 				{
 					Title: "CPU", About: "Processor cores in use.", Kind: Series, Unit: "short",
-					Asks: ask("rate(process_cpu_seconds_total{@}[$__rate_interval])", "{{instance}}"),
+					Asks: highest("rate(process_cpu_seconds_total{@}[$__rate_interval])", ""),
 				},
 				{
 					Title: "CPU per decision", About: "Total CPU time divided by the number of decisions.", Kind: Series, Unit: "s",
@@ -16,30 +16,27 @@ func machine() Dashboard {
 				},
 				{
 					Title: "Memory", About: "Resident memory, and the part of it that the Go heap uses.", Kind: Series, Unit: "bytes",
-					Asks: []Ask{
-						{Expr: "process_resident_memory_bytes{@}", Legend: "{{instance}} resident"},
-						{Expr: "go_memstats_heap_inuse_bytes{@}", Legend: "{{instance}} heap"},
-					},
+					Asks: append(highest("process_resident_memory_bytes{@}", " resident"), highest("go_memstats_heap_inuse_bytes{@}", " heap")...),
 				},
 				{
 					Title: "Goroutines", About: "A number that only grows indicates a leak.", Kind: Series, Unit: "short",
-					Asks: ask("go_goroutines{@}", "{{instance}}"),
+					Asks: highest("go_goroutines{@}", ""),
 				},
 				{
 					Title: "Garbage collections", About: "A second.", Kind: Series, Unit: "ops",
-					Asks: ask("rate(go_gc_duration_seconds_count{@}[$__rate_interval])", "{{instance}}"),
+					Asks: highest("rate(go_gc_duration_seconds_count{@}[$__rate_interval])", ""),
 				},
 				{
 					Title: "Longest GC pause", About: "The longest recent stop-the-world pause.", Kind: Series, Unit: "s",
-					Asks: ask(`go_gc_duration_seconds{@,quantile="1"}`, "{{instance}}"),
+					Asks: highest(`go_gc_duration_seconds{@,quantile="1"}`, ""),
 				},
 				{
 					Title: "Allocations", About: "Bytes allocated per second.", Kind: Series, Unit: "Bps",
-					Asks: ask("rate(go_memstats_alloc_bytes_total{@}[$__rate_interval])", "{{instance}}"),
+					Asks: highest("rate(go_memstats_alloc_bytes_total{@}[$__rate_interval])", ""),
 				},
 				{
 					Title: "File descriptors", About: "Open file descriptors, and their limit.", Kind: Series, Unit: "percentunit",
-					Asks: ask("process_open_fds{@} / process_max_fds{@}", "{{instance}}"),
+					Asks: highest("process_open_fds{@} / process_max_fds{@}", ""),
 				},
 				{
 					Title: "Versions", About: "Nodes by version. More than one is normal only during an upgrade.", Kind: Series, Unit: "short",
@@ -57,7 +54,7 @@ func machine() Dashboard {
 					Asks: ask("min by (certificate) (clawd_certificate_expiry_timestamp_seconds{@}) - time()", "{{certificate}}"),
 				},
 				{
-					Title: "Memory limit in use", About: "Resident memory divided by the limit of the control group.",
+					Title: "Memory limit in use", About: "Resident memory of the full nodes divided by the limit of the control group.",
 					Kind: Series, Unit: "percentunit",
 					Asks: ask("process_resident_memory_bytes{@} / (clawd_memory_limit_bytes{@} > 0)", "{{instance}}"),
 				},

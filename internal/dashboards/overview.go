@@ -24,8 +24,11 @@ func overview() Dashboard {
 					Asks:  ask(quantile("0.99", consumeLatency, ""), ""),
 				},
 				{
-					Title: "Nodes", About: "Nodes that answer the scrape.", Kind: Stat, Unit: "short", Width: 4,
-					Asks: ask("count(clawd_build_info{@})", ""),
+					Title: "Nodes", About: "Nodes that answer the scrape, by role.", Kind: Stat, Unit: "short", Width: 4,
+					Asks: []Ask{
+						{Expr: "count(" + onFullNodes("clawd_build_info{@}") + ") or vector(0)", Legend: "full"},
+						{Expr: "count(" + edgeNodes + ") or vector(0)", Legend: "edge"},
+					},
 				},
 				{
 					Title: "Degraded", About: "Nodes with a degraded service. The panel by cause, below, shows the reason.", Kind: Stat, Unit: "short",
@@ -63,11 +66,11 @@ func overview() Dashboard {
 				},
 				{
 					Title: "Decisions by node", About: "Shows whether the load balancer distributes calls evenly.", Kind: Series, Unit: "ops", Stack: true,
-					Asks: ask(perSecond("clawd_limiter_decisions_total", "instance"), "{{instance}}"),
+					Asks: summed(perSecond("clawd_limiter_decisions_total", "instance")),
 				},
 				{
 					Title: "Refunded tokens", About: "Tokens refunded per second.", Kind: Series, Unit: "short",
-					Asks: ask(perSecond("clawd_limiter_refunded_tokens_total", "instance"), "{{instance}}"),
+					Asks: ask(onFullNodes(perSecond("clawd_limiter_refunded_tokens_total", "instance")), "{{instance}}"),
 				},
 			}},
 			{Title: "Calls", Panels: []Panel{
@@ -96,18 +99,21 @@ func overview() Dashboard {
 				{
 					Title: "Requests in flight", About: "Requests that the router is serving, including open change streams. " +
 						"Calls on the fast path are not counted.", Kind: Series, Unit: "short",
-					Asks: ask("sum by (instance) (clawd_http_requests_in_flight{@})", "{{instance}}"),
+					Asks: summed("sum by (instance) (clawd_http_requests_in_flight{@})"),
 				},
 				{
 					Title: "Change streams", About: "Open watches of keys.", Kind: Series, Unit: "short",
-					Asks: ask("sum by (instance) (clawd_http_watchers{@})", "{{instance}}"),
+					Asks: ask(onFullNodes("sum by (instance) (clawd_http_watchers{@})"), "{{instance}}"),
 				},
 			}},
 			{Title: "Health", Panels: []Panel{
 				{
-					Title: "Degraded, by cause", About: "1 while the service of a node is degraded for this reason. " +
+					Title: "Degraded, by cause", About: "1 while the service of a node is degraded for this reason; edge nodes are counted. " +
 						"docs/operate/operations.md has a runbook for each.", Kind: Series, Unit: "short",
-					Asks: ask("max by (instance,reason) (clawd_node_degraded{@})", "{{instance}} {{reason}}"),
+					Asks: []Ask{
+						{Expr: onFullNodes("max by (instance,reason) (clawd_node_degraded{@})"), Legend: "{{instance}} {{reason}}"},
+						{Expr: "sum by (reason) (" + onEdgeNodes("clawd_node_degraded{@}") + ")", Legend: "edge nodes {{reason}}"},
+					},
 				},
 				{
 					Title: "Free disk", About: "Free share of the data disk. An alert fires below 10 %; the node stops writing below 5 %.", Kind: Series,

@@ -66,3 +66,25 @@ func quantile(q, bucket, by string) string {
 	}
 	return "histogram_quantile(" + q + ", " + perSecond(bucket, labels) + ")"
 }
+
+// edgeNodes has a series for each edge node, and none for a full node.
+const edgeNodes = "clawd_edge_staleness_seconds{@}"
+
+// onFullNodes keeps the series of the full nodes.
+func onFullNodes(expr string) string { return "(" + expr + ") unless on (instance) " + edgeNodes }
+
+// onEdgeNodes keeps the series of the edge nodes.
+func onEdgeNodes(expr string) string { return "(" + expr + ") and on (instance) " + edgeNodes }
+
+// summed draws a line for each full node, and one for the sum of the edge nodes, which are many and short-lived.
+func summed(expr string) []Ask {
+	return []Ask{{Expr: onFullNodes(expr), Legend: "{{instance}}"}, {Expr: "sum(" + onEdgeNodes(expr) + ")", Legend: "all edge nodes"}}
+}
+
+// highest draws a line for each full node, and one for the highest value among the edge nodes. The suffix ends both legends.
+func highest(expr, suffix string) []Ask {
+	return []Ask{
+		{Expr: onFullNodes(expr), Legend: "{{instance}}" + suffix},
+		{Expr: "max(" + onEdgeNodes(expr) + ")", Legend: "highest edge node" + suffix},
+	}
+}

@@ -49,7 +49,7 @@ func TestARealPrometheusAnswersEveryQuestion(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	traces := newCollector(t)
-	f := threeNodes(t, ctx, "--otlp-endpoint", traces.url, "--access-log", "0.1", "--backup-to", t.TempDir())
+	f, edge := startCluster(t, ctx, "--otlp-endpoint", traces.url, "--access-log", "0.1")
 	stop := underLoad(ctx, t, f)
 	p := startPrometheus(t, ctx, f)
 
@@ -83,6 +83,7 @@ func TestARealPrometheusAnswersEveryQuestion(t *testing.T) {
 		}
 		return nil
 	})
+	p.noLineIsOf(t, ctx, edge)
 	topWorks(t, ctx, f)
 	traces.getsSpans(t, ctx, f)
 	stop()
@@ -112,7 +113,20 @@ func excused(where string) bool {
 	return false
 }
 
-func threeNodes(t *testing.T, ctx context.Context, flags ...string) *cluster.Cluster {
+// noLineIsOf checks that no panel has a series for each edge node, because a hundred of them would make it unreadable.
+func (p *prometheus) noLineIsOf(t *testing.T, ctx context.Context, edge *cluster.Node) {
+	t.Helper()
+	for _, q := range panelQuestions(t) {
+		list, err := p.query(ctx, chosen(q.expr))
+		must(t, err)
+		if !strings.HasPrefix(q.expr, "topk(") && slices.ContainsFunc(list, func(s sample) bool { return s.Metric["instance"] == edge.HTTP }) {
+			t.Errorf("%s has a series for each edge node: %s", q.where, q.expr)
+		}
+	}
+}
+
+// startCluster starts three full nodes and an edge node.
+func startCluster(t *testing.T, ctx context.Context, flags ...string) (_ *cluster.Cluster, edge *cluster.Node) {
 	t.Helper()
 	bin, err := cluster.Binary()
 	must(t, err)
@@ -131,16 +145,24 @@ func threeNodes(t *testing.T, ctx context.Context, flags ...string) *cluster.Clu
 	must(t, err)
 	dir := t.TempDir()
 	must(t, pki.AuthorityFiles(dir).Create(&ca.Pair))
-	for _, name := range []string{"a", "b", "c"} {
+	add := func(name string, own ...string) *cluster.Node {
 		pair, err := ca.Issue(pki.Request{Name: name, Purpose: pki.ForNode, Node: pki.NewNodeID(), Life: pki.DefaultLife}, time.Now())
 		must(t, err)
 		files := pki.FilesOf(dir, name)
 		must(t, files.Create(pair))
-		_, err = f.Add(name, "--peer-ca-file", pki.AuthorityFiles(dir).Cert, "--peer-cert-file", files.Cert, "--peer-key-file", files.Key)
+		own = append(own, "--peer-ca-file", pki.AuthorityFiles(dir).Cert, "--peer-cert-file", files.Cert, "--peer-key-file", files.Key)
+		n, err := f.Add(name, own...)
 		must(t, err)
+		return n
+	}
+	backups := t.TempDir()
+	for _, name := range []string{"a", "b", "c"} {
+		add(name, "--backup-to", backups)
 	}
 	must(t, f.StartAll(ctx))
-	return f
+	edge = add("edge", "--role", "edge")
+	must(t, edge.Start(ctx))
+	return f, edge
 }
 
 // underLoad uses every part of clawd until the returned function is called.
@@ -166,7 +188,7 @@ func underLoad(ctx context.Context, t *testing.T, f *cluster.Cluster) (stop func
 		tick := time.NewTicker(100 * time.Millisecond)
 		defer tick.Stop()
 		for i := 0; ; i++ {
-			n := f.Nodes()[i%3]
+			n := f.Nodes()[i%len(f.Nodes())]
 			useAll(ctx, n.Client, i)
 			select {
 			case <-tick.C:
@@ -352,8 +374,8 @@ func metricsExist(t *testing.T, ctx context.Context, f *cluster.Cluster, p *prom
 	}
 	must(t, cluster.Until(ctx, func(ctx context.Context) error { // one scrape may come too late
 		n, err := p.query(ctx, "count(up == 1)")
-		if err != nil || len(n) != 1 || n[0].Value[1] != "3" {
-			return fmt.Errorf("Prometheus scrapes %v (%w), not three nodes", n, err)
+		if err != nil || len(n) != 1 || n[0].Value[1] != "4" {
+			return fmt.Errorf("Prometheus scrapes %v (%w), not four nodes", n, err)
 		}
 		return nil
 	}))
