@@ -28,7 +28,7 @@ func machine() Dashboard {
 				},
 				{
 					Title: "Longest GC pause", About: "The longest recent stop-the-world pause.", Kind: Series, Unit: "s",
-					Asks: highest(`go_gc_duration_seconds{@,quantile="1"}`, ""),
+					Asks: highest(`go_gc_duration_seconds{@,quantile=~"1|1.0"}`, ""),
 				},
 				{
 					Title: "Allocations", About: "Bytes allocated per second.", Kind: Series, Unit: "Bps",
