@@ -175,3 +175,30 @@ tests:
           - {labels: '{alertname="ClawdCertificateExpiresSoon",certificate="client_authority"}', value: 1}
           - {labels: '{alertname="ClawdCertificateExpiresSoon",certificate="peer"}', value: 1}
           - {labels: '{alertname="ClawdCertificateExpiring",certificate="peer"}', value: 1}
+  - name: edge nodes are no split, and those that are cut off for more than a moment raise one alert
+    interval: 1m
+    input_series:
+      - {series: 'clawd_build_info{job="clawd",instance="full"}', values: '1x30'}
+      - {series: 'clawd_peers_alive{job="clawd",instance="full"}', values: '0x30'}
+      - {series: 'clawd_build_info{job="clawd",instance="e"}', values: '1x30'}
+      - {series: 'clawd_build_info{job="clawd",instance="f"}', values: '1x30'}
+      - {series: 'clawd_edge_staleness_seconds{job="clawd",instance="e"}', values: '0.1x9 8 0.1x3 60+60x15'}
+      - {series: 'clawd_edge_staleness_seconds{job="clawd",instance="f"}', values: '0.1x14 60+60x15'}
+      - {series: 'clawd_node_degraded{job="clawd",instance="e",reason="alone"}', values: '0x14 1x15'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 10m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS)'
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="ClawdEdgeCutOff"}', value: 1}
+    alert_rule_test:
+      - alertname: ClawdEdgeCutOff
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: clawd, severity: warning}
+            exp_annotations:
+              summary: '2 edge nodes of clawd get no answer from a full node'
+              description: 'Each of them admits calls without seeing the others until its grace ends, and then answers 503.'
+              runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdedgecutoff

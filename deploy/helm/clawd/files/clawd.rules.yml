@@ -32,7 +32,7 @@ groups:
           description: 'The other nodes continue. Clients of this node must use another one.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdnodedown
       - alert: ClawdNodeDegraded
-        expr: 'max by (job, instance, reason) (clawd_node_degraded{reason!~"members|clock_skew"}) == 1'
+        expr: 'max by (job, instance, reason) (clawd_node_degraded{reason!~"members|clock_skew"}) == 1 unless on (job, instance) clawd_edge_staleness_seconds > 5'
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -48,13 +48,22 @@ groups:
           description: 'The node does not see what the peer admits. Overshoot stays within the published bound.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdpeersilent
       - alert: ClawdClusterSplit
-        expr: 'min by (job) (clawd_peers_alive) + 1 < count by (job) (clawd_build_info)'
+        expr: 'min by (job) (clawd_peers_alive) + 1 < count by (job) (clawd_build_info unless on (job, instance) clawd_edge_staleness_seconds)'
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: 'Nodes of {{ $labels.job }} cannot reach each other'
           description: 'Each side continues, and counts the consumption of the other side after the partition heals.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdclustersplit
+      # One alert for all edge nodes, because they usually have one cause. ClawdNodeDegraded leaves them out.
+      - alert: ClawdEdgeCutOff
+        expr: 'count by (job) (clawd_edge_staleness_seconds > 5)'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} edge nodes of {{ $labels.job }} get no answer from a full node'
+          description: 'Each of them admits calls without seeing the others until its grace ends, and then answers 503.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdedgecutoff
       - alert: ClawdClockSkew
         expr: 'max by (job, instance, peer) (abs(clawd_peer_clock_skew_seconds)) > 1'
         for: 5m
