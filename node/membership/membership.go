@@ -290,8 +290,11 @@ func (m *Membership) Announce(current func() health.Phase) {
 	defer m.announcing.Unlock()
 	m.mu.Lock()
 	m.tags.Phase, m.tags.ClusterID = current().String(), m.clusterID.Get()
-	encoded := m.tags.Encode()
+	encoded, yielded := m.tags.Encode(), m.yielded
 	m.mu.Unlock()
+	if yielded {
+		return // the others would take the process that keeps the name for draining
+	}
 	if err := m.Serf.SetTags(encoded); err != nil {
 		m.log.Warn("gossip: the phase was not announced", "phase", encoded[tagPhase], "error", err)
 	}
