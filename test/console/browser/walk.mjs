@@ -721,7 +721,9 @@ try {
   if (stage.docs) {
     await forDocs();
   } else if (stage.short) {
-    await budgets(await open());
+    const page = await open();
+    await budgets(page);
+    await page.context().close(); // its requests would fail as soon as a key exists
     await everyPage({ theme: 'light' }, 'light');
     await reference({ theme: 'dark' }, 'dark');
     await spending();
