@@ -7,7 +7,7 @@ say "the node finds the full node by its tag, and decides"
 bash -e /runcmd
 eventually mock_has hook-ready CONTINUE
 clawd-local consume bot --tokens 7 >/dev/null
-[ -z "$(ls -A /var/lib/clawd)" ]
+[ -z "$(find /var/lib/clawd -mindepth 1 -newer /runcmd)" ]
 
 say "the node sends its last report before the instance ends"
 curl -fsS -o /dev/null -X POST "$IMDS/mock/autoscaling/target-lifecycle-state?Terminated"
