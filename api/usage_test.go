@@ -192,11 +192,11 @@ func TestPagesOfAStatement(t *testing.T) {
 		},
 		{
 			"GET /v1/usage?group_by=model&limit=2", "", nil, 200,
-			tenantly + `{"model":"x","input_tokens":0,"output_tokens":0,"requests":1},{"model":"y","input_tokens":0,"output_tokens":0,"requests":1},
-		],"next":"y"}`},
+			tenantly + `{"model":"x","input_tokens":0,"output_tokens":0,"requests":1},{"model":"y","input_tokens":0,"output_tokens":0,"requests":1}],"next":"y"}`,
+		},
 		{
-			"GET /v1/usage?group_by=model&limit=2&after=y", "", nil, 200, tenantly + `{"model":"z","input_tokens":0,"output_tokens":0,"requests":1},
-		]}`},
+			"GET /v1/usage?group_by=model&limit=2&after=y", "", nil, 200, tenantly + `{"model":"z","input_tokens":0,"output_tokens":0,"requests":1}]}`,
+		},
 		{
 			"GET /v1/usage?group_by=model", "",
 			[]string{"Accept: text/csv"},

@@ -93,7 +93,7 @@ func instances(l Load) (n int, why string, err error) {
 		}
 	}
 	return 0, "", fmt.Errorf("no cluster of t3.medium instances can carry %.0f decisions per second, because each node merges the rows of all "+
-		"others; the limit is about %.0f: use larger instances, or divide the agents among several clusters", l.Surge, most)
+		"others; the limit is about %.0f: add edge nodes, or use larger instances", l.Surge, most)
 }
 
 // remaining returns the number of nodes without the largest zone. A single zone is assumed not

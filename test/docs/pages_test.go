@@ -4,7 +4,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -87,10 +86,6 @@ func typePage(t *testing.T, name string, all []step) {
 		if err := os.Symlink(bin, filepath.Join(s.bin, "clawd")); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.Symlink(s.bin, filepath.Join(s.dir, "bin")); err != nil { // TRANSITION
-			t.Fatal(err)
-		}
-		all = slices.DeleteFunc(all, func(s step) bool { return s.command == "make build" }) // TRANSITION
 	}
 	if err := s.run(t.Context(), all); err != nil {
 		t.Fatalf("%s: %v", name, err)

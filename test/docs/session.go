@@ -82,7 +82,7 @@ func (s *session) step(ctx context.Context, st step) error {
 
 // startsNode reports whether a command is a server that does not return.
 func startsNode(command string) bool {
-	return strings.HasPrefix(strings.TrimPrefix(command, "bin/"), "clawd serve") || strings.HasPrefix(command, "make run")
+	return strings.HasPrefix(command, "clawd serve") || strings.HasPrefix(command, "make run")
 }
 
 var changes = regexp.MustCompile(` (-X|-d|-T|-F|--json|--data[a-z-]*|--request|--upload-file)\b`)
@@ -93,7 +93,7 @@ func onlyReads(command string) bool {
 		return !changes.MatchString(command)
 	}
 	for _, verb := range []string{"status", "members", "peek", "kv get", "kv list", "policy get", "policy list", "budget list"} {
-		if strings.HasPrefix(strings.TrimPrefix(command, "bin/"), "clawd "+verb) {
+		if strings.HasPrefix(command, "clawd "+verb) {
 			return true
 		}
 	}
