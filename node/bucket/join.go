@@ -14,7 +14,6 @@ type Source struct {
 	Run      crdt.Origin
 	Started  int64  // unix ms
 	Known    uint64 // the seq up to which this node knew the run before the page
-	Stable   int64  // its stable time until then, unix ms; math.MaxInt64 if it is sealed, so that any row may have been collected
 	Peer     int    // the index of the run's node in the view; -1 for an earlier run of this node
 	Repair   bool   // a consistency check has found the rows missing, although Known covers them
 	Deferred bool   // rows of buckets may wait for a full flush
@@ -26,8 +25,7 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		return false, nil
 	}
 	err = t.edit(tx.Now, e.Kind, e.Key, lookup{create: true}, func(sh *shard, c *cell) bool {
-		// A young row below the vector is late: its run has given the row a later seq, which has not arrived yet.
-		if c.slotOf(from.Run) == nil && e.Row.Seq <= from.Known && !from.Repair && Outdated(from.Stable, &e.Row, t.opts.Idle) {
+		if c.slotOf(from.Run) == nil && e.Row.Seq <= from.Known && !from.Repair {
 			return false // merged before, and collected since
 		}
 		t.noteChangeLocked(sh, c, tx.Now, false)

@@ -3,7 +3,6 @@ package replication
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -172,9 +171,6 @@ func (s *State) mergerOf(tx commit.Tx, p *antientropy.Page) merger {
 	m := merger{s: s, tx: tx, from: bucket.Source{
 		Run: p.Run.Origin, Started: run.Started.WallMS(), Known: s.recv.Vector(p.Run.Origin).Seq, Peer: -1,
 	}}
-	if m.from.Stable = s.recv.Vector(p.Run.Origin).Stable; run.Sealed() {
-		m.from.Stable = math.MaxInt64
-	}
 	if p.Run.Node != s.self {
 		m.peer = s.peerOf(tx, p.Run.Node, p.Run.Name)
 		m.from.Peer, m.from.Deferred = m.peer.index, s.deferring && !run.Sealed()

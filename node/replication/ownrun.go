@@ -16,6 +16,7 @@ type ownRun struct {
 	flushStart int64  // row time when the last completed flush began
 	uncertain  bool   // a flush failed whose rows no peer has, and which may be on the disk
 	unstored   bool   // rows were published that are not on the disk yet
+	partial    uint64 // the last seq in pages that moved no vector
 	unacked    []writtenRows
 	candidates []stableCandidate // at intervals, oldest first
 

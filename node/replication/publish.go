@@ -76,7 +76,7 @@ func (s *State) publish(now crdt.Instant, last bool) *Publication {
 	if what.Complete {
 		p.Pages = s.completePages(tx, rows, what.Stamp.Time)
 	} else if len(rows) > 0 {
-		p.Pages = s.partialPages(tx, s.own.pushed, rows)
+		p.Pages, s.own.partial = s.partialPages(tx, s.own.pushed, rows), seq
 	}
 	s.own.unstored = s.own.unstored || len(rows) > 0
 	return p
@@ -89,9 +89,12 @@ func (s *State) completePages(tx commit.Tx, rows []crdt.Entry, rowTime int64) []
 		return nil
 	}
 	s.setVector(s.node.Run, antientropy.Vector{Seq: upto, Stable: s.own.stable})
-	pages := s.ownPages(tx, rows, upto)
+	pages, renumbered := s.ownPages(tx, rows, upto), s.own.partial > s.own.pushed
 	s.own.pushed = upto
 	s.own.written(upto, rowTime)
+	if renumbered { // the first page would cover the earlier seq of a row that is only in a later page
+		return pages
+	}
 	// Each page is a session of its own. If one were lost, and then this process, peers would
 	// otherwise keep rows that no vector covers. A scan of the store must not do that; here it
 	// is right, since a peer with everything that was pushed before lacks no older row of

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/node/keyvalue"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 	. "github.com/openclaw/clawd/test/replicatest"
@@ -24,19 +23,12 @@ func sendPublished(h *Host, to *Host) (entries []crdt.Entry) {
 	return entries
 }
 
-func putKey(h *Host, name, value string) {
-	h.World.T.Helper()
-	if _, _, _, err := h.KV.Put(h.World.Now, "default", name, keyvalue.Write{Value: []byte(value)}); err != nil {
-		h.World.T.Fatal(err)
-	}
-}
-
 // A register that the disk refuses must not keep the peers from learning what its node
 // admits. It leaves the node with the first flush that is stored.
 func TestRowsArePublishedWhileTheDiskIsFull(t *testing.T) {
 	w := NewWorld(t, 2, PerHour(1000))
 	a, b := w.Nodes[0], w.Nodes[1]
-	putKey(b, "k", "v")
+	b.Put("k", "v")
 	f := b.Peers.BeginFlush(w.Now)
 	b.Peers.EndFlush(f, w.Now, storage.ErrFull)
 	for i := range uint64(3) {
@@ -64,7 +56,7 @@ func TestRowsArePublishedWhileACommitStalls(t *testing.T) {
 	w := NewWorld(t, 2, PerHour(1000))
 	a, b := w.Nodes[0], w.Nodes[1]
 	b.Take("x", 100)
-	putKey(b, "k", "v")
+	b.Put("k", "v")
 	f := b.Peers.BeginFlush(w.Now)
 	if f.PushEarly {
 		t.Fatal("a flush with a register may leave before its fsync")
@@ -135,7 +127,7 @@ func TestPublishAllRepeatsWhatIsNotStored(t *testing.T) {
 			b.Peers.Publish(w.Now) // nobody gets it
 			b.Take("y", 20)
 			if disk == "failed" {
-				putKey(b, "k", "v")
+				b.Put("k", "v")
 				b.Peers.EndFlush(b.Peers.BeginFlush(w.Now), w.Now, errors.New("bad sector"))
 			}
 			for _, page := range b.Peers.PublishAll(w.Now) {
@@ -159,7 +151,7 @@ func TestRowsOfALostPublicationAreRepeated(t *testing.T) {
 	w := NewWorld(t, 2, PerHour(1000))
 	a, b := w.Nodes[0], w.Nodes[1]
 	w.Pass(time.Minute)
-	putKey(b, "k", "v")
+	b.Put("k", "v")
 	b.Take("in the flush", 1)
 	b.Peers.BeginFlush(w.Now)
 	b.Take("after it", 2)
