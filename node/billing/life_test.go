@@ -116,3 +116,14 @@ func TestUsageAgents(t *testing.T) {
 		t.Errorf("%q, want %q", all, want)
 	}
 }
+
+func TestAgentsOfAPeerAreListedBeforeTheirRowsAreStored(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	e := w.Event("first")
+	a.Bill(e)
+	a.FlushTo(b)
+	if agents, err := b.Billing.UsageAgents("default", "", 10); err != nil || len(agents) != 1 || agents[0] != e.Agent {
+		t.Errorf("the peer lists %v, %v; want %s", agents, err, e.Agent)
+	}
+}

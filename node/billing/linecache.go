@@ -160,7 +160,6 @@ func (b *Ledger) cachedAgents(now crdt.Instant, tenant string) (agents []string,
 	unknown := !t.listed && !t.overflowed
 	c.mu.Unlock()
 	if unknown {
-		b.buckets.Unsaved(crdt.KindUsage, crdt.UsageTenantPrefix(tenant), func(key string, _ crdt.Total) { c.merged(key) })
 		if agents, err = b.UsageAgents(tenant, "", maxCacheBytes/entryBytes); err != nil { // so many never fit
 			return nil, false, err
 		}

@@ -86,8 +86,20 @@ func (b *Ledger) readLines(r *lineReader, tenant, agent string, from, to uint32)
 }
 
 // UsageAgents returns the agents of a tenant that used something, in the order of their names, after the given one. It
-// reads the disk only: an event is on the disk before its sender gets an answer.
-func (b *Ledger) UsageAgents(tenant, after string, limit int) (agents []string, err error) {
+// includes those whose rows from peers wait for a flush, and reads memory first for the reason that eachRow has.
+func (b *Ledger) UsageAgents(tenant, after string, limit int) ([]string, error) {
+	var agents []string
+	b.buckets.Unsaved(crdt.KindUsage, crdt.UsageTenantPrefix(tenant), func(key string, _ crdt.Total) {
+		if k, err := crdt.ParseUsageKey(key); err == nil && k.Agent > after {
+			agents = append(agents, k.Agent)
+		}
+	})
+	stored, err := b.storedAgents(tenant, after, limit)
+	agents = slices.Compact(slices.Sorted(slices.Values(append(agents, stored...))))
+	return agents[:min(len(agents), limit)], err
+}
+
+func (b *Ledger) storedAgents(tenant, after string, limit int) (agents []string, err error) {
 	prefix, from := crdt.UsageTenantPrefix(tenant), ""
 	if after != "" {
 		from = crdt.UsagePrefixAfter(tenant, after)
