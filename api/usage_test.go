@@ -17,8 +17,10 @@ func TestPrices(t *testing.T) {
 		{"PUT /v1/prices/gpt-*", flatPrice, nil, 200, flatPrice},
 		{"GET /v1/prices/gpt-*", "", nil, 200, flatPrice},
 		{"GET /v1/prices/gpt-*?at=2026-01-31T12:00:00Z", "", nil, 200, flatPrice},
-		{"GET /v1/prices/gpt-*?at=yesterday", "", nil, 400,
-			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"at must be an RFC 3339 time…`},
+		{
+			"GET /v1/prices/gpt-*?at=yesterday", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"at must be an RFC 3339 time…`,
+		},
 		{
 			"PUT /v1/prices/a%2Fb", `{"currency":"USD","effective_from":"2030-01-31T12:00:00+02:00","tiers":{"input":[{"up_to":5,"price":"2"},{"price":"1"}]}}`, nil, 201,
 			`{"model":"a/b","currency":"USD","input_per_million":"0","output_per_million":"0","tiers":{"input":[{"up_to":5,"price":"2"},{"price":"1"}]},"effective_from":"2030-01-31T10:00:00Z"}`,
@@ -66,8 +68,10 @@ func TestUsageEvents(t *testing.T) {
 		{"POST /v1/usage", event, nil, 200, `{"event_id":"e1","items":[],"standing":` + stands + `}`},
 		{"PUT /v1/prices/gpt-*", flatPrice, nil, 201, flatPrice},
 		{"POST /v1/usage", event, nil, 200, `{"event_id":"e1",` + priced + `,"duplicate":true,"standing":` + stands + `}`},
-		{"POST /v1/usage", strings.Replace(event, "e1", "old", 1), nil, 422,
-			`{"type":"about:blank","title":"Unprocessable Entity","status":422,"detail":"cannot be done: the event is too old",…`},
+		{
+			"POST /v1/usage", strings.Replace(event, "e1", "old", 1), nil, 422,
+			`{"type":"about:blank","title":"Unprocessable Entity","status":422,"detail":"cannot be done: the event is too old",…`,
+		},
 		{
 			"POST /v1/usage", `{"events":[` + event + `,{"event_id":"e2","agent":"bot","model":"x"},{"event_id":"old","agent":"bot","model":"x"}]}`,
 			nil, 200,
@@ -163,18 +167,30 @@ func TestStatement(t *testing.T) {
 			200,
 			"agent,day,model,requests,input_tokens,cached_input_tokens,output_tokens,reasoning_tokens,amount,currency\nbot,,m,1,5,0,0,0,1,USD",
 		},
-		{"GET /v1/agents/bot/usage?from=2026-01-32", "", nil, 400,
-			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"from must be a day such as 2026-01-31",…`},
-		{"GET /v1/agents/bot/usage?from=2026-02-01&to=2026-01-01", "", nil, 400,
-			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must not be before from",…`},
-		{"GET /v1/agents/bot/usage?from=2020-02-01&to=2026-01-01", "", nil, 400,
-			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`},
-		{"GET /v1/agents/bot/usage?from=1970-01-01", "", nil, 400,
-			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`},
-		{"GET /v1/usage?from=1970-01-01", "", nil, 400,
-			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`},
-		{"GET /v1/agents/bot/usage?group_by=hour", "", nil, 400,
-			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"group_by must be one of model, day, session, tag, or two of them with a comma",…`},
+		{
+			"GET /v1/agents/bot/usage?from=2026-01-32", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"from must be a day such as 2026-01-31",…`,
+		},
+		{
+			"GET /v1/agents/bot/usage?from=2026-02-01&to=2026-01-01", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must not be before from",…`,
+		},
+		{
+			"GET /v1/agents/bot/usage?from=2020-02-01&to=2026-01-01", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`,
+		},
+		{
+			"GET /v1/agents/bot/usage?from=1970-01-01", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`,
+		},
+		{
+			"GET /v1/usage?from=1970-01-01", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"to must be within 400 days of from; …`,
+		},
+		{
+			"GET /v1/agents/bot/usage?group_by=hour", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"group_by must be one of model, day, session, tag, or two of them with a comma",…`,
+		},
 		{"GET /v1/agents/bot/usage?days=3", "", nil, 400, `{…`},
 	})
 }
@@ -213,8 +229,10 @@ func TestPagesOfAStatement(t *testing.T) {
 		},
 		{"GET /v1/agents/bot/usage?limit=0", "", nil, 400, invalid + `limit must be a whole number from 1 to 1000",…`},
 		{"GET /v1/agents/bot/usage?limit=1&after=%00", "", nil, 400, invalid + `after is not the next of a page",…`},
-		{"GET /v1/agents/bot/usage?limit=1&after=/l", "", nil, 200,
-			`{"agent":"bot","from":"0001-01-01","to":"0001-01-01","currency":"USD","total":"1","items":[{"model":"m",…`},
+		{
+			"GET /v1/agents/bot/usage?limit=1&after=/l", "", nil, 200,
+			`{"agent":"bot","from":"0001-01-01","to":"0001-01-01","currency":"USD","total":"1","items":[{"model":"m",…`,
+		},
 		{
 			"GET /v1/agents/bot/usage?limit=1&after=/m", "", nil, 200,
 			`{"agent":"bot","from":"0001-01-01","to":"0001-01-01","currency":"USD","total":"1","items":[]}`,
@@ -229,9 +247,13 @@ func TestPagesOfAStatement(t *testing.T) {
 func TestUsageConflicts(t *testing.T) {
 	b := newBench(t, api.Options{})
 	b.run([]exchange{
-		{"GET /v1/usage/conflicts?after=x", "", nil, 200,
-			`{"conflicts":[{"event":"ex","claims":[{"node":"n1","accepted_at":"1970-01-01T00:00:00.001Z","billed":true,"agent":"a","model":"m",…`},
-		{"GET /v1/usage/conflicts?prefix=x", "", nil, 400,
-			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"prefix is not a known parameter",…`},
+		{
+			"GET /v1/usage/conflicts?after=x", "", nil, 200,
+			`{"conflicts":[{"event":"ex","claims":[{"node":"n1","accepted_at":"1970-01-01T00:00:00.001Z","billed":true,"agent":"a","model":"m",…`,
+		},
+		{
+			"GET /v1/usage/conflicts?prefix=x", "", nil, 400,
+			`{"type":"about:blank","title":"Bad Request","status":400,"detail":"prefix is not a known parameter",…`,
+		},
 	})
 }

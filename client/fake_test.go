@@ -87,9 +87,9 @@ func fails(err error) func(*http.Request) (*http.Response, error) {
 }
 
 // cut answers with a body that breaks off.
-func cut(status int, body string) func(*http.Request) (*http.Response, error) {
+func cut(body string) func(*http.Request) (*http.Response, error) {
 	return func(r *http.Request) (*http.Response, error) {
-		resp, err := reply(status, body)(r)
+		resp, err := reply(http.StatusOK, body)(r)
 		resp.Body = io.NopCloser(io.MultiReader(strings.NewReader(body), brokenReader{}))
 		return resp, err
 	}

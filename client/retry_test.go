@@ -27,7 +27,7 @@ func TestRetry(t *testing.T) {
 	}{
 		{"connection refused", fails(errRefused), 2, 2},
 		{"connection reset", fails(errReset), 2, 1},
-		{"body cut off", cut(200, `{"allowed":`), 2, 1},
+		{"body cut off", cut(`{"allowed":`), 2, 1},
 		{"overloaded", reply(503, `{"title":"Service Unavailable"}`), 2, 1},
 		{"bad gateway", reply(502, "<html>"), 2, 1},
 		{"gateway timeout", reply(504, ""), 2, 1},

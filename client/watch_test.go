@@ -21,7 +21,7 @@ const twoEvents = "retry: 1000\n\n: hello\n\nid: 1\nevent: put\ndata: {\"key\":\
 func TestWatchResumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := (&fakeNode{t: t}).
-			then(cut(200, twoEvents+"id: 3\nevent: put\ndata: {\"key\":")).
+			then(cut(twoEvents+"id: 3\nevent: put\ndata: {\"key\":")).
 			then(fails(errRefused)).
 			then(reply(503, "")).
 			then(reply(200, "id: 3\nevent: put\ndata: {\"key\":\"b\",\"counter\":4}\n\n"))
@@ -123,7 +123,7 @@ func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f
 func TestWatchBeginsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := (&fakeNode{t: t}).
-			then(cut(200, "id: 0\nevent: open\ndata: {}\n\n")).
+			then(cut("id: 0\nevent: open\ndata: {}\n\n")).
 			then(reply(200, "id: 0\nevent: open\ndata: {}\n\nid: 1\nevent: reset\ndata: {}\n\n"))
 		var opened []string
 		o := WatchOptions{Opened: func(id string) { opened = append(opened, id) }}
@@ -279,7 +279,7 @@ func FuzzSSE(f *testing.F) {
 func TestWatchGivesUpOnAStreamThatAlwaysBreaks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := (&fakeNode{t: t}).client(Options{})
-		client.t.opts.HTTPClient.Transport = roundTrip(cut(200, "id: 0\nevent: open\ndata: {}\n\nid: 1\nevent: put\ndata: {"))
+		client.t.opts.HTTPClient.Transport = roundTrip(cut("id: 0\nevent: open\ndata: {}\n\nid: 1\nevent: put\ndata: {"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		var last error

@@ -465,7 +465,7 @@ func TestEnvoyAtAnEdgeNode(t *testing.T) {
 func TestBudgetsAtAnEdgeNodeWarnAndFollowTopUps(t *testing.T) {
 	t.Parallel()
 	full, c := openReady(t, peered(t, "a")), edgeCaller{t: t}
-	c.want(201, full, `PUT /v1/policies/bot {"limits":[{"name":"credit","unit":"tokens","capacity":10,"prepaid":true,"warn_at":[0.5]}]}`)
+	c.want(201, full, `PUT /v1/policies/bot {"limits":[{"name":"credit","unit":"tokens","capacity":10,"prepaid":true,"warn_at":[0.5,1]}]}`)
 	e := openReady(t, asEdge(t, "e", full))
 	c.want(200, e, "POST /v1/agents/bot/consume?tokens=8")
 	c.want(429, e, "POST /v1/agents/bot/consume?tokens=8")

@@ -20,6 +20,10 @@ func TestExamplesOfTheReference(t *testing.T) {
 	}
 	g := newGated(t)
 	admin := g.key("default", access.Admin)
+	const team = `{"limits":[{"name":"money","unit":"money","capacity":100,"scope":"group","window":{"unit":"month"}}]}`
+	if status, text := g.callAs("PUT", "/v1/policies/research", "application/json", team, admin); status != http.StatusCreated {
+		t.Fatalf("the budget that an example tops up: %d %s", status, text)
+	}
 	order := []string{"PUT", "POST", "GET", "DELETE"}
 	slices.SortStableFunc(examples, func(a, b reference.Example) int {
 		return slices.Index(order, a.Method) - slices.Index(order, b.Method)

@@ -23,7 +23,7 @@ func BenchmarkGetOverREST(b *testing.B) {
 			gets = append(gets, []byte("GET /v1/kv/"+name+" HTTP/1.1\r\nHost: x\r\nClawd-After: 0.0\r\n\r\n"))
 			misses = append(misses, []byte("GET /v1/kv/no-"+name+" HTTP/1.1\r\nHost: x\r\n\r\n"))
 		}
-		c.ask(consumes[0]) // keeps the connection open
+		c.ask(consumes[0])    // keeps the connection open
 		loader := c.another() // a batch moves its connection to the general path
 		loader.ask(rawPost("/v1/kv", `{"operations":[`+strings.Join(puts, ",")+`]}`))
 		_ = loader.Close()

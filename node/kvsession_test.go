@@ -33,7 +33,8 @@ func TestASessionReadsItsWritesOnEveryNode(t *testing.T) {
 		n := nodes[i%3]
 		position = within(t, n, position, func(ctx context.Context) error {
 			ops := []api.Operation{
-				{Op: wire.OpGet, Put: api.Put{Key: "k"}}, {Op: wire.OpPut, Put: put("k", fmt.Sprint(i+1))},
+				{Op: wire.OpGet, Put: api.Put{Key: "k"}},
+				{Op: wire.OpPut, Put: put("k", fmt.Sprint(i+1))},
 				{Op: wire.OpIncrement, Put: api.Put{Key: "n"}, By: 1},
 			}
 			out := make([]api.Outcome, len(ops))

@@ -48,7 +48,7 @@ func (n *Node) exportState() error {
 	n.state = &telemetry.State{
 		Recorder: n.telemetry, Now: n.now, Replica: n.replica, Store: n.store, Refill: n.refill, Guard: n.guard, Health: n.health,
 		Latency: n.latency, OfEdges: n.home.Counts,
-		Peers:   func() (alive, silent int) { return n.peers.Count() }, QuotaUse: n.service.QuotaUsed, PushedBytes: n.metrics.PushBytes,
+		Peers: func() (alive, silent int) { return n.peers.Count() }, QuotaUse: n.service.QuotaUsed, PushedBytes: n.metrics.PushBytes,
 		PulledBytes: n.metrics.PullBytes,
 	}
 	return n.state.Register(n.registry, n.options.TopAgents)

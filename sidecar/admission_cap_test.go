@@ -321,7 +321,7 @@ func TestAShortWaitIsAbsorbedAndALongerOneCanBeRetried(t *testing.T) {
 		settings := sidecar.Settings{MaxDelay: -1, BudgetStatus: http.StatusPaymentRequired}
 		inBothCapped(t, settings, fmt.Sprintf(rate, 60), func(t *testing.T, c *capped) {
 			c.ask(`"model":"m"`, http.StatusOK)
-			h := c.ask(`"model":"m"`, http.StatusTooManyRequests, "limit cap/calls has 0 requests of 1 requests left")
+			h := c.ask(`"model":"m"`, http.StatusTooManyRequests, "limit cap/calls has 0 requests of 1 request left")
 			if h.Get("Retry-After") == "" || h.Get("X-Should-Retry") != "" {
 				t.Errorf("got %v", h)
 			}

@@ -12,10 +12,10 @@ import (
 // MaxAnnexes bounds the reads that load one cell.
 const MaxAnnexes = 8
 
-const (
-	annexKind    crdt.Kind = 0x7f // annexes are among the cells, so that they pass through the write buffer with them
-	annexVersion           = 1
-)
+// annexKind puts annexes among the cells, so that they pass through the write buffer with them.
+const annexKind crdt.Kind = 0x7f
+
+const annexVersion = 1
 
 func annexKey(kind crdt.Kind, key string, number uint8) string {
 	return string([]byte{byte(kind), number}) + key

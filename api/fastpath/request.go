@@ -18,7 +18,9 @@ const KeyPath = "/v1/kv/"
 
 // beginnings are those of the requests that are served here.
 var beginnings = [...]struct{ method, text string }{
-	{http.MethodPost, "POST /"}, {http.MethodGet, "GET " + KeyPath}, {http.MethodPut, "PUT " + KeyPath},
+	{http.MethodPost, "POST /"},
+	{http.MethodGet, "GET " + KeyPath},
+	{http.MethodPut, "PUT " + KeyPath},
 	{http.MethodDelete, "DELETE " + KeyPath},
 }
 

@@ -26,7 +26,7 @@ func crash(ctx context.Context, b *bench) (section, error) {
 	worst := time.Duration(0)
 	invented := false
 	for i := range times {
-		before, err := n.consumed(ctx, fullAgents)
+		before, err := n.consumed(ctx)
 		if err != nil {
 			return section{}, err
 		}
@@ -46,7 +46,7 @@ func crash(ctx context.Context, b *bench) (section, error) {
 		if err := n.start(ctx); err != nil {
 			return section{}, err
 		}
-		after, err := n.consumed(ctx, fullAgents)
+		after, err := n.consumed(ctx)
 		if err != nil {
 			return section{}, err
 		}

@@ -125,7 +125,7 @@ func (b *bench) clusterCost(ctx context.Context, full, edges int) (c clusterCost
 	if err := pause(ctx, 3*time.Second); err != nil {
 		return c, err
 	}
-	got, err := nodes[full-1].consumed(ctx, fullAgents)
+	got, err := nodes[full-1].consumed(ctx)
 	if err == nil && got.total != want {
 		err = fmt.Errorf("the agents have consumed %d tokens, but %d calls were allowed", got.total, want)
 	}

@@ -120,7 +120,7 @@ func (b *bench) target(name, label string, nodes ...*node) *target {
 	for _, n := range nodes {
 		t.procs = append(t.procs, n.proc)
 	}
-	t.answered = func(ctx context.Context) (tally, error) { return nodes[0].consumed(ctx, fullAgents) }
+	t.answered = func(ctx context.Context) (tally, error) { return nodes[0].consumed(ctx) }
 	return t
 }
 
@@ -175,10 +175,10 @@ func (n *node) consumeBatch(ctx context.Context, prefix string, size int, agent 
 	return err
 }
 
-// consumed returns the total of each agent with a prefix.
-func (n *node) consumed(ctx context.Context, prefix string) (tally, error) {
+// consumed returns the total of each of the fullAgents.
+func (n *node) consumed(ctx context.Context) (tally, error) {
 	t := tally{byAgent: map[string]uint64{}}
-	for agent, err := range n.Agents.All(ctx, prefix+"-") {
+	for agent, err := range n.Agents.All(ctx, fullAgents+"-") {
 		if err != nil {
 			return tally{}, err
 		}

@@ -47,8 +47,16 @@ func TestCostsAreRightOrRefused(t *testing.T) {
 	type word struct{ text, currency string }
 	rapid.Check(t, func(t *rapid.T) {
 		header := rapid.SampledFrom([]word{
-			{"", ""}, {"usd", "USD"}, {"(€)", "EUR"}, {"in GBP", "GBP"}, {"cents", ""}, {"euro cents", "EUR"},
-			{"micros", "?"}, {"per 1M", "?"}, {"credits", "?"}, {"input", "?"},
+			{"", ""},
+			{"usd", "USD"},
+			{"(€)", "EUR"},
+			{"in GBP", "GBP"},
+			{"cents", ""},
+			{"euro cents", "EUR"},
+			{"micros", "?"},
+			{"per 1M", "?"},
+			{"credits", "?"},
+			{"input", "?"},
 		}).Draw(t, "header")
 		field := rapid.SampledFrom([]word{{"%s", ""}, {"€%s", "EUR"}, {"%s USD", "USD"}, {"-%s", "?"}, {"%s k", "?"}}).Draw(t, "field")
 		column := rapid.SampledFrom([]word{{"", ""}, {"usd", "USD"}, {"EUR", "EUR"}}).Draw(t, "column")

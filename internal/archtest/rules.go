@@ -47,8 +47,10 @@ var packages = []packageRule{
 		"node/claim", "node/commit", "node/health", "node/hold", "node/keyvalue", "node/membership", "node/refill", "node/replica",
 		"node/replication", "node/task", "node/telemetry", "node/webhook", "ratelimit", "rating", "rating/catalog", "node/edge",
 	}},
-	{path: "node/edge", job: "the protocol between edge nodes and their homes, without the network: reports, notices, the choice of a home",
-		imports: []string{"crdt", "node/bucket", "node/replica", "node/replication", "ratelimit", "storage"}, pure: true, stdlib: true},
+	{
+		path: "node/edge", job: "the protocol between edge nodes and their homes, without the network: reports, notices, the choice of a home",
+		imports: []string{"crdt", "node/bucket", "node/replica", "node/replication", "ratelimit", "storage"}, pure: true, stdlib: true,
+	},
 	{path: "node/edge/tunnel", job: "connects an edge node to the peer listener of a full node", stdlib: true},
 	{path: "node/health", job: "the phase of a node and the reasons for which it is degraded", imports: []string{"api/wire"}, stdlib: true},
 	{path: "node/membership", job: "finds the other nodes of the cluster with Serf: identity, addresses, presence", imports: []string{

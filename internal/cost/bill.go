@@ -52,7 +52,10 @@ func Estimate(l Load, p Prices) (b Bill, err error) {
 	callGB := b.Mean * l.RequestBytes * 3600 * hoursDay / bytesGB
 	b.Lines = []Line{
 		{"instances", n * p.Instance * hoursDay, "t3.medium, on demand"},
-		{"CPU above the baseline", credits(l.processors(n, b.Mean), n) * p.CPUCredits * hoursDay, "unlimited credits: daily average above 20 % of each vCPU"},
+		{
+			"CPU above the baseline", credits(l.processors(n, b.Mean), n) * p.CPUCredits * hoursDay,
+			"unlimited credits: daily average above 20 % of each vCPU",
+		},
 		{"disks", n * l.DiskGB * p.DiskGBMonth * hoursDay / hoursMonth, "gp3"},
 		{
 			"load balancer", (p.Balancer + p.NLCU*callGB/hoursDay/nlcuGB) * hoursDay,
@@ -92,8 +95,8 @@ func instances(l Load) (n int, why string, err error) {
 			why = "the peak load"
 		}
 	}
-	return 0, "", fmt.Errorf("no cluster of t3.medium instances can carry %.0f decisions per second, because each node merges the rows of all "+
-		"others; the limit is about %.0f: add edge nodes, or use larger instances", l.Surge, most)
+	return 0, "", fmt.Errorf("no cluster of t3.medium instances can carry %.0f decisions per second, because each node merges the rows of "+
+		"all others; the limit is about %.0f: add edge nodes, or use larger instances", l.Surge, most)
 }
 
 // remaining returns the number of nodes without the largest zone. A single zone is assumed not

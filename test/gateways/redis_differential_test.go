@@ -203,10 +203,24 @@ func TestScriptsGiveTheRepliesOfRedis(t *testing.T) {
 	}
 	const name = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db" // of return 1
 	commands := [][]string{
-		{"EVALSHA", name, "0"}, {"SCRIPT", "LOAD", "return 1"}, {"EVALSHA", strings.ToUpper(name), "0"}, {"EVALSHA_RO", name, "0"},
-		{"SCRIPT", "EXISTS", name, "x"}, {"EVALSHA", name, "1"}, {"EVALSHA", name, "-1"}, {"SCRIPT", "KILL"}, {"SCRIPT", "FLUSH"},
-		{"MULTI"}, {"EVALSHA", name, "0"}, {"EVAL", "error('x')", "0"}, {"EVAL", "return 1", "0"}, {"EXEC"}, {"EVALSHA", name, "0"},
-		{"WAIT", "0", "0"}, {"WAIT", "1", "1"}, {"WAIT", "x", "1"},
+		{"EVALSHA", name, "0"},
+		{"SCRIPT", "LOAD", "return 1"},
+		{"EVALSHA", strings.ToUpper(name), "0"},
+		{"EVALSHA_RO", name, "0"},
+		{"SCRIPT", "EXISTS", name, "x"},
+		{"EVALSHA", name, "1"},
+		{"EVALSHA", name, "-1"},
+		{"SCRIPT", "KILL"},
+		{"SCRIPT", "FLUSH"},
+		{"MULTI"},
+		{"EVALSHA", name, "0"},
+		{"EVAL", "error('x')", "0"},
+		{"EVAL", "return 1", "0"},
+		{"EXEC"},
+		{"EVALSHA", name, "0"},
+		{"WAIT", "0", "0"},
+		{"WAIT", "1", "1"},
+		{"WAIT", "x", "1"},
 	}
 	if got, want := clawd.pipeline(commands), redis.pipeline(commands); !sameReply(got, want, false) {
 		t.Errorf("got %v, and %v in Redis", got, want)

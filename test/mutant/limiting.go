@@ -80,7 +80,7 @@ var limiting = []Mutant{
 	{
 		Name:   "tierorder",
 		Why:    "each day is billed as if it were the first of its month, so that it matters what is billed in one piece",
-		Edits:  []Edit{{"rating.(*Book).Statement", "before := sofar[a]", "before := sofar[account{}]"}},
+		Edits:  []Edit{{"rating.(*Book).EachRated", "before := sofar[a]", "before := sofar[account{}]"}},
 		Breaks: []string{"X7"},
 		Seeds:  20000,
 	},
