@@ -14,6 +14,7 @@ type Source struct {
 	Run      crdt.Origin
 	Started  int64  // unix ms
 	Known    uint64 // the seq up to which this node knew the run before the page
+	Dropped  uint64 // the greatest seq of a row of the run that this process has collected
 	Peer     int    // the index of the run's node in the view; -1 for an earlier run of this node
 	Repair   bool   // a consistency check has found the rows missing, although Known covers them
 	Deferred bool   // rows of buckets may wait for a full flush
@@ -25,8 +26,13 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		return false, nil
 	}
 	err = t.edit(tx.Now, e.Kind, e.Key, lookup{create: true}, func(sh *shard, c *cell) bool {
-		if c.slotOf(from.Run) == nil && e.Row.Seq <= from.Known && !from.Repair {
-			return false // merged before, and collected since
+		if !from.Repair && c.slotOf(from.Run) == nil {
+			if e.Row.Seq <= from.Known {
+				return false // merged before, and collected since
+			}
+			if e.Row.Birth <= from.Dropped { // its run would have begun a new generation if the row had been idle
+				t.stats.recounted.Add(1)
+			}
 		}
 		t.noteChangeLocked(sh, c, tx.Now, false)
 		have := c.needSlot(from.Run)

@@ -63,8 +63,8 @@ type Table struct {
 	adjustments map[string]int64 // for the next flush; see AdjustSpent
 	spare       []capture        // the memory of the last completed flush
 	stats       struct {
-		resident                                                   atomic.Int64
-		recovered, merged, implausible, births, collected, evicted atomic.Uint64
+		resident                                                              atomic.Int64
+		recovered, merged, implausible, recounted, births, collected, evicted atomic.Uint64
 	}
 }
 
@@ -116,6 +116,7 @@ type Stats struct {
 	Consumed, Refunded uint64 // µtok
 	Recovered          uint64 // µtok that were charged for reserve marks at the start
 	Merged             uint64 // rows of peers with new content
+	Recounted          uint64 // merged rows that may continue one that this node has collected, so that a part of them counts twice
 	Implausible        uint64 // merged rows that grew by more than their bucket can have admitted
 	Births             uint64 // own rows that began a new generation
 	Collected          uint64 // rows that were deleted
@@ -130,7 +131,8 @@ func (t *Table) Stats(now crdt.Instant) Stats {
 	c := &t.stats
 	s := Stats{
 		Resident: c.resident.Load(), Staleness: time.Duration(t.view.Load().Staleness(now.Mono)), Recovered: c.recovered.Load(),
-		Merged: c.merged.Load(), Implausible: c.implausible.Load(), Births: c.births.Load(), Collected: c.collected.Load(),
+		Recounted: c.recounted.Load(),
+		Merged:    c.merged.Load(), Implausible: c.implausible.Load(), Births: c.births.Load(), Collected: c.collected.Load(),
 		Evicted: c.evicted.Load(), DeniedElsewhere: t.strict.deniedElsewhere.Load(), DeniedNoRights: t.strict.deniedNoRights.Load(),
 	}
 	for i := range t.shards {

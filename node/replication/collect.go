@@ -28,7 +28,8 @@ type CollectStats struct {
 // need no tombstones: the version vector covers late copies. The next flush deletes them on
 // disk.
 func (s *State) CollectCells(now crdt.Instant, budget int) (CollectStats, error) {
-	c := cellPass{s: s, now: now, collectable: s.collectable(now)}
+	c := cellPass{s: s, now: now, collectable: s.collectable(now), dropped: make(map[crdt.Origin]uint64)}
+	defer c.noteDropped()
 	for c.stats.Looked < budget && !c.stats.Finished {
 		if err := c.step(budget - c.stats.Looked); err != nil {
 			return c.stats, err
@@ -42,7 +43,17 @@ type cellPass struct {
 	s   *State
 	now crdt.Instant
 	collectable
-	stats CollectStats
+	stats   CollectStats
+	dropped map[crdt.Origin]uint64 // see knownRun.dropped
+}
+
+func (c *cellPass) noteDropped() {
+	defer c.s.node.Begin(c.now).End()
+	for o, seq := range c.dropped {
+		if run := c.s.runs.all[o]; run != nil {
+			run.dropped = max(run.dropped, seq)
+		}
+	}
 }
 
 // step examines up to budget cells of one kind.
@@ -122,6 +133,7 @@ func (c *cellPass) dropRows(kind crdt.Kind, key string) (ahead bool, err error) 
 			return false
 		}
 		c.stats.Dropped++
+		c.dropped[o] = max(c.dropped[o], row.Seq)
 		return true
 	})
 	return ahead, err

@@ -157,3 +157,29 @@ func TestARestoredNodeNoticesThatItMissedACollectedRun(t *testing.T) {
 		t.Errorf("the restored node counts %d of 2 tokens, and reports %+v", b.Consumed("x"), b.Peers.Stats())
 	}
 }
+
+// A lost deletion can hide a version of a row from a node, which then collects the row although its run continues it.
+func TestANodeNoticesThatARowContinuesOneThatItHasCollected(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	a.Take("x", 5)
+	a.Take("idle", 5)
+	w.Settle()
+	for range 4 {
+		w.Pass(25 * time.Hour)
+		w.Settle()
+		if _, err := b.Collect(w.Now, 100); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.Take("idle", 1)
+	if a.FlushTo(b); b.Buckets.Stats(w.Now).Collected != 2 || b.Buckets.Stats(w.Now).Recounted != 0 {
+		t.Fatalf("after a new generation of a collected row: %+v", b.Buckets.Stats(w.Now))
+	}
+	a.Take("x", 1)
+	page := a.Flush().Pages[0]
+	page.Entries[0].Row.Birth = 1
+	if a.Push(b, page); b.Buckets.Stats(w.Now).Recounted != 1 {
+		t.Errorf("after a row of the collected generation: %+v", b.Buckets.Stats(w.Now))
+	}
+}

@@ -171,6 +171,9 @@ func (s *State) mergerOf(tx commit.Tx, p *antientropy.Page) merger {
 	m := merger{s: s, tx: tx, from: bucket.Source{
 		Run: p.Run.Origin, Started: run.Started.WallMS(), Known: s.recv.Vector(p.Run.Origin).Seq, Peer: -1,
 	}}
+	if known := s.runs.all[p.Run.Origin]; known != nil {
+		m.from.Dropped = known.dropped
+	}
 	if p.Run.Node != s.self {
 		m.peer = s.peerOf(tx, p.Run.Node, p.Run.Name)
 		m.from.Peer, m.from.Deferred = m.peer.index, s.deferring && !run.Sealed()

@@ -57,6 +57,8 @@ type knownRun struct {
 	// incomplete is the last seq beyond the version vector: only the first pages of a session
 	// have arrived. 0 = there is none.
 	incomplete uint64
+	// dropped is the greatest seq of its rows that this process has collected.
+	dropped uint64
 }
 
 // on moves the run to its next stage, and reports whether that is another one.
