@@ -986,7 +986,13 @@ paths:
         - name: group_by
           in: query
           description: "One dimension, or two with a comma, as in `day,parent`. With `agent`, `limit` counts agents."
-          schema: { type: string, pattern: "^(agent|model|day|parent|session|tag)(,(agent|model|day|parent|session|tag))?$", default: agent }
+          schema:
+            type: string
+            default: agent
+            enum: [agent, model, day, parent, session, tag, "agent,model", "agent,day", "agent,parent", "agent,session", "agent,tag", "model,agent",
+              "model,day", "model,parent", "model,session", "model,tag", "day,agent", "day,model", "day,parent", "day,session", "day,tag",
+              "parent,agent", "parent,model", "parent,day", "parent,session", "parent,tag", "session,agent", "session,model", "session,day",
+              "session,parent", "session,tag", "tag,agent", "tag,model", "tag,day", "tag,parent", "tag,session"]
         - name: zone
           in: query
           description: Time zone of the days, such as Asia/Tokyo. UTC when absent.
@@ -1220,7 +1226,10 @@ paths:
         - name: group_by
           in: query
           description: One dimension, or two with a comma. The default is an item for each model and day.
-          schema: { type: string, pattern: "^(model|day|session|tag)(,(model|day|session|tag))?$" }
+          schema:
+            type: string
+            enum: [model, day, session, tag, "model,day", "model,session", "model,tag", "day,model", "day,session", "day,tag", "session,model",
+              "session,day", "session,tag", "tag,model", "tag,day", "tag,session"]
         - name: zone
           in: query
           description: Time zone of the days, such as Asia/Tokyo. UTC when absent.

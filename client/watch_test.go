@@ -21,7 +21,7 @@ const twoEvents = "retry: 1000\n\n: hello\n\nid: 1\nevent: put\ndata: {\"key\":\
 func TestWatchResumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := (&fakeNode{t: t}).
-			then(cut(twoEvents+"id: 3\nevent: put\ndata: {\"key\":")).
+			then(cut(twoEvents + "id: 3\nevent: put\ndata: {\"key\":")).
 			then(fails(errRefused)).
 			then(reply(503, "")).
 			then(reply(200, "id: 3\nevent: put\ndata: {\"key\":\"b\",\"counter\":4}\n\n"))

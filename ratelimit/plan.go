@@ -215,6 +215,7 @@ func mulDiv(a, b, c int64) int64 {
 
 // planner makes plans from the policies of one tenant.
 type planner struct {
+	parents  map[string]bool // the policies that another one names as its parent
 	policies map[string]*Policy
 	compiled map[*Policy]rules
 }

@@ -61,7 +61,6 @@ type Table struct {
 	matching *glob.Table[*Compiled]
 	def      *Compiled
 	planner  *planner
-	parents  map[string]bool
 }
 
 // NewTable compiles valid policies; def is for agents that none of them matches.
@@ -87,7 +86,8 @@ func NewTable(policies []Policy, def Policy) *Table {
 			entries = append(entries, e)
 		}
 	}
-	return &Table{matching: glob.NewTable(entries), def: planner.compile(&def), planner: planner, parents: parents}
+	planner.parents = parents
+	return &Table{matching: glob.NewTable(entries), def: planner.compile(&def), planner: planner}
 }
 
 // Group returns the rule of a limit that the agents under a policy share, by the name in its keys; nil when there is none.
@@ -104,13 +104,13 @@ func (t *Table) Group(policy, key string) *Rule {
 }
 
 // IsParent reports whether another policy has this one as its parent.
-func (t *Table) IsParent(policy string) bool { return t.parents[policy] }
+func (t *Table) IsParent(policy string) bool { return t.planner.parents[policy] }
 
 // Shared returns the limits of a policy that several agents share: those with the scope group, and in a parent those without a scope.
 func (t *Table) Shared(policy string) (shared []*Rule) {
 	c := t.planner.compiled[t.planner.policies[policy]]
 	list := c.leaf
-	if t.parents[policy] {
+	if t.planner.parents[policy] {
 		list = c.above
 	}
 	for _, r := range list {
