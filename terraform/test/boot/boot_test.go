@@ -9,10 +9,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
-
-	"github.com/openclaw/clawd/test/process"
 )
 
 const scripts = "../../modules/user-data/files"
@@ -81,7 +80,9 @@ func (h *host) read(name string) string {
 func (h *host) fake(name, body string) {
 	h.t.Helper()
 	text := "#!/usr/bin/env bash\necho \"" + name + " $*\" >>\"$CALLS\"\n" + body + "\n"
-	if err := process.WriteFile(h.path("bin/"+name), []byte(text), 0o755); err != nil {
+	syscall.ForkLock.RLock() // a child of a parallel test would inherit the descriptor, and keep the file busy
+	defer syscall.ForkLock.RUnlock()
+	if err := os.WriteFile(h.path("bin/"+name), []byte(text), 0o755); err != nil {
 		h.t.Fatal(err)
 	}
 }
