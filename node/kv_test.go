@@ -3,8 +3,11 @@ package node
 import (
 	"errors"
 	"math"
+	"math/rand/v2"
 	"net/http"
+	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -248,4 +251,51 @@ func TestExpiredKeysAreNotFound(t *testing.T) {
 		_, err := p.GetKey(ctx, api.DefaultTenant, "k")
 		return errors.Is(err, api.ErrNotFound)
 	})
+}
+
+// Nothing is written afterwards, so the engine has no reason of its own to compact.
+func TestDeletedAndExpiredValuesLeaveTheDiskOfAnIdleNode(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(n *Node, key string) error{
+		"deleted": func(n *Node, key string) error {
+			return n.public().DeleteKey(t.Context(), api.DefaultTenant, key, api.Condition{})
+		},
+		"expired": func(n *Node, key string) error {
+			return n.public().ExpireKey(t.Context(), api.DefaultTenant, key, time.Now().Add(time.Second))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const values, size = 64, 1 << 20
+			o := peered(t, "a")
+			n := openReady(t, o)
+			value, random := make([]byte, size), rand.NewChaCha8([32]byte{})
+			for i := range values {
+				_, _ = random.Read(value) // it never fails
+				if _, err := n.public().PutKey(t.Context(), put(strconv.Itoa(i), string(value))); err != nil {
+					t.Fatal(err)
+				}
+			}
+			closeNode(t, n)
+			n = openReady(t, o)
+			eventually(t, "the values are in tables", func() bool { return tableBytes(o) >= values*size })
+			for i := range values {
+				if err := end(n, strconv.Itoa(i)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			eventually(t, "the space is free", func() bool { return tableBytes(o) < values*size/2 })
+		})
+	}
+}
+
+// tableBytes returns the size of the store without its log.
+func tableBytes(o Options) (sum int64) {
+	tables, _ := filepath.Glob(filepath.Join(storeDir(o.DataDir), "*.sst"))
+	for _, table := range tables {
+		if info, err := os.Stat(table); err == nil { // a compaction may have removed it
+			sum += info.Size()
+		}
+	}
+	return sum
 }

@@ -17,6 +17,8 @@ type Store struct {
 	written   atomic.Int64 // bytes since the last call of onWritten
 	stride    int64
 	onWritten func()
+
+	freed atomic.Int64 // bytes of all values that became tombstones since the store was opened
 }
 
 // New returns a Store on an engine, which the Store then owns. It rejects data of a newer
@@ -97,6 +99,12 @@ func (s *Store) CommitSmaller(b *Batch) error {
 	}
 	return s.apply(b, false)
 }
+
+// NoteFreed counts the bytes of a value that the next commit replaces by a tombstone.
+func (s *Store) NoteFreed(bytes int) { s.freed.Add(int64(bytes)) }
+
+// Freed returns the sum of NoteFreed, which tells the owner when Reclaim is worth its cost.
+func (s *Store) Freed() int64 { return s.freed.Load() }
 
 // Reclaim frees the disk space of deleted and replaced registers at once, by compacting their
 // tables. Otherwise, the engine frees it with a later compaction.

@@ -36,15 +36,19 @@ func (d *Disk) OnFull() {
 	_ = d.Monitor.ReleaseBallast() // the next check reports what is left
 }
 
-// Run checks the disk at an interval, and reclaims space while it is full.
+// Run checks the disk at an interval, and reclaims space while it is full or after many values were deleted.
 func (d *Disk) Run(ctx context.Context, store *storage.Store) error {
 	d.check(store)
 	var next int64 // when to reclaim again, mono ns
+	var freed, reclaimed int64
 	return task.Every(ctx, d.Interval, func() {
 		d.check(store)
-		if !store.Full() || d.Now().Mono < next {
+		flushed := freed // newer tombstones may not be in the store yet
+		freed = store.Freed()
+		if !store.Full() && !worthReclaiming(flushed-reclaimed, store) || d.Now().Mono < next {
 			return
 		}
+		reclaimed = flushed
 		// Values may have expired whose space the store has not given back yet.
 		if err := store.Reclaim(ctx); err != nil && ctx.Err() == nil {
 			d.Log.Warn("the store could not reclaim space", "error", err)
@@ -54,6 +58,12 @@ func (d *Disk) Run(ctx context.Context, store *storage.Store) error {
 			next = d.Now().Mono + reclaimPause.Nanoseconds()
 		}
 	})
+}
+
+// worthReclaiming reports whether deleted values take enough space to rewrite the others. Pebble compacts only after further
+// writes, so an idle node would keep that space. The share bounds the cost at four bytes rewritten for each byte freed.
+func worthReclaiming(freed int64, store *storage.Store) bool {
+	return freed >= 16<<20 && uint64(freed) >= store.Metrics().DiskBytes/4
 }
 
 // reclaimPause follows an attempt to reclaim space that was in vain: each rewrites what is

@@ -177,6 +177,7 @@ func (s *Store) expireValue(tx commit.Tx, wall, heard int64, key string, smaller
 	if err != nil {
 		return err
 	}
+	s.node.Store.NoteFreed(len(reg.Value))
 	w := &write{key: key, reg: tombstoneOf(reg)}
 	if s.node.Store.Full() && !s.buffer.has(key) { // else a flush may be writing a newer one
 		smaller.PutRegister(key, w.reg)

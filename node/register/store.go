@@ -311,6 +311,9 @@ func (s *Store) Republish(tx commit.Tx, key string, of crdt.Origin) {
 }
 
 func (s *Store) replacing(tx commit.Tx, key string, have, next *crdt.Register, own bool) {
+	if next.Deleted {
+		s.node.Store.NoteFreed(len(have.Value))
+	}
 	if replacing := s.spaceOf(key).Replacing; replacing != nil {
 		replacing(tx, key, *have, *next, own)
 	}
