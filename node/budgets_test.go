@@ -190,7 +190,7 @@ func TestTheFirstDenialOfABudgetIsAnEvent(t *testing.T) {
 	spendMoney(t, n, "quiet", "0.9")
 	spendMoney(t, n, "quiet", "0.9")
 	spendMoney(t, n, "a", "0.9")
-	call[wire.Agent](t, http.MethodGet, n.HTTPAddr(), "/v1/agents/a?money=0.3", nil) // a question is no denial
+	call[wire.Agent](t, http.MethodGet, n.HTTPAddr(), "/v1/agents/a?money=0.3", nil) // a query must not count as a denial
 	spendMoney(t, n, "a", "0.05")
 	for range 3 {
 		spendMoney(t, n, "a", "0.2")

@@ -128,7 +128,7 @@ func (n *Node) Status() Status {
 // maxDenials bounds the denials that wait for a report.
 const maxDenials = 1024
 
-// NoteDenial adds the first call that a budget has denied to the next report. It reports false if there is no room.
+// NoteDenial queues the first denial of a budget for the next report. It returns false if the report is full.
 func (n *Node) NoteDenial(q *ratelimit.Request) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

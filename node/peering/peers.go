@@ -255,7 +255,7 @@ func (p *peer) send(ctx context.Context, frames []byte) error {
 	return nil
 }
 
-// push sends framed pages on the stream, or else in a request. ack is nil if there is no answer.
+// push sends framed pages on the stream, or in an HTTP request if it cannot use the stream. ack is nil if the peer sent none.
 func (p *peer) push(ctx context.Context, to *membership.Member, frames []byte) (ack *antientropy.Ack, gap bool, err error) {
 	t := p.table
 	if p.stream != nil {

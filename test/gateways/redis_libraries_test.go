@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// Each library allows a user so many calls in a window that outlasts the test.
+// Each library allows a user this number of calls per window. The window is longer than the test.
 const (
 	libraryLimit   = "20"
 	librarySeconds = "1728000"
