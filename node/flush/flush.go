@@ -36,6 +36,8 @@ type Flusher struct {
 	StalledAfter time.Duration // after this time, granted consumption is pushed before the flush ends
 	Patience     time.Duration // after this time, waiting callers get an error
 	LastPatience time.Duration // how long a node that stops waits for a write that does not end
+
+	beat beat
 }
 
 // Metrics are the series about flushes.
@@ -63,8 +65,9 @@ const Pause = time.Millisecond
 // at least Pause apart. It is the only goroutine that commits flushes; callers that wait
 // during a flush share the next one.
 func (f *Flusher) Run(ctx context.Context) error {
-	ticker := time.NewTicker(f.Interval)
-	defer ticker.Stop()
+	f.beat = newBeat(time.Now(), f.Interval)
+	timer := time.NewTimer(f.Interval)
+	defer timer.Stop()
 	// No caller waits for a flush that will not happen: when a node fails, its calls
 	// end at once and not with the patience of its drain.
 	defer f.Waiters.Close()
@@ -73,7 +76,8 @@ func (f *Flusher) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-ticker.C:
+		case <-timer.C:
+			timer.Reset(f.beat.wait(time.Now()))
 		case <-f.Replica.Node.FlushRequests():
 			time.Sleep(Pause - time.Duration(f.Now().Mono-began))
 		}
@@ -101,6 +105,7 @@ func (f *Flusher) flush(ctx context.Context) error {
 	if changes.PushEarly {
 		f.Push(changes.Pages)
 	}
+	f.beat.pushed(time.Now(), rowsOf(changes.Pages))
 	changes.Cells.Spent(f.Spent)
 	err := f.commit(ctx, changes)
 	if errors.Is(err, errStalled) {
@@ -117,6 +122,13 @@ func (f *Flusher) flush(ctx context.Context) error {
 		f.Push(changes.Pages)
 	}
 	return nil
+}
+
+func rowsOf(pages []*antientropy.Page) (rows int) {
+	for _, p := range pages {
+		rows += len(p.Entries)
+	}
+	return rows
 }
 
 func (f *Flusher) failed(gen uint64, err error) {
