@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"math"
+	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -156,6 +157,9 @@ type waitingRows struct {
 	taken  int64 // from the level
 }
 
+// spareWaitingRows keeps the memory of waiting rows, because a busy bucket has some between any two full flushes.
+var spareWaitingRows = sync.Pool{New: func() any { return new(waitingRows) }}
+
 // add records that a row has replaced before.
 func (w *waitingRows) add(s *slot, before crdt.Row, d crdt.Delta, taken int64) {
 	if !s.waiting && before != (crdt.Row{}) {
@@ -174,9 +178,12 @@ func (c *cell) waiting() *waitingRows {
 }
 
 func (c *cell) endWaiting() {
-	if c.waiting() == nil {
+	w := c.waiting()
+	if w == nil {
 		return
 	}
+	*w = waitingRows{stored: w.stored[:0]}
+	spareWaitingRows.Put(w)
 	c.more.waiting = nil
 	for i := range c.more.slots {
 		c.more.slots[i].waiting = false
@@ -191,7 +198,7 @@ func (t *Table) deferLocked(sh *shard, c *cell) *waitingRows {
 		t.mixLocked(c)
 	}
 	if c.more.waiting == nil {
-		c.more.waiting = new(waitingRows)
+		c.more.waiting = spareWaitingRows.Get().(*waitingRows)
 		sh.deferred = append(sh.deferred, c)
 		if len(sh.deferred) == dirtyHigh {
 			t.node.RequestFull()

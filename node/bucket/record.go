@@ -74,7 +74,8 @@ func checkpointOf(k *storage.Checkpoint) ratelimit.Checkpoint {
 }
 
 func (t *Table) writeCheckpoint(c *cell, now crdt.Instant, k *storage.Checkpoint) {
-	ck := c.bucket.Checkpoint(now.Mono, now.Wall, c.limit(), t.view.Load(), nil)
+	var marks [16]ratelimit.Mark
+	ck := c.bucket.Checkpoint(now.Mono, now.Wall, c.limit(), t.view.Load(), marks[:0])
 	if w := c.waiting(); w != nil {
 		ck.Undo(w.taken, c.limit())
 	}
