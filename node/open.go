@@ -16,6 +16,7 @@ import (
 	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/fastpath"
+	"github.com/openclaw/clawd/api/readloop"
 	"github.com/openclaw/clawd/node/auditlog"
 	"github.com/openclaw/clawd/node/discovery"
 	"github.com/openclaw/clawd/node/health"
@@ -225,6 +226,7 @@ func (n *Node) servePeers(s *sockets) error {
 	}
 	streams := &peering.Streams{Backend: peering.Backend{Exchange: n.exchange}}
 	h = n.clusterID.RejectOthers(n.refuseForgotten(streams.Accept(h)))
+	s.peer = readloop.DirectListener{Listener: s.peer}
 	if n.peerCerts != nil {
 		s.peer, h = n.peerCerts.Wrap(s.peer, DefaultHeaderTimeout), peering.RequireCertificate(h)
 	} else {

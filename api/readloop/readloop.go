@@ -82,3 +82,15 @@ func Accept(ctx context.Context, l net.Listener, log *slog.Logger, start func(ne
 		}
 	}
 }
+
+// DirectListener passes the connections of a listener through Direct.
+type DirectListener struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l DirectListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return Direct(c), nil
+}

@@ -2,8 +2,11 @@ package readloop
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net"
+	"os"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -27,10 +30,14 @@ func (e *echo) Retry() bool {
 	return e.retries >= 0 && e.SetReadDeadline(time.Time{}) == nil
 }
 
-// onBoth runs a test with a plain socket, and with one that is hidden as TLS hides it.
-func onBoth(t *testing.T, test func(t *testing.T, client *net.TCPConn, server net.Conn)) {
+// onEach runs a test with a plain socket, and with an ordinary and a direct one that are hidden as TLS hides them.
+func onEach(t *testing.T, test func(t *testing.T, client *net.TCPConn, server net.Conn)) {
 	t.Helper()
-	for _, hidden := range []bool{false, true} {
+	for _, wrap := range []func(net.Conn) net.Conn{
+		func(c net.Conn) net.Conn { return c },
+		func(c net.Conn) net.Conn { return struct{ net.Conn }{c} },
+		func(c net.Conn) net.Conn { return struct{ net.Conn }{Direct(c)} },
+	} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
@@ -43,11 +50,8 @@ func onBoth(t *testing.T, test func(t *testing.T, client *net.TCPConn, server ne
 		if err != nil {
 			t.Fatal(err)
 		}
-		if hidden {
-			server = struct{ net.Conn }{server}
-		}
 		_ = client.SetDeadline(time.Now().Add(time.Minute))
-		test(t, client.(*net.TCPConn), server)
+		test(t, client.(*net.TCPConn), wrap(server))
 		_, _ = client.Close(), l.Close()
 	}
 }
@@ -58,7 +62,7 @@ func serve(e *echo) {
 }
 
 func TestRunReadsEverythingAndNoticesTheEnd(t *testing.T) {
-	onBoth(t, func(t *testing.T, client *net.TCPConn, server net.Conn) {
+	onEach(t, func(t *testing.T, client *net.TCPConn, server net.Conn) {
 		go serve(&echo{Conn: server})
 		for size := 1; size < 40; size++ {
 			sent, got := bytes.Repeat([]byte{byte(size)}, size), make([]byte, size)
@@ -77,7 +81,7 @@ func TestRunReadsEverythingAndNoticesTheEnd(t *testing.T) {
 
 func TestADeadlineEndsTheLoopUnlessTheHandlerRetries(t *testing.T) {
 	for retries, want := range []string{"", "late"} {
-		onBoth(t, func(t *testing.T, client *net.TCPConn, server net.Conn) {
+		onEach(t, func(t *testing.T, client *net.TCPConn, server net.Conn) {
 			_, _ = client.Write([]byte("late"))
 			_ = client.CloseWrite()
 			_ = server.SetReadDeadline(time.Unix(1, 0))
@@ -87,4 +91,43 @@ func TestADeadlineEndsTheLoopUnlessTheHandlerRetries(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWritesThatFillTheSocketArriveCompletely(t *testing.T) {
+	onEach(t, func(t *testing.T, client *net.TCPConn, server net.Conn) {
+		sent := bytes.Repeat([]byte("0123456789a"), 2<<20)
+		go func() {
+			defer func() { _ = server.Close() }()
+			for rest, size := sent, 1; len(rest) > 0; size = size*7%100_003 + 1 {
+				n, err := server.Write(rest[:min(size, len(rest))])
+				if rest = rest[n:]; err != nil {
+					return
+				}
+			}
+		}()
+		if got, err := io.ReadAll(client); err != nil || !bytes.Equal(got, sent) {
+			t.Errorf("got %d of %d bytes, %v", len(got), len(sent), err)
+		}
+	})
+}
+
+func TestReadsNameWhyTheyFail(t *testing.T) {
+	onEach(t, func(t *testing.T, client *net.TCPConn, server net.Conn) {
+		expect := func(want error) {
+			t.Helper()
+			var op *net.OpError
+			if _, err := server.Read(make([]byte, 1)); !errors.Is(err, want) || !errors.As(err, &op) || op.Op != "read" {
+				t.Errorf("got %v, want %v", err, want)
+			}
+		}
+		_ = server.SetDeadline(time.Unix(1, 0))
+		expect(os.ErrDeadlineExceeded)
+		_, _, _ = server.SetDeadline(time.Time{}), client.SetLinger(0), client.Close()
+		expect(syscall.ECONNRESET)
+		_ = server.Close()
+		expect(net.ErrClosed)
+		if _, err := server.Write([]byte("late")); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("a write after Close returned %v", err)
+		}
+	})
 }

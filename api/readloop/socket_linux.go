@@ -95,11 +95,13 @@ func (s *socket) receive() (n int, more bool, errno syscall.Errno) {
 }
 
 // send writes what the socket accepts at once. It leaves errors to the write of the rest.
-func (s *socket) send(p []byte) (n int) {
+func (s *socket) send(p []byte) int { return send(s.fd, p) }
+
+func send(fd uintptr, p []byte) int {
 	if raceDetector { // which orders goroutines by syscall.Write
 		return 0
 	}
-	sent, _, errno := syscall.RawSyscall6(syscall.SYS_SENDTO, s.fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)),
+	sent, _, errno := syscall.RawSyscall6(syscall.SYS_SENDTO, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)),
 		syscall.MSG_NOSIGNAL, 0, 0)
 	if errno != 0 {
 		return 0

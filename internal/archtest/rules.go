@@ -35,7 +35,7 @@ var packages = []packageRule{
 	},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
 		"node/backup", "node/memlimit",
-		"access", "api", "api/envoy", "api/fastpath", "api/resp", "api/wire", "console", "crdt", "internal/textfile", "mlrefill",
+		"access", "api", "api/envoy", "api/fastpath", "api/readloop", "api/resp", "api/wire", "console", "crdt", "internal/textfile", "mlrefill",
 		"mlrefill/tflite", "node/antientropy", "node/auditlog", "node/bucket", "node/commit", "node/connlimit", "node/discovery", "node/flush",
 		"node/edge", "node/edge/tunnel", "pki",
 		"node/gcpacer", "node/health", "node/hold", "node/listener", "node/membership", "node/network", "node/owner", "node/peering",
@@ -58,9 +58,9 @@ var packages = []packageRule{
 	}},
 	{path: "node/peering", job: "exchanges data with the other nodes over HTTP, and watches them: push, pull, bootstrap, authentication, " +
 		"consistency check", imports: []string{
-		"access", "api", "api/wire", "crdt", "node/antientropy", "node/bucket", "node/commit", "node/health", "node/listener", "node/membership",
-		"node/network", "node/refill", "node/replica", "node/replication", "node/report", "node/rights", "node/task", "node/telemetry", "pki",
-		"ratelimit", "storage",
+		"access", "api", "api/readloop", "api/wire", "crdt", "node/antientropy", "node/bucket", "node/commit", "node/health", "node/listener",
+		"node/membership", "node/network", "node/refill", "node/replica", "node/replication", "node/report", "node/rights", "node/task",
+		"node/telemetry", "pki", "ratelimit", "storage",
 	}},
 	{path: "node/flush", job: "commits the flushes of the replica, and wakes the callers that wait for them", imports: []string{
 		"crdt", "node/antientropy", "node/bucket", "node/health", "node/replica", "node/replication", "node/task", "node/telemetry", "storage",

@@ -9,31 +9,42 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// shortPageVersion begins a page without its sender and its run, which are those of the previous page of the stream. Its checksum
-// is that of the whole page.
-const shortPageVersion = 0x12
+// shortPageVersion begins a page without its sender and its run, which are those of the previous page of the stream. The numbers
+// of its head are varints of their differences from that page. The entries follow, and the checksum is that of the whole page.
+const shortPageVersion = 0x13
 
-// clockBytes is the size of the clock of a page, which lies between the sender and the run.
-const clockBytes = 8
+// headNumbers are the numbers of an encoded page before its entries. The clock lies between the sender and the run. The session
+// follows the run, and has eight bytes like the clock. The others are varints.
+type headNumbers [7]uint64
+
+const (
+	headClock = iota
+	headSession
+	headVarints
+	fixedBytes = 8
+)
 
 // Stream removes from the messages of one connection what they repeat. Each end has its own, and passes every message through it
 // in order.
 type Stream struct {
 	sender, run []byte             // as the last whole page encodes them
+	head        headNumbers        // of the last page
 	durable     crdt.VersionVector // of the last acknowledgement
 }
 
 // Shorten appends framed pages to b, without the parts that they repeat.
 func (s *Stream) Shorten(b, frames []byte) ([]byte, error) {
 	err := eachFrame(frames, func(page []byte) error {
-		clock := len(s.sender)
-		run, rest := clock+clockBytes, clock+clockBytes+len(s.run)
-		if clock == 0 || len(page) < rest || !bytes.HasPrefix(page, s.sender) || !bytes.Equal(page[run:rest], s.run) {
+		head, rest, ok := s.split(page)
+		if !ok {
 			b = AppendFrame(b, page)
 			return s.remember(page)
 		}
-		b = binary.AppendUvarint(b, uint64(1+clockBytes+len(page)-rest))
-		b = append(append(append(b, shortPageVersion), page[clock:run]...), page[rest:]...)
+		short := append(make([]byte, 0, 1+len(head)*binary.MaxVarintLen64), shortPageVersion)
+		for i := range head {
+			short = binary.AppendVarint(short, int64(head[i]-s.head[i]))
+		}
+		b, s.head = append(append(binary.AppendUvarint(b, uint64(len(short)+len(rest))), short...), rest...), head
 		return nil
 	})
 	return b, err
@@ -42,13 +53,25 @@ func (s *Stream) Shorten(b, frames []byte) ([]byte, error) {
 // Expand is the reverse of Shorten. It fails if the result has more than limit bytes.
 func (s *Stream) Expand(b, frames []byte, limit int) ([]byte, error) {
 	err := eachFrame(frames, func(page []byte) error {
-		if len(page) <= clockBytes || page[0] != shortPageVersion {
+		if len(page) == 0 || page[0] != shortPageVersion {
 			b = AppendFrame(b, page)
 			return s.remember(page)
 		}
-		b = binary.AppendUvarint(b, uint64(len(s.sender)+len(s.run)+len(page)-1))
-		b = append(append(b, s.sender...), page[1:1+clockBytes]...)
-		if b = append(append(b, s.run...), page[1+clockBytes:]...); len(b) > limit {
+		rest := page[1:]
+		for i := range s.head {
+			difference, width := binary.Varint(rest)
+			if width <= 0 {
+				return fmt.Errorf("%w: truncated page", ErrMalformed)
+			}
+			s.head[i], rest = s.head[i]+uint64(difference), rest[width:]
+		}
+		numbers := binary.BigEndian.AppendUint64(make([]byte, 0, len(s.head)*binary.MaxVarintLen64), s.head[headSession])
+		for _, n := range s.head[headVarints:] {
+			numbers = binary.AppendUvarint(numbers, n)
+		}
+		b = binary.AppendUvarint(b, uint64(len(s.sender)+fixedBytes+len(s.run)+len(numbers)+len(rest)))
+		b = binary.BigEndian.AppendUint64(append(b, s.sender...), s.head[headClock])
+		if b = append(append(append(b, s.run...), numbers...), rest...); len(b) > limit {
 			return fmt.Errorf("%w: pages of more than %d bytes", ErrMalformed, limit)
 		}
 		return nil
@@ -56,7 +79,27 @@ func (s *Stream) Expand(b, frames []byte, limit int) ([]byte, error) {
 	return b, err
 }
 
-// remember keeps the sender and the run of a whole page.
+// split returns the numbers of the head of a page, and what follows them. ok is false unless the page has the sender and the run of
+// the last whole one.
+func (s *Stream) split(page []byte) (head headNumbers, rest []byte, ok bool) {
+	rest = page
+	for i, repeated := range [...][]byte{headClock: s.sender, headSession: s.run} {
+		if rest, ok = bytes.CutPrefix(rest, repeated); !ok || len(repeated) == 0 || len(rest) < fixedBytes {
+			return head, nil, false
+		}
+		head[i], rest = binary.BigEndian.Uint64(rest), rest[fixedBytes:]
+	}
+	for i := headVarints; i < len(head); i++ {
+		n, width := binary.Uvarint(rest)
+		if width <= 0 {
+			return head, nil, false
+		}
+		head[i], rest = n, rest[width:]
+	}
+	return head, rest, true
+}
+
+// remember keeps the sender, the run and the numbers of a whole page.
 func (s *Stream) remember(page []byte) error {
 	d, err := crdt.Open(page, pageVersion)
 	if err != nil {
@@ -72,7 +115,8 @@ func (s *Stream) remember(page []byte) error {
 	if d.Err() != nil {
 		return malformed(d.Err())
 	}
-	s.sender, s.run = bytes.Clone(page[:clock]), bytes.Clone(page[clock+clockBytes:position()])
+	s.sender, s.run = bytes.Clone(page[:clock]), bytes.Clone(page[clock+fixedBytes:position()])
+	s.head, _, _ = s.split(page) // DecodePage rejects a page that ends in its head
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/openclaw/clawd/crdt"
@@ -36,6 +37,29 @@ func TestAStreamOmitsWhatPagesRepeat(t *testing.T) {
 	short, _ := sender.Shorten(nil, bytes.Repeat(framedPage(5, 105), 100))
 	if _, err := receiver.Expand(nil, short, len(short)); !errors.Is(err, ErrMalformed) {
 		t.Errorf("pages that expand beyond the limit: %v", err)
+	}
+}
+
+func TestAStreamSendsTheNumbersOfAPageAsDifferences(t *testing.T) {
+	var sender, receiver Stream
+	p := Page{Cluster: "test", From: 1, Clock: 1 << 60, Run: crdt.Run{Origin: 5, Node: 1}, Session: 1 << 63, Upto: 1 << 40, Stable: 1 << 41}
+	random := rand.New(rand.NewPCG(1, 2))
+	for i := range 1000 {
+		if i < 10 {
+			p.Clock, p.Session, p.Stable = p.Clock+100<<16, p.Session+1, p.Stable+10
+			p.FromSeq, p.AfterSeq, p.Upto = p.Upto, p.Upto, p.Upto+3
+		} else { // the numbers also fall and wrap around
+			p.Clock, p.Session, p.Stable = crdt.HLC(random.Uint64()), random.Uint64(), int64(random.Uint64())
+			p.FromSeq, p.AfterSeq, p.Upto, p.Complete = random.Uint64(), random.Uint64N(300), random.Uint64(), i%3 == 0
+		}
+		frames := AppendFrame(nil, p.Append(nil))
+		short, err := sender.Shorten(nil, frames)
+		if err != nil || i > 1 && i < 10 && len(short) != 17 {
+			t.Fatalf("page %d has %d bytes, want 17; %v", i, len(short), err)
+		}
+		if whole, err := receiver.Expand(nil, short, MaxFrame); err != nil || !bytes.Equal(whole, frames) {
+			t.Fatalf("page %d: expanded to %x, want %x; %v", i, whole, frames, err)
+		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/readloop"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/node/listener"
 	"github.com/openclaw/clawd/node/membership"
@@ -47,6 +48,7 @@ type Client struct {
 // NewClient returns a client that signs its requests with auth, unless auth is nil.
 func NewClient(network network.Network, cluster *membership.ClusterID, auth *Auth) *Client {
 	c := &Client{clusterID: cluster, Auth: auth}
+	network = directNetwork{network}
 	c.http = &http.Client{CheckRedirect: noRedirect, Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return c.dial(ctx, network, addr) },
 		DialTLSContext: func(ctx context.Context, _, name string) (net.Conn, error) {
@@ -65,6 +67,18 @@ func NewClient(network network.Network, cluster *membership.ClusterID, auth *Aut
 		ResponseHeaderTimeout: 10 * time.Second,
 	}}
 	return c
+}
+
+// directNetwork dials connections whose small messages are cheap.
+type directNetwork struct{ network.Network }
+
+// Dial implements network.Network.
+func (n directNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	c, err := n.Network.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return readloop.Direct(c), nil
 }
 
 // noRedirect treats a redirect as a normal response, so that a peer cannot redirect the data of

@@ -235,8 +235,6 @@ func (p *peer) dropped(pushes int) {
 func (p *peer) send(ctx context.Context, frames []byte) error {
 	t, to := p.table, p.member.Load()
 	t.metrics.PushBytes.Add(float64(len(frames)))
-	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
-	defer cancel()
 	ack, gap, err := p.push(ctx, to, frames)
 	if err == nil && ack != nil {
 		err = AckOf(ack, to)
@@ -264,10 +262,12 @@ func (p *peer) push(ctx context.Context, to *membership.Member, frames []byte) (
 		if ask {
 			p.asked = now
 		}
-		if ack, gap, err = p.stream.push(ctx, frames, ask); err == nil {
+		if ack, gap, err = p.stream.push(frames, ask); err == nil {
 			return ack, gap, nil
 		}
-		p.close()
+		if p.close(); errors.Is(err, errPushTimeout) {
+			return nil, false, err
+		}
 	}
 	answer, err := t.client.Merge(ctx, *to, frames)
 	if gap = errors.Is(err, api.ErrGap); gap {
@@ -287,6 +287,7 @@ func (p *peer) push(ctx context.Context, to *membership.Member, frames []byte) (
 // close implements delivery.
 func (p *peer) close() {
 	if p.stream != nil {
+		p.stream.unhook()
 		_ = p.stream.conn.Close()
 		p.stream = nil
 	}

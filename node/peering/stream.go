@@ -32,7 +32,7 @@ import (
 // requests, whose answers name the cause, until one succeeds.
 const (
 	streamPath     = "/v1/merge/stream"
-	streamProtocol = "clawd.pages.1"
+	streamProtocol = "clawd.pages.2"
 	streamMACBytes = 16
 	streamSilence  = time.Minute // after which the receiver closes it
 
@@ -44,6 +44,7 @@ const (
 var (
 	errNoStream      = errors.New("the peer offers no stream")
 	errMessageForged = errors.New("a message of the stream was changed on its way")
+	errPushTimeout   = fmt.Errorf("push on a stream: %w", context.DeadlineExceeded)
 )
 
 // stream is one end of such a connection.
@@ -57,6 +58,10 @@ type stream struct {
 
 	repeats                 antientropy.Stream
 	message, frame, scratch []byte
+
+	// Only the sender has these. A context for each push would cost more than encoding it.
+	watchdog *time.Timer // closes the connection if a push takes too long
+	unhook   func() bool // keeps the end of the context from closing it
 }
 
 // newStream derives the key of the MACs from a nonce of each end, so that no message is valid on another stream.
@@ -118,11 +123,22 @@ func (s *stream) trim() {
 	}
 }
 
+// closeWith prepares a stream for pushes. It closes the stream when ctx ends.
+func (s *stream) closeWith(ctx context.Context) {
+	end := func() { _ = s.conn.Close() }
+	s.watchdog, s.unhook = time.AfterFunc(pushTimeout, end), context.AfterFunc(ctx, end)
+	s.watchdog.Stop()
+}
+
 // push sends framed pages. With ask, it waits for the acknowledgement; gap then reports that the peer lacks earlier rows. The stream
 // is useless after an error.
-func (s *stream) push(ctx context.Context, frames []byte, ask bool) (ack *antientropy.Ack, gap bool, err error) {
-	defer context.AfterFunc(ctx, func() { _ = s.conn.Close() })()
-	defer s.trim()
+func (s *stream) push(frames []byte, ask bool) (ack *antientropy.Ack, gap bool, err error) {
+	s.watchdog.Reset(pushTimeout)
+	defer func() {
+		if s.trim(); !s.watchdog.Stop() {
+			err = errPushTimeout
+		}
+	}()
 	var flags byte
 	if ask {
 		flags = flagAsk
@@ -144,9 +160,11 @@ func (s *stream) push(ctx context.Context, frames []byte, ask bool) (ack *antien
 	return ack, flags&flagGap != 0, nil
 }
 
-// openStream opens a stream to a peer. errNoStream is final for that process of the peer.
+// openStream opens a stream to a peer, which lasts until ctx ends. errNoStream is final for that process of the peer.
 func (c *Client) openStream(ctx context.Context, m membership.Member) (*stream, error) {
-	req, err := c.request(ctx, http.MethodGet, m, streamPath, nil)
+	opening, cancel := context.WithTimeout(ctx, pushTimeout)
+	defer cancel()
+	req, err := c.request(opening, http.MethodGet, m, streamPath, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +182,9 @@ func (c *Client) openStream(ctx context.Context, m membership.Member) (*stream, 
 		}
 		return nil, refusal(streamPath, resp)
 	}
-	return newStream(conn, bufio.NewReader(conn), c.Auth, false, req.Header.Get(FieldNonce)+" "+resp.Header.Get(FieldNonce)), nil
+	s := newStream(conn, bufio.NewReader(conn), c.Auth, false, req.Header.Get(FieldNonce)+" "+resp.Header.Get(FieldNonce))
+	s.closeWith(ctx)
+	return s, nil
 }
 
 // Streams receives the streams of peers. The HTTP server does not know these connections, so Close must end them.

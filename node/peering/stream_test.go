@@ -3,10 +3,13 @@ package peering
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"io"
+	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -56,5 +59,20 @@ func TestAStreamRejectsMessagesThatWereChanged(t *testing.T) {
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
+	}
+}
+
+func TestAPushToASilentPeerEnds(t *testing.T) {
+	for lasts, want := range map[time.Duration]error{time.Hour: errPushTimeout, time.Second: io.ErrClosedPipe} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), lasts)
+			defer cancel()
+			conn, _ := net.Pipe()
+			s, began := newStream(conn, bufio.NewReader(conn), nil, false, ""), time.Now()
+			s.closeWith(ctx)
+			if _, _, err := s.push(nil, true); !errors.Is(err, want) || time.Since(began) != min(lasts, pushTimeout) {
+				t.Errorf("with a context of %v: %v after %v, want %v", lasts, err, time.Since(began), want)
+			}
+		})
 	}
 }
