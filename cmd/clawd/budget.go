@@ -117,7 +117,7 @@ amount only once.`,
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
 			amount, err := literal.Number(plainAmount(args[1]))
 			if err != nil || strings.HasPrefix(amount, "-") {
-				return usagef("AMOUNT is %q: want a positive number such as 12.50 or 100k", args[1])
+				return usagef("AMOUNT is %q: want a positive number such as 12.50 or 100k; --take-back subtracts it", args[1])
 			}
 			if takeBack {
 				amount = "-" + amount

@@ -15,7 +15,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/literal"
@@ -38,7 +37,7 @@ type kvVerb func(ctx context.Context, kv *client.KV, args []string) error
 func (c *cli) kvReadCommand(cmd *cobra.Command, verb kvVerb) *cobra.Command {
 	var path string
 	cmd.Flags().StringVar(&path, "position-file", textfile.Getenv("CLAWD_POSITION_FILE"),
-		"file with which a command sees the effects of earlier commands on other nodes (CLAWD_POSITION_FILE)")
+		"file that records your position, so that later commands see your writes on any node (CLAWD_POSITION_FILE)")
 	cmd.RunE = c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
 		if path == "" {
 			return verb(ctx, cl.KV, args)
@@ -65,7 +64,7 @@ var positionText = regexp.MustCompile(`^([\w-]+\.\w+,?)*$`)
 
 // kvWriteCommand is kvReadCommand with --replicas.
 func (c *cli) kvWriteCommand(cmd *cobra.Command, verb kvVerb) *cobra.Command {
-	replicas := cmd.Flags().String("replicas", "", "wait until so many `nodes` have the write on disk: a number, majority or all")
+	replicas := cmd.Flags().String("replicas", "", "how many `nodes` must have the write on disk: a number, majority or all")
 	return c.kvReadCommand(cmd, func(ctx context.Context, kv *client.KV, args []string) error {
 		return verb(ctx, kv.WithReplicas(*replicas), args)
 	})
@@ -184,7 +183,9 @@ func (c *cli) kvIncrCommand() *cobra.Command {
 	cmd := c.kvWriteCommand(&cobra.Command{
 		Use:   "incr KEY [BY]",
 		Short: "Add 1 or BY to a counter and print its value",
-		Args:  cobra.RangeArgs(1, 2),
+		Example: `  clawd kv incr visits
+  clawd kv incr stock -3`,
+		Args: cobra.RangeArgs(1, 2),
 	}, func(ctx context.Context, kv *client.KV, args []string) error {
 		amount := by
 		if len(args) > 1 {
@@ -206,16 +207,6 @@ func (c *cli) kvIncrCommand() *cobra.Command {
 	cmd.Flags().Int64Var(&by, "by", 1, "amount to add; can be negative")
 	cmd.Flags().DurationVar(&ttl, "ttl", 0, "delete the counter after this time, unless it has an expiry already")
 	once.onceFlag(cmd)
-	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		err = cmd.Parent().FlagErrorFunc()(cmd, err)
-		var unknown *pflag.NotExistError
-		if errors.As(err, &unknown) {
-			if n, notNumber := literal.Whole(unknown.GetSpecifiedShortnames()); notNumber == nil {
-				return withHint(err, "to subtract, write --by -%d", n)
-			}
-		}
-		return err
-	})
 	return cmd
 }
 

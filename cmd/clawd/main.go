@@ -11,6 +11,6 @@ func main() { os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	c := newCLI(stdin, stdout, stderr)
 	root := c.root()
-	root.SetArgs(args)
+	root.SetArgs(allowNegativeNumbers(root, args))
 	return c.report(root.ExecuteContext(c.ctx()))
 }
