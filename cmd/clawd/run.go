@@ -68,6 +68,9 @@ the provider directly.`,
 				if o.Cluster, err = c.client(); err != nil {
 					return err
 				}
+				if err := c.checkSidecarKey(cmd.Context(), o.Cluster); err != nil {
+					return err
+				}
 			}
 			return c.finishRun(launch.Run(cmd.Context(), o))
 		},

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/openclaw/clawd/access"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/textfile"
 	"github.com/openclaw/clawd/node"
@@ -63,6 +64,9 @@ sidecar inside a node: clawd serve --sidecar-addr.`,
 			if drain <= 0 || o.HoldTimeout <= 0 {
 				return usagef("--drain-timeout and --hold-timeout must be above 0")
 			}
+			if err := c.checkSidecarKey(ctx, cl); err != nil {
+				return err
+			}
 			return runSidecar(ctx, o, drain)
 		}),
 	})
@@ -84,6 +88,21 @@ sidecar inside a node: clawd serve --sidecar-addr.`,
 	f.DurationVar(&drain, "drain-timeout", time.Minute,
 		"time limit for a graceful stop, of which open calls get half; a second signal stops at once")
 	return cmd
+}
+
+// checkSidecarKey refuses a key of role agent. Such a key can open the holds of a sidecar but cannot settle them, so each call
+// would cost its whole hold and be missing from the bill. A sidecar must start while no node answers, so errors are ignored.
+func (c *cli) checkSidecarKey(ctx context.Context, cl *client.Client) error {
+	if key, _ := c.key(); key == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, standalone.DefaultHoldTimeout)
+	defer cancel()
+	if caller, _ := cl.Keys.WhoAmI(ctx); caller.Role != string(access.Agent) {
+		return nil
+	}
+	return withHint(usagef("the API key has the role agent, which cannot record the cost of model calls"),
+		"use a key from 'clawd key create --role consumer --agents NAME'")
 }
 
 // registerSidecarGateway declares the flags of the sidecar inside a node.
