@@ -23,7 +23,7 @@ func (c *cli) caCommand() *cobra.Command {
 		Long: `Create certificates for a cluster without a certificate authority.
 
 The authority is a directory with a key and a certificate. Do not store it on
-the nodes: its key allows to impersonate any node. Each node needs the
+the nodes: with its key, one can act as any node. Each node needs the
 certificate of the authority and a certificate of its own, which is its
 identity:
 

@@ -53,7 +53,7 @@ func (c *cli) usageAmendCommand() *cobra.Command {
 	f.Uint64Var(&q.OutputTokens, "output-tokens", 0, "output tokens, including reasoning")
 	f.Uint64Var(&q.ReasoningTokens, "reasoning-tokens", 0, "reasoning tokens")
 	f.Uint64Var(&q.CacheWriteTokens, "cache-write-tokens", 0, "input tokens written to a cache (default: those of the event)")
-	f.Uint64Var(&q.CacheWriteHourTokens, "cache-write-1h-tokens", 0, "those of them that are kept for an hour")
+	f.Uint64Var(&q.CacheWriteHourTokens, "cache-write-1h-tokens", 0, "input tokens written to a cache for an hour")
 	f.StringVar(&q.ServiceTier, "service-tier", "", "such as batch or priority (default: that of the event)")
 	f.Uint64Var(&q.Requests, "requests", 1, "requests")
 	cmd.MarkFlagsOneRequired("input-tokens", "output-tokens")

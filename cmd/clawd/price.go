@@ -156,7 +156,7 @@ func (c *cli) priceSetCommand() *cobra.Command {
 	f.StringVar(&p.currency, "currency", "USD", "currency code; a tenant has one currency")
 	addPriceFlags(cmd)
 	f.StringVar(&p.from, "from", "",
-		"time at which the price takes effect, RFC 3339 or a day; the past prices usage that has no price (default: now)")
+		"time at which the price takes effect, RFC 3339 or a day; if it is past, usage without a price gets it (default: now)")
 	f.Uint64Var(&contextWindow, "context-window", 0, "most input tokens of a call, for strict limits (default: the included value)")
 	f.Uint64Var(&maxOutput, "max-output-tokens", 0, "most output tokens of a call, for strict limits (default: the included value)")
 	return cmd

@@ -115,7 +115,7 @@ func (s *settings) register(f *pflag.FlagSet) {
 	f.StringVar(&s.refillModel, "refill-model", "", "`.tflite` file with a dense network that adds a forecast for pools (default: none)")
 
 	f.DurationVar(&s.flush, "flush-interval", d.FlushInterval,
-		"interval at which changed rows are written to disk and sent to peers; a crash loses at most this much")
+		"interval at which changed rows are written to disk and sent to peers; a crash loses about this much")
 	f.DurationVar(&s.pull, "pull-interval", d.PullInterval, "interval at which the node fetches missed rows from a random peer")
 	f.DurationVar(&s.probe, "gossip-probe-interval", d.GossipProbeInterval,
 		"interval of the probes that detect failed members; between regions, ten times the longest round trip")
