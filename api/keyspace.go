@@ -84,7 +84,7 @@ type Keyspace interface {
 	AddMembers(ctx context.Context, tenant, key string, members []string, ttl time.Duration) (added int, err error)
 	// RemoveMembers removes from a set, and returns how many members it had. Errors: ErrConflict (another type).
 	RemoveMembers(ctx context.Context, tenant, key string, members []string) (removed int, err error)
-	// DeleteKeys deletes the keys with a prefix. With a limit, it deletes at most so many, and reports whether more are left.
+	// DeleteKeys deletes the keys with a prefix. With a limit, it deletes at most that many, and reports whether more are left.
 	// With the limit 0, it deletes all. Errors: ErrTooLarge (more than MaxPrefixDeletion).
 	DeleteKeys(ctx context.Context, tenant, prefix string, limit int) (deleted int, more bool, err error)
 	// WatchContent is WatchKeys without a token, but begins with a Reset and the present content.

@@ -1003,7 +1003,7 @@ paths:
           schema: { type: string, maxLength: 260 }
         - name: limit
           in: query
-          description: So many items at most; when absent, 1000 by agent and all of the others.
+          description: The maximum number of items; when absent, 1000 by agent and all of the others.
           schema: { type: integer, minimum: 1, maximum: 1000 }
       responses:
         "200":
@@ -1240,7 +1240,7 @@ paths:
           schema: { type: string, maxLength: 260 }
         - name: limit
           in: query
-          description: So many items at most; all of them when absent.
+          description: The maximum number of items; all of them when absent.
           schema: { type: integer, minimum: 1, maximum: 1000 }
       responses:
         "200":
@@ -2519,7 +2519,7 @@ components:
       name: replicas
       in: query
       description: |
-        Answer when so many nodes, this one included, have the write on disk: a number, `majority` or `all`. If the cluster has too
+        Answer when this many nodes, this one included, have the write on disk: a number, `majority` or `all`. If the cluster has too
         few members (400) or too few of them are alive (503), nothing is written. If they do not confirm within 5 seconds, the
         response is 504.
       schema: { type: string, pattern: "^([0-9]+|majority|all)$" }
@@ -2956,7 +2956,7 @@ components:
           type: string
           enum: [async, reserve, sync]
           description: |
-            What a crash may forget. `async`, the default: up to 100 ms of consumption. `reserve`: nothing, it may count a
+            What a crash may forget. `async`, the default: about 100 ms of consumption. `reserve`: nothing, it may count a
             little too much. `sync`: nothing, each answer waits for the disk.
         floor:
           type: integer
@@ -3747,7 +3747,7 @@ components:
         - required: [call]
       properties:
         call: { $ref: "#/components/schemas/ModelCall" }
-        sidecar: { type: boolean, description: "A sidecar opens the hold for an agent, whose own key must not end it." }
+        sidecar: { type: boolean, description: "A sidecar opens the hold for an agent, whose own key must not end it. A key of role agent gets 403." }
         tokens: { $ref: "#/components/schemas/Tokens" }
         amounts:
           type: object

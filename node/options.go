@@ -177,7 +177,7 @@ type Options struct {
 	LegacyHeaders bool
 
 	// FlushInterval is how often changed rows are stored with one fsync and pushed to the peers. A
-	// crash loses at most this much `async` consumption. Staleness, and therefore overshoot, grows
+	// crash loses about this much `async` consumption. Staleness, and therefore overshoot, grows
 	// with it. Default 100 ms.
 	FlushInterval time.Duration
 	// PullInterval is how often the node pulls missing rows from a random peer. A lost push is

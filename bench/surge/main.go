@@ -58,7 +58,7 @@ func parse(args []string) (s settings, err error) {
 	f.DurationVar(&s.delay, "max-queue-delay", 50*time.Millisecond, "how long requests may wait downstream")
 	f.Float64Var(&s.scale, "scale", 25, "divide all rates by this")
 	f.StringVar(&capacities, "capacity", "28000,32000", "capacities of the downstream in requests a second, before -scale")
-	f.IntVar(&s.rounds, "rounds", 1, "run all of it so many times")
+	f.IntVar(&s.rounds, "rounds", 1, "number of times to run all of it")
 	f.BoolVar(&s.few, "few", false, "ten agents carry the surge, not all")
 	f.Uint64Var(&s.seed, "seed", 1, "of the arrivals")
 	f.BoolVar(&s.write, "write", false, "update the page, its plots and the results file")

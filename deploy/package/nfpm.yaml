@@ -13,7 +13,7 @@ homepage: https://github.com/openclaw/clawd
 license: Apache-2.0
 description: |
   rate limiter and key-value store for AI agents
-  clawd answers "may this agent have so many tokens now?" from memory, keeps
+  clawd answers "may this agent have these tokens now?" from memory, keeps
   its facts on disk and converges with its peers. Every node is an equal:
   there is no leader, no quorum and no database beside it.
 

@@ -18,7 +18,7 @@ import (
 //	Model  "s" and the session
 //	Price  the tag
 const (
-	// DetailShift makes all versions delete detail rows so many days earlier than usage rows. It also keeps them out of the
+	// DetailShift makes all versions delete detail rows this many days earlier than usage rows. It also keeps them out of the
 	// keys that statements of recent months read.
 	DetailShift = 300
 

@@ -15,7 +15,7 @@ type beat struct {
 }
 
 const (
-	// largeFlush is the number of rows from which a flush is large. A peer merges so many in about a millisecond.
+	// largeFlush is the number of rows from which a flush is large. A peer merges that many in about a millisecond.
 	largeFlush = 250
 	// ownPhaseFor is how long a node keeps its own phase after a large flush. Each change of the phase costs a flush.
 	ownPhaseFor = 10 * time.Second

@@ -65,7 +65,7 @@ func (s *Store) List(now crdt.Instant, tenant string, page Page) (list []Entry, 
 // MaxPrefixKeys bounds the keys that one call deletes by prefix.
 const MaxPrefixKeys = MaxTxnKeys
 
-// DeletePrefix deletes the keys with a prefix that this node knows. With a limit, it deletes at most so many, and reports whether
+// DeletePrefix deletes the keys with a prefix that this node knows. With a limit, it deletes at most that many, and reports whether
 // more are left. With the limit 0, it deletes all. After an error, the caller must not commit.
 func (t *Txn) DeletePrefix(prefix string, limit int) (deleted int, more bool, err error) {
 	if limit > MaxPrefixKeys {

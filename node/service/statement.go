@@ -49,7 +49,7 @@ func (s *Service) TenantStatement(ctx context.Context, q api.StatementQuery) (wi
 	}, apiError(err)
 }
 
-// maxPageItems ends a page of agents with the agent that reaches so many items.
+// maxPageItems ends a page of agents with the agent that reaches this many items.
 const maxPageItems = 20_000
 
 // eachBilled calls fn for each agent of a tenant with usage: for all of them, or with a limit for those of one page, which ends early

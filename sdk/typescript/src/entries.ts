@@ -65,7 +65,7 @@ const LONGEST_EVENT = 16 << 20;
 const SILENCE = 60_000;
 /** A connection that lasts so long counts as restored, even without a change. */
 const STEADY = 5000;
-/** After so many connections in a row that broke at once, the watch cannot continue. */
+/** After this many connections in a row that broke at once, the watch cannot continue. */
 const MAX_BREAKS = 20;
 
 /** Follow a change stream across its connections. `open` makes one. */

@@ -27,7 +27,7 @@ export class OpenClawClient extends Client {
 
 export interface WriteOptions {
   /**
-   * Return when so many nodes have the write on disk. If too few confirm it in time, the error has the status 504 and
+   * Return when this many nodes have the write on disk. If too few confirm it in time, the error has the status 504 and
    * the field `replicas`, and the write remains in effect.
    */
   readonly replicas?: number | "majority" | "all" | undefined;

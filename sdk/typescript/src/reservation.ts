@@ -177,7 +177,7 @@ export class Reservation {
     return { state: "settled", charged: answer?.charged ?? used, ...(!answer && { pending: true }) };
   }
 
-  /** The classes to settle so many tokens with. An agent with a single bucket has no limit that needs them. */
+  /** The classes with which to settle the tokens. An agent with a single bucket has no limit that needs them. */
   #classes(used: number): TokenClasses | undefined {
     const kept = this.amounts.classes;
     const classes = this.#options.classes ?? this.#options.usage ?? kept;

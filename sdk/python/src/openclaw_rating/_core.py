@@ -60,7 +60,7 @@ FLUSH_STEP, FLUSH_STEPS = 0.005, 1000
 MAX_WAITING = 64
 """Calls of one client that wait on nodes. Each occupies a connection, and other calls need connections, too."""
 SILENCE = 60.0
-"""A change stream that is silent for so many seconds is dead: nodes say something more often than that."""
+"""A change stream that is silent for this many seconds is dead: nodes send heartbeats more often."""
 
 consumed_last: ContextVar[str | None] = ContextVar("openclaw_consumed_last", default=None)
 """The agent that a bucket granted tokens to last in this context: whose calls of models feedback is about."""

@@ -23,7 +23,7 @@ class Send(NamedTuple):
 
 
 class Pause(NamedTuple):
-    """Let so many seconds pass."""
+    """Wait for a number of seconds."""
 
     seconds: float
 

@@ -82,7 +82,7 @@ class Held:
         return self.call.names() if self.call and self.priced else None
 
     def classes_of(self, used: int) -> TokenUsage | None:
-        """The classes to settle so many tokens with. An agent with a single bucket has no limit that needs them."""
+        """The classes with which to settle the tokens. An agent with a single bucket has no limit that needs them."""
         kept = self.beside and self.beside.classes
         found = self.classes() if self.classes else kept
         return found if found and 0 < found.total <= used and (kept or self.decision.limits) else None

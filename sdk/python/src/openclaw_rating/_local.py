@@ -57,7 +57,7 @@ class LocalBucket:
         self._level = min(self._cap, self._level + tokens * self._token)
 
     def lower_to(self, tokens: Fraction, now: int) -> None:
-        """Hold at most so many tokens, a debt if that is less than none. Never adds any."""
+        """Lower the level to at most `tokens`. A negative number is a debt."""
         self._advance(now)
         self._level = min(self._level, int(tokens * self._token))
 
@@ -67,7 +67,7 @@ class LocalBucket:
         return max(0, self._level // self._token)
 
     def wait_for(self, tokens: int, now: int) -> int | None:
-        """Nanoseconds until so many tokens are there; None when that never is."""
+        """Nanoseconds until the bucket has the tokens; None if it never will."""
         self._advance(now)
         cost = tokens * self._token
         if cost > self._cap:

@@ -116,7 +116,7 @@ def summed(usages: Sequence[TokenUsage]) -> TokenUsage:
 
 
 def first_of(usage: TokenUsage, tokens: int) -> TokenUsage:
-    """The classes of at most so many tokens of a usage, the expensive ones first: output, input, cached input."""
+    """The classes of the first tokens of a usage, the expensive ones first: output, input, cached input."""
     output = max(0, min(usage.output_tokens, tokens))
     inputs = max(0, min(usage.input_tokens, tokens - output))
     return TokenUsage(inputs, output, max(0, inputs - (usage.input_tokens - usage.cached_input_tokens)))
@@ -263,7 +263,7 @@ def _fields(holder: Any) -> Mapping[str, Any]:
 
 
 def tokens_in(size: int) -> int:
-    """Tokens in so many bytes of text, four bytes to a token."""
+    """Tokens in a number of bytes of text, four bytes to a token."""
     return -(-size // 4)
 
 

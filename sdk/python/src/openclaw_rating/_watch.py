@@ -19,7 +19,7 @@ MAX_EVENT_BYTES = 16 << 20
 STEADY = 5 * SECOND
 """A connection that lasts so long counts as restored, even without a change."""
 MAX_BREAKS = 20
-"""After so many connections in a row that broke at once, the watch cannot continue."""
+"""After this many connections in a row that broke at once, the watch cannot continue."""
 
 
 class Watch:

@@ -226,7 +226,7 @@ class TokenBucket:
             input_tokens: tokens of the prompt, for a stream that ends before the model says what it used.
             count: tokens of one chunk; they add up. 1 for each chunk when neither this nor `usage` is given.
             usage: what a chunk says of the usage so far, such as `usage_of`; wins over the count when it says anything.
-            settle_every: tell the nodes each time so many further tokens were counted.
+            settle_every: report to the nodes after each further batch of this many tokens.
 
         Raises:
             RateLimitError: the estimate cannot be had now.
@@ -314,11 +314,11 @@ class Reservation:
         self._held.classes = classes if callable(classes) else lambda: classes
 
     def add(self, tokens: int) -> None:
-        """Say that so many more tokens were used, to be settled when the block ends."""
+        """Count further tokens as used. They are settled when the block ends."""
         self._amount = (self._amount or 0) + tokens
 
     def update(self, tokens: int, *, money: str | None = None) -> Settlement:
-        """Settle in parts: so many tokens, and so much money, were used until now, in all."""
+        """Settle in parts: report the totals of the tokens and the money that were used until now."""
         self._amount = tokens
         self._money = money
         return self._run(holds.settle(self._core, self._held, tokens, final=False, money=money))

@@ -90,7 +90,7 @@ class Agents(_Resource):
         return self._call(calls.get_agent(agent))
 
     def peek(self, agent: str, tokens: int = 1, *, money: str | None = None, session: str | None = None) -> bool:
-        """Whether so many tokens, and so much money, could be had now. Consumes nothing."""
+        """Whether the tokens and the money are available now. Consumes nothing."""
         return bool((self._call(calls.get_agent(agent, tokens, money, session))).would_allow)
 
     def list(self, *, prefix: str = "", after: str | None = None, limit: int | None = None) -> Page:
@@ -224,7 +224,7 @@ class KV(_Resource):
     """The key-value store: registers hold bytes, the last writer wins; counters add up; sets keep every addition.
 
     A call sees the effects of this client's earlier calls on every node: see `kv_session`. A write with `replicas` (a
-    number, `"majority"` or `"all"`) returns when so many nodes have it on disk. If too few confirm it in time, the
+    number, `"majority"` or `"all"`) returns when that many nodes have it on disk. If too few confirm it in time, the
     error has the status 504 and the field `replicas`, and the write remains in effect.
     """
 
