@@ -23,7 +23,7 @@ class Reply:
         says: what the text is when it is streamed: the answer, a thought, or the arguments of a tool.
         input_tokens: usage to state; None to state none.
         status: an error instead, when not 200.
-        break_after: break the connection after so many chunks of a stream; 0 before any answer.
+        break_after: break the connection after this many chunks of a stream; 0 before any answer.
     """
 
     text: str = "Hello there, general."
