@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/openclaw/clawd/crdt"
 )
@@ -27,9 +28,10 @@ const (
 // Stream removes from the messages of one connection what they repeat. Each end has its own, and passes every message through it
 // in order.
 type Stream struct {
-	sender, run []byte             // as the last whole page encodes them
-	head        headNumbers        // of the last page
-	durable     crdt.VersionVector // of the last acknowledgement
+	sender, run []byte        // as the last whole page encodes them
+	head        headNumbers   // of the last page
+	ack         Ack           // the last one
+	runs        []crdt.Origin // of ack, in ascending order
 }
 
 // Shorten appends framed pages to b, without the parts that they repeat.
@@ -134,31 +136,58 @@ func eachFrame(frames []byte, do func(message []byte) error) error {
 	return nil
 }
 
-// ShortenAck leaves in an acknowledgement only the entries that have changed since the previous one. If an entry is gone, it leaves all,
-// and whole is true.
-func (s *Stream) ShortenAck(a *Ack) (whole bool) {
-	previous := s.durable
-	s.durable = a.Durable
-	for o := range previous {
-		if _, stays := a.Durable[o]; !stays {
-			return true
+// shortAckVersion begins an acknowledgement with the sender and the runs of the previous one. It has the difference of the clock, and for
+// each entry that has changed, its position in the order of the runs and its difference.
+const shortAckVersion = 0x22
+
+// AppendAck appends an acknowledgement to b, without the parts that it repeats. The caller must not change its vector afterwards.
+func (s *Stream) AppendAck(b []byte, a *Ack) []byte {
+	last, start := s.ack, len(b)
+	same := a.From == last.From && len(a.Durable) == len(s.runs)
+	b = binary.AppendVarint(append(b, shortAckVersion), int64(a.Clock-last.Clock))
+	for i, run := range s.runs {
+		seq, stays := a.Durable[run]
+		if same = same && stays; seq != last.Durable[run] {
+			b = binary.AppendVarint(binary.AppendUvarint(b, uint64(i)), int64(seq-last.Durable[run]))
 		}
 	}
-	a.Durable = make(crdt.VersionVector)
-	for o, seq := range s.durable {
-		if before, known := previous[o]; !known || seq != before {
-			a.Durable[o] = seq
-		}
+	if !same {
+		s.rememberAck(a)
+		return a.Append(b[:start])
 	}
-	return false
+	s.ack = *a
+	return crdt.Seal(b, start)
 }
 
-// ExpandAck is the reverse of ShortenAck.
-func (s *Stream) ExpandAck(a *Ack, whole bool) {
-	if !whole && s.durable != nil {
-		all := maps.Clone(s.durable) // the receiver of the previous one keeps it
-		maps.Copy(all, a.Durable)
-		a.Durable = all
+// ReadAck is the reverse of AppendAck.
+func (s *Stream) ReadAck(b []byte) (*Ack, error) {
+	if IsAck(b) {
+		a, err := DecodeAck(b)
+		if err == nil {
+			s.rememberAck(a)
+		}
+		return a, err
 	}
-	s.durable = a.Durable
+	d, err := crdt.Open(b, shortAckVersion)
+	if err != nil {
+		return nil, malformed(err)
+	}
+	// The receiver of the previous acknowledgement keeps its vector.
+	a := &Ack{From: s.ack.From, Clock: s.ack.Clock + crdt.HLC(d.Varint()), Durable: maps.Clone(s.ack.Durable)}
+	for d.Err() == nil && d.Len() > 0 {
+		i := d.Uvarint()
+		if i >= uint64(len(s.runs)) {
+			return nil, fmt.Errorf("%w: acknowledgement of an unknown run", ErrMalformed)
+		}
+		a.Durable[s.runs[i]] += uint64(d.Varint())
+	}
+	if err := d.End(); err != nil {
+		return nil, malformed(err)
+	}
+	s.ack = *a
+	return a, nil
+}
+
+func (s *Stream) rememberAck(whole *Ack) {
+	s.ack, s.runs = *whole, slices.Sorted(maps.Keys(whole.Durable))
 }

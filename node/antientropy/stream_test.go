@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"testing"
 
 	"github.com/openclaw/clawd/crdt"
@@ -65,25 +66,42 @@ func TestAStreamSendsTheNumbersOfAPageAsDifferences(t *testing.T) {
 
 func TestAStreamAcknowledgesOnlyChanges(t *testing.T) {
 	var sender, receiver Stream
+	var previous, previousCopy crdt.VersionVector
 	for i, c := range []struct {
 		durable crdt.VersionVector
-		entries int
+		bytes   int
 	}{
-		{crdt.VersionVector{1: 5, 2: 7, 3: 1}, 3},
-		{crdt.VersionVector{1: 5, 2: 7, 3: 1}, 0},
-		{crdt.VersionVector{1: 6, 2: 7, 3: 1, 4: 2}, 2},
-		{crdt.VersionVector{1: 6, 2: 7, 4: 2}, 3}, // a run is no longer acknowledged
+		{crdt.VersionVector{1: 5, 2: 7, 3: 1}, 49},
+		{crdt.VersionVector{1: 5, 2: 7, 3: 1}, 6},
+		{crdt.VersionVector{1: 6, 2: 7, 3: 9}, 10},
+		{crdt.VersionVector{1: 6, 2: 3, 3: 9}, 8},        // the peer has lost rows
+		{crdt.VersionVector{1: 6, 2: 7, 3: 1, 4: 2}, 58}, // a new run
+		{crdt.VersionVector{1: 6, 2: 7, 4: 2}, 49},       // a run is no longer acknowledged
+		{crdt.VersionVector{1: 6, 2: 7, 5: 2}, 49},       // both at once
+		{crdt.VersionVector{1: 6, 2: 7, 5: 3}, 8},
 	} {
-		sent := Ack{From: 1, Durable: maps.Clone(c.durable)}
-		whole := sender.ShortenAck(&sent)
-		got, err := DecodeAck(sent.Append(nil))
-		if err != nil || len(got.Durable) != c.entries {
-			t.Fatalf("acknowledgement %d: %v, %v; want %d entries", i, got, err, c.entries)
+		sent := Ack{From: 1, Clock: crdt.HLC(1000 + i), Durable: maps.Clone(c.durable)}
+		message := sender.AppendAck(nil, &sent)
+		got, err := receiver.ReadAck(message)
+		if err != nil || !reflect.DeepEqual(*got, sent) || len(message) != c.bytes {
+			t.Fatalf("acknowledgement %d: %v in %d bytes, want %v in %d; %v", i, got, len(message), sent, c.bytes, err)
 		}
-		if receiver.ExpandAck(got, whole); !maps.Equal(got.Durable, c.durable) {
-			t.Errorf("acknowledgement %d: %v, want %v", i, got.Durable, c.durable)
+		if !maps.Equal(previous, previousCopy) {
+			t.Errorf("acknowledgement %d has changed the previous one", i)
 		}
+		previous, previousCopy = got.Durable, c.durable
 	}
+}
+
+func FuzzStreamReadAck(f *testing.F) {
+	f.Add([]byte{2, 1, 4})
+	f.Fuzz(func(t *testing.T, content []byte) {
+		var s Stream
+		s.rememberAck(&Ack{From: 1, Durable: crdt.VersionVector{1: 5, 2: 7}})
+		if a, err := s.ReadAck(crdt.Seal(append([]byte{shortAckVersion}, content...), 0)); err == nil && len(a.Durable) != 2 {
+			t.Errorf("the runs have changed: %v", a.Durable)
+		}
+	})
 }
 
 func FuzzStreamExpand(f *testing.F) {

@@ -36,9 +36,9 @@ const (
 	streamMACBytes = 16
 	streamSilence  = time.Minute // after which the receiver closes it
 
-	flagAsk   = 1 // of a push: the sender waits for an acknowledgement
-	flagGap   = 1 // of an answer: there was a gap since the previous one
-	flagWhole = 2 // of an answer: see antientropy.Stream.ShortenAck
+	flagAsk = 1 // of a push: the sender waits for an acknowledgement
+	flagGap = 1 // of an answer: there was a gap since the previous one
+
 )
 
 var (
@@ -153,11 +153,8 @@ func (s *stream) push(frames []byte, ask bool) (ack *antientropy.Ack, gap bool, 
 	if err != nil {
 		return nil, false, err
 	}
-	if ack, err = antientropy.DecodeAck(content); err != nil {
-		return nil, false, err
-	}
-	s.repeats.ExpandAck(ack, flags&flagWhole != 0)
-	return ack, flags&flagGap != 0, nil
+	ack, err = s.repeats.ReadAck(content)
+	return ack, flags&flagGap != 0, err
 }
 
 // openStream opens a stream to a peer, which lasts until ctx ends. errNoStream is final for that process of the peer.
@@ -249,10 +246,7 @@ func (s *Streams) serve(conn net.Conn, st *stream, peer string) error {
 			continue
 		}
 		ack := s.Backend.Replica.Peers.Ack(s.Backend.Now())
-		if st.repeats.ShortenAck(&ack) {
-			answer |= flagWhole
-		}
-		st.message, answer = ack.Append(append(st.message[:0], answer)), 0
+		st.message, answer = st.repeats.AppendAck(append(st.message[:0], answer), &ack), 0
 		if err := errors.Join(conn.SetDeadline(time.Now().Add(streamSilence)), st.write()); err != nil {
 			return err
 		}
