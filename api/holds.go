@@ -120,7 +120,7 @@ func (h holds) answerOpening(ctx context.Context, call *holdCall) error {
 	if err := readHoldRequest(q, body); err != nil {
 		return err
 	}
-	if err := cmp.Or(PermitAgent(call.caller, q.Agent), permitLimitOf(call.caller, &q.Request)); err != nil {
+	if err := permitOpening(call.caller, q); err != nil {
 		return err
 	}
 	if call.once != nil {

@@ -19,6 +19,7 @@ var (
 	errOwnLimit = fmt.Errorf("%w: role agent may not send its own limit: omit it, so that the stored policy applies", ErrForbidden)
 	errRefund   = fmt.Errorf("%w: role agent may not refund: open a hold, and settle it with what was used", ErrForbidden)
 	errHoldOwn  = fmt.Errorf("%w: a sidecar has opened this hold, and settles it when its call ends", ErrForbidden)
+	errSidecar  = fmt.Errorf("%w: role agent cannot settle the holds of a sidecar: give the sidecar a key of role consumer", ErrForbidden)
 	errHold     = fmt.Errorf("%w: the hold belongs to an agent outside the scope of this API key", ErrForbidden)
 	errEventID  = fmt.Errorf("%w: event_id is the ID of a hold: omit it in a settlement, or choose another one", ErrForbidden)
 	errReserved = fmt.Errorf("%w: only nodes write keys that begin with %s: choose another name", ErrForbidden, access.ReservedPrefix)
@@ -73,6 +74,15 @@ func PermitHold(c *access.Caller, agent string, opener access.Opener) error {
 		return errHold
 	}
 	return permitRight(c, opener.Needs(), errHoldOwn)
+}
+
+// permitOpening returns an error unless the caller may open a hold. One that it could not settle would never be billed.
+func permitOpening(c *access.Caller, q *hold.Request) error {
+	var unsettled error
+	if q.Marks&hold.ByStandalone != 0 {
+		unsettled = permitRight(c, access.ByStream.Needs(), errSidecar)
+	}
+	return cmp.Or(PermitAgent(c, q.Agent), permitLimitOf(c, &q.Request), unsettled)
 }
 
 // permitEvents returns an error unless the caller may report all events.

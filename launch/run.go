@@ -156,7 +156,7 @@ func (r *run) execute(ctx context.Context, path string, settings sidecar.Setting
 
 	draining, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainPatience)
 	defer cancel()
-	unrecorded := proxy.Close(draining)
+	unrecorded := errors.Join(proxy.Close(draining), proxy.Unrecorded())
 	report := &Report{Exit: exit, Agent: r.Agent, Session: r.proxy.session}
 	r.account.close(unrecorded == nil, report)
 	if err != nil {

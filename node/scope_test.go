@@ -35,6 +35,7 @@ func TestAnAgentCannotUndoItsLimit(t *testing.T) {
 		{"/v1/consume", `{"checks":[{"agent":"mine",` + limit + `}]}`},
 		{"/v1/consume", `{"checks":[{"agent":"mine"},{"agent":"other"}]}`},
 		{"/v1/agents/mine/reservations", `{"tokens":1,` + limit + `}`},
+		{"/v1/agents/mine/reservations", `{"tokens":1,"sidecar":true}`}, // it could not settle the hold, so no bill would have the call
 		{"/v1/agents/min%65x%2F..%2Fother/refund", `{"tokens":1}`},
 		{"/v1/usage", `{"events":[{"event_id":"a","agent":"mine","model":"m"},{"event_id":"b","agent":"other","model":"m"}]}`},
 		// Only the first event with an ID is billed, and a sidecar reports under the ID of its hold.

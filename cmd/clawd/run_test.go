@@ -5,11 +5,14 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +21,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+
+	"github.com/openclaw/clawd/node"
 )
 
 const providerKey = "sk-the-key-of-the-provider"
@@ -291,4 +296,27 @@ func TestRunEndsAsItsProgramDoes(t *testing.T) {
 		t.Errorf("the run ends with %v, want the signal of its program", r.cmd.ProcessState)
 	}
 	u.contains(r.end(), "$1.00 of $1.00 today in 1 call")
+}
+
+func TestRunDoesNotReportUnrecordedCallsAsFree(t *testing.T) {
+	u := newRunUser(t)
+	n, err := node.Open(t.Context(), node.Options{
+		Name: "n1", DataDir: t.TempDir(), HTTPAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0",
+	})
+	must(err)
+	t.Cleanup(func() { must(n.Close(context.Background())) })
+	<-n.Ready()
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.HTTPAddr()})
+	firewall := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/settle") || r.Header.Get("Upgrade") != "" {
+			http.Error(w, "not allowed", http.StatusForbidden)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(firewall.Close)
+	u.clawd(0, "price", "set", "m", "--addr", firewall.URL, "--input-per-million", "0", "--output-per-million", "100")
+	run := u.start("--addr", firewall.URL, "--budget", "3/day")
+	run.expect(200)
+	u.contains(run.end(), "the cost of the run is unknown", "not recorded")
 }

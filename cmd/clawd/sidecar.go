@@ -90,8 +90,8 @@ sidecar inside a node: clawd serve --sidecar-addr.`,
 	return cmd
 }
 
-// checkSidecarKey refuses a key of role agent. Such a key can open the holds of a sidecar but cannot settle them, so each call
-// would cost its whole hold and be missing from the bill. A sidecar must start while no node answers, so errors are ignored.
+// checkSidecarKey refuses a key of role agent at the start, because the nodes would refuse each call. A sidecar must start while no node
+// answers, so errors are ignored.
 func (c *cli) checkSidecarKey(ctx context.Context, cl *client.Client) error {
 	if key, _ := c.key(); key == "" {
 		return nil

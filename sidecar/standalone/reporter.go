@@ -63,12 +63,13 @@ func (s *settlement) dropNames() bool {
 
 // reporter sends settlements, and repeats each until a node has accepted or rejected it.
 type reporter struct {
-	client  *client.Client
-	stream  *stream
-	orphans *orphans
-	log     *slog.Logger
-	lines   report.SharedLogLimiter
-	lost    prometheus.Counter
+	client   *client.Client
+	stream   *stream
+	orphans  *orphans
+	log      *slog.Logger
+	lines    report.SharedLogLimiter
+	lost     prometheus.Counter
+	lastLoss atomic.Pointer[error]
 
 	queue   chan *settlement // for the senders of requests
 	byAgent pendingByAgent   // in the queue or at a sender
@@ -129,6 +130,7 @@ func (r *reporter) run(ctx context.Context) error {
 func (r *reporter) finish(s *settlement, err error) {
 	if err != nil {
 		r.lost.Inc()
+		r.lastLoss.Store(new(err))
 		r.lines.Log(r.log, slog.LevelError, time.Now(), "the sidecar cannot record the usage of a call", "agent", s.hold.Agent, "error", err)
 	}
 	r.byAgent.remove(s)

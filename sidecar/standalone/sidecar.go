@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -168,4 +169,12 @@ func (s *Sidecar) Close(ctx context.Context) error {
 		s.closeErr = errors.Join(append(errs, s.group.Stop())...)
 	})
 	return s.closeErr
+}
+
+// Unrecorded returns why the nodes lack the usage of a call that has ended, or nil if the sidecar has dropped none.
+func (s *Sidecar) Unrecorded() error {
+	if cause := s.limiter.reporter.lastLoss.Load(); cause != nil {
+		return fmt.Errorf("the usage of a call is not recorded: %w", *cause)
+	}
+	return nil
 }
