@@ -32,6 +32,7 @@ const (
 	ListenerAPI   = "api"
 	ListenerCheck = "check"
 	ListenerEnvoy = "envoy"
+	ListenerRedis = "redis"
 )
 
 // Edge makes the handlers of an edge node. They try consume calls on the backend, and forward them to a full node if that returns

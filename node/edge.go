@@ -46,9 +46,6 @@ func (o Options) forRole(c *complaints) Options {
 	if len(o.Join) == 0 {
 		c.add("an edge node needs full nodes: name them with --join")
 	}
-	if o.Gateways.Redis != "" {
-		c.add("an edge node has no Redis listener, because it has no store: point clients of Redis at the full nodes")
-	}
 	if o.Gateways.Sidecar.Addr != "" {
 		c.add("an edge node has no sidecar listener, because it has no holds: run clawd sidecar with the address of a full or an edge node")
 	}
@@ -199,6 +196,9 @@ func (p edgePublic) ConsumeBatch(
 ) (int, error) {
 	return p.role.limiter.ConsumeBatch(ctx, qs, atomic, once, out)
 }
+
+// NewPipeline implements resp.Limiter.
+func (p edgePublic) NewPipeline() api.Pipeline { return p.role.limiter.NewPipeline() }
 
 // AwaitTokens implements api.Waiting. The calls of an agent wait at a full node, in one queue.
 func (edgePublic) AwaitTokens(

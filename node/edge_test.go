@@ -432,10 +432,10 @@ func TestAnEdgeNodeWithAnotherDefaultPolicyForwardsEverything(t *testing.T) {
 
 func TestAnEdgeNodeRefusesWhatItCannotServe(t *testing.T) {
 	t.Parallel()
-	o := Options{Edge: EdgeOptions{Enabled: true}, PeerAddr: "0.0.0.0:8081", Gateways: Gateways{Redis: "127.0.0.1:0"}}
+	o := Options{Edge: EdgeOptions{Enabled: true}, PeerAddr: "0.0.0.0:8081"}
 	o.Gateways.Sidecar.Addr, o.Backups.To = "127.0.0.1:0", "/backups"
 	text := fmt.Sprint(o.Validate())
-	for _, want := range []string{"--join", "no Redis listener", "no sidecar listener", "no data to back up"} {
+	for _, want := range []string{"--join", "no sidecar listener", "no data to back up"} {
 		if !strings.Contains(text, want) || strings.Contains(text, "peer address") {
 			t.Errorf("want %q, and nothing about the peer address, in:\n%s", want, text)
 		}

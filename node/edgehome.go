@@ -15,6 +15,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/envoy"
+	"github.com/openclaw/clawd/api/resp"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/node/connlimit"
 	"github.com/openclaw/clawd/node/edge"
@@ -92,7 +93,10 @@ func (n *Node) serveEdges(public http.Handler, o api.Options) error {
 	if err != nil {
 		return err
 	}
-	listeners := map[string]http.Handler{api.ListenerAPI: public, api.ListenerCheck: check, api.ListenerEnvoy: n.envoyForEdges()}
+	listeners := map[string]http.Handler{
+		api.ListenerAPI: public, api.ListenerCheck: check,
+		api.ListenerEnvoy: onFirstCall(n.envoyForEdges), api.ListenerRedis: onFirstCall(n.redisForEdges),
+	}
 	l := n.limitConnections(n.home.tunnels, listenerPeer, connlimit.Bounds{Total: maxTunnels}, nil)
 	srv := listener.Serve(l, api.FromEdges(listeners, http.HandlerFunc(n.serveReport)), listener.Options{
 		Patience: n.options.Patience, MaxRequests: n.options.MaxConnections + maxTunnels, Encrypted: true, Log: n.log, OnFailure: n.group.Fail,
@@ -101,15 +105,25 @@ func (n *Node) serveEdges(public http.Handler, o api.Options) error {
 	return nil
 }
 
-// envoyForEdges answers the calls of Envoy that edge nodes forward. Its metrics exist from the first call on.
-func (n *Node) envoyForEdges() http.Handler {
-	handler := sync.OnceValues(func() (http.Handler, error) {
-		o, err := n.envoyOptions()
-		if err != nil {
-			return nil, err
-		}
-		return envoy.FromEdges(o)
-	})
+func (n *Node) envoyForEdges() (http.Handler, error) {
+	o, err := n.envoyOptions()
+	if err != nil {
+		return nil, err
+	}
+	return envoy.FromEdges(o)
+}
+
+func (n *Node) redisForEdges() (http.Handler, error) {
+	o, err := n.redisOptions()
+	if err != nil {
+		return nil, err
+	}
+	return resp.FromEdges(n.group.Context(), o), nil
+}
+
+// onFirstCall makes a handler when it is needed, so that only then its metrics exist.
+func onFirstCall(newHandler func() (http.Handler, error)) http.Handler {
+	handler := sync.OnceValues(newHandler)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if h, err := handler(); err != nil {
 			api.Refuse(w, err)

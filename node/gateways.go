@@ -143,14 +143,22 @@ func (n *Node) envoyOptions() (envoy.Options, error) {
 }
 
 func (n *Node) serveRedis(l net.Listener) (stop func(context.Context) error, err error) {
-	gateway, err := api.NewGateway("redis", n.gatewayOptions())
+	o, err := n.redisOptions()
 	if err != nil {
 		return nil, err
 	}
+	if n.edge != nil {
+		o.Limiter, o.Edge = edgePublic{n.public(), n.edge}, new(n.edge.api())
+	}
+	return resp.Serve(l, o).Stop, nil
+}
+
+func (n *Node) redisOptions() (resp.Options, error) {
+	gateway, err := api.NewGateway("redis", n.gatewayOptions())
 	p := n.options.Patience
-	return resp.Serve(l, resp.Options{
+	return resp.Options{
 		Gateway: gateway, Limiter: n.public(), Store: n.public(), Logger: n.log, Version: n.options.Version,
 		FirstTimeout: p.Header, RestTimeout: p.Body, WriteTimeout: p.Answer,
 		LargeBuffers: n.options.MaxHeldBytes / 4, MaxConnections: n.gatewayBounds().Total, OnFailure: n.group.Fail,
-	}).Stop, nil
+	}, err
 }

@@ -129,6 +129,9 @@ func (c *conn) execute(args [][]byte) {
 	name := args[0]
 	upper(name)
 	cmd := commands[string(name)]
+	if c.server.Edge != nil && c.leaveToHome(cmd, args) {
+		return
+	}
 	if cmd == nil {
 		c.reject("%s", unknownCommand(name))
 		return

@@ -74,6 +74,9 @@ type conn struct {
 	scriptsBegan time.Time   // the first script of the present EXEC
 
 	throttle throttle
+
+	forwarded forwarded // on an edge node
+	otherHome bool      // on a full node: the edge node has sent earlier commands of its connection to another process
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
@@ -96,6 +99,13 @@ func (c *conn) serve() {
 		_ = c.SetReadDeadline(time.Now().Add(c.server.FirstTimeout))
 	}
 	c.loop.Run(c.Conn, c)
+}
+
+// release returns the shares of the tenant when the connection has ended.
+func (c *conn) release() {
+	c.resize(0)
+	c.endMulti()
+	c.leavePlace()
 }
 
 // takePlace counts the connection for the tenant of a caller, if its share allows that.
@@ -213,6 +223,7 @@ func (c *conn) answer() {
 			c.closes = true
 		}
 	}
+	c.forward()
 	c.awaitDisk()
 	c.n = copy(c.in, c.in[at:c.n])
 	c.timed = c.timed && at == 0
@@ -241,6 +252,7 @@ func (c *conn) answerFirst(b []byte) (size int) {
 		if !c.known {
 			err = fmt.Errorf("%w; send AUTH before longer commands", err)
 		}
+		c.forward()
 		c.out.fail("ERR", err.Error())
 		c.counts[api.GatewayRejected]++
 		c.closes = true

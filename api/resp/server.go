@@ -58,6 +58,8 @@ type Options struct {
 	MaxConnections int
 	// OnFailure is called when the listener fails.
 	OnFailure func(error)
+	// Edge is set on an edge node, whose Limiter returns api.ErrUnavailable for what it leaves to a full node.
+	Edge *api.Edge
 }
 
 // Server serves a listener.
@@ -71,6 +73,7 @@ type Server struct {
 	cancel               context.CancelFunc
 	stopSweep            func()
 	draining             atomic.Bool
+	throttled            atomic.Bool  // an edge node has decided a CL.THROTTLE
 	large                atomic.Int64 // bytes of large buffers
 	buffers, connections *access.Shares
 	ids                  atomic.Int64 // of connections
@@ -82,13 +85,20 @@ type Server struct {
 
 // Serve answers the connections of l until Stop.
 func Serve(l net.Listener, o Options) *Server {
-	s := &Server{Options: o, listener: l, conns: make(map[*conn]struct{})}
-	s.buffers, s.connections = access.NewShares(o.LargeBuffers), access.NewShares(int64(cmp.Or(o.MaxConnections, math.MaxInt32)))
-	s.ctx, s.cancel = context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.Background())
+	s := newServer(ctx, o)
+	s.listener, s.cancel = l, cancel
 	s.stopSweep = api.Watch(o.Gateway.Now, nil, s.closeEnded, nil)
 	s.wg.Add(1)
 	go s.accept()
 	return s
+}
+
+func newServer(ctx context.Context, o Options) *Server {
+	return &Server{
+		Options: o, ctx: ctx, conns: make(map[*conn]struct{}),
+		buffers: access.NewShares(o.LargeBuffers), connections: access.NewShares(int64(cmp.Or(o.MaxConnections, math.MaxInt32))),
+	}
 }
 
 // farewell is how long a connection stays open after its key has ended, so that a busy client gets the error and can send another key.
@@ -141,9 +151,7 @@ func (s *Server) end(c *conn) {
 		s.Logger.Error("connection handler panicked", "listener", "redis", "panic", p, "stack", string(debug.Stack()))
 	}
 	_ = c.Close()
-	c.resize(0)
-	c.endMulti()
-	c.leavePlace()
+	c.release()
 	s.mu.Lock()
 	delete(s.conns, c)
 	s.mu.Unlock()

@@ -68,6 +68,10 @@ func runThrottle(c *conn, tenant string, args [][]byte) {
 		c.refuse(err)
 		return
 	}
+	if c.server.Edge != nil {
+		c.consumeAtEdge(tenant, args, &limit, n[3]*ratelimit.Token)
+		return
+	}
 	c.throttle.last.remember(args, limit, n[3]*ratelimit.Token)
 	c.consume(tenant, args[1], &limit, n[3]*ratelimit.Token)
 	c.throttle.pipeline.End()
@@ -76,6 +80,20 @@ func runThrottle(c *conn, tenant string, args [][]byte) {
 // consume answers with the decision about tokens of a key.
 func (c *conn) consume(tenant string, key []byte, limit *ratelimit.Limit, tokens int64) {
 	c.decided(c.decide(tenant, key, limit, tokens))
+}
+
+// consumeAtEdge is consume on an edge node. The home decides what this node cannot, also about more tokens than the bucket can hold.
+func (c *conn) consumeAtEdge(tenant string, args [][]byte, limit *ratelimit.Limit, tokens int64) {
+	d, err := c.decide(tenant, args[1], limit, tokens)
+	if errors.Is(err, api.ErrUnavailable) || errors.Is(err, api.ErrInvalid) {
+		c.forwardLater(commands["CL.THROTTLE"], args)
+		c.forwarded.buckets = tokens <= 0 // the home decides a consumption as it would for a caller of the API
+		return
+	}
+	if !c.server.throttled.Load() { // a store would move the cache line between the cores
+		c.server.throttled.Store(true)
+	}
+	c.decided(d, err)
 }
 
 // decide takes tokens from the bucket of a key, or returns them if they are negative. The decision is valid until the next one.

@@ -228,6 +228,10 @@ func runExec(c *conn, _ string, _ [][]byte) {
 		c.refuse(&codedError{"EXECABORT", "Transaction discarded because of previous errors."})
 		return
 	}
+	if c.server.Edge != nil {
+		c.forwardTransaction()
+		return
+	}
 	start := len(c.out.b)
 	err := c.identify() // the API key may have ended since MULTI
 	if err == nil {
@@ -260,6 +264,11 @@ func runWait(c *conn, _ string, args [][]byte) {
 	ms, okTime := parseInteger(args[2])
 	if !ok || !okTime || ms < 0 {
 		c.reject("want WAIT replicas milliseconds, with whole numbers")
+		return
+	}
+	if c.otherHome {
+		c.reject("earlier commands of this connection have gone to another full node, so WAIT cannot confirm them: connect again")
+		c.closes = true
 		return
 	}
 	left := maxWait

@@ -99,6 +99,21 @@ func (e Edge) ConsumeBatch(_ context.Context, qs []ratelimit.Request, atomic boo
 	return b.Binding, nil
 }
 
+// NewPipeline returns a pipeline whose calls share nothing.
+func (e Edge) NewPipeline() api.Pipeline { return &edgePipeline{edge: e} }
+
+type edgePipeline struct {
+	edge Edge
+	last ratelimit.Decision
+}
+
+func (p *edgePipeline) Consume(ctx context.Context, q *ratelimit.Request) (_ *ratelimit.Decision, err error) {
+	p.last, err = p.edge.Consume(ctx, q, nil)
+	return &p.last, err
+}
+
+func (*edgePipeline) End() {}
+
 // EdgeDescriptors is the limiter for descriptors of Envoy. Its caller must only consume and query, and only what Edge.Decides allows.
 type EdgeDescriptors struct {
 	Public

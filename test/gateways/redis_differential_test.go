@@ -136,9 +136,9 @@ func compareWithRedis(t *testing.T, sequences int, skip string, send func(s *com
 
 func TestCommandSequencesGiveTheRepliesOfRedis(t *testing.T) {
 	t.Parallel()
-	t.Run("one node", func(t *testing.T) {
-		clawd := connectRedis(t, startRedisNodes(t, 1)[0])
-		compareWithRedis(t, *redisSequences, "none", func(s *commandSource, steps [][][]string) (replies []any) {
+	alone := func(t *testing.T, addr string, sequences int) {
+		clawd := connectRedis(t, addr)
+		compareWithRedis(t, sequences, "none", func(s *commandSource, steps [][][]string) (replies []any) {
 			for part := range slices.Chunk(steps, 1+s.IntN(len(steps))) { // the node writes to its disk between the parts
 				replies = append(replies, clawd.pipeline(slices.Concat(part...))...)
 			}
@@ -153,7 +153,9 @@ func TestCommandSequencesGiveTheRepliesOfRedis(t *testing.T) {
 			}
 			return replies
 		})
-	})
+	}
+	t.Run("one node", func(t *testing.T) { alone(t, startRedisNodes(t, 1)[0], *redisSequences) })
+	t.Run("edge node", func(t *testing.T) { alone(t, startRedisEdge(t), *redisSequences/5) })
 	t.Run("three nodes with WAIT", func(t *testing.T) {
 		var nodes []*redisClient
 		for _, addr := range startRedisNodes(t, 3) {

@@ -158,7 +158,7 @@ func (l *limiterTrial) counts(c *redisClient, user string) (counts []string) {
 func TestLimiterLibraries(t *testing.T) {
 	t.Parallel()
 	tools := installRedisTools(t)
-	redis, single, nodes := startRealRedis(t), startRedisNodes(t, 1)[0], startRedisNodes(t, 3)
+	redis, single, nodes, edge := startRealRedis(t), startRedisNodes(t, 1)[0], startRedisNodes(t, 3), startRedisEdge(t)
 	database := 0
 	for _, p := range []struct {
 		language  string
@@ -203,6 +203,7 @@ func TestLimiterLibraries(t *testing.T) {
 					continue
 				}
 				with("one node", func(l *limiterTrial) { l.alone(single) })
+				with("edge node", func(l *limiterTrial) { l.alone(edge) })
 				with("three nodes", func(l *limiterTrial) { l.together(nodes, balancer) })
 			}
 		})

@@ -73,29 +73,43 @@ func startRealRedis(t *testing.T) string {
 	return addr
 }
 
+// startRedisNode starts a node with a listener for clients of Redis.
+func startRedisNode(t *testing.T, o node.Options) *node.Node {
+	t.Helper()
+	const free = "127.0.0.1:0"
+	o.DataDir, o.AdminKeyFile = t.TempDir(), filepath.Join(t.TempDir(), "admin.key")
+	o.HTTPAddr, o.PeerAddr, o.GossipAddr, o.Gateways.Redis = free, free, free, free
+	if err := os.WriteFile(o.AdminKeyFile, []byte(adminKey), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n, err := node.Open(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := n.Close(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	<-n.Ready()
+	return n
+}
+
+// startRedisEdge starts a full node and an edge node, and returns the address of the edge node for clients of Redis.
+func startRedisEdge(t *testing.T) string {
+	t.Helper()
+	secret := []byte("the secret of the nodes of this test")
+	full := startRedisNode(t, node.Options{Name: "full", PeerSecret: secret})
+	o := node.Options{Name: "edge", PeerSecret: secret, Join: []string{full.GossipAddr()}, Edge: node.EdgeOptions{Enabled: true}}
+	return startRedisNode(t, o).Gateways().Redis
+}
+
 // startRedisNodes starts a cluster, and returns the addresses for clients of Redis.
 func startRedisNodes(t *testing.T, count int) (addrs []string) {
 	t.Helper()
-	const free = "127.0.0.1:0"
-	file := filepath.Join(t.TempDir(), "admin.key")
-	if err := os.WriteFile(file, []byte(adminKey), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	var join []string
 	for i := range count {
-		n, err := node.Open(t.Context(), node.Options{
-			Name: "n" + strconv.Itoa(i), DataDir: t.TempDir(), AdminKeyFile: file, HTTPAddr: free, PeerAddr: free, GossipAddr: free, Join: join,
-			Gateways: node.Gateways{Redis: free},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			if err := n.Close(context.Background()); err != nil {
-				t.Error(err)
-			}
-		})
-		<-n.Ready()
+		n := startRedisNode(t, node.Options{Name: "n" + strconv.Itoa(i), Join: join})
 		join, addrs = append(join, n.GossipAddr()), append(addrs, n.Gateways().Redis)
 	}
 	for _, addr := range addrs {

@@ -87,14 +87,14 @@ def edge_nodes() -> None:
 
 
 def edge_settings() -> None:
-    """An edge node accepts its settings with a certificate, and with the listeners that only full nodes have."""
+    """An edge node accepts its settings with a certificate, and although the full nodes have a sidecar."""
     rendered = shell(
         "helm template clawd deploy/helm/clawd --values deploy/sidecar/helm-values.yaml"
         " --set edge.enabled=true,secrets.authentication=certificates,gateways.redis=6379,gateways.envoy=8083"
     )
     edge = {item["kind"]: item for item in yaml.safe_load_all(rendered) if item and item["metadata"]["name"] == "clawd-edge"}
-    assert [port["name"] for port in edge["Service"]["spec"]["ports"]] == ["http", "envoy"]
-    assert {port["port"] for rule in edge["NetworkPolicy"]["spec"]["ingress"] for port in rule["ports"]} == {8080, 8083}
+    assert [port["name"] for port in edge["Service"]["spec"]["ports"]] == ["http", "envoy", "redis"]
+    assert {port["port"] for rule in edge["NetworkPolicy"]["spec"]["ingress"] for port in rule["ports"]} == {6379, 8080, 8083}
     config = edge["ConfigMap"]["data"]["clawd.yaml"]
     [secret] = [volume["secret"] for volume in edge["Deployment"]["spec"]["template"]["spec"]["volumes"] if volume["name"] == "secrets"]
     assert set(re.findall(r"/secrets/(\S+)", config)) == {item["path"] for item in secret["items"]}

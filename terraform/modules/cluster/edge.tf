@@ -6,8 +6,8 @@ locals {
   edge_name  = "${var.name}-edge"
   edge_type  = coalesce(try(var.edge.instance_type, null), var.instance_type)
 
-  # An edge node refuses the listeners of Redis and the sidecar.
-  edge_gateways = { for gateway, port in var.gateways : gateway => port if contains(["check", "envoy"], gateway) }
+  # An edge node refuses the listener of the sidecar.
+  edge_gateways = { for gateway, port in var.gateways : gateway => port if gateway != "sidecar" }
   edge_ports    = { for name, port in merge(local.edge_gateways, { api = local.api_port }) : name => port if var.edge != null }
   # An edge node opens all connections itself, and sends no UDP.
   edge_to_nodes = { for name, to in local.node_ports : name => to.port if var.edge != null && to.protocol == "tcp" }

@@ -34,10 +34,10 @@ locals {
   gossip_port = try(element(split(":", var.settings.gossip_addr), -1), "7946")
   scheme      = try(local.config.tls_cert_file, "") == "" ? "http" : "https"
 
-  # An edge node refuses to start with a Redis listener, a sidecar or backups.
+  # An edge node refuses to start with a sidecar or backups.
   config = {
     for setting, value in merge(local.defaults, var.settings, var.edge ? { role = "edge" } : {}) : setting => value
-    if value != null && !(var.edge && can(regex("^(redis|sidecar|backup|restore)_", setting)))
+    if value != null && !(var.edge && can(regex("^(sidecar|backup|restore)_", setting)))
   }
 
   environment = {

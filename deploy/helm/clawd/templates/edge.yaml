@@ -11,7 +11,7 @@
 {{- $name := printf "%s-edge" (include "clawd.name" .) }}
 {{- $labels := include "clawd.edgeLabels" . }}
 {{- $certificates := and .Values.secrets.name (eq .Values.secrets.authentication "certificates") }}
-{{- $gateways := pick .Values.gateways "check" "envoy" }}
+{{- $gateways := omit .Values.gateways "sidecar" }}
 
 {{- /* The values of the pod: those of the full nodes, unless edge has its own. */}}
 {{- $pod := deepCopy .Values }}
@@ -22,7 +22,7 @@
 {{- /* The settings of the full nodes, except those that an edge node refuses. */}}
 {{- $config := dict }}
 {{- range $setting, $value := get (include (print .Template.BasePath "/config.yaml") . | fromYaml).data "clawd.yaml" | fromYaml }}
-{{- if not (regexMatch "^(redis|sidecar|backup|restore)_" $setting) }}{{ $_ := set $config $setting $value }}{{ end }}
+{{- if not (regexMatch "^(sidecar|backup|restore)_" $setting) }}{{ $_ := set $config $setting $value }}{{ end }}
 {{- end }}
 {{- range $setting, $value := $edge.settings }}{{ $_ := set $config $setting $value }}{{ end }}
 {{- $_ := set $config "role" "edge" }}

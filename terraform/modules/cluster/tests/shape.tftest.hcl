@@ -287,11 +287,11 @@ run "edge_nodes" {
     error_message = "Edge nodes must not change the full nodes, which would be replaced."
   }
   assert {
-    condition     = toset([for arn in aws_autoscaling_group.edge[0].target_group_arns : split("/", arn)[1]]) == toset(["prod", "envoy"]) && length(aws_autoscaling_group.nodes.target_group_arns) == 4
-    error_message = "Edge nodes share the API and Envoy with the full nodes, which alone serve Redis and the sidecar."
+    condition     = toset([for arn in aws_autoscaling_group.edge[0].target_group_arns : split("/", arn)[1]]) == toset(["prod", "envoy", "redis"]) && length(aws_autoscaling_group.nodes.target_group_arns) == 4
+    error_message = "Edge nodes share the API, Envoy and Redis with the full nodes, which alone serve the sidecar."
   }
   assert {
-    condition     = setsubtract(keys(module.user_data.config), keys(module.edge_user_data[0].config)) == toset(["backup_interval", "backup_retention", "backup_to", "redis_addr", "restore_from", "restore_max_age", "sidecar_addr", "sidecar_model"])
+    condition     = setsubtract(keys(module.user_data.config), keys(module.edge_user_data[0].config)) == toset(["backup_interval", "backup_retention", "backup_to", "restore_from", "restore_max_age", "sidecar_addr", "sidecar_model"])
     error_message = "An edge node has all settings except those that it refuses."
   }
   assert {
@@ -316,7 +316,7 @@ run "edge_nodes" {
   }
   assert {
     condition = alltrue([for rules in [aws_vpc_security_group_ingress_rule.load_balancer_to_edge, aws_vpc_security_group_egress_rule.load_balancer_to_edge] :
-      toset([for r in rules : r.from_port]) == toset([8080, 8083])
+      toset([for r in rules : r.from_port]) == toset([6379, 8080, 8083])
     ]) && keys(aws_vpc_security_group_ingress_rule.edge_metrics) == ["monitoring"]
     error_message = "The load balancer and Prometheus reach the listeners of an edge node."
   }
