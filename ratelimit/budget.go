@@ -20,6 +20,7 @@ type Budget struct {
 	rollover  int64 // µ
 	since     int64 // periods before it carry nothing over
 	now       atomic.Pointer[Period]
+	lookedUp  atomic.Pointer[Period] // the last result of PeriodAt
 }
 
 // Period is one period of a budget.
@@ -108,8 +109,17 @@ func (b *Budget) Period(wallMS int64) *Period {
 	return p
 }
 
-// PeriodAt returns the period of any instant, also of a past one.
+// PeriodAt returns the period of any instant, also of a past one. It has no effect on Period.
 func (b *Budget) PeriodAt(wallMS int64) *Period {
+	p := b.lookedUp.Load()
+	if p == nil || wallMS < p.Start || wallMS >= p.End {
+		p = b.newPeriod(wallMS)
+		b.lookedUp.Store(p)
+	}
+	return p
+}
+
+func (b *Budget) newPeriod(wallMS int64) *Period {
 	p := new(Period)
 	if p.Start, p.End = b.bounds(wallMS); !b.Rolls() {
 		return p

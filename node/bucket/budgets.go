@@ -31,7 +31,7 @@ func (t *Table) noteSpendingLocked(c *cell, now crdt.Instant) {
 	if x.trend == nil {
 		x.trend = new(ratelimit.Trend)
 	}
-	x.trend.Observe(ratelimit.Reading{At: now.Wall, Spent: c.spent()}, rule.Budget.Period(now.Wall))
+	x.trend.Observe(ratelimit.Reading{At: now.Wall, Spent: c.spent()}, rule.Budget.PeriodAt(now.Wall)) // a merge begins no period
 }
 
 // readings returns the consumption of a budget without the open holds that the debit knows, and the reading for its forecast.

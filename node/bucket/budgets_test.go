@@ -143,6 +143,21 @@ func TestAChangedWindowCarriesNothingFromPeriodsThatItNeverHad(t *testing.T) {
 	w.drain("after the edit", 10)
 }
 
+func TestAMergeUnderAWrongClockDoesNotBeginTheNextPeriod(t *testing.T) {
+	w := newStrictWorld(t, 2, policyOf("", budgetOf("a", 10, day)))
+	a, b := w.Nodes[0], w.Nodes[1]
+	w.tokens(a, "a", 10)
+	const ahead = 24 * 3600 * 1000
+	pages := a.Flush().Pages
+	w.Now.Wall += ahead
+	for _, page := range pages {
+		a.Push(b, page)
+	}
+	if w.Now.Wall -= ahead;  w.tokens(b, "a", 1) {
+		t.Error("the node has granted the budget of tomorrow")
+	}
+}
+
 func TestATopUpCountsOnceAndForOnePeriod(t *testing.T) {
 	for _, mode := range modes {
 		t.Run(mode, func(t *testing.T) {
