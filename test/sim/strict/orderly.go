@@ -83,7 +83,11 @@ func (w *world) runOrderly() {
 		w.consume(m, pick[int64](w, 0, 0, 1, 2))
 		switch change := w.rand.IntN(5); {
 		case change == 0:
-			w.stopTogether(running)
+			exchanges := 20
+			if w.agents[0] == heldAgent && w.oneIn(2) { // budgets need no new roster; each machine is then an heir that stops, too
+				exchanges = 0
+			}
+			w.stopTogether(exchanges, running)
 			for _, o := range running {
 				w.revive(o)
 			}
@@ -92,7 +96,7 @@ func (w *world) runOrderly() {
 		case change == 2 || len(running) == 1:
 			w.join(m)
 		case change == 3:
-			w.stopTogether(running[:1+w.rand.IntN(len(running)-1)])
+			w.stopTogether(20, running[:1+w.rand.IntN(len(running)-1)])
 		case w.agents[0] == heldAgent && w.oneIn(2):
 			w.loseAndRedivide(m)
 		default:
@@ -150,9 +154,9 @@ func (w *world) checkUsed() {
 	}
 }
 
-// stopTogether stops machines at the same time.
-func (w *world) stopTogether(machines []*machine) {
-	w.leaveRoster(20, machines...)
+// stopTogether stops machines at the same time, after up to a number of exchanges.
+func (w *world) stopTogether(exchanges int, machines []*machine) {
+	w.leaveRoster(exchanges, machines...)
 	for _, m := range machines {
 		w.handOver(m, false)
 	}
