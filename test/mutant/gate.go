@@ -52,12 +52,15 @@ func (b *Binaries) HuntAll(ctx context.Context, workers int, pick func(*Mutant) 
 	return picked
 }
 
+// leastControls is enough schedules for the tests that also check which events they have seen.
+const leastControls = 200
+
 // Control runs the schedules that caught bugs again without a bug. They must pass, or the catches prove nothing.
 func (b *Binaries) Control(ctx context.Context, outcomes []Outcome) error {
 	most := make(map[string]int) // by test; "" is the simulator
 	for i := range outcomes {
 		if o := &outcomes[i]; o.Caught() {
-			most[o.Mutant.Test] = max(most[o.Mutant.Test], o.Report.Ran)
+			most[o.Mutant.Test] = max(most[o.Mutant.Test], o.Report.Ran, min(o.Mutant.Budget(), leastControls))
 		}
 	}
 	var errs []error

@@ -108,7 +108,7 @@ func readFailure(out []byte) Catch {
 	var c Catch
 	if f := failedSeed.FindSubmatch(out); f != nil {
 		c.Seed, _ = strconv.ParseUint(string(f[1]), 10, 64)
-		c.Detail = string(f[2])
+		c.Invariant, c.Detail = Failed, string(f[2])
 		if n := namedInvariant.FindStringSubmatch(c.Detail); n != nil {
 			c.Invariant = n[1]
 		}
