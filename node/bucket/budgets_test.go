@@ -153,7 +153,7 @@ func TestAMergeUnderAWrongClockDoesNotBeginTheNextPeriod(t *testing.T) {
 	for _, page := range pages {
 		a.Push(b, page)
 	}
-	if w.Now.Wall -= ahead;  w.tokens(b, "a", 1) {
+	if w.Now.Wall -= ahead; w.tokens(b, "a", 1) {
 		t.Error("the node has granted the budget of tomorrow")
 	}
 }
