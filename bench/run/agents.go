@@ -80,7 +80,7 @@ func agents(ctx context.Context, b *bench) (section, error) {
 		return s, nil
 	}
 	s.Goals = []goal{
-		atLeast("1,000,000 agents at random: requests/s ÷ 10,000 agents", median(r.ratios("many", "few", sample.perSecond)), 0.7, "%.2f"),
+		atLeast("1,000,000 agents at random: requests/s ÷ 10,000 agents", median(r.ratios("many", "few", sample.perSecond)), 0.8, "%.2f"),
 		atMost("resident memory with 1,000,000 agents after one call each, MB", idle/1e6, 350, "%.0f"),
 		atMost("resident memory with 1,000,000 agents, MB", rss/1e6, 450, "%.0f"),
 		atMost("restart with 1,000,000 agents, s", again.Seconds(), 3, "%.1f"),
