@@ -123,6 +123,9 @@ func (t *Table) UnsavedForgotten() (expires int64, unsaved bool) {
 	return t.forgotten, t.forgotten > t.savedForgotten
 }
 
+// BorrowsForgotten reports whether holds are forgotten by a limit that is on the disk only in the name of another node.
+func (t *Table) BorrowsForgotten() bool { return t.savedForgotten < 0 && t.forgotten > 0 }
+
 // ForgottenSaved notes that the next flush writes the value of UnsavedForgotten.
 func (t *Table) ForgottenSaved() { t.savedForgotten = t.forgotten }
 

@@ -16,6 +16,10 @@ import (
 // seal adds what this node did about holds to the flush that begins: their parts, the rights that settled holds did not use, and
 // their usage.
 func (b *Holds) seal(tx commit.Tx) {
+	// A node that begins with the state of this one reads only its limit, not that of its donor. A write would end an import too early.
+	if b.table.BorrowsForgotten() && !b.peers.Importing(tx) {
+		b.failIf(b.saveForgotten(tx))
+	}
 	b.table.WriteSegments(tx.Now, func(key crdt.RegisterKey, value []byte) {
 		b.failIf(b.regs.Put(tx, key.Encode(), crdt.Register{Value: value}, register.Fresh|register.Quiet))
 	})

@@ -58,6 +58,9 @@ func (s *State) Flushing() bool {
 	return s.flushing != nil
 }
 
+// Importing reports whether the data came from a donor, and no peer knows of this node yet.
+func (s *State) Importing(commit.Tx) bool { return s.importOpen && !s.contacted }
+
 // BeginFlush takes what has changed up to now. It never waits for the disk.
 func (s *State) BeginFlush(now crdt.Instant) *Flush {
 	s.synced.Freeze(s.node.Store)
