@@ -161,3 +161,16 @@ func TestACutOffEdgeNodeThrottlesAndRefusesTheStore(t *testing.T) {
 	links.Heal()
 	eventually(t, "the store answers", func() bool { return c.do("GET n") == "nil" })
 }
+
+func TestAForwardedWaitDoesNotKeepTheHomeFromStopping(t *testing.T) {
+	t.Parallel()
+	full := openReady(t, withRedis(t, "a"))
+	_, c := edgeWithRedis(t, asEdge(t, "e", full))
+	_, _ = io.WriteString(c, redisCommand("SET", "a", "x")+redisCommand("WAIT", "5", "0"))
+	atHome := dialRedis(t, full)
+	eventually(t, "the home has the commands", func() bool { return atHome.do("GET a") == "x" })
+	closeNode(t, full)
+	if got := c.reply() + " " + c.reply(); got != "OK 0" {
+		t.Errorf("the replies are %s", got)
+	}
+}

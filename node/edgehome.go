@@ -118,7 +118,7 @@ func (n *Node) redisForEdges() (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	return resp.FromEdges(n.group.Context(), o), nil
+	return resp.FromEdges(n.group.Context(), n.health.Draining(), o), nil
 }
 
 // onFirstCall makes a handler when it is needed, so that only then its metrics exist.

@@ -143,9 +143,11 @@ func (w replyWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// FromEdges returns the handler of a full node for the commands that edge nodes forward. They run until ctx ends.
-func FromEdges(ctx context.Context, o Options) http.Handler {
+// FromEdges returns the handler of a full node for the commands that edge nodes forward. They run until ctx ends, but a WAIT ends
+// when stopping is closed.
+func FromEdges(ctx context.Context, stopping <-chan struct{}, o Options) http.Handler {
 	s, process := newServer(ctx, o), rand.Text()
+	s.stopping = stopping
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		request := &requestConn{w: w, r: r}
 		c := newConn(s, request)

@@ -73,8 +73,9 @@ type Server struct {
 	cancel               context.CancelFunc
 	stopSweep            func()
 	draining             atomic.Bool
-	throttled            atomic.Bool  // an edge node has decided a CL.THROTTLE
-	large                atomic.Int64 // bytes of large buffers
+	stopping             <-chan struct{} // takes the place of draining in the server of FromEdges
+	throttled            atomic.Bool     // an edge node has decided a CL.THROTTLE
+	large                atomic.Int64    // bytes of large buffers
 	buffers, connections *access.Shares
 	ids                  atomic.Int64 // of connections
 
@@ -98,6 +99,16 @@ func newServer(ctx context.Context, o Options) *Server {
 	return &Server{
 		Options: o, ctx: ctx, conns: make(map[*conn]struct{}),
 		buffers: access.NewShares(o.LargeBuffers), connections: access.NewShares(int64(cmp.Or(o.MaxConnections, math.MaxInt32))),
+	}
+}
+
+// stops reports whether the node waits for the commands in progress.
+func (s *Server) stops() bool {
+	select {
+	case <-s.stopping:
+		return true
+	default:
+		return s.draining.Load()
 	}
 }
 

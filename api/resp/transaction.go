@@ -282,7 +282,7 @@ func runWait(c *conn, _ string, args [][]byte) {
 		case err != nil && !errors.Is(err, api.ErrUnavailable):
 			c.refuse(err)
 			return
-		case err == nil || left <= turn || c.server.draining.Load():
+		case err == nil || left <= turn || c.server.stops():
 			c.out.integer(int64(max(have-1, 0)))
 			return
 		}
