@@ -76,6 +76,7 @@ type conn struct {
 	throttle throttle
 
 	forwarded forwarded // on an edge node
+	firstHome string    // on an edge node: the process that has answered the first forwarded commands
 	otherHome bool      // on a full node: the edge node has sent earlier commands of its connection to another process
 }
 

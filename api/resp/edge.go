@@ -38,7 +38,6 @@ type forwarded struct {
 	replies  int  // that the client expects
 	queued   int  // replies before those, of one line each, which the client has already
 	buckets  bool // a command may read or change a bucket of CL.THROTTLE
-	process  string
 }
 
 func (f *forwarded) add(cmd *command, args ...[]byte) {
@@ -83,7 +82,7 @@ func (c *conn) forward() {
 		return
 	}
 	f, s := c.forwarded, c.server
-	c.forwarded = forwarded{process: f.process}
+	c.forwarded = forwarded{}
 	if f.buckets && s.throttled.Load() {
 		s.Edge.Sync(s.ctx)       // the home sees what this node has admitted
 		defer s.Edge.Sync(s.ctx) // and the next decision here follows a change
@@ -107,7 +106,7 @@ func (c *conn) askHome(f *forwarded) error {
 	}
 	r.Header = http.Header{
 		fieldKey: {hex.EncodeToString(c.key)}, fieldDatabase: {hex.EncodeToString([]byte(c.database))},
-		fieldProtocol: {strconv.Itoa(c.out.resp)}, fieldProcess: {f.process},
+		fieldProtocol: {strconv.Itoa(c.out.resp)}, fieldProcess: {c.firstHome},
 	}
 	c.server.Edge.Mark(r.Header, api.ListenerRedis, c.RemoteAddr().String())
 	resp, err := c.server.Edge.Transport.RoundTrip(r)
@@ -118,8 +117,8 @@ func (c *conn) askHome(f *forwarded) error {
 	if resp.StatusCode != http.StatusOK {
 		return errHomeRefuses
 	}
-	if f.process == "" {
-		c.forwarded.process = resp.Header.Get(fieldProcess)
+	if c.firstHome == "" {
+		c.firstHome = resp.Header.Get(fieldProcess)
 	}
 	replies := bufio.NewReader(resp.Body)
 	for range f.queued { // if one of them is an error, so is the reply to EXEC

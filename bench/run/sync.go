@@ -42,7 +42,8 @@ func syncCost(ctx context.Context, b *bench) (section, error) {
 	if err != nil {
 		return s, err
 	}
-	s.note("Bytes are those of pages, without the headers of TCP and IP. CPU is that of the receiving processes, storage and fsync included, beyond what they use when idle.")
+	s.note("Bytes are those of pages, without the headers of TCP and IP. " +
+		"CPU is that of the receiving processes, storage and fsync included, beyond what they use when idle.")
 	s.note("A call is visible on a peer when `GET /v1/agents/{agent}` there shows it; the time includes the call itself and asking every 5 ms.")
 	s.Goals = []goal{
 		atMost("bytes on the wire an updated agent and peer", perRow, 45, "%.1f"),

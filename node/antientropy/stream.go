@@ -142,18 +142,17 @@ const shortAckVersion = 0x22
 
 // AppendAck appends an acknowledgement to b, without the parts that it repeats. The caller must not change its vector afterwards.
 func (s *Stream) AppendAck(b []byte, a *Ack) []byte {
-	last, start := s.ack, len(b)
-	same := a.From == last.From && len(a.Durable) == len(s.runs)
-	b = binary.AppendVarint(append(b, shortAckVersion), int64(a.Clock-last.Clock))
-	for i, run := range s.runs {
-		seq, stays := a.Durable[run]
-		if same = same && stays; seq != last.Durable[run] {
-			b = binary.AppendVarint(binary.AppendUvarint(b, uint64(i)), int64(seq-last.Durable[run]))
-		}
-	}
-	if !same {
+	gone := func(run crdt.Origin) bool { _, stays := a.Durable[run]; return !stays }
+	if a.From != s.ack.From || len(a.Durable) != len(s.runs) || slices.ContainsFunc(s.runs, gone) {
 		s.rememberAck(a)
-		return a.Append(b[:start])
+		return a.Append(b)
+	}
+	start := len(b)
+	b = binary.AppendVarint(append(b, shortAckVersion), int64(a.Clock-s.ack.Clock))
+	for i, run := range s.runs {
+		if difference := a.Durable[run] - s.ack.Durable[run]; difference != 0 {
+			b = binary.AppendVarint(binary.AppendUvarint(b, uint64(i)), int64(difference))
+		}
 	}
 	s.ack = *a
 	return crdt.Seal(b, start)

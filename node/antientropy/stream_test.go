@@ -76,7 +76,7 @@ func TestAStreamAcknowledgesOnlyChanges(t *testing.T) {
 		{crdt.VersionVector{1: 6, 2: 7, 3: 9}, 10},
 		{crdt.VersionVector{1: 6, 2: 3, 3: 9}, 8},        // the peer has lost rows
 		{crdt.VersionVector{1: 6, 2: 7, 3: 1, 4: 2}, 58}, // a new run
-		{crdt.VersionVector{1: 6, 2: 7, 4: 2}, 49},       // a run is no longer acknowledged
+		{crdt.VersionVector{1: 6, 2: 7, 4: 2}, 49},       // the peer has collected run 3
 		{crdt.VersionVector{1: 6, 2: 7, 5: 2}, 49},       // both at once
 		{crdt.VersionVector{1: 6, 2: 7, 5: 3}, 8},
 	} {

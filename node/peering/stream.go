@@ -38,7 +38,6 @@ const (
 
 	flagAsk = 1 // of a push: the sender waits for an acknowledgement
 	flagGap = 1 // of an answer: there was a gap since the previous one
-
 )
 
 var (
