@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/node/health"
@@ -164,7 +165,9 @@ func TestACutOffEdgeNodeThrottlesAndRefusesTheStore(t *testing.T) {
 
 func TestAForwardedWaitDoesNotKeepTheHomeFromStopping(t *testing.T) {
 	t.Parallel()
-	full := openReady(t, withRedis(t, "a"))
+	o := withRedis(t, "a")
+	o.DrainTimeout = 40 * time.Second // a WAIT may last a minute
+	full := openReady(t, o)
 	_, c := edgeWithRedis(t, asEdge(t, "e", full))
 	_, _ = io.WriteString(c, redisCommand("SET", "a", "x")+redisCommand("WAIT", "5", "0"))
 	atHome := dialRedis(t, full)
