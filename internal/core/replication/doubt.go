@@ -71,8 +71,7 @@ func (s *State) hasEntries(tx commit.Tx, o crdt.Origin, seq uint64) bool {
 	return run == nil || max(s.knownUpTo(tx, o), run.incomplete) >= seq
 }
 
-// resolveDoubts ends the doubts whose registers have arrived, unless these came by an answer that is still in doubt itself. Registers
-// that do not arrive within the life of a message are lost with their nodes, or were forged.
+// resolveDoubts ends the doubts whose registers are lost or have arrived, unless these came by an answer that is still in doubt itself.
 func (s *State) resolveDoubts(tx commit.Tx) {
 	if len(s.doubts) == 0 {
 		return
@@ -81,8 +80,7 @@ func (s *State) resolveDoubts(tx commit.Tx) {
 	for grew := true; grew; {
 		grew = false
 		for peer, d := range s.doubts {
-			recent := tx.Now.Mono-d.raised < s.opts.MessageLife.Nanoseconds()
-			if open[peer] == nil && recent && s.awaits(tx, d, open) {
+			if open[peer] == nil && s.awaits(tx, d, open) && s.mayArrive(tx, peer, d) {
 				open[peer] = d
 				grew = true
 			}
@@ -92,6 +90,19 @@ func (s *State) resolveDoubts(tx commit.Tx) {
 		s.node.RequestFull() // it writes the vectors
 	}
 	s.doubts = open
+}
+
+// mayArrive reports whether the registers of a peer's answer can still arrive. They are lost if that peer is no member any more, and
+// this node has since had all that the members have. Registers that do not arrive within the life of a message are lost, too, or were forged.
+func (s *State) mayArrive(tx commit.Tx, peer crdt.NodeID, d *doubt) bool {
+	if tx.Now.Mono-d.raised >= s.opts.MessageLife.Nanoseconds() {
+		return false
+	}
+	if !s.former.has(peer) {
+		return true
+	}
+	caughtUp, ok := s.CaughtUp(tx, s.otherMembers()...)
+	return !ok || caughtUp < d.raised
 }
 
 func (s *State) awaits(tx commit.Tx, d *doubt, open doubts) bool {
