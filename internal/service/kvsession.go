@@ -84,20 +84,29 @@ func (s *Service) BeginSession(ctx context.Context, after string) (api.Session, 
 	return sess, nil
 }
 
-// coverReads completes the position of a call that has read what is not on disk yet: such a change has no seq before its flush. While
-// the disk does not work, the call is answered nevertheless, and what it has read was not acknowledged to anyone.
+// coverReads completes the position of a call that has read what is not on disk yet. While the disk does not work, the call is answered
+// nevertheless, and what it has read was not acknowledged to anyone.
 func (s *Service) coverReads(ctx context.Context, p *keyvalue.Position) error {
-	if p == nil || !p.Unsaved {
+	if p == nil || !s.replica.KV.Unsaved(p) {
 		return nil
 	}
-	if !s.WritesFail() {
-		bounded, cancel := context.WithTimeout(ctx, positionPatience)
-		defer cancel()
-		if s.Wait(bounded, s.replica.Node.RequestFlush()) != nil && ctx.Err() != nil {
-			return ctx.Err()
-		}
+	if err := s.tryToFlush(ctx); err != nil {
+		return err
 	}
 	s.replica.KV.Saved(p)
+	return nil
+}
+
+// tryToFlush waits a short time for a flush. It fails only if ctx ends.
+func (s *Service) tryToFlush(ctx context.Context) error {
+	if s.WritesFail() {
+		return nil
+	}
+	bounded, cancel := context.WithTimeout(ctx, positionPatience)
+	defer cancel()
+	if s.Wait(bounded, s.replica.Node.RequestFlush()) != nil {
+		return ctx.Err()
+	}
 	return nil
 }
 

@@ -34,7 +34,7 @@ func (s *Service) watch(ctx context.Context, tenant, prefix, token string, conte
 	if content {
 		// The listing reads the disk, which must have what the client has seen on other nodes.
 		s.replica.Node.RequestFull()
-		if err := s.coverReads(ctx, &keyvalue.Position{Unsaved: true}); err != nil {
+		if err := s.tryToFlush(ctx); err != nil {
 			return api.Subscription{}, err
 		}
 		w.Reset()

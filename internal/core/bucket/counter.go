@@ -16,6 +16,8 @@ type Counters struct {
 	Kind crdt.Kind
 	// Superseded reports whether a counter was deleted. Its rows are then ignored when they arrive late.
 	Superseded func(key string) bool
+	// Kept reports whether a counter is superseded, but its rows are merged all the same. Consistency checks leave them out.
+	Kept func(key string) bool
 	// Obsolete reports whether a counter may be deleted as soon as its last row is collected. Other totals stay for ever.
 	Obsolete func(now crdt.Instant, key string) bool
 	// Merged is called when the row of another run changes a total, under the lock that readers of the total take.
@@ -31,6 +33,11 @@ func (t *Table) superseded(kind crdt.Kind, key string) bool {
 		return t.Deleted(key)
 	}
 	return slices.ContainsFunc(t.counters, func(c Counters) bool { return c.Kind == kind && c.Superseded != nil && c.Superseded(key) })
+}
+
+// Kept reports whether a superseded counter still takes rows; see Counters.Kept.
+func (t *Table) Kept(kind crdt.Kind, key string) bool {
+	return slices.ContainsFunc(t.counters, func(c Counters) bool { return c.Kind == kind && c.Kept != nil && c.Kept(key) })
 }
 
 // reportMerged calls the Merged function of a counter.

@@ -23,7 +23,7 @@ type Source struct {
 
 // Join joins one row of another run, and applies the difference to its bucket. news reports that the row added something.
 func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err error) {
-	if t.superseded(e.Kind, e.Key) {
+	if t.superseded(e.Kind, e.Key) && (from.Repair || !t.Kept(e.Kind, e.Key)) {
 		return false, nil
 	}
 	err = t.edit(tx.Now, e.Kind, e.Key, lookup{create: true}, func(sh *shard, c *cell) bool {

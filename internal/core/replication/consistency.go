@@ -23,8 +23,8 @@ func (s *State) Digest(now crdt.Instant) (*antientropy.Digest, error) {
 	}
 	collected := s.collectable(now)
 	sums, err := view.Digest(storage.DigestFilter{
-		Row: func(_ crdt.Kind, _ string, o crdt.Origin, row crdt.Row) bool {
-			return row.Seq <= vectors[o].Seq && !collected.row(o, &row)
+		Row: func(kind crdt.Kind, key string, o crdt.Origin, row crdt.Row) bool {
+			return row.Seq <= vectors[o].Seq && !collected.row(o, &row) && !s.cells.Kept(kind, key)
 		},
 		Register: func(key string, reg crdt.Register) bool {
 			// A collected run may have no vector any more.

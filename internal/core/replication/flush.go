@@ -37,6 +37,9 @@ type Flush struct {
 	published         bool // its rows left before its fsync, since that took too long
 }
 
+// LastSeq returns the last seq of this run that the flush covers.
+func (f *Flush) LastSeq() uint64 { return f.upto }
+
 // flushState is what flushes leave to each other.
 type flushState struct {
 	flushing      *Flush

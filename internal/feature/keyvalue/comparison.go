@@ -283,7 +283,7 @@ func (s *Store) deleteMissedCounter(tx commit.Tx, k crdt.RegisterKey, epoch crdt
 	if err != nil || EpochOf(&seen.Register, tx.Now.Wall) != epoch {
 		return false, err
 	}
-	own, counted, err := s.sumOfRuns(tx, k, epoch, func(crdt.Origin) bool { return false })
+	own, counted, err := s.sumOfRuns(tx, k, epoch, func(run crdt.Origin) bool { return run == s.node.Run })
 	if err != nil {
 		return false, err
 	}

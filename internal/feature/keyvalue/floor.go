@@ -12,7 +12,7 @@ import (
 //   - A node that has no register writes a tombstone at the floor, which is later than all tombstones that it has ended.
 //
 // Two nodes can then begin one counter in two epochs. The later one is a floor, which no write has as its version. So the other node
-// knows that nobody has deleted the counter, and moves what it has counted to the floor.
+// knows that nobody has deleted the counter, and moves what it has counted to the floor. See unmoved.go for the time until then.
 
 // floorMark is the logical part of the version of every floor. The versions that nodes derive from a floor follow it closely.
 const floorMark = 0xf000
@@ -62,16 +62,16 @@ func (t *Txn) anchor(it *item) {
 
 // share returns what this node has added to a counter, and whether it has a row of it.
 func (s *Store) share(tx commit.Tx, k crdt.RegisterKey, epoch crdt.HLC) (sum Decimal, counted bool, err error) {
-	return s.sumOfRuns(tx, k, epoch, func(run crdt.Origin) bool { return s.peers.NodeOf(tx, run) == s.node.ID })
+	return s.sumOfRuns(tx, k, epoch, func(run crdt.Origin) bool { return run == s.node.Run || s.peers.NodeOf(tx, run) == s.node.ID })
 }
 
-// sumOfRuns is share for this process, and for those earlier runs that the caller selects.
+// sumOfRuns is share for the runs that the caller selects.
 func (s *Store) sumOfRuns(
-	tx commit.Tx, k crdt.RegisterKey, epoch crdt.HLC, earlier func(crdt.Origin) bool,
+	tx commit.Tx, k crdt.RegisterKey, epoch crdt.HLC, selected func(crdt.Origin) bool,
 ) (sum Decimal, counted bool, err error) {
-	sum.Whole, counted, err = s.cells.Share(tx.Now, counterKey(k.Tenant, k.Name, epoch), earlier)
+	sum.Whole, counted, err = s.cells.Share(tx.Now, counterKey(k.Tenant, k.Name, epoch), selected)
 	if err == nil && counted && s.counters.mayHaveFraction(k.Name) {
-		sum.Fraction, _, err = s.cells.Share(tx.Now, fractionKey(k.Tenant, k.Name, epoch), earlier)
+		sum.Fraction, _, err = s.cells.Share(tx.Now, fractionKey(k.Tenant, k.Name, epoch), selected)
 	}
 	return sum, counted, err
 }

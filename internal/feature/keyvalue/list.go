@@ -36,7 +36,7 @@ func (s *Store) List(now crdt.Instant, tenant string, page Page) (list []Entry, 
 	l := lister{store: s, now: now, tenant: tenant, page: &page, unsaved: s.unsavedKeys(tenant)}
 	if page.Position != nil {
 		defer s.NoteAll(page.Position)
-		page.Position.Unsaved = page.Position.Unsaved || len(l.unsaved.registers)+len(l.unsaved.counters) > 0
+		page.Position.unsaved = page.Position.unsaved || len(l.unsaved.registers)+len(l.unsaved.counters) > 0
 	}
 	size := 0
 	for after, end := page.After, false; !end; {
@@ -253,7 +253,7 @@ func (l *lister) counters(after string, n int, r *keyRange) error {
 		}
 	}
 	for name := range names {
-		e, live, err := l.store.read(l.now, l.tenant, name, nil)
+		e, live, err := l.store.read(l.now, l.tenant, name, l.page.Position)
 		if err != nil {
 			return err
 		}

@@ -258,10 +258,10 @@ func (s *Store) counterSuperseded(key string) bool {
 	return err == nil && found && k.Epoch < OldestEpoch(&reg)
 }
 
-// changed deletes the counters that a register has replaced or deleted.
+// changed deletes the counters that a register has replaced or deleted. A floor deletes none; see unmoved.go.
 func (s *Store) changed(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
 	oldest := OldestEpoch(&reg)
-	if s.alone || oldest == 0 || !s.counters.mayHave(k.Name) {
+	if s.alone || oldest == 0 || isFloor(oldest) || !s.counters.mayHave(k.Name) {
 		return
 	}
 	keys, err := s.cells.Keys(crdt.KindCounter, crdt.AgentPrefix(k.Tenant, k.Name))

@@ -17,8 +17,8 @@ import (
 // has reached it has each key in that state or a later one, and its next write of the key gets a later version whatever its clock shows.
 type Position struct {
 	dots []dot
-	// Unsaved reports that the client also depends on changes of this node that have no seq yet. Store.Saved adds them.
-	Unsaved bool
+	// unsaved reports that the client also depends on changes of this node that have no seq yet. Store.Saved adds them.
+	unsaved bool
 }
 
 type dot struct {
@@ -49,7 +49,7 @@ func (p *Position) noteRegister(reg *crdt.Register) {
 	switch {
 	case p == nil || reg.Version == 0:
 	case reg.Seq == 0:
-		p.Unsaved = true
+		p.unsaved = true
 	default:
 		p.Note(reg.Origin, reg.Seq)
 	}
@@ -98,6 +98,13 @@ func (s *Store) Text(p *Position) string {
 	return string(text[:len(text)-1])
 }
 
+// Unsaved reports whether a position depends on changes of this node that are not on its disk yet. A crash would undo them, and no
+// node would ever reach the position. So the caller waits for a flush, and then calls Saved.
+func (s *Store) Unsaved(p *Position) bool {
+	inFlush := func(d dot) bool { return d.run == s.node.Run && d.seq > s.written.Load() }
+	return p.unsaved || slices.ContainsFunc(p.dots, inFlush)
+}
+
 // Saved adds all that this node has written to its disk. Call it after the wait for a flush.
 func (s *Store) Saved(p *Position) {
 	tx := s.node.Read()
@@ -106,7 +113,7 @@ func (s *Store) Saved(p *Position) {
 	for _, run := range slices.Sorted(maps.Keys(s.displaced)) {
 		p.Note(run, s.displaced[run])
 	}
-	p.Unsaved = false
+	p.unsaved = false
 }
 
 // noteDisplaced records a register of a peer that replaces a write of this node before its flush. No seq of this node stands for that

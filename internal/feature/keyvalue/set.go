@@ -272,8 +272,12 @@ func (t *Txn) Add(key string, members []string, expiresAt int64) (added int, err
 // Remove removes members from a set, and returns how many it had.
 func (t *Txn) Remove(key string, members []string) (removed int, err error) {
 	e, err := t.editSet(key, members)
-	if err != nil || !e.it.found {
+	if err != nil {
 		return 0, err
+	}
+	t.confirms = t.confirms || len(e.unsaved) > 0 || t.store.regs.IsUnsaved(e.it.name)
+	if !e.it.found {
+		return 0, nil
 	}
 	if err := t.admit(0); err != nil {
 		return 0, err

@@ -38,6 +38,7 @@ type Store struct {
 	counters   counterNames
 	applying   atomic.Bool                        // a transaction with several writes is half applied
 	settled    atomic.Pointer[crdt.VersionVector] // what every member had at the last tick
+	written    atomic.Uint64                      // the last seq of this run that is on its disk
 
 	// The state lock guards these.
 	alone     bool               // a transaction of a node without peers is being applied
@@ -82,7 +83,7 @@ func New(node *commit.Node, regs *register.Store, cells *bucket.Table, peers *re
 			ID: crdt.SpaceSet, Changed: s.memberChanged, Replacing: s.replacingMember, Examine: s.examineMember, Collect: always, Ending: ending,
 		},
 	)
-	cells.Add(bucket.Counters{Kind: crdt.KindCounter, Superseded: s.counterSuperseded})
+	cells.Add(bucket.Counters{Kind: crdt.KindCounter, Superseded: s.counterSuperseded, Kept: s.precedesFloor})
 	peers.Add(replication.Hooks{
 		BeforeFlush: s.tombstones.state, Durable: s.durable, Preface: s.tombstones.preface, Admit: s.tombstones.admit,
 		AfterPage: s.afterPage, Tick: s.tick,
@@ -91,6 +92,7 @@ func New(node *commit.Node, regs *register.Store, cells *bucket.Table, peers *re
 }
 
 func (s *Store) durable(flush *replication.Flush) {
+	s.written.Store(flush.LastSeq())
 	s.pruneIndexes(flush)
 	s.feed.follow(flush)
 }
@@ -197,6 +199,14 @@ func (s *Store) resolve(now crdt.Instant, tenant, key string, reg *crdt.Register
 	if isSet(reg, now.Wall) {
 		return keyState{entry: Entry{Key: key, Set: true, ExpiresAt: reg.ExpiresAt}, found: true}, nil
 	}
+	if p != nil && s.mayAwaitMoves(now, reg) {
+		return s.counterWithUnmoved(now, Key(tenant, key), reg, p)
+	}
+	return s.counter(now, tenant, key, reg, p)
+}
+
+// counter returns the state of a key that is neither a value nor a set.
+func (s *Store) counter(now crdt.Instant, tenant, key string, reg *crdt.Register, p *Position) (keyState, error) {
 	var row func(crdt.Origin, uint64)
 	if p != nil {
 		row = p.Note
@@ -207,7 +217,7 @@ func (s *Store) resolve(now crdt.Instant, tenant, key string, reg *crdt.Register
 		return state, err
 	}
 	if p != nil && tally.Unsaved {
-		p.Unsaved = true
+		p.unsaved = true
 	}
 	n, exact := tally.Total.Int64()
 	if !exact {

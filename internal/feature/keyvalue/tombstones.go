@@ -89,6 +89,8 @@ type tombstones struct {
 	floor  atomic.Uint64 // the highest of all statements
 	// readUntil is the time, mono ns, until which a watch that catches up may need the recent tombstones.
 	readUntil atomic.Int64
+	// answered covers the changes that all members have had, and after which this node has received all that they wrote.
+	answered atomic.Pointer[crdt.VersionVector]
 
 	mu      sync.Mutex
 	horizon crdt.VersionVector // of this node
@@ -107,6 +109,7 @@ func (t *tombstones) load() error {
 	t.stated = make(map[crdt.NodeID]crdt.Origin)
 	t.horizon = make(crdt.VersionVector)
 	t.ended = make(crdt.VersionVector)
+	t.answered.Store(new(crdt.VersionVector))
 	var own crdt.VersionVector
 	err := t.store.node.Store.Registers(statementPrefix, "", func(name string, reg crdt.Register) bool {
 		node, st := t.follow(name, &reg)
@@ -166,6 +169,8 @@ func (t *tombstones) tick(tx commit.Tx, settled crdt.VersionVector) {
 	}
 	t.crowded.advance(mark{tx.Now.Mono, settled}, CrowdedTombstoneLife, caughtUp)
 	t.sparse.advance(mark{tx.Now.Mono, settled}, t.life, caughtUp)
+	ripe := t.crowded.ripe
+	t.answered.Store(&ripe)
 }
 
 // Due implements register.Ending.

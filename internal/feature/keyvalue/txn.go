@@ -42,6 +42,8 @@ type Txn struct {
 	growth    int64 // of what the tenant stores
 	// forgetsValues is for a transaction that only deletes, and may touch more than MaxTxnBytes.
 	forgetsValues bool
+	// confirms reports that a deletion was left out because of another one, which may not be on disk yet.
+	confirms bool
 }
 
 // item is a key that a transaction has touched.
@@ -245,8 +247,12 @@ func (t *Txn) Set(key string, value []byte, contentType string, expiresAt int64)
 // Delete deletes a key of any type. If the key is not found and there is no condition, it deletes what other nodes have.
 func (t *Txn) Delete(key string, cond Condition) (found bool, err error) {
 	it, err := t.item(key)
-	if err != nil || !it.found && (cond != nil || !t.clustered) {
+	if err != nil {
 		return false, err
+	}
+	if !it.found && (cond != nil || !t.clustered) {
+		t.confirms = t.confirms || t.store.regs.IsUnsaved(it.name)
+		return false, nil
 	}
 	if cond != nil {
 		if err := cond(it.entry, true); err != nil {
@@ -309,10 +315,13 @@ func (t *Txn) replace(it *item, next crdt.Register, more int64) (err error) {
 
 // Commit applies the writes. The caller may answer after the wait. An error means that the store has failed, and writes nothing more.
 func (t *Txn) Commit() (commit.Wait, error) {
+	s := t.store
+	if !t.writes() && t.confirms && !t.Async {
+		return s.node.RequestFlush(), nil
+	}
 	if !t.writes() {
 		return commit.Wait{}, nil
 	}
-	s := t.store
 	tx := s.node.Begin(t.Now)
 	defer tx.End()
 	s.applying.Store(len(t.items) > 1 || len(t.members) > 0 || t.first.counted && t.first.written)
@@ -322,7 +331,7 @@ func (t *Txn) Commit() (commit.Wait, error) {
 	s.applying.Store(false)
 	s.check(err)
 	if t.Position != nil {
-		t.Position.Unsaved = true
+		t.Position.unsaved = true
 	}
 	if t.Async && !s.node.Lagging() && !s.regs.Crowded() {
 		return commit.Wait{}, err

@@ -52,7 +52,7 @@ func (w *world) requestOf(c *client, m *machine, call func(*client, *machine)) {
 	}
 	c.open = r
 	call(c, m)
-	if r.position.Unsaved {
+	if m.KV.Unsaved(&r.position) {
 		r.flush = m.Node.RequestFlush().Flush
 	}
 }

@@ -69,6 +69,8 @@ func TestSchedulesThatFoundBugs(t *testing.T) {
 		682718368644: "an expiry that one node has ended applies to a later set on another one",
 		783033881574: "the answer to a pull lacks a register that has replaced another, because the asking node has a later vector",
 		11924880379:  "a position leaves out a write that its node has only in memory",
+		612463255122: "a session misses the counts that a peer has yet to move to a floor",
+		652931280949: "a removal relies on another one whose flush is in progress, and a crash undoes that",
 	} {
 		if err := Run(seed, Seen{}, nil); err != nil {
 			t.Errorf("seed %d (%s): promise: %v", seed, bug, err)

@@ -1,0 +1,81 @@
+package keyvalue
+
+import (
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+)
+
+// When a counter moves to a floor, each node moves its own counts, as soon as it learns of the floor. A client may have seen those counts
+// before, and must not see the counter shrink meanwhile. So the cells of the earlier epochs stay until the counter ends, and a read with a
+// position adds the rows of the nodes that have no row in a later epoch.
+
+// precedesFloor reports whether a cell belongs to a counter that has moved to a floor.
+func (s *Store) precedesFloor(cell string) bool {
+	k, _, err := parseCounterKey(cell)
+	if err != nil {
+		return false
+	}
+	reg, _, err := s.regs.Get(Key(k.Tenant, k.Name).Encode())
+	s.check(err)
+	epoch := OldestEpoch(&reg)
+	return isFloor(epoch) && k.Epoch < epoch
+}
+
+// mayAwaitMoves reports whether a key counts at a floor to which a member may have yet to move its counts.
+func (s *Store) mayAwaitMoves(now crdt.Instant, reg *crdt.Register) bool {
+	answered := *s.tombstones.answered.Load()
+	return isFloor(EpochOf(reg, now.Wall)) && (reg.Seq == 0 || reg.Seq > answered[reg.Origin])
+}
+
+// earlierEpochs returns the epochs before a floor in which a key has a counter, the latest first.
+func (s *Store) earlierEpochs(k crdt.RegisterKey, floor crdt.HLC) (epochs []crdt.HLC, err error) {
+	cells, err := s.cells.Keys(crdt.KindCounter, crdt.AgentPrefix(k.Tenant, k.Name))
+	for _, cell := range cells {
+		if ck, fraction, err := parseCounterKey(cell); err == nil && !fraction && ck.Epoch < floor {
+			epochs = append(epochs, ck.Epoch)
+		}
+	}
+	slices.Sort(epochs)
+	slices.Reverse(epochs)
+	return epochs, err
+}
+
+// counterWithUnmoved is Store.counter with the counts that other nodes have yet to move.
+func (s *Store) counterWithUnmoved(now crdt.Instant, k crdt.RegisterKey, reg *crdt.Register, p *Position) (keyState, error) {
+	later := EpochOf(reg, now.Wall)
+	epochs, err := s.earlierEpochs(k, later)
+	if err != nil {
+		return keyState{}, err
+	}
+	if len(epochs) == 0 {
+		return s.counter(now, k.Tenant, k.Name, reg, p)
+	}
+	tx := s.node.Begin(now) // no move arrives between the reads
+	defer tx.End()
+	state, err := s.counter(now, k.Tenant, k.Name, reg, p)
+	if err != nil {
+		return keyState{}, err
+	}
+	moved := map[crdt.NodeID]bool{s.node.ID: true}
+	noteMoved := func(run crdt.Origin, _ uint64) { moved[s.peers.NodeOf(tx, run)] = true }
+	unmoved := func(run crdt.Origin) bool { return !moved[s.peers.NodeOf(tx, run)] }
+	for _, epoch := range epochs {
+		if _, err := s.cells.Tally(counterKey(k.Tenant, k.Name, later), noteMoved); err != nil {
+			return keyState{}, err
+		}
+		if _, err := s.cells.Tally(counterKey(k.Tenant, k.Name, epoch), p.Note); err != nil {
+			return keyState{}, err
+		}
+		share, counted, err := s.sumOfRuns(tx, k, epoch, unmoved)
+		if err != nil {
+			return keyState{}, err
+		}
+		if sum, inRange := state.entry.Decimal().plus(share); counted && inRange {
+			state.found = true
+			state.entry = Entry{Key: k.Name, Counter: true, Number: sum.Whole, Fraction: sum.Fraction, ExpiresAt: CounterExpiry(reg, now.Wall)}
+		}
+		later = epoch
+	}
+	return state, nil
+}
