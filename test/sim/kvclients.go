@@ -49,7 +49,7 @@ func (w *world) opKVDelete(m *machine, _ *Op, c *chance) {
 		name, cond = counterName(c.below(w.plan.Keys)), func(keyvalue.Entry, bool) error { return nil }
 	}
 	wait, err := p.rep.KV.Delete(w.instant(p), tenant, name, cond)
-	if errors.Is(err, errkind.NotFound) && !wait.None() {
+	if errors.Is(err, errkind.NotFound) && cond == nil && p.rep.KV.Clustered() {
 		err = nil // the deletion applies to what other nodes have
 	}
 	if w.refused(p, "kv delete", err, errkind.NotFound) {

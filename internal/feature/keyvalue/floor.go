@@ -90,6 +90,9 @@ func (s *Store) moveToFloor(tx commit.Tx, name string, have, next *crdt.Register
 	if err != nil || !counted {
 		return err
 	}
+	if moved, err := s.hasMoved(tx, k, from); moved || err != nil {
+		return err
+	}
 	stated, _, err := s.regs.Get(initialKey(k.Tenant, k.Name))
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
 )
 
 // When a counter moves to a floor, each node moves its own counts, as soon as it learns of the floor. A client may have seen those counts
@@ -28,11 +29,11 @@ func (s *Store) mayAwaitMoves(now crdt.Instant, reg *crdt.Register) bool {
 	return isFloor(EpochOf(reg, now.Wall)) && (reg.Seq == 0 || reg.Seq > answered[reg.Origin])
 }
 
-// earlierEpochs returns the epochs before a floor in which a key has a counter, the latest first.
-func (s *Store) earlierEpochs(k crdt.RegisterKey, floor crdt.HLC) (epochs []crdt.HLC, err error) {
+// epochsOf returns the epochs in which a key has a counter, the latest first.
+func (s *Store) epochsOf(k crdt.RegisterKey) (epochs []crdt.HLC, err error) {
 	cells, err := s.cells.Keys(crdt.KindCounter, crdt.AgentPrefix(k.Tenant, k.Name))
 	for _, cell := range cells {
-		if ck, fraction, err := parseCounterKey(cell); err == nil && !fraction && ck.Epoch < floor {
+		if ck, fraction, err := parseCounterKey(cell); err == nil && !fraction {
 			epochs = append(epochs, ck.Epoch)
 		}
 	}
@@ -41,13 +42,32 @@ func (s *Store) earlierEpochs(k crdt.RegisterKey, floor crdt.HLC) (epochs []crdt
 	return epochs, err
 }
 
+// hasMoved reports whether this node has a row in a later epoch of a key. The register of a peer can name the earlier epoch again, until
+// raiseEpoch corrects it.
+func (s *Store) hasMoved(tx commit.Tx, k crdt.RegisterKey, from crdt.HLC) (bool, error) {
+	epochs, err := s.epochsOf(k)
+	if err != nil {
+		return false, err
+	}
+	for _, epoch := range epochs {
+		if epoch <= from {
+			break
+		}
+		if _, counted, err := s.share(tx, k, epoch); counted || err != nil {
+			return counted, err
+		}
+	}
+	return false, nil
+}
+
 // counterWithUnmoved is Store.counter with the counts that other nodes have yet to move.
 func (s *Store) counterWithUnmoved(now crdt.Instant, k crdt.RegisterKey, reg *crdt.Register, p *Position) (keyState, error) {
 	later := EpochOf(reg, now.Wall)
-	epochs, err := s.earlierEpochs(k, later)
+	epochs, err := s.epochsOf(k)
 	if err != nil {
 		return keyState{}, err
 	}
+	epochs = slices.DeleteFunc(epochs, func(epoch crdt.HLC) bool { return epoch >= later })
 	if len(epochs) == 0 {
 		return s.counter(now, k.Tenant, k.Name, reg, p)
 	}

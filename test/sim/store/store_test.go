@@ -71,6 +71,7 @@ func TestSchedulesThatFoundBugs(t *testing.T) {
 		11924880379:  "a position leaves out a write that its node has only in memory",
 		612463255122: "a session misses the counts that a peer has yet to move to a floor",
 		652931280949: "a removal relies on another one whose flush is in progress, and a crash undoes that",
+		71153653742:  "a node moves its counts to a floor twice",
 	} {
 		if err := Run(seed, Seen{}, nil); err != nil {
 			t.Errorf("seed %d (%s): promise: %v", seed, bug, err)
