@@ -71,7 +71,7 @@ func readBytes(w http.ResponseWriter, r *http.Request, limit int64, buf *bytes.B
 	var over *http.MaxBytesError
 	switch {
 	case err == nil:
-		return nil
+		return takeTurn(r.Context(), w, buf.Len())
 	case errors.As(err, &over):
 		w.Header().Set("Connection", "close")
 		return tooLarge(limit)

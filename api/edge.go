@@ -194,6 +194,7 @@ func (f *forwarder) unless(maxBody int64, local handler) handler {
 			}
 		}
 		rewind()
+		endTurn(w)
 		f.forward(w, r)
 		return nil
 	}

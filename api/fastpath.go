@@ -97,6 +97,17 @@ func (f *FastPath) try(
 	return out, answered
 }
 
+// FastBodyLimit is fastpath.Options.BodyLimit for the API. For routes that the fast path does not serve, it returns the least limit.
+func FastBodyLimit(req *fastpath.Request) int {
+	switch {
+	case req.Method == http.MethodPut:
+		return maxValueBody
+	case string(req.Path) == batchTemplate || string(req.Path) == usageTemplate:
+		return maxBatchBody
+	}
+	return maxConsumeBody
+}
+
 // route answers a call of the API.
 func (f *FastPath) route(ctx context.Context, req *fastpath.Request, out []byte) ([]byte, bool) {
 	if path, ok := bytes.CutPrefix(req.Path, []byte(fastpath.KeyPath)); ok {
@@ -302,6 +313,9 @@ func (f *FastPath) admitAs(req *fastpath.Request, needs access.Right) (*access.C
 	}
 	caller, verdict := f.gate.Identify(access.Bearer(req.Authorization), req.Local, req.Began.UnixMilli())
 	if verdict != access.Admitted || !caller.May(needs) {
+		return nil, errGeneral
+	}
+	if caller.NeedsTurn(len(req.Body)) {
 		return nil, errGeneral
 	}
 	indirect := req.Forwarded || req.FromPage

@@ -74,6 +74,7 @@ func once(keeper OnceKeeper, maxBody int64, h handler) handler {
 		}
 		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body.Bytes())), int64(body.Len())
 		o := &Once{Tenant: tenantOf(w), Key: onceSpace(callerOf(w)) + key, Digest: digestOf(r, body.Bytes()), JSON: jsonAnswer}
+		endTurn(w) // the call may wait for an earlier one, and the handler takes a new turn
 		was, err := keeper.BeginOnce(r.Context(), o)
 		if err != nil {
 			return err

@@ -347,6 +347,13 @@ func (k keys) list(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	size := 0
+	for i := range list {
+		size += len(list[i].Key) + len(list[i].Value)
+	}
+	if err := takeTurn(r.Context(), w, size); err != nil {
+		return err
+	}
 	answer := wire.KeyList{Keys: make([]wire.KeyInfo, 0, len(list))}
 	for i := range list {
 		if !list[i].Ended {

@@ -58,6 +58,7 @@ func (k keys) replicated(h handler) handler {
 		if refusal != nil && !errors.Is(refusal, ErrNotFound) { // a deletion or an expiry also applies to a key that arrives later
 			return refusal
 		}
+		endTurn(w)
 		if err := k.confirm(r.Context(), want); err != nil {
 			w.Header().Set("X-Should-Retry", "false")
 			return err

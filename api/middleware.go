@@ -43,6 +43,8 @@ type recorder struct {
 	memory *memoryBudget
 	held   int64 // memory counted for this request
 	safe   bool  // changes nothing, so that it can be rejected until the response starts
+
+	turn access.Turn // of a large request, until its response starts
 }
 
 var recorders = sync.Pool{New: func() any { return new(recorder) }}
@@ -65,6 +67,7 @@ func (rec *recorder) begin(status int) {
 		return
 	}
 	rec.status = status
+	rec.turn.End()
 	if rec.session != nil {
 		rec.Header()[wire.HeaderPosition] = []string{rec.session.Position()}
 	}
@@ -85,6 +88,7 @@ func (s *server) wrap(rt route) http.Handler {
 		defer func() {
 			cut := s.recovered(rec, r, recover())
 			shrink(rec, 0)
+			rec.turn.End()
 			series.inFlight.Dec()
 			s.finish(rec, r, &series, start)
 			s.audit(rec, r, &rt)
@@ -115,6 +119,7 @@ func (s *server) wrap(rt route) http.Handler {
 			err = rt.serve(rec, r)
 		}
 		if err != nil {
+			rec.turn.End()
 			s.await(rec, r, err)
 			s.fail(rec, r, err)
 		}

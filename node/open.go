@@ -339,7 +339,7 @@ func (n *Node) servePublic(s *sockets) error {
 	if err != nil {
 		return err
 	}
-	stop := n.serveBothPaths(s.http, fastpath.Options{Handler: handler}, h)
+	stop := n.serveBothPaths(s.http, fastpath.Options{Handler: handler, BodyLimit: api.FastBodyLimit}, h)
 	n.cleanups.add("http listener", func(ctx context.Context) error {
 		return errors.Join(stop(ctx), task.Await(ctx, o.Upgraded))
 	})

@@ -260,7 +260,9 @@ func isLendable(r *http.Request, e *endpoint) bool {
 func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *endpoint) (*Denial, error) {
 	q := &request{body: c.prompt.data, contentType: r.Header.Get("Content-Type"), dialect: c.to.dialect, aliases: c.to.models}
 	q.provider, q.host = c.to.name, c.to.dialect.host
-	q.parse(e)
+	if err := c.inTurn(ctx, func() { q.parse(e) }); err != nil {
+		return nil, err
+	}
 	q.readBedrockHeaders(r.Header)
 	if c.keepsSignature(r) {
 		q.call.MinOutputTokens = 0
@@ -294,6 +296,17 @@ func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *en
 	c.meter.expect(&c.hold, q.expects, int64(s.opts.DefaultOutput))
 	c.meter.onEnd, c.meter.streamed, c.admitted = c.settle, q.stream, time.Now()
 	return nil, nil
+}
+
+// inTurn calls a function that reads the whole body, when the tenant may occupy a processor with it.
+func (c *call) inTurn(ctx context.Context, read func()) error {
+	var turn access.Turn
+	if err := turn.Take(ctx, c.caller, len(c.prompt.data)); err != nil {
+		return err
+	}
+	defer turn.End()
+	read()
+	return nil
 }
 
 // settle charges what the call has used so far, unless its hold has ended.

@@ -91,7 +91,7 @@ func (s *Server) checkObjects(ctx context.Context, c *call, r *http.Request, e *
 	var ids, sentItems []string
 	if r.Method == http.MethodPost && !isUpload {
 		var err error
-		if ids, sentItems, err = c.references(r); err != nil {
+		if ids, sentItems, err = c.references(ctx, r); err != nil {
 			return err
 		}
 	}
@@ -114,7 +114,7 @@ func (s *Server) checkObjects(ctx context.Context, c *call, r *http.Request, e *
 
 // references returns the objects that the body of a call names. A free call can name some, too, such as the items of a conversation.
 // sentItems are those that come with their content.
-func (c *call) references(r *http.Request) (ids, sentItems []string, err error) {
+func (c *call) references(ctx context.Context, r *http.Request) (ids, sentItems []string, err error) {
 	if !c.buffered {
 		if cmp.Or(r.Header.Get("Content-Encoding"), "identity") != "identity" {
 			return nil, nil, errEncoded
@@ -124,13 +124,18 @@ func (c *call) references(r *http.Request) (ids, sentItems []string, err error) 
 			return nil, nil, err
 		}
 	}
-	ids, searched := referencesIn(r.Header.Get("Content-Type"), c.prompt.data)
-	if c.object.collection == "responses" || c.object.collection == "conversations" {
-		var named []string
-		named, sentItems = itemsIn(c.prompt.data)
-		ids = append(ids, named...)
-	}
+	var searched bool
+	err = c.inTurn(ctx, func() {
+		ids, searched = referencesIn(r.Header.Get("Content-Type"), c.prompt.data)
+		if c.object.collection == "responses" || c.object.collection == "conversations" {
+			var named []string
+			named, sentItems = itemsIn(c.prompt.data)
+			ids = append(ids, named...)
+		}
+	})
 	switch {
+	case err != nil:
+		return nil, nil, err
 	case !searched:
 		return nil, nil, errUnsearchable
 	case len(ids)+len(sentItems) > maxReferences:

@@ -21,8 +21,11 @@ func (s *Shares) Take(tenant string, n int64) bool { return s.take(tenant, n, fa
 
 // TakeAs is Take for the tenant of a caller, which may be nil. As long as the cluster has only one tenant, it gets the whole total.
 func (s *Shares) TakeAs(c *Caller, n int64) bool {
-	return s.take(c.TenantName(), n, c == nil || c.guard == nil || !c.guard.shared.Load())
+	return s.take(c.TenantName(), n, c.isAlone())
 }
+
+// isAlone reports whether the tenant of a caller is the only one of its node. c may be nil.
+func (c *Caller) isAlone() bool { return c == nil || c.guard == nil || !c.guard.shared.Load() }
 
 func (s *Shares) take(tenant string, n int64, alone bool) bool {
 	s.mu.Lock()

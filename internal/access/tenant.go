@@ -18,11 +18,14 @@ type Tenant struct {
 	KVBytes UsageCount
 	changes Meter
 
+	turns    chan struct{} // has an element for each Turn
 	watchers atomic.Int64
 	refused  [len(quotas)]atomic.Uint64
 }
 
-func newTenant(name string) *Tenant { return &Tenant{name: name} }
+func newTenant(name string) *Tenant {
+	return &Tenant{name: name, turns: make(chan struct{}, turnsPerTenant())}
+}
 
 // Name returns the tenant's name.
 func (t *Tenant) Name() string { return t.name }

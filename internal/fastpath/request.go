@@ -41,7 +41,8 @@ var (
 
 // parser reads the requests of one listener.
 type parser struct {
-	checks bool // see Options.Checks
+	checks bool               // see Options.Checks
+	limit  func(*Request) int // see Options.BodyLimit
 }
 
 // Request is one request as it stands in the connection's buffer. Its slices
@@ -126,6 +127,9 @@ func (p parser) parse(b []byte, req *Request) (size int, result parsed) {
 		}
 	}
 	if h.host == nil || h.length > maxBody || len(b)-len(rest) > maxHead {
+		return 0, foreign
+	}
+	if p.limit != nil && len(rest) < h.length && h.length > p.limit(req) {
 		return 0, foreign
 	}
 	needsJSON := !p.checks && req.Method != http.MethodPut && (h.length > 0 || h.typed)

@@ -25,6 +25,9 @@ type Options struct {
 	// Checks is for a listener that gateways ask about the requests of their clients. The Handler then gets requests with any usual
 	// method, path and content type.
 	Checks bool
+	// BodyLimit, unless it is nil, returns the longest body that the route of a request takes. It may read the method and the path.
+	// The server does not wait for a longer body, so that net/http can refuse it at once.
+	BodyLimit func(*Request) int
 	// HeadTimeout is how long the head of a request may take to arrive. Default 10 s.
 	HeadTimeout time.Duration
 	// BodyTimeout is how long its body may take after that. Default 30 s.
@@ -80,8 +83,8 @@ func Listen(l net.Listener, o Options) *Server {
 		o.Now = time.Now
 	}
 	s := &Server{
-		opts: o, parser: parser{checks: o.Checks}, inner: l, general: make(chan net.Conn), conns: make(map[*conn]struct{}), closing: make(chan struct{}),
-		acceptor: make(chan struct{}),
+		opts: o, parser: parser{checks: o.Checks, limit: o.BodyLimit}, inner: l, general: make(chan net.Conn),
+		conns: make(map[*conn]struct{}), closing: make(chan struct{}), acceptor: make(chan struct{}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.wg.Add(1)

@@ -85,10 +85,8 @@ func upgradeUnderLoad(t *testing.T, release string) {
 	c.stop()
 
 	for agent := range agents {
-		total, err := cluster.Totals(within(t), agent, nodes...)
-		must(t, err)
-		account := witness.AccountOf(f.Book.Answers(witness.Of(agent)), total)
-		if err := account.Check(0, 0); err != nil {
+		account, err := f.ExactAccount(within(t), agent, nodes...)
+		if err != nil {
 			t.Errorf("%s: %v", agent, err)
 		}
 		if account.Acknowledged == 0 {

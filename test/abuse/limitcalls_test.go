@@ -132,6 +132,10 @@ func (n *smallNode) gatewayLimits() []limit {
 		const head, tail = `{"model":"gpt-4o-mini","max_tokens":1,"messages":[{"role":"user","content":"`, `"}]}`
 		return head + strings.Repeat("a", chatBytes-len(head)-len(tail)) + tail
 	})
+	page := sync.OnceValue(func() string {
+		text := list("entries", 4<<20/3-10, func(int) string { return "{}" })
+		return text + strings.Repeat(" ", 4<<20-len(text))
+	})
 	all := []limit{
 		counted("descriptors of Envoy", 256, func(_, size int) reply { return n.envoy(descriptors(size, 100)) }),
 		{
@@ -143,6 +147,11 @@ func (n *smallNode) gatewayLimits() []limit {
 			name: "call of a model", named: "32 MiB",
 			at:    func(int) reply { return n.send("sidecar", n.key, chatRoute, chat(), "X-Clawd-Agent", "caller") },
 			above: func() reply { return n.announce("sidecar", n.key, chatRoute, chatBytes+1, "X-Clawd-Agent: caller\r\n") },
+		},
+		{
+			name: "body of a peer", invalid: true, named: "larger than 4194304",
+			at:    func(int) reply { return n.send("peer", n.key, "POST /v1/merge", page()) },
+			above: func() reply { return n.announce("peer", n.key, "POST /v1/merge", 4<<20+1) },
 		},
 		counted("line of a hold stream", holdstream.MaxCall, func(_, size int) reply { return n.holdLine(size) }),
 	}

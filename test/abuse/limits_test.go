@@ -27,6 +27,8 @@ type limit struct {
 	// above makes a call that is just too large, and the refusal must contain named. It may be nil.
 	above func() reply
 	named string
+	// release ends the calls that stay open. It may be nil.
+	release func()
 }
 
 func TestASmallNodeStaysWithinItsMemoryAtEachLimit(t *testing.T) {
@@ -36,6 +38,7 @@ func TestASmallNodeStaysWithinItsMemoryAtEachLimit(t *testing.T) {
 			if err := l.fill(); err != nil {
 				t.Fatal(err)
 			}
+			defer l.end()
 			var err error
 			visit := n.neighbour.during(func() { err = l.reach() })
 			if err = errors.Join(err, visit.failed, l.exceed()); err != nil {
@@ -52,34 +55,40 @@ func TestASmallNodeStaysWithinItsMemoryAtEachLimit(t *testing.T) {
 }
 
 // BenchmarkNeighbourAtEachLimit reports the p99 of another tenant while eight callers stay at a limit, as a multiple of its p99 just
-// before. The callers run on the same machine as the node.
+// before. The callers run on the same machine as the node. So it also reports that multiple for a tenant of a second node, which shares
+// only the machine with them.
 func BenchmarkNeighbourAtEachLimit(b *testing.B) {
 	const period = time.Second
-	n := newSmallNode(b)
+	n, second := newSmallNode(b), newSmallNode(b)
+	measure := func(here, elsewhere *visit, what func()) {
+		here.add(n.neighbour.during(func() { elsewhere.add(second.neighbour.during(what)) }))
+	}
 	for _, l := range n.limits(b) {
 		fill := sync.OnceValue(l.fill)
 		b.Run(l.name, func(b *testing.B) {
 			if err := fill(); err != nil {
 				b.Fatal(err)
 			}
-			var alone, beside visit
+			var alone, beside, secondAlone, secondBeside visit
 			for b.Loop() {
-				alone.took = append(alone.took, n.neighbour.during(func() { wait(period) }).took...)
-				v := n.neighbour.during(func() {
+				measure(&alone, &secondAlone, func() { wait(period) })
+				measure(&beside, &secondBeside, func() {
 					for began := time.Now(); time.Since(began) < period && !b.Failed(); {
 						if err := l.reach(); err != nil {
 							b.Error(err)
 						}
 					}
 				})
-				if v.failed != nil {
-					b.Error(v.failed)
-				}
-				beside.took = append(beside.took, v.took...)
+				l.end()
+				wait(period / 2) // The node completes its flushes and collections.
+			}
+			if beside.failed != nil {
+				b.Error(beside.failed)
 			}
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(float64(beside.p99().Microseconds()), "p99-µs")
 			b.ReportMetric(float64(beside.p99())/float64(alone.p99()), "p99/alone")
+			b.ReportMetric(float64(secondBeside.p99())/float64(secondAlone.p99()), "second-node")
 		})
 	}
 }
@@ -89,6 +98,12 @@ func (l *limit) fill() error {
 		return nil
 	}
 	return l.prepare()
+}
+
+func (l *limit) end() {
+	if l.release != nil {
+		l.release()
+	}
 }
 
 // reach makes the calls at the limit. The node may put off calls that exceed the share of the tenant, but must then serve one that comes
@@ -128,7 +143,7 @@ func (l *limit) exceed() error {
 
 func (n *smallNode) limits(tb testing.TB) []limit {
 	tb.Helper()
-	all := slices.Concat(n.countLimits(), n.redisLimits(), n.gatewayLimits(), n.routeLimits(tb), n.storedLimits())
+	all := slices.Concat(n.countLimits(), n.redisLimits(), n.gatewayLimits(), n.routeLimits(tb), n.crowdLimits(), n.storedLimits())
 	return slices.DeleteFunc(all, func(l limit) bool { return !strings.Contains(l.name, *only) })
 }
 
@@ -213,8 +228,6 @@ func (n *smallNode) routeLimits(tb testing.TB) (all []limit) {
 		if large {
 			all = append(all, l)
 		} else {
-			// The fast path reads up to 256 KiB before a route sees the request.
-			l.above = func() reply { return n.send("http", key, path, body()+" ") }
 			small = append(small, l)
 		}
 	}

@@ -1,6 +1,7 @@
 package abuse
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -94,6 +95,11 @@ func (n *neighbour) ask(c *http.Client) error {
 		err = fmt.Errorf("%s: %s", res.Status, body)
 	}
 	return err
+}
+
+func (v *visit) add(more *visit) {
+	v.took = append(v.took, more.took...)
+	v.failed = cmp.Or(v.failed, more.failed)
 }
 
 func (v *visit) p99() time.Duration {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/cli/witness"
 )
 
 // Digest is the JSON form of GET /v1/digest without the node it is of.
@@ -125,4 +126,18 @@ func Totals(ctx context.Context, agent string, nodes ...*Node) (total int64, err
 		return nil
 	})
 	return total, err
+}
+
+// ExactAccount waits until all nodes have counted for an agent what the Book has. Equal totals alone do not show that the nodes have
+// converged: after a load on several nodes, each may lack as much of the others as they lack of it.
+func (f *Cluster) ExactAccount(ctx context.Context, agent string, nodes ...*Node) (account witness.Account, err error) {
+	err = Until(ctx, func(ctx context.Context) error {
+		total, err := Totals(ctx, agent, nodes...)
+		if err != nil {
+			return err
+		}
+		account = witness.AccountOf(f.Book.Answers(witness.Of(agent)), total)
+		return account.Check(0, 0)
+	})
+	return account, err
 }

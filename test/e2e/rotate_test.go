@@ -261,9 +261,8 @@ func TestRunbookRotateEverySecretWhileNodesRun(t *testing.T) {
 	must(t, g.Assembled(within(t, patience), g.nodes...))
 	stop()
 
-	total, err := cluster.Totals(within(t, patience), "load", g.nodes...)
+	_, err := g.ExactAccount(within(t, patience), "load", g.nodes...)
 	must(t, err)
-	checkAccount(t, g.Cluster, "load", total, 0, 0)
 	// Every call before the stop was answered.
 	sum := witness.Sum(g.Book.Answers(func(a witness.Answer) bool { return a.Done < calm }))
 	if sum.Errors > 0 || sum.Admitted == 0 {
