@@ -29,13 +29,13 @@ var exchange = []Mutant{
 	{
 		Name:   "vvahead",
 		Why:    "an answer to a pull reads rows from the view on disk and says how far they reach from memory",
-		Edits:  []Edit{{"internal/core/replication.(*State).AnswerPull", "v, listed := a.vectors[o.run.Origin]\n", "v, listed := a.vectors[o.run.Origin]\nlater := s.node.Read()\nv.Seq = max(v.Seq, s.recv.Vector(o.run.Origin).Seq)\nlater.End()\n"}},
+		Edits:  []Edit{{"internal/core/replication.(*answer).close", "return g.Close(", "later := a.s.node.Read()\nv.Seq = max(v.Seq, a.s.recv.Vector(g.Head.Run.Origin).Seq)\nlater.End()\nreturn g.Close("}},
 		Breaks: []string{"I2", "I3"},
 	},
 	{
 		Name:   "droprow",
 		Why:    "an implausible row is left out of a page, whose vector is taken all the same",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).Join", "if t.superseded(e.Kind, e.Key) {", "if t.superseded(e.Kind, e.Key) || e.Row.TS > tx.Now.Wall+5000 {"}},
+		Edits:  []Edit{{"internal/core/bucket.(*Table).Join", "if t.superseded(e.Kind, e.Key) &&", "if e.Row.TS > tx.Now.Wall+5000 || t.superseded(e.Kind, e.Key) &&"}},
 		Breaks: []string{"I2", "I3", "I4"},
 	},
 	{

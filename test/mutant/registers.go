@@ -68,7 +68,7 @@ var registers = []Mutant{
 	storeBug("readsunnoted", "a position does not cover the registers that the client has read",
 		Edit{"internal/feature/keyvalue.(*Position).noteRegister", "p.Note(reg.Origin, reg.Seq)", "_ = reg"}),
 	storeBug("rowsunnoted", "a position does not cover the rows of a counter that the client has read",
-		Edit{"internal/feature/keyvalue.(*Store).resolve", "row = p.Note", "row = nil"}),
+		Edit{"internal/feature/keyvalue.(*Store).counter", "row = p.Note", "row = nil"}),
 	storeBug("settledearly", "a position leaves out what only this node has",
 		Edit{
 			"internal/core/replication.(*State).Settled", "min(s.durableVV[o], s.acks.Min(o, others))", "s.durableVV[o] + 0*uint64(len(others))",
