@@ -88,15 +88,16 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 
 .PHONY: test release-check vet unit bench-short race-short race properties fuzz-short fuzz fuzz-seeds doc observe-test dashboards e2e chaos-short e2e-full sdk-test sdk-lint sdk-python sdk-typescript sdk-pack sdk-platforms sdk-fastly sdk-mutants sdk-pythons sdk-latest lint fmt check cover
 # The steps of one line run in two lanes. e2e runs alone, because it judges what a node does in time.
-test: build ## Install what the tests need and test clawd: unit tests, processes, documentation, console, API, SDKs
+test: build ## Install what the tests need and test clawd: unit tests, processes, documentation, API
 	@cp -f bin/clawd bin/tested
 	@export TEST_CLAWD_BINARY=$(CURDIR)/bin/tested; \
-	tools/steps.sh "unit doc abuse-short api-short" "sdk-typescript sdk-python ui-short" && \
+	tools/steps.sh "unit" "api-short doc abuse-short" && \
 	tools/steps.sh "e2e"
 
-release-check: ## What a release needs besides: race detector, chaos, rolling upgrade, lint, fuzzing, dashboards, packages, Helm chart, Terraform
+release-check: ## What a release needs besides: SDKs, console, race detector, chaos, rolling upgrade, lint, fuzzing, dashboards, packages, Helm chart, Terraform
+	@tools/steps.sh "sdk-typescript sdk-python ui-short" "vet check repro license-test cross"
 	@tools/steps.sh "race-short chaos-short upgrade-test sdk-guides" # these judge what a node does in time
-	@tools/steps.sh "observe-test gateway-test agents-short calls-short bench-short fuzz-short repro license-test cross" "vet check compat-test sdk-lint package-short deploy-test aws-test terraform-test"
+	@tools/steps.sh "observe-test gateway-test agents-short calls-short bench-short fuzz-short" "compat-test sdk-lint package-short deploy-test aws-test terraform-test"
 
 vet: ## go vet, formatting and an unaltered module: the part of `make check` that does not need golangci-lint
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "vet: run make fmt: $$unformatted" >&2; exit 1; }

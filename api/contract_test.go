@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
@@ -32,12 +33,20 @@ type contract struct {
 
 func loadContract(t testing.TB) *contract {
 	t.Helper()
-	doc, err := openapi3.NewLoader().LoadFromData(api.Contract)
+	c, err := parsedContract()
 	if err != nil {
 		t.Fatal(err)
 	}
+	return c
+}
+
+var parsedContract = sync.OnceValues(func() (*contract, error) {
+	doc, err := openapi3.NewLoader().LoadFromData(api.Contract)
+	if err != nil {
+		return nil, err
+	}
 	if err := doc.Validate(context.Background()); err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	// Requests of the tests go to no particular host.
 	doc.Servers = nil
@@ -46,13 +55,13 @@ func loadContract(t testing.TB) *contract {
 	}
 	router, err := gorillamux.NewRouter(doc)
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	openapi3filter.RegisterBodyDecoder("text/event-stream", plainBody)
 	openapi3filter.RegisterBodyDecoder("application/yaml", plainBody)
 	openapi3filter.RegisterBodyDecoder(wire.ContentTypeLines, plainBody)
-	return &contract{doc, router}
-}
+	return &contract{doc, router}, nil
+})
 
 func plainBody(body io.Reader, _ http.Header, _ *openapi3.SchemaRef, _ openapi3filter.EncodingFn) (any, error) {
 	b, err := io.ReadAll(body)

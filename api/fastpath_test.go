@@ -100,7 +100,16 @@ func (w *way) dial() (net.Conn, error) {
 	return net.Dial("tcp", w.addr)
 }
 
+// needSockets skips a test in the short form, which make quick runs.
+func needSockets(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("it needs sockets; make unit runs it")
+	}
+}
+
 func startWay(t *testing.T, o wayOptions) *way {
+	needSockets(t)
 	w := &way{backend: newDouble()}
 	h, handler, err := o.handlers(w.backend)
 	if err != nil {

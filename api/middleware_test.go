@@ -184,6 +184,7 @@ func TestAccessLog(t *testing.T) {
 
 // TestRealServer: what only a real connection shows.
 func TestRealServer(t *testing.T) {
+	needSockets(t)
 	b := newBench(t, api.Options{})
 	srv := httptest.NewServer(b.handler)
 	defer srv.Close()

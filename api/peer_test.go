@@ -117,6 +117,7 @@ func TestPeerGap(t *testing.T) {
 
 // A response that fails midway never looks complete.
 func TestPeerCut(t *testing.T) {
+	needSockets(t)
 	b := peerBench(t)
 	b.backend.answer = func(w io.Writer) error {
 		_, err := io.WriteString(w, "half an ans")
