@@ -97,7 +97,7 @@ test: build ## Install what the tests need and test clawd: unit tests, processes
 release-check: ## What a release needs besides: SDKs, console, race detector, chaos, rolling upgrade, lint, fuzzing, dashboards, packages, Helm chart, Terraform
 	@tools/steps.sh "sdk-typescript sdk-python ui-short" "vet check repro license-test cross"
 	@tools/steps.sh "race-short chaos-short upgrade-test sdk-guides" # these judge what a node does in time
-	@tools/steps.sh "observe-test gateway-test agents-short calls-short bench-short fuzz-short" "compat-test sdk-lint package-short deploy-test aws-test terraform-test"
+	@tools/steps.sh "observe-test gateway-test agents-short calls-short bench-short fuzz-short" "sim-store-short compat-test sdk-lint package-short deploy-test aws-test terraform-test"
 
 vet: ## go vet, formatting and an unaltered module: the part of `make check` that does not need golangci-lint
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "vet: run make fmt: $$unformatted" >&2; exit 1; }
@@ -308,6 +308,14 @@ cover: ## Coverage of the unit tests; writes coverage/index.html
 sim: ## The cluster simulator with new seeds for DURATION (60s); SEED=n explains one schedule; SIMARGS="-workers 2"
 	@$(GO) build -o bin/sim ./test/sim/run
 	@GODEBUG=asyncpreemptoff=1 bin/sim $(if $(SEED),-seed $(SEED),-duration $(DURATION)) -commit "$$(git describe --always --dirty 2>/dev/null)" $(SIMARGS)
+
+.PHONY: sim-store sim-store-short
+STORE_SIM = $(GO) test -count=1 -timeout 0 -v $(MODULE)/test/sim/store -run NoSchedule
+sim-store: ## The simulator of the store with new seeds for DURATION (60s); SEED=n tells one schedule
+	@$(STORE_SIM) $(if $(SEED),-story $(SEED),-duration $(DURATION))
+
+sim-store-short:
+	@$(STORE_SIM) -duration 2s
 
 mutants: ## Plant known bugs, one at a time; the simulator, the crash tests or a named test must catch each; MUTANTSARGS="-only NAME -detail"
 	@$(GO) run ./test/mutant/run $(MUTANTSARGS)
