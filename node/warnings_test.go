@@ -1,8 +1,10 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -37,8 +39,26 @@ func TestWarningsAreOnTheChangeStreamOfEveryNode(t *testing.T) {
 		tokens int64
 		warned string // "" = nothing is told
 	}{{a, 40, ""}, {a, 15, "0.5"}, {b, 10, ""}, {b, 20, "0.8"}, {a, 5, ""}}
+	const path = "/v1/kv/clawd%2Fwarnings%2Fwarned%2Fcapacity%2Fwarned"
+	// told counts the events about the warning since its last call.
+	told := func(step int) (events int) {
+		marker := fmt.Sprint(wire.WarningPrefix, "z", step)
+		if _, err := b.service.PutKey(t.Context(), api.Put{Tenant: api.DefaultTenant, Key: marker}); err != nil {
+			t.Fatal(err)
+		}
+		for e := range stream {
+			if strings.Contains(e[1], `"`+key+`"`) {
+				events++
+			}
+			if strings.Contains(e[1], `"`+marker+`"`) {
+				return events
+			}
+		}
+		t.Fatal("the stream ended")
+		return 0
+	}
 	sum := uint64(0)
-	for _, s := range steps {
+	for i, s := range steps {
 		if !consume(t, s.at, "warned", s.tokens) {
 			t.Fatal("denied")
 		}
@@ -46,11 +66,17 @@ func TestWarningsAreOnTheChangeStreamOfEveryNode(t *testing.T) {
 		for _, n := range []*Node{a, b} {
 			eventually(t, n.Name()+" knows of it", func() bool { return consumed(t, n, "warned") == sum }) // looks, and so may warn
 		}
-		if s.warned != "" {
-			nextAbout(t, stream, key)
+		eventually(t, "both nodes have the same warning", func() bool {
+			statusAtA, atA := call[json.RawMessage](t, http.MethodGet, a.HTTPAddr(), path, nil)
+			statusAtB, atB := call[json.RawMessage](t, http.MethodGet, b.HTTPAddr(), path, nil)
+			return statusAtA == statusAtB && (statusAtA == http.StatusNotFound || bytes.Equal(atA, atB))
+		})
+		// Both nodes warn if the consumption reaches the second one ahead of the warning of the first.
+		if events := told(i); s.warned == "" && events != 0 || s.warned != "" && (events < 1 || events > 2) {
+			t.Errorf("at %d: the stream has %d events", sum, events)
 		}
 		var w wire.LimitWarning
-		status, text := call[json.RawMessage](t, http.MethodGet, b.HTTPAddr(), "/v1/kv/clawd%2Fwarnings%2Fwarned%2Fcapacity%2Fwarned", nil)
+		status, text := call[json.RawMessage](t, http.MethodGet, b.HTTPAddr(), path, nil)
 		if sum < 50 {
 			if status != http.StatusNotFound {
 				t.Errorf("at %d: %d %s", sum, status, text)
@@ -64,19 +90,6 @@ func TestWarningsAreOnTheChangeStreamOfEveryNode(t *testing.T) {
 			t.Errorf("at %d: warned at %s, want %s", sum, w.Limit.Warned, s.warned)
 		}
 	}
-	const last = wire.WarningPrefix + "z"
-	if _, err := b.service.PutKey(t.Context(), api.Put{Tenant: api.DefaultTenant, Key: last}); err != nil {
-		t.Fatal(err)
-	}
-	for e := range stream {
-		if strings.Contains(e[1], `"`+key+`"`) {
-			t.Errorf("told again: %v", e)
-		}
-		if strings.Contains(e[1], `"`+last+`"`) {
-			return
-		}
-	}
-	t.Error("the stream ended")
 }
 
 // A budget that was raised or reset warns again in the same period.
