@@ -28,6 +28,8 @@ ABUSE   := test/abuse
 UI      := test/console
 GATEWAY := test/gateways
 RELEASE := tools/release
+# Tests that explore many schedules in virtual time.
+SIMS    := test/sim test/crash test/accuracy
 # Packages that are called concurrently, and those under them that are not.
 RACE    := node api client sidecar storage test/faults internal/core internal/feature internal/cluster internal/service internal/protocol \
 	internal/cli/standalone internal/fastpath internal/readloop internal/holdstream internal/task internal/listener internal/network \
@@ -88,16 +90,16 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 
 .PHONY: test release-check vet unit bench-short race-short race properties fuzz-short fuzz fuzz-seeds doc observe-test dashboards e2e chaos-short e2e-full sdk-test sdk-lint sdk-python sdk-typescript sdk-pack sdk-platforms sdk-fastly sdk-mutants sdk-pythons sdk-latest lint fmt check cover
 # The steps of one line run in two lanes. e2e runs alone, because it judges what a node does in time.
-test: build ## Install what the tests need and test clawd: unit tests, processes, documentation, API
+test: build ## Install what the tests need and test clawd: unit tests, documentation, processes
 	@cp -f bin/clawd bin/tested
 	@export TEST_CLAWD_BINARY=$(CURDIR)/bin/tested; \
-	tools/steps.sh "unit" "api-short doc abuse-short" && \
+	tools/steps.sh "unit" "doc" && \
 	tools/steps.sh "e2e"
 
-release-check: ## What a release needs besides: SDKs, console, race detector, chaos, rolling upgrade, lint, fuzzing, dashboards, packages, Helm chart, Terraform
-	@tools/steps.sh "sdk-typescript sdk-python ui-short" "vet check repro license-test cross"
+release-check: ## What a release needs besides: simulators, SDKs, console, race detector, chaos, rolling upgrade, lint, fuzzing, dashboards, packages, Helm chart, Terraform
+	@tools/steps.sh "sdk-typescript sdk-python ui-short abuse-short api-short" "sim-short vet check repro license-test cross"
 	@tools/steps.sh "race-short chaos-short upgrade-test sdk-guides" # these judge what a node does in time
-	@tools/steps.sh "observe-test gateway-test agents-short calls-short bench-short fuzz-short" "sim-store-short compat-test sdk-lint package-short deploy-test aws-test terraform-test"
+	@tools/steps.sh "observe-test gateway-test agents-short calls-short bench-short fuzz-short" "compat-test sdk-lint package-short deploy-test aws-test terraform-test"
 
 vet: ## go vet, formatting and an unaltered module: the part of `make check` that does not need golangci-lint
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "vet: run make fmt: $$unformatted" >&2; exit 1; }
@@ -110,8 +112,8 @@ quick: ## The core, the service and the API without sockets, in about a minute o
 	@$(GO) test -vet=off -short -timeout $(TIMEOUT) $(call under,$(QUICK)) ./internal/service
 
 # The tests of nodes mostly wait, so more of them run at a time than there are processors.
-unit: ## Tests of all packages that start no processes, with the seeds of all fuzz targets
-	@$(GO) test -vet=off -parallel 4 -timeout $(TIMEOUT) $(unit_pkgs)
+unit: ## Tests of the packages that start no processes, with the seeds of all fuzz targets; not the simulators
+	@$(GO) test -vet=off -parallel 4 -timeout $(TIMEOUT) $(filter-out $(call under,$(SIMS)),$(unit_pkgs))
 	@$(GO) test -C bench/baseline ./...
 
 bench-short: ## Each Go benchmark once, to check that it works
@@ -309,12 +311,13 @@ sim: ## The cluster simulator with new seeds for DURATION (60s); SEED=n explains
 	@$(GO) build -o bin/sim ./test/sim/run
 	@GODEBUG=asyncpreemptoff=1 bin/sim $(if $(SEED),-seed $(SEED),-duration $(DURATION)) -commit "$$(git describe --always --dirty 2>/dev/null)" $(SIMARGS)
 
-.PHONY: sim-store sim-store-short
+.PHONY: sim-store sim-short
 STORE_SIM = $(GO) test -count=1 -timeout 0 -v $(MODULE)/test/sim/store -run NoSchedule
 sim-store: ## The simulator of the store with new seeds for DURATION (60s); SEED=n tells one schedule
 	@$(STORE_SIM) $(if $(SEED),-story $(SEED),-duration $(DURATION))
 
-sim-store-short:
+sim-short: ## The simulators and the crash tests with fixed seeds, and the simulator of the store also with new ones
+	@$(GO) test -vet=off -timeout $(TIMEOUT) $(call under,$(SIMS))
 	@$(STORE_SIM) -duration 2s
 
 mutants: ## Plant known bugs, one at a time; the simulator, the crash tests or a named test must catch each; MUTANTSARGS="-only NAME -detail"
