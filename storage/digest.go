@@ -2,6 +2,7 @@ package storage
 
 import (
 	"encoding/binary"
+	"math"
 	"math/bits"
 
 	"github.com/zeebo/xxh3"
@@ -20,6 +21,8 @@ type DigestBucket = crdt.DigestBucket
 type DigestFilter struct {
 	Row      func(kind crdt.Kind, key string, origin crdt.Origin, row crdt.Row) bool
 	Register func(key string, r crdt.Register) bool
+	// Space selects registers by the first byte of their keys. Of any other space, the digest reads only the first register.
+	Space func(first byte) bool
 }
 
 // BucketOf returns the digest bucket of a key.
@@ -45,16 +48,31 @@ func (q Queries) Digest(f DigestFilter) (*[DigestBuckets]DigestBucket, error) {
 			return nil, err
 		}
 	}
-	err := q.Registers("", "", func(key string, r crdt.Register) bool {
-		if f.Register == nil || f.Register(key, r) {
-			d.add(crdt.KindRegister, key, d.register(key, &r))
-		}
-		return true
-	})
-	if err != nil {
+	if err := d.addRegisters(q, f); err != nil {
 		return nil, err
 	}
 	return &d.buckets, nil
+}
+
+func (d *digest) addRegisters(q Queries, f DigestFilter) error {
+	for from, skipped := "", true; skipped; {
+		skipped = false
+		err := q.Registers("", from, func(key string, r crdt.Register) bool {
+			if key != "" && f.Space != nil && !f.Space(key[0]) {
+				from = string([]byte{key[0] + 1})
+				skipped = key[0] < math.MaxUint8
+				return false
+			}
+			if f.Register == nil || f.Register(key, r) {
+				d.add(crdt.KindRegister, key, d.register(key, &r))
+			}
+			return true
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 type digest struct {

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/openclaw/clawd/crdt"
@@ -149,4 +150,28 @@ func TestDigestGolden(t *testing.T) {
 		}
 	}
 	golden(t, "digest.golden", lines)
+}
+
+func TestADigestPassesOverTheSpacesThatItLeavesOut(t *testing.T) {
+	s := mustNew(t, NewMemory())
+	commit(t, s, false, func(b *Batch) {
+		for _, key := range []string{"a1", "b1", "b2", "c1", "d1", "d2", "\xff1"} {
+			b.PutRegister(key, crdt.Register{Version: 1})
+		}
+	})
+	var asked []byte
+	var summed []string
+	mustDigest(t, s, DigestFilter{
+		Space: func(first byte) bool {
+			asked = append(asked, first)
+			return first == 'a' || first == 'c'
+		},
+		Register: func(key string, _ crdt.Register) bool {
+			summed = append(summed, key)
+			return true
+		},
+	})
+	if string(asked) != "abcd\xff" || !slices.Equal(summed, []string{"a1", "c1"}) {
+		t.Errorf("it has read the registers of %q, and summed %q", asked, summed)
+	}
 }

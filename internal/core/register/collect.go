@@ -307,10 +307,13 @@ func (s *Store) outdated(wall int64, key string, reg *crdt.Register) bool {
 	return reg.Deleted && reg.Version.WallMS() < wall
 }
 
-// Comparable reports whether all nodes that have received a register also have it, in the same state. Short-lived registers end
-// all the time, and not at the same instant on all nodes.
+// ComparesSpace reports whether consistency checks read the registers of a space. Short-lived registers end all the time, and not at
+// the same instant on all nodes. A node with many model calls has millions of them.
+func (s *Store) ComparesSpace(id byte) bool { return s.spaces[id] == nil || !s.spaces[id].ShortLived }
+
+// Comparable reports whether all nodes that have received a register also have it, in the same state.
 func (s *Store) Comparable(wall int64, key string, reg *crdt.Register) bool {
-	return !s.spaceOf(key).ShortLived && !s.outdated(wall, key, reg) && !s.PastExpiry(wall, key, reg) && !s.mayHaveEnded(key, reg)
+	return s.ComparesSpace(key[0]) && !s.outdated(wall, key, reg) && !s.PastExpiry(wall, key, reg) && !s.mayHaveEnded(key, reg)
 }
 
 // MayBeCollected reports whether this node may have collected a register that a peer still has, or is about to.

@@ -26,6 +26,7 @@ func (s *State) Digest(now crdt.Instant) (*antientropy.Digest, error) {
 		Row: func(kind crdt.Kind, key string, o crdt.Origin, row crdt.Row) bool {
 			return row.Seq <= vectors[o].Seq && !collected.row(o, &row) && !s.cells.Kept(kind, key)
 		},
+		Space: s.regs.ComparesSpace,
 		Register: func(key string, reg crdt.Register) bool {
 			// A collected run may have no vector any more.
 			return (reg.Seq <= vectors[reg.Origin].Seq || collected.due[reg.Origin]) && s.regs.Comparable(now.Wall, key, &reg)
