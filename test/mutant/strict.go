@@ -30,7 +30,7 @@ var strictLimits = []Mutant{
 	{
 		Name: "custodykept", Why: "a node that returns gives back the rest of holds that it has handed over",
 		Edits:  []Edit{{"internal/core/hold.(*Table).Bequeath", "t.setCustody(h, false)", "t.setCustody(h, true)"}},
-		Breaks: []string{Failed}, Test: "internal/core/bucket.TestTheRestOfAHoldReturnsOnceAfterItsNodeHasStopped", Seeds: 1,
+		Breaks: []string{Failed}, Test: "internal/core/bucket.TestAnOpenerThatReturnsGetsNoRestOfAHoldThatItHasHandedOver", Seeds: 1,
 	},
 	strictBug("uptimetwice", "a restart adds the refill of the time before a level was stored",
 		Edit{"internal/core/rights.(*Shares).AtStart", "r.Age -= stored.Age", "r.Age += 0"}),

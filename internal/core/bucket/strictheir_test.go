@@ -112,3 +112,19 @@ func TestPartsAreEqualAfterARollingRestart(t *testing.T) {
 		}
 	}
 }
+
+// A node gets back no more than it has used, so the opener spends first.
+func TestAnOpenerThatReturnsGetsNoRestOfAHoldThatItHasHandedOver(t *testing.T) {
+	w := newStrictWorld(t, 3, dailyOnDisk(90))
+	w.tickRights()
+	id := w.hold(w.Nodes[0], 20)
+	w.stopInOrder(w.Nodes[0])
+	w.restart(w.Nodes[0])
+	w.tickRights()
+	w.tokens(w.Nodes[0], "a", 15)
+	w.settle(w.Nodes[2], id, 1)
+	w.tickRights()
+	if got := w.usableRights(); got != 74 {
+		t.Errorf("%d tokens are usable, expected 74", got)
+	}
+}
