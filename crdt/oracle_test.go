@@ -118,6 +118,12 @@ func (c *oracleCluster) Roll(t *rapid.T) {
 	c.rolls++
 }
 
+// SettleAndRoll is Roll after all flushes have arrived, which single deliveries rarely achieve.
+func (c *oracleCluster) SettleAndRoll(t *rapid.T) {
+	c.settle()
+	c.Roll(t)
+}
+
 func (c *oracleCluster) truth() Total {
 	return Total{Consumed: c.consumed.Value(), Refunded: c.refunded.Value()}
 }
