@@ -261,7 +261,7 @@ func TestRunbookRotateEverySecretWhileNodesRun(t *testing.T) {
 	must(t, g.Assembled(within(t, patience), g.nodes...))
 	stop()
 
-	_, err := g.ExactAccount(within(t, patience), "load", g.nodes...)
+	_, err = g.ExactAccount(within(t, patience), "load", g.nodes...)
 	must(t, err)
 	// Every call before the stop was answered.
 	sum := witness.Sum(g.Book.Answers(func(a witness.Answer) bool { return a.Done < calm }))
