@@ -60,7 +60,7 @@ func (c *benchCluster) pass(d time.Duration) {
 		r.Tick(c.now)
 		must(c.b, second(r.Collect(c.now, 0)))
 		f := r.Peers.BeginFlush(c.now)
-		must(c.b, r.Node.Store.Commit(f.Batch, false))
+		must(c.b, r.Node.Store.Commit(f.Batch, true)) // only a synced commit frees the logs
 		r.Peers.EndFlush(f, c.now, nil)
 	}
 }
