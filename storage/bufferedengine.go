@@ -178,11 +178,13 @@ func (e *bufferedEngine) write(b *Batch) error {
 	}
 	e.rotate()
 	e.out.Reset()
-	next, done := e.drainStep()
 	var r journalRecord
 	journaled := len(b.cells)+len(b.indexDeletes)+len(b.index) > 0
 	if journaled {
 		r = encodeJournal(b)
+	}
+	next, done := e.drainStep(len(r.value))
+	if journaled {
 		oldest := e.active.firstRecord
 		if e.draining != nil && !done {
 			oldest = e.draining.firstRecord
@@ -243,13 +245,17 @@ const (
 	bytesPerDrainOp = 512 // reduces defaultDrainOps for a small buffer
 )
 
-// drainStep adds the next operations of the draining buffer to the outgoing batch.
-func (e *bufferedEngine) drainStep() (next *drainCursor, done bool) {
+// drainStep adds the next operations of the draining buffer to the outgoing batch. A commit that adds many bytes to the active
+// buffer drains as many, because the active buffer grows without a limit until the other one is empty.
+func (e *bufferedEngine) drainStep(addedBytes int) (next *drainCursor, done bool) {
 	if e.cursor == nil {
 		return nil, false
 	}
 	cursor := *e.cursor
-	done = cursor.next(&e.out, max(e.minDrainOps, cursor.buffer.opCount()/max(drainSteps, cursor.commits/2)))
+	ops := cursor.buffer.opCount()
+	steady := ops / max(drainSteps, cursor.commits/2)
+	asMuchAsAdded := int(int64(ops) * int64(addedBytes) / int64(max(cursor.buffer.bytes, 1)))
+	done = cursor.next(&e.out, max(e.minDrainOps, steady, asMuchAsAdded+1))
 	return &cursor, done
 }
 
@@ -309,6 +315,7 @@ func (e *bufferedEngine) drainAll() error {
 		return err
 	}
 	e.guarded, e.cursor = false, nil
+	e.out = Batch{} // It has grown to the size of both buffers, which later commits do not need.
 	e.mu.Lock()
 	e.draining, e.active, e.visibleCommits = nil, newWriteBuffer(next), 0
 	e.mu.Unlock()

@@ -392,3 +392,22 @@ func TestLargeValuesDoNotRetainLogs(t *testing.T) {
 		<-time.After(10 * time.Millisecond)
 	}
 }
+
+// The active buffer cannot be replaced while the other one is drained, so large commits must drain that one sooner.
+func TestLargeCommitsDoNotInflateTheWriteBuffer(t *testing.T) {
+	f := mustBuffer(t, NewMemory())
+	f.maxBytes, f.maxCommits = 64<<10, 1000
+	s := mustNew(t, f)
+	for commit := range 100 {
+		b := NewBatch()
+		for cell := 0; b.Bytes() < f.maxBytes/2; cell++ {
+			b.PutCell(crdt.KindBucket, fmt.Sprint(commit, " ", cell), fullCell())
+		}
+		if err := s.Commit(b, false); err != nil {
+			t.Fatal(err)
+		}
+		if f.active.bytes > 2*f.maxBytes {
+			t.Fatalf("after commit %d, a buffer of %d bytes holds %d", commit, f.maxBytes, f.active.bytes)
+		}
+	}
+}
