@@ -194,6 +194,9 @@ const (
 	maxHolds                      = 1_000_000
 )
 
+// The cells that wait for a flush may take a fifth of the memory. The size includes a cell's copies in the batches of that flush.
+const waitingCellBytes = 1024
+
 // openReplica starts a new run and recovers the state of earlier ones.
 func (n *Node) openReplica() error {
 	now := n.now()
@@ -210,6 +213,7 @@ func (n *Node) openReplica() error {
 			Store: n.store, Default: n.options.DefaultPolicy,
 			Idle: t.idle, ForgetAfter: t.forgetAfter, ReleaseAfter: t.releaseAfter,
 			MergeInterval: n.options.mergeInterval(), ResidentCells: n.options.HotAgents, Seed: randomID(), Refill: n.refill,
+			WaitingCells: memlimit.Count(waitingCellBytes, 5, replica.DefaultWaitingCells(n.options.HotAgents)),
 			WaitingBytes: int(memoryDefaults().MaxHeldBytes), // the same share of the memory
 			CachedBytes:  int(memoryDefaults().MaxHeldBytes / 3),
 			MaxHolds:     memlimit.Count(openHoldBytes, 2, maxHolds), MaxEndedHolds: memlimit.Count(endedHoldBytes, 8, maxHolds),

@@ -8,7 +8,8 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// evictAge is how long a cell must be unused before it can be evicted.
+// evictAge is how long a cell must be unused before it is evicted. If the table is a quarter above its bound, the cells of that time
+// do not fit into memory, and only those of the present tick stay.
 const evictAge = time.Second
 
 // tickShift makes the unit in which cells remember when they were used: 2^27 ns,
@@ -24,11 +25,15 @@ func (t *Table) Evict(now crdt.Instant) {
 	if over <= 0 {
 		return
 	}
+	age := evictAge
+	if over > int64(t.opts.ResidentCells/4) {
+		age = 0
+	}
 	quota := int(over)/len(t.shards) + 1
 	for i := range t.shards {
 		sh := &t.shards[i]
 		sh.mu.Lock()
-		t.evictLocked(sh, now, quota)
+		t.evictLocked(sh, now, quota, age)
 		sh.mu.Unlock()
 	}
 }
@@ -44,14 +49,14 @@ func (t *Table) roomLocked(sh *shard) error {
 	return errNoRoom
 }
 
-func (t *Table) evictLocked(sh *shard, now crdt.Instant, quota int) {
+func (t *Table) evictLocked(sh *shard, now crdt.Instant, quota int, age time.Duration) {
 	for looked := 0; quota > 0 && looked < 4*quota+64 && sh.slab.next > 0; looked++ {
 		sh.hand++
 		if sh.hand >= sh.slab.next {
 			sh.hand = 0
 		}
 		c := sh.slab.at(sh.hand)
-		if c.kind == 0 || !t.evictable(c, now) {
+		if c.kind == 0 || !t.evictable(c, now, age) {
 			continue
 		}
 		t.removeLocked(sh, c)
@@ -60,8 +65,8 @@ func (t *Table) evictLocked(sh *shard, now crdt.Instant, quota int) {
 	}
 }
 
-func (t *Table) evictable(c *cell, now crdt.Instant) bool {
-	if c.dirty != clean || c.void || c.marks().want != 0 || tickOf(now.Mono)-c.used <= tickOf(evictAge.Nanoseconds()) {
+func (t *Table) evictable(c *cell, now crdt.Instant, age time.Duration) bool {
+	if c.dirty != clean || c.void || c.marks().want != 0 || tickOf(now.Mono)-c.used <= tickOf(age.Nanoseconds()) {
 		return false
 	}
 	if s := c.strict(); s != nil && c.policy.Strict && s.kind == refilling && !t.strictOf(c, now).full(now.Mono) {

@@ -206,3 +206,39 @@ func TestBucketsThatWaitForTheDiskAreBounded(t *testing.T) {
 		t.Errorf("once the disk is back: %v", err)
 	}
 }
+
+// More agents than fit into memory can call within the time for which a used cell normally stays.
+func TestAFloodOfAgentsStaysNearTheBound(t *testing.T) {
+	store, err := storage.New(storage.NewMemory())
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := crdt.Instant{Wall: 1_700_000_000_000, Mono: int64(time.Second)}
+	const resident, perFlush = 1000, 400
+	r, err := replica.Open(replica.Options{
+		Cluster: "c", Node: 1, Name: "n", Run: 1, Store: store, ResidentCells: resident, Shards: 2, Seed: 1,
+		Default: ratelimit.Policy{Name: "p", Capacity: 50, RefillRate: ratelimit.Token, IntervalSeconds: ratelimit.Token},
+	}, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out bucket.Outcome
+	for round := range 20 {
+		for i := range perFlush {
+			q := &ratelimit.Request{Tenant: "default", Agent: fmt.Sprint("agent-", round, "-", i), Tokens: Token}
+			if err := r.Buckets.Consume(now, q, &out); err != nil {
+				t.Fatal(err)
+			}
+		}
+		flush := r.Peers.BeginFlush(now)
+		if err := store.Commit(flush.Batch, true); err != nil {
+			t.Fatal(err)
+		}
+		r.Peers.EndFlush(flush, now, nil)
+		if got := r.Stats(now).Buckets.Resident; got > 2*resident {
+			t.Fatalf("%d agents are in memory after flush %d; the bound is %d", got, round, resident)
+		}
+		now.Wall += 100
+		now.Mono += int64(100 * time.Millisecond)
+	}
+}

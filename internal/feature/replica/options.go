@@ -68,8 +68,8 @@ type Options struct {
 	// beyond it. Default 2 million.
 	ResidentCells int
 	// WaitingCells bounds the cells that wait for a flush. At the bound, calls fail for keys
-	// that are not in memory, since each would add a cell for as long as the disk hangs. Default
-	// a quarter of ResidentCells, at least 100,000.
+	// that are not in memory, since each would add a cell for as long as the disk hangs. See
+	// DefaultWaitingCells.
 	WaitingCells int
 	// WaitingBytes bounds the registers that wait for a flush. At the bound, the replica accepts
 	// no registers from callers, and at twice the bound none from peers. Default 256 MiB.
@@ -117,7 +117,7 @@ func (o *Options) setDefaults() error {
 	setDefault(&o.ReleaseAfter, 10*time.Second)
 	setDefault(&o.Tombstones, 30*24*time.Hour)
 	setDefault(&o.ResidentCells, 2_000_000)
-	setDefault(&o.WaitingCells, max(o.ResidentCells/4, 100_000))
+	setDefault(&o.WaitingCells, DefaultWaitingCells(o.ResidentCells))
 	setDefault(&o.WaitingBytes, 256<<20)
 	setDefault(&o.MaxHolds, 1_000_000)
 	o.HoldTimes.SetDefaults()
@@ -127,6 +127,9 @@ func (o *Options) setDefaults() error {
 	}
 	return nil
 }
+
+// DefaultWaitingCells returns the default of Options.WaitingCells.
+func DefaultWaitingCells(residentCells int) int { return max(residentCells/4, 100_000) }
 
 func setDefault[T comparable](field *T, value T) {
 	var zero T
