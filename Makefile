@@ -109,7 +109,7 @@ vet: ## go vet, formatting and an unaltered module: the part of `make check` tha
 .PHONY: quick
 QUICK := crdt ratelimit rating api internal/core internal/feature internal/waiting
 quick: ## The core, the service and the API without sockets, in about a minute of processor time
-	@$(GO) test -vet=off -short -timeout $(TIMEOUT) $(call under,$(QUICK)) ./internal/service
+	@$(GO) test -vet=off -short -tags nosockets -timeout $(TIMEOUT) $(call under,$(QUICK)) ./internal/service
 
 # The tests of nodes mostly wait, so more of them run at a time than there are processors.
 unit: ## Tests of the packages that start no processes, with the seeds of all fuzz targets; not the simulators
@@ -332,7 +332,7 @@ accuracy: ## Distance of a cluster from one central limiter, in virtual time; up
 chaos: e2e-tools ## Every fault on real clusters, 22 minutes (root); CHAOSARGS="-write docs/internals/reliability.md" updates its table, -only NAME selects
 	@$(GO) run ./test/chaos/run $(CHAOSARGS)
 
-bench: build ## Real load on clawd and other servers, 25 minutes; BENCHARGS="-only NAME -write" selects parts and updates docs/internals/performance.md
+bench: build ## Real load on clawd and other servers, an hour; BENCHARGS="-only NAME -write" selects parts and updates docs/internals/performance.md
 	@tools/need.sh wrk=wrk redis-server=redis-server
 	@$(GO) run ./bench/run $(BENCHARGS)
 
@@ -358,7 +358,7 @@ bench-go: ## Go benchmarks of the hot packages, compared with bench/baseline.txt
 reach: build ## Goals of adaptive refill, by clawd replay, a minute; REACHARGS="-v" prints the commands, -write updates docs/internals/pools.md
 	@$(GO) run ./bench/reach $(REACHARGS)
 
-bench-surge: ## A surge through a real node to a real downstream service, 20 minutes; updates docs/internals/pools.md; SURGEARGS="-duration 60s" only prints
+bench-surge: ## A surge through a real node to a real downstream service, 30 minutes; updates docs/internals/pools.md; SURGEARGS="-duration 60s" only prints
 	@tools/need.sh wrk=wrk
 	@$(GO) run ./bench/surge $(or $(SURGEARGS),-write)
 

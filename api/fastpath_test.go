@@ -1,3 +1,5 @@
+//go:build !nosockets
+
 package api_test
 
 import (
@@ -100,16 +102,7 @@ func (w *way) dial() (net.Conn, error) {
 	return net.Dial("tcp", w.addr)
 }
 
-// needSockets skips a test in the short form, which make quick runs.
-func needSockets(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("it needs sockets; make unit runs it")
-	}
-}
-
 func startWay(t *testing.T, o wayOptions) *way {
-	needSockets(t)
 	w := &way{backend: newDouble()}
 	h, handler, err := o.handlers(w.backend)
 	if err != nil {
@@ -442,5 +435,73 @@ func TestChecksOnTheFastPath(t *testing.T) {
 		if onFast := fast.handler.answered > before; onFast != c.fast {
 			t.Errorf("%q: on the fast path: %v, want %v", raw, onFast, c.fast)
 		}
+	}
+}
+
+// Both paths give the same responses, and the fast one takes all plain calls for one key.
+func TestKeysOnTheFastPath(t *testing.T) {
+	fast, general := newWay(t, true, false), newWay(t, false, false)
+	for _, w := range []*way{fast, general} {
+		w.backend.keys["set"] = api.Record{Key: "set", Set: true, Members: some("a")}
+		w.backend.keys["window"] = api.Record{Key: "window", Counter: true, Number: 2, ExpiresAt: putExpires}
+	}
+	const typed = "Content-Type: application/json\r\n"
+	for _, c := range []struct {
+		line, fields, body string
+		status             int
+		fast               bool
+	}{
+		{"PUT /v1/kv/agents/42/state", "", "a", 201, true},
+		{"PUT /v1/kv/agents%2F42/state?ttl_seconds=60", "Content-Type: text/html\r\nX-Request-Id: r\r\n", "b", 204, true},
+		{"GET /v1/kv/agents%2F42%2Fstate", "Clawd-After: run.2\r\n", "", 200, true},
+		{"GET /v1/kv/agents/42/state", "If-None-Match: \"v2\"\r\n", "", 304, false},
+		{"PUT /v1/kv/agents/42/state", "If-Match: \"v1\"\r\n", "c", 412, false},
+		{"POST /v1/kv/agents/42/state/increment", "", "", 409, true},
+		{"DELETE /v1/kv/agents/42/state", "", "", 204, true},
+		{"DELETE /v1/kv/agents/42/state", "", "", 404, true},
+		{"GET /v1/kv/agents/42/state", "X-Request-Id: r\r\n", "", 404, true},
+		{"PUT /v1/kv/a/increment", "", "", 201, true},
+		{"POST /v1/kv/a/increment/increment", "", "", 409, true},
+		{"POST /v1/kv/a/b/increment", typed, `{"by":-3}`, 200, true},
+		{"POST /v1/kv/a/b/increment", typed, `{"by":0}`, 400, false},
+		{"POST /v1/kv/a/b/increment", typed, `{"ttl_seconds":5}`, 200, false},
+		{"POST /v1/kv/a/b", "", "", 405, false},
+		{"POST /v1/kv/increment", "", "", 405, false},
+		{"GET /v1/kv/a/b", "", "", 200, true},
+		{"GET /v1/kv/set", "", "", 200, true},
+		{"GET /v1/kv/window", "", "", 200, true},
+		{"GET /v1/kv/set", "Clawd-After: ahead.1\r\n", "", 503, true},
+		{"PUT /v1/kv/k", "Clawd-After: nonsense\r\n", "v", 400, true},
+		{"PUT /v1/kv/large", "", strings.Repeat("v", 20_000), 201, true},
+		{"GET /v1/kv/large", "", "", 200, false},
+		{"PUT /v1/kv/k?replicas=2", "", "v", 201, true},
+		{"PUT /v1/kv/k?replicas=3&ttl_seconds=5", "", "v", 0, true}, // not confirmed
+		{"PUT /v1/kv/k?replicas=all", "", "v", 503, false},
+		{"PUT /v1/kv/k?replicas=2&replicas=2", "", "v", 400, false},
+		{"POST /v1/kv/a/b/increment?replicas=2", "", "", 200, true},
+		{"DELETE /v1/kv/none?replicas=2", "", "", 404, true},
+		{"DELETE /v1/kv/none?replicas=3", "", "", 0, true},
+		{"GET /v1/kv/k?replicas=2", "", "", 400, false},
+		{"PUT /v1/kv/k?ttl_seconds=+5", "", "v", 0, false},
+		{"PUT /v1/kv/k", "Content-Type: nonsense/\r\n", "v", 400, false},
+		{"PUT /v1/kv/folder/", "", "v", 201, true},
+		{"PUT /v1/kv/a//b", "", "v", 400, false},
+		{"PUT /v1/kv//a", "", "v", 400, false},
+		{"GET /v1/kv/a/../b", "", "", 400, false},
+		{"PUT /v1/kv/a%2F..%2F%2Fb", "", "v", 201, true},
+		{"GET /v1/kv/", "", "", 400, false},
+	} {
+		raw := fmt.Sprintf("%s HTTP/1.1\r\nHost: x\r\n%sContent-Length: %d\r\n\r\n%s", c.line, c.fields, len(c.body), c.body)
+		before := fast.handler.answered
+		got, want := fast.exchange(t, raw), general.exchange(t, raw)
+		if !reflect.DeepEqual(got, want) || c.status != 0 && got.Status != c.status {
+			t.Errorf("%s %q: want status %d\nfast path    %.400v\ngeneral path %.400v", c.line, c.fields, c.status, got, want)
+		}
+		if onFast := fast.handler.answered > before; onFast != c.fast {
+			t.Errorf("%s %q: on the fast path: %v, want %v", c.line, c.fields, onFast, c.fast)
+		}
+	}
+	if !reflect.DeepEqual(fast.backend.keys, general.backend.keys) {
+		t.Error("the two paths have stored different keys")
 	}
 }

@@ -1,3 +1,5 @@
+//go:build !nosockets
+
 package api_test
 
 import (
@@ -56,7 +58,6 @@ func (s *slowHolds) AwaitFlush(ctx context.Context, _ uint64) error {
 // serveSlowHolds returns a backend, a function that releases its calls, and one that opens streams to it.
 func serveSlowHolds(t *testing.T) (backend *slowHolds, release func(), dial func() *holdstream.Client) {
 	t.Helper()
-	needSockets(t)
 	backend = &slowHolds{newDouble(), make(chan struct{}), make(chan string, 1), make(chan struct{}, 1)}
 	o := api.Options{Public: backend, Upgraded: new(sync.WaitGroup)}
 	h, err := api.NewPublic(o)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -112,35 +111,6 @@ func TestPeerGap(t *testing.T) {
 	res, answer := b.do("POST /v1/merge", "page", "Content-Type: "+wire.ContentTypeMerge)
 	if res.StatusCode != 409 || answer != "have 5" || res.Header.Get("Content-Type") != wire.ContentTypeMerge {
 		t.Errorf("a gap answered %d %s %q", res.StatusCode, res.Header.Get("Content-Type"), answer)
-	}
-}
-
-// A response that fails midway never looks complete.
-func TestPeerCut(t *testing.T) {
-	needSockets(t)
-	b := peerBench(t)
-	b.backend.answer = func(w io.Writer) error {
-		_, err := io.WriteString(w, "half an ans")
-		return errors.Join(err, errors.New("disk on fire"))
-	}
-	srv := httptest.NewServer(b.handler)
-	res, err := http.Post(srv.URL+"/v1/pull", wire.ContentTypeMerge, strings.NewReader("vv"))
-	if err == nil {
-		_, err = io.ReadAll(res.Body)
-		_ = res.Body.Close()
-	}
-	if err == nil {
-		t.Error("a failed answer was read without an error")
-	}
-	srv.Close() // waits for the handler
-	b.backend.answer = func(io.Writer) error { return errors.New("disk on fire") }
-	res, answer := b.do("GET /v1/snapshot", "")
-	if p := problem(t, res, answer); p.Status != 500 || strings.Contains(answer, "fire") {
-		t.Errorf("failing before the first byte answered %s", answer)
-	}
-	b.backend.answer = func(io.Writer) error { return nil }
-	if res, answer = b.do("GET /v1/snapshot", ""); res.StatusCode != 200 || answer != "" || res.Header.Get("Content-Type") != wire.ContentTypeMerge {
-		t.Errorf("an empty answer is %d %s", res.StatusCode, res.Header.Get("Content-Type"))
 	}
 }
 

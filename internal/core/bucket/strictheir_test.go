@@ -9,9 +9,9 @@ import (
 	. "github.com/openclaw/clawd/test/replicatest"
 )
 
-// dailyOnDisk is a budget of which a restart loses nothing, although these tests make no last flush.
-func dailyOnDisk(capacity int64) ratelimit.Policy {
-	p := daily(capacity)
+// dailyOnDisk is a budget of 90 tokens of which a restart loses nothing, although these tests make no last flush.
+func dailyOnDisk() ratelimit.Policy {
+	p := daily(90)
 	p.Durability = ratelimit.Sync
 	return p
 }
@@ -67,7 +67,7 @@ func TestTheRestOfAHoldReturnsOnceAfterItsNodeHasStopped(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newStrictWorld(t, 3, dailyOnDisk(90))
+			w := newStrictWorld(t, 3, dailyOnDisk())
 			w.tickRights()
 			id := w.hold(w.Nodes[0], 20)
 			w.stopInOrder(w.Nodes[0])
@@ -82,7 +82,7 @@ func TestTheRestOfAHoldReturnsOnceAfterItsNodeHasStopped(t *testing.T) {
 }
 
 func TestAHoldThatIsSettledWhileItsNodeStopsReturnsItsRest(t *testing.T) {
-	w := newStrictWorld(t, 3, dailyOnDisk(90))
+	w := newStrictWorld(t, 3, dailyOnDisk())
 	w.tickRights()
 	id := w.hold(w.Nodes[0], 20)
 	w.tickRights()
@@ -94,7 +94,7 @@ func TestAHoldThatIsSettledWhileItsNodeStopsReturnsItsRest(t *testing.T) {
 }
 
 func TestPartsAreEqualAfterARollingRestart(t *testing.T) {
-	w := newStrictWorld(t, 3, dailyOnDisk(90))
+	w := newStrictWorld(t, 3, dailyOnDisk())
 	w.tickRights()
 	for _, h := range w.Nodes {
 		w.tokens(h, "used", 10)
@@ -115,7 +115,7 @@ func TestPartsAreEqualAfterARollingRestart(t *testing.T) {
 
 // A node gets back no more than it has used, so the opener spends first.
 func TestAnOpenerThatReturnsGetsNoRestOfAHoldThatItHasHandedOver(t *testing.T) {
-	w := newStrictWorld(t, 3, dailyOnDisk(90))
+	w := newStrictWorld(t, 3, dailyOnDisk())
 	w.tickRights()
 	id := w.hold(w.Nodes[0], 20)
 	w.stopInOrder(w.Nodes[0])
