@@ -167,10 +167,15 @@ func decodeOwn(v *Value, to json.Unmarshaler, field string) *Error {
 	if v.Kind != Scalar {
 		return fault(v, field, "is invalid: %s", plain(first))
 	}
-	if _, err := literal.Number(v.Text); err != nil && strings.Contains(first.Error(), "number") {
+	if _, err := literal.Number(v.Text); err != nil && isDecimal(to) {
 		return fault(v, field, "is %q: %s", v.Text, err)
 	}
 	return fault(v, field, "is %q: %s", v.Text, plain(first))
+}
+
+// isDecimal reports whether a decoder, which is a pointer, reads decimal numbers. It tries a new value of the same type.
+func isDecimal(decoder json.Unmarshaler) bool {
+	return json.Unmarshal([]byte("2.5"), reflect.New(reflect.TypeOf(decoder).Elem()).Interface()) == nil
 }
 
 // forms returns the JSON forms of a value, the most probable one first.
