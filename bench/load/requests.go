@@ -8,18 +8,23 @@ import (
 // Agents returns requests for one token each. They cycle through n agents named prefix-00000 and so on, in an order
 // without locality: any n consecutive requests reach all agents. fields are additional header lines.
 func Agents(prefix string, n int, fields ...string) func(uint64) []byte {
+	requests := make([][]byte, n)
+	for i := range requests {
+		requests[i] = Consume(fmt.Sprintf("%s-%05d", prefix, i), fields...)
+	}
+	stride := strideFor(n)
+	return func(i uint64) []byte { return requests[i%uint64(n)*stride%uint64(n)] }
+}
+
+// Consume returns the request of an agent for one token. fields are additional header lines.
+func Consume(agent string, fields ...string) []byte {
 	more := ""
 	for _, f := range fields {
 		more += f + "\r\n"
 	}
-	requests := make([][]byte, n)
 	const body = `{"tokens":1}`
-	for i := range requests {
-		requests[i] = []byte("POST /v1/agents/" + fmt.Sprintf("%s-%05d", prefix, i) + "/consume HTTP/1.1\r\nHost: bench\r\n" + more +
-			"Content-Type: application/json\r\nContent-Length: " + strconv.Itoa(len(body)) + "\r\n\r\n" + body)
-	}
-	stride := strideFor(n)
-	return func(i uint64) []byte { return requests[i%uint64(n)*stride%uint64(n)] }
+	return []byte("POST /v1/agents/" + agent + "/consume HTTP/1.1\r\nHost: bench\r\n" + more +
+		"Content-Type: application/json\r\nContent-Length: " + strconv.Itoa(len(body)) + "\r\n\r\n" + body)
 }
 
 // strideFor returns a number near the golden section of n that is coprime to n.

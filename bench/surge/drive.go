@@ -57,7 +57,7 @@ func drive(ctx context.Context, o *outcome, n *cluster.Node, g *gateway, gen gen
 		case <-time.After(time.Until(g.began.Add(time.Duration(sec+1) * time.Second))):
 		}
 		if o.Kind == adaptive {
-			g.report(ctx, n.Client, sec)
+			g.report(ctx, sec)
 		}
 	}
 	a := <-done

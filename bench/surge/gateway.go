@@ -120,16 +120,15 @@ func (g *gateway) call(ctx context.Context) bool {
 }
 
 // report sends clawd the state of the downstream since the last report, as a sidecar would, and records the state of the
-// pool for the plots. An observer reads that over its own connections, because a GET takes a connection off the fast
-// path.
-func (g *gateway) report(ctx context.Context, observer *client.Client, sec int) {
+// pool for the plots.
+func (g *gateway) report(ctx context.Context, sec int) {
 	var report client.FeedbackReport
 	g.note(func() { report, g.fed = g.fed, client.FeedbackReport{} })
 	report.Pool, report.WindowSeconds = poolName, 1
 	if _, err := g.cl.Pools.Feedback(ctx, report); err != nil {
 		return // the next one has the next second
 	}
-	if p, err := observer.Pools.Get(ctx, poolName, 0); err == nil {
+	if p, err := g.cl.Pools.Get(ctx, poolName, 0); err == nil {
 		g.note(func() { g.seconds[sec].Forecast, g.seconds[sec].Refill = p.Status.Forecast.Mean, p.Status.Part })
 	}
 }

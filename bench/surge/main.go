@@ -16,7 +16,6 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/replay"
-	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/cluster"
 )
 
@@ -86,11 +85,11 @@ func play(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	l, err := replay.World{Name: "surge", Rate: calm / s.scale, Seconds: int(s.duration / time.Second), Few: s.few, Seed: s.seed}.Generate()
+	l, err := s.surge(calm / s.scale)
 	if err != nil {
 		return err
 	}
-	if s.write { // fail before the twenty minutes of the benchmark
+	if s.write { // fail before the benchmark, which takes long
 		if err := s.writable(); err != nil {
 			return err
 		}
@@ -114,10 +113,24 @@ func play(ctx context.Context, args []string) error {
 			}
 		}
 	}
+	fmt.Printf("\n%s", fullRateHeading)
+	for _, kind := range []string{static, adaptive} {
+		r, err := s.atFullRate(ctx, bin, kind)
+		if err != nil {
+			return fmt.Errorf("%s at the full rates: %w", kind, err)
+		}
+		fmt.Println(r.row())
+		rep.FullRates = append(rep.FullRates, r)
+	}
 	if s.write {
 		return s.publish(rep)
 	}
 	return nil
+}
+
+// surge returns a load that triples from a rate, and returns to it.
+func (s *settings) surge(rate float64) (*replay.Load, error) {
+	return replay.World{Name: "surge", Rate: rate, Seconds: int(s.duration / time.Second), Few: s.few, Seed: s.seed}.Generate()
 }
 
 func (s *settings) setup() string {
@@ -129,7 +142,7 @@ func (s *settings) setup() string {
 		"one queue, %d ms of service, %d ms may wait.", s.duration.Seconds(), carried, s.scale, runtime.NumCPU(), serviceTime.Milliseconds(), s.delay.Milliseconds())
 }
 
-// again retries a run once, so that one failed start does not waste twenty minutes.
+// again retries a run once, so that one failed start does not waste the other runs.
 func (s *settings) again(ctx context.Context, bin string, l *replay.Load, kind string, capacity float64) (*outcome, error) {
 	o, err := s.one(ctx, bin, l, kind, capacity)
 	if err == nil || ctx.Err() != nil {
@@ -141,19 +154,11 @@ func (s *settings) again(ctx context.Context, bin string, l *replay.Load, kind s
 
 // one starts a clawd of its own with the policies of a kind and drives it.
 func (s *settings) one(ctx context.Context, bin string, l *replay.Load, kind string, capacity float64) (_ *outcome, err error) {
-	dir, err := os.MkdirTemp("", "clawd-surge-")
+	n, err := s.startNode(ctx, bin, l, kind, capacity/s.scale)
 	if err != nil {
 		return nil, err
 	}
-	f := cluster.New(bin, dir)
-	defer func() { err = errors.Join(err, f.Close(), os.RemoveAll(dir)) }()
-	n, err := f.Add("surge")
-	if err != nil {
-		return nil, err
-	}
-	if err := n.Start(ctx); err != nil {
-		return nil, err
-	}
+	defer func() { err = errors.Join(err, n.remove()) }()
 	tr := http.DefaultTransport.(*http.Transport).Clone()
 	tr.MaxIdleConns, tr.MaxIdleConnsPerHost = 0, 4096
 	hc := &http.Client{Transport: tr}
@@ -162,15 +167,12 @@ func (s *settings) one(ctx context.Context, bin string, l *replay.Load, kind str
 	if err != nil {
 		return nil, err
 	}
-	if err := s.configure(ctx, n.Client, l, kind, capacity/s.scale); err != nil {
-		return nil, err
-	}
 	down, err := newDownstream(capacity/s.scale, s.delay)
 	if err != nil {
 		return nil, err
 	}
 	defer down.close()
-	gen, err := newGenerator(dir, l)
+	gen, err := newGenerator(n.dir, l)
 	if err != nil {
 		return nil, err
 	}
@@ -180,23 +182,5 @@ func (s *settings) one(ctx context.Context, bin string, l *replay.Load, kind str
 	}
 	defer g.close()
 	o := &outcome{Kind: kind, Capacity: capacity}
-	return o, drive(ctx, o, n, g, gen, down)
-}
-
-func (s *settings) configure(ctx context.Context, cl *client.Client, l *replay.Load, kind string, capacity float64) error {
-	policies := staticPolicies(l)
-	if kind == adaptive {
-		delay := s.delay.Milliseconds()
-		pool := client.Pool{Name: poolName, CapacityPerSecond: ratelimit.Decimal(capacity * 1e6), MaxQueueDelayMS: &delay}
-		if _, err := cl.Pools.Put(ctx, pool); err != nil {
-			return err
-		}
-		policies = pooledPolicies(l, capacity)
-	}
-	for _, p := range policies {
-		if _, err := cl.Policies.Put(ctx, p); err != nil {
-			return err
-		}
-	}
-	return nil
+	return o, drive(ctx, o, n.Node, g, gen, down)
 }

@@ -20,6 +20,8 @@ type report struct {
 	Command string     `json:"command"`
 	Machine string     `json:"machine"`
 	Runs    []*outcome `json:"runs"`
+
+	FullRates []fullRate `json:"full_rates"`
 }
 
 const (
@@ -63,6 +65,11 @@ func (s *settings) publish(r report) error {
 			}
 			fmt.Fprintf(&b, "\n![%s](../plots/%s)\n", p.title, p.file)
 		}
+	}
+	fmt.Fprintf(&b, "\nThe same surge at its full rates, sent to clawd without a gateway or a downstream service, for *G* = %g k:\n\n%s",
+		s.capacities[0]/1000, fullRateHeading)
+	for _, full := range r.FullRates {
+		fmt.Fprintln(&b, full.row())
 	}
 	fmt.Fprintf(&b, "\n<sub>`%s`, %s.</sub>\n", r.Command, r.Machine)
 	if err := marked.Rewrite(s.page, part, b.String()); err != nil {
