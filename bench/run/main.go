@@ -31,7 +31,7 @@ type part struct {
 	printed bool   // its table is only printed
 }
 
-// parts are in the order of the page. Together they must take less than 40 minutes with default options.
+// parts are in the order of the page. Together they take about an hour with default options.
 var parts = []part{
 	{name: "consume", about: "one call at a time: clawd beside other servers", run: consume},
 	{name: "ordinary", about: "mixed connections, wait_ms and checks beside a plain call, with an API key", run: ordinaryRequests},
@@ -75,6 +75,7 @@ type options struct {
 	readme      string
 	results     string
 	plots       string
+	method      string // the flags that change the measurement, each after a space
 }
 
 func main() {
@@ -127,6 +128,7 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) (done []s
 			continue
 		}
 		s.Name, s.Machine, s.Took = p.name, machine, time.Since(began).Round(time.Second).String()
+		s.Flags = o.method + s.Flags
 		done = append(done, s)
 		fmt.Fprintf(stdout, "## %s\n\n%s\n\n%s", p.name, s.markdown(), goalTable(s.Goals))
 		if slices.Contains(o.only, p.name) {
@@ -167,6 +169,11 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
+	flags.Visit(func(f *flag.Flag) {
+		if slices.Contains([]string{"rounds", "duration", "connections", "agents", "many", "soak"}, f.Name) {
+			o.method += fmt.Sprintf(" -%s %s", f.Name, f.Value)
+		}
+	})
 	if *only != "" {
 		o.only = strings.Split(*only, ",")
 	}

@@ -29,3 +29,10 @@ func TestOptionsThatMeasureNothingAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCommandBelowATableHasTheFlagsOfItsMethod(t *testing.T) {
+	o, err := parse([]string{"-only", "batch", "-rounds", "3", "-write", "-duration", "2s"}, io.Discard)
+	if want := " -duration 2s -rounds 3"; err != nil || o.method != want {
+		t.Errorf("got %q, want %q: %v", o.method, want, err)
+	}
+}

@@ -134,7 +134,7 @@ func usageEvents(ctx context.Context, b *bench) (_ section, err error) {
 	}
 	s := usageSection(reports, rounds)
 	if before != nil {
-		s.Flags = fmt.Sprintf(" -rounds %d -before $(tools/previous.sh)", b.options.rounds)
+		s.Flags = " -before $(tools/previous.sh)"
 	}
 	return s, nil
 }
