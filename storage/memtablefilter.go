@@ -9,7 +9,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// memtableFilter is a Bloom filter of the registers that Pebble's memtables may contain. Pebble
+// memtableFilter is a Bloom filter of the registers and cells that Pebble's memtables may contain. Pebble
 // has filters only for tables, so most of the time for the lookup of a missing key, such as the
 // claim of a new event, would go to the search in the memtables.
 //
@@ -38,6 +38,9 @@ func filterBits(key []byte) (word, bits uint64) {
 	return h % segmentWords, 1<<(h>>16&63) | 1<<(h>>22&63) | 1<<(h>>28&63) | 1<<(h>>34&63)
 }
 
+// isFiltered reports whether the filter covers a key. Each new agent and each new counter is a lookup of a missing cell.
+func isFiltered(key []byte) bool { return hasSpace(key, registerSpace) || hasSpace(key, cellSpace) }
+
 // start enables the filter. The memtables must be empty.
 func (f *memtableFilter) start() { f.segments.Store(new([]*filterSegment)) }
 
@@ -45,14 +48,14 @@ func (f *memtableFilter) start() { f.segments.Store(new([]*filterSegment)) }
 // the tables that is created afterwards then returns the present value.
 func (f *memtableFilter) excludes(key []byte) bool {
 	segments := f.segments.Load()
-	if segments == nil || !hasSpace(key, registerSpace) {
+	if segments == nil || !isFiltered(key) {
 		return false
 	}
 	word, bits := filterBits(key)
 	return !slices.ContainsFunc(*segments, func(s *filterSegment) bool { return s.words[word].Load()&bits == bits })
 }
 
-// add adds the registers of an encoded batch, before Pebble applies it. Batches delete ranges
+// add adds the registers and cells of an encoded batch, before Pebble applies it. Batches delete ranges
 // only in the index.
 func (f *memtableFilter) add(repr []byte) {
 	if f.segments.Load() == nil {
@@ -63,7 +66,7 @@ func (f *memtableFilter) add(repr []byte) {
 		if !ok {
 			return
 		}
-		if kind != pebble.InternalKeyKindLogData && hasSpace(key, registerSpace) {
+		if kind != pebble.InternalKeyKindLogData && isFiltered(key) {
 			s := f.openSegment()
 			word, bits := filterBits(key)
 			s.words[word].Or(bits)

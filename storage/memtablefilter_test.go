@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/openclaw/clawd/crdt"
@@ -72,5 +73,20 @@ func TestMemtableFilterKeepsOnlyWhatIsNotFlushed(t *testing.T) {
 	commit(t, s, false, func(b *Batch) { b.PutVector(1, Vector{Seq: 1}) })
 	if segments := len(*e.memtables.segments.Load()); segments != 0 {
 		t.Errorf("%d segments remain after a flush", segments)
+	}
+}
+
+func TestTheMemtableFilterCoversCells(t *testing.T) {
+	s := mustOpen(t, Options{FS: vfs.NewMem()})
+	defer mustClose(t, s)
+	var b pebble.Batch
+	written, other := []byte(cellSpace+"written"), []byte(cellSpace+"other")
+	if err := b.Set(written, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	filter := &pebbleOf(s).memtables
+	filter.add(b.Repr())
+	if filter.excludes(written) || !filter.excludes(other) {
+		t.Errorf("the filter excludes the written cell: %v; another one: %v", filter.excludes(written), filter.excludes(other))
 	}
 }

@@ -90,6 +90,15 @@ func (t *Table) Tally(key string, row func(run crdt.Origin, seq uint64)) (tally 
 	return tally, nil
 }
 
+// RoomFor returns Tally.Refusal for a counter that is known not to exist. Unlike Tally, it does not ask the disk.
+func (t *Table) RoomFor(key string) error {
+	var space [keySpace]byte
+	sh, _ := t.locate(appendCellKey(space[:0], crdt.KindCounter, key))
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	return t.roomLocked(sh)
+}
+
 // Count adds to a cell of crdt.KindCounter, which begins at 0. The caller has asked Tally for a refusal.
 func (t *Table) Count(now crdt.Instant, key string, by int64) error {
 	return t.edit(now, crdt.KindCounter, key, lookup{create: true}, func(sh *shard, c *cell) bool {

@@ -75,7 +75,7 @@ func (b *buffer) has(key string) bool {
 
 func (b *buffer) put(w *write) {
 	if b.pending == nil {
-		b.pending = make(map[string]*write)
+		b.pending = make(map[string]*write, len(b.flushing)) // The next flush will probably be as large.
 	}
 	if old := b.pending[w.key]; old != nil {
 		b.pendingBytes -= old.bytes()

@@ -1,7 +1,7 @@
 package keyvalue
 
 import (
-	"hash/crc32"
+	"hash/fnv"
 	"sync"
 
 	"github.com/openclaw/clawd/crdt"
@@ -9,7 +9,7 @@ import (
 )
 
 // counterNames is a filter of the keys that have had a counter on this node. Each write has to delete the counters of its key, and
-// the search for them costs more than the write. Most keys never had one.
+// the search for them costs more than the write. Most keys never had one. The filter also saves the lookup of a missing key on disk.
 type counterNames struct {
 	mu       sync.Mutex
 	pages    [256]*[512]uint64 // 8 million bits, allocated when they are needed
@@ -20,10 +20,10 @@ type counterNames struct {
 // namesPerTick bounds a step of that scan, which holds the state lock.
 const namesPerTick = 5000
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 func bitOf(key string) (page, word, bit uint32) {
-	h := crc32.Checksum([]byte(key), castagnoli)
+	sum := fnv.New32a()
+	_, _ = sum.Write([]byte(key)) // never fails
+	h := sum.Sum32()
 	return h >> 24, h >> 6 & 511, h & 63
 }
 

@@ -207,11 +207,15 @@ func (s *Store) resolve(now crdt.Instant, tenant, key string, reg *crdt.Register
 
 // counter returns the state of a key that is neither a value nor a set.
 func (s *Store) counter(now crdt.Instant, tenant, key string, reg *crdt.Register, p *Position) (keyState, error) {
+	cell := counterKey(tenant, key, EpochOf(reg, now.Wall))
+	if !s.counters.mayHave(key) {
+		return keyState{entry: Entry{Key: key}, refusal: s.cells.RoomFor(cell)}, nil
+	}
 	var row func(crdt.Origin, uint64)
 	if p != nil {
 		row = p.Note
 	}
-	tally, err := s.cells.Tally(counterKey(tenant, key, EpochOf(reg, now.Wall)), row)
+	tally, err := s.cells.Tally(cell, row)
 	state := keyState{entry: Entry{Key: key}, found: tally.Found, refusal: tally.Refusal}
 	if !tally.Found {
 		return state, err
