@@ -10,7 +10,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
-	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 )
@@ -69,9 +68,6 @@ func newBufferedStore(e journalEngine, o Options) (*Store, error) {
 	}
 	return New(f)
 }
-
-func compressed() *sstable.CompressionProfile   { return sstable.SnappyCompression }
-func uncompressed() *sstable.CompressionProfile { return sstable.NoCompression }
 
 func openEngine(dir string, o Options) (*pebbleEngine, error) {
 	if dir = o.FS.PathJoin(dir); dir == "" { // cleaned, because failStopFS compares names
@@ -209,10 +205,8 @@ func (e *pebbleEngine) pebbleOptions(o Options) *pebble.Options {
 	}
 	for i := range opts.Levels {
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
-		opts.Levels[i].Compression = compressed
 	}
-	// Level 0 is compacted soon after it is written.
-	opts.Levels[0].Compression = uncompressed
+	setCompression(opts)
 	opts.WithFSDefaults() // reports a slow disk
 	if o.tune != nil {
 		o.tune(opts)

@@ -9,7 +9,7 @@ import (
 // What a model call through a sidecar costs each full node. The sizes are those of compacted records with short names.
 const (
 	// callBytes are the usage event of a call and its effects on a limit of money, which stay for callLife.
-	callBytes, callLife = 182, 48 * time.Hour
+	callBytes, callLife = 145, 48 * time.Hour
 	// claimBytes are the idempotency key of a standalone sidecar, which stays for claimLife.
 	claimBytes, claimLife = 730, 10 * time.Minute
 	// holdBytes are the memory of an ended hold, which stays for holdLife, or until a node has maxHolds of them.
