@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/gcpacer"
+	"github.com/openclaw/clawd/internal/processors"
 	"github.com/openclaw/clawd/internal/service/webhook"
 	"github.com/openclaw/clawd/internal/task"
 )
@@ -27,11 +27,14 @@ func (n *Node) tickLoop(ctx context.Context) error {
 	last := n.now()
 	clock := health.ClockWatch{Status: n.health}
 	heap := gcpacer.Pacer{Headroom: n.options.HeapHeadroom}
+	var spare processors.Spare
+	defer spare.Remove()
 	return task.Every(ctx, n.options.tuning.tickInterval, func() {
 		now := n.now()
 		n.replica.Tick(now)
 		n.service.ReportDueWarnings()
 		heap.Adjust()
+		spare.Adjust(time.Now(), n.guard.HadTurns())
 		if n.replica.Peers.Replaced() {
 			n.group.Fail(ErrReplaced)
 		}
@@ -60,50 +63,6 @@ func (n *Node) noteBlockedUDP() {
 			"open the gossip port for UDP in both directions"
 	}
 	n.health.Note(health.ReasonUDP, note)
-}
-
-// collectLoop deletes idle rows, the rows of ended runs, and old registers. It pauses after
-// each pass over all cells: rows that are idle for a day can wait for a minute.
-func (n *Node) collectLoop(ctx context.Context) error {
-	t := &n.options.tuning
-	var next int64 // when a pass begins or goes on, mono ns
-	return task.Every(ctx, t.collectInterval, func() {
-		left, hurry := cellsPerRound, n.now().Mono+t.collectInterval.Nanoseconds()*3/4
-		if n.now().Mono < next {
-			left = 0 // the call still finds the runs that are due
-		}
-		cells := n.inSteps(ctx, hurry, func(now crdt.Instant) (bool, error) {
-			stats, err := n.replica.Peers.CollectCells(now, min(left, cellsPerStep))
-			left -= stats.Looked
-			if stats.Finished {
-				next = now.Mono + t.collectRest.Nanoseconds()
-			}
-			return left > 0 && !stats.Finished, err
-		})
-		registers := n.inSteps(ctx, hurry, func(now crdt.Instant) (bool, error) { return n.replica.Registers.Collect(now, n.replica.Peers) })
-		if err := errors.Join(cells, registers); err != nil {
-			n.log.Warn("cannot collect garbage; will retry", "error", err)
-		}
-	})
-}
-
-// The number of cells that the collection reads in each interval, and without a pause.
-const cellsPerRound, cellsPerStep = 100_000, 500
-
-// inSteps repeats a step of background work while it reports more. Pauses limit the work to a tenth of
-// a processor, so that requests do not wait for one. After hurry (mono ns) it takes half of a processor,
-// so that a round ends in about its interval.
-func (n *Node) inSteps(ctx context.Context, hurry int64, step func(crdt.Instant) (more bool, err error)) error {
-	for ctx.Err() == nil {
-		began := n.now()
-		if more, err := step(began); !more || err != nil {
-			return err
-		}
-		ended := n.now().Mono
-		took := ended - began.Mono
-		task.Sleep(ctx, time.Duration(max(took, min(9*took, hurry-ended))))
-	}
-	return nil
 }
 
 func (n *Node) newWebhook() *webhook.Sender {

@@ -78,6 +78,7 @@ type Guard struct {
 	table        atomic.Pointer[table]
 	outOfContact atomic.Bool
 	shared       atomic.Bool // there is more than one tenant
+	hadTurns     atomic.Bool // see HadTurns
 
 	bounded atomic.Pointer[map[string]*Tenant]
 	// Callers without a key, as long as no key exists: on this machine, the owner of the node on this machine (with a pass),

@@ -8,8 +8,11 @@ import (
 // largeWork is the size in bytes above which a request or a response needs a turn of its tenant.
 const largeWork = 64 << 10
 
-// turnsPerTenant leaves half of the processors to the other tenants.
-func turnsPerTenant() int { return max(1, runtime.GOMAXPROCS(0)/2) }
+// turnsPerTenant leaves half of the cores to the other tenants.
+func turnsPerTenant() int { return max(1, min(runtime.GOMAXPROCS(0), runtime.NumCPU())/2) }
+
+// HadTurns reports whether a request has needed a turn since the last call.
+func (g *Guard) HadTurns() bool { return g.hadTurns.Swap(false) }
 
 // Turn is a tenant's permission to occupy a processor with one large request. The zero value is no turn.
 type Turn struct{ of *Tenant }
@@ -24,6 +27,7 @@ func (t *Turn) Take(ctx context.Context, c *Caller, bytes int) error {
 	if t.of != nil || !c.NeedsTurn(bytes) {
 		return nil
 	}
+	c.guard.hadTurns.Store(true)
 	select {
 	case c.Tenant.turns <- struct{}{}:
 		t.of = c.Tenant

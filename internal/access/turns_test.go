@@ -31,6 +31,9 @@ func TestATenantLeavesHalfOfTheProcessorsToOthers(t *testing.T) {
 			}
 		}
 	}
+	if now, again := g.HadTurns(), g.HadTurns(); !now || again {
+		t.Errorf("HadTurns is %v after the turns, and then %v", now, again)
+	}
 
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()

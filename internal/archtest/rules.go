@@ -38,7 +38,7 @@ var packages = []packageRule{
 		"internal/access", "api", "internal/protocol/envoy", "internal/fastpath", "internal/readloop", "internal/protocol/resp", "api/wire", "internal/service/console", "crdt", "internal/textfile", "mlrefill",
 		"internal/tflite", "internal/core/antientropy", "internal/service/auditlog", "internal/core/bucket", "internal/core/commit", "internal/connlimit", "internal/cluster/discovery", "internal/cluster/flush",
 		"internal/cluster/edge", "internal/cluster/edge/tunnel", "internal/pki",
-		"internal/gcpacer", "internal/cluster/health", "internal/core/hold", "internal/listener", "internal/cluster/membership", "internal/network", "internal/service/owner", "internal/cluster/peering",
+		"internal/gcpacer", "internal/processors", "internal/cluster/health", "internal/core/hold", "internal/listener", "internal/cluster/membership", "internal/network", "internal/service/owner", "internal/cluster/peering",
 		"internal/core/refill", "internal/feature/replica", "internal/core/replication", "internal/report", "internal/service", "internal/task", "internal/cluster/telemetry", "internal/service/webhook",
 		"ratelimit", "rating", "sidecar", "storage",
 	}},
@@ -77,6 +77,7 @@ var packages = []packageRule{
 	},
 	{path: "internal/network", job: "opens the sockets of a node and chooses its addresses", stdlib: true},
 	{path: "internal/report", job: "formats errors and limits repeated log lines", stdlib: true},
+	{path: "internal/processors", job: "lets a small machine run more goroutines at a time than it has cores", stdlib: true},
 	{path: "internal/gcpacer", job: "starts a garbage collection after a constant amount of garbage", stdlib: true},
 	{path: "internal/memlimit", job: "derives the memory bounds of a node from its control group", stdlib: true},
 	{

@@ -62,8 +62,8 @@ func (s *Server) serveLimit(_ any, stream grpc.ServerStream) (err error) {
 }
 
 // answer writes the response to the request of a call.
-func (s *Server) answer(ctx context.Context, caller *access.Caller, tenant string, c *call) (err error) {
-	if c.items, err = c.parser.request(c.in, c.items[:0]); err != nil {
+func (s *Server) answer(ctx context.Context, caller *access.Caller, tenant string, c *call) error {
+	if err := c.parse(ctx, caller); err != nil {
 		return err
 	}
 	if err := s.Gateway.AdmitMore(caller, len(c.items)-1, s.Gateway.Now()); err != nil {
@@ -87,6 +87,17 @@ func (s *Server) answer(ctx context.Context, caller *access.Caller, tenant strin
 	}
 	c.out.response(c.items, s.LegacyHeaders)
 	return nil
+}
+
+// parse reads the descriptors of the request. A large request waits for a turn of its tenant.
+func (c *call) parse(ctx context.Context, caller *access.Caller) (err error) {
+	var turn access.Turn
+	if err := turn.Take(ctx, caller, len(c.in)); err != nil {
+		return err
+	}
+	defer turn.End()
+	c.items, err = c.parser.request(c.in, c.items[:0])
+	return err
 }
 
 // holdBack delays the refusal of a tenant that is over its quota.

@@ -58,9 +58,10 @@ type conn struct {
 	delay  time.Duration  // by which to delay the replies: back-pressure
 	counts [4]int         // by api.GatewayResult
 
-	tenant   string   // of the present command
-	database string   // the suffix of the names in the selected database
-	keys     []string // of the present command
+	turn     access.Turn // of a large command
+	tenant   string      // of the present command
+	database string      // the suffix of the names in the selected database
+	keys     []string    // of the present command
 
 	tx      api.Transaction // nil outside a transaction
 	step    func() error    // what the present transaction does
@@ -349,6 +350,7 @@ func (c *conn) count() {
 
 // send writes the replies, after the disk and the delay that a quota demands.
 func (c *conn) send() bool {
+	c.turn.End()
 	c.awaitDisk()
 	if c.delay > 0 {
 		select {

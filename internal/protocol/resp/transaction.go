@@ -123,15 +123,25 @@ func (c *conn) awaitDisk() {
 // perform answers a command for the store, outside MULTI and scripts.
 func (c *conn) perform(cmd *command, keys []string, args [][]byte) {
 	start, several := len(c.out.b), len(keys) > 1
-	var err error
-	if cmd.needs == access.Store || several {
-		err = c.transactOrView(true, func() error { return cmd.do(c, keys, args) })
+	if cmd.needs != access.Store && !several {
+		c.finish(start, cmd.do(c, keys, args))
+		return
 	}
-	// MGET, EXISTS and DEL proceed key by key if one transaction cannot hold their keys.
-	if cmd.needs != access.Store && !several || err != nil && cmd.keys.all() && errors.Is(err, api.ErrTooLarge) {
-		err = cmd.do(c, keys, args)
+	err := c.transactOrView(true, func() error { return cmd.do(c, keys, args) })
+	if cmd.keys.all() && errors.Is(err, api.ErrTooLarge) {
+		err = c.performKeyByKey(cmd, keys, args)
 	}
 	c.finish(start, err)
+}
+
+// performKeyByKey is for MGET, EXISTS and DEL if one transaction cannot hold their keys. The transactions of a tenant run one at a
+// time. Without one, the command needs a turn.
+func (c *conn) performKeyByKey(cmd *command, keys []string, args [][]byte) error {
+	if err := c.turn.Take(c.server.ctx, c.caller, maxReplyBytes); err != nil {
+		return err
+	}
+	defer c.turn.End()
+	return cmd.do(c, keys, args)
 }
 
 // attempt answers a command within EXEC or a script. An error that concerns only the command is its reply, as in Redis. Such an
