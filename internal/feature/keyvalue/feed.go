@@ -100,8 +100,9 @@ func NewFeed(s Source, tombstones time.Duration) *Feed {
 	return &Feed{source: s, tombstones: tombstones, signal: make(chan struct{})}
 }
 
-// follow adds the changes of a flush that concern watchers.
-func (f *Feed) follow(flush *replication.Flush) {
+// follow adds the changes of a flush that concern watchers to the feed.
+func (s *Store) follow(flush *replication.Flush) {
+	f := s.feed
 	if !f.watched.Load() {
 		return
 	}
@@ -112,12 +113,26 @@ func (f *Feed) follow(flush *replication.Flush) {
 		}
 	}
 	for key, reg := range flush.Registers.Changed() {
-		add(registerChange(flush.Began.Wall, key, reg))
+		c := registerChange(flush.Began.Wall, key, reg)
+		if c.Deleted && !c.partial {
+			c.partial = s.counterFollows(Key(c.Tenant, c.Entry.Key), reg)
+		}
+		add(c)
 	}
 	flush.Cells.Counters(func(key string, _ crdt.Total) { add(counterChange(key)) })
 	if len(changes) > 0 {
 		f.Append(flush.Gen, changes, f.source.Stored())
 	}
+}
+
+// counterFollows reports whether a key may have become a counter after its deletion. The rows of that counter can reach this node
+// before the tombstone does.
+func (s *Store) counterFollows(k crdt.RegisterKey, tombstone *crdt.Register) bool {
+	if !s.counters.mayHave(k.Name) {
+		return false
+	}
+	live, err := s.counts(k, tombstone.Version)
+	return live || err != nil
 }
 
 // Append adds the changes of a flush that is on disk. version is that of its end.

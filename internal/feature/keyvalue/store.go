@@ -94,7 +94,7 @@ func New(node *commit.Node, regs *register.Store, cells *bucket.Table, peers *re
 func (s *Store) durable(flush *replication.Flush) {
 	s.written.Store(flush.LastSeq())
 	s.pruneIndexes(flush)
-	s.feed.follow(flush)
+	s.follow(flush)
 }
 
 // Clustered reports whether this node knows of other nodes, present or former.
