@@ -215,9 +215,6 @@ func (t *tombstones) Ended(_ commit.Tx, key string, reg *crdt.Register) {
 // Begun implements register.Ending.
 func (t *tombstones) Begun() bool { return t.Floor() != 0 }
 
-// mayHaveEnded reports whether a peer may have ended a tombstone that this node has.
-func (t *tombstones) mayHaveEnded(commit.Tx) bool { return t.stated[t.store.node.ID] != 0 }
-
 // state writes the statement of this node, in the flush that deletes the tombstones.
 func (t *tombstones) state(tx commit.Tx) {
 	if !t.changed {

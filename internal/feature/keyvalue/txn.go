@@ -400,7 +400,8 @@ func (t *Txn) applyItem(tx commit.Tx, it *item) error {
 	if !it.counted {
 		return nil
 	}
-	if it.begun && !it.written && it.seen.Found && t.clustered && s.tombstones.mayHaveEnded(tx) {
+	followsTombstone := it.begun && !it.written && it.seen.Found
+	if followsTombstone && t.clustered { // A peer may have ended the tombstone, which names the epoch of the counter.
 		if err := s.regs.Repeat(tx, it.name, it.reg); err != nil {
 			return err
 		}

@@ -72,6 +72,7 @@ func TestSchedulesThatFoundBugs(t *testing.T) {
 		612463255122: "a session misses the counts that a peer has yet to move to a floor",
 		652931280949: "a removal relies on another one whose flush is in progress, and a crash undoes that",
 		71153653742:  "a node moves its counts to a floor twice",
+		440678995662: "a new member begins a counter after a tombstone that a peer has ended",
 		627510367309: "a watch reports a deletion although the rows of the next counter have arrived before the tombstone",
 	} {
 		if err := Run(seed, Seen{}, nil); err != nil {
