@@ -61,7 +61,7 @@ func (b *biller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if cached && json.Unmarshal(q.Messages[0].Content, &blocks) == nil {
 		text = blocks[0].Text
 	}
-	input := int64(len(text))/[]int64{1, 2, 4}[random.IntN(3)] + 7 // the densest text has a token in each byte
+	input := tokensOfText(text) + 7
 	most := max(q.Max, q.MaxNew)
 	if most%1000 != 0 {
 		b.lowered.Add(1)
@@ -90,9 +90,21 @@ func (b *biller) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, `{"model":"m","usage":%s}`, usage)
 }
 
+// tokensOfText counts as a tokenizer does: the same text always has the same tokens. The densest text has a token in each byte.
+func tokensOfText(text string) int64 {
+	switch size := int64(len(text)); {
+	case strings.HasPrefix(text, "word"):
+		return size / 4
+	case strings.HasPrefix(text, "数"):
+		return size / 2
+	default:
+		return size
+	}
+}
+
 // randomCall returns a request whose upper bound is below 50 cents.
 func randomCall(random *rand.Rand) (path, body string) {
-	text := strings.Repeat([]string{"word ", "数", "7"}[random.IntN(3)], 1+random.IntN(3000))
+	text := strings.Repeat([]string{"word ", "数", "7", "7+7=>"}[random.IntN(4)], 1+random.IntN(3000))
 	members := fmt.Sprintf(`"model":"m","user":"%d"`, random.Uint64())
 	most := 1000 * (1 + random.IntN(4))
 	if random.IntN(3) == 0 {
