@@ -150,8 +150,8 @@ func (n *smallNode) gatewayLimits() []limit {
 		},
 		{
 			name: "body of a peer", invalid: true, named: "larger than 4194304",
-			at:    func(int) reply { return n.send("peer", n.key, "POST /v1/merge", page()) },
-			above: func() reply { return n.announce("peer", n.key, "POST /v1/merge", 4<<20+1) },
+			at:    func(int) reply { return n.merge(page(), false) },
+			above: func() reply { return n.merge(page()+" ", true) },
 		},
 		counted("line of a hold stream", holdstream.MaxCall, func(_, size int) reply { return n.holdLine(size) }),
 	}

@@ -34,6 +34,7 @@ type smallNode struct {
 	proc       *process.Process
 	addr       map[string]string // by listener
 	admin, key string
+	dir        string
 	neighbour  *neighbour
 	memory     *memory
 	h1, h2     *http.Client
@@ -62,6 +63,7 @@ func newSmallNode(tb testing.TB) *smallNode {
 	dir := tb.TempDir()
 	check(exec.Command(bin, "key", "new", "--out", filepath.Join(dir, "admin.key")).Run())
 	check(os.WriteFile(filepath.Join(dir, "provider.key"), []byte("sk-made-up"), 0o600))
+	check(os.WriteFile(filepath.Join(dir, "peer.secret"), []byte(smallPeerSecret), 0o600))
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.Header().Set("Content-Type", "application/json")
@@ -72,12 +74,13 @@ func newSmallNode(tb testing.TB) *smallNode {
 	h2 := new(http.Protocols)
 	h2.SetUnencryptedHTTP2(true)
 	n := &smallNode{
-		addr: map[string]string{}, admin: adminKey(tb, dir),
+		addr: map[string]string{}, admin: adminKey(tb, dir), dir: dir,
 		h1: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: callers}, Timeout: 10 * time.Minute},
 		h2: &http.Client{Transport: &http.Transport{Protocols: h2}},
 	}
 	argv := []string{
 		"env", "-i", smallHeap, "HOME=" + dir, bin, "serve", "--data-dir", "data", "--admin-key-file", "admin.key", "--log-format", "text",
+		"--peer-secret-file", "peer.secret",
 		"--body-timeout", "1h", // A node that waits for an announced body then never answers.
 		"--sidecar-model", "openai=" + provider.URL, "--sidecar-credential", "openai=file:provider.key",
 	}

@@ -159,6 +159,11 @@ func (a *Auth) Require(h http.Handler) http.Handler {
 			api.Refuse(w, fmt.Errorf("%w: %w", api.ErrForbidden, err))
 			return
 		}
+		if r.ContentLength > maxSignedBody {
+			w.Header().Set("Connection", "close") // instead of reading the body
+			api.Refuse(w, &api.FieldError{Field: "body", Reason: fmt.Sprintf("is larger than %d bytes", maxSignedBody), Kind: api.ErrTooLarge})
+			return
+		}
 		if r.Body, err = a.body(w, r); err != nil {
 			api.Refuse(w, fmt.Errorf("%w: %w", api.ErrForbidden, err))
 			return

@@ -178,6 +178,9 @@ func (p *Page) JSON() ([]byte, error) {
 
 // DecodePageJSON reads a page and checks it as [DecodePage] does.
 func DecodePageJSON(b []byte) (*Page, error) {
+	if n := countEntries(b); n > MaxPageEntries {
+		return nil, fmt.Errorf("%w: %d entries, at most %d", ErrMalformed, n, MaxPageEntries)
+	}
 	var j pageJSON
 	if err := decodeStrict(b, &j); err != nil {
 		return nil, err
@@ -363,6 +366,15 @@ func (g *Digest) JSON() ([]byte, error) {
 		}
 	}
 	return json.Marshal(j)
+}
+
+// countEntries counts the entries of a page without memory for them. Three bytes of JSON would otherwise become a whole entry.
+func countEntries(page []byte) int {
+	var outline struct {
+		Entries []struct{} `json:"entries"`
+	}
+	_ = json.NewDecoder(bytes.NewReader(page)).Decode(&outline) // decodeStrict reports what is wrong
+	return len(outline.Entries)
 }
 
 // decodeStrict rejects unknown members and data after the document.
