@@ -23,8 +23,10 @@ const (
 	maxJSONBody    = 64 << 10
 	maxValueBody   = wire.MaxValueBytes
 	maxBatchBody   = 4 << 20 // of consume calls
-	maxPeerBody    = 4 << 20
 
 	maxListElements = 20_000  // of one list in a body; most lists have a lower bound of their own
 	maxBodyElements = 100_000 // of all lists of a body, without numbers
 )
+
+// MaxPeerBody is the largest message of a peer, in bytes.
+const MaxPeerBody = 4 << 20

@@ -106,6 +106,11 @@ func (p peer) pulse(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
+// ReadPeerBody reads the body of a peer's request into buf. It refuses an oversized body without waiting for it.
+func ReadPeerBody(w http.ResponseWriter, r *http.Request, buf *bytes.Buffer) error {
+	return readBytes(w, r, MaxPeerBody, buf)
+}
+
 // withMessage reads the message of a POST.
 func withMessage(w http.ResponseWriter, r *http.Request, do func(PeerRequest) error) error {
 	if _, err := query(r); err != nil {
@@ -117,7 +122,7 @@ func withMessage(w http.ResponseWriter, r *http.Request, do func(PeerRequest) er
 	}
 	buf := buffers.Get().(*bytes.Buffer)
 	defer releaseBuffer(buf)
-	if err := readBytes(w, r, maxPeerBody, buf); err != nil {
+	if err := ReadPeerBody(w, r, buf); err != nil {
 		return err
 	}
 	if buf.Len() == 0 {

@@ -159,13 +159,9 @@ func (a *Auth) Require(h http.Handler) http.Handler {
 			api.Refuse(w, fmt.Errorf("%w: %w", api.ErrForbidden, err))
 			return
 		}
-		if r.ContentLength > maxSignedBody {
-			w.Header().Set("Connection", "close") // instead of reading the body
-			api.Refuse(w, &api.FieldError{Field: "body", Reason: fmt.Sprintf("is larger than %d bytes", maxSignedBody), Kind: api.ErrTooLarge})
-			return
-		}
-		if r.Body, err = a.body(w, r); err != nil {
-			api.Refuse(w, fmt.Errorf("%w: %w", api.ErrForbidden, err))
+		r.Body, err = signedBody(w, r)
+		if err != nil {
+			api.Refuse(w, err)
 			return
 		}
 		out := a.signAnswer(w, r)
@@ -223,18 +219,15 @@ func (e *otherEnd) isOurs(a *Auth) bool {
 	return e.ours
 }
 
-// maxSignedBody is the maximum size of a body on the peer routes.
-const maxSignedBody = 4 << 20
-
-// body reads the body that was signed.
-func (a *Auth) body(w http.ResponseWriter, r *http.Request) (io.ReadCloser, error) {
-	b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxSignedBody))
-	if err != nil {
-		return nil, fmt.Errorf("read the body: %w", err)
+// signedBody reads the body, and checks that it is the one that was signed.
+func signedBody(w http.ResponseWriter, r *http.Request) (io.ReadCloser, error) {
+	var body bytes.Buffer
+	if err := api.ReadPeerBody(w, r, &body); err != nil {
+		return nil, err
 	}
-	hash := sha256.Sum256(b)
+	hash := sha256.Sum256(body.Bytes())
 	if hex.EncodeToString(hash[:]) != r.Header.Get(FieldBody) {
-		return nil, errOtherBody
+		return nil, fmt.Errorf("%w: %w", api.ErrForbidden, errOtherBody)
 	}
-	return io.NopCloser(bytes.NewReader(b)), nil
+	return io.NopCloser(&body), nil
 }

@@ -25,6 +25,7 @@ func FuzzSignedCall(f *testing.F) {
 	f.Fuzz(func(t *testing.T, method, node, to, at, nonce, hash, mac string, sent []byte) {
 		server := NewAuth(a.secret, a.now)
 		r := &http.Request{Method: method, URL: signed.URL, Header: make(http.Header), Body: io.NopCloser(bytes.NewReader(sent))}
+		r.ContentLength = int64(len(sent))
 		for name, value := range map[string]string{
 			FieldNode: node, FieldTo: to, FieldTime: at, FieldNonce: nonce, FieldBody: hash, FieldMAC: mac,
 		} {
@@ -41,7 +42,7 @@ func FuzzSignedCall(f *testing.F) {
 		if _, err := server.Check(r); err == nil {
 			t.Error("it passes a second time")
 		}
-		if _, err := server.body(httptest.NewRecorder(), r); (err == nil) != bytes.Equal(sent, body) {
+		if _, err := signedBody(httptest.NewRecorder(), r); (err == nil) != bytes.Equal(sent, body) {
 			t.Errorf("the body %q: %v", sent, err)
 		}
 	})

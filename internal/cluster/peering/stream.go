@@ -233,7 +233,7 @@ func (s *Streams) serve(conn net.Conn, st *stream, peer string) error {
 		if err != nil {
 			return err
 		}
-		if st.message, err = st.repeats.Expand(st.message[:0], content, maxSignedBody); err != nil {
+		if st.message, err = st.repeats.Expand(st.message[:0], content, api.MaxPeerBody); err != nil {
 			s.Backend.Metrics.rejected(err)
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -52,7 +53,33 @@ type pageJSON struct {
 	Stable    int64       `json:"stable_ms,omitempty"`
 	Complete  bool        `json:"complete"`
 	Collected bool        `json:"collected,omitempty"`
-	Entries   []entryJSON `json:"entries"`
+	Entries   entriesJSON `json:"entries"`
+}
+
+type entriesJSON []entryJSON
+
+// UnmarshalJSON stops at the first entry that a page may not have, because three bytes of JSON become a whole entry in memory.
+func (list *entriesJSON) UnmarshalJSON(b []byte) error {
+	d := strictDecoder(b)
+	first, err := d.Token()
+	if err != nil || first == nil {
+		return err
+	}
+	if first != json.Delim('[') || *list != nil {
+		return errors.New("entries must be one list")
+	}
+	*list = entriesJSON{}
+	for d.More() {
+		if len(*list) == MaxPageEntries {
+			return fmt.Errorf("more than %d entries", MaxPageEntries)
+		}
+		var entry entryJSON
+		if err := d.Decode(&entry); err != nil {
+			return err
+		}
+		*list = append(*list, entry)
+	}
+	return nil
 }
 
 type runJSON struct {
@@ -178,14 +205,11 @@ func (p *Page) JSON() ([]byte, error) {
 
 // DecodePageJSON reads a page and checks it as [DecodePage] does.
 func DecodePageJSON(b []byte) (*Page, error) {
-	if n := countEntries(b); n > MaxPageEntries {
-		return nil, fmt.Errorf("%w: %d entries, at most %d", ErrMalformed, n, MaxPageEntries)
-	}
 	var j pageJSON
 	if err := decodeStrict(b, &j); err != nil {
 		return nil, err
 	}
-	if len(j.Entries) > MaxPageEntries || len(j.Cluster) > MaxName || len(j.Run.Name) > MaxName {
+	if len(j.Cluster) > MaxName || len(j.Run.Name) > MaxName {
 		return nil, fmt.Errorf("%w: too large", ErrMalformed)
 	}
 	session, err := parseSession(j.Session)
@@ -368,19 +392,9 @@ func (g *Digest) JSON() ([]byte, error) {
 	return json.Marshal(j)
 }
 
-// countEntries counts the entries of a page without memory for them. Three bytes of JSON would otherwise become a whole entry.
-func countEntries(page []byte) int {
-	var outline struct {
-		Entries []struct{} `json:"entries"`
-	}
-	_ = json.NewDecoder(bytes.NewReader(page)).Decode(&outline) // decodeStrict reports what is wrong
-	return len(outline.Entries)
-}
-
 // decodeStrict rejects unknown members and data after the document.
 func decodeStrict(b []byte, into any) error {
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
+	d := strictDecoder(b)
 	if err := d.Decode(into); err != nil {
 		return fmt.Errorf("%w: %s", ErrMalformed, strings.TrimPrefix(err.Error(), "json: "))
 	}
@@ -388,4 +402,10 @@ func decodeStrict(b []byte, into any) error {
 		return fmt.Errorf("%w: more than one document", ErrMalformed)
 	}
 	return nil
+}
+
+func strictDecoder(b []byte) *json.Decoder {
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	return d
 }

@@ -3,6 +3,7 @@ package antientropy
 import (
 	"errors"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/openclaw/clawd/crdt"
@@ -66,6 +67,22 @@ func TestJSONRefusesWhatItDoesNotKnow(t *testing.T) {
 	} {
 		if _, err := DecodePageJSON([]byte(text)); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %v, want ErrMalformed", text, err)
+		}
+	}
+}
+
+func TestNoListOfEntriesIsDecodedBeyondTheLimit(t *testing.T) {
+	long := `"entries":[` + strings.Repeat("{},", MaxPageEntries) + `{"unread":1}]`
+	for members, want := range map[string]string{
+		long:                   "more than 4096 entries",
+		long + `,"entries":[]`: "more than 4096 entries",
+		`"entries":[],` + long: "must be one list",
+		`"entries":{}`:         "must be one list",
+		`"entries":[{"x":1}]`:  `unknown field "x"`,
+	} {
+		_, err := DecodePageJSON([]byte("{" + members + "}"))
+		if !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.30s: got %v, want %q", members, err, want)
 		}
 	}
 }
