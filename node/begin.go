@@ -188,7 +188,7 @@ func (n *Node) startServing() {
 	n.startLoops()
 }
 
-// Open holds may take half of the memory, and ended holds an eighth. The sizes are resident bytes.
+// The sizes are resident bytes.
 const (
 	openHoldBytes, endedHoldBytes = 900, 340
 	maxHolds                      = 1_000_000
@@ -216,7 +216,7 @@ func (n *Node) openReplica() error {
 			WaitingCells: memlimit.Count(waitingCellBytes, 5, replica.DefaultWaitingCells(n.options.HotAgents)),
 			WaitingBytes: int(memoryDefaults().MaxHeldBytes), // the same share of the memory
 			CachedBytes:  int(memoryDefaults().MaxHeldBytes / 3),
-			MaxHolds:     memlimit.Count(openHoldBytes, 2, maxHolds), MaxEndedHolds: memlimit.Count(endedHoldBytes, 8, maxHolds),
+			MaxHolds:     int(memoryDefaults().HoldBytes / openHoldBytes), MaxEndedHolds: memlimit.Count(endedHoldBytes, 8, maxHolds),
 			Setting: n.process.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin, Restored: n.restored,
 			Features:    []func(*replica.Replica){n.home.Attach},
 			Unconfirmed: !confirmed, EndTombstones: replica.TombstoneLife,
@@ -243,6 +243,7 @@ func (n *Node) startLoops() {
 		{"pull", n.exchange.PullLoop},
 		{"idle pages", n.exchange.IdleLoop},
 		{"tick", n.tickLoop},
+		{"processors", n.processorsLoop},
 		{"refill", n.newPlanner().run},
 		{"strict limits", n.rightsLoop},
 		{"rights", n.transferLoop},

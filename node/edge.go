@@ -84,6 +84,7 @@ func (n *Node) openEdge(ctx context.Context) (err error) {
 	n.cleanups.add("last report", n.edge.lastReport)
 	n.group.Go("reports", n.edge.run)
 	n.group.Go("search", n.edge.search)
+	n.group.Go("processors", n.processorsLoop)
 	if err := n.servePublic(s); err != nil {
 		return err
 	}

@@ -27,14 +27,11 @@ func (n *Node) tickLoop(ctx context.Context) error {
 	last := n.now()
 	clock := health.ClockWatch{Status: n.health}
 	heap := gcpacer.Pacer{Headroom: n.options.HeapHeadroom}
-	var spare processors.Spare
-	defer spare.Remove()
 	return task.Every(ctx, n.options.tuning.tickInterval, func() {
 		now := n.now()
 		n.replica.Tick(now)
 		n.service.ReportDueWarnings()
 		heap.Adjust()
-		spare.Adjust(time.Now(), n.guard.HadTurns())
 		if n.replica.Peers.Replaced() {
 			n.group.Fail(ErrReplaced)
 		}
@@ -54,6 +51,12 @@ func (n *Node) tickLoop(ctx context.Context) error {
 			n.health.Degrade(health.ReasonAlone, "")
 		}
 	})
+}
+
+// processorsLoop keeps processors free for small requests while a tenant makes large ones.
+func (n *Node) processorsLoop(ctx context.Context) error {
+	processors.KeepSpare(ctx, n.guard.LargeWork())
+	return nil
 }
 
 func (n *Node) noteBlockedUDP() {

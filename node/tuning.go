@@ -62,5 +62,6 @@ func (t tuning) withDefaults(drain time.Duration) tuning {
 func memoryDefaults() memlimit.Bounds {
 	return memlimit.Bounds{
 		HotAgents: DefaultHotAgents, CacheBytes: DefaultCacheBytes, HeapHeadroom: DefaultHeapHeadroom, MaxHeldBytes: DefaultMaxHeldBytes,
+		HoldBytes: maxHolds * openHoldBytes,
 	}.Within(memlimit.Bytes())
 }

@@ -77,8 +77,8 @@ type Guard struct {
 	opts         Options
 	table        atomic.Pointer[table]
 	outOfContact atomic.Bool
-	shared       atomic.Bool // there is more than one tenant
-	hadTurns     atomic.Bool // see HadTurns
+	shared       atomic.Bool   // there is more than one tenant
+	largeWork    chan struct{} // see LargeWork
 
 	bounded atomic.Pointer[map[string]*Tenant]
 	// Callers without a key, as long as no key exists: on this machine, the owner of the node on this machine (with a pass),
@@ -128,7 +128,7 @@ var unknownKey = func() *entry {
 func NewGuard(o Options) *Guard {
 	g := &Guard{
 		opts: o, facts: make(map[string]facts), static: make(map[string]facts), fileAdmins: make(map[string]FileAdmin),
-		entries: make(map[string]*entry), tenants: make(map[string]*Tenant),
+		entries: make(map[string]*entry), tenants: make(map[string]*Tenant), largeWork: make(chan struct{}, 1),
 	}
 	g.localCaller = &Caller{Role: Admin, Tenant: g.tenant(DefaultTenant), rights: Admin.rights()}
 	g.owner = &Caller{Role: Admin, Tenant: g.localCaller.Tenant, rights: g.localCaller.rights, Owner: true}

@@ -11,8 +11,26 @@ const largeWork = 64 << 10
 // turnsPerTenant leaves half of the cores to the other tenants.
 func turnsPerTenant() int { return max(1, min(runtime.GOMAXPROCS(0), runtime.NumCPU())/2) }
 
-// HadTurns reports whether a request has needed a turn since the last call.
-func (g *Guard) HadTurns() bool { return g.hadTurns.Swap(false) }
+// LargeWork has a value if one of several tenants has begun large work since the last value was received.
+func (g *Guard) LargeWork() <-chan struct{} { return g.largeWork }
+
+// NoteLargeWork is for work that occupies a processor for milliseconds. Turn.Take calls it. g may be nil.
+func (g *Guard) NoteLargeWork() {
+	if g == nil || !g.shared.Load() {
+		return
+	}
+	select {
+	case g.largeWork <- struct{}{}:
+	default:
+	}
+}
+
+// NoteWork is for work whose size in bytes is known only afterwards, too late for a turn. c may be nil.
+func (c *Caller) NoteWork(bytes int) {
+	if c.NeedsTurn(bytes) {
+		c.guard.NoteLargeWork()
+	}
+}
 
 // Turn is a tenant's permission to occupy a processor with one large request. The zero value is no turn.
 type Turn struct{ of *Tenant }
@@ -27,7 +45,7 @@ func (t *Turn) Take(ctx context.Context, c *Caller, bytes int) error {
 	if t.of != nil || !c.NeedsTurn(bytes) {
 		return nil
 	}
-	c.guard.hadTurns.Store(true)
+	c.guard.NoteLargeWork()
 	select {
 	case c.Tenant.turns <- struct{}{}:
 		t.of = c.Tenant

@@ -31,8 +31,8 @@ func TestATenantLeavesHalfOfTheProcessorsToOthers(t *testing.T) {
 			}
 		}
 	}
-	if now, again := g.HadTurns(), g.HadTurns(); !now || again {
-		t.Errorf("HadTurns is %v after the turns, and then %v", now, again)
+	if len(g.LargeWork()) == 0 {
+		t.Error("the turns were not reported as large work")
 	}
 
 	ended, cancel := context.WithCancel(t.Context())

@@ -98,6 +98,7 @@ type Bounds struct {
 	CacheBytes   int64
 	HeapHeadroom int64
 	MaxHeldBytes int64
+	HoldBytes    int64 // for open holds
 }
 
 const (
@@ -107,16 +108,18 @@ const (
 	agentBytes = 800
 )
 
-// Within lowers the bounds so that a node fits into limit bytes. From 2 GiB on, or with the limit 0, they stay as they are.
+// Within lowers the bounds so that a node fits into limit bytes. From 3 GiB on, or with the limit 0, they stay as they are.
 func (b Bounds) Within(limit int64) Bounds {
 	if limit <= 0 {
 		return b
 	}
+	beyondAgents := limit - fixedBytes - int64(b.HotAgents)*agentBytes
 	return Bounds{
 		HotAgents:    int(min(int64(b.HotAgents), max((limit-fixedBytes)/agentBytes, 20_000))),
 		CacheBytes:   min(b.CacheBytes, max(limit/16, 4<<20)>>20<<20),
 		HeapHeadroom: min(b.HeapHeadroom, max(limit/8, 8<<20)>>20<<20),
 		MaxHeldBytes: min(b.MaxHeldBytes, max(limit/8, 16<<20)>>20<<20),
+		HoldBytes:    min(b.HoldBytes, max(limit/8, beyondAgents/2)),
 	}
 }
 

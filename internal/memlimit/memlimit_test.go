@@ -37,11 +37,11 @@ func TestTheLowestLimitCounts(t *testing.T) {
 }
 
 func TestBoundsFollowTheLimit(t *testing.T) {
-	full := Bounds{1_000_000, 32 << 20, 48 << 20, 256 << 20}
+	full := Bounds{1_000_000, 32 << 20, 48 << 20, 256 << 20, 0}
 	for limit, want := range map[int64]Bounds{
-		0: full, 2 << 30: full, 1 << 30: {1_000_000, 32 << 20, 48 << 20, 128 << 20},
-		512 << 20: {461_373, 32 << 20, 48 << 20, 64 << 20}, 256 << 20: {125_829, 16 << 20, 32 << 20, 32 << 20},
-		1: {20_000, 4 << 20, 8 << 20, 16 << 20},
+		0: full, 2 << 30: full, 1 << 30: {1_000_000, 32 << 20, 48 << 20, 128 << 20, 0},
+		512 << 20: {461_373, 32 << 20, 48 << 20, 64 << 20, 0}, 256 << 20: {125_829, 16 << 20, 32 << 20, 32 << 20, 0},
+		1: {20_000, 4 << 20, 8 << 20, 16 << 20, 0},
 	} {
 		if got := full.Within(limit); got != want {
 			t.Errorf("%d: got %+v, want %+v", limit, got, want)
@@ -59,6 +59,15 @@ func TestGoMemLimitLowersTheLimit(t *testing.T) {
 	} {
 		if got := withHeap(c.limit, c.heap); got != c.want {
 			t.Errorf("the limit %d with GOMEMLIMIT=%d is %d, want %d", c.limit, c.heap, got, c.want)
+		}
+	}
+}
+
+func TestOpenHoldsLeaveRoomForTheAgents(t *testing.T) {
+	defaults := Bounds{HotAgents: 1_000_000, HoldBytes: 900 << 20}
+	for limitMiB, wantMiB := range map[int64]int64{0: 900, 512: 64, 1024: 128, 2048: 562, 3072: 900} {
+		if got := defaults.Within(limitMiB<<20).HoldBytes >> 20; got != wantMiB {
+			t.Errorf("holds get %d of %d MiB, want %d", got, limitMiB, wantMiB)
 		}
 	}
 }

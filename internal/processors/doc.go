@@ -5,5 +5,5 @@
 // divides the cores, and it prefers a thread that has just woken up. Spare processors also cause more switches between threads, so
 // a process has them only while it needs them.
 //
-// The setting applies to the whole process. A Spare is not safe for concurrent use.
+// The setting applies to the whole process.
 package processors

@@ -1,6 +1,7 @@
 package processors
 
 import (
+	"context"
 	"os"
 	"runtime"
 	"time"
@@ -9,35 +10,42 @@ import (
 const (
 	// enough processors leave some to small requests, beside large ones, the garbage collector, a flush and two compactions.
 	enough = 8
-	// keptFor is how long spare processors stay after they were needed. Each change stops all goroutines for a moment.
+	// keptFor is how long spare processors stay at least after they were needed. Each change stops all goroutines for a moment.
 	keptFor = time.Minute
 )
 
-// Spare adds and removes the spare processors. The zero value has added none.
-type Spare struct {
-	added    bool
-	neededAt time.Time
-}
-
-// Adjust takes whether spare processors were needed since its last call. Call it regularly.
-func (s *Spare) Adjust(now time.Time, needed bool) {
-	switch {
-	case needed:
-		s.neededAt = now
-		if mayAdd() {
-			runtime.GOMAXPROCS(enough)
-			s.added = true
+// KeepSpare adds spare processors as soon as they are needed, and removes them when that has ended. It returns when ctx ends.
+func KeepSpare(ctx context.Context, needed <-chan struct{}) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-needed:
 		}
-	case now.Sub(s.neededAt) >= keptFor:
-		s.Remove()
+		added := mayAdd()
+		if added {
+			runtime.GOMAXPROCS(enough)
+		}
+		awaitCalm(ctx, needed)
+		if added {
+			runtime.SetDefaultGOMAXPROCS()
+		}
 	}
 }
 
-// Remove removes the spare processors, if there are any.
-func (s *Spare) Remove() {
-	if s.added {
-		runtime.SetDefaultGOMAXPROCS()
-		s.added = false
+// awaitCalm returns after a period without a need. It looks once in each period, so that requests do not wake it.
+func awaitCalm(ctx context.Context, needed <-chan struct{}) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(keptFor):
+		}
+		select {
+		case <-needed:
+		default:
+			return
+		}
 	}
 }
 

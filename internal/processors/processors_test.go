@@ -3,37 +3,54 @@ package processors
 import (
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-func TestSpareProcessorsStayWhileTheyAreNeeded(t *testing.T) {
+// checkSpare runs KeepSpare in virtual time, and expects withSpare processors while they are needed.
+func checkSpare(t *testing.T, withSpare int) {
+	t.Helper()
+	usual := runtime.GOMAXPROCS(0)
+	synctest.Test(t, func(t *testing.T) {
+		needed := make(chan struct{}, 1)
+		go KeepSpare(t.Context(), needed)
+		for i, step := range []struct {
+			needed bool
+			wait   time.Duration
+			want   int
+		}{
+			{false, time.Hour, usual},
+			{true, 0, withSpare},
+			{true, keptFor, withSpare},
+			{false, keptFor, usual},
+			{true, 0, withSpare},
+		} {
+			if step.needed {
+				needed <- struct{}{}
+			}
+			<-time.After(step.wait)
+			synctest.Wait()
+			if got := runtime.GOMAXPROCS(0); got != step.want {
+				t.Errorf("after step %d, there are %d processors, want %d", i, got, step.want)
+			}
+		}
+	})
+	if got := runtime.GOMAXPROCS(0); got != usual {
+		t.Errorf("at the end, there are %d processors, want %d", got, usual)
+	}
+}
+
+func TestSpareProcessorsComeAtOnceAndStayWhileTheyAreNeeded(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "")
 	runtime.SetDefaultGOMAXPROCS()
-	usual := runtime.GOMAXPROCS(0)
-	withSpare := usual
-	if usual == runtime.NumCPU() {
-		withSpare = max(usual, 8)
+	withSpare := runtime.GOMAXPROCS(0)
+	if withSpare == runtime.NumCPU() {
+		withSpare = max(withSpare, 8)
 	}
-	var s Spare
-	for _, step := range []struct {
-		second int64
-		needed bool
-		want   int
-	}{{0, false, usual}, {1, true, withSpare}, {30, true, withSpare}, {89, false, withSpare}, {90, false, usual}} {
-		s.Adjust(time.Unix(step.second, 0), step.needed)
-		if got := runtime.GOMAXPROCS(0); got != step.want {
-			t.Errorf("after %d s, there are %d processors, want %d", step.second, got, step.want)
-		}
-	}
+	checkSpare(t, withSpare)
 }
 
 func TestTheNumberOfTheOperatorStays(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "2")
-	before := runtime.GOMAXPROCS(0)
-	var s Spare
-	defer s.Remove()
-	s.Adjust(time.Now(), true)
-	if got := runtime.GOMAXPROCS(0); got != before {
-		t.Errorf("%d processors became %d", before, got)
-	}
+	checkSpare(t, runtime.GOMAXPROCS(0))
 }

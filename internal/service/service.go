@@ -100,6 +100,7 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 	s := &Service{
 		Process: p, node: node, replica: r, refill: f,
 		watchMemory:  newWatchMemory(defaultWatchMemory),
+		turns:        turns{guard: p.Guard},
 		sizes:        newHoldSizes(),
 		holdsAwaited: access.NewShares(maxHoldsAwaited),
 	}

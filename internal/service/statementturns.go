@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/access"
 )
 
 const (
@@ -19,15 +20,20 @@ var errTooManyStatements = fmt.Errorf("%w: %d statements of this tenant are wait
 	api.ErrThrottled, maxTurnsAwaited)
 
 // turns admits work that reads usage. It has two lanes, so that no short statement waits for a long one. The zero value is ready for use.
-type turns struct{ long, short lane }
+type turns struct {
+	long, short lane
+	guard       *access.Guard
+}
 
 // take waits for a turn of a tenant. The caller calls end unless there is an error.
 func (t *turns) take(ctx context.Context, tenant string) (end func(), err error) {
+	t.guard.NoteLargeWork()
 	return t.long.take(ctx, tenant)
 }
 
 // takeShort is take for work that usually lasts milliseconds.
 func (t *turns) takeShort(ctx context.Context, tenant string) (end func(), err error) {
+	t.guard.NoteLargeWork()
 	return t.short.take(ctx, tenant)
 }
 

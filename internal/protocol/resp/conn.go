@@ -262,6 +262,7 @@ func (c *conn) answerFirst(b []byte) (size int) {
 		c.closes = true
 	} else if size > 0 && len(c.args) > 0 {
 		c.execute(c.args)
+		c.caller.NoteWork(size + c.multi.bytes + len(c.out.b))
 	}
 	return size
 }

@@ -135,6 +135,7 @@ func (c *conn) loadScript(source []byte) (p *program, err error) {
 	load := func() (err error) {
 		if p, err = compile(source); err == nil {
 			c.server.scripts.add(c.tenant, name, p)
+			c.caller.NoteWork(p.size)
 		}
 		return err
 	}

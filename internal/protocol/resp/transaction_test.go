@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/test/accesstest"
 )
 
 // failingDisk accepts increments, and never stores them.
@@ -34,4 +36,13 @@ func TestAWriteThatMissesTheDiskIsNotAcknowledged(t *testing.T) {
 	if want := "$1\r\na\r\n" + failure + "$1\r\nb\r\n+OK\r\n+QUEUED\r\n" + failure + "$1\r\nc\r\n"; string(c.out.b) != want {
 		t.Errorf("got %q, want %q", c.out.b, want)
 	}
+}
+
+func TestACommandThatExceedsATransactionNeedsATurn(t *testing.T) {
+	accesstest.ExpectTurn(t, func(ctx context.Context, caller *access.Caller) {
+		c := &conn{server: &Server{ctx: ctx}, caller: caller}
+		if err := c.performKeyByKey(&command{do: doUnwatch}, nil, nil); err != nil {
+			t.Error(err)
+		}
+	})
 }
