@@ -54,45 +54,6 @@ func TestASmallNodeStaysWithinItsMemoryAtEachLimit(t *testing.T) {
 	}
 }
 
-// BenchmarkNeighbourAtEachLimit reports the p99 of another tenant while eight callers stay at a limit, as a multiple of its p99 just
-// before. The callers run on the same machine as the node. So it also reports that multiple for a tenant of a second node, which shares
-// only the machine with them.
-func BenchmarkNeighbourAtEachLimit(b *testing.B) {
-	const period = time.Second
-	n, second := newSmallNode(b), newSmallNode(b)
-	measure := func(here, elsewhere *visit, what func()) {
-		here.add(n.neighbour.during(func() { elsewhere.add(second.neighbour.during(what)) }))
-	}
-	for _, l := range n.limits(b) {
-		fill := sync.OnceValue(l.fill)
-		b.Run(l.name, func(b *testing.B) {
-			if err := fill(); err != nil {
-				b.Fatal(err)
-			}
-			var alone, beside, secondAlone, secondBeside visit
-			for b.Loop() {
-				measure(&alone, &secondAlone, func() { wait(period) })
-				measure(&beside, &secondBeside, func() {
-					for began := time.Now(); time.Since(began) < period && !b.Failed(); {
-						if err := l.reach(); err != nil {
-							b.Error(err)
-						}
-					}
-				})
-				l.end()
-				wait(period / 2) // The node completes its flushes and collections.
-			}
-			if beside.failed != nil {
-				b.Error(beside.failed)
-			}
-			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(float64(beside.p99().Microseconds()), "p99-µs")
-			b.ReportMetric(float64(beside.p99())/float64(alone.p99()), "p99/alone")
-			b.ReportMetric(float64(secondBeside.p99())/float64(secondAlone.p99()), "second-node")
-		})
-	}
-}
-
 func (l *limit) fill() error {
 	if l.prepare == nil {
 		return nil

@@ -19,6 +19,9 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	if setting := os.Getenv(neighbourVariable); setting != "" {
+		os.Exit(runNeighbour(setting))
+	}
 	flag.Parse()
 	if testing.Short() {
 		patience = 2 * time.Second

@@ -16,7 +16,7 @@ import (
 // neighbour is the well-behaved client of another tenant. It makes a call every few milliseconds on a persistent
 // connection, and sometimes on a new one.
 type neighbour struct {
-	url, key    string
+	addr, key   string
 	kept, fresh *http.Client
 }
 
@@ -35,7 +35,7 @@ const (
 func newNeighbour(addr, key string) *neighbour {
 	dial := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(neighbourAt)}, Timeout: time.Minute}).DialContext
 	return &neighbour{
-		url: "http://" + addr + "/v1/agents/polite/consume?deny_status=200", key: key,
+		addr: addr, key: key,
 		kept:  &http.Client{Transport: &http.Transport{DialContext: dial}, Timeout: time.Minute},
 		fresh: &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: time.Minute},
 	}
@@ -79,7 +79,8 @@ func (n *neighbour) call(v *visit) {
 }
 
 func (n *neighbour) ask(c *http.Client) error {
-	req, err := http.NewRequest(http.MethodPost, n.url, strings.NewReader(`{"tokens":1}`))
+	url := "http://" + n.addr + "/v1/agents/polite/consume?deny_status=200"
+	req, err := http.NewRequest(http.MethodPost, url, strings.NewReader(`{"tokens":1}`))
 	if err != nil {
 		return err
 	}

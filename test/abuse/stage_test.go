@@ -7,9 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -189,57 +187,36 @@ func wait(d time.Duration) {
 	<-timer.C
 }
 
-// memory watches the largest resident size of processes.
+// memory is the largest resident size of some processes. The kernel records it, so no short peak is missed.
 type memory struct {
-	mu  sync.Mutex
-	max int64
+	tb   testing.TB
+	pids []int
 }
 
-func watchMemory(t testing.TB, pids ...int) *memory {
-	m := &memory{}
-	done := make(chan struct{})
-	var group sync.WaitGroup
-	group.Go(func() {
-		tick := time.NewTicker(20 * time.Millisecond)
-		defer tick.Stop()
-		for {
-			for _, pid := range pids {
-				m.look(pid)
-			}
-			select {
-			case <-tick.C:
-			case <-done:
-				return
-			}
-		}
-	})
-	t.Cleanup(func() { close(done); group.Wait() })
-	return m
-}
+func watchMemory(tb testing.TB, pids ...int) *memory { return &memory{tb, pids} }
 
-func (m *memory) look(pid int) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return // it has exited, which other checks report
-	}
-	for line := range strings.Lines(string(status)) {
-		if value, found := strings.CutPrefix(line, "VmRSS:"); found {
-			kb, _ := strconv.ParseInt(strings.Fields(value)[0], 10, 64)
-			m.mu.Lock()
-			m.max = max(m.max, kb<<10)
-			m.mu.Unlock()
-		}
-	}
-}
-
+// reset lowers the peak to the present size.
 func (m *memory) reset() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.max = 0
+	const resetPeak = "5"
+	for _, pid := range m.pids {
+		if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte(resetPeak), 0o600); err != nil {
+			m.tb.Error(err)
+		}
+	}
 }
 
-func (m *memory) peak() int64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.max
+func (m *memory) peak() (most int64) {
+	for _, pid := range m.pids {
+		var kb int64
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		if err == nil {
+			_, value, _ := strings.Cut(string(status), "VmHWM:")
+			_, err = fmt.Sscan(value, &kb)
+		}
+		if err != nil {
+			m.tb.Errorf("the memory of process %d is unknown: %v", pid, err)
+		}
+		most = max(most, kb<<10)
+	}
+	return most
 }
