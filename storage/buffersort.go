@@ -35,6 +35,17 @@ func (c sortedCells) search(key []byte) int {
 	return sort.Search(c.len(), func(i int) bool { return bytes.Compare(c.key(i), key) >= 0 })
 }
 
+// searchNearStart is an exponential search. In a merge, it reads fewer keys than search, and each of them misses the processor's cache.
+func (c sortedCells) searchNearStart(key []byte) int {
+	end := 1
+	for end <= c.len() && bytes.Compare(c.key(end-1), key) < 0 {
+		end *= 2
+	}
+	start := end / 2
+	c.cells = c.cells[start:min(end-1, c.len())]
+	return start + c.search(key)
+}
+
 // between returns the cells with lower <= key < upper; a nil upper means no upper bound.
 func (c sortedCells) between(lower, upper []byte) sortedCells {
 	if upper != nil {
@@ -64,7 +75,7 @@ func (w *writeBuffer) sortedCells(lock sync.Locker, lockBatch int) sortedCells {
 	old := sortedCells{o.cells, records}
 	all := make([]cellRef, 0, old.len()+len(added))
 	for _, c := range added {
-		at := old.search(c.key)
+		at := old.searchNearStart(c.key)
 		all = append(append(all, old.cells[:at]...), c.cellRef)
 		old.cells = old.cells[at:]
 	}

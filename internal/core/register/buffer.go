@@ -92,8 +92,24 @@ func (b *buffer) stage(next *write, run crdt.Origin) {
 		next.changed = next.changed || w.changed
 		next.own = next.own || w.own && next.reg.Origin == run
 		next.fresh, next.former = w.fresh, w.former
+	} else if !next.fresh && next.former == (place{}) {
+		next.former = b.storedPlace(next.key)
 	}
 	b.put(next)
+}
+
+// storedPlace returns the place that a register has on disk after the flush in progress, if memory knows it.
+func (b *buffer) storedPlace(key string) place {
+	if w := b.flushing[key]; w != nil {
+		if w.drop {
+			return place{}
+		}
+		return place{w.reg.Origin, w.reg.Seq}
+	}
+	if e := b.cache.entries[key]; e != nil && e.found {
+		return place{e.reg.Origin, e.reg.Seq}
+	}
+	return place{}
 }
 
 // errNoRoom bounds the registers that wait for a flush while the disk hangs.

@@ -118,7 +118,8 @@ func (s *Store) RevertFlush(c Changes) {
 	defer b.mu.Unlock()
 	b.flushing, b.flushingBytes = nil, 0
 	for _, w := range c.writes {
-		if b.pending[w.key] != nil {
+		if later := b.pending[w.key]; later != nil {
+			later.former = place{} // It relied on the failed commit.
 			continue
 		}
 		if w.own {
