@@ -9,8 +9,8 @@ import (
 	"github.com/openclaw/clawd/internal/task"
 )
 
-// A pass over all cells looks for rows that have been idle for a day, so it has time. It reads few cells in each round, unless the
-// node has so many that the pass has not ended after slowPass.
+// A pass over all cells looks for rows that have been idle for a day, so it begins slowly. If it has not ended after slowPass,
+// it continues at the fast pace.
 const (
 	cellsPerSlowRound = 10_000
 	cellsPerFastRound = 100_000

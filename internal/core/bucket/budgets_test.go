@@ -413,3 +413,20 @@ func TestPastUsageLeavesLimitsThatRefillAlone(t *testing.T) {
 		t.Errorf("the level is %d, %v", h.Level("a"), err)
 	}
 }
+
+func TestLateConsumptionOfYesterdayReducesTheRollover(t *testing.T) {
+	l := budgetOf("a", 10, day)
+	l.Rollover = ratelimit.WholeQuantity(30)
+	l.Since = time.UnixMilli(1_700_000_000_000)
+	w := newStrictWorld(t, 2, policyOf("", l))
+	a, b := w.Nodes[0], w.Nodes[1]
+	if !w.tokens(b, "a", 4) {
+		t.Fatal("the call of the first day was denied")
+	}
+	w.Pass(24 * time.Hour)
+	if !w.tokens(a, "a", 1) {
+		t.Fatal("the call of the second day was denied")
+	}
+	w.Settle()
+	w.drain("after the nodes have met", 2*10-4-1)
+}

@@ -30,3 +30,19 @@ func TestAForgottenHoldStaysForgottenAtAStart(t *testing.T) {
 		t.Error("the hold is known again")
 	}
 }
+
+func TestASegmentDoesNotBringBackAForgottenHold(t *testing.T) {
+	o := newOpener(t)
+	id := o.hold("bot", time.Second).ID
+	o.flush()
+	o.pass(8 * time.Minute)
+	if o.Has(id) {
+		t.Fatal("the hold was not forgotten")
+	}
+	o.flush()
+	o.stepClock(-8 * time.Minute) // Its age alone no longer excludes the hold.
+	o.restart(t)
+	if o.Has(id) {
+		t.Error("the hold is known again")
+	}
+}
