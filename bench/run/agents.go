@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,31 +22,19 @@ const million = 1_000_000
 // first call of an agent that is only on disk, and the start of an empty node that joins.
 func agents(ctx context.Context, b *bench) (section, error) {
 	s := section{}
-	few, err := b.startNodes(ctx, 1)
+	n, uniform, err := b.fewAndMany(ctx, "uniform")
 	if err != nil {
-		return s, err
-	}
-	many, err := b.startNodes(ctx, 1)
-	if err != nil {
-		return s, err
-	}
-	n := many[0]
-	began := time.Now()
-	if err := n.meet(ctx, fullAgents, b.many); err != nil {
-		return s, err
-	}
-	b.say("%d agents consumed once within %s", b.many, time.Since(began).Round(time.Millisecond))
-	if err := settle(ctx, []*process.Process{n.proc}); err != nil {
 		return s, err
 	}
 	idle, err := residentBytes(n.proc.PID())
 	if err != nil {
 		return s, err
 	}
-	targets := []*target{
-		b.random("uniform", "few", few[0], b.agents), b.random("uniform", "many", n, b.many),
-		b.random("zipf", "few", few[0], b.agents), b.random("zipf", "many", n, b.many),
+	_, zipf, err := b.fewAndMany(ctx, "zipf")
+	if err != nil {
+		return s, err
 	}
+	targets := slices.Concat(uniform, zipf)
 	r, err := b.rounds(ctx, targets, max(3, b.options.rounds-2))
 	if err != nil {
 		return s, err
@@ -70,7 +59,7 @@ func agents(ctx context.Context, b *bench) (section, error) {
 	}
 	b.say("a fresh node joined in %s", joined.Round(time.Millisecond))
 
-	s.Setup = fmt.Sprintf("Two nodes with default settings, one with %d agents, one with %d, loaded in turn about agents drawn at random. %s.", b.agents, b.many, r)
+	s.Setup = fmt.Sprintf("For each distribution, two nodes with default settings, one with %d agents, one with %d, loaded in turn about agents drawn at random. %s.", b.agents, b.many, r)
 	s.head("agents", "requests/s", "CPU µs/request", "requests/s ÷ few", "CPU ÷ few", "p99")
 	for _, t := range targets {
 		few := t.load.script + " few"
@@ -93,6 +82,27 @@ func agents(ctx context.Context, b *bench) (section, error) {
 		atMost("1,000,000 rows to a fresh node, s", joined.Seconds(), 15, "%.1f"),
 	}
 	return s, nil
+}
+
+// fewAndMany starts the two nodes of a distribution, and returns the one with many agents. Distributions share no node, because each load
+// drains the write buffer that the load before it has filled.
+func (b *bench) fewAndMany(ctx context.Context, distribution string) (*node, []*target, error) {
+	few, err := b.startNodes(ctx, 1)
+	if err != nil {
+		return nil, nil, err
+	}
+	many, err := b.startNodes(ctx, 1)
+	if err != nil {
+		return nil, nil, err
+	}
+	n := many[0]
+	began := time.Now()
+	if err := n.meet(ctx, fullAgents, b.many); err != nil {
+		return nil, nil, err
+	}
+	b.say("%d agents consumed once within %s", b.many, time.Since(began).Round(time.Millisecond))
+	targets := []*target{b.random(distribution, "few", few[0], b.agents), b.random(distribution, "many", n, b.many)}
+	return n, targets, settle(ctx, []*process.Process{n.proc})
 }
 
 // random picks agents at random, by the script of a distribution. The node counts the totals, because listing a million agents
