@@ -121,9 +121,15 @@ func pageOf(page string, parts map[string]string, output func(command string) (s
 
 var trailing = regexp.MustCompile(`(?m) +$`)
 
-// shortened truncates output as on the page, where a last line of "…" stands for the rest.
+// shortened truncates output as on the page, where a last line of "…" stands for the rest. After a first line of "…",
+// the output continues at the line that begins with the same word as on the page.
 func shortened(old, printed string) string {
 	printed = trailing.ReplaceAllString(printed, "")
+	if rest, skips := strings.CutPrefix(old, "…\n"); skips && rest != "" {
+		word, _, _ := strings.Cut(rest, " ")
+		start := strings.Index(printed, "\n"+word+" ") + 1
+		return "…\n" + shortened(rest, printed[start:])
+	}
 	kept, all := strings.CutSuffix(old, "…\n")
 	if !all {
 		return printed

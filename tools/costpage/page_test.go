@@ -74,3 +74,10 @@ func TestPageIsCurrent(t *testing.T) {
 		t.Errorf("%s has\n%s%v\nwant\n%s: run make cost", pageFile, part, err, want)
 	}
 }
+
+func TestAnExcerptKeepsItsLine(t *testing.T) {
+	got := shortened("…\nmodel 1\n…\n", "first\nmodel 2\nlast\n")
+	if want := "…\nmodel 2\n…\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
