@@ -82,6 +82,10 @@ func (s *section) lookedAlone(ctx context.Context, nodes []*node) error {
 		if err != nil {
 			return err
 		}
+		if cost <= 0 {
+			s.note("By itself an open console costs %d nodes less than their idle CPU time varies.", len(nodes))
+			return nil
+		}
 		s.note("By itself a console that is open costs %d nodes together %s of CPU a second: as long as there is one, the others are asked for their figures, however many there are.", len(nodes), latency(cost))
 		return nil
 	}
