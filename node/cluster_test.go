@@ -25,6 +25,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/faults"
+	"github.com/openclaw/clawd/test/process"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -56,6 +57,8 @@ func peered(t *testing.T, name string, join ...*Node) Options {
 // open starts a node and closes it with the test.
 func open(t *testing.T, o Options) *Node {
 	t.Helper()
+	o.GossipAddr = reserved(t, o.GossipAddr)
+	o.PeerAddr = reserved(t, o.PeerAddr)
 	n, err := Open(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
@@ -66,6 +69,20 @@ func open(t *testing.T, o Options) *Node {
 		}
 	})
 	return n
+}
+
+// reserved replaces port 0 with a port that stays reserved after its node has stopped. Otherwise another socket could take it
+// before the test uses it again, or the node's peers could find a node of another test there.
+func reserved(t *testing.T, addr string) string {
+	t.Helper()
+	if addr != "127.0.0.1:0" {
+		return addr
+	}
+	addr, err := process.FreeAddr()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return addr
 }
 
 func closeNode(t *testing.T, n *Node) {

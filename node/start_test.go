@@ -22,7 +22,6 @@ import (
 	"github.com/openclaw/clawd/internal/network"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/faults"
-	"github.com/openclaw/clawd/test/process"
 )
 
 // refused opens a node that must not start, and returns why it does not.
@@ -164,10 +163,7 @@ func TestThreeNewNodesThatKnowEachOtherOnlyStart(t *testing.T) {
 	var os []Options
 	for _, name := range []string{"a", "b", "c"} {
 		o := peered(t, name)
-		var err error
-		if o.GossipAddr, err = process.FreeAddr(); err != nil {
-			t.Fatal(err)
-		}
+		o.GossipAddr = reserved(t, o.GossipAddr)
 		all = append(all, o.GossipAddr)
 		os = append(os, o)
 	}

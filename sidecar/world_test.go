@@ -25,6 +25,7 @@ import (
 	"github.com/openclaw/clawd/node"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/sidecar"
+	"github.com/openclaw/clawd/test/process"
 )
 
 func TestMain(m *testing.M) {
@@ -177,7 +178,7 @@ func newWorld(t *testing.T, s setup) *world {
 		s.settings(w, &settings)
 	}
 	w.options = node.Options{
-		Name: "n1", DataDir: t.TempDir(), HTTPAddr: anyPort, PeerAddr: anyPort, GossipAddr: anyPort, DrainTimeout: time.Minute,
+		Name: "n1", DataDir: t.TempDir(), PeerAddr: anyPort, GossipAddr: anyPort, DrainTimeout: time.Minute,
 		DefaultPolicy: client.Policy{
 			Name: "default", Capacity: capacity, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(86400),
 		},
@@ -225,6 +226,7 @@ func (w *world) serverCertificate(name string) *pki.Pair {
 }
 
 func (w *world) startNode(scheme, key string) {
+	w.options.HTTPAddr = must(process.FreeAddr()) // No other server answers there after a test has stopped the node.
 	w.node = must(node.Open(w.t.Context(), w.options))
 	<-w.node.Ready()
 	w.cl = w.client(scheme+w.node.HTTPAddr(), key)

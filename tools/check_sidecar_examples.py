@@ -23,6 +23,7 @@ import yaml
 
 WORK = pathlib.Path(sys.argv[1])
 EXAMPLES = pathlib.Path("deploy/sidecar")
+PORTS = iter(range(19_000, 20_000))  # Neither the kernel nor another test assigns these.
 TRUST = ssl.create_default_context(cafile=WORK / "ca.crt")
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=TRUST))
 
@@ -52,9 +53,9 @@ class Pod:
 
     def address(self, port: str) -> str:
         while port not in self.ports:
-            with socket.create_server(("127.0.0.1", 0)) as free:
-                if free.getsockname()[1] not in self.ports.values():
-                    self.ports[port] = free.getsockname()[1]
+            candidate = next(PORTS)
+            with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", candidate)):
+                self.ports[port] = candidate
         return f"127.0.0.1:{self.ports[port]}"
 
     def mocks(self, upstreams: list[str]) -> None:

@@ -19,6 +19,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/test/process"
 )
 
 // patience is the longest time that a script waits for a real node.
@@ -38,7 +39,7 @@ type nodesKey struct{}
 
 func nodesOf(ts *testscript.TestScript) nodes { return ts.Value(nodesKey{}).(nodes) }
 
-// startNode runs `clawd serve` on ports the system chooses, data in $WORK/NAME,
+// startNode runs `clawd serve` on reserved ports, data in $WORK/NAME,
 // and returns when it is ready. It sets CLAWD_ADDR, and NAME_HTTP and
 // NAME_GOSSIP.
 func startNode(ts *testscript.TestScript, neg bool, args []string) {
@@ -47,10 +48,13 @@ func startNode(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	name := args[0]
 	n := &realNode{exited: make(chan struct{})}
-	flags := append([]string{
-		"serve", "--name", name, "--data-dir", ts.MkAbs(name), "--log-format", "json",
-		"--http-addr", "127.0.0.1:0", "--peer-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0",
-	}, args[1:]...)
+	flags := []string{"serve", "--name", name, "--data-dir", ts.MkAbs(name), "--log-format", "json"}
+	for _, listener := range []string{"--http-addr", "--peer-addr", "--gossip-addr"} {
+		addr, err := process.FreeAddr()
+		ts.Check(err)
+		flags = append(flags, listener, addr)
+	}
+	flags = append(flags, args[1:]...)
 	n.cmd = exec.Command("clawd", flags...)
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // ends with the test process
 	stderr, err := n.cmd.StderrPipe()

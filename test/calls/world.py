@@ -2,9 +2,9 @@
 
 import base64
 import http.client
+import itertools
 import json
 import os
-import socket
 import subprocess
 import tempfile
 import threading
@@ -24,6 +24,8 @@ WORK, HERE = Path(os.environ["WORK"]), Path(__file__).parent
 UPSTREAMS = "openai", "anthropic", "openrouter", "groq", "xai", "deepseek", "mistral", "gemini", "bedrock"
 WAYS = "sidecar", "python", "typescript"
 PATIENCE = 60
+PORTS = itertools.count(20_000)
+"""The tests have a network of their own, and the kernel assigns only higher ports."""
 
 
 def compact(value: Any) -> str:
@@ -31,8 +33,7 @@ def compact(value: Any) -> str:
 
 
 def free_address() -> str:
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return f"127.0.0.1:{probe.getsockname()[1]}"
+    return f"127.0.0.1:{next(PORTS)}"
 
 
 def wait_for(condition: Callable[[], Any]) -> Any:

@@ -18,6 +18,7 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/progress"
 	"github.com/openclaw/clawd/internal/tabular"
+	"github.com/openclaw/clawd/test/process"
 )
 
 // eventsOf reads all events of a file.
@@ -249,9 +250,11 @@ func TestImport(t *testing.T) {
 }
 
 func TestImportWithoutNode(t *testing.T) {
-	server := httptest.NewServer(http.NotFoundHandler())
-	server.Close()
-	_, err := imported(t, server.URL, "time,agent,model,input_tokens\n2026-11-20 10:00:00,a,m,5\n")
+	unused, err := process.FreeAddr()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = imported(t, "http://"+unused, "time,agent,model,input_tokens\n2026-11-20 10:00:00,a,m,5\n")
 	if !errors.Is(err, client.ErrUnreachable) {
 		t.Error(err)
 	}

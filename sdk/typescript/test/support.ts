@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
@@ -9,13 +10,27 @@ import { setTimeout as delay } from "node:timers/promises";
 
 export const binary = process.env.OPENCLAW_CLAWD_BIN ?? "../../bin/clawd";
 
+/** A port that no other test gets, and that lies below those which the kernel assigns. It stays free while its server restarts. */
 export async function freePort(): Promise<number> {
-  const server = createTcpServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  await once(server, "close");
-  return port;
+  for (let attempt = 0; attempt < 100; attempt++) {
+    const port = randomInt(20_000, 32_000);
+    try {
+      await claim(port);
+      const probe = createTcpServer().listen(port, "127.0.0.1");
+      await once(probe, "listening");
+      await once(probe.close(), "close");
+      return port;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
+    }
+  }
+  throw new Error("no port is free");
+}
+
+/** Reserves a port until this process ends, with the abstract socket that the Go tests also use. */
+async function claim(port: number): Promise<void> {
+  if (process.platform !== "linux") return;
+  await once(createTcpServer().listen(`\0clawd-test-port-${port}`).unref(), "listening");
 }
 
 /** Repeat a check until it holds. */
