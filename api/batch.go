@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -132,6 +133,9 @@ func (c *consumer) serveBatch(w http.ResponseWriter, r *http.Request) error {
 	if err := wantJSON(r.Header); err != nil {
 		return err
 	}
+	if err := acquireMemory(w, batchBytes(call.buf.Bytes())-freeBytes); err != nil {
+		return err
+	}
 	call.caller, call.mono = callerOf(w), monoOf(w)
 	call.query, call.body, call.once = r.URL.RawQuery, call.buf.Bytes(), onceOf(r)
 	if err := c.answerBatch(r.Context(), call); err != nil {
@@ -144,6 +148,13 @@ func (c *consumer) serveBatch(w http.ResponseWriter, r *http.Request) error {
 	w.WriteHeader(call.status)
 	_, _ = w.Write(call.out) // the client may have disconnected; the decisions stand
 	return nil
+}
+
+// batchBytes estimates the memory for the checks of a batch, their decisions and the response. It is acquired before the decisions,
+// because the response cannot be refused after them.
+func batchBytes(body []byte) int64 {
+	const perCheck = 384
+	return perCheck * int64(min(bytes.Count(body, []byte("{")), wire.MaxBatchChecks))
 }
 
 // nameChecks sets the tenant of checks and validates their agents. One check outside the scope rejects them all.

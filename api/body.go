@@ -67,7 +67,7 @@ func readBytes(w http.ResponseWriter, r *http.Request, limit int64, buf *bytes.B
 	if r.ContentLength == 0 || r.Body == nil {
 		return nil
 	}
-	_, err := buf.ReadFrom(&heldBody{w: w, body: http.MaxBytesReader(w, r.Body, limit), counted: freeBytes})
+	err := receive(w, r, limit, buf)
 	var over *http.MaxBytesError
 	switch {
 	case err == nil:
@@ -85,26 +85,59 @@ func readBytes(w http.ResponseWriter, r *http.Request, limit int64, buf *bytes.B
 	}
 }
 
-// heldBody counts the received bytes of a body as memory of its request.
-type heldBody struct {
-	w             http.ResponseWriter
-	body          io.Reader
-	read, counted int64
-}
-
-// Read implements io.Reader. It fails if the memory for bodies is used up.
-func (b *heldBody) Read(p []byte) (int, error) {
-	n, err := b.body.Read(p)
-	for b.read += int64(n); b.read > b.counted; b.counted += heldStep {
-		if held := acquireMemory(b.w, heldStep); held != nil {
-			return n, held
+// receive doubles buf whenever it is full, up to the length of the body, and counts its size as memory of the request.
+func receive(w http.ResponseWriter, r *http.Request, limit int64, buf *bytes.Buffer) error {
+	if whole, ok := r.Body.(*bufferedBody); ok && int64(whole.Len()) <= limit {
+		*buf = whole.Buffer
+		whole.Buffer = bytes.Buffer{}
+		return acquireMemory(w, int64(buf.Cap())-freeBytes)
+	}
+	body := http.MaxBytesReader(w, r.Body, limit)
+	for size := 0; ; {
+		if buf.Len() >= size {
+			counted := max(size, freeBytes)
+			size = nextSize(int64(buf.Len()), r.ContentLength, limit)
+			if err := acquireMemory(w, int64(size-counted)); err != nil {
+				return err
+			}
+			growTo(buf, size)
+		}
+		room := buf.AvailableBuffer()[:size-buf.Len()]
+		n, err := body.Read(room)
+		_, _ = buf.Write(room[:n]) // never fails
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return n, err
 }
 
-// heldStep is the unit in which heldBody counts.
-const heldStep = 64 << 10
+// nextSize returns the size for a buffer that is full. The last size has one more byte than the body, for the read that finds its end.
+func nextSize(received, announced, limit int64) int {
+	longest := limit
+	if announced >= received {
+		longest = announced
+	}
+	if doubled := max(2*received, bytes.MinRead); doubled < longest {
+		return int(doubled)
+	}
+	return int(longest) + 1
+}
+
+// growTo differs from Buffer.Grow, which may allocate twice the size.
+func growTo(buf *bytes.Buffer, size int) {
+	if buf.Len()+buf.Available() < size {
+		*buf = *bytes.NewBuffer(append(make([]byte, 0, size), buf.Bytes()...))
+	}
+}
+
+// bufferedBody is a body that is in memory already. Its handler takes over the buffer instead of copying it.
+type bufferedBody struct{ bytes.Buffer }
+
+// Close implements io.Closer.
+func (*bufferedBody) Close() error { return nil }
 
 func tooLarge(limit int64) error {
 	return &FieldError{Field: "body", Reason: "is larger than " + strconv.FormatInt(limit, 10) + " bytes", Kind: ErrTooLarge}

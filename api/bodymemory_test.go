@@ -1,11 +1,13 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"testing/synctest"
 
 	"github.com/openclaw/clawd/internal/access"
@@ -97,5 +99,42 @@ func TestOnlyResponsesToReadsAreRejectedForMemory(t *testing.T) {
 		if rec.Code != c.want || s.memory.all != 0 {
 			t.Errorf("%s: %d %.80s, %d still held", c.method, rec.Code, rec.Body, s.memory.all)
 		}
+	}
+}
+
+func TestABodyCountsWithTheSizeOfItsBuffer(t *testing.T) {
+	for _, length := range []int{1, 512, 513, freeBytes, 1<<20 + 1, MaxPeerBody} {
+		text := strings.Repeat("1234567", length/7+1)[:length]
+		for _, announced := range []int{length, -1} {
+			r := httptest.NewRequest(http.MethodPost, "/", iotest.HalfReader(strings.NewReader(text)))
+			r.ContentLength = int64(announced)
+			w := &recorder{ResponseWriter: httptest.NewRecorder(), memory: newMemoryBudget(MaxPeerBody)}
+			var buf bytes.Buffer
+			if err := readBytes(w, r, MaxPeerBody, &buf); err != nil || buf.String() != text {
+				t.Fatalf("got %d of %d bytes, %v", buf.Len(), length, err)
+			}
+			if int(w.held) != max(buf.Cap()-freeBytes, 0) || announced > 0 && buf.Cap() > length+1 {
+				t.Errorf("%d bytes, announced as %d, have a buffer of %d that counts as %d", length, announced, buf.Cap(), w.held)
+			}
+		}
+	}
+}
+
+func TestAPeekedBodyIsCountedAndNotCopied(t *testing.T) {
+	r := httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(make([]byte, 1<<20)))
+	peeked, err := PeekPeerBody(httptest.NewRecorder(), r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &recorder{ResponseWriter: httptest.NewRecorder(), memory: newMemoryBudget(MaxPeerBody)}
+	var buf bytes.Buffer
+	if err := readBytes(w, r, MaxPeerBody, &buf); err != nil || buf.Len() != 1<<20 {
+		t.Fatalf("got %d bytes, %v", buf.Len(), err)
+	}
+	if &buf.Bytes()[0] != &peeked[0] {
+		t.Error("the body was copied")
+	}
+	if w.held < 1<<20-freeBytes {
+		t.Errorf("the body counts as %d bytes", w.held)
 	}
 }

@@ -106,9 +106,15 @@ func (p peer) pulse(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// ReadPeerBody reads the body of a peer's request into buf. It refuses an oversized body without waiting for it.
-func ReadPeerBody(w http.ResponseWriter, r *http.Request, buf *bytes.Buffer) error {
-	return readBytes(w, r, MaxPeerBody, buf)
+// PeekPeerBody returns the body of a peer's request, and leaves it in the request for the handler. The result is valid until that
+// handler is called. An oversized body is refused without waiting for it.
+func PeekPeerBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	body := new(bufferedBody)
+	if err := readBytes(w, r, MaxPeerBody, &body.Buffer); err != nil {
+		return nil, err
+	}
+	r.Body = body
+	return body.Bytes(), nil
 }
 
 // withMessage reads the message of a POST.
@@ -122,7 +128,7 @@ func withMessage(w http.ResponseWriter, r *http.Request, do func(PeerRequest) er
 	}
 	buf := buffers.Get().(*bytes.Buffer)
 	defer releaseBuffer(buf)
-	if err := ReadPeerBody(w, r, buf); err != nil {
+	if err := readBytes(w, r, MaxPeerBody, buf); err != nil {
 		return err
 	}
 	if buf.Len() == 0 {

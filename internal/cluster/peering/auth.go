@@ -1,7 +1,6 @@
 package peering
 
 import (
-	"bytes"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -159,8 +158,7 @@ func (a *Auth) Require(h http.Handler) http.Handler {
 			api.Refuse(w, fmt.Errorf("%w: %w", api.ErrForbidden, err))
 			return
 		}
-		r.Body, err = signedBody(w, r)
-		if err != nil {
+		if err := checkBody(w, r); err != nil {
 			api.Refuse(w, err)
 			return
 		}
@@ -219,15 +217,15 @@ func (e *otherEnd) isOurs(a *Auth) bool {
 	return e.ours
 }
 
-// signedBody reads the body, and checks that it is the one that was signed.
-func signedBody(w http.ResponseWriter, r *http.Request) (io.ReadCloser, error) {
-	var body bytes.Buffer
-	if err := api.ReadPeerBody(w, r, &body); err != nil {
-		return nil, err
+// checkBody reads the body, and checks that it is the one that was signed.
+func checkBody(w http.ResponseWriter, r *http.Request) error {
+	body, err := api.PeekPeerBody(w, r)
+	if err != nil {
+		return err
 	}
-	hash := sha256.Sum256(body.Bytes())
+	hash := sha256.Sum256(body)
 	if hex.EncodeToString(hash[:]) != r.Header.Get(FieldBody) {
-		return nil, fmt.Errorf("%w: %w", api.ErrForbidden, errOtherBody)
+		return fmt.Errorf("%w: %w", api.ErrForbidden, errOtherBody)
 	}
-	return io.NopCloser(&body), nil
+	return nil
 }

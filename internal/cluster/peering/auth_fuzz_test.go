@@ -42,7 +42,7 @@ func FuzzSignedCall(f *testing.F) {
 		if _, err := server.Check(r); err == nil {
 			t.Error("it passes a second time")
 		}
-		if _, err := signedBody(httptest.NewRecorder(), r); (err == nil) != bytes.Equal(sent, body) {
+		if err := checkBody(httptest.NewRecorder(), r); (err == nil) != bytes.Equal(sent, body) {
 			t.Errorf("the body %q: %v", sent, err)
 		}
 	})

@@ -42,7 +42,7 @@ func (p Backend) mergeAll(r api.PeerRequest) error {
 	if err := p.Started(); err != nil {
 		return err
 	}
-	pages, err := decodePages(r)
+	pages, err := p.decodePages(r)
 	if err != nil {
 		p.Metrics.rejected(err)
 		return peerError(err)
@@ -99,8 +99,10 @@ func (p Backend) mergeOne(page *antientropy.Page) error {
 	return peerError(err)
 }
 
-func decodePages(r api.PeerRequest) ([]*antientropy.Page, error) {
+func (p Backend) decodePages(r api.PeerRequest) ([]*antientropy.Page, error) {
 	if r.Encoding == api.JSON {
+		p.decodingJSON.Lock()
+		defer p.decodingJSON.Unlock()
 		page, err := antientropy.DecodePageJSON(r.Body)
 		return []*antientropy.Page{page}, err
 	}

@@ -57,6 +57,9 @@ type Exchange struct {
 	AwaitRoom     func()
 	AuditInterval time.Duration // between consistency checks
 
+	// decodingJSON admits one page in JSON at a time, because decoding it takes several times its size. Nodes send the binary form.
+	decodingJSON sync.Mutex
+
 	rightsRoundTrip atomic.Int64 // ns; a decaying maximum
 
 	comparing          atomic.Bool // catchUpOnDeletions is reading the snapshots of a peer
