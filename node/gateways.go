@@ -187,6 +187,7 @@ func (n *Node) redisOptions() (resp.Options, error) {
 		Gateway: gateway, Limiter: n.public(), Store: n.redisStore(), Logger: n.log, Version: n.options.Version,
 		Refusals: n.refusals, WindowLengths: windows,
 		FirstTimeout: p.Header, RestTimeout: p.Body, WriteTimeout: p.Answer,
-		LargeBuffers: n.options.MaxHeldBytes / 4, MaxConnections: n.gatewayBounds().Total, OnFailure: n.group.Fail,
+		LargeBuffers: n.options.MaxHeldBytes / 4, LargeReplies: n.options.MaxHeldBytes,
+		MaxConnections: n.gatewayBounds().Total, OnFailure: n.group.Fail,
 	}, err
 }

@@ -180,6 +180,7 @@ func (c *conn) keysOf(cmd *command, args [][]byte, keys []string) ([]string, err
 			use = api.Deleting
 		}
 	}
+	keys = slices.Grow(keys, (end-1)/step)
 	for i := 1; i < end; i += step {
 		key := storeNames.name(string(args[i]), c.database)
 		if err := api.PermitKey(c.caller, key, use); err != nil && (cmd.keys < oneLimited || !c.onlyThrottles(key, args[i])) {

@@ -42,8 +42,10 @@ type conn struct {
 	in     []byte // n bytes have arrived and are not answered yet
 	n      int
 	need   int // how many bytes the command that has begun needs at least
+	parser parser
 	args   [][]byte
 	out    reply
+	unsent replyMemory
 	closes bool // after the replies
 
 	known   bool      // the client has authenticated, or needs no key
@@ -106,6 +108,7 @@ func (c *conn) serve() {
 // release returns the shares of the tenant when the connection has ended.
 func (c *conn) release() {
 	c.resize(0)
+	c.releaseReplyMemory()
 	c.endMulti()
 	c.leavePlace()
 }
@@ -245,6 +248,7 @@ func (c *conn) answer() {
 func (c *conn) answerFirst(b []byte) (size int) {
 	if size := c.repeatThrottles(b); size > 0 {
 		c.need = 0
+		c.parser = parser{}
 		return size
 	}
 	most := &full
@@ -252,7 +256,7 @@ func (c *conn) answerFirst(b []byte) (size int) {
 		most = &greeting
 	}
 	var err error
-	if c.args, size, c.need, err = parse(b, c.args[:0], most); err != nil {
+	if c.args, size, c.need, err = c.parser.parse(b, c.args[:0], most); err != nil {
 		if !c.known {
 			err = fmt.Errorf("%w; send AUTH before longer commands", err)
 		}
@@ -368,6 +372,7 @@ func (c *conn) send() bool {
 		_ = c.SetWriteDeadline(time.Now().Add(c.server.WriteTimeout))
 	}
 	err := c.loop.Send(c.out.b)
+	c.releaseReplyMemory()
 	if c.out.b = c.out.b[:0]; cap(c.out.b) > pipeBuffer+smallBuffer {
 		c.out.b = nil
 	}

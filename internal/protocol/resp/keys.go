@@ -70,13 +70,17 @@ func doGet(c *conn, keys []string, _ [][]byte) error {
 func doMultiGet(c *conn, keys []string, _ [][]byte) error {
 	c.out.array(len(keys))
 	for _, key := range keys {
+		start := len(c.out.b)
 		rec, found, err := c.readValue(key)
-		switch {
-		case err == nil || errors.Is(err, errSet):
+		if err == nil || errors.Is(err, errSet) {
 			c.replyValue(&rec, found)
-		case c.tx != nil:
-			return err
-		default:
+			err = c.acquireReplyMemory()
+		}
+		if err != nil {
+			if c.tx != nil {
+				return err
+			}
+			c.dropReply(start)
 			c.fail(err)
 		}
 		if c.tx != nil && len(c.out.b) > maxReplyBytes {

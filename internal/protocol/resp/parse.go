@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // errProtocol is the kind of all errors of parse. The connection cannot continue after one.
@@ -16,9 +17,22 @@ type bounds struct {
 	total int // bytes of the command
 }
 
+// parser remembers how far it has checked an incomplete command, so that its work is linear however the command is fragmented.
+type parser struct {
+	count int // arguments of the command
+	left  int // arguments that have not arrived completely
+	at    int // where the first of those begins
+}
+
 // parse appends the arguments of the first command in b to args. They point into b. size is the length of the command, 0 if it
-// is incomplete: then need is the length that b must have at least before another attempt.
-func parse(b []byte, args [][]byte, most *bounds) (list [][]byte, size, need int, err error) {
+// is incomplete: then need is the length that b must have at least before another attempt with the same command.
+func (p *parser) parse(b []byte, args [][]byte, most *bounds) (list [][]byte, size, need int, err error) {
+	if p.left > 0 {
+		if _, size, need, err := p.parseRest(b, args, most); size == 0 {
+			return args, 0, need, err
+		}
+		args = slices.Grow(args, p.count)
+	}
 	if len(b) > 0 && b[0] != '*' {
 		return parseInline(b, args, most)
 	}
@@ -29,8 +43,14 @@ func parse(b []byte, args [][]byte, most *bounds) (list [][]byte, size, need int
 	if err != nil || at == 0 {
 		return args, 0, len(b) + 1, err
 	}
-	for range count {
-		length, start, err := header(b, at, '$', most.arg)
+	*p = parser{count: count, left: count, at: at}
+	return p.parseRest(b, args, most)
+}
+
+// parseRest is parse for the arguments that are left.
+func (p *parser) parseRest(b []byte, args [][]byte, most *bounds) (list [][]byte, size, need int, err error) {
+	for ; p.left > 0; p.left-- {
+		length, start, err := header(b, p.at, '$', most.arg)
 		if err != nil || start == 0 {
 			return args, 0, len(b) + 1, err
 		}
@@ -45,9 +65,9 @@ func parse(b []byte, args [][]byte, most *bounds) (list [][]byte, size, need int
 			return args, 0, 0, fmt.Errorf("%w: an argument is longer than its length", errProtocol)
 		}
 		args = append(args, b[start:end])
-		at = end + 2
+		p.at = end + 2
 	}
-	return args, at, 0, nil
+	return args, p.at, 0, nil
 }
 
 // parseNull skips the null array, as Redis does.

@@ -56,7 +56,7 @@ func TestParse(t *testing.T) {
 		{"*1\r\n$1048577\r\n", "above 1048576"},
 		{"*2\r\n$1048576\r\n" + strings.Repeat("x", 1<<20) + "\r\n$1048576\r\n", "the command is longer than"},
 	} {
-		args, size, need, err := parse([]byte(c.in), nil, &full)
+		args, size, need, err := new(parser).parse([]byte(c.in), nil, &full)
 		got := string(bytes.Join(args, []byte(",")))
 		switch {
 		case err != nil:
@@ -81,8 +81,9 @@ func TestParseFindsCommandsInAnyFragments(t *testing.T) {
 		want := rapid.SliceOfN(rapid.StringOfN(rapid.RuneFrom([]rune("a*$\r\n0é")), 0, 12, -1), 1, 6).Draw(t, "args")
 		command := encode(want...)
 		stream := append(bytes.Clone(command), encode("NEXT")...)
-		for n := range stream {
-			args, size, need, err := parse(stream[:n], nil, &full)
+		var p parser
+		for n := 0; n < len(stream); n += rapid.IntRange(1, 20).Draw(t, "fragment") {
+			args, size, need, err := p.parse(stream[:n], nil, &full)
 			if err != nil {
 				t.Fatalf("after %d bytes: %v", n, err)
 			}
@@ -104,6 +105,23 @@ func TestParseFindsCommandsInAnyFragments(t *testing.T) {
 	})
 }
 
+func TestAFragmentedCommandIsNotParsedAgainForEachFragment(t *testing.T) {
+	command := encode(slices.Repeat([]string{"key"}, maxArguments)...)
+	var p parser
+	allocations := testing.AllocsPerRun(1, func() {
+		scratch := make([][]byte, 0, 16) // This holds the arguments of one fragment, but not those of all earlier ones.
+		for n := 100; n < len(command); n += 100 {
+			_, _, _, _ = p.parse(command[:n], scratch, &full)
+		}
+		if args, _, _, err := p.parse(command, scratch, &full); len(args) != maxArguments {
+			t.Errorf("got %d arguments, %v", len(args), err)
+		}
+	})
+	if allocations > 10 {
+		t.Errorf("the command took %v allocations", allocations)
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		"*1\r\n$4\r\nPING\r\n", "*2\r\n$3\r\nGET\r\n$1\r\na\r\n*1", "*3\r\n$3\r\nSET\r\n$1048576\r\n", "GET / HTTP/1.1\r\n", "*0\r\n*-1\r\n",
@@ -112,7 +130,7 @@ func FuzzParse(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		args, size, need, err := parse(b, nil, &full)
+		args, size, need, err := new(parser).parse(b, nil, &full)
 		if size > len(b) || err != nil && size > 0 || err == nil && size == 0 && need <= len(b) {
 			t.Fatalf("size %d, need %d of %d, %v", size, need, len(b), err)
 		}
@@ -123,7 +141,7 @@ func FuzzParse(f *testing.F) {
 		for i := range args {
 			texts[i] = string(args[i])
 		}
-		again, same, _, err := parse(encode(texts...), nil, &full)
+		again, same, _, err := new(parser).parse(encode(texts...), nil, &full)
 		if err != nil || same == 0 || len(again) != len(args) {
 			t.Fatalf("the encoded arguments %q give %q, %v", texts, again, err)
 		}
@@ -136,7 +154,7 @@ func BenchmarkParse(b *testing.B) {
 	b.SetBytes(int64(len(command)))
 	for b.Loop() {
 		var size int
-		if args, size, _, _ = parse(command, args[:0], &full); size != len(command) {
+		if args, size, _, _ = new(parser).parse(command, args[:0], &full); size != len(command) {
 			b.Fatal(size)
 		}
 	}
@@ -145,7 +163,7 @@ func BenchmarkParse(b *testing.B) {
 // A command that matches the remembered one is what the parser would have read: the same arguments with another key.
 func FuzzRepeatedThrottle(f *testing.F) {
 	const before, after = "*5\r\n$11\r\nCL.THROTTLE\r\n", "\r\n$1\r\n9\r\n$2\r\n10\r\n$1\r\n1\r\n"
-	first, _, _, _ := parse([]byte(before+"$1\r\na"+after), nil, &full)
+	first, _, _, _ := new(parser).parse([]byte(before+"$1\r\na"+after), nil, &full)
 	var last lastThrottle
 	last.remember(first, ratelimit.Limit{}, 1)
 	if key, size := last.match([]byte(before + "$3\r\nbot" + after + "*")); string(key) != "bot" || size != len(before+after)+7 {
@@ -162,7 +180,7 @@ func FuzzRepeatedThrottle(f *testing.F) {
 		}
 		want := slices.Clone(first)
 		want[1] = key
-		if args, parsed, _, err := parse(b, nil, &full); err != nil || parsed != size || !slices.EqualFunc(args, want, bytes.Equal) {
+		if args, parsed, _, err := new(parser).parse(b, nil, &full); err != nil || parsed != size || !slices.EqualFunc(args, want, bytes.Equal) {
 			t.Errorf("%q matches with the key %q and %d bytes, but is %q with %d bytes, %v", b, key, size, args, parsed, err)
 		}
 	})

@@ -111,6 +111,7 @@ func runScan(c *conn, tenant string, args [][]byte) {
 	if more {
 		next = c.server.cursors.add(by, list[len(list)-1].Key)
 	}
+	start := len(c.out.b)
 	c.out.array(2)
 	c.out.text(strconv.FormatUint(next, 10))
 	names := make([]string, 0, len(list))
@@ -125,6 +126,7 @@ func runScan(c *conn, tenant string, args [][]byte) {
 	for _, name := range names {
 		c.out.text(name)
 	}
+	c.finish(start, nil)
 }
 
 // parseScan reads the options of SCAN. kind is the type of keys that the client wants, or empty.

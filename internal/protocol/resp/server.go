@@ -59,6 +59,8 @@ type Options struct {
 	FirstTimeout, RestTimeout, WriteTimeout time.Duration
 	// LargeBuffers bounds the memory of all buffers that are larger than usual.
 	LargeBuffers int64
+	// LargeReplies bounds the memory of large replies until their clients have read them.
+	LargeReplies int64
 	// MaxConnections is the bound of the listener, of which each tenant gets a share.
 	MaxConnections int
 	// OnFailure is called when the listener fails.
@@ -82,6 +84,7 @@ type Server struct {
 	throttled            atomic.Bool     // an edge node has decided a CL.THROTTLE
 	large                atomic.Int64    // bytes of large buffers
 	buffers, connections *access.Shares
+	replies              *access.Shares
 	ids                  atomic.Int64 // of connections
 
 	mu    sync.Mutex
@@ -102,7 +105,7 @@ func Serve(l net.Listener, o Options) *Server {
 
 func newServer(ctx context.Context, o Options) *Server {
 	return &Server{
-		Options: o, ctx: ctx, conns: make(map[*conn]struct{}),
+		Options: o, ctx: ctx, conns: make(map[*conn]struct{}), replies: access.NewShares(o.LargeReplies),
 		buffers: access.NewShares(o.LargeBuffers), connections: access.NewShares(int64(cmp.Or(o.MaxConnections, math.MaxInt32))),
 	}
 }

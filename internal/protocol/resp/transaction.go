@@ -84,17 +84,24 @@ func (c *conn) mayStore() bool {
 // enterTransaction is what the store calls. conn.enter keeps it, which saves an allocation per command.
 func (c *conn) enterTransaction(tx api.Transaction) error {
 	c.tx = tx
-	return c.step()
+	if err := c.step(); err != nil {
+		return err
+	}
+	return c.acquireReplyMemory()
 }
 
 // finish ends a command whose reply begins at start, or replies with its error.
 func (c *conn) finish(start int, err error) {
 	if err == nil {
+		err = c.acquireReplyMemory()
+	}
+	if err == nil {
 		err = c.refillThrottled()
 	}
 	switch {
 	case err != nil:
-		c.out.b, c.throttle.refills = c.out.b[:min(start, len(c.out.b))], nil
+		c.dropReply(start)
+		c.throttle.refills = nil
 		c.refuse(err)
 	case c.wrote:
 		c.unsaved.replies = append(c.unsaved.replies, span{start, len(c.out.b)})
