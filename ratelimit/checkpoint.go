@@ -58,6 +58,16 @@ func (b *Bucket) Checkpoint(now, wallMS int64, l *Limit, v *View, marks []Mark) 
 	return ck
 }
 
+// HasPredictions reports whether the level includes predicted consumption of peers, which a checkpoint omits. It does not advance.
+func (b *Bucket) HasPredictions() bool {
+	for _, p := range b.states() {
+		if p.ph >= 1 {
+			return true
+		}
+	}
+	return false
+}
+
 // Undo returns n µtok that peers have consumed to a checkpoint, because their rows are not stored with it and will arrive again after
 // a restart. The part above the capacity counts as forfeited.
 func (ck *Checkpoint) Undo(n int64, l *Limit) {

@@ -77,6 +77,9 @@ func (t *Table) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Instant
 	if !found && !create {
 		return nil, nil
 	}
+	if len(sh.slab.free) == 0 {
+		t.stats.allocated.Add(1)
+	}
 	number, c := sh.slab.alloc()
 	c.begin(kind, key, now)
 	if found {

@@ -134,37 +134,6 @@ func TestEvictionIsInvisible(t *testing.T) {
 	}
 }
 
-// Dirty cells and cells in debt are never evicted.
-func TestDebtorsStayInMemory(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		w := newTwins(t, 1)
-		r := w.cramped
-		consume := func(agent string) { w.consume(t, agent, &ratelimit.Request{Tenant: "t", Agent: agent, Tokens: Token}) }
-		consume("debtor")
-		const key = "t\x00debtor\x00\x00"
-		if err := r.Buckets.Book(w.now, key, 90*Token); err != nil {
-			t.Fatal(err)
-		}
-		for i := range 20 {
-			w.pass(1100)
-			consume(fmt.Sprint("other", i))
-			w.flush(t, func() {})
-			if !r.Buckets.Resident(key) {
-				t.Fatalf("put out of memory in debt, %d s after it was used", i+1)
-			}
-		}
-		w.pass(60_000)
-		for i := range 20 { // the hand comes by
-			consume(fmt.Sprint("later", i))
-			w.flush(t, func() {})
-			w.pass(1100)
-		}
-		if r.Buckets.Resident(key) {
-			t.Fatal("who has paid goes")
-		}
-	})
-}
-
 // While the disk accepts nothing, calls of new agents fill memory only up to a bound. Resident agents are still served,
 // and all agents are once the disk recovers.
 func TestBucketsThatWaitForTheDiskAreBounded(t *testing.T) {
@@ -240,5 +209,73 @@ func TestAFloodOfAgentsStaysNearTheBound(t *testing.T) {
 		}
 		now.Wall += 100
 		now.Mono += int64(100 * time.Millisecond)
+	}
+}
+
+// All sessions of an agent are in one shard, whose memory no other shard can use later.
+func TestAgentsWithManySessionsKeepToThePartsOfTheirShards(t *testing.T) {
+	const resident, shards, perFlush = 3200, 64, 100
+	w := NewWorld(t, 1, PerHour(1000))
+	h := w.Nodes[0]
+	h.Configure(func(o *replica.Options) {
+		o.ResidentCells = resident
+		o.Shards = shards
+	})
+	for agent := range 3 {
+		for session := range resident {
+			e := w.Event(fmt.Sprint(agent, "-", session))
+			e.Agent = fmt.Sprint("agent-", agent)
+			e.Session = fmt.Sprint(session)
+			h.Bill(e)
+			if session%perFlush == perFlush-1 {
+				w.Pass(300 * time.Millisecond)
+				h.Flush()
+			}
+		}
+		if got := h.Buckets.InMemory(); got > resident/2 {
+			t.Errorf("%d of %d shards have %d cells; all together may have %d", agent+1, shards, got, resident)
+		}
+	}
+}
+
+func TestAnEvictedDebtorKeepsItsDebt(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		const key = "t\x00debtor\x00\x00"
+		w := newTwins(t, 1)
+		q := &ratelimit.Request{Tenant: "t", Agent: "debtor", Tokens: Token}
+		w.consume(t, "first call", q)
+		w.consume(t, "another agent", &ratelimit.Request{Tenant: "t", Agent: "other", Tokens: Token})
+		debt := rapid.Int64Range(60, 500).Draw(t, "debt") * Token
+		w.both(t, "book", func(r *replica.Replica) string { return fmt.Sprint(r.Buckets.Book(w.now, key, debt)) })
+		for range 20 {
+			w.flush(t, func() { w.pass(rapid.Int64Range(1100, 5000).Draw(t, "ms")) })
+			if w.cramped.Buckets.Resident(key) {
+				t.Fatal("the debtor stays in memory")
+			}
+			w.consume(t, "later call", q)
+		}
+	})
+}
+
+func TestADebtorWithTheShareOfASilentPeerStaysInMemory(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	a.Configure(func(o *replica.Options) { o.ResidentCells = 1 })
+	w.Settle()
+	const key = "default\x00debtor\x00\x00"
+	for range 10 {
+		w.Pass(100 * time.Millisecond)
+		a.Take("debtor", 1)
+		b.Take("debtor", 10)
+		b.FlushTo(a)
+	}
+	if err := a.Buckets.Book(w.Now, key, 1000*Token); err != nil {
+		t.Fatal(err)
+	}
+	a.Take("other", 1)
+	w.Pass(2 * time.Second)
+	a.Flush()
+	if !a.Buckets.Resident(key) || a.Buckets.InMemory() != 1 {
+		t.Errorf("%d cells are in memory, want only the debtor", a.Buckets.InMemory())
 	}
 }

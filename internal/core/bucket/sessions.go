@@ -103,7 +103,7 @@ func (t *Table) countSessions(sh *shard, hash uint64, own []byte, limit string, 
 		if wait > 0 {
 			n.used++
 			soonest = min(soonest, wait)
-		} else if t.evictable(c, now, evictAge) {
+		} else if t.evictable(c, now, false) {
 			idle = append(idle, c)
 		}
 	})

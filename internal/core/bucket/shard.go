@@ -162,6 +162,9 @@ func (s *slab) at(number uint32) *cell {
 	return &s.chunks[number>>chunkShift][number&(chunkCells-1)]
 }
 
+// inUse returns the number of cells that are not free.
+func (s *slab) inUse() int { return int(s.next) - len(s.free) }
+
 // alloc returns an empty cell.
 func (s *slab) alloc() (uint32, *cell) {
 	if n := len(s.free); n > 0 {

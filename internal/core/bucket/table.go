@@ -64,6 +64,7 @@ type Table struct {
 	spare       []capture        // the memory of the last completed flush
 	stats       struct {
 		resident                                                              atomic.Int64
+		allocated                                                             atomic.Int64 // cells of all slabs, with the free ones
 		recovered, merged, implausible, recounted, births, collected, evicted atomic.Uint64
 	}
 }

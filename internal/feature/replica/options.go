@@ -64,7 +64,7 @@ type Options struct {
 	Tombstones time.Duration
 	// EndTombstones, unless it is 0, takes the place of Tombstones in the key-value store: see keyvalue.Options.
 	EndTombstones time.Duration
-	// ResidentCells bounds the cells in memory. Cells that wait for a flush or are in debt stay
+	// ResidentCells bounds the cells in memory. Cells that wait for a flush or are in debt by a prediction stay
 	// beyond it. Default 2 million.
 	ResidentCells int
 	// WaitingCells bounds the cells that wait for a flush. At the bound, calls fail for keys
