@@ -113,9 +113,10 @@ func (b Bounds) Within(limit int64) Bounds {
 	if limit <= 0 {
 		return b
 	}
+	forAgents := max(limit/2-fixedBytes, limit/8) // Requests, statements and holds need the other half.
 	beyondAgents := limit - fixedBytes - int64(b.HotAgents)*agentBytes
 	return Bounds{
-		HotAgents:    int(min(int64(b.HotAgents), max((limit-fixedBytes)/agentBytes, 20_000))),
+		HotAgents:    int(min(int64(b.HotAgents), max(forAgents/agentBytes, 20_000))),
 		CacheBytes:   min(b.CacheBytes, max(limit/16, 4<<20)>>20<<20),
 		HeapHeadroom: min(b.HeapHeadroom, max(limit/8, 8<<20)>>20<<20),
 		MaxHeldBytes: min(b.MaxHeldBytes, max(limit/8, 16<<20)>>20<<20),
