@@ -3,6 +3,7 @@ package abuse
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -149,7 +150,7 @@ func (n *smallNode) gatewayLimits() []limit {
 			above: func() reply { return n.announce("sidecar", n.key, chatRoute, chatBytes+1, "X-Clawd-Agent: caller\r\n") },
 		},
 		{
-			name: "body of a peer", invalid: true, named: "larger than 4194304",
+			name: "body of a peer", invalid: true, separate: true, named: "larger than 4194304",
 			at:    func(int) reply { return n.merge(page(), false) },
 			above: func() reply { return n.merge(page()+" ", true) },
 		},
@@ -226,7 +227,7 @@ func (n *smallNode) storedLimits() []limit {
 		}
 		return []limit{items}
 	}
-	items.prepare = func() error { return report(100_000) }
+	items.prepare = func() error { return errors.Join(n.fillWithSessions(), report(100_000)) }
 	items.above, items.named = afterOneMore(statement), "100000"
 	return []limit{items, {
 		name: "sessions of a day", named: "134217",
@@ -234,6 +235,21 @@ func (n *smallNode) storedLimits() []limit {
 		at:      func(int) reply { return n.call(statement+"&limit=1000", "") },
 		above:   afterOneMore(statement + "&limit=1000"),
 	}, n.holdLimit()}
+}
+
+// fillWithSessions gives one agent after another more usage rows than the node keeps in memory.
+func (n *smallNode) fillWithSessions() error {
+	const agents, batches, perBatch = 5, 100, 1000
+	for batch := range agents * batches {
+		events := list("events", perBatch, func(i int) string {
+			const event = `{"event_id":"f%d","session":"%064[1]d","agent":"filler-%d","model":"m","input_tokens":1,"output_tokens":1}`
+			return fmt.Sprintf(event, batch*perBatch+i, batch/batches)
+		})
+		if err := succeeded(n.call("POST /v1/usage", events)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // comparePages checks that the pages of a statement have the items of the whole one, which is streamed.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -114,17 +115,19 @@ func (n *smallNode) crowdLimits() []limit {
 	}
 	statistics := of(32, http.StatusOK, head("GET /v1/stream/stats", "")).limit("open streams of statistics", "are open already")
 	if testing.Short() {
-		return []limit{statistics}
+		return []limit{statistics, n.unreadRepliesLimit()}
 	}
 	const upgrade = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n" +
 		"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: " + holdstream.Protocol + "\r\n"
 	const lines = "Content-Type: " + wire.ContentTypeLines + "\r\nTransfer-Encoding: chunked\r\n"
 	return []limit{
 		statistics,
+		n.unreadRepliesLimit(),
 		of(500, http.StatusOK, head("GET /v1/kv?watch=true&prefix=none", "")).limit("open change streams", "are open already"),
 		of(2048, http.StatusSwitchingProtocols, head("GET "+holdstream.Path, upgrade)).limit("open hold streams", "too many hold streams"),
 		of(1024, 0, head("POST /v1/feedback", lines)).limit("open streams of reports", "too many feedback streams"),
 		n.waitingLimit(head),
+		n.unreadBatchesLimit(head),
 		of(5000, http.StatusOK, head("GET /livez", "")).limit("open connections", "connections"),
 	}
 }
@@ -142,6 +145,51 @@ func (n *smallNode) waitingLimit(head func(route, fields string) string) limit {
 			succeeded(n.call("PUT /v1/policies/waiters", `{"match":"waiter-*","capacity":1,"refill_rate":1,"interval_seconds":59}`)),
 			succeeded(n.call("POST /v1/consume", checks)),
 		)
+	}
+	return l
+}
+
+// unreadRepliesLimit lets Redis clients ask for more than their sockets can buffer, and read nothing.
+func (n *smallNode) unreadRepliesLimit() limit {
+	read := command("MGET", "unread", "unread", "unread")
+	clients := &crowd{addr: n.addr["redis"], most: 200, request: func(int) string {
+		return command("AUTH", n.key) + strings.Repeat(read, 20)
+	}}
+	if testing.Short() {
+		clients.most = 2 * callers
+	}
+	probe := func() reply { return n.redis(read) }
+	l := clients.unreadLimit("unread replies of Redis", probe)
+	l.prepare = func() error { return succeeded(n.redis(command("SET", "unread", strings.Repeat("v", 1<<20)))) }
+	return l
+}
+
+// unreadBatchesLimit has batches whose responses are several times as large as their bodies.
+func (n *smallNode) unreadBatchesLimit(head func(route, fields string) string) limit {
+	body := list("checks", 10_000, func(int) string { return `{"agent":"a"}` })
+	request := head("POST /v1/consume", fmt.Sprintf("Content-Length: %d\r\n", len(body))) + body
+	clients := &crowd{addr: n.addr["http"], most: 2 * callers, request: func(int) string { return strings.Repeat(request, 6) }}
+	return clients.unreadLimit("unread batches", func() reply { return n.call("POST /v1/consume", body) })
+}
+
+// unreadLimit is the limit of clients that read nothing. probe makes the same call as they do, and reads its answer.
+func (c *crowd) unreadLimit(name string, probe func() reply) limit {
+	l := c.limit(name, "max-held-bytes")
+	l.above = func() (r reply) {
+		for i := 0; i < 100 && r.status != http.StatusServiceUnavailable; i++ {
+			if _, _, err := c.begin(c.most + i); err != nil {
+				return failed(err)
+			}
+			wait(100 * time.Millisecond)
+			r = probe()
+		}
+		return r
+	}
+	l.release = func() {
+		c.release()
+		for deadline := time.Now().Add(time.Minute); probe().status != http.StatusOK && time.Now().Before(deadline); {
+			wait(10 * time.Millisecond)
+		}
 	}
 	return l
 }

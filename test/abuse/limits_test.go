@@ -29,6 +29,8 @@ type limit struct {
 	named string
 	// release ends the calls that stay open. It may be nil.
 	release func()
+	// separate limits are not reached together with the others: they need more than an API key, or start callers of their own.
+	separate bool
 }
 
 func TestASmallNodeStaysWithinItsMemoryAtEachLimit(t *testing.T) {
@@ -76,7 +78,6 @@ func (l *limit) reach() error {
 		group.Go(func() { replies[i] = l.at(i) })
 	}
 	group.Wait()
-	putOff := func(r reply) bool { return r.status == http.StatusServiceUnavailable || r.status == 0 }
 	replies = slices.DeleteFunc(replies, putOff)
 	for deadline := time.Now().Add(time.Minute); len(replies) == 0; {
 		// The node frees the memory of a call a moment after its answer.
@@ -91,6 +92,8 @@ func (l *limit) reach() error {
 	}
 	return nil
 }
+
+func putOff(r reply) bool { return r.status == http.StatusServiceUnavailable || r.status == 0 }
 
 func (l *limit) exceed() error {
 	if l.above == nil {
@@ -224,7 +227,7 @@ func together(name string, parts []limit) limit {
 		}
 		return reply{status: http.StatusOK}
 	}
-	return limit{name: name, at: func(caller int) reply {
+	return limit{name: name, separate: true, at: func(caller int) reply {
 		if caller > 0 {
 			return reply{status: http.StatusOK} // The first caller starts eight for each part.
 		}
