@@ -114,6 +114,10 @@ func (e *bufferedEngine) pendingRecords() (records []journalEntry, next uint64, 
 	if err != nil {
 		return nil, 0, err
 	}
+	if e.self != nil && !e.guarded {
+		// The journal has ended. Pebble may have deleted the log that says so, and kept older ones for reuse.
+		return nil, next, nil
+	}
 	for i, entry := range records {
 		if want := oldest + uint64(i); entry.number != want {
 			return nil, 0, journalError(want, errors.New("missing"))
