@@ -16,8 +16,11 @@ from openclaw_rating.testing import ClawdProcess, FakeUpstream
 from waiting import PATIENT
 
 # How long an example takes says something of the machine, not of the code.
-hypothesis_settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-hypothesis_settings.load_profile("unhurried")
+UNHURRIED = hypothesis_settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
+# Every run draws the same examples, so that a failure is caused by the change. `make sdk-properties` draws new ones.
+hypothesis_settings.register_profile("fixed", UNHURRIED, derandomize=True, database=None)
+hypothesis_settings.register_profile("random", UNHURRIED, derandomize=False, max_examples=2000)
+hypothesis_settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "fixed"))
 
 # The clients of models consist of millions of objects, which the default has the collector visit again and again.
 gc.set_threshold(100_000)

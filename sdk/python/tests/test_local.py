@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fractions import Fraction
 
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from openclaw_rating import InlinePolicy
@@ -142,8 +142,9 @@ def test_memory_is_bounded() -> None:
 
 
 @given(rate=st.floats(1e-6, 1e6, allow_nan=False), interval=st.floats(1e-6, 1e6, allow_nan=False))
+@example(rate=1.0, interval=549756.0235645)  # The product with a million rounds to a tie, and the tie the other way.
 def test_a_rate_is_what_a_node_computes_from_six_digits(rate: float, interval: float) -> None:
     policy = InlinePolicy(1, rate, interval)
-    assert per_second(policy) == Fraction(round(rate * 10**6), round(interval * 10**6))
+    assert per_second(policy) == Fraction(round(Fraction(rate) * 10**6), round(Fraction(interval) * 10**6))
     sent = policy.body()
     assert Fraction(str(sent["refill_rate"])) / Fraction(str(sent["interval_seconds"])) == per_second(policy)

@@ -206,5 +206,6 @@ def _limits(policy: InlinePolicy | None, seen: Seen | None) -> tuple[Fraction, F
 
 @lru_cache(maxsize=1024)
 def per_second(policy: InlinePolicy) -> Fraction:
-    """Refill per second of a policy, as a node computes it: from six digits after the point."""
-    return Fraction(round(policy.refill_rate * 1_000_000), round(policy.interval_seconds * 1_000_000))
+    """Refill per second of a policy, as a node computes it: from the decimal numbers in the request."""
+    sent = policy.body()
+    return Fraction(str(sent["refill_rate"])) / Fraction(str(sent["interval_seconds"]))
