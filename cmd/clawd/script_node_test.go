@@ -56,7 +56,7 @@ func startNode(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	flags = append(flags, args[1:]...)
 	n.cmd = exec.Command("clawd", flags...)
-	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // ends with the test process
+	n.cmd.SysProcAttr = process.EndsWithParent()
 	stderr, err := n.cmd.StderrPipe()
 	ts.Check(err)
 	ts.Check(n.cmd.Start())

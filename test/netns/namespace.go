@@ -11,8 +11,6 @@ import (
 	"runtime"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/openclaw/clawd/test/process"
 )
 
@@ -24,7 +22,7 @@ type Namespace struct{ file *os.File }
 func NewNamespace() (*Namespace, error) {
 	var made *os.File
 	err := onThreadOfItsOwn(func() (err error) {
-		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+		if err := unshareNetwork(); err != nil {
 			return fmt.Errorf("network namespaces cannot be made here: %w (run as root with CAP_SYS_ADMIN and CAP_NET_ADMIN)", err)
 		}
 		made, err = os.Open(networkOfThread)
@@ -55,7 +53,7 @@ func onThreadOfItsOwn(f func() error) error {
 	}
 	defer func() { _ = home.Close() }() // only read
 	err = f()
-	if backErr := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); backErr != nil {
+	if backErr := enterNetwork(home); backErr != nil {
 		// Never hand this thread to other goroutines: it stays locked, and ends with this one.
 		return errors.Join(err, fmt.Errorf("cannot return to the network of the process: %w", backErr))
 	}
@@ -67,7 +65,7 @@ func onThreadOfItsOwn(f func() error) error {
 // it starts stay there.
 func (n *Namespace) Do(f func() error) error {
 	return onThreadOfItsOwn(func() error {
-		if err := unix.Setns(int(n.file.Fd()), unix.CLONE_NEWNET); err != nil {
+		if err := enterNetwork(n.file); err != nil {
 			return fmt.Errorf("enter the namespace: %w", err)
 		}
 		return f()

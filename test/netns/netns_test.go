@@ -352,7 +352,7 @@ func crash() {
 func TestACrashLeavesNothing(t *testing.T) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), "NETLAB_TEST_CRASH=1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = process.EndsWithParent()
 	out, err := cmd.StdoutPipe()
 	must(t, err)
 	must(t, cmd.Start())

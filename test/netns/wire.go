@@ -9,8 +9,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Link describes the faults of one direction between two hosts. The zero value delivers everything at once.
@@ -81,23 +79,6 @@ func (w *Wire) Host(name string) (*Host, error) {
 }
 
 const tunName = "tun0"
-
-// openTUN makes a TUN device in the namespace of the thread.
-func openTUN() (*os.File, error) {
-	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil, fmt.Errorf("/dev/net/tun: %w", err)
-	}
-	request, err := unix.NewIfreq(tunName)
-	if err == nil {
-		request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
-		err = unix.IoctlIfreq(fd, unix.TUNSETIFF, request)
-	}
-	if err != nil {
-		return nil, errors.Join(err, unix.Close(fd))
-	}
-	return os.NewFile(uintptr(fd), "/dev/net/tun"), nil
-}
 
 // Set changes one direction between two hosts.
 func (w *Wire) Set(from, to string, l Link) error {

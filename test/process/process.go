@@ -47,9 +47,9 @@ func Start(c Command) (*Process, error) {
 	p.cmd.Dir = c.Dir
 	p.cmd.Env = append(os.Environ(), c.Env...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	// With its own process group, the server does not receive Ctrl-C, and the caller stops its servers in order. Pdeathsig
-	// kills the server if the caller dies first, for example a test that exceeds its time limit.
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	// With its own process group, the server does not receive Ctrl-C, and the caller stops its servers in order.
+	p.cmd.SysProcAttr = EndsWithParent()
+	p.cmd.SysProcAttr.Setpgid = true
 	start := p.cmd.Start
 	if c.Within != nil {
 		start = func() error { return c.Within(p.cmd.Start) }
