@@ -1,5 +1,5 @@
-# `make help-all` lists the targets. Each target installs what it needs beyond Go, git and a C compiler (for the race detector):
-# pinned Go and Python tools into .tools/, and Debian packages if a command is missing.
+# `make help-all` lists the targets. `make test` needs only Go, git and curl. Other targets install what else they need, except a
+# C compiler for the race detector: pinned Go and Python tools into .tools/, and Debian packages if a command is missing.
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
@@ -20,7 +20,8 @@ export CGO_ENABLED ?= 0
 export GOFLAGS     := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
 
 # Tests with real processes.
-E2E     := test/e2e tools/demo test/cluster test/netns
+E2E     := test/e2e tools/demo test/cluster test/ledger
+NETNS   := test/netns
 CHAOS   := test/chaos
 DOC     := test/docs
 OBSERVE := test/observability
@@ -40,7 +41,7 @@ MODULE   := github.com/openclaw/clawd
 all_pkgs  = $(or $(shell $(GO) list ./...),$(error go list ./... failed))
 # $(call under,DIRECTORIES): the packages in these directories, of those that exist.
 under     = $(filter $(foreach d,$(1),$(MODULE)/$(d) $(MODULE)/$(d)/%),$(all_pkgs))
-unit_pkgs = $(filter-out $(call under,$(E2E) $(CHAOS) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY) $(RELEASE)),$(all_pkgs))
+unit_pkgs = $(filter-out $(call under,$(E2E) $(NETNS) $(CHAOS) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY) $(RELEASE)),$(all_pkgs))
 
 # Property tests repeat the same cases, so a failure is caused by the change; `make properties` draws new ones.
 export RAPID_SEED ?= 1
@@ -66,7 +67,7 @@ SEED      ?=
 .PHONY: help help-all build install run demo
 help: ## Print the main targets
 	@echo "usage: make TARGET"
-	@$(MAKE) help-all | grep -E '^  (help-all|build|install|run|demo|quick|test|release-check|fmt|lint|bench|clean) '
+	@$(MAKE) help-all | grep -E '^  (help-all|build|install|run|demo|quick|test|ci|release-check|fmt|lint|bench|clean) '
 
 help-all: ## Print all targets
 	@awk 'BEGIN { FS = ":.*## "; print "usage: make TARGET" } \
@@ -89,19 +90,45 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 ##@ Check
 
 .PHONY: test release-check vet unit bench-short race-short race properties fuzz-short fuzz fuzz-seeds doc observe-test dashboards e2e chaos-short e2e-full sdk-test sdk-lint sdk-python sdk-typescript sdk-pack sdk-platforms sdk-fastly sdk-mutants sdk-pythons sdk-latest lint fmt check cover
-# The steps of one line run in two lanes. e2e runs alone, because it judges what a node does in time.
-test: build ## Install what the tests need and test clawd: unit tests, documentation, processes
-	@cp -f bin/clawd bin/tested
-	@export TEST_CLAWD_BINARY=$(CURDIR)/bin/tested; \
-	tools/steps.sh "unit" "doc" && \
-	tools/steps.sh "e2e"
+.PHONY: ci stress
 
-release-check: ## What a release needs besides: simulators, SDKs, console, race detector, chaos, rolling upgrade, lint, fuzzing, dashboards, packages, Helm chart, Terraform
-	@tools/steps.sh "sdk-typescript sdk-python ui-short abuse-short api-short" "sim-short vet check repro license-test cross"
-	@tools/steps.sh "race-short chaos-short upgrade-test sdk-guides" # these judge what a node does in time
-	@tools/steps.sh "observe-test gateway-test agents-short calls-short bench-short fuzz-short" "compat-test sdk-lint package-short deploy-test aws-test terraform-test"
+# The three tiers, as arguments of tools/steps.sh: quoted lanes run at the same time, and + waits for them. Steps that judge what a
+# node does in time run alone.
+TEST_STEPS    := "unit" "sim-short doc" + "e2e"
+CI_STEPS      := "test" \
+	+ "sdk-typescript sdk-python sdk-lint compat-test" "check ui-short doc-redis" \
+	+ "race-short e2e-root chaos-short upgrade-test"
+RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross" \
+	+ "sdk-guides" \
+	+ "observe-test gateway-test agents-short calls-short bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" \
+	+ "sim sim-store properties sdk-properties mutants"
 
-vet: ## go vet, formatting and an unaltered module: the part of `make check` that does not need golangci-lint
+# $(call tier,STEPS,NOTES) runs the steps, and then prints the notes, whatever the result.
+tier            = status=0; tools/steps.sh $(1) || status=$$?; printf '==> NOT RUN by make $@: %s\n' $(2); exit $$status
+step_names      = $(filter-out + test,$(subst ",,$(1)))
+CI_NOTE         = '.ci/run (root): $(call step_names,$(CI_STEPS))'
+RELEASE_NOTE    = 'make release-check (root): $(call step_names,$(RELEASE_STEPS))'
+
+# The tests use a copy of the binary, which `make run` does not replace, and neither the settings nor the state of the user.
+test: build ## The first tier, for any user: all Go packages, the simulators, the manual, and real processes on loopback
+	@rm -rf bin/tested bin/test-state
+	@cp bin/clawd bin/tested
+	@for setting in $${!CLAWD_*}; do unset "$$setting"; done; \
+	export TEST_CLAWD_BINARY="$(CURDIR)/bin/tested" XDG_STATE_HOME="$(CURDIR)/bin/test-state"; \
+	$(call tier,$(TEST_STEPS),$(CI_NOTE) $(RELEASE_NOTE))
+
+ci: ## The second tier, which .ci/run calls: make test, lint, types, race detector, SDKs, console, partitions, compatibility (root)
+	@$(call tier,$(CI_STEPS),$(RELEASE_NOTE))
+
+release-check: ## The third tier: gateways, real agents, packages, Helm, Terraform, other systems, new seeds, fuzzing, planted bugs (root)
+	@$(call tier,$(RELEASE_STEPS),'make test' $(CI_NOTE))
+
+RUNS ?= 10
+STEP ?= test
+stress: build ## Repeat make test RUNS (10) times while all processors are busy, and keep the output of each failure; STEP=e2e repeats one step
+	@tools/stress.sh $(RUNS) $(STEP)
+
+vet: ## go vet, formatting and an unaltered module: the part of `make check` that needs no other tool
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "vet: run make fmt: $$unformatted" >&2; exit 1; }
 	@$(GO) vet ./...
 	@$(GO) mod tidy -diff
@@ -114,14 +141,14 @@ quick: ## The core, the service and the API without sockets, in about a minute o
 # The tests of nodes mostly wait, so more of them run at a time than there are processors.
 unit: ## Tests of the packages that start no processes, with the seeds of all fuzz targets; not the simulators
 	@$(GO) test -vet=off -parallel 4 -timeout $(TIMEOUT) $(filter-out $(call under,$(SIMS)),$(unit_pkgs))
-	@$(GO) test -C bench/baseline ./...
+	@$(GO) test -C bench/baseline -vet=off ./...
 
 bench-short: ## Each Go benchmark once, to check that it works
 	@$(GO) test -timeout $(TIMEOUT) -run '^$$' -bench . -benchtime 1x $(unit_pkgs)
 
 race race-short: export CGO_ENABLED = 1
 race-short: ## Tests of the concurrent packages under the race detector
-	@$(GO) test -timeout $(TIMEOUT) -race $(filter-out $(call under,$(SERIAL)),$(call under,$(RACE)))
+	@$(GO) test -vet=off -timeout $(TIMEOUT) -race $(filter-out $(call under,$(SERIAL)),$(call under,$(RACE)))
 
 race: ## All unit tests under the race detector
 	@$(GO) test -timeout $(TIMEOUT) -race $(unit_pkgs)
@@ -138,24 +165,37 @@ fuzz: ## Each fuzz target for FUZZTIME (60s)
 fuzz-seeds: ## Record the seeds in testdata/fuzz again from the traffic of a cluster
 	@$(GO) run ./test/fuzzseeds
 
-doc: ## Run the commands in the README and under docs/ against real nodes
-	@tools/need.sh curl=curl redis-cli=redis-tools
-	@$(GO) test -count=1 -parallel 4 -timeout $(TIMEOUT) $(call under,$(DOC))
+.PHONY: doc-redis
+REDIS_GUIDE := TestPagesDoWhatTheyShow/docs/guide/redis.md
+doc: ## Run the commands in the README and under docs/ against real nodes, except those of the guide to Redis
+	@tools/need.sh curl=curl
+	@$(GO) test -vet=off -count=1 -parallel 4 -timeout $(TIMEOUT) -skip $(REDIS_GUIDE) $(call under,$(DOC))
+
+doc-redis: ## Run the commands of the guide to Redis, which need redis-cli
+	@tools/need.sh redis-cli=redis-tools
+	@$(GO) test -vet=off -count=1 -timeout $(TIMEOUT) -run $(REDIS_GUIDE) $(call under,$(DOC))
 
 # These tests mostly wait, so more of them run at a time than there are processors.
-e2e: e2e-tools ## Process tests, short form: crashes, partitions, joins, the runbook (root)
-	@$(GO) test -short -count=1 -parallel 8 -timeout $(TIMEOUT) $(call under,$(E2E))
+e2e: ## Real processes on loopback, short form: crashes, joins, runbooks
+	@$(GO) test -vet=off -short -count=1 -parallel 8 -timeout $(TIMEOUT) $(call under,$(E2E))
+
+# The files of test/e2e that need root have the build tag root.
+.PHONY: e2e-root
+root_tests = $(shell grep -l '^//go:build root' test/e2e/*_test.go | xargs sed -n 's/^func \(Test[A-Za-z0-9]*\).*/\1/p' | paste -s -d '|' -)
+e2e-root: e2e-tools ## Real processes in namespaces, short form: partitions, mounted volumes, a memory limit (root)
+	@$(GO) test -vet=off -short -count=1 -parallel 8 -timeout $(TIMEOUT) $(call under,$(NETNS))
+	@$(GO) test -vet=off -short -count=1 -parallel 8 -timeout $(TIMEOUT) -tags root -run '^($(root_tests))$$' ./test/e2e
 
 chaos-short: e2e-tools ## Every fault of `make chaos` for a few seconds (root)
-	@$(GO) test -short -count=1 -parallel 4 -timeout $(TIMEOUT) $(call under,$(CHAOS))
+	@$(GO) test -vet=off -short -count=1 -parallel 4 -timeout $(TIMEOUT) $(call under,$(CHAOS))
 
-e2e-full: e2e-tools ## Process tests at full length
-	@$(GO) test -timeout 60m -count=1 $(call under,$(E2E) $(CHAOS))
+e2e-full: e2e-tools ## Process tests at full length (root)
+	@$(GO) test -timeout 60m -count=1 -tags root $(call under,$(E2E) $(NETNS) $(CHAOS))
 
 .PHONY: ui-short ui-test ui-tools ui-pictures ui
 UIARGS ?=
 ui-short: ui-tools ## Every page of the web console in a headless Chromium: errors, accessibility, permissions
-	@$(GO) test -short -count=1 -timeout $(TIMEOUT) $(MODULE)/$(UI)
+	@$(GO) test -vet=off -short -count=1 -timeout $(TIMEOUT) $(MODULE)/$(UI)
 
 ui-test: ui-tools ## The web console at length: both themes, a phone, every button, 100,000 agents; pictures in test/console/browser/pictures
 	@$(GO) test -count=1 -timeout 20m -v $(call under,$(UI)) $(UIARGS)
@@ -246,6 +286,10 @@ sdk-python: build
 	@sdk/python/scripts/venv.sh
 	@sdk/python/scripts/test.sh $(SDKARGS)
 
+.PHONY: sdk-properties
+sdk-properties: ## The property tests of the Python SDK with new random cases
+	@HYPOTHESIS_PROFILE=random $(MAKE) sdk-python SDKARGS="-m hypothesis"
+
 sdk-lint:
 	@tools/need.sh python3=python3 node=nodejs npm=npm
 	@sdk/python/scripts/venv.sh
@@ -290,13 +334,26 @@ lint: ## golangci-lint with the rules of .golangci.yml
 fmt: ## Format the code as golangci-lint requires
 	@lint=$(GOLANGCI); "$$lint" fmt ./...
 
-check: lint ## Lint; check that modules are tidy and unaltered, and that shell scripts pass shellcheck
+check: lint scripts-lint workflows-lint ## Lint Go, scripts and workflows; check that modules are tidy and unaltered
 	@$(GO) mod tidy -diff
 	@$(GO) -C bench/baseline mod tidy -diff
 	@$(GO) -C test/observability/grafana mod tidy -diff
 	@$(GO) mod verify
+
+.PHONY: scripts-lint workflows-lint
+# The Python files that have no settings of their own. The scripts in terraform/modules are checked as rendered, by terraform-check.
+PYTHON_SCRIPTS := deploy/helm/test terraform/test/apply tools/check_sidecar_examples.py tools/recording
+scripts-lint:
+	@tools/need.sh python3=python3 shellcheck=shellcheck
+	@shellcheck $$(git ls-files '*.sh' ':!terraform/modules') .ci/run terraform/credentials
+	@ruff=$$(tools/pytool.sh ruff 0.17.8 ruff==0.17.8)/bin/ruff; \
+		"$$ruff" check --quiet --no-cache --config deploy/ruff.toml $(PYTHON_SCRIPTS) && \
+		"$$ruff" format --check --quiet --no-cache --config deploy/ruff.toml $(PYTHON_SCRIPTS)
+
+ACTIONLINT_VERSION := v1.7.12
+workflows-lint:
 	@tools/need.sh shellcheck=shellcheck
-	@shellcheck tools/*.sh tools/recording/run.sh sdk/python/scripts/*.sh sdk/typescript/scripts/*.sh .ci/run
+	@lint=$$(tools/tool.sh actionlint github.com/rhysd/actionlint/cmd/actionlint $(ACTIONLINT_VERSION)); "$$lint" .github/workflows/*.yml
 
 cover: ## Coverage of the unit tests; writes coverage/index.html
 	@mkdir -p coverage
@@ -316,9 +373,8 @@ STORE_SIM = $(GO) test -count=1 -timeout 0 -v $(MODULE)/test/sim/store -run NoSc
 sim-store: ## The simulator of the store with new seeds for DURATION (60s); SEED=n tells one schedule
 	@$(STORE_SIM) $(if $(SEED),-story $(SEED),-duration $(DURATION))
 
-sim-short: ## The simulators and the crash tests with fixed seeds, and the simulator of the store also with new ones
+sim-short: ## The simulators and the crash tests with fixed seeds
 	@$(GO) test -vet=off -timeout $(TIMEOUT) $(call under,$(SIMS))
-	@$(STORE_SIM) -duration 2s
 
 mutants: ## Plant known bugs, one at a time; the simulator, the crash tests or a named test must catch each; MUTANTSARGS="-only NAME -detail"
 	@$(GO) run ./test/mutant/run $(MUTANTSARGS)

@@ -3,6 +3,7 @@ package node
 import (
 	"net"
 	"net/http"
+	"os"
 	"testing"
 	"time"
 
@@ -11,9 +12,9 @@ import (
 	"github.com/openclaw/clawd/internal/service/owner"
 )
 
-// anotherUser is a user whose processes the kernel reports as those of nobody.
+// anotherUser is a user whose processes the kernel reports as neither those of root nor those of the user who runs the test.
 func anotherUser(t *testing.T) user {
-	return user{stateDir: t.TempDir(), otherEnd: func(net.Conn, bool) (int, bool) { return 65534, true }}
+	return user{stateDir: t.TempDir(), otherEnd: func(net.Conn, bool) (int, bool) { return os.Geteuid() + 1, true }}
 }
 
 // Every program on the machine can reach a node on loopback. Only the user that

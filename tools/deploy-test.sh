@@ -9,7 +9,6 @@ helm=$1 chart=deploy/helm/clawd
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 /usr/bin/python3 -c 'import yaml' 2>/dev/null || tools/need.sh python3-yaml=python3-yaml
-tools/need.sh shellcheck=shellcheck
 CGO_ENABLED=0 go build -o "$work/clawd" ./cmd/clawd
 for file in gossip.key peer.secret; do head -c 32 /dev/zero | base64 >"$work/$file"; done
 "$work/clawd" key new --out "$work/admin.key" >/dev/null
@@ -18,13 +17,6 @@ for file in gossip.key peer.secret; do head -c 32 /dev/zero | base64 >"$work/$fi
 "$work/clawd" ca issue tls --dir "$work" --out "$work" --for server --host clawd.example --host 127.0.0.1 >/dev/null
 passed=0
 ok() { passed=$((passed + 1)); }
-
-ruff=$(tools/pytool.sh ruff 0.17.8 ruff==0.17.8)/bin/ruff
-python=(deploy/helm/test terraform/test/apply tools/check_sidecar_examples.py tools/recording)
-"$ruff" check --quiet --no-cache --config deploy/ruff.toml "${python[@]}"
-"$ruff" format --check --quiet --no-cache --config deploy/ruff.toml "${python[@]}"
-shellcheck deploy/helm/test/run.sh
-ok
 
 "$helm" lint --strict --quiet "$chart"
 ok

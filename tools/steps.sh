@@ -1,60 +1,66 @@
 #!/usr/bin/env bash
-# Runs make targets and prints the time of each. It stops at the first failure.
-#   tools/steps.sh "TARGET..." ["TARGET..."]...
-# Each argument is a list of targets that run one after the other. Several lists run at the same time; the output of a
-# target is then printed when it ends, and that of failed targets last. The summary repeats each line with "NOT TESTED".
+# Runs make targets, and ends with a table of their results and times. A failed target does not stop the others.
+#   tools/steps.sh "TARGET..." ["TARGET..."]... [+ "TARGET..."...]...
+# Each argument is a lane of targets that run one after the other. Lanes run at the same time, and a "+" waits for the lanes before
+# it. With several lanes, the output of a target is printed when it ends. The summary repeats each line with "NOT TESTED".
+# It must work with the bash 3.2 of macOS.
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'trap - TERM; kill 0' INT TERM # background jobs ignore Ctrl-C
+TIMEFORMAT='%0R %0U %0S'
 
-run() { # TARGET
-	local started=$SECONDS status=0
-	if [ "$lists" -eq 1 ]; then
-		echo "==> make $1"
-		"${MAKE:-make}" "$1" || status=$?
+run() { # TARGET LANES
+	local target=$1 log=$work/$1.log result=ok elapsed user system
+	if [ "$2" -eq 1 ]; then
+		echo "==> make $target"
+		{ time "${MAKE:-make}" "$target" </dev/null 2>&1 | tee "$log"; } 2>"$work/$target.time" || result=FAILED
 	else
-		"${MAKE:-make}" "$1" >"$work/$1" 2>&1 </dev/null || status=$?
+		{ time "${MAKE:-make}" "$target" </dev/null >"$log" 2>&1; } 2>"$work/$target.time" || result=FAILED
 	fi
-	flock 9
-	if [ "$status" -ne 0 ]; then
-		echo "$1" >>"$work/failed"
-		echo "==> make $1 FAILED after $((SECONDS - started)) s" >&2
-	elif [ "$lists" -gt 1 ]; then
-		echo "==> make $1"
-		cat "$work/$1"
+	read -r elapsed user system <"$work/$target.time"
+	until mkdir "$work/printing" 2>/dev/null; do sleep 0.1; done # a lock; macOS has no flock
+	if [ "$2" -gt 1 ]; then
+		echo "==> make $target"
+		cat "$log"
 	fi
-	[ "$lists" -eq 1 ] || grep 'NOT TESTED' "$work/$1" >>"$work/untested" || true
-	[ "$status" -ne 0 ] || echo "==> make $1: ok, $((SECONDS - started)) s"
-	flock -u 9
+	echo "==> make $target: $result, $elapsed s"
+	printf '%-16s %-7s %6d s %6d s\n' "$target" "$result" "$elapsed" $((user + system)) >>"$work/table"
+	[ "$result" = ok ] || echo "$target" >>"$work/failed"
+	grep 'NOT TESTED' "$log" >>"$work/untested" || true
+	rmdir "$work/printing"
 }
 
-run_list() { # TARGET...
-	exec 9>"$work/lock"
-	for target in "$@"; do
-		[ ! -e "$work/failed" ] || return 0
-		run "$target"
+run_lanes() { # LANE...
+	local lane target
+	for lane in "$@"; do
+		for target in $lane; do
+			run "$target" $#
+		done &
 	done
+	wait
 }
 
-lists=$#
-for list in "$@"; do
-	# shellcheck disable=SC2086 # a list of words
-	run_list $list &
+lanes=()
+for argument in "$@" +; do
+	if [ "$argument" = + ]; then
+		run_lanes "${lanes[@]}"
+		lanes=()
+	else
+		lanes+=("$argument")
+	fi
 done
-wait
+
+printf '\n%-16s %-7s %8s %8s\n' step result elapsed CPU
+cat "$work/table"
+if [ -s "$work/untested" ]; then
+	echo "==> this machine cannot run these checks:"
+	sort -u "$work/untested"
+fi
 if [ -e "$work/failed" ]; then
-	while read -r target; do
-		[ "$lists" -eq 1 ] || { echo "==> make $target" && cat "$work/$target"; } >&2
-		echo "==> make $target FAILED" >&2
-	done <"$work/failed"
+	echo "==> FAILED in $SECONDS s: $(paste -s -d ' ' "$work/failed"). To repeat a step, run make with its name."
 	exit 1
 fi
-if [ -s "$work/untested" ]; then
-	echo "==> no step failed in $SECONDS s, but this machine cannot run these checks:"
-	cat "$work/untested"
-else
-	echo "==> all steps passed in $SECONDS s"
-fi
+echo "==> no step failed in $SECONDS s"

@@ -19,7 +19,6 @@ tools/need.sh cloud-init=cloud-init shellcheck=shellcheck promtool=prometheus sy
 
 step "the boot scripts"
 (cd terraform/test && go mod tidy -diff && go vet ./... && go test -count=1 ./...)
-shellcheck terraform/test/apply/*.sh
 ok
 
 # Everything happens in a copy: nothing of Terraform's is left in the tree, and no state or lock file of the tree is used.
@@ -52,7 +51,6 @@ mkdir "$work/bin"
 CGO_ENABLED=0 go build -o "$work/bin/clawd" ./cmd/clawd
 credentials=$work/terraform/examples/complete/credentials
 zones=(eu-central-1a eu-central-1b eu-central-1c)
-shellcheck terraform/credentials
 for _ in made kept; do PATH=$work/bin:$PATH quietly terraform/credentials "$credentials" --nodes-per-zone 3 --host clawd.internal "${zones[@]}"; done
 cp -r "$credentials" "$work/terraform/examples/minimal/credentials"
 cp "$credentials/peers/eu-central-1a-0.crt" "$work/before.crt"

@@ -14,8 +14,9 @@ dir=$root/.tools/$name-$version
 
 if [ ! -x "$dir/$name" ]; then
 	echo "tools: installing $name $version into .tools/ (the first build of a machine takes minutes, later ones seconds)" >&2
-	# Flags meant for this module (-race, -tags, -mod) must not reach the tool's build.
-	if ! GOFLAGS='' GOBIN=$dir CGO_ENABLED=0 go install "$path@$version" >&2; then
+	# Flags meant for this module (-race, -tags, -mod) must not reach the tool's build. With -trimpath, it reuses the standard
+	# library that the build of clawd has compiled.
+	if ! GOFLAGS=-trimpath GOBIN=$dir CGO_ENABLED=0 go install "$path@$version" >&2; then
 		echo "tools: CANNOT INSTALL $name $version: the step that needs it fails here" >&2
 		exit 1
 	fi

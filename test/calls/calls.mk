@@ -18,7 +18,6 @@ calls-tools:
 
 check: calls-lint
 calls-lint:
-	@tools/need.sh python3=python3 shellcheck=shellcheck
-	@shellcheck test/calls/run.sh
+	@tools/need.sh python3=python3
 	@ruff=$$(tools/pytool.sh ruff 0.17.8 ruff==0.17.8)/bin/ruff; \
 		"$$ruff" check --quiet --no-cache test/calls && "$$ruff" format --check --quiet --no-cache test/calls

@@ -82,7 +82,13 @@ func TestAnUnusableDataDirectoryIsReportedInOneSentence(t *testing.T) {
 	file := filepath.Join(dir, "file")
 	must(t, os.WriteFile(file, []byte("no directory"), 0o600))
 	private := filepath.Join(dir, "private")
-	must(t, os.Mkdir(private, 0o700))
+	must(t, os.Mkdir(private, 0))
+	t.Cleanup(func() { must(t, os.Remove(private)) })
+	var unprivileged []string
+	if os.Geteuid() == 0 { // Root may read everything, so another user has to try.
+		unprivileged = []string{"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"}
+		must(t, os.Chmod(filepath.Dir(bin), 0o755))
+	}
 	for _, c := range []struct {
 		name  string
 		argv  []string
@@ -90,13 +96,11 @@ func TestAnUnusableDataDirectoryIsReportedInOneSentence(t *testing.T) {
 		words string
 	}{
 		{"a file", nil, file, file},
-		// Root may read everything, so another user has to try.
-		{"unreadable", []string{"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"}, filepath.Join(private, "data"), "permission denied"},
+		{"unreadable", unprivileged, filepath.Join(private, "data"), "permission denied"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			argv := append(slices.Clone(c.argv), bin, "serve", "--data-dir", c.data,
 				"--http-addr", "127.0.0.1:0", "--peer-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--log-format", "text")
-			readableByAll(t, filepath.Dir(bin))
 			ctx := within(t, patience)
 			cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 			cmd.Dir = "/"
@@ -106,11 +110,6 @@ func TestAnUnusableDataDirectoryIsReportedInOneSentence(t *testing.T) {
 			saysWhy(t, said.String(), cmd.ProcessState.ExitCode(), "data directory", c.words)
 		})
 	}
-}
-
-func readableByAll(t *testing.T, dir string) {
-	t.Helper()
-	must(t, os.Chmod(dir, 0o755))
 }
 
 func TestADataDirectoryOfAnotherClusterIsRefused(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -64,6 +65,9 @@ func TestNoSecretIsDisclosed(t *testing.T) {
 	}
 	said["debug bundle"] = bundle(t, bin, n, dir, secrets["admin key"])
 	cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", n.Process().PID()))
+	if runtime.GOOS != "linux" {
+		cmdline, err = exec.Command("ps", "-ww", "-o", "args=", "-p", fmt.Sprint(n.Process().PID())).Output()
+	}
 	must(t, err)
 	said["list of processes"] = cmdline
 	for _, wrong := range []string{secrets["wrong key"], secrets["wrong bearer"]} {
