@@ -20,25 +20,7 @@ func (e *pebbleEngine) checkpoint(dir string) error {
 		return err
 	}
 	err := e.db.Checkpoint(dir, pebble.WithFlushedWAL())
-	if err == nil {
-		err = e.copyKeptLogs(dir)
-	}
 	return firstError(e.failure.err(), err)
-}
-
-// copyKeptLogs adds the logs that Pebble has released but that still have journal records. The
-// caller must prevent commits meanwhile.
-func (e *pebbleEngine) copyKeptLogs(dir string) error {
-	for _, name := range e.logs.needed() {
-		to := e.fs.PathJoin(dir, e.fs.PathBase(name))
-		if _, err := e.fs.Stat(to); err == nil {
-			continue
-		}
-		if _, err := copyFile(e.fs, name, to); err != nil {
-			return errors.Join(err, e.fs.RemoveAll(dir))
-		}
-	}
-	return syncDir(e.fs, dir)
 }
 
 func (e *pebbleEngine) fileSystem() vfs.FS { return e.fs }

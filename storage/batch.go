@@ -39,7 +39,6 @@ type Batch struct {
 	entryCount   int    // number of indexOpCount that add an entry
 	unbuffered   bool   // bypasses the write buffer: see bufferedEngine
 	self         []byte // encoded Self that the batch writes
-	journal      journalPosition
 }
 
 // cellOp is the position of one record in cells.
@@ -71,7 +70,6 @@ func (b *Batch) Reset() {
 	b.entryCount = 0
 	b.unbuffered = false
 	b.self = nil
-	b.journal = journalPosition{}
 }
 
 // Join appends the operations of o and does not change o.
@@ -355,15 +353,20 @@ func (b *Batch) addEntry(origin crdt.Origin, seq uint64, from []byte, at int) {
 	b.index = append(b.index, b.value...)
 }
 
-// putJournal adds journal record n. Once the batch is committed, the records before from are no
-// longer needed. Only the log contains the record; it does not count as an operation and must
-// come first.
-func (b *Batch) putJournal(n, from uint64, value []byte) {
-	b.reserveHeader()
-	b.repr = append(b.repr, byte(pebble.InternalKeyKindLogData))
-	b.repr = binary.AppendUvarint(b.repr, uint64(journalEntryHeader+len(value)))
-	b.repr = binary.BigEndian.AppendUint64(b.repr, n)
-	b.repr = binary.BigEndian.AppendUint64(b.repr, from)
-	b.repr = append(b.repr, value...)
-	b.journal = journalPosition{next: n + 1, oldest: from}
+// putJournal writes a journal record.
+func (b *Batch) putJournal(number uint64, value []byte) {
+	b.set(journalKeyLen)
+	b.repr = appendNumberedKey(b.repr, journalSpace, number)
+	b.setValue(value)
+}
+
+// deleteJournal deletes the journal records from first up to, but not including, end.
+func (b *Batch) deleteJournal(first, end uint64) {
+	if first == end {
+		return
+	}
+	b.op(pebble.InternalKeyKindRangeDelete, journalKeyLen)
+	b.repr = appendNumberedKey(b.repr, journalSpace, first)
+	b.repr = binary.AppendUvarint(b.repr, uint64(journalKeyLen))
+	b.repr = appendNumberedKey(b.repr, journalSpace, end)
 }

@@ -15,15 +15,14 @@ import (
 // to the engine. Its cells and index entries stay in the active buffer; when that is full, the
 // engine receives the last version of each. Everything else (registers, vectors, runs,
 // high-water marks) goes to the engine at once, in the same batch as the journal record, so
-// that a commit stays atomic.
+// that a commit stays atomic. The batch that completes a drain deletes the drained records.
 //
 // There are at most two buffers: the active one, which receives commits, and the previous one,
 // which is being drained. After a crash, the journal restores both as one.
 type bufferedEngine struct {
-	engine      journalEngine
+	engine      Engine
 	maxBytes    int // journal bytes at which a buffer is full
 	maxCommits  int // commits at which it is full
-	maxLogBytes int // size of the write-ahead log since its first commit at which it is full
 	minDrainOps int // minimum number of operations that a commit drains
 	lockBatch   int // see defaultLockBatch
 
@@ -32,7 +31,7 @@ type bufferedEngine struct {
 	out        Batch
 	empty      Batch
 	self       []byte       // encoded Self; nil = none yet
-	guarded    bool         // the engine has the Self with a schema guard: see guardSelf
+	guard      uint64       // schema under which the engine has the Self; 0 = none: see guardSelf
 	cursor     *drainCursor // of draining; nil = nothing to drain
 	changes    indexChanges
 
@@ -48,19 +47,13 @@ var _ Engine = (*bufferedEngine)(nil)
 // hundreds of commits per second with a few rows each.
 const maxBufferCommits = 2000
 
-// logBytesFactor limits the write-ahead log that a buffer retains, as a multiple of the
-// buffer's size. Large values bypass the buffer but use the same log, which cannot be deleted
-// while the engine lacks one of its journal records.
-const logBytesFactor = 8
-
 // newBufferedEngine adds a write buffer to an engine and restores the buffer's contents from
 // the journal.
-func newBufferedEngine(engine journalEngine, bytes int) (*bufferedEngine, error) {
+func newBufferedEngine(engine Engine, bytes int) (*bufferedEngine, error) {
 	buffered := &bufferedEngine{
 		engine:      engine,
 		maxBytes:    bytes,
 		maxCommits:  maxBufferCommits,
-		maxLogBytes: logBytesFactor * bytes,
 		minDrainOps: min(max(bytes/bytesPerDrainOp, 1), defaultDrainOps),
 		lockBatch:   defaultLockBatch,
 		active:      newWriteBuffer(0),
@@ -70,9 +63,7 @@ func newBufferedEngine(engine journalEngine, bytes int) (*bufferedEngine, error)
 		return nil, err
 	}
 	if found {
-		if buffered.self, buffered.guarded = unguardSelf(val); !buffered.guarded {
-			buffered.self = val
-		}
+		buffered.self, buffered.guard = unguardSelf(val)
 	}
 	if err := buffered.replay(); err != nil {
 		return nil, err
@@ -82,48 +73,33 @@ func newBufferedEngine(engine journalEngine, bytes int) (*bufferedEngine, error)
 
 // replay restores the active buffer from the journal.
 func (e *bufferedEngine) replay() error {
-	records, next, err := e.pendingRecords()
-	if err != nil {
-		return err
-	}
-	e.active.firstRecord = next - uint64(len(records))
-	e.active.index.replayed = len(records) > 0
-	for _, entry := range records {
-		r, err := decodeJournal(entry.value)
-		if err != nil {
-			return journalError(entry.number, err)
+	var failed error
+	err := e.engine.Scan([]byte(journalSpace), prefixEnd([]byte(journalSpace)), func(key, value []byte) bool {
+		var number uint64
+		number, failed = trailingNumber(key, journalKeyLen)
+		if failed == nil {
+			failed = e.restore(number, bytes.Clone(value))
 		}
-		e.insert(r)
-	}
-	return nil
+		return failed == nil
+	})
+	return firstError(failed, err)
 }
 
-// pendingRecords returns the journal records that the engine still needs, and the number of the
-// next record.
-func (e *bufferedEngine) pendingRecords() (records []journalEntry, next uint64, err error) {
-	oldest := uint64(0)
-	err = e.engine.journal(func(entry journalEntry) {
-		next, oldest = entry.number+1, entry.oldest
-		entry.value = bytes.Clone(entry.value)
-		records = append(records, entry)
-		for len(records) > 0 && records[0].number < oldest {
-			records[0] = journalEntry{} // frees its value now: there may be many records
-			records = records[1:]
-		}
-	})
+// restore adds the next record of a journal to the active buffer, which retains the value.
+func (e *bufferedEngine) restore(number uint64, value []byte) error {
+	if len(e.active.records) == 0 {
+		e.active.firstRecord = number
+		e.active.index.replayed = true
+	}
+	if want := e.active.nextRecord(); number != want {
+		return journalError(want, errors.New("missing"))
+	}
+	record, err := decodeJournal(value)
 	if err != nil {
-		return nil, 0, err
+		return journalError(number, err)
 	}
-	if e.self != nil && !e.guarded {
-		// The journal has ended. Pebble may have deleted the log that says so, and kept older ones for reuse.
-		return nil, next, nil
-	}
-	for i, entry := range records {
-		if want := oldest + uint64(i); entry.number != want {
-			return nil, 0, journalError(want, errors.New("missing"))
-		}
-	}
-	return records, next, nil
+	e.insert(record)
+	return nil
 }
 
 // defaultLockBatch is the maximum number of cells or index entries processed per lock
@@ -188,24 +164,24 @@ func (e *bufferedEngine) write(b *Batch) error {
 		r = encodeJournal(b)
 	}
 	next, done := e.drainStep(len(r.value))
+	if done {
+		e.out.deleteJournal(e.draining.firstRecord, e.draining.nextRecord())
+	}
+	needsGuard := journaled && e.guard == 0 && e.self != nil // Data without an owner needs none.
+	if needsGuard {
+		e.out.putMeta(selfKey, guardSelf(e.self, journalSchema))
+	}
 	if journaled {
-		oldest := e.active.firstRecord
-		if e.draining != nil && !done {
-			oldest = e.draining.firstRecord
-		}
-		e.out.putJournal(e.active.nextRecord(), oldest, r.value)
-		if !e.guarded && e.self != nil { // data without an owner needs no guard
-			e.out.putMeta(selfKey, guardSelf(e.self))
-		}
+		e.out.putJournal(e.active.nextRecord(), r.value)
 	}
 	e.out.addOthers(b)
-	size := e.out.Bytes()
 	if err := e.engine.Apply(&e.out, false); err != nil {
 		return err // the next commit drains the same operations
 	}
-	e.active.logBytes += size
+	if needsGuard {
+		e.guard = journalSchema
+	}
 	if journaled {
-		e.guarded = e.self != nil
 		e.insert(r)
 	}
 	e.finishStep(next, done)
@@ -218,14 +194,14 @@ func (e *bufferedEngine) write(b *Batch) error {
 const replaceGrowth = 4
 
 func (e *bufferedEngine) isFull(buffer *writeBuffer) bool {
-	maxBytes, maxLogBytes := e.maxBytes, e.maxLogBytes
+	maxBytes := e.maxBytes
 	if buffer.mostlyReplaces() {
 		maxBytes *= replaceGrowth
 		if buffer.hasFewVersions() {
-			maxBytes, maxLogBytes = 2*maxBytes, maxLogBytes+maxBytes
+			maxBytes *= 2
 		}
 	}
-	return buffer.bytes >= maxBytes || len(buffer.records) >= e.maxCommits || buffer.logBytes >= maxLogBytes
+	return buffer.bytes >= maxBytes || len(buffer.records) >= e.maxCommits
 }
 
 // rotate starts a new active buffer if the present one is full and the previous one is drained.
@@ -300,13 +276,13 @@ func (e *bufferedEngine) drain() error {
 	return e.drainAll()
 }
 
-// drainAll drains both buffers and ends the journal. It changes nothing that readers see, so it
+// drainAll drains both buffers and deletes the journal. It changes nothing that readers see, so it
 // need not be durable.
 func (e *bufferedEngine) drainAll() error {
 	e.out.Reset()
-	next := e.active.nextRecord() + 1
-	e.out.putJournal(next-1, next, nil)
-	if e.guarded {
+	next := e.active.nextRecord()
+	e.out.deleteJournal(0, next)
+	if e.guard != 0 {
 		e.out.putMeta(selfKey, e.self)
 	}
 	if e.cursor != nil {
@@ -318,7 +294,7 @@ func (e *bufferedEngine) drainAll() error {
 	if err := e.engine.Apply(&e.out, false); err != nil {
 		return err
 	}
-	e.guarded, e.cursor = false, nil
+	e.guard, e.cursor = 0, nil
 	e.out = Batch{} // It has grown to the size of both buffers, which later commits do not need.
 	e.mu.Lock()
 	e.draining, e.active, e.visibleCommits = nil, newWriteBuffer(next), 0
@@ -326,8 +302,7 @@ func (e *bufferedEngine) drainAll() error {
 	return nil
 }
 
-// Close implements Engine. It drains the journal, so that a version of clawd without journals
-// can open the data.
+// Close implements Engine. It drains the journal, so that earlier releases can open the data.
 func (e *bufferedEngine) Close() error {
 	e.commitMu.Lock()
 	defer e.commitMu.Unlock()
@@ -339,7 +314,7 @@ func (e *bufferedEngine) Close() error {
 }
 
 func (e *bufferedEngine) dirty() bool {
-	return e.guarded || e.cursor != nil || len(e.active.records) > 0
+	return e.guard != 0 || e.cursor != nil || len(e.active.records) > 0
 }
 
 // Get implements Engine.
@@ -378,10 +353,8 @@ func (e *bufferedEngine) get(base, merged Reader, at *layers, key, buf []byte) (
 func getSelf(r Reader, key, buf []byte) (val []byte, found bool, err error) {
 	have := len(buf)
 	val, found, err = r.Get(key, buf)
-	if self, guarded := unguardSelf(val[have:]); guarded {
-		val = append(val[:have], self...) // moves it to the beginning, in place
-	}
-	return val, found, err
+	self, _ := unguardSelf(val[have:])
+	return append(val[:have], self...), found, err // This moves it to the beginning, in place.
 }
 
 // getByScan is for keys that are rarely read one by one.
@@ -395,7 +368,10 @@ func getByScan(r Reader, key, buf []byte) (val []byte, found bool, err error) {
 
 // usable returns the error of a failed or closed engine: its buffers must not be read any more.
 func (e *bufferedEngine) usable() error {
-	return e.engine.(interface{ usable() error }).usable()
+	if engine, ok := e.engine.(interface{ usable() error }); ok {
+		return engine.usable()
+	}
+	return nil
 }
 
 // Scan implements Engine.
@@ -435,8 +411,6 @@ func (e *bufferedEngine) checkpoint(dir string) error {
 	if !ok {
 		return ErrUnsupported
 	}
-	e.commitMu.Lock()
-	defer e.commitMu.Unlock()
 	return c.checkpoint(dir)
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-func mustBuffer(t testing.TB, e journalEngine) *bufferedEngine {
+func mustBuffer(t testing.TB, e Engine) *bufferedEngine {
 	t.Helper()
 	f, err := newBufferedEngine(e, 1<<20)
 	if err != nil {
@@ -171,6 +171,26 @@ func TestWriteBufferGrowsWhileItReplaces(t *testing.T) {
 	}
 }
 
+// The engine has the records of two buffers at most, and none after Close.
+func TestDrainedJournalRecordsAreDeleted(t *testing.T) {
+	e := NewMemory()
+	f := mustBuffer(t, e)
+	s := mustNew(t, f)
+	records := func() int {
+		return len(slices.DeleteFunc(e.Keys(), func(key []byte) bool { return !hasSpace(key, journalSpace) }))
+	}
+	for i := range 100 {
+		commit(t, s, false, func(b *Batch) { b.PutCell(crdt.KindBucket, "k", fullCell()) })
+		if n := records(); n == 0 || n > 2*f.maxCommits {
+			t.Fatalf("after commit %d, the engine has %d journal records", i, n)
+		}
+	}
+	mustClose(t, s)
+	if n := records(); n != 0 {
+		t.Errorf("after Close, the engine has %d journal records", n)
+	}
+}
+
 // A version without journals must reject data with a journal that it would ignore.
 func TestSchemaGuardOfAJournal(t *testing.T) {
 	e := NewMemory()
@@ -218,7 +238,7 @@ func TestDamagedJournalIsCorrupt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := journalEntryHeader; i < len(good); i++ { // only the log's checksums cover the header
+	for i := range good {
 		bad := bytes.Clone(good)
 		bad[i] ^= 0x40
 		broken := e.Clone()
@@ -321,30 +341,8 @@ func TestJournalEncodesTheIndexInFewBytes(t *testing.T) {
 	}
 }
 
-// FuzzLogData: any batch in a log is read or rejected.
-func FuzzLogData(f *testing.F) {
-	b := NewBatch()
-	b.putJournal(3, 2, []byte("record"))
-	b.PutVector(7, Vector{Seq: 1})
-	repr, err := b.encode()
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Add(repr)
-	f.Add(repr[:len(repr)-1])
-	f.Fuzz(func(t *testing.T, repr []byte) {
-		data, ok := logData(repr)
-		if !ok {
-			return
-		}
-		if l, err := decodeJournalEntry(data); err == nil && len(l.value) != len(data)-journalEntryHeader {
-			t.Fatalf("%+v of %d bytes", l, len(data))
-		}
-	})
-}
-
-// Large values bypass the buffer and go to the log, which must not grow with their number.
-func TestLargeValuesDoNotRetainLogs(t *testing.T) {
+// Large values bypass the buffer. The files must not grow with their number while the buffer is not full.
+func TestReplacedValuesDoNotFillTheDisk(t *testing.T) {
 	disk := vfs.NewMem()
 	options := smallOptions(disk)
 	options.WriteBufferBytes, options.tuneBuffer = 64<<10, nil
@@ -375,8 +373,7 @@ func TestLargeValuesDoNotRetainLogs(t *testing.T) {
 		}
 		most = max(most, size())
 	}
-	// Two buffers may retain their logs, in addition to tables and the current log.
-	if bound := uint64(4 * logBytesFactor * options.WriteBufferBytes); most > bound || written < 10*int(bound) {
+	if bound := uint64(2 << 20); most > bound || written < 10*int(bound) {
 		t.Errorf("%d bytes of one key took %d bytes of disk, want at most %d", written, most, bound)
 	}
 	// A compaction may still create or delete files between the two readings.

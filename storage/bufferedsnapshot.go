@@ -62,9 +62,7 @@ func (s *bufferedSnapshot) Scan(lower, upper []byte, fn func(k, v []byte) bool) 
 			return more
 		}
 		if string(k) == selfKey {
-			if self, guarded := unguardSelf(v); guarded {
-				v = self
-			}
+			v, _ = unguardSelf(v)
 		}
 		more = fn(k, v)
 		return more

@@ -10,9 +10,9 @@
 //
 // A Cell is the single record of one counter key: the rows of all origins, lifetime totals and
 // the checkpoint of the bucket's level. A flush therefore writes one record and moves one index
-// entry per agent. Cells and index entries first reach the write-ahead log as a journal record
-// and stay in a write buffer in memory until later commits have written them to the engine. A
-// value that the next flush replaces never reaches the engine.
+// entry per agent. Cells and index entries first reach the engine as one journal record, and
+// stay in a write buffer in memory until later commits have written them under their own keys. A
+// value that the next flush replaces never gets such a key.
 //
 // # Not its responsibility
 //

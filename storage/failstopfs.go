@@ -26,9 +26,6 @@ import (
 //
 // The directory thus stays as a crash at the moment of the failure would leave it.
 //
-// A log whose journal records are not in the engine yet is kept when Pebble deletes or
-// overwrites it: see logRetention.
-//
 // The first sync of a new manifest also syncs the directory. Pebble does this only together
 // with the marker that points to the manifest. A crash in between could keep the marker and
 // lose the manifest, because a file system may persist two names of a directory in any order.
@@ -37,7 +34,6 @@ type failStopFS struct {
 	dir     string // of the store; writes to other directories, such as a backup, are not critical
 	failure *failure
 	events  *events
-	logs    *logRetention
 }
 
 // tableRetryDelay slows down Pebble's retries of a failed table write, which have no pause of
@@ -50,6 +46,8 @@ func (f *failStopFS) isCritical(name string) bool {
 	return f.PathDir(name) == f.dir &&
 		(isLog(base) || strings.HasPrefix(base, "MANIFEST-") || strings.HasPrefix(base, "marker."))
 }
+
+func isLog(name string) bool { return strings.HasSuffix(name, ".log") }
 
 func isTable(name string) bool {
 	return strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".blob")
@@ -80,12 +78,7 @@ func (f *failStopFS) openForWriting(name string, open func() (vfs.File, error)) 
 }
 
 func (f *failStopFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	return f.openForWriting(name, func() (vfs.File, error) {
-		if f.isStoreLog(name) {
-			f.logs.startLog(name)
-		}
-		return f.FS.Create(name, category)
-	})
+	return f.openForWriting(name, func() (vfs.File, error) { return f.FS.Create(name, category) })
 }
 
 func (f *failStopFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
@@ -93,18 +86,8 @@ func (f *failStopFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, 
 }
 
 func (f *failStopFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	return f.openForWriting(newname, func() (vfs.File, error) {
-		if f.isStoreLog(newname) {
-			f.logs.startLog(newname)
-			if f.logs.retain(oldname) {
-				return f.FS.Create(newname, category)
-			}
-		}
-		return f.FS.ReuseForWrite(oldname, newname, category)
-	})
+	return f.openForWriting(newname, func() (vfs.File, error) { return f.FS.ReuseForWrite(oldname, newname, category) })
 }
-
-func (f *failStopFS) isStoreLog(name string) bool { return isLog(name) && f.PathDir(name) == f.dir }
 
 // OpenDir returns the directory that Pebble syncs to persist the names of logs and manifests.
 func (f *failStopFS) OpenDir(name string) (vfs.File, error) {
@@ -120,12 +103,7 @@ func (f *failStopFS) Link(oldname, newname string) error {
 }
 
 func (f *failStopFS) Remove(name string) error {
-	return f.mutate(func() error {
-		if f.isStoreLog(name) && f.logs.retain(name) {
-			return nil
-		}
-		return f.FS.Remove(name)
-	})
+	return f.mutate(func() error { return f.FS.Remove(name) })
 }
 
 func (f *failStopFS) RemoveAll(name string) error {

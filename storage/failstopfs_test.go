@@ -48,7 +48,7 @@ func TestPreallocateIgnoresAFullDisk(t *testing.T) {
 			}
 			return nil
 		}))
-		f := &failStopFS{FS: disk, dir: testDir, failure: &failure{}, events: &events{}, logs: newLogRetention(disk)}
+		f := &failStopFS{FS: disk, dir: testDir, failure: &failure{}, events: &events{}}
 		if err := f.MkdirAll(testDir, 0o700); err != nil {
 			t.Fatal(err)
 		}

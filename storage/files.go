@@ -138,6 +138,15 @@ func readFile(fsys vfs.FS, path string) (_ []byte, err error) {
 	return io.ReadAll(f)
 }
 
+// syncFile makes an existing file durable. Windows syncs only a file that is open for writing.
+func syncFile(fsys vfs.FS, path string) error {
+	f, err := fsys.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
 func syncDir(fsys vfs.FS, dir string) (err error) {
 	d, err := fsys.OpenDir(dir)
 	if err != nil {

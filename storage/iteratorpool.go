@@ -21,6 +21,7 @@ type iteratorPool struct {
 type pooledIterator struct {
 	*pebble.Iterator
 	generation uint64
+	commit     uint64 // for an iterator that skips the memtables: the latest commit that it shows
 }
 
 // get returns an idle iterator. If there is none, Iterator is nil and the caller creates one.

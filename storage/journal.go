@@ -9,26 +9,10 @@ import (
 	"github.com/openclaw/clawd/crdt"
 )
 
-// A journal record makes the cells and index entries of one commit durable. It exists only in
-// Pebble's write-ahead log, in the batch of its commit, and never in a table. It contains the
-// length of the cell records, those records as in a batch, and the index changes (see
-// indexCodec).
+// A journal record makes the cells and index entries of one commit durable. It is an ordinary
+// key of the engine, in the batch of its commit. It contains the length of the cell records,
+// those records as in a batch, and the index changes (see indexCodec).
 const journalVersion = 1
-
-// journalPosition is the state of the journal after a commit; zero = the commit has no record.
-type journalPosition struct {
-	next   uint64 // number of the next record
-	oldest uint64 // number of the oldest record that is still needed
-}
-
-// journalEngine is an Engine that supports a write buffer.
-type journalEngine interface {
-	Engine
-	// journal visits the existing records, oldest first: all that are needed, and possibly some
-	// older ones. A value is valid until visit returns. A record is applied only after the
-	// previous one.
-	journal(visit func(journalEntry)) error
-}
 
 // journalRecord is an encoded journal record with the offsets of its parts.
 type journalRecord struct {
@@ -141,24 +125,30 @@ func parseIndexKey(key []byte) (crdt.Origin, uint64) {
 	return crdt.Origin(binary.BigEndian.Uint64(key[n:])), binary.BigEndian.Uint64(key[n+8:])
 }
 
-// The first value byte after a schema of guardedSchema is that of a Self which
-// was there before: versions that know nothing of journals refuse such data,
-// instead of reading them without what the journal has. A clean end empties the
-// journal and puts the Self of schema 1 back.
-const guardedSchema = 3
+// While a journal exists, the Self is wrapped in a guard with one of these schemas. A release
+// that does not know the journal therefore refuses the data, instead of reading it without the
+// latest commits. The batch that deletes the journal removes the guard.
+const (
+	loggedJournalSchema = 3 // The journal is in Pebble's logs: see migration.go.
+	journalSchema       = 4
+)
 
-func guardSelf(self []byte) []byte {
-	v := binary.AppendUvarint([]byte{selfVersion}, guardedSchema)
+func guardSelf(self []byte, schema uint64) []byte {
+	v := binary.AppendUvarint([]byte{selfVersion}, schema)
 	return crdt.Seal(append(v, self...), 0)
 }
 
-// unguardSelf returns the Self under a guard; found is false when there is none.
-func unguardSelf(val []byte) (self []byte, found bool) {
+// unguardSelf returns the Self in a stored value, and the schema of its guard, or 0 if it has none.
+func unguardSelf(val []byte) (self []byte, guard uint64) {
 	d, err := crdt.Open(val, selfVersion)
-	if err != nil || d.Uvarint() != guardedSchema || d.Err() != nil {
-		return nil, false
+	if err != nil {
+		return val, 0
 	}
-	return val[len(val)-4-d.Len() : len(val)-4], true
+	guard = d.Uvarint()
+	if d.Err() != nil || guard != loggedJournalSchema && guard != journalSchema {
+		return val, 0
+	}
+	return val[len(val)-4-d.Len() : len(val)-4], guard
 }
 
 func journalError(n uint64, err error) error {

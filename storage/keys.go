@@ -13,9 +13,10 @@ import (
 //
 //	b/ <kind> <escaped key>   cell
 //	h/ <escaped bucket key>   high-water mark of this node
-//	j/ <number>               journal record (Memory only; Pebble has them in its log)
+//	j/ <number>               journal record
 //	m/self  m/run             identity of this node, its current run
 //	m/donor                   node whose state was imported
+//	m/commit                  number of the latest commit (see memtableFilter)
 //	m/collected/ <run>        ended run whose rows were collected
 //	o/ <run>                  descriptor of a run
 //	r/ <escaped register key> register
@@ -39,6 +40,7 @@ const (
 	selfKey        = metaSpace + "self"
 	currentRunKey  = metaSpace + "run"
 	donorKey       = metaSpace + "donor"
+	commitKey      = metaSpace + "commit"
 	collectedSpace = metaSpace + "collected/"
 )
 
@@ -110,8 +112,9 @@ func appendNumberedKey(b []byte, space string, n uint64) []byte {
 }
 
 const (
-	runKeyLen   = len(runSpace) + 8
-	indexKeyLen = len(indexSpace) + 16
+	runKeyLen     = len(runSpace) + 8
+	journalKeyLen = len(journalSpace) + 8
+	indexKeyLen   = len(indexSpace) + 16
 )
 
 func appendIndexKey(b []byte, origin crdt.Origin, seq uint64) []byte {

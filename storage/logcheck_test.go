@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/openclaw/clawd/crdt"
 )
@@ -71,5 +73,30 @@ func damageLog(t *testing.T, first bool) {
 	}
 	if found == 0 {
 		t.Error("no damage was found: the test changes nothing")
+	}
+}
+
+// The checks accept what Pebble leaves at a kill or a power loss while its memtables grow, and while it overwrites longer
+// and shorter logs that it reuses.
+func TestChecksAcceptEachStateOfTheLogs(t *testing.T) {
+	disk, reused := vfs.NewCrashableMem(), new(atomic.Int32)
+	countReuse := errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpReuseForWrite {
+			reused.Add(1)
+		}
+		return nil
+	})
+	s := mustOpen(t, Options{FS: errorfs.Wrap(disk, countReuse), MemTableBytes: 1 << 20})
+	rng := rand.New(rand.NewPCG(5, 5))
+	for i := range uint64(120) {
+		value := make([]byte, []int{10, 3000, 40_000, 200_000}[rng.IntN(4)])
+		commit(t, s, rng.IntN(2) == 0, func(b *Batch) { b.PutRegister("k", crdt.Register{Value: value, Version: 1}) })
+		if err := checkFiles(crashClone(disk, crashPercents[i%3], i), testDir); err != nil {
+			t.Fatalf("after commit %d: %v", i, err)
+		}
+	}
+	mustClose(t, s)
+	if err := checkFiles(disk, testDir); err != nil || reused.Load() < 3 {
+		t.Errorf("after Close: %v; Pebble has reused %d logs", err, reused.Load())
 	}
 }

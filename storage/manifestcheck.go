@@ -7,7 +7,6 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
@@ -49,7 +48,7 @@ func checkFiles(fsys vfs.FS, dir string) error {
 }
 
 // isData reports whether a file can contain committed data.
-func isData(name string) bool { return isTable(name) || strings.HasSuffix(name, ".log") }
+func isData(name string) bool { return isTable(name) || isLog(name) }
 
 // A record file consists of blocks and a block of chunks. A chunk has a checksum of everything
 // after the length, a length, an encoding and a payload. A chunk does not cross a block

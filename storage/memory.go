@@ -24,7 +24,7 @@ type Memory struct {
 	failed    error // permanent: ErrFailed after a failed write, or ErrClosed
 }
 
-var _ journalEngine = (*Memory)(nil)
+var _ Engine = (*Memory)(nil)
 
 // NewMemory returns an empty engine.
 func NewMemory() *Memory { return new(Memory) }
@@ -216,31 +216,6 @@ func (m *Memory) usable() error {
 	return m.failed
 }
 
-// applyJournalEntry stores a journal record as a key, because Memory has no log, and deletes
-// the records that are no longer needed.
-func applyJournalEntry(m *sortedMap, data []byte) error {
-	l, err := decodeJournalEntry(data)
-	if err != nil {
-		return err
-	}
-	m.set(appendNumberedKey(nil, journalSpace, l.number), data)
-	m.deleteRange(appendNumberedKey(nil, journalSpace, 0), appendNumberedKey(nil, journalSpace, l.oldest))
-	return nil
-}
-
-// journal implements journaled.
-func (m *Memory) journal(visit func(journalEntry)) error {
-	var failed error
-	err := m.Scan([]byte(journalSpace), prefixEnd([]byte(journalSpace)), func(_, data []byte) bool {
-		var l journalEntry
-		if l, failed = decodeJournalEntry(data); failed == nil {
-			visit(l)
-		}
-		return failed == nil
-	})
-	return firstError(failed, err)
-}
-
 // applyRepr applies a batch; the map retains parts of repr.
 func applyRepr(m *sortedMap, repr []byte) error {
 	r := batchrepr.Read(repr)
@@ -259,10 +234,6 @@ func applyRepr(m *sortedMap, repr []byte) error {
 			m.delete(key)
 		case pebble.InternalKeyKindRangeDelete:
 			m.deleteRange(key, val)
-		case pebble.InternalKeyKindLogData:
-			if err := applyJournalEntry(m, key); err != nil {
-				return err
-			}
 		}
 	}
 }

@@ -1,23 +1,34 @@
 package storage
 
 import (
+	"encoding/binary"
 	"slices"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 	"github.com/zeebo/xxh3"
 )
 
-// memtableFilter is a Bloom filter of the registers and cells that Pebble's memtables may contain. Pebble
+// memtableFilter is a Bloom filter of the registers and cells that the latest commits have written. Pebble
 // has filters only for tables, so most of the time for the lookup of a missing key, such as the
 // claim of a new event, would go to the search in the memtables.
 //
+// Each commit writes its number under commitKey, so any reader shows which commits it contains. A
+// lookup skips the memtables only if its reader has every commit that the filter has forgotten. If
+// Pebble flushes or reports flushes differently than expected, lookups only become slower.
+//
 // The filter consists of segments, because a Bloom filter cannot remove keys: a segment is dropped
-// when Pebble has flushed its last key. One goroutine at a time calls add and applied.
+// when the tables have its last commit. One goroutine at a time calls number, add and trim.
 type memtableFilter struct {
-	segments atomic.Pointer[[]*filterSegment] // oldest first; nil = the memtables may contain anything
-	flushed  atomic.Uint64                    // sequence number up to which all writes are in tables
+	state atomic.Pointer[filterState]
+	first uint64 // number of the first commit of this process
+	last  uint64 // number of the latest commit
+}
+
+// filterState is replaced as a whole.
+type filterState struct {
+	segments []*filterSegment // oldest first; they have the keys of all commits after flushed
+	flushed  uint64           // 0 until the tables have a commit of this process, and so all earlier ones
 }
 
 // A segment has 32 bits per key, so that about 1 in 1000 lookups of other keys matches it.
@@ -27,9 +38,9 @@ const (
 )
 
 type filterSegment struct {
-	words   [segmentWords]atomic.Uint64
-	keys    int
-	lastSeq uint64 // of the last batch that added a key; 0 while that batch is being applied
+	words      [segmentWords]atomic.Uint64
+	keys       int
+	lastCommit uint64
 }
 
 // filterBits returns the position of a key in each segment: four bits of one word.
@@ -41,78 +52,72 @@ func filterBits(key []byte) (word, bits uint64) {
 // isFiltered reports whether the filter covers a key. Each new agent and each new counter is a lookup of a missing cell.
 func isFiltered(key []byte) bool { return hasSpace(key, registerSpace) || hasSpace(key, cellSpace) }
 
-// start enables the filter. The memtables must be empty.
-func (f *memtableFilter) start() { f.segments.Store(new([]*filterSegment)) }
-
-// excludes reports that no memtable contains a write or a deletion of the key. An iterator over
-// the tables that is created afterwards then returns the present value.
-func (f *memtableFilter) excludes(key []byte) bool {
-	segments := f.segments.Load()
-	if segments == nil || !isFiltered(key) {
-		return false
-	}
-	word, bits := filterBits(key)
-	return !slices.ContainsFunc(*segments, func(s *filterSegment) bool { return s.words[word].Load()&bits == bits })
+// commitNumber decodes the value of commitKey. A store without that key has the number 0.
+func commitNumber(value []byte) uint64 {
+	number, _ := binary.Uvarint(value)
+	return number
 }
 
-// add adds the registers and cells of an encoded batch, before Pebble applies it. Batches delete ranges
-// only in the index.
-func (f *memtableFilter) add(repr []byte) {
-	if f.segments.Load() == nil {
-		return
+// start enables the filter for a store whose latest commit has this number.
+func (f *memtableFilter) start(last uint64) {
+	f.first = last + 1
+	f.last = last
+	f.state.Store(new(filterState))
+}
+
+// unchangedSince returns a commit after which the key was neither written nor deleted, if the filter knows one.
+func (f *memtableFilter) unchangedSince(key []byte) (commit uint64, ok bool) {
+	state := f.state.Load()
+	if state == nil || state.flushed == 0 || !isFiltered(key) {
+		return 0, false
 	}
+	word, bits := filterBits(key)
+	written := slices.ContainsFunc(state.segments, func(s *filterSegment) bool { return s.words[word].Load()&bits == bits })
+	return state.flushed, !written
+}
+
+// number makes a batch the next commit.
+func (f *memtableFilter) number(b *Batch) {
+	f.last++
+	var value [binary.MaxVarintLen64]byte
+	b.putMeta(commitKey, binary.AppendUvarint(value[:0], f.last))
+}
+
+// add adds the registers and cells of the latest commit, before Pebble applies it. Batches delete ranges
+// only in the index and in the journal.
+func (f *memtableFilter) add(repr []byte) {
 	for r := batchrepr.Read(repr); ; {
-		kind, key, _, ok, _ := r.Next() // Pebble rejects a malformed batch
+		_, key, _, ok, _ := r.Next() // Pebble rejects a malformed batch
 		if !ok {
 			return
 		}
-		if kind != pebble.InternalKeyKindLogData && isFiltered(key) {
+		if isFiltered(key) {
 			s := f.openSegment()
 			word, bits := filterBits(key)
 			s.words[word].Or(bits)
-			s.keys, s.lastSeq = s.keys+1, 0
+			s.keys++
+			s.lastCommit = f.last
 		}
 	}
 }
 
 // openSegment returns the segment that receives keys.
 func (f *memtableFilter) openSegment() *filterSegment {
-	segments := *f.segments.Load()
-	if n := len(segments); n > 0 && segments[n-1].keys < segmentKeys {
-		return segments[n-1]
+	state := f.state.Load()
+	if n := len(state.segments); n > 0 && state.segments[n-1].keys < segmentKeys {
+		return state.segments[n-1]
 	}
-	longer := append(slices.Clip(segments), new(filterSegment))
-	f.segments.Store(&longer)
-	return longer[len(segments)]
+	segment := new(filterSegment)
+	f.state.Store(&filterState{segments: append(slices.Clip(state.segments), segment), flushed: state.flushed})
+	return segment
 }
 
-// applied records the last sequence number of the batch that was added, and drops flushed segments.
-func (f *memtableFilter) applied(lastSeq uint64) {
-	list := f.segments.Load()
-	if list == nil {
+// trim drops the segments whose commits are all in the tables.
+func (f *memtableFilter) trim(flushed uint64) {
+	state := f.state.Load()
+	if flushed < max(f.first, state.flushed) {
 		return
 	}
-	flushed, obsolete := f.flushed.Load(), 0
-	for _, s := range *list {
-		if s.lastSeq == 0 {
-			s.lastSeq = lastSeq
-		}
-		if s.lastSeq <= flushed {
-			obsolete++
-		}
-	}
-	if obsolete > 0 {
-		rest := slices.Clone((*list)[obsolete:])
-		f.segments.Store(&rest)
-	}
-}
-
-// flushEnded records which writes a flush of memtables has moved to tables.
-func (f *memtableFilter) flushEnded(info *pebble.FlushInfo) {
-	if info.Err != nil {
-		return
-	}
-	for i := range info.Output {
-		f.flushed.Store(max(f.flushed.Load(), uint64(info.Output[i].LargestSeqNum)))
-	}
+	rest := slices.DeleteFunc(slices.Clone(state.segments), func(s *filterSegment) bool { return s.lastCommit <= flushed })
+	f.state.Store(&filterState{segments: rest, flushed: flushed})
 }

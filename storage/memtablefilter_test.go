@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/openclaw/clawd/crdt"
@@ -46,13 +45,24 @@ func TestLookupsSeeEveryRegister(t *testing.T) {
 	mustClose(t, s)
 }
 
+// flushTables moves all commits to tables, and lets the filter learn that with one more commit.
+func flushTables(t *testing.T, s *Store) {
+	t.Helper()
+	commit(t, s, false, func(b *Batch) { b.PutVector(1, Vector{Seq: 1}) })
+	if err := pebbleOf(s).db.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	commit(t, s, false, func(b *Batch) { b.PutVector(1, Vector{Seq: 1}) })
+}
+
 func TestMemtableFilterKeepsOnlyWhatIsNotFlushed(t *testing.T) {
 	s := mustOpen(t, Options{FS: vfs.NewMem()})
 	defer mustClose(t, s)
+	flushTables(t, s)
 	e := pebbleOf(s)
 	excluded := func(prefix string, n int) (count int) {
 		for i := range n {
-			if e.memtables.excludes(appendNamedKey(nil, registerSpace, fmt.Sprint(prefix, i))) {
+			if _, ok := e.memtables.unchangedSince(appendNamedKey(nil, registerSpace, fmt.Sprint(prefix, i))); ok {
 				count++
 			}
 		}
@@ -67,11 +77,8 @@ func TestMemtableFilterKeepsOnlyWhatIsNotFlushed(t *testing.T) {
 	if written, others := excluded("k", n), excluded("other", n); written != 0 || others < n-n/500 {
 		t.Errorf("of %d keys each, the filter excludes %d that were written and %d others", n, written, others)
 	}
-	if err := e.db.Flush(); err != nil {
-		t.Fatal(err)
-	}
-	commit(t, s, false, func(b *Batch) { b.PutVector(1, Vector{Seq: 1}) })
-	if segments := len(*e.memtables.segments.Load()); segments != 0 {
+	flushTables(t, s)
+	if segments := len(e.memtables.state.Load().segments); segments != 0 {
 		t.Errorf("%d segments remain after a flush", segments)
 	}
 }
@@ -79,14 +86,25 @@ func TestMemtableFilterKeepsOnlyWhatIsNotFlushed(t *testing.T) {
 func TestTheMemtableFilterCoversCells(t *testing.T) {
 	s := mustOpen(t, Options{FS: vfs.NewMem()})
 	defer mustClose(t, s)
-	var b pebble.Batch
+	flushTables(t, s)
 	written, other := []byte(cellSpace+"written"), []byte(cellSpace+"other")
-	if err := b.Set(written, nil, nil); err != nil {
-		t.Fatal(err)
+	put(t, pebbleOf(s), written, nil)
+	_, skipsWritten := pebbleOf(s).memtables.unchangedSince(written)
+	_, skipsOther := pebbleOf(s).memtables.unchangedSince(other)
+	if skipsWritten || !skipsOther {
+		t.Errorf("the filter excludes the written cell: %v; another one: %v", skipsWritten, skipsOther)
 	}
+}
+
+// If the filter takes a commit for flushed that is only in a memtable, its keys are still found.
+func TestAWrongGuessAboutFlushesHidesNoKey(t *testing.T) {
+	s := mustOpen(t, Options{FS: vfs.NewMem()})
+	defer mustClose(t, s)
+	flushTables(t, s)
+	commit(t, s, false, func(b *Batch) { b.PutRegister("k", crdt.Register{Version: 7}) })
 	filter := &pebbleOf(s).memtables
-	filter.add(b.Repr())
-	if filter.excludes(written) || !filter.excludes(other) {
-		t.Errorf("the filter excludes the written cell: %v; another one: %v", filter.excludes(written), filter.excludes(other))
+	filter.trim(filter.last)
+	if r, _, err := s.Register("k"); err != nil || r.Version != 7 {
+		t.Errorf("the register has version %d, want 7: %v", r.Version, err)
 	}
 }

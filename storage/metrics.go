@@ -50,9 +50,8 @@ func (e *pebbleEngine) metrics() Metrics {
 		return m
 	}
 	p := e.db.Metrics()
-	kept := e.logs.retainedBytes()
-	m.DiskBytes = p.DiskSpaceUsage() + kept
-	m.WALBytes = p.WAL.Size + kept
+	m.DiskBytes = p.DiskSpaceUsage()
+	m.WALBytes = p.WAL.Size
 	m.WALWritten = p.WAL.BytesWritten
 	m.MemTableBytes = p.MemTable.Size
 	m.L0Files = p.Levels[0].TablesCount

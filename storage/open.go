@@ -29,10 +29,7 @@ const (
 	// Pebble subtracts them from the size of its cache; with the default size nothing would be
 	// left, and every lookup would read the disk.
 	cacheReserved = 2
-	// logTables is the maximum size of a log, in memtables. Journal records do not fill the
-	// memtable, so the memtable alone would not limit the log.
-	logTables = 2
-	l0Stop    = 24 // sublevels at which writes stall
+	l0Stop        = 24 // sublevels at which writes stall
 	// l0Compact is twice the number of sublevels at which Pebble compacts them into the next
 	// level. Pebble's default of 4 rewrites frequently updated rows with nearly every memtable.
 	l0Compact      = 16
@@ -44,32 +41,7 @@ const (
 // OpenPebble opens or creates the store in dir. An error wraps ErrLocked, ErrCorrupt or
 // ErrUnreadable and names dir.
 func OpenPebble(dir string, o Options) (*Store, error) {
-	e, err := openEngine(dir, o.withDefaults())
-	if err != nil {
-		return nil, err
-	}
-	s, err := newBufferedStore(e, o.withDefaults())
-	if err != nil {
-		if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrUnreadable) {
-			err = fmt.Errorf("%w: %w", ErrUnreadable, err) // I/O error while reading the existing data
-		}
-		return nil, errors.Join(err, e.Close())
-	}
-	return s, nil
-}
-
-func newBufferedStore(e journalEngine, o Options) (*Store, error) {
-	f, err := newBufferedEngine(e, o.WriteBufferBytes)
-	if err != nil {
-		return nil, err
-	}
-	if o.tuneBuffer != nil {
-		o.tuneBuffer(f)
-	}
-	return New(f)
-}
-
-func openEngine(dir string, o Options) (*pebbleEngine, error) {
+	o = o.withDefaults()
 	if dir = o.FS.PathJoin(dir); dir == "" { // cleaned, because failStopFS compares names
 		dir = "."
 	}
@@ -84,12 +56,37 @@ func openEngine(dir string, o Options) (*pebbleEngine, error) {
 		readOnly: o.ReadOnly,
 		failure:  &failure{onFatal: o.OnFatal},
 		events:   new(events),
-		logs:     newLogRetention(o.FS),
 	}
-	if err := e.open(o); err != nil {
+	old, err := e.open(o)
+	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
-	return e, nil
+	s, err := newBufferedStore(e, old, o)
+	if err != nil {
+		if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrUnreadable) {
+			err = fmt.Errorf("%w: %w", ErrUnreadable, err) // I/O error while reading the existing data
+		}
+		return nil, errors.Join(fmt.Errorf("%s: %w", dir, err), e.Close())
+	}
+	return s, nil
+}
+
+func newBufferedStore(e *pebbleEngine, old *migration, o Options) (*Store, error) {
+	if err := e.startFilter(); err != nil {
+		return nil, err
+	}
+	buffered, err := newBufferedEngine(e, o.WriteBufferBytes)
+	if err != nil {
+		return nil, err
+	}
+	if o.tuneBuffer != nil {
+		o.tuneBuffer(buffered)
+	}
+	s, err := New(buffered)
+	if err != nil {
+		return nil, err
+	}
+	return s, old.complete(buffered)
 }
 
 // CheckUnlocked returns an error that wraps ErrLocked if a process has the store in dir open.
@@ -120,10 +117,19 @@ func lockDir(dir string, o Options) (*pebble.Lock, error) {
 	}
 }
 
-func (e *pebbleEngine) open(o Options) (err error) {
+// open checks the directory, secures the journal that an earlier release may have left, and starts Pebble.
+func (e *pebbleEngine) open(o Options) (*migration, error) {
 	if err := firstError(checkFormat(o.FS, e.dir), checkFiles(o.FS, e.dir)); err != nil {
-		return err
+		return nil, err
 	}
+	old, err := beginMigration(e.dir, o)
+	if err != nil {
+		return nil, err
+	}
+	return old, e.startPebble(o)
+}
+
+func (e *pebbleEngine) startPebble(o Options) (err error) {
 	opts := e.pebbleOptions(o)
 	defer opts.Cache.Unref()
 	defer func() {
@@ -132,15 +138,11 @@ func (e *pebbleEngine) open(o Options) (err error) {
 			err = fmt.Errorf("storage: %s: %w: %v", e.dir, ErrCorrupt, r)
 		}
 	}()
-	e.maxLogBytes = logTables * int(opts.MemTableSize)
 	if e.db, err = pebble.Open(e.dir, opts); err != nil {
 		return openError(e.dir, err)
 	}
 	if err := e.failure.arm(); err != nil {
 		return errors.Join(openError(e.dir, err), e.db.Close())
-	}
-	if !o.ReadOnly && e.db.Metrics().MemTable.Count == 1 { // Open has flushed what it read from the log
-		e.memtables.start()
 	}
 	return nil
 }
@@ -192,7 +194,7 @@ func (e *pebbleEngine) pebbleOptions(o Options) *pebble.Options {
 		CompactionConcurrencyRange: e.compactions,
 		EventListener:              e.events.listener(o.Logger, e.failure, e.flushEnded, e.dir),
 		FS: &failStopFS{
-			FS: yieldingFS{vfs.OnDiskFull(o.FS, onFull), runtime.Gosched}, dir: e.dir, failure: e.failure, events: e.events, logs: e.logs,
+			FS: yieldingFS{vfs.OnDiskFull(o.FS, onFull), runtime.Gosched}, dir: e.dir, failure: e.failure, events: e.events,
 		},
 		FormatMajorVersion:          formatVersion,
 		L0CompactionThreshold:       l0Compact,

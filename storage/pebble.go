@@ -8,30 +8,27 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/batchrepr"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // pebbleEngine implements Engine with Pebble.
 type pebbleEngine struct {
-	db          *pebble.DB
-	dir         string
-	fs          vfs.FS // Options.FS, without failStopFS
-	lock        *pebble.Lock
-	readOnly    bool
-	failure     *failure
-	events      *events
-	logs        *logRetention
-	iterators   iteratorPool
-	tables      iteratorPool // of iterators that skip the memtables
-	memtables   memtableFilter
-	applyMu     sync.Mutex      // one batch at a time, for the filter
-	maxLogBytes int             // size at which a log is rotated
-	rotated     <-chan struct{} // closed when the flush of the last rotation has ended
-	closed      atomic.Bool
+	db        *pebble.DB
+	dir       string
+	fs        vfs.FS // Options.FS, without failStopFS
+	lock      *pebble.Lock
+	readOnly  bool
+	failure   *failure
+	events    *events
+	iterators iteratorPool
+	tables    iteratorPool // of iterators that skip the memtables
+	memtables memtableFilter
+	applyMu   sync.Mutex  // one batch at a time, for the filter
+	flushed   atomic.Bool // Pebble has flushed since the filter was trimmed
+	closed    atomic.Bool
 }
 
-var _ journalEngine = (*pebbleEngine)(nil)
+var _ Engine = (*pebbleEngine)(nil)
 
 // usable returns the error of a closed or failed engine.
 func (e *pebbleEngine) usable() error {
@@ -48,15 +45,9 @@ func (e *pebbleEngine) Get(key, buf []byte) (val []byte, found bool, err error) 
 	if err := e.usable(); err != nil {
 		return buf, false, err
 	}
-	pool, onlyTables := &e.iterators, e.memtables.excludes(key)
-	if onlyTables {
-		pool = &e.tables
-	}
-	it := pool.get()
-	if it.Iterator == nil {
-		if it.Iterator, err = e.newPointIterator(e.db, onlyTables); err != nil {
-			return buf, false, err
-		}
+	pool, it, err := e.iteratorFor(key)
+	if err != nil {
+		return buf, false, e.readError(err)
 	}
 	val, found, err = getExact(it.Iterator, key, buf)
 	if err = firstError(err, pool.put(it)); err != nil {
@@ -65,19 +56,64 @@ func (e *pebbleEngine) Get(key, buf []byte) (val []byte, found bool, err error) 
 	return val, found, nil
 }
 
+// iteratorFor returns an iterator that has the present value of a key, and the pool to which it belongs.
+func (e *pebbleEngine) iteratorFor(key []byte) (_ *iteratorPool, it pooledIterator, err error) {
+	if commit, unchanged := e.memtables.unchangedSince(key); unchanged {
+		if it, err = e.tableIterator(); err != nil || it.commit >= commit {
+			return &e.tables, it, err
+		}
+		if err := it.Close(); err != nil {
+			return nil, it, err
+		}
+	}
+	if it = e.iterators.get(); it.Iterator == nil {
+		it.Iterator, err = newPointIterator(e.db, false)
+	}
+	return &e.iterators, it, err
+}
+
+// tableIterator returns an iterator that skips the memtables. Pebble promises only that it shows some earlier state of the
+// store, so the iterator itself is asked which commit that is.
+func (e *pebbleEngine) tableIterator() (it pooledIterator, err error) {
+	if it = e.tables.get(); it.Iterator != nil {
+		return it, nil
+	}
+	if it.Iterator, err = newPointIterator(e.db, true); err != nil {
+		return it, err
+	}
+	value, _, err := getExact(it.Iterator, []byte(commitKey), nil)
+	if err != nil {
+		return it, firstError(err, it.Close())
+	}
+	it.commit = commitNumber(value)
+	return it, nil
+}
+
+// startFilter continues the numbers of the commits that the store has.
+func (e *pebbleEngine) startFilter() error {
+	value, _, err := e.Get([]byte(commitKey), nil)
+	e.memtables.start(commitNumber(value))
+	return err
+}
+
+// trimFilter removes the commits that have reached the tables from the filter. If a read fails, the next flush repeats this.
+func (e *pebbleEngine) trimFilter() {
+	if it, err := e.tableIterator(); err == nil && e.tables.put(it) == nil {
+		e.memtables.trim(it.commit)
+	}
+}
+
 // closeIterators closes the idle iterators, which read an earlier state and retain its files.
 func (e *pebbleEngine) closeIterators() {
 	e.iterators.invalidate()
 	e.tables.invalidate()
 }
 
-// flushEnded is called by Pebble, with its lock held, when memtables have become tables.
-func (e *pebbleEngine) flushEnded(info pebble.FlushInfo) {
-	// Idle iterators retain the memtables or lack the new tables, but must not be closed here. They
-	// become outdated first, because the filter then sends lookups to the new tables.
+// flushEnded is called by Pebble, with its lock held, when memtables have become tables. No result depends on it.
+func (e *pebbleEngine) flushEnded(pebble.FlushInfo) {
+	// Idle iterators retain the memtables, but must not be closed here.
 	e.iterators.generation.Add(1)
-	e.tables.generation.Add(1)
-	e.memtables.flushEnded(&info)
+	e.flushed.Store(true)
 }
 
 func (e *pebbleEngine) Scan(lower, upper []byte, fn func(k, v []byte) bool) error {
@@ -87,12 +123,8 @@ func (e *pebbleEngine) Scan(lower, upper []byte, fn func(k, v []byte) bool) erro
 // newPointIterator creates an iterator for single keys. Unlike Pebble's Get, it uses the Bloom
 // filters of the last level, which has most keys. Without them, a lookup of a missing key, such
 // as the idempotency key of a new event, would read an index and a data block.
-func (e *pebbleEngine) newPointIterator(r pebble.Reader, onlyTables bool) (*pebble.Iterator, error) {
-	it, err := r.NewIter(&pebble.IterOptions{UseL6Filters: true, OnlyReadGuaranteedDurable: onlyTables})
-	if err != nil {
-		return nil, e.readError(err)
-	}
-	return it, nil
+func newPointIterator(r pebble.Reader, onlyTables bool) (*pebble.Iterator, error) {
+	return r.NewIter(&pebble.IterOptions{UseL6Filters: true, OnlyReadGuaranteedDurable: onlyTables})
 }
 
 // getExact appends the value of a key to buf, which it returns unchanged if the key is missing.
@@ -113,6 +145,9 @@ func (e *pebbleEngine) scan(r pebble.Reader, lower, upper []byte, fn func(k, v [
 		return e.readError(err)
 	}
 	for ok := it.First(); ok; ok = it.Next() {
+		if string(it.Key()) == commitKey {
+			continue
+		}
 		v, err := it.ValueAndErr()
 		if err != nil || !fn(it.Key(), v) {
 			break // the iterator keeps the error
@@ -137,44 +172,29 @@ func (e *pebbleEngine) Apply(b *Batch, sync bool) error {
 	if err := e.usable(); err != nil {
 		return err
 	}
-	repr, err := b.encode()
-	if err != nil {
-		return err
-	}
 	opts := pebble.NoSync
 	if sync {
 		opts = pebble.Sync
 	}
-	long := e.logs.beforeWrite(b.journal, len(repr), e.maxLogBytes)
-	if len(repr) == batchrepr.HeaderLen {
-		err = e.db.LogData(nil, opts) // Pebble skips empty batches, synced ones too
-	} else {
-		err = e.apply(b, repr, opts)
+	if b.Len() == 0 {
+		return e.committed(e.db.LogData(nil, opts)) // Pebble skips empty batches, synced ones too
 	}
-	if err == nil && long {
-		err = e.rotateLog()
+	e.applyMu.Lock()
+	defer e.applyMu.Unlock()
+	e.memtables.number(b)
+	repr, err := b.encode()
+	if err != nil {
+		return err
 	}
+	return e.committed(e.apply(b, repr, opts))
+}
+
+// committed returns the result of a write, given what Pebble has answered.
+func (e *pebbleEngine) committed(err error) error {
 	if err != nil {
 		e.failure.set(fmt.Errorf("%s: commit: %w", e.dir, err))
 	}
-	err = e.failure.err() // Pebble does not know that its log has failed: see failStopFS
-	if err == nil && sync {
-		e.logs.synced()
-	}
-	return err
-}
-
-// rotateLog starts a new log, unless the flush of the last rotation is still running.
-func (e *pebbleEngine) rotateLog() (err error) {
-	select {
-	case <-e.rotated:
-	default:
-		if e.rotated != nil {
-			return nil
-		}
-	}
-	e.rotated, err = e.db.AsyncFlush()
-	return err
+	return e.failure.err() // Pebble does not know that its log has failed: see failStopFS
 }
 
 func (e *pebbleEngine) reclaim(ctx context.Context, lower, upper []byte) error {
@@ -201,14 +221,12 @@ func (e *pebbleEngine) apply(b *Batch, repr []byte, opts *pebble.WriteOptions) e
 	if err := pb.SetRepr(repr); err != nil {
 		return err
 	}
-	e.applyMu.Lock()
-	defer e.applyMu.Unlock()
 	e.memtables.add(repr)
 	err := e.db.Apply(&pb, opts)
-	if err == nil && b.ops > 0 {
-		e.memtables.applied(uint64(batchrepr.ReadSeqNum(repr)) + uint64(b.ops) - 1) // Pebble has written the first one into the header
-	}
 	e.closeIterators()
+	if e.flushed.Swap(false) {
+		e.trimFilter()
+	}
 	if err != nil || pb.Empty() {
 		b.releaseBuffer() // Pebble retains a large batch until it is flushed
 	}
@@ -235,7 +253,6 @@ func (e *pebbleEngine) Close() error {
 		flushErr = e.flush()
 	}
 	closeErr := firstError(e.db.Close(), e.lock.Close())
-	e.logs.freeing.Wait()
 	if failed != nil {
 		return failed // later errors of Pebble are consequences of it
 	}
@@ -252,9 +269,6 @@ func (e *pebbleEngine) Close() error {
 func (e *pebbleEngine) flush() error {
 	if err := e.db.LogData(nil, pebble.Sync); err != nil {
 		return err
-	}
-	if e.failure.err() == nil {
-		e.logs.synced()
 	}
 	e.failure.disarm()
 	done, err := e.db.AsyncFlush()
@@ -274,9 +288,9 @@ func (s *pebbleSnapshot) Get(key, buf []byte) (val []byte, found bool, err error
 	if err := s.engine.usable(); err != nil {
 		return buf, false, err
 	}
-	it, err := s.engine.newPointIterator(s.snap, false)
+	it, err := newPointIterator(s.snap, false)
 	if err != nil {
-		return buf, false, err
+		return buf, false, s.engine.readError(err)
 	}
 	val, found, err = getExact(it, key, buf)
 	if err = firstError(err, it.Close()); err != nil {

@@ -17,7 +17,6 @@ type writeBuffer struct {
 	firstRecord uint64   // number of the journal record of the first commit
 	records     [][]byte // journal records, by commit
 	bytes       int
-	logBytes    int // size of the whole commits in the write-ahead log, including large values
 	index       bufferIndex
 
 	seed     uint64   // random, so that callers cannot choose keys that collide

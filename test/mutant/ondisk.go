@@ -13,9 +13,23 @@ var onDisk = []Mutant{
 	{
 		Name:   "emptynosync",
 		Why:    "an empty commit, which is to make the earlier ones durable, does nothing",
-		Edits:  []Edit{{"storage.(*pebbleEngine).Apply", "err = e.db.LogData(nil, opts) // Pebble skips empty batches, synced ones too", "err = nil"}},
+		Edits:  []Edit{{"storage.(*pebbleEngine).Apply", "e.db.LogData(nil, opts)", "nil"}},
 		Breaks: []string{"I4", "I10"},
 		Test:   "test/crash.TestCrashAtEachFlushBoundary", Seeds: 5,
+	},
+	{
+		Name:   "stalelogs",
+		Why:    "a start replays the logs of a store that was closed cleanly, as the releases up to 0.4.0 did",
+		Edits:  []Edit{{"storage.(*migration).complete", "e.guard == loggedJournalSchema || e.self == nil && !migrated && len(m.entries) > 0", "!migrated && len(m.entries) > 0"}},
+		Breaks: []string{Failed},
+		Test:   "storage.TestJournalsOfEarlierReleasesAreMigrated", Seeds: 1,
+	},
+	{
+		Name:   "stalejournal",
+		Why:    "a clean stop leaves its journal, which the next start replays over newer data",
+		Edits:  []Edit{{"storage.(*bufferedEngine).drainAll", "e.out.deleteJournal(0, next)", "e.out.deleteJournal(next/2, next)"}},
+		Breaks: []string{Failed},
+		Test:   "storage.TestCleanRestartKeepsEveryCommit", Seeds: 1,
 	},
 	{
 		Name:   "crashuncharged",
