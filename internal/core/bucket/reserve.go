@@ -1,6 +1,8 @@
 package bucket
 
 import (
+	"cmp"
+
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
@@ -46,11 +48,29 @@ func (t *Table) coverLocked(sh *shard, c *cell, n int64, out *Outcome) bool {
 // reserveStep is δ of the reserve mode: 1 % of the capacity or one second of
 // refill, whichever is more. Nothing refills a budget.
 func reserveStep(p *ratelimit.Compiled) uint64 {
+	if p.CountsOnly && p.Plan != nil && !p.Strict {
+		return totalStep(p.Plan)
+	}
 	step := p.Limit.Capacity / 100
 	if !p.CountsOnly {
 		step = max(step, p.Limit.PerSecond())
 	}
 	return uint64(step)
+}
+
+// defaultTotalStep is totalStep for an agent without a limit of tokens.
+const defaultTotalStep = 100_000 * ratelimit.Token
+
+// totalStep is δ for an agent's own bucket if that has no capacity, and only counts the agent's total. It is 1 % of the agent's
+// smallest limit of tokens.
+func totalStep(plan *ratelimit.Plan) uint64 {
+	var smallest int64
+	for _, rule := range plan.Rules {
+		if rule.Unit == ratelimit.Tokens && (smallest == 0 || rule.Size < smallest) {
+			smallest = rule.Size
+		}
+	}
+	return uint64(cmp.Or(smallest/100, defaultTotalStep))
 }
 
 func (t *Table) loadMark(c *cell) error {
