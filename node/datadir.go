@@ -35,20 +35,35 @@ func openStore(o Options, certified crdt.NodeID, hooks storage.Options) (store *
 	return store, true, err
 }
 
+// DamageError is returned by Open for a corrupt store that the node may not replace. It wraps storage.ErrCorrupt.
+type DamageError struct {
+	Dir   string // of the store
+	Cause error  // names the damaged file or record
+
+	hasPeers bool
+}
+
+func (e *DamageError) Unwrap() error { return e.Cause }
+
+func (e *DamageError) Error() string {
+	if e.hasPeers {
+		return fmt.Sprintf("%v; start with --auto-rebuild to load the data from a peer, or restore a backup with clawd restore --replace", e.Cause)
+	}
+	return fmt.Sprintf("%v; restore a backup with clawd restore --replace, or start with --join and --auto-rebuild if another node has the data; "+
+		"to begin again without any data, move %s away", e.Cause, filepath.Dir(e.Dir))
+}
+
 // setCorruptAside moves a corrupt store out of the way, if the options allow it.
 func setCorruptAside(o Options, cause error) error {
 	dir := storeDir(o.DataDir)
-	o.Logger.Error("the store is corrupt", "dir", dir, "error", cause)
-	if !o.AutoRebuild {
-		return fmt.Errorf("%s: %w; restore a backup, or start with auto-rebuild to load it from a peer", dir, storage.ErrCorrupt)
-	}
-	if len(o.Join) == 0 {
-		return fmt.Errorf("%s: %w, and it cannot be rebuilt without a peer to join", dir, storage.ErrCorrupt)
+	if !o.AutoRebuild || len(o.Join) == 0 {
+		return &DamageError{Dir: dir, Cause: cause, hasPeers: len(o.Join) > 0}
 	}
 	aside, err := moveAside(dir, o.Now().Unix())
 	if err != nil {
-		return fmt.Errorf("%s: %w, and it cannot be moved aside: %w", dir, storage.ErrCorrupt, err)
+		return fmt.Errorf("%w; the store cannot be moved aside: %w", cause, err)
 	}
+	o.Logger.Error("the store is corrupt", "dir", dir, "error", cause)
 	o.Logger.Warn("the store is rebuilt from a peer", "old_data", aside)
 	return nil
 }

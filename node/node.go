@@ -167,13 +167,12 @@ func (n *Node) end(ctx context.Context, cause error) error {
 	return report.JoinCauses(cause, ended)
 }
 
-// damaged reports whether the start failed because stored data are corrupt, and may be repeated
-// with an empty store.
+// damaged reports whether the start failed because stored data are corrupt.
 func (n *Node) damaged(err error) bool {
-	return errors.Is(err, storage.ErrCorrupt) && n.store != nil && n.options.AutoRebuild && !n.rebuilt
+	return errors.Is(err, storage.ErrCorrupt) && n.store != nil && !n.rebuilt
 }
 
-// reopenEmpty replaces a node whose store is corrupt by one with an empty store.
+// reopenEmpty replaces a node whose store is corrupt by one with an empty store, if the options allow it.
 func (n *Node) reopenEmpty(ctx context.Context, cause error) (*Node, error) {
 	if err := n.cleanups.run(ctx); err != nil {
 		n.log.Debug("the node with the corrupt store did not end well", "error", err)

@@ -191,7 +191,7 @@ func (s *State) startNode(lock *os.File) error {
 	text, err := io.ReadAll(report)
 	go func() { _ = cmd.Wait() }() // This only removes the zombie. It ends with the node or with this process.
 	if err == nil && string(text) != readyReport {
-		err = fmt.Errorf("the node in %s does not start: %q: see its %s", s.dir, text, logFile)
+		err = fmt.Errorf("the node in %s does not start (see its %s): %s", s.dir, logFile, text)
 	}
 	return err
 }
@@ -272,6 +272,10 @@ func (s *State) openNode(ctx context.Context, version string) (*node.Node, error
 		AdminKeyFile: filepath.Join(s.dir, keyFile), GossipKey: gossipKey[:], PeerSecret: peerSecret[:],
 		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
+	if damage, ok := errors.AsType[*node.DamageError](err); ok {
+		return nil, fmt.Errorf("%w; to go on, remove the directory %s: the recorded usage is then lost, and all budgets begin again with nothing spent",
+			damage.Cause, data)
+	}
 	if err != nil {
 		return nil, err
 	}

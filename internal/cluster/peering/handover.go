@@ -31,6 +31,9 @@ func (x *Exchange) PushUnstored(ctx context.Context, cause error) error {
 		return fmt.Errorf("the last flush failed and no peer was in reach: the latest consumption is lost: %w", cause)
 	case errors.Is(cause, storage.ErrFailed):
 		return nil
+	case have == 0:
+		x.Log.Warn("the last flush failed: keys, policies and changes of holds that were not stored are lost", "error", cause)
+		return nil
 	}
 	x.Log.Warn("the last flush failed: the peers have the consumption; keys, policies and changes of holds that were not stored are lost",
 		"error", cause, "peers", have)
