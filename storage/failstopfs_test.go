@@ -86,3 +86,22 @@ func TestCriticalFiles(t *testing.T) {
 		}
 	}
 }
+
+// failStopFS and the checks for damage know the files of Pebble by their names.
+func TestFilesOfPebbleHaveKnownNames(t *testing.T) {
+	disk := vfs.NewMem()
+	s := mustOpen(t, smallOptions(disk))
+	commit(t, s, true, func(b *Batch) { b.PutVector(1, Vector{Seq: 1}) })
+	mustClose(t, s)
+	names, err := disk.List(testDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &failStopFS{FS: disk, dir: testDir}
+	for _, name := range names {
+		harmless := name == "LOCK" || strings.HasPrefix(name, "OPTIONS-")
+		if !harmless && !isTable(name) && !f.isCritical(disk.PathJoin(testDir, name)) {
+			t.Errorf("Pebble has written the unknown file %s", name)
+		}
+	}
+}
