@@ -4,8 +4,10 @@
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
-previous=$(tools/previous.sh)
-first=$(tools/previous.sh --first)
-second=$(tools/previous.sh --second)
+UPGRADE_FROM_FIRST=$(tools/previous.sh --first)
+UPGRADE_FROM_SECOND=$(tools/previous.sh --second)
+UPGRADE_FROM_THIRD=$(tools/previous.sh --third)
+UPGRADE_FROM_LAST=$(tools/previous.sh)
+export UPGRADE_FROM_FIRST UPGRADE_FROM_SECOND UPGRADE_FROM_THIRD UPGRADE_FROM_LAST
 tools/need.sh curl=curl
-UPGRADE_FROM_LAST=$previous UPGRADE_FROM_SECOND=$second UPGRADE_FROM_FIRST=$first go test -tags upgrade -count=1 -timeout 30m "$@" ./internal/upgrade
+go test -tags upgrade -count=1 -timeout 30m "$@" ./internal/upgrade

@@ -12,8 +12,7 @@ import (
 )
 
 func TestDataOfTheSecondReleaseOpensCompletely(t *testing.T) {
-	t.Run("second release", func(t *testing.T) { holdsAndBillsOpen(t, secondRelease) })
-	t.Run("last release", func(t *testing.T) { holdsAndBillsOpen(t, lastRelease) })
+	forReleases(t, holdsAndBillsOpen, secondRelease, thirdRelease, lastRelease)
 }
 
 // A release writes each format that the second one added: holds, rights to a strict limit, detail rows, a stop, a correction and a

@@ -13,9 +13,7 @@ import (
 )
 
 func TestTheStoreBesideEarlierReleases(t *testing.T) {
-	t.Run("first release", func(t *testing.T) { storeBeside(t, firstRelease) })
-	t.Run("second release", func(t *testing.T) { storeBeside(t, secondRelease) })
-	t.Run("last release", func(t *testing.T) { storeBeside(t, lastRelease) })
+	forReleases(t, storeBeside, firstRelease, secondRelease, thirdRelease, lastRelease)
 }
 
 // An old node keeps the sets and expiries that it does not understand: after its upgrade, it has them without any peer.

@@ -25,7 +25,11 @@ import (
 // The third release writes each format that it added: top-ups, an amended event, scoped keys, sets, expiries and the archive of a
 // backup. This version reads them from the data directory and from the archive.
 func TestDataOfTheThirdReleaseOpensCompletely(t *testing.T) {
-	before, now := binaries(t, lastRelease)
+	forReleases(t, topUpsAndSetsOpen, thirdRelease, lastRelease)
+}
+
+func topUpsAndSetsOpen(t *testing.T, release string) {
+	before, now := binaries(t, release)
 	f := cluster.New(now, t.TempDir())
 	ctx := within(t)
 	t.Cleanup(func() { end(t, f) })
@@ -115,8 +119,12 @@ func runIn(t *testing.T, home string, environment []string, binary string, args 
 	return string(out)
 }
 
-func TestARunContinuesTheSpendingOfTheThirdRelease(t *testing.T) {
-	before, now := binaries(t, lastRelease)
+func TestARunContinuesTheSpendingOfEarlierReleases(t *testing.T) {
+	forReleases(t, runContinues, thirdRelease, lastRelease)
+}
+
+func runContinues(t *testing.T, release string) {
+	before, now := binaries(t, release)
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		fmt.Fprint(w, `{"model":"gpt-4o","usage":{"prompt_tokens":40,"completion_tokens":990}}`) // one cent
@@ -136,8 +144,12 @@ func TestARunContinuesTheSpendingOfTheThirdRelease(t *testing.T) {
 	}
 }
 
-func TestEdgeNodesAndHomesOfTheThirdReleaseWorkWithThisVersion(t *testing.T) {
-	before, now := binaries(t, lastRelease)
+func TestEdgeNodesAndHomesOfEarlierReleasesWorkWithThisVersion(t *testing.T) {
+	forReleases(t, edgeNodesWork, thirdRelease, lastRelease)
+}
+
+func edgeNodesWork(t *testing.T, release string) {
+	before, now := binaries(t, release)
 	for name, versions := range map[string][2]string{"old edge node": {now, before}, "old home": {before, now}} {
 		t.Run(name, func(t *testing.T) {
 			f := cluster.New(now, t.TempDir())

@@ -45,9 +45,7 @@ func dwell() time.Duration {
 }
 
 func TestRollingUpgradeUnderLoadForgetsNothing(t *testing.T) {
-	t.Run("first release", func(t *testing.T) { upgradeUnderLoad(t, firstRelease) })
-	t.Run("second release", func(t *testing.T) { upgradeUnderLoad(t, secondRelease) })
-	t.Run("last release", func(t *testing.T) { upgradeUnderLoad(t, lastRelease) })
+	forReleases(t, upgradeUnderLoad, firstRelease, secondRelease, thirdRelease, lastRelease)
 }
 
 func upgradeUnderLoad(t *testing.T, release string) {
@@ -164,8 +162,19 @@ func (c *callers) stop() {
 const (
 	firstRelease  = "UPGRADE_FROM_FIRST"
 	secondRelease = "UPGRADE_FROM_SECOND"
+	thirdRelease  = "UPGRADE_FROM_THIRD"
 	lastRelease   = "UPGRADE_FROM_LAST"
 )
+
+// forReleases runs a test for each of some releases, side by side, since the tests mostly wait.
+func forReleases(t *testing.T, test func(t *testing.T, release string), releases ...string) {
+	for _, release := range releases {
+		t.Run(strings.ToLower(strings.TrimPrefix(release, "UPGRADE_FROM_"))+" release", func(t *testing.T) {
+			t.Parallel()
+			test(t, release)
+		})
+	}
+}
 
 func binaries(t *testing.T, release string) (before, now string) {
 	t.Helper()
