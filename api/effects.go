@@ -43,8 +43,12 @@ func newEffectReporter(teams Teams, now func() time.Time) *effectReporter {
 	return &effectReporter{teams: teams, now: now, repaid: make(map[string]time.Time)}
 }
 
-// around calls write, which makes a change. If write succeeds, the response states the effects of the change.
+// around calls write, which makes a change. If write succeeds, the response states the effects of the change, unless the client
+// does without them.
 func (e *effectReporter) around(w http.ResponseWriter, r *http.Request, change wire.Change, write func() error) error {
+	if prefersNoEffects(r.Header) {
+		return write()
+	}
 	effects := e.find(r.Context(), ChangeCall{Tenant: tenantOf(w), By: callerOf(w), DryRun: true}, change)
 	if err := write(); err != nil {
 		return err
@@ -53,6 +57,21 @@ func (e *effectReporter) around(w http.ResponseWriter, r *http.Request, change w
 		w.Header().Set(wire.HeaderEffects, effectsHeader(effects))
 	}
 	return nil
+}
+
+// prefersNoEffects reports whether wire.PreferNoEffects is among the preferences of a request. Each may have parameters, white space
+// around its equals sign, and a quoted value.
+func prefersNoEffects(h http.Header) bool {
+	for _, line := range h.Values("Prefer") {
+		for preference := range strings.SplitSeq(line, ",") {
+			preference, _, _ = strings.Cut(preference, ";")
+			name, value, _ := strings.Cut(preference, "=")
+			if strings.ToLower(strings.TrimSpace(name))+"="+strings.Trim(value, " \t\"") == wire.PreferNoEffects {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (e *effectReporter) find(ctx context.Context, c ChangeCall, change wire.Change) []wire.Effect {

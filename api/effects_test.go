@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -59,5 +61,29 @@ func TestASeriesOfWritesSpendsATenthOfItsTimeOnEffects(t *testing.T) {
 	}
 	if kind("other") != wire.EffectBillRises {
 		t.Error("one tenant has used the time of another")
+	}
+}
+
+func TestAClientCanDoWithoutTheEffects(t *testing.T) {
+	for prefer, wantsEffects := range map[string]bool{
+		"":                                     true,
+		"effects=all":                          true,
+		"return=minimal; effects=none":         true, // a parameter of another preference
+		wire.PreferNoEffects:                   false,
+		`respond-async, Effects = "none"; a=b`: false,
+	} {
+		teams := new(slowTeams)
+		reporter := newEffectReporter(teams, func() time.Time { return teams.now })
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPut, "/v1/policies/p", nil)
+		r.Header.Set("Prefer", prefer)
+		written := false
+		err := reporter.around(w, r, wire.Change{}, func() error {
+			written = true
+			return nil
+		})
+		searched, stated := !teams.now.IsZero(), w.Header().Get(wire.HeaderEffects) != ""
+		if err != nil || !written || searched != wantsEffects || stated != wantsEffects {
+			t.Errorf("Prefer: %s: written %v, effects searched %v and stated %v, %v", prefer, written, searched, stated, err)
+		}
 	}
 }

@@ -273,6 +273,8 @@ paths:
       operationId: deleteAgent
       tags: [limiter]
       summary: Forget an agent and its totals.
+      parameters:
+        - $ref: "#/components/parameters/prefer"
       responses:
         "204":
           description: "Forgotten, or never known."
@@ -366,6 +368,8 @@ paths:
       operationId: resetAgent
       tags: [limiter]
       summary: Fill an agent's buckets, here and on the peers. Totals stay.
+      parameters:
+        - $ref: "#/components/parameters/prefer"
       responses:
         "200":
           description: Full again.
@@ -817,6 +821,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
+        - $ref: "#/components/parameters/prefer"
       requestBody:
         required: true
         content:
@@ -858,6 +863,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/if_match"
         - $ref: "#/components/parameters/if_none_match"
+        - $ref: "#/components/parameters/prefer"
       responses:
         "204":
           description: "Deleted."
@@ -1569,6 +1575,7 @@ paths:
             cached tokens, cache writes, searches and long contexts. Without it, the price is stored as it is, and the header
             `Clawd-Omitted-Parts` of the response names those parts.
           schema: { type: boolean, default: false }
+        - $ref: "#/components/parameters/prefer"
       requestBody:
         required: true
         content:
@@ -1632,6 +1639,8 @@ paths:
       description: |
         The body is the complete correct price. `effective_from` selects the version; without it, the one that holds is corrected.
         Statements follow at once. Budgets of money follow for the events of the last 48 hours.
+      parameters:
+        - $ref: "#/components/parameters/prefer"
       requestBody:
         required: true
         content:
@@ -2741,6 +2750,11 @@ components:
       description: Name of a team, percent-encoded.
       example: science
       schema: { $ref: "#/components/schemas/Name" }
+    prefer:
+      name: Prefer
+      in: header
+      description: With `effects=none`, the node does not look for the effects of the change, and the response has no `Clawd-Effects`.
+      schema: { type: string }
     dry_run:
       name: dry_run
       in: query

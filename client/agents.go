@@ -212,12 +212,12 @@ func (a *Agents) refund(ctx context.Context, agent string, in wire.RefundRequest
 
 // Reset fills the agent's buckets on all nodes. Its lifetime totals do not change.
 func (a *Agents) Reset(ctx context.Context, agent string) error {
-	return a.t.json(ctx, call{method: http.MethodPost, path: agentPath(agent, "/reset")}, nil, nil)
+	return a.t.json(ctx, call{method: http.MethodPost, path: agentPath(agent, "/reset"), hasEffects: true}, nil, nil)
 }
 
 // Delete deletes an agent and its totals.
 func (a *Agents) Delete(ctx context.Context, agent string) error {
-	return a.t.json(ctx, call{method: http.MethodDelete, path: agentPath(agent, "")}, nil, nil)
+	return a.t.json(ctx, call{method: http.MethodDelete, path: agentPath(agent, ""), hasEffects: true}, nil, nil)
 }
 
 // ListOptions select a page of a listing, which is sorted by name.

@@ -35,5 +35,5 @@ func (u *Usage) correct(ctx context.Context, in wire.UsageCorrectionRequest) (Co
 func (p *Prices) Correct(ctx context.Context, price Price, reason string) (Price, error) {
 	var out Price
 	in := wire.PriceCorrectionRequest{Reason: reason, Price: price}
-	return out, p.t.json(ctx, call{method: http.MethodPost, path: pricePath(price.Model) + "/corrections"}, in, &out)
+	return out, p.t.json(ctx, call{method: http.MethodPost, path: pricePath(price.Model) + "/corrections", hasEffects: true}, in, &out)
 }

@@ -27,13 +27,13 @@ func (p *Policies) Get(ctx context.Context, name string) (Policy, error) {
 // Put creates or replaces a policy and returns the stored one.
 func (p *Policies) Put(ctx context.Context, policy Policy) (Policy, error) {
 	var out Policy
-	return out, p.t.json(ctx, call{method: http.MethodPut, path: policyPath(policy.Name)}, policy, &out)
+	return out, p.t.json(ctx, call{method: http.MethodPut, path: policyPath(policy.Name), hasEffects: true}, policy, &out)
 }
 
 // Delete deletes a policy, or returns ErrNotFound. The next matching policy applies to its
 // agents, or else the node's default.
 func (p *Policies) Delete(ctx context.Context, name string) error {
-	return p.t.json(ctx, call{method: http.MethodDelete, path: policyPath(name)}, nil, nil)
+	return p.t.json(ctx, call{method: http.MethodDelete, path: policyPath(name), hasEffects: true}, nil, nil)
 }
 
 // List returns one page of policies.

@@ -44,7 +44,7 @@ func (p *Prices) At(ctx context.Context, model string, at time.Time) (Price, err
 // it takes effect now.
 func (p *Prices) Put(ctx context.Context, price Price) (Price, error) {
 	var out Price
-	return out, p.t.json(ctx, call{method: http.MethodPut, path: pricePath(price.Model)}, price, &out)
+	return out, p.t.json(ctx, call{method: http.MethodPut, path: pricePath(price.Model), hasEffects: true}, price, &out)
 }
 
 // Delete withdraws the versions of a model that are not in effect yet.
@@ -61,7 +61,7 @@ func (p *Prices) List(ctx context.Context, o ListOptions) (PriceList, error) {
 // PutIncluded publishes a price of a public list, which Source names. The prices of the operator take precedence over it.
 func (p *Prices) PutIncluded(ctx context.Context, price Price) (Price, error) {
 	var out Price
-	put := call{method: http.MethodPut, path: pricePath(price.Model), query: url.Values{"source": {price.Source}}}
+	put := call{method: http.MethodPut, path: pricePath(price.Model), query: url.Values{"source": {price.Source}}, hasEffects: true}
 	err := p.t.json(ctx, put, price, &out)
 	return out, err
 }

@@ -39,6 +39,8 @@ type call struct {
 	accept []int
 	// idempotent is set if the call accepts an idempotency key.
 	idempotent bool
+	// hasEffects is set if the node would compute wire.HeaderEffects, which the client does not read.
+	hasEffects bool
 	// slow is set if only the caller's context limits the duration.
 	slow bool
 	// store is set if the call belongs to the session with the key-value store.
@@ -160,6 +162,9 @@ func (t *transport) send(ctx context.Context, c call, after position) (*http.Res
 		req.Header[name] = values
 	}
 	req.Header.Set("User-Agent", t.opts.UserAgent)
+	if c.hasEffects {
+		req.Header.Set("Prefer", wire.PreferNoEffects)
+	}
 	if t.opts.APIKey != "" {
 		req.Header.Set("Authorization", "Bearer "+t.opts.APIKey)
 	}

@@ -21,6 +21,10 @@ type Change struct {
 // HeaderEffects is the response header in which routes whose body has no room for effects state them, as a JSON array.
 const HeaderEffects = "Clawd-Effects"
 
+// PreferNoEffects is the value of the request header Prefer (RFC 7240) with which a client does without HeaderEffects, and so does not
+// wait while the node finds the effects.
+const PreferNoEffects = "effects=none"
+
 // Reset makes the budgets of an agent or a team forget what was spent in their period.
 type Reset struct {
 	Owner string `json:"owner"`

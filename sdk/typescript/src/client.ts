@@ -80,7 +80,9 @@ export class OpenClawClient {
     const stored = method !== "POST" && path.startsWith("/v1/kv/");
     const body = stored ? options.body : renamed(options.body, snake);
     const repeatable = method !== "POST" && !options.headers;
-    const answer = await this.#http.execute({ ...options, method, path, body, repeatable });
+    // Only the body is returned, so a write need not wait for the header Clawd-Effects.
+    const headers = { prefer: "effects=none", ...options.headers };
+    const answer = await this.#http.execute({ ...options, method, path, body, headers, repeatable });
     return (stored ? answer.body : renamed(answer.body, camel)) as T;
   }
 
@@ -346,9 +348,8 @@ export class OpenClawClient {
 
 /** A name as one segment of a path. */
 export function segment(name: string): string {
-  if (!name) throw new RangeError("a name must not be empty");
   // URL parsers remove the segments "." and "..", encoded or not: the node accepts them only as part of a longer name.
-  if (name === "." || name === "..") throw new RangeError(`"${name}" is not a valid name`);
+  if (!name || name === "." || name === "..") throw new RangeError(`"${name}" is not a valid name`);
   return encodeURIComponent(name);
 }
 

@@ -108,6 +108,11 @@ def _post(
     return _write("POST", path, parse, body, key=token_hex(16) if keyed else None, **more)
 
 
+def _without_effects(call: Call[T]) -> Call[T]:
+    """The client does not read the header Clawd-Effects, so the write need not wait for it."""
+    return replace(call, headers=(*call.headers, ("Prefer", "effects=none")))
+
+
 def _nothing(_: httpx2.Response) -> None:
     return None
 
@@ -201,11 +206,11 @@ def top_agents(count: int) -> Call[m.Page]:
 
 
 def reset_agent(agent: str) -> Call[None]:
-    return _post(f"/v1/agents/{segment(agent)}/reset", _nothing, repeatable=True)
+    return _without_effects(_post(f"/v1/agents/{segment(agent)}/reset", _nothing, repeatable=True))
 
 
 def delete_agent(agent: str) -> Call[None]:
-    return _write("DELETE", f"/v1/agents/{segment(agent)}", _nothing)
+    return _without_effects(_write("DELETE", f"/v1/agents/{segment(agent)}", _nothing))
 
 
 def stop_agent(agent: str, reason: str | None) -> Call[m.Stop]:
@@ -337,12 +342,13 @@ def get_policy(name: str) -> Call[m.Policy]:
 
 
 def put_policy(name: str, body: m.JSON, if_match: str | None, if_none_match: str | None) -> Call[m.Policy]:
-    call = _write("PUT", f"/v1/policies/{segment(name)}", _policy, body)
+    call = _without_effects(_write("PUT", f"/v1/policies/{segment(name)}", _policy, body))
     return _conditional(call, if_match, if_none_match)
 
 
 def delete_policy(name: str, if_match: str | None) -> Call[None]:
-    return _conditional(_write("DELETE", f"/v1/policies/{segment(name)}", _nothing), if_match, None)
+    call = _without_effects(_write("DELETE", f"/v1/policies/{segment(name)}", _nothing))
+    return _conditional(call, if_match, None)
 
 
 def list_policies(prefix: str, after: str | None, limit: int | None) -> Call[m.Page]:
@@ -531,12 +537,14 @@ def get_price(model: str) -> Call[m.Price]:
 
 def put_price(model: str, body: m.JSON) -> Call[m.Price]:
     path = f"/v1/prices/{segment(model)}"
-    return _write("PUT", path, lambda r: m.Price.parse(decode(r), model), body, missing_means="prices")
+    return _without_effects(
+        _write("PUT", path, lambda r: m.Price.parse(decode(r), model), body, missing_means="prices")
+    )
 
 
 def correct_price(model: str, body: m.JSON) -> Call[m.Price]:
     path = f"/v1/prices/{segment(model)}/corrections"
-    return _post(path, lambda r: m.Price.parse(decode(r), model), body)
+    return _without_effects(_post(path, lambda r: m.Price.parse(decode(r), model), body))
 
 
 def delete_price(model: str) -> Call[None]:

@@ -44,6 +44,7 @@ export async function failure(response) {
 // call sends one request and returns the JSON (or bytes) of the response, its headers and status.
 export async function call(method, path, { body, headers: more, signal, raw } = {}) {
   const h = headers(more);
+  if (method !== 'GET') h.Prefer = 'effects=none'; // a dialog asks for the effects before the change
   if (body !== undefined && !h['Content-Type']) {
     h['Content-Type'] = 'application/json';
     body = JSON.stringify(body);
