@@ -46,7 +46,7 @@ func readMessages(r *request) {
 		r.call.Choices = r.reruns + 1 // the maximum applies to each run
 	}
 	r.routable = true
-	if r.maximum.zero && strings.Contains(r.call.Model, "claude") && r.reruns == 0 { // the call only fills the cache
+	if r.maximum.zero && r.reruns == 0 && r.lookUpFacts().ZeroFillsCache {
 		r.call.NoOutput = true
 		return
 	}

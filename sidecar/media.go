@@ -8,15 +8,14 @@ import (
 	"mime"
 	"mime/multipart"
 	"strconv"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/internal/jsonlex"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file reads OpenAI's calls for images, speech, transcriptions and videos. Their models are priced by tokens if their names
-// start with gpt-, and otherwise by images, characters or seconds.
+// This file reads OpenAI's calls for images, speech, transcriptions and videos. The facts about a model say whether it is priced
+// by tokens, or else by images, characters or seconds.
 
 const (
 	// A generated image has at most maxImageTokens with its previews, and usualImageTokens as a square of high quality.
@@ -138,8 +137,6 @@ func (f *fields) count(r *request, name string, usual int64) int64 {
 	return min(cmp.Or(int64(n), usual), ratelimit.MaxChoices)
 }
 
-func isPricedByTokens(model string) bool { return strings.Contains(model, "gpt-") }
-
 func readImageCall(r *request) {
 	f, c := r.readFields(), &r.call
 	c.Model = cmp.Or(c.Model, "dall-e-2")
@@ -147,7 +144,7 @@ func readImageCall(r *request) {
 	r.images += f.files
 	r.text += int(f.files) * attachment
 	r.expects.imageOutput = true
-	if c.NoOutput = !isPricedByTokens(c.Model); c.NoOutput {
+	if c.NoOutput = !r.lookUpFacts().MediaByTokens; c.NoOutput {
 		r.expects.units.Images = uint64(c.Images)
 		return
 	}
@@ -159,7 +156,7 @@ func readImageCall(r *request) {
 
 func readSpeech(r *request) {
 	f, c := r.readFields(), &r.call
-	if c.NoOutput = !isPricedByTokens(c.Model); c.NoOutput {
+	if c.NoOutput = !r.lookUpFacts().MediaByTokens; c.NoOutput {
 		c.Characters, r.expects.units.Characters = f.characters, uint64(f.characters)
 		return
 	}
@@ -176,13 +173,13 @@ func readTranscription(r *request) {
 	if length, counted := recordingLength(f.file); length > 0 && f.files == 1 {
 		usual = length
 		most = max(most, length)
-		r.expects.exactUnits = !isPricedByTokens(c.Model)
+		r.expects.exactUnits = !r.lookUpFacts().MediaByTokens
 		if counted {
 			most = length + 1
 		}
 	}
 	r.text += int(usual) * bytesPerToken // so that a limit of tokens counts the call
-	if c.NoOutput = !isPricedByTokens(c.Model); c.NoOutput {
+	if c.NoOutput = !r.lookUpFacts().MediaByTokens; c.NoOutput {
 		c.Seconds, r.expects.units.Seconds = most, uint64(usual)
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/modelname"
 	"github.com/openclaw/clawd/internal/textfile"
 )
@@ -85,7 +86,6 @@ func dialectOf(name string, address *url.URL) dialect {
 	is := func(provider, domain string) bool {
 		return name == provider && !renamed || strings.HasSuffix("."+address.Hostname(), "."+domain)
 	}
-	mistral := is("mistral", "mistral.ai")
 	var keyHeader string
 	switch {
 	case is("anthropic", "anthropic.com"):
@@ -97,8 +97,8 @@ func dialectOf(name string, address *url.URL) dialect {
 		keyHeader:       keyHeader,
 		anthropic:       is("anthropic", "anthropic.com") && strings.Trim(address.Path, "/") == "",
 		openAI:          is("openai", "openai.com") || is("azure", "openai.azure.com"),
-		onlyMaxTokens:   mistral || is("deepseek", "deepseek.com") || is("together", "together.xyz") || name == "ollama",
-		noStreamOptions: mistral,
+		onlyMaxTokens:   catalog.IncludedFacts.Of(cmp.Or(host, name), "").OnlyMaxTokens,
+		noStreamOptions: is("mistral", "mistral.ai"),
 		azure:           name == "azure" || strings.HasSuffix(address.Hostname(), ".azure.com"),
 		host:            host,
 	}

@@ -29,8 +29,7 @@ const (
 	templateTokens    = 256    // the chat template, with its default instructions
 	toolTokens        = 1024   // the instructions for the use of tools
 	definedToolTokens = 8192   // the definition of a tool that the request only names
-	imageTokens       = 16_384 // one image
-	miniImageTokens   = 50_000 // one image for gpt-4o-mini, which counts 33 times as many tokens
+	imageTokens       = 16_384 // one image, unless the facts about the model state more
 )
 
 func tokensIn(size int) uint64 { return uint64(size+bytesPerToken-1) / bytesPerToken }
@@ -116,6 +115,7 @@ func (r *request) parse(e *endpoint) {
 		r.unmetered("clawd cannot read the body, so it cannot tell what the call costs: " +
 			"send one JSON object in UTF-8, without a byte order mark and without repeated members")
 	}
+	r.facts = r.lookUpFacts()
 	c.ImageTokens = c.ImageTokens || r.images > 0 && !c.NoOutput
 	c.InputTokens = int64(tokensIn(r.text))
 	c.MaxInputTokens = max(int64(len(r.body)-r.attached)+r.beyondText(), c.InputTokens)
@@ -131,17 +131,17 @@ func (r *request) parse(e *endpoint) {
 		c.MinOutputTokens = 0
 	}
 	c.Provider, c.Host = r.provider, r.host
-	r.facts = modelcall.FactsOf(c)
 	modelcall.ApplyFacts(c, &r.facts) // a node does so, too, unless it is of an earlier release
 }
 
 // beyondText bounds the input tokens that the bytes of the request do not cover.
 func (r *request) beyondText() int64 {
-	perImage := int64(imageTokens)
-	if r.images > 0 && strings.Contains(r.call.Model, "4o-mini") {
-		perImage = miniImageTokens
-	}
-	return r.added + r.images*perImage
+	return r.added + r.images*cmp.Or(r.facts.ImageTokens, imageTokens)
+}
+
+// lookUpFacts returns the facts about the model that the reader has found so far.
+func (r *request) lookUpFacts() catalog.Facts {
+	return modelcall.FactsOf(&ratelimit.ModelCall{Provider: r.provider, Host: r.host, Model: r.call.Model})
 }
 
 // isCountedWhole reports whether the usage of the answer will count all text of the request.

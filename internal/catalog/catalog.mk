@@ -16,6 +16,10 @@ prices-check: build ## Check that the table follows from its sources, and compar
 	@venv=$(PRICE_LISTS); "$$venv/bin/python" -B internal/catalog/tools/generate.py internal/catalog/prices.tsv --check && \
 		"$$venv/bin/python" -B internal/catalog/tools/compare.py bin/clawd
 
+.PHONY: facts
+facts: ## Copy the facts about models that the SDKs need from internal/catalog/facts.tsv into both
+	@$(GO) test ./internal/catalog -count=1 -run TestTheSDKsHaveTheFacts -update
+
 check: prices-lint
 prices-lint:
 	@venv=$(PRICE_LINTERS); cd internal/catalog/tools && "$$venv/bin/ruff" check --quiet --no-cache . && \

@@ -30,6 +30,15 @@ type Facts struct {
 	Percent int64
 	// Like is the model whose price to assume, if the name does not tell.
 	Like string
+
+	// ImageTokens bounds the input tokens of one image, if the model counts more than others. 0 = the usual bound.
+	ImageTokens int64
+	// MediaByTokens reports that images, speech and transcriptions are priced by tokens, not by images, characters or seconds.
+	MediaByTokens bool
+	// ZeroFillsCache reports that a message with a maximum of 0 only fills the cache. Other servers read 0 as no limit.
+	ZeroFillsCache bool
+	// OnlyMaxTokens reports that the provider may ignore max_completion_tokens.
+	OnlyMaxTokens bool
 }
 
 // The list has comments that begin with "#", and rows with fields that tabs separate:
@@ -90,6 +99,8 @@ func (f *Facts) set(fact string) (err error) {
 		f.HostPercent, err = parseFactor(value)
 	case name == "price-factor":
 		f.Percent, err = parseFactor(value)
+	case name == "image-tokens":
+		f.ImageTokens, err = strconv.ParseInt(value, 10, 32)
 	case name == "like":
 		f.Like = value
 	case fact == "search-unit=prompt":
@@ -100,6 +111,12 @@ func (f *Facts) set(fact string) (err error) {
 		f.AddsInput = true
 	case fact == "cost=stated":
 		f.StatesCost = true
+	case fact == "media-unit=token":
+		f.MediaByTokens = true
+	case fact == "zero-maximum=fills-cache":
+		f.ZeroFillsCache = true
+	case fact == "maximum-member=max_tokens":
+		f.OnlyMaxTokens = true
 	default:
 		return fmt.Errorf("unknown fact %q", fact)
 	}
@@ -137,4 +154,8 @@ func (f *Facts) add(later *Facts) {
 	f.HostPercent = cmp.Or(later.HostPercent, f.HostPercent)
 	f.Percent = cmp.Or(later.Percent, f.Percent)
 	f.Like = cmp.Or(later.Like, f.Like)
+	f.ImageTokens = cmp.Or(later.ImageTokens, f.ImageTokens)
+	f.MediaByTokens = later.MediaByTokens || f.MediaByTokens
+	f.ZeroFillsCache = later.ZeroFillsCache || f.ZeroFillsCache
+	f.OnlyMaxTokens = later.OnlyMaxTokens || f.OnlyMaxTokens
 }

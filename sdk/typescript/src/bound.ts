@@ -1,5 +1,6 @@
 // What a request for a model can use at most. The sidecar has the same rules and the same test vectors.
 import { listed, modelName, tierOf } from "./answer.js";
+import * as facts from "./facts.js";
 import type { TokenUsage } from "./types.js";
 import { first, type Json, size } from "./usage.js";
 
@@ -28,7 +29,7 @@ export type Unit = "images" | "seconds" | "characters" | "searches";
 
 // A token covers at least one byte of text. These bounds are for the tokens that a provider adds to a request.
 const [TEMPLATE, TOOLS, DEFINED_TOOL] = [256, 1024, 8192];
-const [IMAGE, MINI_IMAGE, GENERATED_IMAGE] = [16_384, 50_000, 32_768];
+const [IMAGE, GENERATED_IMAGE] = [16_384, 32_768];
 const [MOST_CHOICES, MOST_TOKENS] = [1_000_000, 2 ** 31];
 /** In an estimate, an image or a recording counts as about a thousand tokens, however long its encoding is. */
 const ATTACHMENT = 4000;
@@ -85,10 +86,12 @@ export class RequestReader {
   #images = 0;
   /** How often the provider may run the model again, on a prompt that has grown. */
   #reruns = 0;
+  readonly #provider: string | undefined;
 
   /** `path` is the route without a version, or empty for the arguments of a framework. */
-  constructor(request: Json, path: string, recording: Length = [0, false]) {
+  constructor(request: Json, path: string, provider?: string, recording: Length = [0, false]) {
     const { bound } = this;
+    this.#provider = provider;
     const text = JSON.stringify(request, withoutBytes);
     const body = JSON.parse(text);
     bound.model = modelName(/\/(?:deployments|engines|anthropic\/models)\/([^/:]+)[/:]/.exec(path)?.[1] ?? body.model);
@@ -112,8 +115,13 @@ export class RequestReader {
     }
     bound.imageTokens ||= this.#images > 0 && !bound.noOutput;
     bound.inputTokens = Math.ceil(this.#text / 4);
-    const images = this.#images * (bound.model?.includes("4o-mini") ? MINI_IMAGE : IMAGE);
+    const images = this.#images * (facts.IMAGE_TOKENS.find(([fact]) => this.#has(fact))?.[1] ?? IMAGE);
     bound.maxInputTokens = Math.max(size(text) + this.#added + images, bound.inputTokens);
+  }
+
+  /** Whether a fact applies to the provider and the model of the call. */
+  #has(fact: RegExp): boolean {
+    return fact.test([this.#provider, this.bound.model].join("\t").toLowerCase());
   }
 
   /** A number of answers or units; 0 if it is absent. */
@@ -129,7 +137,8 @@ export class RequestReader {
     const maxima = names
       .filter((name) => (body[name] ?? null) !== null)
       .map((name) => Math.max(0, first(body[name]) ?? 0));
-    const covers = maxima.every(Boolean) && !bound.model?.includes("grok"); // its maximum does not cover reasoning
+    const isIgnored = body.max_completion_tokens && !body.max_tokens && this.#has(facts.ONLY_MAX_TOKENS);
+    const covers = maxima.every(Boolean) && !isIgnored && !this.#has(facts.MAXIMUM_EXCLUDES_REASONING);
     bound.maxOutputTokens = covers ? Math.min(Math.max(0, ...maxima), MOST_TOKENS) : 0;
     bound.choices = Math.max(this.#count(body.n, "n"), this.#count(body.best_of, "best_of"));
   }
@@ -150,16 +159,14 @@ export class RequestReader {
     if (body.web_search_options) bound.searches = this.units.searches = 1;
     bound.storedInput ||= STORED.some((name) => body[name]);
     const name = [...UNBOUNDED, ...(route === RESPONSES ? ["prompt"] : [])].find((one) => present(body[one]));
-    const cause =
-      name ??
-      (body.reasoning?.mode === "pro" ? "the reasoning mode pro" : undefined) ??
-      /:online$/.exec(bound.model ?? "")?.[0];
+    const mode = body.reasoning?.mode === "pro" && "the reasoning mode pro";
+    const cause = name || mode || (this.#has(facts.ADDS_INPUT) && bound.model);
     if (cause) bound.unbounded = `with ${cause}, the provider can add input or run other models: remove it`;
     if (body.compaction || JSON.stringify(body.context_management)?.includes("compact")) this.#reruns++;
     // The maximum applies to each run.
     if (this.#reruns && (route === MESSAGES || route === ANY)) bound.choices = Math.min(this.#reruns + 1, MOST_CHOICES);
-    // Such a call only fills the cache.
-    bound.noOutput = body.max_tokens === 0 && !this.#reruns && /claude/.test(bound.model ?? "") && route === MESSAGES;
+    const asksForNothing = route === MESSAGES && body.max_tokens === 0 && !this.#reruns;
+    bound.noOutput = asksForNothing && this.#has(facts.ZERO_FILLS_CACHE);
     if (body.background) this.usualOutput = bound.maxOutputTokens || AMPLE_OUTPUT;
     if (route === COMPLETIONS) {
       const prompts = listed(body.prompt).filter((one) => typeof one !== "number").length;
@@ -213,14 +220,14 @@ export class RequestReader {
     bound.serviceTier = bound.serviceTier?.endsWith("us") ? "batch-us" : "batch";
   }
 
-  /** Models whose names have gpt- are priced by tokens, and the others by images, characters or seconds. */
+  /** Some models are priced by tokens, and the others by images, characters or seconds. */
   #media(body: Json, path: string, [length, counted]: Length): void {
     const { bound } = this;
     const byUnits = (unit: Unit, most: number, usual = most): void => {
       Object.assign(bound, { noOutput: true, [unit]: most });
       this.units[unit] = usual;
     };
-    const byTokens = bound.model?.includes("gpt-");
+    const byTokens = this.#has(facts.MEDIA_BY_TOKENS);
     const files = Object.values(body).filter((one) => one instanceof Blob);
     this.#plain([body.prompt, body.instructions, body.input]);
     if (path === "/videos") {

@@ -5,7 +5,7 @@ import { RateLimitError } from "./errors.js";
 import { sleep } from "./http.js";
 import { type Reservation, reserve } from "./reservation.js";
 import type { Limit, TokenUsage } from "./types.js";
-import { BYTES_PER_TOKEN, generatedBytes, type Json, totalOf } from "./usage.js";
+import { BYTES_PER_TOKEN, generatedBytes, type Json, size, totalOf } from "./usage.js";
 
 const DEFAULT_OUTPUT = 512;
 /** The lifetime of a hold, which is long enough for a slow answer. */
@@ -55,11 +55,8 @@ export class ModelCall {
     { defaultOutput = DEFAULT_OUTPUT, provider }: CallOptions,
     recording?: Length,
   ) {
-    this.#request = new RequestReader(request, path, recording);
+    this.#request = new RequestReader(request, path, provider, recording);
     const { bound, usualOutput } = this.#request;
-    // These providers may ignore max_completion_tokens.
-    const isIgnored = request.max_completion_tokens && !request.max_tokens;
-    if (isIgnored && /mistral|deepseek|together|ollama/.test(provider ?? "")) bound.maxOutputTokens = 0;
     const all = {
       ...bound,
       provider: modelName(provider),
@@ -147,7 +144,7 @@ export class ModelCall {
     if (generated) return this.#bound.maxOutputTokens ? Math.min(generated, this.#output) : generated;
     const hidden = !this.#last || this.#request.usualOutput || /^batch/.test(this.#bound.serviceTier ?? "");
     if (hidden || !this.#output) return this.#output;
-    const shown = Math.ceil(new TextEncoder().encode(JSON.stringify(this.#last)).length / BYTES_PER_TOKEN);
+    const shown = Math.ceil(size(JSON.stringify(this.#last)) / BYTES_PER_TOKEN);
     return bounded && !this.#bound.maxOutputTokens ? shown : Math.min(shown, this.#output);
   }
 

@@ -2,6 +2,7 @@ import type { Length } from "./bound.js";
 import type { TokenBucket } from "./bucket.js";
 import { type CallOptions, ModelCall } from "./call.js";
 import { APIStatusError, RateLimitError } from "./errors.js";
+import { encoder } from "./usage.js";
 
 export { usageOf } from "./answer.js";
 
@@ -137,14 +138,12 @@ function isRefusedModel(error: unknown): error is APIStatusError {
 
 function denial({ message, retryAfterMs }: RateLimitError, anthropic: boolean): Response {
   const error = { type: anthropic ? "rate_limit_error" : "tokens", code: "rate_limit_exceeded", message };
-  const wait = retryAfterMs === undefined ? {} : waitHeaders(retryAfterMs);
-  return refusal(429, error, wait);
+  if (retryAfterMs === undefined) return refusal(429, error);
+  return refusal(429, error, {
+    "retry-after-ms": String(Math.ceil(retryAfterMs)),
+    "retry-after": String(Math.ceil(retryAfterMs / 1000)),
+  });
 }
-
-const waitHeaders = (ms: number): Record<string, string> => ({
-  "retry-after-ms": String(Math.ceil(ms)),
-  "retry-after": String(Math.ceil(ms / 1000)),
-});
 
 /** An error in the format of both providers. Without the header, their clients would retry, or sleep for hours. */
 function refusal(status: number, error: object, headers: Record<string, string> = {}): Response {
@@ -185,19 +184,18 @@ function metered(body: ReadableStream<Uint8Array>, meter: BodyMeter): ReadableSt
 
 /** Reads a body along with its caller. */
 class BodyMeter {
+  readonly #call: ModelCall;
+  /** Leave out the event that only reports usage: the caller did not ask for it. */
+  readonly #hideUsage: boolean;
   readonly #events: boolean;
   readonly #decoder = new TextDecoder();
-  readonly #encoder = new TextEncoder();
   #text = "";
   #searched = 0;
   #complete = false;
 
-  constructor(
-    type: string,
-    readonly call: ModelCall,
-    /** Leave out the event that only reports usage: the caller did not ask for it. */
-    readonly hideUsage: boolean,
-  ) {
+  constructor(type: string, call: ModelCall, hideUsage: boolean) {
+    this.#call = call;
+    this.#hideUsage = hideUsage;
     this.#events = type.includes("event-stream");
   }
 
@@ -206,15 +204,14 @@ class BodyMeter {
     if (this.#text.length < LARGEST_ANSWER) this.#text += this.#decoder.decode(data, { stream: true });
     if (!this.#events) return data;
     const passed = this.#take(/\r\n\r\n|\n\n|\r\r/g);
-    return this.hideUsage ? passed : data;
+    return this.#hideUsage ? passed : data;
   }
 
   /** The body has ended. The result is what the caller has yet to get. */
   end(): Uint8Array {
     this.#complete = true;
-    if (!this.#events) return new Uint8Array();
-    const passed = this.#take(/$/g);
-    return this.hideUsage ? passed : new Uint8Array();
+    const passed = this.#events && this.#take(/$/g);
+    return passed && this.#hideUsage ? passed : new Uint8Array();
   }
 
   /** Read all complete events, and return those that the caller gets. */
@@ -229,7 +226,7 @@ class BodyMeter {
     }
     this.#text = this.#text.slice(start);
     this.#searched = Math.max(0, this.#text.length - 3); // the end of an event may be split between two chunks
-    return this.#encoder.encode(passed);
+    return encoder.encode(passed);
   }
 
   #onlyUsage(event: string): boolean {
@@ -237,13 +234,13 @@ class BodyMeter {
     if (data.trim() === "[DONE]") this.#complete = true;
     const body = parsed(data) as { type?: string; choices?: unknown[] };
     if (LAST_EVENT.test(body.type ?? "")) this.#complete = true;
-    return this.call.add(body) !== undefined && body.choices?.length === 0;
+    return this.#call.add(body) !== undefined && body.choices?.length === 0;
   }
 
   /** Settle with what the body has told. */
   settle(): void {
     // A document that is not read to its end costs as much as one without usage: the model did its work.
-    if (!this.#events) this.call.add(parsed(this.#text));
-    this.call.settle(this.#complete || !this.#events);
+    if (!this.#events) this.#call.add(parsed(this.#text));
+    this.#call.settle(this.#complete || !this.#events);
   }
 }

@@ -9,7 +9,7 @@ const NOT_GENERATED = /^(role|id|type|object|signature|data|encrypted_content|fi
 const REASONING = /^(reasoning|reasoning_content|reasoning_details|thinking)$/;
 const SPECIAL_TIER = /^(?!(default|standard|auto)$)[a-z0-9_-]{1,32}$/;
 
-const encoder = new TextEncoder();
+export const encoder = new TextEncoder();
 export const size = (text: string): number => encoder.encode(text).length;
 
 /** The first whole number among the values. */

@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from . import _facts as facts
 from ._models import JSON, PricedCall
 from ._recording import recording_length
 from ._usage import ATTACHMENT, listed, member, model_name, number, tier_of, tokens_in
@@ -16,7 +17,7 @@ MAXIMA = ("max_tokens", "max_completion_tokens", "max_output_tokens")
 
 # A token covers at least one byte of text. These bounds are for the tokens that a provider adds to a request.
 TEMPLATE, TOOLS, DEFINED_TOOL = 256, 1024, 8192
-IMAGE, MINI_IMAGE, GENERATED_IMAGE = 16_384, 50_000, 32_768
+IMAGE, GENERATED_IMAGE = 16_384, 32_768
 MOST_CHOICES, MOST_TOKENS = 1_000_000, 1 << 31
 AMPLE_OUTPUT = 16_384
 """The estimate for a response in the background without a maximum. No wrapper sees its usage."""
@@ -51,8 +52,6 @@ DEFINED = re.compile(
 )
 SHOWN_TOOLS = ("code_interpreter", "file_search", "image_generation")
 """Tools with a fee whose use an answer shows."""
-ONLY_MAX_TOKENS = re.compile(r"mistral|deepseek|together|ollama")
-"""Providers that may ignore max_completion_tokens."""
 MODEL_IN_PATH = re.compile(r"/(?:deployments|engines|anthropic/models)/([^/:]+)[/:]")
 
 
@@ -159,10 +158,14 @@ class _Reader:
             call.update(stored_input=True, requests=min(call.get("requests", 1) + self.reruns, MOST_CHOICES))
         if self.images and not call.get("no_output"):
             call["image_tokens"] = True
-        images = self.images * (MINI_IMAGE if "4o-mini" in call["model"] else IMAGE)
+        images = self.images * next((tokens for fact, tokens in facts.IMAGE_TOKENS if self.has(fact)), IMAGE)
         call["input_tokens"] = tokens_in(self.text)
         call["max_input_tokens"] = max(_size(body) - self.attached + self.added + images, call["input_tokens"])
         return call
+
+    def has(self, fact: re.Pattern[str]) -> bool:
+        """Whether a fact applies to the provider and the model of the call."""
+        return bool(fact.search(f"{self.provider}\t{self.call['model']}".lower()))
 
     def has_fee(self, why: str) -> None:
         """Record a cost beside the tokens, which a node estimates under unknown_cost=assume."""
@@ -179,8 +182,8 @@ class _Reader:
     def limits(self, body: JSON, names: tuple[str, ...]) -> None:
         # Servers differ in which maximum they prefer, and some read one that is not positive as no limit.
         maxima = [number(body, name) or 0 for name in names if body.get(name) is not None]
-        covers = all(maxima) and "grok" not in self.call["model"]  # its maximum does not cover reasoning
-        if "max_tokens" in names and body.get("max_tokens") is None and ONLY_MAX_TOKENS.search(self.provider):
+        covers = all(maxima) and not self.has(facts.MAXIMUM_EXCLUDES_REASONING)
+        if "max_tokens" in names and body.get("max_tokens") is None and self.has(facts.ONLY_MAX_TOKENS):
             covers = False
         self.call["max_output_tokens"] = min(max(maxima, default=0), MOST_TOKENS) if covers else 0
         self.call["choices"] = max(self.count(body, "n"), self.count(body, "best_of"))
@@ -208,8 +211,8 @@ class _Reader:
         for name in (*UNBOUNDED, "prompt") if route is RESPONSES else UNBOUNDED:
             if body.get(name):
                 call["unbounded"] = f"with {name}, the provider can add input or run other models: remove that member"
-        if call["model"].endswith(":online"):
-            call["unbounded"] = "a model with :online searches the web, which adds input: remove that suffix"
+        if self.has(facts.ADDS_INPUT):
+            call["unbounded"] = "this model has the provider run tools, which add input: use another model"
         if member(body.get("reasoning"), "mode") == "pro":
             call["unbounded"] = "in the reasoning mode pro, the provider runs the model several times: use another mode"
         if route is RESPONSES and body.get("background"):
@@ -217,8 +220,9 @@ class _Reader:
         self.reruns += bool(body.get("compaction")) or "compact" in str(body.get("context_management"))
         if self.reruns and route in (MESSAGES, ANY):
             call["choices"] = min(self.reruns + 1, MOST_CHOICES)  # the maximum applies to each run
-        if route is MESSAGES and body is self.body and body.get("max_tokens") == 0 and "claude" in call["model"]:
-            call["no_output"] = not self.reruns  # the call only fills the cache
+        asks_for_nothing = route is MESSAGES and body is self.body and body.get("max_tokens") == 0
+        if asks_for_nothing and self.has(facts.ZERO_FILLS_CACHE):
+            call["no_output"] = not self.reruns
         if route is COMPLETIONS:
             prompts = sum(not isinstance(one, int) for one in listed(body, "prompt"))
             call["choices"] = min(max(call["choices"], 1) * max(prompts, 1), MOST_CHOICES)
@@ -264,10 +268,10 @@ class _Reader:
         call["service_tier"] = "batch-us" if call.get("service_tier", "").endswith("us") else "batch"
 
     def media(self, path: str) -> None:
-        """Models whose names have gpt- are priced by tokens, and the others by images, characters or seconds."""
+        """Some models are priced by tokens, and the others by images, characters or seconds."""
         body, call = self.body, self.call
         self.plain([body.get(name) for name in ("prompt", "instructions", "input")])
-        by_tokens = "gpt-" in call["model"]
+        by_tokens = self.has(facts.MEDIA_BY_TOKENS)
         if path == "/videos":
             call["model"] = call["model"] or "sora-2"
             unit, most = "seconds", self.count(body, "seconds") or 4
