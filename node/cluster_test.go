@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"runtime/debug"
 	"slices"
 	"testing"
 	"time"
@@ -28,9 +29,18 @@ import (
 	"github.com/openclaw/clawd/test/process"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// A node paces the garbage collector by the live heap, which here is that of all nodes together. The collector would take 40 %
+	// of the time of these tests.
+	if os.Getenv("GOGC") == "" {
+		_ = os.Setenv("GOGC", "200") // fails only for an invalid name
+		debug.SetGCPercent(200)
+	}
+	goleak.VerifyTestMain(m)
+}
 
-// peered returns the options of a test node: loopback, free ports, its own directory, and short internal intervals.
+// peered returns the options of a test node: loopback, free ports, its own directory, and short internal intervals. Gossip
+// keeps its default, because on a busy machine a shorter probe declares live nodes failed.
 func peered(t *testing.T, name string, join ...*Node) Options {
 	t.Helper()
 	o := Options{
@@ -40,7 +50,7 @@ func peered(t *testing.T, name string, join ...*Node) Options {
 		DrainTimeout: patience,
 		tuning: tuning{
 			idleInterval: 50 * time.Millisecond, tickInterval: 50 * time.Millisecond,
-			joinInterval: 100 * time.Millisecond, probeInterval: 200 * time.Millisecond,
+			joinInterval: 100 * time.Millisecond,
 			releaseAfter: 2 * time.Second, drainNotice: 50 * time.Millisecond,
 			disk: storage.DiskLimits{Low: 1e-9, Critical: 1e-9, BallastBytes: -1},
 		},
