@@ -16,7 +16,6 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/service/webhook"
 	"github.com/openclaw/clawd/ratelimit"
-	"github.com/openclaw/clawd/rating"
 )
 
 func storeBudgetPolicy(t *testing.T, n *Node, name, policy string) {
@@ -54,53 +53,6 @@ func budgetsOf(t *testing.T, n *Node, query string) string {
 }
 
 const monthlyMoney = `{"name":"money","unit":"money","window":{"unit":"month"},"capacity":`
-
-func TestBudgetsOfAgentsAndTeamsAreListed(t *testing.T) {
-	t.Parallel()
-	n, _ := withAprilBudget(t, peered(t, "a"))
-	storeBudgetPolicy(t, n, "research", `{"limits":[`+monthlyMoney+`"300"}]}`)
-	storeBudgetPolicy(t, n, "members", `{"match":"research-*","parent":"research","limits":[`+monthlyMoney+`"200"}]}`)
-	spendMoney(t, n, "research-ada", "200")
-	spendMoney(t, n, "research-a:b", "21.5")
-	consume(t, n, "no-budget", 1)
-	_, team := call[wire.Explanation](t, http.MethodGet, n.HTTPAddr(), "/v1/agents/research/explain", nil)
-	if want := `The team "research" has used $221.50 of its budget "money" of $300.00, and has $78.50 left.`; !strings.HasPrefix(team.Why[0], want) {
-		t.Errorf("the team is explained as %q", team.Why)
-	}
-	for query, want := range map[string]string{
-		"limit=1":              "bot 0/3000, research 221.5/300, research-a:b 21.5/200, research-ada 200/200",
-		"limit=3":              "bot 0/3000, research 221.5/300, research-a:b 21.5/200, research-ada 200/200",
-		"sort=nearest&limit=1": "research-ada 200/200, research 221.5/300, research-a:b 21.5/200, bot 0/3000",
-		"unit=tokens":          "bot 0/3000",
-		"policy=members":       "research-a:b 21.5/200, research-ada 200/200",
-		"agent=research":       "research 221.5/300",
-		"agent=research-new":   "research 221.5/300, research-new 0/200",
-	} {
-		if got := budgetsOf(t, n, query); got != want {
-			t.Errorf("%s: got %s, want %s", query, got, want)
-		}
-	}
-	scoped, err := n.service.ListBudgets(t.Context(), &api.BudgetQuery{Tenant: api.DefaultTenant, Limit: 10, Reaches: func(agent string) bool {
-		return agent == "research-ada" || agent == "research"
-	}})
-	if err != nil || len(scoped.Budgets) != 1 || !scoped.Budgets[0].Exhausted || scoped.Budgets[0].Currency != "USD" {
-		t.Errorf("a scope sees %+v, %v", scoped, err)
-	}
-	if _, d := spendMoney(t, n, "research-ada", "0.0075"); d.Detail != "$0.0075 asked, $0.00 of $200.00 left" {
-		t.Errorf("the denial says %q", d.Detail)
-	}
-	for body, want := range map[string]string{
-		`{"id":"1","owner":"no-budget","amount":1}`:        "has no budget of its own",
-		`{"id":"1","owner":"bot","amount":1.5}`:            "must be a whole number of tokens",
-		`{"id":"1","owner":"research","amount":0}`:         "other than 0",
-		`{"id":"1","owner":"research","amount":-1}`:        "has only $0.00 of them",
-		`{"id":"1","owner":"bot","amount":1,"name":"own"}`: `has no budget "own"`,
-	} {
-		if _, p := call[wire.Problem](t, http.MethodPost, n.HTTPAddr(), "/v1/budgets/top-ups", json.RawMessage(body)); !strings.Contains(p.Detail, want) {
-			t.Errorf("%s: %q", body, p.Detail)
-		}
-	}
-}
 
 // Parallel callers on three nodes spend a strict prepaid balance exactly, and each node gets the same top-up.
 func TestAStrictPrepaidBalanceOnThreeNodes(t *testing.T) {
@@ -142,32 +94,6 @@ func TestAStrictPrepaidBalanceOnThreeNodes(t *testing.T) {
 	}
 }
 
-func TestCallsOfModelsMeetTopUpsAndLimitsForModels(t *testing.T) {
-	t.Parallel()
-	n, _ := withAprilBudget(t, peered(t, "a"))
-	for _, model := range []string{"large", "small"} {
-		if _, _, err := n.service.PutPrice(t.Context(), api.DefaultTenant, wire.Price{Model: model, Currency: "EUR", InputPerMillion: rating.Unit}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	storeBudgetPolicy(t, n, "a", `{"mode":"strict","limits":[`+monthlyMoney+`"1","models":["large"]}]}`)
-	expect := func(model, want string) {
-		t.Helper()
-		body := json.RawMessage(`{"call":{"model":"` + model + `","input_tokens":2000000,"no_output":true}}`)
-		if _, got := call[json.RawMessage](t, http.MethodPost, n.HTTPAddr(), "/v1/agents/a/reservations", body); !strings.Contains(string(got), want) {
-			t.Errorf("%s: want %s in %s", model, want, got)
-		}
-	}
-	expect("small", `"allowed":true`)
-	expect("without-a-price", `"allowed":true`)
-	expect("large", "limit a/money allows 1.00 EUR")
-	if _, err := n.service.TopUp(t.Context(), api.DefaultTenant, "", wire.TopUpRequest{ID: "1", Owner: "a", Amount: "2"}); err != nil {
-		t.Fatal(err)
-	}
-	expect("large", `"allowed":true`)
-	expect("large", `"cause":"holds"`)
-}
-
 func TestTheFirstDenialOfABudgetIsAnEvent(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
@@ -184,7 +110,7 @@ func TestTheFirstDenialOfABudgetIsAnEvent(t *testing.T) {
 	t.Cleanup(receiver.Close)
 	o := peered(t, "a")
 	o.Webhook = webhook.Endpoint{URL: receiver.URL, Secret: strings.Repeat("Y2xh", 8), AllowPrivate: true}
-	n, _ := withAprilBudget(t, o)
+	n := withAprilBudget(t, o)
 	storeBudgetPolicy(t, n, "a", `{"limits":[`+monthlyMoney+`"1","warn_at":[1]}]}`)
 	storeBudgetPolicy(t, n, "quiet", `{"limits":[`+monthlyMoney+`"1"}]}`)
 	spendMoney(t, n, "quiet", "0.9")

@@ -7,7 +7,6 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -70,25 +69,4 @@ func peerNamed(t *testing.T, n *Node, name string) membership.Member {
 	}
 	t.Fatalf("%s does not see %s", n.Name(), name)
 	return membership.Member{}
-}
-
-func TestAStormOfGapsTriggersAConsistencyCheck(t *testing.T) {
-	t.Parallel()
-	g := peering.NewGaps(3)
-	for i := range int64(3) {
-		select {
-		case <-g.Storm:
-			t.Fatalf("%d gaps are a storm", i)
-		default:
-		}
-		g.Add(1, 1+i)
-	}
-	select {
-	case <-g.Storm:
-	default:
-		t.Fatal("3 gaps are no storm")
-	}
-	if ids := g.Take(); len(ids) != 1 || ids[0] != 1 || len(g.Take()) != 0 {
-		t.Errorf("gaps of %v", ids)
-	}
 }

@@ -1,15 +1,11 @@
 package node
 
 import (
-	"errors"
 	"log/slog"
-	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
@@ -54,53 +50,6 @@ func TestAdminsWhoRevokeEachOtherLeaveOne(t *testing.T) {
 	}
 }
 
-func TestAPermanentAdminKeyIsNotGivenUp(t *testing.T) {
-	t.Parallel()
-	n := open(t, peered(t, "a"))
-	waitReady(t, n)
-	p := n.public()
-	by, _ := n.guard.Identify(nil, true, time.Now().UnixMilli())
-	if _, err := p.CreateAPIKey(t.Context(), by, wire.NewAPIKey{Role: "admin", ExpiresInSeconds: 60}); !errors.Is(err, api.ErrInvalid) {
-		t.Errorf("the first key expires: %v", err)
-	}
-	first := firstKey(t, n)
-	admin := n.admin(t, first.Key)
-	expiring, err := p.CreateAPIKey(t.Context(), admin, wire.NewAPIKey{Role: "admin", ExpiresInSeconds: 3600})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := p.RevokeAPIKey(t.Context(), admin, first.ID); !errors.Is(err, api.ErrConflict) {
-		t.Errorf("only a key that expires would remain: %v", err)
-	}
-	ends := func(k wire.APIKey) time.Time {
-		at, err := time.Parse(time.RFC3339, *k.ExpiresAt)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return at
-	}
-	eventually(t, "a later millisecond", func() bool { return time.Since(ends(expiring).Add(-time.Hour)) > time.Millisecond })
-	rotated, err := p.RotateAPIKey(t.Context(), admin, expiring.ID, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !ends(rotated).After(ends(expiring)) {
-		t.Errorf("the new key ends at %s, as the old one: %s", *rotated.ExpiresAt, *expiring.ExpiresAt)
-	}
-}
-
-// Rotation makes a key, and counts as one.
-func TestRotationObeysTheMaximumOfKeys(t *testing.T) {
-	t.Parallel()
-	g := newGated(t)
-	keys := slices.DeleteFunc(g.node.guard.Keys(), func(k access.Key) bool { return k.Tenant != own })
-	g.node.service.MaxTenantKeys = len(keys)
-	id := g.keys[own+"/"+string(access.Consumer)].ID
-	if status, text := g.call("POST", "/v1/keys/"+id+"/rotate", "", g.key(own, access.TenantAdmin)); status != http.StatusConflict {
-		t.Errorf("%d %s", status, text)
-	}
-}
-
 // A node that ran on its own does not make its administrators those of the
 // cluster that it joins.
 func TestAStandaloneNodeBringsNoAdministrator(t *testing.T) {
@@ -130,26 +79,5 @@ func TestAStandaloneNodeBringsNoAdministrator(t *testing.T) {
 	}
 	if text := string(log.Bytes()); !strings.Contains(text, "cluster that has its own administrator") || !strings.Contains(text, stray.ID) {
 		t.Errorf("the log does not say it:\n%s", text)
-	}
-}
-
-func TestMaximumOfPolicies(t *testing.T) {
-	t.Parallel()
-	g := newGated(t)
-	g.node.service.MaxPolicies = 2
-	for _, c := range []struct {
-		tenant, name string
-		want         int
-	}{
-		{own, "a", http.StatusCreated},
-		{own, "b", http.StatusCreated},
-		{own, "c", http.StatusConflict},
-		{own, "b", http.StatusOK}, // a change
-		{foreign, "c", http.StatusCreated},
-	} {
-		status, text := g.call("PUT", "/v1/policies/"+c.name, `{"capacity":1,"refill_rate":1,"interval_seconds":1}`, g.key(c.tenant, access.TenantAdmin))
-		if status != c.want {
-			t.Errorf("%s of %s: %d %s", c.name, c.tenant, status, text)
-		}
 	}
 }

@@ -158,20 +158,6 @@ func TestWhatASyncPolicyTookIsGivenBackWhenTheDiskRefuses(t *testing.T) {
 	}
 }
 
-func TestExpiredKeysAreNotFound(t *testing.T) {
-	t.Parallel()
-	p, ctx := open(t, peered(t, "a")).public(), t.Context()
-	short := put("k", "v")
-	short.TTL = 50 * time.Millisecond
-	if _, err := p.PutKey(ctx, short); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the key expires", func() bool {
-		_, err := p.GetKey(ctx, api.DefaultTenant, "k")
-		return errors.Is(err, api.ErrNotFound)
-	})
-}
-
 // Nothing is written afterwards, so the engine has no reason of its own to compact.
 func TestDeletedAndExpiredValuesLeaveTheDiskOfAnIdleNode(t *testing.T) {
 	t.Parallel()

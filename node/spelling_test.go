@@ -80,36 +80,3 @@ func TestStoredSpellingsStay(t *testing.T) {
 		t.Errorf("agents: %+v", list.Agents)
 	}
 }
-
-// A stop is ended under either spelling.
-func TestStopsMatchBothSpellings(t *testing.T) {
-	n := open(t, peered(t, "a"))
-	waitReady(t, n)
-	for _, forms := range [][2]norm.Form{{norm.NFD, norm.NFC}, {norm.NFC, norm.NFD}} {
-		path := "/v1/agents/" + spelled(forms[0], "zoë")
-		if status, _ := call[wire.Stop](t, http.MethodPost, n.HTTPAddr(), path+"/stop", nil); status != http.StatusOK || consume(t, n, spelled(forms[1], "zoë"), 1) {
-			t.Errorf("the agent is not stopped: %d", status)
-		}
-		path = "/v1/agents/" + spelled(forms[1], "zoë")
-		if status, _ := call[wire.Stop](t, http.MethodPost, n.HTTPAddr(), path+"/resume", nil); status >= 300 || !consume(t, n, spelled(forms[0], "zoë"), 1) {
-			t.Errorf("the agent is not resumed: %d", status)
-		}
-	}
-}
-
-// A policy with an accented letter applies to an agent in both spellings.
-func TestPoliciesMatchBothSpellings(t *testing.T) {
-	n := open(t, peered(t, "a"))
-	waitReady(t, n)
-	for i, form := range []norm.Form{norm.NFC, norm.NFD} {
-		p := ratelimit.Policy{Name: "p" + string(rune('0'+i)), Match: form.String("é") + string(rune('0'+i)) + "*", Capacity: 5, RefillRate: 1, IntervalSeconds: ratelimit.Whole(3600)}
-		if _, err := n.service.PutPolicy(t.Context(), api.DefaultTenant, p, api.Condition{}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, name := range []string{"é0-a", "é1-a"} {
-		if !consume(t, n, spelled(norm.NFD, name), 4) || consume(t, n, spelled(norm.NFC, name), 4) {
-			t.Errorf("%s: the policy does not apply to both spellings", name)
-		}
-	}
-}

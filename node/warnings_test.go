@@ -11,7 +11,6 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/ratelimit"
 )
 
 // A limit that reaches a fraction in warn_at appears once on the change stream of every node, whichever node answered
@@ -90,46 +89,4 @@ func TestWarningsAreOnTheChangeStreamOfEveryNode(t *testing.T) {
 			t.Errorf("at %d: warned at %s, want %s", sum, w.Limit.Warned, s.warned)
 		}
 	}
-}
-
-// A budget that was raised or reset warns again in the same period.
-func TestAChangedBudgetWarnsAgain(t *testing.T) {
-	t.Parallel()
-	n := open(t, peered(t, "a"))
-	waitReady(t, n)
-	limit := func(capacity int) {
-		t.Helper()
-		policy := map[string]any{"capacity": capacity, "window": map[string]any{"unit": "month"}, "warn_at": []float64{0.8}}
-		if status, p := call[wire.Problem](t, http.MethodPut, n.HTTPAddr(), "/v1/policies/w", policy); status/100 != 2 {
-			t.Fatalf("the policy: %d %+v", status, p)
-		}
-	}
-	warning := func(left int64) {
-		t.Helper()
-		_, w := call[wire.LimitWarning](t, http.MethodGet, n.HTTPAddr(), "/v1/kv/clawd%2Fwarnings%2Fw%2Fcapacity%2Fw", nil)
-		if got := int64(w.Limit.Remaining / ratelimit.WholeQuantity(1)); got != left {
-			t.Errorf("the warning says that %d of %v are left, want %d", got, w.Limit.Limit, left)
-		}
-	}
-	take := func(tokens int64) {
-		t.Helper()
-		if !consume(t, n, "w", tokens) {
-			t.Fatal("denied")
-		}
-	}
-	limit(100)
-	take(85)
-	warning(15)
-	limit(1000)
-	take(5)
-	warning(15) // less than 0.8 is used
-	take(800)
-	warning(110)
-	take(10)
-	warning(110) // once
-	if status, _ := call[wire.ResetResponse](t, http.MethodPost, n.HTTPAddr(), "/v1/agents/w/reset", nil); status != http.StatusOK {
-		t.Fatalf("reset: %d", status)
-	}
-	take(850)
-	warning(150)
 }

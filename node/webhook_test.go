@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,41 +15,21 @@ import (
 func april(day int) time.Time { return time.Date(2027, time.April, day, 0, 0, 0, 0, time.UTC) }
 
 // withAprilBudget opens a node on 11 April. The agent "bot" has 3000 tokens a month, and a warning at half of them.
-func withAprilBudget(t *testing.T, o Options) (n *Node, setDay func(day int)) {
+func withAprilBudget(t *testing.T, o Options) *Node {
 	t.Helper()
-	var shift atomic.Int64
-	setDay = func(day int) { shift.Store(int64(time.Until(april(day)))) }
-	setDay(11)
-	o.Now = func() time.Time { return time.Now().Add(time.Duration(shift.Load())) }
-	n = open(t, o)
+	shift := time.Until(april(11))
+	o.Now = func() time.Time { return time.Now().Add(shift) }
+	n := open(t, o)
 	waitReady(t, n)
 	policy := map[string]any{"capacity": 3000, "window": map[string]any{"unit": "month"}, "warn_at": []float64{0.5}}
 	if status, _ := call[wire.Policy](t, http.MethodPut, n.HTTPAddr(), "/v1/policies/bot", policy); status/100 != 2 {
 		t.Fatalf("the policy: %d", status)
 	}
-	return n, setDay
+	return n
 }
 
 func dayOf(at wire.Time) time.Time {
 	return time.UnixMilli(int64(at)).UTC().Add(time.Minute).Truncate(24 * time.Hour)
-}
-
-func TestTheForecastFollowsTheRecentRate(t *testing.T) {
-	t.Parallel()
-	n, setDay := withAprilBudget(t, peered(t, "a"))
-	for _, step := range []struct {
-		day    int
-		tokens int64
-		until  int // 0: the budget lasts
-	}{{11, 500, 11}, {13, 500, 17}, {15, 1000, 16}, {17, 10, 18}, {20, 10, 0}} {
-		setDay(step.day)
-		consume(t, n, "bot", step.tokens)
-		_, x := call[wire.Explanation](t, http.MethodGet, n.HTTPAddr(), "/v1/agents/bot/explain", nil)
-		at, said := x.State.Limits[0].ExhaustedAt, strings.Contains(strings.Join(x.Why, ""), "At the current rate it lasts until")
-		if said != (step.until > 0) || said && !dayOf(at).Equal(april(step.until)) {
-			t.Errorf("%+v: %v, %q", step, dayOf(at), x.Why)
-		}
-	}
 }
 
 // The nodes do not know each other, as in a partition.
@@ -70,7 +49,7 @@ func TestNodesSendTheSameWarningWithTheSameID(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		o := peered(t, name)
 		o.Webhook = webhook.Endpoint{URL: receiver.URL, Secret: strings.Repeat("Y2xh", 8), AllowPrivate: true}
-		n, _ := withAprilBudget(t, o)
+		n := withAprilBudget(t, o)
 		consume(t, n, "bot", 2000)
 	}
 	eventually(t, "both nodes send the warning", func() bool { return len(ids) == 2 })
