@@ -208,7 +208,7 @@ var packages = []packageRule{
 		},
 	},
 	{path: "internal/cli/standalone", job: "runs the sidecar as a process of its own, which reaches the nodes through the API", imports: []string{
-		"internal/jsonlex", "internal/access", "api", "internal/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "internal/connlimit", "internal/listener",
+		"internal/access", "api", "internal/holdstream", "api/wire", "client", "ratelimit", "rating", "sidecar", "internal/connlimit", "internal/listener",
 		"internal/network", "internal/report", "internal/task",
 	}},
 	{path: "internal/cli/launch", job: "runs a program under a budget of money, for `clawd run`", imports: []string{

@@ -3,6 +3,7 @@ package standalone
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"log/slog"
 	"net/http"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/holdstream"
 	"github.com/openclaw/clawd/internal/task"
@@ -81,7 +83,12 @@ func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decis
 	if c == nil || c == s.old.Load() {
 		return nil, false, false
 	}
-	a, err := c.Do(holdstream.Call{Operation: holdstream.OpenOnce + key, Name: h.Agent, Body: holdBody(h)}, timeout)
+	// The client encodes a request in the same way. A node compares the bytes when a request repeats a call of the stream.
+	body, err := json.Marshal(holdRequest(h))
+	if err != nil {
+		return nil, false, false
+	}
+	a, err := c.Do(holdstream.Call{Operation: holdstream.OpenOnce + key, Name: h.Agent, Body: body}, timeout)
 	switch {
 	case a.Status == http.StatusCreated:
 		return a.Body, readGrant(a.Body, h), false
@@ -93,6 +100,21 @@ func (s *stream) hold(h *sidecar.Hold, key string, timeout time.Duration) (decis
 	return nil, false, err != nil
 }
 
+// readGrant records a granted hold in h, and returns false if it cannot read the answer. It skips the states of the limits, which are
+// most of the answer.
+func readGrant(answer []byte, h *sidecar.Hold) bool {
+	var grant struct {
+		ID     string         `json:"id"`
+		Tokens int64          `json:"tokens"`
+		Call   *wire.HeldCall `json:"call"`
+	}
+	if json.Unmarshal(answer, &grant) != nil || grant.ID == "" || (grant.Call == nil) != (h.Call == nil) {
+		return false
+	}
+	h.Grant(grant.ID, grant.Tokens, grant.Call)
+	return true
+}
+
 // end ends a hold without waiting, and reports to done whether a node has stored that.
 func (s *stream) end(settlement *settlement, done func(stored bool)) {
 	c := s.open.Load()
@@ -100,7 +122,7 @@ func (s *stream) end(settlement *settlement, done func(stored bool)) {
 		done(false)
 		return
 	}
-	body, err := settlement.body()
+	body, err := json.Marshal(settlement.request())
 	answered := func(a holdstream.Answer, _ error) { done(a.Status == http.StatusNoContent) }
 	if err != nil || !c.Send(holdstream.Call{Operation: holdstream.End, Name: settlement.hold.ID, Body: body}, answered) {
 		done(false)
