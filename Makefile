@@ -138,9 +138,12 @@ QUICK := crdt ratelimit rating api internal/core internal/feature internal/waiti
 quick: ## The core, the service and the API without sockets, in about a minute of processor time
 	@$(GO) test -vet=off -short -tags nosockets -timeout $(TIMEOUT) $(call under,$(QUICK)) ./internal/service
 
+# The compiler, the linker and the tests spend less time on garbage. The tests with real processes keep the defaults.
+unit sim-short quick: export GOGC ?= 300
+
 # The tests of nodes mostly wait, so more of them run at a time than there are processors.
 unit: ## Tests of the packages that start no processes, with the seeds of all fuzz targets; not the simulators
-	@$(GO) test -vet=off -parallel 4 -timeout $(TIMEOUT) $(filter-out $(call under,$(SIMS)),$(unit_pkgs))
+	@$(GO) test -vet=off -parallel 8 -timeout $(TIMEOUT) $(filter-out $(call under,$(SIMS)),$(unit_pkgs))
 	@$(GO) test -C bench/baseline -vet=off ./...
 
 bench-short: ## Each Go benchmark once, to check that it works
@@ -148,7 +151,7 @@ bench-short: ## Each Go benchmark once, to check that it works
 
 race race-short: export CGO_ENABLED = 1
 race-short: ## Tests of the concurrent packages under the race detector
-	@$(GO) test -vet=off -timeout $(TIMEOUT) -race $(filter-out $(call under,$(SERIAL)),$(call under,$(RACE)))
+	@$(GO) test -vet=off -p 3 -parallel 4 -timeout $(TIMEOUT) -race $(filter-out $(call under,$(SERIAL)),$(call under,$(RACE)))
 
 race: ## All unit tests under the race detector
 	@$(GO) test -timeout $(TIMEOUT) -race $(unit_pkgs)
