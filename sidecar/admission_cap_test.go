@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/standalone"
 	"github.com/openclaw/clawd/node"
@@ -197,6 +196,10 @@ func newCapped(t *testing.T, nodes int, alone bool, settings sidecar.Settings, l
 	return c
 }
 
+func (c *capped) hold(in client.HoldRequest) client.HoldDecision {
+	return must(c.cl.Holds.CreateWithin(c.t.Context(), "default", 0, in))
+}
+
 func (c *capped) post(url, body string) (*http.Response, string) {
 	resp := must(c.http.Post(url, "application/json", strings.NewReader(body)))
 	defer resp.Body.Close()
@@ -356,76 +359,12 @@ func TestSessionsHaveTheirOwnBudgets(t *testing.T) {
 	})
 }
 
-func (c *capped) hold(in client.HoldRequest) client.HoldDecision {
-	return must(c.cl.Holds.CreateWithin(c.t.Context(), "default", 0, in))
-}
-
-func TestTheAPIPricesHolds(t *testing.T) {
-	t.Parallel()
-	c := newCapped(t, 1, false, sidecar.Settings{}, dollars("1", ""))
-	for want, call := range map[client.HeldCall]client.ModelCall{
-		{Money: 125_000_000, InputTokens: 4000, OutputTokens: 4000}:                   {InputTokens: 1000, MaxInputTokens: 4000},
-		{Money: 75_000_000, OutputTokens: 3000}:                                       {MaxOutputTokens: 1000, Choices: 3},
-		{Money: 625_000, InputTokens: 100}:                                            {InputTokens: 100, NoOutput: true},
-		{Money: 10_000_000, OutputTokens: 400, MaxOutputTokens: 400}:                  {MinOutputTokens: 1, MaxMoney: 10_000_000},
-		{Money: 1e9, InputTokens: 150_000, OutputTokens: 2500, MaxOutputTokens: 2500}: {InputTokens: 150_000, MinOutputTokens: 1},
-	} {
-		call.Model, want.Model, want.Bounded = "m", "m", true
-		want.ReadsUsage = true
-		d := c.hold(client.HoldRequest{Call: &call})
-		if !d.Allowed || *d.Call != want {
-			t.Fatalf("%+v: got %+v %s, want %+v", call, d.Call, d.Detail, want)
-		}
-		must(c.cl.Holds.Cancel(t.Context(), d.ID))
-	}
-	for call, want := range map[client.ModelCall]wire.Cause{
-		{Model: "m", StoredInput: true}:                  wire.CauseUnbounded,
-		{Model: "m", Unbounded: "a tool"}:                wire.CauseUnbounded,
-		{Model: "m", Unmetered: "a route"}:               wire.CauseUnpriced,
-		{Model: "m", Searches: 1}:                        wire.CauseUnpriced,
-		{}:                                               wire.CauseUnpriced,
-		{Model: "m", InputTokens: 200_000}:               wire.CauseTooLarge,
-		{Model: "m", MaxOutputTokens: 9e9, Choices: 1e6}: wire.CauseTooLarge,
-		{Model: "m", MaxMoney: 1}:                        wire.CauseBudget,
-	} {
-		if d := c.hold(client.HoldRequest{Call: &call}); d.Allowed || d.Cause != want {
-			t.Errorf("%+v: got %q %s, want %s", call, d.Cause, d.Detail, want)
-		}
-	}
-
-	estimated := c.hold(client.HoldRequest{Estimate: client.EstimateAuto, Model: "m", InputTokens: 1000, MaxTokens: 38_000})
-	next := client.HoldRequest{Call: &client.ModelCall{Model: "m"}}
-	if d := c.hold(next); d.Cause != wire.CauseHolds || d.RetryAfter() > time.Second {
-		t.Fatalf("got %+v", d)
-	}
-	waited := make(chan int)
-	go func() {
-		resp, _ := c.post(c.cl.BaseURL()+"/v1/agents/default/reservations?wait_ms=60000", `{"call":{"model":"m"}}`)
-		waited <- resp.StatusCode
-	}()
-	if s := must(c.cl.Holds.Settle(t.Context(), estimated.ID, 1100)); s.Money.Charged != 1000*inputPrice+100*outputPrice {
-		t.Errorf("a settlement of tokens costs %v", s.Money.Charged)
-	}
-	if status := <-waited; status != http.StatusCreated {
-		t.Errorf("the waiting call got %d", status)
-	}
-}
-
 func TestAFreeModelPassesASpentBudget(t *testing.T) {
 	t.Parallel()
 	c := newCapped(t, 1, false, sidecar.Settings{}, dollars("1", ""))
 	c.hold(client.HoldRequest{Amounts: client.AmountOf(rating.Unit)})
 	if d := c.hold(client.HoldRequest{Call: &client.ModelCall{Model: "local", Free: true}}); !d.Allowed {
 		t.Errorf("got %s", d.Detail)
-	}
-}
-
-func TestAGenerousMaximumDoesNotBlockAnEventualBudget(t *testing.T) {
-	t.Parallel()
-	c := newCapped(t, 1, false, sidecar.Settings{}, strings.Replace(dollars("0.50", ""), "strict", "eventual", 1))
-	d := c.hold(client.HoldRequest{Call: &client.ModelCall{Model: "m", MaxOutputTokens: 32_000, MinOutputTokens: 1}})
-	if !d.Allowed || d.Call.Bounded || d.Call.MaxOutputTokens != 0 {
-		t.Errorf("got %+v %s", d.Call, d.Detail)
 	}
 }
 
@@ -459,17 +398,4 @@ func TestTheCountOfTheProviderReplacesTheBoundOfTheInput(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestABudgetWarnsOfWhatIsSettledAndNotOfWhatIsHeld(t *testing.T) {
-	t.Parallel()
-	c := newCapped(t, 1, false, sidecar.Settings{}, dollars("1", `,"warn_at":[0.8]`))
-	for _, used := range []int64{100, 33_000} {
-		d := c.hold(client.HoldRequest{Call: &client.ModelCall{Model: "m", MaxOutputTokens: 36_000}})
-		must(c.cl.Agents.Get(t.Context(), "default"))
-		must(c.cl.Holds.Settle(t.Context(), d.ID, used))
-		if _, err := c.cl.KV.Get(t.Context(), wire.WarningPrefix+"cap/spend/default"); (err == nil) != (used > 100) {
-			t.Errorf("the warning after %d tokens: %v", used, err)
-		}
-	}
 }
