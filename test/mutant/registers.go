@@ -99,6 +99,23 @@ var registers = []Mutant{
 		Edit{"internal/core/replication.(*State).noteRefused", "s.hasEntries(tx, o, last)", "last >= 0"}),
 	storeBug("replicaassumed", "a member counts as a replica of a write that it has not acknowledged",
 		Edit{"internal/core/replication.(*State).Acknowledged", "s.acks.Of(member, run) >= seq", "s.acks.Of(member, run)+1 >= seq"}),
+	pastStoreBug("expirynotrepeated", "an expiry that loses against the cancellation of an earlier one is lost",
+		Edit{"internal/feature/keyvalue.(*Store).reconcileKey", "r.displaced != 0", "r.displaced != 0 && !next.Visible(tx.Now.Wall-1000)"}),
+	pastStoreBug("higherisseen", "a node takes a higher version for proof that its own expiry was seen",
+		Edit{"internal/feature/keyvalue.(*Store).receiveExpiry", "!hasDroppedHistory", "!hasDroppedHistory && next.follows < have.version"}),
+	pastStoreBug("expiredforgotten", "a cancellation forgets which version of its key had expired",
+		Edit{"internal/feature/keyvalue.(*Txn).cancelExpiry", "e.issued = 0", "e.issued, e.expired = 0, 0"}),
+	pastStoreBug("halfanswer", "a node trusts an answer of which only the first pages have arrived",
+		Edit{"internal/core/replication.(*State).hasEntries", "s.knownUpTo(tx, o)", "max(s.knownUpTo(tx, o), run.incomplete)"}),
+}
+
+// pastStoreBug is a bug that about one schedule in 70,000 finds. The schedules that have found one catch it.
+func pastStoreBug(name, why string, edit Edit) Mutant {
+	m := storeBug(name, why, edit)
+	m.Test = "test/sim/store.TestSchedulesThatFoundBugs"
+	m.Seeds = 1
+	m.Breaks = []string{"promise", Failed}
+	return m
 }
 
 func storeBug(name, why string, edit Edit) Mutant {

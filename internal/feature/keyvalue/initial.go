@@ -25,7 +25,7 @@ func (i initial) String() string {
 }
 
 func initialOf(reg *crdt.Register) (i initial, ok bool) {
-	n, ok := noteNumbers(reg.Meta)
+	n, _, ok := noteNumbers(reg.Meta)
 	return initial{epoch: crdt.HLC(n[0]), reference: crdt.HLC(n[1]), number: Decimal{n[2], n[3]}}, ok
 }
 

@@ -131,8 +131,8 @@ func noteText(numbers ...int64) string {
 	return string(text[:len(text)-1])
 }
 
-// noteNumbers reads such a text, and returns zeros for any other. Later versions may append to it.
-func noteNumbers(text string) (numbers [mostNoteNumbers]int64, ok bool) {
+// noteNumbers reads such a text, and returns zeros for any other. rest is what follows the numbers.
+func noteNumbers(text string) (numbers [mostNoteNumbers]int64, rest string, ok bool) {
 	for i := range numbers {
 		if i >= leastNoteNumbers && text == "" {
 			break
@@ -141,13 +141,13 @@ func noteNumbers(text string) (numbers [mostNoteNumbers]int64, ok bool) {
 		var err error
 		word, text, _ = strings.Cut(text, " ")
 		if word == "" {
-			return [mostNoteNumbers]int64{}, false
+			return [mostNoteNumbers]int64{}, "", false
 		}
 		if numbers[i], err = strconv.ParseInt(word, 10, 64); err != nil {
-			return [mostNoteNumbers]int64{}, false
+			return [mostNoteNumbers]int64{}, "", false
 		}
 	}
-	return numbers, true
+	return numbers, text, true
 }
 
 func notFound(key string) error { return fmt.Errorf("key %q: %w", key, errkind.NotFound) }

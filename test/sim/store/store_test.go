@@ -74,6 +74,13 @@ func TestSchedulesThatFoundBugs(t *testing.T) {
 		71153653742:  "a node moves its counts to a floor twice",
 		440678995662: "a new member begins a counter after a tombstone that a peer has ended",
 		627510367309: "a watch reports a deletion although the rows of the next counter have arrived before the tombstone",
+		550000014831: "a node takes a higher version for proof that its own expiry was seen",
+		550000026463: "a higher version hides another concurrent expiry",
+		550000036658: "an expiry that a node has applied to an older window loses against a cancellation",
+		550000065974: "a node that is two windows behind loses its expiry to a cancellation",
+		550000018011: "a cancellation forgets which version had expired, so a permanent counter vanishes",
+		550000016862: "a node trusts the first pages of an answer, and a session reads nothing after a value",
+		136:          "two nodes give their expiries one version, and one takes the other's for its own",
 	} {
 		if err := Run(seed, Seen{}, nil); err != nil {
 			t.Errorf("seed %d (%s): promise: %v", seed, bug, err)
