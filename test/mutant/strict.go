@@ -32,6 +32,21 @@ var strictLimits = []Mutant{
 		Edits:  []Edit{{"internal/core/hold.(*Table).Bequeath", "t.setCustody(h, false)", "t.setCustody(h, true)"}},
 		Breaks: []string{Failed}, Test: "internal/core/bucket.TestAnOpenerThatReturnsGetsNoRestOfAHoldThatItHasHandedOver", Seeds: 1,
 	},
+	{
+		Name: "heirwithoutrights", Why: "a will names a node that runs on a backup, and so is never executed",
+		Edits:  []Edit{{"internal/core/rights.(*Rosters).hasRights", "s.Run == 0", "s != nil"}},
+		Breaks: []string{Failed}, Test: "internal/core/bucket.TestARestoredNodeIsNoHeir", Seeds: 1,
+	},
+	{
+		Name: "countedlate", Why: "after a new division, a node reads the spending of a budget at its first use",
+		Edits:  []Edit{{"internal/feature/replica.(*Rights).countSpending", "math.MaxInt64", "math.MinInt64"}},
+		Breaks: []string{Failed}, Test: "internal/core/bucket.TestANewDivisionReturnsTheRestOfAHoldAtMostOnce", Seeds: 1,
+	},
+	{
+		Name: "restearly", Why: "the rest of a hold returns while another node may still count it into its part of a new division",
+		Edits:  []Edit{{"internal/core/bucket.(*Table).WithholdRests", "Store(openedUntil)", "Store(0 * openedUntil)"}},
+		Breaks: []string{Failed}, Test: "internal/core/bucket.TestANewDivisionReturnsTheRestOfAHoldAtMostOnce", Seeds: 1,
+	},
 	strictBug("uptimetwice", "a restart adds the refill of the time before a level was stored",
 		Edit{"internal/core/rights.(*Shares).AtStart", "r.Age -= stored.Age", "r.Age += 0"}),
 	strictBug("placesuncrowded", "a new roster divides places that open holds still occupy",

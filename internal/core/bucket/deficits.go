@@ -133,7 +133,8 @@ func (t *Table) SpendHoldRights(now crdt.Instant, key string, diff, since int64)
 	}
 	return t.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
 		t.bindIfDueLocked(sh, c, now)
-		if c.policy.Strict {
+		isWithheld := t.WithholdsRests() && since <= t.strict.withheld.Load()
+		if c.policy.Strict && (!isWithheld || t.strictOf(c, now).kind != periodic) {
 			t.adjustRights(now, c, -c.returnable(now, since, -diff))
 		}
 		return c.policy.Strict

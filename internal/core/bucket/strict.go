@@ -74,7 +74,8 @@ type strictTable struct {
 	used      atomic.Bool // see TakeRightsUsed
 	loadedFor uint32      // generation of the policies; see LoadPartlyFilled
 	answers   answerMemory
-	starts    sync.Map // see TakeStarts
+	starts    sync.Map     // see TakeStarts
+	withheld  atomic.Int64 // see WithholdRests
 
 	deniedElsewhere, deniedNoRights atomic.Uint64
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/rights"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -42,6 +43,13 @@ func (s *strictCell) followDivision(c *cell, shares *rights.Shares) {
 		s.roster, s.stock, s.before, s.pausedAt = number, rights.Stock{}, c.spent(), c.spent()
 	}
 }
+
+// WithholdRests keeps what was spent before a new division from returning to the rights of this node, while other nodes may still count
+// that refund into their parts. It applies to the holds that were opened until an instant, in mono ns; 0 ends it.
+func (t *Table) WithholdRests(_ commit.Tx, openedUntil int64) { t.strict.withheld.Store(openedUntil) }
+
+// WithholdsRests reports whether WithholdRests applies.
+func (t *Table) WithholdsRests() bool { return t.strict.withheld.Load() != 0 }
 
 // divideBudget sets this node's part. If the budget was eventual for a while, all nodes reduce their rights
 // by the same fraction, so that together they have what is left.

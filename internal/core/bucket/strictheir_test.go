@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/ratelimit"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
@@ -126,5 +127,49 @@ func TestAnOpenerThatReturnsGetsNoRestOfAHoldThatItHasHandedOver(t *testing.T) {
 	w.tickRights()
 	if got := w.usableRights(); got != 74 {
 		t.Errorf("%d tokens are usable, expected 74", got)
+	}
+}
+
+func TestARestoredNodeIsNoHeir(t *testing.T) {
+	w := newStrictWorld(t, 3, daily(90))
+	w.tickRights()
+	w.Nodes[1].Configure(func(o *replica.Options) { o.Copied = true })
+	w.tickRights()
+	for _, h := range []*Host{w.Nodes[0], w.Nodes[2]} {
+		w.stopInOrder(h)
+		w.restart(h)
+	}
+	if usable := w.usableRights(); usable != 60 {
+		t.Errorf("the nodes with rights admit %d tokens after their restarts, expected their 60", usable)
+	}
+}
+
+// The holds end at each step of the division, on their own nodes or on the other one.
+func TestANewDivisionReturnsTheRestOfAHoldAtMostOnce(t *testing.T) {
+	const lastStep = 16
+	for step := range lastStep + 1 {
+		for settler := range 2 {
+			w := newStrictWorld(t, 3, dailyOnDisk())
+			w.tickRights()
+			holds := []hold.ID{w.hold(w.Nodes[0], 21), w.hold(w.Nodes[1], 21)}
+			w.forgetLast()
+			w.Nodes[0].Rights.Redivide(w.Now)
+			for i := range step {
+				h, other := w.Nodes[i%2], w.Nodes[1-i%2]
+				w.Pass(time.Millisecond)
+				h.Pull(other)
+				if _, err := h.Rights.Tick(w.Now); err != nil {
+					t.Fatal(err)
+				}
+				h.Flush()
+			}
+			for i, id := range holds {
+				w.settle(w.Nodes[(i+settler)%2], id, 1)
+			}
+			w.divide()
+			if rights := w.usableRights(); rights > 88 || rights < 88 && (step == 0 || step == lastStep) {
+				t.Errorf("holds that end after %d steps on node %d leave rights to %d tokens, and 88 are left", step, settler, rights)
+			}
+		}
 	}
 }

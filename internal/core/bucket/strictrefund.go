@@ -66,7 +66,7 @@ func (t *Table) refundRights(now crdt.Instant, c *cell, n int64) {
 	}
 	s := t.strictOf(c, now)
 	here := s.refundable(now.Mono)
-	if s.kind == periodic { // this run may have consumed before the budget became strict
+	if s.kind == periodic && !t.WithholdsRests() { // this run may have consumed before the budget became strict
 		here = max(here, min(c.ownNet(), s.stock.Used+s.before))
 	}
 	s.giveBack(now.Mono, min(n, here))

@@ -235,6 +235,15 @@ func (s *State) RefillMembers(now crdt.Instant) refill.Members {
 	return m
 }
 
+// PresentRuns returns the last known process of this node and of each peer, by node. It is 0 if it is unknown.
+func (s *State) PresentRuns(commit.Tx) map[uint64]uint64 {
+	runs := map[uint64]uint64{uint64(s.self): uint64(s.node.Run)}
+	for id, p := range s.peers {
+		runs[uint64(id)] = uint64(p.run)
+	}
+	return runs
+}
+
 // heardLately is the maximum age of a peer's last page at which the peer counts as seen.
 const heardLately = int64(10 * time.Second)
 

@@ -26,6 +26,8 @@ type Statement struct {
 	Term uint64 `json:"term,omitempty"`
 	// Revision tells which later parts of the protocol the node knows. An earlier version of clawd drops it.
 	Revision int `json:"revision,omitempty"`
+	// Run is the last process of the node that had its rights. An earlier version of clawd drops it.
+	Run uint64 `json:"run,omitempty"`
 	// Accepted has all wills that the node has accepted in the terms after Unlisted.
 	Accepted []Acceptance `json:"accepted,omitempty"`
 	Unlisted uint64       `json:"unlisted,omitempty"`
@@ -40,6 +42,9 @@ type Statement struct {
 	// Division is that to which the node's seats and stocks belong, and Redivide the one that it asks for.
 	Division uint64 `json:"division,omitempty"`
 	Redivide uint64 `json:"redivide,omitempty"`
+	// Counted is the last division for which the node has read the spending, and HeardCounts that for which it knows this of all nodes.
+	Counted     uint64 `json:"counted,omitempty"`
+	HeardCounts uint64 `json:"heard_counts,omitempty"`
 
 	heard int64 // when this process received the statement
 }
@@ -93,7 +98,8 @@ type Rosters struct {
 	changes uint64
 	closed  bool
 
-	reachable   []uint64 // nil = all members
+	reachable   []uint64          // nil = all members
+	runs        map[uint64]uint64 // the present processes of the nodes, this one included
 	frozen      bool
 	movesTokens bool
 	concludable Uptime // since when the newest roster waits for releases

@@ -294,13 +294,23 @@ const maxAccepted = 64
 // revisionOfGifts is the revision from which a node inherits open holds and makes gifts.
 const revisionOfGifts = 1
 
+// SetRuns sets the present process of each node, as far as it is known.
+func (r *Rosters) SetRuns(runs map[uint64]uint64) { r.runs = runs }
+
+// hasRights reports whether the present process of a node has stated that it has the node's rights. One that runs on a backup or a
+// copy never does. It must not answer a will either, because it cannot know whether another process of its node has accepted that will.
+func (r *Rosters) hasRights(s *Statement) bool {
+	return s.Run == 0 || r.runs[s.Node] == 0 || s.Run == r.runs[s.Node]
+}
+
 // Serve makes this node an heir for others. The caller calls it periodically.
 func (r *Rosters) Serve() {
 	if r.closed || r.stopping || !r.Known() {
 		return
 	}
-	if r.own.Revision != revisionOfGifts {
+	if r.own.Revision != revisionOfGifts || r.own.Run != r.runs[r.own.Node] {
 		r.own.Revision = revisionOfGifts
+		r.own.Run = r.runs[r.own.Node]
 		r.changed()
 	}
 	if r.own.Term != 0 && !r.own.Stopped && (r.own.Leaving == 0 || r.declining) {
@@ -364,7 +374,7 @@ func (r *Rosters) eligibleHeirs(wall int64, reachable []uint64) (heirs []*Statem
 	for i := range r.peers {
 		s := &r.peers[i]
 		stays := !s.Stopped && s.Leaving == 0 && !slices.Contains(r.gone, s.Node)
-		usesBudgets := s.Term != 0 && s.Horizon > 0
+		usesBudgets := s.Term != 0 && s.Horizon > 0 && r.hasRights(s)
 		if stays && usesBudgets && slices.Contains(reachable, s.Node) {
 			heirs = append(heirs, s)
 		}

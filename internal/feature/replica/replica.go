@@ -97,6 +97,8 @@ func (r *Replica) load(now crdt.Instant) error {
 	if err := r.Registers.Load(tx); err != nil {
 		return err
 	}
+	r.Rights.countedAt = now.Mono
+	r.Rights.withholdRests(tx)
 	return r.Holds.loadForgotten(tx)
 }
 

@@ -50,6 +50,8 @@ type Rights struct {
 	useCount     uint64
 	vouched      bool
 	noGiftUntil  int64                  // mono ns
+	countedAt    int64                  // mono ns; until this process has counted, its start
+	noCountUntil int64                  // mono ns
 	wills        map[string]*storedWill // by name
 }
 
@@ -207,6 +209,7 @@ const fromStep = int64(15 * time.Minute / time.Millisecond)
 
 func (rk *Rights) followMembers(tx commit.Tx, m *refill.Members) {
 	rk.rosters.SetReachable(m.Ready)
+	rk.rosters.SetRuns(rk.peers.PresentRuns(tx))
 	rk.rosters.SetMembers(tx.Now.Mono, m.Nodes, rk.formerNodes(tx))
 }
 
@@ -228,7 +231,7 @@ func (rk *Rights) advance(tx commit.Tx) (commit.Wait, error) {
 		rk.rosters.NoteStart(start)
 	}
 	rk.refreshShares(tx)
-	failed = errors.Join(failed, rk.inherit(tx), rk.give(tx), rk.countUse(tx))
+	failed = errors.Join(failed, rk.countSpending(tx), rk.inherit(tx), rk.give(tx), rk.countUse(tx))
 	wait, err := rk.putStatement(tx)
 	return wait, errors.Join(failed, err)
 }

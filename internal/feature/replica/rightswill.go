@@ -80,6 +80,7 @@ func (rk *Rights) Stop(now crdt.Instant, permanent bool) (handed bool, err error
 		return false, nil
 	}
 	rk.rosters.Decline()
+	rk.rosters.SetRuns(rk.peers.PresentRuns(tx))
 	rk.saveStatements(tx)
 	if err := rk.inherit(tx); err != nil {
 		return false, err
