@@ -51,7 +51,9 @@ func (p *tenantPrices) compiled() *rating.Book {
 	defer p.mu.Unlock()
 	b := p.book.Load()
 	if b == nil {
-		b = rating.NewBook(slices.Collect(maps.Values(p.versions)))
+		currency := p.currencyLocked()
+		isForeign := func(v rating.Price) bool { return v.Currency != currency && !rating.IsReported(v.Model) }
+		b = rating.NewBook(slices.DeleteFunc(slices.Collect(maps.Values(p.versions)), isForeign))
 		p.book.Store(b)
 	}
 	return b
@@ -68,16 +70,24 @@ func (p *tenantPrices) change(name string, version *rating.Price) {
 	p.book.Store(nil)
 }
 
-// currency returns the currency of some version, or "" if there is none. Reported costs do not bind the operator.
+// currency returns that of the prices, or "" if there are none. Reported costs do not bind the operator.
 func (p *tenantPrices) currency() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.currencyLocked()
+}
+
+// currencyLocked chooses the currency of the first price, because two nodes may each have accepted a first price in another currency.
+// The book leaves the other prices out, so that no sum adds two currencies.
+func (p *tenantPrices) currencyLocked() (currency string) {
+	model, from := "", rating.UnixMS(0)
 	for _, v := range p.versions {
-		if !rating.IsReported(v.Model) {
-			return v.Currency
+		isFirst := currency == "" || v.Model < model || v.Model == model && v.EffectiveFrom < from
+		if isFirst && !rating.IsReported(v.Model) {
+			currency, model, from = v.Currency, v.Model, v.EffectiveFrom
 		}
 	}
-	return ""
+	return currency
 }
 
 // Book returns the present prices of a tenant.
