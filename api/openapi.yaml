@@ -3301,6 +3301,18 @@ components:
       properties:
         teams: { type: array, items: { $ref: "#/components/schemas/Team" } }
         next: { $ref: "#/components/schemas/Next" }
+        broken_references:
+          type: array
+          description: The first 100 members and API keys that simultaneous changes have left without their team or budget. Their calls are denied.
+          items: { $ref: "#/components/schemas/BrokenReference" }
+    BrokenReference:
+      type: object
+      required: [name, cause, repair]
+      properties:
+        name: { type: string, description: "The member, or the agents of the key." }
+        key: { type: string, description: "The ID of the API key, if the reference is that of a key." }
+        cause: { type: string }
+        repair: { type: string, description: A command of clawd that ends the denial. }
     Change:
       type: object
       additionalProperties: false

@@ -17,6 +17,8 @@ import (
 type Teams interface {
 	// ListTeams returns the teams by name, without their members.
 	ListTeams(ctx context.Context, p Page) (teams []wire.Team, more bool, err error)
+	// BrokenReferences returns the first 100 members and keys that simultaneous changes have left without their limits, by name.
+	BrokenReferences(tenant string) []wire.BrokenReference
 	// Team returns a team with its members. Errors: ErrNotFound.
 	Team(ctx context.Context, tenant, name string) (wire.Team, error)
 	// PutTeam creates, changes or renames a team.
@@ -60,7 +62,7 @@ func (t teams) routes() []route {
 // list answers GET /v1/teams.
 func (t teams) list(w http.ResponseWriter, r *http.Request) error {
 	list, next, err := namedPage(w, r, t.ListTeams, func(one *wire.Team) string { return one.Name })
-	return respond(w, http.StatusOK, wire.TeamList{Teams: list, Next: next}, err)
+	return respond(w, http.StatusOK, wire.TeamList{Teams: list, Next: next, BrokenReferences: t.BrokenReferences(tenantOf(w))}, err)
 }
 
 // get answers GET /v1/teams/{team}.

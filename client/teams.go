@@ -20,6 +20,8 @@ type (
 	Changed        = wire.Changed
 	Effect         = wire.Effect
 	Reset          = wire.Reset
+
+	BrokenReference = wire.BrokenReference
 )
 
 // Teams manages teams and their members. Both are policies, so Policies shows them, too.

@@ -43,6 +43,7 @@ func (n *Node) tickLoop(ctx context.Context) error {
 		clock.Tick(time.Duration(now.Wall-last.Wall)*time.Millisecond, time.Duration(now.Mono-last.Mono))
 		last = now
 		n.noteBlockedUDP()
+		n.noteBrokenReferences()
 		n.health.Note(health.ReasonRedis, n.refusals.Warning(n.options.Now()))
 		alive, silent := n.peers.Count()
 		if alive == 0 && silent > 0 {
@@ -57,6 +58,16 @@ func (n *Node) tickLoop(ctx context.Context) error {
 func (n *Node) processorsLoop(ctx context.Context) error {
 	processors.KeepSpare(ctx, n.guard.LargeWork())
 	return nil
+}
+
+// noteBrokenReferences names no member, because the health of a node needs no API key.
+func (n *Node) noteBrokenReferences() {
+	detail := ""
+	if count := n.replica.Buckets.Policies().CountBreaks(); count > 0 {
+		detail = fmt.Sprintf("members or API keys without their team or budget: %d; their calls are denied. "+
+			"clawd status and the page Teams of the console list those of a tenant, with their repairs", count)
+	}
+	n.health.Degrade(health.ReasonReferences, detail)
 }
 
 func (n *Node) noteBlockedUDP() {

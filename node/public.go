@@ -40,6 +40,14 @@ func (n *Node) quotaUsed(t *access.Tenant, q access.QuotaName) int64 {
 	return n.service.QuotaUsed(t, q)
 }
 
+// otherMembers lists what gossip knows. An edge node takes no part in it.
+func (n *Node) otherMembers() []membership.Member {
+	if n.membership == nil {
+		return nil
+	}
+	return n.membership.Others()
+}
+
 func (n *Node) makeProcess() {
 	n.process = n.newProcess()
 	n.served = public{Process: n.process, n: n}
@@ -53,6 +61,7 @@ func (n *Node) newProcess() *service.Process {
 		StrictAuth: n.options.StrictAuth, BecameReady: n.health.Ready(),
 		Go:          func(name string, task func(context.Context) error) { n.group.Go(name, task) },
 		ClusterName: n.options.Cluster, Self: n.selfMember, Membership: func() *membership.Membership { return n.membership },
+		Others:      n.otherMembers,
 		Unreachable: n.clusterHealth.Refuses, Recent: n.clusterHealth.HeardRecently, RetryInterval: n.options.tuning.joinInterval / 10,
 		HasPeers: func() bool { alive, _ := n.peers.Count(); return alive > 0 }, Pull: n.pullFrom,
 		WantConfirmations: func(mono int64) ([]crdt.NodeID, <-chan struct{}) { return n.peers.WantConfirmations(mono) },

@@ -137,4 +137,6 @@ type TeamMember struct {
 type TeamList struct {
 	Teams []Team `json:"teams"`
 	Next  string `json:"next,omitempty"`
+	// BrokenReferences has the first 100 of the tenant, on each page.
+	BrokenReferences []BrokenReference `json:"broken_references,omitempty"`
 }

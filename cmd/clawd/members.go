@@ -150,6 +150,19 @@ type status struct {
 	Addr    string             `json:"addr"`
 	Cluster client.ClusterInfo `json:"cluster"`
 	Health  client.HealthInfo  `json:"health"`
+	// BrokenReferences are those of the caller's tenant.
+	BrokenReferences []client.BrokenReference `json:"broken_references,omitempty"`
+}
+
+// brokenReferences asks for them if the node has any. A caller that may not list teams still sees their number.
+func brokenReferences(ctx context.Context, cl *client.Client, health *client.HealthInfo) []client.BrokenReference {
+	for _, check := range health.Checks {
+		if check.Name == "references" && check.Status != client.HealthOK {
+			teams, _ := cl.Teams.List(ctx, client.ListOptions{Limit: 1})
+			return teams.BrokenReferences
+		}
+	}
+	return nil
 }
 
 func (c *cli) statusCommand() *cobra.Command {
@@ -165,7 +178,7 @@ func (c *cli) statusCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			s := status{cl.BaseURL(), info, health}
+			s := status{cl.BaseURL(), info, health, brokenReferences(ctx, cl, &health)}
 			return c.show(s, func(w io.Writer) error { return c.writeStatus(w, s) })
 		}),
 	})
@@ -184,6 +197,9 @@ func (c *cli) writeStatus(w io.Writer, s status) error {
 		} else if check.Detail != "" && check.Name != "phase" {
 			fmt.Fprintf(w, "%s  %s: %s\n", c.coloured("warning", yellow), check.Name, printable(check.Detail))
 		}
+	}
+	for _, b := range s.BrokenReferences {
+		fmt.Fprintf(w, "%s  %s; to repair it: %s\n", c.coloured("denied", red), printable(b.Cause), printable(b.Repair))
 	}
 	if n := s.Cluster.UnpricedUsage; n > 0 {
 		fmt.Fprintf(w, "%s  usage events without a price since this node started: %d; clawd usage names the models\n",

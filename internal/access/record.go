@@ -25,6 +25,9 @@ type KeyRecord struct {
 	Scope   Scope  `json:"scope,omitzero"`
 	// PolicyVersion is that of the policy which was created for the limits of the key, if any.
 	PolicyVersion string `json:"policy_version,omitempty"`
+	// Budgeted and Member report that the agents of the key had a budget, or were a member of a team, when the key was issued.
+	Budgeted bool `json:"budgeted,omitempty"`
+	Member   bool `json:"member,omitempty"`
 }
 
 // scopedRole precedes the role in the stored form of a key with a scope. Versions without scopes ignore unknown members, but

@@ -23,13 +23,19 @@ func (s *Service) Change(ctx context.Context, c api.ChangeCall, in wire.Change) 
 		effects, err := s.priceEffects(ctx, c.Tenant, &in)
 		return wire.Changed{Effects: effects}, apiError(err)
 	}
-	return s.change(ctx, c, in, nil)
+	return s.change(ctx, c, in, derivation{})
 }
 
-// change checks a change of policies, finds its effects, and makes it unless the call is a dry run. If the caller has derived the change
-// from a set of policies, basis is that set: the change then fails if another one has written the same policies since.
-func (s *Service) change(ctx context.Context, c api.ChangeCall, in wire.Change, basis *policy.Set) (out wire.Changed, err error) {
-	edit := replica.Edit{Rename: in.Rename, Put: in.Put, Delete: in.Delete}
+// derivation says how a change of a team or a member was made from a request that states only some fields.
+type derivation struct {
+	// basis has the policies that were read. The change fails if another one has written the same policies since.
+	basis  *policy.Set
+	fields *policy.Fields
+}
+
+// change checks a change of policies, finds its effects, and makes it unless the call is a dry run.
+func (s *Service) change(ctx context.Context, c api.ChangeCall, in wire.Change, from derivation) (out wire.Changed, err error) {
+	edit := replica.Edit{Rename: in.Rename, Put: in.Put, Delete: in.Delete, Fields: from.fields, RevokesKeys: in.RevokeKeys}
 	keys := s.liveKeys(c.Tenant)
 	var ending []access.Key
 	if in.RevokeKeys {
@@ -38,7 +44,7 @@ func (s *Service) change(ctx context.Context, c api.ChangeCall, in wire.Change, 
 		}
 	}
 	check := func(d *replica.Draft) error {
-		if err := unchangedSince(basis, d); err != nil {
+		if err := unchangedSince(from.basis, d); err != nil {
 			return err
 		}
 		return s.checkDraft(d, keys)
@@ -90,8 +96,7 @@ func unchangedSince(basis *policy.Set, d *replica.Draft) error {
 		return nil
 	}
 	for _, name := range d.Names {
-		_, read, _ := basis.Policy(d.Tenant, name)
-		if _, present, _ := d.Before.Policy(d.Tenant, name); present != read {
+		if basis.Stamps(d.Tenant, name) != d.Before.Stamps(d.Tenant, name) {
 			return fmt.Errorf("%w: somebody else has changed %q at the same moment: repeat the change", api.ErrConflict, name)
 		}
 	}
@@ -104,6 +109,9 @@ func (s *Service) checkDraft(d *replica.Draft, keys keysByPolicy) error {
 	if wanted > have && s.countedPolicies(d) > s.MaxPolicies {
 		return fmt.Errorf("%w: the tenant has %d policies, and the maximum is %d; delete one, or let one match several agents",
 			api.ErrConflict, have, s.MaxPolicies)
+	}
+	if err := s.checkReleases(d); err != nil {
+		return err
 	}
 	return keys.keepTheirLimits(d)
 }
@@ -144,7 +152,7 @@ func (s *Service) takeKeys(c api.ChangeCall, keys keysByPolicy, names []string) 
 func (s *Service) countUsage(tenant string, budgets []newBudget, wait commit.Wait) (commit.Wait, error) {
 	for _, b := range budgets {
 		q := ratelimit.Request{Tenant: tenant, Agent: b.owner, Money: int64(b.billed)}
-		begun, err := s.replica.Buckets.BeginBudget(s.Now(), &q, b.rule)
+		begun, err := s.replica.Calls.BeginBudget(s.Now(), &q, b.rule)
 		if err != nil {
 			return wait, err
 		}

@@ -157,31 +157,48 @@ func (s *Service) liveKeys(tenant string) keysByPolicy {
 	return keys
 }
 
+// bindKey notes what a new key depends on, so that every node can tell if a simultaneous change has taken that away.
+func (s *Service) bindKey(r *access.KeyRecord) {
+	set, name := s.replica.Buckets.Policies(), glob.Composed(r.Scope.Agents)
+	c := set.Table(r.Tenant).Named(name)
+	if c == nil || !isNamedForItsAgents(&c.Policy) {
+		return
+	}
+	r.Member = r.Member || c.Policy.Parent != ""
+	r.Budgeted = r.Budgeted || slices.ContainsFunc(c.Plan.Rules, (*ratelimit.Rule).HasShortForm) && set.HasBudget(r.Tenant, name)
+}
+
 // keepTheirLimits returns an error if a draft frees a key from its budget, or lets its agents escape its allow list.
 func (keys keysByPolicy) keepTheirLimits(d *replica.Draft) error {
-	before, after := d.Before.Table(d.Tenant), d.After.Table(d.Tenant)
 	for _, name := range slices.Sorted(maps.Keys(keys)) {
-		was := before.Named(name)
-		if was == nil || !isNamedForItsAgents(&was.Policy) {
-			continue
-		}
-		hasBudget := slices.ContainsFunc(was.Plan.Rules, (*ratelimit.Rule).HasShortForm)
-		if !hasBudget && len(was.Plan.AllowLists) == 0 {
-			continue
-		}
-		cause, remedy := loss(d, was, after.Named(name))
+		what, cause, remedy := keyLoss(d, name, keys[name])
 		if cause == "" {
 			continue
-		}
-		what := "its budget"
-		if !hasBudget {
-			what = "its list of models"
 		}
 		k := slices.MinFunc(keys[name], func(a, b access.Key) int { return strings.Compare(a.ID, b.ID) })
 		return fmt.Errorf("%w: the live API key %s of %s would lose %s, because %s: %s, or revoke the key first with clawd key revoke %s",
 			api.ErrConflict, access.PrefixOf(k.ID), name, what, cause, remedy, k.ID)
 	}
 	return nil
+}
+
+// keyLoss returns what a draft takes from the keys of a name or a pattern, and how. cause is "" if it takes nothing.
+func keyLoss(d *replica.Draft, name string, keys []access.Key) (what, cause, remedy string) {
+	what = "its budget"
+	if was := d.Before.Table(d.Tenant).Named(name); was != nil && isNamedForItsAgents(&was.Policy) {
+		hasBudget := slices.ContainsFunc(was.Plan.Rules, (*ratelimit.Rule).HasShortForm)
+		if hasBudget || len(was.Plan.AllowLists) > 0 {
+			cause, remedy = loss(d, was, d.After.Table(d.Tenant).Named(name))
+		}
+		if !hasBudget && cause != "" {
+			what = "its list of models"
+		}
+	}
+	needsBudget := slices.ContainsFunc(keys, func(k access.Key) bool { return k.Budgeted })
+	if cause == "" && needsBudget && d.Before.HasBudget(d.Tenant, name) && !d.After.HasBudget(d.Tenant, name) {
+		return what, "no budget would be left", "give it or its team a budget"
+	}
+	return what, cause, remedy
 }
 
 // loss returns how a draft frees the agents of a key's policy, or "". is is nil if the draft deletes the policy.

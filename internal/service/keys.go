@@ -3,7 +3,6 @@ package service
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"slices"
 	"time"
@@ -131,10 +130,11 @@ func (s *Service) makeRoom(keys []access.Key, bound int) (forgotten []string, fi
 
 // issue creates a secret for a record and stores the record.
 func (s *Service) issue(ctx context.Context, r access.KeyRecord) (wire.APIKey, error) {
-	secret, err := access.NewSecret(rand.Reader)
+	secret, err := access.NewSecret(s.Random)
 	if err != nil {
 		return wire.APIKey{}, err
 	}
+	s.bindKey(&r)
 	r.Hash = access.HashText(secret.Hash())
 	_, wait, err := s.replica.Config.PutSetting(s.Now(), keyRegister(secret.ID()), r.Encode(), nil)
 	if err := s.Durably(ctx, wait, err); err != nil {

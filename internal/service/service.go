@@ -3,6 +3,8 @@ package service
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
+	"io"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -32,6 +34,7 @@ type Options struct {
 	Name      func() string // of the node
 	AuditLog  func() *auditlog.Log
 	Notify    func(webhook.Event) // must not block
+	Random    io.Reader           // of the secrets of API keys; default crypto/rand
 
 	StrictAuth  bool            // reject API keys while the node does not reach a majority
 	BecameReady <-chan struct{} // closed when the node is ready for the first time
@@ -49,6 +52,9 @@ type Options struct {
 	Pull func(context.Context, crdt.NodeID) error
 	// WantConfirmations is peering.Peers.WantConfirmations. Default: writes learn of their replicas by pulls alone.
 	WantConfirmations func(mono int64) (coming []crdt.NodeID, answered <-chan struct{})
+
+	// Others lists the other members as gossip knows them. Default: none.
+	Others func() []membership.Member
 
 	// What the cluster operations use. Membership is called after gossip has started.
 	ClusterName   string
@@ -75,6 +81,7 @@ type Process struct {
 
 // NewProcess returns the process of a node that has no replica yet.
 func NewProcess(o Options) *Process {
+	o.Random = cmp.Or(o.Random, rand.Reader)
 	o.MaxPolicies = cmp.Or(o.MaxPolicies, defaultMaxPolicies)
 	o.MaxTenantKeys = cmp.Or(o.MaxTenantKeys, defaultMaxTenantKeys)
 	return &Process{Options: o, lines: waiting.Lines{PerLine: maxAgentWaiting, PerTenant: maxWaiting}, loaded: make(chan struct{})}

@@ -71,8 +71,11 @@ func (s *Service) addStop(a *wire.Agent) {
 	if stop == nil {
 		return
 	}
-	shown := stopOf(stop)
-	a.Stopped = &shown
+	if stop.IsBreak {
+		a.Broken = "every call is denied, because " + stop.Reason
+	} else {
+		a.Stopped = new(stopOf(stop))
+	}
 	if a.WouldAllow != nil {
 		a.WouldAllow = new(bool)
 	}

@@ -58,6 +58,18 @@ func (s *Service) ListTeams(ctx context.Context, page api.Page) (teams []wire.Te
 	return teams, more, apiError(err)
 }
 
+// listedBreaks bounds the answer of BrokenReferences.
+const listedBreaks = 100
+
+// BrokenReferences implements api.Teams.
+func (s *Service) BrokenReferences(tenant string) (list []wire.BrokenReference) {
+	breaks := s.replica.Buckets.Policies().Breaks(tenant)
+	for _, b := range breaks[:min(len(breaks), listedBreaks)] {
+		list = append(list, wire.BrokenReference{Name: b.Name, Key: b.Key, Cause: b.Cause, Repair: b.Command})
+	}
+	return list
+}
+
 // Team implements api.Teams.
 func (s *Service) Team(ctx context.Context, tenant, name string) (wire.Team, error) {
 	end, err := s.turns.take(ctx, tenant)
@@ -217,7 +229,22 @@ func (s *Service) PutTeam(ctx context.Context, c api.ChangeCall, name string, in
 		return wire.Changed{}, err
 	}
 	change.Put = []wire.Policy{p}
-	return s.change(ctx, c, change, set)
+	return s.change(ctx, c, change, derivation{set, statedFields(in.Budget, in.Models, in.Parent != nil)})
+}
+
+// statedFields returns the fields that a request sets, also if they have those values on this node already.
+func statedFields(budget *string, models *[]string, statesParent bool) *policy.Fields {
+	var fields policy.Fields
+	if budget != nil {
+		fields |= policy.FieldLimits
+	}
+	if models != nil {
+		fields |= policy.FieldModels
+	}
+	if statesParent {
+		fields |= policy.FieldParent
+	}
+	return &fields
 }
 
 // setLimits changes the budgets and the allow list of a team or a member. A nil argument changes nothing.
@@ -245,7 +272,7 @@ func (s *Service) DeleteTeam(ctx context.Context, c api.ChangeCall, name string)
 			return wire.Changed{}, fmt.Errorf("%w: the team %q has members, such as %q: move or remove them first", api.ErrConflict, name, p.Name)
 		}
 	}
-	return s.change(ctx, c, wire.Change{Delete: []string{name}}, set)
+	return s.change(ctx, c, wire.Change{Delete: []string{name}}, derivation{basis: set})
 }
 
 // PutMember implements api.Teams.
@@ -273,7 +300,9 @@ func (s *Service) PutMember(ctx context.Context, c api.ChangeCall, team, name st
 			return wire.Changed{}, err
 		}
 	}
-	out, err := s.change(ctx, c, wire.Change{Put: []wire.Policy{p}, CountUsage: !in.IgnoreUsage}, set)
+	onlyMoves := in.Budget == nil && in.Models == nil && !in.NewKey // any other request names the team only to address the member
+	change := wire.Change{Put: []wire.Policy{p}, CountUsage: !in.IgnoreUsage}
+	out, err := s.change(ctx, c, change, derivation{set, statedFields(in.Budget, in.Models, onlyMoves)})
 	switch {
 	case err != nil || !in.NewKey:
 	case keyless:
@@ -317,5 +346,5 @@ func (s *Service) RemoveMember(ctx context.Context, c api.ChangeCall, team, name
 	if !found || p.Parent != team {
 		return wire.Changed{}, fmt.Errorf("%w: the team %q has no member %q", api.ErrNotFound, team, name)
 	}
-	return s.change(ctx, c, wire.Change{Delete: []string{p.Name}, RevokeKeys: true}, set)
+	return s.change(ctx, c, wire.Change{Delete: []string{p.Name}, RevokeKeys: true}, derivation{basis: set})
 }

@@ -67,7 +67,7 @@ func (b *Binaries) runTest(ctx context.Context, number int, m *Mutant) (Report, 
 func (b *Binaries) drawn(pkg string, budget int) []string {
 	n := strconv.Itoa(budget)
 	switch pkg {
-	case "test/crash", "test/sim/strict", "test/sim/store":
+	case "test/crash", "test/sim/strict", "test/sim/store", "test/sim/admin":
 		return []string{"-schedules", n}
 	case "internal/core/refill", "mlrefill":
 		return []string{"-rapid.checks", n, "-rapid.seed", strconv.FormatUint(max(b.From, 1), 10), "-rapid.nofailfile", "-rapid.shrinktime", "0s"}

@@ -168,6 +168,7 @@ func (n *Node) Tick(now crdt.Instant) {
 		return
 	}
 	n.round++
+	r.Config.EndBreaks(now)
 	r.Buckets.DropIdle(now, n.round)
 	switch resident := r.Buckets.InMemory(); {
 	case resident > n.opts.MaxBuckets && n.fullAt == 0:

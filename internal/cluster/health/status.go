@@ -60,6 +60,8 @@ const (
 	ReasonDefaults Reason = "default_policy" // members have different default policies
 	ReasonRights   Reason = "rights"         // rights to strict limits are unusable: of copied data, or of stopped members
 
+	ReasonReferences Reason = "references" // agents are denied, because simultaneous changes have taken their team or their budget
+
 	ReasonCertificate Reason = "certificate" // a certificate has expired; before that, a note
 	ReasonUDP         Reason = "udp"         // gossip reaches members over TCP only; only a note, since data travel over TCP
 	ReasonBackup      Reason = "backup"      // scheduled backups fail; only a note, since the node serves as well as before
@@ -68,7 +70,7 @@ const (
 
 var reasons = []Reason{
 	ReasonFlush, ReasonSlow, ReasonDisk, ReasonAlone, ReasonClock, ReasonRejected, ReasonIdentity, ReasonMembers, ReasonSkew, ReasonDefaults,
-	ReasonRights, ReasonCertificate, ReasonUDP, ReasonBackup, ReasonRedis,
+	ReasonRights, ReasonReferences, ReasonCertificate, ReasonUDP, ReasonBackup, ReasonRedis,
 }
 
 // Status is the condition of one node.

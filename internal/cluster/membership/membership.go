@@ -52,6 +52,12 @@ type Member struct {
 	Defaults  string // hash of its default policy, empty when it reports none
 }
 
+// KnowsTeams reports whether the member applies renamed policies and lists of models. Both came after release 0.3.0, whose builds
+// without a version of their own call themselves v0.2.0+dev.
+func (m *Member) KnowsTeams() bool {
+	return m.Version != "v0.3.0" && !strings.HasPrefix(m.Version, "v0.2.") && !strings.HasPrefix(m.Version, "v0.1.")
+}
+
 // Membership is the view that this node has of the cluster.
 type Membership struct {
 	log       *slog.Logger

@@ -20,6 +20,8 @@ type Stop struct {
 	Reason string `json:"reason"`
 	By     string `json:"by,omitempty"` // the caller who stopped it, if callers have API keys
 	At     int64  `json:"at"`           // unix ms
+	// IsBreak reports that nobody has stopped the agent: it has lost its team or its budget; see policy.Break.
+	IsBreak bool `json:"-"`
 }
 
 // StoppedPolicy is the name in the place of a policy in decisions about stopped agents.
@@ -45,11 +47,25 @@ type tenantStops struct {
 
 // StopOf returns the stop that applies to an agent, or nil. Every decision asks, and there are hardly ever any stops.
 func (t *Table) StopOf(tenant, agent string) *Stop {
-	stops := t.stops.Load()
-	if stops == nil {
+	if !t.mayStop() {
 		return nil
 	}
-	return stops.of(tenant, agent)
+	return t.findStop(tenant, agent)
+}
+
+func (t *Table) mayStop() bool { return t.stops.Load() != nil || t.policies.Load().HasBreaks() }
+
+func (t *Table) findStop(tenant, agent string) *Stop {
+	if stops := t.stops.Load(); stops != nil {
+		if stop := stops.of(tenant, agent); stop != nil {
+			return stop
+		}
+	}
+	b := t.policies.Load().BreakOf(tenant, agent)
+	if b == nil {
+		return nil
+	}
+	return &Stop{Agent: b.Name, Reason: b.Cause + "; an administrator repairs this with: " + b.Command, IsBreak: true}
 }
 
 func (t *stopTable) of(tenant, agent string) *Stop {
@@ -118,7 +134,9 @@ func (t *Table) ResumeAgent(now crdt.Instant, tenant, agent string) (wait commit
 		if found && !have.Deleted {
 			return crdt.Register{Deleted: true}, nil
 		}
-		if s := t.StopOf(tenant, agent); s != nil {
+		if s := t.StopOf(tenant, agent); s != nil && s.IsBreak {
+			return have, fmt.Errorf("a stop of agent %q: %w; it is denied because %s", agent, errkind.NotFound, s.Reason)
+		} else if s != nil {
 			return have, fmt.Errorf("a stop of agent %q: %w; it is stopped by the pattern %q, which must be resumed as a whole", agent,
 				errkind.NotFound, s.Agent)
 		}
@@ -148,7 +166,7 @@ func (t *Table) Stops(tenant, prefix, after string, limit int) (list []Stop) {
 // requests get the state of their limits.
 func (t *Table) denyStopped(now crdt.Instant, qs []ratelimit.Request, outs []Outcome) (binding int, err error) {
 	binding = -1
-	if t.stops.Load() == nil {
+	if !t.mayStop() {
 		return binding, nil
 	}
 	for i := range qs {

@@ -164,11 +164,11 @@ func TestANewDivisionReturnsTheRestOfAHoldAtMostOnce(t *testing.T) {
 				h.Flush()
 			}
 			for i, id := range holds {
-				w.settle(w.Nodes[(i+settler)%2], id, 1)
+				w.settle(w.Nodes[(i+settler)%2], id, 2)
 			}
 			w.divide()
-			if rights := w.usableRights(); rights > 88 || rights < 88 && (step == 0 || step == lastStep) {
-				t.Errorf("holds that end after %d steps on node %d leave rights to %d tokens, and 88 are left", step, settler, rights)
+			if rights := w.usableRights(); rights > 86 || rights < 86 && (step == 0 || step == lastStep) {
+				t.Errorf("holds that end after %d steps on node %d leave rights to %d tokens, and 86 are left", step, settler, rights)
 			}
 		}
 	}

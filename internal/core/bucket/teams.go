@@ -70,20 +70,10 @@ func (t *Table) MeasureBudget(now crdt.Instant, q *ratelimit.Request, rule *rate
 	return used, left, err
 }
 
-// BeginBudget makes one budget of q's agent or of a group count at least the money of q, and changes no other limit. The answer may
-// leave after the wait.
-func (t *Table) BeginBudget(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (commit.Wait, error) {
-	tx := t.node.Begin(now)
-	defer tx.End()
-	var effect ratelimit.Effect
-	err := t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) {
+// Uncounted returns what one budget of q's agent or of a group has to take, so that it counts at least the money of q.
+func (t *Table) Uncounted(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (effect ratelimit.Effect, err error) {
+	err = t.withLimit(now, q, &debit{rule: rule, peeks: true}, func(d *debit) {
 		effect = ratelimit.Effect{Bucket: d.c.key(), Tokens: q.Money - d.c.spent()}
 	})
-	if err != nil || effect.Tokens <= 0 {
-		return commit.Wait{}, err
-	}
-	if err := t.Apply(now, []ratelimit.Effect{effect}); err != nil {
-		return commit.Wait{}, err
-	}
-	return t.node.RequestFlush(), nil
+	return effect, err
 }

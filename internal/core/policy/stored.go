@@ -25,6 +25,8 @@ type Stored struct {
 	Assume []string `json:"assume,omitempty"`
 	// CountsAs is that of a renamed policy. Older versions count its shared limits from zero, under its new name.
 	CountsAs string `json:"counts_as,omitempty"`
+	// Lineage is that of a team or a member. Older versions drop it when they edit the policy, which then replaces all fields.
+	Lineage *Lineage `json:"lineage,omitempty"`
 }
 
 // Store returns the value for a policy.
@@ -121,10 +123,10 @@ func (s Stored) Validate() error {
 }
 
 // load is the reverse of Store.
-func load(value []byte) (p ratelimit.Policy, readable bool) {
+func load(value []byte) (p ratelimit.Policy, lineage *Lineage, readable bool) {
 	var s Stored
 	if json.Unmarshal(value, &s) != nil || s.Validate() != nil {
-		return p, false
+		return p, nil, false
 	}
 	if s.Latest != nil {
 		eachContinued(s.Latest, func(name string, c *ratelimit.Continued) { *c = s.Continued[name] })
@@ -136,5 +138,5 @@ func load(value []byte) (p ratelimit.Policy, readable bool) {
 			l.UnknownCost = ratelimit.UnknownCostAssume
 		}
 	}
-	return p, true
+	return p, s.Lineage, true
 }

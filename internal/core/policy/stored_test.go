@@ -19,7 +19,7 @@ func TestEarlierVersionsDenyAStrictPolicy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, readable := load(value); !readable || !reflect.DeepEqual(got, p) {
+	if got, _, readable := load(value); !readable || !reflect.DeepEqual(got, p) {
 		t.Errorf("this version reads %+v, want %+v", got, p)
 	}
 	var earlier ratelimit.Policy // earlier versions ignore members that they do not know
@@ -43,7 +43,7 @@ func TestEarlierVersionsDenyAStrictPolicy(t *testing.T) {
 // Later versions read this value.
 func TestFormatOfAStrictPolicy(t *testing.T) {
 	const stored = `{"name":"b","match":"b-*","limits":[],"strict":{"name":"b","match":"b-*","capacity":5,"refill_rate":1,"interval_seconds":60,"mode":"strict"}}`
-	p, readable := load([]byte(stored))
+	p, _, readable := load([]byte(stored))
 	if !readable || p.Name != "b" || p.Capacity != 5 || p.Mode != ratelimit.ModeStrict {
 		t.Errorf("read as %+v", p)
 	}
@@ -73,7 +73,7 @@ func release020(t *testing.T, value []byte) ratelimit.Policy {
 	}
 	s.Latest, s.Continued = nil, nil
 	value, _ = json.Marshal(s)
-	p, readable := load(value)
+	p, _, readable := load(value)
 	if !readable {
 		t.Fatalf("version 0.2.0 cannot read %s", value)
 	}
@@ -106,7 +106,7 @@ func TestWhatVersion020ReadsOfNewerLimits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, readable := load(value); !readable || !reflect.DeepEqual(got, p) {
+		if got, _, readable := load(value); !readable || !reflect.DeepEqual(got, p) {
 			t.Errorf("this version reads %+v, want %+v", got, p)
 		}
 		if l := release020(t, value).Limits[0]; l.Name != c.want || l.Shadow != c.shadow || l.Prepaid || l.Models != nil {
@@ -126,7 +126,7 @@ func TestEarlierVersionsDenyWhatALimitAssumes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, readable := load(value); !readable || !reflect.DeepEqual(got.Limits, []ratelimit.LimitSpec{spend}) {
+		if got, _, readable := load(value); !readable || !reflect.DeepEqual(got.Limits, []ratelimit.LimitSpec{spend}) {
 			t.Errorf("this version reads %+v, want %+v", got.Limits, spend)
 		}
 		if bytes.Contains(value, []byte("unknown_cost")) {

@@ -1,10 +1,12 @@
 package policy
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
 
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/glob"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -49,6 +51,29 @@ type Past struct {
 	Place
 	// RenamedTo is set if only the name has ended.
 	RenamedTo string `json:"renamed_to,omitempty"`
+	// Move is nil in the records of earlier releases.
+	Move *Move `json:"move,omitempty"`
+}
+
+// Move is what a timeline needs to order a change among those that other nodes have made at the same time.
+type Move struct {
+	// The GroupNames of the policy, and of its parents before and after the move.
+	ID           string `json:"id"`
+	ParentID     string `json:"parent_id,omitempty"`
+	NextParentID string `json:"next_parent_id,omitempty"`
+	Next         Place  `json:"next"`
+	// Follows is the version of the last move that its node had seen, and Version is its own.
+	Follows crdt.HLC `json:"follows"`
+	Version crdt.HLC `json:"version"`
+}
+
+// LastMove returns the version of the last change of a policy's place, by its GroupName.
+func (s *Set) LastMove(tenant, id string) crdt.HLC {
+	r := s.of(tenant).records[id]
+	if r == nil {
+		return 0
+	}
+	return latest(r.stamps.Created, r.stamps.Deleted, r.stamps.Parent, r.stamps.Kind).Version
 }
 
 // Stint is a period in which an agent had the same teams. It lasts until the next stint begins.
@@ -102,10 +127,16 @@ type candidate struct {
 	match  Place // without the parent
 }
 
-// NewTimeline returns the timeline of a tenant from its present policies, and its past in the order in which it was recorded.
-func NewTimeline(present []ratelimit.Policy, past []Past) *Timeline {
+// Timeline returns the timeline of a tenant from its present policies, and its past in the order in which it was recorded.
+func (s *Set) Timeline(tenant string, past []Past) *Timeline {
+	present := s.Policies(tenant)
 	t := &Timeline{spans: make(map[string][]span, len(present)), exact: make(map[string][]candidate, len(present))}
-	for _, p := range underPresentNames(past) {
+	last := make(map[string]*Move) // by policy
+	for _, p := range s.of(tenant).underPresentNames(past) {
+		if before := last[p.Policy]; before != nil && p.Move != nil && p.Move.Follows < before.Version {
+			p.Place = before.Next // the node of this move had not seen the one before
+		}
+		last[p.Policy] = p.Move
 		t.spans[p.Policy] = append(t.spans[p.Policy], span{p.Place, p.Until})
 	}
 	for i := range present {
@@ -115,11 +146,11 @@ func NewTimeline(present []ratelimit.Policy, past []Past) *Timeline {
 	var entries []glob.Entry[candidate]
 	for name, spans := range t.spans {
 		var seen []Place
-		for _, s := range spans {
-			s.Parent = ""
-			if s.Exists && !slices.Contains(seen, s.Place) {
-				seen = append(seen, s.Place)
-				entries = t.index(entries, candidate{name, s.Place})
+		for _, one := range spans {
+			one.Parent = ""
+			if one.Exists && !slices.Contains(seen, one.Place) {
+				seen = append(seen, one.Place)
+				entries = t.index(entries, candidate{name, one.Place})
 			}
 		}
 	}
@@ -131,21 +162,27 @@ func NewTimeline(present []ratelimit.Policy, past []Past) *Timeline {
 }
 
 // underPresentNames returns the places of the past, with the names that their policies and parents have now.
-func underPresentNames(past []Past) (places []Past) {
+func (t *tenant) underPresentNames(past []Past) (places []Past) {
 	later := make(map[string]string)
-	present := func(name string) string {
-		if renamed, ok := later[name]; ok {
-			return renamed
+	present := func(name, id string, until int64) string {
+		if r := t.records[id]; r != nil && (!r.exists() || r.stamps.Deleted.Version.WallMS() < until) {
+			return cmp.Or(t.names[id], r.policy.Name)
 		}
-		return name
+		return cmp.Or(later[name], name)
 	}
 	for _, p := range slices.Backward(past) {
 		if p.RenamedTo != "" {
-			later[p.Policy] = present(p.RenamedTo)
+			later[p.Policy] = present(p.RenamedTo, "", 0)
 			continue
 		}
-		p.Policy = present(p.Policy)
-		p.Parent = present(p.Parent)
+		var move Move
+		if p.Move != nil {
+			move = *p.Move
+			move.Next.Parent = present(move.Next.Parent, move.NextParentID, p.Until)
+			p.Move = &move
+		}
+		p.Policy = present(p.Policy, move.ID, p.Until)
+		p.Parent = present(p.Parent, move.ParentID, p.Until)
 		places = append(places, p)
 	}
 	slices.Reverse(places)

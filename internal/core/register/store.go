@@ -192,8 +192,6 @@ const (
 	Fresh Mode = 1 << iota
 	// Quiet skips Changed, because the owner has the content in memory already.
 	Quiet
-	// Listed, with Quiet, still lists the write among the changes of its flush, from which edge nodes learn the configuration.
-	Listed
 )
 
 // Put writes a register in the same flush as the other changes of tx. It does not request that flush.
@@ -210,9 +208,6 @@ func (s *Store) Put(tx commit.Tx, key string, reg crdt.Register, m Mode) error {
 	s.replacing(tx, key, &have, &reg, true)
 	w := &write{key: key, reg: reg, own: true, changed: m&Quiet == 0, fresh: !found}
 	s.stage(tx, w)
-	if m&Listed != 0 {
-		s.showToWatchers(w)
-	}
 	return nil
 }
 

@@ -142,7 +142,7 @@ func (b *Ledger) Timeline(tenant string) *policy.Timeline {
 	for i := range records {
 		past[i] = records[i].Past
 	}
-	t.timeline = policy.NewTimeline(set.Policies(tenant), past)
+	t.timeline = set.Timeline(tenant, past)
 	t.gen = set.Gen
 	return t.timeline
 }

@@ -2,7 +2,9 @@ package replica
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -132,6 +134,41 @@ func (ic *Calls) Keep(now crdt.Instant, once *Once, answer []byte) (wait commit.
 		return commit.Wait{}, err
 	}
 	return ic.node.RequestFlush(), nil
+}
+
+// BeginBudget makes one budget of q's agent or of a group count at least the money of q, and changes no other limit. If several nodes
+// do that at the same time, one of them counts. The answer may leave after the wait.
+func (ic *Calls) BeginBudget(now crdt.Instant, q *ratelimit.Request, rule *ratelimit.Rule) (commit.Wait, error) {
+	tx := ic.node.Begin(now)
+	defer tx.End()
+	effect, err := ic.buckets.Uncounted(now, q, rule)
+	if err != nil || effect.Tokens <= 0 {
+		return commit.Wait{}, err
+	}
+	// A budget that was removed can begin again, so the key has a number. No key of a caller has a control character.
+	var id claim.ID
+	for n := 0; ; n++ {
+		id = claim.ForCall(q.Tenant, fmt.Sprintf("\x00%d %s", n, effect.Bucket))
+		claims, _, err := claim.Find(tx, ic.claims, id, claim.DecodeCall)
+		if err != nil {
+			return commit.Wait{}, err
+		}
+		if claims = claim.Unexpired(now.Wall, claims); len(claims) == 0 {
+			break
+		}
+		counted, _ := binary.Varint(claim.Winner(claims, ic.claims.Gone(tx)).Answer)
+		effect.Tokens = min(effect.Tokens, q.Money-counted) // a claim arrives before its rows
+	}
+	if effect.Tokens <= 0 {
+		return commit.Wait{}, nil
+	}
+	call := &claim.Call{Effects: []ratelimit.Effect{effect}, Answer: binary.AppendVarint(nil, q.Money)}
+	call.Header = claim.Header{Node: ic.node.ID, At: ic.node.Clock.Now(now.Wall), Applied: true}
+	if err := ic.buckets.Apply(now, call.Effects); err != nil {
+		return commit.Wait{}, err
+	}
+	err = ic.writeCall(tx, id, call)
+	return ic.node.RequestFlush(), err
 }
 
 // keep writes the claim of a call. The claim of another node may have arrived during the decision; if that one wins, the

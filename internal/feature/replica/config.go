@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/register"
+	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/billing"
 )
@@ -22,21 +23,26 @@ type Config struct {
 	opts    *Options
 	ledger  func() *billing.Ledger // is assembled after the configuration
 	pools   atomic.Pointer[map[poolID]versionedPool]
+
+	// The state lock guards these.
+	keys    boundKeys
+	writing bool // see writePolicies
 }
 
 func newConfig(r *Replica, o *Options) *Config {
-	cfg := &Config{node: r.Node, regs: r.Registers, buckets: r.Buckets, opts: o}
+	cfg := &Config{node: r.Node, regs: r.Registers, buckets: r.Buckets, opts: o, keys: newBoundKeys()}
 	cfg.ledger = func() *billing.Ledger { return r.Billing }
 	cfg.pools.Store(&map[poolID]versionedPool{})
 	cfg.regs.Add(
-		register.Space{ID: crdt.SpacePolicy, Changed: cfg.policyChanged}, // loadPolicies loads them all at once
+		register.Space{ID: crdt.SpacePolicy, Changed: cfg.policyChanged, Joining: cfg.policyJoining}, // loadPolicies loads them all at once
 		register.Space{ID: crdt.SpaceShare, Load: true, Changed: cfg.refillChanged},
 		register.Space{ID: crdt.SpaceLedger, Load: true, Changed: cfg.refillChanged},
 		register.Space{ID: crdt.SpaceRates, Changed: cfg.refillChanged},
 		register.Space{ID: crdt.SpacePool, Load: true, Changed: cfg.poolChanged},
-		register.Space{ID: crdt.SpaceAPIKey, Load: true, Changed: cfg.settingChanged},
+		register.Space{ID: crdt.SpaceAPIKey, Load: true, Changed: cfg.keyChanged},
 		register.Space{ID: crdt.SpaceTenant, Load: true, Changed: cfg.settingChanged},
 	)
+	r.Peers.Add(replication.Hooks{AfterPage: cfg.repairPolicies, Tick: cfg.repairPolicies})
 	return cfg
 }
 

@@ -2,11 +2,14 @@ package replica
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/core/register"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -105,7 +108,21 @@ func (cfg *Config) loadPolicies(tx commit.Tx) error {
 }
 
 func (cfg *Config) policyChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
-	cfg.changePolicies(tx, policy.Change{Key: k, Register: reg})
+	if !cfg.writing {
+		cfg.changePolicies(tx, policy.Change{Key: k, Register: reg})
+	}
+}
+
+// policyJoining keeps what the register of a peer has changed, if it loses. The set has that already for a register that is replaced.
+func (cfg *Config) policyJoining(tx commit.Tx, key string, have, in crdt.Register) {
+	k, err := crdt.ParseRegisterKey(key)
+	if _, wins, _ := have.Join(in); wins || err != nil {
+		return
+	}
+	set := cfg.buckets.Policies()
+	if next := set.WithLoser(tx.Now.Mono, policy.Change{Key: k, Register: in}); next != set {
+		cfg.setPolicies(tx, next, policy.TenantOf(k))
+	}
 }
 
 // changePolicies replaces the policy set.
@@ -114,5 +131,50 @@ func (cfg *Config) changePolicies(tx commit.Tx, changes ...policy.Change) {
 	for range unreadable {
 		cfg.regs.NoteUnreadable()
 	}
-	cfg.buckets.SetPolicies(tx, next)
+	tenants := make(map[string]bool)
+	for i := range changes {
+		tenants[policy.TenantOf(changes[i].Key)] = true
+	}
+	cfg.setPolicies(tx, next, slices.Collect(maps.Keys(tenants))...)
+}
+
+// writePolicies writes registers that have their versions. The caller compiles them, all at once.
+func (cfg *Config) writePolicies(tx commit.Tx, changes []policy.Change) error {
+	cfg.writing = true
+	defer func() { cfg.writing = false }()
+	for i := range changes {
+		if err := cfg.regs.Offer(tx, changes[i].Key.Encode(), changes[i].Register, &register.Seen{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// repairPolicies writes what simultaneous changes have merged into. It follows each page of a peer, so the result is in the flush that has
+// that page. A repair is the successor of what it replaces, and loses against every later write.
+func (cfg *Config) repairPolicies(tx commit.Tx) {
+	if !cfg.buckets.Policies().NeedsRepair {
+		return
+	}
+	changes, err := cfg.buckets.Policies().Repairs()
+	for i := 0; i < len(changes) && err == nil; i++ {
+		var have crdt.Register
+		have, _, err = cfg.regs.Get(changes[i].Key.Encode())
+		if next := &changes[i].Register; next.Version <= have.Version {
+			next.Version = have.Version
+			next.Writer = have.Writer + 1
+			if next.Writer == 0 {
+				next.Version++
+			}
+		}
+	}
+	if err == nil {
+		err = cfg.writePolicies(tx, changes)
+	}
+	if err != nil {
+		cfg.node.Store.Fail(err) // otherwise a restart would lose a change that the peers take for delivered
+		return
+	}
+	cfg.changePolicies(tx, changes...)
+	cfg.node.RequestFlush()
 }

@@ -2,20 +2,15 @@ package replica
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/policy"
-	"github.com/openclaw/clawd/internal/core/register"
 	"github.com/openclaw/clawd/internal/errkind"
-	"github.com/openclaw/clawd/internal/glob"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -25,6 +20,11 @@ type Edit struct {
 	Rename map[string]string
 	Put    []ratelimit.Policy
 	Delete []string
+	// Fields, unless it is nil, has what the edit states of the limits, the models and the parent of the policies to put. Their other
+	// fields keep what another node sets at the same time.
+	Fields *policy.Fields
+	// RevokesKeys reports that the keys of the deleted members end with them.
+	RevokesKeys bool
 }
 
 // Draft is a valid edit with the policies before and after it.
@@ -36,6 +36,7 @@ type Draft struct {
 	Names []string
 
 	changes []policy.Change
+	version crdt.HLC
 }
 
 // draft is a Draft in the making.
@@ -69,7 +70,7 @@ func (cfg *Config) DraftPolicies(now crdt.Instant, tenant string, e Edit) (*Draf
 		return nil, err
 	}
 	d.Names = append(d.Names, renamed...) // last, so that no peer has children without their parent
-	if err := d.compile(now); err != nil {
+	if err := cfg.compile(now, &d); err != nil {
 		return nil, err
 	}
 	return d.Draft, nil
@@ -85,6 +86,9 @@ func (d *draft) rename(from, to string) error {
 	}
 	if err := crdt.ValidName(to); err != nil {
 		return err
+	}
+	if p.Parent == to {
+		return fmt.Errorf("%w: %q is the name of its deleted parent: give it another parent first", errkind.Conflict, to)
 	}
 	p.CountsAs = p.GroupName()
 	p.Name = to
@@ -109,7 +113,9 @@ func (d *draft) put(p ratelimit.Policy) error {
 	have, found := d.policies[p.Name]
 	p.CountsAs = have.CountsAs
 	if !found {
-		p.CountsAs = d.freeGroupName(p.Name)
+		if p.CountsAs = d.Before.NewGroupName(d.Tenant, p.Name); p.CountsAs == p.Name {
+			p.CountsAs = ""
+		}
 	}
 	if p.Several() {
 		p.Continue(&have, d.now)
@@ -117,17 +123,6 @@ func (d *draft) put(p ratelimit.Policy) error {
 	}
 	d.set(p)
 	return nil
-}
-
-// freeGroupName returns the CountsAs of a new policy. It is "" unless a renamed policy still counts under the name of the new one.
-func (d *draft) freeGroupName(name string) string {
-	before := d.Before.Table(d.Tenant)
-	_, renamedNow := d.Rename[name]
-	if !renamedNow && !before.HasGroup(name) {
-		return ""
-	}
-	suffix := "~" + strconv.FormatInt(d.now.UnixMilli(), 36)
-	return strings.ToValidUTF8(name[:min(len(name), crdt.MaxNameBytes-len(suffix))], "") + suffix
 }
 
 func (d *draft) set(p ratelimit.Policy) {
@@ -158,26 +153,71 @@ func (d *draft) delete(names []string) error {
 }
 
 // compile encodes the registers, and checks the chains of the policies that result.
-func (d *draft) compile(now crdt.Instant) error {
+func (cfg *Config) compile(now crdt.Instant, d *draft) error {
 	seen := make(map[string]bool, len(d.Names))
 	d.Names = slices.DeleteFunc(d.Names, func(name string) bool {
 		repeated := seen[name]
 		seen[name] = true
 		return repeated
 	})
-	for _, name := range d.Names {
-		c := policy.Change{Key: policy.Key(d.Tenant, name), Register: crdt.Register{Deleted: true}}
-		if p, found := d.policies[name]; found {
-			value, err := json.Marshal(policy.Store(p))
-			if err != nil {
-				return err
-			}
-			c.Register = crdt.Register{Value: value}
+	replaced := make([]crdt.Register, len(d.Names))
+	for i, name := range d.Names {
+		var err error
+		if replaced[i], _, err = cfg.regs.Get(policy.Key(d.Tenant, name).Encode()); err != nil {
+			return err
 		}
-		d.changes = append(d.changes, c)
+		d.version = max(d.version, replaced[i].Version, d.Before.LastChange(d.Tenant, d.idOf(name)))
+	}
+	d.version = cfg.regs.VersionAfter(now, d.version)
+	if err := d.encode(d.Before.Writer(d.Tenant, policy.Stamp{Version: d.version, Writer: cfg.node.ID}), replaced); err != nil {
+		return err
 	}
 	d.After, _ = d.Before.With(now.Mono, d.changes...)
 	return d.After.Table(d.Tenant).ChainError(d.Put)
+}
+
+// idOf returns the GroupName of the policy that has a name after the edit, or else of the one that had it before.
+func (d *draft) idOf(name string) string {
+	p, found := d.policies[name]
+	if !found {
+		p, _, _ = d.Before.Policy(d.Tenant, d.NameBefore(name))
+	}
+	return p.GroupName()
+}
+
+// encode makes the changes. replaced has the present register of each name.
+func (d *draft) encode(w *policy.Writer, replaced []crdt.Register) error {
+	isPut := make(map[string]bool, len(d.Put))
+	for i := range d.Put {
+		isPut[d.Put[i].Name] = true
+	}
+	for i, name := range d.Names {
+		var c policy.Change
+		var err error
+		p, exists := d.policies[name]
+		switch {
+		case exists:
+			put := policy.Put{Policy: &p, Whole: isPut[name] && d.Fields == nil, Replaces: &replaced[i]}
+			if isPut[name] && d.Fields != nil {
+				put.Fields = *d.Fields
+			}
+			if parent, found := d.policies[p.Parent]; found {
+				put.Parent = &parent
+			}
+			c, err = w.Put(put)
+		case d.Rename[name] != "":
+			c, err = w.Vacate(name, d.Rename[name])
+		case d.Earlier(name) != nil:
+			c, err = w.Delete(d.NameBefore(name), name, d.RevokesKeys)
+		default:
+			continue // the edit deletes what it has put
+		}
+		if err != nil {
+			return err
+		}
+		d.changes = append(d.changes, c)
+	}
+	return nil
 }
 
 // EditPolicies applies an edit for the whole cluster, in one flush. It takes effect here at once, and on other nodes when they receive
@@ -200,7 +240,8 @@ func (cfg *Config) EditPolicies(now crdt.Instant, tenant string, e Edit, check f
 		cfg.node.Store.Fail(err) // only the disk fails here, and a part of the edit must not reach the peers
 		return nil, commit.Wait{}, err
 	}
-	cfg.buckets.SetPolicies(tx, d.After)
+	cfg.setPolicies(tx, d.After, tenant)
+	cfg.repairPolicies(tx)
 	return d, cfg.node.RequestFlush(), nil
 }
 
@@ -210,18 +251,7 @@ func (cfg *Config) writeDraft(tx commit.Tx, d *Draft, past []policy.Past) error 
 			return err
 		}
 	}
-	for _, c := range d.changes {
-		key := c.Key.Encode()
-		if err := cfg.regs.Put(tx, key, c.Register, register.Quiet|register.Listed); err != nil {
-			return err
-		}
-		written, _, err := cfg.regs.Get(key)
-		if err != nil {
-			return err
-		}
-		d.After.SetVersion(c.Key, written.Version)
-	}
-	return nil
+	return cfg.writePolicies(tx, d.changes)
 }
 
 // Earlier returns a policy as it was before the edit, under the names that it and its parent have afterwards. It is nil for a new policy.
@@ -258,58 +288,3 @@ func (d *Draft) NameBefore(name string) string {
 
 // NameAfter returns the name that a policy has after the edit.
 func (d *Draft) NameAfter(name string) string { return cmp.Or(d.Rename[name], name) }
-
-// pastOf returns the names and the places that a draft ends, as far as a statement can depend on them. The first team of an agent without
-// any usage has no beginning, so that history which is imported later belongs to that team.
-func (cfg *Config) pastOf(d *Draft) (past []policy.Past, err error) {
-	hasTeams := d.Before.Table(d.Tenant).HasParents() || d.After.Table(d.Tenant).HasParents()
-	if !hasTeams && !cfg.ledger().HasPast(d.Tenant) {
-		return nil, nil
-	}
-	for _, from := range slices.Sorted(maps.Keys(d.Rename)) {
-		past = append(past, policy.Past{Policy: from, RenamedTo: d.Rename[from]})
-	}
-	for _, name := range d.Names {
-		was, is := policy.PlaceOf(d.Earlier(name)), policy.PlaceOf(d.Later(name))
-		if was == is {
-			continue
-		}
-		matters := was.Parent != "" || was.Exists && d.Before.Table(d.Tenant).IsParent(name)
-		for _, place := range []policy.Place{was, is} {
-			if matters || !place.Exists {
-				continue
-			}
-			used, err := cfg.mayHaveUsage(d.Tenant, name, place)
-			if err != nil {
-				return nil, err
-			}
-			// A policy without a parent changes a team only by applying before a policy that has one.
-			matters = used && (is.Parent != "" || cfg.ledger().Timeline(d.Tenant).MayHaveMembers(place.Prefix(name)))
-		}
-		if matters {
-			past = append(past, policy.Past{Policy: name, Place: was})
-		}
-	}
-	return past, nil
-}
-
-// agentsPerSearch bounds the search for an agent with usage, which holds the state lock.
-const agentsPerSearch = 100
-
-// mayHaveUsage returns false if no agent that a policy matches has usage.
-func (cfg *Config) mayHaveUsage(tenant, name string, place policy.Place) (bool, error) {
-	if place.Envoy {
-		return true, nil
-	}
-	prefix := place.Prefix(name)
-	if prefix != "" {
-		found, err := cfg.ledger().HasUsage(tenant, prefix)
-		if found || err != nil || !glob.IsPattern(place.Match) {
-			return found, err
-		}
-	}
-	agents, err := cfg.ledger().UsageAgents(tenant, prefix, agentsPerSearch)
-	matches := slices.ContainsFunc(agents, func(agent string) bool { return glob.Match(place.Match, agent) })
-	undecided := len(agents) == agentsPerSearch && strings.HasPrefix(agents[len(agents)-1], prefix)
-	return matches || undecided, err
-}

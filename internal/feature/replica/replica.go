@@ -97,6 +97,7 @@ func (r *Replica) load(now crdt.Instant) error {
 	if err := r.Registers.Load(tx); err != nil {
 		return err
 	}
+	r.Config.reviewKeys(tx)
 	r.Rights.countedAt = now.Mono
 	r.Rights.withholdRests(tx)
 	return r.Holds.loadForgotten(tx)
@@ -106,6 +107,7 @@ func (r *Replica) load(now crdt.Instant) error {
 func (r *Replica) Tick(now crdt.Instant) {
 	r.Registers.Expire(now, r.Peers)
 	r.Billing.Rerate(now)
+	r.Config.EndBreaks(now)
 	r.Peers.Tick(now)
 }
 

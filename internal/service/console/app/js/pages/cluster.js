@@ -77,6 +77,7 @@ const checked = {
   members: 'All members reachable',
   clock_skew: 'Clocks synchronised',
   default_policy: 'Same default policy on all nodes',
+  references: 'Every member has its team, and every key its budget',
   rights: 'Rights to strict limits',
   certificate: 'Certificates valid',
   udp: 'Gossip over UDP',

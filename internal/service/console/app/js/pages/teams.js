@@ -3,7 +3,7 @@ import { html, useState } from '../dom.js';
 import { can } from '../session.js';
 import { useLoad } from '../load.js';
 import { get, path, query } from '../api.js';
-import { Badge, Card, Dialog, Empty, Icon, Loaded, Meter, Page, Search, Table, Tile, Tiles } from '../parts.js';
+import { Badge, Card, Dialog, Empty, Icon, Loaded, Meter, Notice, Page, Search, Table, Tile, Tiles } from '../parts.js';
 import { count, money, plural } from '../format.js';
 import { BudgetTable, Forecast, amount, withUnit } from '../budgets.js';
 import { DownloadCSV, Lacks, Total, useSummary } from '../spending.js';
@@ -30,12 +30,20 @@ export default function Teams({ rest }) {
   return rest.length ? html`<${Team} name=${rest.join('/')} />` : html`<${List} />`;
 }
 
+// Broken lists the members and keys whose calls are denied after simultaneous changes on two nodes.
+function Broken() {
+  const load = useLoad((signal) => get('/v1/teams?limit=1', { signal }), [], { every: 30000 });
+  return (load.data?.broken_references || []).map((b) => html`
+    <${Notice} tone="bad" title=${`The calls of ${b.name} are denied`}>${`Cause: ${b.cause}. Repair: `}<code>${b.repair}</code><//>`);
+}
+
 function List() {
   const load = useTeams(30000);
   const [creating, create] = useState(false);
   const [text, search] = useState('');
   const button = can('manage') && html`<button class="button primary" onClick=${() => create(true)}><${Icon} name="plus" />New team</button>`;
   return html`<${Page} title="Teams" hint="The members of a team share its budget. Spending is that of this month, in UTC." actions=${button}>
+    <${Broken} />
     ${load.data?.length > 10 && html`<div class="toolbar"><${Search} label="Search teams" placeholder="Name…" value=${text} search=${search} /></div>`}
     <${Card} flush><${Loaded} of=${load}>${(teams) => (teams.length ? html`<${Table} caption="Teams" rows=${teams.filter(matches(text))} rowKey=${(t) => t.name} columns=${[
       { name: 'Team', cell: (t) => link(teamAddress(t.name), t.name) },

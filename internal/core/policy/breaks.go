@@ -1,0 +1,149 @@
+package policy
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// Two changes that are each valid can merge into a state that neither node would have accepted. The agents that would be without their
+// limits in that state are denied until somebody repairs it.
+
+// Break is a reference that leads nowhere.
+type Break struct {
+	// Name is the policy that has lost its parent, or the agents of the key.
+	Name string
+	// Key is the ID of the API key that has lost its member or its budget, or "".
+	Key     string
+	Cause   string
+	Command string // repairs it
+}
+
+// breaks are those of one tenant.
+type breaks struct {
+	list     []*Break          // by name
+	byPolicy map[string]*Break // also by the policies below
+	byAgent  *glob.Table[*Break]
+}
+
+// KeyBreak returns the break of an API key for some agents. lost completes "the key has lost …".
+func KeyBreak(id, agents, lost string) Break {
+	return Break{
+		Name: agents, Key: id, Command: "clawd key revoke " + id,
+		Cause: fmt.Sprintf("the API key %s of %s has lost %s in a simultaneous change", id, agents, lost),
+	}
+}
+
+// HasBudget reports whether a budget limits the agents that a name or a pattern stands for.
+func (s *Set) HasBudget(tenant, agents string) bool {
+	c := s.Table(tenant).Named(agents)
+	if !glob.IsPattern(agents) {
+		c, _ = s.Table(tenant).Lookup(agents)
+	}
+	return c != nil && slices.ContainsFunc(c.Plan.Rules, func(r *ratelimit.Rule) bool { return r.Budget != nil && r.Enforced() })
+}
+
+// WithBreaks returns the set in which the breaks of a tenant are those of its policies, and those of some keys.
+func (s *Set) WithBreaks(tenant string, ofKeys []Break) *Set {
+	b := s.of(tenant).findBreaks()
+	var entries []glob.Entry[*Break]
+	for i := range ofKeys {
+		key := &ofKeys[i]
+		if c, _ := s.Table(tenant).Lookup(key.Name); b.byPolicy[c.Policy.Name] == nil { // the repair of the policy repairs the key
+			b.list = append(b.list, key)
+			entries = append(entries, glob.Entry[*Break]{Pattern: key.Name, Name: key.Key, Value: key})
+		}
+	}
+	if len(b.list) == 0 && s.breaks[tenant] == nil {
+		return s
+	}
+	b.byAgent = glob.NewTable(entries)
+	slices.SortStableFunc(b.list, func(x, y *Break) int { return strings.Compare(x.Name, y.Name) })
+	next := *s
+	next.breaks = map[string]*breaks{}
+	maps.Copy(next.breaks, s.breaks)
+	next.breaks[tenant] = b
+	if len(b.list) == 0 {
+		delete(next.breaks, tenant)
+	}
+	return &next
+}
+
+// findBreaks finds the policies that lack a part of their chain. A plain policy with limits of its own goes on with those, because
+// its parent may only be on its way.
+func (t *tenant) findBreaks() *breaks {
+	b := &breaks{byPolicy: make(map[string]*Break)}
+	byLast := make(map[string]*Break)
+	for i := range t.policies {
+		name := t.policies[i].Name
+		plan := t.table.Named(name).Plan
+		if plan.Missing == "" && !plan.Cut {
+			continue
+		}
+		last := t.byName[plan.Chain[len(plan.Chain)-1]]
+		isCircle := slices.Contains(plan.Chain, last.policy.Parent) // all its limits apply
+		if isCircle || !last.record.stamped && len(plan.Rules) > 0 {
+			continue
+		}
+		found := Break{Name: last.policy.Name}
+		found.Cause = fmt.Sprintf("%s belongs to the team %s, which was deleted", found.Name, plan.Missing)
+		if plan.Cut {
+			found.Name = name
+			found.Cause = fmt.Sprintf("%s has more than %d teams above it", name, ratelimit.MaxChain-1)
+		}
+		found.Command = "clawd team move " + shellWord(found.Name) + " TEAM"
+		if t.table.IsParent(found.Name) {
+			found.Command = "clawd team set " + shellWord(found.Name) + " --parent TEAM"
+		}
+		if byLast[found.Name] == nil {
+			byLast[found.Name] = &found
+			b.list = append(b.list, &found)
+		}
+		b.byPolicy[name] = byLast[found.Name]
+	}
+	return b
+}
+
+// shellWord quotes a name for a command line, if it needs that.
+func shellWord(name string) string {
+	if strings.Trim(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:/@") == "" {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
+
+// HasBreaks reports whether any tenant has a break. Every decision asks.
+func (s *Set) HasBreaks() bool { return len(s.breaks) > 0 }
+
+// BreakOf returns the break that denies the calls of an agent, or nil.
+func (s *Set) BreakOf(tenant, agent string) *Break {
+	b := s.breaks[tenant]
+	if b == nil {
+		return nil
+	}
+	if c, source := s.Table(tenant).Lookup(agent); source != ratelimit.SourceDefault && b.byPolicy[c.Policy.Name] != nil {
+		return b.byPolicy[c.Policy.Name]
+	}
+	found, _, _ := b.byAgent.Lookup(agent)
+	return found
+}
+
+// Breaks returns the breaks of a tenant in the order of their names. The caller must not change them.
+func (s *Set) Breaks(tenant string) []*Break {
+	if b := s.breaks[tenant]; b != nil {
+		return b.list
+	}
+	return nil
+}
+
+// CountBreaks returns the number of breaks of all tenants.
+func (s *Set) CountBreaks() (n int) {
+	for _, b := range s.breaks {
+		n += len(b.list)
+	}
+	return n
+}

@@ -1,0 +1,136 @@
+package policy
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// Change is the register of a policy.
+type Change struct {
+	Key      crdt.RegisterKey
+	Register crdt.Register
+}
+
+// homeTenant is the tenant whose policies are stored without a tenant.
+const homeTenant = "default"
+
+// storedTenant is the tenant of a policy's register.
+func storedTenant(tenant string) string {
+	if tenant == homeTenant {
+		return ""
+	}
+	return tenant
+}
+
+// TenantOf is the reverse of Key.
+func TenantOf(key crdt.RegisterKey) string { return cmp.Or(key.Tenant, homeTenant) }
+
+// Key returns the register of a policy.
+func Key(tenant, name string) crdt.RegisterKey {
+	return crdt.RegisterKey{Space: crdt.SpacePolicy, Tenant: storedTenant(tenant), Name: name}
+}
+
+// Lineage is what the register of a team or a member has beside the policy. In a tombstone, it is the metadata.
+type Lineage struct {
+	// ID is the CountsAs of a tombstone.
+	ID string `json:"id,omitempty"`
+	// Name is the name that the policy claims, unless it is that of the register.
+	Name        string `json:"name,omitempty"`
+	ParentID    string `json:"parent_id,omitempty"`
+	RevokesKeys bool   `json:"revokes_keys,omitempty"`
+	Stamps      Stamps `json:"stamps"`
+}
+
+// named returns the policy of the record under a name.
+func (r *record) named(name string) ratelimit.Policy {
+	p := r.policy
+	p.Name = name
+	p.CountsAs = ""
+	if r.id != name {
+		p.CountsAs = r.id
+	}
+	return p
+}
+
+// encode returns the register in which the record has a name. The result has no version.
+func (r *record) encode(name string) (reg crdt.Register, err error) {
+	lineage := &Lineage{ParentID: r.parentID, RevokesKeys: r.revokesKeys, Stamps: r.stamps}
+	if r.policy.Name != name {
+		lineage.Name = r.policy.Name
+	}
+	if !r.stamped {
+		lineage = nil
+	}
+	if r.exists() {
+		stored := Store(r.named(name))
+		stored.Lineage = lineage
+		reg.Value, err = json.Marshal(stored)
+		return reg, err
+	}
+	reg.Deleted = true
+	if lineage == nil {
+		return reg, nil
+	}
+	if r.id != name {
+		lineage.ID = r.id
+	}
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false) // two escaped names could exceed crdt.MaxMetaBytes
+	err = encoder.Encode(lineage)
+	reg.Meta = string(bytes.TrimSpace(text.Bytes()))
+	return reg, err
+}
+
+// decode is the reverse of encode. The record is nil for a plain tombstone.
+func decode(c *Change) (r *record, readable bool) {
+	var lineage *Lineage
+	r = new(record)
+	switch {
+	case c.Register.Deleted && c.Register.Meta == "":
+		return nil, true
+	case c.Register.Deleted:
+		if json.Unmarshal([]byte(c.Register.Meta), &lineage) != nil || lineage == nil {
+			return nil, false
+		}
+		r.id = cmp.Or(lineage.ID, c.Key.Name)
+	default:
+		if r.policy, lineage, readable = load(c.Register.Value); !readable {
+			return nil, false
+		}
+		r.id = cmp.Or(r.policy.CountsAs, c.Key.Name)
+	}
+	r.policy.Name = c.Key.Name
+	if lineage == nil {
+		r.stampWhole(Stamp{c.Register.Version, c.Register.Writer})
+		return r, true
+	}
+	r.policy.Name = cmp.Or(lineage.Name, c.Key.Name)
+	r.parentID = lineage.ParentID
+	r.revokesKeys = lineage.RevokesKeys
+	r.stamps = lineage.Stamps
+	r.stamped = true
+	if cmp.Or(crdt.ValidName(r.id), crdt.ValidName(r.policy.Name)) != nil || r.exists() == c.Register.Deleted {
+		return nil, false
+	}
+	return r, true
+}
+
+// stampWhole makes one change that of all fields. It is a change of the name only if the policy was ever renamed.
+func (r *record) stampWhole(stamp Stamp) {
+	stamp.Version = max(stamp.Version, 1)
+	r.stamps = Stamps{Created: stamp, Parent: stamp, Kind: stamp, Models: stamp, Limits: stamp}
+	if r.id != r.policy.Name {
+		r.stamps.Name = stamp
+	}
+}
+
+// RevokesKeys reports whether a register is the tombstone of a member that was removed with its keys.
+func RevokesKeys(c Change) bool {
+	r, _ := decode(&c)
+	return r != nil && !r.exists() && r.revokesKeys
+}

@@ -1,0 +1,250 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// The registers of a tenant only contain records. The policies are what all records with one identity merge into, including those of
+// registers that have lost against a concurrent write. Whatever the registers lack of that result, the node writes as a repair.
+
+// tenant has the policies of one tenant.
+type tenant struct {
+	registers map[string]contents // by name; without plain tombstones
+	records   map[string]*record  // by identity
+	newest    crdt.HLC            // of the registers
+
+	table       *ratelimit.Table
+	policies    []ratelimit.Policy // in the order of their names
+	byName      map[string]versioned
+	names       map[string]string // of the policies that exist, by identity
+	repairs     []repair
+	minCapacity int64 // µtok
+	strict      bool
+	allowLists  bool
+}
+
+// contents is what one register has.
+type contents struct {
+	record  *record
+	version crdt.HLC
+}
+
+type versioned struct {
+	policy  *ratelimit.Policy
+	record  *record
+	version crdt.HLC
+}
+
+// repair is a record that belongs into the register of a name.
+type repair struct {
+	name   string
+	record *record
+}
+
+// tombstoneLife is how long memory has a deleted policy. A member that is absent for longer has to start again without its data.
+const tombstoneLife = 35 * 24 * time.Hour
+
+// successor returns a tenant with the records of t, which may be nil, for the caller to change and compile.
+func (t *tenant) successor() *tenant {
+	if t == nil {
+		return &tenant{registers: make(map[string]contents), records: make(map[string]*record)}
+	}
+	next := &tenant{registers: maps.Clone(t.registers), records: maps.Clone(t.records), newest: t.newest}
+	if len(t.records) == len(t.policies) && len(t.registers) == len(t.policies) {
+		return next
+	}
+	horizon := t.newest.WallMS() - tombstoneLife.Milliseconds()
+	maps.DeleteFunc(next.registers, func(_ string, c contents) bool { return !c.record.exists() && c.version.WallMS() < horizon })
+	maps.DeleteFunc(next.records, func(_ string, r *record) bool { return !r.exists() && r.stamps.latest().Version.WallMS() < horizon })
+	return next
+}
+
+// follow applies the new registers of the tenant, and counts those that it cannot read.
+func (t *tenant) follow(changes []Change) (unreadable int) {
+	replaced := make(map[string]bool) // the identities that a register has replaced as a whole
+	for i := range changes {
+		c := &changes[i]
+		next, readable := decode(c)
+		if !readable {
+			unreadable++
+		}
+		if have := t.registers[c.Key.Name].record; have != nil && !mergesWith(next, have) {
+			replaced[have.id] = true
+		}
+		delete(t.registers, c.Key.Name)
+		if next != nil {
+			t.registers[c.Key.Name] = contents{next, c.Register.Version}
+			t.records[next.id] = merge(next, t.records[next.id])
+			t.newest = max(t.newest, c.Register.Version)
+		}
+	}
+	t.rebuild(replaced)
+	return unreadable
+}
+
+// mergesWith reports whether the record of a register keeps what another write to that register has changed. Between plain policies, and
+// against a plain tombstone, the later write wins as a whole.
+func mergesWith(winner, loser *record) bool {
+	return winner != nil && (winner.stamped || loser.stamped)
+}
+
+// rebuild derives some records from the registers alone.
+func (t *tenant) rebuild(ids map[string]bool) {
+	if len(ids) == 0 {
+		return
+	}
+	for id := range ids {
+		delete(t.records, id)
+	}
+	for _, c := range t.registers {
+		if id := c.record.id; ids[id] {
+			t.records[id] = merge(c.record, t.records[id])
+		}
+	}
+}
+
+// compile derives the policies from the records.
+func (t *tenant) compile(def ratelimit.Policy) {
+	owners := t.owners()
+	t.names = make(map[string]string, len(owners))
+	for name, r := range owners {
+		if r.exists() {
+			t.names[r.id] = name
+		}
+	}
+	t.policies = make([]ratelimit.Policy, 0, len(t.names))
+	t.byName = make(map[string]versioned, len(t.names))
+	t.minCapacity = minCapacity(&def, math.MaxInt64)
+	for _, name := range slices.Sorted(maps.Values(t.names)) {
+		r := owners[name]
+		t.policies = append(t.policies, r.named(name))
+		p := &t.policies[len(t.policies)-1]
+		p.Parent = parentUnlike(t.parentOf(r, owners), name)
+		t.byName[name] = versioned{p, r, max(t.registers[name].version, r.stamps.latest().Version)}
+		t.minCapacity = minCapacity(p, t.minCapacity)
+		t.strict = t.strict || p.Strict()
+		t.allowLists = t.allowLists || len(p.AllowedModels) > 0
+	}
+	t.table = ratelimit.NewTable(t.policies, def)
+	t.findRepairs(owners)
+}
+
+// owners returns the records by their names. Of two that claim one name, the first keeps it, and the other one gets a suffix.
+func (t *tenant) owners() map[string]*record {
+	owners := make(map[string]*record, len(t.records))
+	var displaced []*record
+	for _, r := range t.records {
+		if r.isTrace() {
+			continue
+		}
+		name := r.policy.Name
+		if rival := owners[name]; rival != nil {
+			if compareClaims(rival, r) < 0 {
+				r, rival = rival, r
+			}
+			displaced = append(displaced, rival)
+		}
+		owners[name] = r
+	}
+	slices.SortFunc(displaced, compareClaims)
+	for _, r := range displaced {
+		hash := fnv.New32a()
+		_, _ = hash.Write([]byte(r.id)) // a hash never fails
+		name := r.policy.Name
+		for n := hash.Sum32(); owners[name] != nil; n++ {
+			name = withSuffix(r.policy.Name, fmt.Sprintf("~%08x", n))
+		}
+		owners[name] = r
+	}
+	return owners
+}
+
+// compareClaims orders the records that claim one name: first those that exist, by when they took it, and then the last deleted one.
+func compareClaims(a, b *record) int {
+	switch {
+	case a.exists() && b.exists():
+		return cmp.Or(a.stamps.Name.compare(b.stamps.Name), strings.Compare(a.id, b.id))
+	case a.exists():
+		return -1
+	case b.exists():
+		return 1
+	}
+	return cmp.Or(b.stamps.Deleted.compare(a.stamps.Deleted), strings.Compare(a.id, b.id))
+}
+
+// withSuffix returns a valid name that ends in a suffix.
+func withSuffix(name, suffix string) string {
+	return strings.ToValidUTF8(name[:min(len(name), crdt.MaxNameBytes-len(suffix))], "") + suffix
+}
+
+// parentOf returns the present name of a record's parent. If that was deleted, a new policy with its last name takes its place.
+func (t *tenant) parentOf(r *record, owners map[string]*record) string {
+	id := r.parentID
+	if id == "" {
+		if owner := owners[r.policy.Parent]; owner != nil && owner.exists() {
+			return r.policy.Parent
+		}
+		id = r.policy.Parent // an earlier release has added the child while another node renamed the parent
+	}
+	if name, exists := t.names[id]; exists {
+		return name
+	}
+	if deleted := t.records[id]; deleted != nil {
+		return deleted.policy.Name
+	}
+	return r.policy.Parent
+}
+
+// findRepairs lists the registers that differ from the policies. Tombstones come last, so that no peer lacks a policy in between.
+func (t *tenant) findRepairs(owners map[string]*record) {
+	for name, r := range owners {
+		have, parent := t.registers[name].record, ""
+		if v, exists := t.byName[name]; exists {
+			parent = v.policy.Parent // earlier releases read only that name
+		}
+		if have != nil && have.id == r.id && merge(have, r) == have && have.policy.Parent == parent {
+			continue
+		}
+		complete := *r
+		complete.stamped = true
+		complete.policy.Parent = parent
+		if v, exists := t.byName[parent]; exists && r.parentID == "" {
+			complete.parentID = v.record.id
+		}
+		t.repairs = append(t.repairs, repair{name, &complete})
+	}
+	for name, c := range t.registers {
+		if r := t.records[c.record.id]; owners[name] == nil && c.record.exists() && r != nil {
+			t.repairs = append(t.repairs, repair{name, r.trace()})
+		}
+	}
+	slices.SortFunc(t.repairs, func(a, b repair) int {
+		if a.record.exists() == b.record.exists() {
+			return strings.Compare(a.name, b.name)
+		}
+		return compareClaims(a.record, b.record)
+	})
+}
+
+// minCapacity is the smallest token capacity in a policy, in µtok, and at most the given one.
+func minCapacity(p *ratelimit.Policy, least int64) int64 {
+	if p.Capacity > 0 {
+		least = min(least, p.Capacity*ratelimit.Token)
+	}
+	for i := range p.Limits {
+		if l := &p.Limits[i]; l.Unit == ratelimit.Tokens && l.Capacity > 0 {
+			least = min(least, l.Unit.Amount(l.Capacity))
+		}
+	}
+	return least
+}

@@ -1,0 +1,167 @@
+package policy
+
+import (
+	"reflect"
+	"strconv"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// Writer turns one edit of a tenant's policies into registers.
+type Writer struct {
+	before *tenant
+	tenant string
+	stamp  Stamp
+}
+
+// Writer returns the writer of an edit. The stamp must be later than LastChange of each policy that the edit changes.
+func (s *Set) Writer(tenant string, stamp Stamp) *Writer {
+	return &Writer{before: s.of(tenant), tenant: tenant, stamp: stamp}
+}
+
+// LastChange returns the version of the last change of a policy, also of a deleted one, by its GroupName.
+func (s *Set) LastChange(tenant, id string) crdt.HLC {
+	if r := s.of(tenant).records[id]; r != nil {
+		return r.stamps.latest().Version
+	}
+	return 0
+}
+
+// NewGroupName returns the GroupName of a new policy. It is the name, unless a renamed policy has that as its own, or had it until its
+// deletion. Nodes that create the policy at the same time choose the same result.
+func (s *Set) NewGroupName(tenant, name string) string {
+	records := s.of(tenant).records
+	id, suffix := name, crdt.HLC(0)
+	for {
+		holder := records[id]
+		if holder == nil || !holder.exists() && holder.policy.Name == name {
+			return id
+		}
+		suffix = max(suffix+1, latest(holder.stamps.Created, holder.stamps.Deleted).Version)
+		id = withSuffix(name, "~"+strconv.FormatUint(uint64(suffix), 36))
+	}
+}
+
+// Put is one policy that an edit writes.
+type Put struct {
+	Policy *ratelimit.Policy
+	// Parent is the policy above it after the edit; nil if there is none.
+	Parent *ratelimit.Policy
+	// Whole reports that the edit replaces the policy. Otherwise, it changes only Fields.
+	Whole  bool
+	Fields Fields
+	// Replaces is the register that has the name so far.
+	Replaces *crdt.Register
+}
+
+// Put returns the register of a policy.
+func (w *Writer) Put(put Put) (Change, error) {
+	p := put.Policy
+	wanted := &record{id: p.GroupName(), policy: *p}
+	wanted.stampWhole(w.stamp)
+	wanted.stamps.Name = w.stamp
+	have := w.before.records[wanted.id]
+	isPlain := put.Whole && !isTeamOrRenamed(p) && !isTeamOrRenamed(put.Parent) && (have == nil || !have.stamped)
+	switch {
+	case isPlain:
+		return w.change(p.Name, wanted)
+	case have != nil && have.exists():
+		wanted = w.update(have, wanted, &put)
+	default:
+		w.create(have, wanted, &put)
+	}
+	wanted.policy.Parent = p.Parent
+	if put.Parent != nil {
+		wanted.parentID = put.Parent.GroupName()
+	}
+	wanted.stamped = true
+	return w.change(p.Name, wanted)
+}
+
+// update returns a record with the fields that an edit changes.
+func (w *Writer) update(have, wanted *record, put *Put) *record {
+	was, is := w.before.byName[w.before.names[have.id]].policy, put.Policy
+	fields := put.Fields
+	if put.Whole {
+		fields |= FieldModels | FieldLimits
+	}
+	if is.Name != was.Name {
+		fields |= FieldName
+	}
+	if w.parentID(was) != idOf(put.Parent) {
+		fields |= FieldParent
+	}
+	if is.Team != was.Team || is.Match != was.Match || !reflect.DeepEqual(is.Envoy, was.Envoy) {
+		fields |= FieldKind
+	}
+	next := new(*have)
+	for _, field := range append(valueFields[:], FieldName) {
+		if fields&field != 0 {
+			next.take(field, wanted)
+		}
+	}
+	if put.Whole && is.Parent == "" { // also if the parent was missing
+		next.take(FieldParent, wanted)
+	}
+	return next
+}
+
+// create stamps the record of a new policy. The fields that the edit leaves at their defaults replace only those of a deleted
+// predecessor, and not those with which another node creates the same policy.
+func (w *Writer) create(predecessor, wanted *record, put *Put) {
+	var deleted Stamp
+	if predecessor != nil {
+		deleted = predecessor.stamps.Deleted
+	} else if put.Replaces.Deleted && put.Policy.CountsAs == "" {
+		deleted = Stamp{put.Replaces.Version, put.Replaces.Writer}
+	}
+	wanted.stamps.Deleted = deleted
+	stated := put.Fields | FieldKind
+	if put.Parent != nil {
+		stated |= FieldParent
+	}
+	for _, field := range valueFields {
+		if !put.Whole && stated&field == 0 {
+			*wanted.stamps.of(field) = Stamp{Version: deleted.Version + 1}
+		}
+	}
+}
+
+// Delete returns the tombstone of a policy, under the name that the edit gives it. revokesKeys is for the removal of a member.
+func (w *Writer) Delete(name, lastName string, revokesKeys bool) (Change, error) {
+	have := w.before.byName[name]
+	next := have.record.trace()
+	next.stamps.Deleted = w.stamp
+	next.revokesKeys = revokesKeys && have.policy.Parent != ""
+	isOfTeam := isTeamOrRenamed(have.policy) || isTeamOrRenamed(w.before.byName[have.policy.Parent].policy)
+	next.stamped = have.record.stamped || next.revokesKeys || isOfTeam || name != lastName
+	return w.change(lastName, next)
+}
+
+// Vacate returns the tombstone for the name that a policy gives up.
+func (w *Writer) Vacate(name, newName string) (Change, error) {
+	next := w.before.byName[name].record.trace()
+	next.policy.Name = newName
+	next.stamps.Name = w.stamp
+	return w.change(name, next)
+}
+
+func isTeamOrRenamed(p *ratelimit.Policy) bool { return p != nil && (p.Team || p.CountsAs != "") }
+
+func (w *Writer) parentID(p *ratelimit.Policy) string { return idOf(w.before.byName[p.Parent].policy) }
+
+func idOf(p *ratelimit.Policy) string {
+	if p == nil {
+		return ""
+	}
+	return p.GroupName()
+}
+
+func (w *Writer) change(name string, r *record) (c Change, err error) {
+	c.Key = Key(w.tenant, name)
+	c.Register, err = r.encode(name)
+	c.Register.Version = w.stamp.Version
+	c.Register.Writer = w.stamp.Writer
+	return c, err
+}
