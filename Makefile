@@ -29,6 +29,8 @@ ABUSE   := test/abuse
 UI      := test/console
 GATEWAY := test/gateways
 RELEASE := tools/release
+# The load generator and the measurements that use it compile only on Linux.
+NOT_HERE := $(if $(filter Linux,$(shell uname)),,bench/load bench/run bench/surge)
 # Tests that explore many schedules in virtual time.
 SIMS    := test/sim test/crash test/accuracy
 # Packages that are called concurrently, and those under them that are not.
@@ -41,7 +43,7 @@ MODULE   := github.com/openclaw/clawd
 all_pkgs  = $(or $(shell $(GO) list ./...),$(error go list ./... failed))
 # $(call under,DIRECTORIES): the packages in these directories, of those that exist.
 under     = $(filter $(foreach d,$(1),$(MODULE)/$(d) $(MODULE)/$(d)/%),$(all_pkgs))
-unit_pkgs = $(filter-out $(call under,$(E2E) $(NETNS) $(CHAOS) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY) $(RELEASE)),$(all_pkgs))
+unit_pkgs = $(filter-out $(call under,$(E2E) $(NETNS) $(CHAOS) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY) $(RELEASE) $(NOT_HERE)),$(all_pkgs))
 
 # Property tests repeat the same cases, so a failure is caused by the change; `make properties` draws new ones.
 export RAPID_SEED ?= 1
@@ -101,7 +103,7 @@ CI_STEPS      := "test" \
 RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross" \
 	+ "sdk-guides" \
 	+ "observe-test gateway-test agents-short calls-short bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" \
-	+ "sim sim-store properties sdk-properties mutants"
+	+ "sim sim-store sim-admin properties sdk-properties mutants"
 
 # $(call tier,STEPS,NOTES) runs the steps, and then prints the notes, whatever the result.
 tier            = status=0; tools/steps.sh $(1) || status=$$?; printf '==> NOT RUN by make $@: %s\n' $(2); exit $$status
@@ -145,6 +147,7 @@ unit sim-short quick: export GOGC ?= 300
 unit: ## Tests of the packages that start no processes, with the seeds of all fuzz targets; not the simulators
 	@$(GO) test -vet=off -parallel 8 -timeout $(TIMEOUT) $(filter-out $(call under,$(SIMS)),$(unit_pkgs))
 	@$(GO) test -C bench/baseline -vet=off ./...
+	@[ -z "$(NOT_HERE)" ] || echo "NOT TESTED, because they need Linux: $(NOT_HERE)"
 
 bench-short: ## Each Go benchmark once, to check that it works
 	@$(GO) test -timeout $(TIMEOUT) -run '^$$' -bench . -benchtime 1x $(unit_pkgs)
@@ -266,7 +269,7 @@ architecture: ## Write the table of packages in docs/internals/architecture.md f
 	@$(GO) test ./internal/archtest -count=1 -run TestPageHasTheTable -update
 
 .PHONY: recording
-recording: build ## Record opencode under clawd run against a mock, and draw the README's picture of it (root)
+recording: build ## Record Claude Code under clawd run against a mock, and draw the README's picture of it (root)
 	@tools/need.sh node=nodejs npm=npm python3=python3 unshare=util-linux ip=iproute2
 	@tools/recording/run.sh
 
@@ -375,6 +378,10 @@ sim: ## The cluster simulator with new seeds for DURATION (60s); SEED=n explains
 STORE_SIM = $(GO) test -count=1 -timeout 0 -v $(MODULE)/test/sim/store -run NoSchedule
 sim-store: ## The simulator of the store with new seeds for DURATION (60s); SEED=n tells one schedule
 	@$(STORE_SIM) $(if $(SEED),-story $(SEED),-duration $(DURATION))
+
+.PHONY: sim-admin
+sim-admin: ## The simulator of administration with new seeds for DURATION (60s); SEED=n tells one schedule
+	@$(GO) test -count=1 -timeout 0 -v $(MODULE)/test/sim/admin -run NoSchedule $(if $(SEED),-story $(SEED),-duration $(DURATION))
 
 sim-short: ## The simulators and the crash tests with fixed seeds
 	@$(GO) test -vet=off -timeout $(TIMEOUT) $(call under,$(SIMS))

@@ -168,7 +168,7 @@ func (s *session) try(ctx context.Context, command string, want []string) error 
 	}
 	file, sources := strings.CutPrefix(command, "source ")
 	if sources {
-		command += ` && for name in $(sed -n 's/^export \(\w*\)=.*/\1/p' ` + file + `); do echo "$name=${!name}"; done`
+		command += ` && for name in $(sed -n 's/^export \([A-Za-z0-9_]*\)=.*/\1/p' ` + file + `); do echo "$name=${!name}"; done`
 	}
 	cmd := exec.CommandContext(ctx, "bash", "-c", command)
 	cmd.Dir = s.dir
