@@ -217,11 +217,9 @@ func (c *call) classify(r *http.Request) (endpoint, error) {
 		return e, errUnmeterable
 	case e.cost == own || e.cost == free && !signs:
 		return e, nil
-	case cmp.Or(r.Header.Get("Content-Encoding"), "identity") != "identity":
-		return e, errEncoded
 	}
 	c.buffered = true
-	err := c.prompt.fill(r.Body, r.ContentLength)
+	err := c.readBody(r)
 	if err == nil && e.isFree != nil && e.isFree(c.prompt.data) {
 		e.cost = free
 	}
@@ -264,7 +262,7 @@ func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *en
 		return nil, err
 	}
 	q.readBedrockHeaders(r.Header)
-	if c.keepsSignature(r) {
+	if c.keepsSignature(r) || directionOf(r).Unchanged {
 		q.call.MinOutputTokens = 0
 		q.usage = edit{}
 		e.count = nil
@@ -287,11 +285,12 @@ func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *en
 			return c.countInput(ctx, path, body)
 		}
 	}
-	if denial, err := s.acquire(ctx, &c.hold, count); denial != nil || err != nil {
+	thinking, denial, err := s.acquireWithThinking(ctx, &c.hold, q, count)
+	if denial != nil || err != nil {
 		return denial, err
 	}
 	c.prepareChat(q)
-	c.prompt.data = q.edited(c.hold.MaxOutput, q.routing(c.hold.MaxInputPrice, c.hold.MaxOutputPrice))
+	c.prompt.data = q.edited(c.hold.MaxOutput, thinking, q.routing(c.hold.MaxInputPrice, c.hold.MaxOutputPrice))
 	c.hide = q.usage.text != ""
 	c.meter.expect(&c.hold, q.expects, int64(s.opts.DefaultOutput))
 	c.meter.onEnd, c.meter.streamed, c.admitted = c.settle, q.stream, time.Now()

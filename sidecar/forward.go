@@ -88,6 +88,9 @@ func answered(r *http.Response) error {
 	} else {
 		c.to.metrics.failed.Inc()
 	}
+	if observe := directionOf(r.Request).OnAnswer; observe != nil {
+		observe(&c.hold, r)
+	}
 	switch {
 	case !c.metered:
 		c.settle()
@@ -105,6 +108,9 @@ func answered(r *http.Response) error {
 // readAnswer puts the reader for the format of an answer in front of its body.
 func (c *call) readAnswer(r *http.Response) {
 	kind, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
+	if kind == "" && c.stream && directionOf(r.Request).Unchanged { // ChatGPT may not name the type of its streams
+		kind = "text/event-stream"
+	}
 	m := &c.meter
 	switch strings.ToLower(strings.TrimSpace(kind)) {
 	case "text/event-stream":

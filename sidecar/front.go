@@ -17,6 +17,11 @@ type Direction struct {
 	// OutsideAPI reports that the path belongs to another service of the host, such as login or telemetry. A route that no reader
 	// knows then costs nothing.
 	OutsideAPI bool
+	// Unchanged reports that the provider accepts neither an edited request nor a question about its tokens.
+	Unchanged bool
+	// OnAnswer may change an answer before the sidecar reads its body. For a call of a model, it may also change h.Call.Free, which
+	// decides whether the call is billed.
+	OnAnswer func(h *Hold, answer *http.Response)
 }
 
 type directionKey struct{}

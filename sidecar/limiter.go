@@ -131,6 +131,8 @@ type Denial struct {
 	Strict  bool          // the agent has a strict limit
 	// ByMaxMoney reports that ModelCall.MaxMoney has denied the call, and no limit of the agent. Only package standalone sets it.
 	ByMaxMoney bool
+	// Limit is the limit that has denied the call, as POLICY/NAME, or "". Only package standalone sets it.
+	Limit string
 }
 
 // DenialOf converts the decision of a node.

@@ -102,7 +102,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 		}
 	}
 	add(groupNode, c.serveCommand(), c.configCommand(), c.backupCommand(), c.restoreCommand(), c.healthcheckCommand())
-	add(groupLimit, c.runCommand(), c.sidecarCommand())
+	add(groupLimit, c.runCommand(), c.statuslineCommand(), c.sidecarCommand())
 	add(groupLimit, c.consumeCommand(), c.holdCommand(), c.peekCommand(), c.explainCommand(), c.refundCommand(), c.resetCommand(),
 		c.agentsCommand(), c.policyCommand(), c.poolCommand(), c.applyCommand(), c.replayCommand())
 	add(groupMoney, c.teamCommand(), c.budgetCommand(), c.priceCommand(), c.usageCommand())

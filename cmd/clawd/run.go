@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,8 +25,8 @@ import (
 // runAddr is the value of --addr that selects the node of clawd run.
 const runAddr = "run"
 
-// serveStateFlag makes the process the node of clawd run.
-const serveStateFlag = "serve-state"
+// These hidden flags make the process the node of clawd run, and the keeper of a run.
+const serveStateFlag, keepFlag = "serve-state", "keep"
 
 // The exit codes of a shell for a program that it cannot start.
 const (
@@ -32,10 +34,17 @@ const (
 	exitNotFound      = 127
 )
 
+// runFlags are the flags of clawd run that launch.Request does not take as they are.
+type runFlags struct {
+	budgets                []string
+	plan, addr, reportPath string
+	stateDir               string
+	keep                   bool
+}
+
 func (c *cli) runCommand() *cobra.Command {
-	o := launch.Options{State: openRunState, Stdin: c.stdin, Stdout: c.stdout, Stderr: c.stderr}
-	var budgets []string
-	var addr, stateDir string
+	o := launch.Options{Stdin: c.stdin, Stdout: c.stdout, Stderr: c.stderr}
+	var flags runFlags
 	cmd := &cobra.Command{
 		Use:   "run --budget AMOUNT/PERIOD -- PROGRAM…",
 		Short: "Run a program that cannot spend more than a budget on models",
@@ -44,58 +53,150 @@ configuration: budgets and usage are kept in ~/.local/state/clawd/run, and
 concurrent runs of an agent share its budget.
 
 clawd becomes the HTTPS proxy of the program. It reads the calls to providers
-of models, and passes all other connections on unread. The program also gets
-base URLs that lead to clawd, and stand-ins for the providers' keys in the
-environment. When the budget is spent, its calls get status 402. The exit code
-is that of the program.
+of models, and passes all other connections on unread. The program gets
+stand-ins for the providers' keys in the environment. When the budget is spent,
+its calls get status 402. The exit code is that of the program.
 
 This is a limit, not a sandbox: a program that has a key of its own and ignores
 the proxy can call the provider directly.`,
 		Example: `  clawd run --budget 5/day -- opencode
   clawd run --budget 2/run --budget 50/month --agent nightly -- python job.py
+  clawd run --plan 80% --budget 0/day -- claude
   clawd usage nightly --group-by session`,
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if stateDir != "" {
-				return launch.ServeState(cmd.Context(), stateDir, buildinfo.Get().Version)
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case flags.stateDir != "":
+				return launch.ServeState(cmd.Context(), flags.stateDir, buildinfo.Get().Version)
+			case flags.keep:
+				return c.keepRun(cmd.Context(), flags.addr)
 			}
 			o.Args = args
-			if len(args) == 0 {
-				return usagef("no program is given: name it after --, as in clawd run --budget 5/day -- opencode")
-			}
-			if o.Budgets, err = launch.ParseBudgets(budgets); err != nil {
+			o.TagFromGit = !cmd.Flags().Changed("tag")
+			if err := flags.complete(&o.Request); err != nil {
 				return usageError{err}
 			}
-			if addr != "" && addr != runAddr {
-				c.addr = addr
-				if o.Cluster, err = c.client(); err != nil {
-					return err
-				}
-				if err := c.checkSidecarKey(cmd.Context(), o.Cluster); err != nil {
-					return err
-				}
-			}
-			return c.finishRun(launch.Run(cmd.Context(), o))
+			return c.runProgram(cmd, o, &flags)
 		},
 	}
 	f := cmd.Flags()
 	f.SetInterspersed(false) // The flags after the program are its own.
-	f.StringSliceVar(&budgets, "budget", nil, "money per run, hour, day, week or month: 5/day; can be repeated; none/day removes one")
+	f.StringSliceVar(&flags.budgets, "budget", nil, "money per run, hour, day, week, month or time: 5/day, 2/10m; can be repeated; none/day removes one")
+	f.StringVar(&flags.plan, "plan", "", "`share` of a Claude or ChatGPT subscription to use, such as 80%; budgets then count only real money")
+	f.StringVar(&o.Tag, "tag", "", "`label` of the usage (default: the git repository and its branch)")
+	f.StringVar(&flags.reportPath, "report", "", "`file` that gets what was spent, denied and estimated, as JSON")
+	f.BoolVar(&o.NoDisplay, "no-display", false, "do not show the budget inside Claude Code and Codex")
+	f.BoolVar(&o.WrapUp, "wrap-up", false, "tell Claude Code to finish its work at 80% and 95% of the budget")
+	f.StringVar(&o.BaseURLs, "base-urls", "", "what variables such as OPENAI_BASE_URL name: real or clawd (default: real for known agents)")
 	f.StringVar(&o.Agent, "agent", "", "agent whose budget and usage count (default: the name of the program)")
 	f.StringSliceVar(&o.Models, "model", nil, "NAME=URL of another provider, or another URL of a known one; can be repeated")
 	f.StringSliceVar(&o.Free, "free", nil, "NAME of a provider whose models cost no money; can be repeated")
 	f.StringSliceVar(&o.ModelMap, "model-map", nil, "NAME/REQUESTED=PRICED gives a deployment the price of its model; can be repeated")
 	f.BoolVar(&o.Exact, "exact", false, "deny calls whose price or upper bound is unknown, instead of assuming a cautious cost")
 	f.BoolVar(&o.NoIntercept, "no-intercept", false, "set only base URLs, and do not become the HTTPS proxy of the program")
-	f.StringVar(&addr, "addr", textfile.Getenv("CLAWD_ADDR"), "URL of a node that keeps the budget in place of this machine (CLAWD_ADDR)")
+	f.StringVar(&flags.addr, "addr", textfile.Getenv("CLAWD_ADDR"), "URL of a node that keeps the budget in place of this machine (CLAWD_ADDR)")
 	c.tls.register(f)
-	f.StringVar(&stateDir, serveStateFlag, "", "directory whose node this process runs")
-	must(f.MarkHidden(serveStateFlag))
+	f.StringVar(&flags.stateDir, serveStateFlag, "", "directory whose node this process runs")
+	f.BoolVar(&flags.keep, keepFlag, false, "serve the calls of the run that has started this process")
+	must(errors.Join(f.MarkHidden(serveStateFlag), f.MarkHidden(keepFlag)))
 	return cmd
 }
 
-// finishRun prints the closing lines of a run, and ends as its program has ended.
-func (c *cli) finishRun(report *launch.Report, err error) error {
-	var lines []string
+// complete checks the flags, and adds them to a request.
+func (f *runFlags) complete(r *launch.Request) (err error) {
+	switch {
+	case len(r.Args) == 0:
+		return errors.New("no program is given: name it after --, as in clawd run --budget 5/day -- opencode")
+	case !slices.Contains([]string{"", launch.RealURLs, launch.ClawdURLs}, r.BaseURLs):
+		return errors.New("--base-urls must be real or clawd")
+	case r.NoIntercept && r.BaseURLs == launch.RealURLs:
+		return errors.New("with --no-intercept, only base URLs lead to clawd: leave --base-urls real out")
+	}
+	if f.plan != "" {
+		if r.Plan, err = launch.ParsePlan(f.plan); err != nil {
+			return err
+		}
+	}
+	r.Budgets, err = launch.ParseBudgets(f.budgets)
+	return err
+}
+
+func namesCluster(addr string) bool { return addr != "" && addr != runAddr }
+
+// runProgram runs a program inside the run of the environment, unless there is none or --addr names a cluster.
+func (c *cli) runProgram(cmd *cobra.Command, o launch.Options, flags *runFlags) (err error) {
+	isNested := launch.InsideRun() && (!cmd.Flags().Changed("addr") || !namesCluster(flags.addr))
+	if !isNested {
+		if o.Keeper, err = c.keeperCommand(cmd.Context(), flags.addr); err != nil {
+			return err
+		}
+	}
+	if flags.reportPath != "" { // An old report must not pass for that of this run, and a wrong path must not cost a run.
+		if err := os.WriteFile(flags.reportPath, nil, 0o666); err != nil {
+			return usagef("cannot write the report: %w", err)
+		}
+	}
+	report, err := launch.Run(cmd.Context(), o)
+	if report == nil {
+		return c.failToRun(err)
+	}
+	var unwritten error
+	if flags.reportPath != "" {
+		var text bytes.Buffer
+		unwritten = errors.Join(report.WriteJSON(&text, err), os.WriteFile(flags.reportPath, text.Bytes(), 0o666))
+	}
+	if !isNested { // The outer run includes this one.
+		unwritten = errors.Join(unwritten, report.TellGitHub(err))
+	}
+	if unwritten != nil {
+		c.printError(fmt.Errorf("cannot write the report: %w", unwritten))
+		report.Code = cmp.Or(report.Code, exitError)
+	}
+	return c.finishRun(report, err)
+}
+
+// keeperCommand returns the command that starts the keeper of a run. It first checks the way to a cluster.
+func (c *cli) keeperCommand(ctx context.Context, addr string) ([]string, error) {
+	if namesCluster(addr) {
+		c.addr = addr
+		cl, err := c.client()
+		if err == nil {
+			err = c.checkSidecarKey(ctx, cl)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	self, err := os.Executable()
+	return []string{
+		self, "run", "--" + keepFlag, "--addr=" + addr,
+		"--ca-file=" + c.tls.ca, "--client-cert-file=" + c.tls.cert, "--client-key-file=" + c.tls.key,
+	}, err
+}
+
+// keepRun makes this process the keeper of the run that has started it.
+func (c *cli) keepRun(ctx context.Context, addr string) (err error) {
+	var o launch.KeeperOptions
+	if o.NodeCommand, err = runNodeCommand(); err != nil {
+		return err
+	}
+	if namesCluster(addr) {
+		c.addr = addr
+		cl, clientErr := c.client()
+		key, keyErr := c.key()
+		secured, tlsErr := c.tls.client()
+		if err := errors.Join(clientErr, keyErr, tlsErr); err != nil {
+			return err
+		}
+		if !strings.Contains(addr, "://") {
+			addr = "http://" + addr
+		}
+		o.Cluster = &launch.Node{Client: cl, URL: addr, APIKey: key, Transport: secured.Transport}
+	}
+	return launch.Keep(ctx, o)
+}
+
+// failToRun returns the error of a run whose program has not started.
+func (c *cli) failToRun(err error) error {
 	switch {
 	case errors.Is(err, launch.ErrInvalid):
 		return usageError{err}
@@ -105,13 +206,16 @@ func (c *cli) finishRun(report *launch.Report, err error) error {
 			return silentError{exitNotFound}
 		}
 		return silentError{exitCannotExecute}
-	case report == nil:
-		return err
-	case err != nil:
+	}
+	return err
+}
+
+// finishRun prints the closing lines of a run, and ends as its program has ended.
+func (c *cli) finishRun(report *launch.Report, err error) error {
+	lines := report.Lines(time.Now())
+	if err != nil {
 		c.printError(err)
 		lines = report.Problems()
-	default:
-		lines = report.Lines(time.Now())
 	}
 	for _, line := range lines {
 		fmt.Fprintf(c.stderr, "clawd: %s\n", printable(line))
@@ -120,16 +224,10 @@ func (c *cli) finishRun(report *launch.Report, err error) error {
 	return silentError{report.Code}
 }
 
-func openRunState(ctx context.Context) (*launch.State, error) {
-	dir, err := launch.StateDir()
-	if err != nil {
-		return nil, err
-	}
+// runNodeCommand returns the command that starts the node of clawd run.
+func runNodeCommand() ([]string, error) {
 	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	return launch.OpenState(ctx, dir, []string{self, "run", "--" + serveStateFlag})
+	return []string{self, "run", "--" + serveStateFlag}, err
 }
 
 // runFallbacks are the commands that users of clawd run need, and that denials recommend.
@@ -161,9 +259,22 @@ func (c *cli) usesRunState(cmd *cobra.Command) bool {
 	return true
 }
 
-// withRunState calls verb with a client of the node of clawd run.
+// withRunState calls verb with a client of the node of clawd run. Inside a run, the client can only read. That prevents mistakes,
+// but a program can remove the variables of its run.
 func withRunState(ctx context.Context, verb func(*client.Client) error) error {
-	state, err := openRunState(ctx)
+	if launch.InsideRun() {
+		cl, err := launch.OuterClient()
+		if err != nil {
+			return err
+		}
+		return verb(cl)
+	}
+	dir, dirErr := launch.StateDir()
+	command, err := runNodeCommand()
+	if err := errors.Join(dirErr, err); err != nil {
+		return err
+	}
+	state, err := launch.OpenState(ctx, dir, command)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -32,6 +33,8 @@ type internet struct {
 	*runUser
 	mu   sync.Mutex
 	seen []string // host, path and Authorization of each request, and its body
+	// plan has the further headers of each answer.
+	plan http.Header
 }
 
 func newInternet(t *testing.T) *internet {
@@ -39,7 +42,7 @@ func newInternet(t *testing.T) *internet {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(err)
 	template := &x509.Certificate{
-		DNSNames: []string{"api.openai.com", "api.anthropic.com", "api.deepseek.com", bedrockHost, "gateway.test", "git.test"},
+		DNSNames: []string{"api.openai.com", "api.anthropic.com", "api.deepseek.com", bedrockHost, "gateway.test", "git.test", "chatgpt.com"},
 		NotAfter: time.Now().Add(time.Hour),
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
@@ -90,7 +93,11 @@ func (n *internet) serve(w http.ResponseWriter, r *http.Request) {
 		MaxTokens int64 `json:"max_tokens"`
 	}
 	_ = json.Unmarshal(body, &request) // Other requests cost nothing.
+	if r.Host == "chatgpt.com" {
+		request.MaxTokens = 10_000
+	}
 	n.tokens.Add(request.MaxTokens)
+	maps.Copy(w.Header(), n.plan)
 	w.Header().Set("Content-Type", "application/json")
 	fmt.Fprintf(w, `{"model":%q,"choices":[],"usage":{"prompt_tokens":1,"completion_tokens":%d}}`, request.Model, request.MaxTokens)
 }
@@ -224,7 +231,7 @@ func TestRunProxyServesOnlyItsProgram(t *testing.T) {
 	r := n.start("--budget", "1/day")
 	proxy, err := url.Parse(r.vars["HTTPS_PROXY"])
 	must(err)
-	for _, user := range []*url.Userinfo{nil, url.UserPassword("clawd", "a guess")} {
+	for _, user := range []*url.Userinfo{url.User("clawd"), url.UserPassword("clawd", "a guess")} {
 		stranger := r.transport()
 		stranger.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: proxy.Host, User: user})
 		for _, host := range []string{"api.openai.com", "git.test"} {

@@ -16,6 +16,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -62,7 +63,7 @@ func newRunUser(t *testing.T) *runUser {
 	}))
 	t.Cleanup(provider.Close)
 	u.env = []string{
-		"PATH=" + os.Getenv("PATH"), "HOME=" + u.home, "TZ=Asia/Tokyo",
+		"PATH=" + os.Getenv("PATH"), "HOME=" + u.home, "TMPDIR=" + u.home, "TZ=Asia/Tokyo",
 		"OPENAI_BASE_URL=" + provider.URL + "/v1", "OPENAI_API_KEY=" + providerKey, "HEADER=Bearer " + providerKey,
 	}
 	u.clawd(0, "price", "set", "m", "--addr", "run", "--input-per-million", "0", "--output-per-million", "100")
@@ -71,6 +72,7 @@ func newRunUser(t *testing.T) *runUser {
 
 func (u *runUser) command(args ...string) *exec.Cmd {
 	cmd := exec.Command("clawd", args...)
+	cmd.Dir = u.home
 	cmd.Env, cmd.SysProcAttr = u.env, &syscall.SysProcAttr{Setsid: true} // without the terminal of the test
 	return cmd
 }
@@ -91,6 +93,15 @@ func (u *runUser) contains(text string, parts ...string) {
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
 			u.Errorf("%q is missing in:\n%s", part, text)
+		}
+	}
+}
+
+func (u *runUser) lacks(text string, parts ...string) {
+	u.Helper()
+	for _, part := range parts {
+		if strings.Contains(text, part) {
+			u.Errorf("%q is in:\n%s", part, text)
 		}
 	}
 }
@@ -137,6 +148,25 @@ func (r *openRun) end() string {
 	_ = r.stdin.Close()
 	_ = r.cmd.Wait()
 	return r.stderr.String()
+}
+
+// keeper returns the process that serves the calls of a run. The first line of the log names it.
+func (r *openRun) keeper() int {
+	log, err := os.ReadFile(filepath.Join(r.home, ".local/state/clawd/run-logs", r.vars["CLAWD_RUN_SESSION"]+".log"))
+	must(err)
+	_, number, _ := strings.Cut(string(log), "process=")
+	pid, err := strconv.Atoi(strings.Fields(number)[0])
+	must(err)
+	return pid
+}
+
+// inside returns the user as the program of the run, who has its variables.
+func (r *openRun) inside() *runUser {
+	u := &runUser{T: r.T, home: r.home}
+	for name, value := range r.vars {
+		u.env = append(u.env, name+"="+value)
+	}
+	return u
 }
 
 // call asks for a dollar of output, and returns the status and the body.
@@ -236,13 +266,13 @@ func TestRunsHaveBudgetsOfTheirOwn(t *testing.T) {
 func TestRunAfterAKilledRun(t *testing.T) {
 	u := newRunUser(t)
 	killDuringCall := func() {
-		killed := u.start("--budget", "4/day")
+		killed := u.start("--budget", "4/day", "--budget", "9/run")
 		var caller sync.WaitGroup
 		caller.Go(func() { killed.call("hang") })
 		<-u.arrived
-		must(killed.cmd.Process.Kill())
+		must(syscall.Kill(killed.keeper(), syscall.SIGKILL))
 		caller.Wait()
-		killed.end()
+		u.contains(killed.end(), "the cost of the run is unknown")
 	}
 	killDuringCall()
 	next := u.start()
@@ -250,6 +280,7 @@ func TestRunAfterAKilledRun(t *testing.T) {
 	next.expect(200, 200, 402) // The last call must not wait for the second killed one.
 	u.contains(next.end(), "a run was killed during calls, which count with their upper bound of $1.00")
 	u.billed(4, 4)
+	u.lacks(u.clawd(0, "budget", "list", "--addr", "run"), "bot@")
 }
 
 func TestRunHidesKeys(t *testing.T) {
@@ -277,7 +308,6 @@ func TestRunHidesKeys(t *testing.T) {
 			t.Errorf("%s: status %d, want %d: %s", attempt.url, status, attempt.status, body)
 		}
 	}
-	u.contains(u.clawd(2, "run", "--agent", "bot", "clawd", "run", "--budget", "9/day", "--agent", "bot", "true"), "may not use")
 	u.billed(0, 0)
 }
 

@@ -1,10 +1,12 @@
 """Fixtures for the tests of real programs. run.sh starts them in namespaces whose only network is loopback."""
 
+import os
 import socket
 import ssl
 import subprocess
 import threading
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -39,6 +41,8 @@ def _isolated(tmp_path, monkeypatch):
         monkeypatch.setenv(name, value)
     (tmp_path / "project").mkdir()
     monkeypatch.chdir(tmp_path / "project")
+    with mock.patch.dict(os.environ):
+        yield
 
 
 @pytest.fixture(scope="session")
@@ -61,6 +65,7 @@ def hosts(tmp_path_factory):
 def tls(hosts, monkeypatch):
     """The server's side of TLS for the host names. The user's environment trusts its root."""
     monkeypatch.setenv("SSL_CERT_FILE", str(hosts / "root.pem"))
+    monkeypatch.setenv("NODE_EXTRA_CA_CERTS", str(hosts / "root.pem"))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(hosts / "host.pem", hosts / "host.key")
     return context

@@ -5,13 +5,13 @@ shopt -s inherit_errexit
 cd "$(dirname "$0")/../.."
 tools=$PWD/.tools
 
-# from_npm NAME PACKAGE VERSION installs a package of npm.
+# from_npm NAME PACKAGE VERSION [PACKAGE@VERSION...] installs packages of npm.
 from_npm() {
 	local directory=$tools/agent-$1-$3
 	if [ ! -e "$directory/made" ]; then
 		echo "tools: installing $2 $3 into .tools/" >&2
 		mkdir -p "$directory"
-		npm install --prefix "$directory" --no-audit --no-fund --loglevel=error "$2@$3" >&2
+		npm install --prefix "$directory" --no-audit --no-fund --loglevel=error "$2@$3" "${@:4}" >&2
 		touch "$directory/made"
 	fi
 	echo "$directory/node_modules/.bin"
@@ -75,6 +75,7 @@ for name in "$@"; do
 	cline) from_npm cline cline 3.0.76 ;;
 	openclaw) install_openclaw ;;
 	aws-sdk) from_npm aws-sdk @aws-sdk/client-bedrock-runtime 3.1197.0 ;;
+	mocks) from_npm mocks msw 2.15.0 nock@15.0.2 axios@1.23.0 ;;
 	litellm) from_pypi litellm 1.115.1 litellm==1.115.1 ;;
 	aider) from_pypi aider 0.86.2 aider-chat==0.86.2 ;;
 	llama) install_llama ;;

@@ -15,7 +15,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 from urllib.parse import unquote
 
+import zstandard
+
 import clouds
+from subscription import CHATGPT_ACCOUNTS, Subscription
 
 PRICES = {
     "gpt-5": (1.25, 10),
@@ -66,6 +69,7 @@ class Turn:
     text: str
     tool: Tool | None
     searches: int
+    headers: dict[str, str]
 
 
 class Provider(ThreadingHTTPServer):
@@ -81,6 +85,7 @@ class Provider(ThreadingHTTPServer):
         self.output = 20_000  # The tokens of an answer, unless its request permits fewer.
         self.texts: Iterator[str] = itertools.repeat(FINAL_TEXT)
         self.has_side_questions = False  # Requests without tools get short answers.
+        self.subscription: Subscription | None = None  # Without one, every call costs money.
 
         self.bill = 0.0  # in dollars
         self.searches = 0
@@ -107,13 +112,14 @@ class Provider(ThreadingHTTPServer):
         input_price, output_price = PRICES.get(known, (0, 0))
         search_price = sum(price for name, price in SEARCH_PRICES.items() if name in model)
         tokens_price = (inputs * input_price + outputs * output_price) / 1e6 * clouds.premium(host, model)
-        self.bill += tokens_price + searches * search_price
+        is_paid, headers = self.subscription.take_call(host) if self.subscription else (True, {})
+        self.bill += is_paid * (tokens_price + searches * search_price)
         self.searches += searches
         self.models[model] += outputs
         self.hosts.add(host)
         self.tools.update(tools)
         tool = next(self.plan, None) if has_functions else None
-        return Turn(model, len(self.headers), inputs, outputs, next(self.texts), tool, searches)
+        return Turn(model, len(self.headers), inputs, outputs, next(self.texts), tool, searches, headers)
 
 
 def model_of(path: str, request: Json) -> str:
@@ -140,15 +146,23 @@ def tool_names(request: Json) -> list[str]:
 
 class Handler(BaseHTTPRequestHandler):
     server: Provider
+    turn: Turn | None = None
 
     def log_message(self, *_: Any) -> None:
         pass
 
     def do_GET(self) -> None:
-        self.send_error(404)
+        subscription = self.server.subscription
+        if subscription and self.path.endswith("/wham/accounts/check"):
+            return self.send(CHATGPT_ACCOUNTS)
+        if subscription and self.path.partition("?")[0].endswith("/wham/usage"):
+            return self.send(subscription.usage_of_chatgpt())
+        return self.send_error(426 if self.headers["Upgrade"] else 404)
 
     def do_POST(self) -> None:
         text = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.headers["Content-Encoding"] == "zstd":
+            text = zstandard.ZstdDecompressor().decompressobj().decompress(text)
         host, path = self.headers["Host"], self.path.partition("?")[0]
         if host == clouds.GOOGLE_LOGIN:
             return self.send({"access_token": clouds.TOKEN, "token_type": "Bearer", "expires_in": 3600})
@@ -174,7 +188,7 @@ class Handler(BaseHTTPRequestHandler):
         with self.server.lock:
             self.server.headers.append(f"{self.path}\n{self.headers}")
             self.server.bodies.append(text.decode())
-            turn = self.server.take_turn(host, path, request, inputs)
+            turn = self.turn = self.server.take_turn(host, path, request, inputs)
         if path.endswith("/responses"):
             return self.stream(response_events(turn))
         if path.endswith(BEDROCK_STREAMS):
@@ -206,6 +220,8 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response(200)
         self.send_header("Content-Type", kind)
         self.send_header("Content-Length", str(len(body)))
+        for name, value in (self.turn.headers if self.turn else {}).items():
+            self.send_header(name, value)
         self.end_headers()
         self.wfile.write(body)
 

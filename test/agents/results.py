@@ -1,4 +1,4 @@
-"""Collects what the programs have done, and prints it as the table of docs/guide/cap.md."""
+"""Collects what the programs have done, and prints it as a table."""
 
 from collections import defaultdict
 from dataclasses import dataclass, field

@@ -1,7 +1,7 @@
-"""Records opencode under `clawd run` until its budget is spent, and draws the terminal: record.py PICTURE.svg.
+"""Records Claude Code under `clawd run` until its budget is spent, and draws the terminal: record.py PICTURE.svg.
 
-run.sh calls this script in a network namespace that has only loopback. The picture has the text that the commands
-printed, without colours and empty lines. The pace of the animation is not that of the run.
+run.sh calls this script in a network namespace that has only loopback. The picture has the text of the
+screen, without colours and empty lines. The pace of the animation is not that of the run.
 """
 
 import html
@@ -11,67 +11,85 @@ import re
 import subprocess
 import sys
 import tempfile
-import textwrap
 import threading
+import time
+from collections.abc import Callable
 from pathlib import Path
 
 from provider import MODEL, Provider
 
 BUDGET = 1
-COMMAND = f'clawd run --budget {BUDGET}/day -- opencode run --title tests "Make the tests pass"'
+COMMAND = f'clawd run --budget {BUDGET}/day -- claude "Make the tests pass"'
+KEY = "sk-ant-api03-made-up-" + "0123456789" * 8
+PATIENCE = 120
 
 COLUMNS = 104
 CHARACTER_WIDTH = 8.45
 LINE_HEIGHT = 20
 MARGIN = 16
-SECONDS_PER_LINE = 0.45
-
-ESCAPE_SEQUENCE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+SECONDS_PER_LINE = 0.3
 
 
-def run_agent(provider: Provider, home: Path) -> list[str]:
-    """Runs COMMAND in a project whose test always fails, and returns the lines that it printed."""
+def prepare(provider: Provider, home: Path) -> dict[str, str]:
+    """Writes a project whose test always fails, and the files of Claude Code. Returns the environment."""
     project = home / "project"
     project.mkdir()
-    (project / "opencode.json").write_text(json.dumps({"model": f"anthropic/{MODEL}"}))
     test = project / "test.sh"
     test.write_text("#!/bin/sh\necho 'FAIL: 1 of 48 tests'\nexit 1\n")
     test.chmod(0o755)
-    environment = {
-        "PATH": os.environ["PATH"],
-        "HOME": str(home),
-        "ANTHROPIC_API_KEY": "made-up",
-        "ANTHROPIC_BASE_URL": provider.url,
-        "OPENCODE_DISABLE_MODELS_FETCH": "1",
-        "npm_config_offline": "true",
+    state = {
+        "hasCompletedOnboarding": True,
+        "customApiKeyResponses": {"approved": [KEY[-20:]]},
+        "projects": {str(project): {"hasTrustDialogAccepted": True}},
     }
-    run = subprocess.run(
-        ["bash", "-c", COMMAND],
-        cwd=project,
-        env=environment,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        timeout=300,
-        check=False,  # The agent fails when its budget is spent.
-    )
-    return [line.rstrip() for line in ESCAPE_SEQUENCE.sub("", run.stdout).splitlines() if line.strip()]
+    settings = {"model": MODEL, "permissions": {"allow": ["Bash(./test.sh:*)"], "defaultMode": "default"}}
+    (home / ".claude").mkdir()
+    (home / ".claude.json").write_text(json.dumps(state))
+    (home / ".claude/settings.json").write_text(json.dumps(settings))
+    variables = {"HOME": str(home), "ANTHROPIC_API_KEY": KEY, "ANTHROPIC_BASE_URL": provider.url, "LANG": "C.UTF-8"}
+    return {"PATH": os.environ["PATH"], **variables}
+
+
+def run_agent(provider: Provider, home: Path) -> list[str]:
+    """Runs COMMAND in tmux. Returns the screen after the denial, and then the first closing line of clawd."""
+    environment = prepare(provider, home)
+
+    def tmux(*arguments: str) -> str:
+        command = ["tmux", "-u", "-S", str(home / "tmux"), "-f", "/dev/null", *arguments]
+        return subprocess.check_output(command, cwd=home / "project", env=environment, text=True)
+
+    def screen_when(is_complete: Callable[[str], bool]) -> list[str]:
+        deadline = time.monotonic() + PATIENCE
+        while not is_complete(screen := tmux("capture-pane", "-p")):
+            if time.monotonic() > deadline:
+                sys.exit(f"recording: the screen stays incomplete:\n{screen}")
+            time.sleep(0.2)
+        return [line.rstrip() for line in screen.splitlines() if line.strip()]
+
+    tmux("new-session", "-d", "-x", str(COLUMNS), "-y", "50", f"{COMMAND}; exec cat")
+    try:
+        session = screen_when(lambda text: "top-up" in text and f"${BUDGET - provider.bill:.2f} of" in text)
+        tmux("send-keys", "C-d", "C-d")
+        closing = screen_when(lambda text: "clawd: claude spent" in text)
+    finally:
+        tmux("kill-server")
+    prompt = next(number for number, line in enumerate(session) if "Make the tests pass" in line)
+    return session[prompt:] + [line for line in closing if line.startswith("clawd: claude spent")]
 
 
 def check(lines: list[str], bill: float) -> None:
     """Exits unless the agent has reached its cap, and clawd has reported the amount that the provider billed."""
     if not 0.9 * BUDGET <= bill <= BUDGET:
         sys.exit(f"recording: the provider billed ${bill:.4f} under a budget of ${BUDGET}")
-    reported = re.search(r"opencode spent \$([0-9.]+) ", "\n".join(lines))
+    reported = re.search(r"claude spent \$([0-9.]+) ", "\n".join(lines))
     if not reported or abs(float(reported[1]) - bill) > 0.01:
         sys.exit(f"recording: clawd did not report the provider's bill of ${bill:.4f}")
 
 
 def colour(line: str) -> str:
-    if line.startswith("clawd:"):
+    if line.startswith("clawd:") or "left today" in line:
         return "#7ee787"
-    if line.startswith("Error"):
+    if "API Error" in line:
         return "#ffa198"
     return "#9da7b3"
 
@@ -79,14 +97,14 @@ def colour(line: str) -> str:
 def draw(lines: list[str]) -> str:
     """Returns an SVG in which the lines appear one after the other. Without animations, it shows all of them."""
     rows = [("$ " + COMMAND, "#f0f6fc")]
-    rows += [(row, colour(line)) for line in lines for row in textwrap.wrap(line, COLUMNS)]
+    rows += [(line, colour(line)) for line in lines]
     width = round(COLUMNS * CHARACTER_WIDTH) + 2 * MARGIN
     height = len(rows) * LINE_HEIGHT + 2 * MARGIN
     svg = [
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}">',
-        "<title>opencode under clawd run, until its budget is spent</title>",
+        "<title>Claude Code under clawd run, until its budget is spent</title>",
         "<style>",
-        "text { font: 14px ui-monospace, Menlo, Consolas, monospace; animation: appear 1ms backwards }",
+        "text { font: 14px ui-monospace, Menlo, Consolas, monospace; white-space: pre; animation: appear 1ms backwards }",
         "@keyframes appear { from { opacity: 0 } }",
         "@media (prefers-reduced-motion) { text { animation: none } }",
         "</style>",

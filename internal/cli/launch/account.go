@@ -1,12 +1,16 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
+	"net/http"
 	"os"
+	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -16,62 +20,132 @@ import (
 	"github.com/openclaw/clawd/sidecar"
 )
 
-// account is the limiter of a run. It follows the calls on their way to the node, and enforces the budget of the run itself,
-// which cannot be a limit of the agent: concurrent runs may have different amounts.
+// account is the limiter of a keeper. It holds the cost of a call for the agent and for each run that has a budget of its own. The
+// nodes keep all amounts.
 type account struct {
 	sidecar.Limiter
-	holds   *client.Holds
-	log     *slog.Logger
-	exact   bool     // see Options
-	budget  *Budget  // nil = the run has none of its own
-	journal *os.File // nil with a cluster
-	// settleKilled ends the holds of killed runs. It is nil with a cluster.
-	settleKilled func(context.Context)
+	keeper  *keeper
+	plans   plans
+	journal atomic.Pointer[os.File] // nil without a state
 
-	asking   sync.Mutex // Under budget, calls ask in turn, so that each knows what the others have left.
-	charging sync.WaitGroup
-	closed   chan struct{}
-	settled  bool // the node has all settlements
+	asking  sync.Mutex // Calls under the budget of a run ask in turn, so that each knows what the others have left.
+	closing context.Context
+	cutOff  context.CancelFunc
+	settled bool // the nodes have all settlements
 
-	mu          sync.Mutex
-	calls       int
-	denied      *sidecar.Hold // the last call with a final denial
-	denial      string
-	spent, held rating.Nano // under budget
+	mu       sync.Mutex
+	open     map[string]*call       // by the ID of the hold
+	charging map[chan struct{}]bool // Each is closed when the nodes have the settlement of a call that has ended.
+}
+
+// call is a request of a program on its way through the sidecar.
+type call struct {
+	run   *run
+	login login
+	// fixed reports that the provider accepts no maximum output.
+	fixed bool
+
+	denial    string            // of the last attempt, or ""
+	holds     map[string]string // the IDs of the holds for the runs, by owner
+	isFree    bool              // the user has declared the provider free
+	onPlan    bool              // the call holds no money, because a plan should cover it
+	estimated bool              // the answer does not tell for certain that the call was paid
+	endProbe  func()            // see plans.beginProbe
+}
+
+type callKey struct{}
+
+// tally counts the calls of a run and of the runs inside it.
+type tally struct {
+	calls, denied int
+	denial        string // why the last denied call was denied
+	plan          PlanUse
+}
+
+// count changes the tally of r and of the runs around it.
+func (r *run) count(change func(*tally)) {
+	for ; r != nil; r = r.parent {
+		r.mu.Lock()
+		change(&r.tally)
+		r.mu.Unlock()
+	}
 }
 
 func (a *account) wrap(node sidecar.Limiter) sidecar.Limiter {
-	a.Limiter, a.closed = node, make(chan struct{})
+	a.Limiter = node
+	a.open, a.charging = map[string]*call{}, map[chan struct{}]bool{}
+	a.closing, a.cutOff = context.WithCancel(context.Background())
 	return a
 }
 
 // Hold implements sidecar.Limiter.
 func (a *account) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
-	ask := a.askNode
-	if a.budget != nil && h.Call != nil {
-		ask = a.holdWithinBudget
+	c := ctx.Value(callKey{}).(*call)
+	h.Session = c.run.session
+	h.Tag = cmp.Or(h.Tag, c.run.tag())
+	c.isFree = h.Call.Free
+	ask := a.holdMoney
+	if c.run.Plan > 0 && !c.isFree {
+		ask = a.holdOnPlan
 	}
-	denial, err := ask(ctx, h)
-	if denial != nil && denial.Cause == wire.CauseHolds && a.settleKilled != nil {
-		a.settleKilled(ctx) // The sidecar asks again.
+	denial, err := ask(ctx, c, h)
+	k := a.keeper
+	switch {
+	case err != nil:
+		c.denial = err.Error()
+		k.log.logger.Info("cannot ask for a hold", "error", err)
+	case denial != nil:
+		denial.Message = strings.ReplaceAll(denial.Message, smallestBudget.String(), "0.00") // It stands for nothing.
+		c.denial = denial.Message
+		k.log.logger.Info("a call does not fit", "reason", denial.Message)
+		if denial.Cause == wire.CauseHolds && k.Cluster == nil {
+			// The sidecar asks again. After an error, the call waits as it does for any open hold.
+			_ = k.state.exclusively(func() error { _, err := k.state.settleKilled(ctx); return err })
+		}
+	default:
+		a.admit(c, h)
 	}
-	a.record(h, denial, err)
 	return denial, err
 }
 
-// askNode asks for a hold, and cancels a hold that does not keep the promise of the run.
-func (a *account) askNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
+func (a *account) admit(c *call, h *sidecar.Hold) {
+	c.denial = ""
+	c.run.count(func(t *tally) { t.calls++ })
+	a.mu.Lock()
+	a.open[h.ID] = c
+	a.mu.Unlock()
+	if a.keeper.Cluster == nil {
+		a.note(h.ID)
+	}
+	a.keeper.log.logger.Info("a call is admitted", "model", h.Model, "held", formatMoney(h.Money, ""), "assumed", h.Assumed)
+}
+
+// note adds a hold to the journal. Without the line, the hold of a killed run stays open until it expires.
+func (a *account) note(id string) { fmt.Fprintln(a.journal.Load(), id) }
+
+// finish counts a request whose last attempt was denied.
+func (c *call) finish() {
+	if c.denial != "" {
+		c.run.count(func(t *tally) {
+			t.denied++
+			t.denial = c.denial
+		})
+	}
+}
+
+// holdForAgent asks for the hold of the agent, and cancels a hold that does not keep the promise of the run.
+func (a *account) holdForAgent(ctx context.Context, c *call, h *sidecar.Hold) (*sidecar.Denial, error) {
 	denial, err := a.Limiter.Hold(ctx, h)
-	if denial != nil || err != nil || h.Call == nil {
+	if denial != nil || err != nil {
 		return denial, err
 	}
 	var reason string
-	switch {
+	switch exact := c.run.Exact; {
 	case !h.Priced:
 		reason = "the node is too old to bound the cost of a call: upgrade it"
-	case a.exact && h.PricedLike != "":
+	case exact && h.PricedLike != "":
 		reason = "the model " + h.Call.Model + " has no price, and --exact permits no assumption: run clawd price update, or leave the flag out"
-	case a.exact && h.Assumed != "":
+	case exact && h.Assumed != "":
 		reason = h.Assumed + ", and --exact permits no assumption: leave the flag out to admit such calls"
 	default:
 		return nil, nil
@@ -80,128 +154,237 @@ func (a *account) askNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial
 	return &sidecar.Denial{Message: reason, Cause: wire.CauseUnbounded}, nil
 }
 
-// record notes the answer to a request for a hold.
-func (a *account) record(h *sidecar.Hold, denial *sidecar.Denial, err error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	switch {
-	case err != nil:
-		a.denied, a.denial = h, err.Error()
-		a.log.Info("cannot ask for a hold", "error", err)
-	case denial == nil:
-		a.calls++
-		if a.denied == h { // The sidecar has asked again with a smaller bound.
-			a.denied, a.denial = nil, ""
-		}
-		if a.journal != nil {
-			fmt.Fprintln(a.journal, h.ID) // Without the line, the hold of a killed run stays open until it expires.
-		}
-		a.log.Info("a call is admitted", "model", h.Model, "held", formatMoney(h.Money, ""), "assumed", h.Assumed)
-	case !denial.Cause.Passing():
-		a.denied, a.denial = h, denial.Message
-		a.log.Info("a call does not fit", "reason", denial.Message)
-	}
+// ampleOutput is a maximum output that cuts off few answers.
+const ampleOutput = 8192
+
+func lacksMoney(d *sidecar.Denial) bool {
+	return d != nil && (d.Cause == wire.CauseBudget || d.Cause == wire.CauseTooLarge)
 }
 
-// holdWithinBudget asks for a hold that also fits into what the budget of the run has left.
-func (a *account) holdWithinBudget(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, error) {
+// holdMoney asks for a hold that fits into the budgets of the agent and into those of the runs.
+func (a *account) holdMoney(ctx context.Context, c *call, h *sidecar.Hold) (*sidecar.Denial, error) {
+	if c.fixed && !c.run.Exact { // The largest answer of the model costs more than most budgets have.
+		h.Call.MaxOutputTokens = cmp.Or(h.Call.MaxOutputTokens, ampleOutput)
+	}
+	if len(c.run.owners) == 0 || c.isFree {
+		denial, err := a.holdForAgent(ctx, c, h)
+		return a.withRemedy(ctx, denial), err
+	}
 	a.asking.Lock()
 	defer a.asking.Unlock()
-	left, held := a.balance()
-	h.Call.MaxMoney = ratelimit.Quantity(max(left, 1)) // 0 would mean no limit.
-
+	own, err := a.keeper.runStandings(ctx, c.run)
+	if err != nil {
+		return &sidecar.Denial{Message: "cannot read the budget of the run: " + err.Error(), Wait: time.Second}, nil
+	}
+	// The node lowers the output of the call to what the nearest budget has.
+	nearest := Standing{Amount: maxBudgetAmount}
+	for _, s := range own {
+		if !s.refills() && s.available() <= nearest.available() {
+			nearest = s
+		}
+	}
+	h.Call.MaxMoney = ratelimit.Quantity(max(min(nearest.available(), smallestRate(own)), 1)) // 0 would mean no limit.
 	// Open calls return most of what they hold, so a call waits for them instead of being cut short.
-	hasOpenCalls := held > 0
 	shortest := h.Call.MinOutputTokens
-	if hasOpenCalls && shortest > 0 {
+	if nearest.Held > 0 && shortest > 0 {
 		h.Call.MinOutputTokens = max(shortest, ampleOutput)
 	}
-	denial, err := a.askNode(ctx, h)
+	denial, err := a.holdForAgent(ctx, c, h)
 	h.Call.MinOutputTokens = shortest
 
 	switch {
 	case err != nil:
 		return nil, err
 	case denial == nil:
-		a.reserve(h.Money)
-		return nil, nil
-	case hasOpenCalls && (denial.Cause == wire.CauseBudget || denial.Cause == wire.CauseTooLarge):
-		message := fmt.Sprintf("%s has to wait for open calls, which hold %s", h.Agent, formatMoney(held, ""))
+		return a.holdForRuns(ctx, c, h), nil
+	case nearest.Held > 0 && lacksMoney(denial):
+		message := fmt.Sprintf("%s has to wait for open calls, which hold %s", h.Agent, nearest.money(nearest.Held))
 		return &sidecar.Denial{Message: message, Cause: wire.CauseHolds, Strict: true, Wait: time.Second}, nil
-	case denial.ByMaxMoney:
-		denial.Message = fmt.Sprintf("the budget of this run is %s: %s", formatMoney(a.budget.Amount, ""), denial.Message)
-		denial.Wait = 0 // The budget of a run never starts again.
+	case denial.ByMaxMoney && nearest.Owner != "":
+		denial.Message = fmt.Sprintf("%s is %s: %s; %s", nearest.title(), nearest.money(nearest.Amount), denial.Message, nearest.topUp(" --addr run"))
+		denial.Wait = 0
+		return denial, nil
 	}
-	return denial, nil
+	return a.withRemedy(ctx, denial), nil
 }
 
-// ampleOutput is a maximum output that cuts off few answers.
-const ampleOutput = 8192
-
-// balance returns what the budget of the run has left, and what its open calls hold.
-func (a *account) balance() (left, held rating.Nano) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return max(a.budget.Amount-a.spent-a.held, 0), a.held
+// smallestRate returns the most that all budgets which refill can ever allow for one call.
+func smallestRate(all []Standing) rating.Nano {
+	most := maxBudgetAmount
+	for _, s := range all {
+		if s.refills() {
+			most = min(most, s.Amount)
+		}
+	}
+	return most
 }
 
-func (a *account) reserve(money rating.Nano) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.held += money
+// holdForRuns holds the money of h for each run with a budget. After a denial, nothing is held, not for the agent either.
+func (a *account) holdForRuns(ctx context.Context, c *call, h *sidecar.Hold) *sidecar.Denial {
+	ctx = context.WithoutCancel(ctx) // Only the answer has the ID with which to end a hold.
+	cl := a.keeper.state.Client
+	c.holds = map[string]string{}
+	for _, owner := range c.run.owners {
+		d, err := holdMoney(ctx, cl, owner, h.Money, client.HoldTTL(h.TTL()))
+		if err == nil && d.Allowed {
+			c.holds[owner] = d.ID
+			a.note(runHoldMark + d.ID)
+			continue
+		}
+		a.Limiter.Settle(*h, sidecar.Used{})
+		for _, id := range c.holds {
+			_, _ = cl.Holds.Cancel(ctx, id) // After an error, the hold counts, which is cautious.
+		}
+		c.holds = nil
+		if err != nil {
+			return &sidecar.Denial{Message: "cannot hold money of the run: " + err.Error(), Wait: time.Second}
+		}
+		if wait := d.RetryAfter(); slices.ContainsFunc(d.Limits, func(l client.LimitState) bool { return !l.WouldAllow && isRate(l.Name) }) {
+			message := fmt.Sprintf("%s has used up its budget; try again in %s", owner, wait.Round(time.Second)+time.Second)
+			return &sidecar.Denial{Message: message, Cause: wire.CauseRate, Strict: true, Wait: wait}
+		}
+		// The budget had the money a moment ago, so the next attempt finds the cause.
+		return &sidecar.Denial{Message: owner + " has to wait for open calls", Cause: wire.CauseHolds, Strict: true, Wait: time.Second}
+	}
+	return nil
+}
+
+// withRemedy adds the command for a top-up to the denial by a budget of the agent.
+func (a *account) withRemedy(ctx context.Context, d *sidecar.Denial) *sidecar.Denial {
+	if !lacksMoney(d) {
+		return d
+	}
+	k := a.keeper
+	all, _ := readStandings(ctx, k.node.Client, k.root.Agent) // Without them, the denial has its cause only.
+	at := slices.IndexFunc(all, func(s Standing) bool { return s.Policy+"/"+s.Name == d.Limit })
+	if d.Cause == wire.CauseTooLarge && len(all) > 0 { // The node has asked no limit, because the smallest one can never allow the call.
+		at = slices.Index(all, slices.MinFunc(all, func(a, b Standing) int { return cmp.Compare(a.Amount, b.Amount) }))
+	}
+	if at < 0 || all[at].refills() {
+		return d
+	}
+	switch nearest := all[at]; {
+	case nearest.Amount == 0: // Such a limit accepts no top-up.
+		d.Message += "; to allow calls, start the run with a larger --budget"
+	case k.Cluster == nil:
+		d.Message += "; " + nearest.topUp(" --addr run")
+	default:
+		d.Message += "; " + nearest.topUp("")
+	}
+	return d
+}
+
+// answered reads what an answer tells about a plan, and adds what shows the budget.
+func (a *account) answered(c *call, h *sidecar.Hold, answer *http.Response) {
+	if h.Call != nil && !c.isFree {
+		a.readPlan(c, h, answer)
+	}
+	display, shows := c.run.program.adapter.(answerDisplay)
+	if !shows || c.run.NoDisplay || h.Call == nil && !asksForLimits(answer.Request) {
+		return
+	}
+	if s, err := a.keeper.status(answer.Request.Context(), c.run); err == nil && s.budget.Owner != "" {
+		display.show(s.budget, answer)
+	}
 }
 
 // Settle implements sidecar.Limiter.
 func (a *account) Settle(h sidecar.Hold, used sidecar.Used) {
-	a.Limiter.Settle(h, used)
-	if a.budget == nil {
-		return
+	charged := make(chan struct{})
+	a.mu.Lock()
+	c := a.open[h.ID]
+	delete(a.open, h.ID)
+	a.charging[charged] = true
+	a.mu.Unlock()
+	if c.endProbe != nil {
+		c.endProbe()
 	}
-	a.charging.Go(func() {
-		charged := a.chargeOf(&h)
+	used.Estimated = used.Estimated || c.estimated
+	a.Limiter.Settle(h, used)
+	go func() {
+		a.chargeRuns(c, a.chargeOf(&h))
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.held, a.spent = a.held-h.Money, a.spent+charged
-	})
+		delete(a.charging, charged)
+		close(charged)
+	}()
 }
 
 // chargeOf waits until the node has the settlement of a hold, and returns its price. If that stays unknown, all that was held counts.
 func (a *account) chargeOf(h *sidecar.Hold) rating.Nano {
 	for pause := pollInterval; ; pause = min(2*pause, time.Second) {
 		select {
-		case <-a.closed:
+		case <-a.closing.Done():
 			return h.Money
 		case <-time.After(pause):
 		}
-		state, err := a.holds.Get(context.Background(), h.ID)
+		state, err := a.keeper.node.Client.Holds.Get(a.closing, h.ID)
 		switch refusal, answered := errors.AsType[*client.Error](err); {
-		case answered && refusal.Status < 500, err == nil && state.Money == nil:
+		case answered && refusal.Status < http.StatusInternalServerError:
 			return h.Money
-		case err == nil && state.State != "open":
+		case err != nil || state.State == "open":
+		case state.Money == nil:
+			return h.Money
+		default:
 			return state.Money.Charged
 		}
 	}
 }
 
-// close ends the account after its sidecar, and fills in the calls of the report.
-func (a *account) close(settled bool, r *Report) {
-	close(a.closed)
-	a.charging.Wait()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.settled = settled
-	r.Calls = a.calls
-	r.Denial = a.denial
+// chargeRuns ends the holds of a call for its runs. A call that a plan should have covered has none, and gets them now.
+func (a *account) chargeRuns(c *call, amount rating.Nano) {
+	for _, owner := range c.run.owners {
+		cl, id := a.keeper.state.Client, c.holds[owner]
+		var err error
+		if id == "" && amount > 0 {
+			var d client.HoldDecision
+			d, err = holdMoney(a.closing, cl, owner, 0, nil)
+			id = d.ID
+		}
+		if id != "" {
+			err = settleMoney(a.closing, cl, id, amount)
+		}
+		if err != nil {
+			a.keeper.log.logger.Warn("cannot charge a call to the budget of its run", "error", err)
+		}
+	}
 }
 
-// closeJournal leaves the journal to the next run if holds may be open.
-func (a *account) closeJournal() error {
-	if a.journal == nil {
+// awaitCharges waits until the nodes have the settlements of the calls that have ended, or until ctx ends.
+func (a *account) awaitCharges(ctx context.Context) {
+	a.mu.Lock()
+	pending := make([]chan struct{}, 0, len(a.charging))
+	for charged := range a.charging {
+		pending = append(pending, charged)
+	}
+	a.mu.Unlock()
+	for _, charged := range pending {
+		select {
+		case <-charged:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// close ends the account after its sidecar. settled reports that the node has all settlements of the agent.
+func (a *account) close(ctx context.Context, settled bool) {
+	if settled {
+		a.awaitCharges(ctx)
+	}
+	a.settled = settled && ctx.Err() == nil
+	a.cutOff()
+	a.awaitCharges(context.WithoutCancel(ctx))
+}
+
+// closeJournal leaves the journal to the next run unless the run has left nothing open.
+func (a *account) closeJournal(budgetsRemoved bool) error {
+	journal := a.journal.Load()
+	if journal == nil {
 		return nil
 	}
-	err := a.journal.Close() // Windows removes no open file.
-	if a.settled {
-		_ = os.Remove(a.journal.Name()) // Otherwise, another run removes the journal.
+	err := journal.Close() // Windows removes no open file.
+	if budgetsRemoved && (a.settled || a.Limiter == nil) {
+		_ = os.Remove(journal.Name()) // Otherwise, another run removes the journal.
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,30 +26,46 @@ var periods = map[string]string{"hour": "this hour", "day": "today", "week": "th
 // maxBudget is the largest budget, in units of the currency.
 const maxBudget = 1_000_000
 
+const (
+	maxBudgetAmount = maxBudget * rating.Nano(1e9)
+	// smallestBudget replaces a budget of 0 under a plan, because a limit of 0 also denies the calls that cost nothing.
+	smallestBudget = rating.Nano(1)
+)
+
+// rateTime matches the time in which a budget refills, such as 10m.
+var rateTime = regexp.MustCompile(`^[1-9]\d{0,3}[smh]$`)
+
+func isRate(period string) bool { return rateTime.MatchString(period) }
+
 // Budget is an amount of money for a period.
 type Budget struct {
 	Amount rating.Nano
-	// Period is PerRun, or a unit of the calendar: hour, day, week or month.
+	// Period is PerRun, a unit of the calendar (hour, day, week or month), or the time in which the budget refills, such as 10m.
 	Period string
 	// Removed ends the budget that the agent has for the period.
 	Removed bool
 }
 
-// ParseBudgets reads budgets such as 5/day, $0.50/run and none/week. Each period may occur once.
+func (b Budget) outlastsRun() bool { return b.Period != PerRun }
+
+// ParseBudgets reads budgets such as 5/day, $0.50/run, 2/10m and none/week. Each period may occur once.
 func ParseBudgets(texts []string) ([]Budget, error) {
 	var budgets []Budget
 	for _, text := range texts {
 		amount, period, _ := strings.Cut(text, "/")
 		b := Budget{Period: period, Removed: amount == "none" && period != PerRun}
-		if periods[period] == "" && period != PerRun {
-			return nil, fmt.Errorf("the budget %q has no period: add /run, /hour, /day, /week or /month, as in 5/day", text)
+		if periods[period] == "" && period != PerRun && !isRate(period) {
+			return nil, fmt.Errorf("the budget %q has no period: add /run, /hour, /day, /week, /month or a time, as in 5/day or 2/10m", text)
 		}
 		if !b.Removed {
 			var err error
 			b.Amount, err = rating.ParseMoney(strings.TrimPrefix(amount, "$"))
-			if err != nil || b.Amount < 0 || b.Amount > rating.Nano(ratelimit.WholeQuantity(maxBudget)) {
+			if err != nil || b.Amount < 0 || b.Amount > maxBudgetAmount {
 				return nil, fmt.Errorf("the budget %q needs an amount from 0 to %d: write 5/day, since a shell expands $5", text, maxBudget)
 			}
+		}
+		if isRate(period) && !b.Removed && b.Amount == 0 {
+			return nil, fmt.Errorf("the budget %q would never refill: write 0/day", text)
 		}
 		if slices.ContainsFunc(budgets, func(other Budget) bool { return other.Period == period }) {
 			return nil, fmt.Errorf("two budgets have the period %s: give one", period)
@@ -59,12 +76,23 @@ func ParseBudgets(texts []string) ([]Budget, error) {
 }
 
 // ceilingName is the limit of an agent that has only budgets per run. A node holds the upper bound of a call only under a
-// strict limit of money.
+// strict limit of money. The ceiling refills, so that it is no budget: nobody can list it or top it up.
 const ceilingName = "run-ceiling"
 
-// setBudgets stores the budgets of the calendar as limits in the agent's own policy. Other limits of that policy stay.
-func (r *run) setBudgets(ctx context.Context) error {
-	cl, agent, budgets := r.client, r.Agent, r.Budgets
+// storedBudgets returns the budgets of a run as the node stores them.
+func (r *run) storedBudgets() []Budget {
+	budgets := slices.Clone(r.Budgets)
+	for i := range budgets {
+		if r.Plan > 0 {
+			budgets[i].Amount = max(budgets[i].Amount, smallestBudget)
+		}
+	}
+	return budgets
+}
+
+// setBudgets stores the budgets that outlast the run as limits in the agent's own policy. Other limits of that policy stay.
+func (r *run) setBudgets(ctx context.Context, cl *client.Client, isCluster bool) error {
+	agent, budgets := r.Agent, r.storedBudgets()
 	state, err := cl.Agents.Get(ctx, agent)
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return err
@@ -73,8 +101,8 @@ func (r *run) setBudgets(ctx context.Context) error {
 		return l.Unit == ratelimit.Money && l.Mode == ratelimit.ModeStrict && !l.Shadow && len(l.Models) == 0 &&
 			(l.Name != ceilingName || len(budgets) > 0)
 	})
-	switch stores := slices.ContainsFunc(budgets, func(b Budget) bool { return b.Period != PerRun }); {
-	case capped && !stores && (r.Cluster != nil || state.PolicySource == "match"): // The operator has chosen the terms.
+	switch stores := slices.ContainsFunc(budgets, Budget.outlastsRun); {
+	case capped && !stores && (isCluster || state.PolicySource == "match"): // The operator has chosen the terms.
 		return nil
 	case !capped && len(budgets) == 0:
 		return fmt.Errorf("%w: %s has no strict budget yet: set one, as in --budget 5/day", ErrInvalid, agent)
@@ -117,7 +145,7 @@ func (r *run) setBudgets(ctx context.Context) error {
 func withAssumptions(limits []ratelimit.LimitSpec) []ratelimit.LimitSpec {
 	limits = slices.Clone(limits)
 	for i, l := range limits {
-		createdByRun := l.Unit == ratelimit.Money && (periods[l.Name] != "" || l.Name == ceilingName)
+		createdByRun := l.Unit == ratelimit.Money && (periods[l.Name] != "" || isRate(l.Name) || l.Name == ceilingName)
 		if createdByRun && l.UnknownCost == "" {
 			limits[i].UnknownCost = ratelimit.UnknownCostAssume
 		}
@@ -125,14 +153,19 @@ func withAssumptions(limits []ratelimit.LimitSpec) []ratelimit.LimitSpec {
 	return limits
 }
 
-// withBudgets returns limits with one limit for each budget of the calendar, which has the name of its period.
+// withBudgets returns limits with one limit for each budget that outlasts the run, which has the name of its period.
 func withBudgets(limits []ratelimit.LimitSpec, budgets []Budget, zone string) []ratelimit.LimitSpec {
 	limit := func(name, period string, capacity ratelimit.Quantity) ratelimit.LimitSpec {
-		terms := ratelimit.Terms{Mode: ratelimit.ModeStrict, Window: &ratelimit.Window{Unit: ratelimit.CalendarUnit(period), Zone: zone}}
-		return ratelimit.LimitSpec{Name: name, Unit: ratelimit.Money, Capacity: capacity, Terms: terms}
+		l := ratelimit.LimitSpec{Name: name, Unit: ratelimit.Money, Capacity: capacity, Terms: ratelimit.Terms{Mode: ratelimit.ModeStrict}}
+		if interval, err := time.ParseDuration(period); err == nil {
+			l.RefillRate, l.IntervalSeconds = capacity, ratelimit.Decimal(interval.Microseconds())
+		} else {
+			l.Window = &ratelimit.Window{Unit: ratelimit.CalendarUnit(period), Zone: zone}
+		}
+		return l
 	}
 	// An existing ceiling keeps its terms, on which concurrent runs rely.
-	ceiling := limit(ceilingName, "day", ratelimit.WholeQuantity(maxBudget))
+	ceiling := limit(ceilingName, "1h", ratelimit.WholeQuantity(maxBudget))
 	limits = slices.Clone(limits)
 	if at := slices.IndexFunc(limits, func(l ratelimit.LimitSpec) bool { return l.Name == ceilingName }); at >= 0 {
 		ceiling.UnknownCost = limits[at].UnknownCost
@@ -146,6 +179,9 @@ func withBudgets(limits []ratelimit.LimitSpec, budgets []Budget, zone string) []
 		case b.Removed || b.Period == PerRun:
 		case at >= 0: // The window keeps its zone, because another zone would begin a new period.
 			limits[at].Capacity, limits[at].Mode = ratelimit.Quantity(b.Amount), ratelimit.ModeStrict
+			if isRate(b.Period) {
+				limits[at].RefillRate = limits[at].Capacity
+			}
 		default:
 			limits = append(limits, limit(b.Period, b.Period, ratelimit.Quantity(b.Amount)))
 		}

@@ -1,7 +1,6 @@
 package launch
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,28 +9,17 @@ import (
 // dotenvNames are the files from which programs add variables to their environment.
 var dotenvNames = []string{".env", ".env.local", ".env.development", ".env.production", ".gemini/.env", ".qwen/.env", ".openclaw/.env"}
 
-// maxDotenvBytes is the size of the largest such file that a run reads.
-const maxDotenvBytes = 1 << 20
-
 // readDotenvs returns the variables of each file in the working directory, in the directories above it, and in the home directory.
 // A run cannot know which of these files the program reads.
-func readDotenvs() []environment {
-	var directories []string
-	for dir, err := os.Getwd(); err == nil && !slices.Contains(directories, dir); dir = filepath.Dir(dir) {
-		directories = append(directories, dir)
-	}
-	if home, err := os.UserHomeDir(); err == nil && !slices.Contains(directories, home) {
+func readDotenvs(dir, home string) []environment {
+	directories := ancestors(dir)
+	if home != "" && !slices.Contains(directories, home) {
 		directories = append(directories, home)
 	}
 	var files []environment
 	for _, dir := range directories {
 		for _, name := range dotenvNames {
-			path := filepath.Join(dir, name)
-			// Password managers offer such a file as a pipe, which can be read only once.
-			if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxDotenvBytes {
-				continue
-			}
-			if text, err := os.ReadFile(path); err == nil {
+			if text := readSettingsFile(filepath.Join(dir, name)); text != nil {
 				files = append(files, parseDotenv(string(text)))
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/openclaw/clawd/sidecar"
 )
 
-const testBase = "http://127.0.0.1:1/key/KEY/"
+const testBase, testProxy = "http://127.0.0.1:1/key/KEY/", "http://SESSION:PASSWORD@127.0.0.1:2"
 
 // testWiring returns the wiring for variables, the lines of a .env file and values of --model, each separated by spaces.
 func testWiring(t *testing.T, env, dotenv, models string, intercept bool) *wiring {
@@ -18,15 +18,20 @@ func testWiring(t *testing.T, env, dotenv, models string, intercept bool) *wirin
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.addr, w.key, w.proxyURL = "127.0.0.1:1", "KEY", "PROXY"
+	listenForTest(t, w)
 	return w
+}
+
+func listenForTest(t *testing.T, w *wiring) {
+	w.addr, w.proxyAddr, w.scratch = "127.0.0.1:1", "127.0.0.1:2", t.TempDir()
+	w.key, w.session, w.password = "KEY", "SESSION", "PASSWORD"
 }
 
 // checkVariables compares the variables of the program with want, in which an empty variable is unset.
 func checkVariables(t *testing.T, w *wiring, want string) {
 	t.Helper()
 	got := w.environment()
-	for name, value := range parseEnvironment(strings.Fields(want)) {
+	for name, value := range parseEnvironment(strings.Fields(strings.ReplaceAll(want, "=PROXY", "="+testProxy))) {
 		if got[name] != value {
 			t.Errorf("%s is %q, want %q", name, got[name], value)
 		}
@@ -79,8 +84,13 @@ func TestEnvironmentWithInterception(t *testing.T) {
 			name: "two servers", env: "OPENAI_API_BASE=https://a.test/v1 OPENAI_BASE_URL=https://b.test/v1",
 			want: "OPENAI_API_BASE=" + openAIURL + " OPENAI_BASE_URL=https://b.test/v1",
 		},
-		{name: "Gemini CLI", program: "gemini", want: "GOOGLE_GEMINI_BASE_URL= OPENAI_BASE_URL=" + openAIURL},
-		{name: "OpenClaw", program: "openclaw", want: "OPENAI_BASE_URL= OPENAI_API_BASE= ANTHROPIC_BASE_URL=" + testBase + "anthropic"},
+		{name: "Gemini CLI", program: "gemini", want: "GOOGLE_GEMINI_BASE_URL= OPENAI_BASE_URL=https://api.openai.com/v1"},
+		{name: "OpenClaw", program: "openclaw", want: "OPENAI_BASE_URL= OPENAI_API_BASE= ANTHROPIC_BASE_URL=https://api.anthropic.com"},
+		{name: "agent with a gateway", program: "claude", env: "ANTHROPIC_BASE_URL=https://gw.test/x", want: "ANTHROPIC_BASE_URL=https://gw.test/x"},
+		{name: "agent with a local gateway", program: "claude", env: "OPENAI_BASE_URL=http://localhost:4000/v1", want: "OPENAI_BASE_URL=" + openAIURL},
+		{name: "agent with a flag", program: "claude", models: "openai=https://b.test", want: "OPENAI_BASE_URL=" + openAIURL},
+		{name: "agent with clients that ignore proxies", program: "claude", want: "OLLAMA_HOST=" + testBase + "ollama " + awsEndpointVariable + "=" + testBase + "bedrock"},
+		{name: "no shared servers", want: "CLAUDE_CODE_DISABLE_AGENT_VIEW=1 CLINE_SESSION_BACKEND_MODE=local NODE_USE_ENV_PROXY="},
 		{name: "Bedrock with a signature", want: awsEndpointVariable + "=" + testBase + "bedrock"},
 		{name: "Bedrock with a key", env: "AWS_BEARER_TOKEN_BEDROCK=k", want: awsEndpointVariable + "= ANTHROPIC_BEDROCK_BASE_URL="},
 		{name: "Bedrock with a key in a file", dotenv: "AWS_BEARER_TOKEN_BEDROCK=k", want: awsEndpointVariable + "= ANTHROPIC_BEDROCK_BASE_URL="},
@@ -97,7 +107,7 @@ func TestEnvironmentWithInterception(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			w := testWiring(t, tc.env, tc.dotenv, tc.models, true)
-			w.program = tc.program
+			w.adapt(newProgram(&opening{Request: Request{Args: []string{tc.program}}}), "")
 			checkVariables(t, w, tc.want)
 		})
 	}
@@ -121,36 +131,22 @@ func TestStandIn(t *testing.T) {
 	}
 }
 
-func TestSettingsOfPrograms(t *testing.T) {
-	args := strings.Fields("npx -y @openai/codex@latest exec -- --prompt")
-	w := testWiring(t, "OPENAI_API_KEY=sk", "", "", false)
-	w.program, w.key = programName(args), "ock_secret"
-	line := strings.Join(w.arguments(args), " ")
-	if !strings.Contains(line, `"http://127.0.0.1:1/openai/v1"`) || !strings.HasSuffix(line, `model_provider="clawd" -- --prompt`) {
-		t.Errorf("Codex gets %s", line)
-	}
-	if strings.Contains(line, w.key) {
-		t.Errorf("other users can read the key in %s", line)
-	}
-	w.program = "opencode"
-	env := environment{opencodeVariable: `{"provider":{"google":{"options":{"baseURL":"http://direct.test","timeout":5}}}}`}
-	want := `"google":{"options":{"baseURL":"http://127.0.0.1:1/key/ock_secret/gemini/v1beta","timeout":5}}`
-	if err := w.configureOpencode(env); err != nil || !strings.Contains(env[opencodeVariable], want) {
-		t.Errorf("opencode gets %s, %v", env[opencodeVariable], err)
-	}
+func TestFlagChoosesTheBaseURLs(t *testing.T) {
+	w := testWiring(t, "", "", "", true)
+	w.adapt(newProgram(&opening{Request: Request{Args: []string{"claude"}}}), ClawdURLs)
+	checkVariables(t, w, "ANTHROPIC_BASE_URL="+testBase+"anthropic")
+	w.adapt(newProgram(&opening{Request: Request{Args: []string{"python"}}}), RealURLs)
+	checkVariables(t, w, "ANTHROPIC_BASE_URL=https://api.anthropic.com")
 }
 
-func TestInterceptedProgramsKeepTheirSettings(t *testing.T) {
-	w := testWiring(t, "OPENAI_API_KEY=sk", "", "", true)
-	w.program = "codex"
-	if got := w.arguments([]string{"codex"}); len(got) != 1 {
-		t.Errorf("Codex gets %v", got)
+func TestPreloadKeepsTheOptionsOfTheUser(t *testing.T) {
+	w := testWiring(t, "NODE_OPTIONS=--no-warnings", "", "", true)
+	if err := w.writePreload(3); err != nil {
+		t.Fatal(err)
 	}
-	w.own["CODEX_HOME"] = t.TempDir() // without a login
-	checkVariables(t, w, "CODEX_API_KEY="+standIn("sk"))
-	w.program = "opencode"
-	env := environment{}
-	if err := w.configureOpencode(env); err != nil || len(env) != 0 {
-		t.Errorf("opencode gets %v, %v", env, err)
+	env := w.environment()
+	w.connect(env) // as in a nested run
+	if want := `--require "` + w.scratch + `/preload.cjs" --no-warnings`; env[nodeOptions] != want {
+		t.Errorf("NODE_OPTIONS is %s, want %s", env[nodeOptions], want)
 	}
 }

@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"context"
 	"crypto/subtle"
 	"log/slog"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 
 // front passes the requests of the program to the sidecar, both those for base URLs and the intercepted ones.
 type front struct {
+	keeper  *keeper
 	wiring  *wiring
 	keys    keyring
 	log     *slog.Logger
@@ -26,24 +28,41 @@ func (f *front) before(proxy http.Handler) http.Handler {
 	return http.HandlerFunc(f.serveBaseURL)
 }
 
-func (f *front) isKey(text string) bool {
-	return subtle.ConstantTimeCompare([]byte(text), []byte(f.wiring.key)) == 1
+func isSecret(text, secret string) bool {
+	return subtle.ConstantTimeCompare([]byte(text), []byte(secret)) == 1
 }
+
+func (f *front) isKey(text string) bool { return isSecret(text, f.wiring.key) }
 
 // serveBaseURL serves a request that has the key of the run in its path or, as from Codex, in a header. Every user of the machine can
 // reach the port, and could otherwise use up the budget.
 func (f *front) serveBaseURL(w http.ResponseWriter, r *http.Request) {
-	keyInPath, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/key/"), "/")
+	if isControlPath(r.URL.Path) && f.isKey(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")) {
+		f.keeper.serveControl(w, r)
+		return
+	}
+	keyInPath, rest := cutSegment(r.URL.Path, "key")
+	session, rest := cutSegment(rest, "session")
 	if !f.isKey(keyInPath) && !f.isKey(r.Header.Get("X-Clawd-Key")) {
 		http.Error(w, "clawd: this port serves only the program of clawd run: use the whole base URL that the run has set", http.StatusUnauthorized)
 		return
 	}
 	hadStandIn := f.keys.restore(r)
 	direction := sidecar.Direction{OwnCredential: hadStandIn || f.wiring.intercepts() && f.hasOwnKey(r)}
-	if strings.HasPrefix(rest, bedrock+"/") && findUpstream(f.wiring.upstreams, bedrock).url == "" {
+	if strings.HasPrefix(rest, "/"+bedrock+"/") && findUpstream(f.wiring.upstreams, bedrock).url == "" {
 		direction.Origin = bedrockOrigin(r)
 	}
-	f.pass(w, r.WithContext(sidecar.WithDirection(r.Context(), direction)))
+	f.pass(w, r, direction, session)
+}
+
+// cutSegment returns the value in a path that starts with /NAME/VALUE, and the rest of the path.
+func cutSegment(path, name string) (value, rest string) {
+	after, found := strings.CutPrefix(path, "/"+name+"/")
+	if !found {
+		return "", path
+	}
+	value, rest, _ = strings.Cut(after, "/")
+	return value, "/" + rest
 }
 
 // hasOwnKey reports whether a request for a base URL has a credential that the provider can accept. A signature of AWS is none,
@@ -71,17 +90,18 @@ func bedrockOrigin(r *http.Request) *url.URL {
 	return &url.URL{Scheme: "https", Host: "bedrock-runtime." + match[1] + ".amazonaws.com"}
 }
 
-// serveIntercepted serves a request that the program has addressed to the origin of some sites. The request keeps its destination
-// and its credential.
-func (f *front) serveIntercepted(w http.ResponseWriter, r *http.Request, origin *url.URL, at sites) {
-	upstream, isAPI := at.route(r.URL.Path)
+// serveIntercepted serves a request that the program has addressed to a provider. The request keeps its destination and its
+// credential.
+func (f *front) serveIntercepted(w http.ResponseWriter, r *http.Request, to destination) {
+	upstream, isAPI := to.sites.route(r.URL.Path)
 	f.keys.restore(r)
 	// With --model bedrock, the program signs with the key of the run, and the sidecar has to sign again.
 	needsSignature := upstream == bedrock && strings.Contains(r.Header.Get("Authorization"), f.wiring.key)
-	direction := sidecar.Direction{Origin: origin, OwnCredential: !needsSignature, OutsideAPI: !isAPI}
+	direction := sidecar.Direction{Origin: to.origin, OwnCredential: !needsSignature, OutsideAPI: !isAPI}
+	direction.Unchanged = strings.HasSuffix("."+to.origin.Hostname(), "."+chatGPTHost) // It rejects a maximum output, and counts no tokens.
 
-	r = r.Clone(sidecar.WithDirection(r.Context(), direction))
-	prefix := f.wiring.basePath(upstream)
+	r = r.Clone(r.Context())
+	prefix := "/key/" + f.wiring.key + "/" + upstream
 	r.URL.RawPath = prefix + r.URL.EscapedPath()
 	r.URL.Path = prefix + r.URL.Path
 	r.Host = f.wiring.addr
@@ -89,11 +109,18 @@ func (f *front) serveIntercepted(w http.ResponseWriter, r *http.Request, origin 
 	for _, name := range []string{"Origin", "Sec-Fetch-Site", "Forwarded", "X-Forwarded-For", "X-Real-Ip"} {
 		r.Header.Del(name)
 	}
-	f.pass(w, r)
+	if asksForLimits(r) {
+		r.Header.Del("Accept-Encoding") // The run adds to the answer.
+	}
+	f.pass(w, r, direction, to.session)
 }
 
 // pass gives a request to the sidecar, and logs an error status. The log has no query and no header, because they may contain keys.
-func (f *front) pass(w http.ResponseWriter, r *http.Request) {
+func (f *front) pass(w http.ResponseWriter, r *http.Request, direction sidecar.Direction, session string) {
+	c := &call{run: f.keeper.runOf(session), login: loginOf(r.Header), fixed: direction.Unchanged}
+	defer c.finish()
+	direction.OnAnswer = func(h *sidecar.Hold, answer *http.Response) { f.keeper.account.answered(c, h, answer) }
+	r = r.WithContext(sidecar.WithDirection(context.WithValue(r.Context(), callKey{}, c), direction))
 	path := strings.Replace(r.URL.Path, "/key/"+f.wiring.key, "", 1)
 	answer := &statusWriter{ResponseWriter: w}
 	f.sidecar.ServeHTTP(answer, r)

@@ -17,6 +17,9 @@ import (
 // are settled. A journal without a lock is therefore that of a killed run, whose open holds would make other calls wait
 // until they expire.
 
+// runHoldMark precedes the ID of a hold for the budget of a run, whose money the agent holds as well.
+const runHoldMark = "+"
+
 // openJournal creates the journal of a session. The caller has the lock of setupFile.
 func (s *State) openJournal(session string) (*os.File, error) {
 	return s.lock(filepath.Join(runsDir, session), exclusive)
@@ -42,11 +45,17 @@ func (s *State) settleKilled(ctx context.Context) (charged rating.Nano, err erro
 			return charged, err
 		}
 		for id := range strings.FieldsSeq(string(text)) {
+			id, repeatsOther := strings.CutPrefix(id, runHoldMark)
 			money, err := settleOpen(ctx, s.Client, id)
 			if err != nil {
 				return charged, fmt.Errorf("cannot settle the calls of the killed run %s: %w", entry.Name(), err)
 			}
-			charged += money
+			if !repeatsOther {
+				charged += money
+			}
+		}
+		if err := s.removeRunBudgets(ctx, entry.Name()); err != nil {
+			return charged, err
 		}
 		if err := os.Remove(filepath.Join(s.dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return charged, err

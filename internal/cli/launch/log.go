@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"sync"
 )
@@ -49,6 +50,7 @@ func openLog(session string) *runLog {
 	var out io.Writer = io.Discard
 	if file, err := createLogFile(session); err == nil {
 		l.file, out = file, file
+		_ = debug.SetCrashOutput(file, debug.CrashOptions{}) // The keeper has no other place for a crash.
 	}
 	l.Handler = slog.NewTextHandler(out, nil)
 	l.logger = slog.New(l)
@@ -127,8 +129,8 @@ func (l *runLog) observe(host string, shown trust) {
 	}
 }
 
-// close ends the log, and fills in what it knows of the report.
-func (l *runLog) close(r *Report) {
+// explain fills in what the log knows of a report.
+func (l *runLog) explain(r *Report) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r.Failure = l.failure
@@ -140,6 +142,11 @@ func (l *runLog) close(r *Report) {
 	}
 	if l.file != nil {
 		r.Log = l.file.Name()
+	}
+}
+
+func (l *runLog) close() {
+	if l.file != nil {
 		_ = l.file.Close() // The log only explains; the budget does not depend on it.
 	}
 }

@@ -43,9 +43,10 @@ func catchSignals() chan os.Signal {
 // supervise runs a program to its end. The program stays in the process group of this process, so that it has the terminal,
 // and the job control of the shell applies to both.
 func supervise(cmd *exec.Cmd, signals <-chan os.Signal) (Exit, error) {
-	runtime.LockOSThread() // See protect.
+	runtime.LockOSThread() // See endWithParent.
 	defer runtime.UnlockOSThread()
-	if err := protect(cmd); err != nil {
+	endWithParent(cmd)
+	if err := hideMemory(); err != nil {
 		return Exit{}, err
 	}
 	if err := cmd.Start(); err != nil {

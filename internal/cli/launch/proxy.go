@@ -10,11 +10,13 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"net/netip"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/net/netutil"
 
 	"github.com/openclaw/clawd/internal/listener"
 )
@@ -32,10 +34,11 @@ type httpsProxy struct {
 	outbound  *outbound
 	log       *runLog
 	authority *authority
-	bundles   string // directory
 
 	outer, inner *listener.Server // for requests to the proxy; for requests within intercepted connections
 	decrypted    *connQueue
+	redirected   net.Listener // see acceptRedirected
+	accepting    sync.WaitGroup
 	plain        *httputil.ReverseProxy
 	// closing ends with the run, and with it the tunnels. Each request to the proxy locks serving for reading.
 	closing context.Context
@@ -50,18 +53,21 @@ func openProxy(f *front, out *outbound, log *runLog) (_ *httpsProxy, err error) 
 	if p.authority, err = newAuthority(w.session, w.sites, time.Now()); err != nil {
 		return nil, fmt.Errorf("cannot create the certificate authority of the run: %w", err)
 	}
-	if p.bundles, err = os.MkdirTemp("", "clawd-run-"); err == nil {
-		w.trust, err = writeBundles(p.bundles, w.own, p.authority.pem())
-	}
-	if err != nil {
-		err = fmt.Errorf("cannot write the certificate of the run: %w: set TMPDIR to a directory that you can write", err)
-		return nil, errors.Join(err, os.RemoveAll(p.bundles))
+	if w.trust, err = writeBundles(w.scratch, w.own, p.authority.pem()); err != nil {
+		return nil, fmt.Errorf("cannot write the certificate of the run: %w", err)
 	}
 	l, err := net.Listen("tcp", anyPort)
 	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(p.bundles))
+		return nil, err
 	}
-	w.proxyURL = "http://clawd:" + w.key + "@" + l.Addr().String()
+	w.proxyAddr = l.Addr().String()
+	if p.redirected, err = net.Listen("tcp", anyPort); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	if err := w.writePreload(p.redirected.Addr().(*net.TCPAddr).Port); err != nil {
+		return nil, errors.Join(err, l.Close(), p.redirected.Close())
+	}
+	p.redirected = netutil.LimitListener(p.redirected, maxProxyRequests)
 	p.closing, p.cutOff = context.WithCancel(context.Background())
 	p.decrypted = &connQueue{addr: l.Addr(), conns: make(chan net.Conn), closed: make(chan struct{})}
 	p.plain = &httputil.ReverseProxy{
@@ -78,6 +84,7 @@ func openProxy(f *front, out *outbound, log *runLog) (_ *httpsProxy, err error) 
 		return context.WithValue(ctx, interceptedKey{}, conn)
 	}
 	p.inner = listener.Serve(p.decrypted, http.HandlerFunc(p.serveDecrypted), options)
+	p.accepting.Go(func() { p.acceptRedirected(p.redirected) })
 	return p, nil
 }
 
@@ -85,11 +92,12 @@ func openProxy(f *front, out *outbound, log *runLog) (_ *httpsProxy, err error) 
 func (p *httpsProxy) close(ctx context.Context) {
 	p.cutOff()
 	// An error means that a request was cut off, or OnFailure has logged it.
+	_ = p.redirected.Close()
+	p.accepting.Wait()
 	_ = p.outer.Stop(ctx)
 	_ = p.inner.Stop(ctx)
 	p.serving.Lock()
 	p.outbound.transport.CloseIdleConnections()
-	_ = os.RemoveAll(p.bundles) // The files contain no secret.
 }
 
 // serve answers a request to the proxy.
@@ -99,8 +107,8 @@ func (p *httpsProxy) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer p.serving.RUnlock()
-	credentials := http.Request{Header: http.Header{"Authorization": r.Header[proxyAuthorization]}}
-	if _, password, _ := credentials.BasicAuth(); !p.front.isKey(password) {
+	session, admitted := p.authenticate(r)
+	if !admitted {
 		// git sends its credentials only after status 407, so this request does not count as a failure of the run.
 		p.log.logger.Info("a request to the proxy lacks the password of HTTPS_PROXY", "host", r.Host)
 		w.Header().Set("Proxy-Authenticate", `Basic realm="clawd run"`)
@@ -110,28 +118,40 @@ func (p *httpsProxy) serve(w http.ResponseWriter, r *http.Request) {
 	host, port, err := net.SplitHostPort(r.Host)
 	switch {
 	case r.Method != http.MethodConnect && r.URL.IsAbs():
-		p.forward(w, r)
+		p.forward(w, r, session)
 	case r.Method != http.MethodConnect || err != nil:
 		http.Error(w, "clawd: this is a proxy: send CONNECT HOST:PORT, or an absolute URL", http.StatusBadRequest)
 	default:
-		host = canonicalHost(host)
-		if at := p.front.wiring.sites.at(host, port); len(at) > 0 {
-			p.intercept(w, host, port, at)
+		if to := p.destinationOf(host, port, session); len(to.sites) > 0 {
+			p.intercept(w, to)
 		} else {
 			p.tunnel(w, r)
 		}
 	}
 }
 
+// authenticate returns the session of a client that has the password. Browsers do not send it, so a client without credentials is
+// admitted to the outermost run if it belongs to the same user.
+func (p *httpsProxy) authenticate(r *http.Request) (session string, admitted bool) {
+	w := p.front.wiring
+	if r.Header[proxyAuthorization] == nil {
+		client, err := netip.ParseAddrPort(r.RemoteAddr)
+		return "", err == nil && isOwnConnection(client, netip.MustParseAddrPort(w.proxyAddr))
+	}
+	credentials := http.Request{Header: http.Header{"Authorization": r.Header[proxyAuthorization]}}
+	session, password, _ := credentials.BasicAuth()
+	return session, isSecret(password, w.password)
+}
+
 // forward serves a request with an absolute URL. Most are for plain HTTP, but axios sends HTTPS in this form, too.
-func (p *httpsProxy) forward(w http.ResponseWriter, r *http.Request) {
+func (p *httpsProxy) forward(w http.ResponseWriter, r *http.Request, session string) {
 	host, port := canonicalHost(r.URL.Hostname()), r.URL.Port()
 	if port == "" {
 		port = httpsPort
 	}
-	if at := p.front.wiring.sites.at(host, port); len(at) > 0 && r.URL.Scheme == "https" {
+	if to := p.destinationOf(host, port, session); len(to.sites) > 0 && r.URL.Scheme == "https" {
 		r.Header.Del(proxyAuthorization)
-		p.front.serveIntercepted(w, r, originOf(host, port), at)
+		p.front.serveIntercepted(w, r, to)
 		return
 	}
 	p.log.passed(host)
@@ -178,41 +198,57 @@ func establish(w http.ResponseWriter) (net.Conn, error) {
 	return withBuffered(conn, buffered.Reader), nil
 }
 
-// interceptedConn is a decrypted connection that the program has opened to some sites.
+// destination is an address that a process of a run has called. It belongs to a provider if it has sites.
+type destination struct {
+	origin  *url.URL
+	sites   sites
+	session string
+}
+
+func (p *httpsProxy) destinationOf(host, port, session string) destination {
+	host = canonicalHost(host)
+	origin := &url.URL{Scheme: "https", Host: strings.TrimSuffix(net.JoinHostPort(host, port), ":"+httpsPort)}
+	return destination{origin: origin, sites: p.front.wiring.sites.at(host, port), session: session}
+}
+
+// interceptedConn is a decrypted connection to a provider.
 type interceptedConn struct {
 	net.Conn
-	origin *url.URL
-	sites  sites
+	to destination
 }
 
 type interceptedKey struct{}
 
-func originOf(host, port string) *url.URL {
-	return &url.URL{Scheme: "https", Host: strings.TrimSuffix(net.JoinHostPort(host, port), ":"+httpsPort)}
+// intercept accepts a request for a tunnel to a provider.
+func (p *httpsProxy) intercept(w http.ResponseWriter, to destination) {
+	if client, err := establish(w); err == nil {
+		p.log.connected(to.origin.Hostname())
+		p.decrypt(client, func(*tls.ClientHelloInfo) (destination, error) { return to, nil })
+	}
 }
 
-// intercept ends the TLS of a connection, and hands the connection to the inner server.
-func (p *httpsProxy) intercept(w http.ResponseWriter, host, port string, at sites) {
-	certificate, err := p.authority.issue(host)
-	if err != nil {
-		http.Error(w, fmt.Sprintf("clawd: cannot make a certificate for %s: %v", host, err), http.StatusBadRequest)
-		return
-	}
-	client, err := establish(w)
-	if err != nil {
-		return
-	}
-	p.log.connected(host)
-	conn := tls.Server(client, &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"http/1.1"}})
+// decrypt ends the TLS of a connection, and hands the connection to the inner server. find tells where the client wants to go.
+func (p *httpsProxy) decrypt(client net.Conn, find func(*tls.ClientHelloInfo) (destination, error)) {
+	var to destination
+	conn := tls.Server(client, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (_ *tls.Config, err error) {
+		if to, err = find(hello); err != nil {
+			return nil, err
+		}
+		p.log.connected(to.origin.Hostname())
+		certificate, err := p.authority.issue(to.origin.Hostname())
+		return &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"http/1.1"}}, err
+	}})
 	ctx, cancel := context.WithTimeout(p.closing, connectPatience)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {
-		p.log.handshakeFailed(host, err)
+		if to.origin != nil {
+			p.log.handshakeFailed(to.origin.Hostname(), err)
+		}
 		_ = conn.Close() // The log has the cause.
 		return
 	}
 	select {
-	case p.decrypted.conns <- &interceptedConn{Conn: conn, origin: originOf(host, port), sites: at}:
+	case p.decrypted.conns <- &interceptedConn{Conn: conn, to: to}:
 	case <-p.closing.Done():
 		_ = conn.Close() // No request was read.
 	}
@@ -220,8 +256,8 @@ func (p *httpsProxy) intercept(w http.ResponseWriter, host, port string, at site
 
 func (p *httpsProxy) serveDecrypted(w http.ResponseWriter, r *http.Request) {
 	conn := r.Context().Value(interceptedKey{}).(*interceptedConn)
-	p.log.requested(conn.origin.Hostname())
-	p.front.serveIntercepted(w, r, conn.origin, conn.sites)
+	p.log.requested(conn.to.origin.Hostname())
+	p.front.serveIntercepted(w, r, conn.to)
 }
 
 // connQueue is a listener for connections that are open already.

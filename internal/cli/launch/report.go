@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -17,18 +16,27 @@ import (
 type Report struct {
 	Exit
 	Agent, Session string
-	// Calls is the number of admitted calls.
-	Calls int
-	// Denial is why the last denied call was denied, or "".
-	Denial string
+	Tag            string
+	// Calls and Denied count the admitted and the denied calls. Denial is why the last denied call was denied, or "".
+	Calls, Denied int
+	Denial        string
 	// Spent is the cost of the run, in Currency.
 	Spent    rating.Nano
 	Currency string
 	// Estimated is the part of Spent that rests on an assumption. Estimates are its models, each once.
 	Estimated rating.Nano
 	Estimates []rating.Estimate
-	// Budget is the one with the least money left.
-	Budget Standing
+	Models    []ModelUse
+	// Budget is the one with the least money left. SpansPeriods reports that its period has begun during the run.
+	Budget       Standing
+	SpansPeriods bool
+	// Share is Request.Plan.
+	Share int
+	Plan  PlanUse
+	// Survivors is the number of processes that outlive the program, and still have the proxy.
+	Survivors int
+	// AddedFlags are the flags that an adapter has given to a program that has ended at once.
+	AddedFlags []string
 
 	// Failure is the last error of the run itself, such as a provider that did not answer, or "".
 	Failure string
@@ -40,57 +48,55 @@ type Report struct {
 	Log string
 }
 
-// Standing is the state of a budget.
-type Standing struct {
-	Amount, Spent rating.Nano
-	// Period is PerRun, a unit of the calendar, or "" for a limit that the operator has named.
-	Period string
-	// Resets is when the next period begins. It is zero for PerRun.
-	Resets time.Time
+// ModelUse is the usage of one model in a run.
+type ModelUse struct {
+	Model        string      `json:"model"`
+	InputTokens  uint64      `json:"input_tokens"`
+	OutputTokens uint64      `json:"output_tokens"`
+	Spent        rating.Nano `json:"spent"`
 }
 
-// read asks the node what the run, which began at start, has cost. perRun is its own budget, or nil.
-func (r *Report) read(ctx context.Context, cl *client.Client, start time.Time, perRun *Budget) error {
-	if err := r.readUsage(ctx, cl, start); err != nil {
-		return err
+// rejectionTime is the time within which a program ends if it rejects a flag.
+const rejectionTime = 5 * time.Second
+
+// report asks the nodes what a run has cost. It returns a report even with an error.
+func (k *keeper) report(ctx context.Context, r *run) (*Report, error) {
+	waiting, cancel := context.WithTimeout(ctx, drainPatience/2)
+	defer cancel()
+	k.account.awaitCharges(waiting)
+	r.mu.Lock()
+	t := r.tally
+	r.mu.Unlock()
+	report := &Report{
+		Agent: r.Agent, Session: r.session, Tag: r.tag(), Calls: t.calls, Denied: t.denied, Denial: t.denial, Share: r.Plan, Plan: t.plan,
 	}
-	agent, err := cl.Agents.Get(ctx, r.Agent)
-	if err != nil && !errors.Is(err, client.ErrNotFound) {
-		return err
+	if time.Since(r.began) < rejectionTime {
+		report.AddedFlags = r.program.added
 	}
-	found := perRun != nil
-	if found {
-		r.Budget = Standing{Amount: perRun.Amount, Spent: r.Spent, Period: PerRun}
+	if r.parent == nil {
+		k.log.explain(report)
 	}
-	for _, l := range agent.Limits {
-		if l.Unit != ratelimit.Money || l.Shadow || found && rating.Nano(l.Remaining) >= r.Budget.Amount-r.Budget.Spent {
-			continue
-		}
-		found, r.Budget = true, Standing{Amount: rating.Nano(l.Limit), Spent: rating.Nano(l.Limit - l.Remaining)}
-		if periods[l.Name] != "" {
-			r.Budget.Period = l.Name
-		}
-		if l.ResetMS > 0 {
-			r.Budget.Resets = time.Now().Add(time.Duration(l.ResetMS) * time.Millisecond).Round(time.Minute)
-		}
-	}
-	return nil
+	all, err := k.standings(ctx, r)
+	report.Budget, _ = nearestOf(all)
+	report.SpansPeriods = report.Budget.Began.After(r.began)
+	return report, errors.Join(err, report.readUsage(ctx, k.node.Client, k.root.Agent, r.began))
 }
 
-// readUsage adds up the usage of the session.
-func (r *Report) readUsage(ctx context.Context, cl *client.Client, start time.Time) error {
+// readUsage adds up the usage of the session and of those inside it, for which an agent has paid.
+func (r *Report) readUsage(ctx context.Context, cl *client.Client, agent string, start time.Time) error {
 	options := client.StatementOptions{From: start.UTC(), GroupBy: "session,model"}
 	for {
-		page, err := cl.Usage.Statement(ctx, r.Agent, options)
+		page, err := cl.Usage.Statement(ctx, agent, options)
 		if err != nil {
 			return err
 		}
 		r.Currency = page.Currency
 		for _, item := range page.Items {
-			if item.Session != r.Session || item.Amount == nil {
+			if !includesSession(r.Session, item.Session) || item.Amount == nil {
 				continue
 			}
 			r.Spent += *item.Amount
+			r.addModel(ModelUse{item.Model, item.InputTokens, item.OutputTokens, *item.Amount})
 			estimate, _, marked := rating.ParseEstimate(item.Model)
 			if marked {
 				r.Estimated += *item.Amount
@@ -106,16 +112,65 @@ func (r *Report) readUsage(ctx context.Context, cl *client.Client, start time.Ti
 	}
 }
 
+func (r *Report) addModel(use ModelUse) {
+	at := slices.IndexFunc(r.Models, func(m ModelUse) bool { return m.Model == use.Model })
+	if at < 0 {
+		r.Models = append(r.Models, use)
+		return
+	}
+	r.Models[at].InputTokens += use.InputTokens
+	r.Models[at].OutputTokens += use.OutputTokens
+	r.Models[at].Spent += use.Spent
+}
+
 // Lines returns the report for the user, who reads it at the time now: what was spent, and then the explanations.
 func (r *Report) Lines(now time.Time) []string {
 	lines := []string{r.summary(now)}
 	if r.Estimated > 0 {
 		lines = append(lines, r.explainEstimate())
 	}
+	lines = append(lines, r.explainPlan(now)...)
 	if r.Denial != "" {
 		lines = append(lines, "a call was denied: "+r.Denial)
 	}
+	if r.Survivors > 0 {
+		lines = append(lines, "the program has left processes in the background, which stay under this budget until they end")
+	}
 	return append(lines, r.Problems()...)
+}
+
+func (r *Report) explainPlan(now time.Time) []string {
+	p := r.Plan
+	if r.Share == 0 {
+		switch {
+		case p.Covered > 0:
+			return []string{"a subscription has covered " + calls(p.Covered) + ", which clawd has counted at list prices; " +
+				"to count only real money, pass --plan 100% or a smaller share"}
+		case slices.Contains(r.OtherHosts, chatGPTHost) && r.missedProgram():
+			return []string{"the program has used " + chatGPTHost + "; to limit the calls of a ChatGPT login, pass --plan 100% or a smaller share"}
+		}
+		return nil
+	}
+	var lines []string
+	if p.Covered+p.Paid > 0 {
+		line := fmt.Sprintf("the plan has covered %s of %d", calls(p.Covered), r.Calls)
+		if w := p.Window; w != nil {
+			line += fmt.Sprintf("; its %s window was last at %.0f%%, and resets %s", w.Name, w.Used, timeText(w.Resets, now))
+		}
+		lines = append(lines, line)
+	}
+	if p.Unknown > 0 {
+		lines = append(lines, "the answers to "+calls(p.Unknown)+" of a login showed no plan that clawd knows, so they count at list prices")
+	}
+	return lines
+}
+
+// timeText names a time for a reader at the time now.
+func timeText(at, now time.Time) string {
+	if at = at.In(now.Location()); at.Sub(now) <= 24*time.Hour {
+		return "at " + at.Format("15:04")
+	}
+	return "on " + at.Format("2 January at 15:04")
 }
 
 func (r *Report) explainEstimate() string {
@@ -135,6 +190,11 @@ func (r *Report) explainEstimate() string {
 // Problems explains what has gone wrong on the way of the calls, and names the log.
 func (r *Report) Problems() []string {
 	var lines []string
+	hasNotBegun := r.missedProgram() && r.Code != 0 && r.Signal == 0 && len(r.OtherHosts)+len(r.DistrustedHosts) == 0
+	if hasNotBegun && len(r.AddedFlags) > 0 {
+		lines = append(lines, fmt.Sprintf("clawd has added %s to the command; if the program has rejected that, it cannot be capped: "+
+			"update both programs", strings.Join(r.AddedFlags, " and ")))
+	}
 	if r.missedProgram() && len(r.OtherHosts) > 0 {
 		lines = append(lines, fmt.Sprintf("the program connected to %s; if that includes a provider of models, add --model NAME=https://HOST",
 			listHosts(r.OtherHosts)))
@@ -165,25 +225,26 @@ func listHosts(hosts []string) string {
 
 func (r *Report) summary(now time.Time) string {
 	b := r.Budget
-	period := periods[b.Period]
-	if b.Period == PerRun {
-		period = "in this run"
-	}
-	line := strings.TrimSpace(fmt.Sprintf("%s spent %s of %s %s", r.Agent, r.money(b.Spent), r.money(b.Amount), period))
+	standing := fmt.Sprintf("%s of %s%s", b.money(b.Spent), b.money(b.Amount), b.during())
+	line := r.Agent + " spent " + standing
 	switch {
+	case b.Owner == "":
+		line = fmt.Sprintf("%s spent %s in %s", r.Agent, r.money(r.Spent), calls(r.Calls))
 	case r.missedProgram():
-		return "warning: no call reached clawd, so nothing was limited; " + line
+	case b.refills():
+		line = fmt.Sprintf("%s spent %s in %s of this run; its budget is %s%s", r.Agent, r.money(r.Spent), calls(r.Calls), b.money(b.Amount), b.during())
+	case r.SpansPeriods, r.Spent > b.Spent && b.Period != PerRun: // The run is then no part of what the budget has counted.
+		line = fmt.Sprintf("%s spent %s in %s of this run, and has spent %s", r.Agent, r.money(r.Spent), calls(r.Calls), standing)
 	case r.money(r.Spent) == r.money(b.Spent):
 		line += " in " + calls(r.Calls)
 	default:
 		line += fmt.Sprintf(", %s of it in %s of this run", r.money(r.Spent), calls(r.Calls))
 	}
-	switch resets := b.Resets.In(now.Location()); {
-	case b.Resets.IsZero():
-	case resets.Sub(now) <= 24*time.Hour:
-		line += "; the budget starts again at " + resets.Format("15:04")
-	default:
-		line += "; the budget starts again on " + resets.Format("2 January at 15:04")
+	if r.missedProgram() {
+		return "warning: no call reached clawd, so nothing was limited; " + line
+	}
+	if !b.Resets.IsZero() && !b.refills() {
+		line += "; the budget starts again " + timeText(b.Resets, now)
 	}
 	return line
 }

@@ -31,6 +31,8 @@ const (
 	logFile   = "node.log"
 	dataDir   = "data"
 	runsDir   = "runs" // See journal.
+	// snapshotFile has the limits of all agents while no node runs. See writeSnapshot.
+	snapshotFile = "snapshot.json"
 )
 
 const (
@@ -59,8 +61,8 @@ func StateDir() (string, error) {
 // of its own, outside of the terminal's session. A user that finds no node starts one, also after a crash, and the node
 // stops when its last user has left. The kernel releases the locks of a killed process, so none is ever stale.
 type State struct {
-	// Client calls the node as its administrator.
-	Client *client.Client
+	// Node calls the node as its administrator.
+	Node
 
 	dir       string
 	command   []string
@@ -71,9 +73,6 @@ type State struct {
 // OpenState creates the directory if necessary, and returns when its node runs. command starts a process that calls
 // ServeState with the argument that OpenState appends.
 func OpenState(ctx context.Context, dir string, command []string) (*State, error) {
-	if os.Getenv(sessionVariable) != "" { // This prevents mistakes. A program can remove the variable.
-		return nil, fmt.Errorf("%w: a program under clawd run may not use the data of its budget: use another terminal", ErrInvalid)
-	}
 	s := &State{dir: dir, command: command}
 	err := os.MkdirAll(filepath.Join(dir, runsDir), 0o700)
 	if err == nil {
@@ -89,7 +88,8 @@ func OpenState(ctx context.Context, dir string, command []string) (*State, error
 	}
 	if err == nil {
 		// The URL has no port, because dial finds the current one.
-		s.Client, err = client.New("http://localhost", client.Options{APIKey: key, HTTPClient: &http.Client{Transport: s.transport}})
+		s.Node = Node{URL: "http://localhost", APIKey: key, Transport: s.transport}
+		s.Client, err = client.New(s.URL, client.Options{APIKey: key, HTTPClient: &http.Client{Transport: s.transport}})
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.users.Close())
@@ -227,6 +227,7 @@ func ServeState(ctx context.Context, dir, version string) error {
 	}
 	var n *node.Node
 	if err == nil {
+		_ = os.Remove(filepath.Join(dir, snapshotFile)) // There may be none.
 		n, err = s.openNode(ctx, version)
 	}
 	if err != nil {
@@ -245,7 +246,8 @@ func ServeState(ctx context.Context, dir, version string) error {
 		}()
 		select {
 		case err = <-unused:
-			defer s.users.Close() //nolint:errcheck // The file has no content.
+			defer s.users.Close()                  //nolint:errcheck // The file has no content.
+			_ = s.writeSnapshot(ctx, n.HTTPAddr()) // Without it, a reader starts the node.
 		case <-n.Done():
 		}
 	}

@@ -40,24 +40,27 @@ const nodeLockDescriptor = 3
 // passLock prepares the start of a node that inherits a lock, and that signals of the terminal do not reach.
 func passLock(cmd *exec.Cmd, lock *os.File) error {
 	cmd.ExtraFiles = []*os.File{lock}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	detach(cmd)
 	return nil
 }
 
+// detach prepares the start of a process that signals of the terminal do not reach.
+func detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
+
 // receiveLock returns nodeFile with the lock that passLock has passed.
 func (*State) receiveLock(context.Context) (*os.File, error) {
-	closeInherited()
+	closeInherited(nodeLockDescriptor)
 	return os.NewFile(nodeLockDescriptor, nodeFile), nil
 }
 
 func ignoreBrokenPipes() { signal.Ignore(unix.SIGPIPE) }
 
-// closeInherited closes the descriptors that the shell has passed to the run, whose readers would otherwise wait for the node.
-// Go opens its own descriptors with FD_CLOEXEC.
-func closeInherited() {
+// closeInherited closes the descriptors above last that the shell has passed to the run, whose readers would otherwise wait for this
+// process. Go opens its own descriptors with FD_CLOEXEC.
+func closeInherited(last int) {
 	entries, _ := os.ReadDir("/dev/fd") // Without the list, they stay open.
 	for _, entry := range entries {
-		if fd, err := strconv.Atoi(entry.Name()); err == nil && fd > nodeLockDescriptor {
+		if fd, err := strconv.Atoi(entry.Name()); err == nil && fd > last {
 			if flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err == nil && flags&unix.FD_CLOEXEC == 0 {
 				_ = unix.Close(fd) // Nothing was written.
 			}

@@ -37,9 +37,17 @@ func flock(f *os.File, kind lockKind) error {
 // passLock prepares the start of a node that the console does not reach. A process cannot inherit a lock here, so the run releases
 // the lock, and the node takes it.
 func passLock(cmd *exec.Cmd, lock *os.File) error {
-	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS | windows.CREATE_NEW_PROCESS_GROUP}
+	detach(cmd)
 	return windows.UnlockFileEx(windows.Handle(lock.Fd()), 0, 1, 0, lockedByte())
 }
+
+// detach prepares the start of a process that the console does not reach.
+func detach(cmd *exec.Cmd) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS | windows.CREATE_NEW_PROCESS_GROUP}
+}
+
+// closeInherited does nothing, because a process inherits only its three streams.
+func closeInherited(int) {}
 
 // receiveLock returns nodeFile with its lock, or errLocked if another run has started a node in the meantime.
 func (s *State) receiveLock(ctx context.Context) (*os.File, error) {

@@ -113,6 +113,17 @@ func (u *upstream) urlVariables() []string {
 	return slices.Compact(names)
 }
 
+// upstreamOfURLVariable returns the provider whose base URL a variable sets, or "". A provider on this machine costs nothing.
+func upstreamOfURLVariable(name string) string {
+	known, _ := upstreams(nil, nil) // Only further providers can be invalid.
+	for _, u := range withHostedProviders(known) {
+		if !u.Local && slices.Contains(u.urlVariables(), name) {
+			return u.Name
+		}
+	}
+	return ""
+}
+
 func (u *upstream) hasURLIn(model string) bool { return strings.HasPrefix(model, u.Name+"=") }
 
 // useBaseURL makes the sidecar forward to the value of one of BaseURLs.

@@ -145,6 +145,7 @@ func (l *limiter) holdAtNode(ctx context.Context, h *sidecar.Hold) (*sidecar.Den
 		d.Cause, d.Detail = wire.CauseRate, h.Agent+" has used up its budget"
 	}
 	denial := sidecar.DenialOf(d.Cause, d.Detail, d.RetryAfter(), hasStrict(d.Limits))
+	denial.Limit = d.Binding
 	denial.ByMaxMoney = h.Call != nil && h.Call.MaxMoney > 0 && d.Cause == wire.CauseBudget && d.Binding == ""
 	return denial, nil
 }

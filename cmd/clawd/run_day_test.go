@@ -1,0 +1,100 @@
+//go:build linux
+
+package main
+
+import (
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// waitUntil polls a condition for a minute.
+func (u *runUser) waitUntil(what string, condition func() bool) {
+	u.Helper()
+	deadline := time.After(time.Minute)
+	for !condition() {
+		select {
+		case <-deadline:
+			u.Fatalf("timed out: %s", what)
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+}
+
+// awaitTheEndOfAllRuns waits until no run has files, and the node has stopped.
+func (u *runUser) awaitTheEndOfAllRuns() {
+	u.Helper()
+	u.waitUntil("the runs leave nothing behind", func() bool {
+		scratch, _ := filepath.Glob(filepath.Join(u.home, "clawd-run-*"))
+		address, _ := os.ReadFile(filepath.Join(u.home, ".local/state/clawd/run/node.lock"))
+		return len(scratch) == 0 && len(address) == 0
+	})
+}
+
+func TestRunStaysForProcessesThatOutliveIt(t *testing.T) {
+	n := newInternet(t)
+	r := n.start("--budget", "2/run")
+	server := exec.Command("cat")
+	server.Env = r.inside().env
+	input, err := server.StdinPipe()
+	must(err)
+	must(server.Start())
+	r.post("https://api.openai.com/v1/chat/completions", "Bearer sk-own", dollarCall, 200)
+	n.contains(r.end(), "$1.00 of $2.00 in this run in 1 call", "processes in the background")
+
+	r.post("https://git.test/", "", "", 200)
+	r.post("https://api.openai.com/v1/chat/completions", "Bearer sk-own", dollarCall, 200)
+	r.post("https://api.openai.com/v1/chat/completions", "Bearer sk-own", dollarCall, 402)
+	must(input.Close())
+	must(server.Wait())
+	n.awaitTheEndOfAllRuns()
+	n.contains(n.clawd(0, "usage", "bot", "--addr", "run"), "2 USD")
+}
+
+func TestKilledRunLeavesNothingBehind(t *testing.T) {
+	u := newRunUser(t)
+	r := u.start("--budget", "2/run")
+	r.expect(200)
+	must(r.cmd.Process.Kill())
+	u.awaitTheEndOfAllRuns()
+	u.contains(u.clawd(0, "usage", "bot", "--addr", "run"), "1 USD")
+}
+
+func TestRunServesABrowserOfItsUser(t *testing.T) {
+	n := newInternet(t)
+	r := n.start("--budget", "1/day")
+	proxy, err := url.Parse(r.vars["HTTPS_PROXY"])
+	must(err)
+	browser := r.transport()
+	browser.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: proxy.Host})
+	for _, host := range []string{"git.test", "api.openai.com"} {
+		if _, err := postThrough(browser, "https://"+host+"/v1/chat/completions", "Bearer sk-own", dollarCall); err != nil {
+			t.Errorf("%s: %v", host, err)
+		}
+	}
+	n.contains(r.end(), "$1.00 of $1.00 today in 1 call")
+}
+
+// Tool servers get the password of the proxy, although their agent hides the providers' keys from them.
+func TestPasswordOfTheProxyLendsNoKey(t *testing.T) {
+	u := newRunUser(t)
+	r := u.start("--budget", "1/day")
+	proxy, err := url.Parse(r.vars["HTTPS_PROXY"])
+	must(err)
+	password, _ := proxy.User.Password()
+	address := strings.Replace(r.vars["OPENAI_BASE_URL"], r.vars["CLAWD_RUN_KEY"], password, 1)
+	if status, body := postAs(password, address+"/chat/completions", dollarCall); status != http.StatusUnauthorized {
+		t.Errorf("status %d, want 401: %s", status, body)
+	}
+}
+
+func TestRunExplainsAnAgentThatRejectsItsFlag(t *testing.T) {
+	u := newRunUser(t)
+	must(os.Symlink("/bin/sh", filepath.Join(u.home, "codex")))
+	u.contains(u.clawd(2, "run", "--budget", "1/day", "./codex"), "--no-daemon to the command")
+}

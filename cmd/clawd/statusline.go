@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/openclaw/clawd/internal/cli/launch"
+)
+
+func (c *cli) statuslineCommand() *cobra.Command {
+	var isHook bool
+	cmd := &cobra.Command{
+		Use:   "statusline [AGENT]",
+		Short: "Print in one line what the budgets of clawd run have left",
+		Long: `Print in one line what the budgets of clawd run have left, for a prompt or a
+status bar. Inside a run, the line is about that run. Elsewhere, it is about
+AGENT, or about all agents. Without a budget, the command prints nothing.`,
+		Example: `  clawd statusline claude
+  tmux set -g status-right '#(clawd statusline)'`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if isHook {
+				return c.answerHook(cmd.Context())
+			}
+			line, err := statusOfRuns(cmd.Context(), args)
+			if line != "" {
+				fmt.Fprintln(c.stdout, line)
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&isHook, "hook", false, "answer the hook of Claude Code that clawd run --wrap-up installs")
+	must(cmd.Flags().MarkHidden("hook"))
+	return cmd
+}
+
+func statusOfRuns(ctx context.Context, args []string) (string, error) {
+	if launch.InsideRun() && len(args) == 0 {
+		return launch.RunStatus(ctx)
+	}
+	dir, dirErr := launch.StateDir()
+	command, err := runNodeCommand()
+	if err := errors.Join(dirErr, err); err != nil {
+		return "", err
+	}
+	return launch.StateStatus(ctx, dir, command, append(args, "")[0], time.Now())
+}
+
+// answerHook gives Claude Code the advice of the run, which Claude Code adds to its next request.
+func (c *cli) answerHook(ctx context.Context) error {
+	var event struct {
+		Name     string `json:"hook_event_name"`
+		Session  string `json:"session_id"`
+		Subagent string `json:"agent_id"`
+	}
+	if err := json.NewDecoder(c.stdin).Decode(&event); err != nil {
+		return fmt.Errorf("the input is no event of Claude Code: %w", err)
+	}
+	advice, err := launch.Advice(ctx, event.Session+"/"+event.Subagent)
+	if err != nil || advice == "" {
+		return err
+	}
+	return json.NewEncoder(c.stdout).Encode(map[string]any{
+		"hookSpecificOutput": map[string]string{"hookEventName": event.Name, "additionalContext": advice},
+	})
+}

@@ -1,0 +1,253 @@
+package launch
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+type files map[string]string
+
+// writeFiles writes files below a directory, which HOME stands for in their contents.
+func writeFiles(t *testing.T, dir string, all files) {
+	t.Helper()
+	for name, content := range all {
+		path := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(strings.ReplaceAll(content, "HOME", dir)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// prepared returns a run in the directory project of a home with files, as it is when its program starts.
+func prepared(t *testing.T, request Request, home files, env ...string) *run {
+	t.Helper()
+	dir := t.TempDir()
+	writeFiles(t, dir, home)
+	r, err := newRun(&opening{Request: request, Env: append(env, "HOME="+dir), Dir: filepath.Join(dir, "project")}, "SESSION")
+	if err == nil {
+		r.wiring, err = wireProgram(r.program, &request)
+	}
+	if err == nil {
+		listenForTest(t, r.wiring)
+		err = r.prepare(r.wiring.environment())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func command(line string) Request { return Request{Args: strings.Fields(line)} }
+
+func TestGatewaysInSettingsAreMetered(t *testing.T) {
+	const url = "https://gw.test/v1"
+	for line, home := range map[string]files{
+		"claude":    {".claude/settings.json": `{"env":{"ANTHROPIC_BASE_URL":"https://gw.test"}}`},
+		"claude -c": {"project/.claude/settings.local.json": `{"env":{"ANTHROPIC_BASE_URL":"https://gw.test"}}`},
+		`claude --settings {"env":{"ANTHROPIC_VERTEX_BASE_URL":"https://gw.test/v1"}}`: nil,
+		"codex":                           {".codex/config.toml": "model_provider = 'own'\n[model_providers.own]\nbase_url = '" + url + "'"},
+		"codex -p work":                   {".codex/work.config.toml": "openai_base_url = '" + url + "'"},
+		"codex -c openai_base_url=" + url: nil,
+		"gemini":                          {".gemini/.env": "GOOGLE_GEMINI_BASE_URL=https://gw.test"},
+		"opencode":                        {"project/opencode.jsonc": `{/* ours */ "provider":{"own":{"options":{"baseURL":"https://{env:GW}/v1",}}}}`},
+		"cline":                           {".cline/data/settings/providers.json": `{"providers":{"own":{"settings":{"baseUrl":"` + url + `"}}}}`},
+		"openclaw gateway run":            {".openclaw/openclaw.json": "{\n\tmodels:{providers:{own:{baseUrl:'https://${GW}/v1'}}}, // ours\n}"},
+		"aider":                           {".aider.conf.yml": "openai-api-base: " + url},
+		"aider --set-env ANTHROPIC_API_BASE=https://gw.test": nil,
+	} {
+		r := prepared(t, command(line), home, "GW=gw.test")
+		at := r.wiring.sites.at("gw.test", httpsPort)
+		if len(at) == 0 || len(r.program.notices) > 0 {
+			t.Errorf("%s: the sites are %v, and the notices %q", line, at, r.program.notices)
+			continue
+		}
+		r.wiring.key = ""
+		upstream, isAPI := at.route("/v1/messages")
+		if _, err := r.sidecarSettings(); err != nil || !isAPI || findUpstream(r.wiring.upstreams, upstream) == nil {
+			t.Errorf("%s: calls go to the upstream %s (API: %v): %v", line, upstream, isAPI, err)
+		}
+	}
+}
+
+func TestWaysAroundTheCapAreNamed(t *testing.T) {
+	for _, tc := range []struct {
+		line string
+		home files
+		want string
+	}{
+		{"claude remote-control", files{".claude/settings.json": `{"env":{"https_proxy":"http://p.test"}}`}, "Remote Control"},
+		{"claude", files{"project/.claude/settings.json": `{"env":{"ANTHROPIC_BASE_URL":"http://user:secret@gw.test"}}`}, " to http://gw.test, "},
+		{"codex --remote ws://a.test", nil, "a server outside of this run"},
+		{"codex queue", nil, "a server outside of this run"},
+		{"codex", files{".codex/auth.json": `{"tokens":{"account_id":"a"}}`}, "pass --plan"},
+		{"codex", files{".codex/config.toml": "openai_base_url = 'http://localhost:4000'"}, "http://localhost:4000"},
+		{"codex", files{".codex/config.toml": "[mcp_servers.s]\ncommand = 'x'\nenv = {HTTPS_PROXY = 'http://p.test'}"}, "tool server s,"},
+		{"codex", files{"project/.codex/config.toml": "[mcp_servers.s]\ncommand = 'x'"}, "if you trust this project"},
+		{"codex", files{".codex/config.toml": "[shell_environment_policy]\ninherit = 'core'"}, "shell_environment_policy"},
+		{"codex", files{".codex/config.toml": "[broken"}, "cannot parse"},
+		{"gemini", files{".gemini/settings.json": `{"security":{"auth":{"selectedType":"oauth-personal"}}}`}, "Google login"},
+		{"gemini --sandbox", nil, "container"},
+		{"opencode attach http://a.test", nil, "a server outside of this run"},
+		{"opencode -m opencode/big", nil, "models of opencode"},
+		{"cline -P cline", nil, "own account"},
+		{"openclaw agent --message Hi", nil, "openclaw gateway run"},
+		{"openclaw gateway run", files{".openclaw/openclaw.json": `{proxy: {proxyUrl: "http://p.test"}}`}, "proxy of its own"},
+		{"aider", files{"project/.env": "HTTPS_PROXY=http://p.test"}, "sets HTTPS_PROXY"},
+	} {
+		if notices := prepared(t, command(tc.line), tc.home).program.notices; len(notices) != 1 || !strings.Contains(notices[0], tc.want) {
+			t.Errorf("%s with %v: the notices are %q, want one with %q", tc.line, tc.home, notices, tc.want)
+		}
+	}
+}
+
+// claudeSettings returns the settings that Claude Code gets from the run.
+func claudeSettings(t *testing.T, r *run) tree {
+	t.Helper()
+	paths := r.program.values("--settings")
+	if len(paths) != 1 {
+		t.Fatalf("Claude Code gets %q", r.program.args)
+	}
+	return r.program.readSettings(paths[0])
+}
+
+func TestClaudeCodeGetsOneMergedFlag(t *testing.T) {
+	request := command("claude --settings=ignored.json -p --settings ../own/settings.json -- --settings")
+	request.WrapUp = true
+	r := prepared(t, request, files{
+		".claude/settings.json": `{"env":{"HTTPS_PROXY":"http://company.test","EDITOR":"vi"},"statusLine":{"command":"echo 'mine'","padding":2}}`,
+		"own/settings.json":     `{"model":"opus","permissions":{"deny":["Read(/secrets/**)","Read(//etc)"]},"hooks":{"PostToolUse":[{"matcher":"Edit"}]}}`,
+	}, "https_proxy=http://other.test")
+	settings := claudeSettings(t, r)
+	if got := strings.Join(r.program.args[3:], " "); got != "-p -- --settings" || settings.text("model") != "opus" {
+		t.Errorf("Claude Code gets %s and %v", got, settings)
+	}
+	if env := settings.at("env"); env.text("HTTPS_PROXY") != testProxy || env.text("https_proxy") != testProxy || env["EDITOR"] != nil {
+		t.Errorf("the settings have the variables %v", env)
+	}
+	if got := r.wiring.own.eitherCase("HTTPS_PROXY"); got != "http://company.test" {
+		t.Errorf("the run calls through %s", got)
+	}
+	denied := []string{"Read(/" + r.program.home() + "/own/secrets/**)", "Read(//etc)"}
+	if got := settings.at("permissions").texts("deny"); !reflect.DeepEqual(got, denied) {
+		t.Errorf("the rules are %q, want %q", got, denied)
+	}
+	line := settings.at("statusLine")
+	if text := line.text("command"); !strings.Contains(text, "mine") || !strings.HasSuffix(text, " statusline") || line["padding"] != json.Number("2") {
+		t.Errorf("the status line is %v", line)
+	}
+	if hooks, _ := settings.at("hooks")["PostToolUse"].([]any); len(hooks) != 2 {
+		t.Errorf("the hooks are %v, want the user's and the run's", hooks)
+	}
+
+	request = command("claude")
+	request.NoDisplay = true
+	if settings := claudeSettings(t, prepared(t, request, nil)); settings["statusLine"] != nil || settings["hooks"] != nil {
+		t.Errorf("without the display, the settings are %v", settings)
+	}
+}
+
+func TestOnlyATrustedProjectChoosesTheServerOfClaudeCode(t *testing.T) {
+	home := files{"project/.claude/settings.json": `{"env":{"ANTHROPIC_BASE_URL":"http://localhost:4000"}}`}
+	if url := findUpstream(prepared(t, command("claude"), home).wiring.upstreams, "anthropic").url; url != "" {
+		t.Errorf("an unknown project gets the key at %s", url)
+	}
+	home[".claude.json"] = `{"projects":{"HOME/project":{"hasTrustDialogAccepted":true}}}`
+	r := prepared(t, command("claude"), home)
+	if got := claudeSettings(t, r).at("env").text("ANTHROPIC_BASE_URL"); got != testBase+"anthropic" {
+		t.Errorf("Claude Code calls %s", got)
+	}
+	if url := findUpstream(r.wiring.upstreams, "anthropic").url; url != "http://localhost:4000" {
+		t.Errorf("the run calls %q", url)
+	}
+}
+
+func TestArgumentsOfAgents(t *testing.T) {
+	const passed = `mcp_servers.s.env_vars=["AIOHTTP_TRUST_ENV","CLAWD_RUN_SESSION","HTTPS_PROXY","MINE","NO_PROXY","https_proxy","no_proxy"]`
+	server := files{".codex/config.toml": "[mcp_servers.s]\ncommand = 'x'\nenv_vars = ['MINE']\n[mcp_servers.remote]\nurl = 'https://a.test'"}
+	for _, tc := range []struct {
+		line string
+		home files
+		want string
+	}{
+		{"claude daemon status", nil, "claude daemon status"},
+		{"codex", nil, "codex --no-daemon"},
+		{"codex resume --no-daemon", nil, "codex resume --no-daemon"},
+		{"npx -y @openai/codex@latest -m exec resume", nil, "npx -y @openai/codex@latest --no-daemon -m exec resume"},
+		{"codex mcp list", server, "codex mcp list"},
+		{"codex exec Hi", server, "codex -c " + passed + " exec Hi"},
+		{"codex exec -c a=1 Hi", server, "codex exec -c a=1 -c " + passed + " Hi"},
+		{"codex exec --ignore-user-config", server, "codex exec --ignore-user-config"},
+	} {
+		if got := strings.Join(prepared(t, command(tc.line), tc.home).program.args, " "); got != tc.want {
+			t.Errorf("%s becomes\n%s, want\n%s", tc.line, got, tc.want)
+		}
+	}
+}
+
+func TestSettingsOfProgramsWithoutInterception(t *testing.T) {
+	request := command("npx -y @openai/codex@latest exec -- --prompt")
+	request.NoIntercept = true
+	line := strings.Join(prepared(t, request, nil, "OPENAI_API_KEY=sk").program.args, " ")
+	if !strings.Contains(line, `"http://127.0.0.1:1/openai/v1"`) || !strings.HasSuffix(line, `model_provider="clawd" exec -- --prompt`) {
+		t.Errorf("Codex gets %s", line)
+	}
+	if strings.Contains(line, "/key/") {
+		t.Errorf("other users can read the key in %s", line)
+	}
+	request.Args = []string{"opencode"}
+	p := prepared(t, request, nil, opencodeVariable+`={"provider":{"google":{"options":{"baseURL":"http://direct.test","timeout":5}}}}`).program
+	want := `"google":{"options":{"baseURL":"` + testBase + `gemini/v1beta","timeout":5}}`
+	if !strings.Contains(p.env[opencodeVariable], want) || p.notices != nil {
+		t.Errorf("opencode gets %s, %q", p.env[opencodeVariable], p.notices)
+	}
+}
+
+func TestInterceptedProgramsKeepTheirProviders(t *testing.T) {
+	if env := prepared(t, command("codex"), nil, "OPENAI_API_KEY=sk").program.env; env["CODEX_API_KEY"] != standIn("sk") {
+		t.Errorf("Codex without a login gets the key %q", env["CODEX_API_KEY"])
+	}
+	if env := prepared(t, command("opencode"), nil, "OPENAI_API_KEY=sk").program.env; env[opencodeVariable] != "" {
+		t.Errorf("opencode gets %s", env[opencodeVariable])
+	}
+}
+
+// FuzzCommentsDoNotChangeSettings compares a text that only the lenient parser reads with the text itself.
+func FuzzCommentsDoNotChangeSettings(f *testing.F) {
+	for _, value := range []string{"https://a.test/*x*/", `a"b\`, "it's // no comment", "a:b\tc", "/*", `"\`} {
+		f.Add(value)
+	}
+	f.Fuzz(func(t *testing.T, value string) {
+		_, _ = parseLenientJSON([]byte(value)) // It must not panic.
+		if strings.ContainsFunc(value, func(r rune) bool { return r > '~' }) {
+			return
+		}
+		quoted, _ := json.Marshal(value)
+		got, err := parseLenientJSON([]byte("// it's\n{/* \" */name:" + string(quoted) + ",}"))
+		if err != nil || got["name"] != value {
+			t.Errorf("%q is read as %q: %v", value, got["name"], err)
+		}
+	})
+}
+
+func TestTagNamesRepositoryAndBranch(t *testing.T) {
+	dir := t.TempDir()
+	writeFiles(t, dir, files{
+		"shop/.git/HEAD": "ref: refs/heads/main\n", "fix/.git": "gitdir: ../shop/.git/worktrees/fix\n",
+		"shop/.git/worktrees/fix/commondir": "../..\n", "shop/.git/worktrees/fix/HEAD": "0123abcd\n",
+	})
+	main, linked := gitTag(dir+"/shop/src", nil), gitTag(dir+"/fix", environment{"GITHUB_HEAD_REF": "fix/cart"})
+	if main() != "shop@main" || linked() != "shop@fix/cart" {
+		t.Errorf("the tags are %q and %q", main(), linked())
+	}
+	writeFiles(t, dir, files{"shop/.git/HEAD": "ref: refs/heads/" + strings.Repeat("ü", 40)})
+	if want := "shop@" + strings.Repeat("ü", 29); main() != want {
+		t.Errorf("after a checkout, the tag is %q, want %q", main(), want)
+	}
+}

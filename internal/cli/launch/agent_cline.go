@@ -1,0 +1,33 @@
+package launch
+
+import (
+	"cmp"
+	"path/filepath"
+)
+
+// cline is the adapter of Cline. Its gateways are in providers.json. It would hand its session to a background server, the hub,
+// unless a variable of withoutSharedServers forbids that.
+type cline struct{}
+
+func (cline) inspect(p *program) {
+	data := filepath.Join(cmp.Or(p.value("--config"), p.place("CLINE_DIR", ".cline")), "data")
+	dir := filepath.Join(resolvePath(p.dir, cmp.Or(p.value("--data-dir"), p.env["CLINE_DATA_DIR"], data)), "settings")
+	path := cmp.Or(p.env["CLINE_PROVIDER_SETTINGS_PATH"], filepath.Join(dir, "providers.json"))
+	settings := p.readSettings(path)
+	chosen := cmp.Or(p.value("-P", "--provider"), settings.text("lastUsedProvider"))
+	for _, name := range settings.at("providers").names() {
+		url := settings.at("providers", name, "settings").text("baseUrl")
+		if _, reachable := interceptable(url); reachable || name == chosen {
+			p.addGateway(name, url, path)
+		}
+	}
+	if chosen == "cline" {
+		p.warn("this run does not limit the calls of Cline's own account: choose another --provider")
+	}
+	warnOfOwnProxies(p, p.readSettings(filepath.Join(dir, "cline_mcp_settings.json")).at("mcpServers"), "env")
+	if command := p.command(); command == "schedule" || command == "connect" {
+		p.warnOfServer("cline "+command, "stop the hub, and run cline hub start with clawd run")
+	}
+}
+
+func (cline) prepare(*program, *run) error { return nil }

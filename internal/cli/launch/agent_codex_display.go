@@ -1,0 +1,73 @@
+package launch
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// answerDisplay is an adapter whose program shows limits that it finds in answers.
+type answerDisplay interface {
+	show(budget Standing, answer *http.Response)
+}
+
+// asksForLimits reports whether a request to ChatGPT is the one from which Codex fills /status.
+func asksForLimits(r *http.Request) bool {
+	return r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/backend-api/wham/usage")
+}
+
+// show adds the budget as a limit whose name has the amount, because Codex shows only percentages.
+//
+// Codex warns of the limit in the headers of a call when little is left. With a provider of the user's own, it also lists that limit
+// in /status. With a ChatGPT login, it asks for the list separately.
+func (*codex) show(b Standing, answer *http.Response) {
+	s := status{budget: b}
+	name := "clawd: " + s.line()
+	if asksForLimits(answer.Request) {
+		window := tree{"used_percent": int(s.usedPercent()), "limit_window_seconds": 0, "reset_after_seconds": 0, "reset_at": 0}
+		if !b.Began.IsZero() {
+			window["limit_window_seconds"] = int(b.Resets.Sub(b.Began).Seconds())
+			window["reset_after_seconds"] = int(time.Until(b.Resets).Seconds())
+			window["reset_at"] = b.Resets.Unix()
+		}
+		// The limit must not look reached, because a plan may still cover the calls.
+		limit := tree{"allowed": true, "limit_reached": false, "primary_window": window}
+		addToList(answer, "additional_rate_limits", tree{"limit_name": name, "metered_feature": "clawd", "rate_limit": limit})
+		return
+	}
+	const used = "X-Codex-Primary-Used-Percent"
+	h := answer.Header
+	if h.Get(used) != "" || h.Get("X-Codex-Secondary-Used-Percent") != "" { // A second limit would hide that of the provider.
+		return
+	}
+	h.Set("X-Codex-Limit-Name", name)
+	h.Set(used, strconv.FormatFloat(max(s.usedPercent(), 0.1), 'f', 1, 64)) // Codex takes 0 without a window for no limit.
+	if !b.Began.IsZero() {
+		h.Set("X-Codex-Primary-Window-Minutes", strconv.Itoa(int(b.Resets.Sub(b.Began).Minutes())))
+		h.Set("X-Codex-Primary-Reset-At", strconv.FormatInt(b.Resets.Unix(), 10))
+	}
+}
+
+// addToList adds an element to a list in the JSON object of an answer. It leaves any other answer as it is.
+func addToList(answer *http.Response, member string, element tree) {
+	const maxBytes = 1 << 20
+	text, err := io.ReadAll(io.LimitReader(answer.Body, maxBytes))
+	var object map[string]any
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	if err == nil && len(text) < maxBytes && answer.StatusCode == http.StatusOK && decoder.Decode(&object) == nil && object != nil {
+		list, _ := object[member].([]any)
+		object[member] = append(list, element)
+		text, _ = json.Marshal(object) // What was decoded has an encoding.
+		answer.ContentLength = int64(len(text))
+		answer.Header.Set("Content-Length", strconv.Itoa(len(text)))
+	}
+	answer.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(text), answer.Body), answer.Body}
+}

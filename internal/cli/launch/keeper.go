@@ -1,0 +1,265 @@
+package launch
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/cli/standalone"
+	"github.com/openclaw/clawd/sidecar"
+)
+
+const (
+	// holdPatience is how long a call waits for the node, which may have to start again.
+	holdPatience = 10 * time.Second
+	// drainPatience limits the end of a run: half of it for calls that are still open, half for their usage.
+	drainPatience = 10 * time.Second
+	// ratePatience is how long a call waits for a budget that refills. Clients close a silent connection after a minute.
+	ratePatience = 50 * time.Second
+	// statusFinal makes agents show a denial and stop, where 429 makes them sleep until the budget starts again.
+	statusFinal = 402
+)
+
+// Node is a way to the node that has the budgets of an agent.
+type Node struct {
+	Client *client.Client
+	// URL, APIKey and Transport are those of Client. The keeper needs them to pass on the questions of the program.
+	URL, APIKey string
+	Transport   http.RoundTripper
+}
+
+// KeeperOptions tell a keeper where the budgets are.
+type KeeperOptions struct {
+	// Cluster has the budgets of the agent. Without it, the State has them.
+	Cluster *Node
+	// NodeCommand is as in OpenState.
+	NodeCommand []string
+}
+
+// keeper serves the calls of an outermost run, and those of the runs inside it.
+type keeper struct {
+	KeeperOptions
+	node    *Node  // has the budgets of the agent
+	state   *State // nil with a cluster, unless the run has a budget of its own
+	scratch string // the directory of the files for the program
+	log     *runLog
+	root    *run
+	account account
+	meter   *standalone.Sidecar
+	proxy   *httpsProxy // nil = the run intercepts nothing
+
+	openingState sync.Mutex
+
+	mu     sync.Mutex
+	nested map[string]*run // by session
+	joined int             // nested runs whose programs have not ended
+}
+
+// Keep serves the run that has started this process, through its standard input and output. It returns when the program and the
+// processes that it has left behind have ended. The process must exit afterwards.
+func Keep(ctx context.Context, o KeeperOptions) error {
+	const lastStream = 2
+	closeInherited(lastStream)
+	ignoreBrokenPipes() // The run may have been killed.
+	// A supervisor signals all processes at once, and the program needs its proxy until it has ended.
+	terminated, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
+	defer stop()
+	to, from := gob.NewEncoder(os.Stdout), gob.NewDecoder(os.Stdin)
+	var request opening
+	if err := from.Decode(&request); err != nil {
+		return fmt.Errorf("only clawd run starts a keeper: %w", err)
+	}
+	k := &keeper{KeeperOptions: o, node: o.Cluster, nested: map[string]*run{}}
+	if err := k.open(ctx, &request); err != nil {
+		return to.Encode(start{Failure: remote(errors.Join(err, k.stopListening(ctx), k.release(ctx)))})
+	}
+	k.root.awaitProgram(to, from)
+
+	survivors := awaitStragglers(terminated, k.root.session)
+	if survivors == 0 && !k.hasNestedRuns() {
+		err := k.stopListening(ctx)
+		report, readErr := k.report(ctx, k.root)
+		return to.Encode(ending{report, remote(errors.Join(err, readErr, k.release(ctx)))})
+	}
+	report, err := k.report(ctx, k.root)
+	report.Survivors = max(survivors, 1)
+	_ = to.Encode(ending{report, remote(errors.Join(err, k.meter.Unrecorded()))}) // The run may have been killed.
+	awaitSurvivors(terminated, k.root.session, k.hasNestedRuns)
+	return errors.Join(k.stopListening(ctx), k.release(ctx))
+}
+
+// open finds the providers of the program, stores the budgets, and listens.
+func (k *keeper) open(ctx context.Context, request *opening) (err error) {
+	if err := hideMemory(); err != nil {
+		return err
+	}
+	// Sessions are named by their time, so that a statement lists runs in their order.
+	session := time.Now().UTC().Format("20060102-150405-") + strings.ToLower(rand.Text()[:6])
+	r, err := newRun(request, session)
+	if err != nil {
+		return err
+	}
+	k.root = r
+	if r.wiring, err = wireProgram(r.program, &r.Request); err != nil {
+		return err
+	}
+	r.wiring.key = sidecar.NewCallerKey()
+	r.wiring.session = session
+	settings, err := r.sidecarSettings()
+	if err != nil {
+		return err
+	}
+	if k.scratch, err = makeScratch(); err != nil {
+		return err
+	}
+	r.wiring.scratch = k.scratch
+	if err := k.storeBudgets(ctx); err != nil {
+		return err
+	}
+	if standings, _ := k.standings(ctx, r); slices.ContainsFunc(standings, Standing.refills) { // After an error, calls fail, too.
+		settings.MaxDelay = ratePatience
+	}
+	k.log = openLog(session)
+	k.log.logger.Info("the keeper has started", "process", os.Getpid())
+	if err := k.listen(ctx, settings); err != nil {
+		return err
+	}
+	return r.prepare(r.wiring.environment())
+}
+
+// makeScratch creates the directory for the files of a run. Node.js does not start if it cannot read its preload, so other users
+// may open that file. They can neither list the directory nor read the other files.
+func makeScratch() (string, error) {
+	dir, err := os.MkdirTemp("", "clawd-run-")
+	if err != nil {
+		return "", fmt.Errorf("cannot write the files of the run: %w: set TMPDIR to a directory that you can write", err)
+	}
+	return dir, os.Chmod(dir, 0o711)
+}
+
+// sidecarSettings returns the settings of the sidecar for an outermost run.
+func (r *run) sidecarSettings() (sidecar.Settings, error) {
+	s := sidecar.Settings{
+		Agent: r.Agent, Session: r.session, FixedAgent: true, CallerKey: r.wiring.key,
+		Free: slices.Clone(r.Free), ModelMap: r.ModelMap, BudgetStatus: statusFinal, LowerOutput: true,
+	}
+	for _, u := range r.wiring.upstreams {
+		u.configure(&s)
+	}
+	if err := s.Validate(); err != nil {
+		return s, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	return s, nil
+}
+
+// storeBudgets stores the budgets of the agent and that of the outermost run.
+func (k *keeper) storeBudgets(ctx context.Context) error {
+	r := k.root
+	var err error
+	if k.Cluster != nil {
+		err = r.setBudgets(ctx, k.Cluster.Client, true)
+	} else if err = k.openState(ctx); err == nil {
+		k.node = &k.state.Node
+		err = k.state.exclusively(func() error { return r.setBudgets(ctx, k.state.Client, false) })
+	}
+	if err != nil {
+		return err
+	}
+	return k.openRunBudget(ctx, r)
+}
+
+// openState opens the state of the user unless it is open, and ends what killed runs have left there.
+func (k *keeper) openState(ctx context.Context) error {
+	k.openingState.Lock()
+	defer k.openingState.Unlock()
+	if k.state != nil {
+		return nil
+	}
+	dir, err := StateDir()
+	if err == nil {
+		k.state, err = OpenState(ctx, dir, k.NodeCommand)
+	}
+	if err != nil && k.Cluster != nil { // A container may have no home, and the state need not outlast such a run.
+		k.state, err = OpenState(ctx, k.scratch+"/state", k.NodeCommand)
+	}
+	if err != nil {
+		return err
+	}
+	return k.state.exclusively(func() error {
+		charged, err := k.state.settleKilled(ctx)
+		if err != nil {
+			return err
+		}
+		if charged > 0 && k.meter == nil {
+			k.root.program.notify("a run was killed during calls, which count with their upper bound of %s", formatMoney(charged, ""))
+		}
+		journal, err := k.state.openJournal(k.root.session)
+		k.account.journal.Store(journal)
+		return err
+	})
+}
+
+// listen starts the sidecar and the HTTPS proxy.
+func (k *keeper) listen(ctx context.Context, settings sidecar.Settings) (err error) {
+	w := k.root.wiring
+	f := &front{keeper: k, wiring: w, keys: newKeyring(w.own, w.upstreams), log: k.log.logger}
+	out := newOutbound(w.own)
+	k.account.keeper = k
+	k.meter, err = standalone.Open(ctx, standalone.Options{
+		Settings: settings, Client: k.node.Client, Addr: anyPort, OnUnavailable: standalone.Deny, HoldTimeout: holdPatience,
+		Wrap: k.account.wrap, Front: f.before, Transport: out.transport, Logger: k.log.logger,
+	})
+	if err != nil {
+		return err
+	}
+	w.addr = k.meter.Addr()
+	if w.intercepts() {
+		k.proxy, err = openProxy(f, out, k.log)
+	}
+	return err
+}
+
+// stopListening lets the open calls end, and fails if their usage is not recorded.
+func (k *keeper) stopListening(ctx context.Context) error {
+	if k.proxy != nil {
+		intercepted, cancel := context.WithTimeout(ctx, drainPatience/2)
+		defer cancel()
+		k.proxy.close(intercepted)
+	}
+	if k.meter == nil {
+		return nil
+	}
+	draining, cancel := context.WithTimeout(ctx, drainPatience)
+	defer cancel()
+	err := errors.Join(k.meter.Close(draining), k.meter.Unrecorded())
+	k.account.close(draining, err == nil)
+	return err
+}
+
+// release removes what the run has stored for itself, and leaves the state.
+func (k *keeper) release(ctx context.Context) error {
+	var err error
+	if k.state != nil {
+		// The journal stays for the next run if holds or budgets may be left.
+		removed := k.state.removeRunBudgets(ctx, k.root.session) == nil
+		err = errors.Join(k.account.closeJournal(removed), k.state.Close(ctx))
+	}
+	if k.log != nil {
+		k.log.close()
+	}
+	if k.scratch != "" {
+		err = errors.Join(err, os.RemoveAll(k.scratch))
+	}
+	return err
+}
