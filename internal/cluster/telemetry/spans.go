@@ -48,6 +48,8 @@ type SpanExporter struct {
 	stop    context.CancelFunc
 
 	sent, dropped prometheus.Counter
+
+	closeTimeout time.Duration
 }
 
 var (
@@ -114,7 +116,7 @@ func variableHeaders() map[string]string {
 }
 
 func newSpanExporter(to sdktrace.SpanExporter, node, version string, sent, dropped prometheus.Counter) *SpanExporter {
-	e := &SpanExporter{to: to, onFailure: func(error) {}, sent: sent, dropped: dropped}
+	e := &SpanExporter{to: to, onFailure: func(error) {}, sent: sent, dropped: dropped, closeTimeout: closeTimeout}
 	e.stopped, e.stop = context.WithCancel(context.Background())
 	about, _ := resource.New(context.Background(), // an error is about a malformed variable; the rest counts
 		resource.WithTelemetrySDK(),
@@ -212,7 +214,7 @@ func (e *SpanExporter) Shutdown(ctx context.Context) error { return e.to.Shutdow
 
 // Close exports the remaining spans, within closeTimeout.
 func (e *SpanExporter) Close() error {
-	timer := time.AfterFunc(closeTimeout, e.stop)
+	timer := time.AfterFunc(e.closeTimeout, e.stop)
 	defer e.stop()
 	defer timer.Stop()
 	if err := e.provider.Shutdown(context.Background()); err != nil {

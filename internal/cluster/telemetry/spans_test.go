@@ -72,6 +72,7 @@ func newTestExporter(t *testing.T, endpoint string) *testedExporter {
 	}
 	r := NewRegistry(prometheus.NewRegistry())
 	e := &testedExporter{SpanExporter: newSpanExporter(to, "n1", "v1", r.Counter("sent", "s"), r.Counter("dropped", "d"))}
+	e.closeTimeout = patience // on a busy machine, a collector that works may need more than the second that a node waits
 	e.onFailure = func(err error) { e.complaints = append(e.complaints, err) }
 	return e
 }
@@ -152,6 +153,7 @@ func TestAHangingCollectorCostsSpansOnly(t *testing.T) {
 	release := make(chan struct{})
 	c := newSpanCollector(t, func(http.ResponseWriter) { <-release })
 	e := newTestExporter(t, c.URL)
+	e.closeTimeout = closeTimeout
 	for range spanQueue + 10 {
 		e.Finished(aSpan)
 	}
