@@ -67,18 +67,21 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 			c.started = true
 			return nil
 		},
-		Version:               buildinfo.Get().Version,
 		DisableFlagsInUseLine: true,
 		Args:                  cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if asked, _ := cmd.Flags().GetBool("version"); asked {
+				_, err := fmt.Fprintln(c.stdout, "clawd", buildinfo.Get().Version)
+				return err
+			}
 			if len(args) == 0 {
 				return cmd.Help()
 			}
 			return c.needsSubcommand(cmd, args)
 		},
 	}
-	root.SetVersionTemplate("clawd {{.Version}}\n")
-	root.SetUsageTemplate(usageTemplate(root))
+	root.Flags().BoolP("version", "v", false, "version for clawd")
+	root.SetUsageFunc(printUsage)
 	root.SetIn(c.stdin)
 	root.SetOut(c.stdout)
 	root.SetErr(c.stderr)

@@ -13,11 +13,51 @@ import (
 // flagColumn is the column of the descriptions of flags.
 const flagColumn = 30
 
-func init() { cobra.AddTemplateFunc("flagHelp", flagHelp) }
+// printUsage replaces cobra's usage text, so that the descriptions of flags fit the terminal. It is no template, because
+// templates keep the linker from removing unused methods.
+func printUsage(cmd *cobra.Command) error {
+	var sections []string
+	add := func(title, body string) {
+		if body != "" {
+			sections = append(sections, title+"\n"+strings.TrimRight(body, " \n"))
+		}
+	}
+	forms := ""
+	if cmd.Runnable() {
+		forms += "  " + cmd.UseLine() + "\n"
+	}
+	if cmd.HasAvailableSubCommands() {
+		forms += "  " + cmd.CommandPath() + " [command]\n"
+	}
+	add("Usage:", forms)
+	if len(cmd.Aliases) > 0 {
+		add("Aliases:", "  "+cmd.NameAndAliases())
+	}
+	add("Examples:", cmd.Example)
+	ungrouped := "Available Commands:"
+	for _, group := range cmd.Groups() {
+		add(group.Title, commandHelp(cmd, group.ID))
+		ungrouped = "Additional Commands:"
+	}
+	add(ungrouped, commandHelp(cmd, ""))
+	add("Flags:", flagHelp(cmd.LocalFlags()))
+	add("Global Flags:", flagHelp(cmd.InheritedFlags()))
+	if cmd.HasAvailableSubCommands() {
+		sections = append(sections, fmt.Sprintf(`Use "%s [command] --help" for more information about a command.`, cmd.CommandPath()))
+	}
+	_, err := fmt.Fprintln(cmd.OutOrStderr(), strings.Join(sections, "\n\n"))
+	return err
+}
 
-// usageTemplate is cobra's template with descriptions that fit the terminal.
-func usageTemplate(cmd *cobra.Command) string {
-	return strings.Replace(cmd.UsageTemplate(), ".LocalFlags.FlagUsages", "flagHelp .LocalFlags", 1)
+// commandHelp lists the subcommands of a group with their descriptions.
+func commandHelp(cmd *cobra.Command, group string) string {
+	var b strings.Builder
+	for _, sub := range cmd.Commands() {
+		if sub.GroupID == group && (sub.IsAvailableCommand() || sub.Name() == "help") {
+			fmt.Fprintf(&b, "  %-*s %s\n", sub.NamePadding(), sub.Name(), sub.Short)
+		}
+	}
+	return b.String()
 }
 
 // flagHelp lists flags with their descriptions.

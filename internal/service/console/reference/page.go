@@ -1,24 +1,14 @@
 package reference
 
 import (
-	"bytes"
-	_ "embed" // for the template
 	"errors"
 	"fmt"
 	"html/template"
-	"strings"
 
 	yaml "go.yaml.in/yaml/v3"
 )
 
-//go:embed page.html
-var markup string
-
-var page = template.Must(template.New("page").Funcs(template.FuncMap{
-	"text": text, "line": line, "breakable": breakable, "lower": strings.ToLower, "statusTone": statusTone,
-}).Parse(markup))
-
-// view is the data of the template.
+// view is the content of the page.
 type view struct {
 	Title, Version, Summary string
 	Description             string
@@ -76,11 +66,9 @@ func Page(document []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var b bytes.Buffer
-	if err := page.Execute(&b, v); err != nil {
-		return nil, fmt.Errorf("reference: %w", err)
-	}
-	return b.Bytes(), nil
+	var m markup
+	m.page(v)
+	return m.Bytes(), nil
 }
 
 // Examples are the requests that the page shows, one for each operation, in its order.
@@ -98,7 +86,7 @@ func Examples(document []byte) ([]Example, error) {
 	return all, nil
 }
 
-// viewOf converts a document to the data of the template.
+// viewOf converts a document to the content of the page.
 func viewOf(document []byte) (*view, error) {
 	var c contract
 	if err := yaml.Unmarshal(document, &c); err != nil {
