@@ -115,7 +115,7 @@ func stage(ctx context.Context, o *RestoreOptions) (created time.Time, err error
 	if err := os.Rename(dir, nextStoreDir(o.DataDir)); err != nil {
 		return created, err
 	}
-	return created, backup.SyncDir(o.DataDir)
+	return created, storage.SyncDir(o.DataDir)
 }
 
 func copyBackup(ctx context.Context, o *RestoreOptions, to string) (m storage.BackupManifest, err error) {
@@ -193,7 +193,7 @@ func activateNextStore(dataDir string, now time.Time) (aside string, err error) 
 	if err := os.Rename(nextStoreDir(dataDir), storeDir(dataDir)); err != nil {
 		return aside, err
 	}
-	return aside, backup.SyncDir(dataDir)
+	return aside, storage.SyncDir(dataDir)
 }
 
 // replaceStore activates the next store at the start of a node, if there is one.

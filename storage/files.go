@@ -147,6 +147,9 @@ func syncFile(fsys vfs.FS, path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
+// SyncDir makes the names in a directory durable, on systems that can sync a directory. Windows cannot, and does not need to.
+func SyncDir(dir string) error { return syncDir(vfs.Default, dir) }
+
 func syncDir(fsys vfs.FS, dir string) (err error) {
 	d, err := fsys.OpenDir(dir)
 	if err != nil {

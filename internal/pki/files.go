@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 )
 
 // Files are the paths of a certificate and its key.
@@ -92,7 +93,7 @@ func LoadAuthority(dir string) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info.Mode().Perm()&0o077 != 0 {
+	if runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0 { // Windows has no such modes.
 		return nil, fmt.Errorf("%s is readable by other users (mode %04o): run chmod 600, and replace the authority if somebody may have "+
 			"copied the key", f.Key, info.Mode().Perm())
 	}

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/s3"
+
+	"github.com/openclaw/clawd/storage"
 )
 
 // Archive is a backup in a target.
@@ -165,16 +167,7 @@ func WriteFile(name string, write func(io.Writer) error) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
-	return SyncDir(filepath.Dir(name))
-}
-
-// SyncDir makes the names in a directory durable.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return storage.SyncDir(filepath.Dir(name))
 }
 
 // Delete deletes an archive of the target's listing, if it still exists.

@@ -63,7 +63,7 @@ func readSecret(path string) (s access.OwnerSecret, err error) {
 	if err != nil {
 		return s, err
 	}
-	if !info.Mode().IsRegular() || info.Mode().Perm()&0o077 != 0 || os.Geteuid() != 0 && !ownedByUs(info) {
+	if !info.Mode().IsRegular() || openToOthers(info) || os.Geteuid() != 0 && !ownedByUs(info) {
 		return s, fmt.Errorf("%s: %w", path, errExposed)
 	}
 	text := make([]byte, 64)
