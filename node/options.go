@@ -202,6 +202,9 @@ type Options struct {
 	PeerRows int64
 	// CacheBytes is the size of the block cache of the store. Default 32 MiB.
 	CacheBytes int64
+	// SmallStore is for a node with little data on a personal machine. Its store takes a few megabytes instead of 80, and
+	// accepts writes until the disk is nearly full. It writes large amounts more slowly.
+	SmallStore bool
 	// HeapHeadroom is how many bytes of garbage may accumulate before a garbage collection. It
 	// changes the setting of the whole process, so use it only if the process is little more than a
 	// node. With a negative value, or if GOGC is set, the rule of Go applies: as much garbage as live
@@ -303,6 +306,9 @@ func (o Options) WithDefaults() Options {
 	}
 	orDefault(&o.GossipProbeInterval, DefaultGossipProbeInterval)
 	orDefault(&o.tuning.probeInterval, o.GossipProbeInterval)
+	if o.SmallStore {
+		o.tuning = o.tuning.withSmallStore()
+	}
 	o.tuning = o.tuning.withDefaults(o.DrainTimeout)
 	return o
 }

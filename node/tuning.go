@@ -50,12 +50,23 @@ func (t tuning) withDefaults(drain time.Duration) tuning {
 	orDefault(&t.gapStorm, 100)
 	orDefault(&t.drainNotice, drain/20)
 	if t.openStore == nil {
-		t.openStore = func(dir string, o storage.Options) (*storage.Store, error) {
-			o.MemTableBytes = uint64(memoryDefaults().CacheBytes / 2) // the store's default, unless memory is scarce
-			return storage.OpenPebble(dir, o)
-		}
+		t.openStore = withMemTables(uint64(memoryDefaults().CacheBytes / 2)) // the store's default, unless memory is scarce
 	}
 	return t
+}
+
+// withSmallStore implements Options.SmallStore. Pebble reserves the size of a memtable for each of its logs.
+func (t tuning) withSmallStore() tuning {
+	t.openStore = withMemTables(512 << 10)
+	t.disk = storage.DiskLimits{Low: 1e-9, Critical: 1e-9, ReserveBytes: 32 << 20, BallastBytes: 2 << 20}
+	return t
+}
+
+func withMemTables(bytes uint64) func(string, storage.Options) (*storage.Store, error) {
+	return func(dir string, o storage.Options) (*storage.Store, error) {
+		o.MemTableBytes = bytes
+		return storage.OpenPebble(dir, o)
+	}
 }
 
 // memoryDefaults are the defaults of the options that determine the memory, for the limit of this process.

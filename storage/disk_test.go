@@ -172,3 +172,16 @@ func TestDiskUsageOfARealDisk(t *testing.T) {
 		t.Error("a missing directory has a disk usage")
 	}
 }
+
+func TestABallastOfEarlierLimitsShrinks(t *testing.T) {
+	dir := t.TempDir()
+	for _, size := range []int64{64 << 10, 4 << 10} {
+		limits := DiskLimits{Low: 1e-9, Critical: 1e-9, ReserveBytes: -1, BallastBytes: size}
+		if _, err := NewDiskMonitor(dir, limits).Check(); err != nil {
+			t.Fatal(err)
+		}
+		if info, err := vfs.Default.Stat(vfs.Default.PathJoin(dir, ballastName)); err != nil || info.Size() != size {
+			t.Errorf("the ballast is %+v, want %d bytes: %v", info, size, err)
+		}
+	}
+}

@@ -45,7 +45,7 @@ func (w *DiskMonitor) Check() (DiskState, error) {
 		return DiskState{Level: w.level}, err
 	}
 	want := w.limits.ballastBytes(total)
-	have := w.ballastLocked()
+	have := w.ballastLocked(want)
 	usable := free
 	if !have {
 		usable -= min(usable, want)
@@ -74,8 +74,12 @@ const ballastName = "BALLAST"
 
 func (w *DiskMonitor) ballastPath() string { return w.fs.PathJoin(w.dir, ballastName) }
 
-func (w *DiskMonitor) ballastLocked() bool {
-	_, err := w.fs.Stat(w.ballastPath())
+// ballastLocked reports whether there is a ballast. It deletes one that is much larger than wanted, which other limits have left.
+func (w *DiskMonitor) ballastLocked(want uint64) bool {
+	info, err := w.fs.Stat(w.ballastPath())
+	if err == nil && uint64(info.Size()) > 2*want {
+		return w.releaseLocked() != nil
+	}
 	return err == nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
@@ -84,7 +85,8 @@ func TestRunsRememberWhatTheProviderHasBilled(t *testing.T) {
 	defer provider.Close()
 	program, err := os.Executable()
 	must(t, err)
-	state := "XDG_STATE_HOME=" + t.TempDir()
+	dir := t.TempDir()
+	state := "XDG_STATE_HOME=" + dir
 
 	for i, calls := range jobs {
 		environment := []string{state, "OPENAI_BASE_URL=" + provider.URL + "/v1", "OPENAI_API_KEY=made-up", fmt.Sprint(callsVariable, "=", calls)}
@@ -97,5 +99,19 @@ func TestRunsRememberWhatTheProviderHasBilled(t *testing.T) {
 		if want := client.Money(cents.Load() * cent); bill.Total != want {
 			t.Fatalf("after job %d with %d calls, the bill is %v, want %v", i, calls, bill.Total, want)
 		}
+			// The bills of the large jobs take more.
+		if size := diskUsage(t, dir); cents.Load() < 1000 && size > 10_000_000 {
+			t.Errorf("after job %d, the state takes %d bytes", i, size)
+		}
 	}
+}
+
+// diskUsage includes the space that files have reserved beyond their ends.
+func diskUsage(t *testing.T, dir string) int {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), "du", "-sk", dir).Output()
+	must(t, err)
+	kibibytes, err := strconv.Atoi(strings.Fields(string(out))[0])
+	must(t, err)
+	return kibibytes << 10
 }

@@ -271,7 +271,7 @@ func (s *State) openNode(ctx context.Context, version string) (*node.Node, error
 	gossipKey, peerSecret := sha256.Sum256(append([]byte("gossip "), key...)), sha256.Sum256(append([]byte("peer "), key...))
 	n, err := node.Open(ctx, node.Options{
 		Name: "run", DataDir: data, HTTPAddr: anyPort, PeerAddr: anyPort, GossipAddr: anyPort, NoConsole: true, Version: version,
-		AdminKeyFile: filepath.Join(s.dir, keyFile), GossipKey: gossipKey[:], PeerSecret: peerSecret[:],
+		AdminKeyFile: filepath.Join(s.dir, keyFile), GossipKey: gossipKey[:], PeerSecret: peerSecret[:], SmallStore: true,
 		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	if damage, ok := errors.AsType[*node.DamageError](err); ok {
