@@ -51,8 +51,31 @@ capacity: build ## Capacity of nodes with the resources of a t3.medium, next to 
 cost: ## Update docs/operate/cost.md and clawd cost from the results of make bench and make bench-surge
 	@$(GO) run ./tools/costpage
 
-.PHONY: release licenses
-release: ## Packages, archives, bill of materials (CycloneDX), licenses and checksums in dist/, built twice and compared
+# The debug pages of gRPC are never served. Their templates would keep the linker from removing unused methods, 7 MB in all.
+package dist release: export GOFLAGS += -tags=grpcnotrace
+
+.PHONY: release licenses dist install-test dist-lint
+PLATFORMS ?=
+dist: ## Archives, wheels, npm packages and the Homebrew formula in dist/; PLATFORMS=darwin/arm64 builds only that one
+	@rm -rf dist
+	@tools/dist.sh '$(VERSION)' '$(LDFLAGS)' $(PLATFORMS)
+
+INSTALLARGS ?=
+install-test: dist ## Install the files of make dist with uv, pip, pipx and npm, and use each installation (root)
+	@test/install/run.sh $(INSTALLARGS)
+
+check: dist-lint
+dist-lint:
+	@tools/need.sh python3=python3 node=nodejs npm=npm
+	@bin=$$(tools/pytool.sh dist-lint 0.17.8-2.5.0 ruff==0.17.8 mypy==2.5.0 wheel==0.48.0)/bin; \
+		"$$bin/ruff" check --quiet --no-cache --config deploy/ruff.toml deploy/dist test/install && \
+		"$$bin/ruff" format --check --quiet --no-cache --config deploy/ruff.toml deploy/dist test/install && \
+		"$$bin/mypy" --strict --cache-dir /dev/null deploy/dist/build.py
+	@PATH=$$(sdk/typescript/scripts/install.sh):$$PWD/sdk/typescript/node_modules/.bin:$$PATH; \
+		biome check --error-on-warnings --config-path sdk/typescript/biome.json deploy/dist/clawd.js && \
+		tsc --noEmit --allowJs --checkJs --strict --module node16 --skipLibCheck --typeRoots sdk/typescript/node_modules/@types --types node deploy/dist/clawd.js
+
+release: ## All files of make package and make dist, with bills of materials (CycloneDX) and checksums, built twice and compared
 	@nfpm=$(NFPM); tools/release.sh "$$nfpm" '$(VERSION)' '$(LDFLAGS)'
 
 licenses: build ## The dependencies of bin/clawd with their licenses

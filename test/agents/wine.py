@@ -2,7 +2,9 @@
 
 import json
 import os
+import signal
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -46,6 +48,7 @@ def clawd(tmp_path, hosts):
         command = ["wine", "clawd.exe", *args]
         return subprocess.run(command, env=env, input="", capture_output=True, text=True, timeout=PATIENCE)
 
+    run.start = lambda *args: subprocess.Popen(["wine", "clawd.exe", *args], env=env, stdin=subprocess.DEVNULL)
     yield run
     subprocess.run(["wineserver", "--kill"], env=env, check=False)  # It ends only the processes of this prefix.
 
@@ -76,3 +79,54 @@ def test_concurrent_runs_share_a_budget_that_outlasts_them(clawd, hosted):
         hosted.bill = 0
         assert run_agent(way).returncode == 3
         assert 4.5 <= hosted.bill <= 5
+
+
+def test_nodes_serve_restart_and_restore_their_backups(clawd):
+    def succeed(*args):
+        done = clawd(*args)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def serve(name, port, *flags):
+        ports = [f"--{kind}-addr=127.0.0.1:{port + i}" for i, kind in enumerate(["http", "peer", "gossip"])]
+        node = clawd.start("serve", "--name", name, "--data-dir", f"C:/{name}", *ports, *flags)
+        deadline = time.monotonic() + PATIENCE
+        while clawd("kv", "list", "--addr", f"127.0.0.1:{port}").returncode != 0:
+            assert node.poll() is None
+            assert time.monotonic() < deadline
+        return node
+
+    def stop(node):
+        node.send_signal(signal.SIGINT)  # Wine turns this into Ctrl-C.
+        assert node.wait(PATIENCE) == 0
+
+    def count(port=8080):
+        return succeed("kv", "get", "count", "--addr", f"127.0.0.1:{port}").strip()
+
+    node = serve("a", 8080)
+    succeed("consume", "bot")
+    succeed("kv", "incr", "count", "41")
+    stop(node)
+    node = serve("a", 8080)
+    succeed("kv", "incr", "count", "1")
+    node.kill()
+    node.wait()
+    node = serve("a", 8080)
+    assert count() == "42"
+
+    peer = serve("b", 9080, "--join", "127.0.0.1:8082")
+    assert count(9080) == "42"
+    stop(peer)
+
+    succeed("backup", "--out", "C:/backup.tar.gz")
+    succeed("backup", "C:/backup")
+    for backup in "C:/backup.tar.gz", "C:/backup":
+        succeed("kv", "incr", "count", "100")
+        stop(node)
+        succeed("restore", backup, "--data-dir", "C:/a", "--replace", "--new-cluster")
+        node = serve("a", 8080)
+        assert count() == "42"
+    stop(node)
+
+    succeed("ca", "init", "--dir", "C:/ca")
+    succeed("ca", "issue", "a", "--dir", "C:/ca", "--out", "C:/pki")
