@@ -100,7 +100,7 @@ TEST_STEPS    := "unit" "sim-short doc" + "e2e"
 CI_STEPS      := "test" \
 	+ "sdk-typescript sdk-python sdk-lint compat-test" "check ui-short doc-redis" \
 	+ "race-short e2e-root chaos-short upgrade-test"
-RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross" \
+RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-test" \
 	+ "sdk-guides" \
 	+ "observe-test gateway-test agents-short calls-short bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" \
 	+ "sim sim-store sim-admin properties sdk-properties mutants"
