@@ -47,6 +47,7 @@ func randomSteps(random *rand.Rand, count int, ends ...string) []step {
 	for i := range steps {
 		steps[i].end = ends[random.IntN(len(ends))]
 		steps[i].valueBytes = random.IntN([]int{1, 10_000, 4 << 20, 20 << 20, 40 << 20}[random.IntN(5)])
+		steps[i].valueSize = []int{0, 100_000, 400_000}[i%3]
 		steps[i].agents = random.IntN([]int{1, 1, 1, 100, 100, 1000, 10_000, 120_000}[random.IntN(8)])
 	}
 	return steps
@@ -63,13 +64,13 @@ func withRandomSteps(directories [][]step, total int, ends ...string) [][]step {
 	return directories
 }
 
-// Release 0.4.0 rolled back after a stop with 10 MB in a new directory, and with 16 MB in a used one.
+// Release 0.4.0 rolled back after a stop with 10 MB of medium values in a new directory, and with 16 MB in a used one.
 func TestANodeKeepsWhatItHasConfirmed(t *testing.T) {
 	t.Parallel()
 	fixed := [][]step{{
-		{amount{valueBytes: 10_000_000}, stop},
+		{amount{valueBytes: 10_000_000, valueSize: 100_000}, stop},
 		{amount{}, kill},
-		{amount{valueBytes: 16_000_000}, stop},
+		{amount{valueBytes: 16_000_000, valueSize: 400_000}, stop},
 		{amount{valueBytes: 100_000, agents: 50_000}, kill},
 		{amount{valueBytes: 2_000_000, agents: 100}, restore},
 	}}
@@ -80,7 +81,7 @@ func TestANodeKeepsWhatItHasConfirmed(t *testing.T) {
 
 func TestRollingRestartsKeepWhatWasConfirmed(t *testing.T) {
 	t.Parallel()
-	fixed := [][]step{{{amount{valueBytes: 10_000_000}, stop}, {amount{valueBytes: 100_000, agents: 100}, kill}}}
+	fixed := [][]step{{{amount{valueBytes: 10_000_000, valueSize: 100_000}, stop}, {amount{valueBytes: 100_000, agents: 100}, kill}}}
 	for i, steps := range withRandomSteps(fixed, *starts/10, stop, kill) {
 		t.Run(fmt.Sprint("cluster ", i), func(t *testing.T) { takeSteps(t, uint64(i), steps, "a", "b", "c") })
 	}

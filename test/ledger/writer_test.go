@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -54,6 +55,7 @@ func (w *writer) putBudgets() {
 // amount is how much one step writes.
 type amount struct {
 	valueBytes int // go to Pebble at once
+	valueSize  int // of each value; 0 = from a byte to the largest size
 	agents     int // each takes about 200 bytes of the write buffer, which is full at 8 MiB
 }
 
@@ -63,7 +65,8 @@ func (w *writer) write(rest amount) {
 	ctx := w.t.Context()
 	for rest.valueBytes > 0 || rest.agents > 0 {
 		if rest.valueBytes > 0 {
-			size := min([]int{1, 300, 20_000, 200_000, 500_000, wire.MaxValueBytes}[w.random.IntN(6)], rest.valueBytes)
+			anySize := []int{1, 300, 20_000, 200_000, 500_000, wire.MaxValueBytes}[w.random.IntN(6)]
+			size := min(cmp.Or(rest.valueSize, anySize), rest.valueBytes)
 			w.put(ctx, size)
 			rest.valueBytes -= size
 		}
