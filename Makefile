@@ -20,7 +20,8 @@ export CGO_ENABLED ?= 0
 export GOFLAGS     := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
 
 # Tests with real processes.
-E2E     := test/e2e tools/demo test/cluster test/ledger
+E2E     := test/e2e tools/demo test/cluster
+LEDGER  := test/ledger
 NETNS   := test/netns
 CHAOS   := test/chaos
 DOC     := test/docs
@@ -43,7 +44,7 @@ MODULE   := github.com/openclaw/clawd
 all_pkgs  = $(or $(shell $(GO) list ./...),$(error go list ./... failed))
 # $(call under,DIRECTORIES): the packages in these directories, of those that exist.
 under     = $(filter $(foreach d,$(1),$(MODULE)/$(d) $(MODULE)/$(d)/%),$(all_pkgs))
-unit_pkgs = $(filter-out $(call under,$(E2E) $(NETNS) $(CHAOS) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY) $(RELEASE) $(NOT_HERE)),$(all_pkgs))
+unit_pkgs = $(filter-out $(call under,$(E2E) $(LEDGER) $(NETNS) $(CHAOS) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY) $(RELEASE) $(NOT_HERE)),$(all_pkgs))
 
 # Property tests repeat the same cases, so a failure is caused by the change; `make properties` draws new ones.
 export RAPID_SEED ?= 1
@@ -96,7 +97,7 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 
 # The three tiers, as arguments of tools/steps.sh: quoted lanes run at the same time, and + waits for them. Steps that judge what a
 # node does in time run alone.
-TEST_STEPS    := "unit" "sim-short doc" + "e2e"
+TEST_STEPS    := "unit" "sim-short doc" + "e2e ledger-short"
 CI_STEPS      := "test" \
 	+ "sdk-typescript sdk-python sdk-lint compat-test" "check ui-short doc-redis" \
 	+ "race-short e2e-root chaos-short upgrade-test"
@@ -185,6 +186,11 @@ doc-redis: ## Run the commands of the guide to Redis, which need redis-cli
 e2e: ## Real processes on loopback, short form: crashes, joins, runbooks
 	@$(GO) test -vet=off -short -count=1 -parallel 8 -timeout $(TIMEOUT) $(call under,$(E2E))
 
+# It keeps the disk busy, and so would delay the nodes of e2e.
+.PHONY: ledger-short
+ledger-short: ## The binary keeps what it has confirmed across stops, crashes and restores, short form
+	@$(GO) test -vet=off -short -count=1 -parallel 8 -timeout $(TIMEOUT) $(call under,$(LEDGER))
+
 # The files of test/e2e that need root have the build tag root.
 .PHONY: e2e-root
 root_tests = $(shell grep -l '^//go:build root' test/e2e/*_test.go | xargs sed -n 's/^func \(Test[A-Za-z0-9]*\).*/\1/p' | paste -s -d '|' -)
@@ -196,7 +202,7 @@ chaos-short: e2e-tools ## Every fault of `make chaos` for a few seconds (root)
 	@$(GO) test -vet=off -short -count=1 -parallel 4 -timeout $(TIMEOUT) $(call under,$(CHAOS))
 
 e2e-full: e2e-tools ## Process tests at full length (root)
-	@$(GO) test -timeout 60m -count=1 -tags root $(call under,$(E2E) $(NETNS) $(CHAOS))
+	@$(GO) test -timeout 60m -count=1 -tags root $(call under,$(E2E) $(LEDGER) $(NETNS) $(CHAOS))
 
 .PHONY: ui-short ui-test ui-tools ui-pictures ui
 UIARGS ?=

@@ -71,7 +71,9 @@ func startGuarded(t *testing.T) *guarded {
 			"--peer-cert-file", g.path(name+".crt"), "--peer-key-file", g.path(name+".key")))
 	}
 	admin := g.read(t, "admin.key")
-	g.load = &bearer{RoundTripper: &http.Transport{TLSClientConfig: g.trust(t)}}
+	// With the default of two idle connections, each further request in progress would cost a handshake. On a busy machine, the
+	// handshakes then delay the answers, which leads to more handshakes.
+	g.load = &bearer{RoundTripper: &http.Transport{TLSClientConfig: g.trust(t), MaxIdleConnsPerHost: 256, IdleConnTimeout: 10 * time.Second}}
 	g.load.use(admin)
 	for _, n := range g.nodes {
 		n.Client, err = client.New("https://"+n.HTTP, client.Options{HTTPClient: &http.Client{Transport: g.load}, MaxRetries: -1, Timeout: patience})
@@ -266,6 +268,7 @@ func TestRunbookRotateEverySecretWhileNodesRun(t *testing.T) {
 	// Every call before the stop was answered.
 	sum := witness.Sum(g.Book.Answers(func(a witness.Answer) bool { return a.Done < calm }))
 	if sum.Errors > 0 || sum.Admitted == 0 {
-		t.Errorf("while secrets were rotated: %+v", sum)
+		failed := g.Book.Answers(func(a witness.Answer) bool { return a.Err != nil })
+		t.Errorf("while secrets were rotated: %+v; the first failures: %+v", sum, failed[:min(len(failed), 3)])
 	}
 }

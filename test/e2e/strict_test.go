@@ -55,7 +55,7 @@ func TestAStrictBudgetSurvivesKill(t *testing.T) {
 	t.Parallel()
 	_, nodes := started(t, "a", "b", "c")
 	putStrict(t, nodes)
-	ctx := within(t, patience)
+	ctx := t.Context() // Hundreds of requests wait for the disk one after the other. The client limits the time of each.
 	admitted, err := spend(ctx, strictBudget/2, nodes[0]) // it has asked the others for their parts
 	must(t, err)
 	must(t, nodes[0].Kill())
@@ -64,8 +64,8 @@ func TestAStrictBudgetSurvivesKill(t *testing.T) {
 	if sum := admitted + more; sum > strictBudget {
 		t.Errorf("%d tokens of a budget of %d were admitted while a node was dead", sum, strictBudget)
 	}
-	must(t, nodes[0].Start(ctx))
-	must(t, cluster.Until(ctx, func(ctx context.Context) error {
+	must(t, nodes[0].Start(within(t, patience)))
+	must(t, cluster.Until(within(t, patience), func(context.Context) error {
 		rest, err := spend(ctx, strictBudget, nodes...)
 		if more += rest; err == nil && admitted+more < strictBudget {
 			err = fmt.Errorf("%d of %d tokens were admitted", admitted+more, strictBudget)

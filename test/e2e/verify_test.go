@@ -139,7 +139,8 @@ func TestVerify(t *testing.T) {
 			}
 			return isConsume(r)
 		})
-		r, code := verification(t, []string{urls[0], urls[1], liar}, nil, "--duration", "6s", "--within", "2s")
+		// --within is both the wait for the totals that never agree, and the time that a busy node has to get the policies.
+		r, code := verification(t, []string{urls[0], urls[1], liar}, nil, "--duration", "6s", "--within", "15s")
 		// The totals are conclusive. The overshoot is conclusive only with fast responses, because the bound grows with
 		// the slowest one.
 		if code != 1 || r.Passed || !slices.ContainsFunc(r.Checks, func(c verify.Check) bool {
