@@ -137,7 +137,12 @@ func TestBudgetOfARunWorksBesideACluster(t *testing.T) {
 func TestRunSlowsABurst(t *testing.T) {
 	u := newRunUser(t)
 	r := u.start("--budget", "2/10m")
-	r.expect(200, 200)
+	var callers sync.WaitGroup
+	for range 8 {
+		callers.Go(func() { r.call("") })
+	}
+	callers.Wait()
+	u.billed(2, 2)
 	status, body := r.call("")
 	if status != http.StatusTooManyRequests || !strings.Contains(body, "try again in 4m") && !strings.Contains(body, "try again in 5m") {
 		t.Errorf("status %d, want 429 and about five minutes: %s", status, body)

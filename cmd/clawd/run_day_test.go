@@ -98,3 +98,14 @@ func TestRunExplainsAnAgentThatRejectsItsFlag(t *testing.T) {
 	must(os.Symlink("/bin/sh", filepath.Join(u.home, "codex")))
 	u.contains(u.clawd(2, "run", "--budget", "1/day", "./codex"), "--no-daemon to the command")
 }
+
+func TestRateRefillsBetweenRuns(t *testing.T) {
+	u := newRunUser(t)
+	first := u.start("--budget", "1/20s")
+	first.expect(200)
+	first.end()
+	stopped := time.Now()
+	u.waitUntil("a quarter of the budget has refilled", func() bool { return time.Since(stopped) > 5*time.Second })
+	u.contains(u.clawd(0, "consume", "bot", "--money", "0.25", "--addr", "run"), "allowed")
+	u.contains(u.clawd(0, "run", "--agent", "bot", "true"), "per 20s")
+}

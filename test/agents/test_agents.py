@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from clouds import AWS_KEY_ID, AWS_SECRET
 from commands import PATIENCE, PROGRAM, billed, clawd, denial_of
 
 SECRET = "sk-the-key-of-the-provider"
@@ -41,7 +42,7 @@ def test_parallel_calls_of_a_client_stop_at_the_cap(client, key, url, path, prov
 
 
 def test_bedrock_stops_at_the_cap(provider):
-    aws = {"AWS_ACCESS_KEY_ID": "AKIAOFTHETEST", "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_DEFAULT_REGION": "us-east-1"}
+    aws = {"AWS_ACCESS_KEY_ID": AWS_KEY_ID, "AWS_SECRET_ACCESS_KEY": AWS_SECRET, "AWS_DEFAULT_REGION": "us-east-1"}
     run = clawd("run", "--budget", "1/day", "--model", f"bedrock={provider.url}", "--", *PROGRAM, "bedrock", "4", **aws)
     assert_stopped_at(1, run, provider, credential="Credential=AKIAOFTHETEST/")
 

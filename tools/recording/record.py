@@ -61,6 +61,9 @@ def run_agent(provider: Provider, home: Path) -> list[str]:
     def screen_when(is_complete: Callable[[str], bool]) -> list[str]:
         deadline = time.monotonic() + PATIENCE
         while not is_complete(screen := tmux("capture-pane", "-p")):
+            if "esc to decline" in screen:  # Claude Code offers another mode of permissions.
+                tmux("send-keys", "Escape")
+                time.sleep(2)
             if time.monotonic() > deadline:
                 sys.exit(f"recording: the screen stays incomplete:\n{screen}")
             time.sleep(0.2)
@@ -69,12 +72,15 @@ def run_agent(provider: Provider, home: Path) -> list[str]:
     tmux("new-session", "-d", "-x", str(COLUMNS), "-y", "50", f"{COMMAND}; exec cat")
     try:
         session = screen_when(lambda text: "top-up" in text and f"${BUDGET - provider.bill:.2f} of" in text)
-        tmux("send-keys", "C-d", "C-d")
+        tmux("send-keys", "-l", "/exit")
+        screen_when(lambda text: "/exit" in text)
+        tmux("send-keys", "Enter")
         closing = screen_when(lambda text: "clawd: claude spent" in text)
     finally:
         tmux("kill-server")
     prompt = next(number for number, line in enumerate(session) if "Make the tests pass" in line)
-    return session[prompt:] + [line for line in closing if line.startswith("clawd: claude spent")]
+    status = next(number for number, line in enumerate(session) if "left today" in line)
+    return session[prompt : status + 1] + [line for line in closing if line.startswith("clawd: claude spent")]
 
 
 def check(lines: list[str], bill: float) -> None:

@@ -98,7 +98,8 @@ func (r *run) setBudgets(ctx context.Context, cl *client.Client, isCluster bool)
 		return err
 	}
 	capped := slices.ContainsFunc(state.Limits, func(l client.LimitState) bool {
-		return l.Unit == ratelimit.Money && l.Mode == ratelimit.ModeStrict && !l.Shadow && len(l.Models) == 0 &&
+		isExact := l.Mode == ratelimit.ModeStrict || !isCluster && isRate(l.Name) // See withBudgets.
+		return l.Unit == ratelimit.Money && isExact && !l.Shadow && len(l.Models) == 0 &&
 			(l.Name != ceilingName || len(budgets) > 0)
 	})
 	switch stores := slices.ContainsFunc(budgets, Budget.outlastsRun); {
@@ -121,7 +122,7 @@ func (r *run) setBudgets(ctx context.Context, cl *client.Client, isCluster bool)
 		return fmt.Errorf("%w: the policy %s limits other agents: choose another --agent", ErrInvalid, agent)
 	}
 	policy := stored
-	policy.Limits = withBudgets(stored.Limits, budgets, localZone())
+	policy.Limits = withBudgets(stored.Limits, budgets, localZone(), isCluster)
 	store := func(policy client.Policy) error {
 		if reflect.DeepEqual(policy, stored) {
 			return nil
@@ -154,11 +155,17 @@ func withAssumptions(limits []ratelimit.LimitSpec) []ratelimit.LimitSpec {
 }
 
 // withBudgets returns limits with one limit for each budget that outlasts the run, which has the name of its period.
-func withBudgets(limits []ratelimit.LimitSpec, budgets []Budget, zone string) []ratelimit.LimitSpec {
+//
+// A strict limit does not refill while its node is stopped, as the node of a state is between runs. A rate is therefore strict
+// only on a cluster. One node enforces it exactly all the same, and another limit of the agent makes each call hold its bound.
+func withBudgets(limits []ratelimit.LimitSpec, budgets []Budget, zone string, isCluster bool) []ratelimit.LimitSpec {
 	limit := func(name, period string, capacity ratelimit.Quantity) ratelimit.LimitSpec {
 		l := ratelimit.LimitSpec{Name: name, Unit: ratelimit.Money, Capacity: capacity, Terms: ratelimit.Terms{Mode: ratelimit.ModeStrict}}
 		if interval, err := time.ParseDuration(period); err == nil {
 			l.RefillRate, l.IntervalSeconds = capacity, ratelimit.Decimal(interval.Microseconds())
+			if !isCluster && name != ceilingName {
+				l.Mode = ""
+			}
 		} else {
 			l.Window = &ratelimit.Window{Unit: ratelimit.CalendarUnit(period), Zone: zone}
 		}
@@ -177,11 +184,12 @@ func withBudgets(limits []ratelimit.LimitSpec, budgets []Budget, zone string) []
 		case b.Removed && at >= 0:
 			limits = slices.Delete(limits, at, at+1)
 		case b.Removed || b.Period == PerRun:
+		case at >= 0 && isRate(b.Period):
+			unknownCost := limits[at].UnknownCost
+			limits[at] = limit(b.Period, b.Period, ratelimit.Quantity(b.Amount))
+			limits[at].UnknownCost = unknownCost
 		case at >= 0: // The window keeps its zone, because another zone would begin a new period.
 			limits[at].Capacity, limits[at].Mode = ratelimit.Quantity(b.Amount), ratelimit.ModeStrict
-			if isRate(b.Period) {
-				limits[at].RefillRate = limits[at].Capacity
-			}
 		default:
 			limits = append(limits, limit(b.Period, b.Period, ratelimit.Quantity(b.Amount)))
 		}

@@ -71,7 +71,7 @@ func (k *keeper) openNestedBudgets(ctx context.Context, r *run) error {
 		if !slices.Contains(r.owners, owner) {
 			r.owners = append(r.owners, owner)
 		}
-		policy.Limits = withBudgets(policy.Limits, r.storedBudgets(), localZone())
+		policy.Limits = withBudgets(policy.Limits, r.storedBudgets(), localZone(), false)
 		_, err = k.state.Client.Policies.Put(ctx, policy)
 		return err
 	})
