@@ -55,7 +55,7 @@ func TestAStrictBudgetSurvivesKill(t *testing.T) {
 	t.Parallel()
 	_, nodes := started(t, "a", "b", "c")
 	putStrict(t, nodes)
-	ctx := t.Context() // Hundreds of requests wait for the disk one after the other. The client limits the time of each.
+	ctx := t.Context()                                    // Hundreds of requests wait for the disk one after the other. The client limits the time of each.
 	admitted, err := spend(ctx, strictBudget/2, nodes[0]) // it has asked the others for their parts
 	must(t, err)
 	must(t, nodes[0].Kill())
