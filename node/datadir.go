@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/storage"
@@ -46,11 +47,13 @@ type DamageError struct {
 func (e *DamageError) Unwrap() error { return e.Cause }
 
 func (e *DamageError) Error() string {
+	// The first line names the damage. If a read has found it, further lines repeat it or are Pebble's own.
+	cause, _, _ := strings.Cut(e.Cause.Error(), "\n")
 	if e.hasPeers {
-		return fmt.Sprintf("%v; start with --auto-rebuild to load the data from a peer, or restore a backup with clawd restore --replace", e.Cause)
+		return fmt.Sprintf("%v; start with --auto-rebuild to load the data from a peer, or restore a backup with clawd restore --replace", cause)
 	}
 	return fmt.Sprintf("%v; restore a backup with clawd restore --replace, or start with --join and --auto-rebuild if another node has the data; "+
-		"to begin again without any data, move %s away", e.Cause, filepath.Dir(e.Dir))
+		"to begin again without any data, move %s away", cause, filepath.Dir(e.Dir))
 }
 
 // setCorruptAside moves a corrupt store out of the way, if the options allow it.
