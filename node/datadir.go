@@ -36,7 +36,7 @@ func openStore(o Options, certified crdt.NodeID, hooks storage.Options) (store *
 	return store, true, err
 }
 
-// DamageError is returned by Open for a corrupt store that the node may not replace. It wraps storage.ErrCorrupt.
+// DamageError is returned by Open and Close for a corrupt store that the node has not replaced. It wraps storage.ErrCorrupt.
 type DamageError struct {
 	Dir   string // of the store
 	Cause error  // names the damaged file or record
@@ -50,17 +50,26 @@ func (e *DamageError) Error() string {
 	// The first line names the damage. If a read has found it, further lines repeat it or are Pebble's own.
 	cause, _, _ := strings.Cut(e.Cause.Error(), "\n")
 	if e.hasPeers {
-		return fmt.Sprintf("%v; start with --auto-rebuild to load the data from a peer, or restore a backup with clawd restore --replace", cause)
+		return fmt.Sprintf("%v; start with --auto-rebuild or an empty data directory to load the data from a peer, "+
+			"or restore a backup with clawd restore --replace", cause)
 	}
 	return fmt.Sprintf("%v; restore a backup with clawd restore --replace, or start with --join and --auto-rebuild if another node has the data; "+
 		"to begin again without any data, move %s away", cause, filepath.Dir(e.Dir))
+}
+
+// explainDamage adds the remedy to an error that a corrupt store has caused, at the start or with a later read.
+func explainDamage(o Options, err error) error {
+	if !errors.Is(err, storage.ErrCorrupt) {
+		return err
+	}
+	return &DamageError{Dir: storeDir(o.DataDir), Cause: err, hasPeers: len(o.Join) > 0}
 }
 
 // setCorruptAside moves a corrupt store out of the way, if the options allow it.
 func setCorruptAside(o Options, cause error) error {
 	dir := storeDir(o.DataDir)
 	if !o.AutoRebuild || len(o.Join) == 0 {
-		return &DamageError{Dir: dir, Cause: cause, hasPeers: len(o.Join) > 0}
+		return cause
 	}
 	aside, err := moveAside(dir, o.Now().Unix())
 	if err != nil {

@@ -151,7 +151,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		n, err = n.reopenAsNewNode(ctx, err)
 	}
 	if err != nil {
-		return nil, n.end(ctx, err)
+		return nil, explainDamage(n.options, n.end(ctx, err))
 	}
 	n.unhook = context.AfterFunc(ctx, n.finish)
 	return n, nil
@@ -167,12 +167,13 @@ func (n *Node) end(ctx context.Context, cause error) error {
 	return report.JoinCauses(cause, ended)
 }
 
-// damaged reports whether the start failed because stored data are corrupt.
+// damaged reports whether the start failed because stored data are corrupt, and may be repeated
+// with an empty store.
 func (n *Node) damaged(err error) bool {
-	return errors.Is(err, storage.ErrCorrupt) && n.store != nil && !n.rebuilt
+	return errors.Is(err, storage.ErrCorrupt) && n.store != nil && n.options.AutoRebuild && !n.rebuilt
 }
 
-// reopenEmpty replaces a node whose store is corrupt by one with an empty store, if the options allow it.
+// reopenEmpty replaces a node whose store is corrupt by one with an empty store.
 func (n *Node) reopenEmpty(ctx context.Context, cause error) (*Node, error) {
 	if err := n.cleanups.run(ctx); err != nil {
 		n.log.Debug("the node with the corrupt store did not end well", "error", err)
@@ -288,6 +289,9 @@ func (n *Node) Close(ctx context.Context) error {
 			task.Sleep(ctx, n.options.tuning.drainNotice) // balancers see the 503 and send no more
 		}
 		n.closeErr = n.end(ctx, nil)
+		if errors.Is(n.closeErr, storage.ErrFailed) { // A damaged backup or snapshot of a peer does not fail the store.
+			n.closeErr = explainDamage(n.options, n.closeErr)
+		}
 		n.finish()
 		n.log.Info("node stopped", "took", n.options.Now().Sub(began).Round(time.Millisecond).String())
 	})

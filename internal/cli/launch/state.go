@@ -274,17 +274,24 @@ func (s *State) openNode(ctx context.Context, version string) (*node.Node, error
 		AdminKeyFile: filepath.Join(s.dir, keyFile), GossipKey: gossipKey[:], PeerSecret: peerSecret[:], SmallStore: true,
 		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
-	if damage, ok := errors.AsType[*node.DamageError](err); ok {
-		return nil, fmt.Errorf("%w; to go on, remove the directory %s: the recorded usage is then lost, and all budgets begin again with nothing spent",
-			damage.Cause, data)
-	}
 	if err != nil {
-		return nil, err
+		return nil, withRemedy(err)
 	}
 	select {
 	case <-n.Ready():
 		return n, nil
 	case <-n.Done():
-		return nil, errors.Join(errors.New("the node has stopped"), n.Close(ctx))
+		return nil, withRemedy(errors.Join(errors.New("the node has stopped"), n.Close(ctx)))
 	}
+}
+
+// withRemedy replaces the remedies for a damaged store, because the node of a run has no peer and no backup.
+func withRemedy(err error) error {
+	damage, ok := errors.AsType[*node.DamageError](err)
+	if !ok {
+		return err
+	}
+	cause, _, _ := strings.Cut(damage.Cause.Error(), "\n")
+	return fmt.Errorf("%s; to go on, remove the directory %s: the recorded usage is then lost, and all budgets begin again with nothing spent",
+		cause, filepath.Dir(damage.Dir))
 }
