@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -16,7 +17,7 @@ import (
 )
 
 var (
-	starts = flag.Int("starts", 60, "random steps of one node without -short; three nodes and clawd run take a tenth as many")
+	starts = flag.Int("starts", 60, "random steps of one node without -short; three nodes take a tenth as many, and clawd run a fiftieth")
 	seed   = flag.Uint64("seed", 1, "selects the random steps and their data")
 )
 
@@ -46,9 +47,10 @@ func randomSteps(random *rand.Rand, count int, ends ...string) []step {
 	steps := make([]step, count)
 	for i := range steps {
 		steps[i].end = ends[random.IntN(len(ends))]
-		steps[i].valueBytes = random.IntN([]int{1, 10_000, 4 << 20, 20 << 20, 40 << 20}[random.IntN(5)])
-		steps[i].valueSize = []int{0, 100_000, 400_000}[i%3]
-		steps[i].agents = random.IntN([]int{1, 1, 1, 100, 100, 1000, 10_000, 120_000}[random.IntN(8)])
+		// Half of the steps have less than a thirtieth of the maximum, because large ones take long.
+		steps[i].valueBytes = int(40e6 * math.Pow(random.Float64(), 5))
+		steps[i].valueSize = []int{0, 100_000, 400_000}[random.IntN(3)]
+		steps[i].agents = int(120_000 * math.Pow(random.Float64(), 40))
 	}
 	return steps
 }

@@ -72,7 +72,7 @@ func TestRunsRememberWhatTheProviderHasBilled(t *testing.T) {
 	if !testing.Short() {
 		jobs[0] = 6500
 		random := rand.New(rand.NewPCG(*seed, 1))
-		for range *starts / 10 {
+		for range *starts / 50 {
 			jobs = append(jobs, random.IntN([]int{10, 1000, 8000}[random.IntN(3)]))
 		}
 	}

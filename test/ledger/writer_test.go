@@ -61,6 +61,9 @@ type amount struct {
 
 // write mixes small changes of all kinds with values and agents until it has written the amount.
 func (w *writer) write(rest amount) {
+	if rest == (amount{}) {
+		return
+	}
 	small := []func(context.Context){w.decide, w.hold, w.bill, w.count, w.changeSet, w.changeValue, w.changePolicy}
 	ctx := w.t.Context()
 	for rest.valueBytes > 0 || rest.agents > 0 {
@@ -75,10 +78,11 @@ func (w *writer) write(rest amount) {
 			w.decideCrowd(ctx, agents)
 			rest.agents -= agents
 		}
-		// Each kind comes last in turn, because a roll-back takes the latest changes.
-		for _, i := range w.random.Perm(len(small)) {
-			small[i](ctx)
-		}
+		small[w.random.IntN(len(small))](ctx)
+	}
+	// A roll-back takes the latest changes, so all kinds come at the end, in any order.
+	for _, i := range w.random.Perm(len(small)) {
+		small[i](ctx)
 	}
 }
 
