@@ -3295,6 +3295,7 @@ components:
         kind: { type: string, enum: [agent, pattern, team, former], description: "A `former` member has left in this month." }
         match: { type: string }
         keys: { type: integer, description: "The live API keys for just this member." }
+        spent_outside: { $ref: "#/components/schemas/Money", description: "What a team has spent this month while it was not below this one." }
     TeamList:
       type: object
       required: [teams]
@@ -3356,7 +3357,7 @@ components:
           type: string
           description: |
             `leaves_team`, `limit_ends`, `limit_changes`, `more_models`, `usage_ignored`, `usage_counted`, `forgets`, `revokes_keys`,
-            `no_key`, `bill_rises`, `bill_falls` or `not_shown`. Later versions may add others.
+            `no_key`, `bill_rises`, `bill_falls`, `bill_stays` or `not_shown`. Later versions may add others.
         owner: { type: string, description: "The agent, the policy, the team or the model that the effect is about." }
         team: { type: string, description: "The team that it leaves, or whose spending a reset forgets." }
         text: { type: string, description: "One sentence for people." }

@@ -77,6 +77,11 @@ func (l *sidecarLimiter) MayContinue(h *sidecar.Hold) error {
 	return l.n.service.MayContinue(h.Tenant, h.Agent)
 }
 
+// PermittedModels implements sidecar.ModelFilter.
+func (l *sidecarLimiter) PermittedModels(tenant, agent, provider string) func(model string) bool {
+	return l.n.service.PermittedModels(tenant, agent, provider)
+}
+
 func (l *sidecarLimiter) Settle(h sidecar.Hold, used sidecar.Used) {
 	if err := l.settle(h, used); err != nil {
 		l.lost.Inc()

@@ -3,6 +3,7 @@ package ratelimit
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/openclaw/clawd/internal/errkind"
@@ -12,10 +13,70 @@ import (
 // MaxAllowedModels is the number of patterns that the allow list of a policy may have.
 const MaxAllowedModels = 64
 
-// AllowList has the models that the agents of a policy may call.
+// AllowList has the models that the agents of a policy may call. A pattern that begins with ! excludes models, whatever its position.
+// A list with only such patterns allows all other models.
 type AllowList struct {
 	Policy   string
 	Patterns []string
+}
+
+// Split returns the patterns that allow models, and those that exclude models, without their mark.
+func (l *AllowList) Split() (allowed, excluded []string) {
+	for _, pattern := range l.Patterns {
+		if rest, excludes := strings.CutPrefix(pattern, "!"); excludes {
+			excluded = append(excluded, rest)
+		} else {
+			allowed = append(allowed, pattern)
+		}
+	}
+	return allowed, excluded
+}
+
+// Describe returns the list in words. only precedes the patterns that allow models.
+func (l *AllowList) Describe(only string) string {
+	allowed, excluded := l.Split()
+	text := "all models"
+	if len(allowed) > 0 {
+		text = only + strings.Join(allowed, ", ")
+	}
+	if len(excluded) > 0 {
+		text += " except " + strings.Join(excluded, ", ")
+	}
+	return text
+}
+
+// permits reports whether the list has a model. A dated name counts as its model. An exclusion also applies to the names under which
+// other hosts serve the model.
+func (l *AllowList) permits(provider, model string) bool {
+	undated, _ := modelname.Undated(model)
+	isAllowed, allowsAll := false, true
+	for _, pattern := range l.Patterns {
+		pattern, excludes := strings.CutPrefix(pattern, "!")
+		one := [...]string{pattern}
+		matches := modelname.Matches(one[:], provider, model) || undated != model && modelname.Matches(one[:], provider, undated)
+		if excludes && (matches || modelname.Matches(one[:], cmp.Or(provider, modelname.ProviderOfModel(model)), modelname.Bare(model))) {
+			return false
+		}
+		allowsAll = allowsAll && excludes
+		isAllowed = isAllowed || matches
+	}
+	return isAllowed || allowsAll
+}
+
+// contextSuffix ends the names with which some programs ask for a longer context, such as claude-opus-4-6[1m].
+var contextSuffix = regexp.MustCompile(`\[\d+[km]\]$`)
+
+// CheckModelPatterns returns a *FieldError for a pattern that looks as if it meant something that a list of models cannot express. It is
+// for new patterns: Validate accepts the stored ones.
+func CheckModelPatterns(patterns []string) error {
+	for _, pattern := range patterns {
+		name := contextSuffix.ReplaceAllString(strings.TrimPrefix(pattern, "!"), "")
+		if name == "" || name[0] == '-' || strings.ContainsAny(name, `!{}[]()|^$\,;#"' `) {
+			return fieldError("allowed_models", "has %q: a pattern is a name with * for any text and ? for one character, "+
+				"and ! before it excludes those models, as in openai/*,!gpt-4o*", pattern)
+		}
+	}
+	return nil
 }
 
 func validateAllowList(patterns []string) error {
@@ -40,7 +101,7 @@ func (p *Plan) PermitModel(q *Request) error {
 		return nil
 	}
 	for _, list := range p.AllowLists {
-		if !modelname.Matches(list.Patterns, q.Provider, q.ModelName) {
+		if !list.permits(q.Provider, q.ModelName) {
 			return list.refuse(fmt.Sprintf("%q is not allowed for %s", q.ModelName, q.Agent))
 		}
 	}
@@ -63,6 +124,6 @@ func (p *Plan) PermitCall(agent string, call *ModelCall) error {
 
 // refuse returns the error for a model. cause completes "model …".
 func (l *AllowList) refuse(cause string) error {
-	reason := fmt.Sprintf("%s: %s allows only %s", cause, l.Policy, strings.Join(l.Patterns, ", "))
+	reason := fmt.Sprintf("%s: %s allows %s", cause, l.Policy, l.Describe("only "))
 	return &FieldError{Field: "model", Reason: reason, kind: errkind.Forbidden}
 }

@@ -79,6 +79,7 @@ func (p *Policy) BudgetText() string {
 
 // SetBudgets replaces the budgets of a team or a member by those of a short form; "" removes them. A budget with the unit and the
 // period of an existing one keeps the name and the terms of that one. Limits that refill or that count only certain models stay.
+// A budget without a time zone gets that of the budgets so far; @UTC ends that.
 func (p *Policy) SetBudgets(text string) error {
 	var wanted []LimitSpec
 	if text != "" {
@@ -86,6 +87,9 @@ func (p *Policy) SetBudgets(text string) error {
 		if wanted, err = ParseBudgets(text); err != nil {
 			return err
 		}
+	}
+	for i := range wanted {
+		p.chooseZone(&wanted[i])
 	}
 	var limits []LimitSpec
 	for _, have := range p.Limits {
@@ -110,10 +114,23 @@ func (p *Policy) SetBudgets(text string) error {
 		}
 		if p.Team {
 			l.Scope = ScopeGroup
-			l.WarnAt = []Decimal{decimalOne * 8 / 10, decimalOne}
 		}
+		l.WarnAt = []Decimal{decimalOne * 8 / 10, decimalOne}
 		limits = append(limits, l)
 	}
 	p.Limits = limits
 	return nil
+}
+
+// chooseZone gives a budget without a time zone that of the budget which it replaces, or else of the first one.
+func (p *Policy) chooseZone(l *LimitSpec) {
+	if l.Window.Zone == "" {
+		at := slices.IndexFunc(p.Limits, func(s LimitSpec) bool { return s.isPlainBudget() && s.Unit == l.Unit && s.Window.Unit == l.Window.Unit })
+		if at < 0 {
+			at = slices.IndexFunc(p.Limits, func(s LimitSpec) bool { return s.isPlainBudget() })
+		}
+		if at >= 0 {
+			l.Window.Zone = p.Limits[at].Window.Zone
+		}
+	}
 }

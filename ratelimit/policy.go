@@ -127,7 +127,7 @@ type Policy struct {
 	// Team makes the policy a team even while it is not the parent of any other policy. A team needs no limit.
 	Team bool `json:"team,omitempty"`
 	// AllowedModels are patterns of the only models that the agents of this policy, and of the policies below it, may call. Without
-	// any, all models are allowed.
+	// any, all models are allowed. A pattern that begins with ! excludes models.
 	AllowedModels []string `json:"allowed_models,omitempty"`
 	// CountsAs belongs to the node, which sets it for a renamed policy: the name in the keys of the buckets that its agents share.
 	CountsAs string `json:"-"`

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/modelname"
 )
 
 // Book is an immutable set of price versions. It is safe for concurrent use.
@@ -140,7 +141,7 @@ func (b *Book) Of(model string, ms int64) (Price, bool) {
 	if ok {
 		return p, true
 	}
-	name, dated := undated(model)
+	name, dated := modelname.Undated(model)
 	if dated {
 		p, ok = b.own.At(name, ms)
 	}
@@ -189,26 +190,4 @@ func at(versions []Price, ms int64) (Price, bool) {
 		return Price{}, false
 	}
 	return versions[i-1], true
-}
-
-// dateForms are the forms of dates at the end of models, with 0 for a digit.
-var dateForms = []string{"-0000-00-00", "-00000000", "@00000000", "-latest"}
-
-func undated(model string) (name string, dated bool) {
-	for _, form := range dateForms {
-		if len(model) > len(form) && sameForm(model[len(model)-len(form):], form) {
-			return model[:len(model)-len(form)], true
-		}
-	}
-	return model, false
-}
-
-func sameForm(s, form string) bool {
-	for i := range len(form) {
-		digit := s[i] >= '0' && s[i] <= '9'
-		if form[i] == '0' && !digit || form[i] != '0' && s[i] != form[i] {
-			return false
-		}
-	}
-	return true
 }

@@ -170,7 +170,7 @@ func findDated(c Catalog, provider, model string) (billed string, l Listing, ok 
 	if l, ok = c.Find(provider, model); ok {
 		return l.Name, l, true
 	}
-	name, dated := undated(model)
+	name, dated := modelname.Undated(model)
 	if !dated {
 		return "", l, false
 	}
@@ -230,7 +230,7 @@ func (b *Book) tariffOf(model string, ms int64) *Tariff {
 		t.ContextWindow, t.MaxOutputTokens = p.ContextWindow, p.MaxOutputTokens
 	}
 	stems := []string{model}
-	if name, dated := undated(model); dated {
+	if name, dated := modelname.Undated(model); dated {
 		stems = append(stems, name)
 	}
 	for i := range b.suffixes {

@@ -56,6 +56,9 @@ func rewrite(r *httputil.ProxyRequest) {
 	c, out := callOf(r.In), r.Out
 	out.URL.Path, out.URL.RawPath = c.route.path, c.route.escaped
 	r.SetURL(c.to.url)
+	if c.modelFilter(r.In) != nil {
+		delete(out.Header, "Accept-Encoding") // the transport decodes the list
+	}
 	if !c.buffered {
 		if out.ContentLength > 0 {
 			// The transport reads once more behind the end. If a prompt answer has made net/http close the body by
@@ -94,6 +97,7 @@ func answered(r *http.Response) error {
 	switch {
 	case !c.metered:
 		c.settle()
+		return c.filterModels(r)
 	case r.StatusCode >= http.StatusMultipleChoices:
 		c.cancel() // the provider charges nothing for an error
 	default:

@@ -47,6 +47,7 @@ const (
 	EffectNoKey        = "no_key"
 	EffectBillRises    = "bill_rises"
 	EffectBillFalls    = "bill_falls"
+	EffectBillStays    = "bill_stays"
 	EffectNotShown     = "not_shown" // only in HeaderEffects: the change has further effects, or may have
 )
 
@@ -131,6 +132,8 @@ type TeamMember struct {
 	Match string `json:"match,omitempty"`
 	// Keys is the number of live API keys for just this member.
 	Keys int `json:"keys"`
+	// SpentOutside is what a team has spent this month while it was not below this one. Its own total is Spent plus this.
+	SpentOutside Money `json:"spent_outside,omitempty"`
 }
 
 // TeamList answers GET /v1/teams, ordered by name.

@@ -87,6 +87,13 @@ func (e teamEntry) over(p client.Policy) (client.Policy, error) {
 	p.Parent = e.parent
 	p.Team = e.team
 	p.AllowedModels = e.Models
+	p.Limits = slices.Clone(p.Limits)
+	for i := range p.Limits { // a file states all of a budget, so one without a time zone is in UTC
+		if l := &p.Limits[i]; l.Window != nil && (&client.Policy{Limits: p.Limits[i : i+1]}).BudgetText() != "" {
+			l.Window = new(*l.Window)
+			l.Window.Zone = ""
+		}
+	}
 	err := p.SetBudgets(e.Budget)
 	return p, err
 }

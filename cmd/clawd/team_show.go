@@ -91,6 +91,12 @@ func (c *cli) writeTeam(w io.Writer, team *client.Team) error {
 		fact("budget", "none")
 	}
 	fact("models", printable(cmp.Or(strings.Join(team.Models, ", "), "all")))
+	for i := range team.Members {
+		if m := &team.Members[i]; m.SpentOutside > 0 {
+			fact("note", fmt.Sprintf("%s has spent another %s this month, while it was not below %s", printable(m.Name),
+				spentText(&wire.Spender{Spent: m.SpentOutside}, team.Currency), printable(team.Name)))
+		}
+	}
 	fmt.Fprintln(w)
 	if len(team.Members) == 0 {
 		_, err := fmt.Fprintf(w, "The team has no members. Add one with: clawd team add %s NAME\n", shellQuote(printable(team.Name)))

@@ -16,7 +16,10 @@ var (
 
 // Words returns the words and numbers that identify a model at every host. For us.anthropic.claude-sonnet-4-6 and for
 // anthropic/claude-sonnet-4.6:nitro, they are claude, sonnet, 4 and 6. The words of a fine-tuned model begin with ft.
-func Words(model string) []string {
+func Words(model string) []string { return word.FindAllString(Bare(model), -1) }
+
+// Bare returns the name of a model without what hosts put around it: claude-sonnet-4-6 for us.anthropic.claude-sonnet-4-6-v1:0.
+func Bare(model string) string {
 	name := strings.ToLower(model[strings.LastIndexByte(model, '/')+1:])
 	if base, tuned := strings.CutPrefix(name, "ft:"); tuned {
 		name = "ft-" + base
@@ -25,7 +28,7 @@ func Words(model string) []string {
 	for {
 		suffix := hostSuffix.FindStringIndex(name)
 		if suffix == nil {
-			return word.FindAllString(name, -1)
+			return name
 		}
 		name = name[:suffix[0]]
 	}

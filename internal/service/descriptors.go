@@ -21,6 +21,17 @@ func (s *Service) InlineAllowed(tenant, agent string) bool {
 	return s.replica.Buckets.Policies().Table(tenant).InlineAllowed(agent)
 }
 
+// PermittedModels returns the test whether an agent may call a model at a provider, or nil if the agent has no allow list.
+func (s *Service) PermittedModels(tenant, agent, provider string) func(model string) bool {
+	c, _ := s.replica.Buckets.Policies().Table(tenant).Lookup(agent)
+	if len(c.Plan.AllowLists) == 0 {
+		return nil
+	}
+	return func(model string) bool {
+		return c.Plan.PermitModel(&ratelimit.Request{Agent: agent, ModelName: model, Provider: provider}) == nil
+	}
+}
+
 // PermitCall returns an error if an allow list of an agent refuses a model call.
 func (s *Service) PermitCall(tenant, agent string, call *ratelimit.ModelCall) error {
 	c, _ := s.replica.Buckets.Policies().Table(tenant).Lookup(agent)

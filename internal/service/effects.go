@@ -199,21 +199,31 @@ func (c *comparison) compareRule(name, agent string, was, is *ratelimit.Rule) er
 
 // compareModels adds an effect if models become allowed that were not.
 func (c *comparison) compareModels(name string, was, is []ratelimit.AllowList) {
-	for _, before := range was {
-		kept := slices.ContainsFunc(is, func(after ratelimit.AllowList) bool {
-			return !slices.ContainsFunc(after.Patterns, func(p string) bool { return !includesPattern(before.Patterns, p) })
-		})
-		if kept {
+	for i := range was {
+		if keepsOut(&was[i], is) {
 			continue
 		}
 		allowed := "all models"
 		if len(is) > 0 {
-			allowed = strings.Join(is[0].Patterns, ", ")
+			allowed = is[0].Describe("")
 		}
 		e := wire.Effect{Kind: wire.EffectMoreModels, Owner: name, Lifts: true}
-		c.add(e, "%s may call %s instead of only %s.", name, allowed, strings.Join(before.Patterns, ", "))
+		c.add(e, "%s may call %s instead of %s.", name, allowed, was[i].Describe("only "))
 		return
 	}
+}
+
+// keepsOut reports whether it is certain that some lists together refuse each model that an earlier list has refused.
+func keepsOut(before *ratelimit.AllowList, after []ratelimit.AllowList) bool {
+	allowed, excluded := before.Split()
+	isWithin := len(allowed) == 0
+	for i := range after {
+		stillAllowed, stillExcluded := after[i].Split()
+		isNew := func(p string) bool { return !includesPattern(allowed, p) }
+		isWithin = isWithin || len(stillAllowed) > 0 && !slices.ContainsFunc(stillAllowed, isNew)
+		excluded = slices.DeleteFunc(excluded, func(p string) bool { return includesPattern(stillExcluded, p) })
+	}
+	return isWithin && len(excluded) == 0
 }
 
 func includesPattern(patterns []string, inner string) bool {

@@ -24,13 +24,22 @@ const (
 // priceComparison finds the effects of a change of prices: it rates the usage of a tenant under the prices before and after it.
 type priceComparison struct {
 	*billing.PriceDraft
-	// past has the statements from the day firstChanged on. It changes by a correction, and by a price for usage that had none.
-	past         billChanges
-	firstChanged uint32
+	// past has all statements. They change by a correction, and by a price for usage that had none or an assumed one. An included price
+	// also applies before its date, so the date of a version does not bound its effect.
+	past billChanges
+	// kept has the usage since the beginning of a backdated price that stays at the version under which it was billed.
+	kept map[keptVersion]rating.Nano
 	// coming has the usage from the day firstSampled on, as if it occurred at the instant. It is nil if no version is published.
 	coming       billChanges
 	firstSampled uint32
 	instant      int64
+	isBackdated  bool
+}
+
+// keptVersion is a version of a price.
+type keptVersion struct {
+	pattern string
+	from    rating.UnixMS
 }
 
 // billChanges has the amounts of usage before and after a change, by model.
@@ -56,16 +65,17 @@ func (s *Service) priceEffects(ctx context.Context, tenant string, in *wire.Chan
 		return nil, err
 	}
 	today := rating.DayOf(now.Wall)
-	oldest := now.Wall - billing.UsageLife.Milliseconds()
 	c := &priceComparison{
-		PriceDraft: draft, past: billChanges{}, firstChanged: rating.DayOf(min(max(draft.Earliest, oldest, 0), rating.DayStart(today+1))),
+		PriceDraft: draft, past: billChanges{}, kept: make(map[keptVersion]rating.Nano),
 		firstSampled: today + 1 - sampleDays, instant: max(now.Wall, draft.Latest),
 	}
 	if len(in.Prices) > 0 {
 		c.coming = billChanges{}
+		c.isBackdated = draft.Earliest < now.Wall
 	}
-	days := billing.StatementRange{ // tiers count the whole month
-		From: rating.MonthStart(min(c.firstChanged, c.firstSampled)), To: today, Breakdown: rating.Breakdown{Zone: time.UTC}, AllAgents: true,
+	oldest := rating.DayOf(max(now.Wall-billing.UsageLife.Milliseconds(), 0))
+	days := billing.StatementRange{
+		From: rating.MonthStart(oldest), To: today, Breakdown: rating.Breakdown{Zone: time.UTC}, AllAgents: true,
 	}
 	var lines []rating.Line
 	err = s.replica.Billing.EachAgent(now, tenant, func(agent string) error {
@@ -85,6 +95,7 @@ func (s *Service) priceEffects(ctx context.Context, tenant string, in *wire.Chan
 	currency := draft.After.Currency()
 	return slices.Concat(
 		c.past.effects(currency, "Statements will show the past usage of %s at %s instead of %s."),
+		c.keptEffects(currency),
 		c.coming.effects(currency, fmt.Sprintf("At the new price, the last %d days of %%s would cost %%s instead of %%s.", sampleDays)),
 	), nil
 }
@@ -93,7 +104,10 @@ func (s *Service) priceEffects(ctx context.Context, tenant string, in *wire.Chan
 func (c *priceComparison) addAgent(lines []rating.Line) error {
 	// A draft has no reported costs, which no price changes.
 	lines = slices.DeleteFunc(lines, func(l rating.Line) bool { return rating.IsReported(l.Pattern) })
-	if err := c.past.add(c.PriceDraft, lines, lines, c.firstChanged); err != nil || c.coming == nil {
+	if err := c.past.add(c.PriceDraft, lines, lines, 0); err != nil || c.coming == nil {
+		return err
+	}
+	if err := c.findKept(lines); err != nil {
 		return err
 	}
 	repriced := make([]rating.Line, len(lines))
@@ -102,6 +116,37 @@ func (c *priceComparison) addAgent(lines []rating.Line) error {
 		lines[i] = c.Before.Repriced(lines[i], c.instant)
 	}
 	return c.coming.add(c.PriceDraft, lines, repriced, c.firstSampled)
+}
+
+// findKept finds the usage that would get a backdated price if it were billed again, and keeps another one.
+func (c *priceComparison) findKept(lines []rating.Line) error {
+	if !c.isBackdated {
+		return nil
+	}
+	return c.After.EachRated(lines, func(r *rating.Rated) error {
+		again := c.After.Repriced(r.Line, min(rating.DayStart(r.Day+1)-1, c.instant))
+		_, existed := c.Before.Version(again.Pattern, again.From)
+		billed := keptVersion{rating.Stem(r.Price.Model), r.Price.EffectiveFrom}
+		if r.Priced && again.Pattern != "" && !existed && billed != (keptVersion{rating.Stem(again.Pattern), rating.UnixMS(again.From)}) {
+			total := c.kept[billed]
+			total.Add(r.Charge.Total)
+			c.kept[billed] = total
+		}
+		return nil
+	})
+}
+
+// keptEffects names the command that changes each version in kept.
+func (c *priceComparison) keptEffects(currency string) (effects []wire.Effect) {
+	versions := slices.SortedFunc(maps.Keys(c.kept), func(a, b keptVersion) int {
+		return cmp.Or(cmp.Compare(c.kept[b], c.kept[a]), cmp.Compare(a.pattern, b.pattern), cmp.Compare(a.from, b.from))
+	})
+	for _, v := range versions[:min(len(versions), maxBillEffects)] {
+		text := fmt.Sprintf("The usage of %s that is already billed stays at %s. To change it, run clawd price correct %q --from %s with the new amounts.",
+			v.pattern, ratelimit.Money.Text(int64(c.kept[v]), currency), v.pattern, time.UnixMilli(int64(v.from)).UTC().Format(time.RFC3339Nano))
+		effects = append(effects, wire.Effect{Kind: wire.EffectBillStays, Owner: v.pattern, Amount: new(c.kept[v]), Text: text})
+	}
+	return effects
 }
 
 // add adds the amounts from a day on: those of some lines under the earlier prices, and those of the same usage under the later prices.

@@ -3,13 +3,17 @@ package service
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/feature/billing"
 	"github.com/openclaw/clawd/rating"
+	"github.com/openclaw/clawd/test/replicatest"
 )
 
 var dryRun = api.ChangeCall{Tenant: api.DefaultTenant, DryRun: true}
@@ -120,5 +124,63 @@ func TestEffectsOfPrices(t *testing.T) {
 	effects := must(s.Change(t.Context(), dryRun, wire.Change{Prices: perCall("*", 2)})).Effects
 	if len(effects) != maxBillEffects+1 || effects[0].Owner != "gpt-5" || effects[maxBillEffects].Text != coming+"5 other models would cost $10.00 instead of $5.00." {
 		t.Errorf("the effects on 15 models are %+v", effects)
+	}
+}
+
+// Usage is imported from before and after the dates of included prices. Prices are then published, backdated and corrected at random.
+func TestEachPreviewOfAPriceEqualsTheChangeOfTheStatement(t *testing.T) {
+	const day = 86_400_000
+	var changed, stayed int
+	for seed := range uint64(20) {
+		random := replicatest.Seeded(seed)
+		c := &company{World: replicatest.NewWorld(t, 1, replicatest.PerHour(1_000_000))}
+		s := c.serve(c.Nodes[0])
+		must(s.replica.Billing.SetClosing(c.Now, api.DefaultTenant, billing.Closing{Days: 35}))
+		someTime := func() rating.UnixMS { return rating.UnixMS(c.Now.Wall - random.Int64N(13*day)) }
+		somePrice := func() rating.Price {
+			return rating.Price{Model: fmt.Sprint("m", random.IntN(3)), Currency: "USD", PerRequest: rating.Nano(1+random.Int64N(99)) * rating.Unit}
+		}
+		for _, model := range []string{"m0", "m1"} {
+			included := rating.Price{Model: model, Currency: "USD", PerRequest: rating.Unit, EffectiveFrom: someTime(), Source: "the list"}
+			if err := s.replica.Billing.PublishPrice(c.Now, api.DefaultTenant, included); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for range 12 {
+			for range 3 {
+				c.spend(s, rating.Event{Agent: fmt.Sprint("agent", random.IntN(2)), Model: somePrice().Model, OccurredAt: someTime()}, 1)
+			}
+			p, corrects := somePrice(), random.IntN(2) == 0
+			in := wire.Change{CorrectedPrices: []wire.Price{p}}
+			if !corrects {
+				p.EffectiveFrom = someTime()
+				in = wire.Change{Prices: []wire.Price{p}}
+			}
+			preview, err := s.Change(t.Context(), dryRun, in)
+			if err != nil {
+				continue // there is no such version, or the time has a price
+			}
+			want := c.amounts(s, api.StatementQuery{GroupBy: "model"})
+			for _, e := range preview.Effects {
+				if strings.HasPrefix(e.Text, "Statements will show") {
+					want[e.Owner] = int64(*e.Amount / rating.Unit)
+					changed++
+				}
+				if e.Kind == wire.EffectBillStays && strings.Contains(e.Text, "clawd price correct") {
+					stayed++
+				}
+			}
+			if corrects {
+				_, _, err = s.replica.Billing.CorrectPrice(c.Now, api.DefaultTenant, p, rating.PriceCorrection{Reason: "a test"})
+			} else {
+				_, _, err = s.PutPrice(t.Context(), api.DefaultTenant, p)
+			}
+			if got := c.amounts(s, api.StatementQuery{GroupBy: "model"}); err != nil || !maps.Equal(got, want) {
+				t.Fatalf("seed %d: after %+v, the statement is %v and the preview was %v: %v", seed, in, got, want, err)
+			}
+		}
+	}
+	if changed == 0 || stayed == 0 {
+		t.Errorf("%d previews changed a statement, and %d said that it stays", changed, stayed)
 	}
 }

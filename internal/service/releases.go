@@ -7,16 +7,17 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // checkReleases refuses a change that a member with an earlier release would misread.
 func (s *Service) checkReleases(d *replica.Draft) error {
-	what := misreading(d)
-	if what == "" || s.Others == nil {
+	needed, what := neededRevision(d)
+	if needed == 0 || s.Others == nil {
 		return nil
 	}
 	for _, m := range s.Others() {
-		if !m.KnowsTeams() && m.Presence != membership.Left {
+		if m.Revision < needed && m.Presence != membership.Left {
 			return fmt.Errorf("%w: the member %s runs clawd %s, which %s: upgrade it first, or remove it with clawd members forget",
 				api.ErrConflict, m.Name, m.Version, what)
 		}
@@ -24,17 +25,23 @@ func (s *Service) checkReleases(d *replica.Draft) error {
 	return nil
 }
 
-// misreading returns what a release without teams would do wrong with a draft, or "".
-func misreading(d *replica.Draft) string {
+// neededRevision returns the revision that all members need for a draft, and what an earlier one would do wrong.
+func neededRevision(d *replica.Draft) (revision int, what string) {
 	for _, name := range d.Names {
 		was, is := d.Earlier(name), d.Later(name)
+		if is == nil {
+			continue
+		}
+		setsModels := len(is.AllowedModels) > 0 && (was == nil || !slices.Equal(was.AllowedModels, is.AllowedModels))
+		_, excluded := (&ratelimit.AllowList{Patterns: is.AllowedModels}).Split()
 		switch {
-		case is == nil:
+		case setsModels && len(excluded) > 0:
+			return membership.RevisionExclusions, "would misread a pattern that excludes models"
 		case is.CountsAs != "" && was == nil || d.NameBefore(name) != name:
-			return "would count the budget of a renamed team from zero"
-		case len(is.AllowedModels) > 0 && (was == nil || !slices.Equal(was.AllowedModels, is.AllowedModels)):
-			return "would ignore the list of models"
+			revision, what = membership.RevisionTeams, "would count the budget of a renamed team from zero"
+		case setsModels:
+			revision, what = membership.RevisionTeams, "would ignore the list of models"
 		}
 	}
-	return ""
+	return revision, what
 }

@@ -219,16 +219,25 @@ func TestABudgetThatTwoNodesBeginCountsPastUsageOnce(t *testing.T) {
 
 func TestAChangeThatAnEarlierReleaseWouldMisreadIsRefused(t *testing.T) {
 	o := newOffices(t)
-	for version, isRefused := range map[string]bool{"v0.2.0+dev": true, "v0.3.0": true, "v0.3.0+dev": false, "v0.10.0": false} {
+	dryRun := o.admin
+	dryRun.DryRun = true
+	for revision := range membership.RevisionExclusions + 1 {
 		o.a.Others = func() []membership.Member {
-			return []membership.Member{{Name: "old", Version: version, Presence: membership.Alive}}
+			return []membership.Member{{Name: "old", Revision: revision, Presence: membership.Alive}}
 		}
-		dryRun := o.admin
-		dryRun.DryRun = true
-		for name, in := range map[string]wire.TeamSettings{"blue": {RenamedFrom: "red"}, "red": {Models: &[]string{"openai/*"}}} {
-			_, err := o.a.PutTeam(t.Context(), dryRun, name, in)
-			if errors.Is(err, api.ErrConflict) != isRefused || isRefused && !strings.Contains(err.Error(), "the member old") {
-				t.Errorf("with a member of %s, the change of %s gets %v", version, name, err)
+		for _, c := range []struct {
+			team  string
+			in    wire.TeamSettings
+			needs int
+		}{
+			{"blue", wire.TeamSettings{RenamedFrom: "red"}, membership.RevisionTeams},
+			{"red", wire.TeamSettings{Models: &[]string{"openai/*"}}, membership.RevisionTeams},
+			{"red", wire.TeamSettings{Models: &[]string{"!o3"}}, membership.RevisionExclusions},
+		} {
+			_, err := o.a.PutTeam(t.Context(), dryRun, c.team, c.in)
+			isRefused := errors.Is(err, api.ErrConflict) && strings.Contains(err.Error(), "the member old")
+			if isRefused != (revision < c.needs) || !isRefused && err != nil {
+				t.Errorf("with a member of revision %d, %+v gets %v", revision, c, err)
 			}
 		}
 		o.team(o.a, "red", wire.TeamSettings{Budget: new("20/month")})

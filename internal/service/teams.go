@@ -110,12 +110,32 @@ func (s *Service) Team(ctx context.Context, tenant, name string) (wire.Team, err
 		}
 		addSpent(&former[agent].Spender, r)
 	})
+	if err == nil {
+		err = s.addSpentOutside(ctx, tenant, name, members)
+	}
 	for _, group := range []map[string]*wire.TeamMember{members, former} {
 		for _, member := range slices.Sorted(maps.Keys(group)) {
 			team.Members = append(team.Members, *group[member])
 		}
 	}
 	return team, apiError(err)
+}
+
+// addSpentOutside explains why a department has spent less than its teams.
+func (s *Service) addSpentOutside(ctx context.Context, tenant, department string, members map[string]*wire.TeamMember) error {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(members)), func(m *wire.TeamMember) bool { return m.Kind == wire.MemberTeam }) {
+		return nil
+	}
+	return s.eachLineOfMonth(ctx, tenant, "", func(_ string, r *rating.Rated, stint *policy.Stint) {
+		if slices.Contains(stint.Teams, department) {
+			return
+		}
+		for _, team := range stint.Teams {
+			if m := members[team]; m != nil {
+				m.SpentOutside.Add(r.Charge.Total)
+			}
+		}
+	})
 }
 
 func addSpent(to *wire.Spender, r *rating.Rated) {

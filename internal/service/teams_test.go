@@ -92,6 +92,9 @@ func (c *company) amounts(s *Service, q api.StatementQuery) map[string]int64 {
 		for _, name := range q.Dimensions() {
 			key += "/" + it.Dimension(name)
 		}
+		if it.Amount == nil {
+			continue
+		}
 		found[key[1:]] = int64(*it.Amount / rating.Unit)
 		sum += *it.Amount
 	}
@@ -331,5 +334,19 @@ func TestAbsurdUsageIsFlaggedAndNoSumOverflows(t *testing.T) {
 	summary := must(s.UsageSummary(t.Context(), q))
 	if summary.Total != rating.MaxAmount || !summary.Excessive || slices.Min(summary.Daily) < 0 || *summary.Models.Items[0].Amount != rating.MaxAmount {
 		t.Errorf("the summary is %+v", summary)
+	}
+}
+
+func TestADepartmentExplainsWhatItsTeamsSpentBeforeTheyJoined(t *testing.T) {
+	c := newCompany(t, 1)
+	s, lab := c.services[0], teamWith("lab", 100)
+	c.change(wire.Change{Put: []wire.Policy{teamWith("science", 100), lab, {Name: "ada", Parent: "lab"}}})
+	lab.Parent = "science"
+	c.change(wire.Change{Put: []wire.Policy{lab}})
+	c.spend(s, rating.Event{Agent: "ada", OccurredAt: rating.UnixMS(c.Now.Wall - 86_400_000)}, 7)
+	c.spend(s, rating.Event{Agent: "ada"}, 2)
+	m := must(s.Team(t.Context(), api.DefaultTenant, "science")).Members[0]
+	if own := must(s.Team(t.Context(), api.DefaultTenant, "lab")).Spent; m.SpentOutside != 7*rating.Unit || m.Spent+m.SpentOutside != own {
+		t.Errorf("the department shows %v and %v of the %v of its team", m.Spent, m.SpentOutside, own)
 	}
 }

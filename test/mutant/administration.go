@@ -18,7 +18,7 @@ var administration = []Mutant{
 		Edit{"internal/feature/replica.(*Calls).BeginBudget", "n, effect.Bucket)", "n, effect.Bucket+ic.node.ID.String())"}),
 	{
 		Name: "releaseignored", Why: "a team is renamed while a member would count its budget from zero",
-		Edits:  []Edit{{"internal/service.(*Service).checkReleases", "!m.KnowsTeams()", "m.Version == \"\""}},
+		Edits:  []Edit{{"internal/service.(*Service).checkReleases", "m.Revision < needed", "m.Revision < needed-1"}},
 		Breaks: []string{Failed}, Test: "internal/service.TestAChangeThatAnEarlierReleaseWouldMisreadIsRefused", Seeds: 1,
 	},
 }

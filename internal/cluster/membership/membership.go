@@ -50,12 +50,7 @@ type Member struct {
 	Gossip    string
 	Version   string
 	Defaults  string // hash of its default policy, empty when it reports none
-}
-
-// KnowsTeams reports whether the member applies renamed policies and lists of models. Both came after release 0.3.0, whose builds
-// without a version of their own call themselves v0.2.0+dev.
-func (m *Member) KnowsTeams() bool {
-	return m.Version != "v0.3.0" && !strings.HasPrefix(m.Version, "v0.2.") && !strings.HasPrefix(m.Version, "v0.1.")
+	Revision  int    // of the configuration that it understands
 }
 
 // Membership is the view that this node has of the cluster.
@@ -264,7 +259,7 @@ func (m *Membership) describe(s serf.Member) (Member, error) {
 	}
 	o := Member{
 		Node: t.Node, Name: s.Name, Run: t.Run, ClusterID: t.ClusterID, Phase: t.Phase, HTTP: t.HTTP, Peer: t.Peer, Version: t.Version,
-		Defaults: t.Defaults,
+		Defaults: t.Defaults, Revision: revisionOf(s.Tags),
 		Gossip:   net.JoinHostPort(s.Addr.String(), strconv.Itoa(int(s.Port))),
 		Presence: Failed,
 	}

@@ -32,7 +32,26 @@ const (
 	tagPeer      = "p" // host:port
 	tagVersion   = "b" // of the build, for operators
 	tagDefaults  = "d" // hash of the default policy; version 19c2791 has none
+	tagRevision  = "f" // see Revision; earlier releases have none
 )
+
+// The revisions of what a member understands of the configuration.
+const (
+	RevisionTeams      = 1 // renamed policies and lists of models
+	RevisionExclusions = 2 // patterns with ! in those lists
+)
+
+// revisionOf returns the revision of a member. Teams came after release 0.3.0, whose builds without a version of their own call
+// themselves v0.2.0+dev.
+func revisionOf(tags map[string]string) int {
+	if revision, err := strconv.Atoi(tags[tagRevision]); err == nil {
+		return revision
+	}
+	if v := tags[tagVersion]; v == "v0.3.0" || strings.HasPrefix(v, "v0.2.") || strings.HasPrefix(v, "v0.1.") {
+		return 0
+	}
+	return RevisionTeams
+}
 
 var (
 	errForeignMember = errors.New("member of another cluster")
@@ -75,6 +94,7 @@ func (t Tags) Encode() map[string]string {
 		tagPeer:     t.Peer,
 		tagVersion:  t.Version[:min(len(t.Version), maxVersion)],
 		tagDefaults: t.Defaults,
+		tagRevision: strconv.Itoa(RevisionExclusions),
 	}
 	if t.ClusterID != 0 {
 		m[tagClusterID] = t.ClusterID.String()

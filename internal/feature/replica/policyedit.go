@@ -111,6 +111,10 @@ func (d *draft) put(p ratelimit.Policy) error {
 		return err
 	}
 	have, found := d.policies[p.Name]
+	isStored := func(pattern string) bool { return slices.Contains(have.AllowedModels, pattern) }
+	if err := ratelimit.CheckModelPatterns(slices.DeleteFunc(slices.Clone(p.AllowedModels), isStored)); err != nil {
+		return err
+	}
 	p.CountsAs = have.CountsAs
 	if !found {
 		if p.CountsAs = d.Before.NewGroupName(d.Tenant, p.Name); p.CountsAs == p.Name {

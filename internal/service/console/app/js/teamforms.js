@@ -20,7 +20,7 @@ const Select = ({ label, value, set, options }) => html`<${Field} label=${label}
 function useBudget(text, currency) {
   const parts = text ? text.split(',') : [];
   const edited = parts.find((p) => !p.includes('='));
-  const [, had = '', hadPeriod = 'month', zone = ''] = /^(.*)\/(\w+)(@.*)?$/.exec(edited || '') || [];
+  const [, had = '', hadPeriod = 'month', zone = ''] = /^([^/]*)\/(\w+)(@.*)?$/.exec(edited || '') || [];
   const [amount, setAmount] = useState(had);
   const [period, setPeriod] = useState(hadPeriod);
   const number = amount.trim().replace(/^\$/, '').replace(/,(?=\d{3}(\D|$))/g, '');

@@ -74,6 +74,8 @@ function Team({ name }) {
         ${!team.member_count && button('Delete', Remove, { done: () => { location.hash = '#/teams'; } })}`}>
     <${Loaded} of=${load} lines=${6}>${(t) => html`<${Figures} team=${t} />
       ${t.budgets.length > 0 && html`<${Card} flush title="Budgets"><${BudgetTable} budgets=${t.budgets} changed=${load.reload} /><//>`}
+      ${(t.members || []).filter((m) => m.spent_outside).map((m) => html`
+        <${Notice}>${`${m.name} has spent another ${money(m.spent_outside, t.currency || 'USD', 2)} this month, while it was not below ${t.name}.`}<//>`)}
       <${Members} team=${t} show=${may && show} />
       <${ByProvider} name=${name} />`}<//>
     ${open && html`<${open.View} key=${open.View.name} ...${open} team=${name} currency=${team?.currency} show=${show} close=${() => setOpen(null)} />`}
