@@ -350,10 +350,26 @@ func memberPolicy(set *policy.Set, c api.ChangeCall, name string) (ratelimit.Pol
 		return p, fmt.Errorf("%w: %q is a team: to put it below another team, set its parent", api.ErrConflict, name)
 	}
 	if !found {
+		if err := checkNewMember(set.Policies(c.Tenant), glob.Composed(name)); err != nil {
+			return p, err
+		}
 		p, _ = narrowed(table, glob.Composed(name))
 		p.Limits = slices.DeleteFunc(p.Limits, isShared) // the effects name them
 	}
 	return p, checkExistence(c, "member", name, p.Parent != "" && (found || c.Condition.Match != nil))
+}
+
+// checkNewMember keeps another spelling of a name from becoming a second person.
+func checkNewMember(policies []ratelimit.Policy, name string) error {
+	if strings.TrimSpace(name) != name {
+		return api.Invalid("member", "%q begins or ends with a space: remove it", name)
+	}
+	for i := range policies {
+		if p := &policies[i]; p.Parent != "" && strings.EqualFold(p.Name, name) {
+			return fmt.Errorf("%w: %q differs from the member %q only by its capitals: use that spelling, or another name", api.ErrConflict, name, p.Name)
+		}
+	}
+	return nil
 }
 
 // RemoveMember implements api.Teams.

@@ -350,3 +350,13 @@ func TestADepartmentExplainsWhatItsTeamsSpentBeforeTheyJoined(t *testing.T) {
 		t.Errorf("the department shows %v and %v of the %v of its team", m.Spent, m.SpentOutside, own)
 	}
 }
+
+func TestAnotherSpellingOfANameIsNoSecondMember(t *testing.T) {
+	c := newCompany(t, 1)
+	c.change(wire.Change{Put: []wire.Policy{teamWith("red", 100), {Name: "ada", Parent: "red"}}})
+	for _, name := range []string{"ada ", "\u00a0ada", "Ada"} {
+		if _, err := c.services[0].PutMember(t.Context(), byAdmin, "red", name, wire.MemberSettings{}); err == nil {
+			t.Errorf("%q is a second member", name)
+		}
+	}
+}

@@ -41,16 +41,18 @@ const (
 	RevisionExclusions = 2 // patterns with ! in those lists
 )
 
-// revisionOf returns the revision of a member. Teams came after release 0.3.0, whose builds without a version of their own call
-// themselves v0.2.0+dev.
+// revisionOf returns the revision of a member. Of the releases without the tag, only the last one knows teams. Its builds have its
+// commit as their version, or v0.3.0 with a suffix, or v0.4.
 func revisionOf(tags map[string]string) int {
 	if revision, err := strconv.Atoi(tags[tagRevision]); err == nil {
 		return revision
 	}
-	if v := tags[tagVersion]; v == "v0.3.0" || strings.HasPrefix(v, "v0.2.") || strings.HasPrefix(v, "v0.1.") {
-		return 0
+	for _, prefix := range [...]string{"38adae8", "v0.3.0+", "v0.4."} {
+		if strings.HasPrefix(tags[tagVersion], prefix) {
+			return RevisionTeams
+		}
 	}
-	return RevisionTeams
+	return 0
 }
 
 var (
