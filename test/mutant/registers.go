@@ -105,6 +105,8 @@ var registers = []Mutant{
 		Edit{"internal/feature/keyvalue.(*Store).receiveExpiry", "!hasDroppedHistory", "!hasDroppedHistory && next.follows < have.version"}),
 	pastStoreBug("expiredforgotten", "a cancellation forgets which version of its key had expired",
 		Edit{"internal/feature/keyvalue.(*Txn).cancelExpiry", "e.issued = 0", "e.issued, e.expired = 0, 0"}),
+	pastStoreBug("halfflush", "a node folds an earlier expiry into a value whose own change is still on its way",
+		Edit{"internal/feature/keyvalue.(*Store).mayLackChange", "isFoldedByPeer &&", "isFoldedByPeer && reg.Seq == 0 &&"}),
 	pastStoreBug("halfanswer", "a node trusts an answer of which only the first pages have arrived",
 		Edit{"internal/core/replication.(*State).hasEntries", "s.knownUpTo(tx, o)", "max(s.knownUpTo(tx, o), run.incomplete)"}),
 }

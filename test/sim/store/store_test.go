@@ -80,6 +80,7 @@ func TestSchedulesThatFoundBugs(t *testing.T) {
 		550000065974: "a node that is two windows behind loses its expiry to a cancellation",
 		550000018011: "a cancellation forgets which version had expired, so a permanent counter vanishes",
 		550000016862: "a node trusts the first pages of an answer, and a session reads nothing after a value",
+		942352329009: "a node has a folded value without its change, and folds the change before into it",
 		136:          "two nodes give their expiries one version, and one takes the other's for its own",
 	} {
 		if err := Run(seed, Seen{}, nil); err != nil {
