@@ -113,8 +113,13 @@ func (w *Writer) create(predecessor, wanted *record, put *Put) {
 	var deleted Stamp
 	if predecessor != nil {
 		deleted = predecessor.stamps.Deleted
-	} else if put.Replaces.Deleted && put.Policy.CountsAs == "" {
-		deleted = Stamp{put.Replaces.Version, put.Replaces.Writer}
+	} else if put.Replaces.Deleted {
+		switch r, _ := decode(&Change{Key(w.tenant, put.Policy.Name), *put.Replaces}); {
+		case r == nil && put.Policy.CountsAs == "": // the tombstone of a plain policy
+			deleted = Stamp{put.Replaces.Version, put.Replaces.Writer}
+		case r != nil && r.id == wanted.id: // memory has it no more
+			deleted = r.stamps.Deleted
+		}
 	}
 	wanted.stamps.Deleted = deleted
 	stated := put.Fields | FieldKind

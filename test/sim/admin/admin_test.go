@@ -69,6 +69,7 @@ func TestSchedulesThatFoundBugs(t *testing.T) {
 		570983060005: "a broken pull separates that claim from its row",
 		208718645761: "the member of a deleted team joins another team with that name, which then gets a suffix",
 		778264538338: "the member of a deleted team joins another team with that name, which is then renamed",
+		400711179829: "a new team takes the tombstone of a rename for its own deletion, and undoes a field of its twin",
 		778264538478: "a team takes the name of its deleted parent",
 	} {
 		if err := Run(seed, Seen{}, nil); err != nil {
