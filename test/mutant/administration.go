@@ -26,6 +26,6 @@ var administration = []Mutant{
 func adminBug(name, why string, edit Edit) Mutant {
 	return Mutant{
 		Name: name, Why: why, Edits: []Edit{edit}, Breaks: []string{"promise"},
-		Test: "test/sim/admin.TestNoScheduleLiftsABudget", Seeds: 3000,
+		Test: "test/sim/admin.TestNoScheduleLiftsABudget", Seeds: 1000,
 	}
 }

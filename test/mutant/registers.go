@@ -100,7 +100,7 @@ var registers = []Mutant{
 	storeBug("replicaassumed", "a member counts as a replica of a write that it has not acknowledged",
 		Edit{"internal/core/replication.(*State).Acknowledged", "s.acks.Of(member, run) >= seq", "s.acks.Of(member, run)+1 >= seq"}),
 	pastStoreBug("expirynotrepeated", "an expiry that loses against the cancellation of an earlier one is lost",
-		Edit{"internal/feature/keyvalue.(*Store).reconcileKey", "r.displaced != 0", "r.displaced != 0 && !next.Visible(tx.Now.Wall-1000)"}),
+		Edit{"internal/feature/keyvalue.(*Store).reconcileKey", "r.displaced != 0", "r.displaced != 0 && !next.Visible(r.displaced.WallMS())"}),
 	pastStoreBug("higherisseen", "a node takes a higher version for proof that its own expiry was seen",
 		Edit{"internal/feature/keyvalue.(*Store).receiveExpiry", "!hasDroppedHistory", "!hasDroppedHistory && next.follows < have.version"}),
 	pastStoreBug("expiredforgotten", "a cancellation forgets which version of its key had expired",
