@@ -1,4 +1,5 @@
 package replica_test
+
 import (
 	"testing"
 
