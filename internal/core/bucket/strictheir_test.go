@@ -148,10 +148,11 @@ func TestARestoredNodeIsNoHeir(t *testing.T) {
 func TestANewDivisionReturnsTheRestOfAHoldAtMostOnce(t *testing.T) {
 	const lastStep = 16
 	for step := range lastStep + 1 {
-		for settler := range 2 {
+		for variant := range 4 {
+			settler, larger := variant%2, variant/2 // equal holds would hide a surplus of one node behind the loss of the other
 			w := newStrictWorld(t, 3, dailyOnDisk())
 			w.tickRights()
-			holds := []hold.ID{w.hold(w.Nodes[0], 21), w.hold(w.Nodes[1], 21)}
+			holds := []hold.ID{w.hold(w.Nodes[larger], 26), w.hold(w.Nodes[1-larger], 4)}
 			w.forgetLast()
 			w.Nodes[0].Rights.Redivide(w.Now)
 			for i := range step {
@@ -164,11 +165,11 @@ func TestANewDivisionReturnsTheRestOfAHoldAtMostOnce(t *testing.T) {
 				h.Flush()
 			}
 			for i, id := range holds {
-				w.settle(w.Nodes[(i+settler)%2], id, 2)
+				w.settle(w.Nodes[(larger+i+settler)%2], id, 2)
 			}
 			w.divide()
 			if rights := w.usableRights(); rights > 86 || rights < 86 && (step == 0 || step == lastStep) {
-				t.Errorf("holds that end after %d steps on node %d leave rights to %d tokens, and 86 are left", step, settler, rights)
+				t.Errorf("variant %d: holds that end after %d steps leave rights to %d tokens, and 86 are left", variant, step, rights)
 			}
 		}
 	}
