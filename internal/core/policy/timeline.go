@@ -118,7 +118,8 @@ type Timeline struct {
 // span is a place with its end.
 type span struct {
 	Place
-	until int64
+	until    int64
+	parentID string // "" = unknown
 }
 
 // candidate is a policy that matches an agent while it has a certain pattern.
@@ -135,13 +136,18 @@ func (s *Set) Timeline(tenant string, past []Past) *Timeline {
 	for _, p := range s.of(tenant).underPresentNames(past) {
 		if before := last[p.Policy]; before != nil && p.Move != nil && p.Move.Follows < before.Version {
 			p.Place = before.Next // the node of this move had not seen the one before
+			p.Move.ParentID = before.NextParentID
+		}
+		ended := span{Place: p.Place, until: p.Until}
+		if p.Move != nil {
+			ended.parentID = p.Move.ParentID
 		}
 		last[p.Policy] = p.Move
-		t.spans[p.Policy] = append(t.spans[p.Policy], span{p.Place, p.Until})
+		t.spans[p.Policy] = append(t.spans[p.Policy], ended)
 	}
 	for i := range present {
 		p := &present[i]
-		t.spans[p.Name] = append(t.spans[p.Name], span{PlaceOf(p), math.MaxInt64})
+		t.spans[p.Name] = append(t.spans[p.Name], span{PlaceOf(p), math.MaxInt64, idOf(s.of(tenant).byName[p.Parent].policy)})
 	}
 	var entries []glob.Entry[candidate]
 	for name, spans := range t.spans {
@@ -225,10 +231,13 @@ func (t *Timeline) MayHaveMembers(prefix string) bool {
 
 // Stints returns the teams that an agent has had.
 func (t *Timeline) Stints(agent string) (stints Stints) {
+	teamID := ""
 	for at := int64(math.MinInt64); at != math.MaxInt64; {
-		view := instant{t, at, math.MaxInt64}
+		view := instant{Timeline: t, at: at, next: math.MaxInt64}
 		teams := view.teams(agent)
-		if len(stints) == 0 || !slices.Equal(stints[len(stints)-1].Teams, teams) {
+		isOtherTeam := teamID != "" && view.teamID != "" && view.teamID != teamID // it may have the name of a deleted one for a while
+		teamID = view.teamID
+		if len(stints) == 0 || isOtherTeam || !slices.Equal(stints[len(stints)-1].Teams, teams) {
 			stints = append(stints, Stint{at, teams})
 		}
 		at = view.next
@@ -240,23 +249,24 @@ func (t *Timeline) Stints(agent string) (stints Stints) {
 type instant struct {
 	*Timeline
 	at, next int64
+	teamID   string // of the last policy that has matched
 }
 
-func (v *instant) place(policy string) Place {
+func (v *instant) span(policy string) span {
 	for _, s := range v.spans[policy] {
 		if v.at < s.until {
 			v.next = min(v.next, s.until)
-			return s.Place
+			return s
 		}
 	}
-	return Place{}
+	return span{}
 }
 
 func (v *instant) teams(agent string) (teams []string) {
 	team := v.parentOf(agent)
 	for team != "" && len(teams) < ratelimit.MaxChain && !slices.Contains(teams, team) {
 		teams = append(teams, team)
-		team = v.place(team).Parent
+		team = v.span(team).Parent
 	}
 	return teams
 }
@@ -277,7 +287,11 @@ func (v *instant) parentOf(agent string) string {
 }
 
 func (v *instant) matches(c candidate) (parent string, ok bool) {
-	place := v.place(c.policy)
-	parent, place.Parent = place.Parent, ""
-	return parent, place == c.match
+	s := v.span(c.policy)
+	parent, s.Parent = s.Parent, ""
+	if s.Place != c.match {
+		return "", false
+	}
+	v.teamID = s.parentID
+	return parent, true
 }

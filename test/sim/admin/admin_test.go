@@ -70,6 +70,8 @@ func TestSchedulesThatFoundBugs(t *testing.T) {
 		208718645761: "the member of a deleted team joins another team with that name, which then gets a suffix",
 		778264538338: "the member of a deleted team joins another team with that name, which is then renamed",
 		400711179829: "a new team takes the tombstone of a rename for its own deletion, and undoes a field of its twin",
+		78360709148:  "a move is invisible while the new team has the name of the deleted old one",
+		590834181314: "the team that stands in for a deleted one is deleted in turn",
 		778264538478: "a team takes the name of its deleted parent",
 	} {
 		if err := Run(seed, Seen{}, nil); err != nil {

@@ -87,19 +87,20 @@ func (w *world) checkSubject(m *machine, s *subject) {
 }
 
 // standsIn reports whether a parent may take the place of a team that was deleted: it is missing under a name of that team, or it is
-// another team that has had such a name.
+// another team that has had such a name. That one may have been deleted in turn.
 func (b *books) standsIn(team, parentID, parentName string) bool {
-	deleted := b.subject(team)
-	if deleted.lastDeletion() == nil {
-		return false
-	}
-	if name, _, _ := strings.Cut(parentName, "~"); parentID == "" && !deleted.exists() && deleted.hadName(name) {
-		return true
-	}
-	for _, other := range b.subjects { // that team may have been renamed or deleted since
-		isParent := other.id == parentID || parentID == "" && other.lastDeletion() != nil
-		if other != deleted && isParent && slices.ContainsFunc(teamNames, func(n string) bool { return deleted.hadName(n) && other.hadName(n) }) {
+	name, _, _ := strings.Cut(parentName, "~")
+	reached := []*subject{b.subject(team)}
+	for i := 0; i < len(reached); i++ {
+		s := reached[i]
+		if i > 0 && s.id == parentID || parentID == "" && !s.exists() && s.hadName(name) {
 			return true
+		}
+		for _, other := range b.subjects {
+			sharesName := slices.ContainsFunc(teamNames, func(n string) bool { return s.hadName(n) && other.hadName(n) })
+			if s.lastDeletion() != nil && sharesName && !slices.Contains(reached, other) {
+				reached = append(reached, other)
+			}
 		}
 	}
 	return false
