@@ -72,7 +72,9 @@ func (w *Writer) Put(put Put) (Change, error) {
 		w.create(have, wanted, &put)
 	}
 	wanted.policy.Parent = p.Parent
-	if put.Parent != nil {
+	named := w.before.records[wanted.parentID]
+	awaitsParent := wanted.parentID != "" && (named == nil || named.isTrace()) // another policy has its name only meanwhile
+	if put.Parent != nil && !awaitsParent {
 		wanted.parentID = put.Parent.GroupName()
 	}
 	wanted.stamped = true

@@ -72,6 +72,7 @@ func TestSchedulesThatFoundBugs(t *testing.T) {
 		400711179829: "a new team takes the tombstone of a rename for its own deletion, and undoes a field of its twin",
 		78360709148:  "a move is invisible while the new team has the name of the deleted old one",
 		590834181314: "the team that stands in for a deleted one is deleted in turn",
+		493192055654: "the rename of a team takes along the member of a namesake that has not arrived",
 		778264538478: "a team takes the name of its deleted parent",
 	} {
 		if err := Run(seed, Seen{}, nil); err != nil {
