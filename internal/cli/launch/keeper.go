@@ -259,7 +259,7 @@ func (k *keeper) release(ctx context.Context) error {
 		k.log.close()
 	}
 	if k.scratch != "" {
-		err = errors.Join(err, os.RemoveAll(k.scratch))
+		_ = os.RemoveAll(k.scratch) // A temporary file that stays must not hide the cost of the run.
 	}
 	return err
 }
