@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -98,7 +99,11 @@ func (f *failStopFS) OpenDir(name string) (vfs.File, error) {
 	return &failStopFile{File: file, fs: f, name: name, critical: name == f.dir}, nil
 }
 
+// Link fails on Windows, where no name of a file can be deleted while Pebble has the file open. A checkpoint then copies its tables.
 func (f *failStopFS) Link(oldname, newname string) error {
+	if runtime.GOOS == "windows" {
+		return errors.ErrUnsupported
+	}
 	return f.mutate(func() error { return f.FS.Link(oldname, newname) })
 }
 

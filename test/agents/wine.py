@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import time
@@ -32,6 +33,18 @@ def without_udp_netreset(binary):
     return binary.replace(load_netreset, load_connreset)
 
 
+def with_older_deletion(binary):
+    """Wine 8 lacks the newer call for deleting a file, and says so with a status that Go does not expect.
+
+    Go has a switch for its own tests that selects the older call. The copy inverts the comparison of that switch.
+    """
+    disassemble = ["x86_64-w64-mingw32-objdump", "--disassemble=internal/syscall/windows.Deleteat", "clawd.exe"]
+    code = subprocess.run(disassemble, cwd=BINARIES, check=True, capture_output=True, text=True).stdout
+    compare = bytes.fromhex(re.search(r"\t([0-9a-f ]+)\tcmpb .*TestDeleteatFallback", code)[1])
+    assert binary.count(compare) == 1
+    return binary.replace(compare, compare[:-1] + b"\x01")
+
+
 @pytest.fixture
 def clawd(tmp_path, hosts):
     """Runs clawd.exe in a new prefix of Wine."""
@@ -40,7 +53,8 @@ def clawd(tmp_path, hosts):
     subprocess.run(["wineboot", "--init"], env=env, check=True, stderr=subprocess.DEVNULL, timeout=PATIENCE)
     system = tmp_path / "wine/drive_c/windows/system32"
     add_random_numbers(system)
-    (system / "clawd.exe").write_bytes(without_udp_netreset((BINARIES / "clawd.exe").read_bytes()))
+    binary = (BINARIES / "clawd.exe").read_bytes()
+    (system / "clawd.exe").write_bytes(with_older_deletion(without_udp_netreset(binary)))
     (system / "caller.exe").write_bytes((BINARIES / "caller.exe").read_bytes())
     (system / "agent.cmd").write_text("@caller.exe %*\r\n")  # npm installs programs as such scripts.
 
@@ -48,7 +62,11 @@ def clawd(tmp_path, hosts):
         command = ["wine", "clawd.exe", *args]
         return subprocess.run(command, env=env, input="", capture_output=True, text=True, timeout=PATIENCE)
 
-    run.start = lambda *args: subprocess.Popen(["wine", "clawd.exe", *args], env=env, stdin=subprocess.DEVNULL)
+    def start(*args):
+        # Without the path, Wine would start a parent process, which would get the signals.
+        return subprocess.Popen(["wine", system / "clawd.exe", *args], env=env, stdin=subprocess.DEVNULL)
+
+    run.start = start
     yield run
     subprocess.run(["wineserver", "--kill"], env=env, check=False)  # It ends only the processes of this prefix.
 
