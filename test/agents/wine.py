@@ -50,6 +50,9 @@ def clawd(tmp_path, hosts):
     """Runs clawd.exe in a new prefix of Wine."""
     settings = {"WINEPREFIX": str(tmp_path / "wine"), "WINEDEBUG": "-all", "WINEDLLOVERRIDES": "mscoree,mshtml="}
     env = os.environ | settings | {"ANTHROPIC_API_KEY": KEY, "SSL_CERT_FILE": f"Z:{hosts}/root.pem"}
+    # Otherwise, a later command would start the services of Wine again, and they would keep its output open.
+    (tmp_path / "wine").mkdir()
+    subprocess.run(["wineserver", "--persistent"], env=env, check=True)
     subprocess.run(["wineboot", "--init"], env=env, check=True, stderr=subprocess.DEVNULL, timeout=PATIENCE)
     system = tmp_path / "wine/drive_c/windows/system32"
     add_random_numbers(system)
