@@ -99,7 +99,7 @@ func TestRunsRememberWhatTheProviderHasBilled(t *testing.T) {
 		if want := client.Money(cents.Load() * cent); bill.Total != want {
 			t.Fatalf("after job %d with %d calls, the bill is %v, want %v", i, calls, bill.Total, want)
 		}
-			// The bills of the large jobs take more.
+		// The bills of the large jobs take more.
 		if size := diskUsage(t, dir); cents.Load() < 1000 && size > 10_000_000 {
 			t.Errorf("after job %d, the state takes %d bytes", i, size)
 		}
