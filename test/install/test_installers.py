@@ -111,7 +111,8 @@ def test_it_caps_a_program(env):
         settings = {"OPENAI_BASE_URL": f"http://127.0.0.1:{provider.server_port}/v1", "OPENAI_API_KEY": "made-up", "LOOP": loop}
         done = shell('clawd run --budget 0.10/day --agent loop -- sh -c "$LOOP"', env | settings, capture_output=True)
         provider.shutdown()
-    assert done.returncode == 3, done.stderr
+    assert done.returncode == 22, done.stderr  # That is how curl reports the status 402.
+    assert "has used up its budget" in done.stderr
     assert 0.08 <= provider.dollars <= 0.10
 
 
