@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/openclaw/clawd/crdt"
@@ -38,23 +39,28 @@ func openStore(o Options, certified crdt.NodeID, hooks storage.Options) (store *
 
 // DamageError is returned by Open and Close for a corrupt store that the node has not replaced. It wraps storage.ErrCorrupt.
 type DamageError struct {
-	Dir   string // of the store
-	Cause error  // names the damaged file or record
-
-	hasPeers bool
+	Dir    string // of the store
+	Cause  error  // names the damaged file or record
+	Remedy string // what the operator can do
 }
 
 func (e *DamageError) Unwrap() error { return e.Cause }
 
+// pebbleDetails is the text of an error in which Pebble passes on details of the damage. It tells a reader nothing.
+const pebbleDetails = "<corruption detail carrier>"
+
+// Error returns all causes and the remedy in one line. Each part of the node that meets the damage reports it, but the line names
+// the damage once.
 func (e *DamageError) Error() string {
-	// The first line names the damage. If a read has found it, further lines repeat it or are Pebble's own.
-	cause, _, _ := strings.Cut(e.Cause.Error(), "\n")
-	if e.hasPeers {
-		return fmt.Sprintf("%v; start with --auto-rebuild or an empty data directory to load the data from a peer, "+
-			"or restore a backup with clawd restore --replace", cause)
+	namesDamage := func(line string) bool { return strings.Contains(line, storage.ErrCorrupt.Error()) }
+	var causes []string
+	for line := range strings.SplitSeq(e.Cause.Error(), "\n") {
+		isRepetition := namesDamage(line) && slices.ContainsFunc(causes, namesDamage)
+		if line != pebbleDetails && !isRepetition {
+			causes = append(causes, line)
+		}
 	}
-	return fmt.Sprintf("%v; restore a backup with clawd restore --replace, or start with --join and --auto-rebuild if another node has the data; "+
-		"to begin again without any data, move %s away", cause, filepath.Dir(e.Dir))
+	return strings.Join(append(causes, e.Remedy), "; ")
 }
 
 // explainDamage adds the remedy to an error that a corrupt store has caused, at the start or with a later read.
@@ -62,7 +68,13 @@ func explainDamage(o Options, err error) error {
 	if !errors.Is(err, storage.ErrCorrupt) {
 		return err
 	}
-	return &DamageError{Dir: storeDir(o.DataDir), Cause: err, hasPeers: len(o.Join) > 0}
+	dir := storeDir(o.DataDir)
+	remedy := "start with --auto-rebuild or an empty data directory to load the data from a peer, or restore a backup with clawd restore --replace"
+	if len(o.Join) == 0 {
+		remedy = fmt.Sprintf("restore a backup with clawd restore --replace, or start with --join and --auto-rebuild if another node has the data; "+
+			"to begin again without any data, move %s away", filepath.Dir(dir))
+	}
+	return &DamageError{Dir: dir, Cause: err, Remedy: remedy}
 }
 
 // setCorruptAside moves a corrupt store out of the way, if the options allow it.

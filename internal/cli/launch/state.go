@@ -291,7 +291,7 @@ func withRemedy(err error) error {
 	if !ok {
 		return err
 	}
-	cause, _, _ := strings.Cut(damage.Cause.Error(), "\n")
-	return fmt.Errorf("%s; to go on, remove the directory %s: the recorded usage is then lost, and all budgets begin again with nothing spent",
-		cause, filepath.Dir(damage.Dir))
+	damage.Remedy = fmt.Sprintf("to go on, remove the directory %s: the recorded usage is then lost, and all budgets begin again with nothing spent",
+		filepath.Dir(damage.Dir))
+	return damage
 }
