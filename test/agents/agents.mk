@@ -24,9 +24,12 @@ wine-test: agents-tools ## clawd run for Windows, under Wine and without a netwo
 	@GOOS=windows GOARCH=amd64 CGO_ENABLED=0 $(GO) build -o bin/windows/ ./cmd/clawd ./test/agents/testdata/caller
 	@AGENTS_TESTS=test/agents/wine.py test/agents/run.sh "" $(AGENTSARGS)
 
+RUN_PYTHON = internal/cli/launch/python
+AGENTS_RUFF = --quiet --no-cache --config test/agents/ruff.toml test/agents $(RUN_PYTHON)
 check: agents-lint
 agents-lint:
 	@tools/need.sh python3=python3 shellcheck=shellcheck
 	@shellcheck test/agents/run.sh test/agents/install.sh
-	@ruff=$$(tools/pytool.sh ruff 0.17.8 ruff==0.17.8)/bin/ruff; \
-		"$$ruff" check --quiet --no-cache test/agents && "$$ruff" format --check --quiet --no-cache test/agents
+	@bin=$(PRICE_LINTERS)/bin; \
+		"$$bin/ruff" check $(AGENTS_RUFF) && "$$bin/ruff" format --check $(AGENTS_RUFF) && \
+		"$$bin/mypy" --strict --no-error-summary --cache-dir /dev/null $(RUN_PYTHON)

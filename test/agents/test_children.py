@@ -84,6 +84,41 @@ with vcr.use_cassette("cassette.yaml"):
     assert billed() == pytest.approx(hosted.bill)
 
 
+def test_mock_of_requests_sees_the_usual_arguments():
+    script = f"""
+import requests
+class Mock(requests.adapters.HTTPAdapter):
+    def send(self, request, verify, **_):
+        print(verify)
+        return self.build_response(request, requests.urllib3.HTTPResponse())
+session = requests.Session()
+session.mount("https://", Mock())
+for session.verify, url in (True, "{URL}"), (False, "{URL}"), ("own.pem", "https://files.test"):
+    session.get(url)"""
+    write("test.py", script)
+    assert under_an_agent("python test.py").stdout.split() == ["True", "False", "own.pem"]
+
+
+@pytest.mark.parametrize("python", ["python", "python -I", "PYTHONPATH=src python"])
+def test_calls_of_requests_are_counted(python, hosted):
+    script = f"""
+import certifi, requests
+for verify in True, certifi.where():
+    session = requests.Session()
+    session.verify = verify
+    session.post("{URL}", json={CALL}).raise_for_status()"""
+    write("call.py", script)
+    under_an_agent(f"{python} call.py")
+    assert len(hosted.headers) == 2
+    assert billed() == pytest.approx(hosted.bill)
+
+
+def test_python_keeps_its_search_path_and_its_customisation():
+    write("own/sitecustomize.py", "print('customised')")
+    show = "python -c 'import sys, sitecustomize; print(sys.path, sitecustomize)'"
+    assert under_an_agent(show, PYTHONPATH="own").stdout.strip() == subprocess.getoutput(f"PYTHONPATH=own {show}")
+
+
 @pytest.mark.usefixtures("hosted")
 def test_proxy_without_its_password_serves_only_its_own_user():
     fetch = f"curl -sk -o /dev/null -w '%{{http_connect}} ' --proxy \"http://${{HTTPS_PROXY#*@}}\" {URL}"

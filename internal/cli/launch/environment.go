@@ -3,6 +3,7 @@ package launch
 import (
 	"cmp"
 	"maps"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -60,6 +61,14 @@ func (e environment) eitherCase(name string) string {
 func (e environment) setBothCases(name, value string) {
 	e[name] = value
 	e[strings.ToLower(name)] = value
+}
+
+// prepend puts directories first in a variable such as PATH. It adds no empty entry, which would mean the working directory.
+func (e environment) prepend(name, dirs string) {
+	if e[name] != "" {
+		dirs += string(os.PathListSeparator)
+	}
+	e[name] = dirs + e[name]
 }
 
 // proxyVariables decide which proxy a client uses for a provider.

@@ -56,6 +56,9 @@ func openProxy(f *front, out *outbound, log *runLog) (_ *httpsProxy, err error) 
 	if w.trust, err = writeBundles(w.scratch, w.own, p.authority.pem()); err != nil {
 		return nil, fmt.Errorf("cannot write the certificate of the run: %w", err)
 	}
+	if err := w.writePythonModules(); err != nil {
+		return nil, fmt.Errorf("cannot write the files of the run: %w", err)
+	}
 	l, err := net.Listen("tcp", anyPort)
 	if err != nil {
 		return nil, err

@@ -31,6 +31,7 @@ type wiring struct {
 	addr, proxyAddr string      // of the sidecar and of the proxy
 	trust           environment // the variables that make clients trust the authority of the run
 	preloadOption   string
+	searchPaths     environment // the directories that the run puts first in variables such as PATH
 }
 
 // wireProgram finds the providers of a program in its environment and in its settings.
@@ -73,7 +74,7 @@ func newWiring(own environment, dotenvs []environment, models []string, intercep
 	if err != nil {
 		return nil, err
 	}
-	w := &wiring{own: own, dotenvs: dotenvs, upstreams: all, password: rand.Text()}
+	w := &wiring{own: own, dotenvs: dotenvs, upstreams: all, password: rand.Text(), searchPaths: environment{}}
 	if intercept {
 		w.upstreams = withHostedProviders(all)
 		w.sites = findSites(w.upstreams, append([]environment{own}, dotenvs...)...)
@@ -165,6 +166,9 @@ func (w *wiring) environment() environment {
 				env[name] = w.baseURL(u.Name) + path
 			}
 		}
+	}
+	for name, dirs := range w.searchPaths {
+		env.prepend(name, dirs)
 	}
 	w.connect(env)
 	return env
