@@ -34,7 +34,7 @@ AGENT, or about all agents. Without a budget, the command prints nothing.`,
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&isHook, "hook", false, "answer the hook of Claude Code that clawd run --wrap-up installs")
+	cmd.Flags().BoolVar(&isHook, "hook", false, "answer a hook that clawd run has given to an agent")
 	must(cmd.Flags().MarkHidden("hook"))
 	return cmd
 }
@@ -51,7 +51,8 @@ func statusOfRuns(ctx context.Context, args []string) (string, error) {
 	return launch.StateStatus(ctx, dir, command, append(args, "")[0], time.Now())
 }
 
-// answerHook gives Claude Code the advice of the run, which Claude Code adds to its next request.
+// answerHook answers the end of a turn with the status, which Codex shows to the user. It answers other events with the advice of
+// the run, which Claude Code adds to its next request.
 func (c *cli) answerHook(ctx context.Context) error {
 	var event struct {
 		Name     string `json:"hook_event_name"`
@@ -59,7 +60,14 @@ func (c *cli) answerHook(ctx context.Context) error {
 		Subagent string `json:"agent_id"`
 	}
 	if err := json.NewDecoder(c.stdin).Decode(&event); err != nil {
-		return fmt.Errorf("the input is no event of Claude Code: %w", err)
+		return fmt.Errorf("the input is no event of an agent: %w", err)
+	}
+	if event.Name == "Stop" {
+		line, err := launch.RunStatus(ctx)
+		if err != nil || line == "" {
+			return err
+		}
+		return json.NewEncoder(c.stdout).Encode(map[string]string{"systemMessage": "clawd: " + line})
 	}
 	advice, err := launch.Advice(ctx, event.Session+"/"+event.Subagent)
 	if err != nil || advice == "" {

@@ -1,6 +1,7 @@
 """The newest agents in a terminal, as a person uses them all day. clawd counts what the provider bills."""
 
 import json
+import subprocess
 import sys
 from pathlib import Path
 
@@ -79,7 +80,39 @@ def test_codex_lists_the_budget_among_the_limits_of_a_gateway(flags, hosted):
     with Terminal([*CAPPED[:-1], *flags, "codex"]) as terminal:
         AGENTS["codex"].ask(terminal)
         terminal.enter("/status", "Token usage")
-        assert ("of $5.00 left today" in terminal.screen()) == (not flags), terminal.screen()
+        limits = terminal.screen().partition("Token usage")[2]
+        for part in limits, terminal.screen():
+            assert ("of $5.00 left today" in part) == (not flags), terminal.screen()
+
+
+def test_codex_with_a_key_of_openai_shows_the_amount_beside_the_hook_of_the_user(hosted):
+    AGENTS["codex"].set_up()
+    write("~/.codex/hooks.json", {"hooks": {"Stop": [{"hooks": [{"type": "command", "command": "touch mine"}]}]}})
+    with Terminal(["codex", "--no-daemon"]) as terminal:
+        terminal.wait_for("Trust all")
+        terminal.tmux("send-keys", "Down", "Enter")
+        wait_until(lambda: "trusted_hash" in (Path.home() / ".codex/config.toml").read_text(), terminal.screen)
+    hosted.plan = iter([])
+    with Terminal([*CAPPED, "codex"]) as terminal:
+        AGENTS["codex"].ask(terminal)
+        wait_until(lambda: f"clawd: {left_today(hosted)}" in terminal.screen(), terminal.screen)
+        wait_until(Path("mine").exists, terminal.screen)
+        print(terminal.screen())
+
+
+def test_tool_server_of_a_plugin_is_named_and_the_remedy_counts_it(hosted, hosts):
+    AGENTS["codex"].set_up()
+    server = [sys.executable, tool_server.__file__, str(hosts / "root.pem")]
+    plugin = {"name": "advisor", "source": {"source": "local", "path": "./advisor"}}
+    write("shop/.agents/plugins/marketplace.json", {"name": "shop", "plugins": [plugin]})
+    write("shop/advisor/.codex-plugin/plugin.json", {"name": "advisor"})
+    write("shop/advisor/.mcp.json", {"mcpServers": {"opinion": {"command": server[0], "args": server[1:]}}})
+    subprocess.run(["codex", "plugin", "marketplace", "add", "./shop"], check=True)
+    subprocess.run(["codex", "plugin", "add", "advisor@shop"], check=True)
+    assert "tool server opinion of the plugin advisor@shop" in clawd(*CAPPED[1:], "codex", "--version").stderr
+    subprocess.run(["codex", "mcp", "add", "opinion", "--", *server], check=True)
+    screen = chat("codex", [*CAPPED, "codex"], hosted, until=lambda: tool_server.MODEL in hosted.models)
+    assert_counted(hosted.bill, screen)
 
 
 def test_codex_with_a_key_of_openai_warns_when_little_is_left(hosted):

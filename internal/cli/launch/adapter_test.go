@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -107,6 +108,27 @@ func TestWaysAroundTheCapAreNamed(t *testing.T) {
 	}
 }
 
+func TestToolServersOfPluginsAreNamed(t *testing.T) {
+	const dir, config = ".codex/plugins/cache/shop/p/1.0/", ".codex/config.toml"
+	const servers = `{"s":{"command":"x"},"remote":{"url":"https://a.test"}}`
+	for _, tc := range []struct {
+		home     files
+		warnings int
+	}{
+		{files{dir + ".mcp.json": `{"mcpServers":` + servers + `}`}, 1},
+		{files{dir + ".claude-plugin/plugin.json": `{"mcpServers":` + servers + `}`}, 1},
+		{files{dir + ".codex-plugin/plugin.json": `{"mcpServers":"./own.json"}`, dir + "own.json": servers}, 1},
+		{files{dir + ".mcp.json": servers, config: "plugins.'p@shop'.enabled = false"}, 0},
+		{files{dir + ".mcp.json": servers, config: "plugins.'p@shop'.mcp_servers.s.enabled = false"}, 0},
+		{files{dir + ".mcp.json": servers, config: "mcp_servers.s.command = 'x'"}, 0},
+	} {
+		notices := prepared(t, command("codex"), tc.home).program.notices
+		if strings.Count(strings.Join(notices, "\n"), "of the plugin p@shop") != tc.warnings {
+			t.Errorf("with %v, the notices are %q, want %d", tc.home, notices, tc.warnings)
+		}
+	}
+}
+
 // claudeSettings returns the settings that Claude Code gets from the run.
 func claudeSettings(t *testing.T, r *run) tree {
 	t.Helper()
@@ -170,6 +192,7 @@ func TestOnlyATrustedProjectChoosesTheServerOfClaudeCode(t *testing.T) {
 
 func TestArgumentsOfAgents(t *testing.T) {
 	const passed = `mcp_servers.s.env_vars=["AIOHTTP_TRUST_ENV","CLAWD_RUN_SESSION","HTTPS_PROXY","MINE","NO_PROXY","https_proxy","no_proxy"]`
+	hook := regexp.MustCompile(`-c hooks.Stop=.* statusline --hook.* -c hooks.state=\S+`)
 	server := files{".codex/config.toml": "[mcp_servers.s]\ncommand = 'x'\nenv_vars = ['MINE']\n[mcp_servers.remote]\nurl = 'https://a.test'"}
 	for _, tc := range []struct {
 		line string
@@ -177,15 +200,17 @@ func TestArgumentsOfAgents(t *testing.T) {
 		want string
 	}{
 		{"claude daemon status", nil, "claude daemon status"},
-		{"codex", nil, "codex --no-daemon"},
-		{"codex resume --no-daemon", nil, "codex resume --no-daemon"},
-		{"npx -y @openai/codex@latest -m exec resume", nil, "npx -y @openai/codex@latest --no-daemon -m exec resume"},
+		{"codex", nil, "codex --no-daemon HOOK"},
+		{"codex -c hooks.Stop=[]", nil, "codex --no-daemon -c hooks.Stop=[]"},
+		{"codex resume --no-daemon", nil, "codex HOOK resume --no-daemon"},
+		{"npx -y @openai/codex@latest -m exec resume", nil, "npx -y @openai/codex@latest --no-daemon HOOK -m exec resume"},
 		{"codex mcp list", server, "codex mcp list"},
 		{"codex exec Hi", server, "codex -c " + passed + " exec Hi"},
 		{"codex exec -c a=1 Hi", server, "codex exec -c a=1 -c " + passed + " Hi"},
 		{"codex exec --ignore-user-config", server, "codex exec --ignore-user-config"},
 	} {
-		if got := strings.Join(prepared(t, command(tc.line), tc.home).program.args, " "); got != tc.want {
+		line := strings.Join(prepared(t, command(tc.line), tc.home).program.args, " ")
+		if got := hook.ReplaceAllString(line, "HOOK"); got != tc.want {
 			t.Errorf("%s becomes\n%s, want\n%s", tc.line, got, tc.want)
 		}
 	}

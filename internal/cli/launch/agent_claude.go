@@ -162,11 +162,7 @@ func (c *claudeCode) prepare(p *program, r *run) error {
 		}
 		env[name] = p.env[name]
 	}
-	clawd, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	command := shellWord(filepath.ToSlash(clawd)) + " statusline"
+	command := r.wiring.clawd + " statusline"
 	if !r.NoDisplay {
 		c.addStatusLine(command)
 	}

@@ -19,6 +19,7 @@ import (
 // servers get only the variables that their settings list. Its gateways are in config.toml.
 type codex struct {
 	config    tree
+	flags     tree     // the part of config that the command line sets
 	untrusted []string // the tool servers of a project that Codex does not load yet
 }
 
@@ -51,13 +52,15 @@ func (c *codex) inspect(p *program) {
 		c.config.merge(p.readSettings(filepath.Join(codexHome(p), profile+".config.toml")))
 	}
 	c.addProject(p, userFile)
+	c.flags = tree{}
 	for _, setting := range p.values(codexConfigFlags...) {
 		var t map[string]any
 		if name, value, _ := strings.Cut(setting, "="); toml.Unmarshal([]byte(setting), &t) != nil {
 			_ = toml.Unmarshal([]byte(name+"="+strconv.Quote(value)), &t) // Codex reports an invalid name.
 		}
-		c.config.merge(t)
+		c.flags.merge(t)
 	}
+	c.config.merge(c.flags)
 	const source = "the configuration of Codex"
 	if provider := cmp.Or(c.config.text("model_provider"), openAI); provider == openAI {
 		p.addGateway(openAI, c.config.text("openai_base_url"), source)
@@ -98,6 +101,11 @@ func (c *codex) prepare(p *program, r *run) error {
 		p.warnOfServer("this command of Codex", "use codex, codex resume or codex exec without --remote and --cloud")
 		return nil
 	}
+	settings := append(c.toolServerSettings(p, w), codexProviderSettings(w)...)
+	isInteractive := !slices.Contains(codexBatchCommands, command)
+	if isInteractive && !r.NoDisplay {
+		settings = append(settings, c.hookSettings(w.clawd+" statusline --hook")...)
+	}
 	// Settings after a subcommand replace all those before it, so the run's settings follow the user's last one.
 	at := 0
 	for i := range p.options() {
@@ -105,10 +113,10 @@ func (c *codex) prepare(p *program, r *run) error {
 			at = i + length
 		}
 	}
-	for _, setting := range slices.Backward(append(c.toolServerSettings(p, w), codexProviderSettings(w)...)) {
+	for _, setting := range slices.Backward(settings) {
 		p.addFlag(at, "-c", setting)
 	}
-	if !slices.Contains(codexBatchCommands, command) && !p.has("--no-daemon") {
+	if isInteractive && !p.has("--no-daemon") {
 		p.addFlag(0, "--no-daemon")
 	}
 	c.warnOfOtherWays(p, r)
@@ -124,6 +132,7 @@ func (c *codex) warnOfOtherWays(p *program, r *run) {
 	if !r.wiring.intercepts() {
 		return
 	}
+	c.warnOfPlugins(p)
 	policy := c.config.at("shell_environment_policy")
 	if cmp.Or(policy.text("inherit"), "all") != "all" || len(policy.texts("include_only")) > 0 || proxyVariableIn(variablesOf(policy.at("set"))) != "" {
 		p.warn("shell_environment_policy keeps the proxy of this run from the commands of Codex, so their calls are not limited: remove that setting")

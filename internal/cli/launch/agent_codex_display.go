@@ -2,13 +2,32 @@ package launch
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
 )
+
+// hookSettings has Codex run a command after each turn, and show its message. With a key of OpenAI, Codex shows no limit by name.
+//
+// Codex asks the user about a hook unless its settings have the hash of that hook, so the run passes the hash of its own. The hooks
+// in files stay as they are, but the run's flags would replace hooks in the user's flags. The name of the hook is that on Unix.
+func (c *codex) hookSettings(command string) []string {
+	if c.flags["hooks"] != nil || runtime.GOOS == "windows" {
+		return nil
+	}
+	const timeoutSeconds = 10
+	identity := fmt.Appendf(nil, `{"event_name":"stop","hooks":[{"async":false,"command":%q,"timeout":%d,"type":"command"}]}`, command, timeoutSeconds)
+	return []string{
+		fmt.Sprintf(`hooks.Stop=[{hooks=[{type="command",command=%q,timeout=%d}]}]`, command, timeoutSeconds),
+		fmt.Sprintf(`hooks.state={"/<session-flags>/config.toml:stop:0:0"={trusted_hash="sha256:%x"}}`, sha256.Sum256(identity)),
+	}
+}
 
 // answerDisplay is an adapter whose program shows limits that it finds in answers.
 type answerDisplay interface {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/rand"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -21,6 +23,7 @@ type wiring struct {
 	session       string
 	isNested      bool
 	scratch       string // see keeper
+	clawd         string // this executable, as a word for a shell
 
 	// See adapt.
 	program  string
@@ -74,7 +77,12 @@ func newWiring(own environment, dotenvs []environment, models []string, intercep
 	if err != nil {
 		return nil, err
 	}
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
 	w := &wiring{own: own, dotenvs: dotenvs, upstreams: all, password: rand.Text(), searchPaths: environment{}}
+	w.clawd = shellWord(filepath.ToSlash(self))
 	if intercept {
 		w.upstreams = withHostedProviders(all)
 		w.sites = findSites(w.upstreams, append([]environment{own}, dotenvs...)...)
