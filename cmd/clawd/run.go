@@ -39,7 +39,7 @@ type runFlags struct {
 	budgets                []string
 	plan, addr, reportPath string
 	stateDir               string
-	keep                   bool
+	keep, adapt            bool
 }
 
 func (c *cli) runCommand() *cobra.Command {
@@ -69,6 +69,8 @@ the proxy can call the provider directly.`,
 				return launch.ServeState(cmd.Context(), flags.stateDir, buildinfo.Get().Version)
 			case flags.keep:
 				return c.keepRun(cmd.Context(), flags.addr)
+			case flags.adapt && len(args) > 0:
+				return c.failToRun(launch.BecomeAgent(cmd.Context(), args, c.stderr))
 			}
 			o.Args = args
 			o.TagFromGit = !cmd.Flags().Changed("tag")
@@ -97,7 +99,8 @@ the proxy can call the provider directly.`,
 	c.tls.register(f)
 	f.StringVar(&flags.stateDir, serveStateFlag, "", "directory whose node this process runs")
 	f.BoolVar(&flags.keep, keepFlag, false, "serve the calls of the run that has started this process")
-	must(errors.Join(f.MarkHidden(serveStateFlag), f.MarkHidden(keepFlag)))
+	f.BoolVar(&flags.adapt, launch.AdaptFlag, false, "become an agent inside the run around this process")
+	must(errors.Join(f.MarkHidden(serveStateFlag), f.MarkHidden(keepFlag), f.MarkHidden(launch.AdaptFlag)))
 	return cmd
 }
 

@@ -109,3 +109,22 @@ func TestRateRefillsBetweenRuns(t *testing.T) {
 	u.contains(u.clawd(0, "consume", "bot", "--money", "0.25", "--addr", "run"), "allowed")
 	u.contains(u.clawd(0, "run", "--agent", "bot", "true"), "per 20s")
 }
+
+// The agent is a wrapper that starts the next command of its name, as those of version managers do.
+func TestAgentThatAScriptStartsGetsItsAdapterOnce(t *testing.T) {
+	u := newRunUser(t)
+	const script = `
+		mkdir wrapper real
+		echo 'PATH=$(echo "$PATH" | sed "s,$HOME/wrapper:,,") exec codex "$@" wrapped' >wrapper/codex
+		printf '#!/bin/sh\necho "[$*]"; exit 7' >real/codex
+		chmod +x */codex
+		PATH=$HOME/wrapper:$HOME/real:$PATH clawd run --budget 1/day --no-display -- sh -c '
+			codex "a  b"; echo "code $?"
+			clawd run --no-display -- codex nested
+			CLAWD_RUN_KEY= codex alone'`
+	cmd := exec.Command("sh", "-c", script)
+	cmd.Dir = u.home
+	cmd.Env = append(u.env, "OPENAI_BASE_URL=")
+	out, _ := cmd.CombinedOutput() // The agent fails on purpose.
+	u.contains(string(out), "[--no-daemon a  b wrapped]\ncode 7", "[--no-daemon nested wrapped]", "codex cannot reach its clawd run", "[alone wrapped]")
+}

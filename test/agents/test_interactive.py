@@ -60,6 +60,13 @@ def test_tool_server_is_counted(name, hosted, hosts):
     assert_counted(hosted.bill, screen)
 
 
+@agents
+def test_agent_that_a_script_starts_is_counted_with_its_tool_server(name, hosted, hosts):
+    AGENTS[name].set_up(server=[sys.executable, tool_server.__file__, str(hosts / "root.pem")])
+    screen = chat(name, [*CAPPED, "sh", "-c", name], hosted, until=lambda: tool_server.MODEL in hosted.models)
+    assert_counted(hosted.bill, screen)
+
+
 def left_today(provider):
     return f"${5 - provider.bill:.2f} of $5.00 left today"
 

@@ -3,6 +3,7 @@ package launch
 import (
 	"bytes"
 	"cmp"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -174,7 +175,7 @@ func (c *claudeCode) prepare(p *program, r *run) error {
 		return err
 	}
 	// Other users can read the arguments, and the settings have the password of the proxy.
-	path := filepath.Join(r.wiring.scratch, "claude-"+r.session+".json")
+	path := filepath.Join(r.wiring.scratch, "claude-"+rand.Text()+".json")
 	p.removeFlag("--settings")
 	p.addFlag(0, "--settings", path)
 	return os.WriteFile(path, text, 0o600)

@@ -21,6 +21,7 @@ const (
 	statusPath    = "/run/status"
 	advicePath    = "/run/advice"
 	nestPath      = "/run/nested"
+	adaptPath     = "/run/adapt"
 	apiPrefix     = "/v1/"
 	sessionHeader = "X-Clawd-Session"
 )
@@ -45,11 +46,11 @@ func outerRunError(cause error) error {
 	return fmt.Errorf("cannot reach the clawd run around this command: %w: use a terminal outside of that run", cause)
 }
 
-func controlRequest(ctx context.Context, method, path string) (*http.Request, error) {
+func controlRequest(ctx context.Context, method, path string, body io.Reader) (*http.Request, error) {
 	if os.Getenv(urlVariable) == "" {
 		return nil, outerRunError(errNoOuterURL)
 	}
-	request, err := http.NewRequestWithContext(ctx, method, os.Getenv(urlVariable)+path, nil)
+	request, err := http.NewRequestWithContext(ctx, method, os.Getenv(urlVariable)+path, body)
 	if err != nil {
 		return nil, outerRunError(err)
 	}
@@ -59,9 +60,9 @@ func controlRequest(ctx context.Context, method, path string) (*http.Request, er
 }
 
 // askOuterRun returns the text with which the keeper answers a request.
-func askOuterRun(ctx context.Context, method, path string) (string, error) {
-	const maxAnswerBytes = 4096
-	request, err := controlRequest(ctx, method, path)
+func askOuterRun(ctx context.Context, method, path string, body io.Reader) (string, error) {
+	const maxAnswerBytes = 16 << 20 // more than the arguments and the variables of a process
+	request, err := controlRequest(ctx, method, path, body)
 	if err != nil {
 		return "", err
 	}
@@ -81,7 +82,7 @@ func askOuterRun(ctx context.Context, method, path string) (string, error) {
 }
 
 func isControlPath(path string) bool {
-	return path == statusPath || path == advicePath || path == nestPath || strings.HasPrefix(path, apiPrefix)
+	return slices.Contains([]string{statusPath, advicePath, nestPath, adaptPath}, path) || strings.HasPrefix(path, apiPrefix)
 }
 
 // serveControl answers a command that has shown the key of the run.
@@ -90,6 +91,8 @@ func (k *keeper) serveControl(w http.ResponseWriter, request *http.Request) {
 	switch request.URL.Path {
 	case nestPath:
 		k.serveNested(w, request, r)
+	case adaptPath:
+		r.serveShim(w, request)
 	case statusPath, advicePath:
 		s, err := k.status(request.Context(), r)
 		switch {

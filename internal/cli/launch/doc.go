@@ -7,6 +7,7 @@
 // providers and tunnels all other connections, and through a port to which a script redirects Node.js. Each way serves only the
 // user of the run. The program gets stand-ins for the providers' keys, which the keeper replaces in the calls that it forwards.
 // An adapter reads the settings of a known agent, and adds what keeps its calls inside the run. It never writes the user's files.
+// An agent that the program starts gets its adapter through a shim in PATH.
 //
 // All budgets are strict limits on a node: either a cluster, or the node of a State, which all runs of one user share. A hold is
 // on the disk of that node before its call is sent, and the usage of a run is there when Run returns. Several processes may call

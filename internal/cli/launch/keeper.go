@@ -124,6 +124,9 @@ func (k *keeper) open(ctx context.Context, request *opening) (err error) {
 		return err
 	}
 	r.wiring.scratch = k.scratch
+	if err := r.wiring.writeShims(); err != nil {
+		return err
+	}
 	if err := k.storeBudgets(ctx); err != nil {
 		return err
 	}

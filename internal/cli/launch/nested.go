@@ -19,7 +19,7 @@ const maxSessionBytes = 64
 
 // joinOuterRun connects to the keeper of the run in the environment.
 func joinOuterRun(ctx context.Context) (*link, error) {
-	request, err := controlRequest(ctx, http.MethodPost, nestPath)
+	request, err := controlRequest(ctx, http.MethodPost, nestPath, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -109,9 +109,14 @@ func (k *keeper) openNested(ctx context.Context, parent *run, o *opening) (*run,
 	if err := errors.Join(k.openNestedBudgets(ctx, r), k.openRunBudget(ctx, r)); err != nil {
 		return nil, err
 	}
+	return r, r.prepareNested()
+}
+
+// prepareNested applies the adapter to a program whose calls take the way of the parent's calls.
+func (r *run) prepareNested() error {
 	r.program.adapter.inspect(r.program)
-	r.wiring = parent.wiring.nest(r)
-	return r, r.prepare(r.nestedEnvironment())
+	r.wiring = r.parent.wiring.nest(r)
+	return r.prepare(r.nestedEnvironment())
 }
 
 // checkNested refuses the flags of a nested run that would change how the outermost run r meters calls.

@@ -80,6 +80,24 @@ type (
 	}
 )
 
+func newOpening(r Request) opening {
+	dir, _ := os.Getwd() // Without a directory, the program has no settings of a project.
+	return opening{r, os.Environ(), dir}
+}
+
+func (p *program) start() start { return start{Args: p.args, Env: p.env.entries(), Notices: p.notices} }
+
+// announce prints the notices, or returns why the program must not start.
+func (s *start) announce(stderr io.Writer) error {
+	if s.Failure != nil {
+		return s.Failure
+	}
+	for _, notice := range s.Notices {
+		fmt.Fprintf(stderr, "clawd: %s\n", withoutControls(notice))
+	}
+	return nil
+}
+
 // remoteError is an error of the keeper.
 type remoteError struct {
 	Text    string
@@ -107,9 +125,9 @@ type link struct {
 // Run starts a program and returns when it has ended and its usage is recorded. The program gets the environment of this
 // process without the keys, and its signals. If the program has run, the result has a Report, even with an error.
 func Run(ctx context.Context, o Options) (report *Report, err error) {
-	path, err := exec.LookPath(o.Args[0])
-	if err != nil && !errors.Is(err, exec.ErrDot) { // A shell, too, starts a program of the directory if PATH has it.
-		return nil, fmt.Errorf("%w: %w", ErrCannotStart, err)
+	path, err := findProgram(o.Args)
+	if err != nil {
+		return nil, err
 	}
 	var l *link
 	if o.Keeper == nil {
@@ -123,16 +141,12 @@ func Run(ctx context.Context, o Options) (report *Report, err error) {
 	defer func() { l.close(report != nil && report.Survivors > 0) }()
 	to, from := gob.NewEncoder(l), gob.NewDecoder(l)
 
-	dir, _ := os.Getwd() // Without a directory, the program has no settings of a project.
 	var s start
-	if err := errors.Join(to.Encode(opening{o.Request, os.Environ(), dir}), from.Decode(&s)); err != nil {
+	if err := errors.Join(to.Encode(newOpening(o.Request)), from.Decode(&s)); err != nil {
 		return nil, fmt.Errorf("the proxy of the run does not start: %w", err)
 	}
-	if s.Failure != nil {
-		return nil, s.Failure
-	}
-	for _, notice := range s.Notices {
-		fmt.Fprintf(o.Stderr, "clawd: %s\n", withoutControls(notice))
+	if err := s.announce(o.Stderr); err != nil {
+		return nil, err
 	}
 	signals := catchSignals()
 	defer signal.Stop(signals) // Until the usage is recorded, a late interrupt has no effect.

@@ -59,8 +59,7 @@ func (r *run) prepare(env environment) error {
 
 // awaitProgram lets Run start the program, and returns when the program has ended or Run has been killed.
 func (r *run) awaitProgram(to *gob.Encoder, from *gob.Decoder) {
-	p := r.program
-	if to.Encode(start{Args: p.args, Env: p.env.entries(), Notices: p.notices}) == nil {
+	if to.Encode(r.program.start()) == nil {
 		_ = from.Decode(new(bool)) // An error means that Run has gone, and its program has got SIGTERM.
 	}
 }

@@ -110,12 +110,12 @@ func (r *run) advice(s status, listener string) string {
 
 // Advice returns what the run around this process has to tell an agent, or "". listener names the agent or its subagent.
 func Advice(ctx context.Context, listener string) (string, error) {
-	return askOuterRun(ctx, http.MethodPost, advicePath+"?listener="+url.QueryEscape(listener))
+	return askOuterRun(ctx, http.MethodPost, advicePath+"?listener="+url.QueryEscape(listener), nil)
 }
 
 // RunStatus returns in one line what the run around this process has left.
 func RunStatus(ctx context.Context) (string, error) {
-	return askOuterRun(ctx, http.MethodGet, statusPath)
+	return askOuterRun(ctx, http.MethodGet, statusPath, nil)
 }
 
 // agentStandings are the limits of one agent.
