@@ -8,13 +8,9 @@ import (
 // table returns the Markdown table of packages for docs/internals/architecture.md.
 func table() string {
 	var b strings.Builder
-	b.WriteString("| Package | Responsibility | May import |\n|---|---|---|\n")
+	b.WriteString("| Package | Responsibility |\n|---|---|\n")
 	for _, r := range packages {
-		imports := "–"
-		if len(r.imports) > 0 {
-			imports = "`" + strings.Join(r.imports, "`, `") + "`"
-		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", r.path, r.job, imports)
+		fmt.Fprintf(&b, "| `%s` | %s |\n", r.path, r.job)
 	}
 	return b.String()
 }
