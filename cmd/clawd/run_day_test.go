@@ -110,7 +110,8 @@ func TestRateRefillsBetweenRuns(t *testing.T) {
 	u.contains(u.clawd(0, "run", "--agent", "bot", "true"), "per 20s")
 }
 
-// The agent is a wrapper that starts the next command of its name, as those of version managers do.
+// The agent is a wrapper that starts the next command of its name, as those of version managers do. At first it names no
+// interpreter, which only a shell accepts.
 func TestAgentThatAScriptStartsGetsItsAdapterOnce(t *testing.T) {
 	u := newRunUser(t)
 	const script = `
@@ -120,6 +121,7 @@ func TestAgentThatAScriptStartsGetsItsAdapterOnce(t *testing.T) {
 		chmod +x */codex
 		PATH=$HOME/wrapper:$HOME/real:$PATH clawd run --budget 1/day --no-display -- sh -c '
 			codex "a  b"; echo "code $?"
+			sed -i "1i#!/bin/sh" wrapper/codex
 			clawd run --no-display -- codex nested
 			CLAWD_RUN_KEY= codex alone'`
 	cmd := exec.Command("sh", "-c", script)

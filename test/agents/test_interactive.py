@@ -104,7 +104,6 @@ def test_codex_with_a_key_of_openai_shows_the_amount_beside_the_hook_of_the_user
         AGENTS["codex"].ask(terminal)
         wait_until(lambda: f"clawd: {left_today(hosted)}" in terminal.screen(), terminal.screen)
         wait_until(Path("mine").exists, terminal.screen)
-        print(terminal.screen())
 
 
 def test_tool_server_of_a_plugin_is_named_and_the_remedy_counts_it(hosted, hosts):
