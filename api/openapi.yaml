@@ -4801,6 +4801,10 @@ components:
           type: array
           items: { $ref: "#/components/schemas/Budget" }
           description: The budgets that the agents below a policy of this name share. All other members describe an agent of that name.
+        allow_lists:
+          type: array
+          items: { type: array, items: { type: string } }
+          description: The `allowed_models` of its policy and of those above it. A model must be in each of them.
         broken: { type: string, description: "What is wrong with the chain: a policy above that does not exist, or a circle." }
         would_allow: { type: boolean, description: "Answer to `tokens=`; absent when not asked." }
         stopped: { $ref: "#/components/schemas/Stop" }

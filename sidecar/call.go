@@ -56,6 +56,8 @@ type call struct {
 	unwatch       func()
 	settled       atomic.Bool
 
+	permitsModel func(model string) bool // see modelFilter
+
 	buffered bool // prompt has the body
 	prompt   prompt
 

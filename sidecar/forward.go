@@ -30,6 +30,7 @@ func (s *Server) forward(ctx context.Context, c *call, r *http.Request) {
 	if !c.buffered && r.ContentLength != 0 {
 		_ = c.writer.control.SetReadDeadline(time.Now().Add(uploadTime)) // the next read reports a closed connection
 	}
+	c.permitsModel = c.modelFilter(r)
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { c.sent.Store(true) }})
 	r = r.WithContext(context.WithValue(traced, callKey{}, c))
 	if r.Header["Upgrade"] != nil {
@@ -56,7 +57,7 @@ func rewrite(r *httputil.ProxyRequest) {
 	c, out := callOf(r.In), r.Out
 	out.URL.Path, out.URL.RawPath = c.route.path, c.route.escaped
 	r.SetURL(c.to.url)
-	if c.modelFilter(r.In) != nil {
+	if c.permitsModel != nil {
 		delete(out.Header, "Accept-Encoding") // the transport decodes the list
 	}
 	if !c.buffered {

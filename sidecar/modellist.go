@@ -28,8 +28,7 @@ func (c *call) modelFilter(r *http.Request) func(model string) bool {
 
 // filterModels removes the models from a list that its agent may not call. It leaves every other answer as it is.
 func (c *call) filterModels(r *http.Response) error {
-	permits := c.modelFilter(r.Request)
-	if permits == nil || r.StatusCode != http.StatusOK {
+	if c.permitsModel == nil || r.StatusCode != http.StatusOK {
 		return nil
 	}
 	whole := c.newBuffer()
@@ -38,7 +37,7 @@ func (c *call) filterModels(r *http.Response) error {
 		return err
 	}
 	_ = r.Body.Close() // all was read
-	body := withoutModels(whole.data, func(model string) bool { return !permits(model) })
+	body := withoutModels(whole.data, func(model string) bool { return !c.permitsModel(model) })
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	r.ContentLength = int64(len(body))
 	r.Header.Set("Content-Length", strconv.Itoa(len(body)))

@@ -26,6 +26,8 @@ type Agent struct {
 	Chain   []string     `json:"chain,omitempty"`
 	Limits  []LimitState `json:"limits,omitempty"`
 	Binding string       `json:"binding,omitempty"`
+	// AllowLists are the allowed_models of its policy and of those above it. A model must be in each of them.
+	AllowLists [][]string `json:"allow_lists,omitempty"`
 	// Team has the budgets that the agents below a policy of this name share. All other members describe an agent of that name.
 	Team []Budget `json:"team,omitempty"`
 	// Broken describes an error in the chain: a missing parent policy, or a cycle.

@@ -36,6 +36,9 @@ func (s *Service) Explain(_ context.Context, q *ratelimit.Request) (wire.Agent, 
 	}
 	a := agentOf(&v)
 	addLimits(&a, &v)
+	for _, list := range matching.Plan.AllowLists {
+		a.AllowLists = append(a.AllowLists, list.Patterns)
+	}
 	if a.Team, err = s.teamBudgets(q.Tenant, q.Agent); err != nil {
 		return wire.Agent{}, err
 	}

@@ -88,7 +88,7 @@ func (s *Sidecar) serveProxy(ctx context.Context) (err error) {
 	guard.Load(func() {})
 	var limiter sidecar.Limiter = s.limiter
 	if o.Wrap != nil {
-		limiter = o.Wrap(limiter)
+		limiter = filteringLimiter{o.Wrap(limiter), s.limiter}
 	}
 	s.proxy, err = sidecar.Serve(l, sidecar.Options{
 		Settings: o.Settings, Limiter: limiter, Listener: serving, API: api.Options{Gate: guard, Logger: o.Logger, Registerer: s.registry},
