@@ -42,6 +42,15 @@ var Notice string
 // Included is the table in this binary.
 var Included = New(embedded)
 
+// UnknownRoute is the model of a call to an unknown route whose request names none. Its price is an assumption: a cent for the call,
+// and the tokens that the answer states like those of a large model.
+const UnknownRoute = "unknown-route"
+
+var unknownRoutePrice = rating.Price{
+	Currency: Currency, Source: "clawd", EffectiveFrom: 1,
+	InputPerMillion: 5 * rating.Unit, OutputPerMillion: 25 * rating.Unit, PerRequest: rating.Unit / 100,
+}
+
 // Table is a list of prices. It implements rating.Catalog.
 type Table struct {
 	index     func() *index
@@ -50,16 +59,18 @@ type Table struct {
 }
 
 type index struct {
-	date    rating.UnixMS
-	sources map[string]string // by letter
-	keys    []string          // PROVIDER/MODEL, in the order of the table
-	lines   map[string]string // the fields after the key
+	date      rating.UnixMS
+	sources   map[string]string // by letter
+	keys      []string          // PROVIDER/MODEL, in the order of the table
+	lines     map[string]string // the fields after the key
+	providers map[string]bool
 }
 
 // New returns the table with this text. Lines that cannot be read have no listing; Check reports them.
 func New(text string) *Table {
 	t := &Table{index: sync.OnceValue(func() *index {
 		x := &index{sources: make(map[string]string), lines: make(map[string]string, strings.Count(text, "\n"))}
+		x.providers = make(map[string]bool)
 		for line := range strings.Lines(text) {
 			key, rest, _ := strings.Cut(strings.TrimRight(line, "\r\n"), "\t")
 			switch {
@@ -70,6 +81,8 @@ func New(text string) *Table {
 				x.sources[letter] = name
 			case key != "" && key[0] != '#':
 				x.keys, x.lines[key] = append(x.keys, key), rest
+				provider, _, _ := strings.Cut(key, "/")
+				x.providers[provider] = true
 			}
 		}
 		return x
@@ -95,9 +108,15 @@ func (t *Table) Sources() string {
 // Len returns the number of models.
 func (t *Table) Len() int { return len(t.index().keys) }
 
+// Knows reports whether the table has prices of a provider, which is a name or a host.
+func (t *Table) Knows(provider string) bool { return t.index().providers[modelname.Provider(provider)] }
+
 // Find implements rating.Catalog. If the provider is unknown or does not list the model, the prefix of the model names the
 // provider, or else its maker does.
 func (t *Table) Find(provider, model string) (rating.Listing, bool) {
+	if model == UnknownRoute {
+		return rating.Listing{Name: model, Prices: []rating.Price{unknownRoutePrice}}, true
+	}
 	x := t.index()
 	name, key := model, x.keyOf(model)
 	if own := x.keyAt(modelname.Provider(provider), model); own != "" && own != key {

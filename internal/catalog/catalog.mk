@@ -10,10 +10,12 @@ PRICE_LINTERS = $$(tools/pytool.sh prices-lint 0.17.8-2.5.0 ruff==0.17.8 mypy==2
 
 .PHONY: prices prices-check prices-lint
 prices: ## Generate the table of included prices from the lists of LiteLLM and genai-prices
-	@venv=$(PRICE_LISTS); "$$venv/bin/python" -B internal/catalog/tools/generate.py internal/catalog/prices.tsv
+	@venv=$(PRICE_LISTS); "$$venv/bin/python" -B internal/catalog/tools/generate.py internal/catalog/prices.tsv && \
+		"$$venv/bin/python" -B internal/catalog/tools/factors.py internal/catalog/factors.tsv
 
 prices-check: build ## Check that the table follows from its sources, and compare a node's charges with both libraries
 	@venv=$(PRICE_LISTS); "$$venv/bin/python" -B internal/catalog/tools/generate.py internal/catalog/prices.tsv --check && \
+		"$$venv/bin/python" -B internal/catalog/tools/factors.py internal/catalog/factors.tsv --check && \
 		"$$venv/bin/python" -B internal/catalog/tools/compare.py bin/clawd
 
 .PHONY: facts

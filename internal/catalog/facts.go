@@ -5,6 +5,7 @@ import (
 	_ "embed"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,6 +29,9 @@ type Facts struct {
 	HostPercent int64
 	// Percent is what the server charges, in percent of the listed price, as at a regional endpoint. 0 = the listed price.
 	Percent int64
+	// OffPeakPercent replaces Percent during the hours of OffPeak.
+	OffPeakPercent int64
+	OffPeak        WeekHours
 	// Like is the model whose price to assume, if the name does not tell.
 	Like string
 
@@ -51,8 +55,13 @@ type Facts struct {
 //go:embed facts.tsv
 var embeddedFacts string
 
+// embeddedFactors are the rows that `make prices` generates.
+//
+//go:embed factors.tsv
+var embeddedFactors string
+
 // IncludedFacts is the list in this binary.
-var IncludedFacts = mustParseFacts(embeddedFacts)
+var IncludedFacts = mustParseFacts(embeddedFactors + embeddedFacts)
 
 // FactList is a list of facts about models.
 type FactList []factRow
@@ -99,6 +108,10 @@ func (f *Facts) set(fact string) (err error) {
 		f.HostPercent, err = parseFactor(value)
 	case name == "price-factor":
 		f.Percent, err = parseFactor(value)
+	case name == "off-peak-factor":
+		f.OffPeakPercent, err = parseFactor(value)
+	case name == "off-peak":
+		err = f.OffPeak.add(value)
 	case name == "image-tokens":
 		f.ImageTokens, err = strconv.ParseInt(value, 10, 32)
 	case name == "like":
@@ -133,9 +146,13 @@ func (list FactList) Of(provider, model string) (f Facts) {
 	host := strings.ToLower(provider)
 	provider, model = modelname.Provider(provider), strings.ToLower(model)
 	tail := model[strings.LastIndexByte(model, '/')+1:]
+	var isProvider bool
 	for i := range list {
 		row := &list[i]
-		if !glob.Match(row.provider, provider) && !glob.Match(row.provider, host) {
+		if i == 0 || row.provider != list[i-1].provider { // most rows repeat their provider
+			isProvider = glob.Match(row.provider, provider) || glob.Match(row.provider, host)
+		}
+		if !isProvider {
 			continue
 		}
 		if glob.Match(row.model, model) || tail != model && glob.Match(row.model, tail) {
@@ -143,6 +160,12 @@ func (list FactList) Of(provider, model string) (f Facts) {
 		}
 	}
 	return f
+}
+
+// HasFactorFor reports whether prices depend on a host, so that a node needs to know it.
+func (list FactList) HasFactorFor(host string) bool {
+	host = strings.ToLower(host)
+	return slices.ContainsFunc(list, func(row factRow) bool { return row.facts.Percent != 0 && glob.Match(row.provider, host) })
 }
 
 func (f *Facts) add(later *Facts) {
@@ -153,6 +176,8 @@ func (f *Facts) add(later *Facts) {
 	f.StatesCost = later.StatesCost || f.StatesCost
 	f.HostPercent = cmp.Or(later.HostPercent, f.HostPercent)
 	f.Percent = cmp.Or(later.Percent, f.Percent)
+	f.OffPeakPercent = cmp.Or(later.OffPeakPercent, f.OffPeakPercent)
+	f.OffPeak = cmp.Or(later.OffPeak, f.OffPeak)
 	f.Like = cmp.Or(later.Like, f.Like)
 	f.ImageTokens = cmp.Or(later.ImageTokens, f.ImageTokens)
 	f.MediaByTokens = later.MediaByTokens || f.MediaByTokens

@@ -67,9 +67,12 @@ func expression(row factRow) string {
 	return strings.TrimSuffix(strings.TrimPrefix("^"+provider+`\t`+model+"$", "^.*"), ".*$")
 }
 
+// sdkRows leaves the rows for one name to the node. An SDK knows only the host of a provider, and not its usual name.
+func sdkRows() FactList {
+	return slices.DeleteFunc(slices.Clone(IncludedFacts), func(row factRow) bool { return !strings.Contains(row.provider, "*") })
+}
+
 func (f sdkFile) text(list FactList) string {
-	// An SDK knows only the host of a provider, and not its usual name. So a row for one name is left to the node.
-	list = slices.DeleteFunc(slices.Clone(list), func(row factRow) bool { return !strings.Contains(row.provider, "*") })
 	text := f.head
 	for _, fact := range sdkFlags {
 		var expressions []string
@@ -91,7 +94,7 @@ func (f sdkFile) text(list FactList) string {
 
 func TestTheSDKsHaveTheFacts(t *testing.T) {
 	for _, file := range sdkFiles {
-		want := file.text(IncludedFacts)
+		want := file.text(sdkRows())
 		if *update {
 			if err := os.WriteFile(file.path, []byte(want), 0o644); err != nil {
 				t.Fatal(err)
@@ -110,7 +113,7 @@ func TestTheExpressionsOfTheSDKsMatchWhatTheRowsMatch(t *testing.T) {
 		"my-compound", "groq/compound", "a/groq/compound", "openrouter/auto", "anthropic.claude-opus-4", "dall-e-3",
 		"mistral-large",
 	}
-	for _, row := range IncludedFacts {
+	for _, row := range sdkRows() {
 		translated := regexp.MustCompile(expression(row))
 		only := FactList{{provider: row.provider, model: row.model, facts: Facts{AddsInput: true}}}
 		for _, p := range providers {

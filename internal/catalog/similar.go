@@ -19,10 +19,10 @@ var families = []string{
 // specialWords mark models whose price says nothing about the ordinary ones of their family.
 var specialWords = []string{
 	"ft", "image", "audio", "tts", "live", "realtime", "transcribe", "translate", "embedding", "embed", "search", "research", "cyber",
-	"oss", "guard", "ocr", "robotics", "computer", "fast",
+	"oss", "guard", "ocr", "robotics", "computer", "fast", "video",
 }
 
-// relative is a listed model with prices of tokens.
+// relative is a listed model whose price may stand in for that of another one.
 type relative struct {
 	key, provider string
 	identity
@@ -67,12 +67,28 @@ func (x *index) listRelatives() (list []relative) {
 	for _, key := range x.keys {
 		line := x.lines[key]
 		p, err := parsePrice(line[strings.LastIndexByte(line, '\t')+1:])
-		if err == nil && p.InputPerMillion > 0 {
-			provider, model, _ := strings.Cut(key, "/")
-			list = append(list, relative{key, provider, identityOf(model), 4*p.InputPerMillion + p.OutputPerMillion})
+		provider, model, _ := strings.Cut(key, "/")
+		r := relative{key, provider, identityOf(model), 4*p.InputPerMillion + p.OutputPerMillion}
+		if p.InputPerMillion == 0 {
+			r.weight = 0
+			if r.isSpecialFor(&identity{}) { // so that a new model for OCR or video is priced by units, and no chat is
+				r.weight = highestUnitPrice(line)
+			}
+		}
+		if err == nil && r.weight > 0 {
+			list = append(list, r)
 		}
 	}
 	return list
+}
+
+func highestUnitPrice(line string) (highest rating.Nano) {
+	for field := range strings.SplitSeq(line, "\t") {
+		if p, err := parsePrice(field); err == nil && (p.Model == rating.Image || p.Model == rating.Second) {
+			highest = max(highest, p.PerRequest)
+		}
+	}
+	return highest
 }
 
 // Similar returns the name of the listed model whose price is a cautious assumption for a model that Find does not know, or "" if

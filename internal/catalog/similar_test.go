@@ -14,6 +14,8 @@ func TestAnUnknownNameGetsACautiousPrice(t *testing.T) {
 		"openai/gpt-5\tl\t0\t0\t=2,10\n" +
 		"openai/gpt-5-mini\tl\t0\t0\t=1,2\n" +
 		"openai/gpt-5-pro\tl\t0\t0\t=15,120\n" +
+		"mistral/mistral-large-3\tl\t0\t0\t=2,6\n" +
+		"mistral/mistral-ocr-4\tl\t0\t0\t#image=,,,,0.004\t=0,0\n" +
 		"groq/llama-3.3-70b\tl\t0\t0\t=0.5,0.8\n" +
 		"openrouter/anthropic/claude-opus-5\tl\t1000000\t0\t=5,25\n" +
 		"openrouter/meta-llama/llama-3.3-70b\tl\t0\t0\t=0.1,0.3\n")
@@ -30,6 +32,8 @@ func TestAnUnknownNameGetsACautiousPrice(t *testing.T) {
 		{"openai", "ft:gpt-4o-mini-2024-07-18:org::id", "ft:gpt-4o-mini-2024-07-18"},
 		{"openrouter", "meta-llama/llama-3.3-70b:nitro", "groq/llama-3.3-70b"},
 		{"cerebras", "llama3.3-70b", "groq/llama-3.3-70b"},
+		{"mistral", "mistral-ocr-9", "mistral-ocr-4"},
+		{"mistral", "mistral-huge-4", "mistral-large-3"},
 		{"azure", "prod", ""},
 		{"", "", ""},
 	} {

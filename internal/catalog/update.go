@@ -60,11 +60,6 @@ func (t *Table) Updates(list []byte, amounts []rating.Price, published *rating.B
 // namesOfEntries returns the entries of the providers in the table, by the name under which a node looks for their price.
 func (x *index) namesOfEntries(entries map[string]listEntry) map[string]string {
 	const longest = 90 // leaves room for the suffixes
-	providers := make(map[string]bool)
-	for _, key := range x.keys {
-		provider, _, _ := strings.Cut(key, "/")
-		providers[provider] = true
-	}
 	names := make(map[string]string)
 	for _, listed := range slices.Sorted(maps.Keys(entries)) {
 		entry := entries[listed]
@@ -75,7 +70,7 @@ func (x *index) namesOfEntries(entries map[string]listEntry) map[string]string {
 		model := strings.TrimPrefix(listed, provider+"/")
 		key := provider + "/" + model
 		isModel := len(key) <= longest && !strings.ContainsAny(key, " *?#") && !strings.Contains(key, "-x-") && !incomplete.MatchString(key)
-		if !providers[provider] || !isModel || entry.Scheduled != nil { // the table has announced changes, and an import does not
+		if !x.providers[provider] || !isModel || entry.Scheduled != nil { // the table has announced changes, and an import does not
 			continue
 		}
 		name := key

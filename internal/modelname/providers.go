@@ -19,6 +19,7 @@ var domains = [][2]string{
 	{"ai.azure.com", "azure_ai"},
 	{"openai.com", "openai"},
 	{"anthropic.com", "anthropic"},
+	{"claude.googleapis.com", "anthropic"},
 	{"generativelanguage.googleapis.com", "gemini"},
 	{"googleapis.com", "vertex_ai"},
 	{"amazonaws.com", "bedrock"},

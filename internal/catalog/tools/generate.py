@@ -152,7 +152,8 @@ def litellm_prices(entry: dict[str, Any], other: Prices | None = None) -> Prices
         prices.units["search"] = scaled(searches.get("search_context_size_medium", max(searches.values())), Decimal(1))
     if not prices.by_tokens():
         for unit, keys in {
-            "image": ["output_cost_per_image", "input_cost_per_image"],
+            "image": ["output_cost_per_image", "input_cost_per_image", "ocr_cost_per_page"],
+            "annotated#image": ["annotation_cost_per_page"],
             "character": ["input_cost_per_character"],
             "second": ["output_cost_per_video_per_second", "input_cost_per_second", "output_cost_per_second"],
         }.items():
