@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/hold"
@@ -51,11 +52,30 @@ func CheckModelCall(c *wire.ModelCall) error {
 	if c.MaxMoney < 0 || c.MaxMoney > ratelimit.WholeQuantity(maxHoldMoney) {
 		return Invalid("max_money", "must be between 0 and %d", maxHoldMoney)
 	}
+	if c.Route != "" && c.Route != ratelimit.RouteUnknown && c.Route != ratelimit.RouteStorage {
+		return Invalid("route", "must be %s or %s", ratelimit.RouteUnknown, ratelimit.RouteStorage)
+	}
+	if c.Route == ratelimit.RouteStorage && (c.Model != "" || !c.NoOutput) {
+		return Invalid("route", "%s needs no_output, and does not go with a model", c.Route)
+	}
 	return cmp.Or(
+		checkReaches(c.Reaches),
 		checkPrefix("model", c.Model, MaxNameBytes), checkPrefix("provider", c.Provider, MaxNameBytes),
 		checkPrefix("host", c.Host, maxHostBytes), checkPrefix("service_tier", c.ServiceTier, MaxNameBytes),
 		checkPrefix("unbounded", c.Unbounded, maxCauseBytes), checkPrefix("unmetered", c.Unmetered, maxCauseBytes),
 	)
+}
+
+func checkReaches(list string) error {
+	for i, model := range strings.Fields(list) {
+		if i == ratelimit.MaxReached {
+			return Invalid("reaches", "must name at most %d further models", ratelimit.MaxReached)
+		}
+		if err := checkPrefix("reaches", model, MaxNameBytes); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // CheckLabels validates the session and the tag of a call. Each may be empty.

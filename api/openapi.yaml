@@ -4330,6 +4330,8 @@ components:
         unbounded: { type: string, maxLength: 1024, description: "Why the call has no upper bound. A strict limit of money denies it." }
         unmetered: { type: string, maxLength: 1024, description: "Why its cost cannot be known. Any limit of money denies it." }
         other_models: { type: boolean, description: "The provider may run another model, because the request has fallback models or cannot be read. An allow list refuses such a call." }
+        reaches: { type: string, description: "Up to 16 further models that the provider may run, such as an advisor, with spaces between them. The hold covers the most expensive one." }
+        route: { type: string, enum: [unknown, storage], description: "With `unknown`, `unknown_cost=assume` admits a call without a model. With `storage`, the call runs no model, and needs a budget that is not spent." }
         tool_fees: { type: boolean, description: "`unmetered` is only about the fees of tools, which `unknown_cost=assume` estimates." }
     HeldCall:
       type: object
@@ -4432,6 +4434,11 @@ components:
             image_input_tokens: { type: integer, minimum: 0, maximum: 100000000 }
             image_output_tokens: { type: integer, minimum: 0, maximum: 100000000 }
             other: { type: integer, minimum: 0, maximum: 100000000, description: "Tools whose use the answer does not show." }
+            runs:
+              type: array
+              maxItems: 32
+              description: Parts of `usage` that are priced separately. Each has a `model`, by default that of the call, and the quantities of a usage.
+              items: { type: object }
     SettleAmounts:
       type: object
       additionalProperties: false

@@ -112,14 +112,20 @@ func (p *Plan) PermitModel(q *Request) error {
 // to the provider.
 func (p *Plan) PermitCall(agent string, call *ModelCall) error {
 	switch {
-	case len(p.AllowLists) == 0:
+	case len(p.AllowLists) == 0, call.Route == RouteStorage:
 		return nil
 	case call.Model == "":
 		return p.AllowLists[0].refuse("is missing or invalid, and " + agent + " must name it")
 	case call.OtherModels:
 		return p.AllowLists[0].refuse("is not certain, so " + agent + " must send a readable request without fallback models")
 	}
-	return p.PermitModel(&Request{Agent: agent, ModelName: call.Model, Provider: cmp.Or(call.Host, call.Provider)})
+	q := Request{Agent: agent, ModelName: call.Model, Provider: cmp.Or(call.Host, call.Provider)}
+	err := p.PermitModel(&q)
+	for model := range strings.FieldsSeq(call.Reaches) {
+		q.ModelName = model
+		err = cmp.Or(err, p.PermitModel(&q))
+	}
+	return err
 }
 
 // refuse returns the error for a model. cause completes "model …".

@@ -1,5 +1,16 @@
 package ratelimit
 
+// The values of ModelCall.Route.
+const (
+	// RouteUnknown is a route whose costs the caller does not know. With unknown_cost=assume, such a call needs no model.
+	RouteUnknown = "unknown"
+	// RouteStorage runs no model, but stores something for which the provider may charge later. The call needs a budget that is not spent.
+	RouteStorage = "storage"
+)
+
+// MaxReached bounds the models in ModelCall.Reaches.
+const MaxReached = 16
+
 // ModelCall describes a call of a model before it is sent, so that a node can decide what to hold for it: an estimate under
 // eventual limits, and an upper bound under a strict limit. Tokens are whole tokens.
 type ModelCall struct {
@@ -12,6 +23,10 @@ type ModelCall struct {
 	// OtherModels reports that the provider may run another model, because the request has fallback models or cannot be read. An allow
 	// list refuses such a call.
 	OtherModels bool `json:"other_models,omitempty"`
+	// Reaches names the further models that the request can have the provider run, such as an advisor. Spaces separate them.
+	Reaches string `json:"reaches,omitempty"`
+	// Route is RouteUnknown, RouteStorage, or "" for a known call of a model.
+	Route string `json:"route,omitempty"`
 	// Free reports that the provider charges nothing, so that the model needs no price.
 	Free bool `json:"free,omitempty"`
 

@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/openclaw/clawd/internal/modelname"
@@ -21,8 +22,12 @@ func validateModels(patterns []string) error {
 	return nil
 }
 
-// AppliesTo reports whether the rule counts a call. A limit for certain models counts calls that name one of them, or that have the
-// price of one.
+// AppliesTo reports whether the rule counts a call. A limit for certain models counts calls that name or can reach one of them, or
+// that have the price of one.
 func (r *Rule) AppliesTo(q *Request) bool {
-	return len(r.Models) == 0 || modelname.Matches(r.Models, q.Provider, q.ModelName) || modelname.Matches(r.Models, q.Provider, q.PricedAs)
+	if len(r.Models) == 0 {
+		return true
+	}
+	matches := func(model string) bool { return modelname.Matches(r.Models, q.Provider, model) }
+	return matches(q.ModelName) || matches(q.PricedAs) || slices.ContainsFunc(strings.Fields(q.Reaches), matches)
 }

@@ -10,6 +10,8 @@ type Request struct {
 	// ModelName is the model that the call names, and PricedAs the name under which it is billed. They select the limits for certain
 	// models.
 	ModelName, PricedAs string
+	// Reaches is as in ModelCall. The limits for these models count the call, too.
+	Reaches string
 	// Provider is the name or the host of the upstream of the model, or "" if only its name says who serves it.
 	Provider string
 

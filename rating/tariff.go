@@ -3,6 +3,7 @@ package rating
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 )
@@ -10,8 +11,8 @@ import (
 // ErrNoPrice reports usage whose cost is unknown. The text of the error names the remedy.
 var ErrNoPrice = errors.New("no price")
 
-// Tariff is all that is known about one model at an instant: its prices and its limits. It is immutable, and its methods do not
-// allocate unless they fail.
+// Tariff is all that is known about one model at an instant: its prices and its limits. It is immutable, and its methods other than
+// CostOfRun do not allocate unless they fail.
 type Tariff struct {
 	// Model is the name under which usage is billed.
 	Model string
@@ -124,6 +125,29 @@ func (t *Tariff) Cost(u *Usage) (Nano, error) {
 		}
 	}
 	return total, nil
+}
+
+// CostOfRun returns the cost of a run, without a fee for requests. The mean length of its requests selects the price for long
+// contexts, not their sum.
+func (t *Tariff) CostOfRun(u Usage) (Nano, error) {
+	length := u.InputTokens / max(u.Requests, 1)
+	reached := *t
+	reached.variants = slices.DeleteFunc(slices.Clone(t.variants), func(v variant) bool { return !v.reaches(length) })
+	u.Requests = 0
+	return reached.Cost(&u)
+}
+
+// Unit returns Second, Image or Character if the model is priced by that unit and not by tokens, and otherwise "".
+func (t *Tariff) Unit() string {
+	if t.base != nil && t.base.ceilings != (ceilings{}) {
+		return ""
+	}
+	for _, class := range [...]string{Second, Image, Character} { // a video model also has a price for the images of its prompt
+		if t.pick(&Usage{}, class) != nil {
+			return class
+		}
+	}
+	return ""
 }
 
 // check returns an error if the prices would make a part of the usage free although it is not.

@@ -36,6 +36,8 @@ var unlistedMaximums = map[string]string{
 	"internal/protocol/envoy/config.maxRules":  "about files that a command converts",
 	"rating.MaxAmount":                         "the range of a field",
 	"rating.maxMoneyText":                      "the range of a field",
+	"rating.MaxRuns":                           "the range of a field",
+	"ratelimit.MaxReached":                     "the range of a field",
 	"rating.MaxToolUse":                        "the range of a field",
 	"ratelimit.MaxWeight":                      "the range of a field",
 	"ratelimit.maxMicro":                       "the same as api.MaxTokens",

@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/core/hold"
@@ -30,12 +31,21 @@ func (s *Service) priceCall(q *hold.Request, call *ratelimit.ModelCall) (p price
 	}
 	statesMoney := q.Money != 0 && q.Marks&hold.Priced == 0
 	limits := modelcall.ReadLimits(rules, call, statesMoney)
-	tariff, err := s.tariff(q.Tenant, p.names, limits.SetsMoney)
-	if err == nil && limits.AssumesPrice && !tariff.Priced() {
-		tariff, err = s.assumedTariff(q.Tenant, p.names, tariff)
+	if limits.AssumesPrice && modelcall.NeedsNoModel(call) {
+		call = modelcall.WithoutModel(*call)
+		p.names.Requested = call.Model
 	}
+	tariff, err := s.tariffOrSimilar(q.Tenant, p.names, limits.SetsMoney, limits.AssumesPrice)
 	if err != nil {
 		return p, err
+	}
+	var reached []modelcall.Rate
+	for model := range strings.FieldsSeq(call.Reaches) {
+		t, err := s.tariffOrSimilar(q.Tenant, atSameServer(p.names, model), limits.SetsMoney, limits.AssumesPrice)
+		if err != nil {
+			return p, err
+		}
+		reached = append(reached, modelcall.RateOf(t, catalog.IncludedFacts.Of(p.names.Server(), model).Percent))
 	}
 	if limits.SetsMoney {
 		q.Marks |= hold.Priced
@@ -46,10 +56,24 @@ func (s *Service) priceCall(q *hold.Request, call *ratelimit.ModelCall) (p price
 			q.Model = tariff.Model
 		}
 	}
-	p.quote = modelcall.NewQuote(call, limits, tariff)
+	p.quote = modelcall.NewQuote(call, limits, tariff, reached)
 	p.forecast = s.sizes.forecast(sizing.Kind{Tenant: q.Tenant, Agent: q.Agent, Model: q.Model}, p.quote.MostOutput())
 	p.quote.Expect(p.forecast.Tokens, p.forecast.Source != sizing.FromBound)
 	return p, nil
+}
+
+// atSameServer returns the names of a further model of a call.
+func atSameServer(names rating.ModelNames, model string) rating.ModelNames {
+	return rating.ModelNames{Provider: names.Provider, Host: names.Host, Requested: model}
+}
+
+// tariffOrSimilar is tariff. With assumes, a model without a price gets that of a similar one.
+func (s *Service) tariffOrSimilar(tenant string, names rating.ModelNames, limited, assumes bool) (*rating.Tariff, error) {
+	t, err := s.tariff(tenant, names, limited)
+	if err == nil && assumes && !t.Priced() {
+		return s.assumedTariff(tenant, names, t)
+	}
+	return t, err
 }
 
 // rulesOfCall returns the limits that count a call, and sets the names in its request by which they select it.
@@ -68,6 +92,7 @@ func (s *Service) rulesOfCall(q *hold.Request, call *ratelimit.ModelCall, names 
 		return nil, err
 	}
 	q.PricedAs = t.Model
+	q.Reaches = call.Reaches
 	return slices.DeleteFunc(slices.Clone(policy.Plan.Rules), func(r *ratelimit.Rule) bool { return !r.AppliesTo(&q.Request) }), nil
 }
 

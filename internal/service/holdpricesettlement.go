@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/core/hold"
@@ -61,7 +62,7 @@ func (s *Service) priceUsage(st *hold.Settlement) error {
 	if free || !ownEstimate && s.replica.Billing.Book(st.Tenant).AcceptsCost(s.dated(*e)) {
 		return nil // the provider or the caller has stated the cost
 	}
-	lacksPrice := !t.Priced() || e.Searches > 0 && modelcall.LacksSearchPrice(t)
+	lacksPrice := !t.Priced() || e.Searches > 0 && modelcall.LacksSearchPrice(t) || modelcall.LacksUnits(t, &e.Usage)
 	assumes := false
 	if lacksPrice && st.ID.Has(hold.Priced) {
 		if assumes, err = s.assumesPrice(st); err != nil {
@@ -74,7 +75,23 @@ func (s *Service) priceUsage(st *hold.Settlement) error {
 		}
 		e.Model = t.Model
 	}
-	cost, estimated := modelcall.CostWithFees(t, modelcall.PercentOf(t, &facts), e.Usage, st.Tools, assumes)
+	if assumes && modelcall.LacksUnits(t, &e.Usage) {
+		modelcall.AssumeUnits(t, &e.Usage)
+		st.Estimated = true
+	}
+	if t.Model == catalog.UnknownRoute {
+		if st.Tools.Other > 0 { // The answer states no tokens, and the price includes the fee.
+			e.Usage = rating.Usage{Requests: 1}
+			st.Tools.Other = 0
+		}
+		st.Estimated = true
+	}
+	bill, err := s.billOf(st, t, &facts)
+	if err != nil {
+		return err
+	}
+	bill.Assumes = assumes
+	cost, estimated := bill.Cost()
 	if cost.Amount > 0 && (e.Cost == rating.Cost{} || e.Cost.UnlessPriced) {
 		e.Cost = cost
 		st.Estimated = st.Estimated || estimated
@@ -84,6 +101,29 @@ func (s *Service) priceUsage(st *hold.Settlement) error {
 		e.Model = rating.Estimate{Model: e.Model}.String()
 	}
 	return nil
+}
+
+// billOf finds the prices of all models that a call has run. The hour is that of the hold, so that a repeated settlement costs the same.
+func (s *Service) billOf(st *hold.Settlement, t *rating.Tariff, facts *catalog.Facts) (modelcall.Bill, error) {
+	began := time.UnixMilli(st.ID.Opened())
+	bill := modelcall.Bill{Rate: modelcall.RateOf(t, facts.PercentAt(began)), Usage: st.Usage.Usage, Tools: st.Tools}
+	runs := st.Tools.ListRuns()
+	for _, run := range runs {
+		rate := bill.Rate
+		// The request may have named an alias with a price of its own. After a fallback, the answer names another model than the first run.
+		isRequested := run.Model == "" || run.Model == st.Names.Answered && run.Model == cmp.Or(runs[0].Model, run.Model)
+		if !isRequested && t.Priced() {
+			further, err := s.tariffOrSimilar(st.Tenant, atSameServer(st.Names, run.Model), true, true)
+			if err != nil {
+				return bill, err
+			}
+			facts := catalog.IncludedFacts.Of(st.Names.Server(), run.Model)
+			rate = modelcall.RateOf(further, facts.PercentAt(began))
+			st.Estimated = st.Estimated || !further.Priced() || rating.HasAssumedPrice(further.Model)
+		}
+		bill.RunRates = append(bill.RunRates, rate)
+	}
+	return bill, nil
 }
 
 // dated returns an event with the time at which it is billed.

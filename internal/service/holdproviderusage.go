@@ -31,6 +31,10 @@ func applyProviderUsage(st *hold.Settlement, facts *catalog.Facts) error {
 	}
 	tally.Tools.Raise(&modelcall.ToolCount{ToolUse: st.Tools})
 	st.Tools = tally.Tools.ToolUse
+	if tally.Usage.Images > 0 { // An SDK does not read pages, and has taken the answer for one without usage.
+		st.Estimated = false
+		st.Tools.Other = 0
+	}
 	if tally.Stated {
 		st.Estimated = st.PartialUsage
 		st.Used = int64(tokens) * ratelimit.Token

@@ -56,6 +56,7 @@ func (s *Service) warn(q *ratelimit.Request, d *ratelimit.Decision, denied bool)
 		ask.Classes = q.Classes
 		ask.Free = q.Free
 		ask.ModelName, ask.PricedAs = q.ModelName, q.PricedAs
+		ask.Reaches = q.Reaches
 		ask.Provider = q.Provider
 		if noAmount {
 			ask.Holds = ratelimit.Token // only a hold needs money without stating any

@@ -114,7 +114,9 @@ func (a *Answer) ReadMember(s *jsonlex.Scanner, name []byte) {
 		a.Tier = s.Text()
 	case "serviceTier":
 		s.Object(func([]byte) { a.Tier = s.Text() })
-	case "usage", "amazon-bedrock-invocationMetrics":
+	case "predictions":
+		a.readPredictions(s)
+	case "usage", "usage_info", "amazon-bedrock-invocationMetrics":
 		a.readUsage(s)
 	case "usageMetadata":
 		a.readGeminiUsage(s)
@@ -175,10 +177,12 @@ func (a *Answer) readUsage(s *jsonlex.Scanner) {
 			a.Speed = s.Text()
 		case "inference_geo":
 			a.Region = s.Text()
-		case "cost", "cost_details", "is_byok":
-			a.readCost(s, name)
+		case "cost", "cost_in_usd_ticks", "cost_details", "is_byok":
+			a.Cost.readMember(s, name)
 		case "iterations":
-			a.state(sumOfIterations(s))
+			runs := readIterations(s)
+			a.Tools.Runs = runs.IfSeveral()
+			a.state(runs.Sum())
 		case "billed_units": // of Cohere
 			s.Object(func(name []byte) { t.readMember(s, name) })
 		default:
@@ -187,37 +191,6 @@ func (a *Answer) readUsage(s *jsonlex.Scanner) {
 	})
 	a.state(t.usage())
 	a.Zeros = a.Zeros && !a.Stated
-}
-
-// readCost reads a member of the cost that a router states.
-func (a *Answer) readCost(s *jsonlex.Scanner, name []byte) {
-	c := &a.Cost
-	switch string(name) {
-	case "cost":
-		c.Charged, c.Stated = Dollars(s.Skip())
-	case "is_byok":
-		c.OwnKey = string(s.Skip()) == "true"
-	default:
-		s.Object(func(name []byte) {
-			if string(name) == "upstream_inference_cost" {
-				c.Upstream, _ = Dollars(s.Skip())
-			}
-		})
-	}
-}
-
-// sumOfIterations adds up the runs of a model. Anthropic reports those of a compaction nowhere else.
-func sumOfIterations(s *jsonlex.Scanner) (sum rating.Usage) {
-	s.Array(func() {
-		var t tokens
-		s.Object(func(name []byte) { t.readMember(s, name) })
-		one := t.usage()
-		totals, parts := quantities(&sum), quantities(&one)
-		for i, total := range totals {
-			*total = min(*total+*parts[i], rating.MaxQuantity)
-		}
-	})
-	return sum
 }
 
 // tokens are the members of one object of usage.
@@ -254,6 +227,8 @@ func (t *tokens) readMember(s *jsonlex.Scanner, name []byte) {
 		readDetails(s, u, &u.AudioOutputTokens, &u.ImageOutputTokens)
 	case "cacheDetails":
 		s.Array(func() { readCacheDetail(s, u) })
+	case "pages_processed": // a page of OCR is billed as an image
+		raise(s, &u.Images)
 	case "seconds", "prompt_audio_seconds":
 		u.Seconds = seconds(s)
 	default:
@@ -321,10 +296,10 @@ func readCacheDetail(s *jsonlex.Scanner, u *rating.Usage) {
 }
 
 // quantities returns the numbers of a usage that an answer can state.
-func quantities(u *rating.Usage) [12]*uint64 {
+func quantities(u *rating.Usage) [13]*uint64 {
 	return [...]*uint64{
 		&u.InputTokens, &u.OutputTokens, &u.CachedInputTokens, &u.ReasoningTokens, &u.CacheWriteTokens, &u.CacheWriteHourTokens,
-		&u.AudioInputTokens, &u.AudioOutputTokens, &u.ImageInputTokens, &u.ImageOutputTokens, &u.Seconds, &u.Searches,
+		&u.AudioInputTokens, &u.AudioOutputTokens, &u.ImageInputTokens, &u.ImageOutputTokens, &u.Seconds, &u.Searches, &u.Images,
 	}
 }
 

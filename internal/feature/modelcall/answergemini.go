@@ -119,3 +119,19 @@ func (t *tokens) readInteractionMember(s *jsonlex.Scanner, name []byte) {
 		})
 	}
 }
+
+// readPredictions adds up the tokens that Vertex AI states beside each embedding.
+func (a *Answer) readPredictions(s *jsonlex.Scanner) {
+	var sum uint64
+	var member func(name []byte)
+	member = func(name []byte) {
+		switch string(name) {
+		case "embeddings", "statistics":
+			s.Object(member)
+		case "token_count":
+			sum = min(sum+quantity(s), rating.MaxQuantity)
+		}
+	}
+	s.Array(func() { s.Object(member) })
+	a.state(rating.Usage{InputTokens: sum})
+}

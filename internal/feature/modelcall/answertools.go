@@ -1,6 +1,8 @@
 package modelcall
 
 import (
+	"cmp"
+
 	"github.com/openclaw/clawd/internal/jsonlex"
 	"github.com/openclaw/clawd/rating"
 )
@@ -23,6 +25,7 @@ func (t *ToolCount) Raise(to *ToolCount) {
 	t.ImageInputTokens = max(t.ImageInputTokens, to.ImageInputTokens)
 	t.ImageOutputTokens = max(t.ImageOutputTokens, to.ImageOutputTokens)
 	t.Other = max(t.Other, to.Other)
+	t.Runs = cmp.Or(to.Runs, t.Runs)
 	if to.stated || to.final && !t.stated {
 		t.searches = to.searches
 		t.final = true

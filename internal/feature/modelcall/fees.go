@@ -32,12 +32,18 @@ func LacksSearchPrice(t *rating.Tariff) bool {
 	return err != nil
 }
 
-// PercentOf returns what a server charges for a model, in percent of its tariff. A price of the operator has no surcharge.
-func PercentOf(t *rating.Tariff, f *catalog.Facts) int64 {
-	if f.Percent == 0 || !t.Priced() || !t.Price().Included() {
-		return 100
+// Rate is the price of a model at a server.
+type Rate struct {
+	*rating.Tariff
+	percent int64 // of the tariff
+}
+
+// RateOf applies a percentage of catalog.Facts to a tariff. A price of the operator is the same at every host and hour.
+func RateOf(t *rating.Tariff, percent int64) Rate {
+	if percent == 0 || !t.Priced() || !t.Price().Included() {
+		percent = 100
 	}
-	return f.Percent
+	return Rate{t, percent}
 }
 
 // scaled returns a percentage of an amount, rounded up.
@@ -46,27 +52,12 @@ func scaled(amount rating.Nano, percent int64) rating.Nano {
 	return amount/100*rating.Nano(percent) + (amount%100*rating.Nano(percent)+99)/100
 }
 
-// CostWithFees returns the cost of a call that costs more than its tariff says: at a server with a surcharge, with tools of the
-// provider or, if assume is set, with searches that have no price. It returns the zero value for any other call. estimated reports
-// that the cost includes a fee.
-func CostWithFees(t *rating.Tariff, percent int64, u rating.Usage, tools rating.ToolUse, assume bool) (_ rating.Cost, estimated bool) {
+// feesOf estimates the fees of tools.
+func feesOf(tools *rating.ToolUse) rating.Nano {
 	fees := rating.Nano(tools.CodeSessions)*codeSessionFee + rating.Nano(tools.FileSearches)*fileSearchFee +
 		rating.Nano(tools.Other)*otherToolFee
 	if tools.ImageOutputTokens > 0 {
-		fees += rating.Nano(tools.ImageInputTokens)*imageInputFee + rating.Nano(tools.ImageOutputTokens)*imageOutputFee
-	} else {
-		fees += rating.Nano(tools.Images) * imageFee
+		return fees + rating.Nano(tools.ImageInputTokens)*imageInputFee + rating.Nano(tools.ImageOutputTokens)*imageOutputFee
 	}
-	if assume && u.Searches > 0 && LacksSearchPrice(t) {
-		fees += rating.Nano(min(u.Searches, rating.MaxToolUse)) * searchFee
-		u.Searches = 0
-	}
-	if fees == 0 && percent == 100 || !hasFees(t) {
-		return rating.Cost{}, false
-	}
-	tokens, err := t.Cost(&u)
-	if err != nil {
-		return rating.Cost{}, false
-	}
-	return rating.Cost{Amount: min(scaled(tokens, percent)+fees, rating.MaxPrice), Currency: catalog.Currency}, fees > 0
+	return fees + rating.Nano(tools.Images)*imageFee
 }

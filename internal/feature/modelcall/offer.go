@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/modelname"
 	"github.com/openclaw/clawd/ratelimit"
@@ -17,6 +18,8 @@ import (
 const (
 	addedInput    = 20_000 // tokens: the results of a search, or a document of ten pages
 	addedSearches = 3
+	addedRuns     = 3    // of a further model
+	addedOutput   = 4096 // tokens of each of these runs, at least: the maximum of the request does not apply to an advisor
 )
 
 // Offer is what a hold takes for one maximum of the output.
@@ -65,6 +68,11 @@ func (q *Quote) offer(most int64, left rating.Nano) Offer {
 		o.Held.MaxOutputTokens = most
 	}
 	switch {
+	case c.Route == ratelimit.RouteStorage: // A budget is spent if it has less than this left.
+		o.Held.Unpriced = false
+		if !c.Free {
+			o.Held.Money = cent
+		}
 	case q.strictMoney:
 		o.Held.InputTokens = q.mostInput
 		o.Held.OutputTokens = c.Output(most)
@@ -84,6 +92,9 @@ func (q *Quote) usage(input, output int64) rating.Usage {
 	u := rating.Usage{InputTokens: uint64(input), OutputTokens: uint64(output), Requests: uint64(max(c.Requests, 1))}
 	u.Units = rating.Units{Images: uint64(c.Images), Seconds: uint64(c.Seconds), Characters: uint64(c.Characters), Searches: uint64(c.Searches)}
 	u.ServiceTier = c.ServiceTier
+	if c.Route == ratelimit.RouteUnknown && LacksUnits(q.tariff, &u) {
+		AssumeUnits(q.tariff, &u)
+	}
 	if !q.strictMoney {
 		return u
 	}
@@ -105,11 +116,12 @@ func (q *Quote) price(o *Offer, u rating.Usage) {
 	var err error
 	o.Held.Money, err = q.money(u)
 	assumesFees := c.ToolFees && q.assumesFees()
+	lacksOnlyPrice := c.ToolFees && q.AssumesPrice && c.Model != "" && err != nil
 	switch {
 	case c.Free:
-	case c.Unmetered != "" && !assumesFees:
+	case c.Unmetered != "" && !assumesFees && !lacksOnlyPrice:
 		o.unpriced = c.Unmetered
-		o.assumable = c.ToolFees
+		o.assumable = c.ToolFees && (c.Model != "" || NeedsNoModel(c))
 	case c.Model == "":
 		o.unpriced = "the request names no model: name one, or map the deployment to a model"
 	case err != nil:
@@ -128,7 +140,11 @@ func (q *Quote) deploymentRemedy() string {
 	return fmt.Sprintf("; if the name is a deployment, give clawd run or the sidecar its model with --model-map %s/%s=MODEL", c.Provider, c.Model)
 }
 
-func (q *Quote) assumesFees() bool { return q.AssumesPrice && hasFees(q.tariff) }
+func (q *Quote) assumesFees() bool {
+	return q.AssumesPrice && (hasFees(q.tariff) || q.lacksModel() && q.tariff.Priced())
+}
+
+func (q *Quote) lacksModel() bool { return q.call.Model == catalog.UnknownRoute }
 
 // assumesSearchFee reports whether the call searches, and an assumed fee replaces the price of a search.
 func (q *Quote) assumesSearchFee() bool {
@@ -142,18 +158,44 @@ func (q *Quote) money(u rating.Usage) (amount rating.Nano, err error) {
 		fees = rating.Nano(min(u.Searches, rating.MaxToolUse)) * searchFee
 		u.Searches = 0
 	}
-	if q.call.ToolFees && q.assumesFees() {
+	switch {
+	case !q.call.ToolFees || !q.assumesFees() || q.lacksModel():
+	case q.call.Route == ratelimit.RouteUnknown:
+		fees += otherToolFee
+	default:
 		fees += toolsAllowance
 	}
+	amount, err = q.moneyAt(Rate{q.tariff, q.percent}, &u)
+	further, furtherErr := q.dearest(u)
+	return min(q.atDearestHost(amount+further)+fees, hold.MaxAmount), cmp.Or(err, furtherErr)
+}
+
+func (q *Quote) moneyAt(r Rate, u *rating.Usage) (amount rating.Nano, err error) {
 	if q.strictMoney {
-		amount, err = q.tariff.Bound(&u)
+		amount, err = r.Bound(u)
 	} else {
-		amount, err = q.tariff.Cost(&u)
+		amount, err = r.Cost(u)
 	}
 	if errors.Is(err, rating.ErrTooMuch) {
 		return hold.MaxAmount, nil
 	}
-	return min(q.atDearestHost(scaled(amount, q.percent))+fees, hold.MaxAmount), err
+	return scaled(amount, r.percent), err
+}
+
+// dearest returns what the most expensive further model adds to a call with a usage. That model reads the same request.
+func (q *Quote) dearest(u rating.Usage) (most rating.Nano, err error) {
+	u.InputTokens = min(u.InputTokens, uint64(q.visibleInput()))
+	u.OutputTokens = max(u.OutputTokens, addedOutput)
+	u.Units = rating.Units{}
+	for _, r := range q.reached {
+		amount, err := q.moneyAt(r, &u)
+		if err != nil {
+			return 0, err
+		}
+		most = max(most, amount)
+	}
+	runs := min(max(q.call.Requests-1, 1), addedRuns)
+	return most * rating.Nano(runs), nil
 }
 
 // atDearestHost raises an amount at the listed price to the most that a router may charge.
@@ -184,6 +226,11 @@ func (q *Quote) mayAssumeBound() bool {
 // least a cautious estimate.
 func (q *Quote) assumeBound(o *Offer) {
 	if !q.mayAssumeBound() || o.unpriced != "" {
+		return
+	}
+	if q.lacksModel() { // its price is the allowance
+		o.unbounded = ""
+		o.Held.Allowance = true
 		return
 	}
 	cautious := q.cautiousUsage(o.output)
@@ -228,6 +275,8 @@ func (q *Quote) Describe(o *Offer) *wire.HeldCall {
 	case marked && assumed.Like != "":
 		held.PricedLike = assumed.Like
 		held.Assumed = fmt.Sprintf("%s has no price yet and was billed like %s", assumed.Model, assumed.Like)
+	case q.call.Route == ratelimit.RouteUnknown && q.assumesFees():
+		held.Assumed = "clawd does not know what this route costs"
 	case q.call.ToolFees && q.assumesFees() || q.assumesSearchFee():
 		held.Assumed = "the fees of the provider's tools are not listed"
 	case held.Allowance:

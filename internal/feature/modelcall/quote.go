@@ -27,8 +27,9 @@ const fairParts = 4
 // counts tokens, and money is one if a strict limit counts money and assumes nothing. Otherwise, each is an estimate.
 type Quote struct {
 	Limits
-	call   ratelimit.ModelCall
-	tariff *rating.Tariff
+	call    ratelimit.ModelCall
+	tariff  *rating.Tariff
+	reached []Rate // of ModelCall.Reaches
 	// hostPercent and percent are as in catalog.Facts.
 	hostPercent, percent int64
 
@@ -51,15 +52,15 @@ type outputRange struct {
 	needed  bool // nothing else bounds the output, so the request must get a maximum
 }
 
-// NewQuote bounds a call. Call Expect before any query.
-func NewQuote(call *ratelimit.ModelCall, limits Limits, tariff *rating.Tariff) Quote {
-	q := Quote{Limits: limits, call: *call, tariff: tariff}
+// NewQuote bounds a call. reached has the prices of its further models. Call Expect before any query.
+func NewQuote(call *ratelimit.ModelCall, limits Limits, tariff *rating.Tariff, reached []Rate) Quote {
+	q := Quote{Limits: limits, call: *call, tariff: tariff, reached: reached}
 	facts := FactsOf(call)
 	ApplyFacts(&q.call, &facts)
 	if limits.strictMoney && tariff.Price().Included() { // a price of the operator replaces what the router charges
 		q.hostPercent = facts.HostPercent
 	}
-	q.percent = PercentOf(tariff, &facts)
+	q.percent = RateOf(tariff, facts.Percent).percent
 	q.unbounded = q.call.Unbounded
 	q.boundInput()
 	q.boundOutput()

@@ -5,14 +5,39 @@ import (
 	"strconv"
 
 	"github.com/openclaw/clawd/internal/catalog"
+	"github.com/openclaw/clawd/internal/jsonlex"
 	"github.com/openclaw/clawd/rating"
 )
 
-// StatedCost is what a router reports as the cost of a call, in US dollars.
+// StatedCost is what a provider reports as the cost of a call, in US dollars.
 type StatedCost struct {
 	Stated            bool
 	OwnKey            bool // the model's provider bills the user directly, and the router only its fee
 	Charged, Upstream rating.Nano
+}
+
+// readMember reads a member of a usage that is about its cost.
+func (c *StatedCost) readMember(s *jsonlex.Scanner, name []byte) {
+	const ticksPerNano = 10
+	switch {
+	case s.Peek() == '{':
+		s.Object(func(name []byte) {
+			switch string(name) {
+			case "upstream_inference_cost":
+				c.Upstream, _ = Dollars(s.Skip())
+			case "total_cost": // of Perplexity
+				c.Charged, c.Stated = Dollars(s.Skip())
+			}
+		})
+	case string(name) == "cost":
+		c.Charged, c.Stated = Dollars(s.Skip())
+	case string(name) == "cost_in_usd_ticks": // of xAI
+		ticks, _ := s.Count(uint64(rating.MaxPrice) * ticksPerNano)
+		c.Charged = rating.Nano((ticks + ticksPerNano - 1) / ticksPerNano)
+		c.Stated = ticks > 0
+	case string(name) == "is_byok":
+		c.OwnKey = string(s.Skip()) == "true"
+	}
 }
 
 // Total returns the zero value if the cost is unknown.

@@ -88,6 +88,7 @@ func (t *Tally) Correct(own rating.Usage, partial bool) rating.Usage {
 	if partial {
 		u.OutputTokens = max(u.OutputTokens, own.OutputTokens)
 	}
+	u.Images = cmp.Or(stated.Images, u.Images)
 	u.Searches = stated.Searches
 	if !t.Tools.final {
 		u.Searches = max(stated.Searches, own.Searches)
