@@ -87,6 +87,9 @@ func (m *message) read(r *request, name []byte) {
 			r.reruns++
 		}
 	case "mcp_servers", "fallbacks":
+		if string(name) == "fallbacks" {
+			r.reachFallbacks()
+		}
 		if r.present() {
 			r.call.OtherModels = r.call.OtherModels || string(name) == "fallbacks"
 			r.unbounded("with " + quoted(name) + ", the provider can run models any number of times: remove that member")
@@ -102,6 +105,7 @@ func (m *message) end(r *request) {
 func (r *request) readAnthropicTool() {
 	var kind []byte
 	var uses int64
+	tool := r.s
 	r.distinct(func(name []byte) {
 		switch string(name) {
 		case "type":
@@ -125,6 +129,9 @@ func (r *request) readAnthropicTool() {
 		if uses == 0 {
 			r.unboundedTool(kind, "max_uses")
 		}
+	case "advisor":
+		r.reruns += uses
+		r.advisor(tool)
 	case "mcp_toolset", "tool_search_tool_regex", "tool_search_tool_bm25":
 		r.unboundedTool(kind, "")
 	default:
@@ -132,7 +139,7 @@ func (r *request) readAnthropicTool() {
 	}
 }
 
-// readMessageBatch reads a batch, which contains the requests of its calls. The answer states no usage.
+// readMessageBatch reads a batch, which contains the requests of its calls. Only its results state their usage.
 func readMessageBatch(r *request) {
 	var calls, output int64
 	c, model := &r.call, ""
@@ -173,6 +180,7 @@ func readMessageBatch(r *request) {
 	c.MaxOutputTokens = (output + calls - 1) / calls
 	c.ServiceTier = r.expects.tier
 	r.expects.requests = uint64(calls)
+	r.expects.background = true
 }
 
 func countMessages(r *request, path string) (string, []byte) {

@@ -68,7 +68,7 @@ func TestAResponseInTheBackgroundIsFollowedForADay(t *testing.T) {
 					prompt: prompt{buffer: buffer{memory: api.NewBodyMemory(0)}},
 					meter:  meter{expects: expectation{background: true}, id: "r1", status: "queued"},
 				}
-				c.awaitResponse()
+				c.poll(c.readResponse)
 				c.server.transport.CloseIdleConnections()
 				if took := time.Since(start); (took-test.want).Abs() > longestPause || c.meter.Usage.OutputTokens != test.output {
 					t.Errorf("ended after %v with %d tokens of output", took, c.meter.Usage.OutputTokens)

@@ -19,11 +19,14 @@ import (
 	"github.com/openclaw/clawd/rating"
 )
 
+// withoutClawd is the remedy for a call that clawd cannot cap.
+const withoutClawd = "call the provider directly, without the sidecar and outside of clawd run"
+
 var (
 	errStopped    = fmt.Errorf("%w: the sidecar is shutting down", api.ErrUnavailable)
 	errNoUpstream = fmt.Errorf("%w: the path must start with the name of an upstream, as in /openai/v1, and have no . or .. as a segment",
 		api.ErrNotFound)
-	errUnmeterable = fmt.Errorf("%w: the tokens of this call cannot be metered: call the provider directly", api.ErrInvalid)
+	errUnmeterable = fmt.Errorf("%w: the tokens of this call cannot be metered: %s", api.ErrInvalid, withoutClawd)
 	errEncoded     = fmt.Errorf("%w: the tokens of a compressed call cannot be estimated: send it without Content-Encoding",
 		api.ErrUnsupported)
 	errCrowded   = fmt.Errorf("%w: too many calls are open, on this node or of this tenant (max-connections)", api.ErrUnavailable)
@@ -57,6 +60,7 @@ type call struct {
 	settled       atomic.Bool
 
 	permitsModel func(model string) bool // see modelFilter
+	onUncapped   func(route string)      // see Direction
 
 	buffered bool // prompt has the body
 	prompt   prompt
@@ -158,10 +162,18 @@ func (s *Server) admit(ctx context.Context, c *call, r *http.Request) (*Denial, 
 	if err != nil {
 		return nil, err
 	}
-	if e.cost == free || e.cost == own { // No hold will find out that the agent is stopped.
-		return nil, s.opts.Limiter.MayContinue(&c.hold)
+	c.onUncapped = directionOf(r).OnUncapped
+	switch e.cost {
+	case free, own:
+		s.batches.refresh(ctx, c)
+		return nil, s.opts.Limiter.MayContinue(&c.hold) // No hold will find out that the agent is stopped.
+	case storage:
+		c.description = ratelimit.ModelCall{Route: ratelimit.RouteStorage, Provider: c.to.name, Free: c.to.free, NoOutput: true}
+		c.hold.Call = &c.description
+		return s.acquire(ctx, &c.hold, nil)
+	default:
+		return s.admitModel(ctx, c, r, &e)
 	}
-	return s.admitModel(ctx, c, r, &e)
 }
 
 // identify authenticates the caller, and reports whether it has a valid key.
@@ -206,7 +218,11 @@ func (c *call) classify(r *http.Request) (endpoint, error) {
 	if r.Header.Get("Upgrade") == "h2c" { // Java offers it with every request
 		delete(r.Header, "Upgrade")
 	}
-	e := endpointOf(r.Method, c.route.path, r.ContentLength != 0 || overridesMethod(r))
+	method := r.Method
+	if isRead(method) && overridesMethod(r) {
+		method = http.MethodPut // any write that is not known to be free
+	}
+	e := endpointOf(method, c.route.path, r.ContentLength != 0)
 	if directionOf(r).OutsideAPI && (e.cost == unknown || e.cost == own) {
 		return endpoint{cost: own}, nil
 	}
@@ -217,7 +233,7 @@ func (c *call) classify(r *http.Request) (endpoint, error) {
 		return e, errWebSocket
 	case upgrades || e.cost == refused:
 		return e, errUnmeterable
-	case e.cost == own || e.cost == free && !signs:
+	case e.cost == own || e.cost == storage || e.cost == free && !signs:
 		return e, nil
 	}
 	c.buffered = true
@@ -250,7 +266,7 @@ func (c *call) borrow(r *http.Request, e *endpoint, shown presented, hasKey bool
 // isLendable reports whether a route may have the credential of the upstream. Only a POST calls a model: a GET of a path with the same
 // ending, such as /organization/usage/completions, reads the account.
 func isLendable(r *http.Request, e *endpoint) bool {
-	if overridesMethod(r) {
+	if overridesMethod(r) || e.ownKey {
 		return false
 	}
 	return e.cost == free || e.cost == metered && r.Method == http.MethodPost
@@ -262,6 +278,10 @@ func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *en
 	q.provider, q.host = c.to.name, c.to.dialect.host
 	if err := c.inTurn(ctx, func() { q.parse(e) }); err != nil {
 		return nil, err
+	}
+	needsFetching := e.fetchedLater || q.expects.background && !q.stream
+	if needsFetching && s.opts.ModelCallsOnly && c.lentIn != "" { // The caller would pay for a result that it cannot get.
+		return nil, errModelCallsOnly
 	}
 	q.readBedrockHeaders(r.Header)
 	if c.keepsSignature(r) || directionOf(r).Unchanged {
@@ -291,6 +311,9 @@ func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *en
 	if denial != nil || err != nil {
 		return denial, err
 	}
+	if c.hold.Model == catalog.UnknownRoute {
+		c.description.Model = c.hold.Model
+	}
 	c.prepareChat(q)
 	c.prompt.data = q.edited(c.hold.MaxOutput, thinking, q.routing(c.hold.MaxInputPrice, c.hold.MaxOutputPrice))
 	c.hide = q.usage.text != ""
@@ -314,6 +337,8 @@ func (c *call) inTurn(ctx context.Context, read func()) error {
 func (c *call) settle() {
 	switch {
 	case c.hold.Tokens == 0:
+	case c.description.Route == ratelimit.RouteStorage:
+		c.cancel()
 	case !c.metered:
 		c.end(Used{Usage: rating.Usage{InputTokens: uint64(c.hold.Tokens)}})
 	case !c.meter.pending() || !c.follow():
@@ -336,8 +361,12 @@ func (c *call) used() Used {
 	endedEarly := c.meter.cutOff() || c.meter.failed
 	used.Estimated = c.meter.estimated() || endedEarly && c.meter.unstatedOutput() > 0
 	used.Tools = c.meter.Tools.ToolUse
-	if c.meter.expects.otherTools {
+	isOpaque := c.meter.expects.anything && c.meter.estimated()
+	if c.meter.expects.otherTools || isOpaque {
 		used.Tools.Other = 1
+	}
+	if isOpaque {
+		c.reportUncapped()
 	}
 	if c.facts.StatesCost && !c.to.free {
 		used.Cost = c.meter.Cost.Total()

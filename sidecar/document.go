@@ -16,7 +16,7 @@ const maxMember = 16 << 10
 type document struct {
 	io.ReadCloser
 	meter *meter
-	// whole keeps a copy if only the content of the answer shows its tools, and as long as there is room. It may be nil.
+	// whole keeps a copy if only the content of the answer shows its tools or tokens, and as long as there is room. It may be nil.
 	whole *buffer
 
 	depth           int
@@ -48,6 +48,9 @@ func (d *document) Read(p []byte) (int, error) {
 func (m *meter) addToolsIn(text []byte) {
 	add := func(one []byte) {
 		a := modelcall.ParseAnswer(one)
+		if m.expects.predictions {
+			m.Add(&a)
+		}
 		m.Tools.Raise(&a.Tools)
 		m.Usage.Searches = max(m.Usage.Searches, a.Usage.Searches)
 	}

@@ -14,16 +14,19 @@ const (
 	metered             // a reader bounds the request, and reads the usage of the answer
 	free                // it costs nothing, and an agent may call it with the credential of the upstream
 	own                 // it generates nothing, but manages the account or prepares later work: it needs the caller's own credential
+	storage             // it runs no model, but the provider charges later for what it stores
 	refused             // a model works on files or over another connection, so that its usage cannot be determined
 )
 
 // endpoint is what the sidecar knows about a route.
 type endpoint struct {
 	cost       cost
-	read       func(*request) // reads the body, unless the cost is free, own or refused
+	read       func(*request) // reads the body, unless the cost is free, own, storage or refused
 	model      string         // as the path names it
 	deployment bool           // the owner of the account has chosen that name
 	keyHeader  string         // where the interface expects a key; "" = Authorization
+	// fetchedLater reports that only a further request gets the result, and ownKey that the credential is never lent for that one.
+	fetchedLater, ownKey bool
 	// count returns the request for the provider's free token counter, or no body if there is none. It may be nil.
 	count func(r *request, escapedPath string) (path string, body []byte)
 	// isFree exempts a request by its body. It may be nil.
@@ -45,8 +48,8 @@ type reader struct {
 	keyHeader string
 	// paid returns the endpoint of a route that has a model generate something.
 	paid func(p routePath) (endpoint, bool)
-	// free and own match writes with these costs, and freeReads matches the other requests that are free.
-	free, freeReads, own, refused *regexp.Regexp
+	// free, own and storage match writes with these costs, and freeReads matches the other requests that are free.
+	free, freeReads, own, storage, refused *regexp.Regexp
 }
 
 // readers are asked in this order. Compatible servers offer several interfaces, so the path selects one, not the upstream.
@@ -91,16 +94,22 @@ func endpointOf(method, path string, hasBody bool) endpoint {
 			return e
 		}
 	}
+	if plain && (method == http.MethodDelete || endsWork.MatchString(p.own)) {
+		return endpoint{cost: own}
+	}
 	for _, r := range readers {
-		if plain && matches(r.own, p.own) {
+		switch {
+		case plain && matches(r.storage, p.own):
+			return endpoint{cost: storage}
+		case plain && matches(r.own, p.own):
 			return endpoint{cost: own}
 		}
 	}
-	return endpoint{cost: unknown, read: readUnknown}
+	return unknownEndpoint(p)
 }
 
-// endsWork are routes that only end what a refused route has started.
-var endsWork = regexp.MustCompile(`/(cancel|hangup|reject)$`)
+// endsWork are routes that only end what another route has started.
+var endsWork = regexp.MustCompile(`[/:](cancel|stop|terminate|close|clear|pause|suspend|deactivate|archive|(bulk-)?delete|(self-)?revoke|hangup|reject)$`)
 
 // isRead reports whether a method generates nothing, unless the request has a body.
 func isRead(method string) bool {
@@ -135,21 +144,4 @@ func overridesMethod(r *http.Request) bool {
 	}
 	query := r.URL.Query()
 	return query.Has("$httpMethod") || query.Has("_method")
-}
-
-// readUnknown estimates a request by the members that most interfaces have.
-func readUnknown(r *request) {
-	r.hasFee("clawd does not know this route, so it cannot tell what the call costs: use a route that the guide of the sidecar lists")
-	r.members(func(name []byte) {
-		switch string(name) {
-		case "model":
-			r.readModel()
-		case "max_tokens", "max_completion_tokens", "max_output_tokens":
-			r.readMaximum()
-		case "n":
-			r.readChoices()
-		default:
-			r.content()
-		}
-	})
 }

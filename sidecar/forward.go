@@ -13,6 +13,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/feature/modelcall"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // uploadTime is the time limit for a body that passes through, and so arrives at the pace of the upstream.
@@ -97,6 +98,9 @@ func answered(r *http.Response) error {
 	}
 	switch {
 	case !c.metered:
+		if c.description.Route == ratelimit.RouteStorage && r.StatusCode < http.StatusMultipleChoices {
+			c.reportUncapped()
+		}
 		c.settle()
 		return c.filterModels(r)
 	case r.StatusCode >= http.StatusMultipleChoices:
@@ -141,7 +145,7 @@ func (c *call) newBuffer() buffer { return buffer{memory: c.prompt.memory, tenan
 
 func (c *call) document(body io.ReadCloser) *document {
 	d := &document{ReadCloser: body, meter: &c.meter}
-	if c.meter.expects.searches {
+	if c.meter.expects.searches || c.meter.expects.predictions {
 		d.whole = new(c.newBuffer())
 	}
 	return d

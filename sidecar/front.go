@@ -22,6 +22,8 @@ type Direction struct {
 	// OnAnswer may change an answer before the sidecar reads its body. For a call of a model, it may also change h.Call.Free, which
 	// decides whether the call is billed.
 	OnAnswer func(h *Hold, answer *http.Response)
+	// OnUncapped gets the upstream and the path of a call that may have started paid work. Default: the sidecar logs a warning.
+	OnUncapped func(route string)
 }
 
 type directionKey struct{}

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/internal/feature/modelcall"
+	"github.com/openclaw/clawd/rating"
 )
 
 // FuzzRequest: every stream asks for its usage, and nothing else in a request changes.
@@ -60,6 +62,8 @@ func FuzzReaders(f *testing.F) {
 		f.Add("/api/chat", []byte(`{"options":`+settings+`}`))
 	}
 	f.Add("/v1/messages", []byte(`{ }`))
+	f.Add("/v1/ocr", []byte(`{"model":"m","pages":[0,1]}`))
+	f.Add("/v1/models/imagen-4:predict", []byte(`{"instances":[{}],"parameters":{"sampleCount":2}}`))
 	f.Add("/v1/responses", []byte(`{"MAX_output_tokens":9000}`))
 	f.Fuzz(func(t *testing.T, path string, body []byte) {
 		const most = 7
@@ -82,6 +86,24 @@ func FuzzReaders(f *testing.F) {
 		lowered := r.edited(most)
 		if got := parseRequest(path, lowered).call.MaxOutputTokens; !json.Valid(lowered) || got < 1 || got > most {
 			t.Errorf("the request became %s, with a maximum of %d", lowered, got)
+		}
+	})
+}
+
+// FuzzRuns: a node accepts the runs that the sidecar reads in an answer or in the results of a batch.
+func FuzzRuns(f *testing.F) {
+	f.Add(`{"result":{"type":"expired"}}` + "\n" + `{"result":{"message":{"usage":{"input_tokens":1e30,"cache_read_input_tokens":1e30}}}}`)
+	var many strings.Builder
+	for i := range 2 * rating.MaxRuns {
+		fmt.Fprintf(&many, `{"model":"m%d","cached_tokens":2},`, i)
+	}
+	f.Add(`{"usage":{"iterations":[` + many.String() + `{}]}}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		runs, _, _ := readResults(strings.NewReader(text), buffer{memory: api.NewBodyMemory(0)})
+		for _, list := range []*[]rating.Run{runs.IfSeveral(), modelcall.ParseAnswer([]byte(text)).Tools.Runs} {
+			if err := (rating.ToolUse{Runs: list}).Validate(); err != nil {
+				t.Error(err)
+			}
 		}
 	})
 }

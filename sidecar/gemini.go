@@ -16,7 +16,7 @@ var geminiReader = reader{
 	paid:      geminiEndpoint,
 	free:      regexp.MustCompile(`/models/[^/:]+:(counttokens|computetokens)$|/interactions/[^/]+/cancel$`),
 	freeReads: regexp.MustCompile(`/interactions/[^/]+$`),
-	own:       regexp.MustCompile(`:cancel$`),
+	own:       regexp.MustCompile(`:fetchpredictoperation$`),
 	refused:   regexp.MustCompile(`:(batchgeneratecontent|asyncbatchembedcontent|bidigeneratecontent)$|^/(tunedmodels|auth_tokens)$`),
 }
 
@@ -31,7 +31,7 @@ func geminiEndpoint(p routePath) (endpoint, bool) {
 	}
 	m := geminiMethod.FindStringSubmatch(p.clean)
 	if m == nil {
-		return endpoint{}, false
+		return predictionEndpoint(p)
 	}
 	e := endpoint{cost: metered, read: readGeminiEmbedding, model: m[1], keyHeader: geminiKey}
 	if method := strings.ToLower(m[2]); strings.HasSuffix(method, "generatecontent") {

@@ -81,7 +81,7 @@ func (c *call) countInput(ctx context.Context, escapedPath string, body []byte) 
 	return int64(n), err == nil && n > 0
 }
 
-// follow takes over the hold of a response that the provider generates in the background, and settles it when the provider reports
+// follow takes over the hold of a batch, or of a response in the background, and settles it when the provider reports
 // the usage. The program may never fetch the result, or fetch it without the sidecar. follow returns false if it cannot do so.
 func (c *call) follow() bool {
 	s := c.server
@@ -99,26 +99,37 @@ func (c *call) follow() bool {
 		model: c.meter.model, id: c.meter.id, status: c.meter.status, complete: true,
 	}
 	c.hold.Tokens = 0
+	finish := func() {
+		f.poll(f.readResponse)
+		f.end(f.used())
+	}
+	if f.meter.expects.requests > 0 {
+		finish = s.batches.open(f)
+	}
 	go func() {
 		defer s.calls.RUnlock()
 		defer s.following.Add(-1)
-		f.awaitResponse()
-		f.end(f.used())
+		finish()
 	}()
 	return true
 }
 
-// awaitResponse reads a response until it is finished or lost, the sidecar stops, or the hold is about to expire.
-func (c *call) awaitResponse() {
+// storedPath is where the provider keeps what the call has created.
+func (c *call) storedPath() string {
+	return strings.TrimRight(c.route.escaped, "/") + "/" + url.PathEscape(c.meter.id)
+}
+
+// poll looks at the work of a call until it is finished or lost, the sidecar stops, or the hold is about to expire.
+func (c *call) poll(look func(context.Context) (found, finished bool)) {
 	ctx, cancel := context.WithDeadline(c.server.closing, c.admitted.Add(c.hold.TTL()-2*longestPause))
 	defer cancel()
-	path := strings.TrimRight(c.route.escaped, "/") + "/" + url.PathEscape(c.meter.id)
 	seen := time.Now()
 	for pause := firstPause; ; pause = nextPause(pause, time.Since(c.admitted)) {
-		if c.readResponse(ctx, path) {
+		found, finished := look(ctx)
+		if found {
 			seen = time.Now()
 		}
-		if !c.meter.pending() || time.Since(seen) > lostAfter {
+		if finished || time.Since(seen) > lostAfter {
 			return
 		}
 		select {
@@ -134,18 +145,17 @@ func nextPause(pause, age time.Duration) time.Duration {
 	return min(2*pause, max(usualPause, age/share), longestPause)
 }
 
-// readResponse reports whether the provider has returned the response.
-func (c *call) readResponse(ctx context.Context, path string) bool {
+func (c *call) readResponse(ctx context.Context) (found, finished bool) {
 	ctx, cancel := context.WithTimeout(ctx, inquiryTime)
 	defer cancel()
-	body := c.inquire(ctx, http.MethodGet, path, nil)
+	body := c.inquire(ctx, http.MethodGet, c.storedPath(), nil)
 	if body == nil {
-		return false
+		return false, false
 	}
 	d := c.document(body)
 	if _, err := io.Copy(io.Discard, d); err != nil {
 		c.meter.status = "in_progress" // the usage follows the status, so read it again
 	}
 	_ = d.Close() // it has been read
-	return true
+	return true, !c.meter.pending()
 }

@@ -10,11 +10,12 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/openclaw/clawd/internal/feature/modelcall"
 	"github.com/openclaw/clawd/internal/jsonlex"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// This file reads OpenAI's calls for images, speech, transcriptions and videos. The facts about a model say whether it is priced
+// This file reads calls for images, speech, transcriptions, videos and OCR. The facts about a model say whether it is priced
 // by tokens, or else by images, characters or seconds.
 
 const (
@@ -28,6 +29,8 @@ const (
 	maxSpeechTokens, usualSpeechTokens = 8, 2
 	// defaultVideoSeconds is the length of a video whose request states none.
 	defaultVideoSeconds = 4
+	// usualPages is the estimate for a document.
+	usualPages = 10
 )
 
 // fields is what the sidecar reads of such a call, which is JSON or a form.
@@ -64,7 +67,7 @@ func (r *request) readField(f *fields, name []byte) {
 		var p payload
 		r.readPayload(&p)
 		r.attachImage(p)
-	case "model", "n", "seconds", "frame_count":
+	case "model", "n", "seconds", "duration", "frame_count":
 		if r.s.Peek() == '"' {
 			f.values[string(name)] = string(r.s.Text())
 		} else if value := r.s.Skip(); string(value) != "null" {
@@ -146,6 +149,7 @@ func readImageCall(r *request) {
 	r.expects.imageOutput = true
 	if c.NoOutput = !r.lookUpFacts().MediaByTokens; c.NoOutput {
 		r.expects.units.Images = uint64(c.Images)
+		r.expects.exactUnits = true
 		return
 	}
 	c.Choices = c.Images
@@ -187,9 +191,43 @@ func readTranscription(r *request) {
 	r.added, r.expects.output = most*audioTokens+templateTokens, uint64(usual*transcriptTokens)
 }
 
-func readVideo(r *request) {
+// readVideo reads a call for a video. usual is its length if the request states none, or 0 if that is unknown.
+func readVideo(r *request, usual int64) {
 	f, c := r.readFields(), &r.call
-	c.Model, c.NoOutput, c.Seconds = cmp.Or(c.Model, "sora-2"), true, f.count(r, "seconds", defaultVideoSeconds)
-	r.expects.units.Seconds = uint64(c.Seconds)
-	r.expects.exactUnits = true
+	c.Model = cmp.Or(c.Model, "sora-2")
+	r.expectVideos(1, cmp.Or(max(f.count(r, "seconds", 0), f.count(r, "duration", 0)), usual))
+}
+
+func (r *request) expectVideos(videos, seconds int64) {
+	if seconds == 0 {
+		r.unbounded("the request does not state the length of the video: state it, if the route permits that")
+	}
+	r.call.NoOutput = true
+	r.call.Seconds = min(videos*cmp.Or(seconds, modelcall.AssumedSeconds), ratelimit.MaxChoices)
+	r.expects.units.Seconds = uint64(r.call.Seconds)
+	r.expects.exactUnits = seconds > 0
+}
+
+// readOCR reads Mistral's call for the text of a document. Each page is billed as an image.
+func readOCR(r *request) {
+	var pages int64
+	r.members(func(name []byte) {
+		switch string(name) {
+		case "model":
+			r.readModel()
+		case "pages":
+			pages = r.elements()
+		case "document_annotation_format", "bbox_annotation_format":
+			if r.present() {
+				r.call.ServiceTier, r.expects.tier = "annotated", "annotated"
+			}
+		}
+	})
+	if pages == 0 {
+		r.unbounded("the document can have any number of pages: list them in \"pages\"")
+	}
+	r.attached = len(r.body)
+	r.call.NoOutput = true
+	r.call.Images = cmp.Or(pages, usualPages)
+	r.expects.units.Images = uint64(r.call.Images)
 }

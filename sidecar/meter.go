@@ -61,15 +61,15 @@ func (m *meter) end() {
 	}
 }
 
-// pending reports whether the provider is still working on a response in the background.
+// pending reports whether the provider is still working on a response in the background, or on a batch.
 func (m *meter) pending() bool {
-	return m.id != "" && (m.status == "queued" || m.status == "in_progress")
+	return m.id != "" && (m.status == "queued" || m.status == "in_progress" || m.expects.requests > 0)
 }
 
 // estimated reports whether total has to guess.
 func (m *meter) estimated() bool {
 	units := m.expects.units
-	counted := m.Usage.Seconds > 0 || units.Images > 0 || units.Characters > 0 || m.expects.exactUnits
+	counted := m.Usage.Seconds > 0 && !m.expects.anything || m.Usage.Images > 0 || units.Characters > 0 || m.expects.exactUnits
 	return !m.Stated && !m.failed && !counted
 }
 
@@ -88,7 +88,9 @@ func (m *meter) total() rating.Usage {
 		u.Seconds = 0 // the model is priced by tokens
 	}
 	if !m.Stated {
-		u.Images, u.Characters, u.ServiceTier = m.expects.units.Images, m.expects.units.Characters, cmp.Or(u.ServiceTier, m.expects.tier)
+		u.Images = cmp.Or(u.Images, m.expects.units.Images)
+		u.Characters = m.expects.units.Characters
+		u.ServiceTier = cmp.Or(u.ServiceTier, m.expects.tier)
 	}
 	if m.expects.imageOutput && u.ImageOutputTokens == 0 {
 		u.ImageOutputTokens = u.OutputTokens
@@ -110,7 +112,7 @@ func (m *meter) cutOff() bool { return m.streamed && !m.complete }
 func (m *meter) unstatedOutput() uint64 {
 	var n uint64
 	switch {
-	case m.failed || m.Stated && !m.cutOff():
+	case m.failed, m.Stated && !m.cutOff(), m.expects.anything && m.most == 0: // only a maximum shows that an unknown call is a chat
 		return tokensIn(m.bytes)
 	case m.expects.output > 0 || m.expects.requests > 0: // the answer has media, or only names a batch
 		return m.output

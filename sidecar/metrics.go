@@ -5,7 +5,7 @@ import "github.com/prometheus/client_golang/prometheus"
 // upstreamMetrics are the series of one upstream.
 type upstreamMetrics struct {
 	open                              prometheus.Gauge
-	tokens, estimated                 prometheus.Counter
+	tokens, estimated, uncapped       prometheus.Counter
 	ok, failed, unanswered, abandoned prometheus.Counter
 }
 
@@ -22,11 +22,14 @@ func registerMetrics(r prometheus.Registerer, upstreams map[string]*upstream) {
 	estimated := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "clawd_sidecar_estimated_calls_total", Help: "Calls of models whose answer stated no usage, by upstream.",
 	}, []string{"upstream"})
-	r.MustRegister(open, tokens, calls, estimated)
+	uncapped := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "clawd_sidecar_uncapped_calls_total", Help: "Calls that may have started paid work which no limit caps, by upstream.",
+	}, []string{"upstream"})
+	r.MustRegister(open, tokens, calls, estimated, uncapped)
 	for name, u := range upstreams {
 		u.metrics = upstreamMetrics{
 			open: open.WithLabelValues(name), tokens: tokens.WithLabelValues(name), estimated: estimated.WithLabelValues(name),
-			ok: calls.WithLabelValues(name, "ok"), failed: calls.WithLabelValues(name, "error"),
+			ok: calls.WithLabelValues(name, "ok"), failed: calls.WithLabelValues(name, "error"), uncapped: uncapped.WithLabelValues(name),
 			unanswered: calls.WithLabelValues(name, "unanswered"), abandoned: calls.WithLabelValues(name, "abandoned"),
 		}
 	}

@@ -46,12 +46,12 @@ var (
 	// objectRoute matches routePath.own, and has the collection, the ID and the rest.
 	objectRoute = regexp.MustCompile(`^/(files|uploads|responses|conversations|videos|interactions|messages/batches|vector_stores|containers)(?:/([^/]+)(/.*)?)?$`)
 	// objectActions stand in the place of an ID.
-	objectActions = []string{"input_tokens", "compact", "edits", "extensions"}
+	objectActions = []string{"input_tokens", "compact", "generations", "edits", "extensions"}
 )
 
 var (
 	errModelCallsOnly = fmt.Errorf("%w: the sidecar lends its credential only for calls of models (model-calls-only): "+
-		"send the provider's key to use files and other stored objects", api.ErrForbidden)
+		"send the provider's key to use files, batches and other stored objects", api.ErrForbidden)
 	errUnsearchable = api.Invalid("body", "is nested more than %d levels deep, is not UTF-8, or is a broken form", maxScannedDepth)
 	errReferences   = fmt.Errorf("%w: a call can name at most %d files and other stored objects", api.ErrTooLarge, maxReferences)
 	errNoList       = errors.New("the answer is not a list of objects")
@@ -198,7 +198,10 @@ func (c *call) recording(ctx context.Context, body io.ReadCloser) io.ReadCloser 
 			c.logUnrecorded(c.server.opts.Objects.RecordObject(ctx, strings.ToLower(m.value), c.hold.Tenant, lifetime))
 		}
 	}
-	wants := func(name string) bool { return name == "id" || name == "fileid" || name == "containerid" }
+	wants := func(name string) bool {
+		namesVideo := name == "requestid" && c.object.collection == "videos" // at xAI
+		return name == "id" || name == "fileid" || name == "containerid" || namesVideo
+	}
 	return &scannedBody{body, memberScanner{wants: wants, found: found}}
 }
 

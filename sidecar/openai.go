@@ -19,9 +19,10 @@ var openAIReader = reader{
 		`|conversations/[^/]+(/items(/[^/]+)?)?|health|props))?$`),
 	own: regexp.MustCompile(`^/((organization|files|uploads|skills|webhook_endpoints|vaults|assistants|compliance|tunnels` +
 		`|agents/(environments|history_stores|memory_stores)|projects/[^/]+/(groups|roles|users))(/.*)?` +
-		`|vector_stores(/[^/]+(/(files|file_batches)(/.*)?)?)?|containers/.+|conversations/[^/]+/items/.+` +
-		`|(agents|evals|deployments)(/[^/]+)?|threads(/[^/]+(/messages(/.*)?)?)?|chat/completions/[^/]+` +
-		`|.*/(validate|cancel|archive|pause|hangup|reject))$`),
+		`|vector_stores/[^/]+(/files/[^/]+)?|containers/.+|conversations/[^/]+/items/.+` +
+		`|(agents|evals)(/[^/]+)?|threads(/[^/]+(/messages(/.*)?)?)?|chat/completions/[^/]+|.*/validate` +
+		`|observability/.*/(search(/latest)?|aggregate)|.*/estimate(-cost|-price)?)$`),
+	storage: regexp.MustCompile(`^/(vector_stores(/[^/]+/(files|file_batches))?|(agents/)?environments)$`),
 	refused: regexp.MustCompile(`^/(batches|batch/jobs|fine_tuning/jobs(/[^/]+/resume)?|evals/[^/]+/runs|(realtime|live|chatkit)(/.*)?)$`),
 }
 
@@ -33,6 +34,7 @@ var (
 	azureDeployment = regexp.MustCompile(`(?i)/(?:deployments|engines)/([^/]+)/`)
 	// startsWork are routes that look like those of stored objects, but have a model work.
 	startsWork   = regexp.MustCompile(`^/(threads/runs|agents/(sessions|automations|completions))$`)
+	otherVideo   = regexp.MustCompile(`^/videos/(generations|edits|extensions|[^/]+/remix)$`)
 	conversation = regexp.MustCompile(`^/conversations(/[^/]+)?$`)
 )
 
@@ -63,7 +65,13 @@ func openAIEndpoint(p routePath) (e endpoint, ok bool) {
 	case ends("/alpha/search"):
 		e.read = readSearch
 	case p.own == "/videos":
-		e.read = readVideo
+		e.read = func(r *request) { readVideo(r, defaultVideoSeconds) }
+		e.fetchedLater = true
+	case otherVideo.MatchString(p.own):
+		e.read = func(r *request) { readVideo(r, 0) }
+		e.fetchedLater = true
+	case ends("/ocr"):
+		e.read = readOCR
 	default:
 		return e, false
 	}
@@ -108,6 +116,9 @@ func readChat(r *request) {
 				r.s.Object(func(name []byte) { r.call.StoredInput = r.call.StoredInput || bytes.HasPrefix(name, []byte("cached")) })
 			})
 		case "plugins", "search_parameters", "models", "data_sources": // of OpenRouter, xAI and Azure
+			if string(name) == "models" {
+				r.reachFallbacks()
+			}
 			if r.present() {
 				r.call.OtherModels = r.call.OtherModels || string(name) == "models"
 				hasDataSources = hasDataSources || string(name) == "data_sources"
@@ -305,6 +316,7 @@ func (r *request) readOpenAITools(calls int64) {
 	r.added += toolTokens
 	runs := false
 	r.s.Array(func() {
+		tool := r.s
 		switch kind, hosted := r.readTool(); {
 		case len(kind) == 0, string(kind) == "function", string(kind) == "custom", string(kind) == "namespace":
 		case isDefinedTool(kind) && !hosted:
@@ -317,6 +329,8 @@ func (r *request) readOpenAITools(calls int64) {
 			if calls == 0 {
 				r.unboundedTool(kind, "max_tool_calls")
 			}
+		case bytes.HasSuffix(kind, []byte(":advisor")): // of OpenRouter
+			r.advisor(tool)
 		default:
 			r.toolWithFee(kind)
 		}

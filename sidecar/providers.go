@@ -67,6 +67,7 @@ type dialect struct {
 	onlyMaxTokens   bool   // it may ignore max_completion_tokens
 	noStreamOptions bool   // it may reject stream_options, and reports the usage of a stream without being asked
 	azure           bool
+	together        bool // only its newer clients add the version to their base URL
 	// host is that of the upstream if it belongs to a known provider whose name the upstream does not have, or whose prices
 	// depend on the host, and otherwise "".
 	host string
@@ -80,7 +81,7 @@ func dialectOf(name string, address *url.URL) dialect {
 		host = address.Hostname() // as for Groq behind OPENAI_BASE_URL
 	}
 	renamed := host != ""
-	if owner == "vertex_ai" {
+	if catalog.IncludedFacts.HasFactorFor(address.Hostname()) {
 		host = address.Hostname() // its prices depend on the region
 	}
 	is := func(provider, domain string) bool {
@@ -100,6 +101,7 @@ func dialectOf(name string, address *url.URL) dialect {
 		onlyMaxTokens:   catalog.IncludedFacts.Of(cmp.Or(host, name), "").OnlyMaxTokens,
 		noStreamOptions: is("mistral", "mistral.ai"),
 		azure:           name == "azure" || strings.HasSuffix(address.Hostname(), ".azure.com"),
+		together:        is("together", "together.ai"),
 		host:            host,
 	}
 }

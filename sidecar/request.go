@@ -74,6 +74,8 @@ type expectation struct {
 	audioOutput bool         // all output is audio
 	searches    bool         // the provider may run tools, which only the content of the answer shows
 	otherTools  bool         // it may run a tool with a fee that the answer does not show at all
+	predictions bool         // only the content of the answer states its tokens
+	anything    bool         // the route is unknown, so the answer may be no text of a model
 	exactUnits  bool         // the units are not an estimate
 	reasons     bool         // the request asks for reasoning, of which a stream shows only a summary
 	background  bool         // the provider goes on after its answer
@@ -276,6 +278,15 @@ func (r *request) number(most uint64) (int64, bool) {
 	}
 	n, ok := r.s.Count(most)
 	return int64(n), ok
+}
+
+// elements returns the length of a list.
+func (r *request) elements() (n int64) {
+	r.s.Array(func() {
+		r.s.Skip()
+		n++
+	})
+	return n
 }
 
 func (r *request) readChoices() {

@@ -2,11 +2,14 @@ package sidecar
 
 import (
 	"net/url"
+	"regexp"
 	"strings"
 )
 
 // agentSegment starts a path that names the agent: /agent/NAME/UPSTREAM/…
 const agentSegment = "agent"
+
+var twoVersions = regexp.MustCompile(`^/v1/v\d+/`)
 
 // route is the destination of a request.
 type route struct {
@@ -33,6 +36,9 @@ func parseRoute(escaped string, upstreams map[string]*upstream) (r route, ok boo
 	r.upstream, r.escaped = segment, "/"+rest
 	if upstreams[segment].dialect.anthropic && (rest == "messages" || rest == "messages/count_tokens") {
 		r.escaped = "/v1" + r.escaped // some clients expect the version in their base URL
+	}
+	if upstreams[segment].dialect.together && twoVersions.MatchString(r.escaped) {
+		r.escaped = strings.TrimPrefix(r.escaped, "/v1")
 	}
 	var err error
 	r.path, err = url.PathUnescape(r.escaped)

@@ -59,11 +59,12 @@ type Server struct {
 	tunnels tunnels
 	waiting waiting.Lines
 	prompts countedPrompts
+	batches openBatches
 
 	// closing ends when Stop no longer waits for answers, and with it the calls that go on without their programs.
 	closing   context.Context
 	cutOff    context.CancelFunc
-	following atomic.Int64 // responses in the background
+	following atomic.Int64 // responses in the background, and batches
 }
 
 // idleConnections is how many connections to one upstream stay open between calls.

@@ -86,7 +86,7 @@ func parseRequest(path string, body []byte) *request {
 
 func TestVectorsOfRoutes(t *testing.T) {
 	v := loadVectors(t)
-	names := map[cost]string{unknown: "unknown", metered: "metered", free: "free", own: "own", refused: "refused"}
+	names := map[cost]string{unknown: "unknown", metered: "metered", free: "free", own: "own", storage: "storage", refused: "refused"}
 	for _, c := range v.Routes {
 		for _, path := range c.Of {
 			if got := names[endpointOf(c.Method, path, c.Method == http.MethodPost).cost]; got != c.Cost {
@@ -94,6 +94,7 @@ func TestVectorsOfRoutes(t *testing.T) {
 			}
 		}
 	}
+	names[storage] = "free"
 	names[own], names[unknown] = "free", "metered" // paths do not tell whose credential a call needs, or who reads it
 	for _, c := range v.Paths {
 		for _, path := range c.Of {

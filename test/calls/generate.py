@@ -48,7 +48,7 @@ class Generator(Random):
 
     def call(self, number: int) -> Json:
         kinds = self.chat, self.response, self.message, self.embedding, self.transcription, self.media, self.unknown
-        call = self.choices(kinds, [8, 6, 6, 1, 2, 1, 0.3])[0]()
+        call = self.choices(kinds, [8, 6, 6, 1, 2, 1, 1])[0]()
         answer, kind, status = call.pop("answer"), "application/json", 200
         if self.random() < 0.03:
             answer, status = {"error": {"message": "overloaded"}}, self.choice([400, 429, 500])
@@ -81,11 +81,13 @@ class Generator(Random):
         usage |= self.sometimes(0.3, completion_tokens_details={"reasoning_tokens": outputs // 2})
         if provider == "xai":
             usage["total_tokens"] += 77
+            usage |= self.sometimes(0.8, cost_in_usd_ticks=self.randrange(1, 10**9))
         if provider == "deepseek":
             usage["prompt_cache_hit_tokens"] = inputs // 2
         if provider == "openrouter":
             own_key = self.sometimes(0.2, is_byok=True, cost_details={"upstream_inference_cost": 0.004})
             usage |= self.sometimes(0.9, cost=self.randrange(1, 9999) / 1e6, **own_key)
+            body |= self.sometimes(0.1, models=["anthropic/claude-opus-4.6"])
             own_price = self.sometimes(0.6, max_price={"prompt": self.choice([0.01, "0.01", 500])})
             body |= self.sometimes(0.3, provider={"sort": "price", **own_price})
         stated = self.sometimes(0.8 if model in UNHURRIED else 1, usage=usage)
@@ -142,7 +144,11 @@ class Generator(Random):
         body |= region | self.sometimes(0.4, stream=True)
         search = {"type": "web_search_20250305", "name": "web_search", **self.sometimes(0.7, max_uses=2)}
         others = "bash_20250124", "wait_20261101", "code_execution_20250825", "tool_search_tool_bm25_20251119"
-        tool = self.choice([search, search, {"name": "look_up"}, {"type": self.choice(others), "name": "tool"}])
+        advisor = {"type": "advisor_20260301", "name": "advisor", "model": "claude-opus-4-7"}
+        advisor |= self.sometimes(0.5, max_uses=2)
+        tool = self.choice(
+            [search, search, advisor, {"name": "look_up"}, {"type": self.choice(others), "name": "tool"}]
+        )
         body |= self.sometimes(0.4, tools=[tool])
         inputs, outputs = self.counts()
         usage: Json = {"input_tokens": inputs, "output_tokens": outputs, **region}
@@ -155,6 +161,8 @@ class Generator(Random):
             end["server_tool_use"] = {"web_search_requests": self.randrange(3)}
         step = {"input_tokens": inputs, "output_tokens": outputs}
         end |= self.sometimes(0.05, iterations=[step, step])
+        if body.get("tools") == [advisor]:
+            end["iterations"] = [step, step | {"type": "advisor_message", "model": advisor["model"]}]
         head = {"id": "msg_1", "type": "message", "model": model}
         answer: Any = head | {"content": [{"type": "text", "text": self.text()}], "usage": usage | end}
         if body.get("stream"):
@@ -194,13 +202,17 @@ class Generator(Random):
                 ("/audio/speech", {"model": "tts-1", "input": self.text()}, "sound"),
                 ("/audio/speech", {"model": "gpt-4o-mini-tts", "input": self.text()}, "sound"),
                 ("/videos", {"model": "sora-2", "prompt": "A cat.", "seconds": "8"}, {"id": "video_1"}),
+                ("/videos/video_1/remix", {"prompt": "A dog."}, {"id": "video_2"}),
+                ("/videos/generations", {"model": "grok-imagine-video", "duration": 4}, {"request_id": "1"}),
             ]
         )
         return {"provider": "openai", "path": path, "body": body, "answer": answer}
 
     def unknown(self) -> Json:
-        body = {"model": "gpt-4o", "query": self.text()}
-        return {"provider": "openai", "path": "/rerank", "body": body, "answer": {"usage": {"total_tokens": 40}}}
+        body = {"query": self.text()} | self.sometimes(0.6, model=self.choice(["gpt-4o", "gpt-4o", "dall-e-3"]))
+        body |= self.sometimes(0.3, parameters={"max_tokens": self.maximum()})
+        answer = {"id": "1"} | self.sometimes(0.5, usage={"total_tokens": 40})
+        return {"provider": "openai", "path": "/rerank", "body": body, "answer": answer}
 
 
 def recordings(seconds: int) -> list[bytes]:

@@ -20,6 +20,7 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/sidecar"
 )
 
@@ -168,8 +169,12 @@ func (l *limiter) request(
 func (l *limiter) sendInKnownForm(ctx context.Context, h *sidecar.Hold, o opening, lost bool) (_ opening, d client.HoldDecision, err error) {
 	if lost || !l.nodesAreOld() {
 		d, err = l.sendAfterFirstAttempt(ctx, &o, lost)
+		if rejects(err, "reaches", "route") {
+			o = openingWithoutRoute(h)
+			d, err = o.send(ctx, l.client)
+		}
 		if rejects(err, "host", "tool_fees", "other_models") {
-			o = opening{agent: h.Agent, key: rand.Text(), body: holdRequest(h)}
+			o = openingWithoutRoute(h)
 			o.body.Call.Host = ""
 			o.body.Call.ToolFees = false
 			o.body.Call.OtherModels = false
@@ -183,6 +188,17 @@ func (l *limiter) sendInKnownForm(ctx context.Context, h *sidecar.Hold, o openin
 	o = opening{agent: h.Agent, key: rand.Text(), body: oldHoldRequest(h)}
 	d, err = o.send(ctx, l.client)
 	return o, d, err
+}
+
+// openingWithoutRoute returns the opening of a model call for a node of version 0.4.0.
+func openingWithoutRoute(h *sidecar.Hold) opening {
+	body := holdRequest(h)
+	c := body.Call
+	c.Free = c.Free || c.Route == ratelimit.RouteStorage // such a node would ask for a model
+	c.OtherModels = c.OtherModels || c.Reaches != ""
+	c.Route = ""
+	c.Reaches = ""
+	return opening{agent: h.Agent, key: rand.Text(), body: body}
 }
 
 // sendAfterFirstAttempt sends an opening. After a lost answer, it repeats the opening while a node is still at the first attempt.

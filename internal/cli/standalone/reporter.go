@@ -194,9 +194,14 @@ func (r *reporter) deliver(ctx context.Context, s *settlement) error {
 	return err
 }
 
-// repeatWithCost is repeat, and leaves out estimates and then the reported cost if a node of an earlier release does not know them.
+// repeatWithCost is repeat, and leaves out runs, estimates and the reported cost in turn while a node does not know them.
 func (r *reporter) repeatWithCost(ctx context.Context, s *settlement) error {
 	err := r.repeat(ctx, s)
+	if errors.Is(err, client.ErrInvalid) && s.used.Tools.Runs != nil {
+		s.used.Tools.Runs = nil
+		s.used.Estimated = true
+		err = r.repeat(ctx, s)
+	}
 	if errors.Is(err, client.ErrInvalid) && s.hasLatestMembers() {
 		s.host = ""
 		s.used.Estimated = false

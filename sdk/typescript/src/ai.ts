@@ -9,7 +9,6 @@ import { usageOf } from "./answer.js";
 import type { TokenBucket } from "./bucket.js";
 import { type CallOptions, ModelCall } from "./call.js";
 import { renamed, snake } from "./client.js";
-import type { TokenUsage } from "./types.js";
 import { totalOf } from "./usage.js";
 
 export interface MiddlewareOptions extends CallOptions {
@@ -46,7 +45,7 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
       try {
         const result = await doGenerate();
         call.add({ model: result.response?.modelId });
-        call.state(usageIn(result.usage));
+        addUsage(call, result.usage);
         call.settle(true);
         return result;
       } catch (error) {
@@ -62,7 +61,7 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
         const settle = (): Promise<void> => call.settle(false);
         const metered = new TransformStream<LanguageModelV4StreamPart, LanguageModelV4StreamPart>({
           transform(part, controller) {
-            if (part.type === "finish") call.state(usageIn(part.usage));
+            if (part.type === "finish") addUsage(call, part.usage);
             else call.add(part.type === "response-metadata" ? { model: part.modelId } : part);
             controller.enqueue(part);
           },
@@ -79,8 +78,8 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
   };
 }
 
-/** The usage as the provider has stated it, which has all token classes, or else as the AI SDK has read it. */
-function usageIn(usage: LanguageModelV4Usage | undefined): TokenUsage | undefined {
+/** Add the usage as the provider has stated it, which has its cost and its models, or else as the AI SDK has read it. */
+function addUsage(call: ModelCall, usage: LanguageModelV4Usage | undefined): void {
   const { total: input, cacheRead, cacheWrite } = usage?.inputTokens ?? {};
   const read = usageOf({
     usage: {
@@ -91,5 +90,6 @@ function usageIn(usage: LanguageModelV4Usage | undefined): TokenUsage | undefine
     },
   });
   const stated = usageOf({ usage: usage?.raw });
-  return stated && totalOf(stated) >= totalOf(read) ? stated : read;
+  if (stated && totalOf(stated) >= totalOf(read)) call.add({ usage: usage?.raw });
+  else call.state(read);
 }

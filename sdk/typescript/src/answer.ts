@@ -13,11 +13,14 @@ export const modelName = (name: unknown): string | undefined =>
 
 /** The part of an answer, or of an event, that has the usage. */
 export const holderOf = (answer: Json): Json =>
-  [answer, answer?.response, answer?.message, answer?.x_groq, answer?.choices?.[0]].find((one) => one?.usage);
+  [answer, answer?.response, answer?.message, answer?.x_groq, answer?.choices?.[0]].find(
+    (one) => one?.usage ?? one?.usage_info,
+  );
 
 /** The members from which a node reads the bill. They have nothing that the model has generated. */
-export const excerptOf = ({ usage, tool_usage, service_tier, duration, output }: Json): Json => ({
+export const excerptOf = ({ usage, usage_info, tool_usage, service_tier, duration, output }: Json): Json => ({
   usage,
+  usage_info,
   tool_usage,
   service_tier,
   duration,

@@ -35,6 +35,7 @@ const [MOST_CHOICES, MOST_TOKENS] = [1_000_000, 2 ** 31];
 const ATTACHMENT = 4000;
 /** The estimate for a response in the background without a maximum. No wrapper sees its usage. */
 const AMPLE_OUTPUT = 16_384;
+const ASSUMED_SECONDS = 10;
 
 /** A route of text: the members with its prompt, and those with its maximum. */
 type Route = readonly [prompts: string[], maxima: string[]];
@@ -94,20 +95,26 @@ export class RequestReader {
     this.#provider = provider;
     const text = JSON.stringify(request, withoutBytes);
     const body = JSON.parse(text);
-    bound.model = modelName(/\/(?:deployments|engines|anthropic\/models)\/([^/:]+)[/:]/.exec(path)?.[1] ?? body.model);
+    bound.model = modelName(/\/(?:deployments|engines|models(?=\/[^/]+:))\/([^/:]+)[/:]/.exec(path)?.[1] ?? body.model);
     const route = textRoute(path);
     if (path === "/messages/batches" || (!path && body.requests)) this.#batch(body);
     else if (route) this.#generation(body, route);
     else if (/\/(embeddings|moderations)$/.test(path)) {
       bound.noOutput = true;
       this.#content(body.input);
-    } else if (/\/images\/\w+$|\/audio\/(speech|transcriptions|translations)$|^\/videos$/.test(path))
+    } else if (
+      /\/images\/\w+$|\/audio\/(speech|transcriptions|translations)$|^\/videos(\/(generations|edits|extensions|[^/]+\/remix))?$/.test(
+        path,
+      )
+    )
       this.#media(request, path, recording);
     else {
       bound.unmetered = `clawd does not know the route ${path.slice(0, 200)}: reserve its cost with bucket.reserve()`;
       bound.toolFees = true;
+      bound.route = "unknown";
+      if (path.includes("/deployments/")) bound.model = modelName(body.model); // Anthropic's are no models
       this.#content(Object.values({ ...body, model: null }));
-      this.#limits(body, ANY);
+      this.#limits({ ...body, ...body.parameters }, ANY);
     }
     if (this.#reruns) {
       bound.storedInput = true;
@@ -177,6 +184,7 @@ export class RequestReader {
   #tools(body: Json): void {
     const { bound } = this;
     let shared = 0;
+    const reached = [...listed(body.models), ...listed(body.fallbacks)];
     for (const tool of listed(body.tools)) {
       const kind = String(tool?.type ?? "").slice(0, 64);
       const dated = /_20\d{6}$/.test(kind); // one of Anthropic's
@@ -190,6 +198,10 @@ export class RequestReader {
         if (kind.startsWith("web_search")) bound.searches = uses + (dated ? (bound.searches ?? 0) : 0);
         if (dated) this.#reruns += uses;
         else shared = uses;
+      } else if (/advisor/.test(tool.id ?? kind)) {
+        reached.push(tool.args ?? tool.parameters ?? tool); // the AI SDK, OpenRouter, Anthropic
+        this.#reruns += this.#count(tool.max_uses, "max_uses");
+        bound.unbounded = "the maximum does not apply to an advisor: remove the tool";
       } else {
         bound.unmetered = `the answer does not state the fee of the tool ${kind}: remove the tool`;
         bound.toolFees = true;
@@ -197,6 +209,7 @@ export class RequestReader {
       }
     }
     this.#reruns += shared;
+    bound.reaches = reached.map((one) => modelName(one?.model ?? one)).join(" ");
   }
 
   #batch(body: Json): void {
@@ -230,10 +243,13 @@ export class RequestReader {
     const byTokens = this.#has(facts.MEDIA_BY_TOKENS);
     const files = Object.values(body).filter((one) => one instanceof Blob);
     this.#plain([body.prompt, body.instructions, body.input]);
-    if (path === "/videos") {
+    if (path.startsWith("/videos")) {
       bound.model ??= "sora-2";
-      byUnits("seconds", this.#count(Number(body.seconds ?? 0), "seconds") || 4);
-      this.exactUnits = true;
+      const seconds =
+        this.#count(Number(body.seconds ?? body.duration ?? 0), "seconds") || (path === "/videos" ? 4 : 0);
+      if (!seconds) bound.unbounded = "the length of the video is unknown: state it";
+      byUnits("seconds", seconds || ASSUMED_SECONDS);
+      this.exactUnits = seconds > 0;
     } else if (path.includes("/images/")) {
       bound.model ??= "dall-e-2";
       const images = this.#count(Number(body.n ?? 0), "n") || 1;

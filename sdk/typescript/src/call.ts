@@ -1,10 +1,11 @@
 import { combined, excerptOf, holderOf, modelName, tierOf, usageOf } from "./answer.js";
 import { type CallBound, type Length, RequestReader } from "./bound.js";
+import type { TokenBucket } from "./bucket.js";
 import { bodyOf, type OpenClawClient, renamed, snake } from "./client.js";
 import { RateLimitError } from "./errors.js";
 import { sleep } from "./http.js";
-import { type Reservation, reserve } from "./reservation.js";
-import type { Limit, TokenUsage } from "./types.js";
+import type { Reservation } from "./reservation.js";
+import type { TokenUsage } from "./types.js";
 import { BYTES_PER_TOKEN, generatedBytes, type Json, size, totalOf } from "./usage.js";
 
 const DEFAULT_OUTPUT = 512;
@@ -70,23 +71,23 @@ export class ModelCall {
   }
 
   /** @throws RateLimitError if the call may not take place. */
-  async reserve({ client, limit }: { client: OpenClawClient; limit: Limit | undefined }, agent: string): Promise<void> {
+  async reserve(bucket: TokenBucket, agent: string): Promise<void> {
+    const { client, limit } = bucket;
     const common = { ...bodyOf(undefined, limit, {}), ttl_seconds: CALL_SECONDS };
     // Older nodes do not price calls. With the smallest amount, they deny a call once its budget of money is spent.
     const older = { ...common, tokens: this.estimate, amounts: { money: "0.000000001" } };
-    const { toolFees, ...known } = this.#bound;
-    const call = renamed(known, snake) as object;
-    const usual = { body: { ...common, call }, older };
-    // A node of version 0.3 rejects tool_fees, but prices the rest.
-    let request = toolFees ? { body: { ...common, call: { ...call, tool_fees: true } } } : usual;
+    const call: Json = renamed(this.#bound, snake);
     const deadline = client.http.now() + WAIT_FOR_HOLDS_MS;
     let earlier = settlements.get(client);
     for (let pause = 10; !this.reservation; pause = Math.min(2 * pause, 1000)) {
+      // Nodes of versions 0.4 and 0.3 reject these members, but price the rest.
+      const newest = ["reaches", "route", "tool_fees"].find((name) => call[name]);
+      const request = { body: { ...common, call }, older: !newest && older };
       try {
-        this.reservation = await reserve(client, { agent, limit }, this.estimate, { request });
+        this.reservation = await bucket.reserve(agent, this.estimate, { request });
       } catch (error) {
-        if (request !== usual && (error as Json).status === 400) {
-          request = usual;
+        if (newest && (error as Json).status === 400) {
+          call[newest] = undefined;
           continue;
         }
         if (!(error instanceof RateLimitError)) throw error;
@@ -142,6 +143,7 @@ export class ModelCall {
     const generated = Math.ceil(this.#bytes / BYTES_PER_TOKEN);
     if (this.#failed || !complete || this.#usage) return generated;
     if (generated) return this.#bound.maxOutputTokens ? Math.min(generated, this.#output) : generated;
+    if (this.#bound.route && !this.#bound.maxOutputTokens) return 0; // only a maximum shows that an unknown call is a chat
     const hidden = !this.#last || this.#request.usualOutput || /^batch/.test(this.#bound.serviceTier ?? "");
     if (hidden || !this.#output) return this.#output;
     const shown = Math.ceil(size(JSON.stringify(this.#last)) / BYTES_PER_TOKEN);
@@ -167,12 +169,12 @@ export class ModelCall {
     for (const [unit, usual] of Object.entries(units)) {
       usage[unit] ||= (unit === "seconds" && this.#seconds) || usual;
     }
-    const model = this.#bound.model ?? this.#model;
+    const model = this.#bound.model ?? reservation.call?.model ?? this.#model;
     const counted = this.#usage || this.#seconds || exactUnits || "images" in units || "characters" in units;
     const cutOff = !complete && this.#bytes > 0;
     const read = reservation.call?.reads_usage && {
       estimated: !counted || cutOff,
-      tools: { other: Number(hiddenTool) },
+      tools: { other: hiddenTool || (this.#bound.route && !this.#usage) ? 1 : 0 },
       provider_usage:
         this.#excerpts.length && JSON.stringify(this.#excerpts).length < LARGEST_EXCERPTS ? this.#excerpts : undefined,
       partial_usage: this.#usage ? this.#bytes > 0 : cutOff,

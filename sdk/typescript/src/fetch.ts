@@ -31,8 +31,8 @@ const FREE = new RegExp(
   "^/((organizations?|files|uploads|vector_stores|containers|conversations|skills|webhook_endpoints|vaults|assistants" +
     "|compliance|tunnels|user_profiles|environments|memory_stores|agents/(environments|history_stores|memory_stores)" +
     "|projects/[^/]+/(groups|roles|users))(/.*)?" +
-    "|(agents(?!/(sessions|automations|completions)$)|evals|deployments)(/[^/]+)?|threads(/(?!runs$)[^/]+(/messages(/.*)?)?)?" +
-    "|chat/completions/[^/]+|.*[/:](count_tokens|countTokens|input_tokens|validate|cancel|archive|pause|hangup|reject))$",
+    "|(agents(?!/(sessions|automations|completions)$)|evals)(/[^/]+)?|threads(/(?!runs$)[^/]+(/messages(/.*)?)?)?" +
+    "|chat/completions/[^/]+|.*[/:](count_tokens|countTokens|input_tokens|validate|cancel|stop|terminate|pause|archive|delete|hangup|reject))$",
 );
 /** Paths after which a model works on files or for others: their tokens are unknown. */
 const UNMETERABLE = /^\/(batches|fine_tuning\/jobs(\/[^/]+\/resume)?|evals\/[^/]+\/runs|(realtime|live|chatkit)\/.*)$/;

@@ -94,6 +94,7 @@ export class Reservation {
     readonly amounts: Amounts,
     /** How the node has priced the call of a model. If it is bounded, the call cannot use more tokens. */
     readonly call?: {
+      readonly model?: string;
       readonly bounded?: boolean;
       readonly allowance?: boolean;
       readonly reads_usage?: boolean;

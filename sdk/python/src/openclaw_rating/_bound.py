@@ -21,6 +21,7 @@ IMAGE, GENERATED_IMAGE = 16_384, 32_768
 MOST_CHOICES, MOST_TOKENS = 1_000_000, 1 << 31
 AMPLE_OUTPUT = 16_384
 """The estimate for a response in the background without a maximum. No wrapper sees its usage."""
+ASSUMED_SECONDS = 10
 LARGEST_RECORDING = 32 << 20
 
 # For each route of text: the members with its prompt, and those with its maximum.
@@ -52,7 +53,8 @@ DEFINED = re.compile(
 )
 SHOWN_TOOLS = ("code_interpreter", "file_search", "image_generation")
 """Tools with a fee whose use an answer shows."""
-MODEL_IN_PATH = re.compile(r"/(?:deployments|engines|anthropic/models)/([^/:]+)[/:]")
+MODEL_IN_PATH = re.compile(r"/(?:deployments|engines|models(?=/[^/]+:))/([^/:]+)[/:]")
+VIDEO = re.compile(r"/videos(/(generations|edits|extensions|[^/]+/remix))?")
 
 
 def priced(request: Mapping[str, Any], path: str, provider: str, default_output: int) -> PricedCall:
@@ -148,12 +150,18 @@ class _Reader:
         elif path.endswith(("/embeddings", "/moderations")):
             call["no_output"] = True
             self.content(body.get("input"))
-        elif re.search(r"/images/\w+$|/audio/(speech|transcriptions|translations)$|^/videos$", path):
+        elif VIDEO.fullmatch(path):
+            self.video(4 if path == "/videos" else 0)
+        elif re.search(r"/images/\w+$|/audio/(speech|transcriptions|translations)$", path):
             self.media(path)
         else:
+            call["route"] = "unknown"
+            if "/deployments/" in path:  # Anthropic's are no models
+                call["model"] = model_name(body.get("model"))
             self.has_fee(f"clawd does not know the route {path[:200]}: reserve its cost with bucket.reserve()")
             self.content([value for name, value in body.items() if name != "model"])
-            self.limits(body, MAXIMA)
+            parameters = body.get("parameters")
+            self.limits(body | parameters if isinstance(parameters, dict) else body, MAXIMA)
         if self.reruns:
             call.update(stored_input=True, requests=min(call.get("requests", 1) + self.reruns, MOST_CHOICES))
         if self.images and not call.get("no_output"):
@@ -170,6 +178,11 @@ class _Reader:
     def has_fee(self, why: str) -> None:
         """Record a cost beside the tokens, which a node estimates under unknown_cost=assume."""
         self.call.update(unmetered=why, tool_fees=True)
+
+    def reach(self, model: Any) -> None:
+        """Record a further model that the provider may run: its name, or a fallback or a tool that has it."""
+        name = model_name(member(model, "model") or member(member(model, "parameters"), "model") or model)
+        self.call["reaches"] = " ".join(dict.fromkeys(f"{self.call.get('reaches', '')} {name}".split()))
 
     def count(self, holder: Any, name: str) -> int:
         """A number of answers or units, which a form has as text; 0 if it is absent."""
@@ -196,6 +209,8 @@ class _Reader:
         self.limits(body, route[1])
         self.added += TOOLS * sum(bool(body.get(name)) for name in ("tools", "functions"))
         self.tools(body)
+        for model in (*listed(body, "models"), *listed(body, "fallbacks")):
+            self.reach(model)
         if route is not MESSAGES:
             call["cache_write"] = True  # the provider may cache any prompt
         if member(body.get("prompt_cache_options"), "ttl") not in (None, "30m"):
@@ -246,6 +261,10 @@ class _Reader:
                     call["searches"] = uses + (call.get("searches", 0) if dated else 0)
                 self.reruns += uses if dated else 0
                 shared = shared if dated else uses
+            elif "advisor" in kind:
+                self.reach(tool)
+                self.reruns += self.count(tool, "max_uses")
+                call["unbounded"] = "the maximum of the request does not apply to its advisor: remove that tool"
             else:
                 self.has_fee(f"the answer does not state the fee of the tool {kind}: remove the tool")
                 self.hidden_tool = self.hidden_tool or kind not in SHOWN_TOOLS
@@ -267,17 +286,23 @@ class _Reader:
         call["max_output_tokens"] = -(-sum(maxima) // calls) if all(maxima) else 0
         call["service_tier"] = "batch-us" if call.get("service_tier", "").endswith("us") else "batch"
 
+    def video(self, usual: int) -> None:
+        """`usual` is the length if the request states none, or 0 if that is unknown."""
+        body, call = self.body, self.call
+        self.plain(body.get("prompt"))
+        seconds = max(self.count(body, "seconds"), self.count(body, "duration")) or usual
+        if not seconds:
+            call["unbounded"] = "the length of the video is unknown: state it"
+        self.exact_units = seconds > 0
+        self.units["seconds"] = seconds or ASSUMED_SECONDS
+        call.update(self.units, model=call["model"] or "sora-2", no_output=True)
+
     def media(self, path: str) -> None:
         """Some models are priced by tokens, and the others by images, characters or seconds."""
         body, call = self.body, self.call
         self.plain([body.get(name) for name in ("prompt", "instructions", "input")])
         by_tokens = self.has(facts.MEDIA_BY_TOKENS)
-        if path == "/videos":
-            call["model"] = call["model"] or "sora-2"
-            unit, most = "seconds", self.count(body, "seconds") or 4
-            usual, by_tokens = most, False
-            self.exact_units = True
-        elif "/images/" in path:
+        if "/images/" in path:
             call["model"] = call["model"] or "dall-e-2"
             unit, most = "images", self.count(body, "n") or 1
             usual = most

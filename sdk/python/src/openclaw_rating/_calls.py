@@ -36,7 +36,7 @@ class Call(Generic[T]):
         missing_means: a 404 says that the node does not have this route, since the route knows no other.
         wait_ms: how long the call may wait for tokens on a node; its answer may take so much longer.
         older: the content for a node that does not know a member which this package added by itself.
-        previous: the same for a node of version 0.3, which is tried first.
+        previous: the same for nodes of versions 0.4 and 0.3, which are tried first.
         store: the call belongs to the session with the key-value store.
     """
 
@@ -52,7 +52,7 @@ class Call(Generic[T]):
     missing_means: str | None = None
     wait_ms: int = 0
     older: bytes | None = None
-    previous: bytes | None = None
+    previous: tuple[bytes, ...] = ()
     store: bool = False
 
 
@@ -281,8 +281,11 @@ def reserve(
         del body["tokens"]  # of money alone
     path = f"/v1/agents/{segment(agent)}/reservations"
     call = _post(path, read, body, answers=(429,), missing_means="holds", keyed=True, older=older)
-    if "tool_fees" in body.get("call", ()):
-        return replace(call, previous=encode({**body, "call": _without(body["call"], "tool_fees")}))
+    described = body.get("call", {})
+    for added in (("reaches", "route"), ("tool_fees",)):  # by release, the latest first
+        if described.keys() & added:
+            described = _without(described, *added)
+            call = replace(call, previous=(*call.previous, encode({**body, "call": described})))
     return call
 
 
@@ -319,7 +322,7 @@ def settle(
     )
     # During an upgrade, the settlement may reach an older node than the hold did.
     previous = _without(body, "provider_usage", "partial_usage", "estimated", "tools")
-    return call if previous == body else replace(call, previous=encode(previous))
+    return call if previous == body else replace(call, previous=(encode(previous),))
 
 
 def _without(body: m.JSON, *names: str) -> m.JSON:

@@ -129,7 +129,7 @@ class Core:
         if call.store:
             return (yield from self._send_in_session(call, endpoint, timeout))
         response: httpx2.Response = yield Send(self.request(call, endpoint, timeout))
-        for content in (call.previous, call.older):
+        for content in (*call.previous, call.older):
             if content is not None and response.status_code == 400:
                 response = yield Send(self.request(replace(call, content=content), endpoint, timeout))
         return response

@@ -154,6 +154,8 @@ class Progress:
         self._bytes_since = self._seconds = self._answer_bytes = 0
         self._excerpts: list[JSON] = []  # of the first and of the last chunk with usage
         self._most_prices: JSON = {}
+        self._unknown_route = request.call.get("route") == "unknown"
+        self._billed_model = model_name(request.call.get("model"))
         self.usage: TokenUsage | None = None
         self.model = ""
         self.failed = self.complete = False
@@ -162,6 +164,7 @@ class Progress:
         """Take in how a node has priced the call."""
         self._bounded = bool(call.get("bounded") or call.get("allowance"))
         self._node_reads_usage = bool(call.get("reads_usage"))
+        self._billed_model = self._billed_model or model_name(call.get("model"))
         if self._request.routable and call.get("max_input_price"):
             self._most_prices = {"prompt": call["max_input_price"], "completion": call.get("max_output_price", 0)}
 
@@ -182,7 +185,7 @@ class Progress:
             self.model = self.model or model_name(member(holder, "model"))
             self.failed = self.failed or bool(member(holder, "error")) or member(holder, "type") == "error"
         for holder in _holders(chunk):
-            if member(holder, "usage"):
+            if member(holder, "usage") or member(holder, "usage_info"):
                 self._excerpts[1:] = [_excerpt(holder)]
         if isinstance(seconds := member(member(chunk, "usage"), "seconds") or member(chunk, "duration"), (int, float)):
             self._seconds = math.ceil(seconds)
@@ -228,6 +231,8 @@ class Progress:
     def _unstated_output(self) -> int:
         """The best estimate for a whole answer without usage. A bound is never a bill."""
         call = self._request.call
+        if self._unknown_route and not call.get("max_output_tokens"):
+            return 0  # only a maximum shows that such a call is a chat
         if not self._answer_bytes or self._request.hides_output or not self._output:
             return self._output  # the answer does not show the output
         shown = tokens_in(self._answer_bytes)
@@ -240,7 +245,7 @@ class Progress:
             usage[request.output_class] = usage["output_tokens"] - usage["reasoning_tokens"]
         for name, usual in request.units.items():
             usage[name] = usage.get(name) or (name == "seconds" and self._seconds) or usual
-        model = model_name(request.call.get("model")) or self.model
+        model = self._billed_model or self.model
         return UsageEvent(agent, model, **usage) if model else None
 
     def names(self) -> JSON:
@@ -252,7 +257,8 @@ class Progress:
             counted = self._seconds or request.exact_units or request.units.keys() & {"images", "characters"}
             cut_off = not self.complete and self._bytes_since > 0
             names["estimated"] = not (self.usage or counted) or cut_off
-            names["tools"] = {"other": 1} if request.hidden_tool else None
+            has_fee = request.hidden_tool or (self._unknown_route and not self.usage)
+            names["tools"] = {"other": 1} if has_fee else None
             if len(excerpts := _as_json(self._excerpts)) < _LARGEST_EXCERPTS:
                 names["provider_usage"] = json.loads(excerpts)
                 names["partial_usage"] = cut_off or (self.usage is not None and self._bytes_since > 0)
@@ -261,7 +267,7 @@ class Progress:
 
 def _excerpt(answer: Any) -> JSON:
     """The members of an answer from which a node reads the bill. They have nothing that the model has generated."""
-    kept = {name: member(answer, name) for name in ("usage", "tool_usage", "service_tier", "duration")}
+    kept = {name: member(answer, name) for name in ("usage", "usage_info", "tool_usage", "service_tier", "duration")}
     kept["output"] = [
         {"type": member(item, "type"), "action": {"type": member(member(item, "action"), "type")}}
         for item in listed(answer, "output")

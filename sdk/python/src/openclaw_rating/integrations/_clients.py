@@ -31,9 +31,10 @@ FREE = re.compile(
     r"/(organizations?|files|uploads|vector_stores|containers|conversations|skills|webhook_endpoints|vaults|assistants"
     r"|compliance|tunnels|user_profiles|environments|memory_stores|agents/(environments|history_stores|memory_stores)"
     r"|projects/[^/]+/(groups|roles|users))(/.*)?"
-    r"|/(agents(?!/(sessions|automations|completions)$)|evals|deployments)(/[^/]+)?|/threads(/(?!runs$)[^/]+(/messages(/.*)?)?)?"
+    r"|/(agents(?!/(sessions|automations|completions)$)|evals)(/[^/]+)?|/threads(/(?!runs$)[^/]+(/messages(/.*)?)?)?"
     # What only counts or checks, or ends something.
-    r"|/chat/completions/[^/]+|.*[/:](count_tokens|countTokens|input_tokens|validate|cancel|archive|pause|hangup|reject)"
+    r"|/chat/completions/[^/]+|.*[/:](count_tokens|countTokens|input_tokens|validate)"
+    r"|.*[/:](cancel|stop|terminate|pause|archive|delete|hangup|reject)"
 )
 """Paths that do not have a model generate anything. What is not listed is metered."""
 UNMETERABLE = re.compile(r"/(batches|fine_tuning/jobs(/[^/]+/resume)?|evals/[^/]+/runs)|/(realtime|live|chatkit)/.*")
