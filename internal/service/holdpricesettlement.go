@@ -75,17 +75,7 @@ func (s *Service) priceUsage(st *hold.Settlement) error {
 		}
 		e.Model = t.Model
 	}
-	if assumes && modelcall.LacksUnits(t, &e.Usage) {
-		modelcall.AssumeUnits(t, &e.Usage)
-		st.Estimated = true
-	}
-	if t.Model == catalog.UnknownRoute {
-		if st.Tools.Other > 0 { // The answer states no tokens, and the price includes the fee.
-			e.Usage = rating.Usage{Requests: 1}
-			st.Tools.Other = 0
-		}
-		st.Estimated = true
-	}
+	modelcall.CompleteUnknown(st, t, assumes)
 	bill, err := s.billOf(st, t, &facts)
 	if err != nil {
 		return err

@@ -93,7 +93,7 @@ func (q *Quote) usage(input, output int64) rating.Usage {
 	u.Units = rating.Units{Images: uint64(c.Images), Seconds: uint64(c.Seconds), Characters: uint64(c.Characters), Searches: uint64(c.Searches)}
 	u.ServiceTier = c.ServiceTier
 	if c.Route == ratelimit.RouteUnknown && LacksUnits(q.tariff, &u) {
-		AssumeUnits(q.tariff, &u)
+		assumeUnits(q.tariff, &u)
 	}
 	if !q.strictMoney {
 		return u

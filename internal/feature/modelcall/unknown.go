@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/openclaw/clawd/internal/catalog"
+	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -34,8 +35,24 @@ func LacksUnits(t *rating.Tariff, u *rating.Usage) bool {
 	return u.Images+u.Seconds+u.Characters == 0 && t.Unit() != ""
 }
 
-// AssumeUnits gives such a usage the units of a usual call.
-func AssumeUnits(t *rating.Tariff, u *rating.Usage) {
+// CompleteUnknown applies the assumptions to the usage of a settlement. assumes reports that a limit has unknown_cost=assume.
+func CompleteUnknown(st *hold.Settlement, t *rating.Tariff, assumes bool) {
+	u := &st.Usage.Usage
+	switch {
+	case t.Model == catalog.UnknownRoute:
+		if st.Tools.Other > 0 && u.OutputTokens == 0 { // Nothing shows that a model has read the body.
+			*u = rating.Usage{Requests: 1}
+		}
+		st.Tools.Other = 0 // The price includes the fee.
+		st.Estimated = true
+	case assumes && LacksUnits(t, u):
+		assumeUnits(t, u)
+		st.Estimated = true
+	}
+}
+
+// assumeUnits gives a usage the units of a usual call.
+func assumeUnits(t *rating.Tariff, u *rating.Usage) {
 	const charactersPerToken = 4
 	switch t.Unit() {
 	case rating.Second:
