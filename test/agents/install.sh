@@ -17,9 +17,14 @@ from_npm() {
 	echo "$directory/node_modules/.bin"
 }
 
+# new_node installs a version of Node.js that OpenClaw and nock work with.
+new_node() {
+	sdk/typescript/scripts/node.sh 24.23.0
+}
+
 install_openclaw() {
 	local directory=$tools/openclaw-2026.9.6 # `make sdk-platforms` uses the same directory.
-	sdk/typescript/scripts/node.sh 24.23.0
+	new_node
 	if [ ! -e "$directory/installed" ]; then
 		echo "tools: installing OpenClaw into .tools/" >&2
 		mkdir -p "$directory"
@@ -75,7 +80,10 @@ for name in "$@"; do
 	cline) from_npm cline cline 3.0.76 ;;
 	openclaw) install_openclaw ;;
 	aws-sdk) from_npm aws-sdk @aws-sdk/client-bedrock-runtime 3.1197.0 ;;
-	mocks) from_npm mocks msw 2.15.0 nock@15.0.2 axios@1.23.0 ;;
+	mocks)
+		new_node
+		from_npm mocks msw 2.15.0 nock@15.0.2 axios@1.23.0
+		;;
 	litellm) from_pypi litellm 1.115.1 litellm==1.115.1 ;;
 	aider) from_pypi aider 0.86.2 aider-chat==0.86.2 ;;
 	llama) install_llama ;;
