@@ -37,7 +37,8 @@ def test_codex_displays_the_usage_of_the_mock(capped, hosted):
         terminal.wait_for("5h limit: 22% left")  # Only the headers of the call have this figure.
         terminal.enter("/status", "Session status")
         terminal.wait_for("75% left")
-        assert ("$5.00 of $5.00 left today" in terminal.screen()) == bool(capped), terminal.screen()
+        status = terminal.screen().partition("Session status")[2]  # The hook prints the amount above it.
+        assert ("$5.00 of $5.00 left today" in status) == bool(capped), terminal.screen()
     assert all("zstd" in headers for headers in hosted.headers) == (not capped)
 
 
