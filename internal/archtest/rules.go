@@ -149,7 +149,7 @@ var packages = []packageRule{
 	},
 	{
 		path: "internal/core/antientropy", job: "the synchronisation protocol without the network: the messages, and when a page may be applied",
-		imports: []string{"crdt"}, pure: true, stdlib: true,
+		imports: []string{"crdt", "internal/jsonlex"}, pure: true, stdlib: true,
 	},
 	{
 		path: "internal/cluster/discovery", job: "finds the gossip addresses of other nodes: host names, DNS records, EC2 tags", imports: []string{

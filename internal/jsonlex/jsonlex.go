@@ -74,6 +74,25 @@ func Value(b []byte, i int) int {
 	return i
 }
 
+// Size counts the elements of all arrays and the members of all objects in the first value of b, if that value is valid.
+func Size(b []byte) (elements, members int) {
+	b = b[:Value(b, Space(b, 0))]
+	items := 0 // each follows an opening bracket or a comma
+	for i := 0; i < len(b); i++ {
+		switch b[i] {
+		case '"':
+			i = stringEnd(b, i) - 1
+		case '[', '{', ',':
+			if _, more := Next(b, i+1); more {
+				items++
+			}
+		case ':':
+			members++
+		}
+	}
+	return items - members, members
+}
+
 // stringEnd skips the string at b[i]. It is fast for long strings, such as prompts.
 func stringEnd(b []byte, i int) int {
 	for i++; ; {

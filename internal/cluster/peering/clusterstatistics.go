@@ -3,7 +3,6 @@ package peering
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
@@ -133,7 +132,7 @@ func (s *ClusterStatistics) request(ctx context.Context, m *membership.Member) e
 // this node, which shows now.
 func decodePeerPulses(answer []byte, now int64) ([]wire.Pulse, error) {
 	var p wire.PeerPulses
-	if err := json.Unmarshal(answer, &p); err != nil {
+	if err := decodeJSON(answer, &p); err != nil {
 		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if len(p.Pulses) > telemetry.MaxSamples {

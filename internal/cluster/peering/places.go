@@ -86,7 +86,7 @@ func (x *Exchange) extendAtOpener(ctx context.Context, members []membership.Memb
 	text, err := x.Client.Rights(ctx, members[at], question)
 	var answer holdAnswer
 	switch {
-	case err != nil || json.Unmarshal(text, &answer) != nil:
+	case err != nil || decodeJSON(text, &answer) != nil:
 		return errOpenerSilent
 	case answer.Expired:
 		return replica.ErrPlaceFreed

@@ -52,7 +52,7 @@ func (x *Exchange) askPool(ctx context.Context, m membership.Member, q *rightsQu
 	if err == nil {
 		body, err = x.Client.Rights(ctx, m, body)
 	}
-	if err != nil || json.Unmarshal(body, &a) != nil {
+	if err != nil || decodeJSON(body, &a) != nil {
 		return nil
 	}
 	return a

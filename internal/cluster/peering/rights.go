@@ -43,7 +43,7 @@ func (p Backend) Rights(ctx context.Context, r api.PeerRequest) ([]byte, error) 
 		return nil, err
 	}
 	var q rightsQuestion
-	if err := json.Unmarshal(r.Body, &q); err != nil {
+	if err := decodeJSON(r.Body, &q); err != nil {
 		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
 	if r.Peer != "" && q.Node.String() != r.Peer {
@@ -154,7 +154,7 @@ func (x *Exchange) askRights(ctx context.Context, self crdt.NodeID, members []me
 		for n := 1; n < rightsAttempts && q.Ask.Refund == 0 && answerLost(err) && ctx.Err() == nil; n++ {
 			answer, err = x.Client.Rights(ctx, members[i], body)
 		}
-		if err != nil || json.Unmarshal(answer, &q.Answer) != nil || min(q.Answer.Given, q.Answer.Total, q.Answer.Left) < 0 {
+		if err != nil || decodeJSON(answer, &q.Answer) != nil || min(q.Answer.Given, q.Answer.Total, q.Answer.Left) < 0 {
 			x.Metrics.rightsAsked.WithLabelValues("failed").Inc()
 			return
 		}

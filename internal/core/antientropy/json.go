@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/jsonlex"
 )
 
 // The JSON form of the messages is equivalent to the binary one, for use with curl. IDs and clocks are 16 hex digits. A name
@@ -53,33 +53,7 @@ type pageJSON struct {
 	Stable    int64       `json:"stable_ms,omitempty"`
 	Complete  bool        `json:"complete"`
 	Collected bool        `json:"collected,omitempty"`
-	Entries   entriesJSON `json:"entries"`
-}
-
-type entriesJSON []entryJSON
-
-// UnmarshalJSON stops at the first entry that a page may not have, because three bytes of JSON become a whole entry in memory.
-func (list *entriesJSON) UnmarshalJSON(b []byte) error {
-	d := strictDecoder(b)
-	first, err := d.Token()
-	if err != nil || first == nil {
-		return err
-	}
-	if first != json.Delim('[') || *list != nil {
-		return errors.New("entries must be one list")
-	}
-	*list = entriesJSON{}
-	for d.More() {
-		if len(*list) == MaxPageEntries {
-			return fmt.Errorf("more than %d entries", MaxPageEntries)
-		}
-		var entry entryJSON
-		if err := d.Decode(&entry); err != nil {
-			return err
-		}
-		*list = append(*list, entry)
-	}
-	return nil
+	Entries   []entryJSON `json:"entries"`
 }
 
 type runJSON struct {
@@ -392,9 +366,29 @@ func (g *Digest) JSON() ([]byte, error) {
 	return json.Marshal(j)
 }
 
+// maxJSONMembers leaves room for the two version vectors of a pull, and for the members of a full page.
+const maxJSONMembers = 3 * MaxOrigins
+
+// CheckJSONSize bounds the lists and maps in any JSON message of a peer. Call it before decoding: three bytes of JSON can become a
+// struct of hundreds of bytes, so the length of a message does not bound its memory.
+func CheckJSONSize(b []byte) error {
+	elements, members := jsonlex.Size(b)
+	switch {
+	case elements > MaxPageEntries:
+		return fmt.Errorf("%w: its lists have more than %d entries", ErrMalformed, MaxPageEntries)
+	case members > maxJSONMembers:
+		return fmt.Errorf("%w: its objects have more than %d members", ErrMalformed, maxJSONMembers)
+	}
+	return nil
+}
+
 // decodeStrict rejects unknown members and data after the document.
 func decodeStrict(b []byte, into any) error {
-	d := strictDecoder(b)
+	if err := CheckJSONSize(b); err != nil {
+		return err
+	}
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
 		return fmt.Errorf("%w: %s", ErrMalformed, strings.TrimPrefix(err.Error(), "json: "))
 	}
@@ -402,10 +396,4 @@ func decodeStrict(b []byte, into any) error {
 		return fmt.Errorf("%w: more than one document", ErrMalformed)
 	}
 	return nil
-}
-
-func strictDecoder(b []byte) *json.Decoder {
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	return d
 }

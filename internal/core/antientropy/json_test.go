@@ -76,13 +76,25 @@ func TestNoListOfEntriesIsDecodedBeyondTheLimit(t *testing.T) {
 	for members, want := range map[string]string{
 		long:                   "more than 4096 entries",
 		long + `,"entries":[]`: "more than 4096 entries",
-		`"entries":[],` + long: "must be one list",
-		`"entries":{}`:         "must be one list",
+		`"entries":[],` + long: "more than 4096 entries",
+		long + "}::::":         "more than 4096 entries",
+		`"entries":{}`:         "cannot unmarshal object",
 		`"entries":[{"x":1}]`:  `unknown field "x"`,
 	} {
 		_, err := DecodePageJSON([]byte("{" + members + "}"))
 		if !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.30s: got %v, want %q", members, err, want)
+		}
+	}
+}
+
+func TestNoVectorIsDecodedBeyondTheLimit(t *testing.T) {
+	long := []byte(`{"durable":{` + strings.Repeat(`"0000000000000001":1,`, maxJSONMembers) + `"unread":1}}`)
+	_, ackErr := DecodeAckJSON(long)
+	_, pullErr := DecodePullJSON(long)
+	for _, err := range []error{ackErr, pullErr} {
+		if !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), "more than 196608 members") {
+			t.Errorf("got %v, want a refusal of the size", err)
 		}
 	}
 }
