@@ -118,9 +118,9 @@ func (s *stream) read() (flags byte, content []byte, err error) {
 	return s.frame[0], s.frame[1:end], nil
 }
 
-// trim frees the buffers of a large message.
+// trim frees the buffers of a large message. It keeps room for the flush of a busy node, which sends ten of them per second.
 func (s *stream) trim() {
-	const keep = 64 << 10
+	const keep = OutboxBody
 	if cap(s.frame) > keep || cap(s.message) > keep {
 		s.frame, s.message = nil, nil
 	}

@@ -9,7 +9,7 @@ type Pager struct {
 	Head Page
 	// Rows and Bytes bound a page; 0 means MaxPageEntries and 256 KiB.
 	Rows, Bytes int
-	// Emit takes each page. It must not keep the page's entries.
+	// Emit takes each page. It must not keep entries that came from Add.
 	Emit func(*Page) error
 
 	page  Page
@@ -21,15 +21,34 @@ const defaultPageBytes = 256 << 10
 
 // Add adds an entry to the session.
 func (g *Pager) Add(e crdt.Entry) error {
-	g.begin()
-	size := len(e.Key) + len(e.Register.Value) + 24
-	if len(g.page.Entries) > 0 && (len(g.page.Entries) >= g.rows() || g.size+size > g.bytes()) {
-		if err := g.Emit(&g.page); err != nil {
-			return err
-		}
-		g.next()
+	if err := g.makeRoom(&e); err != nil {
+		return err
 	}
 	g.page.Entries = append(g.page.Entries, e)
+	return nil
+}
+
+// Cut takes the place of Add if all entries of the session are in one list. The pages are parts of that list, so Emit may keep them.
+func (g *Pager) Cut(entries []crdt.Entry) error {
+	for i := range entries {
+		if err := g.makeRoom(&entries[i]); err != nil {
+			return err
+		}
+		first := i - len(g.page.Entries)
+		g.page.Entries = entries[first : i+1 : i+1]
+	}
+	return nil
+}
+
+// makeRoom emits the page if another entry does not fit, and counts the size of that entry.
+func (g *Pager) makeRoom(e *crdt.Entry) error {
+	g.begin()
+	size := len(e.Key) + len(e.Register.Value) + 24
+	if len(g.page.Entries) >= g.rows() || g.size+size > g.bytes() {
+		if err := g.Pause(); err != nil {
+			return err
+		}
+	}
 	g.size += size
 	return nil
 }

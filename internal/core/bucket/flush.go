@@ -93,6 +93,11 @@ func (t *Table) Capture(c Changes) {
 // Write moves the captured cells into a batch, and returns their own rows. afterSync reports that these may leave this node only
 // after the fsync.
 func (c Changes) Write(batch *storage.Batch) (rows []crdt.Entry, afterSync bool) {
+	count := 0
+	for i := range c.captures {
+		count += len(c.captures[i].rows)
+	}
+	rows = make([]crdt.Entry, 0, count)
 	for i := range c.captures {
 		k := &c.captures[i]
 		batch.Join(&k.batch)

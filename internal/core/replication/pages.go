@@ -2,7 +2,6 @@ package replication
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/antientropy"
@@ -31,18 +30,15 @@ func (s *State) ownPages(tx commit.Tx, rows []crdt.Entry, upto uint64) []*antien
 	return s.sessionOf(tx, s.own.pushed, rows, upto)
 }
 
-// sessionOf cuts own rows with seqs after from into a session.
+// sessionOf cuts own rows with seqs after from into a session. The pages keep the list.
 func (s *State) sessionOf(tx commit.Tx, from uint64, rows []crdt.Entry, upto uint64) []*antientropy.Page {
 	var pages []*antientropy.Page
 	g := s.pager(s.pageOf(tx.Now, s.runs.of(s.node.Run), from), func(p *antientropy.Page) error {
 		keep := *p
-		keep.Entries = slices.Clone(p.Entries)
 		pages = append(pages, &keep)
 		return nil
 	})
-	for _, e := range rows {
-		_ = g.Add(e) // the function above does not fail
-	}
+	_ = g.Cut(rows) // the function above does not fail
 	_ = g.Close(upto, s.own.stable)
 	return pages
 }
