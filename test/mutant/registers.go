@@ -96,7 +96,7 @@ var registers = []Mutant{
 	storeBug("horizonignored", "a watch resumes although tombstones that it needs have ended",
 		Edit{"internal/feature/keyvalue.(*Watch).fromIndex", "w.reset || w.missesTombstones(vectors)", "w.reset && len(vectors) >= 0"}),
 	storeBug("overwrittenreached", "a position is reached without its write and without the one that has replaced it",
-		Edit{"internal/core/replication.(*State).noteRefused", "s.hasEntries(tx, o, last)", "last >= 0"}),
+		Edit{"internal/core/replication.(*State).noteUnmerged", "s.isCertain(tx, o, last, s.doubts)", "last >= 0"}),
 	storeBug("replicaassumed", "a member counts as a replica of a write that it has not acknowledged",
 		Edit{"internal/core/replication.(*State).Acknowledged", "s.acks.Of(member, run) >= seq", "s.acks.Of(member, run)+1 >= seq"}),
 	pastStoreBug("expirynotrepeated", "an expiry that loses against the cancellation of an earlier one is lost",
@@ -107,6 +107,8 @@ var registers = []Mutant{
 		Edit{"internal/feature/keyvalue.(*Txn).cancelExpiry", "e.issued = 0", "e.issued, e.expired = 0, 0"}),
 	pastStoreBug("halfflush", "a node folds an earlier expiry into a value whose own change is still on its way",
 		Edit{"internal/feature/keyvalue.(*Store).mayLackChange", "isFoldedByPeer &&", "isFoldedByPeer && reg.Seq == 0 &&"}),
+	pastStoreBug("doubtfulpull", "a pull states a vector that is in doubt, so the answer lacks the register that has replaced a write",
+		Edit{"internal/core/replication.(*State).PullRequest", "s.certainVersion(tx)", "s.recv.Version()"}),
 	pastStoreBug("halfanswer", "a node trusts an answer of which only the first pages have arrived",
 		Edit{"internal/core/replication.(*State).hasEntries", "s.knownUpTo(tx, o)", "max(s.knownUpTo(tx, o), run.incomplete)"}),
 }

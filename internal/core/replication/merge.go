@@ -102,6 +102,7 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 		}
 	}
 	if !pushed {
+		s.noteUnmerged(tx, p, m.from.Known) // join ignores late copies
 		s.doubts.noteMove(p, m.from.Known)
 	}
 	m.finish(p)

@@ -18,7 +18,7 @@ func (s *State) PullRequest(now crdt.Instant) *antientropy.Pull {
 	defer tx.End()
 	return &antientropy.Pull{
 		Cluster: s.opts.Cluster, Run: s.runs.of(s.node.Run), Clock: s.node.Clock.Now(now.Wall),
-		Have: s.recv.Version(), Durable: s.acknowledged(tx),
+		Have: s.certainVersion(tx), Durable: s.acknowledged(tx),
 	}
 }
 

@@ -184,11 +184,7 @@ func (w *world) changeOwnSet(c *client, at int64) {
 // useShared reads and changes a value or a counter that all clients use.
 func (w *world) useShared(c *client, m *machine) {
 	key := pick(w, "value", "counter")
-	e, _ := w.read(m, key, &c.open.position)
-	if had := c.shared[key]; !c.careless && (e.Version < had.Version || e.Number < had.Number) {
-		w.fail("monotonic", "%s reads the %s at %v: expected at least version %v and count %d, got %v and %d", c.name, key, m,
-			had.Version, had.Number, e.Version, e.Number)
-	}
+	e := w.readShared(c, m, key, &c.open.position)
 	if w.OneIn(3) {
 		w.update(c, "write the "+key, func(t *keyvalue.Txn) (err error) {
 			if key == "value" {
@@ -200,6 +196,27 @@ func (w *world) useShared(c *client, m *machine) {
 		})
 	}
 	c.open.answered = func() { c.shared[key] = e }
+}
+
+// readShared reads a shared key, and compares it with what the client has seen before.
+func (w *world) readShared(c *client, m *machine, key string, p *keyvalue.Position) keyvalue.Entry {
+	e, _ := w.read(m, key, p)
+	if had := c.shared[key]; !c.careless && (e.Version < had.Version || e.Number < had.Number) {
+		w.fail("monotonic", "%s reads the %s at %v: expected at least version %v and count %d, got %v and %d", c.name, key, m,
+			had.Version, had.Number, e.Version, e.Number)
+	}
+	return e
+}
+
+// checkSessions checks what each client would read on a machine now. A wrong state seldom lasts until a client happens to ask.
+func (w *world) checkSessions(m *machine) {
+	for _, c := range w.clients {
+		var p keyvalue.Position
+		w.Must(p.Parse(c.position))
+		if _, arrival := m.KV.Missing(&p); arrival == nil {
+			w.readShared(c, m, "value", &p)
+		}
+	}
 }
 
 // useWindow counts a call as the limiters for Redis do.

@@ -38,8 +38,7 @@ type world struct {
 // Run executes the schedule of a seed, and returns an error if a promise was broken or a replica failed. It adds the events to seen, and
 // describes them to story unless that is nil.
 func Run(seed uint64, seen Seen, story io.Writer) (err error) {
-	w := &world{World: rig.World{Rand: rand.New(rand.NewPCG(seed, 0x5707e)), Seen: seen, Story: story}}
-	w.Send = w.send
+	w := newWorld(seed, seen, story)
 	defer rig.Catch(seed, &err)
 	w.begin()
 	events := w.events()
@@ -60,6 +59,12 @@ func Run(seed uint64, seen Seen, story io.Writer) (err error) {
 	return nil
 }
 
+func newWorld(seed uint64, seen Seen, story io.Writer) *world {
+	w := &world{World: rig.World{Rand: rand.New(rand.NewPCG(seed, 0x5707e)), Seen: seen, Story: story}}
+	w.Send = w.send
+	return w
+}
+
 // contend lets the clients overwrite each other's writes, while the machines have just heard from each other and get no pushes. They
 // refuse relayed pages then, so an answer to a pull may lack both a write and the one that has replaced it.
 func (w *world) contend() {
@@ -70,6 +75,7 @@ func (w *world) contend() {
 		if m := pick(w, w.Machines...); m.Runs() {
 			pick(w, useShared, useShared, w.PullAny)(m)
 			w.Flush(m)
+			w.checkSessions(m)
 		}
 		w.respond()
 	}
