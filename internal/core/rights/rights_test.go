@@ -61,11 +61,13 @@ func TestNoScheduleExceedsALimit(t *testing.T) {
 
 func TestSimulatorCatchesMistakes(t *testing.T) {
 	// Few schedules show these mistakes. The search begins at one that does, until the generator changes.
-	first := map[mistake]uint64{statementBeforeDisk: 56_375, budgetDividedAgain: 438_780}
+	first := map[mistake]uint64{statementBeforeDisk: 114_571, budgetDividedAgain: 546_906, transfersOutliveRoster: 19_783}
 	for m := none + 1; m < mistakes; m++ {
-		if seed, _ := hunt(m, max(first[m], 1), 600_000); seed == 0 {
+		seed, _ := hunt(m, max(first[m], 1), 600_000)
+		if seed == 0 {
 			t.Errorf("no schedule exceeds a limit with mistake %d", m)
 		}
+		t.Logf("schedule %d shows mistake %d", seed, m)
 	}
 }
 
