@@ -293,7 +293,7 @@ func (n *Node) servePublic(s *sockets) error {
 		SeparateMetrics: s.admin != nil,
 		PieceTimeout:    n.options.Patience.Answer,
 		MaxWatchers:     n.options.MaxWatchers,
-		MaxHeldBytes:    n.options.MaxHeldBytes,
+		Memory:          n.bodies,
 		Upgraded:        new(sync.WaitGroup),
 	}
 	if n.options.AccessLog > 0 {

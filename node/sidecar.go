@@ -34,7 +34,7 @@ func (s *SidecarGateway) validate(c *complaints) {
 
 func (s *SidecarGateway) serve(n *Node, l net.Listener) (stop func(context.Context) error, err error) {
 	o := n.gatewayOptions()
-	o.MaxHeldBytes = n.options.MaxHeldBytes
+	o.Memory = n.bodies
 	server, err := sidecar.Serve(l, sidecar.Options{
 		Settings: s.Settings, API: o, Limiter: &sidecarLimiter{n: n, lost: sidecar.LostSettlements(n.registry)},
 		Objects: n.public(), MaxCalls: n.gatewayBounds().Total,

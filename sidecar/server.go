@@ -28,7 +28,7 @@ type Options struct {
 	Limiter Limiter
 	// Objects keeps the tenants that borrow a credential apart. Default: all callers are of one tenant.
 	Objects Objects
-	// API admits and counts requests. Gate, Logger and Registerer are required; Now and MaxHeldBytes apply, too.
+	// API admits and counts requests. Gate, Logger and Registerer are required; Now, MaxHeldBytes and Memory apply, too.
 	API api.Options
 	// Listener has the time limits and bounds of connections.
 	Listener listener.Options
@@ -94,7 +94,7 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 	registerMetrics(o.API.Registerer, upstreams)
 	o.Agent, o.DefaultOutput = cmp.Or(o.Agent, DefaultAgent), cmp.Or(o.DefaultOutput, DefaultOutput)
 	o.Listener.Patience = o.Listener.Patience.WithDefaults()
-	s := &Server{opts: o, upstreams: upstreams, gateway: gateway, memory: api.NewBodyMemory(o.API.MaxHeldBytes)}
+	s := &Server{opts: o, upstreams: upstreams, gateway: gateway, memory: o.API.BodyMemory()}
 	s.places = access.NewShares(int64(cmp.Or(o.MaxCalls, math.MaxInt32)))
 	s.closing, s.cutOff = context.WithCancel(context.Background())
 	s.transport = cmp.Or(o.Transport, http.DefaultTransport.(*http.Transport)).Clone()

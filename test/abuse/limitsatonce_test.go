@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// BenchmarkAllSizesAtOnce reports the memory of a full node while one key has eight callers at every limit of size.
+// BenchmarkAllSizesAtOnce reports the memory of a full node while one key has eight callers at every limit of size. It fails
+// if the node exceeds its memory.
 func BenchmarkAllSizesAtOnce(b *testing.B) {
 	n := newSmallNode(b)
 	all := n.limits(b)
@@ -23,8 +24,12 @@ func BenchmarkAllSizesAtOnce(b *testing.B) {
 			b.Error(visit.failed)
 		}
 	}
+	peak := n.memory.peak()
+	if peak > smallMemory {
+		b.Errorf("the node took %d MiB", peak>>20)
+	}
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(float64(n.memory.peak()>>20), "MiB")
+	b.ReportMetric(float64(peak>>20), "MiB")
 }
 
 // reachAtOnce repeats the calls of all limits whose calls end by themselves. The node may refuse any of them.
