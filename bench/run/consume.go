@@ -59,7 +59,8 @@ func consumeGoals(r rounds) []goal {
 			What: "requests/s ÷ gorilla/mux no-op, or ÷ fasthttp no-op", Want: "≥ 1.30, or ≥ 0.90",
 			Got: fmt.Sprintf("%.2f, %.2f", rate, fast), Met: rate >= 1.30 || fast >= 0.90,
 		},
-		atMost("three nodes, load on all: CPU of all ÷ that of one node alone", median(r.ratios("clawd3", "clawd", sample.cpuPerRequest)), 1.5, "%.2f"),
+		atMost("three nodes, load on all: CPU of all ÷ that of one node alone", median(r.ratios("clawd3", "clawd", sample.cpuPerRequest)), 1.35, "%.2f"),
+		atMost("three nodes: p99 ÷ that of one node alone", median(r.ratios("clawd3", "clawd", sample.p99)), 1.25, "%.2f"),
 		atLeast("three nodes: requests/s ÷ gorilla/mux no-op (twice patrol's 0.36)", median(r.ratios("clawd3", "mux", sample.perSecond)), 0.72, "%.2f"),
 	}
 }

@@ -91,12 +91,11 @@ func openLoop(ctx context.Context, b *bench) (section, error) {
 
 func openLoopGoals(rate string, longest float64, lines []*sequence) []goal {
 	clawd, noop := lines[1], lines[2]
-	const baseline = " ÷ no-op server next to equally busy processes"
 	goals := []goal{
-		atMost("open loop at "+rate+": p99"+baseline, ratio(clawd.sum.Latency.Quantile(0.99), noop.sum.Latency.Quantile(0.99)), tailRatio, "%.2f"),
+		atMost("open loop at "+rate+": p99"+overBusyNoOp, ratio(clawd.sum.Latency.Quantile(0.99), noop.sum.Latency.Quantile(0.99)), tailRatio, "%.2f"),
 	}
 	if longest > 0 {
-		goals = append(goals, atMost("open loop at "+rate+": longest"+baseline, ratio(clawd.sum.Latency.Max(), noop.sum.Latency.Max()), longest, "%.2f"))
+		goals = append(goals, atMost("open loop at "+rate+": longest"+overBusyNoOp, ratio(clawd.sum.Latency.Max(), noop.sum.Latency.Max()), longest, "%.2f"))
 	}
 	missing := clawd.sum.Lost + clawd.sum.Refused
 	return append(goals, goal{"open loop at " + rate + ": everything answered", "all", fmt.Sprintf("%d of %d", clawd.sum.Answered, clawd.sum.Due), missing == 0})

@@ -75,7 +75,10 @@ func writePage(page string, known map[string]section) error {
 	if err != nil {
 		return err
 	}
-	text := string(old)
+	text, err := marked.Replace(string(old), "bench:ratios", ratiosOf(known))
+	if err != nil {
+		return fmt.Errorf("%s: %w", page, err)
+	}
 	for _, p := range parts {
 		s, ok := known[p.name]
 		if !ok || p.page != "" {

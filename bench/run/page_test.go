@@ -12,7 +12,7 @@ import (
 
 // emptyPage has the markers of all parts.
 func emptyPage() string {
-	page := "# Title\n\nkept\n"
+	page := "# Title\n\nkept\n\n<!-- bench:ratios:begin -->\n<!-- bench:ratios:end -->\n"
 	for _, p := range parts {
 		page += "\n<!-- bench:" + p.name + ":begin -->\nold " + p.name + "\n<!-- bench:" + p.name + ":end -->\n"
 	}
@@ -71,6 +71,9 @@ func TestThePageShowsTheResults(t *testing.T) {
 	known, err := readResults("../results.json")
 	if err != nil {
 		t.Fatal(err)
+	}
+	if n := strings.Count(ratiosOf(known), "](#"); n != len(ratioRows) {
+		t.Errorf("%d of %d ratios are measured by that name", n, len(ratioRows))
 	}
 	const path = "../../docs/internals/performance.md"
 	old, err := os.ReadFile(path)

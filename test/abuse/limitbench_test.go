@@ -53,6 +53,7 @@ func BenchmarkNeighbourAtEachLimit(b *testing.B) {
 			b.ReportMetric(float64(beside.p99().Microseconds()), "p99-µs")
 			b.ReportMetric(float64(beside.p99())/float64(alone.p99()), "p99/alone")
 			b.ReportMetric(float64(secondBeside.p99())/float64(secondAlone.p99()), "second-node")
+			b.ReportMetric(float64(beside.p99())/float64(secondBeside.p99()), "p99/second-node")
 		})
 	}
 }
