@@ -16,11 +16,8 @@ var administration = []Mutant{
 		Edit{"internal/core/policy.(*Set).Timeline", "p.Place = before.Next", "_ = before"}),
 	adminBug("begunoneach", "each node that begins a budget counts its past usage",
 		Edit{"internal/feature/replica.(*Calls).BeginBudget", "n, effect.Bucket)", "n, effect.Bucket+ic.node.ID.String())"}),
-	{
-		Name: "releaseignored", Why: "a team is renamed while a member would count its budget from zero",
-		Edits:  []Edit{{"internal/service.(*Service).checkReleases", "m.Revision < needed", "m.Revision < needed-1"}},
-		Breaks: []string{Failed}, Test: "internal/service.TestAChangeThatAnEarlierReleaseWouldMisreadIsRefused", Seeds: 1,
-	},
+	adminBug("releaseignored", "a team is renamed while a member would count its budget from zero",
+		Edit{"internal/service.(*Service).checkReleases", "m.Revision < needed", "m.Revision < needed-1"}),
 }
 
 func adminBug(name, why string, edit Edit) Mutant {
