@@ -32,16 +32,14 @@ var strictLimits = []Mutant{
 		Edits:  []Edit{{"internal/core/hold.(*Table).Bequeath", "t.setCustody(h, false)", "t.setCustody(h, true)"}},
 		Breaks: []string{Failed}, Test: "internal/core/bucket.TestAnOpenerThatReturnsGetsNoRestOfAHoldThatItHasHandedOver", Seeds: 1,
 	},
-	{
-		Name: "heirwithoutrights", Why: "a will names a node that runs on a backup, and so is never executed",
-		Edits:  []Edit{{"internal/core/rights.(*Rosters).hasRights", "s.Run == 0", "s != nil"}},
-		Breaks: []string{Failed}, Test: "internal/core/bucket.TestARestoredNodeIsNoHeir", Seeds: 1,
-	},
-	{
-		Name: "countedlate", Why: "after a new division, a node reads the spending of a budget at its first use",
-		Edits:  []Edit{{"internal/feature/replica.(*Rights).countSpending", "math.MaxInt64", "math.MinInt64"}},
-		Breaks: []string{Failed}, Test: "internal/core/bucket.TestANewDivisionReturnsTheRestOfAHoldAtMostOnce", Seeds: 1,
-	},
+	runbookBug("heirwithoutrights", "a will names a node that runs on a backup, and so is never executed",
+		Edit{"internal/core/rights.(*Rosters).hasRights", "s.Run == 0", "s != nil"}),
+	runbookBug("settledtwice", "a new division takes the rest of a hold that two nodes have settled for twice as much",
+		Edit{"internal/core/bucket.(*Table).CountMissing", "s.before += n", "_ = n"}),
+	runbookBug("withheldlate", "the rest of a hold returns to a new division that has arrived between two ticks",
+		Edit{"internal/feature/replica.(*Rights).followDivision", "math.MaxInt64", "0"}),
+	runbookBug("countedlate", "after a new division, a node reads the spending of a budget at its first use",
+		Edit{"internal/feature/replica.(*Rights).countSpending", "math.MaxInt64", "math.MinInt64"}),
 	{
 		Name: "restearly", Why: "the rest of a hold returns while another node may still count it into its part of a new division",
 		Edits:  []Edit{{"internal/core/bucket.(*Table).WithholdRests", "Store(openedUntil)", "Store(0 * openedUntil)"}},
@@ -101,4 +99,10 @@ func strictBug(name, why string, edit Edit) Mutant {
 		Name: name, Why: why, Edits: []Edit{edit}, Breaks: []string{"promise"},
 		Test: "test/sim/strict.TestNoScheduleExceedsALimit", Seeds: 8000,
 	}
+}
+
+func runbookBug(name, why string, edit Edit) Mutant {
+	m := strictBug(name, why, edit)
+	m.Test = "test/sim/strict.TestNoScheduleOfTheRunbookCostsMoreThanItStates"
+	return m
 }

@@ -44,6 +44,17 @@ func (s *strictCell) followDivision(c *cell, shares *rights.Shares) {
 	}
 }
 
+// CountMissing adds consumption that the rows lack to what a new division has subtracted from a budget.
+func (t *Table) CountMissing(tx commit.Tx, key string, n int64) error {
+	if !t.policies.Load().Of(key).Strict {
+		return nil
+	}
+	return t.editStock(tx.Now, key, func(c *cell, s *strictCell) {
+		s.before += n
+		s.divideBudget(c)
+	})
+}
+
 // WithholdRests keeps what was spent before a new division from returning to the rights of this node, while other nodes may still count
 // that refund into their parts. It applies to the holds that were opened until an instant, in mono ns; 0 ends it.
 func (t *Table) WithholdRests(_ commit.Tx, openedUntil int64) { t.strict.withheld.Store(openedUntil) }

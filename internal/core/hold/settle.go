@@ -173,3 +173,19 @@ func (t *Table) Correct(now crdt.Instant, rows Rows, members []crdt.NodeID, pres
 
 // NeedsCorrection reports whether Correct has anything to look at.
 func (t *Table) NeedsCorrection() bool { return len(t.corrections) > 0 }
+
+// Missing returns what the rows of each bucket lack until a correction, because two nodes have returned the rest of a hold.
+func (t *Table) Missing(mono int64) map[string]int64 {
+	missing := make(map[string]int64)
+	for _, h := range t.corrections {
+		if !h.uncorrected {
+			continue
+		}
+		h.eachBucket(h.targetCharge(mono).minus(h.booked()), func(key string, n int64) {
+			if n > 0 {
+				missing[key] += n
+			}
+		})
+	}
+	return missing
+}

@@ -53,6 +53,7 @@ type Rights struct {
 	countedAt    int64                  // mono ns; until this process has counted, its start
 	noCountUntil int64                  // mono ns
 	wills        map[string]*storedWill // by name
+	missing      map[string]int64       // by bucket; see noteMissing
 }
 
 // unsavedStatement is a statement of this node on its way to the disk.
@@ -65,6 +66,7 @@ func newRights(r *Replica, o *Options) *Rights {
 	rk := &Rights{
 		node: r.Node, regs: r.Registers, buckets: r.Buckets, peers: r.Peers, holds: r.Holds, rolledBack: o.RolledBack, doubted: o.Unconfirmed,
 		rightsDue: make(chan struct{}, 1), rosters: rights.NewRosters(uint64(o.Node)), wills: make(map[string]*storedWill),
+		missing: make(map[string]int64),
 	}
 	rk.rosters.MoveTokens()
 	if o.Copied {
@@ -72,7 +74,7 @@ func newRights(r *Replica, o *Options) *Rights {
 	}
 	rk.regs.Add(register.Space{ID: crdt.SpaceRights, Load: true, Changed: rk.rosterChanged})
 	rk.regs.Add(register.Space{ID: crdt.SpaceWill, Load: true, Changed: rk.willChanged, Collect: isPage})
-	rk.peers.Add(replication.Hooks{Left: rk.end})
+	rk.peers.Add(replication.Hooks{Left: rk.end, AfterPage: rk.noteMissing})
 	tx := rk.node.Read()
 	defer tx.End()
 	rk.refreshShares(tx)
@@ -82,7 +84,9 @@ func newRights(r *Replica, o *Options) *Rights {
 // refreshShares gives changed shares to the buckets.
 func (rk *Rights) refreshShares(tx commit.Tx) {
 	if rk.buckets.Shares().Generation != rk.rosters.Generation() {
+		rk.noteMissing(tx)
 		rk.buckets.SetShares(tx, rk.rosters.Shares(tx.Now.Mono))
+		rk.followDivision(tx)
 	}
 }
 

@@ -2,7 +2,9 @@ package replica
 
 import (
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/openclaw/clawd/internal/core/commit"
 )
@@ -39,4 +41,32 @@ func (rk *Rights) withholdRests(tx commit.Tx) {
 		openedUntil = 0
 	}
 	rk.buckets.WithholdRests(tx, openedUntil)
+}
+
+// noteMissing records the most that the rows lack while the nodes agree on a new division. Rows are too low from the second settlement of
+// a hold until its correction, whose row may arrive after its part.
+func (rk *Rights) noteMissing(tx commit.Tx) {
+	if _, divided := rk.buckets.Shares().Division(); divided || !rk.holds.table.Loaded() {
+		return
+	}
+	for bucket, n := range rk.holds.table.Missing(tx.Now.Mono) {
+		rk.missing[bucket] = max(rk.missing[bucket], n)
+	}
+}
+
+// followDivision is for the instant at which the buckets get new shares. A page can bring a whole division, long before the next
+// countSpending.
+func (rk *Rights) followDivision(tx commit.Tx) {
+	_, divided := rk.buckets.Shares().Division()
+	awaitsCount := !divided || !rk.rosters.HasCounted()
+	if awaitsCount && rk.holds.table.Loaded() {
+		rk.buckets.WithholdRests(tx, math.MaxInt64)
+	}
+	if !divided {
+		return
+	}
+	for _, bucket := range slices.Sorted(maps.Keys(rk.missing)) {
+		rk.holds.failIf(rk.buckets.CountMissing(tx, bucket, rk.missing[bucket]))
+	}
+	clear(rk.missing)
 }

@@ -79,11 +79,13 @@ func (w *world) endHold(m *machine) {
 		return // it is unknown there, or has expired
 	}
 	w.Note(m, "settled hold")
+	w.Logf("the hold of node %v has used %d of %d", h.opener, s.Used/ratelimit.Token, h.held/ratelimit.Token)
 	w.holds = slices.Delete(w.holds, at, at+1)
 	if h.held > 0 {
 		w.spent[h.agent][h.period] -= h.held - s.Used
 	}
 	if o := pick(w, w.Machines...); o.Runs() {
+		w.Logf("%v gets that settlement, too", o)
 		_, _, _ = o.Holds.Settle(w.Instant(o), &s) // This node may not know the hold yet.
 	}
 }

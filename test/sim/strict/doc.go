@@ -10,7 +10,7 @@
 // that each node has.
 //
 // One schedule in eight has no faults, only stops, restarts, joins and departures. The remaining nodes must then admit all
-// that is left of a budget, a refilling limit or a limit of concurrency.
+// that is left of a budget, a refilling limit or a limit of concurrency. Further schedules follow the runbook for a failed node.
 //
 // The schedules of package sim have no strict limits: its ledger checks rows, and rights are not in rows.
 package strict

@@ -73,7 +73,7 @@ func (w *world) converge() {
 
 // runOrderly runs a schedule without faults, within one period of the budget.
 func (w *world) runOrderly() {
-	w.begin(pick(w, heldAgent, heldAgent, slowAgent, slowAgent, placesAgent))
+	w.begin(1, pick(w, heldAgent, heldAgent, slowAgent, slowAgent, placesAgent))
 	w.converge()
 	for range pick(w, 3, 6, 10) {
 		running := w.Running()
@@ -118,6 +118,13 @@ func (w *world) runOrderly() {
 	}
 	w.converge()
 	w.checkEqualParts()
+	w.useUp()
+	w.Seen["orderly schedule"]++
+	w.checkUsed()
+}
+
+// useUp takes all that the running machines admit, with transfers.
+func (w *world) useUp() {
 	for range 2 {
 		for _, m := range w.Running() {
 			for w.consume(m, 1) {
@@ -125,9 +132,9 @@ func (w *world) runOrderly() {
 		}
 		w.converge()
 	}
-	w.Seen["orderly schedule"]++
-	w.checkUsed()
 }
+
+func (w *world) spentOfFirstPeriod() int64 { return w.spent[heldAgent][rig.Epoch/hourMS*hourMS+hourMS] }
 
 // holdOrSettle opens a hold that outlasts the following changes, or settles one.
 func (w *world) holdOrSettle(m *machine) {
@@ -158,6 +165,11 @@ func (w *world) loseAndRedivide(m *machine) {
 	}
 	w.converge()
 	w.depart(m)
+	w.forgetAndRedivide(m)
+}
+
+// forgetAndRedivide is clawd members forget --accept-risk.
+func (w *world) forgetAndRedivide(m *machine) {
 	w.gone = append(w.gone, m.ID)
 	o := pick(w, w.Running()...)
 	_, err := o.Peers.Forget(w.Instant(o), m.ID)
@@ -174,7 +186,7 @@ func (w *world) checkUsed() {
 	var got, want int64
 	switch w.agents[0] {
 	case heldAgent:
-		got, want = w.spent[heldAgent][rig.Epoch/hourMS*hourMS+hourMS]/ratelimit.Token, size
+		got, want = w.spentOfFirstPeriod()/ratelimit.Token, size
 	case slowAgent:
 		for _, t := range w.taken[slowAgent] {
 			got += t.amount / ratelimit.Token

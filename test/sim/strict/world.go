@@ -31,10 +31,7 @@ type world struct {
 // Run executes the schedule of a seed, and returns an error if a limit was exceeded or unusable, or a replica failed.
 // It adds the events to seen, and describes them to story unless that is nil.
 func Run(seed uint64, seen Seen, story io.Writer) (err error) {
-	w := &world{
-		World:   rig.World{Rand: rand.New(rand.NewPCG(seed, 0x571c7)), Seen: seen, Story: story},
-		account: account{taken: make(map[string][]taking), spent: make(map[string]map[int64]int64)},
-	}
+	w := newWorld(seed, seen, story)
 	defer func() {
 		for _, g := range w.gathers {
 			g.stop()
@@ -45,7 +42,7 @@ func Run(seed uint64, seen Seen, story io.Writer) (err error) {
 		w.runOrderly()
 		return nil
 	}
-	w.begin(pick(w, agents...), pick(w, agents...))
+	w.begin(1, pick(w, agents...), pick(w, agents...))
 	events := w.events()
 	for range pick(w, 60, 150, 300) {
 		m := pick(w, w.Machines...)
@@ -57,6 +54,13 @@ func Run(seed uint64, seen Seen, story io.Writer) (err error) {
 	}
 	w.end()
 	return nil
+}
+
+func newWorld(seed uint64, seen Seen, story io.Writer) *world {
+	return &world{
+		World:   rig.World{Rand: rand.New(rand.NewPCG(seed, 0x571c7)), Seen: seen, Story: story},
+		account: account{taken: make(map[string][]taking), spent: make(map[string]map[int64]int64)},
+	}
 }
 
 // end consumes the remainder: now, or when the buckets are full, and then that of the previous period.
@@ -105,10 +109,10 @@ func (w *world) events() (list []func(*machine)) {
 }
 
 // begin starts a cluster, and stores the policies as soon as its members have agreed on a roster.
-func (w *world) begin(used ...string) {
+func (w *world) begin(leastNodes int, used ...string) {
 	w.durability, w.hotCells = pick(w, ratelimit.Async, ratelimit.Reserve, ratelimit.Sync), pick(w, 1, 1000)
 	w.agents = slices.Compact(used)
-	for range pick(w, 1, 2, 2, 3, 3) {
+	for range max(leastNodes, pick(w, 1, 2, 2, 3, 3)) {
 		w.start(w.newMachine())
 	}
 	w.synchronise(nil)
