@@ -245,6 +245,19 @@ func (g *Guard) Unsure() bool { return g.outOfContact.Load() }
 
 // Learn applies a register of keys. Its name is an ID, or an ID with a suffix.
 func (g *Guard) Learn(name string, value []byte, deleted bool) error {
+	defer g.Publish()
+	return g.Stage(name, value, deleted)
+}
+
+// Publish puts the staged registers into force. It copies the table of all keys.
+func (g *Guard) Publish() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.publishLocked()
+}
+
+// Stage is Learn for one of many registers: Identify may not know of it before Publish.
+func (g *Guard) Stage(name string, value []byte, deleted bool) error {
 	id, suffix := name, ""
 	if i := strings.IndexByte(name, '/'); i >= 0 {
 		id, suffix = name[:i], name[i:]
@@ -265,7 +278,7 @@ func (g *Guard) Learn(name string, value []byte, deleted bool) error {
 		g.hasKeys = true
 		g.alone.learnKey(id, g.facts)
 	}
-	g.refresh(id)
+	g.admit(id)
 	return nil
 }
 
@@ -290,14 +303,12 @@ func (g *Guard) StaticFingerprints(keys []Fingerprint) {
 		}}
 		g.hasKeys = true
 	}
-	g.batch++
 	for id := range old {
-		g.refresh(id)
+		g.admit(id)
 	}
 	for id := range g.static {
-		g.refresh(id)
+		g.admit(id)
 	}
-	g.batch--
 	g.publishLocked()
 }
 
@@ -315,12 +326,7 @@ func (g *Guard) Load(read func()) {
 	g.publishLocked()
 }
 
-// refresh updates the entry of one key.
-func (g *Guard) refresh(id string) {
-	g.admit(id)
-	g.publishLocked()
-}
-
+// admit updates the entry of one key.
 func (g *Guard) admit(id string) {
 	f, ok := g.static[id]
 	name := ""

@@ -14,6 +14,9 @@ func (p *Process) LearnSetting(r replica.Setting) {
 	if r.Key.Space == crdt.SpaceAPIKey {
 		learn = p.Guard.Learn
 	}
+	if r.More {
+		learn = p.Guard.Stage
+	}
 	if err := learn(r.Key.Name, r.Value, r.Deleted); err != nil {
 		p.Logger.Warn("a record of a key or a tenant was ignored", "name", r.Key.Name, "error", err)
 	}

@@ -20,17 +20,20 @@ type Config struct {
 	node    *commit.Node
 	regs    *register.Store
 	buckets *bucket.Table
+	peers   *replication.State
 	opts    *Options
 	ledger  func() *billing.Ledger // is assembled after the configuration
 	pools   atomic.Pointer[map[poolID]versionedPool]
 
 	// The state lock guards these.
-	keys    boundKeys
-	writing bool // see writePolicies
+	keys     boundKeys
+	arrivals arrivals
+	writing  bool // see writePolicies
 }
 
 func newConfig(r *Replica, o *Options) *Config {
-	cfg := &Config{node: r.Node, regs: r.Registers, buckets: r.Buckets, opts: o, keys: newBoundKeys()}
+	cfg := &Config{node: r.Node, regs: r.Registers, buckets: r.Buckets, peers: r.Peers, opts: o, keys: newBoundKeys()}
+	cfg.arrivals.followed = make(map[string]bool)
 	cfg.ledger = func() *billing.Ledger { return r.Billing }
 	cfg.pools.Store(&map[poolID]versionedPool{})
 	cfg.regs.Add(
@@ -42,7 +45,7 @@ func newConfig(r *Replica, o *Options) *Config {
 		register.Space{ID: crdt.SpaceAPIKey, Load: true, Changed: cfg.keyChanged},
 		register.Space{ID: crdt.SpaceTenant, Load: true, Changed: cfg.settingChanged},
 	)
-	r.Peers.Add(replication.Hooks{AfterPage: cfg.repairPolicies, Tick: cfg.repairPolicies})
+	r.Peers.Add(replication.Hooks{Admit: cfg.beforePage, AfterPage: cfg.afterPage, Tick: cfg.repairPolicies})
 	return cfg
 }
 
@@ -108,12 +111,27 @@ type Setting struct {
 	Key     crdt.RegisterKey
 	Value   []byte
 	Deleted bool
+	// More reports that another API key follows at once.
+	More bool
 }
 
 // PutSetting stores a setting for the whole cluster. cond checks the present version.
 func (cfg *Config) PutSetting(now crdt.Instant, key crdt.RegisterKey, value []byte, cond Cond) (created bool, wait commit.Wait, err error) {
 	_, created, wait, err = cfg.put(now, key, value, cond)
 	return created, wait, err
+}
+
+// PutKeys is PutSetting for any number of registers of API keys, which take effect together and in one flush.
+func (cfg *Config) PutKeys(now crdt.Instant, keys []Setting) (commit.Wait, error) {
+	tx := cfg.node.Begin(now)
+	defer tx.End()
+	defer cfg.Together(tx)()
+	for _, k := range keys {
+		if err := cfg.regs.Put(tx, k.Key.Encode(), crdt.Register{Value: k.Value}, 0); err != nil {
+			return commit.Wait{}, err
+		}
+	}
+	return cfg.node.RequestFlush(), nil
 }
 
 // DeleteSetting removes a setting. The error is errkind.NotFound if there is none.

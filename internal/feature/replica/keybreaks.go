@@ -36,7 +36,7 @@ func newBoundKeys() boundKeys {
 }
 
 // follow applies a register of crdt.SpaceAPIKey, and returns the ID of its key.
-func (b *boundKeys) follow(name string, reg *crdt.Register) (id string) {
+func (b *boundKeys) follow(name string, reg *Setting) (id string) {
 	id, suffix, isEnding := strings.Cut(name, "/")
 	if isEnding {
 		delete(b.endings, name)
@@ -68,19 +68,35 @@ func (b *boundKeys) end(id string, k *boundKey) int64 {
 
 func earlierEnd(a, b int64) int64 { return cmp.Or(min(a, b), a, b) }
 
-// keyChanged applies the breaks of a key before the key admits any caller.
 func (cfg *Config) keyChanged(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) {
-	id := cfg.keys.follow(key.Name, &reg)
-	tenant, isBound := cfg.keys.tenantOf[id]
-	k := cfg.keys.byTenant[tenant][id]
-	if k == nil {
-		delete(cfg.keys.tenantOf, id)
+	cfg.arrivals.keys = append(cfg.arrivals.keys, Setting{Key: key, Value: reg.Value, Deleted: reg.Deleted})
+	cfg.arrived(tx, key)
+}
+
+// changeKeys applies the breaks of some keys before those keys admit any caller.
+func (cfg *Config) changeKeys(tx commit.Tx, keys []Setting) {
+	set, affected := cfg.buckets.Policies(), make(map[string]bool)
+	for i := range keys {
+		id := cfg.keys.follow(keys[i].Key.Name, &keys[i])
+		tenant, isBound := cfg.keys.tenantOf[id]
+		k := cfg.keys.byTenant[tenant][id]
+		if k == nil {
+			delete(cfg.keys.tenantOf, id)
+		}
+		if isBound && cfg.regs.Loaded() && (len(set.Breaks(tenant)) > 0 || k != nil && cfg.lossOf(set, tenant, k) != "") {
+			affected[tenant] = true
+		}
 	}
-	set := cfg.buckets.Policies()
-	if isBound && cfg.regs.Loaded() && (len(set.Breaks(tenant)) > 0 || k != nil && cfg.lossOf(set, tenant, k) != "") {
-		cfg.setPolicies(tx, set, tenant)
+	if len(affected) > 0 {
+		cfg.setPolicies(tx, set, slices.Collect(maps.Keys(affected))...)
 	}
-	cfg.settingChanged(tx, key, reg)
+	if cfg.opts.Setting == nil {
+		return
+	}
+	for i, key := range keys {
+		key.More = i < len(keys)-1
+		cfg.opts.Setting(key)
+	}
 }
 
 // lossOf returns what a key has lost, or "".

@@ -109,7 +109,8 @@ func (cfg *Config) loadPolicies(tx commit.Tx) error {
 
 func (cfg *Config) policyChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
 	if !cfg.writing {
-		cfg.changePolicies(tx, policy.Change{Key: k, Register: reg})
+		cfg.arrivals.policies = append(cfg.arrivals.policies, policy.Change{Key: k, Register: reg})
+		cfg.arrived(tx, k)
 	}
 }
 
@@ -119,6 +120,7 @@ func (cfg *Config) policyJoining(tx commit.Tx, key string, have, in crdt.Registe
 	if _, wins, _ := have.Join(in); wins || err != nil {
 		return
 	}
+	cfg.applyArrivals(tx)
 	set := cfg.buckets.Policies()
 	if next := set.WithLoser(tx.Now.Mono, policy.Change{Key: k, Register: in}); next != set {
 		cfg.setPolicies(tx, next, policy.TenantOf(k))
