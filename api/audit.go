@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -37,14 +38,63 @@ func auditAs(w http.ResponseWriter, target, detail string) {
 	}
 }
 
+// maxAuditChanges bounds the bytes of the changes in an entry, so that one call cannot displace the log.
+const maxAuditChanges = 16 << 10
+
+// auditChanges sets what a call has changed.
+func auditChanges(w http.ResponseWriter, lines ...string) {
+	rec, ok := w.(*recorder)
+	if !ok {
+		return
+	}
+	var text strings.Builder
+	for i, line := range lines {
+		if text.Len() > maxAuditChanges {
+			fmt.Fprintf(&text, "and %d more changes", len(lines)-i)
+			break
+		}
+		text.WriteString(plainText(line) + "\n")
+	}
+	rec.changes = strings.TrimSpace(text.String())
+}
+
+// auditChanged is auditChanges for a change of teams or members.
+func auditChanged(w http.ResponseWriter, done *wire.Changed) {
+	var lines []string
+	for _, e := range done.Edits {
+		lines = append(lines, e.String())
+	}
+	for _, e := range done.Effects {
+		if e.Kind == wire.EffectRevokesKeys || e.Kind == wire.EffectForgets {
+			lines = append(lines, e.Text)
+		}
+	}
+	for _, key := range done.NewKeys() {
+		lines = append(lines, fmt.Sprintf("%s gets the API key %s.", key.Name, key.Prefix))
+	}
+	auditChanges(w, lines...)
+}
+
+// auditDryRun keeps a call out of the log unless it fails, because a preview would look like a second change.
+func auditDryRun(w http.ResponseWriter) {
+	if rec, ok := w.(*recorder); ok {
+		rec.dryRun = true
+		rec.detail = "dry run"
+	}
+}
+
 // audit logs a finished call. It skips unauthenticated callers, which could fill the log.
 func (s *server) audit(rec *recorder, r *http.Request, rt *route) {
 	if s.Audit == nil || !rt.audited() || s.Gate != nil && rec.caller == nil {
 		return
 	}
+	if rec.dryRun && rec.status == http.StatusOK {
+		return
+	}
 	e := wire.AuditEntry{
 		At: s.Now().UTC().Format(time.RFC3339Nano), Remote: r.RemoteAddr, Action: rt.method + " " + rt.template,
 		Target: plainText(rec.target), Detail: plainText(rec.detail), Status: rec.status, Result: wire.AuditDone, RequestID: rec.id,
+		Changes: rec.changes,
 	}
 	if e.Target == "" {
 		e.Target = plainText(pathTarget(r, rt.template))
@@ -53,6 +103,7 @@ func (s *server) audit(rec *recorder, r *http.Request, rt *route) {
 		e.Role, e.Tenant = string(c.Role), c.Tenant.Name()
 		if c.Key != "" {
 			e.Key = access.PrefixOf(c.Key)
+			e.KeyName = plainText(c.Name)
 		}
 	}
 	switch {

@@ -36,4 +36,6 @@ type Page struct {
 type Written struct {
 	Version string // opaque: no quotes, spaces or control characters; the ETag contains it
 	Created bool   // the name did not exist before
+	// Edit says for the audit log what differs, if the backend knows.
+	Edit string
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -109,5 +110,17 @@ func (a agents) topUp(w http.ResponseWriter, r *http.Request) error {
 	if done.Repeated {
 		return respond(w, http.StatusOK, done, err)
 	}
+	if err == nil {
+		auditChanges(w, describeTopUp(&done))
+	}
 	return respond(w, http.StatusCreated, done, err)
+}
+
+// describeTopUp returns a top-up for the audit log.
+func describeTopUp(done *wire.TopUp) string {
+	b := &done.Budget
+	if b.Period == wire.PeriodNone {
+		return fmt.Sprintf("topped up %s: balance from %s to %s", b.Owner, b.TextWithout(b.Left, done.Amount), b.Text(b.Left))
+	}
+	return fmt.Sprintf("topped up %s: limit from %s to %s, for this %s only", b.Owner, b.TextWithout(b.Limit, done.Amount), b.Text(b.Limit), b.Period)
 }

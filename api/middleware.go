@@ -32,11 +32,13 @@ type recorder struct {
 
 	watchers prometheus.Gauge // of the open change streams
 
-	caller *access.Caller // nil without a gate
-	target string         // for the audit log, see auditAs
-	detail string
-	mono   int64 // when the request was admitted
-	now    func() time.Time
+	caller  *access.Caller // nil without a gate
+	changes string         // see auditChanges
+	dryRun  bool           // the call changes nothing
+	target  string         // for the audit log, see auditAs
+	detail  string
+	mono    int64 // when the request was admitted
+	now     func() time.Time
 
 	session Session // of a request to the store
 

@@ -702,6 +702,38 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/lineup:
+    post:
+      operationId: applyLineup
+      tags: [teams]
+      summary: Add, move, change and remove many members as a whole, or replace their keys.
+      description: |
+        If one entry cannot be applied, nothing changes, and the problem names the entry, such as `members[3]`. `keys` needs a role that
+        may create keys.
+      parameters:
+        - $ref: "#/components/parameters/dry_run"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/Lineup" }
+            examples:
+              people: { value: { teams: [{ name: design, budget: 900/month }], members: [{ name: grace, team: design, budget: 250/month }], add: true } }
+      responses:
+        "200":
+          description: The effects of the change.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Changed" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /v1/changes:
     post:
       operationId: makeChange
@@ -3349,6 +3381,55 @@ components:
       properties:
         effects: { type: array, items: { $ref: "#/components/schemas/Effect" } }
         key: { $ref: "#/components/schemas/APIKey", description: "The new key of a member. It is not shown again." }
+        keys: { type: array, items: { $ref: "#/components/schemas/APIKey" }, description: "The new keys of a lineup. They are not shown again." }
+        sidecar: { $ref: "#/components/schemas/Sidecar" }
+        key_file: { type: string, description: "If there is just one new key: that key with its base URLs, as lines for a shell." }
+        edits: { type: array, items: { $ref: "#/components/schemas/Edit" }, description: "Each policy that differs afterwards." }
+    Sidecar:
+      type: object
+      description: Where new keys work. Absent if the node knows of no sidecar.
+      properties:
+        url: { type: string, description: "The node's setting `advertise_sidecar`." }
+        port: { type: integer, description: "The port of the sidecar on the node's host." }
+        providers: { type: array, items: { type: string } }
+    Edit:
+      type: object
+      required: [kind, name]
+      properties:
+        kind: { type: string, description: "`created`, `added`, `moved`, `renamed`, `changed` or `removed`. Later versions may add others." }
+        name: { type: string }
+        detail: { type: string, description: "The values before and after the change, for people." }
+    Lineup:
+      type: object
+      additionalProperties: false
+      description: What is absent stays as it is.
+      properties:
+        teams: { type: array, maxItems: 10000, items: { $ref: "#/components/schemas/LineupTeam" }, description: "They are created if they do not exist." }
+        members: { type: array, maxItems: 10000, items: { $ref: "#/components/schemas/LineupMember" } }
+        add: { type: boolean, description: "`members` may name people who are no members yet." }
+        remove: { type: array, maxItems: 10000, items: { $ref: "#/components/schemas/Name" }, description: "Members to remove with their keys." }
+        prune: { type: boolean, description: "Also removes all people of all teams that `members` lacks. Patterns stay." }
+        keys:
+          type: string
+          enum: ["", added, all, replace]
+          description: Who among `members` gets an API key. `replace` is like `all`, and revokes their other keys. By default, nobody does.
+        currency: { type: string, maxLength: 3, description: "The currency of the budgets. It must be that of the prices." }
+    LineupTeam:
+      type: object
+      additionalProperties: false
+      required: [name]
+      properties:
+        name: { $ref: "#/components/schemas/Name" }
+        budget: { type: string, description: "As in `TeamSettings`." }
+    LineupMember:
+      type: object
+      additionalProperties: false
+      required: [name]
+      properties:
+        name: { $ref: "#/components/schemas/Name" }
+        team: { type: string }
+        budget: { type: string, description: "As in `MemberSettings`." }
+        models: { type: array, maxItems: 64, items: { type: string }, description: "As in `MemberSettings`." }
     Effect:
       type: object
       required: [kind, owner, text]
@@ -4665,6 +4746,14 @@ components:
       properties:
         count: { type: integer, description: "Of all items, also of those that are left out." }
         items: { type: array, items: { $ref: "#/components/schemas/RankedItem" }, description: "The highest amount first." }
+        day_leaders: { type: array, items: { $ref: "#/components/schemas/DayLeader" }, description: "One for each day, if items are left out." }
+    DayLeader:
+      type: object
+      description: The item with the largest amount of a day. The amount is 0 if the day has none.
+      required: [name, amount]
+      properties:
+        name: { type: string }
+        amount: { $ref: "#/components/schemas/Money" }
     RankedItem:
       type: object
       required: [name, input_tokens, output_tokens]
@@ -5377,6 +5466,8 @@ components:
         result: { type: string, enum: [done, refused, failed] }
         request_id: { type: string }
         suppressed: { type: integer, description: Refused attempts before this one that were too many to be written. }
+        key_name: { type: string, description: "The name of the caller's key." }
+        changes: { type: string, description: "What the call did to teams, members and limits, with one change on each line." }
     GossipKeys:
       type: object
       required: [keys, nodes, answered, absent]

@@ -78,6 +78,8 @@ type Options struct {
 	Registerer prometheus.Registerer
 	// Now is the clock request durations are taken from. Default time.Now.
 	Now func() time.Time
+	// Sidecar is told to those who create the key of a member. Default: the usual port, with OpenAI and Anthropic.
+	Sidecar wire.Sidecar
 }
 
 const (

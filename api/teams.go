@@ -6,9 +6,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/keyfile"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -29,6 +31,8 @@ type Teams interface {
 	PutMember(ctx context.Context, c ChangeCall, team, member string, in wire.MemberSettings) (wire.Changed, error)
 	// RemoveMember revokes the keys of a member, and deletes its policy.
 	RemoveMember(ctx context.Context, c ChangeCall, team, member string) (wire.Changed, error)
+	// ApplyLineup changes many members as a whole. An error about one entry is a *FieldError with its position, such as members[3].
+	ApplyLineup(ctx context.Context, c ChangeCall, in wire.Lineup) (wire.Changed, error)
 	// Change makes a validated change as a whole.
 	Change(ctx context.Context, c ChangeCall, in wire.Change) (wire.Changed, error)
 }
@@ -43,8 +47,11 @@ type ChangeCall struct {
 	Condition Condition
 }
 
-// teams serves /v1/teams, /v1/changes and /v1/effects.
-type teams struct{ Teams }
+// teams serves /v1/teams, /v1/lineup, /v1/changes and /v1/effects.
+type teams struct {
+	Teams
+	sidecar wire.Sidecar
+}
 
 func (t teams) routes() []route {
 	return []route{
@@ -54,6 +61,7 @@ func (t teams) routes() []route {
 		{http.MethodDelete, "/v1/teams/{team}", access.Manage, synced, t.delete},
 		{http.MethodPut, "/v1/teams/{team}/members/{member}", access.Manage, synced, t.putMember},
 		{http.MethodDelete, "/v1/teams/{team}/members/{member}", access.Manage, synced, t.removeMember},
+		{http.MethodPost, "/v1/lineup", access.Manage, synced, t.lineup},
 		{http.MethodPost, "/v1/changes", access.Manage, synced, t.change(false)},
 		{http.MethodPost, "/v1/effects", access.Read, synced, t.change(true)},
 	}
@@ -78,21 +86,27 @@ func (t teams) get(w http.ResponseWriter, r *http.Request) error {
 	return respond(w, http.StatusOK, team, err)
 }
 
-// teamCall reads what all changes of teams and members have: the team, ?dry_run and the condition.
+// changeCall reads what all changes of teams and members have: the caller and ?dry_run.
+func changeCall(w http.ResponseWriter, r *http.Request) (ChangeCall, error) {
+	c := ChangeCall{Tenant: tenantOf(w), By: callerOf(w)}
+	q, err := query(r, "dry_run")
+	if err != nil {
+		return c, err
+	}
+	c.DryRun, err = queryFlag(q, "dry_run")
+	if c.DryRun {
+		auditDryRun(w)
+	}
+	return c, err
+}
+
+// teamCall is changeCall with the team and the condition.
 func teamCall(w http.ResponseWriter, r *http.Request) (c ChangeCall, team string, err error) {
-	c = ChangeCall{Tenant: tenantOf(w), By: callerOf(w)}
 	if team, err = pathName(r, "team", MaxNameBytes); err != nil {
 		return c, "", err
 	}
-	q, err := query(r, "dry_run")
-	if err != nil {
+	if c, err = changeCall(w, r); err != nil {
 		return c, "", err
-	}
-	if c.DryRun, err = queryFlag(q, "dry_run"); err != nil {
-		return c, "", err
-	}
-	if c.DryRun {
-		auditAs(w, "", "dry run")
 	}
 	c.Condition, err = condition(r.Header)
 	return c, team, err
@@ -110,12 +124,34 @@ func memberCall(w http.ResponseWriter, r *http.Request) (c ChangeCall, team, mem
 	return c, team, member, err
 }
 
-func respondChanged(w http.ResponseWriter, done wire.Changed, err error) error {
-	done.Effects = orEmpty(done.Effects)
-	if done.Key != nil {
-		w.Header().Set("Cache-Control", "no-store")
+// respond answers a change. New keys come with the address at which they work.
+func (t teams) respond(w http.ResponseWriter, r *http.Request, done wire.Changed, err error) error {
+	if err != nil {
+		return err
 	}
-	return respond(w, http.StatusOK, done, err)
+	auditChanged(w, &done)
+	done.Effects = orEmpty(done.Effects)
+	keys := done.NewKeys()
+	if len(keys) > 0 {
+		w.Header().Set("Cache-Control", "no-store")
+		done.Sidecar = t.sidecar
+	}
+	if len(keys) == 1 {
+		done.KeyFile = keyfile.Text(keys[0].Name, keys[0].Key, keyfile.Sidecar(t.sidecar), calledURL(r))
+	}
+	writeJSON(w, http.StatusOK, done)
+	return nil
+}
+
+// calledURL returns where the caller has reached the node. The console states that, also behind a proxy that ends TLS.
+func calledURL(r *http.Request) *url.URL {
+	if origin, err := url.Parse(r.Header.Get("Origin")); err == nil && origin.Host != "" {
+		return origin
+	}
+	if r.TLS != nil {
+		return &url.URL{Scheme: "https", Host: r.Host}
+	}
+	return &url.URL{Scheme: "http", Host: r.Host}
 }
 
 // put answers PUT /v1/teams/{team}.
@@ -132,7 +168,7 @@ func (t teams) put(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	done, err := t.PutTeam(r.Context(), c, team, in)
-	return respondChanged(w, done, err)
+	return t.respond(w, r, done, err)
 }
 
 // delete answers DELETE /v1/teams/{team}.
@@ -142,7 +178,7 @@ func (t teams) delete(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	done, err := t.DeleteTeam(r.Context(), c, team)
-	return respondChanged(w, done, err)
+	return t.respond(w, r, done, err)
 }
 
 // putMember answers PUT /v1/teams/{team}/members/{member}.
@@ -156,7 +192,7 @@ func (t teams) putMember(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	done, err := t.PutMember(r.Context(), c, team, member, in)
-	return respondChanged(w, done, err)
+	return t.respond(w, r, done, err)
 }
 
 // removeMember answers DELETE /v1/teams/{team}/members/{member}.
@@ -166,7 +202,7 @@ func (t teams) removeMember(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	done, err := t.RemoveMember(r.Context(), c, team, member)
-	return respondChanged(w, done, err)
+	return t.respond(w, r, done, err)
 }
 
 // change answers POST /v1/changes, or with dryRun POST /v1/effects.
@@ -189,7 +225,7 @@ func (t teams) change(dryRun bool) handler {
 			auditAs(w, changedNames(&in), fmt.Sprintf("%d renamed, %d put, %d deleted", len(in.Rename), len(in.Put), len(in.Delete)))
 		}
 		done, err := t.Change(r.Context(), ChangeCall{Tenant: tenantOf(w), By: callerOf(w), DryRun: dryRun}, in)
-		return respondChanged(w, done, err)
+		return t.respond(w, r, done, err)
 	}
 }
 

@@ -48,6 +48,10 @@ func (d *double) RemoveMember(_ context.Context, c api.ChangeCall, _, member str
 	return echoed(c, member)
 }
 
+func (d *double) ApplyLineup(_ context.Context, c api.ChangeCall, _ wire.Lineup) (wire.Changed, error) {
+	return echoed(c, "all")
+}
+
 func (d *double) Change(_ context.Context, c api.ChangeCall, _ wire.Change) (wire.Changed, error) {
 	return echoed(c, "any")
 }
@@ -67,6 +71,10 @@ func TestTeams(t *testing.T) {
 		{"DELETE /v1/teams/research", "", nil, 200, done + `"research","text":"dry run: false",…`},
 		{"PUT /v1/teams/research/members/ada", `{"new_key":true}`, nil, 200, done + `"ada","text":"dry run: false",…`},
 		{"DELETE /v1/teams/research/members/ada?dry_run=true", "", nil, 200, done + `"ada","text":"dry run: true",…`},
+		{"POST /v1/lineup?dry_run=true", `{"members":[{"name":"ada"}]}`, nil, 200, done + `"all","text":"dry run: true",…`},
+		{"POST /v1/lineup", `{"members":[{"name":"ada"},{"name":""}]}`, nil, 400, bad + `"members[1].name is empty",…`},
+		{"POST /v1/lineup", `{"prune":true}`, nil, 400, bad + `"prune would remove everybody…`},
+		{"POST /v1/lineup", `{"keys":"new"}`, nil, 400, bad + `"keys must be…`},
 		{"POST /v1/effects", `{"delete":["a"]}`, nil, 200, done + `"any","text":"dry run: true",…`},
 		{"POST /v1/changes", `{"put":[{"name":"a","team":true}],"rename":{"b":"c"}}`, nil, 200, done + `"any","text":"dry run: false",…`},
 		{"POST /v1/changes", `{"put":[{"name":"a","limits":[{"name":"m","unit":"money"}]}]}`, nil, 400, bad + `"put[0].limits[0].capacity is missing",…`},

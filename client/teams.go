@@ -20,6 +20,9 @@ type (
 	Changed        = wire.Changed
 	Effect         = wire.Effect
 	Reset          = wire.Reset
+	Lineup         = wire.Lineup
+	LineupTeam     = wire.LineupTeam
+	LineupMember   = wire.LineupMember
 
 	BrokenReference = wire.BrokenReference
 )
@@ -88,6 +91,11 @@ func (t *Teams) PutMember(ctx context.Context, team, member string, in MemberSet
 // RemoveMember revokes the keys of a member, and deletes its policy. Its past usage stays with its teams.
 func (t *Teams) RemoveMember(ctx context.Context, team, member string, o TeamOptions) (Changed, error) {
 	return t.change(ctx, http.MethodDelete, teamPath(team)+"/members/"+segment(member), nil, o)
+}
+
+// ApplyLineup changes many members as a whole. Of the options, only DryRun applies.
+func (t *Teams) ApplyLineup(ctx context.Context, in Lineup, o TeamOptions) (Changed, error) {
+	return t.change(ctx, http.MethodPost, "/v1/lineup", in, o)
 }
 
 func teamPath(name string) string { return "/v1/teams/" + segment(name) }

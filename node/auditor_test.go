@@ -73,6 +73,7 @@ func TestEveryChangeIsAudited(t *testing.T) {
 		a := matrix[route]
 		method, _, _ := strings.Cut(route, " ")
 		path := strings.NewReplacer("SHAREDKEY", "00000000000000aa", "SHAREDHOLD", strings.Repeat("0", 29)).Replace(a.path)
+		path = strings.TrimSuffix(path, "?dry_run=true") // a dry run is no change
 		want := 0
 		if method != http.MethodGet && slices.Contains(audited, a.may) {
 			want = 1

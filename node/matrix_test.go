@@ -88,6 +88,7 @@ var matrix = map[string]attempt{
 	"DELETE /v1/teams/{team}":                  {"/v1/teams/shared", "", managers, wholeTenant},
 	"PUT /v1/teams/{team}/members/{member}":    {"/v1/teams/shared/members/shared", `{}`, managers, wholeTenant},
 	"DELETE /v1/teams/{team}/members/{member}": {"/v1/teams/shared/members/shared", "", managers, wholeTenant},
+	"POST /v1/lineup":                          {"/v1/lineup", `{"teams":[{"name":"listed"}]}`, managers, wholeTenant},
 	"POST /v1/changes":                         {"/v1/changes", `{"delete":["shared"]}`, managers, wholeTenant},
 	"POST /v1/effects":                         {"/v1/effects", `{"delete":["shared"]}`, readers, wholeTenant},
 	"GET /v1/pools":                            {"/v1/pools", "", readers, wholeTenant},

@@ -288,6 +288,7 @@ func (n *Node) servePublic(s *sockets) error {
 		Public: n.backend(), Loaded: n.up, Logger: n.log, Registerer: n.registry, Now: n.options.Now,
 		Gate: n.guard, Audit: n.auditor.Record, OpenMetrics: n.options.OpenMetrics, LegacyHeaders: n.options.LegacyHeaders,
 		Stopping:        n.health.Draining(),
+		Sidecar:         n.options.Gateways.Sidecar.describe(),
 		Metrics:         promhttp.HandlerFor(telemetry.OpenMetrics(n.options.Registry), promhttp.HandlerOpts{EnableOpenMetrics: true}),
 		TenantMetrics:   func(t *access.Tenant) http.Handler { return n.telemetry.TenantMetrics(t, n.quotaUsed) },
 		SeparateMetrics: s.admin != nil,

@@ -4,10 +4,14 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/url"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/listener"
 	"github.com/openclaw/clawd/internal/report"
@@ -20,10 +24,35 @@ import (
 type SidecarGateway struct {
 	// Addr is where programs call it. Default: it does not listen.
 	Addr string
+	// Advertise is the URL at which people reach it, for the files with their keys. Default: the port of Addr on the node's host.
+	Advertise string
 	sidecar.Settings
 }
 
+// describe returns what the holder of a new key needs to know.
+func (s *SidecarGateway) describe() wire.Sidecar {
+	out := wire.Sidecar{URL: s.Advertise}
+	_, port, err := net.SplitHostPort(s.Addr)
+	if err != nil { // the node has no sidecar
+		return out
+	}
+	out.Port, _ = strconv.Atoi(port) // 0 is unknown
+	for _, model := range s.Models {
+		name, _, _ := strings.Cut(model, "=")
+		out.Providers = append(out.Providers, name)
+	}
+	return out
+}
+
+func isBaseURL(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && !strings.ContainsAny(text, "@?#")
+}
+
 func (s *SidecarGateway) validate(c *complaints) {
+	if s.Advertise != "" && !isBaseURL(s.Advertise) {
+		c.add("the advertised address of the sidecar must be a URL such as https://llm.example.com")
+	}
 	if s.Addr == "" {
 		return
 	}

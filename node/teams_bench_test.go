@@ -94,6 +94,48 @@ func BenchmarkCompany(b *testing.B) {
 	}
 }
 
+// BenchmarkLineup measures the import of people with budgets and keys into an empty node, over HTTP. Its ratio is 10 if that is linear.
+func BenchmarkLineup(b *testing.B) {
+	var small, large time.Duration
+	for b.Loop() {
+		small += importPeople(b, 500)
+		large += importPeople(b, 5000)
+	}
+	b.ReportMetric(large.Seconds()*1000/float64(b.N), "cpu-ms/5000")
+	b.ReportMetric(float64(large)/float64(small), "5000/500")
+}
+
+// importPeople returns the CPU time of one import.
+func importPeople(b *testing.B, people int) (cpu time.Duration) {
+	in := client.Lineup{Add: true, Keys: wire.KeysForAdded}
+	for i := range people {
+		team := fmt.Sprint("team-", i/teamMembers)
+		if i%teamMembers == 0 {
+			in.Teams = append(in.Teams, client.LineupTeam{Name: team, Budget: new("5000/month")})
+		}
+		in.Members = append(in.Members, client.LineupMember{Name: fmt.Sprint("member-", i), Team: team, Budget: new("250/month")})
+	}
+	o := Options{Name: "a", DataDir: b.TempDir(), HTTPAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", GossipAddr: "127.0.0.1:0"}
+	withNode(b, o, func(n *Node, _ *client.Client) {
+		owner, _ := n.guard.Identify(nil, true, n.now().Wall)
+		admin, err := n.service.CreateAPIKey(b.Context(), owner, wire.NewAPIKey{Role: "admin"})
+		if err != nil {
+			b.Fatal(err)
+		}
+		c, err := client.New("http://"+n.HTTPAddr(), client.Options{Timeout: patience, APIKey: admin.Key})
+		if err != nil {
+			b.Fatal(err)
+		}
+		used := processTime(b)
+		done, err := c.Teams.ApplyLineup(b.Context(), in, client.TeamOptions{})
+		if err != nil || len(done.Keys) != people {
+			b.Fatalf("%d keys: %v", len(done.Keys), err)
+		}
+		cpu = processTime(b) - used
+	})
+	return cpu
+}
+
 // withNode calls fn with a node that has just started.
 func withNode(b *testing.B, o Options, fn func(*Node, *client.Client)) {
 	b.Helper()

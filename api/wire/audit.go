@@ -18,6 +18,10 @@ type AuditEntry struct {
 	// Suppressed is the number of rejected calls before this one that were not
 	// logged, because of their rate.
 	Suppressed int64 `json:"suppressed,omitempty"`
+	// KeyName is the name of the caller's key.
+	KeyName string `json:"key_name,omitempty"`
+	// Changes says what the call did to teams, members and limits, with one change on each line.
+	Changes string `json:"changes,omitempty"`
 }
 
 // Results of an AuditEntry.

@@ -44,6 +44,16 @@ type Budget struct {
 // Text formats an amount of the budget for people, with its unit: "$24.50".
 func (b *Budget) Text(amount string) string { return amountText(b.Unit, amount, b.Currency) }
 
+// TextWithout is Text for an amount without a part of it, such as Limit without ToppedUp.
+func (b *Budget) TextWithout(amount, part string) string {
+	whole, wholeErr := b.Unit.ParseAmount(amount)
+	less, partErr := b.Unit.ParseAmount(part)
+	if wholeErr != nil || partErr != nil {
+		return amount + " - " + part
+	}
+	return b.Unit.Text(whole-less, b.Currency)
+}
+
 // amountText formats a decimal amount, which may be negative.
 func amountText(u ratelimit.Unit, amount, currency string) string {
 	n, err := u.ParseAmount(amount)

@@ -70,6 +70,54 @@ type Changed struct {
 	Effects []Effect `json:"effects"`
 	// Key is the new API key of a member. It cannot be shown again.
 	Key *APIKey `json:"key,omitempty"`
+	// Keys are those of a Lineup.
+	Keys []APIKey `json:"keys,omitempty"`
+	// Sidecar says where new keys work. If there is just one, KeyFile has it with its base URLs, as lines for a shell.
+	Sidecar Sidecar `json:"sidecar,omitzero"`
+	KeyFile string  `json:"key_file,omitempty"`
+	// Edits has each policy that differs afterwards.
+	Edits []Edit `json:"edits,omitempty"`
+}
+
+// NewKeys returns Key or Keys.
+func (c *Changed) NewKeys() []APIKey {
+	if c.Key != nil {
+		return []APIKey{*c.Key}
+	}
+	return c.Keys
+}
+
+// Sidecar describes the sidecar of a node. Without URL, it is at Port of the node's host.
+type Sidecar struct {
+	URL       string   `json:"url,omitempty"`
+	Port      int      `json:"port,omitempty"`
+	Providers []string `json:"providers,omitempty"`
+}
+
+// The kinds of edits. Later versions may add others.
+const (
+	EditCreated = "created" // a team, or a policy without a parent
+	EditAdded   = "added"   // a member
+	EditMoved   = "moved"
+	EditRenamed = "renamed"
+	EditChanged = "changed"
+	EditRemoved = "removed"
+)
+
+// Edit is what a change does to one policy, team or member.
+type Edit struct {
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	// Detail has the values for people, such as "limit from $5.00 per day to $8.00 per day".
+	Detail string `json:"detail,omitempty"`
+}
+
+// String returns the edit as one line.
+func (e Edit) String() string {
+	if e.Detail == "" {
+		return e.Kind + " " + e.Name
+	}
+	return e.Kind + " " + e.Name + ": " + e.Detail
 }
 
 // TeamSettings is the body of PUT /v1/teams/{team}. An absent member stays as it is.

@@ -216,6 +216,14 @@ type UsageSummary struct {
 type Ranking struct {
 	Count int          `json:"count"` // of all items, also of those that are left out
 	Items []RankedItem `json:"items"`
+	// DayLeaders has an element for each day if items are left out, because one of those can be the largest of a day.
+	DayLeaders []DayLeader `json:"day_leaders,omitempty"`
+}
+
+// DayLeader is the item with the largest amount of a day. The amount is 0 if the day has none.
+type DayLeader struct {
+	Name   string `json:"name"`
+	Amount Money  `json:"amount"`
 }
 
 // RankedItem is the usage of one team, agent or model.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -49,10 +50,20 @@ the same entries.`,
 var auditColours = map[string]colour{client.AuditDone: green, client.AuditRefused: yellow, client.AuditFailed: red}
 
 func auditTable(entries []client.AuditEntry) *table {
-	t := newTable("at", "key", "tenant", "from", "action", "target", "result", "request")
+	t := newTable("at", "key", "tenant", "from", "action", "target", "result", "request", "by", "change")
 	for _, e := range entries {
 		t.add(text(toSecond(e.At)), text(cmp.Or(e.Key, "-")), text(cmp.Or(e.Tenant, "-")), text(e.Remote), text(e.Action),
-			text(cmp.Or(e.Target, "-")), tinted(e.Result, auditColours[e.Result]), text(e.RequestID))
+			text(cmp.Or(e.Target, "-")), tinted(e.Result, auditColours[e.Result]), text(e.RequestID),
+			text(cmp.Or(e.KeyName, "-")), text(firstChange(&e)))
 	}
 	return t
+}
+
+// firstChange returns the changes of an entry as far as a line has room for them.
+func firstChange(e *client.AuditEntry) string {
+	first, _, hasMore := strings.Cut(e.Changes, "\n")
+	if hasMore {
+		return first + " (-o json has more)"
+	}
+	return cmp.Or(first, "-")
 }

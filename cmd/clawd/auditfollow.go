@@ -67,7 +67,8 @@ func (c *cli) auditLine(e *client.AuditEntry) error {
 	if c.format == formatJSON {
 		return c.showJSON(e)
 	}
-	_, err := fmt.Fprintf(c.stdout, "%s  %s  %s  %s  %s  %s  %s\n",
-		e.At, cmp.Or(e.Key, "-"), cmp.Or(e.Tenant, "-"), e.Remote, e.Action, cmp.Or(e.Target, "-"), e.Result)
+	_, err := fmt.Fprintf(c.stdout, "%s  %s  %s  %s  %s  %s  %s  %s  %s\n",
+		e.At, cmp.Or(e.Key, "-"), cmp.Or(e.Tenant, "-"), e.Remote, e.Action, cmp.Or(e.Target, "-"), e.Result,
+		printable(cmp.Or(e.KeyName, "-")), printable(firstChange(e)))
 	return err
 }

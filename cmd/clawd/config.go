@@ -81,7 +81,7 @@ func (c *config) load() error {
 		}
 		c.sources[flagName(s.key)] = s.source
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, c.applyGateway())...)
 }
 
 // maxConfigFile limits the size of a configuration file.

@@ -51,6 +51,10 @@ func (c *cli) confirmEffects(effects []client.Effect, flags changeFlags, remedy 
 	if !c.asks(flags) || !slices.ContainsFunc(effects, needsConsent) {
 		return nil
 	}
+	return c.askConsent()
+}
+
+func (c *cli) askConsent() error {
 	fmt.Fprint(c.stderr, "Continue? [y/N] ")
 	answer, _ := bufio.NewReader(c.stdin).ReadString('\n') // without an answer, it is no
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {

@@ -230,7 +230,7 @@ func (c *cli) keyRotateCommand() *cobra.Command {
 			}
 			made, err := cl.Keys.Rotate(ctx, args[0], grace)
 			if err != nil {
-				return err
+				return withMemberAdvice(err)
 			}
 			return c.showSecret(made)
 		}),
@@ -242,6 +242,16 @@ func (c *cli) keyRotateCommand() *cobra.Command {
 func (c *cli) keyRevokeCommand() *cobra.Command {
 	return c.actionCommand(action{
 		use: "revoke ID|KEY", short: "Revoke a key permanently, on all nodes within a second", member: "id", done: "revoked",
-		do: func(cl *client.Client) func(context.Context, string) error { return cl.Keys.Revoke },
+		do: func(cl *client.Client) func(context.Context, string) error {
+			return func(ctx context.Context, id string) error { return withMemberAdvice(cl.Keys.Revoke(ctx, id)) }
+		},
 	})
+}
+
+// withMemberAdvice helps somebody who has given the name of a person in place of a key.
+func withMemberAdvice(err error) error {
+	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Problem.Field == "id" {
+		return withHint(err, "to replace the keys of a person, run clawd team key NAME --replace")
+	}
+	return err
 }

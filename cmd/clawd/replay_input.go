@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,10 +23,24 @@ type inputFlags struct {
 	encoding, zone, dateOrder, timeUnit string
 }
 
-func (f *inputFlags) define(s *pflag.FlagSet, columns string) {
+// defineColumns declares the flags for a table without times.
+func (f *inputFlags) defineColumns(s *pflag.FlagSet, example, columns string) {
 	s.StringToStringVar(&f.columns, "columns", nil,
-		"names of columns that are not detected, as in time=ts,agent=login: "+columns+"; - is none")
+		"names of columns that are not detected, as in "+example+": "+columns+"; - is none")
 	s.StringVar(&f.encoding, "encoding", "", "encoding of the file, such as windows-1252 (default: UTF-8 or UTF-16)")
+}
+
+func (f *inputFlags) checkColumns(known []string) error {
+	for name := range f.columns {
+		if !slices.Contains(known, name) {
+			return usagef("--columns has %q, want one of %s", name, strings.Join(known, ", "))
+		}
+	}
+	return nil
+}
+
+func (f *inputFlags) define(s *pflag.FlagSet, columns string) {
+	f.defineColumns(s, "time=ts,agent=login", columns)
 	s.StringVar(&f.zone, "zone", "", "time zone of times without one, such as Europe/Berlin (default: UTC)")
 	s.StringVar(&f.dateOrder, "date-order", "", "dmy or mdy, for dates such as 05/06/2026")
 	s.StringVar(&f.timeUnit, "time-unit", "", "unit of times that are numbers: s, ms, us or ns (default: detected)")
@@ -128,11 +143,15 @@ func (c *cli) readTrace(f *replayFlags) (*trace.Recording, error) {
 // describeInput says how a file was read.
 func describeInput(w io.Writer, name string, in *trace.Input) {
 	fmt.Fprintf(w, "%s: %s, %s\n", name, in.Format, counted(in.Rows-in.Skipped, "row"))
+	width := 9
 	for _, column := range in.Columns {
-		fmt.Fprintf(w, "  %-9s %s\n", column.Name, printable(column.From))
+		width = max(width, len(column.Name))
+	}
+	for _, column := range in.Columns {
+		fmt.Fprintf(w, "  %-*s %s\n", width, column.Name, printable(column.From))
 	}
 	if in.Skipped > 0 {
-		fmt.Fprintf(w, "  %-9s %s\n", "skipped", counted(in.Skipped, "row"))
+		fmt.Fprintf(w, "  %-*s %s\n", width, "skipped", counted(in.Skipped, "row"))
 		for _, reason := range in.Reasons {
 			fmt.Fprintf(w, "    %s\n", printable(reason.String()))
 		}

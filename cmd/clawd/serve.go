@@ -38,6 +38,7 @@ YAML file of --config (data_dir). Flags override variables, which override the
 file. 'clawd config check' prints the effective settings without starting a
 node.`,
 		Example: `  clawd serve
+  clawd serve --gateway
   clawd serve --name b --data-dir ./b --http-addr 127.0.0.1:8090 \
     --peer-addr 127.0.0.1:8091 --gossip-addr 127.0.0.1:7947 --join 127.0.0.1:7946`,
 		RunE: func(*cobra.Command, []string) error { return c.serve(cfg) },
@@ -176,6 +177,9 @@ func logServing(o node.Options, n *node.Node) {
 	)
 	if !o.NoConsole {
 		attrs = append(attrs, "console", scheme(o)+localAddr(n.HTTPAddr())+"/ui/")
+	}
+	if sidecar := n.Gateways().Sidecar; sidecar.Addr != "" {
+		attrs = append(attrs, "sidecar", sidecar.Addr, "providers", sidecar.Models)
 	}
 	if admin := n.AdminAddr(); admin != "" {
 		attrs = append(attrs, "admin", admin)

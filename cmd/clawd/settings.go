@@ -33,7 +33,7 @@ type settings struct {
 	gossipKeyFile, refillModel                string
 	allowedHosts                              []string
 	insecure, autoRebuild, startAlone, legacy bool
-	console                                   bool
+	console, gateway                          bool
 	strictAuth, openMetrics                   bool
 	tlsCert, tlsKey, tlsCA, tlsMode           string
 	peerSecretFile, adminKeyFile              string
@@ -75,10 +75,12 @@ func (s *settings) register(f *pflag.FlagSet) {
 	f.StringVar(&s.gossip, "gossip-addr", d.GossipAddr, "listen address for cluster membership, TCP and UDP")
 	f.StringVar(&s.admin, "admin-addr", d.AdminAddr,
 		"listen address for metrics, health checks and pprof (default: metrics on http-addr, no pprof)")
+	f.BoolVar(&s.gateway, "gateway", false, gatewayHelp)
 	registerGateways(f, &s.gateways)
 	f.StringVar(&s.advHTTP, "advertise-http", "", "host:port at which others reach http-addr, if it differs")
 	f.StringVar(&s.advPeer, "advertise-peer", "", "host:port at which others reach peer-addr, if it differs")
 	f.StringVar(&s.advGossip, "advertise-gossip", "", "ip:port at which others reach gossip-addr, if it differs")
+	f.StringVar(&s.gateways.Sidecar.Advertise, "advertise-sidecar", "", "URL at which people reach sidecar-addr, for the files with their keys")
 
 	f.StringSliceVar(&s.allowedHosts, "allowed-hosts", nil,
 		"additional host names that callers without an API key may use, such as clawd.example.com or .example.com")

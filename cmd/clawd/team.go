@@ -26,7 +26,7 @@ team and a member are policies, so 'clawd policy' shows them, too.`,
   clawd team show research
   clawd usage --team research --group-by provider -o csv`,
 	}, c.teamCreateCommand(), c.teamListCommand(), c.teamShowCommand(), c.teamSetCommand(), c.teamRenameCommand(), c.teamDeleteCommand(),
-		c.teamAddCommand(), c.teamKeyCommand(), c.teamMoveCommand(), c.teamRemoveCommand())
+		c.teamImportCommand(), c.teamAddCommand(), c.teamKeyCommand(), c.teamMoveCommand(), c.teamRemoveCommand())
 }
 
 // limitFlags are the flags for the limits of a team or a member.
@@ -230,10 +230,18 @@ func (c *cli) teamDeleteCommand() *cobra.Command {
 
 func (c *cli) teamMoveCommand() *cobra.Command {
 	return c.changeCommand(&cobra.Command{
-		Use:   "move MEMBER TEAM",
-		Short: "Move a member to another team; its past usage stays where it was",
-		Args:  cobra.ExactArgs(2),
+		Use:   "move MEMBER... TEAM",
+		Short: "Move members to another team; their past usage stays where it was",
+		Args:  cobra.MinimumNArgs(2),
 	}, func(ctx context.Context, t teamChange, args []string) error {
+		names, team := args[:len(args)-1], args[len(args)-1]
+		if len(names) > 1 {
+			if team == "" {
+				return usagef("the name of the team is empty")
+			}
+			r := lineupChange{teamChange: t, lineup: client.Lineup{Members: membersNamed(names, team)}}
+			return r.run(ctx)
+		}
 		done, err := t.putMember(ctx, args[1], args[0], client.MemberSettings{}, client.TeamOptions{IfPresent: true})
 		if errors.Is(err, client.ErrPrecondition) {
 			return withHint(fmt.Errorf("there is no member %q", args[0]), "clawd team add TEAM MEMBER adds one")
@@ -247,10 +255,14 @@ func (c *cli) teamMoveCommand() *cobra.Command {
 
 func (c *cli) teamRemoveCommand() *cobra.Command {
 	return c.changeCommand(&cobra.Command{
-		Use:   "remove MEMBER",
-		Short: "Remove a member and revoke its keys; its past usage stays with its teams",
-		Args:  cobra.ExactArgs(1),
+		Use:   "remove MEMBER...",
+		Short: "Remove members and revoke their keys; their past usage stays with their teams",
+		Args:  cobra.MinimumNArgs(1),
 	}, func(ctx context.Context, t teamChange, args []string) error {
+		if len(args) > 1 {
+			r := lineupChange{teamChange: t, lineup: client.Lineup{Remove: args}}
+			return r.run(ctx)
+		}
 		team, err := t.teamOf(ctx, args[0])
 		if err != nil {
 			return err

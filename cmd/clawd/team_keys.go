@@ -1,29 +1,22 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 )
-
-const sidecarURLHelp = "`URL` at which members reach the sidecar (default: port 8088 of the node's host)"
 
 func (c *cli) teamAddCommand() *cobra.Command {
 	var limits limitFlags
 	var noKey bool
-	var sidecar, keyDir string
+	var files keyFiles
 	cmd := c.changeCommand(&cobra.Command{
 		Use:   "add TEAM MEMBER...",
 		Short: "Add members to a team, and give each a key",
@@ -40,14 +33,12 @@ such as 'ci-*' adds all agents that it matches.`,
 		if err != nil {
 			return err
 		}
-		a := addition{
-			teamChange: t, team: args[0], settings: ofMember(s), keyDir: keyDir, sidecar: cmp.Or(sidecar, sidecarNear(t.client.BaseURL())),
-		}
+		a := addition{teamChange: t, team: args[0], settings: ofMember(s), files: files}
 		a.settings.NewKey = !noKey
 		switch names := args[1:]; {
-		case keyDir == "" && len(names) == 1:
+		case files.dir == "" && len(names) == 1:
 			return a.addOne(ctx, names[0])
-		case keyDir == "" && !noKey:
+		case files.dir == "" && !noKey:
 			return usagef("each of several members gets a key of its own: add --key-dir DIRECTORY, or --no-key")
 		default:
 			return a.addSeveral(ctx, names)
@@ -55,8 +46,7 @@ such as 'ci-*' adds all agents that it matches.`,
 	})
 	limits.register(cmd)
 	cmd.Flags().BoolVar(&noKey, "no-key", false, "create no API key")
-	cmd.Flags().StringVar(&keyDir, "key-dir", "", "`directory` for the files with the keys")
-	cmd.Flags().StringVar(&sidecar, "sidecar", "", sidecarURLHelp)
+	files.register(cmd)
 	cmd.MarkFlagsMutuallyExclusive("no-key", "key-dir")
 	return cmd
 }
@@ -64,9 +54,9 @@ such as 'ci-*' adds all agents that it matches.`,
 // addition is one run of clawd team add.
 type addition struct {
 	teamChange
-	team            string
-	settings        client.MemberSettings
-	keyDir, sidecar string
+	team     string
+	settings client.MemberSettings
+	files    keyFiles
 }
 
 func (a *addition) send(ctx context.Context, name string, dryRun bool) (client.Changed, error) {
@@ -86,13 +76,7 @@ func (a *addition) addOne(ctx context.Context, name string) error {
 	if done.Key == nil {
 		return a.showChanged(done, a.flags, "added  %s", printable(name))
 	}
-	return a.showMemberKey(done, a.team, a.sidecar)
-}
-
-// addedMember is a member in the output of addSeveral.
-type addedMember struct {
-	Name    string `json:"name"`
-	KeyFile string `json:"key_file,omitempty"`
+	return a.showMemberKey(done, &a.files)
 }
 
 // addSeveral adds members, and writes their keys to files. It checks all members before it adds the first.
@@ -107,24 +91,23 @@ func (a *addition) addSeveral(ctx context.Context, names []string) error {
 	if a.flags.dryRun {
 		return a.showDryRun(effects)
 	}
-	if a.keyDir != "" {
-		if err := os.MkdirAll(a.keyDir, 0o700); err != nil {
-			return err
-		}
+	if err := a.files.prepare(); err != nil {
+		return err
 	}
-	var added []addedMember
+	var added []filedKey
 	for _, name := range names {
 		done, err := a.send(ctx, name, false)
 		if err != nil {
 			return fmt.Errorf("%w (%d of %d members are added)", err, len(added), len(names))
 		}
-		member, line := addedMember{Name: name}, "added  "+printable(name)
-		if done.Key != nil {
-			member.KeyFile = a.keyFile(name)
+		saved, err := a.files.save(a.client, &done)
+		if err != nil {
+			return err
+		}
+		member, line := filedKey{Name: name}, "added  "+printable(name)
+		if len(saved) > 0 {
+			member = saved[0]
 			line += "  key in " + printable(member.KeyFile)
-			if err := writeSecretFile(member.KeyFile, keyVariables(done.Key, a.team, a.sidecar)); err != nil {
-				return withHint(fmt.Errorf("%q is added, but its key is not saved: %w", name, err), "clawd team key creates another key")
-			}
 		}
 		added = append(added, member)
 		a.printf("%s", line)
@@ -139,7 +122,7 @@ func (a *addition) checkAll(ctx context.Context, names []string) ([]client.Effec
 		if slices.Contains(names[:i], name) {
 			return nil, usagef("%q is given twice", name)
 		}
-		if err := a.checkKeyFile(name); err != nil {
+		if err := a.files.check(name); err != nil {
 			return nil, err
 		}
 		found, err := a.send(ctx, name, true)
@@ -151,75 +134,52 @@ func (a *addition) checkAll(ctx context.Context, names []string) ([]client.Effec
 	return effects, nil
 }
 
-func (a *addition) keyFile(name string) string { return filepath.Join(a.keyDir, name+".env") }
-
-// checkKeyFile returns an error if the key of a member would leave the directory, or replace another file.
-func (a *addition) checkKeyFile(name string) error {
-	if a.keyDir == "" {
-		return nil
-	}
-	if file := name + ".env"; filepath.Base(file) != file {
-		return usagef("%q cannot be the name of a file: add this member alone, without --key-dir", name)
-	}
-	if _, err := os.Lstat(a.keyFile(name)); err == nil {
-		return withHint(fmt.Errorf("%s exists already", printable(a.keyFile(name))), "remove the file, or choose another --key-dir")
-	}
-	return nil
-}
-
 func (c *cli) teamKeyCommand() *cobra.Command {
-	var sidecar string
+	var files keyFiles
 	cmd := c.changeCommand(&cobra.Command{
-		Use:   "key MEMBER",
-		Short: "Create another API key for a member, and print it",
-		Args:  cobra.ExactArgs(1),
-	}, func(ctx context.Context, t teamChange, args []string) error {
-		team, err := t.teamOf(ctx, args[0])
-		if err != nil {
-			return err
+		Use:   "key MEMBER...",
+		Short: "Give members another API key, or replace a leaked one",
+		Long: `Give each member a new API key. With --replace, their other keys end at once, and
+their budgets keep what was spent. The command prints the key of one member.
+With --key-dir, it writes each key to a file MEMBER.env instead.`,
+		Example: `  clawd team key ada --replace
+  clawd team key bob grace --key-dir keys`,
+		Args: cobra.MinimumNArgs(1),
+	}, func(ctx context.Context, t teamChange, names []string) error {
+		r := lineupChange{teamChange: t, files: files, lineup: client.Lineup{Members: membersNamed(names, ""), Keys: wire.KeysForAll}}
+		if files.replace {
+			r.lineup.Keys = wire.KeysReplace
 		}
-		done, err := t.putMember(ctx, team, args[0], client.MemberSettings{NewKey: true}, client.TeamOptions{IfPresent: true})
+		if files.dir != "" {
+			return r.run(ctx)
+		}
+		if len(names) > 1 {
+			return usagef("each of several members gets a key of its own: add --key-dir DIRECTORY")
+		}
+		done, err := r.newKey(ctx, names[0])
 		switch {
 		case err != nil:
 			return err
 		case t.flags.dryRun:
 			return c.showDryRun(done.Effects)
-		case done.Key == nil: // an effect has said why
+		case len(done.NewKeys()) == 0: // an effect has said why
 			return silentError{exitError}
 		}
-		return c.showMemberKey(done, team, cmp.Or(sidecar, sidecarNear(t.client.BaseURL())))
+		return t.showMemberKey(done, &files)
 	})
-	cmd.Flags().StringVar(&sidecar, "sidecar", "", sidecarURLHelp)
+	files.register(cmd)
+	cmd.Flags().BoolVar(&files.replace, "replace", false, "revoke the other keys of the members, and overwrite their files")
 	return cmd
 }
 
-// sidecarNear returns the usual address of the sidecar of a node.
-func sidecarNear(node string) string {
-	u, err := url.Parse(node)
-	must(err) // the client has parsed it
-	return u.Scheme + "://" + net.JoinHostPort(u.Hostname(), "8088")
-}
-
-// showMemberKey prints a new key.
-func (c *cli) showMemberKey(done client.Changed, team, sidecar string) error {
-	return c.show(done, func(w io.Writer) error {
-		_, err := fmt.Fprintln(w, keyVariables(done.Key, team, sidecar))
-		return err
-	})
-}
-
-// keyVariables returns the key of a member as lines that a shell can read.
-func keyVariables(key *client.APIKey, team, sidecar string) string {
-	lines := []string{fmt.Sprintf("# The key of %s in the team %s. It is not shown again. It also signs in to the console.",
-		printable(key.Name), printable(team))}
-	sidecar = strings.TrimRight(sidecar, "/")
-	for _, v := range [][2]string{
-		{"OPENAI_BASE_URL", sidecar + "/openai/v1"},
-		{"OPENAI_API_KEY", key.Key},
-		{"ANTHROPIC_BASE_URL", sidecar + "/anthropic"},
-		{"ANTHROPIC_API_KEY", key.Key},
-	} {
-		lines = append(lines, fmt.Sprintf("export %s=%s", v[0], shellQuote(v[1])))
+// newKey gives one member a key. Unless that replaces the others, it works with nodes that know no lineups.
+func (r *lineupChange) newKey(ctx context.Context, member string) (client.Changed, error) {
+	if r.files.replace {
+		return r.makeChange(r.flags, func(dryRun bool) (client.Changed, error) { return r.send(ctx, dryRun) })
 	}
-	return strings.Join(lines, "\n")
+	team, err := r.teamOf(ctx, member)
+	if err != nil {
+		return client.Changed{}, err
+	}
+	return r.putMember(ctx, team, member, client.MemberSettings{NewKey: true}, client.TeamOptions{IfPresent: true})
 }

@@ -49,6 +49,8 @@ func spenderCells(s *wire.Spender, currency string) []cell {
 	size := b.Text(b.Limit) + "/" + b.Period
 	if b.Period == wire.PeriodNone {
 		size = b.Text(b.Limit) + " prepaid"
+	} else if b.ToppedUp != "" {
+		size = fmt.Sprintf("%s/%s + %s once", b.TextWithout(b.Limit, b.ToppedUp), b.Period, b.Text(b.ToppedUp))
 	}
 	return []cell{spent, num(size), left, forecastCell(b)}
 }
@@ -86,6 +88,9 @@ func (c *cli) writeTeam(w io.Writer, team *client.Team) error {
 	for i := range team.Budgets {
 		b := &team.Budgets[i]
 		fact("budget", fmt.Sprintf("%s of %s left, %s; %s", b.Text(b.Left), b.Text(b.Limit), periodText(b), forecastCell(b).text))
+		if b.ToppedUp != "" && b.Period != wire.PeriodNone {
+			fact("top-up", fmt.Sprintf("%s of that budget is for this %s only", b.Text(b.ToppedUp), b.Period))
+		}
 	}
 	if len(team.Budgets) == 0 {
 		fact("budget", "none")

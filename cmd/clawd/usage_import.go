@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -80,10 +79,8 @@ func (c *cli) importUsage(ctx context.Context, i *importers.UsageImport, path st
 	if err != nil {
 		return err
 	}
-	for name := range f.columns {
-		if !slices.Contains(importers.UsageColumns, name) {
-			return usagef("--columns has %q, want one of %s", name, strings.Join(importers.UsageColumns, ", "))
-		}
+	if err := f.checkColumns(importers.UsageColumns); err != nil {
+		return err
 	}
 	r, name, closeInput, err := c.openInput(path, i.Line)
 	if err != nil {

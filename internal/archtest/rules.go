@@ -28,7 +28,7 @@ var packages = []packageRule{
 		imports: []string{
 			"internal/access", "internal/pki", "node", "internal/gcpacer", "internal/service/owner", "client", "api/wire", "ratelimit", "rating", "internal/catalog", "internal/cli/replay",
 			"internal/cli/cost", "internal/cli/verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/cli/top",
-			"internal/service/backup", "internal/memlimit",
+			"internal/service/backup", "internal/memlimit", "internal/keyfile",
 			"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "internal/cli/standalone",
 			"internal/protocol/envoy/config", "internal/cli/launch", "internal/cli/importers", "internal/cli/hint",
 		},
@@ -173,7 +173,7 @@ var packages = []packageRule{
 
 	{path: "api", job: "the REST interface, also over the hold stream: routes, parsing, errors and the OpenAPI document", imports: []string{
 		"internal/access", "internal/fastpath", "internal/holdstream", "api/wire", "internal/jsonlex", "internal/literal", "internal/textfile", "internal/core/hold",
-		"internal/catalog", "ratelimit", "rating",
+		"internal/catalog", "internal/keyfile", "ratelimit", "rating",
 	}},
 	{
 		path: "internal/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`",
@@ -264,8 +264,8 @@ var packages = []packageRule{
 		imports: []string{"client", "internal/cli/witness"}, stdlib: true,
 	},
 	{path: "internal/cli/witness", job: "compares recorded answers with the totals of the cluster and with one central bucket", stdlib: true},
-	{path: "internal/cli/importers", job: "reads files of usage, prices and keys, and sends their contents to a node", imports: []string{
-		"api/wire", "client", "rating", "internal/access", "internal/catalog", "internal/cli/hint", "internal/document", "internal/literal",
+	{path: "internal/cli/importers", job: "reads files of usage, prices, people and keys, and sends their contents to a node", imports: []string{
+		"api/wire", "client", "ratelimit", "rating", "internal/access", "internal/catalog", "internal/cli/hint", "internal/document", "internal/literal",
 		"internal/progress", "internal/tabular", "internal/task", "internal/textfile", "internal/trace",
 	}, stdlib: true},
 	{path: "internal/cli/hint", job: "attaches a remedy to an error", pure: true, stdlib: true},
@@ -283,6 +283,7 @@ var packages = []packageRule{
 	{path: "internal/jsonlex", job: "finds the tokens of JSON text", pure: true, stdlib: true},
 	{path: "internal/glob", job: "matches names against patterns", pure: true},
 	{path: "internal/textfile", job: "reads the short texts that users pass: keys, addresses, PEM files, variables", stdlib: true},
+	{path: "internal/keyfile", job: "writes the key of a member with its base URLs", imports: []string{"internal/textfile"}, stdlib: true},
 	{path: "internal/literal", job: "parses the values that users write: numbers, sizes, durations, rates, dates", pure: true, stdlib: true},
 	{path: "internal/document", job: "reads YAML and JSON files and says where an error is", imports: []string{
 		"internal/jsonlex", "internal/literal", "internal/textfile",

@@ -54,16 +54,15 @@ func (s *Service) change(ctx context.Context, c api.ChangeCall, in wire.Change, 
 		return wire.Changed{}, apiError(err)
 	}
 	out.Effects = append(found.effects, out.Effects...)
+	out.Edits = s.edits(found.draft)
 	if c.DryRun {
 		return out, nil
 	}
 	if err := s.prepareAllStrict(ctx, in.Put); err != nil {
 		return wire.Changed{}, err
 	}
-	for i := range ending { // first, so that no key ever lives without its budget
-		if err := s.RevokeAPIKey(ctx, c.By, ending[i].ID); err != nil {
-			return wire.Changed{}, err
-		}
+	if err := s.revokeAll(ctx, c.By, ending); err != nil { // first, so that no key ever lives without its budget
+		return wire.Changed{}, err
 	}
 	_, wait, err := s.replica.Config.EditPolicies(s.Now(), c.Tenant, edit, check)
 	if err == nil && in.CountUsage {

@@ -11,6 +11,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/feature/replica"
 )
 
 // Bounds of the keys, each of which is in the memory of every node. Ended keys give up their places to new ones.
@@ -44,7 +45,7 @@ func (s *Service) CreateAPIKey(ctx context.Context, by *access.Caller, k wire.Ne
 	if err := r.Scope.Fits(r.Role); err != nil {
 		return wire.APIKey{}, api.Invalid("agents", "%v", err)
 	}
-	if err := s.mayIssue(by, &r); err != nil {
+	if err := s.mayIssue(by, &r, 1); err != nil {
 		return wire.APIKey{}, err
 	}
 	if k.Budget == "" && k.Models == "" {
@@ -63,7 +64,8 @@ func (s *Service) CreateAPIKey(ctx context.Context, by *access.Caller, k wire.Ne
 	return key, err
 }
 
-func (s *Service) mayIssue(by *access.Caller, r *access.KeyRecord) error {
+// mayIssue returns an error unless a caller may create count keys like r.
+func (s *Service) mayIssue(by *access.Caller, r *access.KeyRecord, count int) error {
 	switch {
 	case s.Guard.Keyless() && r.Role != access.Admin:
 		return api.Invalid("role", "must be admin: this is the first key, and without an admin nobody could make another")
@@ -76,11 +78,11 @@ func (s *Service) mayIssue(by *access.Caller, r *access.KeyRecord) error {
 	case !by.Includes(r.Scope):
 		return fmt.Errorf("%w: a key with a scope creates only keys within that scope", api.ErrForbidden)
 	}
-	return s.mayStore(r)
+	return s.mayStore(r, count)
 }
 
 // mayStore enforces the maximum number of keys.
-func (s *Service) mayStore(r *access.KeyRecord) error {
+func (s *Service) mayStore(r *access.KeyRecord, count int) error {
 	now := s.Now().Wall
 	// CollectKeys never deletes an admin key, so one that has ended counts nowhere.
 	all := slices.DeleteFunc(s.Guard.Keys(), func(k access.Key) bool { return k.Role == access.Admin && !k.Live(now) })
@@ -89,22 +91,22 @@ func (s *Service) mayStore(r *access.KeyRecord) error {
 		total += reservedKeys
 	}
 	own := slices.DeleteFunc(slices.Clone(all), func(k access.Key) bool { return k.Tenant != r.Tenant })
-	forgotten, fits := s.makeRoom(own, s.MaxTenantKeys)
+	forgotten, fits := s.makeRoom(own, s.MaxTenantKeys-count)
 	if !fits {
-		return fmt.Errorf("%w: the tenant has %d live or recently revoked keys, which is the maximum: revoke some, or give keys an expiry",
+		return fmt.Errorf("%w: the tenant would have more than %d live or recently revoked keys, which is the maximum: revoke some, or give keys an expiry",
 			api.ErrConflict, s.MaxTenantKeys)
 	}
-	all = slices.DeleteFunc(all, func(k access.Key) bool { return slices.Contains(forgotten, k.ID) })
-	if _, fits := s.makeRoom(all, total); !fits {
-		return fmt.Errorf("%w: the cluster has %d live or recently revoked keys, which is the maximum: revoke some, or give keys an expiry",
+	all = slices.DeleteFunc(all, func(k access.Key) bool { return forgotten[k.ID] })
+	if _, fits := s.makeRoom(all, total-count); !fits {
+		return fmt.Errorf("%w: the cluster would have more than %d live or recently revoked keys, which is the maximum: revoke some, or give keys an expiry",
 			api.ErrConflict, total)
 	}
 	return nil
 }
 
-// makeRoom forgets the keys that ended first, until a new key fits within a bound. If it cannot fit, nothing is forgotten.
-func (s *Service) makeRoom(keys []access.Key, bound int) (forgotten []string, fits bool) {
-	excess := len(keys) + 1 - bound
+// makeRoom forgets the keys that ended first, until the others fit within a bound. If they cannot, nothing is forgotten.
+func (s *Service) makeRoom(keys []access.Key, bound int) (forgotten map[string]bool, fits bool) {
+	excess := len(keys) - bound
 	if excess <= 0 {
 		return nil, true
 	}
@@ -121,8 +123,9 @@ func (s *Service) makeRoom(keys []access.Key, bound int) (forgotten []string, fi
 		return nil, false
 	}
 	slices.SortFunc(ended, func(a, b access.Key) int { return cmp.Compare(a.Ends, b.Ends) })
+	forgotten = make(map[string]bool, excess)
 	for _, k := range ended[:excess] {
-		forgotten = append(forgotten, k.ID)
+		forgotten[k.ID] = true
 	}
 	s.forgetKeys(ended[:excess])
 	return forgotten, true
@@ -130,19 +133,38 @@ func (s *Service) makeRoom(keys []access.Key, bound int) (forgotten []string, fi
 
 // issue creates a secret for a record and stores the record.
 func (s *Service) issue(ctx context.Context, r access.KeyRecord) (wire.APIKey, error) {
-	secret, err := access.NewSecret(s.Random)
+	keys, err := s.issueAll(ctx, []access.KeyRecord{r})
 	if err != nil {
 		return wire.APIKey{}, err
 	}
-	s.bindKey(&r)
-	r.Hash = access.HashText(secret.Hash())
-	_, wait, err := s.replica.Config.PutSetting(s.Now(), keyRegister(secret.ID()), r.Encode(), nil)
-	if err := s.Durably(ctx, wait, err); err != nil {
-		return wire.APIKey{}, err
+	return keys[0], nil
+}
+
+// issueAll is issue for any number of records.
+func (s *Service) issueAll(ctx context.Context, records []access.KeyRecord) ([]wire.APIKey, error) {
+	keys := make([]wire.APIKey, len(records))
+	registers := make([]replica.Setting, len(records))
+	for i, r := range records {
+		secret, err := access.NewSecret(s.Random)
+		if err != nil {
+			return nil, err
+		}
+		s.bindKey(&r)
+		r.Hash = access.HashText(secret.Hash())
+		registers[i] = replica.Setting{Key: keyRegister(secret.ID()), Value: r.Encode()}
+		keys[i] = s.showKey(&access.Key{ID: secret.ID(), KeyRecord: r, Ends: r.Expires})
+		keys[i].Key = secret.Reveal()
 	}
-	answer := s.showKey(&access.Key{ID: secret.ID(), KeyRecord: r, Ends: r.Expires})
-	answer.Key = secret.Reveal()
-	return answer, nil
+	return keys, s.putKeys(ctx, registers)
+}
+
+// putKeys stores records or endings of keys, and waits for the disk.
+func (s *Service) putKeys(ctx context.Context, registers []replica.Setting) error {
+	if len(registers) == 0 {
+		return nil
+	}
+	wait, err := s.replica.Config.PutKeys(s.Now(), registers)
+	return s.Durably(ctx, wait, err)
 }
 
 // sees reports whether a key is within the tenant and the scope of a caller.
@@ -174,7 +196,7 @@ func (s *Service) RotateAPIKey(ctx context.Context, by *access.Caller, id string
 	}
 	r := old.KeyRecord
 	r.By, r.Created, r.Rotated, r.Expires = by.Key, now, id, old.Renewed(now)
-	if err := s.mayStore(&r); err != nil {
+	if err := s.mayStore(&r, 1); err != nil {
 		return wire.APIKey{}, err
 	}
 	fresh, err := s.issue(ctx, r)
@@ -202,9 +224,17 @@ func (s *Service) RevokeAPIKey(ctx context.Context, by *access.Caller, id string
 	if s.Guard.IsLastAdmin(id, now) {
 		return fmt.Errorf("%w: it is the last admin key without an expiry; make another first, or rotate it", api.ErrConflict)
 	}
-	ending := access.Ending{At: now, By: by.Key}
-	_, wait, err := s.replica.Config.PutSetting(s.Now(), keyRegister(id+access.RevokedSuffix), ending.Encode(), nil)
-	return s.Durably(ctx, wait, err)
+	return s.revokeAll(ctx, by, []access.Key{k})
+}
+
+// revokeAll revokes keys that the caller may revoke.
+func (s *Service) revokeAll(ctx context.Context, by *access.Caller, keys []access.Key) error {
+	registers := make([]replica.Setting, len(keys))
+	for i := range keys {
+		ending := access.Ending{At: s.Now().Wall, By: by.Key}
+		registers[i] = replica.Setting{Key: keyRegister(keys[i].ID + access.RevokedSuffix), Value: ending.Encode()}
+	}
+	return s.putKeys(ctx, registers)
 }
 
 // APIKeys implements api.AccessControl.

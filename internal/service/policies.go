@@ -34,7 +34,11 @@ func (s *Service) PutPolicy(ctx context.Context, tenant string, policy wire.Poli
 		return api.Written{}, err
 	}
 	_, version, _ := d.After.Policy(tenant, policy.Name)
-	return api.Written{Version: revisionText(version, s.node), Created: d.Earlier(policy.Name) == nil}, nil
+	written := api.Written{Version: revisionText(version, s.node), Created: d.Earlier(policy.Name) == nil}
+	if edits := s.edits(d); len(edits) > 0 {
+		written.Edit = edits[0].String()
+	}
+	return written, nil
 }
 
 // DeletePolicy implements api.Policies.

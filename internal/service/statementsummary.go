@@ -68,6 +68,7 @@ func (s *Service) UsageSummary(ctx context.Context, q api.StatementQuery) (wire.
 type ranking struct {
 	items map[string]*ranked
 	count int // includes the items that trim has dropped
+	days  []wire.DayLeader
 }
 
 // ranked is an item of a ranking. Its amounts by day begin with its first day, since callers can report many names for one day each.
@@ -115,8 +116,24 @@ func (k *ranking) trim(leaders int) {
 		return
 	}
 	for _, item := range k.sorted()[leaders:] {
+		k.noteDays(item)
 		delete(k.items, item.Name)
 	}
+}
+
+// noteDays makes a complete item the leader of each day on which it has the largest amount so far.
+func (k *ranking) noteDays(it *ranked) {
+	k.coverDays(it.first + len(it.Daily))
+	for i, amount := range it.Daily {
+		leader := &k.days[it.first+i]
+		if amount > leader.Amount || amount == leader.Amount && it.Name < leader.Name {
+			*leader = wire.DayLeader{Name: it.Name, Amount: amount}
+		}
+	}
+}
+
+func (k *ranking) coverDays(days int) {
+	k.days = append(k.days, make([]wire.DayLeader, max(days-len(k.days), 0))...)
 }
 
 func (k *ranking) sorted() []*ranked {
@@ -135,6 +152,13 @@ func (k *ranking) sorted() []*ranked {
 
 func (k *ranking) result(leaders, days int) wire.Ranking {
 	out := wire.Ranking{Count: k.count, Items: []wire.RankedItem{}}
+	if k.count > leaders {
+		k.coverDays(days)
+		for _, item := range k.items {
+			k.noteDays(item)
+		}
+		out.DayLeaders = k.days
+	}
 	for _, item := range k.sorted()[:min(leaders, len(k.items))] {
 		if item.Amount != nil {
 			item.cover(0)

@@ -63,6 +63,14 @@ func TestSummaryAddsUpTheEvents(t *testing.T) {
 			}
 		}
 	}
+	for day := range days {
+		leader := s.Agents.DayLeaders[day]
+		for i := range 40 {
+			if other := want[fmt.Sprint("a", i)][day]; other > leader.Amount || leader.Amount != want[leader.Name][day] {
+				t.Errorf("the leader of day %d is %+v, and a%d has %v", day, leader, i, other)
+			}
+		}
+	}
 	if s.Agents.Count != 40 || len(s.Agents.Items) != 3 || s.Models.Count != 7 || s.Parents.Count != 2 {
 		t.Errorf("%+v", s)
 	}

@@ -226,19 +226,16 @@ func checkExistence(c api.ChangeCall, kind, name string, exists bool) error {
 func (s *Service) PutTeam(ctx context.Context, c api.ChangeCall, name string, in wire.TeamSettings) (wire.Changed, error) {
 	set := s.replica.Buckets.Policies()
 	change := wire.Change{CountUsage: !in.IgnoreUsage}
-	p, _, found := set.Policy(c.Tenant, name)
+	p, found, err := teamToPut(set, c.Tenant, name)
 	if err := checkExistence(c, "team", name, found); err != nil {
 		return wire.Changed{}, err
 	}
-	switch {
-	case in.RenamedFrom != "" && in.RenamedFrom != name:
-		var err error
-		if p, err = teamPolicy(set, c.Tenant, in.RenamedFrom); err != nil {
-			return wire.Changed{}, err
-		}
+	if in.RenamedFrom != "" && in.RenamedFrom != name {
+		p, err = teamPolicy(set, c.Tenant, in.RenamedFrom)
 		change.Rename = map[string]string{in.RenamedFrom: name}
-	case found && !set.Table(c.Tenant).IsParent(name):
-		return wire.Changed{}, fmt.Errorf("%w: %q is a policy or a member, and no team: choose another name", api.ErrConflict, name)
+	}
+	if err != nil {
+		return wire.Changed{}, err
 	}
 	p.Name = name
 	p.Team = true
@@ -250,6 +247,17 @@ func (s *Service) PutTeam(ctx context.Context, c api.ChangeCall, name string, in
 	}
 	change.Put = []wire.Policy{p}
 	return s.change(ctx, c, change, derivation{set, statedFields(in.Budget, in.Models, in.Parent != nil)})
+}
+
+// teamToPut returns the policy of a team, or that with which a new one begins.
+func teamToPut(set *policy.Set, tenant, name string) (p ratelimit.Policy, found bool, err error) {
+	p, _, found = set.Policy(tenant, name)
+	if found && !set.Table(tenant).IsParent(name) {
+		return p, true, fmt.Errorf("%w: %q is a policy or a member, and no team: choose another name", api.ErrConflict, name)
+	}
+	p.Name = name
+	p.Team = true
+	return p, found, nil
 }
 
 // statedFields returns the fields that a request sets, also if they have those values on this node already.
@@ -301,7 +309,7 @@ func (s *Service) PutMember(ctx context.Context, c api.ChangeCall, team, name st
 	if _, err := teamPolicy(set, c.Tenant, team); err != nil {
 		return wire.Changed{}, err
 	}
-	p, err := memberPolicy(set, c, name)
+	p, err := memberPolicy(set, c, name, spellingsOf(set, c.Tenant))
 	if err != nil {
 		return wire.Changed{}, err
 	}
@@ -309,14 +317,13 @@ func (s *Service) PutMember(ctx context.Context, c api.ChangeCall, team, name st
 	if err := setLimits(&p, in.Budget, in.Models); err != nil {
 		return wire.Changed{}, err
 	}
-	key := access.KeyRecord{Role: access.Agent, Tenant: c.Tenant, Name: p.Name, Scope: access.Scope{Agents: p.Name}, Created: s.Now().Wall}
+	var keys []access.KeyRecord
 	keyless := s.Guard.Keyless()
 	if in.NewKey && !keyless {
-		key.By = c.By.Key
-		if !isNamedForItsAgents(&p) {
-			return wire.Changed{}, api.Invalid("new_key", "needs a member with the name of its agents, and %q matches %q", p.Name, p.Match)
+		if err := checkKeyHolder(&p); err != nil {
+			return wire.Changed{}, err
 		}
-		if err := s.mayIssue(c.By, &key); err != nil {
+		if keys, err = s.memberKeys(c, p.Name); err != nil {
 			return wire.Changed{}, err
 		}
 	}
@@ -329,7 +336,7 @@ func (s *Service) PutMember(ctx context.Context, c api.ChangeCall, team, name st
 		out.Effects = append(out.Effects, wire.Effect{Kind: wire.EffectNoKey, Owner: p.Name, Text: fmt.Sprintf(
 			"%s gets no key, because this node needs none yet. Run clawd key create --role admin, and then clawd team key %s.", p.Name, p.Name)})
 	case !c.DryRun:
-		issued, err := s.issue(ctx, key)
+		issued, err := s.issue(ctx, keys[0])
 		if err != nil {
 			return wire.Changed{}, err
 		}
@@ -339,18 +346,48 @@ func (s *Service) PutMember(ctx context.Context, c api.ChangeCall, team, name st
 	return out, err
 }
 
-// memberPolicy returns the policy of a member, or that with which a new one begins.
-func memberPolicy(set *policy.Set, c api.ChangeCall, name string) (ratelimit.Policy, error) {
-	table := set.Table(c.Tenant)
-	p, _, found := set.Policy(c.Tenant, name)
-	if !found {
-		p, _, found = set.Policy(c.Tenant, glob.Composed(name))
+// checkKeyHolder returns an error if a key with the name of a member would not reach its agents.
+func checkKeyHolder(p *ratelimit.Policy) error {
+	if !isNamedForItsAgents(p) {
+		return api.Invalid("new_key", "needs a member with the name of its agents, and %q matches %q", p.Name, p.Match)
 	}
+	return nil
+}
+
+// memberKeys returns the records of new keys for some members, if the caller may issue them. The caller has no scope.
+func (s *Service) memberKeys(c api.ChangeCall, names ...string) (records []access.KeyRecord, err error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	if s.Guard.Keyless() {
+		return nil, fmt.Errorf("%w: the first API key must be that of an administrator: run clawd key create --role admin, "+
+			"and set OPENCLAW_API_KEY to that key", api.ErrConflict)
+	}
+	for _, name := range names {
+		records = append(records, access.KeyRecord{
+			Role: access.Agent, Tenant: c.Tenant, Name: name, Scope: access.Scope{Agents: name}, Created: s.Now().Wall, By: c.By.Key,
+		})
+	}
+	return records, s.mayIssue(c.By, &records[0], len(records))
+}
+
+// storedMember returns the policy with a name, or with its composed form.
+func storedMember(set *policy.Set, tenant, name string) (p ratelimit.Policy, found bool) {
+	if p, _, found = set.Policy(tenant, name); !found {
+		p, _, found = set.Policy(tenant, glob.Composed(name))
+	}
+	return p, found
+}
+
+// memberPolicy returns the policy of a member, or that with which a new one begins.
+func memberPolicy(set *policy.Set, c api.ChangeCall, name string, known spellings) (ratelimit.Policy, error) {
+	table := set.Table(c.Tenant)
+	p, found := storedMember(set, c.Tenant, name)
 	if found && table.IsParent(p.Name) {
 		return p, fmt.Errorf("%w: %q is a team: to put it below another team, set its parent", api.ErrConflict, name)
 	}
 	if !found {
-		if err := checkNewMember(set.Policies(c.Tenant), glob.Composed(name)); err != nil {
+		if err := known.add("member", glob.Composed(name)); err != nil {
 			return p, err
 		}
 		p, _ = narrowed(table, glob.Composed(name))
@@ -359,26 +396,45 @@ func memberPolicy(set *policy.Set, c api.ChangeCall, name string) (ratelimit.Pol
 	return p, checkExistence(c, "member", name, p.Parent != "" && (found || c.Condition.Match != nil))
 }
 
-// checkNewMember keeps another spelling of a name from becoming a second person.
-func checkNewMember(policies []ratelimit.Policy, name string) error {
-	if strings.TrimSpace(name) != name {
-		return api.Invalid("member", "%q begins or ends with a space: remove it", name)
-	}
-	for i := range policies {
-		if p := &policies[i]; p.Parent != "" && strings.EqualFold(p.Name, name) {
-			return fmt.Errorf("%w: %q differs from the member %q only by its capitals: use that spelling, or another name", api.ErrConflict, name, p.Name)
+// spellings keeps another spelling of a name from becoming a second person or team.
+type spellings map[foldedName]string
+
+type foldedName struct{ kind, name string }
+
+func foldName(kind, name string) foldedName {
+	return foldedName{kind, strings.ToLower(strings.ToUpper(glob.Composed(strings.TrimSpace(name))))}
+}
+
+func spellingsOf(set *policy.Set, tenant string) spellings {
+	known := make(spellings)
+	for _, p := range set.Policies(tenant) {
+		if set.Table(tenant).IsParent(p.Name) {
+			known[foldName("team", p.Name)] = p.Name
+		} else if p.Parent != "" {
+			known[foldName("member", p.Name)] = p.Name
 		}
 	}
+	return known
+}
+
+// add notes the name of a new team or member.
+func (known spellings) add(kind, name string) error {
+	if strings.TrimSpace(name) != name {
+		return api.Invalid(kind, "%q begins or ends with a space: remove it", name)
+	}
+	folded := foldName(kind, name)
+	if other, found := known[folded]; found && other != name {
+		return fmt.Errorf("%w: %q differs from the %s %q only by capitals or spaces: use that spelling, or another name",
+			api.ErrConflict, name, kind, other)
+	}
+	known[folded] = name
 	return nil
 }
 
 // RemoveMember implements api.Teams.
 func (s *Service) RemoveMember(ctx context.Context, c api.ChangeCall, team, name string) (wire.Changed, error) {
 	set := s.replica.Buckets.Policies()
-	p, _, found := set.Policy(c.Tenant, name)
-	if !found {
-		p, _, found = set.Policy(c.Tenant, glob.Composed(name))
-	}
+	p, found := storedMember(set, c.Tenant, name)
 	if !found || p.Parent != team {
 		return wire.Changed{}, fmt.Errorf("%w: the team %q has no member %q", api.ErrNotFound, team, name)
 	}

@@ -87,7 +87,7 @@ func typePage(t *testing.T, name string, all []step) {
 			t.Fatal(err)
 		}
 	}
-	if name == teamsGuide {
+	if name == teamsGuide || name == teamsReference {
 		serveProvider(t, s)
 	}
 	if err := s.run(t.Context(), all); err != nil {

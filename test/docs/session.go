@@ -31,6 +31,7 @@ type session struct {
 	nodes []*process.Process
 
 	exported []string // NAME=VALUE of the page's export and source commands
+	settings []string // NAME=VALUE for the nodes, such as the address of a mock
 }
 
 // run types the steps in order and stops at the first that does not do what the
@@ -82,9 +83,11 @@ func (s *session) step(ctx context.Context, st step) error {
 	}
 }
 
+var server = regexp.MustCompile(`^(\w+=\S+ )*(clawd serve|make run)`)
+
 // startsNode reports whether a command is a server that does not return.
 func startsNode(command string) bool {
-	return strings.HasPrefix(command, "clawd serve") || strings.HasPrefix(command, "make run")
+	return server.MatchString(command)
 }
 
 var changes = regexp.MustCompile(` (-X|-d|-T|-F|--json|--data[a-z-]*|--request|--upload-file)\b`)
@@ -119,9 +122,9 @@ func (s *session) start(ctx context.Context, command string) error {
 		public = m[1]
 	}
 	p, err := process.Start(process.Command{
-		Argv: []string{"bash", "-c", "exec " + strings.TrimSuffix(strings.TrimSpace(command), "&")},
+		Argv: []string{"bash", "-c", "exec env " + strings.TrimSuffix(strings.TrimSpace(command), "&")},
 		Dir:  s.dir,
-		Env:  append(env, s.env()...),
+		Env:  slices.Concat(env, s.env(), s.settings),
 		Log:  filepath.Join(s.logs, fmt.Sprintf("node-%d.log", len(s.nodes))),
 	})
 	if err != nil {

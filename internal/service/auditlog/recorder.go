@@ -49,7 +49,8 @@ func (rec *Recorder) Record(e wire.AuditEntry) {
 		rec.log.Error("cannot write an entry of the audit log", "error", err)
 	}
 	rec.log.Info("audit", "seq", seq, "key", e.Key, "role", e.Role, "tenant", e.Tenant, "remote", e.Remote, "action", e.Action,
-		"target", e.Target, "detail", e.Detail, "status", e.Status, "result", e.Result, "request_id", e.RequestID, "suppressed", e.Suppressed)
+		"target", e.Target, "detail", e.Detail, "status", e.Status, "result", e.Result, "request_id", e.RequestID, "suppressed", e.Suppressed,
+		"key_name", e.KeyName, "changes", e.Changes)
 }
 
 func (rec *Recorder) mayRefuse(e *wire.AuditEntry) bool {

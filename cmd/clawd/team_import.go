@@ -1,0 +1,88 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/cli/importers"
+	"github.com/openclaw/clawd/internal/progress"
+	"github.com/openclaw/clawd/internal/tabular"
+)
+
+// importTimeout replaces the default of --timeout, because the new keys are lost with the response.
+const importTimeout = 5 * time.Minute
+
+func (c *cli) teamImportCommand() *cobra.Command {
+	var input inputFlags
+	var files keyFiles
+	var prune, noKey bool
+	cmd := c.changeCommand(&cobra.Command{
+		Use:   "import FILE",
+		Short: "Create, move and remove people as a spreadsheet lists them",
+		Long: `Read a CSV or TSV file with a row for each person; - reads standard input. The
+file needs the columns person (or email, or name) and team (or department). It
+may have budget, team budget and models. A budget without a period is monthly.
+An empty cell changes nothing, and none removes a budget.
+
+The command creates teams, adds and moves people, and writes the key of each new
+person to a file in --key-dir. It shows these changes first, and asks in a
+terminal. If a row is bad, nothing changes.`,
+		Example: `  clawd team import people.csv --key-dir keys
+  clawd team import people.csv --prune --dry-run`,
+		Args: cobra.ExactArgs(1),
+		PreRun: func(cmd *cobra.Command, _ []string) {
+			if !cmd.Flags().Changed("timeout") {
+				c.timeout = importTimeout
+			}
+		},
+	}, func(ctx context.Context, t teamChange, args []string) error {
+		people, err := c.readPeople(args[0], &input)
+		if err != nil {
+			return err
+		}
+		r := lineupChange{teamChange: t, lineup: people.Lineup, files: files, lines: people.Lines}
+		r.lineup.Add = true
+		r.lineup.Prune = prune
+		if !noKey {
+			r.lineup.Keys = wire.KeysForAdded
+		}
+		return r.run(ctx)
+	})
+	files.register(cmd)
+	input.defineColumns(cmd.Flags(), "person=Login,team=Unit", strings.Join(importers.PeopleColumns, ", "))
+	cmd.Flags().BoolVar(&prune, "prune", false, "remove the people of all teams that the file lacks, and revoke their keys")
+	cmd.Flags().BoolVar(&noKey, "no-key", false, "create no API keys")
+	cmd.MarkFlagsMutuallyExclusive("no-key", "key-dir")
+	cmd.Flags().Lookup("timeout").DefValue = importTimeout.String()
+	cmd.Flags().Lookup("yes").Usage = "do not ask in a terminal"
+	return cmd
+}
+
+// readPeople reads a file of people, and says how it understood the columns.
+func (c *cli) readPeople(path string, f *inputFlags) (*importers.People, error) {
+	if err := f.checkColumns(importers.PeopleColumns); err != nil {
+		return nil, err
+	}
+	line := progress.New(c.stderr)
+	r, name, closeInput, err := c.openInput(path, line)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = closeInput() }() // only read
+	defer line.Clear()
+	table, err := tabular.New(r, tabular.Options{Kind: tabular.CSV, Encoding: f.encoding})
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	people, err := importers.ReadPeople(table, f.columns)
+	if err != nil {
+		return nil, withHint(err, "nothing was changed: correct %s, and run the command again", name)
+	}
+	describeInput(line.Above(c.stderr), name, &people.Input)
+	return people, nil
+}

@@ -1,0 +1,207 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// ApplyLineup implements api.Teams. It makes one edit of the policies, because each edit compiles all of them.
+func (s *Service) ApplyLineup(ctx context.Context, c api.ChangeCall, in wire.Lineup) (out wire.Changed, err error) {
+	if billed := cmp.Or(s.replica.Billing.Currency(c.Tenant), "USD"); in.Currency != "" && in.Currency != billed {
+		return out, api.Invalid("currency", "of the budgets is %s, but the prices are in %s: state the budgets in %[2]s", in.Currency, billed)
+	}
+	plan, err := planLineup(s.replica.Buckets.Policies(), c, &in)
+	if err != nil {
+		return out, err
+	}
+	records, err := s.memberKeys(c, plan.keyed...)
+	if err != nil {
+		return out, err
+	}
+	var replaced []access.Key
+	var revocations []wire.Effect
+	if in.Keys == wire.KeysReplace {
+		if replaced, revocations, err = s.takeKeys(c, s.liveKeys(c.Tenant), plan.keyed); err != nil {
+			return out, err
+		}
+	}
+	if len(plan.change.Put)+len(plan.change.Delete) > 0 {
+		if out, err = s.change(ctx, c, plan.change, derivation{plan.set, &plan.fields}); err != nil {
+			return out, err
+		}
+	}
+	out.Effects = append(out.Effects, revocations...)
+	if c.DryRun {
+		return out, nil
+	}
+	if err := s.revokeAll(ctx, c.By, replaced); err != nil {
+		return out, err
+	}
+	out.Keys, err = s.issueAll(ctx, records)
+	return out, err
+}
+
+// lineupPlan translates a lineup into a change of policies.
+type lineupPlan struct {
+	in        *wire.Lineup
+	call      api.ChangeCall
+	set       *policy.Set
+	spellings spellings
+	teams     map[string]bool // that the lineup lists
+	members   map[string]bool // that it lists or removes
+
+	change wire.Change
+	fields policy.Fields
+	keyed  []string // the members that get a key
+}
+
+func planLineup(set *policy.Set, c api.ChangeCall, in *wire.Lineup) (*lineupPlan, error) {
+	r := &lineupPlan{
+		in: in, call: c, set: set, spellings: spellingsOf(set, c.Tenant), teams: make(map[string]bool), members: make(map[string]bool),
+		change: wire.Change{CountUsage: true, RevokeKeys: true},
+	}
+	if err := eachEntry("teams", in.Teams, r.putTeam); err != nil {
+		return nil, err
+	}
+	if err := eachEntry("members", in.Members, r.putMember); err != nil {
+		return nil, err
+	}
+	if err := eachEntry("remove", in.Remove, r.remove); err != nil {
+		return nil, err
+	}
+	if in.Prune {
+		r.prune()
+	}
+	return r, nil
+}
+
+// eachEntry plans the entries of a list. The error names the first that fails, so that a client can find its row.
+func eachEntry[T any](list string, entries []T, plan func(T) error) error {
+	for i, entry := range entries {
+		err := plan(entry)
+		if err == nil {
+			continue
+		}
+		reason := err.Error()
+		for _, kind := range []error{api.ErrConflict, api.ErrNotFound, ratelimit.ErrInvalidPolicy} {
+			reason = strings.TrimPrefix(reason, kind.Error()+": ")
+		}
+		return api.Invalid(fmt.Sprintf("%s[%d]", list, i), "%.500s", reason)
+	}
+	return nil
+}
+
+func (r *lineupPlan) putTeam(in wire.LineupTeam) error {
+	p, found, err := teamToPut(r.set, r.call.Tenant, in.Name)
+	if err != nil {
+		return err
+	}
+	if r.teams[p.Name] {
+		return fmt.Errorf("the team %q is given twice", p.Name)
+	}
+	r.teams[p.Name] = true
+	if found && in.Budget == nil {
+		return nil
+	}
+	if !found {
+		if err := r.spellings.add("team", p.Name); err != nil {
+			return err
+		}
+	}
+	return r.put(p, in.Budget, nil)
+}
+
+func (r *lineupPlan) putMember(in wire.LineupMember) error {
+	stored, _ := storedMember(r.set, r.call.Tenant, in.Name)
+	isNew := stored.Parent == ""
+	p, err := memberPolicy(r.set, r.call, in.Name, r.spellings)
+	switch {
+	case err != nil:
+		return err
+	case isNew && !r.in.Add:
+		return noMember(in.Name)
+	case isNew && in.Team == "":
+		return errors.New("a new member needs a team")
+	case r.teams[p.Name]:
+		return fmt.Errorf("%q is the name of a team and of a member: rename one", p.Name)
+	}
+	if err := r.list(p.Name); err != nil {
+		return err
+	}
+	if in.Team != "" && !r.teams[in.Team] {
+		if _, err := teamPolicy(r.set, r.call.Tenant, in.Team); err != nil {
+			return err
+		}
+	}
+	p.Parent = cmp.Or(in.Team, p.Parent)
+	if getsKey := r.in.Keys != "" && (isNew || r.in.Keys != wire.KeysForAdded); getsKey {
+		if err := checkKeyHolder(&p); err != nil {
+			return err
+		}
+		r.keyed = append(r.keyed, p.Name)
+	}
+	return r.put(p, in.Budget, in.Models)
+}
+
+// put adds a policy to the change, unless it is stored like that.
+func (r *lineupPlan) put(p ratelimit.Policy, budget *string, models *[]string) error {
+	if err := setLimits(&p, budget, models); err != nil {
+		return err
+	}
+	if stored, _, _ := r.set.Policy(r.call.Tenant, p.Name); reflect.DeepEqual(stored, p) {
+		return nil
+	}
+	if models != nil {
+		if err := ratelimit.CheckModelPatterns(*models); err != nil {
+			return err
+		}
+	}
+	r.change.Put = append(r.change.Put, p)
+	r.fields |= *statedFields(budget, models, false)
+	return p.Validate()
+}
+
+func (r *lineupPlan) remove(name string) error {
+	p, _ := storedMember(r.set, r.call.Tenant, name)
+	if p.Parent == "" || r.set.Table(r.call.Tenant).IsParent(p.Name) {
+		return noMember(name)
+	}
+	r.change.Delete = append(r.change.Delete, p.Name)
+	return r.list(p.Name)
+}
+
+// prune removes the people that the lineup lacks. Patterns and the children of plain policies that it does not list are no people.
+func (r *lineupPlan) prune() {
+	table := r.set.Table(r.call.Tenant)
+	for _, p := range r.set.Policies(r.call.Tenant) {
+		parent, _, _ := r.set.Policy(r.call.Tenant, p.Parent)
+		inTeam := parent.Team || r.teams[p.Parent]
+		isPerson := inTeam && !table.IsParent(p.Name) && !glob.IsPattern(p.Match)
+		if isPerson && !r.members[p.Name] {
+			r.change.Delete = append(r.change.Delete, p.Name)
+		}
+	}
+}
+
+func (r *lineupPlan) list(member string) error {
+	if r.members[member] {
+		return fmt.Errorf("%q is given twice", member)
+	}
+	r.members[member] = true
+	return nil
+}
+
+func noMember(name string) error {
+	return fmt.Errorf("there is no member %q: clawd team show TEAM lists the members of a team", name)
+}
