@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { number, parsed, whole } from '../../../internal/service/console/app/js/checks.js';
 import { csv } from '../../../internal/service/console/app/js/csv.js';
 import { decimal, money, nanos, price } from '../../../internal/service/console/app/js/format.js';
+import { layersOf } from '../../../internal/service/console/app/js/layers.js';
 
 test('numbers are read as on the command line', () => {
   for (const [text, want] of [['010', 10], [' 5 ', 5], ['1_000', 1000], ['1e3', 1000], ['.5', 0.5], ['-2', -2], ['2.50', 2.5], ['', undefined], ['\u00a07\n', 7]]) {
@@ -30,4 +31,14 @@ test('money has its currency and sensible digits, and is never rounded to nothin
   assert.equal(price('0.000000125'), '0.000000125');
   assert.equal(decimal(nanos('999999999.999999999') + nanos('-0.000000009')), '999999999.99999999');
   assert.equal(decimal(nanos('100')), '100');
+});
+
+test('the layer of the others never has the largest item of a day', () => {
+  const steady = [...'abcde'].map((name) => ({ name, amount: '20', daily: ['10', '10'] }));
+  const items = [...steady, { name: 'f', amount: '16', daily: ['1', '15'] }];
+  const rest = (s, ranking) => layersOf(s, ranking, (i) => i.name).slice(steady.length).map((l) => [l.name, ...l.daily]);
+  assert.deepEqual(rest({ total: '116', daily: ['51', '65'] }, { items }), [['f', '1', '15']]);
+  const leaders = [{ name: 'g', amount: '12' }, { name: 'f', amount: '15' }];
+  assert.deepEqual(rest({ total: '128', daily: ['63', '65'] }, { items, day_leaders: leaders }),
+    [['Largest of a day: f and 1 more', '12', '15'], ['Others', '1', '0']]);
 });

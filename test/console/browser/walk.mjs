@@ -101,7 +101,7 @@ const pages = [
   ['store', 'Store', 'Good morning'],
   ['usage/agent%3Acheckout', 'Statements and prices', 'Download CSV'],
   ['access', 'Tenants and keys', 'globex'],
-  ['audit', 'Audit log', 'PUT policies/chats'],
+  ['audit', 'Audit log', 'created chats: limit'],
 ];
 
 const fileOf = (address) => decodeURIComponent(address).replace(/[^a-z0-9]+/gi, '-');
@@ -377,7 +377,7 @@ async function budgets(page) {
     await page.getByRole('button', { name: 'Top up design spend' }).click();
     await page.getByRole('dialog').getByLabel('Amount, USD').fill('12.50');
     await page.getByRole('button', { name: 'Add amount' }).click();
-    await row('design').getByText('$300.00 of $312.50').waitFor();
+    await row('design').getByText(/\$300.00 of \$300.00\s*\+ \$12.50 this month only/).waitFor();
     await alarm.waitFor({ state: 'detached' });
   });
 }
@@ -773,6 +773,116 @@ async function teams(admin) {
     await press('Cancel');
   });
   await page.context().close();
+  await secondDay(admin, 1280, 3);
+  await secondDay(admin, 390, 5);
+}
+
+// ask calls the first node with a key.
+const ask = (key, method, path, body) => fetch(stage.urls[0] + path, {
+  method, headers: { Authorization: `Bearer ${key}`, 'Content-Type': 'application/json' }, body: JSON.stringify(body),
+});
+
+// secondDay is what an administrator does after the setup. Each width has its own team, and its own expensive day, age days ago.
+async function secondDay(first, width, age) {
+  const page = await open({ width, height: 844 });
+  page.expected = [/401/, /400.*lineup/];
+  const dialog = page.getByRole('dialog');
+  const press = (name) => page.getByRole('button', { name, exact: true }).click();
+  const look = async (name) => {
+    await fits(page, name);
+    await accessible(page, name);
+    await picture(page, `${width}-${name}`, false);
+  };
+  const must = async (...request) => {
+    const answer = await ask(...request);
+    check(answer.ok, `${request[2]}: ${await answer.clone().text()}`);
+    return answer.json();
+  };
+  const isLive = async (key) => (await ask(key, 'GET', '/v1/whoami')).ok;
+  const team = `<i>design</i>/${width}`;
+  const person = `grace-${width}@example.com`;
+  const day = new Date(Date.now() - age * 86400000).toISOString().slice(0, 10);
+  const { key: admin } = await must(first, 'POST', '/v1/keys', { role: 'admin', name: 'it-desk' });
+  const { keys: [leaked] } = await must(admin, 'POST', '/v1/lineup', {
+    teams: [{ name: team, budget: '3000/month@Europe/Berlin' }], members: [{ name: person, team }, { name: `bot-${width}`, team }], add: true, keys: 'added',
+  });
+  const events = [[person, 'claude-opus-4', '95'], [person, 'gpt-5', '5'], [`bot-${width}`, 'gpt-5', '2']].map(([agent, model, amount], i) => (
+    { event_id: `${width}-${i}`, agent, model, input_tokens: 1, occurred_at: `${day}T12:00:00Z`, cost: { amount, currency: 'USD' } }));
+  await must(admin, 'POST', '/v1/usage', { events });
+
+  await step(`${width} px: an expensive day leads to its teams, people and models`, page, async () => {
+    await page.goto(base);
+    await signIn(page, admin);
+    await go(page, 'spending', 'Spending');
+    await press('90 days');
+    await page.locator('.tile', { hasText: 'Total' }).waitFor();
+    await press('Agent');
+    await page.locator(`[data-day="${day}"]`).hover();
+    await page.locator('.legend').getByText(`Largest of this day: ${person} $100.00`).waitFor();
+    await look('peak');
+    await page.locator(`[data-day="${day}"]`).click();
+    for (const [list, name, amount] of [['Teams', team, '$102.00'], ['People and agents', person, '$100.00'], ['Models', 'claude-opus-4', '$95.00']]) {
+      const largest = page.getByRole('region', { name: `${list} of the day` }).getByRole('row').nth(1);
+      await largest.filter({ hasText: name }).getByText(amount).waitFor();
+      await look(`day-${fileOf(list)}`);
+      await largest.getByText(name).click();
+    }
+    await page.getByRole('link', { name: 'Previous day' }).click();
+    await see(page, 'No usage on this day');
+  });
+  await step(`${width} px: a leaked key is replaced by the name of its person`, page, async () => {
+    await go(page, 'teams', 'Teams');
+    await press('Replace a leaked key');
+    await dialog.getByLabel('Person').fill('nobody');
+    await press('Replace key');
+    await dialog.getByText(/^there is no member "nobody"/).waitFor();
+    await dialog.getByLabel('Person').fill(person);
+    check(await isLive(leaked.key), 'the key has ended too early');
+    await press('Replace key');
+    const key = await page.locator('[data-secret]').innerText();
+    check(await isLive(key) && !(await isLive(leaked.key)), 'the new key has not replaced the old one');
+    await look('new-key');
+    const [file] = await Promise.all([page.waitForEvent('download'), press('Download file')]);
+    const text = (await import('node:fs')).readFileSync(await file.path(), 'utf8');
+    check(text.includes(`:8088/anthropic\nexport ANTHROPIC_API_KEY=${key}\n`), text);
+    await press('Close');
+    await go(page, `access?search=${person}`, 'Tenants and keys');
+    const revoke = await page.getByRole('button', { name: /^Revoke/ }).boundingBox();
+    check(revoke.x + revoke.width <= width, 'Revoke is beyond the edge');
+    await page.getByRole('button', { name: /^Rotate/ }).scrollIntoViewIfNeeded();
+    await look('keys');
+    await page.getByRole('button', { name: /^Rotate/ }).click();
+    await dialog.getByLabel('The old key ends').selectOption('at once');
+    await press('Rotate key');
+    await press('Close');
+    check(!(await isLive(key)), 'the rotated key is still valid');
+  });
+  await step(`${width} px: a raise keeps its time zone, and a top-up looks temporary`, page, async () => {
+    await go(page, `teams/${encodeURIComponent(team)}`, team);
+    await press('Change budget');
+    check(await dialog.getByLabel('Budget, USD').inputValue() === '3000', 'the field has more than the amount');
+    await dialog.getByLabel('Budget, USD').fill('4000');
+    await press('Save budget');
+    await press('Yes, save budget');
+    await page.getByRole('button', { name: /^Top up/ }).click();
+    await dialog.getByLabel('Amount, USD').fill('200');
+    await press('Add amount');
+    await page.locator('.tile', { hasText: 'of $4,000.00' }).getByText('+ $200.00 this month only').waitFor();
+    await look('top-up');
+    await go(page, 'teams', 'Teams');
+    await page.getByRole('row').filter({ hasText: team }).getByText('+ $200.00 this month only').waitFor();
+    await look('teams');
+  });
+  await step(`${width} px: the audit log says who changed which amount, once`, page, async () => {
+    await go(page, 'audit', 'Audit log');
+    const entry = (n) => page.getByRole('row').nth(n).filter({ hasText: 'it-desk' });
+    await entry(1).getByText(`topped up ${team}: limit from $4000.00 to $4200.00, for this month only`).waitFor();
+    await entry(2).getByText(`changed ${team}: limit from $3000.00 per month in Europe/Berlin to $4000.00 per month in Europe/Berlin`).waitFor();
+    await entry(3).getByText('/rotate').waitFor();
+    await entry(4).getByText(`The API key of ${person} is revoked.`).waitFor();
+    await look('audit');
+  });
+  await page.context().close();
 }
 
 async function signIn(page, key) {
@@ -804,6 +914,12 @@ async function forDocs() {
     await see(page, 'engineering-reviewer');
     await page.setViewportSize({ width: 1320, height: 960 });
     await page.screenshot({ path: `${stage.docs}/console-spending.png`, animations: 'disabled' });
+    await page.setViewportSize({ width: 1180, height: 620 });
+    await page.locator('[data-day]').first().click();
+    await page.getByRole('region', { name: 'Teams of the day' }).getByRole('link', { name: 'engineering' }).click();
+    await see(page, 'People and agents');
+    await page.screenshot({ path: `${stage.docs}/console-day.png`, animations: 'disabled' });
+    await page.setViewportSize({ width: 1320, height: 960 });
     await go(page, 'teams/engineering', 'engineering');
     await see(page, 'By day and provider');
     await page.screenshot({ path: `${stage.docs}/console-team.png`, animations: 'disabled' });

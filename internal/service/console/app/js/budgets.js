@@ -5,7 +5,7 @@ import { useLoad } from './load.js';
 import { call, get, query } from './api.js';
 import { Badge, Card, Dialog, Field, Icon, Level, Meter, Notice, Table, tell } from './parts.js';
 import { parsed } from './checks.js';
-import { count, date, money } from './format.js';
+import { count, date, decimal, money, nanos } from './format.js';
 
 export const units = { tokens: 'tokens', input_tokens: 'input tokens', cached_tokens: 'cached tokens', output_tokens: 'output tokens', requests: 'requests', money: 'money', concurrency: 'open holds' };
 
@@ -14,6 +14,13 @@ export const amount = (unit, value, currency) => (unit === 'money' ? money(value
 
 // withUnit is amount with the unit in any case.
 export const withUnit = (unit, value, currency) => (unit === 'money' ? money(value, currency) : `${count(Number(value))} ${units[unit || 'tokens']}`);
+
+const isToppedUp = (b) => Boolean(b.topped_up) && b.period !== 'none';
+
+// sizeOf writes the size of a budget without the top-ups that end with its period. ToppedUp names those.
+export const sizeOf = (b) => withUnit(b.unit, isToppedUp(b) ? decimal(nanos(b.limit) - nanos(b.topped_up)) : b.limit, b.currency);
+
+export const ToppedUp = ({ b }) => isToppedUp(b) && html`<small class="topped-up">+ ${amount(b.unit, b.topped_up, b.currency)} this ${b.period} only</small>`;
 
 // levelOf returns the level and the limit of an agent as numbers, with the cents of money.
 export const levelOf = (a) => [Number(a.exact_level ?? a.level), Number(a.exact_limit ?? a.limit)];
@@ -66,7 +73,7 @@ export function BudgetTable({ budgets, changed }) {
   return html`<${Table} caption="Budgets, used and left" rows=${budgets} rowKey=${(b) => `${b.scope}/${b.name}/${b.owner}`} columns=${[
     { name: 'Budget', cell: (b) => html`<${Owner} b=${b} /> ${b.scope === 'group' && html`<${Badge}>team<//> `}
       <span class="soft">${b.models ? b.models.join(', ') : b.name !== 'capacity' && b.name !== b.unit && b.name}</span>` },
-    { name: 'Used', num: true, hide: true, cell: (b) => html`${amount(b.unit, b.used, b.currency)} <span class="soft">of ${withUnit(b.unit, b.limit, b.currency)}</span>` },
+    { name: 'Used', num: true, hide: true, cell: (b) => html`${amount(b.unit, b.used, b.currency)} <span class="soft">of ${sizeOf(b)}</span><${ToppedUp} b=${b} />` },
     { name: 'Left', cell: (b) => html`<${Meter} part=${1 - b.used_fraction} label=${`Left of ${b.owner} ${b.name}`} said=${amount(b.unit, b.left, b.currency)} />` },
     { name: 'Forecast', hide: true, cell: (b) => html`<${Forecast} b=${b} />` },
     { name: 'Period', hide: true, cell: (b) => html`<span class="soft">${b.period === 'none' ? 'prepaid' : `${b.period} until ${date(b.period_end)}`}</span>` },

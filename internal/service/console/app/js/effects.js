@@ -18,8 +18,9 @@ export function Effects({ change }) {
 }
 
 // ChangeDialog makes a change of a team or a member. request is {method, path, body, headers}, or null while the form is incomplete.
-// If a dry run shows that the change lifts a limit or revokes a key, the dialog shows its effects and asks again.
-export function ChangeDialog({ title, verb, danger, request, done, close, children }) {
+// If a dry run shows that the change lifts a limit or revokes a key, the dialog shows its effects and asks again, unless its own
+// text has announced them.
+export function ChangeDialog({ title, verb, danger, announced, request, done, close, children }) {
   const [shown, show] = useState(null); // {request, effects}
   const [fault, setFault] = useState('');
   const [busy, setBusy] = useState(false);
@@ -32,7 +33,7 @@ export function ChangeDialog({ title, verb, danger, request, done, close, childr
     setFault('');
     try {
       const { effects } = asked ? shown : await send('?dry_run=true');
-      if (!asked && effects.some((e) => e.lifts || e.kind === 'revokes_keys')) {
+      if (!asked && !announced && effects.some((e) => e.lifts || e.kind === 'revokes_keys')) {
         show({ request: text, effects });
       } else {
         const result = await send('');
@@ -41,7 +42,7 @@ export function ChangeDialog({ title, verb, danger, request, done, close, childr
         done(result);
       }
     } catch (err) {
-      setFault(err.message);
+      setFault(err.message.replace(/^members\[0\] /, ''));
     }
     setBusy(false);
   };

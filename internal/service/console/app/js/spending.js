@@ -6,6 +6,7 @@ import { scoped, session } from './session.js';
 import { Icon, Notice, Tile, tell } from './parts.js';
 import { csv, download } from './csv.js';
 import { count, decimal, money, nanos, plural } from './format.js';
+import { mostLayers } from './layers.js';
 
 const dayMS = 86400000;
 export const isoDay = (ms) => new Date(ms).toISOString().slice(0, 10);
@@ -15,9 +16,16 @@ export const todayIn = (zone) => new Date().toLocaleDateString('sv', { timeZone:
 const shortDay = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short', timeZone: 'UTC' });
 export const dayName = (day) => shortDay.format(Date.parse(day));
 
+// dayAddress returns the page of a day. chosen has nothing, a team, or a team and one of its people. The team "" has those without one.
+export function dayAddress(day, filter, chosen = []) {
+  const q = new URLSearchParams(query(filter));
+  for (const name of chosen) q.append('of', name);
+  return `#/spending/${day}?${q}`;
+}
+
 // useSummary loads the spending of a period, by default this month. The node reads all usage of the period each time.
 export const useSummary = ({ from, to, zone, team, provider } = {}) => useLoad(
-  (signal) => get(`/v1/usage/summary${query({ from, to, zone, team, provider, limit: 5 })}`, { signal }), [from, to, zone, team, provider], { every: 60000 });
+  (signal) => get(`/v1/usage/summary${query({ from, to, zone, team, provider, limit: mostLayers })}`, { signal }), [from, to, zone, team, provider], { every: 60000 });
 
 // useNearestBudgets loads the budgets of which the largest part is used.
 export const useNearestBudgets = (limit) => useLoad((signal) => get(`/v1/budgets${query({ sort: 'nearest', limit })}`, { signal }), [], { every: 30000 });

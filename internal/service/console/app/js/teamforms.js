@@ -4,6 +4,7 @@ import { useLoad } from './load.js';
 import { all, path } from './api.js';
 import { can } from './session.js';
 import { Dialog, Field, Icon, Notice, copy } from './parts.js';
+import { download } from './csv.js';
 import { ChangeDialog } from './effects.js';
 
 // useTeams loads all teams, without their members.
@@ -33,7 +34,7 @@ function useBudget(text, currency) {
   return [fields, valid ? wanted : undefined];
 }
 
-const modelsHelp = 'Such as anthropic/*, openai/gpt-5*. Empty: all models.';
+const modelsHelp = 'Such as anthropic/*, openai/gpt-5*, !claude-opus*. Empty: all models.';
 const listOf = (text) => text.split(/[\s,]+/).filter(Boolean);
 const pathOf = (team, member) => (member ? path`/v1/teams/${team}/members/${member}` : path`/v1/teams/${team}`);
 const put = (team, member, body, condition = 'If-Match') => ({ method: 'PUT', path: pathOf(team, member), body, headers: { [condition]: '*' } });
@@ -89,7 +90,24 @@ export const Remove = ({ team, member, ...dialog }) => html`<${ChangeDialog} ...
 export const NewKey = ({ team, member, ...dialog }) => html`<${ChangeDialog} ...${dialog} title=${`New key for ${member}`} verb="Create key"
   request=${put(team, member, { new_key: true })}><p>The other keys of ${member} stay valid.</p><//>`;
 
-// Secret shows the new key of a member. The page does not keep it.
-export const Secret = ({ of, close }) => html`<${Dialog} title=${`Key of ${of.name}`} close=${close} footer=${html`<button class="button primary" onClick=${close}>Close</button>`}>
-  <${Notice} tone="warn" title="This key is shown only once">It is the API key for model clients that call the sidecar, and it signs in to this console.<//>
-  <div class="secret"><code data-secret>${of.key}</code><button class="button" onClick=${() => copy(of.key)}><${Icon} name="copy" />Copy</button></div><//>`;
+// ReplaceKeys ends the keys of a member, and creates a new one. Without member, it asks for the name.
+export function ReplaceKeys({ member = '', ...dialog }) {
+  const [name, set] = useState(member);
+  const request = { method: 'POST', path: '/v1/lineup', body: { members: [{ name: name.trim() }], keys: 'replace' } };
+  return html`<${ChangeDialog} ...${dialog} danger announced title="Replace a leaked key" verb="Replace key" request=${name.trim() ? request : null}>
+    <${Text} label="Person" value=${name} set=${set} maxlength="128" autocapitalize="off" autofocus />
+    <p>All keys of this person end at once, and you get a new one. The budget keeps what was spent.</p><//>`;
+}
+
+// Secret shows the one new key of a change, with its base URLs. The page does not keep it.
+export function Secret({ of, close }) {
+  const { name, key } = of.key || of.keys[0];
+  const file = `${of.key_file}\n`;
+  return html`<${Dialog} wide title=${`Key of ${name}`} close=${close} footer=${html`
+      <button class="button" onClick=${() => copy(file)}>Copy file</button>
+      <button class="button" onClick=${() => download(`${name}.env`, file, 'application/octet-stream')}>Download file</button>
+      <button class="button primary" onClick=${close}>Close</button>`}>
+    <${Notice} tone="warn" title="This key is shown only once">Give ${name} the file below. It has the key with its base URLs.<//>
+    <div class="secret"><code data-secret>${key}</code><button class="button" onClick=${() => copy(key)}><${Icon} name="copy" />Copy</button></div>
+    <div class="secret"><code class="key-file" tabindex="0">${of.key_file}</code></div><//>`;
+}

@@ -103,27 +103,41 @@ function Keys({ who, first, show }) {
   return html`${load.data?.length > 0 && html`<div class="toolbar"><${Search} label="Search keys" placeholder="Name, role or agent…" value=${text} search=${search} /></div>`}
     <${Card} flush title="API keys" hint=${rows.length > mostKeys && `the first ${mostKeys} of ${count(rows.length)}`} actions=${html`<button class="button small primary" onClick=${() => setAct({ verb: 'create' })}><${Icon} name="plus" />New key</button>`}>
     <${Loaded} of=${load}>${(d) => (d.length ? html`<${Table} caption="API keys" rows=${rows.slice(0, mostKeys)} rowKey=${(k) => k.id} columns=${[
-      { name: 'Key', cell: (k) => html`<span class="name">${k.prefix}…</span>${k.name && html`<br /><span class="soft">${k.name}</span>`} ${k.id === who.key && html`<${Badge} tone="accent">yours<//>`}` },
+      { name: 'Key', cell: (k) => html`<span class="name anywhere">${k.prefix}…</span>${k.name && html`<br /><span class="soft anywhere">${k.name}</span>`} ${k.id === who.key && html`<${Badge} tone="accent">yours<//>`}` },
       { name: 'Role', cell: (k) => k.role },
       { name: 'Tenant', hide: true, cell: (k) => html`<span class="name">${k.tenant}</span>` },
       { name: 'Scope', hide: true, cell: (k) => html`<${Scope} of=${k} />` },
       { name: 'State', cell: (k) => html`<${Badge} tone=${tones[k.state]}>${k.state}<//>` },
       { name: 'Created', hide: true, cell: (k) => html`<span class="soft">${date(k.created_at)}</span>` },
       { name: 'Expires', hide: true, cell: (k) => html`<span class="soft">${k.expires_at ? date(k.expires_at) : 'never'}</span>` },
-      { name: html`<span class="hidden-visually">Actions</span>`, num: true, cell: (k) => k.state === 'live' && html`
-        <button class="button small" aria-label=${`Rotate ${k.prefix}`} onClick=${() => setAct({ verb: 'rotate', k })}>Rotate</button> <button class="button small danger" aria-label=${`Revoke ${k.prefix}`} onClick=${() => setAct({ verb: 'revoke', k })}>Revoke</button>` },
+      { name: html`<span class="hidden-visually">Actions</span>`, num: true, cell: (k) => k.state === 'live' && html`<span class="row-actions">
+        <button class="button small" aria-label=${`Rotate ${k.prefix}`} onClick=${() => setAct({ verb: 'rotate', k })}>Rotate</button> <button class="button small danger" aria-label=${`Revoke ${k.prefix}`} onClick=${() => setAct({ verb: 'revoke', k })}>Revoke</button></span>` },
     ]} />` : who.key ? html`<${Empty} icon="key" title="No API key is stored">Your key is from a file of this node.<//>` : html`<${Empty} icon="key" title="No API key exists yet">To create the first one, run <code>clawd key link</code> as the user that runs the node, and open the link. From then on, every request needs a key, including this page.<//>`)}<//>
     ${act?.verb === 'create' && html`<${Create} who=${who} first=${!who.key} close=${close} done=${(k) => { close(); show(k); load.reload(); }} />`}
-    ${act?.verb === 'rotate' && html`<${Confirm} title=${`Rotate ${act.k.prefix}…?`} verb="Rotate key" close=${close} act=${async () => {
-      const { data } = await call('POST', path`/v1/keys/${act.k.id}/rotate`, { body: { grace_seconds: 3600 } });
-      show(data);
-      load.reload();
-    }}><p>This creates a new key with the same role, tenant and scope. The old key remains valid for one hour.</p><//>`}
+    ${act?.verb === 'rotate' && html`<${Rotate} k=${act.k} own=${act.k.id === who.key} close=${close} done=${(k) => { show(k); load.reload(); }} />`}
     ${act?.verb === 'revoke' && html`<${Confirm} title=${`Revoke ${act.k.prefix}…?`} danger verb="Revoke key" close=${close} act=${async () => {
       await call('DELETE', path`/v1/keys/${act.k.id}`);
       tell('Key revoked.');
       load.reload();
     }}><p>All reachable nodes reject the key within a second. This cannot be undone.</p>${act.k.id === who.key && html`<${Notice} tone="warn">This tab uses the key. You will be signed out.<//>`}<//>`}<//>`;
+}
+
+const graces = [['0', 'at once'], ['3600', 'after an hour'], ['86400', 'after a day']];
+
+function Rotate({ k, own, close, done }) {
+  const [grace, setGrace] = useState(own ? '3600' : '0');
+  const rotate = async () => {
+    hold(true); // the old key may be that of this tab
+    try {
+      done((await call('POST', path`/v1/keys/${k.id}/rotate`, { body: { grace_seconds: Number(grace) } })).data);
+    } catch (err) {
+      hold(false);
+      throw err;
+    }
+  };
+  return html`<${Confirm} title=${`Rotate ${k.prefix}…?`} verb="Rotate key" close=${close} act=${rotate}>
+    <${Field} label="The old key ends" help="The new key has the same role, tenant and scope.">${(a) => html`
+      <select ...${a} value=${grace} onChange=${(e) => setGrace(e.target.value)}>${graces.map(([v, label]) => html`<option value=${v}>${label}</option>`)}</select>`}<//><//>`;
 }
 
 const roles = {

@@ -1,17 +1,34 @@
 // The audit log of this node.
 import { html } from '../dom.js';
 import { get, query } from '../api.js';
-import { Badge, Card, Empty, Icon, Page } from '../parts.js';
-import { VirtualTable, usePages } from '../virtual.js';
+import { Badge, Card, Empty, Fault, Icon, Loading, Page, Table } from '../parts.js';
+import { usePages } from '../virtual.js';
 import { count, lately } from '../format.js';
 
-const tones = { done: 'good', refused: 'warn', failed: 'bad' };
+const tones = { refused: 'warn', failed: 'bad' };
 
 // deed describes an entry with the name of its target: PUT policies/chats. The target is the last name in a route.
 function deed(e) {
   const action = e.action.replace(' /v1/', ' ');
   if (!e.target) return action;
   return /\{.*?\}/.test(action) ? action.replace(/\{[^{]*\}(?!.*\{)/, () => e.target) : `${action} ${e.target}`;
+}
+
+function Author({ e }) {
+  const key = e.key ? `${e.key}…` : `${e.remote.replace(/:\d+$/, '')}, no key`;
+  return html`<div title=${e.at}>${lately(e.at)}</div><div>${e.key_name}</div><small class="soft" title=${e.remote}>${key}</small>`;
+}
+
+// openLines is the number of changes that an entry shows without a click.
+const openLines = 3;
+
+function Changes({ e }) {
+  const lines = e.changes ? e.changes.split('\n').map((line) => html`<div>${line}</div>`) : [];
+  return html`${lines.slice(0, openLines)}
+    ${lines.length > openLines && html`<details><summary>More changes</summary>${lines.slice(openLines)}</details>`}
+    ${!lines.length && html`<div><code>${deed(e)}</code> <span class="soft">${e.detail}</span></div>`}
+    ${e.result !== 'done' && html`<${Badge} tone=${tones[e.result]}>${e.result} ${e.status}<//>`}
+    ${e.suppressed > 0 && html` <span class="soft">after ${count(e.suppressed)} refusals without an entry</span>`}`;
 }
 
 export default function Audit() {
@@ -21,11 +38,13 @@ export default function Audit() {
   }, []);
   const again = html`<button class="button" onClick=${pages.reload}><${Icon} name="refresh" />Refresh</button>`;
   return html`<${Page} title="Audit log" hint="Attempts to change configuration, access or membership on this node, newest first." actions=${again}>
-    <${Card} flush><${VirtualTable} caption="Audit log" of=${pages} what="entries" rowKey=${(e) => e.seq} columns=${[
-      { name: 'Time', width: '10.5rem', narrow: '5.5rem', cell: (e) => html`<span class="two-lines" title=${e.at}>${lately(e.at)}</span>` },
-      { name: 'Key', width: '11rem', hide: true, cell: (e) => (e.key ? html`<span class="name">${e.key}…</span>` : html`<span class="soft" title=${e.remote}>${e.remote.replace(/:\d+$/, '')}, no key</span>`) },
-      { name: 'Action', cell: (e) => html`<code class="two-lines" title=${e.detail || deed(e)}>${deed(e)}</code>` },
-      { name: 'Result', width: '6.5rem', narrow: '6.5rem', cell: (e) => html`<${Badge} tone=${tones[e.result]}>${e.result}${e.result === 'done' ? '' : ` ${e.status}`}<//>${e.suppressed ? html` <span class="soft">+${count(e.suppressed)}</span>` : ''}` },
-    ]} empty=${html`<${Empty} icon="audit" title="No entries yet">Changes to policies, pools, prices, keys, tenants and members appear here.<//>`} /><//>
+    <${Card} flush wide="audit">
+      ${pages.rows.length > 0 && html`<${Table} caption="Audit log" rows=${pages.rows} rowKey=${(e) => e.seq} columns=${[
+        { name: 'When and who', cell: (e) => html`<${Author} e=${e} />` },
+        { name: 'What', cell: (e) => html`<${Changes} e=${e} />` }]} />`}
+      ${pages.loading && html`<${Loading} />`}
+      ${pages.error && html`<${Fault} error=${pages.error} retry=${pages.again} />`}
+      ${pages.done && !pages.rows.length && html`<${Empty} icon="audit" title="No entries yet">Changes to policies, pools, prices, keys, tenants and members appear here.<//>`}
+      ${pages.next && html`<div class="status-line"><button class="button small" onClick=${pages.more}>Older entries</button></div>`}<//>
   <//>`;
 }

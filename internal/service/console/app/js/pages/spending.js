@@ -7,7 +7,9 @@ import { Card, Empty, Loaded, Notice, Page, Segments, Table, Tile, Tiles } from 
 import { count, percent, placesOf, plural } from '../format.js';
 import { DownloadCSV, Lacks, MonthTiles, Total, addDays, amountOf, dayName, dimensionNames, monthEnd, todayIn, useNearestBudgets, useSummary } from '../spending.js';
 import { BudgetTable } from '../budgets.js';
-import { Stack, layersOf } from '../stack.js';
+import { layersOf } from '../layers.js';
+import { Stack } from '../stack.js';
+import { Day } from './day.js';
 
 const periods = [['month', 'This month'], ['last', 'Last month'], ['90', '90 days']];
 
@@ -31,7 +33,11 @@ const rankings = {
 const Filter = ({ label, names, value, choose }) => html`<select aria-label=${label} value=${value} onChange=${(e) => choose(e.target.value)}>
   <option value="">All ${label.toLowerCase()}s</option>${[...new Set([...names, value])].filter(Boolean).sort().map((n) => html`<option value=${n} selected=${n === value}>${n}</option>`)}</select>`;
 
-export default function Spending({ query: asked }) {
+export default function Spending({ rest: [day], query: asked }) {
+  return Date.parse(day) ? html`<${Day} key=${String(asked)} day=${day} asked=${asked} />` : html`<${Period} asked=${asked} />`;
+}
+
+function Period({ asked }) {
   const [team, setTeam] = useState(asked.get('team') || '');
   const [provider, setProvider] = useState('');
   const [name, setName] = useState('month');
@@ -66,7 +72,7 @@ function Summary({ s, filter, running, by, choose, budgets }) {
     <//>
     <${Lacks} s=${s} />
     ${Number(s.total) > 0 && html`<${Card} title="By day" actions=${html`<${Segments} label="Stack by" value=${by} choose=${choose} options=${Object.keys(rankings).map((d) => [d, dimensionNames[d]])} />`}>
-      <${Stack} s=${s} layers=${layersOf(s, rankings[by].of(s), (i) => i.name || (by === 'parent' ? 'No team' : 'Unknown'))} length=${running ? Number(monthEnd(s.to).slice(8)) : 0}
+      <${Stack} s=${s} filter=${filter} layers=${layersOf(s, rankings[by].of(s), (i) => i.name || (by === 'parent' ? 'No team' : 'Unknown'))} length=${running ? Number(monthEnd(s.to).slice(8)) : 0}
         label=${`Spending by day and ${dimensionNames[by].toLowerCase()}`} /><//>`}
     <div class="grid">${Object.keys(rankings).map((d) => html`<${Ranking} s=${s} filter=${filter} by=${d} />`)}</div>
     ${budgets}`;

@@ -5,10 +5,11 @@ import { useLoad } from '../load.js';
 import { get, path, query } from '../api.js';
 import { Badge, Card, Dialog, Empty, Icon, Loaded, Meter, Notice, Page, Search, Table, Tile, Tiles } from '../parts.js';
 import { count, money, plural } from '../format.js';
-import { BudgetTable, Forecast, amount, withUnit } from '../budgets.js';
+import { BudgetTable, Forecast, ToppedUp, amount, sizeOf } from '../budgets.js';
 import { DownloadCSV, Lacks, Total, useSummary } from '../spending.js';
-import { Stack, layersOf } from '../stack.js';
-import { Budget, Create, Models, Move, NewKey, Remove, Rename, Secret, useTeams } from '../teamforms.js';
+import { layersOf } from '../layers.js';
+import { Stack } from '../stack.js';
+import { Budget, Create, Models, Move, NewKey, Remove, Rename, ReplaceKeys, Secret, useTeams } from '../teamforms.js';
 
 const teamAddress = (name) => `#/teams/${encodeURIComponent(name)}`;
 const link = (address, name) => html`<a class="name clip" title=${name} href=${address}>${name}</a>`;
@@ -20,7 +21,7 @@ function Left({ of }) {
   const b = nearest(of);
   if (!b) return html`<span class="soft">no budget</span>`;
   return html`<${Meter} part=${1 - b.used_fraction} label=${`Left of the budget of ${of.name}`}
-    said=${html`${amount(b.unit, b.left, b.currency)} <span class="soft hide-narrow">of ${withUnit(b.unit, b.limit, b.currency)}${b.period !== 'none' && ` a ${b.period}`}</span>`} />`;
+    said=${html`${amount(b.unit, b.left, b.currency)} <span class=${b.topped_up ? 'soft' : 'soft hide-narrow'}>of ${sizeOf(b)}${b.period !== 'none' && ` a ${b.period}`}</span><${ToppedUp} b=${b} />`} />`;
 }
 
 const spent = (of, currency) => html`${of.incomplete && html`<small class="lacking">at least </small>`}${money(of.spent, currency || 'USD', 2)}`;
@@ -41,8 +42,12 @@ function List() {
   const load = useTeams(30000);
   const [creating, create] = useState(false);
   const [text, search] = useState('');
-  const button = can('manage') && html`<button class="button primary" onClick=${() => create(true)}><${Icon} name="plus" />New team</button>`;
-  return html`<${Page} title="Teams" hint="The members of a team share its budget. Spending is that of this month, in UTC." actions=${button}>
+  const [replacing, replace] = useState(false);
+  const [issued, setIssued] = useState(null);
+  const buttons = can('manage') && html`
+    ${can('issue') && load.data?.length > 0 && html`<button class="button" onClick=${() => replace(true)}><${Icon} name="key" />Replace a leaked key</button>`}
+    <button class="button primary" onClick=${() => create(true)}><${Icon} name="plus" />New team</button>`;
+  return html`<${Page} title="Teams" hint="The members of a team share its budget. Spending is that of this month, in UTC." actions=${buttons}>
     <${Broken} />
     ${load.data?.length > 10 && html`<div class="toolbar"><${Search} label="Search teams" placeholder="Name…" value=${text} search=${search} /></div>`}
     <${Card} flush><${Loaded} of=${load}>${(teams) => (teams.length ? html`<${Table} caption="Teams" rows=${teams.filter(matches(text))} rowKey=${(t) => t.name} columns=${[
@@ -51,6 +56,8 @@ function List() {
       { name: 'This month', num: true, cell: (t) => spent(t, t.currency) },
       { name: 'Left', cell: (t) => html`<${Left} of=${t} />` },
       forecast]} />` : html`<${Empty} icon="teams" title="No teams yet">A team has a budget, and each of its members has a key.<//>`)}<//><//>
+    ${replacing && html`<${ReplaceKeys} close=${() => replace(false)} done=${setIssued} />`}
+    ${issued && html`<${Secret} of=${issued} close=${() => setIssued(null)} />`}
     ${creating && html`<${Create} currency=${load.data?.[0]?.currency} close=${() => create(false)} done=${(_, name) => { location.hash = teamAddress(name); }} />`}
   <//>`;
 }
@@ -58,10 +65,10 @@ function List() {
 function Team({ name }) {
   const load = useLoad((signal) => get(path`/v1/teams/${name}`, { signal }), [name], { every: 30000 });
   const [open, setOpen] = useState(null); // {View, ...its properties}
-  const [key, setKey] = useState(null);
+  const [issued, setIssued] = useState(null);
   const team = load.data;
   const changed = (result) => {
-    setKey(result.key);
+    setIssued(result.key_file && result);
     load.reload();
   };
   const show = (View, more) => setOpen({ View, of: team, done: changed, ...more });
@@ -79,7 +86,7 @@ function Team({ name }) {
       <${Members} team=${t} show=${may && show} />
       <${ByProvider} name=${name} />`}<//>
     ${open && html`<${open.View} key=${open.View.name} ...${open} team=${name} currency=${team?.currency} show=${show} close=${() => setOpen(null)} />`}
-    ${key && html`<${Secret} of=${key} close=${() => setKey(null)} />`}
+    ${issued && html`<${Secret} of=${issued} close=${() => setIssued(null)} />`}
   <//>`;
 }
 
@@ -87,7 +94,7 @@ function Figures({ team }) {
   const b = nearest(team);
   const keys = (team.members || []).reduce((sum, m) => sum + m.keys, 0);
   return html`<${Tiles}><${Total} name="This month" total=${team.spent} currency=${team.currency || 'USD'} lacks=${team.incomplete} />
-    ${b && html`<${Tile} name="Left" value=${amount(b.unit, b.left, b.currency)} note=${`of ${withUnit(b.unit, b.limit, b.currency)}`} tone=${b.exhausted ? 'bad' : b.exhausted_at && 'warn'} />`}
+    ${b && html`<${Tile} name="Left" value=${amount(b.unit, b.left, b.currency)} note=${html`of ${sizeOf(b)}<${ToppedUp} b=${b} />`} tone=${b.exhausted ? 'bad' : b.exhausted_at && 'warn'} />`}
     ${b?.forecast && html`<${Tile} name="Forecast" value=${amount(b.unit, b.forecast, b.currency)} note=${`at the end of the ${b.period}`} />`}
     <${Tile} name="Members" value=${count(team.member_count)} note=${plural(keys, 'live key')} /><//>`;
 }
@@ -110,7 +117,7 @@ function Members({ team, show }) {
       { name: 'This month', num: true, cell: (m) => spent(m, team.currency) },
       { name: 'Left of own budget', hide: true, cell: (m) => (m.budgets.length ? html`<${Left} of=${m} />` : none) },
       { name: 'Own models', hide: true, cell: (m) => m.models?.join(', ') || none },
-      { name: 'Keys', num: true, hide: true, cell: (m) => (m.keys && can('issue') ? html`<a aria-label=${`Keys of ${m.name}`} href=${`#/access${query({ search: m.name })}`}>${m.keys}</a>` : m.keys || none) },
+      { name: 'Keys', num: true, hide: true, cell: (m) => (m.keys && can('issue') ? html`<a aria-label=${`${plural(m.keys, 'key')} of ${m.name}`} href=${`#/access${query({ search: m.name })}`}>${m.keys}</a>` : m.keys || none) },
       show && { name: html`<span class="hidden-visually">Actions</span>`, num: true, cell: (m) => editable(m) && html`
         <button class="button small" aria-label=${`Edit ${m.name}`} onClick=${() => show(MemberMenu, { member: m.name, of: m })}>Edit</button>` },
     ].filter(Boolean)} />` : html`<${Empty} icon="teams" title="No members yet" />`}<//>`;
@@ -121,7 +128,8 @@ function MemberMenu({ member, of, currency, show, close }) {
   return html`<${Dialog} title=${member} close=${close} footer=${html`<button class="button" onClick=${close}>Close</button>`}>
     <p>${spent(of, currency)} in this team this month, ${plural(of.keys, 'live key')}.</p><${Left} of=${of} />
     <div class="choices">${choice('Change own budget', Budget)}${choice('Change own models', Models)}${choice('Move to another team', Move)}
-      ${can('issue') && choice('New key', NewKey)}${choice('Remove from the team', Remove, 'danger')}</div><//>`;
+      ${can('issue') && [choice('New key', NewKey), choice('Replace a leaked key', ReplaceKeys, 'danger')]}
+      ${choice('Remove from the team', Remove, 'danger')}</div><//>`;
 }
 
 function ByProvider({ name }) {
@@ -129,5 +137,5 @@ function ByProvider({ name }) {
   if (!s?.agents.count) return null;
   return html`<${Lacks} s=${s} />
     <${Card} title="By day and provider" actions=${html`<a href=${`#/spending${query({ team: name })}`}>Other periods</a><${DownloadCSV} small by=${['agent', 'provider']} team=${name} />`}>
-      ${Number(s.total) > 0 && html`<${Stack} s=${s} layers=${layersOf(s, s.providers, (i) => i.name || 'Unknown')} length=${0} label="Spending by day and provider" />`}<//>`;
+      ${Number(s.total) > 0 && html`<${Stack} s=${s} filter=${{ team: name }} layers=${layersOf(s, s.providers, (i) => i.name || 'Unknown')} length=${0} label="Spending by day and provider" />`}<//>`;
 }
