@@ -60,6 +60,7 @@ type tally struct {
 	calls, denied int
 	denial        string // why the last denied call was denied
 	plan          PlanUse
+	uncapped      Uncapped
 }
 
 // count changes the tally of r and of the runs around it.

@@ -28,6 +28,7 @@ type document struct {
 	Budget    *budgetDocument `json:"budget,omitempty"`
 	Models    []ModelUse      `json:"models"`
 	Plan      *PlanUse        `json:"plan,omitempty"`
+	Uncapped  Uncapped        `json:"uncapped,omitzero"`
 	Survivors int             `json:"background_processes"`
 	Error     string          `json:"error,omitempty"`
 }
@@ -44,6 +45,7 @@ func (r *Report) WriteJSON(w io.Writer, failure error) error {
 	d := document{
 		Agent: r.Agent, Session: r.Session, Tag: r.Tag, ExitCode: r.Code, Currency: r.currency(),
 		Calls: r.Calls, Denied: r.Denied, Denial: r.Denial, Models: append([]ModelUse{}, r.Models...), Survivors: r.Survivors,
+		Uncapped: r.Uncapped,
 	}
 	if failure != nil {
 		d.Error = failure.Error()
@@ -117,6 +119,9 @@ func (r *Report) markdown(failure error) string {
 	}
 	for _, m := range r.Models {
 		fmt.Fprintf(&text, "| %s | %d | %d | %s |\n", markdownCode(m.Model), m.InputTokens, m.OutputTokens, r.money(m.Spent))
+	}
+	if r.Uncapped.Calls > 0 {
+		fmt.Fprintf(&text, "\n%s\n", markdownCode(r.Uncapped.line()))
 	}
 	return text.String()
 }

@@ -120,6 +120,7 @@ func (f *front) pass(w http.ResponseWriter, r *http.Request, direction sidecar.D
 	c := &call{run: f.keeper.runOf(session), login: loginOf(r.Header), fixed: direction.Unchanged}
 	defer c.finish()
 	direction.OnAnswer = func(h *sidecar.Hold, answer *http.Response) { f.keeper.account.answered(c, h, answer) }
+	direction.OnUncapped = c.run.noteUncapped
 	r = r.WithContext(sidecar.WithDirection(context.WithValue(r.Context(), callKey{}, c), direction))
 	path := strings.Replace(r.URL.Path, "/key/"+f.wiring.key, "", 1)
 	answer := &statusWriter{ResponseWriter: w}

@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -26,7 +25,7 @@ func (w *wiring) writePreload(port int) error {
 	w.preloadOption = `--require "` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(path) + `"`
 	var patterns []string
 	for _, s := range w.sites {
-		patterns = append(patterns, strings.ReplaceAll(regexp.QuoteMeta(s.host+":"+s.port), `\*`, ".*"))
+		patterns = append(patterns, s.expression())
 	}
 	ownProxies := environment{}
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"} {

@@ -27,6 +27,7 @@ type Report struct {
 	Estimated rating.Nano
 	Estimates []rating.Estimate
 	Models    []ModelUse
+	Uncapped  Uncapped
 	// Budget is the one with the least money left. SpansPeriods reports that its period has begun during the run.
 	Budget       Standing
 	SpansPeriods bool
@@ -69,6 +70,7 @@ func (k *keeper) report(ctx context.Context, r *run) (*Report, error) {
 	r.mu.Unlock()
 	report := &Report{
 		Agent: r.Agent, Session: r.session, Tag: r.tag(), Calls: t.calls, Denied: t.denied, Denial: t.denial, Share: r.Plan, Plan: t.plan,
+		Uncapped: t.uncapped,
 	}
 	if time.Since(r.began) < rejectionTime {
 		report.AddedFlags = r.program.added
@@ -128,6 +130,9 @@ func (r *Report) Lines(now time.Time) []string {
 	lines := []string{r.summary(now)}
 	if r.Estimated > 0 {
 		lines = append(lines, r.explainEstimate())
+	}
+	if r.Uncapped.Calls > 0 {
+		lines = append(lines, r.Uncapped.line())
 	}
 	lines = append(lines, r.explainPlan(now)...)
 	if r.Denial != "" {

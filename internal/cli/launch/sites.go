@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"net/url"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,12 +20,28 @@ type site struct {
 	host     string // in small letters; * stands for any text
 	port     string
 	// isAPI reports whether an unknown route with this path may cost money. nil = all may.
-	isAPI func(path string) bool
+	isAPI    func(path string) bool
+	skipsWeb bool // see webHosts
+}
+
+// webHosts begins the names of the hosts in a provider's domain that serve pages and logins. A browser would reject the certificate of
+// the run there. The expression is valid in JavaScript, too.
+const webHosts = `(www|docs|api-docs|developers|cookbook|platform|console|chat|auth|accounts|help|support|community|status|cdn|assets)\.`
+
+var isWebHost = regexp.MustCompile("^" + webHosts).MatchString
+
+// expression returns a regular expression of JavaScript that matches the site as HOST:PORT.
+func (s *site) expression() string {
+	address := strings.ReplaceAll(regexp.QuoteMeta(s.host+":"+s.port), `\*`, ".*")
+	if s.skipsWeb {
+		return "(?!" + webHosts + ")" + address
+	}
+	return address
 }
 
 func (s *site) has(host, port string) bool {
 	matches, _ := path.Match(s.host, host) // A host that is no valid pattern matches nothing.
-	return matches && port == s.port
+	return matches && port == s.port && (!s.skipsWeb || !isWebHost(host))
 }
 
 // domain returns the longest domain that contains all hosts of the site.
@@ -40,20 +57,43 @@ func (s *site) domain() string {
 // hostedProvider has the hosts of a provider. If sidecar.Providers has no provider of this name, it has no base URL, and keys
 // are the variables of its key.
 type hostedProvider struct {
-	name  string // as in the price list
-	hosts []string
-	keys  []string
-	isAPI func(path string) bool
+	name    string   // as in the price list
+	domains []string // belong to the provider as a whole
+	hosts   []string // further hosts of its API, such as those in the domain of a cloud
+	keys    []string
+	isAPI   func(path string) bool
+}
+
+// sites returns the hosts of the API first. At the other hosts of a domain, only the routes that the sidecar knows cost money.
+func (p *hostedProvider) sites() (all sites) {
+	for _, host := range p.hosts {
+		all = append(all, site{upstream: p.name, host: host, port: httpsPort, isAPI: p.isAPI})
+	}
+	for _, domain := range p.domains {
+		all = append(all,
+			site{upstream: p.name, host: "*api*." + domain, port: httpsPort, isAPI: p.isAPI, skipsWeb: true},
+			site{upstream: p.name, host: "*." + domain, port: httpsPort, isAPI: func(string) bool { return false }, skipsWeb: true})
+	}
+	return all
 }
 
 // hostedProviders adds to the hosts in the URLs of sidecar.Providers.
 var hostedProviders = []hostedProvider{
-	{name: openAI, hosts: []string{"*.api.openai.com"}},
-	{name: "anthropic", hosts: []string{"api.anthropic.com"}, isAPI: isAnthropicAPI},
+	{name: openAI, domains: []string{"openai.com"}},
+	{
+		name: "anthropic", domains: []string{"anthropic.com"}, isAPI: isAnthropicAPI,
+		hosts: []string{"api.anthropic.com", "aws-external-anthropic.*.api.aws", "claude.googleapis.com", "claude.*.googleapis.com"},
+	},
+	{name: gemini, hosts: []string{"generativelanguage.*.googleapis.com"}},
 	{name: "openrouter", hosts: []string{"openrouter.ai", "*.openrouter.ai"}, isAPI: isOpenRouterAPI},
-	{name: "together", hosts: []string{"api.together.ai"}},
-	{name: "mistral", hosts: []string{"codestral.mistral.ai"}},
-	{name: bedrock, hosts: []string{"bedrock-runtime.*.amazonaws.com", "bedrock-runtime-fips.*.amazonaws.com", "bedrock-mantle.*.api.aws"}},
+	{name: "together", domains: []string{"together.ai", "together.xyz"}},
+	{name: "mistral", domains: []string{"mistral.ai"}, hosts: []string{"codestral.mistral.ai"}},
+	{name: "xai", domains: []string{"x.ai"}},
+	{name: "groq", domains: []string{"groq.com"}},
+	{name: "deepseek", domains: []string{"deepseek.com"}},
+	{name: bedrock, hosts: []string{
+		"bedrock-runtime.*.amazonaws.com", "bedrock-runtime-fips.*.amazonaws.com", "bedrock-mantle.*.api.aws", "bedrock.*.amazonaws.com",
+	}},
 	{
 		name: azure, hosts: []string{"*.openai.azure.com", "*.cognitiveservices.azure.com"},
 		keys: customProvider(azure).KeyVariables, isAPI: containsAny("/openai/", "/anthropic/", "/models/"),
@@ -62,21 +102,21 @@ var hostedProviders = []hostedProvider{
 		name: "azure_ai", hosts: []string{"*.services.ai.azure.com", "*.models.ai.azure.com"},
 		keys: []string{"AZURE_AI_API_KEY", "ANTHROPIC_FOUNDRY_API_KEY"},
 	},
-	{
-		name: "vertex_ai", hosts: []string{"aiplatform.googleapis.com", "*-aiplatform.googleapis.com", "aiplatform.*.rep.googleapis.com"},
-		isAPI: containsAny("/publishers/", "/endpoints/", "/batchPredictionJobs", "/tuningJobs", "/cachedContents", "/ws/"),
-	},
+	{name: "vertex_ai", hosts: []string{"aiplatform.googleapis.com", "*-aiplatform.googleapis.com", "*aiplatform.*.googleapis.com"}},
 	{name: "baseten", hosts: []string{"inference.baseten.co"}},
-	{name: "cerebras", hosts: []string{"api.cerebras.ai"}, keys: []string{"CEREBRAS_API_KEY"}},
-	{name: "dashscope", hosts: []string{"dashscope.aliyuncs.com", "dashscope-*.aliyuncs.com"}, keys: []string{"DASHSCOPE_API_KEY"}},
-	{name: "deepinfra", hosts: []string{"api.deepinfra.com"}, keys: []string{"DEEPINFRA_API_KEY"}},
-	{name: "fireworks_ai", hosts: []string{"api.fireworks.ai"}, keys: []string{"FIREWORKS_API_KEY", "FIREWORKS_AI_API_KEY"}},
-	{name: "minimax", hosts: []string{"api.minimax.io"}, keys: []string{"MINIMAX_API_KEY"}},
-	{name: "moonshot", hosts: []string{"api.moonshot.ai", "api.moonshot.cn"}, keys: []string{"MOONSHOT_API_KEY"}},
-	{name: "novita", hosts: []string{"api.novita.ai"}, keys: []string{"NOVITA_API_KEY"}},
-	{name: "sambanova", hosts: []string{"api.sambanova.ai"}, keys: []string{"SAMBANOVA_API_KEY"}},
+	{name: "cerebras", domains: []string{"cerebras.ai"}, keys: []string{"CEREBRAS_API_KEY"}},
+	{
+		name: "dashscope", hosts: []string{"dashscope.aliyuncs.com", "dashscope-*.aliyuncs.com", "*.dashscope.aliyuncs.com", "*.maas.aliyuncs.com"},
+		keys: []string{"DASHSCOPE_API_KEY"},
+	},
+	{name: "deepinfra", domains: []string{"deepinfra.com"}, keys: []string{"DEEPINFRA_API_KEY"}},
+	{name: "fireworks_ai", domains: []string{"fireworks.ai"}, keys: []string{"FIREWORKS_API_KEY", "FIREWORKS_AI_API_KEY"}},
+	{name: "minimax", domains: []string{"minimax.io"}, keys: []string{"MINIMAX_API_KEY"}},
+	{name: "moonshot", domains: []string{"moonshot.ai", "moonshot.cn"}, keys: []string{"MOONSHOT_API_KEY"}},
+	{name: "novita", domains: []string{"novita.ai"}, keys: []string{"NOVITA_API_KEY"}},
+	{name: "sambanova", domains: []string{"sambanova.ai"}, keys: []string{"SAMBANOVA_API_KEY"}},
 	{name: "vercel_ai_gateway", hosts: []string{"ai-gateway.vercel.sh"}, keys: []string{"AI_GATEWAY_API_KEY"}},
-	{name: "zai", hosts: []string{"api.z.ai"}, keys: []string{"ZAI_API_KEY"}},
+	{name: "zai", domains: []string{"z.ai"}, keys: []string{"ZAI_API_KEY"}},
 }
 
 // isAnthropicAPI leaves out the routes under /api, which Claude Code uses for its settings and its telemetry.
@@ -100,7 +140,7 @@ func containsAny(parts ...string) func(path string) bool {
 func withHostedProviders(all []*upstream) []*upstream {
 	for _, p := range hostedProviders {
 		if findUpstream(all, p.name) == nil {
-			url := "https://" + strings.TrimPrefix(p.hosts[0], "*.")
+			url := "https://" + strings.ReplaceAll(strings.TrimPrefix(p.sites()[0].host, "*."), "*", "")
 			all = append(all, &upstream{Provider: sidecar.Provider{Name: p.name, KeyVariables: p.keys}, url: url})
 		}
 	}
@@ -120,9 +160,7 @@ func findSites(all []*upstream, sources ...environment) sites {
 		}
 	}
 	for _, p := range hostedProviders {
-		for _, host := range p.hosts {
-			found = append(found, site{upstream: p.name, host: host, port: httpsPort, isAPI: p.isAPI})
-		}
+		found = append(found, p.sites()...)
 	}
 	for _, u := range all {
 		found.addURL(u.Name, u.URL)

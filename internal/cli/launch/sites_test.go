@@ -27,6 +27,15 @@ func TestSites(t *testing.T) {
 		{"acme.cognitiveservices.azure.com:443", "/translator/text", "azure", false},
 		{"us-east5-aiplatform.googleapis.com:443", "/v1/projects/p/locations/l/publishers/google/models/m:predict", "vertex_ai", true},
 		{"bedrock-runtime.eu-west-1.amazonaws.com:443", "/model/m/converse", "bedrock", true},
+		{"api-inference.together.ai:443", "/v1/new", "together", true},
+		{"api.eu.mistral.ai:443", "/v1/new", "mistral", true},
+		{"mcp-proxy.anthropic.com:443", "/v1/mcp/1", "anthropic", false},
+		{"aws-external-anthropic.us-east-1.api.aws:443", "/v1/messages", "anthropic", true},
+		{"team.ap-southeast-1.maas.aliyuncs.com:443", "/api/v1/new", "dashscope", true},
+		{"aiplatform.eu.rep.googleapis.com:443", "/v1/projects/p/locations/l/reasoningEngines", "vertex_ai", true},
+		{address: "docs.anthropic.com:443"},
+		{address: "api-docs.deepseek.com:443"},
+		{address: "box.ai:443"},
 		{"gpu.test:8443", "/v1/completions", "vllm", true},
 		{"gw.test:443", "/claude/v1/messages", "anthropic", true},
 		{"gw.test:443", "/wiki", "openai", false},
@@ -53,7 +62,7 @@ func TestSites(t *testing.T) {
 
 func TestAuthorityVouchesOnlyForProviders(t *testing.T) {
 	for models, valid := range map[string]map[string]bool{
-		"":                      {"api.openai.com": true, "acme.openai.azure.com": true, "github.com": false, "openai.com": false, "10.1.2.3": false},
+		"":                      {"api.openai.com": true, "acme.openai.azure.com": true, "github.com": false, "openai.org": false, "10.1.2.3": false},
 		"gpu=https://10.1.2.3/": {"10.1.2.3": true, "10.1.2.4": false},
 	} {
 		a, err := newAuthority("session", testWiring(t, "", "", models, true).sites, time.Now())
