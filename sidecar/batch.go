@@ -67,7 +67,7 @@ func (b *batch) look(ctx context.Context) (found, finished bool) {
 	if results == nil {
 		return false, false
 	}
-	defer results.Close()
+	defer func() { _ = results.Close() }() // It is only read.
 	runs, count, err := readResults(results, c.newBuffer())
 	switch {
 	case err != nil:
@@ -93,7 +93,7 @@ func (b *batch) status(ctx context.Context) string {
 	if body == nil {
 		return ""
 	}
-	defer body.Close()
+	defer func() { _ = body.Close() }() // It is only read.
 	var answer struct {
 		Status string `json:"processing_status"`
 	}
