@@ -103,7 +103,7 @@ CI_STEPS      := "test" \
 	+ "race-short e2e-root chaos-short upgrade-test"
 RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-test" \
 	+ "sdk-guides" \
-	+ "observe-test gateway-test agents-short calls-short bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" \
+	+ "observe-test gateway-test agents-short calls-short providers-check bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" \
 	+ "sim sim-store sim-admin properties sdk-properties mutants"
 
 # $(call tier,STEPS,NOTES) runs the steps, and then prints the notes, whatever the result.
