@@ -169,7 +169,8 @@ export class ModelCall {
     for (const [unit, usual] of Object.entries(units)) {
       usage[unit] ||= (unit === "seconds" && this.#seconds) || usual;
     }
-    const model = this.#bound.model ?? reservation.call?.model ?? this.#model;
+    const held = reservation.call?.model;
+    const model = held === "unknown-route" ? held : (this.#bound.model ?? this.#model);
     const counted = this.#usage || this.#seconds || exactUnits || "images" in units || "characters" in units;
     const cutOff = !complete && this.#bytes > 0;
     const read = reservation.call?.reads_usage && {

@@ -164,7 +164,8 @@ class Progress:
         """Take in how a node has priced the call."""
         self._bounded = bool(call.get("bounded") or call.get("allowance"))
         self._node_reads_usage = bool(call.get("reads_usage"))
-        self._billed_model = self._billed_model or model_name(call.get("model"))
+        if call.get("model") == "unknown-route":
+            self._billed_model = call["model"]
         if self._request.routable and call.get("max_input_price"):
             self._most_prices = {"prompt": call["max_input_price"], "completion": call.get("max_output_price", 0)}
 
