@@ -44,7 +44,7 @@ export function Chart({ label, times, series, band, say, axis = say, height = 21
 }
 
 // besides returns the width of the axis labels.
-function besides(u, values) {
+function besides(_, values) {
   const widest = Math.max(0, ...(values || []).map((v) => v.length));
   return Math.ceil(widest * 6.8) + 10;
 }

@@ -37,7 +37,7 @@ export function ChangeDialog({ title, verb, danger, announced, request, done, cl
         show({ request: text, effects });
       } else {
         const result = await send('');
-        if (!asked) result.effects.forEach((e) => tell(e.text, 'info'));
+        if (!asked) result.effects.forEach((e) => { tell(e.text, 'info'); });
         close();
         done(result);
       }

@@ -3,7 +3,7 @@ import { html, useState } from '../dom.js';
 import { can } from '../session.js';
 import { useLoad } from '../load.js';
 import { call, get } from '../api.js';
-import { Badge, Card, Confirm, Empty, Facts, Icon, Loaded, Notice, Page, Table, Tile, Tiles, tell } from '../parts.js';
+import { Badge, Card, Confirm, Empty, Icon, Loaded, Notice, Page, Table, Tile, Tiles, tell } from '../parts.js';
 import { count, plural, span } from '../format.js';
 
 const slow = 3000;

@@ -1,5 +1,5 @@
 // Pools: shared capacities of downstream services.
-import { html, useRef, useState, useStore } from '../dom.js';
+import { html, useRef, useStore } from '../dom.js';
 import { can } from '../session.js';
 import { useLoad } from '../load.js';
 import { get, path } from '../api.js';
