@@ -320,6 +320,7 @@ func (n *Node) configureLocked(now crdt.Instant, a *Answer) error {
 	if r := n.Replica(); r != nil {
 		tx := r.Node.Begin(now)
 		defer tx.End()
+		defer r.Config.Together(tx)()
 		for _, s := range a.Config {
 			s.Register.Value = bytes.Clone(s.Register.Value)
 			if err := r.Registers.Join(tx, s.Key, s.Register); err != nil {
