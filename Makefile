@@ -99,7 +99,7 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 # node does in time run alone.
 TEST_STEPS    := "unit" "sim-short doc" + "e2e ledger-short"
 CI_STEPS      := "test" \
-	+ "sdk-typescript sdk-python sdk-lint compat-test" "check ui-short doc-redis" \
+	+ "sdk-typescript sdk-python sdk-lint ui-lint compat-test" "check ui-short doc-redis" \
 	+ "race-short e2e-root chaos-short upgrade-test"
 RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-test" \
 	+ "sdk-guides" \
@@ -217,6 +217,13 @@ ui-pictures: ui-tools ## Take the pictures of docs/guide/console.md again
 
 ui: ## Start three nodes with traffic, to look at the web console; stop them with Ctrl-C
 	@$(GO) run ./$(UI)/run
+
+# It uses the tools of the TypeScript SDK. Types are checked in the modules that begin with @ts-check.
+.PHONY: ui-lint
+ui-lint:
+	@tools/need.sh node=nodejs npm=npm
+	@PATH="$$(sdk/typescript/scripts/install.sh):$(CURDIR)/sdk/typescript/node_modules/.bin:$$PATH"; \
+		cd internal/service/console && biome lint --diagnostic-level=warn --error-on-warnings app/js && tsc -p jsconfig.json
 
 ui-tools:
 	@tools/need.sh chromium=chromium node=nodejs npm=npm

@@ -62,6 +62,7 @@ export async function call(method, path, { body, headers: more, signal, raw } = 
   return { data, status: response.status, headers: response.headers, etag: response.headers.get('ETag') };
 }
 
+/** @type {(path: string, options?: object) => Promise<any>} */
 export const get = async (path, options) => (await call('GET', path, options)).data;
 
 // path escapes names as path segments.

@@ -3,6 +3,7 @@ import { h, render, Fragment } from '../vendor/preact.js';
 import { useState, useEffect, useLayoutEffect, useRef, useMemo, useCallback, useReducer } from '../vendor/hooks.js';
 import htm from '../vendor/htm.js';
 
+/** @type {(strings: TemplateStringsArray, ...values: unknown[]) => unknown} */
 export const html = htm.bind(h);
 export { render, Fragment, useState, useEffect, useLayoutEffect, useRef, useMemo, useCallback, useReducer };
 

@@ -1,3 +1,4 @@
+// @ts-check
 // Why one day cost what it did: its teams, the people of one team, and the models of one person.
 import { html } from '../dom.js';
 import { all, get, query } from '../api.js';
@@ -6,9 +7,17 @@ import { Card, Empty, Loaded, Page, Table, Tiles } from '../parts.js';
 import { count, decimal, nanos, percent, placesOf } from '../format.js';
 import { Total, addDays, amountOf, countOf, dayAddress, statementPath, todayIn } from '../spending.js';
 
+/**
+ * @typedef {{team?: string, agent?: string, model?: string, amount?: string, incomplete?: boolean}} Item
+ * @typedef {{currency: string, items: Item[]}} Statement
+ * @typedef {{title: string, column: string, dimension: 'team' | 'agent' | 'model', by: string}} Level
+ * @typedef {Record<'zone' | 'team' | 'provider', string | null>} Filter
+ */
+
 const longDay = new Intl.DateTimeFormat('en-GB', { weekday: 'long', day: 'numeric', month: 'long', timeZone: 'UTC' });
 
 // levels are by the number of names that the user has chosen: none, a team, or a team and a person.
+/** @type {Level[]} */
 const levels = [
   { title: 'Teams', column: 'Team', dimension: 'team', by: 'team' },
   { title: 'People and agents', column: 'Name', dimension: 'agent', by: 'team,agent' },
@@ -18,8 +27,10 @@ const levels = [
 // mostRows bounds the table, which begins with the largest amount.
 const mostRows = 200;
 
+/** @param {string} name */
 const label = (name) => name || 'No team';
 
+/** @type {(day: string, filter: Filter, chosen: string[], signal: AbortSignal) => Promise<Statement>} */
 async function loadDay(day, filter, chosen, signal) {
   const [team, agent] = chosen;
   const asked = { ...filter, team: filter.team || team, from: day, to: day };
@@ -32,6 +43,7 @@ async function loadDay(day, filter, chosen, signal) {
   return { currency: currency || 'USD', items: own.sort((a, b) => (b.amount || 0) - (a.amount || 0)) };
 }
 
+/** @param {{day: string, asked: URLSearchParams}} props */
 export function Day({ day, asked }) {
   const filter = { zone: asked.get('zone'), team: asked.get('team'), provider: asked.get('provider') };
   const chosen = asked.getAll('of').slice(0, levels.length - 1);
@@ -47,6 +59,7 @@ export function Day({ day, asked }) {
   <//>`;
 }
 
+/** @param {Statement & {level: Level, addressOf: (name: string) => string}} props */
 function Parts({ items, currency, level, addressOf }) {
   if (!items.length) return html`<section class="card"><${Empty} icon="usage" title="No usage on this day" /></section>`;
   const total = decimal(items.reduce((sum, i) => sum + nanos(i.amount || '0'), 0n));
