@@ -206,7 +206,11 @@ func (r *Report) Problems() []string {
 	}
 	if len(r.DistrustedHosts) > 0 {
 		lines = append(lines, fmt.Sprintf("a client of %s sent no request, probably because it rejects the certificate of the run or "+
-			"needs gRPC: make it use HTTP and trust the file in $%s, or pass --no-intercept", listHosts(r.DistrustedHosts), bundleVariable))
+			"needs gRPC: make it use HTTP and trust the file in $%s, or pass --no-intercept, which caps only the calls to base URLs",
+			listHosts(r.DistrustedHosts), bundleVariable))
+	}
+	if slices.Contains(r.DistrustedHosts, "api.x.ai") {
+		lines = append(lines, "xAI's SDK has only gRPC, which clawd cannot cap: use OpenAI's SDK with the base URL https://api.x.ai/v1")
 	}
 	if r.Failure != "" {
 		lines = append(lines, r.Failure)

@@ -87,7 +87,7 @@ class Check:
         closing = run.end()
         if self.providers.seen != GREETED or f" {len(GREETED)} calls" not in closing:
             self.faults.append(f"the SDKs have reached {self.providers.seen}\n{done.stdout}{done.stderr}{closing}")
-        return next((line for line in closing.splitlines() if "api.x.ai" in line and "gRPC" in line), "")
+        return next((line for line in closing.splitlines() if "https://api.x.ai/v1" in line and "gRPC" in line), "")
 
     def hosts(self, sdk: SDK) -> int:
         """Returns the number of capped hosts."""
