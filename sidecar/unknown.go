@@ -12,7 +12,7 @@ var (
 	// modelInPath matches a method of a model in Google's style.
 	modelInPath = regexp.MustCompile(`(?i)/models/([^/:]+):\w+$`)
 	// bulkJob matches the routes that train or run a model on whole files. No allowance comes near their cost.
-	bulkJob = regexp.MustCompile(`/(batchpredictionjobs|tuningjobs|fine-tunes)$`)
+	bulkJob = regexp.MustCompile(`/(batchpredictionjobs|tuningjobs|fine-tunes|model-invocation-job|model-customization-jobs)$`)
 )
 
 // unknownEndpoint is that of a route which no reader knows.
