@@ -279,10 +279,6 @@ func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *en
 	if err := c.inTurn(ctx, func() { q.parse(e) }); err != nil {
 		return nil, err
 	}
-	needsFetching := e.fetchedLater || q.expects.background && !q.stream
-	if needsFetching && s.opts.ModelCallsOnly && c.lentIn != "" { // The caller would pay for a result that it cannot get.
-		return nil, errModelCallsOnly
-	}
 	q.readBedrockHeaders(r.Header)
 	if c.keepsSignature(r) || directionOf(r).Unchanged {
 		q.call.MinOutputTokens = 0

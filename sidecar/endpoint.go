@@ -25,8 +25,8 @@ type endpoint struct {
 	model      string         // as the path names it
 	deployment bool           // the owner of the account has chosen that name
 	keyHeader  string         // where the interface expects a key; "" = Authorization
-	// fetchedLater reports that only a further request gets the result, and ownKey that the credential is never lent for that one.
-	fetchedLater, ownKey bool
+	// ownKey reports that only a further request gets the result, for which the credential is never lent.
+	ownKey bool
 	// count returns the request for the provider's free token counter, or no body if there is none. It may be nil.
 	count func(r *request, escapedPath string) (path string, body []byte)
 	// isFree exempts a request by its body. It may be nil.

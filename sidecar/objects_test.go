@@ -154,10 +154,10 @@ func TestTheCredentialCanBeRestrictedToModelCalls(t *testing.T) {
 	for _, call := range []string{"POST /files", "GET /files", "GET /responses/resp_1", "GET /messages/batches"} {
 		one.ask(http.StatusForbidden, call, "")
 	}
-	// The caller could not fetch what these calls create.
-	one.ask(http.StatusForbidden, "POST /messages/batches", batch)
-	one.ask(http.StatusForbidden, "POST /videos", `{"model":"sora-2"}`)
-	one.ask(http.StatusForbidden, "POST /responses", `{"model":"gpt-4o","background":true}`)
+	// These are calls of models, too. Another program may fetch their results.
+	one.ask(http.StatusOK, "POST /messages/batches", batch)
+	one.ask(http.StatusOK, "POST /videos", `{"model":"sora-2"}`)
+	one.ask(http.StatusOK, "POST /responses", `{"model":"gpt-4o","background":true}`)
 	one.ask(http.StatusOK, "GET /models", "")
 	one.ask(http.StatusOK, "POST /responses/input_tokens", `{"model":"gpt-4o","input":"Hi"}`)
 	response := one.create("POST /responses", `{"model":"gpt-4o","input":"Hi"}`)

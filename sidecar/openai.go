@@ -66,10 +66,8 @@ func openAIEndpoint(p routePath) (e endpoint, ok bool) {
 		e.read = readSearch
 	case p.own == "/videos":
 		e.read = func(r *request) { readVideo(r, defaultVideoSeconds) }
-		e.fetchedLater = true
 	case otherVideo.MatchString(p.own):
 		e.read = func(r *request) { readVideo(r, 0) }
-		e.fetchedLater = true
 	case ends("/ocr"):
 		e.read = readOCR
 	default:
