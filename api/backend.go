@@ -10,6 +10,7 @@ type PublicBackend interface {
 	Limiter
 	OnceKeeper
 	Holds
+	MessageBatches
 	Billing
 	Agents
 	Policies

@@ -230,7 +230,7 @@ func TestContractSchemas(t *testing.T) {
 		"StopRequest": wire.StopRequest{}, "StopList": wire.StopList{}, "ResumeResponse": wire.ResumeResponse{},
 		"Amounts": wire.Amounts{}, "LimitState": wire.LimitState{}, "RightsHolder": wire.RightsHolder{},
 		"Weights": ratelimit.Weights{}, "TokenClasses": wire.TokenClasses{}, "Limit": ratelimit.LimitSpec{}, "Window": ratelimit.Window{},
-		"WindowAnchor": ratelimit.WindowAnchor{},
+		"WindowAnchor": ratelimit.WindowAnchor{}, "MessageBatch": wire.MessageBatch{}, "ToolUse": rating.ToolUse{},
 	}
 	for name, v := range types {
 		ref := c.doc.Components.Schemas[name]

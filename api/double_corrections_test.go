@@ -37,3 +37,13 @@ func (d *double) CorrectPrice(_ context.Context, _ string, p wire.Price, reason,
 	p.Corrections = []rating.PriceCorrection{{At: noon, Reason: reason, By: by, Former: rating.Price{Currency: "USD", InputPerMillion: 2500 * rating.Unit}}}
 	return p, err
 }
+
+// MessageBatch knows no batch.
+func (d *double) MessageBatch(context.Context, string, string) (wire.MessageBatch, error) {
+	return wire.MessageBatch{}, api.ErrNotFound
+}
+
+// PutMessageBatch accepts every batch.
+func (d *double) PutMessageBatch(_ context.Context, _, _ string, b *wire.MessageBatch) (wire.MessageBatch, error) {
+	return *b, nil
+}

@@ -1412,6 +1412,56 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/message-batches/{id}:
+    parameters:
+      - { name: id, in: path, required: true, description: "A sidecar uses a hash of the URL of the batch.", example: 9f2c, schema: { type: string, minLength: 1 } }
+    get:
+      operationId: getMessageBatch
+      tags: [rating]
+      summary: Read a sidecar's record of a batch of calls at a provider.
+      responses:
+        "200":
+          description: The record.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/MessageBatch" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+    put:
+      operationId: putMessageBatch
+      tags: [rating]
+      summary: Record the batch of an open hold, or bill its results.
+      description: |
+        For sidecars. The first call with `ended` settles the hold, or corrects the usage event with which it has ended. Later calls
+        change nothing. The caller needs the right to end the hold.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/MessageBatch" }
+            examples:
+              sent: { value: { reservation: HOLD, agent: bot, usage: { model: claude-haiku-4-5, requests: 2, service_tier: batch } } }
+      responses:
+        "200":
+          description: The record.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/MessageBatch" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
   /v1/usage/closing:
     get:
       operationId: getUsageClosing
@@ -4476,6 +4526,19 @@ components:
           type: array
           items: { $ref: "#/components/schemas/Hold" }
         next: { type: string }
+    MessageBatch:
+      type: object
+      additionalProperties: false
+      required: [reservation, agent, usage]
+      properties:
+        reservation: { type: string, description: The ID of the hold. }
+        agent: { type: string, description: The agent of the hold. }
+        ended: { type: boolean, description: "`usage` and `tools` are what the results state, and no estimates." }
+        usage: { $ref: "#/components/schemas/HoldUsage" }
+        tools: { $ref: "#/components/schemas/ToolUse" }
+        provider: { type: string, description: As in a settlement. }
+        host: { type: string, description: As in a settlement. }
+        free: { type: boolean, description: As in a settlement. }
     SettleRequest:
       type: object
       additionalProperties: false
@@ -4504,22 +4567,23 @@ components:
             states replaces the counts of `tokens`, `amounts` and `usage`, so `usage` needs only `model`.
           oneOf: [{ type: object }, { type: array, items: { type: object } }]
         partial_usage: { type: boolean, description: "The model has generated more than `provider_usage` states, as in a stream that was cut off. The larger output counts, as an estimate." }
-        tools:
-          type: object
-          additionalProperties: false
-          description: What the provider's tools have used, beside searches. The node adds their estimated fees.
-          properties:
-            code_sessions: { type: integer, minimum: 0, maximum: 100000000 }
-            file_searches: { type: integer, minimum: 0, maximum: 100000000 }
-            images: { type: integer, minimum: 0, maximum: 100000000, description: "Counts only without `image_output_tokens`." }
-            image_input_tokens: { type: integer, minimum: 0, maximum: 100000000 }
-            image_output_tokens: { type: integer, minimum: 0, maximum: 100000000 }
-            other: { type: integer, minimum: 0, maximum: 100000000, description: "Tools whose use the answer does not show." }
-            runs:
-              type: array
-              maxItems: 32
-              description: Parts of `usage` that are priced separately. Each has a `model`, by default that of the call, and the quantities of a usage.
-              items: { type: object }
+        tools: { $ref: "#/components/schemas/ToolUse" }
+    ToolUse:
+      type: object
+      additionalProperties: false
+      description: What the provider's tools have used, beside searches. The node adds their estimated fees.
+      properties:
+        code_sessions: { type: integer, minimum: 0, maximum: 100000000 }
+        file_searches: { type: integer, minimum: 0, maximum: 100000000 }
+        images: { type: integer, minimum: 0, maximum: 100000000, description: "Counts only without `image_output_tokens`." }
+        image_input_tokens: { type: integer, minimum: 0, maximum: 100000000 }
+        image_output_tokens: { type: integer, minimum: 0, maximum: 100000000 }
+        other: { type: integer, minimum: 0, maximum: 100000000, description: "Tools whose use the answer does not show." }
+        runs:
+          type: array
+          maxItems: 32
+          description: Parts of `usage` that are priced separately. Each has a `model`, by default that of the call, and the quantities of a usage.
+          items: { type: object }
     SettleAmounts:
       type: object
       additionalProperties: false

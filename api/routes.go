@@ -68,7 +68,7 @@ func publicRoutes(o Options) ([]route, error) {
 	effects := newEffectReporter(b, o.Now)
 	// The most frequent calls come first, since the router tries the routes in this order.
 	routes := slices.Concat(limitRoutes(b, o), prices{b, effects}.routes(), agents{b, effects}.routes(b), stops{b}.routes(),
-		corrections{b, effects}.routes(), closings{b}.routes(), policies{b, effects}.routes(),
+		corrections{b, effects}.routes(), messageBatches{b}.routes(), closings{b}.routes(), policies{b, effects}.routes(),
 		teams{b, o.Sidecar}.routes(), pools{b}.routes(), keys{b}.routes(w, b), cluster{b}.routes(),
 		apiKeys{b}.routes(), tenants{b}.routes(), auditLog{b}.routes(), newPulse(b, o).routes(), streams.routes())
 	routes = append(routes, route{http.MethodGet, "/v1/whoami", access.Known, forwarded | whileLoading, serveIdentity}, route{

@@ -34,6 +34,8 @@ var scopeRules = map[string]scopeRule{
 	"POST " + settleTemplate:         byHandler,
 	"GET /v1/reservations/{id}":      byHandler,
 	"DELETE /v1/reservations/{id}":   byHandler,
+	"GET /v1/message-batches/{id}":   byHandler,
+	"PUT /v1/message-batches/{id}":   byHandler,
 	"GET /v1/hold-stream":            byHandler,
 	"GET /v1/agents":                 byHandler,
 	"GET /v1/budgets":                byHandler,

@@ -69,7 +69,7 @@ func TestNoRouteLeavesTheScope(t *testing.T) {
 	for route, a := range matrix {
 		method, _, _ := strings.Cut(route, " ")
 		for role, key := range keys {
-			status, text := g.call(method, names.Replace(a.path), a.body, key)
+			status, text := g.call(method, names.Replace(a.path), names.Replace(a.body), key)
 			refused := status == http.StatusForbidden || status == http.StatusNotFound && strings.Contains(route, "{id}")
 			if want := !has(a.may, role) || a.scope == wholeTenant || a.scope == named; refused != want || status >= 500 {
 				t.Errorf("%s as %s: %d, want refused %v\n%s", route, role, status, want, text)
@@ -99,6 +99,8 @@ func TestRolesWithinTheScope(t *testing.T) {
 			var other wire.APIKey
 			if strings.Contains(a.path, "SHAREDHOLD") {
 				g.expect(http.StatusCreated, "POST", "/v1/agents/mine/reservations", `{"tokens":1}`, g.key(foreign, access.Consumer), &held)
+				batch := `{"reservation":"` + held.ID + `","agent":"mine","usage":{"model":"m"}}`
+				g.expect(http.StatusOK, "PUT", "/v1/message-batches/"+held.ID, batch, g.key(foreign, access.Consumer), new(wire.MessageBatch))
 			} else if strings.Contains(a.path, "SHAREDKEY") {
 				other = g.bound(access.Agent)
 			}

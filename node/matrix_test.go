@@ -100,6 +100,10 @@ var matrix = map[string]attempt{
 	"GET /v1/usage":                            {"/v1/usage", "", readers, wholeTenant},
 	"GET /v1/usage/summary":                    {"/v1/usage/summary", "", readers, wholeTenant},
 	"GET /v1/usage/conflicts":                  {"/v1/usage/conflicts", "", readers, wholeTenant},
+	"GET /v1/message-batches/{id}":             {"/v1/message-batches/SHAREDHOLD", "", tenantly, named},
+	"PUT /v1/message-batches/{id}": {
+		"/v1/message-batches/SHAREDHOLD", `{"reservation":"SHAREDHOLD","agent":"shared","usage":{"model":"m"}}`, tenantly, named,
+	},
 	"POST /v1/usage/corrections": {
 		"/v1/usage/corrections", `{"event_id":"shared","reason":"mine","void":true}`, managers, wholeTenant,
 	},

@@ -3,84 +3,177 @@ package sidecar
 import (
 	"bufio"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
 	"sync"
 
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/feature/modelcall"
 )
 
-// A batch of messages keeps its hold until it has results. The sidecar fetches them by itself, because Anthropic's clients read them
-// from the provider's own address, whatever their base URL is.
+// A batch of messages keeps its hold until it has results, or until its sidecar stops and bills an estimate. The nodes have a record of
+// it, with which any sidecar can bill the results later. A sidecar fetches them by itself, because a program may read only a part, and
+// Anthropic's clients read them from the provider's own address, whatever their base URL is.
 
-type batchName struct{ tenant, upstream, id string }
+type batchName struct{ tenant, id string }
 
-// openBatches are the batches whose holds are open. The zero value is empty.
+// openBatches are the batches whose holds this sidecar has. The zero value is empty.
 type openBatches struct {
 	byName sync.Map // of batchName to *batch
 }
 
 type batch struct {
-	mu   sync.Mutex // one look at a time, and one settlement
-	call *call
+	batchName
+	path string // at the upstream, escaped
+	call *call  // has sent the batch, or asks for it
+
+	mu     sync.Mutex // one look at a time, and one settlement
+	record wire.MessageBatch
+}
+
+// batchAt names a batch by its whole URL, so that no other server can state its results.
+func (c *call) batchAt(path string) *batch {
+	u := c.to.url
+	host := strings.TrimSuffix(strings.ToLower(u.Host), ":443")
+	sum := sha256.Sum256([]byte(u.Scheme + "://" + host + strings.TrimRight(u.EscapedPath(), "/") + path))
+	return &batch{batchName: batchName{c.hold.Tenant, hex.EncodeToString(sum[:])}, path: path, call: c}
 }
 
 // open adds a batch. The result follows the batch, and bills its estimate if that ends without results.
 func (o *openBatches) open(c *call) (finish func()) {
-	b, name := &batch{call: c}, batchName{c.hold.Tenant, c.to.name, strings.ToLower(c.meter.id)}
-	o.byName.Store(name, b)
+	b, d := c.batchAt(c.storedPath()), &c.description
+	b.record = wire.MessageBatch{
+		Reservation: c.hold.ID, Agent: c.hold.Agent, Provider: d.Provider, Host: d.Host, Free: d.Free,
+		Usage: wire.HoldUsage{Model: d.Model, Usage: c.meter.total(), Session: c.hold.Session, Tag: c.hold.Tag},
+	}
+	if c.meter.expects.otherTools {
+		b.record.Tools.Other = 1
+	}
+	b.share(context.Background())
+	o.byName.Store(b.batchName, b)
 	return func() {
 		c.poll(b.look)
-		o.byName.CompareAndDelete(name, b)
+		o.byName.CompareAndDelete(b.batchName, b)
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if !c.settled.Load() {
-			c.end(c.used())
+			b.settle(context.Background())
 		}
 	}
 }
 
 // refresh looks at the batch that a request names, if there is one. So a batch is billed before its program can delete it or exit.
-func (o *openBatches) refresh(ctx context.Context, c *call) {
-	if b, isOpen := o.byName.Load(batchName{c.hold.Tenant, c.to.name, objectPathOf(c.route.path).id}); isOpen {
-		b.(*batch).look(ctx)
+func (o *openBatches) refresh(ctx context.Context, c *call, r *http.Request) {
+	object := objectPathOf(c.route.path)
+	if object.collection != "messages/batches" || object.id == "" {
+		return
+	}
+	b := c.batchAt(strings.TrimSuffix(strings.TrimRight(c.route.escaped, "/"), object.rest))
+	if own, isOpen := o.byName.Load(b.batchName); isOpen {
+		own.(*batch).look(ctx)
+		return
+	}
+	records := c.server.opts.Batches
+	if records == nil {
+		return
+	}
+	var err error
+	b.record, err = records.MessageBatch(ctx, b.tenant, b.id)
+	switch {
+	case errors.Is(err, api.ErrNotFound):
+	case err != nil:
+		b.logUnshared(err)
+	case !b.record.Ended:
+		c.header = r.Header
+		c.query = r.URL.RawQuery
+		b.fetch(ctx)
+		if b.record.Ended {
+			b.share(ctx)
+		}
 	}
 }
 
-// look settles the batch if it has ended.
+// share gives the record to the nodes, and takes theirs, in which another sidecar may have stored the results.
+func (b *batch) share(ctx context.Context) {
+	records := b.call.server.opts.Batches
+	if records == nil || b.record.Reservation == "" || b.record.Usage.Model == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), inquiryTime)
+	defer cancel()
+	stored, err := records.PutMessageBatch(ctx, b.tenant, b.id, &b.record)
+	if err != nil {
+		b.logUnshared(err)
+		return
+	}
+	b.record = stored
+}
+
+func (b *batch) logUnshared(err error) {
+	s := b.call.server
+	s.lines.Log(s.opts.API.Logger, slog.LevelWarn, s.gateway.Now(), "the sidecar cannot update the record of a batch, which may cost its estimate",
+		"path", b.path, "error", err)
+}
+
+// look settles the hold of the batch if that has ended.
 func (b *batch) look(ctx context.Context) (found, finished bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	c := b.call
-	if c.settled.Load() {
+	if b.call.settled.Load() {
 		return true, true
 	}
+	found, finished = b.fetch(ctx)
+	if finished {
+		b.settle(ctx)
+	}
+	return found, finished
+}
+
+// settle ends the hold. If the nodes have billed the results, it repeats their settlement, because the Limiter may hold more for the call.
+func (b *batch) settle(ctx context.Context) {
+	b.share(ctx)
+	used := Used{Model: b.record.Usage.Model, Usage: b.record.Usage.Usage, Tools: b.record.Tools}
+	switch c := b.call; {
+	case !b.record.Ended:
+		c.end(c.used())
+	case used.Tokens() == 0:
+		c.cancel()
+	default:
+		c.end(used)
+	}
+}
+
+// fetch puts the results into the record if they state the cost of every request.
+func (b *batch) fetch(ctx context.Context) (found, finished bool) {
 	if status := b.status(ctx); status != "ended" {
 		return status != "", false
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	results := c.inquire(ctx, http.MethodGet, c.storedPath()+"/results", nil)
+	results := b.call.inquire(ctx, http.MethodGet, b.path+"/results", nil)
 	if results == nil {
 		return false, false
 	}
 	defer func() { _ = results.Close() }() // It is only read.
-	runs, count, err := readResults(results, c.newBuffer())
-	switch {
-	case err != nil:
+	runs, count, err := readResults(results, b.call.newBuffer())
+	if err != nil {
 		return false, false
-	case count < c.meter.expects.requests: // Another download would not tell more.
-		c.end(c.used())
-	case len(runs) == 0:
-		c.cancel()
-	default:
-		answer := modelcall.Answer{Usage: runs.Sum(), Stated: true, Tier: []byte(c.meter.expects.tier)}
-		answer.Tools.Runs = runs.IfSeveral()
-		c.meter.add(&answer)
-		c.end(c.used())
+	}
+	if u := &b.record.Usage.Usage; count >= u.Requests {
+		sum := runs.Sum()
+		sum.Requests = u.Requests
+		sum.ServiceTier = u.ServiceTier
+		*u = sum
+		runs.DropCommonModel()
+		b.record.Tools.Runs = runs.IfSeveral()
+		b.record.Ended = true
 	}
 	return true, true
 }
@@ -89,7 +182,7 @@ func (b *batch) look(ctx context.Context) (found, finished bool) {
 func (b *batch) status(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, inquiryTime)
 	defer cancel()
-	body := b.call.inquire(ctx, http.MethodGet, b.call.storedPath(), nil)
+	body := b.call.inquire(ctx, http.MethodGet, b.path, nil)
 	if body == nil {
 		return ""
 	}
@@ -112,7 +205,7 @@ func readResults(results io.Reader, line buffer) (runs modelcall.Runs, count uin
 		if errors.Is(err, bufio.ErrBufferFull) {
 			continue
 		}
-		if runs.AddResult(line.data) {
+		if json.Valid(line.data) && runs.AddResult(line.data) { // A line that is cut off may have a part of its usage.
 			count++
 		}
 		line.data = line.data[:0]

@@ -165,7 +165,7 @@ func (s *Server) admit(ctx context.Context, c *call, r *http.Request) (*Denial, 
 	c.onUncapped = directionOf(r).OnUncapped
 	switch e.cost {
 	case free, own:
-		s.batches.refresh(ctx, c)
+		s.batches.refresh(ctx, c, r)
 		return nil, s.opts.Limiter.MayContinue(&c.hold) // No hold will find out that the agent is stopped.
 	case storage:
 		c.description = ratelimit.ModelCall{Route: ratelimit.RouteStorage, Provider: c.to.name, Free: c.to.free, NoOutput: true}

@@ -60,6 +60,7 @@ func TestCallsBesideChatsAreCappedAndBilled(t *testing.T) {
 		}
 		w.counted(`clawd_sidecar_uncapped_calls_total{upstream="openai"} 4`)
 		w.send(http.StatusTooManyRequests, http.MethodPost, "/openai/v1/fine-tunes", `{}`)
+		w.send(http.StatusTooManyRequests, http.MethodPost, "/openai/model-invocation-job", `{}`)
 
 		w.assumeUnder("1")
 		w.send(http.StatusTooManyRequests, http.MethodPost, "/openai/v1/deployments", `{}`)
@@ -102,14 +103,71 @@ func TestABatchCostsWhatItsResultsState(t *testing.T) {
 	})
 }
 
-func TestABatchThatOutlivesTheSidecarCostsItsMaximums(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, setup{})
-	w.capAt(100, "strict")
-	w.say(`{"id":"B1","processing_status":"in_progress"}`)
-	w.send(http.StatusOK, http.MethodPost, batches, batch)
-	w.check(w.stopSidecar(time.Minute))
-	w.owes(1001)
+// otherSidecar returns the world as the programs of a further sidecar see it.
+func (w *world) otherSidecar() *world {
+	other := *w
+	settings := sidecar.Settings{Models: []string{"openai=" + w.URL + "/base", "elsewhere=" + w.URL}}
+	other.alone = must(standalone.Open(w.t.Context(), standalone.Options{Settings: settings, Client: w.cl, HoldTimeout: time.Minute, Addr: anyPort}))
+	other.url = "http://" + other.alone.Addr()
+	w.t.Cleanup(func() { w.check(other.stopSidecar(time.Minute)) })
+	return &other
+}
+
+// endBatch shows the results only to requests with the query "ended", so that the sidecar which has sent the batch does not find them.
+func (w *world) endBatch(results string) {
+	w.answerWith(func(out http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.RawQuery != "ended":
+			_, _ = io.WriteString(out, `{"id":"B1","processing_status":"in_progress"}`)
+		case strings.HasSuffix(r.URL.Path, "/results"):
+			_, _ = io.WriteString(out, results)
+		default:
+			_, _ = io.WriteString(out, `{"id":"B1","processing_status":"ended"}`)
+		}
+	})
+}
+
+func resultOf(model string) string {
+	return `{"result":{"type":"succeeded","message":{"model":"` + model + `","usage":{"input_tokens":7,"output_tokens":13}}}}` + "\n"
+}
+
+func TestABatchThatOutlivesItsSidecarIsCorrectedOnce(t *testing.T) {
+	inBoth(t, setup{}, func(_ *testing.T, w *world) {
+		w.capAt(100, "strict")
+		result, first := resultOf("m-1"), w.otherSidecar()
+		w.endBatch("")
+		first.send(http.StatusOK, http.MethodPost, batches, batch)
+		w.check(first.stopSidecar(time.Minute))
+		for _, part := range []string{result, result + strings.TrimSuffix(result, "3}}}}\n")} {
+			w.endBatch(part)
+			w.send(http.StatusOK, http.MethodGet, batches+"/B1/results?ended", "")
+			w.owes(1001)
+		}
+		w.endBatch(result + result)
+		third := w.otherSidecar()
+		third.send(http.StatusOK, http.MethodGet, "/elsewhere/v1/messages/batches/B1?ended", "")
+		w.owes(1001)
+		for _, reader := range []*world{w, w, third} {
+			reader.send(http.StatusOK, http.MethodGet, batches+"/B1/results?ended", "")
+			w.owes(40)
+			w.charged("a", 40)
+		}
+	})
+}
+
+func TestAnotherSidecarSettlesAnOpenBatchByTheModelsOfItsResults(t *testing.T) {
+	inBoth(t, setup{}, func(_ *testing.T, w *world) {
+		w.capAt(100, "strict")
+		must(w.cl.Prices.Put(w.t.Context(), client.Price{Model: "dear", Currency: "USD", OutputPerMillion: 10_000 * rating.Unit}))
+		first := w.otherSidecar()
+		w.endBatch(resultOf("m") + resultOf("dear"))
+		first.send(http.StatusOK, http.MethodPost, batches, batch)
+		w.send(http.StatusOK, http.MethodDelete, batches+"/B1?ended", "")
+		w.check(first.stopSidecar(time.Minute))
+		w.check(first.alone.Unrecorded())
+		w.owes(150)
+		w.charged("a", 40)
+	})
 }
 
 func TestOldAndNewClientsOfTogetherShareABaseURL(t *testing.T) {

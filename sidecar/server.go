@@ -28,6 +28,8 @@ type Options struct {
 	Limiter Limiter
 	// Objects keeps the tenants that borrow a credential apart. Default: all callers are of one tenant.
 	Objects Objects
+	// Batches lets sidecars bill each other's batches. Default: a batch that outlives its sidecar costs its estimate.
+	Batches api.MessageBatches
 	// API admits and counts requests. Gate, Logger and Registerer are required; Now, MaxHeldBytes and Memory apply, too.
 	API api.Options
 	// Listener has the time limits and bounds of connections.

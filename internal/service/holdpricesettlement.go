@@ -129,6 +129,9 @@ func (s *Service) tariffOfUsage(st *hold.Settlement) (*rating.Tariff, error) {
 		return t, err
 	}
 	h, err := s.replica.Holds.Get(s.Now(), st.Tenant, st.ID)
+	if err != nil && st.Usage.Agent != "" { // A batch has outlived its hold, whose settlement has published what it needs.
+		return t, nil
+	}
 	if err != nil || !h.Money.Limited {
 		return t, err
 	}
@@ -138,11 +141,15 @@ func (s *Service) tariffOfUsage(st *hold.Settlement) (*rating.Tariff, error) {
 // assumesPrice reports whether a limit that counts the call of a settlement has unknown_cost=assume. The call has taken place, so
 // other limits no longer have a say.
 func (s *Service) assumesPrice(st *hold.Settlement) (bool, error) {
-	h, err := s.replica.Holds.Get(s.Now(), st.Tenant, st.ID)
-	if err != nil {
-		return false, err
+	agent := st.Usage.Agent // Only a batch names it, because it may outlive its hold.
+	if agent == "" {
+		h, err := s.replica.Holds.Get(s.Now(), st.Tenant, st.ID)
+		if err != nil {
+			return false, err
+		}
+		agent = h.Agent
 	}
 	call := ratelimit.Request{Provider: st.Names.Server(), ModelName: st.Names.Requested, PricedAs: st.Names.Answered}
-	policy, _ := s.replica.Buckets.Policies().Table(st.Tenant).Lookup(h.Agent)
+	policy, _ := s.replica.Buckets.Policies().Table(st.Tenant).Lookup(agent)
 	return slices.ContainsFunc(policy.Plan.Rules, func(r *ratelimit.Rule) bool { return r.Assumes && r.AppliesTo(&call) }), nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/api"
 )
 
-// objectsTenant has the owners of the objects at providers in its store. No key can belong to it, because the API refuses names with control
+// objectsTenant has the records of the objects at providers in its store. No key can belong to it, because the API refuses names with control
 // characters.
 const objectsTenant = "\tobjects"
 
@@ -34,10 +34,13 @@ func (s *Service) ObjectOwner(ctx context.Context, id string) (string, error) {
 
 // RecordObject implements sidecar.Objects.
 func (s *Service) RecordObject(ctx context.Context, id, tenant string, lifetime time.Duration) error {
-	_, err := s.PutKey(ctx, api.Put{
-		Tenant: objectsTenant, Key: objectKey(id), Value: []byte(tenant), TTL: lifetime, Cond: api.Condition{NoneMatch: []string{"*"}},
-	})
-	if errors.Is(err, api.ErrPrecondition) { // The first owner stays.
+	return s.recordFirst(ctx, objectKey(id), []byte(tenant), lifetime)
+}
+
+// recordFirst stores a record unless its key has one.
+func (s *Service) recordFirst(ctx context.Context, key string, value []byte, lifetime time.Duration) error {
+	_, err := s.PutKey(ctx, api.Put{Tenant: objectsTenant, Key: key, Value: value, TTL: lifetime, Cond: api.Condition{NoneMatch: []string{"*"}}})
+	if errors.Is(err, api.ErrPrecondition) {
 		return nil
 	}
 	if err == nil && s.Clustered() && s.CheckReplicas(api.ReplicasAll) == nil {

@@ -33,6 +33,9 @@ type UsageChange struct {
 	// Usage counts instead of that of the event. The zero value voids the event.
 	Usage      rating.Usage
 	Reason, By string
+	// With a Model, the event keeps only its agent, its labels and its time, and is billed like a new one with this Cost.
+	Model string
+	Cost  rating.Cost
 }
 
 // correctionState has the events that this node has corrected, as long as their corrections are compared. The state lock
@@ -56,6 +59,12 @@ func (b *Ledger) CorrectUsage(now crdt.Instant, tenant string, ch *UsageChange) 
 	if err := b.regs.Admit(now, tenant); err != nil {
 		return c, false, commit.Wait{}, err
 	}
+	replacement := rating.Event{Model: ch.Model, Usage: ch.Usage, Cost: ch.Cost, OccurredAt: rating.UnixMS(now.Wall)}
+	if ch.Cost != (rating.Cost{}) {
+		if err := b.admitCost(now, tenant, &replacement); err != nil {
+			return c, false, commit.Wait{}, err
+		}
+	}
 	tx := b.node.Begin(now)
 	defer tx.End()
 	event, _, err := b.countedClaim(tx, claim.ForEvent(tenant, ch.EventID))
@@ -69,7 +78,13 @@ func (b *Ledger) CorrectUsage(now crdt.Instant, tenant string, ch *UsageChange) 
 	if err != nil {
 		return c, false, commit.Wait{}, err
 	}
-	lines, err := amendedLines(b.Book(tenant), ch.Usage, event, parts)
+	var lines []claim.Line
+	if ch.Model != "" {
+		replacement.OccurredAt = event.Event.OccurredAt
+		lines, err = linesOfEvent(b.Book(tenant), &replacement)
+	} else {
+		lines, err = amendedLines(b.Book(tenant), ch.Usage, event, parts)
+	}
 	if err != nil {
 		return c, false, commit.Wait{}, err
 	}
@@ -77,7 +92,7 @@ func (b *Ledger) CorrectUsage(now crdt.Instant, tenant string, ch *UsageChange) 
 		return c, repeated, commit.Wait{}, err
 	}
 	for _, part := range parts {
-		if (rating.CountsUnits(part.class) || part.class == rating.CostClass) && !c.Void() {
+		if (rating.CountsUnits(part.class) || part.class == rating.CostClass) && !c.Void() && ch.Model == "" {
 			continue // an amendment states only tokens and requests
 		}
 		void, _, err := b.correctPart(tx, tenant, &UsageChange{EventID: ch.EventID + part.class, Reason: ch.Reason, By: ch.By}, part.Event, nil)
@@ -87,6 +102,16 @@ func (b *Ledger) CorrectUsage(now crdt.Instant, tenant string, ch *UsageChange) 
 		c.Parts = append(c.Parts, void)
 	}
 	return c, repeated, b.node.RequestFlush(), nil
+}
+
+func linesOfEvent(book *rating.Book, e *rating.Event) (lines []claim.Line, err error) {
+	for _, part := range book.Split(e) {
+		lines = append(lines, claim.Line{Model: part.Model, Price: priceOf(book, &part), Usage: part.Usage})
+	}
+	if len(lines) > len(rating.PartClasses) { // The format of a correction has no room for more.
+		return nil, errkind.New(errkind.Unprocessable, "a correction cannot have all classes of usage at once")
+	}
+	return lines, nil
 }
 
 // amendedLines divides amended usage as a new event would be divided. It returns nil if all of it belongs to the line of the event.

@@ -220,7 +220,7 @@ func (b *Ledger) KeepCharge(tx commit.Tx, s *hold.Settlement, h *hold.Hold, even
 	for _, bucket := range h.MoneyBuckets {
 		c.Effects = append(c.Effects, ratelimit.Effect{Bucket: bucket, Tokens: int64(v.Money.Charged), Unit: ratelimit.Money})
 	}
-	expires := tx.Now.Wall + b.eventLife(s.Tenant).Milliseconds()
+	expires := out.DedupeUntil
 	for _, part := range out.parts { // each has its own price, which may be corrected alone
 		if err := b.writeCharge(tx, part.id, c.Cut(part.takes), expires); err != nil {
 			return err

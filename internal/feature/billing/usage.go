@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -21,6 +22,9 @@ const (
 	MaxEventAge   = 24 * time.Hour  // older events are refused, unless the tenant has a longer closing period
 	MaxEventAhead = rating.MaxAhead // and so are events further in the future
 )
+
+// BatchLife is how long the estimate of a batch can be corrected at least. Anthropic keeps the results for 29 days.
+const BatchLife = 30 * 24 * time.Hour
 
 // Errors of usage events.
 var (
@@ -69,6 +73,7 @@ type Prepared struct {
 	event  rating.Event // with the time at which it occurred
 	before rating.Usage // of the month: the position of the event in the tiers of its price
 	lookup claim.Lookup
+	life   time.Duration // of its claims
 }
 
 // Prepare reads what Record needs of an event, and checks its age.
@@ -79,6 +84,10 @@ func (b *Ledger) Prepare(now crdt.Instant, tenant string, e *rating.Event) (p Pr
 	}
 	if err := b.closingOf(tenant).checkAge(now, int64(p.event.OccurredAt)); err != nil {
 		return p, err
+	}
+	p.life = b.eventLife(tenant)
+	if _, _, estimated := rating.ParseEstimate(e.Model); estimated && strings.HasPrefix(e.ServiceTier, "batch") {
+		p.life = max(p.life, BatchLife)
 	}
 	if e.Cost != (rating.Cost{}) {
 		if err := b.admitCost(now, tenant, &p.event); err != nil {
@@ -143,7 +152,7 @@ func (b *Ledger) Record(tx commit.Tx, tenant string, e *rating.Event, p *Prepare
 	case first != nil:
 		out, err = b.repeat(tx, tenant, e, p, first, parts)
 	case len(parts) == 1:
-		out, err = b.bill(tx, tenant, &parts[0], &p.lookup, fresh, &p.before)
+		out, err = b.bill(tx, tenant, &parts[0], &p.lookup, fresh, &p.before, p.life)
 	default:
 		out, err = b.billParts(tx, tenant, p, parts, fresh)
 	}
@@ -259,14 +268,14 @@ func (b *Ledger) billParts(tx commit.Tx, tenant string, p *Prepared, parts []rat
 			return out, err
 		}
 	}
-	out, err = b.bill(tx, tenant, &parts[0], &p.lookup, fresh, &p.before)
+	out, err = b.bill(tx, tenant, &parts[0], &p.lookup, fresh, &p.before, p.life)
 	for i := 1; err == nil && i < len(parts); i++ {
 		var of Outcome
 		part, s := &parts[i], &states[i]
 		if s.counted != nil {
 			of, err = outcomeOf(book, s.counted, rating.Usage{})
 		} else {
-			of, err = b.bill(tx, tenant, part, &s.lookup, s.fresh, &rating.Usage{})
+			of, err = b.bill(tx, tenant, part, &s.lookup, s.fresh, &rating.Usage{}, p.life)
 		}
 		out.add(part, &of)
 		out.parts = append(out.parts, billedPart{s.lookup.ID, requestOf(&part.Event, tenant, of.Price.Model, &of.Charge)})
@@ -301,11 +310,11 @@ func priceOf(book *rating.Book, part *rating.Part) claim.PriceRef {
 
 // bill counts a part that has no claim. fresh reports that this node has no register for it. After an error nothing has changed.
 func (b *Ledger) bill(
-	tx commit.Tx, tenant string, e *rating.Part, lookup *claim.Lookup, fresh bool, before *rating.Usage,
+	tx commit.Tx, tenant string, e *rating.Part, lookup *claim.Lookup, fresh bool, before *rating.Usage, life time.Duration,
 ) (out Outcome, err error) {
 	book := b.Book(tenant)
 	c := claim.Event{Header: claim.Header{Node: b.node.ID, At: b.node.Clock.Now(tx.Now.Wall), Applied: true}, Event: e.Event}
-	c.Expires = c.At.WallMS() + b.eventLife(tenant).Milliseconds()
+	c.Expires = c.At.WallMS() + life.Milliseconds()
 	if b.keepsDetails(tenant) {
 		c.Detail = claim.Detail{Kept: true, Labels: rating.Labels{Session: e.Session, Tag: e.Tag}}
 	}

@@ -76,6 +76,16 @@ func readIterations(s *jsonlex.Scanner) (runs Runs) {
 	return runs
 }
 
+// DropCommonModel gives runs that all name one model the model of their call, which may be an alias with a price of its own.
+func (r *Runs) DropCommonModel() {
+	if slices.ContainsFunc(*r, func(run rating.Run) bool { return run.Model != (*r)[0].Model }) {
+		return
+	}
+	for i := range *r {
+		(*r)[i].Model = ""
+	}
+}
+
 // AddResult adds a line of the results of a batch, and returns false if it does not tell what its request has cost.
 func (r *Runs) AddResult(line []byte) bool {
 	var kind []byte
@@ -95,7 +105,7 @@ func (r *Runs) AddResult(line []byte) bool {
 		})
 	})
 	if a.Stated {
-		r.Add(nil, a.Usage)
+		r.Add(a.Model, a.Usage)
 	}
 	return a.Stated || slices.Contains([]string{"errored", "canceled", "expired"}, string(kind))
 }

@@ -7,6 +7,8 @@ venv=$(tools/pytool.sh provider-sdks "$(date -u +%F)" openai anthropic google-ge
 find "$PWD/.tools" -maxdepth 1 -name 'provider-sdks-*' ! -path "$venv" -exec rm -rf {} +
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-unshare --net --pid --fork --kill-child --mount-proc bash -c 'ip link set lo up && env -i "$@"; exit $?' isolated \
-	PATH="$PATH" HOME="$work" TMPDIR="$work" CLAWD="$PWD/bin/clawd" PYTHONPYCACHEPREFIX="$venv/bytecode" \
-	"$venv/bin/python" "$PWD/test/calls/providers/check.py"
+for check in batches.py check.py; do
+	unshare --net --pid --fork --kill-child --mount-proc bash -c 'ip link set lo up && env -i "$@"; exit $?' isolated \
+		PATH="$PATH" HOME="$work" TMPDIR="$work" CLAWD="$PWD/bin/clawd" PYTHONPYCACHEPREFIX="$venv/bytecode" \
+		"$venv/bin/python" "$PWD/test/calls/providers/$check"
+done
