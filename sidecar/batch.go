@@ -46,6 +46,28 @@ func (c *call) batchAt(path string) *batch {
 	return &batch{batchName: batchName{c.hold.Tenant, hex.EncodeToString(sum[:])}, path: path, call: c}
 }
 
+// namedBatch returns the batch in the path of a request, or nil.
+func (c *call) namedBatch() *batch {
+	object := objectPathOf(c.route.path)
+	if object.collection != "messages/batches" || object.id == "" {
+		return nil
+	}
+	return c.batchAt(strings.TrimSuffix(strings.TrimRight(c.route.escaped, "/"), object.rest))
+}
+
+// namesOwnBatch reports whether a request is about a batch that its agent has sent through a sidecar.
+func (c *call) namesOwnBatch(ctx context.Context) (bool, error) {
+	b, records := c.namedBatch(), c.server.opts.Batches
+	if b == nil || records == nil {
+		return false, nil
+	}
+	record, err := records.MessageBatch(ctx, b.tenant, b.id)
+	if errors.Is(err, api.ErrNotFound) {
+		return false, nil
+	}
+	return record.Agent == c.hold.Agent, err
+}
+
 // open adds a batch. The result follows the batch, and bills its estimate if that ends without results.
 func (o *openBatches) open(c *call) (finish func()) {
 	b, d := c.batchAt(c.storedPath()), &c.description
@@ -71,11 +93,10 @@ func (o *openBatches) open(c *call) (finish func()) {
 
 // refresh looks at the batch that a request names, if there is one. So a batch is billed before its program can delete it or exit.
 func (o *openBatches) refresh(ctx context.Context, c *call, r *http.Request) {
-	object := objectPathOf(c.route.path)
-	if object.collection != "messages/batches" || object.id == "" {
+	b := c.namedBatch()
+	if b == nil {
 		return
 	}
-	b := c.batchAt(strings.TrimSuffix(strings.TrimRight(c.route.escaped, "/"), object.rest))
 	if own, isOpen := o.byName.Load(b.batchName); isOpen {
 		own.(*batch).look(ctx)
 		return

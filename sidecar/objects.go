@@ -83,7 +83,9 @@ func (s *Server) checkObjects(ctx context.Context, c *call, r *http.Request, e *
 	isUpload := c.object.collection == "files" || c.object.collection == "uploads"
 	countsTokens := c.object == objectPath{collection: "responses"}
 	if s.opts.ModelCallsOnly && e.cost == free && c.object.collection != "" && !countsTokens {
-		return errModelCallsOnly
+		if isOwn, err := c.namesOwnBatch(ctx); err != nil || !isOwn {
+			return cmp.Or(err, errModelCallsOnly)
+		}
 	}
 	if s.opts.Objects == nil {
 		return nil

@@ -46,6 +46,8 @@ func (a *account) serve(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, "event: response.created\ndata: {\"type\":\"response.created\",\"response\":{\"id\":\"resp_%d\"}}\n\n", a.created)
 	case call == "POST /responses":
 		fmt.Fprintf(w, `{"id":"resp_%d","usage":{"input_tokens":1,"output_tokens":1}}`, a.created)
+	case call == "POST /messages/batches":
+		fmt.Fprintf(w, `{"id":"msgbatch_%d","type":"message_batch","processing_status":"in_progress"}`, a.created)
 	case call == "POST /conversations":
 		fmt.Fprintf(w, `{"id":"conv_%d"}`, a.created)
 	default:
@@ -150,12 +152,21 @@ func TestAStoppedAgentGetsNoFreeRouteEither(t *testing.T) {
 
 func TestTheCredentialCanBeRestrictedToModelCalls(t *testing.T) {
 	t.Parallel()
-	one, _, _ := sharedAccount(t, true)
+	one, two, _ := sharedAccount(t, true)
 	for _, call := range []string{"POST /files", "GET /files", "GET /responses/resp_1", "GET /messages/batches"} {
 		one.ask(http.StatusForbidden, call, "")
 	}
+	sent := "/messages/batches/" + one.create("POST /messages/batches", batch)
+	for _, c := range []struct{ key, agent, path string }{{two.key, "a", sent}, {one.key, "colleague", sent}, {one.key, "a", sent + "0"}} {
+		// The calls of the provider prove nothing here, because the sidecar polls for the batch.
+		resp, text := one.do("GET", "/openai/v1"+c.path, c.agent, "", "Authorization", "Bearer "+c.key)
+		if resp.StatusCode != http.StatusForbidden {
+			t.Errorf("%s asks for %s, and gets %d %s", c.agent, c.path, resp.StatusCode, text)
+		}
+	}
+	one.ask(http.StatusOK, "GET "+sent, "")
+	one.ask(http.StatusOK, "GET "+sent+"/results", "")
 	// These are calls of models, too. Another program may fetch their results.
-	one.ask(http.StatusOK, "POST /messages/batches", batch)
 	one.ask(http.StatusOK, "POST /videos", `{"model":"sora-2"}`)
 	one.ask(http.StatusOK, "POST /responses", `{"model":"gpt-4o","background":true}`)
 	one.ask(http.StatusOK, "GET /models", "")
