@@ -257,7 +257,7 @@ func (w *world) checkVectors() {
 	members := w.members()
 	var all []crdt.VersionVector
 	for _, m := range members {
-		have := m.proc.rep.Peers.PullRequest(w.instant(m.proc)).Have
+		have := m.proc.rep.Peers.Received()
 		collected, err := m.proc.store.Collected()
 		w.must(err)
 		for o := range collected {

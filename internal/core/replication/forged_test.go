@@ -38,7 +38,7 @@ func TestForgedRowsOfALiveNode(t *testing.T) {
 	if got := victim.Consumed("bot"); got != 5 {
 		t.Errorf("the victim counts %d tokens, want 5", got)
 	}
-	if seq, wrote := victim.Peers.PullRequest(w.Now).Have[owner.Node.Run], owner.Peers.Stored()[owner.Node.Run]; seq != wrote {
+	if seq, wrote := victim.Peers.Received()[owner.Node.Run], owner.Peers.Stored()[owner.Node.Run]; seq != wrote {
 		t.Errorf("the victim has rows up to %d, the owner wrote %d", seq, wrote)
 	}
 	owner.Take("new", 7)

@@ -79,6 +79,12 @@ func (s *vectorState) forgetVector(o crdt.Origin) {
 	delete(s.dirtyVectors, o)
 }
 
+// Received returns the version vector in memory, including what is in doubt.
+func (s *State) Received() crdt.VersionVector {
+	defer s.node.Read().End()
+	return s.recv.Version()
+}
+
 // Stored returns the version vector of the last flush on disk.
 func (s *State) Stored() crdt.VersionVector {
 	defer s.node.Read().End()
