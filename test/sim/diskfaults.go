@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -182,6 +183,14 @@ func (w *world) noteOrphanedRows(p *process) {
 	if p.published > p.stored {
 		w.coverage.hit(covAdrift)
 		w.orphanedRows, w.lostDurable = true, w.lostDurable || p.partly
+	}
+}
+
+// noteLostVectors records the end of a process that has vectors in doubt. It has stored their rows, but not the vectors. If the writer
+// of such a row has not stored it, no vector may cover it any more.
+func (w *world) noteLostVectors(p *process) {
+	if p.rep != nil && !maps.Equal(p.rep.Peers.Received(), p.rep.Peers.PullRequest(w.instant(p)).Have) {
+		w.lostVectors = true
 	}
 }
 

@@ -75,6 +75,7 @@ func (w *world) stop(m *machine, c *chance) {
 func (w *world) end(m *machine) {
 	p := m.proc
 	w.noteOrphanedRows(p)
+	w.noteLostVectors(p)
 	m.owed = &promised{run: p.run, floor: p.floor, accepted: p.accepted, regs: p.regFloor, holds: p.holdFloor}
 	if p.troubled {
 		m.owed.members = p.rep.Peers.Members(w.instant(p))

@@ -36,3 +36,10 @@ func readPlan(t *testing.T, file string) *Plan {
 	}
 	return plan
 }
+
+// In this schedule, the only vector that covers a row is in doubt when its node crashes.
+func TestARowWithoutAVectorIsCollectedInTheEnd(t *testing.T) {
+	if v := Run(NewPlan(6306), Options{}).Violation; v != nil {
+		t.Fatal(v)
+	}
+}

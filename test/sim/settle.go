@@ -342,8 +342,8 @@ func (w *world) age() {
 		w.greetAll()
 		w.sweepAll()
 	}
-	if w.lostDurable {
-		// A run whose disk was lost may leave rows of an incomplete session. They are collected when the wait for
+	if w.lostDurable || w.orphanedRows && w.lostVectors {
+		// A run whose disk was lost, or never had its last rows, may leave rows that no vector covers. They are collected when the wait for
 		// members ends.
 		w.now += w.plan.Forget.Milliseconds() + w.maxClockDifference()
 		w.greetAll()

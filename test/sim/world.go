@@ -31,6 +31,7 @@ type world struct {
 	restored       bool  // a disk was restored from its backup
 	longIsolation  bool  // a process was isolated from a member for longer than the lifetime of a message
 	orphanedRows   bool  // rows outlived the registers that belong to them, see noteOrphanedRows
+	lostVectors    bool  // see noteLostVectors
 	doubled        bool  // two machines had one identity and overwrote each other's changes
 	calm           bool  // messages arrive at once
 	lag            lag
