@@ -1445,7 +1445,7 @@ paths:
           application/json:
             schema: { $ref: "#/components/schemas/MessageBatch" }
             examples:
-              sent: { value: { reservation: HOLD, agent: bot, usage: { model: claude-haiku-4-5, requests: 2, service_tier: batch } } }
+              sent: { value: { reservation: HOLD_ID, agent: bot, usage: { model: claude-haiku-4-5, requests: 2, service_tier: batch } } }
       responses:
         "200":
           description: The record.

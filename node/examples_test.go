@@ -2,6 +2,7 @@ package node
 
 import (
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -24,6 +25,11 @@ func TestExamplesOfTheReference(t *testing.T) {
 	if status, text := g.callAs("PUT", "/v1/policies/research", "application/json", team, admin); status != http.StatusCreated {
 		t.Fatalf("the budget that an example tops up: %d %s", status, text)
 	}
+	_, opened := g.callAs("POST", "/v1/agents/bot/reservations", "application/json", `{"tokens":1}`, admin)
+	hold := regexp.MustCompile(`"id":"(\w+)"`).FindStringSubmatch(opened)
+	if hold == nil {
+		t.Fatalf("the hold that an example names: %s", opened)
+	}
 	order := []string{"PUT", "POST", "GET", "DELETE"}
 	slices.SortStableFunc(examples, func(a, b reference.Example) int {
 		return slices.Index(order, a.Method) - slices.Index(order, b.Method)
@@ -42,7 +48,7 @@ func TestExamplesOfTheReference(t *testing.T) {
 		if path == "/v1/stream/stats" {
 			path += "?once=1"
 		}
-		status, text := g.callAs(e.Method, path, e.Type, e.Body, admin)
+		status, text := g.callAs(e.Method, path, e.Type, strings.ReplaceAll(e.Body, "HOLD_ID", hold[1]), admin)
 		invented := strings.Contains(path, "HOLD_ID") || strings.Contains(path, "0123456789abcdef") || strings.Contains(e.Body, "node-b")
 		switch {
 		case status < http.StatusMultipleChoices:
