@@ -25,26 +25,25 @@ func put(key, value string) api.Put {
 // Two nodes may write a key at the same instant. The loser must not get the entity tag of the winning value.
 func TestWritesOfTwoNodesAtTheSameInstantHaveDifferentTags(t *testing.T) {
 	t.Parallel()
-	var clock atomic.Int64
-	clock.Store(time.Now().UnixMilli())
-	at := func(name string) *Node {
+	start := time.Now().Truncate(time.Millisecond)
+	writeAt := func(name string) (version string) {
+		var passed atomic.Int64
 		o := peered(t, name)
-		o.Now = func() time.Time { return time.UnixMilli(clock.Load()) }
-		return open(t, o)
+		o.Now = func() time.Time { return start.Add(time.Duration(passed.Load())) }
+		n := open(t, o)
+		waitReady(t, n)
+		// Each idle page counts on within a millisecond that stands still, so the write comes late in a new one.
+		passed.Store(int64(time.Second + 999*time.Microsecond))
+		written, err := n.public().PutKey(t.Context(), put("k", "of "+name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return written.Version
 	}
-	a, b := at("a").public(), at("b").public()
-	clock.Add(1000) // past what either node has seen
-	first, err := a.PutKey(t.Context(), put("k", "of a"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	second, err := b.PutKey(t.Context(), put("k", "of b"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	instant, _, _ := strings.Cut(first.Version, "-")
-	if !strings.HasPrefix(second.Version, instant) || first.Version == second.Version {
-		t.Errorf("versions %s and %s, want one instant and two writers", first.Version, second.Version)
+	first, second := writeAt("a"), writeAt("b")
+	instant, _, _ := strings.Cut(first, "-")
+	if !strings.HasPrefix(second, instant) || first == second {
+		t.Errorf("versions %s and %s, want one instant and two writers", first, second)
 	}
 }
 
