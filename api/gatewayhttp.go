@@ -50,14 +50,6 @@ func NewBodyMemory(bytes int64) *BodyMemory {
 	return &BodyMemory{newMemoryBudget(bytes)}
 }
 
-// BodyMemory returns the shared bound of the options, or else a new one.
-func (o Options) BodyMemory() *BodyMemory {
-	if o.Memory != nil {
-		return o.Memory
-	}
-	return NewBodyMemory(o.MaxHeldBytes)
-}
-
 // Take acquires n bytes. Errors: ErrUnavailable.
 func (m *BodyMemory) Take(t *access.Tenant, n int) error {
 	if !m.memory.take(t, int64(n)) {

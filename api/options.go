@@ -54,8 +54,6 @@ type Options struct {
 	// MaxHeldBytes bounds the memory of large bodies and responses while their clients send or read them. Further requests get
 	// 503. A tenant can use half of it. Default 256 MiB.
 	MaxHeldBytes int64
-	// Memory takes the place of MaxHeldBytes if several listeners share one bound.
-	Memory *BodyMemory
 	// Stopping, when closed, ends the open change streams, which a server's Shutdown would wait for. Default never.
 	Stopping <-chan struct{}
 
@@ -98,6 +96,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.MaxWatchers <= 0 {
 		o.MaxWatchers = defaultMaxWatchers
+	}
+	if o.MaxHeldBytes <= 0 {
+		o.MaxHeldBytes = defaultMaxHeld
 	}
 	if o.Upgraded == nil {
 		o.Upgraded = new(sync.WaitGroup)

@@ -180,7 +180,7 @@ func newServer(o Options, table []route) (http.Handler, error) {
 		return nil, err
 	}
 	// The router matches the encoded path, so that a name can contain %2F, and does not clean or redirect it.
-	s := &server{Options: o, metrics: m, memory: o.BodyMemory().memory, router: mux.NewRouter().UseEncodedPath().SkipClean(true)}
+	s := &server{Options: o, metrics: m, memory: newMemoryBudget(o.MaxHeldBytes), router: mux.NewRouter().UseEncodedPath().SkipClean(true)}
 	for _, rt := range table {
 		s.routes = append(s.routes, s.router.Handle(pattern(rt.template), s.wrap(rt)).Methods(rt.method))
 		s.methods = append(s.methods, rt.method)

@@ -66,8 +66,6 @@ type Node struct {
 	bound     advertisement // where the listeners are
 	gateways  Gateways      // where the gateways listen
 
-	bodies *api.BodyMemory // of the API and the sidecar together
-
 	// The replica and everything that needs it exist when up is closed. Before that, only the
 	// start uses store.
 	up        chan struct{}
@@ -207,7 +205,6 @@ func newNode(o Options) *Node {
 		log:       o.Logger,
 		epoch:     o.Now(),
 		guard:     access.NewGuard(access.Options{Strict: o.StrictAuth, OpenToAll: o.Insecure}),
-		bodies:    api.NewBodyMemory(o.MaxHeldBytes),
 		waiters:   flush.NewWaiters(),
 		health:    health.New(o.Logger),
 		registry:  telemetry.NewRegistry(o.Registry),

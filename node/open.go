@@ -294,7 +294,7 @@ func (n *Node) servePublic(s *sockets) error {
 		SeparateMetrics: s.admin != nil,
 		PieceTimeout:    n.options.Patience.Answer,
 		MaxWatchers:     n.options.MaxWatchers,
-		Memory:          n.bodies,
+		MaxHeldBytes:    n.options.MaxHeldBytes,
 		Upgraded:        new(sync.WaitGroup),
 	}
 	if n.options.AccessLog > 0 {

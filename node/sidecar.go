@@ -63,7 +63,7 @@ func (s *SidecarGateway) validate(c *complaints) {
 
 func (s *SidecarGateway) serve(n *Node, l net.Listener) (stop func(context.Context) error, err error) {
 	o := n.gatewayOptions()
-	o.Memory = n.bodies
+	o.MaxHeldBytes = n.options.MaxHeldBytes
 	server, err := sidecar.Serve(l, sidecar.Options{
 		Settings: s.Settings, API: o, Limiter: &sidecarLimiter{n: n, lost: sidecar.LostSettlements(n.registry)},
 		Objects: n.public(), Batches: n.public(), MaxCalls: n.gatewayBounds().Total,

@@ -30,7 +30,7 @@ type Options struct {
 	Objects Objects
 	// Batches lets sidecars bill each other's batches. Default: a batch that outlives its sidecar costs its estimate.
 	Batches api.MessageBatches
-	// API admits and counts requests. Gate, Logger and Registerer are required; Now, MaxHeldBytes and Memory apply, too.
+	// API admits and counts requests. Gate, Logger and Registerer are required; Now and MaxHeldBytes apply, too.
 	API api.Options
 	// Listener has the time limits and bounds of connections.
 	Listener listener.Options
@@ -96,7 +96,7 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 	registerMetrics(o.API.Registerer, upstreams)
 	o.Agent, o.DefaultOutput = cmp.Or(o.Agent, DefaultAgent), cmp.Or(o.DefaultOutput, DefaultOutput)
 	o.Listener.Patience = o.Listener.Patience.WithDefaults()
-	s := &Server{opts: o, upstreams: upstreams, gateway: gateway, memory: o.API.BodyMemory()}
+	s := &Server{opts: o, upstreams: upstreams, gateway: gateway, memory: api.NewBodyMemory(o.API.MaxHeldBytes)}
 	s.places = access.NewShares(int64(cmp.Or(o.MaxCalls, math.MaxInt32)))
 	s.closing, s.cutOff = context.WithCancel(context.Background())
 	s.transport = cmp.Or(o.Transport, http.DefaultTransport.(*http.Transport)).Clone()
