@@ -2,30 +2,46 @@ package storage
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/openclaw/clawd/crdt"
 )
 
 // Pebble subtracts the memtables from its cache. Blocks that are read repeatedly must stay in
-// memory nevertheless.
+// memory nevertheless, also if a lookup has found several memtables waiting for a slow flush.
 func TestMemtablesDoNotUseTheCache(t *testing.T) {
-	s, err := OpenPebble(t.TempDir(), Options{MemTableBytes: 1 << 20, CacheBytes: 1 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = s.Close() }()
-	name := func(i int) string { return fmt.Sprintf("kname-%05d", i) }
-	const count = 6000
-	value := make([]byte, 1000)
-	for i := 0; i < count; {
-		b := NewBatch()
-		for range 100 {
-			b.PutRegister(name(i), crdt.Register{Value: value, Version: 1})
-			i++
+	t.Parallel()
+	flushes := make(chan struct{})
+	slow := errorfs.Toggle{Injector: errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") {
+			<-flushes
 		}
-		if err := s.Commit(b, false); err != nil {
+		return nil
+	})}
+	s := mustOpen(t, Options{FS: errorfs.Wrap(vfs.NewMem(), &slow), MemTableBytes: 1 << 20, CacheBytes: 1 << 20})
+	defer mustClose(t, s)
+	name := func(i int) string { return fmt.Sprintf("kname-%05d", i) }
+	value := make([]byte, 1000)
+	written := 0
+	write := func(count int) {
+		for end := written + count; written < end; {
+			b := NewBatch()
+			for range 100 {
+				b.PutRegister(name(written), crdt.Register{Value: value, Version: 1})
+				written++
+			}
+			if err := s.Commit(b, false); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	flush := func() {
+		if err := s.engine.(*bufferedEngine).engine.(*pebbleEngine).db.Flush(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -41,6 +57,16 @@ func TestMemtablesDoNotUseTheCache(t *testing.T) {
 		read()
 		return s.Metrics().CacheMisses - before
 	}
+	write(4000)
+	flush()
+	slow.On()
+	write(2200) // fills two memtables, and begins a third
+	read()
+	if _, found, err := s.Register("kmissing"); err != nil || found { // uses an iterator of the other pool
+		t.Error(found, err)
+	}
+	close(flushes)
+	flush()
 	// Compactions meanwhile create tables that are read once each.
 	deadline := time.Now().Add(20 * time.Second)
 	for n := misses(); n > 0; n = misses() {

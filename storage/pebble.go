@@ -25,6 +25,7 @@ type pebbleEngine struct {
 	memtables memtableFilter
 	applyMu   sync.Mutex  // one batch at a time, for the filter
 	flushed   atomic.Bool // Pebble has flushed since the filter was trimmed
+	retaining atomic.Bool // idle iterators may retain memtables that Pebble has flushed
 	closed    atomic.Bool
 }
 
@@ -44,6 +45,9 @@ func (e *pebbleEngine) writable() bool { return !e.readOnly && e.usable() == nil
 func (e *pebbleEngine) Get(key, buf []byte) (val []byte, found bool, err error) {
 	if err := e.usable(); err != nil {
 		return buf, false, err
+	}
+	if e.retaining.Load() && e.retaining.Swap(false) {
+		e.closeIterators()
 	}
 	pool, it, err := e.iteratorFor(key)
 	if err != nil {
@@ -111,8 +115,8 @@ func (e *pebbleEngine) closeIterators() {
 
 // flushEnded is called by Pebble, with its lock held, when memtables have become tables. No result depends on it.
 func (e *pebbleEngine) flushEnded(pebble.FlushInfo) {
-	// Idle iterators retain the memtables, but must not be closed here.
-	e.iterators.generation.Add(1)
+	// Closing an iterator may take Pebble's lock, so the next lookup does it. Until then, the memtables use up the block cache.
+	e.retaining.Store(true)
 	e.flushed.Store(true)
 }
 
