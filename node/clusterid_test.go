@@ -11,6 +11,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/replication"
 )
 
 // clustered is peered for a node whose cluster gets an id at once.
@@ -120,5 +121,42 @@ func TestANodeWithoutAClusterIDJoins(t *testing.T) {
 	}
 	if got := consumed(t, b, "x"); got != 3 {
 		t.Errorf("the cluster counts %d tokens of the node that joined, want 3", got)
+	}
+}
+
+// Gossip lists the members before they have authenticated themselves. An id that a node created meanwhile would separate it from them.
+func TestANodeCreatesNoClusterIDWhileAMemberIsNoPeer(t *testing.T) {
+	t.Parallel()
+	options := make(map[*Node]Options)
+	start := func(o Options, secret string) *Node {
+		o.PeerSecret = bytes.Repeat([]byte(secret), 32)
+		n := open(t, o)
+		options[n] = o
+		return n
+	}
+	first := start(clustered(t, "a"), "s")
+	other := start(clustered(t, "b", first), "s")
+	waitReady(t, first, other)
+	if identified(t, first, other) != first.replica.Node.ID {
+		first, other = other, first
+	}
+	consume(t, other, "x", 1)
+	agree(t, first, other)
+	closeNode(t, first)
+
+	o := options[first]
+	if err := os.Remove(clusterIDFile(o.DataDir)); err != nil {
+		t.Fatal(err)
+	}
+	o.Join = []string{other.GossipAddr()}
+	o.SyncWait = time.Millisecond
+	o.tuning.tickInterval = time.Hour // the test calls Follow
+	n := start(o, "wrong")
+	waitReady(t, n)
+	eventually(t, "gossip lists the other member", func() bool { return n.replica.Peers.Members(n.now())[1].State == replication.PeerAlive })
+	n.clusterID.Follow(n.now())
+	n.clusterID.Follow(n.now())
+	if id := n.clusterID.Get(); id != 0 {
+		t.Errorf("the node has created the cluster id %s", id)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,7 +23,7 @@ import (
 // cluster has an id, and nodes of clusters with different ids reject each other.
 //
 // The id is the node id of the first member. That member alone creates it, once all
-// members that it knows have been alive for MinAge; all others adopt it from a
+// members that it knows have been its peers for MinAge; all others adopt it from a
 // member. An id that each node derived for itself, or that was created while a member was
 // missing, could differ within one cluster and split it.
 //
@@ -81,7 +82,8 @@ func (c *ClusterIdentity) Follow(now crdt.Instant) {
 		return
 	}
 	id := crdt.NodeID(0)
-	for _, m := range c.Exchange.Peers.Alive() {
+	peers := c.Exchange.Peers.Alive()
+	for _, m := range peers {
 		if m.ClusterID != 0 && (id == 0 || m.ClusterID < id) {
 			id = m.ClusterID
 		}
@@ -90,7 +92,7 @@ func (c *ClusterIdentity) Follow(now crdt.Instant) {
 		c.Adopt(id)
 		return
 	}
-	if !leadsComplete(c.Exchange.Replica.Peers.Members(now)) {
+	if !leadsComplete(c.Exchange.Replica.Peers.Members(now), peers) {
 		c.completeSince = 0
 		return
 	}
@@ -102,9 +104,9 @@ func (c *ClusterIdentity) Follow(now crdt.Instant) {
 	}
 }
 
-// leadsComplete reports whether there are other members, all of them are alive, and this
-// node has the smallest id.
-func leadsComplete(members []replication.MemberInfo) bool {
+// leadsComplete reports whether there are other members, all of them are live peers, and this node has the smallest id. A member
+// that only gossip lists may have the id of the cluster already, but this node adopts an id only from a peer.
+func leadsComplete(members []replication.MemberInfo, peers []membership.Member) bool {
 	self, others := crdt.NodeID(0), 0
 	for i := range members {
 		if members[i].Self {
@@ -116,7 +118,8 @@ func leadsComplete(members []replication.MemberInfo) bool {
 		if m.Self || m.Gone != "" {
 			continue
 		}
-		if m.State != replication.PeerAlive || m.Node < self {
+		isPeer := slices.ContainsFunc(peers, func(p membership.Member) bool { return p.Node == m.Node })
+		if !isPeer || m.State != replication.PeerAlive || m.Node < self {
 			return false
 		}
 		others++
