@@ -52,7 +52,7 @@ func (n *Node) writeArchive(ctx context.Context, w io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if _, err := n.store.BackupAt(dir, n.options.Now()); err != nil {
+	if _, err := n.backUp(ctx, dir); err != nil {
 		return err
 	}
 	return storage.WriteArchive(dir, writerFunc(func(p []byte) (int, error) {
@@ -65,6 +65,19 @@ func (n *Node) writeArchive(ctx context.Context, w io.Writer) (err error) {
 			return w.Write(p)
 		}
 	}))
+}
+
+// backUp writes a backup to a directory, with everything that the node has answered or merged before. If the disk takes no flush, the
+// backup has what is stored: the operator may need it most then.
+func (n *Node) backUp(ctx context.Context, dir string) (storage.BackupManifest, error) {
+	n.replica.Node.RequestFull()
+	if err := n.wait(ctx, n.replica.Node.RequestFlush()); err != nil {
+		if ctx.Err() != nil {
+			return storage.BackupManifest{}, err
+		}
+		n.log.Warn("the backup lacks the changes since the last flush", "error", report.OneLine(err))
+	}
+	return n.store.BackupAt(dir, n.options.Now())
 }
 
 type writerFunc func([]byte) (int, error)

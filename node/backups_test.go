@@ -279,3 +279,26 @@ func TestTheAgeOfABackupWithoutATime(t *testing.T) {
 		t.Errorf("after 23 hours: %v", err)
 	}
 }
+
+func TestABackupHasTheCallsBeforeIt(t *testing.T) {
+	t.Parallel()
+	o := peered(t, "a")
+	o.FlushInterval = 10 * time.Second
+	n := openReady(t, o)
+	consume(t, n, "bot", 7)
+	archive := archiveOf(t, n)
+	consume(t, n, "bot", 2)
+	directory := filepath.Join(t.TempDir(), "backup")
+	if _, err := n.public().Backup(t.Context(), directory); err != nil {
+		t.Fatal(err)
+	}
+	for source, want := range map[string]uint64{archive: 7, directory: 9} {
+		o := peered(t, "restored")
+		if _, err := RestoreWith(t.Context(), RestoreOptions{Source: source, DataDir: o.DataDir, NewCluster: true}); err != nil {
+			t.Fatal(err)
+		}
+		if got := consumed(t, openReady(t, o), "bot"); got != want {
+			t.Errorf("%s has %d tokens, want %d", filepath.Base(source), got, want)
+		}
+	}
+}

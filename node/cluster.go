@@ -59,7 +59,7 @@ func (p *public) Live() error { return p.n.group.Err() }
 func (p *public) Ready() []wire.HealthCheck { return p.n.health.Checks() }
 
 // Backup implements api.Cluster.
-func (p *public) Backup(_ context.Context, directory string) (wire.BackupResponse, error) {
+func (p *public) Backup(ctx context.Context, directory string) (wire.BackupResponse, error) {
 	if err := p.n.started(); err != nil {
 		return wire.BackupResponse{}, err
 	}
@@ -70,7 +70,7 @@ func (p *public) Backup(_ context.Context, directory string) (wire.BackupRespons
 		return wire.BackupResponse{}, err
 	}
 	began := p.n.options.Now()
-	m, err := p.n.store.BackupAt(directory, began)
+	m, err := p.n.backUp(ctx, directory)
 	switch {
 	case errors.Is(err, storage.ErrNotEmpty):
 		return wire.BackupResponse{}, fmt.Errorf("%w: %w", api.ErrConflict, err)
