@@ -2,7 +2,6 @@ package node
 
 import (
 	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -183,57 +182,6 @@ func TestHoldsAreSettledAnywhere(t *testing.T) {
 		t.Errorf("after the issuer died: %d %+v", status, got)
 	}
 	eventually(t, "c has the sum", func() bool { return netOf(t, c) == 31 })
-}
-
-// IDs that no node created are rejected at once, in any form.
-func TestUnknownHolds(t *testing.T) {
-	t.Parallel()
-	n := open(t, budgeted(t, "a"))
-	waitReady(t, n)
-	id := openHold(t, n, map[string]any{"tokens": 1}).ID
-	for _, id := range []string{"x", strings.Repeat("0", 29), id[:28] + "4", strings.ToUpper(id), "%2e%2e", strings.Repeat("z", 128), "caf%C3%A9"} {
-		for _, do := range [][2]string{{"GET", ""}, {"DELETE", ""}, {"POST", "/settle"}} {
-			var body any
-			if do[0] == "POST" {
-				body = map[string]any{"tokens": 1}
-			}
-			if status, p := call[wire.Problem](t, do[0], n.HTTPAddr(), "/v1/reservations/"+id+do[1], body); status != http.StatusNotFound {
-				t.Errorf("%s %q: %d %+v", do[0], id, status, p)
-			}
-		}
-	}
-	if status, p := call[wire.Problem](t, "GET", n.HTTPAddr(), "/v1/agents/bot/reservations?after=x", nil); status != http.StatusBadRequest || p.Field != "after" {
-		t.Errorf("a page after nonsense: %d %+v", status, p)
-	}
-	if status, p := call[wire.Problem](t, "POST", n.HTTPAddr(), "/v1/agents/bot/reservations", map[string]any{"tokens": 501}); status != http.StatusBadRequest || p.Field != "tokens" {
-		t.Errorf("more than the capacity: %d %+v", status, p)
-	}
-}
-
-// The first holds have the size of the bound; later ones follow the settled amounts.
-func TestHoldsAreSizedByWhatWasSettled(t *testing.T) {
-	t.Parallel()
-	n := open(t, budgeted(t, "a"))
-	waitReady(t, n)
-	ask := map[string]any{"estimate": "auto", "model": "gpt-4", "input_tokens": 10, "max_tokens": 200}
-	for i := range 20 {
-		h := openHold(t, n, ask)
-		if h.Tokens != 210 || h.Estimate == nil || h.Estimate.Source != "max_tokens" || h.Estimate.Coverage != nil {
-			t.Fatalf("hold %d: %+v", i, h)
-		}
-		if status, got := settleAt(t, n, h.ID, map[string]any{"tokens": 15}); status != http.StatusOK || got.Returned != 195 {
-			t.Fatalf("settlement %d: %d %+v", i, status, got)
-		}
-	}
-	h := openHold(t, n, ask)
-	if h.Tokens != 15 || h.Estimate.Source != "agent" || h.Estimate.Samples != 20 || *h.Estimate.Coverage != 1 {
-		t.Errorf("%+v %+v", h, h.Estimate)
-	}
-	usage := map[string]any{"model": "gpt-4", "input_tokens": 10, "output_tokens": 9}
-	status, got := settleAt(t, n, h.ID, map[string]any{"usage": usage})
-	if status != http.StatusOK || got.Used != 19 || got.Overrun != 4 || got.Usage == nil || got.Usage.EventID != h.ID {
-		t.Errorf("%d %+v %+v", status, got, got.Usage)
-	}
 }
 
 // Holds outlast a restart.

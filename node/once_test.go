@@ -10,7 +10,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/ratelimit"
@@ -47,6 +46,7 @@ func keyedPost(t *testing.T, n *Node, key, path, body string) keyed {
 
 // Every route with idempotency keys repeats its first response at every node, and consumes nothing more.
 func TestCallsWithAKeyTakeEffectOnce(t *testing.T) {
+	t.Parallel()
 	nodes := trio(t)
 	a, b := nodes[0], nodes[1]
 	if !consume(t, a, "once-r", 9) {
@@ -89,6 +89,7 @@ func TestCallsWithAKeyTakeEffectOnce(t *testing.T) {
 // Many retries reach three nodes that do not know of each other's claims yet. Each gets 200 or is asked to wait, and one
 // charge remains.
 func TestAReplayStormLeavesOneCharge(t *testing.T) {
+	t.Parallel()
 	nodes := trio(t)
 	var wg sync.WaitGroup
 	for i := range 90 {
@@ -106,23 +107,6 @@ func TestAReplayStormLeavesOneCharge(t *testing.T) {
 		if got.Consumed-got.Refunded != 20 {
 			t.Errorf("%s says that %d tokens are taken, want 20", n.Name(), got.Consumed-got.Refunded)
 		}
-	}
-}
-
-func TestAKeyIsOneCallsAtATime(t *testing.T) {
-	t.Parallel()
-	n := open(t, peered(t, "a"))
-	waitReady(t, n)
-	first := &api.Once{Tenant: "default", Key: "k"}
-	if stored, err := n.service.BeginOnce(t.Context(), first); stored != nil || err != nil {
-		t.Fatal(stored, err)
-	}
-	if got := keyedPost(t, n, "k", "/v1/agents/x/consume", ""); got.status != http.StatusConflict {
-		t.Errorf("%+v", got)
-	}
-	n.service.EndOnce(first)
-	if got := keyedPost(t, n, "k", "/v1/agents/x/consume", ""); got.status != http.StatusOK {
-		t.Errorf("%+v", got)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 )
 
 func TestANodeGetsPoolTokensOfTheOthers(t *testing.T) {
+	t.Parallel()
 	nodes := trio(t)
 	n := nodes[0]
 	pool := ratelimit.Pool{Name: "gpu", CapacityPerSecond: ratelimit.Whole(300)}

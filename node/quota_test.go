@@ -95,19 +95,6 @@ func hasLine(text, begins, has string) bool {
 	return false
 }
 
-// A batch of key operations reports the rejection of each.
-func TestQuotaInABatchOfOperations(t *testing.T) {
-	t.Parallel()
-	g := newGated(t)
-	if status, text := g.call("PUT", "/v1/tenants/"+own, `{"quota":{"kv_bytes":40}}`, g.key("default", access.Admin)); status >= 300 {
-		t.Fatal(status, text)
-	}
-	status, text := g.call("POST", "/v1/kv", `{"operations":[{"op":"put","key":"a","value":"eA=="},{"op":"put","key":"b","value":"`+strings.Repeat("eHh4", 20)+`"}]}`, g.key(own, access.Consumer))
-	if status != http.StatusOK || !strings.Contains(text, "quota of kv_bytes") || !strings.Contains(text, "201") {
-		t.Errorf("%d %s", status, text)
-	}
-}
-
 // A quota that is stored on one node applies on all, also to data that existed before.
 func TestAQuotaBindsEverywhere(t *testing.T) {
 	t.Parallel()

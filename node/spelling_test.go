@@ -18,6 +18,7 @@ func spelled(form norm.Form, name string) string { return url.PathEscape(form.St
 
 // Both Unicode spellings of a name are one agent, on every node and on every route.
 func TestSpellingsAreOneAgent(t *testing.T) {
+	t.Parallel()
 	nodes := trio(t)
 	composed, decomposed := spelled(norm.NFC, "zoë"), spelled(norm.NFD, "zoë")
 	for i, name := range []string{decomposed, composed, decomposed} {
@@ -47,6 +48,7 @@ func TestSpellingsAreOneAgent(t *testing.T) {
 // Versions before Public stored an agent under the name that the caller sent. It keeps its consumption
 // and its usage under both spellings, and stays one agent after a restart.
 func TestStoredSpellingsStay(t *testing.T) {
+	t.Parallel()
 	o := peered(t, "a")
 	n := open(t, o)
 	waitReady(t, n)

@@ -33,6 +33,7 @@ func putStrict(t *testing.T, n *Node, budget int64, nodes ...*Node) {
 
 // Requests that reach one node use the parts of all nodes, and it asks before it denies.
 func TestANodeAsksForRightsBeforeItDenies(t *testing.T) {
+	t.Parallel()
 	nodes := trio(t)
 	const budget = 90
 	putStrict(t, nodes[1], budget, nodes...)
@@ -51,6 +52,7 @@ func TestANodeAsksForRightsBeforeItDenies(t *testing.T) {
 }
 
 func TestADenialNamesTheNodesWithRights(t *testing.T) {
+	t.Parallel()
 	a := open(t, peered(t, "a"))
 	b, err := Open(t.Context(), peered(t, "b", a))
 	if err != nil {
@@ -84,6 +86,7 @@ func TestADenialNamesTheNodesWithRights(t *testing.T) {
 }
 
 func TestANodeThatStopsHandsOverItsBudgets(t *testing.T) {
+	t.Parallel()
 	a := open(t, peered(t, "a"))
 	b, err := Open(t.Context(), peered(t, "b", a))
 	if err != nil {
@@ -101,6 +104,7 @@ func TestANodeThatStopsHandsOverItsBudgets(t *testing.T) {
 }
 
 func TestAnExplanationShowsTheRightsOfAllNodes(t *testing.T) {
+	t.Parallel()
 	nodes := trio(t)
 	putStrict(t, nodes[0], 90, nodes...)
 	eventually(t, "a node uses its part", func() bool { return consume(t, nodes[1], "x", 7) })
@@ -113,6 +117,7 @@ func TestAnExplanationShowsTheRightsOfAllNodes(t *testing.T) {
 }
 
 func TestStrictConcurrencyOverHTTP(t *testing.T) {
+	t.Parallel()
 	nodes := trio(t)
 	putStrict(t, nodes[0], 1000, nodes...)
 	p := ratelimit.Policy{Parent: "strict", Limits: []ratelimit.LimitSpec{

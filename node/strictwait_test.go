@@ -8,6 +8,7 @@ import (
 )
 
 func TestAWaitingCallGetsTheRightsOfOtherNodes(t *testing.T) {
+	t.Parallel()
 	nodes := trio(t)
 	putStrict(t, nodes[0], 90, nodes...)
 	status, d := call[wire.Decision](t, http.MethodPost, nodes[0].HTTPAddr(), "/v1/agents/a/consume?tokens=80&wait_ms=20000", nil)

@@ -82,6 +82,20 @@ func TestScopesDoNotShareIdempotencyKeys(t *testing.T) {
 	})
 }
 
+func TestAnIdempotencyKeyHasOneCallAtATime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newKeyHolder(t)
+		first := &api.Once{Tenant: "default", Key: "k"}
+		if stored, err := g.service.BeginOnce(t.Context(), first); stored != nil || err != nil {
+			t.Fatal(stored, err)
+		}
+		g.expect(http.StatusConflict, "POST", "/v1/agents/x/consume", "", g.admin, nil, "Idempotency-Key", "k")
+		g.service.EndOnce(first)
+		g.expect(http.StatusOK, "POST", "/v1/agents/x/consume", "", g.admin, nil, "Idempotency-Key", "k")
+	})
+}
+
 func TestAKeyWithAScopeDoesNotChooseTheCurrencyOfBudgets(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

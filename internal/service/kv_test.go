@@ -1,8 +1,10 @@
 package service
 
 import (
+	"encoding/json"
 	"errors"
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/openclaw/clawd/api"
@@ -118,5 +120,18 @@ func TestListingsEndByCountAndBySize(t *testing.T) {
 		if err != nil || len(keys) != c.keys || more != c.more {
 			t.Errorf("%+v: %d keys, more %v, %v; want %d, %v", c.page, len(keys), more, err, c.keys, c.more)
 		}
+	}
+}
+
+// A batch reports the rejection of each operation.
+func TestQuotaInABatchOfOperations(t *testing.T) {
+	t.Parallel()
+	g := newKeyHolder(t)
+	g.expect(201, "PUT", "/v1/tenants/acme", `{"quota":{"kv_bytes":40}}`, g.admin, nil)
+	batch := `{"operations":[{"op":"put","key":"a","value":"eA=="},{"op":"put","key":"b","value":"` + strings.Repeat("eHh4", 20) + `"}]}`
+	var answer json.RawMessage
+	g.expect(200, "POST", "/v1/kv", batch, g.issue(`{"role":"consumer","tenant":"acme"}`).Key, &answer)
+	if text := string(answer); !strings.Contains(text, "quota of kv_bytes") || !strings.Contains(text, "201") {
+		t.Error(text)
 	}
 }

@@ -3,11 +3,13 @@ package service
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/waiting"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -75,6 +77,48 @@ func TestCallsWaitInOrderOfArrival(t *testing.T) {
 		l.expect("small")
 		l.call(ctx, "never", "a", 11, time.Minute)
 		l.expect("never tokens is more than the capacity of 10")
+	})
+}
+
+func TestCallsAndHoldsWaitAsLongAsTheyAsk(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		u := newVirtualUser(t, thousandAnHour)
+		cl := must(client.New("http://localhost", client.Options{HTTPClient: &http.Client{Transport: &capped{restUser: u}}}))
+		ctx, began, five := t.Context(), time.Now(), int64(5)
+		fast := client.InlinePolicy{Capacity: 5, RefillRate: ratelimit.Whole(100), IntervalSeconds: ratelimit.Whole(1)}
+		for range 5 { // each but the first has to wait for 50 ms
+			if d := must(cl.Agents.ConsumeWithin(ctx, "fast", time.Minute, client.ConsumeRequest{Tokens: &five, Policy: &fast})); !d.Allowed {
+				t.Fatalf("%+v", d)
+			}
+		}
+		if h := must(cl.Holds.CreateWithin(ctx, "fast", time.Minute, client.HoldRequest{Tokens: &five, Policy: &fast})); !h.Allowed || h.ID == "" {
+			t.Fatalf("%+v", h)
+		}
+
+		slow := client.InlinePolicy{Capacity: 5, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(3600)}
+		settle := "POST reservations/" + must(cl.Holds.Create(ctx, "slow", client.HoldRequest{Tokens: &five, Policy: &slow})).ID + "/settle"
+		d := must(cl.Agents.ConsumeWithin(ctx, "slow", time.Minute, client.ConsumeRequest{Tokens: &five, Policy: &slow}))
+		if d.Allowed || d.RetryAfter() != 5*time.Hour {
+			t.Errorf("a call that cannot pass in time: %+v", d)
+		}
+		if h := must(cl.Holds.CreateWithin(ctx, "slow", time.Second, client.HoldRequest{Tokens: &five, Policy: &slow})); h.Allowed || h.Tokens != 5 {
+			t.Errorf("a hold that cannot pass in time: %+v", h)
+		}
+		if took := time.Since(began); took != 5*50*time.Millisecond {
+			t.Errorf("five calls had to wait for 50 ms, but all took %v", took)
+		}
+
+		for request, status := range map[string]int{
+			"POST agents/x/consume?wait_ms=1&tokens=5":  200,
+			"POST agents/x/consume?wait_ms=0":           400,
+			"POST agents/x/consume?wait_ms=60001":       400,
+			"POST agents/x/consume?wait_ms=1&wait_ms=1": 400,
+			"POST consume?wait_ms=1":                    400,
+			settle + "?wait_ms=1":                       400,
+		} {
+			u.send(status, request, "")
+		}
 	})
 }
 
