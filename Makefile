@@ -95,9 +95,9 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 .PHONY: test release-check vet unit bench-short race-short race properties fuzz-short fuzz fuzz-seeds doc observe-test dashboards e2e chaos-short e2e-full sdk-test sdk-lint sdk-python sdk-typescript sdk-pack sdk-platforms sdk-fastly sdk-mutants sdk-pythons sdk-latest lint fmt check cover
 .PHONY: ci stress
 
-# The three tiers, as arguments of tools/steps.sh: quoted lanes run at the same time, and + waits for them. Steps that judge what a
-# node does in time run alone.
-TEST_STEPS    := "unit" "sim-short doc" + "e2e ledger-short"
+# The three tiers, as arguments of tools/steps.sh: quoted lanes run at the same time, and + waits for them. The tests with real
+# processes mostly wait, so they run beside those that compute.
+TEST_STEPS    := "unit" "e2e ledger-short doc sim-short"
 CI_STEPS      := "test" \
 	+ "sdk-typescript sdk-python sdk-lint ui-lint compat-test" "check ui-short doc-redis" \
 	+ "race-short e2e-root chaos-short upgrade-test"
@@ -144,9 +144,11 @@ quick: ## The core, the service and the API without sockets, in about a minute o
 # The compiler, the linker and the tests spend less time on garbage. The tests with real processes keep the defaults.
 unit sim-short quick: export GOGC ?= 300
 
-# The tests of nodes mostly wait, so more of them run at a time than there are processors.
+# The tests of nodes mostly wait, so more tests and packages run at a time than there are processors, and those start first.
+WAITING := node cmd/clawd
 unit: ## Tests of the packages that start no processes, with the seeds of all fuzz targets; not the simulators
-	@$(GO) test -vet=off -parallel 8 -timeout $(TIMEOUT) $(filter-out $(call under,$(SIMS)),$(unit_pkgs))
+	@$(GO) test -vet=off -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 8 -timeout $(TIMEOUT) \
+		$(call under,$(WAITING)) $(filter-out $(call under,$(SIMS) $(WAITING)),$(unit_pkgs))
 	@$(GO) test -C bench/baseline -vet=off ./...
 	@[ -z "$(NOT_HERE)" ] || echo "NOT TESTED, because they need Linux: $(NOT_HERE)"
 
@@ -186,7 +188,6 @@ doc-redis: ## Run the commands of the guide to Redis, which need redis-cli
 e2e: ## Real processes on loopback, short form: crashes, joins, runbooks
 	@$(GO) test -vet=off -short -count=1 -parallel 8 -timeout $(TIMEOUT) $(call under,$(E2E))
 
-# It keeps the disk busy, and so would delay the nodes of e2e.
 .PHONY: ledger-short
 ledger-short: ## The binary keeps what it has confirmed across stops, crashes and restores, short form
 	@$(GO) test -vet=off -short -count=1 -parallel 8 -timeout $(TIMEOUT) $(call under,$(LEDGER))
