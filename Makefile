@@ -41,7 +41,8 @@ RACE    := node api client sidecar storage test/faults internal/core internal/fe
 SERIAL  := internal/core/antientropy internal/feature/claim internal/core/hold internal/core/refill internal/core/rights
 
 MODULE   := github.com/openclaw/clawd
-all_pkgs  = $(or $(shell $(GO) list ./...),$(error go list ./... failed))
+# The first use lists the packages, and keeps the result for later uses.
+all_pkgs  = $(eval all_pkgs := $(or $(shell $(GO) list ./...),$(error go list ./... failed)))$(all_pkgs)
 # $(call under,DIRECTORIES): the packages in these directories, of those that exist.
 under     = $(filter $(foreach d,$(1),$(MODULE)/$(d) $(MODULE)/$(d)/%),$(all_pkgs))
 unit_pkgs = $(filter-out $(call under,$(E2E) $(LEDGER) $(NETNS) $(CHAOS) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY) $(RELEASE) $(NOT_HERE)),$(all_pkgs))
@@ -97,7 +98,7 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 
 # The three tiers, as arguments of tools/steps.sh: quoted lanes run at the same time, and + waits for them. The tests with real
 # processes mostly wait, so they run beside those that compute.
-TEST_STEPS    := "unit" "e2e ledger-short doc sim-short"
+TEST_STEPS    := "unit" "sim-short e2e ledger-short doc"
 CI_STEPS      := "test" \
 	+ "sdk-typescript sdk-python sdk-lint ui-lint compat-test" "check ui-short doc-redis" \
 	+ "race-short e2e-root chaos-short upgrade-test"
@@ -144,11 +145,11 @@ quick: ## The core, the service and the API without sockets, in about a minute o
 # The compiler, the linker and the tests spend less time on garbage. The tests with real processes keep the defaults.
 unit sim-short quick: export GOGC ?= 300
 
-# The tests of nodes mostly wait, so more tests and packages run at a time than there are processors, and those start first.
-WAITING := node cmd/clawd
+# The tests of nodes mostly wait, so more tests and packages run at a time than there are processors. The longest packages start first.
+LONGEST := node cmd/clawd storage sidecar api client
 unit: ## Tests of the packages that start no processes, with the seeds of all fuzz targets; not the simulators
-	@$(GO) test -vet=off -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 8 -timeout $(TIMEOUT) \
-		$(call under,$(WAITING)) $(filter-out $(call under,$(SIMS) $(WAITING)),$(unit_pkgs))
+	@$(GO) test -vet=off -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) -parallel 8 -timeout $(TIMEOUT) \
+		$(addprefix ./,$(LONGEST)) $(filter-out $(call under,$(SIMS)),$(unit_pkgs))
 	@$(GO) test -C bench/baseline -vet=off ./...
 	@[ -z "$(NOT_HERE)" ] || echo "NOT TESTED, because they need Linux: $(NOT_HERE)"
 
