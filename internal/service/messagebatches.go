@@ -22,6 +22,9 @@ func batchKey(tenant, id string) string { return "batch/" + objectKey(tenant+"\n
 // MessageBatch implements api.MessageBatches.
 func (s *Service) MessageBatch(ctx context.Context, tenant, id string) (b wire.MessageBatch, err error) {
 	record, err := s.GetKey(ctx, objectsTenant, batchKey(tenant, id))
+	if errors.Is(err, api.ErrNotFound) {
+		return b, fmt.Errorf("%w: no record of the batch %q", api.ErrNotFound, id)
+	}
 	if err != nil {
 		return b, err
 	}

@@ -2,10 +2,12 @@ package service
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/rating"
 )
@@ -59,5 +61,12 @@ func TestTheResultsOfABatchReplaceItsEstimate(t *testing.T) {
 			b.Reservation = next.ID
 			refused("settled", b)
 		})
+	}
+}
+
+func TestAnUnknownBatchIsNamedByItsID(t *testing.T) {
+	_, err := newRestUser(t).service.MessageBatch(t.Context(), "default", "b")
+	if !errors.Is(err, api.ErrNotFound) || !strings.HasSuffix(err.Error(), `the batch "b"`) {
+		t.Error(err)
 	}
 }
