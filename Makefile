@@ -376,9 +376,12 @@ workflows-lint:
 	@tools/need.sh shellcheck=shellcheck
 	@lint=$$(tools/tool.sh actionlint github.com/rhysd/actionlint/cmd/actionlint $(ACTIONLINT_VERSION)); "$$lint" .github/workflows/*.yml
 
-cover: ## Coverage of the unit tests; writes coverage/index.html
+# A test counts for every package that it executes, so moving a test does not change the result.
+product_pkgs = $(filter-out $(call under,test tools bench),$(all_pkgs))
+cover: ## Statement coverage of the product by the unit tests and the simulators; writes coverage/index.html
 	@mkdir -p coverage
-	@$(GO) test -coverprofile=coverage/cover.out $(unit_pkgs)
+	@$(GO) test -vet=off -parallel 8 -timeout $(TIMEOUT) -coverpkg "$$(echo $(product_pkgs) | tr ' ' ,)" -coverprofile coverage/cover.out \
+		$(unit_pkgs) | sed 's/[[:space:]]coverage: .*//'
 	@$(GO) tool cover -html=coverage/cover.out -o coverage/index.html
 	@$(GO) tool cover -func=coverage/cover.out | tail -1
 
