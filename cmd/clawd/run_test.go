@@ -64,6 +64,7 @@ func newRunUser(t *testing.T) *runUser {
 	t.Cleanup(provider.Close)
 	u.env = []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + u.home, "TMPDIR=" + u.home, "TZ=Asia/Tokyo",
+		"GOCOVERDIR=" + os.Getenv("GOCOVERDIR"), // with -cover, the test binary that runs as clawd warns without it
 		"OPENAI_BASE_URL=" + provider.URL + "/v1", "OPENAI_API_KEY=" + providerKey, "HEADER=Bearer " + providerKey,
 	}
 	u.clawd(0, "price", "set", "m", "--addr", "run", "--input-per-million", "0", "--output-per-million", "100")
