@@ -175,6 +175,14 @@ func (s *State) learnRun(tx commit.Tx, run crdt.Run) {
 // data. All members take this process for dead and ignore what it consumes, so it must stop.
 func (s *State) Replaced() bool { return s.replaced.Load() }
 
+// WrittenOnCopy reports whether another process of this node has written a register after this process had started.
+func (s *State) WrittenOnCopy(_ commit.Tx, reg *crdt.Register) bool {
+	if reg.Origin == s.node.Run || s.runs.of(reg.Origin).Node != s.self {
+		return false
+	}
+	return reg.Version > s.runs.of(s.node.Run).Started
+}
+
 // MemberInfo is one member as this node sees it.
 type MemberInfo struct {
 	Node      crdt.NodeID

@@ -22,28 +22,34 @@ type Book struct {
 	others atomic.Pointer[[]crdt.NodeID] // the other nodes that may have claims; the list is replaced, never changed
 	lives  []func() time.Duration
 
-	// A backup may have own claims as applied that an earlier run has since reversed. Until a restored node has caught up, it
-	// therefore resolves no claims. The state lock guards these.
-	restored  bool
+	// Another run of this node may reverse an own claim that this process has as applied: an earlier run if the store comes from a
+	// backup, or a process on a copy of the store. Until this process has caught up with that run, it therefore resolves no claims.
+	// The state lock guards these.
+	behind    bool
+	copyEnded int64 // mono ns by which a process on a copy has ended
 	postponed []func(commit.Tx) error
 }
 
 // maxPostponed bounds the claims that wait in memory. The collection walk resolves the others.
 const maxPostponed = 100_000
 
+// copyLingers is how long a process on a copy of the store may run after its last claim has arrived. The older of two such processes
+// exits within seconds after it has learned of the newer one.
+const copyLingers = 10 * time.Second
+
 // NewBook returns the book of a node, and adds its hooks. restored reports that the store comes from a backup.
 func NewBook(node *commit.Node, regs *register.Store, peers *replication.State, restored bool) *Book {
-	b := &Book{node: node, regs: regs, peers: peers, restored: restored}
+	b := &Book{node: node, regs: regs, peers: peers, behind: restored}
 	b.others.Store(new([]crdt.NodeID))
 	peers.Add(replication.Hooks{PeerAdded: b.updateOthers, Tick: b.updateOthers})
 	peers.Add(replication.Hooks{Tick: b.resolvePostponed})
 	return b
 }
 
-// afterCatchingUp returns a function that calls resolve, at once or when a restored node has caught up.
+// afterCatchingUp returns a function that calls resolve, at once or when this process has caught up.
 func (b *Book) afterCatchingUp(resolve func(commit.Tx, ID) error) func(commit.Tx, ID) error {
 	return func(tx commit.Tx, id ID) error {
-		if !b.restored {
+		if !b.behind {
 			return resolve(tx, id)
 		}
 		if len(b.postponed) < maxPostponed {
@@ -55,7 +61,7 @@ func (b *Book) afterCatchingUp(resolve func(commit.Tx, ID) error) func(commit.Tx
 
 // resolvePostponed resolves the postponed claims once this node has all that the reachable members have.
 func (b *Book) resolvePostponed(tx commit.Tx) {
-	if !b.restored {
+	if !b.behind || tx.Now.Mono < b.copyEnded {
 		return
 	}
 	if others := b.peers.Others(tx); len(others) > 0 {
@@ -68,7 +74,7 @@ func (b *Book) resolvePostponed(tx commit.Tx) {
 		}
 	}
 	postponed := b.postponed
-	b.restored, b.postponed = false, nil
+	b.behind, b.postponed = false, nil
 	for _, resolve := range postponed {
 		if err := resolve(tx); err != nil {
 			b.node.Store.Fail(err) // otherwise both nodes would keep their effects
@@ -86,6 +92,10 @@ func (b *Book) Space(id byte, life func() time.Duration, resolve func(commit.Tx,
 	return register.Space{
 		ID: id, ShortLived: true,
 		Changed: func(tx commit.Tx, key crdt.RegisterKey, reg crdt.Register) {
+			if b.peers.WrittenOnCopy(tx, &reg) {
+				b.behind = true
+				b.copyEnded = tx.Now.Mono + copyLingers.Nanoseconds()
+			}
 			if id, node, ok := ParseKey(key); ok && node != b.node.ID && reg.Visible(tx.Now.Wall) {
 				if err := resolve(tx, id); err != nil {
 					b.node.Store.Fail(err) // otherwise both nodes would keep their effects

@@ -36,3 +36,38 @@ func TestARestoredNodeReversesADuplicateOnce(t *testing.T) {
 		}
 	}
 }
+
+// Two processes run on copies of one store, and both learn that the claim of the older one has lost.
+func TestProcessesOnCopiesReverseADuplicateOnce(t *testing.T) {
+	for _, olderReverses := range []bool{true, false} {
+		w := NewWorld(t, 2, PerHour(100))
+		a, older := w.Nodes[0], w.Nodes[1]
+		w.Pass(time.Second)
+		newer := &Host{World: w, ID: older.ID, Disk: older.Disk.Clone()}
+		newer.Start()
+		for _, h := range []*Host{a, older} {
+			w.Pass(time.Second)
+			if _, _, err := once(h, "k", 1, 10); err != nil {
+				t.Fatal(err)
+			}
+			h.Flush()
+		}
+		newer.Pull(older)
+		newer.Pull(a)
+		newer.Tick(w.Now)
+		if olderReverses {
+			older.Pull(a)
+			older.Flush()
+		}
+		newer.Pull(older)
+
+		w.Nodes[1] = newer
+		w.Settle()
+		w.Pass(10 * time.Second)
+		newer.Tick(w.Now)
+		w.Settle()
+		if total := a.View("bot").Total; total.Consumed.Lo-total.Refunded.Lo != 10*Token {
+			t.Errorf("the older process reverses: %v; the totals are %+v, expected 10 tokens net", olderReverses, total)
+		}
+	}
+}
