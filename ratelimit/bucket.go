@@ -144,6 +144,14 @@ func (b *Bucket) states() []peerState {
 	return b.peers
 }
 
+// Prefetch reads the state about peers, so that it is in the processor's caches. The result has no meaning.
+func (b *Bucket) Prefetch() (sum uint64) {
+	for i, peers := 0, b.states(); i < len(peers); i++ {
+		sum += b.forfeited + peers[i].f + peers[i].owed
+	}
+	return sum
+}
+
 // room is the amount that fits into the bucket.
 func (b *Bucket) room(l *Limit) uint64 { return uint64(max(l.Capacity-b.level, 0)) }
 

@@ -49,7 +49,7 @@ func (p *peerState) learn(gap, grown int64, l *Limit) {
 	}
 	g, tau := float64(gap), l.averagingTime()
 	keep := math.Exp(-g / tau)
-	fresh := -math.Expm1(-g / tau)
+	fresh := 1 - keep
 	most := float64(l.Capacity+l.Floor) + l.rate()*g
 	p.s = p.s*keep + fresh*min(float64(grown), most)/g
 	p.w = p.w*keep + fresh

@@ -70,8 +70,10 @@ const captureBatch = 128
 // captureShard captures the cells that no call has captured before it changed them.
 func (t *Table) captureShard(sh *shard, k *capture) {
 	for at := 0; at < len(k.list); at += captureBatch {
+		cells := k.list[at:min(at+captureBatch, len(k.list))]
 		sh.mu.Lock()
-		for _, c := range k.list[at:min(at+captureBatch, len(k.list))] {
+		prefetchLocked(cells)
+		for _, c := range cells {
 			if c.dirty == k.generation {
 				t.captureLocked(sh, k, c)
 			}

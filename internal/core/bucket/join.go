@@ -156,11 +156,16 @@ func (c *cell) plausible(from *Source, before, joined *crdt.Row, d crdt.Delta) b
 type waitingRows struct {
 	stored []storage.Slot // the rows that they have replaced
 	total  crdt.Total
-	taken  int64 // from the level
+	taken  int64           // from the level
+	space  [2]storage.Slot // of stored, so that a cluster of three needs no second allocation
 }
 
 // spareWaitingRows keeps the memory of waiting rows, because a busy bucket has some between any two full flushes.
-var spareWaitingRows = sync.Pool{New: func() any { return new(waitingRows) }}
+var spareWaitingRows = sync.Pool{New: func() any {
+	w := new(waitingRows)
+	w.stored = w.space[:0]
+	return w
+}}
 
 // add records that a row has replaced before.
 func (w *waitingRows) add(s *slot, before crdt.Row, d crdt.Delta, taken int64) {

@@ -97,6 +97,9 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 	}
 	m := s.mergerOf(tx, p)
 	for i := range p.Entries {
+		if i%bucket.PrefetchRows == 0 {
+			s.cells.Prefetch(p.Entries[i:])
+		}
 		if err := m.join(&p.Entries[i]); err != nil {
 			return err // the store failed: the vector has not moved, so the page comes again
 		}
