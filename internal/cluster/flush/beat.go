@@ -12,6 +12,7 @@ type beat struct {
 	own       time.Duration // the phase of the start
 	phase     time.Duration // own or 0
 	lastLarge time.Time
+	parts     parts
 }
 
 const (
@@ -23,11 +24,12 @@ const (
 
 func newBeat(now time.Time, interval time.Duration) beat {
 	own := phaseOf(now, interval)
-	return beat{interval: interval, own: own, phase: own}
+	return beat{interval: interval, own: own, phase: own, parts: parts{since: now}}
 }
 
-// pushed notes how many rows a flush has sent to the peers.
-func (b *beat) pushed(now time.Time, rows int) {
+// pushed notes the rows that a flush has sent to the peers; see parts.pushed.
+func (b *beat) pushed(now time.Time, rows, repeated int) {
+	b.parts.pushed(now, b.interval, rows, repeated)
 	switch {
 	case rows >= largeFlush:
 		b.phase, b.lastLarge = b.own, now
@@ -39,7 +41,8 @@ func (b *beat) pushed(now time.Time, rows int) {
 // wait returns the time until the next flush. A timer may fire a little early by the wall clock, and must not cause a second flush.
 func (b *beat) wait(now time.Time) time.Duration {
 	slack := b.interval / 100
-	return slack + b.interval - phaseOf(now.Add(slack-b.phase), b.interval)
+	step := b.parts.of(b.interval)
+	return slack + step - phaseOf(now.Add(slack-b.phase), step)
 }
 
 // phaseOf returns the time since the last multiple of the interval on the wall clock.

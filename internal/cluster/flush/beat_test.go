@@ -26,7 +26,7 @@ func TestNodesWithSmallFlushesBeginThemTogether(t *testing.T) {
 			{ownPhaseFor / 2, 1, 0},
 		} {
 			now = now.Add(step.after)
-			b.pushed(now, step.rows)
+			b.pushed(now, step.rows, 0)
 			if phase := now.Add(b.wait(now)).Sub(onTheSecond) % interval; phase != step.phase {
 				t.Errorf("started at %v, step %d: the next flush has the phase %v, want %v", start, i, phase, step.phase)
 			}

@@ -57,7 +57,7 @@ func NewMetrics(r *telemetry.Registry) *Metrics {
 	}
 }
 
-// Run stores and pushes changes every Interval, and at once when a caller waits, but
+// Run stores and pushes changes at least every Interval, and at once when a caller waits, but
 // see Pause. It is the only goroutine that commits flushes; callers that wait
 // during a flush share the next one.
 func (f *Flusher) Run(ctx context.Context) error {
@@ -105,7 +105,8 @@ func (f *Flusher) flush(ctx context.Context) error {
 	if changes.PushEarly {
 		f.Push(changes.Pages)
 	}
-	f.beat.pushed(time.Now(), rowsOf(changes.Pages))
+	repeated := changes.Cells.Repeated(f.Interval + f.Interval/10) // a timer may be late
+	f.beat.pushed(time.Now(), rowsOf(changes.Pages), repeated)
 	changes.Cells.Spent(f.Spent)
 	err := f.commit(ctx, changes)
 	if errors.Is(err, errStalled) {
@@ -132,6 +133,7 @@ func rowsOf(pages []*antientropy.Page) (rows int) {
 }
 
 func (f *Flusher) failed(gen uint64, err error) {
+	f.beat.parts = parts{since: time.Now()} // each attempt repeats the work of the failed ones
 	f.Replica.Node.SetLagging()
 	f.Waiters.fail(gen, err)
 	f.Metrics.Errors.Inc()

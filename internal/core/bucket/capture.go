@@ -17,6 +17,7 @@ type capture struct {
 	list       []*cell
 	batch      storage.Batch
 	rows       []crdt.Entry
+	ages       []int64 // for each of rows, the ms since its last version
 	spent      []Spent
 	moved      []movedSlot
 	dropped    []droppedSlot
@@ -59,7 +60,7 @@ func (k *capture) reset() {
 	clear(k.marks)
 	k.batch.Reset()
 	*k = capture{
-		list: k.list[:0], batch: k.batch, rows: k.rows[:0], spent: k.spent[:0],
+		list: k.list[:0], batch: k.batch, rows: k.rows[:0], ages: k.ages[:0], spent: k.spent[:0],
 		moved: k.moved[:0], dropped: k.dropped[:0], erased: k.erased[:0], marks: k.marks[:0], annexed: k.annexed[:0],
 	}
 }
@@ -156,6 +157,7 @@ func (t *Table) writeOwnRow(k *capture, c *cell, seq uint64) {
 	}
 	c.own.Consumed += consumed
 	c.own.Refunded += refunded
+	age := k.stamp.Time - c.own.TS
 	c.own.Seq, c.own.TS = seq, k.stamp.Time
 	c.pendingConsumed = 0
 	if refunded != 0 {
@@ -163,6 +165,7 @@ func (t *Table) writeOwnRow(k *capture, c *cell, seq uint64) {
 	}
 	if !k.stamp.NoPeers {
 		k.rows = append(k.rows, crdt.Entry{Kind: c.kind, Key: key, Row: c.own})
+		k.ages = append(k.ages, age)
 	}
 	if c.leavesAfterSync() {
 		k.afterSync = true

@@ -3,6 +3,7 @@ package bucket
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
@@ -105,6 +106,18 @@ func (c Changes) Write(batch *storage.Batch) (rows []crdt.Entry, afterSync bool)
 		afterSync = afterSync || k.afterSync
 	}
 	return rows, afterSync
+}
+
+// Repeated returns how many of the rows for peers replace a version that is at most so old.
+func (c Changes) Repeated(within time.Duration) (rows int) {
+	for i := range c.captures {
+		for _, age := range c.captures[i].ages {
+			if age <= within.Milliseconds() {
+				rows++
+			}
+		}
+	}
+	return rows
 }
 
 // Spent is what an agent used at this node between two flushes.

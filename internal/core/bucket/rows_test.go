@@ -1,0 +1,43 @@
+package bucket_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	. "github.com/openclaw/clawd/test/replicatest"
+)
+
+// Many rows of a page share a shard, and some of their agents are new to the receiver.
+func TestEveryRowOfALargePageIsMerged(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(3600))
+	a, b := w.Nodes[0], w.Nodes[1]
+	for _, agents := range []int{100, 200} {
+		for i := range agents {
+			b.Take(fmt.Sprint("agent-", i), 1)
+		}
+		b.FlushTo(a)
+	}
+	for i := range 200 {
+		if got, want := a.Level(fmt.Sprint("agent-", i))/Token, int64(3598+i/100); got != want {
+			t.Errorf("agent %d has %d tokens, want %d", i, got, want)
+		}
+	}
+}
+
+func TestAFlushCountsTheRowsThatRepeatRecentOnes(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(3600))
+	a, b := w.Nodes[0], w.Nodes[1]
+	b.Take("old", 1)
+	b.FlushTo(a)
+	w.Pass(time.Second)
+	b.Take("recent", 1)
+	b.FlushTo(a)
+	w.Pass(50 * time.Millisecond)
+	for _, agent := range []string{"old", "recent", "new"} {
+		b.Take(agent, 1)
+	}
+	if got := b.Flush().Cells.Repeated(100 * time.Millisecond); got != 1 {
+		t.Errorf("%d repeated rows, want 1", got)
+	}
+}
