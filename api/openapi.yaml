@@ -3936,7 +3936,7 @@ components:
           maximum: 60000
           description: |
             How long a request may wait in the queue of the downstream service. The default is 500. With a lower value, the pool
-            throttles more.
+            throttles more. If several agents use the pool, requests within their agent's guarantee may always wait 30 ms.
         hard_max:
           allOf: [{ $ref: "#/components/schemas/PerSecond" }]
           description: |

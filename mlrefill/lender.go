@@ -22,7 +22,9 @@ const (
 //	         │   planned and guaranteed
 //	reserve ─┤
 //	         │   guaranteed only
-//	0      ─ ┴ the queue delay is max_queue_delay: refuse
+//	burst  ─ ┼ the queue delay is max_queue_delay
+//	         │   guaranteed only, if that delay is very short
+//	0      ─ ┴ refuse
 type Lender struct {
 	// Depth is the capacity of the bucket, in requests.
 	Depth float64
@@ -30,6 +32,8 @@ type Lender struct {
 	Reserve float64
 	// Margin is kept, in addition to Reserve, for planned demand.
 	Margin float64
+	// Burst is kept, below Reserve, for guaranteed requests that arrive together.
+	Burst float64
 }
 
 const (
@@ -38,6 +42,9 @@ const (
 	// slackSeconds is shorter, so that a slightly high estimate of the capacity does not count
 	// as an overload.
 	slackSeconds = 0.07
+	// burstSeconds of guaranteed demand fit into every shared bucket. A gateway that has waited
+	// for a processor sends that much at once.
+	burstSeconds = 0.03
 	// reservePart of the depth is reserved for guarantees when there is no slack.
 	reservePart = 0.1
 	marginPart  = 0.05
@@ -59,7 +66,8 @@ const (
 // seconds. cost is the size of the largest request.
 //
 // All tiers may use rate·delay. When the delay is long compared to a tick, guarantees get a
-// slack in addition to it; otherwise a part of the depth is reserved for them.
+// slack in addition to it; otherwise a part of the depth is reserved for them. Whatever the delay, they may use
+// burstSeconds.
 func NewLender(rate, delay, cost float64, o Occupancy) Lender {
 	depth := rate*delay + cost
 	if o == SingleAgent {
@@ -78,18 +86,21 @@ func NewLender(rate, delay, cost float64, o Occupancy) Lender {
 		l.Margin = max(l.Depth-l.Reserve-cost, 0)
 		l.Reserve = max(min(l.Reserve, l.Depth-cost), 0)
 	}
+	l.Burst = max(rate*burstSeconds+cost-l.Depth, 0)
+	l.Depth += l.Burst
 	return l
 }
 
-// Floor returns the level below which a tier may not draw the bucket.
-func (l *Lender) Floor(t Tier) float64 {
+// Floor returns the level below which a tier may not draw the bucket. headroom multiplies the
+// reserve and the margin.
+func (l *Lender) Floor(t Tier, headroom float64) float64 {
 	switch t {
 	case Guaranteed:
 		return 0
 	case Planned:
-		return l.Reserve
+		return l.Burst + l.Reserve*headroom
 	}
-	return l.Reserve + l.Margin
+	return l.Burst + (l.Reserve+l.Margin)*headroom
 }
 
 // GuaranteeDepth returns the capacity of an agent's guarantee bucket: one request, plus the

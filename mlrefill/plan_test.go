@@ -213,10 +213,10 @@ func TestLenderLeavesRoomForARequest(t *testing.T) {
 		delay := rapid.Float64Range(0.001, 10).Draw(t, "delay")
 		use := rapid.SampledFrom([]Occupancy{SingleAgent, Shared, Contended}).Draw(t, "use")
 		l := NewLender(rate, delay, 1, use)
-		if l.Floor(Guaranteed) != 0 || l.Floor(Planned) > l.Floor(Borrowed) {
+		if l.Floor(Guaranteed, 1) != 0 || l.Floor(Planned, 1) > l.Floor(Borrowed, 1) {
 			t.Fatalf("%+v", l)
 		}
-		if l.Floor(Borrowed)+1 > l.Depth*(1+1e-9) {
+		if l.Floor(Borrowed, 1)+1 > l.Depth*(1+1e-9) {
 			t.Fatalf("%+v: borrowing is impossible", l)
 		}
 		if most := rate*(delay+tickSeconds) + 1; l.Depth > most {

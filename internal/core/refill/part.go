@@ -79,8 +79,8 @@ func (p *Part) build() {
 	p.limit = ratelimit.Limit{Capacity: micro(own.Depth), Floor: unlimitedDebt, Durability: ratelimit.Async}.WithRate(s.Rate)
 	p.poolDepth = micro(pool.Depth)
 	for t := range tiers {
-		p.ownFloor[t] = micro(own.Floor(t) * s.Headroom)
-		p.sharedFloor[t] = max(p.limit.Capacity-micro(p.share*(pool.Depth-pool.Floor(t)*s.Headroom)), 0)
+		p.ownFloor[t] = micro(own.Floor(t, s.Headroom))
+		p.sharedFloor[t] = max(p.limit.Capacity-micro(p.share*(pool.Depth-pool.Floor(t, s.Headroom))), 0)
 	}
 }
 
