@@ -214,8 +214,8 @@ func (n *Node) openReplica() error {
 			Idle: t.idle, ForgetAfter: t.forgetAfter, ReleaseAfter: t.releaseAfter,
 			MergeInterval: n.options.mergeInterval(), ResidentCells: n.options.HotAgents, Seed: randomID(), Refill: n.refill,
 			WaitingCells: memlimit.Count(waitingCellBytes, 5, replica.DefaultWaitingCells(n.options.HotAgents)),
-			WaitingBytes: int(memoryDefaults().MaxHeldBytes), // the same share of the memory
-			CachedBytes:  int(memoryDefaults().MaxHeldBytes / 3),
+			WaitingBytes: int(memoryDefaults().WaitingBytes),
+			CachedBytes:  int(memoryDefaults().WaitingBytes / 3),
 			MaxHolds:     int(memoryDefaults().HoldBytes / openHoldBytes), MaxEndedHolds: memlimit.Count(endedHoldBytes, 8, maxHolds),
 			Setting: n.process.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin, Restored: n.restored,
 			Features:    []func(*replica.Replica){n.home.Attach},

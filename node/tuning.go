@@ -69,10 +69,13 @@ func withMemTables(bytes uint64) func(string, storage.Options) (*storage.Store, 
 	}
 }
 
+// maxWaitingBytes bounds the values that wait for a flush.
+const maxWaitingBytes = 256 << 20
+
 // memoryDefaults are the defaults of the options that determine the memory, for the limit of this process.
 func memoryDefaults() memlimit.Bounds {
 	return memlimit.Bounds{
 		HotAgents: DefaultHotAgents, CacheBytes: DefaultCacheBytes, HeapHeadroom: DefaultHeapHeadroom, MaxHeldBytes: DefaultMaxHeldBytes,
-		HoldBytes: maxHolds * openHoldBytes,
+		HoldBytes: maxHolds * openHoldBytes, WaitingBytes: maxWaitingBytes,
 	}.Within(memlimit.Bytes())
 }

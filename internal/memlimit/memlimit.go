@@ -99,6 +99,7 @@ type Bounds struct {
 	HeapHeadroom int64
 	MaxHeldBytes int64
 	HoldBytes    int64 // for open holds
+	WaitingBytes int64 // for values that wait for a flush
 }
 
 const (
@@ -106,21 +107,26 @@ const (
 	fixedBytes = 160 << 20
 	// agentBytes is the memory to allow for an agent: its bucket, its rows on their way to the disk, and garbage.
 	agentBytes = 800
+	// smallest is the lowest limit that is tested.
+	smallest = 256 << 20
 )
 
-// Within lowers the bounds so that a node fits into limit bytes. From 3 GiB on, or with the limit 0, they stay as they are.
+// Within lowers the bounds so that a node fits into limit bytes. From 4 GiB on, or with the limit 0, they stay as they are.
 func (b Bounds) Within(limit int64) Bounds {
 	if limit <= 0 {
 		return b
 	}
 	forAgents := max(limit/2-fixedBytes, limit/8) // Requests, statements and holds need the other half.
 	beyondAgents := limit - fixedBytes - int64(b.HotAgents)*agentBytes
+	// The store is only slower with less. It leaves room for requests of the largest sizes, which a node of 512 MiB must not refuse.
+	forStore := max(limit/2, min(limit, smallest))
 	return Bounds{
 		HotAgents:    int(min(int64(b.HotAgents), max(forAgents/agentBytes, 20_000))),
-		CacheBytes:   min(b.CacheBytes, max(limit/16, 4<<20)>>20<<20),
+		CacheBytes:   min(b.CacheBytes, max(forStore/16, 4<<20)>>20<<20),
 		HeapHeadroom: min(b.HeapHeadroom, max(limit/8, 8<<20)>>20<<20),
 		MaxHeldBytes: min(b.MaxHeldBytes, max(limit/8, 16<<20)>>20<<20),
 		HoldBytes:    min(b.HoldBytes, max(limit/8, beyondAgents/2)),
+		WaitingBytes: min(b.WaitingBytes, max(forStore/8, 16<<20)>>20<<20),
 	}
 }
 

@@ -7,7 +7,9 @@ import (
 
 // The tests that run whole replicas are in an external package. This file gives them the private state that they check.
 
-const MaxSpareBytes, MaxNewRunsPushed, RunWindow = maxSpareBytes, maxNewRunsPushed, runWindow
+const MaxNewRunsPushed, RunWindow = maxNewRunsPushed, runWindow
+
+func (s *State) SpareBytes() int { return s.opts.SpareBytes }
 
 func (s *State) SpareBatch() *storage.Batch           { return s.spareBatch }
 func (s *State) LoadRun(run crdt.Run, collected bool) { s.runs.load(run, collected) }

@@ -51,11 +51,8 @@ type flushState struct {
 	repeated      int64 // mono ns; see NoteLostPush
 }
 
-// maxSpareRows and maxSpareBytes bound the flush whose memory is kept for the next one.
-const (
-	maxSpareRows  = 1 << 17
-	maxSpareBytes = 32 << 20
-)
+// spareRowBytes is what a row counts for in Options.SpareBytes.
+const spareRowBytes = 256
 
 // Flushing reports whether a flush has begun that has not ended.
 func (s *State) Flushing() bool {
@@ -190,7 +187,7 @@ func (s *State) EndFlush(f *Flush, now crdt.Instant, err error) {
 		s.revert(f, !errors.Is(err, storage.ErrFull))
 		return
 	}
-	reuse := f.upto-f.base <= maxSpareRows && f.Batch.Bytes() <= maxSpareBytes
+	reuse := max(int(f.upto-f.base)*spareRowBytes, f.Batch.Bytes()) <= s.opts.SpareBytes
 	s.cells.EndFlush(f.Cells, reuse)
 	s.regs.EndFlush(f.Gen)
 

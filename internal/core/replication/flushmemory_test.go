@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/openclaw/clawd/internal/core/replication"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
 
@@ -14,7 +13,7 @@ func TestFlushKeepsNoMemoryOfLongValues(t *testing.T) {
 	w := NewWorld(t, 1, PerHour(1000))
 	h := w.Nodes[0]
 	value := strings.Repeat("v", 1<<20)
-	for i := range replication.MaxSpareBytes>>20 + 1 {
+	for i := range h.Peers.SpareBytes()>>20 + 1 {
 		h.Put(fmt.Sprint(i), value)
 	}
 	h.Flush()

@@ -19,6 +19,7 @@ type Options struct {
 	Idle, MessageLife, ForgetAfter time.Duration
 	MergeInterval, ReleaseAfter    time.Duration
 	PageRows, PageBytes            int
+	SpareBytes                     int // bounds the flush whose memory is kept for the next one
 	Seed                           uint64
 }
 
