@@ -43,3 +43,10 @@ func TestARowWithoutAVectorIsCollectedInTheEnd(t *testing.T) {
 		t.Fatal(v)
 	}
 }
+
+// In this schedule, a node leaves while the others doubt vectors that it has relayed.
+func TestVectorsInDoubtBecomeEqualInTheEnd(t *testing.T) {
+	if v := Run(NewPlan(334041114), Options{}).Violation; v != nil {
+		t.Fatal(v)
+	}
+}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
@@ -252,8 +253,29 @@ func (w *world) checkKnows(m *machine, best *knowledge, regs regKnowledge) {
 	}
 }
 
-// checkVectors checks that all version vectors are equal, except for collected runs.
+// checkVectors checks that all version vectors are equal, except for collected runs. A member does not report a vector that it
+// doubts, and a doubt can last for the life of a message. The cluster is quiet only after that.
 func (w *world) checkVectors() {
+	difference := w.vectorDifference()
+	if difference != "" && slices.ContainsFunc(w.members(), doubts) {
+		w.now += w.plan.messageLife().Milliseconds() * 11 / 10 // a machine's clock may be slow
+		w.greetAll()
+		w.converge()
+		difference = w.vectorDifference()
+	}
+	if difference != "" {
+		w.fail("I3", "all is quiet; %s", difference)
+	}
+}
+
+func doubts(m *machine) bool {
+	tx := m.proc.rep.Node.Read()
+	defer tx.End()
+	return len(m.proc.rep.Peers.Awaited(tx)) > 0
+}
+
+// vectorDifference describes a version vector on which two members disagree, if there is one.
+func (w *world) vectorDifference() string {
 	members := w.members()
 	var all []crdt.VersionVector
 	for _, m := range members {
@@ -268,11 +290,11 @@ func (w *world) checkVectors() {
 	for i, m := range members {
 		for o, seq := range all[0] {
 			if have, ok := all[i][o]; ok && have != seq && !w.disowned(o) && !m.disk.know.lossy && !members[0].disk.know.lossy {
-				w.fail("I3", "all is quiet; the vector of %s for %s: expected %d, as at %s, got %d", m.name, w.runName(o), seq, members[0].name, have)
-				return
+				return fmt.Sprintf("the vector of %s for %s: expected %d, as at %s, got %d", m.name, w.runName(o), seq, members[0].name, have)
 			}
 		}
 	}
+	return ""
 }
 
 func (w *world) disowned(o crdt.Origin) bool {
