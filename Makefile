@@ -442,7 +442,7 @@ bench-go: ## Go benchmarks of the hot packages, compared with bench/baseline.txt
 reach: build ## Goals of adaptive refill, by clawd replay, a minute; REACHARGS="-v" prints the commands, -write updates docs/internals/pools.md
 	@$(GO) run ./bench/reach $(REACHARGS)
 
-bench-surge: ## A surge through a real node to a real downstream service, 30 minutes; updates docs/internals/pools.md; SURGEARGS="-duration 60s" only prints
+bench-surge: ## A surge through a real node to a real downstream service, 40 minutes; updates docs/internals/pools.md; SURGEARGS="-duration 60s" only prints
 	@tools/need.sh wrk=wrk
 	@$(GO) run ./bench/surge $(or $(SURGEARGS),-write)
 

@@ -32,6 +32,8 @@ func consume(ctx context.Context, b *bench) (section, error) {
 	s.draw("consume.svg", "Server CPU a consume call", bars.SVG())
 	s.note("Every load was checked: the agents' totals grew by the answers wrk counted, and all agents were asked about.")
 	s.note("wrk is a closed loop, so its latencies are lower bounds; for latency see the open loop below.")
+	s.note("Three nodes without a cluster replicate nothing. Divided by one node, their CPU time is %s, and their p99 %s.",
+		spread(r.ratios("apart", "clawd", sample.cpuPerRequest)), spread(r.ratios("apart", "clawd", sample.p99)))
 	s.Goals = consumeGoals(r)
 	return s, nil
 }
@@ -99,11 +101,30 @@ func (b *bench) comparison(ctx context.Context) ([]*target, error) {
 		}
 		targets = append(targets, t)
 	}
+	apart, err := b.threeApart(ctx)
+	if err != nil {
+		return nil, err
+	}
 	n, err := b.startKeyed(ctx, false)
 	if err != nil {
 		return nil, err
 	}
 	keyed := b.target("keyed", "clawd, with an API key", n.node)
 	keyed.load.key = n.key
-	return append(targets, keyed), nil
+	return append(targets, apart, keyed), nil
+}
+
+// threeApart starts three nodes that do not know each other. They show what sharing the machine costs without replication.
+func (b *bench) threeApart(ctx context.Context) (*target, error) {
+	var nodes []*node
+	for range 3 {
+		one, err := b.startNodes(ctx, 1)
+		if err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, one...)
+	}
+	t := b.targetAll(nodes)
+	t.name, t.label, t.load.connections = "apart", "clawd, three nodes without a cluster", max(1, b.connections/len(nodes))
+	return t, nil
 }

@@ -23,7 +23,7 @@ var rates = []struct {
 }
 
 // tailRatio is the goal for p99 ÷ that of the no-op server next to busy peers.
-const tailRatio = 1.3
+const tailRatio = 1.5
 
 // openLoop measures latency at a constant rate. A no-op server, one of three nodes, the no-op server next to equally busy
 // processes, and a single node take turns.

@@ -17,6 +17,7 @@ var ratioRows = []struct{ measured, anchor, baseline, part, goal string }{
 	{"CPU time with nine edge nodes", "size-of-the-cluster", "their three full nodes alone", "growth", "3 full and 9 edge nodes ÷ 3 full nodes: CPU a decision"},
 	{"CPU time of `SET` with `async`", "the-key-value-store", "Redis with `everysec`", "store", "CPU of SET with async ÷ Redis with everysec"},
 	{"CPU time of `INCR` with `async`", "the-key-value-store", "Redis with `everysec`", "store", "CPU of INCR with async ÷ Redis with everysec"},
+	{"p99 of three nodes under wrk", "single-calls", "one node", "consume", "three nodes: p99 ÷ that of one node alone"},
 	{"p99 of one of three nodes at 10,000 calls/s", "latency-at-a-constant-rate", busyNoOp, "openloop", "open loop at 10,000/s: p99" + overBusyNoOp},
 	{"p99 of one of three nodes at 30,000 calls/s", "latency-at-a-constant-rate", busyNoOp, "openloop", "open loop at 30,000/s: p99" + overBusyNoOp},
 	{"Writes to a majority per second", "the-key-value-store", "etcd", "store", "writes to a majority per second ÷ etcd"},

@@ -22,6 +22,7 @@ type outcome struct {
 	P99      float64  `json:"p99_ms"`
 	Offered  int64    `json:"offered"`
 	Denied   int64    `json:"denied"`
+	Early    int64    `json:"denied_early"` // in seconds with spare capacity
 	Failed   int64    `json:"failed"`
 	Overload float64  `json:"overload"`
 	CPU      float64  `json:"cpu"`    // share of one processor, of the clawd process
@@ -94,6 +95,19 @@ func (o *outcome) take(g *gateway) {
 	}
 	o.Average = (sum / time.Duration(len(g.latency))).Seconds() * 1000
 	o.P99 = g.latency[len(g.latency)*99/100].Seconds() * 1000
+}
+
+// spareShare is the share of the capacity up to which a second has spare capacity.
+const spareShare = 0.9
+
+// deniedBelow counts the requests that were not admitted in seconds with at most so many requests.
+func deniedBelow(seconds []second, offered float64) (denied int64) {
+	for _, s := range seconds {
+		if s.Offered <= offered {
+			denied += int64(s.Offered - s.Admitted)
+		}
+	}
+	return denied
 }
 
 // times are processor times at an instant: of clawd, of this process and the wrks

@@ -33,7 +33,7 @@ type settings struct {
 	rounds          int
 	few             bool
 	seed            uint64
-	write           bool
+	write, spin     bool
 	page            string
 	plots           string
 	results         string
@@ -61,6 +61,7 @@ func parse(args []string) (s settings, err error) {
 	f.BoolVar(&s.few, "few", false, "ten agents carry the surge, not all")
 	f.Uint64Var(&s.seed, "seed", 1, "of the arrivals")
 	f.BoolVar(&s.write, "write", false, "update the page, its plots and the results file")
+	f.BoolVar(&s.spin, "spin", false, "only take half a core, as the neighbour of a run")
 	f.StringVar(&s.page, "page", "docs/internals/pools.md", "`page` that holds the table")
 	f.StringVar(&s.plots, "plots", "docs/plots", "`directory` of the plots")
 	f.StringVar(&s.results, "results", "bench/surge.json", "`file` for what else is reckoned from it")
@@ -85,6 +86,10 @@ func play(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if s.spin {
+		spin(ctx)
+		return nil
+	}
 	l, err := s.surge(calm / s.scale)
 	if err != nil {
 		return err
@@ -103,15 +108,15 @@ func play(ctx context.Context, args []string) error {
 	fmt.Printf("%s\n\n%s", rep.Setup, heading)
 	for range s.rounds {
 		for _, g := range s.capacities {
-			for _, kind := range []string{static, adaptive} {
-				o, err := s.again(ctx, bin, l, kind, g)
-				if err != nil {
-					return fmt.Errorf("%s at %g: %w", kind, g, err)
-				}
-				fmt.Println(o.row())
-				rep.Runs = append(rep.Runs, o)
+			if err := s.compare(ctx, bin, l, g, &rep.Runs); err != nil {
+				return err
 			}
 		}
+	}
+	fmt.Printf("\n%s%s", besideHeading, heading)
+	err = besideNeighbour(ctx, func() error { return s.compare(ctx, bin, l, s.capacities[0], &rep.Beside) })
+	if err != nil {
+		return err
 	}
 	fmt.Printf("\n%s", fullRateHeading)
 	for _, kind := range []string{static, adaptive} {
@@ -124,6 +129,20 @@ func play(ctx context.Context, args []string) error {
 	}
 	if s.write {
 		return s.publish(rep)
+	}
+	return nil
+}
+
+// compare runs both limiters at a capacity, and adds their outcomes to a list.
+func (s *settings) compare(ctx context.Context, bin string, l *replay.Load, capacity float64, runs *[]*outcome) error {
+	for _, kind := range []string{static, adaptive} {
+		o, err := s.again(ctx, bin, l, kind, capacity)
+		if err != nil {
+			return fmt.Errorf("%s at %g: %w", kind, capacity, err)
+		}
+		o.Early = deniedBelow(o.Seconds, spareShare*capacity/s.scale)
+		fmt.Println(o.row())
+		*runs = append(*runs, o)
 	}
 	return nil
 }

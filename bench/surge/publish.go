@@ -20,20 +20,23 @@ type report struct {
 	Command string     `json:"command"`
 	Machine string     `json:"machine"`
 	Runs    []*outcome `json:"runs"`
+	Beside  []*outcome `json:"beside_neighbour"`
 
 	FullRates []fullRate `json:"full_rates"`
 }
 
 const (
-	heading = "| *G* | limiter | average latency | p99 | throttled | overload | failed | CPU of clawd | p99 at wrk | sent late | others |\n" +
-		"| --- | --- | --: | --: | --: | --: | --: | --: | --: | --: | --: |\n"
-	part = "surge" // of the page
+	heading = "| *G* | limiter | average latency | p99 | throttled | below 0.9 *G* | overload | failed | CPU of clawd | p99 at wrk | sent late | others |\n" +
+		"| --- | --- | --: | --: | --: | --: | --: | --: | --: | --: | --: | --: |\n"
+	besideHeading = "Beside a process that computes for 50 ms of every 100 ms:\n\n"
+	part          = "surge" // of the page
 )
 
 func (o *outcome) row() string {
 	percent := func(n int64) float64 { return 100 * float64(n) / float64(max(o.Offered, 1)) }
-	return fmt.Sprintf("| %g k | %s | %.1f ms | %.0f ms | %.2f %% | %.2f %% | %d | %.1f %% | %.0f ms | %.2f %% | %.0f %% |",
-		o.Capacity/1000, o.Kind, o.Average, o.P99, percent(o.Denied), 100*o.Overload, o.Failed, 100*o.CPU, o.Wrk.P99US/1000, percent(o.Wrk.Late), 100*o.Others)
+	return fmt.Sprintf("| %g k | %s | %.1f ms | %.0f ms | %.2f %% | %.2f %% | %.2f %% | %d | %.1f %% | %.0f ms | %.2f %% | %.0f %% |",
+		o.Capacity/1000, o.Kind, o.Average, o.P99, percent(o.Denied), percent(o.Early), 100*o.Overload, o.Failed,
+		100*o.CPU, o.Wrk.P99US/1000, percent(o.Wrk.Late), 100*o.Others)
 }
 
 // writable checks before the benchmark that its results can be written.
@@ -56,7 +59,12 @@ func (s *settings) publish(r report) error {
 	for _, o := range r.Runs {
 		fmt.Fprintln(&b, o.row())
 	}
-	b.WriteString("\nLatency is of admitted requests, from the gateway's view; *overload* the share of requests that wait for more than is allowed and a tick; *sent late* by more than " +
+	fmt.Fprintf(&b, "\n%s%s", besideHeading, heading)
+	for _, o := range r.Beside {
+		fmt.Fprintln(&b, o.row())
+	}
+	b.WriteString("\nLatency is of admitted requests, from the gateway's view; *below 0.9 G* the requests throttled in seconds with spare capacity; " +
+		"*overload* the share of requests that wait for more than is allowed and a tick; *sent late* by more than " +
 		"100 ms, which would flatten the surge; *others* what the rest of the machine used meanwhile.\n")
 	for at := 0; at+1 < len(r.Runs) && at < 2*len(s.capacities); at += 2 {
 		for _, p := range s.drawn(r.Runs[at], r.Runs[at+1]) {

@@ -89,6 +89,7 @@ func TestPublish(t *testing.T) {
 		{Kind: static, Capacity: 28000, Average: 12, P99: 250, Offered: 1000, Denied: 42, Overload: 0.01, CPU: 0.05, Seconds: seconds},
 		{Kind: adaptive, Capacity: 28000, Average: 10, P99: 120, Offered: 1000, Denied: 16, Seconds: seconds},
 	}}
+	r.Beside = []*outcome{{Kind: adaptive, Capacity: 28000, Average: 11, P99: 130, Offered: 1000, Denied: 20, Early: 3}}
 	r.FullRates = []fullRate{{Kind: adaptive, Throttled: 0.016, CPU: 0.1, PeakCPU: 0.25}}
 	if err := s.publish(r); err != nil {
 		t.Fatal(err)
@@ -102,7 +103,8 @@ func TestPublish(t *testing.T) {
 		t.Errorf("%q, %q, %v", before, after, err)
 	}
 	for _, want := range []string{
-		"| 28 k | static | 12.0 ms | 250 ms | 4.20 % | 1.00 % |", "| 28 k | adaptive | 10.0 ms | 120 ms | 1.60 % | 0.00 % |",
+		"| 28 k | static | 12.0 ms | 250 ms | 4.20 % | 0.00 % | 1.00 % |", "| 28 k | adaptive | 10.0 ms | 120 ms | 1.60 % | 0.00 % |",
+		"| 28 k | adaptive | 11.0 ms | 130 ms | 2.00 % | 0.30 % |",
 		"| adaptive | 1.60 % | 10.0 % | 25.0 % |",
 		"(../plots/surge-rates-28000.svg)", "(../plots/surge-latency-28000.svg)", "`make bench-surge SURGEARGS=\"-scale 25\"`, a machine",
 	} {
