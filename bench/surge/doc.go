@@ -12,5 +12,6 @@
 //
 // All rates are divided by -scale, because generator, gateway, clawd and service share the machine. The limiter depends only
 // on their ratios, down to a few hundred requests per second, where random variation of the arrivals becomes visible.
-// The first comparison is repeated beside a process that takes half a core. Two further runs measure the CPU load of clawd alone at the full rates.
+// The first comparison is repeated beside a process that takes half a core.
+// Two further runs measure the CPU load of clawd alone at the full rates.
 package main

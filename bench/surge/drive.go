@@ -100,7 +100,7 @@ func (o *outcome) take(g *gateway) {
 // spareShare is the share of the capacity up to which a second has spare capacity.
 const spareShare = 0.9
 
-// deniedBelow counts the requests that were not admitted in seconds with at most so many requests.
+// deniedBelow counts the denied and failed requests, but only in those seconds whose load did not exceed offered.
 func deniedBelow(seconds []second, offered float64) (denied int64) {
 	for _, s := range seconds {
 		if s.Offered <= offered {

@@ -21,7 +21,7 @@ const (
 	// maxParts and shortestPart bound the rate of the flushes.
 	maxParts     = 8
 	shortestPart = 10 * time.Millisecond
-	// rowsPerRepeat bounds the additional rows: at most one row in so many may follow another of its bucket within an interval.
+	// The interval stays whole if more than one in rowsPerRepeat rows belongs to a bucket that was also sent in the last interval.
 	rowsPerRepeat = 3
 	// countedIntervals is how many intervals one choice is based on.
 	countedIntervals = 3
