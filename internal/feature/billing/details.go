@@ -77,7 +77,9 @@ func (b *Ledger) EachLine(now crdt.Instant, tenant, agent string, in StatementRa
 			}
 		}
 		id := claim.LineOf(line.Model, claim.PriceRef{Pattern: line.Pattern, From: line.From})
-		return in.EachPart(line, rating.WithMoves(details[id], moves[id]), fn)
+		parts := rating.WithMoves(details[id], moves[id])
+		delete(details, id) // A day has each line once. Its details are garbage as soon as EachPart has sorted them.
+		return in.EachPart(line, parts, fn)
 	})
 }
 
