@@ -2,6 +2,7 @@ package envoy
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"time"
 
@@ -114,6 +115,16 @@ func (p *parser) last(message []byte, tag uint64) (found field) {
 	return found
 }
 
+// count returns the number of fields of a message that have a tag.
+func (p *parser) count(message []byte, tag uint64) (n int) {
+	for f := (field{}); p.next(&message, &f); {
+		if f.tag == tag {
+			n++
+		}
+	}
+	return n
+}
+
 func (p *parser) fail(err error) {
 	if p.err == nil {
 		p.err = err
@@ -127,12 +138,14 @@ func (p *parser) request(message []byte, items []item) ([]item, error) {
 	if len(domain) == 0 || len(domain) > api.MaxNameBytes {
 		p.fail(api.Invalid("domain", "must have 1 to %d bytes: set it in the rate limit filter", api.MaxNameBytes))
 	}
+	descriptors := p.count(message, requestDescriptor)
+	if descriptors > maxDescriptors {
+		return items, api.Invalid("descriptors", "has more than %d elements", maxDescriptors)
+	}
+	items = slices.Grow(items, descriptors)
 	for f := (field{}); p.next(&message, &f); {
 		if f.tag != requestDescriptor {
 			continue
-		}
-		if len(items) == maxDescriptors {
-			return items, api.Invalid("descriptors", "has more than %d elements", maxDescriptors)
 		}
 		p.name = descriptor.Append(p.name[:0], domain)
 		items = append(items, item{hits: uint64(hits), ttl: wire.DefaultHoldSeconds * time.Second})

@@ -1,6 +1,7 @@
 package envoy
 
 import (
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -8,6 +9,18 @@ import (
 
 	"github.com/openclaw/clawd/api"
 )
+
+func TestTooManyDescriptorsAreRefusedBeforeAnyIsRead(t *testing.T) {
+	var e encoder
+	e.text(1, "edge")
+	for range maxDescriptors + 1 {
+		e.message(2, func() {})
+	}
+	items, err := new(parser).request(e.b, nil)
+	if err == nil || !strings.Contains(err.Error(), "more than 256") || cap(items) > 0 {
+		t.Errorf("the parser made room for %d descriptors, and returned %v", cap(items), err)
+	}
+}
 
 // What the parser accepts is protobuf, and has names and amounts that the limiter accepts.
 func FuzzRequest(f *testing.F) {
