@@ -95,9 +95,8 @@ func (b *bench) comparison(ctx context.Context) ([]*target, error) {
 			return nil, err
 		}
 		t := b.target(s.name, s.label, nodes...)
-		if len(nodes) > 1 { // as behind a load balancer
-			t = b.targetAll(nodes)
-			t.name, t.label, t.load.connections = s.name, s.label, max(1, b.connections/len(nodes))
+		if len(nodes) > 1 {
+			t = b.balanced(s.name, s.label, nodes)
 		}
 		targets = append(targets, t)
 	}
@@ -124,7 +123,14 @@ func (b *bench) threeApart(ctx context.Context) (*target, error) {
 		}
 		nodes = append(nodes, one...)
 	}
+	return b.balanced("apart", "clawd, three nodes without a cluster", nodes), nil
+}
+
+// balanced divides the connections of one target among nodes, as a load balancer does.
+func (b *bench) balanced(name, label string, nodes []*node) *target {
 	t := b.targetAll(nodes)
-	t.name, t.label, t.load.connections = "apart", "clawd, three nodes without a cluster", max(1, b.connections/len(nodes))
-	return t, nil
+	t.name = name
+	t.label = label
+	t.load.connections = max(1, b.connections/len(nodes))
+	return t
 }
