@@ -105,7 +105,8 @@ CI_STEPS      := "test" \
 RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-test" \
 	+ "sdk-guides" \
 	+ "observe-test gateway-test agents-short calls-short providers-check bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" \
-	+ "sim sim-store sim-admin properties sdk-properties mutants"
+	+ "sim sim-store sim-admin properties sdk-properties mutants" \
+	+ "small-node"
 
 # $(call tier,STEPS,NOTES) runs the steps, and then prints the notes, whatever the result.
 tier            = status=0; tools/steps.sh $(1) || status=$$?; printf '==> NOT RUN by make $@: %s\n' $(2); exit $$status
@@ -235,12 +236,15 @@ ui-tools:
 e2e-tools:
 	@tools/need.sh ip=iproute2 nft=nftables setpriv=util-linux
 
-.PHONY: abuse abuse-short api-test api-short gosec vulncheck repro
+.PHONY: abuse abuse-short small-node api-test api-short gosec vulncheck repro
 abuse: ## Attacks on a test node, next to a well-behaved client, 7 minutes; updates docs/internals/security-tests.md; ABUSEARGS="-only smuggling"
 	@$(GO) test -count=1 -timeout 20m -v $(MODULE)/test/abuse $(or $(ABUSEARGS),-write $(CURDIR)/docs/internals/security-tests.md)
 
 abuse-short: ## The same attacks, short form, without latency limits
 	@$(GO) test -count=1 -short -timeout $(TIMEOUT) $(MODULE)/test/abuse
+
+small-node: ## A full node with 512 MiB gets requests at all maximums of size at once, 2 minutes; fails if it takes more memory
+	@$(GO) test -run '^$$' -bench AllSizesAtOnce -benchtime 1x -timeout 20m $(MODULE)/test/abuse
 
 APIARGS ?=
 api-test: build ## schemathesis against a test node: every response must match openapi.yaml; some minutes; APIARGS="--seed 7"

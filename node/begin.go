@@ -215,6 +215,7 @@ func (n *Node) openReplica() error {
 			MergeInterval: n.options.mergeInterval(), ResidentCells: n.options.HotAgents, Seed: randomID(), Refill: n.refill,
 			WaitingCells: memlimit.Count(waitingCellBytes, 5, replica.DefaultWaitingCells(n.options.HotAgents)),
 			WaitingBytes: int(memoryDefaults().WaitingBytes),
+			SpareBytes:   int(memoryDefaults().SpareBytes),
 			CachedBytes:  int(memoryDefaults().WaitingBytes / 3),
 			MaxHolds:     int(memoryDefaults().HoldBytes / openHoldBytes), MaxEndedHolds: memlimit.Count(endedHoldBytes, 8, maxHolds),
 			Setting: n.process.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin, Restored: n.restored,

@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/memlimit"
 	"github.com/openclaw/clawd/storage"
 )
@@ -69,13 +70,10 @@ func withMemTables(bytes uint64) func(string, storage.Options) (*storage.Store, 
 	}
 }
 
-// maxWaitingBytes bounds the values that wait for a flush.
-const maxWaitingBytes = 256 << 20
-
 // memoryDefaults are the defaults of the options that determine the memory, for the limit of this process.
 func memoryDefaults() memlimit.Bounds {
 	return memlimit.Bounds{
 		HotAgents: DefaultHotAgents, CacheBytes: DefaultCacheBytes, HeapHeadroom: DefaultHeapHeadroom, MaxHeldBytes: DefaultMaxHeldBytes,
-		HoldBytes: maxHolds * openHoldBytes, WaitingBytes: maxWaitingBytes,
+		HoldBytes: maxHolds * openHoldBytes, WaitingBytes: replica.DefaultWaitingBytes, SpareBytes: replica.DefaultWaitingBytes / 8,
 	}.Within(memlimit.Bytes())
 }

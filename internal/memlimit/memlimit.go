@@ -100,11 +100,14 @@ type Bounds struct {
 	MaxHeldBytes int64
 	HoldBytes    int64 // for open holds
 	WaitingBytes int64 // for values that wait for a flush
+	SpareBytes   int64 // of a flush whose buffers are kept; they take up to six times as much
 }
 
 const (
 	// fixedBytes are needed whatever the bounds are: the program, memtables, write buffers and compactions.
 	fixedBytes = 160 << 20
+	// largestCallBytes must be free whatever the bounds are: the largest call of a model, or the items of the largest statement.
+	largestCallBytes = 32 << 20
 	// agentBytes is the memory to allow for an agent: its bucket, its rows on their way to the disk, and garbage.
 	agentBytes = 800
 	// smallest is the lowest limit that is tested.
@@ -116,7 +119,7 @@ func (b Bounds) Within(limit int64) Bounds {
 	if limit <= 0 {
 		return b
 	}
-	forAgents := max(limit/2-fixedBytes, limit/8) // Requests, statements and holds need the other half.
+	forAgents := max(limit/2-fixedBytes-largestCallBytes, limit/8) // Requests, statements and holds need the other half.
 	beyondAgents := limit - fixedBytes - int64(b.HotAgents)*agentBytes
 	// The store is only slower with less. It leaves room for requests of the largest sizes, which a node of 512 MiB must not refuse.
 	forStore := max(limit/2, min(limit, smallest))
@@ -127,6 +130,7 @@ func (b Bounds) Within(limit int64) Bounds {
 		MaxHeldBytes: min(b.MaxHeldBytes, max(limit/8, 16<<20)>>20<<20),
 		HoldBytes:    min(b.HoldBytes, max(limit/8, beyondAgents/2)),
 		WaitingBytes: min(b.WaitingBytes, max(forStore/8, 16<<20)>>20<<20),
+		SpareBytes:   min(b.SpareBytes, max(forAgents/48, 1<<20)>>20<<20), // With its buffers, an eighth of what the agents take.
 	}
 }
 

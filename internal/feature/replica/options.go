@@ -72,8 +72,10 @@ type Options struct {
 	// DefaultWaitingCells.
 	WaitingCells int
 	// WaitingBytes bounds the registers that wait for a flush. At the bound, the replica accepts
-	// no registers from callers, and at twice the bound none from peers. Default 256 MiB.
+	// no registers from callers, and at twice the bound none from peers. See DefaultWaitingBytes.
 	WaitingBytes int
+	// SpareBytes bounds the size of a flush whose buffers are kept for the next one. Default: an eighth of WaitingBytes.
+	SpareBytes int
 	// CachedBytes bounds the keys of the key-value store that memory keeps after they were used. Default none.
 	CachedBytes int
 	// PageRows and PageBytes bound a page of the sync protocol. Defaults 4096 and 256 KiB.
@@ -118,7 +120,8 @@ func (o *Options) setDefaults() error {
 	setDefault(&o.Tombstones, 30*24*time.Hour)
 	setDefault(&o.ResidentCells, 2_000_000)
 	setDefault(&o.WaitingCells, DefaultWaitingCells(o.ResidentCells))
-	setDefault(&o.WaitingBytes, 256<<20)
+	setDefault(&o.WaitingBytes, DefaultWaitingBytes)
+	setDefault(&o.SpareBytes, o.WaitingBytes/8)
 	setDefault(&o.MaxHolds, 1_000_000)
 	o.HoldTimes.SetDefaults()
 	setDefault(&o.Shards, shardCount)
@@ -127,6 +130,9 @@ func (o *Options) setDefaults() error {
 	}
 	return nil
 }
+
+// DefaultWaitingBytes is the default of Options.WaitingBytes.
+const DefaultWaitingBytes = 256 << 20
 
 // DefaultWaitingCells returns the default of Options.WaitingCells.
 func DefaultWaitingCells(residentCells int) int { return max(residentCells/4, 100_000) }

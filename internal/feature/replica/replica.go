@@ -66,7 +66,7 @@ func assemble(o *Options, now crdt.Instant) *Replica {
 	r.Peers = replication.New(r.Node, r.Registers, r.Buckets, replication.Options{
 		Cluster: o.Cluster, Name: o.Name, Idle: o.Idle, MessageLife: o.MessageLife, ForgetAfter: o.ForgetAfter,
 		MergeInterval: o.MergeInterval, ReleaseAfter: o.ReleaseAfter, PageRows: o.PageRows, PageBytes: o.PageBytes, Seed: o.Seed,
-		SpareBytes: o.WaitingBytes / 8,
+		SpareBytes: o.SpareBytes,
 	}, now)
 
 	r.Rights = newRights(r, o) // first, because a reset loads buckets
