@@ -115,32 +115,39 @@ func (p *parser) last(message []byte, tag uint64) (found field) {
 	return found
 }
 
-// count returns the number of fields of a message that have a tag.
-func (p *parser) count(message []byte, tag uint64) (n int) {
-	for f := (field{}); p.next(&message, &f); {
-		if f.tag == tag {
-			n++
-		}
-	}
-	return n
-}
-
 func (p *parser) fail(err error) {
 	if p.err == nil {
 		p.err = err
 	}
 }
 
+// head reads the fields of a RateLimitRequest that apply to all of its descriptors, and counts the descriptors.
+func (p *parser) head(message []byte) (domain []byte, hits uint32, descriptors int) {
+	for f := (field{}); p.next(&message, &f); {
+		switch f.tag {
+		case requestDomain:
+			domain = f.bytes
+		case requestHits:
+			hits = uint32(f.number)
+		case requestDescriptor:
+			descriptors++
+		}
+	}
+	return domain, max(hits, 1), descriptors
+}
+
 // request appends the descriptors of a RateLimitRequest to items, which do not refer to the message.
 func (p *parser) request(message []byte, items []item) ([]item, error) {
 	p.err = nil
-	domain, hits := p.last(message, requestDomain).bytes, max(uint32(p.last(message, requestHits).number), 1)
+	domain, hits, descriptors := p.head(message)
 	if len(domain) == 0 || len(domain) > api.MaxNameBytes {
 		p.fail(api.Invalid("domain", "must have 1 to %d bytes: set it in the rate limit filter", api.MaxNameBytes))
 	}
-	descriptors := p.count(message, requestDescriptor)
 	if descriptors > maxDescriptors {
-		return items, api.Invalid("descriptors", "has more than %d elements", maxDescriptors)
+		p.fail(api.Invalid("descriptors", "has more than %d elements", maxDescriptors))
+	}
+	if p.err != nil {
+		return items, p.err
 	}
 	items = slices.Grow(items, descriptors)
 	for f := (field{}); p.next(&message, &f); {
