@@ -201,6 +201,7 @@ const waitingCellBytes = 1024
 func (n *Node) openReplica() error {
 	now := n.now()
 	t := n.options.tuning
+	memory := memoryDefaults()
 	n.refill = n.newRefill()
 	n.clusterID.HasOwnData.Store(!n.restored)
 	copied, confirmed, err := n.checkOrigin()
@@ -214,10 +215,10 @@ func (n *Node) openReplica() error {
 			Idle: t.idle, ForgetAfter: t.forgetAfter, ReleaseAfter: t.releaseAfter,
 			MergeInterval: n.options.mergeInterval(), ResidentCells: n.options.HotAgents, Seed: randomID(), Refill: n.refill,
 			WaitingCells: memlimit.Count(waitingCellBytes, 5, replica.DefaultWaitingCells(n.options.HotAgents)),
-			WaitingBytes: int(memoryDefaults().WaitingBytes),
-			SpareBytes:   int(memoryDefaults().SpareBytes),
-			CachedBytes:  int(memoryDefaults().WaitingBytes / 3),
-			MaxHolds:     int(memoryDefaults().HoldBytes / openHoldBytes), MaxEndedHolds: memlimit.Count(endedHoldBytes, 8, maxHolds),
+			WaitingBytes: int(memory.WaitingBytes),
+			SpareBytes:   int(memory.SpareBytes),
+			CachedBytes:  int(memory.WaitingBytes / 3),
+			MaxHolds:     int(memory.HoldBytes / openHoldBytes), MaxEndedHolds: memlimit.Count(endedHoldBytes, 8, maxHolds),
 			Setting: n.process.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin, Restored: n.restored,
 			Features:    []func(*replica.Replica){n.home.Attach},
 			Unconfirmed: !confirmed, EndTombstones: replica.TombstoneLife,

@@ -74,6 +74,7 @@ func withMemTables(bytes uint64) func(string, storage.Options) (*storage.Store, 
 func memoryDefaults() memlimit.Bounds {
 	return memlimit.Bounds{
 		HotAgents: DefaultHotAgents, CacheBytes: DefaultCacheBytes, HeapHeadroom: DefaultHeapHeadroom, MaxHeldBytes: DefaultMaxHeldBytes,
-		HoldBytes: maxHolds * openHoldBytes, WaitingBytes: replica.DefaultWaitingBytes, SpareBytes: replica.DefaultWaitingBytes / 8,
+		HoldBytes: maxHolds * openHoldBytes, WaitingBytes: replica.DefaultWaitingBytes,
+		SpareBytes: int64(replica.DefaultSpareBytes(replica.DefaultWaitingBytes)),
 	}.Within(memlimit.Bytes())
 }

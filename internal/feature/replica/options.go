@@ -74,7 +74,7 @@ type Options struct {
 	// WaitingBytes bounds the registers that wait for a flush. At the bound, the replica accepts
 	// no registers from callers, and at twice the bound none from peers. See DefaultWaitingBytes.
 	WaitingBytes int
-	// SpareBytes bounds the size of a flush whose buffers are kept for the next one. Default: an eighth of WaitingBytes.
+	// SpareBytes bounds the size of a flush whose buffers are kept for the next one. See DefaultSpareBytes.
 	SpareBytes int
 	// CachedBytes bounds the keys of the key-value store that memory keeps after they were used. Default none.
 	CachedBytes int
@@ -121,7 +121,7 @@ func (o *Options) setDefaults() error {
 	setDefault(&o.ResidentCells, 2_000_000)
 	setDefault(&o.WaitingCells, DefaultWaitingCells(o.ResidentCells))
 	setDefault(&o.WaitingBytes, DefaultWaitingBytes)
-	setDefault(&o.SpareBytes, o.WaitingBytes/8)
+	setDefault(&o.SpareBytes, DefaultSpareBytes(o.WaitingBytes))
 	setDefault(&o.MaxHolds, 1_000_000)
 	o.HoldTimes.SetDefaults()
 	setDefault(&o.Shards, shardCount)
@@ -133,6 +133,9 @@ func (o *Options) setDefaults() error {
 
 // DefaultWaitingBytes is the default of Options.WaitingBytes.
 const DefaultWaitingBytes = 256 << 20
+
+// DefaultSpareBytes returns the default of Options.SpareBytes.
+func DefaultSpareBytes(waitingBytes int) int { return waitingBytes / 8 }
 
 // DefaultWaitingCells returns the default of Options.WaitingCells.
 func DefaultWaitingCells(residentCells int) int { return max(residentCells/4, 100_000) }
