@@ -7,6 +7,20 @@ SHELL := bash
 MAKEFLAGS += --no-print-directory
 
 GO       ?= go
+
+# Every build uses this Go, which any Go since 1.21 downloads by itself. A dependency of Pebble does
+# not compile with a Go that it does not know yet, and an older Go lacks security fixes.
+# `make GOTOOLCHAIN=local` chooses another one. The environment does not, because the images of Go
+# and actions/setup-go set the variable there.
+export GOTOOLCHAIN := go1.26.8
+ifeq ($(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) env GOVERSION),)
+ifneq ($(filter release,$(MAKECMDGOALS)),)
+$(error a release needs $(GOTOOLCHAIN), which could not be downloaded)
+endif
+$(warning $(GOTOOLCHAIN) could not be downloaded, so make uses the installed Go)
+GOTOOLCHAIN := local
+endif
+
 VERSION  ?= $(shell tools/version.sh)
 # The commit and whether the tree had changes come from -buildvcs.
 LDFLAGS  := -s -w -X github.com/openclaw/clawd/internal/buildinfo.version=$(VERSION)
@@ -42,7 +56,7 @@ SERIAL  := internal/core/antientropy internal/feature/claim internal/core/hold i
 
 MODULE   := github.com/openclaw/clawd
 # The first use lists the packages, and keeps the result for later uses.
-all_pkgs  = $(eval all_pkgs := $(or $(shell $(GO) list ./...),$(error go list ./... failed)))$(all_pkgs)
+all_pkgs  = $(eval all_pkgs := $(or $(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) list ./...),$(error go list ./... failed)))$(all_pkgs)
 # $(call under,DIRECTORIES): the packages in these directories, of those that exist.
 under     = $(filter $(foreach d,$(1),$(MODULE)/$(d) $(MODULE)/$(d)/%),$(all_pkgs))
 unit_pkgs = $(filter-out $(call under,$(E2E) $(LEDGER) $(NETNS) $(CHAOS) $(DOC) $(UI) $(ABUSE) $(OBSERVE) $(GATEWAY) $(RELEASE) $(NOT_HERE)),$(all_pkgs))
@@ -123,6 +137,7 @@ test: build ## The first tier, for any user: all Go packages, the simulators, th
 	$(call tier,$(TEST_STEPS),$(CI_NOTE) $(RELEASE_NOTE))
 
 ci: ## The second tier, which .ci/run calls: make test, lint, types, race detector, SDKs, console, partitions, compatibility (root)
+	@$(GO) version
 	@$(call tier,$(CI_STEPS),$(RELEASE_NOTE))
 
 release-check: ## The third tier: gateways, real agents, packages, Helm, Terraform, other systems, new seeds, fuzzing, planted bugs (root)

@@ -22,7 +22,7 @@ jobs:
           fetch-depth: 0 # The checks of compatibility and of the upgrade build the last release.
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: stable # The Makefile chooses the toolchain.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run
 
   macos:
@@ -32,5 +32,5 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: stable # The Makefile chooses the toolchain.
       - run: make test

@@ -18,8 +18,30 @@ jobs:
           fetch-depth: 0 # Some checks build the last release.
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: stable # The Makefile chooses the toolchain.
       - uses: mamba-org/setup-micromamba@v2 # The Makefile installs Helm, Terraform and Traefik with it.
         with:
           init-shell: none
       - run: sudo --preserve-env env "PATH=$PATH" make release-check
+
+  vulnerabilities:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable # The Makefile chooses the toolchain.
+      - run: make vulncheck
+
+  # A failure here affects no user. It shows what the next change of the toolchain needs.
+  newest-go:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          check-latest: true
+      - run: make test GOTOOLCHAIN=local

@@ -17,7 +17,7 @@ jobs:
           fetch-depth: 0 # The version comes from the tag.
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: stable # The Makefile chooses the toolchain.
       - run: make release
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See CHANGELOG.md." dist/*
         env:
