@@ -45,7 +45,7 @@ func dwell() time.Duration {
 }
 
 func TestRollingUpgradeUnderLoadForgetsNothing(t *testing.T) {
-	forReleases(t, upgradeUnderLoad, firstRelease, secondRelease, thirdRelease, lastRelease)
+	forReleases(t, upgradeUnderLoad, firstRelease, secondRelease, thirdRelease, fourthRelease, lastRelease)
 }
 
 func upgradeUnderLoad(t *testing.T, release string) {
@@ -163,6 +163,7 @@ const (
 	firstRelease  = "UPGRADE_FROM_FIRST"
 	secondRelease = "UPGRADE_FROM_SECOND"
 	thirdRelease  = "UPGRADE_FROM_THIRD"
+	fourthRelease = "UPGRADE_FROM_FOURTH"
 	lastRelease   = "UPGRADE_FROM_LAST"
 )
 
