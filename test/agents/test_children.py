@@ -113,6 +113,27 @@ for verify in True, certifi.where():
     assert billed() == pytest.approx(hosted.bill)
 
 
+AIOHTTP = """
+async def call():
+    async with aiohttp.ClientSession(raise_for_status=True) as session, session.post(url, json=body) as answer:
+        await answer.read()
+"""
+WITHOUT_PROXY = {
+    "aiohttp": f"import aiohttp, asyncio{AIOHTTP}asyncio.run(call())",
+    "uvloop": f"import aiohttp, uvloop{AIOHTTP}uvloop.run(call())",
+    "urllib3": "import urllib3; assert urllib3.request('POST', url, json=body).status == 200",
+    "httpx": "import httpx; httpx.post(url, json=body, trust_env=False).raise_for_status()",
+    "anyio": "import asyncio, httpx; asyncio.run(httpx.AsyncClient(trust_env=False).post(url, json=body))",
+}
+
+
+@pytest.mark.parametrize("client", WITHOUT_PROXY)
+def test_python_client_that_ignores_proxies_is_counted(client, hosted):
+    write("call.py", f"url, body = '{URL}', {CALL}\n{WITHOUT_PROXY[client]}")
+    under_an_agent("python call.py")
+    assert billed() == pytest.approx(hosted.bill) != 0
+
+
 def test_python_keeps_its_search_path_and_its_customisation():
     write("own/sitecustomize.py", "print('customised')")
     show = "python -c 'import sys, sitecustomize; print(sys.path, sitecustomize)'"

@@ -141,7 +141,7 @@ func TestFlagChoosesTheBaseURLs(t *testing.T) {
 
 func TestPreloadKeepsTheOptionsOfTheUser(t *testing.T) {
 	w := testWiring(t, "NODE_OPTIONS=--no-warnings", "", "", true)
-	if err := w.writePreload(3); err != nil {
+	if err := w.writePreload(3, nil); err != nil {
 		t.Fatal(err)
 	}
 	env := w.environment()

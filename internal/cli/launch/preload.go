@@ -20,7 +20,7 @@ import (
 var preloadScript []byte
 
 // writePreload writes the script for Node.js and its settings. port is where the script sends the connections to providers.
-func (w *wiring) writePreload(port int) error {
+func (w *wiring) writePreload(port int, authority []byte) error {
 	path := filepath.Join(w.scratch, "preload.cjs")
 	w.preloadOption = `--require "` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(path) + `"`
 	var patterns []string
@@ -34,6 +34,7 @@ func (w *wiring) writePreload(port int) error {
 	settings, err := json.Marshal(map[string]any{
 		"port": port, "password": w.password, "sites": "^(" + strings.Join(patterns, "|") + ")$", "option": w.preloadOption,
 		"ownProxies": ownProxies, "variables": slices.Sorted(maps.Keys(w.connection())),
+		"proxy": w.proxyAddr, "authority": string(authority),
 	})
 	return errors.Join(err, os.WriteFile(filepath.Join(w.scratch, "preload.json"), settings, 0o600),
 		os.WriteFile(path, preloadScript, 0o600), os.Chmod(path, 0o644))

@@ -67,7 +67,7 @@ func openProxy(f *front, out *outbound, log *runLog) (_ *httpsProxy, err error) 
 	if p.redirected, err = net.Listen("tcp", anyPort); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	if err := w.writePreload(p.redirected.Addr().(*net.TCPAddr).Port); err != nil {
+	if err := w.writePreload(p.redirected.Addr().(*net.TCPAddr).Port, p.authority.pem()); err != nil {
 		return nil, errors.Join(err, l.Close(), p.redirected.Close())
 	}
 	p.redirected = netutil.LimitListener(p.redirected, maxProxyRequests)

@@ -4,9 +4,9 @@ import os
 import sys
 
 if sys.hexversion >= 0x03060000:
-    import clawd_run_requests
+    import clawd_run
 
-    clawd_run_requests.install()
+    clawd_run.install()
 
 # The program gets its usual search path, and the module of this name that the user or the system has.
 sys.path[:] = [entry for entry in sys.path if entry != os.path.dirname(__file__)]
