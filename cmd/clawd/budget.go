@@ -13,7 +13,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/access"
-	"github.com/openclaw/clawd/internal/cli/launch"
+	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/literal"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -125,8 +125,8 @@ amount only once.`,
 				amount = "-" + amount
 			}
 			in.Owner, in.Amount = args[0], json.Number(amount)
-			if c.addr == runAddr && (in.Name == "" || in.Name == launch.PerRun) {
-				if in.Owner, err = launch.OwnerToTopUp(ctx, cl, in.Owner); err != nil {
+			if c.addr == runAddr && (in.Name == "" || in.Name == terms.PerRun) {
+				if in.Owner, err = terms.OwnerToTopUp(ctx, cl, in.Owner); err != nil {
 					return err
 				}
 			}

@@ -19,6 +19,10 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/buildinfo"
 	"github.com/openclaw/clawd/internal/cli/launch"
+	"github.com/openclaw/clawd/internal/cli/launch/adapter"
+	"github.com/openclaw/clawd/internal/cli/launch/runreport"
+	"github.com/openclaw/clawd/internal/cli/launch/runstate"
+	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/textfile"
 )
 
@@ -66,7 +70,7 @@ the proxy can call the provider directly.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case flags.stateDir != "":
-				return launch.ServeState(cmd.Context(), flags.stateDir, buildinfo.Get().Version)
+				return runstate.Serve(cmd.Context(), flags.stateDir, buildinfo.Get().Version)
 			case flags.keep:
 				return c.keepRun(cmd.Context(), flags.addr)
 			case flags.adapt && len(args) > 0:
@@ -109,17 +113,17 @@ func (f *runFlags) complete(r *launch.Request) (err error) {
 	switch {
 	case len(r.Args) == 0:
 		return errors.New("no program is given: name it after --, as in clawd run --budget 5/day -- opencode")
-	case !slices.Contains([]string{"", launch.RealURLs, launch.ClawdURLs}, r.BaseURLs):
+	case !slices.Contains([]string{"", adapter.RealURLs, adapter.ClawdURLs}, r.BaseURLs):
 		return errors.New("--base-urls must be real or clawd")
-	case r.NoIntercept && r.BaseURLs == launch.RealURLs:
+	case r.NoIntercept && r.BaseURLs == adapter.RealURLs:
 		return errors.New("with --no-intercept, only base URLs lead to clawd: leave --base-urls real out")
 	}
 	if f.plan != "" {
-		if r.Plan, err = launch.ParsePlan(f.plan); err != nil {
+		if r.Plan, err = terms.ParsePlan(f.plan); err != nil {
 			return err
 		}
 	}
-	r.Budgets, err = launch.ParseBudgets(f.budgets)
+	r.Budgets, err = terms.ParseBudgets(f.budgets)
 	return err
 }
 
@@ -193,7 +197,7 @@ func (c *cli) keepRun(ctx context.Context, addr string) (err error) {
 		if !strings.Contains(addr, "://") {
 			addr = "http://" + addr
 		}
-		o.Cluster = &launch.Node{Client: cl, URL: addr, APIKey: key, Transport: secured.Transport}
+		o.Cluster = &runstate.Node{Client: cl, URL: addr, APIKey: key, Transport: secured.Transport}
 	}
 	return launch.Keep(ctx, o)
 }
@@ -214,7 +218,7 @@ func (c *cli) failToRun(err error) error {
 }
 
 // finishRun prints the closing lines of a run, and ends as its program has ended.
-func (c *cli) finishRun(report *launch.Report, err error) error {
+func (c *cli) finishRun(report *runreport.Report, err error) error {
 	lines := report.Lines(time.Now())
 	if err != nil {
 		c.printError(err)
@@ -246,7 +250,7 @@ func (c *cli) usesRunState(cmd *cobra.Command) bool {
 	if cmd.Flags().Changed("addr") || textfile.Getenv("CLAWD_ADDR") != "" || len(path) < 2 || !slices.Contains(runFallbacks, path[1]) {
 		return false
 	}
-	dir, err := launch.StateDir()
+	dir, err := runstate.Dir()
 	if err != nil {
 		return false
 	}
@@ -272,12 +276,12 @@ func withRunState(ctx context.Context, verb func(*client.Client) error) error {
 		}
 		return verb(cl)
 	}
-	dir, dirErr := launch.StateDir()
+	dir, dirErr := runstate.Dir()
 	command, err := runNodeCommand()
 	if err := errors.Join(dirErr, err); err != nil {
 		return err
 	}
-	state, err := launch.OpenState(ctx, dir, command)
+	state, err := runstate.Open(ctx, dir, command)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/internal/cli/launch"
+	"github.com/openclaw/clawd/internal/cli/launch/runstate"
 )
 
 func (c *cli) statuslineCommand() *cobra.Command {
@@ -43,12 +44,12 @@ func statusOfRuns(ctx context.Context, args []string) (string, error) {
 	if launch.InsideRun() && len(args) == 0 {
 		return launch.RunStatus(ctx)
 	}
-	dir, dirErr := launch.StateDir()
+	dir, dirErr := runstate.Dir()
 	command, err := runNodeCommand()
 	if err := errors.Join(dirErr, err); err != nil {
 		return "", err
 	}
-	return launch.StateStatus(ctx, dir, command, append(args, "")[0], time.Now())
+	return runstate.Status(ctx, dir, command, append(args, "")[0], time.Now())
 }
 
 // answerHook answers the end of a turn with the status, which Codex shows to the user. It answers other events with the advice of

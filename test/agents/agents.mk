@@ -24,7 +24,7 @@ wine-test: agents-tools ## clawd run for Windows, under Wine and without a netwo
 	@GOOS=windows GOARCH=amd64 CGO_ENABLED=0 $(GO) build -o bin/windows/ ./cmd/clawd ./test/agents/testdata/caller
 	@AGENTS_TESTS=test/agents/wine.py test/agents/run.sh "" $(AGENTSARGS)
 
-RUN_PYTHON = internal/cli/launch/python
+RUN_PYTHON = internal/cli/launch/wiring/python
 AGENTS_RUFF = --quiet --no-cache --config test/agents/ruff.toml test/agents $(RUN_PYTHON)
 check: agents-lint
 agents-lint:

@@ -15,6 +15,10 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/cli/launch/adapter"
+	"github.com/openclaw/clawd/internal/cli/launch/runreport"
+	"github.com/openclaw/clawd/internal/cli/launch/runstate"
+	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 	"github.com/openclaw/clawd/sidecar"
@@ -25,7 +29,7 @@ import (
 type account struct {
 	sidecar.Limiter
 	keeper  *keeper
-	plans   plans
+	plans   terms.Plans
 	journal atomic.Pointer[os.File] // nil without a state
 
 	asking  sync.Mutex // Calls under the budget of a run ask in turn, so that each knows what the others have left.
@@ -41,7 +45,7 @@ type account struct {
 // call is a request of a program on its way through the sidecar.
 type call struct {
 	run   *run
-	login login
+	login terms.Login
 	// fixed reports that the provider accepts no maximum output.
 	fixed bool
 
@@ -50,7 +54,7 @@ type call struct {
 	isFree    bool              // the user has declared the provider free
 	onPlan    bool              // the call holds no money, because a plan should cover it
 	estimated bool              // the answer does not tell for certain that the call was paid
-	endProbe  func()            // see plans.beginProbe
+	endProbe  func()            // see plans.BeginProbe
 }
 
 type callKey struct{}
@@ -59,8 +63,8 @@ type callKey struct{}
 type tally struct {
 	calls, denied int
 	denial        string // why the last denied call was denied
-	plan          PlanUse
-	uncapped      Uncapped
+	plan          terms.PlanUse
+	uncapped      runreport.Uncapped
 }
 
 // count changes the tally of r and of the runs around it.
@@ -94,14 +98,14 @@ func (a *account) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 	switch {
 	case err != nil:
 		c.denial = err.Error()
-		k.log.logger.Info("cannot ask for a hold", "error", err)
+		k.log.Logger.Info("cannot ask for a hold", "error", err)
 	case denial != nil:
-		denial.Message = strings.ReplaceAll(denial.Message, smallestBudget.String(), "0.00") // It stands for nothing.
+		denial.Message = strings.ReplaceAll(denial.Message, terms.SmallestBudget.String(), "0.00") // It stands for nothing.
 		c.denial = denial.Message
-		k.log.logger.Info("a call does not fit", "reason", denial.Message)
+		k.log.Logger.Info("a call does not fit", "reason", denial.Message)
 		if denial.Cause == wire.CauseHolds && k.Cluster == nil {
 			// The sidecar asks again. After an error, the call waits as it does for any open hold.
-			_ = k.state.exclusively(func() error { _, err := k.state.settleKilled(ctx); return err })
+			_ = k.state.Exclusively(func() error { _, err := k.state.SettleKilled(ctx); return err })
 		}
 	default:
 		a.admit(c, h)
@@ -118,7 +122,7 @@ func (a *account) admit(c *call, h *sidecar.Hold) {
 	if a.keeper.Cluster == nil {
 		a.note(h.ID)
 	}
-	a.keeper.log.logger.Info("a call is admitted", "model", h.Model, "held", formatMoney(h.Money, ""), "assumed", h.Assumed)
+	a.keeper.log.Logger.Info("a call is admitted", "model", h.Model, "held", terms.FormatMoney(h.Money, ""), "assumed", h.Assumed)
 }
 
 // note adds a hold to the journal. Without the line, the hold of a killed run stays open until it expires.
@@ -162,7 +166,7 @@ func lacksMoney(d *sidecar.Denial) bool {
 	return d != nil && (d.Cause == wire.CauseBudget || d.Cause == wire.CauseTooLarge)
 }
 
-// holdMoney asks for a hold that fits into the budgets of the agent and into those of the runs.
+// terms.HoldMoney asks for a hold that fits into the budgets of the agent and into those of the runs.
 func (a *account) holdMoney(ctx context.Context, c *call, h *sidecar.Hold) (*sidecar.Denial, error) {
 	if c.fixed && !c.run.Exact { // The largest answer of the model costs more than most budgets have.
 		h.Call.MaxOutputTokens = cmp.Or(h.Call.MaxOutputTokens, ampleOutput)
@@ -178,13 +182,13 @@ func (a *account) holdMoney(ctx context.Context, c *call, h *sidecar.Hold) (*sid
 		return &sidecar.Denial{Message: "cannot read the budget of the run: " + err.Error(), Wait: time.Second}, nil
 	}
 	// The node lowers the output of the call to what the nearest budget has.
-	nearest := Standing{Amount: maxBudgetAmount}
+	nearest := terms.Standing{Amount: terms.MaxBudgetAmount}
 	for _, s := range own {
-		if !s.refills() && s.available() <= nearest.available() {
+		if !s.Refills() && s.Available() <= nearest.Available() {
 			nearest = s
 		}
 	}
-	h.Call.MaxMoney = ratelimit.Quantity(max(min(nearest.available(), smallestRate(own)), 1)) // 0 would mean no limit.
+	h.Call.MaxMoney = ratelimit.Quantity(max(min(nearest.Available(), smallestRate(own)), 1)) // 0 would mean no limit.
 	// Open calls return most of what they hold, so a call waits for them instead of being cut short.
 	shortest := h.Call.MinOutputTokens
 	if nearest.Held > 0 && shortest > 0 {
@@ -199,10 +203,10 @@ func (a *account) holdMoney(ctx context.Context, c *call, h *sidecar.Hold) (*sid
 	case denial == nil:
 		return a.holdForRuns(ctx, c, h), nil
 	case nearest.Held > 0 && lacksMoney(denial):
-		message := fmt.Sprintf("%s has to wait for open calls, which hold %s", h.Agent, nearest.money(nearest.Held))
+		message := fmt.Sprintf("%s has to wait for open calls, which hold %s", h.Agent, nearest.Money(nearest.Held))
 		return &sidecar.Denial{Message: message, Cause: wire.CauseHolds, Strict: true, Wait: time.Second}, nil
 	case denial.ByMaxMoney && nearest.Owner != "":
-		denial.Message = fmt.Sprintf("%s is %s: %s; %s", nearest.title(), nearest.money(nearest.Amount), denial.Message, nearest.topUp(" --addr run"))
+		denial.Message = fmt.Sprintf("%s is %s: %s; %s", nearest.Title(), nearest.Money(nearest.Amount), denial.Message, nearest.TopUp(" --addr run"))
 		denial.Wait = 0
 		return denial, nil
 	}
@@ -210,10 +214,10 @@ func (a *account) holdMoney(ctx context.Context, c *call, h *sidecar.Hold) (*sid
 }
 
 // smallestRate returns the most that all budgets which refill can ever allow for one call.
-func smallestRate(all []Standing) rating.Nano {
-	most := maxBudgetAmount
+func smallestRate(all []terms.Standing) rating.Nano {
+	most := terms.MaxBudgetAmount
 	for _, s := range all {
-		if s.refills() {
+		if s.Refills() {
 			most = min(most, s.Amount)
 		}
 	}
@@ -226,10 +230,10 @@ func (a *account) holdForRuns(ctx context.Context, c *call, h *sidecar.Hold) *si
 	cl := a.keeper.state.Client
 	c.holds = map[string]string{}
 	for _, owner := range c.run.owners {
-		d, err := holdMoney(ctx, cl, owner, h.Money, client.HoldTTL(h.TTL()))
+		d, err := terms.HoldMoney(ctx, cl, owner, h.Money, client.HoldTTL(h.TTL()))
 		if err == nil && d.Allowed {
 			c.holds[owner] = d.ID
-			a.note(runHoldMark + d.ID)
+			a.note(runstate.RunHoldMark + d.ID)
 			continue
 		}
 		a.Limiter.Settle(*h, sidecar.Used{})
@@ -240,7 +244,7 @@ func (a *account) holdForRuns(ctx context.Context, c *call, h *sidecar.Hold) *si
 		if err != nil {
 			return &sidecar.Denial{Message: "cannot hold money of the run: " + err.Error(), Wait: time.Second}
 		}
-		if wait := d.RetryAfter(); slices.ContainsFunc(d.Limits, func(l client.LimitState) bool { return !l.WouldAllow && isRate(l.Name) }) {
+		if wait := d.RetryAfter(); slices.ContainsFunc(d.Limits, func(l client.LimitState) bool { return !l.WouldAllow && terms.IsRate(l.Name) }) {
 			message := fmt.Sprintf("%s has used up its budget; try again in %s", owner, wait.Round(time.Second)+time.Second)
 			return &sidecar.Denial{Message: message, Cause: wire.CauseRate, Strict: true, Wait: wait}
 		}
@@ -256,21 +260,21 @@ func (a *account) withRemedy(ctx context.Context, d *sidecar.Denial) *sidecar.De
 		return d
 	}
 	k := a.keeper
-	all, _ := readStandings(ctx, k.node.Client, k.root.Agent) // Without them, the denial has its cause only.
-	at := slices.IndexFunc(all, func(s Standing) bool { return s.Policy+"/"+s.Name == d.Limit })
+	all, _ := terms.ReadStandings(ctx, k.node.Client, k.root.Agent) // Without them, the denial has its cause only.
+	at := slices.IndexFunc(all, func(s terms.Standing) bool { return s.Policy+"/"+s.Name == d.Limit })
 	if d.Cause == wire.CauseTooLarge && len(all) > 0 { // The node has asked no limit, because the smallest one can never allow the call.
-		at = slices.Index(all, slices.MinFunc(all, func(a, b Standing) int { return cmp.Compare(a.Amount, b.Amount) }))
+		at = slices.Index(all, slices.MinFunc(all, func(a, b terms.Standing) int { return cmp.Compare(a.Amount, b.Amount) }))
 	}
-	if at < 0 || all[at].refills() {
+	if at < 0 || all[at].Refills() {
 		return d
 	}
 	switch nearest := all[at]; {
 	case nearest.Amount == 0: // Such a limit accepts no top-up.
 		d.Message += "; to allow calls, start the run with a larger --budget"
 	case k.Cluster == nil:
-		d.Message += "; " + nearest.topUp(" --addr run")
+		d.Message += "; " + nearest.TopUp(" --addr run")
 	default:
-		d.Message += "; " + nearest.topUp("")
+		d.Message += "; " + nearest.TopUp("")
 	}
 	return d
 }
@@ -280,12 +284,12 @@ func (a *account) answered(c *call, h *sidecar.Hold, answer *http.Response) {
 	if h.Call != nil && !c.isFree {
 		a.readPlan(c, h, answer)
 	}
-	display, shows := c.run.program.adapter.(answerDisplay)
-	if !shows || c.run.NoDisplay || h.Call == nil && !asksForLimits(answer.Request) {
+	display, shows := c.run.program.Display()
+	if !shows || c.run.NoDisplay || h.Call == nil && !adapter.AsksForLimits(answer.Request) {
 		return
 	}
-	if s, err := a.keeper.status(answer.Request.Context(), c.run); err == nil && s.budget.Owner != "" {
-		display.show(s.budget, answer)
+	if s, err := a.keeper.status(answer.Request.Context(), c.run); err == nil && s.Budget.Owner != "" {
+		display.Show(s.Budget, answer)
 	}
 }
 
@@ -313,7 +317,7 @@ func (a *account) Settle(h sidecar.Hold, used sidecar.Used) {
 
 // chargeOf waits until the node has the settlement of a hold, and returns its price. If that stays unknown, all that was held counts.
 func (a *account) chargeOf(h *sidecar.Hold) rating.Nano {
-	for pause := pollInterval; ; pause = min(2*pause, time.Second) {
+	for pause := 2 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		select {
 		case <-a.closing.Done():
 			return h.Money
@@ -339,14 +343,14 @@ func (a *account) chargeRuns(c *call, amount rating.Nano) {
 		var err error
 		if id == "" && amount > 0 {
 			var d client.HoldDecision
-			d, err = holdMoney(a.closing, cl, owner, 0, nil)
+			d, err = terms.HoldMoney(a.closing, cl, owner, 0, nil)
 			id = d.ID
 		}
 		if id != "" {
-			err = settleMoney(a.closing, cl, id, amount)
+			err = terms.SettleMoney(a.closing, cl, id, amount)
 		}
 		if err != nil {
-			a.keeper.log.logger.Warn("cannot charge a call to the budget of its run", "error", err)
+			a.keeper.log.Logger.Warn("cannot charge a call to the budget of its run", "error", err)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/cli/launch/wiring"
 )
 
 // The port of the sidecar also answers the commands of clawd that a program starts inside its run. They send the key of the run as
@@ -27,35 +28,35 @@ const (
 )
 
 // InsideRun reports whether this process is, or descends from, the program of a run.
-func InsideRun() bool { return os.Getenv(sessionVariable) != "" }
+func InsideRun() bool { return os.Getenv(wiring.SessionVariable) != "" }
 
 // OuterClient returns a client that can read the budgets and the usage of the run around this process, and can change nothing.
 func OuterClient() (*client.Client, error) {
-	if os.Getenv(urlVariable) == "" {
+	if os.Getenv(wiring.URLVariable) == "" {
 		return nil, outerRunError(errNoOuterURL)
 	}
-	return client.New(os.Getenv(urlVariable), client.Options{APIKey: os.Getenv(keyVariable), HTTPClient: direct})
+	return client.New(os.Getenv(wiring.URLVariable), client.Options{APIKey: os.Getenv(wiring.KeyVariable), HTTPClient: direct})
 }
 
 // direct calls the keeper without a proxy.
 var direct = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
-var errNoOuterURL = errors.New(urlVariable + " is not set")
+var errNoOuterURL = errors.New(wiring.URLVariable + " is not set")
 
 func outerRunError(cause error) error {
 	return fmt.Errorf("cannot reach the clawd run around this command: %w: use a terminal outside of that run", cause)
 }
 
 func controlRequest(ctx context.Context, method, path string, body io.Reader) (*http.Request, error) {
-	if os.Getenv(urlVariable) == "" {
+	if os.Getenv(wiring.URLVariable) == "" {
 		return nil, outerRunError(errNoOuterURL)
 	}
-	request, err := http.NewRequestWithContext(ctx, method, os.Getenv(urlVariable)+path, body)
+	request, err := http.NewRequestWithContext(ctx, method, os.Getenv(wiring.URLVariable)+path, body)
 	if err != nil {
 		return nil, outerRunError(err)
 	}
-	request.Header.Set("Authorization", "Bearer "+os.Getenv(keyVariable))
-	request.Header.Set(sessionHeader, os.Getenv(sessionVariable))
+	request.Header.Set("Authorization", "Bearer "+os.Getenv(wiring.KeyVariable))
+	request.Header.Set(sessionHeader, os.Getenv(wiring.SessionVariable))
 	return request, nil
 }
 
@@ -99,7 +100,7 @@ func (k *keeper) serveControl(w http.ResponseWriter, request *http.Request) {
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusBadGateway)
 		case request.URL.Path == statusPath:
-			fmt.Fprint(w, s.line())
+			fmt.Fprint(w, s.Line())
 		default:
 			fmt.Fprint(w, r.advice(s, request.URL.Query().Get("listener")))
 		}

@@ -2,7 +2,6 @@ package launch
 
 import (
 	"context"
-	"crypto/subtle"
 	"log/slog"
 	"net/http"
 	"net/url"
@@ -10,46 +9,44 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/openclaw/clawd/internal/cli/launch/adapter"
+	"github.com/openclaw/clawd/internal/cli/launch/proxy"
+	"github.com/openclaw/clawd/internal/cli/launch/terms"
+	"github.com/openclaw/clawd/internal/cli/launch/wiring"
 	"github.com/openclaw/clawd/sidecar"
 )
 
 // front passes the requests of the program to the sidecar, both those for base URLs and the intercepted ones.
 type front struct {
 	keeper  *keeper
-	wiring  *wiring
-	keys    keyring
+	wiring  *wiring.Wiring
+	keys    wiring.Keyring
 	log     *slog.Logger
 	sidecar http.Handler
 }
 
 // before implements sidecar.Options.Front.
-func (f *front) before(proxy http.Handler) http.Handler {
-	f.sidecar = proxy
+func (f *front) before(next http.Handler) http.Handler {
+	f.sidecar = next
 	return http.HandlerFunc(f.serveBaseURL)
 }
-
-func isSecret(text, secret string) bool {
-	return subtle.ConstantTimeCompare([]byte(text), []byte(secret)) == 1
-}
-
-func (f *front) isKey(text string) bool { return isSecret(text, f.wiring.key) }
 
 // serveBaseURL serves a request that has the key of the run in its path or, as from Codex, in a header. Every user of the machine can
 // reach the port, and could otherwise use up the budget.
 func (f *front) serveBaseURL(w http.ResponseWriter, r *http.Request) {
-	if isControlPath(r.URL.Path) && f.isKey(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")) {
+	if isControlPath(r.URL.Path) && f.wiring.IsKey(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")) {
 		f.keeper.serveControl(w, r)
 		return
 	}
 	keyInPath, rest := cutSegment(r.URL.Path, "key")
 	session, rest := cutSegment(rest, "session")
-	if !f.isKey(keyInPath) && !f.isKey(r.Header.Get("X-Clawd-Key")) {
+	if !f.wiring.IsKey(keyInPath) && !f.wiring.IsKey(r.Header.Get("X-Clawd-Key")) {
 		http.Error(w, "clawd: this port serves only the program of clawd run: use the whole base URL that the run has set", http.StatusUnauthorized)
 		return
 	}
-	hadStandIn := f.keys.restore(r)
-	direction := sidecar.Direction{OwnCredential: hadStandIn || f.wiring.intercepts() && f.hasOwnKey(r)}
-	if strings.HasPrefix(rest, "/"+bedrock+"/") && findUpstream(f.wiring.upstreams, bedrock).url == "" {
+	hadStandIn := f.keys.Restore(r)
+	direction := sidecar.Direction{OwnCredential: hadStandIn || f.wiring.Intercepts() && f.hasOwnKey(r)}
+	if strings.HasPrefix(rest, "/"+wiring.Bedrock+"/") && wiring.FindUpstream(f.wiring.Upstreams, wiring.Bedrock).Target == "" {
 		direction.Origin = bedrockOrigin(r)
 	}
 	f.pass(w, r, direction, session)
@@ -73,7 +70,7 @@ func (f *front) hasOwnKey(r *http.Request) bool {
 		values = append(values, r.Header.Get(name))
 	}
 	return slices.ContainsFunc(values, func(value string) bool {
-		return value != "" && !strings.Contains(value, f.wiring.key) && !signedRegion.MatchString(value)
+		return value != "" && !strings.Contains(value, f.wiring.Key) && !signedRegion.MatchString(value)
 	})
 }
 
@@ -92,37 +89,39 @@ func bedrockOrigin(r *http.Request) *url.URL {
 
 // serveIntercepted serves a request that the program has addressed to a provider. The request keeps its destination and its
 // credential.
-func (f *front) serveIntercepted(w http.ResponseWriter, r *http.Request, to destination) {
-	upstream, isAPI := to.sites.route(r.URL.Path)
-	f.keys.restore(r)
+func (f *front) serveIntercepted(w http.ResponseWriter, r *http.Request, to proxy.Destination) {
+	upstream, isAPI := to.Sites.Route(r.URL.Path)
+	f.keys.Restore(r)
 	// With --model bedrock, the program signs with the key of the run, and the sidecar has to sign again.
-	needsSignature := upstream == bedrock && strings.Contains(r.Header.Get("Authorization"), f.wiring.key)
-	direction := sidecar.Direction{Origin: to.origin, OwnCredential: !needsSignature, OutsideAPI: !isAPI}
-	direction.Unchanged = strings.HasSuffix("."+to.origin.Hostname(), "."+chatGPTHost) // It rejects a maximum output, and counts no tokens.
+	needsSignature := upstream == wiring.Bedrock && strings.Contains(r.Header.Get("Authorization"), f.wiring.Key)
+	direction := sidecar.Direction{Origin: to.Origin, OwnCredential: !needsSignature, OutsideAPI: !isAPI}
+	direction.Unchanged = strings.HasSuffix("."+to.Origin.Hostname(), "."+wiring.ChatGPTHost) // It rejects a maximum output, and counts no tokens.
 
 	r = r.Clone(r.Context())
-	prefix := "/key/" + f.wiring.key + "/" + upstream
+	prefix := "/key/" + f.wiring.Key + "/" + upstream
 	r.URL.RawPath = prefix + r.URL.EscapedPath()
 	r.URL.Path = prefix + r.URL.Path
-	r.Host = f.wiring.addr
+	r.Host = f.wiring.Addr
 	// The sidecar takes these headers for signs of a web page or of a remote caller. The proxy has authenticated the program.
 	for _, name := range []string{"Origin", "Sec-Fetch-Site", "Forwarded", "X-Forwarded-For", "X-Real-Ip"} {
 		r.Header.Del(name)
 	}
-	if asksForLimits(r) {
+	if adapter.AsksForLimits(r) {
 		r.Header.Del("Accept-Encoding") // The run adds to the answer.
 	}
-	f.pass(w, r, direction, to.session)
+	f.pass(w, r, direction, to.Session)
 }
 
 // pass gives a request to the sidecar, and logs an error status. The log has no query and no header, because they may contain keys.
 func (f *front) pass(w http.ResponseWriter, r *http.Request, direction sidecar.Direction, session string) {
-	c := &call{run: f.keeper.runOf(session), login: loginOf(r.Header), fixed: direction.Unchanged}
+	c := &call{run: f.keeper.runOf(session), login: terms.LoginOf(r.Header), fixed: direction.Unchanged}
 	defer c.finish()
 	direction.OnAnswer = func(h *sidecar.Hold, answer *http.Response) { f.keeper.account.answered(c, h, answer) }
-	direction.OnUncapped = c.run.noteUncapped
+	direction.OnUncapped = func(route string) {
+		c.run.count(func(t *tally) { t.uncapped.Add(route) })
+	}
 	r = r.WithContext(sidecar.WithDirection(context.WithValue(r.Context(), callKey{}, c), direction))
-	path := strings.Replace(r.URL.Path, "/key/"+f.wiring.key, "", 1)
+	path := strings.Replace(r.URL.Path, "/key/"+f.wiring.Key, "", 1)
 	answer := &statusWriter{ResponseWriter: w}
 	f.sidecar.ServeHTTP(answer, r)
 	if answer.status >= http.StatusBadRequest {

@@ -6,7 +6,6 @@ import (
 	"encoding/gob"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/signal"
 	"slices"
@@ -15,7 +14,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/cli/launch/proc"
+	"github.com/openclaw/clawd/internal/cli/launch/proxy"
+	"github.com/openclaw/clawd/internal/cli/launch/runreport"
+	"github.com/openclaw/clawd/internal/cli/launch/runstate"
+	"github.com/openclaw/clawd/internal/cli/launch/terms"
+	"github.com/openclaw/clawd/internal/cli/launch/wiring"
 	"github.com/openclaw/clawd/internal/cli/standalone"
 	"github.com/openclaw/clawd/sidecar"
 )
@@ -31,33 +35,25 @@ const (
 	statusFinal = 402
 )
 
-// Node is a way to the node that has the budgets of an agent.
-type Node struct {
-	Client *client.Client
-	// URL, APIKey and Transport are those of Client. The keeper needs them to pass on the questions of the program.
-	URL, APIKey string
-	Transport   http.RoundTripper
-}
-
 // KeeperOptions tell a keeper where the budgets are.
 type KeeperOptions struct {
 	// Cluster has the budgets of the agent. Without it, the State has them.
-	Cluster *Node
-	// NodeCommand is as in OpenState.
+	Cluster *runstate.Node
+	// NodeCommand is as in runstate.Open.
 	NodeCommand []string
 }
 
 // keeper serves the calls of an outermost run, and those of the runs inside it.
 type keeper struct {
 	KeeperOptions
-	node    *Node  // has the budgets of the agent
-	state   *State // nil with a cluster, unless the run has a budget of its own
-	scratch string // the directory of the files for the program
-	log     *runLog
+	node    *runstate.Node  // has the budgets of the agent
+	state   *runstate.State // nil with a cluster, unless the run has a budget of its own
+	scratch string          // the directory of the files for the program
+	log     *runreport.Log
 	root    *run
 	account account
 	meter   *standalone.Sidecar
-	proxy   *httpsProxy // nil = the run intercepts nothing
+	proxy   *proxy.Proxy // nil = the run intercepts nothing
 
 	openingState sync.Mutex
 
@@ -70,8 +66,8 @@ type keeper struct {
 // processes that it has left behind have ended. The process must exit afterwards.
 func Keep(ctx context.Context, o KeeperOptions) error {
 	const lastStream = 2
-	closeInherited(lastStream)
-	ignoreBrokenPipes() // The run may have been killed.
+	proc.CloseInherited(lastStream)
+	proc.IgnoreBrokenPipes() // The run may have been killed.
 	// A supervisor signals all processes at once, and the program needs its proxy until it has ended.
 	terminated, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
 	defer stop()
@@ -86,7 +82,7 @@ func Keep(ctx context.Context, o KeeperOptions) error {
 	}
 	k.root.awaitProgram(to, from)
 
-	survivors := awaitStragglers(terminated, k.root.session)
+	survivors := proc.AwaitStragglers(terminated, k.root.session)
 	if survivors == 0 && !k.hasNestedRuns() {
 		err := k.stopListening(ctx)
 		report, readErr := k.report(ctx, k.root)
@@ -95,13 +91,13 @@ func Keep(ctx context.Context, o KeeperOptions) error {
 	report, err := k.report(ctx, k.root)
 	report.Survivors = max(survivors, 1)
 	_ = to.Encode(ending{report, remote(errors.Join(err, k.meter.Unrecorded()))}) // The run may have been killed.
-	awaitSurvivors(terminated, k.root.session, k.hasNestedRuns)
+	proc.AwaitSurvivors(terminated, k.root.session, k.hasNestedRuns)
 	return errors.Join(k.stopListening(ctx), k.release(ctx))
 }
 
 // open finds the providers of the program, stores the budgets, and listens.
 func (k *keeper) open(ctx context.Context, request *opening) (err error) {
-	if err := hideMemory(); err != nil {
+	if err := proc.HideMemory(); err != nil {
 		return err
 	}
 	// Sessions are named by their time, so that a statement lists runs in their order.
@@ -111,11 +107,11 @@ func (k *keeper) open(ctx context.Context, request *opening) (err error) {
 		return err
 	}
 	k.root = r
-	if r.wiring, err = wireProgram(r.program, &r.Request); err != nil {
-		return err
+	if r.wiring, err = r.program.Wire(r.startOptions()); err != nil {
+		return invalid(err)
 	}
-	r.wiring.key = sidecar.NewCallerKey()
-	r.wiring.session = session
+	r.wiring.Key = sidecar.NewCallerKey()
+	r.wiring.Session = session
 	settings, err := r.sidecarSettings()
 	if err != nil {
 		return err
@@ -123,22 +119,23 @@ func (k *keeper) open(ctx context.Context, request *opening) (err error) {
 	if k.scratch, err = makeScratch(); err != nil {
 		return err
 	}
-	r.wiring.scratch = k.scratch
-	if err := r.wiring.writeShims(); err != nil {
+	r.wiring.Scratch = k.scratch
+	if err := r.writeShims(); err != nil {
 		return err
 	}
 	if err := k.storeBudgets(ctx); err != nil {
 		return err
 	}
-	if standings, _ := k.standings(ctx, r); slices.ContainsFunc(standings, Standing.refills) { // After an error, calls fail, too.
+	if standings, _ := k.standings(ctx, r); slices.ContainsFunc(standings, terms.Standing.Refills) { // After an error, calls fail, too.
 		settings.MaxDelay = ratePatience
 	}
-	k.log = openLog(session)
-	k.log.logger.Info("the keeper has started", "process", os.Getpid())
+	k.log = runreport.OpenLog(runstate.Beside(runstate.LogsSuffix), session)
+	k.account.plans.Dir = runstate.Beside(runstate.PlansSuffix)
+	k.log.Logger.Info("the keeper has started", "process", os.Getpid())
 	if err := k.listen(ctx, settings); err != nil {
 		return err
 	}
-	return r.prepare(r.wiring.environment())
+	return invalid(r.program.Prepare(r.wiring, r.startOptions()))
 }
 
 // makeScratch creates the directory for the files of a run. Node.js does not start if it cannot read its preload, so other users
@@ -154,14 +151,14 @@ func makeScratch() (string, error) {
 // sidecarSettings returns the settings of the sidecar for an outermost run.
 func (r *run) sidecarSettings() (sidecar.Settings, error) {
 	s := sidecar.Settings{
-		Agent: r.Agent, Session: r.session, FixedAgent: true, CallerKey: r.wiring.key,
+		Agent: r.Agent, Session: r.session, FixedAgent: true, CallerKey: r.wiring.Key,
 		Free: slices.Clone(r.Free), ModelMap: r.ModelMap, BudgetStatus: statusFinal, LowerOutput: true,
 	}
-	for _, u := range r.wiring.upstreams {
-		u.configure(&s)
+	for _, u := range r.wiring.Upstreams {
+		u.Configure(&s)
 	}
 	if err := s.Validate(); err != nil {
-		return s, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return s, invalid(err)
 	}
 	return s, nil
 }
@@ -171,10 +168,10 @@ func (k *keeper) storeBudgets(ctx context.Context) error {
 	r := k.root
 	var err error
 	if k.Cluster != nil {
-		err = r.setBudgets(ctx, k.Cluster.Client, true)
+		err = r.terms().SetBudgets(ctx, k.Cluster.Client, true)
 	} else if err = k.openState(ctx); err == nil {
 		k.node = &k.state.Node
-		err = k.state.exclusively(func() error { return r.setBudgets(ctx, k.state.Client, false) })
+		err = k.state.Exclusively(func() error { return r.terms().SetBudgets(ctx, k.state.Client, false) })
 	}
 	if err != nil {
 		return err
@@ -189,25 +186,25 @@ func (k *keeper) openState(ctx context.Context) error {
 	if k.state != nil {
 		return nil
 	}
-	dir, err := StateDir()
+	dir, err := runstate.Dir()
 	if err == nil {
-		k.state, err = OpenState(ctx, dir, k.NodeCommand)
+		k.state, err = runstate.Open(ctx, dir, k.NodeCommand)
 	}
 	if err != nil && k.Cluster != nil { // A container may have no home, and the state need not outlast such a run.
-		k.state, err = OpenState(ctx, k.scratch+"/state", k.NodeCommand)
+		k.state, err = runstate.Open(ctx, k.scratch+"/state", k.NodeCommand)
 	}
 	if err != nil {
 		return err
 	}
-	return k.state.exclusively(func() error {
-		charged, err := k.state.settleKilled(ctx)
+	return k.state.Exclusively(func() error {
+		charged, err := k.state.SettleKilled(ctx)
 		if err != nil {
 			return err
 		}
 		if charged > 0 && k.meter == nil {
-			k.root.program.notify("a run was killed during calls, which count with their upper bound of %s", formatMoney(charged, ""))
+			k.root.program.Notify("a run was killed during calls, which count with their upper bound of %s", terms.FormatMoney(charged, ""))
 		}
-		journal, err := k.state.openJournal(k.root.session)
+		journal, err := k.state.OpenJournal(k.root.session)
 		k.account.journal.Store(journal)
 		return err
 	})
@@ -216,19 +213,19 @@ func (k *keeper) openState(ctx context.Context) error {
 // listen starts the sidecar and the HTTPS proxy.
 func (k *keeper) listen(ctx context.Context, settings sidecar.Settings) (err error) {
 	w := k.root.wiring
-	f := &front{keeper: k, wiring: w, keys: newKeyring(w.own, w.upstreams), log: k.log.logger}
-	out := newOutbound(w.own)
+	f := &front{keeper: k, wiring: w, keys: wiring.NewKeyring(w.Own, w.Upstreams), log: k.log.Logger}
+	out := proxy.NewOutbound(w.Own)
 	k.account.keeper = k
 	k.meter, err = standalone.Open(ctx, standalone.Options{
-		Settings: settings, Client: k.node.Client, Addr: anyPort, OnUnavailable: standalone.Deny, HoldTimeout: holdPatience,
-		Wrap: k.account.wrap, Front: f.before, Transport: out.transport, Logger: k.log.logger,
+		Settings: settings, Client: k.node.Client, Addr: runstate.AnyPort, OnUnavailable: standalone.Deny, HoldTimeout: holdPatience,
+		Wrap: k.account.wrap, Front: f.before, Transport: out.Transport, Logger: k.log.Logger,
 	})
 	if err != nil {
 		return err
 	}
-	w.addr = k.meter.Addr()
-	if w.intercepts() {
-		k.proxy, err = openProxy(f, out, k.log)
+	w.Addr = k.meter.Addr()
+	if w.Intercepts() {
+		k.proxy, err = proxy.Open(w, f.serveIntercepted, out, k.log)
 	}
 	return err
 }
@@ -238,7 +235,7 @@ func (k *keeper) stopListening(ctx context.Context) error {
 	if k.proxy != nil {
 		intercepted, cancel := context.WithTimeout(ctx, drainPatience/2)
 		defer cancel()
-		k.proxy.close(intercepted)
+		k.proxy.Close(intercepted)
 	}
 	if k.meter == nil {
 		return nil
@@ -255,11 +252,11 @@ func (k *keeper) release(ctx context.Context) error {
 	var err error
 	if k.state != nil {
 		// The journal stays for the next run if holds or budgets may be left.
-		removed := k.state.removeRunBudgets(ctx, k.root.session) == nil
+		removed := k.state.RemoveRunBudgets(ctx, k.root.session) == nil
 		err = errors.Join(k.account.closeJournal(removed), k.state.Close(ctx))
 	}
 	if k.log != nil {
-		k.log.close()
+		k.log.Close()
 	}
 	if k.scratch != "" {
 		_ = os.RemoveAll(k.scratch) // A temporary file that stays must not hide the cost of the run.

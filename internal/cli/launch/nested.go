@@ -6,12 +6,14 @@ import (
 	"encoding/gob"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/openclaw/clawd/internal/cli/launch/proc"
+	"github.com/openclaw/clawd/internal/cli/launch/proxy"
 )
 
 // maxSessionBytes is the length of the longest session that a node accepts.
@@ -43,7 +45,7 @@ func joinOuterRun(ctx context.Context) (*link, error) {
 
 // serveNested serves a run that a program of the parent has started, until the program of the new run has ended.
 func (k *keeper) serveNested(w http.ResponseWriter, request *http.Request, parent *run) {
-	conn, err := establish(w)
+	conn, err := proxy.Establish(w)
 	if err != nil {
 		return
 	}
@@ -65,11 +67,11 @@ func (k *keeper) serveNested(w http.ResponseWriter, request *http.Request, paren
 	k.mu.Unlock()
 	r.awaitProgram(to, from)
 
-	survivors := awaitStragglers(ctx, r.session)
+	survivors := proc.AwaitStragglers(ctx, r.session)
 	report, err := k.report(ctx, r)
 	report.Survivors = survivors
 	if survivors == 0 && len(r.owners) > 0 {
-		_ = k.state.removeRunBudgets(ctx, r.session) // The outermost run tries again.
+		_ = k.state.RemoveRunBudgets(ctx, r.session) // The outermost run tries again.
 	}
 	k.mu.Lock()
 	if survivors == 0 {
@@ -114,9 +116,8 @@ func (k *keeper) openNested(ctx context.Context, parent *run, o *opening) (*run,
 
 // prepareNested applies the adapter to a program whose calls take the way of the parent's calls.
 func (r *run) prepareNested() error {
-	r.program.adapter.inspect(r.program)
-	r.wiring = r.parent.wiring.nest(r)
-	return r.prepare(r.nestedEnvironment())
+	r.wiring = r.parent.wiring.Nest(r.session)
+	return invalid(r.program.PrepareNested(r.wiring, r.startOptions(), r.parent.program))
 }
 
 // checkNested refuses the flags of a nested run that would change how the outermost run r meters calls.
@@ -140,43 +141,6 @@ func (r *run) checkNested(nested *Request) error {
 	return fmt.Errorf("%w: a run inside another run cannot change how calls are metered: give %s to the outer clawd run", ErrInvalid, flag)
 }
 
-// nest returns the wiring of a run inside the one of w.
-func (w *wiring) nest(r *run) *wiring {
-	nested := *w
-	nested.session = r.session
-	nested.isNested = true
-	nested.dotenvs = nil // The outer run has warned of them.
-	nested.adapt(r.program, r.BaseURLs)
-	return &nested
-}
-
-// nestedEnvironment returns the variables of a nested run, with the changes that programs have made since the start of its parent.
-func (r *run) nestedEnvironment() environment {
-	before, now := r.parent.program.env, r.program.env
-	env := r.wiring.environment()
-	for name := range before {
-		if _, kept := now[name]; !kept {
-			delete(env, name)
-		}
-	}
-	changed := maps.Clone(now)
-	maps.DeleteFunc(changed, func(name, value string) bool {
-		old, existed := before[name]
-		return existed && old == value
-	})
-	maps.Copy(env, changed)
-	r.wiring.connect(env)
-	maps.Copy(changed, r.program.variables)
-	for _, u := range r.wiring.upstreams {
-		for _, name := range u.urlVariables() {
-			if url := changed[name]; url != "" && !u.Local {
-				r.program.addGateway(u.Name, url, name)
-			}
-		}
-	}
-	return env
-}
-
 // runOf returns the run with a session. A process that has outlived a nested run belongs to the nearest run around it.
 func (k *keeper) runOf(session string) *run {
 	k.mu.Lock()
@@ -197,9 +161,4 @@ func (k *keeper) hasNestedRuns() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.joined > 0
-}
-
-// includesSession reports whether a session is that of a run, or of a run inside it.
-func includesSession(outer, session string) bool {
-	return session == outer || strings.HasPrefix(session, outer+".")
 }

@@ -9,19 +9,19 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+
+	"github.com/openclaw/clawd/internal/cli/launch/adapter"
+	"github.com/openclaw/clawd/internal/cli/launch/plaintext"
+	"github.com/openclaw/clawd/internal/cli/launch/proc"
+	"github.com/openclaw/clawd/internal/cli/launch/runreport"
+	"github.com/openclaw/clawd/internal/cli/launch/terms"
 )
 
 var (
 	// ErrInvalid is the kind of errors in the options.
-	ErrInvalid = errors.New("cannot run")
+	ErrInvalid = terms.ErrInvalid
 	// ErrCannotStart is the kind of errors that keep the program from starting. It wraps the error of package exec.
-	ErrCannotStart = errors.New("cannot start the program")
-)
-
-// The values of Request.BaseURLs.
-const (
-	RealURLs  = "real"
-	ClawdURLs = "clawd"
+	ErrCannotStart = proc.ErrCannotStart
 )
 
 // Request is what a user asks of a run.
@@ -31,7 +31,7 @@ type Request struct {
 	// Agent pays for the calls. Default: the name of the program.
 	Agent string
 	// Budgets replace those that the agent has for the same periods. Without any, the agent must have one.
-	Budgets []Budget
+	Budgets []terms.Budget
 	// Plan is the share of a subscription that the program may use, in percent. With 0, every call costs money.
 	Plan int
 	// Tag labels the usage. With TagFromGit, the repository and the branch of the working directory do.
@@ -75,7 +75,7 @@ type (
 		Failure   *remoteError
 	}
 	ending struct {
-		Report  *Report
+		Report  *runreport.Report
 		Failure *remoteError
 	}
 )
@@ -85,7 +85,9 @@ func newOpening(r Request) opening {
 	return opening{r, os.Environ(), dir}
 }
 
-func (p *program) start() start { return start{Args: p.args, Env: p.env.entries(), Notices: p.notices} }
+func startOf(p *adapter.Program) start {
+	return start{Args: p.Args, Env: p.Env.Entries(), Notices: p.Notices}
+}
 
 // announce prints the notices, or returns why the program must not start.
 func (s *start) announce(stderr io.Writer) error {
@@ -93,7 +95,7 @@ func (s *start) announce(stderr io.Writer) error {
 		return s.Failure
 	}
 	for _, notice := range s.Notices {
-		fmt.Fprintf(stderr, "clawd: %s\n", withoutControls(notice))
+		fmt.Fprintf(stderr, "clawd: %s\n", plaintext.WithoutControls(notice))
 	}
 	return nil
 }
@@ -124,7 +126,7 @@ type link struct {
 
 // Run starts a program and returns when it has ended and its usage is recorded. The program gets the environment of this
 // process without the keys, and its signals. If the program has run, the result has a Report, even with an error.
-func Run(ctx context.Context, o Options) (report *Report, err error) {
+func Run(ctx context.Context, o Options) (report *runreport.Report, err error) {
 	path, err := findProgram(o.Args)
 	if err != nil {
 		return nil, err
@@ -148,16 +150,16 @@ func Run(ctx context.Context, o Options) (report *Report, err error) {
 	if err := s.announce(o.Stderr); err != nil {
 		return nil, err
 	}
-	signals := catchSignals()
+	signals := proc.CatchSignals()
 	defer signal.Stop(signals) // Until the usage is recorded, a late interrupt has no effect.
-	exit, err := supervise(&exec.Cmd{Path: path, Args: s.Args, Env: s.Env, Stdin: o.Stdin, Stdout: o.Stdout, Stderr: o.Stderr}, signals)
+	exit, err := proc.Supervise(&exec.Cmd{Path: path, Args: s.Args, Env: s.Env, Stdin: o.Stdin, Stdout: o.Stdout, Stderr: o.Stderr}, signals)
 	if err != nil {
 		return nil, err
 	}
 
 	var e ending
 	if err := errors.Join(to.Encode(true), from.Decode(&e)); err != nil {
-		return &Report{Exit: exit}, errors.New("the cost of the run is unknown, because its proxy has ended early: see clawd usage")
+		return &runreport.Report{Exit: exit}, errors.New("the cost of the run is unknown, because its proxy has ended early: see clawd usage")
 	}
 	e.Report.Exit = exit
 	if e.Failure != nil {
@@ -169,7 +171,7 @@ func Run(ctx context.Context, o Options) (report *Report, err error) {
 // startKeeper starts the keeper of an outermost run. The keeper inherits the environment, which has the keys.
 func startKeeper(command []string) (*link, error) {
 	cmd := exec.Command(command[0], command[1:]...)
-	detach(cmd)
+	proc.Detach(cmd)
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
 	err := errors.Join(inErr, outErr)

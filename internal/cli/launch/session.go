@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"encoding/gob"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/openclaw/clawd/internal/cli/launch/adapter"
+	"github.com/openclaw/clawd/internal/cli/launch/terms"
+	"github.com/openclaw/clawd/internal/cli/launch/wiring"
 )
 
 // run is one start of a program: the outermost one of a keeper, or one inside it.
@@ -15,8 +18,8 @@ type run struct {
 	session string
 	began   time.Time
 	parent  *run
-	program *program
-	wiring  *wiring
+	program *adapter.Program
+	wiring  *wiring.Wiring
 	tag     func() string
 	// owners are the names under which the node of the state keeps the budgets of this run and of the runs around it.
 	owners []string
@@ -29,11 +32,11 @@ type run struct {
 
 func newRun(request *opening, session string) (*run, error) {
 	r := &run{Request: request.Request, session: session, began: time.Now(), told: map[string]int{}}
-	r.program = newProgram(request)
-	r.Agent = cmp.Or(r.Agent, r.program.name)
+	r.program = adapter.NewProgram(request.Args, request.Env, request.Dir)
+	r.Agent = cmp.Or(r.Agent, r.program.Name)
 	r.tag = func() string { return r.Tag }
 	if r.TagFromGit {
-		r.tag = gitTag(request.Dir, r.program.env)
+		r.tag = gitTag(request.Dir, r.program.Env)
 	}
 	if r.Tag != fitTag(r.Tag) {
 		return nil, fmt.Errorf("%w: a tag has at most %d bytes of text without control characters: shorten --tag", ErrInvalid, maxTagBytes)
@@ -41,25 +44,28 @@ func newRun(request *opening, session string) (*run, error) {
 	return r, nil
 }
 
-// prepare completes the command line and the variables of the program.
-func (r *run) prepare(env environment) error {
-	p := r.program
-	p.env = env
-	for _, name := range r.wiring.unreachableVariables() {
-		p.warn("a .env file sets %s to plain HTTP or to this machine, so these calls are not limited: export the variable before clawd run", name)
+// startOptions returns the part of the request that decides how the program starts.
+func (r *Request) startOptions() adapter.Options {
+	return adapter.Options{
+		Models: r.Models, BaseURLs: r.BaseURLs, NoIntercept: r.NoIntercept, HasPlan: r.Plan > 0, NoDisplay: r.NoDisplay, WrapUp: r.WrapUp,
 	}
-	err := p.adapter.prepare(p, r)
-	for _, g := range p.gateways {
-		if !r.wiring.meters(g.url) && !strings.Contains(g.url, r.wiring.addr) {
-			p.warn("%s sends calls to %s, which this run does not limit: %s", g.source, hostOf(g.url), r.wiring.remedyFor(g))
-		}
+}
+
+// invalid gives an error the kind ErrInvalid. It returns nil for nil.
+func invalid(err error) error {
+	if err == nil {
+		return nil
 	}
-	return err
+	return fmt.Errorf("%w: %w", ErrInvalid, err)
 }
 
 // awaitProgram lets Run start the program, and returns when the program has ended or Run has been killed.
 func (r *run) awaitProgram(to *gob.Encoder, from *gob.Decoder) {
-	if to.Encode(r.program.start()) == nil {
+	if to.Encode(startOf(r.program)) == nil {
 		_ = from.Decode(new(bool)) // An error means that Run has gone, and its program has got SIGTERM.
 	}
+}
+
+func (r *Request) terms() terms.Terms {
+	return terms.Terms{Agent: r.Agent, Budgets: r.Budgets, Plan: r.Plan, Exact: r.Exact}
 }

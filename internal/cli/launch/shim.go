@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/openclaw/clawd/internal/cli/launch/adapter"
 )
 
 // A shim is a script in PATH with the name of an installed agent. When a process of the run starts that agent, the shim asks the
@@ -27,31 +29,31 @@ const shimPrefix = "clawd-shim-"
 const AdaptFlag = "adapt"
 
 // writeShims writes the shims of the agents in the PATH of this process.
-func (w *wiring) writeShims() error {
+func (r *run) writeShims() error {
+	w := r.wiring
 	if runtime.GOOS == "windows" { // A process cannot become another program there.
 		return nil
 	}
-	for _, known := range knownPrograms {
-		if !known.isAgent || slices.Contains(known.names, w.program) {
+	for _, name := range adapter.AgentCommands() {
+		if name == adapter.CommandOf(r.program.Name) {
 			continue
 		}
-		name := known.names[0]
 		if _, err := exec.LookPath(name); err != nil {
 			continue
 		}
-		dir := filepath.Join(w.scratch, shimPrefix+name)
-		script := fmt.Appendf(nil, "#!/bin/sh\nexec %s run --%s -- %s \"$@\"\n", w.clawd, AdaptFlag, name)
+		dir := filepath.Join(w.Scratch, shimPrefix+name)
+		script := fmt.Appendf(nil, "#!/bin/sh\nexec %s run --%s -- %s \"$@\"\n", w.Clawd, AdaptFlag, name)
 		if err := errors.Join(os.Mkdir(dir, 0o711), os.WriteFile(filepath.Join(dir, name), script, 0o700)); err != nil {
 			return fmt.Errorf("cannot write the files of the run: %w", err)
 		}
-		w.searchPaths.prepend("PATH", dir)
+		w.SearchPaths.Prepend("PATH", dir)
 	}
 	return nil
 }
 
 // findProgram removes the shim of a program from the PATH of this process, and returns the file that a command line starts.
 func findProgram(args []string) (string, error) {
-	name, _ := programName(args)
+	name, _ := adapter.ProgramName(args)
 	isShim := func(dir string) bool { return filepath.Base(dir) == shimPrefix+name }
 	if dirs := filepath.SplitList(os.Getenv("PATH")); slices.ContainsFunc(dirs, isShim) {
 		_ = os.Setenv("PATH", strings.Join(slices.DeleteFunc(dirs, isShim), string(os.PathListSeparator))) // The value was valid before.
@@ -104,9 +106,9 @@ func (r *run) serveShim(w http.ResponseWriter, request *http.Request) {
 		http.Error(w, "the request names no program", http.StatusBadRequest)
 		return
 	}
-	agent := &run{Request: r.Request, session: r.session, parent: r, program: newProgram(&o)}
+	agent := &run{Request: r.Request, session: r.session, parent: r, program: adapter.NewProgram(o.Args, o.Env, o.Dir)}
 	err := agent.prepareNested()
-	s := agent.program.start()
+	s := startOf(agent.program)
 	s.Failure = remote(err)
 	_ = gob.NewEncoder(w).Encode(s) // The shim warns of a lost answer.
 }

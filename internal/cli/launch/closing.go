@@ -1,0 +1,37 @@
+package launch
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/openclaw/clawd/internal/cli/launch/runreport"
+	"github.com/openclaw/clawd/internal/cli/launch/terms"
+)
+
+// rejectionTime is the time within which a program ends if it rejects a flag.
+const rejectionTime = 5 * time.Second
+
+// report asks the nodes what a run has cost. It returns a report even with an error.
+func (k *keeper) report(ctx context.Context, r *run) (*runreport.Report, error) {
+	waiting, cancel := context.WithTimeout(ctx, drainPatience/2)
+	defer cancel()
+	k.account.awaitCharges(waiting)
+	r.mu.Lock()
+	t := r.tally
+	r.mu.Unlock()
+	report := &runreport.Report{
+		Agent: r.Agent, Session: r.session, Tag: r.tag(), Calls: t.calls, Denied: t.denied, Denial: t.denial, Share: r.Plan, Plan: t.plan,
+		Uncapped: t.uncapped,
+	}
+	if time.Since(r.began) < rejectionTime {
+		report.AddedFlags = r.program.Added
+	}
+	if r.parent == nil {
+		k.log.Explain(report)
+	}
+	all, err := k.standings(ctx, r)
+	report.Budget, _ = terms.NearestOf(all)
+	report.SpansPeriods = report.Budget.Began.After(r.began)
+	return report, errors.Join(err, report.ReadUsage(ctx, k.node.Client, k.root.Agent, r.began))
+}

@@ -1,0 +1,146 @@
+package environ
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// maxSettingsBytes is the size of the largest file of a program that a run reads.
+const maxSettingsBytes = 16 << 20
+
+// ReadFile returns the content of a regular file, or nil. Password managers offer some files as pipes, which can be read
+// only once.
+func ReadFile(path string) []byte {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxSettingsBytes {
+		return nil
+	}
+	text, _ := os.ReadFile(path) // The program cannot read the file either.
+	return bytes.TrimPrefix(text, []byte("\ufeff"))
+}
+
+// Ancestors returns a directory and those above it, the nearest first.
+func Ancestors(dir string) []string {
+	var all []string
+	for ; dir != "" && !slices.Contains(all, dir); dir = filepath.Dir(dir) {
+		all = append(all, dir)
+	}
+	return all
+}
+
+// Tree is the content of a file of settings. Its methods treat a value of another type as absent.
+type Tree map[string]any
+
+func (t Tree) At(path ...string) Tree {
+	for _, name := range path {
+		t, _ = t[name].(map[string]any)
+	}
+	return t
+}
+
+func (t Tree) Text(name string) string {
+	text, _ := t[name].(string)
+	return text
+}
+
+// Texts returns a list of texts. One text counts as a list.
+func (t Tree) Texts(name string) []string {
+	list, isList := t[name].([]any)
+	if !isList {
+		list = []any{t[name]}
+	}
+	var texts []string
+	for _, value := range list {
+		if text, ok := value.(string); ok {
+			texts = append(texts, text)
+		}
+	}
+	return texts
+}
+
+func (t Tree) Names() []string { return slices.Sorted(maps.Keys(t)) }
+
+// Open returns the object at a path, and creates it if necessary.
+func (t Tree) Open(path ...string) Tree {
+	for _, name := range path {
+		if t.At(name) == nil {
+			t[name] = map[string]any{}
+		}
+		t = t.At(name)
+	}
+	return t
+}
+
+// Merge adds the values of another tree, which take precedence.
+func (t Tree) Merge(other Tree) {
+	for name, value := range other {
+		if inner := other.At(name); inner != nil {
+			t.Open(name).Merge(inner)
+		} else {
+			t[name] = value
+		}
+	}
+}
+
+// ParseLenientJSON reads an object that may have comments, trailing commas, single quotes and bare names. Without its comments,
+// such a text is YAML.
+func ParseLenientJSON(text []byte) (t map[string]any, err error) {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	if decoder.Decode(&t) == nil {
+		return t, nil
+	}
+	t = nil
+	err = yaml.Unmarshal(withoutComments(text), &t)
+	return t, err
+}
+
+// withoutComments also puts a space behind each colon, and replaces tabs, as YAML demands.
+func withoutComments(text []byte) []byte {
+	var out []byte
+	var quote byte
+	for at := 0; at < len(text); at++ {
+		switch c, rest := text[at], text[at:]; {
+		case quote != 0 && c == '\\' && len(rest) > 1:
+			at++
+			if rest[1] == '/' { // YAML 1.1 lacks this escape.
+				out = append(out, '/')
+			} else {
+				out = append(out, rest[:2]...)
+			}
+		case quote != 0:
+			out = append(out, c)
+			if c == quote {
+				quote = 0
+			}
+		case c == '"' || c == '\'':
+			out = append(out, c)
+			quote = c
+		case bytes.HasPrefix(rest, []byte("//")):
+			comment, _, _ := bytes.Cut(rest, []byte("\n"))
+			at += len(comment) - 1
+		case bytes.HasPrefix(rest, []byte("/*")):
+			comment, _, _ := bytes.Cut(rest[2:], []byte("*/"))
+			at += len(comment) + len("/**/") - 1
+		case c == ':':
+			out = append(out, ": "...)
+		case c == '\t':
+			out = append(out, ' ')
+		default:
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+func ResolvePath(dir, path string) string {
+	if filepath.IsAbs(path) {
+		return filepath.Clean(path)
+	}
+	return filepath.Join(dir, path)
+}

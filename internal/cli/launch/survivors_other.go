@@ -1,9 +1,0 @@
-//go:build !linux && !darwin
-
-package launch
-
-// listProcesses returns nothing, because this system does not show the environment of another process. The proxy therefore ends
-// with the program.
-func listProcesses() []int { return nil }
-
-func environmentOf(int) []byte { return nil }
