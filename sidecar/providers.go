@@ -2,11 +2,14 @@ package sidecar
 
 import (
 	"cmp"
+	"maps"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/providers"
 	"github.com/openclaw/clawd/internal/textfile"
 )
 
@@ -24,25 +27,13 @@ type Provider struct {
 
 // Providers returns the providers that Settings.Models can name without a URL.
 func Providers() []Provider {
-	type urls = map[string]string
-	hosted := func(name, address string, baseURLs urls, keys ...string) Provider {
-		return Provider{Name: name, URL: address, BaseURLs: baseURLs, KeyVariables: keys}
+	var all []Provider
+	for _, p := range providers.All {
+		if p.URL != "" {
+			all = append(all, Provider{Name: p.Name, URL: p.URL, KeyVariables: slices.Clone(p.Keys), BaseURLs: maps.Clone(p.BaseURLs), Local: p.Local})
+		}
 	}
-	return []Provider{
-		hosted("openai", "https://api.openai.com", urls{"OPENAI_BASE_URL": "/v1", "OPENAI_API_BASE": "/v1"}, "OPENAI_API_KEY"),
-		hosted("anthropic", "https://api.anthropic.com", urls{"ANTHROPIC_BASE_URL": ""}, "ANTHROPIC_API_KEY"),
-		hosted("gemini", "https://generativelanguage.googleapis.com", urls{"GOOGLE_GEMINI_BASE_URL": ""},
-			"GOOGLE_API_KEY", "GEMINI_API_KEY", "GOOGLE_GENERATIVE_AI_API_KEY"),
-		hosted("bedrock", "https://bedrock-runtime.{region}.amazonaws.com",
-			urls{"AWS_ENDPOINT_URL_BEDROCK_RUNTIME": "", "ANTHROPIC_BEDROCK_BASE_URL": ""}, "AWS_BEARER_TOKEN_BEDROCK"),
-		{Name: "ollama", URL: "http://127.0.0.1:11434", BaseURLs: urls{"OLLAMA_HOST": ""}, Local: true},
-		hosted("openrouter", "https://openrouter.ai/api", urls{"OPENROUTER_API_BASE": "/v1"}, "OPENROUTER_API_KEY"),
-		hosted("xai", "https://api.x.ai", urls{"XAI_API_BASE": "/v1"}, "XAI_API_KEY"),
-		hosted("mistral", "https://api.mistral.ai", urls{"MISTRAL_API_BASE": "/v1", "MISTRAL_BASE_URL": "/v1"}, "MISTRAL_API_KEY"),
-		hosted("groq", "https://api.groq.com", urls{"GROQ_BASE_URL": ""}, "GROQ_API_KEY"),
-		hosted("deepseek", "https://api.deepseek.com", urls{"DEEPSEEK_API_BASE": "/v1"}, "DEEPSEEK_API_KEY"),
-		hosted("together", "https://api.together.xyz", urls{"TOGETHER_BASE_URL": "/v1"}, "TOGETHER_API_KEY"),
-	}
+	return all
 }
 
 // withKnownURL completes the name of one of Providers to NAME=URL. It returns any other text unchanged.
@@ -80,28 +71,21 @@ func dialectOf(name string, address *url.URL) dialect {
 	if owner != "" && owner != modelname.Provider(name) {
 		host = address.Hostname() // as for Groq behind OPENAI_BASE_URL
 	}
-	renamed := host != ""
 	if catalog.IncludedFacts.HasFactorFor(address.Hostname()) {
 		host = address.Hostname() // its prices depend on the region
 	}
-	is := func(provider, domain string) bool {
-		return name == provider && !renamed || strings.HasSuffix("."+address.Hostname(), "."+domain)
-	}
-	var keyHeader string
-	switch {
-	case is("anthropic", "anthropic.com"):
-		keyHeader = anthropicKey
-	case is("gemini", "generativelanguage.googleapis.com"):
-		keyHeader = geminiKey
+	var d providers.Dialect
+	if p := providers.Named(cmp.Or(owner, name)); p != nil && (owner != "" || p.Name == name) {
+		d = p.Dialect
 	}
 	return dialect{
-		keyHeader:       keyHeader,
-		anthropic:       is("anthropic", "anthropic.com") && strings.Trim(address.Path, "/") == "",
-		openAI:          is("openai", "openai.com") || is("azure", "openai.azure.com"),
+		keyHeader:       d.KeyHeader,
+		anthropic:       d.AlwaysV1 && strings.Trim(address.Path, "/") == "",
+		openAI:          d.RejectsMaxTokens,
 		onlyMaxTokens:   catalog.IncludedFacts.Of(cmp.Or(host, name), "").OnlyMaxTokens,
-		noStreamOptions: is("mistral", "mistral.ai"),
+		noStreamOptions: d.NoStreamOptions,
 		azure:           name == "azure" || strings.HasSuffix(address.Hostname(), ".azure.com"),
-		together:        is("together", "together.ai"),
+		together:        d.RepeatsVersion,
 		host:            host,
 	}
 }

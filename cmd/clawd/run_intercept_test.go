@@ -20,10 +20,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/openclaw/clawd/internal/catalog"
+	"github.com/openclaw/clawd/internal/providers"
 )
 
 const bedrockHost = "bedrock-runtime.eu-west-1.amazonaws.com"
@@ -298,4 +302,33 @@ func TestRunTellsItsOwnBudgetFromThatOfTheAgent(t *testing.T) {
 	large := u.start("--budget", "9/run")
 	large.expect(200, 402)
 	u.contains(large.end(), "denied: bot has used up its budget")
+}
+
+func TestEveryPricedProviderIsCapped(t *testing.T) {
+	n := newInternet(t)
+	models := map[*providers.Provider]string{}
+	for listing := range catalog.Included.All() {
+		name, model, _ := strings.Cut(listing.Name, "/")
+		p := providers.Named(name)
+		if p == nil || p.PriceName() != name {
+			t.Fatalf("%s has prices: add it to internal/providers/table.go", name)
+		}
+		if listing.Prices[len(listing.Prices)-1].InputPerMillion > 0 {
+			models[p] = model
+		}
+	}
+	for p := range models {
+		for _, name := range p.Keys {
+			n.env = append(n.env, name+"="+providerKey)
+		}
+	}
+	r := n.start("--budget", "0/day")
+	n.lacks(fmt.Sprint(r.vars), providerKey)
+	for p, model := range models {
+		address := strings.Replace(p.URL, "{region}", "us-east-1", 1)
+		if address == "" {
+			address = "https://" + strings.ReplaceAll(p.Hosts[0], "*", "acme")
+		}
+		r.post(address+"/v1/chat/completions", "Bearer sk-own", strings.Replace(dollarCall, `"m"`, strconv.Quote(model), 1), 402)
+	}
 }

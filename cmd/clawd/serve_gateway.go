@@ -39,8 +39,8 @@ func (c *config) applyGateway() error {
 	s := &c.settings.gateways.Sidecar
 	var served []string
 	for _, model := range s.Models {
-		name, _, _ := strings.Cut(model, "=")
-		missing, err := c.lendUsualKey(name)
+		name, _, hasURL := strings.Cut(model, "=")
+		missing, err := c.lendUsualKey(name, hasURL)
 		switch {
 		case err != nil:
 			return err
@@ -59,11 +59,14 @@ func (c *config) applyGateway() error {
 }
 
 // lendUsualKey gives a known provider without a credential the key from its usual variable. It returns that variable if it is not set.
-func (c *config) lendUsualKey(name string) (missing string, err error) {
+func (c *config) lendUsualKey(name string, hasURL bool) (missing string, err error) {
 	s := &c.settings.gateways.Sidecar
 	known := sidecar.Providers()
 	at := slices.IndexFunc(known, func(p sidecar.Provider) bool { return p.Name == name })
 	if at < 0 || slices.ContainsFunc(s.Credentials, func(text string) bool { return strings.HasPrefix(text, name+"=") }) {
+		return "", nil
+	}
+	if hasURL && known[at].BaseURLs == nil { // Earlier releases took such a name for any server, and lent no key.
 		return "", nil
 	}
 	for _, variable := range known[at].KeyVariables {

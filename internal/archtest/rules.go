@@ -204,7 +204,7 @@ var packages = []packageRule{
 	{
 		path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd",
 		imports: []string{
-			"internal/catalog", "internal/feature/modelcall", "internal/modelname",
+			"internal/catalog", "internal/feature/modelcall", "internal/modelname", "internal/providers",
 			"internal/access", "api", "api/wire", "internal/jsonlex", "internal/textfile", "internal/listener", "internal/report", "internal/waiting", "ratelimit", "rating",
 		},
 	},
@@ -218,7 +218,8 @@ var packages = []packageRule{
 		"internal/cli/launch/terms", "internal/cli/launch/wiring", "internal/cli/standalone", "ratelimit", "rating", "sidecar",
 	}},
 	{path: "internal/cli/launch/adapter", job: "keeps the calls of a known agent inside its run", imports: []string{
-		"internal/cli/launch/environ", "internal/cli/launch/terms", "internal/cli/launch/wiring", "internal/textfile",
+		"internal/cli/launch/environ", "internal/cli/launch/terms", "internal/cli/launch/wiring", "internal/providers",
+		"internal/textfile",
 	}},
 	{path: "internal/cli/launch/environ", job: "reads the variables and the files from which programs take their settings"},
 	{path: "internal/cli/launch/plaintext", job: "fits texts that a program has chosen into names and terminals"},
@@ -231,7 +232,7 @@ var packages = []packageRule{
 	}},
 	{path: "internal/cli/launch/runreport", job: "tells people and programs what has happened in a run", imports: []string{
 		"client", "internal/cli/launch/plaintext", "internal/cli/launch/proc", "internal/cli/launch/terms",
-		"internal/cli/launch/wiring", "rating",
+		"internal/cli/launch/wiring", "internal/providers", "rating",
 	}},
 	{path: "internal/cli/launch/runstate", job: "runs the node that the runs of one user share", imports: []string{
 		"client", "internal/access", "internal/cli/launch/plaintext", "internal/cli/launch/proc", "internal/cli/launch/terms",
@@ -241,7 +242,7 @@ var packages = []packageRule{
 		"client", "internal/cli/launch/plaintext", "internal/textfile", "ratelimit", "rating",
 	}},
 	{path: "internal/cli/launch/wiring", job: "decides how the calls of a program reach its run", imports: []string{
-		"internal/cli/launch/environ", "internal/textfile", "sidecar",
+		"internal/cli/launch/environ", "internal/providers", "internal/textfile", "sidecar",
 	}},
 	{
 		path: "internal/service/console", job: "the web console at `/ui/`: static files that call the API with the key of their user",
@@ -267,7 +268,8 @@ var packages = []packageRule{
 		path: "internal/feature/modelcall", job: "the rules for the cost of a model call: what its hold takes, and what its settlement bills", pure: true, stdlib: true,
 		imports: []string{"api/wire", "internal/catalog", "internal/core/hold", "internal/jsonlex", "internal/modelname", "ratelimit", "rating"},
 	},
-	{path: "internal/modelname", job: "the rule for the names of models and providers", imports: []string{"internal/glob"}, pure: true, stdlib: true},
+	{path: "internal/modelname", job: "the rule for the names of models and providers", imports: []string{"internal/glob", "internal/providers"}, pure: true, stdlib: true},
+	{path: "internal/providers", job: "the table of the providers of models", imports: []string{"internal/glob"}, pure: true, stdlib: true},
 	{
 		path: "internal/access", job: "API keys, roles, tenants and quotas: decides who may do what", imports: []string{"internal/glob"}, pure: true,
 		stdlib: true,

@@ -252,7 +252,7 @@ func (p *Program) readSettings(path string) environ.Tree {
 	case ".yml", ".yaml":
 		err = yaml.Unmarshal(text, &t)
 	default:
-		t, err = environ.ParseLenientJSON(text)
+		t, err = environ.ParseJSON5(text)
 	}
 	if err != nil { // The error may quote a key.
 		p.warn("clawd cannot parse %s, so a gateway or a proxy in that file is not limited: correct the file", path)

@@ -1,7 +1,6 @@
 package adapter
 
 import (
-	"encoding/json"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -164,7 +163,7 @@ func TestClaudeCodeGetsOneMergedFlag(t *testing.T) {
 		t.Errorf("the rules are %q, want %q", got, denied)
 	}
 	line := settings.At("statusLine")
-	if text := line.Text("command"); !strings.Contains(text, "mine") || !strings.HasSuffix(text, " statusline") || line["padding"] != json.Number("2") {
+	if text := line.Text("command"); !strings.Contains(text, "mine") || !strings.HasSuffix(text, " statusline") || line["padding"] != 2.0 {
 		t.Errorf("the status line is %v", line)
 	}
 	if hooks, _ := settings.At("hooks")["PostToolUse"].([]any); len(hooks) != 2 {

@@ -27,7 +27,7 @@ func (aider) inspect(p *Program) {
 		dotenvs = append(dotenvs, config.Texts("env-file")...)
 	}
 	for _, path := range dotenvs {
-		inspectAiderVariables(p, environ.ParseDotenv(string(environ.ReadFile(environ.ResolvePath(p.dir, path)))), path)
+		inspectAiderVariables(p, environ.ParseDotenv(string(environ.ReadFile(environ.ResolvePath(p.dir, path))), p.Env), path)
 	}
 	p.addGateway(wiring.OpenAI, cmp.Or(p.value("--openai-api-base"), p.Env["AIDER_OPENAI_API_BASE"]), "--openai-api-base")
 	inspectAiderVariables(p, environ.Parse(p.values("--set-env")), "--set-env")

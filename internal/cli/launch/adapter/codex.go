@@ -141,7 +141,7 @@ func (c *codex) warnOfOtherWays(p *Program, r *run) {
 		p.warn("shell_environment_policy keeps the proxy of this run from the commands of Codex, so their calls are not limited: remove that setting")
 	}
 	path := filepath.Join(codexHome(p), ".env")
-	if name := wiring.ProxyVariableIn(environ.ParseDotenv(string(environ.ReadFile(path)))); name != "" {
+	if name := wiring.ProxyVariableIn(environ.ParseDotenv(string(environ.ReadFile(path)), p.Env)); name != "" {
 		p.warn("%s sets %s, so the calls of Codex can bypass this run: move the variable to the environment", path, name)
 	}
 }

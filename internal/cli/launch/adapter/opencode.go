@@ -10,6 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
+	"github.com/openclaw/clawd/internal/providers"
 )
 
 // opencode is the adapter of opencode. Its gateways are in its files. Each start has its own server, unless it attaches to another
@@ -19,11 +20,17 @@ type opencode struct{}
 // opencodeVariable has settings of opencode that take precedence over its files.
 const opencodeVariable = "OPENCODE_CONFIG_CONTENT"
 
-// opencodeProviders has, for each upstream, the name that opencode uses and the path in its base URL.
-var opencodeProviders = map[string]struct{ name, path string }{
-	"openai": {"openai", "/v1"}, "anthropic": {"anthropic", "/v1"}, "gemini": {"google", "/v1beta"}, "openrouter": {"openrouter", "/v1"},
-	"xai": {"xai", "/v1"}, "mistral": {"mistral", "/v1"}, "groq": {"groq", "/openai/v1"}, "deepseek": {"deepseek", "/v1"},
-	"together": {"togetherai", "/v1"},
+// opencodeProvider returns the name of an upstream in opencode, or "", and the path in its base URL.
+func opencodeProvider(u *wiring.Upstream) (name, path string) {
+	p := providers.Named(u.Name)
+	if p == nil || p.Name != u.Name {
+		return "", ""
+	}
+	name, path, _ = strings.Cut(p.Opencode, "/")
+	if own, has := u.BaseURLs["OPENAI_BASE_URL"]; has {
+		return name, own
+	}
+	return name, "/" + path
 }
 
 var opencodeReference = regexp.MustCompile(`\{env:(\w+)\}`)
@@ -43,7 +50,7 @@ func (opencode) inspect(p *Program) {
 		config.Merge(p.readSettings(filepath.Join(dir, "opencode.json")))
 		config.Merge(p.readSettings(filepath.Join(dir, "opencode.jsonc")))
 	}
-	content, _ := environ.ParseLenientJSON([]byte(p.Env[opencodeVariable])) // opencode reports an invalid text.
+	content, _ := environ.ParseJSON5([]byte(p.Env[opencodeVariable])) // opencode reports an invalid text.
 	config.Merge(content)
 
 	for _, name := range config.At("provider").Names() {
@@ -66,7 +73,10 @@ func (opencode) inspect(p *Program) {
 // prepare adds the base URLs to the settings of opencode, which reads variables for few providers, and prefers its files.
 func (opencode) prepare(p *Program, r *run) error {
 	w := r.wiring
-	needed := func(u *wiring.Upstream) bool { return opencodeProviders[u.Name].name != "" && w.Adapts(u) }
+	needed := func(u *wiring.Upstream) bool {
+		name, _ := opencodeProvider(u)
+		return name != "" && w.Adapts(u)
+	}
 	if !slices.ContainsFunc(w.Upstreams, needed) {
 		return nil
 	}
@@ -80,12 +90,9 @@ func (opencode) prepare(p *Program, r *run) error {
 		if !needed(u) {
 			continue
 		}
-		provider := opencodeProviders[u.Name]
-		if path, has := u.BaseURLs["OPENAI_BASE_URL"]; has {
-			provider.path = path
-		}
-		environ.Tree(config).Open("provider", provider.name, "options")["baseURL"] = w.BaseURL(u.Name) + provider.path
-		p.gateways = slices.DeleteFunc(p.gateways, func(g wiring.Gateway) bool { return g.Upstream == provider.name })
+		name, path := opencodeProvider(u)
+		environ.Tree(config).Open("provider", name, "options")["baseURL"] = w.BaseURL(u.Name) + path
+		p.gateways = slices.DeleteFunc(p.gateways, func(g wiring.Gateway) bool { return g.Upstream == name })
 	}
 	text, err := json.Marshal(config)
 	p.Env[opencodeVariable] = string(text)

@@ -42,7 +42,7 @@ func (p *Program) Wire(o Options) (*wiring.Wiring, error) {
 	}
 	var dotenvs []environ.Variables
 	if !o.NoIntercept {
-		dotenvs = environ.ReadDotenvs(p.dir, p.home())
+		dotenvs = environ.ReadDotenvs(p.dir, p.home(), own)
 	}
 	w, err := wiring.New(own, dotenvs, o.Models, !o.NoIntercept)
 	if err != nil {

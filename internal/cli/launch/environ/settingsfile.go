@@ -2,13 +2,12 @@ package environ
 
 import (
 	"bytes"
-	"encoding/json"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 
-	"go.yaml.in/yaml/v3"
+	"github.com/titanous/json5"
 )
 
 // maxSettingsBytes is the size of the largest file of a program that a run reads.
@@ -87,55 +86,10 @@ func (t Tree) Merge(other Tree) {
 	}
 }
 
-// ParseLenientJSON reads an object that may have comments, trailing commas, single quotes and bare names. Without its comments,
-// such a text is YAML.
-func ParseLenientJSON(text []byte) (t map[string]any, err error) {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	if decoder.Decode(&t) == nil {
-		return t, nil
-	}
-	t = nil
-	err = yaml.Unmarshal(withoutComments(text), &t)
+// ParseJSON5 reads an object that may have comments, trailing commas, single quotes and bare names.
+func ParseJSON5(text []byte) (t map[string]any, err error) {
+	err = json5.NewDecoder(bytes.NewReader(text)).Decode(&t)
 	return t, err
-}
-
-// withoutComments also puts a space behind each colon, and replaces tabs, as YAML demands.
-func withoutComments(text []byte) []byte {
-	var out []byte
-	var quote byte
-	for at := 0; at < len(text); at++ {
-		switch c, rest := text[at], text[at:]; {
-		case quote != 0 && c == '\\' && len(rest) > 1:
-			at++
-			if rest[1] == '/' { // YAML 1.1 lacks this escape.
-				out = append(out, '/')
-			} else {
-				out = append(out, rest[:2]...)
-			}
-		case quote != 0:
-			out = append(out, c)
-			if c == quote {
-				quote = 0
-			}
-		case c == '"' || c == '\'':
-			out = append(out, c)
-			quote = c
-		case bytes.HasPrefix(rest, []byte("//")):
-			comment, _, _ := bytes.Cut(rest, []byte("\n"))
-			at += len(comment) - 1
-		case bytes.HasPrefix(rest, []byte("/*")):
-			comment, _, _ := bytes.Cut(rest[2:], []byte("*/"))
-			at += len(comment) + len("/**/") - 1
-		case c == ':':
-			out = append(out, ": "...)
-		case c == '\t':
-			out = append(out, ' ')
-		default:
-			out = append(out, c)
-		}
-	}
-	return out
 }
 
 func ResolvePath(dir, path string) string {

@@ -47,7 +47,7 @@ func FuzzDotenv(f *testing.F) {
 		f.Add("OPENAI_BASE_URL=" + url)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		w, err := wiring.New(environ.Variables{}, []environ.Variables{environ.ParseDotenv(text)}, nil, true)
+		w, err := wiring.New(environ.Variables{}, []environ.Variables{environ.ParseDotenv(text, nil)}, nil, true)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/proc"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
+	"github.com/openclaw/clawd/internal/providers"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -170,6 +171,12 @@ func (r *Report) Problems() []string {
 	if r.missedProgram() && len(r.OtherHosts) > 0 {
 		lines = append(lines, fmt.Sprintf("the program connected to %s; if that includes a provider of models, add --model NAME=https://HOST",
 			listHosts(r.OtherHosts)))
+	}
+	for _, host := range r.OtherHosts {
+		if p := providers.OfHost(host); p != nil && p.SharesHosts {
+			lines = append(lines, fmt.Sprintf("calls to %s were not limited; if they use models, set %s or add --model %s=https://%[1]s", host, p.Keys[0], p.Name))
+			break
+		}
 	}
 	if len(r.DistrustedHosts) > 0 {
 		lines = append(lines, fmt.Sprintf("a client of %s sent no request, probably because it rejects the certificate of the run or "+

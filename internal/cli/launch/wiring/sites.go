@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
+	"github.com/openclaw/clawd/internal/providers"
 	"github.com/openclaw/clawd/sidecar"
 )
 
@@ -20,7 +21,7 @@ type Site struct {
 	upstream string
 	Host     string // in small letters; * stands for any text
 	port     string
-	// isAPI reports whether an unknown route with this path may cost money. nil = all may.
+	// isAPI reports whether an unknown route with this path may cost money.
 	isAPI    func(path string) bool
 	skipsWeb bool // see webHosts
 }
@@ -55,94 +56,26 @@ func (s *Site) Domain() string {
 	return parent
 }
 
-// hostedProvider has the hosts of a provider. If sidecar.Providers has no provider of this name, it has no base URL, and keys
-// are the variables of its key.
-type hostedProvider struct {
-	name    string   // as in the price list
-	domains []string // belong to the provider as a whole
-	hosts   []string // further hosts of its API, such as those in the domain of a cloud
-	keys    []string
-	isAPI   func(path string) bool
-}
-
-// sites returns the hosts of the API first. At the other hosts of a domain, only the routes that the sidecar knows cost money.
-func (p *hostedProvider) sites() (all Sites) {
-	for _, host := range p.hosts {
-		all = append(all, Site{upstream: p.name, Host: host, port: HTTPSPort, isAPI: p.isAPI})
+// sitesOf returns the hosts of the API first. At the other hosts of a domain, only the routes that the sidecar knows cost money.
+func sitesOf(p *providers.Provider) (all Sites) {
+	for _, host := range p.Hosts {
+		all = append(all, Site{upstream: p.Name, Host: host, port: HTTPSPort, isAPI: p.IsAPI})
 	}
-	for _, domain := range p.domains {
+	for _, domain := range p.Domains {
 		all = append(all,
-			Site{upstream: p.name, Host: "*api*." + domain, port: HTTPSPort, isAPI: p.isAPI, skipsWeb: true},
-			Site{upstream: p.name, Host: "*." + domain, port: HTTPSPort, isAPI: func(string) bool { return false }, skipsWeb: true})
+			Site{upstream: p.Name, Host: "*api*." + domain, port: HTTPSPort, isAPI: p.IsAPI, skipsWeb: true},
+			Site{upstream: p.Name, Host: "*." + domain, port: HTTPSPort, isAPI: func(string) bool { return false }, skipsWeb: true})
 	}
 	return all
-}
-
-// hostedProviders adds to the hosts in the URLs of sidecar.Providers.
-var hostedProviders = []hostedProvider{
-	{name: OpenAI, domains: []string{"openai.com"}},
-	{
-		name: "anthropic", domains: []string{"anthropic.com"}, isAPI: isAnthropicAPI,
-		hosts: []string{"api.anthropic.com", "aws-external-anthropic.*.api.aws", "claude.googleapis.com", "claude.*.googleapis.com"},
-	},
-	{name: Gemini, hosts: []string{"generativelanguage.*.googleapis.com"}},
-	{name: "openrouter", hosts: []string{"openrouter.ai", "*.openrouter.ai"}, isAPI: isOpenRouterAPI},
-	{name: "together", domains: []string{"together.ai", "together.xyz"}},
-	{name: "mistral", domains: []string{"mistral.ai"}, hosts: []string{"codestral.mistral.ai"}},
-	{name: "xai", domains: []string{"x.ai"}},
-	{name: "groq", domains: []string{"groq.com"}},
-	{name: "deepseek", domains: []string{"deepseek.com"}},
-	{name: Bedrock, hosts: []string{
-		"bedrock-runtime.*.amazonaws.com", "bedrock-runtime-fips.*.amazonaws.com", "bedrock-mantle.*.api.aws", "bedrock.*.amazonaws.com",
-	}},
-	{
-		name: azure, hosts: []string{"*.openai.azure.com", "*.cognitiveservices.azure.com"},
-		keys: customProvider(azure).KeyVariables, isAPI: containsAny("/openai/", "/anthropic/", "/models/"),
-	},
-	{
-		name: "azure_ai", hosts: []string{"*.services.ai.azure.com", "*.models.ai.azure.com"},
-		keys: []string{"AZURE_AI_API_KEY", "ANTHROPIC_FOUNDRY_API_KEY"},
-	},
-	{name: "vertex_ai", hosts: []string{"aiplatform.googleapis.com", "*-aiplatform.googleapis.com", "*aiplatform.*.googleapis.com"}},
-	{name: "baseten", hosts: []string{"inference.baseten.co"}},
-	{name: "cerebras", domains: []string{"cerebras.ai"}, keys: []string{"CEREBRAS_API_KEY"}},
-	{
-		name: "dashscope", hosts: []string{"dashscope.aliyuncs.com", "dashscope-*.aliyuncs.com", "*.dashscope.aliyuncs.com", "*.maas.aliyuncs.com"},
-		keys: []string{"DASHSCOPE_API_KEY"},
-	},
-	{name: "deepinfra", domains: []string{"deepinfra.com"}, keys: []string{"DEEPINFRA_API_KEY"}},
-	{name: "fireworks_ai", domains: []string{"fireworks.ai"}, keys: []string{"FIREWORKS_API_KEY", "FIREWORKS_AI_API_KEY"}},
-	{name: "minimax", domains: []string{"minimax.io"}, keys: []string{"MINIMAX_API_KEY"}},
-	{name: "moonshot", domains: []string{"moonshot.ai", "moonshot.cn"}, keys: []string{"MOONSHOT_API_KEY"}},
-	{name: "novita", domains: []string{"novita.ai"}, keys: []string{"NOVITA_API_KEY"}},
-	{name: "sambanova", domains: []string{"sambanova.ai"}, keys: []string{"SAMBANOVA_API_KEY"}},
-	{name: "vercel_ai_gateway", hosts: []string{"ai-gateway.vercel.sh"}, keys: []string{"AI_GATEWAY_API_KEY"}},
-	{name: "zai", domains: []string{"z.ai"}, keys: []string{"ZAI_API_KEY"}},
-}
-
-// isAnthropicAPI leaves out the routes under /api, which Claude Code uses for its settings and its telemetry.
-func isAnthropicAPI(path string) bool {
-	return !strings.HasPrefix(path, "/api/") && !strings.HasPrefix(path, "/v1/oauth/")
-}
-
-// isOpenRouterAPI leaves out the web site and the login.
-func isOpenRouterAPI(path string) bool {
-	return strings.HasPrefix(path, "/api/") && !strings.HasPrefix(path, "/api/v1/auth/")
-}
-
-func containsAny(parts ...string) func(path string) bool {
-	return func(path string) bool {
-		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(path, part) })
-	}
 }
 
 // withHostedProviders adds an upstream for each provider that only interception reaches. Each request brings its host, so the URL
 // of such an upstream is never called.
 func withHostedProviders(all []*Upstream) []*Upstream {
-	for _, p := range hostedProviders {
-		if FindUpstream(all, p.name) == nil {
-			url := "https://" + strings.ReplaceAll(strings.TrimPrefix(p.sites()[0].Host, "*."), "*", "")
-			all = append(all, &Upstream{Provider: sidecar.Provider{Name: p.name, KeyVariables: p.keys}, Target: url})
+	for _, p := range providers.All {
+		if FindUpstream(all, p.Name) == nil {
+			url := "https://" + strings.ReplaceAll(sitesOf(p)[0].Host, "*", "any")
+			all = append(all, &Upstream{Provider: sidecar.Provider{Name: p.Name, KeyVariables: p.Keys}, Target: url})
 		}
 	}
 	return all
@@ -160,8 +93,11 @@ func findSites(all []*Upstream, sources ...environ.Variables) Sites {
 			found.addURL(u.Name, u.Target)
 		}
 	}
-	for _, p := range hostedProviders {
-		found = append(found, p.sites()...)
+	for _, p := range providers.All {
+		hasKey := func(source environ.Variables) bool { return source.First(p.Keys) != "" }
+		if !p.SharesHosts || slices.ContainsFunc(sources, hasKey) {
+			found = append(found, sitesOf(p)...)
+		}
 	}
 	for _, u := range all {
 		found.addURL(u.Name, u.URL)
@@ -183,9 +119,9 @@ func (s *Sites) addURL(upstream, baseURL string) {
 		return
 	}
 	host, port := CanonicalHost(u.Hostname()), cmp.Or(u.Port(), HTTPSPort)
-	for _, p := range hostedProviders {
-		if slices.Contains(p.hosts, host) && p.isAPI != nil {
-			*s = append(*s, Site{upstream: upstream, Host: host, port: port, isAPI: p.isAPI})
+	for _, p := range providers.All {
+		if slices.Contains(p.Hosts, host) && len(p.APIPaths)+len(p.FreePaths) > 0 {
+			*s = append(*s, Site{upstream: upstream, Host: host, port: port, isAPI: p.IsAPI})
 			return
 		}
 	}
@@ -219,7 +155,7 @@ func (s Sites) At(host, port string) Sites {
 // Route returns the upstream for a path at one address, and whether the path is part of its API.
 func (s Sites) Route(path string) (upstream string, isAPI bool) {
 	for _, candidate := range s {
-		if candidate.isAPI == nil || candidate.isAPI(path) {
+		if candidate.isAPI(path) {
 			return candidate.upstream, true
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
+	"github.com/openclaw/clawd/internal/providers"
 	"github.com/openclaw/clawd/sidecar"
 )
 
@@ -29,17 +30,15 @@ const (
 	OpenAI  = "openai"
 )
 
-// agentKeys are further variables in which agents look for the key of a provider.
-var agentKeys = map[string][]string{OpenAI: {"CODEX_API_KEY"}, "anthropic": {"ANTHROPIC_AUTH_TOKEN"}}
-
 // upstreams returns the providers that have base URLs: the known ones, and those of models, which are NAME or NAME=URL. A base URL
 // in the environment is where the program would have called, so the sidecar forwards there.
 func upstreams(env environ.Variables, models []string) ([]*Upstream, error) {
 	var all []*Upstream
-	for _, p := range sidecar.Providers() {
-		p.BaseURLs = maps.Clone(p.BaseURLs)
-		p.KeyVariables = append(slices.Clip(p.KeyVariables), agentKeys[p.Name]...)
-		u := &Upstream{Provider: p}
+	for _, p := range providers.All {
+		if p.URL == "" || p.BaseURLs == nil {
+			continue
+		}
+		u := newUpstream(p.Name)
 		if name := env.First(slices.Sorted(maps.Keys(p.BaseURLs))); name != "" && !slices.ContainsFunc(models, u.hasURLIn) {
 			u.useBaseURL(name, env[name])
 		}
@@ -49,10 +48,10 @@ func upstreams(env environ.Variables, models []string) ([]*Upstream, error) {
 		name, url, _ := strings.Cut(text, "=")
 		u := FindUpstream(all, name)
 		if u == nil {
-			if url == "" {
+			u = newUpstream(name)
+			if url == "" && u.URL == "" {
 				return nil, errors.New("a --model names no known provider: use NAME=URL, as in vllm=http://gpu:8000")
 			}
-			u = &Upstream{Provider: customProvider(name)}
 			all = append(all, u)
 		}
 		u.Named = true
@@ -62,7 +61,9 @@ func upstreams(env environ.Variables, models []string) ([]*Upstream, error) {
 	}
 	endpoint := cmp.Or(env["AZURE_OPENAI_ENDPOINT"], env["AZURE_API_BASE"])
 	if endpoint != "" && FindUpstream(all, azure) == nil {
-		all = append(all, &Upstream{Provider: customProvider(azure), Target: endpoint})
+		u := newUpstream(azure)
+		u.Target = endpoint
+		all = append(all, u)
 	}
 	for _, u := range all {
 		if name := env.First(u.KeyVariables); name != "" {
@@ -84,31 +85,33 @@ func FindUpstream(all []*Upstream, name string) *Upstream {
 	return nil
 }
 
-// customProvider returns the variables of a provider that has no fixed URL.
-func customProvider(name string) sidecar.Provider {
-	if name == azure {
-		urls := map[string]string{"AZURE_OPENAI_ENDPOINT": "", "AZURE_API_BASE": ""}
-		return sidecar.Provider{Name: name, KeyVariables: []string{"AZURE_OPENAI_API_KEY", "AZURE_API_KEY"}, BaseURLs: urls}
+// newUpstream returns an upstream with its variables. If the table of providers has no base URL for
+// the name, the variables follow from the name.
+func newUpstream(name string) *Upstream {
+	u := &Upstream{Provider: sidecar.Provider{Name: name}}
+	if p := providers.Named(name); p != nil && p.Name == name {
+		u.URL = p.URL
+		u.Local = p.Local
+		u.KeyVariables = slices.Concat(p.Keys, p.AgentKeys)
+		u.BaseURLs = maps.Clone(p.BaseURLs)
 	}
-	prefix := variablePrefix(name)
-	urls := map[string]string{prefix + "_BASE_URL": "/v1"}
-	return sidecar.Provider{Name: name, KeyVariables: []string{prefix + "_API_KEY"}, BaseURLs: urls}
+	if u.BaseURLs == nil {
+		prefix := variablePrefix(name)
+		u.BaseURLs = map[string]string{prefix + "_BASE_URL": "/v1"}
+		u.KeyVariables = append([]string{prefix + "_API_KEY"}, u.KeyVariables...)
+	}
+	return u
 }
 
 func variablePrefix(name string) string { return strings.ToUpper(strings.ReplaceAll(name, "-", "_")) }
-
-// otherURLVariables are the variables for base URLs whose names do not follow from the name of their upstream.
-var otherURLVariables = map[string][]string{
-	azure:       {"AZURE_OPENAI_ENDPOINT", "AZURE_OPENAI_BASE_URL"},
-	"azure_ai":  {"ANTHROPIC_FOUNDRY_BASE_URL"},
-	"vertex_ai": {"ANTHROPIC_VERTEX_BASE_URL", "GOOGLE_VERTEX_BASE_URL"},
-}
 
 // URLVariables returns all variables in which some client looks for the base URL of the upstream. A run sets only BaseURLs.
 func (u *Upstream) URLVariables() []string {
 	prefix := variablePrefix(u.Name)
 	names := []string{prefix + "_BASE_URL", prefix + "_API_BASE"}
-	names = append(names, otherURLVariables[u.Name]...)
+	if p := providers.Named(u.Name); p != nil && p.Name == u.Name {
+		names = append(names, p.URLVariables...)
+	}
 	names = slices.AppendSeq(names, maps.Keys(u.BaseURLs))
 	slices.Sort(names)
 	return slices.Compact(names)

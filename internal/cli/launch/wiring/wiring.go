@@ -68,8 +68,9 @@ func (w *Wiring) Adapt(program, reactsTo string, realURLs bool) {
 
 // MeterChatGPT intercepts the calls of a ChatGPT login.
 func (w *Wiring) MeterChatGPT() {
+	isAPI := func(path string) bool { return strings.Contains(path, "/codex/responses") }
 	for _, host := range []string{ChatGPTHost, "*." + ChatGPTHost} { // An account can have a host in its region.
-		w.Sites = append(w.Sites, Site{upstream: OpenAI, Host: host, port: HTTPSPort, isAPI: containsAny("/codex/responses")})
+		w.Sites = append(w.Sites, Site{upstream: OpenAI, Host: host, port: HTTPSPort, isAPI: isAPI})
 	}
 }
 
