@@ -221,6 +221,6 @@ func (b *Bucket) refillLess(end int64, taken uint64, l *Limit) {
 	case added >= taken:
 		b.add(added-taken, l)
 	default: // within a fixed window, or by rounding: less than a µtok per peer
-		b.level = max(b.level-int64(taken-added), -l.Floor)
+		b.level = max(b.level-int64(taken-added), min(b.level, -l.Floor))
 	}
 }

@@ -94,8 +94,7 @@ func (b *Bucket) Admit(now int64, l *Limit, v *View, n int64) bool {
 // Charge takes n µtok that were used already, as debt down to the floor −D if necessary, and returns the amount taken.
 func (b *Bucket) Charge(now int64, l *Limit, v *View, n int64) (charged int64) {
 	b.Advance(now, l, v)
-	charged = min(max(n, 0), b.credit(l))
-	b.level -= charged
+	charged = b.takeOnCredit(max(n, 0), l, v)
 	b.cutOff(uint64(max(n, 0)-charged), l)
 	return charged
 }
@@ -110,7 +109,7 @@ func (b *Bucket) Refund(now int64, l *Limit, v *View, n int64) {
 // reduces the level; a higher one adds no tokens. See Resize for changes of a policy.
 func (b *Bucket) Relimit(now int64, old, next *Limit, v *View) {
 	b.Advance(now, old, v)
-	b.level = max(min(b.level, next.Capacity), -next.Floor)
+	b.level = max(min(b.level, next.Capacity), -next.floor(v))
 	b.carry = rescale(b.carry, old.RateDen, next.RateDen)
 }
 
@@ -154,9 +153,6 @@ func (b *Bucket) Prefetch() (sum uint64) {
 
 // room is the amount that fits into the bucket.
 func (b *Bucket) room(l *Limit) uint64 { return uint64(max(l.Capacity-b.level, 0)) }
-
-// credit is the amount that can be taken above the floor.
-func (b *Bucket) credit(l *Limit) int64 { return max(b.level+l.Floor, 0) }
 
 // add raises the level, and forfeits the excess.
 func (b *Bucket) add(n uint64, l *Limit) {

@@ -71,7 +71,7 @@ func (b *Bucket) HasPredictions() bool {
 // Undo returns n µtok that peers have consumed to a checkpoint, because their rows are not stored with it and will arrive again after
 // a restart. The part above the capacity counts as forfeited.
 func (ck *Checkpoint) Undo(n int64, l *Limit) {
-	level := max(ck.Level+n, -l.Floor)
+	level := max(ck.Level+n, min(ck.Level, -l.Floor))
 	ck.Level = min(level, l.Capacity)
 	ck.Forfeited += uint64(level - ck.Level)
 	ck.Used = uint64(max(int64(ck.Used)-n, 0))
@@ -85,14 +85,14 @@ func (ck *Checkpoint) Undo(n int64, l *Limit) {
 // The bucket advances from the time of its checkpoint, so an evicted bucket behaves like an idle one.
 func Restore(now, wallMS int64, l *Limit, v *View, ck Checkpoint) Bucket {
 	at := now - awayNanos(wallMS, ck.WallMS)
-	b := Bucket{level: min(max(ck.Level, -l.Floor), l.Capacity), last: at, born: at}
+	b := Bucket{level: min(max(ck.Level, -l.floor(v)), l.Capacity), last: at, born: at}
 	b.Align(at, ck.WallMS, l)
 	if ck.Forfeited|ck.Base != 0 || !v.alone() {
 		b.others = newOthers(mark{at: at, f: ck.Base})
 		b.forfeited = min(ck.Forfeited, maxForfeited)
 	}
 	if ck.Known {
-		b.fit(ck.Used, l)
+		b.fit(ck.Used, l, v)
 	}
 	if ck.Cut > 0 {
 		h := b.needHidden()

@@ -45,6 +45,7 @@ func (p *Policy) windowed(l Limit, interval Decimal) Limit {
 	case p.Floor != nil:
 	case p.Shadow: // it admits everything, and must not report the excess of one window in the next
 		l.Floor = 0
+		l.DefaultFloor = false
 	case l.Period <= shortWindow:
 		l.Floor = min(windowDebts*l.Capacity, maxMicro)
 	}

@@ -85,16 +85,16 @@ func (b *Bucket) returned(n uint64, l *Limit) uint64 {
 func (b *Bucket) Resize(now int64, old, next *Limit, v *View) {
 	b.Advance(now, old, v)
 	used := uint64(old.Capacity-b.level) + b.above()
-	b.fit(used, next)
+	b.fit(used, next, v)
 	b.carry = carryFor(b.carry, old, next)
 }
 
 // fit sets the level for a limit of which an amount is used.
-func (b *Bucket) fit(used uint64, l *Limit) {
+func (b *Bucket) fit(used uint64, l *Limit, v *View) {
 	left := l.Capacity - int64(min(used, maxForfeited))
 	if l.Period > 0 { // what a fixed window has used counts against a lower capacity, too
 		b.level = min(b.level, max(left, 0))
 	}
-	b.level = max(min(max(b.level, left), l.Capacity), -l.Floor)
+	b.level = max(min(max(b.level, left), l.Capacity), -l.floor(v))
 	b.setAbove(used - min(used, uint64(l.Capacity-b.level)))
 }

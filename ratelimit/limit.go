@@ -10,7 +10,7 @@ import (
 // ParseInline; the zero value limits nothing and must not be used.
 type Limit struct {
 	Capacity int64 // C: a bucket never holds more
-	Floor    int64 // D: a bucket never owes more
+	Floor    int64 // D: a bucket never owes more; but see DefaultFloor
 	// RateNum/RateDen is the refill in µtok per ns, reduced.
 	RateNum, RateDen uint64
 	// Period is the length of a fixed window in ns, whose whole refill arrives at its beginning; 0 refills continuously.
@@ -18,6 +18,8 @@ type Limit struct {
 	Durability Durability
 	// HoldForever keeps the predicted share of a silent peer for ever.
 	HoldForever bool
+	// DefaultFloor is set if the policy states no floor. D then grows with the cluster; see FloorAmong.
+	DefaultFloor bool
 }
 
 // refill returns how many whole µtok arrive in dt ns when carry/RateDen µtok

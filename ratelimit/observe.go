@@ -30,14 +30,13 @@ func (b *Bucket) Observe(now int64, l *Limit, v *View, peer int, delta int64) {
 	predicted, owed := p.takeBack()
 	if news := consumed - int64(predicted); news > 0 {
 		news -= b.useForfeited(p.mark, news)
-		taken := min(news, b.credit(l))
-		b.level -= taken
+		taken := b.takeOnCredit(news, l, v)
 		b.forgive(owed+uint64(news-taken), l)
 	} else {
 		b.returnPrediction(uint64(-news), owed, p.at, b.last, l)
 	}
 	if delta < 0 {
-		b.add(min(b.returned(uint64(-max(delta, -maxDelta)), l), uint64(l.Capacity+l.Floor)), l)
+		b.add(min(b.returned(uint64(-max(delta, -maxDelta)), l), uint64(l.Capacity+l.floor(v))), l)
 	}
 	p.mark = mark{at: b.last, f: b.forfeited}
 	b.keepUp(gap, consumed, l, v)

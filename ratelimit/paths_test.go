@@ -208,7 +208,7 @@ func TestLevelStaysInBounds(t *testing.T) {
 			}
 			now = max(now, e.at)
 			e.apply(&b, &l, v)
-			if b.level < -l.Floor || b.level > l.Capacity || b.carry >= l.RateDen {
+			if b.level < -l.floor(v) || b.level > l.Capacity || b.carry >= l.RateDen {
 				t.Fatalf("after %+v: level %d, carry %d", e, b.level, b.carry)
 			}
 			for _, p := range b.peers {

@@ -190,6 +190,7 @@ func (p *Policy) limitOf(s *LimitSpec) Limit {
 	size := s.Unit.Amount(s.Capacity)
 	l := Limit{Capacity: size, Floor: size, RateNum: 1, RateDen: 1, Durability: p.durability(), HoldForever: p.Minority == MinorityHold}
 	if !s.isBudget() && s.Unit != Concurrency {
+		l.DefaultFloor = true
 		l.setRate(uint64(s.Unit.Amount(s.RefillRate)), uint64(s.IntervalSeconds)*1000)
 		return p.windowed(l, s.IntervalSeconds)
 	}
@@ -200,7 +201,7 @@ func (p *Policy) limitOf(s *LimitSpec) Limit {
 func (p *Policy) throttleLimit(s *LimitSpec) Limit {
 	rate := s.Unit.Amount(s.ThrottleRate)
 	size := max(rate, s.Unit.Scale())
-	l := Limit{Capacity: size, Floor: size, Durability: p.durability()}
+	l := Limit{Capacity: size, Floor: size, DefaultFloor: true, Durability: p.durability()}
 	l.setRate(uint64(rate), uint64(decimalOne)*1000)
 	return l
 }

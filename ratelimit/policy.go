@@ -91,7 +91,7 @@ type Policy struct {
 	IntervalSeconds Decimal `json:"interval_seconds,omitempty"`
 	// Durability defaults to Async.
 	Durability Durability `json:"durability,omitempty"`
-	// Floor is the greatest debt in tokens; default Capacity, 0 forgives all.
+	// Floor is the greatest debt in tokens; 0 forgives all. Default: Capacity, and more in a cluster.
 	Floor *int64 `json:"floor,omitempty"`
 	// AllowInline lets the limit that a caller sends with its request replace this
 	// policy. The default is false: a caller cannot replace a stored limit.
@@ -244,11 +244,12 @@ func (p Policy) Limit() Limit {
 	num, den := uint64(p.RefillRate), uint64(p.IntervalSeconds)*1000
 	g := gcd(num, den)
 	l := Limit{
-		Capacity:    p.Capacity * Token,
-		Floor:       p.Capacity * Token,
-		RateNum:     num / g,
-		RateDen:     den / g,
-		HoldForever: p.Minority == MinorityHold,
+		Capacity:     p.Capacity * Token,
+		Floor:        p.Capacity * Token,
+		RateNum:      num / g,
+		RateDen:      den / g,
+		HoldForever:  p.Minority == MinorityHold,
+		DefaultFloor: p.Floor == nil,
 	}
 	if p.Floor != nil {
 		l.Floor = *p.Floor * Token

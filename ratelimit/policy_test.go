@@ -52,7 +52,7 @@ func TestValidate(t *testing.T) {
 
 func TestLimitOfPolicy(t *testing.T) {
 	got := Policy{Capacity: 1000, RefillRate: Whole(1000), IntervalSeconds: Whole(3600)}.Limit()
-	want := Limit{Capacity: 1000 * Token, Floor: 1000 * Token, RateNum: 1, RateDen: 3600, Durability: Async}
+	want := Limit{Capacity: 1000 * Token, Floor: 1000 * Token, RateNum: 1, RateDen: 3600, Durability: Async, DefaultFloor: true}
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

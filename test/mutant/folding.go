@@ -97,7 +97,7 @@ var folding = []Mutant{
 	{
 		Name:   "restorefull",
 		Why:    "a bucket that comes back from disk forgets that it was in debt",
-		Edits:  []Edit{{"ratelimit.Restore", "min(max(ck.Level, -l.Floor), l.Capacity)", "min(max(ck.Level, 0), l.Capacity)"}},
+		Edits:  []Edit{{"ratelimit.Restore", "min(max(ck.Level, -l.floor(v)), l.Capacity)", "min(max(ck.Level, 0), l.Capacity)"}},
 		Breaks: []string{"I7", "I8"},
 		Seeds:  20000,
 	},

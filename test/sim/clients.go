@@ -285,8 +285,8 @@ func (w *world) checkLevels(p *process, agent string, v *bucket.AgentView) {
 	for i := range v.Buckets {
 		b := &v.Buckets[i]
 		l := b.Policy.Limit()
-		if b.Level > l.Capacity || b.Level < -l.Floor {
-			w.fail("I7", "the level of %s at %s: expected −%d … %d, got %d", agent, p.m.name, l.Floor, l.Capacity, b.Level)
+		if floor := l.FloorAmong(len(p.rep.Buckets.View().Peers) + 1); b.Level > l.Capacity || b.Level < -floor {
+			w.fail("I7", "the level of %s at %s: expected −%d … %d, got %d", agent, p.m.name, floor, l.Capacity, b.Level)
 		}
 		if b.Level == -l.Floor && l.Floor > 0 {
 			w.coverage.hit(covFloor)

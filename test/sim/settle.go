@@ -429,7 +429,7 @@ func (w *world) checkFull(since int64) {
 			}
 			b := v.Own()
 			l := b.Policy.Limit()
-			if idle := refill(&l, w.now-since, -30_000); idle > l.Capacity+l.Floor && b.Level < l.Capacity {
+			if idle := refill(&l, w.now-since, -30_000); idle > l.Capacity+l.FloorAmong(len(w.machines)) && b.Level < l.Capacity {
 				w.fail("I15", "the level of %s at %s after %d ms, in which it fills twice: expected %d, got %d", q.agent, m.name, w.now-since, l.Capacity, b.Level)
 			}
 		}

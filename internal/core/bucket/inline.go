@@ -67,5 +67,5 @@ func (t *Table) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 // relimited is the level of a bucket under another limit: what was consumed stays
 // consumed.
 func relimited(level int64, old, next *ratelimit.Limit) int64 {
-	return max(next.Capacity-(old.Capacity-level), -next.Floor)
+	return max(next.Capacity-(old.Capacity-level), min(level, -next.Floor))
 }
