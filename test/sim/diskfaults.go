@@ -122,6 +122,11 @@ func (w *world) publishAll(p *process, c *chance) {
 }
 
 func (w *world) sendPublished(p *process, pages []*antientropy.Page, c *chance) {
+	w.sendRows(p, pages, c, func(k int) bool { return !w.waitsForDisk(&w.ledger.keys[k]) })
+}
+
+// sendRows pushes pages without a flush. taken selects the keys whose changes the pages must have.
+func (w *world) sendRows(p *process, pages []*antientropy.Page, c *chance, taken func(k int) bool) {
 	run := w.ledger.runs[p.run]
 	for _, page := range pages {
 		for i := range page.Entries {
@@ -133,7 +138,7 @@ func (w *world) sendPublished(p *process, pages []*antientropy.Page, c *chance) 
 	if len(pages) > 0 && w.broken == nil {
 		w.coverage.hit(covPublished)
 		p.published = run.lastSeq
-		w.noteTaken(p, run, func(k int) bool { return !w.waitsForDisk(&w.ledger.keys[k]) })
+		w.noteTaken(p, run, taken)
 		w.noteHeld(p, run)
 		w.logf("%s publishes %s", run.name, w.entryNames(pages))
 	}

@@ -37,6 +37,24 @@ func (f *flush) commit(p *process, sync bool) error {
 
 func (w *world) opFlush(m *machine, _ *Op, c *chance) { w.beginFlush(m.proc, c) }
 
+// pushUrgent sends the rows of buckets near their limits, unless the node has sent too many.
+func (w *world) pushUrgent(p *process, c *chance) {
+	if !w.plan.Urgent || c.permille(200) {
+		return
+	}
+	pub, needsFlush := p.rep.Peers.PublishUrgent(w.instant(p))
+	if needsFlush {
+		p.rep.Node.RequestFlush()
+	}
+	taken := map[int]bool{}
+	for _, page := range pub.Pages {
+		for _, e := range page.Entries {
+			taken[w.ledger.key(e.Kind, e.Key)] = true
+		}
+	}
+	w.sendRows(p, pub.Pages, c, func(k int) bool { return taken[k] })
+}
+
 // flushIfWanted schedules a flush if a caller waits for one.
 func (w *world) flushIfWanted(p *process, c *chance) {
 	select {

@@ -223,6 +223,7 @@ func (w *world) do(op *Op) {
 	c := chance(op.R)
 	spec.run(w, m, op, &c)
 	if m.proc != nil {
+		w.pushUrgent(m.proc, &c)
 		w.flushIfWanted(m.proc, &c)
 	}
 	if m.proc != nil && m.proc.rep.Peers.Replaced() {

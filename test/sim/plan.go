@@ -28,6 +28,7 @@ type Config struct {
 	PageRows                          int
 	ResidentCells                     int
 	MergeEvery                        time.Duration `json:",omitempty"` // how long rows of peers are deferred
+	Urgent                            bool          `json:",omitempty"` // rows near their limits leave without a flush
 	Metered                           bool          `json:",omitempty"` // see meter
 	Bite                              int           `json:",omitempty"` // largest cost of a request, in tokens; 0 = defaultMaxCost
 	Default                           ratelimit.Policy
@@ -147,6 +148,7 @@ func newConfig(seed uint64, r *rand.Rand) Config {
 		})
 	}
 	c.MergeEvery = [...]time.Duration{0, 2 * time.Second, 20 * time.Second}[seed/3%3] // not random, so that the other draws do not change
+	c.Urgent = seed%7 >= 4
 	events, calls := pick(r, 0, 0, 2, 6), pick(r, 0, 0, 0, 2, 6)
 	if c.Holds = pick(r, true, false, false); c.Holds {
 		c.Default.MaxHolds = int64(pick(r, 0, 0, 1, 3))

@@ -37,7 +37,8 @@ type Flusher struct {
 	Patience     time.Duration // after this time, waiting callers get an error
 	LastPatience time.Duration // how long a node that stops waits for a write that does not end
 
-	beat beat
+	beat   beat
+	urgent urgentPace
 }
 
 // Metrics are the series about flushes.
@@ -73,6 +74,12 @@ func (f *Flusher) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-f.urgentRows():
+			f.pushUrgent()
+			continue
+		case <-f.urgent.resume:
+			f.urgent.resume = nil
+			continue
 		case <-timer.C:
 			timer.Reset(f.beat.wait(time.Now()))
 		case <-f.Replica.Node.FlushRequests():

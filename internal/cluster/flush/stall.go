@@ -18,11 +18,15 @@ var errStalled = errors.New("the disk does not finish a write")
 // publish pushes what this node granted without waiting for the disk.
 func (f *Flusher) publish() *replication.Publication {
 	p := f.Replica.Peers.Publish(f.Now())
+	f.send(p)
+	return p
+}
+
+func (f *Flusher) send(p *replication.Publication) {
 	f.Push(p.Pages)
 	for _, s := range p.Spent {
 		f.Spent(s)
 	}
-	return p
 }
 
 // awaitCommit waits for the result of a commit. Meanwhile the flush loop pushes granted
@@ -37,6 +41,10 @@ func (f *Flusher) awaitCommit(ctx context.Context, result <-chan error) error {
 		select {
 		case err := <-result:
 			return err
+		case <-f.urgentRows():
+			f.pushUrgent()
+		case <-f.urgent.resume:
+			f.urgent.resume = nil
 		case <-timer.C:
 			if err := f.Store.Err(); err != nil {
 				return fmt.Errorf("%w: %w", errStalled, err)

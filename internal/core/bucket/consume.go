@@ -91,6 +91,7 @@ func (t *Table) decideSingleLocked(
 			t.shareLocked(sh, c, now, n)
 		}
 		t.countLocked(sh, c, now, uint64(n))
+		t.noteLeftLocked(sh, c, out.Decision.Remaining)
 		out.Wait = t.waitOf(c)
 		if effects != nil {
 			*effects = append(*effects, ratelimit.Effect{Bucket: c.key(), Tokens: n})
@@ -103,6 +104,9 @@ func (t *Table) decideSingleLocked(
 func (t *Table) bookLocked(sh *shard, c *cell, now crdt.Instant, n uint64) {
 	if c.policy.Inline {
 		t.shareLocked(sh, c, now, int64(n))
+	}
+	if c.policy.Strict {
+		c.noteStrictUse(now.Mono, int64(n))
 	}
 	t.countLocked(sh, c, now, n)
 }

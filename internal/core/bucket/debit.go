@@ -146,9 +146,12 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 			d.c.keepDeficits()
 		}
 		if d.rule != nil && d.rule.Strict {
-			t.takeStrict(d, now)
+			out.Wait = out.Wait.Join(t.takeStrict(d, now))
 		} else {
 			t.debitLocked(d.sh, d.c, now, d.amount, view)
+			if d.rule != nil && d.verdict == fits {
+				t.noteLeftLocked(d.sh, d.c, d.left)
+			}
 		}
 		if d.verdict == throttled {
 			t.debitLocked(d.sh, d.excess, now, d.amount, view)

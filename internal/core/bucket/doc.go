@@ -10,6 +10,7 @@
 //	adaptive.go, pooltransfer.go                           adaptive rates and pools
 //	effects.go, counter.go                                 changes without a decision
 //	capture.go, flush.go, record.go, reserve.go            what reaches the disk
+//	urgent.go                                              rows that leave before the next flush
 //	join.go, collect.go, eviction.go                       rows of peers, and what leaves
 //
 // A method whose name ends in Locked needs the lock of the cell's shard. A decision does not take the state lock.

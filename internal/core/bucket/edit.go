@@ -157,6 +157,9 @@ func (t *Table) markDirtyLocked(sh *shard, c *cell) {
 	}
 	c.dirty, c.order = generationOf(t.node.NextFlush()), uint32(len(sh.dirty))
 	sh.dirty = append(sh.dirty, c)
+	if c.kind == crdt.KindUsage {
+		sh.counted = true
+	}
 	if len(sh.dirty) == dirtyHigh {
 		t.node.RequestFlush()
 	}

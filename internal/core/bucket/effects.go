@@ -126,6 +126,9 @@ func (t *Table) returnLocked(sh *shard, c *cell, now crdt.Instant, n uint64, gai
 	t.noteChangeLocked(sh, c, now, true)
 	t.noteSpendingLocked(c, now)
 	c.giveBack(n)
+	if c.policy.Strict {
+		c.noteStrictUse(now.Mono, -int64(n))
+	}
 	if !c.policy.CountsOnly {
 		c.bucket.Refund(now.Mono, c.limit(), t.view.Load(), gain)
 	}

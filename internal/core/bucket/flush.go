@@ -74,6 +74,8 @@ func (t *Table) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) (c 
 		k.stamp = stamp
 		k.full = full
 		k.list, sh.dirty = sh.dirty, k.list
+		sh.urgent = sh.urgent[:0]
+		sh.counted = false
 		seq += uint64(len(k.list))
 		sh.capturing, sh.flushing = k, k
 	}

@@ -78,13 +78,16 @@ func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Sourc
 		t.reportMerged(c.kind, c.borrowKey())
 		return 0
 	}
-	if c.policy.CountsOnly {
-		t.collectDebt(c, now)
-		return 0
-	}
 	diff := signed(d)
 	if c.forgives(from.Run) {
 		diff = 0
+	}
+	if c.policy.Strict {
+		c.noteStrictUse(now.Mono, diff)
+	}
+	if c.policy.CountsOnly {
+		t.collectDebt(c, now)
+		return 0
 	}
 	t.noteOverflowLocked(c, now, -diff)
 	t.foldLocked(c, now.Mono, from.Peer, diff)

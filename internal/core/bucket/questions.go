@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -26,9 +27,13 @@ func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]TransferQuestion)) []
 		g.forwardRefund(results, ask)
 		return nil
 	}
+	if g.call > 0 {
+		g.collectCall(results, ask)
+		return results
+	}
 	missing := g.Need
 	if g.purpose == forSurvey || !g.Budget && g.Need > g.Room { // what has no room would be lost if the others have too little
-		g.round(results, ask, func(*TransferResult) (need, wish int64) { return 0, 0 })
+		g.survey(results, ask)
 	}
 	for round := 0; round < 2 && missing > 0; round++ {
 		others, unknown := leftOf(results)
@@ -43,6 +48,45 @@ func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]TransferQuestion)) []
 		})
 	}
 	return results
+}
+
+// survey asks what the nodes have left, and takes nothing.
+func (g *Transfer) survey(results []TransferResult, ask func([]TransferQuestion)) {
+	g.round(results, ask, func(*TransferResult) (need, wish int64) { return 0, 0 })
+}
+
+// collectCall takes one call from the nodes that have the most. If another call gets their rights
+// first, it continues with the next nodes.
+func (g *Transfer) collectCall(results []TransferResult, ask func([]TransferQuestion)) {
+	g.survey(results, ask)
+	var got int64
+	step := max(g.Need/8, 1) // smaller differences do not change the order of the nodes
+	for range len(results) + 1 {
+		if others, _ := leftOf(results); got >= g.Need || got+others < g.Need {
+			return
+		}
+		slices.SortStableFunc(results, func(a, b TransferResult) int {
+			return cmp.Or(cmp.Compare(b.Left/step, a.Left/step), cmp.Compare(min(b.Left, 1), min(a.Left, 1)), cmp.Compare(a.Node, b.Node))
+		})
+		givers := 0
+		for covered := got; covered < g.Need; givers++ {
+			covered += results[givers].Left
+		}
+		if givers > 1 && got == 0 && g.Room == 0 && !g.Budget {
+			// This node could not keep fractions. Rival calls all begin at one node, so that the
+			// losers learn of the winner before they take any.
+			givers = 1
+		}
+		// Other calls may count on the fraction that this node has, so each call asks for its whole
+		// amount.
+		wanted := g.call - g.extra - got
+		g.pressing = !g.Budget && g.extra+got > g.Room
+		got += g.round(results[:givers], ask, func(a *TransferResult) (need, wish int64) {
+			need = min(a.Left, wanted)
+			wanted -= need
+			return need, 0
+		})
+	}
 }
 
 // unknownLeft is the value of Answer.Left before a node has answered.
@@ -85,7 +129,7 @@ func (g *Transfer) round(
 	var list []TransferQuestion
 	for i := range results {
 		if a := &results[i]; !a.Silent && a.Left != 0 {
-			q := TransferQuestion{Node: a.Node, Ask: rights.Ask{Bucket: []byte(g.Bucket), Roster: g.roster}}
+			q := TransferQuestion{Node: a.Node, Ask: rights.Ask{Bucket: []byte(g.Bucket), Roster: g.roster, Pressing: g.pressing}}
 			q.Ask.Need, q.Ask.Wish = amount(a)
 			list = append(list, q)
 		}

@@ -170,6 +170,9 @@ func (t *Table) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) boo
 			s.shares = t.strict.shares.Load()
 			level := s.shares.AtStart(k.Level, stored, c.limit(), s.unit, s.seed)
 			s.bucket = s.shares.Resume(t.strict.startMono, level, c.limit(), s.unit, s.seed)
+			if s.bucket.Capacity() > 0 {
+				c.setWholeLeft(now.Mono, s.estimate(s.left(now.Mono), c.limit().Capacity))
+			}
 		}
 		c.needExtra().strict = s
 	}

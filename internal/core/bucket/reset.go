@@ -163,6 +163,8 @@ func (c *cell) followReset(now crdt.Instant, version crdt.HLC) bool {
 	}
 	if !c.policy.CountsOnly {
 		c.bucket.Reset(now.Mono, c.limit())
+	} else if c.policy.Strict {
+		c.setWholeLeft(now.Mono, c.limit().Capacity)
 	}
 	if s := c.strict(); s != nil {
 		s.reset(now)

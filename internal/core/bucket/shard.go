@@ -20,6 +20,8 @@ type shard struct {
 
 	slab      slab
 	deferred  []*cell  // cells that were deferred when they were added
+	urgent    []*cell  // dirty cells whose rows should not wait for the periodic flush
+	counted   bool     // dirty has billed usage, to which the rows of buckets may belong
 	capturing *capture // of the flush in progress until all is captured, else nil
 	flushing  *capture // of the flush in progress until it ends, else nil
 	hand      uint32   // where eviction continues

@@ -10,6 +10,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/rights"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -31,6 +32,7 @@ type strictCell struct {
 	roster uint64 // in which places were transferred; of a budget, its division
 	budgetRights
 
+	kept      keptRights
 	transfer  *Transfer // the last one
 	quiet     int64     // mono ns: until then, the other nodes have too little
 	ahead     int64     // mono ns: until then, no question in the background
@@ -123,6 +125,7 @@ func (t *Table) newStrict(c *cell, shares *rights.Shares, now crdt.Instant) *str
 	if c.present { // the limit was eventual until now, and this is what its nodes had left together
 		left := c.bucket.Level(now.Mono, c.limit(), t.view.Load())
 		level, c.present = min(level, mulDiv(max(left, 0), l.Capacity, c.limit().Capacity)), false
+		c.setWholeLeft(now.Mono, left)
 	}
 	s.bucket = rights.NewBucket(now.Mono, level, l)
 	return s
@@ -241,15 +244,12 @@ func (t *Table) allowStrictLocked(
 	c.noteRightsDeficit(s, now, n)
 	t.strict.noteUse()
 	t.bookLocked(sh, c, now, uint64(n))
-	left := s.bucket.Left(now.Mono)
-	if left < s.bucket.Capacity()/4 {
-		t.askAhead(c, s, now)
-	}
-	out.Wait = t.waitOf(c)
+	s.kept.spend(n)
+	out.Wait = t.waitOf(c).Join(t.prepareNextCall(c, s, now, n, limit.Capacity))
 	if effects != nil {
 		*effects = append(*effects, ratelimit.Effect{Bucket: c.key(), Tokens: n})
 	}
-	left = s.estimate(left, limit.Capacity)
+	left := c.wholeLeft(s, now.Mono)
 	// Clients learn from the state of the limit that it is strict. Literals would be built aside and copied.
 	d := &out.Decision
 	d.Allowed = true
@@ -312,7 +312,7 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 	case s.kind == concurrent:
 		t.checkHolds(d, now, q)
 	default:
-		d.left = s.estimate(s.left(now.Mono), d.size)
+		d.left = max(c.wholeLeft(s, now.Mono), s.left(now.Mono)+transferOf(q, c).credit())
 		if d.amount > d.size {
 			err = &LimitError{Rule: d.rule}
 		}
@@ -333,7 +333,7 @@ func (t *Table) checkStrict(d *debit, now crdt.Instant, q *ratelimit.Request) er
 			s.noteLost()
 		}
 		d.verdict, d.wait, d.rights = denied, t.waitForRights(d, s, now), s
-		d.transfer = t.prepareTransfer(c, d.transfer, now, q, missing)
+		d.transfer = t.prepareTransfer(c, d, now, q, missing)
 	case s.carryFlush > t.node.Durable(): // a crash would return these rights to the period before
 		d.verdict = denied
 		d.wait = time.Millisecond
@@ -356,6 +356,10 @@ func (t *Table) waitForRights(d *debit, s *strictCell, now crdt.Instant) time.Du
 		if s.unanswered() {
 			refill = min(refill, time.Second)
 		}
+		if s.movesWholeCalls(d.amount, d.size) && !s.unanswered() { // the pause ends when the call fits
+			wait = 0
+			refill = d.c.limit().TimeFor(max(d.amount-d.left, 0))
+		}
 		wait = max(wait, refill)
 	case s.kind == periodic && exhausted && !d.rule.Budget.Rolls():
 		wait = untilEnd(d.period, now)
@@ -366,13 +370,26 @@ func (t *Table) waitForRights(d *debit, s *strictCell, now crdt.Instant) time.Du
 }
 
 // takeStrict takes a debit that was checked. Tokens that arrived for this request come first.
-func (t *Table) takeStrict(d *debit, now crdt.Instant) {
+func (t *Table) takeStrict(d *debit, now crdt.Instant) commit.Wait {
 	n := d.amount - d.transfer.spend(d.amount)
 	t.adjustRights(now, d.c, n)
 	t.bookLocked(d.sh, d.c, now, uint64(d.amount))
-	if s := d.c.strict(); s.left(now.Mono) < s.capacity()/4 {
-		t.askAhead(d.c, s, now)
+	s := d.c.strict()
+	s.kept.spend(n)
+	return t.prepareNextCall(d.c, s, now, d.amount, d.size)
+}
+
+// prepareNextCall follows an allowed call. If the limit holds few calls, the answer waits until the
+// row is on its way, so that the client's next call finds the right remainder on any node.
+// Otherwise, a node that runs low asks for more rights.
+func (t *Table) prepareNextCall(c *cell, s *strictCell, now crdt.Instant, amount, size int64) commit.Wait {
+	switch {
+	case s.movesWholeCalls(amount, size):
+		return t.node.RequestFlush()
+	case s.left(now.Mono) < s.capacity()/4:
+		t.askAhead(c, s, now)
 	}
+	return commit.Wait{}
 }
 
 // adjustRights changes what this node has spent of a bucket, if its limit is strict.

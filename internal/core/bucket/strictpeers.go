@@ -58,6 +58,10 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 				return false
 			}
 		}
+		if !ask.Pressing && s.collectsBefore(t.node.ID, to, now.Mono) {
+			a = rights.Answer{Strict: true, Left: s.spare(now.Mono), Spent: s.refundable(now.Mono)}
+			return false
+		}
 		if a = s.give(now, to, ask); a.Given == 0 && a.Total == 0 {
 			return false
 		}
@@ -75,15 +79,17 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 // give deducts rights for another node. Of a stock it gives whole units: fractions would admit nothing in a partition.
 func (s *strictCell) give(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) rights.Answer {
 	a := rights.Answer{Strict: true}
+	spare := s.spare(now.Mono)
+	need := max(min(ask.Need, spare), 0)
 	if left := s.left(now.Mono); s.kind == refilling {
-		a.Given = s.bucket.Give(now.Mono, ask.Need, ask.Wish)
+		a.Given = s.bucket.Give(now.Mono, need, min(ask.Wish, spare-need))
 	} else {
-		need := (max(min(ask.Need, left), 0) + s.unit - 1) / s.unit * s.unit
-		wish := min(ask.Wish, (left-need)/2) / s.unit * s.unit
+		need = (need + s.unit - 1) / s.unit * s.unit
+		wish := min(ask.Wish, (spare-need)/2) / s.unit * s.unit
 		a.Total = s.stock.Give(s.part, uint64(to), need, wish)
 		a.Given = left - s.left(now.Mono)
 	}
-	a.Left, a.Spent = max(s.left(now.Mono), 0), s.refundable(now.Mono)
+	a.Left, a.Spent = s.spare(now.Mono), s.refundable(now.Mono)
 	return a
 }
 
@@ -192,8 +198,6 @@ func (t *Table) foresee(d *debit, now crdt.Instant, q *ratelimit.Request) (holde
 		}
 	case holders != nil:
 		d.left = reachable
-	case s.bucket.Capacity() == 0: // nothing here tells what the others have
-		reachable = d.size
 	default:
 		reachable = max(reachable, d.left)
 	}

@@ -101,9 +101,10 @@ func TestDenialNamesTheForgottenNodeThatHadTheRest(t *testing.T) {
 func TestLateAnswersLoseNoTokens(t *testing.T) {
 	w := newStrictWorld(t, 2, strictPerMinute(60))
 	h, far := w.Nodes[0], w.Nodes[1]
+	w.tokens(h, "a", 29) // only a small call asks ahead
 	for again := true; again; h.Flush() {
 		var out bucket.Outcome
-		if err := h.Buckets.Consume(w.Now, &ratelimit.Request{Tenant: "default", Agent: "a", Tokens: 30 * Token}, &out); err != nil {
+		if err := h.Buckets.Consume(w.Now, &ratelimit.Request{Tenant: "default", Agent: "a", Tokens: Token}, &out); err != nil {
 			t.Fatal(err)
 		}
 		again = out.Again

@@ -59,6 +59,7 @@ type Table struct {
 	watched     watchList
 	strict      strictTable
 	transfers   peerQueue
+	urgentRows  chan struct{}
 	counters    []Counters
 	adjustments map[string]int64 // for the next flush; see AdjustSpent
 	spare       []capture        // the memory of the last completed flush
@@ -77,6 +78,7 @@ func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *
 	t.strict.startMono = now.Mono
 	t.strict.shares.Store(&rights.Shares{})
 	t.transfers.wanted = make(chan struct{}, 1)
+	t.urgentRows = make(chan struct{}, 1)
 	return t
 }
 

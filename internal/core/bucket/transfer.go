@@ -24,10 +24,12 @@ type Transfer struct {
 	Budget bool
 
 	purpose transferPurpose
+	call    int64       // the amount of the request if it moves as a whole, else 0
 	roster  uint64      // see rights.Ask.Roster
 	owner   *strictCell // has reserved the room
 	late    *Transfer   // takes over the room that is still free when this one ends
 
+	pressing      bool // see rights.Ask.Pressing
 	started, done bool
 	ended         chan struct{}
 
@@ -92,8 +94,9 @@ func (g *Transfer) spend(n int64) int64 {
 // node may take them first.
 const maxTries = 4
 
-// prepareTransfer returns a question for what a request lacks, or nil if it must be denied. before is its last one.
-func (t *Table) prepareTransfer(c *cell, before *Transfer, now crdt.Instant, q *ratelimit.Request, missing int64) *Transfer {
+// prepareTransfer returns a question for what a request lacks, or nil if it must be denied.
+func (t *Table) prepareTransfer(c *cell, d *debit, now crdt.Instant, q *ratelimit.Request, missing int64) *Transfer {
+	before := d.transfer
 	if before != nil && before.started && !before.done { // the caller has waited for that of another limit
 		if before.waits++; before.waits > ratelimit.MaxChainLimits {
 			return nil // nobody sends it
@@ -101,17 +104,28 @@ func (t *Table) prepareTransfer(c *cell, before *Transfer, now crdt.Instant, q *
 		return before
 	}
 	s := c.strict()
+	var call int64
+	if s.movesWholeCalls(d.amount, d.size) {
+		call = d.amount
+	}
 	if before != nil && before.tries >= maxTries {
+		if c.fitsElsewhere(s, now.Mono, call) { // the rows do not show refill that a full part has forfeited
+			c.setWholeLeft(now.Mono, s.left(now.Mono)+s.leftElsewhere())
+		}
 		before.tries = 0 // a call that waits for tokens repeats the request later
 		return nil
 	}
 	if s.refunded != c.refunded { // some node has rights again
 		s.refunded, s.fruitless, s.quiet = c.refunded, 0, min(s.quiet, s.asked+aheadPause.Nanoseconds())
 	}
+	if c.fitsElsewhere(s, now.Mono, call) {
+		s.quiet = 0
+	}
 	if !t.mayTransfer(s, now) {
 		return nil
 	}
 	g := s.newTransfer(c, forRequests, missing)
+	g.call = call
 	if before == nil {
 		q.Pending = append(q.Pending, g)
 		return g
@@ -198,6 +212,8 @@ func (t *Table) requestRights(d *debit, now crdt.Instant) commit.Wait {
 		return t.node.RequestFlush()
 	case g.started:
 		return commit.Wait{Peers: g.ended}
+	case s.kind == refilling && g.call > 0:
+		g.Room = s.bucket.Reserve(now.Mono, g.call)
 	case s.kind == refilling:
 		g.Room = s.bucket.Reserve(now.Mono, max(g.Need, s.bucket.Capacity()/2))
 	}
@@ -284,6 +300,9 @@ func (s *strictCell) receive(now crdt.Instant, g *Transfer, results []TransferRe
 			g.late.Room, freed = g.Room-filled, filled
 		}
 		s.bucket.Receive(now.Mono, freed, filled, 0)
+	}
+	if g.call > 0 && got > 0 && s.spare(now.Mono)+g.extra >= g.call {
+		s.kept.add(now.Mono, max(g.call-g.extra, 0))
 	}
 	if g.purpose != forLateAnswers {
 		others := s.noteHolders(results)

@@ -288,6 +288,9 @@ func (t *Table) markDirty(h *Hold) {
 	}
 }
 
+// Dirty reports whether WriteSegments has something to write.
+func (t *Table) Dirty() bool { return len(t.dirty) > 0 }
+
 // noteArchivable notes a hold that the next flush may archive.
 func (t *Table) noteArchivable(h *Hold) {
 	if !h.mayArchive {

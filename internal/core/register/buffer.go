@@ -148,6 +148,18 @@ func (s *Store) Unsaved(fn func(key string, reg *crdt.Register)) {
 	}
 }
 
+// HasOwnPending reports whether the next flush takes a register that this node has written.
+func (s *Store) HasOwnPending(commit.Tx) bool {
+	s.buffer.mu.Lock()
+	defer s.buffer.mu.Unlock()
+	for _, w := range s.buffer.pending {
+		if w.own {
+			return true
+		}
+	}
+	return false
+}
+
 // IsUnsaved reports whether a register waits for a flush, or for the end of one.
 func (s *Store) IsUnsaved(key string) bool { return s.buffer.has(key) }
 

@@ -27,6 +27,8 @@ type Options struct {
 type Hooks struct {
 	// BeforeFlush is the last chance to change something that enters a flush.
 	BeforeFlush func(commit.Tx)
+	// Pending reports whether BeforeFlush has something to write to which rows of buckets belong.
+	Pending func(commit.Tx) bool
 	// Durable is called when a flush is on disk, without the state lock.
 	Durable func(*Flush)
 	// Preface returns the registers that precede the answer to a pull by a peer with the given version. It has no state lock.

@@ -10,6 +10,8 @@ type Ask struct {
 	Roster uint64 `json:"roster,omitempty"`
 	// ID, unless it is 0, makes a question about a refilling limit repeatable: the node gives once, and repeats its answer.
 	ID uint64 `json:"id,omitempty"`
+	// Pressing states that the asker has fractions of a call, and would lose them without the rest.
+	Pressing bool `json:"pressing,omitempty"`
 	// Refund, instead of Need and Wish, asks the node to take back rights that it has spent.
 	Refund int64 `json:"refund,omitempty"`
 }

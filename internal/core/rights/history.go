@@ -27,11 +27,16 @@ func (r *Rosters) noteDivision(now int64) {
 		rosters = nil
 	}
 	same := func(a, b Roster) bool { return a.Version == b.Version && a.Agreed == b.Agreed }
-	if n := len(r.history); n > 0 && slices.EqualFunc(r.history[n-1].rosters, rosters, same) {
+	sameRates := func(a, b Roster) bool { return a.allWeighted == b.allWeighted }
+	n := len(r.history)
+	sameParts := n > 0 && slices.EqualFunc(r.history[n-1].rosters, rosters, same)
+	if sameParts && slices.EqualFunc(r.history[n-1].rosters, rosters, sameRates) {
 		return
 	}
 	d := division{number: lastDivision(r.history) + 1, since: now, rosters: slices.Clone(rosters)}
-	if at := len(r.own.Rosters) - len(rosters); at > 0 {
+	if sameParts {
+		d.before = rosters[0] // no part grows
+	} else if at := len(r.own.Rosters) - len(rosters); at > 0 {
 		d.before = r.own.Rosters[at-1]
 	}
 	r.history = append(r.history[max(len(r.history)+1-maxDivisions, 0):], d)

@@ -27,6 +27,10 @@ type Roster struct {
 	Age int64 `json:"age,omitempty"`
 	// Idle is the least Idle of the releases from which that node got its part; 0 if a larger part came empty.
 	Idle int64 `json:"idle,omitempty"`
+	// Weighted is set if that node refills at most in proportion to its part; see weights.go.
+	Weighted bool `json:"weighted,omitempty"`
+
+	allWeighted bool // all nodes of the roster state Weighted
 }
 
 func (r *Roster) lists(node uint64) bool {
@@ -40,7 +44,7 @@ const forever = math.MaxInt64 / 4
 // part is what a node has of one limit.
 type part struct {
 	amount int64 // of the capacity or of the budget
-	ways   int   // the refill is divided by this number; 0 = the node has none of it
+	refill fraction
 }
 
 // part returns the part of a node. The size of the limit is divided into multiples of unit, so that
@@ -51,7 +55,9 @@ func (r *Roster) part(node uint64, size, unit int64, seed uint64) part {
 	if !found {
 		return part{}
 	}
-	return partAt(at, len(r.Nodes), size, unit, seed)
+	p := partAt(at, len(r.Nodes), size, unit, seed)
+	p.refill = r.refillOf(p, size, unit)
+	return p
 }
 
 // partAt returns the part of the node at a position among a number of nodes.
@@ -62,7 +68,7 @@ func partAt(at, nodes int, size, unit int64, seed uint64) part {
 	n := int64(nodes)
 	rank := int64((uint64(at) + seed%uint64(n)) % uint64(n))
 	units := size / unit
-	p := part{amount: units / n * unit, ways: int(min(n, max(units, 1)))}
+	p := part{amount: units / n * unit, refill: fraction{1, uint64(min(n, max(units, 1)))}}
 	if rank < units%n {
 		p.amount += unit
 	}
@@ -70,17 +76,17 @@ func partAt(at, nodes int, size, unit int64, seed uint64) part {
 		p.amount += size % unit
 	}
 	if p.amount == 0 {
-		p.ways = 0
+		p.refill = fraction{}
 	}
 	return p
 }
 
 // within returns the smaller of two parts.
 func (p part) within(q part) part {
-	if p.ways == 0 || q.ways == 0 {
+	if p.refill.num == 0 || q.refill.num == 0 {
 		return part{}
 	}
-	return part{min(p.amount, q.amount), max(p.ways, q.ways)}
+	return part{min(p.amount, q.amount), smaller(p.refill, q.refill)}
 }
 
 // limit returns the part of a refilling limit. Its bucket may have any debt: consumption beyond a
@@ -88,13 +94,15 @@ func (p part) within(q part) part {
 func (p part) limit(whole *ratelimit.Limit) ratelimit.Limit {
 	l := *whole
 	l.Capacity, l.Floor = p.amount, maxDebt
-	if p.ways == 0 {
+	if p.refill.num == 0 {
 		l.RateNum, l.RateDen = 0, 1
 		return l
 	}
-	hi, lo := bits.Mul64(l.RateDen, uint64(p.ways))
-	if shift := bits.Len64(hi); shift > 0 { // round the rate down to what 64 bits can represent
-		l.RateNum >>= shift
+	numHi, numLo := bits.Mul64(l.RateNum, p.refill.num)
+	l.RateNum = numLo
+	hi, lo := bits.Mul64(l.RateDen, p.refill.den)
+	if shift := bits.Len64(hi | numHi); shift > 0 { // round the rate down to what 64 bits can represent
+		l.RateNum = numHi<<(64-shift) | numLo>>shift
 		lo = (hi<<(64-shift) | lo>>shift) + 1
 	}
 	l.RateDen = lo

@@ -213,6 +213,8 @@ func (r *Rosters) Adopt(now int64, in Roster) bool {
 	in.Agreed = false
 	in.Age = 0
 	in.Idle = 0
+	in.Weighted = true
+	in.allWeighted = false
 	if in.Division > r.own.Division {
 		r.own.Division = in.Division
 		r.own.cede(in.From)
@@ -502,6 +504,7 @@ func (r *Rosters) Statement(now int64) Statement {
 // Shares returns the present result.
 func (r *Rosters) Shares(now int64) *Shares {
 	r.count(now)
+	r.checkWeights()
 	r.noteDivision(now)
 	x := r.newest()
 	return &Shares{

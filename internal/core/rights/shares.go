@@ -38,7 +38,7 @@ func (s *Shares) part(start, size, unit int64, seed uint64) part {
 	if s.closed {
 		return part{}
 	}
-	p := part{size, 1}
+	p := part{size, fraction{1, 1}}
 	for i := len(s.rosters) - 1; i >= 0; i-- {
 		r := &s.rosters[i]
 		if r.From > start {
@@ -62,6 +62,14 @@ func (s *Shares) Frozen() bool { return s.frozen }
 // nodes change it.
 func (s *Shares) Division() (number uint64, ok bool) { return s.division, !s.dividing }
 
+// Nodes returns how many nodes have a part.
+func (s *Shares) Nodes() int {
+	if len(s.rosters) == 0 {
+		return 0
+	}
+	return len(s.rosters[len(s.rosters)-1].Nodes)
+}
+
 // Others returns the other nodes that have a part.
 func (s *Shares) Others() (nodes []uint64) {
 	if n := len(s.rosters); n > 0 {
@@ -77,8 +85,8 @@ func (s *Shares) Limit(whole *ratelimit.Limit, unit int64, seed uint64) ratelimi
 
 // Fraction returns this node's part of a large refilling limit, from 0 to 1.
 func (s *Shares) Fraction() float64 {
-	if p := s.part(math.MaxInt64, maxDebt, 1, 0); p.ways > 0 {
-		return 1 / float64(p.ways)
+	if p := s.part(math.MaxInt64, maxDebt, 1, 0); p.refill.num > 0 {
+		return float64(p.refill.num) / float64(p.refill.den)
 	}
 	return 0
 }

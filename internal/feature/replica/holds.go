@@ -50,7 +50,7 @@ func (b *Holds) init(r *Replica, o *Options, now crdt.Instant) {
 		ID: crdt.SpaceHold, Load: true, ShortLived: true,
 		Changed: b.segmentChanged, Round: b.forget, Examine: b.examineSegment, Forgotten: b.segmentForgotten,
 	})
-	b.peers.Add(replication.Hooks{BeforeFlush: b.seal, Tick: b.tick})
+	b.peers.Add(replication.Hooks{BeforeFlush: b.seal, Pending: func(commit.Tx) bool { return b.table.Dirty() }, Tick: b.tick})
 }
 
 // holdRows books the amounts of holds in the buckets of this node. It implements hold.Rows.

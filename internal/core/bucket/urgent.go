@@ -1,0 +1,70 @@
+package bucket
+
+import (
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+)
+
+// A row is urgent when its unsent consumption is a noticeable part of what the limit has left. The
+// peers would admit that part again until the next periodic flush, so the row leaves earlier.
+const (
+	urgentPart = 8
+	// maxUrgent bounds the list of a shard. Further rows wait for the periodic flush.
+	maxUrgent = 16
+)
+
+// noteLeftLocked is called after a decision has taken from a bucket, with what the limit has left.
+func (t *Table) noteLeftLocked(sh *shard, c *cell, left int64) {
+	if left/urgentPart <= int64(c.pendingConsumed) {
+		t.markUrgentLocked(sh, c)
+	}
+}
+
+func (t *Table) markUrgentLocked(sh *shard, c *cell) {
+	if t.view.Load().Members < 2 || len(sh.urgent) == maxUrgent || slices.Contains(sh.urgent, c) {
+		return
+	}
+	sh.urgent = append(sh.urgent, c)
+	select {
+	case t.urgentRows <- struct{}{}:
+	default:
+	}
+}
+
+// UrgentRows signals that a row has become urgent.
+func (t *Table) UrgentRows() <-chan struct{} { return t.urgentRows }
+
+// Urgency reports whether any row is urgent, and whether the urgent rows need a flush to leave.
+func (t *Table) Urgency(commit.Tx) (urgent, needsFlush bool) {
+	for i := range t.shards {
+		sh := &t.shards[i]
+		sh.mu.Lock()
+		needsFlush = needsFlush || sh.counted
+		for _, c := range sh.urgent {
+			urgent = true
+			needsFlush = needsFlush || c.waitsForDisk(false)
+		}
+		sh.mu.Unlock()
+	}
+	return urgent, needsFlush
+}
+
+// PublishUrgent is Publish for the urgent rows alone.
+func (t *Table) PublishUrgent(tx commit.Tx, stamp Stamp, seq uint64) (rows []crdt.Entry, spent []Spent, upto uint64) {
+	k := capture{now: tx.Now, stamp: stamp}
+	for i := range t.shards {
+		sh := &t.shards[i]
+		sh.mu.Lock()
+		for _, c := range sh.urgent {
+			if c.pendingConsumed != 0 && !c.void && !c.waitsForDisk(false) {
+				seq++
+				t.writeOwnRow(&k, c, seq)
+			}
+		}
+		sh.urgent = sh.urgent[:0]
+		sh.mu.Unlock()
+	}
+	return k.rows, k.spent, seq
+}

@@ -1,0 +1,47 @@
+package replication
+
+import (
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+)
+
+// PublishUrgent takes the rows of buckets that are close to their limits, without the disk. If the
+// rows must not leave without a flush, it takes none and reports needsFlush. The caller must not
+// call it at the same time as BeginFlush, EndFlush or Publish.
+//
+// The pages are complete sessions, although other buckets may have unsent consumption: that
+// consumption has no seq yet.
+func (s *State) PublishUrgent(now crdt.Instant) (p Publication, needsFlush bool) {
+	s.node.Exclusively(now, func(tx commit.Tx) {
+		urgent, rowsNeedFlush := s.cells.Urgency(tx)
+		if !urgent {
+			return
+		}
+		needsFlush = rowsNeedFlush || !s.mayPublishAlone(tx)
+		if needsFlush {
+			return
+		}
+		stamp := s.stamp(tx)
+		var rows []crdt.Entry
+		rows, p.Spent, s.own.seq = s.cells.PublishUrgent(tx, stamp, s.own.seq)
+		p.Pages = s.completePages(tx, rows, stamp.Time)
+		s.own.unstored = s.own.unstored || len(rows) > 0
+	})
+	return p, needsFlush
+}
+
+// mayPublishAlone reports whether rows can leave before the other changes of this node. A row can
+// belong to a register, such as a hold or the claim of an idempotency key. If a crash lost that
+// register while the peers have the row, a repeated call would count twice.
+func (s *State) mayPublishAlone(tx commit.Tx) bool {
+	earlierPagesWait := s.own.seq != s.own.pushed || s.flushing != nil && !s.flushing.PushEarly
+	if earlierPagesWait || s.own.uncertain || s.syncFirst || len(s.peers) == 0 || s.node.Store.Err() != nil {
+		return false
+	}
+	if s.regs.HasOwnPending(tx) {
+		return false
+	}
+	return !slices.ContainsFunc(s.hooks, func(h Hooks) bool { return h.Pending != nil && h.Pending(tx) })
+}

@@ -1,0 +1,51 @@
+package rights
+
+import "slices"
+
+// A limit of 5 on three nodes has the parts 2, 2 and 1. With equal thirds of the refill, the small
+// part is full early and forfeits refill, so that a full interval restores only 4⅓ tokens. The
+// refill therefore follows the size of the parts.
+//
+// Releases up to 0.5.0 use equal rates. So a node with a large part takes more than an equal rate
+// only while all nodes of the roster state that they keep to the weighted one.
+
+// maxWeightedUnits is the size of a limit above which the parts are as good as equal.
+const maxWeightedUnits = 1000
+
+// fraction is a part of the refill. The zero value is nothing.
+type fraction struct{ num, den uint64 }
+
+func smaller(a, b fraction) fraction {
+	if a.num == 0 || b.num != 0 && a.num*b.den <= b.num*a.den {
+		return a
+	}
+	return b
+}
+
+// refillOf returns the refill of a node whose part has an equal rate so far.
+func (r *Roster) refillOf(p part, size, unit int64) fraction {
+	units := size / unit
+	if !r.Weighted || units <= int64(len(r.Nodes)) || units > maxWeightedUnits || units%int64(len(r.Nodes)) == 0 {
+		return p.refill
+	}
+	weighted := fraction{uint64(p.amount / unit), uint64(units)}
+	if r.allWeighted {
+		return weighted
+	}
+	return smaller(p.refill, weighted)
+}
+
+// checkWeights notes whether all nodes of the newest roster keep to the weighted rates.
+func (r *Rosters) checkWeights() {
+	x := r.newest()
+	if x == nil || !x.Agreed {
+		return
+	}
+	x.allWeighted = !slices.ContainsFunc(x.Nodes, func(id uint64) bool {
+		s := r.statement(id)
+		if id == r.own.Node {
+			s = &r.own
+		}
+		return s == nil || s.find(x.Version) == nil || !s.find(x.Version).Weighted
+	})
+}
