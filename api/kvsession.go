@@ -17,6 +17,14 @@ const replicasParam = "replicas"
 // errUnconfirmed reports that a write has taken effect, but that too few nodes have confirmed it.
 var errUnconfirmed = errors.New("too few replicas")
 
+// ConditionalSession is a Session whose conditional writes go to deciding nodes.
+type ConditionalSession interface {
+	// WantReplicas announces the argument of a later AwaitReplicas.
+	WantReplicas(want Replicas)
+	// Decided returns the value of wire.HeaderDecided, or "" if no write needed a deciding node.
+	Decided() string
+}
+
 // begin waits until this node has reached the position of a client. Its errors name the header, so that clients can tell a position
 // that is out of reach from a node that is.
 func (k keys) begin(ctx context.Context, after string) (Session, error) {
@@ -52,6 +60,9 @@ func (k keys) replicated(h handler) handler {
 		}
 		if want == 0 {
 			return h(w, r)
+		}
+		if s, ok := r.Context().(ConditionalSession); ok {
+			s.WantReplicas(want)
 		}
 		held := &capture{ResponseWriter: w}
 		refusal := h(held, r)

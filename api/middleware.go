@@ -73,6 +73,9 @@ func (rec *recorder) begin(status int) {
 	if rec.session != nil {
 		rec.Header()[wire.HeaderPosition] = []string{rec.session.Position()}
 	}
+	if s, ok := rec.session.(ConditionalSession); ok && s.Decided() != "" {
+		rec.Header()[wire.HeaderDecided] = []string{s.Decided()}
+	}
 }
 
 // Unwrap is for http.ResponseController.

@@ -240,16 +240,22 @@ type PeerRights interface {
 	Rights(ctx context.Context, r PeerRequest) (answer []byte, err error)
 }
 
-// rightsRoute returns the route for such questions.
-func rightsRoute(b PeerRights) route {
-	return route{http.MethodPost, "/v1/rights", access.Open, everywhere, func(w http.ResponseWriter, r *http.Request) error {
+// PeerDecider answers the questions of other nodes to a deciding node, all in JSON. A [PeerBackend] may implement it.
+type PeerDecider interface {
+	// Decide executes conditional writes.
+	Decide(ctx context.Context, r PeerRequest) (answer []byte, err error)
+}
+
+// questionRoute returns the route for one kind of such questions.
+func questionRoute(path string, ask func(context.Context, PeerRequest) ([]byte, error)) route {
+	return route{http.MethodPost, path, access.Open, everywhere, func(w http.ResponseWriter, r *http.Request) error {
 		return withMessage(w, r, func(m PeerRequest) error {
-			answer, err := b.Rights(r.Context(), m)
+			answer, err := ask(r.Context(), m)
 			if err != nil {
 				return err
 			}
 			w.Header().Set("Content-Type", wire.ContentTypeJSON)
-			_, _ = w.Write(answer) // if the node has disconnected, the next answer repeats a budget, and a bucket refills
+			_, _ = w.Write(answer) // each of these protocols allows for a lost answer
 			return nil
 		})
 	}}

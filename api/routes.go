@@ -157,7 +157,10 @@ func NewPeer(o Options) (http.Handler, error) {
 		{http.MethodGet, "/v1/pulse", access.Open, everywhere, p.pulse},
 	}
 	if b, ok := o.Peer.(PeerRights); ok {
-		table = append(table, rightsRoute(b))
+		table = append(table, questionRoute("/v1/rights", b.Rights))
+	}
+	if b, ok := o.Peer.(PeerDecider); ok {
+		table = append(table, questionRoute("/v1/decide", b.Decide))
 	}
 	return newServer(o, table)
 }

@@ -270,6 +270,7 @@ func (n *Node) startLoops() {
 }
 
 func (n *Node) stopLoops(ctx context.Context) error {
+	n.stopDeciding(ctx)
 	n.leaveRoster(ctx)
 	n.membership.Interrupt()
 	_ = n.group.Stop() // what a task failed with is reported by end, once

@@ -219,7 +219,7 @@ func (n *Node) makeGroup(ctx context.Context) {
 
 func (n *Node) servePeers(s *sockets) error {
 	h, err := api.NewPeer(api.Options{
-		Peer: peering.Backend{Exchange: n.exchange}, Logger: n.log, Registerer: n.registry, Now: n.options.Now,
+		Peer: peerBackend{peering.Backend{Exchange: n.exchange}, n}, Logger: n.log, Registerer: n.registry, Now: n.options.Now,
 		PieceTimeout: n.options.Patience.Answer, MaxHeldBytes: n.options.MaxHeldBytes,
 	})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/service"
 	"github.com/openclaw/clawd/internal/service/auditlog"
@@ -64,6 +65,7 @@ func (n *Node) newProcess() *service.Process {
 		Others:      n.otherMembers,
 		Unreachable: n.clusterHealth.Refuses, Recent: n.clusterHealth.HeardRecently, RetryInterval: n.options.tuning.joinInterval / 10,
 		HasPeers: func() bool { alive, _ := n.peers.Count(); return alive > 0 }, Pull: n.pullFrom,
+		Deciders:          peering.Deciders{Exchange: n.exchange},
 		WantConfirmations: func(mono int64) ([]crdt.NodeID, <-chan struct{}) { return n.peers.WantConfirmations(mono) },
 	})
 }

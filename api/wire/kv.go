@@ -171,3 +171,14 @@ type Event struct {
 	ExpiresAt   string `json:"expires_at,omitempty"`
 	Value
 }
+
+// HeaderDecided is in the response to a conditional write in a cluster. It has one of the values below.
+const HeaderDecided = "Clawd-Decided"
+
+const (
+	// DecidedByCluster states that the deciding node of each key has checked its condition.
+	DecidedByCluster = "cluster"
+	// DecidedLocally states that a deciding node did not answer, or that a member runs an earlier
+	// release. A condition can then have several winners.
+	DecidedLocally = "local"
+)

@@ -38,7 +38,7 @@ var packages = []packageRule{
 		"internal/service/backup", "internal/memlimit",
 		"internal/access", "api", "internal/protocol/envoy", "internal/fastpath", "internal/readloop", "internal/protocol/resp", "api/wire", "internal/service/console", "crdt", "internal/textfile", "mlrefill",
 		"internal/tflite", "internal/core/antientropy", "internal/service/auditlog", "internal/core/bucket", "internal/core/commit", "internal/connlimit", "internal/cluster/discovery", "internal/cluster/flush",
-		"internal/cluster/edge", "internal/cluster/edge/tunnel", "internal/pki",
+		"internal/cluster/edge", "internal/cluster/edge/tunnel", "internal/pki", "internal/cluster/deciding",
 		"internal/gcpacer", "internal/processors", "internal/cluster/health", "internal/core/hold", "internal/listener", "internal/cluster/membership", "internal/network", "internal/service/owner", "internal/cluster/peering",
 		"internal/core/refill", "internal/feature/replica", "internal/core/replication", "internal/report", "internal/service", "internal/task", "internal/cluster/telemetry", "internal/service/webhook",
 		"ratelimit", "rating", "sidecar", "storage",
@@ -51,7 +51,7 @@ var packages = []packageRule{
 		"internal/access", "api", "api/wire", "crdt", "internal/glob", "mlrefill", "internal/sizing", "internal/service/auditlog", "internal/feature/billing", "internal/core/bucket",
 		"internal/feature/claim", "internal/core/commit", "internal/cluster/health", "internal/core/hold", "internal/feature/keyvalue", "internal/cluster/membership", "internal/core/refill", "internal/feature/replica",
 		"internal/core/replication", "internal/task", "internal/cluster/telemetry", "internal/service/webhook", "ratelimit", "rating", "internal/catalog", "internal/cluster/edge",
-		"internal/feature/modelcall", "internal/waiting",
+		"internal/feature/modelcall", "internal/waiting", "internal/cluster/deciding", "internal/core/decider",
 		"internal/core/policy", "internal/modelname", "internal/memlimit",
 	}},
 	{
@@ -67,8 +67,12 @@ var packages = []packageRule{
 		"consistency check", imports: []string{
 		"internal/access", "api", "internal/readloop", "api/wire", "crdt", "internal/core/antientropy", "internal/core/bucket", "internal/core/commit", "internal/cluster/health", "internal/listener",
 		"internal/cluster/membership", "internal/network", "internal/core/refill", "internal/feature/keyvalue", "internal/feature/replica", "internal/core/replication", "internal/report", "internal/core/rights", "internal/task",
-		"internal/cluster/telemetry", "internal/pki", "ratelimit", "storage",
+		"internal/cluster/telemetry", "internal/pki", "ratelimit", "storage", "internal/cluster/deciding", "internal/core/decider",
 	}},
+	{path: "internal/cluster/deciding", job: "brings conditional writes to the deciding nodes of their keys", imports: []string{
+		"api", "internal/core/decider", "internal/task",
+	}},
+	{path: "internal/core/decider", job: "chooses the deciding node of a name", pure: true, stdlib: true},
 	{path: "internal/cluster/flush", job: "commits the flushes of the replica, and wakes the callers that wait for them", imports: []string{
 		"crdt", "internal/core/antientropy", "internal/core/bucket", "internal/cluster/health", "internal/feature/replica", "internal/core/replication", "internal/task", "internal/cluster/telemetry", "storage",
 	}},
@@ -141,7 +145,7 @@ var packages = []packageRule{
 		imports: []string{"crdt", "ratelimit", "rating"}, pure: true, stdlib: true,
 	},
 	{
-		path: "internal/core/refill", job: "pools and adaptive refill rates of one node", imports: []string{"ratelimit", "mlrefill"}, pure: true,
+		path: "internal/core/refill", job: "pools and adaptive refill rates of one node", imports: []string{"ratelimit", "mlrefill", "internal/core/decider"}, pure: true,
 		stdlib: true,
 	},
 	{

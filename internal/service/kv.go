@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -124,6 +125,9 @@ func (s *Service) finish(ctx context.Context, p *keyvalue.Position, wait commit.
 
 // PutKey implements api.Store.
 func (s *Service) PutKey(ctx context.Context, put api.Put) (w api.Written, err error) {
+	if s.needsDecider(put.Cond) {
+		return s.decideOne(ctx, api.Operation{Op: wire.OpPut, Put: put})
+	}
 	err = s.update(ctx, put.Tenant, func(t *keyvalue.Txn) (err error) {
 		w, err = putKey(t, &put)
 		return err
@@ -149,6 +153,10 @@ func condition(c api.Condition) keyvalue.Condition {
 
 // DeleteKey implements api.Store.
 func (s *Service) DeleteKey(ctx context.Context, tenant, key string, cond api.Condition) error {
+	if s.needsDecider(cond) {
+		_, err := s.decideOne(ctx, api.Operation{Op: wire.OpDelete, Put: api.Put{Tenant: tenant, Key: key, Cond: cond}})
+		return err
+	}
 	return s.updateKey(ctx, tenant, key, func(t *keyvalue.Txn) (bool, error) { return t.Delete(key, condition(cond)) })
 }
 
@@ -225,14 +233,27 @@ func (s *Service) DeleteKeys(ctx context.Context, tenant, prefix string, limit i
 
 // BatchKeys implements api.Store.
 func (s *Service) BatchKeys(ctx context.Context, tenant string, ops []api.Operation, out []api.Outcome) error {
-	var last commit.Wait
 	b := keyBatch{store: s.replica.KV, tenant: tenant, position: s.positionOf(ctx)}
-	for i := range ops {
+	return s.runBatch(ctx, &b, ops, out)
+}
+
+// runBatch executes operations one after the other.
+func (s *Service) runBatch(ctx context.Context, b *keyBatch, ops []api.Operation, out []api.Outcome) error {
+	var last commit.Wait
+	for i := 0; i < len(ops); i++ {
+		if n := s.leadingConditions(ops[i:]); n > 0 {
+			s.sessionOf(ctx).unreplicated = true // the other operations may write here
+			if err := s.decideAll(ctx, b.tenant, ops[i:i+n], out[i:i+n]); err != nil {
+				return err
+			}
+			i += n - 1
+			continue
+		}
 		if ops[i].Op == wire.OpGet {
 			b.get(s, &ops[i], &out[i])
 			continue
 		}
-		wait, err := s.transact(tenant, b.position, func(t *keyvalue.Txn) error {
+		wait, err := s.transact(b.tenant, b.position, func(t *keyvalue.Txn) error {
 			applyWrite(t, &ops[i], &out[i])
 			return nil
 		})
@@ -245,8 +266,12 @@ func (s *Service) BatchKeys(ctx context.Context, tenant string, ops []api.Operat
 }
 
 // BatchKeysOnce implements api.Keyspace. The batch is one transaction, so that it has no effect if its response cannot be stored.
+// The keys that need a deciding node come before that transaction.
 func (s *Service) BatchKeysOnce(ctx context.Context, o *api.Once, ops []api.Operation, out []api.Outcome, answer func() []byte) error {
 	b := keyBatch{store: s.replica.KV, tenant: o.Tenant, position: s.positionOf(ctx)}
+	if err := s.runDecidedKeys(ctx, &b, ops, out); err != nil {
+		return err
+	}
 	wait, err := s.commitOnce(&b, o, ops, out, answer)
 	if err != nil {
 		return err
@@ -254,11 +279,39 @@ func (s *Service) BatchKeysOnce(ctx context.Context, o *api.Once, ops []api.Oper
 	return s.finish(ctx, b.position, wait)
 }
 
+// runDecidedKeys executes all operations on the keys that need a deciding node, and notes those keys.
+func (s *Service) runDecidedKeys(ctx context.Context, b *keyBatch, ops []api.Operation, out []api.Outcome) error {
+	for i := range ops {
+		if s.needsDecider(ops[i].Put.Cond) {
+			if b.decided == nil {
+				b.decided = make(map[string]bool)
+			}
+			b.decided[ops[i].Put.Key] = true
+		}
+	}
+	if b.decided == nil {
+		return nil
+	}
+	chosen := slices.DeleteFunc(slices.Clone(ops), func(op api.Operation) bool { return !b.decided[op.Put.Key] })
+	results := make([]api.Outcome, len(chosen))
+	err := s.runBatch(ctx, b, chosen, results)
+	for i := range ops {
+		if b.decided[ops[i].Put.Key] {
+			out[i] = results[0]
+			results = results[1:]
+		}
+	}
+	return err
+}
+
 func (s *Service) commitOnce(b *keyBatch, o *api.Once, ops []api.Operation, out []api.Outcome, answer func() []byte) (commit.Wait, error) {
 	t := b.store.Begin(b.tenant, s.Now)
 	defer t.End()
 	t.Position = b.position
 	for i := range ops {
+		if b.decided[ops[i].Put.Key] {
+			continue
+		}
 		if ops[i].Op == wire.OpGet {
 			b.getIn(s, t, &ops[i], &out[i])
 		} else {
@@ -287,7 +340,8 @@ type keyBatch struct {
 	store    *keyvalue.Store
 	tenant   string
 	position *keyvalue.Position
-	values   int // bytes, which stay in memory until the response is sent
+	decided  map[string]bool // see runDecidedKeys
+	values   int             // bytes, which stay in memory until the response is sent
 }
 
 // errBatchAnswer rejects the gets after the response has reached its maximum size.

@@ -28,6 +28,11 @@ type session struct {
 	context.Context //nolint:containedctx // a session is the context of one request
 	store           *keyvalue.Store
 	position        keyvalue.Position
+
+	// Of conditional writes.
+	replicas     api.Replicas
+	decided      string
+	unreplicated bool // the session has a write whose replicas no deciding node has confirmed
 }
 
 type sessionKey struct{}
@@ -40,6 +45,14 @@ func (s *session) Value(key any) any {
 }
 
 func (s *session) Position() string { return s.store.Text(&s.position) }
+
+// sessionOf returns the session of a call, or a new one.
+func (s *Service) sessionOf(ctx context.Context) *session {
+	if sess, ok := ctx.Value(sessionKey{}).(*session); ok {
+		return sess
+	}
+	return &session{Context: ctx, store: s.replica.KV}
+}
 
 // positionOf returns the position that a call has to move, or nil. A node without peers has no other node to tell apart from.
 func (s *Service) positionOf(ctx context.Context) *keyvalue.Position {
@@ -71,10 +84,7 @@ func (s *Service) BeginSession(ctx context.Context, after string) (api.Session, 
 		return nil, errNoPosition
 	}
 	began := s.Now().Mono
-	reached := s.pullUntil(ctx, positionPatience, func() ([]crdt.NodeID, <-chan struct{}, bool) {
-		from, arrival := kv.Missing(&sess.position)
-		return from, arrival, arrival == nil
-	})
+	reached := s.pullPosition(ctx, positionPatience, &sess.position)
 	if !reached && kv.Lost(&sess.position, began) {
 		return nil, errLostPosition
 	}
@@ -82,6 +92,14 @@ func (s *Service) BeginSession(ctx context.Context, after string) (api.Session, 
 		return nil, errBehind
 	}
 	return sess, nil
+}
+
+// pullPosition pulls until this node has reached a position, and returns false if that takes too long.
+func (s *Service) pullPosition(ctx context.Context, patience time.Duration, p *keyvalue.Position) bool {
+	return s.pullUntil(ctx, patience, func() ([]crdt.NodeID, <-chan struct{}, bool) {
+		from, arrival := s.replica.KV.Missing(p)
+		return from, arrival, arrival == nil
+	})
 }
 
 // coverReads completes the position of a call that has read what is not on disk yet. While the disk does not work, the call is answered
@@ -119,7 +137,20 @@ func (s *Service) coverReplay(ctx context.Context) {
 
 // AwaitReplicas implements api.Sessions.
 func (s *Service) AwaitReplicas(ctx context.Context, want api.Replicas, patience time.Duration) (have int, err error) {
-	p := cmp.Or(s.positionOf(ctx), new(keyvalue.Position))
+	sess := s.sessionOf(ctx)
+	p := &sess.position
+	if sess.decided != "" && !sess.unreplicated {
+		return neededReplicas(want, s.census()), nil
+	}
+	if sess.decided != "" || s.positionOf(ctx) == nil && s.sessionless.addTo(p) {
+		// This node counts as a replica of what other nodes have written for it.
+		if !s.pullPosition(ctx, positionPatience, p) {
+			return 1, errBehind
+		}
+		if err := s.Wait(ctx, s.replica.Node.RequestFlush()); err != nil {
+			return 1, err
+		}
+	}
 	s.replica.KV.Saved(p)
 	need := 0
 	reached := s.awaitAcks(ctx, cmp.Or(patience, replicaPatience), func() ([]crdt.NodeID, int) {

@@ -13,9 +13,11 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/cluster/deciding"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/decider"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/feature/replica"
@@ -52,6 +54,9 @@ type Options struct {
 	Pull func(context.Context, crdt.NodeID) error
 	// WantConfirmations is peering.Peers.WantConfirmations. Default: writes learn of their replicas by pulls alone.
 	WantConfirmations func(mono int64) (coming []crdt.NodeID, answered <-chan struct{})
+
+	// Deciders reaches the deciding nodes. Default: this node decides everything.
+	Deciders deciding.Cluster
 
 	// Others lists the other members as gossip knows them. Default: none.
 	Others func() []membership.Member
@@ -94,6 +99,11 @@ type Service struct {
 	replica *replica.Replica
 	refill  *refill.Controller
 
+	// Conditions has the part of this node in conditional writes.
+	Conditions   *deciding.Node
+	decidedFlush atomic.Uint64 // the flush with the last conditional write
+	sessionless  sharedPosition
+
 	watchMemory  *watchMemory
 	once         underWay
 	pulls        pulls
@@ -110,6 +120,10 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 		turns:        turns{guard: p.Guard},
 		sizes:        newHoldSizes(),
 		holdsAwaited: access.NewShares(maxHoldsAwaited),
+	}
+	s.Conditions = &deciding.Node{
+		Self: decider.Member{Node: uint64(node), Run: uint64(r.Node.Run)}, Cluster: p.Deciders, Store: decidedStore{s},
+		Ready: p.BecameReady, Mono: func() int64 { return p.Now().Mono }, Go: p.Go,
 	}
 	p.service.Store(s)
 	close(p.loaded)

@@ -151,30 +151,6 @@ func (s *standaloneAgents) tick(c *Controller, now int64, writes []Write) []Writ
 	return writes
 }
 
-// rendezvous selects the node with the highest hash of node and agent.
-func rendezvous(nodes []uint64, agent string) (owner uint64) {
-	if len(nodes) == 1 {
-		return nodes[0]
-	}
-	var best uint64
-	for _, id := range nodes {
-		if h := hash(id, agent); owner == 0 || h > best {
-			owner, best = id, h
-		}
-	}
-	return owner
-}
-
-func hash(node uint64, s string) uint64 {
-	h := node ^ 0xcbf29ce484222325
-	for i := range len(s) {
-		h = (h ^ uint64(s[i])) * 0x100000001b3
-	}
-	h ^= h >> 32
-	h *= 0x9e3779b97f4a7c15
-	return h ^ h>>29
-}
-
 // statement returns the value of the register if it must be written, else nil.
 func (s *standaloneAgents) statement(expect []expectation, decided []decision, now int64) []byte {
 	slices.SortFunc(expect, func(a, b expectation) int {

@@ -3,6 +3,7 @@ package refill
 import (
 	"math"
 
+	"github.com/openclaw/clawd/internal/core/decider"
 	"github.com/openclaw/clawd/mlrefill"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -90,7 +91,7 @@ func (r *planRound) plan(a *Agent, o agentForecast) {
 // the owner's decision while it is valid, else the policy's static rate.
 func (r *planRound) rateOf(a *Agent, o *agentForecast) (rate float64, source string, own bool) {
 	static := r.bounds.static
-	if owner := rendezvous(r.members.Ready, a.name); owner != r.self && owner != 0 {
+	if owner := decider.Choose(r.members.Ready, a.name); owner != r.self && owner != 0 {
 		rate, source = static, SourcePolicy
 		if peer := r.peers[owner]; peer != nil {
 			if told, decided := peer.rates[a.name]; decided {

@@ -195,9 +195,11 @@ func hasWord(words, word string) bool {
 	return false
 }
 
+const setOptions = "NX EX PX XX GET EXAT PXAT KEEPTTL"
+
 // doSet answers SET key value [NX | XX] [GET] [EX seconds | PX ms | EXAT time | PXAT time | KEEPTTL].
 func doSet(c *conn, keys []string, args [][]byte) error {
-	s, err := c.parseSetting("SET", "NX EX PX XX GET EXAT PXAT KEEPTTL", args[3:])
+	s, err := c.parseSetting("SET", setOptions, args[3:])
 	if err != nil {
 		return err
 	}

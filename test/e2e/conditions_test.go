@@ -1,0 +1,154 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/test/cluster"
+)
+
+// swap replaces the value of a key if it is still the expected one; "" is an absent key.
+type swap struct{ expected, next string }
+
+var swapModel = porcupine.Model{
+	Init: func() any { return "" },
+	Step: func(state, input, won any) (bool, any) {
+		if s := input.(swap); s.expected == state {
+			return won.(bool), s.next
+		}
+		return !won.(bool), state
+	},
+}
+
+// swappers are clients behind a balancer, which takes a node out before it stops.
+type swappers struct {
+	t     *testing.T
+	since func() time.Duration
+	query string
+
+	balancer sync.RWMutex
+	nodes    []*cluster.Node
+
+	mu        sync.Mutex
+	histories map[string][]porcupine.Operation
+	wins      int
+}
+
+func (s *swappers) call(method, path, body string, header http.Header) (status int, text string, _ http.Header) {
+	s.balancer.RLock()
+	defer s.balancer.RUnlock()
+	url := baseOf(s.nodes[rand.IntN(len(s.nodes))]) + "/v1/kv/" + path
+	req, _ := http.NewRequestWithContext(s.t.Context(), method, url, strings.NewReader(body))
+	req.Header = header
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return 0, err.Error(), nil
+	}
+	defer resp.Body.Close()
+	content, _ := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(content), resp.Header
+}
+
+func (s *swappers) swap(client int) {
+	key := fmt.Sprint("key", rand.IntN(8))
+	in := swap{next: fmt.Sprint(rand.Uint64())}
+	condition := http.Header{"If-None-Match": {"*"}}
+	if status, value, header := s.call(http.MethodGet, key, "", http.Header{}); status == http.StatusOK {
+		in.expected = value
+		condition = http.Header{"If-Match": header["Etag"]}
+	}
+	began := s.since()
+	status, text, header := s.call(http.MethodPut, key+s.query, in.next, condition)
+	won := status/100 == 2
+	op := porcupine.Operation{ClientId: client, Input: in, Output: won, Call: int64(began), Return: int64(s.since())}
+	if decided := header.Get(wire.HeaderDecided); decided != wire.DecidedByCluster || !won && status != http.StatusPreconditionFailed {
+		s.t.Errorf("status %d after %v, decided %q: %s", status, s.since()-began, decided, text)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.histories[key] = append(s.histories[key], op)
+	if won {
+		s.wins++
+	}
+}
+
+func (s *swappers) route(nodes ...*cluster.Node) {
+	s.balancer.Lock()
+	defer s.balancer.Unlock()
+	s.nodes = nodes
+}
+
+// during swaps while something happens, and until 50 further swaps have won. Then it checks the history.
+func (s *swappers) during(happen func()) {
+	wins := func() int {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.wins
+	}
+	ctx, stop := context.WithCancel(s.t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	pace := time.NewTicker(time.Duration(shortly(1, 10)) * time.Millisecond)
+	defer pace.Stop()
+	for client := range 6 {
+		clients.Go(func() {
+			for ctx.Err() == nil && !s.t.Failed() {
+				<-pace.C
+				s.swap(client)
+				s.swap(client)
+			}
+		})
+	}
+	happen()
+	want := wins() + 50
+	must(s.t, cluster.Until(within(s.t, time.Minute), func(context.Context) error {
+		if have := wins(); have < want && !s.t.Failed() {
+			return fmt.Errorf("%d of %d swaps have won", have, want)
+		}
+		return nil
+	}))
+	stop()
+	clients.Wait()
+	for key, history := range s.histories {
+		if !porcupine.CheckOperations(swapModel, history) {
+			s.t.Fatalf("the %d conditional writes of %s are not linearizable", len(history), key)
+		}
+	}
+}
+
+func TestAConditionHasOneWinnerDuringRestartsAJoinAndAfterACrash(t *testing.T) {
+	t.Parallel()
+	f, nodes := started(t, "a", "b", "c")
+	s := &swappers{t: t, since: f.Since, nodes: nodes, histories: map[string][]porcupine.Operation{}}
+	s.during(func() {})
+	for i, n := range nodes[:shortly(3, 2)] {
+		s.during(func() {
+			s.route(slices.Delete(slices.Clone(nodes), i, i+1)...)
+			must(t, n.Stop())
+			must(t, n.Start(within(t, time.Minute)))
+			s.route(nodes...)
+		})
+	}
+	s.during(func() {
+		must(t, add(t, f, "d").Start(within(t, time.Minute)))
+		s.route(f.Nodes()...)
+	})
+
+	s.query = "?replicas=majority"
+	s.during(func() {})
+	s.route(f.Nodes()[1:]...)
+	must(t, nodes[0].Kill())
+	s.during(func() {})
+}
