@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"os/exec"
 	"strings"
@@ -67,6 +68,8 @@ func (b *bench) storeBesideEtcd(ctx context.Context, s *section) error {
 	}{
 		{"write to a majority", etcd, etcdPut, grpc("Put")},
 		{"write to a majority", clawd, put, rest("PUT")},
+		{"conditional write to a majority", etcd, etcdCreate, grpc("Txn")},
+		{"conditional write to a majority", clawd, restCreate, rest("PUT")},
 		{"write to one disk", clawd, restCall(http.MethodPut, ""), rest("PUT")},
 		{"local read", etcd, etcdRange, grpc("Range")},
 		{"local read", clawd, read, rest("GET")},
@@ -93,8 +96,11 @@ func (b *bench) storeBesideEtcd(ctx context.Context, s *section) error {
 	s.note("Three nodes: the calls are spread over all nodes by a client in Go, over REST for clawd and over gRPC for etcd. "+
 		"The CPU time is that of all nodes. etcd also orders all writes, and clawd does not. %s.", r)
 	const majority = "clawd, write to a majority"
+	const conditional = ", conditional write to a majority"
 	s.Goals = append(s.Goals,
 		atMost("CPU of a write to a majority ÷ to one disk", median(r.ratios(majority, "clawd, write to one disk", sample.cpuPerRequest)), 1.5, "%.2f"),
+		atLeast("conditional writes to a majority per second ÷ etcd",
+			median(r.ratios("clawd"+conditional, etcd.label+conditional, sample.perSecond)), 1, "%.2f"),
 		atLeast("writes to a majority per second ÷ etcd", median(r.ratios(majority, etcd.label+", write to a majority", sample.perSecond)), 1, "%.2f"))
 	return nil
 }
@@ -158,6 +164,26 @@ const keyTag, valueTag, serializableTag = 1<<3 | 2, 2<<3 | 2, 7 << 3
 
 func etcdPut(ctx context.Context, url, key string) (*http.Request, error) {
 	return grpcCall(ctx, url+"/etcdserverpb.KV/Put", appendField(appendField(nil, keyTag, key), valueTag, storedValue))
+}
+
+// newKey returns a key that no store has, so that each conditional write wins.
+func newKey() string { return fmt.Sprintf("job%016x", rand.Uint64()) }
+
+func restCreate(ctx context.Context, url, _ string) (*http.Request, error) {
+	req, err := restCall(http.MethodPut, "?replicas=majority")(ctx, url, newKey())
+	if err == nil {
+		req.Header.Set("If-None-Match", "*")
+	}
+	return req, err
+}
+
+// etcdCreate is a transaction that puts a key if its version is 0, which is the default of a Compare.
+func etcdCreate(ctx context.Context, url, _ string) (*http.Request, error) {
+	const compareTag, successTag, comparedKeyTag, putTag = 1<<3 | 2, 2<<3 | 2, 3<<3 | 2, 2<<3 | 2
+	key := newKey()
+	compare := appendField(nil, comparedKeyTag, key)
+	put := appendField(nil, putTag, string(appendField(appendField(nil, keyTag, key), valueTag, storedValue)))
+	return grpcCall(ctx, url+"/etcdserverpb.KV/Txn", appendField(appendField(nil, compareTag, string(compare)), successTag, string(put)))
 }
 
 func etcdRange(ctx context.Context, url, key string) (*http.Request, error) {

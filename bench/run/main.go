@@ -55,6 +55,8 @@ var parts = []part{
 	{name: "capacity", about: "servers with the resources of a t3.medium (root, cgroup v1)", run: capacity, apart: true, page: "docs/internals/performance.md"},
 	{name: "neighbour", about: "a tenant at fifty times its quota beside a quiet one", run: neighbour, apart: true, page: "docs/internals/security-tests.md"},
 	{name: "versions", about: "each kind of call beside the binary that -before names", run: versions, apart: true, printed: true},
+	{name: "clusters", about: "three nodes beside three of the binary that -before names", run: clusterVersions, apart: true, printed: true},
+	{name: "accuracy", about: "small and large limits beside Gubernator and Redis (root)", run: accuracy, apart: true},
 	{name: "soak", about: "steady load for long: what grows", run: soak, apart: true},
 }
 
