@@ -25,7 +25,7 @@ var folding = []Mutant{
 	{
 		Name:   "nofloor",
 		Why:    "what peers report takes a bucket as deep into debt as it says",
-		Edits:  []Edit{{"ratelimit.(*Bucket).Observe", "min(news, b.credit(l))", "news"}},
+		Edits:  []Edit{{"ratelimit.(*Bucket).Observe", "b.takeOnCredit(news, l, v)", "news; b.level -= news"}},
 		Breaks: []string{"I7", "I15"},
 	},
 	{

@@ -32,15 +32,17 @@ type strictCell struct {
 	roster uint64 // in which places were transferred; of a budget, its division
 	budgetRights
 
-	kept      keptRights
-	transfer  *Transfer // the last one
-	quiet     int64     // mono ns: until then, the other nodes have too little
-	ahead     int64     // mono ns: until then, no question in the background
-	refunded  uint64    // of the rows, when the pause began
-	fruitless uint8     // questions in a row that brought nothing
-	elsewhere []ratelimit.Holder
-	lost      int   // of the nodes in elsewhere, which are gone and never answer
-	asked     int64 // mono ns when the last question ended; 0 = never
+	kept       keptRights
+	collecting int       // open transfers of whole calls
+	lastCall   int64     // the amount of the last one
+	transfer   *Transfer // the last one
+	quiet      int64     // mono ns: until then, the other nodes have too little
+	ahead      int64     // mono ns: until then, no question in the background
+	refunded   uint64    // of the rows, when the pause began
+	fruitless  uint8     // questions in a row that brought nothing
+	elsewhere  []ratelimit.Holder
+	lost       int   // of the nodes in elsewhere, which are gone and never answer
+	asked      int64 // mono ns when the last question ended; 0 = never
 }
 
 // strictKind reports how rights come back.

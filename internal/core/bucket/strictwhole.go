@@ -49,7 +49,7 @@ func (s *strictCell) spare(mono int64) int64 { return max(s.left(mono)-s.kept.at
 // collectsBefore reports whether this node collects the fractions of a call, and goes before
 // another node. Without an order, two nodes would exchange their fractions, and both deny.
 func (s *strictCell) collectsBefore(self, other crdt.NodeID, mono int64) bool {
-	return s.transfer != nil && self < other && s.spare(mono) < s.transfer.call
+	return s.collecting > 0 && self < other && s.spare(mono) < s.lastCall
 }
 
 // The bucket of a strict refilling limit decides nothing. It follows the consumption of all nodes,

@@ -219,6 +219,10 @@ func (t *Table) requestRights(d *debit, now crdt.Instant) commit.Wait {
 	}
 	s.transfer = g
 	g.tries++
+	if g.call > 0 {
+		s.collecting++
+		s.lastCall = g.call
+	}
 	return t.transfers.start(g)
 }
 
@@ -254,6 +258,9 @@ func (t *Table) EndTransfer(now crdt.Instant, g *Transfer, results []TransferRes
 	sh, c, _ := t.lockCell(now, crdt.KindBucket, g.Bucket, lookup{}) // the transfer ends even if there is no cell
 	defer sh.mu.Unlock()
 	g.done = true
+	if g.call > 0 {
+		g.owner.collecting--
+	}
 	if g.owner.transfer == g {
 		g.owner.transfer = nil
 	}

@@ -29,12 +29,12 @@ func (c *conn) newKeySetting(key string, args [][]byte) (s setting, is bool) {
 // decideElsewhere answers such a command in a cluster, so that it has one winner. It reports false
 // for all other commands.
 func (c *conn) decideElsewhere(keys []string, args [][]byte) bool {
-	if len(keys) != 1 || !c.server.Store.Clustered() {
+	store, decides := c.server.Store.(Decider)
+	if !decides || len(keys) != 1 || !c.server.Store.Clustered() {
 		return false
 	}
 	s, is := c.newKeySetting(keys[0], args)
-	store, decides := c.server.Store.(Decider)
-	if !is || !decides {
+	if !is {
 		return false
 	}
 	var ttl time.Duration
