@@ -18,6 +18,14 @@ prices-check: build ## Check that the table follows from its sources, and compar
 		"$$venv/bin/python" -B internal/catalog/tools/factors.py internal/catalog/factors.tsv --check && \
 		"$$venv/bin/python" -B internal/catalog/tools/compare.py bin/clawd
 
+PAST_LISTS := 1.74.0 1.80.0 1.83.0 1.92.0 1.102.0 1.109.0 $(LITELLM_VERSION)
+.PHONY: estimates
+estimates: ## Judge the assumed prices of new models on past price lists of LiteLLM
+	@lists=(); for version in $(PAST_LISTS); do \
+		venv=$$(tools/pytool.sh price-list "$$version" --no-deps "litellm==$$version"); \
+		lists+=("$$venv"/lib/*/site-packages/litellm/model_prices_and_context_window_backup.json); \
+	done; $(GO) run ./tools/estimates "$${lists[@]}"
+
 .PHONY: facts
 facts: ## Copy the facts about models that the SDKs need from internal/catalog/facts.tsv into both
 	@$(GO) test ./internal/catalog -count=1 -run TestTheSDKsHaveTheFacts -update

@@ -34,6 +34,7 @@ type identity struct {
 	name       string   // the same at every host
 	family     string   // "" = none of families
 	generation int      // the first number after the family; 0 = none
+	revision   int      // the number that follows the generation
 	kinds      []string // the other words, such as mini or 70b
 }
 
@@ -50,9 +51,23 @@ func identityOf(model string) (id identity) {
 			id.kinds = append(id.kinds, word)
 		case id.family != "" && id.generation == 0:
 			id.generation = n
+			id.revision = revisionIn(words[i+1:])
 		}
 	}
 	return id
+}
+
+// latest is the highest number of a version. Larger numbers are sizes or dates.
+const latest = 20
+
+// revisionIn returns the number with which the words after a generation begin, or 0.
+func revisionIn(words []string) int {
+	if len(words) > 0 {
+		if n, err := strconv.Atoi(words[0]); err == nil && n <= latest {
+			return n
+		}
+	}
+	return 0
 }
 
 // isSpecialFor reports whether a listed model has a speciality that another model lacks.
@@ -91,12 +106,13 @@ func highestUnitPrice(line string) (highest rating.Nano) {
 	return highest
 }
 
-// Similar returns the name of the listed model whose price is a cautious assumption for a model that Find does not know, or "" if
+// Similar returns the name of the listed model whose price stands in for a model that Find does not know, or "" if
 // the name resembles none. It takes
 //
 //  1. the model that an ARN or a path ends in;
 //  2. the highest price of the same model at any host;
-//  3. the highest price in the nearest generation of the models of its family that share the most words with it.
+//  3. its closest predecessor: the model of its family with the same words and the nearest earlier version;
+//  4. the highest price in the nearest generation of the models of its family that share the most words with it.
 func (t *Table) Similar(provider, model string) string {
 	x := t.index()
 	provider = modelname.Provider(provider)
@@ -106,7 +122,7 @@ func (t *Table) Similar(provider, model string) string {
 	wanted := identityOf(model)
 	maker := modelname.Maker(wanted.name)
 	var best *relative
-	var bestRank [5]int64
+	var bestRank [7]int64
 	relatives := t.relatives()
 	for i := range relatives {
 		r := &relatives[i]
@@ -115,9 +131,12 @@ func (t *Table) Similar(provider, model string) string {
 		if !same && !related {
 			continue
 		}
-		rank := [...]int64{1, 0, 0, 0, int64(r.weight)}
+		rank := [...]int64{1, 0, 0, 0, 0, 0, int64(r.weight)}
 		if !same {
-			rank = [...]int64{0, sharedKinds(&wanted, &r.identity), nearness(&wanted, &r.identity), r.closeness(provider, maker), int64(r.weight)}
+			rank = [...]int64{
+				0, sharedKinds(&wanted, &r.identity), nearness(&wanted, &r.identity), sameKinds(&wanted, &r.identity),
+				r.closeness(provider, maker), precedence(&wanted, &r.identity), int64(r.weight),
+			}
 		}
 		if best == nil || slices.Compare(rank[:], bestRank[:]) > 0 {
 			best, bestRank = r, rank
@@ -140,12 +159,29 @@ func sharedKinds(a, b *identity) (n int64) {
 
 // nearness is highest for the generation of the wanted model. A name without one stands for the latest.
 func nearness(wanted, listed *identity) int64 {
-	const latest = 20 // larger numbers are sizes or dates
 	if listed.generation == 0 || listed.generation > latest {
 		return -2 * latest
 	}
 	distance := min(cmp.Or(wanted.generation, latest), latest) - listed.generation
 	return -int64(max(distance, -distance))
+}
+
+// sameKinds is 1 if two names differ only in their versions, and otherwise 0.
+func sameKinds(a, b *identity) int64 {
+	if slices.Equal(a.kinds, b.kinds) {
+		return 1
+	}
+	return 0
+}
+
+// precedence orders the revisions of one kind of model. It is highest for the last revision that is
+// not newer than the wanted model.
+func precedence(wanted, listed *identity) int64 {
+	isNewer := cmp.Or(listed.generation-cmp.Or(wanted.generation, latest), listed.revision-wanted.revision) > 0
+	if isNewer {
+		return -int64(listed.revision+1) * sameKinds(wanted, listed)
+	}
+	return int64(listed.revision) * sameKinds(wanted, listed)
 }
 
 // closeness prefers the provider of the call, and then the maker of the model.

@@ -2,7 +2,7 @@ package catalog
 
 import "testing"
 
-func TestAnUnknownNameGetsACautiousPrice(t *testing.T) {
+func TestAnUnknownNameGetsThePriceOfItsPredecessor(t *testing.T) {
 	table := New("date\t2026-01-01\nsource\tl\ttest\n" +
 		"anthropic/claude-opus-4\tl\t0\t0\t=15,75\n" +
 		"anthropic/claude-opus-5\tl\t0\t128000\t=5,25\n" +
@@ -20,8 +20,9 @@ func TestAnUnknownNameGetsACautiousPrice(t *testing.T) {
 		"openrouter/anthropic/claude-opus-5\tl\t1000000\t0\t=5,25\n" +
 		"openrouter/meta-llama/llama-3.3-70b\tl\t0\t0\t=0.1,0.3\n")
 	for _, c := range [][3]string{
-		{"anthropic", "claude-opus-5-6", "claude-opus-5"},
-		{"anthropic", "claude-opus-9-1", "claude-opus-5"},
+		{"anthropic", "claude-opus-5-6", "claude-opus-5-5"},
+		{"anthropic", "claude-opus-5-2", "claude-opus-5"},
+		{"anthropic", "claude-opus-9-1", "claude-opus-5-5"},
 		{"", "claude-haiku-6", "claude-haiku-5"},
 		{"bedrock", "eu.anthropic.claude-opus-6-v1:0", "us.anthropic.claude-opus-5"},
 		{"bedrock", "arn:aws:bedrock:us-east-1:1:inference-profile/global.anthropic.claude-opus-5", "global.anthropic.claude-opus-5"},
