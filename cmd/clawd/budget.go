@@ -64,7 +64,11 @@ forecast continues the recent consumption until the period ends.`,
 func budgetTable(budgets []client.Budget) *table {
 	t := newTable("owner", "kind", "budget", "used", "of", "left", "period", "forecast")
 	for i := range budgets {
-		b := &budgets[i]
+		b := new(budgets[i])
+		if b.Limit == terms.SmallestBudget.String() {
+			b.Limit = "0"
+			b.Left = "0"
+		}
 		kind, name, left := "agent", b.Name, num(b.Text(b.Left))
 		if b.Scope == ratelimit.ScopeGroup {
 			kind = "team"

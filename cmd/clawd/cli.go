@@ -105,7 +105,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 		}
 	}
 	add(groupNode, c.serveCommand(), c.configCommand(), c.backupCommand(), c.restoreCommand(), c.healthcheckCommand())
-	add(groupLimit, c.runCommand(), c.statuslineCommand(), c.sidecarCommand())
+	add(groupLimit, c.runCommand(), c.capCommand(), c.statuslineCommand(), c.sidecarCommand())
 	add(groupLimit, c.consumeCommand(), c.holdCommand(), c.peekCommand(), c.explainCommand(), c.refundCommand(), c.resetCommand(),
 		c.agentsCommand(), c.policyCommand(), c.poolCommand(), c.applyCommand(), c.replayCommand())
 	add(groupMoney, c.teamCommand(), c.budgetCommand(), c.priceCommand(), c.usageCommand())
@@ -260,6 +260,7 @@ func inHeader(s string) bool {
 func (c *cli) withClient(verb func(ctx context.Context, cl *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if c.usesRunState(cmd) {
+			c.addr = runAddr
 			return withRunState(cmd.Context(), func(cl *client.Client) error { return verb(cmd.Context(), cl, args) })
 		}
 		cl, err := c.client()

@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/cli/launch/terms"
 )
 
 func (c *cli) membersCommand() *cobra.Command {
@@ -177,6 +179,9 @@ func (c *cli) statusCommand() *cobra.Command {
 			health, err := cl.Health.Check(ctx)
 			if err != nil {
 				return err
+			}
+			if warning := terms.OldPrices(ctx, cl, time.Now()); warning != "" {
+				fmt.Fprintln(c.stderr, "note: "+warning)
 			}
 			s := status{cl.BaseURL(), info, health, brokenReferences(ctx, cl, &health)}
 			return c.show(s, func(w io.Writer) error { return c.writeStatus(w, s) })

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/buildinfo"
@@ -22,6 +23,7 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/adapter"
 	"github.com/openclaw/clawd/internal/cli/launch/runreport"
 	"github.com/openclaw/clawd/internal/cli/launch/runstate"
+	"github.com/openclaw/clawd/internal/cli/launch/shim"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/textfile"
 )
@@ -43,14 +45,14 @@ type runFlags struct {
 	budgets                []string
 	plan, addr, reportPath string
 	stateDir               string
-	keep, adapt            bool
+	keep, adapt, fromShim  bool
 }
 
 func (c *cli) runCommand() *cobra.Command {
 	o := launch.Options{Stdin: c.stdin, Stdout: c.stdout, Stderr: c.stderr}
 	var flags runFlags
 	cmd := &cobra.Command{
-		Use:   "run --budget AMOUNT/PERIOD -- PROGRAM…",
+		Use:   "run --budget AMOUNT/PERIOD [flags] -- PROGRAM…",
 		Short: "Run a program that cannot spend more than a budget on models",
 		Long: `Run a program under a strict budget of money. It needs no node and no
 configuration: budgets and usage are kept in ~/.local/state/clawd/run, and
@@ -86,26 +88,32 @@ the proxy can call the provider directly.`,
 	}
 	f := cmd.Flags()
 	f.SetInterspersed(false) // The flags after the program are its own.
-	f.StringSliceVar(&flags.budgets, "budget", nil, "money per run, hour, day, week, month or time: 5/day, 2/10m; can be repeated; none/day removes one")
-	f.StringVar(&flags.plan, "plan", "", "`share` of a Claude or ChatGPT subscription to use, such as 80%; budgets then count only real money")
+	flags.registerTerms(f, &o.Request)
 	f.StringVar(&o.Tag, "tag", "", "`label` of the usage (default: the git repository and its branch)")
 	f.StringVar(&flags.reportPath, "report", "", "`file` that gets what was spent, denied and estimated, as JSON")
-	f.BoolVar(&o.NoDisplay, "no-display", false, "do not show the budget inside Claude Code and Codex")
-	f.BoolVar(&o.WrapUp, "wrap-up", false, "tell Claude Code to finish its work at 80% and 95% of the budget")
-	f.StringVar(&o.BaseURLs, "base-urls", "", "what variables such as OPENAI_BASE_URL name: real or clawd (default: real for known agents)")
 	f.StringVar(&o.Agent, "agent", "", "agent whose budget and usage count (default: the name of the program)")
 	f.StringSliceVar(&o.Models, "model", nil, "NAME=URL of another provider, or another URL of a known one; can be repeated")
 	f.StringSliceVar(&o.Free, "free", nil, "NAME of a provider whose models cost no money; can be repeated")
 	f.StringSliceVar(&o.ModelMap, "model-map", nil, "NAME/REQUESTED=PRICED gives a deployment the price of its model; can be repeated")
-	f.BoolVar(&o.Exact, "exact", false, "deny calls whose price or upper bound is unknown, instead of assuming a cautious cost")
 	f.BoolVar(&o.NoIntercept, "no-intercept", false, "set only base URLs, and do not become the HTTPS proxy of the program")
 	f.StringVar(&flags.addr, "addr", textfile.Getenv("CLAWD_ADDR"), "URL of a node that keeps the budget in place of this machine (CLAWD_ADDR)")
 	c.tls.register(f)
 	f.StringVar(&flags.stateDir, serveStateFlag, "", "directory whose node this process runs")
 	f.BoolVar(&flags.keep, keepFlag, false, "serve the calls of the run that has started this process")
-	f.BoolVar(&flags.adapt, launch.AdaptFlag, false, "become an agent inside the run around this process")
-	must(errors.Join(f.MarkHidden(serveStateFlag), f.MarkHidden(keepFlag), f.MarkHidden(launch.AdaptFlag)))
+	f.BoolVar(&flags.adapt, shim.AdaptFlag, false, "become an agent inside the run around this process")
+	f.BoolVar(&flags.fromShim, shim.RunFlag, false, "become the agent if the run around this process does not answer")
+	must(errors.Join(f.MarkHidden(shim.RunFlag), f.MarkHidden(serveStateFlag), f.MarkHidden(keepFlag), f.MarkHidden(shim.AdaptFlag)))
 	return cmd
+}
+
+// registerTerms adds the flags that clawd run and clawd cap share.
+func (f *runFlags) registerTerms(set *pflag.FlagSet, r *launch.Request) {
+	set.StringSliceVar(&f.budgets, "budget", nil, "money per run, hour, day, week, month or time: 5/day, 2/10m; can be repeated; none/day removes one")
+	set.StringVar(&f.plan, "plan", "", "`share` of a Claude or ChatGPT subscription to use, such as 80%, or none; budgets then count only real money")
+	set.BoolVar(&r.NoDisplay, "no-display", false, "do not show the budget inside Claude Code and Codex")
+	set.BoolVar(&r.WrapUp, "wrap-up", false, "tell Claude Code to finish its work at 80% and 95% of the budget")
+	set.StringVar(&r.BaseURLs, "base-urls", "", "what variables such as OPENAI_BASE_URL name: real or clawd (default: real for known agents)")
+	set.BoolVar(&r.Exact, "exact", false, "deny calls whose price or upper bound is unknown, instead of assuming a cautious cost")
 }
 
 // complete checks the flags, and adds them to a request.
@@ -138,18 +146,21 @@ func (c *cli) runProgram(cmd *cobra.Command, o launch.Options, flags *runFlags) 
 		}
 	}
 	if flags.reportPath != "" { // An old report must not pass for that of this run, and a wrong path must not cost a run.
-		if err := os.WriteFile(flags.reportPath, nil, 0o666); err != nil {
+		if err := writeReport(flags.reportPath, nil); err != nil {
 			return usagef("cannot write the report: %w", err)
 		}
 	}
 	report, err := launch.Run(cmd.Context(), o)
+	if flags.fromShim && errors.Is(err, launch.ErrNoOuterRun) {
+		err = launch.BecomeAgent(cmd.Context(), o.Args, c.stderr)
+	}
 	if report == nil {
 		return c.failToRun(err)
 	}
 	var unwritten error
 	if flags.reportPath != "" {
 		var text bytes.Buffer
-		unwritten = errors.Join(report.WriteJSON(&text, err), os.WriteFile(flags.reportPath, text.Bytes(), 0o666))
+		unwritten = errors.Join(report.WriteJSON(&text, err), writeReport(flags.reportPath, text.Bytes()))
 	}
 	if !isNested { // The outer run includes this one.
 		unwritten = errors.Join(unwritten, report.TellGitHub(err))
@@ -159,6 +170,18 @@ func (c *cli) runProgram(cmd *cobra.Command, o launch.Options, flags *runFlags) 
 		report.Code = cmp.Or(report.Code, exitError)
 	}
 	return c.finishRun(report, err)
+}
+
+// writeReport replaces a file, unless the file also has the output of the program.
+func writeReport(path string, text []byte) error {
+	target, _ := os.Stat(path) // The file may not exist yet.
+	for _, stream := range []*os.File{os.Stdout, os.Stderr} {
+		if info, err := stream.Stat(); err == nil && os.SameFile(info, target) {
+			_, err := stream.Write(text)
+			return err
+		}
+	}
+	return os.WriteFile(path, text, 0o666)
 }
 
 // keeperCommand returns the command that starts the keeper of a run. It first checks the way to a cluster.
@@ -276,6 +299,11 @@ func withRunState(ctx context.Context, verb func(*client.Client) error) error {
 		}
 		return verb(cl)
 	}
+	return withOwnState(ctx, func(state *runstate.State) error { return verb(state.Client) })
+}
+
+// withOwnState calls verb while the node of clawd run is open.
+func withOwnState(ctx context.Context, verb func(*runstate.State) error) error {
 	dir, dirErr := runstate.Dir()
 	command, err := runNodeCommand()
 	if err := errors.Join(dirErr, err); err != nil {
@@ -285,5 +313,5 @@ func withRunState(ctx context.Context, verb func(*client.Client) error) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(verb(state.Client), state.Close(ctx))
+	return errors.Join(verb(state), state.Close(ctx))
 }

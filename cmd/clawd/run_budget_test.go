@@ -171,6 +171,8 @@ func TestRunReportsToPrograms(t *testing.T) {
 	u.contains(read("outputs"), "earlier=1\n", "\ncost_usd=1.5\n", "\ndenied=2\n")
 	u.contains(read("summary"), "| $1.50 | $0.00 | 2 | 2 | $0.00 of $1.50 left in this run |", "| <code>m</code> | 2 | 15000 | $1.50 |")
 	u.contains(u.clawd(0, "usage", "--addr", "run", "--group-by", "tag"), tag)
+	u.contains(u.shell("clawd run --budget 1/run --report /dev/stdout echo mine >log; cat log"), "mine\n{")
+	u.lacks(read("outputs"), "denied=0", "cost_usd=0")
 }
 
 func TestRunLowersTheBudgetForThinkingLast(t *testing.T) {

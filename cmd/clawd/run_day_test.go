@@ -26,13 +26,13 @@ func (u *runUser) waitUntil(what string, condition func() bool) {
 	}
 }
 
-// awaitTheEndOfAllRuns waits until no run has files, and the node has stopped.
-func (u *runUser) awaitTheEndOfAllRuns() {
-	u.Helper()
-	u.waitUntil("the runs leave nothing behind", func() bool {
-		scratch, _ := filepath.Glob(filepath.Join(u.home, "clawd-run-*"))
-		address, _ := os.ReadFile(filepath.Join(u.home, ".local/state/clawd/run/node.lock"))
-		return len(scratch) == 0 && len(address) == 0
+// awaitKeeper waits until the run has no files, and the node has stopped.
+func (r *openRun) awaitKeeper() {
+	r.Helper()
+	r.waitUntil("the run leaves nothing behind", func() bool {
+		_, err := os.Stat(filepath.Dir(r.vars["CLAWD_RUN_CA_FILE"]))
+		address, _ := os.ReadFile(filepath.Join(r.home, ".local/state/clawd/run/node.lock"))
+		return err != nil && len(address) == 0
 	})
 }
 
@@ -52,7 +52,7 @@ func TestRunStaysForProcessesThatOutliveIt(t *testing.T) {
 	r.post("https://api.openai.com/v1/chat/completions", "Bearer sk-own", dollarCall, 402)
 	must(input.Close())
 	must(server.Wait())
-	n.awaitTheEndOfAllRuns()
+	r.awaitKeeper()
 	n.contains(n.clawd(0, "usage", "bot", "--addr", "run"), "2 USD")
 }
 
@@ -61,7 +61,7 @@ func TestKilledRunLeavesNothingBehind(t *testing.T) {
 	r := u.start("--budget", "2/run")
 	r.expect(200)
 	must(r.cmd.Process.Kill())
-	u.awaitTheEndOfAllRuns()
+	r.awaitKeeper()
 	u.contains(u.clawd(0, "usage", "bot", "--addr", "run"), "1 USD")
 }
 
@@ -121,12 +121,13 @@ func TestAgentThatAScriptStartsGetsItsAdapterOnce(t *testing.T) {
 		chmod +x */codex
 		PATH=$HOME/wrapper:$HOME/real:$PATH clawd run --budget 1/day --no-display -- sh -c '
 			codex "a  b"; echo "code $?"
-			sed -i "1i#!/bin/sh" wrapper/codex
+			printf "#!/bin/sh\n%s" "$(cat wrapper/codex)" >new; cat new >wrapper/codex
 			clawd run --no-display -- codex nested
 			CLAWD_RUN_KEY= codex alone'`
 	cmd := exec.Command("sh", "-c", script)
 	cmd.Dir = u.home
 	cmd.Env = append(u.env, "OPENAI_BASE_URL=")
 	out, _ := cmd.CombinedOutput() // The agent fails on purpose.
-	u.contains(string(out), "[--no-daemon a  b wrapped]\ncode 7", "[--no-daemon nested wrapped]", "codex cannot reach its clawd run", "[alone wrapped]")
+	const flags = "[--no-daemon -c features.respect_system_proxy=false"
+	u.contains(string(out), flags+" a  b wrapped]\ncode 7", flags+" nested wrapped]", "codex cannot reach its clawd run", "[alone wrapped]")
 }

@@ -89,6 +89,15 @@ func companyProxy(address string) http.HandlerFunc {
 
 func (n *internet) serve(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
+	if r.URL.Path == "/api/oauth/usage" && r.Header.Get("Authorization") == claudeLogin {
+		fmt.Fprint(w, `{"five_hour":{"utilization":0,"resets_at":null}}`)
+		return
+	}
+	if r.URL.RawQuery == "hang" {
+		n.arrived <- struct{}{}
+		<-r.Context().Done()
+		return
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.seen = append(n.seen, fmt.Sprintf("%s%s %s %s", r.Host, r.URL.Path, r.Header.Get("Authorization"), body))

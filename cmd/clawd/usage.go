@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/literal"
 )
 
@@ -44,6 +45,9 @@ func (c *cli) usageCommand() *cobra.Command {
 			}
 			by = strings.ReplaceAll(by, " ", "")
 			o.GroupBy = by
+			if c.addr == runAddr && o.Zone == "" {
+				o.Zone = terms.Zone(ctx, cl, append(args, "")[0])
+			}
 			if len(args) == 0 {
 				return c.showTenantStatement(ctx, cl, o)
 			}
@@ -69,7 +73,7 @@ func (c *cli) usageCommand() *cobra.Command {
 		"team, provider, model, day, session, tag, or without AGENT also agent; or two, as in day,model")
 	cmd.Flags().StringVar(&o.Team, "team", "", "show only the usage that occurred in this `team`, or in one below it")
 	cmd.Flags().StringVar(&o.Provider, "provider", "", "show only the models of this `provider`, such as openai")
-	cmd.Flags().StringVar(&o.Zone, "zone", "", "time zone of the days, such as Europe/Berlin (default: UTC)")
+	cmd.Flags().StringVar(&o.Zone, "zone", "", "time zone of the days, such as Europe/Berlin (default: UTC, or the zone of a budget of clawd run)")
 	cmd.AddCommand(c.usageImportCommand(), c.usageVoidCommand(), c.usageAmendCommand(), c.usageClosingCommand(), c.usageDetailsCommand())
 	return cmd
 }

@@ -31,7 +31,7 @@ var packages = []packageRule{
 			"internal/service/backup", "internal/memlimit", "internal/keyfile",
 			"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "internal/cli/standalone",
 			"internal/protocol/envoy/config", "internal/cli/launch", "internal/cli/importers", "internal/cli/hint",
-			"internal/cli/launch/adapter", "internal/cli/launch/runreport", "internal/cli/launch/runstate", "internal/cli/launch/terms",
+			"internal/cli/launch/shim", "internal/cli/launch/adapter", "internal/cli/launch/runreport", "internal/cli/launch/runstate", "internal/cli/launch/terms",
 		},
 	},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
@@ -219,7 +219,8 @@ var packages = []packageRule{
 	{path: "internal/cli/launch", job: "runs a program under a budget of money, for `clawd run`", imports: []string{
 		"api/wire", "client", "internal/cli/launch/adapter", "internal/cli/launch/environ", "internal/cli/launch/plaintext",
 		"internal/cli/launch/proc", "internal/cli/launch/proxy", "internal/cli/launch/runreport", "internal/cli/launch/runstate",
-		"internal/cli/launch/terms", "internal/cli/launch/wiring", "internal/cli/standalone", "ratelimit", "rating", "sidecar",
+		"internal/cli/launch/shim", "internal/cli/launch/terms", "internal/cli/launch/wiring", "internal/cli/standalone",
+		"internal/textfile", "ratelimit", "rating", "sidecar",
 	}},
 	{path: "internal/cli/launch/adapter", job: "keeps the calls of a known agent inside its run", imports: []string{
 		"internal/cli/launch/environ", "internal/cli/launch/terms", "internal/cli/launch/wiring", "internal/providers",
@@ -235,18 +236,21 @@ var packages = []packageRule{
 		"internal/listener", "internal/task",
 	}},
 	{path: "internal/cli/launch/runreport", job: "tells people and programs what has happened in a run", imports: []string{
-		"client", "internal/cli/launch/plaintext", "internal/cli/launch/proc", "internal/cli/launch/terms",
-		"internal/cli/launch/wiring", "internal/providers", "rating",
+		"client", "internal/cli/launch/environ", "internal/cli/launch/plaintext", "internal/cli/launch/proc",
+		"internal/cli/launch/terms", "internal/cli/launch/wiring", "internal/providers", "rating",
 	}},
 	{path: "internal/cli/launch/runstate", job: "runs the node that the runs of one user share", imports: []string{
 		"client", "internal/access", "internal/cli/launch/plaintext", "internal/cli/launch/proc", "internal/cli/launch/terms",
 		"internal/task", "node", "rating",
 	}},
+	{path: "internal/cli/launch/shim", job: "puts clawd in front of the command of an agent", imports: []string{
+		"internal/cli/launch/environ", "internal/textfile",
+	}},
 	{path: "internal/cli/launch/terms", job: "the rules for what an agent may spend under `clawd run`", imports: []string{
-		"client", "internal/cli/launch/plaintext", "internal/textfile", "ratelimit", "rating",
+		"client", "internal/catalog", "internal/cli/launch/plaintext", "internal/textfile", "ratelimit", "rating",
 	}},
 	{path: "internal/cli/launch/wiring", job: "decides how the calls of a program reach its run", imports: []string{
-		"internal/cli/launch/environ", "internal/providers", "internal/textfile", "sidecar",
+		"internal/cli/launch/environ", "internal/providers", "sidecar",
 	}},
 	{
 		path: "internal/service/console", job: "the web console at `/ui/`: static files that call the API with the key of their user",

@@ -33,3 +33,8 @@ def denial_of(run: subprocess.CompletedProcess[str]) -> tuple[str, str]:
     before, found, after = run.stderr.rpartition(DENIED)
     assert found, run.stdout + run.stderr
     return after.splitlines()[0], " ".join((run.stdout + before).split())
+
+
+def runs_have_ended() -> bool:
+    """The node of the runs removes its address when its last user has left."""
+    return not (Path.home() / ".local/state/clawd/run/node.lock").read_text()

@@ -41,6 +41,8 @@ PRICES = {
 """The providers' dollars for a million tokens of input and of output. The longest matching name applies."""
 SEARCH_PRICES = {"claude": 0.01, "gpt": 0.01, "gemini": 0.014}
 """Their dollars for one search."""
+CACHE_READ, CACHE_WRITE = 0.05, 1.25
+"""The prices of the cache of Opus 5.5, as factors of its price for input."""
 SHORT_OUTPUT = 20
 """The tokens of an answer to a side question of an agent, such as the title of its session."""
 FINAL_TEXT = "The task is finished."
@@ -70,6 +72,7 @@ class Turn:
     tool: Tool | None
     searches: int
     headers: dict[str, str]
+    cached: int | None  # the inputs that were read from a cache, to which the others were written
 
 
 class Provider(ThreadingHTTPServer):
@@ -86,6 +89,7 @@ class Provider(ThreadingHTTPServer):
         self.texts: Iterator[str] = itertools.repeat(FINAL_TEXT)
         self.has_side_questions = False  # Requests without tools get short answers.
         self.subscription: Subscription | None = None  # Without one, every call costs money.
+        self.cache: Counter[str] | None = None  # the tokens of the last prompt of each model of Anthropic
 
         self.bill = 0.0  # in dollars
         self.searches = 0
@@ -111,7 +115,12 @@ class Provider(ThreadingHTTPServer):
         known = max((name for name in PRICES if name in model), key=len, default="")
         input_price, output_price = PRICES.get(known, (0, 0))
         search_price = sum(price for name, price in SEARCH_PRICES.items() if name in model)
-        tokens_price = (inputs * input_price + outputs * output_price) / 1e6 * clouds.premium(host, model)
+        cached, weight = None, float(inputs)
+        if self.cache is not None:
+            cached = min(self.cache[model], inputs)
+            self.cache[model] = inputs
+            weight = cached * CACHE_READ + (inputs - cached) * CACHE_WRITE
+        tokens_price = (weight * input_price + outputs * output_price) / 1e6 * clouds.premium(host, model)
         is_paid, headers = self.subscription.take_call(host) if self.subscription else (True, {})
         self.bill += is_paid * (tokens_price + searches * search_price)
         self.searches += searches
@@ -119,7 +128,7 @@ class Provider(ThreadingHTTPServer):
         self.hosts.add(host)
         self.tools.update(tools)
         tool = next(self.plan, None) if has_functions else None
-        return Turn(model, len(self.headers), inputs, outputs, next(self.texts), tool, searches, headers)
+        return Turn(model, len(self.headers), inputs, outputs, next(self.texts), tool, searches, headers, cached)
 
 
 def model_of(path: str, request: Json) -> str:
@@ -280,6 +289,9 @@ def message(turn: Turn) -> Json:
     if turn.tool:
         block = {"type": "tool_use", "id": f"toolu_{turn.number}", "name": turn.tool[0], "input": turn.tool[1]}
     usage: Json = {"input_tokens": turn.inputs, "output_tokens": turn.outputs}
+    if turn.cached is not None:
+        written = turn.inputs - turn.cached
+        usage |= {"input_tokens": 0, "cache_read_input_tokens": turn.cached, "cache_creation_input_tokens": written}
     if turn.searches:
         usage["server_tool_use"] = {"web_search_requests": turn.searches}
     head = {"id": f"msg_{turn.number}", "type": "message", "role": "assistant", "model": turn.model}
@@ -293,7 +305,7 @@ def message_events(turn: Turn) -> Iterator[Json]:
         start, delta = block | {"input": {}}, {"type": "input_json_delta", "partial_json": json.dumps(block["input"])}
     else:
         start, delta = block | {"text": ""}, {"type": "text_delta", "text": turn.text}
-    usage = {"input_tokens": turn.inputs, "output_tokens": 1}
+    usage = {name: count for name, count in whole["usage"].items() if "input" in name} | {"output_tokens": 1}
     yield {"type": "message_start", "message": whole | {"content": [], "stop_reason": None, "usage": usage}}
     yield {"type": "content_block_start", "index": 0, "content_block": start}
     yield {"type": "content_block_delta", "index": 0, "delta": delta}

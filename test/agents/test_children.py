@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from commands import PROGRAM, billed, clawd, write
+from commands import PROGRAM, billed, clawd, runs_have_ended, write
 from terminal import wait_until
 
 KEY = "sk-the-key-of-the-provider"
@@ -155,5 +155,5 @@ def test_tmux_server_that_outlives_its_run_stays_capped(hosted):
     subprocess.run([*tmux, "new-window", f"{CURL}; touch done"], check=True)
     wait_until(Path("done").exists)
     subprocess.run([*tmux, "kill-server"], check=True)
-    wait_until(lambda: not list(Path.home().glob("clawd-run-*")))
+    wait_until(runs_have_ended)
     assert billed() == pytest.approx(hosted.bill) != 0

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import tool_server
-from commands import billed, clawd, write
+from commands import billed, clawd, runs_have_ended, write
 from interactive import AGENTS, GATEWAY, KEY, set_up_claude
 from terminal import Terminal, wait_until
 from test_defaults import AGENTS as BATCH_AGENTS
@@ -31,7 +31,7 @@ def assert_counted(bill, screen):
     assert bill > 0
     assert billed() == pytest.approx(bill), screen
     assert "clawd: warning" not in screen
-    wait_until(lambda: not list(Path.home().glob("clawd-run-*")), lambda: "the run stays")
+    wait_until(runs_have_ended, lambda: "the run stays")
 
 
 @agents
@@ -71,13 +71,14 @@ def left_today(provider):
     return f"${5 - provider.bill:.2f} of $5.00 left today"
 
 
-def test_claude_code_shows_the_budget_beside_the_status_line_of_the_user(hosted):
+def test_claude_code_shows_the_budget_below_the_status_line_of_the_user(hosted):
     own = 'python -c \'import json, sys; print("mine:", json.load(sys.stdin)["model"]["id"])\''
     set_up_claude(statusLine={"type": "command", "command": own})
     hosted.plan = iter([])
     with Terminal([*CAPPED, "claude"]) as terminal:
         AGENTS["claude"].ask(terminal)
-        wait_until(lambda: f"mine: claude-sonnet-4-6  {left_today(hosted)}" in terminal.screen(), terminal.screen)
+        wait_until(lambda: left_today(hosted) in terminal.screen(), terminal.screen)
+        terminal.wait_for("mine: claude-sonnet-4-6")
 
 
 @pytest.mark.parametrize("flags", [[], ["--no-display"]])
@@ -115,7 +116,7 @@ def test_tool_server_of_a_plugin_is_named_and_the_remedy_counts_it(hosted, hosts
     write("shop/advisor/.mcp.json", {"mcpServers": {"opinion": {"command": server[0], "args": server[1:]}}})
     subprocess.run(["codex", "plugin", "marketplace", "add", "./shop"], check=True)
     subprocess.run(["codex", "plugin", "add", "advisor@shop"], check=True)
-    assert "tool server opinion of the plugin advisor@shop" in clawd(*CAPPED[1:], "codex", "--version").stderr
+    assert "tool server opinion of the plugin advisor@shop" in clawd(*CAPPED[1:], "codex", "exec").stderr
     subprocess.run(["codex", "mcp", "add", "opinion", "--", *server], check=True)
     screen = chat("codex", [*CAPPED, "codex"], hosted, until=lambda: tool_server.MODEL in hosted.models)
     assert_counted(hosted.bill, screen)

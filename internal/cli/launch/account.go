@@ -46,15 +46,19 @@ type account struct {
 type call struct {
 	run   *run
 	login terms.Login
+	// origin and header are the destination and the header of the request.
+	origin string
+	header http.Header
 	// fixed reports that the provider accepts no maximum output.
 	fixed bool
 
-	denial    string            // of the last attempt, or ""
-	holds     map[string]string // the IDs of the holds for the runs, by owner
-	isFree    bool              // the user has declared the provider free
-	onPlan    bool              // the call holds no money, because a plan should cover it
-	estimated bool              // the answer does not tell for certain that the call was paid
-	endProbe  func()            // see plans.BeginProbe
+	denial       string            // of the last attempt, or ""
+	holds        map[string]string // the IDs of the holds for the runs, by owner
+	isFree       bool              // the user has declared the provider free
+	onPlan       bool              // the call holds no money, because a plan should cover it
+	seemsCovered bool              // the plan has covered the last call, and this call has no answer yet
+	estimated    bool              // the answer does not tell for certain that the call was paid
+	endProbe     func()            // see plans.BeginProbe
 }
 
 type callKey struct{}
@@ -65,6 +69,7 @@ type tally struct {
 	denial        string // why the last denied call was denied
 	plan          terms.PlanUse
 	uncapped      runreport.Uncapped
+	estimated     bool // a paid call had the price of another model
 }
 
 // count changes the tally of r and of the runs around it.
@@ -88,6 +93,9 @@ func (a *account) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 	c := ctx.Value(callKey{}).(*call)
 	h.Session = c.run.session
 	h.Tag = cmp.Or(h.Tag, c.run.tag())
+	if c.fixed && c.run.Plan == 0 && a.keeper.awaitsChatGPT {
+		h.Call.Free = true // Without a plan, a run does not limit a ChatGPT login.
+	}
 	c.isFree = h.Call.Free
 	ask := a.holdMoney
 	if c.run.Plan > 0 && !c.isFree {
@@ -248,6 +256,11 @@ func (a *account) holdForRuns(ctx context.Context, c *call, h *sidecar.Hold) *si
 			message := fmt.Sprintf("%s has used up its budget; try again in %s", owner, wait.Round(time.Second)+time.Second)
 			return &sidecar.Denial{Message: message, Cause: wire.CauseRate, Strict: true, Wait: wait}
 		}
+		for _, l := range d.Limits {
+			if !l.WouldAllow && l.Unit != ratelimit.Money {
+				return &sidecar.Denial{Message: owner + " has used up its limit " + l.Name, Cause: wire.CauseBudget, Wait: d.RetryAfter()}
+			}
+		}
 		// The budget had the money a moment ago, so the next attempt finds the cause.
 		return &sidecar.Denial{Message: owner + " has to wait for open calls", Cause: wire.CauseHolds, Strict: true, Wait: time.Second}
 	}
@@ -270,7 +283,7 @@ func (a *account) withRemedy(ctx context.Context, d *sidecar.Denial) *sidecar.De
 	}
 	switch nearest := all[at]; {
 	case nearest.Amount == 0: // Such a limit accepts no top-up.
-		d.Message += "; to allow calls, start the run with a larger --budget"
+		d.Message += "; to allow calls, start the run with a larger --budget, or with --plan 100% for a subscription"
 	case k.Cluster == nil:
 		d.Message += "; " + nearest.TopUp(" --addr run")
 	default:
@@ -281,16 +294,30 @@ func (a *account) withRemedy(ctx context.Context, d *sidecar.Denial) *sidecar.De
 
 // answered reads what an answer tells about a plan, and adds what shows the budget.
 func (a *account) answered(c *call, h *sidecar.Hold, answer *http.Response) {
-	if h.Call != nil && !c.isFree {
-		a.readPlan(c, h, answer)
-	}
-	display, shows := c.run.program.Display()
-	if !shows || c.run.NoDisplay || h.Call == nil && !adapter.AsksForLimits(answer.Request) {
+	if h.Call == nil {
+		if terms.AsksForLimits(answer.Request) {
+			a.readLimits(c, answer)
+		}
 		return
 	}
-	if s, err := a.keeper.status(answer.Request.Context(), c.run); err == nil && s.Budget.Owner != "" {
-		display.Show(s.Budget, answer)
+	if !c.isFree {
+		a.readPlan(c, h, answer)
 	}
+	if display, s := a.displayOf(answer.Request.Context(), c.run); display != nil {
+		display.AddToHeader(s, answer.Header)
+	}
+}
+
+// displayOf returns the status of a run with the adapter that shows it, or nil if nothing is shown.
+func (a *account) displayOf(ctx context.Context, r *run) (adapter.AnswerDisplay, terms.Status) {
+	if display, shows := r.program.Display(); shows && !r.NoDisplay {
+		if s, err := a.keeper.status(ctx, r); err == nil && s.Budget.Owner != "" {
+			s.Share = 0 // The agent shows its plan itself.
+			s.Window = nil
+			return display, s
+		}
+	}
+	return nil, terms.Status{}
 }
 
 // Settle implements sidecar.Limiter.
@@ -305,9 +332,14 @@ func (a *account) Settle(h sidecar.Hold, used sidecar.Used) {
 		c.endProbe()
 	}
 	used.Estimated = used.Estimated || c.estimated
+	h.Call.Free = h.Call.Free || c.seemsCovered
 	a.Limiter.Settle(h, used)
 	go func() {
-		a.chargeRuns(c, a.chargeOf(&h))
+		charge := a.chargeOf(&h)
+		a.chargeRuns(c, charge, used.Tokens())
+		if used.TookPlace() {
+			a.noteCost(c, &h, &used, charge)
+		}
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		delete(a.charging, charged)
@@ -337,7 +369,7 @@ func (a *account) chargeOf(h *sidecar.Hold) rating.Nano {
 }
 
 // chargeRuns ends the holds of a call for its runs. A call that a plan should have covered has none, and gets them now.
-func (a *account) chargeRuns(c *call, amount rating.Nano) {
+func (a *account) chargeRuns(c *call, amount rating.Nano, tokens int64) {
 	for _, owner := range c.run.owners {
 		cl, id := a.keeper.state.Client, c.holds[owner]
 		var err error
@@ -347,7 +379,7 @@ func (a *account) chargeRuns(c *call, amount rating.Nano) {
 			id = d.ID
 		}
 		if id != "" {
-			err = terms.SettleMoney(a.closing, cl, id, amount)
+			err = terms.SettleMoney(a.closing, cl, id, amount, tokens)
 		}
 		if err != nil {
 			a.keeper.log.Logger.Warn("cannot charge a call to the budget of its run", "error", err)

@@ -1,10 +1,13 @@
 package launch
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -18,17 +21,24 @@ func modelKey(h *sidecar.Hold) string { return h.Call.Model + " " + h.Call.Servi
 // decides whether this call needs money.
 func (a *account) holdOnPlan(ctx context.Context, c *call, h *sidecar.Hold) (*sidecar.Denial, error) {
 	now, share := time.Now(), c.run.Plan
-	state := a.plans.Load(c.login.ID)
-	window := state.Fullest(now)
+	state := a.plans.Current(c.login.ID, h.Call.Model, share, now, func() []terms.Window {
+		windows, err := terms.FetchLimits(ctx, a.keeper.outbound.Transport, c.origin, c.header)
+		if err != nil {
+			a.keeper.log.Logger.Info("cannot renew the reading of the plan", "error", err)
+		}
+		return windows
+	})
+	window := state.Fullest(h.Call.Model, now)
 	atShare := window != nil && window.Used >= float64(share)
 	if atShare && share < terms.WholePlan {
-		message := fmt.Sprintf("the %s window of the plan is at %.0f%%, and this run may use it up to %d%%; wait until the window resets %s, "+
-			"or start a run with a larger --plan", window.Name, window.Used, share, terms.TimeText(window.Resets, now))
+		message := fmt.Sprintf("the %s of the plan is at %.0f%%, and this run may use it up to %d%%; wait until the window resets %s, "+
+			"or start a run with a larger --plan", window.Title(), window.Used, share, terms.TimeText(window.Resets, now))
 		return &sidecar.Denial{Message: message, Cause: wire.CauseBudget, Wait: window.Resets.Sub(now)}, nil
 	}
 	last := state.Models[modelKey(h)]
 	isKnown := last.Until.After(now)
-	if isKnown && last.Covered && !atShare {
+	c.seemsCovered = isKnown && last.Covered && !atShare
+	if c.seemsCovered {
 		return a.holdWithoutMoney(ctx, c, h)
 	}
 	denial, err := a.holdMoney(ctx, c, h)
@@ -70,6 +80,7 @@ func (a *account) holdWithoutMoney(ctx context.Context, c *call, h *sidecar.Hold
 // readPlan notes what an answer tells about a subscription, and makes a covered call free under Request.Plan.
 func (a *account) readPlan(c *call, h *sidecar.Hold, answer *http.Response) {
 	now := time.Now()
+	c.seemsCovered = false
 	r := terms.ReadPlanHeaders(answer.Header, now)
 	showsPlan := len(r.Windows) > 0 || r.Paid
 	if !showsPlan && !c.login.MayHavePlan && !c.onPlan {
@@ -84,7 +95,7 @@ func (a *account) readPlan(c *call, h *sidecar.Hold, answer *http.Response) {
 	if c.endProbe != nil {
 		c.endProbe()
 	}
-	window := (&terms.PlanState{Windows: r.Windows}).Fullest(now)
+	window := (&terms.PlanState{Windows: r.Windows}).Fullest(h.Call.Model, now)
 	c.run.count(func(t *tally) {
 		t.plan.Window = cmp.Or(window, t.plan.Window)
 		switch {
@@ -97,4 +108,24 @@ func (a *account) readPlan(c *call, h *sidecar.Hold, answer *http.Response) {
 			t.plan.Unknown++
 		}
 	})
+}
+
+// readLimits learns from a list of windows that the program has asked for, and lets the adapter
+// add the budget to that list.
+func (a *account) readLimits(c *call, answer *http.Response) {
+	text, err := io.ReadAll(io.LimitReader(answer.Body, terms.MaxLimitsBytes))
+	if err == nil && len(text) < terms.MaxLimitsBytes && answer.StatusCode == http.StatusOK {
+		if windows := terms.ReadLimits(text, time.Now()); c.run.Plan > 0 && len(windows) > 0 {
+			a.plans.Update(c.login.ID, func(s *terms.PlanState) { s.SetWindows(windows) })
+		}
+		if display, s := a.displayOf(answer.Request.Context(), c.run); display != nil {
+			text = display.AddToLimits(s, text)
+			answer.ContentLength = int64(len(text))
+			answer.Header.Set("Content-Length", strconv.Itoa(len(text)))
+		}
+	}
+	answer.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(text), answer.Body), answer.Body}
 }

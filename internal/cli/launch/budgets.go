@@ -6,10 +6,72 @@ import (
 	"slices"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/cli/launch/adapter"
 	"github.com/openclaw/clawd/internal/cli/launch/plaintext"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
+	"github.com/openclaw/clawd/internal/cli/launch/wiring"
 	"github.com/openclaw/clawd/ratelimit"
 )
+
+// nameAgent gives a run without --agent the name of its command. Releases up to 0.5.0 named an agent
+// behind npx after its package, so a policy with that name keeps it.
+func (k *keeper) nameAgent(ctx context.Context, r *run) {
+	if r.Agent != "" {
+		return
+	}
+	r.Agent = adapter.CommandOf(r.program.Name)
+	if r.Agent != r.program.Name {
+		if state, err := k.node.Client.Agents.Get(ctx, r.program.Name); err == nil && slices.ContainsFunc(state.Limits, isMoney) {
+			r.Agent = r.program.Name
+		}
+	}
+}
+
+func isMoney(l client.LimitState) bool { return l.Unit == ratelimit.Money }
+
+// expectInnerPlans intercepts ChatGPT if the program may start an agent with a stored plan there.
+// The certificate authority of the run cannot add that host later.
+func (k *keeper) expectInnerPlans() {
+	w := k.root.wiring
+	mayUseChatGPT := func(agent string) bool { return agent != "claude" && k.shelf.Share(agent, 0) > 0 }
+	if w.Intercepts() && !w.Meters("https://"+wiring.ChatGPTHost) && slices.ContainsFunc(adapter.AgentCommands(), mayUseChatGPT) {
+		k.awaitsChatGPT = true
+		w.MeterChatGPT()
+	}
+}
+
+// storeTerms stores the terms of the agent, and the budget of the outermost run.
+func (k *keeper) storeTerms(ctx context.Context) (err error) {
+	r := k.root
+	t := r.terms()
+	t.OnCluster = k.Cluster != nil
+	store := func() error {
+		notices, err := t.Store(ctx, k.node.Client, k.shelf)
+		r.program.Notices = append(r.program.Notices, notices...)
+		return err
+	}
+	if t.OnCluster {
+		err = store()
+	} else {
+		err = k.state.Exclusively(store)
+	}
+	if err != nil {
+		return err
+	}
+	return k.openRunBudget(ctx, r)
+}
+
+// applyOwnBudgets puts a nested run under the budgets that its agent has outside of other runs.
+func (k *keeper) applyOwnBudgets(ctx context.Context, r *run) error {
+	if r.Agent == k.root.Agent || slices.Contains(r.owners, r.Agent) {
+		return nil
+	}
+	flags, err := terms.Describe(ctx, k.state.Client, "", r.Agent)
+	if len(flags) > 0 {
+		r.owners = append(r.owners, r.Agent)
+	}
+	return err
+}
 
 // openRunBudget stores the budget per run, if r has one.
 func (k *keeper) openRunBudget(ctx context.Context, r *run) error {
@@ -36,6 +98,9 @@ func (k *keeper) openNestedBudgets(ctx context.Context, r *run) error {
 	if err := k.openState(ctx); err != nil {
 		return err
 	}
+	if err := k.applyOwnBudgets(ctx, r); err != nil {
+		return err
+	}
 	owner := terms.OwnerName(k.root.Agent, "/", plaintext.Cut(r.Agent, terms.MaxOwnerPrefix))
 	return k.state.Exclusively(func() error {
 		policy, err := k.state.Client.Policies.Get(ctx, owner)
@@ -51,7 +116,9 @@ func (k *keeper) openNestedBudgets(ctx context.Context, r *run) error {
 		if !slices.Contains(r.owners, owner) {
 			r.owners = append(r.owners, owner)
 		}
-		policy.Limits = terms.WithBudgets(policy.Limits, r.terms().StoredBudgets(), terms.LocalZone(), false)
+		limits := r.terms().Limits(policy.Limits)
+		r.program.Notices = append(r.program.Notices, terms.Replacements(owner, policy.Limits, limits)...)
+		policy.Limits = limits
 		_, err = k.state.Client.Policies.Put(ctx, policy)
 		return err
 	})

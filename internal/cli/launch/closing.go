@@ -30,6 +30,13 @@ func (k *keeper) report(ctx context.Context, r *run) (*runreport.Report, error) 
 	if r.parent == nil {
 		k.log.Explain(report)
 	}
+	report.NeedsNoModel = r.program.NeedsNoModel
+	if r.parent == nil && t.calls > t.plan.Covered {
+		report.OldPrices = terms.OldPrices(ctx, k.node.Client, time.Now())
+		if report.OldPrices != "" && k.Cluster == nil {
+			report.OldPrices += " --addr run"
+		}
+	}
 	all, err := k.standings(ctx, r)
 	report.Budget, _ = terms.NearestOf(all)
 	report.SpansPeriods = report.Budget.Began.After(r.began)

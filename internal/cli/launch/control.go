@@ -43,8 +43,11 @@ var direct = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
 var errNoOuterURL = errors.New(wiring.URLVariable + " is not set")
 
+// ErrNoOuterRun reports that the run in the environment does not answer.
+var ErrNoOuterRun = errors.New("cannot reach the clawd run around this command")
+
 func outerRunError(cause error) error {
-	return fmt.Errorf("cannot reach the clawd run around this command: %w: use a terminal outside of that run", cause)
+	return fmt.Errorf("%w: %w: use a terminal outside of that run", ErrNoOuterRun, cause)
 }
 
 func controlRequest(ctx context.Context, method, path string, body io.Reader) (*http.Request, error) {

@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/http"
@@ -9,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/cli/launch/adapter"
 	"github.com/openclaw/clawd/internal/cli/launch/proxy"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
@@ -49,7 +49,12 @@ func (f *front) serveBaseURL(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(rest, "/"+wiring.Bedrock+"/") && wiring.FindUpstream(f.wiring.Upstreams, wiring.Bedrock).Target == "" {
 		direction.Origin = bedrockOrigin(r)
 	}
-	f.pass(w, r, direction, session)
+	var origin string
+	name, _, _ := strings.Cut(strings.TrimPrefix(rest, "/"), "/")
+	if u := wiring.FindUpstream(f.wiring.Upstreams, name); u != nil {
+		origin = cmp.Or(u.Target, u.URL)
+	}
+	f.pass(w, r, direction, session, origin)
 }
 
 // cutSegment returns the value in a path that starts with /NAME/VALUE, and the rest of the path.
@@ -106,16 +111,21 @@ func (f *front) serveIntercepted(w http.ResponseWriter, r *http.Request, to prox
 	for _, name := range []string{"Origin", "Sec-Fetch-Site", "Forwarded", "X-Forwarded-For", "X-Real-Ip"} {
 		r.Header.Del(name)
 	}
-	if adapter.AsksForLimits(r) {
-		r.Header.Del("Accept-Encoding") // The run adds to the answer.
+	if terms.AsksForLimits(r) {
+		r.Header.Del("Accept-Encoding") // The run reads the answer.
 	}
-	f.pass(w, r, direction, to.Session)
+	f.pass(w, r, direction, to.Session, to.Origin.String())
 }
 
 // pass gives a request to the sidecar, and logs an error status. The log has no query and no header, because they may contain keys.
-func (f *front) pass(w http.ResponseWriter, r *http.Request, direction sidecar.Direction, session string) {
+func (f *front) pass(w http.ResponseWriter, r *http.Request, direction sidecar.Direction, session, origin string) {
 	c := &call{run: f.keeper.runOf(session), login: terms.LoginOf(r.Header), fixed: direction.Unchanged}
 	defer c.finish()
+	if c.login.MayHavePlan {
+		direction.OwnCredential = true // A key of the environment must not pay in place of the login.
+	}
+	c.header = r.Header
+	c.origin = origin
 	direction.OnAnswer = func(h *sidecar.Hold, answer *http.Response) { f.keeper.account.answered(c, h, answer) }
 	direction.OnUncapped = func(route string) {
 		c.run.count(func(t *tally) { t.uncapped.Add(route) })

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,9 +19,11 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/proxy"
 	"github.com/openclaw/clawd/internal/cli/launch/runreport"
 	"github.com/openclaw/clawd/internal/cli/launch/runstate"
+	"github.com/openclaw/clawd/internal/cli/launch/shim"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
 	"github.com/openclaw/clawd/internal/cli/standalone"
+	"github.com/openclaw/clawd/internal/textfile"
 	"github.com/openclaw/clawd/sidecar"
 )
 
@@ -46,14 +49,19 @@ type KeeperOptions struct {
 // keeper serves the calls of an outermost run, and those of the runs inside it.
 type keeper struct {
 	KeeperOptions
-	node    *runstate.Node  // has the budgets of the agent
-	state   *runstate.State // nil with a cluster, unless the run has a budget of its own
-	scratch string          // the directory of the files for the program
-	log     *runreport.Log
-	root    *run
-	account account
-	meter   *standalone.Sidecar
-	proxy   *proxy.Proxy // nil = the run intercepts nothing
+	node     *runstate.Node  // has the budgets of the agent
+	state    *runstate.State // nil with a cluster, unless the run has a budget of its own
+	scratch  *runstate.Scratch
+	clawd    string // starts this program for as long as the run lasts
+	shelf    terms.Shelf
+	outbound *proxy.Outbound
+	// awaitsChatGPT reports that the proxy reads ChatGPT only for an inner run with a plan.
+	awaitsChatGPT bool
+	log           *runreport.Log
+	root          *run
+	account       account
+	meter         *standalone.Sidecar
+	proxy         *proxy.Proxy // nil = the run intercepts nothing
 
 	openingState sync.Mutex
 
@@ -76,7 +84,7 @@ func Keep(ctx context.Context, o KeeperOptions) error {
 	if err := from.Decode(&request); err != nil {
 		return fmt.Errorf("only clawd run starts a keeper: %w", err)
 	}
-	k := &keeper{KeeperOptions: o, node: o.Cluster, nested: map[string]*run{}}
+	k := &keeper{KeeperOptions: o, node: o.Cluster, shelf: runstate.Shelf(), nested: map[string]*run{}}
 	if err := k.open(ctx, &request); err != nil {
 		return to.Encode(start{Failure: remote(errors.Join(err, k.stopListening(ctx), k.release(ctx)))})
 	}
@@ -107,23 +115,36 @@ func (k *keeper) open(ctx context.Context, request *opening) (err error) {
 		return err
 	}
 	k.root = r
+	if k.scratch, err = runstate.OpenScratch(); err != nil {
+		return err
+	}
+	if k.clawd, err = shim.KeepClawd(k.scratch.Dir); err != nil {
+		return err
+	}
+	if k.Cluster == nil {
+		if err := k.openState(ctx); err != nil {
+			return err
+		}
+		k.node = &k.state.Node
+	}
+	k.nameAgent(ctx, r)
+	r.Plan = k.shelf.Share(r.Agent, r.Plan)
 	if r.wiring, err = r.program.Wire(r.startOptions()); err != nil {
 		return invalid(err)
 	}
+	k.expectInnerPlans()
 	r.wiring.Key = sidecar.NewCallerKey()
 	r.wiring.Session = session
 	settings, err := r.sidecarSettings()
 	if err != nil {
 		return err
 	}
-	if k.scratch, err = makeScratch(); err != nil {
+	r.wiring.Scratch = k.scratch.Dir
+	r.wiring.Clawd = textfile.ShellQuote(filepath.ToSlash(k.clawd))
+	if err := k.writeShims(); err != nil {
 		return err
 	}
-	r.wiring.Scratch = k.scratch
-	if err := r.writeShims(); err != nil {
-		return err
-	}
-	if err := k.storeBudgets(ctx); err != nil {
+	if err := k.storeTerms(ctx); err != nil {
 		return err
 	}
 	if standings, _ := k.standings(ctx, r); slices.ContainsFunc(standings, terms.Standing.Refills) { // After an error, calls fail, too.
@@ -135,17 +156,13 @@ func (k *keeper) open(ctx context.Context, request *opening) (err error) {
 	if err := k.listen(ctx, settings); err != nil {
 		return err
 	}
-	return invalid(r.program.Prepare(r.wiring, r.startOptions()))
-}
-
-// makeScratch creates the directory for the files of a run. Node.js does not start if it cannot read its preload, so other users
-// may open that file. They can neither list the directory nor read the other files.
-func makeScratch() (string, error) {
-	dir, err := os.MkdirTemp("", "clawd-run-")
-	if err != nil {
-		return "", fmt.Errorf("cannot write the files of the run: %w: set TMPDIR to a directory that you can write", err)
+	err = r.program.Prepare(r.wiring, r.startOptions())
+	for _, hint := range r.program.Hints {
+		if !r.program.NeedsNoModel && k.shelf.IsNew(request.Dir+hint) {
+			r.program.Notify("%s", hint)
+		}
 	}
-	return dir, os.Chmod(dir, 0o711)
+	return invalid(err)
 }
 
 // sidecarSettings returns the settings of the sidecar for an outermost run.
@@ -163,22 +180,6 @@ func (r *run) sidecarSettings() (sidecar.Settings, error) {
 	return s, nil
 }
 
-// storeBudgets stores the budgets of the agent and that of the outermost run.
-func (k *keeper) storeBudgets(ctx context.Context) error {
-	r := k.root
-	var err error
-	if k.Cluster != nil {
-		err = r.terms().SetBudgets(ctx, k.Cluster.Client, true)
-	} else if err = k.openState(ctx); err == nil {
-		k.node = &k.state.Node
-		err = k.state.Exclusively(func() error { return r.terms().SetBudgets(ctx, k.state.Client, false) })
-	}
-	if err != nil {
-		return err
-	}
-	return k.openRunBudget(ctx, r)
-}
-
 // openState opens the state of the user unless it is open, and ends what killed runs have left there.
 func (k *keeper) openState(ctx context.Context) error {
 	k.openingState.Lock()
@@ -191,11 +192,12 @@ func (k *keeper) openState(ctx context.Context) error {
 		k.state, err = runstate.Open(ctx, dir, k.NodeCommand)
 	}
 	if err != nil && k.Cluster != nil { // A container may have no home, and the state need not outlast such a run.
-		k.state, err = runstate.Open(ctx, k.scratch+"/state", k.NodeCommand)
+		k.state, err = runstate.Open(ctx, k.scratch.Dir+"/state", k.NodeCommand)
 	}
 	if err != nil {
 		return err
 	}
+	k.state.Spare = k.clawd
 	return k.state.Exclusively(func() error {
 		charged, err := k.state.SettleKilled(ctx)
 		if err != nil {
@@ -214,18 +216,18 @@ func (k *keeper) openState(ctx context.Context) error {
 func (k *keeper) listen(ctx context.Context, settings sidecar.Settings) (err error) {
 	w := k.root.wiring
 	f := &front{keeper: k, wiring: w, keys: wiring.NewKeyring(w.Own, w.Upstreams), log: k.log.Logger}
-	out := proxy.NewOutbound(w.Own)
+	k.outbound = proxy.NewOutbound(w.Own)
 	k.account.keeper = k
 	k.meter, err = standalone.Open(ctx, standalone.Options{
 		Settings: settings, Client: k.node.Client, Addr: runstate.AnyPort, OnUnavailable: standalone.Deny, HoldTimeout: holdPatience,
-		Wrap: k.account.wrap, Front: f.before, Transport: out.Transport, Logger: k.log.Logger,
+		Wrap: k.account.wrap, Front: f.before, Transport: k.outbound.Transport, Logger: k.log.Logger,
 	})
 	if err != nil {
 		return err
 	}
 	w.Addr = k.meter.Addr()
 	if w.Intercepts() {
-		k.proxy, err = proxy.Open(w, f.serveIntercepted, out, k.log)
+		k.proxy, err = proxy.Open(w, f.serveIntercepted, k.outbound, k.log)
 	}
 	return err
 }
@@ -258,8 +260,8 @@ func (k *keeper) release(ctx context.Context) error {
 	if k.log != nil {
 		k.log.Close()
 	}
-	if k.scratch != "" {
-		_ = os.RemoveAll(k.scratch) // A temporary file that stays must not hide the cost of the run.
+	if k.scratch != nil {
+		k.scratch.Close()
 	}
 	return err
 }

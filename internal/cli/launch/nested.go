@@ -2,6 +2,7 @@ package launch
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/gob"
 	"errors"
@@ -101,9 +102,9 @@ func (k *keeper) openNested(ctx context.Context, parent *run, o *opening) (*run,
 	r.parent = parent
 	r.owners = slices.Clone(parent.owners)
 	r.Exact = r.Exact || parent.Exact
-	r.Plan = min(parent.Plan, r.Plan)
-	if r.Plan == 0 {
-		r.Plan = parent.Plan
+	k.nameAgent(ctx, r)
+	if r.Plan, err = k.nestedShare(r); err != nil {
+		return nil, err
 	}
 	if r.TagFromGit && !parent.TagFromGit {
 		r.Tag, r.TagFromGit, r.tag = parent.Tag, false, parent.tag
@@ -112,6 +113,22 @@ func (k *keeper) openNested(ctx context.Context, parent *run, o *opening) (*run,
 		return nil, err
 	}
 	return r, r.prepareNested()
+}
+
+// nestedShare returns the smallest share that applies to a nested run. A plan makes calls free, so
+// only the user can introduce one: with the outer run, or with the stored terms of the agent.
+func (k *keeper) nestedShare(r *run) (int, error) {
+	outer, stored := r.parent.Plan, k.shelf.Share(r.Agent, 0)
+	share := cmp.Or(outer, stored)
+	if share == 0 && r.Plan > 0 {
+		return 0, notNested("--plan")
+	}
+	for _, other := range []int{stored, r.Plan} {
+		if other > 0 {
+			share = min(share, other)
+		}
+	}
+	return share, nil
 }
 
 // prepareNested applies the adapter to a program whose calls take the way of the parent's calls.
@@ -133,11 +150,13 @@ func (r *run) checkNested(nested *Request) error {
 		flag = "--free"
 	case adds(nested.ModelMap, r.ModelMap):
 		flag = "--model-map"
-	case nested.Plan > 0 && r.Plan == 0:
-		flag = "--plan"
 	default:
 		return nil
 	}
+	return notNested(flag)
+}
+
+func notNested(flag string) error {
 	return fmt.Errorf("%w: a run inside another run cannot change how calls are metered: give %s to the outer clawd run", ErrInvalid, flag)
 }
 

@@ -32,7 +32,8 @@ type Request struct {
 	Agent string
 	// Budgets replace those that the agent has for the same periods. Without any, the agent must have one.
 	Budgets []terms.Budget
-	// Plan is the share of a subscription that the program may use, in percent. With 0, every call costs money.
+	// Plan is the share of a subscription that the program may use, in percent. With 0, the stored
+	// share of the agent applies. Without a share, every call costs money.
 	Plan int
 	// Tag labels the usage. With TagFromGit, the repository and the branch of the working directory do.
 	Tag        string

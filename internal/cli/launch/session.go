@@ -1,7 +1,6 @@
 package launch
 
 import (
-	"cmp"
 	"encoding/gob"
 	"fmt"
 	"sync"
@@ -26,6 +25,7 @@ type run struct {
 
 	mu       sync.Mutex
 	tally    tally
+	recent   terms.Recent
 	children int
 	told     map[string]int // see advice
 }
@@ -33,7 +33,6 @@ type run struct {
 func newRun(request *opening, session string) (*run, error) {
 	r := &run{Request: request.Request, session: session, began: time.Now(), told: map[string]int{}}
 	r.program = adapter.NewProgram(request.Args, request.Env, request.Dir)
-	r.Agent = cmp.Or(r.Agent, r.program.Name)
 	r.tag = func() string { return r.Tag }
 	if r.TagFromGit {
 		r.tag = gitTag(request.Dir, r.program.Env)
@@ -66,6 +65,6 @@ func (r *run) awaitProgram(to *gob.Encoder, from *gob.Decoder) {
 	}
 }
 
-func (r *Request) terms() terms.Terms {
-	return terms.Terms{Agent: r.Agent, Budgets: r.Budgets, Plan: r.Plan, Exact: r.Exact}
+func (r *Request) terms() *terms.Terms {
+	return &terms.Terms{Agent: r.Agent, Budgets: r.Budgets, Plan: r.Plan, Exact: r.Exact}
 }

@@ -10,43 +10,39 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
-	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
 	"github.com/openclaw/clawd/internal/cli/launch/adapter"
+	"github.com/openclaw/clawd/internal/cli/launch/shim"
 )
 
-// A shim is a script in PATH with the name of an installed agent. When a process of the run starts that agent, the shim asks the
-// keeper to apply the adapter, and then becomes the agent. An agent does not find its own shim, because it may be a wrapper that
-// looks for the next command of its name. Each shim therefore has a directory of its own.
-
-const shimPrefix = "clawd-shim-"
-
-// AdaptFlag is the flag of `clawd run` with which a shim calls BecomeAgent.
-const AdaptFlag = "adapt"
-
-// writeShims writes the shims of the agents in the PATH of this process.
-func (r *run) writeShims() error {
-	w := r.wiring
+// writeShims puts clawd in front of the installed agents, for the processes of the run. An agent with
+// stored terms gets a nested run, and another agent gets only its adapter.
+func (k *keeper) writeShims() error {
 	if runtime.GOOS == "windows" { // A process cannot become another program there.
 		return nil
 	}
+	r := k.root
 	for _, name := range adapter.AgentCommands() {
-		if name == adapter.CommandOf(r.program.Name) {
+		path, err := exec.LookPath(name)
+		if err != nil || shim.Is(path) || name == adapter.CommandOf(r.program.Name) {
 			continue
 		}
-		if _, err := exec.LookPath(name); err != nil {
-			continue
+		flags := []string{"--" + shim.AdaptFlag}
+		if _, hasTerms := k.shelf.Plan(name); hasTerms && name != r.Agent {
+			flags = []string{
+				"--" + shim.RunFlag, "--base-urls=" + r.BaseURLs,
+				"--wrap-up=" + strconv.FormatBool(r.WrapUp), "--no-display=" + strconv.FormatBool(r.NoDisplay),
+			}
 		}
-		dir := filepath.Join(w.Scratch, shimPrefix+name)
-		script := fmt.Appendf(nil, "#!/bin/sh\nexec %s run --%s -- %s \"$@\"\n", w.Clawd, AdaptFlag, name)
-		if err := errors.Join(os.Mkdir(dir, 0o711), os.WriteFile(filepath.Join(dir, name), script, 0o700)); err != nil {
+		dir, err := shim.WriteForRun(k.scratch.Dir, k.clawd, name, flags)
+		if err != nil {
 			return fmt.Errorf("cannot write the files of the run: %w", err)
 		}
-		w.SearchPaths.Prepend("PATH", dir)
+		r.wiring.SearchPaths.Prepend("PATH", dir)
 	}
 	return nil
 }
@@ -54,12 +50,8 @@ func (r *run) writeShims() error {
 // findProgram removes the shim of a program from the PATH of this process, and returns the file that a command line starts.
 func findProgram(args []string) (string, error) {
 	name, _ := adapter.ProgramName(args)
-	isShim := func(dir string) bool { return filepath.Base(dir) == shimPrefix+name }
-	if dirs := filepath.SplitList(os.Getenv("PATH")); slices.ContainsFunc(dirs, isShim) {
-		_ = os.Setenv("PATH", strings.Join(slices.DeleteFunc(dirs, isShim), string(os.PathListSeparator))) // The value was valid before.
-	}
-	path, err := exec.LookPath(args[0])
-	if err != nil && !errors.Is(err, exec.ErrDot) { // A shell, too, starts a program of the directory if PATH has it.
+	path, err := shim.Behind(adapter.CommandOf(name), args[0])
+	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrCannotStart, err)
 	}
 	return path, nil

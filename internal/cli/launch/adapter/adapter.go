@@ -46,8 +46,12 @@ var knownPrograms = []knownProgram{
 	// OpenClaw takes the URL for that of another provider, and turns off the web search of OpenAI.
 	{names: []string{"openclaw"}, newAdapter: func() adapter { return openClaw{} }, isAgent: true, reactsTo: wiring.OpenAI},
 	{names: []string{"aider"}, newAdapter: func() adapter { return aider{} }, isAgent: true},
+	{names: []string{"claude-agent-acp"}, newAdapter: embeddedClaude},
+	{names: []string{"claude-code-acp"}, newAdapter: embeddedClaude},
 	{names: []string{"tmux"}, newAdapter: func() adapter { return tmux{} }},
 }
+
+func embeddedClaude() adapter { return &claudeCode{isEmbedded: true} }
 
 // AgentCommands returns the names of the commands of the known agents.
 func AgentCommands() (names []string) {
@@ -92,6 +96,10 @@ type Program struct {
 	gateways  []wiring.Gateway
 	Added     []string // the flags that the adapter has added
 	Notices   []string
+	// Hints are the notices that a user needs only once for a directory.
+	Hints []string
+	// NeedsNoModel reports a command such as claude --version.
+	NeedsNoModel bool
 }
 
 // NewProgram returns the program of a command line, with its variables and its working directory.

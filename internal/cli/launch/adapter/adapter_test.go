@@ -49,8 +49,9 @@ func command(line string) testRequest { return testRequest{Args: strings.Fields(
 func TestGatewaysInSettingsAreMetered(t *testing.T) {
 	const url = "https://gw.test/v1"
 	for line, home := range map[string]files{
-		"claude":    {".claude/settings.json": `{"env":{"ANTHROPIC_BASE_URL":"https://gw.test"}}`},
-		"claude -c": {"project/.claude/settings.local.json": `{"env":{"ANTHROPIC_BASE_URL":"https://gw.test"}}`},
+		"claude":           {".claude/settings.json": `{"env":{"ANTHROPIC_BASE_URL":"https://gw.test"}}`},
+		"claude-agent-acp": {".claude/settings.json": `{"env":{"ANTHROPIC_BASE_URL":"https://gw.test"}}`},
+		"claude -c":        {"project/.claude/settings.local.json": `{"env":{"ANTHROPIC_BASE_URL":"https://gw.test"}}`},
 		`claude --settings {"env":{"ANTHROPIC_VERTEX_BASE_URL":"https://gw.test/v1"}}`: nil,
 		"codex":                           {".codex/config.toml": "model_provider = 'own'\n[model_providers.own]\nbase_url = '" + url + "'"},
 		"codex -p work":                   {".codex/work.config.toml": "openai_base_url = '" + url + "'"},
@@ -163,7 +164,7 @@ func TestClaudeCodeGetsOneMergedFlag(t *testing.T) {
 		t.Errorf("the rules are %q, want %q", got, denied)
 	}
 	line := settings.At("statusLine")
-	if text := line.Text("command"); !strings.Contains(text, "mine") || !strings.HasSuffix(text, " statusline") || line["padding"] != 2.0 {
+	if text := line.Text("command"); !strings.Contains(text, "mine") || !strings.HasSuffix(text, " statusline") || line["padding"] != 2.0 || line["refreshInterval"] != nil {
 		t.Errorf("the status line is %v", line)
 	}
 	if hooks, _ := settings.At("hooks")["PostToolUse"].([]any); len(hooks) != 2 {
@@ -202,16 +203,17 @@ func TestArgumentsOfAgents(t *testing.T) {
 		want string
 	}{
 		{"claude daemon status", nil, "claude daemon status"},
-		{"codex", nil, "codex --no-daemon HOOK"},
-		{"codex -c hooks.Stop=[]", nil, "codex --no-daemon -c hooks.Stop=[]"},
-		{"codex resume --no-daemon", nil, "codex HOOK resume --no-daemon"},
-		{"npx -y @openai/codex@latest -m exec resume", nil, "npx -y @openai/codex@latest --no-daemon HOOK -m exec resume"},
+		{"codex", nil, "codex --no-daemon ROUTE HOOK"},
+		{"codex -c hooks.Stop=[]", nil, "codex --no-daemon -c hooks.Stop=[] ROUTE"},
+		{"codex resume --no-daemon", nil, "codex ROUTE HOOK resume --no-daemon"},
+		{"npx -y @openai/codex@latest -m exec resume", nil, "npx -y @openai/codex@latest --no-daemon ROUTE HOOK -m exec resume"},
 		{"codex mcp list", server, "codex mcp list"},
-		{"codex exec Hi", server, "codex -c " + passed + " exec Hi"},
-		{"codex exec -c a=1 Hi", server, "codex exec -c a=1 -c " + passed + " Hi"},
-		{"codex exec --ignore-user-config", server, "codex exec --ignore-user-config"},
+		{"codex exec Hi", server, "codex -c " + passed + " ROUTE exec Hi"},
+		{"codex exec -c a=1 Hi", server, "codex exec -c a=1 -c " + passed + " ROUTE Hi"},
+		{"codex exec --ignore-user-config", server, "codex ROUTE exec --ignore-user-config"},
 	} {
 		line := strings.Join(prepared(t, command(tc.line), tc.home).program.Args, " ")
+		line = strings.Replace(line, "-c features.respect_system_proxy=false", "ROUTE", 1)
 		if got := hook.ReplaceAllString(line, "HOOK"); got != tc.want {
 			t.Errorf("%s becomes\n%s, want\n%s", tc.line, got, tc.want)
 		}
@@ -242,5 +244,17 @@ func TestInterceptedProgramsKeepTheirProviders(t *testing.T) {
 	}
 	if env := prepared(t, command("opencode"), nil, "OPENAI_API_KEY=sk").program.Env; env[opencodeVariable] != "" {
 		t.Errorf("opencode gets %s", env[opencodeVariable])
+	}
+}
+
+func TestLoginOfCodexIsNotReplacedByAKey(t *testing.T) {
+	for _, home := range []files{
+		{".codex/config.toml": "cli_auth_credentials_store = 'keyring'"},
+		{".codex/auth.json": `{"tokens":{"account_id":"a"}}`},
+	} {
+		p := prepared(t, command("codex exec"), home, "OPENAI_API_KEY=sk", "OPENAI_BASE_URL=https://gw.test/v1").program
+		if p.Env["CODEX_API_KEY"] != "" || strings.Contains(strings.Join(p.Args, " "), "model_provider") {
+			t.Errorf("with %v, Codex gets %q and the key %q", home, p.Args, p.Env["CODEX_API_KEY"])
+		}
 	}
 }

@@ -23,6 +23,7 @@ import (
 // and overrides it with a --settings of its own. Only the last such flag counts, so the run merges the user's flag into its own.
 // Tool servers and commands get the whole environment.
 type claudeCode struct {
+	isEmbedded bool         // another program starts Claude Code, and accepts none of its flags
 	flag       environ.Tree // the user's --settings
 	flagErr    error        // why flag is missing
 	overridden []string     // the variables of a run that some file sets, in their spelling there
@@ -43,7 +44,7 @@ func (c *claudeCode) inspect(p *Program) {
 	}
 	read := func(source, path string, applies bool) {
 		if slices.Contains(sources, source) {
-			c.add(p, p.readSettings(path), path, applies)
+			c.add(p, p.readSettings(path), path, applies && !c.isEmbedded)
 		}
 	}
 	read("user", filepath.Join(p.place("CLAUDE_CONFIG_DIR", ".claude"), "settings.json"), true)
@@ -147,10 +148,15 @@ func anchorRules(permissions environ.Tree, root string) {
 }
 
 func (c *claudeCode) prepare(p *Program, r *run) error {
+	if c.isEmbedded {
+		return nil
+	}
 	if options := p.options(); len(options) > 0 && slices.Contains(claudeCommands, options[0]) {
 		isProxy := func(name string) bool { return slices.Contains(wiring.ProxyVariables, strings.ToUpper(name)) }
 		bypasses := slices.ContainsFunc(c.overridden, func(name string) bool { return isProxy(name) || p.variables[name] != p.Env[name] })
-		if bypasses && (options[0] == "remote-control" || options[0] == "rc") {
+		isRemote := options[0] == "remote-control" || options[0] == "rc"
+		p.NeedsNoModel = !isRemote
+		if bypasses && isRemote {
 			p.warn("Remote Control takes a proxy or a gateway from the settings of Claude Code, so its calls can bypass this run: " +
 				"move these variables to the environment")
 		}
@@ -185,18 +191,19 @@ func (c *claudeCode) prepare(p *Program, r *run) error {
 	return os.WriteFile(path, text, 0o600)
 }
 
-// addStatusLine puts the budget behind the user's own status line, which gets the input.
+// addStatusLine puts the budget below the user's own status line, which gets the input.
 func (c *claudeCode) addStatusLine(command string) {
 	const refreshSeconds = 10 // A top-up or another run changes the budget while the session is idle.
 	own := c.statusLine.Text("command")
 	if strings.Contains(own, "clawd statusline") {
 		return
 	}
-	if own != "" {
-		command = "printf '%s  ' \"$(eval " + textfile.ShellQuote(own) + ")\"; " + command
-	}
 	line := c.flag.Open("statusLine")
-	line["refreshInterval"] = refreshSeconds
+	if own == "" {
+		line["refreshInterval"] = refreshSeconds
+	} else { // A refresh would also run the user's command, which can take a second of processor time.
+		command = `printf '%s\n' "$(eval ` + textfile.ShellQuote(own) + `)"; ` + command
+	}
 	line.Merge(c.statusLine)
 	line["type"], line["command"] = "command", command
 }

@@ -3,7 +3,9 @@ package adapter
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -41,6 +43,9 @@ var (
 		"migrate-rollouts", "migrate-nfs-db", "exec-server", "features", "cloud", "help",
 	}
 )
+
+// systemProxyFeature makes Codex ignore HTTPS_PROXY on macOS and Windows.
+const systemProxyFeature = "respect_system_proxy"
 
 func codexHome(p *Program) string { return p.place("CODEX_HOME", ".codex") }
 
@@ -95,16 +100,23 @@ func (c *codex) addProject(p *Program, userFile string) {
 
 func (c *codex) prepare(p *Program, r *run) error {
 	w := r.wiring
-	lendKeyToCodex(p, w)
+	c.lendKey(p, r)
 	command := p.command(codexValuedFlags...)
 	switch {
 	case slices.Contains(codexOtherCommands, command):
+		p.NeedsNoModel = true
 		return nil
 	case slices.Contains(codexServerCommands, command), p.has("--remote", "--cloud"):
 		p.warnOfServer("this command of Codex", "use codex, codex resume or codex exec without --remote and --cloud")
 		return nil
 	}
-	settings := append(c.toolServerSettings(p, w), codexProviderSettings(w)...)
+	settings := append(c.toolServerSettings(p, w), "features."+systemProxyFeature+"=false")
+	if c.replacesProvider(p, w) {
+		settings = append(settings, codexProviderSettings(w)...)
+	}
+	if slices.Contains(p.values("--enable"), systemProxyFeature) {
+		p.warn("with --enable %s, the calls of Codex can bypass this run: leave that flag out", systemProxyFeature)
+	}
 	isInteractive := !slices.Contains(codexBatchCommands, command)
 	if isInteractive && !r.NoDisplay {
 		settings = append(settings, c.hookSettings(w.Clawd+" statusline --hook")...)
@@ -127,12 +139,13 @@ func (c *codex) prepare(p *Program, r *run) error {
 }
 
 func (c *codex) warnOfOtherWays(p *Program, r *run) {
-	var login struct{ Tokens map[string]any }
-	_ = json.Unmarshal(environ.ReadFile(filepath.Join(codexHome(p), "auth.json")), &login) // The login may be in a keyring.
-	if len(login.Tokens) > 0 && !r.wiring.Meters("https://"+wiring.ChatGPTHost) && !r.wiring.Adapts(wiring.FindUpstream(r.wiring.Upstreams, wiring.OpenAI)) {
-		p.warn("Codex has a ChatGPT login, whose calls this run does not limit: pass --plan 100%%, or a smaller share")
+	if hasChatGPTLogin(p) && (!r.HasPlan || !r.wiring.Meters("https://"+wiring.ChatGPTHost)) && !c.replacesProvider(p, r.wiring) {
+		p.warn("Codex has a ChatGPT login, whose calls this run does not limit: pass --plan 100%%, or a smaller share, without --no-intercept")
 	}
 	if !r.wiring.Intercepts() {
+		if c.usesKeyring() && !c.replacesProvider(p, r.wiring) {
+			p.warn("Codex keeps its login in a keyring, so this run does not limit its calls: leave --no-intercept out")
+		}
 		return
 	}
 	c.warnOfPlugins(p)
@@ -181,9 +194,6 @@ func (c *codex) toolServerSettings(p *Program, w *wiring.Wiring) []string {
 // codexProviderSettings replaces the provider of Codex, which ignores the variable for the base URL.
 func codexProviderSettings(w *wiring.Wiring) []string {
 	openai := wiring.FindUpstream(w.Upstreams, wiring.OpenAI)
-	if !w.Adapts(openai) {
-		return nil
-	}
 	login := "requires_openai_auth=true"
 	if openai.Credential != "" || openai.Named {
 		login = fmt.Sprintf("env_key=%q", wiring.KeyVariable)
@@ -195,13 +205,32 @@ func codexProviderSettings(w *wiring.Wiring) []string {
 	return []string{`web_search="disabled"`, "model_providers.clawd=" + provider, `model_provider="clawd"`}
 }
 
-// lendKeyToCodex lets a Codex without a login use the usual key of OpenAI, as it does with codexProviderSettings.
-func lendKeyToCodex(p *Program, w *wiring.Wiring) {
+// replacesProvider reports whether Codex needs codexProviderSettings. These settings would move the
+// calls of a ChatGPT login to the paid API, which only the user's --model may do.
+func (c *codex) replacesProvider(p *Program, w *wiring.Wiring) bool {
+	openai := wiring.FindUpstream(w.Upstreams, wiring.OpenAI)
+	return w.Adapts(openai) && (openai.Named || !hasChatGPTLogin(p) && !c.usesKeyring())
+}
+
+func hasChatGPTLogin(p *Program) bool {
+	var login struct{ Tokens map[string]any }
+	_ = json.Unmarshal(environ.ReadFile(filepath.Join(codexHome(p), "auth.json")), &login) // The file may not exist.
+	return len(login.Tokens) > 0
+}
+
+// usesKeyring reports whether Codex may have a login that no file shows.
+func (c *codex) usesKeyring() bool {
+	return cmp.Or(c.config.Text("cli_auth_credentials_store"), "file") != "file"
+}
+
+// lendKey lets a Codex that certainly has no login use the usual key of OpenAI. Codex would prefer
+// that key to a login.
+func (c *codex) lendKey(p *Program, r *run) {
 	const codexKey = "CODEX_API_KEY"
-	if p.Env[codexKey] != "" || w.Own["OPENAI_API_KEY"] == "" {
+	if p.Env[codexKey] != "" || r.wiring.Own["OPENAI_API_KEY"] == "" || r.HasPlan || c.usesKeyring() {
 		return
 	}
-	if _, err := os.Stat(filepath.Join(codexHome(p), "auth.json")); err != nil {
+	if _, err := os.Stat(filepath.Join(codexHome(p), "auth.json")); errors.Is(err, fs.ErrNotExist) {
 		p.Env[codexKey] = p.Env["OPENAI_API_KEY"]
 	}
 }

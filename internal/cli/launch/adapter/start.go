@@ -80,6 +80,15 @@ func (p *Program) PrepareNested(w *wiring.Wiring, o Options, outer *Program) err
 // complete sets the command line and the variables of the program.
 func (p *Program) complete(r *run, env environ.Variables) error {
 	p.Env = env
+	if p.isAgent && len(p.options()) == 1 && p.has("--version", "--help", "-h") {
+		p.NeedsNoModel = true
+		return nil
+	}
+	p.NeedsNoModel = p.isAgent && p.has("-v", "-V", "--help", "-h")
+	if names := r.wiring.UnguardedKeys(); len(names) > 0 {
+		p.Hints = append(p.Hints, "a .env file has "+strings.Join(names, " and ")+": if a program that ignores HTTPS_PROXY uses that, "+
+			"and runs in neither Python nor Node.js, pass --base-urls clawd to limit it")
+	}
 	for _, name := range r.wiring.UnreachableVariables() {
 		p.warn("a .env file sets %s to plain HTTP or to this machine, so these calls are not limited: export the variable before clawd run", name)
 	}

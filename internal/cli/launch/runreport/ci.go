@@ -8,8 +8,10 @@ import (
 	"html"
 	"io"
 	"os"
+	"strconv"
 	"strings"
 
+	"github.com/openclaw/clawd/internal/cli/launch/environ"
 	"github.com/openclaw/clawd/internal/cli/launch/plaintext"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/rating"
@@ -70,7 +72,9 @@ func (r *Report) currency() string { return cmp.Or(r.Currency, "USD") }
 // TellGitHub adds the report to the summary and to the outputs of a step of GitHub Actions. Elsewhere, it does nothing. failure is
 // as in WriteJSON.
 func (r *Report) TellGitHub(failure error) error {
-	return errors.Join(appendTo(os.Getenv("GITHUB_STEP_SUMMARY"), r.markdown(failure)), appendTo(os.Getenv("GITHUB_OUTPUT"), r.outputs(failure)))
+	path := os.Getenv("GITHUB_OUTPUT")
+	earlier := environ.Parse(strings.Fields(string(environ.ReadFile(path))))
+	return errors.Join(appendTo(os.Getenv("GITHUB_STEP_SUMMARY"), r.markdown(failure)), appendTo(path, r.outputs(earlier, failure)))
 }
 
 func appendTo(path, text string) error {
@@ -85,14 +89,29 @@ func appendTo(path, text string) error {
 	return errors.Join(err, file.Close())
 }
 
-// outputs leaves out the amounts if they are unknown.
-func (r *Report) outputs(failure error) string {
-	text := fmt.Sprintf("calls=%d\ndenied=%d\n", r.Calls, r.Denied)
-	if failure != nil {
-		return text
+// outputs adds the run to the outputs of the earlier runs of the step, because only the last value
+// of an output counts. An amount is empty if the cost of any run is unknown.
+func (r *Report) outputs(earlier environ.Variables, failure error) string {
+	var text strings.Builder
+	count := func(name string, n int) {
+		before, _ := strconv.Atoi(earlier[name]) // The first run finds no value.
+		fmt.Fprintf(&text, "%s=%d\n", name, before+n)
 	}
-	currency := strings.ToLower(plaintext.WithoutControls(r.currency()))
-	return text + fmt.Sprintf("cost_%s=%s\nestimated_%s=%s\n", currency, r.Spent, currency, r.Estimated)
+	sum := func(prefix string, amount rating.Nano) {
+		name := prefix + strings.ToLower(plaintext.WithoutControls(r.currency()))
+		value, exists := earlier[name]
+		before, err := rating.ParseMoney(value)
+		total := (before + amount).String()
+		if failure != nil || exists && err != nil {
+			total = ""
+		}
+		fmt.Fprintf(&text, "%s=%s\n", name, total)
+	}
+	count("calls", r.Calls)
+	count("denied", r.Denied)
+	sum("cost_", r.Spent)
+	sum("estimated_", r.Estimated)
+	return text.String()
 }
 
 // markdownCode shows a text as it is. The program chooses the names of its models.

@@ -41,6 +41,10 @@ type Report struct {
 	Survivors int
 	// AddedFlags are the flags that an adapter has given to a program that has ended at once.
 	AddedFlags []string
+	// NeedsNoModel reports a command of which nobody expects a call.
+	NeedsNoModel bool
+	// OldPrices is the warning of terms.OldPrices.
+	OldPrices string
 
 	// Failure is the last error of the run itself, such as a provider that did not answer, or "".
 	Failure string
@@ -103,9 +107,15 @@ func (r *Report) addModel(use ModelUse) {
 
 // Lines returns the report for the user, who reads it at the time now: what was spent, and then the explanations.
 func (r *Report) Lines(now time.Time) []string {
+	if r.NeedsNoModel && r.missedProgram() {
+		return nil
+	}
 	lines := []string{r.summary(now)}
 	if r.Estimated > 0 {
 		lines = append(lines, r.explainEstimate())
+	}
+	if r.OldPrices != "" {
+		lines = append(lines, r.OldPrices)
 	}
 	if r.Uncapped.Calls > 0 {
 		lines = append(lines, r.Uncapped.line())
@@ -136,7 +146,7 @@ func (r *Report) explainPlan(now time.Time) []string {
 	if p.Covered+p.Paid > 0 {
 		line := fmt.Sprintf("the plan has covered %s of %d", calls(p.Covered), r.Calls)
 		if w := p.Window; w != nil {
-			line += fmt.Sprintf("; its %s window was last at %.0f%%, and resets %s", w.Name, w.Used, terms.TimeText(w.Resets, now))
+			line += fmt.Sprintf("; its %s was last at %.0f%%, and resets %s", w.Title(), w.Used, terms.TimeText(w.Resets, now))
 		}
 		lines = append(lines, line)
 	}

@@ -46,12 +46,13 @@ func Status(ctx context.Context, dir string, command []string, agent string, now
 				a.Limits[i].Amount, a.Limits[i].Spent = s.Amount-s.ToppedUp, 0
 			}
 		}
+		share, _ := terms.Shelf(dir + termsSuffix).Plan(a.Agent)
 		switch nearest, found := terms.NearestOf(a.Limits); {
 		case !found:
 		case agent == a.Agent:
-			return terms.Status{Budget: nearest}.Line(), nil
+			return terms.Status{Budget: nearest, Share: share}.Line(), nil
 		case agent == "":
-			parts = append(parts, plaintext.WithoutControls(a.Agent)+" "+terms.Status{Budget: nearest}.Line())
+			parts = append(parts, plaintext.WithoutControls(a.Agent)+" "+terms.Status{Budget: nearest, Share: share}.Line())
 		}
 	}
 	return strings.Join(parts, "; "), nil

@@ -19,6 +19,7 @@ import (
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cli/launch/proc"
+	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/node"
 )
@@ -69,6 +70,8 @@ type Node struct {
 const (
 	LogsSuffix  = "-logs"
 	PlansSuffix = "-plans"
+	ShimsSuffix = "-shims"
+	termsSuffix = "-terms"
 )
 
 // Beside returns the directory with a suffix, or "" if the user has no home.
@@ -80,6 +83,9 @@ func Beside(suffix string) string {
 	return dir + suffix
 }
 
+// Shelf returns the place of the plans of the user's agents.
+func Shelf() terms.Shelf { return terms.Shelf(Beside(termsSuffix)) }
+
 // State is a use of the node that the runs of one user share.
 //
 // Only one process can open a store, and any run may end, be killed or be suspended first. The node is therefore a process
@@ -88,6 +94,8 @@ func Beside(suffix string) string {
 type State struct {
 	// Node calls the node as its administrator.
 	Node
+	// Spare starts the node if an upgrade has removed the program of its command.
+	Spare string
 
 	dir       string
 	command   []string
@@ -201,6 +209,9 @@ func (s *State) startNode(lock *os.File) error {
 		return err
 	}
 	cmd := exec.Command(s.command[0], append(s.command[1:len(s.command):len(s.command)], s.dir)...)
+	if _, err := os.Stat(cmd.Path); err != nil && s.Spare != "" {
+		cmd.Path = s.Spare
+	}
 	// The node outlives this run, so it gets none of its secrets, streams and directories.
 	cmd.Env, cmd.Dir = []string{}, "/"
 	if err := passLock(cmd, lock); err != nil {

@@ -20,14 +20,21 @@ const (
 	WholePlan = 100 // percent
 	// probePause is how long a paid answer keeps calls of its model from passing without money, if no window tells a better time.
 	probePause = 5 * time.Hour
+	// readingLife is how long a reading denies calls before a run asks the provider for a new one.
+	readingLife = 2 * time.Minute
+	// NoPlan is the share that ends the stored plan of an agent.
+	NoPlan = -1
 )
 
-// ParsePlan reads a share such as 80%.
+// ParsePlan reads a share such as 80%, or none.
 func ParsePlan(text string) (int, error) {
+	if text == "none" {
+		return NoPlan, nil
+	}
 	number, hasSign := strings.CutSuffix(text, "%")
 	share, err := strconv.Atoi(number)
 	if err != nil || !hasSign || share < 1 || share > WholePlan {
-		return 0, fmt.Errorf("the share of the plan is %q: use a whole percentage from 1%% to 100%%, as in --plan 80%%", text)
+		return 0, fmt.Errorf("the share of the plan is %q: use a whole percentage from 1%% to 100%%, as in --plan 80%%, or none", text)
 	}
 	return share, nil
 }
@@ -48,6 +55,8 @@ type PlanState struct {
 	Windows []Window `json:"windows"`
 	// Models has the last answer for each model and tier, because a plan does not cover all of them.
 	Models map[string]coverage `json:"models"`
+	// Asked is when a run has last asked for the list of windows.
+	Asked time.Time `json:"asked,omitzero"`
 }
 
 type coverage struct {
@@ -55,34 +64,70 @@ type coverage struct {
 	Until   time.Time `json:"until"`
 }
 
-// Fullest returns the window with the highest use that has not ended, or nil.
-func (s *PlanState) Fullest(now time.Time) *Window {
-	current := slices.DeleteFunc(slices.Clone(s.Windows), func(w Window) bool { return !w.Resets.After(now) })
+// Fullest returns the window of a model with the highest use, or nil. A reading that nothing
+// has renewed counts only until the next probe.
+func (s *PlanState) Fullest(model string, now time.Time) *Window {
+	current := slices.DeleteFunc(slices.Clone(s.Windows), func(w Window) bool {
+		return !w.limits(model) || !w.Resets.After(now) || now.Sub(w.Seen) >= probePause
+	})
 	if len(current) == 0 {
 		return nil
 	}
 	return new(slices.MaxFunc(current, func(a, b Window) int { return cmp.Or(cmp.Compare(a.Used, b.Used), a.Resets.Compare(b.Resets)) }))
 }
 
-// Learn adds the reading of an answer. An error tells the windows, but not who would have paid.
-func (s *PlanState) Learn(r Reading, model string, succeeded bool, now time.Time) {
-	for _, w := range r.Windows {
+// SetWindows replaces the readings of some windows. If a full window was reset, the paid answers
+// of its models no longer count.
+func (s *PlanState) SetWindows(windows []Window) {
+	// Parallel answers arrive out of order, so a slightly lower reading is no reset.
+	const afterReset = WholePlan / 2
+	for _, w := range windows {
 		at := slices.IndexFunc(s.Windows, func(known Window) bool { return known.Name == w.Name })
 		if at < 0 {
 			s.Windows = append(s.Windows, w)
-		} else {
-			s.Windows[at] = w
+			continue
 		}
+		before := s.Windows[at]
+		wasReset := w.Used <= afterReset || w.Used < WholePlan && w.Seen.Sub(before.Seen) >= readingLife
+		if before.Used >= WholePlan && wasReset {
+			maps.DeleteFunc(s.Models, func(model string, c coverage) bool { return !c.Covered && w.limits(model) })
+		}
+		s.Windows[at] = w
 	}
+}
+
+// hasOldDenial reports whether a window of a model has reached a share in a reading that is old.
+func (s *PlanState) hasOldDenial(model string, share int, now time.Time) bool {
+	return slices.ContainsFunc(s.Windows, func(w Window) bool {
+		return w.limits(model) && w.Used >= float64(share) && w.Resets.After(now) && now.Sub(w.Seen).Abs() >= readingLife
+	})
+}
+
+// Learn adds the reading of an answer. An error tells the windows, but not who would have paid.
+func (s *PlanState) Learn(r Reading, model string, succeeded bool, now time.Time) {
+	s.SetWindows(r.Windows)
 	if !succeeded {
 		return
 	}
 	last := coverage{Covered: r.Covered(), Until: now.Add(probePause)}
-	if w := s.Fullest(now); w != nil && w.Used >= WholePlan {
+	if w := s.Fullest(model, now); w != nil && w.Used >= WholePlan && w.Resets.Before(last.Until) {
 		last.Until = w.Resets
 	}
 	maps.DeleteFunc(s.Models, func(_ string, c coverage) bool { return !c.Until.After(now) })
 	s.Models[model] = last
+}
+
+// read fills the state from its file. Without the file, nothing is known yet.
+func (s *PlanState) read(path string) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return
+	}
+	text, _ := os.ReadFile(path)
+	_ = json.Unmarshal(text, s)
+	for i := range s.Windows {
+		s.Windows[i].Seen = cmp.Or(s.Windows[i].Seen, info.ModTime())
+	}
 }
 
 // Plans keeps a PlanState for each login. The states are files, so that the next run does not begin with a paid call, and so that
@@ -94,6 +139,8 @@ type Plans struct {
 	mu       sync.Mutex
 	unstored map[string]*PlanState // the states whose files cannot be written
 	probing  map[string]bool
+
+	renewing sync.Mutex
 }
 
 func (p *Plans) path(id string) (string, error) {
@@ -103,6 +150,25 @@ func (p *Plans) path(id string) (string, error) {
 	return filepath.Join(p.Dir, id+".json"), nil
 }
 
+// Current returns the state of a login. It first renews an old reading that would deny a call of
+// the model, with fetch. Other calls wait for the result.
+func (p *Plans) Current(id, model string, share int, now time.Time, fetch func() []Window) *PlanState {
+	if s := p.Load(id); !s.hasOldDenial(model, share, now) {
+		return s
+	}
+	p.renewing.Lock()
+	defer p.renewing.Unlock()
+	if now.Sub(p.Load(id).Asked).Abs() >= readingLife {
+		windows := fetch()
+		p.Update(id, func(s *PlanState) {
+			s.Asked = now
+			s.SetWindows(windows)
+		})
+	}
+	return p.Load(id)
+}
+
+// Load returns a copy of the state of a login.
 func (p *Plans) Load(id string) *PlanState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -112,12 +178,11 @@ func (p *Plans) Load(id string) *PlanState {
 // loadLocked returns a copy of a state. The caller has p.mu.
 func (p *Plans) loadLocked(id string) *PlanState {
 	if s := p.unstored[id]; s != nil {
-		return &PlanState{slices.Clone(s.Windows), maps.Clone(s.Models)}
+		return &PlanState{slices.Clone(s.Windows), maps.Clone(s.Models), s.Asked}
 	}
 	var s PlanState
 	if path, err := p.path(id); err == nil {
-		text, _ := os.ReadFile(path)
-		_ = json.Unmarshal(text, &s) // Without the file, nothing is known yet.
+		s.read(path)
 	}
 	if s.Models == nil {
 		s.Models = map[string]coverage{}
@@ -125,6 +190,7 @@ func (p *Plans) loadLocked(id string) *PlanState {
 	return &s
 }
 
+// Update changes the state of a login.
 func (p *Plans) Update(id string, change func(*PlanState)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -149,6 +215,11 @@ func (p *Plans) store(id string, s *PlanState) error {
 	if _, err := os.Stat(path); err != nil {
 		removeOldPlans(filepath.Dir(path))
 	}
+	return replaceFile(path, text)
+}
+
+// replaceFile writes a file so that a reader sees the old content or the new content.
+func replaceFile(path string, text []byte) error {
 	draft := path + "." + strconv.Itoa(os.Getpid())
 	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(draft, text, 0o600)); err != nil {
 		return err

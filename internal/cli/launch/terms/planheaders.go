@@ -13,13 +13,31 @@ import (
 
 // No vendor documents the headers in this file. Their names come from the vendors' own clients.
 
-// Window is a period in which a subscription limits the use of a whole account.
+// Window is a period in which a subscription limits the use of an account, or of some models.
 type Window struct {
 	// Name is its length, such as 5h or 7d.
 	Name string `json:"name"`
 	// Used is a percentage.
 	Used   float64   `json:"used_percent"`
 	Resets time.Time `json:"resets"`
+	// Seen is when the provider has told Used. Releases up to 0.5.0 do not store it.
+	Seen time.Time `json:"seen,omitzero"`
+}
+
+// scopes has the windows that limit only the models with a word in their names.
+var scopes = map[string]string{"7d_oi": "fable"}
+
+func (w *Window) limits(model string) bool {
+	return strings.Contains(strings.ToLower(model), scopes[w.Name])
+}
+
+// Title names the window for a user.
+func (w *Window) Title() string {
+	length, _, isScoped := strings.Cut(w.Name, "_")
+	if isScoped {
+		return length + " " + scopes[w.Name] + " window"
+	}
+	return length + " window"
 }
 
 // Reading is what an answer tells about a subscription.
@@ -40,7 +58,7 @@ func ReadPlanHeaders(h http.Header, now time.Time) Reading {
 	for _, name := range []string{"5h", "7d", "7d_oi"} {
 		if used, ok := readNumber(h, anthropic+name+"-Utilization"); ok {
 			percent := math.Round(used*1e6) / 1e4 // 0.57 times 100 is less than 57.
-			r.Windows = append(r.Windows, Window{name, percent, readReset(h, anthropic+name+"-Reset", now)})
+			r.Windows = append(r.Windows, Window{name, percent, readReset(h, anthropic+name+"-Reset", now), now})
 		}
 	}
 	overageServes := h.Get(anthropic+"Status") == "rejected" && strings.HasPrefix(h.Get(anthropic+"Overage-Status"), "allowed")
@@ -52,7 +70,7 @@ func ReadPlanHeaders(h http.Header, now time.Time) Reading {
 		if !ok || minutes == 0 { // The provider sends zeros for a window that the plan does not have.
 			continue
 		}
-		r.Windows = append(r.Windows, Window{windowName(int(minutes)), used, readReset(h, prefix+"Reset-At", now)})
+		r.Windows = append(r.Windows, Window{windowName(int(minutes)), used, readReset(h, prefix+"Reset-At", now), now})
 		if used >= WholePlan {
 			r.Paid, r.Guessed = true, true
 		}
@@ -72,10 +90,14 @@ func readNumber(h http.Header, name string) (float64, bool) {
 // longestWindow bounds the time for which a reading can stop calls.
 const longestWindow = 32 * 24 * time.Hour
 
-// readReset returns the end of a window. Without a plausible one, the reading is valid until the next probe.
 func readReset(h http.Header, name string, now time.Time) time.Time {
 	seconds, _ := readNumber(h, name)
-	if reset := time.Unix(int64(seconds), 0); reset.After(now) && reset.Before(now.Add(longestWindow)) {
+	return plausibleReset(time.Unix(int64(seconds), 0), now)
+}
+
+// plausibleReset returns the end of a window, or the time of the next probe if that end is absurd.
+func plausibleReset(reset, now time.Time) time.Time {
+	if reset.After(now) && reset.Before(now.Add(longestWindow)) {
 		return reset
 	}
 	return now.Add(probePause)

@@ -62,8 +62,9 @@ func HoldMoney(ctx context.Context, cl *client.Client, owner string, amount rati
 	return cl.Holds.Create(ctx, owner, request)
 }
 
-func SettleMoney(ctx context.Context, cl *client.Client, id string, amount rating.Nano) error {
-	_, err := cl.Holds.SettleWith(ctx, id, client.Settlement{Amounts: &client.SettleAmounts{Money: &amount}})
+// SettleMoney ends a hold of HoldMoney with what its call has used.
+func SettleMoney(ctx context.Context, cl *client.Client, id string, amount rating.Nano, tokens int64) error {
+	_, err := cl.Holds.SettleWith(ctx, id, client.Settlement{Tokens: &tokens, Amounts: &client.SettleAmounts{Money: &amount}})
 	return err
 }
 

@@ -5,13 +5,10 @@ import (
 	"crypto/rand"
 	"maps"
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
-	"github.com/openclaw/clawd/internal/textfile"
 	"github.com/openclaw/clawd/sidecar"
 )
 
@@ -46,12 +43,7 @@ func New(own environ.Variables, dotenvs []environ.Variables, models []string, in
 	if err != nil {
 		return nil, err
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
 	w := &Wiring{Own: own, dotenvs: dotenvs, Upstreams: all, Password: rand.Text(), SearchPaths: environ.Variables{}}
-	w.Clawd = textfile.ShellQuote(filepath.ToSlash(self))
 	if intercept {
 		w.Upstreams = withHostedProviders(all)
 		w.Sites = findSites(w.Upstreams, append([]environ.Variables{own}, dotenvs...)...)
@@ -245,6 +237,20 @@ func (w *Wiring) UnreachableVariables() []string {
 			}
 			if !u.Local && u.Target == "" && w.Own[name] == "" && slices.ContainsFunc(w.dotenvs, bypasses) {
 				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// UnguardedKeys returns the keys in .env files with which a client that ignores the proxy reaches a
+// provider, because the base URLs name the real hosts.
+func (w *Wiring) UnguardedKeys() (names []string) {
+	for _, u := range w.Upstreams {
+		for _, file := range w.dotenvs {
+			if name := file.First(u.KeyVariables); w.realURLs && len(u.BaseURLs) > 0 && name != "" && w.Own[name] == "" {
+				names = append(names, name)
+				break
 			}
 		}
 	}

@@ -1,0 +1,121 @@
+// Package shim puts clawd in front of the command of an agent.
+//
+// A shim is a script in PATH with the name of the agent. A run has shims for its own processes, and
+// `clawd cap` installs lasting ones. An agent does not find its own shim, because the agent may be
+// a wrapper that looks for the next command of its name. Each shim therefore has its own directory.
+package shim
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/openclaw/clawd/internal/textfile"
+)
+
+const dirPrefix = "clawd-shim-"
+
+// The hidden flags of `clawd run` that shims pass. Installed shims depend on RunFlag.
+const (
+	// AdaptFlag applies the adapter of the agent inside the run of the environment.
+	AdaptFlag = "adapt"
+	// RunFlag starts a run, and acts as AdaptFlag if an outer run does not answer.
+	RunFlag = "shim"
+)
+
+// Is reports whether a path is the path of a shim.
+func Is(path string) bool { return filepath.Base(filepath.Dir(path)) == dirPrefix+filepath.Base(path) }
+
+// Behind removes the shims of an agent from the PATH of this process, and returns the file that a
+// command then starts.
+func Behind(agent, command string) (string, error) {
+	hasShim := func(dir string) bool { return Is(filepath.Join(dir, agent)) }
+	if dirs := filepath.SplitList(os.Getenv("PATH")); slices.ContainsFunc(dirs, hasShim) {
+		rest := strings.Join(slices.DeleteFunc(dirs, hasShim), string(os.PathListSeparator))
+		_ = os.Setenv("PATH", rest) // The value was valid before.
+	}
+	if Is(command) {
+		command = agent
+	}
+	path, err := exec.LookPath(command)
+	if errors.Is(err, exec.ErrDot) { // A shell, too, starts a program of the directory if PATH has it.
+		return path, nil
+	}
+	return path, err
+}
+
+// WriteForRun writes the shim of an agent below a directory, and returns the entry for PATH.
+func WriteForRun(parent, clawd, agent string, flags []string) (string, error) {
+	dir := filepath.Join(parent, dirPrefix+agent)
+	words := slices.Concat([]string{clawd, "run"}, flags, []string{"--", agent})
+	return dir, writeScript(filepath.Join(dir, agent), "exec "+quote(words...)+" \"$@\"\n")
+}
+
+// KeepClawd returns a program in a directory that starts clawd, even after an upgrade has removed
+// the file of this process.
+func KeepClawd(dir string) (string, error) {
+	places, err := placesOfClawd()
+	if err != nil {
+		return "", err
+	}
+	if runtime.GOOS == "windows" { // Nobody can remove a running program there.
+		return places[0], nil
+	}
+	if link := filepath.Join(dir, "clawd.kept"); os.Link(places[0], link) == nil {
+		places = append(places, link)
+	}
+	path := filepath.Join(dir, "clawd")
+	if err := writeScript(path, startClawd(places, nil, "install clawd again")); err != nil {
+		return "", err
+	}
+	if _, err := exec.LookPath(path); err != nil { // The file system is mounted with noexec.
+		return places[0], nil
+	}
+	return path, nil
+}
+
+// placesOfClawd returns the file of this process, and then the command in PATH. A package manager
+// keeps that command across upgrades.
+func placesOfClawd() ([]string, error) {
+	self, err := os.Executable()
+	if installed, _ := exec.LookPath("clawd"); filepath.IsAbs(installed) && installed != self {
+		return []string{self, installed}, err
+	}
+	return []string{self}, err
+}
+
+// startClawd returns the lines of a script that becomes the first clawd that exists.
+func startClawd(places, args []string, remedy string) string {
+	return fmt.Sprintf(`for clawd in %s clawd; do
+	if [ -x "$(command -v "$clawd")" ]; then
+		exec "$clawd" %s "$@"
+	fi
+done
+echo %s >&2
+exit 127
+`, quote(places...), quote(args...), quote("clawd: the program clawd is gone: "+remedy))
+}
+
+func quote(words ...string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = textfile.ShellQuote(word)
+	}
+	return strings.Join(quoted, " ")
+}
+
+// writeScript replaces a script in one step, because a shell may be reading the old one.
+func writeScript(path, lines string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o711); err != nil {
+		return err
+	}
+	if err := os.WriteFile(path+".new", []byte("#!/bin/sh\n"+lines), 0o700); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}
