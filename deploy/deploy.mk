@@ -3,15 +3,17 @@
 NFPM_VERSION := v2.45.0 # later ones need modules that the Go proxy does not have
 NFPM = $$(tools/tool.sh nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm $(strip $(NFPM_VERSION)))
 HELM = $$(tools/conda-tool.sh helm kubernetes-helm 4.2.0)
+pack = $(GO) run ./tools/release $(1) -go "$$(command -v $(GO))" -version '$(VERSION)' -ldflags '$(LDFLAGS)'
 
 ##@ Ship
 
 .PHONY: package package-test deploy-test
 package: ## dist/*.deb and *.rpm for amd64 and arm64, with checksums
-	@nfpm=$(NFPM); tools/package.sh "$$nfpm" '$(VERSION)' '$(LDFLAGS)'
+	@rm -rf dist
+	@nfpm=$(NFPM); $(call pack,package) -nfpm "$$nfpm" -platforms '$(addprefix linux/,$(PACKAGE_ARCHS))' -formats '$(or $(PACKAGE_FORMATS),deb rpm)'
 
 package-test: package systemd-test ## Install, start, upgrade and remove the deb and rpm packages, with lintian and systemd checks (root)
-	@nfpm=$(NFPM); tools/package-test.sh "$$nfpm" '$(LDFLAGS)'
+	@nfpm=$(NFPM); tools/package-test.sh "$$nfpm"
 
 .PHONY: systemd-test
 systemd-test: build ## Crash a node under the real systemd, with the unit of the packages (root)
@@ -58,7 +60,7 @@ package dist release: export GOFLAGS += -tags=grpcnotrace
 PLATFORMS ?=
 dist: ## Archives, wheels, npm packages and the Homebrew formula in dist/; PLATFORMS=darwin/arm64 builds only that one
 	@rm -rf dist
-	@tools/dist.sh '$(VERSION)' '$(LDFLAGS)' $(PLATFORMS)
+	@$(call pack,dist) -platforms '$(PLATFORMS)'
 
 INSTALLARGS ?=
 install-test: dist ## Install the files of make dist with uv, pip, pipx and npm, and use each installation (root)
@@ -67,10 +69,9 @@ install-test: dist ## Install the files of make dist with uv, pip, pipx and npm,
 check: dist-lint
 dist-lint:
 	@tools/need.sh python3=python3 node=nodejs npm=npm
-	@bin=$$(tools/pytool.sh dist-lint 0.17.8-2.5.0 ruff==0.17.8 mypy==2.5.0 wheel==0.48.0)/bin; \
-		"$$bin/ruff" check --quiet --no-cache --config deploy/ruff.toml deploy/dist test/install && \
-		"$$bin/ruff" format --check --quiet --no-cache --config deploy/ruff.toml deploy/dist test/install && \
-		"$$bin/mypy" --strict --cache-dir /dev/null deploy/dist/build.py
+	@bin=$$(tools/pytool.sh ruff 0.17.8 ruff==0.17.8)/bin; \
+		"$$bin/ruff" check --quiet --no-cache --config deploy/ruff.toml test/install && \
+		"$$bin/ruff" format --check --quiet --no-cache --config deploy/ruff.toml test/install
 	@PATH=$$(sdk/typescript/scripts/install.sh):$$PWD/sdk/typescript/node_modules/.bin:$$PATH; \
 		biome check --error-on-warnings --config-path sdk/typescript/biome.json deploy/dist/clawd.js && \
 		tsc --noEmit --allowJs --checkJs --strict --module node16 --skipLibCheck --typeRoots sdk/typescript/node_modules/@types --types node deploy/dist/clawd.js

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Checks what is in dist/, and lives with it: the packages of the version before are installed, started and asked, upgraded to these, removed and purged,
 # the deb by dpkg and the rpm by rpm. That happens on overlays of this machine's files, so nothing of it stays; it needs root.
-#   tools/package-test.sh NFPM LDFLAGS
+#   tools/package-test.sh NFPM
 set -euo pipefail
 
 cd "$(dirname "$0")/.."
-root=$PWD nfpm=$1 ldflags=$2
+root=$PWD nfpm=$1
 tools/need.sh curl=curl lintian=lintian rpm=rpm mandoc=mandoc man=man-db systemd-analyze=systemd python3=python3
 passed=0
 step() { echo "package-test: $*" >&2; }
@@ -36,7 +36,7 @@ binary=$(tools/previous.sh)
 before=$(tools/previous.sh --name)
 case $before in v*) ;; *) before=v0.0.0-before ;; esac
 arch=$(dpkg --print-architecture)
-PACKAGE_BINARY=$binary PACKAGE_DIR=$work/before PACKAGE_ARCHS=$arch tools/package.sh "$nfpm" "$before" "$ldflags" 2>/dev/null
+go run ./tools/release package -nfpm "$nfpm" -version "$before" -binary "$binary" -out "$work/before" -platforms "linux/$arch"
 
 # pair KIND: the package before and the one of today, for this machine.
 pair() {

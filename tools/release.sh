@@ -11,8 +11,9 @@ case $version in
 *+*) echo "release: $version is no tag: this is a rehearsal" >&2 ;;
 esac
 
-tools/package.sh "$nfpm" "$version" "$ldflags"
-tools/dist.sh "$version" "$ldflags"
+rm -rf dist
+go run ./tools/release package -nfpm "$nfpm" -version "$version" -ldflags "$ldflags"
+go run ./tools/release dist -version "$version" -ldflags "$ldflags"
 if [ "${RELEASE_ONCE:-}" = yes ]; then
 	exit 0
 fi

@@ -1,4 +1,4 @@
-# .deb and .rpm by nfpm; tools/package.sh fills in the variables and makes what is under ${STAGE}.
+# .deb and .rpm by nfpm; tools/release fills in the variables and makes what is under ${STAGE}.
 name: clawd
 arch: ${ARCH}
 platform: linux
@@ -18,7 +18,7 @@ description: |
   there is no leader, no quorum and no database beside it.
 
 contents:
-  - {src: "${STAGE}/clawd", dst: /usr/bin/clawd, file_info: {mode: 0755}}
+  - {src: "${BINARY}", dst: /usr/bin/clawd, file_info: {mode: 0755}}
   - {src: deploy/systemd/clawd.service, dst: "${UNIT_DIR}/clawd.service", file_info: {mode: 0644}}
   - {src: deploy/systemd/clawd.sysusers, dst: /usr/lib/sysusers.d/clawd.conf, file_info: {mode: 0644}}
   - {src: deploy/package/clawd.yaml, dst: /etc/clawd/clawd.yaml, type: config|noreplace, file_info: {mode: 0644}}
@@ -28,8 +28,8 @@ contents:
   - {src: "${STAGE}/completions/clawd.zsh", dst: /usr/share/zsh/site-functions/_clawd, file_info: {mode: 0644}, packager: rpm}
   - {src: "${STAGE}/completions/clawd.fish", dst: /usr/share/fish/vendor_completions.d/clawd.fish, file_info: {mode: 0644}}
   - {src: deploy/systemd/credentials.conf, dst: /usr/share/doc/clawd/examples/credentials.conf, file_info: {mode: 0644}}
-  - {src: "${STAGE}/copyright", dst: /usr/share/doc/clawd/copyright, file_info: {mode: 0644}}
-  - {src: "${STAGE}/lintian-overrides", dst: /usr/share/lintian/overrides/clawd, file_info: {mode: 0644}, packager: deb}
+  - {src: deploy/package/copyright, dst: /usr/share/doc/clawd/copyright, file_info: {mode: 0644}}
+  - {src: deploy/package/lintian-overrides, dst: /usr/share/lintian/overrides/clawd, file_info: {mode: 0644}, packager: deb}
   - {src: "${STAGE}/share/", dst: /usr/share/clawd, type: tree}
 
 changelog: ${STAGE}/changelog.yaml

@@ -1,9 +1,13 @@
-// Command release writes the bill of materials (CycloneDX) and the licenses of a binary.
+// Command release writes the files of a release. It runs in the top directory of the repository.
 //
+//	release package FLAGS      deb and rpm packages
+//	release dist FLAGS         archives, wheels, npm packages and the Homebrew formula
 //	release sbom BINARY        a CycloneDX document on standard output
 //	release licenses BINARY    the text of every license on standard output
 //
-// Both read the list of modules that the Go linker stores in the binary, and the license texts from the module cache. A
+// The same commit gives the same bytes.
+//
+// sbom and licenses read the list of modules that the Go linker stores in the binary, and the license texts from the module cache. A
 // module without a license, or with one that does not clearly allow redistribution, is an error. Equal binaries produce equal
 // documents.
 package main
@@ -27,8 +31,11 @@ func main() {
 }
 
 func run(args []string, out io.Writer) error {
+	if len(args) > 0 && (args[0] == "package" || args[0] == "dist") {
+		return pack(args[0], args[1:])
+	}
 	if len(args) != 2 {
-		return errors.New("usage: release sbom|licenses BINARY")
+		return errors.New("usage: release sbom|licenses BINARY, or release package|dist FLAGS")
 	}
 	parts, err := read(args[1])
 	if err != nil {

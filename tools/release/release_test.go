@@ -71,3 +71,11 @@ func TestTheBinaryIsMadeOfWhatMayBePassedOn(t *testing.T) {
 		t.Error("nonsense was taken")
 	}
 }
+
+func TestVersionsOfWheels(t *testing.T) {
+	for version, want := range map[string]string{"1.2.0+dev": "1.2.0+dev", "1.0.0-rc.1+1.gabc.dirty": "1.0.0rc1+1.gabc.dirty", "1.0.0-beta2": "1.0.0b2", "1.0.0-x": ""} {
+		if got, err := pythonVersion(version); got != want || (err != nil) != (want == "") {
+			t.Errorf("%s becomes %q (%v), want %q", version, got, err, want)
+		}
+	}
+}

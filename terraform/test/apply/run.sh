@@ -12,6 +12,6 @@ aws=$(tools/pytool.sh awscli 1.45.11 awscli==1.45.11)/bin/aws
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-PACKAGE_BINARY=bin/clawd PACKAGE_DIR=$work/dist PACKAGE_ARCHS=$(go env GOARCH) PACKAGE_FORMATS=rpm tools/package.sh "$1" v0.0.0-test '' 2>/dev/null
+go run ./tools/release package -nfpm "$1" -version v0.0.0-test -binary bin/clawd -out "$work/dist" -platforms "linux/$(go env GOARCH)" -formats rpm
 unshare --net env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME="$work" \
 	"$(dirname "$moto")/python" -B terraform/test/apply/cycle.py "$work" "$terraform" "$provider" "$aws"
