@@ -20,6 +20,10 @@ import (
 
 func originFile(dataDir string) string { return filepath.Join(dataDir, "origin") }
 
+// originWithoutIdentity is the origin file of the releases up to 0.5.0 on macOS and Windows. The
+// first start of a later release takes such a directory for the original.
+const originWithoutIdentity = "false true\n"
+
 func startFile(dataDir string) string { return filepath.Join(dataDir, "origin.start") }
 func sealFile(dataDir string) string  { return filepath.Join(dataDir, "origin.seal") }
 
@@ -105,6 +109,9 @@ func (n *Node) isCopy() (bool, error) {
 	text, err := os.ReadFile(originFile(dir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
+	}
+	if string(text) == originWithoutIdentity {
+		return false, writeOrigin(dir)
 	}
 	want, err := originOf(dir)
 	if errors.Is(err, fs.ErrNotExist) {

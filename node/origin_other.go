@@ -1,21 +1,20 @@
-//go:build !linux
+//go:build unix && (!linux || otheros)
 
 package node
 
 import (
-	"errors"
 	"fmt"
-	"os"
+	"io/fs"
+
+	"golang.org/x/sys/unix"
 )
 
-// identityOf returns what distinguishes a file from a copy on this system: nothing but its existence.
+// identityOf returns the number of a file, which neither a copy nor a clone of APFS shares. The
+// number of the device would change with a restart of the machine.
 func identityOf(path string) (string, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return "", err
+	var st unix.Stat_t
+	if err := unix.Stat(path, &st); err != nil {
+		return "", &fs.PathError{Op: "stat", Path: path, Err: err}
 	}
-	return fmt.Sprint(info.IsDir()), nil
+	return fmt.Sprint(st.Ino), nil
 }
-
-// changeTimeOf reports that this platform cannot show that a file is untouched, so a node in a cluster always waits for a peer.
-func changeTimeOf(string) (string, error) { return "", errors.ErrUnsupported }

@@ -219,8 +219,8 @@ var packages = []packageRule{
 	{path: "internal/cli/launch", job: "runs a program under a budget of money, for `clawd run`", imports: []string{
 		"api/wire", "client", "internal/cli/launch/adapter", "internal/cli/launch/environ", "internal/cli/launch/plaintext",
 		"internal/cli/launch/proc", "internal/cli/launch/proxy", "internal/cli/launch/runreport", "internal/cli/launch/runstate",
-		"internal/cli/launch/shim", "internal/cli/launch/terms", "internal/cli/launch/wiring", "internal/cli/standalone",
-		"internal/textfile", "ratelimit", "rating", "sidecar",
+		"internal/cli/launch/shim", "internal/cli/launch/sysnet", "internal/cli/launch/terms", "internal/cli/launch/wiring",
+		"internal/cli/standalone", "internal/textfile", "ratelimit", "rating", "sidecar",
 	}},
 	{path: "internal/cli/launch/adapter", job: "keeps the calls of a known agent inside its run", imports: []string{
 		"internal/cli/launch/environ", "internal/cli/launch/terms", "internal/cli/launch/wiring", "internal/providers",
@@ -232,8 +232,8 @@ var packages = []packageRule{
 		"internal/task",
 	}},
 	{path: "internal/cli/launch/proxy", job: "the HTTPS proxy of a run", imports: []string{
-		"internal/cli/launch/environ", "internal/cli/launch/proc", "internal/cli/launch/runreport", "internal/cli/launch/wiring",
-		"internal/listener", "internal/task",
+		"internal/cli/launch/environ", "internal/cli/launch/proc", "internal/cli/launch/runreport", "internal/cli/launch/sysnet",
+		"internal/cli/launch/wiring", "internal/listener", "internal/task",
 	}},
 	{path: "internal/cli/launch/runreport", job: "tells people and programs what has happened in a run", imports: []string{
 		"client", "internal/cli/launch/environ", "internal/cli/launch/plaintext", "internal/cli/launch/proc",
@@ -246,11 +246,12 @@ var packages = []packageRule{
 	{path: "internal/cli/launch/shim", job: "puts clawd in front of the command of an agent", imports: []string{
 		"internal/cli/launch/environ", "internal/textfile",
 	}},
+	{path: "internal/cli/launch/sysnet", job: "reads the network settings of the operating system"},
 	{path: "internal/cli/launch/terms", job: "the rules for what an agent may spend under `clawd run`", imports: []string{
 		"client", "internal/catalog", "internal/cli/launch/plaintext", "internal/textfile", "ratelimit", "rating",
 	}},
 	{path: "internal/cli/launch/wiring", job: "decides how the calls of a program reach its run", imports: []string{
-		"internal/cli/launch/environ", "internal/providers", "sidecar",
+		"internal/cli/launch/environ", "internal/cli/launch/sysnet", "internal/providers", "sidecar",
 	}},
 	{
 		path: "internal/service/console", job: "the web console at `/ui/`: static files that call the API with the key of their user",

@@ -20,6 +20,7 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/runreport"
 	"github.com/openclaw/clawd/internal/cli/launch/runstate"
 	"github.com/openclaw/clawd/internal/cli/launch/shim"
+	"github.com/openclaw/clawd/internal/cli/launch/sysnet"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
 	"github.com/openclaw/clawd/internal/cli/standalone"
@@ -90,7 +91,7 @@ func Keep(ctx context.Context, o KeeperOptions) error {
 	}
 	k.root.awaitProgram(to, from)
 
-	survivors := proc.AwaitStragglers(terminated, k.root.session)
+	survivors := k.root.family.AwaitStragglers(terminated)
 	if survivors == 0 && !k.hasNestedRuns() {
 		err := k.stopListening(ctx)
 		report, readErr := k.report(ctx, k.root)
@@ -99,7 +100,7 @@ func Keep(ctx context.Context, o KeeperOptions) error {
 	report, err := k.report(ctx, k.root)
 	report.Survivors = max(survivors, 1)
 	_ = to.Encode(ending{report, remote(errors.Join(err, k.meter.Unrecorded()))}) // The run may have been killed.
-	proc.AwaitSurvivors(terminated, k.root.session, k.hasNestedRuns)
+	k.root.family.AwaitSurvivors(terminated, k.hasNestedRuns)
 	return errors.Join(k.stopListening(ctx), k.release(ctx))
 }
 
@@ -216,7 +217,10 @@ func (k *keeper) openState(ctx context.Context) error {
 func (k *keeper) listen(ctx context.Context, settings sidecar.Settings) (err error) {
 	w := k.root.wiring
 	f := &front{keeper: k, wiring: w, keys: wiring.NewKeyring(w.Own, w.Upstreams), log: k.log.Logger}
-	k.outbound = proxy.NewOutbound(w.Own)
+	k.outbound = proxy.NewOutbound(w.Own, sysnet.Local())
+	if k.outbound.IgnoresScript() && w.Intercepts() {
+		k.root.program.Notify("warning: clawd cannot run the automatic proxy configuration of this system: if your network needs a proxy, set HTTPS_PROXY")
+	}
 	k.account.keeper = k
 	k.meter, err = standalone.Open(ctx, standalone.Options{
 		Settings: settings, Client: k.node.Client, Addr: runstate.AnyPort, OnUnavailable: standalone.Deny, HoldTimeout: holdPatience,

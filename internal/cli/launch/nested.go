@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/openclaw/clawd/internal/cli/launch/proc"
 	"github.com/openclaw/clawd/internal/cli/launch/proxy"
 )
 
@@ -68,7 +67,7 @@ func (k *keeper) serveNested(w http.ResponseWriter, request *http.Request, paren
 	k.mu.Unlock()
 	r.awaitProgram(to, from)
 
-	survivors := proc.AwaitStragglers(ctx, r.session)
+	survivors := r.family.AwaitStragglers(ctx)
 	report, err := k.report(ctx, r)
 	report.Survivors = survivors
 	if survivors == 0 && len(r.owners) > 0 {

@@ -67,8 +67,9 @@ type Options struct {
 type (
 	opening struct {
 		Request
-		Env []string
-		Dir string
+		Env     []string
+		Dir     string
+		Process int
 	}
 	start struct {
 		Args, Env []string
@@ -83,7 +84,7 @@ type (
 
 func newOpening(r Request) opening {
 	dir, _ := os.Getwd() // Without a directory, the program has no settings of a project.
-	return opening{r, os.Environ(), dir}
+	return opening{r, os.Environ(), dir, os.Getpid()}
 }
 
 func startOf(p *adapter.Program) start {

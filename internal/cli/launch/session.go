@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/cli/launch/adapter"
+	"github.com/openclaw/clawd/internal/cli/launch/proc"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
 )
@@ -17,6 +18,7 @@ type run struct {
 	session string
 	began   time.Time
 	parent  *run
+	family  *proc.Family
 	program *adapter.Program
 	wiring  *wiring.Wiring
 	tag     func() string
@@ -32,6 +34,7 @@ type run struct {
 
 func newRun(request *opening, session string) (*run, error) {
 	r := &run{Request: request.Request, session: session, began: time.Now(), told: map[string]int{}}
+	r.family = proc.NewFamily(request.Process, session)
 	r.program = adapter.NewProgram(request.Args, request.Env, request.Dir)
 	r.tag = func() string { return r.Tag }
 	if r.TagFromGit {

@@ -1,3 +1,5 @@
+//go:build !otheros
+
 package proc
 
 import (
@@ -20,23 +22,6 @@ func HideMemory() error { return unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) }
 
 // endWithParent makes a program get SIGTERM if the thread that starts it is killed.
 func endWithParent(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: unix.SIGTERM} }
-
-func listProcesses() []int {
-	entries, _ := os.ReadDir("/proc") // Without the list, the proxy ends with the program.
-	var processes []int
-	for _, entry := range entries {
-		if pid, err := strconv.Atoi(entry.Name()); err == nil {
-			processes = append(processes, pid)
-		}
-	}
-	return processes
-}
-
-// environmentOf returns the environment with which a process has started, or nil if the process has ended or is hidden.
-func environmentOf(pid int) []byte {
-	text, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
-	return text
-}
 
 // IsOwnConnection reports whether the user of this process has opened a connection to a server on this machine.
 func IsOwnConnection(client, server netip.AddrPort) bool {
@@ -77,3 +62,5 @@ func socketAddress(a netip.AddrPort) string {
 	}
 	return fmt.Sprintf("%s:%04X", text.String(), a.Port())
 }
+
+const hidesEnvironments = false

@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !linux || otheros
 
 package proc
 
@@ -14,3 +14,7 @@ func endWithParent(*exec.Cmd) {}
 
 // IsOwnConnection reports that this system does not tell the user of a connection, so that every client needs the password.
 func IsOwnConnection(_, _ netip.AddrPort) bool { return false }
+
+// hidesEnvironments reports that the kernel does not show the environment of the system's own
+// programs, such as /bin/bash on macOS.
+const hidesEnvironments = true

@@ -3,6 +3,7 @@ package proc
 import (
 	"bytes"
 	"context"
+	"regexp"
 	"slices"
 	"time"
 
@@ -22,24 +23,69 @@ const (
 	survivorPause = 500 * time.Millisecond
 )
 
-// withMark returns those of some processes whose environment contains a text.
-func withMark(processes []int, mark string) []int {
-	return slices.DeleteFunc(processes, func(pid int) bool { return !bytes.Contains(environmentOf(pid), []byte(mark)) })
+type process struct {
+	id, parent, session int
+	name                string
+	start               int64 // in a unit of the system
 }
 
-func findSurvivors(ctx context.Context, mark string) []int {
-	if found := withMark(listProcesses(), mark); len(found) > 0 {
+// Family finds the processes of a run.
+type Family struct {
+	mark *regexp.Regexp
+	head process
+}
+
+// NewFamily returns the family of a process that has a mark in the environment of its children.
+func NewFamily(head int, mark string) *Family {
+	// The mark of the first nested run is the beginning of the mark of the tenth.
+	return &Family{regexp.MustCompile(regexp.QuoteMeta(mark) + `(\D|$)`), describe(head)}
+}
+
+// among returns the members among some processes.
+func (f *Family) among(processes []int) []int {
+	return slices.DeleteFunc(processes, func(pid int) bool { return !f.has(pid) })
+}
+
+func (f *Family) has(pid int) bool {
+	environment := environmentOf(pid)
+	if f.mark.Match(environment) {
+		return true
+	}
+	if !hidesEnvironments || bytes.Contains(environment, []byte("\x00PATH=")) {
+		return false
+	}
+	p := describe(pid)
+	return f.mayDescend(p, describe(p.session).id != 0)
+}
+
+// mayDescend judges a process whose environment is hidden. A descendant that outlives the program
+// has an orphan among its ancestors, or is one, and the system does not tell an orphan's former
+// parent. So each orphan that is younger than the run counts, unless it belongs to another terminal
+// or is a service. A wrong guess only keeps the proxy open for longer.
+func (f *Family) mayDescend(p process, sessionHasLeader bool) bool {
+	const initProcess = 1
+	switch {
+	case f.head.id == 0 || p.parent != initProcess || p.start < f.head.start:
+		return false
+	case p.session == p.id || p.session <= initProcess: // Services have such sessions.
+		return slices.Contains([]string{"sh", "bash", "zsh", "dash", "ksh"}, p.name)
+	}
+	return p.session == f.head.session || !sessionHasLeader
+}
+
+func (f *Family) findSurvivors(ctx context.Context) []int {
+	if found := f.among(listProcesses()); len(found) > 0 {
 		return found
 	}
 	task.Sleep(ctx, rescanPause)
-	return withMark(listProcesses(), mark)
+	return f.among(listProcesses())
 }
 
-// AwaitStragglers returns the number of processes with a mark that do not end soon.
-func AwaitStragglers(ctx context.Context, mark string) int {
+// AwaitStragglers returns the number of members that do not end soon.
+func (f *Family) AwaitStragglers(ctx context.Context) int {
 	deadline := time.Now().Add(stragglerPatience)
 	for {
-		found := findSurvivors(ctx, mark)
+		found := f.findSurvivors(ctx)
 		if len(found) == 0 || ctx.Err() != nil {
 			return 0
 		}
@@ -50,13 +96,13 @@ func AwaitStragglers(ctx context.Context, mark string) int {
 	}
 }
 
-// AwaitSurvivors returns when no process has a mark and busy is false, or when ctx ends. It searches all processes only when those
+// AwaitSurvivors returns when no member is left and busy is false, or when ctx ends. It searches all processes only when those
 // that it knows have ended.
-func AwaitSurvivors(ctx context.Context, mark string, busy func() bool) {
+func (f *Family) AwaitSurvivors(ctx context.Context, busy func() bool) {
 	var known []int
 	for ctx.Err() == nil {
-		if known = withMark(known, mark); len(known) == 0 {
-			known = findSurvivors(ctx, mark)
+		if known = f.among(known); len(known) == 0 {
+			known = f.findSurvivors(ctx)
 		}
 		if len(known) == 0 && !busy() {
 			return

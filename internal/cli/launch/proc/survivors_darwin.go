@@ -20,3 +20,16 @@ func environmentOf(pid int) []byte {
 	text, _ := unix.SysctlRaw("kern.procargs2", pid)
 	return text
 }
+
+// describe returns the zero value for a process that has ended.
+func describe(pid int) process {
+	info, err := unix.SysctlKinfoProc("kern.proc.pid", pid)
+	session, sessionErr := unix.Getsid(pid)
+	if err != nil || sessionErr != nil {
+		return process{}
+	}
+	return process{
+		id: pid, parent: int(info.Eproc.Ppid), session: session,
+		name: unix.ByteSliceToString(info.Proc.P_comm[:]), start: info.Proc.P_starttime.Nano(),
+	}
+}

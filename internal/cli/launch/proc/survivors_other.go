@@ -7,3 +7,5 @@ package proc
 func listProcesses() []int { return nil }
 
 func environmentOf(int) []byte { return nil }
+
+func describe(int) process { return process{} }

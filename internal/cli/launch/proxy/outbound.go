@@ -11,12 +11,15 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/net/http/httpproxy"
 	"golang.org/x/net/proxy"
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
+	"github.com/openclaw/clawd/internal/cli/launch/sysnet"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
 )
 
@@ -26,19 +29,60 @@ const connectPatience = 30 * time.Second
 // Outbound reaches other hosts as the program would have: through the user's proxy, if there is one, and with the user's roots.
 type Outbound struct {
 	Transport *http.Transport
-	proxyFor  func(*url.URL) (*url.URL, error)
+	own       httpproxy.Config
+	system    sysnet.System
+
+	mu      sync.Mutex
+	proxies sysnet.Proxies
+	readAt  time.Time
 }
 
-func NewOutbound(own environ.Variables) *Outbound {
-	settings := httpproxy.Config{
+// NewOutbound uses the proxies in the user's variables, or else the proxies of the system.
+func NewOutbound(own environ.Variables, system sysnet.System) *Outbound {
+	o := &Outbound{Transport: http.DefaultTransport.(*http.Transport).Clone()}
+	o.own = httpproxy.Config{
 		HTTPProxy:  cmp.Or(own.EitherCase("HTTP_PROXY"), own.EitherCase("ALL_PROXY")),
 		HTTPSProxy: cmp.Or(own.EitherCase("HTTPS_PROXY"), own.EitherCase("ALL_PROXY")),
 		NoProxy:    own.EitherCase("NO_PROXY"),
 	}
-	o := &Outbound{Transport: http.DefaultTransport.(*http.Transport).Clone(), proxyFor: settings.ProxyFunc()}
+	if o.own.HTTPProxy == "" && o.own.HTTPSProxy == "" && o.own.NoProxy != "*" {
+		o.system = system
+	}
 	o.Transport.Proxy = func(r *http.Request) (*url.URL, error) { return o.proxyFor(r.URL) }
 	o.Transport.TLSClientConfig = &tls.Config{RootCAs: wiring.UpstreamRoots(own)}
 	return o
+}
+
+// systemProxies reads the settings again from time to time, because a laptop changes its network.
+func (o *Outbound) systemProxies() sysnet.Proxies {
+	const life = 10 * time.Second
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if time.Since(o.readAt) > life {
+		o.proxies = o.system.Proxies()
+		o.readAt = time.Now()
+	}
+	return o.proxies
+}
+
+// IgnoresScript reports that only a script of the system knows the proxy.
+func (o *Outbound) IgnoresScript() bool {
+	system := o.systemProxies()
+	return system.HasScript && system.HTTPS == ""
+}
+
+// proxyFor returns nil for a direct connection.
+func (o *Outbound) proxyFor(target *url.URL) (*url.URL, error) {
+	system := o.systemProxies()
+	if system.SkipsSimpleHosts && !strings.ContainsAny(target.Hostname(), ".:") {
+		return nil, nil
+	}
+	settings := httpproxy.Config{
+		HTTPProxy:  cmp.Or(o.own.HTTPProxy, system.HTTP),
+		HTTPSProxy: cmp.Or(o.own.HTTPSProxy, system.HTTPS),
+		NoProxy:    o.own.NoProxy + "," + system.Exceptions,
+	}
+	return settings.ProxyFunc()(target)
 }
 
 // dial opens a connection for a tunnel to host:port.

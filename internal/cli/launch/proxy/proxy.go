@@ -20,6 +20,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cli/launch/proc"
 	"github.com/openclaw/clawd/internal/cli/launch/runreport"
+	"github.com/openclaw/clawd/internal/cli/launch/sysnet"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
 	"github.com/openclaw/clawd/internal/listener"
 )
@@ -59,7 +60,7 @@ func Open(w *wiring.Wiring, front Handler, out *Outbound, log *runreport.Log) (_
 	if p.authority, err = newAuthority(w.Session, w.Sites, time.Now()); err != nil {
 		return nil, fmt.Errorf("cannot create the certificate authority of the run: %w", err)
 	}
-	if w.Trust, err = wiring.WriteBundles(w.Scratch, w.Own, p.authority.pem()); err != nil {
+	if w.Trust, err = wiring.WriteBundles(w.Scratch, w.Own, sysnet.Local(), p.authority.pem()); err != nil {
 		return nil, fmt.Errorf("cannot write the certificate of the run: %w", err)
 	}
 	if err := w.WritePythonModules(); err != nil {
@@ -69,6 +70,7 @@ func Open(w *wiring.Wiring, front Handler, out *Outbound, log *runreport.Log) (_
 	if err != nil {
 		return nil, err
 	}
+	w.ProxiesHTTP = out.systemProxies().HTTP != ""
 	w.ProxyAddr = l.Addr().String()
 	if p.redirected, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		return nil, errors.Join(err, l.Close())

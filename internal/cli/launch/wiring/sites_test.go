@@ -69,7 +69,7 @@ func TestBundlesKeepTheRootsOfTheUser(t *testing.T) {
 	if err := os.WriteFile(company, []byte("COMPANY"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	variables, err := WriteBundles(dir, environ.Variables{"SSL_CERT_FILE": company, "NODE_EXTRA_CA_CERTS": company}, []byte("RUN\n"))
+	variables, err := WriteBundles(dir, environ.Variables{"SSL_CERT_FILE": company, "NODE_EXTRA_CA_CERTS": company}, nil, []byte("RUN\n"))
 	if err != nil {
 		t.Fatal(err)
 	}

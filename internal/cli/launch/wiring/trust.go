@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
+	"github.com/openclaw/clawd/internal/cli/launch/sysnet"
 )
 
 var (
@@ -20,7 +21,9 @@ var (
 
 // WriteBundles writes files into dir that have the roots which each client would have trusted anyway, and the authority of the run.
 // It returns the variables that name these files.
-func WriteBundles(dir string, own environ.Variables, authority []byte) (environ.Variables, error) {
+func WriteBundles(dir string, own environ.Variables, system sysnet.System, authority []byte) (environ.Variables, error) {
+	// Each of the variables turns the keychain off in some clients, so each file has its roots.
+	authority = append(system.Roots(), authority...)
 	variables := environ.Variables{}
 	write := func(roots []byte, names ...string) error {
 		path := filepath.Join(dir, strings.ToLower(names[0])+".pem")
@@ -46,7 +49,11 @@ func WriteBundles(dir string, own environ.Variables, authority []byte) (environ.
 		}
 		path := filepath.Join(dir, "own-"+strings.ToLower(name)+".pem")
 		variables[name] = path
-		if err := os.WriteFile(path, slices.Concat(readRoots(own[name]), authority), 0o600); err != nil {
+		roots := readRoots(own[name])
+		if system != nil && name == "SSL_CERT_FILE" { // Earlier releases needed the root of a company there.
+			roots = usual
+		}
+		if err := os.WriteFile(path, slices.Concat(roots, authority), 0o600); err != nil {
 			return nil, err
 		}
 	}

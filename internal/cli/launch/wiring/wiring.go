@@ -33,8 +33,11 @@ type Wiring struct {
 	// These are known when the run listens.
 	Addr, ProxyAddr string            // of the sidecar and of the proxy
 	Trust           environ.Variables // the variables that make clients trust the authority of the run
-	preloadOption   string
-	SearchPaths     environ.Variables // the directories that the run puts first in variables such as PATH
+	// ProxiesHTTP sends plain HTTP through the run, too. Python ignores all proxies of the system
+	// as soon as one variable names a proxy.
+	ProxiesHTTP   bool
+	preloadOption string
+	SearchPaths   environ.Variables // the directories that the run puts first in variables such as PATH
 }
 
 // New finds the providers in an environment. models are as in Request.
@@ -308,7 +311,7 @@ func (w *Wiring) setProxies(env environ.Variables) {
 	proxyURL := "http://" + w.Session + ":" + w.Password + "@" + w.ProxyAddr // The name of the user tells the run.
 	entries := strings.Fields(strings.ReplaceAll(direct, ",", " "))
 	kept := slices.DeleteFunc(slices.Clone(entries), w.Sites.bypassedBy)
-	if len(kept) < len(entries) {
+	if w.ProxiesHTTP || len(kept) < len(entries) {
 		env.SetBothCases("HTTP_PROXY", proxyURL) // The proxy of the run still applies the entries that the program has lost.
 	}
 	env.SetBothCases("NO_PROXY", strings.Join(append(kept, "localhost", "127.0.0.1", "::1"), ","))
