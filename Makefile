@@ -44,8 +44,8 @@ ABUSE   := test/abuse
 UI      := test/console
 GATEWAY := test/gateways
 RELEASE := tools/release
-# The load generator and the measurements that use it compile only on Linux.
-NOT_HERE := $(if $(filter Linux,$(shell uname)),,bench/load bench/run bench/surge)
+# The load generator and the measurements that use it compile only on Linux. The boot scripts of AWS need its tools.
+NOT_HERE := $(if $(filter Linux,$(shell uname)),,bench/load bench/run bench/surge terraform/test/boot)
 # Tests that explore many schedules in virtual time.
 SIMS    := test/sim test/crash test/accuracy
 # Packages that are called concurrently, and those under them that are not.
@@ -117,6 +117,7 @@ CI_STEPS      := "test" \
 	+ "sdk-typescript sdk-python sdk-lint ui-lint compat-test" "check ui-short doc-redis" \
 	+ "race-short e2e-root chaos-short upgrade-test"
 RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-test" \
+	+ "mac-test" \
 	+ "sdk-guides" \
 	+ "observe-test gateway-test agents-short calls-short providers-check bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" \
 	+ "sim sim-store sim-admin properties sdk-properties mutants" \
@@ -142,6 +143,11 @@ ci: ## The second tier, which .ci/run calls: make test, lint, types, race detect
 
 release-check: ## The third tier: gateways, real agents, packages, Helm, Terraform, other systems, new seeds, fuzzing, planted bugs (root)
 	@$(call tier,$(RELEASE_STEPS),'make test' $(CI_NOTE))
+
+.PHONY: mac-test
+mac-test: ## make test with the code for other systems, and under restrictions of macOS; STEP=doc runs one step (root)
+	@tools/need.sh zsh=zsh unshare=util-linux ip=iproute2
+	@status=0; tools/mac/run.sh $(MAKE) $(STEP) || status=$$?; $(MAKE) build; exit $$status
 
 RUNS ?= 10
 STEP ?= test

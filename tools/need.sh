@@ -10,12 +10,12 @@ for pair in "$@"; do
 done
 [ ${#missing[@]} -gt 0 ] || exit 0
 
-exec 8>"${TMPDIR:-/tmp}/clawd-need.lock" # steps that run at the same time share one package manager
-flock 8
 if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
 	echo "need: MISSING: install the packages ${missing[*]} (commands: $*)" >&2
 	exit 1
 fi
+exec 8>"${TMPDIR:-/tmp}/clawd-need.lock" # steps that run at the same time share one package manager
+flock 8
 echo "need: installing ${missing[*]}" >&2
 export DEBIAN_FRONTEND=noninteractive
 # The package list of a new machine is empty or old, and an install before may have been

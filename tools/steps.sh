@@ -9,7 +9,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-trap 'trap - TERM; kill 0' INT TERM # background jobs ignore Ctrl-C
+trap 'trap "" TERM; kill 0; wait; exit 130' INT TERM # background jobs ignore Ctrl-C
 TIMEFORMAT='%0R %0U %0S'
 
 run() { # TARGET LANES

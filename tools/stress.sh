@@ -9,7 +9,7 @@ logs=bin/stress/$(date -u +%Y%m%dT%H%M%S)-$$
 mkdir -p "$logs"
 
 spinners=()
-trap 'kill "${spinners[@]}"' EXIT
+trap 'kill "${spinners[@]}"; wait' EXIT
 for _ in $(seq "$(getconf _NPROCESSORS_ONLN)"); do
 	while kill -0 $$ 2>/dev/null; do :; done & # ends with this script, even after kill -9
 	spinners+=($!)

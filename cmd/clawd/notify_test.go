@@ -22,7 +22,10 @@ type systemd struct {
 
 func newSystemd(t *testing.T) *systemd {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "notify")
+	dir, err := os.MkdirTemp("/tmp", "") // The path of a socket has at most 104 bytes on macOS.
+	must(err)
+	t.Cleanup(func() { must(os.RemoveAll(dir)) })
+	path := filepath.Join(dir, "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)

@@ -49,7 +49,7 @@ and how often the downstream would have been overloaded:
 
   clawd replay --trace requests.csv.gz --pool-capacity 120
   clawd replay --world surge --pool-capacity 28000 --max-queue-delay 50ms --policy static`,
-		Example: `  zcat access.log.*.gz | clawd replay --trace - --policy 1000/1h
+		Example: `  gzip -dc access.log.*.gz | clawd replay --trace - --policy 1000/1h
   clawd replay --trace requests.csv.gz --pool-capacity 120 --nodes 5 --json
   clawd replay --world steady --pool-capacity 16000 --max-queue-delay 50ms --brownout 100:160:0.4`,
 		RunE: func(*cobra.Command, []string) error { return c.replay(&f) },

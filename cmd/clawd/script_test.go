@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
@@ -48,6 +49,7 @@ func TestScript(t *testing.T) {
 			return err
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"setnow":     setNow,
 			"exits":      exits,
 			"answers":    answers,
 			"json":       jsonHas,
@@ -184,4 +186,9 @@ func writeAnswer(w http.ResponseWriter, r *http.Request, code int, text string) 
 	}
 	w.WriteHeader(code)
 	_, _ = io.Copy(w, bytes.NewBufferString(text))
+}
+
+// setNow puts the time into $NOW. The date of macOS cannot print milliseconds.
+func setNow(ts *testscript.TestScript, _ bool, _ []string) {
+	ts.Setenv("NOW", time.Now().UTC().Format("2006-01-02T15:04:05.000Z"))
 }

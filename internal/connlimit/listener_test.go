@@ -18,18 +18,40 @@ type fixture struct {
 	t        *testing.T
 	listener *Listener
 	in       chan net.Conn
+	from     chan string
 
 	mu      sync.Mutex
 	refused map[bool]int // by whether the limit of an address was reached
 }
+
+// disguising gives each connection the next address of a channel. macOS has only 127.0.0.1.
+type disguising struct {
+	net.Listener
+	from chan string
+}
+
+func (l disguising) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return disguised{c.(*net.TCPConn), &net.TCPAddr{IP: net.ParseIP(<-l.from)}}, nil
+}
+
+type disguised struct {
+	*net.TCPConn
+	from net.Addr
+}
+
+func (c disguised) RemoteAddr() net.Addr { return c.from }
 
 func open(t *testing.T, b Bounds) *fixture {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &fixture{t: t, in: make(chan net.Conn, 16), refused: map[bool]int{}}
-	h.listener = New(l, Options{Bounds: b, Refusal: []byte("full"), Refused: func(_ net.Addr, perAddress bool) {
+	h := &fixture{t: t, in: make(chan net.Conn, 16), from: make(chan string, 16), refused: map[bool]int{}}
+	h.listener = New(disguising{l, h.from}, Options{Bounds: b, Refusal: []byte("full"), Refused: func(_ net.Addr, perAddress bool) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.refused[perAddress]++
@@ -54,10 +76,11 @@ func open(t *testing.T, b Bounds) *fixture {
 	return h
 }
 
-// visit dials from an address of this machine.
+// visit opens a connection that seems to come from an address.
 func (h *fixture) visit(from string) net.Conn {
 	h.t.Helper()
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: 5 * time.Second}
+	h.from <- from
+	d := net.Dialer{Timeout: 5 * time.Second}
 	c, err := d.Dial("tcp", h.listener.Addr().String())
 	if err != nil {
 		h.t.Fatal(err)

@@ -2,6 +2,7 @@ package docs
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,9 @@ import (
 
 	"github.com/openclaw/clawd/test/process"
 )
+
+// shell runs the commands. `make mac-test` chooses zsh.
+var shell = cmp.Or(os.Getenv("TEST_SHELL"), "bash")
 
 const (
 	commandLimit  = 20 * time.Minute // a cold build is one of the commands
@@ -122,7 +126,7 @@ func (s *session) start(ctx context.Context, command string) error {
 		public = m[1]
 	}
 	p, err := process.Start(process.Command{
-		Argv: []string{"bash", "-c", "exec env " + strings.TrimSuffix(strings.TrimSpace(command), "&")},
+		Argv: []string{shell, "-c", "exec env " + strings.TrimSuffix(strings.TrimSpace(command), "&")},
 		Dir:  s.dir,
 		Env:  slices.Concat(env, s.env(), s.settings),
 		Log:  filepath.Join(s.logs, fmt.Sprintf("node-%d.log", len(s.nodes))),
@@ -171,9 +175,9 @@ func (s *session) try(ctx context.Context, command string, want []string) error 
 	}
 	file, sources := strings.CutPrefix(command, "source ")
 	if sources {
-		command += ` && for name in $(sed -n 's/^export \([A-Za-z0-9_]*\)=.*/\1/p' ` + file + `); do echo "$name=${!name}"; done`
+		command += ` && for name in $(sed -n 's/^export \([A-Za-z0-9_]*\)=.*/\1/p' ` + file + `); do echo "$name=$(printenv "$name")"; done`
 	}
-	cmd := exec.CommandContext(ctx, "bash", "-c", command)
+	cmd := exec.CommandContext(ctx, shell, "-c", command)
 	cmd.Dir = s.dir
 	cmd.Env = slices.Concat(os.Environ(), s.env(), []string{"CLAWD_ADDR=http://" + public}, s.exported)
 	var out bytes.Buffer

@@ -18,7 +18,7 @@ from_registry() {
 }
 
 work=$(mktemp -d)
-trap 'kill "$clawd" 2>/dev/null || true; rm -rf "$work"' EXIT
+trap 'kill "$clawd" 2>/dev/null && wait "$clawd" || true; rm -rf "$work"' EXIT
 npm pack --silent --pack-destination "$work" >/dev/null
 echo '{"private":true,"type":"module"}' >"$work/package.json"
 npm install --prefix "$work" --no-audit --no-fund --loglevel=error "$work"/*.tgz
