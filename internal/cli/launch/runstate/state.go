@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"time"
 
@@ -255,6 +256,7 @@ const readyReport = "ready"
 // Serve runs the node of a State until its last user has left. Only the process that Open starts may call it, and
 // it must exit afterwards: that releases its locks.
 func Serve(ctx context.Context, dir, version string) error {
+	runtime.GOMAXPROCS(1) // With more processors, each timer wakes several threads.
 	s := &State{dir: dir}
 	lock, err := s.receiveLock(ctx)
 	if errors.Is(err, errLocked) {
@@ -308,6 +310,8 @@ func (s *State) openNode(ctx context.Context, version string) (*node.Node, error
 	n, err := node.Open(ctx, node.Options{
 		Name: "run", DataDir: data, HTTPAddr: AnyPort, PeerAddr: AnyPort, GossipAddr: AnyPort, NoConsole: true, Version: version,
 		AdminKeyFile: filepath.Join(s.dir, keyFile), GossipKey: gossipKey[:], PeerSecret: peerSecret[:], SmallStore: true,
+		// Holds and settlements ask for their own flush, so the timers only wake an idle laptop.
+		FlushInterval: 5 * time.Second, GossipProbeInterval: 30 * time.Second,
 		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	if err != nil {
