@@ -27,7 +27,8 @@ func (e *pebbleEngine) fileSystem() vfs.FS { return e.fs }
 
 // Backup writes a consistent copy of all commits so far to dir, which must be empty or missing.
 // Commits continue meanwhile. On the same file system, tables are hard links: this is cheap,
-// but copy them to another disk to protect them against the failure of this one.
+// but copy them to another disk to protect them against the failure of this one. If a block of
+// the store is damaged, the error wraps ErrCorrupt.
 func (s *Store) Backup(dir string) (BackupManifest, error) { return s.BackupAt(dir, time.Now()) }
 
 // BackupAt is Backup with the time to record in the manifest.
@@ -63,7 +64,10 @@ func (s *Store) backup(e checkpointer, dir string, now time.Time) (BackupManifes
 	if found {
 		m.Node = self.Node.String()
 	}
-	m.Files, err = listFiles(fsys, data)
+	err = verifyContent(fsys, data, true)
+	if err == nil {
+		m.Files, err = listFiles(fsys, data)
+	}
 	if err == nil {
 		err = writeManifest(fsys, dir, m)
 	}

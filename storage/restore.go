@@ -49,7 +49,11 @@ func fillWhole(fsys vfs.FS, dir string, fill func(part string) error) error {
 	if err := makeDir(fsys, part); err != nil {
 		return err
 	}
-	if err := firstError(fill(part), syncDir(fsys, part)); err != nil {
+	err := fill(part)
+	if err == nil {
+		err = verifyContent(fsys, part, false) // earlier releases have backed up damaged stores
+	}
+	if err := firstError(err, syncDir(fsys, part)); err != nil {
 		return errors.Join(err, fsys.RemoveAll(part))
 	}
 	if err := removeIfExists(fsys, dir); err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// alwaysKept is how many backups stay whatever their age, which depends on a clock.
+	// alwaysKept is how many backups stay however short the retention is.
 	alwaysKept = 3
 	// maxTurn limits the length of a turn.
 	maxTurn = 5 * time.Minute
@@ -113,7 +113,9 @@ func (s *Schedule) deleteOld(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, a := range list[min(len(list), alwaysKept):] {
+	// An age depends on a clock, so as many backups stay as the schedule writes within the retention.
+	kept := max(alwaysKept, int(s.Settings.Retention/s.Settings.Interval))
+	for _, a := range list[min(len(list), kept):] {
 		if s.Now().Sub(a.Created) <= s.Settings.Retention {
 			continue
 		}

@@ -72,7 +72,7 @@ func TestOneNodeWritesEachBackup(t *testing.T) {
 			t.Errorf("after a restart, the nodes wrote %v", written)
 		}
 		time.Sleep(1000 * time.Hour) // of the bubble
-		if written, _ := runNodes(t, dir, 30*time.Minute, healthy); written != [3]int{1, 0, 0} || files(t, dir) != alwaysKept+len(kept) {
+		if written, _ := runNodes(t, dir, 30*time.Minute, healthy); written != [3]int{1, 0, 0} || files(t, dir) != 5+len(kept) {
 			t.Errorf("after a long pause, the nodes wrote %v and kept %d files", written, files(t, dir))
 		}
 	})
