@@ -5438,6 +5438,8 @@ components:
       required: [now_ms, pulses]
       properties:
         now_ms: { type: integer, description: "Unix time, by the clock of the samples." }
+        clock_error_ms: { type: integer, description: "The node's wall clock minus now_ms, while the node follows the time of its peers." }
+        unproven_seconds: { type: integer, description: "How far now_ms has jumped ahead within the last day." }
         pulses:
           type: array
           maxItems: 300

@@ -74,7 +74,7 @@ type Clock struct{ last atomic.Uint64 }
 func NewClock() *Clock { return new(Clock) }
 
 // Now returns a time later than any that Now returned before, even if wallMS does not advance or
-// goes back. It never returns zero.
+// goes back, until Rewind is called. It never returns zero.
 func (c *Clock) Now(wallMS int64) HLC { return c.NowAfter(wallMS, 0) }
 
 // NowAfter is Now for a write that must be later than floor, the version that it replaces. So a
@@ -110,6 +110,17 @@ func (c *Clock) Observe(remote HLC, wallMS int64) (within bool) {
 	}
 }
 
+// maxLead is how far a Clock may be ahead of the wall time before Rewind sets it back.
+const maxLead = time.Minute
+
+// Rewind sets the clock back after a wrong wall clock was corrected, as a restart would. Otherwise,
+// all writes would be dated in the future. A write still follows the version that it replaces.
+func (c *Clock) Rewind(wallMS int64) {
+	for last := c.last.Load(); HLC(last).WallMS() > wallMS+maxLead.Milliseconds(); last = c.last.Load() {
+		c.last.CompareAndSwap(last, uint64(NewHLC(wallMS, 0)))
+	}
+}
+
 func withinSkew(t HLC, wallMS int64) bool {
 	return t.WallMS() <= NewHLC(wallMS, 0).WallMS()+MaxSkew.Milliseconds()
 }
@@ -120,4 +131,23 @@ type Instant struct {
 	Mono int64 // nanoseconds of a clock that never goes back
 
 	Micros uint16 // microseconds of the wall clock beyond Wall, below 1000
+
+	// Unproven is the number of seconds by which Wall has lately jumped ahead of the elapsed time.
+	Unproven uint32
 }
+
+// Proven returns the wall time without its recent jumps. Deletions go by this time, because the
+// correction of a clock cannot undo them.
+func (i Instant) Proven() int64 { return i.Wall - int64(i.Unproven)*1000 }
+
+// ProvenFor is Proven for data with a version. What was written after the jumps ages by Wall.
+func (i Instant) ProvenFor(version HLC) int64 {
+	if withinSkew(version, i.Proven()) {
+		return i.Proven()
+	}
+	return i.Wall
+}
+
+// Misdated reports whether a past event has a time, in unix ms, that only a wrong clock explains.
+// Later events need not be dated after it.
+func (i Instant) Misdated(ms int64) bool { return ms > i.Wall+time.Hour.Milliseconds() }

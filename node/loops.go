@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/cluster/health"
@@ -21,14 +20,12 @@ import (
 var ErrReplaced = errors.New("a process that started later runs with the identity of this node, on a copy of its data; " +
 	"start one of the two with an empty data directory")
 
-// tickLoop applies the changes of the replica that depend on time alone, and compares the
-// clocks.
+// tickLoop applies the changes of the replica that depend on time alone.
 func (n *Node) tickLoop(ctx context.Context) error {
-	last := n.now()
-	clock := health.ClockWatch{Status: n.health}
 	heap := gcpacer.Pacer{Headroom: n.options.HeapHeadroom}
 	return task.Every(ctx, n.options.tuning.tickInterval, func() {
 		now := n.now()
+		n.replica.Node.Clock.Rewind(now.Wall)
 		n.replica.Tick(now)
 		n.service.ReportDueWarnings()
 		heap.Adjust()
@@ -40,8 +37,6 @@ func (n *Node) tickLoop(ctx context.Context) error {
 		}
 		n.auditor.Sync()
 		n.clusterID.Follow(now)
-		clock.Tick(time.Duration(now.Wall-last.Wall)*time.Millisecond, time.Duration(now.Mono-last.Mono))
-		last = now
 		n.noteBlockedUDP()
 		n.noteBrokenReferences()
 		n.health.Note(health.ReasonRedis, n.refusals.Warning(n.options.Now()))

@@ -19,6 +19,8 @@ type metrics struct {
 
 	diskFree, diskTotal prometheus.Gauge
 
+	clockError prometheus.Gauge
+
 	planSeconds prometheus.Histogram
 	planErrors  prometheus.Counter
 
@@ -34,6 +36,8 @@ func newMetrics(r *telemetry.Registry) *metrics {
 
 		diskFree:  r.Gauge("clawd_disk_free_bytes", "Free space on the disk of the data directory."),
 		diskTotal: r.Gauge("clawd_disk_size_bytes", "Size of the disk of the data directory."),
+
+		clockError: r.Gauge("clawd_clock_error_seconds", "Wall clock minus the time of the cluster; 0 while the node trusts its wall clock."),
 
 		planSeconds: r.Histogram("clawd_refill_plan_duration_seconds", "Time to plan all pools and adaptive rates.",
 			.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1),

@@ -57,9 +57,9 @@ func runOnce(ctx context.Context, o Options) error {
 
 // Node is a running peer.
 type Node struct {
-	options   Options // with defaults
+	options   Options // with defaults; Now returns the trusted time
 	log       *slog.Logger
-	epoch     time.Time // of the monotonic clock
+	clock     *clock
 	id        identity
 	clusterID peering.ClusterIdentity
 	advertise advertisement
@@ -178,7 +178,7 @@ func (n *Node) reopenEmpty(ctx context.Context, cause error) (*Node, error) {
 	if err := n.cleanups.run(ctx); err != nil {
 		n.log.Debug("the node with the corrupt store did not end well", "error", err)
 	}
-	anew := newNode(n.options)
+	anew := n.successor()
 	anew.rebuilt = true
 	if err := setCorruptAside(n.options, cause); err != nil {
 		return anew, err
@@ -193,17 +193,26 @@ func (n *Node) reopenAsNewNode(ctx context.Context, cause error) (*Node, error) 
 	if err := n.cleanups.run(ctx); err != nil {
 		return n, errors.Join(cause, err)
 	}
-	anew := newNode(n.options)
+	anew := n.successor()
 	anew.newIdentity = n.restored && !n.forgotten
 	return anew, anew.open(ctx)
 }
 
+// successor returns a node with the options of this one.
+func (n *Node) successor() *Node {
+	o := n.options
+	o.Now = n.clock.source
+	return newNode(o)
+}
+
 func newNode(o Options) *Node {
 	o.Logger = withoutKeys(o.Logger)
+	trusted := newClock(o.Now, timeSlept)
+	o.Now = trusted.now
 	n := &Node{
 		options:   o,
 		log:       o.Logger,
-		epoch:     o.Now(),
+		clock:     trusted,
 		guard:     access.NewGuard(access.Options{Strict: o.StrictAuth, OpenToAll: o.Insecure}),
 		waiters:   flush.NewWaiters(),
 		health:    health.New(o.Logger),
@@ -234,13 +243,7 @@ func newNode(o Options) *Node {
 // finish closes Done.
 func (n *Node) finish() { n.doneOnce.Do(func() { close(n.done) }) }
 
-// instant converts a time to the two clocks of the replica. The monotonic one starts at 1,
-// since 0 means never.
-func (n *Node) instant(t time.Time) crdt.Instant {
-	return crdt.Instant{Wall: t.UnixMilli(), Mono: t.Sub(n.epoch).Nanoseconds() + 1, Micros: uint16(t.Nanosecond() / 1000 % 1000)}
-}
-
-func (n *Node) now() crdt.Instant { return n.instant(n.options.Now()) }
+func (n *Node) now() crdt.Instant { return n.clock.instant() }
 
 // HTTPAddr is the address of the public listener, with the port really used.
 func (n *Node) HTTPAddr() string { return n.bound.http }

@@ -87,6 +87,7 @@ func (n *Node) openStore() error {
 	}
 	n.disk.Watch(n.store)
 	n.forgetFailure()
+	n.resumeClock()
 	if err := errors.Join(n.openBackups(), n.adoptRestored(n.certified)); err != nil {
 		return err
 	}
@@ -278,6 +279,7 @@ func (n *Node) openGossip(s *sockets) error {
 	}
 	n.exchange.Membership, n.duplicates = n.membership, n.newDuplicates()
 	n.group.Go("join", n.search.Run)
+	n.group.Go("clock", n.clockLoop)
 	return nil
 }
 

@@ -92,15 +92,19 @@ func (b *Budget) Has(unit byte, startMS int64) bool {
 // Rolls reports whether unused amounts carry over to the next period.
 func (b *Budget) Rolls() bool { return b.rollover > 0 }
 
-// Period returns the period of an instant. It never goes back: when the clock
-// does, the period that began last goes on.
+// periodSlack is how long before its start, in ms, an instant still belongs to a period that has
+// begun. Concurrent calls read the clock in any order.
+const periodSlack = 60_000
+
+// Period returns the period of the present instant. A period that has begun goes on if the clock
+// goes back a little. After a larger correction, the earlier period returns with its sum.
 func (b *Budget) Period(wallMS int64) *Period {
 	p := b.now.Load()
-	if p != nil && wallMS < p.End {
+	if p != nil && wallMS < p.End && wallMS >= p.Start-periodSlack {
 		return p
 	}
 	next := b.PeriodAt(wallMS)
-	for p == nil || p.Start < next.Start {
+	for p == nil || p.Start < next.Start || wallMS < p.Start-periodSlack {
 		if b.now.CompareAndSwap(p, next) {
 			return next
 		}

@@ -73,6 +73,9 @@ type PulseHistory struct {
 type PeerPulses struct {
 	NowMS  int64   `json:"now_ms"` // on the clock of the samples
 	Pulses []Pulse `json:"pulses"` // oldest first
+
+	ClockErrorMS    int64  `json:"clock_error_ms,omitempty"`   // the node's wall clock minus NowMS
+	UnprovenSeconds uint32 `json:"unproven_seconds,omitempty"` // by which NowMS has jumped ahead within the last day
 }
 
 // Names of the events of the stream.

@@ -277,7 +277,7 @@ func timeText(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01
 // late record cannot restore a key. It keeps admin keys: without any key, a cluster would admit callers without one.
 func (s *Service) CollectKeys() {
 	now := s.Now()
-	long := now.Wall - deadKeysStay.Milliseconds()
+	long := now.Proven() - deadKeysStay.Milliseconds()
 	s.forgetKeys(slices.DeleteFunc(s.Guard.Keys(), func(k access.Key) bool {
 		return k.Role == access.Admin || k.Live(now.Wall) || k.Ends >= long
 	}))

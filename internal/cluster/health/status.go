@@ -52,7 +52,7 @@ const (
 	ReasonSlow     Reason = "slow_disk"      // a flush takes longer than a second
 	ReasonDisk     Reason = "disk_space"     // the disk is nearly full: changes are in memory only
 	ReasonAlone    Reason = "alone"          // no other member is reachable
-	ReasonClock    Reason = "clock"          // the wall clock moved backwards
+	ReasonClock    Reason = "clock"          // the wall clock has jumped, or differs from most others
 	ReasonRejected Reason = "outcast"        // peers reject what this node sends
 	ReasonIdentity Reason = "identity"       // another process has the name or the id of this node
 	ReasonMembers  Reason = "members"        // a member has failed, or has the name of another one

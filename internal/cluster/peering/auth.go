@@ -112,14 +112,15 @@ func (a *Auth) Check(r *http.Request) (crdt.NodeID, error) {
 	}
 	ms, err := strconv.ParseInt(r.Header.Get(FieldTime), 10, 64)
 	now := a.now()
-	if age := now.Sub(time.UnixMilli(ms)); err != nil || age > MacAge || age < -MacAge {
+	untimely := now.Sub(time.UnixMilli(ms)).Abs() > MacAge
+	if err != nil || untimely && !asksForTime(r) {
 		return 0, errOldCall
 	}
 	node, err := crdt.ParseNodeID(r.Header.Get(FieldNode))
 	if err != nil {
 		return 0, ErrNotSigned
 	}
-	if !a.first(r.Header.Get(FieldNonce), now) {
+	if !untimely && !a.first(r.Header.Get(FieldNonce), now) {
 		return 0, errReplayed
 	}
 	return node, nil

@@ -277,7 +277,8 @@ var errBucket = fmt.Errorf("%w: no such bucket", antientropy.ErrMalformed)
 // PeerPulses implements api.PeerBackend.
 func (p Backend) PeerPulses(after uint64) wire.PeerPulses {
 	list, _ := p.Activity.Since(after)
-	out := wire.PeerPulses{NowMS: p.Now().Wall, Pulses: make([]wire.Pulse, 0, len(list))}
+	out := p.OwnClock()
+	out.Pulses = make([]wire.Pulse, 0, len(list))
 	for i := range list {
 		out.Pulses = append(out.Pulses, wire.Pulse{Seq: list[i].Seq, AtMS: list[i].AtMS, Limiter: list[i].Limiter})
 	}

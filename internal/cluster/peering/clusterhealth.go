@@ -25,10 +25,10 @@ import (
 // another one has failed.
 
 const (
-	// maxSkew is how far the clock of a member may differ from this node's. A
+	// MaxSkew is how far the clock of a member may differ from this node's. A
 	// member's clock is known by its hybrid timestamps, which follow those of other
 	// members by at most 5 s, so a smaller bound would blame the wrong ones.
-	maxSkew = 10 * time.Second
+	MaxSkew = 10 * time.Second
 	// silentIntervals is how many idle pages of a live member may be missing before
 	// this node checks whether it still accepts connections. Gossip takes some
 	// seconds longer to declare a member failed.
@@ -178,7 +178,7 @@ func describeSkew(infos []replication.MemberInfo) string {
 			continue
 		}
 		alive++
-		if m.ClockSkew.Abs() <= maxSkew {
+		if m.ClockSkew.Abs() <= MaxSkew {
 			continue
 		}
 		side := "ahead"
@@ -194,7 +194,7 @@ func describeSkew(infos []replication.MemberInfo) string {
 	if len(apart) == alive && alive > 1 {
 		whose = "all others differ, so the clock of this node is probably wrong"
 	}
-	return fmt.Sprintf("the clocks of members differ by more than %v: %s; %s", maxSkew, strings.Join(apart, ", "), whose)
+	return fmt.Sprintf("the clocks of members differ by more than %v: %s; %s", MaxSkew, strings.Join(apart, ", "), whose)
 }
 
 // describeDefaults names the members with another default policy. Members before

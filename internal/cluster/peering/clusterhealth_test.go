@@ -18,7 +18,7 @@ func TestClocksThatDifferAreReported(t *testing.T) {
 		members []replication.MemberInfo
 		want    string
 	}{
-		{[]replication.MemberInfo{self, at("b", maxSkew), at("c", -maxSkew)}, ""},
+		{[]replication.MemberInfo{self, at("b", MaxSkew), at("c", -MaxSkew)}, ""},
 		{[]replication.MemberInfo{self, at("b", 0), at("c", 24*time.Hour)}, "c is 24h0m0s ahead"},
 		{[]replication.MemberInfo{self, at("b", -time.Minute), at("c", -time.Minute)}, "this node"},
 		{[]replication.MemberInfo{self, {Name: "gone", Gone: "left", State: replication.PeerAlive, ClockSkew: time.Hour}}, ""},

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
@@ -42,6 +43,7 @@ type Exchange struct {
 	Replica     *replica.Replica
 	Activity    *telemetry.Activity
 	Now         func() crdt.Instant
+	OwnClock    func() wire.PeerPulses                   // returns the times, without samples
 	Started     func() error                             // nil once the fields above are set
 	Wait        func(context.Context, commit.Wait) error // returns when the wait is over
 	Phase       func() health.Phase

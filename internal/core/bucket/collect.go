@@ -84,9 +84,9 @@ func (t *Table) Forget(now crdt.Instant, kind crdt.Kind, key string) error {
 func (t *Table) forgettable(c *cell, k *crdt.LimitKey, now crdt.Instant) bool {
 	switch rule, s := c.policy.Rule, c.strict(); {
 	case k.Unit != 0 && rule != nil && rule.Budget != nil:
-		return rule.Budget.Closed(k.Start*1000, now.Wall)
+		return rule.Budget.Closed(k.Start*1000, now.Proven())
 	case k.Unit != 0:
-		return ratelimit.ClosedUnit(k.Unit, k.Start*1000, now.Wall)
+		return ratelimit.ClosedUnit(k.Unit, k.Start*1000, now.Proven())
 	case s != nil && s.kind == concurrent:
 		return !s.stock.Transferred()
 	case c.policy.Strict:

@@ -15,6 +15,7 @@ import (
 type agentEpoch struct {
 	epoch crdt.HLC
 	reset crdt.HLC
+	date  crdt.HLC // of the reset: its version, unless a wrong clock has moved that ahead
 }
 
 // epochTable has the epochs of all agents that were ever deleted or reset, by tenant 0x00
@@ -103,7 +104,10 @@ func (t *Table) agentChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register
 	if k.Space == crdt.SpaceAgent {
 		e.epoch = reg.Version
 	}
-	e.reset = max(e.reset, reg.Version) // a new epoch begins with full buckets
+	if reg.Version >= e.reset { // a new epoch begins with full buckets, too
+		e.reset = reg.Version
+		e.date = resetDate(&reg)
+	}
 	t.agentEpochs.set(tx, name, e, t.regs.Loaded())
 
 	keys, err := t.Keys(crdt.KindBucket, crdt.AgentPrefix(k.Tenant, k.Name)) // in every epoch

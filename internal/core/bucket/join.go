@@ -79,7 +79,7 @@ func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Sourc
 		return 0
 	}
 	diff := signed(d)
-	if c.forgives(from.Run) {
+	if c.forgives(now, from.Run) {
 		diff = 0
 	}
 	if c.policy.Strict {

@@ -1,8 +1,11 @@
 package bucket
 
 import (
+	"encoding/binary"
+
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/register"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -46,9 +49,35 @@ func (t *Table) ResetGroup(now crdt.Instant, tenant, group string) (wait commit.
 // writeReset writes the register of a reset, which consists of its version. The second of the version names the new sums, so a
 // further reset within the same second is dated to the next one.
 func (t *Table) writeReset(now crdt.Instant, tenant, name string) (wait commit.Wait, err error) {
-	last := t.agentEpochs.of(agentName(tenant, name)).reset.WallMS()
-	now.Wall = max(now.Wall, last-last%1000+1000)
-	return t.writeAgentEpoch(now, crdt.RegisterKey{Space: crdt.SpaceReset, Tenant: tenant, Name: name})
+	key := crdt.RegisterKey{Space: crdt.SpaceReset, Tenant: tenant, Name: name}
+	last := t.agentEpochs.of(agentName(tenant, name))
+	misdated := now.Misdated(last.reset.WallMS())
+	if date := last.date.WallMS(); !now.Misdated(date) {
+		now.Wall = max(now.Wall, date-date%1000+1000)
+	}
+	if !misdated {
+		return t.writeAgentEpoch(now, key)
+	}
+
+	// The version must exceed one that lies in the future, so the value has the date.
+	if err := t.regs.Admit(now, tenant); err != nil {
+		return commit.Wait{}, err
+	}
+	tx := t.node.Begin(now)
+	defer tx.End()
+	reg := crdt.Register{Version: t.regs.VersionAfter(now, last.reset), Writer: t.node.ID, Value: binary.AppendVarint(nil, now.Wall)}
+	if err := t.regs.Offer(tx, key.Encode(), reg, new(register.Seen)); err != nil {
+		return commit.Wait{}, err
+	}
+	return t.node.RequestFlush(), nil
+}
+
+// resetDate returns when a reset was made.
+func resetDate(reg *crdt.Register) crdt.HLC {
+	if ms, n := binary.Varint(reg.Value); n > 0 {
+		return crdt.NewHLC(ms, 0)
+	}
+	return reg.Version
 }
 
 // fillShared refunds what is missing in the buckets that the agent shares and that refill. A bucket never exceeds its capacity, so it
@@ -76,14 +105,15 @@ func (t *Table) LastReset(tenant, agent string, rule *ratelimit.Rule) int64 {
 	if rule.Scope == ratelimit.ScopeGroup {
 		agent = crdt.GroupResetName(rule.Group)
 	}
-	return t.agentEpochs.of(agentName(tenant, agent)).reset.WallMS()
+	return t.agentEpochs.of(agentName(tenant, agent)).date.WallMS()
 }
 
 // forgives reports whether an origin consumed all that its newest row has before the last reset of the bucket. Such a row
-// counts in the totals, and is not taken from the bucket.
-func (c *cell) forgives(o crdt.Origin) bool {
+// counts in the totals, and is not taken from the bucket. A reset that is dated in the future would
+// forgive all rows until then.
+func (c *cell) forgives(now crdt.Instant, o crdt.Origin) bool {
 	reset := c.extra().reset
-	if reset == 0 {
+	if reset == 0 || reset.WallMS() > now.Wall+crdt.MaxSkew.Milliseconds() {
 		return false
 	}
 	s := c.slotOf(o)
@@ -103,7 +133,7 @@ func (t *Table) lastReset(rule *ratelimit.Rule, owner []byte) crdt.HLC {
 		name = crdt.AppendGroupResetName(append(space[:0], tenant...), rule.Group)
 	}
 	if ctl := t.agentEpochs.lookup(name); ctl.reset > ctl.epoch { // a deleted agent has new keys anyway
-		return ctl.reset
+		return ctl.date
 	}
 	return 0
 }

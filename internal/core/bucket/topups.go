@@ -114,7 +114,7 @@ func (tt *topUpTable) add(key string, sum *topUpSum) {
 
 // pruneTopUps forgets the sums of periods that have long ended.
 func (t *Table) pruneTopUps(tx commit.Tx) {
-	tt, wall := &t.topUps, tx.Now.Wall
+	tt, wall := &t.topUps, tx.Now.Proven()
 	tt.mu.Lock()
 	defer tt.mu.Unlock()
 	if wall-tt.pruned >= time.Hour.Milliseconds() {

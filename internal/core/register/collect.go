@@ -93,7 +93,7 @@ func (s *Store) Collect(now crdt.Instant, members Members) (more bool, err error
 	if s.nextWalk(tx) == nil {
 		s.beginRound(tx)
 	}
-	st := step{walk: s.nextWalk(tx), wall: now.Wall, expiry: members.ExpiryTime(tx), heard: members.HeardAll(tx)}
+	st := step{walk: s.nextWalk(tx), now: now, expiry: members.ExpiryTime(tx), heard: members.HeardAll(tx)}
 	tx.End()
 	if err := s.read(&st); err != nil {
 		return false, err
@@ -138,14 +138,15 @@ func (s *Store) beginRound(tx commit.Tx) {
 
 // step is what one step of a walk has found.
 type step struct {
-	walk         *walk
-	wall, expiry int64
-	heard        int64    // see Members.HeardAll
-	ended        bool     // the walk begins again
-	expired      []string // keys of values that become tombstones
-	outdated     []foundRegister
-	young        []foundRegister         // tombstones that Space.Ending may end
-	actions      []func(commit.Tx) error // the results of Space.Examine
+	walk     *walk
+	now      crdt.Instant
+	expiry   int64
+	heard    int64    // see Members.HeardAll
+	ended    bool     // the walk begins again
+	expired  []string // keys of values that become tombstones
+	outdated []foundRegister
+	young    []foundRegister         // tombstones that Space.Ending may end
+	actions  []func(commit.Tx) error // the results of Space.Examine
 }
 
 type foundRegister struct {
@@ -192,11 +193,12 @@ func (s *Store) examine(st *step, key string, reg crdt.Register) {
 		}
 	}
 	if space.ShortLived {
-		wall = st.wall
+		wall = st.now.Wall
 	}
+	wall = min(wall, st.now.ProvenFor(reg.Version))
 	switch {
 	case s.isExpiredValue(st.expiry, key, &reg):
-		if !s.lingers(st.expiry, st.heard, key, &reg) {
+		if reg.ExpiresAt <= wall && !s.lingers(st.expiry, st.heard, key, &reg) {
 			st.expired = append(st.expired, key)
 		}
 	case space.Ending != nil && reg.Deleted && reg.ExpiresAt < wall:

@@ -176,6 +176,9 @@ func (s *Store) expireValue(tx commit.Tx, wall, heard int64, key string, smaller
 	if err != nil || !found || !s.isExpiredValue(wall, key, &reg) {
 		return err
 	}
+	if reg.ExpiresAt > tx.Now.ProvenFor(reg.Version) {
+		return nil // the clock may be wrong; the walk over all registers finds the value again
+	}
 	if s.lingers(wall, heard, key, &reg) {
 		s.linger(wall, key, reg)
 		return nil

@@ -115,7 +115,10 @@ func (b *Ledger) HasPast(tenant string) bool { return b.history.lastChange(tenan
 
 // NotePast records that a place or a name ends now. Call it before the change of the policy, and in the same transaction.
 func (b *Ledger) NotePast(tx commit.Tx, tenant string, past policy.Past) error {
-	past.Until = max(tx.Now.Wall, b.history.lastChange(tenant)) // the clock of another node may be ahead
+	past.Until = tx.Now.Wall
+	if last := b.history.lastChange(tenant); !tx.Now.Misdated(last) {
+		past.Until = max(past.Until, last) // the clock of another node may be ahead
+	}
 	value, err := json.Marshal(past)
 	if err != nil {
 		return err

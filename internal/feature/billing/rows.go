@@ -19,7 +19,7 @@ const UsageLife = 400 * 24 * time.Hour
 // obsolete reports whether a usage sum is older than UsageLife.
 func obsolete(now crdt.Instant, key string) bool {
 	k, err := crdt.ParseUsageKey(key)
-	return err == nil && now.Wall-rating.DayStart(k.Day+1) >= UsageLife.Milliseconds()
+	return err == nil && now.Proven()-rating.DayStart(k.Day+1) >= UsageLife.Milliseconds()
 }
 
 // countEvent adds the quantities of an event to the usage rows of this node, or subtracts them again.

@@ -1,0 +1,53 @@
+package peering
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/cluster/membership"
+)
+
+// ClockReading is the wall clock of a peer, without any correction by that peer.
+type ClockReading struct {
+	WallAtStart int64  // unix ms that the clock would have shown when this node's Mono was 0
+	Unproven    uint32 // as in crdt.Instant
+}
+
+// clockPatience limits the round trip of a reading, and thereby its error.
+const clockPatience = time.Second
+
+// ReadClocks returns the clocks of the peers that answer in time.
+func (x *Exchange) ReadClocks(ctx context.Context, peers []membership.Member) (readings []ClockReading) {
+	ctx, cancel := context.WithTimeout(ctx, clockPatience)
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, m := range peers {
+		wg.Go(func() {
+			began := time.Duration(x.Now().Mono)
+			answer, err := x.Client.samples(ctx, m, newestPulse)
+			took := time.Duration(x.Now().Mono) - began
+			var theirs wire.PeerPulses
+			if err != nil || took > clockPatience || decodeJSON(answer, &theirs) != nil {
+				return
+			}
+			wall := theirs.NowMS + theirs.ClockErrorMS
+			mu.Lock()
+			defer mu.Unlock()
+			readings = append(readings, ClockReading{wall - (began + took/2).Milliseconds(), theirs.UnprovenSeconds})
+		})
+	}
+	wg.Wait()
+	return readings
+}
+
+// asksForTime reports whether a request is one of the two that a node with a wrong clock needs to
+// learn the time. They change nothing and return no data, so a replay is harmless.
+func asksForTime(r *http.Request) bool {
+	greets := r.URL.RequestURI() == "/v1/pulse?after="+strconv.FormatUint(newestPulse, 10)
+	return r.Method == http.MethodGet && (greets || r.URL.Path == AddressPath)
+}
