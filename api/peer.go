@@ -25,7 +25,7 @@ type PeerBackend interface {
 	Pull(ctx context.Context, r PeerRequest, w io.Writer) error
 	// Snapshot streams the state for a bootstrapping node from one consistent view.
 	Snapshot(ctx context.Context, r PeerRequest, w io.Writer) error
-	// Digest and Bucket serve the consistency check.
+	// Digest and Bucket serve the consistency check of earlier releases.
 	Digest(ctx context.Context, r PeerRequest, w io.Writer) error
 	Bucket(ctx context.Context, r PeerRequest, w io.Writer) error
 	// PeerPulses returns the samples with a number above after, for consoles that are open on other nodes.
@@ -232,6 +232,26 @@ func (l *lateHeader) Write(b []byte) (int, error) {
 	n, err := l.w.Write(b)
 	l.gone = l.gone || err != nil
 	return n, err
+}
+
+// PeerRecovery answers nodes that catch up or check their data. A [PeerBackend] may implement it.
+// The messages have only the binary form.
+type PeerRecovery interface {
+	// History tells a node whether a pull can bring all that the node lacks.
+	History(ctx context.Context, r PeerRequest, w io.Writer) error
+	// Priority is Pull for API keys, stops and policies alone.
+	Priority(ctx context.Context, r PeerRequest, w io.Writer) error
+	// Compare returns the records of a range of keys that differ from the node's records.
+	Compare(ctx context.Context, r PeerRequest, w io.Writer) error
+}
+
+func (p peer) recoveryRoutes(b PeerRecovery) []route {
+	post := func(path string, source func(context.Context, PeerRequest, io.Writer) error) route {
+		return route{http.MethodPost, path, access.Open, everywhere, func(w http.ResponseWriter, r *http.Request) error {
+			return withMessage(w, r, func(m PeerRequest) error { return p.stream(w, r, m, source) })
+		}}
+	}
+	return []route{post("/v1/history", b.History), post("/v1/priority", b.Priority), post("/v1/compare", b.Compare)}
 }
 
 // PeerRights answers the questions of other nodes for rights to strict limits and for tokens of pools. A [PeerBackend] may implement it.

@@ -156,6 +156,9 @@ func NewPeer(o Options) (http.Handler, error) {
 		{http.MethodGet, "/v1/snapshot", access.Open, everywhere, p.snapshot},
 		{http.MethodGet, "/v1/pulse", access.Open, everywhere, p.pulse},
 	}
+	if b, ok := o.Peer.(PeerRecovery); ok {
+		table = append(table, p.recoveryRoutes(b)...)
+	}
 	if b, ok := o.Peer.(PeerRights); ok {
 		table = append(table, questionRoute("/v1/rights", b.Rights))
 	}

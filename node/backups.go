@@ -77,7 +77,12 @@ func (n *Node) backUp(ctx context.Context, dir string) (storage.BackupManifest, 
 		}
 		n.log.Warn("the backup lacks the changes since the last flush", "error", report.OneLine(err))
 	}
-	return n.store.BackupAt(dir, n.options.Now())
+	manifest, err := n.store.BackupAt(dir, n.options.Now())
+	if errors.Is(err, storage.ErrCorrupt) {
+		n.noteDamage(err)
+		err = fmt.Errorf("%w; back up another node", err)
+	}
+	return manifest, err
 }
 
 type writerFunc func([]byte) (int, error)

@@ -20,14 +20,14 @@ import (
 )
 
 // begin opens the replica: before Open returns if the node has data or is the first of its
-// cluster, and after the bootstrap if it is empty and has peers.
+// cluster, and after the bootstrap if it is empty or must be rebuilt.
 func (n *Node) begin(ctx context.Context) error {
 	vectors, err := n.store.Vectors()
 	if err != nil {
 		return err
 	}
 	if len(vectors) == 0 && n.founding == nil && (len(n.options.Join) > 0 || n.options.Backups.RestoreFrom != "") {
-		n.group.Go("bootstrap", n.beginFromPeers)
+		n.beginLater(n.loadAndBegin)
 		return nil
 	}
 	hasPeers, err := n.hasPeers()
@@ -49,7 +49,34 @@ func (n *Node) begin(ctx context.Context) error {
 		return err
 	}
 	hasPeers = hasPeers && (n.founding == nil || !n.restored) // the first node of a new cluster has nobody to catch up with
-	err = n.openReplica()
+	if !hasPeers {
+		return n.beginWithStore(ctx, false)
+	}
+	plan, err := n.planRebuild(ctx)
+	if err != nil {
+		return err
+	}
+	if plan.cause == "" {
+		return n.beginWithStore(ctx, true)
+	}
+	n.beginLater(func(ctx context.Context) error {
+		err := n.rebuild(ctx, plan)
+		if err == nil {
+			err = n.beginWithStore(ctx, true)
+		}
+		if errors.Is(err, storage.ErrCorrupt) && !errors.Is(err, storage.ErrFailed) {
+			return fmt.Errorf("%w: %w", storage.ErrFailed, err)
+		}
+		return err
+	})
+	return nil
+}
+
+// beginWithStore opens the replica on a store that has data, or that begins a cluster.
+func (n *Node) beginWithStore(ctx context.Context, hasPeers bool) error {
+	n.reportMarks()
+	n.exchange.Restored.Store(n.restored && hasPeers)
+	err := n.openReplica()
 	if err == nil && hasPeers && n.exchange.WasForgotten(ctx, n.replica.Peers.IdlePage(n.now())) {
 		err = errors.Join(ErrForgotten, n.markForgotten()) // Open starts a new node, before this one has answered a call
 	}
@@ -65,13 +92,15 @@ func (n *Node) begin(ctx context.Context) error {
 	return nil
 }
 
-// beginFromPeers is begin for an empty node. It reports its errors without the name of the task,
-// which is irrelevant to the operator.
-func (n *Node) beginFromPeers(ctx context.Context) error {
-	if err := n.loadAndBegin(ctx); err != nil && ctx.Err() == nil {
-		n.group.Fail(err)
-	}
-	return nil
+// beginLater runs the start of a node that first loads a snapshot. It reports errors without the
+// name of the task, which is irrelevant to the operator.
+func (n *Node) beginLater(begin func(context.Context) error) {
+	n.group.Go("bootstrap", func(ctx context.Context) error {
+		if err := begin(ctx); err != nil && ctx.Err() == nil {
+			n.group.Fail(err)
+		}
+		return nil
+	})
 }
 
 func (n *Node) loadAndBegin(ctx context.Context) (err error) {
@@ -252,7 +281,7 @@ func (n *Node) startLoops() {
 		{"strict limits", n.rightsLoop},
 		{"rights", n.transferLoop},
 		{"collection", n.collectLoop},
-		{"consistency check", n.exchange.ConsistencyLoop},
+		{"consistency check", n.consistency.Run},
 		{"disk", func(ctx context.Context) error { return n.disk.Run(ctx, n.store) }},
 		{"access", n.service.AccessLoop},
 		{"file admins", n.service.FileAdminLoop},

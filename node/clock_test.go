@@ -78,7 +78,7 @@ func TestOneWrongClockIsOutvoted(t *testing.T) {
 		m.hear(3, 0)
 		m.hear(3, 0, 0)
 		m.expect(t, 0, 0, true)
-		m.restartAfter(time.Minute)
+		m.restartAfter(0)
 		m.hear(3, 0, 0, 0)
 		m.expect(t, 0, 0, true)
 		m.wrong = 0

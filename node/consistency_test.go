@@ -24,7 +24,7 @@ func TestAConsistencyCheckRepairsLostRows(t *testing.T) {
 	consume(t, a, "kept", 1)
 	consume(t, a, "lost", 9)
 	agree(t, a, b)
-	if err := b.exchange.CheckConsistency(t.Context(), peerNamed(t, b, "a")); err != nil {
+	if err := b.consistency.Check(t.Context(), peerNamed(t, b, "a")); err != nil {
 		t.Fatal(err)
 	}
 	if n := testutil.ToFloat64(b.metrics.AuditRepaired); n != 0 {
@@ -48,7 +48,7 @@ func TestAConsistencyCheckRepairsLostRows(t *testing.T) {
 	waitReady(t, b)
 	meet(t, a, b)
 	eventually(t, "the audit repairs the row", func() bool {
-		if err := b.exchange.CheckConsistency(t.Context(), peerNamed(t, b, "a")); err != nil {
+		if err := b.consistency.Check(t.Context(), peerNamed(t, b, "a")); err != nil {
 			t.Fatal(err)
 		}
 		return testutil.ToFloat64(b.metrics.AuditRepaired) > 0

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -19,6 +20,9 @@ var ErrDataDirInUse = storage.ErrLocked
 // openStore opens the data directory. A corrupt one is moved aside when the options allow it, so that the node starts as
 // a new one and loads everything from a peer; rebuilt reports that this happened.
 func openStore(o Options, certified crdt.NodeID, hooks storage.Options) (store *storage.Store, rebuilt bool, err error) {
+	if err := finishRebuild(o.DataDir); err != nil {
+		return nil, false, err
+	}
 	if err := replaceStore(o); err != nil {
 		return nil, false, err
 	}
@@ -26,7 +30,11 @@ func openStore(o Options, certified crdt.NodeID, hooks storage.Options) (store *
 		return nil, false, err
 	}
 	dir := storeDir(o.DataDir)
-	store, err = o.tuning.openStore(dir, hooks)
+	if o.rebuildsDamage() && hasMark(o.DataDir, unreadableMark) {
+		err = cmp.Or(storage.CheckUnlocked(dir), storage.ErrCorrupt)
+	} else {
+		store, err = o.tuning.openStore(dir, hooks)
+	}
 	if err == nil || !errors.Is(err, storage.ErrCorrupt) {
 		return store, false, err
 	}
@@ -70,6 +78,9 @@ func explainDamage(o Options, err error) error {
 	}
 	dir := storeDir(o.DataDir)
 	remedy := "start with --auto-rebuild or an empty data directory to load the data from a peer, or restore a backup with clawd restore --replace"
+	if o.rebuildsDamage() {
+		remedy = "the next start loads the data from a peer; if the damage returns, replace the disk"
+	}
 	if len(o.Join) == 0 {
 		remedy = fmt.Sprintf("restore a backup with clawd restore --replace, or start with --join and --auto-rebuild if another node has the data; "+
 			"to begin again without any data, move %s away", filepath.Dir(dir))
@@ -80,7 +91,7 @@ func explainDamage(o Options, err error) error {
 // setCorruptAside moves a corrupt store out of the way, if the options allow it.
 func setCorruptAside(o Options, cause error) error {
 	dir := storeDir(o.DataDir)
-	if !o.AutoRebuild || len(o.Join) == 0 {
+	if !o.rebuildsDamage() {
 		return cause
 	}
 	aside, err := moveAside(dir, o.Now().Unix())

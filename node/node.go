@@ -32,15 +32,29 @@ import (
 
 // Run opens a node, serves until ctx ends or the node fails, and drains it.
 // It returns nil after a clean stop. A node that learns that it was removed from
-// the cluster starts once more, as a new one.
+// the cluster starts once more, as a new one. A node that must load the state of
+// a peer starts again, too.
 func Run(ctx context.Context, o Options) error {
 	err := runOnce(ctx, o)
-	if errors.Is(err, ErrForgotten) && ctx.Err() == nil {
-		o.WithDefaults().Logger.Warn("starting as a new node", "reason", err)
+	for restarts, asNew := 0, false; restarts < maxRestarts && ctx.Err() == nil; restarts++ {
+		log := o.WithDefaults().Logger
+		_, isDamaged := errors.AsType[*DamageError](err)
+		switch {
+		case errors.Is(err, ErrForgotten) && !asNew:
+			asNew = true
+			log.Warn("starting as a new node", "reason", err)
+		case errors.Is(err, peering.ErrTooOld), isDamaged && o.rebuildsDamage():
+			log.Warn("starting again", "reason", err)
+		default:
+			return err
+		}
 		err = runOnce(ctx, o)
 	}
 	return err
 }
+
+// maxRestarts keeps a broken disk from being rebuilt again and again without anybody noticing.
+const maxRestarts = 3
 
 func runOnce(ctx context.Context, o Options) error {
 	n, err := Open(ctx, o)
@@ -110,6 +124,7 @@ type Node struct {
 	exchange      *peering.Exchange
 	membership    *membership.Membership
 	clusterHealth *peering.ClusterHealth
+	consistency   *peering.Consistency
 	duplicates    *peering.Duplicates
 	search        *membership.Search
 	group         *task.Group
@@ -143,6 +158,11 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		open = n.openEdge
 	}
 	err := open(ctx)
+	if n.damaged(err) && o.rebuildsDamage() && n.markedCause() != damaged && n.markDamage() {
+		_ = n.cleanups.run(ctx) // their errors repeat the damage
+		n = n.successor()
+		err = n.open(ctx)
+	}
 	switch {
 	case err == nil:
 	case n.damaged(err):
@@ -293,6 +313,9 @@ func (n *Node) Close(ctx context.Context) error {
 		}
 		n.closeErr = n.end(ctx, nil)
 		if errors.Is(n.closeErr, storage.ErrFailed) { // A damaged backup or snapshot of a peer does not fail the store.
+			if errors.Is(n.closeErr, storage.ErrCorrupt) {
+				n.markDamage()
+			}
 			n.closeErr = explainDamage(n.options, n.closeErr)
 		}
 		n.finish()

@@ -88,7 +88,7 @@ func (n *Node) openStore() error {
 	n.disk.Watch(n.store)
 	n.forgetFailure()
 	n.resumeClock()
-	if err := errors.Join(n.openBackups(), n.adoptRestored(n.certified)); err != nil {
+	if err := errors.Join(os.RemoveAll(loadingDir(n.options.DataDir)), n.openBackups(), n.adoptRestored(n.certified)); err != nil {
 		return err
 	}
 	if n.id, err = identify(n.store, n.options, n.certified, n.options.Now()); err != nil {

@@ -177,7 +177,7 @@ type Options struct {
 	// PullInterval is how often the node pulls missing rows from a random peer. A lost push is
 	// repaired after about PullInterval × peers. Default 2 s.
 	PullInterval time.Duration
-	// AuditInterval is how often a consistency check compares digests with a random peer. Default
+	// AuditInterval is how often a consistency check compares all totals with a peer. Default
 	// 1 h.
 	AuditInterval time.Duration
 	// GossipProbeInterval is how often gossip probes a member, which must answer within half of it. A member counts as failed after
@@ -230,8 +230,9 @@ type Options struct {
 	// Backups has the schedule of backups, and the backup with which a new cluster begins. Default none.
 	Backups Backups
 
-	// AutoRebuild permits a node with a corrupt store to move it aside, take a new identity and load
-	// everything from a peer. This needs Join. Default false: the node does not start.
+	// AutoRebuild permits a node with a corrupt store to move it aside and load everything from a
+	// peer. The node takes a new identity if it cannot read what only it knows. This needs Join.
+	// Default false: the node does not start.
 	AutoRebuild bool
 
 	// Version is the version of the build, for operators and other members. Default none.

@@ -113,6 +113,14 @@ func (s *Store) NoteLive(prefix string, bytes int64) {
 	}
 }
 
+// DataBytes estimates the size of the tables. It is 0 if that is unknown.
+func (s *Store) DataBytes() uint64 {
+	if r, ok := s.engine.(reclaimer); ok {
+		return r.diskBytes([]byte{0}, []byte{0xff})
+	}
+	return 0
+}
+
 // Freed returns the sum of NoteFreed, which tells the owner when Reclaim is worth its cost.
 func (s *Store) Freed() int64 { return s.freed.Load() }
 

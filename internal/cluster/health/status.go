@@ -60,6 +60,8 @@ const (
 	ReasonDefaults Reason = "default_policy" // members have different default policies
 	ReasonRights   Reason = "rights"         // rights to strict limits are unusable: of copied data, or of stopped members
 
+	ReasonStore      Reason = "store"      // the store is damaged or too old, and should be rebuilt
+	ReasonTotals     Reason = "totals"     // members have different totals for the same changes
 	ReasonReferences Reason = "references" // agents are denied, because simultaneous changes have taken their team or their budget
 
 	ReasonCertificate Reason = "certificate" // a certificate has expired; before that, a note
@@ -70,7 +72,7 @@ const (
 
 var reasons = []Reason{
 	ReasonFlush, ReasonSlow, ReasonDisk, ReasonAlone, ReasonClock, ReasonRejected, ReasonIdentity, ReasonMembers, ReasonSkew, ReasonDefaults,
-	ReasonRights, ReasonReferences, ReasonCertificate, ReasonUDP, ReasonBackup, ReasonRedis,
+	ReasonRights, ReasonReferences, ReasonCertificate, ReasonUDP, ReasonBackup, ReasonRedis, ReasonStore, ReasonTotals,
 }
 
 // Status is the condition of one node.

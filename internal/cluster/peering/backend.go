@@ -20,7 +20,10 @@ import (
 // Backend answers the requests of other nodes.
 type Backend struct{ *Exchange }
 
-var _ api.PeerBackend = Backend{}
+var (
+	_ api.PeerBackend  = Backend{}
+	_ api.PeerRecovery = Backend{}
+)
 
 // Merge implements api.PeerBackend. A binary body is one framed page or
 // several; a JSON body is one page.
@@ -153,6 +156,12 @@ func peerError(err error) error {
 // Pull implements api.PeerBackend: framed pages, and an acknowledgement at the
 // end, without which the answer counts as cut off.
 func (p Backend) Pull(_ context.Context, r api.PeerRequest, w io.Writer) error {
+	return p.answerPull(r, w, func(q *antientropy.Pull, emit func(*antientropy.Page) error) error {
+		return p.Replica.Peers.AnswerPull(p.Now(), q, emit)
+	})
+}
+
+func (p Backend) answerPull(r api.PeerRequest, w io.Writer, pages func(*antientropy.Pull, func(*antientropy.Page) error) error) error {
 	if err := p.Started(); err != nil {
 		return err
 	}
@@ -165,7 +174,7 @@ func (p Backend) Pull(_ context.Context, r api.PeerRequest, w io.Writer) error {
 		return fmt.Errorf("%w: node %s pulls in the name of %s", api.ErrForbidden, r.Peer, q.Run.Node)
 	}
 	out := framer{w: w, json: r.Encoding == api.JSON}
-	if err := p.Replica.Peers.AnswerPull(p.Now(), q, out.page); err != nil {
+	if err := pages(q, out.page); err != nil {
 		return peerError(err)
 	}
 	ack := p.Replica.Peers.Ack(p.Now())

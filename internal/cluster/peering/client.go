@@ -118,7 +118,23 @@ func (c *Client) Merge(ctx context.Context, m membership.Member, frames []byte) 
 // Pull asks for what the peer has and this node lacks; the caller reads the
 // stream and closes it.
 func (c *Client) Pull(ctx context.Context, m membership.Member, request []byte) (io.ReadCloser, error) {
-	return c.call(ctx, http.MethodPost, m, "/v1/pull", request)
+	return c.call(ctx, http.MethodPost, m, pullPath, request)
+}
+
+const (
+	pullPath     = "/v1/pull"
+	priorityPath = "/v1/priority"
+)
+
+// ask sends a request whose answer is one message.
+func (c *Client) ask(ctx context.Context, m membership.Member, path string, request []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, PullSilence)
+	defer cancel()
+	body, err := c.call(ctx, http.MethodPost, m, path, request)
+	if err != nil {
+		return nil, err
+	}
+	return readAll(body)
 }
 
 // samples asks for the peer's samples numbered above after.
@@ -137,11 +153,6 @@ func (c *Client) Digest(ctx context.Context, m membership.Member) ([]byte, error
 		return nil, err
 	}
 	return readAll(body)
-}
-
-// Bucket asks for all the peer has in one bucket of the digest.
-func (c *Client) Bucket(ctx context.Context, m membership.Member, request []byte) (io.ReadCloser, error) {
-	return c.call(ctx, http.MethodPost, m, "/v1/bucket", request)
 }
 
 // Snapshot asks for everything the peer has; the caller closes the stream.
@@ -199,6 +210,8 @@ func refusal(path string, resp *http.Response) error {
 		return fmt.Errorf("%w: %w", api.ErrGap, err)
 	case http.StatusForbidden:
 		return fmt.Errorf("%w: %w", api.ErrForbidden, err)
+	case http.StatusNotFound:
+		return fmt.Errorf("%w: %w", api.ErrNotFound, err)
 	case http.StatusGone:
 		return fmt.Errorf("%w: %w", api.ErrGone, err)
 	case http.StatusServiceUnavailable:

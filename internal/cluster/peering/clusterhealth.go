@@ -80,10 +80,11 @@ func (h *ClusterHealth) Run(ctx context.Context) error {
 				"if that lasts, see its log"
 		}
 		h.Health.Degrade(health.ReasonMembers, failed)
-		if h.Replica.Peers.Stats().Missed > 0 {
-			h.Health.Note(health.ReasonMembers, "the peers have deleted old consumption that this node never received, so its budgets and "+
+		if h.Replica.Peers.Stats().Missed > 0 { // peers of an earlier release do not say that a node is too old
+			h.Health.Degrade(health.ReasonStore, "the peers have deleted old consumption that this node never received, so its budgets and "+
 				"statements may be too low; start it with an empty data directory")
-		} else if h.Replica.Buckets.Stats(h.Now()).Recounted > 0 {
+		}
+		if h.Replica.Buckets.Stats(h.Now()).Recounted > 0 {
 			h.Health.Note(health.ReasonMembers, "this node has missed a change of a row before deleting it, so a total may be too high; "+
 				"start it with an empty data directory")
 		}
@@ -131,7 +132,7 @@ func (h *ClusterHealth) probe(ctx context.Context, infos []replication.MemberInf
 
 // describeFailed names the members that have failed, and those that share a name.
 func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
-	var failed, serving []string
+	var failed, serving, oneWay []string
 	names := make(map[string]int)
 	for i := range infos {
 		if m := &infos[i]; m.Gone == "" && m.State != replication.PeerLeft {
@@ -143,6 +144,8 @@ func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
 		switch {
 		case m.Self || m.Gone != "" || m.State == replication.PeerLeft || m.Stopped && m.State != replication.PeerAlive:
 		case m.State == replication.PeerAlive && !h.Refuses(m.Run):
+		case h.HeardRecently(m) && m.State != replication.PeerAlive && names[m.Name] == 1:
+			oneWay = append(oneWay, m.Name)
 		case m.State != replication.PeerAlive && h.HeardRecently(m):
 			serving = append(serving, fmt.Sprintf("%s (%s)", m.Name, m.Node))
 		case names[m.Name] > 1: // its successor has the name
@@ -156,6 +159,10 @@ func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
 		parts = append(parts, fmt.Sprintf("no answer from %s; a node that is lost for good must be removed with 'clawd members forget'",
 			strings.Join(failed, ", ")))
 	}
+	if len(oneWay) > 0 {
+		parts = append(parts, fmt.Sprintf("data of %s arrive, but gossip gets no answer: open the gossip port and the peer port in both directions",
+			strings.Join(oneWay, ", ")))
+	}
 	if len(serving) > 0 {
 		parts = append(parts, fmt.Sprintf("%s serves under the name of another member: start it with another --name",
 			strings.Join(serving, ", ")))
@@ -164,7 +171,7 @@ func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
 }
 
 // HeardRecently reports whether a member has sent data recently. If gossip does not list it, another member
-// has its name.
+// has its name, or a firewall blocks gossip.
 func (h *ClusterHealth) HeardRecently(m *replication.MemberInfo) bool {
 	return m.Heard && m.Staleness <= silentIntervals*h.IdleInterval
 }

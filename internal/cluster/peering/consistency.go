@@ -1,105 +1,282 @@
 package peering
 
 import (
-	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/antientropy"
+	"github.com/openclaw/clawd/internal/core/replication"
+	"github.com/openclaw/clawd/internal/task"
 )
 
-// ConsistencyLoop compares the digest of this node with that of a random peer, every
-// AuditInterval and after a storm of gaps. Nodes with equal version vectors must
-// have equal rows. A row that is missing nevertheless would never be pulled, so
-// the check repairs it.
-func (x *Exchange) ConsistencyLoop(ctx context.Context) error {
-	ticker := time.NewTicker(x.AuditInterval)
-	defer ticker.Stop()
-	for {
+const (
+	// maxSuspects bounds the keys with unequal totals that a node follows.
+	maxSuspects = 32
+	// looks is how often a total must differ before the status reports it.
+	looks = 3
+	// checkAgain is the time until a failed check is repeated, or a reported difference examined.
+	checkAgain = time.Minute
+	// stepPatience is how long a step waits for a peer that is behind or slow.
+	stepPatience = 20 * time.Second
+	// freshAnswer is the age up to which an answer may cause repairs. A tombstone lasts longer.
+	freshAnswer = 4 * time.Second
+)
+
+var errSlowAnswer = errors.New("the peer answers too slowly")
+
+// Consistency compares the content of this node with the content of its peers. No pull brings an
+// entry that the version vector covers, so the check repairs lost entries. If totals still differ,
+// the status names the node to rebuild.
+type Consistency struct {
+	*Exchange
+	Health *health.Status
+	Remedy string // for a node with wrong totals
+
+	suspects []antientropy.Range // each is one key
+	compared atomic.Int64        // mono ns of the last complete comparison
+}
+
+// Age returns the time since the last complete comparison, or since the start. It is 0 for a node
+// without other serving members.
+func (c *Consistency) Age() time.Duration {
+	tx := c.Replica.Node.Read()
+	defer tx.End()
+	now := c.Now().Mono
+	if c.Replica.Peers.Census(tx).Serving == 1 {
+		c.compared.Store(now)
+	}
+	return time.Duration(now - c.compared.Load())
+}
+
+// Run checks with one peer after the other, every AuditInterval and after a storm of gaps.
+func (c *Consistency) Run(ctx context.Context) error {
+	soon := min(checkAgain, c.AuditInterval)
+	due := time.Now().Add(c.AuditInterval)
+	for turn := 0; ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-ticker.C:
-		case <-x.Gaps.Storm:
-			x.Log.Warn("many pages of peers had gaps: starting a consistency check")
+		case <-time.After(min(soon, time.Until(due))):
+		case <-c.Gaps.Storm:
+			c.Log.Warn("many pages of peers had gaps: starting a consistency check")
+			due = time.Now()
 		}
-		if m, ok := x.Peers.Random(); ok {
-			if err := x.CheckConsistency(ctx, m); err != nil && ctx.Err() == nil {
-				x.Metrics.AuditErrors.Inc()
-				x.Log.Warn("consistency check failed", "peer", m.Name, "error", err)
+		if time.Until(due) <= 0 {
+			turn++
+			pause := max(soon, c.AuditInterval/6)
+			if c.checkInTurn(ctx, turn) {
+				pause = c.AuditInterval
 			}
+			due = time.Now().Add(pause)
+		}
+		c.Review(ctx)
+	}
+}
+
+func (c *Consistency) readyPeers() []membership.Member {
+	peers := inPhase(c.introduced(c.Membership.Alive()), health.Ready)
+	slices.SortFunc(peers, func(a, b membership.Member) int { return strings.Compare(a.Name, b.Name) })
+	return peers
+}
+
+func (c *Consistency) checkInTurn(ctx context.Context, turn int) (done bool) {
+	peers := c.readyPeers()
+	if len(peers) == 0 || c.checkComparable() != nil {
+		return false
+	}
+	m := peers[turn%len(peers)]
+	err := c.Check(ctx, m)
+	earlierRelease := errors.Is(err, api.ErrNotFound)
+	if err != nil && ctx.Err() == nil && !earlierRelease {
+		c.Metrics.AuditErrors.Inc()
+		c.Log.Warn("consistency check failed", "peer", m.Name, "error", err)
+	}
+	return err == nil
+}
+
+// Check compares all keys with one peer. Pauses limit it to a quarter of a processor.
+func (c *Consistency) Check(ctx context.Context, m membership.Member) error {
+	floor := c.Replica.Peers.Stored()
+	for _, r := range c.Replica.Peers.Ranges() {
+		for more := true; more; more = r.After != "" {
+			unequal, upto, err := c.step(ctx, m, r, floor)
+			if err != nil {
+				return err
+			}
+			for _, key := range unequal {
+				c.suspect(antientropy.Range{Kind: r.Kind, Prefix: key, Upto: key})
+			}
+			r.After = upto
+		}
+	}
+	c.Metrics.Audits.Inc()
+	c.compared.Store(c.Now().Mono)
+	return nil
+}
+
+// suspect notes a key. Counters are deleted all the time, so each kind has its own bound.
+func (c *Consistency) suspect(key antientropy.Range) {
+	ofKind := 0
+	for _, other := range c.suspects {
+		if other.Kind == key.Kind {
+			ofKind++
+		}
+	}
+	if ofKind < maxSuspects && !slices.Contains(c.suspects, key) {
+		c.suspects = append(c.suspects, key)
+	}
+}
+
+// step compares the first keys of a range. upto is the last of them, or "" at the end of all keys.
+func (c *Consistency) step(
+	ctx context.Context, m membership.Member, r antientropy.Range, floor crdt.VersionVector,
+) (unequal []string, upto string, err error) {
+	for first := time.Now(); ; task.Sleep(ctx, c.FlushInterval) {
+		began := time.Now()
+		st, err := c.Replica.Peers.BeginStep(c.Now(), r)
+		if err != nil {
+			return nil, "", err
+		}
+		found, err := c.compare(ctx, m, st, floor)
+		task.Sleep(ctx, 3*time.Since(began))
+		passing := errors.Is(err, replication.ErrBehind) || errors.Is(err, errSlowAnswer)
+		if !passing || time.Since(first) >= stepPatience {
+			return found.Unequal, st.Upto, err
 		}
 	}
 }
 
-// CheckConsistency compares the digests with one peer, and repairs the rows that are missing here.
-func (x *Exchange) CheckConsistency(ctx context.Context, m membership.Member) error {
-	x.Metrics.Audits.Inc()
-	answer, err := x.Client.Digest(ctx, m)
+func (c *Consistency) compare(
+	ctx context.Context, m membership.Member, st *replication.Step, floor crdt.VersionVector,
+) (found replication.Findings, err error) {
+	asked := c.Now().Mono
+	answer, err := c.Client.ask(ctx, m, "/v1/compare", st.Append(nil))
 	if err != nil {
-		return err
+		return found, err
 	}
-	theirs, err := antientropy.DecodeDigest(answer)
+	theirs, err := antientropy.DecodeDifferences(answer)
 	if err != nil {
-		return err
+		return found, err
 	}
-	ours, err := x.Replica.Peers.Digest(x.Now())
-	if err != nil {
-		return err
+	c.AwaitRoom()
+	if c.Now().Mono-asked > freshAnswer.Nanoseconds() {
+		return found, errSlowAnswer
 	}
-	if !ours.Comparable(theirs) {
-		return nil // they are comparable only without recent changes
+	found, err = c.Replica.Peers.EndStep(c.Now(), st, m.Node, theirs, floor)
+	if found.Repaired > 0 {
+		c.Metrics.AuditRepaired.Add(float64(found.Repaired))
+		c.Log.Error("consistency check: repaired rows that were missing although the version vector covers them",
+			"peer", m.Name, "rows", found.Repaired)
 	}
-	repaired := 0
-	for i := range ours.Buckets {
-		if ours.Buckets[i] == theirs.Buckets[i] {
-			continue
+	return found, err
+}
+
+// Review compares the suspects with all ready peers, and reports those that still differ.
+func (c *Consistency) Review(ctx context.Context) {
+	var differs map[antientropy.Range][]string
+	answered := 0
+	for look := 0; look < looks && len(c.suspects) > 0; look++ {
+		task.Sleep(ctx, c.PullInterval)
+		differs, answered = c.look(ctx)
+		if answered == 0 {
+			return
 		}
-		rows, err := x.repairBucket(ctx, m, i)
+		c.suspects = slices.DeleteFunc(c.suspects, func(key antientropy.Range) bool { return len(differs[key]) == 0 })
+	}
+	var worst antientropy.Range
+	for _, key := range c.suspects {
+		if len(differs[key]) > len(differs[worst]) {
+			worst = key
+		}
+	}
+	others := differs[worst]
+	if len(others) > 0 && !c.Health.IsDegraded(health.ReasonTotals) { // the status needs no API key, so only the log has the name
+		c.Log.Error("consistency check: a total differs", "peers", others, "key", strconv.Quote(string(rune(worst.Kind))+worst.Upto))
+	}
+	agreeing := 1 + answered - len(others)
+	c.Health.Degrade(health.ReasonTotals, describeTotals(others, agreeing, c.Remedy))
+}
+
+// look returns the peers that have another total for each suspect, and how many peers have answered.
+func (c *Consistency) look(ctx context.Context) (differs map[antientropy.Range][]string, answered int) {
+	differs = make(map[antientropy.Range][]string)
+	floor := c.Replica.Peers.Stored()
+	for _, m := range c.readyPeers() {
+		keys, err := c.unequalWith(ctx, m, floor)
 		if err != nil {
-			return err
+			continue // it has no vote
 		}
-		repaired += rows
+		answered++
+		for _, key := range keys {
+			differs[key] = append(differs[key], m.Name)
+		}
 	}
-	if repaired > 0 {
-		x.Metrics.AuditRepaired.Add(float64(repaired))
-		x.Log.Error("consistency check: repaired rows that were missing although the version vector covers them", "peer", m.Name, "rows",
-			repaired)
+	return differs, answered
+}
+
+func (c *Consistency) unequalWith(ctx context.Context, m membership.Member, floor crdt.VersionVector) (keys []antientropy.Range, err error) {
+	if err := c.Pull(ctx, m); err != nil { // for deletions that this node lacks
+		return nil, err
+	}
+	for _, key := range c.suspects {
+		unequal, _, err := c.step(ctx, m, key, floor)
+		if err != nil {
+			return nil, err
+		}
+		if len(unequal) > 0 {
+			keys = append(keys, key)
+		}
+	}
+	return keys, nil
+}
+
+// describeTotals names the nodes to rebuild. agreeing includes this node.
+func describeTotals(others []string, agreeing int, remedy string) string {
+	names := strings.Join(others, ", ")
+	switch {
+	case len(others) == 0:
+		return ""
+	case len(others) > agreeing:
+		return fmt.Sprintf("this node has other totals than %s; rebuild this node: %s", names, remedy)
+	case len(others) < agreeing:
+		return fmt.Sprintf("%s has other totals than most members; rebuild %[1]s: %s", names, remedy)
+	}
+	return fmt.Sprintf("this node has other totals than %s, and there is no majority; rebuild the node that was away or restored: %s",
+		names, remedy)
+}
+
+// checkComparable returns an error while this node knows that it lacks changes.
+func (x *Exchange) checkComparable() error {
+	if x.Phase() != health.Ready || x.Replica.KV.MissedDeletions() {
+		return fmt.Errorf("%w: this node is not ready", api.ErrUnavailable)
 	}
 	return nil
 }
 
-// repairBucket merges the rows of one digest bucket from the peer.
-func (x *Exchange) repairBucket(ctx context.Context, m membership.Member, bucket int) (repaired int, err error) {
-	body, err := x.Client.Bucket(ctx, m, binary.AppendUvarint(nil, uint64(bucket)))
+// Compare implements api.PeerRecovery.
+func (p Backend) Compare(_ context.Context, r api.PeerRequest, w io.Writer) error {
+	if err := p.checkComparable(); err != nil {
+		return err
+	}
+	q, err := antientropy.DecodeComparison(r.Body)
 	if err != nil {
-		return 0, err
+		return peerError(err)
 	}
-	defer func() { _ = body.Close() }()
-	in := bufio.NewReader(body)
-	for {
-		message, err := antientropy.ReadFrame(in, nil)
-		if errors.Is(err, io.EOF) {
-			return repaired, nil
-		}
-		if err != nil {
-			return repaired, err
-		}
-		page, err := antientropy.DecodePage(message)
-		if err == nil {
-			err = PageOf(page, &m)
-		}
-		if err != nil {
-			return repaired, err
-		}
-		rows, err := x.Replica.Peers.Repair(x.Now(), page)
-		repaired += rows
-		if err != nil {
-			return repaired, err
-		}
+	answer, err := p.Replica.Peers.AnswerStep(p.Now(), q)
+	if err != nil {
+		return peerError(err)
 	}
+	_, err = w.Write(answer.Append(nil))
+	return err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,7 +48,9 @@ type Exchange struct {
 	Started     func() error                             // nil once the fields above are set
 	Wait        func(context.Context, commit.Wait) error // returns when the wait is over
 	Phase       func() health.Phase
-	OnForgotten func(error) // is called when a peer answers that this node was removed from the cluster
+	OnForgotten func(error)             // is called when a peer answers that this node was removed from the cluster
+	OnTooOld    func(membership.Member) // is called when a peer has collected rows that this node lacks
+	Restored    atomic.Bool             // the store comes from a backup, and no peer has judged it yet
 	Membership  *membership.Membership
 	Log         *slog.Logger
 
@@ -64,6 +67,8 @@ type Exchange struct {
 
 	rightsRoundTrip atomic.Int64 // ns; a decaying maximum
 
+	lastPulls          sync.Map    // by node: the mono ns of the last pull that it has answered
+	catchingUp         atomic.Bool // CatchUp pulls, so other pulls would fetch the same rows again
 	comparing          atomic.Bool // catchUpOnDeletions is reading the snapshots of a peer
 	comparisonFailures report.LogLimiter
 }
@@ -96,6 +101,9 @@ func (x *Exchange) PullLoop(ctx context.Context) error {
 }
 
 func (x *Exchange) pullGaps(ctx context.Context) {
+	if x.catchingUp.Load() {
+		return
+	}
 	for _, run := range x.Gaps.Take() {
 		if m, ok := x.Peers.Find(run); ok {
 			x.LogPull(m, x.Pull(ctx, m))
@@ -104,6 +112,9 @@ func (x *Exchange) pullGaps(ctx context.Context) {
 }
 
 func (x *Exchange) pullRandom(ctx context.Context) {
+	if x.catchingUp.Load() {
+		return
+	}
 	if m, ok := x.Peers.Random(); ok {
 		x.LogPull(m, x.Pull(ctx, m))
 	}
@@ -126,47 +137,59 @@ func (x *Exchange) LogPull(m membership.Member, err error) {
 // Pull loads all pages of all runs that this node lacks from a peer, and informs the peer what
 // this node has.
 func (x *Exchange) Pull(ctx context.Context, m membership.Member) error {
+	_, err := x.pull(ctx, m, pullPath, PullSilence)
+	return err
+}
+
+// pull returns the number of entries that it has merged. patience limits the time until the answer
+// begins. Afterwards, only silence ends the pull.
+func (x *Exchange) pull(ctx context.Context, m membership.Member, path string, patience time.Duration) (merged int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	watchdog := time.AfterFunc(PullSilence, cancel)
+	watchdog := time.AfterFunc(patience, cancel)
 	defer watchdog.Stop()
-
 	x.Metrics.pulls.Inc()
-	body, err := x.Client.Pull(ctx, m, x.Replica.Peers.PullRequest(x.Now()).Append(nil))
+	began := x.Now().Mono
+	if err := x.checkAge(ctx, m); err != nil {
+		return 0, err
+	}
+	x.lastPulls.Store(m.Node, began)
+	body, err := x.Client.call(ctx, http.MethodPost, m, path, x.Replica.Peers.PullRequest(x.Now()).Append(nil))
 	if err != nil {
-		return err
+		x.lastPulls.Delete(m.Node)
+		return 0, err
 	}
 	defer func() { _ = body.Close() }()
-	in := bufio.NewReaderSize(body, 64<<10)
+	in := bufio.NewReaderSize(watchedBody{body, watchdog}, 64<<10)
 	for {
-		watchdog.Reset(PullSilence)
 		message, err := antientropy.ReadFrame(in, nil)
 		if errors.Is(err, io.EOF) {
-			return fmt.Errorf("incomplete response of %s: %w", m.Name, io.ErrUnexpectedEOF)
+			return merged, fmt.Errorf("incomplete response of %s: %w", m.Name, io.ErrUnexpectedEOF)
 		}
 		if err != nil {
-			return err
+			return merged, err
 		}
 		x.Metrics.PullBytes.Add(float64(len(message)))
 		if antientropy.IsAck(message) {
-			return x.endPull(&m, message)
+			return merged, x.endPull(&m, message)
 		}
-		if err := x.takePulled(&m, message); err != nil {
-			return err
+		page, err := antientropy.DecodePage(message)
+		if err == nil {
+			err = x.takePulled(&m, page)
 		}
+		if err != nil {
+			return merged, err
+		}
+		merged += len(page.Entries)
 	}
 }
 
-func (x *Exchange) takePulled(from *membership.Member, message []byte) error {
-	page, err := antientropy.DecodePage(message)
-	if err == nil {
-		err = PageOf(page, from)
-	}
-	if err != nil {
+func (x *Exchange) takePulled(from *membership.Member, page *antientropy.Page) error {
+	if err := PageOf(page, from); err != nil {
 		return err
 	}
 	x.AwaitRoom()
-	err = x.Replica.Peers.MergePulled(x.Now(), page)
+	err := x.Replica.Peers.MergePulled(x.Now(), page)
 	var gap *antientropy.GapError
 	if errors.As(err, &gap) {
 		return nil // of this origin; the others may fit

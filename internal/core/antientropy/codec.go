@@ -18,6 +18,11 @@ const (
 	ackVersion    = 0x21
 	pullVersion   = 0x31
 	digestVersion = 0x41
+
+	comparisonVersion  = 0x42
+	differencesVersion = 0x43
+	historyVersion     = 0x71
+	verdictVersion     = 0x72
 )
 
 const (

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"fmt"
+	"reflect"
 	"testing"
 
 	"github.com/openclaw/clawd/crdt"
@@ -154,4 +155,43 @@ func FuzzFrames(f *testing.F) {
 			}
 		}
 	})
+}
+
+// fuzzMessage checks that the sample, and each message that decode accepts, survive the encoding.
+func fuzzMessage[M interface{ Append([]byte) []byte }](f *testing.F, sample M, decode func([]byte) (M, error)) {
+	seed := sample.Append(nil)
+	if got, err := decode(seed); err != nil || !reflect.DeepEqual(got, sample) {
+		f.Fatalf("%+v became %+v: %v", sample, got, err)
+	}
+	f.Add(seed)
+	f.Add(seed[1 : len(seed)-4])
+	f.Fuzz(func(t *testing.T, b []byte) {
+		for _, in := range asTheyAreAndSealed(seed[0], b) {
+			if m, err := decode(in); err == nil {
+				again, err := decode(m.Append(nil))
+				equal(t, "through the binary form", again, err, m)
+			}
+		}
+	})
+}
+
+func FuzzHistory(f *testing.F) {
+	run := RunHistory{crdt.Run{Origin: 1, Node: 2, Name: "a", Started: 3, SealedAt: 4, Final: 5}, Vector{6, 7}, true}
+	fuzzMessage(f, &History{From: 2, Restored: true, Count: 9, Runs: []RunHistory{run}, Former: []crdt.NodeID{8}}, DecodeHistory)
+}
+
+func FuzzVerdict(f *testing.F) {
+	fuzzMessage(f, &Verdict{TooOld: true, Missing: 3, Have: crdt.VersionVector{1: 2}}, DecodeVerdict)
+}
+
+func FuzzComparison(f *testing.F) {
+	fuzzMessage(f, &Comparison{Range{crdt.KindRegister, "k", "ka", "kz"}, []uint64{1, 2}}, DecodeComparison)
+}
+
+func FuzzDifferences(f *testing.F) {
+	records := []Record{
+		{Key: "a", Total: crdt.Total{}.Add(crdt.Delta{Consumed: 5}), Rows: []RunRow{{1, crdt.Row{Birth: 1, Consumed: 5, Seq: 2}}}},
+		{Key: "b", Register: &crdt.Register{Value: []byte("v"), Version: 1, Writer: 2, Origin: 3, Seq: 4}},
+	}
+	fuzzMessage(f, &Differences{Upto: "z", Have: crdt.VersionVector{1: 2}, Sums: []uint64{7}, Records: records}, DecodeDifferences)
 }

@@ -65,7 +65,7 @@ func (t *Table) Forget(now crdt.Instant, kind crdt.Kind, key string) error {
 		if k, err = crdt.ParseBucketKey(key); err != nil || k.Limit.Scope == crdt.ScopeNone {
 			return nil
 		}
-	} else if !slices.ContainsFunc(t.counters, func(c Counters) bool { return c.Kind == kind && c.Obsolete != nil && c.Obsolete(now, key) }) {
+	} else if !t.obsolete(now, kind, key) {
 		return nil
 	}
 	worth := func(rec *storage.Cell) bool { return len(rec.Slots) == 0 }
@@ -95,4 +95,28 @@ func (t *Table) forgettable(c *cell, k *crdt.LimitKey, now crdt.Instant) bool {
 		return true
 	}
 	return c.bucket.Level(now.Mono, c.limit(), t.view.Load()) >= c.limit().Capacity
+}
+
+// Lasts reports whether all nodes keep the total of a key. Each node forgets the other totals at its
+// own time, so they may differ.
+func (t *Table) Lasts(now crdt.Instant, kind crdt.Kind, key string) bool {
+	tomorrow := crdt.Instant{Wall: now.Wall + (24 * time.Hour).Milliseconds(), Mono: now.Mono} // allows for other clocks
+	if t.superseded(kind, key) || t.Kept(kind, key) {
+		return false
+	}
+	if kind != crdt.KindBucket {
+		return !t.obsolete(tomorrow, kind, key)
+	}
+	k, err := crdt.ParseBucketKey(key)
+	if err != nil {
+		return false
+	}
+	if k.Limit.Scope == crdt.ScopeNone {
+		return true
+	}
+	return k.Limit.Unit != 0 && !ratelimit.ClosedUnit(k.Limit.Unit, k.Limit.Start*1000, tomorrow.Wall)
+}
+
+func (t *Table) obsolete(now crdt.Instant, kind crdt.Kind, key string) bool {
+	return slices.ContainsFunc(t.counters, func(c Counters) bool { return c.Kind == kind && c.Obsolete != nil && c.Obsolete(now, key) })
 }

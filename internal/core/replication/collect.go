@@ -201,11 +201,15 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 	// Before a former member ended, it may have sent rows of the run to a member that has not
 	// acknowledged them yet.
 	quiet := max(run.sealedSeen, s.former.changedAt) + s.opts.MessageLife.Nanoseconds()
+	age := max(tx.Now.Proven()-run.SealedAt, time.Duration(tx.Now.Mono-run.sealedSeen).Milliseconds()) // SealedAt may be misdated
+	overdue := age >= s.opts.ForgetAfter.Milliseconds()
 	switch {
-	case run.stage >= runCollectedByPeer, tx.Now.Wall >= run.SealedAt+s.opts.ForgetAfter.Milliseconds():
+	case run.stage >= runCollectedByPeer, overdue && len(members) == 0:
 		return true
-	case tx.Now.Mono < quiet, tx.Now.Wall < run.SealedAt+s.opts.Idle.Milliseconds():
+	case tx.Now.Mono < quiet, age < s.opts.Idle.Milliseconds():
 		return false
+	case overdue && s.withMostServing(tx):
+		return true
 	}
 	// The members need not have Final, which is what the node that sealed the run had: that
 	// may have been in memory only, or on a disk that was lost.
@@ -214,6 +218,17 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 	// in memory only acknowledges as much as a member that has nothing.
 	have := s.recv.Vector(o).Seq
 	return have != 0 && s.durableVV[o] == have && run.incomplete == 0 && s.acks.Agree(o, have, members, quiet)
+}
+
+// withMostServing reports whether most serving members are alive. Only that side of a partition
+// stops waiting for the others, so that the other side can hand its rows over when it returns.
+func (s *State) withMostServing(tx commit.Tx) bool {
+	var q Quorum
+	q.Add(s.self, true)
+	for _, n := range s.Serving(tx) {
+		q.Add(n, s.peers[n].state == PeerAlive)
+	}
+	return q.Majority()
 }
 
 // purgeRuns ends collected runs whose rows are deleted: the index and the vector go. The
@@ -301,7 +316,7 @@ func (s *State) takeCollectedRuns(tx commit.Tx, f *Flush) {
 		s.forgetVector(o)
 		delete(f.vectors, o)
 	}
-	for _, o := range s.runs.forget(tx.Now.Wall - 2*s.opts.ForgetAfter.Milliseconds()) {
+	for _, o := range s.runs.forget(s.forgetBefore(tx.Now)) {
 		f.Batch.DeleteRun(o)
 		f.Batch.DeleteCollected(o)
 	}

@@ -104,7 +104,7 @@ func (s *State) bucketEntries(now crdt.Instant, view *storage.SyncedView, index 
 	return found, err
 }
 
-// Repair merges a peer's entries of a digest bucket that differs although the vectors are equal:
+// Repair merges a peer's entries that differ although the vectors cover them:
 // this replica has lost an entry that its vector covers. It returns the number of repaired
 // entries. More than 0 means a bug or a disk fault.
 func (s *State) Repair(now crdt.Instant, p *antientropy.Page) (repaired int, err error) {

@@ -38,6 +38,7 @@ func (s *State) Load(tx commit.Tx) error {
 	for o, run := range runs {
 		_, isCollected := collected[o]
 		s.runs.load(run, isCollected)
+		s.runs.all[o].learned = s.startMono
 		s.node.Clock.Observe(run.Started, tx.Now.Wall)
 	}
 	run, err := s.beginRun(tx)

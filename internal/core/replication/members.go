@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -25,7 +26,8 @@ const (
 type formerMembers struct {
 	left      map[crdt.NodeID]crdt.HLC // when
 	forgotten map[crdt.NodeID]crdt.HLC
-	changedAt int64 // mono ns when this node last learned of a former member
+	learned   map[crdt.NodeID]int64 // mono ns when this process first knew that
+	changedAt int64                 // mono ns when this node last learned of a former member
 }
 
 // has reports whether a node has left permanently or was forgotten.
@@ -68,6 +70,7 @@ func (m *formerMembers) follow(n crdt.NodeID, reg *crdt.Register, now crdt.Insta
 		return false
 	}
 	m.changedAt = now.Mono
+	m.learned[n] = cmp.Or(m.learned[n], now.Mono)
 	return true
 }
 
@@ -163,6 +166,8 @@ func (s *State) learnRun(tx commit.Tx, run crdt.Run) {
 	if !s.runs.learn(run) {
 		return
 	}
+	known := s.runs.all[run.Origin]
+	known.learned = cmp.Or(known.learned, tx.Now.Mono)
 	if run.Node == s.self && startedAfter(s.runs.of(run.Origin), s.runs.of(s.node.Run)) {
 		s.replaced.Store(true)
 	}

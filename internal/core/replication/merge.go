@@ -134,6 +134,12 @@ func (s *State) admitPage(tx commit.Tx, p *antientropy.Page, pushed bool) error 
 		// A compromised member could forge rows of others, or seal their runs.
 		return &antientropy.GapError{Origin: p.Run.Origin, Have: s.recv.Vector(p.Run.Origin).Seq, From: p.AfterSeq, Relayed: true}
 	}
+	if !p.Collected && s.forgotRun(tx, p.Run) {
+		if pushed {
+			return antientropy.ErrCollected
+		}
+		return &antientropy.GapError{Origin: p.Run.Origin, From: p.AfterSeq, Relayed: true} // the rest of the answer counts
+	}
 	return s.admitNewRun(tx, p, pushed)
 }
 

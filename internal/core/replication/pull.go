@@ -223,14 +223,18 @@ func (a *answer) close(g *antientropy.Pager) error {
 
 // add pages the changes of a run after g.Head.FromSeq: those of one kind, or all if kind is 0.
 func (a *answer) add(g *antientropy.Pager, only crdt.Kind) (found bool, err error) {
+	return addChanges(a.view.Queries, g, only)
+}
+
+func addChanges(disk storage.Queries, g *antientropy.Pager, only crdt.Kind) (found bool, err error) {
 	var failed error
 	var rec storage.Cell
 	origin := g.Head.Run.Origin
-	err = a.view.Index(origin, g.Head.FromSeq, func(seq uint64, kind crdt.Kind, key string) bool {
+	err = disk.Index(origin, g.Head.FromSeq, func(seq uint64, kind crdt.Kind, key string) bool {
 		if only != 0 && kind != only {
 			return true
 		}
-		e, ok, err := entryAt(a.view, &rec, origin, seq, kind, key)
+		e, ok, err := entryAt(disk, &rec, origin, seq, kind, key)
 		if err == nil && ok {
 			found = true
 			err = g.Add(e)
@@ -244,7 +248,7 @@ func (a *answer) add(g *antientropy.Pager, only crdt.Kind) (found bool, err erro
 // entryAt reads the row or register of an index entry. ok is false if a later version has
 // replaced it, or if it was collected.
 func entryAt(
-	v *storage.SyncedView, rec *storage.Cell, o crdt.Origin, seq uint64, kind crdt.Kind, key string,
+	v storage.Queries, rec *storage.Cell, o crdt.Origin, seq uint64, kind crdt.Kind, key string,
 ) (e crdt.Entry, ok bool, err error) {
 	if kind == crdt.KindRegister {
 		reg, found, err := v.Register(key)

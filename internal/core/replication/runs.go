@@ -52,6 +52,8 @@ var runTransitions = [...]map[runEvent]runStage{
 type knownRun struct {
 	crdt.Run
 	stage runStage
+	// learned is when this process first knew the run, mono ns.
+	learned int64
 	// sealedSeen is when this process first found the run sealed, mono ns.
 	sealedSeen int64
 	// incomplete is the last seq beyond the version vector: only the first pages of a session
@@ -211,6 +213,10 @@ func (t *runTable) noteIncomplete(o crdt.Origin, last uint64) {
 // would bring deleted rows back.
 func (t *runTable) collect(u *knownRun) {
 	if u.on(runBecomesDue) {
+		if have := t.vectors.Vector(u.Origin).Seq; have > u.Final { // by Final, a late node is found to be too old
+			u.Final = have
+			t.dirty[u.Origin] = true
+		}
 		u.incomplete = 0
 		t.collected = append(t.collected, u.Origin)
 	}

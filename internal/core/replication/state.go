@@ -84,6 +84,7 @@ func New(node *commit.Node, regs *register.Store, cells *bucket.Table, o Options
 			former: formerMembers{left: make(map[crdt.NodeID]crdt.HLC), forgotten: make(map[crdt.NodeID]crdt.HLC)},
 		},
 	}
+	s.former.learned = make(map[crdt.NodeID]int64)
 	s.doubts = make(doubts)
 	s.sessions.Store(o.Seed)
 	return s

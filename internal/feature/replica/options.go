@@ -52,8 +52,8 @@ type Options struct {
 	// MessageLife is the maximum time that a message takes. Rows of a sealed run are deleted
 	// only when none of them can arrive any more. Default 10 min.
 	MessageLife time.Duration
-	// ForgetAfter is the maximum absence of a member. After it, the member has to start again
-	// under a new identity. Default 30 days.
+	// ForgetAfter is how long the rows of a sealed run wait for an absent member, which is too old
+	// afterwards; see replication.State.Judge. Default 30 days.
 	ForgetAfter time.Duration
 	// MergeInterval is how long rows of peers may be deferred. 0 = until the next flush.
 	MergeInterval time.Duration

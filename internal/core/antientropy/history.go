@@ -1,0 +1,105 @@
+package antientropy
+
+import (
+	"encoding/binary"
+
+	"github.com/openclaw/clawd/crdt"
+)
+
+// History is what a store has of each run. A node that was away sends it before it pulls.
+type History struct {
+	From     crdt.NodeID
+	Restored bool   // the store comes from a backup, so no peer has waited for it
+	Count    uint64 // the peer counts up to so many missing entries
+	Runs     []RunHistory
+	Former   []crdt.NodeID // members that have left or were forgotten
+}
+
+// RunHistory is one run of a History.
+type RunHistory struct {
+	crdt.Run
+	Vector
+	Collected bool
+}
+
+// Verdict answers a History.
+type Verdict struct {
+	TooOld  bool               // no pull can bring all that the asking node lacks
+	Missing uint64             // entries that a pull would bring, at most History.Count
+	Have    crdt.VersionVector // of the answering node; the greatest seq for a collected run
+}
+
+func appendBool(b []byte, v bool) []byte {
+	if v {
+		return append(b, 1)
+	}
+	return append(b, 0)
+}
+
+// Append encodes the history.
+func (h *History) Append(b []byte) []byte {
+	start := len(b)
+	b = append(b, historyVersion)
+	b = binary.BigEndian.AppendUint64(b, uint64(h.From))
+	b = appendBool(b, h.Restored)
+	b = binary.AppendUvarint(b, h.Count)
+	b = binary.AppendUvarint(b, uint64(len(h.Runs)))
+	for i := range h.Runs {
+		r := &h.Runs[i]
+		b = crdt.AppendRun(b, r.Run)
+		b = binary.AppendUvarint(b, r.Seq)
+		b = binary.AppendVarint(b, r.Stable)
+		b = appendBool(b, r.Collected)
+	}
+	b = binary.AppendUvarint(b, uint64(len(h.Former)))
+	for _, n := range h.Former {
+		b = binary.BigEndian.AppendUint64(b, uint64(n))
+	}
+	return crdt.Seal(b, start)
+}
+
+// DecodeHistory reads a history.
+func DecodeHistory(b []byte) (*History, error) {
+	d, err := crdt.Open(b, historyVersion)
+	if err != nil {
+		return nil, malformed(err)
+	}
+	h := &History{From: crdt.NodeID(d.Uint64()), Restored: d.Byte() != 0, Count: d.Uvarint()}
+	for range count(d, MaxOrigins) {
+		h.Runs = append(h.Runs, RunHistory{d.Run(), Vector{d.Uvarint(), d.Varint()}, d.Byte() != 0})
+	}
+	for range count(d, MaxOrigins) {
+		h.Former = append(h.Former, crdt.NodeID(d.Uint64()))
+	}
+	return h, malformed(d.End())
+}
+
+// count reads the length of a list whose elements have at least eight bytes.
+func count(d *crdt.Reader, most int) int {
+	n := d.Count(8)
+	if n > most {
+		d.Fail(crdt.ErrCorrupt)
+		return 0
+	}
+	return n
+}
+
+// Append encodes the verdict.
+func (v *Verdict) Append(b []byte) []byte {
+	start := len(b)
+	b = append(b, verdictVersion)
+	b = appendBool(b, v.TooOld)
+	b = binary.AppendUvarint(b, v.Missing)
+	b = crdt.AppendVersionVector(b, v.Have)
+	return crdt.Seal(b, start)
+}
+
+// DecodeVerdict reads a verdict.
+func DecodeVerdict(b []byte) (*Verdict, error) {
+	d, err := crdt.Open(b, verdictVersion)
+	if err != nil {
+		return nil, malformed(err)
+	}
+	v := &Verdict{TooOld: d.Byte() != 0, Missing: d.Uvarint(), Have: d.VersionVector()}
+	return v, malformed(d.End())
+}

@@ -1,0 +1,76 @@
+package bucket
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/storage"
+)
+
+// carryBatch is the number of records that CarryOver commits at a time.
+const carryBatch = 4096
+
+// CarryOver copies what no peer has from a node's old store to the snapshot that replaces it: the
+// reserve marks and, if strict is set, the rights that the node has used, given and received.
+func CarryOver(self crdt.NodeID, old, loaded *storage.Store, strict bool) error {
+	c := carrier{self: self, old: old, loaded: loaded}
+	err := old.HighWaters(func(key string, mark storage.HighWater) bool {
+		c.batch.PutHighWater(key, mark)
+		return c.goesOn(nil)
+	})
+	if strict && err == nil {
+		err = cmp.Or(loaded.Cells(crdt.KindBucket, "", "", c.beginRights), old.Cells(crdt.KindBucket, "", "", c.keepRights))
+	}
+	return cmp.Or(err, c.err, loaded.Commit(&c.batch, true))
+}
+
+type carrier struct {
+	self        crdt.NodeID
+	old, loaded *storage.Store
+	batch       storage.Batch
+	other       storage.Cell
+	err         error
+}
+
+func (c *carrier) goesOn(err error) bool {
+	c.err = cmp.Or(c.err, err)
+	if c.err == nil && c.batch.Len() >= carryBatch {
+		c.err = c.loaded.Commit(&c.batch, false)
+		c.batch.Reset()
+	}
+	return c.err == nil
+}
+
+// beginRights gives the node its unused part of a budget whose period began while it was away.
+// Without a record, the node would take what its peers have spent for consumption without rights.
+func (c *carrier) beginRights(key string, rec *storage.Cell) bool {
+	at := slices.IndexFunc(rec.Check.Marks, isStrictMark)
+	if at < 0 || !slices.ContainsFunc(rec.Check.Marks, func(m storage.Mark) bool { return m.Node == strictUsed }) {
+		return true
+	}
+	if found, err := c.old.Cell(crdt.KindBucket, key, &c.other); found || err != nil {
+		return c.goesOn(err)
+	}
+	marks := []storage.Mark{{Node: strictMark, Mark: uint64(c.self)}, {Node: strictUsed}}
+	for _, m := range rec.Check.Marks[at:] {
+		if m.Node == strictDivision || m.Node == strictBefore || m.Node == strictPaused {
+			marks = append(marks, m)
+		}
+	}
+	rec.Check.Marks = marks
+	c.batch.PutCell(crdt.KindBucket, key, rec)
+	return c.goesOn(nil)
+}
+
+// keepRights combines the node's own rights with the rows and the total of the snapshot.
+func (c *carrier) keepRights(key string, rec *storage.Cell) bool {
+	if !slices.Contains(rec.Check.Marks, storage.Mark{Node: strictMark, Mark: uint64(c.self)}) {
+		return true
+	}
+	_, err := c.loaded.Cell(crdt.KindBucket, key, &c.other)
+	combined := c.other
+	combined.Check = rec.Check
+	c.batch.PutCell(crdt.KindBucket, key, &combined)
+	return c.goesOn(err)
+}

@@ -1,0 +1,242 @@
+package replication
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/antientropy"
+	"github.com/openclaw/clawd/storage"
+)
+
+// Two nodes under traffic never have equal vectors. So a comparison subtracts from each total what
+// the other node's vector does not cover; the rest must be equal. The comparison walks over the keys
+// in steps, each with its own short-lived views, and the peer sends only records that differ.
+
+const (
+	stepKeys   = antientropy.MaxCompared / peerFactor
+	stepBytes  = 512 << 10
+	peerFactor = 4 // the peer may have more keys in a range
+	keysPerSum = 8
+	rowBytes   = 64 // at most, in a message
+)
+
+// ErrBehind reports that a peer lacks changes that it must have before a comparison.
+var ErrBehind = errors.New("the peer has not stored the recent changes of this node")
+
+// Ranges returns all that a comparison walks over.
+func (s *State) Ranges() (all []antientropy.Range) {
+	for _, kind := range crdt.RowKinds {
+		all = append(all, antientropy.Range{Kind: kind})
+	}
+	for space := byte('a'); space <= 'z'; space++ {
+		if s.regs.ComparesSpace(space) {
+			all = append(all, antientropy.Range{Kind: crdt.KindRegister, Prefix: string(space)})
+		}
+	}
+	return all
+}
+
+// Step is this node's side of one step of a comparison.
+type Step struct {
+	antientropy.Comparison
+	have    crdt.VersionVector
+	records []antientropy.Record
+}
+
+// BeginStep reads the first keys of a range.
+func (s *State) BeginStep(now crdt.Instant, r antientropy.Range) (*Step, error) {
+	st, err := s.readStep(now, r, 1)
+	if err != nil {
+		return nil, err
+	}
+	st.Sums = sumsOf(st.records, 1+len(st.records)/keysPerSum)
+	return st, nil
+}
+
+// AnswerStep returns the records that differ from a peer's records.
+func (s *State) AnswerStep(now crdt.Instant, q *antientropy.Comparison) (*antientropy.Differences, error) {
+	st, err := s.readStep(now, q.Range, peerFactor)
+	if err != nil {
+		return nil, err
+	}
+	sums := sumsOf(st.records, len(q.Sums))
+	return &antientropy.Differences{Upto: st.Upto, Have: st.have, Sums: sums, Records: differing(st.records, sums, q.Sums)}, nil
+}
+
+func (s *State) readStep(now crdt.Instant, r antientropy.Range, factor int) (*Step, error) {
+	view, err := s.View()
+	if err != nil {
+		return nil, err
+	}
+	defer view.Release()
+	st := &Step{Comparison: antientropy.Comparison{Range: r}}
+	if st.have, err = ReadVersion(view.Queries); err != nil {
+		return nil, err
+	}
+	keys, size := 0, 0
+	goesOn := func(key string, content int) bool {
+		keys++
+		size += len(key) + rowBytes + content
+		if keys < factor*stepKeys && size < factor*stepBytes {
+			return true
+		}
+		st.Upto = key
+		return false
+	}
+	if r.Kind == crdt.KindRegister {
+		return st, view.Registers(r.Prefix, r.After, func(key string, reg crdt.Register) bool {
+			if !r.Contains(key) {
+				return false
+			}
+			if s.regs.Comparable(now.Wall, key, &reg) {
+				st.records = append(st.records, antientropy.Record{Key: key, Register: &reg})
+			}
+			return goesOn(key, len(reg.Value)+len(reg.Meta))
+		})
+	}
+	return st, view.Cells(r.Kind, r.Prefix, r.After, func(key string, c *storage.Cell) bool {
+		if !r.Contains(key) {
+			return false
+		}
+		if c.Total != (crdt.Total{}) {
+			rows := make([]antientropy.RunRow, len(c.Slots))
+			for i, slot := range c.Slots {
+				rows[i] = antientropy.RunRow{Origin: slot.Origin, Row: slot.Row}
+			}
+			st.records = append(st.records, antientropy.Record{Key: key, Total: c.Total, Rows: rows})
+		}
+		return goesOn(key, rowBytes*len(c.Slots))
+	})
+}
+
+func sumIndex(key string, sums int) uint64 { return xxh3.HashString(key) % uint64(sums) }
+
+// sumsOf hashes totals and versions. Nodes compare the results, so the hashes must not change.
+func sumsOf(records []antientropy.Record, count int) []uint64 {
+	sums := make([]uint64, count)
+	var b []byte
+	for i := range records {
+		r := &records[i]
+		b = crdt.AppendTotal(crdt.AppendString(b[:0], r.Key), r.Total)
+		if reg := r.Register; reg != nil {
+			b = crdt.AppendRegister(b, crdt.Register{Version: reg.Version, Writer: reg.Writer, Deleted: reg.Deleted, Value: reg.Value})
+		}
+		sums[sumIndex(r.Key, count)] += xxh3.Hash(b)
+	}
+	return sums
+}
+
+func differing(records []antientropy.Record, ours, theirs []uint64) []antientropy.Record {
+	return slices.DeleteFunc(records, func(r antientropy.Record) bool {
+		i := sumIndex(r.Key, len(ours))
+		return ours[i] == theirs[i]
+	})
+}
+
+// Findings are the result of a step.
+type Findings struct {
+	Repaired int
+	// Unequal has the keys whose totals differed. A deletion on its way can cause that, and a repair
+	// can end it, so the caller looks at these keys again.
+	Unequal []string
+}
+
+// EndStep compares the answer of a peer, and repairs the entries that this node has lost. The peer
+// must have reached floor, a version that this node had stored before the comparison began. Otherwise,
+// a peer that was restored from a backup could bring deleted keys back.
+func (s *State) EndStep(
+	now crdt.Instant, st *Step, peer crdt.NodeID, theirs *antientropy.Differences, floor crdt.VersionVector,
+) (f Findings, err error) {
+	shortened := theirs.Upto > st.After && st.Contains(theirs.Upto)
+	if len(theirs.Sums) != len(st.Sums) || theirs.Upto != st.Upto && !shortened {
+		return f, fmt.Errorf("%w: the answer is about another range", antientropy.ErrMalformed)
+	}
+	for o, seq := range floor {
+		if theirs.Have[o] < seq && st.have[o] != math.MaxUint64 {
+			return f, ErrBehind
+		}
+	}
+	st.Upto = theirs.Upto
+
+	type pair struct{ ours, theirs antientropy.Record }
+	pairs := make(map[string]pair)
+	for _, r := range differing(st.records, st.Sums, theirs.Sums) {
+		pairs[r.Key] = pair{ours: r}
+	}
+	for _, r := range theirs.Records {
+		pairs[r.Key] = pair{pairs[r.Key].ours, r}
+	}
+	for _, key := range sortedKeys(pairs) {
+		p := pairs[key]
+		equal := st.Kind != crdt.KindRegister && sharedTotal(&p.ours, &p.theirs, theirs.Have) == sharedTotal(&p.theirs, &p.ours, st.have)
+		if equal || !st.Contains(key) {
+			continue
+		}
+		if st.Kind != crdt.KindRegister && s.cells.Lasts(now, st.Kind, key) {
+			f.Unequal = append(f.Unequal, key)
+		}
+		repaired, err := s.repairRecord(now, st, peer, &p.ours, &p.theirs)
+		f.Repaired += repaired
+		if err != nil {
+			return f, err
+		}
+	}
+	return f, nil
+}
+
+func rowOf(r *antientropy.Record, o crdt.Origin) crdt.Row {
+	for _, row := range r.Rows {
+		if row.Origin == o {
+			return row.Row
+		}
+	}
+	return crdt.Row{}
+}
+
+// sharedTotal returns the total of a record without what the other node has yet to receive.
+func sharedTotal(r, other *antientropy.Record, otherHas crdt.VersionVector) crdt.Total {
+	var ahead crdt.Total
+	for _, row := range r.Rows {
+		if row.Seq > otherHas[row.Origin] {
+			_, news := rowOf(other, row.Origin).Join(row.Row)
+			ahead = ahead.Add(news)
+		}
+	}
+	return crdt.Total{Consumed: r.Total.Consumed.Sub(ahead.Consumed), Refunded: r.Total.Refunded.Sub(ahead.Refunded)}
+}
+
+// repairRecord merges the entries of a peer that this node lacks although its vector covers them.
+func (s *State) repairRecord(now crdt.Instant, st *Step, peer crdt.NodeID, ours, theirs *antientropy.Record) (repaired int, err error) {
+	newer := make(map[crdt.Origin]crdt.Entry)
+	for _, row := range theirs.Rows {
+		if row.Seq > rowOf(ours, row.Origin).Seq {
+			newer[row.Origin] = crdt.Entry{Kind: st.Kind, Key: theirs.Key, Row: row.Row}
+		}
+	}
+	if reg := theirs.Register; reg != nil {
+		if _, wins, _ := cmp.Or(ours.Register, new(crdt.Register)).Join(*reg); wins {
+			newer[reg.Origin] = crdt.Entry{Kind: st.Kind, Key: theirs.Key, Register: *reg}
+		}
+	}
+	for _, o := range sortedKeys(newer) {
+		e := newer[o]
+		tx := s.node.Read()
+		run := s.runs.of(o)
+		tx.End()
+		if e.Seq() > st.have[o] || run.Origin == 0 {
+			continue
+		}
+		n, err := s.Repair(now, &antientropy.Page{Cluster: s.opts.Cluster, From: peer, Run: run, Entries: []crdt.Entry{e}})
+		repaired += n
+		if err != nil {
+			return repaired, err
+		}
+	}
+	return repaired, nil
+}

@@ -1,0 +1,102 @@
+package replication_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/antientropy"
+	"github.com/openclaw/clawd/storage"
+	. "github.com/openclaw/clawd/test/replicatest"
+)
+
+func compare(t *testing.T, h, peer *Host) (all replication.Findings) {
+	t.Helper()
+	now := h.World.Now
+	for _, r := range h.Peers.Ranges() {
+		for more := true; more; more = r.After != "" {
+			st, err := h.Peers.BeginStep(now, r)
+			check(t, err)
+			theirs, err := peer.Peers.AnswerStep(now, &st.Comparison)
+			check(t, err)
+			found, err := h.Peers.EndStep(now, st, peer.ID, theirs, nil)
+			check(t, err)
+			all.Repaired += found.Repaired
+			all.Unequal = append(all.Unequal, found.Unequal...)
+			r.After = st.Upto
+		}
+	}
+	return all
+}
+
+func TestHealthyNodesCompareEqualAtAnyMoment(t *testing.T) {
+	for seed := range uint64(10) {
+		w, random := NewWorld(t, 3, PerHour(1000)), Seeded(seed)
+		for step := range 400 {
+			order := random.Perm(3)
+			h, other, name := w.Nodes[order[0]], w.Nodes[order[1]], fmt.Sprint(random.IntN(4))
+			switch random.IntN(12) {
+			case 0, 1, 2:
+				h.Take(name, 1)
+				h.Incr("counter"+name, int64(random.IntN(9)-4))
+				h.Put(name, fmt.Sprint(step))
+			case 3, 4:
+				h.FlushTo(other)
+			case 5, 6:
+				h.Pull(other)
+			case 7:
+				w.Settle()
+				w.Pass(13 * time.Hour)
+			case 8:
+				_, err := h.Collect(w.Now, 3)
+				check(t, err)
+			case 9:
+				if random.IntN(5) == 0 {
+					h.Crash()
+				}
+			default:
+				if found := compare(t, h, other); found.Repaired > 0 || len(found.Unequal) > 0 {
+					t.Fatalf("seed %d, step %d: %+v", seed, step, found)
+				}
+			}
+		}
+	}
+}
+
+func TestAComparisonFindsWrongTotalsUnderTraffic(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	a.Take("busy", 5)
+	operate(t, w, 0)
+	operate(t, w, 2*oneDay) // only the total remains
+	a.Take("lost", 7)
+	a.Put("key", "value")
+	w.Settle()
+
+	busy := crdt.BucketKey{Tenant: "default", Agent: "busy"}.Encode()
+	batch := storage.NewBatch()
+	batch.DeleteCell(crdt.KindBucket, busy)
+	batch.DeleteCell(crdt.KindBucket, crdt.BucketKey{Tenant: "default", Agent: "lost"}.Encode())
+	batch.DeleteRegister(crdt.RegisterKey{Space: crdt.SpaceKV, Tenant: "default", Name: "key"}.Encode())
+	check(t, b.Node.Store.Commit(batch, true))
+	b.Crash()
+	for i := range antientropy.MaxCompared + 10 { // so many that the peer shortens the step
+		a.Take(fmt.Sprint("agent-", i), 1)
+	}
+	for _, h := range w.Nodes {
+		h.Take("busy", 1)
+		h.Flush()
+	}
+
+	if found := compare(t, b, a); found.Repaired != 2 || b.Consumed("lost") != 7 || b.Read("key") != "value" {
+		t.Errorf("the repair of a row and a register: %+v", found)
+	}
+	b.Flush()
+	for _, found := range []replication.Findings{compare(t, b, a), compare(t, a, b)} {
+		if found.Repaired != 0 || !slices.Equal(found.Unequal, []string{busy}) {
+			t.Errorf("a total that no row explains: %+v", found)
+		}
+	}
+}
