@@ -3537,6 +3537,11 @@ components:
           description: |
             The maximum debt in tokens. Debt arises when a node learns of consumption too late to deny it. The default is the
             capacity, and 0 forgives all debt.
+        forget_idle:
+          type: boolean
+          description: >-
+            Whether the nodes delete an agent and its lifetime total once it has been idle for a day and its bucket is
+            full. Use it for limits per address or per request. Bills and running budgets stay. Default: false.
         allow_inline:
           type: boolean
           description: "Whether a limit that a caller sends replaces this policy. Default: false."

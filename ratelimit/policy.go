@@ -96,6 +96,9 @@ type Policy struct {
 	// AllowInline lets the limit that a caller sends with its request replace this
 	// policy. The default is false: a caller cannot replace a stored limit.
 	AllowInline *bool `json:"allow_inline,omitempty"`
+	// ForgetIdle deletes an agent and its lifetime total once the agent has been idle for a day and its
+	// bucket is full. Its bills and its running budgets stay.
+	ForgetIdle bool `json:"forget_idle,omitempty"`
 	// Minority is "" or MinorityHold.
 	Minority string `json:"minority,omitempty"`
 

@@ -41,6 +41,9 @@ func (v *policyValue) String() string {
 	if p.AllowInline != nil {
 		parts = append(parts, "allow_inline="+strconv.FormatBool(*p.AllowInline))
 	}
+	if p.ForgetIdle {
+		parts = append(parts, "forget_idle=true")
+	}
 	if p.Minority != "" {
 		parts = append(parts, "minority="+p.Minority)
 	}

@@ -66,11 +66,16 @@ func (p *budgetPage) add(b *listedBudget) {
 	if b.compare(&p.after) <= 0 || p.full() && b.compare(&p.first[p.Limit].budgetPlace) >= 0 {
 		return
 	}
+	isListed := func(e listedBudget) bool { return e.rule == b.rule && e.owner == b.owner }
+	if b.scope == ratelimit.ScopeGroup && slices.ContainsFunc(p.first, isListed) {
+		return // the name of a policy has turned out to be an agent's, too
+	}
 	at, _ := slices.BinarySearchFunc(p.first, b, func(e listedBudget, b *listedBudget) int { return e.compare(&b.budgetPlace) })
 	p.first = slices.Insert(p.first[:min(len(p.first), p.Limit)], at, *b)
 }
 
-// ListBudgets implements api.Budgets. A page by name reads the budgets on it; the nearest ones need a look at all.
+// ListBudgets implements api.Budgets. A page by name reads the budgets on it; the nearest ones need a look at all
+// that are in use.
 func (s *Service) ListBudgets(ctx context.Context, q *api.BudgetQuery) (list wire.BudgetList, err error) {
 	page := budgetPage{BudgetQuery: q}
 	if page.after, err = parsePlace(q.After, q.Nearest); err != nil {
@@ -99,11 +104,8 @@ func (s *Service) ListBudgets(ctx context.Context, q *api.BudgetQuery) (list wir
 
 func (s *Service) collectAllBudgets(ctx context.Context, page *budgetPage) error {
 	table, from := s.replica.Buckets.Policies().Table(page.Tenant), page.after.owner
-	if page.Nearest {
-		from = ""
-	}
 	var failed error
-	err := s.replica.Buckets.BudgetOwners(page.Tenant, from, func(name string, isAgent bool) bool {
+	visit := func(name string, isAgent bool) bool {
 		if page.Reaches == nil {
 			failed = s.collect(page, name, table.Shared(name), ratelimit.ScopeGroup)
 		}
@@ -112,7 +114,29 @@ func (s *Service) collectAllBudgets(ctx context.Context, page *budgetPage) error
 			failed = cmp.Or(failed, s.collect(page, name, c.Plan.Rules, ratelimit.ScopeAgent))
 		}
 		failed = cmp.Or(failed, ctx.Err())
-		return failed == nil && (page.Nearest || !page.full())
+		return failed == nil
+	}
+	var spending map[string]bool
+	restUnused := true // so that the remaining budgets follow in the order of their names
+	if page.Nearest {
+		if spending, restUnused, failed = s.replica.Buckets.SpendingOwners(s.Now(), page.Tenant); failed != nil {
+			return failed
+		}
+		for name, isAgent := range spending {
+			if !visit(name, isAgent) {
+				return failed
+			}
+		}
+		if page.after.fraction > 0 {
+			from = ""
+		}
+	}
+	err := s.replica.Buckets.BudgetOwners(page.Tenant, from, func(name string, isAgent bool) bool {
+		if restUnused && page.full() && page.first[page.Limit].compare(&budgetPlace{owner: name}) < 0 {
+			return false
+		}
+		asAgent, visited := spending[name]
+		return visited && (asAgent || !isAgent) || visit(name, isAgent)
 	})
 	return cmp.Or(err, failed)
 }

@@ -56,13 +56,13 @@ func (c *cell) forgetOwn() {
 }
 
 // Forget deletes a cell without rows that is not needed any more: the bucket of a limit that is full again or whose period ended
-// long ago, or an obsolete counter. An agent's own bucket keeps its lifetime total for ever; buckets of periods, sessions and days
-// would accumulate.
+// long ago, or an obsolete counter. An agent's own bucket keeps its lifetime total unless its policy forgets idle names; buckets
+// of periods, sessions and days would accumulate.
 func (t *Table) Forget(now crdt.Instant, kind crdt.Kind, key string) error {
 	var k crdt.BucketKey
 	if kind == crdt.KindBucket {
 		var err error
-		if k, err = crdt.ParseBucketKey(key); err != nil || k.Limit.Scope == crdt.ScopeNone {
+		if k, err = crdt.ParseBucketKey(key); err != nil || k.Limit.Scope == crdt.ScopeNone && !t.forgetsIdle(&k) {
 			return nil
 		}
 	} else if !t.obsolete(now, kind, key) {
@@ -79,6 +79,11 @@ func (t *Table) Forget(now crdt.Instant, kind crdt.Kind, key string) error {
 		c.void = kind != crdt.KindBucket || t.forgettable(c, &k.Limit, now)
 		return c.void
 	})
+}
+
+func (t *Table) forgetsIdle(k *crdt.BucketKey) bool {
+	c, _ := t.policies.Load().Table(k.Tenant).Lookup(k.Agent)
+	return c.Policy.ForgetIdle
 }
 
 func (t *Table) forgettable(c *cell, k *crdt.LimitKey, now crdt.Instant) bool {
@@ -112,7 +117,7 @@ func (t *Table) Lasts(now crdt.Instant, kind crdt.Kind, key string) bool {
 		return false
 	}
 	if k.Limit.Scope == crdt.ScopeNone {
-		return true
+		return !t.forgetsIdle(&k)
 	}
 	return k.Limit.Unit != 0 && !ratelimit.ClosedUnit(k.Limit.Unit, k.Limit.Start*1000, tomorrow.Wall)
 }

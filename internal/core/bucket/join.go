@@ -43,6 +43,9 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		if joined == before {
 			return false
 		}
+		if before.Seq == 0 {
+			t.noteSpender(c)
+		}
 		var taken int64
 		if news = delta.Changed; news {
 			taken = t.applyRowLocked(sh, c, tx.Now, from, delta)

@@ -76,10 +76,10 @@ func (sh *shard) find(hash uint64, key []byte) *cell {
 }
 
 // revive restores the cell of a limit that was about to be deleted because it was empty.
-func (sh *shard) revive(hash uint64, key []byte) *cell {
+func (sh *shard) revive(hash uint64, key []byte, deleted func(key string) bool) *cell {
 	p := sh.index.probe(tagOf(hash))
 	for number, ok := p.next(); ok; number, ok = p.next() {
-		if c := sh.slab.at(number); c.is(key) && c.void && c.policy != nil && c.policy.Limited {
+		if c := sh.slab.at(number); c.is(key) && c.void && c.policy != nil && (c.policy.Limited || !deleted(c.key())) {
 			c.void = false
 			return c
 		}

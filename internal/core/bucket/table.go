@@ -56,6 +56,7 @@ type Table struct {
 
 	agentEpochs epochTable
 	topUps      topUpTable
+	spenders    spenders
 	watched     watchList
 	strict      strictTable
 	transfers   peerQueue

@@ -67,6 +67,7 @@ const kind = {
       { name: 'durability', label: 'Lost in a crash', options: [['', 'at most 100 ms (async)'], ['async', 'at most 100 ms (async, explicit)'], ['reserve', 'nothing (reserve)'], ['sync', 'nothing; responses wait for the disk (sync)']] },
       { name: 'floor', label: 'Maximum debt, tokens', number: true, placeholder: 'the capacity', help: 'Debt comes from settlements and from other nodes. 0: none.' },
       { name: 'allow_inline', label: 'Limits in requests', options: [['', 'ignore'], ['true', 'replace this policy'], ['false', 'ignore (explicit)']], read: yesNo },
+      { name: 'forget_idle', label: 'Agents idle for a day', options: [['', 'keep'], ['true', 'delete; their bills stay']], read: yesNo },
       { name: 'minority', label: 'Share of unreachable nodes', options: [['', 'release after five minutes'], ['hold', 'never release on the minority side (hold)']] },
     ] },
     { title: 'Adaptive refill', fields: [

@@ -1,0 +1,148 @@
+package bucket
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/storage"
+)
+
+// maxSpenders bounds the keys that the indexes of all tenants have together, about 100 bytes each.
+const maxSpenders = 100_000
+
+// spenders indexes the running budgets from which agents have spent, so that a list of the nearest
+// budgets reads no idle name. A tenant's first such list fills its index.
+type spenders struct {
+	used    atomic.Bool
+	filling sync.Mutex // held while an index is filled or read; taken before the shards
+
+	mu      sync.Mutex // taken after the shards
+	tenants map[string]*spenderIndex
+	size    int
+}
+
+type spenderIndex struct {
+	prefixes []string            // of the agents that it was filled with
+	keys     map[string]struct{} // nil after an overflow
+	filled   int64               // mono ns
+}
+
+// noteSpender is called when a cell gets a new row.
+func (t *Table) noteSpender(c *cell) {
+	if t.spenders.used.Load() && c.kind == crdt.KindBucket && c.policy.Limited {
+		t.spenders.add(c.key())
+	}
+}
+
+// agentBudget parses the key of one period of an agent's own budget.
+func agentBudget(key string) (k crdt.BucketKey, ok bool) {
+	k, err := crdt.ParseBucketKey(key)
+	return k, err == nil && k.Limit.Scope == crdt.ScopeAgent && k.Limit.Unit != 0
+}
+
+// add reports false if the index of the key's tenant takes no keys.
+func (s *spenders) add(key string) bool {
+	k, ok := agentBudget(key)
+	if !ok {
+		return true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	index := s.tenants[k.Tenant]
+	if index == nil || index.keys == nil {
+		return false
+	}
+	s.size -= len(index.keys)
+	index.keys[key] = struct{}{}
+	if s.size+len(index.keys) > maxSpenders {
+		index.keys = nil
+	}
+	s.size += len(index.keys)
+	return index.keys != nil
+}
+
+// replace sets the index of a tenant, which may be nil.
+func (s *spenders) replace(tenant string, index *spenderIndex) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.tenants == nil {
+		s.tenants = make(map[string]*spenderIndex)
+	}
+	if old := s.tenants[tenant]; old != nil {
+		s.size -= len(old.keys)
+	}
+	s.tenants[tenant] = index
+	s.used.Store(true)
+}
+
+// keysOf returns the keys of a tenant. stale reports that its index must be filled first; after an
+// overflow, that is tried once an hour.
+func (s *spenders) keysOf(now crdt.Instant, tenant string, prefixes []string) (keys []string, complete, stale bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	index := s.tenants[tenant]
+	if index == nil || !slices.Equal(index.prefixes, prefixes) {
+		return nil, false, true
+	}
+	if index.keys == nil {
+		return nil, false, now.Mono-index.filled >= time.Hour.Nanoseconds()
+	}
+	return slices.Collect(maps.Keys(index.keys)), true, false
+}
+
+func (s *spenders) remove(tenant, key string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	keys := s.tenants[tenant].keys
+	s.size -= len(keys)
+	delete(keys, key)
+	s.size += len(keys)
+}
+
+// mayRun reports whether a key is a period of an agent's budget that may not have ended.
+func (t *Table) mayRun(now crdt.Instant, key string) bool {
+	k, ok := agentBudget(key)
+	if !ok {
+		return false
+	}
+	if rule := t.policies.Load().Of(key).Rule; rule != nil && rule.Budget != nil {
+		return k.Limit.Start >= rule.Budget.PeriodAt(now.Proven()).Start/1000
+	}
+	return !ratelimit.ClosedUnit(k.Limit.Unit, k.Limit.Start*1000, now.Proven())
+}
+
+// spendingAgents calls fn with the agents with some prefixes that have spent from a running budget,
+// and with some others. If they are too many, complete is false.
+func (t *Table) spendingAgents(now crdt.Instant, tenant string, prefixes []string, fn func(agent string)) (complete bool, err error) {
+	s := &t.spenders
+	s.filling.Lock()
+	defer s.filling.Unlock()
+	_, _, stale := s.keysOf(now, tenant, prefixes)
+	if stale {
+		s.replace(tenant, &spenderIndex{prefixes: prefixes, keys: make(map[string]struct{}), filled: now.Mono})
+	}
+	t.Unsaved(crdt.KindBucket, tenant+"\x00", func(key string, _ crdt.Total) { s.add(key) })
+	for i := 0; stale && i < len(prefixes); i++ {
+		err := t.node.Store.Cells(crdt.KindBucket, tenant+"\x00"+prefixes[i], "", func(key string, _ *storage.Cell) bool {
+			return !t.mayRun(now, key) || s.add(key)
+		})
+		if err != nil {
+			s.replace(tenant, nil)
+			return false, err
+		}
+	}
+	keys, complete, _ := s.keysOf(now, tenant, prefixes)
+	for _, key := range keys {
+		if agent, ok := t.listed(key, ""); ok && t.mayRun(now, key) {
+			fn(agent)
+		} else {
+			s.remove(tenant, key)
+		}
+	}
+	return complete, nil
+}
