@@ -140,14 +140,6 @@ type Instant struct {
 // correction of a clock cannot undo them.
 func (i Instant) Proven() int64 { return i.Wall - int64(i.Unproven)*1000 }
 
-// ProvenFor is Proven for data with a version. What was written after the jumps ages by Wall.
-func (i Instant) ProvenFor(version HLC) int64 {
-	if withinSkew(version, i.Proven()) {
-		return i.Proven()
-	}
-	return i.Wall
-}
-
 // Misdated reports whether a past event has a time, in unix ms, that only a wrong clock explains.
 // Later events need not be dated after it.
 func (i Instant) Misdated(ms int64) bool { return ms > i.Wall+time.Hour.Milliseconds() }

@@ -54,6 +54,7 @@ type clockState struct {
 	slept      time.Duration // since the start
 	correction time.Duration
 	unproven   uint32 // seconds
+	jumped     int64  // the trusted time, in unix ms, after the last jump or at the start
 }
 
 // jump is a change of the trusted time that is on probation.
@@ -70,7 +71,7 @@ type step struct {
 
 func newClock(source func() time.Time, slept func() time.Duration) *clock {
 	c := &clock{source: source, slept: slept, epoch: source(), lastSlept: slept(), jumped: make(chan struct{}, 1)}
-	c.state.Store(&clockState{origin: time.Duration(c.epoch.UnixNano())})
+	c.state.Store(&clockState{origin: time.Duration(c.epoch.UnixNano()), jumped: c.epoch.UnixMilli()})
 	return c
 }
 
@@ -165,7 +166,9 @@ func (c *clock) postponeLocked(by time.Duration) {
 }
 
 func (c *clock) addJumpLocked(s *clockState, wall time.Time, size time.Duration) {
-	if len(c.jumps) < maxJumps {
+	s.jumped = wall.Add(s.correction).UnixMilli()
+	undoesLast := len(c.jumps) > 0 && (c.jumps[len(c.jumps)-1].Size < 0) != (size < 0)
+	if !undoesLast && len(c.jumps) < maxJumps {
 		c.jumps = append(c.jumps, jump{})
 	}
 	last := &c.jumps[len(c.jumps)-1]

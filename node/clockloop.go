@@ -85,3 +85,9 @@ func (n *Node) compareClocks(ctx context.Context) (settled bool) {
 	n.metrics.clockError.Set((-n.clock.state.Load().correction).Seconds())
 	return settled && len(readings) > 0
 }
+
+// followJumps tells the replica of all jumps so far. Call it before the replica deletes by the time.
+func (n *Node) followJumps() {
+	n.replica.Node.Clock.Rewind(n.now().Wall)
+	n.replica.Registers.NoteJump(n.clock.state.Load().jumped)
+}

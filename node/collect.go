@@ -45,7 +45,10 @@ func (n *Node) collectLoop(ctx context.Context) error {
 			}
 			return left > 0 && !stats.Finished, err
 		})
-		registers := n.inSteps(ctx, hurry, func(now crdt.Instant) (bool, error) { return n.replica.Registers.Collect(now, n.replica.Peers) })
+		registers := n.inSteps(ctx, hurry, func(now crdt.Instant) (bool, error) {
+			n.followJumps()
+			return n.replica.Registers.Collect(now, n.replica.Peers)
+		})
 		if err := errors.Join(cells, registers); err != nil {
 			n.log.Warn("cannot collect garbage; will retry", "error", err)
 		}

@@ -109,13 +109,16 @@ func storeDir(dataDir string) string { return filepath.Join(dataDir, "store") }
 // moveAside renames dir so that nothing of it is lost, and returns the new
 // name.
 func moveAside(dir string, stamp int64) (string, error) {
-	aside := fmt.Sprintf("%s.set-aside-%d", dir, stamp)
-	if _, err := os.Lstat(aside); err == nil {
-		return "", fmt.Errorf("cannot move %s aside: %s exists", dir, aside)
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return "", err
+	for ; ; stamp++ { // a restore and a rebuild can follow each other within a second
+		aside := fmt.Sprintf("%s.set-aside-%d", dir, stamp)
+		_, err := os.Lstat(aside)
+		if errors.Is(err, fs.ErrNotExist) {
+			return aside, os.Rename(dir, aside)
+		}
+		if err != nil {
+			return "", err
+		}
 	}
-	return aside, os.Rename(dir, aside)
 }
 
 // resetStore replaces a store that is loaded in part by an empty one with the same identity. It keeps the last run, which

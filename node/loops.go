@@ -25,7 +25,7 @@ func (n *Node) tickLoop(ctx context.Context) error {
 	heap := gcpacer.Pacer{Headroom: n.options.HeapHeadroom}
 	return task.Every(ctx, n.options.tuning.tickInterval, func() {
 		now := n.now()
-		n.replica.Node.Clock.Rewind(now.Wall)
+		n.followJumps()
 		n.replica.Tick(now)
 		n.service.ReportDueWarnings()
 		heap.Adjust()

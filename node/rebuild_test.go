@@ -85,6 +85,7 @@ func TestDamageThatAppearsLaterIsRebuiltAtTheNextStart(t *testing.T) {
 	if err := b.Close(t.Context()); !errors.Is(err, storage.ErrCorrupt) {
 		t.Fatalf("the node ends with %v", err)
 	}
+	b.closeErr = nil // for the cleanup
 	b = open(t, o)
 	waitReady(t, b)
 	aside, _ := filepath.Glob(storeDir(o.DataDir) + ".set-aside-*")

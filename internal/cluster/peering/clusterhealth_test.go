@@ -28,3 +28,13 @@ func TestClocksThatDifferAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestAFirewallIsNoDuplicateName(t *testing.T) {
+	h := ClusterHealth{Exchange: &Exchange{IdleInterval: time.Second}}
+	for name, want := range map[string]string{"b": "in both directions", "a": "another --name"} {
+		members := []replication.MemberInfo{{Name: "a", Self: true}, {Name: name, State: replication.PeerFailed, Heard: true}}
+		if got := h.describeFailed(members); !strings.Contains(got, want) {
+			t.Errorf("a hears %s, which gossip lists as failed: %q", name, got)
+		}
+	}
+}

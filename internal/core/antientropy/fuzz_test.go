@@ -169,7 +169,9 @@ func fuzzMessage[M interface{ Append([]byte) []byte }](f *testing.F, sample M, d
 		for _, in := range asTheyAreAndSealed(seed[0], b) {
 			if m, err := decode(in); err == nil {
 				again, err := decode(m.Append(nil))
-				equal(t, "through the binary form", again, err, m)
+				if err != nil || !bytes.Equal(again.Append(nil), m.Append(nil)) {
+					t.Fatalf("%+v became %+v: %v", m, again, err)
+				}
 			}
 		}
 	})

@@ -195,7 +195,7 @@ func (s *Store) examine(st *step, key string, reg crdt.Register) {
 	if space.ShortLived {
 		wall = st.now.Wall
 	}
-	wall = min(wall, st.now.ProvenFor(reg.Version))
+	wall = min(wall, s.provenFor(st.now, &reg))
 	switch {
 	case s.isExpiredValue(st.expiry, key, &reg):
 		if reg.ExpiresAt <= wall && !s.lingers(st.expiry, st.heard, key, &reg) {

@@ -176,7 +176,7 @@ func (s *Store) expireValue(tx commit.Tx, wall, heard int64, key string, smaller
 	if err != nil || !found || !s.isExpiredValue(wall, key, &reg) {
 		return err
 	}
-	if reg.ExpiresAt > tx.Now.ProvenFor(reg.Version) {
+	if reg.ExpiresAt > s.provenFor(tx.Now, &reg) {
 		return nil // the clock may be wrong; the walk over all registers finds the value again
 	}
 	if s.lingers(wall, heard, key, &reg) {
@@ -201,6 +201,19 @@ func (s *Store) expireValue(tx commit.Tx, wall, heard int64, key string, smaller
 		s.showToWatchers(w)
 	}
 	return nil
+}
+
+// NoteJump takes the wall time at which the last jump of the clock has ended.
+func (s *Store) NoteJump(wall int64) { s.jumped.Store(wall) }
+
+// provenFor returns the time by which a register may be deleted. A register that was written after
+// all jumps ages by the wall clock, so that short-lived ones do not pile up after a downtime.
+func (s *Store) provenFor(now crdt.Instant, reg *crdt.Register) int64 {
+	written := reg.Version.WallMS()
+	if written >= s.jumped.Load() && written > now.Proven()+crdt.MaxSkew.Milliseconds() {
+		return now.Wall
+	}
+	return now.Proven()
 }
 
 // usualLingering is how long, in ms, a value lingers at most while all members are in contact.

@@ -88,6 +88,8 @@ type Store struct {
 	expiring  expiryQueue
 	lingering expiryQueue // values that have expired; see Space.Lingers
 
+	jumped atomic.Int64 // see NoteJump
+
 	written, unreadable        atomic.Uint64
 	tombstones, tombstoneBytes atomic.Int64 // see Stats
 }
