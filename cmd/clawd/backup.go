@@ -26,7 +26,7 @@ func registerBackups(f *pflag.FlagSet, b *node.Backups) {
 	d := node.Backups{}.WithDefaults()
 	f.StringVar(&b.To, "backup-to", "", "s3://BUCKET/PREFIX or directory for scheduled backups; one node writes each (default: none)")
 	f.DurationVar(&b.Interval, "backup-interval", d.Interval, "time between two scheduled backups")
-	f.DurationVar(&b.Retention, "backup-retention", d.Retention, "age at which scheduled backups are deleted; the newest three stay")
+	f.DurationVar(&b.Retention, "backup-retention", d.Retention, "age at which scheduled backups are deleted; as many as fit into it stay, and at least three")
 	f.StringVar(&b.RestoreFrom, "restore-from", "",
 		"archive (s3:// URL or file) with which an empty node begins a new cluster if no peer has data")
 	f.DurationVar(&b.RestoreMaxAge, "restore-max-age", d.RestoreMaxAge, "age above which restore-from is refused")

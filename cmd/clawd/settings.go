@@ -121,9 +121,9 @@ func (s *settings) register(f *pflag.FlagSet) {
 	f.DurationVar(&s.pull, "pull-interval", d.PullInterval, "interval at which the node fetches missed rows from a random peer")
 	f.DurationVar(&s.probe, "gossip-probe-interval", d.GossipProbeInterval,
 		"interval of the probes that detect failed members; between regions, ten times the longest round trip")
-	f.DurationVar(&s.audit, "audit-interval", d.AuditInterval, "interval of the consistency check with a random peer")
+	f.DurationVar(&s.audit, "audit-interval", d.AuditInterval, "interval of the consistency check with a peer")
 	f.DurationVar(&s.drain, "drain-timeout", d.DrainTimeout, "time limit for a graceful stop; a second signal stops at once")
-	f.DurationVar(&s.wait, "sync-wait", d.SyncWait, "time to wait for known peers before the node becomes ready without them")
+	f.DurationVar(&s.wait, "sync-wait", d.SyncWait, "time to wait for an answer of known peers before the node becomes ready without them")
 
 	f.IntVar(&s.peerRows, "peer-rows-per-second", int(d.PeerRows),
 		"rows per second that one peer may push; this node pulls the others at its own rate")

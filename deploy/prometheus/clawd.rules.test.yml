@@ -154,6 +154,23 @@ tests:
       - expr: 'ALERTS'
         eval_time: 45m
         exp_samples: []
+  - name: a node that has not compared, one that follows the time of its peers, and one that has deleted its ballast
+    interval: 1m
+    input_series:
+      - {series: 'clawd_audit_age_seconds{job="clawd",instance="a:8080"}', values: '0+60x300'}
+      - {series: 'clawd_audit_interval_seconds{job="clawd",instance="a:8080"}', values: '3600x300'}
+      - {series: 'clawd_clock_error_seconds{job="clawd",instance="b:8080"}', values: '0x200 -3600x100'}
+      - {series: 'clawd_disk_free_bytes{job="clawd",instance="c:8080"}', values: '50x200 6x100'}
+      - {series: 'clawd_disk_size_bytes{job="clawd",instance="c:8080"}', values: '100x300'}
+      - {series: 'clawd_node_degraded{job="clawd",instance="c:8080",reason="disk_space"}', values: '0x200 1x100'}
+    promql_expr_test:
+      - expr: 'ALERTS'
+        eval_time: 3h
+        exp_samples: []
+      - expr: 'count(ALERTS{alertname=~"ClawdNotCompared|ClawdClockSkew|ClawdDiskFull",alertstate="firing"})'
+        eval_time: 4h
+        exp_samples:
+          - {labels: '{}', value: 3}
   - name: a backup is old if no node knows a recent one
     interval: 1m
     input_series:

@@ -132,7 +132,8 @@ func runRunbook(t *testing.T, names ...string) {
 	}
 	settled(t, f, nodes[:len(nodes)-1]...)
 	well(nodes[0])
-	delete(o.blocks, newClusterSection) // other tests run these two
+	delete(o.blocks, newClusterSection) // other tests run these three
+	delete(o.blocks, undoSection)
 	delete(o.blocks, renewalSection)
 	for section, left := range o.blocks {
 		if len(left) > 0 {

@@ -4,5 +4,8 @@
 // ledger of its own. Nodes are then stopped, killed, or restored from a backup. After each start, they must agree with the ledger.
 //
 // With -short, the tests take a few fixed steps. Otherwise, -starts random steps follow, which -seed selects.
-// TEST_CLAWD_BINARY names another binary to test. The package contains only tests.
+// TEST_CLAWD_BINARY names another binary to test.
+//
+// With the build tag accidents, nodes also live through a year of a settable clock, and real faults
+// raise the alerts. The package contains only tests.
 package ledger

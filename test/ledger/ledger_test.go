@@ -15,6 +15,8 @@ import (
 
 // ledger is what the nodes have confirmed.
 type ledger struct {
+	now func() time.Time // of the nodes
+
 	values   map[string]value
 	counters map[string]int64
 	sets     map[string]map[string]bool
@@ -42,6 +44,7 @@ type span struct{ least, most, atStart int64 }
 
 func newLedger() *ledger {
 	l := &ledger{
+		now:    time.Now,
 		values: map[string]value{}, counters: map[string]int64{}, sets: map[string]map[string]bool{}, policies: map[string]int64{},
 		consumed: map[string]*span{}, crowd: map[string]int64{}, holds: map[string]hold{}, billed: map[string]uint64{},
 	}
@@ -154,7 +157,7 @@ func (l *ledger) compareHolds(ctx context.Context, c *client.Client) error {
 }
 
 func (l *ledger) compareBills(ctx context.Context, c *client.Client) error {
-	s, err := c.Usage.OfTenant(ctx, client.StatementOptions{From: time.Now().AddDate(0, 0, -2), GroupBy: "agent"})
+	s, err := c.Usage.OfTenant(ctx, client.StatementOptions{From: time.Now().AddDate(0, 0, -2), To: l.now(), GroupBy: "agent"})
 	if err != nil {
 		return err
 	}

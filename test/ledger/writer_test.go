@@ -26,6 +26,8 @@ type writer struct {
 	random *rand.Rand
 	source *rand.ChaCha8
 	events int
+
+	lastEvent client.UsageEvent
 }
 
 func newWriter(t *testing.T, seed uint64) *writer {
@@ -139,11 +141,12 @@ func (w *writer) hold(ctx context.Context) {
 func (w *writer) bill(ctx context.Context) {
 	w.events++
 	event := client.UsageEvent{
-		EventID: fmt.Sprint(w.events), Agent: w.name("billed", 5), Model: "gpt-4o", OccurredAt: rating.UnixMS(time.Now().UnixMilli()),
+		EventID: fmt.Sprint(w.events), Agent: w.name("billed", 5), Model: "gpt-4o", OccurredAt: rating.UnixMS(w.now().UnixMilli()),
 		Usage: rating.Usage{InputTokens: 1 + w.random.Uint64N(5000)},
 	}
 	_, err := w.client.Usage.Record(ctx, event)
 	must(w.t, err)
+	w.lastEvent = event
 	w.billed[event.Agent] += event.InputTokens
 }
 
@@ -181,7 +184,7 @@ func (w *writer) lifetime() (ttl time.Duration, expires time.Time) {
 		return 0, time.Time{}
 	}
 	ttl = time.Duration(2+w.random.IntN(100)) * time.Hour
-	return ttl, time.Now().Add(ttl)
+	return ttl, w.now().Add(ttl)
 }
 
 func (w *writer) put(ctx context.Context, size int) {

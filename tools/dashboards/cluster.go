@@ -135,10 +135,11 @@ func cluster() Dashboard {
 					Asks: ask("sum by (instance) (clawd_replica_unreadable_registers_total{@})", "{{instance}}"),
 				},
 				{
-					Title: "Consistency checks", About: "Digest comparisons per hour, and those that failed.", Kind: Series, Unit: "short",
+					Title: "Consistency checks", About: "Comparisons of all totals per hour, and those that failed.", Kind: Series, Unit: "short",
 					Asks: []Ask{
 						{Expr: "sum (increase(clawd_audit_rounds_total{@}[1h]))", Legend: "done"},
 						{Expr: "sum (increase(clawd_audit_errors_total{@}[1h]))", Legend: "failed"},
+						{Expr: "max (clawd_audit_age_seconds{@} / clawd_audit_interval_seconds{@})", Legend: "intervals since the last one"},
 					},
 				},
 				{
