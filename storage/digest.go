@@ -31,8 +31,10 @@ func BucketOf(kind crdt.Kind, key string) int {
 	return int(h % DigestBuckets)
 }
 
-// Digest scans all rows and registers. It is for the hourly consistency check, not for the hot
-// path.
+// DigestHash is the hash by which nodes compare content. It must be the same on all nodes.
+func DigestHash(b []byte) uint64 { return xxh3.Hash(b) }
+
+// Digest scans all rows and registers. It is for comparing nodes at rest, not for the hot path.
 func (q Queries) Digest(f DigestFilter) (*[DigestBuckets]DigestBucket, error) {
 	var d digest
 	for _, kind := range crdt.RowKinds {

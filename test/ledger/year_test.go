@@ -139,6 +139,11 @@ func (s *site) sleep(d time.Duration) {
 	n := s.any()
 	s.route(n, false)
 	must(s.t, n.Pause())
+	// A node that stops before it has noticed the failure leaves a roster that the sleeping node never
+	// adopts. Its part of the strict budget would be unusable until the next period.
+	for _, other := range s.serving {
+		s.awaitProblem(other, "no answer from "+n.Name)
+	}
 	s.goOnWithout(d)
 	must(s.t, n.Resume())
 	s.until(func(ctx context.Context) error { return s.differences(ctx, n) })

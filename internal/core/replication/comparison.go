@@ -7,8 +7,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/zeebo/xxh3"
-
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/antientropy"
 	"github.com/openclaw/clawd/storage"
@@ -115,7 +113,7 @@ func (s *State) readStep(now crdt.Instant, r antientropy.Range, factor int) (*St
 	})
 }
 
-func sumIndex(key string, sums int) uint64 { return xxh3.HashString(key) % uint64(sums) }
+func sumIndex(key string, sums int) uint64 { return storage.DigestHash([]byte(key)) % uint64(sums) }
 
 // sumsOf hashes totals and versions. Nodes compare the results, so the hashes must not change.
 func sumsOf(records []antientropy.Record, count int) []uint64 {
@@ -127,7 +125,7 @@ func sumsOf(records []antientropy.Record, count int) []uint64 {
 		if reg := r.Register; reg != nil {
 			b = crdt.AppendRegister(b, crdt.Register{Version: reg.Version, Writer: reg.Writer, Deleted: reg.Deleted, Value: reg.Value})
 		}
-		sums[sumIndex(r.Key, count)] += xxh3.Hash(b)
+		sums[sumIndex(r.Key, count)] += storage.DigestHash(b)
 	}
 	return sums
 }
