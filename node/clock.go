@@ -219,9 +219,11 @@ func (c *clock) follow(peers []peering.ClockReading, members int) (settled bool)
 	s.unproven = c.unprovenLocked(s, wall)
 	unproven := []uint32{s.unproven}
 	for i, p := range peers {
-		if (offsets[i+1] - s.correction).Abs() <= peering.MaxSkew {
-			unproven = append(unproven, p.Unproven)
+		lead := s.correction - (offsets[i+1] - p.Unproven)
+		if lead <= peering.MaxSkew {
+			lead = 0
 		}
+		unproven = append(unproven, uint32(min(lead/time.Second, math.MaxUint32)))
 	}
 	if len(unproven) >= majority {
 		slices.Sort(unproven)

@@ -40,7 +40,7 @@ func (m *machine) hear(members int, unproven time.Duration, errs ...time.Duratio
 	var readings []peering.ClockReading
 	for _, wrong := range errs {
 		atStart := m.trueTime() + wrong.Milliseconds() - m.instant().Mono/1e6
-		readings = append(readings, peering.ClockReading{WallAtStart: atStart, Unproven: uint32(unproven.Seconds())})
+		readings = append(readings, peering.ClockReading{WallAtStart: atStart, Unproven: unproven})
 	}
 	m.follow(readings, members)
 }

@@ -23,7 +23,7 @@ func TestRunbookUndoADeletion(t *testing.T) {
 		clawd team create research --budget 100/month; clawd team add research ada --budget 40/month --no-key`)
 	_, err := nodes[0].Client.Agents.ConsumeAmounts(t.Context(), "ada", client.ConsumeRequest{Amounts: &wire.Amounts{Money: new(ratelimit.WholeQuantity(30))}})
 	must(t, err)
-	o.run("Back up and restore", nodes[0], "")
+	o.repeat(o.blocks["Back up and restore"][0], nodes[0], "")
 	run(`clawd kv put other new; clawd policy set kept --refill 20/1m --yes`)
 	const state = `clawd kv export; clawd policy list; clawd budget list -o json | grep -o '"left": *"[0-9.]*"'`
 	want := run(state)

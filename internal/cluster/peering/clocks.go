@@ -13,8 +13,8 @@ import (
 
 // ClockReading is the wall clock of a peer, without any correction by that peer.
 type ClockReading struct {
-	WallAtStart int64  // unix ms that the clock would have shown when this node's Mono was 0
-	Unproven    uint32 // as in crdt.Instant
+	WallAtStart int64         // unix ms that the clock would have shown when this node's Mono was 0
+	Unproven    time.Duration // the wall clock minus the proven time of the peer
 }
 
 // clockPatience limits the round trip of a reading, and thereby its error.
@@ -36,9 +36,10 @@ func (x *Exchange) ReadClocks(ctx context.Context, peers []membership.Member) (r
 				return
 			}
 			wall := theirs.NowMS + theirs.ClockErrorMS
+			unproven := time.Duration(theirs.ClockErrorMS)*time.Millisecond + time.Duration(theirs.UnprovenSeconds)*time.Second
 			mu.Lock()
 			defer mu.Unlock()
-			readings = append(readings, ClockReading{wall - (began + took/2).Milliseconds(), theirs.UnprovenSeconds})
+			readings = append(readings, ClockReading{wall - (began + took/2).Milliseconds(), unproven})
 		})
 	}
 	wg.Wait()
