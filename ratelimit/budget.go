@@ -93,8 +93,8 @@ func (b *Budget) Has(unit byte, startMS int64) bool {
 func (b *Budget) Rolls() bool { return b.rollover > 0 }
 
 // periodSlack is how long before its start, in ms, an instant still belongs to a period that has
-// begun. Concurrent calls read the clock in any order.
-const periodSlack = 60_000
+// begun. Concurrent calls read the clock in any order, and time servers make small steps.
+const periodSlack = 10 * 60 * 1000
 
 // Period returns the period of the present instant. A period that has begun goes on if the clock
 // goes back a little. After a larger correction, the earlier period returns with its sum.

@@ -27,7 +27,7 @@ func TestRunbookUndoADeletion(t *testing.T) {
 	run(`clawd kv put other new; clawd policy set kept --refill 20/1m --yes`)
 	const state = `clawd kv export; clawd policy list; clawd budget list -o json | grep -o '"left": *"[0-9.]*"'`
 	want := run(state)
-	run(`clawd kv delete --prefix config/ --yes; clawd policy delete bots --yes; clawd team remove ada --yes; clawd team delete research --yes`)
+	run(`clawd kv delete --prefix config/; clawd policy delete bots --yes; clawd team remove ada --yes; clawd team delete research --yes`)
 
 	addr, err := process.FreeAddr()
 	must(t, err)
