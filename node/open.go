@@ -99,6 +99,7 @@ func (n *Node) openStore() error {
 	}
 	if n.client.Auth != nil {
 		n.client.Auth.Self = n.id.node // it signs in this name
+		n.client.Auth.Metrics = n.metrics.Metrics
 	}
 	unfinished, err := storage.ImportUnfinished(n.store)
 	if err == nil && unfinished {

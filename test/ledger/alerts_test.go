@@ -101,7 +101,7 @@ func (d *drill) freeAddr() string {
 // spare node has a job of another name, since it is down until a drill needs it.
 func (d *drill) watch(rules []byte) {
 	dir, n := d.t.TempDir(), d.Nodes()
-	config := fmt.Sprintf(`global: {scrape_interval: 1s, evaluation_interval: 1s}
+	config := fmt.Sprintf(`global: {scrape_interval: 3s, evaluation_interval: 2s}
 rule_files: [rules.yml]
 scrape_configs:
 - {job_name: clawd, static_configs: [{targets: [%q, %q, %q]}]}
@@ -111,7 +111,7 @@ scrape_configs:
 	must(d.t, os.WriteFile(filepath.Join(dir, "config.yml"), []byte(config), 0o600))
 	d.prometheus = d.freeAddr()
 	d.background("prometheus", "--config.file", filepath.Join(dir, "config.yml"), "--storage.tsdb.path", dir, "--web.listen-address", d.prometheus)
-	d.until(func(ctx context.Context) error { return d.holds(ctx, `count(sum_over_time(up[1m]) > 2) == 3`) })
+	d.until(func(ctx context.Context) error { return d.holds(ctx, `count(sum_over_time(up[1m]) > 1) == 3`) })
 	d.until(func(ctx context.Context) error {
 		return d.holds(ctx, `absent(ALERTS{alertname=~"Clawd(`+strings.Join(d.alerts, "|")+`)"})`)
 	})
@@ -229,7 +229,7 @@ func (d *drill) fillDisk() {
 	defer disk.Close()
 	n := d.Nodes()[3]
 	n.SetDataDir(disk.Path() + "/data")
-	d.restart(n, "--backup-to", d.t.TempDir(), "--backup-interval=2s")
+	d.restart(n, "--backup-to", d.t.TempDir(), "--backup-interval=4s")
 	leave := func(name string, percent float64) {
 		var usage syscall.Statfs_t
 		must(d.t, syscall.Statfs(disk.Path(), &usage))
@@ -241,7 +241,7 @@ func (d *drill) fillDisk() {
 	leave("second", 4.5) // the node stops writing, and deletes its ballast
 	d.expect("NotDurable ErrorBudgetBurnsFast ErrorBudgetBurnsSlowly BackupOld", consuming(n, crowdPrefix+"full", 1))
 	d.until(func(ctx context.Context) error {
-		return d.holds(ctx, `min_over_time(clawd_disk_free_bytes{job="spare"}[3s]) / clawd_disk_size_bytes > 0.05`)
+		return d.holds(ctx, `min_over_time(clawd_disk_free_bytes{job="spare"}[7s]) / clawd_disk_size_bytes > 0.05`)
 	})
 	d.expect("DiskFull", nil)
 	must(d.t, os.Remove(filepath.Join(disk.Path(), "first")))

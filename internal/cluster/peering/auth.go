@@ -48,6 +48,7 @@ type Auth struct {
 	// Nodes of the first release have none, and do not sign on loopback: see ExpectUnsigned.
 	Generated bool
 	Owner     func(c net.Conn, accepted bool) (uid int, known bool) // of the other end
+	Metrics   *Metrics                                              // counts requests without a valid signature; may be nil
 	unsigned  atomic.Pointer[func() bool]
 
 	mu       sync.Mutex
@@ -151,6 +152,9 @@ func (a *Auth) Require(h http.Handler) http.Handler {
 		if err != nil && a.trustsUnsigned(r) {
 			h.ServeHTTP(w, r)
 			return
+		}
+		if errors.Is(err, ErrNotSigned) && a.Metrics != nil {
+			a.Metrics.rejected(err)
 		}
 		if err != nil && a.Generated {
 			err = fmt.Errorf("%w: %w", errOtherUser, err)

@@ -33,6 +33,7 @@ var rejectReasons = []struct {
 	{"own_origin", antientropy.ErrOwnOrigin},
 	{"forgotten", antientropy.ErrForgotten},
 	{"outlived", antientropy.ErrCollected},
+	{"not_signed", ErrNotSigned},
 	{"too_fast", errPushedTooFast},
 	{"too_many_runs", antientropy.ErrTooManyRuns},
 }

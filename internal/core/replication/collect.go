@@ -316,7 +316,8 @@ func (s *State) takeCollectedRuns(tx commit.Tx, f *Flush) {
 		s.forgetVector(o)
 		delete(f.vectors, o)
 	}
-	for _, o := range s.runs.forget(s.forgetBefore(tx.Now)) {
+	needed := func(o crdt.Origin) bool { return s.peerMayHave(tx, o) }
+	for _, o := range s.runs.forget(s.forgetBefore(tx.Now), needed) {
 		f.Batch.DeleteRun(o)
 		f.Batch.DeleteCollected(o)
 	}

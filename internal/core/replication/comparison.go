@@ -2,6 +2,7 @@ package replication
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -122,6 +123,12 @@ func sumsOf(records []antientropy.Record, count int) []uint64 {
 	for i := range records {
 		r := &records[i]
 		b = crdt.AppendTotal(crdt.AppendString(b[:0], r.Key), r.Total)
+		// Without the seqs, a total that is too high would equal a right total with a further change.
+		var seqs uint64
+		for _, row := range r.Rows {
+			seqs += row.Seq * uint64(row.Origin|1)
+		}
+		b = binary.AppendUvarint(b, seqs)
 		if reg := r.Register; reg != nil {
 			b = crdt.AppendRegister(b, crdt.Register{Version: reg.Version, Writer: reg.Writer, Deleted: reg.Deleted, Value: reg.Value})
 		}

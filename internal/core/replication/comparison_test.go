@@ -86,10 +86,10 @@ func TestAComparisonFindsWrongTotalsUnderTraffic(t *testing.T) {
 	for i := range antientropy.MaxCompared + 10 { // so many that the peer shortens the step
 		a.Take(fmt.Sprint("agent-", i), 1)
 	}
-	for _, h := range w.Nodes {
-		h.Take("busy", 1)
-		h.Flush()
-	}
+	a.Take("busy", 1)
+	b.Take("busy", 6) // both totals are 6 now
+	a.Flush()
+	b.Flush()
 
 	if found := compare(t, b, a); found.Repaired != 2 || b.Consumed("lost") != 7 || b.Read("key") != "value" {
 		t.Errorf("the repair of a row and a register: %+v", found)

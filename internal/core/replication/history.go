@@ -44,7 +44,16 @@ func (s *State) History() (*antientropy.History, error) {
 		return nil, err
 	}
 	defer view.Release()
-	return ReadHistory(view.Queries, s.self)
+	h, err := ReadHistory(view.Queries, s.self)
+	if err != nil {
+		return nil, err
+	}
+	defer s.node.Read().End()
+	for i := range h.Runs { // a peer can remind this node of a run that it has forgotten
+		r := &h.Runs[i]
+		r.Collected = r.Collected || r.Seq == 0 && s.runs.everyMemberHas(r.Origin)
+	}
+	return h, nil
 }
 
 // ReadVersion returns the version of a store, with the greatest seq for each collected run.
@@ -138,6 +147,15 @@ func (s *State) lacksCollected(late, other *antientropy.History) bool {
 // delete its description.
 func (s *State) forgetBefore(now crdt.Instant) int64 {
 	return now.Proven() - 2*s.opts.ForgetAfter.Milliseconds()
+}
+
+// peerMayHave reports whether a live member may not have collected a run yet. After a long pause, a
+// run can be old enough to forget as soon as it is collected, and that member would seem too old.
+func (s *State) peerMayHave(tx commit.Tx, o crdt.Origin) bool {
+	starting := tx.Now.Mono-s.startMono < s.opts.MessageLife.Nanoseconds()
+	return slices.ContainsFunc(s.otherMembers(), func(n crdt.NodeID) bool {
+		return starting || s.peers[n].state == PeerAlive && s.acks.Of(n, o) > 0
+	})
 }
 
 // forgotRun reports whether a run is unknown because this node has collected it long ago. That is

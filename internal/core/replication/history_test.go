@@ -139,3 +139,17 @@ func TestPriorityRegistersArriveBeforeThePull(t *testing.T) {
 	w.Settle()
 	w.SameEverywhere("x")
 }
+
+func TestAMemberThatCollectsLaterIsNotTooOld(t *testing.T) {
+	w, a, b, _ := withoutThird(t)
+	w.Pass(70 * oneDay)
+	for range 8 {
+		_, err := a.Collect(w.Now, 1000)
+		check(t, err)
+		w.Settle()
+		w.Pass(11 * time.Minute)
+	}
+	if isTooOld(t, b, a, false) {
+		t.Error("a member with all rows is too old")
+	}
+}

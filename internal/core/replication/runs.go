@@ -243,10 +243,11 @@ func (t *runTable) takeDirty(wroteRows bool) []crdt.Run {
 	return runs
 }
 
-// forget removes the empty runs that were sealed before an instant, and returns them.
-func (t *runTable) forget(before int64) (forgotten []crdt.Origin) {
+// forget removes the empty runs that were sealed before an instant and that no peer needs, and
+// returns them.
+func (t *runTable) forget(before int64, needed func(crdt.Origin) bool) (forgotten []crdt.Origin) {
 	for o, u := range t.all {
-		if u.stage == runPurged && u.SealedAt < before {
+		if u.stage == runPurged && u.SealedAt < before && !needed(o) {
 			forgotten = append(forgotten, o)
 			delete(t.all, o)
 			delete(t.dirty, o)

@@ -72,10 +72,10 @@ func TestAFlushTakesEachStageOnce(t *testing.T) {
 	if want := []crdt.Origin{20}; !slices.Equal(runs.collected, want) || !slices.Equal(runs.purged, want) || runs.all[20].incomplete != 0 {
 		t.Errorf("collected %v, emptied %v, partial %d", runs.collected, runs.purged, runs.all[20].incomplete)
 	}
-	if kept := runs.forget(5); len(kept) != 0 || runs.all[20] == nil {
+	if kept := runs.forget(5, func(crdt.Origin) bool { return false }); len(kept) != 0 || runs.all[20] == nil {
 		t.Errorf("%v is forgotten too early", kept)
 	}
-	if gone := runs.forget(6); len(gone) != 1 || runs.all[20] != nil {
+	if gone := runs.forget(6, func(crdt.Origin) bool { return false }); len(gone) != 1 || runs.all[20] != nil {
 		t.Errorf("expected run 20 to be forgotten, got %v", gone)
 	}
 }
