@@ -306,7 +306,7 @@ func (d *drill) misconfigure() {
 	d.expect("ClusterSplit NotCompared", nil)
 
 	command(d.t, nil, "ca", "init", "--dir", pki+"/ca")
-	command(d.t, nil, "ca", "issue", "d", "--dir", pki+"/ca", "--out", pki, "--valid", "20s")
+	command(d.t, nil, "ca", "issue", "d", "--dir", pki+"/ca", "--out", pki, "--valid", "1m")
 	must(d.t, spare.Launch("--role=edge", "--peer-ca-file", pki+"/ca/ca.crt", "--peer-cert-file", pki+"/d.crt", "--peer-key-file", pki+"/d.key"))
 	d.expect("EdgeCutOff CertificateExpiresSoon CertificateExpiring", nil)
 }

@@ -31,7 +31,10 @@ func cluster() Dashboard {
 				{
 					Title: "Clock skew", About: "Wall clock of the peer minus that of the node. It affects registers and holds only. " +
 						"Synchronise the clocks if it exceeds one second.", Kind: Series, Unit: "s",
-					Asks: ask("clawd_peer_clock_skew_seconds{@}", "{{instance}} sees {{peer}}"),
+					Asks: []Ask{
+						{Expr: "clawd_peer_clock_skew_seconds{@}", Legend: "{{instance}} sees {{peer}}"},
+						{Expr: "clawd_clock_error_seconds{@}", Legend: "error of {{instance}}"},
+					},
 				},
 				{
 					Title: "Membership changes", About: "Joins, leaves and failures per minute.", Kind: Series, Unit: "short",

@@ -65,7 +65,7 @@ groups:
           description: 'Each of them admits calls without seeing the others until its grace ends, and then answers 503.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdedgecutoff
       - alert: ClawdClockSkew
-        expr: 'max by (job, instance, peer) (abs(clawd_peer_clock_skew_seconds)) > 1'
+        expr: 'max by (job, instance, peer) (abs(clawd_peer_clock_skew_seconds)) > 1 or label_replace(abs(clawd_clock_error_seconds) > 1, "peer", "the other members", "", "")'
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -105,7 +105,7 @@ groups:
           description: 'At 5 % the node stops writing and keeps changes in memory.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawddiskfillingup
       - alert: ClawdDiskFull
-        expr: 'clawd_disk_free_bytes / clawd_disk_size_bytes < 0.05'
+        expr: 'clawd_disk_free_bytes / clawd_disk_size_bytes < 0.05 or (clawd_disk_free_bytes / clawd_disk_size_bytes and on (job, instance) clawd_node_degraded{reason="disk_space"} == 1)'
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -175,6 +175,14 @@ groups:
           summary: 'A consistency check of {{ $labels.instance }} found missing rows that its version vector covers'
           description: 'The rows are repaired. The cause is a bug or a damaged disk.'
           runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdrowsweremissing
+      - alert: ClawdNotCompared
+        expr: 'clawd_audit_age_seconds > 3 * clawd_audit_interval_seconds'
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has not compared its totals with a peer for {{ $value | humanizeDuration }}'
+          description: 'Nobody would notice a wrong total on this node.'
+          runbook_url: https://github.com/openclaw/clawd/blob/main/docs/operate/operations.md#clawdnotcompared
       - alert: ClawdStrangeMessages
         expr: 'sum by (job, instance) (increase(clawd_merge_rejected_total{reason!="forgotten"}[10m])) > 0 or increase(clawd_merge_echoes_total[10m]) > 0 or increase(clawd_merge_implausible_rows_total[10m]) > 10'
         labels: {severity: warning}

@@ -1,0 +1,85 @@
+//go:build accidents
+
+package ledger
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/task"
+	"github.com/openclaw/clawd/test/cluster"
+)
+
+// Each cost is processor time, compared with a baseline of the same run.
+func TestCostFollowsActivity(t *testing.T) {
+	const names = 600_000
+	s := newSite(t, clawd(t), 1, []string{"a", "b"})
+	a, late := s.Nodes()[0], s.Nodes()[1]
+	s.work()
+	s.stop(late)
+	s.route(a, false)
+	metric := func(n *cluster.Node, series string) float64 {
+		value, err := n.Metric(t.Context(), series)
+		must(t, err)
+		return value
+	}
+	used := func(n *cluster.Node) float64 { return metric(n, "process_cpu_seconds_total") }
+	listing := func() float64 {
+		least := math.Inf(1) // background work only adds
+		for range 5 {
+			before := used(a)
+			for range 500 {
+				_, err := a.Client.Budgets.List(t.Context(), client.BudgetOptions{Nearest: true})
+				must(t, err)
+			}
+			least = min(least, used(a)-before)
+		}
+		return least
+	}
+	atMost := func(what string, got, factor, baseline float64) {
+		t.Logf("%s: %.2f s, against %.2f s", what, got, baseline)
+		if got > factor*baseline {
+			t.Errorf("%s costs more than %v times its baseline", what, factor)
+		}
+	}
+
+	withoutNames := listing()
+	checks := make([]wire.BatchCheck, wire.MaxBatchChecks)
+	for range names / len(checks) {
+		for i := range checks {
+			checks[i].Agent = fmt.Sprintf("ip-%016x", s.random.Uint64())
+		}
+		_, err := a.Client.Agents.ConsumeBatch(t.Context(), client.BatchRequest{Checks: checks})
+		must(t, err)
+		s.client = a.Client
+		s.count(t.Context()) // waits for the disk
+	}
+
+	starting := func(n *cluster.Node) float64 {
+		before := used(a)
+		must(t, n.Start(within(t)))
+		cost := used(n) + used(a) - before
+		must(t, s.differences(t.Context(), n))
+		must(t, n.Stop())
+		return cost
+	}
+	must(t, a.Stop()) // ends the background work of the writes
+	must(t, a.Start(within(t)))
+	added, err := s.Add("c")
+	must(t, err)
+	ofNewNode := starting(added)
+	atMost("a late node and its donor", starting(late), 2, ofNewNode)
+	atMost("500 lists of budgets", listing(), 2, withoutNames)
+
+	must(t, late.Launch("--audit-interval=5s"))
+	must(t, late.WaitReady(within(t)))
+	before := used(a) + used(late)
+	for ctx := within(t); metric(late, "clawd_audit_rounds_total") == 0; task.Sleep(ctx, time.Second) {
+		must(t, ctx.Err())
+	}
+	atMost("both sides of a comparison, per million agents", (used(a)+used(late)-before)*1e6/names, 0.02, time.Hour.Seconds())
+}
