@@ -36,13 +36,13 @@ const (
 // crdt.Instant.Proven. All methods are safe for concurrent use.
 type clock struct {
 	source func() time.Time
-	slept  func() time.Duration // for how long the machine has slept, which Go's clock leaves out
+	uptime func() time.Duration // includes the sleep of the machine, which Go's clock leaves out
 	epoch  time.Time
 	jumped chan struct{} // signals that the wall clock has jumped
 	state  atomic.Pointer[clockState]
 
 	mu        sync.Mutex
-	lastSlept time.Duration
+	lead      time.Duration // of uptime over the monotonic time, as last seen
 	confirmed bool
 	jumps     []jump
 	lastStep  step
@@ -69,8 +69,8 @@ type step struct {
 	at   time.Time
 }
 
-func newClock(source func() time.Time, slept func() time.Duration) *clock {
-	c := &clock{source: source, slept: slept, epoch: source(), lastSlept: slept(), jumped: make(chan struct{}, 1)}
+func newClock(source func() time.Time, uptime func() time.Duration) *clock {
+	c := &clock{source: source, uptime: uptime, epoch: source(), lead: uptime(), jumped: make(chan struct{}, 1)}
 	c.state.Store(&clockState{origin: time.Duration(c.epoch.UnixNano()), jumped: c.epoch.UnixMilli()})
 	return c
 }
@@ -128,8 +128,10 @@ func (c *clock) observeLocked() (time.Time, *clockState) {
 	wall, s := c.source(), new(*c.state.Load())
 	moved := time.Duration(wall.UnixNano()) - wall.Sub(c.epoch) - s.origin
 	s.origin += moved
-	if sleep := c.slept() - c.lastSlept; sleep >= minJump/2 {
-		c.lastSlept += sleep
+	lead := c.uptime() - wall.Sub(c.epoch)
+	sleep := min(lead-c.lead, moved)
+	c.lead = lead
+	if sleep >= minJump/2 {
 		s.slept += sleep
 		moved -= sleep
 	}

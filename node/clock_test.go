@@ -23,7 +23,7 @@ func newMachine(wrong time.Duration) *machine {
 }
 
 func (m *machine) boot() {
-	m.clock = newClock(func() time.Time { return shiftWall(m.start.Add(m.awake), m.asleep+m.wrong) }, func() time.Duration { return m.asleep })
+	m.clock = newClock(func() time.Time { return shiftWall(m.start.Add(m.awake), m.asleep+m.wrong) }, func() time.Duration { return m.awake + m.asleep })
 }
 
 func (m *machine) restartAfter(downtime time.Duration) {

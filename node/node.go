@@ -227,7 +227,7 @@ func (n *Node) successor() *Node {
 
 func newNode(o Options) *Node {
 	o.Logger = withoutKeys(o.Logger)
-	trusted := newClock(o.Now, timeSlept)
+	trusted := newClock(o.Now, uptime)
 	o.Now = trusted.now
 	n := &Node{
 		options:   o,
