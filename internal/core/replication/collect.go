@@ -204,7 +204,7 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 	age := max(tx.Now.Proven()-run.SealedAt, time.Duration(tx.Now.Mono-run.sealedSeen).Milliseconds()) // SealedAt may be misdated
 	overdue := age >= s.opts.ForgetAfter.Milliseconds()
 	switch {
-	case run.stage >= runCollectedByPeer, overdue && len(members) == 0:
+	case run.stage >= runCollectedByPeer, overdue && s.acks.Agree(o, max(s.durableVV[o], 1), members, 0):
 		return true
 	case tx.Now.Mono < quiet, age < s.opts.Idle.Milliseconds():
 		return false
