@@ -358,7 +358,7 @@ func (t *Table) waitForRights(d *debit, s *strictCell, now crdt.Instant) time.Du
 		if s.unanswered() {
 			refill = min(refill, time.Second)
 		}
-		if s.movesWholeCalls(d.amount, d.size) && !s.unanswered() { // the pause ends when the call fits
+		if d.c.movesWholeCalls(s, now.Mono, d.amount, d.size) && !s.unanswered() { // the pause ends when the call fits
 			wait = 0
 			refill = d.c.limit().TimeFor(max(d.amount-d.left, 0))
 		}
@@ -386,7 +386,7 @@ func (t *Table) takeStrict(d *debit, now crdt.Instant) commit.Wait {
 // Otherwise, a node that runs low asks for more rights.
 func (t *Table) prepareNextCall(c *cell, s *strictCell, now crdt.Instant, amount, size int64) commit.Wait {
 	switch {
-	case s.movesWholeCalls(amount, size):
+	case c.movesWholeCalls(s, now.Mono, amount, size):
 		return t.node.RequestFlush()
 	case s.left(now.Mono) < s.capacity()/4:
 		t.askAhead(c, s, now)

@@ -17,10 +17,20 @@ const fewCallsPerNode = 8
 // keepFor bounds how long rights stay reserved for a call, whose client may have gone.
 const keepFor = int64(time.Second)
 
-// movesWholeCalls reports whether a limit of a size holds only a few calls of an amount.
-func (s *strictCell) movesWholeCalls(amount, size int64) bool {
+// slowRefill is the time for the refill of one call from which the last calls of a limit matter.
+const slowRefill = time.Second
+
+// movesWholeCalls reports whether a limit of a size holds only a few calls of an amount, or has only
+// a few left and refills slowly.
+func (c *cell) movesWholeCalls(s *strictCell, mono, amount, size int64) bool {
 	nodes := int64(s.shares.Nodes())
-	return s.kind != concurrent && nodes > 1 && amount >= size/(fewCallsPerNode*nodes)
+	if s.kind == concurrent || nodes < 2 {
+		return false
+	}
+	if s.kind == refilling && c.limit().TimeFor(amount) > slowRefill {
+		size = c.wholeLeft(s, mono)
+	}
+	return amount >= size/(fewCallsPerNode*nodes)
 }
 
 // keptRights are rights that have arrived for calls that wait at this node.

@@ -105,7 +105,7 @@ func (t *Table) prepareTransfer(c *cell, d *debit, now crdt.Instant, q *ratelimi
 	}
 	s := c.strict()
 	var call int64
-	if s.movesWholeCalls(d.amount, d.size) {
+	if c.movesWholeCalls(s, now.Mono, d.amount, d.size) {
 		call = d.amount
 	}
 	if before != nil && before.tries >= maxTries {

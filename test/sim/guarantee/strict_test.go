@@ -170,3 +170,12 @@ func TestFractionsOnSeveralNodesAdmitACall(t *testing.T) {
 		return r.expect(agent, 1+r.random.Int64N(3), 1)
 	})
 }
+
+func TestALargerStrictLimitAdmitsItsLastCall(t *testing.T) {
+	r := newRace(t, 3, refilling(100, 3600))
+	for trial := range 20 {
+		for range 20 {
+			r.must(r.expect(fmt.Sprint("user", trial), 5, 5))
+		}
+	}
+}
