@@ -29,6 +29,7 @@ type Capacity struct {
 	saturated   bool    // the limiter refused requests for lack of capacity in the last window
 	growth      float64 // growth factor minus 1 of the last second, while the limiter is saturated
 	standing    standingQueue
+	rejecting   bool // the downstream has recently rejected requests, so no queue warns of too high a rate
 }
 
 // Report summarizes what callers saw of a downstream in a window.
@@ -168,6 +169,7 @@ func (c *Capacity) raiseEstimate(seconds, completed float64, saturated bool, que
 	}
 	if c.calm > hiccupMemory {
 		c.hiccupRate = 0
+		c.rejecting = false
 	}
 	if c.holdoff > 0 || c.probe.active {
 		c.holdoff -= seconds
@@ -185,7 +187,7 @@ func (c *Capacity) raiseEstimate(seconds, completed float64, saturated bool, que
 	case saturated && !c.saturated: // a single window may be a burst
 	case saturated:
 		c.growth *= growthFactor
-		if queue > emptyQueue {
+		if queue > emptyQueue || c.rejecting {
 			c.growth = 0
 		}
 		c.growth = clamp(c.growth, minGrowth, maxGrowth)

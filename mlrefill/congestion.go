@@ -115,6 +115,21 @@ func (c *Capacity) lowerEstimate(w *window, failing bool, part float64) {
 	c.congestion.cut = cut{failing: failing, delay: w.delay, errorShare: w.errorShare, completed: w.completed, queued: w.delay * w.completed}
 }
 
+// rejectionCut is the part of the estimate that remains after a window with a rejection.
+const rejectionCut = 0.8
+
+// Reject lowers Ĝ because the downstream has said that it gets too much. Unlike latency and other
+// errors, that is never noise, so the cut is not undone.
+func (c *Capacity) Reject() {
+	c.rejecting = true
+	c.ceiling = c.rate
+	c.rate = max(rejectionCut*c.rate, minPart*c.limit)
+	c.holdoff = max(c.holdoff, longQueueHoldoff)
+	c.calm = 0
+	c.growth = 0
+	c.cuts++
+}
+
 // acceptAsBaseline makes the latency and errors of a window the new baseline and undoes the
 // cuts.
 func (c *Capacity) acceptAsBaseline(w *window) {

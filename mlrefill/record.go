@@ -292,6 +292,10 @@ func (r *Record) Forecast() Forecast {
 // Expected returns Mean and Bound of the Forecast.
 func (r *Record) Expected() (mean, bound float64) { return float64(r.mean), float64(r.bound) }
 
+// RecentRate returns the average of about the last minute, in requests a second. It is the forecast
+// for requests that are too rare to show in a second.
+func (r *Record) RecentRate() float64 { return float64(r.averages[averageCount-2]) }
+
 // Trust reports whether the forecast may be used.
 func (r *Record) Trust() *Trust { return &r.trust }
 

@@ -87,6 +87,18 @@ func (t *Trust) Distrust() { t.run = -1 }
 // Fallback reports whether the forecasts must not be used.
 func (t *Trust) Fallback() bool { return t.run < 0 }
 
+// WindowsToTrust returns how many further windows with good forecasts the model needs at least
+// before it has any weight.
+func (t *Trust) WindowsToTrust() int {
+	if t.Fallback() {
+		return trustWindows + 1 + int(t.run)
+	}
+	if t.windows == 0 {
+		return trustWarmup + 1 // a record begins within a window, which does not count
+	}
+	return max(trustWarmup-int(t.windows), 0)
+}
+
 // Skill is 0 for a model as good as the reference, 1 for a perfect one, and negative for a
 // worse one.
 func (t *Trust) Skill() float64 {
