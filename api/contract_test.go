@@ -219,6 +219,7 @@ func TestContractSchemas(t *testing.T) {
 		"APIKeyList": wire.APIKeyList{}, "Quota": wire.Quota{}, "NewTenant": wire.NewTenant{}, "Tenant": wire.Tenant{},
 		"TenantUsage": wire.TenantUsage{}, "TenantList": wire.TenantList{},
 		"BackupRequest": wire.BackupRequest{}, "BackupResponse": wire.BackupResponse{},
+		"Turn": wire.Turn{}, "TurnAnswer": wire.TurnAnswer{}, "PoolQueue": wire.PoolQueue{},
 		"Pool": wire.Pool{}, "PoolList": wire.PoolList{}, "PoolState": wire.PoolState{}, "PoolStatus": wire.PoolStatus{},
 		"Forecast": wire.Forecast{}, "FeedbackRequest": wire.FeedbackRequest{}, "FeedbackReport": wire.FeedbackReport{},
 		"FeedbackResponse": wire.FeedbackResponse{}, "Identity": wire.Identity{},

@@ -48,6 +48,7 @@ type Holds interface {
 type HoldDecision struct {
 	Decision
 	Open      int   // if the number of open holds denied it: that number
+	ByPool    bool  // only a pool has denied it
 	Tokens    int64 // requested or estimated
 	ID        string
 	ExpiresAt wire.Time

@@ -276,6 +276,9 @@ func appendHeldCall(b []byte, c *wire.HeldCall) []byte {
 	if c.MaxOutputTokens > 0 {
 		b = strconv.AppendInt(append(b, `,"max_output_tokens":`...), c.MaxOutputTokens, 10)
 	}
+	if c.Pool != "" {
+		b = appendString(append(b, `,"pool":`...), c.Pool)
+	}
 	if c.ReadsUsage {
 		b = append(b, `,"reads_usage":true`...)
 	}

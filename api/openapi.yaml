@@ -1021,6 +1021,43 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/agents/{agent}/turns:
+    parameters:
+      - $ref: "#/components/parameters/agent"
+    put:
+      operationId: takeTurn
+      tags: [pools]
+      summary: Wait for the turn of a model call in its pool, and report what the upstream does.
+      description: |
+        The sidecar and the SDKs' wrappers do this for you. A call needs a turn if its hold names a `pool`. Send `waiting` until the
+        answer is another state, and open the hold after that. Then send each change, and repeat the state every 2 s: after 8 s
+        without a message, the call counts as ended. Any node takes each message.
+      parameters:
+        - name: wait_ms
+          in: query
+          description: How long the node may delay the answer `waiting`.
+          schema: { type: integer, minimum: 1, maximum: 2000 }
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/Turn" }
+            examples:
+              waiting: { value: { id: c1, state: waiting, upstream: ollama, model: llama3.2, input_tokens: 900 } }
+      responses:
+        "200":
+          description: The state of the call in the queue.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/TurnAnswer" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /v1/feedback:
     post:
       operationId: feedback
@@ -1820,6 +1857,8 @@ paths:
         A batch with something invalid in it is refused whole. After that an operation fails alone: its result has the
         status and the problem the same request alone would have had. The body can have 8 MiB.
 
+        Each condition has one winner on its own, so two batches with conditions on the same keys can each win some of them.
+
         With an `Idempotency-Key`, a batch takes effect once. If its response exceeded 64 KiB, a repetition gets 409 instead of that response.
       parameters:
         - $ref: "#/components/parameters/position"
@@ -1837,6 +1876,7 @@ paths:
           description: One result for each operation.
           headers:
             Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
+            Clawd-Decided: { $ref: "#/components/headers/Clawd-Decided" }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/KVBatchResponse" }
@@ -1952,11 +1992,13 @@ paths:
           description: Created.
           headers:
             Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
+            Clawd-Decided: { $ref: "#/components/headers/Clawd-Decided" }
             ETag: { $ref: "#/components/headers/ETag" }
         "204":
           description: Replaced.
           headers:
             Clawd-Position: { $ref: "#/components/headers/Clawd-Position" }
+            Clawd-Decided: { $ref: "#/components/headers/Clawd-Decided" }
             ETag: { $ref: "#/components/headers/ETag" }
         "400": { $ref: "#/components/responses/Invalid" }
         "409": { $ref: "#/components/responses/Conflict" }
@@ -2960,6 +3002,11 @@ components:
         An effect of the kind `not_shown` ends the array if the effects exceed 2 KiB, or if the node had no time to find them: a write
         waits at most a second for its effects, and a long series of writes spends a tenth of its time on them.
       schema: { type: string }
+    Clawd-Decided:
+      description: |
+        In a cluster, `cluster` if the deciding node of each key has checked its condition, which then has one winner. `local` if such
+        a node did not answer or a member runs an earlier release: the condition can then have several winners.
+      schema: { type: string, enum: [cluster, local] }
     Clawd-Position:
       description: |
         What this response depends on, for `Clawd-After`; errors such as 404 and 412 have it, too. It is valid on every node. It consists
@@ -3536,7 +3583,7 @@ components:
           maximum: 9007199254
           description: |
             The maximum debt in tokens. Debt arises when a node learns of consumption too late to deny it. The default is the
-            capacity, and 0 forgives all debt.
+            capacity, and in a cluster about one capacity for each other node. 0 forgives all debt.
         forget_idle:
           type: boolean
           description: >-
@@ -3559,11 +3606,12 @@ components:
             sets each agent's rate, up to `max_rate`. If no pool has this name, the policy's own rate applies.
         guarantee:
           allOf: [{ $ref: "#/components/schemas/PerSecond" }]
-          description: "The guaranteed rate of an agent from the pool. Default: `refill_rate` per second."
+          description: "The guaranteed rate of an agent from the pool. Default: `refill_rate` per second, and none in a pool with an upstream."
         weight:
           allOf: [{ $ref: "#/components/schemas/PerSecond" }]
           description: |
-            How much of the pool's unused capacity an agent gets, relative to the weights of the other agents. The default is the
+            Without `pool`, the weight and the guarantee apply in all pools with an upstream, where the default weight is 1. Otherwise:
+            how much of the pool's unused capacity an agent gets, relative to the weights of the other agents. The default is the
             agent's `guarantee`.
         min_rate:
           allOf: [{ $ref: "#/components/schemas/PerSecond" }]
@@ -3925,6 +3973,7 @@ components:
       anyOf:
         - required: [capacity_per_second]
         - required: [hard_max]
+        - required: [upstream]
       properties:
         name:
           allOf: [{ $ref: "#/components/schemas/Name" }]
@@ -3950,6 +3999,84 @@ components:
           type: string
           enum: ["", "off", shadow, "on"]
           description: Whether the pool adjusts its own settings within fixed bounds; `shadow` only reports what it would choose.
+        upstream:
+          type: string
+          maxLength: 128
+          description: |
+            The name of a sidecar's upstream, or of an SDK's provider. All model calls to it take turns, and the pool finds the
+            capacity. `capacity_per_second` is then an upper bound, of which one minute may be used at once, and
+            `max_queue_delay_ms` is the longest wait for a turn, by default 50000.
+        models:
+          type: string
+          description: Patterns of the upstream's models, with spaces between them. Such a pool goes before one for all models.
+        max_calls: { type: integer, minimum: 0, maximum: 4096, description: An upper bound of the calls that are open at the upstream. }
+        lend_all: { type: boolean, description: No slot of the upstream stays free for light users. }
+    Turn:
+      type: object
+      additionalProperties: false
+      required: [id, state]
+      properties:
+        id: { type: string, minLength: 1, maxLength: 64, description: Differs between the calls of the agent. }
+        state: { type: string, enum: [waiting, running, ended] }
+        upstream: { type: string, maxLength: 128 }
+        model: { type: string, maxLength: 128 }
+        stream: { type: boolean }
+        input_tokens:
+          type: integer
+          format: int64
+          minimum: 0
+          maximum: 9007199254
+          description: An estimate until the call ends, and then its input without cached tokens.
+        output_tokens: { type: integer, format: int64, minimum: 0, maximum: 9007199254 }
+        bytes: { type: integer, minimum: 0, maximum: 1073741824, description: The memory that the waiting call occupies in a proxy. }
+        generating: { type: boolean, description: The first token of the stream has arrived. Send this at once. }
+        status: { type: integer, minimum: 0, maximum: 999, description: The status of the upstream's answer. }
+        headers:
+          type: object
+          maxProperties: 64
+          additionalProperties: { type: string }
+          description: That answer's `retry-after` and its headers with `ratelimit` in their names, in lower case.
+    TurnAnswer:
+      type: object
+      additionalProperties: false
+      required: [state]
+      properties:
+        state:
+          type: string
+          enum: [waiting, running, ended, busy, no_pool]
+          description: With `busy`, the call cannot start in time. With `no_pool`, it needs no turn.
+        pool: { type: string }
+        detail: { type: string }
+        retry_after_ms: { type: integer }
+    PoolQueue:
+      type: object
+      additionalProperties: false
+      description: The state of a pool with an upstream. A capacity of 0 means that no limit is known.
+      properties:
+        node: { type: string, description: The node that keeps the queue. The totals begin when it takes the queue over. }
+        slots: { type: integer }
+        tokens_per_minute: { type: number }
+        requests_per_minute: { type: number }
+        keeps_room: { type: boolean, description: A slot stays free for light users. }
+        running: { type: integer }
+        waiting: { type: integer }
+        longest_wait_ms: { type: integer }
+        started: { type: integer, format: int64 }
+        refused: { type: integer, format: int64, description: By the pool. }
+        rejected: { type: integer, format: int64, description: "By the upstream, with 429 or 503." }
+        waited_seconds: { type: number }
+        agents:
+          type: array
+          description: The `top` agents with the most calls.
+          items:
+            type: object
+            additionalProperties: false
+            properties:
+              agent: { type: string }
+              team: { type: string }
+              running: { type: integer }
+              waiting: { type: integer }
+              longest_wait_ms: { type: integer }
     PoolList:
       type: object
       required: [pools]
@@ -3968,6 +4095,11 @@ components:
         max_queue_delay_ms: { type: integer, minimum: 0 }
         hard_max: { $ref: "#/components/schemas/PerSecond" }
         tuner: { type: string }
+        upstream: { type: string }
+        models: { type: string }
+        max_calls: { type: integer }
+        lend_all: { type: boolean }
+        queue: { $ref: "#/components/schemas/PoolQueue" }
         status: { $ref: "#/components/schemas/PoolStatus" }
     PoolStatus:
       type: object
@@ -4075,6 +4207,7 @@ components:
         window: { type: number, description: "Of the current half minute." }
         window_bound: { type: number, description: "Its 95 % bound, for autoscalers; of pools only." }
         network_weight: { type: number, description: "What say the network of --refill-model has earned in the mean, 0 to 1; of pools only." }
+        adapts_in_seconds: { type: integer, description: "For how long the model must see further demand before it changes a rate." }
         coverage: { type: number, description: "Share of seconds within the bound." }
         skill: { type: number, description: "0: as good as a slow average; 1: perfect." }
         confidence: { type: number, minimum: 0, maximum: 1 }
@@ -4485,6 +4618,7 @@ components:
         assumed: { type: string, description: "What `unknown_cost=assume` has assumed, as a clause for users." }
         allowance: { type: boolean, description: "`money` is an allowance, which the call can exceed." }
         priced_like: { type: string, description: "The model whose price replaces a missing one." }
+        pool: { type: string, description: "The pool of the call, which then needs a turn." }
         reads_usage: { type: boolean, description: "The settlement may have `provider_usage`, `partial_usage`, `tools` and `estimated`." }
     HoldEstimate:
       type: object

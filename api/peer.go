@@ -264,6 +264,8 @@ type PeerRights interface {
 type PeerDecider interface {
 	// Decide executes conditional writes.
 	Decide(ctx context.Context, r PeerRequest) (answer []byte, err error)
+	// Queue takes the state of a call in a pool.
+	Queue(ctx context.Context, r PeerRequest) (answer []byte, err error)
 }
 
 // questionRoute returns the route for one kind of such questions.

@@ -163,7 +163,7 @@ func NewPeer(o Options) (http.Handler, error) {
 		table = append(table, questionRoute("/v1/rights", b.Rights))
 	}
 	if b, ok := o.Peer.(PeerDecider); ok {
-		table = append(table, questionRoute("/v1/decide", b.Decide))
+		table = append(table, questionRoute("/v1/decide", b.Decide), questionRoute("/v1/queue", b.Queue))
 	}
 	return newServer(o, table)
 }

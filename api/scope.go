@@ -19,6 +19,7 @@ type scopeRule func(c *access.Caller, r *http.Request) error
 var scopeRules = map[string]scopeRule{
 	"POST " + consumeTemplate:        agentInPath,
 	"POST " + openTemplate:           agentInPath,
+	"PUT " + turnTemplate:            agentInPath,
 	"GET " + openTemplate:            agentInPath,
 	"GET /v1/agents/{agent}":         agentInPath,
 	"DELETE /v1/agents/{agent}":      agentInPath,

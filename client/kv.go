@@ -256,7 +256,7 @@ func (k *KV) All(ctx context.Context, prefix string) iter.Seq2[KeyInfo, error] {
 }
 
 // Batch runs up to wire.MaxBatchOperations operations in order. Each succeeds or fails on its
-// own.
+// own, so two batches with conditions on the same keys can each win some of them.
 func (k *KV) Batch(ctx context.Context, ops []KVOperation) ([]KVResult, error) {
 	var out wire.KVBatchResponse
 	err := k.t.json(ctx, k.request(http.MethodPost, "/v1/kv"), wire.KVBatchRequest{Operations: ops}, &out)

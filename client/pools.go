@@ -69,4 +69,15 @@ func (p *Pools) Feedback(ctx context.Context, reports ...FeedbackReport) (int, e
 	return out.Accepted, err
 }
 
+// Turn sends the state of a model call to its pool, and returns its state in the queue; see wire.Turn.
+func (p *Pools) Turn(ctx context.Context, agent string, t *wire.Turn) (wire.TurnAnswer, error) {
+	var out wire.TurnAnswer
+	c := call{method: http.MethodPut, path: agentPath(agent, "/turns"), patience: t.Wait}
+	if ms := t.Wait.Milliseconds(); ms > 0 {
+		c.query = url.Values{"wait_ms": {strconv.FormatInt(ms, 10)}}
+	}
+	err := p.t.json(ctx, c, t, &out)
+	return out, err
+}
+
 func poolPath(name string) string { return "/v1/pools/" + segment(name) }

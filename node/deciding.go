@@ -4,8 +4,11 @@ import (
 	"context"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/deciding"
+	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/peering"
+	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 )
 
 // peerBackend is the backend of the peer listener: the exchange, and the work of a deciding node.
@@ -22,6 +25,22 @@ func (b peerBackend) Decide(ctx context.Context, r api.PeerRequest) ([]byte, err
 		return nil, err
 	}
 	return peering.AnswerAsDecider(ctx, r, new(deciding.Question), b.n.service.Conditions.Answer)
+}
+
+// Queue implements api.PeerDecider. A node that starts or stops leaves the queues to the next one.
+func (b peerBackend) Queue(ctx context.Context, r api.PeerRequest) ([]byte, error) {
+	if b.n.health.Phase() != health.Ready {
+		return nil, api.ErrUnavailable
+	}
+	return peering.AnswerAsDecider(ctx, r, new(poolqueue.Question), b.n.service.Queues.Answer)
+}
+
+// keptQueues is for the metrics, which a node also exports while it loads.
+func (n *Node) keptQueues() map[poolqueue.Pool]wire.PoolQueue {
+	if n.started() != nil || n.service == nil {
+		return nil
+	}
+	return n.service.Queues.Kept()
 }
 
 // stopDeciding leaves the decisions of this node to the others. The loops must still run.

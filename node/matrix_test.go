@@ -69,6 +69,7 @@ var matrix = map[string]attempt{
 	"GET /v1/agents/{agent}/explain":       {"/v1/agents/shared/explain", "", selfReaders, named},
 	"GET /v1/agents":                       {"/v1/agents?top=1000", "", selfReaders, filtered},
 	"POST /v1/agents/{agent}/refund":       {"/v1/agents/shared/refund", `{"tokens":1}`, tenantly, named},
+	"PUT /v1/agents/{agent}/turns":         {"/v1/agents/shared/turns", `{"id":"a","state":"ended"}`, tenantly, named},
 	"POST /v1/agents/{agent}/reset":        {"/v1/agents/shared/reset", "", managers, named},
 	"DELETE /v1/agents/{agent}":            {"/v1/agents/shared", "", managers, named},
 	"POST /v1/agents/{agent}/stop":         {"/v1/agents/halted/stop", `{"reason":"mine"}`, managers, named},

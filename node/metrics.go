@@ -8,6 +8,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/flush"
 	"github.com/openclaw/clawd/internal/cluster/peering"
+	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/memlimit"
 )
@@ -79,6 +80,7 @@ func (n *Node) followWaiting() {
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "clawd_limiter_waiting_refused_total", Help: "Calls that were decided at once because too many others waited.",
 		}, func() float64 { _, refused := n.process.WaitingCalls(); return float64(refused) }),
+		poolqueue.Collector(n.keptQueues),
 	)
 	n.group.Go("waiting calls", func(ctx context.Context) error {
 		select {

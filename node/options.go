@@ -323,11 +323,4 @@ func orDefault[T comparable](field *T, value T) {
 }
 
 // SeedPolicy is the default of Options.DefaultPolicy: 1000 tokens per hour.
-func SeedPolicy() ratelimit.Policy {
-	return ratelimit.Policy{
-		Name:            "default",
-		Capacity:        1000,
-		RefillRate:      ratelimit.Whole(1000),
-		IntervalSeconds: ratelimit.Whole(3600),
-	}
-}
+func SeedPolicy() ratelimit.Policy { return ratelimit.DefaultPolicy() }

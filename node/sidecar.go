@@ -66,7 +66,7 @@ func (s *SidecarGateway) serve(n *Node, l net.Listener) (stop func(context.Conte
 	o.MaxHeldBytes = n.options.MaxHeldBytes
 	server, err := sidecar.Serve(l, sidecar.Options{
 		Settings: s.Settings, API: o, Limiter: &sidecarLimiter{n: n, lost: sidecar.LostSettlements(n.registry)},
-		Objects: n.public(), Batches: n.public(), MaxCalls: n.gatewayBounds().Total,
+		Objects: n.public(), Batches: n.public(), Turns: n.public(), MaxCalls: n.gatewayBounds().Total,
 		Listener: listener.Options{
 			Patience: n.options.Patience, MaxRequests: n.options.MaxConnections, Encrypted: n.certs != nil, Log: n.log, OnFailure: n.group.Fail,
 		},

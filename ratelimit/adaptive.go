@@ -8,6 +8,9 @@ import "time"
 // Adaptive reports whether the refill rate of the policy may change, or depends on a pool.
 func (p *Policy) Adaptive() bool { return p.Pool != "" || p.MinRate != 0 || p.MaxRate != 0 }
 
+// SharesUpstreams reports whether the policy has a weight or a guarantee in all pools with an upstream.
+func (p *Policy) SharesUpstreams() bool { return p.Pool == "" && (p.Weight != 0 || p.Guarantee != nil) }
+
 // StaticRate is RefillRate over IntervalSeconds, in tokens a second.
 func (p *Policy) StaticRate() float64 {
 	if p.IntervalSeconds == 0 { // the policy has no refill of its own
@@ -81,13 +84,9 @@ func (p Policy) validateAdaptive() error {
 	static := p.StaticRate()
 	switch {
 	case p.Adaptive() && (p.Capacity == 0 || p.Window != nil):
-		return fieldError("pool", "min_rate and max_rate go with a capacity that refills")
+		return fieldError("pool", "min_rate and max_rate go with a capacity that refills; a pool with an upstream needs only weight or guarantee")
 	case len(p.Pool) > maxNamedPool || !withoutControls(p.Pool):
 		return fieldError("pool", "must be a name of at most %d bytes without control characters", maxNamedPool)
-	case p.Guarantee != nil && p.Pool == "":
-		return fieldError("guarantee", "is of a pool, and the policy names none")
-	case p.Weight != 0 && p.Pool == "":
-		return fieldError("weight", "is of a pool, and the policy names none")
 	case p.Guarantee != nil && (*p.Guarantee < 0 || *p.Guarantee > greatest):
 		return fieldError("guarantee", "must be between 0 and %v tokens a second", greatest)
 	case p.Weight < 0 || p.Weight > greatest:

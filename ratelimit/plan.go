@@ -175,6 +175,7 @@ func newRule(p *Policy, s *LimitSpec, scope string) *Rule {
 	}
 	r.Compiled = &Compiled{
 		Policy: *p, Limit: limit, Rule: r, Limited: true, Strict: r.Strict, CountsOnly: r.Budget != nil || r.Unit == Concurrency || r.Strict,
+		Adaptive: s.Name == CapacityName && p.Pool != "", // the members of a parent draw from its pool
 	}
 	if s.OnExhaustion == ExhaustionThrottle {
 		r.Throttle = &Compiled{Policy: *p, Limit: p.throttleLimit(s), Rule: r, Limited: true}

@@ -138,6 +138,16 @@ type Policy struct {
 	Envoy *EnvoyTerms `json:"envoy,omitempty"`
 }
 
+// DefaultPolicy limits agents for which nobody has set a limit: 1000 tokens per hour.
+func DefaultPolicy() Policy {
+	return Policy{
+		Name:            "default",
+		Capacity:        1000,
+		RefillRate:      Whole(1000),
+		IntervalSeconds: Whole(3600),
+	}
+}
+
 // Validate reports the first field that is wrong, as a *FieldError.
 func (p Policy) Validate() error {
 	if p.ZeroCapacity() && len(p.Limits) > MaxLimits {
@@ -183,7 +193,7 @@ func (p Policy) Validate() error {
 // validateOwn looks at the bucket of the policy itself.
 func (p *Policy) validateOwn() error {
 	switch {
-	case p.Capacity == 0 && (len(p.Limits) > 0 || p.Parent != "" || p.Team) && p.RefillRate == 0 && p.IntervalSeconds == 0:
+	case p.Capacity == 0 && (len(p.Limits) > 0 || p.Parent != "" || p.Team || p.SharesUpstreams()) && p.RefillRate == 0 && p.IntervalSeconds == 0:
 		return nil
 	case p.Window == nil && (p.Capacity < 1 || p.Capacity > MaxTokens):
 		return fieldError("capacity", "must be between 1 and %d", int64(MaxTokens))

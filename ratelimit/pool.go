@@ -1,6 +1,11 @@
 package ratelimit
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+
+	"github.com/openclaw/clawd/internal/modelname"
+)
 
 // Values of Pool.Tuner, which adjusts the parameters of a pool.
 const (
@@ -13,6 +18,8 @@ const (
 const (
 	MaxQueueDelayMS     = 60_000
 	DefaultQueueDelayMS = 500
+	// DefaultTurnWaitMS is the default for a pool with an upstream. Proxies close a silent connection after a minute.
+	DefaultTurnWaitMS = 50_000
 )
 
 // Pool is a shared downstream as users write it: agents whose policies name it draw on one capacity.
@@ -29,6 +36,45 @@ type Pool struct {
 	HardMax Decimal `json:"hard_max,omitempty"`
 	// Tuner is "", TunerOff, TunerShadow or TunerOn.
 	Tuner string `json:"tuner,omitempty"`
+
+	// Upstream makes the pool a queue for all model calls to that upstream. The pool then finds the
+	// capacity itself: CapacityPerSecond and MaxCalls are upper bounds, and MaxQueueDelayMS is how long
+	// a call may wait in the queue.
+	Upstream string `json:"upstream,omitempty"`
+	// Models limits such a pool to some models. Spaces separate their patterns.
+	Models string `json:"models,omitempty"`
+	// MaxCalls bounds the calls that are open at once.
+	MaxCalls int64 `json:"max_calls,omitempty"`
+	// LendAll keeps no slot free for light users.
+	LendAll bool `json:"lend_all,omitempty"`
+}
+
+// maxPoolCalls is the greatest Pool.MaxCalls.
+const maxPoolCalls = 4096
+
+// Serves reports whether a model call passes through the pool. SDKs name a provider by its host.
+func (p *Pool) Serves(upstream, model string) bool {
+	if p.Upstream == "" || p.Upstream != upstream && p.Upstream != modelname.ProviderOfHost(upstream) {
+		return false
+	}
+	return p.Models == "" || modelname.Matches(strings.Fields(p.Models), p.Upstream, model)
+}
+
+func (p Pool) validateUpstream() error {
+	switch {
+	case p.Upstream == "" && (p.Models != "" || p.MaxCalls != 0 || p.LendAll):
+		return poolError("upstream", "must be given with models, max_calls or lend_all")
+	case p.Upstream == "":
+	case len(p.Upstream) > maxNamedPool || !withoutControls(p.Upstream) || strings.ContainsAny(p.Upstream, " /="):
+		return poolError("upstream", "must be the name of an upstream, such as ollama, and not its URL")
+	case strings.Contains(p.Models, ",") || validateModels(strings.Fields(p.Models)) != nil:
+		return poolError("models", "must be at most %d names or patterns with spaces between them", MaxModels)
+	case p.MaxCalls < 0 || p.MaxCalls > maxPoolCalls:
+		return poolError("max_calls", "must be between 1 and %d", maxPoolCalls)
+	case p.HardMax != 0 || p.Tuner != "" && p.Tuner != TunerOff:
+		return poolError("upstream", "does not go with hard_max or tuner: the pool finds its capacity, up to capacity_per_second")
+	}
+	return nil
 }
 
 // Validate reports the first field that is wrong, as a *FieldError of kind
@@ -36,7 +82,7 @@ type Pool struct {
 func (p Pool) Validate() error {
 	const greatest = Decimal(maxMicro)
 	switch {
-	case p.CapacityPerSecond == 0 && p.HardMax == 0:
+	case p.CapacityPerSecond == 0 && p.HardMax == 0 && p.Upstream == "":
 		return poolError("capacity_per_second", "must be given, or hard_max to have it estimated below that")
 	case p.CapacityPerSecond < 0 || p.CapacityPerSecond > greatest:
 		return poolError("capacity_per_second", "must be greater than 0 and at most %v", greatest)
@@ -49,7 +95,7 @@ func (p Pool) Validate() error {
 	case p.Tuner != "" && p.Tuner != TunerOff && p.Tuner != TunerShadow && p.Tuner != TunerOn:
 		return poolError("tuner", "must be off, shadow or on")
 	}
-	return nil
+	return p.validateUpstream()
 }
 
 func poolError(field, format string, args ...any) error {
@@ -58,6 +104,9 @@ func poolError(field, format string, args ...any) error {
 
 // QueueDelay is MaxQueueDelayMS in seconds.
 func (p *Pool) QueueDelay() float64 {
+	if p.MaxQueueDelayMS == nil && p.Upstream != "" {
+		return DefaultTurnWaitMS / 1000.0
+	}
 	if p.MaxQueueDelayMS == nil {
 		return DefaultQueueDelayMS / 1000.0
 	}

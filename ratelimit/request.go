@@ -27,6 +27,8 @@ type Request struct {
 	Retry bool
 	// NoPoolWaits makes a pool deny the request at once if this node has too few of its tokens.
 	NoPoolWaits bool
+	// PoolTokens, unless it is 0, is the most that the call draws from a pool.
+	PoolTokens int64
 	// Free states that the call of this hold costs no money, so a spent budget of money does not deny it.
 	Free bool
 	// Occurred selects the periods of budgets for usage that is reported late, in unix ms. 0 is now.

@@ -324,7 +324,7 @@ func (p *Policy) validateMode() error {
 	if !p.Strict() {
 		return nil
 	}
-	if p.Adaptive() || p.InlineAllowed() {
+	if p.Adaptive() && p.Mode == ModeStrict || p.InlineAllowed() {
 		return fieldError("mode", "strict does not go with a pool, an adaptive rate or allow_inline")
 	}
 	for i := range p.Limits {
@@ -381,6 +381,6 @@ func (t *Terms) setSince(before *Terms, now time.Time) {
 // Several reports whether a policy needs more than one plain bucket: it has further limits or a parent, or its own capacity has terms.
 func (p *Policy) Several() bool {
 	t := &p.Terms
-	return len(p.Limits) > 0 || p.Parent != "" || p.Team || len(p.AllowedModels) > 0 ||
+	return len(p.Limits) > 0 || p.Parent != "" || p.Team || len(p.AllowedModels) > 0 || p.SharesUpstreams() ||
 		t.Window != nil || len(t.WarnAt) > 0 || t.OnExhaustion != "" || t.Shadow || t.Mode != ""
 }

@@ -27,6 +27,9 @@ func (n ModelNames) Server() string { return cmp.Or(n.Host, n.Provider) }
 // FreeProvider is the provider of models that cost nothing, such as local ones. Their usage is billed as "free/MODEL".
 const FreeProvider = "free"
 
+// SelfHosted is the host of a model that its user runs. It is free unless the operator has set a price.
+const SelfHosted = "self-hosted.invalid"
+
 const freePattern = FreeProvider + "/*"
 
 // Catalog is a list of prices that a node can publish as included prices. Its values must be comparable.
@@ -80,6 +83,8 @@ func (b *Book) resolve(c Catalog, names ModelNames, ms int64) *Tariff {
 	listed, listing, found := findListing(c, names)
 	model, own := b.ownName(names, ms)
 	switch {
+	case !own && names.Host == SelfHosted:
+		return b.freeTariff(cmp.Or(names.Requested, names.Answered), ms)
 	case !own && found:
 		model = listed
 	case !own:

@@ -98,7 +98,7 @@ func (s *Server) completeCall(h *Hold) error {
 
 // ask asks the limiter once.
 func (s *Server) ask(ctx context.Context, h *Hold) (*Denial, error) {
-	d, err := s.opts.Limiter.Hold(ctx, h)
+	d, err := s.holdInTurn(ctx, h)
 	if field, ok := errors.AsType[*api.FieldError](err); ok && field.Field == "tokens" {
 		message := "the call may use more than " + h.Agent + " can ever have: " + field.Error()
 		return &Denial{Message: message, Cause: wire.CauseTooLarge}, nil

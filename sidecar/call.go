@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/feature/modelcall"
@@ -58,6 +59,7 @@ type call struct {
 	forgetProgram func() bool
 	unwatch       func()
 	settled       atomic.Bool
+	selfHosted    atomic.Bool
 
 	permitsModel func(model string) bool // see modelFilter
 	onUncapped   func(route string)      // see Direction
@@ -91,6 +93,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	ctx := c.begin(r.Context())
 	defer func() {
 		c.finish()
+		c.meter.turn.end(&Used{}) // a response in the background has no usage yet
 		if c.placed {
 			s.places.Give(c.caller.TenantName(), 1)
 		}
@@ -154,6 +157,9 @@ func (s *Server) admit(ctx context.Context, c *call, r *http.Request) (*Denial, 
 	}
 	e, err := c.classify(r)
 	if err == nil {
+		err = c.guardAdministration(r, &e)
+	}
+	if err == nil {
 		err = c.borrow(r, &e, shown, hasKey)
 	}
 	if err == nil {
@@ -172,8 +178,25 @@ func (s *Server) admit(ctx context.Context, c *call, r *http.Request) (*Denial, 
 		c.hold.Call = &c.description
 		return s.acquire(ctx, &c.hold, nil)
 	default:
-		return s.admitModel(ctx, c, r, &e)
+		return s.admitRecognised(ctx, c, r, &e)
 	}
+}
+
+// admitRecognised is admitModel with what the upstream says about itself.
+func (s *Server) admitRecognised(ctx context.Context, c *call, r *http.Request, e *endpoint) (*Denial, error) {
+	c.header = r.Header
+	if c.to.mayBeSelfHosted() {
+		c.recognise(ctx)
+	}
+	d, err := s.admitModel(ctx, c, r, e)
+	if d == nil || d.Cause != wire.CauseUnpriced || c.description.Unmetered != "" || c.description.Model == "" || c.selfHosted.Load() {
+		return d, err
+	}
+	c.recognise(ctx)
+	if !c.to.self.runs(c.description.Model) {
+		return d, err
+	}
+	return s.admitModel(ctx, c, r, e)
 }
 
 // identify authenticates the caller, and reports whether it has a valid key.
@@ -195,6 +218,10 @@ func (s *Server) readPayer(c *call, h http.Header) error {
 	tag, tagErr := takeHeader(h, tagHeader)
 	if err := cmp.Or(agentErr, sessionErr, tagErr); err != nil {
 		return err
+	}
+	if s.opts.AgentHeader != "" {
+		agent = cmp.Or(agent, h.Get(s.opts.AgentHeader))
+		h.Del(s.opts.AgentHeader)
 	}
 	usual := c.caller.DefaultAgent(cmp.Or(c.caller.Name, s.opts.Agent))
 	c.hold = Hold{
@@ -276,6 +303,10 @@ func isLendable(r *http.Request, e *endpoint) bool {
 func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *endpoint) (*Denial, error) {
 	q := &request{body: c.prompt.data, contentType: r.Header.Get("Content-Type"), dialect: c.to.dialect, aliases: c.to.models}
 	q.provider, q.host = c.to.name, c.to.dialect.host
+	if c.to.self.program() == ollama {
+		q.dialect.onlyMaxTokens = true
+		q.dialect.openAI = false
+	}
 	if err := c.inTurn(ctx, func() { q.parse(e) }); err != nil {
 		return nil, err
 	}
@@ -286,12 +317,14 @@ func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *en
 		e.count = nil
 	}
 	c.metered = true
-	c.header = r.Header
 	c.query = r.URL.RawQuery
 	c.stream = q.stream
 	c.renamed = q.mapped || e.deployment
 	c.description, c.hold.Call = q.call, &c.description
 	c.description.Free = c.to.free
+	c.describeServer()
+	c.hold.streams = q.stream
+	c.hold.bytes = int64(len(q.body))
 	c.hold.Background = q.expects.background
 	c.facts = q.facts
 	c.recallChat(q)
@@ -314,6 +347,7 @@ func (s *Server) admitModel(ctx context.Context, c *call, r *http.Request, e *en
 	c.prompt.data = q.edited(c.hold.MaxOutput, thinking, q.routing(c.hold.MaxInputPrice, c.hold.MaxOutputPrice))
 	c.hide = q.usage.text != ""
 	c.meter.expect(&c.hold, q.expects, int64(s.opts.DefaultOutput))
+	c.meter.turn = c.hold.turn
 	c.meter.onEnd, c.meter.streamed, c.admitted = c.settle, q.stream, time.Now()
 	return nil, nil
 }
@@ -382,6 +416,7 @@ func (c *call) cancel() { c.end(Used{}) }
 func (c *call) end(used Used) {
 	if c.hold.Tokens > 0 {
 		c.server.opts.Limiter.Settle(c.hold, used)
+		c.hold.turn.end(&used)
 		c.to.metrics.tokens.Add(float64(used.Tokens()))
 		c.hold.Tokens = 0
 		c.settled.Store(true)

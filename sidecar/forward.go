@@ -45,10 +45,14 @@ func (s *Server) forward(ctx context.Context, c *call, r *http.Request) {
 type lender struct{ http.RoundTripper }
 
 func (l lender) RoundTrip(r *http.Request) (*http.Response, error) {
-	if c := callOf(r); c.lentIn != "" {
+	c := callOf(r)
+	if c.lentIn != "" {
 		if err := c.to.credential.authorise(r, c.lentIn, c.prompt.data); err != nil {
 			return nil, err
 		}
+	}
+	if c.to.self.program() == llamaCPP { // it announces keep-alive, but closes the connection after a stream
+		return c.server.oneCallTransport.RoundTrip(r)
 	}
 	return l.RoundTripper.RoundTrip(r)
 }
@@ -96,6 +100,9 @@ func answered(r *http.Response) error {
 	if observe := directionOf(r.Request).OnAnswer; observe != nil {
 		observe(&c.hold, r)
 	}
+	if c.to.credential == nil || c.lentIn != "" { // a caller's own key has another quota
+		c.hold.turn.answered(r)
+	}
 	switch {
 	case !c.metered:
 		if c.description.Route == ratelimit.RouteStorage && r.StatusCode < http.StatusMultipleChoices {
@@ -106,6 +113,7 @@ func answered(r *http.Response) error {
 	case r.StatusCode >= http.StatusMultipleChoices:
 		c.cancel() // the provider charges nothing for an error
 	default:
+		c.recogniseByAnswer(r)
 		c.readAnswer(r)
 		if c.stream || c.needsAnswer() {
 			r.Body = &outliving{ReadCloser: r.Body, call: c}

@@ -48,6 +48,9 @@ func (u *upstream) directed(d Direction) *upstream {
 		changed.credential = nil
 	}
 	if d.Origin != nil {
+		if d.Origin.Host != u.url.Host {
+			changed.self = nil
+		}
 		changed.url = d.Origin
 		changed.dialect = dialectOf(u.name, d.Origin)
 		changed.free = u.free && d.Origin.Hostname() == u.url.Hostname() // a local server may have the name of a provider

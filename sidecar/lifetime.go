@@ -50,7 +50,10 @@ func (c *call) watch() {
 
 // needsAnswer reports whether the sidecar reads the answer to its end even without the program. A strict limit must count hidden
 // reasoning, and the rest of an answer that the provider finishes anyway. Only the answer names a response in the background.
-func (c *call) needsAnswer() bool { return c.meter.bounded && !c.to.free || c.meter.expects.background }
+// A self-hosted server stops with its connection.
+func (c *call) needsAnswer() bool {
+	return c.meter.bounded && !c.to.free && !c.selfHosted.Load() || c.meter.expects.background
+}
 
 // awaitUsage ends a call after its client has disconnected. It may first wait for the provider to report the usage.
 func (c *call) awaitUsage() {

@@ -56,6 +56,12 @@ type Hold struct {
 	// the model whose price replaces a missing one. Allowance reports that the call can cost more than Money.
 	Assumed, PricedLike string
 	Allowance           bool
+
+	// What a pool needs; see holdInTurn.
+	pool    string
+	streams bool
+	bytes   int64
+	turn    *turn
 }
 
 // TTL returns how long the hold must stay open.
@@ -86,6 +92,7 @@ func (h *Hold) Grant(id string, tokens int64, call *wire.HeldCall) {
 		h.Assumed = call.Assumed
 		h.PricedLike = call.PricedLike
 		h.Allowance = call.Allowance
+		h.pool = call.Pool
 	}
 }
 

@@ -13,6 +13,10 @@ import (
 
 // meter adds up what a call of a model has used so far. Only finished may be read concurrently.
 type meter struct {
+	turn *turn // of a call in a pool
+	// lastInputCounts is set for Ollama, whose streams begin with an estimate of the input.
+	lastInputCounts bool
+
 	// From the request:
 	expects       expectation
 	input, output uint64 // the estimates for an answer that shows nothing
@@ -47,6 +51,12 @@ func (m *meter) add(a *modelcall.Answer) {
 	m.bytes += a.Generated
 	if a.Usage.OutputTokens > m.Usage.OutputTokens {
 		m.bytes = 0 // some servers repeat the same number, such as 0, in every event
+	}
+	if a.Generated > 0 {
+		m.turn.generating()
+	}
+	if m.lastInputCounts && a.Usage.InputTokens > 0 {
+		m.Usage.InputTokens = 0
 	}
 	m.Add(a)
 	m.zeros = m.zeros || a.Zeros

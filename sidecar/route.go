@@ -40,6 +40,9 @@ func parseRoute(escaped string, upstreams map[string]*upstream) (r route, ok boo
 	if upstreams[segment].dialect.together && twoVersions.MatchString(r.escaped) {
 		r.escaped = strings.TrimPrefix(r.escaped, "/v1")
 	}
+	if upstreams[segment].hasVersion && strings.HasPrefix(r.escaped, "/v1/") {
+		r.escaped = strings.TrimPrefix(r.escaped, "/v1")
+	}
 	var err error
 	r.path, err = url.PathUnescape(r.escaped)
 	return r, err == nil && !hasDotSegment(r.path)

@@ -30,6 +30,8 @@ type Options struct {
 	Objects Objects
 	// Batches lets sidecars bill each other's batches. Default: a batch that outlives its sidecar costs its estimate.
 	Batches api.MessageBatches
+	// Turns lets calls wait in the queues of pools. Default: no call waits for a pool.
+	Turns api.PoolTurns
 	// API admits and counts requests. Gate, Logger and Registerer are required; Now and MaxHeldBytes apply, too.
 	API api.Options
 	// Listener has the time limits and bounds of connections.
@@ -51,9 +53,11 @@ type Server struct {
 	memory    *api.BodyMemory
 	places    *access.Shares // of calls
 	transport *http.Transport
-	proxy     *httputil.ReverseProxy
-	http      *listener.Server
-	lines     report.SharedLogLimiter
+	// oneCallTransport uses each connection once.
+	oneCallTransport *http.Transport
+	proxy            *httputil.ReverseProxy
+	http             *listener.Server
+	lines            report.SharedLogLimiter
 
 	// calls is locked for reading by each call, and permanently by Stop. net/http does not wait for the handlers of
 	// connections that it has closed, and they still have to settle.
@@ -62,6 +66,10 @@ type Server struct {
 	waiting waiting.Lines
 	prompts countedPrompts
 	batches openBatches
+
+	pooled   pooledKinds
+	turns    sync.WaitGroup
+	stopping atomic.Bool
 
 	// closing ends when Stop no longer waits for answers, and with it the calls that go on without their programs.
 	closing   context.Context
@@ -102,6 +110,8 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 	s.transport = cmp.Or(o.Transport, http.DefaultTransport.(*http.Transport)).Clone()
 	s.transport.MaxIdleConns, s.transport.MaxIdleConnsPerHost = 0, idleConnections
 	s.transport.HTTP2 = &http.HTTP2Config{SendPingTimeout: silence, PingTimeout: silence}
+	s.oneCallTransport = s.transport.Clone()
+	s.oneCallTransport.DisableKeepAlives = true
 	// ReverseProxy flushes each part of an event stream, and of any answer without a length.
 	s.proxy = &httputil.ReverseProxy{
 		Rewrite: rewrite, Transport: objectKeeper{lender{s.transport}}, ModifyResponse: answered, ErrorHandler: s.unanswered,
@@ -121,6 +131,7 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 // they are cut off, and cost what was generated. Call it once.
 func (s *Server) Stop(ctx context.Context) error {
 	s.waiting.End()
+	s.stopping.Store(true)
 	drain := ctx
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -136,7 +147,11 @@ func (s *Server) Stop(ctx context.Context) error {
 	s.tunnels.close()
 	defer s.transport.CloseIdleConnections()
 	settled := make(chan struct{})
-	go func() { s.calls.Lock(); close(settled) }()
+	go func() {
+		s.calls.Lock()
+		s.turns.Wait()
+		close(settled)
+	}()
 	select {
 	case <-settled:
 		return err

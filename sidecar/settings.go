@@ -42,6 +42,8 @@ type Settings struct {
 	ModelMap []string
 	// Agent pays for a request if neither the request nor its API key names an agent. Default: DefaultAgent.
 	Agent string
+	// AgentHeader is a further header that names the agent, such as X-OpenWebUI-User-Email.
+	AgentHeader string
 	// FixedAgent rejects requests that name another agent than their API key does or, if the key has no
 	// name, than Agent.
 	FixedAgent bool
@@ -69,12 +71,16 @@ func (s *Settings) Validate() error {
 type upstream struct {
 	name       string
 	url        *url.URL
+	hasVersion bool // its URL ends in /v1
 	service    bool // not a provider of models
 	free       bool
 	models     map[string]string // by alias
 	credential credential        // nil = callers bring their own
 	dialect    dialect
 	metrics    upstreamMetrics
+
+	self            *recognition
+	looksSelfHosted bool // by its name or its port
 }
 
 // parse validates the settings and returns the upstreams by name. It reads no credential.
@@ -203,5 +209,9 @@ func parseUpstream(text string) (*upstream, error) {
 		u.User != nil || u.RawQuery != "" || u.Fragment != "" {
 		return nil, fmt.Errorf("the upstream %s needs an http or https URL without user, query and fragment", name)
 	}
-	return &upstream{name: name, url: u, dialect: dialectOf(name, u)}, nil
+	return &upstream{
+		name: name, url: u, dialect: dialectOf(name, u), self: newRecognition(u.Hostname()),
+		hasVersion:      strings.HasSuffix(strings.TrimRight(u.Path, "/"), "/v1"),
+		looksSelfHosted: usualNames.MatchString(name+u.Hostname()) || slices.Contains(usualPorts, u.Port()),
+	}, nil
 }

@@ -80,6 +80,8 @@ type HeldCall struct {
 	// ReadsUsage tells a caller other than a sidecar that the settlement may have ProviderUsage, PartialUsage, Tools and
 	// Estimated.
 	ReadsUsage bool `json:"reads_usage,omitempty"`
+	// Pool names the pool of the call, which then needs a Turn.
+	Pool string `json:"pool,omitempty"`
 }
 
 // Cause is why a node has denied the hold of a model call or of a sidecar.

@@ -18,6 +18,8 @@ type PoolList struct {
 type PoolState struct {
 	Pool
 	Status PoolStatus `json:"status"`
+	// Queue replaces Status for a pool with an upstream.
+	Queue *PoolQueue `json:"queue,omitempty"`
 }
 
 // PoolStatus is the state of a pool on one node. Rates are in tokens per second; measured ones are those of the last second.
@@ -65,6 +67,8 @@ type Forecast struct {
 	// Fallback is set if the forecast is not used, for the given reason.
 	Fallback bool   `json:"fallback"`
 	Reason   string `json:"reason,omitempty"`
+	// AdaptsInSeconds is for how long the model must see further demand before it changes a rate.
+	AdaptsInSeconds int `json:"adapts_in_seconds,omitempty"`
 }
 
 // PoolTotals are counted since the node started. Throttled requests are avoidable if the pool had the tokens but reserved them

@@ -20,9 +20,10 @@ func (c *cli) poolCommand() *cobra.Command {
 		Use:     "pool",
 		Aliases: []string{"pools"},
 		Short:   "Manage pools: downstream capacity that agents share",
-		Long: `A pool is the capacity of a downstream service that many agents share. In a
-policy, "pool" selects the pool of its agents and "guarantee" the rate that each
-agent always has. Unused capacity is lent to other agents.`,
+		Long: `A pool is the capacity of a downstream service that many agents share. A pool
+with an upstream queues all model calls to it, and finds the capacity itself.
+Any other pool is a rate for the agents whose policies name it. In a policy,
+"weight" and "guarantee" set the share of an agent or a team.`,
 	}, c.poolGetCommand(), c.poolSetCommand(), c.poolApplyCommand(), c.poolListCommand(), c.poolDeleteCommand())
 }
 
@@ -33,11 +34,17 @@ func (c *cli) poolGetCommand() *cobra.Command {
 		Short: "Show a pool and its state on one node",
 		Args:  cobra.ExactArgs(1),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
-			p, err := cl.Pools.Get(ctx, args[0], top)
+			p, err := cl.Pools.Get(ctx, args[0], cmp.Or(top, queuedAgents))
 			if err != nil {
 				return err
 			}
+			if top == 0 {
+				p.Status.Top = nil
+			}
 			return c.show(p, func(w io.Writer) error {
+				if p.Queue != nil {
+					return c.writeQueue(w, &p)
+				}
 				if err := writePool(w, &p); err != nil || len(p.Status.Top) == 0 {
 					return err
 				}
@@ -137,20 +144,33 @@ func poolAgentTable(p *client.PoolState) *table {
 }
 
 func (c *cli) poolSetCommand() *cobra.Command {
-	var capacity, hardMax, tuner string
+	var capacity, hardMax, tuner, upstream string
+	var models []string
+	var lendAll bool
 	var delay time.Duration
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "set NAME",
 		Short: "Create or replace a pool",
-		Long: `Create or replace a pool. Without --capacity, the nodes estimate the capacity
-from feedback, up to --hard-max. With both, feedback can raise it above
---capacity.`,
-		Example: `  clawd pool set gpu --capacity 28000 --max-queue-delay 50ms`,
-		Args:    cobra.ExactArgs(1),
+		Long: `Create or replace a pool. With --upstream, all model calls to that upstream take
+turns, and the pool finds the capacity; --capacity is only an upper bound.
+
+Without --upstream, the pool is a rate: --capacity, or an estimate from feedback
+up to --hard-max.`,
+		Example: `  clawd pool set gpu --upstream ollama
+  clawd pool set gpt --upstream openai --models 'gpt-5*' --capacity 450k/1m
+  clawd pool set search --capacity 28000 --max-queue-delay 50ms`,
+		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
 		given := fields{"name": textField(args[0])}
-		for member, value := range map[string]string{"capacity_per_second": capacity, "hard_max": hardMax, "tuner": tuner} {
+		bound, amount, err := capacityMember(capacity, upstream != "")
+		if err != nil {
+			return err
+		}
+		if upstream+capacity+hardMax == "" {
+			return usagef("pool set needs --upstream NAME for a model server, or --capacity or --hard-max for a rate")
+		}
+		for member, value := range map[string]string{bound: amount, "hard_max": hardMax, "tuner": tuner} {
 			if value != "" {
 				given[member] = textField(value)
 			}
@@ -165,6 +185,9 @@ from feedback, up to --hard-max. With both, feedback can raise it above
 		if err := given.decode(&p); err != nil {
 			return usageError{err}
 		}
+		p.Upstream = upstream
+		p.Models = strings.Join(models, " ")
+		p.LendAll = lendAll
 		if err := p.Validate(); err != nil {
 			return usageError{err}
 		}
@@ -175,9 +198,12 @@ from feedback, up to --hard-max. With both, feedback can raise it above
 		return c.showResult(stored, "set  %s", printable(stored.Name))
 	})
 	f := cmd.Flags()
-	f.StringVar(&capacity, "capacity", "", "capacity of the downstream, in `tokens` per second")
+	f.StringVar(&capacity, "capacity", "", "`amount`: a rate of tokens such as 450k/1m; a plain number is open calls with --upstream, else tokens per second")
+	f.StringVar(&upstream, "upstream", "", "`name` of the sidecar's upstream, or of an SDK's provider, whose model calls take turns")
+	f.StringSliceVar(&models, "models", nil, "`patterns` of the upstream's models that the pool is for (default all)")
+	f.BoolVar(&lendAll, "lend-all", false, "keep no slot of the upstream free for light users")
 	f.StringVar(&hardMax, "hard-max", "", "maximum of the estimated capacity, in `tokens` per second")
-	f.DurationVar(&delay, "max-queue-delay", client.DefaultQueueDelayMS*time.Millisecond, "maximum time that requests wait in the downstream")
+	f.DurationVar(&delay, "max-queue-delay", client.DefaultQueueDelayMS*time.Millisecond, "maximum time that requests wait in the downstream; with --upstream, in the queue, by default for 50s")
 	f.StringVar(&tuner, "tuner", "", "automatic tuning of the pool's settings: `mode` off, shadow (only show changes) or on")
 	return cmd
 }

@@ -130,6 +130,7 @@ func registerSidecarSettings(f *pflag.FlagSet, prefix string, s *sidecar.Setting
 	f.DurationVar(&s.MaxDelay, prefix+"max-delay", 0,
 		"longest delay of a call that a rate denies; negative: calls never wait (default: 5s)")
 	f.StringVar(&s.Agent, prefix+"agent", sidecar.DefaultAgent, "agent of calls that name none")
+	f.StringVar(&s.AgentHeader, prefix+"agent-header", "", "further `header` that names the agent, such as X-OpenWebUI-User-Email")
 	f.BoolVar(&s.FixedAgent, prefix+"fixed-agent", false, "reject calls that choose another agent by path or header")
 	f.IntVar(&s.DefaultOutput, prefix+"default-output", sidecar.DefaultOutput, "output tokens to hold for a call without a maximum")
 }

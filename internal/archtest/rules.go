@@ -38,7 +38,7 @@ var packages = []packageRule{
 		"internal/service/backup", "internal/memlimit",
 		"internal/access", "api", "internal/protocol/envoy", "internal/fastpath", "internal/readloop", "internal/protocol/resp", "api/wire", "internal/service/console", "crdt", "internal/textfile", "mlrefill",
 		"internal/tflite", "internal/core/antientropy", "internal/service/auditlog", "internal/core/bucket", "internal/core/commit", "internal/connlimit", "internal/cluster/discovery", "internal/cluster/flush",
-		"internal/cluster/edge", "internal/cluster/edge/tunnel", "internal/pki", "internal/cluster/deciding",
+		"internal/cluster/edge", "internal/cluster/edge/tunnel", "internal/pki", "internal/cluster/deciding", "internal/cluster/poolqueue",
 		"internal/gcpacer", "internal/processors", "internal/cluster/health", "internal/core/hold", "internal/listener", "internal/cluster/membership", "internal/network", "internal/service/owner", "internal/cluster/peering",
 		"internal/core/refill", "internal/feature/replica", "internal/core/replication", "internal/report", "internal/service", "internal/task", "internal/cluster/telemetry", "internal/service/webhook",
 		"ratelimit", "rating", "sidecar", "storage",
@@ -51,7 +51,7 @@ var packages = []packageRule{
 		"internal/access", "api", "api/wire", "crdt", "internal/glob", "mlrefill", "internal/sizing", "internal/service/auditlog", "internal/feature/billing", "internal/core/bucket",
 		"internal/feature/claim", "internal/core/commit", "internal/cluster/health", "internal/core/hold", "internal/feature/keyvalue", "internal/cluster/membership", "internal/core/refill", "internal/feature/replica",
 		"internal/core/replication", "internal/task", "internal/cluster/telemetry", "internal/service/webhook", "ratelimit", "rating", "internal/catalog", "internal/cluster/edge",
-		"internal/feature/modelcall", "internal/waiting", "internal/cluster/deciding", "internal/core/decider",
+		"internal/feature/modelcall", "internal/waiting", "internal/cluster/deciding", "internal/cluster/poolqueue", "internal/core/decider",
 		"internal/core/policy", "internal/modelname", "internal/memlimit",
 	}},
 	{
@@ -72,6 +72,9 @@ var packages = []packageRule{
 	{path: "internal/cluster/deciding", job: "brings conditional writes to the deciding nodes of their keys", imports: []string{
 		"api", "internal/core/decider", "internal/task",
 	}},
+	{path: "internal/cluster/poolqueue", job: "keeps the queue of a pool on its deciding node", imports: []string{
+		"api/wire", "mlrefill", "internal/cluster/deciding", "internal/core/decider", "internal/task", "internal/waiting",
+	}},
 	{path: "internal/core/decider", job: "chooses the deciding node of a name", pure: true, stdlib: true},
 	{path: "internal/cluster/flush", job: "commits the flushes of the replica, and wakes the callers that wait for them", imports: []string{
 		"crdt", "internal/core/antientropy", "internal/core/bucket", "internal/cluster/health", "internal/feature/replica", "internal/core/replication", "internal/task", "internal/cluster/telemetry", "storage",
@@ -90,7 +93,7 @@ var packages = []packageRule{
 			"storage", "internal/task", "internal/s3",
 		},
 	},
-	{path: "internal/waiting", job: "the loop in which calls wait for a limit, in their order of arrival", imports: []string{"internal/access"}, stdlib: true},
+	{path: "internal/waiting", job: "the order in which waiting calls pass a limit or a pool", imports: []string{"internal/access", "api/wire", "mlrefill"}, stdlib: true},
 	{path: "internal/task", job: "goroutines with an owner, and waiting", stdlib: true},
 	{path: "internal/cluster/telemetry", job: "records what a node does: metrics, activity samples, busiest agents, denials, traces", imports: []string{
 		"internal/access", "api", "api/wire", "crdt", "internal/buildinfo", "internal/cluster/health", "internal/core/refill", "internal/feature/replica", "ratelimit", "rating", "storage",

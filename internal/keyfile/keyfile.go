@@ -35,18 +35,28 @@ func Text(member, key string, sidecar Sidecar, node *url.URL) string {
 		"# Load these lines into your shell with source, and start your program there.",
 	}
 	export := func(name, value string) { lines = append(lines, "export "+name+"="+textfile.ShellQuote(value)) }
-	hasOpenAI, hasAnthropic := slices.Contains(sidecar.Providers, "openai"), slices.Contains(sidecar.Providers, "anthropic")
-	isUnknown := !hasOpenAI && !hasAnthropic
-	if hasOpenAI || isUnknown {
-		export("OPENAI_BASE_URL", base+"/openai/v1")
+	openAI := upstreamForOpenAI(sidecar.Providers)
+	if openAI != "" {
+		export("OPENAI_BASE_URL", base+"/"+openAI+"/v1")
 		export("OPENAI_API_KEY", key)
 	}
-	if hasAnthropic || isUnknown {
+	if len(sidecar.Providers) == 0 || slices.Contains(sidecar.Providers, "anthropic") {
 		export("ANTHROPIC_BASE_URL", base+"/anthropic")
 		export("ANTHROPIC_API_KEY", key)
 	}
-	if hasOpenAI || isUnknown {
-		lines = append(lines, fmt.Sprintf(codexNote, base+"/openai/v1"))
+	if openAI != "" {
+		lines = append(lines, fmt.Sprintf(codexNote, base+"/"+openAI+"/v1"))
 	}
 	return strings.Join(lines, "\n")
+}
+
+// upstreamForOpenAI returns the upstream for OpenAI's clients, or "". Nearly all servers have that interface.
+func upstreamForOpenAI(providers []string) string {
+	switch {
+	case len(providers) == 0 || slices.Contains(providers, "openai"):
+		return "openai"
+	case slices.Contains(providers, "anthropic"):
+		return ""
+	}
+	return providers[0]
 }

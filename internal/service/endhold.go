@@ -18,6 +18,7 @@ func (s *Service) EndHold(id string, settlement *hold.Settlement) (flush uint64,
 	}
 	var out replica.SettleOutcome
 	var wait commit.Wait
+	draw := s.poolDrawOf(settlement.Tenant, settlement.ID)
 	if settlement.Used == 0 && settlement.Usage == nil && !settlement.MoneyGiven {
 		out.Hold, wait, err = s.replica.Holds.Cancel(s.Now(), settlement.Tenant, settlement.ID)
 	} else if err = s.priceSettlement(settlement); err == nil {
@@ -29,6 +30,7 @@ func (s *Service) EndHold(id string, settlement *hold.Settlement) (flush uint64,
 	if err != nil {
 		return 0, apiError(err)
 	}
+	s.settleDraw(draw, &out.Hold, settlement)
 	s.lines.Wake(waiting.Line{Tenant: settlement.Tenant, Agent: out.Hold.Agent})
 	return wait.Flush, nil
 }

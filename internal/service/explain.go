@@ -130,8 +130,11 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, denial *telemet
 	if a.Refill.Source != "policy" || a.Refill.Pool != "" {
 		out = append(out, refillText(&a.Refill))
 	}
+	if a.Policy.Adaptive() && a.Policy.Pool == "" && a.Refill.Source != "owner" {
+		out = append(out, adaptationText(a.Refill.Forecast)...)
+	}
 	if name := a.Policy.Pool; name != "" && a.Refill.Pool == "" && a.PolicySource != ratelimit.SourceInline {
-		out = append(out, fmt.Sprintf("The policy names the pool %q, which does not exist. Until it does, the agent only has its own rate.",
+		out = append(out, fmt.Sprintf("The policy names the pool %q, which does not exist as a rate. Until it does, the agent only has its own rate.",
 			name))
 	}
 	out = append(out, viewText(a))
@@ -291,6 +294,20 @@ func refillText(r *wire.Refill) string {
 		return rate + ". That is the static rate, because the forecast is not reliable at present."
 	}
 	return rate + "."
+}
+
+// adaptationText says why an adaptive rate does not follow the demand yet, if that is so.
+func adaptationText(f *wire.Forecast) []string {
+	switch {
+	case f == nil:
+		return []string{"The rate has not begun to adapt, because this node has seen no recent call. It needs up to two minutes of calls."}
+	case f.AdaptsInSeconds == 0:
+		return nil
+	case f.Fallback:
+		return []string{fmt.Sprintf("The rate adapts again when the forecast has been right for a further %d s.", f.AdaptsInSeconds)}
+	}
+	return []string{fmt.Sprintf("The rate has not begun to adapt, because the forecast must first prove itself. "+
+		"That takes up to %d s of further calls.", f.AdaptsInSeconds)}
 }
 
 // rateText is a rate in the unit in which it is not a fraction.

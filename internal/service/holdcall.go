@@ -17,8 +17,8 @@ import (
 // maxRepeats bounds how often the node decides one call again. Parallel calls can take what was left a moment ago.
 const maxRepeats = 4
 
-// openModelHold opens the hold of a call that the node prices.
-func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.Once) (out api.HoldDecision, err error) {
+// openModelHold opens the hold of a call that the node prices. pool is "" for a call outside of pools.
+func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.Once, pool string) (out api.HoldDecision, err error) {
 	call := q.Call
 	if call == nil {
 		call = &ratelimit.ModelCall{Model: q.Model, InputTokens: q.Input / ratelimit.Token, MaxOutputTokens: q.MaxOutput / ratelimit.Token}
@@ -29,14 +29,16 @@ func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.
 	}
 	offer := s.firstOffer(&p)
 	offer.Apply(&q.Request)
-	q.Free = call.Free && q.Money == 0
+	q.Free = p.free && q.Money == 0
 	if cause, detail := s.refusalOf(&p, &offer); cause != "" {
 		return s.refuse(ctx, q, cause, detail)
 	}
 	for n, flushed := 0, false; ; n++ {
 		out = api.HoldDecision{}
+		q.PoolTokens = drawOf(q.Model, q.Input, q.Tokens)
 		if q.Call != nil {
 			out.Call = p.quote.Describe(&offer)
+			out.Call.Pool = pool
 			out.Call.ReadsUsage = q.Marks&(hold.ByNode|hold.ByStandalone) == 0
 		} else {
 			out.Estimate = estimateOf(&p.forecast, offer.OutputTokens)

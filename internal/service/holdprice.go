@@ -15,16 +15,29 @@ import (
 
 // pricedCall is the request for the hold of a model call, with what the node knows about its cost.
 type pricedCall struct {
+	free     bool
 	request  *hold.Request
 	names    rating.ModelNames
 	quote    modelcall.Quote
 	forecast sizing.Forecast
 }
 
+// isFreeOnOwnServer reports whether a self-hosted model has no price of its own.
+func (s *Service) isFreeOnOwnServer(tenant string, names rating.ModelNames) bool {
+	t, err := s.tariff(tenant, names, false)
+	return err == nil && strings.HasPrefix(t.Model, rating.FreeProvider+"/")
+}
+
 // priceCall looks up the limits, the price and the history of a call.
 func (s *Service) priceCall(q *hold.Request, call *ratelimit.ModelCall) (p pricedCall, err error) {
 	p.request = q
 	p.names = rating.ModelNames{Provider: hold.ProviderOf(call.Provider, call.Free), Host: call.Host, Requested: call.Model}
+	if call.Host == rating.SelfHosted && s.isFreeOnOwnServer(q.Tenant, p.names) {
+		call = new(*call)
+		call.Free = true
+		p.names.Provider = rating.FreeProvider
+	}
+	p.free = call.Free
 	rules, err := s.rulesOfCall(q, call, p.names)
 	if err != nil {
 		return p, err

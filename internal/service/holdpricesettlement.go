@@ -47,6 +47,9 @@ func (s *Service) priceSettlement(st *hold.Settlement) error {
 func (s *Service) priceUsage(st *hold.Settlement) error {
 	e := st.Usage
 	st.Names.Requested = cmp.Or(st.Names.Requested, e.Model)
+	if st.Names.Host == rating.SelfHosted && s.isFreeOnOwnServer(st.Tenant, st.Names) {
+		st.Names.Provider = rating.FreeProvider
+	}
 	free := st.Names.Provider == rating.FreeProvider
 	facts := catalog.IncludedFacts.Of(st.Names.Server(), st.Names.Requested)
 	if err := applyProviderUsage(st, &facts); err != nil {

@@ -22,7 +22,7 @@ func (s *Service) OpenHold(ctx context.Context, q *hold.Request, once *api.Once)
 		return api.HoldDecision{}, errHoldsInMemory
 	}
 	if q.Call != nil || q.Model != "" {
-		return s.openModelHold(ctx, q, once)
+		return s.openPooledHold(ctx, q, once)
 	}
 	if q.Tokens == 0 && q.Money == 0 {
 		q.Tokens = ratelimit.Token
@@ -49,6 +49,7 @@ func (s *Service) decideHold(ctx context.Context, q *hold.Request, once *api.Onc
 		out.Open = s.replica.Holds.Count(s.Now(), q.Tenant, q.Agent)
 	}
 	grant(out, &got)
+	out.ByPool = got.ByPool
 	return nil
 }
 
@@ -113,7 +114,9 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 		if err := s.priceSettlement(settlement); err != nil {
 			return commit.Wait{}, err
 		}
+		draw := s.poolDrawOf(settlement.Tenant, id)
 		out, wait, err = s.replica.Holds.Settle(s.Now(), settlement)
+		s.settleDraw(draw, &out.Hold, settlement)
 		s.RequestFlush(wait.Flush)
 		return wait, err
 	})
@@ -145,7 +148,9 @@ func (s *Service) SettleHold(ctx context.Context, id string, settlement *hold.Se
 // CancelHold implements api.Holds.
 func (s *Service) CancelHold(ctx context.Context, tenant, id string) (out wire.Hold, err error) {
 	err = s.withHold(ctx, tenant, id, true, func(id hold.ID) (commit.Wait, error) {
+		draw := s.poolDrawOf(tenant, id)
 		v, wait, err := s.replica.Holds.Cancel(s.Now(), tenant, id)
+		s.settleDraw(draw, &v, &hold.Settlement{})
 		out = holdOf(&v)
 		return wait, err
 	})

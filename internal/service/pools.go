@@ -8,13 +8,15 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/mlrefill"
 )
 
 // Pool implements api.Pools.
-func (s *Service) Pool(_ context.Context, tenant, name string, top int) (wire.PoolState, string, error) {
+func (s *Service) Pool(ctx context.Context, tenant, name string, top int) (wire.PoolState, string, error) {
 	pool, version, writer, err := s.replica.Config.ReadPool(tenant, name)
 	if err != nil {
 		return wire.PoolState{}, "", apiError(err)
@@ -22,6 +24,10 @@ func (s *Service) Pool(_ context.Context, tenant, name string, top int) (wire.Po
 	out := wire.PoolState{Pool: pool}
 	if state := s.refill.Pool(tenant, name); state != nil {
 		out.Status = s.poolStatus(state, top)
+	}
+	if pool.Upstream != "" {
+		out.Status.Totals.Fallbacks = map[string]uint64{}
+		out.Queue = s.Queues.Status(ctx, poolqueue.Pool{Tenant: tenant, Name: name}, top)
 	}
 	out.Status.Nodes = orNone(out.Status.Nodes)
 	return out, revisionText(version, writer), nil
@@ -38,6 +44,11 @@ func (s *Service) ListPools(_ context.Context, page api.Page) ([]wire.Pool, bool
 
 // PutPool implements api.Pools.
 func (s *Service) PutPool(ctx context.Context, tenant string, pool wire.Pool, cond api.Condition) (api.Written, error) {
+	if pool.Upstream != "" {
+		if err := s.needRevision(membership.RevisionDeciding, "would let calls pass a pool with an upstream"); err != nil {
+			return api.Written{}, err
+		}
+	}
 	now := s.Now()
 	s.refill.SetMembers(now.Mono, s.replica.Peers.RefillMembers(now))
 	version, created, wait, err := s.replica.Config.PutPool(now, tenant, pool, s.poolCondition(cond, tenant, pool.Name))
@@ -145,6 +156,7 @@ func forecastOf(f mlrefill.Forecast, t *mlrefill.Trust) wire.Forecast {
 	w := wire.Forecast{
 		Mean: f.Mean, Bound: f.Bound, Window: f.Window,
 		Coverage: t.Coverage(), Skill: t.Skill(), Confidence: t.Confidence(), Fallback: t.Fallback(),
+		AdaptsInSeconds: t.WindowsToTrust() * mlrefill.WindowSeconds,
 	}
 	if w.Fallback {
 		w.Reason = refill.LowTrust.String()

@@ -12,7 +12,11 @@ import (
 
 // checkReleases refuses a change that a member with an earlier release would misread.
 func (s *Service) checkReleases(d *replica.Draft) error {
-	needed, what := neededRevision(d)
+	return s.needRevision(neededRevision(d))
+}
+
+// needRevision returns an error if a member has an earlier revision. what says what it would do wrong.
+func (s *Service) needRevision(needed int, what string) error {
 	if needed == 0 || s.Others == nil {
 		return nil
 	}
@@ -27,6 +31,11 @@ func (s *Service) checkReleases(d *replica.Draft) error {
 
 // neededRevision returns the revision that all members need for a draft, and what an earlier one would do wrong.
 func neededRevision(d *replica.Draft) (revision int, what string) {
+	for _, name := range d.Names {
+		if is := d.Later(name); is != nil && (is.SharesUpstreams() || is.Adaptive() && is.Strict()) {
+			return membership.RevisionDeciding, "could not read a policy with this share of a pool"
+		}
+	}
 	for _, name := range d.Names {
 		was, is := d.Earlier(name), d.Later(name)
 		if is == nil {

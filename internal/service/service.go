@@ -15,6 +15,7 @@ import (
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cluster/deciding"
 	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/decider"
@@ -104,6 +105,10 @@ type Service struct {
 	decidedFlush atomic.Uint64 // the flush with the last conditional write
 	sessionless  sharedPosition
 
+	// Queues has its part in the pools with an upstream.
+	Queues *poolqueue.Node
+	orders sync.Map // a *waiting.Order for each other poolqueue.Pool
+
 	watchMemory  *watchMemory
 	once         underWay
 	pulls        pulls
@@ -125,6 +130,7 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 		Self: decider.Member{Node: uint64(node), Run: uint64(r.Node.Run)}, Cluster: p.Deciders, Store: decidedStore{s},
 		Ready: p.BecameReady, Mono: func() int64 { return p.Now().Mono }, Go: p.Go,
 	}
+	s.Queues = s.newQueues()
 	p.service.Store(s)
 	close(p.loaded)
 	return s

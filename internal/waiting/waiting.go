@@ -1,5 +1,6 @@
-// Package waiting has the one loop in which calls wait for a limit, in the order of their arrival. What a call does at each
-// step is up to its caller. All methods may be called concurrently, and nothing is durable.
+// Package waiting decides the order in which waiting calls pass. [Lines] is the one loop in which calls
+// wait for a limit, in the order of their arrival. [Queue] and [Order] share a pool between agents.
+// Nothing is durable. All but Queue may be called concurrently.
 package waiting
 
 import (

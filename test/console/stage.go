@@ -68,6 +68,7 @@ func (s *Stage) Node(name string) (*cluster.Node, error) {
 
 // furniture is the sample data that is stored before the traffic starts.
 var furniture = [][3]string{
+	{"PUT", "/v1/pools/own-gpu", `{"upstream":"ollama","max_calls":4}`},
 	{"PUT", "/v1/pools/" + poolName, `{"capacity_per_second":60,"hard_max":90,"max_queue_delay_ms":800}`},
 	{
 		"PUT", "/v1/policies/chats",

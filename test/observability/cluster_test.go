@@ -208,6 +208,8 @@ func useAll(ctx context.Context, c *client.Client, i int) {
 	_, _ = c.Agents.Refund(ctx, "support", 1)
 	_, _ = c.KV.Increment(ctx, "counter", 1)
 	_, _ = c.KV.Put(ctx, fmt.Sprint("key", i%10), []byte("value"), client.PutOptions{})
+	_, _ = c.Pools.Put(ctx, client.Pool{Name: "gpu", Upstream: "own"})
+	_, _ = c.Pools.Get(ctx, "gpu", 0) // its deciding node then keeps a queue
 	_, _ = c.Pools.Feedback(ctx, client.FeedbackReport{Pool: "llm", Requests: 100, Errors: 1, LatencyMSSum: 4000, WindowSeconds: 0.1})
 }
 

@@ -368,3 +368,8 @@ func (l *limiter) failed(err error) {
 	l.pause = nextPause(l.pause)
 	l.down = time.Now().Add(l.pause)
 }
+
+// TakeTurn implements api.PoolTurns. The key of the sidecar names the tenant.
+func (l *limiter) TakeTurn(ctx context.Context, _, agent string, t *wire.Turn) (wire.TurnAnswer, error) {
+	return l.client.Pools.Turn(ctx, agent, t)
+}

@@ -45,6 +45,7 @@ func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, 
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
 	} else {
 		*d = c.bucket.Describe(now.Mono, c.policy, view, q.Tokens, false)
+		out.ByPool = d.Remaining >= q.Tokens
 	}
 	narrow(d, r.Room, r.Wait)
 }
@@ -72,6 +73,21 @@ func (d *debit) adaptive() *refill.Agent {
 	return d.c.adaptive()
 }
 
+// drawerAt is the adaptive state of a debit, unless it is that of a parent from whose pool a member
+// draws already.
+func drawerAt(debits []debit, i int) *refill.Agent {
+	a := debits[i].adaptive()
+	if a == nil || !debits[i].c.policy.Limited {
+		return a
+	}
+	for j := range i {
+		if member := debits[j].adaptive(); member != nil && member.Pool() == a.Pool() {
+			return nil
+		}
+	}
+	return a
+}
+
 // drawPools draws what debits need of pools, all or nothing. It returns the debit that a pool denied, or nil. If the call has
 // to wait for a transfer, it draws nothing and sets out.Again.
 func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *ratelimit.View, out *Outcome) (denier *debit) {
@@ -81,7 +97,7 @@ func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *rat
 	var pool *refill.Pool
 	var total int64 // of the debits of pool
 	for i := range debits {
-		d, a := &debits[i], debits[i].adaptive()
+		d, a := &debits[i], drawerAt(debits, i)
 		if a == nil {
 			continue
 		}
@@ -89,7 +105,7 @@ func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *rat
 			pool, total = a.Pool(), poolTotal(debits, a.Pool())
 		}
 		draw := drawOf(q, pool, i, d.amount, max(d.left, d.amount))
-		if draw.Await > 0 {
+		if draw.Await > 0 && q.PoolTokens == 0 {
 			draw.Await = total
 		}
 		r := a.Take(now.Mono, draw, view)
@@ -102,6 +118,7 @@ func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *rat
 			return nil
 		}
 		denier, d.verdict, d.wait = d, denied, max(ceilMillis(r.Wait), time.Millisecond)
+		out.ByPool = true
 		break
 	}
 	dropTickets(q)
@@ -111,7 +128,7 @@ func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *rat
 // poolTotal is what debits need of one pool.
 func poolTotal(debits []debit, p *refill.Pool) (sum int64) {
 	for i := range debits {
-		if a := debits[i].adaptive(); a != nil && a.Pool() == p {
+		if a := drawerAt(debits, i); a != nil && a.Pool() == p {
 			sum += min(debits[i].amount, math.MaxInt64-sum)
 		}
 	}
@@ -121,8 +138,9 @@ func poolTotal(debits []debit, p *refill.Pool) (sum int64) {
 // returnToPools undoes the draws of debits.
 func returnToPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *ratelimit.View) {
 	for i := range debits {
-		if a := debits[i].adaptive(); a != nil {
-			a.GiveBack(now.Mono, debits[i].amount, drawOf(q, a.Pool(), i, 0, 0).Ticket, view)
+		if a := drawerAt(debits, i); a != nil {
+			drawn := drawOf(q, a.Pool(), i, debits[i].amount, 0)
+			a.GiveBack(now.Mono, drawn.Tokens, drawn.Ticket, view)
 		}
 	}
 }

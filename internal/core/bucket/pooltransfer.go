@@ -53,8 +53,11 @@ type ticket struct {
 // drawOf describes the i-th debit of a call to its pool.
 func drawOf(q *ratelimit.Request, p *refill.Pool, i int, tokens, level int64) refill.Draw {
 	d := refill.Draw{Tokens: tokens, Fits: level >= tokens, Spare: level - tokens, Retry: q.Retry}
+	if q.PoolTokens != 0 {
+		d.Tokens = min(tokens, q.PoolTokens)
+	}
 	if !q.NoPoolWaits {
-		d.Await = tokens
+		d.Await = d.Tokens
 	}
 	for _, pending := range q.Pending {
 		if k, ok := pending.(*ticket); ok {

@@ -77,6 +77,9 @@ func (c *Controller) pool(id string) *Pool { return (*c.pools.Load())[id] }
 // Pool returns a pool by name, nil if it does not exist.
 func (c *Controller) Pool(tenant, name string) *Pool { return c.pool(poolID(tenant, name)) }
 
+// HasPools reports whether any pool exists.
+func (c *Controller) HasPools() bool { return len(*c.pools.Load()) > 0 }
+
 // Pools lists the pools by tenant and name.
 func (c *Controller) Pools() []*Pool {
 	m := *c.pools.Load()

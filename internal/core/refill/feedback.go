@@ -33,6 +33,7 @@ func (o *Outcome) add(more Outcome) {
 // feedback collects outcomes between two ticks.
 type feedback struct {
 	pending      Outcome
+	rejected     bool  // the downstream has answered 429 or 503 since the last tick
 	lastEstimate int64 // time of the last tick with outcomes
 	lastReport   int64 // 0 = never
 	reports      uint64
@@ -60,6 +61,27 @@ func (p *Pool) Report(now int64, o Outcome) bool {
 	p.feedback.lastReport = now
 	p.feedback.reports++
 	return true
+}
+
+// ReportAnswer records the answer to a model call. The duration of such a call follows the length of
+// its answer, so the report leaves the latency as it is.
+func (p *Pool) ReportAnswer(now int64, rejected bool) {
+	p.mu.Lock()
+	o := Outcome{Requests: 1, LatencySum: p.feedback.latency}
+	p.feedback.rejected = p.feedback.rejected || rejected
+	p.mu.Unlock()
+	p.Report(now, o)
+}
+
+// Correct adds what a call has used beyond its draw, in µtok. A negative amount returns tokens.
+func (p *Pool) Correct(now, more int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if more > 0 {
+		p.part.Charge(now, more)
+	} else {
+		p.part.Refund(now, -more)
+	}
 }
 
 // feedbackLocked updates the estimated capacity from the outcomes since the last call.
@@ -117,6 +139,10 @@ func (p *Pool) processOutcomesLocked(now int64, maxDelay float64) {
 	more := 1.0
 	if f.completed > 0 {
 		more = all / f.completed
+	}
+	if f.rejected {
+		f.rejected = false
+		p.capacity.Reject()
 	}
 	f.delay = p.capacity.Report(mlrefill.Report{
 		Seconds: seconds, Requests: o.Requests * each * more, Errors: o.Errors * each * more, Latency: f.latency,

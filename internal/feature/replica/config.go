@@ -13,17 +13,19 @@ import (
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/billing"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // Config has the policies and pools of the cluster, and passes its settings on.
 type Config struct {
-	node    *commit.Node
-	regs    *register.Store
-	buckets *bucket.Table
-	peers   *replication.State
-	opts    *Options
-	ledger  func() *billing.Ledger // is assembled after the configuration
-	pools   atomic.Pointer[map[poolID]versionedPool]
+	node          *commit.Node
+	regs          *register.Store
+	buckets       *bucket.Table
+	peers         *replication.State
+	opts          *Options
+	ledger        func() *billing.Ledger // is assembled after the configuration
+	pools         atomic.Pointer[map[poolID]versionedPool]
+	upstreamPools atomic.Pointer[map[string][]ratelimit.Pool] // by tenant
 
 	// The state lock guards these.
 	keys     boundKeys

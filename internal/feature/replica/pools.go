@@ -73,10 +73,13 @@ func (cfg *Config) poolChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Regist
 		} else {
 			p.Name = k.Name
 			next[id] = p
-			spec = &p.Pool
+			if p.Upstream == "" {
+				spec = &p.Pool
+			}
 		}
 	}
 	cfg.pools.Store(&next)
+	cfg.listUpstreamPools(next)
 	if cfg.opts.Refill != nil && cfg.opts.Refill.SetPool(tx.Now.Mono, k.Tenant, k.Name, spec) {
 		cfg.changePolicies(tx) // buckets look their pool up when they are bound
 	}

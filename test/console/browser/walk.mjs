@@ -93,6 +93,7 @@ const pages = [
   ['agents/agent%3Ascraper', 'agent:scraper', 'Last denial'],
   ['pools', 'Pools and refill', 'gpt-4o'],
   ['pools/gpt-4o', 'gpt-4o', 'Guarantees available'],
+  ['pools/own-gpu', 'own-gpu', '4 at once'],
   ['policies', 'Policies', 'services'],
   ['policies/chats', 'chats', 'Adaptive refill'],
   ['policies/new', 'New policy', 'Interval, seconds'],

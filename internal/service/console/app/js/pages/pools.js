@@ -4,6 +4,7 @@ import { can } from '../session.js';
 import { useLoad } from '../load.js';
 import { get, path } from '../api.js';
 import { DemandChart } from '../demand.js';
+import { capacityOf, Queue } from '../queue.js';
 import { live } from '../live.js';
 import { Editor } from '../editor.js';
 import { faults, number, whole } from '../checks.js';
@@ -17,17 +18,22 @@ const kind = {
   back: '#/pools',
   nameHelp: 'Policies refer to the pool by this name.',
   after: 'The agents then use the rates of their policies.',
-  fresh: { capacity_per_second: 100 },
-  drop: ['status'],
-  groups: [{ title: 'Downstream', fields: [
+  fresh: {},
+  drop: ['status', 'queue'],
+  groups: [{ title: 'Model server', fields: [
+    { name: 'upstream', label: 'Upstream', placeholder: 'none', help: 'All model calls to this upstream take turns. The pool finds the capacity itself.' },
+    { name: 'models', label: 'Models', placeholder: 'all', help: 'Patterns with spaces between them.' },
+    { name: 'max_calls', label: 'Maximum of open calls', number: true, placeholder: 'learned' },
+  ] }, { title: 'Downstream', fields: [
     { name: 'capacity_per_second', label: 'Capacity, tokens per second', number: true, placeholder: 'estimated from reports', help: 'Capacity of the downstream service.' },
     { name: 'hard_max', label: 'Maximum, tokens per second', number: true, placeholder: 'the capacity', help: 'Reports can raise the estimate up to this value.' },
     { name: 'max_queue_delay_ms', label: 'Maximum queue delay, ms', number: true, placeholder: '500', help: 'A lower value throttles more requests.' },
     { name: 'tuner', label: 'Tuner', options: [['', 'off'], ['off', 'off (explicit)'], ['shadow', 'shadow: only shows the best settings'], ['on', 'on']], help: 'Optimises the settings of the pool automatically.' },
   ] }],
   check: (p) => faults({
-    capacity_per_second: number(p.capacity_per_second) || (p.capacity_per_second === undefined && p.hard_max === undefined ? 'Enter the capacity or the maximum.' : ''),
+    capacity_per_second: number(p.capacity_per_second) || (p.capacity_per_second === undefined && p.hard_max === undefined && !p.upstream ? 'Enter the capacity or the maximum, or an upstream.' : ''),
     hard_max: number(p.hard_max),
+    max_calls: whole(p.max_calls, { high: 4096 }),
     max_queue_delay_ms: whole(p.max_queue_delay_ms, { high: 60000 }),
   }),
 };
@@ -49,12 +55,12 @@ function List() {
     <${Card} flush><${Loaded} of=${load} lines=${5}>${(pools) => (pools.length
       ? html`<${Table} caption="Pools" rows=${pools} rowKey=${(p) => p.name} columns=${[
         { name: 'Pool', cell: (p) => html`<a class="name" href=${`#/pools/${encodeURIComponent(p.name)}`}>${p.name}</a>` },
-        { name: 'Demand', num: true, cell: (p) => html`${rate(p.status?.offered)} <span class="soft">/s</span>` },
-        { name: 'Admitted', num: true, hide: true, cell: (p) => html`${rate(p.status?.admitted)} <span class="soft">/s</span>` },
-        { name: 'Capacity', num: true, cell: (p) => html`${rate(p.status?.agreed ?? p.capacity_per_second)} <span class="soft">/s</span>` },
-        { name: 'Forecast', num: true, hide: true, cell: (p) => html`${rate(p.status?.forecast.mean)} <span class="soft">≤ ${rate(p.status?.forecast.bound)}</span>` },
-        { name: 'Agents', num: true, hide: true, cell: (p) => count(p.status?.agents) },
-        { name: 'Model', cell: (p) => p.status && html`<${Model} f=${p.status.forecast} />` }]} />`
+        { name: 'Demand', num: true, cell: (p) => (p.queue ? `${count(p.queue.waiting)} waiting` : html`${rate(p.status?.offered)} <span class="soft">/s</span>`) },
+        { name: 'Admitted', num: true, hide: true, cell: (p) => (p.queue ? `${count(p.queue.running)} running` : html`${rate(p.status?.admitted)} <span class="soft">/s</span>`) },
+        { name: 'Capacity', num: true, cell: (p) => (p.queue ? capacityOf(p.queue) : html`${rate(p.status?.agreed ?? p.capacity_per_second)} <span class="soft">/s</span>`) },
+        { name: 'Forecast', num: true, hide: true, cell: (p) => !p.queue && html`${rate(p.status?.forecast.mean)} <span class="soft">≤ ${rate(p.status?.forecast.bound)}</span>` },
+        { name: 'Agents', num: true, hide: true, cell: (p) => !p.queue && count(p.status?.agents) },
+        { name: 'Model', cell: (p) => !p.queue && p.status && html`<${Model} f=${p.status.forecast} />` }]} />`
       : html`<${Empty} icon="pools" title="No pools yet" action=${create}>A pool shares the capacity of a downstream service, such as a model endpoint, between agents.<//>`)}<//><//>
   <//>`;
 }
@@ -87,6 +93,7 @@ function useMoments(name, status) {
 }
 
 function View({ p, moments }) {
+  if (p.queue) return html`<${Queue} q=${p.queue} />`;
   const s = p.status;
   const f = s.forecast;
   const throttled = s.totals.throttled_avoidable + s.totals.throttled_unavoidable + s.totals.throttled_ceiling;

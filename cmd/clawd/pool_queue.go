@@ -1,0 +1,82 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/literal"
+)
+
+// queuedAgents is how many agents of a queue are shown without --top.
+const queuedAgents = 20
+
+// writeQueue shows a pool that has an upstream.
+func (c *cli) writeQueue(w io.Writer, p *client.PoolState) error {
+	q := p.Queue
+	var b strings.Builder
+	fmt.Fprintf(&b, "name        %s\n", printable(p.Name))
+	fmt.Fprintf(&b, "upstream    %s, %s\n", printable(p.Upstream), printable(cmp.Or(p.Models, "all models")))
+	fmt.Fprintf(&b, "capacity    %s\n", capacityText(q))
+	fmt.Fprintf(&b, "now         %d running, %d waiting, longest wait %s\n", q.Running, q.Waiting, millisText(q.LongestWaitMS))
+	if q.Started == 0 {
+		fmt.Fprintf(&b, "calls       none so far: the pool takes the calls to /%s of a sidecar\n", printable(p.Upstream))
+	} else {
+		fmt.Fprintf(&b, "calls       %d started after %s on average, %d refused by the pool, %d rejected by the upstream\n",
+			q.Started, millisText(int64(1000*q.WaitedSeconds/float64(q.Started))), q.Refused, q.Rejected)
+	}
+	fmt.Fprintf(&b, "node        %s keeps the queue\n", printable(q.Node))
+	if _, err := io.WriteString(w, b.String()); err != nil || len(q.Agents) == 0 {
+		return err
+	}
+	_, _ = fmt.Fprintln(w)
+	t := newTable("agent", "team", "running", "waiting", "longest wait")
+	for _, a := range q.Agents {
+		t.add(text(a.Agent), text(a.Team), num(strconv.Itoa(a.Running)), num(strconv.Itoa(a.Waiting)), num(millisText(a.LongestWaitMS)))
+	}
+	return c.showTable(t)
+}
+
+func millisText(ms int64) string {
+	return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond).String()
+}
+
+func capacityText(q *wire.PoolQueue) string {
+	var parts []string
+	if q.Slots > 0 {
+		parts = append(parts, fmt.Sprintf("%d at once", q.Slots))
+	}
+	if q.KeepsRoom {
+		parts = append(parts, "one slot kept for light users")
+	}
+	if q.TokensPerMinute > 0 {
+		parts = append(parts, fmt.Sprintf("%.0f tokens a minute", q.TokensPerMinute))
+	}
+	if q.RequestsPerMinute > 0 {
+		parts = append(parts, fmt.Sprintf("%.0f requests a minute", q.RequestsPerMinute))
+	}
+	return cmp.Or(strings.Join(parts, ", "), "not reached so far")
+}
+
+// capacityMember returns the member of a pool that --capacity sets, with its value. A rate is a
+// number of tokens. A plain number is of open calls if the pool has an upstream, and else of tokens
+// a second.
+func capacityMember(capacity string, hasUpstream bool) (member, value string, err error) {
+	if !strings.Contains(capacity, "/") {
+		if hasUpstream {
+			return "max_calls", capacity, nil
+		}
+		return "capacity_per_second", capacity, nil
+	}
+	amount, per, err := literal.Rate(capacity)
+	tokens, _ := strconv.ParseFloat(amount, 64) // Rate returns a number
+	if err != nil || tokens <= 0 || per <= 0 {
+		return "", "", usagef("--capacity %q: want a number, or tokens in an interval such as 450k/1m", capacity)
+	}
+	return "capacity_per_second", strconv.FormatFloat(tokens/per.Seconds(), 'f', 6, 64), nil
+}

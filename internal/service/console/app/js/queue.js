@@ -1,0 +1,39 @@
+// @ts-check
+// The queue of a pool that has an upstream.
+import { html } from './dom.js';
+import { Card, Empty, Table, Tile, Tiles } from './parts.js';
+import { count, millis } from './format.js';
+
+/** @typedef {{running: number, waiting: number, longest_wait_ms: number}} Calls */
+/** @typedef {Calls & {agent: string, team?: string}} Agent */
+/**
+ * @typedef {Calls & {node: string, slots: number, tokens_per_minute: number, keeps_room: boolean, started: number,
+ *   refused: number, rejected: number, waited_seconds: number, agents: Agent[]}} State
+ */
+
+/** @param {State} q */
+export const capacityOf = (q) => [q.slots && `${count(q.slots)} at once`, q.tokens_per_minute && `${count(Math.round(q.tokens_per_minute))} /min`]
+  .filter(Boolean).join(', ') || 'not reached';
+
+/** @type {{name: string, num?: boolean, hide?: boolean, cell: (a: Agent) => unknown}[]} */
+const columns = [
+  { name: 'Agent', cell: (a) => html`<a class="name" href=${`#/agents/${encodeURIComponent(a.agent)}`}>${a.agent}</a>` },
+  { name: 'Team', hide: true, cell: (a) => a.team || '–' },
+  { name: 'Running', num: true, cell: (a) => count(a.running) },
+  { name: 'Waiting', num: true, cell: (a) => count(a.waiting) },
+  { name: 'Longest wait', num: true, cell: (a) => (a.waiting ? millis(a.longest_wait_ms) : '–') },
+];
+
+/** @param {{q: State}} props */
+export function Queue({ q }) {
+  return html`
+    <${Tiles}>
+      <${Tile} name="Learned capacity" value=${capacityOf(q)} note=${q.keeps_room ? 'one slot is kept for light users' : 'all of it is lent'} />
+      <${Tile} name="Running" value=${count(q.running)} note=${`${count(q.started)} started so far`} />
+      <${Tile} name="Waiting" value=${count(q.waiting)} note=${`${millis(1000 * q.waited_seconds / Math.max(q.started, 1))} on average`} />
+      <${Tile} name="Refused" value=${count(q.refused)} note=${`${count(q.rejected)} rejected by the upstream`} />
+    <//>
+    <${Card} flush title="Who runs and who waits" hint=${`node ${q.node} keeps the queue`}>${q.agents.length
+      ? html`<${Table} caption="Calls by agent" rows=${q.agents} rowKey=${(/** @type {Agent} */ a) => a.agent} columns=${columns} />`
+      : html`<${Empty} icon="agents" title="No open calls">Agents appear here while they call the upstream.<//>`}<//>`;
+}

@@ -1,0 +1,126 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/cluster/poolqueue"
+	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/core/refill"
+	"github.com/openclaw/clawd/internal/waiting"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A pool without an upstream is a rate from which holds draw. Their settlements correct the draw.
+
+// ratePool returns the pool without an upstream that the policies of an agent name, or nil.
+func (s *Service) ratePool(tenant, agent string) *refill.Pool {
+	if s.refill == nil || !s.refill.HasPools() {
+		return nil
+	}
+	table := s.replica.Buckets.Policies().Table(tenant)
+	own, _ := table.Lookup(agent)
+	for _, name := range own.Plan.Chain {
+		if c := table.Named(name); c != nil && c.Policy.Pool != "" {
+			return s.refill.Pool(tenant, c.Policy.Pool)
+		}
+	}
+	return nil
+}
+
+// drawnOutput is the most output that the hold of a model call draws from a pool. A large maximum
+// would close the pool to everyone while the call runs.
+const drawnOutput = 512 * ratelimit.Token
+
+// drawOf returns what a hold draws from a pool.
+func drawOf(model string, input, held int64) int64 {
+	if model == "" {
+		return held
+	}
+	return min(held, input+drawnOutput)
+}
+
+func (s *Service) orderOf(tenant, agent string, pool *refill.Pool) (*waiting.Order, []waiting.Share) {
+	name := poolqueue.Pool{Tenant: strings.Clone(tenant), Name: pool.Name()}
+	order, _ := s.orders.LoadOrStore(name, new(waiting.Order))
+	return order.(*waiting.Order), s.sharesOf(name, strings.Clone(agent))
+}
+
+// openPooledHold is openModelHold with the rules of pools.
+func (s *Service) openPooledHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
+	var name string
+	if q.Call != nil && q.Call.Route != ratelimit.RouteStorage {
+		name = s.upstreamPool(q.Tenant, q.Call.Provider, q.Call.Model)
+	}
+	if name != "" {
+		s.leaveToPool(q)
+	}
+	pool := s.ratePool(q.Tenant, q.Agent)
+	if pool == nil || q.Call == nil {
+		return s.openModelHold(ctx, q, once, name)
+	}
+	order, shares := s.orderOf(q.Tenant, q.Agent, pool)
+	if !order.Enter(s.Now().Mono, shares) && s.replica.Buckets.StopOf(q.Tenant, q.Agent) == nil {
+		out, err := s.refuse(ctx, q, wire.CauseRate, busyText(pool, waiting.OrderPoll))
+		out.RetryAfter = waiting.OrderPoll
+		return out, err
+	}
+	out, err := s.openModelHold(ctx, q, once, pool.Name())
+	switch now := s.Now().Mono; {
+	case out.Allowed:
+		order.Leave(now, shares, float64(q.PoolTokens/ratelimit.Token))
+	case out.ByPool:
+		order.Denied(now, shares, out.RetryAfter)
+		out.Cause = wire.CauseRate
+		out.Detail = busyText(pool, out.RetryAfter)
+	default:
+		order.Leave(now, shares, 0)
+	}
+	return out, err
+}
+
+func busyText(pool *refill.Pool, wait time.Duration) string {
+	return fmt.Sprintf("the server is busy: the pool %s has no room for the call; try again in %s", pool.Name(), waitText(wait))
+}
+
+// poolDraw is an open hold that has drawn from a pool.
+type poolDraw struct {
+	tenant string
+	hold   hold.View
+	pool   *refill.Pool
+}
+
+// poolDrawOf returns the draw of a hold, or nil. Call it before the hold ends: only the first end counts.
+func (s *Service) poolDrawOf(tenant string, id hold.ID) *poolDraw {
+	if s.refill == nil || !s.refill.HasPools() {
+		return nil
+	}
+	h, err := s.replica.Holds.Get(s.Now(), tenant, id)
+	pool := s.ratePool(tenant, h.Agent)
+	if err != nil || h.State != hold.Open || pool == nil {
+		return nil
+	}
+	return &poolDraw{tenant, h, pool}
+}
+
+// settleDraw corrects a draw, if there is one and its hold has ended.
+func (s *Service) settleDraw(d *poolDraw, after *hold.View, st *hold.Settlement) {
+	if d == nil || after.ID != d.hold.ID || after.State == hold.Open {
+		return
+	}
+	cached := st.Classes.Cached // the server has not worked on these tokens
+	if st.Usage != nil {
+		cached = micro(int64(min(st.Usage.CachedInputTokens, ratelimit.MaxTokens)))
+	}
+	more := max(after.Used-cached, 0) - drawOf(d.hold.Model, d.hold.Input, d.hold.Tokens)
+	now := s.Now().Mono
+	d.pool.Correct(now, more)
+	if d.hold.Model != "" {
+		order, shares := s.orderOf(d.tenant, d.hold.Agent, d.pool)
+		order.Correct(now, shares, float64(more/ratelimit.Token))
+	}
+}
