@@ -21,7 +21,11 @@ export interface MiddlewareOptions extends CallOptions {
  * throws a `RateLimitError`, which the AI SDK does not retry.
  */
 export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOptions): LanguageModelV4Middleware {
-  const reserve = async (params: LanguageModelV4CallOptions, model: LanguageModelV4): Promise<ModelCall> => {
+  const reserve = async (
+    params: LanguageModelV4CallOptions,
+    model: LanguageModelV4,
+    stream = false,
+  ): Promise<ModelCall> => {
     const { prompt, tools, maxOutputTokens, responseFormat, providerOptions } = params;
     const [provider = ""] = model.provider.split(".");
     // The options of the provider have members of its request, such as the tier or the previous response.
@@ -35,7 +39,7 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
       ...own,
     };
     const call = new ModelCall(request, "", { ...options, provider: options.provider ?? provider });
-    await call.reserve(bucket, options.agent);
+    await call.reserve(bucket, options.agent, stream);
     return call;
   };
   return {
@@ -44,19 +48,21 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
       const call = await reserve(params, model);
       try {
         const result = await doGenerate();
+        call.turn?.answered(200, result.response?.headers);
         call.add({ model: result.response?.modelId });
         addUsage(call, result.usage);
         call.settle(true);
         return result;
       } catch (error) {
-        call.cancel();
+        fail(call, error);
         throw error;
       }
     },
     wrapStream: async ({ doStream, params, model }) => {
-      const call = await reserve(params, model);
+      const call = await reserve(params, model, true);
       try {
         const { stream, ...rest } = await doStream();
+        call.turn?.answered(200, rest.response?.headers);
         call.reservation?.keepAlive();
         const settle = (): Promise<void> => call.settle(false);
         const metered = new TransformStream<LanguageModelV4StreamPart, LanguageModelV4StreamPart>({
@@ -71,7 +77,7 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
         });
         return { stream: stream.pipeThrough(metered), ...rest };
       } catch (error) {
-        call.cancel();
+        fail(call, error);
         throw error;
       }
     },
@@ -79,6 +85,13 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
 }
 
 /** Add the usage as the provider has stated it, which has its cost and its models, or else as the AI SDK has read it. */
+/** An error of a provider has the status and the headers of its answer. */
+function fail(call: ModelCall, error: unknown): void {
+  const { statusCode, responseHeaders } = Object(error) as { statusCode?: number; responseHeaders?: HeadersInit };
+  call.turn?.answered(statusCode, responseHeaders);
+  call.cancel();
+}
+
 function addUsage(call: ModelCall, usage: LanguageModelV4Usage | undefined): void {
   const { total: input, cacheRead, cacheWrite } = usage?.inputTokens ?? {};
   const read = usageOf({

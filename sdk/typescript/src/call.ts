@@ -5,6 +5,7 @@ import { bodyOf, type OpenClawClient, renamed, snake } from "./client.js";
 import { RateLimitError } from "./errors.js";
 import { sleep } from "./http.js";
 import type { Reservation } from "./reservation.js";
+import { Turn } from "./turn.js";
 import type { TokenUsage } from "./types.js";
 import { BYTES_PER_TOKEN, generatedBytes, type Json, size, totalOf } from "./usage.js";
 
@@ -26,11 +27,19 @@ export interface CallOptions {
   readonly provider?: string | undefined;
 }
 
+/** The kinds of calls that were in a pool. A wrong entry costs one request. */
+const pooled = new Set<string>();
+const MOST_POOLED = 10_000;
+/** The longest pause after which a call in a pool asks for a rate again. */
+const WAIT_FOR_POOL_MS = 5000;
+
 /** One call of a model: it holds what the request can cost, and bills what the answer has used. */
 export class ModelCall {
   /** Tokens to reserve where no node prices the call. */
   estimate: number;
   reservation: Reservation | undefined;
+  /** Of a call in a pool. */
+  turn: Turn | undefined;
   readonly #request: RequestReader;
   readonly #bound: CallBound;
   // These count if the answer states no usage.
@@ -70,8 +79,36 @@ export class ModelCall {
     this.#input = Math.max(1, bound.inputTokens);
   }
 
-  /** @throws RateLimitError if the call may not take place. */
-  async reserve(bucket: TokenBucket, agent: string): Promise<void> {
+  /**
+   * A call in a pool waits for its turn without a hold. The first hold of its kind tells that there is a pool.
+   * @throws RateLimitError if the call may not take place.
+   */
+  async reserve(bucket: TokenBucket, agent: string, stream = false): Promise<void> {
+    const { provider: upstream, model } = this.#bound;
+    const kind = `${agent} ${upstream} ${model}`;
+    if (!pooled.has(kind)) {
+      await this.#hold(bucket, agent);
+      if (!this.reservation?.call?.pool) return;
+      if (pooled.size > MOST_POOLED) pooled.clear();
+      pooled.add(kind);
+    }
+    const turn = new Turn(bucket.client, agent, { upstream, model, stream, input_tokens: this.#input });
+    this.turn = turn;
+    try {
+      if (this.reservation && /waiting|busy/.test((await turn.send()).state)) {
+        await this.reservation.cancel();
+        this.reservation = undefined;
+      }
+      if (!this.reservation && !(await turn.wait())) pooled.delete(kind);
+      turn.run();
+      await this.#hold(bucket, agent);
+    } catch (error) {
+      turn.end();
+      throw error;
+    }
+  }
+
+  async #hold(bucket: TokenBucket, agent: string): Promise<void> {
     const { client, limit } = bucket;
     const common = { ...bodyOf(undefined, limit, {}), ttl_seconds: CALL_SECONDS };
     // Older nodes do not price calls. With the smallest amount, they deny a call once its budget of money is spent.
@@ -96,10 +133,11 @@ export class ModelCall {
           earlier = await earlier.then(() => undefined);
           continue;
         }
-        const { cause = "rate", detail, strict } = error.decision;
+        const { cause = "rate", detail, strict, retryAfterMs = WAIT_FOR_POOL_MS } = error.decision;
         if (detail && !/rate|stopped|rights/.test(cause)) error.message = detail;
-        if (cause !== "holds" || !strict || client.http.now() > deadline) throw error;
-        await sleep(pause);
+        const soon = this.turn && cause === "rate" && retryAfterMs < WAIT_FOR_POOL_MS;
+        if (!(soon || (cause === "holds" && strict)) || client.http.now() > deadline) throw error;
+        await sleep(soon ? retryAfterMs : pause);
       }
     }
     this.#storedPolicy = !limit;
@@ -127,6 +165,7 @@ export class ModelCall {
     this.#last = chunk;
     this.#seconds ||= Math.ceil(chunk?.usage?.seconds ?? chunk?.duration) || 0;
     this.#bytes += generatedBytes(chunk);
+    if (this.#bytes) this.turn?.generating();
     const usage = usageOf(chunk);
     this.state(usage);
     return usage;
@@ -154,7 +193,7 @@ export class ModelCall {
   async settle(complete: boolean): Promise<void> {
     const { reservation } = this;
     if (!reservation || reservation.settlement) return;
-    if (this.#failed && !this.#usage && !this.#bytes) return reservation.settleLater(0);
+    if (this.#failed && !this.#usage && !this.#bytes) return this.cancel();
     const { provider, free, serviceTier } = this.#bound;
     const { units, outputClass, exactUnits, hiddenTool } = this.#request;
     const bounded = Boolean(reservation.call?.bounded || reservation.call?.allowance);
@@ -169,6 +208,7 @@ export class ModelCall {
     for (const [unit, usual] of Object.entries(units)) {
       usage[unit] ||= (unit === "seconds" && this.#seconds) || usual;
     }
+    this.turn?.end(usage);
     const held = reservation.call?.model;
     const model = held === "unknown-route" ? held : (this.#bound.model ?? this.#model);
     const counted = this.#usage || this.#seconds || exactUnits || "images" in units || "characters" in units;
@@ -193,7 +233,8 @@ export class ModelCall {
   }
 
   /** Return everything in the background: the call did not take place. */
-  cancel(): void {
-    this.reservation?.settleLater(0);
+  async cancel(): Promise<void> {
+    this.turn?.end();
+    await this.reservation?.settleLater(0);
   }
 }

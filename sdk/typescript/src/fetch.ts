@@ -74,7 +74,7 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
     const asks = body.stream === true && path.endsWith("/completions") && !streamOptions?.include_usage && !rejects;
 
     try {
-      await call.reserve(bucket, agent);
+      await call.reserve(bucket, agent, Boolean(body.stream ?? /^\/api\/(chat|generate)$/.test(path)));
     } catch (error) {
       // The clients would report a thrown error as a lost connection, and try again.
       if (isRefusedModel(error) && !options.onDenied)
@@ -95,6 +95,7 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
       call.cancel();
       throw error;
     }
+    call.turn?.answered(response.status, response.headers);
     if (!response.ok || !response.body) {
       if (response.ok) call.settle(true);
       else call.cancel();
@@ -129,6 +130,13 @@ function parsed(text: string): Record<string, unknown> {
   } catch {
     return {}; // without a model, a limit of money refuses the call
   }
+}
+
+/** Gives an answer of Ollama's own routes the members that the other interfaces have. */
+function withUsage(answer: Record<string, unknown>): object {
+  const { done, message, response, prompt_eval_count: input_tokens, eval_count: output_tokens } = answer;
+  if (input_tokens ?? output_tokens) return { ...answer, usage: { input_tokens, output_tokens } };
+  return done === false ? { ...answer, delta: message ?? response } : answer;
 }
 
 /** Whether an allow list lacks the model of a call. */
@@ -188,6 +196,8 @@ class BodyMeter {
   /** Leave out the event that only reports usage: the caller did not ask for it. */
   readonly #hideUsage: boolean;
   readonly #events: boolean;
+  /** Each line is an event, as in the streams of Ollama. */
+  readonly #lines: boolean;
   readonly #decoder = new TextDecoder();
   #text = "";
   #searched = 0;
@@ -196,14 +206,15 @@ class BodyMeter {
   constructor(type: string, call: ModelCall, hideUsage: boolean) {
     this.#call = call;
     this.#hideUsage = hideUsage;
-    this.#events = type.includes("event-stream");
+    this.#lines = type.includes("ndjson");
+    this.#events = this.#lines || type.includes("event-stream");
   }
 
   /** Add bytes. The result is what the caller gets now. */
   add(data: Uint8Array): Uint8Array {
     if (this.#text.length < LARGEST_ANSWER) this.#text += this.#decoder.decode(data, { stream: true });
     if (!this.#events) return data;
-    const passed = this.#take(/\r\n\r\n|\n\n|\r\r/g);
+    const passed = this.#take(this.#lines ? /\n/g : /\r\n\r\n|\n\n|\r\r/g);
     return this.#hideUsage ? passed : data;
   }
 
@@ -232,7 +243,7 @@ class BodyMeter {
   #onlyUsage(event: string): boolean {
     const data = [...event.matchAll(/^data: ?(.*)$/gm)].map(([, line]) => line).join("\n");
     if (data.trim() === "[DONE]") this.#complete = true;
-    const body = parsed(data) as { type?: string; choices?: unknown[] };
+    const body = withUsage(parsed(this.#lines ? event : data)) as { type?: string; choices?: unknown[] };
     if (LAST_EVENT.test(body.type ?? "")) this.#complete = true;
     return this.#call.add(body) !== undefined && body.choices?.length === 0;
   }
@@ -240,7 +251,7 @@ class BodyMeter {
   /** Settle with what the body has told. */
   settle(): void {
     // A document that is not read to its end costs as much as one without usage: the model did its work.
-    if (!this.#events) this.#call.add(parsed(this.#text));
+    if (!this.#events) this.#call.add(withUsage(parsed(this.#text)));
     this.#call.settle(this.#complete || !this.#events);
   }
 }

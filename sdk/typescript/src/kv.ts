@@ -181,7 +181,7 @@ export class KV {
     } while (after);
   }
 
-  /** Up to 1000 operations in order, each on its own. */
+  /** Up to 1000 operations in order, each on its own: two batches with conditions can each win some keys. */
   async batch(operations: readonly Operation[], options: WriteOptions = {}): Promise<Result[]> {
     const { body } = await this.#count("/v1/kv", { operations: operations.map(sentOperation) }, options);
     return body.results.map((result: Answer["body"]) => {

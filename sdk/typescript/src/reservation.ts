@@ -97,6 +97,7 @@ export class Reservation {
       readonly model?: string;
       readonly bounded?: boolean;
       readonly allowance?: boolean;
+      readonly pool?: string;
       readonly reads_usage?: boolean;
       readonly max_input_price?: string;
       readonly max_output_price?: string;

@@ -111,3 +111,43 @@ test("what cannot be metered is refused, and what costs nothing passes", async (
   await anthropic.messages.countTokens({ model: "claude", messages });
   await charged(0);
 });
+
+test("calls in a pool take turns, and report what the server answers", async () => {
+  const body = { upstream: "own", max_calls: 1 };
+  await client.http.execute({ method: "PUT", path: "/v1/pools/gpu", body });
+  let open = 0;
+  let most = 0;
+  let calls = 0;
+  const server: typeof fetch = async () => {
+    most = Math.max(most, ++open);
+    await client.http.execute({ method: "GET", path: "/v1/pools/gpu" });
+    open--;
+    const headers = { "x-ratelimit-limit-tokens": "90000", "x-ratelimit-remaining-tokens": "80000" };
+    const status = ++calls === 6 ? 429 : 200;
+    return Response.json({ usage: { prompt_tokens: 5, completion_tokens: 7 } }, { status, headers });
+  };
+  const metered = meteredFetch(bucket, { agent, provider: "own", fetch: server });
+  const init = { method: "POST", body: JSON.stringify({ model: "m", messages }) };
+  const ask = async () => (await metered("http://own.test/v1/chat/completions", init)).text();
+  await Promise.all(Array.from({ length: 6 }, ask));
+  assert.equal(most, 1);
+  await eventually(async () => {
+    const { queue } = (await client.http.execute({ method: "GET", path: "/v1/pools/gpu" })).body;
+    return queue.started === 6 && queue.running === 0 && queue.rejected === 1 && queue.tokens_per_minute === 90_000;
+  }, "the reports");
+  await charged(5 * 12);
+});
+
+test("the own routes of Ollama cost what it reports", async () => {
+  const last = '{"message":{"content":""},"done":true,"prompt_eval_count":11,"eval_count":300}\n';
+  for (const [type, text] of [
+    ["application/x-ndjson", `{"message":{"content":"Hi"},"done":false}\n${last}`],
+    ["application/json", last],
+  ] as const) {
+    const server: typeof fetch = async () => new Response(text, { headers: { "content-type": type } });
+    const init = { method: "POST", body: JSON.stringify({ model: "m", messages }) };
+    const answer = await meteredFetch(bucket, { agent, fetch: server })("http://ollama.test/api/chat", init);
+    assert.equal(await answer.text(), text);
+  }
+  await charged(2 * 311);
+});

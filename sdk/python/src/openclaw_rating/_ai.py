@@ -279,7 +279,8 @@ class Meter:
                 self.model,
                 self.finish_reason,
                 None if error is None else type(error).__name__,
-            )
+            ),
+            pooled=self._progress.turn is not None,
         )
 
     def broken_off(self, error: BaseException | None = None) -> None:

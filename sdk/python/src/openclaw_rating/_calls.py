@@ -190,6 +190,10 @@ def refund(
     return _post(path, lambda r: m.Refund.parse(decode(r)), body, keyed=True)
 
 
+def turn(agent: str, state: m.JSON, wait: float) -> Call[m.JSON]:
+    return _write("PUT", f"/v1/agents/{segment(agent)}/turns", decode, state, wait_ms=round(1000 * wait))
+
+
 def get_agent(
     agent: str, tokens: int | None = None, money: str | None = None, session: str | None = None
 ) -> Call[m.Agent]:

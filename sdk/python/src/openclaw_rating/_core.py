@@ -42,6 +42,7 @@ from ._models import BatchDecision, Beside, Decision, InlinePolicy, Source
 from ._observe import ModelCall, Observers, log
 from ._session import AFTER, POSITION_WAIT, REPLICAS_WAIT, Position, Session, text_of
 from ._settings import DEFAULT_SHARE, Settings
+from ._turns import Turn
 from ._version import __version__
 
 if TYPE_CHECKING:
@@ -88,6 +89,9 @@ class Core:
         self.waiting_places = threading.Semaphore(MAX_WAITING)
         self._stopped: dict[str, str] = {}  # agents, with the reason that the nodes last gave
         self.wake: Callable[[], None] = _nothing_to_wake
+        self.follow: Callable[[Turn], None] = lambda _: None
+        # The kinds of model calls that are in a pool; see `_turns.kind_of`.
+        self.pooled: set[tuple[str, str, str]] = set()
         self.forked: Callable[[], None] = _nothing_to_wake
         self._missing: dict[str, int] = {}
         self._keys_known: tuple[bool, int] | None = None
@@ -658,10 +662,10 @@ class Core:
             yield Pause(FLUSH_STEP)
         return not self.ledger
 
-    def note_model_call(self, call: ModelCall) -> None:
-        """Feedback and observers for a call of a model that ended."""
+    def note_model_call(self, call: ModelCall, *, pooled: bool = False) -> None:
+        """Feedback and observers for a call of a model that ended. A pool learns from the call's turn instead."""
         agent = call.agent or consumed_last.get()
-        wanted = agent is not None and not self.lacks("feedback")
+        wanted = agent is not None and not pooled and not self.lacks("feedback")
         if wanted and self.feedback.note(agent or "", call.seconds, error=call.error is not None, now=self.now()):
             self.wake()
         if self.observers:

@@ -7,6 +7,7 @@ Each driver owns at most one thread or task. It exists only while there is somet
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import threading
 import time
 from typing import TYPE_CHECKING, TypeVar
@@ -16,6 +17,7 @@ import httpx2
 from ._flow import Close, Flow, Pause, Send
 from ._http import AsyncHttp, Http, connect, connect_async
 from ._observe import log
+from ._turns import RENEWAL, Turn
 
 if TYPE_CHECKING:
     from ._core import Core
@@ -35,12 +37,14 @@ class Driver:
         self._http: Http = http_client or connect(core.settings.tls)
         self._inherited: list[Http] = []
         self._reset()
+        core.follow = self.follow
         core.wake, core.forked = self.wake, self._forked
 
     def _reset(self) -> None:
         self._lock = threading.Lock()
         self._woken = threading.Event()
         self._thread: threading.Thread | None = None
+        self._turns: dict[Turn, threading.Thread] = {}
         self._closed = False
 
     def run(self, flow: Flow[T]) -> T:
@@ -69,6 +73,23 @@ class Driver:
         except StopIteration as stop:
             value: T = stop.value
             return value
+
+    def follow(self, turn: Turn) -> None:
+        """Send the changes of a turn until it has ended."""
+        changed = threading.Event()
+        turn.changed = changed.set
+
+        def report() -> None:
+            while not self._closed and self._carry(turn.report()):
+                changed.wait(RENEWAL)
+                changed.clear()
+            with self._lock:
+                self._turns.pop(turn, None)
+
+        thread = threading.Thread(target=report, name="openclaw-rating-turn", daemon=True)
+        with self._lock:
+            self._turns[turn] = thread
+            thread.start()
 
     def wake(self) -> None:
         """See to it that a round in the background comes soon."""
@@ -105,6 +126,10 @@ class Driver:
     def close(self) -> None:
         """Stop what goes on in the background, and close the connections, unless the HTTP client was given."""
         with self._lock:
+            last_reports = [thread for turn, thread in self._turns.items() if turn.ended]
+        for report in last_reports:
+            report.join(CLOSE_WAIT)
+        with self._lock:
             self._closed = True
             self._woken.set()
             thread = self._thread
@@ -133,7 +158,9 @@ class AsyncDriver:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._woken = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
+        self._turns: dict[asyncio.Task[None], Turn] = {}
         self._closed = False
+        core.follow = self.follow
         core.wake, core.forked = self.wake, self._leave_loop
 
     def _enter(self) -> AsyncHttp:
@@ -179,6 +206,22 @@ class AsyncDriver:
             value: T = stop.value
             return value
 
+    def follow(self, turn: Turn) -> None:
+        """Send the changes of a turn until it has ended."""
+        changed = asyncio.Event()
+        turn.changed = changed.set
+
+        async def report() -> None:
+            while not self._closed and await self._carry(turn.report()):
+                with contextlib.suppress(asyncio.TimeoutError):
+                    await asyncio.wait_for(changed.wait(), RENEWAL)
+                changed.clear()
+
+        if self._loop is not None and not self._loop.is_closed():
+            task = self._loop.create_task(report(), name="openclaw-rating-turn")
+            self._turns[task] = turn
+            task.add_done_callback(self._turns.pop)
+
     def wake(self) -> None:
         """See to it that a round in the background comes soon."""
         if self._closed or self._loop is None or self._loop.is_closed():
@@ -215,6 +258,9 @@ class AsyncDriver:
 
     async def close(self) -> None:
         """Stop what goes on in the background, and close the connections, unless the HTTP client was given."""
+        loop = asyncio.get_running_loop()
+        if last_reports := [one for one, turn in self._turns.items() if turn.ended and one.get_loop() is loop]:
+            await asyncio.wait(last_reports, timeout=CLOSE_WAIT)
         self._closed = True
         task, self._task = self._task, None
         if task is not None and self._loop is asyncio.get_running_loop():

@@ -24,6 +24,7 @@ from ._flow import Pause
 from ._local import SECOND
 from ._models import NEW_CLASSES, Decision, PricedCall, Settlement
 from ._observe import log
+from ._turns import Turn, kind_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -38,6 +39,9 @@ HOLDS = "holds"
 HOLDS_WITH_POLICY = "holds with a policy in the request"
 CALL_SECONDS = 3600
 """The lifetime of the hold of a call, which is long enough for a slow answer."""
+WAIT_FOR_POOL = 5.0
+"""The longest pause, in seconds, after which a call in a pool asks for a rate again."""
+
 WAIT_FOR_HOLDS = 60
 """Seconds that a call waits if only the upper bounds of open calls keep it from a strict limit."""
 
@@ -122,10 +126,15 @@ def reserve_call(
     deadline, pause = core.now() + WAIT_FOR_HOLDS * SECOND, 0.01
     while True:
         try:
-            held = yield from reserve(core, agent, call.most, policy, CALL_SECONDS, estimate=call)
+            held = yield from _reserve_in_turn(core, agent, policy, call, progress)
         except RateLimitError as denial:
             decision = denial.decision
-            if decision is None or decision.cause != "holds" or not decision.strict or core.now() > deadline:
+            if decision is None or core.now() > deadline:
+                raise
+            soon = denial.retry_after is not None and denial.retry_after <= WAIT_FOR_POOL
+            if decision.cause == "rate" and soon and kind_of(agent, call) in core.pooled:
+                pause = denial.retry_after or pause
+            elif decision.cause != "holds" or not decision.strict:
                 raise
         else:
             held.call, held.classes = progress, progress.classes
@@ -133,6 +142,38 @@ def reserve_call(
             return held
         yield Pause(pause)
         pause = min(2 * pause, 1.0)
+
+
+def _reserve_in_turn(
+    core: Core, agent: str, policy: InlinePolicy | None, call: PricedCall, progress: Progress
+) -> Flow[Held]:
+    """A call in a pool waits for its turn without a hold. The first hold of its kind tells that there is a pool."""
+    held = None
+    if kind_of(agent, call) not in core.pooled:
+        held = yield from reserve(core, agent, call.most, policy, CALL_SECONDS, estimate=call)
+        if not (held.priced or {}).get("pool"):
+            return held
+    turn = Turn(core, agent, call, progress)
+    try:
+        if held is not None and not (yield from turn.is_due()):
+            yield from cancel(core, held)
+            held = None
+        if held is None:
+            yield from turn.wait()
+            held = yield from reserve(core, agent, call.most, policy, CALL_SECONDS, estimate=call)
+    except BaseException:
+        turn.leave()
+        if held is not None:
+            abandon(core, held, 0)
+        raise
+    progress.turn = turn
+    turn.run()
+    return held
+
+
+def _end_turn(held: Held, used: int) -> None:
+    if held.call is not None and held.call.turn is not None:
+        held.call.turn.end(held.call.classes() if used else TokenUsage())
 
 
 def _told_later(beside: Beside | None, estimate: Estimate | PricedCall | None) -> bool:
@@ -207,6 +248,8 @@ def settle(
     if used < held.used:
         raise ValueError(f"{used} tokens are less than the {held.used} said before: the amount is the total so far")
     held.used = used
+    if final:
+        _end_turn(held, used)
     if final and usage is None:
         usage = held.billed(used)
     if held.kind == "hold":
@@ -321,6 +364,7 @@ def cancel(core: Core, held: Held) -> Flow[None]:
     """Give everything back. Once settled there is nothing to cancel."""
     if held.settlement is not None:
         return
+    _end_turn(held, 0)
     _note(core, held, 0)
     if held.kind == "untold":
         core.local.give(held.key, held.tokens, core.now())
@@ -345,6 +389,7 @@ def abandon(core: Core, held: Held, used: int | None = None) -> None:
     if held.settlement is not None:
         return
     used = held.used if used is None else used
+    _end_turn(held, used)
     _note(core, held, used)
     usage = held.billed(used)
     if held.kind == "untold" and used:

@@ -14,6 +14,7 @@ from dataclasses import asdict, fields, replace
 from typing import Any
 
 from ._models import JSON, PricedCall, TokenUsage, UsageEvent
+from ._turns import Turn
 
 _SPECIAL_TIER = re.compile(r"(?!(default|standard|standard_only|on_demand|auto)$)[a-z0-9_-]{1,32}")
 _QUANTITIES = tuple(one.name for one in fields(TokenUsage) if one.name != "service_tier")
@@ -143,10 +144,14 @@ class Progress:
         model: as the answer names it.
         failed: the answer reports an error.
         complete: the model has generated the whole answer.
+        streams: the answer arrives in parts.
+        turn: of a call in a pool.
     """
 
-    def __init__(self, request: PricedCall) -> None:
+    def __init__(self, request: PricedCall, *, streams: bool = False) -> None:
         self._request = request
+        self.streams = streams
+        self.turn: Turn | None = None
         # These count if the answer states no usage.
         self._input = max(1, request.call.get("input_tokens", 0))
         self._output = max(0, request.most - self._input)
@@ -191,6 +196,8 @@ class Progress:
         if isinstance(seconds := member(member(chunk, "usage"), "seconds") or member(chunk, "duration"), (int, float)):
             self._seconds = math.ceil(seconds)
         self._bytes_since += generated_bytes(chunk)
+        if self.turn is not None and self._bytes_since:
+            self.turn.generating()
         if (stated := usage_of(chunk)) is not None:
             self.state(stated)
         return stated

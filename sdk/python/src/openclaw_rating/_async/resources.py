@@ -345,6 +345,7 @@ class AsyncKV(_AsyncResource):
 
         An operation is a mapping: `{"op": "put", "key": "a", "value": b"…"}`, with `op` one of get, put, delete and
         increment, and the members `content_type`, `ttl_seconds`, `by`, `if_match`, `if_none_match` where they fit.
+        Each condition has one winner on its own, so two batches with conditions on the same keys can each win some.
         """
         return await self._store(calls.kv_batch(operations), replicas, self._key(idempotency_key))
 

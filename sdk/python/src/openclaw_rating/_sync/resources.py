@@ -346,6 +346,7 @@ class KV(_Resource):
 
         An operation is a mapping: `{"op": "put", "key": "a", "value": b"…"}`, with `op` one of get, put, delete and
         increment, and the members `content_type`, `ttl_seconds`, `by`, `if_match`, `if_none_match` where they fit.
+        Each condition has one winner on its own, so two batches with conditions on the same keys can each win some.
         """
         return self._store(calls.kv_batch(operations), replicas, self._key(idempotency_key))
 

@@ -7,6 +7,8 @@ come to the `request` here, and shares everything else with the client it was ma
 
 from __future__ import annotations
 
+import copy
+import inspect
 import re
 from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property, lru_cache
@@ -178,6 +180,39 @@ def _takes_stream_options(arguments: Mapping[str, Any], meter: Meter, host: str)
     return not (arguments.get("data_sources") or on_azure or "mistral" in server)
 
 
+def _watched(client: Any, call: MeteredCall) -> Any:
+    """A client whose responses reach the turn of a call in a pool: also those that it retries or parses at once."""
+    turn = call.progress.turn
+    if turn is None or "_client" not in vars(client):
+        return client
+    watched = copy.copy(client)
+    watched._client = _WatchedHttp(client._client, turn.answered)
+    return watched
+
+
+class _WatchedHttp:
+    """An HTTP client, blocking or awaiting, that shows each response to a function."""
+
+    def __init__(self, http: Any, see: Callable[[Any], None]) -> None:
+        self._http = http
+        self._see = see
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._http, name)
+
+    def send(self, *args: Any, **kwargs: Any) -> Any:
+        response = self._http.send(*args, **kwargs)
+        if inspect.isawaitable(response):
+            return self._later(response)
+        self._see(response)
+        return response
+
+    async def _later(self, coming: Any) -> Any:
+        response = await coming
+        self._see(response)
+        return response
+
+
 class _Client(_Metered):
     def request(self, cast_to: Any, options: Any, *args: Any, **kwargs: Any) -> Any:
         request = _Request(self._openclaw_meter, options, self._openclaw_root)
@@ -187,7 +222,7 @@ class _Client(_Metered):
         reservation = bucket._reserve_call(call)
         try:
             request.route(call, options)
-            answer = self._openclaw_client.request(cast_to, options, *args, **kwargs)
+            answer = _watched(self._openclaw_client, call).request(cast_to, options, *args, **kwargs)
         except Exception as exc:
             reservation.cancel()
             call.ended(exc)
@@ -213,7 +248,7 @@ class _AsyncClient(_Metered):
         reservation = await bucket._reserve_call(call)
         try:
             request.route(call, options)
-            answer = await self._openclaw_client.request(cast_to, options, *args, **kwargs)
+            answer = await _watched(self._openclaw_client, call).request(cast_to, options, *args, **kwargs)
         except Exception as exc:
             await reservation.cancel()
             call.ended(exc)

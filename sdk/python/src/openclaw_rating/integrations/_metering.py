@@ -41,6 +41,7 @@ class Meter:
             priced(
                 {**arguments, **(arguments.get("extra_body") or {})}, path, self.provider or host, self.default_output
             ),
+            streams=arguments.get("stream") is True,
         )
 
 
@@ -53,12 +54,12 @@ class MeteredCall:
         progress: what it has used.
     """
 
-    def __init__(self, meter: Meter, agent: str, call: PricedCall) -> None:
+    def __init__(self, meter: Meter, agent: str, call: PricedCall, *, streams: bool = False) -> None:
         self._core = meter.bucket.client._core
         self._started = self._core.now()
         self._model = call.call.get("model", "")
         self.priced = call
-        self.progress = Progress(call)
+        self.progress = Progress(call, streams=streams)
         self._ended = False
         self.agent = agent
         self.estimate = call.most
@@ -88,4 +89,7 @@ class MeteredCall:
         self._ended = True
         seconds = (self._core.now() - self._started) / SECOND
         kind = None if error is None else type(error).__name__
-        self._core.note_model_call(ModelCall(self._model, self.agent, seconds, self.progress.usage, error=kind))
+        if (turn := self.progress.turn) is not None:
+            turn.answered(getattr(error, "response", None))
+        call = ModelCall(self._model, self.agent, seconds, self.progress.usage, error=kind)
+        self._core.note_model_call(call, pooled=turn is not None)

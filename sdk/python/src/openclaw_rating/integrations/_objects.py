@@ -128,8 +128,8 @@ def _blocking(
                 _drop(answer)
                 raise TypeError("this client awaits: meter it with an AsyncTokenBucket")
         except Exception as exc:
-            reservation.cancel()
             metered.ended(exc)
+            reservation.cancel()
             raise
         except BaseException as exc:
             reservation.abandon()
@@ -159,8 +159,8 @@ def _awaiting(
             if inspect.isawaitable(answer):
                 answer = await answer
         except Exception as exc:
-            await reservation.cancel()
             metered.ended(exc)
+            await reservation.cancel()
             raise
         except BaseException as exc:
             reservation.abandon()

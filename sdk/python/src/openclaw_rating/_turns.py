@@ -1,0 +1,122 @@
+"""The turn of a model call in the queue of its pool."""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Callable
+from secrets import token_hex
+from typing import TYPE_CHECKING, Any
+
+from . import _calls as calls
+from ._errors import OpenClawError, RateLimitError
+
+if TYPE_CHECKING:
+    from ._core import Core
+    from ._flow import Flow
+    from ._models import JSON, PricedCall, TokenUsage
+    from ._usage import Progress
+
+RENEWAL = 2.0
+"""Seconds after which a node expects the state of a call again."""
+
+MOST_KINDS = 10_000
+MOST_HEADERS = 32
+REJECTIONS = (429, 503, 529)
+
+
+class Turn:
+    """The state of one call, which goes to a node whenever it changes.
+
+    Attributes:
+        changed: set by the driver, which sends the changes of a running call in the background.
+    """
+
+    def __init__(self, core: Core, agent: str, call: PricedCall, progress: Progress) -> None:
+        self._core = core
+        self._agent = agent
+        self._progress = weakref.ref(progress)
+        self._kind = kind_of(agent, call)
+        self._state: JSON = {
+            "id": token_hex(16),
+            "state": "waiting",
+            "upstream": call.call.get("provider", ""),
+            "model": call.call.get("model", ""),
+            "stream": progress.streams,
+            "input_tokens": call.call.get("input_tokens", 0),
+        }
+        self.changed: Callable[[], object] = lambda: None
+        if len(core.pooled) >= MOST_KINDS:
+            core.pooled.clear()
+        core.pooled.add(self._kind)
+
+    @property
+    def ended(self) -> bool:
+        """Whether the call is over."""
+        return bool(self._state["state"] == "ended")
+
+    def _send(self, wait: float = 0) -> Flow[JSON]:
+        """Without a node, a call needs no turn: its hold decides about it."""
+        try:
+            return (yield from self._core.execute(calls.turn(self._agent, self._state, wait), at_once=True))
+        except OpenClawError:
+            return {"state": "no_pool"}
+
+    def is_due(self) -> Flow[bool]:
+        """Join the queue. True if the call can start at once."""
+        answer = yield from self._send()
+        return answer["state"] not in ("waiting", "busy")
+
+    def wait(self) -> Flow[None]:
+        """Return when the call can start."""
+        answer = yield from self._send(RENEWAL)
+        while answer["state"] == "waiting":
+            answer = yield from self._send(RENEWAL)
+        if answer["state"] == "busy":
+            raise RateLimitError(answer["detail"], retry_after=answer["retry_after_ms"] / 1000)
+        if answer["state"] == "no_pool":
+            self._core.pooled.discard(self._kind)
+
+    def report(self) -> Flow[bool]:
+        """Send the state of a running call. False after its end."""
+        if self._progress() is None:  # nobody can read the answer any more
+            self._change(state="ended")
+        goes_on = not self.ended
+        yield from self._send()
+        return goes_on
+
+    def _change(self, **members: Any) -> None:
+        if not self.ended:
+            self._state = self._state | members
+            self.changed()
+
+    def run(self) -> None:
+        """The call starts."""
+        self._change(state="running")
+        self._core.follow(self)
+
+    def leave(self) -> None:
+        """The call does not take place."""
+        self._change(state="ended", input_tokens=0)
+        self._core.follow(self)
+
+    def answered(self, response: Any) -> None:
+        """Take in a response of the server. A rejection counts, even if the client repeats the request."""
+        status = getattr(response, "status_code", None)
+        if isinstance(status, int) and self._state.get("status") not in REJECTIONS:
+            names = [name for name in map(str.lower, response.headers) if name == "retry-after" or "ratelimit" in name]
+            self._change(status=status, headers={name: response.headers[name] for name in names[:MOST_HEADERS]})
+
+    def generating(self) -> None:
+        """Text of the answer has arrived."""
+        if self._state["stream"] and "generating" not in self._state:
+            self._change(generating=True)
+
+    def end(self, usage: TokenUsage) -> None:
+        """Give the slot to the next call."""
+        uncached = max(0, usage.input_tokens - usage.cached_input_tokens)
+        self._change(state="ended", input_tokens=uncached, output_tokens=usage.output_tokens)
+
+
+def kind_of(agent: str, call: PricedCall) -> tuple[str, str, str]:
+    """What decides whether a call is in a pool."""
+    return agent, call.call.get("provider", ""), call.call.get("model", "")
