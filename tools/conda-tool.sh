@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Prints the path of a program: that on the PATH, or a pinned one from conda-forge, which it installs into .tools/.
-#   tools/conda-tool.sh COMMAND PACKAGE VERSION
+#   tools/conda-tool.sh COMMAND PACKAGE VERSION[=BUILD]
 set -euo pipefail
 
 name=$1 package=$2 version=$3
 command -v "$name" && exit 0
-dir=$(cd "$(dirname "$0")/.." && pwd)/.tools/$package-$version
+dir=$(cd "$(dirname "$0")/.." && pwd)/.tools/$package-${version%%=*}
 mkdir -p "${dir%/*}"
 exec 8>"$dir.lock" # steps that run at the same time may need the same tool
 flock 8

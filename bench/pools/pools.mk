@@ -1,0 +1,13 @@
+# Pools in front of real model servers. The servers default to hosts on the internet, so they get a network with only loopback.
+
+POOLSARGS ?=
+.PHONY: bench-pools pools-short
+bench-pools: build ## A pool beside the best static limit, with llama.cpp and Ollama, 30 minutes (root); POOLSARGS=-write updates the manual
+	@tools/need.sh unshare=util-linux ip=iproute2
+	@$(GO) build -o bin/bench-pools ./bench/pools
+	@llama=$$(tools/conda-tool.sh llama-server llama.cpp '9222=cpu*'); \
+		ollama=$$(tools/conda-tool.sh ollama ollama '0.24.0=cpu*'); \
+		unshare --net sh -c 'ip link set lo up && exec "$$@"' sh bin/bench-pools -llama "$$llama" -ollama "$$ollama" $(POOLSARGS)
+
+pools-short:
+	@$(MAKE) bench-pools POOLSARGS="-only chat -warm-up 20s -measure 20s"

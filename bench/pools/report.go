@@ -1,0 +1,90 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/openclaw/clawd/bench/chart"
+	"github.com/openclaw/clawd/internal/marked"
+)
+
+// report collects the results. A fault fails the run; a missed goal of speed is only printed.
+type report struct {
+	rows          []string
+	cells         map[[2]string]string // by server and row
+	notes, missed []string
+	faults        error
+	plotted       map[string][]*trial
+}
+
+func (r *report) print(kind, scene string, t *trial) {
+	fmt.Printf("%s, %s, %s: %.0f tokens/s, %d calls", kind, scene, t.label, t.perSecond(), t.calls)
+	if t.chat {
+		fmt.Printf(", first token %.0f ms in %d chat calls, %d failed", t.firstToken(), len(t.firstTokens), t.chatFailed)
+	}
+	if t.pool {
+		fmt.Printf(", learned %d slots, keeps one free: %t", t.queue.Slots, t.queue.KeepsRoom)
+	}
+	fmt.Println()
+}
+
+func (r *report) expect(holds bool, format string, args ...any) {
+	if !holds {
+		r.faults = errors.Join(r.faults, fmt.Errorf(format, args...))
+	}
+}
+
+func (r *report) goal(met bool, text string) {
+	if !met {
+		r.missed = append(r.missed, text)
+	}
+}
+
+func (r *report) record(kind, row string, met bool, format string, args ...any) {
+	if !slices.Contains(r.rows, row) {
+		r.rows = append(r.rows, row)
+	}
+	cell := fmt.Sprintf(format, args...)
+	r.cells[[2]string{kind, row}] = cell
+	r.goal(met, kind+", "+row+": "+cell)
+}
+
+// compare records the chat's time to the first token and the tokens a second, as ratios to a static limit.
+func (r *report) compare(kind string, t, limit *trial, hasGoal bool) {
+	if t == limit {
+		r.record(kind, "best static limit", true, "%d calls: %.0f ms; %.0f tokens/s", t.workers, t.firstToken(), t.perSecond())
+		return
+	}
+	wait := t.firstToken() / limit.firstToken()
+	tokens := t.perSecond() / limit.perSecond()
+	r.record(kind, t.label, !hasGoal || wait <= 1.5 && tokens >= 0.9, "× %.2f; × %.2f", wait, tokens)
+}
+
+func (r *report) table() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "| First token of the chat; tokens/s | %s | %s |\n|---|--:|--:|\n", llamaCPP, ollama)
+	for _, row := range r.rows {
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", row, r.cells[[2]string{llamaCPP, row}], r.cells[[2]string{ollama, row}])
+	}
+	fmt.Fprintf(&b, "\n%s\n", strings.Join(r.notes, " "))
+	return b.String()
+}
+
+// publish writes the table and the plot into the manual.
+func (r *report) publish() error {
+	plot := chart.Bars{Title: "A chat beside 16 batch workers on llama.cpp", Subtitle: "Median time to the chat's first token, in ms"}
+	for _, t := range r.plotted[llamaCPP] {
+		plot.Bars = append(plot.Bars, chart.Bar{Label: t.label, Value: math.Round(t.firstToken()), Strong: t.pool && !t.lendAll})
+	}
+	if len(plot.Bars) == 0 {
+		return errors.New("-write needs all scenes")
+	}
+	return errors.Join(
+		os.WriteFile("docs/pictures/pool.svg", []byte(plot.SVG()), 0o600),
+		marked.Rewrite("docs/internals/pools.md", "servers", r.table()),
+	)
+}
