@@ -152,7 +152,8 @@ func endNode(t *testing.T, w *writer, n *cluster.Node, end string) {
 // command runs clawd without the environment of the test, and returns its standard output.
 func command(t *testing.T, environment []string, args ...string) []byte {
 	t.Helper()
-	cmd := exec.CommandContext(within(t), clawd(t), args...)
+	binary := clawd(t) // the first call builds it, which must not use up the time of the command
+	cmd := exec.CommandContext(within(t), binary, args...)
 	cmd.Env = append([]string{"HOME=" + t.TempDir()}, environment...)
 	var log strings.Builder
 	cmd.Stderr = &log

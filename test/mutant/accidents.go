@@ -17,6 +17,20 @@ var accidents = []Mutant{
 		Test:   "internal/core/replication.TestALateNodeIsTooOldAndChangesNoTotal", Seeds: 1,
 	},
 	{
+		Name:   "oldstatement",
+		Why:    "a node that rebuilds hands over its statement about ended tombstones",
+		Edits:  []Edit{{"internal/core/replication.HandOverStored", "key == statement", "key == statement && false"}},
+		Breaks: []string{Failed},
+		Test:   "internal/feature/keyvalue.TestAPeerTakesTheLastChangesOfAStoreThatNamesUnknownRuns", Seeds: 1,
+	},
+	{
+		Name:   "repairback",
+		Why:    "a consistency check repairs by a clock that has gone back",
+		Edits:  []Edit{{"internal/core/replication.(*State).Repair", "s.clockWentBack(tx)", "false"}},
+		Breaks: []string{Failed},
+		Test:   "internal/core/replication.TestAClockThatGoesBackMakesNothingLookLost", Seeds: 1,
+	},
+	{
 		Name:   "minoritycollects",
 		Why:    "a node that is cut off stops waiting for the others",
 		Edits:  []Edit{{"internal/core/replication.(*State).runDue", "overdue && s.withMostServing(tx)", "overdue"}},

@@ -305,6 +305,9 @@ func (s *State) republish(now crdt.Instant, o crdt.Origin, keys []string) {
 
 // takeCollectedRuns adds to a flush what has happened to collected runs since the last one.
 func (s *State) takeCollectedRuns(tx commit.Tx, f *Flush) {
+	if !s.clockWentBack(tx) {
+		s.latestFlush = tx.Now
+	}
 	f.collected, f.purged = s.runs.collected, s.runs.purged
 	s.runs.collected, s.runs.purged = nil, nil
 	for _, o := range f.collected {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/antientropy"
+	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/storage"
 	. "github.com/openclaw/clawd/test/replicatest"
@@ -99,5 +100,28 @@ func TestAComparisonFindsWrongTotalsUnderTraffic(t *testing.T) {
 		if found.Repaired != 0 || !slices.Equal(found.Unequal, []string{busy}) {
 			t.Errorf("a total that no row explains: %+v", found)
 		}
+	}
+}
+
+func TestAClockThatGoesBackMakesNothingLookLost(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	a.Put("key", "value")
+	_, _, err := a.Buckets.StopAgent(w.Now, "default", bucket.Stop{Agent: "x"})
+	check(t, err)
+	_, err = a.Buckets.ResumeAgent(w.Now, "default", "x")
+	check(t, err)
+	operate(t, w, 0)
+	w.Pass(39 * oneDay)
+	for range 4 {
+		w.Settle()
+		_, err := b.Collect(w.Now, 1000)
+		check(t, err)
+		w.Pass(11 * time.Minute)
+	}
+	w.Settle()
+	w.Now.Wall -= (39 * oneDay).Milliseconds()
+	if found := compare(t, b, a); found.Repaired > 0 {
+		t.Errorf("%+v", found)
 	}
 }

@@ -2,10 +2,12 @@ package replication
 
 import (
 	"slices"
+	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/antientropy"
 	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -120,6 +122,9 @@ func (s *State) Repair(now crdt.Instant, p *antientropy.Page) (repaired int, err
 	if p.Run.Origin == s.node.Run || s.runs.isCollected(p.Run.Origin) || due[p.Run.Origin] {
 		return 0, nil
 	}
+	if s.clockWentBack(tx) {
+		return 0, nil // what this node has collected by its age would look lost
+	}
 	if !s.runs.of(p.Run.Origin).Sealed() && s.recv.NeedsNoRelay(p, now.Mono) {
 		return 0, nil // a check with the node of the run itself repairs these
 	}
@@ -143,4 +148,10 @@ func (s *State) Repair(now crdt.Instant, p *antientropy.Page) (repaired int, err
 	repaired = m.news + int(s.regs.Stats().Written-before)
 	s.stats.repaired.Add(uint64(repaired))
 	return repaired, nil
+}
+
+// clockWentBack reports whether this node has collected by a much later time within the last day.
+func (s *State) clockWentBack(tx commit.Tx) bool {
+	const slack, memory = 10 * time.Minute, 24 * time.Hour
+	return tx.Now.Wall+slack.Milliseconds() < s.latestFlush.Proven() && tx.Now.Mono-s.latestFlush.Mono < memory.Nanoseconds()
 }

@@ -181,11 +181,16 @@ func (s *State) forgotRun(tx commit.Tx, run crdt.Run) bool {
 
 // HandOverStored emits the changes of one of a node's own runs after a seq. The store must be at
 // rest: no replica may have it open.
+//
+// The statement about ended tombstones stays behind, with the store that it describes. The statement
+// may name runs that the peer has forgotten, so that the peer would refuse the page for good.
 func HandOverStored(
 	disk storage.Queries, head antientropy.Page, upto antientropy.Vector, emit func(*antientropy.Page) error,
 ) error {
 	g := antientropy.Pager{Head: head, Emit: emit}
-	if _, err := addChanges(disk, &g, 0); err != nil {
+	statement := crdt.RegisterKey{Space: crdt.SpaceExpiry, Name: head.From.String()}.Encode()
+	isStatement := func(kind crdt.Kind, key string) bool { return kind == crdt.KindRegister && key == statement }
+	if _, err := addChanges(disk, &g, isStatement); err != nil {
 		return err
 	}
 	return g.Close(upto.Seq, upto.Stable)

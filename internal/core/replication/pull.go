@@ -223,15 +223,15 @@ func (a *answer) close(g *antientropy.Pager) error {
 
 // add pages the changes of a run after g.Head.FromSeq: those of one kind, or all if kind is 0.
 func (a *answer) add(g *antientropy.Pager, only crdt.Kind) (found bool, err error) {
-	return addChanges(a.view.Queries, g, only)
+	return addChanges(a.view.Queries, g, func(kind crdt.Kind, _ string) bool { return only != 0 && kind != only })
 }
 
-func addChanges(disk storage.Queries, g *antientropy.Pager, only crdt.Kind) (found bool, err error) {
+func addChanges(disk storage.Queries, g *antientropy.Pager, skips func(crdt.Kind, string) bool) (found bool, err error) {
 	var failed error
 	var rec storage.Cell
 	origin := g.Head.Run.Origin
 	err = disk.Index(origin, g.Head.FromSeq, func(seq uint64, kind crdt.Kind, key string) bool {
-		if only != 0 && kind != only {
+		if skips(kind, key) {
 			return true
 		}
 		e, ok, err := entryAt(disk, &rec, origin, seq, kind, key)

@@ -54,8 +54,10 @@ type State struct {
 	opts      Options
 	hooks     []Hooks
 	startMono int64
-	synced    storage.SyncedViews
-	sweep     sweep // has one caller at a time
+	// latestFlush is the flush with the latest proven time; the state lock guards it.
+	latestFlush crdt.Instant
+	synced      storage.SyncedViews
+	sweep       sweep // has one caller at a time
 
 	// The state lock guards these.
 	memberTable
