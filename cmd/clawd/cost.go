@@ -17,9 +17,9 @@ func (c *cli) costCommand() *cobra.Command {
 	cmd := c.withOutput(&cobra.Command{
 		Use:   "cost",
 		Short: "Estimate the cost of a load on AWS",
-		Long: `Estimate how many t3.medium instances a load needs, their cost including disks,
-load balancer and traffic between zones, and the cost of the same decisions with
-other services.
+		Long: `Estimate how many t3.medium instances a load needs, their cost with all that the
+Terraform quickstart creates, and the cost of the same decisions with other
+services. To see what agents have spent, use clawd usage.
 
 The command calls no service and measures nothing. It uses AWS's list prices for
 us-east-1 and measured CPU times; flags override both. Each node merges the rows

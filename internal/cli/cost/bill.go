@@ -70,13 +70,46 @@ func Estimate(l Load, p Prices) (b Bill, err error) {
 		{"calls between zones", callGB * float64(l.Zones-1) / float64(l.Zones) * p.ZoneGB, "the load balancer uses all zones equally"},
 		{"synchronisation between zones", syncGB * p.ZoneGB, "changed rows, sent to every peer"},
 	}
+	b.Lines = append(b.Lines, surroundings(n, l, p)...)
+	backups := backupLine(l, p)
+	b.Lines = append(b.Lines, backups)
 	for _, line := range b.Lines {
 		b.PerDay += line.PerDay
 	}
 	b.PerMillion = b.PerDay / (b.Mean * 86400 / 1e6)
 	const disks, rowsSent = 2, 5 // items that a service with a cache does not need
-	b.Others = alternatives(b.Mean, b.PerDay-b.Lines[disks].PerDay-b.Lines[rowsSent].PerDay)
+	b.Others = alternatives(b.Mean, b.PerDay-b.Lines[disks].PerDay-b.Lines[rowsSent].PerDay-backups.PerDay)
 	return b, nil
+}
+
+// What the Terraform quickstart creates with its defaults.
+const (
+	systemDiskGB    = 8
+	instanceMetrics = 7
+	alarmMetrics    = 5
+	keptBackups     = 168
+	// assumedBackupGB is the size of a backup without model calls. The load does not tell it.
+	assumedBackupGB = 0.1
+)
+
+// surroundings returns the items of n instances that do not depend on their traffic.
+func surroundings(n float64, l Load, p Prices) []Line {
+	const day = hoursDay / hoursMonth
+	return []Line{
+		{"system disks", n * systemDiskGB * p.DiskGBMonth * day, "gp3"},
+		{"NAT gateway", p.NAT * hoursDay, "one for all zones, without the traffic of sidecars to providers"},
+		{"public addresses", float64(l.Zones+1) * p.Address * hoursDay, "the load balancer in each zone, and the NAT gateway"},
+		{"CloudWatch", (n*instanceMetrics*p.MetricMonth + alarmMetrics*p.AlarmMonth) * day, "detailed monitoring and alarms"},
+	}
+}
+
+func backupLine(l Load, p Prices) Line {
+	each := assumedBackupGB
+	if calls := l.calls(); calls != nil {
+		each += calls.DiskGB
+	}
+	note := fmt.Sprintf("hourly for a week in S3, assuming %.1f GiB each", each)
+	return Line{"backups", keptBackups * each * p.S3GBMonth * hoursDay / hoursMonth, note}
 }
 
 // credits returns the vCPUs used above the baseline, averaged over a day, in which earned and

@@ -11,7 +11,7 @@ func near(a, b float64) bool { return math.Abs(a-b) <= 1e-9*math.Max(1, math.Abs
 // A day calculated by hand: 1000 decisions a second, no peak, one zone, 20 µs per decision.
 func TestEstimateByHand(t *testing.T) {
 	l := Load{RPS: 1000, Zones: 1, Agents: 100, DiskGB: 10, Headroom: 0.5, CPUMicros: 20, RequestBytes: 1000, RowBytes: 50}
-	p := Prices{Instance: 1, CPUCredits: 2, DiskGBMonth: 73, Balancer: 3, NLCU: 5, ZoneGB: 7}
+	p := Prices{Instance: 1, CPUCredits: 2, DiskGBMonth: 73, Balancer: 3, NLCU: 5, ZoneGB: 7, NAT: 11, Address: 13, MetricMonth: 730, AlarmMonth: 73, S3GBMonth: 730}
 	b := estimate(t, l, p)
 	if b.Instances != 1 || !near(b.NodeCapacity, 50_000) || !near(b.BaselineRPS, 20_000) || !near(b.Mean, 1000) {
 		t.Fatalf("got %+v", b)
@@ -24,6 +24,7 @@ func TestEstimateByHand(t *testing.T) {
 	want := map[string]float64{
 		"instances": 24, "CPU above the baseline": 0, "disks": 10 * 73 * 24 / 730.0, "load balancer": (3 + 5*3.6) * 24,
 		"calls between zones": 0, "synchronisation between zones": 0,
+		"system disks": 8 * 2.4, "NAT gateway": 11 * 24, "public addresses": 2 * 13 * 24, "CloudWatch": 7*24 + 5*2.4, "backups": 16.8 * 24,
 	}
 	sum := 0.0
 	for _, line := range b.Lines {

@@ -13,6 +13,11 @@ type Prices struct {
 	Balancer    float64 // per hour of a network load balancer
 	NLCU        float64 // per hour of one of its capacity units
 	ZoneGB      float64 // per GB between zones, billed on both sides
+	NAT         float64 // per hour of a NAT gateway
+	Address     float64 // per hour of a public IPv4 address
+	MetricMonth float64 // of detailed monitoring in CloudWatch
+	AlarmMonth  float64 // for each metric that an alarm reads
+	S3GBMonth   float64
 }
 
 // PricesAsOf is the date of the list prices.
@@ -20,7 +25,10 @@ const PricesAsOf = "November 2026; verify them before you rely on them"
 
 // ListPrices returns the published prices.
 func ListPrices() Prices {
-	return Prices{Instance: 0.0416, CPUCredits: 0.05, DiskGBMonth: 0.08, Balancer: 0.0225, NLCU: 0.006, ZoneGB: 0.02}
+	return Prices{
+		Instance: 0.0416, CPUCredits: 0.05, DiskGBMonth: 0.08, Balancer: 0.0225, NLCU: 0.006, ZoneGB: 0.02,
+		NAT: 0.045, Address: 0.005, MetricMonth: 0.30, AlarmMonth: 0.10, S3GBMonth: 0.023,
+	}
 }
 
 // Validate returns all errors in p.

@@ -71,6 +71,8 @@ module "clawd" {
   size    = var.size
   edge    = var.edge
 
+  instance_type = var.instance_type
+
   package_url    = "s3://${aws_s3_object.package.bucket}/${aws_s3_object.package.key}"
   package_sha256 = local.sha256
 

@@ -37,6 +37,12 @@ variable "package" {
   }
 }
 
+variable "instance_type" {
+  description = "Type of the instances, for x86_64. An account on the free plan of AWS cannot start t3.medium."
+  type        = string
+  default     = "t3.medium"
+}
+
 variable "size" {
   description = "Number of nodes (min) and of data volumes (max)."
   type        = object({ min = number, max = number })
