@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"time"
 
@@ -48,12 +49,19 @@ func (c *cli) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "clawd",
 		Short: "Rate limiter and key-value store for AI agents, replicated between equal nodes",
-		Long: `clawd limits how many tokens AI agents may use. It decides in memory, stores its
-data on disk, and replicates it between equal nodes. A single node needs no
-configuration:
+		Long: `clawd limits what AI agents spend, in money and in tokens. It is a rate limiter
+and a key-value store, on one machine or replicated between equal nodes.
 
-  clawd serve
-  clawd consume agent-42 --tokens 5
+  clawd run --budget 5/day -- claude     cap a program; needs no node
+  clawd usage                            see what agents have spent
+  clawd serve                            start a node
+  clawd consume agent-42 --tokens 5      ask a limit for tokens
+  clawd pool set gpu --upstream ollama   share a model server
+  clawd kv put greeting hello            store a value
+
+A command calls the node of --addr or CLAWD_ADDR, or else 127.0.0.1:8080. If no
+node runs there, commands about agents, budgets, usage and prices use the data
+of clawd run. --addr run always selects that data.
 
 Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 		SilenceErrors: true,
@@ -61,7 +69,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			// Cobra validates the flags only after this, when the command counts as started.
 			c.commandPath = cmd.CommandPath()
-			if err := errors.Join(cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups(), checkAmounts(cmd)); err != nil {
+			if err := errors.Join(cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups(), checkAmounts(cmd), c.checkBudgets(cmd)); err != nil {
 				return usageError{err}
 			}
 			c.started = true
@@ -88,9 +96,10 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 	root.CompletionOptions.HiddenDefaultCmd = false
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		c.commandPath = cmd.CommandPath()
-		return usageError{err}
+		return flagMistake(cmd, err)
 	})
 	root.AddGroup(
+		&cobra.Group{ID: groupCap, Title: "Cap a program on this machine:"},
 		&cobra.Group{ID: groupNode, Title: "Run a node:"},
 		&cobra.Group{ID: groupLimit, Title: "Limit agents:"},
 		&cobra.Group{ID: groupMoney, Title: "Bill usage:"},
@@ -105,9 +114,9 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 		}
 	}
 	add(groupNode, c.serveCommand(), c.configCommand(), c.backupCommand(), c.restoreCommand(), c.healthcheckCommand())
-	add(groupLimit, c.runCommand(), c.capCommand(), c.statuslineCommand(), c.sidecarCommand())
+	add(groupCap, c.runCommand(), c.withArgCheck(c.capCommand()), c.statuslineCommand())
 	add(groupLimit, c.consumeCommand(), c.holdCommand(), c.peekCommand(), c.explainCommand(), c.refundCommand(), c.resetCommand(),
-		c.agentsCommand(), c.policyCommand(), c.poolCommand(), c.applyCommand(), c.replayCommand())
+		c.agentsCommand(), c.policyCommand(), c.poolCommand(), c.applyCommand(), c.replayCommand(), c.sidecarCommand())
 	add(groupMoney, c.teamCommand(), c.budgetCommand(), c.priceCommand(), c.usageCommand())
 	add(groupStore, c.kvCommand())
 	add(groupCluster, c.topCommand(), c.statusCommand(), c.membersCommand(), c.verifyCommand(), c.debugCommand())
@@ -122,6 +131,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage or configuration, 3 denied.`,
 
 // Groups of commands in the help.
 const (
+	groupCap     = "cap"
 	groupNode    = "node"
 	groupLimit   = "limit"
 	groupMoney   = "money"
@@ -159,7 +169,7 @@ func (c *cli) withArgCheck(cmd *cobra.Command) *cobra.Command {
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		c.commandPath = cmd.CommandPath()
 		if err := check(cmd, args); err != nil {
-			return usagef("%s takes %s, got %d argument(s)", cmd.CommandPath(), expected(cmd), len(args))
+			return argumentMistake(cmd, args)
 		}
 		return nil
 	}
@@ -193,11 +203,7 @@ func (c *cli) needsSubcommand(cmd *cobra.Command, args []string) error {
 		return silentError{exitUsage}
 	}
 	c.started, c.commandPath = false, cmd.CommandPath()
-	err := usagef("%s has no command %q", cmd.CommandPath(), args[0])
-	if near := suggestion(cmd, args[0]); near != "" {
-		return withHint(err, "did you mean '%s %s'?", cmd.CommandPath(), near)
-	}
-	return err
+	return unknownCommand(cmd, args[0])
 }
 
 // amountFlags are the text flags for amounts, of all commands.
@@ -227,6 +233,9 @@ func (c *cli) client() (*client.Client, error) { return c.connect(c.addr, client
 
 // connect returns a client for a node. Without a key in o, it uses that of OPENCLAW_API_KEY.
 func (c *cli) connect(addr string, o client.Options) (*client.Client, error) {
+	if _, err := strconv.ParseUint(addr, 10, 16); err == nil {
+		return nil, usagef("the address %s is only a port: write localhost:%[1]s", addr)
+	}
 	key, err := c.key()
 	if err != nil {
 		return nil, usageError{err}
@@ -259,8 +268,8 @@ func inHeader(s string) bool {
 // withClient adapts a function that needs a client to cobra.
 func (c *cli) withClient(verb func(ctx context.Context, cl *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		if c.usesRunState(cmd) {
-			c.addr = runAddr
+		c.chooseSource(cmd)
+		if c.addr == runAddr {
 			return withRunState(cmd.Context(), func(cl *client.Client) error { return verb(cmd.Context(), cl, args) })
 		}
 		cl, err := c.client()

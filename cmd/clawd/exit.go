@@ -53,9 +53,7 @@ func (c *cli) report(err error) int {
 	isUsage := errors.As(err, &usage) || !c.started
 	err = c.withAdvice(err)
 	c.printError(err)
-	if remedy := hint.Of(err); remedy != "" {
-		fmt.Fprintf(c.stderr, "  hint: %s\n", harmless(remedy))
-	}
+	c.printHint(hint.Of(err))
 	switch {
 	case isUsage:
 		if !c.started {
@@ -66,6 +64,12 @@ func (c *cli) report(err error) int {
 		return exitDenied
 	}
 	return exitError
+}
+
+func (c *cli) printHint(remedy string) {
+	if remedy != "" {
+		fmt.Fprintf(c.stderr, "  hint: %s\n", harmless(remedy))
+	}
 }
 
 // printError prints an error on one line, or several errors as a list.
@@ -95,8 +99,11 @@ func harmless(message string) string {
 func (c *cli) withAdvice(err error) error {
 	switch {
 	case errors.Is(err, client.ErrUnreachable):
-		return withHint(fmt.Errorf("cannot reach a node at %s: %w", c.addr, cause(err)),
-			"is it running? Start one with 'clawd serve', or select another with --addr or CLAWD_ADDR")
+		remedy := "is it running? Start one with 'clawd serve', or select another with --addr or CLAWD_ADDR"
+		if hasRuns() {
+			remedy += "; --addr run selects the data of clawd run"
+		}
+		return withHint(fmt.Errorf("cannot reach a node at %s: %w", c.addr, cause(err)), "%s", remedy)
 	case errors.Is(err, client.ErrUnauthorized):
 		return withHint(err, "set OPENCLAW_API_KEY to a valid key")
 	case errors.Is(err, node.ErrAddressInUse):

@@ -47,6 +47,7 @@ var policyFlags = []policyFlag{
 	{member: "on_expiry", about: "`action` for an expired hold: estimate counts its tokens as used, cancel returns them"},
 	{member: "durability", about: "durability `mode` of consumption: async, reserve or sync"},
 	{member: "floor", about: "maximum debt in `tokens`"},
+	{member: "forget_idle", about: "delete agents that have been idle for a day; their bills stay", isSwitch: true},
 	{member: "allow_inline", about: "allow callers to replace this policy by a limit in the request", isSwitch: true},
 	{member: "minority", about: "`mode` of a node without contact to the majority: hold reserves the shares of the other nodes"},
 }

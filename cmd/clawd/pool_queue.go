@@ -73,7 +73,7 @@ func capacityMember(capacity string, hasUpstream bool) (member, value string, er
 		}
 		return "capacity_per_second", capacity, nil
 	}
-	amount, per, err := literal.Rate(capacity)
+	amount, per, err := literal.Rate(strings.NewReplacer("k/", "e3/", "M/", "e6/").Replace(capacity))
 	tokens, _ := strconv.ParseFloat(amount, 64) // Rate returns a number
 	if err != nil || tokens <= 0 || per <= 0 {
 		return "", "", usagef("--capacity %q: want a number, or tokens in an interval such as 450k/1m", capacity)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -17,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/buildinfo"
 	"github.com/openclaw/clawd/internal/cli/launch"
 	"github.com/openclaw/clawd/internal/cli/launch/adapter"
@@ -27,9 +25,6 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/textfile"
 )
-
-// runAddr is the value of --addr that selects the node of clawd run.
-const runAddr = "run"
 
 // These hidden flags make the process the node of clawd run, and the keeper of a run.
 const serveStateFlag, keepFlag = "serve-state", "keep"
@@ -78,6 +73,7 @@ the proxy can call the provider directly.`,
 			case flags.adapt && len(args) > 0:
 				return c.failToRun(launch.BecomeAgent(cmd.Context(), args, c.stderr))
 			}
+			c.noteLateFlags(cmd, args)
 			o.Args = args
 			o.TagFromGit = !cmd.Flags().Changed("tag")
 			if err := flags.complete(&o.Request); err != nil {
@@ -232,6 +228,9 @@ func (c *cli) failToRun(err error) error {
 		return usageError{err}
 	case errors.Is(err, launch.ErrCannotStart):
 		c.printError(err)
+		if missing, ok := errors.AsType[*exec.Error](err); ok {
+			c.printHint(programMistake(missing.Name))
+		}
 		if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 			return silentError{exitNotFound}
 		}
@@ -258,60 +257,4 @@ func (c *cli) finishRun(report *runreport.Report, err error) error {
 func runNodeCommand() ([]string, error) {
 	self, err := os.Executable()
 	return []string{self, "run", "--" + serveStateFlag}, err
-}
-
-// runFallbacks are the commands that users of clawd run need, and that denials recommend.
-var runFallbacks = []string{"usage", "price", "explain"}
-
-// usesRunState reports whether a command calls the node of clawd run: with --addr run, or if nothing names a node and
-// none listens at the default address.
-func (c *cli) usesRunState(cmd *cobra.Command) bool {
-	if c.addr == runAddr {
-		return true
-	}
-	path := strings.Fields(cmd.CommandPath())
-	if cmd.Flags().Changed("addr") || textfile.Getenv("CLAWD_ADDR") != "" || len(path) < 2 || !slices.Contains(runFallbacks, path[1]) {
-		return false
-	}
-	dir, err := runstate.Dir()
-	if err != nil {
-		return false
-	}
-	if _, err := os.Stat(dir); err != nil {
-		return false
-	}
-	conn, err := net.DialTimeout("tcp", strings.TrimPrefix(defaultAddr, "http://"), time.Second)
-	if err == nil {
-		_ = conn.Close() // Nothing was sent.
-		return false
-	}
-	fmt.Fprintf(c.stderr, "clawd: no node runs at %s: using the data of clawd run\n", defaultAddr)
-	return true
-}
-
-// withRunState calls verb with a client of the node of clawd run. Inside a run, the client can only read. That prevents mistakes,
-// but a program can remove the variables of its run.
-func withRunState(ctx context.Context, verb func(*client.Client) error) error {
-	if launch.InsideRun() {
-		cl, err := launch.OuterClient()
-		if err != nil {
-			return err
-		}
-		return verb(cl)
-	}
-	return withOwnState(ctx, func(state *runstate.State) error { return verb(state.Client) })
-}
-
-// withOwnState calls verb while the node of clawd run is open.
-func withOwnState(ctx context.Context, verb func(*runstate.State) error) error {
-	dir, dirErr := runstate.Dir()
-	command, err := runNodeCommand()
-	if err := errors.Join(dirErr, err); err != nil {
-		return err
-	}
-	state, err := runstate.Open(ctx, dir, command)
-	if err != nil {
-		return err
-	}
-	return errors.Join(verb(state), state.Close(ctx))
 }

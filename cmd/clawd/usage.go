@@ -30,6 +30,9 @@ func (c *cli) usageCommand() *cobra.Command {
   clawd usage --team research --group-by provider`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
+			if c.addr == runAddr && o.Zone == "" {
+				o.Zone = terms.Zone(ctx, cl, append(args, "")[0])
+			}
 			for _, day := range []struct {
 				flag, text string
 				to         *time.Time
@@ -37,7 +40,7 @@ func (c *cli) usageCommand() *cobra.Command {
 				if day.text == "" {
 					continue
 				}
-				t, err := literal.Day(day.text)
+				t, err := literal.Day(namedDay(day.text, o.Zone))
 				if err != nil {
 					return usagef("--%s is %q: %w", day.flag, day.text, err)
 				}
@@ -45,9 +48,6 @@ func (c *cli) usageCommand() *cobra.Command {
 			}
 			by = strings.ReplaceAll(by, " ", "")
 			o.GroupBy = by
-			if c.addr == runAddr && o.Zone == "" {
-				o.Zone = terms.Zone(ctx, cl, append(args, "")[0])
-			}
 			if len(args) == 0 {
 				return c.showTenantStatement(ctx, cl, o)
 			}
@@ -55,8 +55,8 @@ func (c *cli) usageCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if len(s.Items) == 0 && (s.Agent == "list" || s.Agent == "show") {
-				fmt.Fprintf(c.stderr, "note: %q is read as the name of an agent; clawd usage lists all agents\n", s.Agent)
+			if remedy := notAgents[s.Agent]; len(s.Items) == 0 && remedy != "" {
+				fmt.Fprintf(c.stderr, "note: %q is read as the name of an agent; %s\n", s.Agent, remedy)
 			}
 			if len(s.Items) == 0 && o.Team == "" && isTeam(ctx, cl, s.Agent) {
 				o.Team = s.Agent
@@ -67,7 +67,7 @@ func (c *cli) usageCommand() *cobra.Command {
 	})
 	output := cmd.Flags().Lookup("output")
 	output.Value, output.Usage = statementFormat{&c.format}, "output format: table, json (one document) or csv"
-	cmd.Flags().StringVar(&from, "from", "", "first day (default: the first of the month)")
+	cmd.Flags().StringVar(&from, "from", "", "first day: a date, today or yesterday (default: the first of the month)")
 	cmd.Flags().StringVar(&to, "to", "", "last day, included (default: today)")
 	cmd.Flags().StringVar(&by, "group-by", "",
 		"team, provider, model, day, session, tag, or without AGENT also agent; or two, as in day,model")
@@ -184,4 +184,17 @@ func itemTable(items []client.StatementItem, dimensions []string) *table {
 			num(utoa(it.CachedInputTokens)), num(utoa(it.OutputTokens)), num(utoa(it.ReasoningTokens)), num(amount))...)
 	}
 	return t
+}
+
+// namedDay returns the date of today or yesterday in a zone. It returns any other text unchanged.
+func namedDay(text, zone string) string {
+	back := slices.Index([]string{"today", "yesterday"}, text)
+	if back < 0 {
+		return text
+	}
+	location, err := time.LoadLocation(zone)
+	if err != nil {
+		location = time.UTC // The node rejects the zone.
+	}
+	return time.Now().In(location).AddDate(0, 0, -back).Format(time.DateOnly)
 }
