@@ -5,6 +5,7 @@ package upgrade
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
@@ -52,6 +53,14 @@ func storeBeside(t *testing.T, release string) {
 
 	must(t, f.Assembled(ctx, upgraded, old))
 	kv = upgraded.Client.KV
+	claim, _ := http.NewRequestWithContext(ctx, http.MethodPut, upgraded.Client.BaseURL()+"/v1/kv/job", nil)
+	claim.Header.Set("If-None-Match", "*")
+	resp, err := http.DefaultClient.Do(claim)
+	must(t, err)
+	must(t, resp.Body.Close())
+	if decided := resp.Header.Get("Clawd-Decided"); resp.StatusCode/100 != 2 || decided != "local" {
+		t.Errorf("a conditional write beside an old node has status %d, and was decided %q", resp.StatusCode, decided)
+	}
 	must(t, kv.Expire(ctx, "session", 24*time.Hour))
 	must(t, kv.Persist(ctx, "persisted"))
 	must(t, kv.Delete(ctx, "deleted", ""))

@@ -1,14 +1,17 @@
 package e2e
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +19,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/test/cluster"
+	"github.com/openclaw/clawd/test/process"
 )
 
 // swap replaces the value of a key if it is still the expected one; "" is an absent key.
@@ -124,6 +128,57 @@ func (s *swappers) during(happen func()) {
 	for key, history := range s.histories {
 		if !porcupine.CheckOperations(swapModel, history) {
 			s.t.Fatalf("the %d conditional writes of %s are not linearizable", len(history), key)
+		}
+	}
+}
+
+func TestRedisClientsAndBatchesRaceForOneWinner(t *testing.T) {
+	t.Parallel()
+	f := newCluster(t)
+	var addrs []string
+	for _, name := range []string{"a", "b", "c"} {
+		addr, err := process.FreeAddr()
+		must(t, err)
+		addrs = append(addrs, addr)
+		add(t, f, name, "--redis-addr", addr)
+	}
+	must(t, f.StartAll(within(t, patience)))
+	var claims []func(key string) bool
+	for i, n := range f.Nodes() {
+		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", addrs[i])
+		must(t, err)
+		t.Cleanup(func() { _ = conn.Close() })
+		claims = append(claims, func(key string) bool {
+			_, _ = fmt.Fprintf(conn, []string{"SET %s x NX\r\n", "SETNX %s x\r\n", "SET %s x NX EX 600\r\n"}[i], key)
+			reply, _ := bufio.NewReader(conn).ReadString('\n')
+			return reply == "+OK\r\n" || reply == ":1\r\n"
+		}, func(key string) bool {
+			body := `{"operations":[{"op":"put","key":"` + key + `","value":"x","if_none_match":"*"}]}`
+			req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, baseOf(n)+"/v1/kv", strings.NewReader(body))
+			req.Header.Set("Content-Type", "application/json")
+			resp, err := http.DefaultClient.Do(req)
+			if err != nil {
+				t.Error(err)
+				return false
+			}
+			defer resp.Body.Close()
+			reply, _ := io.ReadAll(resp.Body)
+			return !strings.Contains(string(reply), `"status":412`)
+		})
+	}
+	for job := range 50 {
+		var winners atomic.Int32
+		var all sync.WaitGroup
+		for _, claim := range claims {
+			all.Go(func() {
+				if claim(fmt.Sprint("job", job)) {
+					winners.Add(1)
+				}
+			})
+		}
+		all.Wait()
+		if winners.Load() != 1 {
+			t.Fatalf("job %d has %d winners", job, winners.Load())
 		}
 	}
 }
