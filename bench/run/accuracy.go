@@ -225,8 +225,13 @@ func (b *bench) compareCost(ctx context.Context, s *section, limiters []connecte
 			row = append(row, spreadTo(0, cpu[i]))
 		}
 		s.row(row...)
-		ratio := max(median(ratios(cpu[0], cpu[2])), median(ratios(cpu[0], cpu[3])))
-		s.Goals = append(s.Goals, atMost(fmt.Sprintf("limit of %d: CPU ÷ Gubernator's cheaper mode", limit), ratio, 0.5, "%.2f"))
+		cheaper := cpu[2]
+		if median(cpu[3]) < median(cheaper) {
+			cheaper = cpu[3]
+		}
+		what := fmt.Sprintf("CPU time of a call under a limit of %d", limit)
+		s.Ratios = append(s.Ratios, headlineRatio{what, "Gubernator's cheaper mode over HTTP", "accuracy-beside-other-limiters", cpu[0], cheaper})
+		s.Goals = append(s.Goals, atMost(fmt.Sprintf("limit of %d: CPU ÷ Gubernator's cheaper mode", limit), median(ratios(cpu[0], cheaper)), 0.5, "%.2f"))
 	}
 	return nil
 }

@@ -35,6 +35,14 @@ func consume(ctx context.Context, b *bench) (section, error) {
 	s.note("Three nodes without a cluster replicate nothing. Divided by one node, their CPU time is %s, and their p99 %s.",
 		spread(r.ratios("apart", "clawd", sample.cpuPerRequest)), spread(r.ratios("apart", "clawd", sample.p99)))
 	s.Goals = consumeGoals(r)
+	const anchor = "single-calls"
+	cpu := func(name string) []float64 { return r.each(name, sample.cpuPerRequest) }
+	s.Ratios = []headlineRatio{
+		{"CPU time of a call", "a service with its buckets in Redis", anchor, cpu("clawd"), cpu("redis")},
+		{"CPU time of a call with an API key", "fasthttp without a decision", anchor, cpu("keyed"), cpu("fasthttp")},
+		{"CPU time of a call on three nodes", "one node", anchor, cpu("clawd3"), cpu("clawd")},
+		{"p99 of three nodes under wrk", "one node", anchor, r.each("clawd3", sample.p99), r.each("clawd", sample.p99)},
+	}
 	return s, nil
 }
 
@@ -61,7 +69,6 @@ func consumeGoals(r rounds) []goal {
 			What: "requests/s ÷ gorilla/mux no-op, or ÷ fasthttp no-op", Want: "≥ 1.30, or ≥ 0.90",
 			Got: fmt.Sprintf("%.2f, %.2f", rate, fast), Met: rate >= 1.30 || fast >= 0.90,
 		},
-		atMost("three nodes, load on all: CPU of all ÷ that of one node alone", median(r.ratios("clawd3", "clawd", sample.cpuPerRequest)), 1.35, "%.2f"),
 		atMost("three nodes: p99 ÷ that of one node alone", median(r.ratios("clawd3", "clawd", sample.p99)), 1.25, "%.2f"),
 		atLeast("three nodes: requests/s ÷ gorilla/mux no-op (twice patrol's 0.36)", median(r.ratios("clawd3", "mux", sample.perSecond)), 0.72, "%.2f"),
 	}

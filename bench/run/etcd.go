@@ -33,6 +33,13 @@ type storeCluster struct {
 	grpc   bool
 }
 
+// replicatedStore compares three nodes with three members of etcd.
+func replicatedStore(ctx context.Context, b *bench) (s section, err error) {
+	s.head("operation", "server", "operations/s", "CPU µs/operation")
+	err = b.storeBesideEtcd(ctx, &s)
+	return s, err
+}
+
 func (b *bench) storeBesideEtcd(ctx context.Context, s *section) error {
 	nodes, err := b.startNodes(ctx, 3)
 	if err != nil {
@@ -91,10 +98,15 @@ func (b *bench) storeBesideEtcd(ctx context.Context, s *section) error {
 	}
 	for i, row := range rows {
 		name := targets[i].name
-		s.storeRow("three nodes: "+row.operation, row.cluster.label, r.median(name, sample.perSecond), r.median(name, sample.cpuPerRequest))
+		s.storeRow(row.operation, row.cluster.label, r.median(name, sample.perSecond), r.median(name, sample.cpuPerRequest))
 	}
-	s.note("Three nodes: the calls are spread over all nodes by a client in Go, over REST for clawd and over gRPC for etcd. "+
-		"The CPU time is that of all nodes. etcd also orders all writes, and clawd does not. %s.", r)
+	s.Setup = fmt.Sprintf("Three nodes with %d keys. The calls are spread over all nodes by a client in Go, over REST for clawd and over gRPC for etcd. "+
+		"The CPU time is that of all nodes. etcd also orders all writes, and clawd does not. %s; medians.", keys, r)
+	rate := func(row int) []float64 { return r.each(targets[row].name, sample.perSecond) }
+	s.Ratios = []headlineRatio{
+		{"Writes to a majority per second", "etcd", "the-key-value-store", rate(1), rate(0)},
+		{"Conditional writes to a majority per second", "etcd", "the-key-value-store", rate(3), rate(2)},
+	}
 	const majority = "clawd, write to a majority"
 	const conditional = ", conditional write to a majority"
 	s.Goals = append(s.Goals,

@@ -196,3 +196,5 @@ func percentilePlot(rate string, lines []*sequence) string {
 	}
 	return l.SVG()
 }
+
+const overBusyNoOp = " ÷ no-op server next to equally busy processes"

@@ -72,8 +72,12 @@ func TestThePageShowsTheResults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := strings.Count(ratiosOf(known), "](#"); n != len(ratioRows) {
-		t.Errorf("%d of %d ratios are measured by that name", n, len(ratioRows))
+	for _, s := range known {
+		for _, r := range s.Ratios {
+			if len(r.Ours) < headlineRounds || s.Machine.Commit != known["consume"].Machine.Commit {
+				t.Errorf("%s has %d rounds at %s: measure all headline ratios in one run", r.Measured, len(r.Ours), s.Machine.Commit)
+			}
+		}
 	}
 	const path = "../../docs/internals/performance.md"
 	old, err := os.ReadFile(path)
@@ -137,6 +141,17 @@ func TestThePageHasAPlaceForEveryPart(t *testing.T) {
 		}
 		if _, err := marked.Replace(string(text), "bench:"+p.name, "x"); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func TestAHeadlineAgreesWithTheMediansOfItsTable(t *testing.T) {
+	for want, r := range map[string]headlineRatio{
+		"4.00 (1.50–6.00)":        {Ours: []float64{6, 8, 9}, Theirs: []float64{1, 2, 6}},
+		"about equal (0.50–2.00)": {Ours: []float64{2, 3, 4}, Theirs: []float64{1, 2, 8}},
+	} {
+		if r.String() != want {
+			t.Errorf("got %s, want %s", r, want)
 		}
 	}
 }

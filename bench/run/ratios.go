@@ -2,42 +2,43 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
-// ratioRows is the table at the top of the page. Each row shows the result of a goal, and links to the section with its method.
-var ratioRows = []struct{ measured, anchor, baseline, part, goal string }{
-	{"CPU time of a call", "single-calls", "gorilla/mux without a decision", "consume", "CPU of a consume call ÷ gorilla/mux no-op"},
-	{"CPU time of a call with an API key", "single-calls", "fasthttp without a decision", "consume", "CPU of a consume call with an API key ÷ fasthttp no-op"},
-	{"CPU time of a call on three nodes", "single-calls", "one node", "consume", "three nodes, load on all: CPU of all ÷ that of one node alone"},
-	{"CPU time of a denial", "denials", "an allowed call", "denials", "CPU of a denial ÷ a grant"},
-	{"CPU time of a call with four limits", "multiple-limits-holds-and-adaptive-rates", "a plain call", "kinds", "CPU of a call with four limits ÷ plain"},
-	{"CPU time of a hold and its settlement", "multiple-limits-holds-and-adaptive-rates", "a plain call", "kinds", "CPU of a hold and its settlement ÷ plain"},
-	{"CPU time with a million agents (Zipf)", "a-million-agents", "10,000 agents", "agents", "1,000,000 ÷ 10,000 agents with a Zipf distribution: CPU"},
-	{"CPU time with nine edge nodes", "size-of-the-cluster", "their three full nodes alone", "growth", "3 full and 9 edge nodes ÷ 3 full nodes: CPU a decision"},
-	{"CPU time of `SET` with `async`", "the-key-value-store", "Redis with `everysec`", "store", "CPU of SET with async ÷ Redis with everysec"},
-	{"CPU time of `INCR` with `async`", "the-key-value-store", "Redis with `everysec`", "store", "CPU of INCR with async ÷ Redis with everysec"},
-	{"p99 of three nodes under wrk", "single-calls", "one node", "consume", "three nodes: p99 ÷ that of one node alone"},
-	{"p99 of one of three nodes at 10,000 calls/s", "latency-at-a-constant-rate", busyNoOp, "openloop", "open loop at 10,000/s: p99" + overBusyNoOp},
-	{"p99 of one of three nodes at 30,000 calls/s", "latency-at-a-constant-rate", busyNoOp, "openloop", "open loop at 30,000/s: p99" + overBusyNoOp},
-	{"Writes to a majority per second", "the-key-value-store", "etcd", "store", "writes to a majority per second ÷ etcd"},
-	{"Decisions per second for Envoy", "other-interfaces", "envoyproxy/ratelimit", "envoy", "decisions/s ÷ envoyproxy/ratelimit"},
-	{"Decisions per second for Redis clients", "other-interfaces", "Redis with a Lua script", "redis", "decisions/s ÷ Redis with Lua"},
+// headlineRounds is the least number of rounds behind a ratio at the top of the page.
+const headlineRounds = 7
+
+// headlineRatio is a row of the table at the top of the page.
+type headlineRatio struct {
+	Measured string `json:"measured"`
+	Baseline string `json:"baseline"`
+	Anchor   string `json:"anchor"` // of the section with the method
+	// Ours and Theirs have one figure for each round.
+	Ours   []float64 `json:"ours"`
+	Theirs []float64 `json:"theirs"`
 }
 
-const (
-	busyNoOp     = "no-op server next to equally busy processes"
-	overBusyNoOp = " ÷ " + busyNoOp
-)
+// String divides the medians, which the table of the section shows, and adds the range of the rounds.
+func (r headlineRatio) String() string {
+	each := ratios(r.Ours, r.Theirs)
+	least, greatest := slices.Min(each), slices.Max(each)
+	text := fmt.Sprintf("%.2f", median(r.Ours)/median(r.Theirs))
+	if least <= 1 && greatest >= 1 {
+		text = "about equal"
+	}
+	return fmt.Sprintf("%s (%.2f–%.2f)", text, least, greatest)
+}
 
-// ratiosOf formats the ratios that were measured.
+// ratiosOf formats the ratios that have enough rounds.
 func ratiosOf(known map[string]section) string {
 	var b strings.Builder
-	b.WriteString("| clawd | Divided by | Ratio |\n|---|---|--:|\n")
-	for _, r := range ratioRows {
-		result := figure{part: r.part, row: r.goal}
-		if value := result.in(known); value != "" {
-			fmt.Fprintf(&b, "| [%s](#%s) | %s | %s |\n", r.measured, r.anchor, r.baseline, value)
+	b.WriteString("| clawd | Divided by | Ratio (range of the rounds) |\n|---|---|--:|\n")
+	for _, p := range parts {
+		for _, r := range known[p.name].Ratios {
+			if len(r.Ours) >= headlineRounds {
+				fmt.Fprintf(&b, "| [%s](#%s) | %s | %s |\n", r.Measured, r.Anchor, r.Baseline, r)
+			}
 		}
 	}
 	return b.String()

@@ -19,6 +19,7 @@ type section struct {
 	Notes   []string          `json:"notes,omitempty"`
 	Goals   []goal            `json:"goals,omitempty"`
 	Plots   map[string]string `json:"-"` // file name → SVG
+	Ratios  []headlineRatio   `json:"ratios,omitempty"`
 	Drawn   []plot            `json:"plots,omitempty"`
 }
 

@@ -17,14 +17,14 @@ const keyPrefix = "key:"
 
 var storedValue = strings.Repeat("v", valueBytes)
 
-// keyValueStore compares the key-value store with Redis, with a consume call, and on three nodes with etcd.
+// keyValueStore compares the key-value store with Redis, and with a consume call.
 func keyValueStore(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf(
 		"%d keys with values of %d bytes, and %d connections from the same machine. Servers reply to a write when it is on disk, "+
 			"except with `everysec` and `async`. "+
 			"%d rounds, in which the servers take turns; medians.", keysPerAgent*b.agents, valueBytes, redisConnections, b.options.rounds)}
 	s.head("operation", "server", "operations/s", "CPU µs/operation")
-	for _, compare := range []func(context.Context, *section) error{b.storeBesideRedis, b.getBesideConsume, b.storeBesideEtcd} {
+	for _, compare := range []func(context.Context, *section) error{b.storeBesideRedis, b.getBesideConsume} {
 		if err := compare(ctx, &s); err != nil {
 			return section{}, err
 		}
