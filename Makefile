@@ -121,7 +121,7 @@ RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-t
 	+ "sdk-guides" \
 	+ "observe-test gateway-test agents-short calls-short providers-check bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" \
 	+ "sim sim-store sim-admin properties sdk-properties mutants" \
-	+ "small-node pools-short"
+	+ "small-node pools-short year alert-drills recovery-cost"
 
 # $(call tier,STEPS,NOTES) runs the steps, and then prints the notes, whatever the result.
 tier            = status=0; tools/steps.sh $(1) || status=$$?; printf '==> NOT RUN by make $@: %s\n' $(2); exit $$status
@@ -471,7 +471,7 @@ bench-surge: ## A surge through a real node to a real downstream service, 40 min
 	@tools/need.sh wrk=wrk
 	@$(GO) run ./bench/surge $(or $(SURGEARGS),-write)
 
-include deploy/deploy.mk terraform/terraform.mk internal/catalog/catalog.mk test/agents/agents.mk test/soak/soak.mk test/calls/calls.mk bench/pools/pools.mk
+include deploy/deploy.mk terraform/terraform.mk internal/catalog/catalog.mk test/agents/agents.mk test/soak/soak.mk test/calls/calls.mk bench/pools/pools.mk test/ledger/ledger.mk
 
 # The trace of the coding assistant is not used for training, so that it can validate the model.
 TRAINING := testdata/traces/azure_llm_2023_conv_1s.csv.gz testdata/traces/servegen_msmall_agents_1s.csv.gz
