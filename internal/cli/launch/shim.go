@@ -26,7 +26,7 @@ func (k *keeper) writeShims() error {
 		return nil
 	}
 	r := k.root
-	for _, name := range adapter.AgentCommands() {
+	for _, name := range append(adapter.AgentCommands(), "ollama") {
 		path, err := exec.LookPath(name)
 		if err != nil || shim.Is(path) || name == adapter.CommandOf(r.program.Name) {
 			continue

@@ -48,6 +48,7 @@ var knownPrograms = []knownProgram{
 	{names: []string{"aider"}, newAdapter: func() adapter { return aider{} }, isAgent: true},
 	{names: []string{"claude-agent-acp"}, newAdapter: embeddedClaude},
 	{names: []string{"claude-code-acp"}, newAdapter: embeddedClaude},
+	{names: []string{"ollama"}, newAdapter: func() adapter { return new(ollama) }},
 	{names: []string{"tmux"}, newAdapter: func() adapter { return tmux{} }},
 }
 

@@ -141,3 +141,14 @@ func TestPreloadKeepsTheOptionsOfTheUser(t *testing.T) {
 		t.Errorf("NODE_OPTIONS is %s, want %s", env[wiring.NodeOptions], want)
 	}
 }
+
+func TestTheServerOfOllamaKeepsItsAddress(t *testing.T) {
+	const own, redirected = "127.0.0.1:9000", testBase + "ollama"
+	for _, tc := range [][3]string{{"serve", own, own}, {"serve", redirected, own}, {"run", own, redirected}} {
+		p := NewProgram([]string{"ollama", tc[0]}, []string{"OLLAMA_HOST=" + tc[1]}, "")
+		p.adapter.inspect(p)
+		if err := p.Prepare(testWiring(t, "OLLAMA_HOST="+own, "", "", true), Options{}); err != nil || p.Env[ollamaHost] != tc[2] {
+			t.Errorf("ollama %s gets %q for %q: %v", tc[0], p.Env[ollamaHost], tc[1], err)
+		}
+	}
+}
