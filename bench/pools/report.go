@@ -56,7 +56,7 @@ func (r *report) record(kind, row string, met bool, format string, args ...any) 
 // compare records the chat's time to the first token and the tokens a second, as ratios to a static limit.
 func (r *report) compare(kind string, t, limit *trial, hasGoal bool) {
 	if t == limit {
-		r.record(kind, "best static limit", true, "%d calls: %.0f ms; %.0f tokens/s", t.workers, t.firstToken(), t.perSecond())
+		r.record(kind, "best static limit", true, "%d at once: %.0f ms; %.0f tokens/s", t.workers, t.firstToken(), t.perSecond())
 		return
 	}
 	wait := t.firstToken() / limit.firstToken()
