@@ -40,7 +40,7 @@ func (n *Node) begin(ctx context.Context) error {
 		if err := n.duplicates.AwaitPeer(ctx); err != nil {
 			return err
 		}
-		n.compareClocks(ctx)
+		n.learnTime(ctx)
 		if err := n.duplicates.Reject(ctx); err != nil {
 			return err
 		}
@@ -117,7 +117,7 @@ func (n *Node) loadAndBegin(ctx context.Context) (err error) {
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
-	n.compareClocks(ctx)
+	n.learnTime(ctx)
 	if err := n.firstOfItsName(); err != nil {
 		return err
 	}

@@ -234,6 +234,21 @@ func (c *clock) follow(peers []peering.ClockReading, members int) (settled bool)
 	return agreed && offset == 0
 }
 
+// insist repeats a comparison that peers have answered too slowly, while the time is in doubt.
+func (c *clock) insist(compare func() (mayRepeat bool)) {
+	const attempts = 20
+	inDoubt := func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return !c.confirmed && len(c.jumps) > 0
+	}
+	for range attempts {
+		if !compare() || !inDoubt() {
+			return
+		}
+	}
+}
+
 // commonOffset returns the smallest offset that belongs to a majority within the tolerance.
 func commonOffset(offsets []time.Duration, majority int, tolerance time.Duration) (common time.Duration, found bool) {
 	sorted := slices.Sorted(slices.Values(offsets))

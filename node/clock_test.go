@@ -140,3 +140,20 @@ func TestSleepCountsAsElapsedTime(t *testing.T) {
 	}
 	m.expect(t, 0, 0, false)
 }
+
+func TestOnlyAStartWithADoubtfulClockWaitsForSlowPeers(t *testing.T) {
+	for downtime, want := range map[time.Duration]int{time.Minute: 1, 48 * time.Hour: 3} {
+		m, attempts := newMachine(0), 0
+		m.restartAfter(downtime)
+		m.clock.insist(func() bool {
+			attempts++
+			if attempts == 3 {
+				m.hear(3, 0, 0)
+			}
+			return true
+		})
+		if attempts != want {
+			t.Errorf("after a downtime of %v, the start asks %d times, want %d", downtime, attempts, want)
+		}
+	}
+}

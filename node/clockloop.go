@@ -48,7 +48,7 @@ func (n *Node) clockLoop(ctx context.Context) error {
 	noted := n.now().Wall
 	for {
 		pause := n.options.tuning.tickInterval
-		if n.compareClocks(ctx) {
+		if settled, _ := n.compareClocks(ctx); settled {
 			pause *= settledTicks
 		}
 		note := n.clock.note()
@@ -66,8 +66,16 @@ func (n *Node) clockLoop(ctx context.Context) error {
 	}
 }
 
+// learnTime precedes the loading of the replica, which ends the holds that seem expired.
+func (n *Node) learnTime(ctx context.Context) {
+	n.clock.insist(func() (mayRepeat bool) {
+		_, allAnswered := n.compareClocks(ctx)
+		return !allAnswered && ctx.Err() == nil
+	})
+}
+
 // compareClocks reports whether peers have answered, and most members agree with the wall clock.
-func (n *Node) compareClocks(ctx context.Context) (settled bool) {
+func (n *Node) compareClocks(ctx context.Context) (settled, allAnswered bool) {
 	peers := n.membership.Alive()
 	members := 1 + len(peers)
 	if n.started() == nil {
@@ -83,7 +91,7 @@ func (n *Node) compareClocks(ctx context.Context) (settled bool) {
 	n.health.Degrade(health.ReasonClock, degraded)
 	n.health.Note(health.ReasonClock, warning)
 	n.metrics.clockError.Set((-n.clock.state.Load().correction).Seconds())
-	return settled && len(readings) > 0
+	return settled && len(readings) > 0, len(readings) == len(peers)
 }
 
 // followJumps tells the replica of all jumps so far. Call it before the replica deletes by the time.
