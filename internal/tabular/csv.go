@@ -132,8 +132,8 @@ func canBeHeader(fields []string) bool {
 	return empty == 0 || empty == 1 && len(fields) > 2
 }
 
-// quantifiedName matches names such as "5m cache writes", which no value looks like.
-var quantifiedName = regexp.MustCompile(`^\d+[hmkMK] [a-zA-Z]{3,} `)
+// quantifiedName matches names such as "5m cache writes" and "2sv Enrolled", which no value looks like.
+var quantifiedName = regexp.MustCompile(`^\d+[hmkMK] [a-zA-Z]{3,} |^2(?i:sv|fa|[- ]step|[- ]factor)\b`)
 
 func blank(fields []string) bool {
 	return !slices.ContainsFunc(fields, func(f string) bool { return Clean(f) != "" })
