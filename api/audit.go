@@ -38,7 +38,7 @@ func auditAs(w http.ResponseWriter, target, detail string) {
 	}
 }
 
-// maxAuditChanges bounds the bytes of the changes in an entry, so that one call cannot displace the log.
+// maxAuditChanges bounds the bytes of the changes in an entry. Further entries have the rest.
 const maxAuditChanges = 16 << 10
 
 // auditChanges sets what a call has changed.
@@ -48,14 +48,14 @@ func auditChanges(w http.ResponseWriter, lines ...string) {
 		return
 	}
 	var text strings.Builder
+	rec.changes = nil
 	for i, line := range lines {
-		if text.Len() > maxAuditChanges {
-			fmt.Fprintf(&text, "and %d more changes", len(lines)-i)
-			break
-		}
 		text.WriteString(plainText(line) + "\n")
+		if text.Len() > maxAuditChanges || i == len(lines)-1 {
+			rec.changes = append(rec.changes, strings.TrimSpace(text.String()))
+			text.Reset()
+		}
 	}
-	rec.changes = strings.TrimSpace(text.String())
 }
 
 // auditChanged is auditChanges for a change of teams or members.
@@ -94,7 +94,6 @@ func (s *server) audit(rec *recorder, r *http.Request, rt *route) {
 	e := wire.AuditEntry{
 		At: s.Now().UTC().Format(time.RFC3339Nano), Remote: r.RemoteAddr, Action: rt.method + " " + rt.template,
 		Target: plainText(rec.target), Detail: plainText(rec.detail), Status: rec.status, Result: wire.AuditDone, RequestID: rec.id,
-		Changes: rec.changes,
 	}
 	if e.Target == "" {
 		e.Target = plainText(pathTarget(r, rt.template))
@@ -112,7 +111,13 @@ func (s *server) audit(rec *recorder, r *http.Request, rt *route) {
 	case rec.status >= 400:
 		e.Result = wire.AuditRefused
 	}
-	s.Audit(e)
+	if len(rec.changes) == 0 {
+		s.Audit(e)
+	}
+	for _, part := range rec.changes {
+		e.Changes = part
+		s.Audit(e)
+	}
 }
 
 // pathTarget returns the last path parameter.
@@ -150,7 +155,7 @@ func (a auditLog) routes() []route {
 
 // list answers GET /v1/audit.
 func (a auditLog) list(w http.ResponseWriter, r *http.Request) error {
-	q, err := query(r, "before", "limit")
+	q, err := query(r, "before", "cursor", "limit")
 	if err != nil {
 		return err
 	}
@@ -161,6 +166,14 @@ func (a auditLog) list(w http.ResponseWriter, r *http.Request) error {
 	limit, err := queryInt(q, "limit", maxPage, defaultPage)
 	if err != nil {
 		return err
+	}
+	if cursor := q.Get("cursor"); cursor != "" {
+		if before != 0 {
+			return Invalid("before", "is for the log of one node, and does not go with cursor")
+		}
+		page, err := a.ClusterAudit(r.Context(), callerOf(w), cursor, int(limit))
+		page.Entries = orEmpty(page.Entries)
+		return respond(w, http.StatusOK, page, err)
 	}
 	page, more, err := a.AuditEntries(r.Context(), callerOf(w), uint64(before), int(limit))
 	if err != nil {

@@ -13,6 +13,7 @@ func (d *double) StopAgent(_ context.Context, _ string, s wire.Stop) (wire.Stop,
 	leave, err := d.enter(true)
 	defer leave()
 	s.StoppedAt = noon
+	s.Team = false // the double has no teams
 	return s, err
 }
 

@@ -33,7 +33,7 @@ type recorder struct {
 	watchers prometheus.Gauge // of the open change streams
 
 	caller  *access.Caller // nil without a gate
-	changes string         // see auditChanges
+	changes []string       // see auditChanges
 	dryRun  bool           // the call changes nothing
 	target  string         // for the audit log, see auditAs
 	detail  string

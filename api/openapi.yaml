@@ -2727,11 +2727,12 @@ paths:
     get:
       operationId: listAudit
       tags: [access]
-      summary: Get the audit log of this node, newest first.
+      summary: Get the audit log of this node or of the cluster, newest first.
       description: |
         Each call that changes configuration, access or membership has an entry, also if it was rejected. A tenant's administrator sees those of the
         tenant. Each node has its own log of bounded size, without calls of consume, usage and the store.
       parameters:
+        - { name: cursor, in: query, description: "Asks all nodes: `newest`, or `next` of the page before. Not with `before`.", schema: { type: string } }
         - { name: before, in: query, description: Entries before this seq; `next` of the page before., schema: { type: integer, minimum: 1 } }
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 100 } }
       responses:
@@ -3431,6 +3432,7 @@ components:
       properties:
         teams: { type: array, items: { $ref: "#/components/schemas/Team" } }
         next: { $ref: "#/components/schemas/Next" }
+        without_budget: { type: array, items: { type: string }, description: "The members that no budget limits although others have one." }
         broken_references:
           type: array
           description: The first 100 members and API keys that simultaneous changes have left without their team or budget. Their calls are denied.
@@ -3454,6 +3456,7 @@ components:
         put: { type: array, items: { $ref: "#/components/schemas/Policy" } }
         delete: { type: array, items: { $ref: "#/components/schemas/Name" } }
         count_usage: { type: boolean, description: "Each new budget of money begins with what was billed in its period." }
+        recount: { type: boolean, description: "Adds to each budget of money what it lacks of the bill of its period. It goes with nothing else." }
         revoke_keys: { type: boolean, description: "Revokes the API keys of each deleted member." }
         reset:
           type: object
@@ -3493,7 +3496,7 @@ components:
       type: object
       required: [kind, name]
       properties:
-        kind: { type: string, description: "`created`, `added`, `moved`, `renamed`, `changed` or `removed`. Later versions may add others." }
+        kind: { type: string, description: "`created`, `added`, `moved`, `renamed`, `changed`, `suspended`, `resumed` or `removed`. Later versions may add others." }
         name: { type: string }
         detail: { type: string, description: "The values before and after the change, for people." }
     Lineup:
@@ -3505,7 +3508,8 @@ components:
         members: { type: array, maxItems: 10000, items: { $ref: "#/components/schemas/LineupMember" } }
         add: { type: boolean, description: "`members` may name people who are no members yet." }
         remove: { type: array, maxItems: 10000, items: { $ref: "#/components/schemas/Name" }, description: "Members to remove with their keys." }
-        prune: { type: boolean, description: "Also removes all people of all teams that `members` lacks. Patterns stay." }
+        prune: { type: boolean, description: "Suspends all people of all teams that `members` lacks, and removes them after seven days. Patterns stay." }
+        default_budget: { type: string, description: "The budget of each new member for which `members` states none." }
         keys:
           type: string
           enum: ["", added, all, replace]
@@ -3535,7 +3539,8 @@ components:
           type: string
           description: |
             `leaves_team`, `limit_ends`, `limit_changes`, `more_models`, `usage_ignored`, `usage_counted`, `forgets`, `revokes_keys`,
-            `no_key`, `bill_rises`, `bill_falls`, `bill_stays` or `not_shown`. Later versions may add others.
+            `no_key`, `bill_rises`, `bill_falls`, `bill_stays`, `stops`, `no_effect`, `no_budget`, `key_stays` or `not_shown`.
+            Later versions may add others.
         owner: { type: string, description: "The agent, the policy, the team or the model that the effect is about." }
         team: { type: string, description: "The team that it leaves, or whose spending a reset forgets." }
         text: { type: string, description: "One sentence for people." }
@@ -5172,6 +5177,7 @@ components:
         at: { type: string, format: date-time }
         repeated: { type: boolean }
         budget: { $ref: "#/components/schemas/Budget" }
+        effect: { $ref: "#/components/schemas/Effect", description: "Present if the calls of the owner stay denied." }
     Stop:
       type: object
       required: [agent, reason, stopped_at]
@@ -5180,6 +5186,8 @@ components:
         reason: { type: string }
         stopped_at: { type: string, format: date-time }
         stopped_by: { type: string, description: "Prefix of the caller's API key, as in the audit log." }
+        team: { type: boolean, description: "`agent` names a team, whose members are stopped." }
+        effect: { $ref: "#/components/schemas/Effect", description: "Whom a new stop affects, unless that is just the agent." }
     StopRequest:
       type: object
       additionalProperties: false
@@ -5653,7 +5661,8 @@ components:
       properties:
         node: { type: string, description: Name of the node whose log it is. }
         entries: { type: array, items: { $ref: "#/components/schemas/AuditEntry" } }
-        next: { type: string, description: "The value of `before` that continues; absent at the end." }
+        next: { type: string, description: "The value of `before` or `cursor` that continues; absent at the end." }
+        unreachable: { type: array, items: { type: string }, description: "With `cursor`: the nodes whose entries are missing." }
     AuditEntry:
       type: object
       required: [seq, at, remote, action, status, result, request_id]
@@ -5672,7 +5681,8 @@ components:
         request_id: { type: string }
         suppressed: { type: integer, description: Refused attempts before this one that were too many to be written. }
         key_name: { type: string, description: "The name of the caller's key." }
-        changes: { type: string, description: "What the call did to teams, members and limits, with one change on each line." }
+        changes: { type: string, description: "What the call did to teams, members and limits, with one change on each line. A long list continues in further entries." }
+        node: { type: string, description: "With `cursor`: the node that has logged the entry." }
     GossipKeys:
       type: object
       required: [keys, nodes, answered, absent]

@@ -246,12 +246,19 @@ type PeerRecovery interface {
 }
 
 func (p peer) recoveryRoutes(b PeerRecovery) []route {
-	post := func(path string, source func(context.Context, PeerRequest, io.Writer) error) route {
-		return route{http.MethodPost, path, access.Open, everywhere, func(w http.ResponseWriter, r *http.Request) error {
-			return withMessage(w, r, func(m PeerRequest) error { return p.stream(w, r, m, source) })
-		}}
-	}
-	return []route{post("/v1/history", b.History), post("/v1/priority", b.Priority), post("/v1/compare", b.Compare)}
+	return []route{p.post("/v1/history", b.History), p.post("/v1/priority", b.Priority), p.post("/v1/compare", b.Compare)}
+}
+
+// post returns a route that answers a message with what a source writes.
+func (p peer) post(path string, source func(context.Context, PeerRequest, io.Writer) error) route {
+	return route{http.MethodPost, path, access.Open, everywhere, func(w http.ResponseWriter, r *http.Request) error {
+		return withMessage(w, r, func(m PeerRequest) error { return p.stream(w, r, m, source) })
+	}}
+}
+
+// PeerAudit gives other nodes a page of the audit log. A [PeerBackend] may implement it.
+type PeerAudit interface {
+	AuditLog(ctx context.Context, r PeerRequest, w io.Writer) error
 }
 
 // PeerRights answers the questions of other nodes for rights to strict limits and for tokens of pools. A [PeerBackend] may implement it.

@@ -159,6 +159,9 @@ func NewPeer(o Options) (http.Handler, error) {
 	if b, ok := o.Peer.(PeerRecovery); ok {
 		table = append(table, p.recoveryRoutes(b)...)
 	}
+	if b, ok := o.Peer.(PeerAudit); ok {
+		table = append(table, p.post("/v1/audit-log", b.AuditLog))
+	}
 	if b, ok := o.Peer.(PeerRights); ok {
 		table = append(table, questionRoute("/v1/rights", b.Rights))
 	}

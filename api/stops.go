@@ -38,6 +38,7 @@ func (s stops) stop(w http.ResponseWriter, r *http.Request) error {
 	auditAs(w, agent, body.Reason)
 	stored, err := s.StopAgent(r.Context(), tenantOf(w), wire.Stop{
 		Agent: agent, Reason: cmp.Or(body.Reason, wire.DefaultStopReason), StoppedBy: actorOf(w),
+		Team: !callerOf(w).Scoped(), // a scope that has the name of a team need not have its members
 	})
 	return respond(w, http.StatusOK, stored, err)
 }
@@ -47,6 +48,15 @@ func (s stops) resume(w http.ResponseWriter, r *http.Request) error {
 	agent, err := nameAlone(w, r, "agent")
 	if err != nil {
 		return err
+	}
+	if callerOf(w).Scoped() {
+		found, _, err := s.ListStops(r.Context(), Page{Tenant: tenantOf(w), Prefix: agent, Limit: 1})
+		if err != nil {
+			return err
+		}
+		if len(found) > 0 && found[0].Agent == agent && found[0].Team {
+			return errUnscoped
+		}
 	}
 	err = s.ResumeAgent(r.Context(), tenantOf(w), agent)
 	return respond(w, http.StatusOK, wire.ResumeResponse{Agent: agent, Resumed: true}, err)

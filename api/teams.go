@@ -21,6 +21,8 @@ type Teams interface {
 	ListTeams(ctx context.Context, p Page) (teams []wire.Team, more bool, err error)
 	// BrokenReferences returns the first 100 members and keys that simultaneous changes have left without their limits, by name.
 	BrokenReferences(tenant string) []wire.BrokenReference
+	// WithoutBudget returns the members that no budget limits, if other members have one.
+	WithoutBudget(tenant string) []string
 	// Team returns a team with its members. Errors: ErrNotFound.
 	Team(ctx context.Context, tenant, name string) (wire.Team, error)
 	// PutTeam creates, changes or renames a team.
@@ -70,7 +72,9 @@ func (t teams) routes() []route {
 // list answers GET /v1/teams.
 func (t teams) list(w http.ResponseWriter, r *http.Request) error {
 	list, next, err := namedPage(w, r, t.ListTeams, func(one *wire.Team) string { return one.Name })
-	return respond(w, http.StatusOK, wire.TeamList{Teams: list, Next: next, BrokenReferences: t.BrokenReferences(tenantOf(w))}, err)
+	return respond(w, http.StatusOK, wire.TeamList{
+		Teams: list, Next: next, BrokenReferences: t.BrokenReferences(tenantOf(w)), WithoutBudget: t.WithoutBudget(tenantOf(w)),
+	}, err)
 }
 
 // get answers GET /v1/teams/{team}.
@@ -219,6 +223,8 @@ func (t teams) change(dryRun bool) handler {
 		switch {
 		case changesPrices(&in) && !dryRun:
 			return Invalid("prices", "are only for POST /v1/effects: publish each price with PUT /v1/prices/{model}")
+		case in.Recount:
+			auditAs(w, "", "recount")
 		case in.Reset != nil:
 			auditAs(w, in.Reset.Owner, "reset")
 		default:
@@ -254,6 +260,9 @@ func changedNames(in *wire.Change) (names string) {
 func readChange(raw []byte) (in wire.Change, err error) {
 	if err := decodeJSON(raw, &in); err != nil {
 		return in, err
+	}
+	if in.Recount && (changesPrices(&in) || in.Reset != nil || len(in.Rename)+len(in.Put)+len(in.Delete) > 0) {
+		return in, Invalid("recount", "goes with no other change: send two requests")
 	}
 	if changesPrices(&in) {
 		return in, checkPrices(&in)

@@ -15,6 +15,8 @@ func (d *double) ListTeams(context.Context, api.Page) ([]wire.Team, bool, error)
 	return []wire.Team{someTeam}, false, nil
 }
 
+func (d *double) WithoutBudget(string) []string { return nil }
+
 func (d *double) BrokenReferences(string) []wire.BrokenReference { return nil }
 
 func (d *double) Team(_ context.Context, _, name string) (wire.Team, error) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -33,6 +34,17 @@ func (a *Audit) List(ctx context.Context, before string, limit int) (AuditPage, 
 	if before != "" {
 		q.Set("before", before)
 	}
+	if limit > 0 {
+		q.Set("limit", strconv.Itoa(limit))
+	}
+	var out AuditPage
+	return out, a.t.json(ctx, call{method: http.MethodGet, path: "/v1/audit", query: q}, nil, &out)
+}
+
+// OfCluster is List for the entries of all nodes. cursor is AuditPage.Next of the previous page, or
+// "". A node of release 0.5.0 or earlier answers with ErrInvalid.
+func (a *Audit) OfCluster(ctx context.Context, cursor string, limit int) (AuditPage, error) {
+	q := url.Values{"cursor": {cmp.Or(cursor, wire.AuditNewest)}}
 	if limit > 0 {
 		q.Set("limit", strconv.Itoa(limit))
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cluster/health"
@@ -58,7 +59,8 @@ func (n *Node) newProcess() *service.Process {
 	return service.NewProcess(service.Options{
 		Now: n.now, Wait: n.wait, Guard: n.guard, Telemetry: n.telemetry, Logger: n.log, Name: n.Name,
 		AuditLog: func() *auditlog.Log { return n.auditor.File },
-		Notify:   n.webhook.Send, Degraded: n.health.Details, WritesFail: func() bool { return n.health.IsDegraded(health.ReasonFlush) },
+		Audit:    func(e wire.AuditEntry) { n.auditor.Record(e) }, AskAuditLog: n.askAuditLog,
+		Notify: n.webhook.Send, Degraded: n.health.Details, WritesFail: func() bool { return n.health.IsDegraded(health.ReasonFlush) },
 		StrictAuth: n.options.StrictAuth, BecameReady: n.health.Ready(),
 		Go:          func(name string, task func(context.Context) error) { n.group.Go(name, task) },
 		ClusterName: n.options.Cluster, Self: n.selfMember, Membership: func() *membership.Membership { return n.membership },

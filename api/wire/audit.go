@@ -22,6 +22,8 @@ type AuditEntry struct {
 	KeyName string `json:"key_name,omitempty"`
 	// Changes says what the call did to teams, members and limits, with one change on each line.
 	Changes string `json:"changes,omitempty"`
+	// Node is the node that has logged the entry. It is set in the log of a cluster.
+	Node string `json:"node,omitempty"`
 }
 
 // Results of an AuditEntry.
@@ -35,5 +37,10 @@ const (
 type AuditPage struct {
 	Node    string       `json:"node"`
 	Entries []AuditEntry `json:"entries"`
-	Next    string       `json:"next,omitempty"` // the before parameter of the next page
+	Next    string       `json:"next,omitempty"` // the before parameter of the next page, or its cursor
+	// Unreachable has the nodes whose entries the log of a cluster lacks.
+	Unreachable []string `json:"unreachable,omitempty"`
 }
+
+// AuditNewest is the cursor of the first page of the log of a cluster.
+const AuditNewest = "newest"

@@ -89,6 +89,8 @@ type TopUp struct {
 	// Repeated reports that an earlier call with the ID has added the amount.
 	Repeated bool   `json:"repeated"`
 	Budget   Budget `json:"budget"` // as it is now
+	// Effect is set if the calls of the owner stay denied.
+	Effect Effect `json:"effect,omitzero"`
 }
 
 // LevelUnit completes a level and a limit that are not tokens.

@@ -10,11 +10,15 @@ type Lineup struct {
 	Members []LineupMember `json:"members,omitempty"`
 	// Add lets Members name people who are no members yet.
 	Add bool `json:"add,omitempty"`
-	// Remove has the members that are removed with their keys. Prune also removes all people of all teams that Members lacks.
+	// Remove has the members that are removed with their keys. Prune suspends all people of all
+	// teams that Members lacks. They are removed after seven days, unless a lineup with Add or Prune
+	// lists them again.
 	Remove []string `json:"remove,omitempty"`
 	Prune  bool     `json:"prune,omitempty"`
 	// Keys says who gets an API key: KeysForAdded, KeysForAll or KeysReplace. Default: nobody.
 	Keys string `json:"keys,omitempty"`
+	// DefaultBudget is the budget of each new member for which Members states none.
+	DefaultBudget string `json:"default_budget,omitempty"`
 	// Currency is that of the budgets, if their source states one. It must be that of the tenant's prices.
 	Currency string `json:"currency,omitempty"`
 }

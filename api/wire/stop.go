@@ -13,6 +13,10 @@ type Stop struct {
 	Reason    string `json:"reason"`
 	StoppedAt Time   `json:"stopped_at"`
 	StoppedBy string `json:"stopped_by,omitempty"` // prefix of the caller's API key, as in the audit log
+	// Team reports that Agent names a team, whose members are stopped.
+	Team bool `json:"team,omitempty"`
+	// Effect says whom a new stop affects, unless that is just the agent with the name.
+	Effect Effect `json:"effect,omitzero"`
 }
 
 // StopRequest is the optional body of POST /v1/agents/{agent}/stop.

@@ -8,6 +8,9 @@ type Change struct {
 	Delete []string          `json:"delete,omitempty"`
 	// CountUsage makes each new budget of money begin with what was billed in its period.
 	CountUsage bool `json:"count_usage,omitempty"`
+	// Recount adds to each budget of money what it lacks of the bill of its period. It goes with none
+	// of the other members.
+	Recount bool `json:"recount,omitempty"`
 	// RevokeKeys revokes the API keys of each deleted member: those whose scope is just its name.
 	RevokeKeys bool `json:"revoke_keys,omitempty"`
 	// Reset goes with none of the other members.
@@ -48,6 +51,10 @@ const (
 	EffectBillRises    = "bill_rises"
 	EffectBillFalls    = "bill_falls"
 	EffectBillStays    = "bill_stays"
+	EffectStops        = "stops"
+	EffectNone         = "no_effect" // the order does not change the calls that it seems to be about
+	EffectNoBudget     = "no_budget"
+	EffectKeyStays     = "key_stays"
 	EffectNotShown     = "not_shown" // only in HeaderEffects: the change has further effects, or may have
 )
 
@@ -102,6 +109,9 @@ const (
 	EditRenamed = "renamed"
 	EditChanged = "changed"
 	EditRemoved = "removed"
+
+	EditSuspended = "suspended"
+	EditResumed   = "resumed"
 )
 
 // Edit is what a change does to one policy, team or member.
@@ -190,4 +200,6 @@ type TeamList struct {
 	Next  string `json:"next,omitempty"`
 	// BrokenReferences has the first 100 of the tenant, on each page.
 	BrokenReferences []BrokenReference `json:"broken_references,omitempty"`
+	// WithoutBudget has the members that no budget limits although others have one, on each page.
+	WithoutBudget []string `json:"without_budget,omitempty"`
 }

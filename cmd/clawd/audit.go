@@ -3,7 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,7 +28,7 @@ the same entries.`,
 			if follow {
 				return c.followAudit(ctx, cl, limit)
 			}
-			page, err := cl.Audit.List(ctx, before, limit)
+			page, err := c.auditPage(ctx, cl, before, limit)
 			if err != nil {
 				return err
 			}
@@ -45,6 +48,25 @@ the same entries.`,
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "print new entries as they are written, oldest first")
 	cmd.MarkFlagsMutuallyExclusive("follow", "before")
 	return cmd
+}
+
+// auditPage returns a page of the log of the cluster. A number as before means the log of one node,
+// which is all that earlier releases have.
+func (c *cli) auditPage(ctx context.Context, cl *client.Client, before string, limit int) (client.AuditPage, error) {
+	if _, err := strconv.ParseUint(before, 10, 64); err == nil {
+		return cl.Audit.List(ctx, before, limit)
+	}
+	page, err := cl.Audit.OfCluster(ctx, before, limit)
+	if errors.Is(err, client.ErrInvalid) {
+		if page, err = cl.Audit.List(ctx, before, limit); err == nil {
+			fmt.Fprintln(c.stderr, "note: this node has an earlier release, and shows only its own entries")
+		}
+	}
+	if len(page.Unreachable) > 0 {
+		fmt.Fprintf(c.stderr, "warning: the entries of these nodes are missing, because they are down or have an earlier release: %s\n",
+			printable(strings.Join(page.Unreachable, ", ")))
+	}
+	return page, err
 }
 
 var auditColours = map[string]colour{client.AuditDone: green, client.AuditRefused: yellow, client.AuditFailed: red}

@@ -138,6 +138,7 @@ amount only once.`,
 			if err != nil {
 				return err
 			}
+			c.showEffect(done.Effect)
 			return c.show(done, func(w io.Writer) error {
 				b, verb := &done.Budget, "topped up"
 				if done.Repeated {

@@ -45,6 +45,13 @@ func (c *cli) showEffects(effects []client.Effect, remedy remedyFunc) {
 	}
 }
 
+// showEffect is showEffects for an answer that has at most one.
+func (c *cli) showEffect(e client.Effect) {
+	if e.Kind != "" {
+		c.showEffects([]client.Effect{e}, nil)
+	}
+}
+
 // confirmEffects prints effects, and asks in a terminal if one of them lifts a limit or raises a bill.
 func (c *cli) confirmEffects(effects []client.Effect, flags changeFlags, remedy remedyFunc) error {
 	c.showEffects(effects, remedy)

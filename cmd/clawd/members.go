@@ -154,17 +154,14 @@ type status struct {
 	Health  client.HealthInfo  `json:"health"`
 	// BrokenReferences are those of the caller's tenant.
 	BrokenReferences []client.BrokenReference `json:"broken_references,omitempty"`
+	WithoutBudget    []string                 `json:"without_budget,omitempty"`
 }
 
-// brokenReferences asks for them if the node has any. A caller that may not list teams still sees their number.
-func brokenReferences(ctx context.Context, cl *client.Client, health *client.HealthInfo) []client.BrokenReference {
-	for _, check := range health.Checks {
-		if check.Name == "references" && check.Status != client.HealthOK {
-			teams, _ := cl.Teams.List(ctx, client.ListOptions{Limit: 1})
-			return teams.BrokenReferences
-		}
-	}
-	return nil
+// teamWarnings returns a list without teams, for its warnings. A caller that may not list teams gets
+// none, but still sees the number of broken references.
+func teamWarnings(ctx context.Context, cl *client.Client) client.TeamList {
+	teams, _ := cl.Teams.List(ctx, client.ListOptions{Limit: 1, Prefix: "*"}) // a team would cost a month's statement
+	return teams
 }
 
 func (c *cli) statusCommand() *cobra.Command {
@@ -183,7 +180,8 @@ func (c *cli) statusCommand() *cobra.Command {
 			if warning := terms.OldPrices(ctx, cl, time.Now()); warning != "" {
 				fmt.Fprintln(c.stderr, "note: "+warning)
 			}
-			s := status{cl.BaseURL(), info, health, brokenReferences(ctx, cl, &health)}
+			teams := teamWarnings(ctx, cl)
+			s := status{cl.BaseURL(), info, health, teams.BrokenReferences, teams.WithoutBudget}
 			return c.show(s, func(w io.Writer) error { return c.writeStatus(w, s) })
 		}),
 	})
@@ -205,6 +203,9 @@ func (c *cli) writeStatus(w io.Writer, s status) error {
 	}
 	for _, b := range s.BrokenReferences {
 		fmt.Fprintf(w, "%s  %s; to repair it: %s\n", c.coloured("denied", red), printable(b.Cause), printable(b.Repair))
+	}
+	if n := len(s.WithoutBudget); n > 0 {
+		fmt.Fprintf(w, "%s  no budget limits %s; set one with clawd team set\n", c.coloured("warning", yellow), firstNames(s.WithoutBudget[:min(n, 20)], n))
 	}
 	if n := s.Cluster.UnpricedUsage; n > 0 {
 		fmt.Fprintf(w, "%s  usage events without a price since this node started: %d; clawd usage names the models\n",

@@ -31,6 +31,7 @@ pattern such as 'research-*'.`,
 			if err != nil {
 				return err
 			}
+			c.showEffect(s.Effect)
 			return c.show(s, func(io.Writer) error {
 				c.printf("%s  %s  %s", c.coloured("stopped", red), printable(s.Agent), printable(s.Reason))
 				return nil

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -46,6 +47,7 @@ terminal. If a row is bad, nothing changes.`,
 			return err
 		}
 		r := lineupChange{teamChange: t, lineup: people.Lineup, files: files, lines: people.Lines}
+		r.files.setsAside = true
 		r.lineup.Add = true
 		r.lineup.Prune = prune
 		if !noKey {
@@ -54,7 +56,7 @@ terminal. If a row is bad, nothing changes.`,
 		return r.run(ctx)
 	})
 	files.register(cmd)
-	input.defineColumns(cmd.Flags(), "person=Login,team=Unit", strings.Join(importers.PeopleColumns, ", "))
+	input.defineColumns(cmd.Flags(), "person=Login,team=Unit", "person, team, budget, team_budget, models")
 	cmd.Flags().BoolVar(&prune, "prune", false, "remove the people of all teams that the file lacks, and revoke their keys")
 	cmd.Flags().BoolVar(&noKey, "no-key", false, "create no API keys")
 	cmd.MarkFlagsMutuallyExclusive("no-key", "key-dir")
@@ -84,5 +86,22 @@ func (c *cli) readPeople(path string, f *inputFlags) (*importers.People, error) 
 		return nil, withHint(err, "nothing was changed: correct %s, and run the command again", name)
 	}
 	describeInput(line.Above(c.stderr), name, &people.Input)
+	noteSkipped(line.Above(c.stderr), people.Disabled, "of a disabled account")
+	noteSkipped(line.Above(c.stderr), people.WithoutTeam, "without a team")
 	return people, nil
+}
+
+func noteSkipped(w io.Writer, rows importers.Skipped, reason string) {
+	if rows.Count > 0 {
+		fmt.Fprintf(w, "note: skipped %s %s: %s\n", counted(rows.Count, "row"), reason, firstNames(rows.First, rows.Count))
+	}
+}
+
+// firstNames lists some names of a total.
+func firstNames(names []string, total int) string {
+	list := printable(strings.Join(names, ", "))
+	if total > len(names) {
+		list += fmt.Sprintf(" and %d more", total-len(names))
+	}
+	return list
 }

@@ -21,6 +21,7 @@ import (
 type keyFiles struct {
 	dir, sidecar string
 	replace      bool // the keys in existing files are revoked
+	setsAside    bool // an existing file, such as that of a person who returns, gets another name
 }
 
 // filedKey is the key of a member in the output of a command.
@@ -50,7 +51,7 @@ func (k *keyFiles) check(names ...string) error {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
 			return plainPath(err)
-		case !k.replace || info.IsDir():
+		case !k.replace && !k.setsAside || info.IsDir():
 			return withHint(fmt.Errorf("%s exists already", printable(k.path(name))), "remove the file, or choose another --key-dir")
 		}
 	}
@@ -79,6 +80,8 @@ func (k *keyFiles) save(cl *client.Client, done *client.Changed) (saved []filedK
 	for _, key := range done.NewKeys() {
 		if k.replace {
 			_ = os.Remove(k.path(key.Name)) // if the file stays, writing it fails
+		} else if k.setsAside {
+			_ = os.Rename(k.path(key.Name), k.path(key.Name)+".before-"+key.ID) // likewise
 		}
 		if failed := writeSecretFile(k.path(key.Name), k.text(cl, done, &key)); failed != nil {
 			err = cmp.Or(err, failed)

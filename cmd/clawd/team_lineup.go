@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -69,6 +71,9 @@ func (r *lineupChange) run(ctx context.Context) error {
 
 // confirm prints a change. A file can say what its author did not mean, so each change from a file needs consent.
 func (r *lineupChange) confirm(planned *client.Changed) error {
+	if r.lines != nil {
+		r.printf("%s", totalsOf(planned.Edits))
+	}
 	for _, e := range planned.Edits {
 		r.printf("%s", printable(e.String()))
 	}
@@ -76,7 +81,21 @@ func (r *lineupChange) confirm(planned *client.Changed) error {
 		return r.confirmEffects(planned.Effects, r.flags, nil)
 	}
 	r.showEffects(planned.Effects, nil)
+	r.printf("%s", totalsOf(planned.Edits)) // the first line may have left the screen
 	return r.askConsent()
+}
+
+// totalsOf counts edits by their kind.
+func totalsOf(edits []wire.Edit) string {
+	counts := make(map[string]int)
+	for _, e := range edits {
+		counts[e.Kind]++
+	}
+	var parts []string
+	for _, kind := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprintf("%d %s", counts[kind], printable(kind)))
+	}
+	return "in total: " + strings.Join(parts, ", ")
 }
 
 func (r *lineupChange) apply(ctx context.Context, keyed []string) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	"github.com/openclaw/clawd/internal/literal"
 	"github.com/openclaw/clawd/internal/progress"
 	"github.com/openclaw/clawd/internal/tabular"
+	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -106,6 +108,9 @@ func (c *cli) importUsage(ctx context.Context, i *importers.UsageImport, path st
 	if err != nil {
 		return withHint(fmt.Errorf("%s: %w", name, err), "run the command again to continue: events that are counted do not count twice")
 	}
+	if !defaults.Consume && report.Counted > 0 && hasBudgets(ctx, i.Client) {
+		fmt.Fprintln(c.stderr, "note: without --consume, the events count in statements but not in budgets")
+	}
 	if report.Rejected == 0 {
 		return nil
 	}
@@ -114,6 +119,16 @@ func (c *cli) importUsage(ctx context.Context, i *importers.UsageImport, path st
 		return withHint(err, "to accept usage of up to %d days ago, run clawd usage closing DAYS --backfill", wire.MaxClosingDays)
 	}
 	return err
+}
+
+// hasBudgets reports whether the tenant has a budget, or may have one.
+func hasBudgets(ctx context.Context, cl *client.Client) bool {
+	for p, err := range cl.Policies.All(ctx) {
+		if err != nil || p.Window != nil || slices.ContainsFunc(p.Limits, func(l ratelimit.LimitSpec) bool { return l.Window != nil }) {
+			return true
+		}
+	}
+	return false
 }
 
 // prepareDryRun reads what an import needs to predict the answers of the node.

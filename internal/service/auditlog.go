@@ -1,19 +1,114 @@
 package service
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"sync"
+	"time"
 
+	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/service/auditlog"
 )
+
+const (
+	// auditPatience is how long a page of the audit log waits for the other nodes.
+	auditPatience = 3 * time.Second
+	// maxAuditEntries and maxAuditBytes bound the answer to a peer.
+	maxAuditEntries = 1000
+	maxAuditBytes   = 512 << 10
+)
+
+// auditQuery selects a page of the audit log of one node.
+type auditQuery struct {
+	AllTenants bool   `json:"all_tenants,omitempty"`
+	Tenant     string `json:"tenant"`
+	Before     uint64 `json:"before,omitempty"`
+	Limit      int    `json:"limit"`
+}
+
+func auditQueryOf(by *access.Caller, before uint64, limit int) auditQuery {
+	return auditQuery{by.Role.ClusterWide(), by.Tenant.Name(), before, limit}
+}
+
+func (p *Process) readAudit(q auditQuery) (part auditlog.Part, err error) {
+	part.Entries, part.More, err = p.AuditLog().Page(q.Before, q.Limit, func(e *wire.AuditEntry) bool {
+		return q.AllTenants || e.Tenant == q.Tenant
+	})
+	return part, err
+}
 
 // AuditEntries implements api.AccessControl.
 func (p *Process) AuditEntries(_ context.Context, by *access.Caller, before uint64, limit int) (wire.AuditPage, bool, error) {
-	entries, more, err := p.AuditLog().Page(before, limit, func(e *wire.AuditEntry) bool {
-		return by.Role.ClusterWide() || e.Tenant == by.Tenant.Name()
-	})
-	if err != nil {
-		return wire.AuditPage{}, false, err
+	part, err := p.readAudit(auditQueryOf(by, before, limit))
+	return wire.AuditPage{Node: p.Name(), Entries: part.Entries}, part.More, err
+}
+
+// AnswerAudit writes the page that a peer asks for.
+func (p *Process) AnswerAudit(query []byte, w io.Writer) error {
+	var q auditQuery
+	if err := json.Unmarshal(query, &q); err != nil {
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
-	return wire.AuditPage{Node: p.Name(), Entries: entries}, more, nil
+	q.Limit = min(max(q.Limit, 1), maxAuditEntries)
+	part, err := p.readAudit(q)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(w).Encode(part.Within(maxAuditBytes))
+}
+
+// ClusterAudit implements api.AccessControl.
+func (p *Process) ClusterAudit(ctx context.Context, by *access.Caller, text string, limit int) (wire.AuditPage, error) {
+	cursor, err := auditlog.ParseCursor(text)
+	if err != nil {
+		return wire.AuditPage{}, api.Invalid("cursor", "must be %s, or next of the page before", wire.AuditNewest)
+	}
+	own, err := p.readAudit(auditQueryOf(by, cursor[p.Name()], limit))
+	if err != nil {
+		return wire.AuditPage{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, auditPatience)
+	defer cancel()
+	others := p.Others()
+	answers := make([]*auditlog.Part, len(others))
+	var asking sync.WaitGroup
+	for i, m := range others {
+		asking.Go(func() { answers[i] = p.askAudit(ctx, m, auditQueryOf(by, cursor[m.Name], limit)) })
+	}
+	asking.Wait()
+	parts := map[string]*auditlog.Part{p.Name(): &own}
+	for i, m := range others {
+		parts[m.Name] = cmp.Or(parts[m.Name], answers[i])
+	}
+	if s := p.service.Load(); s != nil { // gossip forgets the members that are down
+		for _, m := range s.replica.Peers.Members(p.Now()) {
+			if parts[m.Name] == nil && m.Gone == "" && !m.Self {
+				parts[m.Name] = nil
+			}
+		}
+	}
+	page := auditlog.Merge(parts, cursor, limit)
+	page.Node = p.Name()
+	return page, nil
+}
+
+// askAudit returns nil if a peer gives no answer.
+func (p *Process) askAudit(ctx context.Context, m membership.Member, q auditQuery) *auditlog.Part {
+	query, _ := json.Marshal(q) // a query has a JSON form
+	part := new(auditlog.Part)
+	answer, err := p.AskAuditLog(ctx, m, query)
+	if err == nil {
+		err = json.Unmarshal(answer, part)
+	}
+	if err != nil {
+		p.Logger.Debug("cannot read the audit log of a peer", "peer", m.Name, "error", err)
+		return nil
+	}
+	return part
 }

@@ -312,7 +312,11 @@ func (s *Service) TopUp(ctx context.Context, tenant, space string, in wire.TopUp
 	}
 	s.lines.Wake(waiting.Line{Tenant: tenant, Agent: q.Agent})
 	out = wire.TopUp{ID: in.ID, Amount: rule.Unit.Decimal(done.Amount), At: wire.Time(done.At), Repeated: !added}
-	out.Budget, err = s.spendingOf(tenant).budget(q.Agent, rule)
+	sp := s.spendingOf(tenant)
+	if amount > 0 {
+		out.Effect = sp.stillDenied(q.Agent, nil)
+	}
+	out.Budget, err = sp.budget(q.Agent, rule)
 	return out, err
 }
 

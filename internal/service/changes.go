@@ -16,6 +16,9 @@ import (
 
 // Change implements api.Teams.
 func (s *Service) Change(ctx context.Context, c api.ChangeCall, in wire.Change) (wire.Changed, error) {
+	if in.Recount {
+		return s.recount(ctx, c)
+	}
 	if in.Reset != nil {
 		return s.reset(ctx, c, in.Reset)
 	}
@@ -35,7 +38,7 @@ type derivation struct {
 
 // change checks a change of policies, finds its effects, and makes it unless the call is a dry run.
 func (s *Service) change(ctx context.Context, c api.ChangeCall, in wire.Change, from derivation) (out wire.Changed, err error) {
-	edit := replica.Edit{Rename: in.Rename, Put: in.Put, Delete: in.Delete, Fields: from.fields, RevokesKeys: in.RevokeKeys}
+	edit := replica.Edit{Rename: in.Rename, Put: in.Put, Delete: in.Delete, Fields: from.fields, RevokesKeys: in.RevokeKeys, CountsUsage: in.CountUsage}
 	keys := s.liveKeys(c.Tenant)
 	var ending []access.Key
 	if in.RevokeKeys {
@@ -64,10 +67,40 @@ func (s *Service) change(ctx context.Context, c api.ChangeCall, in wire.Change, 
 	if err := s.revokeAll(ctx, c.By, ending); err != nil { // first, so that no key ever lives without its budget
 		return wire.Changed{}, err
 	}
+	suspended := s.suspendedAmong(c.Tenant, in.Delete)
 	_, wait, err := s.replica.Config.EditPolicies(s.Now(), c.Tenant, edit, check)
 	if err == nil && in.CountUsage {
 		wait, err = s.countUsage(c.Tenant, found.newBudgets, wait)
 	}
+	if err == nil && in.RevokeKeys {
+		err = s.writeEach(ctx, c.Tenant, suspended, s.replica.Buckets.EndSuspension)
+	}
+	return out, s.Durably(ctx, wait, err)
+}
+
+// recount adds to each budget of money what it lacks of the bill of its period.
+func (s *Service) recount(ctx context.Context, call api.ChangeCall) (out wire.Changed, err error) {
+	end, err := s.turns.take(ctx, call.Tenant)
+	if err != nil {
+		return out, err
+	}
+	defer end()
+	set := s.replica.Buckets.Policies()
+	c := &comparison{spending: s.spendingOf(call.Tenant), after: set.Table(call.Tenant), countUsage: true, recounts: true}
+	c.table = c.after
+	for _, p := range set.Policies(call.Tenant) {
+		if c.after.Named(p.Name) == nil {
+			continue
+		}
+		if err := c.findNewBudgets(ctx, &p); err != nil {
+			return out, apiError(err)
+		}
+	}
+	out.Effects = c.effects
+	if call.DryRun {
+		return out, nil
+	}
+	wait, err := s.countUsage(call.Tenant, c.newBudgets, commit.Wait{})
 	return out, s.Durably(ctx, wait, err)
 }
 
@@ -108,6 +141,11 @@ func (s *Service) checkDraft(d *replica.Draft, keys keysByPolicy) error {
 	if wanted > have && s.countedPolicies(d) > s.MaxPolicies {
 		return fmt.Errorf("%w: the tenant has %d policies, and the maximum is %d; delete one, or let one match several agents",
 			api.ErrConflict, have, s.MaxPolicies)
+	}
+	for name := range d.Rename {
+		if stop := s.replica.Buckets.StopOf(d.Tenant, name); stop != nil && stop.Team && stop.Agent == name {
+			return fmt.Errorf("%w: the team %q is stopped, and a new name would end that: resume it first", api.ErrConflict, name)
+		}
 	}
 	if err := s.checkReleases(d); err != nil {
 		return err
@@ -181,8 +219,18 @@ func (s *Service) reset(ctx context.Context, c api.ChangeCall, in *wire.Reset) (
 			return out, fmt.Errorf("%w: %q has no budget of its own that a reset would fill%s", api.ErrNotFound, in.Owner, teamHint(matching))
 		}
 	}
-	if out.Effects, err = sp.forgetting(agent, rules); err != nil || c.DryRun {
+	if out.Effects, err = sp.forgetting(agent, rules); err != nil {
 		return out, apiError(err)
+	}
+	if e := sp.stillDenied(agent, rules); e.Kind != "" {
+		out.Effects = append(out.Effects, e)
+	}
+	if in.Scope == ratelimit.ScopeAgent && matching.Policy.Parent != "" && len(s.liveKeys(c.Tenant)[agent]) > 0 { // as for a deletion
+		out.Effects = append(out.Effects, effectf(wire.EffectKeyStays, agent,
+			"%s stays a member of %s, with a valid API key. To end both, use clawd team remove.", agent, matching.Policy.Parent))
+	}
+	if c.DryRun {
+		return out, nil
 	}
 	wait, err := write()
 	return out, s.Durably(ctx, wait, err)

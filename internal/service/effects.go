@@ -21,6 +21,8 @@ type comparison struct {
 	draft         *replica.Draft
 	before, after *ratelimit.Table
 	countUsage    bool
+	recounts      bool            // there is no draft, and each budget counts as new
+	known         map[string]bool // by pattern: whether it matches a known model
 
 	effects []wire.Effect
 	// newBudgets are the budgets that the change begins, and whose owners were billed more than those budgets have counted.
@@ -57,7 +59,10 @@ func (s *Service) compare(ctx context.Context, d *replica.Draft, countUsage bool
 		if err := c.findNewBudgets(ctx, is); err != nil {
 			return nil, err
 		}
+		c.findIdlePatterns(was, is)
+		c.findHiddenRaise(was, is)
 	}
+	c.findWithoutBudget()
 	return c, nil
 }
 
@@ -251,14 +256,14 @@ func (c *comparison) findNewBudgets(ctx context.Context, p *ratelimit.Policy) er
 	return nil
 }
 
-// newOwners returns the group or the agents for which a budget of a policy is new.
+// newOwners returns the group or the agents for which a budget of a policy, or its period, is new.
 func (c *comparison) newOwners(p *ratelimit.Policy, rule *ratelimit.Rule) (owners []string, err error) {
-	counted := func(earlier []*ratelimit.Rule) bool {
-		was := successorOf(rule, earlier)
-		return was != nil && was.Budget != nil && was.Unit == rule.Unit
+	counted := func(owner string) bool {
+		was := c.earlierBudget(owner, rule)
+		return was != nil && was.Budget.Every() == rule.Budget.Every()
 	}
 	if rule.Scope == ratelimit.ScopeGroup {
-		if counted(c.before.Shared(c.draft.NameBefore(p.Name))) {
+		if counted(p.Name) {
 			return nil, nil
 		}
 		return []string{p.Name}, nil
@@ -271,20 +276,52 @@ func (c *comparison) newOwners(p *ratelimit.Policy, rule *ratelimit.Rule) (owner
 		agents = c.all
 	}
 	for _, agent := range agents {
-		was, _ := c.before.Lookup(agent)
 		is, _ := c.after.Lookup(agent)
-		if slices.Contains(is.Plan.Rules, rule) && !counted(was.Plan.Rules) {
+		if slices.Contains(is.Plan.Rules, rule) && !counted(agent) {
 			owners = append(owners, agent)
 		}
 	}
 	return owners, nil
 }
 
+// earlierBudget returns the form that a budget of an agent or a group had before the change, or nil.
+func (c *comparison) earlierBudget(owner string, rule *ratelimit.Rule) *ratelimit.Rule {
+	if c.recounts {
+		return nil
+	}
+	applied, _ := c.before.Lookup(owner)
+	rules := applied.Plan.Rules
+	if rule.Scope == ratelimit.ScopeGroup {
+		rules = c.before.Shared(c.draft.NameBefore(owner))
+	}
+	if was := successorOf(rule, rules); was != nil && was.Budget != nil && was.Unit == rule.Unit {
+		return was
+	}
+	return nil
+}
+
+// spentInPeriod returns what a new budget has to count: the bill of its period, and what its earlier
+// form has counted without a bill, such as open calls. The day of such spending is unknown.
+func (c *comparison) spentInPeriod(owner string, rule *ratelimit.Rule) (rating.Nano, error) {
+	spent, err := c.billedInPeriod(owner, rule)
+	was := c.earlierBudget(owner, rule)
+	if err != nil || was == nil || !followsDays(was) {
+		return spent, err
+	}
+	billed, err := c.billedInPeriod(owner, was)
+	if err != nil {
+		return 0, err
+	}
+	used, _, err := c.measure(owner, was)
+	spent.Add(max(rating.Nano(used)-billed, 0))
+	return spent, err
+}
+
 func (c *comparison) addNewBudget(ctx context.Context, name string, rule *ratelimit.Rule, owners []string) error {
 	var missing rating.Nano
 	var spenders []string
 	for _, owner := range owners {
-		billed, err := c.billedInPeriod(owner, rule)
+		billed, err := c.spentInPeriod(owner, rule)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
@@ -312,7 +349,11 @@ func (c *comparison) addNewBudget(ctx context.Context, name string, rule *rateli
 	if c.countUsage {
 		e.Kind, verb = wire.EffectUsageCounted, "begins with"
 	}
-	c.add(e, "The new budget %s %s that %s spent %s.", verb, c.text(rule, int64(missing)), who, runningPeriod(rule))
+	subject := "The new budget " + verb
+	if c.recounts {
+		subject = "The budget also counts"
+	}
+	c.add(e, "%s %s that %s spent %s.", subject, c.text(rule, int64(missing)), who, runningPeriod(rule))
 	return nil
 }
 

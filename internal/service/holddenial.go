@@ -80,6 +80,10 @@ func (s *Service) denialText(q *hold.Request, cause wire.Cause, l *ratelimit.Lim
 	if need > 0 {
 		state += ", and the call may use " + text(need)
 	}
+	payer := q.Agent
+	if p, _, _ := s.replica.Buckets.Policies().Policy(q.Tenant, r.Policy); p.Team && r.Scope == ratelimit.ScopeGroup {
+		payer = fmt.Sprintf("the team %s of %s", p.Name, q.Agent)
+	}
 	switch {
 	case cause == wire.CauseTooLarge:
 		return fmt.Sprintf("%s may not make calls: limit %s is 0", q.Agent, r.Label)
@@ -89,15 +93,15 @@ func (s *Service) denialText(q *hold.Request, cause wire.Cause, l *ratelimit.Lim
 		return fmt.Sprintf("this node lacks the rights to %s of limit %s: if that lasts, see clawd explain %s",
 			text(need), r.Label, q.Agent)
 	case cause == wire.CauseBudget && r.Prepaid():
-		return fmt.Sprintf("%s has used up its prepaid balance: %s; it needs a top-up", q.Agent, state)
+		return fmt.Sprintf("%s has used up its prepaid balance: %s; it needs a top-up", payer, state)
 	case cause == wire.CauseBudget:
 		again := time.UnixMilli(r.Budget.Period(l.Reading.At).End).In(r.Budget.Zone()).Format("2006-01-02 15:04 MST")
 		return fmt.Sprintf("%s has used up its budget: %s; the budget starts again at %s, when its %s limit resets",
-			q.Agent, state, again, periodNames[r.Budget.Every()])
+			payer, state, again, periodNames[r.Budget.Every()])
 	case r.Unit == ratelimit.Concurrency:
 		return fmt.Sprintf("%s has to wait for open calls: limit %s allows %d at once", q.Agent, r.Label, l.Capacity/ratelimit.Token)
 	}
-	return fmt.Sprintf("%s has used up its budget: %s; try again in %s", q.Agent, state, waitText(l.RetryAfter))
+	return fmt.Sprintf("%s has used up its budget: %s; try again in %s", payer, state, waitText(l.RetryAfter))
 }
 
 func waitText(d time.Duration) string {

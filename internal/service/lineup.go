@@ -25,6 +25,10 @@ func (s *Service) ApplyLineup(ctx context.Context, c api.ChangeCall, in wire.Lin
 	if err != nil {
 		return out, err
 	}
+	suspended, err := s.planSuspensions(plan)
+	if err != nil {
+		return out, err
+	}
 	records, err := s.memberKeys(c, plan.keyed...)
 	if err != nil {
 		return out, err
@@ -42,10 +46,17 @@ func (s *Service) ApplyLineup(ctx context.Context, c api.ChangeCall, in wire.Lin
 		}
 	}
 	out.Effects = append(out.Effects, revocations...)
+	out.Edits = append(out.Edits, suspended.edits...)
 	if c.DryRun {
 		return out, nil
 	}
 	if err := s.revokeAll(ctx, c.By, replaced); err != nil {
+		return out, err
+	}
+	if err := s.writeEach(ctx, c.Tenant, suspended.begin, s.replica.Buckets.Suspend); err != nil {
+		return out, err
+	}
+	if err := s.writeEach(ctx, c.Tenant, suspended.end, s.replica.Buckets.EndSuspension); err != nil {
 		return out, err
 	}
 	out.Keys, err = s.issueAll(ctx, records)
@@ -60,6 +71,7 @@ type lineupPlan struct {
 	spellings spellings
 	teams     map[string]bool // that the lineup lists
 	members   map[string]bool // that it lists or removes
+	present   map[string]bool // that it lists
 
 	change wire.Change
 	fields policy.Fields
@@ -69,7 +81,10 @@ type lineupPlan struct {
 func planLineup(set *policy.Set, c api.ChangeCall, in *wire.Lineup) (*lineupPlan, error) {
 	r := &lineupPlan{
 		in: in, call: c, set: set, spellings: spellingsOf(set, c.Tenant), teams: make(map[string]bool), members: make(map[string]bool),
-		change: wire.Change{CountUsage: true, RevokeKeys: true},
+		present: make(map[string]bool), change: wire.Change{CountUsage: true, RevokeKeys: true},
+	}
+	if err := new(ratelimit.Policy).SetBudgets(in.DefaultBudget); err != nil {
+		return nil, api.Invalid("default_budget", "is invalid: %v", err)
 	}
 	if err := eachEntry("teams", in.Teams, r.putTeam); err != nil {
 		return nil, err
@@ -79,9 +94,6 @@ func planLineup(set *policy.Set, c api.ChangeCall, in *wire.Lineup) (*lineupPlan
 	}
 	if err := eachEntry("remove", in.Remove, r.remove); err != nil {
 		return nil, err
-	}
-	if in.Prune {
-		r.prune()
 	}
 	return r, nil
 }
@@ -144,6 +156,10 @@ func (r *lineupPlan) putMember(in wire.LineupMember) error {
 			return err
 		}
 	}
+	r.present[p.Name] = true
+	if isNew && in.Budget == nil && r.in.DefaultBudget != "" {
+		in.Budget = &r.in.DefaultBudget
+	}
 	p.Parent = cmp.Or(in.Team, p.Parent)
 	if getsKey := r.in.Keys != "" && (isNew || r.in.Keys != wire.KeysForAdded); getsKey {
 		if err := checkKeyHolder(&p); err != nil {
@@ -181,17 +197,13 @@ func (r *lineupPlan) remove(name string) error {
 	return r.list(p.Name)
 }
 
-// prune removes the people that the lineup lacks. Patterns and the children of plain policies that it does not list are no people.
-func (r *lineupPlan) prune() {
-	table := r.set.Table(r.call.Tenant)
-	for _, p := range r.set.Policies(r.call.Tenant) {
-		parent, _, _ := r.set.Policy(r.call.Tenant, p.Parent)
-		inTeam := parent.Team || r.teams[p.Parent]
-		isPerson := inTeam && !table.IsParent(p.Name) && !glob.IsPattern(p.Match)
-		if isPerson && !r.members[p.Name] {
-			r.change.Delete = append(r.change.Delete, p.Name)
-		}
-	}
+// prunes reports whether a policy is that of a person whom the lineup lacks. Patterns and the
+// children of plain policies that the lineup does not list are no people.
+func (r *lineupPlan) prunes(p *ratelimit.Policy) bool {
+	parent, _, _ := r.set.Policy(r.call.Tenant, p.Parent)
+	inTeam := parent.Team || r.teams[p.Parent]
+	isPerson := inTeam && !r.set.Table(r.call.Tenant).IsParent(p.Name) && !glob.IsPattern(callingName(p))
+	return r.in.Prune && isPerson && !r.members[p.Name]
 }
 
 func (r *lineupPlan) list(member string) error {

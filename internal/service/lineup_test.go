@@ -67,7 +67,9 @@ func TestALineupChangesOnlyWhatDiffers(t *testing.T) {
 	in.Members = []wire.LineupMember{{Name: "ada", Team: "blue"}}
 	o.apply(in, "changed blue: limit from $20.00 per month in Asia/Tokyo to $30.00 per month in Asia/Tokyo", "moved ada: team from red to blue")
 	in.Prune = true
-	o.apply(in, "removed bob: team blue")
+	o.apply(in, "suspended bob: team blue; removed in 7 days")
+	o.apply(in)
+	o.apply(wire.Lineup{Remove: []string{"bob"}}, "removed bob: team blue")
 	o.expectLive(keys, false, false, true)
 }
 

@@ -39,6 +39,10 @@ type Options struct {
 	Notify    func(webhook.Event) // must not block
 	Random    io.Reader           // of the secrets of API keys; default crypto/rand
 
+	// Audit logs a change that no caller has made. AskAuditLog calls AnswerAudit of a peer.
+	Audit       func(wire.AuditEntry)
+	AskAuditLog func(ctx context.Context, m membership.Member, query []byte) ([]byte, error)
+
 	StrictAuth  bool            // reject API keys while the node does not reach a majority
 	BecameReady <-chan struct{} // closed when the node is ready for the first time
 

@@ -26,6 +26,18 @@ type offices struct {
 	admin api.ChangeCall
 }
 
+// agreeOnRights does what the loops of real nodes do for strict limits.
+func (c *company) agreeOnRights() {
+	for range 4 {
+		for _, h := range c.Nodes {
+			if _, _, err := h.Rights.Prepare(c.Now); err != nil {
+				c.T.Fatal(err)
+			}
+		}
+		c.Settle()
+	}
+}
+
 // newOffices begins with the team red, which has $10 a month.
 func newOffices(t *testing.T) *offices {
 	o := &offices{company: newCompany(t, 2)}
@@ -36,14 +48,7 @@ func newOffices(t *testing.T) *offices {
 	}
 	o.a = o.services[0]
 	o.b = o.services[1]
-	for range 4 {
-		for _, h := range o.Nodes {
-			if _, _, err := h.Rights.Prepare(o.Now); err != nil {
-				t.Fatal(err)
-			}
-		}
-		o.Settle()
-	}
+	o.agreeOnRights()
 	owner, _ := o.a.Guard.Identify(nil, true, o.Now.Wall)
 	key := must(o.a.CreateAPIKey(t.Context(), owner, wire.NewAPIKey{Role: "admin"}))
 	o.admin.Tenant = api.DefaultTenant

@@ -11,10 +11,16 @@ import (
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// StopAgent implements api.Agents.
+// StopAgent implements api.Agents. stop.Team reports that the caller may stop and see teams.
 func (s *Service) StopAgent(ctx context.Context, tenant string, stop wire.Stop) (wire.Stop, error) {
-	stored, wait, err := s.replica.Buckets.StopAgent(s.Now(), tenant, bucket.Stop{Agent: stop.Agent, Reason: stop.Reason, By: stop.StoppedBy})
-	return stopOf(&stored), s.Durably(ctx, wait, err)
+	isTeam := stop.Team && s.replica.Buckets.Policies().Table(tenant).IsParent(stop.Agent)
+	order := bucket.Stop{Agent: stop.Agent, Reason: stop.Reason, By: stop.StoppedBy, Team: isTeam}
+	stored, wait, err := s.replica.Buckets.StopAgent(s.Now(), tenant, order)
+	out := stopOf(&stored)
+	if stop.Team {
+		out.Effect = s.effectOfStop(tenant, stop.Agent)
+	}
+	return out, s.Durably(ctx, wait, err)
 }
 
 // ResumeAgent implements api.Agents.
@@ -37,7 +43,7 @@ func (s *Service) ListStops(_ context.Context, page api.Page) ([]wire.Stop, bool
 }
 
 func stopOf(s *bucket.Stop) wire.Stop {
-	return wire.Stop{Agent: s.Agent, Reason: s.Reason, StoppedAt: wire.Time(s.At), StoppedBy: s.By}
+	return wire.Stop{Agent: s.Agent, Reason: s.Reason, StoppedAt: wire.Time(s.At), StoppedBy: s.By, Team: s.Team}
 }
 
 // stoppedError is the answer to an interim report of a hold whose agent is stopped. What the report says was used counts.

@@ -20,15 +20,24 @@ const (
 // and by how many nodes the quotas of tenants are shared.
 func (s *Service) AccessLoop(ctx context.Context) error {
 	sinceCollection := time.Duration(0)
+	inContact := false // since the last collection, so that the node knows who was resumed
 	update := func() {
 		members := s.replica.Peers.Members(s.Now())
-		s.Guard.Doubt(s.StrictAuth && !replication.ReachesMajority(members, maxSilence))
+		hasMajority := replication.ReachesMajority(members, maxSilence)
+		inContact = inContact && hasMajority
+		s.Guard.Doubt(s.StrictAuth && !hasMajority)
 		for _, t := range s.Guard.Tenants() {
 			t.Share(aliveMembers(members))
 		}
 		if sinceCollection += majorityInterval; sinceCollection >= collectKeysInterval {
 			sinceCollection = 0
 			s.CollectKeys()
+			if inContact {
+				removing, cancel := context.WithTimeout(ctx, maxSilence) // a stalled disk must not stall the guard
+				s.removeSuspended(removing)
+				cancel()
+			}
+			inContact = hasMajority
 		}
 	}
 	update()

@@ -21,20 +21,26 @@ import (
 
 // ListTeams implements api.Teams.
 func (s *Service) ListTeams(ctx context.Context, page api.Page) (teams []wire.Team, more bool, err error) {
+	set, sp := s.replica.Buckets.Policies(), s.spendingOf(page.Tenant)
+	policies := set.Policies(page.Tenant)
+	isListed := func(p ratelimit.Policy) bool {
+		return p.Name > page.After && strings.HasPrefix(p.Name, page.Prefix) && sp.table.IsParent(p.Name)
+	}
+	if !slices.ContainsFunc(policies, isListed) {
+		return nil, false, nil
+	}
 	end, err := s.turns.take(ctx, page.Tenant)
 	if err != nil {
 		return nil, false, err
 	}
 	defer end()
-	set, sp := s.replica.Buckets.Policies(), s.spendingOf(page.Tenant)
-	policies := set.Policies(page.Tenant)
 	members := make(map[string]int)
 	for i := range policies {
 		members[policies[i].Parent]++
 	}
 	for i := range policies {
 		p := &policies[i]
-		if p.Name <= page.After || !strings.HasPrefix(p.Name, page.Prefix) || !sp.table.IsParent(p.Name) {
+		if !isListed(*p) {
 			continue
 		}
 		if len(teams) == page.Limit {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,6 +20,10 @@ const usualPeriod = "month"
 var (
 	budgetLike = regexp.MustCompile(`budget|allowance|(^|spend|spending|cost|team|ly)(limit|cap$|capusd)`)
 	teamLike   = regexp.MustCompile(`team|department|dept|group`)
+	personLike = regexp.MustCompile(`member|person|user|individual`)
+	capLike    = regexp.MustCompile(`limit|cap`)
+	// mayBeBudget matches the headers under which an amount could be meant as a budget.
+	mayBeBudget = regexp.MustCompile(`(?i)limit|quota|ceiling|credit|allocat|spend|amount|monthly|per month|\b(cap|max|maximum|usd|eur|gbp)\b|[$€£]`)
 	// budgetWords say nothing about the unit or the period of a budget.
 	budgetWords = regexp.MustCompile(`budgets?|allowance|limit|cap|amount|max(imum)?|spend(ing)?|team|department|dept|group|` +
 		`person(al)?|member|user|individual|own|\b(ai|llm|api|a)\b`)
@@ -31,13 +36,33 @@ var (
 
 // budgetMeaning returns whose budgets a header announces, or "".
 func budgetMeaning(header string) string {
-	switch key := tabular.Key(header); {
-	case !budgetLike.MatchString(key):
+	key := tabular.Key(header)
+	_, err := (&budgetColumn{currency: new(string)}).readWords(header)
+	isPlainLimit := err == nil && capLike.MatchString(key) // unlike "Storage limit"
+	switch {
+	case !budgetLike.MatchString(key) && !isPlainLimit:
 		return ""
-	case teamLike.MatchString(key):
+	case teamLike.MatchString(key) && !personLike.MatchString(key):
 		return "team_budget"
 	}
 	return "budget"
+}
+
+// checkNoBudgetIsIgnored returns an error if an unused column has amounts that may be budgets.
+func checkNoBudgetIsIgnored(t *tabular.Reader, used []int) error {
+	isAmount := func(cell string) bool {
+		c := budgetColumn{numbers: new(tabular.Numbers), currency: new(string)}
+		_, err := c.readMoney(cell)
+		_, unclear := errors.AsType[*tabular.AmbiguousError](err)
+		return err == nil || unclear
+	}
+	for i, name := range t.Columns {
+		isOther := slices.Contains(used, i) || budgetMeaning(name) != "" || strings.Contains(tabular.Key(name), "storage")
+		if !isOther && mayBeBudget.MatchString(name) && slices.ContainsFunc(t.Values(i), isAmount) {
+			return fmt.Errorf("the column %q may have budgets: name it such as \"Monthly budget\", or ignore it with --columns budget=-", name)
+		}
+	}
+	return nil
 }
 
 // budgetColumn reads budgets as people write them in a spreadsheet. The columns of a file share numbers and currency.

@@ -16,7 +16,7 @@ import (
 )
 
 // PeopleColumns are the meanings that the columns of a file of people can have.
-var PeopleColumns = []string{"person", "team", "budget", "team_budget", "models"}
+var PeopleColumns = []string{"person", "team", "budget", "team_budget", "models", "state"}
 
 // peopleHeaders are the keys of the usual headers, the best first. A login comes before a name, which two people can share.
 var peopleHeaders = map[string][]string{
@@ -39,6 +39,8 @@ type People struct {
 	Input  trace.Input
 	// Lines has the line of each entry of Lineup, by its position in a request, such as members[3].
 	Lines map[string]int
+	// Disabled and WithoutTeam are the rows that count as absent.
+	Disabled, WithoutTeam Skipped
 }
 
 // peopleFile is People in the making.
@@ -71,12 +73,12 @@ func ReadPeople(t *tabular.Reader, given map[string]string) (*People, error) {
 		if err != nil {
 			return nil, err
 		}
-		if f.Input.Rows == wire.MaxLineup {
-			return nil, fmt.Errorf("the file has more than %d people, which is the maximum of a tenant", wire.MaxLineup)
-		}
 		f.Input.Rows++
 		if err := f.readRow(&row); err != nil {
 			bad = append(bad, fmt.Errorf("line %d: %w", row.Line, err))
+		}
+		if len(f.Lineup.Members) > wire.MaxLineup {
+			return nil, fmt.Errorf("the file has more than %d people, which is the maximum of a tenant", wire.MaxLineup)
 		}
 	}
 	if len(bad) > 0 {
@@ -118,6 +120,11 @@ func (f *peopleFile) readHeader(given map[string]string) error {
 		}
 		f.Input.Columns = append(f.Input.Columns, trace.Column{Name: meaning, From: from})
 	}
+	if _, found := f.columns["budget"]; !found && given["budget"] == "" {
+		if err := checkNoBudgetIsIgnored(t, used); err != nil {
+			return err
+		}
+	}
 	f.noteIgnored(used)
 	return t.Use(used...)
 }
@@ -141,6 +148,8 @@ func (f *peopleFile) find(meaning string, given map[string]string) (int, error) 
 		return -1, nil
 	case given[meaning] != "":
 		return f.table.Column(given[meaning])
+	case meaning == "state":
+		return findState(f.table), nil
 	case peopleHeaders[meaning] != nil:
 		return f.table.Find(peopleHeaders[meaning]...), nil
 	}
@@ -177,6 +186,9 @@ func (f *peopleFile) cells(row *tabular.Row) (map[string]string, error) {
 func (f *peopleFile) readRow(row *tabular.Row) error {
 	cells, err := f.cells(row)
 	if err != nil {
+		return err
+	}
+	if skipped, err := f.skips(cells); skipped || err != nil {
 		return err
 	}
 	m := wire.LineupMember{Name: cells["person"], Team: cells["team"]}

@@ -47,12 +47,21 @@ func lineupText(text string) string {
 
 func TestFilesOfPeople(t *testing.T) {
 	for text, want := range map[string]string{
-		"displayName,userPrincipalName,department\nA,a@example.com,R&D":                         "R&D R&D:a@example.com",
-		"First Name [Required],Email Address [Required],Department,Storage limit\nA,a@b,t,30GB": "t t:a@b",
-		"Name\tTeam\tDaily limit\n a \tt\t$1,500\nNan\tt\t20 per week":                          "USD t t:a(1500/day) t:Nan(20/week)",
-		"Name;Team;Budget;Team budget (EUR)\na;t;1.500;\nb;t;;2.000,50 €":                       "EUR t(2000.5/month) t:a(1500/month) t:b",
-		"user,team,budget,models\na,t,None,All\nb,t,0,gpt-5* !gpt-5-pro":                        "t t:a()[] t:b(0/month)[gpt-5* !gpt-5-pro]",
-		"user;team;budget\na;t;5/day@Asia/Tokyo\nb;t;5/day,tokens=9/month":                      "t t:a(5/day@Asia/Tokyo) t:b(5/day,tokens=9/month)",
+		"userPrincipalName,accountEnabled,department\na,True,t\nb,False,u\nroom,True,":                      "t t:a",
+		"Email,Status [READ ONLY],2sv Enrolled [READ ONLY],Department\na,Active,True,t\nb,Suspended,True,t": "t t:a",
+		"Username,Status,Department\na,DEPROVISIONED,u\na,LOCKED_OUT,t\nc,STAGED,t":                         "t t:a",
+		"user,suspended,team\na,false,t\nb,true,t":                                                          "t t:a",
+		"user,status,team\na,part-time,t":                                                                   "t t:a",
+		"user,team,Personal limit\na,t,5":                                                                   "t t:a(5/month)",
+		"user,team,Daily AI limit\na,t,5":                                                                   "t t:a(5/day)",
+		"user,team,Cap per week\na,t,5":                                                                     "t t:a(5/week)",
+		"user,team,Budget per team member\na,t,5":                                                           "t t:a(5/month)",
+		"displayName,userPrincipalName,department\nA,a@example.com,R&D":                                     "R&D R&D:a@example.com",
+		"First Name [Required],Email Address [Required],Department,Storage limit\nA,a@b,t,30GB":             "t t:a@b",
+		"Name\tTeam\tDaily limit\n a \tt\t$1,500\nNan\tt\t20 per week":                                      "USD t t:a(1500/day) t:Nan(20/week)",
+		"Name;Team;Budget;Team budget (EUR)\na;t;1.500;\nb;t;;2.000,50 €":                                   "EUR t(2000.5/month) t:a(1500/month) t:b",
+		"user,team,budget,models\na,t,None,All\nb,t,0,gpt-5* !gpt-5-pro":                                    "t t:a()[] t:b(0/month)[gpt-5* !gpt-5-pro]",
+		"user;team;budget\na;t;5/day@Asia/Tokyo\nb;t;5/day,tokens=9/month":                                  "t t:a(5/day@Asia/Tokyo) t:b(5/day,tokens=9/month)",
 	} {
 		if got := lineupText(text); got != want {
 			t.Errorf("%q is %s, want %s", text, got, want)
@@ -74,6 +83,8 @@ func TestBadFilesOfPeople(t *testing.T) {
 		"person,team,annual budget\na,t,5":                 `"annual budget" cannot be read`,
 		"person,team,token budget\na,t,5":                  `"token budget" cannot be read`,
 		"person,team,daily budget,monthly budget\na,t,5,9": "--columns budget=NAME",
+		"person,team,Claude quota\na,t,5":                  "--columns budget=-",
+		"person,team,status\na,t,active\nb,t,gone":         "--columns state=-",
 		"person,unit\na,t":                                 "--columns team=NAME",
 	} {
 		if got := lineupText(text); !strings.Contains(got, want) {
@@ -102,7 +113,7 @@ func TestPeopleInEveryForm(t *testing.T) {
 	})
 }
 
-// Each row of an accepted file is a member with its line and its team.
+// Each row of an accepted file is skipped, or a member with its line and its team.
 func FuzzPeople(f *testing.F) {
 	f.Add("person,team,budget,team budget,models\na,t,\"$1,500.00\",5/day@UTC,gpt*\nb,u,none,,all\n")
 	f.Fuzz(func(t *testing.T, text string) {
@@ -110,7 +121,7 @@ func FuzzPeople(f *testing.F) {
 		if err != nil {
 			return
 		}
-		for i := range people.Input.Rows {
+		for i := range people.Input.Rows - people.Disabled.Count - people.WithoutTeam.Count {
 			m := people.Lineup.Members[i]
 			if m.Name == "" || m.Name != strings.TrimSpace(m.Name) || m.Team == "" || people.Lines[fmt.Sprintf("members[%d]", i)] == 0 {
 				t.Fatalf("%+v", m)

@@ -126,6 +126,11 @@ const (
 	priorityPath = "/v1/priority"
 )
 
+// AuditLog asks a peer for a page of its audit log.
+func (c *Client) AuditLog(ctx context.Context, m membership.Member, query []byte) ([]byte, error) {
+	return c.ask(ctx, m, "/v1/audit-log", query)
+}
+
 // ask sends a request whose answer is one message.
 func (c *Client) ask(ctx context.Context, m membership.Member, path string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, PullSilence)

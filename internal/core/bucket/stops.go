@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/glob"
 	"github.com/openclaw/clawd/ratelimit"
@@ -20,6 +22,10 @@ type Stop struct {
 	Reason string `json:"reason"`
 	By     string `json:"by,omitempty"` // the caller who stopped it, if callers have API keys
 	At     int64  `json:"at"`           // unix ms
+	// Team makes the stop apply to all agents below the policy with its name.
+	Team bool `json:"team,omitempty"`
+	// SuspendedAt is when an import began to lack the person, in unix ms; see Suspend.
+	SuspendedAt int64 `json:"suspended_at,omitempty"`
 	// IsBreak reports that nobody has stopped the agent: it has lost its team or its budget; see policy.Break.
 	IsBreak bool `json:"-"`
 }
@@ -41,8 +47,9 @@ func (s *Stop) Deny(q *ratelimit.Request) ratelimit.Decision {
 type stopTable map[string]tenantStops
 
 type tenantStops struct {
-	byName map[string]*Stop
-	match  *glob.Table[*Stop]
+	byName   map[string]*Stop
+	match    func() *glob.Table[*Stop] // built on first use, because an import changes thousands of stops
+	hasTeams bool                      // one of the stops may be that of a team
 }
 
 // StopOf returns the stop that applies to an agent, or nil. Every decision asks, and there are hardly ever any stops.
@@ -57,7 +64,7 @@ func (t *Table) mayStop() bool { return t.stops.Load() != nil || t.policies.Load
 
 func (t *Table) findStop(tenant, agent string) *Stop {
 	if stops := t.stops.Load(); stops != nil {
-		if stop := stops.of(tenant, agent); stop != nil {
+		if stop := stops.of(t.policies.Load(), tenant, agent); stop != nil {
 			return stop
 		}
 	}
@@ -68,13 +75,21 @@ func (t *Table) findStop(tenant, agent string) *Stop {
 	return &Stop{Agent: b.Name, Reason: b.Cause + "; an administrator repairs this with: " + b.Command, IsBreak: true}
 }
 
-func (t *stopTable) of(tenant, agent string) *Stop {
+func (t *stopTable) of(policies *policy.Set, tenant, agent string) *Stop {
 	of, ok := (*t)[tenant]
 	if !ok {
 		return nil
 	}
-	stop, _, _ := of.match.Lookup(agent)
-	return stop
+	if stop, _, _ := of.match().Lookup(agent); stop != nil || !of.hasTeams {
+		return stop
+	}
+	c, _ := policies.Table(tenant).Lookup(agent)
+	for _, team := range c.Plan.Chain {
+		if stop := of.byName[team]; stop != nil && stop.Team {
+			return stop
+		}
+	}
+	return nil
 }
 
 // stopChanged replaces the stops of a tenant.
@@ -84,6 +99,7 @@ func (t *Table) stopChanged(_ commit.Tx, k crdt.RegisterKey, reg crdt.Register) 
 		next = maps.Clone(*have)
 	}
 	byName := maps.Clone(next[k.Tenant].byName)
+	hasTeams := next[k.Tenant].hasTeams
 	delete(byName, k.Name)
 	if !reg.Deleted {
 		if byName == nil {
@@ -94,14 +110,18 @@ func (t *Table) stopChanged(_ commit.Tx, k crdt.RegisterKey, reg crdt.Register) 
 			t.regs.NoteUnreadable() // the agent stays stopped: a newer node has written more than this one reads
 		}
 		byName[k.Name] = stop
+		hasTeams = hasTeams || stop.Team
 	}
 	delete(next, k.Tenant)
 	if len(byName) > 0 {
-		entries := make([]glob.Entry[*Stop], 0, len(byName))
-		for name, stop := range byName {
-			entries = append(entries, glob.Entry[*Stop]{Pattern: name, Name: name, Value: stop})
-		}
-		next[k.Tenant] = tenantStops{byName, glob.NewTable(entries)}
+		match := sync.OnceValue(func() *glob.Table[*Stop] {
+			entries := make([]glob.Entry[*Stop], 0, len(byName))
+			for name, stop := range byName {
+				entries = append(entries, glob.Entry[*Stop]{Pattern: name, Name: name, Value: stop})
+			}
+			return glob.NewTable(entries)
+		})
+		next[k.Tenant] = tenantStops{byName, match, hasTeams}
 	}
 	if len(next) == 0 {
 		t.stops.Store(nil)
@@ -121,6 +141,8 @@ func (t *Table) StopAgent(now crdt.Instant, tenant string, s Stop) (stored Stop,
 	_, wait, err = t.regs.Update(now, stopKey(tenant, s.Agent), func(have crdt.Register, found bool) (crdt.Register, error) {
 		if before := new(Stop); found && !have.Deleted && json.Unmarshal(have.Value, before) == nil {
 			s.At = before.At
+			s.Team = s.Team || before.Team
+			s.SuspendedAt = before.SuspendedAt
 		}
 		value, err := json.Marshal(s)
 		return crdt.Register{Value: value}, err
@@ -136,6 +158,8 @@ func (t *Table) ResumeAgent(now crdt.Instant, tenant, agent string) (wait commit
 		}
 		if s := t.StopOf(tenant, agent); s != nil && s.IsBreak {
 			return have, fmt.Errorf("a stop of agent %q: %w; it is denied because %s", agent, errkind.NotFound, s.Reason)
+		} else if s != nil && s.Team {
+			return have, fmt.Errorf("a stop of agent %q: %w; its team %q is stopped, and must be resumed as a whole", agent, errkind.NotFound, s.Agent)
 		} else if s != nil {
 			return have, fmt.Errorf("a stop of agent %q: %w; it is stopped by the pattern %q, which must be resumed as a whole", agent,
 				errkind.NotFound, s.Agent)

@@ -11,6 +11,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/glob"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -25,6 +26,8 @@ type Edit struct {
 	Fields *policy.Fields
 	// RevokesKeys reports that the keys of the deleted members end with them.
 	RevokesKeys bool
+	// CountsUsage reports that the caller fills each budget of money with a new period from the bill.
+	CountsUsage bool
 }
 
 // Draft is a valid edit with the policies before and after it.
@@ -123,10 +126,33 @@ func (d *draft) put(p ratelimit.Policy) error {
 	}
 	if p.Several() {
 		p.Continue(&have, d.now)
+		if d.CountsUsage {
+			d.restartPeriods(&p, &have)
+		}
 		p.SetSince(&have, d.now)
 	}
 	d.set(p)
 	return nil
+}
+
+// restartPeriods gives a new sum to each budget of money that changes between days, weeks and
+// months. A budget for each of many agents keeps its sums, because bills may not name all of them.
+func (d *draft) restartPeriods(p, before *ratelimit.Policy) {
+	followsDays := func(l *ratelimit.LimitSpec) bool {
+		return l.Unit == ratelimit.Money && l.Window != nil && l.Window.Unit != ratelimit.Hourly
+	}
+	isParent := d.Before.Table(d.Tenant).IsParent(p.Name)
+	for i := range p.Limits {
+		l := &p.Limits[i]
+		isShared := l.Scope == ratelimit.ScopeGroup || l.Scope == "" && isParent
+		isOfOneAgent := !isParent && !glob.IsPattern(p.Match) && l.Scope != ratelimit.ScopeSession
+		hadOtherPeriod := func(e ratelimit.LimitSpec) bool {
+			return cmp.Or(e.Continued.Key, e.Name) == cmp.Or(l.Continued.Key, l.Name) && followsDays(&e) && e.Window.Unit != l.Window.Unit
+		}
+		if (isShared || isOfOneAgent) && followsDays(l) && slices.ContainsFunc(before.Limits, hadOtherPeriod) {
+			l.Continued = ratelimit.Continued{Key: l.Continued.Key}
+		}
+	}
 }
 
 func (d *draft) set(p ratelimit.Policy) {

@@ -92,7 +92,7 @@ function TopUp({ b, close, done }) {
     if (fault) return;
     try {
       const { data } = await call('POST', '/v1/budgets/top-ups', { body: { id, owner: b.owner, scope: b.scope, name: b.name, amount: scaled(text) } });
-      tell(`${withUnit(b.unit, data.amount, b.currency)} added for ${b.owner}.`);
+      tell(`${withUnit(b.unit, data.amount, b.currency)} added for ${b.owner}. ${data.effect?.text || ''}`.trim());
       done();
       close();
     } catch (err) {

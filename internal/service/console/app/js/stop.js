@@ -30,8 +30,8 @@ function Stop({ agent, close, done }) {
   useEffect(() => first.current?.focus(), []);
   const go = async () => {
     try {
-      await call('POST', path`/v1/agents/${agent}/stop`, { body: { reason } });
-      tell(`${agent} stopped.`);
+      const { data } = await call('POST', path`/v1/agents/${agent}/stop`, { body: { reason } });
+      tell(data.effect?.text || `${agent} stopped.`);
       done();
       close();
     } catch (err) {

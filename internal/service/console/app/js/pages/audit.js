@@ -1,7 +1,7 @@
-// The audit log of this node.
-import { html } from '../dom.js';
+// The audit log of the cluster.
+import { html, useState } from '../dom.js';
 import { get, query } from '../api.js';
-import { Badge, Card, Empty, Fault, Icon, Loading, Page, Table } from '../parts.js';
+import { Badge, Card, Empty, Fault, Icon, Loading, Notice, Page, Table } from '../parts.js';
 import { usePages } from '../virtual.js';
 import { count, lately } from '../format.js';
 
@@ -32,14 +32,17 @@ function Changes({ e }) {
 }
 
 export default function Audit() {
-  const pages = usePages(async (before, signal) => {
-    const d = await get(`/v1/audit${query({ before, limit: 200 })}`, { signal });
+  const [missing, setMissing] = useState([]);
+  const pages = usePages(async (cursor, signal) => {
+    const d = await get(`/v1/audit${query({ cursor: cursor || 'newest', limit: 200 })}`, { signal });
+    setMissing(d.unreachable || []);
     return { rows: d.entries, next: d.next };
   }, []);
   const again = html`<button class="button" onClick=${pages.reload}><${Icon} name="refresh" />Refresh</button>`;
-  return html`<${Page} title="Audit log" hint="Attempts to change configuration, access or membership on this node, newest first." actions=${again}>
+  return html`<${Page} title="Audit log" hint="Attempts to change configuration, access or membership, newest first." actions=${again}>
+    ${missing.length > 0 && html`<${Notice} tone="warn" title="Some nodes did not answer">${`The entries of ${missing.join(', ')} are missing.`}<//>`}
     <${Card} flush wide="audit">
-      ${pages.rows.length > 0 && html`<${Table} caption="Audit log" rows=${pages.rows} rowKey=${(e) => e.seq} columns=${[
+      ${pages.rows.length > 0 && html`<${Table} caption="Audit log" rows=${pages.rows} rowKey=${(e) => `${e.node} ${e.seq}`} columns=${[
         { name: 'When and who', cell: (e) => html`<${Author} e=${e} />` },
         { name: 'What', cell: (e) => html`<${Changes} e=${e} />` }]} />`}
       ${pages.loading && html`<${Loading} />`}

@@ -31,11 +31,15 @@ export default function Teams({ rest }) {
   return rest.length ? html`<${Team} name=${rest.join('/')} />` : html`<${List} />`;
 }
 
-// Broken lists the members and keys whose calls are denied after simultaneous changes on two nodes.
+// Broken lists the members and keys whose calls are denied after simultaneous changes on two nodes,
+// and the members without a budget.
 function Broken() {
   const load = useLoad((signal) => get('/v1/teams?limit=1', { signal }), [], { every: 30000 });
-  return (load.data?.broken_references || []).map((b) => html`
+  const free = load.data?.without_budget || [];
+  const broken = (load.data?.broken_references || []).map((b) => html`
     <${Notice} tone="bad" title=${`The calls of ${b.name} are denied`}>${`Cause: ${b.cause}. Repair: `}<code>${b.repair}</code><//>`);
+  const names = free.slice(0, 20).join(', ') + (free.length > 20 ? ` and ${free.length - 20} more` : '');
+  return html`${broken}${free.length > 0 && html`<${Notice} tone="warn" title="Some people have no budget">${names}<//>`}`;
 }
 
 function List() {

@@ -1,0 +1,68 @@
+package bucket
+
+import (
+	"encoding/json"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+)
+
+// A suspension is a stop that an import has made. A stop of an operator has another reason, and
+// outlasts a suspension of the same name.
+const suspensionReason = "suspended, because the latest import of people lacks this person"
+
+// Suspend stops a person until EndSuspension.
+func (t *Table) Suspend(now crdt.Instant, tenant, agent string) (commit.Wait, error) {
+	return t.setSuspension(now, tenant, agent, now.Wall)
+}
+
+// EndSuspension undoes Suspend.
+func (t *Table) EndSuspension(now crdt.Instant, tenant, agent string) (commit.Wait, error) {
+	return t.setSuspension(now, tenant, agent, 0)
+}
+
+func (t *Table) setSuspension(now crdt.Instant, tenant, agent string, since int64) (commit.Wait, error) {
+	_, wait, err := t.regs.Update(now, stopKey(tenant, agent), func(have crdt.Register, found bool) (crdt.Register, error) {
+		s := Stop{Reason: suspensionReason, At: now.Wall}
+		if found && !have.Deleted {
+			if err := json.Unmarshal(have.Value, &s); err != nil {
+				return have, err
+			}
+		}
+		if since == 0 && s.Reason == suspensionReason {
+			return crdt.Register{Deleted: true}, nil
+		}
+		s.SuspendedAt = since
+		value, err := json.Marshal(s)
+		return crdt.Register{Value: value}, err
+	})
+	return wait, err
+}
+
+// IsSuspended reports whether exactly this name is suspended.
+func (t *Table) IsSuspended(tenant, agent string) bool {
+	stops := t.stops.Load()
+	if stops == nil {
+		return false
+	}
+	stop := (*stops)[tenant].byName[agent]
+	return stop != nil && stop.SuspendedAt != 0
+}
+
+// SuspendedBefore returns by tenant the agents whose suspension began before a time in unix ms.
+func (t *Table) SuspendedBefore(wall int64) map[string]map[string]bool {
+	stops := t.stops.Load()
+	if stops == nil {
+		return nil
+	}
+	found := make(map[string]map[string]bool)
+	for tenant, of := range *stops {
+		found[tenant] = make(map[string]bool)
+		for agent, stop := range of.byName {
+			if stop.SuspendedAt != 0 && stop.SuspendedAt < wall {
+				found[tenant][agent] = true
+			}
+		}
+	}
+	return found
+}

@@ -1,0 +1,103 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// suspensionLife is how long the right file can undo the import of a wrong one.
+const suspensionLife = 7 * 24 * time.Hour
+
+// callingName returns the name under which a member calls.
+func callingName(p *ratelimit.Policy) string { return cmp.Or(p.Match, p.Name) }
+
+// suspensions are the agents that a lineup suspends and resumes.
+type suspensions struct {
+	begin, end []string
+	edits      []wire.Edit
+}
+
+// planSuspensions needs the right to revoke the keys, because a suspension ends in that.
+func (s *Service) planSuspensions(plan *lineupPlan) (out suspensions, err error) {
+	tenant := plan.call.Tenant
+	for _, p := range plan.set.Policies(tenant) {
+		agent := callingName(&p)
+		switch isSuspended := s.replica.Buckets.IsSuspended(tenant, agent); {
+		case isSuspended && plan.present[p.Name] && (plan.in.Add || plan.in.Prune):
+			out.end = append(out.end, agent)
+			out.edits = append(out.edits, wire.Edit{Kind: wire.EditResumed, Name: p.Name})
+		case !isSuspended && plan.prunes(&p):
+			out.begin = append(out.begin, agent)
+			out.edits = append(out.edits, wire.Edit{Kind: wire.EditSuspended, Name: p.Name, Detail: "team " + p.Parent + "; removed in 7 days"})
+		}
+	}
+	_, _, err = s.takeKeys(plan.call, s.liveKeys(tenant), out.begin)
+	return out, err
+}
+
+// writeEach makes one write for each agent, and waits for all of them.
+func (s *Service) writeEach(ctx context.Context, tenant string, agents []string, write func(crdt.Instant, string, string) (commit.Wait, error)) error {
+	if len(agents) == 0 {
+		return nil
+	}
+	var all commit.Wait
+	for _, agent := range agents {
+		wait, err := write(s.Now(), tenant, agent)
+		if err != nil {
+			return apiError(err)
+		}
+		all = all.Join(wait)
+	}
+	return s.Durably(ctx, all, nil)
+}
+
+// suspendedAmong returns the suspended agents of some policies.
+func (s *Service) suspendedAmong(tenant string, names []string) (agents []string) {
+	for _, name := range names {
+		p, _, _ := s.replica.Buckets.Policies().Policy(tenant, name)
+		if s.replica.Buckets.IsSuspended(tenant, callingName(&p)) {
+			agents = append(agents, callingName(&p))
+		}
+	}
+	return agents
+}
+
+// removeSuspended removes the people whose suspension is over, and revokes their keys.
+func (s *Service) removeSuspended(ctx context.Context) {
+	set := s.replica.Buckets.Policies()
+	for tenant, due := range s.replica.Buckets.SuspendedBefore(s.Now().Proven() - suspensionLife.Milliseconds()) {
+		removal := wire.Change{RevokeKeys: true}
+		for _, p := range set.Policies(tenant) {
+			if due[callingName(&p)] && p.Parent != "" && !set.Table(tenant).IsParent(p.Name) {
+				removal.Delete = append(removal.Delete, p.Name)
+			}
+		}
+		if len(removal.Delete) == 0 {
+			continue
+		}
+		call := api.ChangeCall{Tenant: tenant, By: &access.Caller{Role: access.Admin}}
+		if _, err := s.change(ctx, call, removal, derivation{basis: set}); err != nil {
+			s.Logger.Warn("cannot remove suspended people", "tenant", tenant, "error", err)
+			continue
+		}
+		s.auditRemovals(tenant, removal.Delete)
+	}
+}
+
+func (s *Service) auditRemovals(tenant string, names []string) {
+	for _, name := range names {
+		s.Audit(wire.AuditEntry{
+			At: time.UnixMilli(s.Now().Wall).UTC().Format(time.RFC3339Nano), Tenant: tenant, Remote: s.Name(), Action: "end of suspension",
+			Target: name, Status: http.StatusOK, Result: wire.AuditDone, Changes: "removed " + name,
+		})
+	}
+}
