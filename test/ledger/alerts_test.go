@@ -50,7 +50,8 @@ var drills = []struct {
 	{"full disk", (*drill).fillDisk, "DiskFillingUp DiskFull NotDurable ErrorBudgetBurnsFast ErrorBudgetBurnsSlowly BackupOld"},
 	{"slow disk", (*drill).slowDisk, "FlushSlow DecisionsSlow"},
 	{"clients", (*drill).misuse, "MostlyDenied UsageConflicts RedisClientRefused StrangeMessages ModelNotTrusted FewDescriptors"},
-	{"settings", (*drill).misconfigure, "ClockSkew VersionsMixed ClusterSplit NotCompared EdgeCutOff CertificateExpiresSoon CertificateExpiring"},
+	{"settings", (*drill).misconfigure, "ClockSkew VersionsMixed ClusterSplit NotCompared"},
+	{"cut off", (*drill).cutOff, "EdgeCutOff CertificateExpiresSoon CertificateExpiring"},
 }
 
 // The rules are those that we ship, without their waiting times.
@@ -290,7 +291,7 @@ func (d *drill) misuse() {
 }
 
 func (d *drill) misconfigure() {
-	c, spare := d.Nodes()[2], d.Nodes()[3]
+	c := d.Nodes()[2]
 	d.route(c, false)
 	c.SetBinary(buildWithSettableClock(d.t))
 	d.wrong[c].Store(int64(time.Hour))
@@ -299,14 +300,27 @@ func (d *drill) misconfigure() {
 	d.wrong[c].Store(0)
 	d.expectEnd("ClockSkew")
 
-	pki := d.t.TempDir()
-	key := filepath.Join(pki, "gossip.key")
+	key := filepath.Join(d.t.TempDir(), "gossip.key")
 	must(d.t, os.WriteFile(key, []byte(strings.Repeat("A", 43)+"="), 0o600))
 	d.restart(c, "--gossip-key-file", key)
 	d.expect("ClusterSplit NotCompared", nil)
+}
 
+// An edge node that has never had contact serves no metrics, and so raises ClawdNodeDown instead.
+func (d *drill) cutOff() {
+	spare := d.Nodes()[3]
+	must(d.t, spare.Launch("--role=edge"))
+	must(d.t, spare.WaitReady(within(d.t)))
+	for _, n := range d.Nodes()[:3] {
+		d.stop(n)
+	}
+	d.expect("EdgeCutOff", nil)
+	must(d.t, spare.Kill())
+
+	pki := d.t.TempDir()
+	must(d.t, os.RemoveAll(spare.DataDir()))
 	command(d.t, nil, "ca", "init", "--dir", pki+"/ca")
 	command(d.t, nil, "ca", "issue", "d", "--dir", pki+"/ca", "--out", pki, "--valid", "1m")
-	must(d.t, spare.Launch("--role=edge", "--peer-ca-file", pki+"/ca/ca.crt", "--peer-cert-file", pki+"/d.crt", "--peer-key-file", pki+"/d.key"))
-	d.expect("EdgeCutOff CertificateExpiresSoon CertificateExpiring", nil)
+	must(d.t, spare.Launch("--start-alone", "--peer-ca-file", pki+"/ca/ca.crt", "--peer-cert-file", pki+"/d.crt", "--peer-key-file", pki+"/d.key"))
+	d.expect("CertificateExpiresSoon CertificateExpiring", nil)
 }
