@@ -18,7 +18,11 @@ func (n *Node) newExchange() *peering.Exchange {
 	return &peering.Exchange{
 		Client: n.client, Gaps: n.gaps, Metrics: n.metrics.Metrics, Activity: n.telemetry.Activity, Now: n.now, Started: n.started,
 		Wait: n.wait, Phase: n.health.Phase, OnForgotten: n.stopForgotten, Log: n.log,
-		OnTooOld:     n.stopTooOld,
+		OnTooOld: n.stopTooOld,
+		OnCaughtUp: func() {
+			n.health.Degrade(health.ReasonStore, "")
+			n.reportMarks()
+		},
 		OwnClock:     n.clock.describe,
 		AwaitRoom:    n.mergePacer(),
 		PullInterval: n.options.PullInterval, FlushInterval: n.options.FlushInterval, IdleInterval: n.options.tuning.idleInterval,

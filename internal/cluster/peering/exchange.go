@@ -50,6 +50,7 @@ type Exchange struct {
 	Phase       func() health.Phase
 	OnForgotten func(error)             // is called when a peer answers that this node was removed from the cluster
 	OnTooOld    func(membership.Member) // is called when a peer has collected rows that this node lacks
+	OnCaughtUp  func()                  // is called when that peer no longer says so
 	Restored    atomic.Bool             // the store comes from a backup, and no peer has judged it yet
 	Membership  *membership.Membership
 	Log         *slog.Logger
@@ -67,6 +68,7 @@ type Exchange struct {
 
 	rightsRoundTrip atomic.Int64 // ns; a decaying maximum
 
+	tooOldFor          sync.Map    // the nodes whose last verdict was that this node is too old
 	lastPulls          sync.Map    // by node: the mono ns of the last pull that it has answered
 	catchingUp         atomic.Bool // CatchUp pulls, so other pulls would fetch the same rows again
 	comparing          atomic.Bool // catchUpOnDeletions is reading the snapshots of a peer

@@ -51,10 +51,14 @@ func (x *Exchange) checkAge(ctx context.Context, m membership.Member) error {
 	case errors.Is(err, api.ErrNotFound):
 		return nil
 	case err == nil && verdict.TooOld:
+		x.tooOldFor.Store(m.Node, true)
 		x.OnTooOld(m)
 		return ErrTooOld
 	case err == nil:
 		x.Restored.Store(false)
+		if _, wasTooOld := x.tooOldFor.LoadAndDelete(m.Node); wasTooOld {
+			x.OnCaughtUp() // another peer still had the rows, or this node has collected them too
+		}
 	}
 	return err
 }
