@@ -67,12 +67,11 @@ func (f *front) send(method, url, agent, body string) string {
 	return fmt.Sprintf("%d %s", resp.StatusCode, text)
 }
 
-func (f *front) expect(got, status, part string) string {
+func (f *front) expect(got, status, part string) {
 	f.t.Helper()
 	if !strings.HasPrefix(got, status) || !strings.Contains(got, part) {
 		f.t.Errorf("got %s\nwant %s with %s", got, status, part)
 	}
-	return got
 }
 
 func (f *front) put(path, body string) {
@@ -229,7 +228,7 @@ func TestLlamaCppGetsANewConnectionForEachCallAndStopsWithItsClient(t *testing.T
 		`{"model":"m","max_tokens":900,"stream":true,"user":"endless","messages":[]}`)
 	must(t, err)
 	bufio.NewScanner(resp.Body).Scan()
-	resp.Body.Close()
+	must(t, resp.Body.Close())
 	select {
 	case <-stopped:
 	case <-within(t, time.Minute).Done():

@@ -90,7 +90,7 @@ func (c *contest) increment(m *machine) {
 		c.greet(m, before)
 		return
 	}
-	condition := func(have keyvalue.Entry, _ bool) error {
+	condition := func(have keyvalue.Entry, _ bool) error { //nolint:unparam // the type of a condition
 		if count, _ := strconv.Atoi(string(have.Value)); count != c.confirmed[key] {
 			c.fail("one winner", "%v decides %s from %d, but %d increments are confirmed", m, key, count, c.confirmed[key])
 		}
