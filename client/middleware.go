@@ -1,0 +1,151 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/openclaw/clawd/api/wire"
+)
+
+// Unavailable is what a middleware does while no node answers.
+type Unavailable int
+
+const (
+	// DecideLocally grants half of the limit in this process. It denies under a strict limit, for a
+	// stopped agent, and if no limit is known. The nodes do not learn of these requests.
+	DecideLocally Unavailable = iota
+	// Deny answers with 429.
+	Deny
+	// Allow passes the requests, except under a strict limit and for a stopped agent.
+	Allow
+	// Fail calls MiddlewareOptions.OnError.
+	Fail
+)
+
+// MiddlewareOptions describe the limit of a handler.
+type MiddlewareOptions struct {
+	// Key names the agent of a request with any text. "" lets the request pass. Different limits need
+	// different keys, such as "login:" and "page:" before an address. Default: "http:" and the IP
+	// address of the connection.
+	Key func(*http.Request) string
+	// Tokens is the cost of a request. Default: 1.
+	Tokens func(*http.Request) int64
+	// Limit applies unless a stored policy matches the agent. Default: the policy of the node.
+	Limit *InlinePolicy
+	// Headers adds RateLimit and RateLimit-Policy to the responses.
+	Headers bool
+	// Timeout bounds the wait for a node. Default: 2 s.
+	Timeout       time.Duration
+	OnUnavailable Unavailable
+	// OnError answers a request about which nobody has decided, as with a wrong API key. Default:
+	// status 503, and a line in the default logger.
+	OnError func(http.ResponseWriter, *http.Request, error)
+}
+
+// Middleware returns a function that limits a handler of net/http. A denied request gets status
+// 429 and Retry-After.
+func Middleware(c *Client, o MiddlewareOptions) func(http.Handler) http.Handler {
+	if o.Key == nil {
+		o.Key = keyOfAddress
+	}
+	if o.Tokens == nil {
+		o.Tokens = func(*http.Request) int64 { return 1 }
+	}
+	if o.OnError == nil {
+		o.OnError = answerUndecided
+	}
+	o.Timeout = cmp.Or(o.Timeout, 2*time.Second)
+	m := &middleware{o, c, newFallback(o.OnUnavailable, o.Limit)}
+	return func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if m.admit(w, r) {
+				next.ServeHTTP(w, r)
+			}
+		})
+	}
+}
+
+func keyOfAddress(r *http.Request) string {
+	host, _, _ := net.SplitHostPort(r.RemoteAddr) // An earlier middleware may have removed the port.
+	return "http:" + cmp.Or(host, r.RemoteAddr)
+}
+
+func answerUndecided(w http.ResponseWriter, r *http.Request, err error) {
+	if r.Context().Err() == nil {
+		slog.ErrorContext(r.Context(), "clawd cannot decide about a request", "error", err)
+	}
+	http.Error(w, "The rate limit is unavailable.", http.StatusServiceUnavailable)
+}
+
+type middleware struct {
+	MiddlewareOptions
+	client   *Client
+	fallback *fallback
+}
+
+// admit answers a request unless it may pass.
+func (m *middleware) admit(w http.ResponseWriter, r *http.Request) bool {
+	key, tokens := m.Key(r), m.Tokens(r)
+	if key == "" || tokens <= 0 {
+		return true
+	}
+	d, err := m.decide(r.Context(), wire.FitAgent(key), tokens)
+	if err != nil {
+		m.OnError(w, r, err)
+		return false
+	}
+	if m.Headers && d.Limit > 0 {
+		w.Header().Set("RateLimit", fmt.Sprintf(`"default";r=%d;t=%d`, d.Remaining, secondsAbove(cmp.Or(d.RetryAfterMS, d.ResetMS))))
+		w.Header().Set("RateLimit-Policy", fmt.Sprintf(`"default";q=%d`, d.Limit))
+	}
+	if !d.Allowed {
+		writeDenial(w, &d)
+	}
+	return d.Allowed
+}
+
+func (m *middleware) decide(ctx context.Context, agent string, tokens int64) (Decision, error) {
+	if !m.fallback.mayAsk(time.Now()) {
+		return m.fallback.decide(agent, tokens, time.Now()), nil
+	}
+	asking, cancel := context.WithTimeout(ctx, m.Timeout)
+	defer cancel()
+	d, err := m.client.Agents.ConsumeAmounts(asking, agent, ConsumeRequest{Tokens: &tokens, Policy: m.Limit})
+	switch refusal, answered := errors.AsType[*Error](err); {
+	case err == nil:
+		m.fallback.learn(agent, &d, time.Now())
+	case answered && refusal.Problem.Field == "tokens": // The limit can never grant so much.
+		return Decision{}, nil
+	case answered && refusal.Status < http.StatusInternalServerError, ctx.Err() != nil, m.OnUnavailable == Fail:
+	default:
+		m.fallback.noteOutage(time.Now())
+		return m.fallback.decide(agent, tokens, time.Now()), nil
+	}
+	return d, err
+}
+
+func secondsAbove(ms int64) int64 { return (ms + 999) / 1000 }
+
+// writeDenial does not name the agent, which only the server may know.
+func writeDenial(w http.ResponseWriter, d *Decision) {
+	problem := map[string]any{"type": wire.ProblemQuotaExceeded, "title": "Quota exceeded", "status": http.StatusTooManyRequests, "detail": "Too many requests."}
+	if d.RetryAfterMS > 0 {
+		problem["retry_after_ms"] = d.RetryAfterMS
+		w.Header().Set("Retry-After", strconv.FormatInt(secondsAbove(d.RetryAfterMS), 10))
+	}
+	if len(d.Violated) > 0 {
+		problem["violated-policies"] = d.Violated
+	}
+	w.Header().Set("Content-Type", "application/problem+json")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(http.StatusTooManyRequests)
+	_ = json.NewEncoder(w).Encode(problem) // The caller may have gone.
+}

@@ -1,0 +1,79 @@
+package client_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// visitor sends a request with a key.
+type visitor func(key string) *httptest.ResponseRecorder
+
+// fiveADay returns a visitor of a handler that has this limit.
+func fiveADay(c *client.Client, mode client.Unavailable) visitor {
+	handler := client.Middleware(c, client.MiddlewareOptions{
+		Key:     func(r *http.Request) string { return r.Header.Get("User") },
+		Limit:   &client.InlinePolicy{Capacity: 5, RefillRate: ratelimit.Whole(5), IntervalSeconds: ratelimit.Whole(86400)},
+		Headers: true, Timeout: time.Minute, OnUnavailable: mode,
+	})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	return func(key string) *httptest.ResponseRecorder {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
+		r.Header.Set("User", key)
+		handler.ServeHTTP(w, r)
+		return w
+	}
+}
+
+func (v visitor) passesOfTen(key string) (n int) {
+	for range 10 {
+		if v(key).Code == http.StatusOK {
+			n++
+		}
+	}
+	return n
+}
+
+func TestMiddlewareLimitsEachKey(t *testing.T) {
+	t.Parallel()
+	c, _ := realNode(t, t.TempDir(), "127.0.0.1:0")
+	visit := fiveADay(c, client.Fail)
+	long := strings.Repeat("ü/", 900)
+	for key, want := range map[string]int{"a": 5, long + "1": 5, long + "2": 5, "a\nb": 5, "\xff": 5, "..": 5, "": 10} {
+		if got := visit.passesOfTen(key); got != want {
+			t.Errorf("%.20q: %d requests passed, want %d", key, got, want)
+		}
+	}
+	if got := visit("b").Header().Get("RateLimit"); !strings.HasPrefix(got, `"default";r=4;t=`) {
+		t.Errorf("RateLimit is %s, want 4 remaining", got)
+	}
+	if w := visit("a"); w.Code != http.StatusTooManyRequests || w.Header().Get("Retry-After") == "" {
+		t.Errorf("got %d with %v, want 429 with Retry-After", w.Code, w.Header())
+	}
+}
+
+func TestMiddlewareWithoutANode(t *testing.T) {
+	t.Parallel()
+	c, stop := realNode(t, t.TempDir(), "127.0.0.1:0")
+	putPolicy(t, c, `{"name":"exact","match":"exact","capacity":100,"refill_rate":1,"interval_seconds":3600,"mode":"strict"}`)
+	informed := fiveADay(c, client.Allow)
+	if got := informed.passesOfTen("exact"); got != 10 {
+		t.Fatalf("%d requests passed under the stored policy, want 10", got)
+	}
+	stop()
+	if got := informed.passesOfTen("exact"); got != 0 {
+		t.Errorf("%d requests passed under a strict limit, want none", got)
+	}
+	for mode, want := range map[client.Unavailable]int{client.DecideLocally: 2, client.Deny: 0, client.Allow: 10} {
+		if got := fiveADay(c, mode).passesOfTen("a"); got != want {
+			t.Errorf("mode %d: %d requests passed, want %d", mode, got, want)
+		}
+	}
+	if got := fiveADay(c, client.Fail)("a").Code; got != http.StatusServiceUnavailable {
+		t.Errorf("Fail answers %d, want 503", got)
+	}
+}
