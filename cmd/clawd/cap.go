@@ -166,7 +166,7 @@ func (c *cli) editStartupFiles(l *shim.Lasting, agreed bool) error {
 	}
 	for _, edit := range edits {
 		if err := l.Apply(edit); err != nil {
-			return withHint(err, "the cap is installed; add this line to the file yourself: "+strings.TrimSpace(edit.Line))
+			return withHint(err, "the cap is installed; add this line to the file yourself: %s", strings.TrimSpace(edit.Line))
 		}
 	}
 	return nil

@@ -131,6 +131,7 @@ func ProgramName(args []string) (name string, first int) {
 	return name, 1
 }
 
+// Notify adds a notice for the user, unless the program has it already.
 func (p *Program) Notify(format string, args ...any) {
 	if notice := fmt.Sprintf(format, args...); !slices.Contains(p.Notices, notice) {
 		p.Notices = append(p.Notices, notice)

@@ -12,6 +12,7 @@ import (
 // Variables has variables by name. An empty variable counts as unset.
 type Variables map[string]string
 
+// Parse reads entries in the form of os.Environ.
 func Parse(entries []string) Variables {
 	env := make(Variables, len(entries))
 	for _, entry := range entries {
@@ -26,6 +27,7 @@ func Parse(entries []string) Variables {
 	return env
 }
 
+// Entries returns the variables in the form of os.Environ, sorted by name.
 func (e Variables) Entries() []string {
 	entries := make([]string, 0, len(e))
 	for _, name := range slices.Sorted(maps.Keys(e)) {
@@ -47,6 +49,7 @@ func (e Variables) EitherCase(name string) string {
 	return cmp.Or(e[strings.ToLower(name)], e[name])
 }
 
+// SetBothCases also sets the name in lower case, which some programs prefer.
 func (e Variables) SetBothCases(name, value string) {
 	e[name] = value
 	e[strings.ToLower(name)] = value

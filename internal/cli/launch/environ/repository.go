@@ -21,6 +21,7 @@ func FindRepository(dir string) (top, gitDir string) {
 	return "", ""
 }
 
+// ReadLine returns the trimmed first line of a file, or "" if the file cannot be read.
 func ReadLine(path string) string {
 	line, _, _ := strings.Cut(string(ReadFile(path)), "\n")
 	return strings.TrimSpace(line)

@@ -35,6 +35,7 @@ func Ancestors(dir string) []string {
 // Tree is the content of a file of settings. Its methods treat a value of another type as absent.
 type Tree map[string]any
 
+// At returns the object at a path, or nil.
 func (t Tree) At(path ...string) Tree {
 	for _, name := range path {
 		t, _ = t[name].(map[string]any)
@@ -42,6 +43,7 @@ func (t Tree) At(path ...string) Tree {
 	return t
 }
 
+// Text returns a member that is a text, or "".
 func (t Tree) Text(name string) string {
 	text, _ := t[name].(string)
 	return text
@@ -62,6 +64,7 @@ func (t Tree) Texts(name string) []string {
 	return texts
 }
 
+// Names returns the sorted names of the members.
 func (t Tree) Names() []string { return slices.Sorted(maps.Keys(t)) }
 
 // Open returns the object at a path, and creates it if necessary.
@@ -92,6 +95,7 @@ func ParseJSON5(text []byte) (t map[string]any, err error) {
 	return t, err
 }
 
+// ResolvePath returns the file that a path names for a process in dir.
 func ResolvePath(dir, path string) string {
 	if filepath.IsAbs(path) {
 		return filepath.Clean(path)

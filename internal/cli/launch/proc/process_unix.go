@@ -15,6 +15,7 @@ import (
 // Detach prepares the start of a process that signals of the terminal do not reach.
 func Detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
 
+// IgnoreBrokenPipes lets this process outlive the reader of its output.
 func IgnoreBrokenPipes() { signal.Ignore(unix.SIGPIPE) }
 
 // CloseInherited closes the descriptors above last that the shell has passed to the run, whose readers would otherwise wait for this

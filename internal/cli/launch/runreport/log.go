@@ -46,7 +46,7 @@ const (
 // OpenLog creates the log of a session, and removes the oldest logs. A run also works without a log.
 func OpenLog(dir, session string) *Log {
 	l := &Log{others: map[string]bool{}, providers: map[string]trust{}}
-	var out io.Writer = io.Discard
+	out := io.Discard
 	if file, err := createLogFile(dir, session); err == nil {
 		l.file, out = file, file
 		_ = debug.SetCrashOutput(file, debug.CrashOptions{}) // The keeper has no other place for a crash.
@@ -108,6 +108,7 @@ func (l *Log) Connected(host string) { l.observe(host, silent) }
 // Requested notes a request within an intercepted connection.
 func (l *Log) Requested(host string) { l.observe(host, trusting) }
 
+// HandshakeFailed logs a failure of TLS, and notes whether the program has rejected the certificate.
 func (l *Log) HandshakeFailed(host string, err error) {
 	l.Logger.Info("a TLS handshake with the program has failed", "host", host, "error", err)
 	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "remote error" { // This is how package tls reports an alert.
@@ -139,6 +140,7 @@ func (l *Log) Explain(r *Report) {
 	}
 }
 
+// Close closes the file of the log.
 func (l *Log) Close() {
 	if l.file != nil {
 		_ = l.file.Close() // The log only explains; the budget does not depend on it.

@@ -32,6 +32,7 @@ const (
 // rateTime matches the time in which a budget refills, such as 10m.
 var rateTime = regexp.MustCompile(`^[1-9]\d{0,3}[smh]$`)
 
+// IsRate reports whether a period is a time of refill, such as 10m.
 func IsRate(period string) bool { return rateTime.MatchString(period) }
 
 // Budget is an amount of money for a period.

@@ -122,6 +122,7 @@ type Login struct {
 	MayHavePlan bool
 }
 
+// LoginOf identifies the account that sends a request.
 func LoginOf(h http.Header) Login {
 	credential := h.Get("Authorization") + "\n" + h.Get("X-Api-Key")
 	mayHavePlan := strings.HasPrefix(credential, "Bearer sk-ant-oat")

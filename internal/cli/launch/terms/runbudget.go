@@ -17,6 +17,7 @@ import (
 // MaxOwnerPrefix leaves room in the name of an owner for the longest session.
 const MaxOwnerPrefix = 60
 
+// OwnerName joins the parts of the name of a budget's owner, and shortens a long agent.
 func OwnerName(agent, separator, suffix string) string {
 	return plaintext.Cut(agent, MaxOwnerPrefix) + separator + suffix
 }

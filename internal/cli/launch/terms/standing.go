@@ -27,10 +27,13 @@ type Standing struct {
 	Began, Resets time.Time
 }
 
+// Refills reports whether the budget refills steadily.
 func (s Standing) Refills() bool { return IsRate(s.Period) }
 
+// Left returns the amount that is not spent.
 func (s Standing) Left() rating.Nano { return max(s.Amount-s.Spent, 0) }
 
+// Available returns the amount that is neither spent nor held.
 func (s Standing) Available() rating.Nano { return max(s.Amount-s.Spent-s.Held, 0) }
 
 // Money formats an amount of the limit, in which SmallestBudget counts as nothing.
@@ -54,6 +57,7 @@ func (s Standing) During() string {
 	return ""
 }
 
+// Title names the budget within a sentence.
 func (s Standing) Title() string {
 	if s.Period == PerRun {
 		return "the budget of this run"

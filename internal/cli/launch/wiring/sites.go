@@ -145,6 +145,7 @@ func Interceptable(baseURL string) (*url.URL, bool) {
 	return u, host != "localhost" && !hasEmptyLabel && strings.Trim(host, hostCharacters) == ""
 }
 
+// CanonicalHost returns the spelling in which host names are compared.
 func CanonicalHost(host string) string { return strings.TrimSuffix(strings.ToLower(host), ".") }
 
 // At returns the sites with an address. A gateway may serve several providers.

@@ -35,6 +35,7 @@ func StandIn(key string) string {
 // Keyring has the keys of the user's environment by their stand-ins.
 type Keyring map[string]string
 
+// NewKeyring maps stand-ins to the providers' keys in the user's environment.
 func NewKeyring(own environ.Variables, all []*Upstream) Keyring {
 	keys := Keyring{}
 	for _, u := range all {

@@ -115,6 +115,7 @@ func (w *Wiring) RemedyFor(g Gateway) string {
 	return "if these calls cost money, use HTTPS and a name of the host, or remove the setting and pass --model NAME=URL"
 }
 
+// Intercepts reports whether the run reads calls that are addressed to the providers.
 func (w *Wiring) Intercepts() bool { return w.Sites != nil }
 
 // Adapts reports whether a program that ignores base URLs needs settings for an upstream. Interception reaches its calls without
