@@ -28,6 +28,9 @@ type Digest struct {
 func (n *Node) Digest(ctx context.Context) (Digest, error) {
 	var d Digest
 	body, err := n.get(ctx, "http://"+n.Peer+"/v1/digest", "application/json")
+	if errors.Is(err, errForbidden) {
+		body, err = n.signedDigest(ctx)
+	}
 	if err != nil {
 		return d, err
 	}
@@ -48,6 +51,9 @@ func (n *Node) get(ctx context.Context, url, accept string) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
+	if resp.StatusCode == http.StatusForbidden {
+		return nil, fmt.Errorf("%s: %s: %w: %s", n.Name, url, errForbidden, body)
+	}
 	if err == nil && resp.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s: %s answered %s: %s", n.Name, url, resp.Status, body)
 	}
