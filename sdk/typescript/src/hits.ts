@@ -12,6 +12,7 @@ export interface Count {
 /** What a store of express-rate-limit does with a key. */
 export interface Hits {
   increment(key: string): Promise<Count>;
+  get(key: string): Promise<Count | undefined>;
   decrement(key: string): Promise<void>;
   reset(key: string): Promise<void>;
 }
@@ -38,6 +39,17 @@ export class WindowHits implements Hits {
     const window = this.#window();
     const totalHits = await this.#add(this.#path(key, window), 1);
     return { totalHits, resetTime: new Date((window + 1) * this.#windowMs) };
+  }
+
+  async get(key: string): Promise<Count | undefined> {
+    const window = this.#window();
+    try {
+      const { value } = await this.client.request<{ value: number }>("GET", this.#path(key, window));
+      return { totalHits: value, resetTime: new Date((window + 1) * this.#windowMs) };
+    } catch (error) {
+      if (error instanceof APIStatusError && error.status === 404) return undefined;
+      throw error;
+    }
   }
 
   async decrement(key: string): Promise<void> {

@@ -1,0 +1,112 @@
+import { Blocks } from "./blocks.js";
+import type { TokenBucket } from "./bucket.js";
+import { BucketHits } from "./buckethits.js";
+import type { OpenClawClient } from "./client.js";
+import { type Count, type Hits, WindowHits } from "./hits.js";
+import { insert } from "./local.js";
+import { AgentNames, ifPossible } from "./quota.js";
+
+interface Result {
+  current: number;
+  ttl: number;
+}
+type Callback = (error: Error | null, result?: Result) => void;
+type Method = (key: string, callback: Callback, timeWindow: number, max: number) => void;
+
+/** What @fastify/rate-limit calls. */
+export interface FastifyStore {
+  /** @deprecated It stays empty. */
+  readonly buckets: Map<string, TokenBucket>;
+  incr: Method;
+  read: Method;
+  decr: Method;
+  child(options?: object): FastifyStore;
+}
+
+interface Options {
+  readonly max?: unknown;
+  readonly timeWindow?: unknown;
+  readonly continueExceeding?: boolean;
+  readonly exponentialBackoff?: boolean;
+  readonly routeInfo?: { readonly method?: unknown; readonly url?: string };
+}
+
+/** Functions can give each request another limit. */
+const MAX_LIMITS = 1000;
+
+function identityOf({ routeInfo, max, timeWindow }: Options): string {
+  if (routeInfo?.url) return `${routeInfo.method}${routeInfo.url}`;
+  return [max, timeWindow].map((value) => (typeof value === "function" ? "any" : value)).join("/");
+}
+
+const resultOf = (count: Count | undefined): Result => ({
+  current: count?.totalHits ?? 0,
+  ttl: Math.max(0, (count?.resetTime.getTime() ?? 0) - Date.now()),
+});
+
+/** The `store` option of @fastify/rate-limit. */
+export function fastifyStore(client: OpenClawClient, prefix = "http:"): new (options?: object) => FastifyStore {
+  return class Store implements FastifyStore {
+    readonly buckets = new Map<string, TokenBucket>();
+    readonly #hits = new Map<string, Hits>();
+    readonly #options: Options;
+    readonly #names: AgentNames;
+    /** Only the options that prolong a denial need blocks. */
+    readonly #blocks: Blocks | undefined;
+
+    constructor(options: Options = {}) {
+      this.#options = options;
+      this.#names = new AgentNames(client, prefix, identityOf(options));
+      if (options.continueExceeding || options.exponentialBackoff) this.#blocks = new Blocks(client);
+    }
+
+    incr = this.#method(async (hits, name, timeWindow, max) => {
+      const blocks = this.#blocks;
+      const block = await blocks?.get(name);
+      const result = block ? { current: block.hits + 1, ttl: block.ms } : resultOf(await hits.increment(name));
+      const { current } = result;
+      if (!blocks || current <= max) return result;
+      const factor = this.#options.continueExceeding ? 1 : 2 ** (current - max - 1);
+      const ttl = Math.min(timeWindow * factor, Number.MAX_SAFE_INTEGER);
+      await ifPossible(client, () => blocks.set(name, { hits: current, ms: ttl }));
+      return { current, ttl };
+    });
+
+    read = this.#method((hits, name) => this.#read(hits, name));
+
+    decr = this.#method(async (hits, name, _, max) => {
+      const block = await this.#blocks?.get(name);
+      if (block && block.hits > max + 1) {
+        await this.#blocks?.set(name, { ...block, hits: block.hits - 1 });
+      } else {
+        await this.#blocks?.delete(name);
+        await hits.decrement(name);
+      }
+      return this.#read(hits, name);
+    });
+
+    child(options?: Options): Store {
+      return new Store(options);
+    }
+
+    async #read(hits: Hits, name: string): Promise<Result> {
+      const block = await this.#blocks?.get(name);
+      return block ? { current: block.hits, ttl: block.ms } : resultOf(await hits.get(name));
+    }
+
+    #hitsFor(timeWindow: number, max: number): Hits {
+      const id = `${max}/${timeWindow}`;
+      const hits =
+        this.#hits.get(id) ?? (max ? new BucketHits(client, max, timeWindow) : new WindowHits(client, timeWindow));
+      insert(this.#hits, id, hits, MAX_LIMITS);
+      return hits;
+    }
+
+    #method(work: (hits: Hits, name: string, timeWindow: number, max: number) => Promise<Result>): Method {
+      return (key, callback, timeWindow, max) => {
+        const result = this.#names.of(key).then((name) => work(this.#hitsFor(timeWindow, max), name, timeWindow, max));
+        result.then((value) => callback(null, value), callback);
+      };
+    }
+  };
+}
