@@ -13,7 +13,7 @@ import griffe
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs" / "reference.md"
-MODULES = ["", "metrics", "otel", "integrations", "testing"]
+MODULES = ["", "metrics", "otel", "locks", "integrations", "testing"]
 RESOURCES = ["Agents", "Policies", "KV", "Usage", "Prices", "ClusterView"]
 INTRO = """# API reference
 

@@ -102,7 +102,6 @@ def test_limits(clawd: ClawdProcess) -> None:
     from limits import RateLimitItemPerHour, aio, strategies
     from limits.storage import storage_from_string
 
-    from openclaw_rating import ConfigurationError
     from openclaw_rating.integrations.limits import ClawdStorage
 
     uri = clawd.url.replace("http", "clawd")
@@ -117,9 +116,7 @@ def test_limits(clawd: ClawdProcess) -> None:
     assert not window.hit(item, "a", cost=11)
     window.clear(item, "a")
     assert window.hit(item, "a", cost=10)
-    with pytest.raises(ConfigurationError, match="moving-window"):
-        strategies.FixedWindowRateLimiter(storage).hit(item, "a")
-    storage.close()
+    storage.close()  # pyright: ignore[reportAttributeAccessIssue]
 
     async def awaiting() -> list[bool]:
         limiter = aio.strategies.MovingWindowRateLimiter(storage_from_string(f"async+{uri}"))  # type: ignore[arg-type]

@@ -5,11 +5,14 @@ app.add_middleware(RateLimitMiddleware, bucket=bucket, key=lambda scope: f"ip:{s
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 from collections.abc import Awaitable, Callable, MutableMapping
 from typing import TYPE_CHECKING, Any
 
+from .._sync.bucket import TokenBucket
 from ._http import denial, rate_limit_headers
+from ._names import fit_name
 
 if TYPE_CHECKING:
     from .._async.bucket import AsyncTokenBucket
@@ -29,7 +32,7 @@ class RateLimitMiddleware:
 
     Args:
         app: the application.
-        bucket: what limits it.
+        bucket: what limits it. A `TokenBucket` is called in a thread.
         key: whose tokens, as a function of the scope, which may await; None lets the request pass.
         tokens: how many for a request; or a function of the scope.
         headers: add the fields `RateLimit` and `RateLimit-Policy` to responses, so that clients can slow down in time.
@@ -38,7 +41,7 @@ class RateLimitMiddleware:
     def __init__(
         self,
         app: App,
-        bucket: AsyncTokenBucket,
+        bucket: AsyncTokenBucket | TokenBucket,
         key: Callable[[Scope], str | Awaitable[str | None] | None],
         tokens: int | Callable[[Scope], int] = 1,
         *,
@@ -58,7 +61,10 @@ class RateLimitMiddleware:
             await self._app(scope, receive, send)
             return
         tokens = self._tokens(scope) if callable(self._tokens) else self._tokens
-        decision = await self._bucket.try_consume(key, tokens)
+        if isinstance(self._bucket, TokenBucket):
+            decision = await asyncio.to_thread(self._bucket.try_consume, fit_name(key), tokens)
+        else:
+            decision = await self._bucket.try_consume(fit_name(key), tokens)
         scope.setdefault("state", {})["openclaw_decision"] = decision
         if self._headers:
             send = _with_headers(send, rate_limit_headers(decision))

@@ -4,7 +4,8 @@
 
     Limiter(get_remote_address, app=app, storage_uri="clawd://127.0.0.1:8080", strategy="moving-window")
 
-A limit of 5 per minute becomes a bucket that refills steadily: after 5 calls, the next one passes after 12 s.
+A limit of 5 per minute becomes a bucket that refills steadily: after 5 calls, the next one passes after 12 s. With the
+strategy `fixed-window`, the counts are in the key-value store, so neither policies nor `on_unavailable` apply.
 """
 
 # pyright: reportMissingImports=false
@@ -12,7 +13,8 @@ A limit of 5 per minute becomes a bucket that refills steadily: after 5 calls, t
 from __future__ import annotations
 
 import time
-from typing import Any, NoReturn
+from contextlib import suppress
+from typing import Any
 
 from limits.aio.storage import MovingWindowSupport as AsyncMovingWindowSupport
 from limits.aio.storage import Storage as AsyncStorage
@@ -20,10 +22,11 @@ from limits.storage import MovingWindowSupport, Storage
 
 from .._async.bucket import AsyncTokenBucket
 from .._async.client import AsyncOpenClawClient
-from .._errors import ConfigurationError, OpenClawError
-from .._models import Agent
+from .._errors import NotFoundError, OpenClawError, PermissionDeniedError
+from .._models import Agent, Entry, InlinePolicy
 from .._sync.bucket import TokenBucket
 from .._sync.client import OpenClawClient
+from ._names import fit_name
 
 __all__ = ["AsyncClawdStorage", "ClawdStorage"]
 
@@ -35,16 +38,38 @@ def _address(uri: str | None) -> str | None:
     return ",".join(f"http{'s' * secure}://{node}" for node in nodes.strip("/").split(",") if node) or None
 
 
-def _fixed_window() -> NoReturn:
-    raise ConfigurationError('clawd has no fixed windows: use strategy="moving-window"')
+def _counter(key: str) -> str:
+    """The key of a fixed window in the key-value store."""
+    return f"hits/{fit_name(key)}"
+
+
+def _end(counter: Entry | None) -> float:
+    return counter.expires_at.timestamp() if counter and counter.expires_at else time.time()
+
+
+def _has_stored_limit(agent: Agent) -> bool:
+    return agent.raw["policy_source"] in ("exact", "match") and not agent.raw["policy"].get("allow_inline")
+
+
+def _used(agent: Agent) -> tuple[int, InlinePolicy | None]:
+    """The refund that fills the bucket of a key. Only an administrator may reset a bucket."""
+    if _has_stored_limit(agent):
+        return max(0, agent.raw["limit"] - agent.raw["level"]), None
+    for bucket in agent.raw.get("buckets", ()):
+        if bucket["source"] == "inline":
+            terms = (bucket["policy"][name] for name in ("capacity", "refill_rate", "interval_seconds"))
+            return max(0, bucket["limit"] - bucket["level"]), InlinePolicy(*terms)
+    return 0, None
 
 
 def _window(agent: Agent, limit: int, expiry: int) -> tuple[float, int]:
     """Start of the window and calls in it, as the bucket of this limit shows them."""
     now = time.time()
+    if _has_stored_limit(agent):
+        return now - expiry + agent.raw["reset_ms"] / 1000, min(limit, max(0, limit - agent.raw["level"]))
     for bucket in agent.raw.get("buckets", ()):
-        policy = bucket["policy"]
-        if bucket["source"] == "inline" and (policy["capacity"], policy["interval_seconds"]) == (limit, expiry):
+        # The node may state the same rate with another interval.
+        if bucket["source"] == "inline" and bucket["limit"] == limit:
             used = min(limit, max(0, limit - int(bucket["level"])))
             # The bucket is full again, and so the window over, when what was used has returned.
             return now - expiry + used * expiry / limit, used
@@ -65,17 +90,21 @@ class ClawdStorage(Storage, MovingWindowSupport):
         return OpenClawError
 
     def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
-        return amount <= limit and TokenBucket(self._client, limit, limit, expiry).consume(key, amount)
+        return amount <= limit and TokenBucket(self._client, limit, limit, expiry).consume(fit_name(key), amount)
 
     def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
-        return _window(self._client.agents.get(key), limit, expiry)
+        return _window(self._client.agents.get(fit_name(key)), limit, expiry)
 
     def close(self) -> None:
         """Report what was consumed during an outage, and close the connections. `limits` never does."""
         self._client.close()
 
     def clear(self, key: str) -> None:
-        self._client.agents.reset(key)
+        tokens, policy = _used(self._client.agents.get(fit_name(key)))
+        if tokens:
+            self._client.agents.refund(fit_name(key), tokens, policy=policy)
+        with suppress(NotFoundError, PermissionDeniedError):  # Only a fixed window has a counter.
+            self._client.kv.delete(_counter(key))
 
     def check(self) -> bool:
         return not self._client.degraded
@@ -84,13 +113,19 @@ class ClawdStorage(Storage, MovingWindowSupport):
         """Other programs may share the nodes: limits are reset one by one."""
 
     def incr(self, key: str, expiry: int, amount: int = 1) -> int:
-        _fixed_window()
+        return self._client.kv.increment(_counter(key), amount, ttl_seconds=expiry)
 
     def get(self, key: str) -> int:
-        _fixed_window()
+        entry = self._read(key)
+        return (entry.counter or 0) if entry else 0
 
     def get_expiry(self, key: str) -> float:
-        _fixed_window()
+        return _end(self._read(key))
+
+    def _read(self, key: str) -> Entry | None:
+        with suppress(NotFoundError):
+            return self._client.kv.get(_counter(key))
+        return None
 
 
 class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
@@ -107,17 +142,23 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
         return OpenClawError
 
     async def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
-        return amount <= limit and await AsyncTokenBucket(self._client, limit, limit, expiry).consume(key, amount)
+        return amount <= limit and await AsyncTokenBucket(self._client, limit, limit, expiry).consume(
+            fit_name(key), amount
+        )
 
     async def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
-        return _window(await self._client.agents.get(key), limit, expiry)
+        return _window(await self._client.agents.get(fit_name(key)), limit, expiry)
 
     async def close(self) -> None:
         """Report what was consumed during an outage, and close the connections. `limits` never does."""
         await self._client.close()
 
     async def clear(self, key: str) -> None:
-        await self._client.agents.reset(key)
+        tokens, policy = _used(await self._client.agents.get(fit_name(key)))
+        if tokens:
+            await self._client.agents.refund(fit_name(key), tokens, policy=policy)
+        with suppress(NotFoundError, PermissionDeniedError):  # Only a fixed window has a counter.
+            await self._client.kv.delete(_counter(key))
 
     async def check(self) -> bool:
         return not self._client.degraded
@@ -126,10 +167,16 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
         """Other programs may share the nodes: limits are reset one by one."""
 
     async def incr(self, key: str, expiry: int, amount: int = 1) -> int:
-        _fixed_window()
+        return await self._client.kv.increment(_counter(key), amount, ttl_seconds=expiry)
 
     async def get(self, key: str) -> int:
-        _fixed_window()
+        entry = await self._read(key)
+        return (entry.counter or 0) if entry else 0
 
     async def get_expiry(self, key: str) -> float:
-        _fixed_window()
+        return _end(await self._read(key))
+
+    async def _read(self, key: str) -> Entry | None:
+        with suppress(NotFoundError):
+            return await self._client.kv.get(_counter(key))
+        return None

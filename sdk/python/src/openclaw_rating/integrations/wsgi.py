@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from ._http import denial, rate_limit_headers
+from ._names import fit_name
 
 if TYPE_CHECKING:
     from .._sync.bucket import TokenBucket
@@ -50,7 +51,7 @@ class WSGIRateLimitMiddleware:
         if key is None:
             return self._app(environ, start_response)
         tokens = self._tokens(environ) if callable(self._tokens) else self._tokens
-        decision = self._bucket.try_consume(key, tokens)
+        decision = self._bucket.try_consume(fit_name(key), tokens)
         environ["openclaw.decision"] = decision
         if self._headers:
             start_response = _with_headers(start_response, rate_limit_headers(decision))

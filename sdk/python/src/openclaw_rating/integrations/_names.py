@@ -1,0 +1,22 @@
+"""Turns any key of a web application into the name of an agent."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+
+from .._calls import name_of
+
+_MAX_NAME_BYTES = 128
+# No name may contain a control character, half a character, or an API key.
+_FORBIDDEN = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]|ock_[0-9a-f]{16}_")
+
+
+def fit_name(key: str) -> str:
+    """An invalid key keeps its beginning, so that patterns still match, and gets a hash."""
+    name = name_of(key)
+    encoded = name.encode(errors="surrogatepass")
+    if len(encoded) <= _MAX_NAME_BYTES and not _FORBIDDEN.search(name) and name not in ("", ".", ".."):
+        return name
+    beginning = re.split(r"[^ -~]", _FORBIDDEN.split(name)[0])[0]
+    return f"{beginning[:90]}~{hashlib.sha256(encoded).hexdigest()[:32]}"

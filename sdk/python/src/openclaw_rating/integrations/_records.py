@@ -1,0 +1,140 @@
+"""Records of any size in the key-value store, for the state of agent frameworks.
+
+A small record is one value. A large record is written in parts, and then becomes visible with the one value that
+names them, so a crash never shows half of it.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import time
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from secrets import token_hex
+from typing import TYPE_CHECKING
+from urllib.parse import quote
+
+from .._errors import APIStatusError, NotFoundError, OpenClawError
+from .._models import Entry
+
+if TYPE_CHECKING:
+    from .._sync.client import OpenClawClient
+
+_PART_BYTES = 512 * 1024
+_PARTS_TYPE = "application/vnd.clawd.parts+json"
+_LONGEST_LABEL = 200
+_LAST_NUMBER = 10**15
+_PATIENCE_SECONDS = 5.0
+_DEGRADED_SECONDS = 30.0
+
+
+def label(name: object) -> str:
+    """A name as one short segment of a key."""
+    text = quote(str(name), safe="")
+    return text if len(text) <= _LONGEST_LABEL else "#" + hashlib.sha256(text.encode()).hexdigest()
+
+
+@dataclass(frozen=True)
+class Record:
+    """The content of a record, and the entry that has it or names its parts."""
+
+    entry: Entry
+    content: bytes
+
+
+class Records:
+    """Reads and writes records. Without `replicas`, a write waits for all nodes, or for a majority if one is down."""
+
+    def __init__(self, client: OpenClawClient, replicas: int | str | None) -> None:
+        self._kv = client.kv
+        self._replicas = replicas
+        self._degraded_until = 0.0
+
+    def _confirmed(self, write: Callable[[int | str], object], *, repeatable: bool = True) -> None:
+        if self._replicas is None and time.monotonic() >= self._degraded_until:
+            try:
+                write("all")
+                return
+            except APIStatusError as error:
+                if error.status_code not in (503, 504):
+                    raise
+                self._degraded_until = time.monotonic() + _DEGRADED_SECONDS
+                if error.status_code == 504 and not repeatable:  # The write has taken effect.
+                    return
+        write(self._replicas or "majority")
+
+    def _put(self, key: str, value: bytes | dict[str, object], if_match: str | None = None) -> None:
+        kind = None if isinstance(value, bytes) else _PARTS_TYPE
+        self._confirmed(
+            lambda replicas: self._kv.put(key, value, content_type=kind, if_match=if_match, replicas=replicas),
+            repeatable=if_match is None,
+        )
+
+    def put(self, root: str, key: str, content: bytes, if_match: str | None = None) -> None:
+        """Write a record. Its parts are below `root`, so that the deletion of that prefix removes them."""
+        if len(content) <= _PART_BYTES:
+            self._put(key, content, if_match)
+            return
+        prefix = f"{root}parts/{token_hex(16)}/"
+        starts = range(0, len(content), _PART_BYTES)
+        for number, start in enumerate(starts):
+            self._put(f"{prefix}{number}", content[start : start + _PART_BYTES])
+        self._put(key, {"prefix": prefix, "parts": len(starts)}, if_match)
+
+    def replace(self, root: str, old: Entry, content: bytes | None, if_match: str | None = None) -> None:
+        """Replace a record, or with None delete it, and then remove its former parts."""
+        if content is not None:
+            self.put(root, old.key, content, if_match)
+        else:
+            self._confirmed(lambda n: self._kv.delete(old.key, if_match=if_match, replicas=n), repeatable=False)
+        if old.content_type == _PARTS_TYPE:
+            self.delete_prefix(old.json()["prefix"])
+
+    def append(self, root: str, log: str, content: bytes) -> None:
+        """Add a record that `scan` finds before the other records of a log. Concurrent appends all stay."""
+        newest = next(self.entries(log), None)
+        number = int(newest.key[len(log) :].partition("-")[0]) if newest else _LAST_NUMBER
+        self.put(root, f"{log}{number - 1:015}-{token_hex(8)}", content)
+
+    def delete_prefix(self, prefix: str) -> None:
+        """Delete all keys with a prefix."""
+        self._confirmed(lambda replicas: self._kv.delete_prefix(prefix, replicas=replicas))
+
+    def get(self, key: str) -> Record | None:
+        """The record with a key."""
+        return self._complete(self._entry(key))
+
+    def _entry(self, key: str) -> Entry | None:
+        with suppress(NotFoundError):
+            return self._kv.get(key)
+        return None
+
+    def _complete(self, entry: Entry | None) -> Record | None:
+        deadline = time.monotonic() + _PATIENCE_SECONDS
+        while entry and entry.content_type == _PARTS_TYPE:
+            named = entry.json()
+            with suppress(NotFoundError):
+                parts = [self._kv.get(f"{named['prefix']}{n}").value or b"" for n in range(named["parts"])]
+                return Record(entry, b"".join(parts))
+            if time.monotonic() > deadline:
+                raise OpenClawError(f"the node lacks parts of {entry.key}: try again when it has reached its peers")
+            time.sleep(0.05)  # A part is on its way to this node, or the record was replaced.
+            entry = self._entry(entry.key)
+        return Record(entry, entry.value or b"") if entry else None
+
+    def entries(self, prefix: str, *, values: bool = False) -> Iterator[Entry]:
+        """The entries with a prefix. Pages begin small, because most callers need only the first entry."""
+        after: str | None = None
+        limit = 1
+        while True:
+            page = self._kv.list(prefix=prefix, after=after, limit=limit, values=values)
+            yield from page
+            if not page.next:
+                return
+            after = page.next
+            limit = min(limit * 10, 1000)
+
+    def scan(self, prefix: str) -> Iterator[Record]:
+        """The records with a prefix, in the order of their keys."""
+        return filter(None, map(self._complete, self.entries(prefix, values=True)))

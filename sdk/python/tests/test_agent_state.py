@@ -1,0 +1,170 @@
+"""LangGraph and OpenAI Agents keep their state in the store, and get the results of their own classes."""
+
+from __future__ import annotations
+
+import random
+import subprocess
+import sys
+from collections.abc import AsyncIterator, Iterator
+from contextlib import ExitStack
+from secrets import token_hex
+from typing import Any
+from unittest import mock
+
+import agents
+import pytest
+from langgraph.checkpoint.base import empty_checkpoint
+from langgraph.checkpoint.conformance import checkpointer_test, validate
+from langgraph.checkpoint.memory import InMemorySaver
+from langgraph.store.memory import InMemoryStore
+from openai import AsyncOpenAI
+
+import counting_agent
+from openclaw_rating import ConfigurationError, OpenClawClient
+from openclaw_rating.integrations.langgraph import ClawdSaver, ClawdStore
+from openclaw_rating.integrations.openai_agents import ClawdSession
+from openclaw_rating.testing import ClawdProcess, FakeUpstream
+from waiting import PATIENT, eventually
+
+NAMES = ["a", "a/b", "ü" * 500]
+LARGE = "x" * 1_100_000
+Cluster = list[tuple[ClawdProcess, OpenClawClient]]
+
+
+def three_nodes() -> Iterator[Cluster]:
+    with ExitStack() as stack:
+        nodes: list[ClawdProcess] = []
+        for name in "abc":
+            node = ClawdProcess(join=[node.gossip_addr for node in nodes], flags=["--name", name])
+            nodes.append(stack.enter_context(node))
+        clients = [stack.enter_context(OpenClawClient(base_url=node.url, timeout=PATIENT)) for node in nodes]
+        states = lambda: [member.state for client in clients for member in client.cluster.get().members]  # noqa: E731
+        eventually(lambda: states() == ["ready"] * 9)
+        yield list(zip(nodes, clients, strict=True))
+
+
+# As behind a balancer, each operation of the seeded tests comes from another client, and reaches another node.
+cluster = pytest.fixture(scope="module")(three_nodes)
+own_cluster = pytest.fixture(three_nodes)
+
+
+async def test_saver_passes_the_conformance_tests_of_langgraph(client: OpenClawClient) -> None:
+    async def saver() -> AsyncIterator[ClawdSaver]:
+        yield ClawdSaver(client, token_hex(4) + "/")
+
+    report = await validate(checkpointer_test(name="clawd")(saver))
+    report.print_report()
+    assert report.passed_all_base()
+
+
+def save(saver: Any, config: Any, number: int, value: object) -> Any:
+    versions = {"value": number}
+    fields = {"id": f"{number:04}", "ts": "", "channel_values": {"value": value}, "channel_versions": versions}
+    return saver.put(config, {**empty_checkpoint(), **fields}, {"step": number % 2}, versions)
+
+
+def test_saver_answers_as_the_saver_in_memory(cluster: Cluster) -> None:
+    def play(savers: list[Any]) -> Iterator[object]:
+        draw = random.Random(7)
+        for number in range(60):
+            saver = savers[number % len(savers)]
+            thread = draw.choice(NAMES)
+            config = {"configurable": {"thread_id": thread, "checkpoint_ns": draw.choice(["", "sub|graph"])}}
+            before = {"configurable": {"checkpoint_id": f"{draw.randrange(90):04}"}}
+            newest = saver.get_tuple(config)
+            yield newest, list(saver.list(config, before=before, filter=draw.choice([None, {"step": 1}]), limit=2))
+            if draw.random() < 0.05:
+                saver.delete_thread(thread)
+            elif newest and draw.random() < 0.6:
+                writes = [(draw.choice(["value", "__error__"]), draw.random()) for _ in range(2)]
+                saver.put_writes(newest.config, writes, draw.choice("st"), draw.choice("pq"))
+            else:
+                save(saver, newest.config if newest else config, number, draw.choice([b"bytes", {1}, None]))
+
+    assert list(play([ClawdSaver(client) for _, client in cluster])) == list(play([InMemorySaver()]))
+
+
+def test_store_answers_as_the_store_in_memory(cluster: Cluster) -> None:
+    def play(stores: list[Any]) -> Iterator[object]:
+        draw = random.Random(7)
+        namespaces = [("u",), ("u", "a/b"), ("user", "ü")]
+        for namespace in namespaces:  # The store in memory also lists namespaces without items.
+            stores[0].put(namespace, "stays", {"n": 0})
+        for number in range(60):
+            store, namespace, key = stores[number % len(stores)], draw.choice(namespaces), draw.choice(NAMES)
+            found = store.search(namespace[:1], filter=draw.choice([None, {"n": {"$gt": 20}}]), limit=99)
+            yield sorted((item.namespace, item.key, item.value["n"]) for item in found)
+            yield len(store.search(namespace, offset=1, limit=2)), getattr(store.get(namespace, key), "value", None)
+            yield store.list_namespaces(prefix=draw.choice([None, ("*", "ü")]), max_depth=draw.choice([None, 1]))
+            if draw.random() < 0.3:
+                store.delete(namespace, key)
+            else:
+                store.put(namespace, key, {"n": number, "text": LARGE * (number < 3)})
+
+    stores = [ClawdStore(client) for _, client in cluster]
+    assert list(play(stores)) == list(play([InMemoryStore()]))
+    assert not list(cluster[0][1].kv.iterate(prefix="langgraph/parts/"))
+    with pytest.raises(ConfigurationError, match="no search by vectors"):
+        stores[0].search(("u",), query="food")
+
+
+async def test_session_answers_as_the_session_in_sqlite(cluster: Cluster) -> None:
+    async def play(sessions: list[Any]) -> list[object]:
+        draw = random.Random(7)
+        seen = []
+        for number in range(60):
+            session = sessions[number % len(sessions)]
+            seen.append(await session.get_items(draw.choice([None, 0, 3])))
+            items = [{"content": f"{number}.{n}" + LARGE * (number == 50)} for n in range(draw.randrange(4))]
+            await session.add_items(items)
+            if draw.random() < 0.5:
+                seen.append(await session.pop_item())
+            elif draw.random() < 0.1:
+                await session.clear_session()
+        return seen
+
+    own = agents.SQLiteSession("s")
+    assert await play([ClawdSession("s", client) for _, client in cluster]) == await play([own])
+    own.close()
+
+
+async def test_a_real_agent_keeps_its_conversation(client: OpenClawClient, upstream: FakeUpstream, key: str) -> None:
+    async with AsyncOpenAI(base_url=upstream.url, api_key="made-up") as ai:
+        agent = agents.Agent("bot", model=agents.OpenAIChatCompletionsModel("gpt-4o", ai))
+        config = agents.RunConfig(tracing_disabled=True)
+        await agents.Runner.run(agent, "One", session=ClawdSession(key, client), run_config=config)
+        result = await agents.Runner.run(agent, "Two", session=ClawdSession(key, client), run_config=config)
+    assert [item.get("role") for item in result.to_input_list()] == ["user", "assistant"] * 2
+
+
+def test_a_crash_leaves_the_last_checkpoint_which_two_reads_find(client: OpenClawClient, key: str) -> None:
+    saver = ClawdSaver(client)
+    config: Any = {"configurable": {"thread_id": key}}
+    for number in range(30):
+        save(saver, config, number, number)
+    for completed in range(4):  # The checkpoint has three parts, and the value that names them.
+        crash = mock.patch.object(
+            client.kv, "put", wraps=client.kv.put, side_effect=[mock.DEFAULT] * completed + [OSError("crash")]
+        )
+        with crash, pytest.raises(OSError, match="crash"):
+            save(saver, config, 30, LARGE)
+        with mock.patch.object(client.kv, "list", wraps=client.kv.list) as listing:
+            newest = saver.get(config)
+        assert newest
+        assert newest["channel_values"] == {"value": 29}
+        assert [call.kwargs["limit"] for call in listing.mock_calls] == [1, 1]
+
+
+def test_an_agent_that_dies_with_its_node_resumes_on_another(own_cluster: Cluster) -> None:
+    node = own_cluster[0][0]
+    command = [sys.executable, counting_agent.__file__, node.url]
+    env = {"PYTHONPATH": ":".join(sys.path)}
+    with subprocess.Popen(command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as agent:
+        assert agent.stdout
+        assert agent.stdout.readline() == b"waiting\n"
+        agent.kill()
+        node.kill()
+    steps: list[int] = []
+    state = counting_agent.build(own_cluster[2][1], steps.append).invoke(None, counting_agent.THREAD)
+    assert steps == [2, 3]
+    assert state == {"count": 4, "document": counting_agent.DOCUMENT}

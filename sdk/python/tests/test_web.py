@@ -1,0 +1,76 @@
+"""The web adapters with any key, and beside the storage of `limits`, with the rights of a consumer."""
+
+from __future__ import annotations
+
+import inspect
+import random
+from collections.abc import Iterator
+from secrets import token_hex, token_urlsafe
+from typing import Any
+
+import httpx2
+import limits
+import pytest
+from fastapi import FastAPI
+
+import openclaw_rating.integrations.limits  # noqa: F401 - registers the storage
+from openclaw_rating import OpenClawClient, TokenBucket
+from openclaw_rating.integrations import RateLimitMiddleware, WSGIRateLimitMiddleware
+from openclaw_rating.integrations._names import fit_name
+from openclaw_rating.testing import ClawdProcess
+from waiting import PATIENT
+
+KEYS = ["", "ü/" * 600 + "1", "ü/" * 600 + "2", "two\nlines", f"ock_{'0' * 16}_{'a' * 48}"]
+
+
+@pytest.fixture(scope="module")
+def consumer(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, str]]:
+    """The URI of a node, and a key for it."""
+    admin = f"ock_{token_hex(8)}_{token_urlsafe(32)}"
+    file = tmp_path_factory.mktemp("keys") / "admin.key"
+    file.touch(0o600)
+    file.write_text(admin)
+    with (
+        ClawdProcess(flags=[f"--admin-key-file={file}"]) as node,
+        httpx2.Client(base_url=node.url, timeout=PATIENT, trust_env=False) as http,
+    ):
+        made = http.post("/v1/keys", json={"role": "consumer"}, headers={"Authorization": f"Bearer {admin}"})
+        yield node.url.replace("http", "clawd"), made.json()["key"]
+
+
+async def result_of(value: Any) -> Any:
+    return await value if inspect.isawaitable(value) else value
+
+
+@pytest.mark.parametrize("scheme", ["", "async+"])
+@pytest.mark.parametrize("strategy", ["moving-window", "fixed-window"])
+async def test_storage_answers_as_the_memory_of_limits(consumer: tuple[str, str], scheme: str, strategy: str) -> None:
+    async def play(storage: Any) -> list[object]:
+        limiter = (limits.aio.strategies if scheme else limits.strategies).STRATEGIES[strategy](storage)
+        draw = random.Random(7)
+        seen: list[object] = []
+        for _ in range(150):
+            call = limits.parse(draw.choice(["4/day", "6/month"])), scheme, strategy, draw.choice(KEYS)
+            method = draw.choice(["hit"] * 6 + ["test", "clear"])
+            options = {} if method == "clear" else {"cost": draw.choice([1, 1, 2, 7])}
+            seen.append(await result_of(getattr(limiter, method)(*call, **options)))
+            seen.append((await result_of(limiter.get_window_stats(*call))).remaining)
+        return seen
+
+    ours: Any = limits.storage.storage_from_string(scheme + consumer[0], api_key=consumer[1], timeout=60)
+    assert await play(ours) == await play(limits.storage.storage_from_string(scheme + "memory://"))
+    await result_of(ours.close())
+
+
+@pytest.mark.parametrize("name", KEYS, ids=range(len(KEYS)))
+async def test_both_middlewares_take_one_synchronous_bucket_and_any_key(client: OpenClawClient, name: str) -> None:
+    bucket = TokenBucket(client, 2, 2, "1d")
+    assert WSGIRateLimitMiddleware(lambda *_: [b"hello"], bucket, key=lambda _: name)({}, print) == [b"hello"]
+    app = FastAPI()
+    app.add_middleware(RateLimitMiddleware, bucket=bucket, key=lambda _: name)
+    async with httpx2.AsyncClient(transport=httpx2.ASGITransport(app), base_url="http://app") as http:
+        assert [(await http.get("/docs")).status_code for _ in range(2)] == [200, 429]
+
+
+def test_an_invalid_key_has_the_same_name_in_all_languages() -> None:
+    assert fit_name("a\nb") == "a~7e18f737311b2dc3b2f269dd78396b03"
