@@ -82,6 +82,9 @@ func (c *consumer) serveCheck(w http.ResponseWriter, r *http.Request) error {
 // answerCheck fills in the response of call, from the values of the two headers and the query of a check.
 func (c *consumer) answerCheck(ctx context.Context, call *consumeCall, agent, tokens, query string) error {
 	call.agent = strings.TrimSpace(agent)
+	if len(call.agent) > MaxNameBytes { // A gateway cannot shorten a path, and answers an error with 500.
+		call.agent = wire.FitAgent(call.agent)
+	}
 	if err := checkNewName(agentHeader, call.agent, MaxNameBytes); err != nil {
 		return err
 	}

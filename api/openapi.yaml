@@ -1956,6 +1956,8 @@ paths:
               description: When the key expires; absent when it does not.
               schema: { type: string }
           content:
+            application/octet-stream:
+              schema: { type: string, format: binary }
             "*/*": {}
         "304": { description: "Unchanged." }
         "400": { $ref: "#/components/responses/Invalid" }
@@ -1984,6 +1986,8 @@ paths:
         required: false
         description: The value, of any content type; application/octet-stream when none is given.
         content:
+          application/octet-stream:
+            schema: { type: string, format: binary }
           "*/*":
             examples:
               text: { value: Good morning }
@@ -2470,7 +2474,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: { $ref: "#/components/schemas/NewAPIKey" }
+            schema: { $ref: "#/components/schemas/APIKeyRequest" }
             examples:
               consumer: { value: { role: consumer, name: checkout, expires_in_seconds: 2592000 } }
       responses: &newkey
@@ -2478,7 +2482,7 @@ paths:
           description: Made.
           content:
             application/json:
-              schema: { $ref: "#/components/schemas/APIKey" }
+              schema: { $ref: "#/components/schemas/APIKeyRecord" }
         "400": { $ref: "#/components/responses/Invalid" }
         "404": { $ref: "#/components/responses/NotFound" }
         "409": { $ref: "#/components/responses/Conflict" }
@@ -2583,7 +2587,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: { $ref: "#/components/schemas/NewTenant" }
+            schema: { $ref: "#/components/schemas/TenantRequest" }
             examples:
               quota: { value: { quota: { requests_per_second: 500, agents: 1000 } } }
       responses:
@@ -2765,17 +2769,95 @@ paths:
       operationId: merge
       tags: [peers]
       summary: Push one page of rows.
-      description: A page is taken whole or refused whole.
-      requestBody: { $ref: "#/components/requestBodies/Message" }
+      description: |
+        Merges the state of one replica into this node, which passes it on. Of each count, the node keeps the greater value, so a page
+        that arrives twice has no further effect. A page is taken whole or refused whole. Only the peer listener has this route, and the
+        sender needs the credentials of a node. The guide "Merge a state" (docs/guide/merge.md) sends a page with curl.
+      requestBody:
+        required: true
+        content:
+          application/x-clawd-merge: {}
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                cluster: { type: string, description: "The name of the cluster." }
+                from: { type: string, pattern: &hex16 "^[0-9a-f]{16}$", description: "The node ID of the sender, as in its certificate." }
+                clock: { type: string, description: "The sender's clock: Unix milliseconds, a dot and a count." }
+                run:
+                  type: object
+                  description: The replica, which is one start of one node.
+                  required: [origin, node, started]
+                  properties:
+                    origin: { type: string, pattern: *hex16, description: "The replica's key in each G-Counter." }
+                    node: { type: string, pattern: *hex16 }
+                    name: { type: string }
+                    started: { type: string, description: "The clock at the start." }
+                    sealed_at_ms: { type: integer, format: int64, description: "When the replica ended." }
+                    final: { type: integer, format: int64, description: "The last `seq` of a replica that has ended." }
+                session: { type: string, pattern: *hex16, description: "The same in all pages of one transfer." }
+                from_seq: { type: integer, format: int64, description: "The transfer has all changes after this `seq`." }
+                after_seq: { type: integer, format: int64, description: "This page continues after this `seq`." }
+                upto: { type: integer, format: int64, description: "In the last page: the transfer has all changes up to this `seq`." }
+                stable_ms: { type: integer, format: int64, description: "The time up to which the replica's changes are known." }
+                complete: { type: boolean, description: "This is the last page of the transfer." }
+                collected: { type: boolean, description: "The replica has ended, and every member has all of its changes." }
+                entries:
+                  type: array
+                  description: In the order of `seq`. A register has `key` and `register`. The other kinds have `row`, and the member that `kind` names.
+                  items:
+                    type: object
+                    required: [kind]
+                    properties:
+                      kind: { type: string, description: "Such as `bucket`, `counter`, `usage` or `register`." }
+                      bucket: { type: object, description: "`tenant` and `agent`; optionally `epoch`, `inline` and `limit`." }
+                      counter: { type: object, description: "`tenant` and `name`; optionally `epoch`." }
+                      usage: { type: object, description: "`tenant`, `agent`, `day`, `meter` and `model`; optionally `price` and `from_ms`." }
+                      key: { type: object, description: "`space`, `tenant` and `name`." }
+                      register: { type: object, description: "`value` in base64 or `deleted`, `version`, `writer` and `seq`; optionally `meta`, `expires_at_ms` and `gen`." }
+                      row:
+                        type: object
+                        description: The replica's entry in the G-Counter.
+                        required: [birth, consumed, ts_ms, seq]
+                        properties:
+                          birth: { type: integer, format: int64, description: "The `seq` of the row's first change." }
+                          consumed: { type: integer, format: int64, description: "The total so far; in a bucket, in millionths of a token." }
+                          refunded: { type: integer, format: int64, description: "The total that was given back." }
+                          ts_ms: { type: integer, format: int64, description: "The time of the last change." }
+                          seq: { type: integer, format: int64, description: "The number of that change among all changes of the replica." }
+            examples:
+              seven_tokens:
+                value:
+                  cluster: clawd
+                  from: "00000000000000c1"
+                  clock: "1790000000000.0"
+                  run: { origin: "00000000000000c1", node: "00000000000000c1", name: c, started: "1790000000000.0" }
+                  session: "0000000000000001"
+                  upto: 1
+                  complete: true
+                  entries:
+                    - kind: bucket
+                      bucket: { tenant: default, agent: agent-42 }
+                      row: { birth: 1, consumed: 7000000, ts_ms: 1790000000000, seq: 1 }
       responses:
         "200":
           description: The acknowledgement.
-          content: &message
+          content:
             application/x-clawd-merge: {}
             application/json:
-              schema: { type: object }
+              schema:
+                type: object
+                properties:
+                  from: { type: string, description: "The node ID of the receiver." }
+                  clock: { type: string }
+                  durable:
+                    type: object
+                    additionalProperties: { type: integer, format: int64 }
+                    description: For each replica, the `seq` up to which the receiver has its changes on disk.
         "400": { $ref: "#/components/responses/Invalid" }
         "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
         "409":
           description: A gap. The body contains the position to resume from.
           content:
@@ -2803,7 +2885,10 @@ paths:
       responses: &answers
         "200":
           description: The answer, streamed. One that was cut off ends the connection with an error.
-          content: *message
+          content: &message
+            application/x-clawd-merge: {}
+            application/json:
+              schema: { type: object }
         "400": { $ref: "#/components/responses/Invalid" }
         "403": { $ref: "#/components/responses/Forbidden" }
         "413": { $ref: "#/components/responses/TooLarge" }
@@ -3148,6 +3233,8 @@ components:
       content:
         application/problem+json:
           schema: { $ref: "#/components/schemas/Problem" }
+  # Each integer needs a format: generators assume 32 bits, which the milliseconds of a month exceed.
+  # A choice of required members is in words: for anyOf beside properties, they generate no class.
   schemas:
     Name:
       type: string
@@ -3177,12 +3264,13 @@ components:
       description: Present without a value means on.
     Tokens:
       type: integer
+      format: int64
       minimum: 1
       maximum: 9007199254
     By:
       oneOf:
-        - { type: integer, minimum: 1, maximum: 9007199254740992 }
-        - { type: integer, minimum: -9007199254740992, maximum: -1 }
+        - { type: integer, format: int64, minimum: 1, maximum: 9007199254740992 }
+        - { type: integer, format: int64, minimum: -9007199254740992, maximum: -1 }
     Instant:
       type: string
       format: date-time
@@ -3195,7 +3283,7 @@ components:
           format: uri-reference
           description: about:blank, where the title says all; or a type of the RateLimit draft.
         title: { type: string }
-        status: { type: integer }
+        status: { type: integer, format: int64 }
         detail: { type: string }
         code:
           type: string
@@ -3224,6 +3312,7 @@ components:
         interval_seconds: { $ref: "#/components/schemas/IntervalSeconds" }
     Capacity:
       type: integer
+      format: int64
       minimum: 1
       maximum: 9007199254
       description: Tokens the bucket holds, the largest burst.
@@ -3267,11 +3356,11 @@ components:
       properties:
         allowed: { type: boolean }
         agent: { type: string }
-        tokens: { type: integer, description: "Requested tokens." }
-        limit: { type: integer, description: "Capacity of the policy that answered." }
-        remaining: { type: integer, minimum: 0, description: "Whole tokens left." }
-        retry_after_ms: { type: integer, minimum: 0, description: "Until the same question can pass; 0 when allowed." }
-        reset_ms: { type: integer, minimum: 0, description: "Until the bucket is full." }
+        tokens: { type: integer, format: int64, description: "Requested tokens." }
+        limit: { type: integer, format: int64, description: "Capacity of the policy that answered." }
+        remaining: { type: integer, format: int64, minimum: 0, description: "Whole tokens left." }
+        retry_after_ms: { type: integer, format: int64, minimum: 0, description: "Until the same question can pass; 0 when allowed." }
+        reset_ms: { type: integer, format: int64, minimum: 0, description: "Until the bucket is full." }
         reason: { type: string, description: "Why an operator stopped the agent; absent when a limit decided." }
         limits:
           type: array
@@ -3283,16 +3372,14 @@ components:
           type: string
           description: The limit that denied for longest, as policy, slash, name.
     Denial:
-      description: A problem that carries the decision.
+      description: A problem of the type `quota-exceeded` that carries the decision, in which `allowed` is false.
       allOf:
         - $ref: "#/components/schemas/Problem"
         - $ref: "#/components/schemas/Decision"
         - type: object
           required: [detail, violated-policies]
           properties:
-            type: { const: "https://iana.org/assignments/http-problem-types#quota-exceeded" }
-            allowed: { const: false }
-            retry_after_ms: { type: integer, minimum: 1 }
+            retry_after_ms: { type: integer, format: int64, minimum: 1 }
             cause:
               type: string
               enum: [rate, holds, rights, budget, too_large, stopped, unpriced, unbounded]
@@ -3357,6 +3444,7 @@ components:
           items: { $ref: "#/components/schemas/Decision" }
         binding:
           type: integer
+          format: int64
           minimum: 0
           description: Index of the denied check that will be grantable last, the limit to wait for. Absent when all were allowed.
     BatchRefusal:
@@ -3410,7 +3498,7 @@ components:
         incomplete: { type: boolean, description: "`spent` lacks usage that has no price." }
         parent: { type: string }
         currency: { type: string }
-        member_count: { type: integer }
+        member_count: { type: integer, format: int64 }
         members: { type: array, items: { $ref: "#/components/schemas/TeamMember" }, description: "Their spending adds up to that of the team." }
     TeamMember:
       type: object
@@ -3424,7 +3512,7 @@ components:
         incomplete: { type: boolean, description: "`spent` lacks usage that has no price." }
         kind: { type: string, enum: [agent, pattern, team, former], description: "A `former` member has left in this month." }
         match: { type: string }
-        keys: { type: integer, description: "The live API keys for just this member." }
+        keys: { type: integer, format: int64, description: "The live API keys for just this member." }
         spent_outside: { $ref: "#/components/schemas/Money", description: "What a team has spent this month while it was not below this one." }
     TeamList:
       type: object
@@ -3480,8 +3568,8 @@ components:
       required: [effects]
       properties:
         effects: { type: array, items: { $ref: "#/components/schemas/Effect" } }
-        key: { $ref: "#/components/schemas/APIKey", description: "The new key of a member. It is not shown again." }
-        keys: { type: array, items: { $ref: "#/components/schemas/APIKey" }, description: "The new keys of a lineup. They are not shown again." }
+        key: { $ref: "#/components/schemas/APIKeyRecord", description: "The new key of a member. It is not shown again." }
+        keys: { type: array, items: { $ref: "#/components/schemas/APIKeyRecord" }, description: "The new keys of a lineup. They are not shown again." }
         sidecar: { $ref: "#/components/schemas/Sidecar" }
         key_file: { type: string, description: "If there is just one new key: that key with its base URLs, as lines for a shell." }
         edits: { type: array, items: { $ref: "#/components/schemas/Edit" }, description: "Each policy that differs afterwards." }
@@ -3490,7 +3578,7 @@ components:
       description: Where new keys work. Absent if the node knows of no sidecar.
       properties:
         url: { type: string, description: "The node's setting `advertise_sidecar`." }
-        port: { type: integer, description: "The port of the sidecar on the node's host." }
+        port: { type: integer, format: int64, description: "The port of the sidecar on the node's host." }
         providers: { type: array, items: { type: string } }
     Edit:
       type: object
@@ -3567,6 +3655,7 @@ components:
             Without a pattern, the policy matches the agent that has the same name as the policy.
         capacity:
           type: integer
+          format: int64
           minimum: 0
           maximum: 1000000000000
           description: |
@@ -3584,6 +3673,7 @@ components:
             waits for the disk.
         floor:
           type: integer
+          format: int64
           minimum: 0
           maximum: 9007199254
           description: |
@@ -3630,6 +3720,7 @@ components:
             own rate, which is also the default.
         max_holds:
           type: integer
+          format: int64
           minimum: 0
           maximum: 10000
           description: How many holds of one agent may be open at once; 10,000 when absent or 0.
@@ -3755,9 +3846,9 @@ components:
       additionalProperties: false
       description: Parts of the tokens, for limits that distinguish classes.
       properties:
-        input_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the tokens, including cached ones." }
-        cached_input_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the input tokens." }
-        output_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the tokens." }
+        input_tokens: { type: [integer, "null"], format: int64, minimum: 0, maximum: 9007199254, description: "Of the tokens, including cached ones." }
+        cached_input_tokens: { type: [integer, "null"], format: int64, minimum: 0, maximum: 9007199254, description: "Of the input tokens." }
+        output_tokens: { type: [integer, "null"], format: int64, minimum: 0, maximum: 9007199254, description: "Of the tokens." }
     Weights:
       type: object
       additionalProperties: false
@@ -3874,10 +3965,10 @@ components:
       additionalProperties: false
       description: "When periods begin. Default: midnight, Monday, the first of the month. Only fields finer than the unit are allowed."
       properties:
-        day: { type: integer, minimum: 0, maximum: 31, description: "The day of the month. In a month that has fewer days, the period begins on the last day." }
-        weekday: { type: integer, minimum: 0, maximum: 7, description: "1 is Monday." }
-        hour: { type: integer, minimum: 0, maximum: 23 }
-        minute: { type: integer, minimum: 0, maximum: 59 }
+        day: { type: integer, format: int64, minimum: 0, maximum: 31, description: "The day of the month. In a month that has fewer days, the period begins on the last day." }
+        weekday: { type: integer, format: int64, minimum: 0, maximum: 7, description: "1 is Monday." }
+        hour: { type: integer, format: int64, minimum: 0, maximum: 23 }
+        minute: { type: integer, format: int64, minimum: 0, maximum: 59 }
     Unit:
       type: string
       enum: [tokens, requests, money, concurrency, input_tokens, cached_tokens, output_tokens]
@@ -3903,8 +3994,8 @@ components:
           allOf: [{ $ref: "#/components/schemas/LimitAmount" }]
           description: With what earlier periods left.
         remaining: { $ref: "#/components/schemas/LimitAmount" }
-        retry_after_ms: { type: integer, minimum: 0, description: "Until the limit alone lets the call pass." }
-        reset_ms: { type: integer, minimum: 0, description: "Until all of it is there again." }
+        retry_after_ms: { type: integer, format: int64, minimum: 0, description: "Until the limit alone lets the call pass." }
+        reset_ms: { type: integer, format: int64, minimum: 0, description: "Until all of it is there again." }
         currency: { type: string, description: "Of a limit of money." }
         period: { type: string, description: "Of a budget: `hour`, `day`, `week`, `month`, or `none` if it is prepaid. Only views of agents and warnings have it." }
         topped_up: { $ref: "#/components/schemas/BudgetAmount" }
@@ -3951,14 +4042,16 @@ components:
       properties:
         tokens:
           type: [integer, "null"]
+          format: int64
           minimum: 0
           maximum: 9007199254
           description: Instead of `tokens` beside it; may be 0. The default is the sum of input and output.
-        input_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the tokens, including cached ones." }
-        cached_input_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the input tokens." }
-        output_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the tokens." }
+        input_tokens: { type: [integer, "null"], format: int64, minimum: 0, maximum: 9007199254, description: "Of the tokens, including cached ones." }
+        cached_input_tokens: { type: [integer, "null"], format: int64, minimum: 0, maximum: 9007199254, description: "Of the input tokens." }
+        output_tokens: { type: [integer, "null"], format: int64, minimum: 0, maximum: 9007199254, description: "Of the tokens." }
         requests:
           type: [integer, "null"]
+          format: int64
           minimum: 0
           maximum: 1000000
           description: Absent means 1.
@@ -3975,10 +4068,7 @@ components:
     Pool:
       type: object
       additionalProperties: false
-      anyOf:
-        - required: [capacity_per_second]
-        - required: [hard_max]
-        - required: [upstream]
+      description: Needs `capacity_per_second`, `hard_max`, or `upstream`.
       properties:
         name:
           allOf: [{ $ref: "#/components/schemas/Name" }]
@@ -3991,6 +4081,7 @@ components:
             your reports of latency and errors, up to `hard_max`.
         max_queue_delay_ms:
           type: integer
+          format: int64
           minimum: 0
           maximum: 60000
           description: |
@@ -4014,7 +4105,7 @@ components:
         models:
           type: string
           description: Patterns of the upstream's models, with spaces between them. Such a pool goes before one for all models.
-        max_calls: { type: integer, minimum: 0, maximum: 4096, description: An upper bound of the calls that are open at the upstream. }
+        max_calls: { type: integer, format: int64, minimum: 0, maximum: 4096, description: An upper bound of the calls that are open at the upstream. }
         lend_all: { type: boolean, description: No slot of the upstream stays free for light users. }
     Turn:
       type: object
@@ -4033,9 +4124,9 @@ components:
           maximum: 9007199254
           description: An estimate until the call ends, and then its input without cached tokens.
         output_tokens: { type: integer, format: int64, minimum: 0, maximum: 9007199254 }
-        bytes: { type: integer, minimum: 0, maximum: 1073741824, description: The memory that the waiting call occupies in a proxy. }
+        bytes: { type: integer, format: int64, minimum: 0, maximum: 1073741824, description: The memory that the waiting call occupies in a proxy. }
         generating: { type: boolean, description: The first token of the stream has arrived. Send this at once. }
-        status: { type: integer, minimum: 0, maximum: 999, description: The status of the upstream's answer. }
+        status: { type: integer, format: int64, minimum: 0, maximum: 999, description: The status of the upstream's answer. }
         headers:
           type: object
           maxProperties: 64
@@ -4052,20 +4143,20 @@ components:
           description: With `busy`, the call cannot start in time. With `no_pool`, it needs no turn.
         pool: { type: string }
         detail: { type: string }
-        retry_after_ms: { type: integer }
+        retry_after_ms: { type: integer, format: int64 }
     PoolQueue:
       type: object
       additionalProperties: false
       description: The state of a pool with an upstream. A capacity of 0 means that no limit is known.
       properties:
         node: { type: string, description: The node that keeps the queue. The totals begin when it takes the queue over. }
-        slots: { type: integer }
+        slots: { type: integer, format: int64 }
         tokens_per_minute: { type: number }
         requests_per_minute: { type: number }
         keeps_room: { type: boolean, description: A slot stays free for light users. }
-        running: { type: integer }
-        waiting: { type: integer }
-        longest_wait_ms: { type: integer }
+        running: { type: integer, format: int64 }
+        waiting: { type: integer, format: int64 }
+        longest_wait_ms: { type: integer, format: int64 }
         started: { type: integer, format: int64 }
         refused: { type: integer, format: int64, description: By the pool. }
         rejected: { type: integer, format: int64, description: "By the upstream, with 429 or 503." }
@@ -4079,9 +4170,9 @@ components:
             properties:
               agent: { type: string }
               team: { type: string }
-              running: { type: integer }
-              waiting: { type: integer }
-              longest_wait_ms: { type: integer }
+              running: { type: integer, format: int64 }
+              waiting: { type: integer, format: int64 }
+              longest_wait_ms: { type: integer, format: int64 }
     PoolList:
       type: object
       required: [pools]
@@ -4097,12 +4188,12 @@ components:
       properties:
         name: { $ref: "#/components/schemas/Name" }
         capacity_per_second: { $ref: "#/components/schemas/PerSecond" }
-        max_queue_delay_ms: { type: integer, minimum: 0 }
+        max_queue_delay_ms: { type: integer, format: int64, minimum: 0 }
         hard_max: { $ref: "#/components/schemas/PerSecond" }
         tuner: { type: string }
         upstream: { type: string }
         models: { type: string }
-        max_calls: { type: integer }
+        max_calls: { type: integer, format: int64 }
         lend_all: { type: boolean }
         queue: { $ref: "#/components/schemas/PoolQueue" }
         status: { $ref: "#/components/schemas/PoolStatus" }
@@ -4134,28 +4225,28 @@ components:
             offered: { type: number }
             admitted: { type: number }
             borrowed: { type: number }
-            throttled_avoidable: { type: integer }
-            throttled_unavoidable: { type: integer }
-            throttled_ceiling: { type: integer }
+            throttled_avoidable: { type: integer, format: int64 }
+            throttled_unavoidable: { type: integer, format: int64 }
+            throttled_ceiling: { type: integer, format: int64 }
             fallbacks:
               type: object
               description: How often the model ceased to be used, by reason.
-              additionalProperties: { type: integer }
+              additionalProperties: { type: integer, format: int64 }
         feedback:
           type: object
           additionalProperties: false
           description: What was reported last.
           required: [reports, refused, queue_delay_ms, latency_ms, error_rate, cuts, cuts_undone]
           properties:
-            reports: { type: integer }
-            refused: { type: integer }
-            age_ms: { type: integer, description: "Absent: never." }
+            reports: { type: integer, format: int64 }
+            refused: { type: integer, format: int64 }
+            age_ms: { type: integer, format: int64, description: "Absent: never." }
             queue_delay_ms: { type: number }
             latency_ms: { type: number }
             error_rate: { type: number }
-            cuts: { type: integer, description: "How often congestion lowered the estimate." }
-            cuts_undone: { type: integer, description: "How often lowering it was undone, since it changed nothing downstream." }
-        agents: { type: integer, description: "Active ones." }
+            cuts: { type: integer, format: int64, description: "How often congestion lowered the estimate." }
+            cuts_undone: { type: integer, format: int64, description: "How often lowering it was undone, since it changed nothing downstream." }
+        agents: { type: integer, format: int64, description: "Active ones." }
         top:
           type: array
           items:
@@ -4177,7 +4268,7 @@ components:
             required: [node, forecast, offered, admitted, estimate]
             properties:
               node: { type: string }
-              age_ms: { type: integer, description: "Absent: not heard since this node started." }
+              age_ms: { type: integer, format: int64, description: "Absent: not heard since this node started." }
               forecast: { type: number }
               offered: { type: number }
               admitted: { type: number }
@@ -4185,11 +4276,11 @@ components:
         tuner:
           type: object
           additionalProperties: false
-          required: [on, chosen, changes, arms]
+          required: ["on", chosen, changes, arms]
           properties:
-            on: { type: boolean }
-            chosen: { type: integer }
-            changes: { type: integer }
+            "on": { type: boolean }
+            chosen: { type: integer, format: int64 }
+            changes: { type: integer, format: int64 }
             arms:
               type: array
               items:
@@ -4212,7 +4303,7 @@ components:
         window: { type: number, description: "Of the current half minute." }
         window_bound: { type: number, description: "Its 95 % bound, for autoscalers; of pools only." }
         network_weight: { type: number, description: "What say the network of --refill-model has earned in the mean, 0 to 1; of pools only." }
-        adapts_in_seconds: { type: integer, description: "For how long the model must see further demand before it changes a rate." }
+        adapts_in_seconds: { type: integer, format: int64, description: "For how long the model must see further demand before it changes a rate." }
         coverage: { type: number, description: "Share of seconds within the bound." }
         skill: { type: number, description: "0: as good as a slow average; 1: perfect." }
         confidence: { type: number, minimum: 0, maximum: 1 }
@@ -4236,8 +4327,8 @@ components:
       properties:
         pool: { type: string, maxLength: 128 }
         agent: { type: string, maxLength: 128, description: "Its policy's pool, or without one its own rate, is concerned." }
-        requests: { type: integer, minimum: 0, description: "That have ended, errors included." }
-        errors: { type: integer, minimum: 0 }
+        requests: { type: integer, format: int64, minimum: 0, description: "That have ended, errors included." }
+        errors: { type: integer, format: int64, minimum: 0 }
         latency_ms_sum: { type: number, minimum: 0, description: "Sum over all requests." }
         latency_histogram:
           type: object
@@ -4248,13 +4339,13 @@ components:
             counts:
               type: array
               description: One more than the bounds, not cumulative.
-              items: { type: integer, minimum: 0 }
+              items: { type: integer, format: int64, minimum: 0 }
         window_seconds: { type: number, minimum: 0, maximum: 3600 }
     FeedbackResponse:
       type: object
       required: [accepted]
       properties:
-        accepted: { type: integer }
+        accepted: { type: integer, format: int64 }
         not_found:
           type: array
           description: Pools that are not there; the reports about others count. When there are no others, the answer is 404.
@@ -4283,6 +4374,7 @@ components:
       examples: ["2026-01-31"]
     Quantity:
       type: integer
+      format: int64
       minimum: 0
       maximum: 1000000000000
     Tier:
@@ -4290,7 +4382,7 @@ components:
       required: [price]
       additionalProperties: false
       properties:
-        up_to: { type: integer, minimum: 1, description: "The tier applies up to and including this quantity. The last tier has no `up_to`." }
+        up_to: { type: integer, format: int64, minimum: 1, description: "The tier applies up to and including this quantity. The last tier has no `up_to`." }
         price: { $ref: "#/components/schemas/Money" }
     Ladder:
       type: array
@@ -4325,8 +4417,8 @@ components:
         per_search: { $ref: "#/components/schemas/Money", description: "The price of one web search. Without this field, searches have no price." }
         long_context: { type: array, maxItems: 8, items: { $ref: "#/components/schemas/ContextPrice" }, description: "In ascending order." }
         tiers: { $ref: "#/components/schemas/Tiers" }
-        context_window: { type: integer, minimum: 0, description: "The maximum number of input tokens of a call. The node uses it to compute how much to hold." }
-        max_output_tokens: { type: integer, minimum: 0, description: "The maximum number of output tokens of a call. The node uses it to compute how much to hold." }
+        context_window: { type: integer, format: int64, minimum: 0, description: "The maximum number of input tokens of a call. The node uses it to compute how much to hold." }
+        max_output_tokens: { type: integer, format: int64, minimum: 0, description: "The maximum number of output tokens of a call. The node uses it to compute how much to hold." }
         source: { type: string, description: "The list that an included price comes from. Ignored in a request." }
         effective_from: { type: string, format: date-time, description: "Now when absent." }
         corrections:
@@ -4342,7 +4434,7 @@ components:
       required: [above]
       additionalProperties: false
       properties:
-        above: { type: integer, minimum: 1, description: "It applies to calls with more input tokens than this." }
+        above: { type: integer, format: int64, minimum: 1, description: "It applies to calls with more input tokens than this." }
         input_per_million: { $ref: "#/components/schemas/Money" }
         output_per_million: { $ref: "#/components/schemas/Money" }
         cached_input_per_million: { $ref: "#/components/schemas/Money" }
@@ -4355,7 +4447,7 @@ components:
       required: [above]
       additionalProperties: false
       properties:
-        above: { type: integer, minimum: 1, description: "It applies to calls with more input tokens than this." }
+        above: { type: integer, format: int64, minimum: 1, description: "It applies to calls with more input tokens than this." }
         input_per_million: { $ref: "#/components/schemas/MoneyInput" }
         output_per_million: { $ref: "#/components/schemas/MoneyInput" }
         cached_input_per_million: { $ref: "#/components/schemas/MoneyInput" }
@@ -4367,7 +4459,7 @@ components:
       required: [price]
       additionalProperties: false
       properties:
-        up_to: { type: integer, minimum: 1, description: "The last quantity at this price; absent in the last tier." }
+        up_to: { type: integer, format: int64, minimum: 1, description: "The last quantity at this price; absent in the last tier." }
         price: { $ref: "#/components/schemas/MoneyInput" }
     LadderInput:
       type: array
@@ -4401,8 +4493,8 @@ components:
         per_search: { $ref: "#/components/schemas/MoneyInput", description: "One web search. Searches have no price when absent." }
         long_context: { type: array, maxItems: 8, items: { $ref: "#/components/schemas/ContextPriceInput" }, description: "In ascending order." }
         tiers: { $ref: "#/components/schemas/TiersInput" }
-        context_window: { type: integer, minimum: 0, description: "The most input tokens of a call, for holds." }
-        max_output_tokens: { type: integer, minimum: 0, description: "The most output tokens of a call, for holds." }
+        context_window: { type: integer, format: int64, minimum: 0, description: "The most input tokens of a call, for holds." }
+        max_output_tokens: { type: integer, format: int64, minimum: 0, description: "The most output tokens of a call, for holds." }
         source: { type: string, description: "The list that an included price comes from. Ignored in a request." }
         effective_from: { type: string, format: date-time, description: "Now when absent." }
         corrections:
@@ -4415,7 +4507,7 @@ components:
       additionalProperties: false
       required: [days]
       properties:
-        days: { type: integer, minimum: 1, maximum: 35 }
+        days: { type: integer, format: int64, minimum: 1, maximum: 35 }
         details:
           type: boolean
           description: |
@@ -4455,8 +4547,8 @@ components:
         per_search: { $ref: "#/components/schemas/MoneyInput", description: "One web search. Searches have no price when absent." }
         long_context: { type: array, maxItems: 8, items: { $ref: "#/components/schemas/ContextPriceInput" }, description: "In ascending order." }
         tiers: { $ref: "#/components/schemas/TiersInput" }
-        context_window: { type: integer, minimum: 0, description: "The most input tokens of a call, for holds." }
-        max_output_tokens: { type: integer, minimum: 0, description: "The most output tokens of a call, for holds." }
+        context_window: { type: integer, format: int64, minimum: 0, description: "The most input tokens of a call, for holds." }
+        max_output_tokens: { type: integer, format: int64, minimum: 0, description: "The most output tokens of a call, for holds." }
         source: { type: string, description: "The list that an included price comes from. Ignored in a request." }
         effective_from: { type: string, format: date-time }
         corrections:
@@ -4468,9 +4560,7 @@ components:
       type: object
       additionalProperties: false
       required: [event_id, reason]
-      oneOf:
-        - required: [void]
-        - required: [usage]
+      description: Needs either `void` or `usage`.
       properties:
         event_id: { type: string, minLength: 1, maxLength: 512 }
         reason: { type: string, minLength: 1, maxLength: 512 }
@@ -4479,22 +4569,22 @@ components:
     Quantities:
       type: object
       properties:
-        input_tokens: { type: integer, minimum: 0, description: "Cached ones included." }
-        cached_input_tokens: { type: integer, minimum: 0 }
-        output_tokens: { type: integer, minimum: 0, description: "Reasoning included." }
-        reasoning_tokens: { type: integer, minimum: 0 }
-        requests: { type: integer, minimum: 0 }
-        cache_write_tokens: { type: integer, minimum: 0, description: "Of the input tokens, written to a cache." }
-        cache_write_1h_tokens: { type: integer, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
-        image_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
-        image_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
-        audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
-        audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
+        input_tokens: { type: integer, format: int64, minimum: 0, description: "Cached ones included." }
+        cached_input_tokens: { type: integer, format: int64, minimum: 0 }
+        output_tokens: { type: integer, format: int64, minimum: 0, description: "Reasoning included." }
+        reasoning_tokens: { type: integer, format: int64, minimum: 0 }
+        requests: { type: integer, format: int64, minimum: 0 }
+        cache_write_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens, written to a cache." }
+        cache_write_1h_tokens: { type: integer, format: int64, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
+        image_input_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens." }
+        image_output_tokens: { type: integer, format: int64, minimum: 0, description: "Of the output tokens." }
+        audio_input_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens." }
+        audio_output_tokens: { type: integer, format: int64, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
-        images: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
-        seconds: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
-        characters: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
-        searches: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
+        images: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
+        seconds: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
+        characters: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
+        searches: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
     Correction:
       type: object
       required: [kind, at, reason, model]
@@ -4524,11 +4614,7 @@ components:
     HoldRequest:
       type: object
       additionalProperties: false
-      anyOf:
-        - required: [tokens]
-        - required: [amounts]
-        - required: [estimate, model, max_tokens]
-        - required: [call]
+      description: Needs `tokens`, `amounts`, `estimate` with `model` and `max_tokens`, or `call`.
       properties:
         call: { $ref: "#/components/schemas/ModelCall" }
         sidecar: { type: boolean, description: "A sidecar opens the hold for an agent, whose own key must not end it. A key of role agent gets 403." }
@@ -4538,13 +4624,13 @@ components:
           additionalProperties: false
           description: What the hold takes of limits that do not count tokens. A settlement corrects the money; requests stay taken.
           properties:
-            requests: { type: integer, minimum: 0, maximum: 1000000, default: 1 }
+            requests: { type: integer, format: int64, minimum: 0, maximum: 1000000, default: 1 }
             money: { type: [string, number], description: "A decimal string or a number, at most 9000000.", examples: ["0.10"] }
         estimate: { type: string, enum: [auto] }
         model: { $ref: "#/components/schemas/Name" }
-        input_tokens: { type: integer, minimum: 0, maximum: 9007199254, description: "Known before the call; held whole." }
-        max_tokens: { type: integer, minimum: 1, maximum: 9007199254, description: "What the answer can have at most." }
-        ttl_seconds: { type: integer, minimum: 1, maximum: 86400, default: 300 }
+        input_tokens: { type: integer, format: int64, minimum: 0, maximum: 9007199254, description: "Known before the call; held whole." }
+        max_tokens: { type: integer, format: int64, minimum: 1, maximum: 9007199254, description: "What the answer can have at most." }
+        ttl_seconds: { type: integer, format: int64, minimum: 1, maximum: 86400, default: 300 }
         on_expiry:
           type: string
           enum: ["", estimate, cancel]
@@ -4561,11 +4647,11 @@ components:
         id: { type: string, description: "Names the hold in the whole cluster." }
         allowed: { type: boolean, const: true }
         agent: { type: string }
-        tokens: { type: integer, description: "Tokens held." }
-        limit: { type: integer }
-        remaining: { type: integer, minimum: 0 }
-        retry_after_ms: { type: integer, minimum: 0 }
-        reset_ms: { type: integer, minimum: 0 }
+        tokens: { type: integer, format: int64, description: "Tokens held." }
+        limit: { type: integer, format: int64 }
+        remaining: { type: integer, format: int64, minimum: 0 }
+        retry_after_ms: { type: integer, format: int64, minimum: 0 }
+        reset_ms: { type: integer, format: int64, minimum: 0 }
         reason: { type: string }
         limits: { type: array, items: { $ref: "#/components/schemas/LimitState" } }
         binding: { type: string }
@@ -4582,24 +4668,24 @@ components:
         provider: { type: string, description: "A price of `PROVIDER/MODEL` takes precedence over one of `MODEL`." }
         host: { type: string, maxLength: 253, description: "The host of the provider, if its name does not tell the company. It selects the included prices." }
         free: { type: boolean, description: "The provider charges nothing." }
-        input_tokens: { type: integer, minimum: 0, maximum: 9007199254, description: "An estimate of the input." }
-        max_input_tokens: { type: integer, minimum: 0, maximum: 9007199254, description: "Its upper bound; `input_tokens` when absent." }
+        input_tokens: { type: integer, format: int64, minimum: 0, maximum: 9007199254, description: "An estimate of the input." }
+        max_input_tokens: { type: integer, format: int64, minimum: 0, maximum: 9007199254, description: "Its upper bound; `input_tokens` when absent." }
         stored_input: { type: boolean, description: "The provider adds input, so that the context window is the bound." }
-        max_output_tokens: { type: integer, minimum: 0, maximum: 9007199254, description: "The maximum that the request states for each choice; that of the model when absent." }
-        min_output_tokens: { type: integer, minimum: 0, maximum: 9007199254, description: "Lets the node lower the maximum down to this number." }
-        default_output_tokens: { type: integer, minimum: 0, maximum: 9007199254, description: "The estimate for a request without a maximum, until the node has a forecast; 512 when absent." }
+        max_output_tokens: { type: integer, format: int64, minimum: 0, maximum: 9007199254, description: "The maximum that the request states for each choice; that of the model when absent." }
+        min_output_tokens: { type: integer, format: int64, minimum: 0, maximum: 9007199254, description: "Lets the node lower the maximum down to this number." }
+        default_output_tokens: { type: integer, format: int64, minimum: 0, maximum: 9007199254, description: "The estimate for a request without a maximum, until the node has a forecast; 512 when absent." }
         no_output: { type: boolean, description: "The call generates no tokens." }
-        choices: { type: integer, minimum: 0, maximum: 1000000, description: "Answers that the call generates; 1 when absent." }
-        requests: { type: integer, minimum: 0, maximum: 1000000, description: "Runs of the model, as in a batch; 1 when absent." }
+        choices: { type: integer, format: int64, minimum: 0, maximum: 1000000, description: "Answers that the call generates; 1 when absent." }
+        requests: { type: integer, format: int64, minimum: 0, maximum: 1000000, description: "Runs of the model, as in a batch; 1 when absent." }
         service_tier: { type: string, description: "The tier that the request asks for." }
         cache_write: { type: boolean, description: "Input may be written to a cache." }
         long_cache_write: { type: boolean, description: "Input may be written to a cache for an hour." }
         audio: { type: boolean, description: "Tokens may be audio." }
         image_tokens: { type: boolean, description: "Tokens may be images." }
-        images: { type: integer, minimum: 0, maximum: 9007199254, description: "An upper bound." }
-        seconds: { type: integer, minimum: 0, maximum: 9007199254, description: "An upper bound." }
-        characters: { type: integer, minimum: 0, maximum: 9007199254, description: "An upper bound." }
-        searches: { type: integer, minimum: 0, maximum: 9007199254, description: "An upper bound." }
+        images: { type: integer, format: int64, minimum: 0, maximum: 9007199254, description: "An upper bound." }
+        seconds: { type: integer, format: int64, minimum: 0, maximum: 9007199254, description: "An upper bound." }
+        characters: { type: integer, format: int64, minimum: 0, maximum: 9007199254, description: "An upper bound." }
+        searches: { type: integer, format: int64, minimum: 0, maximum: 9007199254, description: "An upper bound." }
         max_money: { type: [string, number], description: "A strict limit of the caller for this call." }
         unbounded: { type: string, maxLength: 1024, description: "Why the call has no upper bound. A strict limit of money denies it." }
         unmetered: { type: string, maxLength: 1024, description: "Why its cost cannot be known. Any limit of money denies it." }
@@ -4613,11 +4699,11 @@ components:
       properties:
         model: { type: string, description: "The name under which the node bills the call." }
         money: { $ref: "#/components/schemas/Money" }
-        input_tokens: { type: integer, minimum: 0 }
-        output_tokens: { type: integer, minimum: 0 }
+        input_tokens: { type: integer, format: int64, minimum: 0 }
+        output_tokens: { type: integer, format: int64, minimum: 0 }
         bounded: { type: boolean, description: "These amounts are upper bounds, and not estimates." }
         unpriced: { type: boolean, description: "The call passes although its cost is unknown." }
-        max_output_tokens: { type: integer, minimum: 1, description: "The lowered maximum for each choice. The caller must put it into the request." }
+        max_output_tokens: { type: integer, format: int64, minimum: 1, description: "The lowered maximum for each choice. The caller must put it into the request." }
         max_input_price: { allOf: [{ $ref: "#/components/schemas/Money" }], description: "The highest price of a million input tokens that `money` covers. The caller must pass it to a router." }
         max_output_price: { allOf: [{ $ref: "#/components/schemas/Money" }], description: "The same for output tokens." }
         assumed: { type: string, description: "What `unknown_cost=assume` has assumed, as a clause for users." }
@@ -4629,12 +4715,12 @@ components:
       type: object
       required: [output_tokens, source, samples]
       properties:
-        output_tokens: { type: integer, minimum: 0, description: "Of the tokens held." }
+        output_tokens: { type: integer, format: int64, minimum: 0, description: "Of the tokens held." }
         source:
           type: string
           enum: [agent, tenant, max_tokens]
           description: Whose calls of the model it was learnt from; `max_tokens` when there were fewer than 20.
-        samples: { type: integer, minimum: 0, description: "Calls it was learnt from." }
+        samples: { type: integer, format: int64, minimum: 0, description: "Calls it was learnt from." }
         coverage: { type: number, minimum: 0, maximum: 1, description: "Share of them that stayed within their estimate." }
     Hold:
       type: object
@@ -4643,11 +4729,11 @@ components:
         id: { type: string }
         agent: { type: string }
         state: { type: string, enum: [open, settled, cancelled, expired] }
-        tokens: { type: integer, description: "Tokens held." }
-        used: { type: integer, minimum: 0, description: "Reported so far." }
-        charged: { type: integer, minimum: 0, description: "What it counts as consumption." }
-        returned: { type: integer, minimum: 0, description: "Of the tokens held." }
-        overrun: { type: integer, minimum: 0, description: "Charged beyond the tokens held." }
+        tokens: { type: integer, format: int64, description: "Tokens held." }
+        used: { type: integer, format: int64, minimum: 0, description: "Reported so far." }
+        charged: { type: integer, format: int64, minimum: 0, description: "What it counts as consumption." }
+        returned: { type: integer, format: int64, minimum: 0, description: "Of the tokens held." }
+        overrun: { type: integer, format: int64, minimum: 0, description: "Charged beyond the tokens held." }
         expires_at: { type: string, format: date-time }
         on_expiry: { type: string, enum: [estimate, cancel] }
         late: { type: boolean, description: "It was closed after its expiry." }
@@ -4686,19 +4772,17 @@ components:
     SettleRequest:
       type: object
       additionalProperties: false
-      anyOf:
-        - required: [tokens]
-        - required: [amounts]
-        - required: [usage]
+      description: Needs `tokens`, `amounts`, or `usage`.
       properties:
         tokens:
           type: integer
+          format: int64
           minimum: 0
           maximum: 9007199254
           description: Used in all. When absent the input and output of `usage`, and with `amounts` alone what was held.
         amounts: { $ref: "#/components/schemas/SettleAmounts" }
         final: { type: boolean, default: true, description: "Closes the hold." }
-        ttl_seconds: { type: integer, minimum: 1, maximum: 86400, description: "The hold stays open for at least this time from now." }
+        ttl_seconds: { type: integer, format: int64, minimum: 1, maximum: 86400, description: "The hold stays open for at least this time from now." }
         usage: { $ref: "#/components/schemas/HoldUsage" }
         provider: { type: string, description: "As in the `call` of the hold." }
         free: { type: boolean, description: "As in the `call` of the hold." }
@@ -4717,12 +4801,12 @@ components:
       additionalProperties: false
       description: What the provider's tools have used, beside searches. The node adds their estimated fees.
       properties:
-        code_sessions: { type: integer, minimum: 0, maximum: 100000000 }
-        file_searches: { type: integer, minimum: 0, maximum: 100000000 }
-        images: { type: integer, minimum: 0, maximum: 100000000, description: "Counts only without `image_output_tokens`." }
-        image_input_tokens: { type: integer, minimum: 0, maximum: 100000000 }
-        image_output_tokens: { type: integer, minimum: 0, maximum: 100000000 }
-        other: { type: integer, minimum: 0, maximum: 100000000, description: "Tools whose use the answer does not show." }
+        code_sessions: { type: integer, format: int64, minimum: 0, maximum: 100000000 }
+        file_searches: { type: integer, format: int64, minimum: 0, maximum: 100000000 }
+        images: { type: integer, format: int64, minimum: 0, maximum: 100000000, description: "Counts only without `image_output_tokens`." }
+        image_input_tokens: { type: integer, format: int64, minimum: 0, maximum: 100000000 }
+        image_output_tokens: { type: integer, format: int64, minimum: 0, maximum: 100000000 }
+        other: { type: integer, format: int64, minimum: 0, maximum: 100000000, description: "Tools whose use the answer does not show." }
         runs:
           type: array
           maxItems: 32
@@ -4732,9 +4816,9 @@ components:
       type: object
       additionalProperties: false
       properties:
-        input_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the tokens, including cached ones." }
-        cached_input_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the input tokens." }
-        output_tokens: { type: [integer, "null"], minimum: 0, maximum: 9007199254, description: "Of the tokens." }
+        input_tokens: { type: [integer, "null"], format: int64, minimum: 0, maximum: 9007199254, description: "Of the tokens, including cached ones." }
+        cached_input_tokens: { type: [integer, "null"], format: int64, minimum: 0, maximum: 9007199254, description: "Of the input tokens." }
+        output_tokens: { type: [integer, "null"], format: int64, minimum: 0, maximum: 9007199254, description: "Of the tokens." }
         money:
           type: [string, number]
           description: What the call cost in all, a decimal string or a number. When absent the price of `usage`, and without one what was held.
@@ -4751,17 +4835,17 @@ components:
         output_tokens: { $ref: "#/components/schemas/Quantity" }
         reasoning_tokens: { $ref: "#/components/schemas/Quantity", description: "Of the output tokens." }
         requests: { $ref: "#/components/schemas/Quantity", description: "1 when absent." }
-        cache_write_tokens: { type: integer, minimum: 0, description: "Of the input tokens, written to a cache." }
-        cache_write_1h_tokens: { type: integer, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
-        image_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
-        image_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
-        audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
-        audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
+        cache_write_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens, written to a cache." }
+        cache_write_1h_tokens: { type: integer, format: int64, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
+        image_input_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens." }
+        image_output_tokens: { type: integer, format: int64, minimum: 0, description: "Of the output tokens." }
+        audio_input_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens." }
+        audio_output_tokens: { type: integer, format: int64, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
-        images: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
-        seconds: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
-        characters: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
-        searches: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
+        images: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
+        seconds: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
+        characters: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
+        searches: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
         session: { type: string, maxLength: 64, description: "For statements." }
         tag: { type: string, maxLength: 64, description: "A label by which statements can group usage, such as a project." }
         cost: { $ref: "#/components/schemas/Cost" }
@@ -4786,17 +4870,17 @@ components:
         output_tokens: { $ref: "#/components/schemas/Quantity" }
         reasoning_tokens: { $ref: "#/components/schemas/Quantity", description: "Of the output tokens." }
         requests: { $ref: "#/components/schemas/Quantity", description: "1 when absent." }
-        cache_write_tokens: { type: integer, minimum: 0, description: "Of the input tokens, written to a cache." }
-        cache_write_1h_tokens: { type: integer, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
-        image_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
-        image_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
-        audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
-        audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
+        cache_write_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens, written to a cache." }
+        cache_write_1h_tokens: { type: integer, format: int64, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
+        image_input_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens." }
+        image_output_tokens: { type: integer, format: int64, minimum: 0, description: "Of the output tokens." }
+        audio_input_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens." }
+        audio_output_tokens: { type: integer, format: int64, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
-        images: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
-        seconds: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
-        characters: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
-        searches: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
+        images: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
+        seconds: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
+        characters: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
+        searches: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
         occurred_at: { type: string, format: date-time, description: "Now when absent." }
         consume:
           type: boolean
@@ -4831,7 +4915,7 @@ components:
       required: [meter, quantity, amount]
       properties:
         meter: { type: string, enum: [input, cached_input, output, reasoning, requests, cache_write_input, audio_input, audio_output, images, seconds, characters, searches] }
-        quantity: { type: integer }
+        quantity: { type: integer, format: int64 }
         unit_price: { $ref: "#/components/schemas/Money", description: "The amount of the price that applies, per million or per request; absent with tiers." }
         amount: { $ref: "#/components/schemas/Money" }
     Standing:
@@ -4841,9 +4925,9 @@ components:
       properties:
         agent: { type: string }
         policy: { type: string }
-        limit: { type: integer }
-        remaining: { type: integer, minimum: 0 }
-        reset_ms: { type: integer, minimum: 0 }
+        limit: { type: integer, format: int64 }
+        remaining: { type: integer, format: int64, minimum: 0 }
+        reset_ms: { type: integer, format: int64, minimum: 0 }
         limits: { type: array, items: { $ref: "#/components/schemas/LimitState" } }
     PriceVersion:
       type: object
@@ -4868,7 +4952,7 @@ components:
         duplicate: { type: boolean, description: "Billed before; nothing was added." }
         dedupe_until: { type: string, format: date-time }
         standing: { $ref: "#/components/schemas/Standing", description: "After the event; of several events see standings." }
-        status: { type: integer, description: "Of an event of several." }
+        status: { type: integer, format: int64, description: "Of an event of several." }
         problem: { $ref: "#/components/schemas/Problem" }
     UsageResponse:
       type: object
@@ -4881,9 +4965,9 @@ components:
         results:
           type: array
           items: { $ref: "#/components/schemas/UsageResult" }
-        accepted: { type: integer }
-        duplicates: { type: integer }
-        rejected: { type: integer }
+        accepted: { type: integer, format: int64 }
+        duplicates: { type: integer, format: int64 }
+        rejected: { type: integer, format: int64 }
     Statement:
       type: object
       required: [agent, from, to, total, items]
@@ -4952,7 +5036,7 @@ components:
       type: object
       required: [count, items]
       properties:
-        count: { type: integer, description: "Of all items, also of those that are left out." }
+        count: { type: integer, format: int64, description: "Of all items, also of those that are left out." }
         items: { type: array, items: { $ref: "#/components/schemas/RankedItem" }, description: "The highest amount first." }
         day_leaders: { type: array, items: { $ref: "#/components/schemas/DayLeader" }, description: "One for each day, if items are left out." }
     DayLeader:
@@ -4967,22 +5051,22 @@ components:
       required: [name, input_tokens, output_tokens]
       properties:
         name: { type: string }
-        input_tokens: { type: integer }
-        cached_input_tokens: { type: integer }
-        output_tokens: { type: integer }
-        reasoning_tokens: { type: integer }
-        requests: { type: integer }
-        cache_write_tokens: { type: integer }
-        cache_write_1h_tokens: { type: integer }
-        image_input_tokens: { type: integer }
-        image_output_tokens: { type: integer }
-        audio_input_tokens: { type: integer }
-        audio_output_tokens: { type: integer }
+        input_tokens: { type: integer, format: int64 }
+        cached_input_tokens: { type: integer, format: int64 }
+        output_tokens: { type: integer, format: int64 }
+        reasoning_tokens: { type: integer, format: int64 }
+        requests: { type: integer, format: int64 }
+        cache_write_tokens: { type: integer, format: int64 }
+        cache_write_1h_tokens: { type: integer, format: int64 }
+        image_input_tokens: { type: integer, format: int64 }
+        image_output_tokens: { type: integer, format: int64 }
+        audio_input_tokens: { type: integer, format: int64 }
+        audio_output_tokens: { type: integer, format: int64 }
         service_tier: { type: string }
-        images: { type: integer }
-        seconds: { type: integer }
-        characters: { type: integer }
-        searches: { type: integer }
+        images: { type: integer, format: int64 }
+        seconds: { type: integer, format: int64 }
+        characters: { type: integer, format: int64 }
+        searches: { type: integer, format: int64 }
         amount: { $ref: "#/components/schemas/Money", description: "Absent if no part of the usage has a price." }
         incomplete: { type: boolean, description: "The amount lacks a part of the usage, which has no price." }
         daily: { type: array, items: { $ref: "#/components/schemas/Money" } }
@@ -5010,22 +5094,22 @@ components:
         billed: { type: boolean }
         agent: { type: string }
         model: { type: string }
-        input_tokens: { type: integer }
-        cached_input_tokens: { type: integer }
-        output_tokens: { type: integer }
-        reasoning_tokens: { type: integer }
-        requests: { type: integer }
-        cache_write_tokens: { type: integer, minimum: 0, description: "Of the input tokens, written to a cache." }
-        cache_write_1h_tokens: { type: integer, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
-        image_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
-        image_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
-        audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
-        audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
+        input_tokens: { type: integer, format: int64 }
+        cached_input_tokens: { type: integer, format: int64 }
+        output_tokens: { type: integer, format: int64 }
+        reasoning_tokens: { type: integer, format: int64 }
+        requests: { type: integer, format: int64 }
+        cache_write_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens, written to a cache." }
+        cache_write_1h_tokens: { type: integer, format: int64, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
+        image_input_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens." }
+        image_output_tokens: { type: integer, format: int64, minimum: 0, description: "Of the output tokens." }
+        audio_input_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens." }
+        audio_output_tokens: { type: integer, format: int64, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
-        images: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
-        seconds: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
-        characters: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
-        searches: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
+        images: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
+        seconds: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
+        characters: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
+        searches: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
         occurred_at: { type: string, format: date-time }
     StatementItem:
       type: object
@@ -5041,22 +5125,22 @@ components:
         estimated: { $ref: "#/components/schemas/Money", description: "The part of the amount that rests on estimated usage or on an assumed price." }
         session: { type: string, description: "If grouped by it; the item without one has the rest." }
         tag: { type: string, description: "If grouped by it; the item without one has the rest." }
-        input_tokens: { type: integer }
-        cached_input_tokens: { type: integer }
-        output_tokens: { type: integer }
-        reasoning_tokens: { type: integer }
-        requests: { type: integer }
-        cache_write_tokens: { type: integer, minimum: 0, description: "Of the input tokens, written to a cache." }
-        cache_write_1h_tokens: { type: integer, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
-        image_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
-        image_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
-        audio_input_tokens: { type: integer, minimum: 0, description: "Of the input tokens." }
-        audio_output_tokens: { type: integer, minimum: 0, description: "Of the output tokens." }
+        input_tokens: { type: integer, format: int64 }
+        cached_input_tokens: { type: integer, format: int64 }
+        output_tokens: { type: integer, format: int64 }
+        reasoning_tokens: { type: integer, format: int64 }
+        requests: { type: integer, format: int64 }
+        cache_write_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens, written to a cache." }
+        cache_write_1h_tokens: { type: integer, format: int64, minimum: 0, description: "Of the tokens written to a cache, kept for an hour." }
+        image_input_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens." }
+        image_output_tokens: { type: integer, format: int64, minimum: 0, description: "Of the output tokens." }
+        audio_input_tokens: { type: integer, format: int64, minimum: 0, description: "Of the input tokens." }
+        audio_output_tokens: { type: integer, format: int64, minimum: 0, description: "Of the output tokens." }
         service_tier: { type: string, maxLength: 32, description: "How the provider processed the call, such as batch or priority." }
-        images: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
-        seconds: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
-        characters: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
-        searches: { type: integer, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
+        images: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#image`." }
+        seconds: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#second`." }
+        characters: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#character`." }
+        searches: { type: integer, format: int64, minimum: 0, description: "Each costs `per_request` of `MODEL#search`." }
         amount: { $ref: "#/components/schemas/Money" }
         incomplete: { type: boolean, description: "The amount lacks a part of the usage, which has no price." }
     Next:
@@ -5073,14 +5157,14 @@ components:
           type: string
           enum: [exact, match, default, inline]
           description: What made it this policy.
-        level: { type: integer, description: "Of the limit that denies, else of the one with the least remaining, in whole units of the limit; negative in debt." }
-        limit: { type: integer, description: "Of the same limit." }
-        consumed: { type: integer, minimum: 0, description: "Lifetime total of all origins and buckets, in whole tokens rounded down. Equal on all nodes once they are quiet." }
-        refunded: { type: integer, minimum: 0 }
-        retry_after_ms: { type: integer, minimum: 0, description: "Until one token, or the requested number, can be consumed." }
-        reset_ms: { type: integer, minimum: 0 }
-        overshoot_bound: { type: integer, minimum: 0, description: "Tokens that peers may have admitted unseen by this node." }
-        staleness_ms: { type: integer, minimum: 0, description: "Age of the oldest view of a peer that matters." }
+        level: { type: integer, format: int64, description: "Of the limit that denies, else of the one with the least remaining, in whole units of the limit; negative in debt." }
+        limit: { type: integer, format: int64, description: "Of the same limit." }
+        consumed: { type: integer, format: int64, minimum: 0, description: "Lifetime total of all origins and buckets, in whole tokens rounded down. Equal on all nodes once they are quiet." }
+        refunded: { type: integer, format: int64, minimum: 0 }
+        retry_after_ms: { type: integer, format: int64, minimum: 0, description: "Until one token, or the requested number, can be consumed." }
+        reset_ms: { type: integer, format: int64, minimum: 0 }
+        overshoot_bound: { type: integer, format: int64, minimum: 0, description: "Tokens that peers may have admitted unseen by this node." }
+        staleness_ms: { type: integer, format: int64, minimum: 0, description: "Age of the oldest view of a peer that matters." }
         origins:
           type: array
           items: { $ref: "#/components/schemas/Origin" }
@@ -5212,19 +5296,19 @@ components:
       properties:
         node: { type: string }
         run: { type: string }
-        consumed: { type: integer, minimum: 0 }
-        refunded: { type: integer, minimum: 0 }
-        age_ms: { type: integer, minimum: 0 }
+        consumed: { type: integer, format: int64, minimum: 0 }
+        refunded: { type: integer, format: int64, minimum: 0 }
+        age_ms: { type: integer, format: int64, minimum: 0 }
     Bucket:
       type: object
       required: [policy, source, level, limit, consumed, refunded]
       properties:
         policy: { $ref: "#/components/schemas/Policy" }
         source: { type: string, enum: [exact, match, default, inline] }
-        level: { type: integer }
-        limit: { type: integer }
-        consumed: { type: integer, minimum: 0 }
-        refunded: { type: integer, minimum: 0 }
+        level: { type: integer, format: int64 }
+        limit: { type: integer, format: int64 }
+        consumed: { type: integer, format: int64, minimum: 0 }
+        refunded: { type: integer, format: int64, minimum: 0 }
     Refill:
       type: object
       additionalProperties: false
@@ -5276,14 +5360,14 @@ components:
         denials of their own.
       properties:
         at: { type: string, format: date-time }
-        age_ms: { type: integer, minimum: 0 }
-        tokens: { type: integer, minimum: 0, description: "Asked for." }
-        remaining: { type: integer, minimum: 0, description: "That were left." }
+        age_ms: { type: integer, format: int64, minimum: 0 }
+        tokens: { type: integer, format: int64, minimum: 0, description: "Asked for." }
+        remaining: { type: integer, format: int64, minimum: 0, description: "That were left." }
         policy: { type: string, description: "That denied; empty for an inline one." }
-        retry_after_ms: { type: integer, minimum: 0, description: "The wait that the denied caller received." }
-        count: { type: integer, minimum: 1, description: "Denials since this node remembers the agent." }
+        retry_after_ms: { type: integer, format: int64, minimum: 0, description: "The wait that the denied caller received." }
+        count: { type: integer, format: int64, minimum: 1, description: "Denials since this node remembers the agent." }
         passes: { type: boolean, description: "Would the same pass now? Absent when another limit decides now." }
-        passes_in_ms: { type: integer, minimum: 0, description: "When it passes, if no other call consumes tokens meanwhile." }
+        passes_in_ms: { type: integer, format: int64, minimum: 0, description: "When it passes, if no other call consumes tokens meanwhile." }
     AgentSummary:
       type: object
       required: [agent, tenant, policy, level, limit, consumed, refunded]
@@ -5291,16 +5375,16 @@ components:
         agent: { type: string }
         tenant: { type: string }
         policy: { type: string }
-        level: { type: integer }
-        limit: { type: integer }
-        consumed: { type: integer, minimum: 0 }
-        refunded: { type: integer, minimum: 0 }
+        level: { type: integer, format: int64 }
+        limit: { type: integer, format: int64 }
+        consumed: { type: integer, format: int64, minimum: 0 }
+        refunded: { type: integer, format: int64, minimum: 0 }
         unit: { $ref: "#/components/schemas/Unit" }
         currency: { type: string, description: "If `unit`, that of `limit`, is money." }
         exact_level: { $ref: "#/components/schemas/BudgetAmount" }
         exact_limit: { $ref: "#/components/schemas/BudgetAmount" }
-        admitted: { type: integer, minimum: 0, description: "With `top`: tokens this node admitted, never too low." }
-        denied: { type: integer, minimum: 0, description: "With `top`: how often this node denied it since it remembers." }
+        admitted: { type: integer, format: int64, minimum: 0, description: "With `top`: tokens this node admitted, never too low." }
+        denied: { type: integer, format: int64, minimum: 0, description: "With `top`: how often this node denied it since it remembers." }
     AgentList:
       type: object
       required: [agents]
@@ -5327,14 +5411,14 @@ components:
       required: [agent, tokens, refunded, limit, remaining]
       properties:
         agent: { type: string }
-        tokens: { type: integer, description: "Asked for." }
-        refunded: { type: integer, minimum: 0, description: "Given back." }
+        tokens: { type: integer, format: int64, description: "Asked for." }
+        refunded: { type: integer, format: int64, minimum: 0, description: "Given back." }
         unit: { $ref: "#/components/schemas/Unit" }
         currency: { type: string, description: "If `unit`, that of `limit`, is money." }
         exact_level: { $ref: "#/components/schemas/BudgetAmount" }
         exact_limit: { $ref: "#/components/schemas/BudgetAmount" }
-        limit: { type: integer }
-        remaining: { type: integer, minimum: 0 }
+        limit: { type: integer, format: int64 }
+        remaining: { type: integer, format: int64, minimum: 0 }
     ResetResponse:
       type: object
       required: [agent, reset]
@@ -5350,12 +5434,12 @@ components:
         content_type:
           type: string
           description: A set is listed as a register of the type `application/vnd.clawd.set+json`, whose value is the JSON array of its members.
-        size: { type: integer, minimum: 0, description: "Bytes of a register, or of the members of a set; absent means 0." }
+        size: { type: integer, format: int64, minimum: 0, description: "Bytes of a register, or of the members of a set; absent means 0." }
         etag: { type: string, description: "Of a register, with its quotes." }
         expires_at: { $ref: "#/components/schemas/Instant" }
         value: { type: string, description: "Content of a register that is valid UTF-8." }
         value_base64: { type: string, contentEncoding: base64, description: "Content of any other register." }
-        counter: { type: integer, description: "Value of a counter." }
+        counter: { type: integer, format: int64, description: "Value of a counter." }
     KeyList:
       type: object
       required: [keys]
@@ -5375,13 +5459,13 @@ components:
         expires_at: { $ref: "#/components/schemas/Instant" }
         value: { type: string }
         value_base64: { type: string, contentEncoding: base64 }
-        counter: { type: integer }
+        counter: { type: integer, format: int64 }
     Counter:
       type: object
       required: [key, value]
       properties:
         key: { type: string }
-        value: { type: integer }
+        value: { type: integer, format: int64 }
     IncrementRequest:
       type: object
       additionalProperties: false
@@ -5391,31 +5475,31 @@ components:
             - $ref: "#/components/schemas/By"
             - type: "null"
           description: Absent or null means 1.
-        ttl_seconds: { type: integer, minimum: 1, maximum: 315360000, description: "Sets the expiry if the counter has none." }
+        ttl_seconds: { type: integer, format: int64, minimum: 1, maximum: 315360000, description: "Sets the expiry if the counter has none." }
     MembersRequest:
       type: object
       additionalProperties: false
       required: [members]
       properties:
         members: { type: array, maxItems: 10000, items: { type: string } }
-        ttl_seconds: { type: integer, minimum: 1, maximum: 315360000, description: "Only for add: also sets the expiry of the whole set." }
+        ttl_seconds: { type: integer, format: int64, minimum: 1, maximum: 315360000, description: "Only for add: also sets the expiry of the whole set." }
     SetChange:
       type: object
       required: [key, changed]
       properties:
         key: { type: string }
-        changed: { type: integer, minimum: 0, description: "Members that were added or removed." }
+        changed: { type: integer, format: int64, minimum: 0, description: "Members that were added or removed." }
     ExpireRequest:
       type: object
       additionalProperties: false
       required: [ttl_seconds]
       properties:
-        ttl_seconds: { type: integer, minimum: 1, maximum: 315360000 }
+        ttl_seconds: { type: integer, format: int64, minimum: 1, maximum: 315360000 }
     DeletedKeys:
       type: object
       required: [deleted, more]
       properties:
-        deleted: { type: integer, minimum: 0 }
+        deleted: { type: integer, format: int64, minimum: 0 }
         more: { type: boolean, description: "Keys with the prefix remain." }
     KVBatchRequest:
       type: object
@@ -5437,7 +5521,7 @@ components:
         value: { type: string, description: "put: the content as text. Either this or value_base64." }
         value_base64: { type: string, contentEncoding: base64, description: "put: the content as bytes." }
         content_type: { type: string, maxLength: 255, description: "put: text/plain with value, application/octet-stream with value_base64, when absent." }
-        ttl_seconds: { type: integer, minimum: 1, maximum: 315360000, description: "put; increment: only if the counter has no expiry." }
+        ttl_seconds: { type: integer, format: int64, minimum: 1, maximum: 315360000, description: "put; increment: only if the counter has no expiry." }
         by: { allOf: [{ $ref: "#/components/schemas/By" }], description: "increment: 1 when absent." }
         if_match: { type: string, description: "put and delete: as the header If-Match." }
         if_none_match: { type: string, description: "put and delete: as the header If-None-Match." }
@@ -5453,21 +5537,21 @@ components:
       required: [key, status]
       properties:
         key: { type: string }
-        status: { type: integer }
+        status: { type: integer, format: int64 }
         content_type: { type: string }
         etag: { type: string }
         expires_at: { $ref: "#/components/schemas/Instant" }
         problem: { $ref: "#/components/schemas/Problem" }
         value: { type: string }
         value_base64: { type: string, contentEncoding: base64 }
-        counter: { type: integer }
+        counter: { type: integer, format: int64 }
     Cluster:
       type: object
       required: [name, self, members]
       properties:
         name: { type: string }
         self: { type: string, description: "Name of this node. An edge node returns the view of its home, which is the first member." }
-        unpriced_usage: { type: integer, description: "Usage events that this node has recorded without a price since its start." }
+        unpriced_usage: { type: integer, format: int64, description: "Usage events that this node has recorded without a price since its start." }
         members:
           type: array
           items: { $ref: "#/components/schemas/Member" }
@@ -5482,7 +5566,7 @@ components:
               http_addr: { type: string }
               version: { type: string }
               home: { type: string, description: "Name of the full node that it reports to." }
-              staleness_ms: { type: integer, minimum: 0, description: "Since its last message to this node." }
+              staleness_ms: { type: integer, format: int64, minimum: 0, description: "Since its last message to this node." }
         strict: { $ref: "#/components/schemas/StrictState" }
     StrictState:
       type: object
@@ -5491,7 +5575,7 @@ components:
       properties:
         lost_budgets: { type: number, description: "Part of the running budgets that forgotten nodes had." }
         stranded: { type: number, description: "Part of refilling limits and of concurrency that stopped members have kept." }
-        awaited: { type: integer, description: "Members for which a new division waits." }
+        awaited: { type: integer, format: int64, description: "Members for which a new division waits." }
         no_rights: { type: boolean, description: "This node may not use its part." }
     Member:
       type: object
@@ -5507,9 +5591,9 @@ components:
         peer_addr: { type: string }
         gossip_addr: { type: string }
         version: { type: string }
-        staleness_ms: { type: integer, minimum: 0, description: "Since this node last heard all of it." }
-        clock_skew_ms: { type: integer, description: "Its clock minus ours." }
-        lag_rows: { type: integer, minimum: 0, description: "Rows of ours it has not acknowledged." }
+        staleness_ms: { type: integer, format: int64, minimum: 0, description: "Since this node last heard all of it." }
+        clock_skew_ms: { type: integer, format: int64, description: "Its clock minus ours." }
+        lag_rows: { type: integer, format: int64, minimum: 0, description: "Rows of ours it has not acknowledged." }
     PulseHistory:
       type: object
       required: [node, pulses]
@@ -5524,17 +5608,17 @@ components:
       required: [seq, at_ms, staleness_ms, peers_alive, peers_silent]
       description: How one node fared in one second. Rates are of that second.
       properties:
-        seq: { type: integer, description: "Grows by one a sample; begins anew with the process." }
-        at_ms: { type: integer, description: "Unix time." }
+        seq: { type: integer, format: int64, description: "Grows by one a sample; begins anew with the process." }
+        at_ms: { type: integer, format: int64, description: "Unix time." }
         limiter:
           allOf: [{ $ref: "#/components/schemas/LimiterPulse" }]
           description: Decisions of the node for all tenants; absent for callers that see only one tenant.
         cluster:
           allOf: [{ $ref: "#/components/schemas/ClusterPulse" }]
           description: What all nodes answered, as far as this one has heard; absent where limiter is, and without peers.
-        staleness_ms: { type: integer, description: "Age of the oldest view of a peer." }
-        peers_alive: { type: integer }
-        peers_silent: { type: integer }
+        staleness_ms: { type: integer, format: int64, description: "Age of the oldest view of a peer." }
+        peers_alive: { type: integer, format: int64 }
+        peers_silent: { type: integer, format: int64 }
         degraded:
           type: array
           items: { type: string }
@@ -5552,9 +5636,9 @@ components:
         denied_tokens: { type: number }
         p50_ms: { type: number, description: "Time to answer a consume call; absent without calls." }
         p99_ms: { type: number }
-        overshoot_bound: { type: integer, description: "Tokens peers may have admitted unseen: the most of the busiest agents." }
-        overshoot_debt: { type: integer, description: "Tokens by which the deepest of their buckets is below zero." }
-        hot_agents: { type: integer, description: "Buckets and counters in memory." }
+        overshoot_bound: { type: integer, format: int64, description: "Tokens peers may have admitted unseen: the most of the busiest agents." }
+        overshoot_debt: { type: integer, format: int64, description: "Tokens by which the deepest of their buckets is below zero." }
+        hot_agents: { type: integer, format: int64, description: "Buckets and counters in memory." }
         merged_rows: { type: number, description: "News from peers a second." }
         pushed_bytes: { type: number }
         pulled_bytes: { type: number }
@@ -5562,8 +5646,8 @@ components:
       type: object
       required: [known, heard, allowed, denied, allowed_tokens, denied_tokens]
       properties:
-        known: { type: integer, description: "Nodes, silent ones included." }
-        heard: { type: integer, description: "How many of them are in the sums." }
+        known: { type: integer, format: int64, description: "Nodes, silent ones included." }
+        heard: { type: integer, format: int64, description: "How many of them are in the sums." }
         allowed: { type: number, description: "Decisions a second." }
         denied: { type: number }
         allowed_tokens: { type: number, description: "Tokens a second." }
@@ -5584,9 +5668,9 @@ components:
       type: object
       required: [now_ms, pulses]
       properties:
-        now_ms: { type: integer, description: "Unix time, by the clock of the samples." }
-        clock_error_ms: { type: integer, description: "The node's wall clock minus now_ms, while the node follows the time of its peers." }
-        unproven_seconds: { type: integer, description: "How far now_ms has jumped ahead within the last day." }
+        now_ms: { type: integer, format: int64, description: "Unix time, by the clock of the samples." }
+        clock_error_ms: { type: integer, format: int64, description: "The node's wall clock minus now_ms, while the node follows the time of its peers." }
+        unproven_seconds: { type: integer, format: int64, description: "How far now_ms has jumped ahead within the last day." }
         pulses:
           type: array
           maxItems: 300
@@ -5620,7 +5704,7 @@ components:
       type: object
       required: [joined]
       properties:
-        joined: { type: integer, minimum: 0 }
+        joined: { type: integer, format: int64, minimum: 0 }
     LeaveResponse:
       type: object
       required: [state]
@@ -5667,7 +5751,7 @@ components:
       type: object
       required: [seq, at, remote, action, status, result, request_id]
       properties:
-        seq: { type: integer }
+        seq: { type: integer, format: int64 }
         at: { type: string, format: date-time }
         key: { type: string, description: "Beginning of the caller's key; absent as long as no key exists." }
         role: { type: string }
@@ -5676,10 +5760,10 @@ components:
         action: { type: string, description: "Method and route, as in PUT /v1/policies/{name}." }
         target: { type: string, description: What it was done to. }
         detail: { type: string }
-        status: { type: integer }
+        status: { type: integer, format: int64 }
         result: { type: string, enum: [done, refused, failed] }
         request_id: { type: string }
-        suppressed: { type: integer, description: Refused attempts before this one that were too many to be written. }
+        suppressed: { type: integer, format: int64, description: Refused attempts before this one that were too many to be written. }
         key_name: { type: string, description: "The name of the caller's key." }
         changes: { type: string, description: "What the call did to teams, members and limits, with one change on each line. A long list continues in further entries." }
         node: { type: string, description: "With `cursor`: the node that has logged the entry." }
@@ -5694,10 +5778,10 @@ components:
             required: [id, nodes, in_use]
             properties:
               id: { type: string, description: "Eight hex digits of the SHA-256 of the key." }
-              nodes: { type: integer, description: Members that have it. }
-              in_use: { type: integer, description: Members that encrypt with it. }
-        nodes: { type: integer, description: Members that were asked. }
-        answered: { type: integer }
+              nodes: { type: integer, format: int64, description: Members that have it. }
+              in_use: { type: integer, format: int64, description: Members that encrypt with it. }
+        nodes: { type: integer, format: int64, description: Members that were asked. }
+        answered: { type: integer, format: int64 }
         absent: { type: array, items: { type: string }, description: Members that were not reached. }
     RotateGossipKey:
       type: object
@@ -5740,7 +5824,7 @@ components:
     ScopePrefix:
       type: string
       description: The prefix of the keys of the store that the key reaches.
-    NewAPIKey:
+    APIKeyRequest:
       type: object
       additionalProperties: false
       required: [role]
@@ -5748,7 +5832,7 @@ components:
         role: { $ref: "#/components/schemas/Role" }
         tenant: { $ref: "#/components/schemas/NamePrefix", description: "Default: the caller's." }
         name: { $ref: "#/components/schemas/NamePrefix", description: "For people." }
-        expires_in_seconds: { type: integer, minimum: 0, maximum: 315360000, description: "0: it does not expire." }
+        expires_in_seconds: { type: integer, format: int64, minimum: 0, maximum: 315360000, description: "0: it does not expire." }
         budget:
           type: string
           maxLength: 256
@@ -5768,8 +5852,8 @@ components:
       type: object
       additionalProperties: false
       properties:
-        grace_seconds: { type: integer, minimum: 0, maximum: 2592000, default: 0, description: "How long the old key lives on." }
-    APIKey:
+        grace_seconds: { type: integer, format: int64, minimum: 0, maximum: 2592000, default: 0, description: "How long the old key lives on." }
+    APIKeyRecord:
       type: object
       required: [id, prefix, role, tenant, state, created_at, expires_at]
       properties:
@@ -5793,7 +5877,7 @@ components:
       properties:
         keys:
           type: array
-          items: { $ref: "#/components/schemas/APIKey" }
+          items: { $ref: "#/components/schemas/APIKeyRecord" }
         next: { type: string }
     Quota:
       type: object
@@ -5801,12 +5885,12 @@ components:
       description: Quotas of a tenant; absent or 0 = no bound.
       properties:
         requests_per_second:
-          { type: integer, minimum: 0, maximum: 1000000000, description: "Of the whole cluster; each node admits an equal part. Each check of a batch counts." }
-        agents: { type: integer, minimum: 0, maximum: 9007199254740992, description: "Agents used within the last day." }
-        kv_bytes: { type: integer, minimum: 0, maximum: 9007199254740992, description: "Keys, values and content types in the store; of a counter its key and 8 bytes." }
-        holds: { type: integer, minimum: 0, maximum: 9007199254740992, description: "Open holds." }
-        watchers: { type: integer, minimum: 0, maximum: 9007199254740992, description: "Open change streams on one node." }
-        merge_share: { type: integer, minimum: 0, maximum: 9007199254740992, description: "Buckets and keys changed a second on one node: what the other nodes have to merge." }
+          { type: integer, format: int64, minimum: 0, maximum: 1000000000, description: "Of the whole cluster; each node admits an equal part. Each check of a batch counts." }
+        agents: { type: integer, format: int64, minimum: 0, maximum: 9007199254740992, description: "Agents used within the last day." }
+        kv_bytes: { type: integer, format: int64, minimum: 0, maximum: 9007199254740992, description: "Keys, values and content types in the store; of a counter its key and 8 bytes." }
+        holds: { type: integer, format: int64, minimum: 0, maximum: 9007199254740992, description: "Open holds." }
+        watchers: { type: integer, format: int64, minimum: 0, maximum: 9007199254740992, description: "Open change streams on one node." }
+        merge_share: { type: integer, format: int64, minimum: 0, maximum: 9007199254740992, description: "Buckets and keys changed a second on one node: what the other nodes have to merge." }
     Identity:
       type: object
       required: [tenant, role, rights]
@@ -5824,7 +5908,7 @@ components:
             policies, resets. issue: keys. view: members. operate: join, leave, forget, backup. govern: tenants. scrape:
             metrics. inspect: the audit log.
           items: { type: string, enum: [consume, read, store, manage, issue, view, operate, govern, scrape, inspect] }
-    NewTenant:
+    TenantRequest:
       type: object
       additionalProperties: false
       required: [quota]
@@ -5834,11 +5918,11 @@ components:
       type: object
       required: [agents, kv_bytes, holds, watchers, refused]
       properties:
-        agents: { type: integer, description: "Counted when the tenant has a quota of them." }
-        kv_bytes: { type: integer, description: "Counted when the tenant has a quota of them." }
-        holds: { type: integer }
-        watchers: { type: integer }
-        refused: { type: integer, description: "Requests refused by a quota since this node started." }
+        agents: { type: integer, format: int64, description: "Counted when the tenant has a quota of them." }
+        kv_bytes: { type: integer, format: int64, description: "Counted when the tenant has a quota of them." }
+        holds: { type: integer, format: int64 }
+        watchers: { type: integer, format: int64 }
+        refused: { type: integer, format: int64, description: "Requests refused by a quota since this node started." }
     Tenant:
       type: object
       required: [tenant, quota, usage]
@@ -5866,5 +5950,5 @@ components:
       required: [directory, bytes, files]
       properties:
         directory: { type: string }
-        bytes: { type: integer, minimum: 0 }
-        files: { type: integer, minimum: 0 }
+        bytes: { type: integer, format: int64, minimum: 0 }
+        files: { type: integer, format: int64, minimum: 0 }

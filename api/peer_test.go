@@ -37,7 +37,7 @@ func TestPeerMessages(t *testing.T) {
 	}{
 		{"POST /v1/merge", "\x01\x00\xffpage", binary, api.Binary, wire.ContentTypeMerge},
 		{"POST /v1/merge", "page", "Content-Type: application/x-clawd-merge", api.Binary, wire.ContentTypeMerge},
-		{"POST /v1/merge", `{"rows":[]}`, "Content-Type: application/json", api.JSON, wire.ContentTypeJSON},
+		{"POST /v1/merge", `{"entries":[]}`, "Content-Type: application/json", api.JSON, wire.ContentTypeJSON},
 		{"POST /v1/pull", "vv", binary, api.Binary, wire.ContentTypeMerge},
 		{"POST /v1/pull", "{}", "Content-Type: application/json", api.JSON, wire.ContentTypeJSON},
 		{"POST /v1/bucket", "{}", "Content-Type: application/json", api.JSON, wire.ContentTypeJSON},

@@ -221,7 +221,11 @@ type headWriter struct{ http.ResponseWriter }
 // Unwrap is for http.ResponseController.
 func (h headWriter) Unwrap() http.ResponseWriter { return h.ResponseWriter }
 
-func notFound(http.ResponseWriter, *http.Request) error {
+func notFound(_ http.ResponseWriter, r *http.Request) error {
+	if r.URL.Path == "/v1/merge" {
+		return fmt.Errorf("%w: merge is served on the peer port (--peer-addr, by default 8081), and needs the certificate of a node "+
+			"or the peer secret; see docs/guide/merge.md", ErrNotFound)
+	}
 	return fmt.Errorf("%w: there is no such route; /openapi.yaml lists them", ErrNotFound)
 }
 

@@ -88,7 +88,7 @@ func (s *schema) words() string {
 	if kind == "" {
 		kind = "any"
 	}
-	if s.Format != "" {
+	if s.Format != "" && s.Format != "int64" {
 		kind = s.Format
 	}
 	if s.Additional.Kind == yaml.MappingNode {
