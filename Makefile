@@ -118,7 +118,7 @@ CI_STEPS      := "test" \
 	+ "race-short e2e-root chaos-short upgrade-test"
 RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-test" \
 	+ "mac-test" \
-	+ "sdk-guides" \
+	+ "sdk-guides clients-test" \
 	+ "observe-test gateway-test agents-short calls-short providers-check bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" \
 	+ "sim sim-store sim-admin properties sdk-properties mutants" \
 	+ "small-node pools-short year alert-drills recovery-cost"
@@ -349,6 +349,11 @@ sdk-typescript: build
 sdk-pack: sdk-typescript ## The npm package of the TypeScript SDK, in dist/
 	@mkdir -p dist && cd sdk/typescript && npm pack --silent --pack-destination ../../dist
 
+.PHONY: clients-test
+clients-test: build ## Clients generated from openapi.yaml for Java, Go and Python, and the programs of the guide to a login
+	@tools/need.sh python3=python3 node=nodejs npm=npm javac=default-jdk-headless mvn=maven
+	@test/clients/run.sh $(SDKARGS)
+
 .PHONY: sdk-guides
 sdk-guides: build ## Guides with real programs: installation with npm 11 and 12, OpenClaw in its three ways, the Worker in workerd (root)
 	@tools/need.sh node=nodejs npm=npm unshare=util-linux ip=iproute2 openssl=openssl
@@ -388,7 +393,7 @@ check: lint scripts-lint workflows-lint ## Lint Go, scripts and workflows; check
 
 .PHONY: scripts-lint workflows-lint
 # The Python files that have no settings of their own. The scripts in terraform/modules are checked as rendered, by terraform-check.
-PYTHON_SCRIPTS := deploy/helm/test terraform/test/apply tools/check_sidecar_examples.py tools/recording
+PYTHON_SCRIPTS := deploy/helm/test terraform/test/apply tools/check_sidecar_examples.py tools/recording test/clients
 scripts-lint:
 	@tools/need.sh python3=python3 shellcheck=shellcheck
 	@shellcheck $$(git ls-files '*.sh' ':!terraform/modules') .ci/run terraform/credentials
