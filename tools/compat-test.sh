@@ -55,7 +55,9 @@ compare_typescript() {
 		TYPESCRIPT
 	done
 	echo '{"extends": "./tsconfig.build.json", "compilerOptions": {"rootDir": "."}, "include": ["*.check.ts"]}' >"$work/check.json"
-	{ "$sdk/node_modules/.bin/tsc" -p "$work/check.json" --noEmit --pretty false || echo "the check does not compile"; } | sed 's/^/typescript /'
+	"$sdk/node_modules/.bin/tsc" -p "$work/check.json" --noEmit --pretty false >"$work/errors" ||
+		[ -s "$work/errors" ] || echo "typescript the compiler has failed without a message"
+	sed 's/^/typescript /' "$work/errors"
 }
 
 compare_contract() {
