@@ -4564,7 +4564,7 @@ components:
       properties:
         event_id: { type: string, minLength: 1, maxLength: 512 }
         reason: { type: string, minLength: 1, maxLength: 512 }
-        void: { type: boolean, const: true, description: "The event counts nothing." }
+        void: { type: boolean, description: "If present, true: the event counts nothing." }
         usage: { $ref: "#/components/schemas/Quantities" }
     Quantities:
       type: object
@@ -4645,7 +4645,7 @@ components:
       required: [id, allowed, agent, tokens, limit, remaining, retry_after_ms, reset_ms, expires_at, on_expiry]
       properties:
         id: { type: string, description: "Names the hold in the whole cluster." }
-        allowed: { type: boolean, const: true }
+        allowed: { type: boolean, description: "Always true." }
         agent: { type: string }
         tokens: { type: integer, format: int64, description: "Tokens held." }
         limit: { type: integer, format: int64 }
