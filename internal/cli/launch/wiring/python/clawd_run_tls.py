@@ -130,7 +130,8 @@ def patch_anyio(tls: "Any") -> None:
             check_answer(await transport_stream.receive())
         return await begin(cls, transport_stream, **options)
 
-    tls.TLSStream.wrap = classmethod(wrap)
+    method: Any = wrap
+    tls.TLSStream.wrap = classmethod(method)
 
 
 PATCHES = {
