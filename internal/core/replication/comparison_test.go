@@ -8,8 +8,8 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/antientropy"
-	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/replication"
+	"github.com/openclaw/clawd/internal/feature/keyvalue"
 	"github.com/openclaw/clawd/storage"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
@@ -107,20 +107,17 @@ func TestAClockThatGoesBackMakesNothingLookLost(t *testing.T) {
 	w := NewWorld(t, 2, PerHour(1000))
 	a, b := w.Nodes[0], w.Nodes[1]
 	a.Put("key", "value")
-	_, _, err := a.Buckets.StopAgent(w.Now, "default", bucket.Stop{Agent: "x"})
-	check(t, err)
-	_, err = a.Buckets.ResumeAgent(w.Now, "default", "x")
+	var always keyvalue.Condition
+	_, err := a.KV.Delete(w.Now, "default", "key", always)
 	check(t, err)
 	operate(t, w, 0)
+	began := w.Now.Wall
 	w.Pass(39 * oneDay)
-	for range 4 {
-		w.Settle()
-		_, err := b.Collect(w.Now, 1000)
-		check(t, err)
-		w.Pass(11 * time.Minute)
-	}
 	w.Settle()
-	w.Now.Wall -= (39 * oneDay).Milliseconds()
+	_, err = b.Collect(w.Now, 1000)
+	check(t, err)
+	w.Settle()
+	w.Now.Wall = began
 	if found := compare(t, b, a); found.Repaired > 0 {
 		t.Errorf("%+v", found)
 	}
