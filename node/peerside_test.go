@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 
@@ -64,7 +66,7 @@ func framed(pages ...*antientropy.Page) []byte { return peering.Frames(pages...)
 
 func TestMergeTakesWhatFitsAndChangesNothingOtherwise(t *testing.T) {
 	t.Parallel()
-	n := open(t, peered(t, "a"))
+	n := open(t, ofThisUser(peered(t, "a")))
 	waitReady(t, n)
 	s := newStranger()
 	flipped := framed(s.page(0, 1, 5))
@@ -124,7 +126,7 @@ func TestMergeTakesWhatFitsAndChangesNothingOtherwise(t *testing.T) {
 
 func TestAMessageThatIsTooLargeIsNotEvenRead(t *testing.T) {
 	t.Parallel()
-	n := open(t, peered(t, "a"))
+	n := open(t, ofThisUser(peered(t, "a")))
 	waitReady(t, n)
 	// The refusal may come while the body is still being sent, which then fails.
 	resp, err := testClient.Post(unsignedURL(n)+"/v1/merge", wire.ContentTypeMerge, bytes.NewReader(make([]byte, 5<<20)))
@@ -139,7 +141,7 @@ func TestAMessageThatIsTooLargeIsNotEvenRead(t *testing.T) {
 
 func TestTheProtocolCanBeSpokenInJSON(t *testing.T) {
 	t.Parallel()
-	n := open(t, peered(t, "a"))
+	n := open(t, ofThisUser(peered(t, "a")))
 	waitReady(t, n)
 	s := newStranger()
 	page, err := s.page(0, 1, 5).JSON()
@@ -185,7 +187,7 @@ func TestTheProtocolCanBeSpokenInJSON(t *testing.T) {
 
 func TestANodeThatHasNotBegunHandsNothingOut(t *testing.T) {
 	t.Parallel()
-	o := peered(t, "a")
+	o := ofThisUser(peered(t, "a"))
 	o.Join = []string{"127.0.0.1:1"}
 	o.SyncWait = 10 * patience
 	n := open(t, o)
@@ -205,4 +207,10 @@ func TestANodeThatHasNotBegunHandsNothingOut(t *testing.T) {
 	if status, c := call[wire.Cluster](t, http.MethodGet, n.HTTPAddr(), "/v1/cluster", nil); status != http.StatusOK || len(c.Members) != 1 || c.Members[0].State != wire.StateJoining {
 		t.Errorf("/v1/cluster answered %d %+v", status, c)
 	}
+}
+
+// ofThisUser lets a node know the user of its connections on every system, as it does on Linux.
+func ofThisUser(o Options) Options {
+	o.user.otherEnd = func(net.Conn, bool) (int, bool) { return os.Geteuid(), true }
+	return o
 }
