@@ -20,10 +20,9 @@ func (c *cli) auditCommand() *cobra.Command {
 	var follow bool
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "audit",
-		Short: "Show the audit log of a node, newest entries first",
-		Long: `Show who changed configuration, access or membership through a node, newest
-entries first. Each node records the changes that it received; its log contains
-the same entries.`,
+		Short: "Show the audit log of the cluster, newest entries first",
+		Long: `Show who changed configuration, access or membership, newest entries first.
+A warning names the nodes that do not answer.`,
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
 			if follow {
 				return c.followAudit(ctx, cl, limit)
@@ -45,7 +44,7 @@ the same entries.`,
 	})
 	cmd.Flags().StringVar(&before, "before", "", "show entries before this one")
 	cmd.Flags().IntVar(&limit, "limit", 50, "maximum number of entries")
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "print new entries as they are written, oldest first")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "print new entries of this node as they are written, oldest first")
 	cmd.MarkFlagsMutuallyExclusive("follow", "before")
 	return cmd
 }

@@ -23,7 +23,7 @@ func (c *cli) budgetCommand() *cobra.Command {
 		Use:     "budget",
 		Aliases: []string{"budgets"},
 		Short:   "List, top up and reset the budgets of agents and teams",
-	}, c.budgetListCommand(), c.budgetTopUpCommand(), c.budgetResetCommand())
+	}, c.budgetListCommand(), c.budgetTopUpCommand(), c.budgetResetCommand(), c.budgetRecountCommand())
 }
 
 func (c *cli) budgetListCommand() *cobra.Command {
@@ -180,6 +180,27 @@ The teams above it, the members of a team and all statements stay as they are.`,
 	})
 	cmd.Flags().StringVar(&reset.Scope, "scope", "", "agent or group, if an agent has the name of a team")
 	return cmd
+}
+
+func (c *cli) budgetRecountCommand() *cobra.Command {
+	return c.changeCommand(&cobra.Command{
+		Use:   "recount",
+		Short: "Make all budgets of money count the bill of their period",
+		Long: `Add to each daily, weekly and monthly budget of money what it lacks of the bill of
+its period, such as imported usage. This also undoes resets.`,
+		Args: cobra.NoArgs,
+	}, func(ctx context.Context, t teamChange, _ []string) error {
+		done, err := c.makeChange(t.flags, func(dryRun bool) (client.Changed, error) {
+			if dryRun {
+				return t.client.Policies.Effects(ctx, client.Change{Recount: true})
+			}
+			return t.client.Policies.Change(ctx, client.Change{Recount: true})
+		})
+		if err != nil {
+			return err
+		}
+		return c.showChanged(done, t.flags, "recounted  %s", counted(len(done.Effects), "budget"))
+	})
 }
 
 func (c *cli) resetCommand() *cobra.Command {

@@ -22,6 +22,7 @@ func (c *cli) teamImportCommand() *cobra.Command {
 	var input inputFlags
 	var files keyFiles
 	var prune, noKey bool
+	var defaultBudget string
 	cmd := c.changeCommand(&cobra.Command{
 		Use:   "import FILE",
 		Short: "Create, move and remove people as a spreadsheet lists them",
@@ -50,14 +51,16 @@ terminal. If a row is bad, nothing changes.`,
 		r.files.setsAside = true
 		r.lineup.Add = true
 		r.lineup.Prune = prune
+		r.lineup.DefaultBudget = defaultBudget
 		if !noKey {
 			r.lineup.Keys = wire.KeysForAdded
 		}
 		return r.run(ctx)
 	})
 	files.register(cmd)
-	input.defineColumns(cmd.Flags(), "person=Login,team=Unit", "person, team, budget, team_budget, models")
-	cmd.Flags().BoolVar(&prune, "prune", false, "remove the people of all teams that the file lacks, and revoke their keys")
+	input.defineColumns(cmd.Flags(), "person=Login,team=Unit", strings.Join(importers.PeopleColumns, ", "))
+	cmd.Flags().BoolVar(&prune, "prune", false, "suspend the people that the file lacks or marks as disabled; remove them after 7 days")
+	cmd.Flags().StringVar(&defaultBudget, "default-budget", "", "`budget` of each new person without one in the file, such as 50/month")
 	cmd.Flags().BoolVar(&noKey, "no-key", false, "create no API keys")
 	cmd.MarkFlagsMutuallyExclusive("no-key", "key-dir")
 	cmd.Flags().Lookup("timeout").DefValue = importTimeout.String()

@@ -109,7 +109,7 @@ func (c *cli) importUsage(ctx context.Context, i *importers.UsageImport, path st
 		return withHint(fmt.Errorf("%s: %w", name, err), "run the command again to continue: events that are counted do not count twice")
 	}
 	if !defaults.Consume && report.Counted > 0 && hasBudgets(ctx, i.Client) {
-		fmt.Fprintln(c.stderr, "note: without --consume, the events count in statements but not in budgets")
+		fmt.Fprintln(c.stderr, "note: without --consume, the events count in statements but not in budgets; clawd budget recount adds them")
 	}
 	if report.Rejected == 0 {
 		return nil
