@@ -38,7 +38,7 @@ func (p pools) routes() []route {
 		{http.MethodGet, "/v1/pools/{name}", access.Read, forwarded, p.get},
 		{http.MethodPut, "/v1/pools/{name}", access.Manage, forwarded, p.put},
 		{http.MethodDelete, "/v1/pools/{name}", access.Manage, forwarded, p.delete},
-		{http.MethodPut, turnTemplate, access.Consume, forwarded, p.turn},
+		{http.MethodPut, turnTemplate, access.Adjust, forwarded, p.turn},
 	}
 }
 
