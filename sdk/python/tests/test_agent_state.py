@@ -39,7 +39,7 @@ def three_nodes() -> Iterator[Cluster]:
             nodes.append(stack.enter_context(node))
         clients = [stack.enter_context(OpenClawClient(base_url=node.url, timeout=PATIENT)) for node in nodes]
         states = lambda: [member.state for client in clients for member in client.cluster.get().members]  # noqa: E731
-        eventually(lambda: states() == ["ready"] * 9)
+        eventually(lambda: states() == ["ready"] * 9)  # type: ignore[no-untyped-call]
         yield list(zip(nodes, clients, strict=True))
 
 

@@ -121,7 +121,7 @@ def test_limits(clawd: ClawdProcess) -> None:
     async def awaiting() -> list[bool]:
         limiter = aio.strategies.MovingWindowRateLimiter(storage_from_string(f"async+{uri}"))  # type: ignore[arg-type]
         hits = [await limiter.hit(item, "b", cost=6) for _ in range(2)]
-        await limiter.storage.close()  # pyright: ignore[reportAttributeAccessIssue]
+        await limiter.storage.close()  # type: ignore[attr-defined]
         return hits
 
     assert asyncio.run(awaiting()) == [True, False]
