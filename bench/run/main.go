@@ -15,6 +15,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -184,7 +185,9 @@ func parse(args []string, stderr io.Writer) (options, error) {
 		fmt.Fprintln(stderr, "bench:", err)
 		return o, err
 	}
-	return o, nil
+	var err error
+	o.clawd, err = filepath.Abs(o.clawd) // Some parts start it in another directory.
+	return o, err
 }
 
 func (o options) validate(names, rest []string) error {
