@@ -122,10 +122,11 @@ func (b *bench) gubernatorOn(ctx context.Context, program string, hosts []*netns
 			return nil, err
 		}
 		procs = append(procs, p)
-	}
-	for i, h := range hosts {
-		if err := cluster.Until(ctx, func(ctx context.Context) error { return knowsAllPeers(ctx, h, addr) }); err != nil {
-			return nil, fmt.Errorf("%w\n%s", err, procs[i].Log())
+		// Gubernator can miss a peer that joins at the same time as another one.
+		for i, started := range hosts[:len(procs)] {
+			if err := cluster.Until(ctx, func(ctx context.Context) error { return knowsPeers(ctx, started, addr, len(procs)) }); err != nil {
+				return nil, fmt.Errorf("%w\n%s", err, procs[i].Log())
+			}
 		}
 	}
 	for _, mode := range [][2]string{{"forwarding", "BATCHING"}, {"GLOBAL", "GLOBAL"}} {
@@ -143,7 +144,7 @@ func (b *bench) gubernatorOn(ctx context.Context, program string, hosts []*netns
 	return modes, nil
 }
 
-func knowsAllPeers(ctx context.Context, h *netns.Host, addr string) error {
+func knowsPeers(ctx context.Context, h *netns.Host, addr string, count int) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/v1/HealthCheck", nil)
 	if err != nil {
 		return err
@@ -154,7 +155,7 @@ func knowsAllPeers(ctx context.Context, h *netns.Host, addr string) error {
 	}
 	defer resp.Body.Close()
 	health, err := io.ReadAll(resp.Body)
-	if err == nil && !bytes.Contains(health, []byte(`"peer_count":3`)) {
+	if err == nil && !bytes.Contains(health, fmt.Appendf(nil, `"peer_count":%d`, count)) {
 		err = fmt.Errorf("gubernator reports %s", health)
 	}
 	return err
