@@ -139,7 +139,8 @@ func (c *codex) prepare(p *Program, r *run) error {
 }
 
 func (c *codex) warnOfOtherWays(p *Program, r *run) {
-	if hasChatGPTLogin(p) && (!r.HasPlan || !r.wiring.Meters("https://"+wiring.ChatGPTHost)) && !c.replacesProvider(p, r.wiring) {
+	metersPlan := r.HasPlan && r.wiring.Meters("https://"+wiring.ChatGPTHost)
+	if hasChatGPTLogin(p) && !metersPlan && !c.replacesProvider(p, r.wiring) {
 		p.warn("Codex has a ChatGPT login, whose calls this run does not limit: pass --plan 100%%, or a smaller share, without --no-intercept")
 	}
 	if !r.wiring.Intercepts() {
@@ -227,7 +228,9 @@ func (c *codex) usesKeyring() bool {
 // that key to a login.
 func (c *codex) lendKey(p *Program, r *run) {
 	const codexKey = "CODEX_API_KEY"
-	if p.Env[codexKey] != "" || r.wiring.Own["OPENAI_API_KEY"] == "" || r.HasPlan || c.usesKeyring() {
+	canLend := p.Env[codexKey] == "" && r.wiring.Own["OPENAI_API_KEY"] != ""
+	mayHaveLogin := r.HasPlan || c.usesKeyring()
+	if !canLend || mayHaveLogin {
 		return
 	}
 	if _, err := os.Stat(filepath.Join(codexHome(p), "auth.json")); errors.Is(err, fs.ErrNotExist) {

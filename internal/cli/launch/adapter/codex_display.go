@@ -76,7 +76,7 @@ func (*codex) AddToLimits(s terms.Status, list []byte) []byte {
 func (*codex) AddToHeader(s terms.Status, h http.Header) {
 	const used = "X-Codex-Primary-Used-Percent"
 	b := s.Budget
-	if h.Get(used) != "" || h.Get("X-Codex-Secondary-Used-Percent") != "" { // A second limit would hide that of the provider.
+	if h.Get(used) != "" || h.Get("X-Codex-Secondary-Used-Percent") != "" { // A second limit would hide the provider's limit.
 		return
 	}
 	h.Set("X-Codex-Limit-Name", limitName(s))
