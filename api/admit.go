@@ -54,7 +54,10 @@ func (s *server) admit(rec *recorder, r *http.Request, rt *route, rule scopeRule
 			return err
 		}
 		rec.caller = caller
-		if !caller.May(rt.needs) {
+		if caller.Role != access.Agent && isSelfService(r) {
+			return errNotPersonal
+		}
+		if !caller.May(rt.needs) && !leads(caller, rt) {
 			return lacks(caller)
 		}
 		rec.mono = mono(s.Now())
@@ -65,7 +68,7 @@ func (s *server) admit(rec *recorder, r *http.Request, rt *route, rule scopeRule
 	if rt.served&whileLoading == 0 && loading(s.Loaded) {
 		return ErrLoading
 	}
-	if !rec.caller.Scoped() {
+	if !rec.caller.Scoped() || leads(rec.caller, rt) {
 		return nil
 	}
 	return rule(rec.caller, r)
@@ -120,6 +123,9 @@ func identify(g Gate, r *http.Request, now time.Time) (*access.Caller, error) {
 func lacks(caller *access.Caller) error {
 	if caller.Waits() {
 		return errLoading
+	}
+	if caller.IsLead() {
+		return fmt.Errorf("%w: the key of a lead only manages the budgets and the keys of the team's members", ErrForbidden)
 	}
 	return fmt.Errorf("%w: role %s may not do this", ErrForbidden, caller.Role)
 }

@@ -224,6 +224,7 @@ func TestContractSchemas(t *testing.T) {
 		"Forecast": wire.Forecast{}, "FeedbackRequest": wire.FeedbackRequest{}, "FeedbackReport": wire.FeedbackReport{},
 		"FeedbackResponse": wire.FeedbackResponse{}, "Identity": wire.Identity{},
 		"PulseHistory": wire.PulseHistory{}, "Pulse": wire.Pulse{}, "LimiterPulse": wire.LimiterPulse{}, "PoolPulse": wire.PoolPulse{},
+		"SidecarPulse": wire.SidecarPulse{}, "UpstreamPulse": wire.UpstreamPulse{},
 		"ClusterPulse": wire.ClusterPulse{}, "NodePulse": wire.NodePulse{}, "PeerPulses": wire.PeerPulses{},
 		"PriceCorrection": rating.PriceCorrection{}, "PriceCorrectionRequest": wire.PriceCorrectionRequest{},
 		"UsageCorrectionRequest": wire.UsageCorrectionRequest{},

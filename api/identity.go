@@ -8,12 +8,14 @@ import (
 )
 
 // serveIdentity answers GET /v1/whoami with the tenant, role and rights of the caller.
-func serveIdentity(w http.ResponseWriter, r *http.Request) error {
+func (o Options) serveIdentity(w http.ResponseWriter, r *http.Request) error {
 	if _, err := query(r); err != nil {
 		return err
 	}
 	w.Header().Set("Cache-Control", "no-store")
-	writeJSON(w, http.StatusOK, identityOf(callerOf(w)))
+	identity := identityOf(callerOf(w))
+	identity.Contact = o.Sidecar.Contact
+	writeJSON(w, http.StatusOK, identity)
 	return nil
 }
 
@@ -23,7 +25,7 @@ func identityOf(c *access.Caller) wire.Identity {
 	}
 	return wire.Identity{
 		Tenant: c.Tenant.Name(), Role: string(c.Role), Key: c.Key, Rights: rightsOf(c.May),
-		Agents: wire.Patterns(c.Scope().Agents), KVPrefix: c.Scope().KVPrefix,
+		Agents: wire.Patterns(c.Scope().Agents), KVPrefix: c.Scope().KVPrefix, Lead: c.IsLead(),
 	}
 }
 

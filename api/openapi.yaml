@@ -3486,6 +3486,11 @@ components:
         models: { type: array, maxItems: 64, items: { type: string }, description: "The only models that may be called. An empty list allows all." }
         ignore_usage: { type: boolean, description: "A new budget of money begins at zero, and not with what was billed in its period." }
         new_key: { type: boolean, description: "Creates an API key of role `agent` for the member." }
+        lead:
+          type: boolean
+          description: |
+            Makes the new key that of the team's lead. Such a key reads the team, and changes the budgets and the keys of its people
+            with this route or a lineup. It calls no model.
     Team:
       type: object
       required: [name, budgets, spent, member_count]
@@ -3579,6 +3584,8 @@ components:
       properties:
         url: { type: string, description: "The node's setting `advertise_sidecar`." }
         port: { type: integer, format: int64, description: "The port of the sidecar on the node's host." }
+        console: { type: boolean, description: "The sidecar serves the console to members." }
+        contact: { type: string, description: "The node's setting `sidecar_contact`." }
         providers: { type: array, items: { type: string } }
     Edit:
       type: object
@@ -5642,6 +5649,22 @@ components:
         merged_rows: { type: number, description: "News from peers a second." }
         pushed_bytes: { type: number }
         pulled_bytes: { type: number }
+        sidecar: { $ref: "#/components/schemas/SidecarPulse" }
+    SidecarPulse:
+      type: object
+      description: How the upstreams of the node's sidecar have answered in the last hour.
+      required: [upstreams]
+      properties:
+        upstreams: { type: array, items: { $ref: "#/components/schemas/UpstreamPulse" } }
+    UpstreamPulse:
+      type: object
+      required: [name, calls, errors]
+      properties:
+        name: { type: string }
+        calls: { type: integer, format: int64 }
+        errors: { type: integer, format: int64, description: "Calls without an answer, or with a status from 400." }
+        last_error_status: { type: integer, format: int64, description: "Absent if that call got no answer." }
+        last_error_at_ms: { type: integer, format: int64 }
     ClusterPulse:
       type: object
       required: [known, heard, allowed, denied, allowed_tokens, denied_tokens]
@@ -5868,6 +5891,7 @@ components:
         created_by: { type: string, description: "Id of the key that made it." }
         expires_at: { type: ["string", "null"], format: date-time, description: "When it ends or has ended; null: never." }
         replaces: { type: string, description: "Id of the key it was rotated from." }
+        lead: { type: boolean, description: "The key is that of a team's lead." }
         policy: { type: string, description: "The policy with the budget, only in the answer that made both." }
         agents: { $ref: "#/components/schemas/ScopeAgents" }
         kv_prefix: { $ref: "#/components/schemas/ScopePrefix" }
@@ -5898,6 +5922,8 @@ components:
         tenant: { type: string }
         role: { $ref: "#/components/schemas/Role" }
         key: { type: string, description: "Id of the key; absent without one." }
+        lead: { type: boolean, description: "The key is that of a team's lead." }
+        contact: { type: string, description: "The node's setting `sidecar_contact`." }
         agents: { $ref: "#/components/schemas/ScopeAgents" }
         kv_prefix: { $ref: "#/components/schemas/ScopePrefix" }
         rights:

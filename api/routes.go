@@ -71,7 +71,7 @@ func publicRoutes(o Options) ([]route, error) {
 		corrections{b, effects}.routes(), messageBatches{b}.routes(), closings{b}.routes(), policies{b, effects}.routes(),
 		teams{b, o.Sidecar}.routes(), pools{b}.routes(), keys{b}.routes(w, b), cluster{b}.routes(),
 		apiKeys{b}.routes(), tenants{b}.routes(), auditLog{b}.routes(), newPulse(b, o).routes(), streams.routes())
-	routes = append(routes, route{http.MethodGet, "/v1/whoami", access.Known, forwarded | whileLoading, serveIdentity}, route{
+	routes = append(routes, route{http.MethodGet, "/v1/whoami", access.Known, forwarded | whileLoading, o.serveIdentity}, route{
 		http.MethodGet, "/openapi.yaml", access.Open, everywhere, serveContract,
 	})
 	routes = append(routes, probes(b)...)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/gorilla/mux"
@@ -62,6 +63,14 @@ var scopeRules = map[string]scopeRule{
 	"GET /v1/cluster":                noTenantData,
 	"GET /v1/whoami":                 noTenantData,
 	" " + unmatched:                  noTenantData,
+}
+
+// leadRoutes are the further routes of a team's lead. Their handlers keep the lead within the team.
+var leadRoutes = []string{"GET /v1/teams", "GET /v1/teams/{team}", "PUT /v1/teams/{team}/members/{member}", "POST /v1/lineup"}
+
+// leads reports whether a caller uses a route as the lead of a team.
+func leads(c *access.Caller, rt *route) bool {
+	return c.IsLead() && slices.Contains(leadRoutes, rt.method+" "+rt.template)
 }
 
 // scopeRuleOf returns the rule of a route.

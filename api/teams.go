@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
@@ -23,6 +24,8 @@ type Teams interface {
 	BrokenReferences(tenant string) []wire.BrokenReference
 	// WithoutBudget returns the members that no budget limits, if other members have one.
 	WithoutBudget(tenant string) []string
+	// TeamLedBy returns the name of a lead's team. Errors: ErrForbidden.
+	TeamLedBy(lead *access.Caller) (string, error)
 	// Team returns a team with its members. Errors: ErrNotFound.
 	Team(ctx context.Context, tenant, name string) (wire.Team, error)
 	// PutTeam creates, changes or renames a team.
@@ -71,10 +74,40 @@ func (t teams) routes() []route {
 
 // list answers GET /v1/teams.
 func (t teams) list(w http.ResponseWriter, r *http.Request) error {
+	if callerOf(w).IsLead() {
+		return t.listForLead(w, r)
+	}
 	list, next, err := namedPage(w, r, t.ListTeams, func(one *wire.Team) string { return one.Name })
 	return respond(w, http.StatusOK, wire.TeamList{
 		Teams: list, Next: next, BrokenReferences: t.BrokenReferences(tenantOf(w)), WithoutBudget: t.WithoutBudget(tenantOf(w)),
 	}, err)
+}
+
+// listForLead lists the one team that a lead can see.
+func (t teams) listForLead(w http.ResponseWriter, r *http.Request) error {
+	read := func(ctx context.Context, p Page) ([]wire.Team, bool, error) {
+		name, err := t.TeamLedBy(callerOf(w))
+		if err != nil || name <= p.After || !strings.HasPrefix(name, p.Prefix) {
+			return nil, false, err
+		}
+		team, err := t.Team(ctx, p.Tenant, name)
+		team.Members = nil
+		return []wire.Team{team}, false, err
+	}
+	list, _, err := namedPage(w, r, read, func(one *wire.Team) string { return one.Name })
+	return respond(w, http.StatusOK, wire.TeamList{Teams: list}, err)
+}
+
+// permitTeam hides all other teams from a lead.
+func (t teams) permitTeam(c *access.Caller, name string) error {
+	if !c.IsLead() {
+		return nil
+	}
+	own, err := t.TeamLedBy(c)
+	if err == nil && name != own {
+		return fmt.Errorf("%w: this key shows only the team %q", ErrNotFound, own)
+	}
+	return err
 }
 
 // get answers GET /v1/teams/{team}.
@@ -84,6 +117,9 @@ func (t teams) get(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if _, err := query(r); err != nil {
+		return err
+	}
+	if err := t.permitTeam(callerOf(w), name); err != nil {
 		return err
 	}
 	team, err := t.Team(r.Context(), tenantOf(w), name)
@@ -141,7 +177,7 @@ func (t teams) respond(w http.ResponseWriter, r *http.Request, done wire.Changed
 		done.Sidecar = t.sidecar
 	}
 	if len(keys) == 1 {
-		done.KeyFile = keyfile.Text(keys[0].Name, keys[0].Key, keyfile.Sidecar(t.sidecar), calledURL(r))
+		done.KeyFile = keyfile.Text(&keys[0], t.sidecar, calledURL(r))
 	}
 	writeJSON(w, http.StatusOK, done)
 	return nil

@@ -6,8 +6,40 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/cluster/health"
+	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/storage"
 )
+
+// announceStop reports that the node is not ready, and serves on while load balancers notice that.
+// It returns how long it has waited.
+func (n *Node) announceStop(ctx context.Context) (notice time.Duration) {
+	n.health.Advance(health.Draining)
+	if n.edge == nil {
+		n.membership.Announce(n.health.Phase)
+	}
+	if n.sidecar != nil {
+		n.sidecar.AnnounceStop()
+	}
+	if n.edge != nil || len(n.membership.Alive()) > 0 || len(n.home.Contacts(n.now())) > 0 {
+		notice = n.options.tuning.drainNotice
+	}
+	task.Sleep(ctx, notice)
+	return notice
+}
+
+// awaitModelCalls lets the open calls of the sidecar end. The node still replicates and transfers
+// rights meanwhile. A failed node does not wait, because it could not record the calls.
+func (n *Node) awaitModelCalls(ctx context.Context) {
+	patience := n.options.Gateways.Sidecar.DrainTimeout
+	if n.sidecar == nil || patience == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	defer context.AfterFunc(n.group.Context(), cancel)()
+	n.log.Info("waiting for open model calls, if any", "at_most", patience.String())
+	n.sidecar.Drain(ctx)
+}
 
 // lastFlush makes everything durable and sends the peers the last pages, after the loops have ended. If the disk does not
 // take the flush, the peers get everything that they may have without it.

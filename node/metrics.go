@@ -56,6 +56,9 @@ func (n *Node) exportState() error {
 		Peers: func() (alive, silent int) { return n.peers.Count() }, QuotaUse: n.quotaUsed, PushedBytes: n.metrics.PushBytes,
 		PulledBytes: n.metrics.PullBytes,
 	}
+	if n.sidecar != nil {
+		n.state.Sidecar = n.sidecar.Pulse
+	}
 	return n.state.Register(n.registry, n.options.TopAgents)
 }
 

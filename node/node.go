@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,7 @@ import (
 	"github.com/openclaw/clawd/internal/service/webhook"
 	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/mlrefill"
+	"github.com/openclaw/clawd/sidecar"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -77,8 +79,10 @@ type Node struct {
 	id        identity
 	clusterID peering.ClusterIdentity
 	advertise advertisement
-	bound     advertisement // where the listeners are
-	gateways  Gateways      // where the gateways listen
+	bound     advertisement   // where the listeners are
+	gateways  Gateways        // where the gateways listen
+	handler   http.Handler    // of the public listener
+	sidecar   *sidecar.Server // nil without one
 
 	// The replica and everything that needs it exist when up is closed. Before that, only the
 	// start uses store.
@@ -295,22 +299,17 @@ func (n *Node) Ready() <-chan struct{} { return n.health.Ready() }
 
 // Close drains the node: it reports that it is not ready, finishes the requests in progress,
 // flushes and pushes the remaining changes, leaves gossip and closes the store. This takes at
-// most Options.DrainTimeout, and ends with ctx: then Close stops to wait for others, but still
-// flushes and closes the store. The error is that of a task that failed earlier, or of the
+// most Options.DrainTimeout plus SidecarGateway.DrainTimeout, and ends with ctx: then Close stops
+// to wait for others, but still flushes and closes the store. The error is that of a task that failed earlier, or of the
 // drain. Later calls return the same error.
 func (n *Node) Close(ctx context.Context) error {
 	n.closeOnce.Do(func() {
 		n.unhook()
-		ctx, cancel := context.WithTimeout(ctx, n.options.DrainTimeout)
-		defer cancel()
 		began := n.options.Now()
-		n.health.Advance(health.Draining)
-		if n.edge == nil {
-			n.membership.Announce(n.health.Phase)
-		}
-		if n.edge != nil || len(n.membership.Alive()) > 0 || len(n.home.Contacts(n.now())) > 0 {
-			task.Sleep(ctx, n.options.tuning.drainNotice) // balancers see the 503 and send no more
-		}
+		notice := n.announceStop(ctx)
+		n.awaitModelCalls(ctx)
+		ctx, cancel := context.WithTimeout(ctx, n.options.DrainTimeout-notice)
+		defer cancel()
 		n.closeErr = n.end(ctx, nil)
 		if errors.Is(n.closeErr, storage.ErrFailed) { // A damaged backup or snapshot of a peer does not fail the store.
 			if errors.Is(n.closeErr, storage.ErrCorrupt) {

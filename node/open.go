@@ -291,7 +291,7 @@ func (n *Node) servePublic(s *sockets) error {
 		Public: n.backend(), Loaded: n.up, Logger: n.log, Registerer: n.registry, Now: n.options.Now,
 		Gate: n.guard, Audit: n.auditor.Record, OpenMetrics: n.options.OpenMetrics, LegacyHeaders: n.options.LegacyHeaders,
 		Stopping:        n.health.Draining(),
-		Sidecar:         n.options.Gateways.Sidecar.describe(),
+		Sidecar:         n.options.describeSidecar(),
 		Metrics:         promhttp.HandlerFor(telemetry.OpenMetrics(n.options.Registry), promhttp.HandlerOpts{EnableOpenMetrics: true}),
 		TenantMetrics:   func(t *access.Tenant) http.Handler { return n.telemetry.TenantMetrics(t, n.quotaUsed) },
 		SeparateMetrics: s.admin != nil,
@@ -329,6 +329,7 @@ func (n *Node) servePublic(s *sockets) error {
 	if !n.options.NoConsole {
 		h = withConsole(h)
 	}
+	n.handler = h
 	if s.admin != nil {
 		operations, err := api.NewOperations(o)
 		if err != nil {

@@ -4,10 +4,13 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+	"unicode"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -26,22 +29,39 @@ type SidecarGateway struct {
 	Addr string
 	// Advertise is the URL at which people reach it, for the files with their keys. Default: the port of Addr on the node's host.
 	Advertise string
+	// SelfService also serves, at Addr, the console and the routes with which members and leads see
+	// their budgets.
+	SelfService bool
+	// Contact is whom people ask about their budgets. Key files, denials and the console show it.
+	Contact string
+	// DrainTimeout is how long a node that stops waits for open calls, before Options.DrainTimeout
+	// begins. Default: 0.
+	DrainTimeout time.Duration
 	sidecar.Settings
 }
 
-// describe returns what the holder of a new key needs to know.
-func (s *SidecarGateway) describe() wire.Sidecar {
-	out := wire.Sidecar{URL: s.Advertise}
+const maxContactBytes = 200
+
+// describeSidecar returns what the holder of a key needs to know.
+func (o *Options) describeSidecar() wire.Sidecar {
+	s := &o.Gateways.Sidecar
+	out := wire.Sidecar{URL: s.Advertise, Contact: s.Contact}
 	_, port, err := net.SplitHostPort(s.Addr)
 	if err != nil { // the node has no sidecar
 		return out
 	}
 	out.Port, _ = strconv.Atoi(port) // 0 is unknown
-	for _, model := range s.Models {
-		name, _, _ := strings.Cut(model, "=")
-		out.Providers = append(out.Providers, name)
-	}
+	out.Providers = upstreamNames(s.Models)
+	out.Console = s.SelfService && !o.NoConsole
 	return out
+}
+
+func upstreamNames(settings []string) (names []string) {
+	for _, setting := range settings {
+		name, _, _ := strings.Cut(setting, "=")
+		names = append(names, name)
+	}
+	return names
 }
 
 func isBaseURL(text string) bool {
@@ -53,6 +73,10 @@ func (s *SidecarGateway) validate(c *complaints) {
 	if s.Advertise != "" && !isBaseURL(s.Advertise) {
 		c.add("the advertised address of the sidecar must be a URL such as https://llm.example.com")
 	}
+	if len(s.Contact) > maxContactBytes || strings.ContainsFunc(s.Contact, unicode.IsControl) {
+		c.add("the contact of the sidecar must be one line of at most %d bytes", maxContactBytes)
+	}
+	c.between("drain timeout of the sidecar", s.DrainTimeout, 0, sidecar.HoldTTL)
 	if s.Addr == "" {
 		return
 	}
@@ -67,6 +91,8 @@ func (s *SidecarGateway) serve(n *Node, l net.Listener) (stop func(context.Conte
 	server, err := sidecar.Serve(l, sidecar.Options{
 		Settings: s.Settings, API: o, Limiter: &sidecarLimiter{n: n, lost: sidecar.LostSettlements(n.registry)},
 		Objects: n.public(), Batches: n.public(), Turns: n.public(), MaxCalls: n.gatewayBounds().Total,
+		Front:  func(proxy http.Handler) http.Handler { return s.withSelfService(proxy, n.handler) },
+		Advice: n.denialAdvice,
 		Listener: listener.Options{
 			Patience: n.options.Patience, MaxRequests: n.options.MaxConnections, Encrypted: n.certs != nil, Log: n.log, OnFailure: n.group.Fail,
 		},
@@ -74,6 +100,7 @@ func (s *SidecarGateway) serve(n *Node, l net.Listener) (stop func(context.Conte
 	if err != nil {
 		return nil, err
 	}
+	n.sidecar = server
 	return server.Stop, nil
 }
 

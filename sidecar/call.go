@@ -88,6 +88,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.calls.RUnlock()
+	if s.announced.Load() {
+		w.Header().Set("Connection", "close")
+	}
 	c := &call{server: s, writer: patientWriter{w, http.NewResponseController(w), s.opts.Listener.Patience.Answer}}
 	c.writer.disarm()
 	ctx := c.begin(r.Context())
@@ -114,7 +117,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		s.reject(&c.writer, r, err)
 	case denial != nil:
-		s.deny(&c.writer, denial)
+		s.deny(&c.writer, r, denial)
 	default:
 		s.gateway.Count(api.GatewayAnswered, 1)
 		s.forward(ctx, c, r)

@@ -92,6 +92,7 @@ func rewrite(r *httputil.ProxyRequest) {
 // answered has the meter read an answer.
 func answered(r *http.Response) error {
 	c := callOf(r.Request)
+	c.to.metrics.recent.add(c.server.gateway.Now(), r.StatusCode)
 	if r.StatusCode < http.StatusBadRequest {
 		c.to.metrics.ok.Inc()
 	} else {
@@ -180,6 +181,7 @@ func (s *Server) unanswered(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	c.cancel()
 	c.to.metrics.unanswered.Inc()
+	c.to.metrics.recent.add(s.gateway.Now(), noAnswer)
 	s.lines.Log(s.opts.API.Logger, slog.LevelWarn, s.gateway.Now(), "an upstream of the sidecar did not answer",
 		"upstream", c.to.name, "error", err)
 	refuse(w, http.StatusBadGateway, "clawd: the upstream "+c.to.name+" did not answer: the log of the sidecar has the cause", 0)

@@ -7,6 +7,7 @@ type upstreamMetrics struct {
 	open                              prometheus.Gauge
 	tokens, estimated, uncapped       prometheus.Counter
 	ok, failed, unanswered, abandoned prometheus.Counter
+	recent                            *outcomes
 }
 
 func registerMetrics(r prometheus.Registerer, upstreams map[string]*upstream) {
@@ -31,6 +32,7 @@ func registerMetrics(r prometheus.Registerer, upstreams map[string]*upstream) {
 			open: open.WithLabelValues(name), tokens: tokens.WithLabelValues(name), estimated: estimated.WithLabelValues(name),
 			ok: calls.WithLabelValues(name, "ok"), failed: calls.WithLabelValues(name, "error"), uncapped: uncapped.WithLabelValues(name),
 			unanswered: calls.WithLabelValues(name, "unanswered"), abandoned: calls.WithLabelValues(name, "abandoned"),
+			recent: new(outcomes),
 		}
 	}
 }

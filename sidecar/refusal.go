@@ -18,7 +18,7 @@ const clientPatience, agentPatience = time.Minute, 5 * time.Minute
 
 // deny answers a call that a limit denies. Clients retry a 429, and may sleep for hours, unless the header says otherwise. Agents
 // ignore that header, but they show the message and exit after a 402 without Retry-After.
-func (s *Server) deny(w http.ResponseWriter, d *Denial) {
+func (s *Server) deny(w http.ResponseWriter, r *http.Request, d *Denial) {
 	s.gateway.Count(api.GatewayDenied, 1)
 	soon := d.Wait > 0 && d.Wait <= clientPatience && d.Cause != wire.CauseStopped
 	if !soon {
@@ -26,10 +26,17 @@ func (s *Server) deny(w http.ResponseWriter, d *Denial) {
 	}
 	refills := (d.Cause.Passing() || d.Cause == "") && d.Wait <= agentPatience
 	if s.opts.BudgetStatus == http.StatusPaymentRequired && !soon && !refills {
-		refuse(w, http.StatusPaymentRequired, d.Message, 0)
+		refuse(w, http.StatusPaymentRequired, d.Message+s.advice(r), 0)
 		return
 	}
-	refuse(w, http.StatusTooManyRequests, d.Message, d.Wait)
+	refuse(w, http.StatusTooManyRequests, d.Message+s.advice(r), d.Wait)
+}
+
+func (s *Server) advice(r *http.Request) string {
+	if s.opts.Advice == nil {
+		return ""
+	}
+	return s.opts.Advice(r)
 }
 
 // reject answers with the status that the API has for an error.
@@ -43,6 +50,9 @@ func (s *Server) reject(w http.ResponseWriter, r *http.Request, err error) {
 	if errors.Is(err, api.ErrUnauthorized) {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="clawd"`)
 		message += "; to send the provider's key as well, join both with a colon (ock_…:sk-…), or put clawd's into " + keyHeader
+	}
+	if api.HTTPStatus(err) == http.StatusForbidden {
+		message += s.advice(r)
 	}
 	refuse(w, api.HTTPStatus(err), "clawd: "+message, wait)
 }

@@ -41,6 +41,8 @@ type Options struct {
 	// Front returns the handler of the listener, given that of the proxy. It may also call the proxy for requests that arrive
 	// elsewhere, with a Direction. Default: the handler of the proxy.
 	Front func(proxy http.Handler) http.Handler
+	// Advice returns a text that follows the message of each denial. Default: none.
+	Advice func(r *http.Request) string
 	// Transport connects to the upstreams. The Server uses a copy. Default: http.DefaultTransport.
 	Transport *http.Transport
 }
@@ -67,9 +69,10 @@ type Server struct {
 	prompts countedPrompts
 	batches openBatches
 
-	pooled   pooledKinds
-	turns    sync.WaitGroup
-	stopping atomic.Bool
+	pooled    pooledKinds
+	turns     sync.WaitGroup
+	announced atomic.Bool
+	stopping  atomic.Bool
 
 	// closing ends when Stop no longer waits for answers, and with it the calls that go on without their programs.
 	closing   context.Context
@@ -125,6 +128,13 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 	s.http = listener.Serve(l, handler, o.Listener)
 	return s, nil
 }
+
+// AnnounceStop makes each client open a new connection after its next call, which a load balancer
+// then gives to another node.
+func (s *Server) AnnounceStop() { s.announced.Store(true) }
+
+// Drain closes the listener, and returns when the open calls or ctx have ended. It cuts off no call.
+func (s *Server) Drain(ctx context.Context) { _ = s.http.Drain(ctx) } // Stop reports what remains
 
 // Stop closes the listener, and returns when the Limiter has the settlements of all calls. Open calls may
 // go on for half of the time until the deadline of ctx: the other half is for storing their usage. Then

@@ -60,6 +60,7 @@ type APIKey struct {
 	Agents    Patterns `json:"agents,omitempty"`
 	KVPrefix  string   `json:"kv_prefix,omitempty"`
 	Policy    string   `json:"policy,omitempty"` // has the budget; only in the response that creates both
+	Lead      bool     `json:"lead,omitempty"`   // see MemberSettings
 }
 
 // NewAPIKey is the body of POST /v1/keys.
@@ -136,4 +137,6 @@ type Identity struct {
 	Rights   []string `json:"rights"`        // see /openapi.yaml
 	Agents   Patterns `json:"agents,omitempty"`
 	KVPrefix string   `json:"kv_prefix,omitempty"`
+	Lead     bool     `json:"lead,omitempty"`    // see MemberSettings
+	Contact  string   `json:"contact,omitempty"` // see Sidecar
 }

@@ -30,6 +30,22 @@ type LimiterPulse struct {
 	MergedRows  float64 `json:"merged_rows"`    // changed rows from peers per second
 	PushedBytes float64 `json:"pushed_bytes"`   // per second
 	PulledBytes float64 `json:"pulled_bytes"`   // per second
+
+	Sidecar *SidecarPulse `json:"sidecar,omitempty"` // absent if the node has no sidecar
+}
+
+// SidecarPulse says how the upstreams of a node's sidecar have answered in the last hour.
+type SidecarPulse struct {
+	Upstreams []UpstreamPulse `json:"upstreams"` // by name
+}
+
+// UpstreamPulse counts the calls of one upstream.
+type UpstreamPulse struct {
+	Name            string `json:"name"`
+	Calls           int64  `json:"calls"`
+	Errors          int64  `json:"errors"`                      // calls without an answer, or with a status from 400
+	LastErrorStatus int    `json:"last_error_status,omitempty"` // 0 = no answer
+	LastErrorAtMS   int64  `json:"last_error_at_ms,omitempty"`  // unix
 }
 
 // ClusterPulse contains the sums of all nodes from which this one has received samples.

@@ -99,6 +99,9 @@ type Sidecar struct {
 	URL       string   `json:"url,omitempty"`
 	Port      int      `json:"port,omitempty"`
 	Providers []string `json:"providers,omitempty"`
+	// Console reports that the sidecar serves the console to members. Contact is whom they ask.
+	Console bool   `json:"console,omitempty"`
+	Contact string `json:"contact,omitempty"`
 }
 
 // The kinds of edits. Later versions may add others.
@@ -151,6 +154,8 @@ type MemberSettings struct {
 	IgnoreUsage bool      `json:"ignore_usage,omitempty"`
 	// NewKey creates an API key of role agent for the member.
 	NewKey bool `json:"new_key,omitempty"`
+	// Lead makes the new key that of the team's lead, which manages the members and calls no model.
+	Lead bool `json:"lead,omitempty"`
 }
 
 // Spender is a team or a member with its budgets and its spending.

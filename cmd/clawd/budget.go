@@ -44,6 +44,8 @@ forecast continues the recent consumption until the period ends.`,
 			}
 			if len(args) > 0 {
 				o.Agent = args[0]
+			} else if c.memberKey != "" { // With the name, the list includes the budget of the team.
+				o.Agent, _ = memberOf(ctx, cl) // the next call reports an error
 			}
 			page, err := cl.Budgets.List(ctx, o)
 			if err != nil {

@@ -26,11 +26,12 @@ type cli struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 
-	addr    string
-	keyFile string
-	tls     tlsFlags
-	timeout time.Duration
-	format  format
+	addr      string
+	keyFile   string
+	memberKey string // of a loaded key file, see chooseGateway
+	tls       tlsFlags
+	timeout   time.Duration
+	format    format
 
 	started     bool   // the command itself has started; earlier errors are usage errors
 	commandPath string // for "Run '… --help'"

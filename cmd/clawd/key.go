@@ -209,8 +209,12 @@ func apiKeyTable(keys []client.APIKey) *table {
 		if k.Agents != "" || k.KVPrefix != "" {
 			agents, store = cmp.Or(strings.Join(k.Agents.List(), " "), "-"), cmp.Or(k.KVPrefix, "-")
 		}
+		role := k.Role
+		if k.Lead {
+			role = "lead"
+		}
 		row := []cell{
-			text(k.ID), text(k.Role), text(k.Tenant), tinted(k.State, apiKeyColours[k.State]),
+			text(k.ID), text(role), text(k.Tenant), tinted(k.State, apiKeyColours[k.State]),
 			text(k.CreatedAt), text(ends), text(cmp.Or(k.Name, "-")), text(agents), text(store),
 		}
 		t.add(row[:len(columns)]...)

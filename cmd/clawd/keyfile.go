@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -22,7 +23,7 @@ func (c *cli) key() (string, error) {
 	path := c.keyFile
 	if path == "" {
 		if path = textfile.Getenv(envKeyFile); path == "" || apiKey() != "" {
-			return apiKey(), nil
+			return cmp.Or(apiKey(), c.memberKey), nil
 		}
 	}
 	content, err := textfile.ReadValue(path)

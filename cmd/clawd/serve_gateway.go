@@ -21,6 +21,8 @@ const fromGateway source = "--gateway"
 var gatewayDefaults = map[string]string{
 	"sidecar-addr":             "127.0.0.1:8088",
 	"sidecar-budget-status":    "402",
+	"sidecar-drain-timeout":    "10m", // the timeout of the providers' clients
+	"sidecar-self-service":     "true",
 	"sidecar-lower-output":     "true",
 	"sidecar-model-calls-only": "true",
 }
@@ -31,7 +33,9 @@ func (c *config) applyGateway() error {
 		return nil
 	}
 	for name, value := range gatewayDefaults {
-		if c.sources[name] == "" {
+		// A deployment that sets drain-timeout has told its supervisor to kill the node soon after it.
+		keepsDeadline := name == "sidecar-drain-timeout" && c.sources["drain-timeout"] != ""
+		if c.sources[name] == "" && !keepsDeadline {
 			must(c.flags.Lookup(name).Value.Set(value))
 			c.sources[name] = fromGateway
 		}

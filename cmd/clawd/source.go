@@ -9,18 +9,23 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/launch"
 	"github.com/openclaw/clawd/internal/cli/launch/runstate"
+	"github.com/openclaw/clawd/internal/keyfile"
 	"github.com/openclaw/clawd/internal/textfile"
 )
 
 // runAddr is the value of --addr that selects the node of clawd run.
 const runAddr = "run"
+
+const probeTimeout = 5 * time.Second
 
 // aboutRuns are the commands whose subject also exists under clawd run. Other commands must fail
 // while their node is down: a health check must not pass, and a key must not be stored elsewhere.
@@ -30,6 +35,9 @@ var aboutRuns = []string{"agents", "budget", "explain", "peek", "price", "reset"
 // the user has named an address. If there was a choice, chooseSource says what it has chosen.
 func (c *cli) chooseSource(cmd *cobra.Command) {
 	named := cmd.Flags().Changed("addr") || textfile.Getenv("CLAWD_ADDR") != ""
+	if !named && strings.Join(commandWords(cmd), " ") == "budget list" && c.chooseGateway(cmd.Context()) {
+		return
+	}
 	if named || !slices.Contains(aboutRuns, commandWords(cmd)[0]) || !hasRuns() {
 		return
 	}
@@ -39,6 +47,46 @@ func (c *cli) chooseSource(cmd *cobra.Command) {
 	}
 	fmt.Fprintf(c.stderr, "clawd: no node runs at %s: using the data of clawd run\n", c.addr)
 	c.addr = runAddr
+}
+
+// loadedGateway returns the gateway of the key file that the shell has loaded, or "". Inside a run,
+// the same variables belong to the run's proxy.
+func loadedGateway() (addr, key string) {
+	if launch.InsideRun() {
+		return "", ""
+	}
+	return keyfile.Loaded(textfile.Getenv)
+}
+
+// chooseGateway selects the gateway of a loaded key file, unless the user has another key, or the
+// node at the default address needs none.
+func (c *cli) chooseGateway(ctx context.Context) bool {
+	gateway, key := loadedGateway()
+	if other, err := c.key(); gateway == "" || other != "" || err != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var withoutKey wire.Identity
+	probe(ctx, c.addr+"/v1/whoami", &withoutKey)
+	if len(withoutKey.Rights) > 0 {
+		return false
+	}
+	if hasRuns() {
+		fmt.Fprintf(c.stderr, "clawd: using the gateway at %s; for the agents of clawd run, add --addr run\n", gateway)
+	}
+	c.addr = gateway
+	c.memberKey = key
+	return true
+}
+
+// memberOf returns the member whose key a client has, or "" for any other key.
+func memberOf(ctx context.Context, cl *client.Client) (string, error) {
+	who, err := cl.Keys.WhoAmI(ctx)
+	if strings.ContainsAny(string(who.Agents), "*?\n") {
+		return "", err
+	}
+	return string(who.Agents), err
 }
 
 // hasRuns reports whether the user has data of clawd run.
@@ -53,7 +101,7 @@ func hasRuns() bool {
 // isNode tells a node from another program, without sending a key. A server that does not answer
 // in time may be a busy node, and counts as one.
 func isNode(ctx context.Context, url string) bool {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var health client.HealthInfo
 	probe(ctx, url+"/healthz?verbose", &health)

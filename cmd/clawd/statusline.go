@@ -1,14 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/cli/launch"
 	"github.com/openclaw/clawd/internal/cli/launch/runstate"
 )
@@ -17,10 +22,10 @@ func (c *cli) statuslineCommand() *cobra.Command {
 	var isHook bool
 	cmd := &cobra.Command{
 		Use:   "statusline [AGENT]",
-		Short: "Print in one line what the budgets of clawd run have left",
-		Long: `Print in one line what the budgets of clawd run have left, for a prompt or a
-status bar. Inside a run, the line is about that run. Elsewhere, it is about
-AGENT, or about all agents. Without a budget, the command prints nothing.`,
+		Short: "Print in one line what your budgets have left",
+		Long: `Print in one line what your budgets have left, for a prompt or a status bar.
+Inside a run, the line is about that run. Elsewhere, it is about AGENT, or about
+all agents and a loaded key file. Without a budget, the command prints nothing.`,
 		Example: `  clawd statusline claude
   tmux set -g status-right '#(clawd statusline)'`,
 		Args: cobra.MaximumNArgs(1),
@@ -29,6 +34,9 @@ AGENT, or about all agents. Without a budget, the command prints nothing.`,
 				return c.answerHook(cmd.Context())
 			}
 			line, err := statusOfRuns(cmd.Context(), args)
+			if len(args) == 0 {
+				line = strings.Trim(line+"; "+c.statusAtGateway(cmd.Context()), "; ")
+			}
 			if line != "" {
 				fmt.Fprintln(c.stdout, line)
 			}
@@ -38,6 +46,41 @@ AGENT, or about all agents. Without a budget, the command prints nothing.`,
 	cmd.Flags().BoolVar(&isHook, "hook", false, "answer a hook that clawd run has given to an agent")
 	must(cmd.Flags().MarkHidden("hook"))
 	return cmd
+}
+
+// statusAtGateway returns the line for a loaded key file, or "". A prompt waits for the line, so a
+// failure is a few words.
+func (c *cli) statusAtGateway(ctx context.Context) string {
+	const unknown = "budget unknown (clawd budget list)"
+	gateway, key := loadedGateway()
+	if gateway == "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	cl, err := c.connect(gateway, client.Options{APIKey: key})
+	if err != nil {
+		return unknown
+	}
+	member, err := memberOf(ctx, cl)
+	if err != nil {
+		return unknown
+	}
+	list, err := cl.Budgets.List(ctx, client.BudgetOptions{Agent: member, Unit: "money"})
+	if err != nil {
+		return unknown
+	}
+	budgets := slices.DeleteFunc(list.Budgets, func(b client.Budget) bool { return len(b.Models) > 0 })
+	if len(budgets) == 0 {
+		return ""
+	}
+	least := slices.MinFunc(budgets, func(a, b client.Budget) int { return cmp.Compare(amountLeft(&a), amountLeft(&b)) })
+	return fmt.Sprintf("%s %s of %s left", printable(least.Owner), least.Text(least.Left), least.Text(least.Limit))
+}
+
+func amountLeft(b *client.Budget) float64 {
+	left, _ := strconv.ParseFloat(b.Left, 64) // a node sends a decimal number
+	return left
 }
 
 func statusOfRuns(ctx context.Context, args []string) (string, error) {

@@ -119,6 +119,12 @@ func (t teamChange) putMember(ctx context.Context, team, member string, s client
 // teamOf returns the team of a member.
 func (t teamChange) teamOf(ctx context.Context, member string) (string, error) {
 	p, err := t.client.Policies.Get(ctx, member)
+	if errors.Is(err, client.ErrForbidden) { // A lead reads no policies, and sees one team.
+		own, err := t.client.Teams.List(ctx, client.ListOptions{})
+		if err == nil && len(own.Teams) == 1 {
+			return own.Teams[0].Name, nil
+		}
+	}
 	if errors.Is(err, client.ErrNotFound) || err == nil && p.Parent == "" {
 		return "", withHint(fmt.Errorf("there is no member %q", member), "clawd team show TEAM lists the members of a team")
 	}

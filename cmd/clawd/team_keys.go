@@ -135,6 +135,7 @@ func (a *addition) checkAll(ctx context.Context, names []string) ([]client.Effec
 }
 
 func (c *cli) teamKeyCommand() *cobra.Command {
+	var lead bool
 	var files keyFiles
 	cmd := c.changeCommand(&cobra.Command{
 		Use:   "key MEMBER...",
@@ -156,7 +157,7 @@ With --key-dir, it writes each key to a file MEMBER.env instead.`,
 		if len(names) > 1 {
 			return usagef("each of several members gets a key of its own: add --key-dir DIRECTORY")
 		}
-		done, err := r.newKey(ctx, names[0])
+		done, err := r.newKey(ctx, names[0], lead)
 		switch {
 		case err != nil:
 			return err
@@ -169,11 +170,14 @@ With --key-dir, it writes each key to a file MEMBER.env instead.`,
 	})
 	files.register(cmd)
 	cmd.Flags().BoolVar(&files.replace, "replace", false, "revoke the other keys of the members, and overwrite their files")
+	cmd.Flags().BoolVar(&lead, "lead", false, "create the key with which the member manages the budgets and keys of the team")
+	cmd.MarkFlagsMutuallyExclusive("lead", "replace")
+	cmd.MarkFlagsMutuallyExclusive("lead", "key-dir")
 	return cmd
 }
 
 // newKey gives one member a key. Unless that replaces the others, it works with nodes that know no lineups.
-func (r *lineupChange) newKey(ctx context.Context, member string) (client.Changed, error) {
+func (r *lineupChange) newKey(ctx context.Context, member string, lead bool) (client.Changed, error) {
 	if r.files.replace {
 		return r.makeChange(r.flags, func(dryRun bool) (client.Changed, error) { return r.send(ctx, dryRun) })
 	}
@@ -181,5 +185,5 @@ func (r *lineupChange) newKey(ctx context.Context, member string) (client.Change
 	if err != nil {
 		return client.Changed{}, err
 	}
-	return r.putMember(ctx, team, member, client.MemberSettings{NewKey: true}, client.TeamOptions{IfPresent: true})
+	return r.putMember(ctx, team, member, client.MemberSettings{NewKey: true, Lead: lead}, client.TeamOptions{IfPresent: true})
 }

@@ -339,7 +339,7 @@ func (g *Guard) admit(id string) {
 		r := &f.record
 		g.entries[id] = &entry{
 			caller: Caller{
-				Key: id, Name: name, Role: r.Role, Tenant: g.tenant(r.Tenant), rights: r.Role.rights(), reach: r.Scope.compile(), guard: g,
+				Key: id, Name: name, Role: r.Role, Tenant: g.tenant(r.Tenant), rights: r.rights(), reach: r.Scope.compile(), guard: g,
 			},
 			hash: hash, until: f.until(),
 		}

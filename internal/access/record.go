@@ -30,6 +30,15 @@ type KeyRecord struct {
 	Member   bool `json:"member,omitempty"`
 }
 
+// rights returns the rights of the key. A lead's key makes no calls, so nobody gives it to an agent,
+// which could then raise its own budget.
+func (r *KeyRecord) rights() uint32 {
+	if r.Scope.Leads != "" {
+		return r.Role.rights() &^ (1<<Consume | 1<<Store)
+	}
+	return r.Role.rights()
+}
+
 // scopedRole precedes the role in the stored form of a key with a scope. Versions without scopes ignore unknown members, but
 // reject an unknown role, so they never accept such a key without its scope.
 const scopedRole = "scoped:"

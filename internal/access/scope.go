@@ -15,6 +15,8 @@ import (
 type Scope struct {
 	Agents   string `json:"agents,omitempty"`    // names and globs, one on each line
 	KVPrefix string `json:"kv_prefix,omitempty"` // of the keys of the store
+	// Leads is the lasting name of the team whose lead has the key. Agents is then the lead's name.
+	Leads string `json:"leads,omitempty"`
 }
 
 // MaxScopePatterns bounds the patterns of a scope, because a call may try each of them.
@@ -75,6 +77,17 @@ func (c *Caller) Scope() Scope {
 		return Scope{}
 	}
 	return c.reach.Scope
+}
+
+// IsLead reports whether the key is that of a team's lead.
+func (c *Caller) IsLead() bool { return c.Scope().Leads != "" }
+
+// Administering returns the caller as the administrator of some agents, which must be at least one.
+func (c *Caller) Administering(agents []string) *Caller {
+	admin := *c
+	admin.Role = TenantAdmin
+	admin.reach = Scope{Agents: strings.Join(agents, "\n")}.compile()
+	return &admin
 }
 
 // DefaultAgent returns the agent of a call that names none: usual if the scope includes it, else the first name of the scope, for which

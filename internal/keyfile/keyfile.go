@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/textfile"
 )
 
@@ -19,22 +21,30 @@ const codexNote = `# Codex ignores OPENAI_BASE_URL. It also needs these lines, w
 #   model_provider = "clawd"
 #   model_providers.clawd = { name = "clawd", base_url = %q, env_key = "OPENAI_API_KEY" }`
 
-// Sidecar says where a key works. A wire.Sidecar converts to it.
-type Sidecar struct {
-	URL       string
-	Port      int
-	Providers []string
-}
-
 // Text returns the file of a new key, without a final line break. node is the address at which the caller has reached the node.
-func Text(member, key string, sidecar Sidecar, node *url.URL) string {
+func Text(issued *wire.APIKey, sidecar wire.Sidecar, node *url.URL) string {
+	key := issued.Key
 	port := strconv.Itoa(cmp.Or(sidecar.Port, usualPort))
 	base := cmp.Or(strings.TrimRight(sidecar.URL, "/"), node.Scheme+"://"+net.JoinHostPort(node.Hostname(), port))
 	lines := []string{
-		fmt.Sprintf("# The key of %s. It is not shown again. It also signs in to the console.", textfile.Printable(member)),
-		"# Load these lines into your shell with source, and start your program there.",
+		fmt.Sprintf("# The key of %s. It is not shown again. It also signs in to the console.", textfile.Printable(issued.Name)),
+	}
+	address := node.String()
+	if sidecar.Console {
+		address = base
+		lines = append(lines, "# Your spending and your budget: "+textfile.Printable(base)+"/ui/ or clawd budget list")
+	}
+	if sidecar.Contact != "" {
+		lines = append(lines, "# Contact: "+textfile.Printable(sidecar.Contact))
 	}
 	export := func(name, value string) { lines = append(lines, "export "+name+"="+textfile.ShellQuote(value)) }
+	if issued.Lead {
+		lines = append(lines, "# This key manages the team with clawd team, and calls no model. Keep it from your agents.")
+		export("CLAWD_ADDR", address)
+		export("OPENCLAW_API_KEY", key)
+		return strings.Join(lines, "\n")
+	}
+	lines = append(lines, "# Load these lines into your shell with source, and start your program there.")
 	openAI := upstreamForOpenAI(sidecar.Providers)
 	if openAI != "" {
 		export("OPENAI_BASE_URL", base+"/"+openAI+"/v1")
@@ -49,6 +59,22 @@ func Text(member, key string, sidecar Sidecar, node *url.URL) string {
 	}
 	return strings.Join(lines, "\n")
 }
+
+// Loaded returns the address of the gateway and the key, if the shell has loaded a member's file.
+// The file sets no variable of clawd, so that an administrator can load it and stay administrator.
+func Loaded(getenv func(string) string) (gateway, key string) {
+	for _, client := range []string{"ANTHROPIC", "OPENAI"} {
+		key := getenv(client + "_API_KEY")
+		parts := baseURL.FindStringSubmatch(getenv(client + "_BASE_URL"))
+		hasOnlyClawdKey := strings.HasPrefix(key, "ock_") && !strings.Contains(key, ":")
+		if parts != nil && hasOnlyClawdKey {
+			return parts[1], key
+		}
+	}
+	return "", ""
+}
+
+var baseURL = regexp.MustCompile(`^(https?://[^/].*?)/(anthropic|[^/]+/v1)/?$`)
 
 // upstreamForOpenAI returns the upstream for OpenAI's clients, or "". Nearly all servers have that interface.
 func upstreamForOpenAI(providers []string) string {

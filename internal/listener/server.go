@@ -120,14 +120,19 @@ func (s *Server) follow(c net.Conn, state http.ConnState) {
 	s.fresh.Delete(c)
 }
 
-// Stop waits for the requests in progress until ctx ends, and then closes their connections.
-func (s *Server) Stop(ctx context.Context) error {
+// Drain closes the listener, and waits for the requests in progress until ctx ends.
+func (s *Server) Drain(ctx context.Context) error {
 	s.http.SetKeepAlivesEnabled(false)
 	s.fresh.Range(func(c, _ any) bool {
 		_ = c.(net.Conn).Close()
 		return true
 	})
-	err := s.http.Shutdown(ctx)
+	return s.http.Shutdown(ctx)
+}
+
+// Stop drains the server, and then closes the remaining connections.
+func (s *Server) Stop(ctx context.Context) error {
+	err := s.Drain(ctx)
 	if err != nil {
 		err = errors.Join(err, s.http.Close())
 	}

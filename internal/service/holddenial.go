@@ -90,7 +90,7 @@ func (s *Service) denialText(q *hold.Request, cause wire.Cause, l *ratelimit.Lim
 	case cause == wire.CauseHolds:
 		return fmt.Sprintf("%s has to wait for open calls, which hold %s: %s", q.Agent, text(l.Held), state)
 	case cause == wire.CauseRights:
-		return fmt.Sprintf("this node lacks the rights to %s of limit %s: if that lasts, see clawd explain %s",
+		return fmt.Sprintf("the call needs %s of limit %s, which another node holds and has not handed over: try again, or see clawd explain %s",
 			text(need), r.Label, q.Agent)
 	case cause == wire.CauseBudget && r.Prepaid():
 		return fmt.Sprintf("%s has used up its prepaid balance: %s; it needs a top-up", payer, state)

@@ -191,6 +191,9 @@ func (s *Service) RotateAPIKey(ctx context.Context, by *access.Caller, id string
 		return wire.APIKey{}, err
 	}
 	now := s.Now().Wall
+	if old.Scope.Leads != "" && by.Scoped() {
+		return wire.APIKey{}, fmt.Errorf("%w: the key of a lead reaches a whole team: rotate it with a key without a scope", api.ErrForbidden)
+	}
 	if !old.Live(now) {
 		return wire.APIKey{}, fmt.Errorf("%w: the key has ended; make a new one", api.ErrConflict)
 	}
@@ -256,7 +259,7 @@ func (s *Service) showKey(k *access.Key) wire.APIKey {
 	out := wire.APIKey{
 		ID: k.ID, Prefix: access.PrefixOf(k.ID), Role: string(k.Role), Tenant: k.Tenant, Name: k.Name,
 		State: wire.KeyLive, CreatedAt: timeText(k.Created), CreatedBy: k.By, Replaces: k.Rotated,
-		Agents: wire.Patterns(k.Scope.Agents), KVPrefix: k.Scope.KVPrefix,
+		Agents: wire.Patterns(k.Scope.Agents), KVPrefix: k.Scope.KVPrefix, Lead: k.Scope.Leads != "",
 	}
 	if k.Ends != 0 {
 		ends := timeText(k.Ends)

@@ -21,7 +21,11 @@ func (s *Service) ApplyLineup(ctx context.Context, c api.ChangeCall, in wire.Lin
 	if billed := cmp.Or(s.replica.Billing.Currency(c.Tenant), "USD"); in.Currency != "" && in.Currency != billed {
 		return out, api.Invalid("currency", "of the budgets is %s, but the prices are in %s: state the budgets in %[2]s", in.Currency, billed)
 	}
-	plan, err := planLineup(s.replica.Buckets.Policies(), c, &in)
+	set := s.replica.Buckets.Policies()
+	if c.By, err = s.permitLineup(set, c.By, &in); err != nil {
+		return out, err
+	}
+	plan, err := planLineup(set, c, &in)
 	if err != nil {
 		return out, err
 	}

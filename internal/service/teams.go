@@ -312,11 +312,19 @@ func (s *Service) DeleteTeam(ctx context.Context, c api.ChangeCall, name string)
 // PutMember implements api.Teams.
 func (s *Service) PutMember(ctx context.Context, c api.ChangeCall, team, name string, in wire.MemberSettings) (wire.Changed, error) {
 	set := s.replica.Buckets.Policies()
-	if _, err := teamPolicy(set, c.Tenant, team); err != nil {
+	var err error
+	if c.By, err = s.permitMemberChange(set, c.By, team, name, &in); err != nil {
+		return wire.Changed{}, err
+	}
+	parent, err := teamPolicy(set, c.Tenant, team)
+	if err != nil {
 		return wire.Changed{}, err
 	}
 	p, err := memberPolicy(set, c, name, spellingsOf(set, c.Tenant))
 	if err != nil {
+		return wire.Changed{}, err
+	}
+	if err := s.checkNewLead(&p, &in); err != nil {
 		return wire.Changed{}, err
 	}
 	p.Parent = team
@@ -331,6 +339,9 @@ func (s *Service) PutMember(ctx context.Context, c api.ChangeCall, team, name st
 		}
 		if keys, err = s.memberKeys(c, p.Name); err != nil {
 			return wire.Changed{}, err
+		}
+		if in.Lead {
+			keys[0].Scope.Leads = parent.GroupName()
 		}
 	}
 	onlyMoves := in.Budget == nil && in.Models == nil && !in.NewKey // any other request names the team only to address the member
@@ -360,7 +371,7 @@ func checkKeyHolder(p *ratelimit.Policy) error {
 	return nil
 }
 
-// memberKeys returns the records of new keys for some members, if the caller may issue them. The caller has no scope.
+// memberKeys returns the records of new keys for some members, if the caller may issue them.
 func (s *Service) memberKeys(c api.ChangeCall, names ...string) (records []access.KeyRecord, err error) {
 	if len(names) == 0 {
 		return nil, nil

@@ -289,7 +289,11 @@ func (p Backend) PeerPulses(after uint64) wire.PeerPulses {
 	out := p.OwnClock()
 	out.Pulses = make([]wire.Pulse, 0, len(list))
 	for i := range list {
-		out.Pulses = append(out.Pulses, wire.Pulse{Seq: list[i].Seq, AtMS: list[i].AtMS, Limiter: list[i].Limiter})
+		figures := *list[i].Limiter
+		if i < len(list)-2 { // A peer shows only the newest counts, and bounds the size of this answer.
+			figures.Sidecar = nil
+		}
+		out.Pulses = append(out.Pulses, wire.Pulse{Seq: list[i].Seq, AtMS: list[i].AtMS, Limiter: &figures})
 	}
 	return out
 }

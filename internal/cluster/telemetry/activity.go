@@ -124,6 +124,9 @@ func (s *State) sample(last, now *totals) wire.Pulse {
 			Overshoot: roundUp(bound), Debt: roundUp(debt), Agents: now.replica.Buckets.Resident,
 		},
 	}
+	if s.Sidecar != nil {
+		p.Limiter.Sidecar = s.Sidecar()
+	}
 	p.PeersAlive, p.PeersSilent = s.Peers()
 	if at, ok := s.Latency.Since(0.5, 0.99); ok {
 		p50, p99 := at[0]*1000, at[1]*1000

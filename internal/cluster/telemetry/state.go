@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/buildinfo"
@@ -27,6 +28,7 @@ type State struct {
 	Health   *health.Status
 	Latency  *api.Latency               // for the Sampler alone
 	Peers    func() (alive, silent int) // other members
+	Sidecar  func() *wire.SidecarPulse  // nil without a sidecar
 	OfEdges  func() [4]uint64           // as Recorder.Decisions, of the edge nodes of this node; nil = none
 	QuotaUse func(*access.Tenant, access.QuotaName) int64
 

@@ -1,0 +1,113 @@
+package service
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A lead's key belongs to a member, so it ends with the member's other keys. It names the team by
+// the name that survives a rename, and works only while its holder is an active member of that team.
+
+var errBeyondLead = fmt.Errorf("%w: a lead can only change the budgets and the keys of the people in the own team: ask an administrator",
+	api.ErrForbidden)
+
+// TeamLedBy implements api.Teams.
+func (s *Service) TeamLedBy(lead *access.Caller) (string, error) {
+	team, err := s.teamLedBy(s.replica.Buckets.Policies(), lead)
+	return team.Name, err
+}
+
+func (s *Service) teamLedBy(set *policy.Set, lead *access.Caller) (ratelimit.Policy, error) {
+	tenant := lead.TenantName()
+	holder, _ := storedMember(set, tenant, lead.Scope().Agents)
+	team, _, found := set.Policy(tenant, holder.Parent)
+	if !found || team.GroupName() != lead.Scope().Leads {
+		return ratelimit.Policy{}, fmt.Errorf("%w: the holder of this key has left the team: ask an administrator for a new key", api.ErrForbidden)
+	}
+	if s.replica.Buckets.StopOf(tenant, holder.Name) != nil {
+		return ratelimit.Policy{}, fmt.Errorf("%w: %s is stopped or suspended: ask an administrator", api.ErrForbidden, holder.Name)
+	}
+	return team, nil
+}
+
+// checkNewLead returns an error unless a member can get the key of a lead.
+func (s *Service) checkNewLead(p *ratelimit.Policy, in *wire.MemberSettings) error {
+	switch {
+	case !in.Lead:
+		return nil
+	case !in.NewKey:
+		return api.Invalid("lead", "is a property of a key: add new_key")
+	case glob.IsPattern(callingName(p)):
+		return api.Invalid("lead", "needs a person, and %q is a pattern", p.Name)
+	}
+	return s.needRevision(membership.RevisionDeciding, "would not know the key of a lead")
+}
+
+// permitMemberChange is permitLineup for one member.
+func (s *Service) permitMemberChange(set *policy.Set, by *access.Caller, team, name string, in *wire.MemberSettings) (*access.Caller, error) {
+	if by.IsLead() && (in.Lead || in.IgnoreUsage) {
+		return nil, errBeyondLead
+	}
+	return s.permitLineup(set, by, &wire.Lineup{Members: []wire.LineupMember{{Name: name, Team: team, Budget: in.Budget, Models: in.Models}}})
+}
+
+// permitLineup returns the caller with whose rights a change is made. For a lead, that caller
+// administers just the members that the change names.
+func (s *Service) permitLineup(set *policy.Set, by *access.Caller, in *wire.Lineup) (*access.Caller, error) {
+	if !by.IsLead() {
+		return by, nil
+	}
+	team, err := s.teamLedBy(set, by)
+	if err != nil {
+		return nil, err
+	}
+	if len(in.Teams) > 0 || len(in.Remove) > 0 || in.Prune || in.Add || len(in.Members) == 0 {
+		return nil, errBeyondLead
+	}
+	table := set.Table(by.TenantName())
+	var names []string
+	for _, m := range in.Members {
+		p, _ := storedMember(set, by.TenantName(), m.Name)
+		isPerson := !table.IsParent(p.Name) && !glob.IsPattern(callingName(&p)) // a pattern may match agents of other teams
+		staysInTeam := p.Parent == team.Name && (m.Team == "" || m.Team == team.Name)
+		if !isPerson || !staysInTeam || m.Models != nil {
+			return nil, errBeyondLead
+		}
+		if m.Budget != nil {
+			if err := checkWithinTeam(&team, table.Shared(team.Name), *m.Budget); err != nil {
+				return nil, err
+			}
+		}
+		names = append(names, p.Name)
+	}
+	return by.Administering(names), nil
+}
+
+// checkWithinTeam returns an error unless a team's shared limits bound a new budget of a member.
+func checkWithinTeam(team *ratelimit.Policy, shared []*ratelimit.Rule, budget string) error {
+	boundsAllCalls := func(r *ratelimit.Rule) bool { return r.Budget != nil && r.Enforced() && len(r.Models) == 0 }
+	if !slices.ContainsFunc(shared, boundsAllCalls) {
+		return fmt.Errorf("%w: the team %s has no budget that its lead could divide: ask an administrator to set one", api.ErrForbidden, team.Name)
+	}
+	var ofTeam, wanted ratelimit.Policy
+	if err := errors.Join(ofTeam.SetBudgets(team.BudgetText()), wanted.SetBudgets(budget)); err != nil {
+		return err
+	}
+	for _, w := range wanted.Limits {
+		for _, t := range ofTeam.Limits {
+			if w.Unit == t.Unit && w.Window.Unit == t.Window.Unit && w.Capacity > t.Capacity {
+				return fmt.Errorf("%w: the whole team has only %s: choose less, or ask an administrator", api.ErrForbidden, team.BudgetText())
+			}
+		}
+	}
+	return nil
+}
