@@ -32,6 +32,11 @@ deploy-check: ## Lint and render the Helm chart; check the compose file, the sid
 helm-test: build ## Install, upgrade, scale and restore the chart against a real API server (root)
 	@helm=$(HELM); deploy/helm/test/run.sh "$$helm"
 
+STREAM ?= 300
+.PHONY: restart-test
+restart-test: build ## A rolling restart of the gateway with each platform's settings, during streams of STREAM (300) seconds (root)
+	@helm=$(HELM); deploy/gateway/test/run.sh "$$helm" $(STREAM)
+
 .PHONY: aws-test
 aws-test: ## Nodes find each other by EC2 tag, with a local substitute for EC2
 	@moto=$$(tools/moto.sh); MOTO_SERVER=$$moto $(GO) test -tags aws -count=1 ./test/aws

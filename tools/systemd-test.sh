@@ -9,6 +9,7 @@ trap 'rm -rf "$work"' EXIT
 install -D -m 0755 "$1" "$work/root/usr/bin/clawd"
 install -D -m 0644 deploy/systemd/clawd.service "$work/root/etc/systemd/system/clawd.service"
 install -D -m 0644 deploy/package/clawd.yaml "$work/root/etc/clawd/clawd.yaml"
+install -D -m 0644 deploy/systemd/gateway.conf "$work/root/gateway.conf"
 
 cat >"$work/test" <<'INSIDE'
 property() { systemctl show clawd --value --property "$1"; }
@@ -44,6 +45,20 @@ eventually failed_often
 chmod u+rwX /var/lib/clawd/*
 eventually restarted
 
+echo "systemd-test: a gateway serves TLS on port 443, with keys that only root can read"
+install -D /gateway.conf /etc/systemd/system/clawd.service.d/gateway.conf
+mkdir /etc/clawd/pki
+cd /etc/clawd/pki
+(umask 077 && echo sk-example | tee openai.key >anthropic.key)
+clawd key new --out admin.key >/dev/null
+clawd ca init --dir . >/dev/null
+clawd ca issue server --dir . --out . --for server --host 127.0.0.1 >/dev/null
+chgrp clawd server.*
+chmod g+r server.*
+systemctl daemon-reload
+systemctl restart clawd
+clawd healthcheck --addr https://127.0.0.1 --ca-file ca.crt
+
 echo "systemd-test: a wrong configuration is not restarted"
 echo 'cache_size: lots' >>/etc/clawd/clawd.yaml
 if systemctl restart clawd 2>/dev/null; then exit 1; fi
@@ -52,4 +67,4 @@ is ExecMainStatus 2
 is NRestarts 0
 INSIDE
 tools/with-systemd.sh "$work/root" "$work/test"
-echo "systemd-test: 7 passed, 0 failed"
+echo "systemd-test: 8 passed, 0 failed"

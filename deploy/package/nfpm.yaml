@@ -28,6 +28,7 @@ contents:
   - {src: "${STAGE}/completions/clawd.zsh", dst: /usr/share/zsh/site-functions/_clawd, file_info: {mode: 0644}, packager: rpm}
   - {src: "${STAGE}/completions/clawd.fish", dst: /usr/share/fish/vendor_completions.d/clawd.fish, file_info: {mode: 0644}}
   - {src: deploy/systemd/credentials.conf, dst: /usr/share/doc/clawd/examples/credentials.conf, file_info: {mode: 0644}}
+  - {src: deploy/systemd/gateway.conf, dst: /usr/share/doc/clawd/examples/gateway.conf, file_info: {mode: 0644}}
   - {src: deploy/package/copyright, dst: /usr/share/doc/clawd/copyright, file_info: {mode: 0644}}
   - {src: deploy/package/lintian-overrides, dst: /usr/share/lintian/overrides/clawd, file_info: {mode: 0644}, packager: deb}
   - {src: "${STAGE}/share/", dst: /usr/share/clawd, type: tree}

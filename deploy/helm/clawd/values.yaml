@@ -63,6 +63,14 @@ service:
   loadBalancerClass: ""
   loadBalancerSourceRanges: []
   externalTrafficPolicy: ""
+# A company's gateway, behind the service RELEASE-gateway: see docs/operate/gateway.md. Setting url enables it.
+gateway:
+  url: "" # at which people reach that service, such as https://llm.example.com
+  contact: ""
+  providers: [openai, anthropic]
+  secretName: clawd-providers # has the API key of each provider under its name
+  drainSeconds: 600 # for open calls; added to terminationGracePeriodSeconds
+  service: {type: LoadBalancer, port: 443} # the fields of service
 # Further ports of the service; 0 = closed. The API keys, the certificate and the network policy of the API apply to them.
 gateways:
   sidecar: 0 # proxy for calls of language models, such as 8088; settings.sidecar_model lists its providers
@@ -93,7 +101,7 @@ networkPolicy:
   # Who may call the API and the gateways; default: pods of the same namespace. An empty list admits everybody.
   clients:
     - podSelector: {}
-  # If set, these may call the gateways and not the API, and clients may call only the API.
+  # If set, these may call the gateways and not the API, and clients may call only the API. Otherwise, everybody may call gateway.url.
   gatewayClients: null
   # Who may scrape the nodes if serviceMonitor is enabled.
   monitoring:

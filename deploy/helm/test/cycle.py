@@ -207,6 +207,8 @@ def cycle() -> None:
         and usual["podAnnotations"].items() <= template["metadata"]["annotations"].items()
     )
     assert cluster.api("GET", "/api/v1/namespaces/shop/services/shop-clawd")["spec"]["type"] == "LoadBalancer"
+    assert cluster.api("GET", "/api/v1/namespaces/shop/services/shop-clawd-gateway")["spec"]["ports"][0]["port"] == 443
+    assert template["spec"]["containers"][0]["lifecycle"]["preStop"]["sleep"]["seconds"] == 5
     assert (
         cluster.api("GET", "/api/v1/namespaces/shop/serviceaccounts/shop-clawd")["metadata"]["annotations"].items()
         >= usual["serviceAccount"]["annotations"].items()

@@ -31,3 +31,4 @@ edge:
   enabled: true
   nodeSelector: {pool: spot}
   extraContainers: []
+gateway: {url: "https://llm.example.com", contact: it@example.com}

@@ -79,6 +79,7 @@ module "clawd" {
   public                = true
   load_balancer_subnets = module.network.public_subnets
   api_cidrs             = var.api_cidrs
+  gateway               = var.gateway
   gateways              = var.gateways
   node_tls              = true
   deletion_protection   = var.deletion_protection

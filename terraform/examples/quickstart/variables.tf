@@ -55,6 +55,12 @@ variable "edge" {
   default     = null
 }
 
+variable "gateway" {
+  description = "A company's gateway, such as { providers = { openai = \"/llm/openai\" } }. See docs/operate/gateway.md."
+  type        = any
+  default     = null
+}
+
 variable "gateways" {
   description = "Further ports, such as { sidecar = 8088 }."
   type        = map(number)

@@ -37,7 +37,8 @@ locals {
       "${slot}/peer.key" = try(var.credentials.peers[slot].key, null)
     }]...
   )
-  secret_parameters = sort(distinct(concat([for parameter in values(local.credentials) : replace(parameter, "{slot}", "*")], values(var.secrets), compact([local.limits_parameter]))))
+  provider_keys     = values(try(var.gateway.providers, {}))
+  secret_parameters = sort(distinct(concat([for parameter in values(local.credentials) : replace(parameter, "{slot}", "*")], values(var.secrets), local.provider_keys, compact([local.limits_parameter]))))
   arn               = "arn:${data.aws_partition.current.partition}"
   package_bucket    = try(regex("^s3://([^/]+)/(.+)$", var.package_url), null)
 

@@ -44,6 +44,12 @@ locals {
         Resource = "${local.arn}:autoscaling:*:*:autoScalingGroup:*:autoScalingGroupName/${local.edge_name}"
       },
     ],
+    var.gateway == null ? [] : [{
+      Sid      = "KeepKeysOfProviders"
+      Effect   = "Deny"
+      Action   = "ssm:GetParameter*"
+      Resource = [for name in local.provider_keys : "${local.arn}:ssm:*:*:parameter${name}"]
+    }],
     var.kms_key_arn == null ? [] : [{ Sid = "DecryptSecrets", Effect = "Allow", Action = "kms:Decrypt", Resource = var.kms_key_arn }],
     [for statement in local.statements : statement if statement.Sid == "FetchPackage"],
   )

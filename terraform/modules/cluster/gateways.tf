@@ -1,9 +1,15 @@
 # The listeners of the sidecar, Redis, Envoy and HTTP gateways. Each has the same port on the load balancer as on the nodes, and the callers and the TLS
-# of the API.
+# of the API. A company's gateway is the sidecar on port 443 of the load balancer.
 
 locals {
-  gateway_callers = merge([for gateway, port in var.gateways : merge(
-    { for cidr in var.api_cidrs : "${gateway} from ${cidr}" => { port = port, cidr = cidr, group = null } },
+  # Has the one key sidecar if the cluster is a company's gateway, and is empty otherwise.
+  company = { for gateway in var.gateway[*] : "sidecar" => merge(gateway, { port = 8088, url = "https://${local.host}" }) }
+
+  gateways      = merge(var.gateways, { for name, gateway in local.company : name => gateway.port })
+  gateway_ports = merge(var.gateways, { for name in keys(local.company) : name => 443 })
+
+  gateway_callers = merge([for gateway, port in local.gateway_ports : merge(
+    { for cidr in setunion(var.api_cidrs, gateway == "sidecar" ? flatten(var.gateway[*].cidrs) : []) : "${gateway} from ${cidr}" => { port = port, cidr = cidr, group = null } },
     { for name, group in var.api_security_groups : "${gateway} from ${name}" => { port = port, cidr = null, group = group } },
   )]...)
 }
@@ -19,10 +25,13 @@ resource "aws_vpc_security_group_ingress_rule" "gateway_caller" {
   from_port                    = each.value.port
   to_port                      = each.value.port
   tags                         = local.tags
+
+  # The API must have left port 443.
+  depends_on = [aws_vpc_security_group_ingress_rule.api_cidr, aws_vpc_security_group_ingress_rule.api_group]
 }
 
 resource "aws_vpc_security_group_egress_rule" "gateway" {
-  for_each = var.gateways
+  for_each = local.gateways
 
   security_group_id            = aws_security_group.load_balancer.id
   description                  = "${each.key} to the nodes"
@@ -34,7 +43,7 @@ resource "aws_vpc_security_group_egress_rule" "gateway" {
 }
 
 resource "aws_vpc_security_group_ingress_rule" "gateway" {
-  for_each = var.gateways
+  for_each = local.gateways
 
   security_group_id            = aws_security_group.node.id
   description                  = "${each.key} from the load balancer"
@@ -46,7 +55,7 @@ resource "aws_vpc_security_group_ingress_rule" "gateway" {
 }
 
 resource "aws_lb_target_group" "gateway" {
-  for_each = var.gateways
+  for_each = local.gateways
 
   name_prefix            = "clawd-"
   port                   = each.value
@@ -54,9 +63,18 @@ resource "aws_lb_target_group" "gateway" {
   target_type            = "instance"
   vpc_id                 = var.vpc_id
   preserve_client_ip     = "true"
-  deregistration_delay   = "30"
+  deregistration_delay   = contains(keys(local.company), each.key) ? "540" : "30" # see ../user-data/gateway.tf
   connection_termination = true
   tags                   = merge(local.tags, { Name = "${var.name}-${each.key}" })
+
+  # A node that stops is unhealthy, but still answers its open calls.
+  dynamic "target_health_state" {
+    for_each = setintersection(keys(local.company), [each.key])
+    content {
+      enable_unhealthy_connection_termination = false
+      unhealthy_draining_interval             = 540
+    }
+  }
 
   health_check {
     protocol            = var.node_tls ? "HTTPS" : "HTTP"
@@ -75,10 +93,10 @@ resource "aws_lb_target_group" "gateway" {
 }
 
 resource "aws_lb_listener" "gateway" {
-  for_each = var.gateways
+  for_each = local.gateways
 
   load_balancer_arn = aws_lb.api.arn
-  port              = each.value
+  port              = local.gateway_ports[each.key]
   protocol          = var.certificate_arn == null ? "TCP" : "TLS"
   certificate_arn   = var.certificate_arn
   ssl_policy        = var.certificate_arn == null ? null : local.ssl_policy
@@ -89,4 +107,6 @@ resource "aws_lb_listener" "gateway" {
     type             = "forward"
     target_group_arn = aws_lb_target_group.gateway[each.key].arn
   }
+
+  depends_on = [aws_lb_listener.api]
 }

@@ -74,6 +74,7 @@ module "user_data" {
   package_sha256   = var.package_sha256
   secrets          = merge(var.secrets, local.credentials)
   settings         = local.settings
+  gateway          = one(values(local.company))
   limits_parameter = local.limits_parameter
   insecure         = var.insecure
   launch_hook      = local.hooks.ready

@@ -4,7 +4,8 @@
 locals {
   # A network load balancer with a certificate ends TLS, and begins it anew with nodes that speak it; one without passes on what it gets.
   tls           = var.certificate_arn != null || var.node_tls
-  listener_port = local.tls ? 443 : 80
+  host          = coalesce(var.api_host, aws_lb.api.dns_name)
+  listener_port = var.gateway != null ? 8443 : local.tls ? 443 : 80
   ssl_policy    = "ELBSecurityPolicy-TLS13-1-2-2021-06"
 }
 

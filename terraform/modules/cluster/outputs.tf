@@ -1,5 +1,5 @@
 locals {
-  url   = "${local.tls ? "https" : "http"}://${coalesce(var.api_host, aws_lb.api.dns_name)}"
+  url   = "${local.tls ? "https" : "http"}://${local.host}${var.gateway == null ? "" : ":${local.listener_port}"}"
   group = "--region ${data.aws_region.current.region} --auto-scaling-group-name ${aws_autoscaling_group.nodes.name}"
 
   edge_group = "--region ${data.aws_region.current.region} --auto-scaling-group-name ${local.edge_name}"
@@ -8,6 +8,11 @@ locals {
 output "url" {
   description = "Base URL of the API, with api_host if that is set."
   value       = local.url
+}
+
+output "gateway_url" {
+  description = "Address of the company's gateway, or null."
+  value       = one(values(local.company)[*].url)
 }
 
 output "try" {

@@ -351,6 +351,25 @@ variable "restore" {
   }
 }
 
+variable "gateway" {
+  description = "Makes the cluster a company's gateway on port 443, and moves the API to 8443. providers names the SecureString parameter with each provider's API key. cidrs may call the gateway, in addition to the callers of the API."
+  type        = object({ providers = map(string), contact = optional(string), cidrs = optional(list(string), []) })
+  default     = null
+
+  validation {
+    condition     = var.gateway == null || try(length(var.gateway.providers) > 0 && alltrue([for name, parameter in var.gateway.providers : can(regex("^[a-z0-9_-]+=/[A-Za-z0-9._/-]+$", "${name}=${parameter}"))]), false)
+    error_message = "gateway.providers must map providers to the names of parameters, such as { openai = \"/llm/openai\" }."
+  }
+  validation {
+    condition     = var.gateway == null || !var.insecure
+    error_message = "A gateway needs API keys and TLS: remove insecure."
+  }
+  validation {
+    condition     = var.gateway == null || !anytrue([for name, port in var.gateways : name == "sidecar" || contains([8088, 8443], port)])
+    error_message = "gateway uses the sidecar and the ports 8088 and 8443: remove them from gateways."
+  }
+}
+
 variable "gateways" {
   description = "Further ports of the load balancer, such as { sidecar = 8088, redis = 6379, check = 8090, envoy = 8083 }. They have the callers, keys and TLS of the API."
   type        = map(number)

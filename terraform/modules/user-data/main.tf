@@ -36,8 +36,8 @@ locals {
 
   # An edge node refuses to start with a sidecar or backups.
   config = {
-    for setting, value in merge(local.defaults, var.settings, var.edge ? { role = "edge" } : {}) : setting => value
-    if value != null && !(var.edge && can(regex("^(sidecar|backup|restore)_", setting)))
+    for setting, value in merge(local.defaults, local.gateway_settings, var.settings, var.edge ? { role = "edge" } : {}) : setting => value
+    if value != null && !(var.edge && can(regex("^(gateway$|(sidecar|backup|restore)_)", setting)))
   }
 
   environment = {
@@ -49,7 +49,7 @@ locals {
     TERMINATE_HOOK     = var.terminate_hook
     SERVER_CERTIFICATE = try(local.config.tls_cert_file, "")
     LIMITS_PARAMETER   = var.limits_parameter == null ? "" : var.limits_parameter
-    SECRETS            = join("\n", [for file, parameter in var.secrets : "${file}=${parameter}"])
+    SECRETS            = join("\n", [for file, parameter in merge(var.secrets, local.provider_secrets) : "${file}=${parameter}"])
   }
 
   # Any change to a file of the full nodes replaces their instances. An edge node therefore has its own prepare, and loses the line that unmounts.
@@ -150,6 +150,7 @@ locals {
       { path = "/usr/bin/clawd-local", permissions = "0755", content = file("${path.module}/files/clawd-local") },
     ],
     [for name, unit in local.job_units : { path = "/etc/systemd/system/${name}", permissions = "0644", content = unit }],
+    local.gateway_files,
   )
 
   cloud_config = {

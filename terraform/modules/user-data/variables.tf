@@ -58,3 +58,9 @@ variable "limits_parameter" {
   type        = string
   default     = null
 }
+
+variable "gateway" {
+  description = "Makes the node a company's gateway. providers has the SSM parameter with the API key of each provider."
+  type        = object({ url = string, port = number, providers = map(string), contact = optional(string) })
+  default     = null
+}

@@ -80,6 +80,11 @@ def only_instance(name: str) -> dict[str, Any]:
     return cloud.client("ec2").describe_instances(InstanceIds=[instance["InstanceId"]])["Reservations"][0]["Instances"][0]
 
 
+def listener_ports() -> set[int]:
+    listeners = cloud.client("elbv2").describe_listeners(LoadBalancerArn=balancer["LoadBalancerArn"])["Listeners"]
+    return {listener["Port"] for listener in listeners}
+
+
 def volumes() -> dict[str, dict[str, Any]]:
     found = cloud.client("ec2").describe_volumes(Filters=[{"Name": "tag:clawd-role", "Values": ["data"]}])["Volumes"]
     return {tag["Value"]: volume for volume in found for tag in volume["Tags"] if tag["Key"] == "clawd-slot"}
@@ -175,9 +180,7 @@ assert all({"Key": "project", "Value": "clawd"} in tags["Tags"] for tags in temp
     "default_tags do not reach the instances"
 )
 [balancer] = cloud.client("elbv2").describe_load_balancers()["LoadBalancers"]
-assert {
-    listener["Port"] for listener in cloud.client("elbv2").describe_listeners(LoadBalancerArn=balancer["LoadBalancerArn"])["Listeners"]
-} == {443, 8088}
+assert listener_ports() == {443, 8088}
 key = (EXAMPLE / "credentials/admin.key").read_text().strip()
 script = f'terraform() {{ "{TERRAFORM}" "$@"; }}; {guide("eval")}; echo "$CLAWD_ADDR $OPENCLAW_API_KEY"'
 assert run("bash", "-c", script, cwd=WORK, env={**os.environ, "CHECKPOINT_DISABLE": "1"}).split() == [
@@ -192,11 +195,14 @@ cloud.client("ec2").attach_volume(VolumeId=last, InstanceId=instance, Device="/d
 apply(size={"min": 3, "max": 3}, fails_with=f"volumes that nodes still use ({last})")
 cloud.client("ec2").detach_volume(VolumeId=last, InstanceId=instance, Device="/dev/sdf")
 
-step("upgrade while an alarm is raised, and add edge nodes")
+step("upgrade while an alarm is raised, and add edge nodes and a company's gateway")
+cloud.client("ssm").put_parameter(Name="/llm/openai", Type="SecureString", Value="sk-example")
+variables.update(gateways={}, gateway={"providers": {"openai": "/llm/openai"}})
 cloud.client("cloudwatch").set_alarm_state(AlarmName="clawd-node-not-ready", StateValue="ALARM", StateReason="a node is not ready")
 apply(package=str(package), size={"min": 1, "max": 6}, policies=[POLICY], edge={"min": 1, "max": 4})
 [refresh] = aws.calls["StartInstanceRefresh"]
 assert refresh["Preferences.MaxHealthyPercentage"] == "100", "the old instance must release its volume first"
+assert listener_ports() == {443, 8443}
 
 step("boot a node")
 for command in (

@@ -32,6 +32,10 @@ app.kubernetes.io/name: {{ include "clawd.name" . }}-edge
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
+{{- define "clawd.gatewayPort" -}}
+{{ .Values.gateways.sidecar | default 8088 }}
+{{- end }}
+
 {{- define "clawd.image" -}}
 {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 {{- end }}

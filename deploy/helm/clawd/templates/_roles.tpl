@@ -18,7 +18,7 @@ readinessProbe: {httpGet: {path: /readyz, port: http{{ if .Values.tls.secretName
 {{- toYaml $constraints }}
 {{- end }}
 
-{{- /* The metadata and the specification of a service for the API and these gateways. */}}
+{{- /* The metadata and the specification of a service for the API and these gateways, or only for a company's gateway. */}}
 {{- define "clawd.service" -}}
 metadata:
   name: {{ .name }}
@@ -34,7 +34,11 @@ spec:
   {{- end }}
   selector: {{- .selector | nindent 4 }}
   ports:
+    {{- if .gatewayPort }}
+    - {name: gateway, port: {{ .service.port }}, targetPort: {{ .gatewayPort }} }
+    {{- else }}
     - {name: http, port: {{ .service.port | default .root.Values.service.port }}, targetPort: http}
+    {{- end }}
     {{- range $gateway, $port := .gateways }}{{ if $port }}
     - {name: {{ $gateway }}, port: {{ $port }}, targetPort: {{ $gateway }} }
     {{- end }}{{ end }}

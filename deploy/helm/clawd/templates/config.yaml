@@ -13,6 +13,13 @@
 {{- $taken = append $taken (int $port) }}
 {{- $_ := set $config (printf "%s_addr" $gateway) (printf "0.0.0.0:%d" (int $port)) }}
 {{- end }}{{ end }}
+{{- with .Values.gateway }}{{ if .url }}
+{{- $credentials := list }}
+{{- range .providers }}{{ $credentials = append $credentials (printf "%s=file:/providers/%s" . .) }}{{ end }}
+{{- $config = merge $config (dict "gateway" true "advertise_sidecar" .url "sidecar_contact" .contact "sidecar_model" .providers "sidecar_credential" $credentials) }}
+{{- $_ := set $config "sidecar_addr" (printf "0.0.0.0:%s" (include "clawd.gatewayPort" $)) }}
+{{- $_ := set $config "sidecar_drain_timeout" (printf "%ds" (int .drainSeconds)) }}
+{{- end }}{{ end }}
 {{- with .Values.backup }}{{ if .to }}
 {{- $config = merge $config (dict "backup_to" .to "backup_interval" .interval "backup_retention" .retention) }}
 {{- end }}{{ end }}

@@ -22,7 +22,7 @@
 {{- /* The settings of the full nodes, except those that an edge node refuses. */}}
 {{- $config := dict }}
 {{- range $setting, $value := get (include (print .Template.BasePath "/config.yaml") . | fromYaml).data "clawd.yaml" | fromYaml }}
-{{- if not (regexMatch "^(sidecar|backup|restore)_" $setting) }}{{ $_ := set $config $setting $value }}{{ end }}
+{{- if not (regexMatch "^(gateway$|(sidecar|backup|restore)_)" $setting) }}{{ $_ := set $config $setting $value }}{{ end }}
 {{- end }}
 {{- range $setting, $value := $edge.settings }}{{ $_ := set $config $setting $value }}{{ end }}
 {{- $_ := set $config "role" "edge" }}

@@ -2,6 +2,7 @@
 {{- fail "--reuse-values has dropped the defaults of this version of the chart: use --reset-then-reuse-values" }}
 {{- end }}
 {{- $certificates := and .Values.secrets.name (eq .Values.secrets.authentication "certificates") }}
+{{- $gateway := and (.Values.gateway).url .Values.gateway | default dict }}
 {{- $name := include "clawd.name" . }}
 {{- /* Kubernetes would refuse the StatefulSet after Helm has changed the other objects, and would not name a remedy. */}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
@@ -32,7 +33,7 @@ spec:
       {{- with .Values.serviceAccount }}{{ if or .create .name }}
       serviceAccountName: {{ .name | default $name | quote }}
       {{- end }}{{ end }}
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ add .Values.terminationGracePeriodSeconds ($gateway.drainSeconds | default 0) }}
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -73,6 +74,10 @@ spec:
             - {name: {{ $gateway }}, containerPort: {{ $port }} }
             {{- end }}{{ end }}
           {{- include "clawd.probes" . | nindent 10 }}
+          {{- if and $gateway (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}
+          # Kubernetes removes the pod from the service meanwhile.
+          lifecycle: {preStop: {sleep: {seconds: 5}}}
+          {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           volumeMounts:
@@ -88,6 +93,9 @@ spec:
             {{- end }}
             {{- if .Values.tls.secretName }}
             - {name: tls, mountPath: /tls, readOnly: true}
+            {{- end }}
+            {{- if $gateway }}
+            - {name: providers, mountPath: /providers, readOnly: true}
             {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
         {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
@@ -115,6 +123,10 @@ spec:
         {{- if .Values.tls.secretName }}
         - name: tls
           secret: {secretName: {{ .Values.tls.secretName | quote }}, defaultMode: 0440}
+        {{- end }}
+        {{- if $gateway }}
+        - name: providers
+          secret: {secretName: {{ $gateway.secretName | quote }}, defaultMode: 0440}
         {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:

@@ -505,3 +505,29 @@ run "scaling_on_arm_with_own_parameters" {
     error_message = "Terraform resolves an image that a parameter names."
   }
 }
+
+run "company_gateway" {
+  command = apply
+
+  variables {
+    api_host = "llm.example.com"
+    gateway  = { providers = { openai = "/llm/openai" }, cidrs = ["192.0.2.0/24"] }
+  }
+
+  assert {
+    condition     = aws_lb_listener.gateway["sidecar"].port == 443 && output.gateway_url == "https://llm.example.com" && output.url == "https://llm.example.com:8443"
+    error_message = "People use port 443, and the API has a port of its own."
+  }
+  assert {
+    condition     = aws_vpc_security_group_ingress_rule.gateway_caller["sidecar from 192.0.2.0/24"].from_port == 443 && length(aws_vpc_security_group_ingress_rule.api_cidr) == 1
+    error_message = "The callers of the gateway do not reach the API."
+  }
+  assert {
+    condition     = module.user_data.config.sidecar_addr == "0.0.0.0:${aws_lb_target_group.gateway["sidecar"].port}" && strcontains(module.user_data.text, "provider-openai.key=/llm/openai") && strcontains(aws_iam_role_policy.node.policy, "parameter/llm/openai")
+    error_message = "A node fetches the provider's key, and listens where the load balancer calls."
+  }
+  assert {
+    condition     = aws_lb_target_group.gateway["sidecar"].deregistration_delay == "540" && !aws_lb_target_group.gateway["sidecar"].target_health_state[0].enable_unhealthy_connection_termination
+    error_message = "The load balancer must not cut the calls of a node that stops."
+  }
+}
