@@ -79,7 +79,7 @@ class Provider(ThreadingHTTPServer):
     """Without `tls`, it listens on a free port. With `tls`, it listens at the address of the providers' host names."""
 
     def __init__(self, tls: ssl.SSLContext | None = None) -> None:
-        super().__init__(("127.0.0.2", 443) if tls else ("127.0.0.1", 0), Handler)
+        super().__init__(("198.18.0.2", 443) if tls else ("127.0.0.1", 0), Handler)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
         self.url = f"http://127.0.0.1:{self.server_port}"

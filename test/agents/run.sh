@@ -9,6 +9,6 @@ read -ra programs <<<"$1"
 shift
 directories=$(test/agents/install.sh clients "${programs[@]}" | paste -sd:)
 exec unshare --net --mount --pid --fork --kill-child --mount-proc \
-	bash -c 'ip link set lo up && mount --bind test/agents/hosts /etc/hosts && env -i "$@"; exit $?' isolated \
+	bash -c 'ip link set lo up && ip address add 198.18.0.2/32 dev lo && mount --bind test/agents/hosts /etc/hosts && env -i "$@"; exit $?' isolated \
 	PATH="$PWD/bin:$directories:$PATH" MODEL_FILE="$PWD/.tools/agent-model/model.gguf" PYTHONDONTWRITEBYTECODE=1 \
 	pytest -p no:cacheprovider "${AGENTS_TESTS:-test/agents}" "$@"
