@@ -273,8 +273,6 @@ func (n *Node) startLoops() {
 		{"flush", n.flusher.Run},
 		{"members", n.exchange.MemberLoop},
 		{"readiness", n.becomeReady},
-		{"pull", n.exchange.PullLoop},
-		{"idle pages", n.exchange.IdleLoop},
 		{"tick", n.tickLoop},
 		{"processors", n.processorsLoop},
 		{"refill", n.newPlanner().run},
@@ -291,13 +289,21 @@ func (n *Node) startLoops() {
 		{"activity samples", func(ctx context.Context) error { // also while nobody watches: the console shows the last minutes
 			return task.Every(ctx, telemetry.SampleInterval, n.state.NewSampler().Sample)
 		}},
-		{"cluster statistics", n.statistics.Run},
-		{"duplicates", n.duplicates.Loop},
-		{"cluster", n.clusterHealth.Run},
-		{"edge nodes", n.homeLoop},
 	} {
 		n.group.Go(loop.name, loop.run)
 	}
+	if !n.options.Solitary {
+		n.startClusterLoops()
+	}
+}
+
+func (n *Node) startClusterLoops() {
+	n.group.Go("pull", n.exchange.PullLoop)
+	n.group.Go("idle pages", n.exchange.IdleLoop)
+	n.group.Go("cluster statistics", n.statistics.Run)
+	n.group.Go("duplicates", n.duplicates.Loop)
+	n.group.Go("cluster", n.clusterHealth.Run)
+	n.group.Go("edge nodes", n.homeLoop)
 }
 
 func (n *Node) stopLoops(ctx context.Context) error {

@@ -80,7 +80,9 @@ func (n *Node) openStore() error {
 	}
 	n.disk = n.newDisk()
 	n.cleanups.add("store", n.closeStore)
-	store, rebuilt, err := openStore(n.options, n.certified, n.storeHooks())
+	hooks := n.storeHooks()
+	hooks.Quiet = n.options.Solitary
+	store, rebuilt, err := openStore(n.options, n.certified, hooks)
 	n.store, n.rebuilt = store, n.rebuilt || rebuilt
 	if err != nil {
 		return err
@@ -253,7 +255,7 @@ func (n *Node) openGossip(s *sockets) error {
 	}
 	n.membership, err = membership.Open(membership.Config{
 		Name: n.id.name, Cluster: n.options.Cluster, Dir: n.options.DataDir,
-		Key: n.options.GossipKey, Transport: s.gossip,
+		Key: n.options.GossipKey, Transport: s.gossip, Solitary: n.options.Solitary,
 		ProbeInterval: n.options.tuning.probeInterval, ForgetAfter: n.options.tuning.forgetAfter, Log: n.log, ClusterID: &n.clusterID.ClusterID,
 		Tags: membership.Tags{
 			Cluster: membership.ClusterHash(n.options.Cluster), ClusterID: n.clusterID.Get(), Node: n.id.node, Run: n.id.run,

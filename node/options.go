@@ -205,6 +205,9 @@ type Options struct {
 	// SmallStore is for a node with little data on a personal machine. Its store takes a few megabytes instead of 80, and
 	// accepts writes until the disk is nearly full. It writes large amounts more slowly.
 	SmallStore bool
+	// Solitary is for a node that never has peers or edge nodes. It omits or slows the timers that
+	// would wake an idle laptop.
+	Solitary bool
 	// HeapHeadroom is how many bytes of garbage may accumulate before a garbage collection. It
 	// changes the setting of the whole process, so use it only if the process is little more than a
 	// node. With a negative value, or if GOGC is set, the rule of Go applies: as much garbage as live

@@ -61,7 +61,7 @@ func (n *Node) newProcess() *service.Process {
 		AuditLog: func() *auditlog.Log { return n.auditor.File },
 		Audit:    func(e wire.AuditEntry) { n.auditor.Record(e) }, AskAuditLog: n.askAuditLog,
 		Notify: n.webhook.Send, Degraded: n.health.Details, WritesFail: func() bool { return n.health.IsDegraded(health.ReasonFlush) },
-		StrictAuth: n.options.StrictAuth, BecameReady: n.health.Ready(),
+		StrictAuth: n.options.StrictAuth, Solitary: n.options.Solitary, BecameReady: n.health.Ready(),
 		Go:          func(name string, task func(context.Context) error) { n.group.Go(name, task) },
 		ClusterName: n.options.Cluster, Self: n.selfMember, Membership: func() *membership.Membership { return n.membership },
 		Others:      n.otherMembers,

@@ -96,6 +96,9 @@ func (o Options) validateIntervals(c *complaints) {
 	c.between("pull interval", o.PullInterval, 10*time.Millisecond, 10*time.Minute)
 	c.between("audit interval", o.AuditInterval, time.Second, 30*24*time.Hour)
 	c.between("gossip probe interval", o.GossipProbeInterval, 100*time.Millisecond, 30*time.Second)
+	if o.Solitary && len(o.Join) > 0 {
+		c.add("a solitary node cannot join a cluster")
+	}
 	c.between("drain timeout", o.DrainTimeout, 10*time.Millisecond, 10*time.Minute)
 	c.between("sync wait", o.SyncWait, time.Millisecond, time.Hour)
 	c.between("header timeout", o.Patience.Header, 10*time.Millisecond, 10*time.Minute)

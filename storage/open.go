@@ -144,6 +144,9 @@ func (e *pebbleEngine) startPebble(o Options) (err error) {
 	if err := e.failure.arm(); err != nil {
 		return errors.Join(openError(e.dir, err), e.db.Close())
 	}
+	if s := opts.Experimental.CompactionScheduler; s != nil {
+		s.UpdateGetAllowedWithoutPermission() // see compactions
+	}
 	return nil
 }
 
@@ -209,7 +212,11 @@ func (e *pebbleEngine) pebbleOptions(o Options) *pebble.Options {
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
 	}
 	setCompression(opts)
-	opts.WithFSDefaults() // reports a slow disk
+	if o.Quiet {
+		opts.Experimental.CompactionScheduler = newQuietScheduler()
+	} else {
+		opts.WithFSDefaults() // reports a slow disk
+	}
 	if o.tune != nil {
 		o.tune(opts)
 	}

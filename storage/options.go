@@ -27,6 +27,9 @@ type Options struct {
 	// that a restart reads; if commits mostly replace the same cells, four to eight times as much.
 	// Default: half of MemTableBytes.
 	WriteBufferBytes int
+	// Quiet spares an idle machine the timers of Pebble. The store then runs one compaction at a time,
+	// and does not report a slow disk.
+	Quiet bool
 	// FS is the file system of the directory. Default: that of the operating system.
 	FS vfs.FS
 	// OnFatal is called once, with the error that stopped the Store. It runs on the goroutine

@@ -33,7 +33,7 @@ type lastCount struct {
 // RecountLoop counts what tenants with quotas store.
 func (s *Service) RecountLoop(ctx context.Context) error {
 	r := recount{last: make(map[*access.Tenant]lastCount)}
-	return task.Every(ctx, recountInterval, func() { s.recountStep(&r) })
+	return task.Every(ctx, s.pollInterval(recountInterval), func() { s.recountStep(&r) })
 }
 
 func (s *Service) recountStep(r *recount) {

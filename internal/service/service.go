@@ -43,7 +43,9 @@ type Options struct {
 	Audit       func(wire.AuditEntry)
 	AskAuditLog func(ctx context.Context, m membership.Member, query []byte) ([]byte, error)
 
-	StrictAuth  bool            // reject API keys while the node does not reach a majority
+	StrictAuth bool // reject API keys while the node does not reach a majority
+	// Solitary is node.Options.Solitary.
+	Solitary    bool
 	BecameReady <-chan struct{} // closed when the node is ready for the first time
 
 	// Degraded lists the reasons why the node works with restrictions, and WritesFail reports whether one of them is that its

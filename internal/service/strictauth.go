@@ -19,6 +19,7 @@ const (
 // AccessLoop informs the guard about the cluster: whether this node may lack a revocation,
 // and by how many nodes the quotas of tenants are shared.
 func (s *Service) AccessLoop(ctx context.Context) error {
+	interval := s.pollInterval(majorityInterval)
 	sinceCollection := time.Duration(0)
 	inContact := false // since the last collection, so that the node knows who was resumed
 	update := func() {
@@ -29,7 +30,8 @@ func (s *Service) AccessLoop(ctx context.Context) error {
 		for _, t := range s.Guard.Tenants() {
 			t.Share(aliveMembers(members))
 		}
-		if sinceCollection += majorityInterval; sinceCollection >= collectKeysInterval {
+		sinceCollection += interval
+		if sinceCollection >= collectKeysInterval {
 			sinceCollection = 0
 			s.CollectKeys()
 			if inContact {
@@ -41,7 +43,15 @@ func (s *Service) AccessLoop(ctx context.Context) error {
 		}
 	}
 	update()
-	return task.Every(ctx, majorityInterval, update)
+	return task.Every(ctx, interval, update)
+}
+
+// pollInterval returns the interval of a loop that a solitary node may run rarely.
+func (s *Service) pollInterval(usual time.Duration) time.Duration {
+	if s.Solitary {
+		return 5 * time.Second
+	}
+	return usual
 }
 
 const collectKeysInterval = time.Minute

@@ -90,6 +90,7 @@ type Config struct {
 	Dir                        string // of the snapshot file
 	Key                        []byte
 	Tags                       Tags
+	Solitary                   bool // no other member will ever join
 	Transport                  *Transport
 	ProbeInterval, ForgetAfter time.Duration
 	Log                        *slog.Logger
@@ -163,6 +164,10 @@ func (m *Membership) serfConfig(c Config) *serf.Config {
 	conf.ReconnectInterval = 5 * c.ProbeInterval
 	// A silent member is one until it is forgotten, so Serf must not drop it first.
 	conf.ReconnectTimeout = c.ForgetAfter
+	if c.Solitary {
+		list.GossipInterval = 0
+		conf.SnapshotPath = ""
+	}
 	return conf
 }
 

@@ -309,7 +309,7 @@ func (s *State) openNode(ctx context.Context, version string) (*node.Node, error
 	gossipKey, peerSecret := sha256.Sum256(append([]byte("gossip "), key...)), sha256.Sum256(append([]byte("peer "), key...))
 	n, err := node.Open(ctx, node.Options{
 		Name: "run", DataDir: data, HTTPAddr: AnyPort, PeerAddr: AnyPort, GossipAddr: AnyPort, NoConsole: true, Version: version,
-		AdminKeyFile: filepath.Join(s.dir, keyFile), GossipKey: gossipKey[:], PeerSecret: peerSecret[:], SmallStore: true,
+		AdminKeyFile: filepath.Join(s.dir, keyFile), GossipKey: gossipKey[:], PeerSecret: peerSecret[:], SmallStore: true, Solitary: true,
 		// Holds and settlements ask for their own flush, so the timers only wake an idle laptop.
 		FlushInterval: 5 * time.Second, GossipProbeInterval: 30 * time.Second,
 		Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})),
