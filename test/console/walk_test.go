@@ -31,6 +31,7 @@ func TestMain(m *testing.M) {
 // walk is the input of browser/walk.mjs.
 type walk struct {
 	URLs     []string `json:"urls"`
+	Gateways []string `json:"gateways"`
 	Control  string   `json:"control"`
 	Pictures string   `json:"pictures"`
 	Chromium string   `json:"chromium"`
@@ -41,14 +42,7 @@ type walk struct {
 }
 
 func TestAPersonWalksThroughTheConsole(t *testing.T) {
-	chromium, err := exec.LookPath("chromium")
-	if err != nil {
-		t.Fatalf("there is no browser: %v; `make ui-test` installs what is needed", err)
-	}
-	bin, err := cluster.Binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	w := newWalk(t)
 	extra := 100_000
 	switch {
 	case *docs != "":
@@ -58,7 +52,7 @@ func TestAPersonWalksThroughTheConsole(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
-	s, err := Open(ctx, bin, t.TempDir(), extra)
+	s, err := Open(ctx, w.Clawd, t.TempDir(), extra)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,18 +64,35 @@ func TestAPersonWalksThroughTheConsole(t *testing.T) {
 
 	control := httptest.NewServer(s.controls(t))
 	defer control.Close()
-	w := walk{Control: control.URL, Chromium: chromium, Clawd: bin, Short: testing.Short(), Extra: extra, Pictures: absolute(t, *pictures, "browser/pictures")}
+	w.Control = control.URL
+	w.Extra = extra
 	for i := range nodeNames {
 		w.URLs = append(w.URLs, s.URL(i))
 	}
 	if *docs != "" {
 		w.Docs = absolute(t, *docs, "")
 	}
+	w.run(ctx, t, "walk.mjs")
+}
+
+func newWalk(t *testing.T) *walk {
+	chromium, err := exec.LookPath("chromium")
+	if err != nil {
+		t.Fatalf("there is no browser: %v; `make ui-test` installs what is needed", err)
+	}
+	bin, err := cluster.Binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &walk{Chromium: chromium, Clawd: bin, Short: testing.Short(), Pictures: absolute(t, *pictures, "browser/pictures")}
+}
+
+func (w *walk) run(ctx context.Context, t *testing.T, script string) {
 	told, err := json.Marshal(w)
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := exec.CommandContext(ctx, "node", "walk.mjs")
+	node := exec.CommandContext(ctx, "node", script)
 	node.Dir = "browser"
 	node.Env = append(os.Environ(), "WALK="+string(told))
 	out, err := node.CombinedOutput()

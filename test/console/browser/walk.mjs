@@ -2,85 +2,13 @@
 // {urls, control, pictures, short, extra, docs}. Every step says what it is about; the first that fails ends the walk with its name,
 // a picture and exit status 1.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { chromium } from 'playwright-core';
+import { accessible, check, fits, open, patience, picture, run, see, stage, step } from './browser.mjs';
 
-const stage = JSON.parse(process.env.WALK);
 const base = `${stage.urls[0]}/ui/`;
-const axe = createRequire(import.meta.url).resolve('axe-core/axe.min.js');
-const patience = 30000;
-mkdirSync(stage.pictures, { recursive: true });
-
-const browser = await chromium.launch({ executablePath: stage.chromium, args: ['--no-sandbox', '--disable-dev-shm-usage'] });
-const complaints = [];
-let now = 'the beginning';
-let passed = 0;
-
-// open makes a browser of its own: no storage, a theme, a size. What it complains of fails the walk, but for answers that a step expects.
-async function open({ theme = 'light', width = 1320, height = 900 } = {}) {
-  const context = await browser.newContext({ viewport: { width, height }, colorScheme: theme, acceptDownloads: true });
-  const page = await context.newPage();
-  page.setDefaultTimeout(patience);
-  page.expected = [];
-  page.on('pageerror', (err) => complaints.push(`${now}: ${err.stack}`));
-  page.on('console', (m) => {
-    if (m.type() !== 'error' && m.type() !== 'warning') return;
-    const text = `${m.text()} ${m.location().url}`;
-    if (!page.expected.some((e) => e.test(text))) complaints.push(`${now}: ${m.type()}: ${text}`);
-  });
-  return page;
-}
-
-async function step(name, page, act) {
-  now = name;
-  const began = Date.now();
-  try {
-    await act();
-  } catch (err) {
-    await page?.screenshot({ path: `${stage.pictures}/failed.png` }).catch(() => {});
-    throw new Error(`${name}: ${err.message}`, { cause: err });
-  }
-  if (complaints.length) throw new Error(`${name}: the browser complains:\n${complaints.join('\n')}`);
-  passed++;
-  console.log(`ok ${String(passed).padStart(2)} ${name} (${Date.now() - began} ms)`);
-}
-
-function check(truth, text) { if (!truth) throw new Error(text); }
 
 async function go(page, address, heading) {
   await page.goto(`${base}#/${address}`);
   await page.getByRole('heading', { level: 1, name: heading, exact: true }).waitFor();
-}
-
-const see = (page, text) => page.getByText(text).first().waitFor();
-
-const picture = (page, name, whole = true) => page.screenshot({ path: `${stage.pictures}/${name}.png`, fullPage: whole, animations: 'disabled' });
-
-// accessible runs axe. Its colour rule is measured on what is painted, in whichever theme the page is.
-async function accessible(page, where) {
-  // The page's own policy lets no script in but its own; the test's comes over the browser's wire.
-  if (!(await page.evaluate(() => Boolean(window.axe)))) await page.evaluate(await axeSource());
-  const result = await page.evaluate(() => window.axe.run(document, { resultTypes: ['violations'], rules: { region: { enabled: true } } }));
-  const serious = result.violations.filter((v) => v.impact === 'serious' || v.impact === 'critical');
-  check(serious.length === 0, `${where}: ${serious.map((v) => `${v.id}: ${v.nodes.map((n) => `${n.target.join(' ')} (${n.failureSummary?.split('\n').slice(1, 2).join('').trim()})`).join('; ')}`).join('\n')}`);
-}
-
-let source = null;
-async function axeSource() {
-  source ??= (await import('node:fs')).readFileSync(axe, 'utf8');
-  return source;
-}
-
-// fits: nothing is wider than the window, and no text leaves its cell. The long walk has the typeface for which the tables are laid out,
-// so it also checks that no table hides a column beyond its edge.
-async function fits(page, where) {
-  const over = await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
-  check(over <= 0, `${where} is ${over} pixels wider than the window`);
-  const tooNarrow = (selector) => page.evaluate((s) => [...document.querySelectorAll(s)]
-    .filter((e) => e.scrollWidth > e.clientWidth + 1).map((e) => e.innerText.slice(0, 60)), selector);
-  const cut = await tooNarrow(stage.short ? '.scroll td' : '.scroll td, .scroll');
-  check(cut.length === 0, `${where} has no room for: ${cut.join('; ')}`);
 }
 
 const pages = [
@@ -273,7 +201,7 @@ async function agents(page) {
     check((await rows()) < 80 && nodes < 2000, `${await rows()} rows and ${nodes} elements are in the document`);
     check(stage.short || all < 5 * few + 20, `to draw another part of the list takes ${few} ms when it is short and ${all} ms when it is long`);
     await page.getByLabel(/^Search agents/).fill('nobody-');
-    await see(page, 'No matching agents');
+    await see(page, 'No agent begins with this text');
   });
   await step('an agent that is denied is explained', page, async () => {
     await go(page, 'agents/agent%3Ascraper', 'agent:scraper');
@@ -942,7 +870,7 @@ async function forDocs() {
   await dark.context().close();
 }
 
-try {
+await run(async () => {
   await firstPaint();
   if (stage.docs) {
     await forDocs();
@@ -966,10 +894,4 @@ try {
     await trouble();
     await keys();
   }
-  console.log(`${passed} passed, 0 failed`);
-} catch (err) {
-  console.error(`not ok: ${err.message}`);
-  process.exitCode = 1;
-} finally {
-  await browser.close();
-}
+});

@@ -57,8 +57,8 @@ function checkAmount(unit, value) {
 
 // Owner links to the page of a budget's owner, if the key may see that page.
 function Owner({ b }) {
-  if (b.scope === 'group' && scoped(session.get().who)) return html`<span class="name">${b.owner}</span>`;
-  return html`<a class="name" href=${`#/${b.scope === 'group' ? 'policies' : 'agents'}/${encodeURIComponent(b.owner)}`}>${b.owner}</a>`;
+  if (b.scope === 'group' && scoped(session.get().who)) return html`<span class="name breaks">${b.owner}</span>`;
+  return html`<a class="name breaks" href=${`#/${b.scope === 'group' ? 'policies' : 'agents'}/${encodeURIComponent(b.owner)}`}>${b.owner}</a>`;
 }
 
 export function Forecast({ b }) {

@@ -24,6 +24,7 @@ const pages = [
 // inScope reports whether a page has anything to show to a key. Most are about the whole tenant.
 function inScope(p, who) {
   if (!scoped(who)) return p.id !== 'mine';
+  if (who.role === 'agent') return Boolean({ mine: true, teams: who.lead, agents: !who.lead, store: who.kv_prefix }[p.id]);
   return Boolean({ mine: who.agents, overview: true, access: true, cluster: true, agents: who.agents, store: who.kv_prefix }[p.id]);
 }
 
@@ -47,6 +48,11 @@ function useAddress() {
   return a;
 }
 
+function firstPage(who) {
+  if (who.lead) return 'teams';
+  return who.role === 'agent' ? 'mine' : 'overview';
+}
+
 function App() {
   const s = useStore(session);
   const where = useAddress();
@@ -56,7 +62,7 @@ function App() {
     return html`<div class="gate"><section class="card"><div class="body">${s.state === 'lost'
       ? html`<${Fault} error=${s.error} retry=${() => signIn()} />` : html`<${Loading} />`}</div></section></div>`;
   }
-  const page = where.page || (s.who.role === 'agent' ? 'mine' : 'overview');
+  const page = where.page || firstPage(s.who);
   return html`<${Shell} s=${s} where=${{ ...where, page }} /><${Toasts} />`;
 }
 
@@ -107,7 +113,7 @@ function Shell({ s, where }) {
     <nav class=${`side ${narrow ? 'open' : ''}`} aria-label="Pages" id="pages">
       <a class="brand" href="#/"><img src="icon.svg" alt="" />clawd</a>
       <${Links} list=${list} now=${where.page} />
-      <div class="foot"><span>${s.who.role}${s.who.key ? ` · ${s.who.tenant}` : ' · no key required'}</span>
+      <div class="foot"><span>${s.who.lead ? 'lead' : s.who.role}${s.who.key ? ` · ${s.who.tenant}` : ' · no key required'}</span>
         <span><a href="docs">API reference</a></span></div>
     </nav>
     <button class=${`veil ${narrow ? 'open' : ''}`} aria-label="Close the menu" tabindex=${narrow ? 0 : -1} onClick=${() => { setOpen(false); menu.current?.focus(); }}></button>
@@ -140,7 +146,7 @@ function Links({ list, now }) {
 }
 
 const states = {
-  open: ['good', 'Live'], connecting: ['warn', 'Connecting'], lost: ['bad', 'Disconnected'], refused: ['warn', 'Not live'], off: ['', 'Not live'],
+  open: ['good', 'Live'], connecting: ['warn', 'Connecting'], lost: ['bad', 'Disconnected'], refused: ['warn', 'Not live'], off: [],
 };
 
 // Pulse shows the name of the node and the state of the live connection.
@@ -148,7 +154,7 @@ function Pulse({ s }) {
   const l = useStore(live);
   const [tone, word] = states[s.state === 'lost' ? 'lost' : l.state];
   return html`<div class="where"><span>${l.node || location.host}</span></div>
-    <span class="live" role="status"><span class=${`dot ${tone} ${tone === 'good' ? 'beat' : ''}`}></span>${word}</span>`;
+    ${word && html`<span class="live" role="status"><span class=${`dot ${tone} ${tone === 'good' ? 'beat' : ''}`}></span>${word}</span>`}`;
 }
 
 function Theme() {
@@ -177,7 +183,7 @@ function Troubles({ s }) {
   return html`<div class="notices" aria-live="polite">
     ${lost && html`<${Notice} tone="bad" title="Disconnected">The node does not respond. The page shows the last known state and reconnects automatically.<//>`}
     ${!lost && l.last?.degraded?.map((d) => html`<${Notice} tone="warn" key=${d} title="This node is degraded">${d}<//>`)}
-    ${!can('manage') && !can('store') && html`<${Notice}>Read-only: this key does not permit changes.<//>`}
+    ${!can('manage') && !can('store') && !s.who.lead && html`<${Notice}>Read-only: this key does not permit changes.<//>`}
   </div>`;
 }
 
@@ -198,7 +204,7 @@ function Content({ list, where }) {
     begun.current = true;
     scrollTo(0, 0);
   }, [View, where.rest.join('/')]);
-  if (!page) return html`<section class="card"><${Empty} icon="search" title="Page not found" action=${html`<a class="button" href="#/overview">Overview</a>`} /></section>`;
+  if (!page) return html`<section class="card"><${Empty} icon="search" title="Page not found" action=${html`<a class="button" href="#/">First page</a>`} /></section>`;
   if (!allowed) return html`<section class="card"><${Empty} icon="key" title="No permission">The role ${session.get().who.role} does not permit access to ${page.name}.<//></section>`;
   if (error) return html`<section class="card"><${Fault} error=${{ status: 0, message: error.message, unreachable: true }} retry=${() => location.reload()} /></section>`;
   if (!View) return html`<section class="card"><${Loading} lines=${6} /></section>`;

@@ -94,17 +94,35 @@ export function Loaded({ of, lines, children }) {
   return html`<${Loading} lines=${lines} />`;
 }
 
-// Table draws rows of cells. A column is {name, cell(row), num, hide, width}.
+// Table draws rows of cells. A column is {name, cell(row), num, hide, width, sorted}.
 export const Table = ({ caption, columns, rows, rowKey }) => html`
   <div class="scroll" tabindex="0" role="region" aria-label=${caption}>
     <table>
       <caption class="hidden-visually">${caption}</caption>
-      <thead><tr>${columns.map((c) => html`<th scope="col" class=${`${c.num ? 'num' : ''} ${c.hide ? 'hide-narrow' : ''}`}>${c.name}</th>`)}</tr></thead>
+      <thead><tr>${columns.map((c) => html`<th scope="col" aria-sort=${c.sorted} class=${`${c.num ? 'num' : ''} ${c.hide ? 'hide-narrow' : ''}`}>${c.name}</th>`)}</tr></thead>
       <tbody>${rows.map((row) => html`<tr key=${rowKey(row)} class=${row.fresh ? 'fresh' : ''}>${columns.map((c, i) => (i === 0
         ? html`<th scope="row">${c.cell(row)}</th>`
         : html`<td class=${`${c.num ? 'num' : ''} ${c.hide ? 'hide-narrow' : ''}`}>${c.cell(row)}</td>`))}</tr>`)}</tbody>
     </table>
   </div>`;
+
+const collator = new Intl.Collator(undefined, { numeric: true });
+const compare = (a, b) => (typeof a === 'string' ? collator.compare(a, b) : Number(a > b) - Number(a < b));
+
+// SortedTable is a Table that the user can sort by each column with a function by(row). It begins with the column named first.
+// A column of numbers begins with the largest.
+export function SortedTable({ columns, rows, first, ...table }) {
+  const [order, setOrder] = useState({ name: first, reversed: false });
+  const { by, num } = columns.find((c) => c.name === order.name);
+  const sign = Boolean(num) === order.reversed ? 1 : -1;
+  const withButton = (c) => {
+    const chosen = c.name === order.name;
+    const choose = () => setOrder({ name: c.name, reversed: chosen && !order.reversed });
+    const direction = sign > 0 ? 'ascending' : 'descending';
+    return { ...c, sorted: chosen ? direction : null, name: html`<button class="sort" onClick=${choose}>${c.name}</button>` };
+  };
+  return html`<${Table} ...${table} columns=${columns.map((c) => (c.by ? withButton(c) : c))} rows=${rows.toSorted((a, b) => sign * compare(by(a), by(b)))} />`;
+}
 
 export const Segments = ({ label, options, value, choose }) => html`
   <div class="segments" role="group" aria-label=${label}>${options.map(([id, name]) => html`

@@ -27,6 +27,9 @@ export function signOut() {
 // can reports whether the user has a permission.
 export const can = (right) => session.get().who?.rights.includes(right) ?? false;
 
+// isLead reports whether the user has the key of a team's lead.
+export const isLead = () => Boolean(session.get().who?.lead);
+
 // mayRefund reports whether the user may give tokens back, which the key of an agent may not.
 export const mayRefund = () => can('consume') && session.get().who?.role !== 'agent';
 

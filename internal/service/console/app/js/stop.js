@@ -17,7 +17,8 @@ export function Halt({ agent, stop, act, close, done }) {
   if (act === 'stop') return html`<${Stop} agent=${agent} close=${close} done=${done} />`;
   if (act !== 'resume' || !stop) return null;
   return html`<${Confirm} title="Resume this agent?" verb="Resume" close=${close} act=${async () => {
-    await call('POST', path`/v1/agents/${stop.agent}/resume`);
+    const { effect } = (await call('POST', path`/v1/agents/${stop.agent}/resume`)).data;
+    if (effect) tell(effect.text, 'warn');
     tell(`${stop.agent} resumed.`);
     done();
   }}><p><code>${stop.agent}</code> continues within its limits.</p><//>`;

@@ -104,7 +104,7 @@ function Keys({ who, first, show }) {
     <${Card} flush title="API keys" hint=${rows.length > mostKeys && `the first ${mostKeys} of ${count(rows.length)}`} actions=${html`<button class="button small primary" onClick=${() => setAct({ verb: 'create' })}><${Icon} name="plus" />New key</button>`}>
     <${Loaded} of=${load}>${(d) => (d.length ? html`<${Table} caption="API keys" rows=${rows.slice(0, mostKeys)} rowKey=${(k) => k.id} columns=${[
       { name: 'Key', cell: (k) => html`<span class="name anywhere">${k.prefix}…</span>${k.name && html`<br /><span class="soft anywhere">${k.name}</span>`} ${k.id === who.key && html`<${Badge} tone="accent">yours<//>`}` },
-      { name: 'Role', cell: (k) => k.role },
+      { name: 'Role', cell: (k) => (k.lead ? 'lead' : k.role) },
       { name: 'Tenant', hide: true, cell: (k) => html`<span class="name">${k.tenant}</span>` },
       { name: 'Scope', hide: true, cell: (k) => html`<${Scope} of=${k} />` },
       { name: 'State', cell: (k) => html`<${Badge} tone=${tones[k.state]}>${k.state}<//>` },

@@ -8,6 +8,8 @@ import { count } from '../format.js';
 import { FirstSteps } from '../first.js';
 import { AgentLevel } from '../budgets.js';
 import { useSpentColumn } from '../spending.js';
+import { People } from '../people.js';
+import { scoped, session } from '../session.js';
 import Agent from './agent.js';
 
 const link = (a) => html`<a class="name clip" href=${`#/agents/${encodeURIComponent(a.agent)}`} title=${a.agent}>${a.agent}</a>`;
@@ -35,10 +37,11 @@ function List({ first }) {
   const search = (text) => { setPrefix(text); if (text) setOrder('name'); };
   return html`<${Page} title="Agents" hint="An agent appears with its first request.">
     <div class="toolbar">
-      <${Search} label="Search agents by prefix" placeholder="Prefix…" value=${prefix} search=${search} />
+      <${Search} label="Search agents by prefix" placeholder="Prefix, or person…" value=${prefix} search=${search} />
       <${Segments} label="Order" value=${order} choose=${(o) => { setOrder(o); if (o === 'top') setPrefix(''); }} options=${[['top', 'Busiest'], ['name', 'By name']]} />
       <${Go} />
     </div>
+    ${prefix.trim() && !scoped(session.get().who) && html`<${People} text=${prefix} />`}
     <${Card} flush>${order === 'top' ? html`<${Top} spent=${spent} />` : html`<${All} prefix=${prefix} spent=${spent} />`}<//>
   <//>`;
 }
@@ -63,5 +66,5 @@ function All({ prefix, spent }) {
     return { rows: d.agents, next: d.next };
   }, [prefix]);
   return html`<${VirtualTable} caption="Agents by name" of=${pages} columns=${columns(false, spent)} rowKey=${(a) => a.agent} what="agents"
-    empty=${prefix ? html`<${Empty} icon="search" title="No matching agents">The search is case-sensitive and compares the start of the name.<//>` : html`<${FirstSteps} />`} />`;
+    empty=${prefix ? html`<${Empty} icon="search" title="No agent begins with this text">Capitals matter for the names of agents.<//>` : html`<${FirstSteps} />`} />`;
 }

@@ -3,7 +3,7 @@ import { html } from '../dom.js';
 import { session } from '../session.js';
 import { useLoad } from '../load.js';
 import { get, query } from '../api.js';
-import { Card, Empty, Loaded, Page, Table, Tile, Tiles } from '../parts.js';
+import { Card, Empty, Loaded, Notice, Page, Table, Tile, Tiles } from '../parts.js';
 import { count, date } from '../format.js';
 import { BudgetTable, amount } from '../budgets.js';
 import { DownloadCSV, Total, amountOf, countOf, statementPath } from '../spending.js';
@@ -20,7 +20,9 @@ async function agentsOfKey(signal) {
 
 export default function Mine() {
   const load = useLoad(agentsOfKey, []);
-  return html`<${Page} title="My spending" hint="What the calls with this key have cost this month, in UTC.">
+  const { contact } = session.get().who;
+  return html`<${Page} title="My spending" hint="What your calls have cost this month, in UTC.">
+    ${contact && html`<${Notice} title="For more budget or a new key">${contact}<//>`}
     <${Loaded} of=${load}>${(agents) => html`${agents.slice(0, mostAgents).map((a) => html`${agents.length > 1 && html`<h2>${a}</h2>`}<${Agent} key=${a} agent=${a} />`)}
       ${agents.length > mostAgents && html`<p>The key has more agents. <a href="#/agents">Agents</a> lists all of them.</p>`}
       ${!agents.length && html`<section class="card"><${Empty} icon="usage" title="No calls yet" /></section>`}`}<//><//>`;

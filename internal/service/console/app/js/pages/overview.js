@@ -9,6 +9,7 @@ import { DemandChart } from '../demand.js';
 import { Badge, Card, Empty, Loaded, Loading, Notice, Page, Segments, Table, Tile, Tiles } from '../parts.js';
 import { AgentLevel } from '../budgets.js';
 import { count, millis, percent, rate, span } from '../format.js';
+import { Providers } from '../providers.js';
 import { FirstSteps } from '../first.js';
 import { MonthTiles, amountOf, useNearestBudgets, useSummary } from '../spending.js';
 
@@ -55,6 +56,7 @@ function Figures({ l }) {
   const share = decisions ? mean((p) => p.denied) / decisions : 0;
   const where = all ? nodesHeard(cluster) : 'this node';
   return html`
+    <${Providers} pulse=${l.last} />
     <${Tiles}>
       <${Tile} name="Decisions" value=${rate(decisions)} unit="/s" note=${`${rate(mean((p) => p.allowed_tokens))} tokens/s allowed`} />
       <${Tile} name="Denied" value=${percent(share)} note=${`${rate(mean((p) => p.denied))} per second`} />
@@ -135,7 +137,7 @@ function Demand({ l }) {
     <${DemandChart} label=${`Demand and forecast of pool ${name}`} times=${l.pulses.map((p) => p.at_ms)} of=${of} /><//>`;
 }
 
-const agent = { name: 'Agent', cell: (a) => html`<a class="name" href=${`#/agents/${encodeURIComponent(a.agent)}`}>${a.agent}</a>` };
+const agent = { name: 'Agent', cell: (a) => html`<a class="name breaks" href=${`#/agents/${encodeURIComponent(a.agent)}`}>${a.agent}</a>` };
 const level = { name: 'Left of nearest limit', cell: (a) => html`<${AgentLevel} a=${a} />` };
 const rows = 8;
 

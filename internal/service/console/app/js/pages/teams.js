@@ -1,21 +1,23 @@
 // Teams, and the page of one team: its budget, its members with their keys, and what it spends on.
 import { html, useState } from '../dom.js';
-import { can } from '../session.js';
+import { can, isLead } from '../session.js';
 import { useLoad } from '../load.js';
 import { get, path, query } from '../api.js';
-import { Badge, Card, Dialog, Empty, Icon, Loaded, Meter, Notice, Page, Search, Table, Tile, Tiles } from '../parts.js';
+import { Badge, Card, Dialog, Empty, Icon, Loaded, Meter, Notice, Page, Search, SortedTable, Tile, Tiles } from '../parts.js';
 import { count, money, plural } from '../format.js';
 import { BudgetTable, Forecast, ToppedUp, amount, sizeOf } from '../budgets.js';
 import { DownloadCSV, Lacks, Total, useSummary } from '../spending.js';
 import { layersOf } from '../layers.js';
+import { People, matches } from '../people.js';
 import { Stack } from '../stack.js';
 import { Budget, Create, Models, Move, NewKey, Remove, Rename, ReplaceKeys, Secret, useTeams } from '../teamforms.js';
 
 const teamAddress = (name) => `#/teams/${encodeURIComponent(name)}`;
-const link = (address, name) => html`<a class="name clip" title=${name} href=${address}>${name}</a>`;
+const link = (address, name) => html`<a class="name breaks" href=${address}>${name}</a>`;
 const nearest = (of) => of.budgets.toSorted((a, b) => b.used_fraction - a.used_fraction)[0];
 const none = html`<span class="soft">–</span>`;
-const matches = (text) => (of) => of.name.toLowerCase().includes(text.trim().toLowerCase());
+const bySpending = (of) => Number(of.spent);
+const byFractionLeft = (of) => 1 - (nearest(of)?.used_fraction ?? -Infinity);
 
 function Left({ of }) {
   const b = nearest(of);
@@ -27,8 +29,13 @@ function Left({ of }) {
 const spent = (of, currency) => html`${of.incomplete && html`<small class="lacking">at least </small>`}${money(of.spent, currency || 'USD', 2)}`;
 const forecast = { name: 'Forecast', hide: true, cell: (of) => (nearest(of) ? html`<${Forecast} b=${nearest(of)} />` : none) };
 
-export default function Teams({ rest }) {
-  return rest.length ? html`<${Team} name=${rest.join('/')} />` : html`<${List} />`;
+export default function Teams({ rest, query: q }) {
+  if (isLead()) return html`<${OwnTeam} />`;
+  return rest.length ? html`<${Team} name=${rest.join('/')} wanted=${q.get('search') || ''} />` : html`<${List} />`;
+}
+
+function OwnTeam() {
+  return html`<${Loaded} of=${useTeams()}>${([team]) => html`<${Team} name=${team.name} wanted="" />`}<//>`;
 }
 
 // Broken lists the members and keys whose calls are denied after simultaneous changes on two nodes,
@@ -42,6 +49,11 @@ function Broken() {
   return html`${broken}${free.length > 0 && html`<${Notice} tone="warn" title="Some people have no budget">${names}<//>`}`;
 }
 
+function NoTeams({ searched }) {
+  if (searched) return html`<${Empty} icon="search" title="No matching teams" />`;
+  return html`<${Empty} icon="teams" title="No teams yet">A team has a budget, and each of its members has a key.<//>`;
+}
+
 function List() {
   const load = useTeams(30000);
   const [creating, create] = useState(false);
@@ -53,20 +65,21 @@ function List() {
     <button class="button primary" onClick=${() => create(true)}><${Icon} name="plus" />New team</button>`;
   return html`<${Page} title="Teams" hint="The members of a team share its budget. Spending is that of this month, in UTC." actions=${buttons}>
     <${Broken} />
-    ${load.data?.length > 10 && html`<div class="toolbar"><${Search} label="Search teams" placeholder="Name…" value=${text} search=${search} /></div>`}
-    <${Card} flush><${Loaded} of=${load}>${(teams) => (teams.length ? html`<${Table} caption="Teams" rows=${teams.filter(matches(text))} rowKey=${(t) => t.name} columns=${[
-      { name: 'Team', cell: (t) => link(teamAddress(t.name), t.name) },
-      { name: 'Members', num: true, hide: true, cell: (t) => count(t.member_count) },
-      { name: 'This month', num: true, cell: (t) => spent(t, t.currency) },
-      { name: 'Left', cell: (t) => html`<${Left} of=${t} />` },
-      forecast]} />` : html`<${Empty} icon="teams" title="No teams yet">A team has a budget, and each of its members has a key.<//>`)}<//><//>
+    ${load.data?.length > 0 && html`<div class="toolbar"><${Search} label="Search teams and people" placeholder="Team or person…" value=${text} search=${search} /></div>`}
+    ${text.trim() && html`<${People} text=${text} />`}
+    <${Card} flush><${Loaded} of=${load}>${(teams) => (teams.some(matches(text)) ? html`<${SortedTable} caption="Teams" first="Team" rows=${teams.filter(matches(text))} rowKey=${(t) => t.name} columns=${[
+      { name: 'Team', by: (t) => t.name, cell: (t) => link(teamAddress(t.name), t.name) },
+      { name: 'Members', num: true, hide: true, by: (t) => t.member_count, cell: (t) => count(t.member_count) },
+      { name: 'This month', num: true, by: bySpending, cell: (t) => spent(t, t.currency) },
+      { name: 'Left', by: byFractionLeft, cell: (t) => html`<${Left} of=${t} />` },
+      forecast]} />` : html`<${NoTeams} searched=${teams.length > 0} />`)}<//><//>
     ${replacing && html`<${ReplaceKeys} close=${() => replace(false)} done=${setIssued} />`}
     ${issued && html`<${Secret} of=${issued} close=${() => setIssued(null)} />`}
     ${creating && html`<${Create} currency=${load.data?.[0]?.currency} close=${() => create(false)} done=${(_, name) => { location.hash = teamAddress(name); }} />`}
   <//>`;
 }
 
-function Team({ name }) {
+function Team({ name, wanted }) {
   const load = useLoad((signal) => get(path`/v1/teams/${name}`, { signal }), [name], { every: 30000 });
   const [open, setOpen] = useState(null); // {View, ...its properties}
   const [issued, setIssued] = useState(null);
@@ -78,7 +91,7 @@ function Team({ name }) {
   const show = (View, more) => setOpen({ View, of: team, done: changed, ...more });
   const may = team && can('manage');
   const button = (label, View, more) => html`<button class="button" onClick=${() => show(View, more)}>${label}</button>`;
-  return html`<${Page} title=${name} crumbs=${html`<a href="#/teams">Teams</a>${team?.parent && html` / <a href=${teamAddress(team.parent)}>${team.parent}</a>`}`}
+  return html`<${Page} title=${name} crumbs=${!isLead() && html`<a href="#/teams">Teams</a>${team?.parent && html` / <a href=${teamAddress(team.parent)}>${team.parent}</a>`}`}
       hint=${team && `Allowed models: ${team.models?.join(', ') || 'all'}.`} actions=${may && html`
         ${button('Change budget', Budget)}${button('Change models', Models)}
         ${button('Rename', Rename, { done: (_, to) => { location.hash = teamAddress(to); } })}
@@ -87,8 +100,8 @@ function Team({ name }) {
       ${t.budgets.length > 0 && html`<${Card} flush title="Budgets"><${BudgetTable} budgets=${t.budgets} changed=${load.reload} /><//>`}
       ${(t.members || []).filter((m) => m.spent_outside).map((m) => html`
         <${Notice}>${`${m.name} has spent another ${money(m.spent_outside, t.currency || 'USD', 2)} this month, while it was not below ${t.name}.`}<//>`)}
-      <${Members} team=${t} show=${may && show} />
-      <${ByProvider} name=${name} />`}<//>
+      <${Members} team=${t} wanted=${wanted} show=${(may || isLead()) && show} />
+      ${!isLead() && html`<${ByProvider} name=${name} />`}`}<//>
     ${open && html`<${open.View} key=${open.View.name} ...${open} team=${name} currency=${team?.currency} show=${show} close=${() => setOpen(null)} />`}
     ${issued && html`<${Secret} of=${issued} close=${() => setIssued(null)} />`}
   <//>`;
@@ -107,19 +120,20 @@ const badges = { former: 'has left', team: 'team', pattern: 'pattern' };
 
 function memberCell(m) {
   const address = { team: teamAddress(m.name), pattern: `#/policies/${encodeURIComponent(m.name)}` }[m.kind] || `#/usage/${encodeURIComponent(m.name)}`;
-  return html`${link(address, m.name)}${badges[m.kind] && html`<${Badge}>${badges[m.kind]}<//>`}`;
+  const name = isLead() ? html`<span class="name breaks">${m.name}</span>` : link(address, m.name);
+  return html`${name}${badges[m.kind] && html`<${Badge}>${badges[m.kind]}<//>`}`;
 }
 
-function Members({ team, show }) {
-  const [text, search] = useState('');
-  const members = (team.members || []).toSorted((a, b) => Number(b.spent) - Number(a.spent));
-  const editable = (m) => m.kind === 'agent' || m.kind === 'pattern';
-  return html`${members.length > 10 && html`<div class="toolbar"><${Search} label="Search members" placeholder="Name…" value=${text} search=${search} /></div>`}
-    <${Card} flush title="Members" actions=${show && html`<button class="button small primary" onClick=${() => show(Create)}><${Icon} name="plus" />Add member</button>`}>
-    ${members.length ? html`<${Table} caption="Members" rows=${members.filter(matches(text))} rowKey=${(m) => `${m.kind} ${m.name}`} columns=${[
-      { name: 'Member', cell: memberCell },
-      { name: 'This month', num: true, cell: (m) => spent(m, team.currency) },
-      { name: 'Left of own budget', hide: true, cell: (m) => (m.budgets.length ? html`<${Left} of=${m} />` : none) },
+function Members({ team, wanted, show }) {
+  const [text, search] = useState(wanted);
+  const members = team.members || [];
+  const editable = (m) => m.kind === 'agent' || (m.kind === 'pattern' && !isLead());
+  return html`${(members.length > 10 || wanted) && html`<div class="toolbar"><${Search} label="Search members" placeholder="Name…" value=${text} search=${search} /></div>`}
+    <${Card} flush title="Members" actions=${can('manage') && html`<button class="button small primary" onClick=${() => show(Create)}><${Icon} name="plus" />Add member</button>`}>
+    ${members.length ? html`<${SortedTable} caption="Members" first="This month" rows=${members.filter(matches(text))} rowKey=${(m) => `${m.kind} ${m.name}`} columns=${[
+      { name: 'Member', by: (m) => m.name, cell: memberCell },
+      { name: 'This month', num: true, by: bySpending, cell: (m) => spent(m, team.currency) },
+      { name: 'Left of own budget', hide: true, by: byFractionLeft, cell: (m) => (m.budgets.length ? html`<${Left} of=${m} />` : none) },
       { name: 'Own models', hide: true, cell: (m) => m.models?.join(', ') || none },
       { name: 'Keys', num: true, hide: true, cell: (m) => (m.keys && can('issue') ? html`<a aria-label=${`${plural(m.keys, 'key')} of ${m.name}`} href=${`#/access${query({ search: m.name })}`}>${m.keys}</a>` : m.keys || none) },
       show && { name: html`<span class="hidden-visually">Actions</span>`, num: true, cell: (m) => editable(m) && html`
@@ -131,9 +145,10 @@ function MemberMenu({ member, of, currency, show, close }) {
   const choice = (label, View, tone = '') => html`<button class=${`button ${tone}`} onClick=${() => show(View, { member, of })}>${label}</button>`;
   return html`<${Dialog} title=${member} close=${close} footer=${html`<button class="button" onClick=${close}>Close</button>`}>
     <p>${spent(of, currency)} in this team this month, ${plural(of.keys, 'live key')}.</p><${Left} of=${of} />
-    <div class="choices">${choice('Change own budget', Budget)}${choice('Change own models', Models)}${choice('Move to another team', Move)}
-      ${can('issue') && [choice('New key', NewKey), choice('Replace a leaked key', ReplaceKeys, 'danger')]}
-      ${choice('Remove from the team', Remove, 'danger')}</div><//>`;
+    <div class="choices">${choice('Change own budget', Budget)}
+      ${can('manage') && [choice('Change own models', Models), choice('Move to another team', Move)]}
+      ${(can('issue') || isLead()) && [choice('New key', NewKey), choice('Replace a leaked key', ReplaceKeys, 'danger')]}
+      ${can('manage') && choice('Remove from the team', Remove, 'danger')}</div><//>`;
 }
 
 function ByProvider({ name }) {

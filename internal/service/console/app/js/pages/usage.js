@@ -63,7 +63,7 @@ function Conflicts() {
     <${Table} caption="Conflicting usage events" rows=${rows} rowKey=${(c) => `${c.event} ${c.node} ${c.accepted_at}`} columns=${[
       { name: 'Event', cell: (c) => (c.first ? html`<code title="The beginning of its id's SHA-256">${c.event}</code>` : '') },
       { name: 'Node', cell: (c) => html`<strong>${c.node}</strong>` },
-      { name: 'Agent', cell: (c) => html`<span class="name">${c.agent}</span>` },
+      { name: 'Agent', cell: (c) => html`<span class="name breaks">${c.agent}</span>` },
       { name: 'Model', hide: true, cell: (c) => html`<span class="name">${c.model}</span>` },
       { name: 'Contents', cell: said },
       { name: 'Accepted', hide: true, cell: (c) => date(c.accepted_at) },
@@ -119,7 +119,7 @@ function Statement({ agent, filter, from, to, by, zone }) {
     <${Card} flush title="Lines" actions=${html`${can('manage') && html`<button class="button small" onClick=${() => setVoiding(true)}>Void an event</button>`}
       <${DownloadCSV} small agent=${agent} by=${by} from=${from} to=${to} zone=${zone} ...${filter} />`}>
       ${s.items.length ? html`<${Table} caption="Statement" rows=${ordered(s.items, by).slice(0, drawnLines)} rowKey=${(i) => JSON.stringify(by.map((d) => i[d]))} columns=${[
-        ...by.map((d) => ({ name: dimensionNames[d], cell: (i) => html`<span class="name">${i[d] || '–'}</span>` })),
+        ...by.map((d) => ({ name: dimensionNames[d], cell: (i) => html`<span class="name breaks">${i[d] || '–'}</span>` })),
         { name: 'Requests', num: true, hide: true, cell: (i) => count(countOf(i)) },
         { name: 'Input', num: true, hide: by.length > 1, cell: (i) => count(i.input_tokens) },
         { name: 'Cached', num: true, hide: true, cell: (i) => count(i.cached_input_tokens || 0) },
