@@ -24,10 +24,11 @@ func (c *cli) auditCommand() *cobra.Command {
 		Long: `Show who changed configuration, access or membership, newest entries first.
 A warning names the nodes that do not answer.`,
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, _ []string) error {
+			log := &auditReader{client: cl, stderr: c.stderr}
 			if follow {
-				return c.followAudit(ctx, cl, limit)
+				return c.followAudit(ctx, log, limit)
 			}
-			page, err := c.auditPage(ctx, cl, before, limit)
+			page, err := log.page(ctx, before, limit)
 			if err != nil {
 				return err
 			}
@@ -44,26 +45,37 @@ A warning names the nodes that do not answer.`,
 	})
 	cmd.Flags().StringVar(&before, "before", "", "show entries before this one")
 	cmd.Flags().IntVar(&limit, "limit", 50, "maximum number of entries")
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "print new entries of this node as they are written, oldest first")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "print new entries as they are written, oldest first")
 	cmd.MarkFlagsMutuallyExclusive("follow", "before")
 	return cmd
 }
 
-// auditPage returns a page of the log of the cluster. A number as before means the log of one node,
-// which is all that earlier releases have.
-func (c *cli) auditPage(ctx context.Context, cl *client.Client, before string, limit int) (client.AuditPage, error) {
+// auditReader reads the log of the cluster, and says once what it lacks.
+type auditReader struct {
+	client *client.Client
+	stderr io.Writer
+	lacks  string
+}
+
+// page returns a page of the log. A number as before means the log of one node, which is all that
+// earlier releases have.
+func (r *auditReader) page(ctx context.Context, before string, limit int) (client.AuditPage, error) {
 	if _, err := strconv.ParseUint(before, 10, 64); err == nil {
-		return cl.Audit.List(ctx, before, limit)
+		return r.client.Audit.List(ctx, before, limit)
 	}
-	page, err := cl.Audit.OfCluster(ctx, before, limit)
+	lacks := ""
+	page, err := r.client.Audit.OfCluster(ctx, before, limit)
 	if errors.Is(err, client.ErrInvalid) {
-		if page, err = cl.Audit.List(ctx, before, limit); err == nil {
-			fmt.Fprintln(c.stderr, "note: this node has an earlier release, and shows only its own entries")
-		}
+		page, err = r.client.Audit.List(ctx, before, limit)
+		lacks = "note: this node has an earlier release, and shows only its own entries\n"
 	}
 	if len(page.Unreachable) > 0 {
-		fmt.Fprintf(c.stderr, "warning: the entries of these nodes are missing, because they are down or have an earlier release: %s\n",
+		lacks = fmt.Sprintf("warning: the entries of these nodes are missing, because they are down or have an earlier release: %s\n",
 			printable(strings.Join(page.Unreachable, ", ")))
+	}
+	if err == nil && lacks != r.lacks {
+		fmt.Fprint(r.stderr, lacks)
+		r.lacks = lacks
 	}
 	return page, err
 }

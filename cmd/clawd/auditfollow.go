@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/client"
@@ -14,52 +15,66 @@ import (
 const auditPollInterval = time.Second
 
 // followAudit prints entries as they are written, oldest first, until the context ends. It
-// starts with the newest page and misses no entry that the node still has, however many are
+// starts with the newest page and misses no entry that a reachable node still has, however many are
 // written between two polls.
-func (c *cli) followAudit(ctx context.Context, cl *client.Client, limit int) error {
-	page, err := cl.Audit.List(ctx, "", limit)
+func (c *cli) followAudit(ctx context.Context, log *auditReader, limit int) error {
+	page, err := log.page(ctx, "", limit)
 	if err != nil {
 		return err
 	}
 	fresh := page.Entries
-	last := uint64(0)
-	tick := time.NewTicker(auditPollInterval)
-	defer tick.Stop()
+	seen := auditPosition{last: make(map[string]client.AuditEntry)}
+	if len(fresh) > 0 {
+		seen.began = fresh[len(fresh)-1].At
+	}
 	for {
 		for _, e := range slices.Backward(fresh) {
-			last = max(last, e.Seq)
+			seen.last[e.Node] = e
 			if err := c.auditLine(&e); err != nil {
 				return err
 			}
 		}
 		select {
-		case <-tick.C:
+		case <-time.After(auditPollInterval):
 		case <-ctx.Done():
 			return nil
 		}
-		if fresh, err = auditSince(ctx, cl, last); err != nil && ctx.Err() == nil {
+		if fresh, err = log.since(ctx, seen); err != nil && ctx.Err() == nil {
 			return err
 		}
 	}
 }
 
-// auditSince returns the entries after seq, newest first.
-func auditSince(ctx context.Context, cl *client.Client, seq uint64) (fresh []client.AuditEntry, err error) {
-	before := ""
-	for {
-		page, err := cl.Audit.List(ctx, before, 0)
+// auditPosition is how far the log of each node is printed.
+type auditPosition struct {
+	began string                       // the time of the first printed entry
+	last  map[string]client.AuditEntry // by node
+}
+
+func (p auditPosition) includes(e client.AuditEntry) bool {
+	last, found := p.last[e.Node]
+	if !found {
+		return isEarlier(e.At, p.began)
+	}
+	return e.Seq <= last.Seq && !isEarlier(last.At, e.At) // a node with a new disk counts from 1 again
+}
+
+// isEarlier compares two times in UTC, whose fractions may differ in length.
+func isEarlier(a, b string) bool { return strings.TrimSuffix(a, "Z") < strings.TrimSuffix(b, "Z") }
+
+// since returns the entries after a position, newest first.
+func (r *auditReader) since(ctx context.Context, seen auditPosition) (fresh []client.AuditEntry, err error) {
+	for before := ""; ; {
+		page, err := r.page(ctx, before, 0)
 		if err != nil {
 			return nil, err
 		}
-		for _, e := range page.Entries {
-			if e.Seq <= seq {
-				return fresh, nil
-			}
-			fresh = append(fresh, e)
-		}
-		if before = page.Next; before == "" {
+		unseen := slices.DeleteFunc(page.Entries, seen.includes)
+		fresh = append(fresh, unseen...)
+		if len(unseen) == 0 || page.Next == "" {
 			return fresh, nil
 		}
+		before = page.Next
 	}
 }
 

@@ -39,7 +39,7 @@ func TestFollowedAuditLogIsComplete(t *testing.T) {
 		t.Fatal(err)
 	}
 	for last := range uint64(newest + 1) {
-		fresh, err := auditSince(t.Context(), cl, last)
+		fresh, err := (&auditReader{client: cl}).since(t.Context(), auditPosition{last: map[string]client.AuditEntry{"": {Seq: last}}})
 		if err != nil || len(fresh) != newest-int(last) {
 			t.Fatalf("after %d there are %d, %v", last, len(fresh), err)
 		}
@@ -47,6 +47,18 @@ func TestFollowedAuditLogIsComplete(t *testing.T) {
 			if e.Seq != uint64(newest-i) {
 				t.Errorf("after %d: entry %d is %d", last, i, e.Seq)
 			}
+		}
+	}
+}
+
+func TestEachNodeHasItsOwnPositionInTheAuditLog(t *testing.T) {
+	seen := auditPosition{began: "3", last: map[string]client.AuditEntry{"a": {Seq: 9, At: "5"}}}
+	for e, want := range map[client.AuditEntry]bool{
+		{Node: "a", Seq: 9, At: "5"}: true, {Node: "a", Seq: 10, At: "5"}: false, {Node: "a", Seq: 1, At: "6"}: false,
+		{Node: "b", Seq: 1, At: "2"}: true, {Node: "b", Seq: 2, At: "4"}: false,
+	} {
+		if seen.includes(e) != want {
+			t.Errorf("%+v: want %v", e, want)
 		}
 	}
 }
