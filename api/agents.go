@@ -35,6 +35,8 @@ type Agents interface {
 
 	// StopAgent stops the agent that s names, or all agents that its pattern matches. A repeated call replaces the reason.
 	StopAgent(ctx context.Context, tenant string, s wire.Stop) (wire.Stop, error)
+	// StillDenied returns the stop or the spent budget that denies the calls of an agent or a team.
+	StillDenied(tenant, agent string) wire.Effect
 	// ResumeAgent ends the stop of exactly this name or pattern. Errors: ErrNotFound.
 	ResumeAgent(ctx context.Context, tenant, agent string) error
 	// ListStops returns the stops by name.

@@ -27,6 +27,8 @@ func (d *double) ResumeAgent(_ context.Context, _, agent string) error {
 	return err
 }
 
+func (d *double) StillDenied(_, _ string) wire.Effect { return wire.Effect{} }
+
 // ListStops always has two.
 func (d *double) ListStops(_ context.Context, p api.Page) (list []wire.Stop, more bool, err error) {
 	leave, err := d.enter(false)

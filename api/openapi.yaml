@@ -5290,6 +5290,7 @@ components:
       properties:
         agent: { type: string }
         resumed: { const: true }
+        effect: { $ref: "#/components/schemas/Effect", description: "What still denies the calls, if anything does." }
     StopList:
       type: object
       required: [stops]

@@ -59,7 +59,11 @@ func (s stops) resume(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	err = s.ResumeAgent(r.Context(), tenantOf(w), agent)
-	return respond(w, http.StatusOK, wire.ResumeResponse{Agent: agent, Resumed: true}, err)
+	out := wire.ResumeResponse{Agent: agent, Resumed: true}
+	if !callerOf(w).Scoped() {
+		out.Effect = s.StillDenied(tenantOf(w), agent)
+	}
+	return respond(w, http.StatusOK, out, err)
 }
 
 // list answers GET /v1/stops.

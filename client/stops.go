@@ -26,6 +26,12 @@ func (a *Agents) Resume(ctx context.Context, agent string) error {
 	return a.t.json(ctx, call{method: http.MethodPost, path: agentPath(agent, "/resume")}, nil, nil)
 }
 
+// ResumeAndReport is Resume, and also returns what still denies the calls.
+func (a *Agents) ResumeAndReport(ctx context.Context, agent string) (wire.ResumeResponse, error) {
+	var out wire.ResumeResponse
+	return out, a.t.json(ctx, call{method: http.MethodPost, path: agentPath(agent, "/resume")}, nil, &out)
+}
+
 // Stops returns one page of the stopped agents and patterns.
 func (a *Agents) Stops(ctx context.Context, o ListOptions) (StopList, error) {
 	var out StopList

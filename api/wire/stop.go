@@ -28,6 +28,8 @@ type StopRequest struct {
 type ResumeResponse struct {
 	Agent   string `json:"agent"`
 	Resumed bool   `json:"resumed"`
+	// Effect says what still denies the calls, if anything does.
+	Effect Effect `json:"effect,omitzero"`
 }
 
 // StopList answers GET /v1/stops, ordered by agent.

@@ -45,7 +45,13 @@ team, or a pattern such as 'research-*'.`,
 func (c *cli) agentsResumeCommand() *cobra.Command {
 	return c.actionCommand(action{
 		use: "resume AGENT", short: "Let a stopped agent, or the agents of a stopped pattern, continue", member: "agent", done: "resumed",
-		do: func(cl *client.Client) func(context.Context, string) error { return cl.Agents.Resume },
+		do: func(cl *client.Client) func(context.Context, string) error {
+			return func(ctx context.Context, agent string) error {
+				done, err := cl.Agents.ResumeAndReport(ctx, agent)
+				c.showEffect(done.Effect)
+				return err
+			}
+		},
 	})
 }
 

@@ -225,6 +225,9 @@ func (s *Service) reset(ctx context.Context, c api.ChangeCall, in *wire.Reset) (
 	if e := sp.stillDenied(agent, rules); e.Kind != "" {
 		out.Effects = append(out.Effects, e)
 	}
+	if onlyBudgets := !in.Teams && in.Scope != ratelimit.ScopeAgent; onlyBudgets && len(out.Effects) == 0 {
+		out.Effects = append(out.Effects, effectf(wire.EffectNone, agent, "The budget of %s is full already. To add to it, top it up.", agent))
+	}
 	if in.Scope == ratelimit.ScopeAgent && matching.Policy.Parent != "" && len(s.liveKeys(c.Tenant)[agent]) > 0 { // as for a deletion
 		out.Effects = append(out.Effects, effectf(wire.EffectKeyStays, agent,
 			"%s stays a member of %s, with a valid API key. To end both, use clawd team remove.", agent, matching.Policy.Parent))

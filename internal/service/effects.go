@@ -367,6 +367,13 @@ func (sp *spending) forgetting(agent string, rules []*ratelimit.Rule) (effects [
 		if err != nil {
 			return nil, err
 		}
+		b, err := sp.budget(ownerOf(agent, rule), rule)
+		if err != nil {
+			return nil, err
+		}
+		if b.ToppedUp != "" {
+			effects = append(effects, effectf(wire.EffectLimitChanges, b.Owner, "%s loses its top-up of %s.", b.Owner, b.Text(b.ToppedUp)))
+		}
 		if used == 0 {
 			continue
 		}

@@ -59,6 +59,14 @@ func (sp *spending) stillDenied(owner string, filled []*ratelimit.Rule) wire.Eff
 	return wire.Effect{}
 }
 
+// StillDenied implements api.Agents.
+func (s *Service) StillDenied(tenant, agent string) wire.Effect {
+	if glob.IsPattern(agent) {
+		return wire.Effect{}
+	}
+	return s.spendingOf(tenant).stillDenied(glob.Composed(agent), nil)
+}
+
 // findHiddenRaise adds an effect if a budget rises while something else denies the calls.
 func (c *comparison) findHiddenRaise(was, is *ratelimit.Policy) {
 	if was == nil || glob.IsPattern(is.Match) {
