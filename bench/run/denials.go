@@ -30,6 +30,9 @@ func denials(ctx context.Context, b *bench) (section, error) {
 		s.row(t.label, fmt.Sprintf("%.0f", r.median(t.name, sample.perSecond)), fmt.Sprintf("%.2f", r.median(t.name, sample.cpuPerRequest)),
 			spread(r.ratios(t.name, "granted", sample.perSecond)), spread(r.ratios(t.name, "granted", sample.cpuPerRequest)), micros(r.median(t.name, sample.p99)))
 	}
+	s.Ratios = []headlineRatio{
+		{"CPU time of a denial", "an allowed call", "denials", r.each("denied", sample.cpuPerRequest), r.each("granted", sample.cpuPerRequest)},
+	}
 	s.Goals = []goal{atMost("CPU of a denial ÷ a grant", median(r.ratios("denied", "granted", sample.cpuPerRequest)), 1, "%.2f")}
 	return s, nil
 }

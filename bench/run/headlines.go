@@ -17,10 +17,6 @@ var headlines = []struct {
 		"A decision over HTTP takes **%s µs** of processor time. A service that keeps its buckets in Redis takes %s µs.",
 		[]figure{{"consume", "clawd", "CPU µs/request"}, {"consume", "net/http + Redis with Lua", "CPU µs/request"}},
 	},
-	{
-		"For Envoy, a node makes **%s** decisions a second. Envoy's own service with Redis makes %s.",
-		[]figure{{"envoy", "clawd", "decisions/s"}, {"envoy", "envoyproxy/ratelimit + Redis", "decisions/s"}},
-	},
 	{"In batches, a node makes **%s** decisions a second.", []figure{{"batch", "`POST /v1/consume`", "decisions/s"}}},
 	{
 		"The other nodes know of a decision within **%s ms** (p99).",

@@ -72,10 +72,14 @@ func TestThePageShowsTheResults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range known {
+	for name, count := range map[string]int{"consume": 4, "denials": 1, "redis": 1, "store": 2, "etcd": 2, "accuracy": 2} {
+		s := known[name]
+		if len(s.Ratios) != count || s.Machine.Commit != known["consume"].Machine.Commit {
+			t.Errorf("%s has %d of %d headline ratios, at %s: measure all of them at one commit", name, len(s.Ratios), count, s.Machine.Commit)
+		}
 		for _, r := range s.Ratios {
-			if len(r.Ours) >= headlineRounds && s.Machine.Commit != known["consume"].Machine.Commit {
-				t.Errorf("%s has %d rounds at %s: measure all headline ratios in one run", r.Measured, len(r.Ours), s.Machine.Commit)
+			if len(r.Ours) < headlineRounds {
+				t.Errorf("%s has only %d quiet rounds", r.Measured, len(r.Ours))
 			}
 		}
 	}

@@ -80,6 +80,9 @@ func redisClients(ctx context.Context, b *bench) (section, error) {
 	}
 	s.note("The client shares the processors with the server, and Redis uses one of them at most.")
 	s.note("The generator sends prepared commands and only counts replies. redis-benchmark has one thread, which limits the rate of the faster servers.")
+	s.Ratios = []headlineRatio{
+		{"Decisions per second for Redis clients", "Redis with a Lua script", "other-interfaces", clawd.perSecond[single], redis.perSecond[single]},
+	}
 	s.Goals = []goal{
 		atLeast("decisions/s ÷ Redis with Lua", median(ratios(clawd.perSecond[single], redis.perSecond[single])), 1.5, "%.2f"),
 		atLeast("… 64 a pipeline", median(ratios(clawd.perSecond[pipelined], redis.perSecond[pipelined])), 1.5, "%.2f"),

@@ -74,6 +74,10 @@ func (b *bench) storeBesideRedis(ctx context.Context, s *section) error {
 		for _, t := range c.servers {
 			s.storeRow("`"+c.command[0]+"` by "+c.by, t.label, median(t.perSecond[c.load]), median(t.cpu[c.load]))
 		}
+		if slices.Contains(c.servers, d.async) {
+			what := "CPU time of `" + c.command[0] + "` with `async`"
+			s.Ratios = append(s.Ratios, headlineRatio{what, "Redis with `everysec`", "the-key-value-store", d.async.cpu[c.load], d.everysec.cpu[c.load]})
+		}
 		s.Goals = append(s.Goals, c.goal())
 	}
 	return nil
