@@ -119,7 +119,7 @@ CI_STEPS      := "test" \
 RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-test" \
 	+ "mac-test" \
 	+ "sdk-guides clients-test" \
-	+ "observe-test gateway-test agents-short calls-short providers-check bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" \
+	+ "observe-test gateway-test agents-short calls-short providers-check bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" "restart-test" \
 	+ "sim sim-store sim-admin properties sdk-properties mutants" \
 	+ "small-node pools-short year alert-drills recovery-cost"
 
@@ -237,7 +237,7 @@ ui-test: ui-tools ## The web console at length: both themes, a phone, every butt
 	@$(GO) test -count=1 -timeout 20m -v $(call under,$(UI)) $(UIARGS)
 
 ui-pictures: ui-tools ## Take the pictures of docs/guide/console.md again
-	@$(GO) test -count=1 -timeout 20m $(MODULE)/$(UI) -docs $(CURDIR)/docs/pictures
+	@$(GO) test -count=1 -timeout 20m $(MODULE)/$(UI) -run TestAPersonWalks -docs $(CURDIR)/docs/pictures
 
 ui: ## Start three nodes with traffic, to look at the web console; stop them with Ctrl-C
 	@$(GO) run ./$(UI)/run
@@ -303,10 +303,6 @@ observe-test: ## Dashboards, alerts and metrics, with a real Prometheus that scr
 .PHONY: gateway-test
 gateway-test: ## The listeners for other protocols, with real client libraries and gateways
 	@$(GO) test -count=1 -timeout $(TIMEOUT) $(call under,$(GATEWAY))
-
-.PHONY: architecture
-architecture: ## Write the table of packages in docs/internals/architecture.md from the rules of internal/archtest
-	@$(GO) test ./internal/archtest -count=1 -run TestPageHasTheTable -update
 
 .PHONY: recording
 recording: build ## Record Claude Code under clawd run against a mock, and draw the README's picture of it (root)
@@ -393,7 +389,7 @@ check: lint scripts-lint workflows-lint ## Lint Go, scripts and workflows; check
 
 .PHONY: scripts-lint workflows-lint
 # The Python files that have no settings of their own. The scripts in terraform/modules are checked as rendered, by terraform-check.
-PYTHON_SCRIPTS := deploy/helm/test terraform/test/apply tools/check_sidecar_examples.py tools/recording test/clients
+PYTHON_SCRIPTS := deploy/helm/test deploy/gateway/test terraform/test/apply tools/check_sidecar_examples.py tools/recording test/clients
 scripts-lint:
 	@tools/need.sh python3=python3 shellcheck=shellcheck
 	@shellcheck $$(git ls-files '*.sh' ':!terraform/modules') .ci/run terraform/credentials

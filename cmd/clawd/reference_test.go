@@ -55,13 +55,18 @@ func commandReference(c *cli) string {
 	for _, cmd := range listed(root) {
 		fmt.Fprintf(&b, "| [`%s`](#%s) | %s |\n", cmd.Name(), pageName(cmd), escapeMarkdown(cmd.Short))
 	}
-	b.WriteString("\nExit codes: 0 success, 1 error, 2 wrong usage or configuration, 3 denied.\n\n## Flags of commands that call a node\n")
+	b.WriteString("\nExit codes: 0 success, 1 error, 2 wrong usage or configuration, 3 denied.\n\n## Shared flags\n")
+	frequent := frequentFlags(root)
+	b.WriteString(flagTable(frequent, func(f *pflag.Flag) bool { return !hasFlag(shared, f) }))
+	b.WriteString("\n### Flags of commands that call a node\n")
 	b.WriteString(flagTable(shared, func(*pflag.Flag) bool { return true }))
 	var describe func(cmd *cobra.Command, heading string)
 	describe = func(cmd *cobra.Command, heading string) {
-		fmt.Fprintf(&b, "\n%s %s\n\n%s.\n", heading, cmd.CommandPath(), escapeMarkdown(cmd.Short))
+		fmt.Fprintf(&b, "\n%s %s\n", heading, cmd.CommandPath())
 		if text := strings.TrimSpace(cmd.Long); text != "" {
 			fmt.Fprintf(&b, "\n```text\n%s\n```\n", text)
+		} else {
+			fmt.Fprintf(&b, "\n%s.\n", escapeMarkdown(cmd.Short))
 		}
 		if !cmd.HasAvailableSubCommands() || cmd.HasAvailableFlags() {
 			fmt.Fprintf(&b, "\nUsage: `%s`\n", cmd.UseLine())
@@ -73,13 +78,23 @@ func commandReference(c *cli) string {
 			b.WriteString("\nIts flags are `--config FILE` and the [settings](settings.md).\n")
 			return
 		}
+		var names []string
 		callsNode := cmd.Flags().Lookup("addr") != nil && cmd.Flags().Lookup("timeout") != nil
-		b.WriteString(flagTable(cmd.Flags(), func(f *pflag.Flag) bool {
-			same := shared.Lookup(f.Name)
-			return !callsNode || same == nil || same.Usage != f.Usage || same.DefValue != f.DefValue
-		}))
 		if callsNode {
-			b.WriteString("\nIt has the [flags of commands that call a node](#flags-of-commands-that-call-a-node).\n")
+			names = append(names, "[connection](#flags-of-commands-that-call-a-node)")
+		}
+		b.WriteString(flagTable(cmd.Flags(), func(f *pflag.Flag) bool {
+			switch {
+			case callsNode && hasFlag(shared, f):
+				return false
+			case hasFlag(frequent, f) || hasFlag(shared, f):
+				names = append(names, "`--"+f.Name+"`")
+				return false
+			}
+			return true
+		}))
+		if len(names) > 0 {
+			fmt.Fprintf(&b, "\n[Shared flags](#shared-flags): %s.\n", strings.Join(names, ", "))
 		}
 		for _, sub := range listed(cmd) {
 			describe(sub, "###")
@@ -89,6 +104,27 @@ func commandReference(c *cli) string {
 		describe(cmd, "##")
 	}
 	return b.String()
+}
+
+// frequentFlags returns the flags that at least four commands have with one meaning.
+func frequentFlags(root *cobra.Command) *pflag.FlagSet {
+	frequent := pflag.NewFlagSet("", pflag.PanicOnError)
+	uses := make(map[[3]string]int)
+	eachCommand(root, func(cmd *cobra.Command) {
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			meaning := [3]string{f.Name, f.Usage, f.DefValue}
+			uses[meaning]++
+			if uses[meaning] == 4 && frequent.Lookup(f.Name) == nil {
+				frequent.AddFlag(f)
+			}
+		})
+	})
+	return frequent
+}
+
+func hasFlag(set *pflag.FlagSet, f *pflag.Flag) bool {
+	same := set.Lookup(f.Name)
+	return same != nil && same.Usage == f.Usage && same.DefValue == f.DefValue
 }
 
 // flagTable lists the selected flags, or nothing if there are none.

@@ -140,3 +140,11 @@ func TestTableHasNoCycle(t *testing.T) {
 		}
 	}
 }
+
+func TestEachPackageStatesItsJob(t *testing.T) {
+	for _, r := range packages {
+		if r.job == "" {
+			t.Errorf("%s has no job: state it in one sentence", r.path)
+		}
+	}
+}

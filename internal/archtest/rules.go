@@ -15,13 +15,13 @@ type rule struct {
 // packageRule is the row of one package: its job, and what it may import outside of its tests.
 type packageRule struct {
 	path    string
-	job     string   // one sentence, for the table in docs/internals/architecture.md
+	job     string   // one sentence
 	imports []string // the clawd packages that it may import
 	pure    bool     // no clock, no randomness, no I/O: the package also runs in virtual time
 	stdlib  bool     // no third-party packages
 }
 
-// packages lists every package of the product. After a change, `make architecture` updates the page.
+// packages lists every package of the product.
 var packages = []packageRule{
 	{
 		path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators",
