@@ -140,7 +140,7 @@ func (n *smallNode) routes() (routes []string, hasBody map[string]bool) {
 	}
 	ofPeers := func(route string) bool {
 		_, path, _ := strings.Cut(parameter.ReplaceAllString(route, "x"), " ")
-		return strings.Contains(n.send("http", n.admin, "OPTIONS "+path, "").text, "no such route")
+		return n.send("http", n.admin, "OPTIONS "+path, "").status == http.StatusNotFound
 	}
 	return slices.DeleteFunc(routes, ofPeers), hasBody
 }
