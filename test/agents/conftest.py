@@ -49,7 +49,7 @@ def _isolated(tmp_path, monkeypatch):
 def hosts(tmp_path_factory):
     """A directory with a root and with a certificate for the names in the file `hosts`."""
     directory = tmp_path_factory.mktemp("hosts")
-    lines = Path(__file__).with_name("hosts").read_text().splitlines()[1:]
+    lines = [line for line in Path(__file__).with_name("hosts").read_text().splitlines() if not line.startswith("#")]
     names = ",".join(f"DNS:{host}" for line in lines for host in line.split()[1:])
     for options in (
         "-keyout root.key -out root.pem -subj /CN=root -addext keyUsage=critical,keyCertSign",

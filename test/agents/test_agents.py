@@ -87,9 +87,8 @@ def test_llama_cpp_stops_at_the_cap():
         try:
             wait_until_healthy(url, server)
             run = ["run", "--budget", "0.50/day", "--model", f"openai={url}"]
-            unpriced = clawd(*run, "--", *PROGRAM, "local")
-            assert (unpriced.stdout, unpriced.returncode) == ("", 1)
-            assert "clawd price set" in unpriced.stderr
+            free = clawd(*run, "--", *PROGRAM, "local", "1", "1")
+            assert (free.returncode, billed()) == (0, 0), free.stderr
             price = clawd("price", "set", "smol", "--input-per-million", "1000", "--output-per-million", "2000")
             assert price.returncode == 0, price.stderr
             priced = clawd(*run, "--", *PROGRAM, "local")
