@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
 )
 
 var someTeam = wire.Team{Spender: wire.Spender{Name: "research", Budget: "1500/month", Budgets: []wire.Budget{someBudget}}, MemberCount: 1}
@@ -14,6 +15,8 @@ var someTeam = wire.Team{Spender: wire.Spender{Name: "research", Budget: "1500/m
 func (d *double) ListTeams(context.Context, api.Page) ([]wire.Team, bool, error) {
 	return []wire.Team{someTeam}, false, nil
 }
+
+func (d *double) TeamLedBy(*access.Caller) (string, error) { return someTeam.Name, nil }
 
 func (d *double) WithoutBudget(string) []string { return nil }
 

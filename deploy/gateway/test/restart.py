@@ -174,7 +174,9 @@ class Gateway:
         assert imported.returncode == 0, imported.stderr
         assert f"https://{self.address}/ui/" in (self.dir / "keys/steady.env").read_text()
         eventually(lambda: "steady" in self.command("b", "key", "list").stdout)
-        listed = output("sh", "-c", ". keys/steady.env && export CLAWD_CA_FILE=ca.crt && clawd budget list && clawd statusline", cwd=self.dir)
+        listed = output(
+            "sh", "-c", ". keys/steady.env && export CLAWD_CA_FILE=ca.crt && clawd budget list && clawd statusline", cwd=self.dir
+        )
         assert listed.count("$500.00") == 4, listed
         done = threading.Event()
         caller = THREADS.submit(self.call_until, done)
