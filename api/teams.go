@@ -177,7 +177,8 @@ func (t teams) respond(w http.ResponseWriter, r *http.Request, done wire.Changed
 		done.Sidecar = t.sidecar
 	}
 	if len(keys) == 1 {
-		done.KeyFile = keyfile.Text(&keys[0], t.sidecar, calledURL(r))
+		key := keyfile.Key{Member: keys[0].Name, Secret: keys[0].Key, Lead: keys[0].Lead}
+		done.KeyFile = keyfile.Text(key, keyfile.Sidecar(t.sidecar), calledURL(r))
 	}
 	writeJSON(w, http.StatusOK, done)
 	return nil

@@ -113,9 +113,9 @@ func (k *keyFiles) replacement(names []string) string {
 func (k *keyFiles) text(cl *client.Client, done *client.Changed, key *client.APIKey) string {
 	node, err := url.Parse(cl.BaseURL())
 	must(err) // the client has parsed it
-	sidecar := done.Sidecar
+	sidecar := keyfile.Sidecar(done.Sidecar)
 	sidecar.URL = cmp.Or(k.sidecar, sidecar.URL)
-	return keyfile.Text(key, sidecar, node)
+	return keyfile.Text(keyfile.Key{Member: key.Name, Secret: key.Key, Lead: key.Lead}, sidecar, node)
 }
 
 // showMemberKey prints the one new key of a change.

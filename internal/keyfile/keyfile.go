@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/textfile"
 )
 
@@ -21,13 +20,28 @@ const codexNote = `# Codex ignores OPENAI_BASE_URL. It also needs these lines, w
 #   model_provider = "clawd"
 #   model_providers.clawd = { name = "clawd", base_url = %q, env_key = "OPENAI_API_KEY" }`
 
+// Sidecar says where a key works. A wire.Sidecar converts to it.
+type Sidecar struct {
+	URL       string
+	Port      int
+	Providers []string
+	Console   bool
+	Contact   string
+}
+
+// Key is a new key of a member.
+type Key struct {
+	Member, Secret string
+	Lead           bool
+}
+
 // Text returns the file of a new key, without a final line break. node is the address at which the caller has reached the node.
-func Text(issued *wire.APIKey, sidecar wire.Sidecar, node *url.URL) string {
-	key := issued.Key
+func Text(issued Key, sidecar Sidecar, node *url.URL) string {
+	key := issued.Secret
 	port := strconv.Itoa(cmp.Or(sidecar.Port, usualPort))
 	base := cmp.Or(strings.TrimRight(sidecar.URL, "/"), node.Scheme+"://"+net.JoinHostPort(node.Hostname(), port))
 	lines := []string{
-		fmt.Sprintf("# The key of %s. It is not shown again. It also signs in to the console.", textfile.Printable(issued.Name)),
+		fmt.Sprintf("# The key of %s. It is not shown again. It also signs in to the console.", textfile.Printable(issued.Member)),
 	}
 	address := node.String()
 	if sidecar.Console {

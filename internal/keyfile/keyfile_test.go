@@ -4,21 +4,19 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-
-	"github.com/openclaw/clawd/api/wire"
 )
 
 func TestAFileHasTheBaseURLsThatWork(t *testing.T) {
 	for _, c := range []struct {
-		sidecar    wire.Sidecar
+		sidecar    Sidecar
 		has, lacks string
 	}{
-		{wire.Sidecar{}, "ANTHROPIC_BASE_URL='https://[::1]:8088/anthropic'\n", "\nsecond line"},
-		{wire.Sidecar{Port: 9, Providers: []string{"openai"}}, `base_url = "https://[::1]:9/openai/v1"`, "ANTHROPIC"},
-		{wire.Sidecar{URL: "http://a.test/", Port: 9, Providers: []string{"anthropic"}}, "=http://a.test/anthropic\n", "OPENAI"},
-		{wire.Sidecar{Console: true, Contact: "IT\nrm x"}, "https://[::1]:8088/ui/", "\nrm"},
+		{Sidecar{}, "ANTHROPIC_BASE_URL='https://[::1]:8088/anthropic'\n", "\nsecond line"},
+		{Sidecar{Port: 9, Providers: []string{"openai"}}, `base_url = "https://[::1]:9/openai/v1"`, "ANTHROPIC"},
+		{Sidecar{URL: "http://a.test/", Port: 9, Providers: []string{"anthropic"}}, "=http://a.test/anthropic\n", "OPENAI"},
+		{Sidecar{Console: true, Contact: "IT\nrm x"}, "https://[::1]:8088/ui/", "\nrm"},
 	} {
-		text := Text(&wire.APIKey{Name: "ada\nsecond line", Key: "k"}, c.sidecar, &url.URL{Scheme: "https", Host: "[::1]:8080"})
+		text := Text(Key{Member: "ada\nsecond line", Secret: "k"}, c.sidecar, &url.URL{Scheme: "https", Host: "[::1]:8080"})
 		if !strings.Contains(text, c.has) || strings.Contains(text, c.lacks) {
 			t.Errorf("%+v:\n%s", c.sidecar, text)
 		}
