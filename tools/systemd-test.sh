@@ -46,7 +46,7 @@ chmod u+rwX /var/lib/clawd/*
 eventually restarted
 
 echo "systemd-test: a gateway serves TLS on port 443, with keys that only root can read"
-install -D /gateway.conf /etc/systemd/system/clawd.service.d/gateway.conf
+install -D -m 0644 /gateway.conf /etc/systemd/system/clawd.service.d/gateway.conf
 mkdir /etc/clawd/pki
 cd /etc/clawd/pki
 (umask 077 && echo sk-example | tee openai.key >anthropic.key)

@@ -76,6 +76,8 @@ ln -s pts/ptmx dev/ptmx
 ip link set lo up
 pivot_root . old
 umount --lazy /old
+# Credentials need this, as on a real machine. unshare has separated these mounts from those of the host.
+mount --make-rshared /
 exec env -i container=other SYSTEMD_UNIT_PATH=/etc/systemd/system SYSTEMD_GENERATOR_PATH=/none /lib/systemd/systemd --unit=test.service
 BOOT
 # The overlay shows the units that this machine has enabled unless the directory is marked as opaque.
