@@ -158,6 +158,9 @@ func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
 	if len(failed) > 0 {
 		parts = append(parts, fmt.Sprintf("no answer from %s; a node that is lost for good must be removed with 'clawd members forget'",
 			strings.Join(failed, ", ")))
+		if h.Replica.Buckets.Policies().Strict {
+			parts = append(parts, "nobody can spend a failed node's part of each strict budget until that node returns")
+		}
 	}
 	if len(oneWay) > 0 {
 		parts = append(parts, fmt.Sprintf("data of %s arrive, but gossip gets no answer: open the gossip port and the peer port in both directions",
