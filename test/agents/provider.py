@@ -92,6 +92,7 @@ class Provider(ThreadingHTTPServer):
         self.cache: Counter[str] | None = None  # the tokens of the last prompt of each model of Anthropic
 
         self.bill = 0.0  # in dollars
+        self.costs: list[float] = []  # of each call of a model
         self.searches = 0
         self.models: Counter[str] = Counter()  # the output tokens of each
         self.hosts: set[str] = set()
@@ -122,7 +123,8 @@ class Provider(ThreadingHTTPServer):
             weight = cached * CACHE_READ + (inputs - cached) * CACHE_WRITE
         tokens_price = (weight * input_price + outputs * output_price) / 1e6 * clouds.premium(host, model)
         is_paid, headers = self.subscription.take_call(host) if self.subscription else (True, {})
-        self.bill += is_paid * (tokens_price + searches * search_price)
+        self.costs.append(is_paid * (tokens_price + searches * search_price))
+        self.bill += self.costs[-1]
         self.searches += searches
         self.models[model] += outputs
         self.hosts.add(host)

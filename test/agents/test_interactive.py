@@ -67,8 +67,8 @@ def test_agent_that_a_script_starts_is_counted_with_its_tool_server(name, hosted
     assert_counted(hosted.bill, screen)
 
 
-def left_today(provider):
-    return f"${5 - provider.bill:.2f} of $5.00 left today"
+def left_today(spent):
+    return f"${5 - spent:.2f} of $5.00 left today"
 
 
 def test_claude_code_shows_the_budget_below_the_status_line_of_the_user(hosted):
@@ -77,7 +77,7 @@ def test_claude_code_shows_the_budget_below_the_status_line_of_the_user(hosted):
     hosted.plan = iter([])
     with Terminal([*CAPPED, "claude"]) as terminal:
         AGENTS["claude"].ask(terminal)
-        wait_until(lambda: left_today(hosted) in terminal.screen(), terminal.screen)
+        wait_until(lambda: left_today(hosted.bill) in terminal.screen(), terminal.screen)
         terminal.wait_for("mine: claude-sonnet-4-6")
 
 
@@ -103,7 +103,9 @@ def test_codex_with_a_key_of_openai_shows_the_amount_beside_the_hook_of_the_user
     hosted.plan = iter([])
     with Terminal([*CAPPED, "codex"]) as terminal:
         AGENTS["codex"].ask(terminal)
-        wait_until(lambda: f"clawd: {left_today(hosted)}" in terminal.screen(), terminal.screen)
+        terminal.wait_for("left today")
+        # Codex asks for a title in a second, cheaper call, which ends before or after the turn.
+        assert any(f"clawd: {left_today(spent)}" in terminal.screen() for spent in (max(hosted.costs), hosted.bill))
         wait_until(Path("mine").exists, terminal.screen)
 
 
