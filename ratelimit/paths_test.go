@@ -154,8 +154,17 @@ func TestLooksAmongManyPeersMatterLittle(t *testing.T) {
 		l := drawLively(t)
 		events := drawEvents(t, &l, peers, 1e9, quietKinds...)
 		end := events[len(events)-1].at
-		quiet, v := play(events, &l, peers)
-		looked, lookedView := play(merged(events, drawLooks(t, end)), &l, peers)
+		quiet, v := known(&l, peers)
+		looked, lookedView := known(&l, peers)
+		for _, e := range merged(events, drawLooks(t, end)) {
+			if e.kind == "admit" && e.n > min(quiet.Level(e.at, &l, v), looked.Level(e.at, &l, lookedView)) {
+				continue // If only one bucket admitted the call, the two would have different consumption.
+			}
+			e.apply(&looked, &l, lookedView)
+			if e.kind != "look" {
+				e.apply(&quiet, &l, v)
+			}
+		}
 		silence := longestSilence(events, peers)
 		refilled, _ := l.refill(silence, 0)
 		if d := distance(quiet.Level(end, &l, v), looked.Level(end, &l, lookedView)); d > int64(refilled)+2*peers {
