@@ -167,6 +167,9 @@ func (x *index) keyAt(provider, model string) string {
 	return ""
 }
 
+// Names yields the names of all listings. Unlike All, it parses no price.
+func (t *Table) Names() iter.Seq[string] { return slices.Values(t.index().keys) }
+
 // All yields the listings in the order of their names, which all have the form PROVIDER/MODEL.
 func (t *Table) All() iter.Seq[rating.Listing] {
 	return func(yield func(rating.Listing) bool) {

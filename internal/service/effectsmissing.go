@@ -113,8 +113,8 @@ func (c *comparison) isKnownModel(pattern string) bool {
 	for _, price := range c.replica.Billing.Book(c.tenant).Prices() {
 		known = known || modelname.Matches(patterns, "", price.Model)
 	}
-	for listing := range catalog.Included.All() {
-		if known = known || modelname.Matches(patterns, "", listing.Name); known {
+	for name := range catalog.Included.Names() {
+		if known = known || modelname.Matches(patterns, "", name); known {
 			break
 		}
 	}

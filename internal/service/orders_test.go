@@ -8,6 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -147,6 +148,19 @@ func TestABanOfNoKnownModelSaysSo(t *testing.T) {
 	c.expectEffects(wire.Change{Put: []ratelimit.Policy{{Name: "lab", Team: true, AllowedModels: []string{"azure/*", "gpt-5", "!opus", "!claude-opus"}}}},
 		"no_effect: The pattern !opus of lab matches no known model. Did you mean !*opus*?",
 		"no_effect: The pattern !claude-opus of lab matches no known model. Did you mean !claude-opus*?")
+}
+
+func TestABanOfNoKnownModelParsesNoPrice(t *testing.T) {
+	c := newCompany(t, 1)
+	pattern := "!unknown"
+	ban := testing.AllocsPerRun(1, func() {
+		pattern += "x"
+		c.change(wire.Change{Put: []ratelimit.Policy{{Name: "lab", Team: true, AllowedModels: []string{pattern}}}})
+	})
+	parse := testing.AllocsPerRun(1, func() { _ = catalog.Included.Check() })
+	if ban >= parse {
+		t.Errorf("the ban makes %v allocations, and parsing all prices makes %v", ban, parse)
+	}
 }
 
 func TestABudgetEqualsTheBillOfItsPeriod(t *testing.T) {
