@@ -134,6 +134,7 @@ func (c *cli) checkBudgets(cmd *cobra.Command) (err error) {
 			return
 		}
 		for budget := range strings.SplitSeq(strings.Trim(f.Value.String(), "[]"), ",") {
+			budget = strings.Trim(budget, `" `) // pflag quotes an element that begins with a space.
 			switch {
 			case strings.HasPrefix(budget, "00") || strings.HasPrefix(budget, "/"):
 				err = fmt.Errorf("the budget %q needs an amount: %s", budget, shellAteAmount)

@@ -88,7 +88,7 @@ func parseBudget(text string) (b Budget, err error) {
 	}
 	errAmount := fmt.Errorf("needs an amount from 0 to %d: write 5/day, since a shell expands $5", maxBudget)
 	limits, err := ratelimit.ParseBudgets(amount + "/" + window)
-	if err != nil || len(limits) != 1 || strings.HasPrefix(amount, "00") { // A shell leaves 00 of $100.
+	if err != nil || len(limits) != 1 {
 		return b, errAmount
 	}
 	l := &limits[0]
