@@ -112,9 +112,9 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 
 # The three tiers, as arguments of tools/steps.sh: quoted lanes run at the same time, and + waits for them. The tests with real
 # processes mostly wait, so they run beside those that compute.
-TEST_STEPS    := "unit" "sim-short e2e ledger-short doc"
+TEST_STEPS    := "unit" "e2e ledger-short doc"
 CI_STEPS      := "test" \
-	+ "sdk-typescript sdk-python sdk-lint ui-lint compat-test" "check ui-short doc-redis" \
+	+ "sdk-typescript sdk-python sdk-lint ui-lint compat-test" "check ui-short doc-redis sim-short" \
 	+ "race-short e2e-root chaos-short upgrade-test"
 RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-test" \
 	+ "mac-test" \
@@ -130,14 +130,14 @@ CI_NOTE         = '.ci/run (root): $(call step_names,$(CI_STEPS))'
 RELEASE_NOTE    = 'make release-check (root): $(call step_names,$(RELEASE_STEPS))'
 
 # The tests use a copy of the binary, which `make run` does not replace, and neither the settings nor the state of the user.
-test: build ## The first tier, for any user: all Go packages, the simulators, the manual, and real processes on loopback
+test: build ## The first tier, for any user: all Go packages, the manual, and real processes on loopback
 	@rm -rf bin/tested bin/test-state
 	@cp bin/clawd bin/tested
 	@for setting in $${!CLAWD_*}; do unset "$$setting"; done; \
 	export TEST_CLAWD_BINARY="$(CURDIR)/bin/tested" XDG_STATE_HOME="$(CURDIR)/bin/test-state"; \
 	$(call tier,$(TEST_STEPS),$(CI_NOTE) $(RELEASE_NOTE))
 
-ci: ## The second tier, which .ci/run calls: make test, lint, types, race detector, SDKs, console, partitions, compatibility (root)
+ci: ## The second tier, which .ci/run calls: make test, lint, types, simulators, race detector, SDKs, console, partitions, compatibility (root)
 	@$(GO) version
 	@$(call tier,$(CI_STEPS),$(RELEASE_NOTE))
 
@@ -168,9 +168,10 @@ quick: ## The core, the service and the API without sockets, in about a minute o
 unit sim-short quick: export GOGC ?= 300
 
 # The tests of nodes mostly wait, so more tests and packages run at a time than there are processors. The longest packages start first.
+# race-short runs the long forms that -short leaves out.
 LONGEST := node cmd/clawd storage sidecar api client
 unit: ## Tests of the packages that start no processes, with the seeds of all fuzz targets; not the simulators
-	@$(GO) test -vet=off -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) -parallel 8 -timeout $(TIMEOUT) \
+	@$(GO) test -vet=off -short -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) -parallel 8 -timeout $(TIMEOUT) \
 		$(addprefix ./,$(LONGEST)) $(filter-out $(call under,$(SIMS)),$(unit_pkgs))
 	@$(GO) test -C bench/baseline -vet=off ./...
 	@[ -z "$(NOT_HERE)" ] || echo "NOT TESTED, because they need Linux: $(NOT_HERE)"
