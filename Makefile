@@ -47,7 +47,7 @@ RELEASE := tools/release
 # The load generator and the measurements that use it compile only on Linux. The boot scripts of AWS need its tools.
 NOT_HERE := $(if $(filter Linux,$(shell uname)),,bench/load bench/run bench/surge terraform/test/boot)
 # Tests that explore many schedules in virtual time.
-SIMS    := test/sim test/crash test/accuracy
+SIMS    := test/sim test/crash test/accuracy internal/cli/replay
 # Packages that are called concurrently, and those under them that are not.
 RACE    := node api client sidecar storage test/faults internal/core internal/feature internal/cluster internal/service internal/protocol \
 	internal/cli/standalone internal/fastpath internal/readloop internal/holdstream internal/task internal/listener internal/network \
@@ -112,9 +112,9 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 
 # The three tiers, as arguments of tools/steps.sh: quoted lanes run at the same time, and + waits for them. The tests with real
 # processes mostly wait, so they run beside those that compute.
-TEST_STEPS    := "unit" "e2e ledger-short doc"
+TEST_STEPS    := "unit" "e2e doc"
 CI_STEPS      := "test" \
-	+ "sdk-typescript sdk-python sdk-lint ui-lint compat-test" "check ui-short doc-redis sim-short" \
+	+ "sdk-typescript sdk-python sdk-lint ui-lint compat-test" "check ui-short doc-redis sim-short ledger-short bench-test" \
 	+ "race-short e2e-root chaos-short upgrade-test"
 RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-test" \
 	+ "mac-test" \
@@ -130,7 +130,7 @@ CI_NOTE         = '.ci/run (root): $(call step_names,$(CI_STEPS))'
 RELEASE_NOTE    = 'make release-check (root): $(call step_names,$(RELEASE_STEPS))'
 
 # The tests use a copy of the binary, which `make run` does not replace, and neither the settings nor the state of the user.
-test: build ## The first tier, for any user: all Go packages, the manual, and real processes on loopback
+test: build ## The first tier, for any user: unit tests, the manual, and real processes on loopback
 	@rm -rf bin/tested bin/test-state
 	@cp bin/clawd bin/tested
 	@for setting in $${!CLAWD_*}; do unset "$$setting"; done; \
@@ -172,9 +172,13 @@ unit sim-short quick: export GOGC ?= 300
 LONGEST := node cmd/clawd storage sidecar api client
 unit: ## Tests of the packages that start no processes, with the seeds of all fuzz targets; not the simulators
 	@$(GO) test -vet=off -short -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) -parallel 8 -timeout $(TIMEOUT) \
-		$(addprefix ./,$(LONGEST)) $(filter-out $(call under,$(SIMS)),$(unit_pkgs))
-	@$(GO) test -C bench/baseline -vet=off ./...
+		$(addprefix ./,$(LONGEST)) $(filter-out $(call under,$(SIMS) bench),$(unit_pkgs))
 	@[ -z "$(NOT_HERE)" ] || echo "NOT TESTED, because they need Linux: $(NOT_HERE)"
+
+.PHONY: bench-test
+bench-test: ## Tests of the benchmark programs, and of the figures that the manual takes from them
+	@$(GO) test -vet=off -timeout $(TIMEOUT) $(call under,bench)
+	@$(GO) test -C bench/baseline -vet=off ./...
 
 bench-short: ## Each Go benchmark once, to check that it works
 	@$(GO) test -timeout $(TIMEOUT) -run '^$$' -bench . -benchtime 1x $(unit_pkgs)
