@@ -114,8 +114,14 @@ scrape_configs:
 	d.background("prometheus", "--config.file", filepath.Join(dir, "config.yml"), "--storage.tsdb.path", dir, "--web.listen-address", d.prometheus)
 	d.until(func(ctx context.Context) error { return d.holds(ctx, `count(sum_over_time(up[1m]) > 1) == 3`) })
 	d.until(func(ctx context.Context) error {
-		return d.holds(ctx, `absent(ALERTS{alertname=~"Clawd(`+strings.Join(d.alerts, "|")+`)"})`)
+		return d.holds(ctx, "absent("+firing(d.alerts...)+")")
 	})
+}
+
+// firing returns the query for some alerts. Only the spare node gets a disk of its own. The other
+// nodes report the disk of the host, which may really be filling up.
+func firing(alerts ...string) string {
+	return `ALERTS{alertname=~"Clawd(` + strings.Join(alerts, "|") + `)"} unless ALERTS{alertname="ClawdDiskFillingUp",job="clawd"}`
 }
 
 func send(ctx context.Context, address, contentType, body string) (string, error) {
@@ -150,7 +156,7 @@ func (d *drill) expect(alerts string, action func(context.Context)) {
 			if action != nil {
 				action(ctx)
 			}
-			return d.holds(ctx, `ALERTS{alertname="Clawd`+alert+`"}`)
+			return d.holds(ctx, firing(alert))
 		})
 		d.alerts = slices.DeleteFunc(d.alerts, func(other string) bool { return other == alert })
 	}
@@ -158,7 +164,7 @@ func (d *drill) expect(alerts string, action func(context.Context)) {
 
 func (d *drill) expectEnd(alert string) {
 	d.t.Helper()
-	d.until(func(ctx context.Context) error { return d.holds(ctx, `absent(ALERTS{alertname="Clawd`+alert+`"})`) })
+	d.until(func(ctx context.Context) error { return d.holds(ctx, "absent("+firing(alert)+")") })
 }
 
 func (d *drill) restart(n *cluster.Node, flags ...string) {
