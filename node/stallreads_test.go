@@ -12,11 +12,9 @@ import (
 	"github.com/openclaw/clawd/test/faults"
 )
 
-// While a disk does not finish a write, everything that only reads is answered.
-func TestReadsAreAnsweredWhileTheDiskIsStalled(t *testing.T) {
-	t.Parallel()
+// useFaultyDisk gives a node a disk that the test can stall.
+func useFaultyDisk(o *Options) *faults.Disk {
 	disk := faults.NewDisk()
-	o := peered(t, "a")
 	o.tuning.openStore = func(dir string, so storage.Options) (*storage.Store, error) {
 		if err := os.MkdirAll(dir, 0o750); err != nil { // its identity distinguishes a copy from the original
 			return nil, err
@@ -24,6 +22,14 @@ func TestReadsAreAnsweredWhileTheDiskIsStalled(t *testing.T) {
 		so.FS = disk
 		return storage.OpenPebble(dir, so)
 	}
+	return disk
+}
+
+// While a disk does not finish a write, everything that only reads is answered.
+func TestReadsAreAnsweredWhileTheDiskIsStalled(t *testing.T) {
+	t.Parallel()
+	o := peered(t, "a")
+	disk := useFaultyDisk(&o)
 	o.tuning.flushPatience = 200 * time.Millisecond
 	n := open(t, o)
 	waitReady(t, n)

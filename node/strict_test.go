@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/ratelimit"
@@ -49,6 +50,19 @@ func TestANodeAsksForRightsBeforeItDenies(t *testing.T) {
 			t.Fatalf("more than the budget of %d is admitted", budget)
 		}
 	}
+}
+
+// The members have five seconds to agree. A node's own disk has as long as for any other write.
+func TestAStrictLimitWaitsForASlowDisk(t *testing.T) {
+	t.Parallel()
+	o := peered(t, "a")
+	disk := useFaultyDisk(&o)
+	o.tuning.flushPatience = patience
+	n := open(t, o)
+	waitReady(t, n)
+	disk.Stall()
+	time.AfterFunc(6*time.Second, disk.Resume)
+	putStrict(t, n, 10, n)
 }
 
 func TestADenialNamesTheNodesWithRights(t *testing.T) {

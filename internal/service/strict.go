@@ -26,19 +26,20 @@ func (s *Service) prepareStrict(ctx context.Context, p *ratelimit.Policy) error 
 	if !p.Strict() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, strictPatience)
-	defer cancel()
-	retry := time.NewTicker(20 * time.Millisecond)
+	const pause = 20 * time.Millisecond
+	retry := time.NewTicker(pause)
 	defer retry.Stop()
-	for {
+	for waited := time.Duration(0); ; waited += pause { // The time for this node's own disk does not count.
+		if err := s.Wait(ctx, s.replica.Rights.Unsaved()); err != nil {
+			return apiError(err)
+		}
 		ready, missing, err := s.replica.Rights.Prepare(s.Now())
 		if err != nil || ready {
 			return apiError(err)
 		}
-		select {
-		case <-retry.C:
+		if waited < strictPatience && ctx.Err() == nil {
+			<-retry.C
 			continue
-		case <-ctx.Done():
 		}
 		if s.replica.Rights.Suspended() {
 			return fmt.Errorf("%w: %s", api.ErrUnavailable, suspendedText)

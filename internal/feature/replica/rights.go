@@ -273,6 +273,15 @@ func (rk *Rights) saveStatements(commit.Tx) {
 	}
 }
 
+// Unsaved returns a wait that ends when the statements of this node are on disk.
+func (rk *Rights) Unsaved() commit.Wait {
+	defer rk.node.Read().End()
+	if len(rk.unsaved) == 0 {
+		return commit.Wait{}
+	}
+	return rk.unsaved[len(rk.unsaved)-1].wait
+}
+
 // Prepare makes sure that a roster exists, which must be so before the first strict limit. It
 // reports whether all members have agreed on it, and else which have not.
 func (rk *Rights) Prepare(now crdt.Instant) (ready bool, missing []crdt.NodeID, err error) {
