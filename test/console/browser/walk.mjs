@@ -190,7 +190,7 @@ async function agents(page) {
     await page.waitForFunction(() => {
       const list = document.querySelector('.virtual');
       list.scrollTop = list.scrollHeight;
-      return !/so far|Loading/.test(document.querySelector('.status-line').innerText);
+      return !/more when you scroll|Loading/.test(document.querySelector('.status-line').innerText);
     }, null, { polling: 50, timeout: 8 * patience });
     const said = await page.locator('.status-line').innerText();
     check(Number(said.replace(/\D/g, '')) === stage.extra, `of ${stage.extra} agents the page says: ${said}`);
