@@ -27,8 +27,6 @@ func (s *Service) prepareStrict(ctx context.Context, p *ratelimit.Policy) error 
 		return nil
 	}
 	const pause = 20 * time.Millisecond
-	retry := time.NewTicker(pause)
-	defer retry.Stop()
 	for waited := time.Duration(0); ; waited += pause { // The time for this node's own disk does not count.
 		if err := s.Wait(ctx, s.replica.Rights.Unsaved()); err != nil {
 			return apiError(err)
@@ -38,7 +36,7 @@ func (s *Service) prepareStrict(ctx context.Context, p *ratelimit.Policy) error 
 			return apiError(err)
 		}
 		if waited < strictPatience && ctx.Err() == nil {
-			<-retry.C
+			task.Sleep(ctx, pause)
 			continue
 		}
 		if s.replica.Rights.Suspended() {
