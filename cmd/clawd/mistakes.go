@@ -133,8 +133,12 @@ func (c *cli) checkBudgets(cmd *cobra.Command) (err error) {
 		if !strings.HasSuffix(f.Name, "budget") {
 			return
 		}
-		for budget := range strings.SplitSeq(strings.Trim(f.Value.String(), "[]"), ",") {
-			budget = strings.Trim(budget, `" `) // pflag quotes an element that begins with a space.
+		budgets := f.Value.String()
+		if list, isList := f.Value.(pflag.SliceValue); isList {
+			budgets = strings.Join(list.GetSlice(), ",")
+		}
+		for budget := range strings.SplitSeq(budgets, ",") {
+			budget = strings.TrimSpace(budget)
 			switch {
 			case strings.HasPrefix(budget, "00") || strings.HasPrefix(budget, "/"):
 				err = fmt.Errorf("the budget %q needs an amount: %s", budget, shellAteAmount)
