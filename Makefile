@@ -46,6 +46,7 @@ GATEWAY := test/gateways
 RELEASE := tools/release
 # The load generator and the measurements that use it compile only on Linux. The boot scripts of AWS need its tools.
 NOT_HERE := $(if $(filter Linux,$(shell uname)),,bench/load bench/run bench/surge terraform/test/boot)
+note_not_here = [ -z "$(NOT_HERE)" ] || echo "NOT TESTED, because they need Linux: $(NOT_HERE)"
 # Tests that explore many schedules in virtual time.
 SIMS    := test/sim test/crash test/accuracy internal/cli/replay
 # Packages that are called concurrently, and those under them that are not.
@@ -173,12 +174,13 @@ LONGEST := node cmd/clawd storage sidecar api client
 unit: ## Tests of the packages that start no processes, with the seeds of all fuzz targets; not the simulators
 	@$(GO) test -vet=off -short -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) -parallel 8 -timeout $(TIMEOUT) \
 		$(addprefix ./,$(LONGEST)) $(filter-out $(call under,$(SIMS) bench),$(unit_pkgs))
-	@[ -z "$(NOT_HERE)" ] || echo "NOT TESTED, because they need Linux: $(NOT_HERE)"
+	@$(note_not_here)
 
 .PHONY: bench-test
 bench-test: ## Tests of the benchmark programs, and of the figures that the manual takes from them
-	@$(GO) test -vet=off -timeout $(TIMEOUT) $(call under,bench)
+	@$(GO) test -vet=off -timeout $(TIMEOUT) $(filter $(call under,bench),$(unit_pkgs))
 	@$(GO) test -C bench/baseline -vet=off ./...
+	@$(note_not_here)
 
 bench-short: ## Each Go benchmark once, to check that it works
 	@$(GO) test -timeout $(TIMEOUT) -run '^$$' -bench . -benchtime 1x $(unit_pkgs)
