@@ -27,7 +27,7 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
-// A node that is far behind, too old or damaged takes one path before it opens its replica. It hands
+// A node that is too old or damaged takes one path before it opens its replica. It hands
 // its last changes to a peer, loads that peer's snapshot beside its store, carries its identity and
 // its rights over, and exchanges the two stores.
 
@@ -35,7 +35,6 @@ import (
 type rebuildCause string
 
 const (
-	farBehind rebuildCause = "a snapshot is faster than a pull"
 	tooOld    rebuildCause = "the peers have collected consumption that this node lacks"
 	requested rebuildCause = "the file store/rebuild exists"
 	damaged   rebuildCause = "the store is damaged"
@@ -61,13 +60,6 @@ func setMark(dataDir, mark string) error {
 
 func loadingDir(dataDir string) string { return storeDir(dataDir) + ".loading" }
 
-// A snapshot replaces a pull of at least minFarBehind entries. One pulled entry costs about as much
-// as bytesPerPulled bytes of a store in a snapshot.
-const (
-	minFarBehind   = 50_000
-	bytesPerPulled = 500
-)
-
 // rebuildPlan is the result of asking the peers about the store.
 type rebuildPlan struct {
 	cause   rebuildCause // "" = keep the store
@@ -83,7 +75,6 @@ func (n *Node) planRebuild(ctx context.Context) (plan rebuildPlan, err error) {
 		return plan, err
 	}
 	plan.history.Restored = n.restored
-	plan.history.Count = max(n.options.tuning.farBehind, n.store.DataBytes()/bytesPerPulled)
 
 	peers := peering.Sources(n.membership.Alive())
 	verdicts, errs := make([]*antientropy.Verdict, len(peers)), make([]error, len(peers))
@@ -109,12 +100,9 @@ func (n *Node) planRebuild(ctx context.Context) (plan rebuildPlan, err error) {
 		case errs[i] != nil || m.Phase != health.Ready.String():
 			plan.waiting = true
 		case isTooOld && !v.TooOld: // that peer is as old as this node
-		case plan.cause != "" || v.Missing >= plan.history.Count && coversOthers(v.Have, plan.history):
+		case plan.cause != "":
 			plan.donors = append(plan.donors, m)
 		}
-	}
-	if len(plan.donors) > 0 {
-		plan.cause = cmp.Or(plan.cause, farBehind)
 	}
 	return plan, nil
 }
@@ -131,13 +119,6 @@ func (n *Node) markedCause() rebuildCause {
 
 func (o *Options) rebuildsDamage() bool { return o.AutoRebuild && len(o.Join) > 0 }
 
-// coversOthers reports whether a version has all that a store has received from other nodes.
-func coversOthers(have crdt.VersionVector, h *antientropy.History) bool {
-	return !slices.ContainsFunc(h.Runs, func(r antientropy.RunHistory) bool {
-		return r.Node != h.From && !r.Collected && r.Seq > have[r.Origin]
-	})
-}
-
 // rebuild returns when the store is replaced, or when the node may serve with the store that it has.
 func (n *Node) rebuild(ctx context.Context, plan rebuildPlan) (err error) {
 	n.log.Warn("this node loads the state of a peer", "reason", plan.cause)
@@ -152,8 +133,6 @@ func (n *Node) rebuild(ctx context.Context, plan rebuildPlan) (err error) {
 			failures.Log(n.log, slog.LevelWarn, n.options.Now(), "cannot load the state of "+donor.Name, "error", report.OneLine(err))
 		}
 		switch {
-		case plan.cause == farBehind:
-			return nil // a pull has the same result
 		case plan.waiting || len(plan.donors) > 0:
 			answered = time.Now()
 		case plan.cause == damaged && plan.earlier:
@@ -208,10 +187,7 @@ func (n *Node) rebuildFrom(ctx context.Context, donor membership.Member, plan *r
 		return err
 	}
 	n.disk.Watch(n.store)
-	// The donor has all data of a node that was only behind.
-	if plan.cause != farBehind || os.RemoveAll(aside) != nil {
-		n.log.Warn("the store is rebuilt from a peer; delete the old data when you no longer need them", "old_data", aside)
-	}
+	n.log.Warn("the store is rebuilt from a peer; delete the old data when you no longer need them", "old_data", aside)
 	return nil
 }
 

@@ -33,7 +33,7 @@ func stoppedPair(t *testing.T) (a *Node, o Options, id crdt.NodeID) {
 	return a, o, b.ID()
 }
 
-func TestANodeThatIsFarBehindLoadsASnapshot(t *testing.T) {
+func TestARebuildKeepsUnsentWritesAndTheOldStore(t *testing.T) {
 	t.Parallel()
 	a, o, id := stoppedPair(t)
 	for i := range 100 {
@@ -60,7 +60,9 @@ func TestANodeThatIsFarBehindLoadsASnapshot(t *testing.T) {
 
 	var loaded atomic.Bool
 	o.Loading = func(string, int64, bool) { loaded.Store(true) }
-	o.tuning.farBehind = 50
+	if err := setMark(o.DataDir, rebuildMark); err != nil {
+		t.Fatal(err)
+	}
 	b := open(t, o)
 	waitReady(t, b)
 	if !loaded.Load() || b.ID() != id || consumed(t, b, "x") != 2 || consumed(t, b, "agent-99") != 1 {
@@ -69,8 +71,8 @@ func TestANodeThatIsFarBehindLoadsASnapshot(t *testing.T) {
 	if _, found, err := b.replica.Registers.Get(unsent); !found {
 		t.Errorf("the write that only this node had is lost: %v", err)
 	}
-	if left, _ := filepath.Glob(storeDir(o.DataDir) + ".*"); len(left) > 0 {
-		t.Errorf("the rebuild has left %v", left)
+	if left, _ := filepath.Glob(storeDir(o.DataDir) + ".*"); len(left) != 1 {
+		t.Errorf("the rebuild has left %v, want the old store", left)
 	}
 }
 

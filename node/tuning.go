@@ -27,8 +27,7 @@ type tuning struct {
 	flushPatience   time.Duration // after this time, waiting callers get an error
 	drainNotice     time.Duration // a node with peers still answers, while it reports that it is not ready
 	disk            storage.DiskLimits
-	farBehind       uint64 // see minFarBehind
-	gapStorm        int    // gaps within a minute that call for an audit
+	gapStorm        int // gaps within a minute that call for an audit
 
 	// openStore opens the store in a directory.
 	openStore func(dir string, o storage.Options) (*storage.Store, error)
@@ -49,7 +48,6 @@ func (t tuning) withDefaults(drain time.Duration) tuning {
 	orDefault(&t.slowFlush, time.Second)
 	orDefault(&t.stalledFlush, 300*time.Millisecond)
 	orDefault(&t.flushPatience, 5*time.Second)
-	orDefault(&t.farBehind, minFarBehind)
 	orDefault(&t.gapStorm, 100)
 	orDefault(&t.drainNotice, drain/20)
 	if t.openStore == nil {
