@@ -14,7 +14,7 @@ import (
 )
 
 func TestTheStoreBesideEarlierReleases(t *testing.T) {
-	forReleases(t, storeBeside, firstRelease, secondRelease, thirdRelease, fourthRelease, lastRelease)
+	forReleases(t, storeBeside, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, lastRelease)
 }
 
 // An old node keeps the sets and expiries that it does not understand: after its upgrade, it has them without any peer.

@@ -45,7 +45,7 @@ func dwell() time.Duration {
 }
 
 func TestRollingUpgradeUnderLoadForgetsNothing(t *testing.T) {
-	forReleases(t, upgradeUnderLoad, firstRelease, secondRelease, thirdRelease, fourthRelease, lastRelease)
+	forReleases(t, upgradeUnderLoad, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, lastRelease)
 }
 
 func upgradeUnderLoad(t *testing.T, release string) {
@@ -164,6 +164,7 @@ const (
 	secondRelease = "UPGRADE_FROM_SECOND"
 	thirdRelease  = "UPGRADE_FROM_THIRD"
 	fourthRelease = "UPGRADE_FROM_FOURTH"
+	fifthRelease  = "UPGRADE_FROM_FIFTH"
 	lastRelease   = "UPGRADE_FROM_LAST"
 )
 
