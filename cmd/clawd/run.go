@@ -108,7 +108,7 @@ func (f *runFlags) registerTerms(set *pflag.FlagSet, r *launch.Request) {
 	set.StringVar(&f.plan, "plan", "", "`share` of a Claude or ChatGPT subscription to use, such as 80%, or none; budgets then count only real money")
 	set.BoolVar(&r.NoDisplay, "no-display", false, "do not show the budget inside Claude Code and Codex")
 	set.BoolVar(&r.WrapUp, "wrap-up", false, "tell Claude Code to finish its work at 80% and 95% of the budget")
-	set.StringVar(&r.BaseURLs, "base-urls", "", "what variables such as OPENAI_BASE_URL name: real or clawd (default: real for known agents)")
+	set.StringVar(&r.BaseURLs, "base-urls", "", "what variables such as OPENAI_BASE_URL name: real or clawd (default: unchanged for known agents)")
 	set.BoolVar(&r.Exact, "exact", false, "deny calls whose price or upper bound is unknown, instead of assuming a cautious cost")
 }
 

@@ -46,7 +46,8 @@ type Request struct {
 	Exact bool
 	// NoIntercept leaves the HTTPS connections of the program alone, so that only base URLs lead to the sidecar.
 	NoIntercept bool
-	// BaseURLs is what the variables for base URLs name. Default: RealURLs for a known agent, and ClawdURLs for other programs.
+	// BaseURLs is what the variables for base URLs name. By default, a known agent keeps the
+	// user's variables, and other programs get ClawdURLs.
 	BaseURLs string
 	// NoDisplay keeps the budget off the screen of the agent. WrapUp tells the agent when the budget is nearly spent.
 	NoDisplay, WrapUp bool

@@ -1,6 +1,8 @@
 package adapter
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -86,8 +88,8 @@ func TestEnvironmentWithInterception(t *testing.T) {
 			name: "two servers", env: "OPENAI_API_BASE=https://a.test/v1 OPENAI_BASE_URL=https://b.test/v1",
 			want: "OPENAI_API_BASE=" + openAIURL + " OPENAI_BASE_URL=https://b.test/v1",
 		},
-		{name: "Gemini CLI", program: "gemini", want: "GOOGLE_GEMINI_BASE_URL= OPENAI_BASE_URL=https://api.openai.com/v1"},
-		{name: "OpenClaw", program: "openclaw", want: "OPENAI_BASE_URL= OPENAI_API_BASE= ANTHROPIC_BASE_URL=https://api.anthropic.com"},
+		{name: "Gemini CLI", program: "gemini", want: "GOOGLE_GEMINI_BASE_URL= OPENAI_BASE_URL="},
+		{name: "OpenClaw", program: "openclaw", want: "OPENAI_BASE_URL= OPENAI_API_BASE= ANTHROPIC_BASE_URL="},
 		{name: "agent with a gateway", program: "claude", env: "ANTHROPIC_BASE_URL=https://gw.test/x", want: "ANTHROPIC_BASE_URL=https://gw.test/x"},
 		{name: "agent with a local gateway", program: "claude", env: "OPENAI_BASE_URL=http://localhost:4000/v1", want: "OPENAI_BASE_URL=" + openAIURL},
 		{name: "agent with a flag", program: "claude", models: "openai=https://b.test", want: "OPENAI_BASE_URL=" + openAIURL},
@@ -119,6 +121,32 @@ func TestFileThatBypassesTheRunIsNamed(t *testing.T) {
 	dotenv := "OPENAI_BASE_URL=http://localhost:4000 ANTHROPIC_BASE_URL=https://gw.test OLLAMA_HOST=box.test"
 	if got := testWiring(t, "", dotenv, "", true).UnreachableVariables(); !slices.Equal(got, []string{"OPENAI_BASE_URL"}) {
 		t.Errorf("the run warns of %v", got)
+	}
+}
+
+func TestAFileInASubdirectoryKeepsItsDestination(t *testing.T) {
+	for _, tc := range []struct{ dir, url, want string }{
+		{"services/backend", "https://api.deepseek.com/v1", ""},
+		{"backend", "https://api.openai.com/v1", testBase + "openai/v1"},
+		{"node_modules/x", "https://api.deepseek.com/v1", testBase + "openai/v1"},
+	} {
+		project := t.TempDir()
+		dir := filepath.Join(project, tc.dir)
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, ".env"), []byte("OPENAI_BASE_URL="+tc.url), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		w, err := NewProgram([]string{"make"}, nil, project).Wire(Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		listenForTest(t, w)
+		checkVariables(t, w, "OPENAI_BASE_URL="+tc.want)
+		if tc.want == "" {
+			checkVariables(t, w.Nest("INNER"), "OPENAI_BASE_URL=")
+		}
 	}
 }
 

@@ -43,6 +43,10 @@ func (p *Program) Wire(o Options) (*wiring.Wiring, error) {
 	var dotenvs []environ.Variables
 	if !o.NoIntercept {
 		dotenvs = environ.ReadDotenvs(p.dir, p.home(), own)
+		for _, file := range environ.ReadProjectDotenvs(p.dir, p.home(), own) {
+			wiring.DropDefaultURLs(file)
+			dotenvs = append(dotenvs, file)
+		}
 	}
 	w, err := wiring.New(own, dotenvs, o.Models, !o.NoIntercept)
 	if err != nil {
@@ -62,7 +66,14 @@ func (p *Program) Wire(o Options) (*wiring.Wiring, error) {
 }
 
 func (p *Program) chooseBaseURLs(w *wiring.Wiring, choice string) {
-	w.Adapt(p.Name, p.reactsTo, choice == RealURLs || choice == "" && p.isAgent)
+	urls := wiring.ClawdURLs
+	switch {
+	case choice == RealURLs:
+		urls = wiring.RealURLs
+	case choice == "" && p.isAgent:
+		urls = wiring.OwnURLs
+	}
+	w.Adapt(p.Name, p.reactsTo, urls)
 }
 
 // Prepare completes the arguments and the variables of the program, once the run listens.
@@ -85,12 +96,8 @@ func (p *Program) complete(r *run, env environ.Variables) error {
 		return nil
 	}
 	p.NeedsNoModel = p.isAgent && p.has("-v", "-V", "--help", "-h")
-	if names := r.wiring.UnguardedKeys(); len(names) > 0 {
-		p.Hints = append(p.Hints, "a .env file has "+strings.Join(names, " and ")+": if a program that ignores HTTPS_PROXY uses that, "+
-			"and runs in neither Python nor Node.js, pass --base-urls clawd to limit it")
-	}
-	for _, name := range r.wiring.UnreachableVariables() {
-		p.warn("a .env file sets %s to plain HTTP or to this machine, so these calls are not limited: export the variable before clawd run", name)
+	if !r.wiring.IsNested { // The outer run has warned.
+		p.warnOfDotenvs(r.wiring)
 	}
 	err := p.adapter.prepare(p, r)
 	for _, g := range p.gateways {
@@ -99,6 +106,16 @@ func (p *Program) complete(r *run, env environ.Variables) error {
 		}
 	}
 	return err
+}
+
+func (p *Program) warnOfDotenvs(w *wiring.Wiring) {
+	if names := w.UnguardedKeys(); len(names) > 0 {
+		p.Hints = append(p.Hints, "a .env file has "+strings.Join(names, " and ")+": if a program that ignores HTTPS_PROXY uses that, "+
+			"and runs in neither Python nor Node.js, pass --base-urls clawd to limit it")
+	}
+	for _, name := range w.UnreachableVariables() {
+		p.warn("a .env file sets %s to plain HTTP or to this machine, so these calls are not limited: export the variable before clawd run", name)
+	}
 }
 
 // nestedEnvironment returns the variables of a nested run, with the changes that programs have made since the start of its parent.

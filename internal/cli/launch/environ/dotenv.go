@@ -2,6 +2,7 @@ package environ
 
 import (
 	"cmp"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -20,6 +21,58 @@ func ReadDotenvs(dir, home string, environment Variables) []Variables {
 	if home != "" && !slices.Contains(directories, home) {
 		directories = append(directories, home)
 	}
+	return readDotenvsIn(directories, environment)
+}
+
+// The search of a project ends at these bounds, so that a large tree does not delay a start.
+const (
+	maxProjectDirectories = 2000
+	maxDirectoryEntries   = 1000
+)
+
+// dependencyDirectories contain the code of other projects.
+var dependencyDirectories = []string{"node_modules", "vendor", "venv", "site-packages", "__pycache__"}
+
+// ReadProjectDotenvs returns the variables of the files that ReadDotenvs leaves out: those below the
+// working directory, and in the rest of its repository. The home directory is no project.
+func ReadProjectDotenvs(dir, home string, environment Variables) []Variables {
+	top, _ := FindRepository(dir)
+	queue := slices.DeleteFunc(slices.Compact([]string{dir, top}), func(root string) bool {
+		return root == "" || slices.Contains(Ancestors(home), root)
+	})
+	var found []string
+	for i := 0; i < len(queue); i++ {
+		hasDotenv := false
+		for _, entry := range firstEntries(queue[i]) {
+			name := entry.Name()
+			hasDotenv = hasDotenv || slices.Contains(dotenvNames, name)
+			isForeign := strings.HasPrefix(name, ".") || slices.Contains(dependencyDirectories, name)
+			if !entry.IsDir() || isForeign || len(queue) == maxProjectDirectories {
+				continue
+			}
+			if path := filepath.Join(queue[i], name); path != dir {
+				queue = append(queue, path)
+			}
+		}
+		if hasDotenv && !slices.Contains(Ancestors(dir), queue[i]) {
+			found = append(found, queue[i])
+		}
+	}
+	return readDotenvsIn(found, environment)
+}
+
+// firstEntries ignores errors, because the program cannot read such a directory either.
+func firstEntries(dir string) []os.DirEntry {
+	file, err := os.Open(dir)
+	if err != nil {
+		return nil
+	}
+	entries, _ := file.ReadDir(maxDirectoryEntries)
+	_ = file.Close()
+	return entries
+}
+
+func readDotenvsIn(directories []string, environment Variables) []Variables {
 	var files []Variables
 	for _, dir := range directories {
 		for _, name := range dotenvNames {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
+	"github.com/openclaw/clawd/internal/providers"
 	"github.com/openclaw/clawd/sidecar"
 )
 
@@ -28,7 +29,7 @@ type Wiring struct {
 	// See adapt.
 	program  string
 	reactsTo string
-	realURLs bool
+	urls     URLs
 
 	// These are known when the run listens.
 	Addr, ProxyAddr string            // of the sidecar and of the proxy
@@ -54,11 +55,20 @@ func New(own environ.Variables, dotenvs []environ.Variables, models []string, in
 	return w, nil
 }
 
+// URLs says what the variables for base URLs name, for the calls that the proxy can intercept.
+type URLs int
+
+const (
+	ClawdURLs URLs = iota // the sidecar
+	RealURLs              // the providers
+	OwnURLs               // what the user has set; the other variables stay unset
+)
+
 // Adapt chooses the base URLs for a program. reactsTo is an upstream whose base URL must stay unset.
-func (w *Wiring) Adapt(program, reactsTo string, realURLs bool) {
+func (w *Wiring) Adapt(program, reactsTo string, urls URLs) {
 	w.program = program
 	w.reactsTo = reactsTo
-	w.realURLs = realURLs
+	w.urls = urls
 }
 
 // MeterChatGPT intercepts the calls of a ChatGPT login.
@@ -74,7 +84,6 @@ func (w *Wiring) Nest(session string) *Wiring {
 	nested := *w
 	nested.Session = session
 	nested.IsNested = true
-	nested.dotenvs = nil // The outer run has warned of them.
 	return &nested
 }
 
@@ -150,10 +159,11 @@ func (w *Wiring) Environment() environ.Variables {
 			}
 			// Recorded tests expect the real URL, and Claude Code turns features off without it. The URL of Bedrock would fix a region.
 			realURL := cmp.Or(w.Own[name], cmp.Or(u.Target, u.URL)+path)
-			if w.realURLs && !u.Named && u.Name != Bedrock && w.Meters(realURL) {
-				env[name] = realURL
-			} else {
+			needsSidecar := u.Named || u.Name == Bedrock || !w.Meters(realURL)
+			if w.urls == ClawdURLs || needsSidecar {
 				env[name] = w.BaseURL(u.Name) + path
+			} else {
+				env[name] = realURL
 			}
 		}
 	}
@@ -210,6 +220,8 @@ func (w *Wiring) setsBaseURL(u *Upstream, name string) bool {
 		return !reachable || !namesOtherServer
 	case w.reactsTo == u.Name:
 		return false
+	case w.urls == OwnURLs && !u.Named && !u.bypassesProxy():
+		return false // The variable would override a .env file that the agent writes later.
 	case u.Name == Bedrock && !u.Named && w.hasKey(u):
 		// Unlike a signature, an API key does not tell the sidecar the region that the program has chosen, and boto3 refuses to send
 		// it over plain HTTP. Only the AWS SDK for JavaScript needs the base URL, because it ignores proxies.
@@ -222,6 +234,20 @@ func (w *Wiring) setsBaseURL(u *Upstream, name string) bool {
 	inFile := slices.ContainsFunc(w.dotenvs, func(file environ.Variables) bool { return file.First(aliases) != "" })
 	inAlias := u.Target == "" && w.Own.First(aliases) != ""
 	return !inFile && !inAlias
+}
+
+// bypassesProxy reports whether only a base URL leads the usual clients of an upstream to the run.
+func (u *Upstream) bypassesProxy() bool { return u.Local || u.Name == Bedrock }
+
+// DropDefaultURLs removes the variables of a .env file that name a provider's usual address.
+func DropDefaultURLs(file environ.Variables) {
+	for _, p := range providers.All {
+		for name, path := range p.BaseURLs {
+			if strings.TrimRight(file[name], "/") == p.URL+path {
+				delete(file, name)
+			}
+		}
+	}
 }
 
 // hasKey reports whether the environment or a .env file has a key of the upstream.
@@ -248,11 +274,11 @@ func (w *Wiring) UnreachableVariables() []string {
 }
 
 // UnguardedKeys returns the keys in .env files with which a client that ignores the proxy reaches a
-// provider, because the base URLs name the real hosts.
+// provider, because no base URL leads to the sidecar.
 func (w *Wiring) UnguardedKeys() (names []string) {
 	for _, u := range w.Upstreams {
 		for _, file := range w.dotenvs {
-			if name := file.First(u.KeyVariables); w.realURLs && len(u.BaseURLs) > 0 && name != "" && w.Own[name] == "" {
+			if name := file.First(u.KeyVariables); w.urls != ClawdURLs && len(u.BaseURLs) > 0 && name != "" && w.Own[name] == "" {
 				names = append(names, name)
 				break
 			}
