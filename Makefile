@@ -455,15 +455,15 @@ bench: build ## Real load on clawd and other servers, an hour; BENCHARGS="-only 
 
 soak: build ## Three nodes under steady load for DURATION (30m); fails if memory, descriptors, disk usage or latency grow
 	@tools/need.sh wrk=wrk
-	@$(GO) run ./bench/run -only soak -soak $(if $(filter file,$(origin DURATION)),30m,$(DURATION)) $(BENCHARGS)
+	@$(GO) run ./bench/run -goals -only soak -soak $(if $(filter file,$(origin DURATION)),30m,$(DURATION)) $(BENCHARGS)
 
 bench-neighbour: build ## Effect of a tenant at 50 times its quota on another one; fails above 20 % of p99; updates docs/internals/security-tests.md
-	@$(GO) run ./bench/run -only neighbour -write $(BENCHARGS)
+	@$(GO) run ./bench/run -goals -only neighbour -write $(BENCHARGS)
 	@$(GO) test -short -run '^$$' -bench NeighbourAtEachLimit -benchtime 3x -timeout 20m $(MODULE)/test/abuse
 
 scale: build ## A million agents on one node: memory, speed, restart; fails when a goal is missed. SCALEARGS="-many 10000000" only prints
 	@tools/need.sh wrk=wrk
-	@$(GO) run ./bench/run -only agents $(SCALEARGS)
+	@$(GO) run ./bench/run -goals -only agents $(SCALEARGS)
 
 BENCHSTAT_VERSION := v0.0.0-20260908200009-22c9c6c9d4da
 

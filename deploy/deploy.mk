@@ -52,7 +52,7 @@ CAPACITYARGS ?=
 .PHONY: capacity
 capacity: build ## Capacity of nodes with the resources of a t3.medium, next to no-op servers; CAPACITYARGS=-write updates docs/internals/performance.md (root, cgroup v1)
 	@tools/need.sh wrk=wrk
-	@$(GO) run ./bench/run -only capacity $(CAPACITYARGS)
+	@$(GO) run ./bench/run -goals -only capacity $(CAPACITYARGS)
 
 .PHONY: cost
 cost: ## Update docs/operate/cost.md and clawd cost from the results of make bench and make bench-surge

@@ -75,6 +75,7 @@ type options struct {
 	ratelimit   string
 	soak        time.Duration
 	write       bool
+	goals       bool
 	page        string
 	readme      string
 	results     string
@@ -134,8 +135,9 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) (done []s
 		s.Name, s.Machine, s.Took = p.name, machine, time.Since(began).Round(time.Second).String()
 		s.Flags = o.method + s.Flags
 		done = append(done, s)
-		fmt.Fprintf(stdout, "## %s\n\n%s\n\n%s", p.name, s.markdown(), goalTable(s.Goals))
-		if slices.Contains(o.only, p.name) {
+		fmt.Fprintf(stdout, "## %s\n\n%s\n\n", p.name, s.markdown())
+		if o.goals {
+			fmt.Fprint(stdout, goalTable(s.Goals))
 			failed = errors.Join(failed, s.missed())
 		}
 	}
@@ -165,6 +167,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	flags.StringVar(&o.before, "before", "", "the `binary` that the parts versions and usage compare with")
 	flags.StringVar(&o.ratelimit, "ratelimit", "", "the `binary` of envoyproxy/ratelimit that the part envoy compares with")
 	flags.DurationVar(&o.soak, "soak", 30*time.Minute, "length of -only soak")
+	flags.BoolVar(&o.goals, "goals", false, "print the project's goals, and fail if one is missed")
 	flags.BoolVar(&o.write, "write", false, "update the page, its plots and the results file")
 	flags.StringVar(&o.page, "page", "docs/internals/performance.md", "`page` that holds the tables")
 	flags.StringVar(&o.readme, "readme", "README.md", "`page` that tells the most important of them")

@@ -1,8 +1,11 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,17 +45,29 @@ func (s *Service) prepareStrict(ctx context.Context, p *ratelimit.Policy) error 
 		if s.replica.Rights.Suspended() {
 			return fmt.Errorf("%w: %s", api.ErrUnavailable, suspendedText)
 		}
-		if len(missing) == 0 {
-			return fmt.Errorf("%w: a strict limit needs the agreement of all members, and this node does not reach a majority of them",
-				api.ErrConflict)
-		}
-		names := make([]string, len(missing))
-		for i, id := range missing {
-			names[i] = id.String()
-		}
-		return fmt.Errorf("%w: a strict limit needs the agreement of all members, and these have not answered: %s; "+
-			"start or upgrade them, or remove them with clawd members forget", api.ErrConflict, strings.Join(names, ", "))
+		return s.missingAgreement(missing)
 	}
+}
+
+// missingAgreement names the members that block a strict limit. Without a majority, the node has
+// asked nobody, so the silent members count as missing.
+func (s *Service) missingAgreement(missing []crdt.NodeID) error {
+	const need = "a strict limit needs the agreement of all members"
+	names := make(map[crdt.NodeID]string)
+	for _, id := range missing {
+		names[id] = id.String()
+	}
+	for _, m := range s.replica.Peers.Members(s.Now()) {
+		isSilent := len(missing) == 0 && !m.Self && (m.Stopped || !s.Recent(&m))
+		if isSilent || names[m.Node] != "" {
+			names[m.Node] = cmp.Or(m.Name, m.Node.String())
+		}
+	}
+	if len(names) == 0 {
+		return fmt.Errorf("%w: %s, and this node does not reach a majority of them: see clawd members", api.ErrConflict, need)
+	}
+	return fmt.Errorf("%w: %s, and these have not answered: %s; start or upgrade them, or remove each with clawd members forget NAME",
+		api.ErrConflict, need, strings.Join(slices.Sorted(maps.Values(names)), ", "))
 }
 
 const suspendedText = "this node has no rights to strict limits, because its data directory was copied or restored from a backup"

@@ -1,6 +1,7 @@
 // Package docs runs the documentation. A fenced block marked "console" in README.md or under docs/ is a session that a
 // reader can type. The tests type it on real nodes and compare the output with the page. The README runs in a clean copy of
-// the repository. All other pages run in an empty directory, with clawd on the PATH.
+// the repository, and some guides follow it there.
+// All other pages run in an empty directory, with clawd on the PATH.
 //
 // A block may contain:
 //

@@ -4,6 +4,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -59,8 +61,8 @@ func TestPagesDoWhatTheyShow(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		typed += len(all)
-		if len(all) == 0 {
-			continue // no commands
+		if len(all) == 0 || slices.Contains(afterReadme, name) {
+			continue
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -92,5 +94,36 @@ func typePage(t *testing.T, name string, all []step) {
 	}
 	if err := s.run(t.Context(), all); err != nil {
 		t.Fatalf("%s: %v", name, err)
+	}
+	if name == "README.md" {
+		typeGuidesAfterReadme(t, s)
+	}
+}
+
+// afterReadme are the guides that run in the README's directory, one after the other. All but the
+// last one leave the data of two nodes behind.
+var afterReadme = []string{"docs/guide/start.md", "docs/guide/store.md", "docs/guide/merge.md", "docs/guide/budgets.md"}
+
+// cleanup matches the command with which a page tells its reader to delete its data.
+var cleanup = regexp.MustCompile("`(rm -rf [a-z -]+)`")
+
+func typeGuidesAfterReadme(t *testing.T, s *session) {
+	previous := "README.md"
+	for _, name := range afterReadme {
+		if err := s.stop(); err != nil {
+			t.Fatal(err)
+		}
+		s.nodes = nil
+		all, err := steps(read(t, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found := cleanup.FindStringSubmatch(read(t, previous)); found != nil {
+			all = slices.Insert(all, 0, step{command: found[1]})
+		}
+		if err := s.run(t.Context(), all); err != nil {
+			t.Fatalf("%s after %s: %v", name, previous, err)
+		}
+		previous = name
 	}
 }
