@@ -18,9 +18,11 @@ import (
 //	m/donor                   node whose state was imported
 //	m/commit                  number of the latest commit (see memtableFilter)
 //	m/collected/ <run>        ended run whose rows were collected
+//	m/timed                   run for which the timers are complete
 //	o/ <run>                  descriptor of a run
 //	r/ <escaped register key> register
 //	s/ <run> <seq>            by-seq index
+//	t/ <queue> <time> <key>   timer of a register
 //	v/ <run>                  version vector entry of a run
 //
 // Numbers have eight bytes, big endian. In an escaped key, each 0x00 is written as 0x00 0xff,
@@ -35,12 +37,14 @@ const (
 	registerSpace  = "r/"
 	indexSpace     = "s/"
 	journalSpace   = "j/"
+	timerSpace     = "t/"
 	vectorSpace    = "v/"
 
 	selfKey        = metaSpace + "self"
 	currentRunKey  = metaSpace + "run"
 	donorKey       = metaSpace + "donor"
 	commitKey      = metaSpace + "commit"
+	timedKey       = metaSpace + "timed"
 	collectedSpace = metaSpace + "collected/"
 )
 
@@ -120,6 +124,22 @@ const (
 func appendIndexKey(b []byte, origin crdt.Origin, seq uint64) []byte {
 	b = appendNumberedKey(b, indexSpace, uint64(origin))
 	return binary.BigEndian.AppendUint64(b, seq)
+}
+
+const timerPrefixLen = len(timerSpace) + 1 + 8
+
+func appendTimerKey(b []byte, t Timer) []byte {
+	b = append(append(b, timerSpace...), t.Queue)
+	b = binary.BigEndian.AppendUint64(b, uint64(max(t.At, 0)))
+	return append(b, t.Key...)
+}
+
+func parseTimerKey(key []byte) (t Timer, ok bool) {
+	if len(key) <= timerPrefixLen {
+		return t, false
+	}
+	at := binary.BigEndian.Uint64(key[len(timerSpace)+1:])
+	return Timer{Queue: key[len(timerSpace)], At: int64(at), Key: string(key[timerPrefixLen:])}, true
 }
 
 // trailingNumber reads the big-endian number at the end of a key of the given length.

@@ -13,6 +13,7 @@ import (
 type Store struct {
 	Queries
 	engine Engine
+	low    atomic.Bool
 	full   atomic.Bool
 	failed atomic.Pointer[error]
 
@@ -93,7 +94,7 @@ func (s *Store) apply(b *Batch, sync bool) error {
 // first commit.
 func (s *Store) OnWritten(stride int64, fn func()) { s.stride, s.onWritten = stride, fn }
 
-// CommitSmaller is Commit for a batch that only replaces values by smaller ones. It also works
+// CommitSmaller is Commit for a batch that frees space, or prepares that. It also works
 // when the disk is full. It does not wait for the disk: a crash may restore the old values.
 func (s *Store) CommitSmaller(b *Batch) error {
 	if err := s.Err(); err != nil || b.Len() == 0 {
@@ -136,7 +137,7 @@ func (s *Store) Reclaim(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, space := range []string{registerSpace, cellSpace + string(rune(crdt.KindCounter)), indexSpace} {
+	for _, space := range []string{registerSpace, cellSpace + string(rune(crdt.KindCounter)), indexSpace, timerSpace} {
 		if err := r.reclaim(ctx, []byte(space), prefixEnd([]byte(space))); err != nil {
 			return err
 		}
@@ -170,6 +171,12 @@ func (s *Store) Err() error {
 // after a failed write of its log, so it must never reach the end of the disk. The owner calls
 // SetFull when the disk level changes to or from DiskCritical.
 func (s *Store) SetFull(full bool) { s.full.Store(full) }
+
+// SetLow tells the store whether its disk is running out of space.
+func (s *Store) SetLow(low bool) { s.low.Store(low) }
+
+// Low reports whether the disk is running out of space, or is full.
+func (s *Store) Low() bool { return s.low.Load() || s.Full() }
 
 // Full returns the value set by SetFull.
 func (s *Store) Full() bool { return s.full.Load() }

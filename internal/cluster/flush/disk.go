@@ -85,6 +85,7 @@ func (d *Disk) check(store *storage.Store) {
 	case storage.DiskCritical:
 		critical = share + "; changes are kept in memory only"
 	}
+	store.SetLow(state.Level == storage.DiskLow)
 	store.SetFull(state.Level == storage.DiskCritical)
 	d.Health.Note(health.ReasonDisk, low)
 	d.Health.Degrade(health.ReasonDisk, critical)

@@ -26,6 +26,7 @@ type write struct {
 	reg     crdt.Register
 	own     bool // written or republished here: gets a seq of this run
 	changed bool // the value is new, not only its place in the index
+	timed   bool // the value gets a timer, if it has an expiry
 	drop    bool // collected: to be deleted on disk
 	// fresh reports that the disk has nothing under the key, so a flush need not look for its former place in the index.
 	fresh bool
@@ -33,11 +34,14 @@ type write struct {
 	former place
 }
 
-// place is an entry of the by-sequence index. The zero value is none.
+// place is where the index by sequence and the timers list a register. The zero value is none.
 type place struct {
-	Origin crdt.Origin
-	Seq    uint64
+	Origin    crdt.Origin
+	Seq       uint64
+	ExpiresAt int64
 }
+
+func placeOf(reg *crdt.Register) place { return place{reg.Origin, reg.Seq, reg.ExpiresAt} }
 
 // bytes is about what the write takes in memory.
 func (w *write) bytes() int { return 256 + len(w.key) + len(w.reg.Value) }
@@ -90,6 +94,7 @@ func (b *buffer) stage(next *write, run crdt.Origin) {
 	defer b.mu.Unlock()
 	if w := b.pending[next.key]; w != nil {
 		next.changed = next.changed || w.changed
+		next.timed = next.timed || w.timed
 		next.own = next.own || w.own && next.reg.Origin == run
 		next.fresh, next.former = w.fresh, w.former
 	} else if !next.fresh && next.former == (place{}) {
@@ -104,10 +109,10 @@ func (b *buffer) storedPlace(key string) place {
 		if w.drop {
 			return place{}
 		}
-		return place{w.reg.Origin, w.reg.Seq}
+		return placeOf(&w.reg)
 	}
 	if e := b.cache.entries[key]; e != nil && e.found {
-		return place{e.reg.Origin, e.reg.Seq}
+		return placeOf(&e.reg)
 	}
 	return place{}
 }

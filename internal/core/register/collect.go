@@ -7,17 +7,19 @@ import (
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// Registers have no index by expiry, so walks over their keys find those that can be deleted. Claims and holds end as fast as
+// Walks over the keys find the registers that can be deleted. Claims and holds end as fast as
 // clients create them. A walk therefore keeps pace in two ways: it examines at least as many registers as were written, and it
 // continues while it finds much garbage, as Redis does for expired keys.
 const (
-	walkBatch    = 250    // registers per step; the state lock is held while its garbage is deleted
-	walkPerRound = 1000   // registers that each walk examines in a round, beyond those that were written
-	walkToFill   = 20_000 // the same for the walk that fills an incomplete expiry queue
-	maxWalkSteps = 4000   // per round, so that a large backlog does not delay the other walks
+	walkBatch    = 250  // registers per step; the state lock is held while its garbage is deleted
+	walkPerRound = 1000 // registers that each walk examines in a round, beyond those that were written
+	maxWalkSteps = 4000 // per round, so that a large backlog does not delay the other walks
 	// muchGarbage is the number of deletions per step above which a walk continues.
 	muchGarbage = walkBatch / 4
 )
+
+// walkCost is the number of registers for which one counts, so that walks are bounded in bytes, too.
+func walkCost(reg *crdt.Register) int { return 1 + len(reg.Value)/4096 }
 
 // Members is what collection and expiry need to know of the cluster.
 type Members interface {
@@ -38,10 +40,14 @@ type walk struct {
 	steps int // steps left in the present round
 	// seen is what the walk has left since it began, and last what the walk before it left.
 	seen, last census
+	hasEnded   bool // at least once
 }
 
 // census counts the tombstones that a walk leaves on the disk.
-type census struct{ tombstones, bytes int64 }
+type census struct {
+	tombstones, bytes int64
+	keyBytes          int64 // of all registers of crdt.SpaceKV
+}
 
 // storedOverhead is about what a register and its entry in the index take on the disk, besides its two keys and its content.
 const storedOverhead = 64
@@ -50,8 +56,11 @@ func storedBytes(key string, reg *crdt.Register) int {
 	return storedOverhead + 2*len(key) + len(reg.Value) + len(reg.Meta)
 }
 
-// count adds a register n times, if it is a tombstone.
+// count adds a register n times.
 func (c *census) count(key string, reg *crdt.Register, n int64) {
+	if key[0] == crdt.SpaceKV {
+		c.keyBytes += n * int64(storedBytes(key, reg))
+	}
 	if reg.Deleted {
 		c.tombstones += n
 		c.bytes += n * int64(storedBytes(key, reg))
@@ -60,6 +69,10 @@ func (c *census) count(key string, reg *crdt.Register, n int64) {
 
 // endCensus publishes the figures of a walk that has ended.
 func (s *Store) endCensus(_ commit.Tx, w *walk) {
+	if w.space == 0 && !w.hasEnded { // finds the space that earlier processes have freed
+		s.node.Store.NoteLive(string(crdt.SpaceKV), w.seen.keyBytes)
+	}
+	w.hasEnded = true
 	s.tombstones.Add(w.seen.tombstones - w.last.tombstones)
 	s.tombstoneBytes.Add(w.seen.bytes - w.last.bytes)
 	w.last, w.seen = w.seen, census{}
@@ -85,7 +98,7 @@ func (s *Store) nextWalk(commit.Tx) *walk {
 	return nil
 }
 
-// Collect takes one step of a round: it deletes tombstones that are old enough and known to every member, finds expired values,
+// Collect takes one step of a round: it deletes tombstones that are old enough and known to every member,
 // and lets the spaces examine their registers. more reports that the round has further steps; the next call after the last one
 // begins a new round. It has one caller at a time.
 func (s *Store) Collect(now crdt.Instant, members Members) (more bool, err error) {
@@ -93,7 +106,7 @@ func (s *Store) Collect(now crdt.Instant, members Members) (more bool, err error
 	if s.nextWalk(tx) == nil {
 		s.beginRound(tx)
 	}
-	st := step{walk: s.nextWalk(tx), now: now, expiry: members.ExpiryTime(tx), heard: members.HeardAll(tx)}
+	st := step{walk: s.nextWalk(tx), now: now, expiry: members.ExpiryTime(tx)}
 	tx.End()
 	if err := s.read(&st); err != nil {
 		return false, err
@@ -126,9 +139,6 @@ func (s *Store) beginRound(tx commit.Tx) {
 		w.steps = maxWalkSteps
 		w.owed += walkPerRound
 	}
-	if s.expiring.incomplete {
-		s.walks[0].owed += walkToFill
-	}
 	for _, space := range s.order {
 		if space.Round != nil {
 			space.Round(tx)
@@ -141,9 +151,7 @@ type step struct {
 	walk     *walk
 	now      crdt.Instant
 	expiry   int64
-	heard    int64    // see Members.HeardAll
-	ended    bool     // the walk begins again
-	expired  []string // keys of values that become tombstones
+	ended    bool // the walk begins again
 	outdated []foundRegister
 	young    []foundRegister         // tombstones that Space.Ending may end
 	actions  []func(commit.Tx) error // the results of Space.Examine
@@ -171,7 +179,7 @@ func (s *Store) read(st *step) error {
 			}
 			w.from = key + "\x00"
 			s.examine(st, key, reg)
-			left--
+			left -= walkCost(&reg)
 			return left > 0
 		})
 		if err != nil {
@@ -197,10 +205,7 @@ func (s *Store) examine(st *step, key string, reg crdt.Register) {
 	}
 	wall = min(wall, s.provenFor(st.now, &reg))
 	switch {
-	case s.isExpiredValue(st.expiry, key, &reg):
-		if reg.ExpiresAt <= wall && !s.lingers(st.expiry, st.heard, key, &reg) {
-			st.expired = append(st.expired, key)
-		}
+	case s.isExpiredValue(st.expiry, key, &reg): // its timer makes a tombstone of it first
 	case space.Ending != nil && reg.Deleted && reg.ExpiresAt < wall:
 		reg.Value = bytes.Clone(reg.Value)
 		st.young = append(st.young, foundRegister{key, reg})
@@ -212,12 +217,6 @@ func (s *Store) examine(st *step, key string, reg crdt.Register) {
 
 // finishStep acts on what a step has found.
 func (s *Store) finishStep(tx commit.Tx, st *step, members Members) error {
-	for _, key := range st.expired {
-		s.expiring.add(st.expiry, key)
-	}
-	if st.ended && st.walk.space == 0 {
-		s.expiring.walked()
-	}
 	for _, f := range st.outdated {
 		k, err := crdt.ParseRegisterKey(f.key)
 		if err != nil || !s.spaceOf(f.key).Collect(tx, k, f.reg) || !members.AllHave(tx, f.reg.Origin, f.reg.Seq) {
@@ -291,7 +290,7 @@ func (s *Store) Drop(_ commit.Tx, key string, seen crdt.Register) error {
 	s.buffer.mu.Lock()
 	defer s.buffer.mu.Unlock()
 	if _, busy := s.buffer.get(key); !busy {
-		s.buffer.put(&write{key: key, reg: seen, drop: true, former: place{seen.Origin, seen.Seq}})
+		s.buffer.put(&write{key: key, reg: seen, drop: true, former: placeOf(&seen)})
 		s.dropped++
 	}
 	return nil

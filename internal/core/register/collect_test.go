@@ -63,12 +63,8 @@ func TestWalkPausesWithoutGarbage(t *testing.T) {
 	w := NewWorld(t, 1, PerHour(100))
 	a := w.Nodes[0]
 	billMany(a, "live", 5*register.WalkPerRound)
-	a.Registers.ForgetExpiring()
 	collectRound(a)
 	if steps, most := collectRound(a), a.Registers.Walks()+register.WalkPerRound/register.WalkBatch; steps > most {
 		t.Errorf("%d steps in a round without writes, want at most %d", steps, most)
-	}
-	if !a.Registers.KnowsAllExpiring() {
-		t.Error("the claims delay the search for expiring values")
 	}
 }

@@ -1,8 +1,6 @@
 package register
 
 import (
-	"container/heap"
-
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/storage"
@@ -13,64 +11,12 @@ import (
 // still wins. The bytes of the value leave the disk. The tombstone gets a new place in the
 // index, like every other change, so that a watch that resumes receives the deletion.
 
-// expiryQueue has the keys whose values will expire, the next one first. A key may be in it
-// several times, and may have another value by then. The state lock guards it.
-type expiryQueue struct {
-	keys       expiryHeap
-	incomplete bool // keys are missing, which the walk over all registers finds
-	dropped    bool // the queue was full at some time since that walk began
-}
-
-// maxExpiring bounds the memory of the queue, some 100 bytes a key.
-const maxExpiring = 1 << 18
-
-type expiringKey struct {
-	at  int64 // unix ms
-	key string
-}
-
-type expiryHeap []expiringKey
-
-func (h expiryHeap) Len() int { return len(h) }
-
-func (h expiryHeap) Less(i, j int) bool { return h[i].at < h[j].at }
-
-func (h expiryHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-
-func (h *expiryHeap) Push(x any) { *h = append(*h, x.(expiringKey)) }
-
-func (h *expiryHeap) Pop() any {
-	last := len(*h) - 1
-	x := (*h)[last]
-	(*h)[last] = expiringKey{}
-	*h = (*h)[:last]
-	return x
-}
-
-func (q *expiryQueue) add(at int64, key string) {
-	if len(q.keys) >= maxExpiring {
-		q.incomplete, q.dropped = true, true
-		return
-	}
-	heap.Push(&q.keys, expiringKey{at, key})
-}
-
-// due removes the next key if its time has come.
-func (q *expiryQueue) due(wall int64) (key string, found bool) {
-	if len(q.keys) == 0 || q.keys[0].at > wall {
-		return "", false
-	}
-	return heap.Pop(&q.keys).(expiringKey).key, true
-}
-
-// walked ends a walk over all registers.
-func (q *expiryQueue) walked() { q.incomplete, q.dropped = q.dropped, false }
-
-// expiryBatch is the number of values that expire per lock acquisition, maxExpiriesPerTick per
-// call of Tick.
 const (
-	expiryBatch        = 64
-	maxExpiriesPerTick = 20_000
+	expiryBatch = 256 // timers that are read at a time
+	// expiriesPerTick bounds one call of Expire, beyond the number of new timers.
+	expiriesPerTick = 20_000
+	// maxFired bounds the fired timers that wait for a flush.
+	maxFired = 1 << 18
 )
 
 // tombstoneOf returns the tombstone of an expired value, with the same place in the index.
@@ -81,106 +27,75 @@ func tombstoneOf(reg crdt.Register) crdt.Register {
 	return reg
 }
 
-// Expire turns values that have expired into tombstones. Call it about once a second.
-func (s *Store) Expire(now crdt.Instant, members Members) {
-	if err := s.requeue(now); err != nil {
-		s.node.Store.Fail(err)
-	}
-	for n := 0; n < maxExpiriesPerTick; n += expiryBatch {
-		if !s.expireBatch(now, members) {
-			return
-		}
-	}
-}
+// deadlines are the times up to which the timers of each queue are due.
+type deadlines [queues]int64
 
-// The bounds of one call of requeue.
-const (
-	requeueRegisters = 20_000
-	requeueBytes     = 128 << 20
-)
-
-// requeueing is how far requeue has come.
-type requeueing struct {
-	space int // index in Store.order
-	from  string
-	live  int64 // bytes of the registers of the space so far
-}
-
-// requeue takes one step of the scan that queues the values of earlier runs. It also finds the space that those runs have freed.
-func (s *Store) requeue(now crdt.Instant) error {
-	r := &s.requeued
-	for r.space < len(s.order) && s.order[r.space].Expire == nil {
-		r.space++
-	}
-	if r.space == len(s.order) {
-		return nil
-	}
-	var found []expiringKey
-	registers := 0
-	bytes := 0
-	ended := true
-	err := s.node.Store.PeekRegisters(string(s.order[r.space].ID), r.from, func(key string, reg crdt.Register) bool {
-		if reg.ExpiresAt != 0 && !reg.Deleted {
-			found = append(found, expiringKey{at: reg.ExpiresAt, key: key})
-		}
-		r.from = key
-		r.live += int64(storedBytes(key, &reg))
-		registers = registers + 1
-		bytes = bytes + len(reg.Value)
-		ended = registers < requeueRegisters && bytes < requeueBytes
-		return ended
-	})
-	if ended && err == nil {
-		s.node.Store.NoteLive(string(s.order[r.space].ID), r.live)
-	}
-	if ended {
-		*r = requeueing{space: r.space + 1}
-	}
-	defer s.node.Begin(now).End()
-	for _, k := range found {
-		s.expiring.add(k.at, k.key)
-	}
-	return err
-}
-
-func (s *Store) expireBatch(now crdt.Instant, members Members) (more bool) {
+func (s *Store) deadlines(now crdt.Instant, members Members) deadlines {
 	tx := s.node.Begin(now)
 	defer tx.End()
-	var smaller storage.Batch
-	wall, heard := members.ExpiryTime(tx), members.HeardAll(tx)
-	more = true
-	for range expiryBatch {
-		key, found := s.expiring.due(wall)
-		if !found {
-			key, found = s.lingering.due(s.FinalTime(wall, heard))
-		}
-		if !found {
-			more = false
-			break
-		}
-		if err := s.expireValue(tx, wall, heard, key, &smaller); err != nil {
-			s.node.Store.Fail(err)
-			return false
-		}
+	wall := members.ExpiryTime(tx)
+	proven := min(wall, now.Proven())
+	if s.node.Store.Low() { // live data need the space more than values that have probably expired
+		proven = wall
 	}
-	if err := s.node.Store.CommitSmaller(&smaller); err != nil {
-		return false // the store has failed, which the next flush reports
-	}
-	return more
+	return deadlines{expiring: wall, lingering: s.FinalTime(wall, members.HeardAll(tx)), unproven: proven}
 }
 
-// expireValue stages the tombstone of one value. While the disk is full, the store refuses flushes, so the tombstone is also in a
-// batch that only frees space.
-func (s *Store) expireValue(tx commit.Tx, wall, heard int64, key string, smaller *storage.Batch) error {
+// Expire turns values that have expired into tombstones. Call it about once a second.
+func (s *Store) Expire(now crdt.Instant, members Members) {
+	err := s.continueBackfill()
+	due := s.deadlines(now, members)
+	budget := expiriesPerTick + s.cursors.takeAdded()
+	for queue := range byte(queues) {
+		more := true
+		for fired := 0; more && err == nil && fired < budget; fired += expiryBatch {
+			more, err = s.expireBatch(now, queue, due)
+		}
+	}
+	if err != nil {
+		s.node.Store.Fail(err)
+	}
+}
+
+func (s *Store) expireBatch(now crdt.Instant, queue byte, due deadlines) (more bool, err error) {
+	timers, err := s.cursors.takeDue(s.node.Store, queue, due[queue])
+	if err != nil {
+		return false, err
+	}
+	for i, t := range timers {
+		if fired, err := s.fire(now, t, due); !fired || err != nil {
+			s.cursors.include(timers[i : i+1])
+			return false, err
+		}
+	}
+	return len(timers) == expiryBatch, nil
+}
+
+// fire handles one timer, unless too much waits for the disk.
+func (s *Store) fire(now crdt.Instant, t storage.Timer, due deadlines) (fired bool, err error) {
+	tx := s.node.Begin(now)
+	defer tx.End()
+	delaysWrites := s.Crowded() && !s.node.Store.Full()
+	if delaysWrites || len(s.timers.fired) >= maxFired {
+		return false, nil
+	}
+	s.timers.fired = append(s.timers.fired, t)
+	return true, s.expireValue(tx, t, due)
+}
+
+// expireValue stages the tombstone of one value. While the disk is full, the store refuses flushes,
+// so the tombstone is also in a batch that only frees space.
+func (s *Store) expireValue(tx commit.Tx, t storage.Timer, due deadlines) error {
+	key := t.Key
 	reg, found, err := s.Get(key)
-	if err != nil || !found || !s.isExpiredValue(wall, key, &reg) {
+	if err != nil || !found || !s.isExpiredValue(due[expiring], key, &reg) {
 		return err
 	}
-	if reg.ExpiresAt > s.provenFor(tx.Now, &reg) {
-		return nil // the clock may be wrong; the walk over all registers finds the value again
-	}
-	if s.lingers(wall, heard, key, &reg) {
-		s.linger(wall, key, reg)
+	if queue, waits := s.waitsIn(tx.Now, due, key, &reg); waits {
+		s.setTimer(tx, queue, reg.ExpiresAt, key)
+		if t.Queue == expiring {
+			s.announce(tx, due[expiring], key, reg)
+		}
 		return nil
 	}
 	k, err := crdt.ParseRegisterKey(key)
@@ -194,13 +109,15 @@ func (s *Store) expireValue(tx commit.Tx, wall, heard int64, key string, smaller
 	s.node.Store.NoteFreed(len(reg.Value))
 	w := s.repeated(key, tombstoneOf(reg))
 	if s.node.Store.Full() && !s.buffer.has(key) { // else a flush may be writing a newer one
+		var smaller storage.Batch
 		smaller.PutRegister(key, tombstoneOf(reg))
+		err = s.node.Store.CommitSmaller(&smaller)
 	}
 	s.stage(tx, w)
 	if changed {
 		s.showToWatchers(w)
 	}
-	return nil
+	return err
 }
 
 // NoteJump takes the wall time at which the last jump of the clock has ended.
@@ -219,24 +136,26 @@ func (s *Store) provenFor(now crdt.Instant, reg *crdt.Register) int64 {
 // usualLingering is how long, in ms, a value lingers at most while all members are in contact.
 const usualLingering = 5000
 
-// linger keeps an expired value for later, and tells watchers at once. Its tombstone will have a new place in the index. If that takes
-// long, the value gets one, too.
-func (s *Store) linger(wall int64, key string, reg crdt.Register) {
+// announce tells watchers of an expired value that stays for now. Its tombstone will have a new
+// place in the index. If that takes long, the value gets one, too.
+func (s *Store) announce(tx commit.Tx, wall int64, key string, reg crdt.Register) {
 	w := &write{key: key, reg: reg}
 	if late := reg.ExpiresAt + usualLingering; wall < late {
-		s.expiring.add(late, key)
+		s.setTimer(tx, expiring, late, key)
 	} else {
 		w = s.repeated(key, reg)
 	}
-	s.lingering.add(reg.ExpiresAt, key)
 	w.changed = true
 	s.buffer.stage(w, s.node.Run)
 }
 
-// lingers reports whether an expired value cannot become a tombstone yet.
-func (s *Store) lingers(wall, heard int64, key string, reg *crdt.Register) bool {
+// waitsIn returns the queue of an expired value that cannot become a tombstone yet.
+func (s *Store) waitsIn(now crdt.Instant, due deadlines, key string, reg *crdt.Register) (queue byte, waits bool) {
+	if reg.ExpiresAt > max(due[unproven], s.provenFor(now, reg)) {
+		return unproven, true
+	}
 	lingers := s.spaceOf(key).Lingers
-	return lingers != nil && lingers(*reg) && reg.ExpiresAt > s.FinalTime(wall, heard)
+	return lingering, lingers != nil && lingers(*reg) && reg.ExpiresAt > due[lingering]
 }
 
 // FinalTime returns the latest expiry that no member can have extended without this node knowing it. heard is the result of

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/register"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
+	"github.com/openclaw/clawd/storage"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
 
@@ -106,28 +108,91 @@ func TestValuesExpireAfterARestart(t *testing.T) {
 	}
 }
 
-// When more values expire than the queue holds, the walk over all
-// registers finds them.
-func TestWalkFindsExpiredValuesMissingInTheQueue(t *testing.T) {
+func timers(h *Host) (count int) {
+	h.World.T.Helper()
+	if err := h.Node.Store.Timers(storage.Timer{}, math.MaxInt64, func(storage.Timer) bool { count++; return true }); err != nil {
+		h.World.T.Fatal(err)
+	}
+	return count
+}
+
+func TestSlidingSessionsKeepNoValueFromExpiring(t *testing.T) {
 	w := NewWorld(t, 1, PerHour(1000))
 	a := w.Nodes[0]
-	const keys = 3000
-	for i := range keys {
+	const sessions = 100
+	for i := range 270_000 {
+		a.PutFor(fmt.Sprint("session", i%sessions), "", 24*time.Hour)
+		if i%10_000 == 0 {
+			a.Flush()
+			w.Pass(time.Second)
+		}
+	}
+	for i := range 3000 {
 		a.PutFor(fmt.Sprint("k", i), "v", time.Minute)
 	}
 	a.Flush()
-	a.Registers.ForgetExpiring()
 	w.Pass(time.Minute)
-	if _, err := a.Collect(w.Now, 0); err != nil {
-		t.Fatal(err)
-	}
 	a.Tick(w.Now)
 	a.Flush()
-	if n := valueBytes(a); n != 0 {
-		t.Errorf("%d of %d values are left", n, keys)
+	if valueBytes(a) != 0 || timers(a) != sessions {
+		t.Errorf("%d values and %d timers are left, want 0 and %d", valueBytes(a), timers(a), sessions)
 	}
-	if !a.Registers.KnowsAllExpiring() {
-		t.Error("the walk never ends")
+}
+
+// An earlier release writes no timers, also between two starts of this one.
+func TestValuesOfAnEarlierReleaseExpire(t *testing.T) {
+	w := NewWorld(t, 1, PerHour(1000))
+	a := w.Nodes[0]
+	var b storage.Batch
+	for i := range 30_000 {
+		key := fmt.Sprint("k", i)
+		a.PutFor(key, "v", time.Minute)
+		b.DeleteTimer(storage.Timer{At: w.Now.Wall + 60_000, Key: keyvalue.Key("default", key).Encode()})
+	}
+	a.Flush()
+	b.PutCurrentRun(crdt.Run{Origin: 4711, Node: a.Node.ID})
+	if err := a.Node.Store.Commit(&b, true); err != nil || timers(a) != 0 {
+		t.Fatalf("%d timers are left: %v", timers(a), err)
+	}
+	a.Crash()
+	a.Tick(w.Now)
+	a.Flush()
+	a.Crash() // in the middle of the backfill
+	w.Pass(time.Minute)
+	for range 3 {
+		a.Tick(w.Now)
+		a.Flush()
+	}
+	if valueBytes(a) != 0 || timers(a) != 0 {
+		t.Errorf("%d values and %d timers are left", valueBytes(a), timers(a))
+	}
+}
+
+func TestADoubtfulClockDelaysOnlyTheDeletion(t *testing.T) {
+	for name, end := range map[string]func(*Host){
+		"the doubt ends":     func(h *Host) { h.World.Now.Unproven = 0 },
+		"space becomes rare": func(h *Host) { h.Node.Store.SetLow(true) },
+	} {
+		w := NewWorld(t, 1, PerHour(1000))
+		a := w.Nodes[0]
+		s := a.Watch("", "")
+		a.PutFor("evening", "v", 10*time.Hour)
+		a.Flush()
+		s.Drain(w)
+		w.Pass(10 * time.Hour)
+		w.Now.Unproven = 10 * 3600
+		a.Tick(w.Now)
+		a.Flush()
+		s.Drain(w)
+		if len(s.State) != 0 || valueBytes(a) != 1 {
+			t.Errorf("the watcher knows %v, and %d bytes are stored", s.State, valueBytes(a))
+		}
+		end(a)
+		a.Tick(w.Now)
+		a.Flush()
+		if valueBytes(a) != 0 {
+			t.Errorf("the value stays although %s", name)
+		}
 	}
 }
 

@@ -6,9 +6,5 @@ const WalkPerRound, WalkBatch = walkPerRound, walkBatch
 
 var TombstoneOf = tombstoneOf
 
-func (s *Store) Walks() int { return len(s.walks) }
-func (s *Store) ForgetExpiring() {
-	s.expiring, s.requeued = expiryQueue{incomplete: true}, requeueing{space: len(s.order)}
-}
-func (s *Store) KnowsAllExpiring() bool { return !s.expiring.incomplete }
-func (s *Store) CachedBytes() int       { return s.buffer.cache.bytes }
+func (s *Store) Walks() int       { return len(s.walks) }
+func (s *Store) CachedBytes() int { return s.buffer.cache.bytes }

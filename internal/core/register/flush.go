@@ -12,7 +12,10 @@ import (
 )
 
 // Changes are the registers of one flush.
-type Changes struct{ writes []*write }
+type Changes struct {
+	writes []*write
+	timers timerChanges
+}
 
 // BeginFlush takes the registers that changed since the last flush, in the order of their keys. Those of this node get the seqs
 // after seq; upto is the last one.
@@ -22,6 +25,7 @@ func (s *Store) BeginFlush(_ commit.Tx, seq uint64) (c Changes, upto uint64) {
 	defer b.mu.Unlock()
 	b.flushing, b.pending = b.pending, nil
 	b.flushingBytes, b.pendingBytes = b.pendingBytes, 0
+	c.timers, s.timers = s.timers, timerChanges{}
 	c.writes = slices.AppendSeq(make([]*write, 0, len(b.flushing)), maps.Values(b.flushing))
 	slices.SortFunc(c.writes, func(x, y *write) int { return strings.Compare(x.key, y.key) })
 	for _, w := range c.writes {
@@ -56,8 +60,12 @@ func (c Changes) where(match func(*write) bool) iter.Seq2[string, *crdt.Register
 	}
 }
 
-// Write adds the registers of a flush to its batch, and moves their index entries.
+// Write adds the registers of a flush to its batch, and moves their index entries and timers.
 func (s *Store) Write(c Changes, batch *storage.Batch) {
+	for _, t := range c.timers.fired {
+		batch.DeleteTimer(t)
+	}
+	s.flushingTimers = slices.Clip(c.timers.set)
 	for _, w := range c.writes {
 		stays := !w.fresh && s.leaveIndex(batch, w)
 		if w.drop {
@@ -69,10 +77,16 @@ func (s *Store) Write(c Changes, batch *storage.Batch) {
 		if !stays {
 			batch.PutIndex(w.reg.Origin, w.reg.Seq, crdt.KindRegister, w.key)
 		}
+		if w.timed && s.needsTimer(w.key, &w.reg) {
+			s.flushingTimers = append(s.flushingTimers, expiryTimer(w.key, w.reg.ExpiresAt))
+		}
+	}
+	for _, t := range s.flushingTimers {
+		batch.PutTimer(t)
 	}
 }
 
-// leaveIndex deletes the entry that a register has in the index on disk, unless it stays the same.
+// leaveIndex deletes the index entry and the timer that a register has on disk, unless they stay.
 func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 	old := w.former
 	if old.Seq == 0 {
@@ -83,7 +97,10 @@ func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 		if !found {
 			return false
 		}
-		old = place{reg.Origin, reg.Seq}
+		old = placeOf(&reg)
+	}
+	if old.ExpiresAt != 0 && old.ExpiresAt != w.reg.ExpiresAt && s.spaceOf(w.key).Expire != nil {
+		batch.DeleteTimer(expiryTimer(w.key, old.ExpiresAt))
 	}
 	if old.Origin == w.reg.Origin && old.Seq == w.reg.Seq {
 		return true
@@ -94,6 +111,8 @@ func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 
 // EndFlush ends a flush that is durable.
 func (s *Store) EndFlush(generation uint64) {
+	s.cursors.include(s.flushingTimers)
+	s.flushingTimers = nil
 	b := &s.buffer
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -113,6 +132,9 @@ func (s *Store) EndFlush(generation uint64) {
 
 // RevertFlush makes the registers of a failed flush pending again, unless they were overwritten meanwhile.
 func (s *Store) RevertFlush(c Changes) {
+	defer s.node.Read().End()
+	s.timers.fired = append(c.timers.fired, s.timers.fired...)
+	s.timers.set = append(c.timers.set, s.timers.set...)
 	b := &s.buffer
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -120,6 +142,7 @@ func (s *Store) RevertFlush(c Changes) {
 	for _, w := range c.writes {
 		if later := b.pending[w.key]; later != nil {
 			later.former = place{} // It relied on the failed commit.
+			later.timed = later.timed || w.timed
 			continue
 		}
 		if w.own {

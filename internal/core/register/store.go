@@ -9,6 +9,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/quota"
+	"github.com/openclaw/clawd/storage"
 )
 
 // Space describes the registers whose keys begin with one byte. Its owner adds it before Load. All functions may be nil.
@@ -80,13 +81,14 @@ type Store struct {
 	order    []*Space    // as they were added
 	loaded   bool
 	buffer   buffer
-	requeued requeueing // has one caller at a time
+	cursors  cursors
+	backfill backfill // has one caller at a time
 
 	// The state lock guards these.
-	walks     []*walk
-	dropped   int // registers that were collected
-	expiring  expiryQueue
-	lingering expiryQueue // values that have expired; see Space.Lingers
+	walks          []*walk
+	dropped        int             // registers that were collected
+	timers         timerChanges    // since the last flush began
+	flushingTimers []storage.Timer // that the flush in progress adds; only that flush uses them
 
 	jumped atomic.Int64 // see NoteJump
 
@@ -283,7 +285,7 @@ func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (
 	reg.Seq = 0
 	w := &write{key: key, reg: reg, own: true, changed: true, fresh: !found}
 	if !waiting {
-		w.former = place{have.Origin, have.Seq}
+		w.former = placeOf(&have)
 	}
 	s.replacing(tx, key, &have, &reg, true)
 	s.stage(tx, w)
@@ -376,6 +378,7 @@ func (s *Store) replacing(tx commit.Tx, key string, have, next *crdt.Register, o
 // stage makes w the newest state of its register.
 func (s *Store) stage(tx commit.Tx, w *write) {
 	changed := w.changed // the buffer also sets it if a write that w replaces had it
+	w.timed = changed
 	s.buffer.stage(w, s.node.Run)
 	s.written.Add(1)
 	if changed {
@@ -389,11 +392,7 @@ func (s *Store) changed(tx commit.Tx, key string, reg crdt.Register) {
 		return
 	}
 	s.walkOf(key).owed++
-	space := s.spaceOf(key)
-	if space.Expire != nil && reg.ExpiresAt != 0 && !reg.Deleted {
-		s.expiring.add(reg.ExpiresAt, key)
-	}
-	if space.Changed != nil {
+	if space := s.spaceOf(key); space.Changed != nil {
 		space.Changed(tx, k, reg)
 	}
 }

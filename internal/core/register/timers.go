@@ -1,0 +1,147 @@
+package register
+
+import (
+	"sync"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/storage"
+)
+
+// Each stored value with an expiry has a timer on the disk, so memory does not grow with the keys.
+// A timer enters and leaves the disk in the same flush as the change of its register. A timer only
+// causes a look at the register, so an outdated one does no harm.
+
+// The queues of timers. Each follows its own time; see deadlines. The numbers are a disk format.
+const (
+	expiring  = iota // values before their expiry
+	lingering        // expired values that a member may have extended
+	unproven         // values that have expired by a clock that may be wrong
+	queues
+)
+
+// timerChanges wait for a flush. The state lock guards them.
+type timerChanges struct{ fired, set []storage.Timer }
+
+// cursors say where each queue continues. All timers before a cursor have fired.
+type cursors struct {
+	mu    sync.Mutex
+	next  [queues]storage.Timer
+	added int // timers since the last call of takeAdded
+}
+
+// takeDue returns the next timers of a queue that are due at a time.
+func (c *cursors) takeDue(disk *storage.Store, queue byte, at int64) (due []storage.Timer, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	next := &c.next[queue]
+	next.Queue = queue
+	err = disk.Timers(*next, at+1, func(t storage.Timer) bool {
+		due = append(due, t)
+		return len(due) < expiryBatch
+	})
+	if len(due) == expiryBatch {
+		*next = due[len(due)-1]
+		next.Key += "\x00"
+	} else if at >= next.At {
+		*next = storage.Timer{At: at + 1}
+	}
+	return due, err
+}
+
+// include moves the cursors back to stored timers that have yet to fire.
+func (c *cursors) include(timers []storage.Timer) {
+	if len(timers) == 0 {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.added += len(timers)
+	for _, t := range timers {
+		next := &c.next[t.Queue]
+		precedesInMillisecond := t.At == next.At && t.Key < next.Key
+		if t.At < next.At || precedesInMillisecond {
+			*next = t
+		}
+	}
+}
+
+func (c *cursors) takeAdded() (added int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	added, c.added = c.added, 0
+	return added
+}
+
+func (s *Store) setTimer(_ commit.Tx, queue byte, at int64, key string) {
+	s.timers.set = append(s.timers.set, storage.Timer{Queue: queue, At: at, Key: key})
+}
+
+func (s *Store) needsTimer(key string, reg *crdt.Register) bool {
+	return reg.ExpiresAt != 0 && !reg.Deleted && s.spaceOf(key).Expire != nil
+}
+
+func expiryTimer(key string, at int64) storage.Timer {
+	return storage.Timer{Queue: expiring, At: at, Key: key}
+}
+
+// backfill is the scan that gives timers to the values of a snapshot or of an earlier release.
+type backfill struct {
+	spaces []byte // that are left
+	from   string
+}
+
+// backfillStep bounds one step of that scan, in the unit of walkCost.
+const backfillStep = 20_000
+
+// ResumeTimers continues the timers of the last run, or begins the backfill. b is the batch that
+// makes the run of this process the current one.
+func (s *Store) ResumeTimers(last crdt.Origin, b *storage.Batch) error {
+	complete, err := s.node.Store.IsTimed(last)
+	for _, space := range s.order {
+		if complete || err != nil || space.Expire == nil {
+			continue
+		}
+		err = s.node.Store.PeekRegisters(string(space.ID), "", func(string, crdt.Register) bool {
+			s.backfill.spaces = append(s.backfill.spaces, space.ID)
+			return false
+		})
+	}
+	if len(s.backfill.spaces) == 0 {
+		b.MarkTimed(s.node.Run)
+	}
+	return err
+}
+
+// continueBackfill takes one step. It also writes to a full disk, which expired values may fill.
+func (s *Store) continueBackfill() error {
+	scan := &s.backfill
+	if len(scan.spaces) == 0 {
+		return nil
+	}
+	var found []storage.Timer
+	left := backfillStep
+	err := s.node.Store.PeekRegisters(string(scan.spaces[0]), scan.from, func(key string, reg crdt.Register) bool {
+		if s.needsTimer(key, &reg) {
+			found = append(found, expiryTimer(key, reg.ExpiresAt))
+		}
+		scan.from = key
+		left -= walkCost(&reg)
+		return left > 0
+	})
+	if err != nil {
+		return err
+	}
+	if left > 0 {
+		*scan = backfill{spaces: scan.spaces[1:]}
+	}
+	var b storage.Batch
+	for _, t := range found {
+		b.PutTimer(t)
+	}
+	if len(scan.spaces) == 0 {
+		b.MarkTimed(s.node.Run)
+	}
+	defer s.cursors.include(found)
+	return s.node.Store.CommitSmaller(&b)
+}
