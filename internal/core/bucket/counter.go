@@ -60,8 +60,8 @@ type Tally struct {
 	Refusal error // why this node cannot add to it now
 }
 
-// Tally reads a counter, and calls row, unless it is nil, with the place of each of its rows. row must not call the table.
-func (t *Table) Tally(key string, row func(run crdt.Origin, seq uint64)) (tally Tally, err error) {
+// Tally reads a counter, and calls row, unless it is nil, with each of its rows. row must not call the table.
+func (t *Table) Tally(key string, row func(crdt.Origin, crdt.Row)) (tally Tally, err error) {
 	var space [keySpace]byte
 	name := appendCellKey(space[:0], crdt.KindCounter, key)
 	sh, hash := t.locate(name)
@@ -71,15 +71,17 @@ func (t *Table) Tally(key string, row func(run crdt.Origin, seq uint64)) (tally 
 	if c == nil {
 		tally.Found, err = t.node.Store.Cell(crdt.KindCounter, key, &sh.scratch)
 		for i := 0; row != nil && i < len(sh.scratch.Slots); i++ {
-			row(sh.scratch.Slots[i].Origin, sh.scratch.Slots[i].Row.Seq)
+			row(sh.scratch.Slots[i].Origin, sh.scratch.Slots[i].Row)
 		}
 		tally.Total, tally.Refusal = sh.scratch.Total, t.roomLocked(sh)
 		return tally, err
 	}
 	if row != nil {
-		row(t.node.Run, c.own.Seq)
+		if c.hasOwn() {
+			row(t.node.Run, c.own)
+		}
 		for _, s := range c.slots() {
-			row(s.origin, s.row.Seq)
+			row(s.origin, s.row)
 		}
 	}
 	up, down := c.pending()

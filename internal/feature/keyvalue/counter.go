@@ -200,8 +200,7 @@ func (t *Txn) Count(key string, by int64) (int64, error) {
 	if overflows(n, by) {
 		return 0, bucket.ErrOverflow
 	}
-	next := derivedReference(it.reg.Version, it.reg.ExpiresAt, it.reg.Version)
-	if err := t.beginAt(it, next, Decimal{Whole: n}); err != nil {
+	if err := t.convert(it, Decimal{Whole: n}); err != nil {
 		return 0, err
 	}
 	return it.count(Decimal{Whole: by}), nil

@@ -125,7 +125,7 @@ func (t *Txn) CountDecimal(key string, by Decimal) (Decimal, error) {
 		return Decimal{}, bucket.ErrOverflow
 	}
 	if isValue {
-		err = t.beginAt(it, derivedReference(it.reg.Version, it.reg.ExpiresAt, it.reg.Version), have)
+		err = t.convert(it, have)
 	} else {
 		err = t.prepareCounter(it)
 	}

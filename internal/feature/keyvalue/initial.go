@@ -52,6 +52,29 @@ func (t *Txn) beginWindow(it *item, n, expiresAt int64) error {
 	return t.beginAt(it, next, Decimal{Whole: n})
 }
 
+// convert makes a counter of a value that is the number n. The reference names the last change of
+// the expiry that the value has, so that no node folds an earlier change into it.
+func (t *Txn) convert(it *item, n Decimal) error {
+	if err := t.loadExpiry(it); err != nil {
+		return err
+	}
+	expirySet := it.reg.Version
+	if it.expiry.at == it.reg.ExpiresAt {
+		expirySet = max(expirySet, it.expiry.version)
+	}
+	return t.beginAt(it, derivedReference(it.reg.Version, it.reg.ExpiresAt, expirySet), n)
+}
+
+// formerNumber returns the value of which convert has made a reference.
+func (s *Store) formerNumber(k crdt.RegisterKey, reference *crdt.Register) (n Decimal, found bool, err error) {
+	if !isDerived(reference) {
+		return n, false, nil
+	}
+	stated, _, err := s.regs.Get(initialKey(k.Tenant, k.Name))
+	first, ok := initialOf(&stated)
+	return first.number, ok && first.reference == reference.Version, err
+}
+
 // beginAt replaces a key by a reference to a counter that begins with n.
 func (t *Txn) beginAt(it *item, reference crdt.Register, n Decimal) error {
 	if it.refusal != nil {

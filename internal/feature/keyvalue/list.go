@@ -51,7 +51,7 @@ func (s *Store) List(now crdt.Instant, tenant string, page Page) (list []Entry, 
 			e := found[key]
 			if e.Set && !page.keysOnly {
 				var still bool
-				if e, still, err = s.read(now, tenant, key, page.Position); err != nil {
+				if e, still, err = s.Read(now, tenant, key, page.Position); err != nil {
 					return nil, false, err
 				} else if !still {
 					continue
@@ -253,7 +253,7 @@ func (l *lister) counters(after string, n int, r *keyRange) error {
 		}
 	}
 	for name := range names {
-		e, live, err := l.store.read(l.now, l.tenant, name, l.page.Position)
+		e, live, err := l.store.Read(l.now, l.tenant, name, l.page.Position)
 		if err != nil {
 			return err
 		}

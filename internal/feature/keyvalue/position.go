@@ -182,3 +182,10 @@ func (s *Store) Lacking(p *Position) (members int, lacking []crdt.NodeID) {
 func (s *Store) hasOnDisk(tx commit.Tx, member crdt.NodeID, p *Position) bool {
 	return !slices.ContainsFunc(p.dots, func(d dot) bool { return !s.peers.Acknowledged(tx, member, d.run, d.seq) })
 }
+
+// noteRow adds the row of a counter, unless p is nil.
+func (p *Position) noteRow(run crdt.Origin, row crdt.Row) {
+	if p != nil {
+		p.Note(run, row.Seq)
+	}
+}

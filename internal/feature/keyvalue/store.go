@@ -36,7 +36,7 @@ type Store struct {
 	sizes      setSizes
 	indexes    setIndexes
 	counters   counterNames
-	applying   atomic.Bool                        // a transaction with several writes is half applied
+	edits      edits
 	settled    atomic.Pointer[crdt.VersionVector] // what every member had at the last tick
 	written    atomic.Uint64                      // the last seq of this run that is on its disk
 
@@ -85,7 +85,7 @@ func New(node *commit.Node, regs *register.Store, cells *bucket.Table, peers *re
 	)
 	cells.Add(bucket.Counters{Kind: crdt.KindCounter, Superseded: s.counterSuperseded, Kept: s.precedesFloor})
 	peers.Add(replication.Hooks{
-		BeforeFlush: s.tombstones.state, Durable: s.durable, Preface: s.tombstones.preface, Admit: s.tombstones.admit,
+		BeforeFlush: s.tombstones.state, Durable: s.durable, Preface: s.tombstones.preface, Admit: s.admit,
 		AfterPage: s.afterPage, Tick: s.tick,
 	})
 	return s
@@ -151,92 +151,6 @@ func noteNumbers(text string) (numbers [mostNoteNumbers]int64, rest string, ok b
 }
 
 func notFound(key string) error { return fmt.Errorf("key %q: %w", key, errkind.NotFound) }
-
-// Get reads a key.
-func (s *Store) Get(now crdt.Instant, tenant, key string) (Entry, error) {
-	e, found, err := s.Read(now, tenant, key, nil)
-	if err == nil && !found {
-		err = notFound(key)
-	}
-	return e, err
-}
-
-// Read reads a key, with the members of a set. It adds what it has seen to p, unless that is nil.
-func (s *Store) Read(now crdt.Instant, tenant, key string, p *Position) (e Entry, found bool, err error) {
-	e, found, err = s.read(now, tenant, key, p)
-	if s.applying.Load() {
-		s.node.Read().End() // the next read sees all of that transaction
-		return s.read(now, tenant, key, p)
-	}
-	return e, found, err
-}
-
-func (s *Store) read(now crdt.Instant, tenant, key string, p *Position) (Entry, bool, error) {
-	reg, _, err := s.regs.Get(Key(tenant, key).Encode())
-	if err != nil {
-		return Entry{}, false, err
-	}
-	state, err := s.resolve(now, tenant, key, &reg, p)
-	if err == nil && state.entry.Set {
-		err = s.readSet(tenant, key, OldestEpoch(&reg), p).fill(&state.entry)
-	}
-	return state.entry, state.found, err
-}
-
-// keyState is what a key is at one instant.
-type keyState struct {
-	entry   Entry // without members
-	found   bool
-	refusal error // why this node cannot count under the key now
-}
-
-// resolve returns the state of a key with the given register.
-func (s *Store) resolve(now crdt.Instant, tenant, key string, reg *crdt.Register, p *Position) (keyState, error) {
-	p.noteRegister(reg)
-	if IsValue(reg, now.Wall) {
-		return keyState{entry: EntryOf(key, *reg), found: true}, nil
-	}
-	if isSet(reg, now.Wall) {
-		return keyState{entry: Entry{Key: key, Set: true, ExpiresAt: reg.ExpiresAt}, found: true}, nil
-	}
-	if p != nil && s.mayAwaitMoves(now, reg) {
-		return s.counterWithUnmoved(now, Key(tenant, key), reg, p)
-	}
-	return s.counter(now, tenant, key, reg, p)
-}
-
-// counter returns the state of a key that is neither a value nor a set.
-func (s *Store) counter(now crdt.Instant, tenant, key string, reg *crdt.Register, p *Position) (keyState, error) {
-	cell := counterKey(tenant, key, EpochOf(reg, now.Wall))
-	if !s.counters.mayHave(key) {
-		return keyState{entry: Entry{Key: key}, refusal: s.cells.RoomFor(cell)}, nil
-	}
-	var row func(crdt.Origin, uint64)
-	if p != nil {
-		row = p.Note
-	}
-	tally, err := s.cells.Tally(cell, row)
-	state := keyState{entry: Entry{Key: key}, found: tally.Found, refusal: tally.Refusal}
-	if !tally.Found {
-		return state, err
-	}
-	if p != nil && tally.Unsaved {
-		p.unsaved = true
-	}
-	n, exact := tally.Total.Int64()
-	if !exact {
-		state.refusal = bucket.ErrOverflow
-	}
-	state.entry.Counter, state.entry.Number, state.entry.ExpiresAt = true, n, CounterExpiry(reg, now.Wall)
-	if err != nil || !s.counters.mayHaveFraction(key) {
-		return state, err
-	}
-	fractions, err := s.cells.Tally(fractionKey(tenant, key, EpochOf(reg, now.Wall)), row)
-	if fractions.Found && (!state.entry.addFractions(fractions.Total) || fractions.Refusal != nil) {
-		state.refusal = bucket.ErrOverflow
-	}
-	return state, err
-}
 
 // count applies the increments of a transaction. overtaken reports that a peer may have deleted the counter meanwhile.
 func (s *Store) count(tx commit.Tx, tenant string, it *item, overtaken bool) error {

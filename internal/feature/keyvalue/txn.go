@@ -52,12 +52,10 @@ type item struct {
 	seen    register.Seen
 	reg     crdt.Register
 	written bool
-	entry   Entry
-	found   bool
-	missed  bool // Get has reported that it is absent
+	keyState
+	missed bool // Get has reported that it is absent
 
-	wasCounter bool  // when the transaction began
-	refusal    error // of increments
+	wasCounter bool // when the transaction began
 	epoch      crdt.HLC
 	begun      bool // the counter of the epoch is new
 	counted    bool
@@ -160,24 +158,22 @@ func (t *Txn) item(key string) (*item, error) {
 	return it, nil
 }
 
-func (t *Txn) load(it *item, key string) (err error) {
-	it.name = Key(t.tenant, key).Encode()
-	if it.seen, err = t.store.regs.See(it.name); err != nil {
+func (t *Txn) load(it *item, key string) error {
+	r := reading{now: t.Now, key: Key(t.tenant, key), position: t.Position}
+	if err := t.store.read(&r); err != nil {
 		return err
 	}
-	if t.forgetsValues && IsValue(&it.seen.Register, t.Now.Wall) {
-		it.seen = it.seen.WithoutValue()
+	if t.forgetsValues && IsValue(&r.seen.Register, t.Now.Wall) {
+		r.seen = r.seen.WithoutValue()
+		r.entry.Value = nil
 	}
-	if err := t.hold(len(it.seen.Value)); err != nil {
-		return err
-	}
-	it.reg = it.seen.Register
-	state, err := t.store.resolve(t.Now, t.tenant, key, &it.reg, t.Position)
-	it.entry = state.entry
-	it.found = state.found
-	it.refusal = state.refusal
-	it.wasCounter, it.epoch = it.found && it.entry.Counter, EpochOf(&it.reg, t.Now.Wall)
-	return err
+	it.name = r.name
+	it.seen = r.seen
+	it.reg = r.seen.Register
+	it.keyState = r.keyState
+	it.wasCounter = it.found && it.entry.Counter
+	it.epoch = EpochOf(&it.reg, t.Now.Wall)
+	return t.hold(len(it.seen.Value))
 }
 
 // hold counts bytes that stay in memory.
@@ -324,11 +320,15 @@ func (t *Txn) Commit() (commit.Wait, error) {
 	}
 	tx := s.node.Begin(t.Now)
 	defer tx.End()
-	s.applying.Store(len(t.items) > 1 || len(t.members) > 0 || t.first.counted && t.first.written)
+	if !t.isOneStep() {
+		for _, it := range t.items {
+			s.edits.begin(tx, it.entry.Key)
+		}
+	}
 	s.alone = !t.clustered
 	err := t.apply(tx)
 	s.alone = false
-	s.applying.Store(false)
+	s.edits.end(tx)
 	s.check(err)
 	if t.Position != nil {
 		t.Position.unsaved = true
@@ -337,6 +337,12 @@ func (t *Txn) Commit() (commit.Wait, error) {
 		return commit.Wait{}, err
 	}
 	return s.node.RequestFlush(), err
+}
+
+// isOneStep reports whether the transaction only adds a whole number to one counter.
+func (t *Txn) isOneStep() bool {
+	hasOneKey := len(t.items) == 1 && len(t.members) == 0
+	return hasOneKey && !t.first.written && t.first.delta.Fraction == 0
 }
 
 func (t *Txn) writes() bool {
@@ -400,11 +406,8 @@ func (t *Txn) applyItem(tx commit.Tx, it *item) error {
 	if !it.counted {
 		return nil
 	}
-	followsTombstone := it.begun && !it.written && it.seen.Found
-	if followsTombstone && t.clustered { // A peer may have ended the tombstone, which names the epoch of the counter.
-		if err := s.regs.Repeat(tx, it.name, it.reg); err != nil {
-			return err
-		}
+	if err := t.precedeFirstRow(tx, it); err != nil {
+		return err
 	}
 	if err := s.count(tx, t.tenant, it, overtaken); err != nil || it.initial == nil || !t.clustered {
 		return err
@@ -413,6 +416,31 @@ func (t *Txn) applyItem(tx commit.Tx, it *item) error {
 		return nil // most windows begin so, and there is nothing to correct
 	}
 	return s.stateInitial(tx, t.tenant, key, *it.initial)
+}
+
+// precedeFirstRow sends the register of a key again, ahead of this process's first row of its
+// counter. A peer may have ended the tombstone that names the epoch, or may not have received the
+// reference with the expiry yet.
+func (t *Txn) precedeFirstRow(tx commit.Tx, it *item) error {
+	s := t.store
+	isFirst := it.begun || !it.ownRow
+	if !t.clustered || it.written || !isFirst {
+		return nil
+	}
+	if !it.begun {
+		isEverywhere := it.reg.Seq <= (*s.settled.Load())[it.reg.Origin]
+		if isEverywhere || it.entry.ExpiresAt == 0 {
+			return nil
+		}
+		// A peer that still has the number shows that, which is better than this row alone.
+		if _, wasNumber, err := s.formerNumber(Key(t.tenant, it.entry.Key), &it.reg); wasNumber || err != nil {
+			return err
+		}
+	}
+	if !it.seen.Found {
+		return nil
+	}
+	return s.regs.Repeat(tx, it.name, it.reg)
 }
 
 // moveTo is moveToFloor for increments that are not applied yet.

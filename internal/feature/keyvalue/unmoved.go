@@ -60,42 +60,39 @@ func (s *Store) hasMoved(tx commit.Tx, k crdt.RegisterKey, from crdt.HLC) (bool,
 	return false, nil
 }
 
-// counterWithUnmoved is Store.counter with the counts that other nodes have yet to move.
-func (s *Store) counterWithUnmoved(now crdt.Instant, k crdt.RegisterKey, reg *crdt.Register, p *Position) (keyState, error) {
-	later := EpochOf(reg, now.Wall)
+// addUnmoved adds the counts that other nodes have yet to move.
+func (s *Store) addUnmoved(r *reading) error {
+	k, tx := r.key, r.tx
+	later := EpochOf(&r.seen.Register, r.now.Wall)
 	epochs, err := s.epochsOf(k)
 	if err != nil {
-		return keyState{}, err
+		return err
 	}
 	epochs = slices.DeleteFunc(epochs, func(epoch crdt.HLC) bool { return epoch >= later })
 	if len(epochs) == 0 {
-		return s.counter(now, k.Tenant, k.Name, reg, p)
+		return nil
 	}
-	tx := s.node.Begin(now) // no move arrives between the reads
-	defer tx.End()
-	state, err := s.counter(now, k.Tenant, k.Name, reg, p)
-	if err != nil {
-		return keyState{}, err
+	if !r.locked { // no move may arrive between the reads
+		return errNeedsLock
 	}
 	moved := map[crdt.NodeID]bool{s.node.ID: true}
-	noteMoved := func(run crdt.Origin, _ uint64) { moved[s.peers.NodeOf(tx, run)] = true }
+	noteMoved := func(run crdt.Origin, _ crdt.Row) { moved[s.peers.NodeOf(tx, run)] = true }
 	unmoved := func(run crdt.Origin) bool { return !moved[s.peers.NodeOf(tx, run)] }
 	for _, epoch := range epochs {
 		if _, err := s.cells.Tally(counterKey(k.Tenant, k.Name, later), noteMoved); err != nil {
-			return keyState{}, err
+			return err
 		}
-		if _, err := s.cells.Tally(counterKey(k.Tenant, k.Name, epoch), p.Note); err != nil {
-			return keyState{}, err
+		if _, err := s.cells.Tally(counterKey(k.Tenant, k.Name, epoch), r.position.noteRow); err != nil {
+			return err
 		}
 		share, counted, err := s.sumOfRuns(tx, k, epoch, unmoved)
 		if err != nil {
-			return keyState{}, err
+			return err
 		}
-		if sum, inRange := state.entry.Decimal().plus(share); counted && inRange {
-			state.found = true
-			state.entry = Entry{Key: k.Name, Counter: true, Number: sum.Whole, Fraction: sum.Fraction, ExpiresAt: CounterExpiry(reg, now.Wall)}
+		if sum, inRange := r.entry.Decimal().plus(share); counted && inRange {
+			r.setCounter(sum)
 		}
 		later = epoch
 	}
-	return state, nil
+	return nil
 }

@@ -22,17 +22,12 @@ func (s *Store) tryView(tenant string, clock func() crdt.Instant, fn func(*Txn) 
 	if err := fn(t); err != nil || len(t.items) < 2 {
 		return true, err
 	}
-	if s.applying.Load() {
-		s.node.Read().End() // the second reading sees all of that transaction
-	}
 	for _, it := range t.items {
-		reg, _, err := s.regs.Get(it.name)
-		if err != nil {
-			return false, err
-		}
-		state, err := s.resolve(t.Now, tenant, it.entry.Key, &reg, nil)
-		sameRegister := reg.Version == it.reg.Version && reg.Writer == it.reg.Writer
-		if err != nil || !sameRegister || state.found != it.found || state.entry.Decimal() != it.entry.Decimal() {
+		r := reading{now: t.Now, key: Key(tenant, it.entry.Key)}
+		err := s.read(&r)
+		sameRegister := r.seen.Version == it.reg.Version && r.seen.Writer == it.reg.Writer
+		sameCount := r.found == it.found && r.entry.Decimal() == it.entry.Decimal()
+		if err != nil || !sameRegister || !sameCount {
 			return false, err
 		}
 	}

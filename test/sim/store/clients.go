@@ -117,6 +117,13 @@ func (w *world) read(m *machine, key string, p *keyvalue.Position) (keyvalue.Ent
 
 func second[T any](_ T, err error) error { return err }
 
+// Some draws of useOwnKey.
+const (
+	setValue  = 0
+	setExpiry = 3
+	count     = 7
+)
+
 // useOwnKey reads or changes the key that only this client uses, and follows it in a model.
 func (w *world) useOwnKey(c *client, m *machine) {
 	k, wall := c.own, w.Instant(m).Wall
@@ -133,7 +140,11 @@ func (w *world) useOwnKey(c *client, m *machine) {
 	if !w.skewed && !c.careless && w.OneIn(2) {
 		at = wall + 1 + w.Rand.Int64N(60_000)
 	}
-	switch draw := w.Rand.IntN(10); {
+	draw := w.Rand.IntN(10)
+	if w.changes != nil {
+		draw = pick(w, w.changes...)
+	}
+	switch {
 	case draw < 3 || c.careless && draw > 6:
 		value, at := strconv.Itoa(w.Rand.IntN(1000)), pick(w, 0, at)
 		w.update(c, fmt.Sprintf("set %s to %s until %d", k.name, value, at), func(t *keyvalue.Txn) error {

@@ -28,6 +28,7 @@ type world struct {
 	skewed   bool // clocks may differ
 	stepping bool // by up to two hours; else by less than half a window
 	lostDisk bool
+	changes  []int // from which useOwnKey draws; nil = all
 	rests    int
 	pushes   []push
 	clients  []*client
@@ -54,6 +55,9 @@ func Run(seed uint64, seen Seen, story io.Writer) (err error) {
 	if seed%4 == 2 {
 		w.contend()
 	}
+	if seed%4 == 3 && !w.stepping {
+		w.changeTypes()
+	}
 	w.settle()
 	w.check()
 	return nil
@@ -78,6 +82,27 @@ func (w *world) contend() {
 			w.checkSessions(m)
 		}
 		w.respond()
+	}
+}
+
+// changeTypes lets one client change the expiry and the type of its key again and again, while the
+// machines restart. A machine pulls only what a request waits for, so it often skips a change.
+func (w *world) changeTypes() {
+	c := w.clients[1]
+	w.changes = []int{setValue, setExpiry, setExpiry, setExpiry, setExpiry, count, count}
+	for range 100 {
+		w.Now++
+		m := pick(w, w.Machines...)
+		m.Side = 0
+		w.revive(m)
+		if !m.Runs() {
+			continue
+		}
+		w.requestOf(c, m, w.useOwnKey)
+		w.passTime(pick[int64](w, 0, 0, 4_000, 40_000))
+		if w.OneIn(8) {
+			w.crash(m)
+		}
 	}
 }
 
