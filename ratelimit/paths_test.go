@@ -197,6 +197,20 @@ func longestSilence(events []event, peers int) int64 {
 	return longest
 }
 
+// rounding bounds what one advance can take from the level beyond the exact predictions. The refill
+// and each prediction are cut to whole µtok. A prediction is also a float, and each operation on it
+// is off by up to 2⁻⁵³ of the result: one addition for each span, which ends at a mark, at the
+// release of a share or now, and the sum and the products that give its rate.
+func rounding(b *Bucket, peers int64) int64 {
+	spans := 2*peers + 3
+	operations := float64(spans + peers + 8)
+	var predicted float64
+	for _, p := range b.peers {
+		predicted += p.ph
+	}
+	return peers + 1 + int64(operations*predicted/(1<<53))
+}
+
 // For any rows, order and clocks: −D ≤ L ≤ C, a silent cluster never lowers the level, and the node keeps half of an
 // equal part of the refill.
 func TestLevelStaysInBounds(t *testing.T) {
@@ -229,7 +243,7 @@ func TestLevelStaysInBounds(t *testing.T) {
 			least, _ := l.refill(dt/(2*(peers+1)), 0)
 			now += dt
 			after := b.Level(now, &l, v)
-			if want := min(before+int64(min(least, 1<<60)), l.Capacity) - peers - 1; after < want {
+			if want := min(before+int64(min(least, 1<<60)), l.Capacity) - rounding(&b, peers); after < want {
 				t.Fatalf("level %d after %d ns of silence from %d, want at least %d", after, dt, before, want)
 			}
 		}
