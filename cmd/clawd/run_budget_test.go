@@ -50,7 +50,7 @@ func TestTopUpOfAnAgentReachesItsOnlyRun(t *testing.T) {
 	u := newRunUser(t)
 	r := u.start("--budget", "1/run")
 	r.expect(200, 402)
-	u.lacks(u.clawd(0, "budget", "top-up", "bot", "1", "--addr", "run")+u.clawd(0, "budget", "list", "--addr", "run"), "000")
+	u.lacks(u.clawd(0, "budget", "top-up", "bot", "1", "--addr", "run")+u.clawd(0, "budget", "list", "--addr", "run"), "ceiling", "$1000000", "$1,000,000")
 	r.expect(200, 402)
 	r.end()
 	u.contains(u.clawd(1, "budget", "top-up", "bot", "1", "--addr", "run"), "has no budget")
