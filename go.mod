@@ -2,6 +2,15 @@ module github.com/openclaw/clawd
 
 go 1.26.0
 
+// Steps of make replace these directories while other steps list the packages.
+ignore (
+	./bin
+	./coverage
+	./dist
+	./sdk
+	node_modules
+)
+
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/aws/aws-sdk-go-v2 v1.51.1

@@ -7,6 +7,11 @@ cd "$(dirname "$0")/.."
 name=$1 version=$2
 shift 2
 venv=$PWD/.tools/$name-$version
+mkdir -p .tools
+exec 8>"$venv.lock" # steps that run at the same time may need the same tool
+if command -v flock >/dev/null; then
+	flock 8
+fi
 if [ ! -e "$venv/made" ]; then
 	echo "tools: installing $name $version into .tools/" >&2
 	rm -rf "$venv"
