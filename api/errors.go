@@ -29,6 +29,9 @@ var (
 	ErrUnsupported   error = errkind.Unsupported
 	ErrThrottled     error = errkind.Throttled
 	ErrUnavailable   error = errkind.Unavailable
+
+	// ErrOutcomeUnknown marks a write that may have taken effect. Another kind may accompany it.
+	ErrOutcomeUnknown error = errkind.Unknown
 )
 
 // statuses maps each kind to a status. The first match counts.
@@ -58,12 +61,14 @@ var statuses = []struct {
 	{errUnconfirmed, http.StatusGatewayTimeout, wire.ProblemBlank},
 	{context.DeadlineExceeded, http.StatusServiceUnavailable, wire.ProblemReducedCapacity},
 	{context.Canceled, statusClientGone, wire.ProblemBlank},
+	{ErrOutcomeUnknown, http.StatusGatewayTimeout, wire.ProblemBlank},
 }
 
 // codes maps the causes that programs act on to their names on the wire.
 var codes = map[string]error{
-	wire.CodeEventTooOld:   rating.ErrTooOld,
-	wire.CodeEventInFuture: rating.ErrFuture,
+	wire.CodeEventTooOld:    rating.ErrTooOld,
+	wire.CodeEventInFuture:  rating.ErrFuture,
+	wire.CodeOutcomeUnknown: ErrOutcomeUnknown,
 }
 
 func codeOf(err error) string {

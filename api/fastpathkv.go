@@ -215,9 +215,6 @@ func (f *FastPath) failKey(ctx context.Context, c *keyCall, out []byte, err erro
 	out = f.beginKey(ctx, c, out, p.Status)
 	h := http.Header{}
 	explain(h, p.Status, err)
-	if errors.Is(err, errUnconfirmed) {
-		h.Set("X-Should-Retry", "false")
-	}
 	for name, values := range h {
 		out = append(out, "\r\n"+name+": "+values[0]...)
 	}

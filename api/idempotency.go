@@ -107,7 +107,7 @@ func keep(w http.ResponseWriter, r *http.Request, keeper OnceKeeper, o *Once, h 
 	if !o.Kept && captured.status/100 == 2 {
 		if b := encodeAnswer(captured.status, w.Header(), captured.body.Bytes()); len(b) <= maxOnceAnswer {
 			if err := keeper.KeepOnce(r.Context(), o, b); err != nil {
-				return err
+				return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err) // the call itself has succeeded
 			}
 		}
 	}

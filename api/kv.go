@@ -83,7 +83,11 @@ func (k keys) get(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := query(r); err != nil {
+	q, err := query(r, replicasParam)
+	if err != nil {
+		return err
+	}
+	if err := k.fetchAsked(r.Context(), q); err != nil {
 		return err
 	}
 	rec, err := k.GetKey(r.Context(), tenantOf(w), key)
@@ -323,7 +327,7 @@ func checkBy(by *int64) (int64, error) {
 	return *by, nil
 }
 
-var listParams = append(slices.Clone(pageParams), "values")
+var listParams = append(slices.Clone(pageParams), "values", replicasParam)
 
 // list answers GET /v1/kv.
 func (k keys) list(w http.ResponseWriter, r *http.Request) error {
@@ -336,6 +340,9 @@ func (k keys) list(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if p.Prefix, err = PermitPrefix(callerOf(w), p.Prefix); err != nil {
+		return err
+	}
+	if err := k.fetchAsked(r.Context(), q); err != nil {
 		return err
 	}
 	if values {

@@ -15,7 +15,8 @@ import (
 // serveBatch answers POST /v1/kv. An invalid operation rejects the whole batch before any is applied. An operation that fails
 // later does not affect the others.
 func (k keys) serveBatch(w http.ResponseWriter, r *http.Request) error {
-	if _, err := query(r, replicasParam); err != nil {
+	q, err := query(r, replicasParam)
+	if err != nil {
 		return err
 	}
 	var body wire.KVBatchRequest
@@ -39,6 +40,11 @@ func (k keys) serveBatch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if slices.ContainsFunc(ops, func(op Operation) bool { return op.Op == wire.OpGet }) {
+		if q.Get(replicasParam) == wire.ReplicasMajority {
+			if err := k.fetchMajority(r.Context()); err != nil {
+				return err
+			}
+		}
 		if err := acquirePage(r.Context(), w); err != nil {
 			return err
 		}

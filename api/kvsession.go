@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/openclaw/clawd/api/wire"
@@ -23,6 +24,35 @@ type ConditionalSession interface {
 	WantReplicas(want Replicas)
 	// Decided returns the value of wire.HeaderDecided, or "" if no write needed a deciding node.
 	Decided() string
+}
+
+// MajorityReader is a KeyValueStore with several nodes.
+type MajorityReader interface {
+	// FetchMajority returns when this node has each write that a majority had confirmed at the time
+	// of the call. Errors: ErrUnavailable.
+	FetchMajority(ctx context.Context) error
+}
+
+// fetchAsked prepares a read that asks for a majority.
+func (k keys) fetchAsked(ctx context.Context, q url.Values) error {
+	if !q.Has(replicasParam) {
+		return nil
+	}
+	if q.Get(replicasParam) != wire.ReplicasMajority {
+		return Invalid(replicasParam, "must be majority for a read")
+	}
+	return k.fetchMajority(ctx)
+}
+
+func (k keys) fetchMajority(ctx context.Context) error {
+	store, hasPeers := k.KeyValueStore.(MajorityReader)
+	if !hasPeers {
+		return nil
+	}
+	if err := store.FetchMajority(ctx); err != nil {
+		return &FieldError{Field: replicasParam, Kind: ErrUnavailable, Reason: "is out of reach: " + err.Error()}
+	}
+	return nil
 }
 
 // begin waits until this node has reached the position of a client. Its errors name the header, so that clients can tell a position
@@ -71,7 +101,6 @@ func (k keys) replicated(h handler) handler {
 		}
 		endTurn(w)
 		if err := k.confirm(r.Context(), want); err != nil {
-			w.Header().Set("X-Should-Retry", "false")
 			return err
 		}
 		if refusal != nil {
@@ -86,6 +115,9 @@ func (k keys) replicated(h handler) handler {
 // confirm waits until as many nodes have the writes of a session as it wants.
 func (k keys) confirm(session context.Context, want Replicas) error {
 	have, err := k.AwaitReplicas(session, want, wire.MaxReplicasWait)
+	if errors.Is(err, ErrOutcomeUnknown) {
+		return &FieldError{Field: replicasParam, Kind: ErrOutcomeUnknown, Reason: "was not reached: " + err.Error()}
+	}
 	if err != nil {
 		return &FieldError{Field: replicasParam, Kind: errUnconfirmed, Reason: fmt.Sprintf(
 			"was not reached in time: the write is in effect and on the disks of %d node(s); the others receive it when they can", have)}

@@ -191,6 +191,9 @@ func explain(h http.Header, status int, err error) {
 	if status == http.StatusServiceUnavailable || errors.Is(err, ErrUnderWay) {
 		h.Set("Retry-After", "1")
 	}
+	if status == http.StatusGatewayTimeout { // a write has taken effect, or may have
+		h.Set("X-Should-Retry", "false")
+	}
 	var quota *QuotaError
 	if errors.As(err, &quota) && quota.Wait > 0 {
 		h.Set("Retry-After", strconv.FormatInt(seconds(quota.Wait), 10))

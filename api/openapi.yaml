@@ -1806,6 +1806,7 @@ paths:
         With `initial` and without `Last-Event-ID`, the stream begins with `reset` and the present content, and `open` has no `id`.
       parameters:
         - $ref: "#/components/parameters/position"
+        - $ref: "#/components/parameters/read_replicas"
         - name: prefix
           in: query
           description: Only keys that begin with this.
@@ -1942,6 +1943,7 @@ paths:
         it, whatever Expires says.
       parameters:
         - $ref: "#/components/parameters/position"
+        - $ref: "#/components/parameters/read_replicas"
         - $ref: "#/components/parameters/read_if_match"
         - $ref: "#/components/parameters/read_if_none_match"
       responses:
@@ -3030,8 +3032,14 @@ components:
       description: |
         Answer when this many nodes, this one included, have the write on disk: a number, `majority` or `all`. If the cluster has too
         few members (400) or too few of them are alive (503), nothing is written. If they do not confirm within 5 seconds, the
-        response is 504.
+        response is 504. With `majority`, the gets of a batch also read from a majority.
       schema: { type: string, pattern: "^([0-9]+|majority|all)$" }
+    read_replicas:
+      name: replicas
+      in: query
+      description: |
+        See each write that a majority of the nodes has confirmed. If too few nodes answer within 5 seconds, the response is 503. Not with watch.
+      schema: { type: string, enum: [majority] }
     idempotency_key:
       name: Idempotency-Key
       in: header
@@ -3091,7 +3099,7 @@ components:
     Clawd-Decided:
       description: |
         In a cluster, `cluster` if the deciding node of each key has checked its condition, which then has one winner. `local` if such
-        a node did not answer or a member runs an earlier release: the condition can then have several winners.
+        a node is out of reach or a member runs an earlier release: the condition can then have several winners.
       schema: { type: string, enum: [cluster, local] }
     Clawd-Position:
       description: |
@@ -3133,7 +3141,9 @@ components:
           schema: { type: object }
   responses:
     Unconfirmed:
-      description: The write is in effect, but fewer nodes than `replicas` asks for have confirmed it in time. The others receive it when they can.
+      description: |
+        The write is in effect, but fewer nodes than `replicas` asks for have confirmed it in time. The others receive it when they can.
+        With the code `outcome_unknown`, a conditional write may or may not take effect.
       content:
         application/problem+json:
           schema: { $ref: "#/components/schemas/Problem" }
@@ -3288,7 +3298,8 @@ components:
         code:
           type: string
           description: |
-            The cause, for programs: `event_too_old` or `event_in_future`. Most problems have none, and later versions add values.
+            The cause, for programs: `event_too_old`, `event_in_future`, or `outcome_unknown` for a write that may take effect despite the error.
+            Most problems have none, and later versions add values.
             The text of `detail` can change with any version.
         field:
           type: string

@@ -21,8 +21,8 @@ var _ api.PeerDecider = peerBackend{}
 
 // Decide implements api.PeerDecider.
 func (b peerBackend) Decide(ctx context.Context, r api.PeerRequest) ([]byte, error) {
-	if err := b.n.started(); err != nil {
-		return nil, err
+	if b.n.started() != nil {
+		return peering.AnswerAsDecider(ctx, r, new(deciding.Question), deciding.AnswerWhileLoading)
 	}
 	return peering.AnswerAsDecider(ctx, r, new(deciding.Question), b.n.service.Conditions.Answer)
 }

@@ -21,6 +21,8 @@ const (
 const (
 	CodeEventTooOld   = "event_too_old"
 	CodeEventInFuture = "event_in_future"
+	// CodeOutcomeUnknown marks a write to the store that may have taken effect, or may still do so.
+	CodeOutcomeUnknown = "outcome_unknown"
 )
 
 // Problem is an RFC 9457 problem document, the body of every error response.

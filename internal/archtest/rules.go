@@ -70,7 +70,7 @@ var packages = []packageRule{
 		"internal/cluster/telemetry", "internal/pki", "ratelimit", "storage", "internal/cluster/deciding", "internal/core/decider",
 	}},
 	{path: "internal/cluster/deciding", job: "brings conditional writes to the deciding nodes of their keys", imports: []string{
-		"api", "internal/core/decider", "internal/task",
+		"api", "crdt", "internal/core/decider", "internal/task",
 	}},
 	{path: "internal/cluster/poolqueue", job: "keeps the queue of a pool on its deciding node", imports: []string{
 		"api/wire", "mlrefill", "internal/cluster/deciding", "internal/core/decider", "internal/task", "internal/waiting",

@@ -24,6 +24,7 @@ const (
 	Unsupported   Kind = "unsupported media type"
 	Throttled     Kind = "too many requests" // a peer pushes too fast; the denial of a limit is not an error
 	Unavailable   Kind = "unavailable"       // this node cannot do it at present
+	Unknown       Kind = "outcome unknown"   // a write may have taken effect, or may still do so
 )
 
 func (k Kind) Error() string { return string(k) }

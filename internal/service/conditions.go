@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
-	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
@@ -16,6 +16,16 @@ import (
 // needsDecider reports whether a write goes to the deciding node of its key.
 func (s *Service) needsDecider(cond api.Condition) bool {
 	return (cond.Match != nil || cond.NoneMatch != nil) && s.Deciders != nil && s.replica.KV.Clustered()
+}
+
+var errDiskFails = fmt.Errorf("%w: changes do not reach the disk of this node, so nothing was written", api.ErrUnavailable)
+
+// checkDisk refuses a conditional write that would stay in memory, like a lock without an owner.
+func (s *Service) checkDisk() error {
+	if s.WritesFail() {
+		return errDiskFails
+	}
+	return nil
 }
 
 // decideOne is decideAll for one write.
@@ -86,7 +96,7 @@ func (s *Service) decideWrite(ctx context.Context, w *deciding.Write) deciding.R
 		r.Failure = deciding.FailureOf(errors.Join(api.ErrUnavailable, ctx.Err()))
 	default:
 		batch := decidedStore{s}.Begin(ctx)
-		batch.Apply(w, &r)
+		batch.Apply(w, &r, func() bool { return true })
 		r.Position = batch.Finish()
 	}
 	return r
@@ -102,23 +112,32 @@ func (s *session) Decided() string { return s.decided }
 
 func (s *session) noteResult(r *deciding.Result) {
 	_ = s.position.Parse(r.Position) // a node has written the text
+	if !r.Replicated && r.Failure == nil && r.Stands != nil {
+		s.provisional = append(s.provisional, r.Stands)
+	}
 	s.unreplicated = s.unreplicated || !r.Replicated
-	if r.Verdict != deciding.Decided || r.Doubtful {
+	if r.Verdict != deciding.Decided {
 		s.decided = wire.DecidedLocally
 	}
 	s.decided = cmp.Or(s.decided, wire.DecidedByCluster)
 }
 
-// SetNew stores a value unless the key exists, for SET with NX of Redis. The deciding node of the
-// key executes it.
-func (s *Service) SetNew(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) (done bool, err error) {
-	sess := s.sessionOf(ctx)
-	_, err = s.decideOne(sess, api.Operation{Op: deciding.OpSetNew, Put: api.Put{Tenant: tenant, Key: key, Value: value, TTL: ttl}})
-	if errors.Is(err, api.ErrPrecondition) {
-		return false, nil
+// SetNew stores values unless their keys exist, for SET with NX of Redis. The keys differ, and their
+// deciding nodes execute the writes. The error of a key that exists is api.ErrPrecondition.
+func (s *Service) SetNew(ctx context.Context, tenant string, puts []api.Put) []error {
+	ops := make([]api.Operation, len(puts))
+	for i := range puts {
+		ops[i] = api.Operation{Op: deciding.OpSetNew, Put: puts[i]}
 	}
+	sess := s.sessionOf(ctx)
+	out := make([]api.Outcome, len(ops))
+	err := s.decideAll(sess, tenant, ops, out)
 	s.sessionless.add(s.replica.KV, sess.Position())
-	return err == nil, err
+	errs := make([]error, len(ops))
+	for i := range out {
+		errs[i] = cmp.Or(err, out[i].Err)
+	}
+	return errs
 }
 
 // sharedPosition covers what other nodes have written for the clients of this node that have no

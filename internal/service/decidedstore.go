@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -9,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/deciding"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
 )
 
@@ -20,16 +22,18 @@ var _ deciding.Store = decidedStore{}
 const (
 	// pushPatience is how long a node expects a push that is on its way, before it pulls.
 	pushPatience = 20 * time.Millisecond
+	// writerPatience is how long a node pulls only from the writers of what it lacks.
+	writerPatience = 250 * time.Millisecond
 	// relayPatience is longer than the silence after which the rows of a failed node are relayed.
 	relayPatience = 4 * time.Second
 )
 
 // Reach implements deciding.Store.
-func (d decidedStore) Reach(ctx context.Context, position string) bool {
-	return d.reach(ctx, position, positionPatience)
+func (d decidedStore) Reach(ctx context.Context, from decider.Member, position string) bool {
+	return d.reach(ctx, from, position, positionPatience)
 }
 
-func (d decidedStore) reach(ctx context.Context, position string, patience time.Duration) bool {
+func (d decidedStore) reach(ctx context.Context, from decider.Member, position string, patience time.Duration) bool {
 	var p keyvalue.Position
 	if p.Parse(position) != nil {
 		return false
@@ -44,7 +48,10 @@ func (d decidedStore) reach(ctx context.Context, position string, patience time.
 		select {
 		case <-arrival:
 		case <-late.C:
-			return d.s.pullPosition(ctx, patience, &p)
+			return d.s.pullPosition(ctx, writerPatience, &p) || d.s.pullUntil(ctx, patience-writerPatience, func() ([]crdt.NodeID, <-chan struct{}, bool) {
+				writers, arrival := d.s.replica.KV.Missing(&p)
+				return append(writers, crdt.NodeID(from.Node)), arrival, arrival == nil // a writer may be silent
+			})
 		}
 	}
 	return true
@@ -53,26 +60,33 @@ func (d decidedStore) reach(ctx context.Context, position string, patience time.
 // CatchUp implements deciding.Store. The pull is needed because the text of a position leaves out
 // what all members had before this node joined.
 func (d decidedStore) CatchUp(ctx context.Context, from decider.Member, position string) error {
-	if err := d.s.Pull(ctx, crdt.NodeID(from.Node)); err != nil {
+	pulling, cancel := context.WithTimeout(ctx, relayPatience)
+	defer cancel()
+	if err := d.s.Pull(pulling, crdt.NodeID(from.Node)); err != nil {
 		return err
 	}
-	d.reach(ctx, position, relayPatience) // what stays out of reach is an unfinished push of a failed node
+	// The position of release 0.6.0 can name an unfinished push, which stays out of reach.
+	d.reach(ctx, from, position, relayPatience)
 	return nil
 }
 
-// Everything implements deciding.Store.
-func (d decidedStore) Everything(ctx context.Context) (string, error) {
-	var p keyvalue.Position
-	kv := d.s.replica.KV
-	kv.NoteAll(&p)
+// Save implements deciding.Store.
+func (d decidedStore) Save(ctx context.Context) error {
 	if flush := d.s.decidedFlush.Load(); flush > d.s.replica.Node.Durable() {
-		if err := d.s.Wait(ctx, commit.Wait{Flush: flush}); err != nil {
-			return "", err
-		}
+		return d.s.Wait(ctx, commit.Wait{Flush: flush})
 	}
-	kv.Saved(&p)
-	return kv.Text(&p), nil
+	return nil
 }
+
+// Position implements deciding.Store.
+func (d decidedStore) Position() string {
+	var p keyvalue.Position
+	d.s.replica.KV.NoteComplete(&p)
+	return d.s.replica.KV.Text(&p)
+}
+
+// Disk implements deciding.Store.
+func (d decidedStore) Disk() (slow, fails bool) { return d.s.WritesAreSlow(), d.s.WritesFail() }
 
 // Begin implements deciding.Store.
 func (d decidedStore) Begin(ctx context.Context) deciding.Batch {
@@ -88,19 +102,36 @@ type decidedBatch struct {
 	wanted  []api.Replicas // by result
 }
 
+var errLeaseEnded = errors.New("the lease has ended")
+
 // Apply implements deciding.Batch.
-func (b *decidedBatch) Apply(w *deciding.Write, r *deciding.Result) {
+func (b *decidedBatch) Apply(w *deciding.Write, r *deciding.Result, inTime func() bool) bool {
+	err := b.s.checkDisk()
+	if err == nil && w.Replicas != 0 {
+		err = b.s.CheckReplicas(w.Replicas) // members may have failed while the write waited
+	}
+	if err != nil {
+		r.Failure = deciding.FailureOf(errkind.New(errkind.Unavailable, err.Error()))
+		return true
+	}
 	var out api.Outcome
 	_ = b.session.position.Parse(w.After) // the replicas must have what the client has seen, too
 	wait, err := b.s.transact(w.Tenant, &b.session.position, func(t *keyvalue.Txn) error {
-		if w.Op == deciding.OpSetNew {
-			return setNew(transaction{t}, w)
-		}
 		put := api.Put{Key: w.Key, Value: w.Value, ContentType: w.ContentType, TTL: w.TTL}
 		put.Cond = api.Condition{Match: w.Match, NoneMatch: w.NoneMatch}
-		applyWrite(t, &api.Operation{Op: w.Op, Put: put}, &out)
+		if w.Op == deciding.OpSetNew {
+			out.Err = setNew(transaction{t}, w)
+		} else {
+			b.s.applyWrite(t, &api.Operation{Op: w.Op, Put: put}, &out)
+		}
+		if !inTime() {
+			return errLeaseEnded
+		}
 		return nil
 	})
+	if errors.Is(err, errLeaseEnded) {
+		return false
+	}
 	if err == nil {
 		err = out.Err
 	}
@@ -111,6 +142,7 @@ func (b *decidedBatch) Apply(w *deciding.Write, r *deciding.Result) {
 	b.wait = b.wait.Join(wait)
 	b.results = append(b.results, r)
 	b.wanted = append(b.wanted, w.Replicas)
+	return true
 }
 
 func (s *Service) noteDecidedFlush(flush uint64) {
@@ -137,11 +169,14 @@ func setNew(t transaction, w *deciding.Write) error {
 // Finish implements deciding.Batch. A write whose replicas take longer waits for them on the node
 // that has its client, so that it does not delay the others.
 func (b *decidedBatch) Finish() string {
+	if len(b.results) == 0 {
+		return ""
+	}
 	failed := b.s.finish(&b.session, &b.session.position, b.wait)
 	replicated := make(map[api.Replicas]bool)
 	for i, r := range b.results {
-		if failed != nil {
-			r.Failure = deciding.FailureOf(failed)
+		if failed != nil && r.Failure == nil {
+			r.Failure = deciding.FailureOf(errkind.New(errkind.Unknown, failed.Error()))
 		}
 		want := b.wanted[i]
 		if want == 0 || r.Failure != nil {

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
@@ -115,7 +116,7 @@ func (s *Service) finish(ctx context.Context, p *keyvalue.Position, wait commit.
 		return s.coverReads(ctx, p)
 	}
 	if err := s.Wait(ctx, wait); err != nil {
-		return err
+		return fmt.Errorf("%w: %w", api.ErrOutcomeUnknown, err) // a later flush may store the writes
 	}
 	if p != nil {
 		s.replica.KV.Saved(p)
@@ -129,14 +130,14 @@ func (s *Service) PutKey(ctx context.Context, put api.Put) (w api.Written, err e
 		return s.decideOne(ctx, api.Operation{Op: wire.OpPut, Put: put})
 	}
 	err = s.update(ctx, put.Tenant, func(t *keyvalue.Txn) (err error) {
-		w, err = putKey(t, &put)
+		w, err = s.putKey(t, &put)
 		return err
 	})
 	return w, err
 }
 
-func putKey(t *keyvalue.Txn, put *api.Put) (api.Written, error) {
-	e, created, err := t.Put(put.Key, keyvalue.Write{Value: put.Value, ContentType: put.ContentType, TTL: put.TTL, Cond: condition(put.Cond)})
+func (s *Service) putKey(t *keyvalue.Txn, put *api.Put) (api.Written, error) {
+	e, created, err := t.Put(put.Key, keyvalue.Write{Value: put.Value, ContentType: put.ContentType, TTL: put.TTL, Cond: s.condition(put.Cond)})
 	if err != nil {
 		return api.Written{}, err
 	}
@@ -144,11 +145,13 @@ func putKey(t *keyvalue.Txn, put *api.Put) (api.Written, error) {
 }
 
 // condition adapts a condition of the API to the entries of the replica.
-func condition(c api.Condition) keyvalue.Condition {
+func (s *Service) condition(c api.Condition) keyvalue.Condition {
 	if c.Match == nil && c.NoneMatch == nil {
 		return nil
 	}
-	return func(have keyvalue.Entry, found bool) error { return c.Check(found, versionOf(&have)) }
+	return func(have keyvalue.Entry, found bool) error {
+		return cmp.Or(s.checkDisk(), c.Check(found, versionOf(&have)))
+	}
 }
 
 // DeleteKey implements api.Store.
@@ -157,7 +160,7 @@ func (s *Service) DeleteKey(ctx context.Context, tenant, key string, cond api.Co
 		_, err := s.decideOne(ctx, api.Operation{Op: wire.OpDelete, Put: api.Put{Tenant: tenant, Key: key, Cond: cond}})
 		return err
 	}
-	return s.updateKey(ctx, tenant, key, func(t *keyvalue.Txn) (bool, error) { return t.Delete(key, condition(cond)) })
+	return s.updateKey(ctx, tenant, key, func(t *keyvalue.Txn) (bool, error) { return t.Delete(key, s.condition(cond)) })
 }
 
 // ExpireKey implements api.Keyspace.
@@ -254,7 +257,7 @@ func (s *Service) runBatch(ctx context.Context, b *keyBatch, ops []api.Operation
 			continue
 		}
 		wait, err := s.transact(b.tenant, b.position, func(t *keyvalue.Txn) error {
-			applyWrite(t, &ops[i], &out[i])
+			s.applyWrite(t, &ops[i], &out[i])
 			return nil
 		})
 		last = last.Join(wait)
@@ -315,7 +318,7 @@ func (s *Service) commitOnce(b *keyBatch, o *api.Once, ops []api.Operation, out 
 		if ops[i].Op == wire.OpGet {
 			b.getIn(s, t, &ops[i], &out[i])
 		} else {
-			applyWrite(t, &ops[i], &out[i])
+			s.applyWrite(t, &ops[i], &out[i])
 		}
 	}
 	response := answer()
@@ -379,13 +382,13 @@ func keyError(key string, found bool, err error) error {
 }
 
 // applyWrite executes one operation of a batch that is no get.
-func applyWrite(t *keyvalue.Txn, op *api.Operation, out *api.Outcome) {
+func (s *Service) applyWrite(t *keyvalue.Txn, op *api.Operation, out *api.Outcome) {
 	found, err := true, error(nil)
 	switch op.Op {
 	case wire.OpPut:
-		out.Written, err = putKey(t, &op.Put)
+		out.Written, err = s.putKey(t, &op.Put)
 	case wire.OpDelete:
-		found, err = t.Delete(op.Put.Key, condition(op.Put.Cond))
+		found, err = t.Delete(op.Put.Key, s.condition(op.Put.Cond))
 	case wire.OpIncrement:
 		var e keyvalue.Entry
 		if e, err = t.IncrementFor(op.Put.Key, op.By, op.Put.TTL); err == nil {

@@ -32,7 +32,8 @@ type session struct {
 	// Of conditional writes.
 	replicas     api.Replicas
 	decided      string
-	unreplicated bool // the session has a write whose replicas no deciding node has confirmed
+	unreplicated bool                         // the session has a write whose replicas no deciding node has confirmed
+	provisional  []func(context.Context) bool // deciding.Result.Stands of those writes
 }
 
 type sessionKey struct{}
@@ -138,10 +139,23 @@ func (s *Service) coverReplay(ctx context.Context) {
 // AwaitReplicas implements api.Sessions.
 func (s *Service) AwaitReplicas(ctx context.Context, want api.Replicas, patience time.Duration) (have int, err error) {
 	sess := s.sessionOf(ctx)
-	p := &sess.position
 	if sess.decided != "" && !sess.unreplicated {
 		return neededReplicas(want, s.census()), nil
 	}
+	have, err = s.awaitCopies(ctx, sess, want, patience)
+	for _, stands := range sess.provisional {
+		if err != nil || !stands(ctx) {
+			return have, errPassedOver
+		}
+	}
+	return have, err
+}
+
+var errPassedOver = fmt.Errorf("%w: the conditional write has not reached its replicas in time, so another one may have won: "+
+	"read the key from a majority", api.ErrOutcomeUnknown)
+
+func (s *Service) awaitCopies(ctx context.Context, sess *session, want api.Replicas, patience time.Duration) (have int, err error) {
+	p := &sess.position
 	if sess.decided != "" || s.positionOf(ctx) == nil && s.sessionless.addTo(p) {
 		// This node counts as a replica of what other nodes have written for it.
 		if !s.pullPosition(ctx, positionPatience, p) {

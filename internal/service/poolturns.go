@@ -21,7 +21,7 @@ var _ api.PoolTurns = Public{}
 func (s *Service) newQueues() *poolqueue.Node {
 	return &poolqueue.Node{
 		Self: s.Conditions.Self, Name: s.Name, Cluster: s.Deciders, Bounds: s.queueBounds, Shares: s.sharesOf,
-		Model: mlrefill.NewModel(mlrefill.DefaultPrior()), Mono: s.Conditions.Mono, Go: s.Go,
+		Model: mlrefill.NewModel(mlrefill.DefaultPrior()), Members: s.Conditions, Mono: func() int64 { return s.Now().Mono }, Go: s.Go,
 	}
 }
 

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/openclaw/clawd/api"
@@ -35,6 +36,23 @@ func (s *Service) CheckReplicas(want api.Replicas) error {
 	case need > c.Reachable:
 		return fmt.Errorf("%w: the write needs %d replicas, but only %d of %d members are alive, so nothing was written: "+
 			"try another node, or ask for fewer replicas", api.ErrUnavailable, need, c.Reachable, c.Serving)
+	}
+	return nil
+}
+
+// FetchMajority implements api.MajorityReader. Any two majorities have a member in common.
+func (s *Service) FetchMajority(ctx context.Context) error {
+	c := s.census()
+	need := c.Majority()
+	if need > c.Reachable {
+		return fmt.Errorf("%w: the read needs %d nodes, but only %d of %d members are alive: try another node",
+			api.ErrUnavailable, need, c.Reachable, c.Members)
+	}
+	ctx, cancel := context.WithTimeout(ctx, replicaPatience)
+	defer cancel()
+	if !s.Conditions.Fetch(ctx, need-1) {
+		return fmt.Errorf("%w: the read needs %d nodes, but too few have answered within %v: try another node",
+			api.ErrUnavailable, need, replicaPatience)
 	}
 	return nil
 }

@@ -52,6 +52,8 @@ type Options struct {
 	// changes do not reach the disk.
 	Degraded   func() []string
 	WritesFail func() bool
+	// WritesAreSlow reports whether flushes take too long. It is required with Deciders.
+	WritesAreSlow func() bool
 
 	// Go runs a task that the node waits for when it stops. The context of the task ends then.
 	Go func(name string, task func(context.Context) error)
@@ -132,10 +134,10 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 		sizes:        newHoldSizes(),
 		holdsAwaited: access.NewShares(maxHoldsAwaited),
 	}
-	s.Conditions = &deciding.Node{
+	s.Conditions = deciding.New(deciding.Options{
 		Self: decider.Member{Node: uint64(node), Run: uint64(r.Node.Run)}, Cluster: p.Deciders, Store: decidedStore{s},
-		Ready: p.BecameReady, Mono: func() int64 { return p.Now().Mono }, Go: p.Go,
-	}
+		Ready: p.BecameReady, Now: p.Now, Go: p.Go,
+	})
 	s.Queues = s.newQueues()
 	p.service.Store(s)
 	close(p.loaded)

@@ -10,43 +10,8 @@ import (
 	"github.com/openclaw/clawd/internal/task"
 )
 
-const (
-	// answerTimeout is the time after which a deciding node counts as silent.
-	answerTimeout = 4 * time.Second
-	// searchPatience is how long a write follows a key from node to node. The rows of a failed node
-	// are relayed only after 3 s.
-	searchPatience = 5 * time.Second
-	searchPause    = 10 * time.Millisecond
-)
-
-// Write has the deciding node of its key execute a write. The verdict is Decided or Undecided.
-func (n *Node) Write(ctx context.Context, w *Write) Result {
-	doubtful := false
-	for began := n.Mono(); n.Mono()-began < searchPatience.Nanoseconds() && ctx.Err() == nil; task.Sleep(ctx, searchPause) {
-		members, all := n.Cluster.Peers()
-		if !all {
-			break // a node of an earlier release decides every key by itself
-		}
-		members = append(members, n.Self)
-		decider.Sort(members, w.name())
-		var r Result
-		for _, m := range members {
-			r = n.send(ctx, m, w)
-			doubtful = doubtful || r.Doubtful
-			if r.Verdict != skipped {
-				break
-			}
-		}
-		if r.Verdict == Decided {
-			r.Doubtful = doubtful && r.Failure != nil
-			return r
-		}
-		if r.Verdict != Again {
-			break
-		}
-	}
-	return Result{Verdict: Undecided}
-}
+// answerTimeout is the time after which a deciding node counts as silent.
+const answerTimeout = 4 * time.Second
 
 // A request costs more than a write, so the writes that wait for one member share a question.
 const (
@@ -68,35 +33,45 @@ type forwarded struct {
 
 func (n *Node) send(ctx context.Context, to decider.Member, w *Write) Result {
 	if to == n.Self {
-		a := n.decide(ctx, []*Write{w})
+		a := n.decide(ctx, &Question{From: to, To: to, Writes: []*Write{w}})
 		a.Results[0].Position = a.Position
 		return a.Results[0]
 	}
 	f := &forwarded{write: w, result: make(chan Result, 1)}
 	box := n.enqueue(to, f)
-	timeout := time.NewTimer(answerTimeout)
-	defer timeout.Stop()
-	select {
-	case r := <-f.result:
-		if r.Verdict == Decided {
-			n.Store.Reach(ctx, r.Position) // if this fails, the client's position still covers the result
+	for {
+		select {
+		case r := <-f.result:
+			if r.Verdict == Decided {
+				n.Store.Reach(ctx, to, r.Position) // if this fails, the client's position still covers the result
+			}
+			return r
+		case <-time.After(answerTimeout):
+		case <-ctx.Done():
 		}
-		return r
-	case <-timeout.C:
-	case <-ctx.Done():
+		if n.withdraw(box, f) {
+			return Result{Verdict: Again}
+		}
+		if ctx.Err() != nil {
+			return unknown("the request has ended before the answer of the deciding node")
+		}
 	}
+}
+
+// withdraw removes a write from its outbox. It reports false if the write was sent.
+func (n *Node) withdraw(box *outbox, f *forwarded) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	box.waiting = slices.DeleteFunc(box.waiting, func(other *forwarded) bool { return other == f })
-	return Result{Verdict: Undecided}
+	i := slices.Index(box.waiting, f)
+	if i >= 0 {
+		box.waiting = slices.Delete(box.waiting, i, i+1)
+	}
+	return i >= 0
 }
 
 func (n *Node) enqueue(to decider.Member, f *forwarded) *outbox {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.outboxes == nil {
-		n.outboxes = make(map[decider.Member]*outbox)
-	}
 	box := n.outboxes[to]
 	if box == nil {
 		box = new(outbox)
@@ -138,25 +113,55 @@ func (n *Node) take(to decider.Member, box *outbox) (list []*forwarded) {
 }
 
 func (n *Node) ask(ctx context.Context, to decider.Member, list []*forwarded) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
-	q := Question{From: n.Self, To: to}
+	q := &Question{From: n.Self, To: to}
 	for _, f := range list {
 		q.Writes = append(q.Writes, f.write)
 	}
-	var a Answer
-	err := n.Cluster.Ask(ctx, to, Path, &q, &a)
+	a, err := n.exchange(ctx, q)
+	stands := func(context.Context) bool { return n.epochOf(to) == q.Epoch }
 	for i, f := range list {
 		switch {
-		case errors.Is(err, ErrDown):
+		case errors.Is(err, ErrNotSent):
 			f.result <- Result{Verdict: skipped}
-		case errors.Is(err, ErrBroken):
-			f.result <- Result{Verdict: skipped, Doubtful: true}
 		case err != nil || len(a.Results) != len(list):
-			f.result <- Result{Verdict: Undecided}
+			f.result <- unknown("the deciding node has not answered")
 		default:
-			a.Results[i].Position = a.Position
-			f.result <- a.Results[i]
+			r := a.Results[i]
+			r.Position = a.Position
+			r.Stands = stands
+			r.withoutLeases = a.Stamp == 0
+			f.result <- r
 		}
 	}
+}
+
+// exchange sends a question with writes. When it returns, the receiver can no longer begin them,
+// so the next write of their client gets a later version.
+func (n *Node) exchange(ctx context.Context, q *Question) (a Answer, err error) {
+	q.Epoch = n.epochOf(q.To)
+	if q.Epoch == 0 {
+		return a, ErrNotSent
+	}
+	asking, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	if err = n.Cluster.Ask(asking, q.To, Path, q, &a); err != nil {
+		if fence := n.passOver(q.To); !errors.Is(err, ErrNotSent) {
+			task.Sleep(ctx, fence)
+		}
+		return a, err
+	}
+	n.lock()
+	defer n.mu.Unlock()
+	n.table.NoteStanding(q.To, a.Standing)
+	return a, nil
+}
+
+// epochOf returns 0 for a member that is passed over.
+func (n *Node) epochOf(m decider.Member) uint64 {
+	n.lock()
+	defer n.mu.Unlock()
+	if n.table.IsSilent(m) {
+		return 0
+	}
+	return n.table.Epoch(m)
 }

@@ -2,82 +2,136 @@ package deciding
 
 import (
 	"context"
-	"errors"
+	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/decider"
 )
 
-// greetingTimeout is how long a member may take to answer a greeting.
-const greetingTimeout = 3 * time.Second
+const (
+	// greetingTimeout is how long a member may take to answer a greeting.
+	greetingTimeout = 3 * time.Second
+	// maxRounds bounds one attempt while the members keep changing.
+	maxRounds = 6
+)
 
-// greeting is on its way to a member. All writes that need it share it.
-type greeting struct {
-	ended chan struct{}
-	err   error
+// greet returns the last round of an attempt to get a lease, or nil if ctx ends first. The attempt
+// begins after the call.
+func (n *Node) greet(ctx context.Context) *decider.Round {
+	return n.greetings.join(n.Go, "greeting", n.runRounds).wait(ctx)
 }
 
-// greetAll returns when the members are greeted, or when ctx ends. An error means that one is silent.
-func (n *Node) greetAll(ctx context.Context, members []decider.Member) error {
-	running := make([]*greeting, len(members))
-	for i, m := range members {
-		running[i] = n.startGreeting(m)
-	}
-	for _, g := range running {
-		select {
-		case <-g.ended:
-			if g.err != nil {
-				return g.err
-			}
-		case <-ctx.Done():
+// greetSoon starts an attempt, unless one is running.
+func (n *Node) greetSoon() { n.greetings.start(n.Go, "greeting", n.runRounds) }
+
+func (n *Node) runRounds(ctx context.Context) (round *decider.Round) {
+	for range maxRounds {
+		now := n.lock()
+		round = n.table.BeginRound(now)
+		n.mu.Unlock()
+		if n.runRound(ctx, round) || ctx.Err() != nil {
+			break
 		}
 	}
-	return nil
+	return round
 }
 
-func (n *Node) startGreeting(m decider.Member) *greeting {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if g := n.greetings[m]; g != nil {
-		return g
-	}
-	if n.greetings == nil {
-		n.greetings = make(map[decider.Member]*greeting)
-	}
-	g := &greeting{ended: make(chan struct{})}
-	n.greetings[m] = g
-	round := n.table.Round()
-	n.Go("greeting", func(ctx context.Context) error {
-		phase, err := n.greet(ctx, m)
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		switch {
-		case err == nil:
-			n.table.Greeted(m, phase, round)
-		case errors.Is(err, ErrDown):
-			n.table.Failed(n.Mono(), m)
-		case !errors.Is(err, ErrBroken): // after a broken connection, the next greeting tells more
-			g.err = err
+// runRound reports false if the round is outdated at its end.
+func (n *Node) runRound(ctx context.Context, round *decider.Round) bool {
+	answers := make([]Answer, len(round.With))
+	n.withEach(round.With, func(i int, m decider.Member) (err error) {
+		answers[i], err = n.askBriefly(ctx, &Question{To: m, Greeting: round.Greeting})
+		if err == nil {
+			n.lock()
+			defer n.mu.Unlock()
+			n.table.NoteReply(round, m, answers[i].Reply)
 		}
-		delete(n.greetings, m)
-		close(g.ended)
-		return nil
+		return err
 	})
-	return g
+	if current := n.judge(round); !current || !round.Claims() {
+		return current
+	}
+	if !round.Renewal {
+		n.withEach(round.With, func(i int, m decider.Member) error { return n.catchUp(ctx, m, &answers[i]) })
+	}
+	now := n.lock()
+	defer n.mu.Unlock()
+	n.table.Grant(round)
+	return n.table.Lease(now) != nil
 }
 
-func (n *Node) greet(ctx context.Context, m decider.Member) (decider.Phase, error) {
-	asking, cancel := context.WithTimeout(ctx, greetingTimeout)
+// judge lets this node rest while its rounds are not accepted. It reports whether the round is
+// still current after that.
+func (n *Node) judge(round *decider.Round) bool {
+	now := n.lock()
+	defer n.mu.Unlock()
+	if n.table.IsCurrent(round) {
+		n.refused = !n.table.IsAccepted(now, round)
+		n.updateStandingLocked(now)
+	}
+	return n.table.IsCurrent(round)
+}
+
+// withEach calls all members at once, and passes over the members whose call fails.
+func (n *Node) withEach(members []decider.Member, call func(int, decider.Member) error) {
+	var calls sync.WaitGroup
+	for i, m := range members {
+		calls.Go(func() {
+			if call(i, m) != nil {
+				n.PassOver(m)
+			}
+		})
+	}
+	calls.Wait()
+}
+
+// askBriefly sends a question without writes.
+func (n *Node) askBriefly(ctx context.Context, q *Question) (a Answer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()
-	var a Answer
-	if err := n.Cluster.Ask(asking, m, Path, &Question{From: n.Self, To: m}, &a); err != nil {
-		return 0, err
+	q.From = n.Self
+	err = n.Cluster.Ask(ctx, q.To, Path, q, &a)
+	return a, err
+}
+
+func (n *Node) catchUp(ctx context.Context, m decider.Member, a *Answer) error {
+	if a.Position == "" {
+		return nil // the member is still loading its store
 	}
-	if a.Phase == decider.Starting {
-		return a.Phase, nil // it has decided nothing, and will greet this node before it does
+	return n.Store.CatchUp(ctx, m, a.Position)
+}
+
+// hear answers a greeting or a probe.
+func (n *Node) hear(ctx context.Context, q *Question) (a Answer, err error) {
+	now := n.lock()
+	if !q.Probe {
+		a.Reply = n.table.Hear(now, q.From, q.Greeting)
 	}
-	if err := n.Store.CatchUp(ctx, m, a.Position); err != nil {
-		return 0, errors.Join(ErrBroken, err)
+	a.Standing = n.standingLocked(q)
+	refusesSilent := a.Refused && q.Claims() && n.table.IsSilent(q.From)
+	n.mu.Unlock()
+	if refusesSilent {
+		n.greetSoon() // this node may be the one that reaches nobody
 	}
-	return a.Phase, nil
+	if !q.Renewal {
+		err = n.saveDecisions(ctx)
+	}
+	a.Position = n.Store.Position()
+	return a, err
+}
+
+// standingLocked returns the standing of the process that a question is meant for.
+func (n *Node) standingLocked(q *Question) decider.Standing {
+	standing := n.table.Standing()
+	if q.To != n.Self {
+		standing.Phase = decider.Stopped // that process had this address before
+	}
+	return standing
+}
+
+// saveDecisions returns when all decisions that have begun are on disk.
+func (n *Node) saveDecisions(ctx context.Context) error {
+	n.running.Lock()
+	n.running.Unlock() //nolint:staticcheck // the lock is a barrier
+	return n.Store.Save(ctx)
 }

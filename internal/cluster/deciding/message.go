@@ -1,7 +1,9 @@
 package deciding
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -17,6 +19,12 @@ type Question struct {
 	From   decider.Member `json:"from"`
 	To     decider.Member `json:"to"`
 	Writes []*Write       `json:"writes,omitempty"`
+	// Epoch lets the receiver recognise writes for which the sender has stopped waiting.
+	Epoch uint64 `json:"epoch,omitempty"`
+
+	decider.Greeting
+	// Probe asks for the answer to a greeting, but for no promise.
+	Probe bool `json:"probe,omitempty"`
 }
 
 // Sender returns who asks.
@@ -24,9 +32,9 @@ func (q *Question) Sender() decider.Member { return q.From }
 
 // Answer answers a Question.
 type Answer struct {
-	Phase    decider.Phase `json:"phase"`
-	Position string        `json:"position,omitempty"` // covers the results, or all decisions after a greeting
-	Results  []Result      `json:"results,omitempty"`
+	decider.Reply
+	Position string   `json:"position,omitempty"` // covers the results, or all decisions after a greeting
+	Results  []Result `json:"results,omitempty"`
 }
 
 // OpSetNew is SET with NX of Redis, which accepts a key of any type. The other operations are
@@ -50,6 +58,8 @@ type Write struct {
 
 func (w *Write) name() string { return w.Tenant + "\x00" + w.Key }
 
+func (w *Write) needsPeers() bool { return w.Replicas != 0 && w.Replicas != 1 }
+
 // Verdict says whether a node has decided a write.
 type Verdict string
 
@@ -57,8 +67,10 @@ type Verdict string
 const (
 	Decided   Verdict = "decided"
 	Again     Verdict = "again"     // the key is passing from one node to another
-	Undecided Verdict = "undecided" // a node does not answer, or runs an earlier release
+	Undecided Verdict = "undecided" // this node is cut off, or a member runs an earlier release
 	skipped   Verdict = "skipped"   // the node does not run, so the next one decides
+	unable    Verdict = "unable"    // the node cannot store, so the next one decides
+	refused   Verdict = "refused"   // the node gets no lease, so the next one decides
 )
 
 // Result is the outcome of a Write.
@@ -71,8 +83,19 @@ type Result struct {
 
 	// Position covers the result.
 	Position string `json:"-"`
-	// Doubtful is set if a node has failed that may have applied the write before.
-	Doubtful bool `json:"-"`
+	// Stands reports whether no other node has taken over the key without this result. Ask it after
+	// a further wait for replicas. It is nil if no deciding node has executed the write.
+	Stands func(context.Context) bool `json:"-"`
+
+	withoutLeases bool // the deciding node runs release 0.6.0
+}
+
+func (r Result) isUnknown() bool { return r.Failure != nil && r.Failure.Kind == errkind.Unknown }
+
+// unknown returns the result of a write that may have been executed.
+func unknown(cause string) Result {
+	err := fmt.Errorf("%w: %s: read the key to learn whether the write has taken effect", errkind.Unknown, cause)
+	return Result{Verdict: Decided, Failure: FailureOf(err)}
 }
 
 // Failure is an error on its way to the node that has the client.

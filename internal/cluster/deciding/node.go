@@ -6,20 +6,15 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/api"
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/decider"
 )
 
-// Errors of Cluster.Ask.
-var (
-	// ErrDown reports that the process does not run, and has not received the question.
-	ErrDown = errors.New("the node does not run")
-	// ErrBroken reports that the connection ended before the answer.
-	ErrBroken = errors.New("the connection to the node broke")
-)
+// ErrNotSent is the error of Cluster.Ask if the peer has certainly not worked on the question.
+var ErrNotSent = errors.New("the node has not received the question")
 
 // Cluster is how a node reaches the others.
 type Cluster interface {
@@ -31,149 +26,136 @@ type Cluster interface {
 
 // Store is the key-value store of a node.
 type Store interface {
-	// Reach waits a short time until the node has reached a position.
-	Reach(ctx context.Context, position string) bool
+	// Reach waits a short time until the node has reached a position that a member has.
+	Reach(ctx context.Context, from decider.Member, position string) bool
 	// CatchUp fetches all that a member has, which includes a position.
 	CatchUp(ctx context.Context, from decider.Member, position string) error
-	// Everything stores all writes so far, and returns the position of all that the node has.
-	Everything(ctx context.Context) (position string, err error)
+	// Save waits until the writes of all batches so far are on disk.
+	Save(ctx context.Context) error
+	// Position covers all that the node has stored or acknowledged.
+	Position() string
+	// Disk reports whether writes are slow to reach the disk, and whether they fail.
+	Disk() (slow, fails bool)
 	// Begin returns a batch without writes.
 	Begin(ctx context.Context) Batch
 }
 
 // Batch is a number of independent writes that share their waits.
 type Batch interface {
-	// Apply executes a write, and sets its result. It does not wait for the disk.
-	Apply(w *Write, r *Result)
+	// Apply executes a write, and sets its result. It does not wait for the disk. It calls inTime
+	// when the write has its version, and has no effect if that returns false.
+	Apply(w *Write, r *Result, inTime func() bool) (applied bool)
 	// Finish waits for the disk and a short time for the replicas, and completes the results.
 	Finish() (position string)
 }
 
-// Node is the part of one node in conditional writes. Set its fields before the first call.
-type Node struct {
+// Options are what a Node uses. All fields are required.
+type Options struct {
 	Self    decider.Member
 	Cluster Cluster
 	Store   Store
 	Ready   <-chan struct{} // is closed when the node has caught up
-	Mono    func() int64
+	Now     func() crdt.Instant
 	Go      func(name string, task func(context.Context) error)
+}
+
+// Node is the part of one node in conditional writes.
+type Node struct {
+	Options
 
 	// running is held for reading from the check that this node decides a key until the write.
-	running sync.RWMutex
-	stopped atomic.Bool
+	running   sync.RWMutex
+	greetings sharedWork[*decider.Round]
 
-	mu        sync.Mutex
-	table     decider.Table
-	greetings map[decider.Member]*greeting
-	outboxes  map[decider.Member]*outbox
+	mu            sync.Mutex
+	table         *decider.Table
+	updated       crdt.Instant
+	stopped       bool
+	refused       bool  // the last round was not accepted
+	standsInUntil int64 // mono ns; see standInTerm
+	probed        map[decider.Member]bool
+	outboxes      map[decider.Member]*outbox
+	fetches       map[decider.Member]*sharedWork[bool]
 }
 
-func (n *Node) phase() decider.Phase {
-	if n.stopped.Load() {
-		return decider.Stopped
+// New returns a node without a lease.
+func New(o Options) *Node {
+	return &Node{
+		Options:  o,
+		table:    decider.NewTable(o.Self),
+		probed:   make(map[decider.Member]bool),
+		outboxes: make(map[decider.Member]*outbox),
+		fetches:  make(map[decider.Member]*sharedWork[bool]),
 	}
+}
+
+// lock takes n.mu, brings the table up to date, and returns the time in mono ns.
+func (n *Node) lock() int64 {
+	n.mu.Lock()
+	now := n.Now()
+	// The monotonic clock of a suspended machine may stand still.
+	unmeasured := time.Duration(now.Wall-n.updated.Wall)*time.Millisecond - time.Duration(now.Mono-n.updated.Mono)
+	if unmeasured.Nanoseconds() > decider.Term/2 {
+		n.table.Revoke()
+	}
+	n.updated = now
+	alive, _ := n.Cluster.Peers()
+	n.table.SetAlive(now.Mono, alive)
+	n.updateStandingLocked(now.Mono)
+	return now.Mono
+}
+
+func (n *Node) updateStandingLocked(now int64) {
+	phase := decider.Starting
 	select {
 	case <-n.Ready:
-		return decider.Deciding
+		phase = decider.Deciding
 	default:
-		return decider.Starting
 	}
+	if n.stopped {
+		phase = decider.Stopped
+	}
+	n.table.SetStanding(phase, n.refused || !n.canStoreLocked(now))
 }
+
+func (n *Node) canStoreLocked(now int64) bool {
+	slow, fails := n.Store.Disk()
+	return !fails && (!slow || now < n.standsInUntil)
+}
+
+// farewellPatience bounds the time that a silent member adds to a stop.
+const farewellPatience = 250 * time.Millisecond
 
 // Stop leaves all keys to the other nodes. Call it while flushes still run.
 func (n *Node) Stop(ctx context.Context) error {
-	n.running.Lock()
-	n.stopped.Store(true)
-	n.running.Unlock()
-	_, err := n.Store.Everything(ctx)
+	n.mu.Lock()
+	n.stopped = true
+	n.mu.Unlock()
+	err := n.saveDecisions(ctx)
+	ctx, cancel := context.WithTimeout(ctx, farewellPatience)
+	defer cancel()
+	n.greet(ctx) // the members then send no write into a closing connection
 	return err
 }
 
 // Answer answers the question of a peer.
-func (n *Node) Answer(ctx context.Context, q *Question) (a Answer, err error) {
+func (n *Node) Answer(ctx context.Context, q *Question) (Answer, error) {
 	if slices.Contains(q.Writes, nil) {
-		return a, fmt.Errorf("%w: a write is null", api.ErrInvalid)
+		return Answer{}, fmt.Errorf("%w: a write is null", api.ErrInvalid)
 	}
-	if len(q.Writes) > 0 {
-		return n.decide(ctx, q.Writes), nil
+	if len(q.Writes) == 0 {
+		return n.hear(ctx, q)
 	}
-	n.running.Lock()
-	n.mu.Lock()
-	n.table.Hear(n.Mono(), q.From)
-	n.mu.Unlock()
-	a.Phase = n.phase()
-	n.running.Unlock()
-	if q.To != n.Self {
-		a.Phase = decider.Stopped // that process had this address before
+	a := n.decide(ctx, q)
+	for i := range a.Results {
+		if r := &a.Results[i]; q.Epoch == 0 && r.Verdict == refused {
+			r.Verdict = skipped // release 0.6.0 would take the new verdict for Undecided
+		}
 	}
-	a.Position, err = n.Store.Everything(ctx)
-	return a, err
+	return a, nil
 }
 
-// handOverPatience is how long a question waits for greetings and positions.
-const handOverPatience = 2 * time.Second
-
-// decide executes the writes whose keys this node decides.
-func (n *Node) decide(ctx context.Context, writes []*Write) Answer {
-	a := Answer{Phase: n.phase(), Results: make([]Result, len(writes))}
-	batch := n.Store.Begin(ctx)
-	patience, cancel := context.WithTimeout(ctx, handOverPatience)
-	defer cancel()
-	for i, w := range writes {
-		a.Results[i].Verdict = n.decideOne(patience, batch, w, &a.Results[i])
-	}
-	a.Position = batch.Finish()
-	return a
-}
-
-func (n *Node) decideOne(ctx context.Context, batch Batch, w *Write, r *Result) Verdict {
-	if n.phase() != decider.Deciding {
-		return skipped
-	}
-	if !n.Store.Reach(ctx, w.After) || ctx.Err() != nil {
-		return Again
-	}
-	verdict, greet := n.applyIfFirst(batch, w, r)
-	if verdict != Again {
-		return verdict
-	}
-	if n.greetAll(ctx, greet) != nil {
-		return Undecided
-	}
-	if ctx.Err() == nil {
-		verdict, _ = n.applyIfFirst(batch, w, r)
-	}
-	return verdict
-}
-
-// applyIfFirst executes a write if this node decides its key. Otherwise, it returns the members
-// whose answers to a greeting could change that.
-func (n *Node) applyIfFirst(batch Batch, w *Write, r *Result) (_ Verdict, greet []decider.Member) {
-	n.running.RLock()
-	defer n.running.RUnlock()
-	if n.stopped.Load() {
-		return skipped, nil
-	}
-	greet, first := n.standing(w.name())
-	if !first {
-		return Again, greet
-	}
-	batch.Apply(w, r)
-	return Decided, nil
-}
-
-func (n *Node) standing(name string) (greet []decider.Member, first bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.table.Self = n.Self
-	now := n.Mono()
-	peers, _ := n.Cluster.Peers()
-	if due := n.table.Due(now, peers); len(due) > 0 {
-		return due, false
-	}
-	before, found := n.table.Before(now, name)
-	if slices.Contains(peers, before) {
-		greet = []decider.Member{before}
-	}
-	return greet, !found
+// AnswerWhileLoading is Node.Answer for a process that has no store yet.
+func AnswerWhileLoading(_ context.Context, q *Question) (Answer, error) {
+	return Answer{Results: slices.Repeat([]Result{{Verdict: skipped}}, len(q.Writes))}, nil
 }

@@ -5,8 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
@@ -43,24 +44,27 @@ func (d Deciders) Peers() (peers []decider.Member, all bool) {
 func (d Deciders) Ask(ctx context.Context, to decider.Member, path string, question, answer any) error {
 	m, alive := d.Exchange.Peers.Find(crdt.Origin(to.Run))
 	if !alive {
-		return deciding.ErrDown
+		return deciding.ErrNotSent
 	}
 	text, err := json.Marshal(question)
 	if err != nil {
 		return err
 	}
+	// The transport asks for a second connection only if it has written nothing to the first one.
+	var connected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { connected.Store(false) },
+		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+	})
 	body, err := d.Exchange.Client.call(ctx, http.MethodPost, m, path, text)
 	if err == nil {
 		text, err = readAll(body)
 	}
-	op, isNetwork := errors.AsType[*net.OpError](err)
 	switch {
 	case err == nil:
 		return decodeJSON(text, answer)
-	case isNetwork && op.Op == "dial" && !op.Timeout(), errors.Is(err, api.ErrUnavailable):
-		return fmt.Errorf("%w: %w", deciding.ErrDown, err)
-	case answerLost(err):
-		return fmt.Errorf("%w: %w", deciding.ErrBroken, err)
+	case !connected.Load(), errors.Is(err, api.ErrUnavailable), errors.Is(err, api.ErrForbidden):
+		return fmt.Errorf("%w: %w", deciding.ErrNotSent, err)
 	}
 	return err
 }

@@ -2,7 +2,7 @@ package poolqueue
 
 import (
 	"context"
-	"maps"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/deciding"
 	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/waiting"
 	"github.com/openclaw/clawd/mlrefill"
 )
@@ -44,11 +45,20 @@ type Answer struct {
 	Status  *wire.PoolQueue `json:"status,omitempty"`
 }
 
+// Members is the record of silent members that pools share with conditional writes.
+type Members interface {
+	// Candidates returns this node and the members that answer, in their order for a name.
+	Candidates(name string) []decider.Member
+	// PassOver removes a member from the candidates until it answers again.
+	PassOver(decider.Member)
+}
+
 // Node is the part of one node in the queues. Set its fields before the first call.
 type Node struct {
 	Self    decider.Member
 	Name    func() string
 	Cluster deciding.Cluster // nil = this node keeps all queues
+	Members Members          // required with Cluster
 	// Bounds returns what a pool states, or false if it has no queue.
 	Bounds func(Pool) (waiting.Bounds, bool)
 	// Shares returns the teams of an agent, the outermost one first, and then the agent.
@@ -61,7 +71,6 @@ type Node struct {
 	queues  map[Pool]*keptQueue
 	learned map[Pool]waiting.Learned
 	waiters map[waiter]chan struct{}
-	silent  map[decider.Member]int64 // until when, mono ns
 }
 
 type waiter struct {
@@ -69,11 +78,8 @@ type waiter struct {
 	call waiting.CallID
 }
 
-// A deciding node that does not answer within answerTimeout is passed over for silentFor.
-const (
-	answerTimeout = 2 * time.Second
-	silentFor     = int64(5 * time.Second)
-)
+// answerTimeout is the time after which a deciding node is passed over.
+const answerTimeout = 2 * time.Second
 
 // Take passes on the state of a call, and returns its state in the queue.
 func (n *Node) Take(ctx context.Context, pool Pool, agent string, t *wire.Turn) wire.TurnAnswer {
@@ -118,7 +124,6 @@ func (n *Node) initLocked() {
 		n.queues = make(map[Pool]*keptQueue)
 		n.learned = make(map[Pool]waiting.Learned)
 		n.waiters = make(map[waiter]chan struct{})
-		n.silent = make(map[decider.Member]int64)
 	}
 }
 
@@ -147,29 +152,23 @@ func (n *Node) membersBefore(pool Pool) []decider.Member {
 	if n.Cluster == nil {
 		return nil
 	}
-	members, _ := n.Cluster.Peers()
-	members = append(members, n.Self)
-	decider.Sort(members, pool.Tenant+"\x00"+pool.Name)
-	members = members[:slices.Index(members, n.Self)]
-	now := n.Mono()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	maps.DeleteFunc(n.silent, func(_ decider.Member, until int64) bool { return now >= until })
-	return slices.DeleteFunc(members, func(m decider.Member) bool { return n.silent[m] != 0 })
+	members := n.Members.Candidates(pool.Tenant + "\x00" + pool.Name)
+	return members[:slices.Index(members, n.Self)]
 }
 
 func (n *Node) askPeer(ctx context.Context, m decider.Member, q *Question) (a Answer, answered bool) {
 	// The question goes on without its caller, whose next question must not overtake it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout)
 	defer cancel()
-	err := n.Cluster.Ask(ctx, m, Path, q, &a)
+	if err := n.Cluster.Ask(ctx, m, Path, q, &a); err != nil {
+		if !errors.Is(err, errkind.Unavailable) { // a member that starts or stops declines at once
+			n.Members.PassOver(m)
+		}
+		return a, false
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.initLocked()
-	if err != nil {
-		n.silent[m] = n.Mono() + silentFor
-		return a, false
-	}
 	n.learned[q.Pool] = a.Learned
 	return a, a.Turn.State != wire.TurnNoPool // a new pool may not have reached that member yet
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Phase says whether a process decides. It never goes back.
+// Phase is a step in the life of a process. It never goes back.
 type Phase int
 
 // The phases.
@@ -15,28 +15,49 @@ const (
 	Stopped
 )
 
-// gossipDelay is how long direct contact with a process overrules the list of live members.
-const gossipDelay = int64(3 * time.Second)
+// Standing says whether a process claims its names.
+type Standing struct {
+	Phase Phase `json:"phase"`
+	// Rests is set while the process leaves its names to the next members.
+	Rests bool `json:"rests,omitempty"`
+	// Stamp orders the standings of one process. Release 0.6.0 has none, and knows no leases.
+	Stamp uint64 `json:"stamp,omitempty"`
+}
 
-// Table is what one node knows about who decides.
-//
-// Before a node decides anything, it greets every live member. From then on, that member leaves the
-// node its names. The answer has the member's phase, and the node fetches all that the member has
-// decided so far. A node takes over a name only after a further greeting has shown that the member
-// before it has stopped or failed.
+// Claims reports whether the process wants to decide.
+func (s Standing) Claims() bool { return s.Phase == Deciding && !s.Rests }
+
+// Table is what one node knows about who decides. All times are monotonic ns.
 type Table struct {
-	Self  Member
-	peers []*peer
-	round uint64
+	self     Member
+	standing Standing
+	peers    []*peer
+	epochs   uint64 // the last epoch that this node has issued
+
+	// view counts the changes of the members and of their standings. Each change ends the lease.
+	view  uint64
+	lease *Lease
 }
 
 type peer struct {
 	Member
-	phase       Phase
-	greeted     bool
-	aliveUntil  int64 // mono ns; the process has sent a greeting
-	failedUntil int64 // mono ns; the process has refused a connection
+	standing Standing
+	alive    bool // according to gossip
+
+	silent      bool // the peer is passed over until it answers again
+	silentSince int64
+
+	// epoch rises when this node, or a member with its promise, goes on without the peer.
+	epoch         uint64
+	promised      bool // in this epoch
+	promisedUntil int64
+	givenEpoch    uint64 // the peer's epoch for this node
 }
+
+func (p *peer) reachable() bool { return p.alive && !p.silent }
+
+// NewTable returns the table of a starting process.
+func NewTable(self Member) *Table { return &Table{self: self, standing: Standing{Stamp: 1}} }
 
 func (t *Table) peer(m Member) *peer {
 	for _, p := range t.peers {
@@ -45,63 +66,136 @@ func (t *Table) peer(m Member) *peer {
 		}
 	}
 	p := &peer{Member: m}
+	t.beginEpoch(p)
 	t.peers = append(t.peers, p)
 	return p
 }
 
-// Due takes the other live members, and returns those that this node must greet before it decides.
-func (t *Table) Due(now int64, alive []Member) (due []Member) {
-	gone := func(p *peer) bool { return now >= p.aliveUntil && !slices.Contains(alive, p.Member) }
-	if slices.ContainsFunc(t.peers, func(p *peer) bool { return gone(p) && p.phase != Stopped }) {
-		t.greetAgain()
-	}
-	t.peers = slices.DeleteFunc(t.peers, gone)
+func (t *Table) beginEpoch(p *peer) {
+	t.epochs++
+	p.epoch = t.epochs
+	p.promised = false
+}
+
+// SetAlive takes the other live members.
+func (t *Table) SetAlive(now int64, alive []Member) {
 	for _, m := range alive {
-		if p := t.peer(m); !p.greeted && p.phase != Stopped && now >= p.failedUntil {
-			due = append(due, m)
+		t.peer(m)
+	}
+	for _, p := range t.peers {
+		if listed := slices.Contains(alive, p.Member); listed != p.alive {
+			p.alive = listed
+			t.view++
 		}
 	}
-	return due
+	t.peers = slices.DeleteFunc(t.peers, func(p *peer) bool { return !p.alive && now >= p.promisedUntil })
 }
 
-// greetAgain follows the loss of a member, whose last decisions any of the others may have.
-func (t *Table) greetAgain() {
-	t.round++
-	for _, p := range t.peers {
-		p.greeted = false
+// Standing returns the standing of this node.
+func (t *Table) Standing() Standing { return t.standing }
+
+// SetStanding changes the standing of this node.
+func (t *Table) SetStanding(phase Phase, rests bool) {
+	if t.standing.Phase != phase || t.standing.Rests != rests {
+		t.standing = Standing{Phase: phase, Rests: rests, Stamp: t.standing.Stamp + 1}
+		t.view++
 	}
 }
 
-// Round identifies the greetings that begin now.
-func (t *Table) Round() uint64 { return t.round }
-
-// Hear notes the greeting of a member. The caller answers after its running decisions have ended.
-func (t *Table) Hear(now int64, from Member) {
-	p := t.peer(from)
-	p.phase = max(p.phase, Deciding)
-	p.aliveUntil = now + gossipDelay
-	p.failedUntil = 0
-}
-
-// Greeted notes the answer of a member, once this node has what that member had decided.
-func (t *Table) Greeted(m Member, phase Phase, round uint64) {
+// NoteStanding takes the standing of a member from a message, which may be late.
+func (t *Table) NoteStanding(m Member, s Standing) {
 	p := t.peer(m)
-	p.phase = max(p.phase, phase)
-	p.greeted = round == t.round
+	next := p.standing
+	if s.Stamp > next.Stamp {
+		next = s
+	}
+	next.Phase = max(p.standing.Phase, s.Phase)
+	if next != p.standing {
+		p.standing = next
+		t.view++
+	}
+	if !next.Claims() {
+		p.promisedUntil = 0
+	}
 }
 
-// Failed notes that the process of a member does not exist any more.
-func (t *Table) Failed(now int64, m Member) {
-	t.peer(m).failedUntil = now + gossipDelay
-	t.greetAgain()
+// PassOver notes that a member has not answered. From the returned time on, the member executes
+// no write that this node has sent so far.
+func (t *Table) PassOver(now int64, m Member) (fenced int64) {
+	p := t.peer(m)
+	t.beginEpoch(p)
+	if !p.silent {
+		p.silent = true
+		p.silentSince = now
+		t.view++
+	}
+	return p.promisedUntil
 }
 
-// Before returns a member that decides a name instead of this node.
-func (t *Table) Before(now int64, name string) (m Member, found bool) {
+// Readmit notes that a member answers again.
+func (t *Table) Readmit(m Member) {
+	if p := t.peer(m); p.silent {
+		p.silent = false
+		t.view++
+	}
+}
+
+// IsSilent reports whether a member is passed over.
+func (t *Table) IsSilent(m Member) bool { return t.peer(m).silent }
+
+// LongestSilence returns for how long a live member has been passed over, or 0.
+func (t *Table) LongestSilence(now int64) (longest time.Duration) {
 	for _, p := range t.peers {
-		if p.phase == Deciding && now >= p.failedUntil && compare(p.Node, t.Self.Node, name) < 0 {
-			return p.Member, true
+		if p.alive && p.silent {
+			longest = max(longest, time.Duration(now-p.silentSince))
 		}
 	}
-	return Member{}, false
+	return longest
+}
+
+// Epoch returns the epoch that a write to a member has to name.
+func (t *Table) Epoch(m Member) uint64 { return t.peer(m).epoch }
+
+// Candidates returns the members to ask about a name, in their order. They include this node.
+func (t *Table) Candidates(name string) []Member {
+	members := make([]Member, 0, len(t.peers)+1)
+	for _, p := range t.peers {
+		if p.reachable() && p.standing.Phase != Stopped {
+			members = append(members, p.Member)
+		}
+	}
+	members = append(members, t.self)
+	Sort(members, name)
+	return members
+}
+
+// IsFirst reports whether no member before this node claims a name.
+func (t *Table) IsFirst(name string) bool {
+	return !slices.ContainsFunc(t.peers, func(p *peer) bool {
+		return p.reachable() && p.standing.Claims() && compare(p.Node, t.self.Node, name) < 0
+	})
+}
+
+// HasMajority reports whether this node reaches most of the live members that have not stopped.
+func (t *Table) HasMajority() bool {
+	lead := 1
+	for _, p := range t.peers {
+		switch {
+		case !p.alive || p.standing.Phase == Stopped:
+		case p.silent:
+			lead--
+		default:
+			lead++
+		}
+	}
+	return lead > 0
+}
+
+func (t *Table) reachable() (members []Member) {
+	for _, p := range t.peers {
+		if p.reachable() {
+			members = append(members, p.Member)
+		}
+	}
+	return members
 }

@@ -33,6 +33,13 @@ func (s *State) Visible(commit.Tx) crdt.VersionVector {
 	return version
 }
 
+// Complete returns a version that covers all that this node has stored or acknowledged.
+func (s *State) Complete(tx commit.Tx) crdt.VersionVector {
+	version := s.certainVersion(tx)
+	version[s.node.Run] = s.Written(tx)
+	return version
+}
+
 // Written returns the last seq of this run that is on its disk.
 func (s *State) Written(commit.Tx) uint64 { return s.durableVV[s.node.Run] }
 

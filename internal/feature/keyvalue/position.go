@@ -137,6 +137,18 @@ func (s *Store) NoteAll(p *Position) {
 	}
 }
 
+// NoteComplete adds all that this node has stored or acknowledged. Unlike NoteAll, it leaves out
+// unfinished pushes and flushes, so a peer can reach the position by a pull from this node.
+func (s *Store) NoteComplete(p *Position) {
+	tx := s.node.Read()
+	version := s.peers.Complete(tx)
+	tx.End()
+	for _, run := range slices.Sorted(maps.Keys(version)) {
+		p.Note(run, version[run])
+	}
+	s.Saved(p)
+}
+
 // Missing returns nil if this node has reached a position. Otherwise, it returns the members that have what it lacks, and a channel
 // that is closed when something has arrived.
 func (s *Store) Missing(p *Position) (from []crdt.NodeID, arrival <-chan struct{}) {

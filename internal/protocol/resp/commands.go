@@ -145,6 +145,10 @@ func (c *conn) execute(args [][]byte) {
 	if c.keys, err = c.keysOf(cmd, args, c.keys[:0]); err == nil {
 		err = c.server.Gateway.AdmitMore(c.caller, len(c.keys)-1, c.now) // each key counts as a request
 	}
+	if err == nil && c.decideLater(c.keys, args) {
+		return
+	}
+	c.decideQueued()
 	switch {
 	case err != nil:
 		c.refuse(err)

@@ -70,6 +70,7 @@ type conn struct {
 	enter   func(api.Transaction) error
 	wrote   bool // the present command has changed the store
 	unsaved unsaved
+	newKeys newKeys
 	multi   multi
 
 	running    *evaluation // nil outside a script
@@ -231,6 +232,7 @@ func (c *conn) answer() {
 		}
 	}
 	c.forward()
+	c.decideQueued()
 	c.awaitDisk()
 	c.n = copy(c.in, c.in[at:c.n])
 	c.timed = c.timed && at == 0
@@ -341,6 +343,8 @@ func codeOf(err error) string {
 		return "NOPERM"
 	case errors.Is(err, api.ErrUnavailable):
 		return "TRYAGAIN"
+	case errors.Is(err, api.ErrOutcomeUnknown):
+		return "UNKNOWN"
 	}
 	return "ERR"
 }
@@ -356,6 +360,7 @@ func (c *conn) count() {
 // send writes the replies, after the disk and the delay that a quota demands.
 func (c *conn) send() bool {
 	c.turn.End()
+	c.decideQueued()
 	c.awaitDisk()
 	if c.delay > 0 {
 		select {

@@ -62,6 +62,7 @@ func (c *conn) repeatThrottles(b []byte) (total int) {
 			break
 		}
 		total += size
+		c.decideQueued()
 		c.counts[api.GatewayAnswered]++
 		if tenant, admitted := c.admit(access.Consume); admitted {
 			c.consume(tenant, key, &last.limit, last.tokens)

@@ -134,9 +134,6 @@ func (c *conn) perform(cmd *command, keys []string, args [][]byte) {
 		c.finish(start, cmd.do(c, keys, args))
 		return
 	}
-	if c.decideElsewhere(keys, args) {
-		return
-	}
 	err := c.transactOrView(true, func() error { return cmd.do(c, keys, args) })
 	if cmd.keys.all() && errors.Is(err, api.ErrTooLarge) {
 		err = c.performKeyByKey(cmd, keys, args)

@@ -14,5 +14,8 @@
 // Each step is one event. Pushes are late, reordered, repeated and lost, and pulls break off. The faults are partitions, crashes, refused
 // flushes, full disks, suspended machines, clocks that differ or step, members that join, and a lost disk. Tombstones end meanwhile.
 //
+// Conditional writes have their own schedules, in conditions_test.go. They run the service of each
+// node with its goroutines and timeouts, so a seed fixes the faults, but not every interleaving.
+//
 // The schedules of package sim check registers and rows one by one. They have no room for registers that a node derives from others.
 package store

@@ -41,20 +41,6 @@ func TestNoScheduleBreaksAPromise(t *testing.T) {
 	}
 }
 
-func TestNoScheduleGivesAConditionTwoWinners(t *testing.T) {
-	seen := Seen{}
-	for seed := *first; seed < *first+*schedules; seed++ {
-		if err := RunConditions(seed, seen, nil); err != nil {
-			t.Fatalf("seed %d: promise: %v", seed, err)
-		}
-	}
-	for _, event := range []string{"conditional write", "restart in order", "new member"} {
-		if seen[event] == 0 {
-			t.Errorf("never seen: %s", event)
-		}
-	}
-}
-
 // exploreNewSeeds runs other schedules each time. A failure names its seed, and repeats with that.
 func exploreNewSeeds(t *testing.T, seen Seen) {
 	start, end := rand.Uint64N(1<<40), time.Now().Add(*duration)

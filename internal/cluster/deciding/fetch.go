@@ -1,0 +1,61 @@
+package deciding
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/task"
+)
+
+// Fetch returns when this node has all that a number of peers had stored at the time of the call,
+// or false when ctx ends. The quickest peers count, and simultaneous calls share their questions.
+func (n *Node) Fetch(ctx context.Context, peers int) bool {
+	if peers <= 0 {
+		return true
+	}
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	members, _ := n.Cluster.Peers()
+	fetched := make(chan struct{}, len(members))
+	for m, work := range n.fetchesOf(members) {
+		fetch := func(ctx context.Context) bool { return n.fetchFrom(ctx, m) }
+		calls.Go(func() {
+			for ; ctx.Err() == nil; task.Sleep(ctx, probePause) {
+				if work.join(n.Go, "read from a majority", fetch).wait(ctx) {
+					fetched <- struct{}{}
+					return
+				}
+			}
+		})
+	}
+	for range peers {
+		select {
+		case <-fetched:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+func (n *Node) fetchesOf(members []decider.Member) map[decider.Member]*sharedWork[bool] {
+	n.lock()
+	defer n.mu.Unlock()
+	maps.DeleteFunc(n.fetches, func(m decider.Member, _ *sharedWork[bool]) bool { return !slices.Contains(members, m) })
+	for _, m := range members {
+		if n.fetches[m] == nil {
+			n.fetches[m] = new(sharedWork[bool])
+		}
+	}
+	return maps.Clone(n.fetches)
+}
+
+func (n *Node) fetchFrom(ctx context.Context, m decider.Member) bool {
+	a, err := n.askBriefly(ctx, &Question{To: m, Probe: true, Greeting: decider.Greeting{Renewal: true}})
+	return err == nil && a.Phase != decider.Starting && n.Store.Reach(ctx, m, a.Position)
+}

@@ -1,0 +1,64 @@
+package deciding
+
+import (
+	"context"
+	"time"
+
+	"github.com/openclaw/clawd/internal/core/decider"
+	"github.com/openclaw/clawd/internal/task"
+)
+
+const probePause = 250 * time.Millisecond
+
+// Candidates returns the members to ask about a name, in their order. They include this node, but
+// no member that is passed over.
+func (n *Node) Candidates(name string) []decider.Member {
+	n.lock()
+	defer n.mu.Unlock()
+	return n.table.Candidates(name)
+}
+
+// PassOver notes that a member has not answered. Only probes go to the member until it answers
+// one, so no further call waits for it.
+func (n *Node) PassOver(m decider.Member) { n.passOver(m) }
+
+// passOver returns the time after which the member executes no write that was sent so far.
+func (n *Node) passOver(m decider.Member) time.Duration {
+	now := n.lock()
+	defer n.mu.Unlock()
+	if !n.probed[m] {
+		n.probed[m] = true
+		n.Go("probe of a silent member", func(ctx context.Context) error {
+			for !n.endProbes(m, n.probe(ctx, m)) && ctx.Err() == nil {
+				task.Sleep(ctx, probePause)
+			}
+			return nil
+		})
+	}
+	return time.Duration(n.table.PassOver(now, m) - now)
+}
+
+// probe reports whether a member can do all that a greeting needs.
+func (n *Node) probe(ctx context.Context, m decider.Member) bool {
+	select {
+	case <-n.Ready: // release 0.6.0 takes a probe for the greeting of a ready node
+	case <-ctx.Done():
+		return false
+	}
+	a, err := n.askBriefly(ctx, &Question{To: m, Probe: true})
+	return err == nil && n.catchUp(ctx, m, &a) == nil
+}
+
+// endProbes reports whether the member has answered, or is no member any more.
+func (n *Node) endProbes(m decider.Member, answered bool) bool {
+	n.lock()
+	defer n.mu.Unlock()
+	if answered {
+		n.table.Readmit(m)
+	}
+	if n.table.IsSilent(m) {
+		return false
+	}
+	delete(n.probed, m)
+	return true
+}

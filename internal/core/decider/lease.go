@@ -1,0 +1,154 @@
+package decider
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// Term is how long a node may decide after it has begun a round of greetings.
+	Term = int64(time.Second)
+	// Skew is the tolerated difference between the wall clocks, from which versions are taken.
+	Skew = time.Second
+	// promiseTerm makes the versions of the next deciding node later than all versions of this one.
+	promiseTerm = Term + int64(Skew)
+)
+
+// Greeting asks a member for a promise: for a term, the member neither goes on without the sender
+// nor helps another member to do so. A sender that does not claim its names returns that promise.
+type Greeting struct {
+	Standing
+	// With has the members that the sender greets. It takes over the names of all others.
+	With []Member `json:"with,omitempty"`
+	// Renewal is set if nothing has changed since the sender fetched the decisions of the members.
+	Renewal bool `json:"renewal,omitempty"`
+}
+
+// Reply answers a Greeting.
+type Reply struct {
+	Standing
+	Epoch   uint64 `json:"epoch,omitempty"`
+	Refused bool   `json:"refused,omitempty"`
+}
+
+// Hear answers the greeting of a member. Unless the greeting is a renewal, the caller sends the
+// reply after its running decisions have ended.
+func (t *Table) Hear(now int64, from Member, g Greeting) Reply {
+	p := t.peer(from)
+	hasLeases := g.Stamp != 0
+	if !hasLeases {
+		g.Phase = Deciding
+	}
+	t.NoteStanding(from, g.Standing)
+	with := append(slices.Clone(g.With), from)
+	refused := hasLeases && (t.excludes(p) || t.hasPromiseBeyond(now, with))
+	if !refused && p.standing.Claims() {
+		p.promised = true
+		p.promisedUntil = now + promiseTerm
+		if hasLeases {
+			t.goOnWith(with)
+		}
+		if !p.reachable() {
+			t.view++
+		}
+	}
+	return Reply{Standing: t.standing, Epoch: p.epoch, Refused: refused}
+}
+
+// excludes reports whether this node and others go on without a peer. A node that is alone or in
+// a minority is probably the one that has failed, and must not hinder the rest.
+func (t *Table) excludes(p *peer) bool {
+	return !p.reachable() && t.HasMajority() && len(t.reachable()) > 0
+}
+
+func (t *Table) hasPromiseBeyond(now int64, with []Member) bool {
+	return slices.ContainsFunc(t.peers, func(p *peer) bool {
+		return now < p.promisedUntil && !slices.Contains(with, p.Member)
+	})
+}
+
+// goOnWith lets all other members learn that they have missed decisions.
+func (t *Table) goOnWith(with []Member) {
+	for _, p := range t.peers {
+		if p.promised && !slices.Contains(with, p.Member) {
+			t.beginEpoch(p)
+		}
+	}
+}
+
+// Round is one greeting to each reachable member.
+type Round struct {
+	Greeting
+	Began int64
+
+	view    uint64
+	epochs  map[Member]uint64 // of the members that have replied
+	refused bool
+}
+
+// BeginRound returns a round without replies.
+func (t *Table) BeginRound(now int64) *Round {
+	g := Greeting{Standing: t.standing, With: t.reachable()}
+	g.Renewal = !g.Claims() || (t.lease != nil && t.IsCurrent(t.lease.round))
+	return &Round{Greeting: g, Began: now, view: t.view, epochs: make(map[Member]uint64)}
+}
+
+// NoteReply adds the reply of a member to a round.
+func (t *Table) NoteReply(r *Round, from Member, reply Reply) {
+	t.NoteStanding(from, reply.Standing)
+	if p := t.peer(from); p.givenEpoch != reply.Epoch {
+		p.givenEpoch = reply.Epoch
+		t.view++
+	}
+	r.epochs[from] = reply.Epoch
+	r.refused = r.refused || reply.Refused
+}
+
+// IsCurrent reports whether nothing has changed since a round began.
+func (t *Table) IsCurrent(r *Round) bool { return r.view == t.view }
+
+// IsAccepted reports whether the replies of a round allow this node to claim its names.
+func (t *Table) IsAccepted(now int64, r *Round) bool {
+	unanimous := !r.refused && len(r.epochs) == len(r.With)
+	return unanimous && t.HasMajority() && !t.hasPromiseBeyond(now, r.With)
+}
+
+// Lease is the right of a node to decide the names for which it is first. It does not change.
+type Lease struct{ round *Round }
+
+// Grant ends an accepted round, once this node has all decisions of the greeted members.
+func (t *Table) Grant(r *Round) {
+	t.goOnWith(r.With)
+	t.lease = &Lease{r}
+}
+
+// Revoke ends the lease.
+func (t *Table) Revoke() { t.view++ }
+
+// Lease returns the lease of this node, or nil.
+func (t *Table) Lease(now int64) *Lease {
+	if t.lease == nil || !t.IsCurrent(t.lease.round) || now >= t.lease.Until() {
+		return nil
+	}
+	return t.lease
+}
+
+// Until returns the end of the lease.
+func (l *Lease) Until() int64 { return l.round.Began + Term }
+
+// Admits reports whether the sender of a write still waited for it when the lease began.
+// Release 0.6.0 names no epoch.
+func (l *Lease) Admits(sender Member, epoch uint64) bool {
+	return epoch == 0 || l.round.epochs[sender] == epoch
+}
+
+// LastsUntil reports whether no majority has gone on without this node before a later round.
+func (l *Lease) LastsUntil(later *Round) bool {
+	witnesses := 1
+	for m, epoch := range l.round.epochs {
+		if now, replied := later.epochs[m]; replied && now == epoch {
+			witnesses++
+		}
+	}
+	return 2*witnesses >= len(l.round.epochs)+1
+}
