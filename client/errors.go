@@ -28,6 +28,9 @@ var (
 	ErrPrecondition = errors.New("precondition failed")
 	// ErrUnavailable reports that the node cannot process the call now (502, 503, 504); another node may.
 	ErrUnavailable = errors.New("node unavailable")
+	// ErrOutcomeUnknown reports that a write may have taken effect, or may still do so. Such an
+	// error is also an ErrUnavailable.
+	ErrOutcomeUnknown = errors.New("outcome unknown")
 	// ErrUnreachable reports that no connection was established, so the node did not receive the call.
 	ErrUnreachable = errors.New("node unreachable")
 )
@@ -65,6 +68,9 @@ func (e *Error) Error() string {
 
 // Is reports whether the status belongs to a kind, so that errors.Is(err, ErrNotFound) works.
 func (e *Error) Is(target error) bool {
+	if target == ErrOutcomeUnknown {
+		return e.Status == http.StatusBadGateway || e.Status == http.StatusGatewayTimeout || e.Problem.Code == wire.CodeOutcomeUnknown
+	}
 	return kindOf(e.Status) == target
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -28,10 +29,11 @@ type (
 
 // KV is the key-value store: registers (last write wins), counters and sets. A call sees the
 // effects of the earlier calls of its Client on every node: see Options.KVSession. Writes of
-// different clients on different nodes are not ordered, even if they have conditions.
+// different clients on different nodes are ordered only if they have conditions.
 type KV struct {
-	t        *transport
-	replicas string
+	t             *transport
+	replicas      string
+	majorityReads bool
 }
 
 // Arguments of WithReplicas.
@@ -43,7 +45,30 @@ const (
 // WithReplicas returns a view of the store whose writes return when several nodes have them on
 // disk: a number such as "2", ReplicasMajority or ReplicasAll. If too few nodes confirm a write in
 // time, the error has status 504 and the field "replicas". The write then remains in effect.
-func (k *KV) WithReplicas(replicas string) *KV { return &KV{t: k.t, replicas: replicas} }
+func (k *KV) WithReplicas(replicas string) *KV {
+	view := *k
+	view.replicas = replicas
+	return &view
+}
+
+// WithMajorityReads returns a view of the store whose Get, Members, List and All see each write
+// that a majority has confirmed, or fail with ErrUnavailable. Nodes up to 0.6.0 answer ErrInvalid.
+func (k *KV) WithMajorityReads() *KV {
+	view := *k
+	view.majorityReads = true
+	return &view
+}
+
+// read returns a call that reads keys.
+func (k *KV) read(path string, query url.Values) call {
+	c := k.request(http.MethodGet, path)
+	maps.Copy(c.query, query)
+	if k.majorityReads {
+		c.query.Set("replicas", ReplicasMajority)
+		c.patience += wire.MaxReplicasWait
+	}
+	return c
+}
 
 // request returns a call to the store.
 func (k *KV) request(method, path string) call {
@@ -71,7 +96,7 @@ const ContentTypeSet = wire.ContentTypeSet
 
 // Get returns the value of a key, or ErrNotFound.
 func (k *KV) Get(ctx context.Context, key string) (Entry, error) {
-	c := k.request(http.MethodGet, keyPath(key, ""))
+	c := k.read(keyPath(key, ""), nil)
 	a, err := k.t.do(ctx, c)
 	if err != nil {
 		return Entry{}, err
@@ -238,8 +263,7 @@ type KeyListOptions struct {
 // List returns one page of keys.
 func (k *KV) List(ctx context.Context, o KeyListOptions) (KeyList, error) {
 	var out KeyList
-	c := k.request(http.MethodGet, "/v1/kv")
-	c.query = o.query()
+	c := k.read("/v1/kv", o.query())
 	if o.Values {
 		c.query.Set("values", "1")
 	}

@@ -143,6 +143,10 @@ func usesEveryKind(t *testing.T, kv *client.KV) {
 	if _, err := kv.Members(ctx, "kinds/n"); !errors.Is(err, client.ErrConflict) {
 		t.Errorf("members of a counter: %v", err)
 	}
+	members, err = kv.WithMajorityReads().Members(ctx, "kinds/s")
+	expect(t, true)(slices.Contains(members, "c"), err)
+	listed, err := kv.WithMajorityReads().List(ctx, client.KeyListOptions{ListOptions: client.ListOptions{Prefix: "kinds/s"}})
+	expect(t, 1)(len(listed.Keys), err)
 	if _, err := kv.WithReplicas("4").Add(ctx, "kinds/more", "a"); !errors.Is(err, client.ErrInvalid) {
 		t.Errorf("four replicas of three: %v", err)
 	}

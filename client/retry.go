@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"time"
+
+	"github.com/openclaw/clawd/api/wire"
 )
 
 // maxRetryAfter is the longest requested pause for which the client waits. For a longer one, it
@@ -47,6 +49,9 @@ func retryable(method string, keyed bool, err error) bool {
 	}
 	var e *Error
 	if errors.As(err, &e) {
+		if e.Status == http.StatusGatewayTimeout && e.Problem.Code == wire.CodeOutcomeUnknown {
+			return false // a second attempt could fail its condition because of the first
+		}
 		underWay := keyed && e.Status == http.StatusConflict && e.RetryAfter > 0
 		return underWay || errors.Is(err, ErrUnavailable)
 	}

@@ -141,3 +141,14 @@ func TestTimeoutBoundsOneAttempt(t *testing.T) {
 		}
 	})
 }
+
+func TestAWriteWithAnUnknownOutcomeIsNotRepeated(t *testing.T) {
+	node := (&fakeNode{t: t}).then(reply(504, `{"status":504,"title":"Gateway Timeout","code":"outcome_unknown"}`))
+	_, err := node.client(Options{}).KV.Put(WithIdempotencyKey(t.Context(), "k"), "lock", nil, PutOptions{IfNoneMatch: "*"})
+	if !errors.Is(err, ErrOutcomeUnknown) || len(node.asked) != 1 {
+		t.Errorf("%d attempts end with %v", len(node.asked), err)
+	}
+	if errors.Is(&Error{Status: 503}, ErrOutcomeUnknown) {
+		t.Error("a refusal counts as unknown")
+	}
+}

@@ -33,8 +33,8 @@ func (c *cli) kvCommand() *cobra.Command {
 // kvVerb is the work of a command of the store.
 type kvVerb func(ctx context.Context, kv *client.KV, args []string) error
 
-// kvReadCommand makes a command of the store. Each run is a new client, so only a file can carry the position to the next.
-func (c *cli) kvReadCommand(cmd *cobra.Command, verb kvVerb) *cobra.Command {
+// kvSessionCommand makes a command of the store. Each run is a new client, so only a file can carry the position to the next.
+func (c *cli) kvSessionCommand(cmd *cobra.Command, verb kvVerb) *cobra.Command {
 	var path string
 	cmd.Flags().StringVar(&path, "position-file", textfile.Getenv("CLAWD_POSITION_FILE"),
 		"file that records your position, so that later commands see your writes on any node (CLAWD_POSITION_FILE)")
@@ -62,10 +62,24 @@ func (c *cli) kvReadCommand(cmd *cobra.Command, verb kvVerb) *cobra.Command {
 // positionText keeps a command from overwriting a file that has something else.
 var positionText = regexp.MustCompile(`^([\w-]+\.\w+,?)*$`)
 
-// kvWriteCommand is kvReadCommand with --replicas.
+// kvReadCommand is kvSessionCommand for a read, with --replicas.
+func (c *cli) kvReadCommand(cmd *cobra.Command, verb kvVerb) *cobra.Command {
+	replicas := cmd.Flags().String("replicas", "", "`majority`: see each write that a majority of the nodes has confirmed, or fail")
+	return c.kvSessionCommand(cmd, func(ctx context.Context, kv *client.KV, args []string) error {
+		switch *replicas {
+		case "":
+			return verb(ctx, kv, args)
+		case client.ReplicasMajority:
+			return verb(ctx, kv.WithMajorityReads(), args)
+		}
+		return usagef("--replicas must be majority for a read")
+	})
+}
+
+// kvWriteCommand is kvSessionCommand for a write, with --replicas.
 func (c *cli) kvWriteCommand(cmd *cobra.Command, verb kvVerb) *cobra.Command {
 	replicas := cmd.Flags().String("replicas", "", "how many `nodes` must have the write on disk: a number, majority or all")
-	return c.kvReadCommand(cmd, func(ctx context.Context, kv *client.KV, args []string) error {
+	return c.kvSessionCommand(cmd, func(ctx context.Context, kv *client.KV, args []string) error {
 		return verb(ctx, kv.WithReplicas(*replicas), args)
 	})
 }
@@ -380,7 +394,7 @@ func (c *cli) kvWatchCommand() *cobra.Command {
 		o     client.WatchOptions
 		count int
 	)
-	cmd := c.kvReadCommand(&cobra.Command{
+	cmd := c.kvSessionCommand(&cobra.Command{
 		Use:   "watch [PREFIX]",
 		Short: "Print changes of keys as they happen",
 		Long: `Print changes of keys as they happen, until interrupted. After a connection

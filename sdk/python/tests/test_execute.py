@@ -166,6 +166,15 @@ def test_what_is_in_between_may_have_passed_it_on() -> None:
     assert len(world.requests) == 1
 
 
+@pytest.mark.parametrize("status", [503, 504])
+def test_a_condition_with_an_unknown_outcome_is_not_repeated(status: int) -> None:
+    world = World(lambda r: answer(status, {"code": "outcome_unknown"}), urls=("http://a", "http://b"))
+    with pytest.raises(InternalServerError) as raised:
+        world.run(world.core.execute(calls.put_key("lock", "mine", None, None, None, "*")))
+    assert raised.value.maybe_done
+    assert len(world.requests) == 1
+
+
 def test_a_limit_on_calls_is_not_a_decision() -> None:
     answers = iter([answer(429, {"title": "too fast"}, retry_after_ms="300"), None])
     world = World(lambda r: next(answers) or decision(r), urls=("http://a",))

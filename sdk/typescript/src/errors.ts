@@ -41,6 +41,11 @@ export class APIStatusError extends OpenClawError {
   get field(): string | undefined {
     return this.problem.field as string | undefined;
   }
+
+  /** A write may have taken effect despite the error. */
+  get maybeDone(): boolean {
+    return this.status === 502 || this.status === 504 || this.problem.code === "outcome_unknown";
+  }
 }
 
 /** A limit denied the call. */

@@ -25,6 +25,11 @@ export class OpenClawClient extends Client {
   }
 }
 
+export interface ReadOptions {
+  /** See each write that a majority of the nodes has confirmed, or fail. */
+  readonly replicas?: "majority" | undefined;
+}
+
 export interface WriteOptions {
   /**
    * Return when this many nodes have the write on disk. If too few confirm it in time, the error has the status 504 and
@@ -98,7 +103,7 @@ export class KV {
   }
 
   /** What a key holds; undefined if it does not exist. */
-  async get(key: string): Promise<Entry | undefined> {
+  async get(key: string, { replicas }: ReadOptions = {}): Promise<Entry | undefined> {
     const read = async (response: Response): Promise<Entry> => {
       const { headers } = response;
       const [etag, expires_at] = [headers.get("etag"), headers.get("expires")];
@@ -106,7 +111,7 @@ export class KV {
       const bytes = new Uint8Array(await response.arrayBuffer());
       return entryOf({ key, etag, expires_at, content_type: headers.get("content-type") }, bytes);
     };
-    return (await found(this.#call({ method: "GET", path: pathOf(key) }, {}, { read })))?.body;
+    return (await found(this.#call({ method: "GET", path: pathOf(key) }, { replicas }, { read })))?.body;
   }
 
   /** Store a value of at most 1 MiB. The result is the `etag` of the new version. */
@@ -154,8 +159,8 @@ export class KV {
   }
 
   /** The members of a set in the order of their addition; none if the key does not exist. */
-  async members(key: string): Promise<readonly string[]> {
-    const entry = await this.get(key);
+  async members(key: string, options: ReadOptions = {}): Promise<readonly string[]> {
+    const entry = await this.get(key, options);
     if (entry && entry.contentType !== SET) throw new APIStatusError(`the key "${key}" is not a set`, 409);
     return entry?.members ?? [];
   }
@@ -171,11 +176,13 @@ export class KV {
   }
 
   /** The entries whose keys begin with a prefix, in order, with their values if asked for. */
-  async *list(options: { readonly prefix?: string; readonly values?: boolean } = {}): AsyncGenerator<Entry> {
+  async *list(
+    options: { readonly prefix?: string; readonly values?: boolean } & ReadOptions = {},
+  ): AsyncGenerator<Entry> {
     let after: string | undefined;
     do {
       const query = { prefix: options.prefix, values: options.values, limit: 1000, after };
-      const { body } = await this.#call({ method: "GET", path: "/v1/kv", query });
+      const { body } = await this.#call({ method: "GET", path: "/v1/kv", query }, { replicas: options.replicas });
       for (const one of body.keys) yield entryOf(one);
       after = body.next;
     } while (after);

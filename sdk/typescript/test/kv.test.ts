@@ -141,3 +141,23 @@ test("a watch resumes after its last whole event, and throws if it cannot contin
     await server.close();
   }
 });
+
+test("a read from a majority needs no position", async () => {
+  const { kv } = balanced({ kvSession: "off" });
+  const replicas = "majority";
+  for (let turn = 0; turn < 10; turn++) {
+    await kv.put("majority/k", turn, { replicas });
+    assert.equal((await kv.get("majority/k", { replicas }))?.json(), turn);
+  }
+  assert.equal((await kv.list({ prefix: "majority/", values: true, replicas }).next()).value?.json(), 9);
+});
+
+test("a condition with an unknown outcome is not repeated", async () => {
+  let requests = 0;
+  const unknown = async (url: unknown): Promise<Response> => {
+    if (String(url).includes("/v1/kv")) requests++;
+    return Response.json({ code: "outcome_unknown" }, { status: 503 });
+  };
+  await assert.rejects(balanced({ fetch: unknown }).kv.put("lock", "mine", { ifNoneMatch: "*" }), { maybeDone: true });
+  assert.equal(requests, 1);
+});

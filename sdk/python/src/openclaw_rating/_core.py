@@ -306,7 +306,8 @@ class Core:
     ) -> Literal["elsewhere", "later"] | None:
         """What may help against an answer that is no success; None when nothing does."""
         status = response.status_code
-        if status >= 500 and error.field not in (AFTER, "replicas"):  # those are about other nodes
+        is_about_peers = error.field in (AFTER, "replicas") or (status == 504 and "code" in error.problem)
+        if status >= 500 and not is_about_peers:
             if self.endpoints.answered_badly(endpoint, self.now(), error.retry_after if status == 503 else None):
                 self.observers.unavailable(endpoint.name, str(error))
             self.wake()
@@ -317,6 +318,8 @@ class Core:
             return None
         if status in (502, 504) and not call.repeatable:
             return None  # what is in between does not know whether the node did it
+        if error.maybe_done and not call.repeatable and call.key is None:
+            return None
         if status >= 500 and status not in (501, 505):
             return "elsewhere"
         # 409 with a time to come back: the first try is still on its way.

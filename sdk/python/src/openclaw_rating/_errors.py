@@ -81,6 +81,11 @@ class APIStatusError(OpenClawError):
         value = self.problem.get("field")
         return value if isinstance(value, str) else None
 
+    @property
+    def maybe_done(self) -> bool:
+        """Whether a write may have taken effect despite the error."""
+        return self.status_code in (502, 504) or self.problem.get("code") == "outcome_unknown"
+
 
 class BadRequestError(APIStatusError):
     """400: something in the request is wrong, and `field` names it."""

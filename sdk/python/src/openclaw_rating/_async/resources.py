@@ -225,7 +225,9 @@ class AsyncKV(_AsyncResource):
 
     A call sees the effects of this client's earlier calls on every node: see `kv_session`. A write with `replicas` (a
     number, `"majority"` or `"all"`) returns when that many nodes have it on disk. If too few confirm it in time, the
-    error has the status 504 and the field `replicas`, and the write remains in effect.
+    error has the status 504 and the field `replicas`, and the write remains in effect. A read with
+    `replicas="majority"` sees each write that a majority has confirmed, or fails. After an error with `maybe_done`, a
+    conditional write may have taken effect.
     """
 
     @property
@@ -243,9 +245,9 @@ class AsyncKV(_AsyncResource):
     def _key(self, given: str | None) -> str | None:
         return token_hex(16) if given is None and self._client._core.settings.exactly_once else given
 
-    async def get(self, key: str) -> Entry:
+    async def get(self, key: str, *, replicas: str | None = None) -> Entry:
         """What a key holds; `NotFoundError` when it holds nothing."""
-        return await self._store(calls.get_key(key))
+        return await self._store(calls.get_key(key), replicas)
 
     async def put(
         self,
@@ -300,10 +302,10 @@ class AsyncKV(_AsyncResource):
         """Remove members from a set; returns how many it had."""
         return await self._store(calls.change_set(key, "remove", members), replicas)
 
-    async def members(self, key: str) -> tuple[str, ...]:
+    async def members(self, key: str, *, replicas: str | None = None) -> tuple[str, ...]:
         """The members of a set in the order of their addition; none if the key does not exist."""
         try:
-            members = (await self.get(key)).members
+            members = (await self.get(key, replicas=replicas)).members
         except NotFoundError:
             return ()
         if members is None:
@@ -319,16 +321,24 @@ class AsyncKV(_AsyncResource):
         await self._store(calls.persist(key), replicas)
 
     async def list(
-        self, *, prefix: str = "", after: str | None = None, limit: int | None = None, values: bool = False
+        self,
+        *,
+        prefix: str = "",
+        after: str | None = None,
+        limit: int | None = None,
+        values: bool = False,
+        replicas: str | None = None,
     ) -> Page:
         """One page of entries, by key, with their values if asked for."""
-        return await self._store(calls.list_keys(prefix, after, limit, values=values))
+        return await self._store(calls.list_keys(prefix, after, limit, values=values), replicas)
 
-    async def iterate(self, *, prefix: str = "", values: bool = False) -> AsyncIterator[Entry]:
+    async def iterate(
+        self, *, prefix: str = "", values: bool = False, replicas: str | None = None
+    ) -> AsyncIterator[Entry]:
         """All entries, by key, page by page."""
         after: str | None = None
         while True:
-            page = await self.list(prefix=prefix, after=after, limit=1000, values=values)
+            page = await self.list(prefix=prefix, after=after, limit=1000, values=values, replicas=replicas)
             for one in page:
                 yield one
             if not (after := page.next):

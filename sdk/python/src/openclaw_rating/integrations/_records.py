@@ -12,11 +12,12 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from secrets import token_hex
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 from urllib.parse import quote
+from weakref import WeakKeyDictionary
 
-from .._errors import APIStatusError, NotFoundError, OpenClawError
-from .._models import Entry
+from .._errors import APIStatusError, BadRequestError, NotFoundError, OpenClawError
+from .._models import Entry, Page
 
 if TYPE_CHECKING:
     from .._sync.client import OpenClawClient
@@ -27,6 +28,9 @@ _LONGEST_LABEL = 200
 _LAST_NUMBER = 10**15
 _PATIENCE_SECONDS = 5.0
 _DEGRADED_SECONDS = 30.0
+_OLD_NODES_SECONDS = 600.0
+
+T = TypeVar("T")
 
 
 def label(name: object) -> str:
@@ -43,25 +47,45 @@ class Record:
     content: bytes
 
 
+@dataclass
+class _OldNodes:
+    """What a client has learned about nodes up to 0.6.0, which cannot read from a majority. Times are monotonic."""
+
+    seen_until: float = 0.0
+    degraded_until: float = 0.0
+
+
+_old_nodes: WeakKeyDictionary[object, _OldNodes] = WeakKeyDictionary()
+
+
 class Records:
-    """Reads and writes records. Without `replicas`, a write waits for all nodes, or for a majority if one is down."""
+    """Reads and writes records, by majority unless `replicas` is something else."""
 
     def __init__(self, client: OpenClawClient, replicas: int | str | None) -> None:
         self._kv = client.kv
         self._replicas = replicas
-        self._degraded_until = 0.0
+        self._old_nodes = _old_nodes.setdefault(client, _OldNodes())
+
+    def _current(self, read: Callable[[str | None], T]) -> T:
+        if self._replicas in (None, "majority"):
+            try:
+                return read("majority")
+            except BadRequestError as error:
+                if error.field != "replicas":
+                    raise
+                self._old_nodes.seen_until = time.monotonic() + _OLD_NODES_SECONDS
+        return read(None)
 
     def _confirmed(self, write: Callable[[int | str], object], *, repeatable: bool = True) -> None:
-        if self._replicas is None and time.monotonic() >= self._degraded_until:
+        old = self._old_nodes
+        if self._replicas is None and old.degraded_until <= time.monotonic() < old.seen_until:
             try:
-                write("all")
+                write("all")  # The next read may be local.
                 return
             except APIStatusError as error:
-                if error.status_code not in (503, 504):
+                if error.status_code not in (503, 504) or (error.maybe_done and not repeatable):
                     raise
-                self._degraded_until = time.monotonic() + _DEGRADED_SECONDS
-                if error.status_code == 504 and not repeatable:  # The write has taken effect.
-                    return
+                old.degraded_until = time.monotonic() + _DEGRADED_SECONDS
         write(self._replicas or "majority")
 
     def _put(self, key: str, value: bytes | dict[str, object], if_match: str | None = None) -> None:
@@ -105,9 +129,17 @@ class Records:
         """The record with a key."""
         return self._complete(self._entry(key))
 
+    def _get(self, key: str) -> Entry:
+        return self._current(lambda replicas: self._kv.get(key, replicas=replicas))
+
+    def _page(self, prefix: str, after: str | None, limit: int, *, values: bool) -> Page:
+        return self._current(
+            lambda n: self._kv.list(prefix=prefix, after=after, limit=limit, values=values, replicas=n)
+        )
+
     def _entry(self, key: str) -> Entry | None:
         with suppress(NotFoundError):
-            return self._kv.get(key)
+            return self._get(key)
         return None
 
     def _complete(self, entry: Entry | None) -> Record | None:
@@ -115,7 +147,7 @@ class Records:
         while entry and entry.content_type == _PARTS_TYPE:
             named = entry.json()
             with suppress(NotFoundError):
-                parts = [self._kv.get(f"{named['prefix']}{n}").value or b"" for n in range(named["parts"])]
+                parts = [self._get(f"{named['prefix']}{n}").value or b"" for n in range(named["parts"])]
                 return Record(entry, b"".join(parts))
             if time.monotonic() > deadline:
                 raise OpenClawError(f"the node lacks parts of {entry.key}: try again when it has reached its peers")
@@ -128,7 +160,7 @@ class Records:
         after: str | None = None
         limit = 1
         while True:
-            page = self._kv.list(prefix=prefix, after=after, limit=limit, values=values)
+            page = self._page(prefix, after, limit, values=values)
             yield from page
             if not page.next:
                 return

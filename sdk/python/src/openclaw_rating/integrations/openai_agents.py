@@ -26,7 +26,7 @@ class ClawdSession:
         session_id: names the conversation.
         client: reaches the nodes, from a thread.
         prefix: begins all keys.
-        replicas: how many nodes must have a write. Default: all, or a majority while a node is down.
+        replicas: how many nodes must have a write. By default, writes and reads use a majority.
         session_settings: has the default limit of `get_items`.
     """
 

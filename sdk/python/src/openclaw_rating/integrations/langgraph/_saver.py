@@ -50,7 +50,7 @@ class ClawdSaver(BaseCheckpointSaver[int]):
     Args:
         client: reaches the nodes.
         prefix: begins all keys.
-        replicas: how many nodes must have a write. Default: all, or a majority while a node is down.
+        replicas: how many nodes must have a write. By default, writes and reads use a majority.
         serde: LangGraph's serializer.
     """
 
