@@ -155,8 +155,9 @@ func peerError(err error) error {
 
 // Pull implements api.PeerBackend: framed pages, and an acknowledgement at the
 // end, without which the answer counts as cut off.
-func (p Backend) Pull(_ context.Context, r api.PeerRequest, w io.Writer) error {
+func (p Backend) Pull(ctx context.Context, r api.PeerRequest, w io.Writer) error {
 	return p.answerPull(r, w, func(q *antientropy.Pull, emit func(*antientropy.Page) error) error {
+		p.fetchRelayed(ctx, q)
 		return p.Replica.Peers.AnswerPull(p.Now(), q, emit)
 	})
 }

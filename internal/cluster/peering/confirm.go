@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/antientropy"
 )
 
 // A write that asks for replicas waits until peers have it on their disks. While such writes occur, each push on a stream asks the
@@ -75,6 +76,22 @@ func (p *peer) endConfirming(confirmed bool) {
 	if c.answered != nil {
 		close(c.answered)
 		c.answered = nil
+	}
+}
+
+// fetchRelayed gets the last changes of a failed node from a peer that pulls. A write of that peer
+// may wait for their acknowledgement, and the next periodic pull from it could come too late.
+func (x *Exchange) fetchRelayed(ctx context.Context, q *antientropy.Pull) {
+	m, alive := x.Peers.Find(q.Run.Origin)
+	isUseful := alive && !x.catchingUp.Load() && x.Replica.Peers.CanRelay(x.Now(), q)
+	if !isUseful || !x.fetchingRelayed.CompareAndSwap(false, true) {
+		return
+	}
+	defer x.fetchingRelayed.Store(false)
+	ctx, cancel := context.WithTimeout(ctx, shortPull)
+	defer cancel()
+	if x.Pull(ctx, m) == nil {
+		x.storeMerged()
 	}
 }
 

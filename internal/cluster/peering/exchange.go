@@ -71,6 +71,7 @@ type Exchange struct {
 	tooOldFor          sync.Map    // the nodes whose last verdict was that this node is too old
 	lastPulls          sync.Map    // by node: the mono ns of the last pull that it has answered
 	catchingUp         atomic.Bool // CatchUp pulls, so other pulls would fetch the same rows again
+	fetchingRelayed    atomic.Bool
 	comparing          atomic.Bool // catchUpOnDeletions is reading the snapshots of a peer
 	comparisonFailures report.LogLimiter
 }

@@ -88,6 +88,12 @@ func (r *Receiver) NeedsNoRelay(p *Page, mono int64) bool {
 	return p.From != p.Run.Node && heard && mono-last < RelayAfter.Nanoseconds()
 }
 
+// FellSilent reports whether the node of a run has stopped keeping this replica up to date.
+func (r *Receiver) FellSilent(origin crdt.Origin, mono int64) bool {
+	last, heard := r.direct[origin]
+	return heard && mono-last >= RelayAfter.Nanoseconds()
+}
+
 // Admit returns an error if the rows of p must not be joined now. A page of a session that this replica does
 // not follow any more is a gap, so that the sender starts the session again.
 func (r *Receiver) Admit(p *Page) error {

@@ -80,3 +80,15 @@ func (s *State) hurryFor(_ commit.Tx, q *antientropy.Pull) {
 		s.node.RequestFlush()
 	}
 }
+
+// CanRelay reports whether the asking node has changes of a silent third node that this node lacks.
+func (s *State) CanRelay(now crdt.Instant, q *antientropy.Pull) bool {
+	tx := s.node.Read()
+	defer tx.End()
+	for o, seq := range q.Durable {
+		if o != q.Run.Origin && s.recv.FellSilent(o, now.Mono) && !s.hasEntries(tx, o, seq) {
+			return true
+		}
+	}
+	return false
+}
