@@ -49,7 +49,7 @@ func (e *QuotaError) Unwrap() error { return ErrQuota }
 // administers the default tenant.
 func (s *server) admit(rec *recorder, r *http.Request, rt *route, rule scopeRule) error {
 	if s.Gate != nil && rt.needs != access.Open {
-		caller, err := identify(s.Gate, r, s.Now())
+		caller, err := identify(s.Gate, r, s.date())
 		if err != nil {
 			return err
 		}

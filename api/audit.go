@@ -92,7 +92,7 @@ func (s *server) audit(rec *recorder, r *http.Request, rt *route) {
 		return
 	}
 	e := wire.AuditEntry{
-		At: s.Now().UTC().Format(time.RFC3339Nano), Remote: r.RemoteAddr, Action: rt.method + " " + rt.template,
+		At: s.date().UTC().Format(time.RFC3339Nano), Remote: r.RemoteAddr, Action: rt.method + " " + rt.template,
 		Target: plainText(rec.target), Detail: plainText(rec.detail), Status: rec.status, Result: wire.AuditDone, RequestID: rec.id,
 	}
 	if e.Target == "" {

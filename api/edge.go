@@ -234,7 +234,7 @@ func (f *forwarder) authenticate(r *http.Request) error {
 	if f.opts.Gate == nil {
 		return nil
 	}
-	_, err := identify(f.opts.Gate, r, f.opts.Now())
+	_, err := identify(f.opts.Gate, r, f.opts.date())
 	return err
 }
 

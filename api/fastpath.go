@@ -26,18 +26,19 @@ import (
 // was taken, or the same call takes nothing more, so that asking again takes nothing twice. The request counts once against the
 // tenant's rate.
 type FastPath struct {
-	consumer  consumer
-	holds     holds
-	usage     usage
-	keys      keys
-	id        func() string
-	gate      Gate
-	loaded    <-chan struct{}
-	access    *AccessLog
-	tracing   bool // traced requests are exported
-	log       *slog.Logger
-	now       func() time.Time
-	firstHost atomic.Pointer[string] // see servedAt
+	consumer   consumer
+	holds      holds
+	usage      usage
+	keys       keys
+	id         func() string
+	gate       Gate
+	loaded     <-chan struct{}
+	access     *AccessLog
+	tracing    bool // traced requests are exported
+	log        *slog.Logger
+	now        func() time.Time
+	correction func() time.Duration
+	firstHost  atomic.Pointer[string] // see servedAt
 
 	single, batch, opening, settling, rating series
 	getting, putting, deleting, incrementing series
@@ -70,7 +71,7 @@ func newFastPath(o Options) *FastPath {
 	return &FastPath{
 		consumer: consumer{limiter: o.Public, legacy: o.LegacyHeaders}, holds: holds{o.Public, o.LegacyHeaders},
 		usage: usage{Billing: o.Public}, keys: keys{o.Public},
-		id: o.RequestID, gate: o.Gate, loaded: o.Loaded, log: o.Logger, now: o.Now, access: o.Access, tracing: o.tracing(),
+		id: o.RequestID, gate: o.Gate, loaded: o.Loaded, log: o.Logger, now: o.Now, correction: o.ClockCorrection, access: o.Access, tracing: o.tracing(),
 	}
 }
 
@@ -311,7 +312,7 @@ func (f *FastPath) admitAs(req *fastpath.Request, needs access.Right) (*access.C
 	if f.gate == nil {
 		return nil, nil
 	}
-	caller, verdict := f.gate.Identify(access.Bearer(req.Authorization), req.Local, req.Began.UnixMilli())
+	caller, verdict := f.gate.Identify(access.Bearer(req.Authorization), req.Local, corrected(req.Began, f.correction).UnixMilli())
 	if verdict != access.Admitted || !caller.May(needs) {
 		return nil, errGeneral
 	}

@@ -25,7 +25,7 @@ type streams struct {
 
 func newStreams(of string, most int, o Options) streams {
 	return streams{
-		of: of, places: access.NewShares(int64(most)), every: o.Heartbeat, patience: o.PieceTimeout, stopping: o.Stopping, now: o.Now,
+		of: of, places: access.NewShares(int64(most)), every: o.Heartbeat, patience: o.PieceTimeout, stopping: o.Stopping, now: o.date,
 	}
 }
 

@@ -16,11 +16,12 @@ import (
 // Gateway admits the requests of an interface with another protocol than HTTP, and counts them. The API keys, roles and quotas
 // of the public listener apply. Its methods may be called concurrently.
 type Gateway struct {
-	gate    Gate
-	loaded  <-chan struct{}
-	log     *slog.Logger
-	now     func() time.Time
-	results [gatewayResults]prometheus.Counter
+	gate       Gate
+	loaded     <-chan struct{}
+	log        *slog.Logger
+	now        func() time.Time
+	correction func() time.Duration
+	results    [gatewayResults]prometheus.Counter
 }
 
 // GatewayResult is how a request through a gateway ended.
@@ -46,7 +47,7 @@ func NewGateway(name string, o Options) (*Gateway, error) {
 	if err := register(o.Registerer, &requests); err != nil {
 		return nil, err
 	}
-	g := &Gateway{gate: o.Gate, loaded: o.Loaded, log: o.Logger.With("gateway", name), now: o.Now}
+	g := &Gateway{gate: o.Gate, loaded: o.Loaded, log: o.Logger.With("gateway", name), now: o.Now, correction: o.ClockCorrection}
 	for i, result := range gatewayResultNames {
 		g.results[i] = requests.WithLabelValues(name, result)
 	}
@@ -56,12 +57,15 @@ func NewGateway(name string, o Options) (*Gateway, error) {
 // Now returns the time of the node.
 func (g *Gateway) Now() time.Time { return g.now() }
 
+// Date returns the time for expiries. It does not suit intervals.
+func (g *Gateway) Date() time.Time { return corrected(g.now(), g.correction) }
+
 // Identify authenticates the sender of a request by its API key. local reports that it is on this machine.
 func (g *Gateway) Identify(key []byte, local bool, now time.Time) (*access.Caller, error) {
 	if g.gate == nil {
 		return nil, nil
 	}
-	caller, verdict := g.gate.Identify(key, local, now.UnixMilli())
+	caller, verdict := g.gate.Identify(key, local, corrected(now, g.correction).UnixMilli())
 	return caller, refusalOf(verdict)
 }
 

@@ -11,7 +11,7 @@ import (
 // back-pressure: the call may wait before it returns a QuotaError. The gateway must have a Gate.
 func (g *Gateway) AdmitHTTP(r *http.Request, key string, needs access.Right) (*access.Caller, error) {
 	now := g.now()
-	caller, err := identify(keyedGate{g.gate, key}, r, now)
+	caller, err := identify(keyedGate{g.gate, key}, r, corrected(now, g.correction))
 	if err != nil {
 		return nil, err
 	}

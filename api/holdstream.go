@@ -83,7 +83,7 @@ func (h *holdStreams) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	s.readers.Go(s.read)
 	revoked := make(chan error, 1)
-	defer Watch(h.Now, caller, nil, func(cause error) { revoked <- cause })()
+	defer Watch(h.date, caller, nil, func(cause error) { revoked <- cause })()
 	select {
 	case cause := <-revoked:
 		s.close(cause)

@@ -85,10 +85,11 @@ func (rec *recorder) Unwrap() http.ResponseWriter { return rec.ResponseWriter }
 // panics, metrics, access log and audit log.
 func (s *server) wrap(rt route) http.Handler {
 	series, rule := s.metrics.series(rt.method, rt.template), scopeRuleOf(&rt)
+	date := s.date
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start := s.Now()
 		rec := recorders.Get().(*recorder)
-		*rec = recorder{ResponseWriter: w, now: s.Now, watchers: s.metrics.watchers, memory: s.memory, safe: rt.method == http.MethodGet}
+		*rec = recorder{ResponseWriter: w, now: date, watchers: s.metrics.watchers, memory: s.memory, safe: rt.method == http.MethodGet}
 		series.inFlight.Inc()
 		defer func() {
 			cut := s.recovered(rec, r, recover())

@@ -5706,6 +5706,7 @@ components:
         now_ms: { type: integer, format: int64, description: "Unix time, by the clock of the samples." }
         clock_error_ms: { type: integer, format: int64, description: "The node's wall clock minus now_ms, while the node follows the time of its peers." }
         unproven_seconds: { type: integer, format: int64, description: "How far now_ms has jumped ahead within the last day." }
+        clock: { type: string, description: "Only a clock that is steady is a witness for others. A doubtful one is started or jumped." }
         pulses:
           type: array
           maxItems: 300

@@ -76,6 +76,8 @@ type Options struct {
 	Registerer prometheus.Registerer
 	// Now is the clock request durations are taken from. Default time.Now.
 	Now func() time.Time
+	// ClockCorrection returns what dates, such as expiries, add to the wall clock. Default: nothing.
+	ClockCorrection func() time.Duration
 	// Sidecar is told to those who create the key of a member. Default: the usual port, with OpenAI and Anthropic.
 	Sidecar wire.Sidecar
 }
@@ -119,4 +121,14 @@ func (o Options) withDefaults() Options {
 		o.Now = time.Now
 	}
 	return o
+}
+
+// date returns the time for expiries and records. It does not suit intervals.
+func (o *Options) date() time.Time { return corrected(o.Now(), o.ClockCorrection) }
+
+func corrected(now time.Time, correction func() time.Duration) time.Time {
+	if correction == nil {
+		return now
+	}
+	return now.Add(correction())
 }

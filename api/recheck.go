@@ -27,7 +27,7 @@ func Watch(now func() time.Time, caller *access.Caller, also func() error, end f
 
 // Watch is the function Watch with the clock of the gateway.
 func (g *Gateway) Watch(caller *access.Caller, also func() error, end func(cause error)) (stop func()) {
-	return Watch(g.now, caller, also, end)
+	return Watch(g.Date, caller, also, end)
 }
 
 // watcher polls with a timer, so that a short call costs no goroutine.

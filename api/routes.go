@@ -88,8 +88,8 @@ func limitRoutes(b PublicBackend, o Options) []route {
 		{http.MethodPost, consumeTemplate, access.Consume, decidedAtEdge, once(b, maxConsumeBody, c.serve)},
 		{http.MethodPost, batchTemplate, access.Consume, decidedAtEdge, once(b, maxBatchBody, c.serveBatch)},
 	}
-	reports := feedback{b, o.Stopping, o.Now, access.NewShares(maxFeedbackStreams)}
-	return slices.Concat(calls, holds{b, o.LegacyHeaders}.routes(b), usage{b, o.Now}.routes(b), reports.routes())
+	reports := feedback{b, o.Stopping, o.date, access.NewShares(maxFeedbackStreams)}
+	return slices.Concat(calls, holds{b, o.LegacyHeaders}.routes(b), usage{b, o.date}.routes(b), reports.routes())
 }
 
 // NewOperations returns the handler of a listener for health checks and metrics only.

@@ -77,7 +77,7 @@ func (n *Node) backUp(ctx context.Context, dir string) (storage.BackupManifest, 
 		}
 		n.log.Warn("the backup lacks the changes since the last flush", "error", report.OneLine(err))
 	}
-	manifest, err := n.store.BackupAt(dir, n.options.Now())
+	manifest, err := n.store.BackupAt(dir, n.clock.Date())
 	if errors.Is(err, storage.ErrCorrupt) {
 		n.noteDamage(err)
 		err = fmt.Errorf("%w; back up another node", err)
@@ -108,7 +108,7 @@ func (n *Node) openBackups() error {
 	size := r.Gauge("clawd_backup_size_bytes", "Size of the newest backup of the cluster.")
 	failures := r.Counter("clawd_backup_failures_total", "Failed attempts to write, list or delete scheduled backups.")
 	n.backups = &backup.Schedule{
-		Settings: s, Cluster: n.options.Cluster, Write: n.writeArchive, Rank: n.backupRank, Now: n.options.Now, Log: n.log,
+		Settings: s, Cluster: n.options.Cluster, Write: n.writeArchive, Rank: n.backupRank, Now: n.clock.Date, Log: n.log,
 		OnNewest: func(a backup.Archive) {
 			newest.Set(float64(max(a.Created.Unix(), 0)))
 			size.Set(float64(a.Bytes))

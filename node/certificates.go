@@ -31,7 +31,7 @@ func (n *Node) validities() (list []validity) {
 		if c == nil {
 			return
 		}
-		own.Validity, authority.Validity = c.Validities(n.options.Now())
+		own.Validity, authority.Validity = c.Validities(n.clock.Date())
 		list = append(list, own)
 		if c.Files.ClientCA != "" {
 			list = append(list, authority)
@@ -62,7 +62,7 @@ func (n *Node) checkCertificates() (note string) {
 	var soon, expired []string
 	for _, v := range n.validities() {
 		name, end := strings.ReplaceAll(v.kind, "_", " "), v.NotAfter.UTC().Format(time.RFC3339)
-		switch left := v.NotAfter.Sub(n.options.Now()); {
+		switch left := v.NotAfter.Sub(n.clock.Date()); {
 		case left < 0:
 			expired = append(expired, fmt.Sprintf("the %s certificate expired at %s: renew %s", name, end, v.setting))
 		case left < certNotice:

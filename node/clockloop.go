@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"github.com/openclaw/clawd/internal/cluster/clock"
 	"github.com/openclaw/clawd/internal/cluster/health"
 )
 
@@ -14,22 +16,24 @@ const (
 	// settledTicks is the number of ticks between two comparisons while the clocks agree.
 	settledTicks = 5
 	// noteInterval is how often the time is written to the data directory.
-	noteInterval = minDowntime / 4
+	noteInterval = clock.MinDowntime / 4
 )
 
 func clockFile(dataDir string) string { return filepath.Join(dataDir, "clock.json") }
 
-// resumeClock reads the note of the last process. A new data directory has none.
+// resumeClock reads the note of the last process. Without one, the store has a time.
 func (n *Node) resumeClock() {
-	var last clockNote
+	var last clock.Note
 	text, err := os.ReadFile(clockFile(n.options.DataDir))
 	if err == nil && json.Unmarshal(text, &last) == nil {
-		n.clock.resume(last)
+		n.clock.Resume(last)
+	} else if run, ran, _ := n.store.CurrentRun(); ran { // the start reports a store that cannot be read
+		n.clock.Resume(clock.Note{Now: run.Started.WallMS()})
 	}
-	n.writeClockNote(n.clock.note())
+	n.writeClockNote(n.clock.Note())
 }
 
-func (n *Node) writeClockNote(note clockNote) {
+func (n *Node) writeClockNote(note clock.Note) {
 	path := clockFile(n.options.DataDir)
 	text, err := json.Marshal(note)
 	if err == nil {
@@ -51,7 +55,7 @@ func (n *Node) clockLoop(ctx context.Context) error {
 		if settled, _ := n.compareClocks(ctx); settled {
 			pause *= settledTicks
 		}
-		note := n.clock.note()
+		note := n.clock.Note()
 		due := (time.Duration(note.Now-noted) * time.Millisecond).Abs() >= noteInterval
 		if due && !n.health.IsDegraded(health.ReasonSlow) { // a hanging write would delay the stop
 			n.writeClockNote(note)
@@ -60,7 +64,7 @@ func (n *Node) clockLoop(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-n.clock.jumped:
+		case <-n.clock.Jumped():
 		case <-time.After(pause):
 		}
 	}
@@ -68,34 +72,36 @@ func (n *Node) clockLoop(ctx context.Context) error {
 
 // learnTime precedes the loading of the replica, which ends the holds that seem expired.
 func (n *Node) learnTime(ctx context.Context) {
-	n.clock.insist(func() (mayRepeat bool) {
+	const attempts = 20
+	for range attempts {
 		_, allAnswered := n.compareClocks(ctx)
-		return !allAnswered && ctx.Err() == nil
-	})
+		if allAnswered || ctx.Err() != nil || !n.clock.NeedsWitness() {
+			return
+		}
+	}
 }
 
-// compareClocks reports whether peers have answered, and most members agree with the wall clock.
+// compareClocks reports whether peers have answered, and the clocks of all are steady.
 func (n *Node) compareClocks(ctx context.Context) (settled, allAnswered bool) {
+	hasStarted := n.started() == nil // before that, the node may not have found its peers
 	peers := n.membership.Alive()
-	members := 1 + len(peers)
-	if n.started() == nil {
+	listed := len(peers)
+	if hasStarted {
 		peers = n.peers.Alive()
-		tx := n.replica.Node.Read()
-		members = n.replica.Peers.Census(tx).Serving
-		tx.End()
 	}
 	readings := n.exchange.ReadClocks(ctx, peers)
-	settled = n.clock.follow(readings, members)
+	steady := n.clock.Follow(readings, hasStarted && len(readings) >= listed)
 
-	degraded, warning := n.clock.problem()
+	degraded, warning := n.clock.Problem()
 	n.health.Degrade(health.ReasonClock, degraded)
 	n.health.Note(health.ReasonClock, warning)
-	n.metrics.clockError.Set((-n.clock.state.Load().correction).Seconds())
-	return settled && len(readings) > 0, len(readings) == len(peers)
+	n.metrics.clockError.Set((-n.clock.Correction()).Seconds())
+	peerStarts := slices.ContainsFunc(readings, func(r clock.Reading) bool { return r.Clock == clock.Started })
+	return steady && len(readings) > 0 && !peerStarts, len(readings) == len(peers)
 }
 
 // followJumps tells the replica of all jumps so far. Call it before the replica deletes by the time.
 func (n *Node) followJumps() {
 	n.replica.Node.Clock.Rewind(n.now().Wall)
-	n.replica.Registers.NoteJump(n.clock.state.Load().jumped)
+	n.replica.Registers.NoteJump(n.clock.LastJump())
 }

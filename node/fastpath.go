@@ -16,7 +16,6 @@ func (n *Node) serveBothPaths(l net.Listener, o fastpath.Options, h http.Handler
 	o.HeadTimeout, o.BodyTimeout = p.Header, p.Body
 	o.IdleTimeout, o.WriteTimeout = p.Idle, p.Answer
 	o.Logger = n.log
-	o.Now = n.clock.socketTime
 	listener.PreferHTTP1(l)
 	fast := fastpath.Listen(l, o)
 	general := listener.Serve(fast, h, listener.Options{

@@ -12,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/cluster/clock"
 	"github.com/openclaw/clawd/internal/cluster/flush"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
@@ -73,9 +74,9 @@ func runOnce(ctx context.Context, o Options) error {
 
 // Node is a running peer.
 type Node struct {
-	options   Options // with defaults; Now returns the trusted time
+	options   Options // with defaults; Now is for intervals, and clock for dates
 	log       *slog.Logger
-	clock     *clock
+	clock     *clock.Clock
 	id        identity
 	clusterID peering.ClusterIdentity
 	advertise advertisement
@@ -164,7 +165,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	err := open(ctx)
 	if n.damaged(err) && o.rebuildsDamage() && n.markedCause() != damaged && n.markDamage() {
 		_ = n.cleanups.run(ctx) // their errors repeat the damage
-		n = n.successor()
+		n = newNode(n.options)
 		err = n.open(ctx)
 	}
 	switch {
@@ -202,7 +203,7 @@ func (n *Node) reopenEmpty(ctx context.Context, cause error) (*Node, error) {
 	if err := n.cleanups.run(ctx); err != nil {
 		n.log.Debug("the node with the corrupt store did not end well", "error", err)
 	}
-	anew := n.successor()
+	anew := newNode(n.options)
 	anew.rebuilt = true
 	if err := setCorruptAside(n.options, cause); err != nil {
 		return anew, err
@@ -217,22 +218,14 @@ func (n *Node) reopenAsNewNode(ctx context.Context, cause error) (*Node, error) 
 	if err := n.cleanups.run(ctx); err != nil {
 		return n, errors.Join(cause, err)
 	}
-	anew := n.successor()
+	anew := newNode(n.options)
 	anew.newIdentity = n.restored && !n.forgotten
 	return anew, anew.open(ctx)
 }
 
-// successor returns a node with the options of this one.
-func (n *Node) successor() *Node {
-	o := n.options
-	o.Now = n.clock.source
-	return newNode(o)
-}
-
 func newNode(o Options) *Node {
 	o.Logger = withoutKeys(o.Logger)
-	trusted := newClock(o.Now, uptime)
-	o.Now = trusted.now
+	trusted := clock.New(clock.System(o.Now))
 	n := &Node{
 		options:   o,
 		log:       o.Logger,
@@ -247,7 +240,7 @@ func newNode(o Options) *Node {
 		fatal:     make(chan error, 1),
 		done:      make(chan struct{}),
 	}
-	n.client = peering.NewClient(o.Network, &n.clusterID.ClusterID, peering.NewAuth(o.PeerSecret, o.Now))
+	n.client = peering.NewClient(o.Network, &n.clusterID.ClusterID, peering.NewAuth(o.PeerSecret, trusted.Date))
 	n.telemetry = telemetry.NewRecorder(n.registry, o.TopAgents)
 	n.webhook = n.newWebhook()
 	n.cleanups.add("metrics", func(context.Context) error { n.registry.Release(); return nil })
@@ -267,7 +260,7 @@ func newNode(o Options) *Node {
 // finish closes Done.
 func (n *Node) finish() { n.doneOnce.Do(func() { close(n.done) }) }
 
-func (n *Node) now() crdt.Instant { return n.clock.instant() }
+func (n *Node) now() crdt.Instant { return n.clock.Instant() }
 
 // HTTPAddr is the address of the public listener, with the port really used.
 func (n *Node) HTTPAddr() string { return n.bound.http }

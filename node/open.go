@@ -249,7 +249,7 @@ func (n *Node) servePeers(s *sockets) error {
 }
 
 func (n *Node) openGossip(s *sockets) error {
-	sources, err := discovery.Parse(n.options.Join, discovery.Environment{Now: n.options.Now})
+	sources, err := discovery.Parse(n.options.Join, discovery.Environment{Now: n.clock.Date})
 	if err != nil {
 		return err // Validate said it before
 	}
@@ -291,7 +291,8 @@ var errGossipEnded = errors.New("gossip stopped unexpectedly")
 func (n *Node) servePublic(s *sockets) error {
 	o := api.Options{
 		Public: n.backend(), Loaded: n.up, Logger: n.log, Registerer: n.registry, Now: n.options.Now,
-		Gate: n.guard, Audit: n.auditor.Record, OpenMetrics: n.options.OpenMetrics, LegacyHeaders: n.options.LegacyHeaders,
+		ClockCorrection: n.clock.Correction,
+		Gate:            n.guard, Audit: n.auditor.Record, OpenMetrics: n.options.OpenMetrics, LegacyHeaders: n.options.LegacyHeaders,
 		Stopping:        n.health.Draining(),
 		Sidecar:         n.options.describeSidecar(),
 		Metrics:         promhttp.HandlerFor(telemetry.OpenMetrics(n.options.Registry), promhttp.HandlerOpts{EnableOpenMetrics: true}),

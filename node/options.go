@@ -249,8 +249,8 @@ type Options struct {
 	// Registry receives the metrics of the node, and /metrics exports it. Default: a new registry.
 	Registry *prometheus.Registry
 	// Now is the only clock of the node. Its times should have a monotonic reading, as those of
-	// time.Now do, since the node uses it to measure intervals. If most members have another
-	// time, the node follows them. Default time.Now.
+	// time.Now do, since the node uses it to measure intervals. After a jump or a start,
+	// the node follows steady peers that have another time. Default time.Now.
 	Now func() time.Time
 	// Network opens the sockets. Default: those of the operating system.
 	Network Network

@@ -39,7 +39,7 @@ func (n *Node) loadOwnerSecret() {
 	host, _, _ := net.SplitHostPort(o.PeerAddr)
 	if len(o.PeerSecret) == 0 && !o.PeerTLS.Used() && network.IsLoopback(host) {
 		n.home.secret = []byte(secret.Reveal())
-		n.client.Auth = peering.NewAuth(n.home.secret, o.Now)
+		n.client.Auth = peering.NewAuth(n.home.secret, n.clock.Date)
 		n.client.Auth.Generated, n.client.Auth.Owner = true, owner.OfOtherEnd
 		if o.user.otherEnd != nil {
 			n.client.Auth.Owner = o.user.otherEnd

@@ -47,7 +47,7 @@ func (n *Node) peerConfig(f TLSFiles) (*tls.Config, error) {
 	conf := &tls.Config{
 		Certificates: []tls.Certificate{pair}, RootCAs: pool,
 		ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert,
-		MinVersion: tls.VersionTLS13, NextProtos: []string{"http/1.1"}, Time: n.options.Now,
+		MinVersion: tls.VersionTLS13, NextProtos: []string{"http/1.1"}, Time: n.clock.Date,
 	}
 	if n.options.Edge.Enabled && pki.IsEdge(pair.Leaf) {
 		return conf, nil

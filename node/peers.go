@@ -23,7 +23,7 @@ func (n *Node) newExchange() *peering.Exchange {
 			n.health.Degrade(health.ReasonStore, "")
 			n.reportMarks()
 		},
-		OwnClock:     n.clock.describe,
+		OwnClock:     n.clock.Describe,
 		AwaitRoom:    n.mergePacer(),
 		PullInterval: n.options.PullInterval, FlushInterval: n.options.FlushInterval, IdleInterval: n.options.tuning.idleInterval,
 		AuditInterval: n.options.AuditInterval,

@@ -23,7 +23,7 @@ func (n *Node) profiling(h http.Handler) http.Handler {
 			h.ServeHTTP(w, r)
 			return
 		}
-		if err := api.Admits(n.guard, r, access.Operate, n.options.Now()); err != nil {
+		if err := api.Admits(n.guard, r, access.Operate, n.clock.Date()); err != nil {
 			api.Refuse(w, err)
 			return
 		}

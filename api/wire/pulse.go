@@ -92,6 +92,7 @@ type PeerPulses struct {
 
 	ClockErrorMS    int64  `json:"clock_error_ms,omitempty"`   // the node's wall clock minus NowMS
 	UnprovenSeconds uint32 `json:"unproven_seconds,omitempty"` // by which NowMS has jumped ahead within the last day
+	Clock           string `json:"clock,omitempty"`            // steady, started or jumped
 }
 
 // Names of the events of the stream.

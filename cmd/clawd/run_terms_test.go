@@ -56,7 +56,7 @@ func TestStoredTermsApplyInsideAnotherRun(t *testing.T) {
 		n.contains(r.end(), "the plan has covered 1 call")
 	}
 	n.contains(n.clawd(0, "statusline", "bot"), "plan up to 80%")
-	n.lacks(n.clawd(0, "budget", "list", "--addr", "run"), "0001-")
+	n.lacks(n.clawd(0, "budget", "list", "--addr", "run"), "0001-01", ".0000")
 	n.contains(outer.inside().clawd(2, "run", "--plan", "80%", "true"), "give --plan to the outer")
 	r := n.start("--plan", "none")
 	r.post(claudeURL, claudeLogin, dollarCall, 402)

@@ -35,6 +35,7 @@ var packages = []packageRule{
 		},
 	},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
+		"internal/cluster/clock",
 		"internal/service/backup", "internal/memlimit",
 		"internal/access", "api", "internal/protocol/envoy", "internal/fastpath", "internal/readloop", "internal/protocol/resp", "api/wire", "internal/service/console", "crdt", "internal/textfile", "mlrefill",
 		"internal/tflite", "internal/core/antientropy", "internal/service/auditlog", "internal/core/bucket", "internal/core/commit", "internal/connlimit", "internal/cluster/discovery", "internal/cluster/flush",
@@ -63,8 +64,10 @@ var packages = []packageRule{
 	{path: "internal/cluster/membership", job: "finds the other nodes of the cluster with Serf: identity, addresses, presence", imports: []string{
 		"crdt", "internal/cluster/discovery", "internal/cluster/health", "internal/network", "internal/report", "internal/task",
 	}},
+	{path: "internal/cluster/clock", job: "decides what time it is on a node", imports: []string{"api/wire", "crdt", "internal/task"}},
 	{path: "internal/cluster/peering", job: "exchanges data with the other nodes over HTTP, and watches them: push, pull, bootstrap, authentication, " +
 		"consistency check", imports: []string{
+		"internal/cluster/clock",
 		"internal/access", "api", "internal/readloop", "api/wire", "crdt", "internal/core/antientropy", "internal/core/bucket", "internal/core/commit", "internal/cluster/health", "internal/listener",
 		"internal/cluster/membership", "internal/network", "internal/core/refill", "internal/feature/keyvalue", "internal/feature/replica", "internal/core/replication", "internal/report", "internal/core/rights", "internal/task",
 		"internal/cluster/telemetry", "internal/pki", "ratelimit", "storage", "internal/cluster/deciding", "internal/core/decider",

@@ -47,16 +47,16 @@ var accidents = []Mutant{
 	{
 		Name:   "ownclock",
 		Why:    "a member follows each jump of its own clock",
-		Edits:  []Edit{{"node.(*clock).observeLocked", "!c.confirmed ||", "true ||"}},
+		Edits:  []Edit{{"internal/cluster/clock.(*Clock).decideLocked", "case !found:", "case !found, true:"}},
 		Breaks: []string{Failed},
-		Test:   "node.TestOneWrongClockIsOutvoted", Seeds: 1,
+		Test:   "internal/cluster/clock.TestAClockThatJumpsYieldsToSteadyPeers", Seeds: 1,
 	},
 	{
 		Name:   "sleeplost",
 		Why:    "no time elapses while the machine sleeps",
-		Edits:  []Edit{{"node.(*clock).instant", "mono+s.slept", "mono"}},
+		Edits:  []Edit{{"internal/cluster/clock.(*Clock).Instant", "m.elapsed", "m.elapsed-m.slept"}},
 		Breaks: []string{Failed},
-		Test:   "node.TestSleepCountsAsElapsedTime", Seeds: 1,
+		Test:   "internal/cluster/clock.TestSleepCountsAsElapsedTime", Seeds: 1,
 	},
 	{
 		Name:   "periodstays",

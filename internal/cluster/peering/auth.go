@@ -132,7 +132,8 @@ func (a *Auth) Check(r *http.Request) (crdt.NodeID, error) {
 func (a *Auth) first(nonce string, now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if now.After(a.rotateAt) {
+	wentBack := a.rotateAt.Sub(now) > 4*MacAge
+	if now.After(a.rotateAt) || wentBack {
 		a.stale, a.fresh = a.fresh, map[string]struct{}{}
 		a.rotateAt = now.Add(2 * MacAge) // a call may be ahead by MacAge and then age as much
 	}

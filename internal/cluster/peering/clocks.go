@@ -8,20 +8,15 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/cluster/clock"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 )
-
-// ClockReading is the wall clock of a peer, without any correction by that peer.
-type ClockReading struct {
-	WallAtStart int64         // unix ms that the clock would have shown when this node's Mono was 0
-	Unproven    time.Duration // the wall clock minus the proven time of the peer
-}
 
 // clockPatience limits the round trip of a reading, and thereby its error.
 const clockPatience = time.Second
 
 // ReadClocks returns the clocks of the peers that answer in time.
-func (x *Exchange) ReadClocks(ctx context.Context, peers []membership.Member) (readings []ClockReading) {
+func (x *Exchange) ReadClocks(ctx context.Context, peers []membership.Member) (readings []clock.Reading) {
 	ctx, cancel := context.WithTimeout(ctx, clockPatience)
 	defer cancel()
 	var mu sync.Mutex
@@ -35,11 +30,9 @@ func (x *Exchange) ReadClocks(ctx context.Context, peers []membership.Member) (r
 			if err != nil || took > clockPatience || decodeJSON(answer, &theirs) != nil {
 				return
 			}
-			wall := theirs.NowMS + theirs.ClockErrorMS
-			unproven := time.Duration(theirs.ClockErrorMS)*time.Millisecond + time.Duration(theirs.UnprovenSeconds)*time.Second
 			mu.Lock()
 			defer mu.Unlock()
-			readings = append(readings, ClockReading{wall - (began + took/2).Milliseconds(), unproven})
+			readings = append(readings, clock.Reading{Node: m.Node, Mono: int64(began + took/2), PeerPulses: theirs})
 		})
 	}
 	wg.Wait()

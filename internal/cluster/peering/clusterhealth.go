@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/clock"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/replication"
@@ -28,7 +29,7 @@ const (
 	// MaxSkew is how far the clock of a member may differ from this node's. A
 	// member's clock is known by its hybrid timestamps, which follow those of other
 	// members by at most 5 s, so a smaller bound would blame the wrong ones.
-	MaxSkew = 10 * time.Second
+	MaxSkew = clock.MaxSkew
 	// silentIntervals is how many idle pages of a live member may be missing before
 	// this node checks whether it still accepts connections. Gossip takes some
 	// seconds longer to declare a member failed.

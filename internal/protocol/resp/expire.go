@@ -22,7 +22,7 @@ func (c *conn) clock() time.Time {
 	if c.tx != nil {
 		return c.tx.Now()
 	}
-	return c.server.Gateway.Now()
+	return c.server.Gateway.Date()
 }
 
 func (c *conn) millis() int64 { return c.clock().UnixMilli() }

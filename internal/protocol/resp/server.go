@@ -125,7 +125,7 @@ const farewell = time.Second
 
 // closeEnded closes the connections whose keys have ended. They would otherwise keep their places for ever.
 func (s *Server) closeEnded() error {
-	now := s.Gateway.Now()
+	now := s.Gateway.Date()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
