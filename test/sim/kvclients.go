@@ -76,8 +76,12 @@ func (w *world) opKVIncrement(m *machine, _ *Op, c *chance) {
 	if by == 0 {
 		a = amount{consumed: 1, refunded: 1} // see bucket.Table.Count
 	}
+	beganAnew := n == by && w.isArriving(p, k)
 	w.accept(p, k, a)
 	known := w.ledger.sum(&p.know, k).plus(p.pending[k])
+	if beganAnew {
+		known = a
+	}
 	if want := int64(known.consumed - known.refunded); n != want && !p.know.lossy && !w.forgotLiveNode && !w.ledger.doubtful(&p.know, k) {
 		w.fail("E6", "%s increments %s: expected %d, of which it was told, got %d", p.m.name, name, want, n)
 	}
@@ -155,11 +159,25 @@ func (w *world) getCounter(p *process, name string) {
 	}
 	k, known := w.ledger.keyOf[string(crdt.KindCounter)+w.counterKey(&p.regs, name).Encode()]
 	var want int64
-	if known {
+	if known && (err == nil || !w.isArriving(p, k)) {
 		a := w.ledger.sum(&p.know, k).plus(p.pending[k])
 		want = int64(a.consumed - a.refunded)
 	}
 	if e.Number != want && !p.know.lossy && !w.forgotLiveNode && !(known && w.ledger.doubtful(&p.know, k)) {
 		w.fail("E6", "%s reads %s: expected %d, of which it was told, got %d (%v)", p.m.name, name, want, e.Number, err)
 	}
+}
+
+// isArriving reports whether a node has only such rows of a counter whose sessions have not ended,
+// or are in doubt. The counter may then be absent, because its expiry may still follow.
+func (w *world) isArriving(p *process, k int) bool {
+	tx := p.rep.Node.Read()
+	defer tx.End()
+	for origin, run := range w.ledger.runOf {
+		at := p.know.get(run, k)
+		if at > 0 && p.rep.Peers.Reached(tx, origin, w.ledger.runs[run].rows[k][at-1].row.Birth) {
+			return false
+		}
+	}
+	return p.pending[k] == amount{}
 }
