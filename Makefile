@@ -121,7 +121,7 @@ RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-t
 	+ "mac-test" \
 	+ "sdk-guides clients-test" \
 	+ "observe-test gateway-test agents-short calls-short providers-check bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" "restart-test" \
-	+ "sim sim-store sim-admin properties sdk-properties mutants" \
+	+ "sim sim-store sim-admin sim-operation properties sdk-properties mutants" \
 	+ "small-node pools-short year alert-drills recovery-cost"
 
 # $(call tier,STEPS,NOTES) runs the steps, and then prints the notes, whatever the result.
@@ -433,6 +433,10 @@ sim-store: ## The simulator of the store with new seeds for DURATION (60s); SEED
 .PHONY: sim-admin
 sim-admin: ## The simulator of administration with new seeds for DURATION (60s); SEED=n tells one schedule
 	@$(GO) test -count=1 -timeout 0 -v $(MODULE)/test/sim/admin -run NoSchedule $(if $(SEED),-story $(SEED),-duration $(DURATION))
+
+.PHONY: sim-operation
+sim-operation: ## Histories of outages, lost disks and wrong clocks with new seeds for DURATION (60s); SEED=n tells one history
+	@$(GO) test -count=1 -timeout 0 -v $(MODULE)/test/sim/operation -run NoSchedule $(if $(SEED),-story $(SEED),-duration $(DURATION))
 
 sim-short: ## The simulators and the crash tests with fixed seeds
 	@$(GO) test -vet=off -timeout $(TIMEOUT) $(call under,$(SIMS))

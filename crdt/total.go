@@ -37,3 +37,13 @@ func (t Total) Int64() (v int64, exact bool) {
 	}
 	return math.MaxInt64, false
 }
+
+// Minus returns the total without a part of it.
+func (t Total) Minus(part Total) Total {
+	return Total{Consumed: t.Consumed.Sub(part.Consumed), Refunded: t.Refunded.Sub(part.Refunded)}
+}
+
+// Covers reports whether t can have grown from o.
+func (t Total) Covers(o Total) bool {
+	return t.Consumed.Cmp(o.Consumed) >= 0 && t.Refunded.Cmp(o.Refunded) >= 0
+}

@@ -79,7 +79,7 @@ func (n *Node) backUp(ctx context.Context, dir string) (storage.BackupManifest, 
 	}
 	manifest, err := n.store.BackupAt(dir, n.clock.Date())
 	if errors.Is(err, storage.ErrCorrupt) {
-		n.noteDamage(err)
+		n.noteDamage()
 		err = fmt.Errorf("%w; back up another node", err)
 	}
 	return manifest, err

@@ -13,6 +13,8 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/replication"
+	"github.com/openclaw/clawd/internal/datadir"
+	"github.com/openclaw/clawd/internal/feature/repair"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/memlimit"
 	"github.com/openclaw/clawd/internal/task"
@@ -22,13 +24,18 @@ import (
 // begin opens the replica: before Open returns if the node has data or is the first of its
 // cluster, and after the bootstrap if it is empty or must be rebuilt.
 func (n *Node) begin(ctx context.Context) error {
-	vectors, err := n.store.Vectors()
+	own, err := repair.ReadHistory(n.store.Queries, n.id.node, n.now())
 	if err != nil {
 		return err
 	}
-	if len(vectors) == 0 && n.founding == nil && (len(n.options.Join) > 0 || n.options.Backups.RestoreFrom != "") {
+	if repair.IsEmpty(own) && n.founding == nil && (len(n.options.Join) > 0 || n.options.Backups.RestoreFrom != "") {
 		n.beginLater(n.loadAndBegin)
 		return nil
+	}
+	if datadir.Lost.IsIn(n.options.DataDir) { // the operator has put other data in its place, or removed --join
+		if err := n.endLoss(); err != nil {
+			return err
+		}
 	}
 	hasPeers, err := n.hasPeers()
 	if err != nil {
@@ -52,15 +59,13 @@ func (n *Node) begin(ctx context.Context) error {
 	if !hasPeers {
 		return n.beginWithStore(ctx, false)
 	}
-	plan, err := n.planRebuild(ctx)
-	if err != nil {
-		return err
-	}
-	if plan.cause == "" {
+	own.Restored = n.restored
+	plan := n.planRebuild(ctx, own)
+	if plan.Cause == "" {
 		return n.beginWithStore(ctx, true)
 	}
 	n.beginLater(func(ctx context.Context) error {
-		err := n.rebuild(ctx, plan)
+		err := n.rebuild(ctx, own, plan)
 		if err == nil {
 			err = n.beginWithStore(ctx, true)
 		}
@@ -74,7 +79,8 @@ func (n *Node) begin(ctx context.Context) error {
 
 // beginWithStore opens the replica on a store that has data, or that begins a cluster.
 func (n *Node) beginWithStore(ctx context.Context, hasPeers bool) error {
-	n.reportMarks()
+	n.reportStore("")
+	n.noteAside()
 	n.exchange.Restored.Store(n.restored && hasPeers)
 	err := n.openReplica()
 	if err == nil && hasPeers && n.exchange.WasForgotten(ctx, n.replica.Peers.IdlePage(n.now())) {
@@ -105,6 +111,9 @@ func (n *Node) beginLater(begin func(context.Context) error) {
 
 func (n *Node) loadAndBegin(ctx context.Context) (err error) {
 	bootstrap, loaded := n.newBootstrap(), false
+	if datadir.Lost.IsIn(n.options.DataDir) {
+		bootstrap.Vet = n.vetDonors
+	}
 	if len(n.options.Join) > 0 {
 		loaded, err = bootstrap.Run(ctx)
 	}
@@ -124,7 +133,7 @@ func (n *Node) loadAndBegin(ctx context.Context) (err error) {
 	if err := n.openReplica(); err != nil {
 		return err
 	}
-	if err := n.finishRestore(); err != nil {
+	if err := errors.Join(n.finishRestore(), n.endLoss()); err != nil {
 		return err
 	}
 	n.catchUp = loaded
@@ -135,7 +144,7 @@ func (n *Node) loadAndBegin(ctx context.Context) (err error) {
 // newBootstrap loads the state of the cluster into the store of this node.
 func (n *Node) newBootstrap() *peering.Bootstrap {
 	return &peering.Bootstrap{
-		Duplicates: n.duplicates, StoreLost: n.rebuilt, StartAlone: n.options.StartAlone, Progress: n.options.Loading,
+		Duplicates: n.duplicates, StartAlone: n.options.StartAlone, Progress: n.options.Loading,
 		Import: func(donor crdt.NodeID, snapshot io.Reader, progress func(bytes int64)) error {
 			err := storage.Import(n.store, donor, snapshot, progress)
 			if err == nil {
@@ -298,6 +307,7 @@ func (n *Node) startLoops() {
 }
 
 func (n *Node) startClusterLoops() {
+	n.group.Go("stores", n.storeLoop)
 	n.group.Go("pull", n.exchange.PullLoop)
 	n.group.Go("idle pages", n.exchange.IdleLoop)
 	n.group.Go("cluster statistics", n.statistics.Run)

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -20,7 +20,7 @@ var ErrDataDirInUse = storage.ErrLocked
 // openStore opens the data directory. A corrupt one is moved aside when the options allow it, so that the node starts as
 // a new one and loads everything from a peer; rebuilt reports that this happened.
 func openStore(o Options, certified crdt.NodeID, hooks storage.Options) (store *storage.Store, rebuilt bool, err error) {
-	if err := finishRebuild(o.DataDir); err != nil {
+	if err := datadir.FinishRebuild(o.DataDir); err != nil {
 		return nil, false, err
 	}
 	if err := replaceStore(o); err != nil {
@@ -29,8 +29,8 @@ func openStore(o Options, certified crdt.NodeID, hooks storage.Options) (store *
 	if err := setForgottenAside(o, certified); err != nil {
 		return nil, false, err
 	}
-	dir := storeDir(o.DataDir)
-	if o.rebuildsDamage() && hasMark(o.DataDir, unreadableMark) {
+	dir := datadir.Store(o.DataDir)
+	if o.rebuildsDamage() && datadir.Unreadable.IsIn(o.DataDir) {
 		err = cmp.Or(storage.CheckUnlocked(dir), storage.ErrCorrupt)
 	} else {
 		store, err = o.tuning.openStore(dir, hooks)
@@ -76,7 +76,7 @@ func explainDamage(o Options, err error) error {
 	if !errors.Is(err, storage.ErrCorrupt) {
 		return err
 	}
-	dir := storeDir(o.DataDir)
+	dir := datadir.Store(o.DataDir)
 	remedy := "start with --auto-rebuild or an empty data directory to load the data from a peer, or restore a backup with clawd restore --replace"
 	if o.rebuildsDamage() {
 		remedy = "the next start loads the data from a peer; if the damage returns, replace the disk"
@@ -86,39 +86,6 @@ func explainDamage(o Options, err error) error {
 			"to begin again without any data, move %s away", filepath.Dir(dir))
 	}
 	return &DamageError{Dir: dir, Cause: err, Remedy: remedy}
-}
-
-// setCorruptAside moves a corrupt store out of the way, if the options allow it.
-func setCorruptAside(o Options, cause error) error {
-	dir := storeDir(o.DataDir)
-	if !o.rebuildsDamage() {
-		return cause
-	}
-	aside, err := moveAside(dir, o.Now().Unix())
-	if err != nil {
-		return fmt.Errorf("%w; the store cannot be moved aside: %w", cause, err)
-	}
-	o.Logger.Error("the store is corrupt", "dir", dir, "error", cause)
-	o.Logger.Warn("the store is rebuilt from a peer", "old_data", aside)
-	return nil
-}
-
-// storeDir is where the store is, beside the gossip snapshot.
-func storeDir(dataDir string) string { return filepath.Join(dataDir, "store") }
-
-// moveAside renames dir so that nothing of it is lost, and returns the new
-// name.
-func moveAside(dir string, stamp int64) (string, error) {
-	for ; ; stamp++ { // a restore and a rebuild can follow each other within a second
-		aside := fmt.Sprintf("%s.set-aside-%d", dir, stamp)
-		_, err := os.Lstat(aside)
-		if errors.Is(err, fs.ErrNotExist) {
-			return aside, os.Rename(dir, aside)
-		}
-		if err != nil {
-			return "", err
-		}
-	}
 }
 
 // resetStore replaces a store that is loaded in part by an empty one with the same identity. It keeps the last run, which
@@ -145,10 +112,10 @@ func (n *Node) resetStore() error {
 
 // emptyStore replaces the store of a data directory by one that contains the identity only.
 func emptyStore(o Options, hooks storage.Options, id identity) (*storage.Store, error) {
-	if err := os.RemoveAll(storeDir(o.DataDir)); err != nil {
+	if err := os.RemoveAll(datadir.Store(o.DataDir)); err != nil {
 		return nil, err
 	}
-	store, err := o.tuning.openStore(storeDir(o.DataDir), hooks)
+	store, err := o.tuning.openStore(datadir.Store(o.DataDir), hooks)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/flush"
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -29,7 +30,7 @@ func (n *Node) newFlusher() *flush.Flusher {
 func (n *Node) newDisk() *flush.Disk {
 	o := &n.options
 	return &flush.Disk{
-		Dir: o.DataDir, Monitor: storage.NewDiskMonitor(storeDir(o.DataDir), o.tuning.disk), Interval: o.tuning.diskInterval,
+		Dir: o.DataDir, Monitor: storage.NewDiskMonitor(datadir.Store(o.DataDir), o.tuning.disk), Interval: o.tuning.diskInterval,
 		Now: n.now, Health: n.health, Free: n.metrics.diskFree, Total: n.metrics.diskTotal, Log: n.log,
 	}
 }

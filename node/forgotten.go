@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/datadir"
 )
 
 // ErrForgotten reports that the node was removed from the cluster (clawd members forget, or
@@ -51,7 +52,7 @@ func setForgottenAside(o Options, certified crdt.NodeID) error {
 	if len(o.Join) == 0 {
 		return fmt.Errorf("%s: %w; it needs a peer to join (--join)", o.DataDir, ErrForgotten)
 	}
-	aside, err := moveAside(storeDir(o.DataDir), o.Now().Unix())
+	aside, err := datadir.SetAside(o.DataDir, o.Now())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -17,7 +18,7 @@ type identityNote struct {
 }
 
 func identityNoteFile(dataDir string) string {
-	return filepath.Join(storeDir(dataDir), "identity.json")
+	return filepath.Join(datadir.Store(dataDir), "identity.json")
 }
 
 // noteIdentity writes the identityNote. A failure does not stop the node, because only CheckFiles needs the file.

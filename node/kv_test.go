@@ -14,6 +14,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 )
@@ -195,7 +196,7 @@ func TestDeletedAndExpiredValuesLeaveTheDiskOfAnIdleNode(t *testing.T) {
 
 // tableBytes returns the size of the store without its log.
 func tableBytes(o Options) (sum int64) {
-	tables, _ := filepath.Glob(filepath.Join(storeDir(o.DataDir), "*.sst"))
+	tables, _ := filepath.Glob(filepath.Join(datadir.Store(o.DataDir), "*.sst"))
 	for _, table := range tables {
 		if info, err := os.Stat(table); err == nil { // a compaction may have removed it
 			sum += info.Size()

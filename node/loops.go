@@ -18,7 +18,7 @@ import (
 // ErrReplaced reports that the peers take the newer of two processes with one identity for
 // the living one, and will drop what the other one consumes.
 var ErrReplaced = errors.New("a process that started later runs with the identity of this node, on a copy of its data; " +
-	"start one of the two with an empty data directory")
+	"start one of the two with an empty data directory; if no such process runs, a clock was wrong: start this node again")
 
 // tickLoop applies the changes of the replica that depend on time alone.
 func (n *Node) tickLoop(ctx context.Context) error {

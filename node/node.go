@@ -19,6 +19,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/refill"
+	"github.com/openclaw/clawd/internal/feature/repair"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/listener"
 	"github.com/openclaw/clawd/internal/protocol/resp"
@@ -46,7 +47,10 @@ func Run(ctx context.Context, o Options) error {
 		case errors.Is(err, ErrForgotten) && !asNew:
 			asNew = true
 			log.Warn("starting as a new node", "reason", err)
-		case errors.Is(err, peering.ErrTooOld), isDamaged && o.rebuildsDamage():
+		case errors.Is(err, errRebuild):
+			restarts-- // it is no failure
+			log.Warn("starting again", "reason", err)
+		case isDamaged && o.rebuildsDamage():
 			log.Warn("starting again", "reason", err)
 		default:
 			return err
@@ -90,9 +94,12 @@ type Node struct {
 	up        chan struct{}
 	store     *storage.Store
 	fatal     chan error // the error that stopped the store
-	rebuilt   bool       // the store was lost: do not start without the state of a peer
+	rebuilt   bool       // this start has set a corrupt store aside
 	catchUp   bool       // pull missing rows before being ready
 	forgotten bool       // a peer reported during the start that this node was forgotten
+
+	// foundLosses is what the snapshots of peers have lacked, by their runs. Only the start writes it.
+	foundLosses map[crdt.Origin]string
 
 	restored    bool             // the store comes from a backup, and no node has started on it since
 	newIdentity bool             // the node that wrote the backup runs: take another identity
@@ -163,7 +170,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		open = n.openEdge
 	}
 	err := open(ctx)
-	if n.damaged(err) && o.rebuildsDamage() && n.markedCause() != damaged && n.markDamage() {
+	if n.damaged(err) && o.rebuildsDamage() && n.markedCause() != repair.Damaged && n.markDamage() {
 		_ = n.cleanups.run(ctx) // their errors repeat the damage
 		n = newNode(n.options)
 		err = n.open(ctx)
@@ -240,6 +247,7 @@ func newNode(o Options) *Node {
 		fatal:     make(chan error, 1),
 		done:      make(chan struct{}),
 	}
+	n.foundLosses = make(map[crdt.Origin]string)
 	n.client = peering.NewClient(o.Network, &n.clusterID.ClusterID, peering.NewAuth(o.PeerSecret, trusted.Date))
 	n.telemetry = telemetry.NewRecorder(n.registry, o.TopAgents)
 	n.webhook = n.newWebhook()

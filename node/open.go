@@ -20,6 +20,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/fastpath"
 	"github.com/openclaw/clawd/internal/listener"
 	"github.com/openclaw/clawd/internal/network"
@@ -63,6 +64,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openGossip(sockets); err != nil {
 		return err
 	}
+	n.cleanups.add("history", func(context.Context) error { n.noteHistory(); return nil })
 	n.cleanups.add("last flush", n.lastFlush)
 	n.cleanups.add("loops", n.stopLoops)
 	if err := n.servePublic(sockets); err != nil {
@@ -90,7 +92,7 @@ func (n *Node) openStore() error {
 	n.disk.Watch(n.store)
 	n.forgetFailure()
 	n.resumeClock()
-	if err := errors.Join(os.RemoveAll(loadingDir(n.options.DataDir)), n.openBackups(), n.adoptRestored(n.certified)); err != nil {
+	if err := errors.Join(os.RemoveAll(datadir.Loading(n.options.DataDir)), n.openBackups(), n.adoptRestored(n.certified)); err != nil {
 		return err
 	}
 	if n.id, err = identify(n.store, n.options, n.certified, n.options.Now()); err != nil {

@@ -18,11 +18,6 @@ func (n *Node) newExchange() *peering.Exchange {
 	return &peering.Exchange{
 		Client: n.client, Gaps: n.gaps, Metrics: n.metrics.Metrics, Activity: n.telemetry.Activity, Now: n.now, Started: n.started,
 		Wait: n.wait, Phase: n.health.Phase, OnForgotten: n.stopForgotten, Log: n.log,
-		OnTooOld: n.stopTooOld,
-		OnCaughtUp: func() {
-			n.health.Degrade(health.ReasonStore, "")
-			n.reportMarks()
-		},
 		OwnClock:     n.clock.Describe,
 		AwaitRoom:    n.mergePacer(),
 		PullInterval: n.options.PullInterval, FlushInterval: n.options.FlushInterval, IdleInterval: n.options.tuning.idleInterval,
@@ -34,7 +29,7 @@ func (n *Node) newExchange() *peering.Exchange {
 func (n *Node) startExchange() {
 	n.peers = n.newPeerTable()
 	n.exchange.Replica, n.exchange.Peers, n.exchange.PushRates = n.replica, n.peers, peering.NewPushRates(n.options.PeerRows)
-	n.consistency = &peering.Consistency{Exchange: n.exchange, Health: n.health, Remedy: rebuildRemedy}
+	n.consistency = &peering.Consistency{Exchange: n.exchange, Health: n.health}
 	n.registry.Gauge("clawd_audit_interval_seconds", "Time between two consistency checks.").Set(n.options.AuditInterval.Seconds())
 	n.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "clawd_audit_age_seconds", Help: "Time since the last complete consistency check, or since the start; 0 without other members.",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/health"
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/storage"
 )
@@ -42,7 +43,7 @@ func TestARebuildKeepsUnsentWritesAndTheOldStore(t *testing.T) {
 	settle(t, a)
 
 	// The stopped node has a write that it has never sent.
-	store, err := storage.OpenPebble(storeDir(o.DataDir), storage.Options{})
+	store, err := storage.OpenPebble(datadir.Store(o.DataDir), storage.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +61,7 @@ func TestARebuildKeepsUnsentWritesAndTheOldStore(t *testing.T) {
 
 	var loaded atomic.Bool
 	o.Loading = func(string, int64, bool) { loaded.Store(true) }
-	if err := setMark(o.DataDir, rebuildMark); err != nil {
+	if err := datadir.Rebuild.Write(o.DataDir, nil); err != nil {
 		t.Fatal(err)
 	}
 	b := open(t, o)
@@ -71,7 +72,7 @@ func TestARebuildKeepsUnsentWritesAndTheOldStore(t *testing.T) {
 	if _, found, err := b.replica.Registers.Get(unsent); !found {
 		t.Errorf("the write that only this node had is lost: %v", err)
 	}
-	if left, _ := filepath.Glob(storeDir(o.DataDir) + ".*"); len(left) != 1 {
+	if left, _ := filepath.Glob(datadir.Store(o.DataDir) + ".*"); len(left) != 1 {
 		t.Errorf("the rebuild has left %v, want the old store", left)
 	}
 }
@@ -90,7 +91,7 @@ func TestDamageThatAppearsLaterIsRebuiltAtTheNextStart(t *testing.T) {
 	b.closeErr = nil // for the cleanup
 	b = open(t, o)
 	waitReady(t, b)
-	aside, _ := filepath.Glob(storeDir(o.DataDir) + ".set-aside-*")
+	aside, _ := filepath.Glob(datadir.Store(o.DataDir) + ".set-aside-*")
 	if len(aside) != 1 || b.ID() != id || consumed(t, b, "x") != 2 || b.health.IsDegraded(health.ReasonStore) {
 		t.Errorf("old data %v; ID %v, want %v; status %v", aside, b.ID(), id, b.health.Details())
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/replication"
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/service/backup"
 	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/storage"
@@ -91,7 +92,7 @@ func readFounding(store string) (f *founding, err error) {
 
 // adoptRestored gives a restored store the identity of this node. certified is that identity if it is fixed already.
 func (n *Node) adoptRestored(certified crdt.NodeID) (err error) {
-	if n.founding, err = readFounding(storeDir(n.options.DataDir)); err != nil {
+	if n.founding, err = readFounding(datadir.Store(n.options.DataDir)); err != nil {
 		return err
 	}
 	if n.restored, err = isRestored(n.options.DataDir); err != nil || !n.restored {
@@ -140,13 +141,13 @@ func (n *Node) restoreFirst(ctx context.Context, bootstrap func(context.Context)
 		return false, err
 	}
 	n.store = nil
-	if err := os.RemoveAll(storeDir(o.DataDir)); err != nil {
+	if err := os.RemoveAll(datadir.Store(o.DataDir)); err != nil {
 		return false, err
 	}
 	if _, err := activateNextStore(o.DataDir, o.Now()); err != nil {
 		return false, err
 	}
-	if n.store, err = o.tuning.openStore(storeDir(o.DataDir), n.storeHooks()); err != nil {
+	if n.store, err = o.tuning.openStore(datadir.Store(o.DataDir), n.storeHooks()); err != nil {
 		return false, err
 	}
 	n.disk.Watch(n.store)
@@ -242,7 +243,7 @@ func (n *Node) finishRestore() error {
 		if n.waiters.Wait(ctx, durable.Flush) != nil {
 			return nil //nolint:nilerr // the next start repeats the work
 		}
-		return os.Remove(foundingFile(storeDir(n.options.DataDir)))
+		return os.Remove(foundingFile(datadir.Store(n.options.DataDir)))
 	})
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/service/backup"
 	"github.com/openclaw/clawd/storage"
 )
@@ -20,7 +21,7 @@ import (
 //
 //	staging/store ── verified, accepted ──► store.next ── at once, or at the next start ──► store
 func stagingDir(dataDir string) string   { return filepath.Join(dataDir, "staging") }
-func nextStoreDir(dataDir string) string { return storeDir(dataDir) + ".next" }
+func nextStoreDir(dataDir string) string { return datadir.Store(dataDir) + ".next" }
 
 // ErrBackupTooOld is wrapped by the error for a backup that is older than RestoreOptions.MaxAge.
 var ErrBackupTooOld = errors.New("the backup is too old")
@@ -63,13 +64,13 @@ func RestoreWith(ctx context.Context, o RestoreOptions) (Restored, error) {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	files, err := os.ReadDir(storeDir(o.DataDir))
+	files, err := os.ReadDir(datadir.Store(o.DataDir))
 	if unlessMissing(err) != nil {
 		return Restored{}, fmt.Errorf("the data directory cannot be used: %w", err)
 	}
 	r := Restored{Pending: len(files) > 0}
 	if r.Pending && !o.Replace {
-		return Restored{}, fmt.Errorf("%s: %w", storeDir(o.DataDir), ErrStoreExists)
+		return Restored{}, fmt.Errorf("%s: %w", datadir.Store(o.DataDir), ErrStoreExists)
 	}
 	_, err = os.Stat(o.DataDir)
 	created := errors.Is(err, fs.ErrNotExist)
@@ -96,7 +97,7 @@ func stage(ctx context.Context, o *RestoreOptions) (created time.Time, err error
 		return created, fmt.Errorf("the data directory cannot be used: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(staging)) }()
-	dir := storeDir(staging)
+	dir := datadir.Store(staging)
 	m, err := copyBackup(ctx, o, dir)
 	if err != nil {
 		return created, err
@@ -177,8 +178,8 @@ func lastActivity(store *storage.Store) (time.Time, error) {
 // activateNextStore makes the next store the store of a data directory that no node has open. It returns where the earlier
 // store is now, if there was one. After a crash, a second call completes the work.
 func activateNextStore(dataDir string, now time.Time) (aside string, err error) {
-	if os.Remove(storeDir(dataDir)) != nil { // it is missing, or not empty
-		if aside, err = moveAside(storeDir(dataDir), now.Unix()); errors.Is(err, fs.ErrNotExist) {
+	if os.Remove(datadir.Store(dataDir)) != nil { // it is missing, or not empty
+		if aside, err = datadir.SetAside(dataDir, now); errors.Is(err, fs.ErrNotExist) {
 			aside = ""
 		} else if err != nil {
 			return "", err
@@ -190,7 +191,7 @@ func activateNextStore(dataDir string, now time.Time) (aside string, err error) 
 	if err := backup.WriteFile(restoredMark(dataDir), func(io.Writer) error { return nil }); err != nil {
 		return aside, err
 	}
-	if err := os.Rename(nextStoreDir(dataDir), storeDir(dataDir)); err != nil {
+	if err := os.Rename(nextStoreDir(dataDir), datadir.Store(dataDir)); err != nil {
 		return aside, err
 	}
 	return aside, storage.SyncDir(dataDir)
@@ -201,7 +202,7 @@ func replaceStore(o Options) error {
 	if _, err := os.Stat(nextStoreDir(o.DataDir)); err != nil {
 		return nil //nolint:nilerr // opening the store reports a data directory that cannot be used
 	}
-	if err := storage.CheckUnlocked(storeDir(o.DataDir)); err != nil {
+	if err := storage.CheckUnlocked(datadir.Store(o.DataDir)); err != nil {
 		return err
 	}
 	aside, err := activateNextStore(o.DataDir, o.Now())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/health"
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/task"
 )
 
@@ -46,7 +47,7 @@ func (n *Node) sealOrigin() bool {
 	if n.replica.Buckets.Shares().Horizon() == 0 || n.replica.Rights.Unconfirmed() {
 		return false
 	}
-	if err := writeSeal(n.options.DataDir, n.id.run.String()); err != nil {
+	if err := datadir.WriteSeal(n.options.DataDir, n.id.run.String()); err != nil {
 		n.log.Warn("cannot seal the data directory: after a restart, this node needs a peer to use strict limits", "error", err)
 	}
 	return true
@@ -142,7 +143,7 @@ const rosterPatience = 5 * time.Second
 // awaitRights delays readiness until this node has its part of the strict limits, if the members can agree on that.
 // The node has tried to catch up with a peer before.
 func (n *Node) awaitRights(ctx context.Context) {
-	if n.replica.Rights.Unconfirmed() && sealIntact(n.options.DataDir) {
+	if n.replica.Rights.Unconfirmed() && datadir.SealIntact(n.options.DataDir) {
 		n.replica.Rights.Vouch()
 	}
 	if n.replica.Buckets.Policies().Strict {

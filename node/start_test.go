@@ -19,6 +19,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/network"
 	"github.com/openclaw/clawd/storage"
 	"github.com/openclaw/clawd/test/faults"
@@ -99,7 +100,7 @@ func corrupt(t *testing.T, dataDir string) {
 	t.Helper()
 	hit := 0
 	for _, pattern := range []string{"*.sst", "*.log"} {
-		files, err := filepath.Glob(filepath.Join(storeDir(dataDir), pattern))
+		files, err := filepath.Glob(filepath.Join(datadir.Store(dataDir), pattern))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -150,7 +151,7 @@ func TestACorruptStoreIsRefusedOrRebuiltFromAPeer(t *testing.T) {
 	if got := consumed(t, b, "x"); got != 9 {
 		t.Errorf("the rebuilt node says %d, want 9", got)
 	}
-	aside, err := filepath.Glob(storeDir(o.DataDir) + ".set-aside-*")
+	aside, err := filepath.Glob(datadir.Store(o.DataDir) + ".set-aside-*")
 	if err != nil || len(aside) != 1 {
 		t.Errorf("the damaged data are at %v, %v", aside, err)
 	}
@@ -281,7 +282,7 @@ func TestAnUnreadableMarkMovesNoData(t *testing.T) {
 	if err := refused(t, o); errors.Is(err, ErrForgotten) || !strings.Contains(err.Error(), forgottenMark(o.DataDir)) {
 		t.Errorf("%v", err)
 	}
-	if aside, _ := filepath.Glob(storeDir(o.DataDir) + ".set-aside-*"); len(aside) != 0 {
+	if aside, _ := filepath.Glob(datadir.Store(o.DataDir) + ".set-aside-*"); len(aside) != 0 {
 		t.Errorf("data were moved to %v", aside)
 	}
 	if err := os.Remove(forgottenMark(o.DataDir)); err != nil {
@@ -312,7 +313,7 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	ended := make(chan error, 1)
 	o := peered(t, "a")
 	go func() { ended <- Run(ctx, o) }()
-	eventually(t, "the store exists", func() bool { _, err := os.Stat(storeDir(o.DataDir)); return err == nil })
+	eventually(t, "the store exists", func() bool { _, err := os.Stat(datadir.Store(o.DataDir)); return err == nil })
 	cancel()
 	select {
 	case err := <-ended:

@@ -116,3 +116,9 @@ func diskUsage(fsys vfs.FS, dir string) (free, total uint64, err error) {
 	}
 	return u.AvailBytes, u.TotalBytes, nil
 }
+
+// FreeBytes returns the free space on the disk of a directory.
+func FreeBytes(dir string) (uint64, error) {
+	free, _, err := diskUsage(vfs.Default, dir)
+	return free, err
+}

@@ -35,7 +35,7 @@ var packages = []packageRule{
 		},
 	},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
-		"internal/cluster/clock",
+		"internal/cluster/clock", "internal/datadir", "internal/feature/repair",
 		"internal/service/backup", "internal/memlimit",
 		"internal/access", "api", "internal/protocol/envoy", "internal/fastpath", "internal/readloop", "internal/protocol/resp", "api/wire", "internal/service/console", "crdt", "internal/textfile", "mlrefill",
 		"internal/tflite", "internal/core/antientropy", "internal/service/auditlog", "internal/core/bucket", "internal/core/commit", "internal/connlimit", "internal/cluster/discovery", "internal/cluster/flush",
@@ -64,10 +64,11 @@ var packages = []packageRule{
 	{path: "internal/cluster/membership", job: "finds the other nodes of the cluster with Serf: identity, addresses, presence", imports: []string{
 		"crdt", "internal/cluster/discovery", "internal/cluster/health", "internal/network", "internal/report", "internal/task",
 	}},
+	{path: "internal/datadir", job: "knows the files around the store in a data directory", imports: []string{"storage"}},
 	{path: "internal/cluster/clock", job: "decides what time it is on a node", imports: []string{"api/wire", "crdt", "internal/task"}},
 	{path: "internal/cluster/peering", job: "exchanges data with the other nodes over HTTP, and watches them: push, pull, bootstrap, authentication, " +
 		"consistency check", imports: []string{
-		"internal/cluster/clock",
+		"internal/cluster/clock", "internal/feature/repair",
 		"internal/access", "api", "internal/readloop", "api/wire", "crdt", "internal/core/antientropy", "internal/core/bucket", "internal/core/commit", "internal/cluster/health", "internal/listener",
 		"internal/cluster/membership", "internal/network", "internal/core/refill", "internal/feature/keyvalue", "internal/feature/replica", "internal/core/replication", "internal/report", "internal/core/rights", "internal/task",
 		"internal/cluster/telemetry", "internal/pki", "ratelimit", "storage", "internal/cluster/deciding", "internal/core/decider",
@@ -105,6 +106,9 @@ var packages = []packageRule{
 		path: "internal/core/policy", job: "finds the policy of a bucket among those of all tenants", imports: []string{"crdt", "ratelimit", "internal/glob"}, pure: true,
 		stdlib: true,
 	},
+	{path: "internal/feature/repair", job: "replaces a store without losing what only that store has", pure: true, imports: []string{
+		"crdt", "ratelimit", "storage", "internal/core/antientropy", "internal/core/replication", "internal/feature/billing", "internal/feature/keyvalue", "internal/feature/replica",
+	}},
 	{path: "internal/feature/replica", job: "assembles the state machine of a node, and has the features that span its parts: configuration, rights, " +
 		"holds, idempotent calls", pure: true, imports: []string{
 		"internal/access", "crdt", "ratelimit", "rating", "storage", "internal/core/commit", "internal/core/register", "internal/core/bucket", "internal/core/replication", "internal/core/quota",

@@ -213,12 +213,14 @@ func (d *drill) loseRows() {
 	}))
 	must(d.t, errors.Join(store.Commit(batch, true), store.Close()))
 	d.restart(c)
-	d.awaitProblem(c, "rebuild this node")
-	d.awaitProblem(a, "rebuild c")
+	d.awaitProblem(c, "write a into the file accept-loss")
+	d.awaitProblem(a, "unless c has counted too much")
 	d.expect("RowsWereMissing NodeDegraded", nil)
 	must(d.t, d.differences(d.t.Context(), c))
 
-	must(d.t, os.WriteFile(filepath.Join(c.DataDir(), "store", "rebuild"), nil, 0o600))
+	must(d.t, c.Stop())
+	must(d.t, os.WriteFile(filepath.Join(c.DataDir(), "accept-loss"), []byte("a"), 0o600))
+	must(d.t, c.Start(within(d.t)))
 	d.expect("RestartsOften", func(context.Context) {
 		d.restart(c)
 		d.awaitCalls(20)

@@ -17,13 +17,6 @@ var accidents = []Mutant{
 		Test:   "internal/core/replication.TestALateNodeIsTooOldAndChangesNoTotal", Seeds: 1,
 	},
 	{
-		Name:   "oldstatement",
-		Why:    "a node that rebuilds hands over its statement about ended tombstones",
-		Edits:  []Edit{{"internal/core/replication.HandOverStored", "key == statement", "key == statement && false"}},
-		Breaks: []string{Failed},
-		Test:   "internal/feature/keyvalue.TestAPeerTakesTheLastChangesOfAStoreThatNamesUnknownRuns", Seeds: 1,
-	},
-	{
 		Name:   "repairback",
 		Why:    "a consistency check repairs by a clock that has gone back",
 		Edits:  []Edit{{"internal/core/replication.(*State).Repair", "s.clockWentBack(tx)", "false"}},
@@ -75,7 +68,7 @@ var accidents = []Mutant{
 	{
 		Name:   "deletebywall",
 		Why:    "bills are deleted by a clock that has just jumped",
-		Edits:  []Edit{{"internal/feature/billing.obsolete", "now.Proven()", "now.Wall"}},
+		Edits:  []Edit{{"internal/feature/billing.Obsolete", "now.Proven()", "now.Wall"}},
 		Breaks: []string{Failed},
 		Test:   "internal/feature/replica.TestAnUnprovenJumpDeletesNothing", Seeds: 1,
 	},
@@ -89,7 +82,7 @@ var accidents = []Mutant{
 	{
 		Name:   "damageunmarked",
 		Why:    "damage that appears after the start leaves no mark",
-		Edits:  []Edit{{"node.(*Node).markDamage", "mark := damagedMark", "mark := \"other\""}},
+		Edits:  []Edit{{"node.(*Node).markDamage", "mark := datadir.Damaged", "mark := datadir.Mark(\"other\")"}},
 		Breaks: []string{Failed},
 		Test:   "node.TestDamageThatAppearsLaterIsRebuiltAtTheNextStart", Seeds: 1,
 	},

@@ -45,6 +45,7 @@ type Clock struct {
 	doubt     doubt
 	witnesses map[crdt.NodeID]witness
 	jumps     []Jump
+	newUntil  int64         // see Note
 	peerLag   time.Duration // of the earliest time that a peer has proven
 	lastStep  step
 }
@@ -72,7 +73,8 @@ func New(source Source) *Clock {
 	wall, mono := source.Read()
 	c := &Clock{
 		source: source, lead: source.Uptime() - mono, jumped: make(chan struct{}, 1),
-		doubt: doubt{standing: Started}, witnesses: make(map[crdt.NodeID]witness),
+		newUntil: wall.Add(probation).UnixMilli(),
+		doubt:    doubt{standing: Started}, witnesses: make(map[crdt.NodeID]witness),
 	}
 	c.state.Store(&state{origin: time.Duration(wall.UnixNano()) - mono, jumped: wall.UnixMilli()})
 	return c

@@ -152,6 +152,7 @@ func TestAJumpOfAllClocksIsFollowedButUnprovenForADay(t *testing.T) {
 	added := s.add(wrong)
 	s.run(0, a, b, added)
 	a.expect(wrong, 0, false)
+	s.run(time.Hour, added)
 	added.expect(wrong, 0, false)
 	s.run(oneDay, a, b)
 	a.expect(wrong, wrong, false)

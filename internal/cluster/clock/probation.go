@@ -25,13 +25,15 @@ type Jump struct {
 type Note struct {
 	Now   int64  `json:"now_ms"`
 	Jumps []Jump `json:"jumps,omitempty"`
+	// NewUntil is the end of the first day of a data directory.
+	NewUntil int64 `json:"new_until_ms,omitempty"`
 }
 
 // Note returns the present note.
 func (c *Clock) Note() Note {
 	m := c.lock()
 	defer c.unlock(m)
-	return Note{Now: m.trusted(), Jumps: slices.Clone(c.jumps)}
+	return Note{Now: m.trusted(), Jumps: slices.Clone(c.jumps), NewUntil: c.newUntil}
 }
 
 // Resume continues from the note of the last process. A long downtime looks like a wrong clock, so
@@ -40,6 +42,7 @@ func (c *Clock) Resume(last Note) {
 	m := c.lock()
 	defer c.unlock(m)
 	c.jumps = slices.Clone(last.Jumps[:min(len(last.Jumps), maxJumps)])
+	c.newUntil = last.NewUntil
 	c.doubt.notBefore = last.Now - sumOf(c.jumps).Milliseconds()
 	downtime := m.wall.Sub(time.UnixMilli(last.Now))
 	c.postponeLocked(min(downtime, 0))
@@ -70,8 +73,18 @@ func (c *Clock) correctLocked(m moment, correction time.Duration) {
 	c.addJumpLocked(m, size)
 }
 
+// inheritLocked makes the doubt of the peers this node's own on its first day. The node has their
+// data, has not seen their jumps, and may outlive them.
+func (c *Clock) inheritLocked(m moment, unproven time.Duration) {
+	more := unproven - c.unprovenLocked(m)
+	if m.trusted() < c.newUntil && more >= MinDowntime && len(c.jumps) < maxJumps {
+		c.jumps = append(c.jumps, Jump{Size: more.Milliseconds(), Until: m.trusted() + probation.Milliseconds()})
+	}
+}
+
 // postponeLocked keeps a jump from counting as time that earlier jumps have lasted.
 func (c *Clock) postponeLocked(by time.Duration) {
+	c.newUntil += by.Milliseconds()
 	for i := range c.jumps {
 		c.jumps[i].Until += by.Milliseconds()
 	}

@@ -74,6 +74,7 @@ func (c *Clock) Follow(peers []Reading, complete bool) (steady bool) {
 	m := c.lock()
 	defer c.unlock(m)
 	startedAlike := false
+	var mostUnproven time.Duration
 	var proven []time.Duration // by each peer, minus this node's wall clock
 	for _, p := range peers {
 		w := witness{atStart: p.NowMS - time.Duration(p.Mono).Milliseconds(), heard: m.elapsed}
@@ -85,7 +86,9 @@ func (c *Clock) Follow(peers []Reading, complete bool) (steady bool) {
 			agrees := p.ClockErrorMS == 0 && w.offset(m).Abs() <= MaxSkew
 			startedAlike = startedAlike || (agrees && c.doubt.standing == Started)
 		}
-		proven = append(proven, w.offset(m)-time.Duration(p.UnprovenSeconds)*time.Second)
+		unproven := time.Duration(p.UnprovenSeconds) * time.Second
+		mostUnproven = max(mostUnproven, unproven)
+		proven = append(proven, w.offset(m)-unproven)
 	}
 	c.decideLocked(m)
 	hasSettled := startedAlike || m.elapsed >= c.doubt.until
@@ -100,6 +103,7 @@ func (c *Clock) Follow(peers []Reading, complete bool) (steady bool) {
 			c.peerLag = max(c.peerLag, lag)
 		}
 	}
+	c.inheritLocked(m, min(mostUnproven, c.peerLag))
 	return c.doubt.standing == Steady
 }
 
@@ -120,6 +124,9 @@ func (c *Clock) decideLocked(m moment) {
 		c.doubt.until = max(c.doubt.until, m.elapsed+settling)
 		if (offset - m.correction).Abs() >= minJump {
 			c.correctLocked(m, offset)
+		}
+		if sumOf(c.jumps) == 0 { // a return to a wall clock that is ahead would be a jump of its own
+			c.jumps = nil
 		}
 	}
 }

@@ -33,7 +33,9 @@ type Bootstrap struct {
 	OnLoaded   func(donor membership.Member)
 	Progress   func(donor string, bytes int64, ended bool) // may be nil
 	StartAlone bool                                        // start without a peer even if an address is silent
-	StoreLost  bool                                        // do not start without the state of a peer
+	// Vet is for a node that has lost its store; nil for others. It returns the live peers from which
+	// the node may load, and whether the node may begin without any.
+	Vet func(ctx context.Context, alive []membership.Member) (donors []membership.Member, mayBegin bool)
 
 	failures         report.LogLimiter // about peers that are silent, or whose state cannot be loaded
 	silence          error             // the last result of ConfirmAlone
@@ -48,8 +50,8 @@ var ErrNoStore = errors.New("the store cannot be used")
 //   - With a reachable peer that is ready, it loads the state of that peer.
 //   - If all peers are empty, the cluster is new: the node with the smallest id
 //     starts first, and the others load its state.
-//   - Without a reachable peer for SyncWait, it starts alone, unless its store was
-//     lost: then its new rows would make those of the others look old.
+//   - Without a reachable peer for SyncWait, it starts alone.
+//   - A node that has lost its store waits for a peer that has its data, or for the operator.
 //   - While an address is silent, or the addresses are unknown (EC2 throttles, DNS is down),
 //     a cluster may exist, and it keeps waiting.
 //
@@ -64,19 +66,27 @@ func (b *Bootstrap) Run(ctx context.Context) (loaded bool, err error) {
 		}
 		waited := time.Duration(b.Now().Mono - began)
 		alive := b.Membership.Alive()
-		switch donors := inPhase(alive, health.Ready); {
+		donors, mayBegin := inPhase(alive, health.Ready), false
+		if b.Vet != nil {
+			donors, mayBegin = b.Vet(ctx, alive)
+		}
+		switch {
 		case len(donors) > 0:
 			if loaded, err := b.loadFromAny(ctx, donors); loaded || err != nil {
 				return loaded, err
 			}
 			task.Sleep(ctx, b.JoinInterval)
+		case mayBegin && waited >= b.SyncWait:
+			return false, nil
+		case b.Vet != nil:
+			task.Sleep(ctx, b.JoinInterval)
 		case len(alive) > 0:
-			b.Health.WaitFor("no peer is ready")
+			b.Health.WaitFor("no peer is ready: see the status of the other members")
 			if waited >= settleTime && len(inPhase(alive, health.Joining)) == len(alive) && b.leads(alive) {
 				b.Log.Info("all peers are as new as this node; beginning a new cluster")
 				return false, nil
 			}
-		case waited >= b.SyncWait && !b.StoreLost && b.mayStartAlone(ctx):
+		case waited >= b.SyncWait && b.mayStartAlone(ctx):
 			b.Log.Warn("no peer answered in time; starting without one", "waited", waited.Round(time.Millisecond).String())
 			return false, nil
 		}

@@ -39,12 +39,12 @@ func (x *Exchange) CatchUp(ctx context.Context, wait, interval time.Duration) {
 			}
 			x.LogPull(m, err)
 			// A pull that fails at the same place each time makes no progress.
-			if merged > furthest || errors.Is(err, ErrTooOld) {
+			if merged > furthest {
 				furthest = merged
 				progressed = time.Now()
 			}
 		}
-		if x.awaitsComparison(began) {
+		if x.awaitsComparison(began) || x.awaitsRebuild(began) {
 			progressed = time.Now()
 		}
 		if time.Since(progressed) >= wait && ctx.Err() == nil {
@@ -52,6 +52,12 @@ func (x *Exchange) CatchUp(ctx context.Context, wait, interval time.Duration) {
 			return
 		}
 	}
+}
+
+// awaitsRebuild reports whether a node that began to catch up at an instant, mono ns, should not
+// serve yet, because it will soon load the state of a peer.
+func (x *Exchange) awaitsRebuild(began int64) bool {
+	return x.RebuildDue.Load() && x.Now().Mono-began < donorPatience.Nanoseconds()
 }
 
 // Sources returns the members that have data, in random order. Members that are still catching up

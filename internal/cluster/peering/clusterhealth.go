@@ -81,13 +81,9 @@ func (h *ClusterHealth) Run(ctx context.Context) error {
 				"if that lasts, see its log"
 		}
 		h.Health.Degrade(health.ReasonMembers, failed)
-		if h.Replica.Peers.Stats().Missed > 0 { // peers of an earlier release do not say that a node is too old
-			h.Health.Degrade(health.ReasonStore, "the peers have deleted old consumption that this node never received, so its budgets and "+
-				"statements may be too low; start it with an empty data directory")
-		}
 		if h.Replica.Buckets.Stats(h.Now()).Recounted > 0 {
 			h.Health.Note(health.ReasonMembers, "this node has missed a change of a row before deleting it, so a total may be too high; "+
-				"start it with an empty data directory")
+				"the next consistency check will show that")
 		}
 		h.Health.Degrade(health.ReasonSkew, describeSkew(infos))
 		h.Health.Degrade(health.ReasonDefaults, describeDefaults(h.Defaults, h.introduced(listed)))

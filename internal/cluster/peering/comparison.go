@@ -39,8 +39,13 @@ func (x *Exchange) compareKeys(ctx context.Context, m membership.Member) (delete
 	defer cancel()
 	watchdog := time.AfterFunc(PullSilence, cancel)
 	defer watchdog.Stop()
+	relation, err := x.RelationTo(ctx, m)
+	if err != nil {
+		return 0, err
+	}
 	return x.Replica.KV.CatchUpOnDeletions(keyvalue.Donor{
-		Now: x.Now,
+		IsBehind: relation.Behind,
+		Now:      x.Now,
 		Snapshot: func() (io.ReadCloser, error) {
 			watchdog.Reset(PullSilence)
 			body, err := x.Client.Snapshot(ctx, m)

@@ -37,11 +37,10 @@ var errSlowAnswer = errors.New("the peer answers too slowly")
 
 // Consistency compares the content of this node with the content of its peers. No pull brings an
 // entry that the version vector covers, so the check repairs lost entries. If totals still differ,
-// the status names the node to rebuild.
+// the status says so. Equal copies are no votes.
 type Consistency struct {
 	*Exchange
 	Health *health.Status
-	Remedy string // for a node with wrong totals
 
 	suspects []antientropy.Range // each is one key
 	compared atomic.Int64        // mono ns of the last complete comparison
@@ -110,11 +109,11 @@ func (c *Consistency) Check(ctx context.Context, m membership.Member) error {
 	floor := c.Replica.Peers.Stored()
 	for _, r := range c.Replica.Peers.Ranges() {
 		for more := true; more; more = r.After != "" {
-			unequal, upto, err := c.step(ctx, m, r, floor)
+			found, upto, err := c.step(ctx, m, r, floor)
 			if err != nil {
 				return err
 			}
-			for _, key := range unequal {
+			for _, key := range found.Unequal {
 				c.suspect(antientropy.Range{Kind: r.Kind, Prefix: key, Upto: key})
 			}
 			r.After = upto
@@ -141,18 +140,18 @@ func (c *Consistency) suspect(key antientropy.Range) {
 // step compares the first keys of a range. upto is the last of them, or "" at the end of all keys.
 func (c *Consistency) step(
 	ctx context.Context, m membership.Member, r antientropy.Range, floor crdt.VersionVector,
-) (unequal []string, upto string, err error) {
+) (found replication.Findings, upto string, err error) {
 	for first := time.Now(); ; task.Sleep(ctx, c.FlushInterval) {
 		began := time.Now()
 		st, err := c.Replica.Peers.BeginStep(c.Now(), r)
 		if err != nil {
-			return nil, "", err
+			return found, "", err
 		}
-		found, err := c.compare(ctx, m, st, floor)
+		found, err = c.compare(ctx, m, st, floor)
 		task.Sleep(ctx, 3*time.Since(began))
 		passing := errors.Is(err, replication.ErrBehind) || errors.Is(err, errSlowAnswer)
 		if !passing || time.Since(first) >= stepPatience {
-			return found.Unequal, st.Upto, err
+			return found, st.Upto, err
 		}
 	}
 }
@@ -182,78 +181,79 @@ func (c *Consistency) compare(
 	return found, err
 }
 
+// difference is how the suspects differ at one peer.
+type difference struct {
+	peer             string
+	keys             []antientropy.Range
+	hasMore, hasLess bool // this node has a greater, or a smaller total
+}
+
 // Review compares the suspects with all ready peers, and reports those that still differ.
 func (c *Consistency) Review(ctx context.Context) {
-	var differs map[antientropy.Range][]string
-	answered := 0
+	var found []difference
 	for look := 0; look < looks && len(c.suspects) > 0; look++ {
 		task.Sleep(ctx, c.PullInterval)
-		differs, answered = c.look(ctx)
-		if answered == 0 {
+		if found = c.look(ctx); len(found) == 0 {
 			return
 		}
-		c.suspects = slices.DeleteFunc(c.suspects, func(key antientropy.Range) bool { return len(differs[key]) == 0 })
+		c.suspects = slices.DeleteFunc(c.suspects, func(key antientropy.Range) bool {
+			return !slices.ContainsFunc(found, func(d difference) bool { return slices.Contains(d.keys, key) })
+		})
 	}
-	var worst antientropy.Range
-	for _, key := range c.suspects {
-		if len(differs[key]) > len(differs[worst]) {
-			worst = key
-		}
+	if len(c.suspects) > 0 && !c.Health.IsDegraded(health.ReasonTotals) { // the status needs no API key, so only the log has the name
+		key := c.suspects[0]
+		c.Log.Error("consistency check: a total differs", "key", strconv.Quote(string(rune(key.Kind))+key.Upto))
 	}
-	others := differs[worst]
-	if len(others) > 0 && !c.Health.IsDegraded(health.ReasonTotals) { // the status needs no API key, so only the log has the name
-		c.Log.Error("consistency check: a total differs", "peers", others, "key", strconv.Quote(string(rune(worst.Kind))+worst.Upto))
-	}
-	agreeing := 1 + answered - len(others)
-	c.Health.Degrade(health.ReasonTotals, describeTotals(others, agreeing, c.Remedy))
+	c.Health.Degrade(health.ReasonTotals, describeTotals(found))
 }
 
-// look returns the peers that have another total for each suspect, and how many peers have answered.
-func (c *Consistency) look(ctx context.Context) (differs map[antientropy.Range][]string, answered int) {
-	differs = make(map[antientropy.Range][]string)
+// look returns the result of each peer that has answered.
+func (c *Consistency) look(ctx context.Context) (found []difference) {
 	floor := c.Replica.Peers.Stored()
 	for _, m := range c.readyPeers() {
-		keys, err := c.unequalWith(ctx, m, floor)
-		if err != nil {
-			continue // it has no vote
-		}
-		answered++
-		for _, key := range keys {
-			differs[key] = append(differs[key], m.Name)
+		if d, err := c.differenceTo(ctx, m, floor); err == nil {
+			found = append(found, d)
 		}
 	}
-	return differs, answered
+	return found
 }
 
-func (c *Consistency) unequalWith(ctx context.Context, m membership.Member, floor crdt.VersionVector) (keys []antientropy.Range, err error) {
+func (c *Consistency) differenceTo(ctx context.Context, m membership.Member, floor crdt.VersionVector) (d difference, err error) {
 	if err := c.Pull(ctx, m); err != nil { // for deletions that this node lacks
-		return nil, err
+		return d, err
 	}
+	d.peer = m.Name
 	for _, key := range c.suspects {
-		unequal, _, err := c.step(ctx, m, key, floor)
+		found, _, err := c.step(ctx, m, key, floor)
 		if err != nil {
-			return nil, err
+			return d, err
 		}
-		if len(unequal) > 0 {
-			keys = append(keys, key)
+		if len(found.Unequal) > 0 {
+			d.keys = append(d.keys, key)
 		}
+		d.hasMore = d.hasMore || found.HasMore
+		d.hasLess = d.hasLess || found.HasLess
 	}
-	return keys, nil
+	return d, nil
 }
 
-// describeTotals names the nodes to rebuild. agreeing includes this node.
-func describeTotals(others []string, agreeing int, remedy string) string {
-	names := strings.Join(others, ", ")
-	switch {
-	case len(others) == 0:
-		return ""
-	case len(others) > agreeing:
-		return fmt.Sprintf("this node has other totals than %s; rebuild this node: %s", names, remedy)
-	case len(others) < agreeing:
-		return fmt.Sprintf("%s has other totals than most members; rebuild %[1]s: %s", names, remedy)
+// describeTotals advises a rebuild only for a node that has nothing beyond its donor.
+func describeTotals(found []difference) string {
+	var parts []string
+	for _, d := range found {
+		switch {
+		case d.hasMore && d.hasLess:
+			parts = append(parts, fmt.Sprintf("this node and %s each have totals that the other lacks: compare their statements; "+
+				"to give up the totals of this node, write %[1]s into the file accept-loss in its data directory", d.peer))
+		case d.hasMore:
+			parts = append(parts, fmt.Sprintf("%s has lower totals than this node: follow the status of %[1]s, or, if this node has "+
+				"counted too much, write %[1]s into the file accept-loss in its data directory", d.peer))
+		case d.hasLess:
+			return fmt.Sprintf("this node has lower totals than %s; unless %[1]s has counted too much, rebuild this node: "+
+				"write %[1]s into the file store/rebuild in its data directory, and restart it", d.peer)
+		}
 	}
-	return fmt.Sprintf("this node has other totals than %s, and there is no majority; rebuild the node that was away or restored: %s",
-		names, remedy)
+	return strings.Join(parts, "; ")
 }
 
 // checkComparable returns an error while this node knows that it lacks changes.

@@ -48,10 +48,9 @@ type Exchange struct {
 	Started     func() error                             // nil once the fields above are set
 	Wait        func(context.Context, commit.Wait) error // returns when the wait is over
 	Phase       func() health.Phase
-	OnForgotten func(error)             // is called when a peer answers that this node was removed from the cluster
-	OnTooOld    func(membership.Member) // is called when a peer has collected rows that this node lacks
-	OnCaughtUp  func()                  // is called when that peer no longer says so
-	Restored    atomic.Bool             // the store comes from a backup, and no peer has judged it yet
+	OnForgotten func(error) // is called when a peer answers that this node was removed from the cluster
+	Restored    atomic.Bool // the store comes from a backup, and no peer has judged it yet
+	RebuildDue  atomic.Bool // this node is too old, and has a donor that does not wait for it
 	Membership  *membership.Membership
 	Log         *slog.Logger
 
@@ -68,8 +67,7 @@ type Exchange struct {
 
 	rightsRoundTrip atomic.Int64 // ns; a decaying maximum
 
-	tooOldFor          sync.Map    // the nodes whose last verdict was that this node is too old
-	lastPulls          sync.Map    // by node: the mono ns of the last pull that it has answered
+	relations          sync.Map    // the knownRelation of each node
 	catchingUp         atomic.Bool // CatchUp pulls, so other pulls would fetch the same rows again
 	fetchingRelayed    atomic.Bool
 	comparing          atomic.Bool // catchUpOnDeletions is reading the snapshots of a peer
@@ -141,6 +139,9 @@ func (x *Exchange) LogPull(m membership.Member, err error) {
 // this node has.
 func (x *Exchange) Pull(ctx context.Context, m membership.Member) error {
 	_, err := x.pull(ctx, m, pullPath, PullSilence)
+	if errors.Is(err, ErrTooOld) {
+		_, _ = x.pull(ctx, m, priorityPath, PullSilence) // the next pull repeats it
+	}
 	return err
 }
 
@@ -152,14 +153,13 @@ func (x *Exchange) pull(ctx context.Context, m membership.Member, path string, p
 	watchdog := time.AfterFunc(patience, cancel)
 	defer watchdog.Stop()
 	x.Metrics.pulls.Inc()
-	began := x.Now().Mono
-	if err := x.checkAge(ctx, m); err != nil {
-		return 0, err
+	if path != priorityPath { // revoked keys and stops also reach a node that is too old
+		if err := x.checkAge(ctx, m); err != nil {
+			return 0, err
+		}
 	}
-	x.lastPulls.Store(m.Node, began)
 	body, err := x.Client.call(ctx, http.MethodPost, m, path, x.Replica.Peers.PullRequest(x.Now()).Append(nil))
 	if err != nil {
-		x.lastPulls.Delete(m.Node)
 		return 0, err
 	}
 	defer func() { _ = body.Close() }()

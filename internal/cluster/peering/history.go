@@ -3,106 +3,131 @@ package peering
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/core/antientropy"
-	"github.com/openclaw/clawd/internal/core/replication"
-	"github.com/openclaw/clawd/internal/task"
-	"github.com/openclaw/clawd/storage"
+	"github.com/openclaw/clawd/internal/feature/repair"
 )
 
-// ErrTooOld reports that this node must load a snapshot.
-var ErrTooOld = errors.New("the peers have collected consumption that this node lacks")
+// ErrTooOld reports that no pull can bring all that a peer has.
+var ErrTooOld = errors.New(string(repair.TooOld))
 
-// Judge asks a peer how far a store is behind. With a peer of an earlier release, the error wraps
-// api.ErrNotFound.
-func (x *Exchange) Judge(ctx context.Context, m membership.Member, h *antientropy.History) (*antientropy.Verdict, error) {
-	answer, err := x.Client.ask(ctx, m, "/v1/history", h.Append(nil))
-	if err != nil {
-		return nil, err
+// HistoryOf asks a peer for its history. A peer of an earlier release shows only a part, and judges
+// by itself whether it is ahead.
+func (x *Exchange) HistoryOf(ctx context.Context, m membership.Member, own *repair.History) (theirs *repair.History, ahead bool, err error) {
+	question := repair.History{From: own.From, WithReceipts: true}
+	answer, err := x.Client.ask(ctx, m, "/v1/history", question.Append(nil))
+	switch {
+	case err == nil:
+		theirs, err = antientropy.DecodeHistory(answer)
+		return theirs, false, err
+	case errors.Is(err, api.ErrNotFound): // before 0.6.0
+		return &repair.History{From: m.Node}, false, nil
+	case !errors.Is(err, api.ErrInvalid):
+		return nil, false, err
 	}
-	return antientropy.DecodeVerdict(answer)
+	return repair.AskEarlier(own, crdt.Run{Origin: m.Run, Node: m.Node}, func(h *repair.History) (*antientropy.Verdict, error) {
+		answer, err := x.Client.ask(ctx, m, "/v1/history", h.Append(nil))
+		if err != nil {
+			return nil, err
+		}
+		return antientropy.DecodeVerdict(answer)
+	})
 }
 
-// longSilence is the time without a pull from a peer after which this node asks whether it is too
-// old. Collection takes at least a day.
-const longSilence = time.Hour
-
-// checkAge precedes a pull, which would hide that this node has missed the rows of collected runs.
-func (x *Exchange) checkAge(ctx context.Context, m membership.Member) error {
-	stored, _ := x.lastPulls.Load(m.Node)
-	last, pulled := stored.(int64)
-	if pulled && x.Now().Mono-last < longSilence.Nanoseconds() {
-		return nil
-	}
-	h, err := x.Replica.Peers.History()
-	if err != nil {
-		return err
-	}
-	h.Restored = x.Restored.Load()
-	verdict, err := x.Judge(ctx, m, h)
+// Relate compares a history with the history of a peer. If one of the two nodes was removed from
+// the cluster, the other one is no donor.
+func (x *Exchange) Relate(ctx context.Context, m membership.Member, own *repair.History) (repair.Relation, error) {
+	theirs, ahead, err := x.HistoryOf(ctx, m, own)
 	switch {
-	case errors.Is(err, api.ErrNotFound):
-		return nil
-	case err == nil && verdict.TooOld:
-		x.tooOldFor.Store(m.Node, true)
-		x.OnTooOld(m)
-		return ErrTooOld
-	case err == nil:
-		x.Restored.Store(false)
-		if _, wasTooOld := x.tooOldFor.LoadAndDelete(m.Node); wasTooOld {
-			x.OnCaughtUp() // another peer still had the rows, or this node has collected them too
+	case err != nil:
+		return repair.Relation{}, err
+	case slices.Contains(theirs.Former, own.From), slices.Contains(own.Former, m.Node):
+		return repair.Relation{Loss: "a membership in common with this node"}, nil
+	case !theirs.WithReceipts: // its snapshot will show whether it lacks something
+		return repair.Relation{Ahead: ahead, Behind: repair.Relate(own, theirs).Behind && len(theirs.Runs) > 0}, nil
+	}
+	return repair.Relate(own, theirs), nil
+}
+
+// Survey calls relate for all members at once.
+func Survey(members []membership.Member, relate func(membership.Member) (repair.Relation, error)) []repair.Peer {
+	peers := make([]repair.Peer, len(members))
+	var wg sync.WaitGroup
+	for i, m := range members {
+		peers[i] = repair.Peer{Node: m.Node, Name: m.Name, Ready: m.Phase == health.Ready.String()}
+		if m.Phase == health.Joining.String() {
+			continue // it has no replica
 		}
+		wg.Go(func() {
+			relation, err := relate(m)
+			peers[i].Relation = relation
+			peers[i].Answered = err == nil
+		})
+	}
+	wg.Wait()
+	return peers
+}
+
+// knownRelation is the last result for one process of a peer.
+type knownRelation struct {
+	repair.Relation
+	run   crdt.Origin
+	until int64 // mono ns
+}
+
+// relationLife is how long two stores count as mergeable. Collection takes much longer.
+const relationLife = time.Minute
+
+// RelationTo is Relate for the running replica. After an error, the relation is the last known one.
+func (x *Exchange) RelationTo(ctx context.Context, m membership.Member) (repair.Relation, error) {
+	now := x.Now()
+	stored, _ := x.relations.Load(m.Node)
+	last, _ := stored.(knownRelation)
+	if last.run == m.Run && now.Mono < last.until {
+		return last.Relation, nil
+	}
+	own, err := x.ownHistory()
+	if err != nil {
+		return last.Relation, err
+	}
+	relation, err := x.Relate(ctx, m, own)
+	if err != nil {
+		return last.Relation, err
+	}
+	life := x.PullInterval
+	if relation == (repair.Relation{}) {
+		life = relationLife
+	}
+	if !relation.Ahead {
+		x.Restored.Store(false)
+	}
+	x.relations.Store(m.Node, knownRelation{relation, m.Run, now.Mono + life.Nanoseconds()})
+	return relation, nil
+}
+
+func (x *Exchange) ownHistory() (*repair.History, error) {
+	own, err := repair.HistoryOf(x.Replica, x.Now())
+	if err == nil {
+		own.Restored = x.Restored.Load()
+	}
+	return own, err
+}
+
+// checkAge precedes a pull, which must not mix two stores that cannot be merged.
+func (x *Exchange) checkAge(ctx context.Context, m membership.Member) error {
+	relation, err := x.RelationTo(ctx, m)
+	if err == nil && relation.Ahead {
+		return ErrTooOld
 	}
 	return err
-}
-
-// handOverPatience bounds the wait for the disk of the peer that has received the last changes.
-const handOverPatience = 30 * time.Second
-
-// HandOverStore returns when a peer has stored all that this node has written to a store, which no
-// replica has open. It leaves out the runs that the peer has collected: their rows would count twice.
-func (x *Exchange) HandOverStore(ctx context.Context, m membership.Member, cluster string, disk storage.Queries, h antientropy.History) error {
-	h.Count = 0
-	var deadline time.Time
-	for ; ; task.Sleep(ctx, x.FlushInterval) {
-		verdict, err := x.Judge(ctx, m, &h)
-		if err != nil {
-			return err
-		}
-		owed := slices.DeleteFunc(slices.Clone(h.Runs), func(r antientropy.RunHistory) bool {
-			return r.Node != h.From || r.Collected || r.Seq <= verdict.Have[r.Origin]
-		})
-		if len(owed) == 0 {
-			return nil
-		}
-		if !deadline.IsZero() {
-			if time.Now().After(deadline) {
-				return fmt.Errorf("%s does not store the last changes of this node", m.Name)
-			}
-			continue
-		}
-		for _, r := range owed {
-			now := x.Now()
-			head := antientropy.Page{
-				Cluster: cluster, From: h.From, Clock: crdt.NewHLC(now.Wall, 0), Run: r.Run, Session: uint64(now.Wall), FromSeq: verdict.Have[r.Origin],
-			}
-			err := replication.HandOverStored(disk, head, r.Vector, func(page *antientropy.Page) error {
-				_, err := x.Client.Merge(ctx, m, Frames(page)[0])
-				return err
-			})
-			if err != nil {
-				return err
-			}
-		}
-		deadline = time.Now().Add(handOverPatience)
-	}
 }
 
 // History implements api.PeerRecovery.
@@ -110,14 +135,18 @@ func (p Backend) History(_ context.Context, r api.PeerRequest, w io.Writer) erro
 	if err := p.Started(); err != nil {
 		return err
 	}
-	h, err := antientropy.DecodeHistory(r.Body)
+	question, err := antientropy.DecodeHistory(r.Body)
 	if err != nil {
 		return peerError(err)
 	}
-	verdict, err := p.Replica.Peers.Judge(p.Now(), h)
-	if err != nil {
+	own, err := p.ownHistory()
+	switch {
+	case err != nil:
 		return peerError(err)
+	case question.WithReceipts:
+		_, err = w.Write(own.Append(nil))
+	default:
+		_, err = w.Write(repair.Judge(own, question, p.Now()).Append(nil))
 	}
-	_, err = w.Write(verdict.Append(nil))
 	return err
 }

@@ -23,6 +23,7 @@ const (
 	differencesVersion = 0x43
 	historyVersion     = 0x71
 	verdictVersion     = 0x72
+	receiptsVersion    = 0x73
 )
 
 const (

@@ -13,6 +13,12 @@ type History struct {
 	Count    uint64 // the peer counts up to so many missing entries
 	Runs     []RunHistory
 	Former   []crdt.NodeID // members that have left or were forgotten
+
+	// WithReceipts selects the second version of the message, which a peer answers with its own
+	// history. Only that version has the fields that follow, here and in RunHistory.
+	WithReceipts bool
+	Since        int64              // see storage.Batch.PutReceiptsSince
+	Ended        crdt.VersionVector // covers the tombstones of keys that the store no longer has
 }
 
 // RunHistory is one run of a History.
@@ -20,9 +26,13 @@ type RunHistory struct {
 	crdt.Run
 	Vector
 	Collected bool
+
+	Dropped   uint64 // see storage.Receipt
+	Forgotten bool   // only the receipt is left
+	Estimated bool   // an earlier release has collected the run, and kept no vector
 }
 
-// Verdict answers a History.
+// Verdict answers the first version of a History.
 type Verdict struct {
 	TooOld  bool               // no pull can bring all that the asking node lacks
 	Missing uint64             // entries that a pull would bring, at most History.Count
@@ -40,6 +50,9 @@ func appendBool(b []byte, v bool) []byte {
 func (h *History) Append(b []byte) []byte {
 	start := len(b)
 	b = append(b, historyVersion)
+	if h.WithReceipts {
+		b[start] = receiptsVersion
+	}
 	b = binary.BigEndian.AppendUint64(b, uint64(h.From))
 	b = appendBool(b, h.Restored)
 	b = binary.AppendUvarint(b, h.Count)
@@ -55,21 +68,53 @@ func (h *History) Append(b []byte) []byte {
 	for _, n := range h.Former {
 		b = binary.BigEndian.AppendUint64(b, uint64(n))
 	}
+	if h.WithReceipts {
+		b = h.appendReceipts(b)
+	}
 	return crdt.Seal(b, start)
+}
+
+func (h *History) appendReceipts(b []byte) []byte {
+	b = binary.AppendVarint(b, h.Since)
+	b = crdt.AppendVersionVector(b, h.Ended)
+	for i := range h.Runs {
+		b = binary.AppendUvarint(b, h.Runs[i].Dropped)
+		b = appendBool(b, h.Runs[i].Forgotten)
+		b = appendBool(b, h.Runs[i].Estimated)
+	}
+	return b
+}
+
+func (h *History) readReceipts(d *crdt.Reader) {
+	h.WithReceipts = true
+	h.Since = d.Varint()
+	h.Ended = d.VersionVector()
+	for i := range h.Runs {
+		h.Runs[i].Dropped = d.Uvarint()
+		h.Runs[i].Forgotten = d.Byte() != 0
+		h.Runs[i].Estimated = d.Byte() != 0
+	}
 }
 
 // DecodeHistory reads a history.
 func DecodeHistory(b []byte) (*History, error) {
-	d, err := crdt.Open(b, historyVersion)
+	version := byte(historyVersion)
+	if len(b) > 0 && b[0] == receiptsVersion {
+		version = receiptsVersion
+	}
+	d, err := crdt.Open(b, version)
 	if err != nil {
 		return nil, malformed(err)
 	}
 	h := &History{From: crdt.NodeID(d.Uint64()), Restored: d.Byte() != 0, Count: d.Uvarint()}
 	for range count(d, MaxOrigins) {
-		h.Runs = append(h.Runs, RunHistory{d.Run(), Vector{d.Uvarint(), d.Varint()}, d.Byte() != 0})
+		h.Runs = append(h.Runs, RunHistory{Run: d.Run(), Vector: Vector{d.Uvarint(), d.Varint()}, Collected: d.Byte() != 0})
 	}
 	for range count(d, MaxOrigins) {
 		h.Former = append(h.Former, crdt.NodeID(d.Uint64()))
+	}
+	if version == receiptsVersion {
+		h.readReceipts(d)
 	}
 	return h, malformed(d.End())
 }

@@ -144,6 +144,7 @@ func (t *Table) writeOwnRow(k *capture, c *cell, seq uint64) {
 		if c.reserves() {
 			c.needExtra().marks.rebase(row.Consumed)
 		}
+		t.dropped.note(t.node.Run, row.Seq)
 		t.beginOwnRow(c, seq)
 		t.stats.births.Add(1)
 	}

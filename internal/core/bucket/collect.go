@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -13,6 +14,31 @@ import (
 // the stable time of that run.
 func Outdated(stable int64, row *crdt.Row, idle time.Duration) bool {
 	return stable >= row.TS+idle.Milliseconds()
+}
+
+// droppedRows has, for each run, the greatest seq of a row that has lately left its cell, by
+// collection or for a new generation. Only the total of the cell still contains such a row.
+type droppedRows struct {
+	mu   sync.Mutex
+	seqs crdt.VersionVector
+}
+
+func (d *droppedRows) note(run crdt.Origin, seq uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.seqs == nil {
+		d.seqs = make(crdt.VersionVector)
+	}
+	d.seqs[run] = max(d.seqs[run], seq)
+}
+
+// TakeDropped returns the rows that were dropped since the last call. After Capture, they include
+// all rows that the flush removes from the disk.
+func (t *Table) TakeDropped() (seqs crdt.VersionVector) {
+	t.dropped.mu.Lock()
+	defer t.dropped.mu.Unlock()
+	seqs, t.dropped.seqs = t.dropped.seqs, nil
+	return seqs
 }
 
 // DropRows deletes the rows of one cell for which drop is true. Most cells have nothing to delete, so it loads a cell only if due
@@ -29,12 +55,14 @@ func (t *Table) DropRows(now crdt.Instant, kind crdt.Kind, key string, due, drop
 	return t.edit(now, kind, key, lookup{worth: worth}, func(_ *shard, c *cell) bool {
 		dropped := uint64(0)
 		if c.hasOwn() && drop(t.node.Run, &c.own) {
+			t.dropped.note(t.node.Run, c.own.Seq)
 			c.forgetOwn()
 			dropped++
 		}
 		slots := c.slots()
 		for i := range slots {
 			if s := &slots[i]; !s.collected && drop(s.origin, &s.row) {
+				t.dropped.note(s.origin, s.row.Seq)
 				s.collected = true
 				dropped++
 			}

@@ -45,6 +45,8 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		}
 		if before.Seq == 0 {
 			t.noteSpender(c)
+		} else if joined.Birth != before.Birth {
+			t.dropped.note(from.Run, before.Seq)
 		}
 		var taken int64
 		if news = delta.Changed; news {

@@ -69,6 +69,8 @@ type Table struct {
 		allocated                                                             atomic.Int64 // cells of all slabs, with the free ones
 		recovered, merged, implausible, recounted, births, collected, evicted atomic.Uint64
 	}
+
+	dropped droppedRows
 }
 
 // New returns a table with the default policy and without peers.

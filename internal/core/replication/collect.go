@@ -314,6 +314,9 @@ func (s *State) takeCollectedRuns(tx commit.Tx, f *Flush) {
 		f.Batch.PutCollected(o)
 	}
 	for _, o := range f.purged {
+		if run := s.runs.all[o]; run != nil {
+			s.closeReceipt(tx, run.Run)
+		}
 		f.Batch.DeleteIndexRange(o)
 		f.Batch.DeleteVector(o)
 		s.forgetVector(o)

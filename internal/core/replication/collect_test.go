@@ -149,13 +149,13 @@ func TestARestoredNodeNoticesThatItMissedACollectedRun(t *testing.T) {
 		}
 	}
 	w.Settle()
-	if b.Peers.Stats().Missed != 0 {
+	if isTooOld(t, b, a, false) {
 		t.Error("a node that has all rows reports that it has missed some")
 	}
 	b.Disk = backup
 	b.Crash()
 	w.Settle()
-	if b.Consumed("x") != 1 || b.Peers.Stats().Missed != 1 {
+	if b.Consumed("x") != 1 || !isTooOld(t, b, a, false) {
 		t.Errorf("the restored node counts %d of 2 tokens, and reports %+v", b.Consumed("x"), b.Peers.Stats())
 	}
 }

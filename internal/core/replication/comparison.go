@@ -150,6 +150,8 @@ type Findings struct {
 	// Unequal has the keys whose totals differed. A deletion on its way can cause that, and a repair
 	// can end it, so the caller looks at these keys again.
 	Unequal []string
+	// HasMore and HasLess report whether this node has the greater or the smaller of such totals.
+	HasMore, HasLess bool
 }
 
 // EndStep compares the answer of a peer, and repairs the entries that this node has lost. The peer
@@ -179,12 +181,16 @@ func (s *State) EndStep(
 	}
 	for _, key := range sortedKeys(pairs) {
 		p := pairs[key]
-		equal := st.Kind != crdt.KindRegister && sharedTotal(&p.ours, &p.theirs, theirs.Have) == sharedTotal(&p.theirs, &p.ours, st.have)
+		here := sharedTotal(&p.ours, &p.theirs, theirs.Have)
+		there := sharedTotal(&p.theirs, &p.ours, st.have)
+		equal := st.Kind != crdt.KindRegister && here == there
 		if equal || !st.Contains(key) {
 			continue
 		}
 		if st.Kind != crdt.KindRegister && s.cells.Lasts(now, st.Kind, key) {
 			f.Unequal = append(f.Unequal, key)
+			f.HasMore = f.HasMore || !there.Covers(here)
+			f.HasLess = f.HasLess || !here.Covers(there)
 		}
 		repaired, err := s.repairRecord(now, st, peer, &p.ours, &p.theirs)
 		f.Repaired += repaired
@@ -213,7 +219,7 @@ func sharedTotal(r, other *antientropy.Record, otherHas crdt.VersionVector) crdt
 			ahead = ahead.Add(news)
 		}
 	}
-	return crdt.Total{Consumed: r.Total.Consumed.Sub(ahead.Consumed), Refunded: r.Total.Refunded.Sub(ahead.Refunded)}
+	return r.Total.Minus(ahead)
 }
 
 // repairRecord merges the entries of a peer that this node lacks although its vector covers them.

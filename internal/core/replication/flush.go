@@ -43,10 +43,11 @@ func (f *Flush) LastSeq() uint64 { return f.upto }
 // flushState is what flushes leave to each other.
 type flushState struct {
 	flushing      *Flush
-	spareBatch    *storage.Batch // the memory of the last completed flush
-	deferring     bool           // rows of other runs may wait for a full flush
-	syncFirst     bool           // see SyncBeforePush
-	lastFullFlush int64          // mono ns
+	receipts      map[crdt.Origin]*storage.Receipt // that have changed since the last completed flush
+	spareBatch    *storage.Batch                   // the memory of the last completed flush
+	deferring     bool                             // rows of other runs may wait for a full flush
+	syncFirst     bool                             // see SyncBeforePush
+	lastFullFlush int64                            // mono ns
 	pushLost      atomic.Bool
 	repeated      int64 // mono ns; see NoteLostPush
 }
@@ -145,6 +146,7 @@ func (s *State) stamp(tx commit.Tx) bucket.Stamp {
 func (s *State) assemble(f *Flush, now crdt.Instant) {
 	s.regs.Write(f.Registers, f.Batch)
 	rows, afterSync := f.Cells.Write(f.Batch)
+	s.writeReceipts(f)
 	for key, reg := range f.Registers.Own() {
 		if !f.noPeers {
 			rows = append(rows, crdt.Entry{Kind: crdt.KindRegister, Key: key, Register: *reg})
@@ -189,6 +191,7 @@ func (s *State) EndFlush(f *Flush, now crdt.Instant, err error) {
 	}
 	reuse := max(int(f.upto-f.base)*spareRowBytes, f.Batch.Bytes()) <= s.opts.SpareBytes
 	s.cells.EndFlush(f.Cells, reuse)
+	clear(s.receipts)
 	s.regs.EndFlush(f.Gen)
 
 	tx := s.node.Begin(now)

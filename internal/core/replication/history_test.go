@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/antientropy"
+	"github.com/openclaw/clawd/internal/feature/repair"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
@@ -43,12 +44,12 @@ func operate(t *testing.T, w *World, d time.Duration) {
 
 func isTooOld(t *testing.T, late, judge *Host, restored bool) bool {
 	t.Helper()
-	h, err := late.Peers.History()
+	own, err := repair.HistoryOf(late.Replica, late.World.Now)
 	check(t, err)
-	h.Restored = restored
-	v, err := judge.Peers.Judge(judge.World.Now, h)
+	own.Restored = restored
+	theirs, err := repair.HistoryOf(judge.Replica, judge.World.Now)
 	check(t, err)
-	return v.TooOld
+	return repair.Relate(own, theirs).Ahead
 }
 
 // withoutThird returns a world in which c has missed the second of a's two tokens, and a restart of a.

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/openclaw/clawd/crdt"
@@ -91,7 +92,7 @@ func (s *State) beginRun(tx commit.Tx) (crdt.Run, error) {
 	run := crdt.Run{Origin: s.node.Run, Node: s.self, Name: s.opts.Name, Started: s.node.Clock.NowAfter(tx.Now.Wall, floor)}
 	b := storage.NewBatch()
 	b.PutCurrentRun(run)
-	if err := s.regs.ResumeTimers(last.Origin, b); err != nil {
+	if err := cmp.Or(s.beginReceipts(tx, b), s.regs.ResumeTimers(last.Origin, b)); err != nil {
 		return crdt.Run{}, err
 	}
 	return run, s.node.Store.Commit(b, true)

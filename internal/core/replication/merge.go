@@ -77,7 +77,11 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 	}
 	s.merging = true
 	defer s.endPage(tx)
+	wasForgotten := p.Collected && s.forgotRun(tx, p.Run)
 	s.learnRun(tx, p.Run)
+	if wasForgotten {
+		s.runs.collect(s.runs.all[p.Run.Origin])
+	}
 	if p.Collected || s.runs.isCollected(p.Run.Origin) {
 		return s.mergeCollected(tx, p)
 	}
@@ -168,9 +172,6 @@ func (s *State) mergeCollected(tx commit.Tx, p *antientropy.Page) error {
 	run := s.runs.all[p.Run.Origin]
 	before := run.stage >= runCollected
 	purged := run.stage == runPurged
-	if have := s.recv.Vector(run.Origin).Seq; run.stage < runCollectedByPeer && have > 0 && have < run.Final {
-		s.stats.missed.Add(1) // the disk went back in time, or the peers did not know this member
-	}
 	run.on(peerCollectsRun)
 	for i := range p.Entries {
 		e := &p.Entries[i]

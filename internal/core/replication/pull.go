@@ -71,7 +71,11 @@ func (s *State) AnswerPull(now crdt.Instant, q *antientropy.Pull, emit func(*ant
 		if nothingNew := !listed || q.Have[o.run.Origin] > v.Seq; nothingNew && !o.incomplete {
 			continue
 		}
-		sent = append(sent, o)
+		if dropped, err := a.hasDroppedMore(o); err != nil {
+			return err
+		} else if !dropped {
+			sent = append(sent, o)
+		}
 	}
 	if err := a.runs(sent); err != nil {
 		return err
@@ -223,15 +227,12 @@ func (a *answer) close(g *antientropy.Pager) error {
 
 // add pages the changes of a run after g.Head.FromSeq: those of one kind, or all if kind is 0.
 func (a *answer) add(g *antientropy.Pager, only crdt.Kind) (found bool, err error) {
-	return addChanges(a.view.Queries, g, func(kind crdt.Kind, _ string) bool { return only != 0 && kind != only })
-}
-
-func addChanges(disk storage.Queries, g *antientropy.Pager, skips func(crdt.Kind, string) bool) (found bool, err error) {
+	disk := a.view.Queries
 	var failed error
 	var rec storage.Cell
 	origin := g.Head.Run.Origin
 	err = disk.Index(origin, g.Head.FromSeq, func(seq uint64, kind crdt.Kind, key string) bool {
-		if skips(kind, key) {
+		if only != 0 && kind != only {
 			return true
 		}
 		e, ok, err := entryAt(disk, &rec, origin, seq, kind, key)

@@ -48,12 +48,13 @@ type Hooks struct {
 // State is what this node knows of the members, of their runs, and of who has which changes. It decides which changes to send, and
 // which rows no member needs any more.
 type State struct {
-	node      *commit.Node
-	regs      *register.Store
-	cells     *bucket.Table
-	opts      Options
-	hooks     []Hooks
-	startMono int64
+	node          *commit.Node
+	regs          *register.Store
+	cells         *bucket.Table
+	opts          Options
+	hooks         []Hooks
+	startMono     int64
+	receiptsSince int64 // see storage.Batch.PutReceiptsSince
 	// latestFlush is the flush with the latest proven time; the state lock guards it.
 	latestFlush crdt.Instant
 	synced      storage.SyncedViews
@@ -74,7 +75,7 @@ type State struct {
 
 	sessions atomic.Uint64 // of pages
 	replaced atomic.Bool
-	stats    struct{ pages, releases, repaired, echoes, missed, gaps, foreign, malformed, refused atomic.Uint64 }
+	stats    struct{ pages, releases, repaired, echoes, gaps, foreign, malformed, refused atomic.Uint64 }
 }
 
 // New returns the state of a node that knows no peers. The caller adds hooks, and then calls Load and Recover.
@@ -87,6 +88,7 @@ func New(node *commit.Node, regs *register.Store, cells *bucket.Table, o Options
 		},
 	}
 	s.former.learned = make(map[crdt.NodeID]int64)
+	s.receipts = make(map[crdt.Origin]*storage.Receipt)
 	s.doubts = make(doubts)
 	s.sessions.Store(o.Seed)
 	return s
@@ -133,7 +135,6 @@ type Stats struct {
 	Releases uint64 // shares of failed peers that were released
 	Repaired uint64 // by consistency checks; more than 0 means a bug or a disk fault
 	Echoes   uint64 // pages with rows of this run that it never wrote: forgery
-	Missed   uint64 // runs that the peers have collected although this node lacks their last rows
 	// Rejected messages: those after a gap, of another cluster, malformed ones, and all others.
 	Gaps, Foreign, Malformed, Refused uint64
 }
@@ -142,7 +143,7 @@ type Stats struct {
 func (s *State) Stats() Stats {
 	c := &s.stats
 	return Stats{
-		Pages: c.pages.Load(), Releases: c.releases.Load(), Repaired: c.repaired.Load(), Echoes: c.echoes.Load(), Missed: c.missed.Load(),
+		Pages: c.pages.Load(), Releases: c.releases.Load(), Repaired: c.repaired.Load(), Echoes: c.echoes.Load(),
 		Gaps: c.gaps.Load(), Foreign: c.foreign.Load(), Malformed: c.malformed.Load(), Refused: c.refused.Load(),
 	}
 }

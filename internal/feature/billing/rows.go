@@ -16,8 +16,8 @@ import (
 // UsageLife is how long the usage sums of a day are kept. Statements reach back as far.
 const UsageLife = 400 * 24 * time.Hour
 
-// obsolete reports whether a usage sum is older than UsageLife.
-func obsolete(now crdt.Instant, key string) bool {
+// Obsolete reports whether a usage sum is older than UsageLife.
+func Obsolete(now crdt.Instant, key string) bool {
 	k, err := crdt.ParseUsageKey(key)
 	return err == nil && now.Proven()-rating.DayStart(k.Day+1) >= UsageLife.Milliseconds()
 }

@@ -23,6 +23,9 @@ type Donor struct {
 	Now      func() crdt.Instant
 	// Wait returns when a flush of this node has ended.
 	Wait func(commit.Wait) error
+	// IsBehind states that the donor lacks rows that this node has collected. A counter that it
+	// lacks may then never have reached it.
+	IsBehind bool
 }
 
 // comparisonBatch bounds the keys that a comparison has in memory, of either node.
@@ -78,8 +81,12 @@ func (c *comparison) readVersion() error {
 			}
 			return nil
 		},
-		Collected: func(run crdt.Origin) { c.received[run] = math.MaxUint64 },
-		Vector:    func(run crdt.Origin, v storage.Vector) { c.received[run] = max(c.received[run], v.Seq) },
+		Collected: func(run crdt.Origin) {
+			if !c.donor.IsBehind {
+				c.received[run] = math.MaxUint64
+			}
+		},
+		Vector: func(run crdt.Origin, v storage.Vector) { c.received[run] = max(c.received[run], v.Seq) },
 	})
 }
 
@@ -255,7 +262,8 @@ func (c *comparison) wasReceived(cell *storage.Cell) bool {
 		}
 		ofRows = addRow(ofRows, &slot.Row)
 	}
-	return len(cell.Slots) == 0 || ofRows != cell.Total // every member had the rows that were collected
+	hasCollectedRows := len(cell.Slots) == 0 || ofRows != cell.Total
+	return hasCollectedRows && !c.donor.IsBehind
 }
 
 // deletedCounters is the finder for counters. theirs has the result of onlyOwnRow for each counter of the donor.

@@ -11,11 +11,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/core/antientropy"
 	"github.com/openclaw/clawd/internal/core/commit"
-	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/feature/keyvalue"
-	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/storage"
 	. "github.com/openclaw/clawd/test/replicatest"
 	"github.com/openclaw/clawd/test/sim/link"
@@ -223,38 +220,5 @@ func TestAWatchThatResumesOnARestoredNodeBeginsAgain(t *testing.T) {
 	resumed.Drain(w)
 	if want := map[string]string{"stays": "v"}; !maps.Equal(resumed.State, want) {
 		t.Errorf("the watcher has %v", resumed.State)
-	}
-}
-
-// The peer stands for one that has forgotten the run of the deletion.
-func TestAPeerTakesTheLastChangesOfAStoreThatNamesUnknownRuns(t *testing.T) {
-	w := endingWorld(t, 3)
-	a, late, peer := w.Nodes[0], w.Nodes[1], w.Nodes[2]
-	w.Settle()
-	ignorant := peer.Disk.Clone()
-	a.Crash()
-	a.Put("key", "value")
-	update(a, remove("key"))
-	w.Settle()
-	endTombstones(w)
-	late.Put("last", "change")
-	late.Flush()
-	var cluster string
-	peer.Tune = func(o *replica.Options) { cluster = o.Cluster }
-	restore(peer, ignorant)
-
-	history, err := late.Peers.History()
-	must(t, err)
-	for _, r := range history.Runs {
-		if r.Node != late.ID {
-			continue
-		}
-		head := antientropy.Page{Cluster: cluster, From: late.ID, Run: r.Run, Session: 7}
-		must(t, replication.HandOverStored(late.Node.Store.Queries, head, r.Vector, func(p *antientropy.Page) error {
-			return peer.Peers.MergePushed(w.Now, p)
-		}))
-	}
-	if got := peer.Read("last"); got != "change" {
-		t.Errorf("the peer has %q", got)
 	}
 }

@@ -53,7 +53,7 @@ type Options struct {
 	// only when none of them can arrive any more. Default 10 min.
 	MessageLife time.Duration
 	// ForgetAfter is how long the rows of a sealed run wait for an absent member, which is too old
-	// afterwards; see replication.State.Judge. Default 30 days.
+	// afterwards; see package repair. Default 30 days.
 	ForgetAfter time.Duration
 	// MergeInterval is how long rows of peers may be deferred. 0 = until the next flush.
 	MergeInterval time.Duration

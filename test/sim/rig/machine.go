@@ -23,6 +23,8 @@ type Machine struct {
 	Copied bool  // the disk is not the one that the node has marked as its own
 	Offset int64 // of the wall clock, ms
 	Side   int   // of a partition
+	// Trusted, unless it is nil, takes the place of the machine's own clocks.
+	Trusted func() crdt.Instant
 
 	*replica.Replica
 	Run         crdt.Origin
@@ -59,6 +61,9 @@ func (w *World) Running() []*Machine {
 
 // Instant returns the clocks of a machine.
 func (w *World) Instant(m *Machine) crdt.Instant {
+	if m.Trusted != nil {
+		return m.Trusted()
+	}
 	return crdt.Instant{Wall: Epoch + w.Now + m.Offset, Mono: 1 + (w.Now-m.booted)*int64(time.Millisecond)}
 }
 

@@ -1,6 +1,6 @@
 //go:build unix && (!linux || otheros)
 
-package node
+package datadir
 
 import (
 	"fmt"

@@ -1,6 +1,6 @@
 //go:build !otheros
 
-package node
+package datadir
 
 import (
 	"fmt"
