@@ -21,14 +21,14 @@ const (
 
 func clockFile(dataDir string) string { return filepath.Join(dataDir, "clock.json") }
 
-// resumeClock reads the note of the last process. Without one, the store has a time.
+// resumeClock reads the note of the last process. A new data directory has none.
 func (n *Node) resumeClock() {
 	var last clock.Note
 	text, err := os.ReadFile(clockFile(n.options.DataDir))
-	if err == nil && json.Unmarshal(text, &last) == nil {
+	if restored, _ := isRestored(n.options.DataDir); restored { // the start reports the error
+		n.clock.Resume(clock.NoteOfBackup())
+	} else if err == nil && json.Unmarshal(text, &last) == nil {
 		n.clock.Resume(last)
-	} else if run, ran, _ := n.store.CurrentRun(); ran { // the start reports a store that cannot be read
-		n.clock.Resume(clock.Note{Now: run.Started.WallMS()})
 	}
 	n.writeClockNote(n.clock.Note())
 }

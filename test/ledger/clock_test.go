@@ -19,8 +19,10 @@ var source = flag.String("source", "../..", "the source tree whose nodes live th
 
 // buildWithSettableClock builds clawd with an overlay, so that the product has no code that sets a
 // clock. Timers keep real time, so the overlay also lets the collection begin more often.
-func buildWithSettableClock(t *testing.T) string {
-	root, err := filepath.Abs(*source)
+func buildWithSettableClock(t *testing.T) string { return buildTreeWithSettableClock(t, *source) }
+
+func buildTreeWithSettableClock(t *testing.T, tree string) string {
+	root, err := filepath.Abs(tree)
 	must(t, err)
 	clock, err := filepath.Abs("testdata/settableclock.go.txt")
 	must(t, err)

@@ -3,8 +3,12 @@
 package ledger
 
 import (
+	"crypto/rand"
+	"encoding/hex"
+	"flag"
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -82,4 +86,53 @@ func TestCostFollowsActivity(t *testing.T) {
 		must(t, ctx.Err())
 	}
 	atMost("both sides of a comparison, per million agents", (used(a)+used(late)-before)*1e6/names, 0.02, time.Hour.Seconds())
+}
+
+var storedKeys = flag.Int("keys", 1_000_000, "of the store with which a node catches up")
+
+// The node has missed new values for a random tenth of the keys, so nearly every block has one.
+func TestCostFollowsTheMissedKeys(t *testing.T) {
+	s := newSite(t, clawd(t), 1, []string{"a"})
+	a := s.Nodes()[0]
+	s.route(a, false)
+	put := func(keys []int) {
+		for part := range slices.Chunk(keys, 500) {
+			var batch []client.KVOperation
+			for _, key := range part {
+				value := make([]byte, 128)
+				_, _ = rand.Read(value)
+				batch = append(batch, client.KVOperation{Op: "put", Key: fmt.Sprintf("key:%012d", key), Text: new(hex.EncodeToString(value))})
+			}
+			_, err := a.Client.KV.Batch(t.Context(), batch)
+			must(t, err)
+		}
+	}
+	// Compactions belong to the work that has caused them.
+	usedAtRest := func(n *cluster.Node) (used float64) {
+		for before := -1.0; used-before > 0.05; {
+			task.Sleep(t.Context(), time.Second)
+			now, err := n.Metric(t.Context(), "process_cpu_seconds_total")
+			must(t, err)
+			before, used = used, now
+		}
+		return used
+	}
+	late, err := s.Add("b")
+	must(t, err)
+	starting := func() float64 {
+		before := usedAtRest(a)
+		must(t, late.Start(within(t)))
+		own, donor := usedAtRest(late), usedAtRest(a)-before
+		t.Logf("the node has used %.2f s, and its peer %.2f s", own, donor)
+		must(t, late.Stop())
+		return own + donor
+	}
+	put(s.random.Perm(*storedKeys))
+	copying := starting()
+	put(s.random.Perm(*storedKeys)[:*storedKeys/10])
+	ratio := starting() / copying
+	t.Logf("catching up costs %.2f times a complete copy", ratio)
+	if ratio > 0.5 {
+		t.Error("the goal is 0.5")
+	}
 }

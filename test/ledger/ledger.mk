@@ -1,9 +1,11 @@
 # The tests with the build tag accidents take minutes.
 .PHONY: year alert-drills recovery-cost
 YEARS ?= 4
+HISTORIES ?= 10
 
-year: ## Real nodes live through a year of absences, wrong clocks and damaged blocks; YEARS=20 is the number of seeds
-	@$(GO) test -vet=off -count=1 -parallel 5 -timeout 60m -tags accidents -run TestAYear ./test/ledger -years $(YEARS) $(YEARARGS)
+year: ## Real nodes live through YEARS (4) years of accidents, and HISTORIES (10) generated histories of operation
+	@$(GO) test -vet=off -count=1 -parallel 5 -timeout 60m -tags accidents -run 'TestAYear|TestGenerated' ./test/ledger \
+		-years $(YEARS) -histories $(HISTORIES) $(YEARARGS)
 
 alert-drills: ## Real faults raise the alerts in a real Prometheus, and the remedies end them (root)
 	@tools/need.sh prometheus=prometheus strace=strace prlimit=util-linux

@@ -43,7 +43,7 @@ type site struct {
 	calls   atomic.Int64 // confirmed increments of the counter "traffic"
 }
 
-func newSite(t *testing.T, binary string, seed uint64, names []string, flags ...string) *site {
+func newStoppedSite(t *testing.T, binary string, seed uint64, names []string, flags ...string) *site {
 	dir := t.TempDir()
 	s := &site{
 		writer: newWriter(t, seed), Cluster: cluster.New(binary, dir, flags...), passed: sharedOffset(t, dir, "time-passed"),
@@ -55,9 +55,7 @@ func newSite(t *testing.T, binary string, seed uint64, names []string, flags ...
 		must(t, err)
 		s.wrong[n] = sharedOffset(t, n.Dir, "clock-error")
 	}
-	var traffic sync.WaitGroup
 	t.Cleanup(func() {
-		traffic.Wait()
 		must(t, s.Close())
 		for _, n := range s.Nodes() {
 			if said := n.Log(); t.Failed() {
@@ -65,6 +63,13 @@ func newSite(t *testing.T, binary string, seed uint64, names []string, flags ...
 			}
 		}
 	})
+	return s
+}
+
+func newSite(t *testing.T, binary string, seed uint64, names []string, flags ...string) *site {
+	s := newStoppedSite(t, binary, seed, names, flags...)
+	var traffic sync.WaitGroup
+	t.Cleanup(traffic.Wait)
 	must(t, s.StartAll(within(t)))
 	s.serving = s.Nodes()
 	s.client = s.serving[0].Client

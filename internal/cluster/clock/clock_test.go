@@ -175,9 +175,9 @@ func TestALoneNodeFollowsItsClockInBothDirections(t *testing.T) {
 
 func TestDowntimeIsProvenByTheNextDay(t *testing.T) {
 	s, m, _, _ := threeMachines(t)
-	for range 3 {
+	for i := range time.Duration(3) {
 		s.reboot(7*oneDay, map[*machine]time.Duration{m: 0})
-		m.expect(0, -7*oneDay, false)
+		m.expect(0, -7*oneDay*(i+1), false)
 	}
 	s.run(oneDay, m)
 	m.expect(0, 0, false)

@@ -36,6 +36,10 @@ func (c *Clock) Note() Note {
 	return Note{Now: m.trusted(), Jumps: slices.Clone(c.jumps), NewUntil: c.newUntil}
 }
 
+// NoteOfBackup returns the note for the first start on a backup. Nobody knows how the clock of its
+// machine relates to this one, so no time is proven for a day.
+func NoteOfBackup() Note { return Note{Now: 1} }
+
 // Resume continues from the note of the last process. A long downtime looks like a wrong clock, so
 // it counts as a jump.
 func (c *Clock) Resume(last Note) {
@@ -45,7 +49,8 @@ func (c *Clock) Resume(last Note) {
 	c.newUntil = last.NewUntil
 	c.doubt.notBefore = last.Now - sumOf(c.jumps).Milliseconds()
 	downtime := m.wall.Sub(time.UnixMilli(last.Now))
-	c.postponeLocked(min(downtime, 0))
+	served := min(max(downtime, 0), MinDowntime) // nobody corrects the clock of a machine that is off
+	c.postponeLocked(downtime - served)
 	c.unprovenLocked(m)
 	if downtime.Abs() >= MinDowntime {
 		c.addJumpLocked(m, downtime)

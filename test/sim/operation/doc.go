@@ -9,5 +9,8 @@
 //	remedy   in the end, all nodes serve, and have each write that any of them has
 //	clock    a right clock that has run steadily keeps the right time
 //
+// As in package sim, a backup that runs without its peers may bring a deleted key back: it publishes
+// the keys of its old runs again.
+//
 // [Draw] also gives test/ledger its histories for real processes.
 package operation

@@ -152,6 +152,12 @@ func (w *world) checkKeys(n *node) {
 		} else if n.had&(1<<i) != 0 {
 			deleted |= target
 		}
+		reg, _, err := n.Registers.Get(keyvalue.Key(tenant, strconv.Itoa(wr.deletes)).Encode())
+		w.Must(err)
+		if wr.deletes < w.restoredAt && reg.Gen > 0 && !reg.Deleted && deleted&target != 0 {
+			w.Seen["key that a backup has brought back"]++
+			open |= target
+		}
 	}
 	for i := range w.writes {
 		_, found := w.read(n, strconv.Itoa(i))

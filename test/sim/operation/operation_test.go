@@ -45,3 +45,16 @@ func TestNoScheduleBreaksAPromise(t *testing.T) {
 		}
 	}
 }
+
+func TestHistoriesThatFoundBugs(t *testing.T) {
+	for seed, bug := range map[uint64]string{
+		1481: "a rebuilt store counts as one of an earlier release",
+		2307: "a new node returns to its wrong clock, and takes that time for proven",
+		9185: "the probation of a jump ends while the machine is off",
+		9818: "a new machine with a wrong clock deletes the bills of a backup",
+	} {
+		if err := Run(seed, rig.Seen{}, nil); err != nil {
+			t.Errorf("seed %d (%s): promise: %v", seed, bug, err)
+		}
+	}
+}

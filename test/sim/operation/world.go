@@ -19,6 +19,7 @@ type world struct {
 	nodes         []*node
 	writes        []write
 	tombstoneLife time.Duration
+	restoredAt    int           // the number of writes at the last restore
 	retired       []crdt.NodeID // whose disks are gone
 }
 
@@ -79,7 +80,8 @@ func (w *world) happen(s Step, n *node) {
 			w.kill(n)
 			w.Note(n.Machine, "restore")
 			n.Disk = n.Backup.Clone()
-			n.directory = directory{note: n.note, restored: true}
+			n.directory = directory{note: new(clock.NoteOfBackup()), restored: true}
+			w.restoredAt = len(w.writes)
 			w.boot(n)
 		}
 	case WrongClock:
