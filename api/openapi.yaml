@@ -4119,7 +4119,7 @@ components:
           description: |
             The name of a sidecar's upstream, or of an SDK's provider. All model calls to it take turns, and the pool finds the
             capacity. `capacity_per_second` is then an upper bound, of which one minute may be used at once, and
-            `max_queue_delay_ms` is the longest wait for a turn, by default 50000.
+            `max_queue_delay_ms` is the longest wait for a turn, by default as long as the client waits.
         models:
           type: string
           description: Patterns of the upstream's models, with spaces between them. Such a pool goes before one for all models.
@@ -4191,6 +4191,22 @@ components:
               running: { type: integer, format: int64 }
               waiting: { type: integer, format: int64 }
               longest_wait_ms: { type: integer, format: int64 }
+        models:
+          type: array
+          description: What the pool has learned about each model. The capacities above are their sums, within what the pool states.
+          items:
+            type: object
+            additionalProperties: false
+            properties:
+              model: { type: string }
+              slots: { type: integer, format: int64 }
+              keeps_room: { type: boolean }
+              tokens_per_minute: { type: number }
+              input_tokens_per_minute: { type: number }
+              output_tokens_per_minute: { type: number }
+              requests_per_minute: { type: number }
+              running: { type: integer, format: int64 }
+              waiting: { type: integer, format: int64 }
     PoolList:
       type: object
       required: [pools]
@@ -5391,6 +5407,7 @@ components:
       type: object
       required: [agent, tenant, policy, level, limit, consumed, refunded]
       properties:
+        pool: { type: string, description: The pool of the agent. `level` is then at most what the pool lends at once. }
         agent: { type: string }
         tenant: { type: string }
         policy: { type: string }

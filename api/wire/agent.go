@@ -81,6 +81,9 @@ type AgentSummary struct {
 	// Denied is set by ?top=: the denials of this node. It remembers those of some thousand agents.
 	Denied uint64 `json:"denied,omitempty"`
 	LevelUnit
+
+	// Pool is the pool of the agent. Level is then at most what the pool lends at once.
+	Pool string `json:"pool,omitempty"`
 }
 
 // AgentList answers GET /v1/agents, ordered by name; with ?top= the busiest first and no next.

@@ -58,7 +58,7 @@ type TurnAnswer struct {
 type PoolQueue struct {
 	// Node keeps the queue.
 	Node string `json:"node"`
-	// Slots and the quotas are what the pool has learned, within what it states. 0 = no limit is known.
+	// Slots and the quotas are the sums over Models, within what it states. 0 = no limit is known.
 	Slots             int     `json:"slots"`
 	TokensPerMinute   float64 `json:"tokens_per_minute"`
 	RequestsPerMinute float64 `json:"requests_per_minute"`
@@ -72,6 +72,21 @@ type PoolQueue struct {
 	WaitedSeconds float64 `json:"waited_seconds"`
 	// Agents are those with the most calls at present.
 	Agents []QueuedAgent `json:"agents"`
+	// Models has what the pool has learned about each model.
+	Models []QueuedModel `json:"models,omitempty"`
+}
+
+// QueuedModel is a model in a pool. A limit of 0 means that none is known.
+type QueuedModel struct {
+	Model                 string  `json:"model"`
+	Slots                 int     `json:"slots"`
+	KeepsRoom             bool    `json:"keeps_room"`
+	TokensPerMinute       float64 `json:"tokens_per_minute"`
+	InputTokensPerMinute  float64 `json:"input_tokens_per_minute"`
+	OutputTokensPerMinute float64 `json:"output_tokens_per_minute"`
+	RequestsPerMinute     float64 `json:"requests_per_minute"`
+	Running               int     `json:"running"`
+	Waiting               int     `json:"waiting"`
 }
 
 // QueuedCalls counts the present calls of a pool, or of one agent in it.
