@@ -225,7 +225,7 @@ def test_how_calls_went_is_fed_back_in_batches(upstream: FakeUpstream) -> None:
     reports = bodies[0]["reports"]
     assert isinstance(reports, list)
     by_agent = {one["agent"]: one for one in reports}
-    assert (by_agent["a"]["requests"], by_agent["a"]["errors"], by_agent["a"]["latency_ms_sum"]) == (2, 1, 750.0)
+    assert (by_agent["a"]["requests"], by_agent["a"]["errors"], by_agent["a"].get("latency_ms_sum")) == (2, 1, None)
     assert by_agent["b"]["window_seconds"] >= 1
 
 

@@ -669,7 +669,7 @@ class Core:
         """Feedback and observers for a call of a model that ended. A pool learns from the call's turn instead."""
         agent = call.agent or consumed_last.get()
         wanted = agent is not None and not pooled and not self.lacks("feedback")
-        if wanted and self.feedback.note(agent or "", call.seconds, error=call.error is not None, now=self.now()):
+        if wanted and self.feedback.note(agent or "", error=call.error is not None, now=self.now()):
             self.wake()
         if self.observers:
             self.observers.model_call(call)

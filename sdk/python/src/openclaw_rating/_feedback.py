@@ -19,18 +19,17 @@ MAX_WINDOW_SECONDS = 3600.0
 class _Sum:
     requests: int = 0
     errors: int = 0
-    latency_ms: float = 0.0
 
 
 class Feedback:
-    """The outcomes of one client."""
+    """The outcomes of one client. They have no durations, which follow the lengths of the answers."""
 
     def __init__(self) -> None:
         self._lock = threading.RLock()
         self._sums: dict[str, _Sum] = {}
         self._since = 0
 
-    def note(self, agent: str, seconds: float, *, error: bool, now: int) -> bool:
+    def note(self, agent: str, *, error: bool, now: int) -> bool:
         """Count one call. True when it is the first of a window."""
         with self._lock:
             first = not self._sums
@@ -41,7 +40,6 @@ class Feedback:
             entry = self._sums.setdefault(agent, _Sum())
             entry.requests += 1
             entry.errors += error
-            entry.latency_ms += seconds * 1000
             return first
 
     def due(self) -> int | None:
@@ -58,7 +56,6 @@ class Feedback:
                 "agent": agent,
                 "requests": one.requests,
                 "errors": one.errors,
-                "latency_ms_sum": round(one.latency_ms, 3),
                 "window_seconds": round(window, 3),
             }
             for agent, one in sums.items()
