@@ -16,6 +16,9 @@ import (
 // priced the hold, which would otherwise cost all of its bound.
 func (s *Service) priceSettlement(st *hold.Settlement) error {
 	if st.Usage != nil {
+		if err := s.recognizeRepetition(st); err != nil || st.Restated {
+			return err
+		}
 		return s.priceUsage(st)
 	}
 	if !st.ID.Has(hold.Priced) || !st.Final || st.MoneyGiven {
@@ -42,20 +45,44 @@ func (s *Service) priceSettlement(st *hold.Settlement) error {
 	return nil
 }
 
+// recognizeRepetition sets st.Restated before the present prices can make the usage look different.
+func (s *Service) recognizeRepetition(st *hold.Settlement) error {
+	h, err := s.replica.Holds.Get(s.Now(), st.Tenant, st.ID)
+	if err != nil || h.State != hold.Settled {
+		return nil // the settlement reports a missing hold
+	}
+	if _, err := s.applyFacts(st); err != nil {
+		return err
+	}
+	e := *st.Usage
+	e.EventID = cmp.Or(e.EventID, st.ID.String())
+	st.Restated, err = s.replica.Billing.Restates(st.Tenant, &e, st.Names)
+	return err
+}
+
+// applyFacts completes the usage of a settlement with all that does not depend on prices.
+func (s *Service) applyFacts(st *hold.Settlement) (catalog.Facts, error) {
+	st.Names.Requested = cmp.Or(st.Names.Requested, st.Usage.Model)
+	if st.Names.Host == rating.SelfHosted && s.isFreeOnOwnServer(st.Tenant, st.Names) {
+		st.Names.Provider = rating.FreeProvider
+	}
+	facts := catalog.IncludedFacts.Of(st.Names.Server(), st.Names.Requested)
+	if err := applyProviderUsage(st, &facts); err != nil {
+		return facts, err
+	}
+	modelcall.CountUnits(&st.Usage.Usage, &facts)
+	return facts, nil
+}
+
 // priceUsage applies the facts about the model to the usage of a settlement, and chooses the name under which to bill it.
 // Repeating it changes nothing.
 func (s *Service) priceUsage(st *hold.Settlement) error {
 	e := st.Usage
-	st.Names.Requested = cmp.Or(st.Names.Requested, e.Model)
-	if st.Names.Host == rating.SelfHosted && s.isFreeOnOwnServer(st.Tenant, st.Names) {
-		st.Names.Provider = rating.FreeProvider
-	}
-	free := st.Names.Provider == rating.FreeProvider
-	facts := catalog.IncludedFacts.Of(st.Names.Server(), st.Names.Requested)
-	if err := applyProviderUsage(st, &facts); err != nil {
+	facts, err := s.applyFacts(st)
+	if err != nil {
 		return err
 	}
-	modelcall.CountUnits(&e.Usage, &facts)
+	free := st.Names.Provider == rating.FreeProvider
 	t, err := s.tariffOfUsage(st)
 	if err != nil {
 		return err

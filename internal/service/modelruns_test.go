@@ -2,9 +2,11 @@ package service
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
@@ -116,4 +118,30 @@ func TestOnlyAssumeAdmitsAnUnknownRoute(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestARepeatedSettlementSurvivesANewPrice(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCapped(t, strictBudget("500", assume))
+		for _, model := range []string{"claude-opus-9-1", "claude-haiku-4-5"} {
+			d := c.hold(client.HoldRequest{Call: &client.ModelCall{Model: model, InputTokens: 1000, MaxOutputTokens: 100}})
+			settle := func(model string, input, output uint64) (client.Settled, error) {
+				usage := rating.Usage{InputTokens: input, OutputTokens: output, Classes: rating.Classes{CacheWriteTokens: 100}}
+				return c.cl.Holds.SettleWith(t.Context(), d.ID, client.Settlement{Usage: &client.HoldUsage{Model: model, Usage: usage}})
+			}
+			first := must(settle(model, 900, 70))
+			<-time.After(time.Second)
+			must(c.cl.Prices.Put(t.Context(), client.Price{Model: model, Currency: "USD", InputPerMillion: 7 * rating.Unit}))
+			<-time.After(time.Second)
+			if again := must(settle(model, 900, 70)); !again.Repeated || *again.Usage.Total != *first.Usage.Total {
+				t.Errorf("%s: the repetition gives %+v", model, again)
+			}
+			_, otherTokens := settle(model, 901, 69)
+			_, otherModel := settle("gpt-4o", 900, 70)
+			if !errors.Is(otherTokens, client.ErrConflict) || !errors.Is(otherModel, client.ErrConflict) {
+				t.Errorf("%s: other usage gives %v and %v", model, otherTokens, otherModel)
+			}
+		}
+	})
 }

@@ -46,6 +46,8 @@ type Settlement struct {
 	// ProviderUsage is the JSON of the usage in the answer, or nil. PartialUsage reports that it lacks a part of the output.
 	ProviderUsage []byte
 	PartialUsage  bool
+	// Restated is set if Usage is known to repeat what was billed. It then needs no price.
+	Restated bool
 }
 
 // ProviderOf returns the provider whose prices apply to a call.

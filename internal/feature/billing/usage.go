@@ -74,6 +74,9 @@ type Prepared struct {
 	before rating.Usage // of the month: the position of the event in the tiers of its price
 	lookup claim.Lookup
 	life   time.Duration // of its claims
+
+	// Restated is set by a caller for whom Restates was true.
+	Restated bool
 }
 
 // Prepare reads what Record needs of an event, and checks its age.
@@ -205,7 +208,9 @@ func (b *Ledger) repeat(
 	if err != nil {
 		return out, err
 	}
-	same := func(parts []rating.Part) bool { return sameParts(first, claimed, parts, e.OccurredAt != 0) }
+	same := func(parts []rating.Part) bool {
+		return p.Restated || sameParts(first, claimed, parts, e.OccurredAt != 0)
+	}
 	// It may have been billed before there were prices for its classes, or for its model.
 	if !same(parts) && !same(noPrices.Split(&p.event)) && !same(b.splitOtherwise(tenant, e, p)) {
 		return out, ErrEventConflict

@@ -252,6 +252,7 @@ func (b *Holds) usageOfHold(now crdt.Instant, s *hold.Settlement) (e rating.Even
 		e.EventID = s.ID.String()
 	}
 	p, err = b.ledger.Prepare(now, s.Tenant, &e)
+	p.Restated = s.Restated
 	return e, p, err
 }
 
