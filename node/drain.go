@@ -13,12 +13,12 @@ import (
 // announceStop reports that the node is not ready, and serves on while load balancers notice that.
 // It returns how long it has waited.
 func (n *Node) announceStop(ctx context.Context) (notice time.Duration) {
+	if n.sidecar != nil {
+		n.sidecar.AnnounceStop()
+	}
 	n.health.Advance(health.Draining)
 	if n.edge == nil {
 		n.membership.Announce(n.health.Phase)
-	}
-	if n.sidecar != nil {
-		n.sidecar.AnnounceStop()
 	}
 	if n.edge != nil || len(n.membership.Alive()) > 0 || len(n.home.Contacts(n.now())) > 0 {
 		notice = n.options.tuning.drainNotice
@@ -27,8 +27,9 @@ func (n *Node) announceStop(ctx context.Context) (notice time.Duration) {
 	return notice
 }
 
-// awaitModelCalls lets the open calls of the sidecar end. The node still replicates and transfers
-// rights meanwhile. A failed node does not wait, because it could not record the calls.
+// awaitModelCalls serves the calls that load balancers still send, and lets the open ones end. The
+// node still replicates and transfers rights meanwhile.
+// A failed node does not wait, because it could not record the calls.
 func (n *Node) awaitModelCalls(ctx context.Context) {
 	patience := n.options.Gateways.Sidecar.DrainTimeout
 	if n.sidecar == nil || patience == 0 {
@@ -37,6 +38,11 @@ func (n *Node) awaitModelCalls(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	defer context.AfterFunc(n.group.Context(), cancel)()
+	if !n.interrupted.Load() && n.hasAlternative() {
+		notice := n.options.Gateways.Sidecar.notice()
+		n.log.Info("serving model calls until load balancers have noticed the stop", "at_least", notice.least.String())
+		notice.await(ctx, n.sidecar.LateCalls, n.hasAlternative)
+	}
 	n.log.Info("waiting for open model calls, if any", "at_most", patience.String())
 	n.sidecar.Drain(ctx)
 }

@@ -73,6 +73,7 @@ func runOnce(ctx context.Context, o Options) error {
 		defer closed()
 	}
 	<-n.Done()
+	n.interrupted.Store(errors.Is(context.Cause(ctx), ErrInterrupted))
 	return n.Close(context.WithoutCancel(ctx))
 }
 
@@ -144,9 +145,10 @@ type Node struct {
 	home *home     // of a full node
 	edge *edgeRole // of an edge node, which has no store, no gossip and no peers
 
-	done     chan struct{}
-	doneOnce sync.Once
-	unhook   func() bool // detaches the node from the context of Open
+	done        chan struct{}
+	doneOnce    sync.Once
+	interrupted atomic.Bool // see ErrInterrupted
+	unhook      func() bool // detaches the node from the context of Open
 
 	cleanups  cleanups
 	leaving   atomic.Bool // permanently: another node must store all rows of this one first

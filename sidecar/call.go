@@ -89,6 +89,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	defer s.calls.RUnlock()
 	if s.announced.Load() {
+		s.lateCalls.Add(1)
 		w.Header().Set("Connection", "close")
 	}
 	c := &call{server: s, writer: patientWriter{w, http.NewResponseController(w), s.opts.Listener.Patience.Answer}}

@@ -72,6 +72,7 @@ type Server struct {
 	pooled    pooledKinds
 	turns     sync.WaitGroup
 	announced atomic.Bool
+	lateCalls atomic.Uint64
 	stopping  atomic.Bool
 
 	// closing ends when Stop no longer waits for answers, and with it the calls that go on without their programs.
@@ -132,6 +133,9 @@ func Serve(l net.Listener, o Options) (*Server, error) {
 // AnnounceStop makes each client open a new connection after its next call, which a load balancer
 // then gives to another node.
 func (s *Server) AnnounceStop() { s.announced.Store(true) }
+
+// LateCalls counts the requests since AnnounceStop.
+func (s *Server) LateCalls() uint64 { return s.lateCalls.Load() }
 
 // Drain closes the listener, and returns when the open calls or ctx have ended. It cuts off no call.
 func (s *Server) Drain(ctx context.Context) { _ = s.http.Drain(ctx) } // Stop reports what remains

@@ -203,16 +203,21 @@ const repeatedSignal = 500 * time.Millisecond
 // stopSignals returns a context that ends with the first SIGTERM or SIGINT, and a channel that
 // is closed with the second.
 func stopSignals() (ctx context.Context, now <-chan struct{}, stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)
 	twice := make(chan struct{})
 	signal.Notify(signals, syscall.SIGTERM, os.Interrupt)
 	go func() {
-		if _, ok := <-signals; !ok {
+		received, ok := <-signals
+		if !ok {
 			return
 		}
 		first := time.Now()
-		cancel()
+		if received == os.Interrupt {
+			cancel(node.ErrInterrupted)
+		} else {
+			cancel(nil)
+		}
 		for range signals {
 			if time.Since(first) >= repeatedSignal {
 				close(twice)
@@ -223,7 +228,7 @@ func stopSignals() (ctx context.Context, now <-chan struct{}, stop func()) {
 	return ctx, twice, func() {
 		signal.Stop(signals)
 		close(signals)
-		cancel()
+		cancel(nil)
 	}
 }
 
