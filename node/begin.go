@@ -318,7 +318,7 @@ func (n *Node) startClusterLoops() {
 
 func (n *Node) stopLoops(ctx context.Context) error {
 	n.stopDeciding(ctx)
-	n.leaveRoster(ctx)
+	n.leaveRoster(ctx, false)
 	n.membership.Interrupt()
 	_ = n.group.Stop() // what a task failed with is reported by end, once
 	return nil

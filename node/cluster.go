@@ -37,7 +37,7 @@ func (p *public) Leave(ctx context.Context) error {
 	if err := p.n.started(); err != nil {
 		return err
 	}
-	p.n.leaveRoster(ctx)
+	p.n.leaveRoster(ctx, true)
 	p.n.handOverRights(true)
 	wait, err := p.n.replica.Peers.Leave(p.n.now())
 	if err := p.Durably(ctx, wait, err); err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -85,14 +86,29 @@ func (n *Node) reportRights(before map[uint64]int64) (stopped map[uint64]int64) 
 			lost = fmt.Sprintf("forgotten nodes had %.0f %% of the running strict budgets, and what they had not spent is "+
 				"unusable until each period ends; 'clawd members forget NAME --accept-risk' divides the rest again", 100*part)
 		}
+		lost = cmp.Or(lost, n.describeGathering(now))
 	}
 	if len(names) > 0 {
-		unusable = "stopped members keep their part of strict refilling limits, concurrency and later periods: " +
+		unusable = "stopped members keep their part of the strict limits: " +
 			strings.Join(names, ", ") + "; start them again, or remove them with 'clawd members forget'"
 	}
 	n.health.Degrade(health.ReasonRights, unusable)
 	n.health.Note(health.ReasonRights, lost)
 	return stopped
+}
+
+// describeGathering warns if the loss of one member would make most of the budgets unusable.
+func (n *Node) describeGathering(now crdt.Instant) string {
+	id, part := n.replica.Buckets.Shares().Largest(now.Wall)
+	if part < 0.51 || n.health.Phase() != health.Ready {
+		return ""
+	}
+	name := n.Name()
+	if crdt.NodeID(id) != n.id.node {
+		name = n.memberName(crdt.NodeID(id))
+	}
+	return fmt.Sprintf("%s has %.0f %% of the running strict budgets, which the others cannot spend while it is down; "+
+		"it shares them when all members run this release and are ready", name, 100*part)
 }
 
 func (n *Node) memberName(id crdt.NodeID) string {
@@ -152,13 +168,38 @@ func (n *Node) awaitRights(ctx context.Context) {
 }
 
 // leaveRoster gives this node's part of refilling limits, of concurrency and of later periods to the others. The loops must still run.
-func (n *Node) leaveRoster(ctx context.Context) {
-	if n.started() != nil || n.group.Err() != nil || n.store.Full() || !n.replica.Rights.Leave(n.now()) {
+func (n *Node) leaveRoster(ctx context.Context, permanent bool) {
+	if n.started() != nil || n.group.Err() != nil || n.store.Full() {
+		return
+	}
+	// A roster that a silent member cannot agree on would leave this node's part to nobody.
+	if !n.chooseHeirs(ctx) || !n.replica.Rights.Leave(n.now(), permanent) {
 		return
 	}
 	if !n.tickRightsWhile(ctx, min(rosterPatience, n.options.DrainTimeout/3), n.replica.Rights.Leaving) {
 		n.log.Warn("the members have not agreed in time on strict limits without this node: it may keep its part until it returns")
 	}
+}
+
+// chooseHeirs excludes the members that stop, too, or are silent although gossip still lists them.
+// It reports whether all members with a part have answered.
+func (n *Node) chooseHeirs(ctx context.Context) bool {
+	if n.replica.Buckets.Shares().Nodes() == 0 {
+		return true // there are no strict limits
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.options.DrainTimeout/5)
+	defer cancel()
+	silent := n.service.Conditions.RollCall(ctx)
+	var lasting []uint64
+	for _, m := range n.membership.Alive() {
+		if m.Phase != health.Draining.String() && !slices.Contains(silent, uint64(m.Node)) {
+			lasting = append(lasting, uint64(m.Node))
+		}
+	}
+	n.replica.Rights.SetLasting(n.now(), lasting)
+	// A member that has just stopped is silent, too, but has left the roster.
+	others := n.replica.Buckets.Shares().Others()
+	return !slices.ContainsFunc(silent, func(id uint64) bool { return slices.Contains(others, id) })
 }
 
 // tickRightsWhile runs the protocol of the strict limits without pauses while waits is true, and reports whether that ended in time.

@@ -56,6 +56,6 @@ func (n *Node) fetchesOf(members []decider.Member) map[decider.Member]*sharedWor
 }
 
 func (n *Node) fetchFrom(ctx context.Context, m decider.Member) bool {
-	a, err := n.askBriefly(ctx, &Question{To: m, Probe: true, Greeting: decider.Greeting{Renewal: true}})
+	a, err := n.askPosition(ctx, m)
 	return err == nil && a.Phase != decider.Starting && n.Store.Reach(ctx, m, a.Position)
 }

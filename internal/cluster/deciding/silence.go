@@ -2,6 +2,7 @@ package deciding
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/decider"
@@ -61,4 +62,26 @@ func (n *Node) endProbes(m decider.Member, answered bool) bool {
 	}
 	delete(n.probed, m)
 	return true
+}
+
+// RollCall asks all live members, and returns the nodes that do not answer before ctx ends.
+func (n *Node) RollCall(ctx context.Context) (silent []uint64) {
+	members, _ := n.Cluster.Peers()
+	errs := make([]error, len(members))
+	var calls sync.WaitGroup
+	for i, m := range members {
+		calls.Go(func() { _, errs[i] = n.askPosition(ctx, m) })
+	}
+	calls.Wait()
+	for i, m := range members {
+		if errs[i] != nil {
+			silent = append(silent, m.Node)
+		}
+	}
+	return silent
+}
+
+// askPosition is a probe that does not wait for the member's disk.
+func (n *Node) askPosition(ctx context.Context, m decider.Member) (Answer, error) {
+	return n.askBriefly(ctx, &Question{To: m, Probe: true, Greeting: decider.Greeting{Renewal: true}})
 }

@@ -60,7 +60,7 @@ func TestTheRestOfAHoldReturnsOnceAfterItsNodeHasStopped(t *testing.T) {
 		"the opener stays away": func(*strictWorld) {},
 		"the opener returns":    func(w *strictWorld) { w.restart(w.Nodes[0]) },
 		"the heir restarts":     func(w *strictWorld) { w.restart(w.Nodes[1]) },
-		"the heir stops, too":   func(w *strictWorld) { w.stopInOrder(w.Nodes[1]) },
+		"the heir stops, too":   func(w *strictWorld) { w.leaveForGood(w.Nodes[1]) },
 		"the hold returns to its opener": func(w *strictWorld) {
 			w.restart(w.Nodes[0])
 			w.stopInOrder(w.Nodes[1])

@@ -29,7 +29,7 @@ func (w *strictWorld) scaleIn(hosts ...*Host) {
 	w.T.Helper()
 	w.tickRights()
 	for _, h := range hosts {
-		if !h.Rights.Leave(w.Now) {
+		if !h.Rights.Leave(w.Now, true) {
 			w.T.Fatalf("node %d cannot leave the roster", h.ID)
 		}
 	}
@@ -39,7 +39,7 @@ func (w *strictWorld) scaleIn(hosts ...*Host) {
 		if h.Rights.Leaving() {
 			w.T.Fatalf("node %d still waits for a roster", h.ID)
 		}
-		w.stopInOrder(h)
+		w.stop(h, len(hosts) > 1)
 	}
 }
 

@@ -1,6 +1,7 @@
 package bucket_test
 
 import (
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -12,9 +13,14 @@ import (
 )
 
 // stopInOrder ends a process as SIGTERM does, and lets the others follow.
-func (w *strictWorld) stopInOrder(h *Host) {
+func (w *strictWorld) stopInOrder(h *Host) { w.stop(h, false) }
+
+// leaveForGood is stopInOrder for clawd members leave, which also hands over to the last node.
+func (w *strictWorld) leaveForGood(h *Host) { w.stop(h, true) }
+
+func (w *strictWorld) stop(h *Host, permanent bool) {
 	w.T.Helper()
-	if _, err := h.Rights.Stop(w.Now, false); err != nil {
+	if _, err := h.Rights.Stop(w.Now, permanent); err != nil {
 		w.T.Fatal(err)
 	}
 	w.tickRights()
@@ -53,7 +59,7 @@ func TestStoppedNodesHandOverTheirBudgets(t *testing.T) {
 	w.tickRights()
 	w.tokens(w.Nodes[0], "used", 40)
 	w.stopInOrder(w.Nodes[0])
-	w.stopInOrder(w.Nodes[1])
+	w.leaveForGood(w.Nodes[1])
 	for agent, want := range map[string]int{"used": 50, "new": 90} {
 		if got := w.admitAll(w.Nodes[2], agent); got != want {
 			t.Errorf("the last node admits %d tokens of agent %s, expected %d", got, agent, want)
@@ -63,6 +69,22 @@ func TestStoppedNodesHandOverTheirBudgets(t *testing.T) {
 	w.cut[w.Nodes[0].ID] = true
 	if got := w.admitAll(w.Nodes[0], "used") + w.admitAll(w.Nodes[0], "new"); got != 0 {
 		t.Errorf("a node that returns admits %d tokens that it had handed over", got)
+	}
+}
+
+func TestTheLastOfThreeNodesInheritsOnlyAfterTheClusterHasShrunk(t *testing.T) {
+	for pause, want := range map[time.Duration]int{time.Minute: 45, 61 * time.Minute: 90} {
+		w := newStrictWorld(t, 3, daily(90))
+		w.scaleIn(w.Nodes[0])
+		w.Pass(pause)
+		w.tickRights()
+		w.stopInOrder(w.Nodes[1])
+		if got := w.admitAll(w.Nodes[2], "a"); got != want {
+			t.Errorf("with %v between the stops, the last node admits %d tokens, expected %d", pause, got, want)
+		}
+		if _, part := w.Nodes[2].Buckets.Shares().Largest(w.Now.Wall); math.Round(90*part) != float64(want) {
+			t.Errorf("with %v between the stops, the status would report the part %v", pause, part)
+		}
 	}
 }
 

@@ -1,9 +1,14 @@
 package rights
 
-import "slices"
+import (
+	"cmp"
+	"math"
+	"slices"
+)
 
-// Wills make parts unequal: after a rolling restart, one node would have most of the running budgets and another one none. So a node
-// that runs gives inherited seats to a member that has less. A gift is a [Will] for some seats, and its heir treats it like any other.
+// Wills make parts unequal: after a rolling restart, one node would have most of the running budgets and another one none. A new node
+// has none either. So a node that runs gives seats to a member that has less.
+// A gift is a [Will] for some seats, and its heir treats it like any other.
 
 // giftBit distinguishes the ID of a gift from the terms of its node. A gift ends no term, so that its node stays an heir for others.
 const giftBit = 1 << 62
@@ -23,20 +28,37 @@ func (s Seats) Cover(start int64) bool {
 	return slices.ContainsFunc(s, func(seat Seat) bool { return seat.covers(start) })
 }
 
-// surplus divides the inherited seats of a node into those that would make its part and that of another node more equal, and the
-// rest. Each such move reduces the difference, so gifts end.
-func surplus(giver, taker *Statement) (given, kept Seats) {
-	const rounding = 1e-9
-	givers, takers := giver.allSeats(), taker.allSeats()
-	for _, seat := range giver.Seats {
-		difference := givers.share(seat.From) - takers.share(seat.From) - 2*given.share(seat.From)
-		if difference > 1/float64(seat.Of)+rounding {
-			given = append(given, seat)
-		} else {
-			kept = append(kept, seat)
+// surplus divides the seats that a node can give into those that are due to another node, and the rest.
+func (r *Rosters) surplus(giver, taker *Statement) (given, kept Seats) {
+	s := spread{
+		giver: giver.allSeats(), taker: taker.allSeats(), movable: giver.Seats,
+		nodes: len(r.newest().Nodes), maySplit: func(Seat) bool { return false },
+	}
+	if giver.Revision >= revisionOfSplits && len(giver.Rosters) > 0 {
+		s.movable = slices.Concat(giver.rosterSeats().between(math.MinInt64, giver.lastFrom()), giver.Seats)
+		s.maySplit = r.isNeeded(giver.Horizon)
+	}
+	return s.divide()
+}
+
+// isNeeded returns a test for the seats in which a running period may begin.
+func (r *Rosters) isNeeded(horizon int64) func(Seat) bool {
+	starts := r.starts()
+	return func(s Seat) bool { return s.need(starts, horizon) > 0 }
+}
+
+func (s *Statement) lastFrom() int64 { return s.Rosters[len(s.Rosters)-1].From }
+
+// keepOnly replaces the node's seats, and the parts that its rosters give it before an instant.
+func (r *Rosters) keepOnly(seats Seats, until int64) {
+	for i := range r.own.Rosters {
+		if x := &r.own.Rosters[i]; x.From < until {
+			x.Began = cmp.Or(x.Began, x.From)
+			x.From = until
 		}
 	}
-	return given, kept
+	r.own.Seats = r.bounded(seats)
+	r.changed()
 }
 
 // exchangesGifts reports whether a node runs, knows gifts, and has its part in the newest roster.
@@ -51,36 +73,61 @@ func (r *Rosters) exchangesGifts(s *Statement) bool {
 // Gift returns the seats that this node should give away, and changes nothing. It passes over the nodes that expect a will, whose
 // statements do not show their parts yet.
 func (r *Rosters) Gift(wall int64, expectsWill func(node uint64) bool) (w Will, due bool) {
-	if len(r.own.Seats) == 0 || !r.exchangesGifts(&r.own) {
+	if r.own.Revision < revisionOfSplits || !r.exchangesGifts(&r.own) {
 		return w, false
 	}
 	heirs := slices.DeleteFunc(r.eligibleHeirs(wall, r.reachable), func(s *Statement) bool { return !r.exchangesGifts(s) })
 	for i, taker := range heirs {
-		given, _ := surplus(&r.own, taker)
+		given, _ := r.surplus(&r.own, taker)
 		if len(given) == 0 || expectsWill(taker.Node) {
 			continue
 		}
-		w = Will{WillID: WillID{r.own.Node, giftBit | r.own.Epoch}, Seats: given, Division: r.own.Division}
-		for _, seat := range given {
-			w.Until = max(w.Until, seat.Until)
-		}
-		w.Heirs = termsOf(slices.Concat(heirs[i:], heirs[:i], []*Statement{&r.own}))
-		w.Heirs = append(w.Heirs, Heir{r.own.Node, r.own.Term + 1})
-		return w, true
+		return r.giftOf(given, termsOf(slices.Concat(heirs[i:], heirs[:i], []*Statement{&r.own}))), true
 	}
 	return w, false
 }
 
+func (r *Rosters) giftOf(seats Seats, heirs []Heir) Will {
+	w := Will{WillID: WillID{r.own.Node, giftBit | r.own.Epoch}, Seats: seats, Division: r.own.Division}
+	for _, seat := range seats {
+		w.Until = max(w.Until, seat.Until)
+	}
+	w.Heirs = append(heirs, Heir{r.own.Node, r.own.Term + 1})
+	return w
+}
+
 // Give gives up the seats of a result of Gift. The statement, the gift and the reduced stocks must reach the disk together.
 func (r *Rosters) Give(w *Will) {
-	_, r.own.Seats = surplus(&r.own, r.statement(w.Heirs[0].Node))
-	r.changed()
+	_, kept := r.surplus(&r.own, r.statement(w.Heirs[0].Node))
+	r.keepOnly(kept, r.own.lastFrom())
+}
+
+// GiveToSecondHeir is Gift and Give for a part of a will, if only two nodes stay. The first heir
+// would otherwise have most of the budgets, and might stop before it has passed any on.
+func (r *Rosters) GiveToSecondHeir(w *Will) (gift Will, due bool) {
+	hasTwoHeirs := len(w.Heirs) == 3 && w.Heirs[2].Node == r.own.Node
+	if !hasTwoHeirs || !r.PassesHolds(w) {
+		return gift, false
+	}
+	first, second := w.Heirs[0], w.Heirs[1]
+	s := spread{
+		giver: slices.Concat(r.statement(first.Node).allSeats(), w.Seats), taker: r.statement(second.Node).allSeats(),
+		movable: w.Seats, nodes: 2, maySplit: r.isNeeded(r.own.Horizon),
+	}
+	given, kept := s.divide()
+	if len(given) == 0 {
+		return gift, false
+	}
+	gift = r.giftOf(given, []Heir{second, first})
+	r.keepOnly(slices.Concat(kept, r.own.Seats.between(w.Until, math.MaxInt64)), w.Until)
+	w.Seats = r.own.Seats.between(math.MinInt64, w.Until)
+	return gift, true
 }
 
 // ExpectsGift reports whether another node is about to give seats to this one.
 func (r *Rosters) ExpectsGift() bool {
 	return r.exchangesGifts(&r.own) && slices.ContainsFunc(r.peers, func(s Statement) bool {
-		given, _ := surplus(&s, &r.own)
+		given, _ := r.surplus(&s, &r.own)
 		return len(given) > 0 && r.exchangesGifts(&s)
 	})
 }

@@ -3,6 +3,7 @@ package rights
 import (
 	"math"
 	"slices"
+	"time"
 )
 
 // A node that stops in order cannot know whether it returns, so it first leaves the roster:
@@ -16,6 +17,43 @@ func (r *Rosters) SetReachable(nodes []uint64) { r.reachable = nodes }
 
 func (r *Rosters) reaches(node uint64) bool {
 	return r.reachable == nil || slices.Contains(r.reachable, node)
+}
+
+// SetLasting sets the other members that have just answered, and have not begun to stop.
+func (r *Rosters) SetLasting(nodes []uint64) { r.lasting = append([]uint64{}, nodes...) }
+
+func (r *Rosters) stays(s *Statement) bool {
+	lasts := r.lasting == nil || slices.Contains(r.lasting, s.Node)
+	return lasts && !s.Stopped && s.Leaving == 0 && !slices.Contains(r.gone, s.Node)
+}
+
+// shrinkingTime is how long a cluster has run with fewer nodes before that counts as its size.
+const shrinkingTime = int64(time.Hour)
+
+// WouldGather reports whether a node that may return should keep its rights, because no other node
+// stays, or only one of three or more. That node probably stops next, and may be the one that does
+// not start again.
+func (r *Rosters) WouldGather(reachable []uint64) bool {
+	staying := 0
+	for i := range r.peers {
+		if s := &r.peers[i]; r.stays(s) && slices.Contains(reachable, s.Node) {
+			staying++
+		}
+	}
+	return staying == 0 || (staying == 1 && r.recentSize() > 2)
+}
+
+func (r *Rosters) recentSize() (size int) {
+	var age int64
+	for _, x := range slices.Backward(r.own.Rosters) {
+		members := slices.DeleteFunc(slices.Clone(x.Nodes), func(id uint64) bool { return slices.Contains(r.gone, id) })
+		size = max(size, len(members))
+		age += x.Age
+		if age >= shrinkingTime {
+			break
+		}
+	}
+	return size
 }
 
 // Leave asks for a roster without this node, and reports whether the others can agree on one.

@@ -15,6 +15,8 @@ type Roster struct {
 	Nodes   []uint64 `json:"nodes"` // ascending
 	// From is the earliest start, in unix ms, of the periods whose budgets are divided by this roster.
 	From int64 `json:"from,omitempty"`
+	// Began is the original From, if the node that publishes the roster has raised it for a gift.
+	Began int64 `json:"began,omitempty"`
 	// First is set if the creator knew of no earlier roster.
 	First bool `json:"first,omitempty"`
 	// Division counts how often the running periods were divided again; see [Rosters.Redivide]. Anew is set if this roster does so.

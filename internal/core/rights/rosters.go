@@ -99,6 +99,7 @@ type Rosters struct {
 	closed  bool
 
 	reachable   []uint64          // nil = all members
+	lasting     []uint64          // nil = all members; see SetLasting
 	runs        map[uint64]uint64 // the present processes of the nodes, this one included
 	frozen      bool
 	movesTokens bool

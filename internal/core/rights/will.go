@@ -80,15 +80,20 @@ func (r *Rosters) bounded(s Seats) Seats {
 			joined = append(joined, seat)
 		}
 	}
-	var starts []int64
-	for of := range r.statements {
-		starts = append(starts, of.Starts...)
-	}
-	slices.Sort(starts)
+	starts := r.starts()
 	slices.SortStableFunc(joined, func(a, b Seat) int {
 		return cmp.Or(cmp.Compare(b.need(starts, r.own.Horizon), a.need(starts, r.own.Horizon)), cmp.Compare(b.Until-b.From, a.Until-a.From))
 	})
 	return joined[:min(len(joined), maxSeats)]
+}
+
+// starts returns the Starts of all nodes, ascending.
+func (r *Rosters) starts() (starts []int64) {
+	for of := range r.statements {
+		starts = append(starts, of.Starts...)
+	}
+	slices.Sort(starts)
+	return starts
 }
 
 const dayMS = int64(24 * time.Hour / time.Millisecond)
@@ -185,11 +190,11 @@ func (s *Shares) Holders(start int64) (members, lost []uint64) {
 	return members, lost
 }
 
-// Stopped returns the members that have stopped in order, but could not leave the roster. They keep their part of refilling limits, of
-// concurrency and of later periods.
+// Stopped returns the members that have stopped in order, but have kept their part of refilling limits, of
+// concurrency and of later periods, or of the running budgets.
 func (s *Shares) Stopped() (nodes []uint64) {
 	for _, h := range s.holders {
-		if h.stopped && !h.outside && !h.gone {
+		if hasPart := !h.outside || h.seats.Cover(0); h.stopped && hasPart && !h.gone {
 			nodes = append(nodes, h.node)
 		}
 	}
@@ -209,6 +214,22 @@ func (s *Shares) Lost(wall int64) float64 {
 // Running returns another node's part of the running budgets, from 0 to 1.
 func (s *Shares) Running(wall int64, node uint64) float64 {
 	return s.running(wall, func(h *holder) bool { return h.node == node })
+}
+
+// Largest returns the member with the largest part of the running budgets, and that part. The part
+// is 0 if no second member could share it.
+func (s *Shares) Largest(wall int64) (node uint64, part float64) {
+	if !slices.ContainsFunc(s.holders, func(h holder) bool { return !h.gone && !(h.stopped && h.outside) }) {
+		return 0, 0
+	}
+	own := Statement{Node: s.self, Rosters: s.rosters, Seats: s.seats}
+	all := Shares{endless: s.endless, holders: append([]holder{{node: s.self, seats: own.allSeats()}}, s.holders...)}
+	for _, h := range all.holders {
+		if has := all.Running(wall, h.node); !h.gone && has > part {
+			node, part = h.node, has
+		}
+	}
+	return node, part
 }
 
 // running returns the largest part that some nodes have of a period that begins now, of this month, or of a budget without periods.
@@ -291,8 +312,10 @@ type Acceptance struct {
 // maxAccepted bounds the size of a statement.
 const maxAccepted = 64
 
-// revisionOfGifts is the revision from which a node inherits open holds and makes gifts.
-const revisionOfGifts = 1
+const (
+	revisionOfGifts  = 1 // the node inherits open holds, and gives inherited seats away
+	revisionOfSplits = 2 // it also gives the seats of earlier rosters, and pieces of seats
+)
 
 // SetRuns sets the present process of each node, as far as it is known.
 func (r *Rosters) SetRuns(runs map[uint64]uint64) { r.runs = runs }
@@ -308,8 +331,8 @@ func (r *Rosters) Serve() {
 	if r.closed || r.stopping || !r.Known() {
 		return
 	}
-	if r.own.Revision != revisionOfGifts || r.own.Run != r.runs[r.own.Node] {
-		r.own.Revision = revisionOfGifts
+	if r.own.Revision != revisionOfSplits || r.own.Run != r.runs[r.own.Node] {
+		r.own.Revision = revisionOfSplits
 		r.own.Run = r.runs[r.own.Node]
 		r.changed()
 	}
@@ -341,7 +364,7 @@ func (r *Rosters) Stop() {
 // Will returns what this node can hand to one of the reachable nodes, and changes nothing. permanent is for a node that leaves the
 // cluster. Any other node may return, so it is its own last heir.
 func (r *Rosters) Will(wall int64, reachable []uint64, permanent bool) (w Will, ok bool) {
-	if !r.mayMakeWill() {
+	if !r.mayMakeWill() || (!permanent && r.WouldGather(reachable)) {
 		return w, false
 	}
 	heirs, until := r.extentOfWill(r.eligibleHeirs(wall, reachable), permanent)
@@ -373,9 +396,8 @@ func (r *Rosters) mayMakeWill() bool {
 func (r *Rosters) eligibleHeirs(wall int64, reachable []uint64) (heirs []*Statement) {
 	for i := range r.peers {
 		s := &r.peers[i]
-		stays := !s.Stopped && s.Leaving == 0 && !slices.Contains(r.gone, s.Node)
 		usesBudgets := s.Term != 0 && s.Horizon > 0 && r.hasRights(s)
-		if stays && usesBudgets && slices.Contains(reachable, s.Node) {
+		if r.stays(s) && usesBudgets && slices.Contains(reachable, s.Node) {
 			heirs = append(heirs, s)
 		}
 	}
@@ -486,8 +508,9 @@ func (r *Rosters) Void(w *Will) bool { return w.Division < r.own.Division }
 // Inheritance returns the seats of a will that no later roster has ended.
 func (r *Rosters) Inheritance(w *Will) Seats {
 	seats := w.Seats
-	for i := range r.own.Rosters {
-		seats = seats.endedBy(&r.own.Rosters[i])
+	for _, x := range r.own.Rosters {
+		x.From = cmp.Or(x.Began, x.From)
+		seats = seats.endedBy(&x)
 	}
 	return seats
 }

@@ -25,7 +25,7 @@ func rightsKey(name string) crdt.RegisterKey {
 }
 
 // budgetHorizon is how far ahead a node states that it uses budgets. A new member has a part of the
-// periods that begin after that; until then, it asks the others.
+// periods that begin after that; of earlier ones, it gets gifts.
 const budgetHorizon = 2 * time.Hour
 
 // Rights divides the strict limits with the other nodes; see package rights.

@@ -106,13 +106,16 @@ func (rk *Rights) deductShortfalls(tx commit.Tx, h *rights.Handover) error {
 
 // Leave prepares Stop: it asks the others for a roster without this node, and reports whether they can agree on one. The caller then
 // lets the node run for as long as Leaving is true.
-func (rk *Rights) Leave(now crdt.Instant) bool {
+func (rk *Rights) Leave(now crdt.Instant, permanent bool) bool {
 	m := rk.peers.RefillMembers(now)
 	tx := rk.node.Begin(now)
 	defer tx.End()
 	defer rk.signalRights()
 	rk.rosters.Decline()
 	rk.followMembers(tx, &m)
+	if !permanent && rk.rosters.WouldGather(m.Ready) {
+		return false
+	}
 	leases := 0
 	for _, o := range rk.holds.occupiedPlaces(tx) {
 		leases += len(o.Leases)

@@ -67,7 +67,13 @@ func (rk *Rights) Decline(now crdt.Instant) {
 	rk.rosters.Decline()
 }
 
-// Stop ends the use of strict budgets in this process, and hands them and the open holds to another node if one is in reach. It also
+// SetLasting prepares Leave and Stop: only these members get rights from this node.
+func (rk *Rights) SetLasting(now crdt.Instant, nodes []uint64) {
+	defer rk.node.Begin(now).End()
+	rk.rosters.SetLasting(nodes)
+}
+
+// Stop ends the use of strict budgets in this process, and hands them and the open holds to the nodes that stay, if enough do. It also
 // stores for how long the refilling limits have refilled. permanent is for a node that leaves the cluster next. The caller
 // flushes; if handed is true, it also makes sure that a peer receives that flush.
 func (rk *Rights) Stop(now crdt.Instant, permanent bool) (handed bool, err error) {
@@ -91,6 +97,13 @@ func (rk *Rights) Stop(now crdt.Instant, permanent bool) (handed bool, err error
 	if handed {
 		tooMany = rk.buckets.LoadBudgets(tx, will.Until)
 		handed = tooMany == nil
+	}
+	if handed {
+		if gift, due := rk.rosters.GiveToSecondHeir(&will); due {
+			if err := rk.putGift(tx, &gift); err != nil {
+				return false, err
+			}
+		}
 	}
 	earlier := rk.buckets.Shares()
 	rk.rosters.Stop()
@@ -117,7 +130,7 @@ func (rk *Rights) Stop(now crdt.Instant, permanent bool) (handed bool, err error
 // giftPause is the time between two attempts to make a gift that fail. Each reads all buckets.
 const giftPause = 10 * time.Minute
 
-// give hands inherited seats to a member with a smaller part, if a gift is due. The caller puts the statement under the same tx.
+// give hands seats to a member with a smaller part, if a gift is due. The caller puts the statement under the same tx.
 func (rk *Rights) give(tx commit.Tx) error {
 	if !rk.buckets.Policies().Strict || tx.Now.Mono < rk.noGiftUntil {
 		return nil
@@ -131,12 +144,17 @@ func (rk *Rights) give(tx commit.Tx) error {
 		return fmt.Errorf("this node keeps more than its part of the strict budgets: %w", err)
 	}
 	rk.rosters.Give(&gift)
+	return rk.putGift(tx, &gift)
+}
+
+// putGift writes a gift whose seats the rosters have given up.
+func (rk *Rights) putGift(tx commit.Tx, gift *rights.Will) error {
 	rk.refreshShares(tx)
-	balances, err := rk.buckets.GiveBudgets(tx, &gift)
+	balances, err := rk.buckets.GiveBudgets(tx, gift)
 	if err != nil {
 		return err
 	}
-	return rk.putWill(tx, &gift, &estate{balances: balances})
+	return rk.putWill(tx, gift, &estate{balances: balances})
 }
 
 // expectsWill reports whether a node is the first heir of a will that is not executed yet.

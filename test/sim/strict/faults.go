@@ -83,7 +83,7 @@ func (w *world) remove(m *machine) {
 	}
 	if leaves {
 		w.Note(o, "member leaves")
-		w.leaveRoster(pick(w, 0, 1, 2, 8), o)
+		w.leaveRoster(true, pick(w, 0, 1, 2, 8), o)
 		w.handOver(o, true)
 		_, err := o.Peers.Leave(w.Instant(o))
 		w.Must(err)

@@ -15,7 +15,7 @@ import (
 
 // stop ends a process as SIGTERM does. Its peers may miss the last flush.
 func (w *world) stop(m *machine) {
-	w.leaveRoster(pick(w, 0, 1, 2, 8, 8), m)
+	w.leaveRoster(false, pick(w, 0, 1, 2, 8, 8), m)
 	w.handOver(m, false)
 	for _, o := range w.Machines {
 		w.Pull(o, m, pick(w, 0, 1, 100, 100))
@@ -24,13 +24,13 @@ func (w *world) stop(m *machine) {
 }
 
 // beginToLeave asks for a roster without a machine, which serves calls until a later event stops it.
-func (w *world) beginToLeave(m *machine) { w.leaveRoster(0, m) }
+func (w *world) beginToLeave(m *machine) { w.leaveRoster(true, 0, m) }
 
 // leaveRoster lets machines wait for a roster without them, for up to a number of exchanges.
-func (w *world) leaveRoster(exchanges int, machines ...*machine) {
+func (w *world) leaveRoster(permanent bool, exchanges int, machines ...*machine) {
 	for _, m := range machines {
 		w.tick(m)
-		if m.Rights.Leave(w.Instant(m)) {
+		if m.Rights.Leave(w.Instant(m), permanent) {
 			w.Note(m, "node leaves the roster")
 		}
 	}
@@ -101,7 +101,7 @@ func (w *world) runOrderly() {
 		case w.agents[0] == heldAgent && w.OneIn(2):
 			w.loseAndRedivide(m)
 		default:
-			w.leaveRoster(20, m)
+			w.leaveRoster(true, 20, m)
 			w.handOver(m, true)
 			_, err := m.Peers.Leave(w.Instant(m))
 			w.Must(err)
@@ -110,6 +110,8 @@ func (w *world) runOrderly() {
 			w.gone = append(w.gone, m.ID)
 		}
 		w.converge()
+		w.reviveKeepers()
+		w.checkSpread()
 	}
 	for range 100 {
 		if w.agents[0] == heldAgent {
@@ -121,6 +123,33 @@ func (w *world) runOrderly() {
 	w.useUp()
 	w.Seen["orderly schedule"]++
 	w.checkUsed()
+}
+
+// reviveKeepers follows the advice of the status: it starts the members that have kept their rights.
+func (w *world) reviveKeepers() {
+	keepers := w.Running()[0].Buckets.Shares().Stopped()
+	for _, id := range keepers {
+		w.Note(w.Machines[id-1], "node keeps its rights")
+		w.revive(w.Machines[id-1])
+	}
+	if len(keepers) > 0 {
+		w.converge()
+	}
+}
+
+// checkSpread fails if one of several running machines has most of the budgets.
+func (w *world) checkSpread() {
+	running := w.Running()
+	for patience := 3; len(running) > 1; patience-- { // a node gives to one member at a time
+		node, part := running[0].Buckets.Shares().Largest(w.Instant(running[0]).Wall)
+		if part < 0.501 {
+			return
+		}
+		if patience == 0 {
+			w.Fail("node %d has %.2f of the budgets", node, part)
+		}
+		w.converge()
+	}
 }
 
 // useUp takes all that the running machines admit, with transfers.
@@ -202,7 +231,7 @@ func (w *world) checkUsed() {
 
 // stopTogether stops machines at the same time, after up to a number of exchanges.
 func (w *world) stopTogether(exchanges int, machines []*machine) {
-	w.leaveRoster(exchanges, machines...)
+	w.leaveRoster(false, exchanges, machines...)
 	for _, m := range machines {
 		w.handOver(m, false)
 	}
