@@ -211,6 +211,8 @@ func (c *Client) call(ctx context.Context, method string, m membership.Member, p
 func refusal(path string, resp *http.Response) error {
 	err := fmt.Errorf("%s answered %s", path, answerText(resp))
 	switch resp.StatusCode {
+	case http.StatusBadRequest:
+		return fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	case http.StatusConflict:
 		return fmt.Errorf("%w: %w", api.ErrGap, err)
 	case http.StatusForbidden:
