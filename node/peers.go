@@ -27,6 +27,7 @@ func (n *Node) newExchange() *peering.Exchange {
 
 // startExchange adds the parts that need the replica.
 func (n *Node) startExchange() {
+	n.replica.Peers.SetStopwatch(n.now)
 	n.peers = n.newPeerTable()
 	n.exchange.Replica, n.exchange.Peers, n.exchange.PushRates = n.replica, n.peers, peering.NewPushRates(n.options.PeerRows)
 	n.consistency = &peering.Consistency{Exchange: n.exchange, Health: n.health}

@@ -284,20 +284,23 @@ func (e *pebbleEngine) flush() error {
 }
 
 type pebbleSnapshot struct {
-	engine *pebbleEngine
-	snap   *pebble.Snapshot
+	engine    *pebbleEngine
+	snap      *pebble.Snapshot
+	iterators iteratorPool
 }
 
 func (s *pebbleSnapshot) Get(key, buf []byte) (val []byte, found bool, err error) {
 	if err := s.engine.usable(); err != nil {
 		return buf, false, err
 	}
-	it, err := newPointIterator(s.snap, false)
-	if err != nil {
-		return buf, false, s.engine.readError(err)
+	it := s.iterators.get()
+	if it.Iterator == nil {
+		if it.Iterator, err = newPointIterator(s.snap, false); err != nil {
+			return buf, false, s.engine.readError(err)
+		}
 	}
-	val, found, err = getExact(it, key, buf)
-	if err = firstError(err, it.Close()); err != nil {
+	val, found, err = getExact(it.Iterator, key, buf)
+	if err = firstError(err, s.iterators.put(it)); err != nil {
 		return buf, false, s.engine.readError(err)
 	}
 	return val, found, nil
@@ -307,4 +310,7 @@ func (s *pebbleSnapshot) Scan(lower, upper []byte, fn func(k, v []byte) bool) er
 	return s.engine.scan(s.snap, lower, upper, fn)
 }
 
-func (s *pebbleSnapshot) Close() error { return s.snap.Close() }
+func (s *pebbleSnapshot) Close() error {
+	s.iterators.invalidate()
+	return s.snap.Close()
+}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"sync"
@@ -163,28 +162,7 @@ func (x *Exchange) pull(ctx context.Context, m membership.Member, path string, p
 		return 0, err
 	}
 	defer func() { _ = body.Close() }()
-	in := bufio.NewReaderSize(watchedBody{body, watchdog}, 64<<10)
-	for {
-		message, err := antientropy.ReadFrame(in, nil)
-		if errors.Is(err, io.EOF) {
-			return merged, fmt.Errorf("incomplete response of %s: %w", m.Name, io.ErrUnexpectedEOF)
-		}
-		if err != nil {
-			return merged, err
-		}
-		x.Metrics.PullBytes.Add(float64(len(message)))
-		if antientropy.IsAck(message) {
-			return merged, x.endPull(&m, message)
-		}
-		page, err := antientropy.DecodePage(message)
-		if err == nil {
-			err = x.takePulled(&m, page)
-		}
-		if err != nil {
-			return merged, err
-		}
-		merged += len(page.Entries)
-	}
+	return x.mergeAnswer(&m, bufio.NewReaderSize(watchedBody{body, watchdog}, 64<<10))
 }
 
 func (x *Exchange) takePulled(from *membership.Member, page *antientropy.Page) error {

@@ -1,6 +1,10 @@
 package register
 
-import "github.com/openclaw/clawd/crdt"
+import (
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+)
 
 // cache has copies of what the disk has under some keys, also that it has nothing. A lookup on disk costs ten times as much. The lock
 // of the buffer guards it, and a register in the buffer is newer.
@@ -60,5 +64,18 @@ func (c *cache) shrink(to int) {
 				return
 			}
 		}
+	}
+}
+
+// CacheBytes returns the size of the cache.
+func (s *Store) CacheBytes() int { return s.opts.CachedBytes }
+
+// Prefetch reads registers into the cache, in the order of their keys, until they would fill it.
+func (s *Store) Prefetch(keys []string) {
+	keys = slices.DeleteFunc(keys, func(key string) bool { return !s.caches(key) })
+	slices.Sort(keys)
+	for left := s.opts.CachedBytes; left > 0 && len(keys) > 0; keys = keys[1:] {
+		reg, _, _ := s.Get(keys[0]) // the read that follows reports an error
+		left -= cachedOverhead + len(reg.Value)
 	}
 }

@@ -225,50 +225,6 @@ func (a *answer) close(g *antientropy.Pager) error {
 	return g.Close(max(v.Seq, a.q.Have[g.Head.Run.Origin]), v.Stable)
 }
 
-// add pages the changes of a run after g.Head.FromSeq: those of one kind, or all if kind is 0.
-func (a *answer) add(g *antientropy.Pager, only crdt.Kind) (found bool, err error) {
-	disk := a.view.Queries
-	var failed error
-	var rec storage.Cell
-	origin := g.Head.Run.Origin
-	err = disk.Index(origin, g.Head.FromSeq, func(seq uint64, kind crdt.Kind, key string) bool {
-		if only != 0 && kind != only {
-			return true
-		}
-		e, ok, err := entryAt(disk, &rec, origin, seq, kind, key)
-		if err == nil && ok {
-			found = true
-			err = g.Add(e)
-		}
-		failed = err
-		return failed == nil
-	})
-	return found, cmp.Or(err, failed)
-}
-
-// entryAt reads the row or register of an index entry. ok is false if a later version has
-// replaced it, or if it was collected.
-func entryAt(
-	v storage.Queries, rec *storage.Cell, o crdt.Origin, seq uint64, kind crdt.Kind, key string,
-) (e crdt.Entry, ok bool, err error) {
-	if kind == crdt.KindRegister {
-		reg, found, err := v.Register(key)
-		if err != nil || !found || reg.Origin != o || reg.Seq != seq {
-			return crdt.Entry{}, false, err
-		}
-		return crdt.Entry{Kind: kind, Key: key, Register: reg}, true, nil
-	}
-	found, err := v.Cell(kind, key, rec)
-	if err != nil || !found {
-		return crdt.Entry{}, false, err
-	}
-	row := rec.Slot(o)
-	if row == nil || row.Seq != seq {
-		return crdt.Entry{}, false, nil
-	}
-	return crdt.Entry{Kind: kind, Key: key, Row: *row}, true, nil
-}
-
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 	keys := make([]K, 0, len(m))
 	for k := range m {

@@ -53,6 +53,7 @@ type State struct {
 	cells         *bucket.Table
 	opts          Options
 	hooks         []Hooks
+	stopwatch     func() crdt.Instant // see SetStopwatch
 	startMono     int64
 	receiptsSince int64 // see storage.Batch.PutReceiptsSince
 	// latestFlush is the flush with the latest proven time; the state lock guards it.
@@ -73,9 +74,10 @@ type State struct {
 	// importOpen is set while the data came from a donor and no peer knows of this node. If it restarts, it begins a new import.
 	importOpen bool
 
-	sessions atomic.Uint64 // of pages
-	replaced atomic.Bool
-	stats    struct{ pages, releases, repaired, echoes, gaps, foreign, malformed, refused atomic.Uint64 }
+	sessions     atomic.Uint64 // of pages
+	readingAhead atomic.Bool   // see ReadAhead
+	replaced     atomic.Bool
+	stats        struct{ pages, releases, repaired, echoes, gaps, foreign, malformed, refused atomic.Uint64 }
 }
 
 // New returns the state of a node that knows no peers. The caller adds hooks, and then calls Load and Recover.
@@ -89,6 +91,7 @@ func New(node *commit.Node, regs *register.Store, cells *bucket.Table, o Options
 	}
 	s.former.learned = make(map[crdt.NodeID]int64)
 	s.receipts = make(map[crdt.Origin]*storage.Receipt)
+	s.stopwatch = func() crdt.Instant { return now }
 	s.doubts = make(doubts)
 	s.sessions.Store(o.Seed)
 	return s
