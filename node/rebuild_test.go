@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -94,6 +95,36 @@ func TestDamageThatAppearsLaterIsRebuiltAtTheNextStart(t *testing.T) {
 	aside, _ := filepath.Glob(datadir.Store(o.DataDir) + ".set-aside-*")
 	if len(aside) != 1 || b.ID() != id || consumed(t, b, "x") != 2 || b.health.IsDegraded(health.ReasonStore) {
 		t.Errorf("old data %v; ID %v, want %v; status %v", aside, b.ID(), id, b.health.Details())
+	}
+}
+
+func TestAnUnreadableStoreIsNotReplacedByAnEmptiedPeer(t *testing.T) {
+	t.Parallel()
+	a, o, _ := stoppedPair(t)
+	closeNode(t, a)
+	emptied := open(t, peered(t, "emptied"))
+	waitReady(t, emptied)
+	o.Join = []string{emptied.GossipAddr()}
+	o.AutoRebuild = true
+	if err := datadir.Unreadable.Write(o.DataDir, nil); err != nil {
+		t.Fatal(err)
+	}
+	refusing := func() *Node {
+		b := open(t, o)
+		eventually(t, "the status names the loss and the old store", func() bool {
+			status := fmt.Sprint(b.health.Checks())
+			return strings.Contains(status, "emptied lacks counts and bills") && strings.Contains(status, "set aside (1)")
+		})
+		return b
+	}
+	closeNode(t, refusing())
+	b := refusing()
+	if err := datadir.AcceptLoss.Write(o.DataDir, []byte("emptied\n")); err != nil {
+		t.Fatal(err)
+	}
+	waitReady(t, b)
+	if datadir.AcceptLoss.IsIn(o.DataDir) || datadir.MeasureAside(o.DataDir).Stores != 1 {
+		t.Error("the consent has outlived the rebuild, or the old store has not")
 	}
 }
 

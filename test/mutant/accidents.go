@@ -17,6 +17,33 @@ var accidents = []Mutant{
 		Test:   "internal/core/replication.TestALateNodeIsTooOldAndChangesNoTotal", Seeds: 1,
 	},
 	{
+		Name: "anydonor",
+		Why:  "a store is replaced by a snapshot that lacks its collected rows",
+		Edits: []Edit{
+			{"internal/feature/repair.(*indexed).gapTo", "if isLost {", "if false {"},
+			{"internal/feature/repair.(*merger).checkTotals", "lower > 0", "false"},
+		},
+		Breaks: []string{Failed},
+		Test:   "test/sim/operation.TestNoScheduleBreaksAPromise", Seeds: 1,
+	},
+	{
+		Name:   "emptyfirst",
+		Why:    "a node that began empty does not notice that it lacks idle rows",
+		Edits:  []Edit{{"internal/feature/repair.withReceipt", "min(receipt.Dropped, r.Seq)", "0"}},
+		Breaks: []string{Failed},
+		Test:   "test/sim/operation.TestNoScheduleBreaksAPromise", Seeds: 1,
+	},
+	{
+		Name: "clockvote",
+		Why:  "rebooted machines move a steady clock",
+		Edits: []Edit{
+			{"internal/cluster/clock.(*Clock).decideLocked", "c.doubt.standing == Steady", "false"},
+			{"internal/cluster/clock.(*Clock).Follow", "case Steady:", "case Steady, Jumped:"},
+		},
+		Breaks: []string{Failed},
+		Test:   "test/sim/operation.TestNoScheduleBreaksAPromise", Seeds: 1,
+	},
+	{
 		Name:   "repairback",
 		Why:    "a consistency check repairs by a clock that has gone back",
 		Edits:  []Edit{{"internal/core/replication.(*State).Repair", "s.clockWentBack(tx)", "false"}},
