@@ -229,6 +229,10 @@ e2e-root: e2e-tools ## Real processes in namespaces, short form: partitions, mou
 	@$(GO) test -vet=off -short -count=1 -parallel 8 -timeout $(TIMEOUT) $(call under,$(NETNS))
 	@$(GO) test -vet=off -short -count=1 -parallel 8 -timeout $(TIMEOUT) -tags root -run '^($(root_tests))$$' ./test/e2e
 
+.PHONY: failover
+failover: e2e-tools ## One node of three fails in each way, 5 minutes (root); updates docs/reference/failures.md
+	@$(GO) test -vet=off -count=1 -parallel 1 -timeout 20m -tags root -run AnyOneNodeOfThree ./test/e2e -failover-page $(CURDIR)/docs/reference/failures.md
+
 chaos-short: e2e-tools ## Every fault of `make chaos` for a few seconds (root)
 	@$(GO) test -vet=off -short -count=1 -parallel 4 -timeout $(TIMEOUT) $(call under,$(CHAOS))
 
@@ -262,7 +266,7 @@ ui-tools:
 
 .PHONY: e2e-tools
 e2e-tools:
-	@tools/need.sh ip=iproute2 nft=nftables setpriv=util-linux
+	@tools/need.sh ip=iproute2 nft=nftables setpriv=util-linux strace=strace
 
 .PHONY: abuse abuse-short small-node api-test api-short gosec vulncheck repro
 abuse: ## Attacks on a test node, next to a well-behaved client, 7 minutes; updates docs/internals/security-tests.md; ABUSEARGS="-only smuggling"
