@@ -1,7 +1,7 @@
 // Package tflite reads small dense networks from .tflite files, so that a forecaster trained in
-// TensorFlow can be used directly. It supports float32 chains of FULLY_CONNECTED, RELU and
-// LOGISTIC with eight inputs (mlrefill.Features) and one output, and rejects everything else
-// with an error that names the reason.
+// TensorFlow can be used directly. It supports float32 chains of FULLY_CONNECTED, RELU, LOGISTIC,
+// TANH and arithmetic with constants, with eight inputs (mlrefill.Features) and one output. It
+// rejects everything else with an error that names the reason.
 //
 // The file is not trusted: every offset, length and shape in the FlatBuffer is checked before
 // use, sizes are limited, and weights must be finite. The official FlatBuffers runtime does not

@@ -20,13 +20,19 @@ const (
 
 // Constants of the TensorFlow Lite schema.
 const (
+	opAdd            = 0
 	opFullyConnected = 9
 	opLogistic       = 14
+	opMul            = 18
 	opRelu           = 19
+	opTanh           = 28
+	opSub            = 41
+	opDiv            = 42
 
 	typeFloat32    = 0
 	activationNone = 0
 	activationRelu = 1
+	activationTanh = 4
 )
 
 // Network is a chain of dense layers.
@@ -40,6 +46,7 @@ type layer struct {
 }
 
 func relu(x float32) float32     { return max(x, 0) }
+func tanh(x float32) float32     { return float32(math.Tanh(float64(x))) }
 func logistic(x float32) float32 { return float32(1 / (1 + math.Exp(-float64(x)))) }
 
 // Predict returns the output for x. ok is false when the result is NaN or infinite.
@@ -188,12 +195,18 @@ func (r *reader) layer(t table, at, width int) (l layer, next int, err error) {
 		l.act = relu
 	case opLogistic:
 		l.act = logistic
+	case opTanh:
+		l.act = tanh
+	case opAdd, opSub, opMul, opDiv:
+		if err := r.arithmetic(t, code, in, &l); err != nil {
+			return l, 0, err
+		}
 	case opFullyConnected:
 		if err := r.dense(t, in, &l); err != nil {
 			return l, 0, err
 		}
 	default:
-		return l, 0, unsupported("operator %d is not supported, want FULLY_CONNECTED, RELU or LOGISTIC", code)
+		return l, 0, unsupported("operator %d is not supported, want FULLY_CONNECTED, RELU, LOGISTIC, TANH, ADD, SUB, MUL or DIV", code)
 	}
 	if got, err := r.width(out[0]); err != nil || got != l.out {
 		return l, 0, errors.Join(unsupported("a layer of width %d has an output tensor of width %d", l.out, got), err)
@@ -222,17 +235,60 @@ func (r *reader) dense(t table, in []int, l *layer) error {
 		}
 	}
 	options := r.subtable(t, 4)
+	if p := r.field(options, 1); p != 0 && r.u8(p) != 0 {
+		return unsupported("shuffled weights are not supported")
+	}
+	return r.fusedActivation(options, l)
+}
+
+// arithmetic decodes an operation with a constant as a dense layer with a diagonal matrix. Keras
+// exports Normalization in this way.
+func (r *reader) arithmetic(t table, code int, in []int, l *layer) error {
+	if len(in) != 2 {
+		return unsupported("operator %d has %d inputs, want 2", code, len(in))
+	}
+	shape, err := r.shape(in[1])
+	if err != nil {
+		return err
+	}
+	size := l.in
+	if len(shape) == 0 || shape[len(shape)-1] == 1 {
+		size = 1
+	}
+	values, err := r.constant(in[1], size)
+	if err != nil {
+		return err
+	}
+	l.weights = make([]float32, l.in*l.in)
+	l.bias = make([]float32, l.in)
+	for i := range l.in {
+		factor := float32(1)
+		switch value := values[i%size]; code {
+		case opAdd:
+			l.bias[i] = value
+		case opSub:
+			l.bias[i] = -value
+		case opMul:
+			factor = value
+		case opDiv:
+			factor = 1 / value
+		}
+		l.weights[i*l.in+i] = factor
+	}
+	return r.fusedActivation(r.subtable(t, 4), l)
+}
+
+func (r *reader) fusedActivation(options table, l *layer) error {
 	if p := r.field(options, 0); p != 0 {
 		switch code := r.u8(p); code {
 		case activationNone:
 		case activationRelu:
 			l.act = relu
+		case activationTanh:
+			l.act = tanh
 		default:
-			return unsupported("fused activation %d is not supported, want RELU", code)
+			return unsupported("fused activation %d is not supported, want RELU or TANH", code)
 		}
-	}
-	if p := r.field(options, 1); p != 0 && r.u8(p) != 0 {
-		return unsupported("shuffled weights are not supported")
 	}
 	if r.damaged {
 		return r.errDamaged()

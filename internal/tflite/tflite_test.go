@@ -23,7 +23,7 @@ func TestTrainedNetwork(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(n.layers) != 3 || n.layers[0].out != 16 || n.layers[1].out != 8 || n.layers[2].out != 1 || n.layers[0].act == nil || n.layers[2].act != nil {
+	if last := n.layers[len(n.layers)-1]; n.layers[0].out != Inputs || last.in != 8 || last.out != 1 || last.act != nil {
 		t.Errorf("layers %+v", n.layers)
 	}
 	// Constant demand continues.
@@ -104,7 +104,7 @@ func TestMaliciousFiles(t *testing.T) {
 	// A weight that is NaN.
 	b := append([]byte(nil), dense...)
 	n, _ := Parse(dense)
-	at := find(b, n.layers[0].weights)
+	at := find(b, n.layers[len(n.layers)-1].weights)
 	binary.LittleEndian.PutUint32(b[at:], math.Float32bits(float32(math.NaN())))
 	if _, err := Parse(b); !errors.Is(err, ErrModel) || !strings.Contains(err.Error(), "NaN") {
 		t.Errorf("a weight of NaN: %v", err)

@@ -85,9 +85,12 @@ def main():
     pairs = [e for path in args.traces for y in series(path) for e in examples(y)]
     x = np.array([p[0] for p in pairs], dtype=np.float32)
     y = np.array([p[1] for p in pairs], dtype=np.float32)
+    normalization = tf.keras.layers.Normalization()
+    normalization.adapt(x)
     net = tf.keras.Sequential([
         tf.keras.Input((8,)),
-        tf.keras.layers.Dense(16, activation="relu"),
+        normalization,
+        tf.keras.layers.Dense(16, activation="tanh"),
         tf.keras.layers.Dense(8, activation="relu"),
         tf.keras.layers.Dense(1),
     ])
