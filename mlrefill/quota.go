@@ -1,118 +1,136 @@
 package mlrefill
 
 import (
-	"math"
+	"slices"
 	"time"
 )
 
 // Quota follows what a provider allows in a minute, of tokens or of requests. It learns from the
 // provider's headers, or else from its rejections. The zero value allows everything.
 type Quota struct {
-	perMinute float64 // 0 = unknown
+	stated    float64 // a minute; 0 = unknown
 	level     float64
 	at        int64   // of the level, ns
-	drawn     float64 // by all calls so far
 	margin    float64 // part of the quota that stays unused, because the provider counts differently
+	learnedAt int     // the number of the newest draw that has changed the level
 
-	guessedAt int64 // when perMinute was derived from a rejection; 0 = it was stated
-	learnedAt int64 // the start of the newest call that has changed the level
-	accepted  [60]float64
-	second    int64 // the newest in accepted
+	draws []Draw // the last ones, in their order
+	drawn int
+	guess guess
 }
 
 // Draw is what one call has taken.
 type Draw struct {
-	at            int64
-	amount, after float64
+	number   int // counts from 1
+	at       int64
+	amount   float64
+	rejected bool
 }
 
 const (
 	leastMargin, mostMargin = 0.01, 0.3
-	// A guess falls by guessCut with each rejection. It then grows, slowly at first, and has doubled
-	// after guessDoubles. So a rejection that had another cause does not slow a pool for long.
-	guessCut     = 0.9
-	guessDoubles = 150 * time.Second
-	guessLife    = 10 * time.Minute
-	// guessBurst is the part of a guessed quota that may be used at once.
-	guessBurst = 0.05
+	maxDraws                = 512
 )
 
 // PerMinute returns the quota, or 0 if it is unknown.
 func (q *Quota) PerMinute(now int64) float64 {
-	if q.guessedAt == 0 {
-		return q.perMinute
+	if q.Stated() {
+		return q.stated
 	}
-	age := time.Duration(now - q.guessedAt)
-	if age > guessLife {
-		return 0
-	}
-	return q.perMinute * (1 + math.Pow(age.Seconds()/guessDoubles.Seconds(), 3))
+	return q.guess.perMinute(now)
 }
 
 // Stated reports whether the quota is known, and no guess.
-func (q *Quota) Stated() bool { return q.perMinute > 0 && q.guessedAt == 0 }
+func (q *Quota) Stated() bool { return q.stated > 0 }
 
 // State sets the quota; 0 removes it. The first one begins full.
 func (q *Quota) State(perMinute float64) {
 	if !q.Stated() {
 		q.level = perMinute
 	}
-	q.perMinute = perMinute
-	q.guessedAt = 0
+	q.stated = perMinute
+	q.guess.base = 0
 }
 
 func (q *Quota) advance(now int64) (burst float64) {
 	perMinute := q.PerMinute(now)
 	burst = perMinute
-	if q.guessedAt != 0 {
+	if !q.Stated() {
 		burst *= guessBurst
 	}
-	q.level = min(q.level+perMinute*time.Duration(max(now-q.at, 0)).Minutes(), burst)
+	q.level = min(q.level+perMinute*minutes(max(now-q.at, 0)), burst)
 	q.at = max(q.at, now)
-	second := q.at / int64(time.Second)
-	for s := max(q.second, second-60) + 1; s <= second; s++ {
-		q.accepted[s%60] = 0
-	}
-	q.second = second
 	return burst
 }
+
+func minutes(ns int64) float64 { return float64(ns) / float64(time.Minute) }
 
 // Allows reports whether a call fits. A call that is larger than the quota fits when all is unused.
 func (q *Quota) Allows(now int64, amount float64) bool {
 	burst := q.advance(now)
-	return burst == 0 || q.level >= min(amount+q.margin*burst, burst)
+	if burst == 0 || q.level >= min(amount+q.margin*burst, burst) {
+		return true
+	}
+	q.guess.neededAt = now
+	return false
 }
 
 // Take draws the expected amount of a call.
 func (q *Quota) Take(now int64, amount float64) Draw {
 	q.advance(now)
 	q.level -= amount
-	q.drawn += amount
-	q.accepted[q.second%60] += amount
-	return Draw{at: q.at, amount: amount, after: q.drawn}
+	q.drawn++
+	d := Draw{number: q.drawn, at: q.at, amount: amount}
+	if len(q.draws) == maxDraws {
+		q.draws = slices.Delete(q.draws, 0, maxDraws/4)
+	}
+	q.draws = append(q.draws, d)
+	q.guess.count(d, amount, 1)
+	return d
+}
+
+// since returns the remembered draws from a number on.
+func (q *Quota) since(number int) []Draw {
+	return q.draws[max(len(q.draws)-(q.drawn-number+1), 0):]
+}
+
+// find returns the record of a draw, or a copy if the draw is forgotten.
+func (q *Quota) find(d Draw) *Draw {
+	if later := q.since(d.number); len(later) > 0 && later[0].number == d.number {
+		return &later[0]
+	}
+	return new(d)
 }
 
 // Settle corrects a draw by what its call has used.
 func (q *Quota) Settle(now int64, d Draw, used float64) {
 	q.advance(now)
-	if d.at > q.learnedAt { // else the provider has told the level since
+	if d.number > q.learnedAt { // else the provider has told the level since
 		q.level += d.amount - used
 	}
-	if second := d.at / int64(time.Second); q.second-second < 60 {
-		q.accepted[second%60] += used - d.amount
+	q.find(d).amount = used
+	calls := 0.0
+	if used == 0 {
+		calls = -1
 	}
+	q.guess.count(d, used-d.amount, calls)
 }
 
 // Hear takes the headers of the answer to a call: the quota, and what that call has left of it.
 func (q *Quota) Hear(now int64, d Draw, perMinute, remaining float64) {
-	if d.at < q.learnedAt && q.Stated() {
+	if d.number < q.learnedAt && q.Stated() {
 		return
 	}
 	q.State(perMinute)
-	q.advance(now)
-	q.learnedAt = d.at
+	q.learnedAt = d.number
 	q.margin = max(q.margin*0.999, leastMargin)
-	q.level = min(remaining+perMinute*time.Duration(now-d.at).Minutes()-(q.drawn-d.after), perMinute)
+	q.level = remaining
+	q.at = d.at
+	for _, later := range q.since(d.number + 1) {
+		q.advance(later.at)
+		q.level -= later.amount
+	}
+	q.advance(now)
 }
 
 // Reject notes that the provider has refused a call for its quota. Call it after Settle.
@@ -121,18 +139,12 @@ func (q *Quota) Reject(now int64, d Draw) {
 		q.margin = min(1.5*q.margin, mostMargin)
 		return
 	}
-	var lastMinute float64
-	for _, amount := range q.accepted {
-		lastMinute += amount
+	if !q.guess.counts(d, q.since(q.guess.sign.number+1)) {
+		return
 	}
-	if d.at <= q.guessedAt || lastMinute < 3*d.amount {
-		return // the call was sent before the last guess, or too few calls have passed for one
+	q.find(d).rejected = true
+	if q.guess.reject(now, q.draws) {
+		q.level = -min(3*d.amount, guessBurst*q.guess.base) // A reserve at the provider absorbs large calls.
+		q.learnedAt = q.drawn
 	}
-	if before := q.PerMinute(now); before > 0 {
-		lastMinute = min(max(lastMinute, before/2), before*guessCut)
-	}
-	q.perMinute = lastMinute
-	q.level = 0
-	q.guessedAt = now
-	q.learnedAt = now
 }

@@ -18,7 +18,8 @@ const (
 const (
 	MaxQueueDelayMS     = 60_000
 	DefaultQueueDelayMS = 500
-	// DefaultTurnWaitMS is the default for a pool with an upstream. Proxies close a silent connection after a minute.
+	// DefaultTurnWaitMS suits a pool with an upstream behind a proxy, which closes a silent connection
+	// after a minute. It was the default up to 0.6.0.
 	DefaultTurnWaitMS = 50_000
 )
 
@@ -39,7 +40,7 @@ type Pool struct {
 
 	// Upstream makes the pool a queue for all model calls to that upstream. The pool then finds the
 	// capacity itself: CapacityPerSecond and MaxCalls are upper bounds, and MaxQueueDelayMS is how long
-	// a call may wait in the queue.
+	// a call may wait in the queue; nil = as long as its client does.
 	Upstream string `json:"upstream,omitempty"`
 	// Models limits such a pool to some models. Spaces separate their patterns.
 	Models string `json:"models,omitempty"`
@@ -57,7 +58,12 @@ func (p *Pool) Serves(upstream, model string) bool {
 	if p.Upstream == "" || p.Upstream != upstream && p.Upstream != modelname.ProviderOfHost(upstream) {
 		return false
 	}
-	return p.Models == "" || modelname.Matches(strings.Fields(p.Models), p.Upstream, model)
+	if p.Models == "" {
+		return true
+	}
+	patterns := strings.Fields(p.Models)
+	name := strings.TrimSuffix(model, ":latest") // Ollama takes both forms for the same model.
+	return modelname.Matches(patterns, p.Upstream, name) || modelname.Matches(patterns, p.Upstream, name+":latest")
 }
 
 func (p Pool) validateUpstream() error {
@@ -102,7 +108,7 @@ func poolError(field, format string, args ...any) error {
 	return &FieldError{Field: field, Reason: fmt.Sprintf(format, args...), kind: ErrInvalidPool}
 }
 
-// QueueDelay is MaxQueueDelayMS in seconds.
+// QueueDelay is MaxQueueDelayMS in seconds. A pool with an upstream applies it only if that is set.
 func (p *Pool) QueueDelay() float64 {
 	if p.MaxQueueDelayMS == nil && p.Upstream != "" {
 		return DefaultTurnWaitMS / 1000.0

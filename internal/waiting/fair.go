@@ -79,14 +79,18 @@ func (p *party) endWaiting() {
 	}
 }
 
-// next returns the waiting agent that goes first, or nil, and whether a guarantee covers it.
-func (p *party) next(now int64) (agent *party, guaranteed bool) {
-	if p.parent != nil && !p.Team {
+// next returns the waiting agent that goes first among the ready ones, or nil, and whether a
+// guarantee covers it.
+func (p *party) next(now int64, isReady func(agent *party) bool) (agent *party, guaranteed bool) {
+	if p.parent != nil && !p.Team && isReady(p) {
 		agent = p
 	}
 	var first *party
 	for _, member := range p.waiting {
-		candidate, covered := member.next(now)
+		candidate, covered := member.next(now, isReady)
+		if candidate == nil {
+			continue
+		}
 		if first == nil || covered && !guaranteed || covered == guaranteed && member.served < first.served {
 			first = member
 			agent = candidate
@@ -94,6 +98,15 @@ func (p *party) next(now int64) (agent *party, guaranteed bool) {
 		}
 	}
 	return agent, guaranteed || p.Guarantee > 0 && p.guaranteedUntil <= now
+}
+
+// nextCall is next among the agents for which callOf has a call.
+func (p *party) nextCall(now int64, callOf func(agent *party) *call) (first *call, guaranteed bool) {
+	agent, guaranteed := p.next(now, func(agent *party) bool { return callOf(agent) != nil })
+	if agent == nil {
+		return nil, false
+	}
+	return callOf(agent), guaranteed
 }
 
 // serve charges the expected tokens of a call that starts. It returns the party whose guarantee

@@ -38,7 +38,7 @@ func (o *Order) Enter(now int64, path []Share) (first bool) {
 		return true
 	}
 	o.keep(now, agent, 0)
-	next, _ := o.pool.next(now)
+	next, _ := o.pool.next(now, func(*party) bool { return true })
 	return next == agent
 }
 

@@ -2,6 +2,7 @@ package waiting
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -13,17 +14,22 @@ import (
 // a flood does not shut out the others.
 const (
 	MaxWaiting      = 1000
-	maxWaitingBytes = 16 << 20
+	maxWaitingBytes = 64 << 20
 	maxCalls        = 8192 // that wait or run
 )
 
 // Bounds are what an operator has stated about a pool.
 type Bounds struct {
-	Calls           int     // open at once; 0 = any
-	TokensPerMinute float64 // 0 = any
-	Wait            time.Duration
-	LendsAll        bool // no slot stays free for light users
+	Calls           int           // open at once; 0 = any
+	TokensPerMinute float64       // 0 = any
+	Wait            time.Duration // in the queue, or Forever
+	LendsAll        bool          // no slot stays free for light users
 }
+
+// Forever lets a call wait as long as its caller does.
+const Forever = time.Duration(math.MaxInt64)
+
+func (b *Bounds) statesCapacity() bool { return b.Calls > 0 || b.TokensPerMinute > 0 }
 
 // Queue decides which model call goes to an upstream next. It reads no clock, and is not safe for
 // concurrent use. Instants are monotonic ns, and greater than 0.
@@ -32,15 +38,15 @@ type Queue struct {
 
 	pool    party
 	calls   map[CallID]*call
-	running []*call
+	lanes   []*lane
+	running int
 	waiting int
 	bytes   int64
-	output  float64 // the average of all calls
 	sweptAt int64
 	news    []News
 
-	capacity capacity
-	room     room
+	stated   mlrefill.Quota
+	forecast *mlrefill.Model
 	totals   wire.PoolQueue
 }
 
@@ -57,39 +63,51 @@ type News struct {
 	Via uint64
 }
 
-// agentCalls are the calls of one agent.
+// agentCalls are the calls of one agent, in the whole pool or in one lane.
 type agentCalls struct {
-	line   []*call // those that wait, in their order of arrival
-	open   int     // those that wait or run
-	output float64 // the average
+	line []*call // those that wait, in their order of arrival
+	open int     // those that wait or run
+
+	// Only a lane keeps these.
+	rejections rejections
+	output     float64 // the average
 	// restedAt is the instant from which a call of the agent follows a pause; 0 = it had no call.
 	restedAt int64
 }
 
 type call struct {
-	id    CallID
-	state wire.TurnState
-	agent *party
-	via   uint64
+	id     CallID
+	state  wire.TurnState
+	lane   *lane
+	agent  *party // in the order of the pool
+	seat   *party // the same agent in the order of the lane
+	number uint64 // among the started calls of the seat
+	via    uint64
 
 	input, bytes   int64
 	stream, light  bool
+	returns        bool // it is light, and not the first call of its agent
 	arrived, heard int64
 	started, ended int64
-	expected       float64 // tokens
-	guarantor      *party
+	expected       float64   // tokens
+	guarantors     [2]*party // for each of parties
+	stated         mlrefill.Draw
+	draws          draws
+	exempt         bool // from the quotas of the lane
 	observation
 }
 
-// firstOutput is the expected output until a call has ended. The maximum of a request says little.
-const firstOutput = 256
+func (c *call) parties() [2]*party { return [2]*party{c.agent, c.seat} }
 
 // NewQueue returns an empty queue. known is what another node had learned.
 func NewQueue(now int64, model *mlrefill.Model, known Learned) *Queue {
-	q := &Queue{calls: make(map[CallID]*call), room: newRoom(now, model)}
-	q.capacity.slots.Set(min(max(known.Slots, 0), maxCalls))
-	if known.KeepsRoom {
-		q.room.noteLightUser(now)
+	q := &Queue{Bounds: Bounds{Wait: Forever}, calls: make(map[CallID]*call), forecast: model}
+	for _, m := range known.Models {
+		l := q.laneOf(now, m.Model)
+		l.slots.Set(min(max(m.Slots, 0), maxCalls))
+		if m.KeepsRoom {
+			l.room.noteLightUser(now)
+		}
 	}
 	return q
 }
@@ -103,7 +121,7 @@ func (q *Queue) Update(now int64, path []Share, t *wire.Turn, via uint64) wire.T
 		return wire.TurnEnded
 	}
 	if c == nil {
-		if c = q.add(now, id, q.pool.find(now, path), t); c == nil {
+		if c = q.add(now, id, path, t); c == nil {
 			q.totals.Refused++
 			return wire.TurnBusy
 		}
@@ -112,10 +130,11 @@ func (q *Queue) Update(now int64, path []Share, t *wire.Turn, via uint64) wire.T
 	c.via = via
 	if c.state == wire.TurnWaiting && t.State == wire.TurnRunning { // another node has started it
 		q.start(now, c)
-		c.adopt()
+		c.adopted = true
 	}
 	if c.state == wire.TurnRunning {
-		q.capacity.observe(now, c, t)
+		c.lane.quotas.observe(now, c, t)
+		c.lane.slots.observe(now, c, t)
 	}
 	if t.State == wire.TurnEnded {
 		q.end(now, c, t)
@@ -126,7 +145,8 @@ func (q *Queue) Update(now int64, path []Share, t *wire.Turn, via uint64) wire.T
 }
 
 // add puts a call at the end of its agent's line. It returns nil if the queue is full.
-func (q *Queue) add(now int64, id CallID, agent *party, t *wire.Turn) *call {
+func (q *Queue) add(now int64, id CallID, path []Share, t *wire.Turn) *call {
+	agent := q.pool.find(now, path)
 	factor := 1
 	if len(agent.line) == 0 {
 		factor = 2
@@ -136,12 +156,18 @@ func (q *Queue) add(now int64, id CallID, agent *party, t *wire.Turn) *call {
 		return nil
 	}
 	c := &call{id: id, state: wire.TurnWaiting, agent: agent, input: t.InputTokens, bytes: t.Bytes, stream: t.Stream, arrived: now}
-	q.room.classify(now, c)
-	if len(agent.line) == 0 {
-		agent.beginWaiting()
+	c.lane = q.laneOf(now, t.Model)
+	c.lane.open++
+	c.lane.usedAt = now
+	c.seat = c.lane.order.find(now, path)
+	c.lane.room.classify(now, c)
+	for _, p := range c.parties() {
+		if len(p.line) == 0 {
+			p.beginWaiting()
+		}
+		p.line = append(p.line, c)
+		p.open++
 	}
-	agent.line = append(agent.line, c)
-	agent.open++
 	q.calls[id] = c
 	q.waiting++
 	q.bytes += c.bytes
@@ -150,31 +176,42 @@ func (q *Queue) add(now int64, id CallID, agent *party, t *wire.Turn) *call {
 
 func (q *Queue) leaveLine(c *call, state wire.TurnState) {
 	c.state = state
-	c.agent.line = without(c.agent.line, c)
-	if len(c.agent.line) == 0 {
-		c.agent.endWaiting()
+	for _, p := range c.parties() {
+		p.line = without(p.line, c)
+		if len(p.line) == 0 {
+			p.endWaiting()
+		}
 	}
-	q.room.waiting = without(q.room.waiting, c)
+	c.lane.room.waiting = without(c.lane.room.waiting, c)
 	q.waiting--
 	q.bytes -= c.bytes
 	q.news = append(q.news, News{c.id, c.via})
 }
 
-func without(list []*call, c *call) []*call {
-	return slices.DeleteFunc(list, func(other *call) bool { return other == c })
-}
-
-func (q *Queue) expect(c *call) float64 {
-	return float64(c.input) + cmp.Or(c.agent.output, q.output, firstOutput)
+func without[T comparable](list []T, element T) []T {
+	if at := slices.Index(list, element); at >= 0 {
+		return slices.Delete(list, at, at+1)
+	}
+	return list
 }
 
 func (q *Queue) start(now int64, c *call) {
+	l := c.lane
 	c.started = now
-	c.expected = q.expect(c)
-	c.guarantor = c.agent.serve(now, c.expected)
+	c.expected = c.expectedTokens()
+	for i, p := range c.parties() {
+		c.guarantors[i] = p.serve(now, c.expected)
+	}
 	q.leaveLine(c, wire.TurnRunning)
-	q.running = append(q.running, c)
-	q.capacity.begin(now, c, len(q.running))
+	q.running++
+	l.running = append(l.running, c)
+	l.slots.begin(now, c, len(l.running))
+	c.stated = q.stated.Take(now, c.expected)
+	c.exempt = c.seat.rejections.isHopeless()
+	if !c.exempt {
+		l.quotas.take(now, c)
+	}
+	c.seat.rejections.begin(now, c)
 	q.totals.Started++
 	q.totals.WaitedSeconds += time.Duration(now - c.arrived).Seconds()
 }
@@ -186,29 +223,38 @@ func (q *Queue) end(now int64, c *call, report *wire.Turn) {
 	}
 	c.ended = now
 	if c.state == wire.TurnRunning {
-		q.running = without(q.running, c)
-		q.settle(now, c, report)
+		q.running--
+		c.lane.running = without(c.lane.running, c)
+		if report != nil {
+			q.settle(now, c, report)
+		}
 	}
 	c.state = wire.TurnEnded
-	c.agent.open--
-	c.agent.usedAt = now
+	c.lane.open--
+	for _, p := range c.parties() {
+		p.open--
+		p.usedAt = now
+	}
 	delete(q.calls, c.id)
 }
 
 func (q *Queue) settle(now int64, c *call, report *wire.Turn) {
-	if report == nil {
-		q.capacity.slots.End(c.epoch, 0, 0)
-		return
-	}
+	l := c.lane
 	used := float64(report.InputTokens + report.OutputTokens)
-	c.agent.charge(used-c.expected, c.guarantor)
+	for i, p := range c.parties() {
+		p.charge(used-c.expected, c.guarantors[i])
+	}
 	if used > 0 {
 		output := max(float64(report.OutputTokens), 1)
-		c.agent.output = average(c.agent.output, output)
-		q.output = average(q.output, output)
-		q.room.noteEnd(now, c)
+		c.seat.output = average(c.seat.output, output)
+		l.output = average(l.output, output)
+		l.input = average(l.input, float64(c.input))
+		l.room.noteEnd(now, c)
 	}
-	if q.capacity.end(now, c, report, q.running) {
+	q.stated.Settle(now, c.stated, used)
+	l.quotas.settle(now, c, report)
+	if Rejected(report.Status) {
+		c.seat.restedAt = 0 // A batch pauses after a failure, too.
 		q.totals.Rejected++
 	}
 }
@@ -224,9 +270,9 @@ const sweepPause = int64(250 * time.Millisecond)
 
 // Tick starts the calls that can start. Call it several times a second while the queue is not Idle.
 func (q *Queue) Tick(now int64) {
-	q.capacity.stated.State(q.Bounds.TokensPerMinute)
-	if q.capacity.judge(now, q.running) {
-		q.room.probeNow()
+	q.stated.State(q.Bounds.TokensPerMinute)
+	for _, l := range q.lanes {
+		l.judge(now)
 	}
 	if now-q.sweptAt >= sweepPause {
 		q.sweep(now)
@@ -248,25 +294,37 @@ func (q *Queue) sweep(now int64) {
 		}
 	}
 	q.pool.forgetIdle(now)
+	for _, l := range q.lanes {
+		l.order.forgetIdle(now)
+	}
 }
 
 // next returns the call that can start now, or nil.
 func (q *Queue) next(now int64) *call {
-	if q.waiting == 0 || q.Bounds.Calls > 0 && len(q.running) >= q.Bounds.Calls {
+	if q.waiting == 0 || q.Bounds.Calls > 0 && q.running >= q.Bounds.Calls {
 		return nil
 	}
-	agent, guaranteed := q.pool.next(now)
-	first := agent.line[0]
-	if !q.capacity.allows(now, q.expect(first)) {
+	ready := make([]*call, 0, maxLanes)
+	for _, l := range q.lanes {
+		if c := q.nextOf(now, l); c != nil {
+			ready = append(ready, c)
+		}
+	}
+	if len(ready) == 0 {
 		return nil
 	}
-	if light := q.lightCall(first, guaranteed); light != nil && q.capacity.allows(now, q.expect(light)) {
-		return light
+	first, _ := q.pool.nextCall(now, func(agent *party) (oldest *call) {
+		for _, c := range ready {
+			if c.agent == agent && (oldest == nil || c.arrived < oldest.arrived) {
+				oldest = c
+			}
+		}
+		return oldest
+	})
+	if !q.stated.Allows(now, first.expectedTokens()) {
+		return nil
 	}
-	if q.hasSlot(now, first.light || guaranteed) {
-		return first
-	}
-	return nil
+	return first
 }
 
 // TakeNews returns the calls that have stopped waiting, and whose callers do not know that yet.

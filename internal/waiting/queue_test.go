@@ -185,7 +185,7 @@ func TestNothingWaitsAtAFifthOfTheCapacity(t *testing.T) {
 }
 
 func TestTheQueueIsBoundedInLengthBytesAndTime(t *testing.T) {
-	for bytes, places := range map[int64]int{100: MaxWaiting, 1 << 20: 16} {
+	for bytes, places := range map[int64]int{100: MaxWaiting, 1 << 20: 64} {
 		q := newWorld(1, 1).queue
 		q.Bounds = Bounds{Calls: 1, Wait: time.Second}
 		ask := func(at time.Duration, name string, id int) wire.TurnState {
@@ -253,5 +253,77 @@ func TestAModelThatLoadsSlowlyMisleadsNothing(t *testing.T) {
 		w.slots = 4
 		w.run(30 * time.Second)
 		checkChat(t, w, seed)
+	}
+}
+
+// turns makes calls by hand.
+type turns struct {
+	*Queue
+	now time.Duration
+	ids int
+}
+
+func newTurns() *turns { return &turns{Queue: newWorld(1, 1).queue, now: time.Second} }
+
+func (q *turns) ask(name, model string) *wire.Turn {
+	q.ids++
+	q.now += time.Millisecond
+	turn := &wire.Turn{ID: fmt.Sprint(q.ids), State: wire.TurnWaiting, Model: model, InputTokens: 100}
+	turn.State = q.Update(int64(q.now), []Share{agent(name)}, turn, 0)
+	return turn
+}
+
+func (q *turns) answer(name string, status int, headers map[string]string) {
+	turn := q.ask(name, "m")
+	turn.State = wire.TurnEnded
+	turn.Status = status
+	turn.Headers = headers
+	q.Update(int64(q.now), []Share{agent(name)}, turn, 0)
+}
+
+func TestHeadersLimitOnlyTheirModel(t *testing.T) {
+	for name, tc := range map[string]struct {
+		headers map[string]string
+		want    wire.TurnState
+	}{
+		"output of Anthropic": {map[string]string{
+			"anthropic-ratelimit-output-tokens-limit": "90000", "anthropic-ratelimit-output-tokens-remaining": "0",
+			"anthropic-ratelimit-tokens-limit": "540000", "anthropic-ratelimit-tokens-remaining": "450000",
+		}, wire.TurnWaiting},
+		"project of OpenAI": {map[string]string{
+			"x-ratelimit-limit-project-tokens": "6000", "x-ratelimit-remaining-project-tokens": "0", "x-ratelimit-reset-project-tokens": "1m0s",
+		}, wire.TurnWaiting},
+		"day of Groq": {map[string]string{
+			"x-ratelimit-limit-requests": "14400", "x-ratelimit-remaining-requests": "10", "x-ratelimit-reset-requests": "23h59m0s",
+		}, wire.TurnRunning},
+		"unknown to Azure": {map[string]string{"x-ratelimit-limit-tokens": "-1", "x-ratelimit-remaining-tokens": "-1"}, wire.TurnRunning},
+	} {
+		q := newTurns()
+		q.answer("a", 200, tc.headers)
+		if same, other := q.ask("a", "m:latest").State, q.ask("a", "other").State; same != tc.want || other != wire.TurnRunning {
+			t.Errorf("%s: the next call is %s, and one to another model is %s", name, same, other)
+		}
+	}
+}
+
+func TestRejectionsPauseOnlyTheirAgent(t *testing.T) {
+	q := newTurns()
+	for range longRow {
+		q.answer("unpaid", 429, map[string]string{"retry-after-ms": "5000"})
+	}
+	q.now += time.Second
+	if own, other := q.ask("unpaid", "m").State, q.ask("chat", "m").State; own != wire.TurnWaiting || other != wire.TurnRunning {
+		t.Errorf("the rejected agent's call is %s, and another agent's is %s", own, other)
+	}
+}
+
+func TestAStatedCapacityCoversAnyNumberOfModels(t *testing.T) {
+	q := newTurns()
+	q.Bounds.Calls = 3
+	for i := range 3 * maxLanes {
+		q.ask("a", fmt.Sprint(i))
+	}
+	if s := q.Status(int64(q.now), 0); s.Running != 3 || len(s.Models) != maxLanes+1 {
+		t.Errorf("%d calls run, and the queue keeps %d models", s.Running, len(s.Models))
 	}
 }

@@ -1,6 +1,7 @@
 package waiting
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,8 +9,8 @@ import (
 )
 
 // A running call cannot be interrupted, so the fair order alone makes a chat wait for the end of a
-// batch call. A call is light if its agent has no other one and has paused before it, as a person
-// does. While the forecast expects light calls, the other calls leave one slot free.
+// batch call. A call is light if its agent has no other one to the same model, and has paused before
+// it, as a person does. While the forecast expects light calls, the other calls leave one slot free.
 
 const (
 	// An agent has paused if it was idle for leastPause, and for a quarter of its last call's
@@ -17,21 +18,27 @@ const (
 	leastPause, longPause = int64(300 * time.Millisecond), int64(time.Second)
 	// expectedRate is the forecast, in calls a second, from which a slot stays free.
 	expectedRate = 1.0 / 300
+	// Long calls outlast the forecast, so a slot also stays free for the time of recentCalls.
+	recentCalls = 6
 	// While a slot stays free, nothing shows that the server has gained slots. So the queue fills it
-	// for a moment, after the time in which probeAfterEnds calls end, but at least leastProbePause.
+	// for a moment, after the time in which probeAfterEnds calls end for each further call, but at
+	// least leastProbePause.
 	probeAfterEnds  = 10
 	leastProbePause = int64(4 * time.Second)
 )
 
-// room is what a queue knows about light calls.
+// room is what a lane knows about light calls.
 type room struct {
 	model    *mlrefill.Model
 	arrivals mlrefill.Record
 	waiting  []*call
 
-	duration float64 // the average of all calls, ns
-	probedAt int64
-	probing  bool
+	duration   float64 // the average of all calls, ns
+	ends       float64 // how many calls end before the first byte of a light call, on average
+	company    float64 // how many light calls a new one finds open, on average
+	returnedAt int64   // when a light user last came back
+	probedAt   int64
+	probeTo    int // open calls; 0 = no probe is under way
 }
 
 func newRoom(now int64, model *mlrefill.Model) room {
@@ -41,94 +48,129 @@ func newRoom(now int64, model *mlrefill.Model) room {
 // classify decides whether a new call is light. The first call of an agent is, but only an agent
 // that returns makes the queue expect more.
 func (r *room) classify(now int64, c *call) {
-	c.light = c.agent.open == 0 && now >= c.agent.restedAt
+	c.light = c.seat.open == 0 && now >= c.seat.restedAt
 	if !c.light {
 		return
 	}
 	r.waiting = append(r.waiting, c)
-	if c.agent.restedAt != 0 {
+	c.returns = c.seat.restedAt != 0
+	if c.returns {
 		r.noteLightUser(now)
+		r.company += (float64(c.lane.lightCalls()+len(r.waiting)-1) - r.company) / 8
 	}
 }
 
-func (r *room) noteLightUser(now int64) { r.arrivals.Observe(r.model, now, 1) }
+func (r *room) noteLightUser(now int64) {
+	r.arrivals.Observe(r.model, now, 1)
+	r.returnedAt = now
+}
 
 func (r *room) noteEnd(now int64, c *call) {
-	c.agent.restedAt = now + min(max((now-c.started)/4, leastPause), longPause)
+	c.seat.restedAt = now + min(max((now-c.started)/4, leastPause), longPause)
 	r.duration = average(r.duration, float64(now-c.started))
 }
 
-func (r *room) probeNow() { r.probing = true }
+// noteEndsDuring keeps a low average, because the ends during a wait must not excuse that wait.
+func (r *room) noteEndsDuring(ends int) {
+	r.ends += min((float64(ends)-r.ends)/2, 1+r.ends/8)
+}
 
-// keepsRoom reports whether the forecast expects a light call, and is trusted.
-func (q *Queue) keepsRoom(now int64) bool {
-	r := &q.room
+// keepsRoom reports whether a light call is expected.
+func (q *Queue) keepsRoom(now int64, l *lane) bool {
+	r := &l.room
 	r.arrivals.Advance(r.model, now)
-	return !q.Bounds.LendsAll && !r.arrivals.Trust().Fallback() && r.arrivals.RecentRate() >= expectedRate
+	isForecast := !r.arrivals.Trust().Fallback() && r.arrivals.RecentRate() >= expectedRate
+	isRecent := r.returnedAt != 0 && float64(now-r.returnedAt) < recentCalls*r.duration
+	return !q.Bounds.LendsAll && (isForecast || isRecent)
 }
 
 // isLight reports whether a call is still the only one of its agent.
-func isLight(c *call) bool { return c.light && c.agent.open == 1 }
+func isLight(c *call) bool { return c.light && c.seat.open == 1 }
+
+func (l *lane) runsLightCall() bool { return slices.ContainsFunc(l.running, isLight) }
+
+func (l *lane) lightCalls() (n int) {
+	for _, c := range l.running {
+		if isLight(c) {
+			n++
+		}
+	}
+	return n
+}
 
 // lightCall returns a light call that starts at once, before the first one in the fair order. One
-// such call runs at a time, and it passes neither a guarantee nor a greater weight.
+// such call runs at a time, and it passes neither a guarantee nor a greater weight. If calls wait for
+// a quota instead of slots, only the fair order counts.
 func (q *Queue) lightCall(first *call, guaranteed bool) *call {
-	if q.Bounds.LendsAll || len(q.room.waiting) == 0 || slices.ContainsFunc(q.running, isLight) {
+	l := first.lane
+	if q.Bounds.LendsAll || len(l.room.waiting) == 0 || l.runsLightCall() {
 		return nil
 	}
 	if isLight(first) {
 		return first
 	}
-	for _, c := range q.room.waiting {
+	free := min(cmp.Or(l.knownSlots(), maxCalls)-len(l.running), cmp.Or(q.Bounds.Calls, maxCalls)-q.running)
+	for _, c := range l.room.waiting {
 		passes := !guaranteed && c.agent.outermost().Weight >= first.agent.outermost().Weight
-		if isLight(c) && (passes || len(q.running) < q.slots()) && q.slotsBind() {
+		if isLight(c) && (passes || free > 0) && free <= 1 {
 			return c
 		}
 	}
 	return nil
 }
 
-// slots is the learned number of slots, within the stated one.
-func (q *Queue) slots() int {
-	if q.Bounds.Calls > 0 {
-		return min(q.Bounds.Calls, q.capacity.slots.Limit())
-	}
-	return q.capacity.slots.Limit()
-}
-
-// slotsBind reports whether calls wait for slots. If they wait for a quota, only the fair order counts.
-func (q *Queue) slotsBind() bool { return len(q.running) >= q.slots()-1 }
-
-// hasSlot reports whether one more call may run. A preferred call may take the slot that stays free.
-func (q *Queue) hasSlot(now int64, preferred bool) bool {
-	open := len(q.running)
-	if !q.keepsRoom(now) {
-		return open < q.capacity.slots.Probe() // a short queue at the server leaves no gap between calls
-	}
-	if q.probes(now) {
+// hasStatedSlot reports whether a call may take one of the free slots that the pool states. A
+// preferred call may take the slot that stays free.
+func (q *Queue) hasStatedSlot(now int64, preferred bool) bool {
+	isLast := q.running > 0 && q.running == q.Bounds.Calls-1
+	if !isLast || preferred || slices.ContainsFunc(q.lanes, (*lane).runsLightCall) {
 		return true
 	}
-	if preferred || slices.ContainsFunc(q.running, isLight) {
-		return open < q.slots()
+	return !slices.ContainsFunc(q.lanes, func(l *lane) bool { return q.keepsRoom(now, l) })
+}
+
+// hasSlot is hasStatedSlot for the slots of a model.
+func (q *Queue) hasSlot(now int64, l *lane, preferred bool) bool {
+	open, slots := len(l.running), l.knownSlots()
+	kept := min(int(1.7+l.room.company), 1+slots/5)
+	switch {
+	case slots == 0 || open < slots-kept:
+		return true
+	case open >= l.slots.Probe():
+		return false
+	case open == 1 && slices.ContainsFunc(q.lanes, func(other *lane) bool { return other != l && other.isStalled(now) }):
+		return true // In a gap between two calls, the server would replace this model.
+	case !q.keepsRoom(now, l) || l.probes(now):
+		return true // A short queue at the server leaves no gap between calls.
 	}
-	return open < max(q.slots()-1, 1)
+	// If many calls end before a light call's first byte, the wait for a few more hardly counts.
+	slots += int(l.room.ends / 4)
+	if preferred {
+		return open < slots
+	}
+	return open < max(slots-max(kept-l.lightCalls(), 0), 1)
 }
 
 // probes reports whether a call starts to look for more slots. The best time is when a light call
 // has its first token, because the next one is then far away.
-func (q *Queue) probes(now int64) bool {
-	r := &q.room
-	if q.slots() == q.Bounds.Calls {
-		return false
-	}
-	pause := max(int64(probeAfterEnds*r.duration)/int64(q.slots()), leastProbePause)
-	if !slices.ContainsFunc(q.running, func(c *call) bool { return isLight(c) && c.firstToken != 0 }) {
+func (l *lane) probes(now int64) bool {
+	r := &l.room
+	target := min(l.slots.Probe(), l.slots.Limit()+2+int(r.ends))
+	further := int64(target - l.slots.Limit() + 1)
+	pause := max(further*int64(probeAfterEnds*r.duration)/int64(l.slots.Limit()), leastProbePause)
+	if !slices.ContainsFunc(l.running, func(c *call) bool { return isLight(c) && c.firstByte != 0 }) {
 		pause *= 3
 	}
-	if !r.probing && now-r.probedAt < pause {
+	if r.probeTo != 0 {
+		pause = 3 * reportDelay // The order of the calls at the server must be sure.
+	}
+	if now-r.probedAt < pause {
 		return false
 	}
 	r.probedAt = now
-	r.probing = len(q.running)+1 < q.capacity.slots.Probe()
-	return len(q.running) < q.capacity.slots.Probe()
+	r.probeTo = min(max(r.probeTo, target), l.slots.Probe())
+	if len(l.running)+1 >= r.probeTo {
+		r.probeTo = 0
+	}
+	return true
 }

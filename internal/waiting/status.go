@@ -2,6 +2,7 @@ package waiting
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -11,33 +12,72 @@ import (
 // Learned is what a node needs to continue the queue of another one. A provider repeats its quota
 // in each answer.
 type Learned struct {
-	Slots     int  `json:"slots,omitempty"`
-	KeepsRoom bool `json:"keeps_room,omitempty"`
+	Models []LearnedModel `json:"models,omitempty"`
+}
+
+// LearnedModel is the part of Learned about one model.
+type LearnedModel struct {
+	Model     string `json:"model"`
+	Slots     int    `json:"slots,omitempty"`
+	KeepsRoom bool   `json:"keeps_room,omitempty"`
 }
 
 // Learned returns what the queue has learned.
-func (q *Queue) Learned(now int64) Learned {
-	return Learned{Slots: q.capacity.slots.Known(), KeepsRoom: q.keepsRoom(now)}
+func (q *Queue) Learned(now int64) (known Learned) {
+	for _, l := range q.lanes {
+		if slots := l.knownSlots(); slots > 0 {
+			known.Models = append(known.Models, LearnedModel{l.model, slots, q.keepsRoom(now, l)})
+		}
+	}
+	return known
 }
 
 // RetryAfter estimates when a refused call finds a place.
-func (q *Queue) RetryAfter(now int64) time.Duration {
-	wait := max(time.Duration(q.room.duration), time.Duration(q.capacity.pausedUntil-now))
-	return min(max(wait, time.Second), time.Minute)
+func (q *Queue) RetryAfter(int64) time.Duration {
+	wait := time.Second
+	for _, l := range q.lanes {
+		if l.open > 0 {
+			wait = max(wait, time.Duration(l.room.duration))
+		}
+	}
+	return min(wait, time.Minute)
+}
+
+// lowest returns the lowest limit, where 0 is none.
+func lowest[T int | float64](limits ...T) (least T) {
+	for _, limit := range limits {
+		if limit > 0 && (least == 0 || limit < least) {
+			least = limit
+		}
+	}
+	return least
+}
+
+func (q *Queue) statusOf(now int64, l *lane) wire.QueuedModel {
+	stated := func(unit int) float64 { return l.quotas.stated[unit].PerMinute(now) }
+	guessed := l.quotas.guessed.PerMinute(now) * (l.input + cmp.Or(l.output, firstOutput)) / (l.input + firstOutput)
+	return wire.QueuedModel{
+		Model: l.model, Slots: l.knownSlots(), KeepsRoom: lowest(l.knownSlots(), q.Bounds.Calls) > 1 && q.keepsRoom(now, l),
+		TokensPerMinute: lowest(stated(allTokens), stated(projectTokens), math.Round(guessed)), RequestsPerMinute: stated(requests),
+		InputTokensPerMinute: stated(inputTokens), OutputTokensPerMinute: stated(outputTokens),
+		Running: len(l.running), Waiting: l.open - len(l.running),
+	}
 }
 
 // Status describes the queue, with up to top agents.
 func (q *Queue) Status(now int64, top int) wire.PoolQueue {
 	s := q.totals
-	s.Slots = q.Bounds.Calls
-	if q.capacity.slots.Known() > 0 && !q.capacity.isProvider() {
-		s.Slots = min(q.capacity.slots.Known(), cmp.Or(q.Bounds.Calls, maxCalls))
+	for _, l := range q.lanes {
+		m := q.statusOf(now, l)
+		s.Models = append(s.Models, m)
+		s.Slots += m.Slots
+		s.TokensPerMinute += m.TokensPerMinute
+		s.RequestsPerMinute += m.RequestsPerMinute
+		s.KeepsRoom = s.KeepsRoom || m.KeepsRoom
 	}
-	learned := q.capacity.tokens.PerMinute(now)
-	stated := q.Bounds.TokensPerMinute
-	s.TokensPerMinute = min(cmp.Or(learned, stated), cmp.Or(stated, learned))
-	s.RequestsPerMinute = q.capacity.requests.PerMinute(now)
-	s.KeepsRoom = s.Slots > 1 && q.keepsRoom(now)
+	slices.SortFunc(s.Models, func(a, b wire.QueuedModel) int { return cmp.Compare(a.Model, b.Model) })
+	s.Slots = lowest(s.Slots, q.Bounds.Calls)
+	s.TokensPerMinute = lowest(s.TokensPerMinute, q.Bounds.TokensPerMinute)
 	agents := make(map[*party]*wire.QueuedAgent)
 	for _, c := range q.calls {
 		if c.state == wire.TurnBusy {

@@ -1,0 +1,113 @@
+package waiting
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/mlrefill"
+)
+
+// slotCount turns the order of first bytes and ends into the slots of a model.
+type slotCount struct {
+	mlrefill.Slots
+	unjudged []*call // calls whose first byte has just arrived
+	recent   []*call // calls that have just ended
+	// The model has answered without a long pause from warmAt until answeredAt.
+	warmAt, answeredAt int64
+	sharedAt           int64 // when two calls of different agents last followed each other
+	lastAgent          *party
+}
+
+// observation is what a slotCount keeps of a call.
+type observation struct {
+	open      int   // the calls that ran when it started, with itself
+	firstByte int64 // 0 = none yet
+	work      float64
+	adopted   bool // another node has started the call, so its times say nothing
+}
+
+const (
+	// reportDelay is how much the reports of two calls may differ from the order at the server.
+	reportDelay = int64(10 * time.Millisecond)
+	// promptOverhead is the work of a call beside its prompt, and outputWork that of a token of
+	// output, both in tokens of input.
+	promptOverhead, outputWork = 64, 50
+	// keepAlive is the time after which Ollama unloads an idle model.
+	keepAlive = int64(5 * time.Minute)
+)
+
+func (s *slotCount) begin(now int64, c *call, open int) {
+	c.open = open
+	if s.lastAgent != nil && s.lastAgent != c.agent {
+		s.sharedAt = now
+	}
+	s.lastAgent = c.agent
+}
+
+// observe takes a report about a running call.
+func (s *slotCount) observe(now int64, c *call, t *wire.Turn) {
+	ends := t.State == wire.TurnEnded
+	if ends && len(s.unjudged) > 0 {
+		s.recent = append(s.recent, c)
+	}
+	hasFirstToken := c.stream && t.Generating && !ends
+	hasWholeAnswer := !c.stream && ends && (t.Status == http.StatusOK || t.Status == 0 && t.OutputTokens > 0)
+	if c.firstByte != 0 || c.adopted || !hasFirstToken && !hasWholeAnswer {
+		return
+	}
+	c.firstByte = now
+	c.work = float64(t.InputTokens + promptOverhead + outputWork*t.OutputTokens)
+	s.unjudged = append(s.unjudged, c)
+	if s.answeredAt == 0 || c.started-s.answeredAt > keepAlive {
+		s.warmAt = now
+	}
+	s.answeredAt = now
+}
+
+// judge learns from the first bytes for which all related reports have arrived.
+func (l *lane) judge(now int64) {
+	s := &l.slots
+	for len(s.unjudged) > 0 && now >= s.unjudged[0].firstByte+reportDelay {
+		c := s.unjudged[0]
+		s.unjudged = s.unjudged[1:]
+		s.recent = slices.DeleteFunc(s.recent, func(other *call) bool { return other.ended < c.firstByte })
+		served, unsure := c.countServed(l.running, s.recent)
+		if isLight(c) || c.light && !c.stream {
+			l.room.noteEndsDuring(max(c.open-unsure-served, 0))
+		}
+		more := s.Add(mlrefill.FirstByte{
+			Open: c.open, Served: served, Unsure: unsure, Delay: float64(c.firstByte - c.started), Work: c.work, Whole: !c.stream,
+			Light: c.returns, Cold: c.started < s.warmAt, Alone: s.sharedAt == 0 || now-s.sharedAt > partyLife,
+		})
+		if more {
+			l.room.probeTo = s.Probe()
+		}
+	}
+}
+
+// countServed counts the calls on which the server worked at the first byte of c, with c itself. A
+// server begins calls in their order of arrival, which is unsure for calls of the same moment.
+func (c *call) countServed(lists ...[]*call) (served, unsure int) {
+	for _, others := range lists {
+		for _, other := range others {
+			sentBefore := other.started+2*reportDelay < c.started
+			switch {
+			case other == c:
+			case other.ended != 0 && other.ended <= c.firstByte+reportDelay:
+				unsure++
+			case sentBefore || other.firstByte != 0 && other.firstByte <= c.firstByte:
+				served++
+			case other.started <= c.started:
+				unsure++
+			}
+		}
+	}
+	return served + 1, unsure
+}
+
+// isStalled reports whether the model answers no call, as when it waits for the server's memory.
+func (l *lane) isStalled(now int64) bool {
+	return len(l.running) > 0 && float64(now-max(l.running[0].started, l.slots.answeredAt)) > 3*l.room.duration
+}
