@@ -127,10 +127,15 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, denial *telemet
 		out = append(out, denialText(x, denial, currency))
 	}
 	out = append(out, policyText(x))
-	if a.Refill.Source != "policy" || a.Refill.Pool != "" {
+	// A forecast only raises a rate.
+	isLowered := a.Policy.Adaptive() && a.Policy.Pool == "" && a.Refill.TokensPerSecond < 0.999*a.Policy.StaticRate()
+	if isLowered {
+		out = append(out, "Tokens refill at "+rateText(a.Refill.TokensPerSecond)+
+			". That is below the policy's rate, because reports about the agent's calls show errors or a queue.")
+	} else if a.Refill.Source != "policy" || a.Refill.Pool != "" {
 		out = append(out, refillText(&a.Refill))
 	}
-	if a.Policy.Adaptive() && a.Policy.Pool == "" && a.Refill.Source != "owner" {
+	if a.Policy.Adaptive() && a.Policy.Pool == "" && a.Refill.Source != "owner" && !isLowered {
 		out = append(out, adaptationText(a.Refill.Forecast)...)
 	}
 	if name := a.Policy.Pool; name != "" && a.Refill.Pool == "" && a.PolicySource != ratelimit.SourceInline {

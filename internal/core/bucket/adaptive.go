@@ -28,8 +28,8 @@ func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, 
 	}
 	t.renewLocked(c, a, now)
 	if a.Pool() == nil {
-		a.Want(now.Mono, refill.Draw{Tokens: q.Tokens, Retry: q.Retry})
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
+		a.Want(now.Mono, refill.Draw{Tokens: q.Tokens, Retry: q.Retry, Fits: d.Allowed})
 		return
 	}
 	if repeatedTooEarly(q, out) {

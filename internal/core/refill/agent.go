@@ -26,6 +26,7 @@ type Agent struct {
 	lastRequest int64
 	guaranteed  float64 // guarantee in effect at the last plan, tokens a second
 	source      string  // of the rate at the last plan; empty before the first
+	drawn       agentDraws
 	record      mlrefill.Record
 
 	name string // tenant, a zero byte, agent
@@ -197,6 +198,7 @@ func (a *Agent) Want(now int64, d Draw) (demand, current float64) {
 	a.mu.Lock()
 	a.record.Observe(a.c.model, now, demand)
 	current = a.record.Current()
+	a.drawn.add(d)
 	a.lastRequest = now
 	a.mu.Unlock()
 	if !a.listed.Load() {

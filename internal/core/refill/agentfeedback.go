@@ -1,14 +1,33 @@
 package refill
 
-import "github.com/openclaw/clawd/mlrefill"
+import (
+	"github.com/openclaw/clawd/mlrefill"
+	"github.com/openclaw/clawd/ratelimit"
+)
 
 // agentFeedback estimates the capacity of the downstream of one agent without a pool, from
 // reports.
 type agentFeedback struct {
-	capacity     *mlrefill.Capacity
+	capacity     mlrefill.Downstream
+	size         callSize
 	pending      Outcome
 	lastEstimate int64
 	lastReport   int64
+}
+
+// agentDraws counts the requests of an agent between two plans.
+type agentDraws struct {
+	tokens, calls float32 // admitted
+	refused       bool
+}
+
+func (a *agentDraws) add(d Draw) {
+	if !d.Fits {
+		a.refused = true
+		return
+	}
+	a.tokens += float32(d.Tokens) / ratelimit.Token
+	a.calls++
 }
 
 const (
@@ -28,7 +47,7 @@ func (c *Controller) ReportAgent(now int64, a *Agent, o Outcome) bool {
 		return true
 	}
 	if a.pool != nil {
-		return a.pool.Report(now, o)
+		return a.pool.reportOf(now, a.name, o)
 	}
 	if a.policy.Policy.Pool != "" {
 		return true
@@ -42,7 +61,7 @@ func (c *Controller) ReportAgent(now int64, a *Agent, o Outcome) bool {
 		if len(s.feedback) >= maxAgentFeedback {
 			return true
 		}
-		f = &agentFeedback{capacity: mlrefill.NewCapacity(most), lastEstimate: now}
+		f = &agentFeedback{capacity: mlrefill.Downstream{Capacity: mlrefill.NewCapacity(most)}, lastEstimate: now}
 		s.feedback[a.name] = f
 	}
 	f.capacity.SetStated(most)
@@ -53,20 +72,19 @@ func (c *Controller) ReportAgent(now int64, a *Agent, o Outcome) bool {
 
 // reportedCapacity returns the estimated capacity of the agent's downstream, if there are
 // reports.
-func (s *standaloneAgents) reportedCapacity(name string, now int64) (float64, bool) {
+func (s *standaloneAgents) reportedCapacity(a *Agent, now int64, drawn agentDraws) (float64, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f := s.feedback[name]
+	f := s.feedback[a.name]
 	if f == nil {
 		return 0, false
 	}
-	if o := f.pending; o.Requests > 0 && now > f.lastEstimate {
-		f.pending = Outcome{}
-		f.capacity.Report(mlrefill.Report{
-			Seconds: min(float64(now-f.lastEstimate)/float64(second), maxFeedbackWindow), Requests: o.Requests, Errors: o.Errors,
-			Latency: o.LatencySum / o.Requests, MaxDelay: agentQueueDelay,
-		})
-		f.lastEstimate = now
-	}
+	tokens := float64(drawn.tokens)
+	f.capacity.Observe(now, mlrefill.Traffic{
+		Seconds: max(float64(now-f.lastEstimate)/float64(second), 1), Admitted: tokens, Each: f.size.observe(tokens, float64(drawn.calls)),
+		Calls: f.pending.Requests, Errors: f.pending.Errors, Latency: f.pending.latency(), MaxDelay: agentQueueDelay, Saturated: drawn.refused,
+	})
+	f.pending = Outcome{}
+	f.lastEstimate = now
 	return f.capacity.Rate(), true
 }

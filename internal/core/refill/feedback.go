@@ -1,6 +1,9 @@
 package refill
 
 import (
+	"cmp"
+	"strings"
+
 	"github.com/openclaw/clawd/mlrefill"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -12,6 +15,8 @@ type Outcome struct {
 	LatencySum float64
 	// Seconds is the length of the window; 0 = since the last report.
 	Seconds float64
+
+	timed float64 // in a sum, the requests that have a latency
 }
 
 // valid reports whether the numbers are usable.
@@ -28,12 +33,34 @@ func (o *Outcome) add(more Outcome) {
 	o.Requests += more.Requests
 	o.Errors += more.Errors
 	o.LatencySum += more.LatencySum
+	if more.LatencySum > 0 {
+		o.timed += more.Requests
+	}
+}
+
+// latency is the mean of a sum of outcomes, or 0 if none has stated one.
+func (o *Outcome) latency() float64 { return o.LatencySum / cmp.Or(o.timed, 1) }
+
+// callSize converts between outcomes, which count requests, and rates, which count tokens.
+type callSize struct{ tokens, calls float64 }
+
+// observe takes admitted calls, and returns the mean tokens of the recent ones.
+func (s *callSize) observe(tokens, calls float64) float64 {
+	const memory = 32 // calls
+	if tokens > 0 && calls > 0 {
+		kept := memory / (memory + calls)
+		s.tokens = kept*s.tokens + tokens
+		s.calls = kept*s.calls + calls
+	}
+	return cmp.Or(s.tokens, 1) / cmp.Or(s.calls, 1)
 }
 
 // feedback collects outcomes between two ticks.
 type feedback struct {
 	pending      Outcome
-	rejected     bool  // the downstream has answered 429 or 503 since the last tick
+	size         callSize
+	failing      map[string]errorRow // of agents whose last call has failed
+	succeededAt  int64
 	lastEstimate int64 // time of the last tick with outcomes
 	lastReport   int64 // 0 = never
 	reports      uint64
@@ -63,14 +90,45 @@ func (p *Pool) Report(now int64, o Outcome) bool {
 	return true
 }
 
-// ReportAnswer records the answer to a model call. The duration of such a call follows the length of
-// its answer, so the report leaves the latency as it is.
-func (p *Pool) ReportAnswer(now int64, rejected bool) {
+// ReportAnswer is ReportCall for an unknown agent.
+func (p *Pool) ReportAnswer(now int64, rejected bool) { p.ReportCall(now, "", rejected) }
+
+// ReportCall records the answer to a model call, whose duration says nothing about a queue.
+func (p *Pool) ReportCall(now int64, agent string, rejected bool) {
+	o := Outcome{Requests: 1}
+	if rejected {
+		o.Errors = 1
+	}
+	p.reportOf(now, agent, o)
+}
+
+// ownErrors in a row belong to their agent if other agents succeed: its key may have no credit.
+const ownErrors = 8
+
+type errorRow struct {
+	errors float64
+	since  int64
+}
+
+// reportOf is Report for the requests of one agent.
+func (p *Pool) reportOf(now int64, agent string, o Outcome) bool {
 	p.mu.Lock()
-	o := Outcome{Requests: 1, LatencySum: p.feedback.latency}
-	p.feedback.rejected = p.feedback.rejected || rejected
+	f := &p.feedback
+	if f.failing == nil || len(f.failing) >= maxAgentFeedback {
+		f.failing = make(map[string]errorRow)
+	}
+	if o.Errors < o.Requests {
+		delete(f.failing, agent)
+		f.succeededAt = now
+	} else {
+		row := f.failing[agent]
+		if row.errors >= ownErrors && f.succeededAt > row.since {
+			o = Outcome{}
+		}
+		f.failing[strings.Clone(agent)] = errorRow{row.errors + o.Errors, cmp.Or(row.since, now)}
+	}
 	p.mu.Unlock()
-	p.Report(now, o)
+	return p.Report(now, o)
 }
 
 // Correct adds what a call has used beyond its draw, in µtok. A negative amount returns tokens.
@@ -100,11 +158,16 @@ func (p *Pool) feedbackLocked(now int64, elapsed float64) {
 	for _, s := range p.freshPeersLocked(now) {
 		sent += s.Admitted * elapsed
 	}
-	p.capacity.ObserveAdmitted(sent, elapsed)
-	switch {
-	case f.pending.Requests > 0:
-		p.processOutcomesLocked(now, longest)
-	case f.lastReport != 0 && now-f.lastReport >= feedbackTimeout && p.spec.CapacityPerSecond != 0:
+	t := mlrefill.Traffic{
+		Seconds: elapsed, Admitted: max(sent, 0), Each: f.size.observe(p.window.admitted, p.window.admittedRequests),
+		MaxDelay: longest, Saturated: p.window.saturated,
+	}
+	if f.pending.Requests > 0 {
+		p.processOutcomesLocked(now, t)
+		return
+	}
+	p.capacity.Observe(now, t)
+	if f.lastReport != 0 && now-f.lastReport >= feedbackTimeout && p.spec.CapacityPerSecond != 0 {
 		// Without any reports, the estimate recovers to the stated capacity. Until then it does
 		// not change.
 		f.completed = 0
@@ -115,21 +178,14 @@ func (p *Pool) feedbackLocked(now int64, elapsed float64) {
 	}
 }
 
-// processOutcomesLocked reports the pending outcomes to the estimate. maxDelay is the queue delay
-// that the pool allowed.
-func (p *Pool) processOutcomesLocked(now int64, maxDelay float64) {
+// processOutcomesLocked reports the pending outcomes to the estimate.
+func (p *Pool) processOutcomesLocked(now int64, t mlrefill.Traffic) {
 	f := &p.feedback
 	o := f.pending
 	seconds := min(max(float64(now-f.lastEstimate)/float64(second), 1e-3), maxFeedbackWindow)
 	f.pending, f.lastEstimate = Outcome{}, now
-	// Outcomes count requests, capacities count tokens: convert by the mean size of admitted
-	// requests.
-	each := 1.0
-	if p.window.admittedRequests > 0 {
-		each = p.window.admitted / p.window.admittedRequests
-	}
-	f.completed = (o.Requests - o.Errors) * each / seconds
-	f.latency, f.errors = o.LatencySum/o.Requests, o.Errors/o.Requests
+	f.completed = (o.Requests - o.Errors) * t.Each / seconds
+	f.latency, f.errors = o.latency(), o.Errors/o.Requests
 	// Callers may report to another node than the one that admitted the request, so only the sum
 	// of all nodes is what the downstream completed.
 	all := f.completed
@@ -140,14 +196,10 @@ func (p *Pool) processOutcomesLocked(now int64, maxDelay float64) {
 	if f.completed > 0 {
 		more = all / f.completed
 	}
-	if f.rejected {
-		f.rejected = false
-		p.capacity.Reject()
-	}
-	f.delay = p.capacity.Report(mlrefill.Report{
-		Seconds: seconds, Requests: o.Requests * each * more, Errors: o.Errors * each * more, Latency: f.latency,
-		MaxDelay: maxDelay, Saturated: p.window.saturated,
-	})
+	t.Calls = o.Requests * more
+	t.Errors = o.Errors * more
+	t.Latency = f.latency
+	f.delay = p.capacity.Observe(now, t)
 	p.queueFactors.Report(f.delay, p.spec.QueueDelay(), seconds)
 	p.queueFactor = p.queueFactors.Value()
 	p.drainLocked(now, f.delay)

@@ -136,6 +136,7 @@ type agentForecast struct {
 
 	source     string // of the present rate
 	guaranteed float64
+	drawn      agentDraws // since the last plan
 }
 
 // forecast updates the agent's record and returns its state. It returns false for an agent
@@ -151,6 +152,8 @@ func (a *Agent) forecast(now int64) (o agentForecast, active bool) {
 	t := a.record.Trust()
 	o.trust, o.fallback = t.Weight(), t.Fallback()
 	o.source, o.guaranteed = a.source, a.guaranteed
+	o.drawn = a.drawn
+	a.drawn = agentDraws{}
 	return o, true
 }
 

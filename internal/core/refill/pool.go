@@ -32,7 +32,7 @@ type Pool struct {
 	queueFactor float64 // of the allowed queue
 
 	demand       mlrefill.DemandModel
-	capacity     *mlrefill.Capacity
+	capacity     *mlrefill.Downstream
 	queueFactors mlrefill.QueueFactor
 	queueMembers int     // number of nodes that queueFactors is for
 	prevAllowed  float64 // allowed queue delay at the previous tick, seconds
@@ -97,13 +97,14 @@ func (p *Pool) Tenant() string { return p.tenant }
 // resetCapacity starts a new estimate of the capacity.
 func (p *Pool) resetCapacity() {
 	stated, hard := p.spec.CapacityPerSecond.Float(), p.spec.HardMax.Float()
+	p.capacity = new(mlrefill.Downstream)
 	switch {
 	case hard == 0:
-		p.capacity = mlrefill.NewCapacity(stated)
+		p.capacity.Capacity = mlrefill.NewCapacity(stated)
 	case stated == 0:
-		p.capacity = mlrefill.NewUnknownCapacity(hard*unknownCapacityStart, hard)
+		p.capacity.Capacity = mlrefill.NewUnknownCapacity(hard*unknownCapacityStart, hard)
 	default:
-		p.capacity = mlrefill.NewUnknownCapacity(stated, hard)
+		p.capacity.Capacity = mlrefill.NewUnknownCapacity(stated, hard)
 	}
 	p.maxRate.Store(math.Float64bits(p.capacity.Limit()))
 }
@@ -173,7 +174,11 @@ func (p *Pool) take(now int64, d *Draw, demand float64, tier mlrefill.Tier) Draw
 		p.totals.Offered += demand
 		p.tuner.observe(now, d.Tokens, demand, tier, p)
 	}
-	if !d.Fits || !d.Ticket.Spend(now, d.Tokens) && !p.part.Take(now, d.Tokens, tier) {
+	switch {
+	case d.Fits && (d.Ticket.Spend(now, d.Tokens) || p.part.Take(now, d.Tokens, tier)):
+	case d.Fits && p.mayOverdrawLocked(now, d.Tokens, tier):
+		p.part.Charge(now, d.Tokens)
+	default:
 		return p.refuseLocked(now, d, tier)
 	}
 	p.window.admitted += tokens
@@ -184,6 +189,17 @@ func (p *Pool) take(now int64, d *Draw, demand float64, tier mlrefill.Tier) Draw
 		p.totals.Borrowed += tokens
 	}
 	return Drawn{OK: true, Room: p.part.room(now, tier)}
+}
+
+// mayOverdrawLocked lets guaranteed requests use the depth that a guessed limit has taken from the
+// bucket. The reserve of such a bucket is often smaller than one model call.
+func (p *Pool) mayOverdrawLocked(now, n int64, tier mlrefill.Tier) bool {
+	withheld := p.capacity.Capacity.Rate() - p.capacity.Rate()
+	if tier != mlrefill.Guaranteed || withheld == 0 || p.agreed == 0 {
+		return false
+	}
+	depth := withheld * p.rate / p.agreed * p.spec.QueueDelay() * ratelimit.Token
+	return float64(n-p.part.level(now)) <= depth
 }
 
 // refuseLocked denies a request, unless it can wait for tokens of other nodes.
@@ -210,6 +226,9 @@ func (p *Pool) could(now, n int64, tier mlrefill.Tier) (enough bool, room int64,
 // waitLocked returns the time until a tier gets n µtok. A node with less than an
 // equal part expects to get a larger one with the next plans, so it reports a shorter time.
 func (p *Pool) waitLocked(now, n int64, tier mlrefill.Tier) time.Duration {
+	if p.mayOverdrawLocked(now, n, tier) {
+		return 0
+	}
 	wait := p.part.expectedWait(now, n, tier)
 	equal := p.capacity.Rate() / float64(p.c.members.Load().count())
 	if p.rate >= equal {

@@ -308,6 +308,28 @@ func TestAgentFeedback(t *testing.T) {
 	}
 }
 
+// Reports count calls, and rates count tokens.
+func TestAgentFeedbackCountsTokens(t *testing.T) {
+	const size = 500
+	policy := adaptivePolicy()
+	policy.Capacity *= size
+	policy.RefillRate *= size
+	policy.MaxRate *= size
+	r := newTestNode(t, 1)
+	b := r.agent("a", policy)
+	for _, latency := range []float64{0.1, 0.1, 0.1, 0.1, 0.9} {
+		r.seconds(1, nil, policy, func() {
+			for range 10 {
+				r.ask(b, size)
+			}
+			r.c.ReportAgent(r.now, b.a, Outcome{Requests: 10, LatencySum: 10 * latency})
+		})
+	}
+	if calls := b.a.plannedRate() / size; calls < 8 || calls >= 10 {
+		t.Errorf("the rate is %.2f calls a second, want a little less than 10", calls)
+	}
+}
+
 // When the tuner is on, it only chooses among its arms and never allows a longer queue. In
 // shadow mode it changes nothing.
 func TestTunerStaysWithinItsArms(t *testing.T) {

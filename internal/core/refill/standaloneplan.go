@@ -98,7 +98,7 @@ func (r *planRound) rateOf(a *Agent, o *agentForecast) (rate float64, source str
 				rate, source = told, SourceOwner
 			}
 		}
-		return r.clip(a, rate), source, false
+		return r.clip(a, o, rate), source, false
 	}
 	prev := a.plannedRate()
 	claim := mlrefill.Claim{
@@ -116,7 +116,7 @@ func (r *planRound) rateOf(a *Agent, o *agentForecast) (rate float64, source str
 	if several && math.Abs(rate-prev) <= rateHysteresis*static && rate != static {
 		rate = prev
 	}
-	rate = r.clip(a, rate)
+	rate = r.clip(a, o, rate)
 	if several && math.Abs(rate-static) <= rateHysteresis*static {
 		rate = static // not worth sending, so no node may use it
 	}
@@ -128,9 +128,9 @@ func (r *planRound) rateOf(a *Agent, o *agentForecast) (rate float64, source str
 
 // clip limits a rate to the bounds of the policy and the reported capacity of the agent's own
 // downstream.
-func (r *planRound) clip(a *Agent, rate float64) float64 {
+func (r *planRound) clip(a *Agent, o *agentForecast, rate float64) float64 {
 	if r.hasFeedback {
-		if limit, ok := r.agents.reportedCapacity(a.name, r.now); ok {
+		if limit, ok := r.agents.reportedCapacity(a, r.now, o.drawn); ok {
 			rate = min(rate, limit)
 		}
 	}
