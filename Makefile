@@ -48,7 +48,7 @@ RELEASE := tools/release
 NOT_HERE := $(if $(filter Linux,$(shell uname)),,bench/load bench/run bench/surge terraform/test/boot)
 note_not_here = [ -z "$(NOT_HERE)" ] || echo "NOT TESTED, because they need Linux: $(NOT_HERE)"
 # Tests that explore many schedules in virtual time.
-SIMS    := test/sim test/crash test/accuracy internal/cli/replay
+SIMS    := test/sim test/crash test/accuracy test/scenes internal/cli/replay
 # Packages that are called concurrently, and those under them that are not.
 RACE    := node api client sidecar storage test/faults internal/core internal/feature internal/cluster internal/service internal/protocol \
 	internal/cli/standalone internal/fastpath internal/readloop internal/holdstream internal/task internal/listener internal/network \

@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	modelName = "tiny"
-	maxTokens = 2000
+	modelName    = "tiny"
+	embedderName = "embedder"
+	maxTokens    = 2000
 )
 
 // prompt is one call. Its seed determines the words and the answer.
@@ -26,6 +27,7 @@ type prompt struct {
 	words  int
 	stream bool
 	seed   uint32
+	embeds bool
 }
 
 // answer is what a caller has observed.
@@ -43,6 +45,9 @@ func (p prompt) body() string {
 	for range p.words {
 		text.WriteString(" " + word(random.IntN(len(letters))))
 	}
+	if p.embeds {
+		return fmt.Sprintf(`{"model":%q,"input":%q}`, embedderName, text.String())
+	}
 	var stream string
 	if p.stream {
 		stream = `"stream":true,"stream_options":{"include_usage":true},`
@@ -53,7 +58,11 @@ func (p prompt) body() string {
 
 // ask makes a call without retries. generated receives the output as it arrives, in tokens.
 func ask(ctx context.Context, base string, p prompt, generated func(tokens int)) (a answer) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, base+"/v1/chat/completions", strings.NewReader(p.body()))
+	route := "/v1/chat/completions"
+	if p.embeds {
+		route = "/v1/embeddings"
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, base+route, strings.NewReader(p.body()))
 	if err != nil {
 		return answer{err: err}
 	}

@@ -37,7 +37,7 @@ func run() (err error) {
 	flag.StringVar(&b.clawd, "clawd", "bin/clawd", "the binary")
 	llamaProgram := flag.String("llama", "", "llama-server; empty leaves it out")
 	ollamaProgram := flag.String("ollama", "", "ollama; empty leaves it out")
-	only := flag.String("only", "search,chat,batch,restart,cluster,quota", "the scenes")
+	only := flag.String("only", "search,chat,batch,indexer,long,restart,cluster,quota", "the scenes")
 	write := flag.Bool("write", false, "update the table and the plot of the manual")
 	flag.DurationVar(&b.warmUp, "warm-up", 30*time.Second, "time until the measurement or the event")
 	flag.DurationVar(&b.measure, "measure", time.Minute, "measured time of each scene")

@@ -82,8 +82,14 @@ func vocabulary() (tokens []string, kinds []int32) {
 	return tokens, kinds
 }
 
+// variant is a kind of the generated model.
+type variant struct {
+	long   bool // its answers reach their maximum
+	embeds bool
+}
+
 // generateModel returns the model as a GGUF file.
-func generateModel() []byte {
+func generateModel(v variant) []byte {
 	var g gguf
 	tokens, kinds := vocabulary()
 	count := uint64(len(tokens))
@@ -101,7 +107,15 @@ func generateModel() []byte {
 	g.set("tokenizer.ggml.token_type", ggufArray, ggufInt32, count, kinds)
 	g.set("tokenizer.ggml.scores", ggufArray, ggufFloat32, count, make([]float32, count))
 	g.set("tokenizer.chat_template", ggufString, "{% for message in messages %}{{ message.content }}{% endfor %}")
-	g.addWeights(len(tokens))
+	if v.embeds {
+		const meanPooling = uint32(1)
+		g.set("llama.pooling_type", ggufUint32, meanPooling)
+	}
+	answer := float64(meanAnswer)
+	if v.long {
+		answer = 100 * maxTokens
+	}
+	g.addWeights(len(tokens), answer)
 
 	var file bytes.Buffer
 	put(&file, []byte("GGUF"), uint32(3), g.tensorCount, g.settingCount, g.settings.Bytes(), g.tensors.Bytes())
@@ -111,7 +125,7 @@ func generateModel() []byte {
 
 // addWeights gives each token the same embedding, and the layer too little weight to change it. The
 // server still does all its work, but the rows of the output alone choose the next token.
-func (g *gguf) addWeights(tokens int) {
+func (g *gguf) addWeights(tokens int, answer float64) {
 	const endToken = 2
 	random := rand.New(rand.NewPCG(1, 1))
 	one := func(int, int) float64 { return 1 }
@@ -131,7 +145,7 @@ func (g *gguf) addWeights(tokens int) {
 		case token >= tokens-len(letters):
 			return 0
 		case token == endToken:
-			return math.Log(float64(len(letters))/meanAnswer) / modelWidth
+			return math.Log(float64(len(letters))/answer) / modelWidth
 		}
 		return -1
 	})

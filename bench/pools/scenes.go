@@ -17,6 +17,8 @@ var scenes = []struct {
 	{"search", (*bench).search},
 	{"chat", (*bench).chat},
 	{"batch", (*bench).batch},
+	{"indexer", (*bench).indexer},
+	{"long", (*bench).longCalls},
 	{"restart", (*bench).restart},
 	{"cluster", (*bench).threeNodes},
 }
@@ -116,6 +118,44 @@ func (b *bench) batch(ctx context.Context, kind string) error {
 		b.record(kind, "a fifth of the capacity: denied calls", trials[0].failed == 0, "%d of %d", trials[0].failed, trials[0].calls)
 	}
 	return err
+}
+
+// indexer needs Ollama, because a server of llama.cpp has one model.
+func (b *bench) indexer(ctx context.Context, kind string) error {
+	if kind != ollama {
+		return nil
+	}
+	setups := []setup{
+		{label: "no limit", workers: allWorkers, chat: true}, static(b.bestLimit, 0),
+		pool("pool, a chat with embeddings beside an indexer", 8),
+	}
+	for i := range setups {
+		setups[i].embeds = true
+	}
+	trials, err := b.sideBySide(ctx, kind, "indexer", 0, setups...)
+	if err != nil {
+		return err
+	}
+	b.compare(kind, trials[2], trials[1], true)
+	with, without := trials[2].indexed, trials[0].indexed
+	b.record(kind, "calls of that indexer, with and without the pool", 10*with >= 9*without, "%d; %d", with, without)
+	return nil
+}
+
+// longCalls has so many workers that each call waits for more than a minute.
+func (b *bench) longCalls(ctx context.Context, kind string) error {
+	const workers = 3 * allWorkers
+	trials, err := b.sideBySide(ctx, kind, "long calls", time.Minute, setup{label: "no limit", workers: workers, slots: 1, long: true},
+		setup{label: "pool", workers: workers, slots: 1, long: true, pool: true})
+	if err != nil {
+		return err
+	}
+	t := trials[1]
+	ratio := t.perSecond() / trials[0].perSecond()
+	b.expect(t.queue.Refused == 0, "%s: the pool has refused %d long calls", kind, t.queue.Refused)
+	b.record(kind, "long calls on one slot: refused calls; longest wait; tokens/s ÷ no limit", ratio >= 0.9,
+		"%d; %d s; %.2f", t.queue.Refused, t.queue.LongestWaitMS/1000, ratio)
+	return nil
 }
 
 func (b *bench) restart(ctx context.Context, kind string) error {

@@ -30,6 +30,7 @@ const cpuQuotaMicros, cpuPeriodMicros = 1500, 10_000
 // server is a real model server with the generated model.
 type server struct {
 	kind, program, dir, addr string
+	long, embeds             bool // see setup
 
 	group string // the directory of its control group
 	proc  *process.Process
@@ -62,8 +63,8 @@ func (s *server) limitCPU() error {
 
 // start starts the server with a number of slots, and returns after its first answer.
 func (s *server) start(ctx context.Context, slots int) (err error) {
-	model := filepath.Join(s.dir, "model.gguf")
-	if err := errors.Join(s.limitCPU(), os.WriteFile(model, generateModel(), 0o600)); err != nil {
+	model := filepath.Join(s.dir, modelName+".gguf")
+	if err := errors.Join(s.limitCPU(), os.WriteFile(model, generateModel(variant{long: s.long}), 0o600)); err != nil {
 		return err
 	}
 	_, port, _ := net.SplitHostPort(s.addr)
@@ -80,7 +81,11 @@ func (s *server) start(ctx context.Context, slots int) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, startPatience)
 	defer cancel()
 	if s.kind == ollama {
-		err = cluster.Until(ctx, func(ctx context.Context) error { return s.createModel(ctx, env) })
+		err = cluster.Until(ctx, func(ctx context.Context) error { return s.createModel(ctx, modelName, env) })
+	}
+	if err == nil && s.embeds {
+		err = os.WriteFile(filepath.Join(s.dir, embedderName+".gguf"), generateModel(variant{embeds: true}), 0o600)
+		err = errors.Join(err, s.createModel(ctx, embedderName, env))
 	}
 	if err == nil {
 		err = cluster.Until(ctx, func(ctx context.Context) error { return ask(ctx, "http://"+s.addr, prompt{words: 5}, func(int) {}).err })
@@ -91,13 +96,13 @@ func (s *server) start(ctx context.Context, slots int) (err error) {
 	return nil
 }
 
-func (s *server) createModel(ctx context.Context, env []string) error {
+func (s *server) createModel(ctx context.Context, name string, env []string) error {
 	file := filepath.Join(s.dir, "Modelfile")
-	text := fmt.Sprintf("FROM ./model.gguf\nPARAMETER num_thread 1\nPARAMETER repeat_penalty 1\nPARAMETER num_ctx %d\n", slotContext)
+	text := fmt.Sprintf("FROM ./%s.gguf\nPARAMETER num_thread 1\nPARAMETER repeat_penalty 1\nPARAMETER num_ctx %d\n", name, slotContext)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return err
 	}
-	create := exec.CommandContext(ctx, s.program, "create", modelName, "-f", file)
+	create := exec.CommandContext(ctx, s.program, "create", name, "-f", file)
 	create.Env = env
 	if out, err := create.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)

@@ -40,6 +40,8 @@ type setup struct {
 	slots           int  // default: usualSlots
 	restartWith     int  // slots after the event
 	killsDecider    bool // of three nodes, at the event
+	long            bool // each answer has maxTokens
+	embeds          bool // an indexer uses a second model, with which the chat embeds each question first
 	provider        *provider
 }
 
@@ -61,6 +63,7 @@ type result struct {
 	firstTokens                         []time.Duration // of the chat
 	chatFailed, calls, failed, rejected int
 	generated, tokens, heavyTokens      int
+	indexed                             int // calls
 	seconds                             float64
 	queue                               wire.PoolQueue // at its end
 	leaked                              int            // slots that stay taken afterwards
@@ -82,7 +85,7 @@ func (t *trial) start(ctx context.Context, b *bench, kind string) error {
 		return err
 	}
 	t.cluster = cluster.New(b.clawd, dir)
-	t.server = &server{kind: kind, program: b.programs[kind], dir: dir}
+	t.server = &server{kind: kind, program: b.programs[kind], dir: dir, long: t.long, embeds: t.embeds}
 	if t.provider != nil {
 		t.mock = httptest.NewServer(t.provider)
 		t.server.addr = t.mock.Listener.Addr().String()
@@ -180,22 +183,41 @@ func (t *trial) work(ctx context.Context) {
 		callers.Go(func() {
 			for random := rand.New(rand.NewPCG(1, uint64(worker))); ctx.Err() == nil; {
 				task.Sleep(ctx, time.Duration(random.ExpFloat64()*float64(t.pause)))
-				if t.call(ctx, prompt{agent, 20 + random.IntN(400), random.IntN(4) > 0, random.Uint32()}).err != nil {
+				if t.call(ctx, prompt{agent: agent, words: 20 + random.IntN(400), stream: random.IntN(4) > 0, seed: random.Uint32()}).err != nil {
 					task.Sleep(ctx, time.Second)
 				}
 			}
 		})
 	}
+	if t.embeds {
+		callers.Go(func() { t.index(ctx) })
+	}
 	for random := rand.New(rand.NewPCG(2, 0)); t.chat && ctx.Err() == nil; {
 		task.Sleep(ctx, time.Second+time.Duration(random.Int64N(int64(time.Second))))
-		a := t.call(ctx, prompt{"chat", 100 + random.IntN(100), true, random.Uint32()})
+		question := prompt{agent: "chat", words: 100 + random.IntN(100), stream: true, seed: random.Uint32()}
+		var search answer
+		if t.embeds {
+			search = t.call(ctx, prompt{agent: "chat", words: 20, seed: question.seed, embeds: true})
+		}
+		a := t.call(ctx, question)
 		t.note(func() {
 			if a.err != nil {
 				t.chatFailed++
 			} else {
-				t.firstTokens = append(t.firstTokens, a.firstToken)
+				t.firstTokens = append(t.firstTokens, search.firstToken+a.firstToken)
 			}
 		})
+	}
+}
+
+// index embeds one text after the other.
+func (t *trial) index(ctx context.Context) {
+	for seed := uint32(0); ctx.Err() == nil; seed++ {
+		if t.call(ctx, prompt{agent: "indexer", words: 200, seed: seed, embeds: true}).err != nil {
+			task.Sleep(ctx, time.Second)
+			continue
+		}
+		t.note(func() { t.indexed++ })
 	}
 }
 

@@ -1,0 +1,120 @@
+package scenes
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	first = flag.Uint64("first", 1, "the first seed")
+	count = flag.Uint64("scenes", 60, "the number of seeds")
+	only  = flag.String("only", "", "play only the scenes whose mechanism or upstream contains this `text`")
+	worst = flag.Int("worst", 1, "name so many of the worst scenes for each goal")
+	trace = flag.Bool("trace", false, "describe each scene, and what clawd learns in it")
+)
+
+// row has the figures of one mechanism for one goal.
+type row struct {
+	scenes          []figureOfSeed
+	met, metWithout int
+}
+
+type figureOfSeed struct {
+	figure float64
+	seed   uint64
+}
+
+type rowName struct {
+	mechanism string
+	goal      *goal
+}
+
+func playScenes() map[rowName]row {
+	var log io.Writer
+	if *trace {
+		log = os.Stdout
+	}
+	rows := make(map[rowName]row)
+	for seed := *first; seed < *first+*count; seed++ {
+		s := draw(seed)
+		if !strings.Contains(fmt.Sprintf("%s %T", s.mechanism, newPlay(s).upstream), *only) {
+			continue
+		}
+		with, without := s.measure(log)
+		for g, figure := range with {
+			r := rows[rowName{s.mechanism, g}]
+			r.scenes = append(r.scenes, figureOfSeed{figure, seed})
+			if g.excess(figure) <= 0 {
+				r.met++
+			}
+			if g.excess(without[g]) <= 0 {
+				r.metWithout++
+			}
+			rows[rowName{s.mechanism, g}] = r
+		}
+	}
+	return rows
+}
+
+func (r row) print(g *goal) {
+	slices.SortStableFunc(r.scenes, func(a, b figureOfSeed) int { return cmp.Compare(g.excess(b.figure), g.excess(a.figure)) })
+	fmt.Printf("  %s, %v: met in %d of %d (without adaptation %d); median %.3f, worst",
+		g.name, g.bound, r.met, len(r.scenes), r.metWithout, r.scenes[len(r.scenes)/2].figure)
+	for _, s := range r.scenes[:min(*worst, max(len(r.scenes)-r.met, 1))] {
+		fmt.Printf(" %.3f (%d)", s.figure, s.seed)
+	}
+	fmt.Println()
+}
+
+// toleratedMisses is the part of the scenes that may miss each goal before the test fails. It guards
+// what clawd reaches today; docs/internals/pools.md compares that with the aims.
+var toleratedMisses = map[*goal]float64{
+	calmCalls: 0.03, extraFailures: 0.02, throughput: 0.04, leastWork: 0.01, chatWait: 0.25, quotaUsed: 0.08, quotaRejected: 0.2,
+}
+
+func TestGeneratedScenes(t *testing.T) {
+	rows := playScenes()
+	played, missed := make(map[*goal]int), make(map[*goal]int)
+	for _, mechanism := range []string{upstreamPool, ratePool, agentRates} {
+		fmt.Println(mechanism)
+		for _, g := range goals {
+			if r, applies := rows[rowName{mechanism, g}]; applies {
+				r.print(g)
+				played[g] += len(r.scenes)
+				missed[g] += len(r.scenes) - r.met
+			}
+		}
+	}
+	for _, g := range goals {
+		if float64(missed[g]) > toleratedMisses[g]*float64(played[g]) {
+			t.Errorf("%s: %d of %d scenes miss %v", g.name, missed[g], played[g], g.bound)
+		}
+	}
+}
+
+// Each of these scenes has found a fault.
+func TestScenesThatFoundFaults(t *testing.T) {
+	for seed, fault := range map[uint64]string{
+		54:  "a guessed rate denies a chat its guarantee",
+		72:  "a cold load counts as the usual delay",
+		96:  "long answers lower a pool of rates",
+		114: "long answers lower an agent's rate",
+		221: "stray rejections lower a guess again and again",
+		257: "no slot stays free between long calls",
+		295: "a key without credit sets the rate of a later batch",
+		498: "late first tokens hide slots",
+	} {
+		with, _ := draw(seed).measure(nil)
+		for g, figure := range with {
+			if g.excess(figure) > 0 {
+				t.Errorf("seed %d (%s): %s is %.3f", seed, fault, g.name, figure)
+			}
+		}
+	}
+}
