@@ -14,8 +14,6 @@ import (
 // meter adds up what a call of a model has used so far. Only finished may be read concurrently.
 type meter struct {
 	turn *turn // of a call in a pool
-	// lastInputCounts is set for Ollama, whose streams begin with an estimate of the input.
-	lastInputCounts bool
 
 	// From the request:
 	expects       expectation
@@ -54,9 +52,6 @@ func (m *meter) add(a *modelcall.Answer) {
 	}
 	if a.Generated > 0 {
 		m.turn.generating()
-	}
-	if m.lastInputCounts && a.Usage.InputTokens > 0 {
-		m.Usage.InputTokens = 0
 	}
 	m.Add(a)
 	m.zeros = m.zeros || a.Zeros

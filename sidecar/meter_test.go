@@ -3,6 +3,8 @@ package sidecar
 import (
 	"errors"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -69,6 +71,28 @@ func TestClassesOfUsage(t *testing.T) {
 		_, streamed := passStream(t, "data: "+text+"\n\ndata: {\"usage\":{\"output_tokens\":0}}\n\n", false, 7)
 		if whole.Usage != want || streamed.Usage != want {
 			t.Errorf("%s: got %+v and %+v, want %+v", text, whole.Usage, streamed.Usage, want)
+		}
+	}
+}
+
+func TestTheFinalUsageReplacesAnEstimate(t *testing.T) {
+	for start, want := range map[string]uint64{`"input_tokens":900`: 20, `"input_tokens":20,"cache_read_input_tokens":500`: 520} {
+		_, used := passStream(t, `data: {"type":"message_start","message":{"usage":{`+start+"}}}\n\n"+
+			`data: {"type":"message_delta","usage":{"input_tokens":20,"output_tokens":7}}`+"\n\n", false, 7)
+		if used.InputTokens != want {
+			t.Errorf("after %s, the input is %d, want %d", start, used.InputTokens, want)
+		}
+	}
+}
+
+func TestOllamaGetsARefusalAsText(t *testing.T) {
+	for path, want := range map[string]string{"/ollama/api/chat": `"error":"busy"`, "/ollama/v1/chat/completions": `"error":{`} {
+		w := httptest.NewRecorder()
+		r := httptest.NewRequest(http.MethodPost, path, nil)
+		r.Header.Set("User-Agent", "ollama/0.24.0 (amd64 linux) Go/go1.26")
+		refuseCall(w, r, http.StatusTooManyRequests, "busy", 0)
+		if !strings.Contains(w.Body.String(), want) {
+			t.Errorf("%s answers %s", path, w.Body)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -26,10 +27,10 @@ func (s *Server) deny(w http.ResponseWriter, r *http.Request, d *Denial) {
 	}
 	refills := (d.Cause.Passing() || d.Cause == "") && d.Wait <= agentPatience
 	if s.opts.BudgetStatus == http.StatusPaymentRequired && !soon && !refills {
-		refuse(w, http.StatusPaymentRequired, d.Message+s.advice(r), 0)
+		refuseCall(w, r, http.StatusPaymentRequired, d.Message+s.advice(r), 0)
 		return
 	}
-	refuse(w, http.StatusTooManyRequests, d.Message+s.advice(r), d.Wait)
+	refuseCall(w, r, http.StatusTooManyRequests, d.Message+s.advice(r), d.Wait)
 }
 
 func (s *Server) advice(r *http.Request) string {
@@ -54,18 +55,22 @@ func (s *Server) reject(w http.ResponseWriter, r *http.Request, err error) {
 	if api.HTTPStatus(err) == http.StatusForbidden {
 		message += s.advice(r)
 	}
-	refuse(w, api.HTTPStatus(err), "clawd: "+message, wait)
+	refuseCall(w, r, api.HTTPStatus(err), "clawd: "+message, wait)
+}
+
+// refuseCall is refuse, except for Ollama's own clients, which need the error as a text.
+func refuseCall(w http.ResponseWriter, r *http.Request, status int, message string, wait time.Duration) {
+	if !strings.HasPrefix(r.UserAgent(), "ollama") || !strings.Contains(r.URL.Path, "/api/") {
+		refuse(w, status, message, wait)
+		return
+	}
+	beginRefusal(w, status, wait)
+	_ = json.NewEncoder(w).Encode(map[string]string{"error": message}) // the program may have disconnected
 }
 
 // refuse answers in a format that the clients of OpenAI, Anthropic, Gemini and Bedrock read.
 func refuse(w http.ResponseWriter, status int, message string, wait time.Duration) {
-	header := w.Header()
-	header.Set("Content-Type", "application/json")
-	if wait > 0 {
-		header.Set("Retry-After", strconv.FormatInt(int64(math.Ceil(wait.Seconds())), 10))
-		header.Set("Retry-After-Ms", strconv.FormatInt((wait-1).Milliseconds()+1, 10))
-	}
-	w.WriteHeader(status)
+	beginRefusal(w, status, wait)
 	type detail struct {
 		Type    string `json:"type"`
 		Message string `json:"message"`
@@ -89,4 +94,14 @@ func refuse(w http.ResponseWriter, status int, message string, wait time.Duratio
 		Error   detail `json:"error"`
 		Message string `json:"message"`
 	}{"error", d, message})
+}
+
+func beginRefusal(w http.ResponseWriter, status int, wait time.Duration) {
+	header := w.Header()
+	header.Set("Content-Type", "application/json")
+	if wait > 0 {
+		header.Set("Retry-After", strconv.FormatInt(int64(math.Ceil(wait.Seconds())), 10))
+		header.Set("Retry-After-Ms", strconv.FormatInt((wait-1).Milliseconds()+1, 10))
+	}
+	w.WriteHeader(status)
 }

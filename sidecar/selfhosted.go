@@ -214,11 +214,10 @@ func (f *fingerprinted) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// describeServer tells the node and the meter whether the model is self-hosted.
+// describeServer tells the node whether the model is self-hosted.
 func (c *call) describeServer() {
 	runs := c.to.self.runs(c.description.Model)
 	c.selfHosted.Store(runs)
-	c.meter.lastInputCounts = c.to.self.program() == ollama
 	switch {
 	case runs:
 		c.description.Host = rating.SelfHosted

@@ -31,10 +31,21 @@ func (t *Tally) Add(a *Answer) {
 	if a.Search {
 		t.searches++
 	}
+	if restatesInput(&t.Usage, &a.Usage) {
+		t.Usage.InputTokens = 0
+	}
 	if a.Stated || a.Usage.Units != (rating.Units{}) {
 		raiseUsage(&t.Usage, &a.Usage)
 	}
 	t.Stated = t.Stated || a.Stated
+}
+
+// restatesInput reports whether a later usage has the whole input. Ollama begins a stream with an
+// estimate, which may be too high. A usage that omits the cache has only a part of the input.
+func restatesInput(earlier, later *rating.Usage) bool {
+	hasCache := later.CachedInputTokens >= earlier.CachedInputTokens && later.CacheWriteTokens >= earlier.CacheWriteTokens
+	hasUncached := later.InputTokens > later.CachedInputTokens+later.CacheWriteTokens
+	return hasCache && hasUncached && later.OutputTokens > earlier.OutputTokens
 }
 
 // KeepLast keeps the last value that an answer has stated. It copies only a value that differs.
