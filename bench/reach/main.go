@@ -59,8 +59,13 @@ func run(ctx context.Context) error {
 		fmt.Print(line)
 		table.WriteString(line)
 	}
+	controls := controlTable(func(args string) replay.Result { return p.play(ctx, args) })
+	if p.err != nil {
+		return p.err
+	}
+	fmt.Print("\n", controls)
 	if *write {
-		if err := marked.Rewrite(*page, "reach", table.String()); err != nil {
+		if err := errors.Join(marked.Rewrite(*page, "reach", table.String()), marked.Rewrite(*page, "controls", controls)); err != nil {
 			return err
 		}
 	}

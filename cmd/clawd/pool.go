@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/document"
 )
@@ -88,6 +89,9 @@ func writePool(w io.Writer, p *client.PoolState) error {
 	if s.Feedback.Cuts > 0 {
 		line("estimate", "%s, %d undone since it changed nothing downstream", cutTimes(s.Feedback.Cuts), s.Feedback.CutsUndone)
 	}
+	if s.Tuner != nil {
+		line("tuner", "%s", tunerText(s.Tuner))
+	}
 	if s.GuaranteeScale < 1 {
 		line("guarantees", "%.1f %% of what was promised can be kept", 100*s.GuaranteeScale)
 	}
@@ -96,6 +100,23 @@ func writePool(w io.Writer, p *client.PoolState) error {
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// tunerText says which settings the tuner has chosen. The first arm has those without a tuner.
+func tunerText(t *wire.PoolTuner) string {
+	verb := "would choose"
+	if t.On {
+		verb = "has chosen"
+	}
+	if t.Chosen <= 0 || t.Chosen >= len(t.Arms) {
+		return verb + " the default settings"
+	}
+	arm := t.Arms[t.Chosen]
+	choice := fmt.Sprintf("%s %.0f %% of the reserve for guarantees and %.0f %% of the queue", verb, 100*arm.Headroom, 100*arm.Depth)
+	if arm.Slew > 0 {
+		choice += fmt.Sprintf(", with a rate that grows by at most %.0f %% a second", 100*(arm.Slew-1))
+	}
+	return choice
 }
 
 // cutTimes formats how often an estimate was lowered.
@@ -203,7 +224,7 @@ up to --hard-max.`,
 	f.StringSliceVar(&models, "models", nil, "`patterns` of the upstream's models that the pool is for (default all)")
 	f.BoolVar(&lendAll, "lend-all", false, "keep no slot of the upstream free for light users")
 	f.StringVar(&hardMax, "hard-max", "", "maximum of the estimated capacity, in `tokens` per second")
-	f.DurationVar(&delay, "max-queue-delay", client.DefaultQueueDelayMS*time.Millisecond, "maximum time that requests wait in the downstream; with --upstream, in the queue, by default for 50s")
+	f.DurationVar(&delay, "max-queue-delay", client.DefaultQueueDelayMS*time.Millisecond, "maximum time that requests wait in the downstream; with --upstream, in the queue, by default as long as their clients do")
 	f.StringVar(&tuner, "tuner", "", "automatic tuning of the pool's settings: `mode` off, shadow (only show changes) or on")
 	return cmd
 }
@@ -287,12 +308,16 @@ func (c *cli) poolListCommand() *cobra.Command {
 }
 
 func poolTable(pools []client.Pool) *table {
-	t := newTable("name", "capacity", "hard max", "queue", "tuner")
+	t := newTable("name", "capacity", "hard max", "queue", "tuner", "upstream")
 	for _, pool := range pools {
+		if pool.Upstream != "" {
+			t.add(text(pool.Name), num(boundsText(&pool)), num("-"), num(waitText(&pool)), text("-"), text(pool.Upstream))
+			continue
+		}
 		state := client.PoolState{Pool: pool}
 		t.add(
 			text(pool.Name), num(stated(pool.CapacityPerSecond)), num(stated(pool.HardMax)),
-			num(strconv.FormatInt(maxDelay(&state), 10)+"ms"), text(cmp.Or(pool.Tuner, "off")),
+			num(strconv.FormatInt(maxDelay(&state), 10)+"ms"), text(cmp.Or(pool.Tuner, "off")), text("-"),
 		)
 	}
 	return t
@@ -300,7 +325,7 @@ func poolTable(pools []client.Pool) *table {
 
 func (c *cli) poolDeleteCommand() *cobra.Command {
 	return c.actionCommand(action{
-		use: "delete NAME", short: "Delete a pool; its agents then refill at the rate of their policy", member: "name", done: "deleted",
+		use: "delete NAME", short: "Delete a pool; its agents then have only their policies, or the default limit", member: "name", done: "deleted",
 		do: func(cl *client.Client) func(context.Context, string) error { return cl.Pools.Delete },
 	})
 }

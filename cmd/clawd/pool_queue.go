@@ -22,7 +22,11 @@ func (c *cli) writeQueue(w io.Writer, p *client.PoolState) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "name        %s\n", printable(p.Name))
 	fmt.Fprintf(&b, "upstream    %s, %s\n", printable(p.Upstream), printable(cmp.Or(p.Models, "all models")))
-	fmt.Fprintf(&b, "capacity    %s\n", capacityText(q))
+	total := wire.QueuedModel{Slots: q.Slots, KeepsRoom: q.KeepsRoom, TokensPerMinute: q.TokensPerMinute, RequestsPerMinute: q.RequestsPerMinute}
+	fmt.Fprintf(&b, "capacity    %s\n", capacityText(&total))
+	for _, m := range q.Models {
+		fmt.Fprintf(&b, "model       %s: %d running, %d waiting; capacity %s\n", printable(cmp.Or(m.Model, "others")), m.Running, m.Waiting, capacityText(&m))
+	}
 	fmt.Fprintf(&b, "now         %d running, %d waiting, longest wait %s\n", q.Running, q.Waiting, millisText(q.LongestWaitMS))
 	if q.Started == 0 {
 		fmt.Fprintf(&b, "calls       none so far: the pool takes the calls to /%s of a sidecar\n", printable(p.Upstream))
@@ -46,7 +50,22 @@ func millisText(ms int64) string {
 	return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond).String()
 }
 
-func capacityText(q *wire.PoolQueue) string {
+// boundsText is the capacity that a pool with an upstream states.
+func boundsText(p *client.Pool) string {
+	if p.MaxCalls == 0 && p.CapacityPerSecond == 0 {
+		return "learned"
+	}
+	return capacityText(&wire.QueuedModel{Slots: int(p.MaxCalls), TokensPerMinute: 60 * p.CapacityPerSecond.Float()})
+}
+
+func waitText(p *client.Pool) string {
+	if p.MaxQueueDelayMS == nil {
+		return "unlimited"
+	}
+	return itoa(*p.MaxQueueDelayMS) + "ms"
+}
+
+func capacityText(q *wire.QueuedModel) string {
 	var parts []string
 	if q.Slots > 0 {
 		parts = append(parts, fmt.Sprintf("%d at once", q.Slots))
@@ -56,6 +75,12 @@ func capacityText(q *wire.PoolQueue) string {
 	}
 	if q.TokensPerMinute > 0 {
 		parts = append(parts, fmt.Sprintf("%.0f tokens a minute", q.TokensPerMinute))
+	}
+	if q.InputTokensPerMinute > 0 {
+		parts = append(parts, fmt.Sprintf("%.0f input tokens a minute", q.InputTokensPerMinute))
+	}
+	if q.OutputTokensPerMinute > 0 {
+		parts = append(parts, fmt.Sprintf("%.0f output tokens a minute", q.OutputTokensPerMinute))
 	}
 	if q.RequestsPerMinute > 0 {
 		parts = append(parts, fmt.Sprintf("%.0f requests a minute", q.RequestsPerMinute))

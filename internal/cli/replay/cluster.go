@@ -325,6 +325,9 @@ func (n *node) publish(now int64) {
 		Forecast: f.Mean, Deviation: f.Deviation, Protected: n.protected(now),
 		Offered: n.offered / period, Admitted: n.admitted / period,
 	}
+	if n.c.opts.Policy == Reactive {
+		d = mlrefill.Demand{Forecast: d.Offered, Offered: d.Offered, Admitted: d.Admitted}
+	}
 	n.offered, n.admitted = 0, 0
 	if n.c.opts.Parts == PartsEqual {
 		return
@@ -348,6 +351,10 @@ func (n *node) protected(now int64) (sum float64) {
 
 // plan sets the rates up to which agents can borrow before others.
 func (n *node) plan(now int64) {
+	if n.c.opts.Policy == Reactive {
+		n.resize(now, n.rate, n.currentUse(0))
+		return
+	}
 	n.claims = n.claims[:0]
 	expected := 0.0
 	for _, i := range n.known {

@@ -44,6 +44,23 @@ func (f *fixedRates) admit(_ int, agent int32, now int64) bool {
 
 func (*fixedRates) tick(int64, *downstream) {}
 
+// sharedRate is one bucket for all agents, which allows the same queue as a pool.
+type sharedRate struct {
+	limit  ratelimit.Limit
+	bucket ratelimit.Bucket
+}
+
+func newSharedRate(o *Options) *sharedRate {
+	limit := limitOf(o.Believed, 1+o.Believed*o.MaxDelay.Seconds())
+	return &sharedRate{limit, ratelimit.NewBucket(start, &limit, nil)}
+}
+
+func (s *sharedRate) admit(_ int, _ int32, now int64) bool {
+	return s.bucket.Admit(now, &s.limit, nil, ratelimit.Token)
+}
+
+func (*sharedRate) tick(int64, *downstream) {}
+
 func splitRates(l *Load, o *Options) []float64 {
 	rates := shares(l)
 	for i := range rates {

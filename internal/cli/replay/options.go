@@ -28,12 +28,18 @@ const (
 	// Forecast gives each agent a bucket whose refill follows its forecast every second,
 	// without a pool, between the rate of Split and the capacity.
 	Forecast = "forecast"
+	// Shared gives all agents one bucket that refills at the capacity, as a limit of a team does. It
+	// assumes that all nodes know each other's consumption at once.
+	Shared = "shared"
+	// Reactive is Adaptive without a forecast: no agent has a planned rate beyond its guarantee, and
+	// the nodes divide the capacity by their last demand.
+	Reactive = "reactive"
 	// Ideal knows the queue of the downstream: it admits requests in order while the queue is
 	// at most the capacity times MaxDelay.
 	Ideal = "ideal"
 )
 
-var Policies = []string{Adaptive, Static, Split, Forecast, Ideal}
+var Policies = []string{Adaptive, Static, Split, Forecast, Shared, Reactive, Ideal}
 
 // Placements of agents on nodes.
 const (

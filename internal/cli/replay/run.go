@@ -62,6 +62,8 @@ func (e *engine) newLimiter() (limiter, func()) {
 		return atOnce{newFixedRates(tunedRates(l, o)), e}, breakIt
 	case Split:
 		return atOnce{newFixedRates(splitRates(l, o)), e}, breakIt
+	case Shared:
+		return atOnce{newSharedRate(o), e}, breakIt
 	case Forecast:
 		return atOnce{newForecastOnly(l, o, m), e}, breakIt
 	}

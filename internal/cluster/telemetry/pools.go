@@ -60,6 +60,7 @@ func newPoolCollector(s *State) *poolCollector {
 				return v.Agreed
 			}),
 			poolSeries("part_tokens", "Share of this node, in tokens per second.", func(v *refill.PoolView) float64 { return v.Part }),
+			poolSeries("level_tokens", "Tokens in this node's bucket of the pool.", func(v *refill.PoolView) float64 { return v.Level }),
 			poolSeries("refill_tokens", "Sum of the planned rates of the active agents.", func(v *refill.PoolView) float64 { return v.Plan.Refill }),
 			poolSeries("guarantee_ratio", "Fraction of the guarantees that the capacity covers.", func(v *refill.PoolView) float64 {
 				return v.Scale
