@@ -2,25 +2,29 @@
 
 from __future__ import annotations
 
+import operator
 import random
 import subprocess
 import sys
+import time
 from collections.abc import AsyncIterator, Iterator
 from contextlib import ExitStack
 from secrets import token_hex
-from typing import Any
+from typing import Annotated, Any, TypedDict
 from unittest import mock
 
 import agents
 import pytest
+from langgraph.channels.delta import DeltaChannel
 from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.conformance import checkpointer_test, validate
 from langgraph.checkpoint.memory import InMemorySaver
+from langgraph.graph import START, StateGraph
 from langgraph.store.memory import InMemoryStore
 from openai import AsyncOpenAI
 
 import counting_agent
-from openclaw_rating import ConfigurationError, OpenClawClient
+from openclaw_rating import AsyncOpenClawClient, BadRequestError, ConfigurationError, OpenClawClient
 from openclaw_rating.integrations.langgraph import ClawdSaver, ClawdStore
 from openclaw_rating.integrations.openai_agents import ClawdSession
 from openclaw_rating.testing import ClawdProcess, FakeUpstream
@@ -55,6 +59,7 @@ async def test_saver_passes_the_conformance_tests_of_langgraph(client: OpenClawC
     report = await validate(checkpointer_test(name="clawd")(saver))
     report.print_report()
     assert report.passed_all_base()
+    assert report.passed_all()
 
 
 def save(saver: Any, config: Any, number: int, value: object) -> Any:
@@ -79,7 +84,12 @@ def test_saver_answers_as_the_saver_in_memory(cluster: Cluster) -> None:
                 writes = [(draw.choice(["value", "__error__"]), draw.random()) for _ in range(2)]
                 saver.put_writes(newest.config, writes, draw.choice("st"), draw.choice("pq"))
             else:
-                save(saver, newest.config if newest else config, number, draw.choice([b"bytes", {1}, None]))
+                save(
+                    saver,
+                    newest.config if newest else config,
+                    number,
+                    draw.choice([b"bytes", {1}, None, LARGE[:70_000]]),
+                )
 
     assert list(play([ClawdSaver(client) for _, client in cluster])) == list(play([InMemorySaver()]))
 
@@ -104,8 +114,7 @@ def test_store_answers_as_the_store_in_memory(cluster: Cluster) -> None:
     stores = [ClawdStore(client) for _, client in cluster]
     assert list(play(stores)) == list(play([InMemoryStore()]))
     assert not list(cluster[0][1].kv.iterate(prefix="langgraph/parts/"))
-    with pytest.raises(ConfigurationError, match="no search by vectors"):
-        stores[0].search(("u",), query="food")
+    assert stores[0].search(("u",), query="food") == stores[0].search(("u",))
 
 
 async def test_session_answers_as_the_session_in_sqlite(cluster: Cluster) -> None:
@@ -142,7 +151,7 @@ def test_a_crash_leaves_the_last_checkpoint_which_two_reads_find(client: OpenCla
     config: Any = {"configurable": {"thread_id": key}}
     for number in range(30):
         save(saver, config, number, number)
-    for completed in range(4):  # The checkpoint has three parts, and the value that names them.
+    for completed in range(3):  # The checkpoint has two different chunks, and the record that names them.
         crash = mock.patch.object(
             client.kv, "put", wraps=client.kv.put, side_effect=[mock.DEFAULT] * completed + [OSError("crash")]
         )
@@ -152,7 +161,7 @@ def test_a_crash_leaves_the_last_checkpoint_which_two_reads_find(client: OpenCla
             newest = saver.get(config)
         assert newest
         assert newest["channel_values"] == {"value": 29}
-        assert [call.kwargs["limit"] for call in listing.mock_calls] == [1, 1]
+        assert [call.kwargs["limit"] for call in listing.mock_calls] == [1, 12]
 
 
 def test_an_agent_that_dies_with_its_node_resumes_on_another(own_cluster: Cluster) -> None:
@@ -168,3 +177,105 @@ def test_an_agent_that_dies_with_its_node_resumes_on_another(own_cluster: Cluste
     state = counting_agent.build(own_cluster[2][1], steps.append).invoke(None, counting_agent.THREAD)
     assert steps == [2, 3]
     assert state == {"count": 4, "document": counting_agent.DOCUMENT}
+
+
+def joined(old: list[str], writes: Any) -> list[str]:
+    return old + [one for write in writes for one in write]
+
+
+class Chat(TypedDict, total=False):
+    document: bytes
+    messages: Annotated[list[str], operator.add]
+    deltas: Annotated[list[str], DeltaChannel(joined, snapshot_frequency=25)]
+
+
+def chat(saver: Any) -> Any:
+    graph: Any = StateGraph(Chat)
+    graph.add_node("model", lambda _: {"deltas": ["answer"]})
+    return graph.add_edge(START, "model").compile(checkpointer=saver)
+
+
+def stored_bytes(client: OpenClawClient, prefix: str) -> int:
+    return sum(len(entry.value or b"") for entry in client.kv.iterate(prefix=prefix, values=True))
+
+
+def test_a_chat_costs_what_it_adds_and_survives_forks_and_pruning(client: OpenClawClient, key: str) -> None:
+    saver = ClawdSaver(client, f"{key}/")
+    thread = {"configurable": {"thread_id": "t"}}
+
+    def play(graph: Any) -> list[object]:
+        draw = random.Random(7)
+        graph.invoke({"document": draw.randbytes(300_000)}, thread)
+        for turn in range(20):
+            start = [*graph.get_state_history(thread, limit=7)][-1].config if turn == 9 else thread
+            graph.invoke({"messages": [draw.randbytes(10_000).hex()], "deltas": [f"{turn}" * 200]}, start)
+        return [state.values for state in graph.get_state_history(thread)]
+
+    history = play(chat(saver))
+    assert history == play(chat(InMemorySaver()))
+    assert stored_bytes(client, key) < 4_000_000  # LangGraph passes each input thrice. Whole states have 30 MB.
+    with mock.patch.object(client.kv, "list", wraps=client.kv.list) as listing:
+        chat(saver).get_state(thread)
+    assert listing.call_count <= 5
+    saver.prune(["t"])
+    assert chat(saver).get_state(thread).values == history[0]
+    assert len([*saver.list(None)]) < len(history) / 2
+    assert stored_bytes(client, key) < 1_500_000
+
+
+def test_a_checkpoint_of_the_last_release_stays_readable(client: OpenClawClient, key: str) -> None:
+    saver = ClawdSaver(client, f"{key}/")
+    old = {**empty_checkpoint(), "id": "0", "channel_values": {"value": "x" * 5000}}
+    kind, content = saver.serde.dumps_typed(old)
+    head = f'[["t", "", null], [["{kind}", {len(content)}], ["msgpack", 1]]]\n'
+    client.kv.put(f"{key}/checkpoints/t//cfz", head.encode() + content + b"\x80")
+    found = saver.get_tuple({"configurable": {"thread_id": "t"}})
+    assert found
+    assert found.checkpoint == old
+    assert saver.get(save(saver, found.config, 1, "y" * 5000))
+
+
+async def test_a_conversation_expires_as_a_whole(client: OpenClawClient, key: str) -> None:
+    thread = {"configurable": {"thread_id": "t"}}
+    chat(ClawdSaver(client, f"{key}/")).invoke({"document": bytes(5000)}, thread)
+    graph = chat(ClawdSaver(client, f"{key}/", ttl_seconds=1000))
+    session = ClawdSession("s", client, f"{key}/", ttl_seconds=1000)
+    for later, answers, items in (0, 2, 1), (990, 3, 2), (1980, 4, 3), (3500, 1, 1):
+        with mock.patch("openclaw_rating.integrations._lifetime.time") as clock:
+            clock.time.return_value = time.time() + later
+            assert len(graph.invoke({"messages": []}, thread)["deltas"]) == answers
+            await session.add_items([{"role": "user", "content": "Hi"}])
+            assert len(await session.get_items()) == items
+        assert all(entry.expires_at for entry in client.kv.iterate(prefix=f"{key}/"))
+
+
+async def test_the_adapters_accept_the_asynchronous_client(cluster: Cluster, key: str) -> None:
+    thread: Any = {"configurable": {"thread_id": key}}
+    async with AsyncOpenClawClient(base_url=cluster[0][0].url, timeout=PATIENT) as client:
+        saver, store, session = ClawdSaver(client, f"{key}/"), ClawdStore(client, f"{key}/"), ClawdSession(key, client)
+        await chat(saver).ainvoke({"deltas": ["one"]}, thread)
+        assert (await chat(saver).ainvoke({"deltas": ["two"]}, thread))["deltas"] == ["one", "answer", "two", "answer"]
+        with pytest.raises(ConfigurationError, match="use the coroutines"):
+            saver.delete_thread(key)
+        await saver.adelete_thread(key)
+        assert not [found async for found in saver.alist(thread)]
+        await store.aput(("u",), "k", {"n": 1})
+        assert [item.value for item in await store.asearch(("u",))] == [{"n": 1}]
+        await session.add_items([{"role": "user", "content": "Hi"}])
+        assert await session.get_items()
+        await session.clear_session()
+        assert not await session.get_items()
+
+
+async def test_a_session_works_with_nodes_that_cannot_read_from_a_majority(client: OpenClawClient, key: str) -> None:
+    def refuse_majority(**options: Any) -> object:
+        if options["replicas"]:
+            raise BadRequestError("not a known parameter", status_code=400, problem={"field": "replicas"})
+        return mock.DEFAULT
+
+    session = ClawdSession(key, client)
+    listing = mock.patch.object(client.kv, "list", wraps=client.kv.list, side_effect=refuse_majority)
+    with listing, mock.patch.object(client.kv, "put", wraps=client.kv.put) as put:
+        await session.add_items([{"role": "user", "content": "Hi"}])
+        assert len(await session.get_items()) == 1
+    assert put.call_args.kwargs["replicas"] == "all"

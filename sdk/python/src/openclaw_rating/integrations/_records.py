@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import hashlib
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from secrets import token_hex
 from typing import TYPE_CHECKING, TypeVar
 from urllib.parse import quote
@@ -18,13 +19,16 @@ from weakref import WeakKeyDictionary
 
 from .._errors import APIStatusError, BadRequestError, NotFoundError, OpenClawError
 from .._models import Entry, Page
+from ._blocking import Blocking
 
 if TYPE_CHECKING:
+    from .._async.client import AsyncOpenClawClient
     from .._sync.client import OpenClawClient
 
 _PART_BYTES = 512 * 1024
 _PARTS_TYPE = "application/vnd.clawd.parts+json"
 _LONGEST_LABEL = 200
+_PAGE = 1000
 _LAST_NUMBER = 10**15
 _PATIENCE_SECONDS = 5.0
 _DEGRADED_SECONDS = 30.0
@@ -61,8 +65,13 @@ _old_nodes: WeakKeyDictionary[object, _OldNodes] = WeakKeyDictionary()
 class Records:
     """Reads and writes records, by majority unless `replicas` is something else."""
 
-    def __init__(self, client: OpenClawClient, replicas: int | str | None) -> None:
-        self._kv = client.kv
+    def __init__(
+        self, client: OpenClawClient | AsyncOpenClawClient, replicas: int | str | None, ttl_seconds: int | None = None
+    ) -> None:
+        blocking = Blocking(client)
+        self.in_thread = blocking.in_thread
+        self._kv = blocking.kv
+        self._ttl = ttl_seconds
         self._replicas = replicas
         self._old_nodes = _old_nodes.setdefault(client, _OldNodes())
 
@@ -91,9 +100,15 @@ class Records:
     def _put(self, key: str, value: bytes | dict[str, object], if_match: str | None = None) -> None:
         kind = None if isinstance(value, bytes) else _PARTS_TYPE
         self._confirmed(
-            lambda replicas: self._kv.put(key, value, content_type=kind, if_match=if_match, replicas=replicas),
+            lambda replicas: self._kv.put(
+                key, value, content_type=kind, ttl_seconds=self._ttl, if_match=if_match, replicas=replicas
+            ),
             repeatable=if_match is None,
         )
+
+    def put_value(self, key: str, content: bytes, ttl_seconds: int | None = None) -> None:
+        """Write a record that is known to be small."""
+        self._confirmed(lambda n: self._kv.put(key, content, ttl_seconds=ttl_seconds or self._ttl, replicas=n))
 
     def put(self, root: str, key: str, content: bytes, if_match: str | None = None) -> None:
         """Write a record. Its parts are below `root`, so that the deletion of that prefix removes them."""
@@ -121,6 +136,33 @@ class Records:
         number = int(newest.key[len(log) :].partition("-")[0]) if newest else _LAST_NUMBER
         self.put(root, f"{log}{number - 1:015}-{token_hex(8)}", content)
 
+    def delete(self, entries: Sequence[Entry]) -> None:
+        """Delete records, and then their parts."""
+        large = [self._entry(entry.key) for entry in entries if entry.content_type == _PARTS_TYPE]
+        self.delete_keys([entry.key for entry in entries])
+        for entry in filter(None, large):
+            self.delete_prefix(entry.json()["prefix"])
+
+    def delete_keys(self, keys: Sequence[str]) -> None:
+        """Delete keys, in their order."""
+        for start in range(0, len(keys), _PAGE):
+            self._confirmed(partial(self._delete_batch, keys[start : start + _PAGE]))
+
+    def _delete_batch(self, keys: Sequence[str], replicas: int | str) -> None:
+        for result in self._kv.batch([{"op": "delete", "key": key} for key in keys], replicas=replicas):
+            if result.status not in (204, 404):
+                raise OpenClawError(f"cannot delete {result.key}: status {result.status}")
+
+    def extend(self, prefix: str) -> None:
+        """Give all keys with a prefix the TTL of a new record."""
+        for entry in self.entries(prefix, first_page=_PAGE):
+            with suppress(NotFoundError):
+                self._confirmed(partial(self._expire, entry.key))
+
+    def _expire(self, key: str, replicas: int | str) -> None:
+        if self._ttl:
+            self._kv.expire(key, self._ttl, replicas=replicas)
+
     def delete_prefix(self, prefix: str) -> None:
         """Delete all keys with a prefix."""
         self._confirmed(lambda replicas: self._kv.delete_prefix(prefix, replicas=replicas))
@@ -128,6 +170,13 @@ class Records:
     def get(self, key: str) -> Record | None:
         """The record with a key."""
         return self._complete(self._entry(key))
+
+    def await_record(self, key: str) -> Record | None:
+        """The record that another one names. A read that is not by majority may find the two in any order."""
+        deadline = time.monotonic() + _PATIENCE_SECONDS
+        while not (record := self.get(key)) and time.monotonic() < deadline:
+            time.sleep(0.05)
+        return record
 
     def _get(self, key: str) -> Entry:
         return self._current(lambda replicas: self._kv.get(key, replicas=replicas))
@@ -155,18 +204,19 @@ class Records:
             entry = self._entry(entry.key)
         return Record(entry, entry.value or b"") if entry else None
 
-    def entries(self, prefix: str, *, values: bool = False) -> Iterator[Entry]:
+    def entries(
+        self, prefix: str, *, values: bool = False, after: str | None = None, first_page: int = 1
+    ) -> Iterator[Entry]:
         """The entries with a prefix. Pages begin small, because most callers need only the first entry."""
-        after: str | None = None
-        limit = 1
+        limit = first_page
         while True:
             page = self._page(prefix, after, limit, values=values)
             yield from page
             if not page.next:
                 return
             after = page.next
-            limit = min(limit * 10, 1000)
+            limit = min(limit * 10, _PAGE)
 
-    def scan(self, prefix: str) -> Iterator[Record]:
+    def scan(self, prefix: str, *, after: str | None = None, first_page: int = 1) -> Iterator[Record]:
         """The records with a prefix, in the order of their keys."""
-        return filter(None, map(self._complete, self.entries(prefix, values=True)))
+        return filter(None, map(self._complete, self.entries(prefix, values=True, after=after, first_page=first_page)))

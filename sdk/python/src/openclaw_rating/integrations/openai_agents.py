@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._errors import NotFoundError, PreconditionFailedError
+from ._lifetime import Lifetime, seconds_of_records
 from ._records import Records, label
 
 if TYPE_CHECKING:
     from agents import SessionSettings, TResponseInputItem
 
+    from .._async.client import AsyncOpenClawClient
     from .._sync.client import OpenClawClient
 
 __all__ = ["ClawdSession"]
+
+T = TypeVar("T")
 
 
 class ClawdSession:
@@ -24,42 +29,54 @@ class ClawdSession:
 
     Args:
         session_id: names the conversation.
-        client: reaches the nodes, from a thread.
+        client: reaches the nodes.
         prefix: begins all keys.
         replicas: how many nodes must have a write. By default, writes and reads use a majority.
         session_settings: has the default limit of `get_items`.
+        ttl_seconds: the conversation ends as a whole after it was unused for 1 to 1.5 times this long.
     """
 
     def __init__(
         self,
         session_id: str,
-        client: OpenClawClient,
+        client: OpenClawClient | AsyncOpenClawClient,
         prefix: str = "sessions/",
         *,
         replicas: int | str | None = None,
         session_settings: SessionSettings | None = None,
+        ttl_seconds: int | None = None,
     ) -> None:
         self.session_id = session_id
         self.session_settings = session_settings
-        self._records = Records(client, replicas)
+        self._records = Records(client, replicas, seconds_of_records(ttl_seconds))
         self._root = f"{prefix}{label(session_id)}/"
         self._log = f"{self._root}items/"
+        self._lifetime = Lifetime(
+            self._records, ttl_seconds, f"{self._root}deadline", [self._log, f"{self._root}parts/"]
+        )
+
+    async def _use(self, work: Callable[[], T]) -> T:
+        def extended() -> T:
+            self._lifetime.use()
+            return work()
+
+        return await self._records.in_thread(extended)
 
     async def get_items(self, limit: int | None = None) -> list[TResponseInputItem]:
         """The newest items, or all, the oldest first."""
         if limit is None and self.session_settings:
             limit = self.session_settings.limit
         items = (item for record in self._records.scan(self._log) for item in reversed(json.loads(record.content)))
-        return await asyncio.to_thread(lambda: list(islice(items, limit))[::-1])
+        return await self._use(lambda: list(islice(items, limit))[::-1])
 
     async def add_items(self, items: list[TResponseInputItem]) -> None:
         """Add items at the end."""
         if items:
-            await asyncio.to_thread(self._records.append, self._root, self._log, json.dumps(items).encode())
+            await self._use(partial(self._records.append, self._root, self._log, json.dumps(items).encode()))
 
     async def pop_item(self) -> TResponseInputItem | None:
         """Remove the newest item, and return it."""
-        item: TResponseInputItem | None = await asyncio.to_thread(self._pop)
+        item: TResponseInputItem | None = await self._use(self._pop)
         return item
 
     def _pop(self) -> Any:
@@ -74,4 +91,4 @@ class ClawdSession:
     async def clear_session(self) -> None:
         """Remove all items."""
         for prefix in self._log, self._root:
-            await asyncio.to_thread(self._records.delete_prefix, prefix)
+            await self._records.in_thread(partial(self._records.delete_prefix, prefix))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -14,29 +13,33 @@ from urllib.parse import quote, unquote
 from langgraph.store.base import BaseStore, GetOp, Item, ListNamespacesOp, Op, PutOp, Result, SearchItem, SearchOp
 from langgraph.store.memory import InMemoryStore
 
-from ..._errors import ConfigurationError, NotFoundError
+from ..._errors import NotFoundError
 from .._records import Records, label
 
 if TYPE_CHECKING:
+    from ..._async.client import AsyncOpenClawClient
     from ..._sync.client import OpenClawClient
 
 
 class ClawdStore(BaseStore):
     """Keeps items of JSON in the key-value store, and searches them in the order of their keys.
 
+    Like LangGraph's own stores without an index, it ignores `query` and `index`.
     The arguments are as for `ClawdSaver`.
     """
 
     def __init__(
-        self, client: OpenClawClient, prefix: str = "langgraph/", *, replicas: int | str | None = None
+        self,
+        client: OpenClawClient | AsyncOpenClawClient,
+        prefix: str = "langgraph/",
+        *,
+        replicas: int | str | None = None,
     ) -> None:
         self._records = Records(client, replicas)
         self._prefix = prefix
 
     def batch(self, ops: Iterable[Op]) -> list[Result]:
         operations = list(ops)
-        if any((isinstance(op, SearchOp) and op.query) or (isinstance(op, PutOp) and op.index) for op in operations):
-            raise ConfigurationError("clawd has no search by vectors: leave out query and index, and use filter")
         results = [self._read(op) for op in operations]
         for op in operations:
             if isinstance(op, PutOp):
@@ -44,7 +47,7 @@ class ClawdStore(BaseStore):
         return results
 
     async def abatch(self, ops: Iterable[Op]) -> list[Result]:
-        return await asyncio.to_thread(self.batch, ops)
+        return await self._records.in_thread(lambda: self.batch(ops))
 
     def _folder(self, namespace: tuple[str, ...]) -> str:
         return f"{self._prefix}items/" + "".join(quote(name, safe="") + "/" for name in namespace)
