@@ -1,6 +1,7 @@
 package node
 
 import (
+	"maps"
 	"net/http"
 	"testing"
 	"time"
@@ -29,6 +30,27 @@ func TestTheGatewaysAddressServesOnlyPeople(t *testing.T) {
 	} {
 		if got := statusFor(t, c.method, "http://"+sidecarOf(g.node.Gateways())+c.path, "", "", "Authorization", "Bearer "+c.key); got != c.want {
 			t.Errorf("%s %s: %d, want %d", c.method, c.path, got, c.want)
+		}
+	}
+}
+
+func TestRolesAtAnAddressForMembersOnly(t *testing.T) {
+	t.Parallel()
+	g := withAllListeners(t, answerAsModel, func(o *Options) {
+		o.Gateways.Sidecar.SelfService = true
+		o.Gateways.Sidecar.MembersOnly = true
+	})
+	keys := map[access.Role]string{access.Admin: g.key(foreign, access.Admin), access.Operator: g.key(foreign, access.Operator)}
+	for _, role := range scopableRoles {
+		keys[role] = g.bound(role).Key
+	}
+	calls := maps.Clone(gatewayMatrix["sidecar"])
+	calls["budgets"] = byHTTP(sidecarOf, "GET", "/v1/budgets", "", "Authorization")
+	for what, c := range calls {
+		for role, key := range keys {
+			if served := c.do(g, key, "mine"); served != (role == access.Agent && has(c.may, role)) {
+				t.Errorf("%s as %s: served %v", what, role, served)
+			}
 		}
 	}
 }

@@ -203,10 +203,16 @@ func (s *Server) admitRecognised(ctx context.Context, c *call, r *http.Request, 
 	return s.admitModel(ctx, c, r, e)
 }
 
+var errNoMember = fmt.Errorf("%w: this address accepts only the keys of members (sidecar-members-only): "+
+	"use a key from 'clawd team key NAME'", api.ErrForbidden)
+
 // identify authenticates the caller, and reports whether it has a valid key.
 func (s *Server) identify(c *call, r *http.Request, key string) (hasKey bool, err error) {
 	if c.caller, err = s.gateway.AdmitHTTP(r, key, access.Consume); err != nil {
 		return false, err
+	}
+	if s.opts.MembersOnly && c.caller.Role != access.Agent {
+		return false, errNoMember
 	}
 	hasKey = c.caller.Key != "" || key != "" && subtle.ConstantTimeCompare([]byte(key), []byte(s.opts.CallerKey)) == 1
 	if !hasKey && isFromPage(r) {

@@ -34,6 +34,8 @@ type Settings struct {
 	// ModelCallsOnly lends the credentials only for calls of models, token counts and lists of models, and not for files and other
 	// stored objects.
 	ModelCallsOnly bool
+	// MembersOnly refuses all API keys except those of the role agent, which members have.
+	MembersOnly bool
 	// CallerKey lets callers borrow credentials from a sidecar that has no API keys. See NewCallerKey.
 	CallerKey string
 	// Free names the providers whose models cost no money. Their tokens still count.

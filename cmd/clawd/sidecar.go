@@ -109,6 +109,7 @@ func (c *cli) checkSidecarKey(ctx context.Context, cl *client.Client) error {
 func registerSidecarGateway(f *pflag.FlagSet, g *node.SidecarGateway) {
 	f.StringVar(&g.Addr, "sidecar-addr", "", "listen address of the sidecar, a proxy that limits calls of language models (default: none)")
 	f.BoolVar(&g.SelfService, "sidecar-self-service", false, "also serve the console and the budgets at sidecar-addr, to members and leads only")
+	f.BoolVar(&g.MembersOnly, "sidecar-members-only", false, "let only keys of the role agent, which members have, call through the sidecar")
 	f.StringVar(&g.Contact, "sidecar-contact", "", "whom people ask about their budgets; key files, denials and the console show it")
 	f.DurationVar(&g.DrainTimeout, "sidecar-drain-timeout", 0, "time that a stop gives open model calls, before drain-timeout begins")
 	registerSidecarSettings(f, "sidecar-", &g.Settings)
