@@ -4,7 +4,6 @@ name: clawd
 
 x-node: &node
   build: {context: ../.., dockerfile: deploy/docker/Dockerfile}
-  image: clawd
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

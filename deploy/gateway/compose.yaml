@@ -3,7 +3,6 @@ name: clawd-gateway
 
 x-node: &node
   build: {context: ../.., dockerfile: deploy/docker/Dockerfile}
-  image: clawd
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
@@ -15,6 +14,7 @@ x-environment: &environment
   CLAWD_GATEWAY: "true"
   CLAWD_ADVERTISE_SIDECAR: ${GATEWAY_URL:?set it to the address for people, such as https://llm.example.com}
   CLAWD_SIDECAR_CONTACT: ${GATEWAY_CONTACT:-}
+  CLAWD_SIDECAR_MEMBERS_ONLY: ${GATEWAY_MEMBERS_ONLY:-false}
   # If you use only one provider, remove the other one here and from both lists of secrets.
   CLAWD_SIDECAR_CREDENTIAL: openai=file:/run/secrets/openai.key,anthropic=file:/run/secrets/anthropic.key
   CLAWD_SIDECAR_ADDR: 0.0.0.0:8088

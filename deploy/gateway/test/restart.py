@@ -22,7 +22,7 @@ from platforms import output
 
 STREAM = int(sys.argv[1])
 WORK = pathlib.Path.home()
-SECRET_DIRECTORIES = re.compile(r"(/run/secrets|/run/clawd-aws|/etc/clawd/pki|/secrets|/providers|/tls|%d)/")
+SECRET_DIRECTORIES = re.compile(r"(/run/secrets|/run/clawd-aws|/etc/clawd/pki|/secrets|/providers|/tls|/run/credentials/%n)/")
 ANSWER = json.dumps({"model": "gpt-5", "choices": [], "usage": {"prompt_tokens": 8, "completion_tokens": 999}}).encode()  # one cent
 THREADS = concurrent.futures.ThreadPoolExecutor(64)
 

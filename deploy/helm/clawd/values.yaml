@@ -67,7 +67,7 @@ service:
 gateway:
   url: "" # at which people reach that service, such as https://llm.example.com
   contact: ""
-  providers: [openai, anthropic]
+  providers: [openai, anthropic] # NAME, or NAME=URL
   secretName: clawd-providers # has the API key of each provider under its name
   drainSeconds: 600 # for open calls; added to terminationGracePeriodSeconds
   service: {type: LoadBalancer, port: 443} # the fields of service

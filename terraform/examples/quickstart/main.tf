@@ -81,6 +81,8 @@ module "clawd" {
   api_cidrs             = var.api_cidrs
   gateway               = var.gateway
   gateways              = var.gateways
+  certificate_arn       = var.certificate_arn
+  api_host              = var.api_host
   node_tls              = true
   deletion_protection   = var.deletion_protection
 

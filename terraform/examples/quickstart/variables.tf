@@ -61,6 +61,23 @@ variable "gateway" {
   default     = null
 }
 
+variable "certificate_arn" {
+  description = "ACM certificate for api_host. Without it, each client must trust credentials/ca/ca.crt."
+  type        = string
+  default     = null
+
+  validation {
+    condition     = var.certificate_arn == null || var.api_host != null
+    error_message = "certificate_arn needs api_host, the name in that certificate."
+  }
+}
+
+variable "api_host" {
+  description = "Name under which clients call the cluster. Point it to the output dns_name."
+  type        = string
+  default     = null
+}
+
 variable "gateways" {
   description = "Further ports, such as { sidecar = 8088 }."
   type        = map(number)

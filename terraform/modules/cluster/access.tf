@@ -75,7 +75,7 @@ locals {
       {
         Sid      = "AnswerHooks"
         Effect   = "Allow"
-        Action   = "autoscaling:CompleteLifecycleAction"
+        Action   = ["autoscaling:CompleteLifecycleAction", "autoscaling:RecordLifecycleActionHeartbeat"]
         Resource = "${local.arn}:autoscaling:*:*:autoScalingGroup:*:autoScalingGroupName/${var.name}"
       },
       {

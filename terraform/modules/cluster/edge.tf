@@ -40,7 +40,7 @@ locals {
       {
         Sid      = "AnswerHooks"
         Effect   = "Allow"
-        Action   = "autoscaling:CompleteLifecycleAction"
+        Action   = ["autoscaling:CompleteLifecycleAction", "autoscaling:RecordLifecycleActionHeartbeat"]
         Resource = "${local.arn}:autoscaling:*:*:autoScalingGroup:*:autoScalingGroupName/${local.edge_name}"
       },
     ],
@@ -280,6 +280,14 @@ resource "aws_autoscaling_group" "edge" {
   default_instance_warmup   = 60
   termination_policies      = ["OldestLaunchTemplate", "Default"]
   wait_for_capacity_timeout = "15m"
+
+  # In a new account, the first launch fails until IAM knows the role of Auto Scaling. AWS repeats it.
+  ignore_failed_scaling_activities = true
+
+  # The load balancer and the hook together may hold an instance for longer than the default of 10 minutes.
+  timeouts {
+    delete = "30m"
+  }
 
   launch_template {
     id      = aws_launch_template.edge[0].id

@@ -189,6 +189,14 @@ resource "aws_autoscaling_group" "nodes" {
   # Terraform waits for the first nodes to be ready, and on destroy for the last to drain.
   wait_for_capacity_timeout = "15m"
 
+  # In a new account, the first launch fails until IAM knows the role of Auto Scaling. AWS repeats it.
+  ignore_failed_scaling_activities = true
+
+  # The load balancer and the hook together may hold an instance for longer than the default of 10 minutes.
+  timeouts {
+    delete = "30m"
+  }
+
   launch_template {
     id      = aws_launch_template.node.id
     version = aws_launch_template.node.latest_version

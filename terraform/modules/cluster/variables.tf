@@ -352,13 +352,24 @@ variable "restore" {
 }
 
 variable "gateway" {
-  description = "Makes the cluster a company's gateway on port 443, and moves the API to 8443. providers names the SecureString parameter with each provider's API key. cidrs may call the gateway, in addition to the callers of the API."
-  type        = object({ providers = map(string), contact = optional(string), cidrs = optional(list(string), []) })
+  description = "Makes the cluster a company's gateway on port 443, and moves the API to 8443. providers names the SecureString parameter with each provider's API key, and urls the address of a provider that has no fixed one. members_only refuses all keys but those of members. cidrs may call the gateway, in addition to the callers of the API."
+  type        = object({ providers = map(string), urls = optional(map(string), {}), members_only = optional(bool), contact = optional(string), cidrs = optional(list(string), []) })
   default     = null
 
   validation {
     condition     = var.gateway == null || try(length(var.gateway.providers) > 0 && alltrue([for name, parameter in var.gateway.providers : can(regex("^[a-z0-9_-]+=/[A-Za-z0-9._/-]+$", "${name}=${parameter}"))]), false)
     error_message = "gateway.providers must map providers to the names of parameters, such as { openai = \"/llm/openai\" }."
+  }
+  validation {
+    condition = can(var.settings.sidecar_model) || alltrue([
+      for name in setsubtract(try(keys(var.gateway.providers), []), try(keys(var.gateway.urls), [])) :
+      contains(split(" ", "anthropic baseten bedrock cerebras cohere dashscope deepinfra deepseek fireworks_ai gemini groq minimax mistral moonshot nebius novita ollama openai openrouter perplexity sambanova together vercel_ai_gateway voyage xai zai"), name)
+    ])
+    error_message = "clawd knows no URL for one of gateway.providers: add it to gateway.urls."
+  }
+  validation {
+    condition     = alltrue([for name, url in try(var.gateway.urls, {}) : can(var.gateway.providers[name]) && can(regex("^https?://[^/@?#, ][^@?#, ]*$", url))])
+    error_message = "gateway.urls must map names of gateway.providers to http or https URLs without user, query and fragment."
   }
   validation {
     condition     = var.gateway == null || !var.insecure

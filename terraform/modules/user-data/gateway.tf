@@ -2,7 +2,7 @@
 #   120 s  No new connections arrive any more. The node stops, and closes each connection after its call.
 #   480 s  The node cuts off the remaining calls.
 #   540 s  The load balancer has drained the instance, which then releases its volume.
-#   800 s  The new instance gives up waiting for the volume; its launch hook allows 900 s.
+#   800 s  The new instance gives up waiting for the volume; its launch hook allows 900 s, and is extended once clawd runs.
 
 locals {
   provider_secrets = { for name, parameter in try(var.gateway.providers, {}) : "provider-${name}.key" => parameter }
@@ -12,7 +12,8 @@ locals {
     advertise_sidecar     = gateway.url
     sidecar_addr          = "0.0.0.0:${gateway.port}"
     sidecar_contact       = gateway.contact
-    sidecar_model         = keys(gateway.providers)
+    sidecar_model         = [for name in keys(gateway.providers) : try("${name}=${gateway.urls[name]}", name)]
+    sidecar_members_only  = gateway.members_only
     sidecar_credential    = [for name in keys(gateway.providers) : "${name}=file:${local.run_dir}/provider-${name}.key"]
     sidecar_drain_timeout = "6m"
   }]...)

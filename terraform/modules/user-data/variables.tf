@@ -61,6 +61,6 @@ variable "limits_parameter" {
 
 variable "gateway" {
   description = "Makes the node a company's gateway. providers has the SSM parameter with the API key of each provider."
-  type        = object({ url = string, port = number, providers = map(string), contact = optional(string) })
+  type        = object({ url = string, port = number, providers = map(string), urls = optional(map(string), {}), members_only = optional(bool), contact = optional(string) })
   default     = null
 }

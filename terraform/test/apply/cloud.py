@@ -80,6 +80,8 @@ class Mock:
                 error = "<Code>ValidationError</Code><Message>No active Lifecycle Action found</Message>"
                 return answer("400 Bad Request", f"<ErrorResponse><Error>{error}</Error></ErrorResponse>")
             self.values["lifecycle-state"] = following
+        if action == "RecordLifecycleActionHeartbeat":
+            return answer("200 OK", f"<{action}Response><{action}Result/></{action}Response>")
         if action in self.calls:
             self.calls[action].append(form)
             self.values[f"hook-{form.get('LifecycleHookName')}"] = form.get("LifecycleActionResult", "")

@@ -319,13 +319,16 @@ func TestLifecycleSaysReadyWhenTheNodeIs(t *testing.T) {
 	h.fake("curl", `case "$*" in */api/token*) echo token ;; *region) echo r ;; *instance-id) echo i-self ;;
 *target-lifecycle-state) if [ -e "$STATE.reported" ]; then echo Terminated; else echo InService; fi ;;
 https://127.0.0.1:8080/readyz|*" https://127.0.0.1:8080/readyz") [ -e "$STATE" ] || { touch "$STATE"; exit 22; } ;; esac`)
-	h.fake("aws", `case "$*" in *"hook-name ready"*) touch "$STATE.reported" ;; *describe-auto*) echo Terminating:Wait ;; esac`)
+	h.fake("aws", `case "$*" in *"hook-name ready --"*) touch "$STATE.reported" ;; *describe-auto*) echo Terminating:Wait ;; esac`)
 	h.fake("systemctl", "exit 0")
 	h.fake("umount", "exit 0")
 	h.succeeds("lifecycle")
 	got := h.calls("aws autoscaling complete")
 	if len(got) != 2 || !strings.Contains(got[0], "--lifecycle-hook-name ready --lifecycle-action-result CONTINUE") {
 		t.Errorf("answered %q", got)
+	}
+	if got := h.calls("aws autoscaling record-lifecycle-action-heartbeat"); len(got) != 1 {
+		t.Errorf("while the node caught up, the hook was extended by %q", got)
 	}
 }
 

@@ -15,7 +15,13 @@
 {{- end }}{{ end }}
 {{- with .Values.gateway }}{{ if .url }}
 {{- $credentials := list }}
-{{- range .providers }}{{ $credentials = append $credentials (printf "%s=file:/providers/%s" . .) }}{{ end }}
+{{- $known := splitList " " "anthropic baseten bedrock cerebras cohere dashscope deepinfra deepseek fireworks_ai gemini groq minimax mistral moonshot nebius novita ollama openai openrouter perplexity sambanova together vercel_ai_gateway voyage xai zai" }}
+{{- $overridden := or (hasKey $config "sidecar_model") $.Values.extraEnv $.Values.extraEnvFrom }}
+{{- range .providers }}
+{{- $provider := first (splitList "=" .) }}
+{{- if not (or (contains "=" .) (has . $known) $overridden) }}{{ fail (printf "gateway.providers: clawd knows no URL for %s; write %s=URL" . .) }}{{ end }}
+{{- $credentials = append $credentials (printf "%s=file:/providers/%s" $provider $provider) }}
+{{- end }}
 {{- $config = merge $config (dict "gateway" true "advertise_sidecar" .url "sidecar_contact" .contact "sidecar_model" .providers "sidecar_credential" $credentials) }}
 {{- $_ := set $config "sidecar_addr" (printf "0.0.0.0:%s" (include "clawd.gatewayPort" $)) }}
 {{- $_ := set $config "sidecar_drain_timeout" (printf "%ds" (int .drainSeconds)) }}

@@ -330,3 +330,11 @@ run "edge_nodes_without_a_certificate" {
   }
   expect_failures = [var.credentials]
 }
+
+run "a_provider_without_a_known_url" {
+  command = plan
+  variables {
+    gateway = { providers = { azure = "/llm/azure" } }
+  }
+  expect_failures = [var.gateway]
+}

@@ -511,7 +511,7 @@ run "company_gateway" {
 
   variables {
     api_host = "llm.example.com"
-    gateway  = { providers = { openai = "/llm/openai" }, cidrs = ["192.0.2.0/24"] }
+    gateway  = { providers = { openai = "/llm/openai", azure = "/llm/azure" }, urls = { azure = "https://azure.example.com" }, members_only = true, cidrs = ["192.0.2.0/24"] }
   }
 
   assert {
@@ -525,6 +525,10 @@ run "company_gateway" {
   assert {
     condition     = module.user_data.config.sidecar_addr == "0.0.0.0:${aws_lb_target_group.gateway["sidecar"].port}" && strcontains(module.user_data.text, "provider-openai.key=/llm/openai") && strcontains(aws_iam_role_policy.node.policy, "parameter/llm/openai")
     error_message = "A node fetches the provider's key, and listens where the load balancer calls."
+  }
+  assert {
+    condition     = join(" ", module.user_data.config.sidecar_model) == "azure=https://azure.example.com openai" && module.user_data.config.sidecar_members_only
+    error_message = "The node gets the URL of a provider, and accepts only members."
   }
   assert {
     condition     = aws_lb_target_group.gateway["sidecar"].deregistration_delay == "540" && !aws_lb_target_group.gateway["sidecar"].target_health_state[0].enable_unhealthy_connection_termination
