@@ -28,7 +28,7 @@ func (t teams) lineup(w http.ResponseWriter, r *http.Request) error {
 
 func checkLineup(in *wire.Lineup) error {
 	switch {
-	case max(len(in.Teams), len(in.Members), len(in.Remove)) > wire.MaxLineup:
+	case max(len(in.Teams), len(in.Members), len(in.Remove), len(in.Suspend)) > wire.MaxLineup:
 		return Invalid("body", "has a list with more than %d elements", wire.MaxLineup)
 	case !slices.Contains([]string{"", wire.KeysForAdded, wire.KeysForAll, wire.KeysReplace}, in.Keys):
 		return Invalid("keys", "must be added, all or replace")
@@ -47,6 +47,11 @@ func checkLineup(in *wire.Lineup) error {
 	}
 	for i, name := range in.Remove {
 		if err := checkName(fmt.Sprintf("remove[%d]", i), name, MaxNameBytes); err != nil {
+			return err
+		}
+	}
+	for i, name := range in.Suspend {
+		if err := checkName(fmt.Sprintf("suspend[%d]", i), name, MaxNameBytes); err != nil {
 			return err
 		}
 	}

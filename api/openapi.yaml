@@ -3529,6 +3529,7 @@ components:
         kind: { type: string, enum: [agent, pattern, team, former], description: "A `former` member has left in this month." }
         match: { type: string }
         keys: { type: integer, format: int64, description: "The live API keys for just this member." }
+        removal_at: { type: string, format: date-time, description: "The member is suspended, and is removed at this time." }
         spent_outside: { $ref: "#/components/schemas/Money", description: "What a team has spent this month while it was not below this one." }
     TeamList:
       type: object
@@ -3614,6 +3615,7 @@ components:
         members: { type: array, maxItems: 10000, items: { $ref: "#/components/schemas/LineupMember" } }
         add: { type: boolean, description: "`members` may name people who are no members yet." }
         remove: { type: array, maxItems: 10000, items: { $ref: "#/components/schemas/Name" }, description: "Members to remove with their keys." }
+        suspend: { type: array, maxItems: 10000, items: { $ref: "#/components/schemas/Name" }, description: "People to suspend, as with `prune`." }
         prune: { type: boolean, description: "Suspends all people of all teams that `members` lacks, and removes them after seven days. Patterns stay." }
         default_budget: { type: string, description: "The budget of each new member for which `members` states none." }
         keys:
@@ -5305,6 +5307,7 @@ components:
         stopped_at: { type: string, format: date-time }
         stopped_by: { type: string, description: "Prefix of the caller's API key, as in the audit log." }
         team: { type: boolean, description: "`agent` names a team, whose members are stopped." }
+        removal_at: { type: string, format: date-time, description: "The stop is a suspension, which removes the person at this time." }
         effect: { $ref: "#/components/schemas/Effect", description: "Whom a new stop affects, unless that is just the agent." }
     StopRequest:
       type: object
@@ -5800,6 +5803,7 @@ components:
         entries: { type: array, items: { $ref: "#/components/schemas/AuditEntry" } }
         next: { type: string, description: "The value of `before` or `cursor` that continues; absent at the end." }
         unreachable: { type: array, items: { type: string }, description: "With `cursor`: the nodes whose entries are missing." }
+        lost: { type: array, items: { type: string }, description: "With `cursor`: the nodes that were removed or have lost their disks, with their entries." }
     AuditEntry:
       type: object
       required: [seq, at, remote, action, status, result, request_id]

@@ -107,3 +107,26 @@ func TestALeadLiftsNoBudgetInATeamWithoutOne(t *testing.T) {
 	g.expect(http.StatusOK, "PUT", "/v1/teams/red/members/ada", `{"budget":"1/day","new_key":true,"lead":true}`, admin, &done)
 	g.expect(http.StatusForbidden, "PUT", "/v1/teams/red/members/ada", `{"budget":"9/day"}`, done.Key.Key, nil)
 }
+
+func TestSuspendingALeadNamesTheKeysThatTheLeadHasMade(t *testing.T) {
+	t.Parallel()
+	g := newGated(t)
+	admin, lead := withLead(g)
+	var made, done wire.Changed
+	g.expect(http.StatusOK, "PUT", "/v1/teams/red/members/bob", `{"new_key":true}`, lead.Key, &made)
+	g.expect(http.StatusForbidden, "POST", "/v1/lineup", `{"members":[{"name":"bob"}],"suspend":["eve"]}`, lead.Key, nil)
+	g.expect(http.StatusOK, "POST", "/v1/lineup", `{"suspend":["ada"]}`, admin, &done)
+	if len(done.Effects) != 1 || !strings.Contains(done.Effects[0].Text, made.Key.ID) {
+		t.Errorf("the effects are %+v", done.Effects)
+	}
+	g.expect(http.StatusForbidden, "GET", "/v1/teams", "", lead.Key, nil)
+
+	g.expect(http.StatusOK, "POST", "/v1/lineup", `{"suspend":["bob"]}`, admin, nil)
+	var own wire.StopList
+	var self wire.Agent
+	g.expect(http.StatusOK, "GET", "/v1/stops?prefix=bob", "", made.Key.Key, &own)
+	g.expect(http.StatusOK, "GET", "/v1/agents/bob", "", made.Key.Key, &self)
+	if len(own.Stops) != 1 || own.Stops[0].RemovalAt == 0 || self.Stopped.RemovalAt == 0 {
+		t.Errorf("bob sees %+v and %+v", own, self.Stopped)
+	}
+}

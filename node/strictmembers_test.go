@@ -117,6 +117,9 @@ func TestForgettingALostNodeReportsAndRecoversItsBudgets(t *testing.T) {
 	if _, c := call[wire.Cluster](t, http.MethodGet, a.HTTPAddr(), "/v1/cluster", nil); c.Strict.LostBudgets != 0.5 {
 		t.Errorf("the cluster reports %+v", c.Strict)
 	}
+	if _, log := call[wire.AuditPage](t, http.MethodGet, a.HTTPAddr(), "/v1/audit?cursor=newest", nil); strings.Join(log.Lost, ",") != "b" {
+		t.Errorf("the audit log reports gaps for %v", log.Lost)
+	}
 	if r := forget(true).Strict; !r.Pending && (r.LostBudgets != 0 || r.RecoveredBudgets != 0.5) {
 		t.Errorf("the second call reports %+v", r)
 	}

@@ -54,13 +54,28 @@ func (l *AllowList) permits(provider, model string) bool {
 		pattern, excludes := strings.CutPrefix(pattern, "!")
 		one := [...]string{pattern}
 		matches := modelname.Matches(one[:], provider, model) || undated != model && modelname.Matches(one[:], provider, undated)
-		if excludes && (matches || modelname.Matches(one[:], cmp.Or(provider, modelname.ProviderOfModel(model)), modelname.Bare(model))) {
+		if excludes && (matches || matchesElsewhere(pattern, provider, model)) {
 			return false
 		}
 		allowsAll = allowsAll && excludes
 		isAllowed = isAllowed || matches
 	}
 	return isAllowed || allowsAll
+}
+
+// matchesElsewhere reports whether a pattern has a model under the name that another host uses.
+func matchesElsewhere(pattern, provider, model string) bool {
+	provider = cmp.Or(provider, modelname.ProviderOfModel(model))
+	bare := modelname.Bare(model)
+	if modelname.Matches([]string{pattern}, provider, bare) {
+		return true
+	}
+	// Hosts write the versions of Claude as 4.5 or as 4-5. In other families, the two differ.
+	if !strings.Contains(strings.ToLower(bare), "claude") {
+		return false
+	}
+	bare, _ = modelname.Undated(bare)
+	return modelname.Matches([]string{strings.ReplaceAll(pattern, ".", "-")}, provider, strings.ReplaceAll(bare, ".", "-"))
 }
 
 // contextSuffix ends the names with which some programs ask for a longer context, such as claude-opus-4-6[1m].

@@ -40,6 +40,8 @@ type AuditPage struct {
 	Next    string       `json:"next,omitempty"` // the before parameter of the next page, or its cursor
 	// Unreachable has the nodes whose entries the log of a cluster lacks.
 	Unreachable []string `json:"unreachable,omitempty"`
+	// Lost has the names of nodes that were removed or have lost their disks, with their entries.
+	Lost []string `json:"lost,omitempty"`
 }
 
 // AuditNewest is the cursor of the first page of the log of a cluster.

@@ -15,6 +15,8 @@ type Lineup struct {
 	// lists them again.
 	Remove []string `json:"remove,omitempty"`
 	Prune  bool     `json:"prune,omitempty"`
+	// Suspend names people to suspend, like Prune.
+	Suspend []string `json:"suspend,omitempty"`
 	// Keys says who gets an API key: KeysForAdded, KeysForAll or KeysReplace. Default: nobody.
 	Keys string `json:"keys,omitempty"`
 	// DefaultBudget is the budget of each new member for which Members states none.

@@ -15,6 +15,8 @@ type Stop struct {
 	StoppedBy string `json:"stopped_by,omitempty"` // prefix of the caller's API key, as in the audit log
 	// Team reports that Agent names a team, whose members are stopped.
 	Team bool `json:"team,omitempty"`
+	// RemovalAt is set if the stop is a suspension, which removes the person then.
+	RemovalAt Time `json:"removal_at,omitzero"`
 	// Effect says whom a new stop affects, unless that is just the agent with the name.
 	Effect Effect `json:"effect,omitzero"`
 }

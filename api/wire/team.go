@@ -195,6 +195,8 @@ type TeamMember struct {
 	Match string `json:"match,omitempty"`
 	// Keys is the number of live API keys for just this member.
 	Keys int `json:"keys"`
+	// RemovalAt is set while the member is suspended: its calls are denied, and it is removed then.
+	RemovalAt Time `json:"removal_at,omitzero"`
 	// SpentOutside is what a team has spent this month while it was not below this one. Its own total is Spent plus this.
 	SpentOutside Money `json:"spent_outside,omitempty"`
 }

@@ -73,6 +73,10 @@ func (r *auditReader) page(ctx context.Context, before string, limit int) (clien
 		lacks = fmt.Sprintf("warning: the entries of these nodes are missing, because they are down or have an earlier release: %s\n",
 			printable(strings.Join(page.Unreachable, ", ")))
 	}
+	if len(page.Lost) > 0 {
+		lacks += fmt.Sprintf("warning: earlier entries of these nodes are missing, because they were removed or have lost their disks: %s\n",
+			printable(strings.Join(page.Lost, ", ")))
+	}
 	if err == nil && lacks != r.lacks {
 		fmt.Fprint(r.stderr, lacks)
 		r.lacks = lacks

@@ -166,9 +166,27 @@ func planPolicies(ctx context.Context, cl *client.Client, wanted []client.Policy
 		return nil, err
 	}
 	if prune {
-		return planStoredPolicies(r, stored, nil, wanted)
+		return planStoredPolicies(r, stored, unlistedTeams(stored, wanted), wanted)
 	}
 	return planStoredPolicies(r, stored, stored, wanted)
+}
+
+// unlistedTeams returns the teams with their members and their parents, unless the wanted policies
+// have a team. A list without teams does not manage them: people usually come from an import.
+func unlistedTeams(stored map[string]client.Policy, wanted []client.Policy) map[string]client.Policy {
+	if slices.ContainsFunc(wanted, func(p client.Policy) bool { return p.Team }) {
+		return nil
+	}
+	kept := make(map[string]client.Policy)
+	for _, p := range stored {
+		if !p.Team && !stored[p.Parent].Team {
+			continue
+		}
+		for found := true; found && kept[p.Name].Name == ""; p, found = stored[p.Parent] {
+			kept[p.Name] = p
+		}
+	}
+	return kept
 }
 
 // planStoredPolicies returns the changes that leave the wanted policies, and the kept ones among those that are stored. A parent is created

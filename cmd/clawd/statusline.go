@@ -66,6 +66,12 @@ func (c *cli) statusAtGateway(ctx context.Context) string {
 	if err != nil {
 		return unknown
 	}
+	if agent, err := cl.Agents.Get(ctx, member); err == nil && agent.Stopped != nil {
+		if agent.Stopped.RemovalAt != 0 {
+			return printable(member) + " is " + suspensionText(agent.Stopped.RemovalAt)
+		}
+		return printable(member) + " is stopped"
+	}
 	list, err := cl.Budgets.List(ctx, client.BudgetOptions{Agent: member, Unit: "money"})
 	if err != nil {
 		return unknown

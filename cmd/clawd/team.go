@@ -26,7 +26,7 @@ team and a member are policies, so 'clawd policy' shows them, too.`,
   clawd team show research
   clawd usage --team research --group-by provider -o csv`,
 	}, c.teamCreateCommand(), c.teamListCommand(), c.teamShowCommand(), c.teamSetCommand(), c.teamRenameCommand(), c.teamDeleteCommand(),
-		c.teamImportCommand(), c.teamAddCommand(), c.teamKeyCommand(), c.teamMoveCommand(), c.teamRemoveCommand())
+		c.teamImportCommand(), c.teamAddCommand(), c.teamKeyCommand(), c.teamMoveCommand(), c.teamSuspendCommand(), c.teamRemoveCommand())
 }
 
 // limitFlags are the flags for the limits of a team or a member.

@@ -42,8 +42,13 @@ terminal. If a row is bad, nothing changes.`,
 				c.timeout = importTimeout
 			}
 		},
-	}, func(ctx context.Context, t teamChange, args []string) error {
+	}, func(ctx context.Context, t teamChange, args []string) (err error) {
 		people, err := c.readPeople(args[0], &input)
+		defer func() {
+			if err != nil && prune && people != nil {
+				c.warnOfLeavers(ctx, t.client, people.Present)
+			}
+		}()
 		if err != nil {
 			return err
 		}
@@ -86,11 +91,12 @@ func (c *cli) readPeople(path string, f *inputFlags) (*importers.People, error) 
 	}
 	people, err := importers.ReadPeople(table, f.columns)
 	if err != nil {
-		return nil, withHint(err, "nothing was changed: correct %s, and run the command again", name)
+		return people, withHint(err, "nothing was changed: correct %s, and run the command again", name)
 	}
 	describeInput(line.Above(c.stderr), name, &people.Input)
 	noteSkipped(line.Above(c.stderr), people.Disabled, "of a disabled account")
 	noteSkipped(line.Above(c.stderr), people.WithoutTeam, "without a team")
+	noteSkipped(line.Above(c.stderr), people.Totals, "of totals")
 	return people, nil
 }
 

@@ -117,6 +117,9 @@ func (c *cli) writeTeam(w io.Writer, team *client.Team) error {
 		case wire.MemberTeam:
 			name, keys = text(m.Name+" (team)"), num("-")
 		}
+		if m.RemovalAt != 0 {
+			name = tinted(m.Name+" ("+suspensionText(m.RemovalAt)+")", red)
+		}
 		row := append([]cell{name, keys}, spenderCells(&m.Spender, team.Currency)...)
 		t.add(append(row, text(cmp.Or(strings.Join(m.Models, ", "), "-")))...)
 	}

@@ -6,13 +6,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/service/auditlog"
 )
 
@@ -86,16 +89,33 @@ func (p *Process) ClusterAudit(ctx context.Context, by *access.Caller, text stri
 	for i, m := range others {
 		parts[m.Name] = cmp.Or(parts[m.Name], answers[i])
 	}
-	if s := p.service.Load(); s != nil { // gossip forgets the members that are down
-		for _, m := range s.replica.Peers.Members(p.Now()) {
-			if parts[m.Name] == nil && m.Gone == "" && !m.Self {
-				parts[m.Name] = nil
-			}
+	answered := make(map[crdt.NodeID]bool)
+	for i, m := range others {
+		answered[m.Node] = answers[i] != nil
+	}
+	var lost []string
+	for _, m := range p.recordedMembers() {
+		switch {
+		case m.Self || answered[m.Node]:
+		case m.Gone != "" || parts[m.Name] != nil: // another node has taken its name
+			lost = append(lost, cmp.Or(m.Name, m.Node.String()))
+		default:
+			parts[m.Name] = nil
 		}
 	}
 	page := auditlog.Merge(parts, cursor, limit)
 	page.Node = p.Name()
+	slices.Sort(lost)
+	page.Lost = slices.Compact(lost)
 	return page, nil
+}
+
+// recordedMembers includes the members that gossip has forgotten, because they are down.
+func (p *Process) recordedMembers() []replication.MemberInfo {
+	if s := p.service.Load(); s != nil {
+		return s.replica.Peers.Members(p.Now())
+	}
+	return nil
 }
 
 // askAudit returns nil if a peer gives no answer.

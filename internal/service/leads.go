@@ -70,7 +70,8 @@ func (s *Service) permitLineup(set *policy.Set, by *access.Caller, in *wire.Line
 	if err != nil {
 		return nil, err
 	}
-	if len(in.Teams) > 0 || len(in.Remove) > 0 || in.Prune || in.Add || len(in.Members) == 0 {
+	endsMembers := len(in.Remove) > 0 || len(in.Suspend) > 0 || in.Prune
+	if endsMembers || len(in.Teams) > 0 || in.Add || len(in.Members) == 0 {
 		return nil, errBeyondLead
 	}
 	table := set.Table(by.TenantName())

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/openclaw/clawd/api"
@@ -50,6 +51,8 @@ func (s *Service) ApplyLineup(ctx context.Context, c api.ChangeCall, in wire.Lin
 		}
 	}
 	out.Effects = append(out.Effects, revocations...)
+	out.Effects = append(out.Effects, s.keysMadeBy(c.Tenant, slices.Concat(suspended.begin, plan.change.Delete))...)
+	out.Effects = append(out.Effects, s.uselessKeys(c.Tenant, plan.keyed, suspended.end)...)
 	out.Edits = append(out.Edits, suspended.edits...)
 	if c.DryRun {
 		return out, nil
@@ -76,6 +79,7 @@ type lineupPlan struct {
 	teams     map[string]bool // that the lineup lists
 	members   map[string]bool // that it lists or removes
 	present   map[string]bool // that it lists
+	suspended map[string]bool // that it suspends by name
 
 	change wire.Change
 	fields policy.Fields
@@ -85,7 +89,8 @@ type lineupPlan struct {
 func planLineup(set *policy.Set, c api.ChangeCall, in *wire.Lineup) (*lineupPlan, error) {
 	r := &lineupPlan{
 		in: in, call: c, set: set, spellings: spellingsOf(set, c.Tenant), teams: make(map[string]bool), members: make(map[string]bool),
-		present: make(map[string]bool), change: wire.Change{CountUsage: true, RevokeKeys: true},
+		present: make(map[string]bool), suspended: make(map[string]bool),
+		change: wire.Change{CountUsage: true, RevokeKeys: true},
 	}
 	if err := new(ratelimit.Policy).SetBudgets(in.DefaultBudget); err != nil {
 		return nil, api.Invalid("default_budget", "is invalid: %v", err)
@@ -99,7 +104,7 @@ func planLineup(set *policy.Set, c api.ChangeCall, in *wire.Lineup) (*lineupPlan
 	if err := eachEntry("remove", in.Remove, r.remove); err != nil {
 		return nil, err
 	}
-	return r, nil
+	return r, eachEntry("suspend", in.Suspend, r.suspend)
 }
 
 // eachEntry plans the entries of a list. The error names the first that fails, so that a client can find its row.
@@ -201,13 +206,26 @@ func (r *lineupPlan) remove(name string) error {
 	return r.list(p.Name)
 }
 
-// prunes reports whether a policy is that of a person whom the lineup lacks. Patterns and the
-// children of plain policies that the lineup does not list are no people.
-func (r *lineupPlan) prunes(p *ratelimit.Policy) bool {
+func (r *lineupPlan) suspend(name string) error {
+	p, _ := storedMember(r.set, r.call.Tenant, name)
+	if !r.isPerson(&p) {
+		return noMember(name)
+	}
+	r.suspended[p.Name] = true
+	return r.list(p.Name)
+}
+
+// suspends reports whether the lineup names a person for that, or prunes and lacks the person.
+func (r *lineupPlan) suspends(p *ratelimit.Policy) bool {
+	isPruned := r.in.Prune && !r.members[p.Name] && r.isPerson(p)
+	return isPruned || r.suspended[p.Name]
+}
+
+// isPerson is false for patterns, and for the children of plain policies that the lineup does not list.
+func (r *lineupPlan) isPerson(p *ratelimit.Policy) bool {
 	parent, _, _ := r.set.Policy(r.call.Tenant, p.Parent)
 	inTeam := parent.Team || r.teams[p.Parent]
-	isPerson := inTeam && !r.set.Table(r.call.Tenant).IsParent(p.Name) && !glob.IsPattern(callingName(p))
-	return r.in.Prune && isPerson && !r.members[p.Name]
+	return inTeam && !r.set.Table(r.call.Tenant).IsParent(p.Name) && !glob.IsPattern(callingName(p))
 }
 
 func (r *lineupPlan) list(member string) error {

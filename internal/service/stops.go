@@ -43,7 +43,7 @@ func (s *Service) ListStops(_ context.Context, page api.Page) ([]wire.Stop, bool
 }
 
 func stopOf(s *bucket.Stop) wire.Stop {
-	return wire.Stop{Agent: s.Agent, Reason: s.Reason, StoppedAt: wire.Time(s.At), StoppedBy: s.By, Team: s.Team}
+	return wire.Stop{Agent: s.Agent, Reason: s.Reason, StoppedAt: wire.Time(s.At), StoppedBy: s.By, Team: s.Team, RemovalAt: removalAfter(s.SuspendedAt)}
 }
 
 // stoppedError is the answer to an interim report of a hold whose agent is stopped. What the report says was used counts.

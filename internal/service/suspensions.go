@@ -3,7 +3,9 @@ package service
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -16,6 +18,49 @@ import (
 
 // suspensionLife is how long the right file can undo the import of a wrong one.
 const suspensionLife = 7 * 24 * time.Hour
+
+// removalAfter returns the end of a suspension that began at a time in unix ms. 0 is none.
+func removalAfter(suspendedAt int64) wire.Time {
+	if suspendedAt == 0 {
+		return 0
+	}
+	return wire.Time(suspendedAt + suspensionLife.Milliseconds())
+}
+
+func (s *Service) removalOf(tenant, agent string) wire.Time {
+	return removalAfter(s.replica.Buckets.SuspendedAt(tenant, agent))
+}
+
+// uselessKeys warns of new keys for people who stay suspended.
+func (s *Service) uselessKeys(tenant string, keyed, resumed []string) (effects []wire.Effect) {
+	for _, name := range keyed {
+		if removal := s.removalOf(tenant, name); removal != 0 && !slices.Contains(resumed, name) {
+			effects = append(effects, wire.Effect{Kind: wire.EffectNone, Owner: name, Text: fmt.Sprintf(
+				"%s is suspended, so the new key calls no model. Unless an import lists %[1]s again, the key is revoked at %s.",
+				name, instantText(int64(removal)))})
+		}
+	}
+	return effects
+}
+
+// keysMadeBy names the live keys that leaving leads have made for others, and may have kept.
+func (s *Service) keysMadeBy(tenant string, leavers []string) (effects []wire.Effect) {
+	keys := s.Guard.Keys()
+	leads := make(map[string]string) // by the ID of their key
+	for _, k := range keys {
+		if k.Tenant == tenant && k.Scope.Leads != "" && slices.Contains(leavers, k.Scope.Agents) {
+			leads[k.ID] = k.Scope.Agents
+		}
+	}
+	for _, k := range keys {
+		if lead := leads[k.By]; lead != "" && k.Live(s.Now().Wall) && !slices.Contains(leavers, k.Scope.Agents) {
+			effects = append(effects, wire.Effect{Kind: wire.EffectKeyStays, Owner: k.Scope.Agents, Text: fmt.Sprintf(
+				"%s has made the key %s of %s, which stays valid. End it with: clawd team key %[3]s --replace", lead, k.ID, k.Scope.Agents)})
+		}
+	}
+	slices.SortFunc(effects, func(a, b wire.Effect) int { return cmp.Compare(a.Text, b.Text) })
+	return effects
+}
 
 // callingName returns the name under which a member calls.
 func callingName(p *ratelimit.Policy) string { return cmp.Or(p.Match, p.Name) }
@@ -35,7 +80,7 @@ func (s *Service) planSuspensions(plan *lineupPlan) (out suspensions, err error)
 		case isSuspended && plan.present[p.Name] && (plan.in.Add || plan.in.Prune):
 			out.end = append(out.end, agent)
 			out.edits = append(out.edits, wire.Edit{Kind: wire.EditResumed, Name: p.Name})
-		case !isSuspended && plan.prunes(&p):
+		case !isSuspended && plan.suspends(&p):
 			out.begin = append(out.begin, agent)
 			out.edits = append(out.edits, wire.Edit{Kind: wire.EditSuspended, Name: p.Name, Detail: "team " + p.Parent + "; removed in 7 days"})
 		}

@@ -173,6 +173,7 @@ func (sp *spending) team(p *ratelimit.Policy) (wire.Team, error) {
 // member is team for a member.
 func (sp *spending) member(p *ratelimit.Policy) (m *wire.TeamMember, err error) {
 	m = &wire.TeamMember{Kind: wire.MemberAgent, Match: p.Match}
+	m.RemovalAt = sp.removalOf(sp.tenant, callingName(p))
 	owner, rules := p.Name, sp.table.Shared(p.Name)
 	switch c := sp.table.Named(p.Name); {
 	case sp.table.IsParent(p.Name):
@@ -347,6 +348,9 @@ func (s *Service) PutMember(ctx context.Context, c api.ChangeCall, team, name st
 	onlyMoves := in.Budget == nil && in.Models == nil && !in.NewKey // any other request names the team only to address the member
 	change := wire.Change{Put: []wire.Policy{p}, CountUsage: !in.IgnoreUsage}
 	out, err := s.change(ctx, c, change, derivation{set, statedFields(in.Budget, in.Models, onlyMoves)})
+	if in.NewKey {
+		out.Effects = append(out.Effects, s.uselessKeys(c.Tenant, []string{p.Name}, nil)...)
+	}
 	switch {
 	case err != nil || !in.NewKey:
 	case keyless:

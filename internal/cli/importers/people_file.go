@@ -41,6 +41,10 @@ type People struct {
 	Lines map[string]int
 	// Disabled and WithoutTeam are the rows that count as absent.
 	Disabled, WithoutTeam Skipped
+	// Totals are the rows in which a spreadsheet adds up the others.
+	Totals Skipped
+	// Present has the people of all other rows, also of bad ones. It is nil if a row is unreadable.
+	Present []string
 }
 
 // peopleFile is People in the making.
@@ -51,38 +55,44 @@ type peopleFile struct {
 	budget, teamBudget budgetColumn
 	teams              map[string]int // the index in Lineup.Teams
 	lineOf             map[string]int // by the name of a person, in lower case
+	unreadable         bool           // the person of a row is unknown
 }
 
 // ReadPeople reads a table. given has the headers that the user has chosen, by their meaning. The error names the first bad rows.
+// With an error, only Present of the result is of use.
 func ReadPeople(t *tabular.Reader, given map[string]string) (*People, error) {
 	f := &peopleFile{table: t, columns: make(map[string]int), teams: make(map[string]int), lineOf: make(map[string]int)}
 	f.Lines = make(map[string]int)
 	if err := f.readHeader(given); err != nil {
-		return nil, err
+		return new(People), err
 	}
 	var bad []error
-	for len(bad) < maxBadRows {
+	for len(bad) <= wire.MaxLineup {
 		row, err := t.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if _, isRow := errors.AsType[*tabular.RowError](err); isRow {
 			bad = append(bad, err)
+			f.unreadable = true
 			continue
 		}
 		if err != nil {
-			return nil, err
+			return new(People), err
 		}
 		f.Input.Rows++
 		if err := f.readRow(&row); err != nil {
 			bad = append(bad, fmt.Errorf("line %d: %w", row.Line, err))
 		}
 		if len(f.Lineup.Members) > wire.MaxLineup {
-			return nil, fmt.Errorf("the file has more than %d people, which is the maximum of a tenant", wire.MaxLineup)
+			return new(People), fmt.Errorf("the file has more than %d people, which is the maximum of a tenant", wire.MaxLineup)
 		}
 	}
+	if f.unreadable || len(bad) > wire.MaxLineup {
+		f.Present = nil
+	}
 	if len(bad) > 0 {
-		return nil, errors.Join(bad...)
+		return &f.People, errors.Join(bad[:min(len(bad), maxBadRows)]...)
 	}
 	if f.Lineup.Currency == "$" {
 		f.Lineup.Currency = "USD"
@@ -186,9 +196,15 @@ func (f *peopleFile) cells(row *tabular.Row) (map[string]string, error) {
 func (f *peopleFile) readRow(row *tabular.Row) error {
 	cells, err := f.cells(row)
 	if err != nil {
+		f.unreadable = true
 		return err
 	}
-	if skipped, err := f.skips(cells); skipped || err != nil {
+	skipped, err := f.skips(cells)
+	if skipped {
+		return nil
+	}
+	f.Present = append(f.Present, cells["person"])
+	if err != nil {
 		return err
 	}
 	m := wire.LineupMember{Name: cells["person"], Team: cells["team"]}

@@ -53,6 +53,10 @@ func isEnabled(header, cell string) (bool, error) {
 // skips reports whether a row counts as absent, and notes why. A directory also lists rooms and
 // guests, which have no department. In a sheet that a person has written, that is a mistake.
 func (f *peopleFile) skips(cells map[string]string) (bool, error) {
+	if isTotal(cells["person"], cells["team"]) {
+		f.Totals.add(cells["person"] + cells["team"])
+		return true, nil
+	}
 	state, hasState := f.columns["state"]
 	if hasState {
 		enabled, err := isEnabled(f.table.Columns[state], cells["state"])
@@ -70,6 +74,12 @@ func (f *peopleFile) skips(cells map[string]string) (bool, error) {
 		return true, nil
 	}
 	return false, nil
+}
+
+// isTotal reports whether a row has only a label of a sum in place of a person and a team.
+func isTotal(person, team string) bool {
+	labels := []string{"total", "totals", "grandtotal", "subtotal", "sum"}
+	return (person == "" || team == "") && slices.Contains(labels, tabular.Key(person+team))
 }
 
 // Skipped counts the rows that are left out for one reason, and has the first names.

@@ -40,13 +40,18 @@ func (t *Table) setSuspension(now crdt.Instant, tenant, agent string, since int6
 }
 
 // IsSuspended reports whether exactly this name is suspended.
-func (t *Table) IsSuspended(tenant, agent string) bool {
+func (t *Table) IsSuspended(tenant, agent string) bool { return t.SuspendedAt(tenant, agent) != 0 }
+
+// SuspendedAt returns when exactly this name was suspended, in unix ms, or 0.
+func (t *Table) SuspendedAt(tenant, agent string) int64 {
 	stops := t.stops.Load()
 	if stops == nil {
-		return false
+		return 0
 	}
-	stop := (*stops)[tenant].byName[agent]
-	return stop != nil && stop.SuspendedAt != 0
+	if stop := (*stops)[tenant].byName[agent]; stop != nil {
+		return stop.SuspendedAt
+	}
+	return 0
 }
 
 // SuspendedBefore returns by tenant the agents whose suspension began before a time in unix ms.

@@ -35,12 +35,12 @@ export default function Audit() {
   const [missing, setMissing] = useState([]);
   const pages = usePages(async (cursor, signal) => {
     const d = await get(`/v1/audit${query({ cursor: cursor || 'newest', limit: 200 })}`, { signal });
-    setMissing(d.unreachable || []);
+    setMissing([...(d.unreachable || []), ...(d.lost || []).map((name) => `${name} (removed, or with a new disk)`)]);
     return { rows: d.entries, next: d.next };
   }, []);
   const again = html`<button class="button" onClick=${pages.reload}><${Icon} name="refresh" />Refresh</button>`;
   return html`<${Page} title="Audit log" hint="Attempts to change configuration, access or membership, newest first." actions=${again}>
-    ${missing.length > 0 && html`<${Notice} tone="warn" title="Some nodes did not answer">${`The entries of ${missing.join(', ')} are missing.`}<//>`}
+    ${missing.length > 0 && html`<${Notice} tone="warn" title="The log is incomplete">${`The entries of ${missing.join(', ')} are missing.`}<//>`}
     <${Card} flush wide="audit">
       ${pages.rows.length > 0 && html`<${Table} caption="Audit log" rows=${pages.rows} rowKey=${(e) => `${e.node} ${e.seq}`} columns=${[
         { name: 'When and who', cell: (e) => html`<${Author} e=${e} />` },

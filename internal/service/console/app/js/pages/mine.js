@@ -31,10 +31,14 @@ export default function Mine() {
 function Agent({ agent }) {
   const load = useLoad((signal) => Promise.all([
     get(statementPath(agent) + query({ group_by: 'model' }), { signal }), get(`/v1/budgets${query({ agent })}`, { signal }),
+    get(`/v1/stops${query({ prefix: agent })}`, { signal }),
   ]), [agent], { every: 10000 });
-  return html`<${Loaded} of=${load}>${([s, { budgets }]) => {
+  return html`<${Loaded} of=${load}>${([s, { budgets }, { stops }]) => {
+    const stop = stops.find((one) => one.agent === agent);
     const [least] = budgets.filter((b) => b.unit === 'money' && !b.models).toSorted((a, b) => Number(a.left) - Number(b.left));
-    return html`<${Tiles}><${Total} name="This month" total=${s.total} currency=${s.currency || 'USD'} lacks=${s.unpriced} />
+    return html`${stop && html`<${Notice} tone="bad" title="All calls are denied">
+        ${stop.removal_at ? `${agent} is suspended, and is removed on ${date(stop.removal_at)}.` : stop.reason}<//>`}
+      <${Tiles}><${Total} name="This month" total=${s.total} currency=${s.currency || 'USD'} lacks=${s.unpriced} />
         ${least && html`<${Tile} name="Left" value=${amount('money', least.left, least.currency)} tone=${least.exhausted && 'bad'}
           note=${`${least.scope === 'group' ? `for all of ${least.owner}` : 'of the own budget'}${least.period_end ? `, until ${date(least.period_end)}` : ''}`} />`}<//>
       ${budgets.length > 0 && html`<${Card} flush title="Budgets"><${BudgetTable} budgets=${budgets} /><//>`}

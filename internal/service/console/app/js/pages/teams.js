@@ -4,7 +4,7 @@ import { can, isLead } from '../session.js';
 import { useLoad } from '../load.js';
 import { get, path, query } from '../api.js';
 import { Badge, Card, Dialog, Empty, Icon, Loaded, Meter, Notice, Page, Search, SortedTable, Tile, Tiles } from '../parts.js';
-import { count, money, plural } from '../format.js';
+import { count, date, money, plural } from '../format.js';
 import { BudgetTable, Forecast, ToppedUp, amount, sizeOf } from '../budgets.js';
 import { DownloadCSV, Lacks, Total, useSummary } from '../spending.js';
 import { layersOf } from '../layers.js';
@@ -121,6 +121,7 @@ const badges = { former: 'has left', team: 'team', pattern: 'pattern' };
 function memberCell(m) {
   const address = { team: teamAddress(m.name), pattern: `#/policies/${encodeURIComponent(m.name)}` }[m.kind] || `#/usage/${encodeURIComponent(m.name)}`;
   const name = isLead() ? html`<span class="name breaks">${m.name}</span>` : link(address, m.name);
+  if (m.removal_at) return html`${name}<${Badge} tone="bad">suspended; removed on ${date(m.removal_at)}<//>`;
   return html`${name}${badges[m.kind] && html`<${Badge}>${badges[m.kind]}<//>`}`;
 }
 
