@@ -26,7 +26,7 @@ var packages = []packageRule{
 	{
 		path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators",
 		imports: []string{
-			"internal/access", "internal/pki", "node", "internal/gcpacer", "internal/service/owner", "client", "api/wire", "ratelimit", "rating", "internal/catalog", "internal/cli/replay",
+			"internal/access", "internal/glob", "internal/pki", "node", "internal/gcpacer", "internal/service/owner", "client", "api/wire", "ratelimit", "rating", "internal/catalog", "internal/cli/replay",
 			"internal/cli/cost", "internal/cli/verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/cli/top",
 			"internal/service/backup", "internal/memlimit", "internal/keyfile",
 			"internal/document", "internal/literal", "internal/tabular", "internal/textfile", "internal/trace", "internal/cli/standalone",

@@ -26,7 +26,7 @@ var strictLimits = []Mutant{
 	strictBug("holdslost", "an heir does not return the rest of the holds in a will, which is then unusable",
 		Edit{"internal/core/hold.(*Table).Inherit", "h == nil ||", "h != nil || h == nil ||"}),
 	strictBug("giftcopied", "a node keeps the seats that it has given away",
-		Edit{"internal/core/rights.(*Rosters).Give", "_, r.own.Seats =", "_, _ ="}),
+		Edit{"internal/core/rights.(*Rosters).Give", "r.keepOnly(kept, r.own.lastFrom())", "_ = kept; r.changed()"}),
 	{
 		Name: "custodykept", Why: "a node that returns gives back the rest of holds that it has handed over",
 		Edits:  []Edit{{"internal/core/hold.(*Table).Bequeath", "t.setCustody(h, false)", "t.setCustody(h, true)"}},
