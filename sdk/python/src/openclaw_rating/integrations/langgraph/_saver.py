@@ -218,7 +218,7 @@ class ClawdSaver(BaseCheckpointSaver[int]):
     def get_delta_channel_history(
         self, *, config: RunnableConfig, channels: Sequence[str]
     ) -> Mapping[str, DeltaChannelHistory]:
-        histories: dict[str, DeltaChannelHistory] = {channel: {"writes": []} for channel in channels}
+        histories: dict[str, Any] = {channel: {"writes": []} for channel in channels}
         target = self._find(*_place(config), get_checkpoint_id(config))
         wanted: dict[str, set[str]] = {}
         for ancestor, lacking in self._ancestors(target, set(channels)) if target else ():
