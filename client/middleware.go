@@ -34,7 +34,7 @@ const (
 type MiddlewareOptions struct {
 	// Key names the agent of a request with any text. "" lets the request pass. Different limits need
 	// different keys, such as "login:" and "page:" before an address. Default: "http:" and the IP
-	// address of the connection.
+	// address of the connection, followed by "#" and the Limit if there is one.
 	Key func(*http.Request) string
 	// Tokens is the cost of a request. Default: 1.
 	Tokens func(*http.Request) int64
@@ -54,7 +54,7 @@ type MiddlewareOptions struct {
 // 429 and Retry-After.
 func Middleware(c *Client, o MiddlewareOptions) func(http.Handler) http.Handler {
 	if o.Key == nil {
-		o.Key = keyOfAddress
+		o.Key = keyOfAddress(o.Limit)
 	}
 	if o.Tokens == nil {
 		o.Tokens = func(*http.Request) int64 { return 1 }
@@ -73,9 +73,16 @@ func Middleware(c *Client, o MiddlewareOptions) func(http.Handler) http.Handler 
 	}
 }
 
-func keyOfAddress(r *http.Request) string {
-	host, _, _ := net.SplitHostPort(r.RemoteAddr) // An earlier middleware may have removed the port.
-	return "http:" + cmp.Or(host, r.RemoteAddr)
+// keyOfAddress names the limit, because all limits of one agent share their consumption.
+func keyOfAddress(limit *InlinePolicy) func(*http.Request) string {
+	suffix := ""
+	if limit != nil {
+		suffix = fmt.Sprintf("#%d/%v/%v", limit.Capacity, limit.RefillRate, limit.IntervalSeconds)
+	}
+	return func(r *http.Request) string {
+		host, _, _ := net.SplitHostPort(r.RemoteAddr) // An earlier middleware may have removed the port.
+		return "http:" + cmp.Or(host, r.RemoteAddr) + suffix
+	}
 }
 
 func answerUndecided(w http.ResponseWriter, r *http.Request, err error) {

@@ -56,6 +56,23 @@ func TestMiddlewareLimitsEachKey(t *testing.T) {
 	}
 }
 
+func TestTwoMiddlewaresCountApart(t *testing.T) {
+	t.Parallel()
+	c, _ := realNode(t, t.TempDir(), "127.0.0.1:0")
+	for _, perDay := range []int64{8, 5} {
+		limit := &client.InlinePolicy{Capacity: perDay, RefillRate: ratelimit.Whole(perDay), IntervalSeconds: ratelimit.Whole(86400)}
+		passed := int64(0)
+		count := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { passed++ })
+		handler := client.Middleware(c, client.MiddlewareOptions{Limit: limit, Timeout: time.Minute})(count)
+		for range 10 {
+			handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
+		}
+		if passed != perDay {
+			t.Errorf("%d requests passed, want %d", passed, perDay)
+		}
+	}
+}
+
 func TestMiddlewareWithoutANode(t *testing.T) {
 	t.Parallel()
 	c, stop := realNode(t, t.TempDir(), "127.0.0.1:0")
