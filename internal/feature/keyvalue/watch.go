@@ -260,6 +260,16 @@ func (w *Watch) fromIndex(now crdt.Instant) (Batch, error) {
 		}
 	}
 	b := Batch{Reset: w.reset}
+	if w.reset && w.prefix != "" {
+		listed, complete, err := w.listPrefix(now, view)
+		if err != nil {
+			return Batch{}, err
+		}
+		if complete { // only what is beyond the vectors remains for the index
+			b.Changes = listed
+			since = w.listed
+		}
+	}
 	version := make(crdt.VersionVector, len(vectors))
 	for _, o := range slices.Sorted(maps.Keys(vectors)) {
 		if !w.live {
@@ -284,6 +294,28 @@ func (w *Watch) fromIndex(now crdt.Instant) (Batch, error) {
 		w.store.tombstones.readUntil.Store(now.Mono + batchPatience.Nanoseconds())
 	}
 	return b, nil
+}
+
+// listPrefix reads the keys of the watch by their prefix, unless they exceed one batch. A longer
+// listing follows the index, which has the keys of all prefixes, but in which a token can resume.
+func (w *Watch) listPrefix(now crdt.Instant, view *storage.SyncedView) (list []Change, complete bool, err error) {
+	bytes := 0
+	add := func(c Change) bool {
+		if w.wants(c) && !c.Deleted {
+			list = append(list, c)
+			bytes += c.bytes()
+		}
+		return bytes < maxBatchBytes
+	}
+	err = view.Registers(Key(w.tenant, w.prefix).Encode(), "", func(key string, reg crdt.Register) bool {
+		return add(registerChange(now.Wall, key, &reg))
+	})
+	if err == nil {
+		err = view.Cells(crdt.KindCounter, w.tenant+"\x00"+w.prefix, "", func(key string, _ *storage.Cell) bool {
+			return add(counterChange(key))
+		})
+	}
+	return list, bytes < maxBatchBytes, err
 }
 
 // batchPatience is how long tombstones wait for a watch to read its next batch from the index.

@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/openclaw/clawd/internal/feature/keyvalue"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/storage"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
 
@@ -99,5 +101,55 @@ func TestWatchDetectsARestoredBackup(t *testing.T) {
 	resumed.Drain(restored.World)
 	if want := map[string]string{"config": "old"}; !maps.Equal(resumed.State, want) {
 		t.Errorf("the client has %v, want %v", resumed.State, want)
+	}
+}
+
+// viewedDisk counts the records that scans of its snapshots visit.
+type viewedDisk struct {
+	storage.Engine
+	visited int
+}
+
+type countingSnapshot struct {
+	storage.Snapshot
+	disk *viewedDisk
+}
+
+func (d *viewedDisk) Snapshot() (storage.Snapshot, error) {
+	s, err := d.Engine.Snapshot()
+	return countingSnapshot{s, d}, err
+}
+
+func (s countingSnapshot) Scan(lower, upper []byte, fn func(k, v []byte) bool) error {
+	return s.Snapshot.Scan(lower, upper, func(k, v []byte) bool {
+		s.disk.visited++
+		return fn(k, v)
+	})
+}
+
+func TestTheFirstEntriesOfAWatchCostNoReadOfOtherKeys(t *testing.T) {
+	w := NewWorld(t, 1, PerHour(1000))
+	a := w.Nodes[0]
+	disk := &viewedDisk{Engine: a.Disk}
+	store, err := storage.New(disk)
+	must(t, err)
+	a.Configure(func(o *replica.Options) { o.Store = store })
+	a.Put("settings/value", "v")
+	a.Put("settings/deleted", "v")
+	update(a, remove("settings/deleted"))
+	a.Incr("settings/counter", 2)
+	update(a, func(t *keyvalue.Txn) error { return second(t.Add("settings/set", []string{"m"}, 0)) })
+	for i := range 1000 {
+		a.Put(fmt.Sprint("users/", i), "v")
+	}
+	a.Flush()
+
+	watch, err := a.KV.Watch(w.Now, "default", "settings/", "")
+	must(t, err)
+	watch.Reset()
+	b, err := watch.Next(w.Now)
+	must(t, err)
+	if len(b.Changes) != 3 || !b.Synced || disk.visited > 20 {
+		t.Errorf("the watch has read %d records for %+v", disk.visited, b)
 	}
 }
