@@ -2,6 +2,7 @@ package keyvalue
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/bucket"
@@ -164,8 +165,14 @@ func (s *Store) hasArrived(r *reading, run crdt.Origin, seq uint64) bool {
 	if !r.locked {
 		return !s.Clustered() || seq <= (*s.settled.Load())[run]
 	}
-	_, alive, _ := s.peers.Heard(r.tx, s.peers.NodeOf(r.tx, run))
-	return s.peers.Reached(r.tx, run, seq) || !alive
+	if s.peers.Reached(r.tx, run, seq) {
+		return true
+	}
+	senders := append(s.peers.Awaited(r.tx), s.peers.NodeOf(r.tx, run))
+	return slices.ContainsFunc(senders, func(n crdt.NodeID) bool {
+		_, alive, _ := s.peers.Heard(r.tx, n)
+		return !alive
+	})
 }
 
 // readFirstNumber reads a key without rows.

@@ -82,6 +82,7 @@ func TestSchedulesThatFoundBugs(t *testing.T) {
 		550000016862: "a node trusts the first pages of an answer, and a session reads nothing after a value",
 		942352329009: "a node has a folded value without its change, and folds the change before into it",
 		731000025410: "a pull states a vector that is in doubt, and a session reads an earlier value",
+		910000220130: "a counter stays absent while the registers of a lost node are in doubt",
 		567375040573: "a node folds an earlier expiry into a counter that was made of a value",
 		136:          "two nodes give their expiries one version, and one takes the other's for its own",
 	} {
