@@ -167,6 +167,7 @@ var gatewayMatrix = map[string]map[string]gatewayCall{
 		"model":   byHTTP(sidecarOf, "POST", "/openai/v1/chat/completions", `{"model":"m","max_tokens":1,"messages":[]}`, "X-Clawd-Key"),
 		"free":    byHTTP(sidecarOf, "GET", "/openai/v1/models", "", "X-Clawd-Key"),
 		"service": byHTTP(sidecarOf, "POST", "/search/q", `{}`, "X-Clawd-Key"),
+		"delete":  {operators, true, byHTTP(sidecarOf, "DELETE", "/openai/api/delete", `{}`, "X-Clawd-Key").do},
 	},
 	"envoy": {
 		"consume": byEnvoy(spenders, "u=NAME"), "query": byEnvoy(spenders, "u=NAME +0"),

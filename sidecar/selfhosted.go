@@ -232,13 +232,14 @@ var serverAdministration = regexp.MustCompile(`(?i)^(/v1)?/(api/(pull|push|creat
 	`slots(/.*)?|lora-adapters|models/(un)?load|(un)?load_lora_adapter|sleep|wake_up|pause|resume|reset_\w+_cache|` +
 	`(start|stop)_profile|collective_rpc|scale_elastic_ep|\w*weight\w*)$`)
 
-var errAdministration = fmt.Errorf("%w: this route changes the model server for everyone: use an administrator's key, "+
+var errAdministration = fmt.Errorf("%w: this route changes the model server for everyone: use a key of the role admin or operator, "+
 	"or call the server directly", api.ErrForbidden)
 
-// guardAdministration keeps members from those routes. Such a server has no keys of its own, so
-// withholding a credential protects nothing. The guard does not wait until the server is recognised.
+// guardAdministration keeps those routes for cluster-wide roles, because all tenants share the server.
+// It has no keys of its own, so withholding a credential protects nothing. The guard does not
+// wait until the server is recognised.
 func (c *call) guardAdministration(r *http.Request, e *endpoint) error {
-	if e.cost == metered || c.to.self == nil || c.caller.Key == "" || c.caller.May(access.Manage) {
+	if e.cost == metered || c.to.self == nil || c.caller.Key == "" || c.caller.May(access.Operate) {
 		return nil
 	}
 	path := cleanPath(c.route.path)
