@@ -32,9 +32,13 @@ func (s *Service) queueBounds(pool poolqueue.Pool) (waiting.Bounds, bool) {
 		return waiting.Bounds{}, false
 	}
 	p := &pools[at]
+	wait := waiting.Forever
+	if p.MaxQueueDelayMS != nil {
+		wait = time.Duration(*p.MaxQueueDelayMS) * time.Millisecond
+	}
 	return waiting.Bounds{
 		Calls: int(p.MaxCalls), TokensPerMinute: 60 * p.CapacityPerSecond.Float(), LendsAll: p.LendAll,
-		Wait: time.Duration(p.QueueDelay() * float64(time.Second)),
+		Wait: wait,
 	}, true
 }
 
@@ -85,7 +89,7 @@ func (p Public) TakeTurn(ctx context.Context, tenant, agent string, t *wire.Turn
 	agent = p.Spelling(tenant, agent)
 	answer := wire.TurnAnswer{State: wire.TurnNoPool}
 	if pool := p.ratePool(tenant, agent); pool != nil {
-		answer = p.reportToRatePool(pool, t)
+		answer = p.reportToRatePool(pool, agent, t)
 	}
 	name := p.upstreamPool(tenant, t.Upstream, t.Model)
 	if name == "" || t.State == wire.TurnWaiting && p.replica.Buckets.StopOf(tenant, agent) != nil {
@@ -95,12 +99,12 @@ func (p Public) TakeTurn(ctx context.Context, tenant, agent string, t *wire.Turn
 }
 
 // reportToRatePool is TakeTurn for a pool without an upstream, in which a call waits for its hold.
-func (s *Service) reportToRatePool(pool *refill.Pool, t *wire.Turn) wire.TurnAnswer {
+func (s *Service) reportToRatePool(pool *refill.Pool, agent string, t *wire.Turn) wire.TurnAnswer {
 	if t.State != wire.TurnEnded {
 		return wire.TurnAnswer{State: wire.TurnRunning, Pool: pool.Name()}
 	}
 	if t.Status != 0 {
-		pool.ReportAnswer(s.Now().Mono, waiting.Rejected(t.Status))
+		pool.ReportCall(s.Now().Mono, agent, waiting.Rejected(t.Status))
 	}
 	return wire.TurnAnswer{State: wire.TurnEnded, Pool: pool.Name()}
 }
