@@ -3,6 +3,7 @@
 package ledger
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -27,6 +28,7 @@ func (h *history) recover() {
 		h.boot(m)
 	}
 	h.pass(11 * time.Minute)
+	h.until(h.silentGaps)
 	for _, m := range h.machines {
 		if m.earlier {
 			h.happen(operation.Step{Event: operation.Stop}, m)
@@ -48,6 +50,25 @@ func (h *history) recover() {
 			decided = time.Now()
 		}
 	}
+}
+
+// silentGaps names a node of this release that lacks a write of a peer, and has no problem with its
+// store. The peer may run the last release.
+func (h *history) silentGaps(ctx context.Context) error {
+	h.supervise()
+	var all uint64
+	for _, m := range h.machines {
+		has, _ := h.counted(m) // a node that loads has no answer
+		all |= has
+	}
+	for _, m := range h.machines {
+		has, err := h.counted(m)
+		lacksSome := err == nil && all&^has != 0
+		if text := problems(ctx, m.Node); lacksSome && !m.earlier && !strings.Contains(text, "store: ") {
+			return fmt.Errorf("%s has the writes %b of %b, and its status is %q", m.Name, has, all, text)
+		}
+	}
+	return nil
 }
 
 // unrecovered returns what keeps the cluster from being sound.

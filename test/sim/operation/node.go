@@ -51,7 +51,8 @@ func (w *world) emptyDisk(n *node) {
 
 // boot starts or resumes the process of a machine.
 func (w *world) boot(n *node) {
-	if w.Resume(n.Machine, false); n.clock != nil {
+	w.Resume(n.Machine, false)
+	if n.clock != nil {
 		return
 	}
 	booted := w.Now
@@ -111,7 +112,8 @@ func (w *world) begin(n *node) {
 	plan, _ := w.decide(n, own)
 	replaced := slices.ContainsFunc(plan.Donors, func(p repair.Peer) bool { return w.rebuild(n, own, w.nodes[p.Name[0]-'a']) })
 	if !replaced && plan.Cause == repair.Damaged {
-		if w.Seen["wait for a donor"]++; !n.acceptsLoss || n.from != "" {
+		w.Seen["wait for a donor"]++
+		if !n.acceptsLoss || n.from != "" {
 			return
 		}
 		w.setAside(n)
@@ -189,7 +191,8 @@ func (w *world) round(after time.Duration) {
 		if n.clock == nil || n.Suspended {
 			continue
 		}
-		if w.compareClocks(n); !n.Runs() {
+		w.compareClocks(n)
+		if !n.Runs() {
 			w.begin(n)
 			continue
 		}
