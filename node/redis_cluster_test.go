@@ -71,8 +71,17 @@ func TestPipelinedConditionsKeepTheirOrderAndShareFlushes(t *testing.T) {
 	t.Parallel()
 	a, onA, _ := redisPair(t)
 	steps := [][2]string{
-		{"SET a 1 NX", "OK"}, {"SETNX b 1", "1"}, {"SETNX a 2", "0"}, {"NONSENSE", "ERR"}, {"SET c 1 NX", "OK"}, {"GET c", "1"},
-		{"SET d 1 NX", "OK"}, {"DEL d", "1"}, {"SET d 2 NX", "OK"}, {"SET b 2 NX", "nil"}, {"MGET a b d", "[1 1 2]"},
+		{"SET a 1 NX", "OK"},
+		{"SETNX b 1", "1"},
+		{"SETNX a 2", "0"},
+		{"NONSENSE", "ERR"},
+		{"SET c 1 NX", "OK"},
+		{"GET c", "1"},
+		{"SET d 1 NX", "OK"},
+		{"DEL d", "1"},
+		{"SET d 2 NX", "OK"},
+		{"SET b 2 NX", "nil"},
+		{"MGET a b d", "[1 1 2]"},
 	}
 	const many = 1000
 	for i := range many {

@@ -73,7 +73,7 @@ func (n *network) upTo(most time.Duration) (d time.Duration) {
 }
 
 // serveLocked gives a started machine its service.
-func (n *network) serveLocked(m *machine) *process {
+func (n *network) serveLocked(m *machine) {
 	p := &process{net: n, machine: m, member: decider.Member{Node: uint64(m.ID), Run: uint64(m.Run)}}
 	p.ctx, p.end = context.WithCancel(context.Background())
 	ready := make(chan struct{})
@@ -92,7 +92,6 @@ func (n *network) serveLocked(m *machine) *process {
 	n.processes = slices.DeleteFunc(n.processes, func(old *process) bool { return old.machine == m })
 	n.processes = append(n.processes, p)
 	p.gossipLocked()
-	return p
 }
 
 // gossipLocked tells a process who is alive.
