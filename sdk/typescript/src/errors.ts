@@ -26,6 +26,8 @@ export class APIConnectionError extends OpenClawError {
 /** A node answered with an error. */
 export class APIStatusError extends OpenClawError {
   override name = "APIStatusError";
+  /** Set by the store: its write may have taken effect despite the error. */
+  declare maybeDone?: boolean;
   constructor(
     message: string,
     readonly status: number,
@@ -40,11 +42,6 @@ export class APIStatusError extends OpenClawError {
   /** The part of the request that was invalid, if the node named it. */
   get field(): string | undefined {
     return this.problem.field as string | undefined;
-  }
-
-  /** A write may have taken effect despite the error. */
-  get maybeDone(): boolean {
-    return this.status === 502 || this.status === 504 || this.problem.code === "outcome_unknown";
   }
 }
 

@@ -188,16 +188,14 @@ export class Http {
       }
       const wait = retryAfterMs(headers);
       const detail = body?.detail ?? body?.title ?? String(body).slice(0, 200);
-      const text = `${call.method} ${call.path}: ${status}: ${detail}`;
-      const refusal = new APIStatusError(text, status, Object(body), wait);
-      error = refusal;
-      // A node that names a field, or the cause of a 504, is well: it has waited in vain for other nodes.
-      if (status < 500 || body?.field || (status === 504 && body?.code)) this.#healthy(endpoint);
+      error = new APIStatusError(`${call.method} ${call.path}: ${status}: ${detail}`, status, Object(body), wait);
+      // A node that names a field is well: it has waited in vain for other nodes.
+      if (status < 500 || body?.field) this.#healthy(endpoint);
       else if (++endpoint.errors >= ERRORS_UNTIL_DOWN || (status === 503 && wait !== undefined)) {
         this.#unhealthy(endpoint, wait);
       }
       const next = remedy(answer, repeatable);
-      if (!next || (refusal.maybeDone && !repeatable)) throw error;
+      if (!next) throw error;
       for (const one of next === "elsewhere" ? [endpoint] : this.#endpoints) tried.add(one);
     }
   }

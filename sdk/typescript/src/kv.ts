@@ -66,6 +66,7 @@ export interface Result {
   readonly problem?: Readonly<Record<string, unknown>>;
 }
 
+const UNKNOWN = "outcome_unknown";
 const AFTER = "Clawd-After";
 /** How long a node may wait for the changes of a position, and until other nodes have a write. */
 const [POSITION_WAIT, REPLICAS_WAIT] = [1000, 5000];
@@ -218,13 +219,24 @@ export class KV {
 
   #call(call: Call, { replicas, idempotencyKey }: WriteOptions = {}, form: Form = {}): Promise<Answer> {
     const waitMs = (this.#mode === "off" ? 0 : POSITION_WAIT) + (replicas === undefined ? 0 : REPLICAS_WAIT);
-    return this.#http.execute({
+    const mayRepeat = call.repeatable !== false || idempotencyKey !== undefined;
+    const done = this.#http.execute({
       repeatable: true,
       ...call,
       query: { ...call.query, replicas, wait_ms: undefined },
       key: idempotencyKey,
       waitMs,
-      exchange: (send, init) => this.#inSession((after) => exchange(send, init, after, form)),
+      exchange: async (send, init) => {
+        const answer = await this.#inSession((after) => exchange(send, init, after, form));
+        const isFinal = !mayRepeat && answer.body?.code === UNKNOWN;
+        return isFinal ? { ...answer, headers: new Headers({ "x-should-retry": "false" }) } : answer;
+      },
+    });
+    return done.catch((error: unknown) => {
+      if (error instanceof APIStatusError) {
+        error.maybeDone = error.status === 502 || error.status === 504 || error.problem.code === UNKNOWN;
+      }
+      throw error;
     });
   }
 
