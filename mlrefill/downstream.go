@@ -132,7 +132,7 @@ func (d *Downstream) observeErrors(now int64, t Traffic) {
 		return
 	}
 	calls := max(t.Admitted/t.Each, t.Errors)
-	if t.Errors == t.Calls && 2*t.Errors > calls && t.Errors > 1 { // The other errors come with the next report.
+	if t.Errors == t.Calls && 2*t.Errors > calls && t.Errors > leastRejected { // The other errors come with the next report.
 		t.Errors = calls
 	}
 	weight := max(calls/mostDraws, 1)
@@ -152,6 +152,9 @@ func (d *Downstream) observeErrors(now int64, t Traffic) {
 	}
 	if limit > 0 && limit < d.Capacity.Rate() && (t.Saturated || t.Admitted > limit*t.Seconds) {
 		d.errors.guess.neededAt = now
+	}
+	if !d.errors.guess.measured {
+		limit *= 2 // A rate denies the calls that a queue would delay, so one sign is too little.
 	}
 	d.errorLimit = limit
 }

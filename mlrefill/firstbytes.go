@@ -19,7 +19,7 @@ type stops struct {
 }
 
 // meanCall is the mean of count calls.
-type meanCall struct{ count, open, served, delay, work float64 }
+type meanCall struct{ count, open, served, delay, work, followsEnd float64 }
 
 func (m *meanCall) merge(other meanCall) {
 	if other.count == 0 {
@@ -30,11 +30,16 @@ func (m *meanCall) merge(other meanCall) {
 	m.open += gain * (other.open - m.open)
 	m.served += gain * (other.served - m.served)
 	m.delay += gain * (other.delay - m.delay)
+	m.followsEnd += gain * (other.followsEnd - m.followsEnd)
 	m.work += gain * (other.work - m.work)
 }
 
 func (m *meanCall) add(b FirstByte) {
-	m.merge(meanCall{1, float64(b.Open), float64(b.Served), b.Delay, b.Work})
+	call := meanCall{count: 1, open: float64(b.Open), served: float64(b.Served), delay: b.Delay, work: b.Work}
+	if b.FollowsEnd {
+		call.followsEnd = 1
+	}
+	m.merge(call)
 }
 
 // busy estimates the slots in use, if the calls have worked for a part of their delay. The calls that

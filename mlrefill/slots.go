@@ -21,6 +21,7 @@ type Slots struct {
 	// if first bytes come so late that no count has all slots.
 	enough float64
 	anchor float64 // enough, when it was last lowered
+	queues bool    // a trial has passed, or calls have surely waited
 	exact  bool    // the counts stop at proven
 
 	streams, wholes [2]firstBytes // of the other calls, and of light ones
@@ -39,6 +40,8 @@ type FirstByte struct {
 	Delay, Work float64
 	// Only calls that agree in Whole and in Light are compared. A light call is that of a chat.
 	Whole, Light bool
+	// FollowsEnd reports that the first byte came much sooner after an end than chance would have it.
+	FollowsEnd bool
 	// Cold reports that the model had been idle, so the delay may include its loading.
 	Cold bool
 	// Alone reports that one agent makes all calls. An uncertain limit would then help nobody.
@@ -212,7 +215,9 @@ func (s *Slots) countStop(kind *firstBytes, b FirstByte) {
 	}
 	k.at.add(b)
 	own := kind.usual.partOf(k.beyond, s.proven)
-	isSlower := own < queuedBelow || kind.usual.partOf(k.at, s.proven) < surelyQueued
+	followEnds := k.at.count > leastStops && k.at.followsEnd > 0.8
+	isSure := followEnds || kind.usual.partOf(k.at, s.proven) < surelyQueued
+	isSlower := isSure || own < queuedBelow
 	isConfirmed := isSlower || s.enough > 0
 	needed := leastSigns
 	if !b.Whole && isConfirmed {
@@ -225,6 +230,7 @@ func (s *Slots) countStop(kind *firstBytes, b FirstByte) {
 	deservesTrial := !isAsFast && allowsTrial(k.at, beyond(s.proven))
 	canBeChecked := isSlower || deservesTrial || s.anchor >= float64(s.proven)
 	if pilesUp && !isBlind && canBeChecked && s.trial == nil {
+		s.queues = s.queues || isSure
 		s.lower(kind, k.beyond, s.proven, float64(s.proven))
 		s.exact = true
 	}
@@ -289,10 +295,11 @@ func (s *Slots) hasFewer(kind *firstBytes, now meanCall, shown int, stopped floa
 		return false
 	}
 	// Chance would scatter the counts of calls that see so many others end.
-	isPrecise := s.enough > 0 && !kind.usual.seesEnds(shown)
+	isPrecise := s.queues && !kind.usual.seesEnds(shown)
 	isSharp := shown > 1 && (now.open >= float64(2*shown+2) || stopped > 0.8 && isPrecise)
 	isOverdue := kind.stops.missed >= min(leastSigns*max(kind.stops.usualGap/2, 1), 4*usualCalls)
-	isSlower := kind.usual.partOf(now, shown) < surelyQueued
+	followEnds := now.followsEnd > 0.7 && stopped > 0.8 && now.open >= float64(shown+2)
+	isSlower := followEnds || kind.usual.partOf(now, shown) < surelyQueued
 	return isSharp || isOverdue && (isSlower || stopped == 1 && isPrecise)
 }
 
@@ -329,7 +336,7 @@ func (s *Slots) lower(kind *firstBytes, now meanCall, proven int, enough float64
 func allowsTrial(now meanCall, open int) bool { return float64(open) < 0.8*now.open }
 
 // judgeTrial keeps the limit if the delay has fallen in proportion to the open calls. By Little's
-// law, the server then completes as many calls as before.
+// law, the server then completes as many calls as before. So it does if it still serves as many.
 func (s *Slots) judgeTrial() {
 	t := s.trial
 	if len(t.kind.recent) < trialCalls || t.others < s.Known()/2 {
@@ -339,7 +346,11 @@ func (s *Slots) judgeTrial() {
 	t.kind.recent = t.kind.recent[:0]
 	s.trial = nil
 	const noise = 0.6 // 1 would demand the exact proportion
-	if now.open > 0.8*t.before.open || now.delay <= t.before.delay*math.Pow(now.open/t.before.open, noise) {
+	load := now.open / t.before.open
+	isFaster := now.delay <= t.before.delay*math.Pow(load, noise)
+	servesAsMany := t.before.served >= 2 && now.served-1 >= (t.before.served-1)*math.Pow(load, 0.2)
+	if load > 0.8 || isFaster || servesAsMany {
+		s.queues = s.queues || isFaster && load < noise
 		return
 	}
 	s.enough = t.enough
@@ -347,7 +358,10 @@ func (s *Slots) judgeTrial() {
 	s.proven = max(s.proven, t.proven)
 	s.forgetStops()
 	s.doubts = min(s.doubts+1, mostDoubts)
-	t.kind.usual.replace(now)
+	s.queues = false
+	if load < noise {
+		t.kind.usual.replace(now)
+	}
 }
 
 // Observe is Add for a stream whose delay is already divided by the size of its prompt.

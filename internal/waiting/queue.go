@@ -272,7 +272,7 @@ const sweepPause = int64(250 * time.Millisecond)
 func (q *Queue) Tick(now int64) {
 	q.stated.State(q.Bounds.TokensPerMinute)
 	for _, l := range q.lanes {
-		l.judge(now)
+		q.judge(now, l)
 	}
 	if now-q.sweptAt >= sweepPause {
 		q.sweep(now)

@@ -18,6 +18,8 @@ const (
 	leastPause, longPause = int64(300 * time.Millisecond), int64(time.Second)
 	// expectedRate is the forecast, in calls a second, from which a slot stays free.
 	expectedRate = 1.0 / 300
+	// gaplessCalls keep a model busy even if two of them end together.
+	gaplessCalls = 3
 	// Long calls outlast the forecast, so a slot also stays free for the time of recentCalls.
 	recentCalls = 6
 	// While a slot stays free, nothing shows that the server has gained slots. So the queue fills it
@@ -132,14 +134,14 @@ func (q *Queue) hasStatedSlot(now int64, preferred bool) bool {
 // hasSlot is hasStatedSlot for the slots of a model.
 func (q *Queue) hasSlot(now int64, l *lane, preferred bool) bool {
 	open, slots := len(l.running), l.knownSlots()
-	kept := min(int(1.7+l.room.company), 1+slots/5)
+	kept := min(int(1.7+l.room.company), 1+slots/4)
 	switch {
 	case slots == 0 || open < slots-kept:
 		return true
+	case open > 0 && open < gaplessCalls && q.mayBeEvicted(l):
+		return true // In a gap between two calls, the server would replace this model.
 	case open >= l.slots.Probe():
 		return false
-	case open == 1 && slices.ContainsFunc(q.lanes, func(other *lane) bool { return other != l && other.isStalled(now) }):
-		return true // In a gap between two calls, the server would replace this model.
 	case !q.keepsRoom(now, l) || l.probes(now):
 		return true // A short queue at the server leaves no gap between calls.
 	}

@@ -17,13 +17,17 @@ type slotCount struct {
 	// The model has answered without a long pause from warmAt until answeredAt.
 	warmAt, answeredAt int64
 	sharedAt           int64 // when two calls of different agents last followed each other
-	lastAgent          *party
+	endedAt            int64
+	// overlap is how often another model with calls was generating at a first byte of this one.
+	overlap   float64
+	lastAgent *party
 }
 
 // observation is what a slotCount keeps of a call.
 type observation struct {
 	open      int   // the calls that ran when it started, with itself
 	firstByte int64 // 0 = none yet
+	sinceEnd  int64 // from the last end of another call to the first token
 	work      float64
 	adopted   bool // another node has started the call, so its times say nothing
 }
@@ -52,12 +56,16 @@ func (s *slotCount) observe(now int64, c *call, t *wire.Turn) {
 	if ends && len(s.unjudged) > 0 {
 		s.recent = append(s.recent, c)
 	}
+	if ends {
+		s.endedAt = now
+	}
 	hasFirstToken := c.stream && t.Generating && !ends
 	hasWholeAnswer := !c.stream && ends && (t.Status == http.StatusOK || t.Status == 0 && t.OutputTokens > 0)
 	if c.firstByte != 0 || c.adopted || !hasFirstToken && !hasWholeAnswer {
 		return
 	}
 	c.firstByte = now
+	c.sinceEnd = now - s.endedAt
 	c.work = float64(t.InputTokens + promptOverhead + outputWork*t.OutputTokens)
 	s.unjudged = append(s.unjudged, c)
 	if s.answeredAt == 0 || c.started-s.answeredAt > keepAlive {
@@ -67,19 +75,22 @@ func (s *slotCount) observe(now int64, c *call, t *wire.Turn) {
 }
 
 // judge learns from the first bytes for which all related reports have arrived.
-func (l *lane) judge(now int64) {
+func (q *Queue) judge(now int64, l *lane) {
 	s := &l.slots
 	for len(s.unjudged) > 0 && now >= s.unjudged[0].firstByte+reportDelay {
 		c := s.unjudged[0]
 		s.unjudged = s.unjudged[1:]
 		s.recent = slices.DeleteFunc(s.recent, func(other *call) bool { return other.ended < c.firstByte })
 		served, unsure := c.countServed(l.running, s.recent)
+		ends := max(c.open-unsure-served, 0)
+		q.noteOverlap(l)
 		if isLight(c) || c.light && !c.stream {
-			l.room.noteEndsDuring(max(c.open-unsure-served, 0))
+			l.room.noteEndsDuring(ends)
 		}
 		more := s.Add(mlrefill.FirstByte{
 			Open: c.open, Served: served, Unsure: unsure, Delay: float64(c.firstByte - c.started), Work: c.work, Whole: !c.stream,
-			Light: c.returns, Cold: c.started < s.warmAt, Alone: s.sharedAt == 0 || now-s.sharedAt > partyLife,
+			FollowsEnd: c.stream && ends > 0 && 4*c.sinceEnd < (c.firstByte-c.started)/int64(ends),
+			Light:      c.returns, Cold: c.started < s.warmAt, Alone: s.sharedAt == 0 || now-s.sharedAt > partyLife,
 		})
 		if more {
 			l.room.probeTo = s.Probe()
@@ -107,7 +118,24 @@ func (c *call) countServed(lists ...[]*call) (served, unsure int) {
 	return served + 1, unsure
 }
 
-// isStalled reports whether the model answers no call, as when it waits for the server's memory.
-func (l *lane) isStalled(now int64) bool {
-	return len(l.running) > 0 && float64(now-max(l.running[0].started, l.slots.answeredAt)) > 3*l.room.duration
+func (q *Queue) noteOverlap(l *lane) {
+	for _, other := range q.lanes {
+		if other == l || len(other.running) == 0 {
+			continue
+		}
+		const gain = 1.0 / 32
+		l.slots.overlap *= 1 - gain
+		if slices.ContainsFunc(other.running, func(c *call) bool { return c.firstByte != 0 }) {
+			l.slots.overlap += gain
+		}
+	}
+}
+
+// mayBeEvicted reports whether another model has calls, and has not been seen to run beside this one.
+func (q *Queue) mayBeEvicted(l *lane) bool {
+	const often = 0.05
+	return slices.ContainsFunc(q.lanes, func(other *lane) bool {
+		isSilent := len(other.running) > 0 && other.slots.answeredAt < l.running[0].started
+		return other != l && isSilent && max(l.slots.overlap, other.slots.overlap) < often
+	})
 }

@@ -103,7 +103,7 @@ func (p *Pool) ReportCall(now int64, agent string, rejected bool) {
 }
 
 // ownErrors in a row belong to their agent if other agents succeed: its key may have no credit.
-const ownErrors = 8
+const ownErrors = 4
 
 type errorRow struct {
 	errors float64
