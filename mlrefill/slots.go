@@ -1,6 +1,7 @@
 package mlrefill
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -26,7 +27,11 @@ type Slots struct {
 
 	streams, wholes [2]firstBytes // of the other calls, and of light ones
 	trial           *slotTrial
-	doubts          int // limits that were taken back; each one doubles the evidence for the next
+	// Without calls under a low load, Slots once holds the load at proven for dipLeft calls.
+	dipLeft int
+	dipped  bool
+	rounds  float64 // of calls so far, or since the dip began
+	doubts  int     // limits that were taken back; each one doubles the evidence for the next
 }
 
 // FirstByte describes the first token of a stream, or the arrival of a whole answer.
@@ -74,6 +79,9 @@ const (
 
 // Known returns the number of slots, or 0 if the server has shown no limit.
 func (s *Slots) Known() int {
+	if s.dipLeft > 0 {
+		return s.proven
+	}
 	if s.enough == 0 {
 		return 0
 	}
@@ -82,10 +90,7 @@ func (s *Slots) Known() int {
 
 // Limit returns the number of slots to assume.
 func (s *Slots) Limit() int {
-	if s.enough == 0 {
-		return GenerousSlots
-	}
-	return s.Known()
+	return cmp.Or(s.Known(), GenerousSlots)
 }
 
 // Set replaces the number of slots.
@@ -97,7 +102,12 @@ func (s *Slots) Set(limit int) {
 }
 
 // Probe returns the number of open calls that shows whether the server has more slots.
-func (s *Slots) Probe() int { return beyond(s.Limit()) }
+func (s *Slots) Probe() int {
+	if s.dipLeft > 0 {
+		return s.proven
+	}
+	return beyond(s.Limit())
+}
 
 func beyond(slots int) int { return max(int(slotGrowth*float64(slots)), slots+1) }
 
@@ -108,6 +118,9 @@ func (s *Slots) Add(b FirstByte) (more bool) {
 	b.Open = max(b.Open, b.Served, 1)
 	more = s.enough > 0 && b.Served > s.Known()
 	s.prove(b)
+	if s.dips(kind, b) {
+		return false
+	}
 	s.countStop(kind, b)
 	precedesLimit := s.enough > 0 && b.Open > s.Probe()+1
 	if precedesLimit && b.Whole || b.Open == 1 {
@@ -132,6 +145,32 @@ func (s *Slots) Add(b FirstByte) (more bool) {
 		kind.recent = kind.recent[:0]
 	}
 	return more
+}
+
+// dips reports whether Slots is measuring the usual delay. On a server without a limit, that costs
+// throughput, so it happens only after so many rounds of calls that the loss is below a percent.
+func (s *Slots) dips(kind *firstBytes, b FirstByte) bool {
+	s.rounds += 1 / float64(b.Open)
+	if s.dipLeft > 0 {
+		if b.Open <= s.proven {
+			s.dipLeft--
+		}
+		if s.rounds > usualCalls { // Other rules keep more calls open.
+			s.dipLeft = 0
+		}
+		return true
+	}
+	isUnsettled := !s.dipped && !s.exact && s.trial == nil && s.proven > 0
+	if !isUnsettled || b.Alone || b.Light || b.Open <= beyond(s.proven) {
+		return false
+	}
+	isCheap := s.enough > 0 || s.rounds > 100*max(1, leastStops/float64(s.proven))
+	if isCheap && kind.usual.upTo(s.proven, true).count < leastStops {
+		s.dipped = true
+		s.rounds = 0
+		s.dipLeft = max(leastStops, s.proven/2)
+	}
+	return s.dipped
 }
 
 func (s *Slots) kindOf(b FirstByte) *firstBytes {
@@ -204,7 +243,8 @@ func (s *Slots) countStop(kind *firstBytes, b FirstByte) {
 		s.growIfNotSlower(kind, b)
 		k.beyond.count = usualCalls
 	}
-	if s.exact || b.Served+b.Unsure >= b.Open {
+	isVague := b.Served+b.Unsure >= b.Open || b.Unsure > 1+s.proven/4
+	if s.exact || isVague {
 		return
 	}
 	if b.Served == s.proven-1 {
@@ -252,7 +292,9 @@ func (s *Slots) bound(kind *firstBytes, b FirstByte) {
 func (s *Slots) growIfNotSlower(kind *firstBytes, b FirstByte) {
 	hasBetterWitness := b.Whole && s.streams[0].stops.at.count+s.streams[1].stops.at.count >= leastStops
 	stillStops := !b.Whole && s.proven > 1 && kind.stops.missed+kind.stops.usualGap < leastSigns
-	if s.exact && !stillStops && !hasBetterWitness && kind.usual.partOf(kind.stops.beyond, s.proven) == 1 {
+	isComparable := s.proven <= 2 || kind.usual.upTo(s.proven, true).count >= leastStops
+	isAsFast := isComparable && kind.usual.partOf(kind.stops.beyond, s.proven) == 1
+	if s.exact && isAsFast && !stillStops && !hasBetterWitness {
 		s.exact = false
 		s.enough = float64(s.Probe())
 		s.anchor = 0
@@ -284,7 +326,7 @@ func (s *Slots) judge(kind *firstBytes, last FirstByte) {
 	case s.enough > 0 && own > 0.95:
 		s.enough = max(s.enough, busy)
 	case s.enough > 0 && now.open > s.enough:
-		s.enough = max(s.enough+(least-s.enough)/4, 0.85*s.anchor)
+		s.enough = max(s.enough+(least-s.enough)/4, 0.75*s.anchor)
 	}
 }
 
