@@ -151,7 +151,7 @@ func (s *Service) ListAgents(_ context.Context, page api.Page) ([]wire.AgentSumm
 
 func summaryOf(tenant string, a *bucket.Summary) wire.AgentSummary {
 	return wire.AgentSummary{
-		Agent: a.Agent, Tenant: tenant, Policy: a.Policy,
+		Agent: a.Agent, Tenant: tenant, Policy: a.Policy, Pool: a.Pool,
 		Level: wholeDown(a.Level), Limit: a.Limit / ratelimit.Token, LevelUnit: levelUnit(a.Exact),
 		Consumed: wholeTokens(a.Total.Consumed), Refunded: wholeTokens(a.Total.Refunded),
 	}
@@ -193,7 +193,7 @@ func (s *Service) ranked(r telemetry.RankedAgent) (wire.AgentSummary, error) {
 	level, size := v.Standing()
 	d, _ := s.Telemetry.Denials.Last(r.Agent)
 	return wire.AgentSummary{
-		Agent: r.Name, Tenant: r.Tenant, Policy: v.Buckets[0].Policy.Name,
+		Agent: r.Name, Tenant: r.Tenant, Policy: v.Buckets[0].Policy.Name, Pool: v.Buckets[0].Policy.Pool,
 		Level: wholeDown(level), Limit: size / ratelimit.Token, LevelUnit: levelUnit(v.Level()),
 		Consumed: wholeTokens(v.Total.Consumed), Refunded: wholeTokens(v.Total.Refunded),
 		Admitted: r.Used / ratelimit.Token, Denied: d.Count,

@@ -16,6 +16,7 @@ type Summary struct {
 	Level  int64 // as AgentView.Standing
 	Limit  int64
 	Exact  Level
+	Pool   string // of the policy
 }
 
 // Agents lists the agents after the given name, in order, up to limit.
@@ -30,7 +31,7 @@ func (t *Table) Agents(now crdt.Instant, tenant, prefix, after string, limit int
 		if err != nil {
 			return nil, err
 		}
-		s := Summary{Agent: name, Policy: v.Buckets[0].Policy.Name, Total: v.Total, Exact: v.Level()}
+		s := Summary{Agent: name, Policy: v.Buckets[0].Policy.Name, Pool: v.Buckets[0].Policy.Pool, Total: v.Total, Exact: v.Level()}
 		s.Level, s.Limit = v.Standing()
 		list = append(list, s)
 	}

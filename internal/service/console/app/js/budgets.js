@@ -25,8 +25,13 @@ export const ToppedUp = ({ b }) => isToppedUp(b) && html`<small class="topped-up
 // levelOf returns the level and the limit of an agent as numbers, with the cents of money.
 export const levelOf = (a) => [Number(a.exact_level ?? a.level), Number(a.exact_limit ?? a.limit)];
 
+// A pool lends only a little at once, so a low level of its agent is no reason for a warning.
+/** @param {{pool?: string, refill?: {pool?: string}, unit?: string}} a */
+export const isPoolLevel = (a) => Boolean(a.pool || a.refill?.pool) && (a.unit || 'tokens') === 'tokens';
+
 // AgentLevel shows what an agent has left of the limit that is nearest to its end.
 export function AgentLevel({ a }) {
+  if (isPoolLevel(a)) return html`${amount(a.unit, a.level)} <span class="soft">at once, in a pool</span>`;
   if (!a.unit || a.unit === 'tokens') return html`<${Level} level=${a.level} limit=${a.limit} />`;
   const [level, limit] = levelOf(a);
   return html`<${Meter} part=${limit ? level / limit : 0} label="Left of the nearest limit"

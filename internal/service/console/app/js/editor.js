@@ -152,7 +152,7 @@ function Groups({ kind, creating, ...given }) {
 
 function Group({ g, draft, set, faults, may, creating }) {
   if (g.content) return html`<fieldset><legend>${g.title}</legend>${g.content({ draft, set, may, creating })}</fieldset>`;
-  return html`<fieldset><legend>${g.title}</legend><div class="fields">${g.fields.map((f) => html`
+  return html`<fieldset><legend>${g.title}</legend><div class="fields">${g.fields.filter((f) => !f.when || f.when(draft)).map((f) => html`
     <${Field} label=${f.label} help=${f.help} fault=${faults[f.name]}>${(a) => html`<${Input} f=${f} attributes=${a} value=${f.view ? f.view(draft[f.name]) : draft[f.name]}
       set=${(v) => set(f.name, f.make ? f.make(v, draft[f.name]) : v)} may=${may} />`}<//>`)}</div></fieldset>`;
 }

@@ -6,13 +6,16 @@ import { count, millis } from './format.js';
 
 /** @typedef {{running: number, waiting: number, longest_wait_ms: number}} Calls */
 /** @typedef {Calls & {agent: string, team?: string}} Agent */
+/** @typedef {{slots: number, tokens_per_minute: number, output_tokens_per_minute?: number}} Capacity */
+/** @typedef {Capacity & {model: string, running: number, waiting: number}} Model */
 /**
  * @typedef {Calls & {node: string, slots: number, tokens_per_minute: number, keeps_room: boolean, started: number,
- *   refused: number, rejected: number, waited_seconds: number, agents: Agent[]}} State
+ *   refused: number, rejected: number, waited_seconds: number, agents: Agent[], models?: Model[]}} State
  */
 
-/** @param {State} q */
-export const capacityOf = (q) => [q.slots && `${count(q.slots)} at once`, q.tokens_per_minute && `${count(Math.round(q.tokens_per_minute))} /min`]
+/** @param {Capacity} q */
+export const capacityOf = (q) => [q.slots && `${count(q.slots)} at once`, q.tokens_per_minute && `${count(Math.round(q.tokens_per_minute))} /min`,
+  q.output_tokens_per_minute && `${count(q.output_tokens_per_minute)} /min of output`]
   .filter(Boolean).join(', ') || 'not reached';
 
 /** @type {{name: string, num?: boolean, hide?: boolean, cell: (a: Agent) => unknown}[]} */
@@ -24,6 +27,14 @@ const columns = [
   { name: 'Longest wait', num: true, cell: (a) => (a.waiting ? millis(a.longest_wait_ms) : '–') },
 ];
 
+/** @type {{name: string, num?: boolean, cell: (m: Model) => unknown}[]} */
+const modelColumns = [
+  { name: 'Model', cell: (m) => m.model || 'others' },
+  { name: 'Learned capacity', num: true, cell: capacityOf },
+  { name: 'Running', num: true, cell: (m) => count(m.running) },
+  { name: 'Waiting', num: true, cell: (m) => count(m.waiting) },
+];
+
 /** @param {{q: State}} props */
 export function Queue({ q }) {
   return html`
@@ -33,6 +44,8 @@ export function Queue({ q }) {
       <${Tile} name="Waiting" value=${count(q.waiting)} note=${`${millis(1000 * q.waited_seconds / Math.max(q.started, 1))} on average`} />
       <${Tile} name="Refused" value=${count(q.refused)} note=${`${count(q.rejected)} rejected by the upstream`} />
     <//>
+    ${q.models && html`<${Card} flush title="Models">
+      <${Table} caption="Calls by model" rows=${q.models} rowKey=${(/** @type {Model} */ m) => m.model} columns=${modelColumns} /><//>`}
     <${Card} flush title="Who runs and who waits" hint=${`node ${q.node} keeps the queue`}>${q.agents.length
       ? html`<${Table} caption="Calls by agent" rows=${q.agents} rowKey=${(/** @type {Agent} */ a) => a.agent} columns=${columns} />`
       : html`<${Empty} icon="agents" title="No open calls">Agents appear here while they call the upstream.<//>`}<//>`;

@@ -9,7 +9,7 @@ import { Badge, Card, Confirm, Dialog, Empty, Facts, Field, Loaded, Meter, Notic
 import { Holds } from '../holds.js';
 import { Halt, StopNotice } from '../stop.js';
 import { Standing, bucketOf } from '../limits.js';
-import { Budgets, amount, levelOf, units, withUnit } from '../budgets.js';
+import { Budgets, amount, isPoolLevel, levelOf, units, withUnit } from '../budgets.js';
 import { statementPath } from '../spending.js';
 import { parsed, whole } from '../checks.js';
 import { count, exact, money, percent, plural, rate, span } from '../format.js';
@@ -114,8 +114,8 @@ function teamOf(a) {
 function Level({ a }) {
   const [level, limit] = levelOf(a);
   return html`<div class="level">
-    <div class="big">${amount(a.unit, level, a.currency)}<small> of ${withUnit(a.unit, limit, a.currency)} left</small></div>
-    <${Meter} part=${limit ? level / limit : 0} label="Left of the nearest limit" />
+    <div class="big">${amount(a.unit, level, a.currency)}<small> ${isPoolLevel(a) ? 'tokens available at once' : `of ${withUnit(a.unit, limit, a.currency)} left`}</small></div>
+    ${!isPoolLevel(a) && html`<${Meter} part=${limit ? level / limit : 0} label="Left of the nearest limit" />`}
     <${Facts} of=${[
       (a.reset_ms > 0 || level >= limit) && ['Full in', a.reset_ms ? span(a.reset_ms) : 'now'],
       ['Next call in', a.retry_after_ms ? span(a.retry_after_ms) : 'now'],

@@ -24,11 +24,12 @@ const kind = {
     { name: 'upstream', label: 'Upstream', placeholder: 'none', help: 'All model calls to this upstream take turns. The pool finds the capacity itself.' },
     { name: 'models', label: 'Models', placeholder: 'all', help: 'Patterns with spaces between them.' },
     { name: 'max_calls', label: 'Maximum of open calls', number: true, placeholder: 'learned' },
+    { name: 'max_queue_delay_ms', when: (p) => p.upstream, label: 'Longest wait, ms', number: true, placeholder: 'as long as the client waits' },
   ] }, { title: 'Downstream', fields: [
     { name: 'capacity_per_second', label: 'Capacity, tokens per second', number: true, placeholder: 'estimated from reports', help: 'Capacity of the downstream service.' },
-    { name: 'hard_max', label: 'Maximum, tokens per second', number: true, placeholder: 'the capacity', help: 'Reports can raise the estimate up to this value.' },
-    { name: 'max_queue_delay_ms', label: 'Maximum queue delay, ms', number: true, placeholder: '500', help: 'A lower value throttles more requests.' },
-    { name: 'tuner', label: 'Tuner', options: [['', 'off'], ['off', 'off (explicit)'], ['shadow', 'shadow: only shows the best settings'], ['on', 'on']], help: 'Optimises the settings of the pool automatically.' },
+    { name: 'hard_max', when: (p) => !p.upstream || p.hard_max, label: 'Maximum, tokens per second', number: true, placeholder: 'the capacity', help: 'Reports can raise the estimate up to this value.' },
+    { name: 'max_queue_delay_ms', when: (p) => !p.upstream, label: 'Maximum queue delay, ms', number: true, placeholder: '500', help: 'A lower value throttles more requests.' },
+    { name: 'tuner', when: (p) => !p.upstream || p.tuner, label: 'Tuner', options: [['', 'off'], ['off', 'off (explicit)'], ['shadow', 'shadow: only shows the best settings'], ['on', 'on']], help: 'Optimises the settings of the pool automatically.' },
   ] }],
   check: (p) => faults({
     capacity_per_second: number(p.capacity_per_second) || (p.capacity_per_second === undefined && p.hard_max === undefined && !p.upstream ? 'Enter the capacity or the maximum, or an upstream.' : ''),
@@ -115,15 +116,17 @@ function View({ p, moments }) {
           ...(f.reason === 'warming_up' ? [['Confidence', 'not available yet']] : [
             ['Confidence', html`<${Meter} part=${f.confidence} label="Confidence" said=${percent(f.confidence)} />`],
             ['Coverage of the bound', html`<${Meter} part=${f.coverage} label="Coverage" said=${percent(f.coverage)} />`],
-            ['Skill', html`<${Meter} part=${f.skill} label="Skill" said=${percent(f.skill)} />`]]),
-          ['This second', `${rate(f.mean)}, 95 % bound ${rate(f.bound)}`],
-          ['Next 30 seconds', `${rate(f.window)}${f.window_bound ? `, 95 % bound ${rate(f.window_bound)}` : ''}`],
+            ['Error against a slow average', `${percent(Math.abs(f.skill))} ${f.skill < 0 ? 'larger' : 'smaller'}`]]),
+          ['This second', `${rate(f.mean)} (likely at most ${rate(f.bound)})`],
+          ['Next 30 seconds', `${rate(f.window)}${f.window_bound ? ` (likely at most ${rate(f.window_bound)})` : ''}`],
+          s.tuner && [s.tuner.on ? 'The tuner has chosen' : 'The tuner would choose', choiceOf(s.tuner)],
         ]} /><//>
       <${Card} wide="w4" title="Downstream"><${Downstream} s=${s} /><//>
       <${Card} wide="w4" title="Since this node started">
         <${Facts} of=${[
           ['Demand', `${count(s.totals.offered)} tokens`],
-          ['Admitted', `${count(s.totals.admitted)}, ${count(s.totals.borrowed)} of them borrowed`],
+          ['Admitted', `${count(s.totals.admitted)} tokens`],
+          ['– borrowed', count(s.totals.borrowed)],
           ['Denied', plural(throttled, 'request')],
           ...(throttled ? [
             ['– pool empty', count(s.totals.throttled_unavoidable)],
@@ -151,9 +154,16 @@ function View({ p, moments }) {
     </div>`;
 }
 
+/** @param {{chosen: number, arms: {headroom: number, depth: number, slew?: number}[]}} tuner */
+function choiceOf({ chosen, arms }) {
+  if (!chosen) return 'the default settings';
+  const { headroom, depth, slew } = arms[chosen];
+  return `${percent(headroom)} of the reserve, ${percent(depth)} of the queue${slew ? ', slower growth' : ''}`;
+}
+
 const fallbacks = {
-  warming_up: 'There is not enough data yet. Until then, the rates of the policies apply.',
-  low_confidence: 'Recent forecasts were not accurate. Until they are, the rates of the policies apply.',
+  warming_up: 'There is not enough data yet. The pool already lends its spare capacity.',
+  low_confidence: 'Recent forecasts were not accurate. The pool still lends its spare capacity.',
   clock_jump: 'The process was paused or its clock changed.',
   no_feedback: 'There are no reports about the downstream, and no capacity is configured.',
 };
