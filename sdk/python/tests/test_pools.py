@@ -93,3 +93,14 @@ def test_a_busy_server_is_a_denial(client: OpenClawClient, server: Server, key: 
         ai = wrap_openai(plain, TokenBucket(client=client), key, provider=server.name)
         with ai.chat.completions.create(**REQUEST, stream=True), pytest.raises(RateLimitError, match="server is busy"):
             ai.chat.completions.create(**REQUEST)
+
+
+def test_a_call_waits_as_long_as_its_client(client: OpenClawClient, server: Server, key: str) -> None:
+    with openai.OpenAI(**server.options, timeout=0.05) as plain:
+        ai = wrap_openai(plain, TokenBucket(client=client), key, provider=server.name)
+        with (
+            ai.chat.completions.create(**REQUEST, stream=True, timeout=60),
+            pytest.raises(RateLimitError, match="timeout has passed"),
+        ):
+            ai.chat.completions.create(**REQUEST)
+        eventually(lambda: server.queue()["waiting"] == 0)

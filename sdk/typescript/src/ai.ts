@@ -39,7 +39,7 @@ export function rateLimitMiddleware(bucket: TokenBucket, options: MiddlewareOpti
       ...own,
     };
     const call = new ModelCall(request, "", { ...options, provider: options.provider ?? provider });
-    await call.reserve(bucket, options.agent, stream);
+    await call.reserve(bucket, options.agent, stream, params.abortSignal);
     return call;
   };
   return {

@@ -83,7 +83,7 @@ export class ModelCall {
    * A call in a pool waits for its turn without a hold. The first hold of its kind tells that there is a pool.
    * @throws RateLimitError if the call may not take place.
    */
-  async reserve(bucket: TokenBucket, agent: string, stream = false): Promise<void> {
+  async reserve(bucket: TokenBucket, agent: string, stream = false, signal?: AbortSignal | null): Promise<void> {
     const { provider: upstream, model } = this.#bound;
     const kind = `${agent} ${upstream} ${model}`;
     if (!pooled.has(kind)) {
@@ -99,7 +99,7 @@ export class ModelCall {
         await this.reservation.cancel();
         this.reservation = undefined;
       }
-      if (!this.reservation && !(await turn.wait())) pooled.delete(kind);
+      if (!this.reservation && !(await turn.wait(signal))) pooled.delete(kind);
       turn.run();
       await this.#hold(bucket, agent);
     } catch (error) {
@@ -173,7 +173,13 @@ export class ModelCall {
 
   /** Add a usage, each number of which is a total so far. Some servers repeat the same ones, such as zeros, in each chunk. */
   state(usage: TokenUsage | undefined): void {
-    if (usage && usage.outputTokens > (this.#usage?.outputTokens ?? 0)) this.#bytes = 0;
+    if (usage && usage.outputTokens > (this.#usage?.outputTokens ?? 0)) {
+      this.#bytes = 0;
+      // Ollama begins a stream with an estimate of the input. A usage that omits the cache has only a part of it.
+      const cached = (of: TokenUsage): number => of.cachedInputTokens + (of.cacheWriteTokens ?? 0);
+      if (this.#usage && usage.inputTokens > cached(usage) && cached(usage) >= cached(this.#usage))
+        this.#usage = { ...this.#usage, inputTokens: 0 };
+    }
     if (totalOf(usage)) this.#usage = combined([this.#usage, usage], Math.max);
   }
 

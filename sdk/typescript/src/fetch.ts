@@ -74,7 +74,8 @@ export function meteredFetch(bucket: TokenBucket, options: MeteredFetchOptions):
     const asks = body.stream === true && path.endsWith("/completions") && !streamOptions?.include_usage && !rejects;
 
     try {
-      await call.reserve(bucket, agent, Boolean(body.stream ?? /^\/api\/(chat|generate)$/.test(path)));
+      const streams = Boolean(body.stream ?? /^\/api\/(chat|generate)$/.test(path));
+      await call.reserve(bucket, agent, streams, (request ?? init)?.signal);
     } catch (error) {
       // The clients would report a thrown error as a lost connection, and try again.
       if (isRefusedModel(error) && !options.onDenied)

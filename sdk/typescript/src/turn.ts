@@ -34,12 +34,13 @@ export class Turn {
 
   /**
    * Resolves when the call can start, to whether it is in a pool.
-   * @throws RateLimitError if the server is busy.
+   * @throws RateLimitError if the server is busy, or the reason of `signal` at the next renewal.
    */
-  async wait(): Promise<boolean> {
+  async wait(signal?: AbortSignal | null): Promise<boolean> {
     let answer: Json;
     do {
       answer = await this.send(RENEWAL_MS);
+      signal?.throwIfAborted();
     } while (answer.state === "waiting");
     if (answer.state !== "busy") return answer.state === "running";
     const error = new RateLimitError(decisionOf(this.#agent, this.#state.input_tokens, { ...answer, allowed: false }));

@@ -138,6 +138,19 @@ test("calls in a pool take turns, and report what the server answers", async () 
   await charged(5 * 12);
 });
 
+test("an aborted call leaves the queue of its pool", async () => {
+  await client.http.execute({ method: "PUT", path: "/v1/pools/one", body: { upstream: "one", max_calls: 1 } });
+  const init = { method: "POST", body: JSON.stringify({ model: "m", messages }) };
+  const url = "http://one.test/v1/chat/completions";
+  const server: typeof fetch = async () => {
+    await assert.rejects(metered(url, { ...init, signal: AbortSignal.timeout(10) }), { name: "TimeoutError" });
+    return Response.json({ usage: { prompt_tokens: 5, completion_tokens: 7 } });
+  };
+  const metered: typeof fetch = meteredFetch(bucket, { agent, provider: "one", fetch: server });
+  await (await metered(url, init)).text();
+  await charged(12);
+});
+
 test("the own routes of Ollama cost what it reports", async () => {
   const last = '{"message":{"content":""},"done":true,"prompt_eval_count":11,"eval_count":300}\n';
   for (const [type, text] of [

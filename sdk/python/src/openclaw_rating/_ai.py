@@ -104,10 +104,10 @@ def _request(core: Core, call: Ask, *, stream: bool) -> httpx2.Request:
 def invoke(core: Core, call: Ask) -> Flow[Completion]:
     """Ask a model and wait for the whole answer."""
     request = _request(core, call, stream=False)
-    meter = yield from _reserve(core, call)
+    meter = yield from _reserve(core, call, request, stream=False)
     held = meter.held
     try:
-        response = yield from _send(meter.routed(request, stream=False), stream=False)
+        response = yield from _send(meter.routed(request, stream=False), meter, stream=False)
         completion = _completion(response)
     except UpstreamError as exc:
         if held is not None:
@@ -128,10 +128,10 @@ def invoke(core: Core, call: Ask) -> Flow[Completion]:
 def open_stream(core: Core, call: Ask) -> Flow[tuple[httpx2.Response, Meter]]:
     """Ask a model; the answer is read by the caller, and each line of it goes to the meter."""
     request = _request(core, call, stream=True)
-    meter = yield from _reserve(core, call)
+    meter = yield from _reserve(core, call, request, stream=True)
     held = meter.held
     try:
-        response = yield from _send(meter.routed(request, stream=True), stream=True)
+        response = yield from _send(meter.routed(request, stream=True), meter, stream=True)
     except UpstreamError as exc:
         if held is not None:
             yield from holds.cancel(core, held)
@@ -144,8 +144,9 @@ def open_stream(core: Core, call: Ask) -> Flow[tuple[httpx2.Response, Meter]]:
     return response, meter
 
 
-def _reserve(core: Core, call: Ask) -> Flow[Meter]:
-    progress = Progress(call.priced)
+def _reserve(core: Core, call: Ask, request: httpx2.Request, *, stream: bool) -> Flow[Meter]:
+    progress = Progress(call.priced, streams=stream)
+    progress.timeout = request.extensions.get("timeout", {}).get("read")
     held = None
     if call.agent is not None and call.estimated:  # the caller has said how many tokens to keep
         held = yield from holds.reserve(core, call.agent, call.tokens, call.policy)
@@ -155,11 +156,12 @@ def _reserve(core: Core, call: Ask) -> Flow[Meter]:
     return Meter(core, call, held, progress)
 
 
-def _send(request: httpx2.Request, *, stream: bool) -> Flow[httpx2.Response]:
+def _send(request: httpx2.Request, meter: Meter, *, stream: bool) -> Flow[httpx2.Response]:
     try:
         response: httpx2.Response = yield Send(request, stream)
     except httpx2.TransportError as exc:
         raise UpstreamError(f"{shown(request.url)}: {exc or type(exc).__name__}") from exc
+    meter.tell_pool(response)
     if response.status_code >= 300:
         if stream:
             yield Close(response)
@@ -262,6 +264,11 @@ class Meter:
         if error := member(chunk, "error"):
             raise UpstreamError(f"the stream broke off: {error}")
         return self.saw(chunk)
+
+    def tell_pool(self, response: httpx2.Response) -> None:
+        """Report the status and the quota of a response, if the call is in a pool."""
+        if self._progress.turn is not None:
+            self._progress.turn.answered(response)
 
     def ended(self, error: BaseException | None = None) -> None:
         """The call is over. Says so once."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import weakref
 from collections.abc import Callable
 from secrets import token_hex
@@ -9,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _calls as calls
 from ._errors import OpenClawError, RateLimitError
+from ._local import SECOND
 
 if TYPE_CHECKING:
     from ._core import Core
@@ -35,6 +37,7 @@ class Turn:
         self._core = core
         self._agent = agent
         self._progress = weakref.ref(progress)
+        self._patience = _seconds_of(progress.timeout)
         self._kind = kind_of(agent, call)
         self._state: JSON = {
             "id": token_hex(16),
@@ -68,9 +71,13 @@ class Turn:
 
     def wait(self) -> Flow[None]:
         """Return when the call can start."""
-        answer = yield from self._send(RENEWAL)
+        began = self._core.now()
+        answer = yield from self._send(min(RENEWAL, self._patience))
         while answer["state"] == "waiting":
-            answer = yield from self._send(RENEWAL)
+            left = self._patience - (self._core.now() - began) / SECOND
+            if left <= 0:
+                raise RateLimitError("the server is busy: the call's timeout has passed in the queue", retry_after=1)
+            answer = yield from self._send(min(RENEWAL, left))
         if answer["state"] == "busy":
             raise RateLimitError(answer["detail"], retry_after=answer["retry_after_ms"] / 1000)
         if answer["state"] == "no_pool":
@@ -115,6 +122,12 @@ class Turn:
         """Give the slot to the next call."""
         uncached = max(0, usage.input_tokens - usage.cached_input_tokens)
         self._change(state="ended", input_tokens=uncached, output_tokens=usage.output_tokens)
+
+
+def _seconds_of(timeout: object) -> float:
+    """How long a client waits for the first byte. A timeout is a number, or has the form of httpx."""
+    seconds = getattr(timeout, "read", timeout)
+    return seconds if isinstance(seconds, (int, float)) and seconds > 0 else math.inf
 
 
 def kind_of(agent: str, call: PricedCall) -> tuple[str, str, str]:

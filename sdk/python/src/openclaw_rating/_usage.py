@@ -121,7 +121,16 @@ def merged(so_far: TokenUsage | None, news: TokenUsage | None) -> TokenUsage | N
     if so_far is None or news is None:
         return news or so_far
     largest: Any = {name: max(getattr(so_far, name), getattr(news, name)) for name in _QUANTITIES}
+    if _restates_input(so_far, news):
+        largest["input_tokens"] = news.input_tokens
     return TokenUsage(**largest, service_tier=news.service_tier or so_far.service_tier)
+
+
+def _restates_input(earlier: TokenUsage, later: TokenUsage) -> bool:
+    """Ollama begins a stream with an estimate of the input. A usage that omits the cache has only a part of it."""
+    cached = later.cached_input_tokens + later.cache_write_tokens
+    has_all = later.input_tokens > cached >= earlier.cached_input_tokens + earlier.cache_write_tokens
+    return has_all and later.output_tokens > earlier.output_tokens
 
 
 def summed(usages: Sequence[TokenUsage]) -> TokenUsage:
@@ -146,11 +155,13 @@ class Progress:
         complete: the model has generated the whole answer.
         streams: the answer arrives in parts.
         turn: of a call in a pool.
+        timeout: of the call's client, which also bounds the wait for the turn.
     """
 
     def __init__(self, request: PricedCall, *, streams: bool = False) -> None:
         self._request = request
         self.streams = streams
+        self.timeout: object = None
         self.turn: Turn | None = None
         # These count if the answer states no usage.
         self._input = max(1, request.call.get("input_tokens", 0))

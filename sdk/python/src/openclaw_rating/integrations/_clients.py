@@ -165,6 +165,9 @@ class _Request:
         if files := member(options, "files"):
             arguments["extra_files"] = list(files.items() if isinstance(files, Mapping) else files)
         self.call = meter.call(arguments, path=path, host=host)
+        timeout = member(options, "timeout")
+        # The placeholder for "not given" is false, whereas None turns the client's timeout off.
+        self.call.progress.timeout = None if timeout is None else timeout or member(client, "timeout")
         self._arguments = arguments
 
     def route(self, call: MeteredCall, options: Any) -> None:

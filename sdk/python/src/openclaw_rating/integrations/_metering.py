@@ -35,7 +35,7 @@ class Meter:
         """A call that is about to be made. `path` is its route without a version, and `host` the server, if known."""
         if agent is None:
             agent = self._agent(arguments) if callable(self._agent) else self._agent
-        return MeteredCall(
+        call = MeteredCall(
             self,
             agent,
             priced(
@@ -43,6 +43,8 @@ class Meter:
             ),
             streams=arguments.get("stream") is True,
         )
+        call.progress.timeout = arguments.get("timeout")
+        return call
 
 
 class MeteredCall:
