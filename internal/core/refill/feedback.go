@@ -90,9 +90,6 @@ func (p *Pool) Report(now int64, o Outcome) bool {
 	return true
 }
 
-// ReportAnswer is ReportCall for an unknown agent.
-func (p *Pool) ReportAnswer(now int64, rejected bool) { p.ReportCall(now, "", rejected) }
-
 // ReportCall records the answer to a model call, whose duration says nothing about a queue.
 func (p *Pool) ReportCall(now int64, agent string, rejected bool) {
 	o := Outcome{Requests: 1}
