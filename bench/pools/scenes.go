@@ -126,7 +126,8 @@ func (b *bench) indexer(ctx context.Context, kind string) error {
 		return nil
 	}
 	setups := []setup{
-		{label: "no limit", workers: allWorkers, chat: true}, static(b.bestLimit, 0),
+		{label: "no limit", workers: allWorkers, chat: true},
+		static(b.bestLimit, 0),
 		pool("pool, a chat with embeddings beside an indexer", 8),
 	}
 	for i := range setups {

@@ -97,7 +97,7 @@ func consumeSteadily(ctx context.Context, cl *client.Client, agents []string, pe
 	began := time.Now()
 	var asked int64
 	for elapsed := time.Duration(0); elapsed < d && ctx.Err() == nil; {
-		time.Sleep(time.Second/surgeCallsPerSecond)
+		time.Sleep(time.Second / surgeCallsPerSecond)
 		elapsed = min(time.Since(began), d)
 		tokens := int64(math.Ceil(perSecond*elapsed.Seconds())) - asked
 		if tokens == 0 {
