@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -308,17 +309,22 @@ func (c *cli) poolListCommand() *cobra.Command {
 }
 
 func poolTable(pools []client.Pool) *table {
-	t := newTable("name", "capacity", "hard max", "queue", "tuner", "upstream")
+	columns := []string{"name", "capacity", "hard max", "queue", "tuner"}
+	if slices.ContainsFunc(pools, func(p client.Pool) bool { return p.Upstream != "" }) {
+		columns = append(columns, "upstream")
+	}
+	t := newTable(columns...)
 	for _, pool := range pools {
 		if pool.Upstream != "" {
 			t.add(text(pool.Name), num(boundsText(&pool)), num("-"), num(waitText(&pool)), text("-"), text(pool.Upstream))
 			continue
 		}
 		state := client.PoolState{Pool: pool}
-		t.add(
+		row := []cell{
 			text(pool.Name), num(stated(pool.CapacityPerSecond)), num(stated(pool.HardMax)),
 			num(strconv.FormatInt(maxDelay(&state), 10)+"ms"), text(cmp.Or(pool.Tuner, "off")), text("-"),
-		)
+		}
+		t.add(row[:len(columns)]...)
 	}
 	return t
 }
