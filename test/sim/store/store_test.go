@@ -83,6 +83,7 @@ func TestSchedulesThatFoundBugs(t *testing.T) {
 		942352329009: "a node has a folded value without its change, and folds the change before into it",
 		731000025410: "a pull states a vector that is in doubt, and a session reads an earlier value",
 		910000220130: "a counter stays absent while the registers of a lost node are in doubt",
+		920000022631: "a node that has missed an extension gives that expiry to the next counter of a failed node",
 		567375040573: "a node folds an earlier expiry into a counter that was made of a value",
 		136:          "two nodes give their expiries one version, and one takes the other's for its own",
 	} {
