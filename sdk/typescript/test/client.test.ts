@@ -42,7 +42,9 @@ test("acquire waits for the refill", async () => {
   const fast = new TokenBucket(client, { capacity: 10, refillRate: 100 });
   assert.ok((await fast.acquire("waiting", 10)).allowed);
   assert.ok((await fast.acquire("waiting", 10, { waitMs: 5000 })).allowed);
-  await assert.rejects(fast.acquire("waiting", 10, { waitMs: 10 }), { name: "RateLimitError", status: 429 });
+  const slow = new TokenBucket(client, { capacity: 10, refillRate: 0.001 });
+  assert.ok((await slow.acquire("refused", 10)).allowed);
+  await assert.rejects(slow.acquire("refused", 10, { waitMs: 10 }), { name: "RateLimitError", status: 429 });
 });
 
 test("a reservation is settled with the actual cost, once", async () => {
