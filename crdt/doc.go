@@ -9,6 +9,9 @@
 // any order and over any relay, and all replicas end with the same state. Join also returns what was
 // new, since only that is charged to a bucket.
 //
+// The rows of all runs under one key are its G-Counter: a [Row] is one entry, [Row.Join] merges it,
+// and [Total] is the sum. A second G-Counter in the same rows has the refunds.
+//
 // These laws alone do not make a counter correct: the maximum of one shared number fulfils them and
 // loses increments. So the tests also compare with an oracle: the joined value is the sum of all
 // increments ever accepted.
