@@ -322,7 +322,7 @@ func poolTable(pools []client.Pool) *table {
 		state := client.PoolState{Pool: pool}
 		row := []cell{
 			text(pool.Name), num(stated(pool.CapacityPerSecond)), num(stated(pool.HardMax)),
-			num(strconv.FormatInt(maxDelay(&state), 10)+"ms"), text(cmp.Or(pool.Tuner, "off")), text("-"),
+			num(strconv.FormatInt(maxDelay(&state), 10) + "ms"), text(cmp.Or(pool.Tuner, "off")), text("-"),
 		}
 		t.add(row[:len(columns)]...)
 	}
