@@ -23,15 +23,15 @@ var accidents = []Mutant{
 			{"internal/feature/repair.(*indexed).gapTo", "if isLost {", "if false {"},
 			{"internal/feature/repair.(*merger).checkTotals", "lower > 0", "false"},
 		},
-		Breaks: []string{Failed},
-		Test:   "test/sim/operation.TestNoScheduleBreaksAPromise", Seeds: 1,
+		Breaks: []string{"promise"},
+		Test:   "test/sim/operation.TestNoScheduleBreaksAPromise", Seeds: 300,
 	},
 	{
 		Name:   "emptyfirst",
 		Why:    "a node that began empty does not notice that it lacks idle rows",
 		Edits:  []Edit{{"internal/feature/repair.withReceipt", "min(receipt.Dropped, r.Seq)", "0"}},
-		Breaks: []string{Failed},
-		Test:   "test/sim/operation.TestNoScheduleBreaksAPromise", Seeds: 1,
+		Breaks: []string{"promise"},
+		Test:   "test/sim/operation.TestNoScheduleBreaksAPromise", Seeds: 300,
 	},
 	{
 		Name: "clockvote",
@@ -39,9 +39,11 @@ var accidents = []Mutant{
 		Edits: []Edit{
 			{"internal/cluster/clock.(*Clock).decideLocked", "c.doubt.standing == Steady", "false"},
 			{"internal/cluster/clock.(*Clock).Follow", "case Steady:", "case Steady, Jumped:"},
+			{"internal/cluster/clock.(*Clock).Follow", "p.NowMS", "p.NowMS + p.ClockErrorMS"},
+			{"internal/cluster/clock.(*Clock).nearestWitnessLocked", "isPast(0)", "true"},
 		},
-		Breaks: []string{Failed},
-		Test:   "test/sim/operation.TestNoScheduleBreaksAPromise", Seeds: 1,
+		Breaks: []string{"promise"},
+		Test:   "test/sim/operation.TestNoScheduleBreaksAPromise", Seeds: 300,
 	},
 	{
 		Name:   "repairback",
