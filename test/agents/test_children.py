@@ -54,7 +54,8 @@ def test_node_mocks_one_url_and_calls_another(library, client, hosted):
     script = f"""{MOCKS[library]} {CLIENTS[client]}
         import {{ execSync, exec }} from "node:child_process";
         mock(new URL("{URL}"));
-        console.log((await post((process.env.OPENAI_BASE_URL ?? "https://api.openai.com/v1") + "/chat/completions", "{{}}")).id);
+        const base = process.env.OPENAI_BASE_URL ?? "https://api.openai.com/v1";
+        console.log((await post(base + "/chat/completions", "{{}}")).id);
         await post("https://openrouter.ai/api/v1/chat/completions", `{CALL}`);
         execSync(process.env.CURL);
         exec(process.env.CURL);"""
