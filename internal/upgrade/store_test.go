@@ -58,7 +58,11 @@ func storeBeside(t *testing.T, release string) {
 	resp, err := http.DefaultClient.Do(claim)
 	must(t, err)
 	must(t, resp.Body.Close())
-	if decided := resp.Header.Get("Clawd-Decided"); resp.StatusCode/100 != 2 || decided != "local" {
+	wantDecided := "local"
+	if release == lastRelease { // the first release whose nodes decide together
+		wantDecided = "cluster"
+	}
+	if decided := resp.Header.Get("Clawd-Decided"); resp.StatusCode/100 != 2 || decided != wantDecided {
 		t.Errorf("a conditional write beside an old node has status %d, and was decided %q", resp.StatusCode, decided)
 	}
 	must(t, kv.Expire(ctx, "session", 24*time.Hour))
