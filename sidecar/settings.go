@@ -34,7 +34,7 @@ type Settings struct {
 	// ModelCallsOnly lends the credentials only for calls of models, token counts and lists of models, and not for files and other
 	// stored objects.
 	ModelCallsOnly bool
-	// MembersOnly refuses all API keys except those of the role agent, which members have.
+	// MembersOnly accepts only the API keys of members. Those keys have the role agent.
 	MembersOnly bool
 	// CallerKey lets callers borrow credentials from a sidecar that has no API keys. See NewCallerKey.
 	CallerKey string

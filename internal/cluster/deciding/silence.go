@@ -50,7 +50,7 @@ func (n *Node) probe(ctx context.Context, m decider.Member) bool {
 	return err == nil && n.catchUp(ctx, m, &a) == nil
 }
 
-// endProbes reports whether the member has answered, or is no member any more.
+// endProbes reports whether the probes can stop: the member has answered, or has left.
 func (n *Node) endProbes(m decider.Member, answered bool) bool {
 	n.lock()
 	defer n.mu.Unlock()

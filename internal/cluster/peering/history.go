@@ -43,7 +43,7 @@ func (x *Exchange) HistoryOf(ctx context.Context, m membership.Member, own *repa
 }
 
 // Relate compares a history with the history of a peer. If one of the two nodes was removed from
-// the cluster, the other one is no donor.
+// the cluster, the peer cannot be a donor.
 func (x *Exchange) Relate(ctx context.Context, m membership.Member, own *repair.History) (repair.Relation, error) {
 	theirs, ahead, err := x.HistoryOf(ctx, m, own)
 	switch {
