@@ -135,7 +135,8 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, denial *telemet
 	} else if a.Refill.Source != "policy" || a.Refill.Pool != "" {
 		out = append(out, refillText(&a.Refill))
 	}
-	if a.Policy.Adaptive() && a.Policy.Pool == "" && a.Refill.Source != "owner" && !isLowered {
+	adaptsWithoutPool := a.Policy.Adaptive() && a.Policy.Pool == ""
+	if adaptsWithoutPool && a.Refill.Source != "owner" && !isLowered {
 		out = append(out, adaptationText(a.Refill.Forecast)...)
 	}
 	if name := a.Policy.Pool; name != "" && a.Refill.Pool == "" && a.PolicySource != ratelimit.SourceInline {

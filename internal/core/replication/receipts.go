@@ -139,7 +139,8 @@ func (s *State) forgotRun(tx commit.Tx, run crdt.Run) bool {
 		return true
 	}
 	for _, later := range s.runs.all {
-		if later.Node == run.Node && startedAfter(later.Run, run) && later.Started.WallMS() < horizon && longKnown(later.learned) {
+		isSuccessor := later.Node == run.Node && startedAfter(later.Run, run)
+		if isSuccessor && later.Started.WallMS() < horizon && longKnown(later.learned) {
 			return true
 		}
 	}

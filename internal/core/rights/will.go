@@ -194,7 +194,8 @@ func (s *Shares) Holders(start int64) (members, lost []uint64) {
 // concurrency and of later periods, or of the running budgets.
 func (s *Shares) Stopped() (nodes []uint64) {
 	for _, h := range s.holders {
-		if hasPart := !h.outside || h.seats.Cover(0); h.stopped && hasPart && !h.gone {
+		hasPart := !h.outside || h.seats.Cover(0)
+		if h.stopped && hasPart && !h.gone {
 			nodes = append(nodes, h.node)
 		}
 	}

@@ -278,7 +278,9 @@ func (w *Wiring) UnreachableVariables() []string {
 func (w *Wiring) UnguardedKeys() (names []string) {
 	for _, u := range w.Upstreams {
 		for _, file := range w.dotenvs {
-			if name := file.First(u.KeyVariables); w.urls != ClawdURLs && len(u.BaseURLs) > 0 && name != "" && w.Own[name] == "" {
+			name := file.First(u.KeyVariables)
+			isOnlyInFile := name != "" && w.Own[name] == ""
+			if w.urls != ClawdURLs && len(u.BaseURLs) > 0 && isOnlyInFile {
 				names = append(names, name)
 				break
 			}
