@@ -47,18 +47,15 @@ func (e *QuotaError) Unwrap() error { return ErrQuota }
 
 // admit authenticates and authorises the caller before any other part of the request is parsed. Without a gate, every caller
 // administers the default tenant.
-func (s *server) admit(rec *recorder, r *http.Request, rt *route, rule scopeRule) error {
-	if s.Gate != nil && rt.needs != access.Open {
+func (s *server) admit(rec *recorder, r *http.Request, rt *route) error {
+	if s.Gate != nil && rt.grant.right != access.Open {
 		caller, err := identify(s.Gate, r, s.date())
 		if err != nil {
 			return err
 		}
 		rec.caller = caller
-		if caller.Role != access.Agent && isSelfService(r) {
-			return errNotPersonal
-		}
-		if !caller.May(rt.needs) && !leads(caller, rt) {
-			return lacks(caller)
+		if err := rt.grant.checkRole(caller, r); err != nil {
+			return err
 		}
 		rec.mono = mono(s.Now())
 		if err := meter(caller, rec.mono, 1, 0); err != nil {
@@ -68,10 +65,7 @@ func (s *server) admit(rec *recorder, r *http.Request, rt *route, rule scopeRule
 	if rt.served&whileLoading == 0 && loading(s.Loaded) {
 		return ErrLoading
 	}
-	if !rec.caller.Scoped() || leads(rec.caller, rt) {
-		return nil
-	}
-	return rule(rec.caller, r)
+	return rt.grant.checkScope(rec.caller, r)
 }
 
 // ErrLoading answers a request that needs the state of a node before the node has it.

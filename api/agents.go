@@ -51,14 +51,14 @@ type agents struct {
 
 func (a agents) routes(k OnceKeeper) []route {
 	return []route{
-		{http.MethodGet, "/v1/agents/{agent}", access.Read, synced, a.explain},
-		{http.MethodGet, "/v1/agents", access.Read, synced, a.list},
-		{http.MethodGet, "/v1/agents/{agent}/explain", access.Read, synced, a.reasons},
-		{http.MethodPost, "/v1/agents/{agent}/refund", access.Adjust, synced, once(k, maxJSONBody, a.refund)},
-		{http.MethodPost, "/v1/agents/{agent}/reset", access.Manage, synced, a.reset},
-		{http.MethodDelete, "/v1/agents/{agent}", access.Manage, synced, a.delete},
-		{http.MethodGet, "/v1/budgets", access.Read, synced, a.listBudgets},
-		{http.MethodPost, "/v1/budgets/top-ups", access.Manage, synced, a.topUp},
+		{http.MethodGet, "/v1/agents/{agent}", needs(access.Read).scoped(agentInPath).atGateway(), synced, a.explain},
+		{http.MethodGet, "/v1/agents", needs(access.Read).scoped(byHandler).atGateway(), synced, a.list},
+		{http.MethodGet, "/v1/agents/{agent}/explain", needs(access.Read).scoped(agentInPath).atGateway(), synced, a.reasons},
+		{http.MethodPost, "/v1/agents/{agent}/refund", needs(access.Adjust).scoped(agentInPath), synced, once(k, maxJSONBody, a.refund)},
+		{http.MethodPost, "/v1/agents/{agent}/reset", needs(access.Manage).scoped(agentInPath), synced, a.reset},
+		{http.MethodDelete, "/v1/agents/{agent}", needs(access.Manage).scoped(agentInPath), synced, a.delete},
+		{http.MethodGet, "/v1/budgets", needs(access.Read).scoped(byHandler).atGateway(), synced, a.listBudgets},
+		{http.MethodPost, "/v1/budgets/top-ups", needs(access.Manage).scoped(byHandler), synced, a.topUp},
 	}
 }
 

@@ -23,10 +23,10 @@ type apiKeys struct{ AccessControl }
 
 func (k apiKeys) routes() []route {
 	return []route{
-		{http.MethodGet, "/v1/keys", access.Issue, synced, k.list},
-		{http.MethodPost, "/v1/keys", access.Issue, synced, k.create},
-		{http.MethodPost, "/v1/keys/{id}/rotate", access.Issue, synced, k.rotate},
-		{http.MethodDelete, "/v1/keys/{id}", access.Issue, synced, k.revoke},
+		{http.MethodGet, "/v1/keys", needs(access.Issue).scoped(byHandler), synced, k.list},
+		{http.MethodPost, "/v1/keys", needs(access.Issue).scoped(byHandler), synced, k.create},
+		{http.MethodPost, "/v1/keys/{id}/rotate", needs(access.Issue).scoped(byHandler), synced, k.rotate},
+		{http.MethodDelete, "/v1/keys/{id}", needs(access.Issue).scoped(byHandler), synced, k.revoke},
 	}
 }
 

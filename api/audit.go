@@ -21,7 +21,7 @@ func (rt *route) audited() bool {
 	if rt.method == http.MethodGet {
 		return false
 	}
-	switch rt.needs {
+	switch rt.grant.right {
 	case access.Manage, access.Issue, access.Operate, access.Govern:
 		return true
 	}
@@ -150,7 +150,7 @@ func plainText(s string) string {
 type auditLog struct{ AccessControl }
 
 func (a auditLog) routes() []route {
-	return []route{{http.MethodGet, "/v1/audit", access.Inspect, forwarded | whileLoading, a.list}}
+	return []route{{http.MethodGet, "/v1/audit", needs(access.Inspect), forwarded | whileLoading, a.list}}
 }
 
 // list answers GET /v1/audit.

@@ -37,7 +37,7 @@ func newCheck(o Options, around func(handler) handler) (http.Handler, error) {
 	}
 	s := h.(*server)
 	c := &consumer{limiter: o.Public, legacy: o.LegacyHeaders}
-	s.router.NotFoundHandler = s.wrap(route{http.MethodPost, checkTemplate, access.Consume, decidedAtEdge, around(c.serveCheck)})
+	s.router.NotFoundHandler = s.wrap(route{http.MethodPost, checkTemplate, needs(access.Consume).scoped(byHandler), decidedAtEdge, around(c.serveCheck)})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		keyFromPassword(r)
 		s.router.ServeHTTP(w, r)

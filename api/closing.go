@@ -12,8 +12,8 @@ type closings struct{ Billing }
 
 func (c closings) routes() []route {
 	return []route{
-		{http.MethodGet, "/v1/usage/closing", access.Read, forwarded, c.get},
-		{http.MethodPut, "/v1/usage/closing", access.Manage, forwarded, c.put},
+		{http.MethodGet, "/v1/usage/closing", needs(access.Read), forwarded, c.get},
+		{http.MethodPut, "/v1/usage/closing", needs(access.Manage), forwarded, c.put},
 	}
 }
 

@@ -46,14 +46,14 @@ type cluster struct{ Cluster }
 
 func (c cluster) routes() []route {
 	return []route{
-		{http.MethodGet, "/v1/cluster", access.View, forwarded | whileLoading, c.get},
-		{http.MethodPost, "/v1/cluster/join", access.Operate, membersOnly | whileLoading, c.join},
-		{http.MethodPost, "/v1/cluster/leave", access.Operate, membersOnly, c.leave},
-		{http.MethodPost, "/v1/cluster/forget", access.Operate, forwarded, c.forget},
-		{http.MethodGet, "/v1/cluster/gossip-keys", access.Operate, forwarded | whileLoading, c.gossipKeys},
-		{http.MethodPost, "/v1/cluster/gossip-keys", access.Operate, forwarded | whileLoading, c.rotateGossipKey},
-		{http.MethodPost, "/v1/backup", access.Operate, membersOnly, c.backUp},
-		{http.MethodPost, "/v1/backup/archive", access.Govern, forwarded, c.sendBackup}, // it has the data of all tenants
+		{http.MethodGet, "/v1/cluster", needs(access.View).scoped(noTenantData), forwarded | whileLoading, c.get},
+		{http.MethodPost, "/v1/cluster/join", needs(access.Operate), membersOnly | whileLoading, c.join},
+		{http.MethodPost, "/v1/cluster/leave", needs(access.Operate), membersOnly, c.leave},
+		{http.MethodPost, "/v1/cluster/forget", needs(access.Operate), forwarded, c.forget},
+		{http.MethodGet, "/v1/cluster/gossip-keys", needs(access.Operate), forwarded | whileLoading, c.gossipKeys},
+		{http.MethodPost, "/v1/cluster/gossip-keys", needs(access.Operate), forwarded | whileLoading, c.rotateGossipKey},
+		{http.MethodPost, "/v1/backup", needs(access.Operate), membersOnly, c.backUp},
+		{http.MethodPost, "/v1/backup/archive", needs(access.Govern), forwarded, c.sendBackup}, // it has the data of all tenants
 	}
 }
 

@@ -23,8 +23,8 @@ type corrections struct {
 
 func (c corrections) routes() []route {
 	return []route{
-		{http.MethodPost, "/v1/usage/corrections", access.Manage, forwarded, c.usage},
-		{http.MethodPost, "/v1/prices/{model}/corrections", access.Manage, forwarded, c.price},
+		{http.MethodPost, "/v1/usage/corrections", needs(access.Manage), forwarded, c.usage},
+		{http.MethodPost, "/v1/prices/{model}/corrections", needs(access.Manage), forwarded, c.price},
 	}
 }
 

@@ -19,6 +19,8 @@ import (
 
 // double is a minimal backend in memory, with a stopped clock.
 type double struct {
+	api.PublicBackend // nil, so that a new method of the backend needs no double until a test calls it
+
 	mu       sync.Mutex
 	consumed map[string]int64 // whole tokens by bucket: agent, or agent + inline policy
 	policies map[string]wire.Policy

@@ -65,6 +65,7 @@ func (e Edge) serve(o Options, table []route) (http.Handler, error) {
 		return nil, err
 	}
 	s := h.(*server)
+	s.gateway = gatewayRoutes(table)
 	plain := e.forwarder(o, ListenerAPI, false)
 	withSync := e.forwarder(o, ListenerAPI, true)
 	for _, rt := range table {

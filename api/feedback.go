@@ -28,7 +28,7 @@ type feedback struct {
 const feedbackTemplate = "/v1/feedback"
 
 func (f feedback) routes() []route {
-	return []route{{http.MethodPost, feedbackTemplate, access.Adjust, forwarded, f.post}}
+	return []route{{http.MethodPost, feedbackTemplate, needs(access.Adjust), forwarded, f.post}}
 }
 
 // Bounds of streamed feedback.

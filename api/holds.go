@@ -97,11 +97,11 @@ type holds struct {
 
 func (h holds) routes(keeper OnceKeeper) []route {
 	return []route{
-		{http.MethodPost, openTemplate, access.Consume, forwarded, once(keeper, maxJSONBody, h.create)},
-		{http.MethodPost, settleTemplate, access.Consume, forwarded, once(keeper, maxJSONBody, h.settle)},
-		{http.MethodGet, "/v1/reservations/{id}", access.Read, forwarded, h.show},
-		{http.MethodDelete, "/v1/reservations/{id}", access.Consume, forwarded, h.cancel},
-		{http.MethodGet, "/v1/agents/{agent}/reservations", access.Read, forwarded, h.list},
+		{http.MethodPost, openTemplate, needs(access.Consume).scoped(agentInPath), forwarded, once(keeper, maxJSONBody, h.create)},
+		{http.MethodPost, settleTemplate, needs(access.Consume).scoped(byHandler), forwarded, once(keeper, maxJSONBody, h.settle)},
+		{http.MethodGet, "/v1/reservations/{id}", needs(access.Read).scoped(byHandler), forwarded, h.show},
+		{http.MethodDelete, "/v1/reservations/{id}", needs(access.Consume).scoped(byHandler), forwarded, h.cancel},
+		{http.MethodGet, "/v1/agents/{agent}/reservations", needs(access.Read).scoped(agentInPath).atGateway(), forwarded, h.list},
 	}
 }
 

@@ -43,7 +43,7 @@ func newHoldStreams(o Options) (*holdStreams, error) {
 }
 
 func (h *holdStreams) routes() []route {
-	return []route{{http.MethodGet, holdstream.Path, access.Adjust, fullNodesOnly, h.serve}}
+	return []route{{http.MethodGet, holdstream.Path, needs(access.Adjust).scoped(byHandler), fullNodesOnly, h.serve}}
 }
 
 // serve answers GET /v1/hold-stream. When the node stops, the stream answers all calls that it has started, and no others.

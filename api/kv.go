@@ -36,17 +36,17 @@ const (
 func (k keys) routes(w *watch, keeper OnceKeeper) []route {
 	write := func(maxBody int64, h handler) handler { return k.inSession(k.replicated(once(keeper, maxBody, h))) }
 	return []route{
-		{http.MethodGet, "/v1/kv", access.Read, forwarded, k.inSession(w.orElse(k.list))},
-		{http.MethodPost, "/v1/kv", access.Store, forwarded, write(wire.MaxKVBatchBytes, k.serveBatch)},
-		{http.MethodDelete, "/v1/kv", access.Store, forwarded, write(maxJSONBody, k.deletePrefix)},
-		{http.MethodGet, keyTemplate, access.Read, forwarded, k.inSession(k.get)},
-		{http.MethodPut, keyTemplate, access.Store, forwarded, write(maxValueBody, k.put)},
-		{http.MethodDelete, keyTemplate, access.Store, forwarded, write(maxJSONBody, k.delete)},
-		{http.MethodPost, incrementTemplate, access.Store, forwarded, write(maxJSONBody, k.increment)},
-		{http.MethodPost, keyTemplate + "/add", access.Store, forwarded, write(wire.MaxKVBatchBytes, k.add)},
-		{http.MethodPost, keyTemplate + "/remove", access.Store, forwarded, write(wire.MaxKVBatchBytes, k.remove)},
-		{http.MethodPost, keyTemplate + "/expire", access.Store, forwarded, write(maxJSONBody, k.expire)},
-		{http.MethodPost, keyTemplate + "/persist", access.Store, forwarded, write(maxJSONBody, k.persist)},
+		{http.MethodGet, "/v1/kv", needs(access.Read).scoped(byHandler), forwarded, k.inSession(w.orElse(k.list))},
+		{http.MethodPost, "/v1/kv", needs(access.Store).scoped(byHandler), forwarded, write(wire.MaxKVBatchBytes, k.serveBatch)},
+		{http.MethodDelete, "/v1/kv", needs(access.Store).scoped(byHandler), forwarded, write(maxJSONBody, k.deletePrefix)},
+		{http.MethodGet, keyTemplate, needs(access.Read).scoped(byHandler), forwarded, k.inSession(k.get)},
+		{http.MethodPut, keyTemplate, needs(access.Store).scoped(byHandler), forwarded, write(maxValueBody, k.put)},
+		{http.MethodDelete, keyTemplate, needs(access.Store).scoped(byHandler), forwarded, write(maxJSONBody, k.delete)},
+		{http.MethodPost, incrementTemplate, needs(access.Store).scoped(byHandler), forwarded, write(maxJSONBody, k.increment)},
+		{http.MethodPost, keyTemplate + "/add", needs(access.Store).scoped(byHandler), forwarded, write(wire.MaxKVBatchBytes, k.add)},
+		{http.MethodPost, keyTemplate + "/remove", needs(access.Store).scoped(byHandler), forwarded, write(wire.MaxKVBatchBytes, k.remove)},
+		{http.MethodPost, keyTemplate + "/expire", needs(access.Store).scoped(byHandler), forwarded, write(maxJSONBody, k.expire)},
+		{http.MethodPost, keyTemplate + "/persist", needs(access.Store).scoped(byHandler), forwarded, write(maxJSONBody, k.persist)},
 	}
 }
 

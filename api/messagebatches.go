@@ -23,8 +23,8 @@ type messageBatches struct{ MessageBatches }
 
 func (m messageBatches) routes() []route {
 	return []route{
-		{http.MethodGet, "/v1/message-batches/{id}", access.Adjust, forwarded, m.show},
-		{http.MethodPut, "/v1/message-batches/{id}", access.Adjust, forwarded, m.put},
+		{http.MethodGet, "/v1/message-batches/{id}", needs(access.Adjust).scoped(byHandler), forwarded, m.show},
+		{http.MethodPut, "/v1/message-batches/{id}", needs(access.Adjust).scoped(byHandler), forwarded, m.put},
 	}
 }
 

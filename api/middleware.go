@@ -84,7 +84,7 @@ func (rec *recorder) Unwrap() http.ResponseWriter { return rec.ResponseWriter }
 // wrap adds the middleware of all routes to a handler: request ID, tracing, authentication, errors as problems, recovery from
 // panics, metrics, access log and audit log.
 func (s *server) wrap(rt route) http.Handler {
-	series, rule := s.metrics.series(rt.method, rt.template), scopeRuleOf(&rt)
+	series := s.metrics.series(rt.method, rt.template)
 	date := s.date
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start := s.Now()
@@ -120,7 +120,7 @@ func (s *server) wrap(rt route) http.Handler {
 				w.Header()["Traceresponse"] = []string{rec.trace.response()}
 			}
 		}
-		err := s.admit(rec, r, &rt, rule)
+		err := s.admit(rec, r, &rt)
 		if err == nil {
 			err = rt.serve(rec, r)
 		}

@@ -251,7 +251,7 @@ func (p peer) recoveryRoutes(b PeerRecovery) []route {
 
 // post returns a route that answers a message with what a source writes.
 func (p peer) post(path string, source func(context.Context, PeerRequest, io.Writer) error) route {
-	return route{http.MethodPost, path, access.Open, everywhere, func(w http.ResponseWriter, r *http.Request) error {
+	return route{http.MethodPost, path, needs(access.Open), everywhere, func(w http.ResponseWriter, r *http.Request) error {
 		return withMessage(w, r, func(m PeerRequest) error { return p.stream(w, r, m, source) })
 	}}
 }
@@ -277,7 +277,7 @@ type PeerDecider interface {
 
 // questionRoute returns the route for one kind of such questions.
 func questionRoute(path string, ask func(context.Context, PeerRequest) ([]byte, error)) route {
-	return route{http.MethodPost, path, access.Open, everywhere, func(w http.ResponseWriter, r *http.Request) error {
+	return route{http.MethodPost, path, needs(access.Open), everywhere, func(w http.ResponseWriter, r *http.Request) error {
 		return withMessage(w, r, func(m PeerRequest) error {
 			answer, err := ask(r.Context(), m)
 			if err != nil {

@@ -30,10 +30,10 @@ type policies struct {
 
 func (p policies) routes() []route {
 	return []route{
-		{http.MethodGet, "/v1/policies", access.Read, synced, p.list},
-		{http.MethodGet, "/v1/policies/{name}", access.Read, synced, p.get},
-		{http.MethodPut, "/v1/policies/{name}", access.Manage, synced, p.put},
-		{http.MethodDelete, "/v1/policies/{name}", access.Manage, synced, p.delete},
+		{http.MethodGet, "/v1/policies", needs(access.Read), synced, p.list},
+		{http.MethodGet, "/v1/policies/{name}", needs(access.Read), synced, p.get},
+		{http.MethodPut, "/v1/policies/{name}", needs(access.Manage), synced, p.put},
+		{http.MethodDelete, "/v1/policies/{name}", needs(access.Manage), synced, p.delete},
 	}
 }
 

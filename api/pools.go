@@ -34,11 +34,11 @@ type pools struct{ Pools }
 
 func (p pools) routes() []route {
 	return []route{
-		{http.MethodGet, "/v1/pools", access.Read, forwarded, p.list},
-		{http.MethodGet, "/v1/pools/{name}", access.Read, forwarded, p.get},
-		{http.MethodPut, "/v1/pools/{name}", access.Manage, forwarded, p.put},
-		{http.MethodDelete, "/v1/pools/{name}", access.Manage, forwarded, p.delete},
-		{http.MethodPut, turnTemplate, access.Adjust, forwarded, p.turn},
+		{http.MethodGet, "/v1/pools", needs(access.Read), forwarded, p.list},
+		{http.MethodGet, "/v1/pools/{name}", needs(access.Read), forwarded, p.get},
+		{http.MethodPut, "/v1/pools/{name}", needs(access.Manage), forwarded, p.put},
+		{http.MethodDelete, "/v1/pools/{name}", needs(access.Manage), forwarded, p.delete},
+		{http.MethodPut, turnTemplate, needs(access.Adjust).scoped(agentInPath), forwarded, p.turn},
 	}
 }
 

@@ -19,10 +19,10 @@ type prices struct {
 
 func (p prices) routes() []route {
 	return []route{
-		{http.MethodGet, "/v1/prices", access.Read, forwarded, p.list},
-		{http.MethodGet, "/v1/prices/{model}", access.Read, forwarded, p.get},
-		{http.MethodPut, "/v1/prices/{model}", access.Manage, forwarded, p.put},
-		{http.MethodDelete, "/v1/prices/{model}", access.Manage, forwarded, p.delete},
+		{http.MethodGet, "/v1/prices", needs(access.Read).scoped(notForAgents), forwarded, p.list},
+		{http.MethodGet, "/v1/prices/{model}", needs(access.Read).scoped(notForAgents), forwarded, p.get},
+		{http.MethodPut, "/v1/prices/{model}", needs(access.Manage), forwarded, p.put},
+		{http.MethodDelete, "/v1/prices/{model}", needs(access.Manage), forwarded, p.delete},
 	}
 }
 

@@ -25,7 +25,7 @@ func newPulse(b Cluster, o Options) *pulse {
 }
 
 func (p *pulse) routes() []route {
-	return []route{{http.MethodGet, "/v1/stream/stats", access.View, forwarded, p.serve}}
+	return []route{{http.MethodGet, "/v1/stream/stats", needs(access.View), forwarded, p.serve}}
 }
 
 // serve answers GET /v1/stream/stats.

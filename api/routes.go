@@ -17,7 +17,7 @@ import (
 type route struct {
 	method   string
 	template string
-	needs    access.Right // required right; no caller has the zero value
+	grant    grant
 	served   service
 	handle   handler
 }
@@ -71,9 +71,10 @@ func publicRoutes(o Options) ([]route, error) {
 		corrections{b, effects}.routes(), messageBatches{b}.routes(), closings{b}.routes(), policies{b, effects}.routes(),
 		teams{b, o.Sidecar}.routes(), pools{b}.routes(), keys{b}.routes(w, b), cluster{b}.routes(),
 		apiKeys{b}.routes(), tenants{b}.routes(), auditLog{b}.routes(), newPulse(b, o).routes(), streams.routes())
-	routes = append(routes, route{http.MethodGet, "/v1/whoami", access.Known, forwarded | whileLoading, o.serveIdentity}, route{
-		http.MethodGet, "/openapi.yaml", access.Open, everywhere, serveContract,
-	})
+	routes = append(routes, []route{
+		{http.MethodGet, "/v1/whoami", needs(access.Known).scoped(noTenantData).atGateway(), forwarded | whileLoading, o.serveIdentity},
+		{http.MethodGet, "/openapi.yaml", needs(access.Open).atGateway(), everywhere, serveContract},
+	}...)
 	routes = append(routes, probes(b)...)
 	if !o.SeparateMetrics {
 		routes = append(routes, o.metricsRoutes()...)
@@ -85,8 +86,8 @@ func publicRoutes(o Options) ([]route, error) {
 func limitRoutes(b PublicBackend, o Options) []route {
 	c := &consumer{limiter: b, legacy: o.LegacyHeaders}
 	calls := []route{
-		{http.MethodPost, consumeTemplate, access.Consume, decidedAtEdge, once(b, maxConsumeBody, c.serve)},
-		{http.MethodPost, batchTemplate, access.Consume, decidedAtEdge, once(b, maxBatchBody, c.serveBatch)},
+		{http.MethodPost, consumeTemplate, needs(access.Consume).scoped(agentInPath), decidedAtEdge, once(b, maxConsumeBody, c.serve)},
+		{http.MethodPost, batchTemplate, needs(access.Consume).scoped(byHandler), decidedAtEdge, once(b, maxBatchBody, c.serveBatch)},
 	}
 	reports := feedback{b, o.Stopping, o.date, access.NewShares(maxFeedbackStreams)}
 	return slices.Concat(calls, holds{b, o.LegacyHeaders}.routes(b), usage{b, o.date}.routes(b), reports.routes())
@@ -105,9 +106,9 @@ func NewOperations(o Options) (http.Handler, error) {
 func probes(b Health) []route {
 	h := health{b}
 	return []route{
-		{http.MethodGet, "/livez", access.Open, everywhere, h.live},
-		{http.MethodGet, "/readyz", access.Open, everywhere, h.ready},
-		{http.MethodGet, "/healthz", access.Open, everywhere, h.live}, // former name of /livez
+		{http.MethodGet, "/livez", needs(access.Open), everywhere, h.live},
+		{http.MethodGet, "/readyz", needs(access.Open).atGateway(), everywhere, h.ready},
+		{http.MethodGet, "/healthz", needs(access.Open), everywhere, h.live}, // former name of /livez
 	}
 }
 
@@ -115,7 +116,7 @@ func (o Options) metricsRoutes() []route {
 	if o.Metrics == nil {
 		return nil
 	}
-	return []route{{http.MethodGet, "/metrics", o.scraping(), everywhere, o.scrape}}
+	return []route{{http.MethodGet, "/metrics", needs(o.scraping()), everywhere, o.scrape}}
 }
 
 // scraping returns the right that /metrics requires.
@@ -149,12 +150,12 @@ func NewPeer(o Options) (http.Handler, error) {
 	o.Gate = nil // peers have no API keys
 	p := peer{PeerBackend: o.Peer, piece: o.PieceTimeout}
 	table := []route{
-		{http.MethodPost, "/v1/merge", access.Open, everywhere, p.merge},
-		{http.MethodPost, "/v1/pull", access.Open, everywhere, p.pull},
-		{http.MethodGet, "/v1/digest", access.Open, everywhere, p.digest},
-		{http.MethodPost, "/v1/bucket", access.Open, everywhere, p.bucket},
-		{http.MethodGet, "/v1/snapshot", access.Open, everywhere, p.snapshot},
-		{http.MethodGet, "/v1/pulse", access.Open, everywhere, p.pulse},
+		{http.MethodPost, "/v1/merge", needs(access.Open), everywhere, p.merge},
+		{http.MethodPost, "/v1/pull", needs(access.Open), everywhere, p.pull},
+		{http.MethodGet, "/v1/digest", needs(access.Open), everywhere, p.digest},
+		{http.MethodPost, "/v1/bucket", needs(access.Open), everywhere, p.bucket},
+		{http.MethodGet, "/v1/snapshot", needs(access.Open), everywhere, p.snapshot},
+		{http.MethodGet, "/v1/pulse", needs(access.Open), everywhere, p.pulse},
 	}
 	if b, ok := o.Peer.(PeerRecovery); ok {
 		table = append(table, p.recoveryRoutes(b)...)
@@ -176,6 +177,7 @@ type server struct {
 	Options
 	metrics *metrics
 	router  *mux.Router
+	gateway *mux.Router  // matches the routes that the address of a gateway serves
 	routes  []*mux.Route // in the order of the table
 
 	memory  *memoryBudget
@@ -194,8 +196,10 @@ func newServer(o Options, table []route) (http.Handler, error) {
 		s.routes = append(s.routes, s.router.Handle(pattern(rt.template), s.wrap(rt)).Methods(rt.method))
 		s.methods = append(s.methods, rt.method)
 	}
-	s.router.NotFoundHandler = s.wrap(route{template: unmatched, needs: access.Known, served: everywhere, handle: notFound})
-	s.router.MethodNotAllowedHandler = s.wrap(route{template: unmatched, needs: access.Known, served: everywhere, handle: s.methodNotAllowed})
+	s.gateway = gatewayRoutes(table)
+	anyCaller := needs(access.Known).scoped(noTenantData)
+	s.router.NotFoundHandler = s.wrap(route{template: unmatched, grant: anyCaller, served: everywhere, handle: notFound})
+	s.router.MethodNotAllowedHandler = s.wrap(route{template: unmatched, grant: anyCaller, served: everywhere, handle: s.methodNotAllowed})
 	return s, nil
 }
 

@@ -37,7 +37,7 @@ func (h homeOf) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestOneRowAndOneMethodMakeARoute(t *testing.T) {
 	var g greeter
-	table := []route{{http.MethodGet, "/v1/greeting", access.Read, forwarded, g.greet}}
+	table := []route{{http.MethodGet, "/v1/greeting", needs(access.Read), forwarded, g.greet}}
 
 	loaded := make(chan struct{})
 	full, err := newServer(Options{Loaded: loaded}.withDefaults(), table)
@@ -83,7 +83,7 @@ func TestEdgeNodeFollowsTheRowOfARoute(t *testing.T) {
 		{membersOnly | whileLoading, http.MethodPost, http.MethodPost, http.StatusConflict, nil},
 		{fullNodesOnly, http.MethodGet, http.MethodGet, http.StatusNotFound, nil},
 	} {
-		table := []route{{c.row, "/v1/greeting", access.Read, c.served, new(greeter).greet}}
+		table := []route{{c.row, "/v1/greeting", needs(access.Read), c.served, new(greeter).greet}}
 		full, err := newServer(Options{}.withDefaults(), table)
 		if err != nil {
 			t.Fatal(err)

@@ -13,9 +13,9 @@ type stops struct{ Agents }
 
 func (s stops) routes() []route {
 	return []route{
-		{http.MethodPost, "/v1/agents/{agent}/stop", access.Manage, synced, s.stop},
-		{http.MethodPost, "/v1/agents/{agent}/resume", access.Manage, synced, s.resume},
-		{http.MethodGet, "/v1/stops", access.Read, forwarded, s.list},
+		{http.MethodPost, "/v1/agents/{agent}/stop", needs(access.Manage).scoped(patternInPath), synced, s.stop},
+		{http.MethodPost, "/v1/agents/{agent}/resume", needs(access.Manage).scoped(patternInPath), synced, s.resume},
+		{http.MethodGet, "/v1/stops", needs(access.Read).scoped(byHandler).atGateway(), forwarded, s.list},
 	}
 }
 

@@ -60,15 +60,15 @@ type teams struct {
 
 func (t teams) routes() []route {
 	return []route{
-		{http.MethodGet, "/v1/teams", access.Read, synced, t.list},
-		{http.MethodGet, "/v1/teams/{team}", access.Read, synced, t.get},
-		{http.MethodPut, "/v1/teams/{team}", access.Manage, synced, t.put},
-		{http.MethodDelete, "/v1/teams/{team}", access.Manage, synced, t.delete},
-		{http.MethodPut, "/v1/teams/{team}/members/{member}", access.Manage, synced, t.putMember},
-		{http.MethodDelete, "/v1/teams/{team}/members/{member}", access.Manage, synced, t.removeMember},
-		{http.MethodPost, "/v1/lineup", access.Manage, synced, t.lineup},
-		{http.MethodPost, "/v1/changes", access.Manage, synced, t.change(false)},
-		{http.MethodPost, "/v1/effects", access.Read, synced, t.change(true)},
+		{http.MethodGet, "/v1/teams", needs(access.Read).orLead().atGateway(), synced, t.list},
+		{http.MethodGet, "/v1/teams/{team}", needs(access.Read).orLead().atGateway(), synced, t.get},
+		{http.MethodPut, "/v1/teams/{team}", needs(access.Manage).atGateway(), synced, t.put},
+		{http.MethodDelete, "/v1/teams/{team}", needs(access.Manage).atGateway(), synced, t.delete},
+		{http.MethodPut, "/v1/teams/{team}/members/{member}", needs(access.Manage).orLead().atGateway(), synced, t.putMember},
+		{http.MethodDelete, "/v1/teams/{team}/members/{member}", needs(access.Manage).atGateway(), synced, t.removeMember},
+		{http.MethodPost, "/v1/lineup", needs(access.Manage).orLead().atGateway(), synced, t.lineup},
+		{http.MethodPost, "/v1/changes", needs(access.Manage), synced, t.change(false)},
+		{http.MethodPost, "/v1/effects", needs(access.Read), synced, t.change(true)},
 	}
 }
 

@@ -12,10 +12,10 @@ type tenants struct{ AccessControl }
 
 func (t tenants) routes() []route {
 	return []route{
-		{http.MethodGet, "/v1/tenants", access.Read, synced, t.list},
-		{http.MethodGet, "/v1/tenants/{tenant}", access.Read, synced, t.get},
-		{http.MethodPut, "/v1/tenants/{tenant}", access.Govern, synced, t.put},
-		{http.MethodDelete, "/v1/tenants/{tenant}", access.Govern, synced, t.delete},
+		{http.MethodGet, "/v1/tenants", needs(access.Read), synced, t.list},
+		{http.MethodGet, "/v1/tenants/{tenant}", needs(access.Read), synced, t.get},
+		{http.MethodPut, "/v1/tenants/{tenant}", needs(access.Govern), synced, t.put},
+		{http.MethodDelete, "/v1/tenants/{tenant}", needs(access.Govern), synced, t.delete},
 	}
 }
 

@@ -25,11 +25,11 @@ type usage struct {
 
 func (u usage) routes(keeper OnceKeeper) []route {
 	return []route{
-		{http.MethodPost, usageTemplate, access.Consume, forwarded, once(keeper, maxBatchBody, u.serve)},
-		{http.MethodGet, "/v1/usage", access.Read, forwarded, u.ofTenant},
-		{http.MethodGet, "/v1/usage/summary", access.Read, forwarded, u.summary},
-		{http.MethodGet, "/v1/usage/conflicts", access.Read, forwarded, u.conflicts},
-		{http.MethodGet, "/v1/agents/{agent}/usage", access.Read, synced, u.statement},
+		{http.MethodPost, usageTemplate, needs(access.Consume).scoped(byHandler), forwarded, once(keeper, maxBatchBody, u.serve)},
+		{http.MethodGet, "/v1/usage", needs(access.Read), forwarded, u.ofTenant},
+		{http.MethodGet, "/v1/usage/summary", needs(access.Read), forwarded, u.summary},
+		{http.MethodGet, "/v1/usage/conflicts", needs(access.Read), forwarded, u.conflicts},
+		{http.MethodGet, "/v1/agents/{agent}/usage", needs(access.Read).scoped(agentInPath).atGateway(), synced, u.statement},
 	}
 }
 

@@ -331,10 +331,10 @@ func (n *Node) servePublic(s *sockets) error {
 	if n.latency, err = api.NewLatency(n.registry); err != nil {
 		return err
 	}
+	n.handler = h
 	if !n.options.NoConsole {
 		h = withConsole(h)
 	}
-	n.handler = h
 	if s.admin != nil {
 		operations, err := api.NewOperations(o)
 		if err != nil {

@@ -3,34 +3,28 @@ package node
 import (
 	"cmp"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/openclaw/clawd/api"
 )
 
-// What people may read and write at the address of a gateway. Other paths under /v1 are model calls
-// with a wrong base URL, which the proxy explains.
-var (
-	selfServiceReads  = regexp.MustCompile(`^/(|ui|readyz|openapi\.yaml|v1/(whoami|agents|budgets|stops|teams))(/|$)`)
-	selfServiceWrites = regexp.MustCompile(`^/v1/(teams/|lineup$)`)
-)
-
-// withSelfService serves the pages and the routes for people beside the proxy.
-func (s *SidecarGateway) withSelfService(proxy, public http.Handler) http.Handler {
+// withSelfService serves the console and the routes for people beside the proxy. Other paths under
+// /v1 are model calls with a wrong base URL, which the proxy explains.
+func (s *SidecarGateway) withSelfService(proxy, routes http.Handler, noConsole bool) http.Handler {
 	if !s.SelfService {
 		return proxy
 	}
-	public = api.SelfService(public)
+	public := api.SelfService(routes)
+	if !noConsole {
+		public = withConsole(public)
+	}
 	upstreams := upstreamNames(slices.Concat(s.Models, s.Services))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		paths := selfServiceWrites
-		if r.Method == http.MethodGet || r.Method == http.MethodHead {
-			paths = selfServiceReads
-		}
 		first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
-		if !slices.Contains(upstreams, first) && paths.MatchString(r.URL.EscapedPath()) {
+		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+		isConsole := reads && (first == "" || first == "ui")
+		if !slices.Contains(upstreams, first) && (isConsole || api.ServedAtGateway(routes, r)) {
 			public.ServeHTTP(w, r)
 			return
 		}

@@ -91,7 +91,7 @@ func (s *SidecarGateway) serve(n *Node, l net.Listener) (stop func(context.Conte
 	server, err := sidecar.Serve(l, sidecar.Options{
 		Settings: s.Settings, API: o, Limiter: &sidecarLimiter{n: n, lost: sidecar.LostSettlements(n.registry)},
 		Objects: n.public(), Batches: n.public(), Turns: n.public(), MaxCalls: n.gatewayBounds().Total,
-		Front:  func(proxy http.Handler) http.Handler { return s.withSelfService(proxy, n.handler) },
+		Front:  func(proxy http.Handler) http.Handler { return s.withSelfService(proxy, n.handler, n.options.NoConsole) },
 		Advice: n.denialAdvice,
 		Listener: listener.Options{
 			Patience: n.options.Patience, MaxRequests: n.options.MaxConnections, Encrypted: n.certs != nil, Log: n.log, OnFailure: n.group.Fail,

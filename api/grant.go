@@ -1,0 +1,61 @@
+package api
+
+import (
+	"net/http"
+
+	"github.com/openclaw/clawd/internal/access"
+)
+
+// grant has all access rules of a route. The zero value admits nobody, and each method opens the
+// route to further callers.
+type grant struct {
+	right   access.Right
+	scope   scopeRule // nil refuses keys with a scope
+	leads   bool
+	gateway bool
+}
+
+// needs admits the keys that have a right and no scope, at the address of the API.
+func needs(right access.Right) grant { return grant{right: right} }
+
+// scoped also admits a key with a scope, if the request passes the rule.
+func (g grant) scoped(rule scopeRule) grant {
+	g.scope = rule
+	return g
+}
+
+// orLead also admits the lead of a team. The handler must keep the lead within the team.
+func (g grant) orLead() grant {
+	g.leads = true
+	return g
+}
+
+// atGateway also serves the route at the public address of a gateway, to members and leads.
+func (g grant) atGateway() grant {
+	g.gateway = true
+	return g
+}
+
+func (g *grant) admitsAsLead(c *access.Caller) bool { return g.leads && c.IsLead() }
+
+// checkRole returns an error unless the caller's role may use the route at the called address.
+func (g *grant) checkRole(c *access.Caller, r *http.Request) error {
+	if c.Role != access.Agent && isSelfService(r) {
+		return errNotPersonal
+	}
+	if !c.May(g.right) && !g.admitsAsLead(c) {
+		return lacks(c)
+	}
+	return nil
+}
+
+// checkScope returns an error unless the request stays within the caller's scope.
+func (g *grant) checkScope(c *access.Caller, r *http.Request) error {
+	if !c.Scoped() || g.admitsAsLead(c) {
+		return nil
+	}
+	if g.scope == nil {
+		return errUnscoped
+	}
+	return g.scope(c, r)
+}
