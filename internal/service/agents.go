@@ -239,7 +239,7 @@ func (s *Service) ResetAgent(ctx context.Context, tenant, agent string) error {
 
 // DeleteAgent implements api.Agents.
 func (s *Service) DeleteAgent(ctx context.Context, tenant, agent string) error {
-	wait, err := s.replica.Buckets.DeleteAgent(s.Now(), tenant, agent)
+	wait, err := s.replica.Buckets.Epochs.DeleteAgent(s.Now(), tenant, agent)
 	return s.Durably(ctx, wait, err)
 }
 

@@ -73,7 +73,7 @@ func (s *Service) change(ctx context.Context, c api.ChangeCall, in wire.Change, 
 		wait, err = s.countUsage(c.Tenant, found.newBudgets, wait)
 	}
 	if err == nil && in.RevokeKeys {
-		err = s.writeEach(ctx, c.Tenant, suspended, s.replica.Buckets.EndSuspension)
+		err = s.writeEach(ctx, c.Tenant, suspended, s.replica.Buckets.Stops.EndSuspension)
 	}
 	return out, s.Durably(ctx, wait, err)
 }
@@ -143,7 +143,7 @@ func (s *Service) checkDraft(d *replica.Draft, keys keysByPolicy) error {
 			api.ErrConflict, have, s.MaxPolicies)
 	}
 	for name := range d.Rename {
-		if stop := s.replica.Buckets.StopOf(d.Tenant, name); stop != nil && stop.Team && stop.Agent == name {
+		if stop := s.replica.Buckets.Stops.Of(d.Tenant, name); stop != nil && stop.Team && stop.Agent == name {
 			return fmt.Errorf("%w: the team %q is stopped, and a new name would end that: resume it first", api.ErrConflict, name)
 		}
 	}
@@ -209,10 +209,12 @@ func (s *Service) reset(ctx context.Context, c api.ChangeCall, in *wire.Reset) (
 		shared := sp.table.Shared(in.Owner)
 		if in.Scope == ratelimit.ScopeGroup || in.Scope == "" && len(shared) > 0 {
 			rules = shared
-			write = func() (commit.Wait, error) { return s.replica.Buckets.ResetGroup(s.Now(), c.Tenant, shared[0].Group) }
+			write = func() (commit.Wait, error) {
+				return s.replica.Buckets.Epochs.ResetGroup(s.Now(), c.Tenant, shared[0].Group)
+			}
 		} else {
 			rules = slices.DeleteFunc(slices.Clone(rules), func(r *ratelimit.Rule) bool { return r.Scope == ratelimit.ScopeGroup })
-			write = func() (commit.Wait, error) { return s.replica.Buckets.ResetOwn(s.Now(), c.Tenant, agent) }
+			write = func() (commit.Wait, error) { return s.replica.Buckets.Epochs.ResetOwn(s.Now(), c.Tenant, agent) }
 		}
 		hasBudget := slices.ContainsFunc(rules, func(r *ratelimit.Rule) bool { return r.Budget != nil && !r.Prepaid() })
 		if !hasBudget && in.Scope != ratelimit.ScopeAgent { // a caller that names this scope also means the agent's rates
@@ -241,7 +243,7 @@ func (s *Service) reset(ctx context.Context, c api.ChangeCall, in *wire.Reset) (
 
 // ResetOwnLimits implements api.Agents.
 func (s *Service) ResetOwnLimits(ctx context.Context, tenant, agent string) error {
-	wait, err := s.replica.Buckets.ResetOwn(s.Now(), tenant, Public{s}.Spelling(tenant, agent))
+	wait, err := s.replica.Buckets.Epochs.ResetOwn(s.Now(), tenant, Public{s}.Spelling(tenant, agent))
 	return s.Durably(ctx, wait, err)
 }
 

@@ -35,7 +35,7 @@ const nearlySpent = 100
 // stillDenied returns what keeps an agent or a team from calling after an order has filled some of
 // its limits. The effect has no kind if nothing does.
 func (sp *spending) stillDenied(owner string, filled []*ratelimit.Rule) wire.Effect {
-	if stop := sp.replica.Buckets.StopOf(sp.tenant, owner); stop != nil {
+	if stop := sp.replica.Buckets.Stops.Of(sp.tenant, owner); stop != nil {
 		return effectf(wire.EffectNone, owner, "The calls of %s stay denied, because %s is stopped: %s.", owner, stop.Agent, stop.Reason)
 	}
 	for _, rule := range sp.rulesOf(owner) {
@@ -146,7 +146,7 @@ func (c *comparison) findWithoutBudget() {
 // WithoutBudget implements api.Teams.
 func (s *Service) WithoutBudget(tenant string) []string {
 	names := withoutBudget(s.replica.Buckets.Policies(), tenant)
-	return slices.DeleteFunc(names, func(name string) bool { return s.replica.Buckets.IsSuspended(tenant, name) })
+	return slices.DeleteFunc(names, func(name string) bool { return s.replica.Buckets.Stops.IsSuspended(tenant, name) })
 }
 
 func withoutBudget(set *policy.Set, tenant string) (names []string) {

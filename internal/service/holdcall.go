@@ -78,7 +78,7 @@ func lacksOnlyRights(l ratelimit.LimitState) bool { return l.LacksRights && l.Ru
 // refusalOf returns why no state of the limits would allow a call, or "". A stop takes precedence.
 func (s *Service) refusalOf(p *pricedCall, offer *modelcall.Offer) (wire.Cause, string) {
 	q := p.request
-	if s.replica.Buckets.StopOf(q.Tenant, q.Agent) != nil {
+	if s.replica.Buckets.Stops.Of(q.Tenant, q.Agent) != nil {
 		return "", ""
 	}
 	similar := offer.Held.Unpriced && p.quote.SetsMoney && similarModel(p.names).Like != ""

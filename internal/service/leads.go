@@ -33,7 +33,7 @@ func (s *Service) teamLedBy(set *policy.Set, lead *access.Caller) (ratelimit.Pol
 	if !found || team.GroupName() != lead.Scope().Leads {
 		return ratelimit.Policy{}, fmt.Errorf("%w: the holder of this key has left the team: ask an administrator for a new key", api.ErrForbidden)
 	}
-	if s.replica.Buckets.StopOf(tenant, holder.Name) != nil {
+	if s.replica.Buckets.Stops.Of(tenant, holder.Name) != nil {
 		return ratelimit.Policy{}, fmt.Errorf("%w: %s is stopped or suspended: ask an administrator", api.ErrForbidden, holder.Name)
 	}
 	return team, nil

@@ -60,10 +60,10 @@ func (s *Service) ApplyLineup(ctx context.Context, c api.ChangeCall, in wire.Lin
 	if err := s.revokeAll(ctx, c.By, replaced); err != nil {
 		return out, err
 	}
-	if err := s.writeEach(ctx, c.Tenant, suspended.begin, s.replica.Buckets.Suspend); err != nil {
+	if err := s.writeEach(ctx, c.Tenant, suspended.begin, s.replica.Buckets.Stops.Suspend); err != nil {
 		return out, err
 	}
-	if err := s.writeEach(ctx, c.Tenant, suspended.end, s.replica.Buckets.EndSuspension); err != nil {
+	if err := s.writeEach(ctx, c.Tenant, suspended.end, s.replica.Buckets.Stops.EndSuspension); err != nil {
 		return out, err
 	}
 	out.Keys, err = s.issueAll(ctx, records)

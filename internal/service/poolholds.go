@@ -64,7 +64,7 @@ func (s *Service) openPooledHold(ctx context.Context, q *hold.Request, once *api
 		return s.openModelHold(ctx, q, once, name)
 	}
 	order, shares := s.orderOf(q.Tenant, q.Agent, pool)
-	if !order.Enter(s.Now().Mono, shares) && s.replica.Buckets.StopOf(q.Tenant, q.Agent) == nil {
+	if !order.Enter(s.Now().Mono, shares) && s.replica.Buckets.Stops.Of(q.Tenant, q.Agent) == nil {
 		out, err := s.refuse(ctx, q, wire.CauseRate, busyText(pool, waiting.OrderPoll))
 		out.RetryAfter = waiting.OrderPoll
 		return out, err

@@ -92,7 +92,7 @@ func (p Public) TakeTurn(ctx context.Context, tenant, agent string, t *wire.Turn
 		answer = p.reportToRatePool(pool, agent, t)
 	}
 	name := p.upstreamPool(tenant, t.Upstream, t.Model)
-	if name == "" || t.State == wire.TurnWaiting && p.replica.Buckets.StopOf(tenant, agent) != nil {
+	if name == "" || t.State == wire.TurnWaiting && p.replica.Buckets.Stops.Of(tenant, agent) != nil {
 		return answer, nil // the hold tells a stopped agent why it is denied
 	}
 	return p.Queues.Take(ctx, poolqueue.Pool{Tenant: tenant, Name: name}, agent, t), nil

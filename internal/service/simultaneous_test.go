@@ -95,7 +95,7 @@ func (o *offices) wantDenial(cause, repair string) {
 
 func (o *offices) wantNoDenial() {
 	o.onBoth(func(s *Service) {
-		if stop := s.replica.Buckets.StopOf(api.DefaultTenant, "ada"); stop != nil {
+		if stop := s.replica.Buckets.Stops.Of(api.DefaultTenant, "ada"); stop != nil {
 			o.T.Errorf("ada is denied: %s", stop.Reason)
 		}
 	})

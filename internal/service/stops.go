@@ -7,15 +7,15 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
-	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
 // StopAgent implements api.Agents. stop.Team reports that the caller may stop and see teams.
 func (s *Service) StopAgent(ctx context.Context, tenant string, stop wire.Stop) (wire.Stop, error) {
 	isTeam := stop.Team && s.replica.Buckets.Policies().Table(tenant).IsParent(stop.Agent)
-	order := bucket.Stop{Agent: stop.Agent, Reason: stop.Reason, By: stop.StoppedBy, Team: isTeam}
-	stored, wait, err := s.replica.Buckets.StopAgent(s.Now(), tenant, order)
+	order := control.Stop{Agent: stop.Agent, Reason: stop.Reason, By: stop.StoppedBy, Team: isTeam}
+	stored, wait, err := s.replica.Buckets.Stops.Stop(s.Now(), tenant, order)
 	out := stopOf(&stored)
 	if stop.Team {
 		out.Effect = s.effectOfStop(tenant, stop.Agent)
@@ -25,13 +25,13 @@ func (s *Service) StopAgent(ctx context.Context, tenant string, stop wire.Stop) 
 
 // ResumeAgent implements api.Agents.
 func (s *Service) ResumeAgent(ctx context.Context, tenant, agent string) error {
-	wait, err := s.replica.Buckets.ResumeAgent(s.Now(), tenant, agent)
+	wait, err := s.replica.Buckets.Stops.Resume(s.Now(), tenant, agent)
 	return s.Durably(ctx, wait, err)
 }
 
 // ListStops implements api.Agents.
 func (s *Service) ListStops(_ context.Context, page api.Page) ([]wire.Stop, bool, error) {
-	found := s.replica.Buckets.Stops(page.Tenant, page.Prefix, page.After, page.Limit+1)
+	found := s.replica.Buckets.Stops.List(page.Tenant, page.Prefix, page.After, page.Limit+1)
 	list := make([]wire.Stop, len(found))
 	for i := range found {
 		list[i] = stopOf(&found[i])
@@ -42,13 +42,13 @@ func (s *Service) ListStops(_ context.Context, page api.Page) ([]wire.Stop, bool
 	return list, false, nil
 }
 
-func stopOf(s *bucket.Stop) wire.Stop {
+func stopOf(s *control.Stop) wire.Stop {
 	return wire.Stop{Agent: s.Agent, Reason: s.Reason, StoppedAt: wire.Time(s.At), StoppedBy: s.By, Team: s.Team, RemovalAt: removalAfter(s.SuspendedAt)}
 }
 
 // stoppedError is the answer to an interim report of a hold whose agent is stopped. What the report says was used counts.
 type stoppedError struct {
-	stop *bucket.Stop
+	stop *control.Stop
 }
 
 func (e *stoppedError) Error() string {
@@ -65,7 +65,7 @@ func (e *stoppedError) RetryAfter() time.Duration {
 
 // mayContinue returns an error if an open hold belongs to a stopped agent.
 func (s *Service) mayContinue(tenant, agent string) error {
-	if stop := s.replica.Buckets.StopOf(tenant, agent); stop != nil {
+	if stop := s.replica.Buckets.Stops.Of(tenant, agent); stop != nil {
 		return &stoppedError{stop}
 	}
 	return nil
@@ -73,7 +73,7 @@ func (s *Service) mayContinue(tenant, agent string) error {
 
 // addStop adds the stop of an agent to its state.
 func (s *Service) addStop(a *wire.Agent) {
-	stop := s.replica.Buckets.StopOf(a.Tenant, a.Agent)
+	stop := s.replica.Buckets.Stops.Of(a.Tenant, a.Agent)
 	if stop == nil {
 		return
 	}
@@ -100,7 +100,7 @@ func stopText(stop *wire.Stop) string {
 
 // MayContinue returns an error of kind api.ErrQuota if the agent is stopped. Calls that are open poll it.
 func (s *Service) MayContinue(tenant, agent string) error {
-	if stop := s.replica.Buckets.StopOf(tenant, agent); stop != nil {
+	if stop := s.replica.Buckets.Stops.Of(tenant, agent); stop != nil {
 		return fmt.Errorf("%w: the agent is stopped: %s", api.ErrQuota, stop.Reason)
 	}
 	return nil

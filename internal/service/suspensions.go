@@ -28,7 +28,7 @@ func removalAfter(suspendedAt int64) wire.Time {
 }
 
 func (s *Service) removalOf(tenant, agent string) wire.Time {
-	return removalAfter(s.replica.Buckets.SuspendedAt(tenant, agent))
+	return removalAfter(s.replica.Buckets.Stops.SuspendedAt(tenant, agent))
 }
 
 // uselessKeys warns of new keys for people who stay suspended.
@@ -76,7 +76,7 @@ func (s *Service) planSuspensions(plan *lineupPlan) (out suspensions, err error)
 	tenant := plan.call.Tenant
 	for _, p := range plan.set.Policies(tenant) {
 		agent := callingName(&p)
-		switch isSuspended := s.replica.Buckets.IsSuspended(tenant, agent); {
+		switch isSuspended := s.replica.Buckets.Stops.IsSuspended(tenant, agent); {
 		case isSuspended && plan.present[p.Name] && (plan.in.Add || plan.in.Prune):
 			out.end = append(out.end, agent)
 			out.edits = append(out.edits, wire.Edit{Kind: wire.EditResumed, Name: p.Name})
@@ -109,7 +109,7 @@ func (s *Service) writeEach(ctx context.Context, tenant string, agents []string,
 func (s *Service) suspendedAmong(tenant string, names []string) (agents []string) {
 	for _, name := range names {
 		p, _, _ := s.replica.Buckets.Policies().Policy(tenant, name)
-		if s.replica.Buckets.IsSuspended(tenant, callingName(&p)) {
+		if s.replica.Buckets.Stops.IsSuspended(tenant, callingName(&p)) {
 			agents = append(agents, callingName(&p))
 		}
 	}
@@ -119,7 +119,7 @@ func (s *Service) suspendedAmong(tenant string, names []string) (agents []string
 // removeSuspended removes the people whose suspension is over, and revokes their keys.
 func (s *Service) removeSuspended(ctx context.Context) {
 	set := s.replica.Buckets.Policies()
-	for tenant, due := range s.replica.Buckets.SuspendedBefore(s.Now().Proven() - suspensionLife.Milliseconds()) {
+	for tenant, due := range s.replica.Buckets.Stops.SuspendedBefore(s.Now().Proven() - suspensionLife.Milliseconds()) {
 		removal := wire.Change{RevokeKeys: true}
 		for _, p := range set.Policies(tenant) {
 			if due[callingName(&p)] && p.Parent != "" && !set.Table(tenant).IsParent(p.Name) {

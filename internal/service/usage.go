@@ -46,7 +46,7 @@ func (s *Service) takesMoney(tenant string, e *rating.Event) bool {
 
 // Standing implements api.Billing.
 func (s *Service) Standing(_ context.Context, q *ratelimit.Request) (api.Decision, error) {
-	if stop := s.replica.Buckets.StopOf(q.Tenant, q.Agent); stop != nil {
+	if stop := s.replica.Buckets.Stops.Of(q.Tenant, q.Agent); stop != nil {
 		return stop.Deny(q), nil
 	}
 	d, err := s.replica.Buckets.Standing(s.Now(), q)

@@ -86,7 +86,7 @@ func (w *tokenWait) shouldDecide(state *ratelimit.Decision, place waiting.Place)
 	if place.First && (state.Allowed || lacksRights(state)) {
 		return true
 	}
-	return w.service.replica.Buckets.StopOf(w.request.Tenant, w.request.Agent) != nil
+	return w.service.replica.Buckets.Stops.Of(w.request.Tenant, w.request.Agent) != nil
 }
 
 // deny ends the call without a decision, which could overtake the calls ahead.

@@ -107,7 +107,7 @@ func (s *Service) report(q *ratelimit.Request, l *ratelimit.LimitState) {
 func (s *Service) announce(n *notice, q *ratelimit.Request, l *ratelimit.LimitState) {
 	s.correctForecast(q, l)
 	w := warningOf(q, l, s.Now().Wall, s.Name())
-	key, reset := n.prefix+bucketName(q, l.Rule), s.replica.Buckets.LastReset(q.Tenant, q.Agent, l.Rule)
+	key, reset := n.prefix+bucketName(q, l.Rule), s.replica.Buckets.Epochs.LastReset(q.Tenant, q.Agent, l.Rule)
 	fraction := w.Limit.Warned
 	if n == &denialNotice {
 		fraction = 0

@@ -27,8 +27,8 @@ var limiting = []Mutant{
 		Why:  "a settlement gives back to the period that runs, not to the one that was taken from",
 		Edits: []Edit{
 			{
-				"internal/core/bucket.(*Table).book", "if t.Deleted(key) {", "if k, err := crdt.ParseBucketKey(key); " +
-					"err == nil && k.Limit.Unit == 'd' {\nk.Limit.Start = now.Wall / 86_400_000 * 86_400\nkey = k.Encode()\n}\nif t.Deleted(key) {",
+				"internal/core/bucket.(*Table).book", "if t.Epochs.Deleted(key) {", "if k, err := crdt.ParseBucketKey(key); " +
+					"err == nil && k.Limit.Unit == 'd' {\nk.Limit.Start = now.Wall / 86_400_000 * 86_400\nkey = k.Encode()\n}\nif t.Epochs.Deleted(key) {",
 			},
 		},
 		Breaks: []string{"I4", "X10"},

@@ -68,7 +68,7 @@ func (t *Table) agentNames(tenant, prefix, after string, limit int) ([]string, e
 
 func (t *Table) listed(key, after string) (string, bool) {
 	k, err := crdt.ParseBucketKey(key)
-	if err != nil || k.Agent <= after || k.Limit.Scope == crdt.ScopeGroup || t.agentEpochs.of(agentName(k.Tenant, k.Agent)).epoch != k.Epoch {
+	if err != nil || k.Agent <= after || k.Limit.Scope == crdt.ScopeGroup || t.Epochs.Of(k.Tenant, k.Agent).Deleted != k.Epoch {
 		return "", false
 	}
 	return k.Agent, true

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -97,7 +98,7 @@ func (t *Table) stateOf(d *debit, now crdt.Instant, tenant string, isDenied bool
 		s.Warned, s.Crossed = d.warned()
 	}
 	if d.period != nil {
-		s.ToppedUp, s.FirstDenial = d.c.toppedUp().amount, d.isFirstDenial()
+		s.ToppedUp, s.FirstDenial = d.c.toppedUp(), d.isFirstDenial()
 		s.Reading, s.Earlier = d.readings(now)
 	}
 	return s
@@ -122,7 +123,7 @@ func (t *Table) resetOf(d *debit, now crdt.Instant) time.Duration {
 func windowOf(d *debit) time.Duration {
 	switch {
 	case d.rule.Prepaid():
-		return stopPause
+		return control.StopPause
 	case d.period != nil:
 		return time.Duration(d.period.End-d.period.Start) * time.Millisecond
 	case d.c != nil && d.c.policy.Strict:

@@ -227,3 +227,30 @@ func (t *Table) lockShards(b *batch, numbers []int) {
 		b.locked = append(b.locked, &t.shards[n])
 	}
 }
+
+// denyStopped denies an atomic batch if an agent in it is stopped. It returns the index of that request, or -1. The other
+// requests get the state of their limits.
+func (t *Table) denyStopped(now crdt.Instant, qs []ratelimit.Request, outs []Outcome) (binding int, err error) {
+	binding = -1
+	if !t.Stops.Any() {
+		return binding, nil
+	}
+	for i := range qs {
+		if s := t.Stops.Of(qs[i].Tenant, qs[i].Agent); s != nil {
+			outs[i], binding = Outcome{Decision: s.Deny(&qs[i])}, i
+		}
+	}
+	if binding < 0 {
+		return binding, nil
+	}
+	for i := range qs {
+		if t.Stops.Of(qs[i].Tenant, qs[i].Agent) == nil {
+			outs[i] = Outcome{}
+			if err := t.look(now, &qs[i], &outs[i].Decision); err != nil {
+				return i, err
+			}
+			outs[i].Decision.Allowed = false
+		}
+	}
+	return binding, nil
+}

@@ -13,13 +13,13 @@ import (
 // measureBudget sets the size and the remainder of a budget, and returns the most that a call can take of it. The size of a prepaid
 // balance is what it had after its last top-up.
 func (d *debit) measureBudget() (most int64) {
-	rule, spent, extra := d.rule, d.c.spent(), d.c.toppedUp()
-	d.left = rule.Budget.Left(rule.Size, d.period, spent, &d.before) + extra.amount
+	rule, spent, extra := d.rule, d.c.spent(), d.c.extra().topUps
+	d.left = rule.Budget.Left(rule.Size, d.period, spent, &d.before) + extra.Amount()
 	d.size = d.left + spent
 	if rule.Prepaid() {
-		d.size = max(d.size-min(extra.spent, spent), 0)
+		d.size = max(d.size-min(extra.Spent(), spent), 0)
 	}
-	return rule.Budget.Most(rule.Size + extra.amount)
+	return rule.Budget.Most(rule.Size + extra.Amount())
 }
 
 // noteSpendingLocked is called before the sum of a bucket changes. It keeps the trend of a budget, and has its warnings checked.
@@ -186,7 +186,11 @@ func (t *Table) namedOwners(tenant string) (isAgent map[string]bool) {
 		p := &policies[i]
 		isAgent[p.Name] = p.Match == "" && !table.IsParent(p.Name)
 	}
-	t.toppedUpAgents(tenant, func(agent string) { isAgent[agent] = true })
+	for _, key := range t.TopUps.Buckets(tenant) {
+		if agent, ok := t.listed(key, ""); ok {
+			isAgent[agent] = true
+		}
+	}
 	return isAgent
 }
 

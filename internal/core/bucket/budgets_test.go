@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/feature/billing"
 	"github.com/openclaw/clawd/ratelimit"
@@ -177,7 +177,7 @@ func TestATopUpCountsOnceAndForOnePeriod(t *testing.T) {
 				t.Error("a call above the capacity is denied although top-ups cover it")
 			}
 			w.drain("after the top-ups", 2)
-			if _, err := topUp(w.Nodes[0], "same", 26); !errors.Is(err, bucket.ErrTopUpReused) {
+			if _, err := topUp(w.Nodes[0], "same", 26); !errors.Is(err, control.ErrTopUpReused) {
 				t.Errorf("the same ID with another amount: %v", err)
 			}
 			w.mustTopUp(w.Nodes[0], "unused", 5)

@@ -7,6 +7,7 @@ import (
 	"unsafe"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -82,7 +83,7 @@ type extra struct {
 	warnings        warnings
 	trend           *ratelimit.Trend         // of a budget
 	deficits        *deficits                // of a bucket that holds take from
-	topUps          *topUpSum                // of a budget
+	topUps          *control.TopUpSum        // of a budget
 	sessions        map[string]*sessionCount // of an agent, by the limit that counts them
 }
 

@@ -41,7 +41,7 @@ func (t *Table) Consume(now crdt.Instant, q *ratelimit.Request, out *Outcome) er
 // consume is Consume in a mode. It appends to effects, if not nil, what it took of each bucket.
 func (t *Table) consume(now crdt.Instant, q *ratelimit.Request, m mode, effects *[]ratelimit.Effect, out *Outcome) error {
 	*out = Outcome{}
-	if stop := t.StopOf(q.Tenant, q.Agent); stop != nil {
+	if stop := t.Stops.Of(q.Tenant, q.Agent); stop != nil {
 		out.Decision = stop.Deny(q)
 		return nil
 	}

@@ -30,7 +30,7 @@ func (t *Table) Add(c Counters) { t.counters = append(t.counters, c) }
 // superseded reports whether a row belongs to an agent or a counter that was deleted since.
 func (t *Table) superseded(kind crdt.Kind, key string) bool {
 	if kind == crdt.KindBucket {
-		return t.Deleted(key)
+		return t.Epochs.Deleted(key)
 	}
 	return slices.ContainsFunc(t.counters, func(c Counters) bool { return c.Kind == kind && c.Superseded != nil && c.Superseded(key) })
 }

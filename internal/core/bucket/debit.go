@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -175,7 +176,7 @@ func (t *Table) debitLocked(sh *shard, c *cell, now crdt.Instant, n int64, view 
 func (t *Table) checkZero(d *debit, now crdt.Instant) {
 	d.size = 0
 	d.left = 0
-	d.wait = stopPause
+	d.wait = control.StopPause
 	switch {
 	case d.rule.Shadow:
 		d.verdict = shadowed

@@ -66,7 +66,7 @@ func (t *Table) residentLocked(sh *shard, hash uint64, key []byte) *cell {
 // loadLocked loads the cell of a key that is not resident. With create, an unknown key gets a new cell; else the result is nil.
 func (t *Table) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Instant, create bool) (*cell, error) {
 	kind, key := crdt.Kind(name[0]), string(name[1:])
-	if c := sh.revive(hash, name, t.Deleted); c != nil {
+	if c := sh.revive(hash, name, t.Epochs.Deleted); c != nil {
 		t.captureIfDueLocked(sh, c)
 		return c, nil
 	}

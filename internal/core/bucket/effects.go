@@ -177,7 +177,7 @@ func (t *Table) Book(now crdt.Instant, key string, diff int64) error {
 
 // book is Book. gain returns how much of a negative diff the level gets.
 func (t *Table) book(now crdt.Instant, key string, diff int64, gain func(*cell) int64) error {
-	if t.Deleted(key) {
+	if t.Epochs.Deleted(key) {
 		return nil // its agent was deleted with all consumption
 	}
 	return t.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {

@@ -102,12 +102,12 @@ func TestEvictionIsInvisible(t *testing.T) {
 				})
 			case 1:
 				w.both(t, what+": reset", func(r *replica.Replica) string {
-					_, err := r.Buckets.ResetAgent(w.now, q.Tenant, q.Agent)
+					_, err := r.Buckets.Epochs.ResetAgent(w.now, q.Tenant, q.Agent)
 					return fmt.Sprint(err)
 				})
 			case 2:
 				w.both(t, what+": delete", func(r *replica.Replica) string {
-					_, err := r.Buckets.DeleteAgent(w.now, q.Tenant, q.Agent)
+					_, err := r.Buckets.Epochs.DeleteAgent(w.now, q.Tenant, q.Agent)
 					return fmt.Sprint(err)
 				})
 			case 3:

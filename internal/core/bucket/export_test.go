@@ -15,11 +15,6 @@ const (
 	MaxAnswers     = maxAnswers
 )
 
-func (t *Table) Epoch(tenant, agent string) crdt.HLC {
-	return t.agentEpochs.of(agentName(tenant, agent)).epoch
-}
-
-func (t *Table) HasStops() bool { return t.stops.Load() != nil }
 
 func (t *Table) StoredKeys(kind crdt.Kind, prefix string) ([]string, error) {
 	return t.storedKeys(kind, prefix)

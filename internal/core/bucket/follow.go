@@ -29,7 +29,7 @@ func (t *Table) Eventual(q *ratelimit.Request) (plan *ratelimit.Plan, ok bool) {
 // WouldDeny reports whether a request would be denied now. It takes nothing.
 func (t *Table) WouldDeny(now crdt.Instant, q *ratelimit.Request) bool {
 	var d ratelimit.Decision
-	return t.StopOf(q.Tenant, q.Agent) != nil || t.look(now, q, &d) == nil && !d.Allowed
+	return t.Stops.Of(q.Tenant, q.Agent) != nil || t.look(now, q, &d) == nil && !d.Allowed
 }
 
 // Admitted is what a bucket has admitted.
@@ -73,7 +73,7 @@ func (t *Table) InMemory() int { return int(t.stats.resident.Load()) }
 // Follow sets a bucket to a gauge that a node has read ageMS before its clock showed wallMS. What the bucket has admitted since
 // TakeAdmitted counts in addition, and so does unseen, which was taken and is not in the gauge.
 func (t *Table) Follow(now crdt.Instant, g *Gauge, wallMS, ageMS, unseen int64) error {
-	if t.Deleted(g.Key) {
+	if t.Epochs.Deleted(g.Key) {
 		return nil
 	}
 	return t.edit(now, crdt.KindBucket, g.Key, lookup{create: true}, func(sh *shard, c *cell) bool {

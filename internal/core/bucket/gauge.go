@@ -87,7 +87,7 @@ func (t *Table) ReadChanged(now crdt.Instant, fn func(*Reading)) {
 
 // ReadGauge reads one bucket, and does not load it into memory. ok is false if no eventual limit depends on it any more.
 func (t *Table) ReadGauge(now crdt.Instant, key string) (r Reading, ok bool, err error) {
-	if t.Deleted(key) {
+	if t.Epochs.Deleted(key) {
 		return r, false, nil
 	}
 	var space [keySpace]byte
@@ -153,7 +153,7 @@ func (t *Table) read(c *cell, now crdt.Instant, r *Reading) bool {
 	if rule == nil || rule.Budget == nil {
 		return false
 	}
-	size := max(rule.Size+c.toppedUp().amount, 0)
+	size := max(rule.Size+c.toppedUp(), 0)
 	*r = Reading{Gauge: Gauge{Key: c.borrowKey(), Used: c.spent()}, Size: size, Most: size}
 	p := rule.Budget.Period(now.Wall)
 	oldest := p.Start

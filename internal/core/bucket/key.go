@@ -36,8 +36,8 @@ func appendCellKey(b []byte, kind crdt.Kind, key string) []byte {
 // That of an inline policy has its encoding behind it.
 func (t *Table) appendBucketCellKey(b []byte, tenant, agent string) []byte {
 	var epoch crdt.HLC
-	if t.agentEpochs.any() {
-		epoch = t.agentEpochs.of(agentName(tenant, agent)).epoch
+	if t.Epochs.Any() {
+		epoch = t.Epochs.Of(tenant, agent).Deleted
 	}
 	b = append(b, byte(crdt.KindBucket))
 	return crdt.BucketKey{Tenant: tenant, Agent: agent, Epoch: epoch}.Append(b)

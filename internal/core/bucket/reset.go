@@ -1,11 +1,8 @@
 package bucket
 
 import (
-	"encoding/binary"
-
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
-	"github.com/openclaw/clawd/internal/core/register"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -25,7 +22,7 @@ func (t *Table) ResetLimits(now crdt.Instant, tenant, agent string) (wait commit
 				continue
 			}
 			last = rule.Group
-			if _, err := t.writeReset(now, tenant, crdt.GroupResetName(rule.Group)); err != nil {
+			if _, err := t.Epochs.ResetGroup(now, tenant, rule.Group); err != nil {
 				return commit.Wait{}, err
 			}
 		}
@@ -33,51 +30,7 @@ func (t *Table) ResetLimits(now crdt.Instant, tenant, agent string) (wait commit
 			return commit.Wait{}, err
 		}
 	}
-	return t.writeReset(now, tenant, agent)
-}
-
-// ResetOwn fills the limits that count an agent alone, and none that it shares.
-func (t *Table) ResetOwn(now crdt.Instant, tenant, agent string) (wait commit.Wait, err error) {
-	return t.writeReset(now, tenant, agent)
-}
-
-// ResetGroup fills the budgets that the agents of a policy share. group is the GroupName of the policy.
-func (t *Table) ResetGroup(now crdt.Instant, tenant, group string) (wait commit.Wait, err error) {
-	return t.writeReset(now, tenant, crdt.GroupResetName(group))
-}
-
-// writeReset writes the register of a reset, which consists of its version. The second of the version names the new sums, so a
-// further reset within the same second is dated to the next one.
-func (t *Table) writeReset(now crdt.Instant, tenant, name string) (wait commit.Wait, err error) {
-	key := crdt.RegisterKey{Space: crdt.SpaceReset, Tenant: tenant, Name: name}
-	last := t.agentEpochs.of(agentName(tenant, name))
-	misdated := now.Misdated(last.reset.WallMS())
-	if date := last.date.WallMS(); !now.Misdated(date) {
-		now.Wall = max(now.Wall, date-date%1000+1000)
-	}
-	if !misdated {
-		return t.writeAgentEpoch(now, key)
-	}
-
-	// The version must exceed one that lies in the future, so the value has the date.
-	if err := t.regs.Admit(now, tenant); err != nil {
-		return commit.Wait{}, err
-	}
-	tx := t.node.Begin(now)
-	defer tx.End()
-	reg := crdt.Register{Version: t.regs.VersionAfter(now, last.reset), Writer: t.node.ID, Value: binary.AppendVarint(nil, now.Wall)}
-	if err := t.regs.Offer(tx, key.Encode(), reg, new(register.Seen)); err != nil {
-		return commit.Wait{}, err
-	}
-	return t.node.RequestFlush(), nil
-}
-
-// resetDate returns when a reset was made.
-func resetDate(reg *crdt.Register) crdt.HLC {
-	if ms, n := binary.Varint(reg.Value); n > 0 {
-		return crdt.NewHLC(ms, 0)
-	}
-	return reg.Version
+	return t.Epochs.ResetOwn(now, tenant, agent)
 }
 
 // fillShared refunds what is missing in the buckets that the agent shares and that refill. A bucket never exceeds its capacity, so it
@@ -97,17 +50,6 @@ func (t *Table) fillShared(now crdt.Instant, tenant, agent string) error {
 	return nil
 }
 
-// LastReset is when what a limit counts for an agent was last reset, in unix ms; 0 for never.
-func (t *Table) LastReset(tenant, agent string, rule *ratelimit.Rule) int64 {
-	if rule.Prepaid() {
-		return 0
-	}
-	if rule.Scope == ratelimit.ScopeGroup {
-		agent = crdt.GroupResetName(rule.Group)
-	}
-	return t.agentEpochs.of(agentName(tenant, agent)).date.WallMS()
-}
-
 // forgives reports whether an origin consumed all that its newest row has before the last reset of the bucket. Such a row
 // counts in the totals, and is not taken from the bucket. A reset that is dated in the future would
 // forgive all rows until then.
@@ -123,7 +65,7 @@ func (c *cell) forgives(now crdt.Instant, o crdt.Origin) bool {
 // lastReset is when the budgets of an owner were last reset, 0 for never. owner is what the key of the agent's or the
 // group's buckets begins with. A prepaid balance has been paid for, so a reset neither fills nor empties it.
 func (t *Table) lastReset(rule *ratelimit.Rule, owner []byte) crdt.HLC {
-	if !t.agentEpochs.any() || rule.Prepaid() {
+	if !t.Epochs.Any() || rule.Prepaid() {
 		return 0
 	}
 	name := placement(owner)[1:]
@@ -132,8 +74,8 @@ func (t *Table) lastReset(rule *ratelimit.Rule, owner []byte) crdt.HLC {
 		tenant := name[:len(name)-len(rule.Group)]
 		name = crdt.AppendGroupResetName(append(space[:0], tenant...), rule.Group)
 	}
-	if ctl := t.agentEpochs.lookup(name); ctl.reset > ctl.epoch { // a deleted agent has new keys anyway
-		return ctl.date
+	if ctl := t.Epochs.Lookup(name); ctl.Reset > ctl.Deleted { // a deleted agent has new keys anyway
+		return ctl.ResetDate
 	}
 	return 0
 }
@@ -176,14 +118,14 @@ func (s sumNames) between(start, end int64) int64 {
 
 // applyReset applies the newest known reset of its agent to a bucket.
 func (t *Table) applyReset(c *cell, now crdt.Instant) {
-	if !t.agentEpochs.any() {
+	if !t.Epochs.Any() {
 		return
 	}
 	k, err := crdt.ParseBucketKey(c.key())
 	if err != nil || k.Limit.Scope == crdt.ScopeGroup {
 		return
 	}
-	c.followReset(now, t.agentEpochs.of(agentName(k.Tenant, k.Agent)).reset)
+	c.followReset(now, t.Epochs.Of(k.Tenant, k.Agent).Reset)
 }
 
 // followReset applies a reset once, and reports whether it did. A budget begins a new sum instead, see lastReset.

@@ -20,7 +20,7 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 	if _, err := crdt.ParseBucketKey(key); err != nil {
 		return a, wait, fmt.Errorf("%w: rights: %w", errkind.Invalid, err)
 	}
-	if !t.policies.Load().Of(key).Strict || t.Deleted(key) {
+	if !t.policies.Load().Of(key).Strict || t.Epochs.Deleted(key) {
 		return a, wait, nil
 	}
 	if ask.Roster != 0 {

@@ -118,7 +118,7 @@ func (t *Table) DeductShortfalls(tx commit.Tx, h *rights.Handover, list []rights
 	for _, s := range list {
 		missing[string(s.Bucket)] += min(max(s.Missing, 0), crdt.MaxCounter/1024)
 	}
-	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(missing)), t.Deleted)
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(missing)), t.Epochs.Deleted)
 	for _, charges := range []bool{false, true} { // the first pass pins all buckets, so that an error has no effect
 		for _, key := range keys {
 			if _, err := crdt.ParseBucketKey(key); err != nil {

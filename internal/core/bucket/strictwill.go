@@ -74,7 +74,7 @@ func (t *Table) pinBudgets(tx commit.Tx, keys []string) error {
 // editStock changes the rights to a budget. A budget that is not strict on this node keeps them for later.
 func (t *Table) editStock(now crdt.Instant, key string, change func(*cell, *strictCell)) error {
 	start, ok := budgetStart(key)
-	if !ok || t.Deleted(key) {
+	if !ok || t.Epochs.Deleted(key) {
 		return nil
 	}
 	return t.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/core/quota"
 	"github.com/openclaw/clawd/internal/core/refill"
@@ -45,17 +46,18 @@ func (o *Options) groupShards() int { return min(16, o.Shards) }
 // Table has the buckets and counters of a node. All of them are in the store, and those in use also in memory. It knows of the
 // cluster only what a bucket needs: the policies, the epochs and stops of agents, and the view of the peers.
 type Table struct {
+	Stops  *control.Stops
+	Epochs *control.Epochs
+	TopUps *control.TopUps
+
 	node *commit.Node
 	regs *register.Store
 	opts Options
 
 	shards   []shard // first those of agents, then those of groups
 	policies atomic.Pointer[policy.Set]
-	stops    atomic.Pointer[stopTable] // nil if no agent is stopped
 	view     atomic.Pointer[ratelimit.View]
 
-	agentEpochs epochTable
-	topUps      topUpTable
 	spenders    spenders
 	watched     watchList
 	strict      strictTable
@@ -76,6 +78,9 @@ type Table struct {
 // New returns a table with the default policy and without peers.
 func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *Table {
 	t := &Table{node: node, regs: regs, opts: o, shards: make([]shard, o.Shards+o.groupShards())}
+	t.Stops = control.NewStops(regs, &t.policies)
+	t.Epochs = control.NewEpochs(node, regs)
+	t.TopUps = control.NewTopUps(regs, t.topUpsChanged)
 	t.policies.Store(policy.NewSet(now.Mono, o.Default))
 	t.view.Store(&ratelimit.View{Members: 1})
 	t.strict.startMono = now.Mono
@@ -88,10 +93,10 @@ func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *
 // Spaces returns the spaces of the registers that top up budgets, and that delete, reset and stop agents.
 func (t *Table) Spaces() []register.Space {
 	return []register.Space{
-		t.topUpSpace(), // first, because a reset loads buckets
+		t.TopUps.Space(), // first, because a reset loads buckets
 		{ID: crdt.SpaceAgent, Load: true, Changed: t.agentChanged},
 		{ID: crdt.SpaceReset, Load: true, Changed: t.agentChanged},
-		{ID: crdt.SpaceStop, Load: true, Changed: t.stopChanged},
+		t.Stops.Space(),
 	}
 }
 

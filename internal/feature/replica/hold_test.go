@@ -422,7 +422,7 @@ func TestHoldsOfADeletedAgent(t *testing.T) {
 	a, b := w.Nodes[0], w.Nodes[1]
 	v := openHold(a, "bot", 100, time.Minute)
 	w.Settle()
-	if _, err := a.Buckets.DeleteAgent(w.Now, "default", "bot"); err != nil {
+	if _, err := a.Buckets.Epochs.DeleteAgent(w.Now, "default", "bot"); err != nil {
 		t.Fatal(err)
 	}
 	w.Settle()

@@ -59,7 +59,7 @@ type holdRows struct{ holds *Holds }
 func (h holdRows) Book(now crdt.Instant, key string, diff, since int64) error {
 	return h.holds.buckets.BookHold(now, key, diff, since)
 }
-func (h holdRows) Deleted(key string) bool { return h.holds.buckets.Deleted(key) }
+func (h holdRows) Deleted(key string) bool { return h.holds.buckets.Epochs.Deleted(key) }
 func (h holdRows) Fail(err error)          { h.holds.node.Store.Fail(err) }
 
 // HoldOutcome is the answer, and what has to happen before it may be given.
@@ -76,7 +76,7 @@ func (b *Holds) Open(now crdt.Instant, q *hold.Request) (out HoldOutcome, err er
 	tx := b.node.Begin(now)
 	defer tx.End()
 	b.table.Expire(now.Mono)
-	if stop := b.buckets.StopOf(q.Tenant, q.Agent); stop != nil {
+	if stop := b.buckets.Stops.Of(q.Tenant, q.Agent); stop != nil {
 		out.Decision = stop.Deny(&q.Request)
 		return out, nil
 	}

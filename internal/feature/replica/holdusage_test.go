@@ -73,7 +73,7 @@ func TestUsageThatFlushesReport(t *testing.T) {
 		h.World.TickHolds()
 	}
 	deleteAgent := func(t *testing.T, h *Host) {
-		if _, err := h.Buckets.DeleteAgent(h.World.Now, "default", "bot"); err != nil {
+		if _, err := h.Buckets.Epochs.DeleteAgent(h.World.Now, "default", "bot"); err != nil {
 			t.Fatal(err)
 		}
 	}

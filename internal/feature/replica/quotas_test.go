@@ -95,7 +95,7 @@ func TestQuotaOfAgents(t *testing.T) {
 	if _, err := a.Explain(w.Now, &ratelimit.Request{Tenant: "acme", Agent: "new", Tokens: Token}); err != nil {
 		t.Errorf("looking: %v", err)
 	}
-	if _, err := a.Buckets.DeleteAgent(w.Now, "acme", "b1"); err != nil {
+	if _, err := a.Buckets.Epochs.DeleteAgent(w.Now, "acme", "b1"); err != nil {
 		t.Fatal(err)
 	}
 	if err := consumeOf(a, "acme", "new"); err != nil {
@@ -299,7 +299,7 @@ func TestMergeShare(t *testing.T) {
 	wantBound(t, err, access.MergeShare)
 	_, _, err = a.KV.Increment(w.Now, "acme", "n", 1)
 	wantBound(t, err, access.MergeShare)
-	_, err = a.Buckets.DeleteAgent(w.Now, "acme", "bot1")
+	_, err = a.Buckets.Epochs.DeleteAgent(w.Now, "acme", "bot1")
 	wantBound(t, err, access.MergeShare)
 	if err := errors.Join(consumeOf(a, "acme", "busy"), consumeOf(a, "quiet", "bot")); err != nil {
 		t.Errorf("what is dirty anyway, and another tenant: %v", err)

@@ -273,11 +273,11 @@ func TestAResetDoesNotUndoADeletion(t *testing.T) {
 	a, b := w.Nodes[0], w.Nodes[1]
 	b.Take("x", 400)
 	w.Settle()
-	if _, err := a.Buckets.DeleteAgent(w.Now, "default", "x"); err != nil {
+	if _, err := a.Buckets.Epochs.DeleteAgent(w.Now, "default", "x"); err != nil {
 		t.Fatal(err)
 	}
 	w.Pass(time.Second)
-	if _, err := b.Buckets.ResetAgent(w.Now, "default", "x"); err != nil {
+	if _, err := b.Buckets.Epochs.ResetAgent(w.Now, "default", "x"); err != nil {
 		t.Fatal(err)
 	}
 	w.Settle()
@@ -298,7 +298,7 @@ func TestResetAndDeleteReachPeers(t *testing.T) {
 	a, b := w.Nodes[0], w.Nodes[1]
 	a.Take("x", 600)
 	a.FlushTo(b)
-	if _, err := b.Buckets.ResetAgent(w.Now, "default", "x"); err != nil {
+	if _, err := b.Buckets.Epochs.ResetAgent(w.Now, "default", "x"); err != nil {
 		t.Fatal(err)
 	}
 	b.FlushTo(a)
@@ -313,7 +313,7 @@ func TestResetAndDeleteReachPeers(t *testing.T) {
 	if l := a.Level("x"); l != 1000*Token {
 		t.Errorf("level %d after a crash, want full", l)
 	}
-	if _, err := a.Buckets.DeleteAgent(w.Now, "default", "x"); err != nil {
+	if _, err := a.Buckets.Epochs.DeleteAgent(w.Now, "default", "x"); err != nil {
 		t.Fatal(err)
 	}
 	a.Take("x", 1)

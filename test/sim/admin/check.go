@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -149,7 +150,7 @@ func (w *world) checkAgent(m *machine, agent string) {
 	}
 	var out bucket.Outcome
 	err := m.Buckets.Consume(w.Instant(m), &q, &out)
-	isDenied := out.Decision.Policy == bucket.StoppedPolicy
+	isDenied := out.Decision.Policy == control.StoppedPolicy
 	switch {
 	case isDenied && !mustDeny:
 		w.fail("denial", "%s is denied without a cause: %s", agent, out.Decision.Reason)

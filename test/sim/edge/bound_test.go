@@ -156,7 +156,7 @@ func TestALimitIsUsableAfterARefundAResetAndANewPolicy(t *testing.T) {
 				return err
 			}},
 			{"a reset", func() error { _, err := w.full[2].Buckets.ResetLimits(w.Now, "default", agent); return err }},
-			{"a deletion", func() error { _, err := w.full[0].Buckets.DeleteAgent(w.Now, "default", agent); return err }},
+			{"a deletion", func() error { _, err := w.full[0].Buckets.Epochs.DeleteAgent(w.Now, "default", agent); return err }},
 		} {
 			w.must(c.amend())
 			w.run(2*time.Second, nil)

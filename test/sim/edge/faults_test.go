@@ -9,6 +9,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/replicatest"
@@ -92,7 +93,7 @@ func TestACutOffEdgeNodeContinuesWithinItsBound(t *testing.T) {
 		}
 		return delivered
 	}
-	_, _, err := w.full[0].Buckets.StopAgent(w.Now, "default", bucket.Stop{Agent: "stopped"})
+	_, _, err := w.full[0].Buckets.Stops.Stop(w.Now, "default", control.Stop{Agent: "stopped"})
 	w.must(err)
 	_, _, err = w.full[0].Buckets.Refund(w.Now, request("budget", 60), nil)
 	w.must(err)
@@ -139,10 +140,10 @@ func TestAnEdgeNodeLoadsAndFollowsALargeConfiguration(t *testing.T) {
 	early := w.start(1)[0]
 	const resets = 20_000 // more than one answer carries, and more than a home keeps
 	for i := range resets {
-		_, err := w.full[0].Buckets.ResetAgent(w.Now, "default", fmt.Sprint("a", i))
+		_, err := w.full[0].Buckets.Epochs.ResetAgent(w.Now, "default", fmt.Sprint("a", i))
 		w.must(err)
 	}
-	_, _, err := w.full[0].Buckets.StopAgent(w.Now, "default", bucket.Stop{Agent: "stopped"})
+	_, _, err := w.full[0].Buckets.Stops.Stop(w.Now, "default", control.Stop{Agent: "stopped"})
 	w.must(err)
 	w.run(time.Second, nil)
 	for _, e := range []*edgeNode{early, w.start(1)[0]} {
@@ -150,7 +151,7 @@ func TestAnEdgeNodeLoadsAndFollowsALargeConfiguration(t *testing.T) {
 			t.Error("a stop is missing")
 		}
 		for i := range resets {
-			if e.Replica().Buckets.LastReset("default", fmt.Sprint("a", i), ownRule) == 0 {
+			if e.Replica().Buckets.Epochs.LastReset("default", fmt.Sprint("a", i), ownRule) == 0 {
 				t.Fatalf("reset %d is missing", i)
 			}
 		}

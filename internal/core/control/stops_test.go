@@ -1,4 +1,4 @@
-package bucket_test
+package control_test
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/ratelimit"
@@ -41,7 +42,7 @@ func stopped(h *Host, agent, reason string) {
 func TestAStopPrecedesAllLimitsOnAllNodes(t *testing.T) {
 	w := NewWorld(t, 2, PerHour(1000))
 	a, b := w.Nodes[0], w.Nodes[1]
-	if _, _, err := a.Buckets.StopAgent(w.Now, "default", bucket.Stop{Agent: "bot", Reason: "loops"}); err != nil {
+	if _, _, err := a.Buckets.Stops.Stop(w.Now, "default", control.Stop{Agent: "bot", Reason: "loops"}); err != nil {
 		t.Fatal(err)
 	}
 	stopped(a, "bot", "loops") // at once, before anything is on the disk
@@ -66,7 +67,7 @@ func TestAStopPrecedesAllLimitsOnAllNodes(t *testing.T) {
 		t.Errorf("the atomic batch took tokens: %d", got)
 	}
 
-	if _, err := b.Buckets.ResumeAgent(w.Now, "default", "bot"); err != nil {
+	if _, err := b.Buckets.Stops.Resume(w.Now, "default", "bot"); err != nil {
 		t.Fatal(err)
 	}
 	b.FlushTo(a)
@@ -79,27 +80,27 @@ func TestAPatternStopsAllAgentsThatItMatches(t *testing.T) {
 	w := NewWorld(t, 1, PerHour(1000))
 	a := w.Nodes[0]
 	for pattern, reason := range map[string]string{"team-*": "audit", "team-1": "loops"} {
-		if _, _, err := a.Buckets.StopAgent(w.Now, "default", bucket.Stop{Agent: pattern, Reason: reason}); err != nil {
+		if _, _, err := a.Buckets.Stops.Stop(w.Now, "default", control.Stop{Agent: pattern, Reason: reason}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	stopped(a, "team-1", "loops")
 	stopped(a, "team-2", "audit")
-	if s := a.Buckets.StopOf("acme", "team-1"); s != nil {
+	if s := a.Buckets.Stops.Of("acme", "team-1"); s != nil {
 		t.Errorf("the agent of another tenant is stopped: %+v", s)
 	}
-	if _, err := a.Buckets.ResumeAgent(w.Now, "default", "team-2"); !errors.Is(err, errkind.NotFound) || !strings.Contains(err.Error(), `"team-*"`) {
+	if _, err := a.Buckets.Stops.Resume(w.Now, "default", "team-2"); !errors.Is(err, errkind.NotFound) || !strings.Contains(err.Error(), `"team-*"`) {
 		t.Errorf("%v, want an error that names the pattern", err)
 	}
-	if list := a.Buckets.Stops("default", "", "", 10); len(list) != 2 || list[0].Agent != "team-*" || list[1].At != w.Now.Wall {
+	if list := a.Buckets.Stops.List("default", "", "", 10); len(list) != 2 || list[0].Agent != "team-*" || list[1].At != w.Now.Wall {
 		t.Errorf("%+v", list)
 	}
 	for _, name := range []string{"team-1", "team-*"} {
-		if _, err := a.Buckets.ResumeAgent(w.Now, "default", name); err != nil {
+		if _, err := a.Buckets.Stops.Resume(w.Now, "default", name); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if a.Buckets.HasStops() {
+	if a.Buckets.Stops.Any() {
 		t.Error("calls must not look for stops if there are none")
 	}
 }

@@ -1,4 +1,4 @@
-package bucket
+package control
 
 import (
 	"encoding/json"
@@ -12,16 +12,16 @@ import (
 const suspensionReason = "suspended, because the latest import of people lacks this person"
 
 // Suspend stops a person until EndSuspension.
-func (t *Table) Suspend(now crdt.Instant, tenant, agent string) (commit.Wait, error) {
+func (t *Stops) Suspend(now crdt.Instant, tenant, agent string) (commit.Wait, error) {
 	return t.setSuspension(now, tenant, agent, now.Wall)
 }
 
 // EndSuspension undoes Suspend.
-func (t *Table) EndSuspension(now crdt.Instant, tenant, agent string) (commit.Wait, error) {
+func (t *Stops) EndSuspension(now crdt.Instant, tenant, agent string) (commit.Wait, error) {
 	return t.setSuspension(now, tenant, agent, 0)
 }
 
-func (t *Table) setSuspension(now crdt.Instant, tenant, agent string, since int64) (commit.Wait, error) {
+func (t *Stops) setSuspension(now crdt.Instant, tenant, agent string, since int64) (commit.Wait, error) {
 	_, wait, err := t.regs.Update(now, stopKey(tenant, agent), func(have crdt.Register, found bool) (crdt.Register, error) {
 		s := Stop{Reason: suspensionReason, At: now.Wall}
 		if found && !have.Deleted {
@@ -40,11 +40,11 @@ func (t *Table) setSuspension(now crdt.Instant, tenant, agent string, since int6
 }
 
 // IsSuspended reports whether exactly this name is suspended.
-func (t *Table) IsSuspended(tenant, agent string) bool { return t.SuspendedAt(tenant, agent) != 0 }
+func (t *Stops) IsSuspended(tenant, agent string) bool { return t.SuspendedAt(tenant, agent) != 0 }
 
 // SuspendedAt returns when exactly this name was suspended, in unix ms, or 0.
-func (t *Table) SuspendedAt(tenant, agent string) int64 {
-	stops := t.stops.Load()
+func (t *Stops) SuspendedAt(tenant, agent string) int64 {
+	stops := t.tenants.Load()
 	if stops == nil {
 		return 0
 	}
@@ -55,8 +55,8 @@ func (t *Table) SuspendedAt(tenant, agent string) int64 {
 }
 
 // SuspendedBefore returns by tenant the agents whose suspension began before a time in unix ms.
-func (t *Table) SuspendedBefore(wall int64) map[string]map[string]bool {
-	stops := t.stops.Load()
+func (t *Stops) SuspendedBefore(wall int64) map[string]map[string]bool {
+	stops := t.tenants.Load()
 	if stops == nil {
 		return nil
 	}

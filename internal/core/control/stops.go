@@ -1,16 +1,19 @@
-package bucket
+package control
 
 import (
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/core/register"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/glob"
 	"github.com/openclaw/clawd/ratelimit"
@@ -33,14 +36,31 @@ type Stop struct {
 // StoppedPolicy is the name in the place of a policy in decisions about stopped agents.
 const StoppedPolicy = "stopped"
 
-// stopPause is the time after which a stopped agent may ask again. It bounds the time until a resumed agent continues.
-const stopPause = 30 * time.Second
+// StopPause is the time after which a stopped agent may ask again. It bounds the time until a resumed agent continues.
+const StopPause = 30 * time.Second
 
 // Deny returns the decision about a call of a stopped agent.
 func (s *Stop) Deny(q *ratelimit.Request) ratelimit.Decision {
 	return ratelimit.Decision{
-		Policy: StoppedPolicy, Tokens: q.Tokens, RetryAfter: stopPause, Reset: stopPause, Window: stopPause, Reason: s.Reason,
+		Policy: StoppedPolicy, Tokens: q.Tokens, RetryAfter: StopPause, Reset: StopPause, Window: StopPause, Reason: s.Reason,
 	}
+}
+
+// Stops has the stops and suspensions of all tenants.
+type Stops struct {
+	regs     *register.Store
+	policies *atomic.Pointer[policy.Set]
+	tenants  atomic.Pointer[stopTable] // nil if no agent is stopped
+}
+
+// NewStops returns an empty set of stops. The policies say which agents belong to a stopped team.
+func NewStops(regs *register.Store, policies *atomic.Pointer[policy.Set]) *Stops {
+	return &Stops{regs: regs, policies: policies}
+}
+
+// Space returns the space of the registers from which the stops are loaded.
+func (t *Stops) Space() register.Space {
+	return register.Space{ID: crdt.SpaceStop, Load: true, Changed: t.changed}
 }
 
 // stopTable has the stops of all tenants that have any. It is immutable.
@@ -52,18 +72,19 @@ type tenantStops struct {
 	hasTeams bool                      // one of the stops may be that of a team
 }
 
-// StopOf returns the stop that applies to an agent, or nil. Every decision asks, and there are hardly ever any stops.
-func (t *Table) StopOf(tenant, agent string) *Stop {
-	if !t.mayStop() {
+// Of returns the stop that applies to an agent, or nil. Every decision asks, and there are hardly ever any stops.
+func (t *Stops) Of(tenant, agent string) *Stop {
+	if !t.Any() {
 		return nil
 	}
-	return t.findStop(tenant, agent)
+	return t.find(tenant, agent)
 }
 
-func (t *Table) mayStop() bool { return t.stops.Load() != nil || t.policies.Load().HasBreaks() }
+// Any reports whether an agent of any tenant may be stopped.
+func (t *Stops) Any() bool { return t.tenants.Load() != nil || t.policies.Load().HasBreaks() }
 
-func (t *Table) findStop(tenant, agent string) *Stop {
-	if stops := t.stops.Load(); stops != nil {
+func (t *Stops) find(tenant, agent string) *Stop {
+	if stops := t.tenants.Load(); stops != nil {
 		if stop := stops.of(t.policies.Load(), tenant, agent); stop != nil {
 			return stop
 		}
@@ -92,10 +113,10 @@ func (t *stopTable) of(policies *policy.Set, tenant, agent string) *Stop {
 	return nil
 }
 
-// stopChanged replaces the stops of a tenant.
-func (t *Table) stopChanged(_ commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
+// changed replaces the stops of a tenant.
+func (t *Stops) changed(_ commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
 	next := make(stopTable)
-	if have := t.stops.Load(); have != nil {
+	if have := t.tenants.Load(); have != nil {
 		next = maps.Clone(*have)
 	}
 	byName := maps.Clone(next[k.Tenant].byName)
@@ -124,19 +145,19 @@ func (t *Table) stopChanged(_ commit.Tx, k crdt.RegisterKey, reg crdt.Register) 
 		next[k.Tenant] = tenantStops{byName, match, hasTeams}
 	}
 	if len(next) == 0 {
-		t.stops.Store(nil)
+		t.tenants.Store(nil)
 		return
 	}
-	t.stops.Store(&next)
+	t.tenants.Store(&next)
 }
 
 func stopKey(tenant, agent string) crdt.RegisterKey {
 	return crdt.RegisterKey{Space: crdt.SpaceStop, Tenant: tenant, Name: agent}
 }
 
-// StopAgent stops an agent, or all agents that a pattern matches: here at once, and on the other nodes when they receive it. A
+// Stop stops an agent, or all agents that a pattern matches: here at once, and on the other nodes when they receive it. A
 // repeated call replaces the reason.
-func (t *Table) StopAgent(now crdt.Instant, tenant string, s Stop) (stored Stop, wait commit.Wait, err error) {
+func (t *Stops) Stop(now crdt.Instant, tenant string, s Stop) (stored Stop, wait commit.Wait, err error) {
 	s.At = now.Wall
 	_, wait, err = t.regs.Update(now, stopKey(tenant, s.Agent), func(have crdt.Register, found bool) (crdt.Register, error) {
 		if before := new(Stop); found && !have.Deleted && json.Unmarshal(have.Value, before) == nil {
@@ -150,65 +171,45 @@ func (t *Table) StopAgent(now crdt.Instant, tenant string, s Stop) (stored Stop,
 	return s, wait, err
 }
 
-// ResumeAgent ends the stop of exactly this name or pattern.
-func (t *Table) ResumeAgent(now crdt.Instant, tenant, agent string) (wait commit.Wait, err error) {
+// Resume ends the stop of exactly this name or pattern.
+func (t *Stops) Resume(now crdt.Instant, tenant, agent string) (wait commit.Wait, err error) {
 	_, wait, err = t.regs.Update(now, stopKey(tenant, agent), func(have crdt.Register, found bool) (crdt.Register, error) {
 		if found && !have.Deleted {
 			return crdt.Register{Deleted: true}, nil
 		}
-		if s := t.StopOf(tenant, agent); s != nil && s.IsBreak {
-			return have, fmt.Errorf("a stop of agent %q: %w; it is denied because %s", agent, errkind.NotFound, s.Reason)
-		} else if s != nil && s.Team {
-			return have, fmt.Errorf("a stop of agent %q: %w; its team %q is stopped, and must be resumed as a whole", agent, errkind.NotFound, s.Agent)
-		} else if s != nil {
-			return have, fmt.Errorf("a stop of agent %q: %w; it is stopped by the pattern %q, which must be resumed as a whole", agent,
-				errkind.NotFound, s.Agent)
-		}
-		return have, fmt.Errorf("a stop of agent %q: %w", agent, errkind.NotFound)
+		return have, notStopped(agent, t.Of(tenant, agent))
 	})
 	return wait, err
 }
 
-// Stops returns up to limit stops of a tenant in the order of their names, after the given one.
-func (t *Table) Stops(tenant, prefix, after string, limit int) (list []Stop) {
-	stops := t.stops.Load()
+// notStopped explains that an agent has no stop of its own. other is a stop that applies, or nil.
+func notStopped(agent string, other *Stop) error {
+	err := fmt.Errorf("a stop of agent %q: %w", agent, errkind.NotFound)
+	switch {
+	case other == nil:
+		return err
+	case other.IsBreak:
+		return fmt.Errorf("%w; it is denied because %s", err, other.Reason)
+	case other.Team:
+		return fmt.Errorf("%w; its team %q is stopped, and must be resumed as a whole", err, other.Agent)
+	}
+	return fmt.Errorf("%w; it is stopped by the pattern %q, which must be resumed as a whole", err, other.Agent)
+}
+
+// List returns up to limit stops of a tenant in the order of their names, after the given one.
+func (t *Stops) List(tenant, prefix, after string, limit int) (list []Stop) {
+	stops := t.tenants.Load()
 	if stops == nil {
 		return nil
 	}
 	byName := (*stops)[tenant].byName
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		if name > after && len(name) >= len(prefix) && name[:len(prefix)] == prefix {
-			if list = append(list, *byName[name]); len(list) == limit {
+		if name > after && strings.HasPrefix(name, prefix) {
+			list = append(list, *byName[name])
+			if len(list) == limit {
 				break
 			}
 		}
 	}
 	return list
-}
-
-// denyStopped denies an atomic batch if an agent in it is stopped. It returns the index of that request, or -1. The other
-// requests get the state of their limits.
-func (t *Table) denyStopped(now crdt.Instant, qs []ratelimit.Request, outs []Outcome) (binding int, err error) {
-	binding = -1
-	if !t.mayStop() {
-		return binding, nil
-	}
-	for i := range qs {
-		if s := t.StopOf(qs[i].Tenant, qs[i].Agent); s != nil {
-			outs[i], binding = Outcome{Decision: s.Deny(&qs[i])}, i
-		}
-	}
-	if binding < 0 {
-		return binding, nil
-	}
-	for i := range qs {
-		if t.StopOf(qs[i].Tenant, qs[i].Agent) == nil {
-			outs[i] = Outcome{}
-			if err := t.look(now, &qs[i], &outs[i].Decision); err != nil {
-				return i, err
-			}
-			outs[i].Decision.Allowed = false
-		}
-	}
-	return binding, nil
 }

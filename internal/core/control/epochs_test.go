@@ -1,4 +1,4 @@
-package bucket_test
+package control_test
 
 import (
 	"fmt"
@@ -13,12 +13,12 @@ func TestDeletionCostsTheSameAfterMany(t *testing.T) {
 	h := w.Nodes[0]
 	const agents = 5_000
 	deleted := func(i int) {
-		if _, err := h.Buckets.DeleteAgent(w.Now, "default", fmt.Sprint("agent", i)); err != nil {
+		if _, err := h.Buckets.Epochs.DeleteAgent(w.Now, "default", fmt.Sprint("agent", i)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	deleted(0)
-	first := h.Buckets.Epoch("default", "agent0")
+	first := h.Buckets.Epochs.Of("default", "agent0").Deleted
 	for i := 1; i < agents; i++ {
 		deleted(i)
 	}
@@ -26,7 +26,7 @@ func TestDeletionCostsTheSameAfterMany(t *testing.T) {
 	if took := AllocatedBytes(func() { deleted(agents) }); took > 64<<10 {
 		t.Errorf("one more deletion took %d KiB", took>>10)
 	}
-	if epoch := h.Buckets.Epoch("default", "agent0"); epoch != first || epoch == 0 {
+	if epoch := h.Buckets.Epochs.Of("default", "agent0").Deleted; epoch != first || epoch == 0 {
 		t.Errorf("epoch %v of an agent deleted before, want %v", epoch, first)
 	}
 }

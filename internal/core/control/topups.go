@@ -1,0 +1,221 @@
+package control
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/register"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A top-up raises the size of one sum of a budget. Each is a register whose name is the hash of its ID, so it counts once even if two
+// nodes accept it. The nodes divide a strict budget by the size that they know. A part never shrinks when the size grows, so a node
+// that lacks a top-up only admits less.
+
+// TopUp is the value of such a register.
+type TopUp struct {
+	Bucket []byte `json:"bucket"`
+	Amount int64  `json:"amount"` // in the smallest amounts of the unit; negative to take an earlier top-up back
+	Spent  int64  `json:"spent"`  // of the bucket at that time
+	At     int64  `json:"at"`     // unix ms
+}
+
+// topUpLife is the time for which the top-up of a period is kept after the end of that period.
+const topUpLife = 35 * 24 * time.Hour
+
+// maxTopUps bounds the sum of the top-ups of a bucket, so that it fits into an int64 beside the largest budget and its rollover.
+const maxTopUps = 1 << 59
+
+// ErrTopUpReused reports that the ID belongs to another top-up.
+var ErrTopUpReused = errkind.New(errkind.Unprocessable, "the ID belongs to a top-up of another budget or amount: use a new ID")
+
+// TopUpSum has all top-ups of one bucket. It is immutable, and nil is the sum of no top-ups.
+type TopUpSum struct {
+	amount  int64
+	spent   int64
+	expires int64 // unix ms; 0 = never
+}
+
+// Amount is never negative, although two nodes may each have taken the same top-up back.
+func (s *TopUpSum) Amount() int64 {
+	if s == nil {
+		return 0
+	}
+	return min(max(s.amount, 0), 2*maxTopUps)
+}
+
+// Spent returns the consumption at the last top-up. A prepaid balance shows its use since then.
+func (s *TopUpSum) Spent() int64 {
+	if s == nil {
+		return 0
+	}
+	return s.spent
+}
+
+// TopUps has the sums by the keys of their buckets.
+type TopUps struct {
+	regs    *register.Store
+	changed func(tx commit.Tx, bucket string)
+	used    atomic.Bool
+
+	mu     sync.RWMutex
+	sums   map[string]*TopUpSum
+	pruned int64 // unix ms
+}
+
+// NewTopUps returns an empty table, which calls changed after each change of a sum.
+func NewTopUps(regs *register.Store, changed func(tx commit.Tx, bucket string)) *TopUps {
+	return &TopUps{regs: regs, changed: changed, sums: make(map[string]*TopUpSum)}
+}
+
+// Space returns the space of the registers from which the sums are computed.
+func (t *TopUps) Space() register.Space {
+	return register.Space{
+		ID: crdt.SpaceTopUp, Load: true, Round: t.prune,
+		Collect: func(commit.Tx, crdt.RegisterKey, crdt.Register) bool { return true },
+		Changed: func(tx commit.Tx, _ crdt.RegisterKey, reg crdt.Register) {
+			if !t.regs.Loaded() {
+				t.count(tx, &reg, 1)
+			}
+		},
+		Replacing: func(tx commit.Tx, _ string, have, next crdt.Register, _ bool) {
+			t.count(tx, &have, -1) // first, so that no decision sees both
+			t.count(tx, &next, 1)
+		},
+	}
+}
+
+// count adds a register to the sum of its bucket, or subtracts it.
+func (t *TopUps) count(tx commit.Tx, reg *crdt.Register, sign int64) {
+	if len(reg.Value) == 0 {
+		return
+	}
+	var u TopUp
+	if json.Unmarshal(reg.Value, &u) != nil || u.Amount > maxTopUps || u.Amount < -maxTopUps {
+		t.regs.NoteUnreadable()
+		return
+	}
+	key := string(u.Bucket)
+	if _, err := crdt.ParseBucketKey(key); err != nil {
+		t.regs.NoteUnreadable()
+		return
+	}
+	t.add(key, &TopUpSum{sign * u.Amount, u.Spent, reg.ExpiresAt})
+	t.changed(tx, key)
+}
+
+func (t *TopUps) add(key string, sum *TopUpSum) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if have := t.sums[key]; have != nil {
+		sum.amount += have.amount
+		sum.spent = max(have.spent, sum.spent)
+		sum.expires = max(have.expires, sum.expires)
+	}
+	t.sums[key] = sum
+	t.used.Store(true)
+}
+
+// prune forgets the sums of periods that have long ended.
+func (t *TopUps) prune(tx commit.Tx) {
+	wall := tx.Now.Proven()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if wall-t.pruned >= time.Hour.Milliseconds() {
+		t.pruned = wall
+		maps.DeleteFunc(t.sums, func(_ string, s *TopUpSum) bool { return s.expires != 0 && s.expires < wall })
+	}
+}
+
+// Of returns the sum of a bucket.
+func (t *TopUps) Of(bucket string) *TopUpSum {
+	if !t.used.Load() {
+		return nil
+	}
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.sums[bucket]
+}
+
+// Buckets returns the keys of a tenant's buckets that have top-ups.
+func (t *TopUps) Buckets(tenant string) (keys []string) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for key := range t.sums {
+		if strings.HasPrefix(key, tenant+"\x00") {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// Budget describes the budget that a top-up raises.
+type Budget struct {
+	Tenant   string
+	Currency string
+	Rule     *ratelimit.Rule
+	Period   *ratelimit.Period
+}
+
+// Put stores a top-up once for each ID. It returns the top-up that has the ID, and whether this
+// call has added it.
+func (t *TopUps) Put(tx commit.Tx, b Budget, id string, u TopUp) (stored TopUp, added bool, err error) {
+	hash := sha256.Sum256([]byte(id))
+	key := crdt.RegisterKey{Space: crdt.SpaceTopUp, Tenant: b.Tenant, Name: hex.EncodeToString(hash[:16])}.Encode()
+	have, found, err := t.regs.Get(key)
+	if err != nil {
+		return u, false, err
+	}
+	if found {
+		if json.Unmarshal(have.Value, &stored) != nil || !stored.repeatedBy(&u) {
+			return u, false, ErrTopUpReused
+		}
+		return stored, false, nil
+	}
+	if err := checkTopUp(b.Currency, b.Rule, t.Of(string(u.Bucket)).Amount(), u.Amount); err != nil {
+		return u, false, err
+	}
+	var reg crdt.Register
+	if !b.Period.Endless() {
+		reg.ExpiresAt = b.Period.End + topUpLife.Milliseconds()
+	}
+	if reg.Value, err = json.Marshal(u); err != nil {
+		return u, false, err
+	}
+	err = t.regs.Put(tx, key, reg, 0)
+	return u, err == nil, err
+}
+
+func checkTopUp(currency string, rule *ratelimit.Rule, total, amount int64) error {
+	switch {
+	case rule.Closed():
+		return fmt.Errorf("%w: limit %q is 0, and denies every call whatever its top-ups: raise the limit", errkind.Conflict, rule.Label)
+	case amount < -total:
+		return fmt.Errorf("%w: a negative amount takes top-ups back, and limit %q has only %s of them", errkind.Conflict, rule.Label,
+			rule.Unit.Text(total, currency))
+	case amount > maxTopUps-total:
+		return fmt.Errorf("%w: the top-ups of a budget can add up to %s at most", errkind.Conflict, rule.Unit.Text(maxTopUps, currency))
+	}
+	return nil
+}
+
+// repeatedBy reports whether another top-up has the same amount and budget. The period may have ended in between.
+func (u *TopUp) repeatedBy(other *TopUp) bool {
+	a, errA := crdt.ParseBucketKey(string(u.Bucket))
+	b, errB := crdt.ParseBucketKey(string(other.Bucket))
+	if errA != nil || errB != nil {
+		return false
+	}
+	sameBudget := a.Agent == b.Agent && a.Limit.Scope == b.Limit.Scope && a.Limit.Name == b.Limit.Name
+	return sameBudget && u.Amount == other.Amount
+}
