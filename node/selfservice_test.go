@@ -26,7 +26,7 @@ func TestTheGatewaysAddressServesOnlyPeople(t *testing.T) {
 		{"POST", "/v1/lineup", admin, 403},
 		{"POST", "/v1/agents/mine/consume", member, 404},
 		{"GET", "/metrics", admin, 404},
-		{"GET", "/v1/agents/../keys", admin, 403},
+		{"GET", "/v1/agents/../keys", admin, 404},
 	} {
 		if got := statusFor(t, c.method, "http://"+sidecarOf(g.node.Gateways())+c.path, "", "", "Authorization", "Bearer "+c.key); got != c.want {
 			t.Errorf("%s %s: %d, want %d", c.method, c.path, got, c.want)
