@@ -16,7 +16,7 @@ import (
 
 // rightsLoop divides the strict limits with the other nodes.
 func (n *Node) rightsLoop(ctx context.Context) error {
-	n.replica.Buckets.EnableTransfers()
+	n.replica.Buckets.Requests.Enable()
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	draining, stopped := n.health.Draining(), make(map[uint64]int64)
@@ -139,15 +139,15 @@ func (n *Node) transferLoop(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-n.replica.Buckets.TransfersWanted():
+		case <-n.replica.Buckets.Requests.Wanted():
 		}
-		for _, g := range n.replica.Buckets.Transfers() {
+		for _, g := range n.replica.Buckets.Requests.Transfers() {
 			send(func(ctx context.Context) { n.exchange.Transfer(ctx, n.id.node, g) })
 		}
-		for _, g := range n.replica.Buckets.PoolTransfers() {
+		for _, g := range n.replica.Buckets.Requests.PoolTransfers() {
 			send(func(ctx context.Context) { n.exchange.TransferPool(ctx, n.id.node, g) })
 		}
-		for _, q := range n.replica.Buckets.HoldQuestions() {
+		for _, q := range n.replica.Buckets.Requests.HoldQuestions() {
 			send(func(ctx context.Context) { n.exchange.AskAboutHold(ctx, n.id.node, q) })
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/core/peerqueue"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/task"
 	"github.com/openclaw/clawd/ratelimit"
@@ -160,8 +160,8 @@ func (s *Service) keepPlace(ctx context.Context, text string, settlement *hold.S
 	case place.Keeper == 0:
 		return nil
 	}
-	q := &bucket.HoldQuestion{Tenant: settlement.Tenant, ID: text, TTL: settlement.TTL, Opener: place.Keeper}
-	wait, ok := s.replica.Buckets.AskAboutHold(q)
+	q := &peerqueue.HoldQuestion{Tenant: settlement.Tenant, ID: text, TTL: settlement.TTL, Opener: place.Keeper}
+	wait, ok := s.replica.Buckets.Requests.AskAboutHold(q)
 	if !ok {
 		return fmt.Errorf("%w: too many calls wait for other nodes; repeat the call", api.ErrUnavailable)
 	}
@@ -184,7 +184,7 @@ func (s *Service) freePlace(ctx context.Context, tenant, text string) {
 	if place, limited := s.replica.Holds.PlaceOf(s.Now(), tenant, id); !limited || place.State == hold.Open {
 		return
 	}
-	if wait, ok := s.replica.Buckets.AskAboutHold(&bucket.HoldQuestion{Tenant: tenant, ID: text}); ok {
+	if wait, ok := s.replica.Buckets.Requests.AskAboutHold(&peerqueue.HoldQuestion{Tenant: tenant, ID: text}); ok {
 		_ = s.Wait(ctx, wait) // the hold has ended in any case
 	}
 }

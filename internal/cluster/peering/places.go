@@ -11,7 +11,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/peerqueue"
 	"github.com/openclaw/clawd/internal/feature/replica"
 )
 
@@ -22,7 +22,7 @@ type holdAnswer struct {
 }
 
 // answerAboutHold extends a hold of this node, or answers when this node knows that a hold has ended.
-func (p Backend) answerAboutHold(ctx context.Context, q *bucket.HoldQuestion) ([]byte, error) {
+func (p Backend) answerAboutHold(ctx context.Context, q *peerqueue.HoldQuestion) ([]byte, error) {
 	if q.TTL > 0 {
 		wait, err := p.Replica.Holds.KeepPlace(p.Now(), q)
 		if errors.Is(err, replica.ErrPlaceFreed) {
@@ -52,8 +52,8 @@ func (p Backend) answerAboutHold(ctx context.Context, q *bucket.HoldQuestion) ([
 }
 
 // AskAboutHold sends a question to the opener of a hold if it has a TTL, and else to all live peers.
-func (x *Exchange) AskAboutHold(ctx context.Context, self crdt.NodeID, q *bucket.HoldQuestion) {
-	defer x.Replica.Buckets.EndHoldQuestion(q)
+func (x *Exchange) AskAboutHold(ctx context.Context, self crdt.NodeID, q *peerqueue.HoldQuestion) {
+	defer x.Replica.Buckets.Requests.EndHoldQuestion(q)
 	body, err := json.Marshal(rightsQuestion{Node: self, Hold: q})
 	if err != nil {
 		q.Err = err

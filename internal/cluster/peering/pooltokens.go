@@ -10,7 +10,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/peerqueue"
 	"github.com/openclaw/clawd/internal/core/refill"
 )
 
@@ -29,9 +29,9 @@ func (p Backend) givePoolTokens(q *poolAsk) ([]byte, error) {
 }
 
 // TransferPool sends the questions of a pool's transfer.
-func (x *Exchange) TransferPool(ctx context.Context, self crdt.NodeID, g *bucket.PoolTransfer) {
+func (x *Exchange) TransferPool(ctx context.Context, self crdt.NodeID, g *peerqueue.PoolTransfer) {
 	members := x.Peers.Alive()
-	x.Replica.Buckets.CollectPool(g, x.Now, func(list []refill.Question) {
+	x.Replica.Buckets.Requests.CollectPool(g, x.Now, func(list []refill.Question) {
 		ctx, cancel := context.WithTimeout(ctx, g.Transfer.Timeout)
 		defer cancel()
 		var all sync.WaitGroup

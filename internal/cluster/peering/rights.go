@@ -14,7 +14,8 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/escrow"
+	"github.com/openclaw/clawd/internal/core/peerqueue"
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
@@ -71,12 +72,12 @@ func (p Backend) Rights(ctx context.Context, r api.PeerRequest) ([]byte, error) 
 type rightsQuestion struct {
 	Node crdt.NodeID `json:"node"`
 	rights.Ask
-	Pool *poolAsk             `json:"pool,omitempty"` // instead of Ask
-	Hold *bucket.HoldQuestion `json:"hold,omitempty"` // likewise
+	Pool *poolAsk                `json:"pool,omitempty"` // instead of Ask
+	Hold *peerqueue.HoldQuestion `json:"hold,omitempty"` // likewise
 }
 
 // Transfer asks the other nodes for rights, and passes what they give to the replica.
-func (x *Exchange) Transfer(ctx context.Context, self crdt.NodeID, g *bucket.Transfer) {
+func (x *Exchange) Transfer(ctx context.Context, self crdt.NodeID, g *escrow.Transfer) {
 	if x.Wait(ctx, g.After) != nil {
 		x.Replica.Buckets.EndTransfer(x.Now(), g, nil)
 		return
@@ -87,8 +88,8 @@ func (x *Exchange) Transfer(ctx context.Context, self crdt.NodeID, g *bucket.Tra
 		nodes[i] = members[i].Node
 	}
 	began := x.Now().Mono
-	var overdue []<-chan bucket.TransferQuestion
-	results := g.Collect(nodes, func(list []bucket.TransferQuestion) {
+	var overdue []<-chan escrow.Question
+	results := g.Collect(nodes, func(list []escrow.Question) {
 		overdue = append(overdue, x.askRound(ctx, self, members, list)...)
 	})
 	x.Metrics.rightsSeconds.Observe(time.Duration(x.Now().Mono - began).Seconds())
@@ -101,18 +102,18 @@ func (x *Exchange) Transfer(ctx context.Context, self crdt.NodeID, g *bucket.Tra
 	results = nil
 	for _, answer := range overdue {
 		q := <-answer
-		results = append(results, bucket.TransferResult{Node: q.Node, Silent: !q.Answered, Answer: q.Answer})
+		results = append(results, escrow.Result{Node: q.Node, Silent: !q.Answered, Answer: q.Answer})
 	}
 	x.Replica.Buckets.EndTransfer(x.Now(), late, results)
 }
 
 // askRound sends the questions of one round, and stores the answers for which a request can wait. It returns the other questions.
 func (x *Exchange) askRound(
-	ctx context.Context, self crdt.NodeID, members []membership.Member, list []bucket.TransferQuestion,
-) (overdue []<-chan bucket.TransferQuestion) {
-	answers := make([]chan bucket.TransferQuestion, len(list))
+	ctx context.Context, self crdt.NodeID, members []membership.Member, list []escrow.Question,
+) (overdue []<-chan escrow.Question) {
+	answers := make([]chan escrow.Question, len(list))
 	for i, q := range list {
-		answers[i] = make(chan bucket.TransferQuestion, 1)
+		answers[i] = make(chan escrow.Question, 1)
 		go func() { // the caller receives each answer
 			ctx, cancel := context.WithTimeout(ctx, x.rightsTimeout())
 			defer cancel()
@@ -140,7 +141,7 @@ func (x *Exchange) askRound(
 	return overdue
 }
 
-func (x *Exchange) askRights(ctx context.Context, self crdt.NodeID, members []membership.Member, q *bucket.TransferQuestion) {
+func (x *Exchange) askRights(ctx context.Context, self crdt.NodeID, members []membership.Member, q *escrow.Question) {
 	for i := range members {
 		if members[i].Node != q.Node {
 			continue

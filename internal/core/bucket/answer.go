@@ -90,8 +90,8 @@ func (t *Table) stateOf(d *debit, now crdt.Instant, tenant string, isDenied bool
 	}
 	s.Held, s.LacksRights = d.held, d.rights != nil
 	if d.rights != nil {
-		if s.NoRights = d.rights.closed(); !s.NoRights {
-			s.Elsewhere = d.rights.elsewhere
+		if s.NoRights = d.rights.Closed(); !s.NoRights {
+			s.Elsewhere = d.rights.Elsewhere()
 		}
 	}
 	if len(d.rule.WarnAt) > 0 && d.c != nil {

@@ -91,7 +91,7 @@ func TestAnEditGrantsNoSecondBudget(t *testing.T) {
 				}
 				w.drain("after the edit", 4)
 				w.Nodes[2].Crash()
-				w.Nodes[2].Buckets.EnableTransfers()
+				w.Nodes[2].Buckets.Requests.Enable()
 				w.passAndTick(c.spent)
 				w.drain("before the period ends", 0)
 				w.passAndTick(c.renews - c.spent)
@@ -171,7 +171,7 @@ func TestATopUpCountsOnceAndForOnePeriod(t *testing.T) {
 			w.mustTopUp(w.Nodes[1], "other", 7)
 			w.Settle()
 			w.Nodes[2].Crash() // it has admitted nothing, so it loses no reserve mark
-			w.Nodes[2].Buckets.EnableTransfers()
+			w.Nodes[2].Buckets.Requests.Enable()
 			w.Pass(time.Second)
 			if !w.tokens(w.Nodes[2], "a", 30) {
 				t.Error("a call above the capacity is denied although top-ups cover it")
@@ -250,7 +250,7 @@ func TestTopUpsNeverLetAStrictBudgetBeExceeded(t *testing.T) {
 			case 4:
 				if crashes {
 					h.Crash()
-					h.Buckets.EnableTransfers()
+					h.Buckets.Requests.Enable()
 				}
 			default:
 				if n = n/4 + 1; w.tokens(h, "a", n) {

@@ -2,9 +2,9 @@ package bucket
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -45,18 +45,12 @@ func (c *carrier) goesOn(err error) bool {
 // beginRights gives the node its unused part of a budget whose period began while it was away.
 // Without a record, the node would take what its peers have spent for consumption without rights.
 func (c *carrier) beginRights(key string, rec *storage.Cell) bool {
-	at := slices.IndexFunc(rec.Check.Marks, isStrictMark)
-	if at < 0 || !slices.ContainsFunc(rec.Check.Marks, func(m storage.Mark) bool { return m.Node == strictUsed }) {
+	marks := escrow.Unused(&rec.Check, c.self)
+	if marks == nil {
 		return true
 	}
 	if found, err := c.old.Cell(crdt.KindBucket, key, &c.other); found || err != nil {
 		return c.goesOn(err)
-	}
-	marks := []storage.Mark{{Node: strictMark, Mark: uint64(c.self)}, {Node: strictUsed}}
-	for _, m := range rec.Check.Marks[at:] {
-		if m.Node == strictDivision || m.Node == strictBefore || m.Node == strictPaused {
-			marks = append(marks, m)
-		}
 	}
 	rec.Check.Marks = marks
 	c.batch.PutCell(crdt.KindBucket, key, rec)
@@ -65,7 +59,7 @@ func (c *carrier) beginRights(key string, rec *storage.Cell) bool {
 
 // keepRights combines the node's own rights with the rows and the total of the snapshot.
 func (c *carrier) keepRights(key string, rec *storage.Cell) bool {
-	if !slices.Contains(rec.Check.Marks, storage.Mark{Node: strictMark, Mark: uint64(c.self)}) {
+	if owner, found := escrow.Owner(&rec.Check); !found || owner != c.self {
 		return true
 	}
 	_, err := c.loaded.Cell(crdt.KindBucket, key, &c.other)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/control"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -78,8 +79,8 @@ type extra struct {
 	annexes         uint8    // number of annexes of its record
 	annexesStale    bool     // the next flush writes them anew
 	marks           reserveMarks
-	adaptive        *refill.Agent // of a policy with a pool or an adaptive rate
-	strict          *strictCell   // of a strict limit
+	adaptive        *refill.Agent   // of a policy with a pool or an adaptive rate
+	strict          *escrow.Account // of a strict limit
 	warnings        warnings
 	trend           *ratelimit.Trend         // of a budget
 	deficits        *deficits                // of a bucket that holds take from
@@ -291,7 +292,7 @@ func (c *cell) adaptive() *refill.Agent {
 	return c.more.adaptive
 }
 
-func (c *cell) strict() *strictCell {
+func (c *cell) strict() *escrow.Account {
 	if c.more == nil || c.more.extra == nil {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 )
@@ -120,10 +121,10 @@ func (t *Table) forgettable(c *cell, k *crdt.LimitKey, now crdt.Instant) bool {
 		return rule.Budget.Closed(k.Start*1000, now.Proven())
 	case k.Unit != 0:
 		return ratelimit.ClosedUnit(k.Unit, k.Start*1000, now.Proven())
-	case s != nil && s.kind == concurrent:
-		return !s.stock.Transferred()
+	case s != nil && s.Kind() == escrow.Concurrent:
+		return !s.Transferred()
 	case c.policy.Strict:
-		return s == nil || t.strictOf(c, now).full(now.Mono)
+		return s == nil || t.strictOf(c, now).Full(now.Mono)
 	case c.policy.CountsOnly:
 		return true
 	}

@@ -186,7 +186,7 @@ func (t *Table) checkZero(d *debit, now crdt.Instant) {
 		d.verdict = denied
 	}
 	if d.rule.Strict && d.c != nil {
-		t.strictOf(d.c, now).elsewhere = nil // no node has rights
+		t.strictOf(d.c, now).ForgetHolders() // no node has rights
 	}
 }
 

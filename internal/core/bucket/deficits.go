@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/escrow"
 )
 
 // A bucket refills while a hold is open, so that a long call does not delay the next one. Tokens that the refill has replaced must not
@@ -80,8 +81,7 @@ func (c *cell) refills() bool {
 	if !c.policy.Strict {
 		return !c.policy.CountsOnly
 	}
-	kind, _ := kindOf(c)
-	return kind == refilling
+	return c.strictKind() == escrow.Refilling
 }
 
 // keepDeficits starts the history of a bucket that holds take from. Other buckets need none.
@@ -99,9 +99,9 @@ func (t *Table) noteDeficitLocked(c *cell, now crdt.Instant, n int64) {
 }
 
 // noteRightsDeficit is noteDeficitLocked for the rights to a strict limit.
-func (c *cell) noteRightsDeficit(s *strictCell, now crdt.Instant, n int64) {
-	if d := c.extra().deficits; d != nil && s.kind == refilling {
-		d.note(now.Mono, s.bucket.Capacity()-s.bucket.Left(now.Mono)-n)
+func (c *cell) noteRightsDeficit(s *escrow.Account, now crdt.Instant, n int64) {
+	if d := c.extra().deficits; d != nil && s.Kind() == escrow.Refilling {
+		d.note(now.Mono, s.Capacity()-s.Left(now.Mono)-n)
 	}
 }
 
@@ -112,7 +112,7 @@ func (c *cell) returnable(now crdt.Instant, since, n int64) int64 {
 	}
 	c.keepDeficits()
 	// The history is not exact around the start of a hold. But the refill cannot have replaced more than it has added.
-	refilled := mulDiv(c.limit().PerSecond(), max(now.Mono-since, 0), int64(time.Second))
+	refilled := escrow.MulDiv(c.limit().PerSecond(), max(now.Mono-since, 0), int64(time.Second))
 	return c.more.deficits.admit(since, n, n-refilled)
 }
 
@@ -134,7 +134,7 @@ func (t *Table) SpendHoldRights(now crdt.Instant, key string, diff, since int64)
 	return t.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
 		t.bindIfDueLocked(sh, c, now)
 		isWithheld := t.WithholdsRests() && since <= t.strict.withheld.Load()
-		if c.policy.Strict && (!isWithheld || t.strictOf(c, now).kind != periodic) {
+		if c.policy.Strict && (!isWithheld || t.strictOf(c, now).Kind() != escrow.Periodic) {
 			t.adjustRights(now, c, -c.returnable(now, since, -diff))
 		}
 		return c.policy.Strict

@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/escrow"
 )
 
 // evictAge is how long a cell must be unused before it is evicted. If a shard is a quarter above its bound, the cells of that time
@@ -75,7 +76,7 @@ func (t *Table) evictable(c *cell, now crdt.Instant, crowded bool) bool {
 	if c.dirty != clean || c.void || c.marks().want != 0 || tickOf(now.Mono)-c.used <= tickOf(age.Nanoseconds()) {
 		return false
 	}
-	if s := c.strict(); s != nil && c.policy.Strict && s.kind == refilling && !t.strictOf(c, now).full(now.Mono) {
+	if s := c.strict(); s != nil && c.policy.Strict && s.Kind() == escrow.Refilling && !t.strictOf(c, now).Full(now.Mono) {
 		return false // the time in which it refills counts only here
 	}
 	if c.kind != crdt.KindBucket || c.policy.CountsOnly || c.bucket.Level(now.Mono, c.limit(), t.view.Load()) >= 0 {

@@ -9,12 +9,7 @@ import (
 
 // The tests that run whole replicas are in an external package. This file gives them the private state that they check.
 
-const (
-	MaxSessions    = maxSessions
-	MaxOpenRefunds = maxOpenRefunds
-	MaxAnswers     = maxAnswers
-)
-
+const MaxSessions = maxSessions
 
 func (t *Table) StoredKeys(kind crdt.Kind, prefix string) ([]string, error) {
 	return t.storedKeys(kind, prefix)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/core/rights"
 	"github.com/openclaw/clawd/ratelimit"
@@ -104,14 +105,6 @@ func LimitsPlaces(rule *ratelimit.Rule) bool {
 	return rule.Strict && rule.Unit == ratelimit.Concurrency
 }
 
-// dividePlaces sets this node's part. A new roster ends the transfers.
-func (s *strictCell) dividePlaces(c *cell) {
-	var roster uint64
-	if s.part, roster = s.shares.Places(c.policy.Rule.Size, s.seed); roster > s.roster {
-		s.roster, s.stock = roster, rights.Stock{}
-	}
-}
-
 // placesKey returns the cell key of a limit of concurrency.
 func (t *Table) placesKey(tenant, agent string, rule *ratelimit.Rule) []byte {
 	key := policy.LimitKey(rule, "", 0)
@@ -126,10 +119,7 @@ func (t *Table) PlacesSeed(tenant, agent string, rule *ratelimit.Rule) uint64 {
 	return xxh3.Hash(t.placesKey(tenant, agent, rule)[1:])
 }
 
-// countPlaces sets the places that are occupied on this node. It returns how many this node withholds for the holds of others.
-func (t *Table) countPlaces(c *cell, s *strictCell, now crdt.Instant) (withheld int64) {
-	open := t.opts.Holds.OpenAt(placement(c.key()), c.policy.Rule.Scope == ratelimit.ScopeGroup, s.shares)
-	leased := int64(t.opts.Holds.Leased(now, s.shares.Leases(s.seed))) * ratelimit.Token
-	s.stock.Used = int64(open)*ratelimit.Token + leased
-	return leased + s.shares.Excess(s.seed)
+// openPlaces returns the number of holds that occupy places of this node.
+func (t *Table) openPlaces(c *cell, s *escrow.Account) int {
+	return t.opts.Holds.OpenAt(placement(c.key()), c.policy.Rule.Scope == ratelimit.ScopeGroup, s.Shares())
 }

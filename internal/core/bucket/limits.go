@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -46,8 +47,8 @@ type debit struct {
 	began    int64                     // unix ms, of its sum
 	before   [ratelimit.MaxCarry]int64 // consumed in the periods before it
 	excess   *cell                     // the bucket of the throttle that lets the debit pass
-	transfer *Transfer                 // what other nodes give for the debit, of a strict limit
-	rights   *strictCell               // of this node, to a strict limit
+	transfer *escrow.Transfer          // what other nodes give for the debit, of a strict limit
+	rights   *escrow.Account           // of this node, to a strict limit
 
 	size, left   int64
 	held         int64 // in open holds, of what is not left

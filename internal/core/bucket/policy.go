@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -66,10 +67,10 @@ func (t *Table) bindAdaptive(c *cell, now crdt.Instant) {
 func (t *Table) bindRights(c *cell, now crdt.Instant) {
 	switch s := c.strict(); {
 	case c.policy.Strict:
-		if kind, _ := kindOf(c); kind == periodic || c.present || s != nil {
+		if c.strictKind() == escrow.Periodic || c.present || s != nil {
 			t.strictOf(c, now)
 		}
-	case s != nil && s.kind == periodic && !s.paused:
-		s.paused, s.pausedAt = true, c.spent()
+	case s != nil:
+		s.Pause(c.spent())
 	}
 }

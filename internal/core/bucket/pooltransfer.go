@@ -5,34 +5,13 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
-// PoolTransfer collects tokens of a pool from other nodes. The requests of a pool share a transfer, and each has a ticket.
-type PoolTransfer struct {
-	*refill.Pool
-	Transfer *refill.Transfer
-
-	ended chan struct{}
-}
-
 // EnablePoolTransfers makes pools ask the other nodes for tokens.
-func (t *Table) EnablePoolTransfers() {
-	t.opts.Refill.EnableTransfers(func(p *refill.Pool, x *refill.Transfer) <-chan struct{} {
-		g := &PoolTransfer{Pool: p, Transfer: x}
-		return enqueue(&t.transfers, &t.transfers.pools, g, &g.ended).Peers
-	})
-}
-
-// PoolTransfers returns the transfers to run. The caller runs each with CollectPool.
-func (t *Table) PoolTransfers() []*PoolTransfer { return dequeue(&t.transfers, &t.transfers.pools) }
-
-// CollectPool runs the transfer of a pool and wakes its requests; see [refill.Pool.Collect].
-func (t *Table) CollectPool(g *PoolTransfer, now func() crdt.Instant, ask func([]refill.Question)) {
-	defer t.transfers.end(g.ended)
-	g.Collect(g.Transfer, func() int64 { return now().Mono }, ask)
-}
+func (t *Table) EnablePoolTransfers() { t.opts.Refill.EnableTransfers(t.Requests.StartPool) }
 
 // GivePoolTokens answers the valid question of another node. A pool that this node does not know has no tokens.
 func (t *Table) GivePoolTokens(now crdt.Instant, tenant, name string, ask refill.Ask) refill.Answer {
@@ -80,7 +59,7 @@ func repeatAfter(q *ratelimit.Request, p *refill.Pool, i int, k *refill.Ticket, 
 // has to wait again. A node that stops runs no transfers, so the number of waits is limited.
 func repeatedTooEarly(q *ratelimit.Request, out *Outcome) bool {
 	for _, pending := range q.Pending {
-		if k, ok := pending.(*ticket); ok && !k.Decided() && k.waits < maxTries {
+		if k, ok := pending.(*ticket); ok && !k.Decided() && k.waits < escrow.MaxTries {
 			k.waits++
 			out.Again, out.Wait = true, out.Wait.Join(commit.Wait{Peers: k.Ended()})
 		}

@@ -27,8 +27,8 @@ func transferring(t *testing.T) (*World, *Host) {
 
 // runTransfers answers the questions that the pools of a node have.
 func runTransfers(h *Host) {
-	for _, g := range h.Buckets.PoolTransfers() {
-		h.Buckets.CollectPool(g, func() crdt.Instant { return h.World.Now }, func(list []refill.Question) {
+	for _, g := range h.Buckets.Requests.PoolTransfers() {
+		h.Buckets.Requests.CollectPool(g, func() crdt.Instant { return h.World.Now }, func(list []refill.Question) {
 			for i := range list {
 				for _, o := range h.World.Nodes {
 					if uint64(o.ID) == list[i].Node {

@@ -1,10 +1,8 @@
 package bucket
 
 import (
-	"slices"
-
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/core/rights"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 )
@@ -95,62 +93,20 @@ func (t *Table) writeCheckpoint(c *cell, now crdt.Instant, k *storage.Checkpoint
 	}
 }
 
-// The rights of a node are in the checkpoint of the bucket: the level, and marks under numbers that are no
-// nodes. The first mark names the node: a new member begins with the records of another one. Each transfer
-// has two marks under the number of the other node: given and received.
-const (
-	strictMark     = usedMark - 3
-	strictUsed     = usedMark - 4 // of every budget
-	strictBefore   = usedMark - 5
-	strictPaused   = usedMark - 6
-	strictCarried  = usedMark - 7
-	strictRoster   = usedMark - 8 // of every limit of concurrency
-	strictUpRoster = usedMark - 9 // with the next one, the rights.Uptime of the level
-	strictUpAge    = usedMark - 10
-	strictDivision = usedMark - 11
-)
-
-func isStrictMark(m storage.Mark) bool { return m.Node == strictMark }
-
 // writeStrict adds the rights of a bucket to its record. A stock stays there while its limit is not strict, or
 // does not exist: other nodes still have what this one gave them.
 func (t *Table) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 	s := c.strict()
-	if s == nil || s.kind == refilling && !c.policy.Strict {
+	if s == nil || s.Kind() == escrow.Refilling && !c.policy.Strict {
 		return
 	}
-	mark := func(number crdt.NodeID, value int64) {
-		k.Marks = append(k.Marks, storage.Mark{Node: number, Mark: uint64(value)})
+	k.Present = true
+	k.WallMS = now.Wall
+	k.Reset = c.extra().reset
+	if s.Kind() == escrow.Refilling {
+		s = t.strictOf(c, now)
 	}
-	k.Present, k.WallMS, k.Reset = true, now.Wall, c.extra().reset
-	mark(strictMark, int64(t.node.ID))
-	switch s.kind {
-	case refilling:
-		k.Level = t.strictOf(c, now).left(now.Mono)
-		up := s.shares.Uptime(now.Mono)
-		mark(strictUpRoster, int64(up.Roster))
-		mark(strictUpAge, up.Age)
-	case concurrent:
-		mark(strictRoster, int64(s.roster))
-	case periodic:
-		mark(strictUsed, s.stock.Used)
-		if s.roster != 0 {
-			mark(strictDivision, int64(s.roster))
-		}
-		if s.before != 0 {
-			mark(strictBefore, s.before)
-		}
-		if s.paused {
-			mark(strictPaused, s.pausedAt)
-		}
-		if s.stock.Carried != 0 {
-			mark(strictCarried, s.stock.Carried)
-		}
-	}
-	for _, x := range s.stock.Transfers {
-		mark(crdt.NodeID(x.Node), x.Given)
-		mark(crdt.NodeID(x.Node), x.Received)
-	}
+	s.Write(k, t.node.ID, now.Mono)
 }
 
 // readStrict continues from the rights in a record. It returns false if the record is to be read as the level
@@ -160,52 +116,19 @@ func (t *Table) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 // stated that they ran, and that since the start of this one.
 // A bucket that was used since then leaves the memory only when it is full.
 func (t *Table) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) bool {
-	at := slices.IndexFunc(k.Marks, isStrictMark)
-	if at < 0 || !c.policy.CountsOnly {
+	owner, found := escrow.Owner(k)
+	if !found || !c.policy.CountsOnly {
 		return false
 	}
-	if k.Marks[at].Mark == uint64(t.node.ID) {
-		s := emptyStrict(c)
-		if stored := s.readStock(k.Marks[at+1:]); s.kind == refilling {
-			s.shares = t.strict.shares.Load()
-			level := s.shares.AtStart(k.Level, stored, c.limit(), s.unit, s.seed)
-			s.bucket = s.shares.Resume(t.strict.startMono, level, c.limit(), s.unit, s.seed)
-			if s.bucket.Capacity() > 0 {
-				c.setWholeLeft(now.Mono, s.estimate(s.left(now.Mono), c.limit().Capacity))
-			}
+	if owner == t.node.ID {
+		s := escrow.Read(c.key(), c.policy, k, t.strict.shares.Load(), t.strict.startMono)
+		if s.Kind() == escrow.Refilling && s.Capacity() > 0 {
+			c.setWholeLeft(now.Mono, s.Estimate(s.Left(now.Mono), c.limit().Capacity))
 		}
 		c.needExtra().strict = s
 	}
 	t.bindRights(c, now)
 	return true
-}
-
-func (s *strictCell) readStock(marks []storage.Mark) (stored rights.Uptime) {
-	s.kind = refilling
-	for ; len(marks) > 0; marks = marks[1:] {
-		switch number, value := marks[0].Node, int64(marks[0].Mark); {
-		case number == strictUsed:
-			s.kind, s.stock.Used = periodic, value
-		case number == strictDivision:
-			s.roster = uint64(value)
-		case number == strictBefore:
-			s.before = value
-		case number == strictPaused:
-			s.paused, s.pausedAt = true, value
-		case number == strictCarried:
-			s.stock.Carried = value
-		case number == strictRoster:
-			s.kind, s.roster = concurrent, uint64(value)
-		case number == strictUpRoster:
-			stored.Roster = uint64(value)
-		case number == strictUpAge:
-			stored.Age = value
-		case len(marks) > 1 && marks[1].Node == number:
-			marks = marks[1:]
-			s.stock.Transfers = append(s.stock.Transfers, rights.Transfer{Node: uint64(number), Given: value, Received: int64(marks[0].Mark)})
-		}
-	}
-	return stored
 }
 
 // A cell gets its first annex (see storage.MaxAnnexes) at firstAnnex rows of ended runs, which the restarts of a small cluster do not

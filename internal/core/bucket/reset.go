@@ -139,7 +139,7 @@ func (c *cell) followReset(now crdt.Instant, version crdt.HLC) bool {
 		c.setWholeLeft(now.Mono, c.limit().Capacity)
 	}
 	if s := c.strict(); s != nil {
-		s.reset(now)
+		s.Reset(now.Mono)
 	}
 	c.needExtra().reset = version
 	return true

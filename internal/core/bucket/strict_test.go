@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/ratelimit"
@@ -27,7 +28,7 @@ type strictWorld struct {
 func newStrictWorld(t *testing.T, n int, policies ...ratelimit.Policy) *strictWorld {
 	w := &strictWorld{World: NewWorld(t, n, PerHour(1)), cut: make(map[crdt.NodeID]bool)}
 	for _, h := range w.Nodes {
-		h.Buckets.EnableTransfers()
+		h.Buckets.Requests.Enable()
 	}
 	w.agree()
 	for _, p := range policies {
@@ -69,8 +70,8 @@ func (w *strictWorld) dispatch(h *Host) {
 			others = append(others, p.ID)
 		}
 	}
-	for _, g := range h.Buckets.Transfers() {
-		results := g.Collect(others, func(list []bucket.TransferQuestion) {
+	for _, g := range h.Buckets.Requests.Transfers() {
+		results := g.Collect(others, func(list []escrow.Question) {
 			w.asked += len(list)
 			for i := range list {
 				q := &list[i]
@@ -165,7 +166,7 @@ func TestACrashLosesNoRights(t *testing.T) {
 		h := w.Nodes[i%2]
 		if i%100 == 99 {
 			h.Crash()
-			h.Buckets.EnableTransfers()
+			h.Buckets.Requests.Enable()
 		}
 		if w.tokens(h, "a", 1) {
 			admitted++
@@ -337,7 +338,7 @@ func TestANewMemberGetsAPart(t *testing.T) {
 	n := &Host{World: w.World, ID: 3, Disk: storage.NewMemory()}
 	w.Nodes = append(w.Nodes, n)
 	n.Start()
-	n.Buckets.EnableTransfers()
+	n.Buckets.Requests.Enable()
 	for _, h := range w.Nodes {
 		h.SeePeers()
 	}
@@ -392,7 +393,7 @@ func TestANewMemberInheritsNoRights(t *testing.T) {
 	}
 	w.Nodes = append(w.Nodes, n)
 	n.Start()
-	n.Buckets.EnableTransfers()
+	n.Buckets.Requests.Enable()
 	w.cut[3] = true
 	if w.tokens(n, "a", 1) || w.tokens(n, "minute", 1) {
 		t.Error("a new member admits requests with the rights of another node")

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/escrow"
+	"github.com/openclaw/clawd/internal/core/peerqueue"
 	"github.com/openclaw/clawd/internal/core/rights"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/ratelimit"
@@ -14,7 +16,7 @@ import (
 
 // A node that has spent nothing forwards each refund. More of them than may be open at a time wait, and none is lost.
 func TestRefundsBeyondTheBoundOnTransfersAreNotLost(t *testing.T) {
-	const budget = bucket.MaxOpenRefunds + 1000
+	const budget = peerqueue.MaxOpenRefunds + 1000
 	w := newStrictWorld(t, 2, daily(budget))
 	spender, refunder := w.Nodes[0], w.Nodes[1]
 	if !w.tokens(spender, "a", budget) {
@@ -35,13 +37,13 @@ func TestRefundsBeyondTheBoundOnTransfersAreNotLost(t *testing.T) {
 }
 
 func TestTheBoundOnAnswersMakesNoNodeGiveTwice(t *testing.T) {
-	const capacity = 10 * bucket.MaxAnswers
+	const capacity = 10 * escrow.MaxAnswers
 	w := newStrictWorld(t, 2, strictPerDay(capacity))
 	var out bucket.Outcome
 	if err := w.Nodes[0].Buckets.Consume(w.Now, &ratelimit.Request{Tenant: "default", Agent: "a", Tokens: capacity * Token}, &out); err != nil {
 		t.Fatal(err)
 	}
-	key := []byte(w.Nodes[0].Buckets.Transfers()[0].Bucket)
+	key := []byte(w.Nodes[0].Buckets.Requests.Transfers()[0].Bucket)
 	ask := func(id uint64) (rights.Answer, error) {
 		answer, _, err := w.Nodes[1].Buckets.GiveRights(w.Now, 1, &rights.Ask{Bucket: key, Need: Token, ID: id})
 		return answer, err
@@ -50,8 +52,8 @@ func TestTheBoundOnAnswersMakesNoNodeGiveTwice(t *testing.T) {
 	if err != nil || first.Given != Token {
 		t.Fatalf("the first answer is %+v, %v", first, err)
 	}
-	for id := uint64(2); id <= 2*bucket.MaxAnswers+1; id++ {
-		if _, err := ask(id); errors.Is(err, errkind.Unavailable) != (id > bucket.MaxAnswers) {
+	for id := uint64(2); id <= 2*escrow.MaxAnswers+1; id++ {
+		if _, err := ask(id); errors.Is(err, errkind.Unavailable) != (id > escrow.MaxAnswers) {
 			t.Fatalf("question %d: %v", id, err)
 		}
 	}
@@ -59,7 +61,7 @@ func TestTheBoundOnAnswersMakesNoNodeGiveTwice(t *testing.T) {
 		t.Errorf("the repeated question gets %+v, %v; want %+v", again, err, first)
 	}
 	w.Pass(15 * time.Second)
-	if later, err := ask(3 * bucket.MaxAnswers); err != nil || later.Given != Token {
+	if later, err := ask(3 * escrow.MaxAnswers); err != nil || later.Given != Token {
 		t.Errorf("a question after 15 seconds gets %+v, %v", later, err)
 	}
 }

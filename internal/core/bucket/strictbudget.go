@@ -6,20 +6,9 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
-	"github.com/openclaw/clawd/internal/core/rights"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/ratelimit"
 )
-
-// budgetRights is what a node knows of one period of a strict budget, beside its stock.
-type budgetRights struct {
-	start  int64 // of the period, unix ms
-	before int64 // consumed before the budget was first strict; the nodes divide the rest
-
-	paused   bool  // the budget is not strict at present
-	pausedAt int64 // consumed until then
-
-	carryFlush uint64 // the flush that has the last move of rights from the period before
-}
 
 // longPeriod is the age from which a period needs seats that the nodes might otherwise drop.
 const longPeriod = 24 * time.Hour
@@ -36,22 +25,13 @@ func (t *Table) TakeStarts() (starts []int64) {
 	return starts
 }
 
-// followDivision voids the stock if the nodes have divided the running periods again. They then divide the budget minus
-// the recorded consumption.
-func (s *strictCell) followDivision(c *cell, shares *rights.Shares) {
-	if number, ok := shares.Division(); ok && number > s.roster {
-		s.roster, s.stock, s.before, s.pausedAt = number, rights.Stock{}, c.spent(), c.spent()
-	}
-}
-
 // CountMissing adds consumption that the rows lack to what a new division has subtracted from a budget.
 func (t *Table) CountMissing(tx commit.Tx, key string, n int64) error {
 	if !t.policies.Load().Of(key).Strict {
 		return nil
 	}
-	return t.editStock(tx.Now, key, func(c *cell, s *strictCell) {
-		s.before += n
-		s.divideBudget(c)
+	return t.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
+		s.CountMissing(c.terms(), n)
 	})
 }
 
@@ -62,31 +42,16 @@ func (t *Table) WithholdRests(_ commit.Tx, openedUntil int64) { t.strict.withhel
 // WithholdsRests reports whether WithholdRests applies.
 func (t *Table) WithholdsRests() bool { return t.strict.withheld.Load() != 0 }
 
-// divideBudget sets this node's part. If the budget was eventual for a while, all nodes reduce their rights
-// by the same fraction, so that together they have what is left.
-func (s *strictCell) divideBudget(c *cell) {
-	s.followDivision(c, s.shares)
-	size := c.budgetSize()
-	s.part = s.shares.Budget(s.start, size-s.before, s.unit, s.seed)
-	if !s.paused || s.part == rights.Closed {
-		return
-	}
-	s.paused = false
-	if left := s.left(0); left > 0 && c.spent() > s.pausedAt {
-		s.stock.Used += left - mulDiv(left, max(size-c.spent(), 0), size-s.pausedAt)
-	}
-}
-
 // checkBudget denies what the rows do not allow. Rights alone would allow it if another node is in debt, after
 // an overrun or because the budget was lowered.
-func (t *Table) checkBudget(d *debit, s *strictCell, now crdt.Instant) error {
+func (t *Table) checkBudget(d *debit, s *escrow.Account, now crdt.Instant) error {
 	switch most := d.measureBudget(); {
 	case d.amount == 0:
 	case d.amount > most:
 		return &LimitError{Rule: d.rule}
 	case d.amount > d.left:
 		d.verdict, d.wait = denied, untilEnd(d.period, now)
-	case d.amount > s.left(now.Mono):
+	case d.amount > s.Left(now.Mono):
 		return t.rollOver(d.sh, d.c, now)
 	}
 	return nil
@@ -144,10 +109,8 @@ func (t *Table) periodCells(sh *shard, c *cell, period *ratelimit.Period, now cr
 // carry moves this node's part of what one period leaves to the next. If other nodes have these rights, it asks them.
 func (t *Table) carry(sh *shard, earlier, later *cell, whole int64, now crdt.Instant) {
 	from, to := t.strictOf(earlier, now), t.strictOf(later, now)
-	whole -= max(to.before-later.policy.Rule.Size, 0)
-	moved, missing := to.stock.Carry(&from.stock, from.part, to.shares.Budget(to.start, whole, to.unit, to.seed))
+	moved, missing := to.RollOver(from, later.terms(), whole, t.node.NextFlush())
 	if moved > 0 {
-		to.carryFlush = t.node.NextFlush()
 		t.markDirtyLocked(sh, earlier)
 		t.markDirtyLocked(sh, later)
 		t.node.RequestFlush()

@@ -40,7 +40,7 @@ func (w *strictWorld) addMember() {
 	n := &Host{World: w.World, ID: crdt.NodeID(len(w.Nodes) + 1), Disk: storage.NewMemory()}
 	w.Nodes = append(w.Nodes, n)
 	n.Start()
-	n.Buckets.EnableTransfers()
+	n.Buckets.Requests.Enable()
 	w.divide()
 }
 
@@ -269,7 +269,7 @@ func TestStrictConcurrency(t *testing.T) {
 		}
 		opens("on one node", 6, 9, w.Nodes[0])
 		w.Nodes[0].Crash()
-		w.Nodes[0].Buckets.EnableTransfers()
+		w.Nodes[0].Buckets.Requests.Enable()
 		opens("after a crash", 0, 9, w.Nodes...)
 		w.Pass(time.Minute)
 		opens("after the expiry", 4, 4, w.Nodes[1])

@@ -8,6 +8,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/rights"
 	"github.com/openclaw/clawd/storage"
 )
@@ -16,8 +17,7 @@ import (
 
 // refillsStrictly reports whether a cell is the bucket of a strict refilling limit. Its policy is bound.
 func refillsStrictly(c *cell) bool {
-	kind, _ := kindOf(c)
-	return c.policy.Strict && kind == refilling
+	return c.policy.Strict && c.strictKind() == escrow.Refilling
 }
 
 // LoadPartlyFilled prepares Shortfalls: it loads the strict buckets that are not full, which then stay in memory. It reads the store
@@ -48,7 +48,7 @@ func (t *Table) LoadPartlyFilled(now crdt.Instant) error {
 		err = t.edit(now, crdt.KindBucket, keys[i], lookup{}, func(*shard, *cell) bool { return false })
 	}
 	if err == nil {
-		t.eachRefilling(now, func(*cell, *strictCell) {})
+		t.eachRefilling(now, func(*cell, *escrow.Account) {})
 		t.strict.loadedFor = set.Gen
 	}
 	return err
@@ -58,21 +58,19 @@ var errTooManyBuckets = fmt.Errorf("more than %d strict buckets are not full", m
 
 // storedFull reports whether a record gives this node as many rights as no record.
 func (t *Table) storedFull(c *cell, k *storage.Checkpoint, shares *rights.Shares, now crdt.Instant) bool {
-	at := slices.IndexFunc(k.Marks, isStrictMark)
-	if at < 0 {
+	owner, found := escrow.Owner(k)
+	if !found {
 		return k.Level >= c.limit().Capacity // the limit was eventual
 	}
-	if k.Marks[at].Mark != uint64(t.node.ID) {
+	if owner != t.node.ID {
 		return true
 	}
-	s := emptyStrict(c)
-	level := shares.AtStart(k.Level, s.readStock(k.Marks[at+1:]), c.limit(), s.unit, s.seed)
-	b := shares.Resume(t.strict.startMono, level, c.limit(), s.unit, s.seed)
-	return b.Left(now.Mono) >= b.Capacity()
+	s := escrow.Read(c.key(), c.policy, k, shares, t.strict.startMono)
+	return s.Kind() == escrow.Refilling && s.Left(now.Mono) >= s.Capacity()
 }
 
 // eachRefilling brings the strict refilling buckets in memory to the present shares, and calls fn with each.
-func (t *Table) eachRefilling(now crdt.Instant, fn func(*cell, *strictCell)) {
+func (t *Table) eachRefilling(now crdt.Instant, fn func(*cell, *escrow.Account)) {
 	for i := range t.shards {
 		sh := &t.shards[i]
 		sh.mu.Lock()
@@ -97,8 +95,8 @@ func (t *Table) Shortfalls(tx commit.Tx) (list []rights.Shortfall, err error) {
 	if !t.policies.Load().Strict {
 		return nil, nil
 	}
-	t.eachRefilling(tx.Now, func(c *cell, s *strictCell) {
-		if missing := s.shares.Shortfall(&s.bucket); missing > 0 {
+	t.eachRefilling(tx.Now, func(c *cell, s *escrow.Account) {
+		if missing := s.Shortfall(); missing > 0 {
 			list = append(list, rights.Shortfall{Bucket: []byte(c.key()), Missing: missing})
 		}
 	})
@@ -131,7 +129,7 @@ func (t *Table) DeductShortfalls(tx commit.Tx, h *rights.Handover, list []rights
 					return false
 				}
 				if s := t.strictOf(c, tx.Now); charges {
-					s.charge(tx.Now.Mono, h.Deduction(missing[key], c.limit(), s.unit, s.seed))
+					s.Deduct(c.terms(), tx.Now.Mono, h, missing[key])
 				}
 				return true
 			})

@@ -45,7 +45,7 @@ func (w *strictWorld) scaleIn(hosts ...*Host) {
 
 func (w *strictWorld) restart(h *Host) {
 	h.Crash()
-	h.Buckets.EnableTransfers()
+	h.Buckets.Requests.Enable()
 	w.tickRights()
 	w.tickRights()
 }
@@ -207,7 +207,7 @@ func TestStrictQuestionsAreRepeatable(t *testing.T) {
 	if err := w.Nodes[0].Buckets.Consume(w.Now, &ratelimit.Request{Tenant: "default", Agent: "a", Tokens: 40 * Token}, &out); err != nil {
 		t.Fatal(err)
 	}
-	ask := rights.Ask{Bucket: []byte(w.Nodes[0].Buckets.Transfers()[0].Bucket), Need: 10 * Token, ID: 7}
+	ask := rights.Ask{Bucket: []byte(w.Nodes[0].Buckets.Requests.Transfers()[0].Bucket), Need: 10 * Token, ID: 7}
 	for range 2 {
 		a, wait, err := w.Nodes[1].Buckets.GiveRights(w.Now, 1, &ask)
 		if err != nil || a.Given != 10*Token || a.Left != 20*Token || wait.None() {

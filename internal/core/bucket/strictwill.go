@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/rights"
 	"github.com/openclaw/clawd/storage"
 )
@@ -46,7 +47,7 @@ func (t *Table) LoadBudgets(tx commit.Tx, until int64) error {
 	keys := t.residentBudgets(until) // first, because a cell leaves the memory only when it is on disk
 	err := t.node.Store.Cells(crdt.KindBucket, "", "", func(key string, rec *storage.Cell) bool {
 		if start, ok := budgetStart(key); ok && start < until {
-			if slices.ContainsFunc(rec.Check.Marks, isStrictMark) || t.policies.Load().Of(key).Strict {
+			if _, owned := escrow.Owner(&rec.Check); owned || t.policies.Load().Of(key).Strict {
 				keys[key] = true
 			}
 		}
@@ -64,7 +65,7 @@ func (t *Table) LoadBudgets(tx commit.Tx, until int64) error {
 // pinBudgets loads budgets, applies the present policies and shares to them, and marks them dirty, which prevents their eviction.
 func (t *Table) pinBudgets(tx commit.Tx, keys []string) error {
 	for _, key := range keys {
-		if err := t.editStock(tx.Now, key, func(*cell, *strictCell) {}); err != nil {
+		if err := t.editStock(tx.Now, key, func(*cell, *escrow.Account) {}); err != nil {
 			return err
 		}
 	}
@@ -72,8 +73,8 @@ func (t *Table) pinBudgets(tx commit.Tx, keys []string) error {
 }
 
 // editStock changes the rights to a budget. A budget that is not strict on this node keeps them for later.
-func (t *Table) editStock(now crdt.Instant, key string, change func(*cell, *strictCell)) error {
-	start, ok := budgetStart(key)
+func (t *Table) editStock(now crdt.Instant, key string, change func(*cell, *escrow.Account)) error {
+	_, ok := budgetStart(key)
 	if !ok || t.Epochs.Deleted(key) {
 		return nil
 	}
@@ -82,11 +83,9 @@ func (t *Table) editStock(now crdt.Instant, key string, change func(*cell, *stri
 		if c.policy.Strict {
 			t.strictOf(c, now)
 		} else if c.strict() == nil {
-			s := emptyStrict(c)
-			s.kind, s.budgetRights = periodic, budgetRights{start: start, before: c.spent(), paused: true, pausedAt: c.spent()}
-			c.needExtra().strict = s
+			c.needExtra().strict = escrow.OpenPaused(key, c.terms())
 		}
-		c.strict().followDivision(c, t.Shares())
+		c.strict().FollowDivision(c.terms(), t.Shares())
 		change(c, c.strict())
 		return true
 	})
@@ -96,19 +95,13 @@ func (t *Table) editStock(now crdt.Instant, key string, change func(*cell, *stri
 // earlier shares, and has since set shares that close all budgets. withHolds reports that the heir returns the rest of open holds.
 func (t *Table) CedeBudgets(tx commit.Tx, w *rights.Will, earlier *rights.Shares, withHolds bool) (balances []rights.Balance, err error) {
 	for _, key := range slices.Sorted(maps.Keys(t.residentBudgets(w.Until))) {
-		err := t.editStock(tx.Now, key, func(c *cell, s *strictCell) {
+		err := t.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
 			var held int64
 			if !withHolds {
 				held = t.opts.Holds.Amount(key)
 			}
-			b := s.stock.Cede(held)
+			b := s.Cede(c.terms(), w, earlier, held)
 			b.Bucket = []byte(key)
-			if c.policy.Strict { // what was consumed before the budget became strict reduces the part
-				size := c.budgetSize()
-				b.Beyond += earlier.Part(s.start, size-s.before, s.unit, s.seed) - w.Seats.Budget(s.start, size, s.unit, s.seed)
-			} else {
-				b.Beyond -= s.before
-			}
 			balances = append(balances, b)
 		})
 		if err != nil {
@@ -124,15 +117,8 @@ func (t *Table) GiveBudgets(tx commit.Tx, w *rights.Will) (balances []rights.Bal
 		if start, _ := budgetStart(key); !w.Seats.Cover(start) {
 			continue
 		}
-		err := t.editStock(tx.Now, key, func(c *cell, s *strictCell) {
-			// The size of a budget that is not strict at present is unknown. Both nodes then count what this one has spent.
-			b := rights.Balance{Beyond: min(s.stock.Left(0), 0) - s.before}
-			if c.policy.Strict {
-				size := c.budgetSize()
-				reduction := w.Seats.Budget(s.start, size-s.before, s.unit, s.seed)
-				b = s.stock.Divide(s.shares.Part(s.start, size-s.before, s.unit, s.seed)+reduction, reduction, s.unit)
-				b.Beyond -= w.Seats.Budget(s.start, size, s.unit, s.seed)
-			}
+		err := t.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
+			b := s.GiveSeats(c.terms(), w.Seats)
 			b.Bucket = []byte(key)
 			balances = append(balances, b)
 		})
@@ -153,12 +139,8 @@ func (t *Table) InheritBudgets(tx commit.Tx, seats rights.Seats, balances []righ
 		return err
 	}
 	for i, b := range balances {
-		err := t.editStock(tx.Now, keys[i], func(c *cell, s *strictCell) {
-			if c.policy.Strict { // the balance already lacks what the shares will subtract from the seats
-				size := c.budgetSize()
-				b.Beyond += seats.Budget(s.start, size, s.unit, s.seed) - seats.Budget(s.start, size-s.before, s.unit, s.seed)
-			}
-			s.stock.Inherit(b)
+		err := t.editStock(tx.Now, keys[i], func(c *cell, s *escrow.Account) {
+			s.Inherit(c.terms(), seats, b)
 		})
 		if err != nil {
 			return err

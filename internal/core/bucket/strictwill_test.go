@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/rights"
 	"github.com/openclaw/clawd/ratelimit"
 	. "github.com/openclaw/clawd/test/replicatest"
@@ -131,14 +132,14 @@ func TestLateAnswersLoseNoTokens(t *testing.T) {
 		}
 		again = out.Again
 	}
-	g := h.Buckets.Transfers()[0]
+	g := h.Buckets.Requests.Transfers()[0]
 	answer, _, err := far.Buckets.GiveRights(w.Now, h.ID, &rights.Ask{Bucket: []byte(g.Bucket), Need: g.Room})
 	if err != nil || answer.Given == 0 {
 		t.Fatalf("the other node answers %+v, %v", answer, err)
 	}
 	late := g.ExpectLate()
-	h.Buckets.EndTransfer(w.Now, g, []bucket.TransferResult{{Node: far.ID, Silent: true}})
-	h.Buckets.EndTransfer(w.Now, late, []bucket.TransferResult{{Node: far.ID, Answer: answer}})
+	h.Buckets.EndTransfer(w.Now, g, []escrow.Result{{Node: far.ID, Silent: true}})
+	h.Buckets.EndTransfer(w.Now, late, []escrow.Result{{Node: far.ID, Answer: answer}})
 	w.cut[h.ID] = true
 	if got := w.admitAll(h, "a") + w.admitAll(far, "a"); got != 30 {
 		t.Errorf("the nodes admit %d further tokens, expected 30", got)

@@ -8,6 +8,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/control"
+	"github.com/openclaw/clawd/internal/core/peerqueue"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/core/quota"
 	"github.com/openclaw/clawd/internal/core/refill"
@@ -46,9 +47,10 @@ func (o *Options) groupShards() int { return min(16, o.Shards) }
 // Table has the buckets and counters of a node. All of them are in the store, and those in use also in memory. It knows of the
 // cluster only what a bucket needs: the policies, the epochs and stops of agents, and the view of the peers.
 type Table struct {
-	Stops  *control.Stops
-	Epochs *control.Epochs
-	TopUps *control.TopUps
+	Stops    *control.Stops
+	Epochs   *control.Epochs
+	TopUps   *control.TopUps
+	Requests *peerqueue.Queue
 
 	node *commit.Node
 	regs *register.Store
@@ -61,7 +63,6 @@ type Table struct {
 	spenders    spenders
 	watched     watchList
 	strict      strictTable
-	transfers   peerQueue
 	urgentRows  chan struct{}
 	counters    []Counters
 	adjustments map[string]int64 // for the next flush; see AdjustSpent
@@ -85,7 +86,7 @@ func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *
 	t.view.Store(&ratelimit.View{Members: 1})
 	t.strict.startMono = now.Mono
 	t.strict.shares.Store(&rights.Shares{})
-	t.transfers.wanted = make(chan struct{}, 1)
+	t.Requests = peerqueue.New()
 	t.urgentRows = make(chan struct{}, 1)
 	return t
 }

@@ -49,7 +49,7 @@ func (t *Table) topUpsChanged(tx commit.Tx, key string) {
 	err := t.edit(tx.Now, crdt.KindBucket, key, lookup{}, func(_ *shard, c *cell) bool {
 		t.bindTopUps(c)
 		if s := c.strict(); s != nil {
-			s.bound = 0 // divides the budget again
+			s.Invalidate()
 		}
 		return false
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/core/peerqueue"
 	"github.com/openclaw/clawd/internal/core/rights"
 	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/ratelimit"
@@ -135,7 +136,7 @@ func (b *Holds) PlaceOf(now crdt.Instant, tenant string, id hold.ID) (p Place, o
 var ErrPlaceFreed = errkind.New(errkind.Gone, "the hold has expired, and another one may have its place: settle it, or open a new one")
 
 // KeepPlace extends a hold of this node for another node that was asked to. The answer may leave after the wait.
-func (b *Holds) KeepPlace(now crdt.Instant, q *bucket.HoldQuestion) (commit.Wait, error) {
+func (b *Holds) KeepPlace(now crdt.Instant, q *peerqueue.HoldQuestion) (commit.Wait, error) {
 	defer b.node.Begin(now).End()
 	id, err := hold.ParseID(q.ID)
 	h := b.table.Get(now, q.Tenant, id)
@@ -147,7 +148,7 @@ func (b *Holds) KeepPlace(now crdt.Instant, q *bucket.HoldQuestion) (commit.Wait
 }
 
 // Closed reports whether this node knows that a hold was settled or cancelled.
-func (b *Holds) Closed(q *bucket.HoldQuestion) bool {
+func (b *Holds) Closed(q *peerqueue.HoldQuestion) bool {
 	id, err := hold.ParseID(q.ID)
 	return err == nil && slices.ContainsFunc(b.Parts(id), func(p hold.Part) bool { return p.Settled || p.Cancelled })
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/ratelimit"
 	. "github.com/openclaw/clawd/test/replicatest"
 )
@@ -26,7 +27,7 @@ func newRace(t *testing.T, nodes int, p ratelimit.Policy) *race {
 	r := &race{World: NewWorld(t, nodes, PerHour(1)), random: Seeded(uint64(nodes))}
 	for range 5 {
 		for _, h := range r.Nodes {
-			h.Buckets.EnableTransfers()
+			h.Buckets.Requests.Enable()
 			_, _, err := h.Rights.Prepare(r.Now)
 			r.must(err)
 		}
@@ -62,12 +63,12 @@ func (r *race) await(h *Host, wait commit.Wait, pause func()) {
 	}
 }
 
-func (r *race) transfer(h *Host, g *bucket.Transfer, pause func()) {
+func (r *race) transfer(h *Host, g *escrow.Transfer, pause func()) {
 	var others []crdt.NodeID
 	for _, peer := range r.Others(h) {
 		others = append(others, peer.ID)
 	}
-	results := g.Collect(others, func(list []bucket.TransferQuestion) {
+	results := g.Collect(others, func(list []escrow.Question) {
 		for i := range list {
 			giver := r.Nodes[list[i].Node-1]
 			answer, wait, err := giver.Buckets.GiveRights(r.Now, h.ID, &list[i].Ask)
@@ -89,7 +90,7 @@ func (r *race) atOnce(agent string, calls int64) (remaining []int64) {
 			out := bucket.Outcome{Again: true}
 			for out.Again {
 				r.must(h.Buckets.Consume(r.Now, &q, &out))
-				for _, g := range h.Buckets.Transfers() {
+				for _, g := range h.Buckets.Requests.Transfers() {
 					r.spawn(func(pause func()) { r.transfer(h, g, pause) })
 				}
 				r.await(h, out.Wait, pause)

@@ -121,7 +121,7 @@ func (w *world) takeOne(m *machine, agent string) bool {
 		if tries == 20 {
 			w.Fail("%v never answers a call of %s", m, agent)
 		}
-		for _, g := range m.Buckets.Transfers() {
+		for _, g := range m.Buckets.Requests.Transfers() {
 			m.Buckets.EndTransfer(w.Instant(m), g, nil)
 		}
 		w.Flush(m)

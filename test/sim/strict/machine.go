@@ -31,7 +31,7 @@ func (w *world) start(m *machine) {
 		Unconfirmed: w.OneIn(2), Copied: m.Copied, RolledBack: func() { m.Copied = true }, MergeInterval: pick(w, 0, time.Minute),
 	})
 	m.Rights.Confirm(w.Instant(m))
-	m.Buckets.EnableTransfers()
+	m.Buckets.Requests.Enable()
 }
 
 // tick reports the responding members to a process, and runs its periodic work.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/test/sim/rig"
 )
@@ -271,14 +271,14 @@ func (w *world) complete(c *call) bool {
 	}
 	for answered := false; !answered; w.Flush(m) {
 		answered = w.advance(c)
-		for _, g := range m.Buckets.Transfers() {
-			m.Buckets.EndTransfer(w.Instant(m), g, g.Collect(nodes, func(round []bucket.TransferQuestion) { w.answer(m, round) }))
+		for _, g := range m.Buckets.Requests.Transfers() {
+			m.Buckets.EndTransfer(w.Instant(m), g, g.Collect(nodes, func(round []escrow.Question) { w.answer(m, round) }))
 		}
 	}
 	return c.out.Decision.Allowed
 }
 
-func (w *world) answer(m *machine, round []bucket.TransferQuestion) {
+func (w *world) answer(m *machine, round []escrow.Question) {
 	for i := range round {
 		q, o := &round[i], w.Machines[round[i].Node-1]
 		answer, _, err := o.Buckets.GiveRights(w.Instant(o), m.ID, &q.Ask)

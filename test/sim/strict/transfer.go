@@ -5,19 +5,19 @@ import (
 	"slices"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/feature/replica"
 )
 
 // gather is a transfer of rights in progress. Transfer.Collect runs as a coroutine that yields each round.
 type gather struct {
-	*bucket.Transfer
+	*escrow.Transfer
 	at      *machine
-	next    func() ([]bucket.TransferQuestion, bool)
+	next    func() ([]escrow.Question, bool)
 	stop    func()
-	round   []bucket.TransferQuestion
+	round   []escrow.Question
 	givers  []giver // by question
-	results []bucket.TransferResult
+	results []escrow.Result
 	late    *gather // has the requests whose responses were overdue
 }
 
@@ -29,7 +29,7 @@ type giver struct {
 
 // transfer starts the new transfers of a machine, and advances one transfer of any machine.
 func (w *world) transfer(m *machine) {
-	for _, g := range m.Buckets.Transfers() {
+	for _, g := range m.Buckets.Requests.Transfers() {
 		w.send(&gather{Transfer: g, at: m})
 	}
 	if len(w.gathers) == 0 {
@@ -58,9 +58,9 @@ func (w *world) send(g *gather) {
 			nodes = append(nodes, o.ID)
 		}
 	}
-	g.next, g.stop = iter.Pull(func(yield func([]bucket.TransferQuestion) bool) {
+	g.next, g.stop = iter.Pull(func(yield func([]escrow.Question) bool) {
 		alive := true
-		g.results = g.Collect(nodes, func(round []bucket.TransferQuestion) { alive = alive && yield(round) })
+		g.results = g.Collect(nodes, func(round []escrow.Question) { alive = alive && yield(round) })
 	})
 	w.gathers = append(w.gathers, g)
 	w.endRound(g)
@@ -91,9 +91,9 @@ func (w *world) deliver(g *gather, i int) {
 func (g *gather) postpone(i int) {
 	if g.late == nil {
 		late := &gather{at: g.at, stop: func() {}}
-		late.next = func() ([]bucket.TransferQuestion, bool) {
+		late.next = func() ([]escrow.Question, bool) {
 			for _, q := range late.round {
-				late.results = append(late.results, bucket.TransferResult{Node: q.Node, Silent: !q.Answered, Answer: q.Answer})
+				late.results = append(late.results, escrow.Result{Node: q.Node, Silent: !q.Answered, Answer: q.Answer})
 			}
 			return nil, false
 		}

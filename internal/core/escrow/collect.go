@@ -1,4 +1,4 @@
-package bucket
+package escrow
 
 import (
 	"cmp"
@@ -9,8 +9,8 @@ import (
 	"github.com/openclaw/clawd/internal/core/rights"
 )
 
-// TransferResult is what another node has answered.
-type TransferResult struct {
+// Result is what another node has answered.
+type Result struct {
 	Node   crdt.NodeID
 	Silent bool // it did not answer
 	rights.Answer
@@ -18,10 +18,10 @@ type TransferResult struct {
 
 // Collect asks other nodes until they have given enough, or have nothing left. ask sends a question to
 // each node in the list, at the same time, and stores the answers in it.
-func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]TransferQuestion)) []TransferResult {
-	results := make([]TransferResult, len(nodes))
+func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]Question)) []Result {
+	results := make([]Result, len(nodes))
 	for i, node := range nodes {
-		results[i] = TransferResult{Node: node, Answer: rights.Answer{Left: unknownLeft}}
+		results[i] = Result{Node: node, Answer: rights.Answer{Left: unknownLeft}}
 	}
 	if g.purpose == forRefund {
 		g.forwardRefund(results, ask)
@@ -32,7 +32,8 @@ func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]TransferQuestion)) []
 		return results
 	}
 	missing := g.Need
-	if g.purpose == forSurvey || !g.Budget && g.Need > g.Room { // what has no room would be lost if the others have too little
+	lacksRoom := !g.Budget && g.Need > g.Room // the excess would be lost if the others have too little
+	if g.purpose == forSurvey || lacksRoom {
 		g.survey(results, ask)
 	}
 	for round := 0; round < 2 && missing > 0; round++ {
@@ -40,9 +41,9 @@ func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]TransferQuestion)) []
 		if others < missing && unknown == 0 && g.purpose != forDebt {
 			break
 		}
-		missing -= g.round(results, ask, func(a *TransferResult) (need, wish int64) {
+		missing -= g.round(results, ask, func(a *Result) (need, wish int64) {
 			if a.Left != unknownLeft {
-				return min(a.Left, mulDiv(missing-1, a.Left, others)+1), 0
+				return min(a.Left, MulDiv(missing-1, a.Left, others)+1), 0
 			}
 			return (missing-1)/int64(unknown) + 1, g.wish(unknown)
 		})
@@ -51,13 +52,13 @@ func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]TransferQuestion)) []
 }
 
 // survey asks what the nodes have left, and takes nothing.
-func (g *Transfer) survey(results []TransferResult, ask func([]TransferQuestion)) {
-	g.round(results, ask, func(*TransferResult) (need, wish int64) { return 0, 0 })
+func (g *Transfer) survey(results []Result, ask func([]Question)) {
+	g.round(results, ask, func(*Result) (need, wish int64) { return 0, 0 })
 }
 
 // collectCall takes one call from the nodes that have the most. If another call gets their rights
 // first, it continues with the next nodes.
-func (g *Transfer) collectCall(results []TransferResult, ask func([]TransferQuestion)) {
+func (g *Transfer) collectCall(results []Result, ask func([]Question)) {
 	g.survey(results, ask)
 	var got int64
 	step := max(g.Need/8, 1) // smaller differences do not change the order of the nodes
@@ -65,14 +66,15 @@ func (g *Transfer) collectCall(results []TransferResult, ask func([]TransferQues
 		if others, _ := leftOf(results); got >= g.Need || got+others < g.Need {
 			return
 		}
-		slices.SortStableFunc(results, func(a, b TransferResult) int {
+		slices.SortStableFunc(results, func(a, b Result) int {
 			return cmp.Or(cmp.Compare(b.Left/step, a.Left/step), cmp.Compare(min(b.Left, 1), min(a.Left, 1)), cmp.Compare(a.Node, b.Node))
 		})
 		givers := 0
 		for covered := got; covered < g.Need; givers++ {
 			covered += results[givers].Left
 		}
-		if givers > 1 && got == 0 && g.Room == 0 && !g.Budget {
+		keepsFractions := g.Room != 0 || g.Budget
+		if givers > 1 && got == 0 && !keepsFractions {
 			// This node could not keep fractions. Rival calls all begin at one node, so that the
 			// losers learn of the winner before they take any.
 			givers = 1
@@ -81,7 +83,7 @@ func (g *Transfer) collectCall(results []TransferResult, ask func([]TransferQues
 		// amount.
 		wanted := g.call - g.extra - got
 		g.pressing = !g.Budget && g.extra+got > g.Room
-		got += g.round(results[:givers], ask, func(a *TransferResult) (need, wish int64) {
+		got += g.round(results[:givers], ask, func(a *Result) (need, wish int64) {
 			need = min(a.Left, wanted)
 			wanted -= need
 			return need, 0
@@ -93,7 +95,7 @@ func (g *Transfer) collectCall(results []TransferResult, ask func([]TransferQues
 const unknownLeft = -1
 
 // leftOf adds up what the nodes have left, and counts those that were not asked yet.
-func leftOf(results []TransferResult) (left int64, unknown int) {
+func leftOf(results []Result) (left int64, unknown int) {
 	for i := range results {
 		switch a := &results[i]; {
 		case a.Silent:
@@ -114,8 +116,8 @@ func (g *Transfer) wish(n int) int64 {
 	return max(g.Room-g.Need, 0) / int64(n)
 }
 
-// TransferQuestion is a question to one node. Answered reports that Answer is set.
-type TransferQuestion struct {
+// Question is a question to one node. Answered reports that Answer is set.
+type Question struct {
 	Node     crdt.NodeID
 	Ask      rights.Ask
 	Answer   rights.Answer
@@ -124,12 +126,12 @@ type TransferQuestion struct {
 
 // round asks the nodes once, and returns what they gave.
 func (g *Transfer) round(
-	results []TransferResult, ask func([]TransferQuestion), amount func(*TransferResult) (need, wish int64),
+	results []Result, ask func([]Question), amount func(*Result) (need, wish int64),
 ) (given int64) {
-	var list []TransferQuestion
+	var list []Question
 	for i := range results {
 		if a := &results[i]; !a.Silent && a.Left != 0 {
-			q := TransferQuestion{Node: a.Node, Ask: rights.Ask{Bucket: []byte(g.Bucket), Roster: g.roster, Pressing: g.pressing}}
+			q := Question{Node: a.Node, Ask: rights.Ask{Bucket: []byte(g.Bucket), Roster: g.roster, Pressing: g.pressing}}
 			q.Ask.Need, q.Ask.Wish = amount(a)
 			list = append(list, q)
 		}
@@ -137,8 +139,9 @@ func (g *Transfer) round(
 	ask(list)
 	for i := range list {
 		q := &list[i]
-		a := &results[slices.IndexFunc(results, func(a TransferResult) bool { return a.Node == q.Node })]
-		if a.Silent = !q.Answered; a.Silent {
+		a := &results[slices.IndexFunc(results, func(a Result) bool { return a.Node == q.Node })]
+		a.Silent = !q.Answered
+		if a.Silent {
 			a.Left = 0
 			continue
 		}

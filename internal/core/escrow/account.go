@@ -1,0 +1,226 @@
+package escrow
+
+import (
+	"math"
+	"math/bits"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/rights"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// Account has the rights of this node to one strict limit. The rows of its bucket only count what
+// was consumed.
+type Account struct {
+	shares *rights.Shares
+	bound  uint32 // generation of the policies
+	kind   Kind
+	unit   int64
+	seed   uint64
+
+	bucket rights.Bucket // of a refilling limit
+
+	// Of the other kinds.
+	part   int64
+	stock  rights.Stock
+	roster uint64 // in which places were transferred; of a budget, its division
+	budgetRights
+
+	kept       keptRights
+	collecting int       // open transfers of whole calls
+	lastCall   int64     // the amount of the last one
+	transfer   *Transfer // the last one
+	quiet      int64     // mono ns: until then, the other nodes have too little
+	ahead      int64     // mono ns: until then, no question in the background
+	refunded   uint64    // of the rows, when the pause began
+	fruitless  uint8     // questions in a row that brought nothing
+	elsewhere  []ratelimit.Holder
+	lost       int   // of the nodes in elsewhere, which are gone and never answer
+	asked      int64 // mono ns when the last question ended; 0 = never
+}
+
+// Kind reports how rights come back.
+type Kind uint8
+
+// The kinds of strict limits.
+const (
+	Refilling  Kind = iota
+	Periodic        // with the next period of a budget
+	Concurrent      // when a hold ends
+)
+
+// kindOf returns the kind of a bucket's limit, and the smallest amount that a call takes of it.
+func kindOf(p *ratelimit.Compiled) (kind Kind, unit int64) {
+	rule := p.Rule
+	switch {
+	case rule == nil:
+		return Refilling, ratelimit.Token
+	case rule.Budget != nil:
+		kind = Periodic
+	case rule.Unit == ratelimit.Concurrency:
+		kind = Concurrent
+	}
+	if rule.Unit == ratelimit.Money {
+		return kind, 1
+	}
+	return kind, ratelimit.Token
+}
+
+// KindOf returns the kind of a limit.
+func KindOf(p *ratelimit.Compiled) Kind {
+	kind, _ := kindOf(p)
+	return kind
+}
+
+// Terms are the facts of a bucket on which its rights depend.
+type Terms struct {
+	Policy     *ratelimit.Compiled
+	Generation uint32 // of the policies
+	ToppedUp   int64
+	Spent      int64 // by all nodes, according to the rows
+}
+
+// budgetSize is the amount that the nodes divide, without the rollover.
+func (t Terms) budgetSize() int64 { return t.Policy.Rule.Size + t.ToppedUp }
+
+func empty(key string, p *ratelimit.Compiled) *Account {
+	s := &Account{seed: xxh3.HashString(key)}
+	s.kind, s.unit = kindOf(p)
+	if k, err := crdt.ParseBucketKey(key); err == nil {
+		s.start = k.Limit.Start * 1000
+	}
+	return s
+}
+
+// Open returns the account of a bucket without a record of its rights. wholeLeft is what all nodes
+// have left together, if the limit refills. The caller then calls Follow.
+func Open(key string, t Terms, shares *rights.Shares, mono, wholeLeft int64) *Account {
+	s := empty(key, t.Policy)
+	s.shares = shares
+	if s.kind != Refilling {
+		s.before = t.Spent
+		return s
+	}
+	whole := &t.Policy.Limit
+	part := shares.Limit(whole, s.unit, s.seed)
+	level := min(shares.Fill(mono, whole, s.unit, s.seed), MulDiv(max(wholeLeft, 0), part.Capacity, whole.Capacity))
+	s.bucket = rights.NewBucket(mono, level, part)
+	return s
+}
+
+// Kind returns how the rights come back.
+func (s *Account) Kind() Kind { return s.kind }
+
+// Shares returns the shares that the account follows.
+func (s *Account) Shares() *rights.Shares { return s.shares }
+
+// Follows reports whether the account is up to date with shares and a generation of the policies.
+func (s *Account) Follows(shares *rights.Shares, generation uint32) bool {
+	return s.shares == shares && s.bound == generation
+}
+
+// Invalidate makes Follows false, so that the limit is divided again.
+func (s *Account) Invalidate() { s.bound = 0 }
+
+// Follow applies changed shares, or a changed policy of the same kind.
+func (s *Account) Follow(t Terms, shares *rights.Shares) {
+	earlier := s.shares
+	_, s.unit = kindOf(t.Policy)
+	s.shares = shares
+	s.bound = t.Generation
+	s.endBackoff()
+	switch s.kind {
+	case Refilling:
+		shares.Follow(&s.bucket, earlier, &t.Policy.Limit, s.unit, s.seed)
+	case Periodic:
+		s.divideBudget(t)
+	case Concurrent:
+		s.dividePlaces(t)
+	}
+}
+
+// Take spends n of a refilling limit, if the account has as much.
+func (s *Account) Take(mono, n int64) bool { return s.bucket.Take(mono, n) }
+
+// Reset fills a refilling limit.
+func (s *Account) Reset(mono int64) {
+	if s.kind == Refilling {
+		s.bucket.Return(mono, s.bucket.Capacity()-s.bucket.Left(mono))
+	}
+}
+
+// Left returns the rights that this node may spend. The result is negative in debt.
+func (s *Account) Left(mono int64) int64 {
+	switch {
+	case s.kind == Refilling:
+		return s.bucket.Left(mono)
+	case s.part == rights.Closed:
+		return 0
+	}
+	return s.stock.Left(s.part)
+}
+
+// Capacity is this node's part.
+func (s *Account) Capacity() int64 {
+	if s.kind != Refilling {
+		return max(s.part, 0)
+	}
+	return s.bucket.Capacity()
+}
+
+// Charge spends n, into debt if necessary.
+func (s *Account) Charge(mono, n int64) {
+	if s.kind != Refilling {
+		s.stock.Used += n
+		return
+	}
+	s.bucket.Charge(mono, n)
+}
+
+// GiveBack returns n that this node has spent.
+func (s *Account) GiveBack(mono, n int64) {
+	if s.kind != Refilling {
+		s.stock.Used -= min(n, s.stock.Used+s.before)
+		return
+	}
+	s.bucket.Return(mono, n)
+}
+
+// Full reports whether a bucket without a record would have the same rights.
+func (s *Account) Full(mono int64) bool {
+	if s.kind != Refilling || s.transfer != nil {
+		return false
+	}
+	return s.bucket.Left(mono) >= s.bucket.Capacity() && !s.shares.Releasing(&s.bucket)
+}
+
+// Closed reports whether this node has no part of a limit at present, whatever is left of it.
+func (s *Account) Closed() bool {
+	if s.kind == Refilling {
+		return s.shares.Frozen() || s.shares.Fraction() == 0
+	}
+	return s.part == rights.Closed
+}
+
+// Estimate is what all nodes have left together if the others use the same part of theirs.
+func (s *Account) Estimate(left, size int64) int64 {
+	if left <= 0 {
+		return left
+	}
+	return MulDiv(left, size, s.bucket.Capacity())
+}
+
+// MulDiv returns a·b/c rounded down, for a, b ≥ 0. It saturates, and is 0 unless c is positive.
+func MulDiv(a, b, c int64) int64 {
+	if c <= 0 {
+		return 0
+	}
+	hi, lo := bits.Mul64(uint64(a), uint64(b))
+	if hi >= uint64(c) {
+		return math.MaxInt64
+	}
+	q, _ := bits.Div64(hi, lo, uint64(c))
+	return int64(min(q, math.MaxInt64))
+}

@@ -1,0 +1,72 @@
+package escrow
+
+import (
+	"sync"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/rights"
+	"github.com/openclaw/clawd/internal/errkind"
+)
+
+// Answers has the recent answers about refilling limits, so that a node can ask again for one that was lost. A budget needs none,
+// because each answer contains the total.
+type Answers struct {
+	mu           sync.Mutex
+	recent, past map[questionID]givenAnswer
+	since        int64 // mono ns
+}
+
+type questionID struct {
+	node   crdt.NodeID
+	number uint64
+}
+
+type givenAnswer struct {
+	rights.Answer
+	wait commit.Wait
+}
+
+// A node remembers an answer for at least answerLife. It would otherwise give again, and lose those tokens. So after MaxAnswers in
+// that time, it gives nothing more, and the denials of the other node name it as a node that has not answered.
+const (
+	answerLife = int64(15 * time.Second)
+	MaxAnswers = 1 << 16
+)
+
+// ErrTooManyAnswers refuses a request for which HasRoom has found no room.
+var ErrTooManyAnswers = errkind.New(errkind.Unavailable, "this node has given rights too often in the last 15 seconds")
+
+// HasRoom forgets the answers that are old enough, and reports whether one more fits.
+func (m *Answers) HasRoom(now crdt.Instant) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.recent == nil || now.Mono-m.since >= answerLife {
+		m.past = m.recent
+		m.recent = make(map[questionID]givenAnswer)
+		m.since = now.Mono
+	}
+	return len(m.recent) < MaxAnswers
+}
+
+// Remember keeps an answer for which HasRoom has found room.
+func (m *Answers) Remember(node crdt.NodeID, number uint64, a rights.Answer, wait commit.Wait) {
+	if number == 0 {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.recent[questionID{node, number}] = givenAnswer{a, wait}
+}
+
+// Recall returns an answer that was given before.
+func (m *Answers) Recall(node crdt.NodeID, number uint64) (a rights.Answer, wait commit.Wait, found bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	given, found := m.recent[questionID{node, number}]
+	if !found {
+		given, found = m.past[questionID{node, number}]
+	}
+	return given.Answer, given.wait, found
+}

@@ -1,0 +1,87 @@
+package escrow
+
+import (
+	"github.com/openclaw/clawd/internal/core/rights"
+)
+
+// budgetRights is what a node knows of one period of a strict budget, beside its stock.
+type budgetRights struct {
+	start  int64 // of the period, unix ms
+	before int64 // consumed before the budget was first strict; the nodes divide the rest
+
+	paused   bool  // the budget is not strict at present
+	pausedAt int64 // consumed until then
+
+	carryFlush uint64 // the flush that has the last move of rights from the period before
+}
+
+// OpenPaused returns the account of a budget that is not strict on this node at present.
+func OpenPaused(key string, t Terms) *Account {
+	s := empty(key, t.Policy)
+	s.kind = Periodic
+	s.before = t.Spent
+	s.Pause(t.Spent)
+	return s
+}
+
+// Pause notes the consumption at which a budget has ceased to be strict.
+func (s *Account) Pause(spent int64) {
+	if s.kind == Periodic && !s.paused {
+		s.paused = true
+		s.pausedAt = spent
+	}
+}
+
+// Start returns the start of a budget's period, in unix ms.
+func (s *Account) Start() int64 { return s.start }
+
+// portion returns what seats have of an amount in this period.
+func (s *Account) portion(seats rights.Seats, amount int64) int64 {
+	return seats.Budget(s.start, amount, s.unit, s.seed)
+}
+
+// CountMissing adds consumption that the rows lack to what a new division has subtracted.
+func (s *Account) CountMissing(t Terms, n int64) {
+	s.before += n
+	s.divideBudget(t)
+}
+
+// RollOver moves this node's part of what the earlier period leaves to all nodes. The moved rights
+// must not be spent before the given flush is durable. missing is the part that other nodes have.
+func (s *Account) RollOver(earlier *Account, t Terms, whole int64, flush uint64) (moved, missing int64) {
+	whole -= max(s.before-t.Policy.Rule.Size, 0)
+	moved, missing = s.stock.Carry(&earlier.stock, earlier.part, s.shares.Budget(s.start, whole, s.unit, s.seed))
+	if moved > 0 {
+		s.carryFlush = flush
+	}
+	return moved, missing
+}
+
+// AwaitsFlush reports whether a crash would return rights to the period before.
+func (s *Account) AwaitsFlush(durable uint64) bool { return s.carryFlush > durable }
+
+// FollowDivision voids the stock if the nodes have divided the running periods again. They then divide the budget minus
+// the recorded consumption.
+func (s *Account) FollowDivision(t Terms, shares *rights.Shares) {
+	if number, ok := shares.Division(); ok && number > s.roster {
+		s.roster = number
+		s.stock = rights.Stock{}
+		s.before = t.Spent
+		s.pausedAt = t.Spent
+	}
+}
+
+// divideBudget sets this node's part. If the budget was eventual for a while, all nodes reduce their rights
+// by the same fraction, so that together they have what is left.
+func (s *Account) divideBudget(t Terms) {
+	s.FollowDivision(t, s.shares)
+	size := t.budgetSize()
+	s.part = s.shares.Budget(s.start, size-s.before, s.unit, s.seed)
+	if !s.paused || s.part == rights.Closed {
+		return
+	}
+	s.paused = false
+	if left := s.Left(0); left > 0 && t.Spent > s.pausedAt {
+		s.stock.Used += left - MulDiv(left, max(size-t.Spent, 0), size-s.pausedAt)
+	}
+}

@@ -1,0 +1,70 @@
+package escrow
+
+import (
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/rights"
+)
+
+// Serves reports whether this node has a part in the division that a peer asks about.
+func (s *Account) Serves(ask *rights.Ask) bool { return !s.Closed() && s.roster == ask.Roster }
+
+// AcceptRefund answers a peer that forwards a refund.
+func (s *Account) AcceptRefund(mono, n int64) rights.Answer {
+	s.GiveBack(mono, min(n, s.Refundable(mono)))
+	return rights.Answer{Strict: true, Left: max(s.Left(mono), 0)}
+}
+
+// Give deducts rights for another node. Of a stock it gives whole units: fractions would admit nothing in a partition.
+func (s *Account) Give(now crdt.Instant, self, to crdt.NodeID, ask *rights.Ask) rights.Answer {
+	if !ask.Pressing && s.collectsBefore(self, to, now.Mono) {
+		return rights.Answer{Strict: true, Left: s.spare(now.Mono), Spent: s.Refundable(now.Mono)}
+	}
+	a := rights.Answer{Strict: true}
+	spare := s.spare(now.Mono)
+	need := max(min(ask.Need, spare), 0)
+	if left := s.Left(now.Mono); s.kind == Refilling {
+		a.Given = s.bucket.Give(now.Mono, need, min(ask.Wish, spare-need))
+	} else {
+		need = (need + s.unit - 1) / s.unit * s.unit
+		wish := min(ask.Wish, (spare-need)/2) / s.unit * s.unit
+		a.Total = s.stock.Give(s.part, uint64(to), need, wish)
+		a.Given = left - s.Left(now.Mono)
+	}
+	a.Left, a.Spent = s.spare(now.Mono), s.Refundable(now.Mono)
+	return a
+}
+
+// spare is what this node can give to other nodes.
+func (s *Account) spare(mono int64) int64 { return max(s.Left(mono)-s.kept.at(mono), 0) }
+
+// collectsBefore reports whether this node collects the fractions of a call, and goes before
+// another node. Without an order, two nodes would exchange their fractions, and both deny.
+func (s *Account) collectsBefore(self, other crdt.NodeID, mono int64) bool {
+	return s.collecting > 0 && self < other && s.spare(mono) < s.lastCall
+}
+
+// keepFor bounds how long rights stay reserved for a call, whose client may have gone.
+const keepFor = int64(time.Second)
+
+// keptRights are rights that have arrived for calls that wait at this node.
+type keptRights struct {
+	amount int64
+	until  int64 // mono ns
+}
+
+func (k *keptRights) at(mono int64) int64 {
+	if mono >= k.until {
+		return 0
+	}
+	return k.amount
+}
+
+func (k *keptRights) add(mono, n int64) {
+	k.amount = k.at(mono) + n
+	k.until = mono + keepFor
+}
+
+// SpendKept notes that a call has used n of the rights that were kept for waiting calls.
+func (s *Account) SpendKept(n int64) { s.kept.amount = max(s.kept.amount-n, 0) }

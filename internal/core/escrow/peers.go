@@ -1,0 +1,154 @@
+package escrow
+
+import (
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/rights"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// An account remembers what the other nodes had left, and pauses its requests while they have little.
+
+// surveyLife is how long the answers of other nodes describe their rights.
+const surveyLife = int64(time.Second)
+
+// AheadPause is the shortest time between two questions in the background about one limit.
+const AheadPause = 100 * time.Millisecond
+
+// LeftElsewhere is what the other nodes had left when they last answered.
+func (s *Account) LeftElsewhere() (left int64) {
+	for _, h := range s.elsewhere {
+		left += max(h.Left, 0)
+	}
+	return left
+}
+
+// Holders lists this node, and then the others. It returns nil unless they have just answered.
+func (s *Account) Holders(self uint64, now crdt.Instant) []ratelimit.Holder {
+	if s.asked == 0 || now.Mono-s.asked >= surveyLife {
+		return nil
+	}
+	list := append([]ratelimit.Holder{{Node: self, Left: max(s.Left(now.Mono), 0)}}, s.elsewhere...)
+	for _, id := range s.shares.Others() {
+		if !slices.ContainsFunc(list, func(h ratelimit.Holder) bool { return h.Node == id }) {
+			list = append(list, ratelimit.Holder{Node: id})
+		}
+	}
+	return list
+}
+
+// Unanswered reports whether a node with a part did not answer the last question.
+func (s *Account) Unanswered() bool {
+	return slices.ContainsFunc(s.elsewhere, func(h ratelimit.Holder) bool { return h.Left == unknownLeft })
+}
+
+// noteHolders lists the nodes that may have rights, and returns what those that answered have left.
+func (s *Account) noteHolders(results []Result) (others int64) {
+	holders := s.shares.Others()
+	s.elsewhere = nil
+	if s.kind == Periodic {
+		holders = s.noteLost()
+	}
+	for _, id := range holders {
+		if !slices.ContainsFunc(results, func(a Result) bool { return uint64(a.Node) == id && !a.Silent && a.Strict }) {
+			s.elsewhere = append(s.elsewhere, ratelimit.Holder{Node: id, Left: unknownLeft})
+		}
+	}
+	for i := range results {
+		if a := &results[i]; !a.Silent && a.Left > 0 {
+			others += a.Left
+			s.elsewhere = append(s.elsewhere, ratelimit.Holder{Node: uint64(a.Node), Left: a.Left})
+		}
+	}
+	return others
+}
+
+// noteLost begins the list of the nodes that have rights to a budget with those that are gone. It returns the members.
+func (s *Account) noteLost() (members []uint64) {
+	members, lost := s.shares.Holders(s.start)
+	for _, id := range lost {
+		s.elsewhere = append(s.elsewhere, ratelimit.Holder{Node: id, Left: unknownLeft, Forgotten: true})
+	}
+	s.lost = len(lost)
+	return members
+}
+
+// backOff notes for how long this node does not ask again. If the others had little, it waits until they
+// have refilled a part that is worth a question: nothing is lost, since they keep it. The pauses double
+// while the others have nothing, because then they are busy, too. Of a budget, every token is worth a
+// question, because it does not refill.
+func (s *Account) backOff(now crdt.Instant, g *Transfer, got, others int64) {
+	enough := others+got >= max(s.Capacity()/16, g.Need)
+	if s.kind != Refilling {
+		enough = others+max(s.Left(now.Mono), 0) > 0
+	}
+	// A node asks for places only if it knows of fewer holds than places.
+	placesAreKnown := s.kind == Concurrent && !s.Unanswered()
+	if enough || placesAreKnown {
+		s.endBackoff()
+		return
+	}
+	least, most := time.Second, 32*time.Second
+	switch s.kind {
+	case Concurrent:
+		least, most = 10*time.Millisecond, AheadPause
+	case Refilling:
+		fill := s.bucket.TimeToFill()
+		least, most = min(max(fill/64, 10*time.Millisecond), least), min(max(fill/8, 10*time.Millisecond), most)
+	}
+	if got > 0 {
+		s.fruitless = 0
+	}
+	pause := min(least<<min(s.fruitless, 10), most)
+	if len(s.elsewhere) > s.lost { // a node that does not answer now may do so soon
+		pause = min(pause, time.Second)
+	}
+	s.fruitless = min(s.fruitless+1, 100)
+	s.quiet = now.Mono + pause.Nanoseconds()
+}
+
+func (s *Account) endBackoff() {
+	s.quiet = 0
+	s.fruitless = 0
+}
+
+// Backoff returns the time until this node asks the others again.
+func (s *Account) Backoff(mono int64) time.Duration { return time.Duration(max(s.quiet-mono, 0)) }
+
+// ReviewBackoff shortens the pause if the rows show that some node has rights again. refunded is
+// the total of all refunds, and fits reports that the whole limit has room for the call.
+func (s *Account) ReviewBackoff(refunded uint64, fits bool) {
+	if s.refunded != refunded {
+		s.refunded = refunded
+		s.fruitless = 0
+		s.quiet = min(s.quiet, s.asked+AheadPause.Nanoseconds())
+	}
+	if fits {
+		s.quiet = 0
+	}
+}
+
+// MayAsk reports whether a request to the other nodes can be useful now.
+func (s *Account) MayAsk(mono int64) bool {
+	return mono >= s.quiet && s.part != rights.Closed && !s.shares.Frozen()
+}
+
+// Exhausted reports whether no other node that could answer has rights.
+func (s *Account) Exhausted(mono int64) bool {
+	return len(s.elsewhere) <= s.lost && (mono < s.quiet || len(s.shares.Others()) == 0)
+}
+
+// Elsewhere returns the other nodes that may have rights. The caller must not change the list.
+func (s *Account) Elsewhere() []ratelimit.Holder { return s.elsewhere }
+
+// ForgetHolders empties that list, because the limit has become 0.
+func (s *Account) ForgetHolders() { s.elsewhere = nil }
+
+// NoteShortage adds the lost nodes to an empty list, because a node without peers asks nobody.
+func (s *Account) NoteShortage() {
+	if s.kind == Periodic && len(s.elsewhere) == 0 {
+		s.noteLost()
+	}
+}

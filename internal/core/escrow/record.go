@@ -1,0 +1,130 @@
+package escrow
+
+import (
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/rights"
+	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/storage"
+)
+
+// usedMark is the greatest number of a mark. Eventual limits use the three greatest numbers.
+const usedMark = ^crdt.NodeID(0)
+
+// The rights of a node are in the checkpoint of the bucket: the level, and marks under numbers that are no
+// nodes. The first mark names the node: a new member begins with the records of another one. Each transfer
+// has two marks under the number of the other node: given and received.
+const (
+	strictMark     = usedMark - 3
+	strictUsed     = usedMark - 4 // of every budget
+	strictBefore   = usedMark - 5
+	strictPaused   = usedMark - 6
+	strictCarried  = usedMark - 7
+	strictRoster   = usedMark - 8 // of every limit of concurrency
+	strictUpRoster = usedMark - 9 // with the next one, the rights.Uptime of the level
+	strictUpAge    = usedMark - 10
+	strictDivision = usedMark - 11
+)
+
+func isStrictMark(m storage.Mark) bool { return m.Node == strictMark }
+
+// Owner returns the node whose rights a record contains, if any.
+func Owner(k *storage.Checkpoint) (node crdt.NodeID, found bool) {
+	at := slices.IndexFunc(k.Marks, isStrictMark)
+	if at < 0 {
+		return 0, false
+	}
+	return crdt.NodeID(k.Marks[at].Mark), true
+}
+
+// Write adds the account to the record of its bucket.
+func (s *Account) Write(k *storage.Checkpoint, self crdt.NodeID, mono int64) {
+	mark := func(number crdt.NodeID, value int64) {
+		k.Marks = append(k.Marks, storage.Mark{Node: number, Mark: uint64(value)})
+	}
+	mark(strictMark, int64(self))
+	switch s.kind {
+	case Refilling:
+		k.Level = s.Left(mono)
+		up := s.shares.Uptime(mono)
+		mark(strictUpRoster, int64(up.Roster))
+		mark(strictUpAge, up.Age)
+	case Concurrent:
+		mark(strictRoster, int64(s.roster))
+	case Periodic:
+		mark(strictUsed, s.stock.Used)
+		if s.roster != 0 {
+			mark(strictDivision, int64(s.roster))
+		}
+		if s.before != 0 {
+			mark(strictBefore, s.before)
+		}
+		if s.paused {
+			mark(strictPaused, s.pausedAt)
+		}
+		if s.stock.Carried != 0 {
+			mark(strictCarried, s.stock.Carried)
+		}
+	}
+	for _, x := range s.stock.Transfers {
+		mark(crdt.NodeID(x.Node), x.Given)
+		mark(crdt.NodeID(x.Node), x.Received)
+	}
+}
+
+// Read returns the account in a record that this node owns. startMono is the start of the process.
+func Read(key string, p *ratelimit.Compiled, k *storage.Checkpoint, shares *rights.Shares, startMono int64) *Account {
+	s := empty(key, p)
+	stored := s.readStock(k.Marks[slices.IndexFunc(k.Marks, isStrictMark)+1:])
+	if s.kind == Refilling {
+		s.shares = shares
+		level := shares.AtStart(k.Level, stored, &p.Limit, s.unit, s.seed)
+		s.bucket = shares.Resume(startMono, level, &p.Limit, s.unit, s.seed)
+	}
+	return s
+}
+
+func (s *Account) readStock(marks []storage.Mark) (stored rights.Uptime) {
+	s.kind = Refilling
+	for ; len(marks) > 0; marks = marks[1:] {
+		switch number, value := marks[0].Node, int64(marks[0].Mark); {
+		case number == strictUsed:
+			s.kind, s.stock.Used = Periodic, value
+		case number == strictDivision:
+			s.roster = uint64(value)
+		case number == strictBefore:
+			s.before = value
+		case number == strictPaused:
+			s.paused, s.pausedAt = true, value
+		case number == strictCarried:
+			s.stock.Carried = value
+		case number == strictRoster:
+			s.kind, s.roster = Concurrent, uint64(value)
+		case number == strictUpRoster:
+			stored.Roster = uint64(value)
+		case number == strictUpAge:
+			stored.Age = value
+		case len(marks) > 1 && marks[1].Node == number:
+			marks = marks[1:]
+			s.stock.Transfers = append(s.stock.Transfers, rights.Transfer{Node: uint64(number), Given: value, Received: int64(marks[0].Mark)})
+		}
+	}
+	return stored
+}
+
+// Unused turns another node's record of a budget into the marks of a node that has spent nothing
+// in the same division. It returns nil for any other record.
+func Unused(k *storage.Checkpoint, self crdt.NodeID) []storage.Mark {
+	at := slices.IndexFunc(k.Marks, isStrictMark)
+	if at < 0 || !slices.ContainsFunc(k.Marks, func(m storage.Mark) bool { return m.Node == strictUsed }) {
+		return nil
+	}
+	marks := []storage.Mark{{Node: strictMark, Mark: uint64(self)}, {Node: strictUsed}}
+	for _, m := range k.Marks[at:] {
+		if m.Node == strictDivision || m.Node == strictBefore || m.Node == strictPaused {
+			marks = append(marks, m)
+		}
+	}
+	return marks
+}

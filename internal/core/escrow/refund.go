@@ -1,0 +1,85 @@
+package escrow
+
+import (
+	"github.com/openclaw/clawd/internal/core/rights"
+)
+
+// Refundable is what a refund can return to this node.
+func (s *Account) Refundable(mono int64) int64 {
+	switch s.kind {
+	case Refilling:
+		return max(s.bucket.Room(mono), 0)
+	case Periodic:
+		return max(s.stock.Used, 0)
+	}
+	return 0
+}
+
+// Refund returns up to n to this node, and returns the rest. ownUse is what this process has
+// consumed of a budget, which includes the time before the budget became strict.
+func (s *Account) Refund(mono, n, ownUse int64) (rest int64) {
+	here := s.Refundable(mono)
+	if s.kind == Periodic {
+		here = max(here, min(ownUse, s.stock.Used+s.before))
+	}
+	s.GiveBack(mono, min(n, here))
+	return max(n-here, 0)
+}
+
+// ForwardRefund returns the transfer that brings the rest of a refund to the other nodes.
+func (s *Account) ForwardRefund(key string, n int64) *Transfer {
+	return s.newTransfer(key, forRefund, n)
+}
+
+// Refunds are the refunds that have yet to be forwarded. Those of one bucket add up, so there is at most one for each bucket.
+type Refunds struct {
+	order    []*Transfer
+	byBucket map[refundTarget]*Transfer
+}
+
+type refundTarget struct {
+	bucket string
+	roster uint64
+}
+
+// Add adds a result of ForwardRefund.
+func (w *Refunds) Add(g *Transfer) {
+	target := refundTarget{g.Bucket, g.roster}
+	if earlier := w.byBucket[target]; earlier != nil {
+		earlier.Need += g.Need
+		earlier.After = earlier.After.Join(g.After)
+		return
+	}
+	if w.byBucket == nil {
+		w.byBucket = make(map[refundTarget]*Transfer)
+	}
+	w.byBucket[target] = g
+	w.order = append(w.order, g)
+}
+
+// Take removes the oldest refund. It returns nil if none waits.
+func (w *Refunds) Take() *Transfer {
+	if len(w.order) == 0 {
+		return nil
+	}
+	g := w.order[0]
+	w.order[0] = nil
+	w.order = w.order[1:]
+	delete(w.byBucket, refundTarget{g.Bucket, g.roster})
+	return g
+}
+
+// forwardRefund asks what the nodes have spent, and then divides the refund among them. It sends each part once, because a node
+// would return it again.
+func (g *Transfer) forwardRefund(results []Result, ask func([]Question)) {
+	g.round(results, ask, func(*Result) (need, wish int64) { return 0, 0 })
+	var list []Question
+	rest := g.Need
+	for i := range results {
+		if a := &results[i]; !a.Silent && min(a.Spent, rest) > 0 {
+			q := Question{Node: a.Node, Ask: rights.Ask{Bucket: []byte(g.Bucket), Roster: g.roster, Refund: min(a.Spent, rest)}}
+			list, rest = append(list, q), rest-q.Ask.Refund
+		}
+	}
+	ask(list)
+}

@@ -1,0 +1,236 @@
+package escrow
+
+import (
+	"cmp"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// Transfer collects rights of other nodes for a request that needs more than this node has. The caller
+// of the request waits for it as it waits for the disk, and then repeats the call.
+type Transfer struct {
+	// After must be over before the first question leaves.
+	After commit.Wait
+
+	// Bucket is the key of the limit's bucket. The request lacks Need, of which Room fits into the
+	// bucket of this node.
+	Bucket     string
+	Need, Room int64
+	// Budget is set if the limit does not refill, so that there is no bucket to fill.
+	Budget bool
+
+	purpose transferPurpose
+	call    int64     // the amount of the request if it moves as a whole, else 0
+	roster  uint64    // see rights.Ask.Roster
+	owner   *Account  // has reserved the room
+	late    *Transfer // takes over the room that is still free when this one ends
+
+	pressing      bool // see rights.Ask.Pressing
+	started, done bool
+	ended         chan struct{}
+
+	// A request passes these from one of its transfers to the next.
+	extra int64 // tokens for this request that have no room
+	tries int   // transfers that the request has started
+	waits int   // repetitions of the request while this transfer was open
+}
+
+// ExpectLate returns a transfer for the answers that have not arrived when g ends. No request waits for it. The caller ends g first,
+// and then the result. The room stays reserved until then, so that the tokens in those answers are not lost.
+func (g *Transfer) ExpectLate() *Transfer {
+	g.late = &Transfer{Bucket: g.Bucket, Budget: g.Budget, purpose: forLateAnswers, roster: g.roster, owner: g.owner}
+	return g.late
+}
+
+// Ended implements ratelimit.Pending.
+func (g *Transfer) Ended() <-chan struct{} { return g.ended }
+
+// transferPurpose reports how much a question asks for.
+type transferPurpose uint8
+
+const (
+	forRequests    transferPurpose = iota // all that is needed or nothing, and more for the next requests
+	forDebt                               // as much of it as there is
+	forSurvey                             // nothing
+	forLateAnswers                        // it was asked before
+	forRefund                             // nothing: the others take back what they have spent
+)
+
+// Credit returns the tokens that have arrived for this request alone.
+func (g *Transfer) Credit() int64 {
+	if g == nil || g.InFlight() {
+		return 0
+	}
+	return g.extra
+}
+
+// MaxTries is how often a request asks the other nodes for the same rights. Other requests of this
+// node may take them first.
+const MaxTries = 4
+
+// Spend takes up to n of the credit, and returns how much. g may be nil.
+func (g *Transfer) Spend(n int64) int64 {
+	n = min(n, g.Credit())
+	if n > 0 {
+		g.extra -= n
+	}
+	return n
+}
+
+// Start marks a transfer as queued. Ended is open from then until Wake.
+func (g *Transfer) Start() {
+	g.started = true
+	g.ended = make(chan struct{})
+}
+
+// Started reports whether Start was called.
+func (g *Transfer) Started() bool { return g.started }
+
+// Wake wakes the callers that wait for a started transfer.
+func (g *Transfer) Wake() { close(g.ended) }
+
+// InFlight reports whether a transfer has started and not ended. g may be nil.
+func (g *Transfer) InFlight() bool { return g != nil && g.started && !g.done }
+
+// WaitAgain reports whether the request may wait once more for a transfer in flight. The waits are
+// bounded, because a node that stops sends no transfers.
+func (g *Transfer) WaitAgain() bool {
+	g.waits++
+	return g.waits <= ratelimit.MaxChainLimits
+}
+
+// GiveUp reports whether the request has used all its tries. It then resets their count, because a
+// call that waits for tokens repeats the request later. g may be nil.
+func (g *Transfer) GiveUp() bool {
+	if g == nil || g.tries < MaxTries {
+		return false
+	}
+	g.tries = 0
+	return true
+}
+
+func (s *Account) newTransfer(key string, purpose transferPurpose, need int64) *Transfer {
+	return &Transfer{Bucket: key, Need: need, Budget: s.kind != Refilling, purpose: purpose, roster: s.roster, owner: s}
+}
+
+// Survey returns a transfer that only asks what the other nodes have left.
+func (s *Account) Survey(key string) *Transfer { return s.newTransfer(key, forSurvey, 0) }
+
+// Prepare returns a transfer for what a request lacks, which has no effect before Begin. call is the
+// amount of the request if it moves as a whole, and before is its previous transfer, or nil.
+func (s *Account) Prepare(key string, missing, call int64, before *Transfer) *Transfer {
+	g := s.newTransfer(key, forRequests, missing)
+	g.call = call
+	if before != nil {
+		g.tries = before.tries
+		g.extra = before.Credit()
+	}
+	return g
+}
+
+// Begin reserves room for the rights that a prepared transfer will bring.
+func (s *Account) Begin(g *Transfer, mono int64) {
+	if s.kind == Refilling {
+		g.Room = s.bucket.Reserve(mono, cmp.Or(g.call, max(g.Need, s.bucket.Capacity()/2)))
+	}
+	s.transfer = g
+	g.tries++
+	if g.call > 0 {
+		s.collecting++
+		s.lastCall = g.call
+	}
+}
+
+// Busy reports whether the last transfer is still open.
+func (s *Account) Busy() bool { return s.transfer != nil }
+
+// RunsLow reports whether AskAhead is due.
+func (s *Account) RunsLow(mono int64) bool {
+	return s.Left(mono) < s.Capacity()/4 && mono >= s.ahead && !s.Busy()
+}
+
+// AskAhead begins a transfer in the background, so that the next requests need not wait.
+func (s *Account) AskAhead(key string, mono int64) *Transfer {
+	s.ahead = mono + AheadPause.Nanoseconds()
+	g := s.newTransfer(key, forRequests, s.unit)
+	if s.kind == Refilling {
+		g.Room = s.bucket.Reserve(mono, s.bucket.Capacity()/2)
+		g.Need = min(g.Need, g.Room)
+	}
+	s.transfer = g
+	return g
+}
+
+// AskForDebt begins a transfer that takes as much of a debt as the other nodes have.
+func (s *Account) AskForDebt(key string, debt int64) *Transfer {
+	s.transfer = s.newTransfer(key, forDebt, debt)
+	return s.transfer
+}
+
+// End detaches a transfer from its account. Receive or Abandon follows, if the bucket still exists.
+func (g *Transfer) End() {
+	g.done = true
+	if g.call > 0 {
+		g.owner.collecting--
+	}
+	if g.owner.transfer == g {
+		g.owner.transfer = nil
+	}
+}
+
+// Abandon frees the reserved room, because the limit is no longer strict.
+func (g *Transfer) Abandon(mono int64) {
+	if g.Room > 0 {
+		g.owner.bucket.Receive(mono, g.Room, 0, 0)
+	}
+}
+
+// Receive takes the answers to a transfer, and reports whether rights have arrived. Answers about
+// another kind of limit or another division are void.
+func (s *Account) Receive(now crdt.Instant, g *Transfer, results []Result) bool {
+	lostItsRoom := g.Room > 0 && s != g.owner
+	if s.kind != g.owner.kind || s.roster != g.roster || lostItsRoom {
+		return false
+	}
+	if g.purpose == forRefund {
+		s.endBackoff()
+		return false
+	}
+	return s.receive(now, g, results)
+}
+
+func (s *Account) receive(now crdt.Instant, g *Transfer, results []Result) bool {
+	had := s.stock.Left(0)
+	var got int64
+	for i := range results {
+		if a := &results[i]; !a.Silent {
+			got += a.Given
+			if s.kind != Refilling {
+				s.stock.Receive(uint64(a.Node), a.Total)
+			}
+		}
+	}
+	if s.kind == Refilling {
+		debt := min(got, max(-s.bucket.Left(now.Mono), 0))
+		s.bucket.Return(now.Mono, debt)
+		g.extra += max(got-debt-g.Room, 0)
+		filled, freed := min(got-debt, g.Room), g.Room
+		if g.late != nil {
+			g.late.Room, freed = g.Room-filled, filled
+		}
+		s.bucket.Receive(now.Mono, freed, filled, 0)
+	}
+	if g.call > 0 && got > 0 && s.spare(now.Mono)+g.extra >= g.call {
+		s.kept.add(now.Mono, max(g.call-g.extra, 0))
+	}
+	if g.purpose != forLateAnswers {
+		others := s.noteHolders(results)
+		s.asked = now.Mono
+		if g.purpose != forSurvey {
+			s.backOff(now, g, got, others)
+		}
+	}
+	return got > 0 || s.stock.Left(0) != had
+}
