@@ -12,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/bucket"
+	"github.com/openclaw/clawd/internal/core/directory"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -134,7 +135,7 @@ func addOrigins(list []wire.Origin, at map[crdt.Origin]int, rows []bucket.RowVie
 
 // ListAgents implements api.Agents.
 func (s *Service) ListAgents(_ context.Context, page api.Page) ([]wire.AgentSummary, bool, error) {
-	list, err := s.replica.Buckets.Agents(s.Now(), page.Tenant, page.Prefix, page.After, page.Limit+1)
+	list, err := s.replica.Directory.Agents(s.Now(), page.Tenant, page.Prefix, page.After, page.Limit+1)
 	if err != nil {
 		return nil, false, apiError(err)
 	}
@@ -149,7 +150,7 @@ func (s *Service) ListAgents(_ context.Context, page api.Page) ([]wire.AgentSumm
 	return out, more, nil
 }
 
-func summaryOf(tenant string, a *bucket.Summary) wire.AgentSummary {
+func summaryOf(tenant string, a *directory.Summary) wire.AgentSummary {
 	return wire.AgentSummary{
 		Agent: a.Agent, Tenant: tenant, Policy: a.Policy, Pool: a.Pool,
 		Level: wholeDown(a.Level), Limit: a.Limit / ratelimit.Token, LevelUnit: levelUnit(a.Exact),

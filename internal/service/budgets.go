@@ -119,7 +119,7 @@ func (s *Service) collectAllBudgets(ctx context.Context, page *budgetPage) error
 	var spending map[string]bool
 	restUnused := true // so that the remaining budgets follow in the order of their names
 	if page.Nearest {
-		if spending, restUnused, failed = s.replica.Buckets.SpendingOwners(s.Now(), page.Tenant); failed != nil {
+		if spending, restUnused, failed = s.replica.Directory.SpendingOwners(s.Now(), page.Tenant); failed != nil {
 			return failed
 		}
 		for name, isAgent := range spending {
@@ -131,7 +131,7 @@ func (s *Service) collectAllBudgets(ctx context.Context, page *budgetPage) error
 			from = ""
 		}
 	}
-	err := s.replica.Buckets.BudgetOwners(page.Tenant, from, func(name string, isAgent bool) bool {
+	err := s.replica.Directory.BudgetOwners(page.Tenant, from, func(name string, isAgent bool) bool {
 		if restUnused && page.full() && page.first[page.Limit].compare(&budgetPlace{owner: name}) < 0 {
 			return false
 		}
@@ -170,7 +170,7 @@ func (s *Service) isAgent(tenant, name string) (bool, error) {
 	if table := set.Table(tenant); !found || !table.IsParent(name) && (p.Match == "" || len(table.Shared(name)) == 0) {
 		return true, nil
 	}
-	return s.replica.Buckets.IsAgent(tenant, name)
+	return s.replica.Directory.IsAgent(tenant, name)
 }
 
 // collect adds the budgets of one scope among some rules of an agent to a page.

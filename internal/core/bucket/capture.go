@@ -177,7 +177,7 @@ func (t *Table) writeOwnRow(k *capture, c *cell, seq uint64) {
 // one.
 func (t *Table) beginOwnRow(c *cell, seq uint64) {
 	c.own = crdt.Row{Birth: seq}
-	t.noteSpender(c)
+	t.noteNewRow(c)
 	if c.reserves() {
 		c.needExtra().marks.rebirth = true
 	}

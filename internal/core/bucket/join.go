@@ -44,7 +44,7 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 			return false
 		}
 		if before.Seq == 0 {
-			t.noteSpender(c)
+			t.noteNewRow(c)
 		} else if joined.Birth != before.Birth {
 			t.dropped.note(from.Run, before.Seq)
 		}

@@ -190,3 +190,13 @@ func (s *slab) release(number uint32) {
 	*s.at(number) = cell{}
 	s.free = append(s.free, number)
 }
+
+// WatchLimits sets the function that is called when the bucket of a named limit gets a new row.
+// The function must not call the table.
+func (t *Table) WatchLimits(fn func(key string)) { t.onLimitRow.Store(&fn) }
+
+func (t *Table) noteNewRow(c *cell) {
+	if fn := t.onLimitRow.Load(); fn != nil && c.kind == crdt.KindBucket && c.policy.Limited {
+		(*fn)(c.key())
+	}
+}

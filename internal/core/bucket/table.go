@@ -60,7 +60,7 @@ type Table struct {
 	policies atomic.Pointer[policy.Set]
 	view     atomic.Pointer[ratelimit.View]
 
-	spenders    spenders
+	onLimitRow  atomic.Pointer[func(key string)]
 	watched     watchList
 	strict      strictTable
 	urgentRows  chan struct{}

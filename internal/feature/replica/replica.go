@@ -4,6 +4,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/directory"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/core/quota"
 	"github.com/openclaw/clawd/internal/core/register"
@@ -20,6 +21,7 @@ type Replica struct {
 	Node      *commit.Node
 	Registers *register.Store
 	Buckets   *bucket.Table
+	Directory *directory.Directory
 	Peers     *replication.State
 
 	// The features.
@@ -63,6 +65,7 @@ func assemble(o *Options, now crdt.Instant) *Replica {
 		Shards: o.Shards, Seed: o.Seed, Quotas: quotas, Holds: openHolds{&r.Holds.table},
 		Currency: func(tenant string) string { return r.Billing.Currency(tenant) },
 	}, now)
+	r.Directory = directory.New(o.Store, r.Buckets)
 	r.Peers = replication.New(r.Node, r.Registers, r.Buckets, replication.Options{
 		Cluster: o.Cluster, Name: o.Name, Idle: o.Idle, MessageLife: o.MessageLife, ForgetAfter: o.ForgetAfter,
 		MergeInterval: o.MergeInterval, ReleaseAfter: o.ReleaseAfter, PageRows: o.PageRows, PageBytes: o.PageBytes, Seed: o.Seed,

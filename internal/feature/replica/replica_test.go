@@ -513,7 +513,7 @@ func TestEvictedCellsAreRestored(t *testing.T) {
 			t.Fatalf("agent %d: %d consumed, want %d", i, got, want)
 		}
 	}
-	names, err := h.Buckets.Agents(w.Now, "default", "a", "a998", 10)
+	names, err := h.Directory.Agents(w.Now, "default", "a", "a998", 10)
 	if err != nil || len(names) != 1 || names[0].Agent != "a999" {
 		t.Errorf("listing after a998: %v %v", names, err)
 	}

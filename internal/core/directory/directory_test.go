@@ -1,4 +1,4 @@
-package bucket_test
+package directory_test
 
 import (
 	"maps"
@@ -21,7 +21,7 @@ func TestListsOfBudgetsSkipIdleNames(t *testing.T) {
 	w.Settle()
 	expectSpenders := func(want ...string) {
 		t.Helper()
-		owners, complete, err := a.Buckets.SpendingOwners(w.Now, "default")
+		owners, complete, err := a.Directory.SpendingOwners(w.Now, "default")
 		maps.DeleteFunc(owners, func(_ string, isAgent bool) bool { return !isAgent })
 		if got := slices.Sorted(maps.Keys(owners)); err != nil || !complete || !slices.Equal(got, want) {
 			t.Errorf("the spending agents are %v, want %v: %v", got, want, err)
@@ -36,7 +36,7 @@ func TestListsOfBudgetsSkipIdleNames(t *testing.T) {
 	expectSpenders("user-here", "user-there", "user-unsaved")
 
 	var all []string
-	err := a.Buckets.BudgetOwners("default", "", func(name string, isAgent bool) bool {
+	err := a.Directory.BudgetOwners("default", "", func(name string, isAgent bool) bool {
 		if isAgent {
 			all = append(all, name)
 		}
@@ -81,7 +81,7 @@ func TestAPolicyCanForgetIdleNames(t *testing.T) {
 	h.Crash()
 
 	for name, want := range map[string]bool{"ip-gone": false, "ip-back": true, "slow-1": true, "ordinary": true} {
-		if got, err := h.Buckets.IsAgent("default", name); err != nil || got != want {
+		if got, err := h.Directory.IsAgent("default", name); err != nil || got != want {
 			t.Errorf("%s is known: %v, %v", name, got, err)
 		}
 	}

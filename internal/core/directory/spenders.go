@@ -1,10 +1,9 @@
-package bucket
+package directory
 
 import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -18,7 +17,6 @@ const maxSpenders = 100_000
 // spenders indexes the running budgets from which agents have spent, so that a list of the nearest
 // budgets reads no idle name. A tenant's first such list fills its index.
 type spenders struct {
-	used    atomic.Bool
 	filling sync.Mutex // held while an index is filled or read; taken before the shards
 
 	mu      sync.Mutex // taken after the shards
@@ -30,13 +28,6 @@ type spenderIndex struct {
 	prefixes []string            // of the agents that it was filled with
 	keys     map[string]struct{} // nil after an overflow
 	filled   int64               // mono ns
-}
-
-// noteSpender is called when a cell gets a new row.
-func (t *Table) noteSpender(c *cell) {
-	if t.spenders.used.Load() && c.kind == crdt.KindBucket && c.policy.Limited {
-		t.spenders.add(c.key())
-	}
 }
 
 // agentBudget parses the key of one period of an agent's own budget.
@@ -77,7 +68,6 @@ func (s *spenders) replace(tenant string, index *spenderIndex) {
 		s.size -= len(old.keys)
 	}
 	s.tenants[tenant] = index
-	s.used.Store(true)
 }
 
 // keysOf returns the keys of a tenant. stale reports that its index must be filled first; after an
@@ -105,12 +95,12 @@ func (s *spenders) remove(tenant, key string) {
 }
 
 // mayRun reports whether a key is a period of an agent's budget that may not have ended.
-func (t *Table) mayRun(now crdt.Instant, key string) bool {
+func (d *Directory) mayRun(now crdt.Instant, key string) bool {
 	k, ok := agentBudget(key)
 	if !ok {
 		return false
 	}
-	if rule := t.policies.Load().Of(key).Rule; rule != nil && rule.Budget != nil {
+	if rule := d.buckets.Policies().Of(key).Rule; rule != nil && rule.Budget != nil {
 		return k.Limit.Start >= rule.Budget.PeriodAt(now.Proven()).Start/1000
 	}
 	return !ratelimit.ClosedUnit(k.Limit.Unit, k.Limit.Start*1000, now.Proven())
@@ -118,18 +108,19 @@ func (t *Table) mayRun(now crdt.Instant, key string) bool {
 
 // spendingAgents calls fn with the agents with some prefixes that have spent from a running budget,
 // and with some others. If they are too many, complete is false.
-func (t *Table) spendingAgents(now crdt.Instant, tenant string, prefixes []string, fn func(agent string)) (complete bool, err error) {
-	s := &t.spenders
+func (d *Directory) spendingAgents(now crdt.Instant, tenant string, prefixes []string, fn func(agent string)) (complete bool, err error) {
+	s := &d.spenders
 	s.filling.Lock()
 	defer s.filling.Unlock()
 	_, _, stale := s.keysOf(now, tenant, prefixes)
 	if stale {
+		d.buckets.WatchLimits(func(key string) { s.add(key) })
 		s.replace(tenant, &spenderIndex{prefixes: prefixes, keys: make(map[string]struct{}), filled: now.Mono})
 	}
-	t.Unsaved(crdt.KindBucket, tenant+"\x00", func(key string, _ crdt.Total) { s.add(key) })
+	d.buckets.Unsaved(crdt.KindBucket, tenant+"\x00", func(key string, _ crdt.Total) { s.add(key) })
 	for i := 0; stale && i < len(prefixes); i++ {
-		err := t.node.Store.Cells(crdt.KindBucket, tenant+"\x00"+prefixes[i], "", func(key string, _ *storage.Cell) bool {
-			return !t.mayRun(now, key) || s.add(key)
+		err := d.store.Cells(crdt.KindBucket, tenant+"\x00"+prefixes[i], "", func(key string, _ *storage.Cell) bool {
+			return !d.mayRun(now, key) || s.add(key)
 		})
 		if err != nil {
 			s.replace(tenant, nil)
@@ -138,7 +129,7 @@ func (t *Table) spendingAgents(now crdt.Instant, tenant string, prefixes []strin
 	}
 	keys, complete, _ := s.keysOf(now, tenant, prefixes)
 	for _, key := range keys {
-		if agent, ok := t.listed(key, ""); ok && t.mayRun(now, key) {
+		if agent, ok := d.listed(key, ""); ok && d.mayRun(now, key) {
 			fn(agent)
 		} else {
 			s.remove(tenant, key)
