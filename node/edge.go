@@ -136,7 +136,7 @@ func (n *Node) exportEdge() {
 	})
 	gauge("clawd_edge_buckets", "Buckets in the memory of this edge node.", nil, func() float64 {
 		if r := state.Replica(); r != nil {
-			return float64(r.Buckets.InMemory())
+			return float64(r.Buckets.Cells.InMemory())
 		}
 		return 0
 	})

@@ -31,7 +31,7 @@ var unlistedMaximums = map[string]string{
 	"api.maxOnceAnswer":                        "the same as claim.MaxAnswer",
 	"ratelimit.MaxTokens":                      "the same as api.MaxTokens",
 	"rating.MaxPrice":                          "the range of a field",
-	"internal/core/bucket.maxTopUps":           "the range of a field",
+	"internal/core/control.maxTopUps":          "the range of a field",
 	"internal/core/bucket.maxBalances":         "about the handover of a node",
 	"internal/protocol/envoy/config.maxRules":  "about files that a command converts",
 	"rating.MaxAmount":                         "the range of a field",

@@ -49,6 +49,7 @@ var packages = []packageRule{
 	{path: "node/listener", job: "the released import path of types in `node.Options`", imports: []string{"internal/listener"}},
 	{path: "node/webhook", job: "the released name of the type of `node.Options.Webhook`", imports: []string{"internal/service/webhook"}},
 	{path: "internal/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
+		"internal/core/control", "internal/core/directory", "internal/core/peerqueue",
 		"internal/access", "api", "api/wire", "crdt", "internal/glob", "mlrefill", "internal/sizing", "internal/service/auditlog", "internal/feature/billing", "internal/core/bucket",
 		"internal/feature/claim", "internal/core/commit", "internal/cluster/health", "internal/core/hold", "internal/feature/keyvalue", "internal/cluster/membership", "internal/core/refill", "internal/feature/replica",
 		"internal/core/replication", "internal/task", "internal/cluster/telemetry", "internal/service/webhook", "ratelimit", "rating", "internal/catalog", "internal/cluster/edge",
@@ -68,6 +69,7 @@ var packages = []packageRule{
 	{path: "internal/cluster/clock", job: "decides what time it is on a node", imports: []string{"api/wire", "crdt", "internal/task"}},
 	{path: "internal/cluster/peering", job: "exchanges data with the other nodes over HTTP, and watches them: push, pull, bootstrap, authentication, " +
 		"consistency check", imports: []string{
+		"internal/core/escrow", "internal/core/peerqueue",
 		"internal/cluster/clock", "internal/feature/repair",
 		"internal/access", "api", "internal/readloop", "api/wire", "crdt", "internal/core/antientropy", "internal/core/bucket", "internal/core/commit", "internal/cluster/health", "internal/listener",
 		"internal/cluster/membership", "internal/network", "internal/core/refill", "internal/feature/keyvalue", "internal/feature/replica", "internal/core/replication", "internal/report", "internal/core/rights", "internal/task",
@@ -113,7 +115,7 @@ var packages = []packageRule{
 		"holds, idempotent calls", pure: true, imports: []string{
 		"internal/access", "crdt", "ratelimit", "rating", "storage", "internal/core/commit", "internal/core/register", "internal/core/bucket", "internal/core/replication", "internal/core/quota",
 		"internal/feature/billing", "internal/feature/claim", "internal/feature/keyvalue", "internal/core/hold", "internal/core/policy", "internal/core/refill", "internal/core/rights",
-		"internal/glob",
+		"internal/glob", "internal/core/directory", "internal/core/peerqueue",
 	}},
 	{path: "internal/feature/billing", job: "the ledger: usage events, prices, corrections, statements", pure: true, stdlib: true, imports: []string{
 		"crdt", "ratelimit", "rating", "storage", "internal/core/commit", "internal/core/register", "internal/core/bucket", "internal/core/replication", "internal/feature/claim", "internal/core/hold",
@@ -135,8 +137,21 @@ var packages = []packageRule{
 		},
 	},
 	{path: "internal/core/bucket", job: "core: owns all cells; decides, counts, captures and joins rows", pure: true, imports: []string{
+		"internal/core/control", "internal/core/escrow", "internal/core/peerqueue",
 		"internal/access", "crdt", "ratelimit", "storage", "internal/core/commit", "internal/core/register", "internal/core/quota", "internal/core/policy", "internal/core/refill", "internal/core/rights",
 		"internal/glob",
+	}},
+	{path: "internal/core/control", job: "core: the stops, resets, deletions and top-ups of agents", pure: true, imports: []string{
+		"crdt", "ratelimit", "internal/core/commit", "internal/core/register", "internal/core/policy", "internal/glob",
+	}},
+	{path: "internal/core/escrow", job: "core: one node's rights to one strict limit", pure: true, imports: []string{
+		"crdt", "ratelimit", "storage", "internal/core/commit", "internal/core/rights",
+	}},
+	{path: "internal/core/peerqueue", job: "core: the open requests of decisions to other nodes", pure: true, imports: []string{
+		"crdt", "internal/core/commit", "internal/core/escrow", "internal/core/refill",
+	}},
+	{path: "internal/core/directory", job: "core: lists the names in the table of buckets", pure: true, imports: []string{
+		"crdt", "ratelimit", "storage", "internal/core/bucket",
 	}},
 	{path: "internal/core/register", job: "core: stores registers, and calls the owner of each space", pure: true, stdlib: true, imports: []string{
 		"crdt", "storage", "internal/core/commit", "internal/core/quota",

@@ -204,7 +204,7 @@ func (s *source) isPath(span string) bool {
 	return pathSpan.MatchString(span) && (strings.HasSuffix(span, ".go") || s.paths[first])
 }
 
-// hasName reports whether each part of a name such as bucket.Counters.Obsolete declares the next part.
+// hasName reports whether each part of a name such as bucket.CounterOwner.Obsolete declares the next part.
 func (s *source) hasName(parts []string) bool {
 	if len(parts) == 1 {
 		return s.words[parts[0]] || s.words["Benchmark"+parts[0]] // -bench takes a name without its prefix

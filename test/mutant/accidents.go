@@ -132,9 +132,9 @@ var accidents = []Mutant{
 	{
 		Name:   "listallnames",
 		Why:    "the list of budgets reads all names",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).BudgetOwners", "prefixes, _ := t.budgetPrefixes(tenant)", "prefixes := []string{\"\"}"}},
+		Edits:  []Edit{{"internal/core/directory.(*Directory).BudgetOwners", "prefixes, _ := d.budgetPrefixes(tenant)", "prefixes := []string{\"\"}"}},
 		Breaks: []string{Failed},
-		Test:   "internal/core/bucket.TestListsOfBudgetsSkipIdleNames", Seeds: 1,
+		Test:   "internal/core/directory.TestListsOfBudgetsSkipIdleNames", Seeds: 1,
 	},
 	{
 		Name:   "onewayname",

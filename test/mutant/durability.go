@@ -35,19 +35,19 @@ var durability = []Mutant{
 	{
 		Name:   "sendbeforesync",
 		Why:    "rows under a reserve mark leave before their fsync: a crash charges again what the peers give back",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).writeOwnRow", "k.afterSync = true", "k.afterSync = false"}},
+		Edits:  []Edit{{"internal/core/bucket.(*Cells).writeOwnRow", "k.afterSync = true", "k.afterSync = false"}},
 		Breaks: []string{"D4"},
 	},
 	{
 		Name:   "marktwice",
 		Why:    "a start charges the marks and leaves them for the next one",
-		Edits:  []Edit{{"internal/core/replication.(*State).Recover", "err := s.cells.DeleteMarks(f.Cells, f.Batch)", "var err error"}, {"internal/core/bucket.(*capture).raiseMark", "k.batch.DeleteHighWater(key)", "_ = key"}},
+		Edits:  []Edit{{"internal/core/replication.(*State).Recover", "err := s.buckets.Flusher.DeleteMarks(f.Cells, f.Batch)", "var err error"}, {"internal/core/bucket.(*capture).raiseMark", "k.batch.DeleteHighWater(key)", "_ = key"}},
 		Breaks: []string{"I10"},
 	},
 	{
 		Name:   "laststopmarks",
 		Why:    "a clean stop leaves its marks, which charge the next start for nothing",
-		Edits:  []Edit{{"internal/core/replication.(*State).BeginLastFlush", "s.cells.DeleteMarks(f.Cells, f.Batch)", "nil"}},
+		Edits:  []Edit{{"internal/core/replication.(*State).BeginLastFlush", "s.buckets.Flusher.DeleteMarks(f.Cells, f.Batch)", "nil"}},
 		Breaks: []string{"I10"},
 	},
 }

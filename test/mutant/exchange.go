@@ -35,7 +35,7 @@ var exchange = []Mutant{
 	{
 		Name:   "droprow",
 		Why:    "an implausible row is left out of a page, whose vector is taken all the same",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).Join", "if t.superseded(e.Kind, e.Key) &&", "if e.Row.TS > tx.Now.Wall+5000 || t.superseded(e.Kind, e.Key) &&"}},
+		Edits:  []Edit{{"internal/core/bucket.(*Table).Join", "if t.Counters.superseded(e.Kind, e.Key) &&", "if e.Row.TS > tx.Now.Wall+5000 || t.Counters.superseded(e.Kind, e.Key) &&"}},
 		Breaks: []string{"I2", "I3", "I4"},
 	},
 	{

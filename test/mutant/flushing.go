@@ -5,13 +5,13 @@ var flushing = []Mutant{
 	{
 		Name:   "nobirth",
 		Why:    "a row that the peers may have collected is continued instead of begun anew",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).writeOwnRow", "Outdated(k.stamp.Stable, row, t.opts.Idle) ||", ""}},
+		Edits:  []Edit{{"internal/core/bucket.(*Cells).writeOwnRow", "Outdated(k.stamp.Stable, row, cs.opts.Idle) ||", ""}},
 		Breaks: []string{"I4"},
 	},
 	{
 		Name:   "birthbyclock",
 		Why:    "a new generation begins when the old row is idle by the clock, whoever has yet to hear of it",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).writeOwnRow", "Outdated(k.stamp.Stable, row, t.opts.Idle) ||", "Outdated(k.now.Wall, row, t.opts.Idle) ||"}},
+		Edits:  []Edit{{"internal/core/bucket.(*Cells).writeOwnRow", "Outdated(k.stamp.Stable, row, cs.opts.Idle) ||", "Outdated(k.now.Wall, row, cs.opts.Idle) ||"}},
 		Breaks: []string{"I3", "I4"},
 	},
 	{
@@ -23,26 +23,26 @@ var flushing = []Mutant{
 	{
 		Name:   "revertlost",
 		Why:    "what a refused flush took is not put back",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).revertShard", "t.markDirtyLocked(sh, c)", "_ = c"}},
+		Edits:  []Edit{{"internal/core/bucket.(*Flusher).revertShard", "fl.cells.markDirtyLocked(sh, c)", "_ = c"}},
 		Breaks: []string{"I1", "I2", "I4"},
 	},
 	{
 		Name:   "resendlost",
 		Why:    "rows of pages that never left, since their flush was refused, are left out of the next ones",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).revertShard", "c.resend = true", "c.resend = false"}},
+		Edits:  []Edit{{"internal/core/bucket.(*Flusher).revertShard", "c.resend = true", "c.resend = false"}},
 		Breaks: []string{Failed},
 		Test:   "internal/core/replication.TestTheNextPagesHaveTheRowsOfARefusedFlush", Seeds: 1,
 	},
 	{
 		Name:   "revertindex",
 		Why:    "a refused flush forgets where the index on disk still lists a row",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).revertShard", "s.disk = m.disk", "_ = s"}},
+		Edits:  []Edit{{"internal/core/bucket.(*Flusher).revertShard", "s.disk = m.disk", "_ = s"}},
 		Breaks: []string{"I2", "I3", "I5", "index"},
 	},
 	{
 		Name:   "evictdirty",
 		Why:    "a cell is put out of memory although it waits for a flush",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).evictable", "c.dirty != clean ||", ""}},
+		Edits:  []Edit{{"internal/core/bucket.(*binder).evictable", "c.dirty != clean ||", ""}},
 		Breaks: []string{"I4", "I5", "I10", "I11", "E6"},
 	},
 	{

@@ -55,13 +55,13 @@ var folding = []Mutant{
 	{
 		Name:   "kmerge",
 		Why:    "the level is written down with own consumption only, not when a peer's is merged",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).captureLocked", "if c.present && !c.policy.CountsOnly {", "if c.present && !c.policy.CountsOnly && (c.hasOwn() && c.own.TS == k.stamp.Time || len(c.slots()) == 0) {"}},
+		Edits:  []Edit{{"internal/core/bucket.(*editor).captureLocked", "if c.present && !c.policy.CountsOnly {", "if c.present && !c.policy.CountsOnly && (c.hasOwn() && c.own.TS == k.stamp.Time || len(c.slots()) == 0) {"}},
 		Breaks: []string{"I7", "I8"},
 	},
 	{
 		Name:   "nocheckpoint",
 		Why:    "the level is not written down at all: a restart finds full buckets",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).captureLocked", "if c.present && !c.policy.CountsOnly {", "if false {"}},
+		Edits:  []Edit{{"internal/core/bucket.(*editor).captureLocked", "if c.present && !c.policy.CountsOnly {", "if false {"}},
 		Breaks: []string{"I7", "I8"},
 	},
 	{

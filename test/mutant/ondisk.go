@@ -41,7 +41,7 @@ var onDisk = []Mutant{
 	{
 		Name:   "chargedtwice",
 		Why:    "a start charges the marks and leaves them to be charged again after a crash",
-		Edits:  []Edit{{"internal/core/replication.(*State).Recover", "err := s.cells.DeleteMarks(f.Cells, f.Batch)", "var err error"}, {"internal/core/bucket.(*capture).raiseMark", "k.batch.DeleteHighWater(key)", "_ = key"}},
+		Edits:  []Edit{{"internal/core/replication.(*State).Recover", "err := s.buckets.Flusher.DeleteMarks(f.Cells, f.Batch)", "var err error"}, {"internal/core/bucket.(*capture).raiseMark", "k.batch.DeleteHighWater(key)", "_ = key"}},
 		Breaks: []string{"I10"},
 		Test:   "test/crash.TestCrashWhileRecovering", Seeds: 3,
 	},
@@ -62,7 +62,7 @@ var onDisk = []Mutant{
 	{
 		Name:   "revertforgets",
 		Why:    "what a refused flush took is not put back, on the real store",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).revertShard", "t.markDirtyLocked(sh, c)", "_ = c"}},
+		Edits:  []Edit{{"internal/core/bucket.(*Flusher).revertShard", "fl.cells.markDirtyLocked(sh, c)", "_ = c"}},
 		Breaks: []string{"I2", "I3", "I4", "I10"},
 		Test:   "test/crash.TestStoreThatRefusesWrites", Seeds: 5,
 	},

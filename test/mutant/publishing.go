@@ -19,13 +19,13 @@ var publishing = []Mutant{
 	{
 		Name:   "stallednotagain",
 		Why:    "a row that overtook a stalled flush is missing in the next complete session",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).publishShard", "c.resend = !p.Complete", "c.resend = false"}},
+		Edits:  []Edit{{"internal/core/bucket.(*Flusher).publishShard", "c.resend = !p.Complete", "c.resend = false"}},
 		Breaks: []string{"I2", "I3"},
 	},
 	{
 		Name:   "carelesspublish",
 		Why:    "sums of usage and rows under a reserve mark leave although the disk does not have them",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).publishShard", "|| c.waitsForDisk(p.Last)", ""}},
+		Edits:  []Edit{{"internal/core/bucket.(*Flusher).publishShard", "|| c.waitsForDisk(p.Last)", ""}},
 		Breaks: []string{"D4"},
 	},
 	{

@@ -36,7 +36,7 @@ var registers = []Mutant{
 	{
 		Name:   "oldepoch",
 		Why:    "rows of an agent that was deleted are joined when they arrive late",
-		Edits:  []Edit{{"internal/core/bucket.(*Table).Deleted", "k.Epoch < t.Epochs.Of(k.Tenant, k.Agent).Deleted", "k.Epoch+1 == 0"}},
+		Edits:  []Edit{{"internal/core/control.(*Epochs).Deleted", "k.Epoch < t.Of(k.Tenant, k.Agent).Deleted", "k.Epoch+1 == 0"}},
 		Breaks: []string{"I4"},
 	},
 	{

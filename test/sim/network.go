@@ -249,7 +249,7 @@ func (w *world) noteStale(p *process, run int, upto uint64) {
 // hasRow reports whether a process has a row of this run and key. A late row replaces an earlier one, but does not
 // create one.
 func (w *world) hasRow(p *process, e *crdt.Entry, of crdt.Origin) bool {
-	has, err := p.rep.Buckets.HasRow(w.instant(p), e.Kind, e.Key, of)
+	has, err := p.rep.Buckets.Counters.HasRow(w.instant(p), e.Kind, e.Key, of)
 	return !w.failed(p, "inspect", err) && has
 }
 

@@ -175,7 +175,7 @@ func (h *Home) correctLocked(now crdt.Instant, m *Report, a *Answer) error {
 		if c.Used == 0 {
 			continue
 		}
-		r, ok, err := h.replica.Buckets.ReadGauge(now, c.Key)
+		r, ok, err := h.replica.Buckets.Gauges.ReadGauge(now, c.Key)
 		if err != nil {
 			return err
 		}
@@ -188,7 +188,7 @@ func (h *Home) correctLocked(now crdt.Instant, m *Report, a *Answer) error {
 }
 
 func (h *Home) readChangesLocked(now crdt.Instant) {
-	h.replica.Buckets.ReadChanged(now, func(r *bucket.Reading) { h.notices.check(now, r) })
+	h.replica.Buckets.Gauges.ReadChanged(now, func(r *bucket.Reading) { h.notices.check(now, r) })
 }
 
 // beginScanLocked looks for notices in all buckets: at once in memory, and step by step in the store.
@@ -197,7 +197,7 @@ func (h *Home) beginScanLocked(now crdt.Instant) error {
 	h.scanning = true
 	h.scanFrom = ""
 	h.review = review{policies: h.replica.Buckets.Policies().Gen}
-	h.replica.Buckets.ListChanges(true)
+	h.replica.Buckets.Gauges.ListChanges(true)
 	h.readChangesLocked(now)
 	return h.scanLocked(now)
 }
@@ -212,12 +212,12 @@ func (h *Home) scanLocked(now crdt.Instant) error {
 
 // checkStoredLocked examines some stored buckets after a key. next is where to continue, "" at the end.
 func (h *Home) checkStoredLocked(now crdt.Instant, from string) (next string, err error) {
-	keys, next, err := h.replica.Buckets.UsedKeys(now, from, scanStep)
+	keys, next, err := h.replica.Buckets.Gauges.UsedKeys(now, from, scanStep)
 	if err != nil {
 		return "", err
 	}
 	for _, key := range keys {
-		r, ok, err := h.replica.Buckets.ReadGauge(now, key) // memory may have a later state
+		r, ok, err := h.replica.Buckets.Gauges.ReadGauge(now, key) // memory may have a later state
 		if err != nil {
 			return "", err
 		}
@@ -242,7 +242,7 @@ func (h *Home) followPoliciesLocked() {
 	if generation == h.review.policies {
 		return
 	}
-	h.replica.Buckets.ListChanges(true)
+	h.replica.Buckets.Gauges.ListChanges(true)
 	h.review.policies, h.review.passes = generation, 1
 	if h.review.from != "" {
 		h.review.passes = 2
@@ -281,7 +281,7 @@ func (h *Home) Tick(now crdt.Instant) error {
 	}
 	if len(h.sessions) == 0 {
 		h.notices = nil
-		h.replica.Buckets.ListChanges(false)
+		h.replica.Buckets.Gauges.ListChanges(false)
 		return nil
 	}
 	h.followPoliciesLocked()

@@ -89,7 +89,7 @@ func (n *Node) Decides(now crdt.Instant, q *ratelimit.Request) bool {
 		return false
 	}
 	buckets := n.Replica().Buckets
-	plan, ok := buckets.Eventual(q)
+	plan, ok := buckets.Gauges.Eventual(q)
 	contended := n.contended.Load()
 	if !ok || contended == nil {
 		return ok
@@ -169,8 +169,8 @@ func (n *Node) Tick(now crdt.Instant) {
 	}
 	n.round++
 	r.Config.EndBreaks(now)
-	r.Buckets.DropIdle(now, n.round)
-	switch resident := r.Buckets.InMemory(); {
+	r.Buckets.Gauges.DropIdle(now, n.round)
+	switch resident := r.Buckets.Cells.InMemory(); {
 	case resident > n.opts.MaxBuckets && n.fullAt == 0:
 		n.fullAt = now.Mono
 		n.until.Store(0)
@@ -216,7 +216,7 @@ func (n *Node) reportLocked(now crdt.Instant) *Call {
 	fresh := len(n.changes) == 0
 	n.backlog = !fresh
 	if fresh && n.Replica() != nil {
-		n.changes, n.backlog = n.Replica().Buckets.TakeAdmitted(now, maxEntries)
+		n.changes, n.backlog = n.Replica().Buckets.Gauges.TakeAdmitted(now, maxEntries)
 	}
 	n.repeats = len(n.changes) > 0
 	if now.Mono-n.status.Answered > maxGap.Nanoseconds() {
@@ -303,7 +303,7 @@ func (n *Node) followLocked(now crdt.Instant, c *Call, a *Answer) error {
 		return err
 	}
 	if n.loading != nil && n.fullAt == 0 { // an earlier home may have announced a use that was refunded since
-		r.Buckets.Relieve(now, func(g *bucket.Reading) int64 {
+		r.Buckets.Gauges.Relieve(now, func(g *bucket.Reading) int64 {
 			if n.loading[g.Key] {
 				return math.MaxInt64 / 2
 			}
@@ -359,7 +359,7 @@ func (n *Node) noticeLocked(now crdt.Instant, c *Call, a *Answer) error {
 	var reported map[string]int64
 	for i := range a.Notices {
 		notice := &a.Notices[i]
-		if n.fullAt == 0 && buckets.InMemory() > n.opts.MaxBuckets {
+		if n.fullAt == 0 && buckets.Cells.InMemory() > n.opts.MaxBuckets {
 			n.fullAt = now.Mono
 		}
 		if n.fullAt != 0 {
@@ -375,7 +375,7 @@ func (n *Node) noticeLocked(now crdt.Instant, c *Call, a *Answer) error {
 			}
 			unseen = reported[notice.Key]
 		}
-		if err := buckets.Follow(now, &notice.Gauge, a.WallMS, notice.AgeMS, unseen); err != nil {
+		if err := buckets.Gauges.Follow(now, &notice.Gauge, a.WallMS, notice.AgeMS, unseen); err != nil {
 			return err
 		}
 		if n.loading != nil {

@@ -122,7 +122,7 @@ func (l *noticeLog) recheck(now crdt.Instant, buckets *bucket.Table) error {
 		l.checked = 0
 	}
 	for _, e := range due {
-		r, ok, err := buckets.ReadGauge(now, e.Key)
+		r, ok, err := buckets.Gauges.ReadGauge(now, e.Key)
 		if err != nil {
 			return err
 		}

@@ -32,7 +32,7 @@ func (f *Flusher) urgentRows() <-chan struct{} {
 	if f.urgent.resume != nil {
 		return nil
 	}
-	return f.Replica.Buckets.UrgentRows()
+	return f.Replica.Buckets.Flusher.UrgentRows()
 }
 
 // pushUrgent sends the rows of buckets that are close to their limits.

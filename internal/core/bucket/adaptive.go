@@ -13,14 +13,14 @@ import (
 func (t *Table) renewLocked(c *cell, a *refill.Agent, now crdt.Instant) {
 	if a.Moved() {
 		old, since := a.Renew()
-		c.bucket.Relimit(min(now.Mono, since), &old, c.limit(), t.view.Load())
+		c.bucket.Relimit(min(now.Mono, since), &old, c.limit(), t.View())
 	}
 }
 
 // decideAdaptive decides about a bucket with an adaptive rate or a pool. The bucket bounds what one agent can take of the pool.
 func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, out *Outcome) {
 	a := c.adaptive()
-	view := t.view.Load()
+	view := t.View()
 	d := &out.Decision
 	if a == nil { // this node plans no rates
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
@@ -162,8 +162,8 @@ func askPools(debits []debit, now crdt.Instant, view *ratelimit.View) (denier *d
 
 // Adaptive returns the adaptive state of an agent's configured bucket, nil if its policy is not adaptive or the bucket is not resident.
 func (t *Table) Adaptive(tenant, agent string) *refill.Agent {
-	key := t.appendBucketCellKey(nil, tenant, agent)
-	sh, hash := t.locate(key)
+	key := t.binder.appendBucketCellKey(nil, tenant, agent)
+	sh, hash := t.Cells.locate(key)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if c := sh.find(hash, key); c != nil {

@@ -116,7 +116,7 @@ func (t *Table) resetOf(d *debit, now crdt.Instant) time.Duration {
 	case d.c == nil || d.c.policy.CountsOnly:
 		return d.wait
 	}
-	return d.c.bucket.TimeToReset(now.Mono, d.c.limit(), t.view.Load())
+	return d.c.bucket.TimeToReset(now.Mono, d.c.limit(), t.View())
 }
 
 // windowOf is the time in which a whole limit refills.

@@ -46,7 +46,7 @@ func (t *Table) ConsumeBatch(
 		return t.consumeAtomic(now, qs, effects, outs)
 	}
 	b := BatchOutcome{Allowed: true, Binding: -1}
-	least := t.policies.Load().MinCapacity
+	least := t.Policies().MinCapacity
 	for i := range qs {
 		if q := &qs[i]; q.Inline.Capacity == 0 && q.Tokens <= least && q.Money|q.Holds|q.Classes.Input|q.Classes.Output == 0 &&
 			q.Calls <= ratelimit.Token {
@@ -191,16 +191,16 @@ func (t *Table) lockBatch(b *batch, now crdt.Instant) (bad int, err error) {
 	hashes := make([]uint64, len(b.qs))
 	at := make([]int, len(b.qs))
 	for i := range b.qs {
-		key := t.bucketOf(nil, &b.qs[i])
+		key := t.binder.bucketOf(nil, &b.qs[i])
 		keys[i] = string(key)
-		_, hashes[i] = t.locateOwner(key[:ownerLen(&b.qs[i])])
-		at[i] = t.shardIndex(hashes[i])
+		_, hashes[i] = t.Cells.locateOwner(key[:ownerLen(&b.qs[i])])
+		at[i] = t.Cells.shardIndex(hashes[i])
 	}
 	t.lockShards(b, slices.Clone(at))
 	own := make([]*cell, len(b.qs))
 	var groups []int
 	for i := range b.qs {
-		if own[i], err = t.bucketLocked(&t.shards[at[i]], hashes[i], []byte(keys[i]), now, &b.qs[i], admitted); err != nil {
+		if own[i], err = t.bucketLocked(&t.Cells.shards[at[i]], hashes[i], []byte(keys[i]), now, &b.qs[i], admitted); err != nil {
 			return i, err
 		}
 		groups = t.groupsOf(b.qs[i].Tenant, own[i].policy.Plan, groups)
@@ -209,7 +209,7 @@ func (t *Table) lockBatch(b *batch, now crdt.Instant) (bad int, err error) {
 	var space [usualDebits]debit
 	for i := range b.qs {
 		b.of = append(b.of, len(b.shares))
-		debits, err := t.appendDebits(space[:0], &t.shards[at[i]], hashes[i], own[i], now, &b.qs[i], admitted)
+		debits, err := t.appendDebits(space[:0], &t.Cells.shards[at[i]], hashes[i], own[i], now, &b.qs[i], admitted)
 		if err != nil {
 			return i, err
 		}
@@ -223,8 +223,8 @@ func (t *Table) lockBatch(b *batch, now crdt.Instant) (bad int, err error) {
 func (t *Table) lockShards(b *batch, numbers []int) {
 	slices.Sort(numbers)
 	for _, n := range slices.Compact(numbers) {
-		t.shards[n].mu.Lock()
-		b.locked = append(b.locked, &t.shards[n])
+		t.Cells.shards[n].mu.Lock()
+		b.locked = append(b.locked, &t.Cells.shards[n])
 	}
 }
 

@@ -56,11 +56,11 @@ func (t *Table) withLimit(now crdt.Instant, q *ratelimit.Request, d *debit, fn f
 	if d.rule.Scope == ratelimit.ScopeGroup {
 		var at int
 		owner = appendGroup(space[:0], q.Tenant, d.rule.Group)
-		at, hash = t.locateGroup(owner, q.Tenant, d.rule.Group)
-		d.sh = &t.shards[at]
+		at, hash = t.Cells.locateGroup(owner, q.Tenant, d.rule.Group)
+		d.sh = &t.Cells.shards[at]
 	} else {
-		owner = t.appendBucketCellKey(space[:0], q.Tenant, q.Agent)
-		d.sh, hash = t.locateOwner(owner[:ownerLen(q)])
+		owner = t.binder.appendBucketCellKey(space[:0], q.Tenant, q.Agent)
+		d.sh, hash = t.Cells.locateOwner(owner[:ownerLen(q)])
 	}
 	d.sh.mu.Lock()
 	defer d.sh.mu.Unlock()

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/crdt"
-	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -69,14 +68,14 @@ func (k *capture) reset() {
 const captureBatch = 128
 
 // captureShard captures the cells that no call has captured before it changed them.
-func (t *Table) captureShard(sh *shard, k *capture) {
+func (ed *editor) captureShard(sh *shard, k *capture) {
 	for at := 0; at < len(k.list); at += captureBatch {
 		cells := k.list[at:min(at+captureBatch, len(k.list))]
 		sh.mu.Lock()
 		prefetchLocked(cells)
 		for _, c := range cells {
 			if c.dirty == k.generation {
-				t.captureLocked(sh, k, c)
+				ed.captureLocked(sh, k, c)
 			}
 		}
 		sh.mu.Unlock()
@@ -86,21 +85,21 @@ func (t *Table) captureShard(sh *shard, k *capture) {
 	sh.mu.Unlock()
 }
 
-func (t *Table) captureLocked(sh *shard, k *capture, c *cell) {
+func (ed *editor) captureLocked(sh *shard, k *capture, c *cell) {
 	c.dirty = clean
 	key := c.borrowKey() // the batch copies it
 	if c.void {
-		k.erase(t.node.Run, c, key)
+		k.erase(ed.node.Run, c, key)
 		return
 	}
 	if consumed, refunded := c.pending(); consumed|refunded != 0 || c.resend && c.hasOwn() {
-		t.writeOwnRow(k, c, k.base+uint64(c.order)+1)
+		ed.cells.writeOwnRow(k, c, k.base+uint64(c.order)+1)
 	}
 	c.resend = false
 	if k.full {
 		c.endWaiting()
 	}
-	k.moveOwn(t.node.Run, c, key)
+	k.moveOwn(ed.node.Run, c, key)
 	k.moveSlots(c, key)
 	k.raiseMark(c, key)
 	rec := &sh.scratch
@@ -113,83 +112,24 @@ func (t *Table) captureLocked(sh *shard, k *capture, c *cell) {
 		c.dirty = deferred
 	}
 	if c.hasOwn() {
-		rec.Slots = append(rec.Slots, storage.Slot{Origin: t.node.Run, Row: c.own})
+		rec.Slots = append(rec.Slots, storage.Slot{Origin: ed.node.Run, Row: c.own})
 	}
 	for i, slots := 0, c.slots(); i < len(slots); i++ {
 		if s := &slots[i]; !s.waiting && s.annex == 0 {
 			rec.Slots = append(rec.Slots, storage.Slot{Origin: s.origin, Row: s.row})
 		}
 	}
-	if c.present && c.kind == crdt.KindBucket && c.bound != t.policies.Load().Gen {
-		t.bindLocked(c, k.now) // readers take the stored level for one under the present policy
+	if c.present && c.kind == crdt.KindBucket && c.bound != ed.binder.policies.Load().Gen {
+		ed.binder.bindLocked(c, k.now) // readers take the stored level for one under the present policy
 	}
 	if c.present && !c.policy.CountsOnly {
-		t.writeCheckpoint(c, k.now, &rec.Check)
+		ed.binder.writeCheckpoint(c, k.now, &rec.Check)
 	}
-	t.writeStrict(c, k.now, &rec.Check)
+	ed.binder.writeStrict(c, k.now, &rec.Check)
 	k.batch.PutCell(c.kind, key, rec)
 	if c.kind == crdt.KindCounter {
 		k.totals = append(k.totals, keyTotal{c.key(), c.total()})
 	}
-}
-
-// writeOwnRow adds the pending increments to the own row. It begins a new generation of the
-// row if peers may have collected the present one.
-func (t *Table) writeOwnRow(k *capture, c *cell, seq uint64) {
-	consumed, refunded := c.pending()
-	if row := &c.own; !c.hasOwn() {
-		t.beginOwnRow(c, seq)
-	} else if Outdated(k.stamp.Stable, row, t.opts.Idle) ||
-		row.Seq <= k.stamp.AckedByAll && max(row.Consumed+consumed, row.Refunded+refunded) > crdt.MaxCounter {
-		if c.reserves() {
-			c.needExtra().marks.rebase(row.Consumed)
-		}
-		t.dropped.note(t.node.Run, row.Seq)
-		t.beginOwnRow(c, seq)
-		t.stats.births.Add(1)
-	}
-	spends := c.kind == crdt.KindBucket && consumed != refunded && (c.policy == nil || !c.policy.Limited)
-	var key string
-	if spends || !k.stamp.NoPeers {
-		key = k.keys.of(c)
-	}
-	if spends {
-		k.spent = append(k.spent, Spent{placement(key), int64(consumed - refunded)})
-	}
-	c.own.Consumed += consumed
-	c.own.Refunded += refunded
-	age := k.stamp.Time - c.own.TS
-	c.own.Seq, c.own.TS = seq, k.stamp.Time
-	c.pendingConsumed = 0
-	if refunded != 0 {
-		c.needExtra().pendingRefunded = 0
-	}
-	if !k.stamp.NoPeers {
-		k.rows = append(k.rows, crdt.Entry{Kind: c.kind, Key: key, Row: c.own})
-		k.ages = append(k.ages, age)
-	}
-	if c.leavesAfterSync() {
-		k.afterSync = true
-	}
-}
-
-// beginOwnRow begins a generation of the own row. A reserve mark on disk applies to the last
-// one.
-func (t *Table) beginOwnRow(c *cell, seq uint64) {
-	c.own = crdt.Row{Birth: seq}
-	t.noteNewRow(c)
-	if c.reserves() {
-		c.needExtra().marks.rebirth = true
-	}
-}
-
-// leavesAfterSync reports whether the own row may leave this node only after its fsync. The first row of a counter waits, because
-// its node has to give the counter an expiry that arrives later.
-func (c *cell) leavesAfterSync() bool {
-	if c.kind == crdt.KindCounter {
-		return c.own.Birth == c.own.Seq
-	}
-	return c.kind == crdt.KindUsage || c.policy != nil && c.limit().Durability == ratelimit.Reserve
 }
 
 // moveOwn keeps one entry for the own row in the by-sequence index, under its newest seq. A
@@ -257,62 +197,6 @@ func (k *capture) erase(run crdt.Origin, c *cell, key string) {
 		k.batch.DeleteHighWater(key)
 	}
 	k.erased = append(k.erased, c)
-}
-
-// completeShard ends a flush that is durable.
-func (t *Table) completeShard(sh *shard, k *capture) {
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	sh.flushing = nil
-	for _, m := range k.marks {
-		if m.cell.own.Birth == m.birth || m.birth == 0 {
-			marks := &m.cell.needExtra().marks
-			marks.mark = max(marks.mark, m.mark)
-		}
-	}
-	for _, c := range k.erased {
-		if c.dirty == clean { // else the next flush refers to it
-			t.removeLocked(sh, c)
-		}
-	}
-}
-
-// revertShard makes the cells of a failed flush dirty again.
-func (t *Table) revertShard(sh *shard, k *capture, pushed bool) {
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	sh.flushing = nil
-	for _, m := range k.moved {
-		if m.origin == t.node.Run {
-			m.cell.ownDisk = m.disk
-		} else if s := m.cell.listedSlot(m.origin); s != nil {
-			s.disk = m.disk
-		}
-	}
-	for _, d := range k.dropped {
-		m := d.cell.needMore()
-		m.slots = append(m.slots, d.slot)
-	}
-	for _, c := range k.annexed {
-		c.more.annexesStale = true
-	}
-	for _, m := range k.marks {
-		if m.cell.own.Birth == m.birth { // else it applies to an earlier generation
-			marks := &m.cell.needExtra().marks
-			marks.want = max(marks.want, m.mark)
-		}
-	}
-	for _, c := range k.list {
-		// The pages of this flush will not be sent. The next ones begin where these would
-		// have, and need their rows.
-		if !pushed && c.hasOwn() && c.own.Seq > k.base {
-			c.resend = true
-		}
-		if c.reserves() { // the mark on disk still applies to the last generation
-			c.needExtra().marks.rebirth = true
-		}
-		t.markDirtyLocked(sh, c)
-	}
 }
 
 // keyArena makes strings of the keys of cells, with one allocation for many. The strings

@@ -8,7 +8,6 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/ratelimit"
-	"github.com/openclaw/clawd/storage"
 )
 
 func TestCellSize(t *testing.T) {
@@ -93,30 +92,14 @@ func TestSlabGivesEmptyCells(t *testing.T) {
 	}
 }
 
-// Later versions read these marks.
-func TestStrictRecordFormat(t *testing.T) {
-	const last = ^crdt.NodeID(0)
-	var budget, places strictCell
-	budget.readStock([]storage.Mark{
-		{Node: last - 4, Mark: 1}, {Node: last - 5, Mark: 2}, {Node: last - 6, Mark: 3}, {Node: last - 7, Mark: 4}, {Node: 9, Mark: 10}, {Node: 9, Mark: 30},
-	})
-	if budget.kind != periodic || budget.budgetRights != (budgetRights{before: 2, paused: true, pausedAt: 3}) || budget.stock.Carried != 4 || budget.left(0) != 23 {
-		t.Errorf("a budget is read as %+v", budget)
-	}
-	places.readStock([]storage.Mark{{Node: last - 8, Mark: 7}})
-	if places.kind != concurrent || places.roster != 7 {
-		t.Errorf("a limit of concurrency is read as %+v", places)
-	}
-}
-
 // The usage sums of an agent change under one lock, but a lookup must not have to read all of them.
 func TestUsageSumsShareAShardAndNotAHash(t *testing.T) {
 	table := New(nil, nil, Options{Shards: 64, Default: ratelimit.Policy{Capacity: 1, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(1)}}, crdt.Instant{})
 	key := crdt.UsageKey{Tenant: "default", Agent: "bot", Day: 20000, Meter: 1, Model: "gpt-4"}
 	other := key
 	other.Day++
-	sh, hash := table.locate(key.Append([]byte{byte(crdt.KindUsage)}))
-	if otherShard, otherHash := table.locate(other.Append([]byte{byte(crdt.KindUsage)})); sh != otherShard || hash == otherHash {
+	sh, hash := table.Cells.locate(key.Append([]byte{byte(crdt.KindUsage)}))
+	if otherShard, otherHash := table.Cells.locate(other.Append([]byte{byte(crdt.KindUsage)})); sh != otherShard || hash == otherHash {
 		t.Fatalf("sums of two days: same shard %v, same hash %v", sh == otherShard, hash == otherHash)
 	}
 }

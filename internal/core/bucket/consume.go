@@ -1,16 +1,10 @@
 package bucket
 
 import (
-	"fmt"
-
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/ratelimit"
-	"github.com/openclaw/clawd/storage"
 )
-
-// maxInline is how many inline policies of one agent may live on a node.
-const maxInline = 8
 
 // mode says how a request is evaluated, beside what it asks for.
 type mode uint8
@@ -76,7 +70,7 @@ func (t *Table) decideSingleLocked(
 ) error {
 	n := q.Tokens
 	limit := c.limit()
-	view := t.view.Load()
+	view := t.View()
 	if n > limit.Capacity {
 		return &LimitError{Rule: c.policy.Plan.Rules[0]}
 	}
@@ -90,10 +84,10 @@ func (t *Table) decideSingleLocked(
 	}
 	if out.Decision.Allowed {
 		if c.policy.Inline && !sh.alone(hash, c) { // Passing the hash saves computing it again.
-			t.shareLocked(sh, c, now, n)
+			t.editor.shareLocked(sh, c, now, n)
 		}
 		t.countLocked(sh, c, now, uint64(n))
-		t.noteLeftLocked(sh, c, out.Decision.Remaining)
+		t.Flusher.noteLeftLocked(sh, c, out.Decision.Remaining)
 		out.Wait = t.waitOf(c)
 		if effects != nil {
 			*effects = append(*effects, ratelimit.Effect{Bucket: c.key(), Tokens: n})
@@ -105,7 +99,7 @@ func (t *Table) decideSingleLocked(
 // bookLocked counts consumption of a bucket, and charges its inline siblings.
 func (t *Table) bookLocked(sh *shard, c *cell, now crdt.Instant, n uint64) {
 	if c.policy.Inline {
-		t.shareLocked(sh, c, now, int64(n))
+		t.editor.shareLocked(sh, c, now, int64(n))
 	}
 	if c.policy.Strict {
 		c.noteStrictUse(now.Mono, int64(n))
@@ -120,7 +114,7 @@ func (t *Table) countLocked(sh *shard, c *cell, now crdt.Instant, n uint64) {
 	t.noteSpendingLocked(c, now)
 	t.noteDeficitLocked(c, now, int64(n))
 	c.consume(n)
-	t.markDirtyLocked(sh, c)
+	t.Cells.markDirtyLocked(sh, c)
 	if !c.policy.Limited {
 		sh.consumed += n
 	}
@@ -138,8 +132,8 @@ func (t *Table) waitOf(c *cell) commit.Wait {
 // shard locked. With an error nothing is locked.
 func (t *Table) lockBucket(now crdt.Instant, q *ratelimit.Request, m mode) (*shard, *cell, uint64, error) {
 	var space [keySpace]byte
-	key := t.bucketOf(space[:0], q)
-	sh, hash := t.locateOwner(key[:ownerLen(q)])
+	key := t.binder.bucketOf(space[:0], q)
+	sh, hash := t.Cells.locateOwner(key[:ownerLen(q)])
 	sh.mu.Lock()
 	c, err := t.bucketLocked(sh, hash, key, now, q, m)
 	if err != nil {
@@ -151,7 +145,7 @@ func (t *Table) lockBucket(now crdt.Instant, q *ratelimit.Request, m mode) (*sha
 
 // bucketLocked finds or makes the bucket of key under the present policies.
 func (t *Table) bucketLocked(sh *shard, hash uint64, key []byte, now crdt.Instant, q *ratelimit.Request, m mode) (*cell, error) {
-	c := t.residentLocked(sh, hash, key)
+	c := t.editor.residentLocked(sh, hash, key)
 	if m&admitted == 0 {
 		if err := t.admitLocked(sh, hash, key, c, now, q); err != nil {
 			return nil, err
@@ -163,64 +157,23 @@ func (t *Table) bucketLocked(sh *shard, hash uint64, key []byte, now crdt.Instan
 			return nil, err
 		}
 	}
-	t.bindIfDueLocked(sh, c, now)
+	t.editor.bindIfDueLocked(sh, c, now)
 	c.used = tickOf(now.Mono)
 	return c, nil
 }
 
-// bucketOf is the cell key for q: the inline policy is part of it, unless the
-// agent's policy forbids inline ones.
-func (t *Table) bucketOf(b []byte, q *ratelimit.Request) []byte {
-	if q.Inline.Capacity == 0 || !t.policies.Load().Table(q.Tenant).InlineAllowed(q.Agent) {
-		return t.appendBucketCellKey(b, q.Tenant, q.Agent)
-	}
-	b = t.appendBucketCellKey(b, q.Tenant, q.Agent)
-	return q.Inline.AppendInline(b)
-}
-
 func (t *Table) newBucketLocked(sh *shard, hash uint64, key []byte, now crdt.Instant, q *ratelimit.Request) (*cell, error) {
-	if err := t.roomLocked(sh); err != nil {
+	if err := t.Cells.roomLocked(sh); err != nil {
 		return nil, err
 	}
 	if q.Inline.Capacity == 0 {
-		return t.loadLocked(sh, hash, key, now, true)
+		return t.editor.loadLocked(sh, hash, key, now, true)
 	}
-	if c, err := t.loadLocked(sh, hash, key, now, false); c != nil || err != nil {
+	if c, err := t.editor.loadLocked(sh, hash, key, now, false); c != nil || err != nil {
 		return c, err
 	}
-	if err := t.checkInlineLocked(sh, hash, string(key[1:])); err != nil {
+	if err := t.editor.checkInlineLocked(sh, hash, string(key[1:])); err != nil {
 		return nil, err
 	}
-	return t.loadLocked(sh, hash, key, now, true)
-}
-
-// checkInlineLocked refuses one more inline bucket of an agent that has as
-// many as allowed. It runs only when a new bucket is about to be made.
-func (t *Table) checkInlineLocked(sh *shard, hash uint64, key string) error {
-	k, err := crdt.ParseBucketKey(key)
-	if err != nil || k.Inline == "" {
-		return err
-	}
-	k.Inline = ""
-	prefix := k.Encode()
-	base := appendCellKey(nil, crdt.KindBucket, prefix)
-	live := 0
-	sh.each(hash, base, func(c *cell) {
-		if !c.is(base) {
-			live++
-		}
-	})
-	err = t.node.Store.Cells(crdt.KindBucket, prefix, "", func(key string, _ *storage.Cell) bool {
-		if key != prefix && sh.find(hash, appendCellKey(nil, crdt.KindBucket, key)) == nil {
-			live++
-		}
-		return live < maxInline
-	})
-	if err != nil {
-		return err
-	}
-	if live >= maxInline {
-		return fmt.Errorf("%w: at most %d", ErrTooManyInline, maxInline)
-	}
-	return nil
+	return t.editor.loadLocked(sh, hash, key, now, true)
 }

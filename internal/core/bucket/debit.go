@@ -15,7 +15,7 @@ func (t *Table) checkLocked(d *debit, now crdt.Instant, q *ratelimit.Request) er
 	if rule == nil {
 		return nil
 	}
-	view := t.view.Load()
+	view := t.View()
 	most := rule.Size
 	switch {
 	case rule.Closed():
@@ -86,12 +86,12 @@ func (t *Table) checkThrottle(d *debit, now crdt.Instant) error {
 	name.Limit.Start = 0
 	name.Limit.Excess = true
 	key := name.Append([]byte{byte(crdt.KindBucket)})
-	_, hash := t.locate(key)
+	_, hash := t.Cells.locate(key)
 	c, err := t.limitCell(d.sh, hash, key, now, d.rule)
 	if err != nil {
 		return err
 	}
-	view := t.view.Load()
+	view := t.View()
 	if c.policy.CountsOnly || d.amount > c.limit().Capacity {
 		return nil
 	}
@@ -133,10 +133,10 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 	if out.Again {
 		return nil
 	}
-	if denier = drawPools(debits, now, q, t.view.Load(), out); denier != nil || out.Again {
+	if denier = drawPools(debits, now, q, t.View(), out); denier != nil || out.Again {
 		return denier
 	}
-	view := t.view.Load()
+	view := t.View()
 	for i := range debits {
 		d := &debits[i]
 		d.left -= d.amount
@@ -151,7 +151,7 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 		} else {
 			t.debitLocked(d.sh, d.c, now, d.amount, view)
 			if d.rule != nil && d.verdict == fits {
-				t.noteLeftLocked(d.sh, d.c, d.left)
+				t.Flusher.noteLeftLocked(d.sh, d.c, d.left)
 			}
 		}
 		if d.verdict == throttled {
@@ -186,7 +186,7 @@ func (t *Table) checkZero(d *debit, now crdt.Instant) {
 		d.verdict = denied
 	}
 	if d.rule.Strict && d.c != nil {
-		t.strictOf(d.c, now).ForgetHolders() // no node has rights
+		t.binder.strictOf(d.c, now).ForgetHolders() // no node has rights
 	}
 }
 

@@ -94,7 +94,7 @@ func (c *cell) keepDeficits() {
 // noteDeficitLocked notes the deficit that a bucket with a level of its own had before it gave the last n.
 func (t *Table) noteDeficitLocked(c *cell, now crdt.Instant, n int64) {
 	if d := c.extra().deficits; d != nil && !c.policy.CountsOnly {
-		d.note(now.Mono, c.limit().Capacity-c.bucket.Level(now.Mono, c.limit(), t.view.Load())-n)
+		d.note(now.Mono, c.limit().Capacity-c.bucket.Level(now.Mono, c.limit(), t.View())-n)
 	}
 }
 
@@ -131,10 +131,10 @@ func (t *Table) SpendHoldRights(now crdt.Instant, key string, diff, since int64)
 	if diff >= 0 {
 		return t.SpendRights(now, key, diff)
 	}
-	return t.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
-		t.bindIfDueLocked(sh, c, now)
+	return t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
+		t.editor.bindIfDueLocked(sh, c, now)
 		isWithheld := t.WithholdsRests() && since <= t.strict.withheld.Load()
-		if c.policy.Strict && (!isWithheld || t.strictOf(c, now).Kind() != escrow.Periodic) {
+		if c.policy.Strict && (!isWithheld || t.binder.strictOf(c, now).Kind() != escrow.Periodic) {
 			t.adjustRights(now, c, -c.returnable(now, since, -diff))
 		}
 		return c.policy.Strict
@@ -144,8 +144,8 @@ func (t *Table) SpendHoldRights(now crdt.Instant, key string, diff, since int64)
 // ObserveHoldReturn applies the rule to a hold for which a peer has returned n. The row of the peer adds all of n to the level, before or
 // after this call, so this call takes what the refill has replaced.
 func (t *Table) ObserveHoldReturn(now crdt.Instant, key string, n, since int64) error {
-	return t.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
-		t.bindIfDueLocked(sh, c, now)
+	return t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
+		t.editor.bindIfDueLocked(sh, c, now)
 		if c.policy.CountsOnly {
 			return false
 		}
@@ -155,7 +155,7 @@ func (t *Table) ObserveHoldReturn(now crdt.Instant, key string, n, since int64) 
 			d.overflow -= lost
 			replaced -= lost
 		}
-		c.bucket.Charge(now.Mono, c.limit(), t.view.Load(), replaced)
+		c.bucket.Charge(now.Mono, c.limit(), t.View(), replaced)
 		return false
 	})
 }
@@ -170,7 +170,7 @@ func (t *Table) noteOverflowLocked(c *cell, now crdt.Instant, refund int64) {
 		d.overflow = 0
 	}
 	const most = 1 << 61 // above every amount of a hold, and the sum cannot overflow
-	room := c.limit().Capacity - c.bucket.Level(now.Mono, c.limit(), t.view.Load())
+	room := c.limit().Capacity - c.bucket.Level(now.Mono, c.limit(), t.View())
 	if refund > room {
 		d.overflow = min(d.overflow+min(refund-room, most), most)
 		d.overflowAt = now.Mono

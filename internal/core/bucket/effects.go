@@ -33,7 +33,7 @@ func (t *Table) charge(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimi
 		}
 		return d.c == nil || d.idle || q.Occurred != 0 && d.rule != nil && d.rule.Budget == nil
 	})
-	view := t.view.Load()
+	view := t.View()
 	for i := range debits {
 		if d := &debits[i]; d.amount > 0 {
 			t.debitLocked(d.sh, d.c, tx.Now, d.amount, view)
@@ -47,7 +47,7 @@ func (t *Table) charge(tx commit.Tx, q *ratelimit.Request, spared func(*ratelimi
 // ChargeModel is Charge for a settlement that names a model which its hold did not name. It takes only from the limits of tokens and
 // money for that model that are not among the buckets of the hold. It fails only if the store does.
 func (t *Table) ChargeModel(tx commit.Tx, q *ratelimit.Request, held []string) (taken []ratelimit.Effect, err error) {
-	c, _ := t.policies.Load().Table(q.Tenant).Lookup(q.Agent)
+	c, _ := t.Policies().Table(q.Tenant).Lookup(q.Agent)
 	for _, rule := range c.Plan.Rules {
 		if len(rule.Models) == 0 || rule.Unit == ratelimit.Requests || !rule.AppliesTo(q) ||
 			rule.Scope == ratelimit.ScopeSession && q.Session == "" ||
@@ -130,12 +130,12 @@ func (t *Table) returnLocked(sh *shard, c *cell, now crdt.Instant, n uint64, gai
 		c.noteStrictUse(now.Mono, -int64(n))
 	}
 	if !c.policy.CountsOnly {
-		c.bucket.Refund(now.Mono, c.limit(), t.view.Load(), gain)
+		c.bucket.Refund(now.Mono, c.limit(), t.View(), gain)
 	}
 	if c.policy.Inline {
-		t.shareLocked(sh, c, now, -gain)
+		t.editor.shareLocked(sh, c, now, -gain)
 	}
-	t.markDirtyLocked(sh, c)
+	t.Cells.markDirtyLocked(sh, c)
 	if !c.policy.Limited {
 		sh.refunded += n
 	}
@@ -154,7 +154,7 @@ func (t *Table) Revert(now crdt.Instant, effects []ratelimit.Effect) error {
 func (t *Table) apply(now crdt.Instant, effects []ratelimit.Effect, sign int64) error {
 	for _, e := range effects {
 		if key, counts := strings.CutPrefix(e.Bucket, counterEffect); counts {
-			if err := t.recount(now, key, sign*e.Tokens); err != nil {
+			if err := t.Counters.recount(now, key, sign*e.Tokens); err != nil {
 				return err
 			}
 			continue
@@ -180,11 +180,11 @@ func (t *Table) book(now crdt.Instant, key string, diff int64, gain func(*cell) 
 	if t.Epochs.Deleted(key) {
 		return nil // its agent was deleted with all consumption
 	}
-	return t.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
-		t.bindIfDueLocked(sh, c, now)
+	return t.editor.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
+		t.editor.bindIfDueLocked(sh, c, now)
 		if diff > 0 {
 			if !c.policy.CountsOnly {
-				c.bucket.Charge(now.Mono, c.limit(), t.view.Load(), diff)
+				c.bucket.Charge(now.Mono, c.limit(), t.View(), diff)
 			}
 			t.bookLocked(sh, c, now, uint64(diff))
 		} else {
@@ -197,11 +197,11 @@ func (t *Table) book(now crdt.Instant, key string, diff int64, gain func(*cell) 
 
 // SpendRights adds diff to the rights that this node has spent of a bucket, if its limit is strict.
 func (t *Table) SpendRights(now crdt.Instant, key string, diff int64) error {
-	if !t.policies.Load().Strict || diff == 0 {
+	if !t.Policies().Strict || diff == 0 {
 		return nil
 	}
-	return t.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
-		t.bindIfDueLocked(sh, c, now)
+	return t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
+		t.editor.bindIfDueLocked(sh, c, now)
 		t.adjustRights(now, c, diff)
 		return c.policy.Strict
 	})

@@ -10,7 +10,7 @@ import (
 func (t *Table) agentChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register) {
 	name := agentName(k.Tenant, k.Name)
 	e := t.Epochs.Apply(tx, k, reg)
-	keys, err := t.Keys(crdt.KindBucket, crdt.AgentPrefix(k.Tenant, k.Name)) // in every epoch
+	keys, err := t.Cells.Keys(crdt.KindBucket, crdt.AgentPrefix(k.Tenant, k.Name)) // in every epoch
 	if err != nil {
 		t.node.Store.Fail(err)
 		return
@@ -31,7 +31,7 @@ func (t *Table) resetBucket(now crdt.Instant, key string, e control.Epoch) (dele
 	if err != nil || k.Limit.Scope == crdt.ScopeGroup {
 		return false // the bucket belongs to a policy with the name of the agent
 	}
-	err = t.edit(now, crdt.KindBucket, key, lookup{}, func(_ *shard, c *cell) bool {
+	err = t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(_ *shard, c *cell) bool {
 		if k.Epoch < e.Deleted {
 			deleted, c.void = c.active(), true
 			return true

@@ -232,7 +232,7 @@ func TestAgentsWithManySessionsKeepToThePartsOfTheirShards(t *testing.T) {
 				h.Flush()
 			}
 		}
-		if got := h.Buckets.InMemory(); got > resident/2 {
+		if got := h.Buckets.Cells.InMemory(); got > resident/2 {
 			t.Errorf("%d of %d shards have %d cells; all together may have %d", agent+1, shards, got, resident)
 		}
 	}
@@ -275,7 +275,7 @@ func TestADebtorWithTheShareOfASilentPeerStaysInMemory(t *testing.T) {
 	a.Take("other", 1)
 	w.Pass(2 * time.Second)
 	a.Flush()
-	if !a.Buckets.Resident(key) || a.Buckets.InMemory() != 1 {
-		t.Errorf("%d cells are in memory, want only the debtor", a.Buckets.InMemory())
+	if !a.Buckets.Resident(key) || a.Buckets.Cells.InMemory() != 1 {
+		t.Errorf("%d cells are in memory, want only the debtor", a.Buckets.Cells.InMemory())
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/storage"
 )
 
 // AgentView is what this node knows of an agent, with the reasons for its next decision.
@@ -50,7 +51,7 @@ type RowView struct {
 // now. It consumes nothing.
 func (t *Table) Explain(now crdt.Instant, q *ratelimit.Request) (AgentView, error) {
 	v := AgentView{Tenant: q.Tenant, Agent: q.Agent}
-	asked := string(t.bucketOf(nil, q))
+	asked := string(t.binder.bucketOf(nil, q))
 	keys, err := t.bucketsOf(q.Tenant, q.Agent)
 	if err != nil {
 		return v, err
@@ -69,7 +70,7 @@ func (t *Table) Explain(now crdt.Instant, q *ratelimit.Request) (AgentView, erro
 			v.lead(len(v.Buckets) - 1)
 		}
 	}
-	if q.Inline.Capacity == 0 && t.policies.Load().Table(q.Tenant).InlineAllowed(q.Agent) {
+	if q.Inline.Capacity == 0 && t.Policies().Table(q.Tenant).InlineAllowed(q.Agent) {
 		v.lead(v.latest())
 	}
 	b := &v.Buckets[0]
@@ -109,7 +110,7 @@ func (v *AgentView) Own() *View {
 
 // bucketsOf lists the keys of the buckets of an agent that belong to none of several limits.
 func (t *Table) bucketsOf(tenant, agent string) ([]string, error) {
-	keys, err := t.Keys(crdt.KindBucket, string(t.appendBucketCellKey(nil, tenant, agent)[1:]))
+	keys, err := t.Cells.Keys(crdt.KindBucket, string(t.binder.appendBucketCellKey(nil, tenant, agent)[1:]))
 	return slices.DeleteFunc(keys, func(key string) bool {
 		k, err := crdt.ParseBucketKey(key)
 		return err != nil || k.Limit.Scope != crdt.ScopeNone
@@ -118,19 +119,19 @@ func (t *Table) bucketsOf(tenant, agent string) ([]string, error) {
 
 func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (View, error) {
 	name := appendCellKey(nil, crdt.KindBucket, key)
-	sh, hash := t.locate(name)
+	sh, hash := t.Cells.locate(name)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	c := sh.find(hash, name)
 	resident := c != nil
 	if !resident {
 		var err error
-		if c, err = t.readLocked(sh, key, now); err != nil {
+		if c, err = t.binder.readLocked(sh, key, now); err != nil {
 			return View{}, err
 		}
 	}
-	t.bindIfDueLocked(sh, c, now)
-	view := t.view.Load()
+	t.editor.bindIfDueLocked(sh, c, now)
+	view := t.View()
 	k, err := crdt.ParseBucketKey(key)
 	if err != nil {
 		return View{}, err
@@ -139,7 +140,7 @@ func (t *Table) explainBucket(now crdt.Instant, key string, tokens int64) (View,
 	b.used = t.lastUse(c, resident, b.Rows, now)
 	b.Source = ratelimit.SourceInline
 	if !b.Inline {
-		_, b.Source = t.policies.Load().Table(k.Tenant).Lookup(k.Agent)
+		_, b.Source = t.Policies().Table(k.Tenant).Lookup(k.Agent)
 	}
 	b.Staleness = time.Duration(view.Staleness(now.Mono))
 	if c.policy.CountsOnly { // it only counts, see AgentView.Plan
@@ -176,36 +177,19 @@ func (t *Table) lastUse(c *cell, resident bool, rows []RowView, now crdt.Instant
 // buckets in memory, each is the maximum. It reads nothing from disk, so it may be called
 // often.
 func (t *Table) Overshoot(now crdt.Instant, tenant, agent string) (unseen, debt int64) {
-	base := t.appendBucketCellKey(nil, tenant, agent)
-	sh, hash := t.locate(base)
-	view := t.view.Load()
+	base := t.binder.appendBucketCellKey(nil, tenant, agent)
+	sh, hash := t.Cells.locate(base)
+	view := t.View()
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	sh.each(hash, base, func(c *cell) {
-		t.bindIfDueLocked(sh, c, now)
+		t.editor.bindIfDueLocked(sh, c, now)
 		if !c.policy.CountsOnly {
 			unseen = max(unseen, c.bucket.Unseen(now.Mono, c.limit(), view))
 			debt = max(debt, -c.bucket.Level(now.Mono, c.limit(), view))
 		}
 	})
 	return unseen, debt
-}
-
-// readLocked reads a cell without keeping it in memory, where it would displace one that is in
-// use.
-func (t *Table) readLocked(sh *shard, key string, now crdt.Instant) (*cell, error) {
-	found, err := t.node.Store.Cell(crdt.KindBucket, key, &sh.scratch)
-	if err != nil {
-		return nil, err
-	}
-	c := new(cell)
-	c.begin(crdt.KindBucket, key, now)
-	if found {
-		t.readRecord(c, &sh.scratch, now)
-	}
-	t.bindLocked(c, now)
-	t.applyReset(c, now)
-	return c, nil
 }
 
 func (t *Table) rowViews(c *cell, now crdt.Instant) []RowView {
@@ -232,4 +216,23 @@ func (t *Table) rowViews(c *cell, now crdt.Instant) []RowView {
 		rows = append(rows, v)
 	}
 	return rows
+}
+
+// HasAgent reports whether this node has consumption of an agent with exactly this name. For
+// an agent that is in use, it reads only memory.
+func (t *Table) HasAgent(tenant, agent string) (found bool, err error) {
+	var space [keySpace]byte
+	prefix := t.binder.appendBucketCellKey(space[:0], tenant, agent)
+	sh, hash := t.Cells.locate(prefix)
+	sh.mu.Lock()
+	sh.eachOf(hash, prefix, func(*cell) { found = true })
+	sh.mu.Unlock()
+	if found {
+		return true, nil
+	}
+	err = t.node.Store.Cells(crdt.KindBucket, string(prefix[1:]), "", func(string, *storage.Cell) bool {
+		found = true
+		return false
+	})
+	return found, err
 }

@@ -12,25 +12,25 @@ import (
 const MaxSessions = maxSessions
 
 func (t *Table) StoredKeys(kind crdt.Kind, prefix string) ([]string, error) {
-	return t.storedKeys(kind, prefix)
+	return t.Cells.storedKeys(kind, prefix)
 }
 
 func (t *Table) Resident(key string) bool {
 	name := appendCellKey(nil, crdt.KindBucket, key)
-	sh, hash := t.locate(name)
+	sh, hash := t.Cells.locate(name)
 	return sh.find(hash, name) != nil
 }
 
 func (t *Table) GroupLocks(tenant string, plan *ratelimit.Plan) (locks []*sync.Mutex) {
 	for _, at := range t.groupsOf(tenant, plan, nil) {
-		locks = append(locks, &t.shards[at].mu)
+		locks = append(locks, &t.Cells.shards[at].mu)
 	}
 	return locks
 }
 
 func (t *Table) DirtyListBytes() (n uint64) {
-	for i := range t.shards {
-		n += uint64(cap(t.shards[i].dirty)) * 8
+	for i := range t.Cells.shards {
+		n += uint64(cap(t.Cells.shards[i].dirty)) * 8
 	}
 	return n
 }

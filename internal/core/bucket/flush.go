@@ -10,6 +10,18 @@ import (
 	"github.com/openclaw/clawd/storage"
 )
 
+// Flusher takes the changed cells for a flush, or their rows for peers. One flush runs at a time.
+type Flusher struct {
+	node   *commit.Node
+	cells  *Cells
+	binder *binder
+	editor *editor
+
+	urgentRows  chan struct{}
+	adjustments map[string]int64 // for the next flush; see AdjustSpent
+	spare       []capture        // the memory of the last completed flush
+}
+
 // Stamp is what the rows of this run depend on when they are written.
 type Stamp struct {
 	Time       int64  // of the rows, unix ms
@@ -33,11 +45,11 @@ type keyTotal struct {
 }
 
 // TakeDeferred adds the deferred cells to the next flush, one shard at a time.
-func (t *Table) TakeDeferred() {
-	for i := range t.shards {
-		sh := &t.shards[i]
+func (fl *Flusher) TakeDeferred() {
+	for i := range fl.cells.shards {
+		sh := &fl.cells.shards[i]
 		sh.mu.Lock()
-		t.takeDeferredLocked(sh)
+		fl.cells.takeDeferredLocked(sh)
 		sh.mu.Unlock()
 	}
 }
@@ -45,29 +57,29 @@ func (t *Table) TakeDeferred() {
 // BeginFlush ends the present generation, and takes its dirty cells. It stops all calls while it exchanges pointers, so that the
 // cells belong to one instant. Their rows get the seqs after seq; upto is the last one. full states that the caller has called
 // TakeDeferred; the result is also set if a full flush was requested since.
-func (t *Table) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) (c Changes, upto uint64, isFull bool) {
-	c = Changes{t.spare, t.adjustments}
-	t.spare = nil
-	t.adjustments = nil
+func (fl *Flusher) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) (c Changes, upto uint64, isFull bool) {
+	c = Changes{fl.spare, fl.adjustments}
+	fl.spare = nil
+	fl.adjustments = nil
 	if c.captures == nil {
-		c.captures = make([]capture, len(t.shards))
+		c.captures = make([]capture, len(fl.cells.shards))
 	}
-	for i := range t.shards {
+	for i := range fl.cells.shards {
 		c.captures[i].reset()
 	}
-	for i := range t.shards {
-		t.shards[i].mu.Lock()
+	for i := range fl.cells.shards {
+		fl.cells.shards[i].mu.Lock()
 	}
-	if t.node.TakeFullRequest(tx) && !full {
+	if fl.node.TakeFullRequest(tx) && !full {
 		full = true
-		for i := range t.shards {
-			t.takeDeferredLocked(&t.shards[i])
+		for i := range fl.cells.shards {
+			fl.cells.takeDeferredLocked(&fl.cells.shards[i])
 		}
 	}
-	generation := generationOf(t.node.NextFlush())
-	t.node.Advance(tx, 1)
-	for i := range t.shards {
-		sh, k := &t.shards[i], &c.captures[i]
+	generation := generationOf(fl.node.NextFlush())
+	fl.node.Advance(tx, 1)
+	for i := range fl.cells.shards {
+		sh, k := &fl.cells.shards[i], &c.captures[i]
 		k.generation = generation
 		k.base = seq
 		k.now = tx.Now
@@ -79,16 +91,16 @@ func (t *Table) BeginFlush(tx commit.Tx, stamp Stamp, seq uint64, full bool) (c 
 		seq += uint64(len(k.list))
 		sh.capturing, sh.flushing = k, k
 	}
-	for i := range t.shards {
-		t.shards[i].mu.Unlock()
+	for i := range fl.cells.shards {
+		fl.cells.shards[i].mu.Unlock()
 	}
 	return c, seq, full
 }
 
 // Capture captures the cells of a flush that no call has captured since BeginFlush.
-func (t *Table) Capture(c Changes) {
-	for i := range t.shards {
-		t.captureShard(&t.shards[i], &c.captures[i])
+func (fl *Flusher) Capture(c Changes) {
+	for i := range fl.cells.shards {
+		fl.editor.captureShard(&fl.cells.shards[i], &c.captures[i])
 	}
 	c.adjustSpent()
 }
@@ -130,7 +142,7 @@ type Spent struct {
 
 // AdjustSpent corrects the usage that the next flush reports, by agent. The rows count what a hold takes, but only its settlement
 // is usage. Call it at most once for a flush; the table keeps the map.
-func (t *Table) AdjustSpent(_ commit.Tx, byAgent map[string]int64) { t.adjustments = byAgent }
+func (fl *Flusher) AdjustSpent(_ commit.Tx, byAgent map[string]int64) { fl.adjustments = byAgent }
 
 // adjustSpent makes one amount of the rows and the adjustment of an agent: of two amounts, the greater would be counted before the
 // other is subtracted.
@@ -183,19 +195,19 @@ func (c Changes) Counters(fn func(key string, total crdt.Total)) {
 
 // EndFlush ends a flush that is durable. With reuse, the next flush uses its memory: a busy node would otherwise grow the same
 // buffers ten times a second.
-func (t *Table) EndFlush(c Changes, reuse bool) {
+func (fl *Flusher) EndFlush(c Changes, reuse bool) {
 	for i := range c.captures {
-		t.completeShard(&t.shards[i], &c.captures[i])
+		fl.completeShard(&fl.cells.shards[i], &c.captures[i])
 	}
 	if reuse {
-		t.spare = c.captures
+		fl.spare = c.captures
 	}
 }
 
 // RevertFlush makes the cells of a failed flush dirty again. pushed reports that its rows were sent nevertheless.
-func (t *Table) RevertFlush(c Changes, pushed bool) {
+func (fl *Flusher) RevertFlush(c Changes, pushed bool) {
 	for i := range c.captures {
-		t.revertShard(&t.shards[i], &c.captures[i], pushed)
+		fl.revertShard(&fl.cells.shards[i], &c.captures[i], pushed)
 	}
 }
 
@@ -209,13 +221,13 @@ type Publishing struct {
 }
 
 // Publish takes the own rows that have changed, without a flush. They get the seqs after seq; upto is the last one.
-func (t *Table) Publish(now crdt.Instant, seq uint64, p *Publishing) (rows []crdt.Entry, spent []Spent, upto uint64) {
+func (fl *Flusher) Publish(now crdt.Instant, seq uint64, p *Publishing) (rows []crdt.Entry, spent []Spent, upto uint64) {
 	k := capture{now: now, stamp: p.Stamp}
 	if p.Unsent != nil {
-		t.takeUnsent(p.Unsent, &k, p.Last)
+		fl.takeUnsent(p.Unsent, &k, p.Last)
 	}
-	for i := range t.shards {
-		seq = t.publishShard(&t.shards[i], &k, seq, p)
+	for i := range fl.cells.shards {
+		seq = fl.publishShard(&fl.cells.shards[i], &k, seq, p)
 	}
 	return k.rows, k.spent, seq
 }
@@ -228,7 +240,7 @@ func (c *cell) waitsForDisk(last bool) bool {
 
 // publishShard gives the changed rows of a shard the seqs after seq, and returns the last
 // one.
-func (t *Table) publishShard(sh *shard, k *capture, seq uint64, p *Publishing) uint64 {
+func (fl *Flusher) publishShard(sh *shard, k *capture, seq uint64, p *Publishing) uint64 {
 	for at, end := 0, 0; ; at = end {
 		sh.mu.Lock()
 		end = min(at+captureBatch, len(sh.dirty)) // the list may grow meanwhile
@@ -239,7 +251,7 @@ func (t *Table) publishShard(sh *shard, k *capture, seq uint64, p *Publishing) u
 				continue
 			}
 			seq++
-			t.writeOwnRow(k, c, seq)
+			fl.cells.writeOwnRow(k, c, seq)
 			c.resend = !p.Complete // the next complete session needs it, too
 		}
 		last := end == len(sh.dirty)
@@ -252,9 +264,9 @@ func (t *Table) publishShard(sh *shard, k *capture, seq uint64, p *Publishing) u
 
 // takeUnsent adds the rows of a flush whose pages wait for its fsync. Rows that changed again
 // since then get a later seq anyway.
-func (t *Table) takeUnsent(unsent *Changes, k *capture, last bool) {
+func (fl *Flusher) takeUnsent(unsent *Changes, k *capture, last bool) {
 	for i := range unsent.captures {
-		sh, taken := &t.shards[i], &unsent.captures[i]
+		sh, taken := &fl.cells.shards[i], &unsent.captures[i]
 		sh.mu.Lock()
 		for _, c := range taken.list {
 			if c.hasOwn() && c.own.Seq > taken.base && !c.waitsForDisk(last) {
@@ -267,9 +279,9 @@ func (t *Table) takeUnsent(unsent *Changes, k *capture, last bool) {
 
 // UnstoredRows returns the published rows in memory within a range of seqs. Beyond what complete
 // sessions have pushed, a row may be one that waits for its fsync.
-func (t *Table) UnstoredRows(from, upto, pushed uint64, last bool) (rows []crdt.Entry) {
-	for i := range t.shards {
-		sh := &t.shards[i]
+func (fl *Flusher) UnstoredRows(from, upto, pushed uint64, last bool) (rows []crdt.Entry) {
+	for i := range fl.cells.shards {
+		sh := &fl.cells.shards[i]
 		sh.mu.Lock()
 		for _, list := range sh.unsaved() {
 			for _, c := range list {
@@ -286,4 +298,73 @@ func (t *Table) UnstoredRows(from, upto, pushed uint64, last bool) (rows []crdt.
 	}
 	slices.SortFunc(rows, func(a, b crdt.Entry) int { return cmp.Compare(a.Seq(), b.Seq()) })
 	return slices.CompactFunc(rows, func(a, b crdt.Entry) bool { return a.Seq() == b.Seq() })
+}
+
+// completeShard ends a flush that is durable.
+func (fl *Flusher) completeShard(sh *shard, k *capture) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	sh.flushing = nil
+	for _, m := range k.marks {
+		if m.cell.own.Birth == m.birth || m.birth == 0 {
+			marks := &m.cell.needExtra().marks
+			marks.mark = max(marks.mark, m.mark)
+		}
+	}
+	for _, c := range k.erased {
+		if c.dirty == clean { // else the next flush refers to it
+			fl.cells.removeLocked(sh, c)
+		}
+	}
+}
+
+// revertShard makes the cells of a failed flush dirty again.
+func (fl *Flusher) revertShard(sh *shard, k *capture, pushed bool) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	sh.flushing = nil
+	for _, m := range k.moved {
+		if m.origin == fl.node.Run {
+			m.cell.ownDisk = m.disk
+		} else if s := m.cell.listedSlot(m.origin); s != nil {
+			s.disk = m.disk
+		}
+	}
+	for _, d := range k.dropped {
+		m := d.cell.needMore()
+		m.slots = append(m.slots, d.slot)
+	}
+	for _, c := range k.annexed {
+		c.more.annexesStale = true
+	}
+	for _, m := range k.marks {
+		if m.cell.own.Birth == m.birth { // else it applies to an earlier generation
+			marks := &m.cell.needExtra().marks
+			marks.want = max(marks.want, m.mark)
+		}
+	}
+	for _, c := range k.list {
+		// The pages of this flush will not be sent. The next ones begin where these would
+		// have, and need their rows.
+		if !pushed && c.hasOwn() && c.own.Seq > k.base {
+			c.resend = true
+		}
+		if c.reserves() { // the mark on disk still applies to the last generation
+			c.needExtra().marks.rebirth = true
+		}
+		fl.cells.markDirtyLocked(sh, c)
+	}
+}
+
+// DeleteMarks makes the batch of a flush delete all reserve marks. After an error, some may stay.
+func (fl *Flusher) DeleteMarks(c Changes, batch *storage.Batch) error {
+	for i := range c.captures {
+		for _, raised := range c.captures[i].marks {
+			batch.DeleteHighWater(raised.cell.key())
+		}
+	}
+	return fl.node.Store.HighWaters(func(key string, _ storage.HighWater) bool {
+		batch.DeleteHighWater(key)
+		return true
+	})
 }

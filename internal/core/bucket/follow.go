@@ -12,8 +12,8 @@ import (
 
 // Eventual returns the plan of a request, nil for an inline limit, and reports whether gauges suffice to decide it. A limit that refills
 // and has warnings needs more, because only a decision notices that it has reached one.
-func (t *Table) Eventual(q *ratelimit.Request) (plan *ratelimit.Plan, ok bool) {
-	table := t.policies.Load().Table(q.Tenant)
+func (gs *Gauges) Eventual(q *ratelimit.Request) (plan *ratelimit.Plan, ok bool) {
+	table := gs.binder.policies.Load().Table(q.Tenant)
 	if q.Inline.Capacity > 0 && table.InlineAllowed(q.Agent) {
 		return nil, q.Inline.Durability == ratelimit.Async
 	}
@@ -40,21 +40,21 @@ type Admitted struct {
 }
 
 // TakeAdmitted returns what up to most buckets have admitted since they were last taken. more reports that others are left.
-func (t *Table) TakeAdmitted(now crdt.Instant, most int) (taken []Admitted, more bool) {
+func (gs *Gauges) TakeAdmitted(now crdt.Instant, most int) (taken []Admitted, more bool) {
 	var keys keyArena
 	var r Reading
-	for i := range t.shards {
-		sh := &t.shards[i]
+	for i := range gs.cells.shards {
+		sh := &gs.cells.shards[i]
 		sh.mu.Lock()
 		// The oldest changes of each shard go first, so that no bucket waits for ever.
-		n := min(len(sh.dirty), max((most-len(taken))/(len(t.shards)-i), 1))
+		n := min(len(sh.dirty), max((most-len(taken))/(len(gs.cells.shards)-i), 1))
 		for _, c := range sh.dirty[:n] {
 			c.dirty = clean
 			if c.void {
-				t.removeLocked(sh, c)
+				gs.cells.removeLocked(sh, c)
 			} else if c.pendingConsumed > 0 {
 				a := Admitted{Key: keys.of(c), Amount: int64(min(c.pendingConsumed, crdt.MaxCounter))}
-				if t.read(c, now, &r) && r.Used > r.Size/20 {
+				if gs.read(c, now, &r) && r.Used > r.Size/20 {
 					a.Used = r.Used
 				}
 				taken, c.pendingConsumed = append(taken, a), 0
@@ -67,17 +67,14 @@ func (t *Table) TakeAdmitted(now crdt.Instant, most int) (taken []Admitted, more
 	return taken, more
 }
 
-// InMemory returns the number of cells in memory.
-func (t *Table) InMemory() int { return int(t.stats.resident.Load()) }
-
 // Follow sets a bucket to a gauge that a node has read ageMS before its clock showed wallMS. What the bucket has admitted since
 // TakeAdmitted counts in addition, and so does unseen, which was taken and is not in the gauge.
-func (t *Table) Follow(now crdt.Instant, g *Gauge, wallMS, ageMS, unseen int64) error {
-	if t.Epochs.Deleted(g.Key) {
+func (gs *Gauges) Follow(now crdt.Instant, g *Gauge, wallMS, ageMS, unseen int64) error {
+	if gs.epochs.Deleted(g.Key) {
 		return nil
 	}
-	return t.edit(now, crdt.KindBucket, g.Key, lookup{create: true}, func(sh *shard, c *cell) bool {
-		t.bindIfDueLocked(sh, c, now)
+	return gs.editor.edit(now, crdt.KindBucket, g.Key, lookup{create: true}, func(sh *shard, c *cell) bool {
+		gs.editor.bindIfDueLocked(sh, c, now)
 		own := min(c.pendingConsumed+uint64(unseen), crdt.MaxCounter)
 		switch {
 		case c.policy.CountsOnly:
@@ -96,9 +93,9 @@ func (t *Table) Follow(now crdt.Instant, g *Gauge, wallMS, ageMS, unseen int64) 
 
 // Relieve lowers the use of all buckets to what most returns for them, plus what they have admitted since TakeAdmitted. most must not
 // call the table.
-func (t *Table) Relieve(now crdt.Instant, most func(*Reading) int64) {
-	for i := range t.shards {
-		t.eachResident(i, now, func(_ *shard, c *cell, r *Reading) {
+func (gs *Gauges) Relieve(now crdt.Instant, most func(*Reading) int64) {
+	for i := range gs.cells.shards {
+		gs.eachResident(i, now, func(_ *shard, c *cell, r *Reading) {
 			if r == nil {
 				return
 			}
@@ -120,20 +117,20 @@ const (
 )
 
 // DropIdle removes the buckets that a new one can replace, from one shard. The caller increases round with each call.
-func (t *Table) DropIdle(now crdt.Instant, round int) {
-	t.eachResident(round%len(t.shards), now, func(sh *shard, c *cell, r *Reading) {
+func (gs *Gauges) DropIdle(now crdt.Instant, round int) {
+	gs.eachResident(round%len(gs.cells.shards), now, func(sh *shard, c *cell, r *Reading) {
 		idle := tickOf(now.Mono) - c.used
 		switch {
 		case c.dirty != clean || idle <= tickOf(fullIdle.Nanoseconds()):
 		case r == nil, r.Used <= 0, r.Limit == nil && r.Most == r.Size && r.Used < r.Size/100 && idle > tickOf(budgetIdle.Nanoseconds()):
-			t.removeLocked(sh, c)
+			gs.cells.removeLocked(sh, c)
 		}
 	})
 }
 
 // eachResident calls fn with the buckets of a shard. The reading is nil if no eventual limit depends on the bucket.
-func (t *Table) eachResident(index int, now crdt.Instant, fn func(*shard, *cell, *Reading)) {
-	sh := &t.shards[index]
+func (gs *Gauges) eachResident(index int, now crdt.Instant, fn func(*shard, *cell, *Reading)) {
+	sh := &gs.cells.shards[index]
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	var r Reading
@@ -142,8 +139,8 @@ func (t *Table) eachResident(index int, now crdt.Instant, fn func(*shard, *cell,
 		if c.kind != crdt.KindBucket || c.void {
 			continue
 		}
-		t.bindIfDueLocked(sh, c, now)
-		if t.read(c, now, &r) {
+		gs.editor.bindIfDueLocked(sh, c, now)
+		if gs.read(c, now, &r) {
 			fn(sh, c, &r)
 		} else {
 			fn(sh, c, nil)

@@ -2,12 +2,23 @@ package bucket
 
 import (
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
 )
 
 // A gauge states how much of an eventual limit is used, without the rows behind it. This file reads gauges from a table that has all
 // rows, and follow.go applies them to a table that has none.
+
+// Gauges exchanges the use of limits between full nodes and edge nodes.
+type Gauges struct {
+	node   *commit.Node
+	epochs *control.Epochs
+	cells  *Cells
+	binder *binder
+	editor *editor
+}
 
 // Gauge is the use of one bucket.
 type Gauge struct {
@@ -51,9 +62,9 @@ func (l *changeList) add(c *cell) {
 }
 
 // ListChanges starts or ends the list that ReadChanged empties. The list begins with all buckets in memory.
-func (t *Table) ListChanges(on bool) {
-	for i := range t.shards {
-		sh := &t.shards[i]
+func (gs *Gauges) ListChanges(on bool) {
+	for i := range gs.cells.shards {
+		sh := &gs.cells.shards[i]
 		sh.mu.Lock()
 		sh.changes = changeList{on: on}
 		for number := uint32(0); on && number < sh.slab.next; number++ {
@@ -65,18 +76,18 @@ func (t *Table) ListChanges(on bool) {
 
 // ReadChanged calls fn with the eventual limits that this node or a peer has changed since the last call. fn must not call the table,
 // and must clone the key to keep it.
-func (t *Table) ReadChanged(now crdt.Instant, fn func(*Reading)) {
+func (gs *Gauges) ReadChanged(now crdt.Instant, fn func(*Reading)) {
 	var r Reading
-	for i := range t.shards {
-		sh := &t.shards[i]
+	for i := range gs.cells.shards {
+		sh := &gs.cells.shards[i]
 		sh.mu.Lock()
 		for _, c := range sh.changes.cells {
 			if c.kind != crdt.KindBucket || c.void {
 				continue
 			}
-			t.captureIfDueLocked(sh, c)
-			t.bindIfDueLocked(sh, c, now)
-			if t.read(c, now, &r) {
+			gs.editor.captureIfDueLocked(sh, c)
+			gs.editor.bindIfDueLocked(sh, c, now)
+			if gs.read(c, now, &r) {
 				fn(&r)
 			}
 		}
@@ -86,20 +97,20 @@ func (t *Table) ReadChanged(now crdt.Instant, fn func(*Reading)) {
 }
 
 // ReadGauge reads one bucket, and does not load it into memory. ok is false if no eventual limit depends on it any more.
-func (t *Table) ReadGauge(now crdt.Instant, key string) (r Reading, ok bool, err error) {
-	if t.Epochs.Deleted(key) {
+func (gs *Gauges) ReadGauge(now crdt.Instant, key string) (r Reading, ok bool, err error) {
+	if gs.epochs.Deleted(key) {
 		return r, false, nil
 	}
 	var space [keySpace]byte
 	name := appendCellKey(space[:0], crdt.KindBucket, key)
-	sh, hash := t.locate(name)
+	sh, hash := gs.cells.locate(name)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	if c := t.residentLocked(sh, hash, name); c != nil {
-		t.bindIfDueLocked(sh, c, now)
-		ok = t.read(c, now, &r)
-	} else if ok, err = t.node.Store.Cell(crdt.KindBucket, key, &sh.scratch); ok {
-		ok = t.readStored(key, &sh.scratch, now, &r)
+	if c := gs.editor.residentLocked(sh, hash, name); c != nil {
+		gs.editor.bindIfDueLocked(sh, c, now)
+		ok = gs.read(c, now, &r)
+	} else if ok, err = gs.node.Store.Cell(crdt.KindBucket, key, &sh.scratch); ok {
+		ok = gs.readStored(key, &sh.scratch, now, &r)
 	}
 	r.Key = key
 	return r, ok, err
@@ -107,10 +118,10 @@ func (t *Table) ReadGauge(now crdt.Instant, key string) (r Reading, ok bool, err
 
 // UsedKeys examines up to most stored buckets after a key, and returns those of eventual limits that are not full. next is where to
 // continue, "" at the end.
-func (t *Table) UsedKeys(now crdt.Instant, from string, most int) (keys []string, next string, err error) {
+func (gs *Gauges) UsedKeys(now crdt.Instant, from string, most int) (keys []string, next string, err error) {
 	var r Reading
-	err = t.node.Store.Cells(crdt.KindBucket, "", from, func(key string, rec *storage.Cell) bool {
-		if t.readStored(key, rec, now, &r) && r.Used > 0 {
+	err = gs.node.Store.Cells(crdt.KindBucket, "", from, func(key string, rec *storage.Cell) bool {
+		if gs.readStored(key, rec, now, &r) && r.Used > 0 {
 			keys = append(keys, key)
 		}
 		if most--; most == 0 {
@@ -121,16 +132,16 @@ func (t *Table) UsedKeys(now crdt.Instant, from string, most int) (keys []string
 	return keys, next, err
 }
 
-func (t *Table) readStored(key string, rec *storage.Cell, now crdt.Instant, r *Reading) bool {
-	if !eventual(t.policies.Load().Of(key)) {
+func (gs *Gauges) readStored(key string, rec *storage.Cell, now crdt.Instant, r *Reading) bool {
+	if !eventual(gs.binder.policies.Load().Of(key)) {
 		return false // binding the cell would create rights or an adaptive state
 	}
 	c := new(cell)
 	c.begin(crdt.KindBucket, key, now)
-	t.readRecord(c, rec, now)
-	t.bindLocked(c, now)
-	t.applyReset(c, now)
-	return t.read(c, now, r)
+	gs.binder.readRecord(c, rec, now)
+	gs.binder.bindLocked(c, now)
+	gs.binder.applyReset(c, now)
+	return gs.read(c, now, r)
 }
 
 // eventual reports whether a decision under a limit needs nothing but the use of its bucket: no rights, no pool and no disk.
@@ -139,13 +150,13 @@ func eventual(p *ratelimit.Compiled) bool {
 }
 
 // read fills in the reading of a bound cell, and reports whether an eventual limit depends on it.
-func (t *Table) read(c *cell, now crdt.Instant, r *Reading) bool {
+func (gs *Gauges) read(c *cell, now crdt.Instant, r *Reading) bool {
 	if !eventual(c.policy) {
 		return false
 	}
 	if !c.policy.CountsOnly {
 		l := c.limit()
-		used := l.Capacity - c.bucket.Level(now.Mono, l, t.view.Load())
+		used := l.Capacity - c.bucket.Level(now.Mono, l, gs.binder.view.Load())
 		*r = Reading{Gauge: Gauge{c.borrowKey(), used, c.extra().reset}, Size: l.Capacity, Most: l.Capacity, Limit: l}
 		return true
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/escrow"
-	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/core/rights"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -105,18 +104,9 @@ func LimitsPlaces(rule *ratelimit.Rule) bool {
 	return rule.Strict && rule.Unit == ratelimit.Concurrency
 }
 
-// placesKey returns the cell key of a limit of concurrency.
-func (t *Table) placesKey(tenant, agent string, rule *ratelimit.Rule) []byte {
-	key := policy.LimitKey(rule, "", 0)
-	if rule.Scope == ratelimit.ScopeGroup {
-		return key.Append(appendGroup(nil, tenant, rule.Group))
-	}
-	return key.Append(t.appendBucketCellKey(nil, tenant, agent))
-}
-
 // PlacesSeed returns the number by which the nodes divide a strict limit of concurrency.
 func (t *Table) PlacesSeed(tenant, agent string, rule *ratelimit.Rule) uint64 {
-	return xxh3.Hash(t.placesKey(tenant, agent, rule)[1:])
+	return xxh3.Hash(t.binder.placesKey(tenant, agent, rule)[1:])
 }
 
 // openPlaces returns the number of holds that occupy places of this node.

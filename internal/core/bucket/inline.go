@@ -1,6 +1,8 @@
 package bucket
 
 import (
+	"fmt"
+
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/storage"
@@ -20,9 +22,9 @@ func inlineBase(key []byte) []byte {
 }
 
 // shareLocked charges n to the siblings of an inline bucket, or refunds it if n is negative.
-func (t *Table) shareLocked(sh *shard, c *cell, now crdt.Instant, n int64) {
-	view := t.view.Load()
-	t.eachSiblingLocked(sh, c, now, func(other *cell) {
+func (ed *editor) shareLocked(sh *shard, c *cell, now crdt.Instant, n int64) {
+	view := ed.binder.view.Load()
+	ed.eachSiblingLocked(sh, c, now, func(other *cell) {
 		if n >= 0 {
 			other.bucket.Charge(now.Mono, other.limit(), view, n)
 		} else {
@@ -32,8 +34,8 @@ func (t *Table) shareLocked(sh *shard, c *cell, now crdt.Instant, n int64) {
 }
 
 // catchUpLocked charges a loaded inline bucket with what its siblings have counted meanwhile.
-func (t *Table) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
-	view := t.view.Load()
+func (ed *editor) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
+	view := ed.binder.view.Load()
 	l := c.limit()
 	reset := c.extra().reset
 	lower := func(left int64) {
@@ -41,16 +43,16 @@ func (t *Table) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 			c.bucket.Charge(now.Mono, l, view, over)
 		}
 	}
-	t.eachSiblingLocked(sh, c, now, func(other *cell) {
+	ed.eachSiblingLocked(sh, c, now, func(other *cell) {
 		if other.extra().reset >= reset {
 			lower(relimited(other.bucket.Level(now.Mono, other.limit(), view), other.limit(), l))
 		}
 	})
 	name := c.appendKey(nil)
-	hash := t.hashOwner(placement(name))
+	hash := ed.cells.hashOwner(placement(name))
 	own := string(name[1:])
 	base := string(inlineBase(name)[1:])
-	return t.node.Store.Cells(crdt.KindBucket, base, base, func(key string, rec *storage.Cell) bool {
+	return ed.node.Store.Cells(crdt.KindBucket, base, base, func(key string, rec *storage.Cell) bool {
 		if key == own || !rec.Check.Present || rec.Check.Reset < reset || sh.find(hash, appendCellKey(nil, crdt.KindBucket, key)) != nil {
 			return true
 		}
@@ -69,3 +71,37 @@ func (t *Table) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 func relimited(level int64, old, next *ratelimit.Limit) int64 {
 	return max(next.Capacity-(old.Capacity-level), min(level, -next.Floor))
 }
+
+// checkInlineLocked refuses one more inline bucket of an agent that has as
+// many as allowed. It runs only when a new bucket is about to be made.
+func (ed *editor) checkInlineLocked(sh *shard, hash uint64, key string) error {
+	k, err := crdt.ParseBucketKey(key)
+	if err != nil || k.Inline == "" {
+		return err
+	}
+	k.Inline = ""
+	prefix := k.Encode()
+	base := appendCellKey(nil, crdt.KindBucket, prefix)
+	live := 0
+	sh.each(hash, base, func(c *cell) {
+		if !c.is(base) {
+			live++
+		}
+	})
+	err = ed.node.Store.Cells(crdt.KindBucket, prefix, "", func(key string, _ *storage.Cell) bool {
+		if key != prefix && sh.find(hash, appendCellKey(nil, crdt.KindBucket, key)) == nil {
+			live++
+		}
+		return live < maxInline
+	})
+	if err != nil {
+		return err
+	}
+	if live >= maxInline {
+		return fmt.Errorf("%w: at most %d", ErrTooManyInline, maxInline)
+	}
+	return nil
+}
+
+// maxInline is how many inline policies of one agent may live on a node.
+const maxInline = 8

@@ -2,12 +2,10 @@ package bucket
 
 import (
 	"math"
-	"sync"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
-	"github.com/openclaw/clawd/storage"
 )
 
 // Source describes the run whose rows a page carries.
@@ -23,16 +21,16 @@ type Source struct {
 
 // Join joins one row of another run, and applies the difference to its bucket. news reports that the row added something.
 func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err error) {
-	if t.superseded(e.Kind, e.Key) && (from.Repair || !t.Kept(e.Kind, e.Key)) {
+	if t.Counters.superseded(e.Kind, e.Key) && (from.Repair || !t.Counters.Kept(e.Kind, e.Key)) {
 		return false, nil
 	}
-	err = t.edit(tx.Now, e.Kind, e.Key, lookup{create: true}, func(sh *shard, c *cell) bool {
+	err = t.editor.edit(tx.Now, e.Kind, e.Key, lookup{create: true}, func(sh *shard, c *cell) bool {
 		if !from.Repair && c.slotOf(from.Run) == nil {
 			if e.Row.Seq <= from.Known {
 				return false // merged before, and collected since
 			}
 			if e.Row.Birth <= from.Dropped { // its run would have begun a new generation if the row had been idle
-				t.stats.recounted.Add(1)
+				t.Cells.stats.recounted.Add(1)
 			}
 		}
 		t.noteChangeLocked(sh, c, tx.Now, false)
@@ -44,22 +42,22 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 			return false
 		}
 		if before.Seq == 0 {
-			t.noteNewRow(c)
+			t.Cells.noteNewRow(c)
 		} else if joined.Birth != before.Birth {
-			t.dropped.note(from.Run, before.Seq)
+			t.Cells.dropped.note(from.Run, before.Seq)
 		}
 		var taken int64
 		if news = delta.Changed; news {
 			taken = t.applyRowLocked(sh, c, tx.Now, from, delta)
 			if from.Peer >= 0 && !c.plausible(from, &before, &joined, delta) {
-				t.stats.implausible.Add(1)
+				t.Cells.stats.implausible.Add(1)
 			}
-			t.stats.merged.Add(1)
+			t.Cells.stats.merged.Add(1)
 		}
 		if have.annex != 0 {
 			c.more.annexesStale = true
 		} else if from.Deferred && c.kind == crdt.KindBucket {
-			t.deferLocked(sh, c).add(have, before, delta, taken)
+			t.Cells.deferLocked(sh, c).add(have, before, delta, taken)
 			return false
 		}
 		t.node.RequestFull()
@@ -72,15 +70,15 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 // counts in all inline buckets of the agent. The result is what the row takes from the level.
 func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Source, d crdt.Delta) int64 {
 	if c.kind == crdt.KindBucket {
-		t.bindIfDueLocked(sh, c, now)
+		t.editor.bindIfDueLocked(sh, c, now)
 		if c.policy.Strict && c.strict() != nil {
-			t.strictOf(c, now) // a new division of a budget begins before this row
+			t.binder.strictOf(c, now) // a new division of a budget begins before this row
 		}
 		t.noteSpendingLocked(c, now)
 	}
 	c.setTotal(c.total().Add(d))
 	if c.kind != crdt.KindBucket {
-		t.reportMerged(c.kind, c.borrowKey())
+		t.Counters.reportMerged(c.kind, c.borrowKey())
 		return 0
 	}
 	diff := signed(d)
@@ -97,14 +95,14 @@ func (t *Table) applyRowLocked(sh *shard, c *cell, now crdt.Instant, from *Sourc
 	t.noteOverflowLocked(c, now, -diff)
 	t.foldLocked(c, now.Mono, from.Peer, diff)
 	if c.policy.Inline {
-		t.eachSiblingLocked(sh, c, now, func(other *cell) { t.foldLocked(other, now.Mono, from.Peer, diff) })
+		t.editor.eachSiblingLocked(sh, c, now, func(other *cell) { t.foldLocked(other, now.Mono, from.Peer, diff) })
 	}
 	return diff
 }
 
 // foldLocked applies consumption that arrived with a row to the level of a bucket.
 func (t *Table) foldLocked(c *cell, mono int64, peer int, diff int64) {
-	view := t.view.Load()
+	view := t.View()
 	switch {
 	case peer >= 0:
 		c.bucket.Observe(mono, c.limit(), view, peer, diff)
@@ -145,99 +143,4 @@ func (c *cell) plausible(from *Source, before, joined *crdt.Row, d crdt.Delta) b
 	l := c.limit()
 	most := 2 * (float64(l.Capacity) + float64(l.Floor) + float64(l.PerSecond())*elapsed)
 	return float64(signed(d)) <= math.Min(most, math.MaxInt64/2)
-}
-
-// Peers have their own rows on their disks. This node must know them, but need not write them
-// with each flush: the next rows of the same agents soon replace them. So rows of peers in
-// buckets wait for a full flush, which also writes the version vectors that cover them. A crash
-// before it loses rows and vectors together, and the next pull brings the rows again.
-// Acknowledgements cover only what is on disk, so no peer relies on waiting rows.
-//
-// If a row were on disk without the vector that covers it, and its run were lost, no node would
-// know that the row is complete, and none could collect it. So a flush that writes such a bucket
-// for a change of this node writes it as it would be without the waiting rows.
-//
-// Everything else has the next flush be a full one: registers, counters, usage, sealed runs,
-// repairs, and collection, which depends on the stable times on disk.
-
-// waitingRows is what the rows of peers have changed in a bucket since the last full flush.
-type waitingRows struct {
-	stored []storage.Slot // the rows that they have replaced
-	total  crdt.Total
-	taken  int64           // from the level
-	space  [2]storage.Slot // of stored, so that a cluster of three needs no second allocation
-}
-
-// spareWaitingRows keeps the memory of waiting rows, because a busy bucket has some between any two full flushes.
-var spareWaitingRows = sync.Pool{New: func() any {
-	w := new(waitingRows)
-	w.stored = w.space[:0]
-	return w
-}}
-
-// add records that a row has replaced before.
-func (w *waitingRows) add(s *slot, before crdt.Row, d crdt.Delta, taken int64) {
-	if !s.waiting && before != (crdt.Row{}) {
-		w.stored = append(w.stored, storage.Slot{Origin: s.origin, Row: before})
-	}
-	const most = 1 << 61 // above every capacity, and the sum cannot overflow
-	s.waiting, w.total = true, w.total.Add(d)
-	w.taken = min(max(w.taken+min(max(taken, -most), most), -most), most)
-}
-
-func (c *cell) waiting() *waitingRows {
-	if c.more == nil {
-		return nil
-	}
-	return c.more.waiting
-}
-
-func (c *cell) endWaiting() {
-	w := c.waiting()
-	if w == nil {
-		return
-	}
-	*w = waitingRows{stored: w.stored[:0]}
-	spareWaitingRows.Put(w)
-	c.more.waiting = nil
-	for i := range c.more.slots {
-		c.more.slots[i].waiting = false
-	}
-}
-
-// deferLocked has the next full flush write c.
-func (t *Table) deferLocked(sh *shard, c *cell) *waitingRows {
-	if c.dirty == clean {
-		c.dirty = deferred
-	} else if c.dirty != deferred {
-		t.mixLocked(c)
-	}
-	if c.more.waiting == nil {
-		c.more.waiting = spareWaitingRows.Get().(*waitingRows)
-		sh.deferred = append(sh.deferred, c)
-		if len(sh.deferred) == dirtyHigh {
-			t.node.RequestFull()
-			t.node.RequestFlush()
-		}
-	}
-	return c.more.waiting
-}
-
-// mixLocked is for a bucket with waiting rows and a change of this node. The rights to a strict limit and the levels of inline limits
-// depend on those rows in ways that a flush cannot undo.
-func (t *Table) mixLocked(c *cell) {
-	if c.strict() != nil || c.policy.Strict || c.policy.Inline {
-		t.node.RequestFull()
-	}
-}
-
-func (t *Table) takeDeferredLocked(sh *shard) {
-	for _, c := range sh.deferred {
-		if c.dirty == deferred { // else it became dirty for another reason, or holds another key by now
-			c.dirty = clean
-			t.markDirtyLocked(sh, c)
-		}
-	}
-	clear(sh.deferred)
-	sh.deferred = sh.deferred[:0]
 }

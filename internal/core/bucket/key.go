@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -34,10 +35,10 @@ func appendCellKey(b []byte, kind crdt.Kind, key string) []byte {
 
 // appendBucketCellKey writes the shard's key of an agent's configured bucket.
 // That of an inline policy has its encoding behind it.
-func (t *Table) appendBucketCellKey(b []byte, tenant, agent string) []byte {
+func (bn *binder) appendBucketCellKey(b []byte, tenant, agent string) []byte {
 	var epoch crdt.HLC
-	if t.Epochs.Any() {
-		epoch = t.Epochs.Of(tenant, agent).Deleted
+	if bn.epochs.Any() {
+		epoch = bn.epochs.Of(tenant, agent).Deleted
 	}
 	b = append(b, byte(crdt.KindBucket))
 	return crdt.BucketKey{Tenant: tenant, Agent: agent, Epoch: epoch}.Append(b)
@@ -59,13 +60,6 @@ func isGroupTail[K string | []byte](rest K) bool {
 	return len(rest) > len(tail) && string(rest[:len(tail)]) == tail
 }
 
-// locateGroup returns the number of the shard that has the buckets of a policy's group, and their hash. key is what
-// appendGroup makes.
-func (t *Table) locateGroup(key []byte, tenant, policy string) (int, uint64) {
-	hash := t.hashOwner(key[:1+len(tenant)+1+len(policy)])
-	return t.groupIndex(hash), hash
-}
-
 // tenantIn is the tenant of a key's owner: what is in front of the first 0x00.
 func tenantIn(owner []byte) string {
 	for i, b := range owner {
@@ -74,4 +68,29 @@ func tenantIn(owner []byte) string {
 		}
 	}
 	return string(owner)
+}
+
+// bucketOf is the cell key for q: the inline policy is part of it, unless the
+// agent's policy forbids inline ones.
+func (bn *binder) bucketOf(b []byte, q *ratelimit.Request) []byte {
+	if q.Inline.Capacity == 0 || !bn.policies.Load().Table(q.Tenant).InlineAllowed(q.Agent) {
+		return bn.appendBucketCellKey(b, q.Tenant, q.Agent)
+	}
+	b = bn.appendBucketCellKey(b, q.Tenant, q.Agent)
+	return q.Inline.AppendInline(b)
+}
+
+// placesKey returns the cell key of a limit of concurrency.
+func (bn *binder) placesKey(tenant, agent string, rule *ratelimit.Rule) []byte {
+	key := policy.LimitKey(rule, "", 0)
+	if rule.Scope == ratelimit.ScopeGroup {
+		return key.Append(appendGroup(nil, tenant, rule.Group))
+	}
+	return key.Append(bn.appendBucketCellKey(nil, tenant, agent))
+}
+
+// AgentOf returns the agent whose bucket has a key, as tenant 0x00 agent. ok is false for a bucket that agents share.
+func AgentOf(key string) (agent string, ok bool) {
+	agent = placement(key)
+	return agent, !isGroupTail(key[len(agent):])
 }

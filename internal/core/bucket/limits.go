@@ -177,7 +177,7 @@ func (t *Table) lockGroups(tenant string, plan *ratelimit.Plan) (locks groupLock
 	var numbers [ratelimit.MaxChain]int
 	n := t.groupsOf(tenant, plan, numbers[:0])
 	for _, at := range n {
-		locks.shards[locks.n] = &t.shards[at]
+		locks.shards[locks.n] = &t.Cells.shards[at]
 		locks.shards[locks.n].mu.Lock()
 		locks.n++
 	}
@@ -193,7 +193,7 @@ func (t *Table) groupsOf(tenant string, plan *ratelimit.Plan, numbers []int) []i
 			continue
 		}
 		last = rule.Group
-		at, _ := t.locateGroup(appendGroup(space[:0], tenant, rule.Group), tenant, rule.Group)
+		at, _ := t.Cells.locateGroup(appendGroup(space[:0], tenant, rule.Group), tenant, rule.Group)
 		if !slices.Contains(numbers, at) {
 			numbers = append(numbers, at)
 		}
@@ -250,8 +250,8 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 		var space [keySpace]byte
 		var at int
 		owner = appendGroup(space[:0], q.Tenant, rule.Group)
-		at, hash = t.locateGroup(owner, q.Tenant, rule.Group)
-		d.sh = &t.shards[at]
+		at, hash = t.Cells.locateGroup(owner, q.Tenant, rule.Group)
+		d.sh = &t.Cells.shards[at]
 	}
 	var sums sumNames
 	if rule.Budget != nil {
@@ -259,7 +259,7 @@ func (t *Table) findBucket(d *debit, hash uint64, owner []byte, now crdt.Instant
 		if q.Occurred != 0 && q.Occurred < d.period.Start {
 			d.period = rule.Budget.PeriodAt(q.Occurred)
 		}
-		sums.reset = t.lastReset(rule, owner)
+		sums.reset = t.binder.lastReset(rule, owner)
 	}
 	key := policy.LimitKey(rule, q.Session, sums.of(d.period))
 	d.began = key.Start * 1000
@@ -290,7 +290,7 @@ func (t *Table) cellOf(d *debit, hash uint64, key []byte, now crdt.Instant) (*ce
 	if c := d.sh.find(hash, key); c != nil {
 		return c, nil
 	}
-	return t.readLocked(d.sh, string(key[1:]), now)
+	return t.binder.readLocked(d.sh, string(key[1:]), now)
 }
 
 // limitCell is bucketLocked for the bucket of a limit.
@@ -300,11 +300,11 @@ func (t *Table) limitCell(sh *shard, hash uint64, key []byte, now crdt.Instant, 
 			return nil, err
 		}
 	}
-	c, err := t.cellLocked(sh, hash, key, now, lookup{create: true, needsRoom: true})
+	c, err := t.editor.cellLocked(sh, hash, key, now, lookup{create: true, needsRoom: true})
 	if err != nil {
 		return nil, err
 	}
-	t.bindIfDueLocked(sh, c, now)
+	t.editor.bindIfDueLocked(sh, c, now)
 	c.used = tickOf(now.Mono)
 	return c, nil
 }

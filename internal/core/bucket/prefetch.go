@@ -14,7 +14,7 @@ import (
 const PrefetchRows = 16
 
 // Prefetch prepares the processor's caches for joining the first PrefetchRows entries. It skips those whose shard is busy.
-func (t *Table) Prefetch(entries []crdt.Entry) {
+func (cs *Cells) Prefetch(entries []crdt.Entry) {
 	type place struct {
 		shard *shard
 		tag   uint32
@@ -23,7 +23,7 @@ func (t *Table) Prefetch(entries []crdt.Entry) {
 	for i := range entries[:min(len(entries), PrefetchRows)] {
 		if e := &entries[i]; e.Kind == crdt.KindBucket {
 			var space [keySpace]byte
-			sh, hash := t.locate(appendCellKey(space[:0], e.Kind, e.Key))
+			sh, hash := cs.locate(appendCellKey(space[:0], e.Kind, e.Key))
 			if sh.mu.TryLock() {
 				places = append(places, place{sh, tagOf(hash)})
 			}

@@ -5,7 +5,6 @@ import (
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/quota"
 	"github.com/openclaw/clawd/ratelimit"
-	"github.com/openclaw/clawd/storage"
 )
 
 // admitLocked checks the tenant's quotas for the use of a bucket that may be new, or unchanged since the last flush. c is nil if the
@@ -21,7 +20,7 @@ func (t *Table) admitLocked(sh *shard, hash uint64, key []byte, c *cell, now crd
 		}
 	}
 	if most := bounded.Quota().Agents; most > 0 && bounded.Agents.Size() >= most && !(c != nil && c.active()) {
-		known, err := t.knownLocked(sh, hash, key)
+		known, err := t.Cells.knownLocked(sh, hash, key)
 		if err != nil {
 			return err
 		}
@@ -30,31 +29,6 @@ func (t *Table) admitLocked(sh *shard, hash uint64, key []byte, c *cell, now crd
 		}
 	}
 	return nil
-}
-
-// knownLocked reports whether any bucket of the agent has a row.
-func (t *Table) knownLocked(sh *shard, hash uint64, key []byte) (known bool, err error) {
-	owner := placement(key)
-	if t.hasActive(sh, hash, owner) {
-		return true, nil
-	}
-	name := string(owner[1:])
-	err = t.node.Store.Cells(crdt.KindBucket, name, "", func(key string, c *storage.Cell) bool {
-		if placement(key) != name {
-			return false
-		}
-		known = len(c.Slots) > 0
-		return !known
-	})
-	return known, err
-}
-
-// hasActive looks for an active cell of an agent in memory.
-func (t *Table) hasActive(sh *shard, hash uint64, owner []byte) (found bool) {
-	sh.each(hash, owner, func(c *cell) {
-		found = found || c.active() && string(placement(c.appendKey(nil))) == string(owner)
-	})
-	return found
 }
 
 // noteChangeLocked lists a change for ReadChanged, and counts the first one of a bucket since the last flush against the tenant's quotas.
@@ -78,7 +52,7 @@ func (t *Table) noteChangeLocked(sh *shard, c *cell, now crdt.Instant, here bool
 	if c.active() || bounded.Quota().Agents == 0 || isGroup(key, len(owner)) {
 		return
 	}
-	if _, hash := t.locate(key); !t.hasActive(sh, hash, owner) {
+	if _, hash := t.Cells.locate(key); !t.Cells.hasActive(sh, hash, owner) {
 		bounded.Agents.Change(string(owner[1:]), 0, 1)
 	}
 }
@@ -111,11 +85,11 @@ func (t *Table) admitFresh(bounded *access.Tenant, q *ratelimit.Request, fresh m
 		return nil
 	}
 	var space [keySpace]byte
-	key := t.bucketOf(space[:0], q)
-	sh, hash := t.locateOwner(key[:ownerLen(q)])
+	key := t.binder.bucketOf(space[:0], q)
+	sh, hash := t.Cells.locateOwner(key[:ownerLen(q)])
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	known, err := t.knownLocked(sh, hash, key)
+	known, err := t.Cells.knownLocked(sh, hash, key)
 	if err != nil || known {
 		return err
 	}

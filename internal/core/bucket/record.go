@@ -8,10 +8,10 @@ import (
 )
 
 // readRecord fills a cell from its record in the store.
-func (t *Table) readRecord(c *cell, rec *storage.Cell, now crdt.Instant) {
+func (bn *binder) readRecord(c *cell, rec *storage.Cell, now crdt.Instant) {
 	c.setTotal(rec.Total)
 	for _, s := range rec.Slots {
-		if s.Origin == t.node.Run {
+		if s.Origin == bn.node.Run {
 			c.own, c.ownDisk = s.Row, s.Row.Seq
 			continue
 		}
@@ -27,16 +27,16 @@ func (t *Table) readRecord(c *cell, rec *storage.Cell, now crdt.Instant) {
 	if c.kind != crdt.KindBucket || !rec.Check.Present {
 		return
 	}
-	t.bindPolicy(c, now)
+	bn.bindPolicy(c, now)
 	if rec.Check.Reset != 0 {
 		c.needExtra().reset = rec.Check.Reset
 	}
-	if t.readStrict(c, &rec.Check, now) {
+	if bn.readStrict(c, &rec.Check, now) {
 		return
 	}
-	c.bucket = ratelimit.Restore(now.Mono, now.Wall, c.limit(), t.view.Load(), checkpointOf(&rec.Check))
+	c.bucket = ratelimit.Restore(now.Mono, now.Wall, c.limit(), bn.view.Load(), checkpointOf(&rec.Check))
 	c.present = true
-	t.bindRights(c, now)
+	bn.bindRights(c, now)
 }
 
 // checkpointOf and writeCheckpoint translate between the bucket's checkpoint and the
@@ -71,9 +71,9 @@ func checkpointOf(k *storage.Checkpoint) ratelimit.Checkpoint {
 	return ck
 }
 
-func (t *Table) writeCheckpoint(c *cell, now crdt.Instant, k *storage.Checkpoint) {
+func (bn *binder) writeCheckpoint(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 	var marks [16]ratelimit.Mark
-	ck := c.bucket.Checkpoint(now.Mono, now.Wall, c.limit(), t.view.Load(), marks[:0])
+	ck := c.bucket.Checkpoint(now.Mono, now.Wall, c.limit(), bn.view.Load(), marks[:0])
 	if w := c.waiting(); w != nil {
 		ck.Undo(w.taken, c.limit())
 	}
@@ -95,7 +95,7 @@ func (t *Table) writeCheckpoint(c *cell, now crdt.Instant, k *storage.Checkpoint
 
 // writeStrict adds the rights of a bucket to its record. A stock stays there while its limit is not strict, or
 // does not exist: other nodes still have what this one gave them.
-func (t *Table) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) {
+func (bn *binder) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 	s := c.strict()
 	if s == nil || s.Kind() == escrow.Refilling && !c.policy.Strict {
 		return
@@ -104,9 +104,9 @@ func (t *Table) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 	k.WallMS = now.Wall
 	k.Reset = c.extra().reset
 	if s.Kind() == escrow.Refilling {
-		s = t.strictOf(c, now)
+		s = bn.strictOf(c, now)
 	}
-	s.Write(k, t.node.ID, now.Mono)
+	s.Write(k, bn.node.ID, now.Mono)
 }
 
 // readStrict continues from the rights in a record. It returns false if the record is to be read as the level
@@ -115,19 +115,19 @@ func (t *Table) writeStrict(c *cell, now crdt.Instant, k *storage.Checkpoint) {
 // The wall clock may have jumped since the record was written. What counts is the time for which earlier processes have
 // stated that they ran, and that since the start of this one.
 // A bucket that was used since then leaves the memory only when it is full.
-func (t *Table) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) bool {
+func (bn *binder) readStrict(c *cell, k *storage.Checkpoint, now crdt.Instant) bool {
 	owner, found := escrow.Owner(k)
 	if !found || !c.policy.CountsOnly {
 		return false
 	}
-	if owner == t.node.ID {
-		s := escrow.Read(c.key(), c.policy, k, t.strict.shares.Load(), t.strict.startMono)
+	if owner == bn.node.ID {
+		s := escrow.Read(c.key(), c.policy, k, bn.shares.Load(), bn.startMono)
 		if s.Kind() == escrow.Refilling && s.Capacity() > 0 {
 			c.setWholeLeft(now.Mono, s.Estimate(s.Left(now.Mono), c.limit().Capacity))
 		}
 		c.needExtra().strict = s
 	}
-	t.bindRights(c, now)
+	bn.bindRights(c, now)
 	return true
 }
 
@@ -189,4 +189,35 @@ func (k *capture) deleteAnnexes(c *cell, key string, from uint8) {
 	for number := from; number <= storage.MaxAnnexes; number++ {
 		k.batch.DeleteAnnex(c.kind, key, number)
 	}
+}
+
+func (bn *binder) loadMark(c *cell) error {
+	if c.policy.Limit.Durability != ratelimit.Reserve {
+		return nil
+	}
+	hw, found, err := bn.node.Store.HighWater(c.key())
+	if err != nil || !found {
+		return err
+	}
+	if c.own.Birth == hw.Birth { // 0: before the first row
+		c.needExtra().marks.mark = hw.Mark
+	}
+	return nil
+}
+
+// readLocked reads a cell without keeping it in memory, where it would displace one that is in
+// use.
+func (bn *binder) readLocked(sh *shard, key string, now crdt.Instant) (*cell, error) {
+	found, err := bn.node.Store.Cell(crdt.KindBucket, key, &sh.scratch)
+	if err != nil {
+		return nil, err
+	}
+	c := new(cell)
+	c.begin(crdt.KindBucket, key, now)
+	if found {
+		bn.readRecord(c, &sh.scratch, now)
+	}
+	bn.bindLocked(c, now)
+	bn.applyReset(c, now)
+	return c, nil
 }

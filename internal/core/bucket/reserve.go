@@ -40,7 +40,7 @@ func (t *Table) coverLocked(sh *shard, c *cell, n int64, out *Outcome) bool {
 	}
 	m := &c.needExtra().marks
 	m.want = max(m.want, need+reserveStep(c.policy)+c.toppedUpStep())
-	t.markDirtyLocked(sh, c)
+	t.Cells.markDirtyLocked(sh, c)
 	out.Wait, out.Again = t.node.RequestFlush(), true
 	return false
 }
@@ -71,20 +71,6 @@ func totalStep(plan *ratelimit.Plan) uint64 {
 		}
 	}
 	return uint64(cmp.Or(smallest/100, defaultTotalStep))
-}
-
-func (t *Table) loadMark(c *cell) error {
-	if c.policy.Limit.Durability != ratelimit.Reserve {
-		return nil
-	}
-	hw, found, err := t.node.Store.HighWater(c.key())
-	if err != nil || !found {
-		return err
-	}
-	if c.own.Birth == hw.Birth { // 0: before the first row
-		c.needExtra().marks.mark = hw.Mark
-	}
-	return nil
 }
 
 // raiseMark writes the reserve mark of a bucket if a call has asked for a higher one, or if
@@ -118,7 +104,7 @@ func (t *Table) CoverAgain(now crdt.Instant, effects []ratelimit.Effect) error {
 		if e.Tokens <= 0 {
 			continue
 		}
-		err := t.edit(now, crdt.KindBucket, e.Bucket, lookup{}, func(_ *shard, c *cell) bool {
+		err := t.editor.edit(now, crdt.KindBucket, e.Bucket, lookup{}, func(_ *shard, c *cell) bool {
 			if c.policy == nil || c.limit().Durability != ratelimit.Reserve {
 				return false
 			}
@@ -168,29 +154,16 @@ func (t *Table) ChargeMarks(now crdt.Instant, last crdt.Origin) (found bool, err
 }
 
 func (t *Table) chargeLost(now crdt.Instant, key string, amount uint64) error {
-	return t.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
+	return t.editor.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
 		if c.marks().mark != 0 {
 			c.needExtra().marks.mark = 0
 		}
 		if !c.policy.CountsOnly {
-			c.bucket.Charge(now.Mono, c.limit(), t.view.Load(), int64(min(amount, crdt.MaxCounter)))
+			c.bucket.Charge(now.Mono, c.limit(), t.View(), int64(min(amount, crdt.MaxCounter)))
 		}
 		t.adjustRights(now, c, int64(min(amount, crdt.MaxCounter)))
 		t.bookLocked(sh, c, now, amount)
-		t.stats.recovered.Add(amount)
-		return true
-	})
-}
-
-// DeleteMarks makes the batch of a flush delete all reserve marks. After an error, some may stay.
-func (t *Table) DeleteMarks(c Changes, batch *storage.Batch) error {
-	for i := range c.captures {
-		for _, raised := range c.captures[i].marks {
-			batch.DeleteHighWater(raised.cell.key())
-		}
-	}
-	return t.node.Store.HighWaters(func(key string, _ storage.HighWater) bool {
-		batch.DeleteHighWater(key)
+		t.Cells.stats.recovered.Add(amount)
 		return true
 	})
 }

@@ -15,7 +15,7 @@ import (
 // ResetLimits fills the buckets of an agent, and the limits it shares with others. Rows and lifetime totals stay. The answer
 // may leave after the wait.
 func (t *Table) ResetLimits(now crdt.Instant, tenant, agent string) (wait commit.Wait, err error) {
-	if c, _ := t.policies.Load().Table(tenant).Lookup(agent); !c.Single {
+	if c, _ := t.Policies().Table(tenant).Lookup(agent); !c.Single {
 		last := ""
 		for _, rule := range c.Plan.Rules {
 			if rule.Scope != ratelimit.ScopeGroup || rule.Budget == nil || rule.Group == last {
@@ -44,7 +44,7 @@ func (t *Table) fillShared(now crdt.Instant, tenant, agent string) error {
 	for i := range debits {
 		d := &debits[i]
 		if d.rule != nil && d.rule.Scope == ratelimit.ScopeGroup && d.c != nil && !d.c.policy.CountsOnly {
-			t.giveBackLocked(d.sh, d.c, now, d.c.limit().Capacity-d.c.bucket.Level(now.Mono, d.c.limit(), t.view.Load()))
+			t.giveBackLocked(d.sh, d.c, now, d.c.limit().Capacity-d.c.bucket.Level(now.Mono, d.c.limit(), t.View()))
 		}
 	}
 	return nil
@@ -60,24 +60,6 @@ func (c *cell) forgives(now crdt.Instant, o crdt.Origin) bool {
 	}
 	s := c.slotOf(o)
 	return s != nil && s.row.TS < reset.WallMS()
-}
-
-// lastReset is when the budgets of an owner were last reset, 0 for never. owner is what the key of the agent's or the
-// group's buckets begins with. A prepaid balance has been paid for, so a reset neither fills nor empties it.
-func (t *Table) lastReset(rule *ratelimit.Rule, owner []byte) crdt.HLC {
-	if !t.Epochs.Any() || rule.Prepaid() {
-		return 0
-	}
-	name := placement(owner)[1:]
-	if rule.Scope == ratelimit.ScopeGroup {
-		var space [2*keySpace + crdt.MaxNameBytes]byte
-		tenant := name[:len(name)-len(rule.Group)]
-		name = crdt.AppendGroupResetName(append(space[:0], tenant...), rule.Group)
-	}
-	if ctl := t.Epochs.Lookup(name); ctl.Reset > ctl.Deleted { // a deleted agent has new keys anyway
-		return ctl.ResetDate
-	}
-	return 0
 }
 
 // sumNames selects the sums of a budget's periods, by the time of its last reset.
@@ -114,18 +96,6 @@ func (s sumNames) between(start, end int64) int64 {
 		return forgiven
 	}
 	return next
-}
-
-// applyReset applies the newest known reset of its agent to a bucket.
-func (t *Table) applyReset(c *cell, now crdt.Instant) {
-	if !t.Epochs.Any() {
-		return
-	}
-	k, err := crdt.ParseBucketKey(c.key())
-	if err != nil || k.Limit.Scope == crdt.ScopeGroup {
-		return
-	}
-	c.followReset(now, t.Epochs.Of(k.Tenant, k.Agent).Reset)
 }
 
 // followReset applies a reset once, and reports whether it did. A budget begins a new sum instead, see lastReset.

@@ -57,8 +57,8 @@ func (t *Table) admitSession(sh *shard, key string, now crdt.Instant) error {
 		return err
 	}
 	own := crdt.BucketKey{Tenant: k.Tenant, Agent: k.Agent, Epoch: k.Epoch}.Append([]byte{byte(crdt.KindBucket)})
-	_, hash := t.locate(own)
-	c, err := t.cellLocked(sh, hash, own, now, lookup{create: true})
+	_, hash := t.Cells.locate(own)
+	c, err := t.editor.cellLocked(sh, hash, own, now, lookup{create: true})
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (n *sessionCount) full() bool { return n.used >= maxSessions || n.rows >= m
 func (t *Table) countSessions(sh *shard, hash uint64, own []byte, limit string, now crdt.Instant) (*sessionCount, error) {
 	n := &sessionCount{}
 	soonest := time.Hour
-	view := t.view.Load()
+	view := t.View()
 	var idle []*cell
 	seen := map[string]bool{}
 	sh.eachSession(hash, own[:len(placement(own))], func(c *cell) {
@@ -98,19 +98,19 @@ func (t *Table) countSessions(sh *shard, hash uint64, own []byte, limit string, 
 		}
 		seen[key] = true
 		n.rows++
-		t.bindIfDueLocked(sh, c, now)
+		t.editor.bindIfDueLocked(sh, c, now)
 		wait := t.sessionWait(c, &k.Limit, view, now)
 		if wait > 0 {
 			n.used++
 			soonest = min(soonest, wait)
-		} else if t.evictable(c, now, false) {
+		} else if t.binder.evictable(c, now, false) {
 			idle = append(idle, c)
 		}
 	})
 	for _, c := range idle {
-		t.removeLocked(sh, c)
+		t.Cells.removeLocked(sh, c)
 	}
-	keys, err := t.storedKeys(crdt.KindBucket, string(own[1:]))
+	keys, err := t.Cells.storedKeys(crdt.KindBucket, string(own[1:]))
 	for _, key := range keys {
 		if k, err := crdt.ParseBucketKey(key); err == nil && k.Limit.Scope == crdt.ScopeSession && k.Limit.Name == limit && !seen[key] {
 			n.rows++

@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"sync"
 
-	"github.com/zeebo/xxh3"
-
-	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -29,36 +26,6 @@ type shard struct {
 	changes   changeList
 	scratch   storage.Cell
 	_         [64]byte // keeps the locks of two shards on different cache lines
-}
-
-// locate returns the shard of a key and the key's hash in it. All buckets of an agent have the
-// same hash, so that they are in one shard and can be listed. The agent's usage rows are in that
-// shard, too, but each has its own hash, since there are several for each day and model.
-func (t *Table) locate(key []byte) (*shard, uint64) {
-	owner := placement(key)
-	if isGroup(key, len(owner)) {
-		hash := t.hashOwner(owner)
-		return &t.shards[t.groupIndex(hash)], hash
-	}
-	sh, hash := t.locateOwner(owner)
-	if crdt.Kind(key[0]) == crdt.KindUsage {
-		return sh, t.hashOwner(key)
-	}
-	return sh, cellHash(hash, key[len(owner):])
-}
-
-func (t *Table) locateOwner(owner []byte) (*shard, uint64) {
-	hash := t.hashOwner(owner)
-	return &t.shards[t.shardIndex(hash)], hash
-}
-
-func (t *Table) hashOwner(owner []byte) uint64 { return xxh3.HashSeed(owner, t.opts.Seed) }
-
-// shardIndex is for agents, groupIndex for groups.
-func (t *Table) shardIndex(hash uint64) int { return int(hash & uint64(t.opts.Shards-1)) }
-
-func (t *Table) groupIndex(hash uint64) int {
-	return t.opts.Shards + int(hash&uint64(t.opts.groupShards()-1))
 }
 
 // find returns the cell of a key in memory, or nil. It ignores deleted cells.
@@ -102,20 +69,6 @@ func (sh *shard) eachOf(hash uint64, prefix []byte, fn func(c *cell)) {
 		c := sh.slab.at(number)
 		if !c.void && bytes.HasPrefix(c.appendKey(space[:0]), prefix) {
 			fn(c)
-		}
-	}
-}
-
-// removeLocked removes a cell to which neither a dirty list nor a flush refers.
-func (t *Table) removeLocked(sh *shard, c *cell) {
-	_, hash := t.locate(c.appendKey(nil))
-	p := sh.index.probe(tagOf(hash))
-	for number, ok := p.next(); ok; number, ok = p.next() {
-		if sh.slab.at(number) == c {
-			sh.index.remove(tagOf(hash), number)
-			sh.slab.release(number)
-			t.stats.resident.Add(-1)
-			return
 		}
 	}
 }
@@ -189,14 +142,4 @@ func (s *slab) alloc() (uint32, *cell) {
 func (s *slab) release(number uint32) {
 	*s.at(number) = cell{}
 	s.free = append(s.free, number)
-}
-
-// WatchLimits sets the function that is called when the bucket of a named limit gets a new row.
-// The function must not call the table.
-func (t *Table) WatchLimits(fn func(key string)) { t.onLimitRow.Store(&fn) }
-
-func (t *Table) noteNewRow(c *cell) {
-	if fn := t.onLimitRow.Load(); fn != nil && c.kind == crdt.KindBucket && c.policy.Limited {
-		(*fn)(c.key())
-	}
 }

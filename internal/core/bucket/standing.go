@@ -63,7 +63,7 @@ func (t *Table) standing(
 	}
 	denier := denierOf(debits)
 	if denier == nil && m&withPools != 0 {
-		denier = askPools(debits, now, t.view.Load())
+		denier = askPools(debits, now, t.View())
 	}
 	t.noteHeld(debits, false)
 	t.answer(debits, now, q, denier, out)

@@ -1,26 +1,20 @@
 package bucket
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/escrow"
-	"github.com/openclaw/clawd/internal/core/rights"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
 // strictTable is what all strict limits of this node share.
 type strictTable struct {
-	shares    atomic.Pointer[rights.Shares]
-	startMono int64
-	used      atomic.Bool // see TakeRightsUsed
-	loadedFor uint32      // generation of the policies; see LoadPartlyFilled
-	answers   escrow.Answers
-	starts    sync.Map     // see TakeStarts
-	withheld  atomic.Int64 // see WithholdRests
+	used     atomic.Bool // see TakeRightsUsed
+	answers  escrow.Answers
+	withheld atomic.Int64 // see WithholdRests
 
 	deniedElsewhere, deniedNoRights atomic.Uint64
 }
@@ -34,36 +28,6 @@ func (st *strictTable) noteUse() {
 
 // TakeRightsUsed reports whether this node has spent or given rights since the last call.
 func (t *Table) TakeRightsUsed() bool { return t.strict.used.Swap(false) }
-
-// strictOf returns the rights to the strict limit that a bucket belongs to, by the present shares and
-// policies. Called with the shard locked and the policy bound.
-func (t *Table) strictOf(c *cell, now crdt.Instant) *escrow.Account {
-	shares, s := t.strict.shares.Load(), c.strict()
-	if s != nil && s.Follows(shares, c.bound) {
-		return s
-	}
-	if s == nil || s.Kind() != c.strictKind() {
-		s = t.newStrict(c, shares, now)
-		c.needExtra().strict = s
-	}
-	s.Follow(c.terms(), shares)
-	if s.Kind() == escrow.Periodic && now.Wall-s.Start() > longPeriod.Milliseconds() {
-		t.strict.starts.LoadOrStore(s.Start(), true)
-	}
-	return s
-}
-
-// newStrict begins the state of a bucket without a record of its rights.
-func (t *Table) newStrict(c *cell, shares *rights.Shares, now crdt.Instant) *escrow.Account {
-	left := c.limit().Capacity
-	wasEventual := c.present && c.strictKind() == escrow.Refilling
-	c.present = false
-	if wasEventual {
-		left = c.bucket.Level(now.Mono, c.limit(), t.view.Load())
-		c.setWholeLeft(now.Mono, left)
-	}
-	return escrow.Open(c.key(), c.terms(), shares, now.Mono, left)
-}
 
 func (c *cell) strictKind() escrow.Kind { return escrow.KindOf(c.policy) }
 
@@ -81,7 +45,7 @@ func (t *Table) allowStrictLocked(
 		return false
 	}
 	n := q.Tokens
-	s := t.strictOf(c, now)
+	s := t.binder.strictOf(c, now)
 	limit := c.limit()
 	if s.Shares().Frozen() {
 		return false
@@ -127,8 +91,8 @@ func (t *Table) rightsOf(d *debit, now crdt.Instant, q *ratelimit.Request) (c *c
 		return nil, nil, nil
 	}
 	if c = d.c; c == nil {
-		key := t.placesKey(q.Tenant, q.Agent, d.rule)
-		sh, hash := t.locate(key)
+		key := t.binder.placesKey(q.Tenant, q.Agent, d.rule)
+		sh, hash := t.Cells.locate(key)
 		if c, err = t.limitCell(sh, hash, key, now, d.rule); err != nil {
 			return nil, nil, err
 		}
@@ -136,7 +100,7 @@ func (t *Table) rightsOf(d *debit, now crdt.Instant, q *ratelimit.Request) (c *c
 	if !c.policy.Strict || (c.strictKind() == escrow.Concurrent) != (d.c == nil) {
 		return c, nil, nil // the policy changes this very moment
 	}
-	if s = t.strictOf(c, now); s.Kind() == escrow.Concurrent {
+	if s = t.binder.strictOf(c, now); s.Kind() == escrow.Concurrent {
 		s.Occupy(t.openPlaces(c, s), t.opts.Holds.Leased(now, s.Leases()))
 	}
 	return c, s, nil
@@ -238,24 +202,11 @@ func (t *Table) adjustRights(now crdt.Instant, c *cell, diff int64) {
 		return
 	}
 	t.strict.noteUse()
-	if s := t.strictOf(c, now); diff >= 0 {
+	if s := t.binder.strictOf(c, now); diff >= 0 {
 		c.noteRightsDeficit(s, now, 0)
 		s.Charge(now.Mono, diff)
 		t.collectDebt(c, now)
 	} else {
 		s.GiveBack(now.Mono, -diff)
 	}
-}
-
-// leaveStrict sets the level of a new bucket whose limit was strict until now.
-func (t *Table) leaveStrict(c *cell, now crdt.Instant) {
-	s := c.strict()
-	if s == nil {
-		return
-	}
-	if s.Kind() == escrow.Refilling {
-		left := s.Estimate(max(s.Left(now.Mono), 0), c.limit().Capacity)
-		c.bucket.Charge(now.Mono, c.limit(), t.view.Load(), c.limit().Capacity-min(left, c.limit().Capacity))
-	}
-	c.more.strict = nil
 }

@@ -1,7 +1,6 @@
 package bucket
 
 import (
-	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -9,31 +8,6 @@ import (
 	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/ratelimit"
 )
-
-// longPeriod is the age from which a period needs seats that the nodes might otherwise drop.
-const longPeriod = 24 * time.Hour
-
-// TakeStarts returns the starts of the long periods whose budgets were used since the last call, in unix ms.
-func (t *Table) TakeStarts() (starts []int64) {
-	for key := range t.strict.starts.Range {
-		if start, ok := key.(int64); ok {
-			starts = append(starts, start)
-		}
-		t.strict.starts.Delete(key)
-	}
-	slices.Sort(starts)
-	return starts
-}
-
-// CountMissing adds consumption that the rows lack to what a new division has subtracted from a budget.
-func (t *Table) CountMissing(tx commit.Tx, key string, n int64) error {
-	if !t.policies.Load().Of(key).Strict {
-		return nil
-	}
-	return t.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
-		s.CountMissing(c.terms(), n)
-	})
-}
 
 // WithholdRests keeps what was spent before a new division from returning to the rights of this node, while other nodes may still count
 // that refund into their parts. It applies to the holds that were opened until an instant, in mono ns; 0 ends it.
@@ -82,22 +56,22 @@ func (t *Table) rollOver(sh *shard, c *cell, now crdt.Instant) error {
 // periodCells returns c and the buckets of the periods that carry something over to it, the latest first.
 func (t *Table) periodCells(sh *shard, c *cell, period *ratelimit.Period, now crdt.Instant) ([]*cell, error) {
 	rule, name := c.policy.Rule, c.appendKey(nil)
-	sums := sumNames{t.lastReset(rule, name)}
+	sums := sumNames{t.binder.lastReset(rule, name)}
 	key, err := crdt.ParseBucketKey(c.key())
 	if err != nil || key.Limit.Start != sums.of(period) {
 		return nil, err
 	}
-	_, hash := t.locate(name)
+	_, hash := t.Cells.locate(name)
 	cells := []*cell{c}
 	for i := range period.Carry {
 		if key.Limit.Start = sums.before(period, i); key.Limit.Start == forgiven {
 			break
 		}
-		earlier, err := t.cellLocked(sh, hash, key.Append(name[:1]), now, lookup{create: true})
+		earlier, err := t.editor.cellLocked(sh, hash, key.Append(name[:1]), now, lookup{create: true})
 		if err != nil {
 			return nil, err
 		}
-		t.bindIfDueLocked(sh, earlier, now)
+		t.editor.bindIfDueLocked(sh, earlier, now)
 		if !earlier.policy.Strict {
 			break // the policy changes this very moment
 		}
@@ -108,11 +82,11 @@ func (t *Table) periodCells(sh *shard, c *cell, period *ratelimit.Period, now cr
 
 // carry moves this node's part of what one period leaves to the next. If other nodes have these rights, it asks them.
 func (t *Table) carry(sh *shard, earlier, later *cell, whole int64, now crdt.Instant) {
-	from, to := t.strictOf(earlier, now), t.strictOf(later, now)
+	from, to := t.binder.strictOf(earlier, now), t.binder.strictOf(later, now)
 	moved, missing := to.RollOver(from, later.terms(), whole, t.node.NextFlush())
 	if moved > 0 {
-		t.markDirtyLocked(sh, earlier)
-		t.markDirtyLocked(sh, later)
+		t.Cells.markDirtyLocked(sh, earlier)
+		t.Cells.markDirtyLocked(sh, later)
 		t.node.RequestFlush()
 	}
 	if missing > 0 {

@@ -19,7 +19,7 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 	if _, err := crdt.ParseBucketKey(key); err != nil {
 		return a, wait, fmt.Errorf("%w: rights: %w", errkind.Invalid, err)
 	}
-	if !t.policies.Load().Of(key).Strict || t.Epochs.Deleted(key) {
+	if !t.Policies().Of(key).Strict || t.Epochs.Deleted(key) {
 		return a, wait, nil
 	}
 	if ask.Roster != 0 {
@@ -28,13 +28,13 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 		t.opts.Holds.Expire(tx)
 	}
 	var failed error
-	err = t.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
-		t.bindIfDueLocked(sh, c, now)
+	err = t.editor.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
+		t.editor.bindIfDueLocked(sh, c, now)
 		if !c.policy.Strict {
 			return false
 		}
 		c.used = tickOf(now.Mono)
-		s := t.strictOf(c, now)
+		s := t.binder.strictOf(c, now)
 		var repeated bool
 		a, wait, repeated = t.strict.answers.Recall(to, ask.ID)
 		switch {
@@ -73,7 +73,7 @@ func (t *Table) GiveRights(now crdt.Instant, to crdt.NodeID, ask *rights.Ask) (a
 // SurveyRights asks the other nodes which rights they have to the strict limits of an agent, and takes none. After the waits,
 // Explain shows the answers.
 func (t *Table) SurveyRights(now crdt.Instant, q *ratelimit.Request) (waits []commit.Wait, err error) {
-	c, _ := t.policies.Load().Table(q.Tenant).Lookup(q.Agent)
+	c, _ := t.Policies().Table(q.Tenant).Lookup(q.Agent)
 	if !slices.ContainsFunc(c.Plan.Rules, func(rule *ratelimit.Rule) bool { return rule.Strict }) {
 		return nil, nil
 	}

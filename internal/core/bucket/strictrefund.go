@@ -12,13 +12,13 @@ func (t *Table) refundRights(now crdt.Instant, c *cell, n int64) {
 	if c.policy == nil || !c.policy.Strict {
 		return
 	}
-	s := t.strictOf(c, now)
+	s := t.binder.strictOf(c, now)
 	var ownUse int64
 	if !t.WithholdsRests() {
 		ownUse = c.ownNet()
 	}
 	rest := s.Refund(now.Mono, n, ownUse)
-	if rest == 0 || len(t.view.Load().Peers) == 0 || !t.Requests.Enabled() {
+	if rest == 0 || len(t.View().Peers) == 0 || !t.Requests.Enabled() {
 		return
 	}
 	g := s.ForwardRefund(c.key(), rest)
@@ -28,11 +28,11 @@ func (t *Table) refundRights(now crdt.Instant, c *cell, n int64) {
 
 // correctRights is SpendRights for a change that may reverse what another node has admitted.
 func (t *Table) correctRights(now crdt.Instant, key string, diff int64) error {
-	if diff >= 0 || !t.policies.Load().Strict {
+	if diff >= 0 || !t.Policies().Strict {
 		return t.SpendRights(now, key, diff)
 	}
-	return t.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
-		t.bindIfDueLocked(sh, c, now)
+	return t.editor.edit(now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
+		t.editor.bindIfDueLocked(sh, c, now)
 		t.refundRights(now, c, -diff)
 		return c.policy.Strict
 	})

@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -44,50 +43,50 @@ type Options struct {
 // after them: a call locks the shard of its agent first and then those of its groups, in ascending order.
 func (o *Options) groupShards() int { return min(16, o.Shards) }
 
-// Table has the buckets and counters of a node. All of them are in the store, and those in use also in memory. It knows of the
-// cluster only what a bucket needs: the policies, the epochs and stops of agents, and the view of the peers.
+// Table decides requests, and books consumption. Its parts are listed from the bottom up: each part
+// has pointers only to earlier parts, and none to the table.
 type Table struct {
 	Stops    *control.Stops
 	Epochs   *control.Epochs
 	TopUps   *control.TopUps
 	Requests *peerqueue.Queue
 
-	node *commit.Node
-	regs *register.Store
-	opts Options
+	Cells     Cells
+	binder    binder
+	editor    editor
+	Counters  Counters
+	Flusher   Flusher
+	Collector Collector
+	Gauges    Gauges
+	Handover  Handover
 
-	shards   []shard // first those of agents, then those of groups
-	policies atomic.Pointer[policy.Set]
-	view     atomic.Pointer[ratelimit.View]
-
-	onLimitRow  atomic.Pointer[func(key string)]
-	watched     watchList
-	strict      strictTable
-	urgentRows  chan struct{}
-	counters    []Counters
-	adjustments map[string]int64 // for the next flush; see AdjustSpent
-	spare       []capture        // the memory of the last completed flush
-	stats       struct {
-		resident                                                              atomic.Int64
-		allocated                                                             atomic.Int64 // cells of all slabs, with the free ones
-		recovered, merged, implausible, recounted, births, collected, evicted atomic.Uint64
-	}
-
-	dropped droppedRows
+	node    *commit.Node
+	regs    *register.Store
+	opts    Options
+	watched watchList
+	strict  strictTable
 }
 
 // New returns a table with the default policy and without peers.
 func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *Table {
-	t := &Table{node: node, regs: regs, opts: o, shards: make([]shard, o.Shards+o.groupShards())}
-	t.Stops = control.NewStops(regs, &t.policies)
+	t := &Table{node: node, regs: regs, opts: o}
+	t.Stops = control.NewStops(regs, &t.binder.policies)
 	t.Epochs = control.NewEpochs(node, regs)
 	t.TopUps = control.NewTopUps(regs, t.topUpsChanged)
-	t.policies.Store(policy.NewSet(now.Mono, o.Default))
-	t.view.Store(&ratelimit.View{Members: 1})
-	t.strict.startMono = now.Mono
-	t.strict.shares.Store(&rights.Shares{})
 	t.Requests = peerqueue.New()
-	t.urgentRows = make(chan struct{}, 1)
+
+	t.Cells = Cells{node: node, opts: &t.opts, shards: make([]shard, o.Shards+o.groupShards())}
+	t.binder = binder{node: node, opts: &t.opts, epochs: t.Epochs, topUps: t.TopUps, startMono: now.Mono}
+	t.editor = editor{node: node, epochs: t.Epochs, cells: &t.Cells, binder: &t.binder}
+	t.Counters = Counters{node: node, epochs: t.Epochs, cells: &t.Cells, editor: &t.editor}
+	t.Flusher = Flusher{node: node, cells: &t.Cells, binder: &t.binder, editor: &t.editor, urgentRows: make(chan struct{}, 1)}
+	t.Collector = Collector{node: node, opts: &t.opts, cells: &t.Cells, binder: &t.binder, editor: &t.editor, counters: &t.Counters}
+	t.Gauges = Gauges{node: node, epochs: t.Epochs, cells: &t.Cells, binder: &t.binder, editor: &t.editor}
+	t.Handover = Handover{node: node, opts: &t.opts, epochs: t.Epochs, cells: &t.Cells, binder: &t.binder, editor: &t.editor}
+
+	t.binder.policies.Store(policy.NewSet(now.Mono, o.Default))
+	t.binder.view.Store(&ratelimit.View{Members: 1})
+	t.binder.shares.Store(&rights.Shares{})
 	return t
 }
 
@@ -102,22 +101,22 @@ func (t *Table) Spaces() []register.Space {
 }
 
 // Policies returns the present policies.
-func (t *Table) Policies() *policy.Set { return t.policies.Load() }
+func (t *Table) Policies() *policy.Set { return t.binder.policies.Load() }
 
 // SetPolicies replaces the policies. Each bucket follows when it is used next.
-func (t *Table) SetPolicies(_ commit.Tx, set *policy.Set) { t.policies.Store(set) }
+func (t *Table) SetPolicies(_ commit.Tx, set *policy.Set) { t.binder.policies.Store(set) }
 
 // View returns what buckets know of the peers.
-func (t *Table) View() *ratelimit.View { return t.view.Load() }
+func (t *Table) View() *ratelimit.View { return t.binder.view.Load() }
 
 // SetView replaces the view of the peers.
-func (t *Table) SetView(v *ratelimit.View) { t.view.Store(v) }
+func (t *Table) SetView(v *ratelimit.View) { t.binder.view.Store(v) }
 
 // Shares returns this node's part of the strict limits.
-func (t *Table) Shares() *rights.Shares { return t.strict.shares.Load() }
+func (t *Table) Shares() *rights.Shares { return t.binder.shares.Load() }
 
 // SetShares replaces the shares. Each strict limit follows when it is used next.
-func (t *Table) SetShares(_ commit.Tx, s *rights.Shares) { t.strict.shares.Store(s) }
+func (t *Table) SetShares(_ commit.Tx, s *rights.Shares) { t.binder.shares.Store(s) }
 
 // Stats are the figures of a table. All but the first three count since the start of the process.
 type Stats struct {
@@ -140,15 +139,15 @@ type Stats struct {
 
 // Stats returns the present figures.
 func (t *Table) Stats(now crdt.Instant) Stats {
-	c := &t.stats
+	c := &t.Cells.stats
 	s := Stats{
-		Resident: c.resident.Load(), Staleness: time.Duration(t.view.Load().Staleness(now.Mono)), Recovered: c.recovered.Load(),
+		Resident: c.resident.Load(), Staleness: time.Duration(t.View().Staleness(now.Mono)), Recovered: c.recovered.Load(),
 		Recounted: c.recounted.Load(),
 		Merged:    c.merged.Load(), Implausible: c.implausible.Load(), Births: c.births.Load(), Collected: c.collected.Load(),
 		Evicted: c.evicted.Load(), DeniedElsewhere: t.strict.deniedElsewhere.Load(), DeniedNoRights: t.strict.deniedNoRights.Load(),
 	}
-	for i := range t.shards {
-		sh := &t.shards[i]
+	for i := range t.Cells.shards {
+		sh := &t.Cells.shards[i]
 		sh.mu.Lock()
 		s.Dirty += len(sh.dirty) + len(sh.deferred)
 		s.Consumed += sh.consumed

@@ -13,7 +13,7 @@ func (t *Table) permitModel(q *ratelimit.Request) error {
 	if q.ModelName == "" {
 		return nil
 	}
-	set := t.policies.Load()
+	set := t.Policies()
 	if !set.AllowLists {
 		return nil
 	}
@@ -24,7 +24,7 @@ func (t *Table) permitModel(q *ratelimit.Request) error {
 // ChargeInTeams is Charge for usage that occurred while its agent had other teams. It takes from the budgets of those teams, and nothing
 // from the limits of the teams that the agent has joined since. It fails only where Charge does, or if the store does.
 func (t *Table) ChargeInTeams(tx commit.Tx, q *ratelimit.Request, teams []string) ([]ratelimit.Effect, error) {
-	table := t.policies.Load().Table(q.Tenant)
+	table := t.Policies().Table(q.Tenant)
 	c, _ := table.Lookup(q.Agent)
 	joined := func(rule *ratelimit.Rule) bool {
 		return rule.Scope == ratelimit.ScopeGroup && rule.Policy != c.Policy.Name && !slices.Contains(teams, rule.Policy)

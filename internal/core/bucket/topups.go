@@ -46,8 +46,8 @@ func (t *Table) TopUp(
 
 // topUpsChanged gives a bucket its new sum of top-ups.
 func (t *Table) topUpsChanged(tx commit.Tx, key string) {
-	err := t.edit(tx.Now, crdt.KindBucket, key, lookup{}, func(_ *shard, c *cell) bool {
-		t.bindTopUps(c)
+	err := t.editor.edit(tx.Now, crdt.KindBucket, key, lookup{}, func(_ *shard, c *cell) bool {
+		t.binder.bindTopUps(c)
 		if s := c.strict(); s != nil {
 			s.Invalidate()
 		}
@@ -55,13 +55,6 @@ func (t *Table) topUpsChanged(tx commit.Tx, key string) {
 	})
 	if err != nil {
 		t.node.Store.Fail(err)
-	}
-}
-
-// bindTopUps gives a cell the sum of its top-ups, so that a decision need not look the sum up.
-func (t *Table) bindTopUps(c *cell) {
-	if sum := t.TopUps.Of(c.borrowKey()); sum != nil {
-		c.needExtra().topUps = sum
 	}
 }
 

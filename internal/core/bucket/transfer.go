@@ -56,7 +56,7 @@ func (t *Table) prepareTransfer(c *cell, d *debit, now crdt.Instant, q *ratelimi
 // requests with rights that are spent.
 func (t *Table) collectDebt(c *cell, now crdt.Instant) {
 	if s := c.strict(); s != nil && c.policy.Strict && s.Kind() != escrow.Concurrent {
-		if debt := -t.strictOf(c, now).Left(now.Mono); debt > 0 {
+		if debt := -t.binder.strictOf(c, now).Left(now.Mono); debt > 0 {
 			t.askForDebt(c, s, now, debt)
 		}
 	}
@@ -70,7 +70,7 @@ func (t *Table) askForDebt(c *cell, s *escrow.Account, now crdt.Instant, debt in
 
 // mayTransfer reports whether it is useful to ask the other nodes.
 func (t *Table) mayTransfer(s *escrow.Account, now crdt.Instant) bool {
-	return s.MayAsk(now.Mono) && len(t.view.Load().Peers) > 0 && t.Requests.Available()
+	return s.MayAsk(now.Mono) && len(t.View().Peers) > 0 && t.Requests.Available()
 }
 
 // transferAll starts the questions for all debits that were denied, if all of them lack rights only. The
@@ -132,19 +132,19 @@ func (t *Table) noteDenial(debits []debit) {
 // EndTransfer adds the rights that have arrived, and wakes the caller of the request.
 func (t *Table) EndTransfer(now crdt.Instant, g *escrow.Transfer, results []escrow.Result) {
 	defer t.Requests.EndTransfer(g)
-	sh, c, _ := t.lockCell(now, crdt.KindBucket, g.Bucket, lookup{}) // the transfer ends even if there is no cell
+	sh, c, _ := t.editor.lockCell(now, crdt.KindBucket, g.Bucket, lookup{}) // the transfer ends even if there is no cell
 	defer sh.mu.Unlock()
 	g.End()
 	if c == nil {
 		return
 	}
-	t.bindIfDueLocked(sh, c, now)
+	t.editor.bindIfDueLocked(sh, c, now)
 	if !c.policy.Strict {
 		g.Abandon(now.Mono)
 		return
 	}
-	if t.strictOf(c, now).Receive(now, g, results) {
-		t.markDirtyLocked(sh, c)
+	if t.binder.strictOf(c, now).Receive(now, g, results) {
+		t.Cells.markDirtyLocked(sh, c)
 		t.collectDebt(c, now)
 	}
 }

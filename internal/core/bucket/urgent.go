@@ -16,30 +16,30 @@ const (
 )
 
 // noteLeftLocked is called after a decision has taken from a bucket, with what the limit has left.
-func (t *Table) noteLeftLocked(sh *shard, c *cell, left int64) {
+func (fl *Flusher) noteLeftLocked(sh *shard, c *cell, left int64) {
 	if left/urgentPart <= int64(c.pendingConsumed) {
-		t.markUrgentLocked(sh, c)
+		fl.markUrgentLocked(sh, c)
 	}
 }
 
-func (t *Table) markUrgentLocked(sh *shard, c *cell) {
-	if t.view.Load().Members < 2 || len(sh.urgent) == maxUrgent || slices.Contains(sh.urgent, c) {
+func (fl *Flusher) markUrgentLocked(sh *shard, c *cell) {
+	if fl.binder.view.Load().Members < 2 || len(sh.urgent) == maxUrgent || slices.Contains(sh.urgent, c) {
 		return
 	}
 	sh.urgent = append(sh.urgent, c)
 	select {
-	case t.urgentRows <- struct{}{}:
+	case fl.urgentRows <- struct{}{}:
 	default:
 	}
 }
 
 // UrgentRows signals that a row has become urgent.
-func (t *Table) UrgentRows() <-chan struct{} { return t.urgentRows }
+func (fl *Flusher) UrgentRows() <-chan struct{} { return fl.urgentRows }
 
 // Urgency reports whether any row is urgent, and whether the urgent rows need a flush to leave.
-func (t *Table) Urgency(commit.Tx) (urgent, needsFlush bool) {
-	for i := range t.shards {
-		sh := &t.shards[i]
+func (fl *Flusher) Urgency(commit.Tx) (urgent, needsFlush bool) {
+	for i := range fl.cells.shards {
+		sh := &fl.cells.shards[i]
 		sh.mu.Lock()
 		needsFlush = needsFlush || sh.counted
 		for _, c := range sh.urgent {
@@ -52,15 +52,15 @@ func (t *Table) Urgency(commit.Tx) (urgent, needsFlush bool) {
 }
 
 // PublishUrgent is Publish for the urgent rows alone.
-func (t *Table) PublishUrgent(tx commit.Tx, stamp Stamp, seq uint64) (rows []crdt.Entry, spent []Spent, upto uint64) {
+func (fl *Flusher) PublishUrgent(tx commit.Tx, stamp Stamp, seq uint64) (rows []crdt.Entry, spent []Spent, upto uint64) {
 	k := capture{now: tx.Now, stamp: stamp}
-	for i := range t.shards {
-		sh := &t.shards[i]
+	for i := range fl.cells.shards {
+		sh := &fl.cells.shards[i]
 		sh.mu.Lock()
 		for _, c := range sh.urgent {
 			if c.pendingConsumed != 0 && !c.void && !c.waitsForDisk(false) {
 				seq++
-				t.writeOwnRow(&k, c, seq)
+				fl.cells.writeOwnRow(&k, c, seq)
 			}
 		}
 		sh.urgent = sh.urgent[:0]

@@ -139,8 +139,8 @@ func (t *Table) dueWarning(tx commit.Tx, key string) (w Warning, err error) {
 		return w, err
 	}
 	var rule *ratelimit.Rule
-	err = t.edit(tx.Now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
-		t.bindIfDueLocked(sh, c, tx.Now)
+	err = t.editor.edit(tx.Now, crdt.KindBucket, key, lookup{}, func(sh *shard, c *cell) bool {
+		t.editor.bindIfDueLocked(sh, c, tx.Now)
 		rule, c.needExtra().warnings.watched = c.policy.Rule, false
 		return false
 	})

@@ -81,7 +81,7 @@ func (d *Directory) agentNames(tenant, prefix, after string, limit int) ([]strin
 	if err != nil {
 		return nil, err
 	}
-	d.buckets.Unsaved(crdt.KindBucket, start, func(key string, _ crdt.Total) {
+	d.buckets.Cells.Unsaved(crdt.KindBucket, start, func(key string, _ crdt.Total) {
 		if name, ok := d.listed(key, after); ok {
 			names = append(names, name)
 		}

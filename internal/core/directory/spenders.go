@@ -114,10 +114,10 @@ func (d *Directory) spendingAgents(now crdt.Instant, tenant string, prefixes []s
 	defer s.filling.Unlock()
 	_, _, stale := s.keysOf(now, tenant, prefixes)
 	if stale {
-		d.buckets.WatchLimits(func(key string) { s.add(key) })
+		d.buckets.Cells.WatchLimits(func(key string) { s.add(key) })
 		s.replace(tenant, &spenderIndex{prefixes: prefixes, keys: make(map[string]struct{}), filled: now.Mono})
 	}
-	d.buckets.Unsaved(crdt.KindBucket, tenant+"\x00", func(key string, _ crdt.Total) { s.add(key) })
+	d.buckets.Cells.Unsaved(crdt.KindBucket, tenant+"\x00", func(key string, _ crdt.Total) { s.add(key) })
 	for i := 0; stale && i < len(prefixes); i++ {
 		err := d.store.Cells(crdt.KindBucket, tenant+"\x00"+prefixes[i], "", func(key string, _ *storage.Cell) bool {
 			return !d.mayRun(now, key) || s.add(key)

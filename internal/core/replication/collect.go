@@ -108,7 +108,7 @@ func (s *sweep) advance(last string, due map[crdt.Origin]bool) (ended bool) {
 
 // collect deletes the due rows of one cell.
 func (c *cellPass) collect(kind crdt.Kind, key string) error {
-	if err := c.s.cells.Forget(c.now, kind, key); err != nil {
+	if err := c.s.buckets.Collector.Forget(c.now, kind, key); err != nil {
 		return err
 	}
 	ahead, err := c.dropRows(kind, key)
@@ -124,7 +124,7 @@ func (c *cellPass) collect(kind crdt.Kind, key string) error {
 // dropRows deletes the due rows of one cell. It leaves rows that are young by the stable time on disk; ahead reports that there
 // are some.
 func (c *cellPass) dropRows(kind crdt.Kind, key string) (ahead bool, err error) {
-	err = c.s.cells.DropRows(c.now, kind, key, c.row, func(o crdt.Origin, row *crdt.Row) bool {
+	err = c.s.buckets.Collector.DropRows(c.now, kind, key, c.row, func(o crdt.Origin, row *crdt.Row) bool {
 		if !c.row(o, row) {
 			return false
 		}

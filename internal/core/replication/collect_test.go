@@ -70,7 +70,7 @@ func TestRefusedFlushKeepsTheIndexOfCollectedRows(t *testing.T) {
 	a.FlushTo(b)
 	f := b.Peers.BeginFlush(w.Now)
 	all := func(crdt.Origin, *crdt.Row) bool { return true }
-	if err := b.Buckets.DropRows(w.Now, crdt.KindBucket, crdt.BucketKey{Tenant: "default", Agent: "x"}.Encode(), all, all); err != nil {
+	if err := b.Buckets.Collector.DropRows(w.Now, crdt.KindBucket, crdt.BucketKey{Tenant: "default", Agent: "x"}.Encode(), all, all); err != nil {
 		t.Fatal(err)
 	}
 	b.Peers.EndFlush(f, w.Now, storage.ErrFull)

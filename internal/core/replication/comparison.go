@@ -187,7 +187,7 @@ func (s *State) EndStep(
 		if equal || !st.Contains(key) {
 			continue
 		}
-		if st.Kind != crdt.KindRegister && s.cells.Lasts(now, st.Kind, key) {
+		if st.Kind != crdt.KindRegister && s.buckets.Collector.Lasts(now, st.Kind, key) {
 			f.Unequal = append(f.Unequal, key)
 			f.HasMore = f.HasMore || !there.Covers(here)
 			f.HasLess = f.HasLess || !here.Covers(there)

@@ -26,7 +26,7 @@ func (s *State) Digest(now crdt.Instant) (*antientropy.Digest, error) {
 	collected := s.collectable(now)
 	sums, err := view.Digest(storage.DigestFilter{
 		Row: func(kind crdt.Kind, key string, o crdt.Origin, row crdt.Row) bool {
-			return row.Seq <= vectors[o].Seq && !collected.row(o, &row) && !s.cells.Kept(kind, key)
+			return row.Seq <= vectors[o].Seq && !collected.row(o, &row) && !s.buckets.Counters.Kept(kind, key)
 		},
 		Space: s.regs.ComparesSpace,
 		Register: func(key string, reg crdt.Register) bool {

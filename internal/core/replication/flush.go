@@ -73,7 +73,7 @@ func (s *State) BeginFlush(now crdt.Instant) *Flush {
 	s.synced.Freeze(s.node.Store)
 	f := &Flush{Began: now, PushEarly: true, Full: s.takeDeferred(now)}
 	s.node.Exclusively(now, func(tx commit.Tx) { s.takeChanges(tx, f) })
-	s.cells.Capture(f.Cells)
+	s.buckets.Flusher.Capture(f.Cells)
 	s.assemble(f, now)
 	return f
 }
@@ -85,7 +85,7 @@ func (s *State) BeginFlush(now crdt.Instant) *Flush {
 func (s *State) BeginLastFlush(now crdt.Instant) (*Flush, error) {
 	s.node.RequestFull()
 	f := s.BeginFlush(now)
-	return f, s.cells.DeleteMarks(f.Cells, f.Batch)
+	return f, s.buckets.Flusher.DeleteMarks(f.Cells, f.Batch)
 }
 
 // takeDeferred adds the deferred cells to the flush if a full one is due. Rows that are merged from then on are not deferred, so
@@ -98,7 +98,7 @@ func (s *State) takeDeferred(now crdt.Instant) (full bool) {
 	}
 	tx.End()
 	if full {
-		s.cells.TakeDeferred()
+		s.buckets.Flusher.TakeDeferred()
 	}
 	return full
 }
@@ -121,7 +121,7 @@ func (s *State) takeChanges(tx commit.Tx, f *Flush) {
 
 	// Registers come before the rows: a peer learns a policy before the buckets under it.
 	f.Registers, f.upto = s.regs.BeginFlush(tx, f.base)
-	f.Cells, f.upto, f.Full = s.cells.BeginFlush(tx, stamp, f.upto, f.Full)
+	f.Cells, f.upto, f.Full = s.buckets.Flusher.BeginFlush(tx, stamp, f.upto, f.Full)
 
 	s.own.seq, s.own.flushBegan = f.upto, tx.Now.Mono
 	s.setVector(s.node.Run, antientropy.Vector{Seq: f.upto, Stable: s.own.stable})
@@ -190,7 +190,7 @@ func (s *State) EndFlush(f *Flush, now crdt.Instant, err error) {
 		return
 	}
 	reuse := max(int(f.upto-f.base)*spareRowBytes, f.Batch.Bytes()) <= s.opts.SpareBytes
-	s.cells.EndFlush(f.Cells, reuse)
+	s.buckets.Flusher.EndFlush(f.Cells, reuse)
 	clear(s.receipts)
 	s.regs.EndFlush(f.Gen)
 
@@ -218,7 +218,7 @@ func (s *State) EndFlush(f *Flush, now crdt.Instant, err error) {
 		}
 	}
 	s.node.SetDurable(f.Gen)
-	s.cells.Evict(now)
+	s.buckets.Collector.Evict(now)
 }
 
 // restamp moves the stable time of the own run as far as the members allow.
@@ -254,5 +254,5 @@ func (s *State) revert(f *Flush, uncertain bool) {
 	s.own.uncertain = s.own.uncertain || uncertain && !f.PushEarly
 	tx.End()
 
-	s.cells.RevertFlush(f.Cells, f.PushEarly)
+	s.buckets.Flusher.RevertFlush(f.Cells, f.PushEarly)
 }

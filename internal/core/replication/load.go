@@ -112,11 +112,11 @@ func (s *State) Recover(now crdt.Instant) error {
 	tx := s.node.Begin(now)
 	last := s.lastRun(tx)
 	tx.End()
-	if found, err := s.cells.ChargeMarks(now, last); err != nil || !found {
+	if found, err := s.buckets.ChargeMarks(now, last); err != nil || !found {
 		return err
 	}
 	f := s.BeginFlush(now)
-	err := s.cells.DeleteMarks(f.Cells, f.Batch)
+	err := s.buckets.Flusher.DeleteMarks(f.Cells, f.Batch)
 	if err == nil {
 		err = s.node.Store.Commit(f.Batch, true)
 	}

@@ -102,7 +102,7 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 	m := s.mergerOf(tx, p)
 	for i := range p.Entries {
 		if i%bucket.PrefetchRows == 0 {
-			s.cells.Prefetch(p.Entries[i:])
+			s.buckets.Cells.Prefetch(p.Entries[i:])
 		}
 		if err := m.join(&p.Entries[i]); err != nil {
 			return err // the store failed: the vector has not moved, so the page comes again
@@ -235,12 +235,12 @@ func (m *merger) join(e *crdt.Entry) error {
 	late := !m.from.Repair && e.Seq() <= m.from.Known
 	if late && e.Kind == crdt.KindCounter {
 		// If the counter was deleted and its tombstone has ended, the row would begin it again at 0.
-		if _, live, err := m.s.cells.Total(e.Kind, e.Key); err != nil || !live {
+		if _, live, err := m.s.buckets.Cells.Total(e.Kind, e.Key); err != nil || !live {
 			return err
 		}
 	}
 	if e.Kind != crdt.KindRegister {
-		news, err := m.s.cells.Join(m.tx, &m.from, e)
+		news, err := m.s.buckets.Join(m.tx, &m.from, e)
 		if news {
 			m.news++
 		}

@@ -68,7 +68,7 @@ func (s *State) publish(now crdt.Instant, last bool) *Publication {
 		f.published, what.Unsent = true, &f.Cells
 	}
 	var rows []crdt.Entry
-	rows, p.Spent, seq = s.cells.Publish(now, seq, &what)
+	rows, p.Spent, seq = s.buckets.Flusher.Publish(now, seq, &what)
 
 	tx = s.node.Begin(now)
 	defer tx.End()
@@ -151,7 +151,7 @@ func (s *State) unstoredPages(now crdt.Instant, have uint64, last bool) []*antie
 	if !missing {
 		return nil
 	}
-	rows := s.cells.UnstoredRows(from, upto, pushed, last)
+	rows := s.buckets.Flusher.UnstoredRows(from, upto, pushed, last)
 	tx = s.node.Begin(now)
 	defer tx.End()
 	switch {

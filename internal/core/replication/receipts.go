@@ -67,7 +67,7 @@ func (s *State) closeReceipt(_ commit.Tx, run crdt.Run) {
 
 // writeReceipts adds the changed receipts to a flush whose cells are captured.
 func (s *State) writeReceipts(f *Flush) {
-	dropped := s.cells.TakeDropped()
+	dropped := s.buckets.Cells.TakeDropped()
 	for _, o := range sortedKeys(dropped) {
 		r := s.editReceipt(o)
 		r.Dropped = max(r.Dropped, dropped[o])

@@ -50,7 +50,7 @@ type Hooks struct {
 type State struct {
 	node          *commit.Node
 	regs          *register.Store
-	cells         *bucket.Table
+	buckets       *bucket.Table
 	opts          Options
 	hooks         []Hooks
 	stopwatch     func() crdt.Instant // see SetStopwatch
@@ -81,11 +81,11 @@ type State struct {
 }
 
 // New returns the state of a node that knows no peers. The caller adds hooks, and then calls Load and Recover.
-func New(node *commit.Node, regs *register.Store, cells *bucket.Table, o Options, now crdt.Instant) *State {
+func New(node *commit.Node, regs *register.Store, buckets *bucket.Table, o Options, now crdt.Instant) *State {
 	s := &State{
-		node: node, regs: regs, cells: cells, opts: o, startMono: now.Mono, runs: newRunTable(node.Run), vectorState: newVectorState(),
+		node: node, regs: regs, buckets: buckets, opts: o, startMono: now.Mono, runs: newRunTable(node.Run), vectorState: newVectorState(),
 		memberTable: memberTable{
-			self: node.ID, buckets: cells, peers: make(map[crdt.NodeID]*peer), stops: make(map[crdt.NodeID]stopRecord),
+			self: node.ID, buckets: buckets, peers: make(map[crdt.NodeID]*peer), stops: make(map[crdt.NodeID]stopRecord),
 			former: formerMembers{left: make(map[crdt.NodeID]crdt.HLC), forgotten: make(map[crdt.NodeID]crdt.HLC)},
 		},
 	}

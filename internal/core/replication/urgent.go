@@ -15,7 +15,7 @@ import (
 // consumption has no seq yet.
 func (s *State) PublishUrgent(now crdt.Instant) (p Publication, needsFlush bool) {
 	s.node.Exclusively(now, func(tx commit.Tx) {
-		urgent, rowsNeedFlush := s.cells.Urgency(tx)
+		urgent, rowsNeedFlush := s.buckets.Flusher.Urgency(tx)
 		if !urgent {
 			return
 		}
@@ -25,7 +25,7 @@ func (s *State) PublishUrgent(now crdt.Instant) (p Publication, needsFlush bool)
 		}
 		stamp := s.stamp(tx)
 		var rows []crdt.Entry
-		rows, p.Spent, s.own.seq = s.cells.PublishUrgent(tx, stamp, s.own.seq)
+		rows, p.Spent, s.own.seq = s.buckets.Flusher.PublishUrgent(tx, stamp, s.own.seq)
 		p.Pages = s.completePages(tx, rows, stamp.Time)
 		s.own.unstored = s.own.unstored || len(rows) > 0
 	})

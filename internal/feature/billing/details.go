@@ -137,7 +137,7 @@ func (b *Ledger) partsOf(prefix string, most int, kind rowKind) (dayDetails, err
 	most = cmp.Or(most, MaxDayDetails)
 	details := make(dayDetails)
 	unsaved := make(map[string]crdt.Total)
-	b.buckets.Unsaved(crdt.KindUsage, prefix, func(key string, total crdt.Total) { unsaved[key] = total })
+	b.buckets.Cells.Unsaved(crdt.KindUsage, prefix, func(key string, total crdt.Total) { unsaved[key] = total })
 	entries := 0
 	add := func(key string, total *crdt.Total) {
 		if details.add(kind, key, total) {

@@ -52,7 +52,7 @@ func New(node *commit.Node, regs *register.Store, buckets *bucket.Table, peers *
 		register.Space{ID: crdt.SpaceClosing, Load: true, Changed: b.closingChanged},
 		register.Space{ID: crdt.SpaceCorrection, Load: true, Changed: b.correctionChanged, Round: b.reviewCorrections},
 	)
-	buckets.Add(bucket.Counters{Kind: crdt.KindUsage, Obsolete: Obsolete, Merged: b.lines.merged})
+	buckets.Counters.Add(bucket.CounterOwner{Kind: crdt.KindUsage, Obsolete: Obsolete, Merged: b.lines.merged})
 	peers.Add(replication.Hooks{AfterPage: b.resolveDueCorrections, Tick: b.reviewCorrections})
 	return b
 }

@@ -37,7 +37,7 @@ func (b *Ledger) countEvent(tx commit.Tx, tenant string, c *claim.Event, count b
 
 // addUsage changes the rows of a day, whose key is the first, and their details.
 func (b *Ledger) addUsage(tx commit.Tx, keys []crdt.UsageKey, amounts []int64) error {
-	err := b.buckets.AddUsage(tx, keys, amounts)
+	err := b.buckets.Counters.AddUsage(tx, keys, amounts)
 	b.lines.changed(keys[0].Tenant, keys[0].Agent, keys[0].Day)
 	return err
 }
@@ -90,7 +90,7 @@ func (b *Ledger) readLines(r *lineReader, tenant, agent string, from, to uint32)
 // includes those whose rows from peers wait for a flush, and reads memory first for the reason that eachRow has.
 func (b *Ledger) UsageAgents(tenant, after string, limit int) ([]string, error) {
 	var agents []string
-	b.buckets.Unsaved(crdt.KindUsage, crdt.UsageTenantPrefix(tenant), func(key string, _ crdt.Total) {
+	b.buckets.Cells.Unsaved(crdt.KindUsage, crdt.UsageTenantPrefix(tenant), func(key string, _ crdt.Total) {
 		if k, err := crdt.ParseUsageKey(key); err == nil && k.Agent > after {
 			agents = append(agents, k.Agent)
 		}
@@ -145,7 +145,7 @@ func (b *Ledger) eachRow(tenant, agent string, from, to uint32, fn func(*usageRo
 		return day <= to && fn(&row)
 	}
 	unsaved := make(map[string]crdt.Total)
-	b.buckets.Unsaved(crdt.KindUsage, prefix, func(key string, total crdt.Total) { unsaved[key] = total })
+	b.buckets.Cells.Unsaved(crdt.KindUsage, prefix, func(key string, total crdt.Total) { unsaved[key] = total })
 	waiting, more := slices.Sorted(maps.Keys(unsaved)), true
 	visitWaiting := func() (key string) {
 		key, waiting = waiting[0], waiting[1:]

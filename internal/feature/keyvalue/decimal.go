@@ -140,9 +140,9 @@ func (t *Txn) CountDecimal(key string, by Decimal) (Decimal, error) {
 func (s *Store) add(tx commit.Tx, tenant, key string, epoch crdt.HLC, by Decimal) error {
 	s.counters.add(key, by.Fraction != 0)
 	if by.Fraction != 0 {
-		if err := s.cells.Count(tx.Now, fractionKey(tenant, key, epoch), by.Fraction); err != nil {
+		if err := s.buckets.Counters.Count(tx.Now, fractionKey(tenant, key, epoch), by.Fraction); err != nil {
 			return err
 		}
 	}
-	return s.cells.Count(tx.Now, counterKey(tenant, key, epoch), by.Whole)
+	return s.buckets.Counters.Count(tx.Now, counterKey(tenant, key, epoch), by.Whole)
 }

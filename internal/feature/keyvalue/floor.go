@@ -69,9 +69,9 @@ func (s *Store) share(tx commit.Tx, k crdt.RegisterKey, epoch crdt.HLC) (sum Dec
 func (s *Store) sumOfRuns(
 	tx commit.Tx, k crdt.RegisterKey, epoch crdt.HLC, selected func(crdt.Origin) bool,
 ) (sum Decimal, counted bool, err error) {
-	sum.Whole, counted, err = s.cells.Share(tx.Now, counterKey(k.Tenant, k.Name, epoch), selected)
+	sum.Whole, counted, err = s.buckets.Counters.Share(tx.Now, counterKey(k.Tenant, k.Name, epoch), selected)
 	if err == nil && counted && s.counters.mayHaveFraction(k.Name) {
-		sum.Fraction, _, err = s.cells.Share(tx.Now, fractionKey(k.Tenant, k.Name, epoch), selected)
+		sum.Fraction, _, err = s.buckets.Counters.Share(tx.Now, fractionKey(k.Tenant, k.Name, epoch), selected)
 	}
 	return sum, counted, err
 }

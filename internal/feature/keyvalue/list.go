@@ -117,7 +117,7 @@ type unsavedKeys struct {
 
 func (s *Store) unsavedKeys(tenant string) unsavedKeys {
 	u := unsavedKeys{registers: make(map[string]crdt.Register), counters: make(map[string]bool)}
-	s.cells.Unsaved(crdt.KindCounter, tenant+"\x00", func(key string, _ crdt.Total) {
+	s.buckets.Cells.Unsaved(crdt.KindCounter, tenant+"\x00", func(key string, _ crdt.Total) {
 		if k, err := crdt.ParseCounterKey(key); err == nil {
 			u.counters[k.Name] = true
 		}

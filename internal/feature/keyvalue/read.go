@@ -107,12 +107,12 @@ func (s *Store) counter(r *reading) error {
 	cell := counterKey(r.key.Tenant, key, epoch)
 	r.entry = Entry{Key: key}
 	if !s.counters.mayHave(key) {
-		r.refusal = s.cells.RoomFor(cell)
+		r.refusal = s.buckets.Counters.RoomFor(cell)
 		return s.readFirstNumber(r)
 	}
 	var arriving crdt.Total
 	isKnown := reg.Visible(r.now.Wall)
-	tally, err := s.cells.Tally(cell, func(run crdt.Origin, row crdt.Row) {
+	tally, err := s.buckets.Counters.Tally(cell, func(run crdt.Origin, row crdt.Row) {
 		r.position.noteRow(run, row)
 		r.ownRow = r.ownRow || run == s.node.Run
 		isKnown = isKnown || r.ownRow || s.hasArrived(r, run, row.Birth)
@@ -144,7 +144,7 @@ func (s *Store) counter(r *reading) error {
 	if !s.counters.mayHaveFraction(key) {
 		return nil
 	}
-	fractions, err := s.cells.Tally(fractionKey(r.key.Tenant, key, epoch), r.position.noteRow)
+	fractions, err := s.buckets.Counters.Tally(fractionKey(r.key.Tenant, key, epoch), r.position.noteRow)
 	if fractions.Found && (!r.entry.addFractions(fractions.Total) || fractions.Refusal != nil) {
 		r.refusal = bucket.ErrOverflow
 	}

@@ -22,12 +22,12 @@ var ErrType = errkind.New(errkind.Conflict, "key holds a value of another type")
 
 // Store is the key-value store: values and the members of sets are registers, and counters are rows.
 type Store struct {
-	node   *commit.Node
-	regs   *register.Store
-	cells  *bucket.Table
-	peers  *replication.State
-	quotas quota.Tenants
-	feed   *Feed
+	node    *commit.Node
+	regs    *register.Store
+	buckets *bucket.Table
+	peers   *replication.State
+	quotas  quota.Tenants
+	feed    *Feed
 
 	tombstones tombstones
 	tenants    tenantLocks
@@ -57,9 +57,9 @@ type Options struct {
 }
 
 // New returns the store of a node, and adds its spaces, its counters and its hooks.
-func New(node *commit.Node, regs *register.Store, cells *bucket.Table, peers *replication.State, o Options) *Store {
+func New(node *commit.Node, regs *register.Store, buckets *bucket.Table, peers *replication.State, o Options) *Store {
 	s := &Store{
-		node: node, regs: regs, cells: cells, peers: peers, quotas: o.Quotas, feed: NewFeed(peers, o.Tombstones),
+		node: node, regs: regs, buckets: buckets, peers: peers, quotas: o.Quotas, feed: NewFeed(peers, o.Tombstones),
 		tenants: tenantLocks{locks: make(map[string]*tenantLock)}, reviews: make(map[string]review),
 		displaced: make(crdt.VersionVector),
 	}
@@ -83,7 +83,7 @@ func New(node *commit.Node, regs *register.Store, cells *bucket.Table, peers *re
 			ID: crdt.SpaceSet, Changed: s.memberChanged, Replacing: s.replacingMember, Examine: s.examineMember, Collect: always, Ending: ending,
 		},
 	)
-	cells.Add(bucket.Counters{Kind: crdt.KindCounter, Superseded: s.counterSuperseded, Kept: s.precedesFloor})
+	buckets.Counters.Add(bucket.CounterOwner{Kind: crdt.KindCounter, Superseded: s.counterSuperseded, Kept: s.precedesFloor})
 	peers.Add(replication.Hooks{
 		BeforeFlush: s.tombstones.state, Durable: s.durable, Preface: s.tombstones.preface, Admit: s.admit,
 		AfterPage: s.afterPage, Tick: s.tick,
@@ -98,7 +98,7 @@ func (s *Store) durable(flush *replication.Flush) {
 }
 
 // Clustered reports whether this node knows of other nodes, present or former.
-func (s *Store) Clustered() bool { return len(s.cells.View().Peers) > 0 }
+func (s *Store) Clustered() bool { return len(s.buckets.View().Peers) > 0 }
 
 // check makes the store fail if a change could not be completed.
 func (s *Store) check(err error) {

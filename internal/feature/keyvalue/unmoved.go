@@ -31,7 +31,7 @@ func (s *Store) mayAwaitMoves(now crdt.Instant, reg *crdt.Register) bool {
 
 // epochsOf returns the epochs in which a key has a counter, the latest first.
 func (s *Store) epochsOf(k crdt.RegisterKey) (epochs []crdt.HLC, err error) {
-	cells, err := s.cells.Keys(crdt.KindCounter, crdt.AgentPrefix(k.Tenant, k.Name))
+	cells, err := s.buckets.Cells.Keys(crdt.KindCounter, crdt.AgentPrefix(k.Tenant, k.Name))
 	for _, cell := range cells {
 		if ck, fraction, err := parseCounterKey(cell); err == nil && !fraction {
 			epochs = append(epochs, ck.Epoch)
@@ -79,10 +79,10 @@ func (s *Store) addUnmoved(r *reading) error {
 	noteMoved := func(run crdt.Origin, _ crdt.Row) { moved[s.peers.NodeOf(tx, run)] = true }
 	unmoved := func(run crdt.Origin) bool { return !moved[s.peers.NodeOf(tx, run)] }
 	for _, epoch := range epochs {
-		if _, err := s.cells.Tally(counterKey(k.Tenant, k.Name, later), noteMoved); err != nil {
+		if _, err := s.buckets.Counters.Tally(counterKey(k.Tenant, k.Name, later), noteMoved); err != nil {
 			return err
 		}
-		if _, err := s.cells.Tally(counterKey(k.Tenant, k.Name, epoch), r.position.noteRow); err != nil {
+		if _, err := s.buckets.Counters.Tally(counterKey(k.Tenant, k.Name, epoch), r.position.noteRow); err != nil {
 			return err
 		}
 		share, counted, err := s.sumOfRuns(tx, k, epoch, unmoved)

@@ -37,7 +37,7 @@ func (p *polls) add(r *replica.Replica) {
 		ID: spacePolls, Load: true, Changed: p.changed,
 		Collect: func(commit.Tx, crdt.RegisterKey, crdt.Register) bool { return true },
 	})
-	r.Buckets.Add(bucket.Counters{Kind: crdt.KindCounter, Obsolete: p.closed})
+	r.Buckets.Counters.Add(bucket.CounterOwner{Kind: crdt.KindCounter, Obsolete: p.closed})
 	r.Peers.Add(replication.Hooks{Durable: func(f *replication.Flush) {
 		for key := range f.Registers.Changed() {
 			if key[0] == spacePolls {
@@ -68,7 +68,7 @@ func (p *polls) results() (string, error) {
 	defer p.r.Node.Read().End()
 	var lines []string
 	for _, name := range slices.Sorted(maps.Keys(p.open)) {
-		total, _, err := p.r.Buckets.Total(crdt.KindCounter, votesKey(name))
+		total, _, err := p.r.Buckets.Cells.Total(crdt.KindCounter, votesKey(name))
 		if err != nil {
 			return "", err
 		}
@@ -92,7 +92,7 @@ func TestAFeatureNeedsNoChangeInTheCore(t *testing.T) {
 	}
 	vote := func(h *Host, name string, n int64) {
 		t.Helper()
-		if err := h.Buckets.Count(w.Now, votesKey(name), n); err != nil {
+		if err := h.Buckets.Counters.Count(w.Now, votesKey(name), n); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -137,7 +137,7 @@ func TestAFeatureNeedsNoChangeInTheCore(t *testing.T) {
 	w.SameEverywhere()
 	for _, h := range w.Nodes {
 		_, tombstone, _ := h.Registers.Get(pollKey("a").Encode())
-		if _, votes, _ := h.Buckets.Total(crdt.KindCounter, votesKey("a")); tombstone || votes {
+		if _, votes, _ := h.Buckets.Cells.Total(crdt.KindCounter, votesKey("a")); tombstone || votes {
 			t.Errorf("node %s still has the tombstone (%v) or the votes (%v) of the deleted poll", h.ID, tombstone, votes)
 		}
 	}

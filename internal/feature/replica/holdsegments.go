@@ -24,7 +24,7 @@ func (b *Holds) seal(tx commit.Tx) {
 		b.failIf(b.regs.Put(tx, key.Encode(), crdt.Register{Value: value}, register.Fresh|register.Quiet))
 	})
 	b.spendCharges(tx)
-	b.buckets.AdjustSpent(tx, b.table.TakeUsage())
+	b.buckets.Flusher.AdjustSpent(tx, b.table.TakeUsage())
 }
 
 // spendCharges applies the changed charges of holds to the rights of this node.

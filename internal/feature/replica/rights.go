@@ -185,7 +185,7 @@ func (rk *Rights) tick(now crdt.Instant, first bool) (wait commit.Wait, err erro
 		return commit.Wait{}, nil
 	}
 	if adopts {
-		_ = rk.buckets.LoadPartlyFilled(now) // without the state lock; the adoption repeats it after an error
+		_ = rk.buckets.Handover.LoadPartlyFilled(now) // without the state lock; the adoption repeats it after an error
 	}
 	tx = rk.node.Begin(now)
 	wait, err = rk.advance(tx)
@@ -201,7 +201,7 @@ func (rk *Rights) tick(now crdt.Instant, first bool) (wait commit.Wait, err erro
 	if _, failed := rk.writeJSON(now, rightsKey(rosterName), next); failed != nil {
 		return wait, errors.Join(err, failed)
 	}
-	_ = rk.buckets.LoadPartlyFilled(now) // as above
+	_ = rk.buckets.Handover.LoadPartlyFilled(now) // as above
 	tx = rk.node.Begin(now)
 	defer tx.End()
 	later, failed := rk.advance(tx)
@@ -231,7 +231,7 @@ func (rk *Rights) advance(tx commit.Tx) (commit.Wait, error) {
 	rk.holds.table.Expire(tx.Now.Mono)
 	rk.rosters.StatePlaces(func() []rights.Occupied { return rk.holds.occupiedPlaces(tx) })
 	rk.rosters.Serve()
-	for _, start := range rk.buckets.TakeStarts() {
+	for _, start := range rk.buckets.Handover.TakeStarts() {
 		rk.rosters.NoteStart(start)
 	}
 	rk.refreshShares(tx)

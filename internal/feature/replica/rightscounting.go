@@ -19,7 +19,7 @@ func (rk *Rights) countSpending(tx commit.Tx) (err error) {
 	_, divided := rk.buckets.Shares().Division()
 	if divided && !rk.rosters.HasCounted() && !rk.rosters.Suspended() && tx.Now.Mono >= rk.noCountUntil {
 		rk.countedAt = tx.Now.Mono
-		if err = rk.buckets.LoadBudgets(tx, math.MaxInt64); err == nil {
+		if err = rk.buckets.Handover.LoadBudgets(tx, math.MaxInt64); err == nil {
 			rk.rosters.Count()
 		} else {
 			rk.noCountUntil = tx.Now.Mono + giftPause.Nanoseconds()
@@ -66,7 +66,7 @@ func (rk *Rights) followDivision(tx commit.Tx) {
 		return
 	}
 	for _, bucket := range slices.Sorted(maps.Keys(rk.missing)) {
-		rk.holds.failIf(rk.buckets.CountMissing(tx, bucket, rk.missing[bucket]))
+		rk.holds.failIf(rk.buckets.Handover.CountMissing(tx, bucket, rk.missing[bucket]))
 	}
 	clear(rk.missing)
 }

@@ -35,13 +35,13 @@ func (rk *Rights) adoptAndRelease(tx commit.Tx) error {
 	}
 	var err error
 	if rk.rosters.Newer(rk.postponed) {
-		err = rk.buckets.LoadPartlyFilled(tx.Now)
+		err = rk.buckets.Handover.LoadPartlyFilled(tx.Now)
 	}
 	if !rk.adoptRoster(tx) || !rk.rosters.Releases() || err != nil {
 		return err
 	}
 	rk.refreshShares(tx)
-	shortfalls, err := rk.buckets.Shortfalls(tx)
+	shortfalls, err := rk.buckets.Handover.Shortfalls(tx)
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (rk *Rights) deductShortfalls(tx commit.Tx, h *rights.Handover) error {
 			all = append(all, page.Shortfalls...)
 		}
 	}
-	return rk.buckets.DeductShortfalls(tx, h, all)
+	return rk.buckets.Handover.DeductShortfalls(tx, h, all)
 }
 
 // Leave prepares Stop: it asks the others for a roster without this node, and reports whether they can agree on one. The caller then

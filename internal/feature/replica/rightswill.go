@@ -95,7 +95,7 @@ func (rk *Rights) Stop(now crdt.Instant, permanent bool) (handed bool, err error
 	will, handed := rk.rosters.Will(now.Wall, reachable, permanent)
 	var tooMany error
 	if handed {
-		tooMany = rk.buckets.LoadBudgets(tx, will.Until)
+		tooMany = rk.buckets.Handover.LoadBudgets(tx, will.Until)
 		handed = tooMany == nil
 	}
 	if handed {
@@ -116,7 +116,7 @@ func (rk *Rights) Stop(now crdt.Instant, permanent bool) (handed bool, err error
 	}
 	var e estate
 	withHolds := rk.rosters.PassesHolds(&will)
-	if e.balances, err = rk.buckets.CedeBudgets(tx, &will, earlier, withHolds); err != nil {
+	if e.balances, err = rk.buckets.Handover.CedeBudgets(tx, &will, earlier, withHolds); err != nil {
 		return false, err
 	}
 	if withHolds {
@@ -139,7 +139,7 @@ func (rk *Rights) give(tx commit.Tx) error {
 	if !due {
 		return nil
 	}
-	if err := rk.buckets.LoadBudgets(tx, gift.Until); err != nil {
+	if err := rk.buckets.Handover.LoadBudgets(tx, gift.Until); err != nil {
 		rk.noGiftUntil = tx.Now.Mono + giftPause.Nanoseconds()
 		return fmt.Errorf("this node keeps more than its part of the strict budgets: %w", err)
 	}
@@ -150,7 +150,7 @@ func (rk *Rights) give(tx commit.Tx) error {
 // putGift writes a gift whose seats the rosters have given up.
 func (rk *Rights) putGift(tx commit.Tx, gift *rights.Will) error {
 	rk.refreshShares(tx)
-	balances, err := rk.buckets.GiveBudgets(tx, gift)
+	balances, err := rk.buckets.Handover.GiveBudgets(tx, gift)
 	if err != nil {
 		return err
 	}
@@ -208,7 +208,7 @@ func (rk *Rights) inherit(tx commit.Tx) error {
 		if rk.rosters.Void(&w.Will) {
 			e = estate{}
 		}
-		if err := rk.buckets.InheritBudgets(tx, rk.rosters.Inheritance(&w.Will), e.balances); err != nil {
+		if err := rk.buckets.Handover.InheritBudgets(tx, rk.rosters.Inheritance(&w.Will), e.balances); err != nil {
 			return err
 		}
 		rk.rosters.Execute(&w.Will)

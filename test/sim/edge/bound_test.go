@@ -285,8 +285,8 @@ func TestWithoutRoomFullNodesDecide(t *testing.T) {
 			w.run(3*time.Minute, nil)
 			for _, e := range nodes {
 				w.take(e, "b", 1)
-				if w.forwarded["b"] > 0 || e.Replica().Buckets.InMemory() > 1 {
-					t.Errorf("an edge node has not recovered, and keeps %d buckets", e.Replica().Buckets.InMemory())
+				if w.forwarded["b"] > 0 || e.Replica().Buckets.Cells.InMemory() > 1 {
+					t.Errorf("an edge node has not recovered, and keeps %d buckets", e.Replica().Buckets.Cells.InMemory())
 				}
 			}
 		})

@@ -22,7 +22,7 @@ func flushAll(w *World) {
 // pushUrgent does what the flush loop of a node does, and returns the rows that have left without a flush.
 func pushUrgent(h *Host) (rows int) {
 	select {
-	case <-h.Buckets.UrgentRows():
+	case <-h.Buckets.Flusher.UrgentRows():
 	default:
 		return 0
 	}

@@ -7,10 +7,23 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/rights"
 	"github.com/openclaw/clawd/storage"
 )
+
+// Handover moves all rights of this node when the members of the cluster change.
+type Handover struct {
+	node   *commit.Node
+	opts   *Options
+	epochs *control.Epochs
+	cells  *Cells
+	binder *binder
+	editor *editor
+
+	loadedFor uint32 // generation of the policies; see LoadPartlyFilled
+}
 
 // maxBalances bounds the budgets in a will. The node and its heir each hold all of them in memory for one flush.
 const maxBalances = 250_000
@@ -22,14 +35,14 @@ func budgetStart(key string) (start int64, ok bool) {
 }
 
 // residentBudgets lists the budgets in memory to which this node has rights, of periods that begin before until.
-func (t *Table) residentBudgets(until int64) map[string]bool {
+func (ho *Handover) residentBudgets(until int64) map[string]bool {
 	keys := make(map[string]bool)
-	for i := range t.shards {
-		sh := &t.shards[i]
+	for i := range ho.cells.shards {
+		sh := &ho.cells.shards[i]
 		sh.mu.Lock()
 		for number := range sh.slab.next {
 			c := sh.slab.at(number)
-			if c.kind != crdt.KindBucket || c.strict() == nil && !t.policies.Load().Of(c.key()).Strict {
+			if c.kind != crdt.KindBucket || c.strict() == nil && !ho.binder.policies.Load().Of(c.key()).Strict {
 				continue
 			}
 			if start, ok := budgetStart(c.borrowKey()); ok && start < until {
@@ -43,11 +56,11 @@ func (t *Table) residentBudgets(until int64) map[string]bool {
 
 // LoadBudgets prepares CedeBudgets: it keeps the budgets of all periods that begin before until in memory for the rest of tx. With
 // an error, the node keeps its rights.
-func (t *Table) LoadBudgets(tx commit.Tx, until int64) error {
-	keys := t.residentBudgets(until) // first, because a cell leaves the memory only when it is on disk
-	err := t.node.Store.Cells(crdt.KindBucket, "", "", func(key string, rec *storage.Cell) bool {
+func (ho *Handover) LoadBudgets(tx commit.Tx, until int64) error {
+	keys := ho.residentBudgets(until) // first, because a cell leaves the memory only when it is on disk
+	err := ho.node.Store.Cells(crdt.KindBucket, "", "", func(key string, rec *storage.Cell) bool {
 		if start, ok := budgetStart(key); ok && start < until {
-			if _, owned := escrow.Owner(&rec.Check); owned || t.policies.Load().Of(key).Strict {
+			if _, owned := escrow.Owner(&rec.Check); owned || ho.binder.policies.Load().Of(key).Strict {
 				keys[key] = true
 			}
 		}
@@ -59,13 +72,13 @@ func (t *Table) LoadBudgets(tx commit.Tx, until int64) error {
 	if len(keys) > maxBalances {
 		return fmt.Errorf("the node has records of more than %d strict budgets", maxBalances)
 	}
-	return t.pinBudgets(tx, slices.Sorted(maps.Keys(keys)))
+	return ho.pinBudgets(tx, slices.Sorted(maps.Keys(keys)))
 }
 
 // pinBudgets loads budgets, applies the present policies and shares to them, and marks them dirty, which prevents their eviction.
-func (t *Table) pinBudgets(tx commit.Tx, keys []string) error {
+func (ho *Handover) pinBudgets(tx commit.Tx, keys []string) error {
 	for _, key := range keys {
-		if err := t.editStock(tx.Now, key, func(*cell, *escrow.Account) {}); err != nil {
+		if err := ho.editStock(tx.Now, key, func(*cell, *escrow.Account) {}); err != nil {
 			return err
 		}
 	}
@@ -73,19 +86,19 @@ func (t *Table) pinBudgets(tx commit.Tx, keys []string) error {
 }
 
 // editStock changes the rights to a budget. A budget that is not strict on this node keeps them for later.
-func (t *Table) editStock(now crdt.Instant, key string, change func(*cell, *escrow.Account)) error {
+func (ho *Handover) editStock(now crdt.Instant, key string, change func(*cell, *escrow.Account)) error {
 	_, ok := budgetStart(key)
-	if !ok || t.Epochs.Deleted(key) {
+	if !ok || ho.epochs.Deleted(key) {
 		return nil
 	}
-	return t.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
-		t.bindIfDueLocked(sh, c, now)
+	return ho.editor.edit(now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
+		ho.editor.bindIfDueLocked(sh, c, now)
 		if c.policy.Strict {
-			t.strictOf(c, now)
+			ho.binder.strictOf(c, now)
 		} else if c.strict() == nil {
 			c.needExtra().strict = escrow.OpenPaused(key, c.terms())
 		}
-		c.strict().FollowDivision(c.terms(), t.Shares())
+		c.strict().FollowDivision(c.terms(), ho.binder.shares.Load())
 		change(c, c.strict())
 		return true
 	})
@@ -93,12 +106,12 @@ func (t *Table) editStock(now crdt.Instant, key string, change func(*cell, *escr
 
 // CedeBudgets empties the stocks that a will hands over, and returns their balances. The caller has called LoadBudgets under the
 // earlier shares, and has since set shares that close all budgets. withHolds reports that the heir returns the rest of open holds.
-func (t *Table) CedeBudgets(tx commit.Tx, w *rights.Will, earlier *rights.Shares, withHolds bool) (balances []rights.Balance, err error) {
-	for _, key := range slices.Sorted(maps.Keys(t.residentBudgets(w.Until))) {
-		err := t.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
+func (ho *Handover) CedeBudgets(tx commit.Tx, w *rights.Will, earlier *rights.Shares, withHolds bool) (balances []rights.Balance, err error) {
+	for _, key := range slices.Sorted(maps.Keys(ho.residentBudgets(w.Until))) {
+		err := ho.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
 			var held int64
 			if !withHolds {
-				held = t.opts.Holds.Amount(key)
+				held = ho.opts.Holds.Amount(key)
 			}
 			b := s.Cede(c.terms(), w, earlier, held)
 			b.Bucket = []byte(key)
@@ -112,12 +125,12 @@ func (t *Table) CedeBudgets(tx commit.Tx, w *rights.Will, earlier *rights.Shares
 }
 
 // GiveBudgets is CedeBudgets for a gift. The caller has called LoadBudgets, and has since set shares without the seats of the gift.
-func (t *Table) GiveBudgets(tx commit.Tx, w *rights.Will) (balances []rights.Balance, err error) {
-	for _, key := range slices.Sorted(maps.Keys(t.residentBudgets(w.Until))) {
+func (ho *Handover) GiveBudgets(tx commit.Tx, w *rights.Will) (balances []rights.Balance, err error) {
+	for _, key := range slices.Sorted(maps.Keys(ho.residentBudgets(w.Until))) {
 		if start, _ := budgetStart(key); !w.Seats.Cover(start) {
 			continue
 		}
-		err := t.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
+		err := ho.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
 			b := s.GiveSeats(c.terms(), w.Seats)
 			b.Bucket = []byte(key)
 			balances = append(balances, b)
@@ -130,16 +143,16 @@ func (t *Table) GiveBudgets(tx commit.Tx, w *rights.Will) (balances []rights.Bal
 }
 
 // InheritBudgets adds the balances of a will to the stocks. The caller then sets shares that contain the seats.
-func (t *Table) InheritBudgets(tx commit.Tx, seats rights.Seats, balances []rights.Balance) error {
+func (ho *Handover) InheritBudgets(tx commit.Tx, seats rights.Seats, balances []rights.Balance) error {
 	keys := make([]string, len(balances))
 	for i := range balances {
 		keys[i] = string(balances[i].Bucket)
 	}
-	if err := t.pinBudgets(tx, keys); err != nil { // so that an error has no effect
+	if err := ho.pinBudgets(tx, keys); err != nil { // so that an error has no effect
 		return err
 	}
 	for i, b := range balances {
-		err := t.editStock(tx.Now, keys[i], func(c *cell, s *escrow.Account) {
+		err := ho.editStock(tx.Now, keys[i], func(c *cell, s *escrow.Account) {
 			s.Inherit(c.terms(), seats, b)
 		})
 		if err != nil {
@@ -147,4 +160,26 @@ func (t *Table) InheritBudgets(tx commit.Tx, seats rights.Seats, balances []righ
 		}
 	}
 	return nil
+}
+
+// CountMissing adds consumption that the rows lack to what a new division has subtracted from a budget.
+func (ho *Handover) CountMissing(tx commit.Tx, key string, n int64) error {
+	if !ho.binder.policies.Load().Of(key).Strict {
+		return nil
+	}
+	return ho.editStock(tx.Now, key, func(c *cell, s *escrow.Account) {
+		s.CountMissing(c.terms(), n)
+	})
+}
+
+// TakeStarts returns the starts of the long periods whose budgets were used since the last call, in unix ms.
+func (ho *Handover) TakeStarts() (starts []int64) {
+	for key := range ho.binder.starts.Range {
+		if start, ok := key.(int64); ok {
+			starts = append(starts, start)
+		}
+		ho.binder.starts.Delete(key)
+	}
+	slices.Sort(starts)
+	return starts
 }

@@ -22,21 +22,21 @@ func refillsStrictly(c *cell) bool {
 
 // LoadPartlyFilled prepares Shortfalls: it loads the strict buckets that are not full, which then stay in memory. It reads the store
 // once for each state of the policies. Calls must not be concurrent.
-func (t *Table) LoadPartlyFilled(now crdt.Instant) error {
-	set := t.policies.Load()
-	if !set.Strict || t.strict.loadedFor == set.Gen {
+func (ho *Handover) LoadPartlyFilled(now crdt.Instant) error {
+	set := ho.binder.policies.Load()
+	if !set.Strict || ho.loadedFor == set.Gen {
 		return nil
 	}
 	var keys []string
-	shares := t.Shares()
-	err := t.node.Store.Cells(crdt.KindBucket, "", "", func(key string, rec *storage.Cell) bool {
+	shares := ho.binder.shares.Load()
+	err := ho.node.Store.Cells(crdt.KindBucket, "", "", func(key string, rec *storage.Cell) bool {
 		if !rec.Check.Present {
 			return true
 		}
 		var c cell
 		c.begin(crdt.KindBucket, key, now)
 		c.policy = set.Of(key)
-		if refillsStrictly(&c) && !t.storedFull(&c, &rec.Check, shares, now) {
+		if refillsStrictly(&c) && !ho.storedFull(&c, &rec.Check, shares, now) {
 			keys = append(keys, key)
 		}
 		return len(keys) <= maxBalances
@@ -45,11 +45,11 @@ func (t *Table) LoadPartlyFilled(now crdt.Instant) error {
 		err = errTooManyBuckets
 	}
 	for i := 0; i < len(keys) && err == nil; i++ {
-		err = t.edit(now, crdt.KindBucket, keys[i], lookup{}, func(*shard, *cell) bool { return false })
+		err = ho.editor.edit(now, crdt.KindBucket, keys[i], lookup{}, func(*shard, *cell) bool { return false })
 	}
 	if err == nil {
-		t.eachRefilling(now, func(*cell, *escrow.Account) {})
-		t.strict.loadedFor = set.Gen
+		ho.eachRefilling(now, func(*cell, *escrow.Account) {})
+		ho.loadedFor = set.Gen
 	}
 	return err
 }
@@ -57,32 +57,32 @@ func (t *Table) LoadPartlyFilled(now crdt.Instant) error {
 var errTooManyBuckets = fmt.Errorf("more than %d strict buckets are not full", maxBalances)
 
 // storedFull reports whether a record gives this node as many rights as no record.
-func (t *Table) storedFull(c *cell, k *storage.Checkpoint, shares *rights.Shares, now crdt.Instant) bool {
+func (ho *Handover) storedFull(c *cell, k *storage.Checkpoint, shares *rights.Shares, now crdt.Instant) bool {
 	owner, found := escrow.Owner(k)
 	if !found {
 		return k.Level >= c.limit().Capacity // the limit was eventual
 	}
-	if owner != t.node.ID {
+	if owner != ho.node.ID {
 		return true
 	}
-	s := escrow.Read(c.key(), c.policy, k, shares, t.strict.startMono)
+	s := escrow.Read(c.key(), c.policy, k, shares, ho.binder.startMono)
 	return s.Kind() == escrow.Refilling && s.Left(now.Mono) >= s.Capacity()
 }
 
 // eachRefilling brings the strict refilling buckets in memory to the present shares, and calls fn with each.
-func (t *Table) eachRefilling(now crdt.Instant, fn func(*cell, *escrow.Account)) {
-	for i := range t.shards {
-		sh := &t.shards[i]
+func (ho *Handover) eachRefilling(now crdt.Instant, fn func(*cell, *escrow.Account)) {
+	for i := range ho.cells.shards {
+		sh := &ho.cells.shards[i]
 		sh.mu.Lock()
 		for number := range sh.slab.next {
 			c := sh.slab.at(number)
 			if c.kind != crdt.KindBucket || c.void {
 				continue
 			}
-			t.bindIfDueLocked(sh, c, now)
+			ho.editor.bindIfDueLocked(sh, c, now)
 			if refillsStrictly(c) && (c.strict() != nil || c.present) {
-				t.captureIfDueLocked(sh, c)
-				fn(c, t.strictOf(c, now))
+				ho.editor.captureIfDueLocked(sh, c)
+				fn(c, ho.binder.strictOf(c, now))
 			}
 		}
 		sh.mu.Unlock()
@@ -91,11 +91,11 @@ func (t *Table) eachRefilling(now crdt.Instant, fn func(*cell, *escrow.Account))
 
 // Shortfalls lists the buckets that were not full in the capacity which this node has just released. The caller has called
 // LoadPartlyFilled under the earlier shares.
-func (t *Table) Shortfalls(tx commit.Tx) (list []rights.Shortfall, err error) {
-	if !t.policies.Load().Strict {
+func (ho *Handover) Shortfalls(tx commit.Tx) (list []rights.Shortfall, err error) {
+	if !ho.binder.policies.Load().Strict {
 		return nil, nil
 	}
-	t.eachRefilling(tx.Now, func(c *cell, s *escrow.Account) {
+	ho.eachRefilling(tx.Now, func(c *cell, s *escrow.Account) {
 		if missing := s.Shortfall(); missing > 0 {
 			list = append(list, rights.Shortfall{Bucket: []byte(c.key()), Missing: missing})
 		}
@@ -111,24 +111,24 @@ var ErrUnknownLimit = errors.New("the bucket has no strict refilling limit on th
 
 // DeductShortfalls charges this node's part of what other nodes list as missing. The caller then sets shares in which the larger parts
 // come full. After an error, it must not.
-func (t *Table) DeductShortfalls(tx commit.Tx, h *rights.Handover, list []rights.Shortfall) error {
+func (ho *Handover) DeductShortfalls(tx commit.Tx, h *rights.Handover, list []rights.Shortfall) error {
 	missing := make(map[string]int64)
 	for _, s := range list {
 		missing[string(s.Bucket)] += min(max(s.Missing, 0), crdt.MaxCounter/1024)
 	}
-	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(missing)), t.Epochs.Deleted)
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(missing)), ho.epochs.Deleted)
 	for _, charges := range []bool{false, true} { // the first pass pins all buckets, so that an error has no effect
 		for _, key := range keys {
 			if _, err := crdt.ParseBucketKey(key); err != nil {
 				return err
 			}
 			known := false
-			err := t.edit(tx.Now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
-				t.bindIfDueLocked(sh, c, tx.Now)
+			err := ho.editor.edit(tx.Now, crdt.KindBucket, key, lookup{create: true}, func(sh *shard, c *cell) bool {
+				ho.editor.bindIfDueLocked(sh, c, tx.Now)
 				if known = refillsStrictly(c); !known {
 					return false
 				}
-				if s := t.strictOf(c, tx.Now); charges {
+				if s := ho.binder.strictOf(c, tx.Now); charges {
 					s.Deduct(c.terms(), tx.Now.Mono, h, missing[key])
 				}
 				return true

@@ -1,0 +1,200 @@
+package bucket
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/control"
+	"github.com/openclaw/clawd/internal/core/escrow"
+	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/core/rights"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// binder gives one cell the limit that the present policies, shares and resets define. Each of these
+// is replaced as a whole, and a cell follows when it is used next. The caller has locked the cell.
+type binder struct {
+	node   *commit.Node
+	opts   *Options
+	epochs *control.Epochs
+	topUps *control.TopUps
+
+	policies  atomic.Pointer[policy.Set]
+	view      atomic.Pointer[ratelimit.View]
+	shares    atomic.Pointer[rights.Shares]
+	startMono int64    // of the process
+	starts    sync.Map // see Handover.TakeStarts
+}
+
+// bindLocked binds the cell to its policy in the present table, and resizes its bucket to that policy's limit.
+func (bn *binder) bindLocked(c *cell, now crdt.Instant) {
+	set := bn.policies.Load()
+	if c.bound == set.Gen && (c.present || c.policy.CountsOnly) {
+		return
+	}
+	old := c.policy
+	bn.bindPolicy(c, now)
+	bn.bindRights(c, now)
+	if c.policy.CountsOnly {
+		return
+	}
+	switch {
+	case !c.present, old != nil && old.CountsOnly: // no level was kept
+		c.bucket = ratelimit.NewBucket(now.Mono, c.limit(), bn.view.Load())
+		c.bucket.Align(now.Mono, now.Wall, c.limit())
+		c.present = true
+		bn.leaveStrict(c, now)
+	case old != nil && old.Limit != c.policy.Limit:
+		// As of the time at which the policy arrived, so that it does not matter when the bucket is used.
+		c.bucket.Resize(min(now.Mono, set.Since), &old.Limit, c.limit(), bn.view.Load())
+		if old.Limit.Period != c.limit().Period {
+			c.bucket.Align(now.Mono, now.Wall, c.limit())
+		}
+	}
+}
+
+// bindPolicy looks the cell's policy up in the present table.
+func (bn *binder) bindPolicy(c *cell, now crdt.Instant) {
+	set := bn.policies.Load()
+	if c.bound == set.Gen {
+		return
+	}
+	c.policy = set.Of(c.key())
+	c.bound = set.Gen
+	bn.bindTopUps(c)
+	if bn.opts.Refill != nil {
+		bn.bindAdaptive(c, now)
+	}
+}
+
+// bindAdaptive creates or removes the adaptive state of a bucket, which then has a limit of its own.
+func (bn *binder) bindAdaptive(c *cell, now crdt.Instant) {
+	have := c.adaptive()
+	if c.kind != crdt.KindBucket || !c.policy.Adaptive {
+		if have != nil {
+			c.more.adaptive = nil
+		}
+		return
+	}
+	name := c.key()
+	a := bn.opts.Refill.Bind(have, placement(name), c.policy, now.Mono, bn.view.Load())
+	c.needExtra().adaptive = a
+	c.policy = a.Policy()
+}
+
+// bindRights follows a change of a bucket's policy. It comes before any consumption under the new one, so that a budget
+// knows what was consumed without rights.
+func (bn *binder) bindRights(c *cell, now crdt.Instant) {
+	switch s := c.strict(); {
+	case c.policy.Strict:
+		if c.strictKind() == escrow.Periodic || c.present || s != nil {
+			bn.strictOf(c, now)
+		}
+	case s != nil:
+		s.Pause(c.spent())
+	}
+}
+
+// bindTopUps gives a cell the sum of its top-ups, so that a decision need not look the sum up.
+func (bn *binder) bindTopUps(c *cell) {
+	if sum := bn.topUps.Of(c.borrowKey()); sum != nil {
+		c.needExtra().topUps = sum
+	}
+}
+
+// strictOf returns the rights to the strict limit that a bucket belongs to, by the present shares and
+// policies. Called with the shard locked and the policy bound.
+func (bn *binder) strictOf(c *cell, now crdt.Instant) *escrow.Account {
+	shares, s := bn.shares.Load(), c.strict()
+	if s != nil && s.Follows(shares, c.bound) {
+		return s
+	}
+	if s == nil || s.Kind() != c.strictKind() {
+		s = bn.newStrict(c, shares, now)
+		c.needExtra().strict = s
+	}
+	s.Follow(c.terms(), shares)
+	if s.Kind() == escrow.Periodic && now.Wall-s.Start() > longPeriod.Milliseconds() {
+		bn.starts.LoadOrStore(s.Start(), true)
+	}
+	return s
+}
+
+// newStrict begins the state of a bucket without a record of its rights.
+func (bn *binder) newStrict(c *cell, shares *rights.Shares, now crdt.Instant) *escrow.Account {
+	left := c.limit().Capacity
+	wasEventual := c.present && c.strictKind() == escrow.Refilling
+	c.present = false
+	if wasEventual {
+		left = c.bucket.Level(now.Mono, c.limit(), bn.view.Load())
+		c.setWholeLeft(now.Mono, left)
+	}
+	return escrow.Open(c.key(), c.terms(), shares, now.Mono, left)
+}
+
+// leaveStrict sets the level of a new bucket whose limit was strict until now.
+func (bn *binder) leaveStrict(c *cell, now crdt.Instant) {
+	s := c.strict()
+	if s == nil {
+		return
+	}
+	if s.Kind() == escrow.Refilling {
+		left := s.Estimate(max(s.Left(now.Mono), 0), c.limit().Capacity)
+		c.bucket.Charge(now.Mono, c.limit(), bn.view.Load(), c.limit().Capacity-min(left, c.limit().Capacity))
+	}
+	c.more.strict = nil
+}
+
+// applyReset applies the newest known reset of its agent to a bucket.
+func (bn *binder) applyReset(c *cell, now crdt.Instant) {
+	if !bn.epochs.Any() {
+		return
+	}
+	k, err := crdt.ParseBucketKey(c.key())
+	if err != nil || k.Limit.Scope == crdt.ScopeGroup {
+		return
+	}
+	c.followReset(now, bn.epochs.Of(k.Tenant, k.Agent).Reset)
+}
+
+// lastReset is when the budgets of an owner were last reset, 0 for never. owner is what the key of the agent's or the
+// group's buckets begins with. A prepaid balance has been paid for, so a reset neither fills nor empties it.
+func (bn *binder) lastReset(rule *ratelimit.Rule, owner []byte) crdt.HLC {
+	if !bn.epochs.Any() || rule.Prepaid() {
+		return 0
+	}
+	name := placement(owner)[1:]
+	if rule.Scope == ratelimit.ScopeGroup {
+		var space [2*keySpace + crdt.MaxNameBytes]byte
+		tenant := name[:len(name)-len(rule.Group)]
+		name = crdt.AppendGroupResetName(append(space[:0], tenant...), rule.Group)
+	}
+	if ctl := bn.epochs.Lookup(name); ctl.Reset > ctl.Deleted { // a deleted agent has new keys anyway
+		return ctl.ResetDate
+	}
+	return 0
+}
+
+func (bn *binder) evictable(c *cell, now crdt.Instant, crowded bool) bool {
+	age := evictAge
+	if crowded {
+		age = 0
+	}
+	if c.dirty != clean || c.void || c.marks().want != 0 || tickOf(now.Mono)-c.used <= tickOf(age.Nanoseconds()) {
+		return false
+	}
+	if s := c.strict(); s != nil && c.policy.Strict && s.Kind() == escrow.Refilling && !bn.strictOf(c, now).Full(now.Mono) {
+		return false // the time in which it refills counts only here
+	}
+	if c.kind != crdt.KindBucket || c.policy.CountsOnly || c.bucket.Level(now.Mono, c.limit(), bn.view.Load()) >= 0 {
+		return true
+	}
+	// A bucket on disk keeps its debt, but forgets the shares held for peers. A debtor must not gain by that.
+	return crowded && !c.bucket.HasPredictions()
+}
+
+// longPeriod is the age from which a period needs seats that the nodes might otherwise drop.
+const longPeriod = 24 * time.Hour

@@ -1,0 +1,103 @@
+package bucket
+
+import (
+	"sync"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/storage"
+)
+
+// Peers have their own rows on their disks. This node must know them, but need not write them
+// with each flush: the next rows of the same agents soon replace them. So rows of peers in
+// buckets wait for a full flush, which also writes the version vectors that cover them. A crash
+// before it loses rows and vectors together, and the next pull brings the rows again.
+// Acknowledgements cover only what is on disk, so no peer relies on waiting rows.
+//
+// If a row were on disk without the vector that covers it, and its run were lost, no node would
+// know that the row is complete, and none could collect it. So a flush that writes such a bucket
+// for a change of this node writes it as it would be without the waiting rows.
+//
+// Everything else has the next flush be a full one: registers, counters, usage, sealed runs,
+// repairs, and collection, which depends on the stable times on disk.
+
+// waitingRows is what the rows of peers have changed in a bucket since the last full flush.
+type waitingRows struct {
+	stored []storage.Slot // the rows that they have replaced
+	total  crdt.Total
+	taken  int64           // from the level
+	space  [2]storage.Slot // of stored, so that a cluster of three needs no second allocation
+}
+
+// spareWaitingRows keeps the memory of waiting rows, because a busy bucket has some between any two full flushes.
+var spareWaitingRows = sync.Pool{New: func() any {
+	w := new(waitingRows)
+	w.stored = w.space[:0]
+	return w
+}}
+
+// add records that a row has replaced before.
+func (w *waitingRows) add(s *slot, before crdt.Row, d crdt.Delta, taken int64) {
+	if !s.waiting && before != (crdt.Row{}) {
+		w.stored = append(w.stored, storage.Slot{Origin: s.origin, Row: before})
+	}
+	const most = 1 << 61 // above every capacity, and the sum cannot overflow
+	s.waiting, w.total = true, w.total.Add(d)
+	w.taken = min(max(w.taken+min(max(taken, -most), most), -most), most)
+}
+
+func (c *cell) waiting() *waitingRows {
+	if c.more == nil {
+		return nil
+	}
+	return c.more.waiting
+}
+
+func (c *cell) endWaiting() {
+	w := c.waiting()
+	if w == nil {
+		return
+	}
+	*w = waitingRows{stored: w.stored[:0]}
+	spareWaitingRows.Put(w)
+	c.more.waiting = nil
+	for i := range c.more.slots {
+		c.more.slots[i].waiting = false
+	}
+}
+
+// deferLocked has the next full flush write c.
+func (cs *Cells) deferLocked(sh *shard, c *cell) *waitingRows {
+	if c.dirty == clean {
+		c.dirty = deferred
+	} else if c.dirty != deferred {
+		cs.mixLocked(c)
+	}
+	if c.more.waiting == nil {
+		c.more.waiting = spareWaitingRows.Get().(*waitingRows)
+		sh.deferred = append(sh.deferred, c)
+		if len(sh.deferred) == dirtyHigh {
+			cs.node.RequestFull()
+			cs.node.RequestFlush()
+		}
+	}
+	return c.more.waiting
+}
+
+// mixLocked is for a bucket with waiting rows and a change of this node. The rights to a strict limit and the levels of inline limits
+// depend on those rows in ways that a flush cannot undo.
+func (cs *Cells) mixLocked(c *cell) {
+	if c.strict() != nil || c.policy.Strict || c.policy.Inline {
+		cs.node.RequestFull()
+	}
+}
+
+func (cs *Cells) takeDeferredLocked(sh *shard) {
+	for _, c := range sh.deferred {
+		if c.dirty == deferred { // else it became dirty for another reason, or holds another key by now
+			c.dirty = clean
+			cs.markDirtyLocked(sh, c)
+		}
+	}
+	clear(sh.deferred)
+	sh.deferred = sh.deferred[:0]
+}

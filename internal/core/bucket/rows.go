@@ -1,0 +1,107 @@
+package bucket
+
+import (
+	"sync"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// writeOwnRow adds the pending increments to the own row. It begins a new generation of the
+// row if peers may have collected the present one.
+func (cs *Cells) writeOwnRow(k *capture, c *cell, seq uint64) {
+	consumed, refunded := c.pending()
+	if row := &c.own; !c.hasOwn() {
+		cs.beginOwnRow(c, seq)
+	} else if Outdated(k.stamp.Stable, row, cs.opts.Idle) ||
+		row.Seq <= k.stamp.AckedByAll && max(row.Consumed+consumed, row.Refunded+refunded) > crdt.MaxCounter {
+		if c.reserves() {
+			c.needExtra().marks.rebase(row.Consumed)
+		}
+		cs.dropped.note(cs.node.Run, row.Seq)
+		cs.beginOwnRow(c, seq)
+		cs.stats.births.Add(1)
+	}
+	spends := c.kind == crdt.KindBucket && consumed != refunded && (c.policy == nil || !c.policy.Limited)
+	var key string
+	if spends || !k.stamp.NoPeers {
+		key = k.keys.of(c)
+	}
+	if spends {
+		k.spent = append(k.spent, Spent{placement(key), int64(consumed - refunded)})
+	}
+	c.own.Consumed += consumed
+	c.own.Refunded += refunded
+	age := k.stamp.Time - c.own.TS
+	c.own.Seq, c.own.TS = seq, k.stamp.Time
+	c.pendingConsumed = 0
+	if refunded != 0 {
+		c.needExtra().pendingRefunded = 0
+	}
+	if !k.stamp.NoPeers {
+		k.rows = append(k.rows, crdt.Entry{Kind: c.kind, Key: key, Row: c.own})
+		k.ages = append(k.ages, age)
+	}
+	if c.leavesAfterSync() {
+		k.afterSync = true
+	}
+}
+
+// beginOwnRow begins a generation of the own row. A reserve mark on disk applies to the last
+// one.
+func (cs *Cells) beginOwnRow(c *cell, seq uint64) {
+	c.own = crdt.Row{Birth: seq}
+	cs.noteNewRow(c)
+	if c.reserves() {
+		c.needExtra().marks.rebirth = true
+	}
+}
+
+// TakeDropped returns the rows that were dropped since the last call. After Capture, they include
+// all rows that the flush removes from the disk.
+func (cs *Cells) TakeDropped() (seqs crdt.VersionVector) {
+	cs.dropped.mu.Lock()
+	defer cs.dropped.mu.Unlock()
+	seqs, cs.dropped.seqs = cs.dropped.seqs, nil
+	return seqs
+}
+
+// leavesAfterSync reports whether the own row may leave this node only after its fsync. The first row of a counter waits, because
+// its node has to give the counter an expiry that arrives later.
+func (c *cell) leavesAfterSync() bool {
+	if c.kind == crdt.KindCounter {
+		return c.own.Birth == c.own.Seq
+	}
+	return c.kind == crdt.KindUsage || c.policy != nil && c.limit().Durability == ratelimit.Reserve
+}
+
+// droppedRows has, for each run, the greatest seq of a row that has lately left its cell, by
+// collection or for a new generation. Only the total of the cell still contains such a row.
+type droppedRows struct {
+	mu   sync.Mutex
+	seqs crdt.VersionVector
+}
+
+func (d *droppedRows) note(run crdt.Origin, seq uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.seqs == nil {
+		d.seqs = make(crdt.VersionVector)
+	}
+	d.seqs[run] = max(d.seqs[run], seq)
+}
+
+// forgetOwn deletes the own row. The rest of a reserve mark applies to the next one.
+func (c *cell) forgetOwn() {
+	if c.reserves() {
+		c.needExtra().marks.rebase(c.own.Consumed)
+	}
+	c.own = crdt.Row{}
+}
+
+// Outdated is the one rule by which an idle row may be collected, and after which its run must begin a new generation. stable is
+// the stable time of that run.
+func Outdated(stable int64, row *crdt.Row, idle time.Duration) bool {
+	return stable >= row.TS+idle.Milliseconds()
+}
