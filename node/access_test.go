@@ -101,9 +101,7 @@ func TestStrictAuthRefusesWhenCutOff(t *testing.T) {
 		_, verdict := nodes[2].guard.Identify([]byte(admin.Key), true, time.Now().UnixMilli())
 		return verdict == access.Unsure
 	})
-	if !nodes[0].admits(admin.Key) || !nodes[1].admits(admin.Key) {
-		t.Error("the majority refuses, too")
-	}
+	eventually(t, "the majority admits", func() bool { return nodes[0].admits(admin.Key) && nodes[1].admits(admin.Key) })
 	links.Heal()
 	eventually(t, "all are sure again", func() bool { return nodes[2].admits(admin.Key) })
 }

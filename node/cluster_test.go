@@ -424,7 +424,7 @@ func TestANodeOfAnotherClusterIsRefused(t *testing.T) {
 		t.Error("a node of another cluster was taken as a peer")
 	}
 	page := b.replica.Peers.IdlePage(b.now())
-	if _, err := a.client.Merge(t.Context(), a.asPeer(), peering.Frames(page)[0]); err == nil {
+	if err := push(t, a, a, peering.Frames(page)[0]); err == nil {
 		t.Error("a page of another cluster was taken")
 	}
 	if got := consumed(t, b, "x"); got != 0 {

@@ -80,7 +80,7 @@ func TestClustersStaySeparateWhenAnAddressIsReused(t *testing.T) {
 	if joined != 0 || !errors.Is(err, api.ErrConflict) || !strings.Contains(err.Error(), "empty data directory") {
 		t.Errorf("%d nodes joined, %v", joined, err)
 	}
-	_, err = c.client.Merge(t.Context(), a.asPeer(), nil)
+	err = push(t, c, a, nil)
 	if !errors.Is(err, api.ErrForbidden) || !strings.Contains(err.Error(), "--cluster") {
 		t.Errorf("a push to the other cluster: %v", err)
 	}

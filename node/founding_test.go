@@ -63,7 +63,7 @@ func TestARestoredBackupTakesNoDataFromRunningNodes(t *testing.T) {
 	// Gossip may list the other node from the time before it had an id.
 	for _, pair := range [][2]*Node{{running, restored}, {restored, running}} {
 		from, to := pair[0], pair[1]
-		_, err := from.client.Merge(t.Context(), to.asPeer(), peering.Frames(from.replica.Peers.IdlePage(from.now()))[0])
+		err := push(t, from, to, peering.Frames(from.replica.Peers.IdlePage(from.now()))[0])
 		if err == nil || !strings.Contains(err.Error(), "restored from a backup") {
 			t.Errorf("%s pushes to %s: %v", from.Name(), to.Name(), err)
 		}

@@ -85,7 +85,7 @@ func TestPeersWithCertificates(t *testing.T) {
 	}
 
 	page := b.replica.Peers.IdlePage(b.now())
-	if _, err := c.client.Merge(t.Context(), a.asPeer(), onePage(page)); !errors.Is(err, api.ErrForbidden) {
+	if err := push(t, c, a, onePage(page)); !errors.Is(err, api.ErrForbidden) {
 		t.Errorf("c pushed in the name of b: %v", err)
 	}
 	wantPushAccepted(t, b, a)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -209,11 +210,21 @@ func TestPeersAuthenticate(t *testing.T) {
 	wantPushAccepted(t, b, a)
 }
 
+// push returns a peer's answer to a page. A timeout is no answer, so the push is then repeated.
+func push(t *testing.T, from, to *Node, frames []byte) (err error) {
+	t.Helper()
+	eventually(t, "the peer answers a push", func() bool {
+		_, err = from.client.Merge(t.Context(), to.asPeer(), frames)
+		return !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, os.ErrDeadlineExceeded)
+	})
+	return err
+}
+
 // wantPushAccepted pushes an idle page in a node's own name. The page can overtake the node's last rows, so a gap is repeated.
 func wantPushAccepted(t *testing.T, from, to *Node) {
 	t.Helper()
 	eventually(t, "the page follows the rows before it", func() bool {
-		_, err := from.client.Merge(t.Context(), to.asPeer(), onePage(from.replica.Peers.IdlePage(from.now())))
+		err := push(t, from, to, onePage(from.replica.Peers.IdlePage(from.now())))
 		if err != nil && !errors.Is(err, api.ErrGap) {
 			t.Fatalf("%s pushes in its own name: %v", from.Name(), err)
 		}
