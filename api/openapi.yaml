@@ -5404,7 +5404,13 @@ components:
         policy: { type: string, description: "That denied; empty for an inline one." }
         retry_after_ms: { type: integer, format: int64, minimum: 0, description: "The wait that the denied caller received." }
         count: { type: integer, format: int64, minimum: 1, description: "Denials since this node remembers the agent." }
-        passes: { type: boolean, description: "Would the same pass now? Absent when another limit decides now." }
+        cause:
+          type: string
+          description: |
+            The rule that denied: `rate`, `budget`, `holds`, `rights`, `too_large`, `pool`, `queue`, `max_holds`, `max_money`,
+            `stopped`, `model`, `unpriced` or `unbounded`. Later versions may add causes.
+        detail: { type: string, description: "The message that the caller received, if any." }
+        passes: { type: boolean, description: "Would the same call pass now? Absent if the limit that denied cannot tell." }
         passes_in_ms: { type: integer, format: int64, minimum: 0, description: "When it passes, if no other call consumes tokens meanwhile." }
     AgentSummary:
       type: object

@@ -9,6 +9,7 @@ import (
 // and not an error.
 type Decision struct {
 	Allowed    bool
+	Cause      Cause
 	Policy     string        // name of the policy that decided
 	Tokens     int64         // asked for, µtok
 	Capacity   int64         // of the bucket, µtok
@@ -99,6 +100,7 @@ func (b *Bucket) describe(c *Compiled, v *View, n int64, allowed bool) Decision 
 		Window:    l.TimeToFill(),
 	}
 	if !allowed {
+		d.Cause = CauseRate
 		d.RetryAfter = b.retryAfter(n, l, v)
 	}
 	return d

@@ -32,10 +32,13 @@ type LastDenial struct {
 	Remaining    int64  `json:"remaining"` // remaining at that time
 	Policy       string `json:"policy"`    // the policy that denied
 	RetryAfterMS int64  `json:"retry_after_ms"`
+	// Cause names the rule that denied, such as "budget". Detail is the message that the caller got, if any.
+	Cause  string `json:"cause,omitempty"`
+	Detail string `json:"detail,omitempty"`
 	// Count is the number of denials that the node remembers.
 	Count uint64 `json:"count"`
 	// Passes is whether the same request would pass now, and PassesInMS when it would, without other consumption. Both are
-	// absent if another limit decides now.
+	// absent if the limit that denied does not decide now.
 	Passes     *bool  `json:"passes,omitempty"`
 	PassesInMS *int64 `json:"passes_in_ms,omitempty"`
 }

@@ -49,6 +49,7 @@ var packages = []packageRule{
 	{path: "node/listener", job: "the released import path of types in `node.Options`", imports: []string{"internal/listener"}},
 	{path: "node/webhook", job: "the released name of the type of `node.Options.Webhook`", imports: []string{"internal/service/webhook"}},
 	{path: "internal/service", job: "implements the interfaces of `api` on top of the replica", imports: []string{
+		"internal/denial",
 		"internal/core/control", "internal/core/directory", "internal/core/peerqueue",
 		"internal/access", "api", "api/wire", "crdt", "internal/glob", "mlrefill", "internal/sizing", "internal/service/auditlog", "internal/feature/billing", "internal/core/bucket",
 		"internal/feature/claim", "internal/core/commit", "internal/cluster/health", "internal/core/hold", "internal/feature/keyvalue", "internal/cluster/membership", "internal/core/refill", "internal/feature/replica",
@@ -102,6 +103,7 @@ var packages = []packageRule{
 	{path: "internal/waiting", job: "the order in which waiting calls pass a limit or a pool", imports: []string{"internal/access", "api/wire", "mlrefill"}, stdlib: true},
 	{path: "internal/task", job: "goroutines with an owner, and waiting", stdlib: true},
 	{path: "internal/cluster/telemetry", job: "records what a node does: metrics, activity samples, busiest agents, denials, traces", imports: []string{
+		"internal/denial",
 		"internal/access", "api", "api/wire", "crdt", "internal/buildinfo", "internal/cluster/health", "internal/core/refill", "internal/feature/replica", "ratelimit", "rating", "storage",
 	}},
 	{
@@ -152,6 +154,9 @@ var packages = []packageRule{
 	}},
 	{path: "internal/core/directory", job: "core: lists the names in the table of buckets", pure: true, imports: []string{
 		"crdt", "ratelimit", "storage", "internal/core/bucket",
+	}},
+	{path: "internal/denial", job: "the table of the causes of denials", pure: true, imports: []string{
+		"api/wire", "ratelimit",
 	}},
 	{path: "internal/core/register", job: "core: stores registers, and calls the owner of each space", pure: true, stdlib: true, imports: []string{
 		"crdt", "storage", "internal/core/commit", "internal/core/quota",

@@ -1,15 +1,20 @@
 package service
 
 import (
-	"strings"
+	"cmp"
+	"errors"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
+	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
 // count adds one decision to the metrics.
-func (s *Service) count(q *ratelimit.Request, d *ratelimit.Decision) {
+func (s *Service) count(q *ratelimit.Request, d *ratelimit.Decision) { s.countTold(q, d, "") }
+
+// countTold is count for a decision whose caller gets a message.
+func (s *Service) countTold(q *ratelimit.Request, d *ratelimit.Decision, detail string) {
 	s.countInline(q, d)
 	if len(d.Limits) > 0 {
 		s.countLimits(q, d)
@@ -17,20 +22,32 @@ func (s *Service) count(q *ratelimit.Request, d *ratelimit.Decision) {
 	if !d.Allowed {
 		s.Telemetry.Denied.Inc()
 		s.Telemetry.DeniedTokens.Add(float64(q.Tokens) / ratelimit.Token)
-		s.remember(s.Now(), q, d)
+		s.recordDenial(s.Now(), q, d, detail)
 		return
 	}
 	s.Telemetry.Allowed.Inc()
 	s.Telemetry.AllowedTokens.Add(float64(q.Tokens) / ratelimit.Token)
 }
 
-// remember keeps a denial for ExplainAgent.
-func (s *Service) remember(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision) {
+// recordDenial counts a denial by its cause, and keeps it for ExplainAgent. Every denial passes here.
+func (s *Service) recordDenial(now crdt.Instant, q *ratelimit.Request, d *ratelimit.Decision, detail string) {
 	s.Telemetry.Denials.Add(telemetry.Denial{
 		Agent: telemetry.Agent{Tenant: q.Tenant, Name: q.Agent}, Wall: now.Wall, Mono: now.Mono,
-		Tokens: q.Tokens, Calls: q.Calls, Money: q.Money, Unit: d.Unit, Remaining: d.Remaining,
-		RetryAfter: d.RetryAfter, Policy: d.Policy, Model: strings.Clone(q.ModelName), Inline: inlineApplied(q, d),
+		Tokens: q.Tokens, Calls: q.Calls, Money: q.Money, Classes: q.Classes,
+		Model: q.ModelName, Provider: q.Provider, Session: q.Session,
+		Cause: d.Cause, Detail: cmp.Or(detail, d.Reason), Unit: d.Unit, Remaining: d.Remaining,
+		RetryAfter: d.RetryAfter, Policy: d.Policy, Inline: inlineApplied(q, d),
 	})
+	if counter := s.Telemetry.DeniedByCause[d.Cause]; counter != nil {
+		counter.Inc()
+	}
+}
+
+// recordBan records the error of a request as a denial, if a list of models has caused it.
+func (s *Service) recordBan(q *ratelimit.Request, err error) {
+	if ban, ok := errors.AsType[*ratelimit.FieldError](err); ok && errors.Is(ban, errkind.Forbidden) {
+		s.recordDenial(s.Now(), q, &ratelimit.Decision{Cause: ratelimit.CauseModel}, ban.Field+" "+ban.Reason)
+	}
 }
 
 // countBatch is count for all of a batch.
@@ -49,8 +66,8 @@ func (s *Service) countBatch(qs []ratelimit.Request, out []ratelimit.Decision) {
 			continue
 		}
 		denied += qs[i].Tokens / ratelimit.Token
-		if out[i].RetryAfter > 0 { // else another request of an atomic batch was denied
-			s.remember(now, &qs[i], &out[i])
+		if out[i].Cause != ratelimit.NoCause { // else another request of an atomic batch was denied
+			s.recordDenial(now, &qs[i], &out[i], "")
 		}
 	}
 	s.Telemetry.Allowed.Add(float64(allowed))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
+	"github.com/openclaw/clawd/internal/denial"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -89,8 +90,15 @@ func (s *Service) lastDenial(tenant, agent string, d *telemetry.Denial) (*wire.L
 		At: instantText(d.Wall), AgeMS: max(0, now.Mono-d.Mono) / int64(time.Millisecond),
 		Tokens: d.Tokens / ratelimit.Token, Remaining: d.Remaining / d.Unit.Scale(),
 		Policy: d.Policy, RetryAfterMS: millisUp(d.RetryAfter), Count: d.Count,
+		Cause: denial.Rows[d.Cause].Name, Detail: d.Detail,
 	}
-	again := ratelimit.Request{Tenant: tenant, Agent: agent, Tokens: d.Tokens, Calls: d.Calls, Money: d.Money, ModelName: d.Model}
+	if !denial.Rows[d.Cause].Replayable || s.replica.Buckets.Stops.Of(tenant, agent) != nil {
+		return out, nil
+	}
+	again := ratelimit.Request{
+		Tenant: tenant, Agent: agent, Session: d.Session, ModelName: d.Model, Provider: d.Provider,
+		Tokens: d.Tokens, Calls: d.Calls, Money: d.Money, Classes: d.Classes,
+	}
 	if d.Unit == ratelimit.Concurrency {
 		again.Holds = ratelimit.Token
 	}
@@ -107,7 +115,7 @@ func (s *Service) lastDenial(tenant, agent string, d *telemetry.Denial) (*wire.L
 }
 
 // why puts an explanation into words, most important first.
-func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, denial *telemetry.Denial) (out []string) {
+func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, seen *telemetry.Denial) (out []string) {
 	a, currency := &x.State, s.replica.Billing.Currency(q.Tenant)
 	if a.Stopped != nil {
 		out = append(out, stopText(a.Stopped))
@@ -124,7 +132,7 @@ func (s *Service) why(x *wire.Explanation, q *ratelimit.Request, denial *telemet
 		out = append(out, debtText(a))
 	}
 	if x.LastDenial != nil {
-		out = append(out, denialText(x, denial, currency))
+		out = append(out, denialText(x, seen, currency))
 	}
 	out = append(out, policyText(x))
 	// A forecast only raises a rate.
@@ -224,7 +232,12 @@ func denialText(x *wire.Explanation, seen *telemetry.Denial, currency string) st
 	text := fmt.Sprintf("The last denial on this node was %s ago: %s, with %s left.", spanText(d.AgeMS),
 		callText(seen.Tokens, seen.Money, currency),
 		seen.Unit.Text(seen.Remaining, currency))
+	if d.Detail != "" {
+		text = fmt.Sprintf("The last denial on this node was %s ago, with the cause %s: %s.", spanText(d.AgeMS), d.Cause, d.Detail)
+	}
 	switch {
+	case !denial.Rows[seen.Cause].Replayable, x.State.Stopped != nil, d.Passes == nil && d.Detail != "":
+		return text
 	case d.Passes == nil:
 		return text + fmt.Sprintf(" The limit %q denied it, and the latest call had another limit.", d.Policy)
 	case *d.Passes:

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/denial"
 	"github.com/openclaw/clawd/internal/feature/modelcall"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -30,7 +30,7 @@ func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.
 	offer := s.firstOffer(&p)
 	offer.Apply(&q.Request)
 	q.Free = p.free && q.Money == 0
-	if cause, detail := s.refusalOf(&p, &offer); cause != "" {
+	if cause, detail := s.refusalOf(&p, &offer); cause != ratelimit.NoCause {
 		return s.refuse(ctx, q, cause, detail)
 	}
 	for n, flushed := 0, false; ; n++ {
@@ -60,12 +60,11 @@ func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.
 		}
 	}
 	if field, ok := errors.AsType[*api.FieldError](err); ok && field.Field == "tokens" && q.Call != nil {
-		return s.refuse(ctx, q, wire.CauseTooLarge, "the call may use more than "+q.Agent+" can ever have: "+field.Error())
+		return s.refuse(ctx, q, ratelimit.CauseTooLarge, "the call may use more than "+q.Agent+" can ever have: "+field.Error())
 	}
 	if err != nil {
 		return out, err
 	}
-	s.count(&q.Request, &out.Decision)
 	if !out.Allowed {
 		least := p.quote.Least(&offer)
 		s.explainDenial(q, &out, func(r *ratelimit.Rule) int64 { return least.Amount(q.Request, r) })
@@ -75,27 +74,27 @@ func (s *Service) openModelHold(ctx context.Context, q *hold.Request, once *api.
 
 func lacksOnlyRights(l ratelimit.LimitState) bool { return l.LacksRights && l.Rule.Budget != nil }
 
-// refusalOf returns why no state of the limits would allow a call, or "". A stop takes precedence.
-func (s *Service) refusalOf(p *pricedCall, offer *modelcall.Offer) (wire.Cause, string) {
+// refusalOf returns why no state of the limits would allow a call, if so. A stop takes precedence.
+func (s *Service) refusalOf(p *pricedCall, offer *modelcall.Offer) (ratelimit.Cause, string) {
 	q := p.request
 	if s.replica.Buckets.Stops.Of(q.Tenant, q.Agent) != nil {
-		return "", ""
+		return ratelimit.NoCause, ""
 	}
 	similar := offer.Held.Unpriced && p.quote.SetsMoney && similarModel(p.names).Like != ""
 	if cause, detail := p.quote.Refusal(offer, q.Agent, similar); cause != "" {
-		return cause, detail
+		return denial.Named(cause), detail
 	}
 	r := s.tooSmallLimit(p, offer)
 	if r == nil || q.Call == nil { // an estimate that is too large is an invalid request, like any other amount
-		return "", ""
+		return ratelimit.NoCause, ""
 	}
 	least := p.quote.Least(offer)
 	need := s.amountText(q.Tenant, r.Unit, least.Amount(q.Request, r))
 	most := s.amountText(q.Tenant, r.Unit, s.mostWithTopUps(q, r))
 	if r.Label == "" {
-		return wire.CauseBudget, fmt.Sprintf("%s has %s left, and this call may use %s", q.Agent, most, need)
+		return ratelimit.CauseMaxMoney, fmt.Sprintf("%s has %s left, and this call may use %s", q.Agent, most, need)
 	}
-	return wire.CauseTooLarge, fmt.Sprintf("the call may use %s, which is more than %s can ever have: limit %s allows %s; "+
+	return ratelimit.CauseTooLarge, fmt.Sprintf("the call may use %s, which is more than %s can ever have: limit %s allows %s; "+
 		"shorten the input, lower max_tokens, or raise the limit", need, q.Agent, r.Label, most)
 }
 
@@ -103,7 +102,7 @@ func (s *Service) refusalOf(p *pricedCall, offer *modelcall.Offer) (wire.Cause, 
 const refusalPause = time.Minute
 
 // refuse denies a call without asking its limits. The decision has their states, like any other.
-func (s *Service) refuse(ctx context.Context, q *hold.Request, cause wire.Cause, detail string) (out api.HoldDecision, err error) {
+func (s *Service) refuse(ctx context.Context, q *hold.Request, cause ratelimit.Cause, detail string) (out api.HoldDecision, err error) {
 	nothing := ratelimit.Request{Tenant: q.Tenant, Agent: q.Agent, Session: q.Session, Inline: q.Inline}
 	if out.Decision, err = s.Standing(ctx, &nothing); err != nil {
 		return out, err
@@ -111,8 +110,8 @@ func (s *Service) refuse(ctx context.Context, q *hold.Request, cause wire.Cause,
 	out.Allowed = false
 	out.RetryAfter = refusalPause
 	out.Tokens = q.Tokens / ratelimit.Token
-	out.Cause = cause
+	out.Decision.Cause = cause
+	out.Cause = denial.Rows[cause].Wire
 	out.Detail = detail
-	s.count(&q.Request, &out.Decision)
 	return out, nil
 }

@@ -1,70 +1,91 @@
 package service
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/core/hold"
+	"github.com/openclaw/clawd/internal/denial"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
 // causeOrder has the causes of denials by limits, from the one that passes soonest.
-var causeOrder = []wire.Cause{wire.CauseHolds, wire.CauseRights, wire.CauseRate, wire.CauseBudget, wire.CauseTooLarge}
+var causeOrder = []ratelimit.Cause{ratelimit.CauseHolds, ratelimit.CauseRights, ratelimit.CauseRate, ratelimit.CauseBudget, ratelimit.CauseTooLarge}
 
 // topUpPause is the RetryAfter of a model call that needs a top-up. Clients repeat a call with a short one, and hide its message.
 const topUpPause = time.Hour
 
-// explainDenial adds the cause and a message to the denial of a hold. needs returns the least that the call can take of a limit.
+// explainDenial adds a message to the denial of a hold. needs returns the least that the call can take of a limit.
 func (s *Service) explainDenial(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) {
-	d.Call, d.Cause = nil, wire.CauseRate
-	var worst *ratelimit.LimitState
-	for i := range d.Limits {
-		l := &d.Limits[i]
+	d.Call = nil
+	pool := s.ratePool(q.Tenant, q.Agent)
+	switch cause := d.Decision.Cause; {
+	case cause == ratelimit.CauseStopped:
+		d.Detail = q.Agent + " is stopped: " + d.Reason
+	case cause == ratelimit.CauseMaxHolds:
+		d.Detail = fmt.Sprintf("%s has %d open calls, and may not have more", q.Agent, d.Open)
+	case cause == ratelimit.CausePool && q.Call != nil && pool != nil:
+		d.Detail = busyText(pool, d.RetryAfter)
+	default:
+		s.explainLimits(q, d, needs)
+	}
+	d.Cause = denial.Rows[d.Decision.Cause].Wire
+}
+
+// explainLimits names the limit that passes last. The limits were asked about the whole call, but a
+// model call can shrink, so its cause depends on the least that it needs.
+func (s *Service) explainLimits(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) {
+	worst, cause := worstLimit(d.Limits, needs)
+	if worst == nil {
+		d.Detail = fmt.Sprintf("%s has used up its budget: limit %s has %s of %s left, and the call needs %s; try again in %s",
+			q.Agent, d.Policy, s.amountText(q.Tenant, d.Unit, d.Remaining), s.amountText(q.Tenant, d.Unit, d.Capacity),
+			s.amountText(q.Tenant, d.Unit, d.Decision.Tokens), waitText(d.RetryAfter))
+		return
+	}
+	d.Decision.Cause = cause
+	d.RetryAfter = worst.RetryAfter
+	endsAnyMoment := cause == ratelimit.CauseHolds || cause == ratelimit.CauseRights
+	if endsAnyMoment && d.RetryAfter > time.Minute {
+		d.RetryAfter = time.Second // and not the end of the period
+	}
+	if cause == ratelimit.CauseBudget && worst.Rule.Prepaid() {
+		d.RetryAfter = topUpPause
+	}
+	d.Detail = s.denialText(q, cause, worst, needs(worst.Rule))
+}
+
+func worstLimit(limits []ratelimit.LimitState, needs func(*ratelimit.Rule) int64) (worst *ratelimit.LimitState, worstCause ratelimit.Cause) {
+	for i := range limits {
+		l := &limits[i]
 		if l.WouldAllow || l.Rule.Shadow {
 			continue
 		}
 		cause := causeOf(l, needs(l.Rule))
-		later := slices.Index(causeOrder, cause) > slices.Index(causeOrder, d.Cause)
-		if worst == nil || later || cause == d.Cause && l.RetryAfter > worst.RetryAfter {
-			worst, d.Cause = l, cause
+		order := slices.Index(causeOrder, cause) - slices.Index(causeOrder, worstCause)
+		if worst == nil || cmp.Or(order, cmp.Compare(l.RetryAfter, worst.RetryAfter)) > 0 {
+			worst = l
+			worstCause = cause
 		}
 	}
-	switch {
-	case d.Reason != "":
-		d.Cause, d.Detail = wire.CauseStopped, q.Agent+" is stopped: "+d.Reason
-	case d.Open > 0:
-		d.Detail = fmt.Sprintf("%s has %d open calls, and may not have more", q.Agent, d.Open)
-	case worst == nil:
-		d.Detail = fmt.Sprintf("%s has used up its budget: limit %s has %s of %s left, and the call needs %s; try again in %s",
-			q.Agent, d.Policy, s.amountText(q.Tenant, d.Unit, d.Remaining), s.amountText(q.Tenant, d.Unit, d.Capacity),
-			s.amountText(q.Tenant, d.Unit, d.Decision.Tokens), waitText(d.RetryAfter))
-	default:
-		if d.RetryAfter = worst.RetryAfter; d.Cause != wire.CauseRate && d.Cause.Passing() && d.RetryAfter > time.Minute {
-			d.RetryAfter = time.Second // and not the end of the period
-		}
-		if d.Cause == wire.CauseBudget && worst.Rule.Prepaid() {
-			d.RetryAfter = topUpPause
-		}
-		d.Detail = s.denialText(q, d.Cause, worst, needs(worst.Rule))
-	}
+	return worst, worstCause
 }
 
-func causeOf(l *ratelimit.LimitState, need int64) wire.Cause {
+func causeOf(l *ratelimit.LimitState, need int64) ratelimit.Cause {
 	budget := l.Rule.Budget != nil
 	switch {
 	case l.Rule.Closed():
-		return wire.CauseTooLarge
+		return ratelimit.CauseTooLarge
 	case l.Held > 0 && (need <= l.Left+l.Held || budget && l.LacksRights):
-		return wire.CauseHolds
+		return ratelimit.CauseHolds
 	case budget && (l.LacksRights || l.Rule.Strict && need <= l.Left):
-		return wire.CauseRights
+		return ratelimit.CauseRights
 	case budget && l.RetryAfter >= l.Reset:
-		return wire.CauseBudget
+		return ratelimit.CauseBudget
 	}
-	return wire.CauseRate
+	return ratelimit.CauseRate
 }
 
 // periodNames end the denial of a budget with "daily limit resets" and the like. By these words, OpenClaw recognises a denial that
@@ -73,7 +94,7 @@ var periodNames = map[ratelimit.CalendarUnit]string{
 	ratelimit.Hourly: "hourly", ratelimit.Daily: "daily", ratelimit.Weekly: "weekly", ratelimit.Monthly: "monthly",
 }
 
-func (s *Service) denialText(q *hold.Request, cause wire.Cause, l *ratelimit.LimitState, need int64) string {
+func (s *Service) denialText(q *hold.Request, cause ratelimit.Cause, l *ratelimit.LimitState, need int64) string {
 	r := l.Rule
 	text := func(n int64) string { return s.amountText(q.Tenant, r.Unit, n) }
 	state := fmt.Sprintf("limit %s has %s of %s left", r.Label, text(l.Remaining), text(l.Capacity))
@@ -85,16 +106,16 @@ func (s *Service) denialText(q *hold.Request, cause wire.Cause, l *ratelimit.Lim
 		payer = fmt.Sprintf("the team %s of %s", p.Name, q.Agent)
 	}
 	switch {
-	case cause == wire.CauseTooLarge:
+	case cause == ratelimit.CauseTooLarge:
 		return fmt.Sprintf("%s may not make calls: limit %s is 0", q.Agent, r.Label)
-	case cause == wire.CauseHolds:
+	case cause == ratelimit.CauseHolds:
 		return fmt.Sprintf("%s has to wait for open calls, which hold %s: %s", q.Agent, text(l.Held), state)
-	case cause == wire.CauseRights:
+	case cause == ratelimit.CauseRights:
 		return fmt.Sprintf("the call needs %s of limit %s, which another node holds and has not handed over: try again, or see clawd explain %s",
 			text(need), r.Label, q.Agent)
-	case cause == wire.CauseBudget && r.Prepaid():
+	case cause == ratelimit.CauseBudget && r.Prepaid():
 		return fmt.Sprintf("%s has used up its prepaid balance: %s; it needs a top-up", payer, state)
-	case cause == wire.CauseBudget:
+	case cause == ratelimit.CauseBudget:
 		again := time.UnixMilli(r.Budget.Period(l.Reading.At).End).In(r.Budget.Zone()).Format("2006-01-02 15:04 MST")
 		return fmt.Sprintf("%s has used up its budget: %s; the budget starts again at %s, when its %s limit resets",
 			payer, state, again, periodNames[r.Budget.Every()])

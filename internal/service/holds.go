@@ -21,9 +21,21 @@ func (s *Service) OpenHold(ctx context.Context, q *hold.Request, once *api.Once)
 	if s.WritesFail() {
 		return api.HoldDecision{}, errHoldsInMemory
 	}
+	open := s.openPlainHold
 	if q.Call != nil || q.Model != "" {
-		return s.openPooledHold(ctx, q, once)
+		open = s.openPooledHold
 	}
+	out, err := open(ctx, q, once)
+	if err != nil {
+		s.recordBan(&q.Request, err)
+		return out, err
+	}
+	s.countTold(&q.Request, &out.Decision, out.Detail)
+	return out, nil
+}
+
+// openPlainHold opens a hold whose caller states the amounts.
+func (s *Service) openPlainHold(ctx context.Context, q *hold.Request, once *api.Once) (api.HoldDecision, error) {
 	if q.Tokens == 0 && q.Money == 0 {
 		q.Tokens = ratelimit.Token
 	}
@@ -31,7 +43,6 @@ func (s *Service) OpenHold(ctx context.Context, q *hold.Request, once *api.Once)
 	if err := s.decideHold(ctx, q, once, &out); err != nil {
 		return out, err
 	}
-	s.count(&q.Request, &out.Decision)
 	if !out.Allowed && q.Marks != 0 {
 		s.explainDenial(q, &out, func(r *ratelimit.Rule) int64 { return q.Amount(r.Unit, r.Factors) })
 	}
@@ -45,11 +56,11 @@ func (s *Service) decideHold(ctx context.Context, q *hold.Request, once *api.Onc
 	if err != nil {
 		return apiError(err)
 	}
-	if got.TooMany {
+	if got.Decision.Cause == ratelimit.CauseMaxHolds {
 		out.Open = s.replica.Holds.Count(s.Now(), q.Tenant, q.Agent)
 	}
 	grant(out, &got)
-	out.ByPool = got.ByPool
+	out.ByPool = got.Decision.Cause == ratelimit.CausePool
 	return nil
 }
 

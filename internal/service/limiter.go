@@ -25,6 +25,7 @@ func (s *Service) Consume(ctx context.Context, q *ratelimit.Request, once *api.O
 		d, err = s.consume(ctx, q)
 	}
 	if err != nil {
+		s.recordBan(q, err)
 		return ratelimit.Decision{}, apiError(err)
 	}
 	s.count(q, &d)
@@ -95,6 +96,9 @@ func (s *Service) ConsumeBatch(
 		binding, err = s.consumeBatch(ctx, qs, atomic, *outs, out)
 	}
 	if err != nil {
+		if bad, ok := errors.AsType[*bucket.BatchError](err); ok {
+			s.recordBan(&qs[bad.Index], err)
+		}
 		return -1, batchError(err)
 	}
 	s.countBatch(qs, out)

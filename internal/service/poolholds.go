@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/core/refill"
@@ -65,7 +64,7 @@ func (s *Service) openPooledHold(ctx context.Context, q *hold.Request, once *api
 	}
 	order, shares := s.orderOf(q.Tenant, q.Agent, pool)
 	if !order.Enter(s.Now().Mono, shares) && s.replica.Buckets.Stops.Of(q.Tenant, q.Agent) == nil {
-		out, err := s.refuse(ctx, q, wire.CauseRate, busyText(pool, waiting.OrderPoll))
+		out, err := s.refuse(ctx, q, ratelimit.CauseQueue, busyText(pool, waiting.OrderPoll))
 		out.RetryAfter = waiting.OrderPoll
 		return out, err
 	}
@@ -73,10 +72,8 @@ func (s *Service) openPooledHold(ctx context.Context, q *hold.Request, once *api
 	switch now := s.Now().Mono; {
 	case out.Allowed:
 		order.Leave(now, shares, float64(q.PoolTokens/ratelimit.Token))
-	case out.ByPool:
+	case out.Decision.Cause == ratelimit.CausePool:
 		order.Denied(now, shares, out.RetryAfter)
-		out.Cause = wire.CauseRate
-		out.Detail = busyText(pool, out.RetryAfter)
 	default:
 		order.Leave(now, shares, 0)
 	}

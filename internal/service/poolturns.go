@@ -95,7 +95,13 @@ func (p Public) TakeTurn(ctx context.Context, tenant, agent string, t *wire.Turn
 	if name == "" || t.State == wire.TurnWaiting && p.replica.Buckets.Stops.Of(tenant, agent) != nil {
 		return answer, nil // the hold tells a stopped agent why it is denied
 	}
-	return p.Queues.Take(ctx, poolqueue.Pool{Tenant: tenant, Name: name}, agent, t), nil
+	answer = p.Queues.Take(ctx, poolqueue.Pool{Tenant: tenant, Name: name}, agent, t)
+	if answer.State == wire.TurnBusy && t.State == wire.TurnWaiting {
+		call := ratelimit.Request{Tenant: tenant, Agent: agent, Tokens: micro(t.InputTokens)}
+		busy := ratelimit.Decision{Cause: ratelimit.CauseQueue, Policy: name, RetryAfter: time.Duration(answer.RetryAfterMS) * time.Millisecond}
+		p.recordDenial(p.Now(), &call, &busy, answer.Detail)
+	}
+	return answer, nil
 }
 
 // reportToRatePool is TakeTurn for a pool without an upstream, in which a call waits for its hold.

@@ -157,13 +157,14 @@ func (w *world) hold(p *process, q *request, ttl time.Duration, onExpiry string)
 	if w.failed(p, "reserve", err) {
 		return
 	}
-	if most := w.plan.Default.MaxHolds; out.TooMany != (most > 0 && int64(open) >= most) && w.jumped == 0 && !p.know.lossy && !w.anyOnEdge(p) {
-		w.fail("X8", "%s is asked for a hold of %s, which has %d open: expected too many %v, got %v", p.m.name, q.agent, open, !out.TooMany, out.TooMany)
+	tooMany := out.Decision.Cause == ratelimit.CauseMaxHolds
+	if most := w.plan.Default.MaxHolds; tooMany != (most > 0 && int64(open) >= most) && w.jumped == 0 && !p.know.lossy && !w.anyOnEdge(p) {
+		w.fail("X8", "%s is asked for a hold of %s, which has %d open: expected too many %v, got %v", p.m.name, q.agent, open, !tooMany, tooMany)
 		return
 	}
 	run := w.ledger.runs[p.run].name
 	switch {
-	case out.TooMany:
+	case tooMany:
 		w.coverage.hit(covTooManyHolds)
 		w.logf("%s: hold %d of %s: too many", run, q.n, q.agent)
 	case !out.Again && out.Decision.Allowed:

@@ -40,13 +40,17 @@ type Denial struct {
 	Count      uint64 // denials since the agent entered the table
 	Wall, Mono int64  // as in replica.Instant
 
-	Tokens, Calls, Money int64          // requested
-	Model                string         // the model that the call named
-	Remaining            int64          // in the smallest amounts of Unit
-	Unit                 ratelimit.Unit // of the limit that denied
-	RetryAfter           time.Duration
-	Policy               string
-	Inline               bool // the limit came with the call
+	Tokens, Calls, Money     int64 // requested
+	Classes                  ratelimit.Classes
+	Model, Provider, Session string // as the call named them
+
+	Cause      ratelimit.Cause
+	Detail     string         // what the caller was told, if anything
+	Remaining  int64          // in the smallest amounts of Unit
+	Unit       ratelimit.Unit // of the limit that denied
+	RetryAfter time.Duration
+	Policy     string
+	Inline     bool // the limit came with the call
 
 	IgnoredLimits uint64          // calls whose inline limit was not applied
 	IgnoredLimit  ratelimit.Limit // of the last of them
@@ -60,7 +64,7 @@ func newDenials() *Denials {
 	return d
 }
 
-// Add records x as the last denial of its agent. It copies the name of the agent,
+// Add records x as the last denial of its agent. It copies the names in the request,
 // which may be part of a reused buffer.
 func (d *Denials) Add(x Denial) {
 	s := d.shard(x.Agent)
@@ -68,10 +72,21 @@ func (d *Denials) Add(x Denial) {
 	defer s.mu.Unlock()
 	old := s.entry(x.Agent)
 	x.Agent = old.Agent
+	x.Model = keep(old.Model, x.Model)
+	x.Provider = keep(old.Provider, x.Provider)
+	x.Session = keep(old.Session, x.Session)
 	x.Count = old.Count + 1
 	x.IgnoredLimits = old.IgnoredLimits
 	x.IgnoredLimit = old.IgnoredLimit
 	*old = x
+}
+
+// keep returns a copy of next. A repeated denial reuses the old copy, and allocates nothing.
+func keep(old, next string) string {
+	if old == next {
+		return old
+	}
+	return strings.Clone(next)
 }
 
 // AddIgnoredLimit records an inline limit that was not applied.

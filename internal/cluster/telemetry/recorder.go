@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/openclaw/clawd/internal/denial"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -14,10 +15,11 @@ type Recorder struct {
 	Allowed, Denied             prometheus.Counter // decisions
 	AllowedTokens, DeniedTokens prometheus.Counter
 	RefundedTokens              prometheus.Counter
-	LimitDenials                *prometheus.CounterVec // by the unit of the limit that denied
-	LimitEvents                 *prometheus.CounterVec // by LimitWarning, …
-	InlineApplied               prometheus.Counter     // calls whose inline limit was applied
-	InlineIgnored               prometheus.Counter     // calls whose inline limit a stored policy overrode
+	DeniedByCause               [len(denial.Rows)]prometheus.Counter // nil for ratelimit.NoCause
+	LimitDenials                *prometheus.CounterVec               // by the unit of the limit that denied
+	LimitEvents                 *prometheus.CounterVec               // by LimitWarning, …
+	InlineApplied               prometheus.Counter                   // calls whose inline limit was applied
+	InlineIgnored               prometheus.Counter                   // calls whose inline limit a stored policy overrode
 
 	HoldEstimates, HoldEstimatesCovered prometheus.Counter
 	FeedbackReports                     prometheus.Counter
@@ -48,6 +50,7 @@ func NewRecorder(r *Registry, topAgents int) *Recorder {
 	return &Recorder{
 		Allowed: decisions.WithLabelValues("allowed"), Denied: decisions.WithLabelValues("denied"),
 		AllowedTokens: tokens.WithLabelValues("allowed"), DeniedTokens: tokens.WithLabelValues("denied"),
+		DeniedByCause:  denialCounters(r),
 		RefundedTokens: r.Counter("clawd_limiter_refunded_tokens_total", "Tokens refunded on this node."),
 		LimitDenials: r.Counters("clawd_limiter_limit_denials_total", "Calls denied by one of multiple limits, by unit.", "unit",
 			ratelimit.Tokens.String(), ratelimit.Requests.String(), ratelimit.Money.String(), ratelimit.Concurrency.String(),
@@ -100,4 +103,14 @@ func (s *Sums) each(f func(name string, amount uint64)) {
 	for name, amount := range s.by {
 		f(name, amount)
 	}
+}
+
+func denialCounters(r *Registry) (byCause [len(denial.Rows)]prometheus.Counter) {
+	denials := r.Counters("clawd_limiter_denials_total", "Denied calls by cause.", "cause")
+	for cause, row := range denial.Rows {
+		if row.Name != "" {
+			byCause[cause] = denials.WithLabelValues(row.Name)
+		}
+	}
+	return byCause
 }

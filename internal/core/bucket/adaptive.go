@@ -45,7 +45,9 @@ func (t *Table) decideAdaptive(c *cell, now crdt.Instant, q *ratelimit.Request, 
 		*d = c.bucket.Decide(now.Mono, c.policy, view, q.Tokens)
 	} else {
 		*d = c.bucket.Describe(now.Mono, c.policy, view, q.Tokens, false)
-		out.ByPool = d.Remaining >= q.Tokens
+		if d.Remaining >= q.Tokens {
+			d.Cause = ratelimit.CausePool
+		}
 	}
 	narrow(d, r.Room, r.Wait)
 }
@@ -118,7 +120,7 @@ func drawPools(debits []debit, now crdt.Instant, q *ratelimit.Request, view *rat
 			return nil
 		}
 		denier, d.verdict, d.wait = d, denied, max(ceilMillis(r.Wait), time.Millisecond)
-		out.ByPool = true
+		d.byPool = true
 		break
 	}
 	dropTickets(q)

@@ -48,10 +48,26 @@ func (t *Table) answer(debits []debit, now crdt.Instant, q *ratelimit.Request, d
 	if denier == nil {
 		return
 	}
+	out.Cause = denier.cause()
 	out.RetryAfter = denier.wait
 	if !denier.single() {
 		out.Binding = denier.rule
 	}
+}
+
+// cause returns why a debit is denied.
+func (d *debit) cause() ratelimit.Cause {
+	switch {
+	case d.byPool:
+		return ratelimit.CausePool
+	case d.rule.Closed():
+		return ratelimit.CauseTooLarge
+	case d.rule.Budget == nil:
+		return ratelimit.CauseRate
+	case d.rights != nil:
+		return ratelimit.CauseRights
+	}
+	return ratelimit.CauseBudget
 }
 
 // single reports whether the agent has no other limit.

@@ -23,8 +23,6 @@ type Outcome struct {
 	Wait commit.Wait
 	// Again reports that nothing was decided yet. The caller repeats the call after Wait, with the same request.
 	Again bool
-	// ByPool reports that only a pool has denied the call.
-	ByPool bool
 }
 
 // Consume decides one request. It takes the tokens when it allows.

@@ -53,6 +53,7 @@ type debit struct {
 	size, left   int64
 	held         int64 // in open holds, of what is not left
 	verdict      verdict
+	byPool       bool          // the bucket allows the debit, and its pool denies it
 	awaitsFlush  bool          // this node has the rights, but not yet on disk
 	idle         bool          // the limit is for other models, and is only shown
 	peeks        bool          // the buckets are only read, and stay out of memory

@@ -42,6 +42,7 @@ const StopPause = 30 * time.Second
 // Deny returns the decision about a call of a stopped agent.
 func (s *Stop) Deny(q *ratelimit.Request) ratelimit.Decision {
 	return ratelimit.Decision{
+		Cause:  ratelimit.CauseStopped,
 		Policy: StoppedPolicy, Tokens: q.Tokens, RetryAfter: StopPause, Reset: StopPause, Window: StopPause, Reason: s.Reason,
 	}
 }

@@ -282,7 +282,7 @@ func TestHowManyHolds(t *testing.T) {
 	}
 	w.Settle()
 	out, err := reserve(w.Nodes[1], "bot", 1, time.Minute)
-	if err != nil || out.Decision.Allowed || !out.TooMany || out.Decision.RetryAfter != hold.FirstDelay {
+	if err != nil || out.Decision.Allowed || out.Decision.Cause != ratelimit.CauseMaxHolds || out.Decision.RetryAfter != hold.FirstDelay {
 		t.Errorf("the fourth, at the peer: %+v, %v", out, err)
 	}
 	if net(h) != 3*Token {

@@ -66,8 +66,6 @@ func (h holdRows) Fail(err error)          { h.holds.node.Store.Fail(err) }
 type HoldOutcome struct {
 	bucket.Outcome
 	Hold hold.View // if it was allowed
-	// TooMany reports that the number of open holds denied it, and not a bucket.
-	TooMany bool
 }
 
 // Open takes tokens and money before it is known how much will be used. As with Consume, the caller may have to repeat the call
@@ -92,15 +90,17 @@ func (b *Holds) Open(now crdt.Instant, q *hold.Request) (out HoldOutcome, err er
 
 	var held bucket.Held
 	var owner string
+	var tooMany bool
 	err = b.buckets.Hold(tx, &q.Request, func() bool {
 		owner = held.Bucket[:len(q.Tenant)+1+len(q.Agent)] // the key begins with it
-		out.TooMany = b.table.AgentOpen(owner) >= maxHolds(&held.Policy.Policy)
-		return !out.TooMany
+		tooMany = b.table.AgentOpen(owner) >= maxHolds(&held.Policy.Policy)
+		return !tooMany
 	}, &held)
 	out.Outcome = held.Outcome
-	if out.TooMany {
+	if tooMany {
 		wait := b.table.AgentDelay(now.Mono, owner)
 		out.Decision = ratelimit.Decision{
+			Cause:  ratelimit.CauseMaxHolds,
 			Policy: held.Policy.Policy.Name, Unit: ratelimit.Concurrency, Tokens: ratelimit.Token,
 			Capacity: int64(maxHolds(&held.Policy.Policy)) * ratelimit.Token, RetryAfter: wait, Reset: wait, Window: time.Second,
 		}

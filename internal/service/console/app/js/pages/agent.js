@@ -151,9 +151,11 @@ function Denial({ x }) {
   return html`<h3>Last denial</h3>
     <${Facts} of=${[
       ['Time', `${span(d.age_ms)} ago`],
-      ['Requested', `${plural(d.tokens, 'token')}${x.state.limits ? '' : `, ${count(d.remaining)} were available`}`],
-      ['Denied by', html`<code>${d.policy || 'default'}</code>`],
-      ['Retry-After', span(d.retry_after_ms)],
+      d.cause && ['Cause', html`<code>${d.cause}</code>`],
+      d.detail && ['Message', d.detail],
+      ['Requested', `${plural(d.tokens, 'token')}${x.state.limits || d.detail ? '' : `, ${count(d.remaining)} were available`}`],
+      !d.detail && ['Denied by', html`<code>${d.policy || 'default'}</code>`],
+      d.cause !== 'model' && ['Retry-After', span(d.retry_after_ms)],
       ['Denials', plural(d.count, 'time')],
       now && ['Now', now]]} />`;
 }
