@@ -22,9 +22,9 @@ var _ api.PeerDecider = peerBackend{}
 // Decide implements api.PeerDecider.
 func (b peerBackend) Decide(ctx context.Context, r api.PeerRequest) ([]byte, error) {
 	if b.n.started() != nil {
-		return peering.AnswerAsDecider(ctx, r, new(deciding.Question), deciding.AnswerWhileLoading)
+		return peering.AnswerJSON(ctx, r, new(deciding.Question), deciding.AnswerWhileLoading)
 	}
-	return peering.AnswerAsDecider(ctx, r, new(deciding.Question), b.n.service.Conditions.Answer)
+	return peering.AnswerJSON(ctx, r, new(deciding.Question), b.n.service.Conditions.Answer)
 }
 
 // Queue implements api.PeerDecider. A node that starts or stops leaves the queues to the next one.
@@ -32,7 +32,7 @@ func (b peerBackend) Queue(ctx context.Context, r api.PeerRequest) ([]byte, erro
 	if b.n.health.Phase() != health.Ready {
 		return nil, api.ErrUnavailable
 	}
-	return peering.AnswerAsDecider(ctx, r, new(poolqueue.Question), b.n.service.Queues.Answer)
+	return peering.AnswerJSON(ctx, r, new(poolqueue.Question), b.n.service.Queues.Answer)
 }
 
 // keptQueues is for the metrics, which a node also exports while it loads.

@@ -17,7 +17,6 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/cluster/membership"
-	"github.com/openclaw/clawd/internal/core/antientropy"
 	"github.com/openclaw/clawd/internal/listener"
 	"github.com/openclaw/clawd/internal/network"
 	"github.com/openclaw/clawd/internal/pki"
@@ -245,14 +244,6 @@ func answerText(resp *http.Response) string {
 
 // maxReason is how much text of another server goes to the log.
 const maxReason = 200
-
-// decodeJSON decodes a message of a peer. It ignores unknown members, which a later version may have added.
-func decodeJSON(message []byte, into any) error {
-	if err := antientropy.CheckJSONSize(message); err != nil {
-		return err
-	}
-	return json.Unmarshal(message, into)
-}
 
 func readAll(body io.ReadCloser) ([]byte, error) {
 	defer discard(body)

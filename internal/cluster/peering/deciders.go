@@ -2,10 +2,8 @@ package peering
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/http/httptrace"
 	"sync/atomic"
 
@@ -46,47 +44,18 @@ func (d Deciders) Ask(ctx context.Context, to decider.Member, path string, quest
 	if !alive {
 		return deciding.ErrNotSent
 	}
-	text, err := json.Marshal(question)
-	if err != nil {
-		return err
-	}
 	// The transport asks for a second connection only if it has written nothing to the first one.
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { connected.Store(false) },
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	})
-	body, err := d.Exchange.Client.call(ctx, http.MethodPost, m, path, text)
-	if err == nil {
-		text, err = readAll(body)
-	}
+	err := d.Exchange.Client.askJSON(ctx, m, path, question, answer)
 	switch {
 	case err == nil:
-		return decodeJSON(text, answer)
+		return nil
 	case !connected.Load(), errors.Is(err, api.ErrUnavailable), errors.Is(err, api.ErrForbidden):
 		return fmt.Errorf("%w: %w", deciding.ErrNotSent, err)
 	}
 	return err
-}
-
-// Question is what a peer asks a deciding node.
-type Question interface {
-	Sender() decider.Member
-}
-
-// AnswerAsDecider decodes the question of a peer into q, and encodes the answer.
-func AnswerAsDecider[Q Question, A any](
-	ctx context.Context, r api.PeerRequest, q Q, answer func(context.Context, Q) (A, error),
-) ([]byte, error) {
-	if err := decodeJSON(r.Body, q); err != nil {
-		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
-	}
-	if sender := crdt.NodeID(q.Sender().Node); r.Peer != "" && sender.String() != r.Peer {
-		return nil, fmt.Errorf("%w: node %s asks in the name of %s", api.ErrForbidden, r.Peer, sender)
-	}
-	a, err := answer(ctx, q)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(a)
 }

@@ -2,7 +2,6 @@ package peering
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,11 +21,11 @@ type holdAnswer struct {
 }
 
 // answerAboutHold extends a hold of this node, or answers when this node knows that a hold has ended.
-func (p Backend) answerAboutHold(ctx context.Context, q *peerqueue.HoldQuestion) ([]byte, error) {
+func (p Backend) answerAboutHold(ctx context.Context, q *peerqueue.HoldQuestion) (any, error) {
 	if q.TTL > 0 {
 		wait, err := p.Replica.Holds.KeepPlace(p.Now(), q)
 		if errors.Is(err, replica.ErrPlaceFreed) {
-			return json.Marshal(holdAnswer{Expired: true})
+			return holdAnswer{Expired: true}, nil
 		}
 		if err == nil {
 			err = p.Wait(ctx, wait)
@@ -34,14 +33,14 @@ func (p Backend) answerAboutHold(ctx context.Context, q *peerqueue.HoldQuestion)
 		if err != nil {
 			return nil, peerError(err)
 		}
-		return json.Marshal(holdAnswer{})
+		return holdAnswer{}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxRightsWait)
 	defer cancel()
 	for {
 		news := p.Replica.Holds.News()
 		if p.Replica.Holds.Closed(q) {
-			return json.Marshal(holdAnswer{})
+			return holdAnswer{}, nil
 		}
 		select {
 		case <-news:
@@ -54,21 +53,18 @@ func (p Backend) answerAboutHold(ctx context.Context, q *peerqueue.HoldQuestion)
 // AskAboutHold sends a question to the opener of a hold if it has a TTL, and else to all live peers.
 func (x *Exchange) AskAboutHold(ctx context.Context, self crdt.NodeID, q *peerqueue.HoldQuestion) {
 	defer x.Replica.Buckets.Requests.EndHoldQuestion(q)
-	body, err := json.Marshal(rightsQuestion{Node: self, Hold: q})
-	if err != nil {
-		q.Err = err
-		return
-	}
+	question := &rightsQuestion{Node: self, Hold: q}
 	members := x.Peers.Alive()
 	if q.TTL > 0 {
-		q.Err = x.extendAtOpener(ctx, members, q.Opener, body)
+		q.Err = x.extendAtOpener(ctx, members, q.Opener, question)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, x.rightsWait())
 	defer cancel()
 	var asked sync.WaitGroup
 	for _, m := range members {
-		asked.Go(func() { _, _ = x.Client.Rights(ctx, m, body) }) // a node that does not answer denies calls until it learns of the end
+		// A node that does not answer denies calls until it learns of the end.
+		asked.Go(func() { _ = x.Client.askJSON(ctx, m, rightsPath, question, new(holdAnswer)) })
 	}
 	asked.Wait()
 }
@@ -76,17 +72,17 @@ func (x *Exchange) AskAboutHold(ctx context.Context, self crdt.NodeID, q *peerqu
 var errOpenerSilent = fmt.Errorf("%w: the node that opened the hold keeps its place, and does not answer; repeat the call",
 	api.ErrUnavailable)
 
-func (x *Exchange) extendAtOpener(ctx context.Context, members []membership.Member, opener crdt.NodeID, question []byte) error {
+func (x *Exchange) extendAtOpener(ctx context.Context, members []membership.Member, opener crdt.NodeID, question *rightsQuestion) error {
 	at := slices.IndexFunc(members, func(m membership.Member) bool { return m.Node == opener })
 	if at < 0 {
 		return errOpenerSilent
 	}
 	ctx, cancel := context.WithTimeout(ctx, x.rightsTimeout())
 	defer cancel()
-	text, err := x.Client.Rights(ctx, members[at], question)
 	var answer holdAnswer
+	err := x.Client.askJSON(ctx, members[at], rightsPath, question, &answer)
 	switch {
-	case err != nil || decodeJSON(text, &answer) != nil:
+	case err != nil:
 		return errOpenerSilent
 	case answer.Expired:
 		return replica.ErrPlaceFreed

@@ -2,7 +2,6 @@ package peering
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
@@ -21,11 +20,11 @@ type poolAsk struct {
 	refill.Ask
 }
 
-func (p Backend) givePoolTokens(q *poolAsk) ([]byte, error) {
+func (p Backend) givePoolTokens(q *poolAsk) (any, error) {
 	if !q.Valid() {
 		return nil, fmt.Errorf("%w: the question for tokens of a pool has a number out of range", api.ErrInvalid)
 	}
-	return json.Marshal(p.Replica.Buckets.GivePoolTokens(p.Now(), q.Tenant, q.Name, q.Ask))
+	return p.Replica.Buckets.GivePoolTokens(p.Now(), q.Tenant, q.Name, q.Ask), nil
 }
 
 // TransferPool sends the questions of a pool's transfer.
@@ -48,11 +47,7 @@ func (x *Exchange) TransferPool(ctx context.Context, self crdt.NodeID, g *peerqu
 
 // askPool returns nil if the node does not answer, or does not know transfers. The pool counts that.
 func (x *Exchange) askPool(ctx context.Context, m membership.Member, q *rightsQuestion) (a *refill.Answer) {
-	body, err := json.Marshal(q)
-	if err == nil {
-		body, err = x.Client.Rights(ctx, m, body)
-	}
-	if err != nil || decodeJSON(body, &a) != nil {
+	if x.Client.askJSON(ctx, m, rightsPath, q, &a) != nil {
 		return nil
 	}
 	return a

@@ -2,18 +2,17 @@ package peering
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
-	"net/http"
 	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/core/decider"
 	"github.com/openclaw/clawd/internal/core/escrow"
 	"github.com/openclaw/clawd/internal/core/peerqueue"
 	"github.com/openclaw/clawd/internal/core/rights"
@@ -43,13 +42,10 @@ func (p Backend) Rights(ctx context.Context, r api.PeerRequest) ([]byte, error) 
 	if err := p.Started(); err != nil {
 		return nil, err
 	}
-	var q rightsQuestion
-	if err := decodeJSON(r.Body, &q); err != nil {
-		return nil, fmt.Errorf("%w: %w", api.ErrInvalid, err)
-	}
-	if r.Peer != "" && q.Node.String() != r.Peer {
-		return nil, fmt.Errorf("%w: node %s asks in the name of %s", api.ErrForbidden, r.Peer, q.Node)
-	}
+	return AnswerJSON(ctx, r, new(rightsQuestion), p.answerRights)
+}
+
+func (p Backend) answerRights(ctx context.Context, q *rightsQuestion) (any, error) {
 	if q.Pool != nil {
 		return p.givePoolTokens(q.Pool)
 	}
@@ -63,11 +59,10 @@ func (p Backend) Rights(ctx context.Context, r api.PeerRequest) ([]byte, error) 
 	if err != nil {
 		return nil, peerError(err)
 	}
-	if err := p.Wait(ctx, wait); err != nil {
-		return nil, err
-	}
-	return json.Marshal(answer)
+	return answer, p.Wait(ctx, wait)
 }
+
+const rightsPath = "/v1/rights"
 
 type rightsQuestion struct {
 	Node crdt.NodeID `json:"node"`
@@ -75,6 +70,9 @@ type rightsQuestion struct {
 	Pool *poolAsk                `json:"pool,omitempty"` // instead of Ask
 	Hold *peerqueue.HoldQuestion `json:"hold,omitempty"` // likewise
 }
+
+// Sender implements Question.
+func (q *rightsQuestion) Sender() decider.Member { return decider.Member{Node: uint64(q.Node)} }
 
 // Transfer asks the other nodes for rights, and passes what they give to the replica.
 func (x *Exchange) Transfer(ctx context.Context, self crdt.NodeID, g *escrow.Transfer) {
@@ -147,15 +145,12 @@ func (x *Exchange) askRights(ctx context.Context, self crdt.NodeID, members []me
 			continue
 		}
 		q.Ask.ID = rand.Uint64() | 1
-		body, err := json.Marshal(rightsQuestion{Node: self, Ask: q.Ask})
-		if err != nil {
-			return
-		}
-		answer, err := x.Client.Rights(ctx, members[i], body)
+		question := rightsQuestion{Node: self, Ask: q.Ask}
+		err := x.Client.askJSON(ctx, members[i], rightsPath, question, &q.Answer)
 		for n := 1; n < rightsAttempts && q.Ask.Refund == 0 && answerLost(err) && ctx.Err() == nil; n++ {
-			answer, err = x.Client.Rights(ctx, members[i], body)
+			err = x.Client.askJSON(ctx, members[i], rightsPath, question, &q.Answer)
 		}
-		if err != nil || decodeJSON(answer, &q.Answer) != nil || min(q.Answer.Given, q.Answer.Total, q.Answer.Left) < 0 {
+		if err != nil || min(q.Answer.Given, q.Answer.Total, q.Answer.Left) < 0 {
 			x.Metrics.rightsAsked.WithLabelValues("failed").Inc()
 			return
 		}
@@ -173,13 +168,4 @@ func (x *Exchange) askRights(ctx context.Context, self crdt.NodeID, members []me
 func answerLost(err error) bool {
 	op, isNetwork := errors.AsType[*net.OpError](err)
 	return isNetwork && op.Op != "dial" || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-}
-
-// Rights asks a node for rights.
-func (c *Client) Rights(ctx context.Context, m membership.Member, question []byte) ([]byte, error) {
-	body, err := c.call(ctx, http.MethodPost, m, "/v1/rights", question)
-	if err != nil {
-		return nil, err
-	}
-	return readAll(body)
 }
