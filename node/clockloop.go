@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/openclaw/clawd/internal/atomicfile"
 	"github.com/openclaw/clawd/internal/cluster/clock"
 	"github.com/openclaw/clawd/internal/cluster/health"
 )
@@ -37,10 +38,7 @@ func (n *Node) writeClockNote(note clock.Note) {
 	path := clockFile(n.options.DataDir)
 	text, err := json.Marshal(note)
 	if err == nil {
-		err = os.WriteFile(path+".part", text, 0o600)
-	}
-	if err == nil {
-		err = os.Rename(path+".part", path)
+		err = atomicfile.Write(path, text, 0o600)
 	}
 	if err != nil {
 		n.log.Debug("cannot note the time: the next start may delay deletions for a day", "error", err)

@@ -12,19 +12,18 @@ import (
 // noRights explains how to get the rights back.
 func noRights(dataDir string) string {
 	return "this node has no rights to strict limits, because its data directory was copied or restored; " +
-		"if no other process uses the original, create the file " + datadir.ConfirmedFile(dataDir) + " and restart"
+		"if no other process uses the original, create the file " + datadir.Confirmed.Path(dataDir) + " and restart"
 }
 
 // unconfirmedRights explains why a node that has started alone uses no rights.
 func unconfirmedRights(dataDir string) string {
 	return "files of this node may have been copied back, so it uses no rights to strict limits until a member confirms them; start one, " +
-		"forget those that are lost, or create the file " + datadir.ConfirmedFile(dataDir) + " and restart"
+		"forget those that are lost, or create the file " + datadir.Confirmed.Path(dataDir) + " and restart"
 }
 
 // checkOrigin reports whether the store is a copy, and whether an operator has vouched for it.
 func (n *Node) checkOrigin() (copied, confirmed bool, err error) {
-	_, err = os.Stat(datadir.ConfirmedFile(n.options.DataDir))
-	confirmed = err == nil
+	confirmed = datadir.Confirmed.IsIn(n.options.DataDir)
 	copied, err = n.isCopy()
 	return copied, confirmed, err
 }
@@ -36,7 +35,7 @@ func (n *Node) isCopy() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	confirmed := datadir.ConfirmedFile(dir)
+	confirmed := datadir.Confirmed.Path(dir)
 	if _, err := os.Stat(confirmed); err == nil {
 		n.log.Warn("an operator has confirmed that no other process uses the rights of this node to strict limits")
 		has = false

@@ -123,7 +123,7 @@ func (n *Node) rebuildFrom(ctx context.Context, donor membership.Member, own *re
 		return false, os.RemoveAll(datadir.Loading(dir))
 	}
 	original := false
-	if _, unconfirmed := os.Stat(datadir.ConfirmedFile(dir)); err == nil && unconfirmed != nil {
+	if err == nil && !datadir.Confirmed.IsIn(dir) {
 		var copied bool
 		copied, err = n.isCopy()
 		original = !copied && !wentBack

@@ -5,11 +5,9 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"unicode"
 
@@ -17,6 +15,7 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/atomicfile"
 	"github.com/openclaw/clawd/internal/cli/importers"
 	"github.com/openclaw/clawd/internal/progress"
 )
@@ -140,15 +139,5 @@ func replaceFile(path string, write func(io.Writer) error) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return usagef("%s is not a regular file: name a file, or redirect standard output", path)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".partial-*")
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, errors.Unwrap(err))
-	}
-	if err = errors.Join(write(f), f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	return atomicfile.Stream(path, 0o600, write)
 }

@@ -26,6 +26,7 @@ var packages = []packageRule{
 	{
 		path: "cmd/clawd", job: "the command line: flags, environment and configuration file for `clawd serve`, and the commands for operators",
 		imports: []string{
+			"internal/atomicfile",
 			"internal/access", "internal/glob", "internal/pki", "node", "internal/gcpacer", "internal/service/owner", "client", "api/wire", "ratelimit", "rating", "internal/catalog", "internal/cli/replay",
 			"internal/cli/cost", "internal/cli/verify", "sidecar", "internal/buildinfo", "internal/progress", "internal/cli/top",
 			"internal/service/backup", "internal/memlimit", "internal/keyfile",
@@ -35,6 +36,7 @@ var packages = []packageRule{
 		},
 	},
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
+		"internal/atomicfile",
 		"internal/cluster/clock", "internal/datadir", "internal/feature/repair",
 		"internal/service/backup", "internal/memlimit",
 		"internal/access", "api", "internal/protocol/envoy", "internal/fastpath", "internal/readloop", "internal/protocol/resp", "api/wire", "internal/service/console", "crdt", "internal/textfile", "mlrefill",
@@ -66,7 +68,7 @@ var packages = []packageRule{
 	{path: "internal/cluster/membership", job: "finds the other nodes of the cluster with Serf: identity, addresses, presence", imports: []string{
 		"crdt", "internal/cluster/discovery", "internal/cluster/health", "internal/network", "internal/report", "internal/task",
 	}},
-	{path: "internal/datadir", job: "knows the files around the store in a data directory", imports: []string{"storage"}},
+	{path: "internal/datadir", job: "knows the files around the store in a data directory", imports: []string{"internal/atomicfile", "storage"}},
 	{path: "internal/cluster/clock", job: "decides what time it is on a node", imports: []string{"api/wire", "crdt", "internal/task"}},
 	{path: "internal/cluster/peering", job: "exchanges data with the other nodes over HTTP, and watches them: push, pull, bootstrap, authentication, " +
 		"consistency check", imports: []string{
@@ -97,6 +99,7 @@ var packages = []packageRule{
 	{path: "internal/memlimit", job: "derives the memory bounds of a node from its control group", stdlib: true},
 	{
 		path: "internal/service/backup", job: "keeps the backups of a cluster in a directory or in S3", imports: []string{
+			"internal/atomicfile",
 			"storage", "internal/task", "internal/s3",
 		},
 	},
@@ -313,7 +316,7 @@ var packages = []packageRule{
 		path: "internal/access", job: "API keys, roles, tenants and quotas: decides who may do what", imports: []string{"internal/glob"}, pure: true,
 		stdlib: true,
 	},
-	{path: "internal/pki", job: "creates and reads the certificates of a cluster", imports: []string{"internal/textfile"}, stdlib: true},
+	{path: "internal/pki", job: "creates and reads the certificates of a cluster", imports: []string{"internal/atomicfile", "internal/textfile"}, stdlib: true},
 	{path: "mlrefill", job: "forecasts demand and plans refill rates and shares of pools", pure: true, stdlib: true},
 	{path: "internal/sizing", job: "forecasts the number of tokens of a model's answer", pure: true, stdlib: true},
 	{path: "internal/tflite", job: "reads small dense networks from `.tflite` files", pure: true, stdlib: true},
@@ -348,6 +351,7 @@ var packages = []packageRule{
 		"internal/jsonlex",
 	}},
 	{path: "internal/progress", job: "the progress line of long commands", stdlib: true},
+	{path: "internal/atomicfile", job: "replaces a file in one step", stdlib: true},
 	{path: "internal/errkind", job: "the kinds of errors; every package may import it", pure: true, stdlib: true},
 	{path: "internal/jsonlex", job: "finds the tokens of JSON text", pure: true, stdlib: true},
 	{path: "internal/glob", job: "matches names against patterns", pure: true},

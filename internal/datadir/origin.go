@@ -59,10 +59,6 @@ func SealIntact(dir string) bool {
 	return err == nil && changed == string(noted)
 }
 
-// ConfirmedFile is created by an operator who confirms that no other process uses the rights of a
-// restored data directory.
-func ConfirmedFile(dataDir string) string { return filepath.Join(dataDir, "origin.confirmed") }
-
 // IsOriginal reports whether the origin file describes this data directory.
 func IsOriginal(dir string) (bool, error) {
 	text, err := os.ReadFile(originFile(dir))

@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+
+	"github.com/openclaw/clawd/internal/atomicfile"
 )
 
 // Files are the paths of a certificate and its key.
@@ -45,24 +47,13 @@ func (f Files) Create(p *Pair) error {
 	if err := os.MkdirAll(filepath.Dir(f.Key), dirMode); err != nil {
 		return err
 	}
-	return f.write(p, func(path string, content []byte, mode os.FileMode) error {
-		return writeFile(path, content, mode, os.O_EXCL)
-	})
+	return f.write(p, createFile)
 }
 
 // Replace replaces a pair. Each file changes atomically, the key first: a reader between the two changes finds a pair that
 // does not match, and reads again.
 func (f Files) Replace(p *Pair) error {
-	return f.write(p, func(path string, content []byte, mode os.FileMode) error {
-		next := path + ".next"
-		if err := writeFile(next, content, mode, os.O_TRUNC); err != nil {
-			return err
-		}
-		if err := os.Chmod(next, mode); err != nil { // a failed attempt may have left it
-			return err
-		}
-		return os.Rename(next, path)
-	})
+	return f.write(p, atomicfile.Write)
 }
 
 func (f Files) write(p *Pair, to func(path string, content []byte, mode os.FileMode) error) error {
@@ -76,8 +67,8 @@ func (f Files) write(p *Pair, to func(path string, content []byte, mode os.FileM
 	return to(f.Cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: p.Cert.Raw}), certMode)
 }
 
-func writeFile(path string, content []byte, mode os.FileMode, how int) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|how, mode)
+func createFile(path string, content []byte, mode os.FileMode) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/s3"
 
+	"github.com/openclaw/clawd/internal/atomicfile"
 	"github.com/openclaw/clawd/storage"
 )
 
@@ -133,13 +134,10 @@ func (t *Target) Put(ctx context.Context, name string, write func(io.Writer) err
 	return location, nil
 }
 
-// partSuffix marks a file that is being written.
-const partSuffix = ".part"
-
 // removeAbandoned deletes the incomplete archives of processes that were killed. A failure is harmless: nothing restores them.
 func (t *Target) removeAbandoned() {
 	_ = listDir(t.location, func(name string, _ int64) {
-		if !strings.Contains(name, extension+".") || !strings.HasSuffix(name, partSuffix) {
+		if !strings.Contains(name, extension+".") || !strings.HasSuffix(name, atomicfile.DraftSuffix) {
 			return
 		}
 		if info, err := os.Stat(t.location + name); err == nil && time.Since(info.ModTime()) > time.Hour {
@@ -154,18 +152,8 @@ func WriteFile(name string, write func(io.Writer) error) error {
 	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() { // the rename would replace a device or a link
 		return fmt.Errorf("%s is not a regular file: choose another name", name)
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*"+partSuffix)
-	if err != nil {
+	if err := atomicfile.Stream(name, 0o600, write); err != nil {
 		return err
-	}
-	if err = write(f); err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return storage.SyncDir(filepath.Dir(name))
 }
