@@ -14,6 +14,7 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/ratelimit"
+	"github.com/openclaw/clawd/test/cluster"
 	"github.com/openclaw/clawd/test/process"
 )
 
@@ -42,24 +43,15 @@ type node struct {
 // newNode returns a node with the default settings for durability, metrics and logging. Its data directory dir is empty
 // or missing. join is the gossip address of another node, or empty.
 func (b *bench) newNode(name, join, dir string) (*node, error) {
-	var addrs [3]string
-	for i := range addrs {
-		addr, err := process.FreeAddr()
-		if err != nil {
-			return nil, err
-		}
-		addrs[i] = addr
+	serve, err := cluster.OnLoopback(name)
+	if err != nil {
+		return nil, err
 	}
-	n := &node{b: b, url: "http://" + addrs[0], gossip: addrs[2], dir: dir, http: http.DefaultClient}
-	n.argv = []string{
-		b.clawd, "serve", "--name", name,
-		"--http-addr", addrs[0], "--peer-addr", addrs[1], "--gossip-addr", addrs[2], "--data-dir", n.dir,
-	}
-	n.argv = append(n.argv, strings.Fields(b.serve)...)
+	n := &node{b: b, url: "http://" + serve.HTTP, gossip: serve.Gossip, dir: dir, http: http.DefaultClient}
+	n.argv = serve.Argv([]string{b.clawd}, dir, strings.Fields(b.serve)...)
 	if join != "" {
 		n.argv = append(n.argv, "--join", join)
 	}
-	var err error
 	n.Client, err = client.New(n.url, client.Options{MaxRetries: -1})
 	return n, err
 }

@@ -110,29 +110,16 @@ func (d *deployed) files(node string) map[string]string {
 
 func (d *deployed) start(name string, flags []string) server {
 	d.t.Helper()
-	n := server{name: name}
-	for _, addr := range []*string{&n.http, &n.peer, &n.gossip} {
-		var err error
-		if *addr, err = process.FreeAddr(); err != nil {
-			d.t.Fatal(err)
-		}
-	}
-	argv := append([]string{
-		d.bin, "serve", "--name", name, "--data-dir", name, "--http-addr", n.http, "--peer-addr", n.peer, "--gossip-addr", n.gossip,
-	}, flags...)
-	for _, other := range d.nodes {
-		argv = append(argv, "--join", other.gossip)
-	}
-	var err error
-	n.process, err = process.Start(process.Command{Argv: argv, Dir: d.dir, Env: d.environment(), Log: filepath.Join(d.dir, name+".log"), HTTP: d.http})
+	serve, err := cluster.OnLoopback(name)
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	d.t.Cleanup(func() {
-		if err := n.process.Kill(); err != nil {
-			d.t.Error(err)
-		}
-	})
+	flags = slices.Clone(flags)
+	for _, other := range d.nodes {
+		flags = append(flags, "--join", other.gossip)
+	}
+	n := server{name: name, http: serve.HTTP, peer: serve.Peer, gossip: serve.Gossip}
+	n.process = serve.StartIn(d.t, process.Command{Argv: []string{d.bin}, Dir: d.dir, Env: d.environment(), HTTP: d.http}, flags...)
 	d.nodes = append(d.nodes, n)
 	return n
 }

@@ -73,25 +73,25 @@ func newSmallNode(tb testing.TB) *smallNode {
 
 	h2 := new(http.Protocols)
 	h2.SetUnencryptedHTTP2(true)
+	serve, err := cluster.OnLoopback("node")
+	check(err)
 	n := &smallNode{
-		addr: map[string]string{}, admin: adminKey(tb, dir), dir: dir,
+		addr: map[string]string{"http": serve.HTTP, "peer": serve.Peer, "gossip": serve.Gossip}, admin: adminKey(tb, dir), dir: dir,
 		h1: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: callers}, Timeout: 10 * time.Minute},
 		h2: &http.Client{Transport: &http.Transport{Protocols: h2}},
 	}
-	argv := []string{
-		"env", "-i", smallHeap, "HOME=" + dir, bin, "serve", "--data-dir", "data", "--admin-key-file", "admin.key", "--log-format", "text",
+	flags := []string{
+		"--admin-key-file", "admin.key", "--log-format", "text",
 		"--peer-secret-file", "peer.secret",
 		"--body-timeout", "1h", // A node that waits for an announced body then never answers.
 		"--sidecar-model", "openai=" + provider.URL, "--sidecar-credential", "openai=file:provider.key",
 	}
-	for _, listener := range []string{"http", "peer", "gossip", "admin", "redis", "check", "envoy", "sidecar"} {
+	for _, listener := range []string{"admin", "redis", "check", "envoy", "sidecar"} {
 		n.addr[listener], err = process.FreeAddr()
 		check(err)
-		argv = append(argv, "--"+listener+"-addr", n.addr[listener])
+		flags = append(flags, "--"+listener+"-addr", n.addr[listener])
 	}
-	n.proc, err = process.Start(process.Command{Argv: argv, Dir: dir, Log: filepath.Join(dir, "node.log")})
-	check(err)
-	tb.Cleanup(func() { _ = n.proc.Kill() })
+	n.proc = serve.StartIn(tb, process.Command{Argv: []string{"env", "-i", smallHeap, "HOME=" + dir, bin}, Dir: dir}, flags...)
 	ctx, cancel := context.WithTimeout(tb.Context(), 2*time.Minute)
 	defer cancel()
 	check(n.proc.WaitReady(ctx, "http://"+n.addr["http"]))

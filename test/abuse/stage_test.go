@@ -88,30 +88,17 @@ func newStage(t *testing.T) *stage {
 
 func launch(t *testing.T, bin, dir, name string, flags ...string) (p *process.Process, http, peer string) {
 	t.Helper()
-	var addr [3]string
-	for i := range addr {
-		var err error
-		if addr[i], err = process.FreeAddr(); err != nil {
-			t.Fatal(err)
-		}
+	serve, err := cluster.OnLoopback(name)
+	if err != nil {
+		t.Fatal(err)
 	}
-	argv := []string{
-		bin, "serve", "--name", name, "--data-dir", name, "--http-addr", addr[0], "--peer-addr", addr[1], "--gossip-addr", addr[2],
+	usual := []string{
 		"--admin-key-file", "admin.key", "--peer-secret-file", "peer.secret", "--hot-agents", "20000", "--log-format", "text",
 		"--max-connections", fmt.Sprint(maxConnections), "--max-connections-per-address", fmt.Sprint(perAddress),
 		"--max-watchers", fmt.Sprint(maxWatchers), "--max-held-bytes", "16MiB",
 		"--header-timeout", patience.String(), "--body-timeout", patience.String(), "--answer-timeout", patience.String(),
 	}
-	p, err := process.Start(process.Command{Argv: append(argv, flags...), Dir: dir, Log: filepath.Join(dir, name+".log")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := p.Kill(); err != nil {
-			t.Error(err)
-		}
-	})
-	return p, addr[0], addr[1]
+	return serve.StartIn(t, process.Command{Argv: []string{bin}, Dir: dir}, append(usual, flags...)...), serve.HTTP, serve.Peer
 }
 
 func (s *stage) ready(t *testing.T) {

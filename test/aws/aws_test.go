@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -80,25 +79,14 @@ func (c *cloud) start(t *testing.T, ip string) *node {
 	must(t, err)
 	public, err := process.FreeAddr()
 	must(t, err)
-	dir := t.TempDir()
-	p, err := process.Start(process.Command{
-		Argv: []string{
-			bin, "serve", "--name", "node-" + ip, "--data-dir", filepath.Join(dir, "data"), "--sync-wait", "1s",
-			"--http-addr", public, "--peer-addr", ip + ":0", "--gossip-addr", ip + ":7946", "--join", "aws:tag=clawd-cluster:prod",
-		},
+	serve := cluster.Serve{Name: "node-" + ip, HTTP: public, Peer: ip + ":0", Gossip: ip + ":7946"}
+	p := serve.StartIn(t, process.Command{
+		Argv: []string{bin}, Dir: t.TempDir(),
 		Env: []string{
 			"AWS_ENDPOINT_URL_EC2=" + c.front.url, "AWS_EC2_METADATA_SERVICE_ENDPOINT=" + c.front.url,
 			"AWS_ACCESS_KEY_ID=", "AWS_SECRET_ACCESS_KEY=", "AWS_REGION=", "AWS_DEFAULT_REGION=",
 		},
-		Dir: dir, Log: filepath.Join(dir, "log"),
-	})
-	must(t, err)
-	t.Cleanup(func() {
-		must(t, p.Kill())
-		if t.Failed() {
-			t.Logf("%s said:\n%s", ip, p.Log())
-		}
-	})
+	}, "--sync-wait", "1s", "--join", "aws:tag=clawd-cluster:prod")
 	must(t, p.WaitReady(within(t), "http://"+public))
 	cl, err := client.New("http://"+public, client.Options{})
 	must(t, err)

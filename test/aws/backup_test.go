@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"net/url"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -82,18 +81,9 @@ func (a *account) startThree(flags ...string) (nodes []*node) {
 	for i, addr := range gossip {
 		public, err := process.FreeAddr()
 		must(t, err)
-		dir := t.TempDir()
-		p, err := process.Start(process.Command{Dir: dir, Log: filepath.Join(dir, "log"), Argv: slices.Concat(a.argv, []string{
-			"serve", "--name", fmt.Sprint("node-", i), "--http-addr", public, "--peer-addr", "127.0.0.1:0", "--gossip-addr", addr,
-			"--join", strings.Join(gossip, ","), "--sync-wait", "1m",
-		}, flags)})
-		must(t, err)
-		t.Cleanup(func() {
-			must(t, p.Kill())
-			if t.Failed() {
-				t.Logf("node %d said:\n%s", i, p.Log())
-			}
-		})
+		serve := cluster.Serve{Name: fmt.Sprint("node-", i), HTTP: public, Peer: "127.0.0.1:0", Gossip: addr}
+		join := []string{"--join", strings.Join(gossip, ","), "--sync-wait", "1m"}
+		p := serve.StartIn(t, process.Command{Argv: a.argv, Dir: t.TempDir()}, append(join, flags...)...)
 		cl, err := client.New("http://"+public, client.Options{Timeout: patience})
 		must(t, err)
 		nodes = append(nodes, &node{p, cl})

@@ -61,24 +61,22 @@ func (here) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 
 // Add makes a node on loopback without starting it.
 func (f *Cluster) Add(name string, flags ...string) (*Node, error) {
-	var addr [3]string
-	for i := range addr {
-		var err error
-		if addr[i], err = process.FreeAddr(); err != nil {
-			return nil, err
-		}
+	s, err := OnLoopback(name)
+	if err != nil {
+		return nil, err
 	}
-	return f.add(here{}, name, addr, flags)
+	return f.add(here{}, s, flags)
 }
 
 // AddOn makes a node on a host of a network without starting it. Its public
 // listener is on the host's loopback, the others on the network.
 func (f *Cluster) AddOn(h *netns.Host, flags ...string) (*Node, error) {
-	addr := [3]string{"127.0.0.1:8080", netip.AddrPortFrom(h.Addr, 8081).String(), netip.AddrPortFrom(h.Addr, 7946).String()}
-	return f.add(h, h.Name, addr, append(flags, "--insecure"))
+	s := Serve{h.Name, "127.0.0.1:8080", netip.AddrPortFrom(h.Addr, 8081).String(), netip.AddrPortFrom(h.Addr, 7946).String()}
+	return f.add(h, s, append(flags, "--insecure"))
 }
 
-func (f *Cluster) add(at place, name string, addr [3]string, flags []string) (*Node, error) {
+func (f *Cluster) add(at place, s Serve, flags []string) (*Node, error) {
+	name := s.Name
 	if slices.ContainsFunc(f.nodes, func(n *Node) bool { return n.Name == name }) {
 		return nil, fmt.Errorf("cluster: there is a node %q already", name)
 	}
@@ -86,12 +84,12 @@ func (f *Cluster) add(at place, name string, addr [3]string, flags []string) (*N
 		DialContext: at.Dial, MaxIdleConns: 256, MaxIdleConnsPerHost: 256, IdleConnTimeout: 10 * time.Second,
 	}}
 	// No retries, so that each request is one entry of the book.
-	c, err := client.New("http://"+addr[0], client.Options{HTTPClient: hc, MaxRetries: -1, Timeout: f.RequestTimeout})
+	c, err := client.New("http://"+s.HTTP, client.Options{HTTPClient: hc, MaxRetries: -1, Timeout: f.RequestTimeout})
 	if err != nil {
 		return nil, err
 	}
 	n := &Node{
-		Name: name, HTTP: addr[0], Peer: addr[1], Gossip: addr[2], Client: c, Dir: filepath.Join(f.dir, name),
+		Serve: s, Client: c, Dir: filepath.Join(f.dir, name),
 		cluster: f, at: at, http: hc, flags: append(slices.Clone(f.flags), flags...),
 	}
 	f.nodes = append(f.nodes, n)

@@ -18,10 +18,9 @@ import (
 
 // Node is a clawd process that can be stopped and started again on the same data and addresses.
 type Node struct {
-	Name               string
-	HTTP, Peer, Gossip string // addresses
-	Dir                string // of its data and logs
-	Client             *client.Client
+	Serve
+	Dir    string // of its data and logs
+	Client *client.Client
 
 	cluster *Cluster
 	at      place
@@ -67,10 +66,7 @@ func (n *Node) Launch(flags ...string) error {
 	}
 	n.starts++
 	log := filepath.Join(n.Dir, fmt.Sprintf("log.%d", n.starts))
-	argv := []string{
-		cmp.Or(n.binary, n.cluster.bin), "serve", "--name", n.Name, "--data-dir", n.DataDir(),
-		"--http-addr", n.HTTP, "--peer-addr", n.Peer, "--gossip-addr", n.Gossip, "--log-format", "text",
-	}
+	argv := n.Argv([]string{cmp.Or(n.binary, n.cluster.bin)}, n.DataDir(), "--log-format", "text")
 	argv = append(append(argv, n.flags...), flags...)
 	for _, o := range n.cluster.nodes {
 		if o != n && o.Started() {
