@@ -113,16 +113,16 @@ demo: build ## Three nodes with recorded traffic and a partition; prints a table
 
 # The three tiers, as arguments of tools/steps.sh: quoted lanes run at the same time, and + waits for them. The tests with real
 # processes mostly wait, so they run beside those that compute.
-TEST_STEPS    := "unit" "e2e doc"
+TEST_STEPS    := "unit" "e2e doc ledger-short"
 CI_STEPS      := "test" \
-	+ "sdk-typescript sdk-python sdk-lint ui-lint compat-test" "check ui-short doc-redis sim-short ledger-short bench-test" \
+	+ "sdk-typescript sdk-python sdk-lint ui-lint compat-test" "check ui-short doc-redis sim-short bench-test" \
 	+ "race-short e2e-root chaos-short upgrade-test"
 RELEASE_STEPS := "abuse-short api-short" "vet repro license-test cross install-test" \
 	+ "mac-test" \
 	+ "sdk-guides clients-test" \
 	+ "observe-test gateway-test agents-short calls-short providers-check bench-short fuzz-short" "package-short deploy-test aws-test terraform-test" "restart-test" \
 	+ "sim sim-store sim-admin sim-operation properties sdk-properties mutants" \
-	+ "small-node pools-short year alert-drills recovery-cost"
+	+ "small-node pools-short year alert-drills recovery-cost ui-test bench-bounds"
 
 # $(call tier,STEPS,NOTES) runs the steps, and then prints the notes, whatever the result.
 tier            = status=0; tools/steps.sh $(1) || status=$$?; printf '==> NOT RUN by make $@: %s\n' $(2); exit $$status
@@ -461,7 +461,11 @@ bench: build ## Real load on clawd and other servers, an hour; BENCHARGS="-only 
 	@tools/need.sh wrk=wrk redis-server=redis-server ip=iproute2 nft=nftables
 	@$(GO) run ./bench/run $(BENCHARGS)
 
-soak: build ## Three nodes under steady load for DURATION (30m); fails if memory, descriptors, disk usage or latency grow
+.PHONY: bench-bounds
+bench-bounds: ## Fail if a core benchmark breaks a bound, 5 minutes on a quiet machine; make bench BENCHARGS=-goals checks all
+	@$(MAKE) bench BENCHARGS="-goals -only consume,denials,batch,crash,sync"
+
+soak: build ## Three nodes under steady load for DURATION (30m); fails if memory, descriptors or disk usage grow
 	@tools/need.sh wrk=wrk
 	@$(GO) run ./bench/run -goals -only soak -soak $(if $(filter file,$(origin DURATION)),30m,$(DURATION)) $(BENCHARGS)
 

@@ -64,7 +64,17 @@ compare_contract() {
 	"$oasdiff" breaking --format singleline "$old/api/openapi.yaml" api/openapi.yaml | sed -n 's/^error at [^ ]* */contract /p'
 }
 
-for part in go python typescript contract; do
+schema_names() {
+	sed -n -E '/^  schemas:/,/^ {0,2}[a-z]/s/^    ([A-Za-z0-9_]+):.*/\1/p' "$1/api/openapi.yaml" | sort
+}
+
+# Generated clients name their types after the schemas, so a renamed schema breaks them.
+compare_schemas() {
+	[ -n "$(schema_names "$old")" ] || echo "schema names were not found in the released contract"
+	comm -23 <(schema_names "$old") <(schema_names "$root") | sed 's/.*/schema & was removed or renamed/'
+}
+
+for part in go python typescript contract schemas; do
 	"compare_$part"
 done >"$old/changes"
 if grep -v -E -f <(grep -v -E '^(#|$)' tools/compat-test.txt) "$old/changes"; then

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/test/netns"
 )
 
@@ -120,9 +121,9 @@ func (b *bench) compareLimiters(ctx context.Context, s *section, gubernator stri
 		switch eventual, strict := outcomes[0], outcomes[1]; {
 		case delay != nil || sc.limit != smallLimit:
 		case sc.pause > 0:
-			s.Goals = append(s.Goals, atMost("default limit of "+row[0]+": admitted", eventual.mean(), 5.3, "%.2f"))
+			s.Goals = append(s.Goals, goal.AtMost("default limit of "+row[0]+": admitted", eventual.mean(), 5.3, "%.2f"))
 		default:
-			s.Goals = append(s.Goals, atLeast("strict limit of "+row[0]+": exact trials", float64(strict.exact), float64(sc.users), "%.0f"))
+			s.Goals = append(s.Goals, goal.AtLeast("strict limit of "+row[0]+": exact trials", float64(strict.exact), float64(sc.users), "%.0f"))
 		}
 	}
 	return b.stopAll()
@@ -231,7 +232,7 @@ func (b *bench) compareCost(ctx context.Context, s *section, limiters []connecte
 		}
 		what := fmt.Sprintf("CPU time of a call under a limit of %d", limit)
 		s.Ratios = append(s.Ratios, headlineRatio{what, "Gubernator's cheaper mode over HTTP", "accuracy-beside-other-limiters", cpu[0], cheaper})
-		s.Goals = append(s.Goals, atMost(fmt.Sprintf("limit of %d: CPU ÷ Gubernator's cheaper mode", limit), median(ratios(cpu[0], cheaper)), 0.5, "%.2f"))
+		s.Goals = append(s.Goals, goal.AtMost(fmt.Sprintf("limit of %d: CPU ÷ Gubernator's cheaper mode", limit), median(ratios(cpu[0], cheaper)), 0.5, "%.2f"))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/test/process"
 )
 
@@ -73,13 +74,13 @@ func agents(ctx context.Context, b *bench) (section, error) {
 	if b.many != million {
 		return s, nil
 	}
-	s.Goals = []goal{
-		atMost("1,000,000 ÷ 10,000 agents with a Zipf distribution: CPU", median(r.ratios("zipf many", "zipf few", sample.cpuPerRequest)), 1.2, "%.2f"),
-		atMost("… p99", median(r.ratios("zipf many", "zipf few", sample.p99)), 1.2, "%.2f"),
-		atMost("resident memory with 1,000,000 agents after one call each, MB", idle/1e6, 350, "%.0f"),
-		atMost("resident memory with 1,000,000 agents, MB", rss/1e6, 450, "%.0f"),
-		atMost("restart with 1,000,000 agents, s", again.Seconds(), 3, "%.1f"),
-		atMost("1,000,000 rows to a fresh node, s", joined.Seconds(), 15, "%.1f"),
+	s.Goals = []goal.Goal{
+		goal.AtMost("1,000,000 ÷ 10,000 agents with a Zipf distribution: CPU", median(r.ratios("zipf many", "zipf few", sample.cpuPerRequest)), 1.2, "%.2f").AsAim(),
+		goal.AtMost("… p99", median(r.ratios("zipf many", "zipf few", sample.p99)), 1.2, "%.2f").AsAim(),
+		goal.AtMost("resident memory with 1,000,000 agents after one call each, MB", idle/1e6, 350, "%.0f").AsAim(),
+		goal.AtMost("resident memory with 1,000,000 agents, MB", rss/1e6, 450, "%.0f"),
+		goal.AtMost("restart with 1,000,000 agents, s", again.Seconds(), 3, "%.1f"),
+		goal.AtMost("1,000,000 rows to a fresh node, s", joined.Seconds(), 15, "%.1f"),
 	}
 	return s, nil
 }

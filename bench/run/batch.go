@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+
+	"github.com/openclaw/clawd/bench/goal"
 )
 
 // batch measures requests with a thousand decisions each.
@@ -25,7 +27,7 @@ func batch(ctx context.Context, b *bench) (section, error) {
 	s.row("`POST /v1/consume`", fmt.Sprintf("%.2f M", median(rate)/1e6), extent(rate, 1e-6, "%.2f"), fmt.Sprintf("%.0f", r.median("batch", cpu)),
 		micros(r.median("batch", sample.p50)), micros(r.median("batch", sample.p99)))
 	s.note("Totals over all agents grew by 1000 for each batch wrk was answered.")
-	s.Goals = []goal{atLeast("decisions a second over HTTP in batches of 1000, million", median(rate)/1e6, 1.5, "%.2f")}
+	s.Goals = []goal.Goal{goal.AtLeast("decisions a second over HTTP in batches of 1000, million", median(rate)/1e6, 1.5, "%.2f")}
 	return s, nil
 }
 

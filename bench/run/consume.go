@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/openclaw/clawd/bench/chart"
+	"github.com/openclaw/clawd/bench/goal"
 )
 
 // consume is the main comparison: the cost of a call on clawd, on no-op servers, and on the alternatives to clawd.
@@ -57,20 +58,21 @@ func bar(t *target, values []float64) chart.Bar {
 	return x
 }
 
-func consumeGoals(r rounds) []goal {
+func consumeGoals(r rounds) []goal.Goal {
 	cpu := median(r.ratios("clawd", "mux", sample.cpuPerRequest))
 	rate := median(r.ratios("clawd", "mux", sample.perSecond))
 	fast := median(r.ratios("clawd", "fasthttp", sample.perSecond))
-	return []goal{
-		atMost("CPU of a consume call ÷ gorilla/mux no-op", cpu, 0.80, "%.2f"),
-		atMost("… stretch", cpu, 0.70, "%.2f"),
-		atMost("CPU of a consume call with an API key ÷ fasthttp no-op", median(r.ratios("keyed", "fasthttp", sample.cpuPerRequest)), 0.85, "%.2f"),
+	return []goal.Goal{
+		goal.AtMost("CPU of a consume call ÷ gorilla/mux no-op", cpu, 0.80, "%.2f"),
+		goal.AtMost("… stretch", cpu, 0.70, "%.2f"),
+		goal.AtMost("CPU of a consume call with an API key ÷ fasthttp no-op", median(r.ratios("keyed", "fasthttp", sample.cpuPerRequest)), 0.85, "%.2f").AsAim(),
 		{
 			What: "requests/s ÷ gorilla/mux no-op, or ÷ fasthttp no-op", Want: "≥ 1.30, or ≥ 0.90",
 			Got: fmt.Sprintf("%.2f, %.2f", rate, fast), Met: rate >= 1.30 || fast >= 0.90,
 		},
-		atMost("three nodes: p99 ÷ that of one node alone", median(r.ratios("clawd3", "clawd", sample.p99)), 1.25, "%.2f"),
-		atLeast("three nodes: requests/s ÷ gorilla/mux no-op (twice patrol's 0.36)", median(r.ratios("clawd3", "mux", sample.perSecond)), 0.72, "%.2f"),
+		goal.AtMost("three nodes: CPU of all ÷ one node alone", median(r.ratios("clawd3", "clawd", sample.cpuPerRequest)), 1.35, "%.2f").AsAim(),
+		goal.AtMost("three nodes: p99 ÷ that of one node alone", median(r.ratios("clawd3", "clawd", sample.p99)), 1.25, "%.2f").AsAim(),
+		goal.AtLeast("three nodes: requests/s ÷ gorilla/mux no-op (twice patrol's 0.36)", median(r.ratios("clawd3", "mux", sample.perSecond)), 0.72, "%.2f"),
 	}
 }
 

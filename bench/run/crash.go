@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/bench/load"
 )
 
@@ -60,12 +61,12 @@ func crash(ctx context.Context, b *bench) (section, error) {
 		b.say("kill %d: %d granted, %d forgotten, those of the last %s", i+1, res.Answered, forgotten, latency(age))
 	}
 	s.note("One flush gathers for 100 ms while the one before is written, so that a kill forgets what was granted since the last completed one began.")
-	s.Goals = []goal{
-		{
+	s.Goals = []goal.Goal{
+		goal.Bound(
 			"kill -9 under load forgets at most one flush", fmt.Sprintf("≤ %s and what a commit takes", latency(interval)),
-			"the last " + latency(worst), worst <= 2*interval,
-		},
-		{"nothing is counted that nobody asked for", "nothing", map[bool]string{false: "nothing", true: "something"}[invented], !invented},
+			"the last "+latency(worst), worst <= 2*interval,
+		),
+		goal.Bound("nothing is counted that nobody asked for", "nothing", map[bool]string{false: "nothing", true: "something"}[invented], !invented),
 	}
 	return s, nil
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+
+	"github.com/openclaw/clawd/bench/goal"
 )
 
 // denials compares calls that are denied with calls that are granted, on one
@@ -33,6 +35,6 @@ func denials(ctx context.Context, b *bench) (section, error) {
 	s.Ratios = []headlineRatio{
 		{"CPU time of a denial", "an allowed call", "denials", r.each("denied", sample.cpuPerRequest), r.each("granted", sample.cpuPerRequest)},
 	}
-	s.Goals = []goal{atMost("CPU of a denial ÷ a grant", median(r.ratios("denied", "granted", sample.cpuPerRequest)), 1, "%.2f")}
+	s.Goals = []goal.Goal{goal.AtMost("CPU of a denial ÷ a grant", median(r.ratios("denied", "granted", sample.cpuPerRequest)), 1, "%.2f")}
 	return s, nil
 }

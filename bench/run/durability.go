@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+
+	"github.com/openclaw/clawd/bench/goal"
 )
 
 // durabilities are clawd and Redis, each with both of its usual durabilities.
@@ -45,6 +47,6 @@ func (d durabilities) use(name string, command []string) {
 }
 
 // asyncGoal is the goal for a write that does not wait for the disk.
-func (d durabilities) asyncGoal(what string, load redisLoad) goal {
-	return atMost("CPU of "+what+" with async ÷ Redis with everysec", median(ratios(d.async.cpu[load], d.everysec.cpu[load])), 1.5, "%.2f")
+func (d durabilities) asyncGoal(what string, load redisLoad) goal.Goal {
+	return goal.AtMost("CPU of "+what+" with async ÷ Redis with everysec", median(ratios(d.async.cpu[load], d.everysec.cpu[load])), 1.5, "%.2f")
 }

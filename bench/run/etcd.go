@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/test/process"
 )
 
@@ -110,10 +111,10 @@ func (b *bench) storeBesideEtcd(ctx context.Context, s *section) error {
 	const majority = "clawd, write to a majority"
 	const conditional = ", conditional write to a majority"
 	s.Goals = append(s.Goals,
-		atMost("CPU of a write to a majority ÷ to one disk", median(r.ratios(majority, "clawd, write to one disk", sample.cpuPerRequest)), 1.5, "%.2f"),
-		atLeast("conditional writes to a majority per second ÷ etcd",
+		goal.AtMost("CPU of a write to a majority ÷ to one disk", median(r.ratios(majority, "clawd, write to one disk", sample.cpuPerRequest)), 1.5, "%.2f"),
+		goal.AtLeast("conditional writes to a majority per second ÷ etcd",
 			median(r.ratios("clawd"+conditional, etcd.label+conditional, sample.perSecond)), 1, "%.2f"),
-		atLeast("writes to a majority per second ÷ etcd", median(r.ratios(majority, etcd.label+", write to a majority", sample.perSecond)), 1, "%.2f"))
+		goal.AtLeast("writes to a majority per second ÷ etcd", median(r.ratios(majority, etcd.label+", write to a majority", sample.perSecond)), 1, "%.2f"))
 	return nil
 }
 

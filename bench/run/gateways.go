@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/test/process"
 )
 
@@ -70,7 +71,7 @@ func envoyService(ctx context.Context, b *bench) (section, error) {
 		return s, err
 	}
 	s.note("`-ratelimit` names the binary of envoyproxy/ratelimit. It runs without statistics and with `REDIS_PIPELINE_WINDOW=150us`; its CPU includes that of Redis.")
-	s.Goals = []goal{atLeast("decisions/s ÷ envoyproxy/ratelimit", median(r.ratios(clawd.name, other.name, sample.perSecond)), 3, "%.2f")}
+	s.Goals = []goal.Goal{goal.AtLeast("decisions/s ÷ envoyproxy/ratelimit", median(r.ratios(clawd.name, other.name, sample.perSecond)), 3, "%.2f")}
 	return s, nil
 }
 

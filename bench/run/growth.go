@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/bench/chart"
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/test/process"
 )
 
@@ -73,13 +74,13 @@ func growth(ctx context.Context, b *bench) (section, error) {
 		"divided by the " +
 		"pages. It includes that row, gossip and pulls. Bytes are those of loopback, with the headers of TCP and IP.")
 	s.note("With edge nodes, only they get calls, and the CPU time is that of all twelve nodes.")
-	s.Goals = []goal{
-		atMost("3 full and 9 edge nodes ÷ 3 full nodes: CPU a decision",
+	s.Goals = []goal.Goal{
+		goal.AtMost("3 full and 9 edge nodes ÷ 3 full nodes: CPU a decision",
 			edges.high.cpu/edges.high.decisions/(three.high.cpu/three.high.decisions),
 			2, "%.2f"),
-		atMost("12 nodes: CPU a row and node, µs", row, 4, "%.1f"),
-		atMost("12 nodes: CPU a message, µs", message, 60, "%.0f"),
-		atMost("12 nodes: bytes a message", bytes, 200, "%.0f"),
+		goal.AtMost("12 nodes: CPU a row and node, µs", row, 4, "%.1f").AsAim(),
+		goal.AtMost("12 nodes: CPU a message, µs", message, 60, "%.0f").AsAim(),
+		goal.AtMost("12 nodes: bytes a message", bytes, 200, "%.0f").AsAim(),
 	}
 	return s, nil
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/ratelimit"
 )
@@ -96,11 +97,11 @@ func kindsSection(c comparison, targets []*target, more map[string]float64) sect
 	ratio := func(name string) float64 { return median(c.ratios[name]) }
 	plain := median(each(c.samples[targets[0].name], sample.cpuPerRequest))
 	dearer := func(unit string) float64 { return 1 + more[unit]/1000/plain }
-	s.Goals = []goal{
-		atMost("CPU of a call with four limits ÷ plain", ratio("four"), 1.5, "%.2f"),
-		atMost("CPU of a hold and its settlement ÷ plain", 2*ratio("hold"), 2.5, "%.2f"),
-		atMost("CPU of a call with an adaptive rate ÷ plain, by what the decision takes more", dearer(moreAdaptive), 1.03, "%.3f"),
-		atMost("CPU of a call that draws on a pool ÷ plain, by what the decision takes more", dearer(morePooled), 1.03, "%.3f"),
+	s.Goals = []goal.Goal{
+		goal.AtMost("CPU of a call with four limits ÷ plain", ratio("four"), 1.5, "%.2f").AsAim(),
+		goal.AtMost("CPU of a hold and its settlement ÷ plain", 2*ratio("hold"), 2.5, "%.2f").AsAim(),
+		goal.AtMost("CPU of a call with an adaptive rate ÷ plain, by what the decision takes more", dearer(moreAdaptive), 1.03, "%.3f"),
+		goal.AtMost("CPU of a call that draws on a pool ÷ plain, by what the decision takes more", dearer(morePooled), 1.03, "%.3f"),
 	}
 	s.note("A rate between bounds and a pool change too little to be told from the noise of whole calls. In process, over 10,000 agents in turn, a decision about the one takes %.0f ns more "+
 		"than about a fixed rate, about the other %.0f ns (`go test -bench RefillCost ./internal/core/bucket`).", more[moreAdaptive], more[morePooled])

@@ -20,6 +20,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/openclaw/clawd/bench/goal"
 )
 
 // part is one benchmark.
@@ -137,8 +139,8 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) (done []s
 		done = append(done, s)
 		fmt.Fprintf(stdout, "## %s\n\n%s\n\n", p.name, s.markdown())
 		if o.goals {
-			fmt.Fprint(stdout, goalTable(s.Goals))
-			failed = errors.Join(failed, s.missed())
+			fmt.Fprint(stdout, goal.Table(s.Goals))
+			failed = errors.Join(failed, goal.Check(s.Goals))
 		}
 	}
 	return done, failed
@@ -167,7 +169,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	flags.StringVar(&o.before, "before", "", "the `binary` that the parts versions and usage compare with")
 	flags.StringVar(&o.ratelimit, "ratelimit", "", "the `binary` of envoyproxy/ratelimit that the part envoy compares with")
 	flags.DurationVar(&o.soak, "soak", 30*time.Minute, "length of -only soak")
-	flags.BoolVar(&o.goals, "goals", false, "print the project's goals, and fail if one is missed")
+	flags.BoolVar(&o.goals, "goals", false, "print the project's bounds and aims, and fail if a bound is broken")
 	flags.BoolVar(&o.write, "write", false, "update the page, its plots and the results file")
 	flags.StringVar(&o.page, "page", "docs/internals/performance.md", "`page` that holds the tables")
 	flags.StringVar(&o.readme, "readme", "README.md", "`page` that tells the most important of them")

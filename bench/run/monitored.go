@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/test/process"
 )
 
@@ -56,8 +57,8 @@ func (s *section) looked(label string, pairs []pair) {
 	cpu, rate := byOne(pairs, stretch.cpuPerRequest), byOne(pairs, stretch.perSecond)
 	s.row(label, fmt.Sprint(len(pairs)), fmt.Sprintf("%.0f", median(requests)), fmt.Sprintf("%.2f", median(each)), within(3, cpu), within(3, rate))
 	s.Goals = append(s.Goals,
-		atMost("being watched, "+label+": CPU of a consume call ÷ unwatched", median(cpu), 1.02, "%.3f"),
-		atLeast("being watched, "+label+": requests/s ÷ unwatched", median(rate), 0.98, "%.3f"))
+		goal.AtMost("being watched, "+label+": CPU of a consume call ÷ unwatched", median(cpu), 1.02, "%.3f"),
+		goal.AtLeast("being watched, "+label+": requests/s ÷ unwatched", median(rate), 0.98, "%.3f"))
 }
 
 // byOne returns, for each pair, the factor by which one console and one Prometheus change f.

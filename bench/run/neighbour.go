@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/bench/load"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/ratelimit"
@@ -291,7 +292,7 @@ func (b *bench) neighbourSection(noises []noise, all []*beside) section {
 		s.row(o.label, asked, refused, fmt.Sprintf("%.2f", median(each(o.name, cores))), latency(time.Duration(median(p50))),
 			latency(time.Duration(median(each(o.name, (*beside).p99)))), spread(ratios(o.name)))
 		if o.addr != "" && o.name != "elsewhere" {
-			s.Goals = append(s.Goals, atMost("p99 beside "+o.label+" ÷ alone", median(ratios(o.name)), 1.2, "%.2f"))
+			s.Goals = append(s.Goals, goal.AtMost("p99 beside "+o.label+" ÷ alone", median(ratios(o.name)), 1.2, "%.2f"))
 		}
 	}
 	if lost, due := lostOf(samples); lost > 0 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/bench/chart"
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/bench/load"
 )
 
@@ -89,16 +90,16 @@ func openLoop(ctx context.Context, b *bench) (section, error) {
 	return s, nil
 }
 
-func openLoopGoals(rate string, longest float64, lines []*sequence) []goal {
+func openLoopGoals(rate string, longest float64, lines []*sequence) []goal.Goal {
 	clawd, noop := lines[1], lines[2]
-	goals := []goal{
-		atMost("open loop at "+rate+": p99"+overBusyNoOp, ratio(clawd.sum.Latency.Quantile(0.99), noop.sum.Latency.Quantile(0.99)), tailRatio, "%.2f"),
+	goals := []goal.Goal{
+		goal.AtMost("open loop at "+rate+": p99"+overBusyNoOp, ratio(clawd.sum.Latency.Quantile(0.99), noop.sum.Latency.Quantile(0.99)), tailRatio, "%.2f").AimIf(longest == 0),
 	}
 	if longest > 0 {
-		goals = append(goals, atMost("open loop at "+rate+": longest"+overBusyNoOp, ratio(clawd.sum.Latency.Max(), noop.sum.Latency.Max()), longest, "%.2f"))
+		goals = append(goals, goal.AtMost("open loop at "+rate+": longest"+overBusyNoOp, ratio(clawd.sum.Latency.Max(), noop.sum.Latency.Max()), longest, "%.2f"))
 	}
 	missing := clawd.sum.Lost + clawd.sum.Refused
-	return append(goals, goal{"open loop at " + rate + ": everything answered", "all", fmt.Sprintf("%d of %d", clawd.sum.Answered, clawd.sum.Due), missing == 0})
+	return append(goals, goal.Bound("open loop at "+rate+": everything answered", "all", fmt.Sprintf("%d of %d", clawd.sum.Answered, clawd.sum.Due), missing == 0))
 }
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, 1)) }

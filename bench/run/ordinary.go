@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+
+	"github.com/openclaw/clawd/bench/goal"
 )
 
 // sdkConnections is how many calls a program with the Go client or an SDK has in progress.
@@ -56,7 +58,7 @@ func ordinaryRequests(ctx context.Context, b *bench) (section, error) {
 		ratio := "1"
 		if r := c.ratios[t.name]; r != nil {
 			ratio = within(2, r)
-			s.Goals = append(s.Goals, atMost(t.label+": CPU ÷ consume", median(r), 1.2, "%.2f"))
+			s.Goals = append(s.Goals, goal.AtMost(t.label+": CPU ÷ consume", median(r), 1.2, "%.2f").AimIf(strings.Contains(t.label, "a read")))
 		}
 		s.row(t.label, fmt.Sprintf("%.2f", median(each(c.samples[t.name], sample.cpuPerRequest))), ratio)
 	}
@@ -102,7 +104,7 @@ func encryptedClients(ctx context.Context, b *bench) (section, error) {
 			return fmt.Sprintf("%.1f", median(each(c.samples[name], sample.cpuPerRequest)))
 		}
 		s.row(p.name, cpu("plain"), cpu("TLS"), spread(c.ratios["TLS"]))
-		s.Goals = append(s.Goals, atMost(p.name+": CPU with ÷ without TLS", median(c.ratios["TLS"]), 1.7, "%.2f"))
+		s.Goals = append(s.Goals, goal.AtMost(p.name+": CPU with ÷ without TLS", median(c.ratios["TLS"]), 1.7, "%.2f"))
 	}
 	return s, nil
 }

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"encoding/json"
+	"errors"
 	"flag"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/internal/marked"
 )
 
@@ -28,11 +31,11 @@ func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	if err := os.WriteFile(o.readme, []byte("# Us\n<!-- bench:headlines:begin -->\nold\n<!-- bench:headlines:end -->\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	first := section{Name: "batch", Setup: "how", Goals: []goal{atLeast("speed", 2, 1, "%.1f")}}
+	first := section{Name: "batch", Setup: "how", Goals: []goal.Goal{goal.AtLeast("speed", 2, 1, "%.1f")}}
 	first.head("call", "decisions/s")
 	first.row("`POST /v1/consume`", "2.50 M")
 	first.draw("batch.svg", "a plot", "<svg/>")
-	second := section{Name: "crash", Setup: "when", Goals: []goal{atMost("loss", 2, 1, "%.1f")}}
+	second := section{Name: "crash", Setup: "when", Goals: []goal.Goal{goal.AtMost("loss", 2, 1, "%.1f")}}
 	for _, s := range []section{first, second} { // as two runs; the second keeps the results of the first
 		if err := publish(o, []section{s}, &strings.Builder{}); err != nil {
 			t.Fatal(err)
@@ -156,6 +159,19 @@ func TestAHeadlineAgreesWithTheMediansOfItsTable(t *testing.T) {
 	} {
 		if r.String() != want {
 			t.Errorf("got %s, want %s", r, want)
+		}
+	}
+}
+
+func TestThePublishedResultsKeepAllBounds(t *testing.T) {
+	var results map[string]section
+	text, err := os.ReadFile("../results.json")
+	if err := errors.Join(err, json.Unmarshal(text, &results)); err != nil {
+		t.Fatal(err)
+	}
+	for name, s := range results {
+		if err := goal.Check(s.Goals); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

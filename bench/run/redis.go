@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/test/process"
 )
 
@@ -83,10 +84,10 @@ func redisClients(ctx context.Context, b *bench) (section, error) {
 	s.Ratios = []headlineRatio{
 		{"Decisions per second for Redis clients", "Redis with a Lua script", "other-interfaces", clawd.perSecond[single], redis.perSecond[single]},
 	}
-	s.Goals = []goal{
-		atLeast("decisions/s ÷ Redis with Lua", median(ratios(clawd.perSecond[single], redis.perSecond[single])), 1.5, "%.2f"),
-		atLeast("… 64 a pipeline", median(ratios(clawd.perSecond[pipelined], redis.perSecond[pipelined])), 1.5, "%.2f"),
-		atLeast("decisions/s in pipelines, million", median(clawd.perSecond[pipelined])/1e6, 1, "%.2f"),
+	s.Goals = []goal.Goal{
+		goal.AtLeast("decisions/s ÷ Redis with Lua", median(ratios(clawd.perSecond[single], redis.perSecond[single])), 1.5, "%.2f"),
+		goal.AtLeast("… 64 a pipeline", median(ratios(clawd.perSecond[pipelined], redis.perSecond[pipelined])), 1.5, "%.2f"),
+		goal.AtLeast("decisions/s in pipelines, million", median(clawd.perSecond[pipelined])/1e6, 1, "%.2f"),
 	}
 	return s, nil
 }

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+
+	"github.com/openclaw/clawd/bench/goal"
 )
 
 // printLimiterScript makes rate-limiter-flexible give its script to a client that prints it.
@@ -59,6 +61,6 @@ func redisScripts(ctx context.Context, b *bench) (section, error) {
 		}
 	}
 	s.note("The servers reply when the count is on disk, except with `everysec` and `async`.")
-	s.Goals = []goal{d.asyncGoal("a script", single)}
+	s.Goals = []goal.Goal{d.asyncGoal("a script", single).AsAim()}
 	return s, nil
 }

@@ -1,10 +1,11 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/openclaw/clawd/bench/goal"
 )
 
 // section is the outcome of a part. It is remembered in the results file, from
@@ -17,7 +18,7 @@ type section struct {
 	Flags   string            `json:"flags,omitempty"` // that the command needs besides -only, each after a space
 	Table   []string          `json:"table"`           // lines of markdown
 	Notes   []string          `json:"notes,omitempty"`
-	Goals   []goal            `json:"goals,omitempty"`
+	Goals   []goal.Goal       `json:"goals,omitempty"`
 	Plots   map[string]string `json:"-"` // file name → SVG
 	Ratios  []headlineRatio   `json:"ratios,omitempty"`
 	Drawn   []plot            `json:"plots,omitempty"`
@@ -27,23 +28,6 @@ type section struct {
 type plot struct {
 	File string `json:"file"`
 	Alt  string `json:"alt"`
-}
-
-// goal is a target of the product with its result.
-type goal struct {
-	What string `json:"what"`
-	Want string `json:"want"`
-	Got  string `json:"got"`
-	Met  bool   `json:"met"`
-}
-
-// atMost and atLeast are goals about one number.
-func atMost(what string, got, want float64, format string) goal {
-	return goal{what, "≤ " + fmt.Sprintf(format, want), fmt.Sprintf(format, got), got <= want}
-}
-
-func atLeast(what string, got, want float64, format string) goal {
-	return goal{what, "≥ " + fmt.Sprintf(format, want), fmt.Sprintf(format, got), got >= want}
 }
 
 func (s *section) draw(file, alt, svg string) {
@@ -88,16 +72,6 @@ func (s *section) markdown() string {
 	return b.String()
 }
 
-// missed returns an error that lists the goals that were missed.
-func (s *section) missed() (err error) {
-	for _, g := range s.Goals {
-		if !g.Met {
-			err = errors.Join(err, fmt.Errorf("%s: %s, wanted %s", g.What, g.Got, g.Want))
-		}
-	}
-	return err
-}
-
 // cell returns the text of the table in the row that begins with label and in the named column, or "".
 func (s *section) cell(label, column string) string {
 	cells := func(line string) []string { return strings.Split(strings.Trim(line, "| "), " | ") }
@@ -107,22 +81,4 @@ func (s *section) cell(label, column string) string {
 		}
 	}
 	return ""
-}
-
-func goalTable(goals []goal) string {
-	if len(goals) == 0 {
-		return ""
-	}
-	lines := []string{"| goal | wanted | measured | |", "|---|--:|--:|---|"}
-	for _, g := range goals {
-		lines = append(lines, fmt.Sprintf("| %s | %s | %s | %s |", g.What, g.Want, g.Got, g.verdict()))
-	}
-	return strings.Join(lines, "\n") + "\n\n"
-}
-
-func (g goal) verdict() string {
-	if g.Met {
-		return "met"
-	}
-	return "**missed**"
 }

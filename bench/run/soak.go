@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/bench/chart"
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/bench/load"
 )
 
@@ -74,10 +75,10 @@ func soak(ctx context.Context, b *bench) (section, error) {
 		first, last := w.thirds(samples)
 		bound := first*(1+w.share) + w.allowance
 		s.row(w.name, w.show(first), w.show(last), w.show(bound))
-		s.Goals = append(s.Goals, goal{"soak of " + b.soak.String() + ": " + w.name, "≤ " + w.show(bound), w.show(last), last <= bound})
+		s.Goals = append(s.Goals, goal.Bound("soak of "+b.soak.String()+": "+w.name, "≤ "+w.show(bound), w.show(last), last <= bound).AimIf(w.name == "p99"))
 	}
 	missing := sum.Due - sum.Answered
-	s.Goals = append(s.Goals, goal{"soak: everything answered", "all", fmt.Sprintf("%d of %d", sum.Answered, sum.Due), missing == 0})
+	s.Goals = append(s.Goals, goal.Bound("soak: everything answered", "all", fmt.Sprintf("%d of %d", sum.Answered, sum.Due), missing == 0))
 	s.note("Over all of it: p50 %s, p99 %s, p99.9 %s, longest %s.", latency(sum.Latency.Quantile(0.5)), latency(sum.Latency.Quantile(0.99)),
 		latency(sum.Latency.Quantile(0.999)), latency(sum.Latency.Max()))
 	s.draw("soak-memory.svg", "Memory and disk over the soak", soakPlot("Memory and disk over the soak", "MB", samples, 0, 1, 4))

@@ -27,17 +27,6 @@ func TestGrowthIsSeen(t *testing.T) {
 	}
 }
 
-func TestMissedGoalsAreAnError(t *testing.T) {
-	s := section{Goals: []goal{{"memory", "≤ 1", "1", true}}}
-	if err := s.missed(); err != nil {
-		t.Error(err)
-	}
-	s.Goals = append(s.Goals, goal{"disk", "≤ 1", "2", false})
-	if err := s.missed(); err == nil {
-		t.Error("accepted")
-	}
-}
-
 func TestTheSizeOfADirectory(t *testing.T) {
 	if n, err := sizeOf("../wrk"); err != nil || n < 1000 {
 		t.Error(n, err)

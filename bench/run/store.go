@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/openclaw/clawd/bench/goal"
 )
 
 // The store has ten keys for each agent of the other parts.
@@ -60,12 +62,14 @@ func (b *bench) storeBesideRedis(ctx context.Context, s *section) error {
 		command []string
 		servers []*redisServer
 		load    redisLoad
-		goal    func() goal
+		goal    func() goal.Goal
 	}{
-		{"redis-benchmark", set, d.all(), many, func() goal { return d.asyncGoal("SET", many) }},
-		{"one client", set, synchronous, one, func() goal { return atLeast("SET/s of one client ÷ Redis with always", rate(one), 0.6, "%.2f") }},
-		{"redis-benchmark", []string{"INCR", "counter:" + randomAgent}, d.all(), many, func() goal { return d.asyncGoal("INCR", many) }},
-		{"redis-benchmark", []string{"GET", keyPrefix + randomAgent}, synchronous, many, func() goal { return atLeast("GET/s ÷ Redis", rate(many), 1, "%.2f") }},
+		{"redis-benchmark", set, d.all(), many, func() goal.Goal { return d.asyncGoal("SET", many).AsAim() }},
+		{"one client", set, synchronous, one, func() goal.Goal {
+			return goal.AtLeast("SET/s of one client ÷ Redis with always", rate(one), 0.6, "%.2f")
+		}},
+		{"redis-benchmark", []string{"INCR", "counter:" + randomAgent}, d.all(), many, func() goal.Goal { return d.asyncGoal("INCR", many) }},
+		{"redis-benchmark", []string{"GET", keyPrefix + randomAgent}, synchronous, many, func() goal.Goal { return goal.AtLeast("GET/s ÷ Redis", rate(many), 1, "%.2f").AsAim() }},
 	} {
 		d.use(strings.ToLower(c.command[0]), c.command)
 		if err := b.loadInTurns(ctx, c.servers, []redisLoad{c.load}); err != nil {
@@ -118,7 +122,7 @@ func (b *bench) getBesideConsume(ctx context.Context, s *section) error {
 	s.storeRow("consume over REST, by wrk", "clawd", r.median("consume", sample.perSecond), r.median("consume", sample.cpuPerRequest))
 	s.storeRow("`GET` over REST, by wrk", "clawd", r.median("get", sample.perSecond), r.median("get", sample.cpuPerRequest))
 	s.note("REST: %s.", r)
-	s.Goals = append(s.Goals, atMost("CPU of a GET ÷ consume", median(r.ratios("get", "consume", sample.cpuPerRequest)), 1.2, "%.2f"))
+	s.Goals = append(s.Goals, goal.AtMost("CPU of a GET ÷ consume", median(r.ratios("get", "consume", sample.cpuPerRequest)), 1.2, "%.2f"))
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/bench/load"
 	"github.com/openclaw/clawd/test/process"
 )
@@ -45,11 +46,11 @@ func syncCost(ctx context.Context, b *bench) (section, error) {
 	s.note("Bytes are those of pages, without the headers of TCP and IP. " +
 		"CPU is that of the receiving processes, storage and fsync included, beyond what they use when idle.")
 	s.note("A call is visible on a peer when `GET /v1/agents/{agent}` there shows it; the time includes the call itself and asking every 5 ms.")
-	s.Goals = []goal{
-		atMost("bytes on the wire an updated agent and peer", perRow, 45, "%.1f"),
-		atMost("CPU a merged row with storage, µs", cpu, 4, "%.2f"),
-		atMost("CPU a merged row without storage, µs", merging, 1.5, "%.2f"),
-		atMost("visible on the peers at 10,000 updated agents/s, p99 ms", visible, 300, "%.0f"),
+	s.Goals = []goal.Goal{
+		goal.AtMost("bytes on the wire an updated agent and peer", perRow, 45, "%.1f"),
+		goal.AtMost("CPU a merged row with storage, µs", cpu, 4, "%.2f"),
+		goal.AtMost("CPU a merged row without storage, µs", merging, 1.5, "%.2f"),
+		goal.AtMost("visible on the peers at 10,000 updated agents/s, p99 ms", visible, 300, "%.0f"),
 	}
 	return s, nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/bench/load"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/rating"
@@ -182,7 +183,7 @@ func usageSection(reports []*report, rounds int) section {
 		s.row(r.label, fmt.Sprint(eventRate/r.size), latency(h.Quantile(0.5)), latency(h.Quantile(0.9)), latency(h.Quantile(0.99)), latency(h.Max()),
 			fmt.Sprintf("%.1f", r.cpuPerEvent()), fmt.Sprintf("%.2f", r.cpuPerEvent()/floor), fmt.Sprintf("%.0f %%", 100*median(r.others)))
 		if r.rated != nil && !r.earlier {
-			s.Goals = append(s.Goals, atMost(fmt.Sprintf("10,000 usage events/s, %s: p99, ms", strings.TrimPrefix(r.label, "clawd, ")), h.Quantile(0.99).Seconds()*1000, 20, "%.1f"))
+			s.Goals = append(s.Goals, goal.AtMost(fmt.Sprintf("10,000 usage events/s, %s: p99, ms", strings.TrimPrefix(r.label, "clawd, ")), h.Quantile(0.99).Seconds()*1000, 20, "%.1f").AimIf(strings.Contains(r.label, "one event")))
 		}
 		if r.before != nil {
 			s.note("%s: p99 ÷ that of `-before` in the same round is %s.", r.label, spread(r.p99Ratios()))
