@@ -16,7 +16,7 @@ const smallPeerSecret = "ssssssssssssssssssssssssssssssss"
 
 // merge sends a signed page, as a peer does. With onlyHead, it announces the page and does not send it.
 func (n *smallNode) merge(page string, onlyHead bool) reply {
-	text, err := os.ReadFile(filepath.Join(n.dir, "data", "store", "identity.json"))
+	text, err := os.ReadFile(filepath.Join(n.dir, "node", "store", "identity.json"))
 	if err != nil {
 		return failed(err)
 	}
