@@ -36,7 +36,8 @@ func TestMain(m *testing.M) {
 		_ = os.Setenv("GOGC", "200") // fails only for an invalid name
 		debug.SetGCPercent(200)
 	}
-	goleak.VerifyTestMain(m)
+	// The shutdown of memberlist does not wait for a probe, which ends with its own timeout.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
 
 // peered returns the options of a test node: loopback, free ports, its own directory, and short internal intervals. Gossip
