@@ -57,7 +57,7 @@ func TestExplanationAndMetricHaveTheCauseOfEachDenial(t *testing.T) {
 		}
 		synctest.Test(t, func(t *testing.T) {
 			c := newCapped(t, strictBudget("5", ""))
-			c.storeBudgetPolicy("cap", `{"match":"*",`+scene.policy+`}`)
+			c.storeBudgetPolicy("own", `{"match":"def*",`+scene.policy+`}`)
 			if scene.before != nil {
 				scene.before(c)
 			}

@@ -14,7 +14,7 @@ import (
 func TestListsOfBudgetsSkipIdleNames(t *testing.T) {
 	w := NewWorld(t, 2, PerHour(1000))
 	a, b := w.Nodes[0], w.Nodes[1]
-	a.Limit(ratelimit.Policy{Name: "users", Match: "user-*", Limits: []ratelimit.LimitSpec{budgetOf("daily", 10, day)}})
+	a.Limit(ratelimit.Policy{Name: "users", Match: "user-*", Limits: []ratelimit.LimitSpec{PerDay("daily", ratelimit.Tokens, 10)}})
 	for _, name := range []string{"ip-1", "user-idle", "zone-1"} {
 		a.Take(name, 1)
 	}
