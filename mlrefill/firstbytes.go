@@ -7,6 +7,7 @@ type firstBytes struct {
 	recent []FirstByte // since the last verdict
 	usual  usualDelays
 	stops  stops
+	fewer  int // the slots that the last verdict has suggested, or 0
 }
 
 // stops describes the calls that were sent beyond the proven slots.
@@ -113,7 +114,8 @@ func (u *usualDelays) partOf(calls meanCall, open int) float64 {
 	return min(luck*part, 1)
 }
 
-// upTo returns the warm or the cold calls of the highest levels with at most so many open calls.
+// upTo returns the mean of the warm or the cold calls that ran under a load of at most open. It
+// prefers the calls whose load was closest to open.
 func (u *usualDelays) upTo(open int, warm bool) (usual meanCall) {
 	for i := levelOf(open); i >= 0 && usual.count < usualCalls; i-- {
 		if u[i].warm == warm && u[i].open <= float64(open) {

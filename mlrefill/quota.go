@@ -144,7 +144,7 @@ func (q *Quota) Reject(now int64, d Draw) {
 	}
 	q.find(d).rejected = true
 	if q.guess.reject(now, q.draws) {
-		q.level = -min(3*d.amount, guessBurst*q.guess.base) // A reserve at the provider absorbs large calls.
+		q.level = -min(3*d.amount, guessReserve*q.guess.base) // A reserve at the provider absorbs large calls.
 		q.learnedAt = q.drawn
 	}
 }

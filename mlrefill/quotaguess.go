@@ -11,7 +11,7 @@ import (
 // is a run of calls with clearly more rejections than the calls before it. The first sign only
 // holds the rate at what the provider has accepted. At each sign the quota is empty, so what the
 // provider accepts between two signs measures it. The guess grows while calls succeed. Cuts that
-// do not end the rejections are taken back, and the guess ends if no call has waited for a minute.
+// do not end the rejections are taken back, and the guess ends if no call has waited for guessLife.
 type guess struct {
 	base     float64 // a minute; 0 = no guess
 	measured bool    // between two signs
@@ -19,7 +19,7 @@ type guess struct {
 
 	sign                    Draw    // the last draw before the last sign, with the time of the sign
 	amount, calls, rejected float64 // since the sign; the first two count what was accepted
-	usedAtSign              float64 // in the minute before it
+	rate, weight            float64 // the last measurement, and the minutes for which it counts in the next
 	strays                  share   // the rejections that were no sign
 	// early counts the signs in a row that came below the rate of the sign before.
 	early       int
@@ -34,16 +34,20 @@ const (
 	leastRejected, signEvidence = 3, 11
 	leastAccepted               = 5 // calls between two signs
 	guessCut                    = 0.93
-	mostEarly                   = 3
+	mostEarly                   = 5
 	// A first guess doubles with each firstDoubling minutes of use. A measured one grows slowly at
 	// first, and has doubled after both doublingMinutes of use and doublingCalls.
-	firstDoubling, doublingMinutes, doublingCalls = 0.5, 3, 200
+	firstDoubling, doublingMinutes, doublingCalls = 0.5, 3, 400
 	// guessBurst is the part of a guessed quota that may be used at once.
 	guessBurst = 0.05
+	// After a sign, at most guessReserve of the quota stays unused, so that the provider saves it up.
+	guessReserve = 0.2
+	// guessLife outlasts the longest pause that a provider can ask for.
+	guessLife = int64(3 * time.Minute)
 )
 
 func (g *guess) perMinute(now int64) float64 {
-	if g.base == 0 || now-g.neededAt > int64(time.Minute) {
+	if g.base == 0 || now-g.neededAt > guessLife {
 		return 0
 	}
 	used := max(g.amount, 0) / g.base
@@ -128,7 +132,6 @@ func (g *guess) reject(now int64, draws []Draw) bool {
 		g.measured = false
 	}
 	g.sign = Draw{number: draws[len(draws)-1].number, at: now}
-	g.usedAtSign = used
 	g.neededAt = now
 	g.amount = 0
 	g.calls = 0
@@ -167,19 +170,26 @@ func acceptedRate(now int64, run []Draw) float64 {
 	return sum / minutes(max(now-run[0].at, int64(time.Second)))
 }
 
-// cut sets the guess below the accepted rate. used is the amount of the last minute. A provider
-// saves up at most a minute, so its quota is at least half of that.
-func (g *guess) cut(now int64, used float64) {
-	span := minutes(max(now-g.sign.at, 1))
-	rate := max(g.amount/span, used/2)
-	switch {
-	case span < 1:
-		rate = max(rate, g.usedAtSign/2)
-	case g.measured: // The callers may have wanted less for a part of the time.
-		rate = max(rate, min(used, g.base))
-	default:
-		rate = max(rate, used)
+// measure updates the rate at a sign. used is the amount of the last minute.
+func (g *guess) measure(now int64, used float64) {
+	if !g.measured {
+		g.weight = 0
 	}
+	// Some providers accept nothing until their next minute begins, so a short span alone says little.
+	span := minutes(max(now-g.sign.at, 1))
+	g.rate = (g.amount + g.rate*g.weight) / (span + g.weight)
+	g.weight = min(g.weight+span, 1)
+	g.rate = max(g.rate, used/2) // A provider saves up at most a minute.
+	if span >= 1 {
+		// The quota lies between the mean rate, which the guess has held down, and the last minute.
+		least := max(g.rate, min(used, g.base))
+		g.rate = max(least, (least+used)/2)
+	}
+}
+
+// cut sets the guess below the measured rate.
+func (g *guess) cut(now int64, used float64) {
+	g.measure(now, used)
 	limit := g.perMinute(now)
 	g.early++
 	if !g.measured || limit > g.base/guessCut {
@@ -187,7 +197,7 @@ func (g *guess) cut(now int64, used float64) {
 	}
 	g.measured = g.early < mostEarly
 	if g.measured {
-		g.base = guessCut * min(rate, limit)
+		g.base = min(guessCut*g.rate, limit)
 		if g.early == 0 {
 			g.beforeEarly = g.base
 		}

@@ -43,7 +43,8 @@ type FirstByte struct {
 	Unsure int
 	// Delay is the time until the first byte, and Work what the server had to do for it, in any units.
 	Delay, Work float64
-	// Only calls that agree in Whole and in Light are compared. A light call is that of a chat.
+	// Whole marks an answer without a stream, and Light the call of a chat. Slots compares a call
+	// only with calls that have the same marks.
 	Whole, Light bool
 	// FollowsEnd reports that the first byte came much sooner after an end than chance would have it.
 	FollowsEnd bool
@@ -106,7 +107,9 @@ func (s *Slots) Probe() int {
 	if s.dipLeft > 0 {
 		return s.proven
 	}
-	return beyond(s.Limit())
+	// The calls that end before a first token are missing from its count, so the probe replaces them.
+	usual := s.streams[0].usual.upTo(s.Limit(), true)
+	return max(beyond(s.Limit()), s.Limit()+1+int(usual.open-usual.served))
 }
 
 func beyond(slots int) int { return max(int(slotGrowth*float64(slots)), slots+1) }
@@ -164,7 +167,8 @@ func (s *Slots) dips(kind *firstBytes, b FirstByte) bool {
 	if !isUnsettled || b.Alone || b.Light || b.Open <= beyond(s.proven) {
 		return false
 	}
-	isCheap := s.enough > 0 || s.rounds > 100*max(1, leastStops/float64(s.proven))
+	lostRounds := max(1, leastStops/float64(s.proven)) * (1 - float64(s.proven)/float64(b.Open))
+	isCheap := s.enough > 0 || s.rounds > 100*lostRounds
 	if isCheap && kind.usual.upTo(s.proven, true).count < leastStops {
 		s.dipped = true
 		s.rounds = 0
@@ -258,7 +262,7 @@ func (s *Slots) countStop(kind *firstBytes, b FirstByte) {
 	followEnds := k.at.count > leastStops && k.at.followsEnd > 0.8
 	isSure := followEnds || kind.usual.partOf(k.at, s.proven) < surelyQueued
 	isSlower := isSure || own < queuedBelow
-	isConfirmed := isSlower || s.enough > 0
+	isConfirmed := isSure || s.enough > 0
 	needed := leastSigns
 	if !b.Whole && isConfirmed {
 		needed = leastStops
@@ -333,16 +337,24 @@ func (s *Slots) judge(kind *firstBytes, last FirstByte) {
 // hasFewer reports whether the server has only the slots that recent streams have shown. It may have
 // restarted, or have begun a burst of calls out of their order, which feigns slots.
 func (s *Slots) hasFewer(kind *firstBytes, now meanCall, shown int, stopped float64) bool {
+	isRepeated := kind.fewer == shown
+	kind.fewer = 0
 	if shown >= s.proven || stopped < 0.5 {
 		return false
 	}
+	kind.fewer = shown
 	// Chance would scatter the counts of calls that see so many others end.
 	isPrecise := s.queues && !kind.usual.seesEnds(shown)
 	isSharp := shown > 1 && (now.open >= float64(2*shown+2) || stopped > 0.8 && isPrecise)
 	isOverdue := kind.stops.missed >= min(leastSigns*max(kind.stops.usualGap/2, 1), 4*usualCalls)
 	followEnds := now.followsEnd > 0.7 && stopped > 0.8 && now.open >= float64(shown+2)
 	isSlower := followEnds || kind.usual.partOf(now, shown) < surelyQueued
-	return isSharp || isOverdue && (isSlower || stopped == 1 && isPrecise)
+	if isSlower {
+		return isSharp || isOverdue
+	}
+	// If first tokens come late, the counts of one verdict sometimes agree by chance.
+	isUnanimous := stopped == 1 && isPrecise && isOverdue
+	return isRepeated && (isSharp || isUnanimous)
 }
 
 // ceiling returns the count of served calls, and the part of the calls that has stopped there.

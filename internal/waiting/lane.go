@@ -68,6 +68,9 @@ func (q *Queue) nextOf(now int64, l *lane) *call {
 		if at < 0 || agent.line[at].isPaused(now) {
 			return nil
 		}
+		if seat := agent.line[at].seat; now < seat.hurriesUntil {
+			return seat.line[len(seat.line)-1]
+		}
 		return agent.line[at]
 	})
 	if first == nil || !first.fitsQuotas(now) {

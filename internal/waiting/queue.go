@@ -73,6 +73,9 @@ type agentCalls struct {
 	output     float64 // the average
 	// restedAt is the instant from which a call of the agent follows a pause; 0 = it had no call.
 	restedAt int64
+	// After a caller has given up, the agent's newest call goes first until hurriesUntil. The oldest
+	// one would time out at the upstream, and waste what it has used there.
+	hurriesUntil int64
 }
 
 type call struct {
@@ -137,11 +140,21 @@ func (q *Queue) Update(now int64, path []Share, t *wire.Turn, via uint64) wire.T
 		c.lane.slots.observe(now, c, t)
 	}
 	if t.State == wire.TurnEnded {
+		if c.state == wire.TurnWaiting || c.isAbandoned(t) {
+			c.seat.hurriesUntil = max(c.seat.hurriesUntil, now+cmp.Or(c.started, now)-c.arrived)
+		}
 		q.end(now, c, t)
 	}
 	q.Tick(now)
 	q.news = slices.DeleteFunc(q.news, func(n News) bool { return n.CallID == id })
 	return c.state
+}
+
+// isAbandoned reports whether a caller has left after sending its call, and before any output.
+func (c *call) isAbandoned(t *wire.Turn) bool {
+	isUnanswered := t.Status == 0 && t.OutputTokens == 0
+	modelWrites := c.lane.output > 1 // Embeddings have no output, and may lack a status.
+	return t.InputTokens > 0 && isUnanswered && modelWrites
 }
 
 // add puts a call at the end of its agent's line. It returns nil if the queue is full.
@@ -240,6 +253,9 @@ func (q *Queue) end(now int64, c *call, report *wire.Turn) {
 
 func (q *Queue) settle(now int64, c *call, report *wire.Turn) {
 	l := c.lane
+	if c.isAbandoned(report) { // The upstream has probably written an answer.
+		report = &wire.Turn{InputTokens: report.InputTokens, OutputTokens: int64(c.expectedOutput())}
+	}
 	used := float64(report.InputTokens + report.OutputTokens)
 	for i, p := range c.parties() {
 		p.charge(used-c.expected, c.guarantors[i])

@@ -327,3 +327,49 @@ func TestAStatedCapacityCoversAnyNumberOfModels(t *testing.T) {
 		t.Errorf("%d calls run, and the queue keeps %d models", s.Running, len(s.Models))
 	}
 }
+
+func (q *turns) report(name string, turn *wire.Turn) wire.TurnState {
+	return q.Update(int64(q.now), []Share{agent(name)}, turn, 0)
+}
+
+func TestTheNewestCallGoesFirstWhileCallersTimeOut(t *testing.T) {
+	for since, wantsNewest := range map[time.Duration]bool{time.Second / 2: true, 3 * time.Second / 2: false} {
+		q := newTurns()
+		q.Bounds.Calls = 1
+		running, impatient := q.ask("a", "m"), q.ask("a", "m")
+		q.ask("a", "m")
+		q.now += time.Second
+		impatient.State = wire.TurnEnded
+		q.report("a", impatient)
+		newest := q.ask("a", "m")
+		q.now += since
+		running.State = wire.TurnEnded
+		q.report("a", running)
+		if got := q.report("a", newest); (got == wire.TurnRunning) != wantsNewest {
+			t.Errorf("%v after a timeout of 1 s, the newest call is %s", since, got)
+		}
+	}
+}
+
+// Calls that have waited for a model to load reach its one slot in any order.
+func TestCallsThatWaitedForALoadProveNoSlots(t *testing.T) {
+	q := newTurns()
+	var calls []*wire.Turn
+	for i := range 24 {
+		q.now += 30 * time.Millisecond
+		turn := &wire.Turn{ID: fmt.Sprint(i), State: wire.TurnWaiting, Model: "m", Stream: true}
+		turn.State = q.report("a", turn)
+		calls = append(calls, turn)
+	}
+	for _, turn := range calls[12:] {
+		q.now += time.Millisecond
+		turn.Generating = true
+		q.report("a", turn)
+		q.now += 100 * time.Millisecond
+		turn.State = wire.TurnEnded
+		q.report("a", turn)
+		if slots := q.Status(int64(q.now), 0).Slots; slots > 1 {
+			t.Fatalf("the queue has learned %d slots", slots)
+		}
+	}
+}

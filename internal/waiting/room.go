@@ -145,8 +145,6 @@ func (q *Queue) hasSlot(now int64, l *lane, preferred bool) bool {
 	case !q.keepsRoom(now, l) || l.probes(now):
 		return true // A short queue at the server leaves no gap between calls.
 	}
-	// If many calls end before a light call's first byte, the wait for a few more hardly counts.
-	slots += int(l.room.ends / 8)
 	if preferred {
 		return open < slots
 	}

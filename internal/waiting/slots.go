@@ -18,7 +18,7 @@ type slotCount struct {
 	warmAt, answeredAt int64
 	sharedAt           int64 // when two calls of different agents last followed each other
 	endedAt            int64
-	// overlap is how often another model with calls was generating at a first byte of this one.
+	// overlap is how often another model with calls was loaded at a first byte of this one.
 	overlap   float64
 	lastAgent *party
 }
@@ -35,8 +35,8 @@ type observation struct {
 const (
 	// reportDelay is how much the reports of two calls may differ from the order at the server.
 	reportDelay = int64(10 * time.Millisecond)
-	// promptOverhead is the work of a call beside its prompt, and outputWork that of a token of
-	// output, both in tokens of input.
+	// Work is measured in tokens of input. Each call costs promptOverhead, and each token of output
+	// costs outputWork.
 	promptOverhead, outputWork = 64, 50
 	// keepAlive is the time after which Ollama unloads an idle model.
 	keepAlive = int64(5 * time.Minute)
@@ -81,7 +81,8 @@ func (q *Queue) judge(now int64, l *lane) {
 		c := s.unjudged[0]
 		s.unjudged = s.unjudged[1:]
 		s.recent = slices.DeleteFunc(s.recent, func(other *call) bool { return other.ended < c.firstByte })
-		served, unsure := c.countServed(l.running, s.recent)
+		isCold := c.started < s.warmAt
+		served, unsure := c.countServed(isCold, l.running, s.recent)
 		ends := max(c.open-unsure-served, 0)
 		q.noteOverlap(l)
 		if isLight(c) || c.light && !c.stream {
@@ -90,7 +91,7 @@ func (q *Queue) judge(now int64, l *lane) {
 		more := s.Add(mlrefill.FirstByte{
 			Open: c.open, Served: served, Unsure: unsure, Delay: float64(c.firstByte - c.started), Work: c.work, Whole: !c.stream,
 			FollowsEnd: c.stream && ends > 0 && 4*c.sinceEnd < (c.firstByte-c.started)/int64(ends),
-			Light:      c.returns, Cold: c.started < s.warmAt, Alone: s.sharedAt == 0 || now-s.sharedAt > partyLife,
+			Light:      c.returns, Cold: isCold, Alone: s.sharedAt == 0 || now-s.sharedAt > partyLife,
 		})
 		if more {
 			l.room.probeTo = s.Probe()
@@ -99,11 +100,12 @@ func (q *Queue) judge(now int64, l *lane) {
 }
 
 // countServed counts the calls on which the server worked at the first byte of c, with c itself. A
-// server begins calls in their order of arrival, which is unsure for calls of the same moment.
-func (c *call) countServed(lists ...[]*call) (served, unsure int) {
+// server begins calls in their order of arrival, which is unsure for calls of the same moment, and
+// for calls that have waited together while the model was loading.
+func (c *call) countServed(isCold bool, lists ...[]*call) (served, unsure int) {
 	for _, others := range lists {
 		for _, other := range others {
-			sentBefore := other.started+2*reportDelay < c.started
+			sentBefore := !isCold && other.started+2*reportDelay < c.started
 			switch {
 			case other == c:
 			case other.ended != 0 && other.ended <= c.firstByte+reportDelay:
@@ -125,7 +127,11 @@ func (q *Queue) noteOverlap(l *lane) {
 		}
 		const gain = 1.0 / 32
 		l.slots.overlap *= 1 - gain
-		if slices.ContainsFunc(other.running, func(c *call) bool { return c.firstByte != 0 }) {
+		// A server evicts only an idle model, and a call that has outlasted an answer keeps it busy.
+		keepsLoaded := func(c *call) bool {
+			return c.firstByte != 0 || c.started+2*reportDelay < other.slots.answeredAt
+		}
+		if slices.ContainsFunc(other.running, keepsLoaded) {
 			l.slots.overlap += gain
 		}
 	}

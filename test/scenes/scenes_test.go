@@ -109,6 +109,13 @@ func TestScenesThatFoundFaults(t *testing.T) {
 		257: "no slot stays free between long calls",
 		295: "a key without credit sets the rate of a later batch",
 		498: "late first tokens hide slots",
+
+		100079: "eight counts that agree by chance limit a provider",
+		100145: "the rest of a provider's minute halves a guess",
+		100363: "two models without streams seem to evict each other",
+		100590: "three slow calls limit an idle server",
+		100730: "probes are too small to find slots behind late first tokens",
+		100913: "counts that agree by chance lower a limit twice",
 	} {
 		with, _ := draw(seed).measure(nil)
 		for g, figure := range with {

@@ -55,7 +55,7 @@ func (s *staticRate) ask(r *request) {
 	}
 }
 
-// staticPlays returns the scene under limits that an operator who knows the upstream would try.
+// staticPlays returns three plays of the scene, with static limits around the true capacity.
 func (s *scene) staticPlays() (plays []*play) {
 	for step := range 3 {
 		p := newPlay(s)
