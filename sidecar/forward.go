@@ -51,7 +51,7 @@ func (l lender) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 	}
-	if c.to.self.program() == llamaCPP { // it announces keep-alive, but closes the connection after a stream
+	if c.mayLoseConnection() {
 		return c.server.oneCallTransport.RoundTrip(r)
 	}
 	return l.RoundTripper.RoundTrip(r)

@@ -168,18 +168,14 @@ func (t *turn) report(change func(*wire.Turn) (urgent bool)) {
 
 // answered reports the status of the upstream, and what it says about its quota.
 func (t *turn) answered(r *http.Response) {
-	const mostHeaders, longestHeader = 32, 128
+	if t == nil {
+		return
+	}
+	headers := quotaHeaders(r)
 	t.report(func(state *wire.Turn) bool {
 		state.Status = r.StatusCode
-		state.Headers = make(map[string]string)
-		for name, values := range r.Header {
-			name = strings.ToLower(name)
-			aboutQuota := name == "retry-after" || strings.Contains(name, "ratelimit")
-			if aboutQuota && len(state.Headers) < mostHeaders && len(name)+len(values[0]) <= longestHeader {
-				state.Headers[name] = values[0]
-			}
-		}
-		return len(state.Headers) > 0
+		state.Headers = headers
+		return len(headers) > 0
 	})
 }
 

@@ -40,8 +40,9 @@ type identity struct {
 
 // recognition has the identity of an upstream. It is nil for the host of a known provider.
 type recognition struct {
-	asking sync.Mutex
-	known  atomic.Pointer[identity]
+	asking      sync.Mutex
+	known       atomic.Pointer[identity]
+	hasAnswered atomic.Bool // a call of a model
 }
 
 const (
@@ -196,7 +197,17 @@ func (c *call) recogniseByAnswer(r *http.Response) {
 			c.describeServer()
 		}}
 	}
+	self.hasAnswered.Store(true)
 	c.describeServer()
+}
+
+// mayLoseConnection reports whether the upstream is llama.cpp, or may turn out to be. That server
+// announces keep-alive, but closes the connection after a stream. The transport would hand even
+// the first such connection to a call that is still dialling.
+func (c *call) mayLoseConnection() bool {
+	self := c.to.self
+	isUnknown := self != nil && !self.hasAnswered.Load()
+	return isUnknown && c.stream || self.program() == llamaCPP
 }
 
 // fingerprinted is a body whose beginning may have the fingerprint of Ollama.

@@ -207,6 +207,9 @@ func TestLlamaCppGetsANewConnectionForEachCallAndStopsWithItsClient(t *testing.T
 		if _, reused := connections.LoadOrStore(r.RemoteAddr, true); reused {
 			t.Error("a connection is used again, which the server may have closed")
 		}
+		if !r.Close {
+			t.Error("a connection stays open, so a concurrent call could get it")
+		}
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Server", "llama.cpp")
 		w.Header().Set("Content-Type", "text/event-stream")

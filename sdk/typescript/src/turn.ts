@@ -65,7 +65,7 @@ export class Turn {
   answered(status: number | undefined, all: HeadersInit | undefined): void {
     const headers: Record<string, string> = {};
     new Headers(all).forEach((value, name) => {
-      if (/^retry-after$|ratelimit/.test(name)) headers[name] = value;
+      if (/^retry-after|ratelimit/.test(name)) headers[name] = value;
     });
     this.#change({ status, headers });
   }

@@ -110,7 +110,7 @@ class Turn:
         """Take in a response of the server. A rejection counts, even if the client repeats the request."""
         status = getattr(response, "status_code", None)
         if isinstance(status, int) and self._state.get("status") not in REJECTIONS:
-            names = [name for name in map(str.lower, response.headers) if name == "retry-after" or "ratelimit" in name]
+            names = [name for name in map(str.lower, response.headers) if "retry-after" in name or "ratelimit" in name]
             self._change(status=status, headers={name: response.headers[name] for name in names[:MOST_HEADERS]})
 
     def generating(self) -> None:
