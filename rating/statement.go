@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 )
 
@@ -138,6 +139,10 @@ func (b *Book) of(l *Line) (Price, bool) {
 	// the statements of earlier releases.
 	if p, ok := b.Of(l.Model, end); ok && p.Included() {
 		return p, true
+	}
+	// A node publishes the price of free models only once the tenant has chosen a currency.
+	if strings.HasPrefix(l.Model, FreeProvider+"/") {
+		return Price{Model: freePattern, Source: FreeProvider, EffectiveFrom: 1}, true
 	}
 	return Price{}, false
 }

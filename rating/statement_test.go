@@ -59,3 +59,12 @@ func TestDays(t *testing.T) {
 		t.Errorf("month from %d", DayStart(got))
 	}
 }
+
+func TestFreeModelsCostNothingWithoutAnyPrice(t *testing.T) {
+	for model, isFree := range map[string]bool{"free/llama3": true, "llama3": false} {
+		rated, err := NewBook(nil).Statement([]Line{{Day: 20_000, Model: model, Usage: Usage{InputTokens: 9}}})
+		if err != nil || rated[0].Priced != isFree || rated[0].Charge.Total != 0 {
+			t.Errorf("%s: %+v, %v", model, rated, err)
+		}
+	}
+}

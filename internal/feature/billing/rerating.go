@@ -111,7 +111,8 @@ func (b *Ledger) newPrice(tenant string, c *claim.Event) (rating.Price, bool) {
 	if err != nil {
 		return rating.Price{}, false
 	}
-	return rated[0].Price, rated[0].Priced
+	isPublished := rated[0].Price.Currency != "" // A statement needs no price for a free model.
+	return rated[0].Price, rated[0].Priced && isPublished
 }
 
 // priceArrived starts the walk if a new price may apply to events without one.
