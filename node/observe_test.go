@@ -42,7 +42,12 @@ func TestMetricsFollowTheConventions(t *testing.T) {
 	if n, err := testutil.GatherAndCount(o.Registry, "go_goroutines"); err != nil || n != 1 {
 		t.Errorf("Go's own metrics: %d, %v", n, err)
 	}
+	level := 0.0
 	for _, f := range families {
+		if f.GetName() == "clawd_limiter_level" {
+			level = f.GetMetric()[0].GetGauge().GetValue()
+			continue
+		}
 		for _, m := range f.GetMetric() {
 			for _, l := range m.GetLabel() {
 				if l.GetValue() == "agent:1" && f.GetName() != "openclaw_tokens_used_total" {
@@ -50,6 +55,9 @@ func TestMetricsFollowTheConventions(t *testing.T) {
 				}
 			}
 		}
+	}
+	if level < 993 || level > 1000 {
+		t.Errorf("the level is %v after 7 of 1000 tokens", level)
 	}
 	meet(t, a, b)
 	err = testutil.GatherAndCompare(o.Registry, strings.NewReader(`

@@ -40,7 +40,7 @@ type State struct {
 func (s *State) Register(r *Registry, topAgents int) error {
 	collectors := []prometheus.Collector{newStateCollector(s), newPoolCollector(s), newTenantCollector(s), BuildInfo()}
 	if s.Recorder.TopAgents != nil {
-		collectors = append(collectors, newUsedTokens(s.Recorder.TopAgents, topAgents))
+		collectors = append(collectors, newUsedTokens(s.Recorder.TopAgents, topAgents), newLevels(s, topAgents))
 	}
 	for _, c := range collectors {
 		if err := r.Register(c); err != nil {
