@@ -33,8 +33,10 @@ const (
 	// A sign has leastRejected calls, and e^signEvidence times the likelihood of stray rejections.
 	leastRejected, signEvidence = 3, 11
 	leastAccepted               = 5 // calls between two signs
-	guessCut                    = 0.93
-	mostEarly                   = 5
+	// Rejections below leastShare of the calls are no sign, even after a lucky start without any.
+	leastShare = 0.1
+	guessCut   = 0.93
+	mostEarly  = 5
 	// A first guess doubles with each firstDoubling minutes of use. A measured one grows slowly at
 	// first, and has doubled after both doublingMinutes of use and doublingCalls.
 	firstDoubling, doublingMinutes, doublingCalls = 0.5, 3, 400
@@ -153,7 +155,8 @@ func (g *guess) findSign(draws []Draw, isActive bool) (run []Draw, strays share)
 		if isActive && g.measured { // The guess may have caused these rejections.
 			before.failed = min(before.failed, before.calls*g.strays.atMost())
 		}
-		if evidence := last.evidence(before); evidence >= most && last.failed >= leastRejected {
+		isFrequent := last.failed >= max(leastRejected, leastShare*last.calls)
+		if evidence := last.evidence(before); evidence >= most && isFrequent {
 			most = evidence
 			run = draws[i:]
 			strays = before
@@ -179,7 +182,11 @@ func (g *guess) measure(now int64, used float64) {
 	span := minutes(max(now-g.sign.at, 1))
 	g.rate = (g.amount + g.rate*g.weight) / (span + g.weight)
 	g.weight = min(g.weight+span, 1)
-	g.rate = max(g.rate, used/2) // A provider saves up at most a minute.
+	// A quota that refills continuously yields at least half of the last minute's amount. A lower
+	// rate thus shows a quota for fixed minutes, which the last minute has about filled.
+	if g.rate < used/2 {
+		g.rate = 0.8 * used
+	}
 	if span >= 1 {
 		// The quota lies between the mean rate, which the guess has held down, and the last minute.
 		least := max(g.rate, min(used, g.base))

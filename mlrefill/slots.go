@@ -168,7 +168,7 @@ func (s *Slots) dips(kind *firstBytes, b FirstByte) bool {
 		return false
 	}
 	lostRounds := max(1, leastStops/float64(s.proven)) * (1 - float64(s.proven)/float64(b.Open))
-	isCheap := s.enough > 0 || s.rounds > 100*lostRounds
+	isCheap := s.enough > 0 || s.rounds > 150*lostRounds
 	if isCheap && kind.usual.upTo(s.proven, true).count < leastStops {
 		s.dipped = true
 		s.rounds = 0

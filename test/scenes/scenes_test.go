@@ -116,6 +116,7 @@ func TestScenesThatFoundFaults(t *testing.T) {
 		100590: "three slow calls limit an idle server",
 		100730: "probes are too small to find slots behind late first tokens",
 		100913: "counts that agree by chance lower a limit twice",
+		200645: "a lucky start makes all later stray rejections look like a quota",
 	} {
 		with, _ := draw(seed).measure(nil)
 		for g, figure := range with {
