@@ -166,7 +166,10 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	n := newNode(o.WithDefaults())
+	headroom := o.HeapHeadroom
+	o = o.WithDefaults()
+	o.HeapHeadroom = headroom // The garbage collector belongs to the program, unless that asks.
+	n := newNode(o)
 	open := n.open
 	if o.Edge.Enabled {
 		open = n.openEdge

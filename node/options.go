@@ -210,8 +210,8 @@ type Options struct {
 	Solitary bool
 	// HeapHeadroom is how many bytes of garbage may accumulate before a garbage collection. It
 	// changes the setting of the whole process, so use it only if the process is little more than a
-	// node. With a negative value, or if GOGC is set, the rule of Go applies: as much garbage as live
-	// memory. Default 48 MiB.
+	// node. With 0 or less, or if GOGC is set, the node leaves the collector alone. WithDefaults
+	// sets the 48 MiB that clawd serve uses.
 	HeapHeadroom int64
 
 	// MaxConnections limits the connections of HTTPAddr; further ones get 503. It is at most half of

@@ -368,6 +368,7 @@ var packages = []packageRule{
 
 // unrestricted lists the directories of tests, tools and generators: their packages need no row and may import anything.
 var unrestricted = []string{
+	"examples",
 	"test", "bench", "tools", "deploy", "docs", "terraform", "internal/archtest", "internal/marked", "internal/upgrade", "internal/variant",
 }
 
