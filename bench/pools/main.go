@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/openclaw/clawd/bench/goal"
 )
 
 // bench is one run.
@@ -66,11 +68,9 @@ func run() (err error) {
 		err = errors.Join(err, b.quota(ctx))
 	}
 	fmt.Print("\n", b.table())
-	for _, goal := range b.missed {
-		fmt.Println("MISSED:", goal)
-	}
+	fmt.Print("\n", goal.Table(b.goals))
 	if *write && err == nil {
 		err = b.publish()
 	}
-	return errors.Join(err, b.faults)
+	return errors.Join(err, b.faults, goal.Check(b.goals))
 }

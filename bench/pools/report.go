@@ -9,16 +9,18 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/bench/chart"
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/internal/marked"
 )
 
-// report collects the results. A fault fails the run; a missed goal of speed is only printed.
+// report collects the results. A fault or a broken bound fails the run.
 type report struct {
-	rows          []string
-	cells         map[[2]string]string // by server and row
-	notes, missed []string
-	faults        error
-	plotted       map[string][]*trial
+	rows    []string
+	cells   map[[2]string]string // by server and row
+	notes   []string
+	goals   []goal.Goal
+	faults  error
+	plotted map[string][]*trial
 }
 
 func (r *report) print(kind, scene string, t *trial) {
@@ -38,30 +40,40 @@ func (r *report) expect(holds bool, format string, args ...any) {
 	}
 }
 
-func (r *report) goal(met bool, text string) {
-	if !met {
-		r.missed = append(r.missed, text)
-	}
-}
-
-func (r *report) record(kind, row string, met bool, format string, args ...any) {
+func (r *report) record(kind, row, format string, args ...any) {
 	if !slices.Contains(r.rows, row) {
 		r.rows = append(r.rows, row)
 	}
-	cell := fmt.Sprintf(format, args...)
-	r.cells[[2]string{kind, row}] = cell
-	r.goal(met, kind+", "+row+": "+cell)
+	r.cells[[2]string{kind, row}] = fmt.Sprintf(format, args...)
+}
+
+// A minute on real servers is noisy, so the bounds on speed are wider than the aims.
+const (
+	leastThroughput        = 0.7
+	longestWait, aimedWait = 3, 1.5
+)
+
+func (r *report) wantThroughput(what string, ratio, aim float64) {
+	what += ": throughput"
+	r.goals = append(r.goals, goal.AtLeast(what, ratio, leastThroughput, "%.2f"), goal.AtLeast(what, ratio, aim, "%.2f").AsAim())
 }
 
 // compare records the chat's time to the first token and the tokens a second, as ratios to a static limit.
 func (r *report) compare(kind string, t, limit *trial, hasGoal bool) {
 	if t == limit {
-		r.record(kind, "best static limit", true, "%d at once: %.0f ms; %.0f tokens/s", t.workers, t.firstToken(), t.perSecond())
+		r.record(kind, "best static limit", "%d at once: %.0f ms; %.0f tokens/s", t.workers, t.firstToken(), t.perSecond())
 		return
 	}
 	wait := t.firstToken() / limit.firstToken()
 	tokens := t.perSecond() / limit.perSecond()
-	r.record(kind, t.label, !hasGoal || wait <= 1.5 && tokens >= 0.9, "× %.2f; × %.2f", wait, tokens)
+	r.record(kind, t.label, "× %.2f; × %.2f", wait, tokens)
+	if !hasGoal {
+		return
+	}
+	what := kind + ", " + t.label
+	r.wantThroughput(what, tokens, 0.9)
+	what += ": first token"
+	r.goals = append(r.goals, goal.AtMost(what, wait, longestWait, "%.2f"), goal.AtMost(what, wait, aimedWait, "%.2f").AsAim())
 }
 
 func (r *report) table() string {

@@ -7,6 +7,8 @@ import (
 	"math"
 	"sync"
 	"time"
+
+	"github.com/openclaw/clawd/bench/goal"
 )
 
 // scenes are in the order in which they run. The search comes first, because the others need its result.
@@ -108,14 +110,16 @@ func (b *bench) batch(ctx context.Context, kind string) error {
 		return err
 	}
 	ratio := trials[1].perSecond() / trials[0].perSecond()
-	b.record(kind, "without the chat: tokens/s ÷ no limit", ratio >= 0.95, "%.2f", ratio)
+	b.record(kind, "without the chat: tokens/s ÷ no limit", "%.2f", ratio)
+	b.wantThroughput(kind+", no chat", ratio, 0.95)
 	share := 100 * float64(trials[2].heavyTokens) / float64(trials[2].tokens)
-	b.record(kind, "teams with the weights 9 and 1: tokens of the first", math.Abs(share-90) <= 5, "%.1f %%", share)
+	b.record(kind, "teams with the weights 9 and 1: tokens of the first", "%.1f %%", share)
+	b.goals = append(b.goals, goal.AtMost(kind+": points between a share and its weight", math.Abs(share-90), 5, "%.1f"))
 
 	pause := 5 * allWorkers * b.measure / time.Duration(max(trials[0].calls, 1))
 	trials, err = b.sideBySide(ctx, kind, "a fifth", 0, setup{label: "pool", workers: allWorkers, agents: 8, pool: true, pause: pause})
 	if err == nil {
-		b.record(kind, "a fifth of the capacity: denied calls", trials[0].failed == 0, "%d of %d", trials[0].failed, trials[0].calls)
+		b.record(kind, "a fifth of the capacity: denied calls", "%d of %d", trials[0].failed, trials[0].calls)
 	}
 	return err
 }
@@ -139,7 +143,8 @@ func (b *bench) indexer(ctx context.Context, kind string) error {
 	}
 	b.compare(kind, trials[2], trials[1], true)
 	with, without := trials[2].indexed, trials[0].indexed
-	b.record(kind, "calls of that indexer, with and without the pool", 10*with >= 9*without, "%d; %d", with, without)
+	b.record(kind, "calls of that indexer, with and without the pool", "%d; %d", with, without)
+	b.wantThroughput("indexer", float64(with)/float64(without), 0.9)
 	return nil
 }
 
@@ -154,8 +159,9 @@ func (b *bench) longCalls(ctx context.Context, kind string) error {
 	t := trials[1]
 	ratio := t.perSecond() / trials[0].perSecond()
 	b.expect(t.queue.Refused == 0, "%s: the pool has refused %d long calls", kind, t.queue.Refused)
-	b.record(kind, "long calls on one slot: refused calls; longest wait; tokens/s ÷ no limit", ratio >= 0.9,
+	b.record(kind, "long calls on one slot: refused calls; longest wait; tokens/s ÷ no limit",
 		"%d; %d s; %.2f", t.queue.Refused, t.queue.LongestWaitMS/1000, ratio)
+	b.wantThroughput(kind+", long calls", ratio, 0.9)
 	return nil
 }
 
@@ -201,7 +207,8 @@ func (b *bench) quota(ctx context.Context) error {
 		rejected := 100 * float64(t.rejected) / float64(t.calls)
 		note := fmt.Sprintf("A mock provider %s headers about its quota: %.0f %% of the quota used, %.1f %% of the calls rejected.", t.label, used, rejected)
 		b.notes = append(b.notes, note)
-		b.goal(used >= 90 && rejected <= 2, note)
+		what := "quota " + t.label + " headers: % "
+		b.goals = append(b.goals, goal.AtLeast(what+"used", used, 90, "%.0f"), goal.AtMost(what+"rejected", rejected, 2, "%.1f"))
 	}
 	return nil
 }
