@@ -1,5 +1,5 @@
 # `make gosec` checks the shipped code, without tests and tools. Each exception has its reason here and in
-# docs/internals/security-tests.md.
+# test/abuse/README.md.
 version: "2"
 
 run:

@@ -269,8 +269,8 @@ e2e-tools:
 	@tools/need.sh ip=iproute2 nft=nftables setpriv=util-linux strace=strace
 
 .PHONY: abuse abuse-short small-node api-test api-short gosec vulncheck repro
-abuse: ## Attacks on a test node, next to a well-behaved client, 7 minutes; updates docs/internals/security-tests.md; ABUSEARGS="-only smuggling"
-	@$(GO) test -count=1 -timeout 20m -v $(MODULE)/test/abuse $(or $(ABUSEARGS),-write $(CURDIR)/docs/internals/security-tests.md)
+abuse: ## Attacks on a test node, next to a well-behaved client, 7 minutes; updates test/abuse/README.md; ABUSEARGS="-only smuggling"
+	@$(GO) test -count=1 -timeout 20m -v $(MODULE)/test/abuse $(or $(ABUSEARGS),-write $(CURDIR)/test/abuse/README.md)
 
 abuse-short: ## The same attacks, short form, without latency limits
 	@$(GO) test -count=1 -short -timeout $(TIMEOUT) $(MODULE)/test/abuse
@@ -451,13 +451,13 @@ mutants: ## Plant known bugs, one at a time; the simulator, the crash tests or a
 crash: ## Crash and disk-fault tests of replicas, SCHEDULES (100) per test
 	@$(GO) test -count=1 -timeout 0 ./test/crash -schedules $(SCHEDULES) $(CRASHARGS)
 
-accuracy: ## Distance of a cluster from one central limiter, in virtual time; updates docs/internals/reliability.md
-	@$(GO) run ./test/accuracy/run -write docs/internals/reliability.md
+accuracy: ## Distance of a cluster from one central limiter, in virtual time; updates test/chaos/README.md
+	@$(GO) run ./test/accuracy/run -write test/chaos/README.md
 
-chaos: e2e-tools ## Every fault on real clusters, 22 minutes (root); CHAOSARGS="-write docs/internals/reliability.md" updates its table, -only NAME selects
+chaos: e2e-tools ## Every fault on real clusters, 22 minutes (root); CHAOSARGS="-write test/chaos/README.md" updates its table, -only NAME selects
 	@$(GO) run ./test/chaos/run $(CHAOSARGS)
 
-bench: build ## Real load on clawd and other servers, an hour; BENCHARGS="-only NAME -write" selects parts and updates docs/internals/performance.md
+bench: build ## Real load on clawd and other servers, an hour; BENCHARGS="-only NAME -write" selects parts and updates bench/README.md
 	@tools/need.sh wrk=wrk redis-server=redis-server ip=iproute2 nft=nftables
 	@$(GO) run ./bench/run $(BENCHARGS)
 
@@ -469,7 +469,7 @@ soak: build ## Three nodes under steady load for DURATION (30m); fails if memory
 	@tools/need.sh wrk=wrk
 	@$(GO) run ./bench/run -goals -only soak -soak $(if $(filter file,$(origin DURATION)),30m,$(DURATION)) $(BENCHARGS)
 
-bench-neighbour: build ## Effect of a tenant at 50 times its quota on another one; fails above 20 % of p99; updates docs/internals/security-tests.md
+bench-neighbour: build ## Effect of a tenant at 50 times its quota on another one; fails above 20 % of p99; updates test/abuse/README.md
 	@$(GO) run ./bench/run -goals -only neighbour -write $(BENCHARGS)
 	@$(GO) test -short -run '^$$' -bench NeighbourAtEachLimit -benchtime 3x -timeout 20m $(MODULE)/test/abuse
 
@@ -484,10 +484,10 @@ bench-go: ## Go benchmarks of the hot packages, compared with bench/baseline.txt
 		$(GO) run ./bench/gobench -benchstat "$$stat" -bench '$(BENCH)' $(BENCHARGS)
 
 .PHONY: bench-surge reach model
-reach: build ## Goals of adaptive refill, by clawd replay, a minute; REACHARGS="-v" prints the commands, -write updates docs/internals/pools.md
+reach: build ## Goals of adaptive refill, by clawd replay, a minute; REACHARGS="-v" prints the commands, -write updates bench/refill.md
 	@$(GO) run ./bench/reach $(REACHARGS)
 
-bench-surge: ## A surge through a real node to a real downstream service, 40 minutes; updates docs/internals/pools.md; SURGEARGS="-duration 60s" only prints
+bench-surge: ## A surge through a real node to a real downstream service, 40 minutes; updates bench/refill.md; SURGEARGS="-duration 60s" only prints
 	@tools/need.sh wrk=wrk
 	@$(GO) run ./bench/surge $(or $(SURGEARGS),-write)
 

@@ -50,7 +50,7 @@ upgrade-full: ## The same with ten minutes of load
 
 CAPACITYARGS ?=
 .PHONY: capacity
-capacity: build ## Capacity of nodes with the resources of a t3.medium, next to no-op servers; CAPACITYARGS=-write updates docs/internals/performance.md (root, cgroup v1)
+capacity: build ## Capacity of nodes with the resources of a t3.medium, next to no-op servers; CAPACITYARGS=-write updates bench/README.md (root, cgroup v1)
 	@tools/need.sh wrk=wrk
 	@$(GO) run ./bench/run -goals -only capacity $(CAPACITYARGS)
 

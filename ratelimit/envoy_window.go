@@ -11,7 +11,7 @@ import (
 // A fixed window is a bucket that receives the refill of a whole period at the beginning of that period. Unlike a Budget, it needs
 // no key for each period, so a period can be as short as a second. Bucket.carry is the time since the beginning of the period.
 //
-// Nodes that admit calls at the same moment can exceed a window together. The excess is debt, which the next windows repay. See ADR 40.
+// Nodes that admit calls at the same moment can exceed a window together. The excess is debt, which the next windows repay.
 
 const (
 	// shortWindow is the longest period in which the delay between nodes matters.

@@ -1,5 +1,5 @@
 // Command reach measures the goals of adaptive refill with `clawd replay` and prints each result next to its goal; with
-// -write it updates docs/internals/pools.md. It exits with 1 when a goal is missed.
+// -write it updates bench/refill.md. It exits with 1 when a goal is missed.
 //
 //	go run ./bench/reach [-v] [-write] [-clawd bin/clawd]
 //
@@ -21,9 +21,13 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/internal/cli/replay"
 	"github.com/openclaw/clawd/internal/marked"
 )
+
+// designPage compares a pool with its controls.
+const designPage = "docs/internals/pools.md"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -37,25 +41,21 @@ func main() {
 
 func run(ctx context.Context) error {
 	write := flag.Bool("write", false, "update the page")
-	page := flag.String("page", "docs/internals/pools.md", "`page` that holds the table")
+	page := flag.String("page", "bench/refill.md", "`page` that holds the table")
 	verbose := flag.Bool("v", false, "print the commands behind each row")
 	clawd := flag.String("clawd", "bin/clawd", "the clawd `binary`")
 	flag.Parse()
 	p := &player{clawd: *clawd, verbose: *verbose, known: map[string]replay.Result{}}
 	var table strings.Builder
-	table.WriteString("| what | goal | measured | |\n| --- | --- | --- | --- |\n")
-	var missed []string
+	table.WriteString("| Scene | Bound | Result |\n|---|---|---|\n")
+	var goals []goal.Goal
 	for _, r := range rows() {
 		measured, met := r.play(func(args string) replay.Result { return p.play(ctx, args) })
 		if p.err != nil {
 			return p.err
 		}
-		verdict := "met"
-		if !met {
-			verdict = "**missed**"
-			missed = append(missed, r.what)
-		}
-		line := fmt.Sprintf("| %s | %s | %s | %s |\n", r.what, r.goal, measured, verdict)
+		goals = append(goals, goal.Bound(r.what, r.goal, measured, met))
+		line := fmt.Sprintf("| %s | %s | %s |\n", r.what, r.goal, measured)
 		fmt.Print(line)
 		table.WriteString(line)
 	}
@@ -65,14 +65,11 @@ func run(ctx context.Context) error {
 	}
 	fmt.Print("\n", controls)
 	if *write {
-		if err := errors.Join(marked.Rewrite(*page, "reach", table.String()), marked.Rewrite(*page, "controls", controls)); err != nil {
+		if err := errors.Join(marked.Rewrite(*page, "reach", table.String()), marked.Rewrite(designPage, "controls", controls)); err != nil {
 			return err
 		}
 	}
-	if missed != nil {
-		return errors.New("missed: " + strings.Join(missed, "; "))
-	}
-	return nil
+	return goal.Check(goals)
 }
 
 // player runs each command once and keeps its result.

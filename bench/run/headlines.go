@@ -17,6 +17,10 @@ var headlines = []struct {
 		"A decision over HTTP takes **%s µs** of processor time. A service that keeps its buckets in Redis takes %s µs.",
 		[]figure{{"consume", "clawd", "CPU µs/request"}, {"consume", "net/http + Redis with Lua", "CPU µs/request"}},
 	},
+	{
+		"One Redis that clients call directly is cheaper than a cluster: it takes %s µs for a call, and three nodes take %s µs.",
+		[]figure{{"accuracy", "1000000000; CPU µs per call", "one Redis"}, {"accuracy", "1000000000; CPU µs per call", "clawd, default"}},
+	},
 	{"In batches, a node makes **%s** decisions a second.", []figure{{"batch", "`POST /v1/consume`", "decisions/s"}}},
 	{
 		"The other nodes know of a decision within **%s ms** (p99).",

@@ -103,8 +103,8 @@ func kindsSection(c comparison, targets []*target, more map[string]float64) sect
 		goal.AtMost("CPU of a call with an adaptive rate ÷ plain, by what the decision takes more", dearer(moreAdaptive), 1.03, "%.3f"),
 		goal.AtMost("CPU of a call that draws on a pool ÷ plain, by what the decision takes more", dearer(morePooled), 1.03, "%.3f"),
 	}
-	s.note("A rate between bounds and a pool change too little to be told from the noise of whole calls. In process, over 10,000 agents in turn, a decision about the one takes %.0f ns more "+
-		"than about a fixed rate, about the other %.0f ns (`go test -bench RefillCost ./internal/core/bucket`).", more[moreAdaptive], more[morePooled])
+	s.note("Without HTTP, an adaptive rate takes %.0f ns more "+
+		"than a fixed rate, and a pool adds %.0f ns (`go test -bench RefillCost ./internal/core/bucket`).", more[moreAdaptive], more[morePooled])
 	return s
 }
 

@@ -1,4 +1,4 @@
-// Command run measures clawd and updates the tables and plots of docs/internals/performance.md.
+// Command run measures clawd and updates the tables and plots of bench/README.md.
 //
 // Each part starts its own servers as processes, sends real requests, and rejects a round whose responses were not real.
 // Servers that are compared take turns in each round, so that a slow minute of the machine affects all of them. A round is
@@ -56,8 +56,8 @@ var parts = []part{
 	{name: "agents", about: "a million agents: memory, speed, restart", run: agents},
 	{name: "sync", about: "bytes, CPU and delay of replication", run: syncCost},
 	{name: "growth", about: "the cost of a decision, a row and a message by the size of the cluster", run: growth},
-	{name: "capacity", about: "servers with the resources of a t3.medium (root, cgroup v1)", run: capacity, apart: true, page: "docs/internals/performance.md"},
-	{name: "neighbour", about: "a tenant at fifty times its quota beside a quiet one", run: neighbour, apart: true, page: "docs/internals/security-tests.md"},
+	{name: "capacity", about: "servers with the resources of a t3.medium (root, cgroup v1)", run: capacity, apart: true, page: "bench/README.md"},
+	{name: "neighbour", about: "a tenant at fifty times its quota beside a quiet one", run: neighbour, apart: true, page: "test/abuse/README.md"},
 	{name: "versions", about: "each kind of call beside the binary that -before names", run: versions, apart: true, printed: true},
 	{name: "clusters", about: "three nodes beside three of the binary that -before names", run: clusterVersions, apart: true, printed: true},
 	{name: "accuracy", about: "small and large limits beside Gubernator and Redis (root)", run: accuracy, apart: true},
@@ -80,6 +80,7 @@ type options struct {
 	goals       bool
 	page        string
 	readme      string
+	summary     string
 	results     string
 	plots       string
 	method      string // the flags that change the measurement, each after a space
@@ -171,7 +172,8 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	flags.DurationVar(&o.soak, "soak", 30*time.Minute, "length of -only soak")
 	flags.BoolVar(&o.goals, "goals", false, "print the project's bounds and aims, and fail if a bound is broken")
 	flags.BoolVar(&o.write, "write", false, "update the page, its plots and the results file")
-	flags.StringVar(&o.page, "page", "docs/internals/performance.md", "`page` that holds the tables")
+	flags.StringVar(&o.page, "page", "bench/README.md", "`page` that holds the tables")
+	flags.StringVar(&o.summary, "summary", "docs/internals/performance.md", "`page` that holds the ratios")
 	flags.StringVar(&o.readme, "readme", "README.md", "`page` that tells the most important of them")
 	flags.StringVar(&o.plots, "plots", "docs/plots", "`directory` of the plots")
 	flags.StringVar(&o.results, "results", "bench/results.json", "`file` that remembers the parts of earlier runs")

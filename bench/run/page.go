@@ -32,6 +32,9 @@ func publish(o options, done []section, progress io.Writer) error {
 	if err := writePage(o.page, known); err != nil {
 		return err
 	}
+	if err := marked.Rewrite(o.summary, "bench:ratios", ratiosOf(known)); err != nil {
+		return err
+	}
 	if err := marked.Rewrite(o.readme, "bench:headlines", headlinesOf(known)); err != nil {
 		return err
 	}
@@ -75,10 +78,7 @@ func writePage(page string, known map[string]section) error {
 	if err != nil {
 		return err
 	}
-	text, err := marked.Replace(string(old), "bench:ratios", ratiosOf(known))
-	if err != nil {
-		return fmt.Errorf("%s: %w", page, err)
-	}
+	text := string(old)
 	for _, p := range parts {
 		s, ok := known[p.name]
 		if !ok || p.page != "" {

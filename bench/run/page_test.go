@@ -25,6 +25,7 @@ func emptyPage() string {
 func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	dir := t.TempDir()
 	o := options{page: filepath.Join(dir, "page.md"), readme: filepath.Join(dir, "readme.md"), plots: filepath.Join(dir, "plots"), results: filepath.Join(dir, "results.json")}
+	o.summary = o.page
 	if err := os.WriteFile(o.page, []byte(emptyPage()), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +49,7 @@ func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	page := string(text)
 	for _, want := range []string{
 		"# Title", "kept", "old consume", "| 2.50 M |",
-		"![a plot](../plots/batch.svg)", "-only crash",
+		"![a plot](../docs/plots/batch.svg)", "-only crash",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("missing %q in\n%s", want, page)
@@ -68,7 +69,7 @@ func TestOnlyWhatWasMeasuredIsRewritten(t *testing.T) {
 	}
 }
 
-var update = flag.Bool("update", false, "write docs/internals/performance.md and the figures of the README from bench/results.json")
+var update = flag.Bool("update", false, "write bench/README.md and the figures of the README from bench/results.json")
 
 func TestThePageShowsTheResults(t *testing.T) {
 	known, err := readResults("../results.json")
@@ -86,7 +87,14 @@ func TestThePageShowsTheResults(t *testing.T) {
 			}
 		}
 	}
-	const path = "../../docs/internals/performance.md"
+	sync := marked.Check
+	if *update {
+		sync = marked.Rewrite
+	}
+	if err := sync("../../docs/internals/performance.md", "bench:ratios", ratiosOf(known)); err != nil {
+		t.Errorf("%v: run go test ./bench/run -update", err)
+	}
+	const path = "../README.md"
 	old, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +110,7 @@ func TestThePageShowsTheResults(t *testing.T) {
 		t.Fatal(err)
 	}
 	if now, err := os.ReadFile(page); err != nil || !*update && string(now) != string(old) {
-		t.Errorf("docs/internals/performance.md differs from bench/results.json: run go test ./bench/run -update (%v)", err)
+		t.Errorf("bench/README.md differs from bench/results.json: run go test ./bench/run -update (%v)", err)
 	}
 }
 
@@ -140,7 +148,7 @@ func TestThePageHasAPlaceForEveryPart(t *testing.T) {
 		}
 		page := p.page
 		if page == "" {
-			page = "docs/internals/performance.md"
+			page = "bench/README.md"
 		}
 		text, err := os.ReadFile(filepath.Join("../..", page))
 		if err != nil {

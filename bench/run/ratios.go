@@ -37,7 +37,7 @@ func ratiosOf(known map[string]section) string {
 	for _, p := range parts {
 		for _, r := range known[p.name].Ratios {
 			if len(r.Ours) >= headlineRounds {
-				fmt.Fprintf(&b, "| [%s](#%s) | %s | %s |\n", r.Measured, r.Anchor, r.Baseline, r)
+				fmt.Fprintf(&b, "| [%s](../../bench/README.md#%s) | %s | %s |\n", r.Measured, r.Anchor, r.Baseline, r)
 			}
 		}
 	}

@@ -60,7 +60,7 @@ func (s *section) markdown() string {
 		fmt.Fprintf(&b, "%s\n\n", strings.Join(s.Table, "\n"))
 	}
 	for _, p := range s.Drawn {
-		fmt.Fprintf(&b, "![%s](../plots/%s)\n\n", p.Alt, p.File)
+		fmt.Fprintf(&b, "![%s](../docs/plots/%s)\n\n", p.Alt, p.File)
 	}
 	for _, n := range s.Notes {
 		fmt.Fprintf(&b, "- %s\n", n)
@@ -68,7 +68,7 @@ func (s *section) markdown() string {
 	if len(s.Notes) > 0 {
 		b.WriteString("\n")
 	}
-	fmt.Fprintf(&b, "<sub>`make bench BENCHARGS=\"-only %s%s\"`, %s, at commit %s on %s; %s.</sub>", s.Name, s.Flags, s.Took, s.Machine.Commit, s.Machine.Date, s.Machine)
+	fmt.Fprintf(&b, "<sub>`make bench BENCHARGS=\"-only %s%s\"` at commit %s on %s; %s.</sub>", s.Name, s.Flags, s.Machine.Commit, s.Machine.Date, s.Machine)
 	return b.String()
 }
 

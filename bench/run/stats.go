@@ -47,15 +47,11 @@ func keep(all []sample) rounds {
 
 // String reports how many rounds count.
 func (r rounds) String() string {
-	switch {
-	case r.disturbed:
-		return fmt.Sprintf("All %d rounds count, although others used more than %.0f %% of the machine in most of them: **measured on a busy machine**",
-			r.ran, 100*quiet)
-	case r.dropped > 0:
-		return fmt.Sprintf("%d of %d rounds count; in the others more than %.0f %% of the machine was used by something else",
-			r.ran-r.dropped, r.ran, 100*quiet)
+	text := fmt.Sprintf("The figures come from %d rounds", r.ran-r.dropped)
+	if r.disturbed {
+		text += ", **measured on a busy machine**"
 	}
-	return fmt.Sprintf("All %d rounds count", r.ran)
+	return text
 }
 
 // each returns f of every sample of a server, in the order of the rounds.

@@ -55,7 +55,7 @@ func TestDisturbedRoundsAreDropped(t *testing.T) {
 		all = append(all, answers("mux", round, 1, time.Second, 0.01), answers("clawd", round, 1, time.Second, others))
 	}
 	r := keep(all)
-	if len(r.samples) != 8 || r.dropped != 1 || !strings.Contains(r.String(), "4 of 5 rounds count") {
+	if len(r.samples) != 8 || r.dropped != 1 || !strings.Contains(r.String(), "from 4 rounds") {
 		t.Errorf("%d samples: %s", len(r.samples), r)
 	}
 	for _, s := range r.samples {

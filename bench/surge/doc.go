@@ -1,6 +1,6 @@
 // Command surge measures how well clawd protects a real HTTP service during a surge: requests of fifty agents increase from
 // 10,000 to 30,000 per second and back, through a real node, to a service with a capacity of G per second; once with static
-// limits and once with a pool. With -write it updates docs/internals/pools.md, its plots, and the figures for
+// limits and once with a pool. With -write it updates bench/refill.md, its plots, and the figures for
 // docs/operate/cost.md.
 //
 //	wrk ──► gateway ──► clawd: is the request allowed?

@@ -62,7 +62,7 @@ func parse(args []string) (s settings, err error) {
 	f.Uint64Var(&s.seed, "seed", 1, "of the arrivals")
 	f.BoolVar(&s.write, "write", false, "update the page, its plots and the results file")
 	f.BoolVar(&s.spin, "spin", false, "only take half a core, as the neighbour of a run")
-	f.StringVar(&s.page, "page", "docs/internals/pools.md", "`page` that holds the table")
+	f.StringVar(&s.page, "page", "bench/refill.md", "`page` that holds the table")
 	f.StringVar(&s.plots, "plots", "docs/plots", "`directory` of the plots")
 	f.StringVar(&s.results, "results", "bench/surge.json", "`file` for what else is reckoned from it")
 	if err := f.Parse(args); err != nil {

@@ -71,7 +71,7 @@ func (s *settings) publish(r report) error {
 			if err := os.WriteFile(filepath.Join(s.plots, p.file), []byte(p.svg), 0o644); err != nil {
 				return err
 			}
-			fmt.Fprintf(&b, "\n![%s](../plots/%s)\n", p.title, p.file)
+			fmt.Fprintf(&b, "\n![%s](../docs/plots/%s)\n", p.title, p.file)
 		}
 	}
 	fmt.Fprintf(&b, "\nThe same surge at its full rates, sent to clawd without a gateway or a downstream service, for *G* = %g k:\n\n%s",

@@ -106,7 +106,7 @@ func TestPublish(t *testing.T) {
 		"| 28 k | static | 12.0 ms | 250 ms | 4.20 % | 0.00 % | 1.00 % |", "| 28 k | adaptive | 10.0 ms | 120 ms | 1.60 % | 0.00 % |",
 		"| 28 k | adaptive | 11.0 ms | 130 ms | 2.00 % | 0.30 % |",
 		"| adaptive | 1.60 % | 10.0 % | 25.0 % |",
-		"(../plots/surge-rates-28000.svg)", "(../plots/surge-latency-28000.svg)", "`make bench-surge SURGEARGS=\"-scale 25\"`, a machine",
+		"(../docs/plots/surge-rates-28000.svg)", "(../docs/plots/surge-latency-28000.svg)", "`make bench-surge SURGEARGS=\"-scale 25\"`, a machine",
 	} {
 		if !strings.Contains(part, want) {
 			t.Errorf("no %s in\n%s", want, part)

@@ -86,11 +86,11 @@ func TestIncludedPricesApply(t *testing.T) {
 }
 
 func TestGuideNamesSourcesAndDate(t *testing.T) {
-	page, err := os.ReadFile("../../docs/guide/prices.md")
+	page, err := os.ReadFile("../../docs/guide/billing.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if want := Included.Sources() + ", as of " + Included.Date().Format(time.DateOnly); !strings.Contains(string(page), want) {
-		t.Errorf("docs/guide/prices.md does not say %q", want)
+		t.Errorf("docs/guide/billing.md does not say %q", want)
 	}
 }

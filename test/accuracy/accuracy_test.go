@@ -50,12 +50,12 @@ func TestPartitionsStayBesideTheModel(t *testing.T) {
 
 // The page shows what the code does now; `make accuracy` brings it up to date.
 func TestThePageIsUpToDate(t *testing.T) {
-	page, err := os.ReadFile("../../docs/internals/reliability.md")
+	page, err := os.ReadFile("../../test/chaos/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if want := Part(SyncRows(), CutRows()); !strings.Contains(string(page), want) {
-		t.Errorf("docs/internals/reliability.md differs; make accuracy writes\n%s", want)
+		t.Errorf("test/chaos/README.md differs; make accuracy writes\n%s", want)
 	}
 }
 

@@ -53,7 +53,7 @@ func whatThereIs(t *testing.T) *book {
 func TestEveryCommandThatIsNamedIsThere(t *testing.T) {
 	b := whatThereIs(t)
 	named := 0
-	for _, name := range append(pages(t), "CONTRIBUTING.md", "SECURITY.md") {
+	for _, name := range allMarkdown(t) {
 		if name == "docs/reference/commands.md" { // the help texts, some of whose sentences begin with "clawd"
 			continue
 		}

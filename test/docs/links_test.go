@@ -7,6 +7,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode"
@@ -16,7 +17,7 @@ import (
 // of that page.
 func TestLinksLeadSomewhere(t *testing.T) {
 	checked := 0
-	for _, name := range append(pages(t), "CONTRIBUTING.md", "SECURITY.md", "client/README.md", "sdk/python/README.md", "sdk/typescript/README.md", "terraform/README.md") {
+	for _, name := range allMarkdown(t) {
 		for _, link := range linksOf(read(t, name)) {
 			checked++
 			file, anchor, _ := strings.Cut(link, "#")
@@ -38,6 +39,25 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	if checked < 100 {
 		t.Errorf("only %d links found", checked)
 	}
+}
+
+// allMarkdown returns the manual, and the pages beside the code.
+func allMarkdown(t *testing.T) []string {
+	t.Helper()
+	names, err := files(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		_, err := os.Stat(filepath.Join(root, name))
+		return path.Ext(name) != ".md" || errors.Is(err, fs.ErrNotExist)
+	})
+}
+
+// isInternal reports whether a page is for the developers of clawd.
+func isInternal(name string) bool {
+	prefixes := []string{"docs/internals/", "CONTRIBUTING.md", "internal/", "test/", "bench/", "storage/", "sidecar/"}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 var (

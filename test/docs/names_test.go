@@ -41,8 +41,8 @@ func indexOfRepository(t *testing.T) *source {
 func TestEveryGoNameAndPathInTheInternalPagesExists(t *testing.T) {
 	s := indexOfRepository(t)
 	total := 0
-	for _, name := range append(pages(t), "CONTRIBUTING.md") {
-		if !strings.HasPrefix(name, "docs/internals/") && name != "CONTRIBUTING.md" {
+	for _, name := range allMarkdown(t) {
+		if !isInternal(name) || name == "internal/upgrade/README.md" { // It names what has gone.
 			continue
 		}
 		missing, checked := s.unresolved(read(t, name))

@@ -1,7 +1,6 @@
 package mutant
 
 // strictLimits are bugs that let a cluster exceed a strict limit, or make one unusable.
-// ADR 26 relates the first five to the mistakes of a protocol with leases.
 var strictLimits = []Mutant{
 	strictBug("roomonarrival", "a node makes room for tokens when they arrive, not when it asks",
 		Edit{"internal/core/rights.(*Bucket).relimit", "b.capacity-b.reserved", "b.capacity"}),

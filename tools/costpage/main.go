@@ -1,6 +1,6 @@
 // Command page updates the benchmark results that `clawd cost` uses, and regenerates the
 // figures in docs/operate/cost.md: the table of measurements and the output of each `clawd cost` command.
-// It also writes the comparison of static and adaptive refill in docs/internals/pools.md.
+// It also writes the comparison of static and adaptive refill in bench/refill.md.
 //
 //	bench/results.json (make bench)       ─┐
 //	bench/surge.json   (make bench-surge) ─┼─► internal/cli/cost/measured.json ─► docs/operate/cost.md
@@ -29,7 +29,7 @@ const (
 	surgeFile    = "bench/surge.json"
 	measuredFile = "internal/cli/cost/measured.json"
 	pageFile     = "docs/operate/cost.md"
-	poolsFile    = "docs/internals/pools.md"
+	poolsFile    = "bench/refill.md"
 )
 
 func main() {

@@ -22,7 +22,7 @@ func measuredTable(m cost.Measured) string {
 // downstream.
 func adaptiveTable(s surge, v map[string]virtual) string {
 	var b strings.Builder
-	b.WriteString("| | throttled | p99 | processor of clawd | a million admitted costs, of what it costs static |\n|---|--:|--:|--:|--:|\n")
+	b.WriteString("| | throttled | p99 | processor of clawd | cost per admitted request (static = 1) |\n|---|--:|--:|--:|--:|\n")
 	line := func(where, kind string, throttled, p99, base float64, cpu string) {
 		fmt.Fprintf(&b, "| %s, %s | %.2f %% | %.0f ms | %s | %.3f |\n", where, kind, 100*throttled, p99, cpu, (1-base)/(1-throttled))
 	}

@@ -10,7 +10,7 @@ import (
 
 // The limit that a caller sends is part of its bucket's key, so an agent has one inline bucket for each limit that its callers ever
 // sent. Each of these buckets counts the consumption of all of them. A caller that changes its limit therefore keeps its level, and
-// does not get a second quota. See ADR 21.
+// does not get a second quota.
 
 // inlineBase is the part of a cell key that all inline buckets of an agent share: names and epoch.
 func inlineBase(key []byte) []byte {

@@ -26,7 +26,7 @@ tool() {
 
 # A copy of the working tree stands in for the clone: it has neither dist/ nor a compiler.
 # shellcheck disable=SC2016 # a fence of Markdown
-commands=$(sed -n '/^```sh$/,/^```$/p' README.md | sed -e '1d' -e '/^```$/,$d' -e '/^git clone /d')
+commands=$(sed -n '/^```sh$/,/^```$/p' README.md | sed -e '1d' -e '/^```$/,$d')
 for version in 11.19.1 12.2.3; do
 	npm=$(tool npm "$version")
 	app=$work/npm-$version
@@ -47,7 +47,7 @@ done
 # The command of the guide compiles the plugin.
 export SDK_CLONE=$app/clawd/sdk/typescript
 rm -r "$SDK_CLONE/dist"
-(cd "$app" && PATH=$npm/.bin:$PATH bash -ec "$(grep '^npm run ' "$root/docs/guide/openclaw.md")")
+(cd "$app/clawd" && PATH=$npm/.bin:$PATH bash -ec "$(grep '^npm run ' "$root/docs/guide/openclaw.md")")
 test -f "$SDK_CLONE/dist/openclaw.js"
 
 OPENCLAW_PACKAGE=$(tool openclaw 2026.9.6)/openclaw

@@ -1,5 +1,5 @@
 // Command run injects every fault into a cluster and prints its effect. With -write it replaces the table of
-// docs/internals/reliability.md. It exits with 1 if a guarantee was violated.
+// test/chaos/README.md. It exits with 1 if a guarantee was violated.
 package main
 
 import (
