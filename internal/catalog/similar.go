@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,8 +39,11 @@ type identity struct {
 	kinds      []string // the other words, such as mini or 70b
 }
 
+// spelledPoint matches a version as Fireworks writes it: 4p6 is 4.6.
+var spelledPoint = regexp.MustCompile(`(\d)p(\d)`)
+
 func identityOf(model string) (id identity) {
-	words := modelname.Words(model)
+	words := modelname.Words(spelledPoint.ReplaceAllString(model, "$1.$2"))
 	id.name = strings.Join(words, "-")
 	for i, word := range words {
 		n, err := strconv.Atoi(strings.TrimSuffix(word, "o")) // as in gpt-4o

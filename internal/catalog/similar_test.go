@@ -16,6 +16,8 @@ func TestAnUnknownNameGetsThePriceOfItsPredecessor(t *testing.T) {
 		"openai/gpt-5-pro\tl\t0\t0\t=15,120\n" +
 		"mistral/mistral-large-3\tl\t0\t0\t=2,6\n" +
 		"mistral/mistral-ocr-4\tl\t0\t0\t#image=,,,,0.004\t=0,0\n" +
+		"fireworks_ai/glm-4p6\tl\t0\t0\t=0.5,2\n" +
+		"zai/glm-5.3\tl\t0\t0\t=1,4\n" +
 		"groq/llama-3.3-70b\tl\t0\t0\t=0.5,0.8\n" +
 		"openrouter/anthropic/claude-opus-5\tl\t1000000\t0\t=5,25\n" +
 		"openrouter/meta-llama/llama-3.3-70b\tl\t0\t0\t=0.1,0.3\n")
@@ -35,6 +37,7 @@ func TestAnUnknownNameGetsThePriceOfItsPredecessor(t *testing.T) {
 		{"cerebras", "llama3.3-70b", "groq/llama-3.3-70b"},
 		{"mistral", "mistral-ocr-9", "mistral-ocr-4"},
 		{"mistral", "mistral-huge-4", "mistral-large-3"},
+		{"zai", "glm-6", "glm-5.3"},
 		{"azure", "prod", ""},
 		{"", "", ""},
 	} {
