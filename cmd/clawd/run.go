@@ -54,9 +54,9 @@ configuration: budgets and usage are kept in ~/.local/state/clawd/run, and
 concurrent runs of an agent share its budget.
 
 clawd becomes the HTTPS proxy of the program. It reads the calls to providers
-of models, and passes all other connections on unread. The program gets
-stand-ins for the providers' keys in the environment. When the budget is spent,
-its calls get status 402. The exit code is that of the program.
+of models, and passes all other connections on unread. A program that is no
+known agent gets stand-ins for the keys in the environment. When the budget is
+spent, calls get status 402. The exit code is that of the program.
 
 This is a limit, not a sandbox: a program that has a key of its own and ignores
 the proxy can call the provider directly.`,
@@ -75,23 +75,18 @@ the proxy can call the provider directly.`,
 			}
 			c.noteLateFlags(cmd, args)
 			o.Args = args
-			o.TagFromGit = !cmd.Flags().Changed("tag")
-			if err := flags.complete(&o.Request); err != nil {
+			if err := flags.completeWithStored(cmd.Flags(), &o.Request); err != nil {
 				return usageError{err}
 			}
+			o.TagFromGit = !cmd.Flags().Changed("tag")
 			return c.runProgram(cmd, o, &flags)
 		},
 	}
 	f := cmd.Flags()
 	f.SetInterspersed(false) // The flags after the program are its own.
 	flags.registerTerms(f, &o.Request)
-	f.StringVar(&o.Tag, "tag", "", "`label` of the usage (default: the git repository and its branch)")
 	f.StringVar(&flags.reportPath, "report", "", "`file` that gets what was spent, denied and estimated, as JSON")
 	f.StringVar(&o.Agent, "agent", "", "agent whose budget and usage count (default: the name of the program)")
-	f.StringSliceVar(&o.Models, "model", nil, "NAME=URL of another provider, or another URL of a known one; can be repeated")
-	f.StringSliceVar(&o.Free, "free", nil, "NAME of a provider whose models cost no money; can be repeated")
-	f.StringSliceVar(&o.ModelMap, "model-map", nil, "NAME/REQUESTED=PRICED gives a deployment the price of its model; can be repeated")
-	f.BoolVar(&o.NoIntercept, "no-intercept", false, "set only base URLs, and do not become the HTTPS proxy of the program")
 	f.StringVar(&flags.addr, "addr", textfile.Getenv("CLAWD_ADDR"), "URL of a node that keeps the budget in place of this machine (CLAWD_ADDR)")
 	c.tls.register(f)
 	f.StringVar(&flags.stateDir, serveStateFlag, "", "directory whose node this process runs")
@@ -110,6 +105,12 @@ func (f *runFlags) registerTerms(set *pflag.FlagSet, r *launch.Request) {
 	set.BoolVar(&r.WrapUp, "wrap-up", false, "tell Claude Code to finish its work at 80% and 95% of the budget")
 	set.StringVar(&r.BaseURLs, "base-urls", "", "what variables such as OPENAI_BASE_URL name: real or clawd (default: unchanged for known agents)")
 	set.BoolVar(&r.Exact, "exact", false, "deny calls whose price or upper bound is unknown, instead of assuming a cautious cost")
+	set.StringVar(&r.Tag, "tag", "", "`label` of the usage (default: the git repository and its branch)")
+	set.StringSliceVar(&r.Models, "model", nil, "NAME=URL of another provider, or another URL of a known one; can be repeated")
+	set.StringSliceVar(&r.Free, "free", nil, "NAME of a provider whose models cost no money; can be repeated")
+	set.StringSliceVar(&r.ModelMap, "model-map", nil, "NAME/REQUESTED=PRICED gives a deployment the price of its model; can be repeated")
+	set.BoolVar(&r.NoIntercept, "no-intercept", false, "set only base URLs, and do not become the HTTPS proxy of the program")
+	set.BoolVar(&r.NoPreload, "no-preload", false, "leave PYTHONPATH and NODE_OPTIONS alone; clients that ignore proxies are then not counted")
 }
 
 // complete checks the flags, and adds them to a request.
@@ -149,6 +150,9 @@ func (c *cli) runProgram(cmd *cobra.Command, o launch.Options, flags *runFlags) 
 	report, err := launch.Run(cmd.Context(), o)
 	if flags.fromShim && errors.Is(err, launch.ErrNoOuterRun) {
 		err = launch.BecomeAgent(cmd.Context(), o.Args, c.stderr)
+	}
+	if flags.fromShim && errors.Is(err, terms.ErrNoBudget) {
+		err = launch.StartWithoutBudget(o.Agent, o.Args)
 	}
 	if report == nil {
 		return c.failToRun(err)

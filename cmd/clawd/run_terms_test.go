@@ -48,7 +48,7 @@ func TestNewBudgetCountsItsPeriodAndNamesWhatItReplaces(t *testing.T) {
 func TestStoredTermsApplyInsideAnotherRun(t *testing.T) {
 	n := newInternet(t)
 	n.claudePlan("5h-utilization=0.1")
-	n.contains(n.start("--plan", "80%").end(), "gets the budget 0/day")
+	n.contains(n.start("--plan", "80%").end(), "has a plan and no budget")
 	outer := n.start("--agent", "shell", "--budget", "50/day")
 	for _, r := range []*openRun{outer.inside().start(), n.start()} {
 		r.post(claudeURL, claudeLogin, dollarCall, 200)
@@ -58,7 +58,7 @@ func TestStoredTermsApplyInsideAnotherRun(t *testing.T) {
 	n.contains(n.clawd(0, "statusline", "bot"), "plan up to 80%")
 	n.lacks(n.clawd(0, "budget", "list", "--addr", "run"), "0001-01", ".0000")
 	n.contains(outer.inside().clawd(2, "run", "--plan", "80%", "true"), "give --plan to the outer")
-	r := n.start("--plan", "none")
+	r := n.start("--plan", "none", "--budget", "0/day")
 	r.post(claudeURL, claudeLogin, dollarCall, 402)
 	n.contains(r.end(), "from 80% to none")
 }
@@ -114,7 +114,7 @@ func TestCapCoversScriptsAndUndoesItself(t *testing.T) {
 	u.installAgent()
 	u.shell("printf '# mine' >rc; ln -s rc .bashrc; echo ANTHROPIC_API_KEY=made-up >.env")
 	const untouched = `test -L .bashrc; test ! -e .profile; printf '# mine' | cmp - rc`
-	u.contains(u.clawd(2, "cap", "claude"), "no strict budget yet")
+	u.contains(u.clawd(2, "cap", "claude"), "needs a budget or a plan")
 	u.contains(u.clawd(0, "cap", "claude", "--budget", "2/day", "--wrap-up"), "claudeProcessWrapper", "CLAUDE_CODE_EXECUTABLE", "cron")
 	u.shell(untouched)
 	u.contains(u.clawd(0, "cap", "claude", "--yes"), "claude runs with --budget=2/day --wrap-up")
@@ -148,4 +148,29 @@ func TestRunAndCapOutlastTemporaryFilesAndTheirBinary(t *testing.T) {
 		old/clawd cap claude --budget 1/day --yes
 		TMPDIR=$HOME/tmp old/clawd run --budget 9/day sh -ec 'rm -r old tmp; test -s "$SSL_CERT_FILE"; claude' >statuses
 		. ./.bashrc; claude >>statuses; cat statuses`), "200\n402\n")
+}
+
+func TestPlanAloneDeniesOnlyItsProvider(t *testing.T) {
+	const otherURL, key = "https://api.deepseek.com/v1/chat/completions", "Bearer sk-ant-api03-a-key"
+	n := newInternet(t)
+	n.start("--agent", "reviewer", "--budget", "1/day").end()
+	outer := n.start("--plan", "80%")
+	inner := outer.inside().start("--agent", "reviewer")
+	inner.post(claudeURL, key, dollarCall, 402)
+	inner.post(otherURL, key, dollarCall, 200)
+	inner.post(otherURL, key, dollarCall, 402)
+	n.contains(inner.end(), "reviewer spent $1.00 of $1.00")
+
+	n.start("--budget", "2/month").end()
+	outer.post(claudeURL, key, dollarCall, 200)
+	inner = outer.inside().start("--agent", "other", "--budget", "9/run")
+	inner.post(otherURL, key, dollarCall, 402)
+	n.contains(inner.end(), "other spent $0.00 in 0 calls under the budget of bot")
+}
+
+func TestDenialNamesTheNodeThatLacksThePrice(t *testing.T) {
+	u := newRunUser(t)
+	r := u.start("--budget", "1/day")
+	_, body := postAs(r.vars["OPENAI_API_KEY"], r.vars["OPENAI_BASE_URL"]+"/chat/completions", `{"model":"new","max_tokens":1}`)
+	u.contains(body, "clawd price set", "AMOUNT --addr run")
 }

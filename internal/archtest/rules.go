@@ -277,7 +277,7 @@ var packages = []packageRule{
 		"internal/task", "node", "rating",
 	}},
 	{path: "internal/cli/launch/shim", job: "puts clawd in front of the command of an agent", imports: []string{
-		"internal/cli/launch/environ", "internal/textfile",
+		"internal/cli/launch/environ", "internal/cli/launch/proc", "internal/textfile",
 	}},
 	{path: "internal/cli/launch/sysnet", job: "reads the network settings of the operating system"},
 	{path: "internal/cli/launch/terms", job: "the rules for what an agent may spend under `clawd run`", imports: []string{

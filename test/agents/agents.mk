@@ -8,10 +8,10 @@ agents-test: build agents-tools ## Eight agents, the providers' clients and llam
 	@test/agents/run.sh "claude gemini codex opencode cline openclaw litellm aider aws-sdk mocks llama" $(AGENTSARGS)
 
 agents-short: build agents-tools ## Claude Code, a Python client, git, npm and curl under clawd run, without a network (root)
-	@test/agents/run.sh claude -q -k "(task and claude-environment) or (cap and claude-file) or fixed_address or tunnel_serves"
+	@test/agents/run.sh claude -q -k "(task and claude-environment) or (cap and claude-file) or fixed_address or tunnel_serves or test_control"
 
 agents-tools:
-	@tools/need.sh node=nodejs npm=npm python3=python3 curl=curl git=git openssl=openssl unshare=util-linux ip=iproute2 mount=mount tmux=tmux zsh=zsh fish=fish setpriv=util-linux
+	@tools/need.sh node=nodejs npm=npm python3=python3 curl=curl git=git make=make openssl=openssl unshare=util-linux ip=iproute2 mount=mount tmux=tmux zsh=zsh fish=fish setpriv=util-linux
 
 # Nothing runs these binaries, so the build saves the time for optimisation and for debug information.
 CROSS_BUILD = CGO_ENABLED=0 $(GO) build -gcflags='all=-N -l -dwarf=false' -ldflags='-s -w' -o /dev/null ./cmd/clawd

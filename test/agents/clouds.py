@@ -34,7 +34,7 @@ def has_valid_signature(target: str, headers: Message, body: bytes) -> bool:
     host = headers["Host"]
     if key_id != AWS_KEY_ID or (host.startswith("bedrock") and region not in host):
         return False
-    signed = {name: headers.get(name, "") for name in names.split(";")}
+    signed = {name: host if name == ":authority" else headers.get(name, "") for name in names.split(";")}
     request = AWSRequest("POST", f"https://{host}{target}", signed, body)
     request.context["timestamp"] = headers["X-Amz-Date"]
     signer = SigV4Auth(Credentials(AWS_KEY_ID, AWS_SECRET), "bedrock", region)

@@ -1,6 +1,7 @@
 """The clients of Vertex AI, Azure and Bedrock, with no setting for clawd. The mock answers under the clouds' names."""
 
 import os
+import shutil
 from pathlib import Path
 
 import pytest
@@ -103,12 +104,14 @@ def test_client_of_a_cloud_stops_at_the_cap(client, log_in, host, credential, ho
     assert_stopped(run, hosted)
 
 
+@pytest.mark.parametrize("command", ["node", "./aider"])
 @pytest.mark.parametrize(("log_in", "credential"), [(aws_files, SIGNED), (bedrock_key, KEY)])
-def test_aws_sdk_for_javascript_stops_at_the_cap(log_in, credential, hosted):
-    """This client ignores proxies, and speaks only HTTP/2."""
+def test_aws_sdk_for_javascript_stops_at_the_cap(command, log_in, credential, hosted):
+    """This client ignores proxies, and speaks only HTTP/2. Under the name of an agent, it gets no base URL."""
+    Path("aider").symlink_to(shutil.which("node"))
     [programs] = (Path(directory) for directory in os.environ["PATH"].split(":") if "agent-aws-sdk" in directory)
     env = log_in() | {"NODE_PATH": str(programs.parent), "AWS_REGION": "eu-west-1"}
-    run = clawd("run", "--budget", f"{CAP}/day", "--", "node", "-e", CONVERSE_IN_JAVASCRIPT, **env)
+    run = clawd("run", "--budget", f"{CAP}/day", "--", command, "-e", CONVERSE_IN_JAVASCRIPT, **env)
     assert_reached(BEDROCK_EU, credential, run, hosted)
     assert_stopped(run, hosted)
 

@@ -181,3 +181,18 @@ def test_tool_server_and_gateway_of_cline_are_counted(hosted, hosts):
     run = clawd(*CAPPED[1:], *BATCH_AGENTS["cline"].command)
     assert hosted.hosts == {"gateway.test", "api.anthropic.com"}, run.stdout + run.stderr
     assert_counted(hosted.bill, run.stderr)
+
+
+def test_session_in_a_running_tmux_stays_capped_after_its_start_has_ended(hosted):
+    set_up_claude()
+    hosted.plan, hosted.output = iter([]), 1000
+    commit = "git init -q && git -c user.name=a -c user.email=a@example.com commit -q --allow-empty -m first"
+    subprocess.run(commit, shell=True, check=True)
+    with Terminal(["cat"]) as terminal:
+        terminal.tmux("new-window", f"{' '.join(CAPPED)} claude --worktree w --tmux; touch ../ended")
+        wait_until(Path("../ended").exists, terminal.screen)
+        terminal.tmux("kill-session", "-t", "$0")
+        AGENTS["claude"].ask(terminal)
+        terminal.wait_for("of $5.00 left today")
+    wait_until(runs_have_ended)
+    assert billed() == pytest.approx(hosted.bill) != 0

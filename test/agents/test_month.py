@@ -1,8 +1,10 @@
 """What decides whether a user keeps the cap: it counts as the agent does, warns in time, and covers every start."""
 
 import itertools
+import json
 import os
 import re
+import shutil
 import subprocess
 from collections import Counter
 from collections.abc import Iterator
@@ -82,3 +84,41 @@ def test_cap_covers_the_scripts_of_a_new_shell(shell: str, hosted: Provider) -> 
     write("job.sh", "timeout 300 claude -p Hello; echo Hello | xargs claude -p")
     assert type_in("sh job.sh").stderr.count("a call was denied") == 2
     assert hosted.bill == 0
+
+
+@pytest.mark.parametrize(
+    ("shell", "file"), [("bash", ".bashrc"), ("zsh", ".zshrc"), ("fish", ".config/fish/config.fish")]
+)
+def test_list_of_starts_follows_the_startup_files(shell: str, file: str) -> None:
+    def answers(*arguments: str) -> list[str]:
+        listing = clawd("cap", *arguments, SHELL=shell).stdout
+        return re.findall(r"(?:new shells|a login shell) +(\w+)", listing)
+
+    def append(line: str) -> None:
+        write(f"~/{file}", (Path.home() / file).read_text() + line + "\n")
+
+    agent = Path(shutil.which("claude") or "")
+    assert answers("claude", "--budget", "1/day") == ["no", "no"]
+    assert answers("claude", "--yes") == ["yes", "yes"]
+    append(f'export PATH="{agent.parent}:$PATH"')
+    assert answers()[0] == "no"
+    assert answers("claude", "--yes") == ["yes", "yes"]
+    append(f"alias claude={agent}")
+    assert answers()[0] == ("unknown" if shell == "fish" else "no")  # An alias of fish is a function.
+
+
+@pytest.mark.parametrize("name", ["gemini", "openclaw"])
+def test_agent_in_node_is_counted_without_the_preload(name: str, hosted: Provider) -> None:
+    agent = AGENTS[name]
+    hosted.plan = iter(agent.finish)
+    hosted.output = 200
+    run = clawd("run", "--budget", "50/day", "--no-preload", *agent.command, **{agent.variable: KEY})
+    assert billed() == pytest.approx(hosted.bill) != 0, run.stderr
+
+
+@pytest.mark.parametrize("command", [["codex"], ["--base-urls", "clawd", "codex"], ["env", "codex"]])
+def test_codex_saves_the_real_key(command: list[str]) -> None:
+    write("bin/codex", f"#!/bin/sh\nprintenv OPENAI_API_KEY | {shutil.which('codex')} login --with-api-key")
+    Path("bin/codex").chmod(0o755)
+    clawd("run", "--budget", "1/day", *command, OPENAI_API_KEY=KEY, PATH=f"{Path.cwd()}/bin:{os.environ['PATH']}")
+    assert json.loads((Path.home() / ".codex/auth.json").read_text())["OPENAI_API_KEY"] == KEY

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -109,6 +110,7 @@ func (a *account) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 		k.log.Logger.Info("cannot ask for a hold", "error", err)
 	case denial != nil:
 		denial.Message = strings.ReplaceAll(denial.Message, terms.SmallestBudget.String(), "0.00") // It stands for nothing.
+		denial.Message = priceCommand.ReplaceAllString(denial.Message, "${0}"+k.nodeFlag())
 		c.denial = denial.Message
 		k.log.Logger.Info("a call does not fit", "reason", denial.Message)
 		if denial.Cause == wire.CauseHolds && k.Cluster == nil {
@@ -119,6 +121,17 @@ func (a *account) Hold(ctx context.Context, h *sidecar.Hold) (*sidecar.Denial, e
 		a.admit(c, h)
 	}
 	return denial, err
+}
+
+// priceCommand matches the remedy in the denial of a call without a price.
+var priceCommand = regexp.MustCompile(`clawd price (update|set .* AMOUNT)`)
+
+// nodeFlag returns what a command needs to reach the node of the agent, also beside another node.
+func (k *keeper) nodeFlag() string {
+	if k.Cluster != nil {
+		return ""
+	}
+	return " --addr run"
 }
 
 func (a *account) admit(c *call, h *sidecar.Hold) {
@@ -174,7 +187,7 @@ func lacksMoney(d *sidecar.Denial) bool {
 	return d != nil && (d.Cause == wire.CauseBudget || d.Cause == wire.CauseTooLarge)
 }
 
-// terms.HoldMoney asks for a hold that fits into the budgets of the agent and into those of the runs.
+// holdMoney asks for a hold that fits into the budgets of the agent and into those of the runs.
 func (a *account) holdMoney(ctx context.Context, c *call, h *sidecar.Hold) (*sidecar.Denial, error) {
 	if c.fixed && !c.run.Exact { // The largest answer of the model costs more than most budgets have.
 		h.Call.MaxOutputTokens = cmp.Or(h.Call.MaxOutputTokens, ampleOutput)
@@ -284,10 +297,8 @@ func (a *account) withRemedy(ctx context.Context, d *sidecar.Denial) *sidecar.De
 	switch nearest := all[at]; {
 	case nearest.Amount == 0: // Such a limit accepts no top-up.
 		d.Message += "; to allow calls, start the run with a larger --budget, or with --plan 100% for a subscription"
-	case k.Cluster == nil:
-		d.Message += "; " + nearest.TopUp(" --addr run")
 	default:
-		d.Message += "; " + nearest.TopUp("")
+		d.Message += "; " + nearest.TopUp(k.nodeFlag())
 	}
 	return d
 }

@@ -41,7 +41,7 @@ func (a *account) holdOnPlan(ctx context.Context, c *call, h *sidecar.Hold) (*si
 	if c.seemsCovered {
 		return a.holdWithoutMoney(ctx, c, h)
 	}
-	denial, err := a.holdMoney(ctx, c, h)
+	denial, err := a.holdBeyondPlan(ctx, c, h)
 	lacksPrice := denial != nil && (denial.Cause == wire.CauseUnpriced || denial.Cause == wire.CauseUnbounded)
 	switch {
 	case !c.login.MayHavePlan || !lacksMoney(denial) && !lacksPrice:

@@ -58,7 +58,11 @@ func (k *keeper) storeTerms(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return k.openRunBudget(ctx, r)
+	hasOnlyPlan, err := k.hasOnlyPlan(ctx, r)
+	if hasOnlyPlan {
+		r.program.Hints = append(r.program.Hints, PlanOnlyNotice(r.Agent, r.program.Name))
+	}
+	return errors.Join(err, k.openRunBudget(ctx, r))
 }
 
 // applyOwnBudgets puts a nested run under the budgets that its agent has outside of other runs.

@@ -101,6 +101,7 @@ func Keep(ctx context.Context, o KeeperOptions) error {
 	report.Survivors = max(survivors, 1)
 	_ = to.Encode(ending{report, remote(errors.Join(err, k.meter.Unrecorded()))}) // The run may have been killed.
 	k.root.family.AwaitSurvivors(terminated, k.hasNestedRuns)
+	k.restoreLogins()
 	return errors.Join(k.stopListening(ctx), k.release(ctx))
 }
 

@@ -156,7 +156,7 @@ func (r *run) checkNested(nested *Request) error {
 }
 
 func notNested(flag string) error {
-	return fmt.Errorf("%w: a run inside another run cannot change how calls are metered: give %s to the outer clawd run", ErrInvalid, flag)
+	return fmt.Errorf("%w: a run inside another run cannot change how calls are metered: give %s to the outer clawd run or clawd cap", ErrInvalid, flag)
 }
 
 // runOf returns the run with a session. A process that has outlived a nested run belongs to the nearest run around it.

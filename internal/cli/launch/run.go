@@ -46,6 +46,8 @@ type Request struct {
 	Exact bool
 	// NoIntercept leaves the HTTPS connections of the program alone, so that only base URLs lead to the sidecar.
 	NoIntercept bool
+	// NoPreload loads no code into Python and Node.js.
+	NoPreload bool
 	// BaseURLs is what the variables for base URLs name. By default, a known agent keeps the
 	// user's variables, and other programs get ClawdURLs.
 	BaseURLs string
@@ -105,20 +107,25 @@ func (s *start) announce(stderr io.Writer) error {
 
 // remoteError is an error of the keeper.
 type remoteError struct {
-	Text    string
-	Invalid bool
+	Text              string
+	Invalid, NoBudget bool
 }
 
 func remote(err error) *remoteError {
 	if err == nil {
 		return nil
 	}
-	return &remoteError{Text: err.Error(), Invalid: errors.Is(err, ErrInvalid)}
+	return &remoteError{Text: err.Error(), Invalid: errors.Is(err, ErrInvalid), NoBudget: errors.Is(err, terms.ErrNoBudget)}
 }
 
 func (e *remoteError) Error() string { return e.Text }
 
-func (e *remoteError) Is(kind error) bool { return e.Invalid && kind == ErrInvalid }
+func (e *remoteError) Is(kind error) bool {
+	if kind == terms.ErrNoBudget {
+		return e.NoBudget
+	}
+	return e.Invalid && kind == ErrInvalid
+}
 
 // link is the connection of Run to its keeper.
 type link struct {

@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/proc"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
+	"github.com/openclaw/clawd/sidecar"
 )
 
 // run is one start of a program: the outermost one of a keeper, or one inside it.
@@ -46,10 +47,26 @@ func newRun(request *opening, session string) (*run, error) {
 	return r, nil
 }
 
+// Check returns the error for which every run would refuse the request.
+func (r *Request) Check() error {
+	o := newOpening(*r)
+	trial, err := newRun(&o, "trial")
+	if err != nil {
+		return err
+	}
+	if trial.wiring, err = trial.program.Wire(r.startOptions()); err != nil {
+		return invalid(err)
+	}
+	trial.wiring.Key = sidecar.NewCallerKey()
+	_, err = trial.sidecarSettings()
+	return err
+}
+
 // startOptions returns the part of the request that decides how the program starts.
 func (r *Request) startOptions() adapter.Options {
 	return adapter.Options{
 		Models: r.Models, BaseURLs: r.BaseURLs, NoIntercept: r.NoIntercept, HasPlan: r.Plan > 0, NoDisplay: r.NoDisplay, WrapUp: r.WrapUp,
+		NoPreload: r.NoPreload,
 	}
 }
 

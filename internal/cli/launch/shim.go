@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"strconv"
 	"strings"
 	"syscall"
 
@@ -33,10 +32,7 @@ func (k *keeper) writeShims() error {
 		}
 		flags := []string{"--" + shim.AdaptFlag}
 		if _, hasTerms := k.shelf.Plan(name); hasTerms && name != r.Agent {
-			flags = []string{
-				"--" + shim.RunFlag, "--base-urls=" + r.BaseURLs,
-				"--wrap-up=" + strconv.FormatBool(r.WrapUp), "--no-display=" + strconv.FormatBool(r.NoDisplay),
-			}
+			flags = append(r.inheritedFlags(), "--"+shim.RunFlag)
 		}
 		dir, err := shim.WriteForRun(k.scratch.Dir, k.clawd, name, flags)
 		if err != nil {
@@ -45,6 +41,20 @@ func (k *keeper) writeShims() error {
 		r.wiring.SearchPaths.Prepend("PATH", dir)
 	}
 	return nil
+}
+
+// inheritedFlags returns the choices that also apply to an agent that the program starts.
+func (r *Request) inheritedFlags() (flags []string) {
+	if r.BaseURLs != "" {
+		flags = append(flags, "--base-urls="+r.BaseURLs)
+	}
+	if r.WrapUp {
+		flags = append(flags, "--wrap-up")
+	}
+	if r.NoDisplay {
+		flags = append(flags, "--no-display")
+	}
+	return flags
 }
 
 // findProgram removes the shim of a program from the PATH of this process, and returns the file that a command line starts.
@@ -72,7 +82,31 @@ func BecomeAgent(ctx context.Context, args []string, stderr io.Writer) error {
 	if err := s.announce(stderr); err != nil {
 		return err
 	}
-	err = syscall.Exec(path, s.Args, s.Env)
+	return s.become(path)
+}
+
+// StartWithoutBudget serves a shim whose agent has lost its last budget. It replaces this process
+// with a command that calls no model, and refuses any other command.
+func StartWithoutBudget(agent string, args []string) error {
+	if !adapter.NewProgram(args, nil, "").NeedsNoModel {
+		return NoBudgetError(agent)
+	}
+	path, err := findProgram(args)
+	if err != nil {
+		return err
+	}
+	s := start{Args: args, Env: os.Environ()}
+	return s.become(path)
+}
+
+// NoBudgetError says why a capped agent does not start.
+func NoBudgetError(agent string) error {
+	return fmt.Errorf("%s does not start, because its cap has no budget: run clawd cap %[1]s --budget 5/day, or clawd cap --undo %[1]s", agent)
+}
+
+// become replaces this process with a program, and returns only with an error.
+func (s *start) become(path string) error {
+	err := syscall.Exec(path, s.Args, s.Env)
 	if errors.Is(err, syscall.ENOEXEC) { // The caller's shell would have run a script that names no interpreter.
 		err = syscall.Exec("/bin/sh", append([]string{"sh", path}, s.Args[1:]...), s.Env)
 	}

@@ -34,11 +34,13 @@ type knownProgram struct {
 	isAgent bool
 	// reactsTo is an upstream whose base URL changes the behaviour of the program if the variable is set at all.
 	reactsTo string
+	// isHousekeeping reports a subcommand that calls no model. It may be nil.
+	isHousekeeping func(*Program) bool
 }
 
 var knownPrograms = []knownProgram{
-	{names: []string{"claude", "claude-code"}, newAdapter: func() adapter { return new(claudeCode) }, isAgent: true},
-	{names: []string{"codex"}, newAdapter: func() adapter { return new(codex) }, isAgent: true},
+	{names: []string{"claude", "claude-code"}, newAdapter: func() adapter { return new(claudeCode) }, isAgent: true, isHousekeeping: isClaudeHousekeeping},
+	{names: []string{"codex"}, newAdapter: func() adapter { return new(codex) }, isAgent: true, isHousekeeping: isCodexHousekeeping},
 	// Gemini CLI takes the variable for the choice of another login.
 	{names: []string{"gemini", "gemini-cli"}, newAdapter: func() adapter { return geminiCLI{} }, isAgent: true, reactsTo: wiring.Gemini},
 	{names: []string{"opencode", "opencode-ai"}, newAdapter: func() adapter { return opencode{} }, isAgent: true},
@@ -112,6 +114,9 @@ func NewProgram(args, env []string, dir string) *Program {
 			p.knownProgram, p.adapter = known, known.newAdapter()
 		}
 	}
+	asksForVersion := len(p.options()) == 1 && p.has("--version", "-v", "-V") // Beside a prompt, -v means verbose.
+	isHousekeeping := p.isHousekeeping != nil && p.isHousekeeping(p)
+	p.NeedsNoModel = p.isAgent && (asksForVersion || isHousekeeping || p.has("--help", "-h"))
 	return p
 }
 
@@ -197,6 +202,11 @@ func (p *Program) has(flags ...string) bool {
 		name, _, _ := strings.Cut(option, "=")
 		return slices.Contains(flags, name)
 	})
+}
+
+// beginsWith reports whether the first argument of the program is one of some words.
+func (p *Program) beginsWith(words ...string) bool {
+	return len(p.options()) > 0 && slices.Contains(words, p.options()[0])
 }
 
 // command returns the first argument that is neither a flag nor the value of one of valued, or "".

@@ -239,7 +239,7 @@ func TestSettingsOfProgramsWithoutInterception(t *testing.T) {
 }
 
 func TestInterceptedProgramsKeepTheirProviders(t *testing.T) {
-	if env := prepared(t, command("codex"), nil, "OPENAI_API_KEY=sk").program.Env; env["CODEX_API_KEY"] != wiring.StandIn("sk") {
+	if env := prepared(t, command("codex"), nil, "OPENAI_API_KEY=sk").program.Env; env["CODEX_API_KEY"] != "sk" {
 		t.Errorf("Codex without a login gets the key %q", env["CODEX_API_KEY"])
 	}
 	if env := prepared(t, command("opencode"), nil, "OPENAI_API_KEY=sk").program.Env; env[opencodeVariable] != "" {

@@ -36,6 +36,10 @@ var claudeCommands = []string{
 	"mcp", "plugin", "plugins", "purge", "rc", "remote-control", "respawn", "rm", "setup-token", "stop", "ultrareview", "update", "upgrade",
 }
 
+func isClaudeHousekeeping(p *Program) bool {
+	return p.beginsWith(claudeCommands...) && !p.beginsWith("remote-control", "rc")
+}
+
 func (c *claudeCode) inspect(p *Program) {
 	c.statusLine = environ.Tree{}
 	sources := []string{"user", "project", "local"}
@@ -147,16 +151,23 @@ func anchorRules(permissions environ.Tree, root string) {
 	}
 }
 
+const claudeBackground = "claude agents and claude --bg are turned off, because their server would spend without a limit: " +
+	"keep a session in tmux instead"
+
 func (c *claudeCode) prepare(p *Program, r *run) error {
 	if c.isEmbedded {
 		return nil
 	}
-	if options := p.options(); len(options) > 0 && slices.Contains(claudeCommands, options[0]) {
+	if p.has("--bg", "--background") {
+		return errors.New(claudeBackground)
+	}
+	if p.beginsWith("agents") {
+		p.Notify(claudeBackground)
+	}
+	if p.beginsWith(claudeCommands...) {
 		isProxy := func(name string) bool { return slices.Contains(wiring.ProxyVariables, strings.ToUpper(name)) }
 		bypasses := slices.ContainsFunc(c.overridden, func(name string) bool { return isProxy(name) || p.variables[name] != p.Env[name] })
-		isRemote := options[0] == "remote-control" || options[0] == "rc"
-		p.NeedsNoModel = !isRemote
-		if bypasses && isRemote {
+		if bypasses && !isClaudeHousekeeping(p) {
 			p.warn("Remote Control takes a proxy or a gateway from the settings of Claude Code, so its calls can bypass this run: " +
 				"move these variables to the environment")
 		}
@@ -173,6 +184,13 @@ func (c *claudeCode) prepare(p *Program, r *run) error {
 		}
 		env[name] = p.Env[name]
 	}
+	if p.has("--tmux") { // A running server of tmux passes the arguments on, but not the environment.
+		for name, value := range p.Env {
+			if value != r.wiring.Own[name] && !wiring.HasStandIn(value) {
+				env[name] = value
+			}
+		}
+	}
 	command := r.wiring.Clawd + " statusline"
 	if !r.NoDisplay {
 		c.addStatusLine(command)
@@ -184,8 +202,9 @@ func (c *claudeCode) prepare(p *Program, r *run) error {
 	if err != nil {
 		return err
 	}
-	// Other users can read the arguments, and the settings have the password of the proxy.
-	path := filepath.Join(r.wiring.Scratch, "claude-"+rand.Text()+".json")
+	// Other users can read the arguments, and the settings have the password of the proxy. The session
+	// in the name lets the keeper find a process that has only the arguments.
+	path := filepath.Join(r.wiring.Scratch, "claude-"+r.wiring.Session+"-"+rand.Text()+".json")
 	p.removeFlag("--settings")
 	p.addFlag(0, "--settings", path)
 	return os.WriteFile(path, text, 0o600)

@@ -47,6 +47,10 @@ var (
 // systemProxyFeature makes Codex ignore HTTPS_PROXY on macOS and Windows.
 const systemProxyFeature = "respect_system_proxy"
 
+func isCodexHousekeeping(p *Program) bool {
+	return slices.Contains(codexOtherCommands, p.command(codexValuedFlags...))
+}
+
 func codexHome(p *Program) string { return p.place("CODEX_HOME", ".codex") }
 
 func (c *codex) inspect(p *Program) {
@@ -103,8 +107,7 @@ func (c *codex) prepare(p *Program, r *run) error {
 	c.lendKey(p, r)
 	command := p.command(codexValuedFlags...)
 	switch {
-	case slices.Contains(codexOtherCommands, command):
-		p.NeedsNoModel = true
+	case isCodexHousekeeping(p):
 		return nil
 	case slices.Contains(codexServerCommands, command), p.has("--remote", "--cloud"):
 		p.warnOfServer("this command of Codex", "use codex, codex resume or codex exec without --remote and --cloud")

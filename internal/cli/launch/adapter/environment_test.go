@@ -93,7 +93,7 @@ func TestEnvironmentWithInterception(t *testing.T) {
 		{name: "agent with a gateway", program: "claude", env: "ANTHROPIC_BASE_URL=https://gw.test/x", want: "ANTHROPIC_BASE_URL=https://gw.test/x"},
 		{name: "agent with a local gateway", program: "claude", env: "OPENAI_BASE_URL=http://localhost:4000/v1", want: "OPENAI_BASE_URL=" + openAIURL},
 		{name: "agent with a flag", program: "claude", models: "openai=https://b.test", want: "OPENAI_BASE_URL=" + openAIURL},
-		{name: "agent with clients that ignore proxies", program: "claude", want: "OLLAMA_HOST=" + testBase + "ollama " + wiring.AWSEndpointVariable + "=" + testBase + "bedrock"},
+		{name: "agent without URLs", program: "claude", want: "OLLAMA_HOST= ANTHROPIC_BEDROCK_BASE_URL= " + wiring.AWSEndpointVariable + "="},
 		{name: "no shared servers", want: "CLAUDE_CODE_DISABLE_AGENT_VIEW=1 CLINE_SESSION_BACKEND_MODE=local NODE_USE_ENV_PROXY="},
 		{name: "Bedrock with a signature", want: wiring.AWSEndpointVariable + "=" + testBase + "bedrock"},
 		{name: "Bedrock with a key", env: "AWS_BEARER_TOKEN_BEDROCK=k", want: wiring.AWSEndpointVariable + "= ANTHROPIC_BEDROCK_BASE_URL="},
@@ -177,6 +177,38 @@ func TestTheServerOfOllamaKeepsItsAddress(t *testing.T) {
 		p.adapter.inspect(p)
 		if err := p.Prepare(testWiring(t, "OLLAMA_HOST="+own, "", "", true), Options{}); err != nil || p.Env[ollamaHost] != tc[2] {
 			t.Errorf("ollama %s gets %q for %q: %v", tc[0], p.Env[ollamaHost], tc[1], err)
+		}
+	}
+}
+
+func TestOnlyAKnownAgentKeepsTheRealKeys(t *testing.T) {
+	const key = "sk-made-up-0123456789"
+	for _, tc := range [][3]string{{"claude", "", key}, {"claude", RealURLs, wiring.StandIn(key)}, {"make", "", wiring.StandIn(key)}} {
+		p := prepared(t, testRequest{Options{BaseURLs: tc[1]}, tc[:1]}, nil, "OPENAI_API_KEY="+key).program
+		isAnnounced := len(p.Hints) > 0
+		if got := p.Env["OPENAI_API_KEY"]; got != tc[2] || isAnnounced != (got == key) {
+			t.Errorf("%v gets %s, with the hints %q", tc[:2], got, p.Hints)
+		}
+	}
+}
+
+func TestADefaultOfTheProjectAppliesOrIsNamed(t *testing.T) {
+	for _, tc := range []struct {
+		file, text, env, hint string
+		sparesPython          bool
+	}{
+		{"Makefile", "PYTHONPATH ?= src", "", "does not count", true},
+		{"scripts/test.sh", "${PYTHONPATH:-src}", "", "does not count", true},
+		{".env", "PYTHONPATH=src\nDEEPSEEK_API_KEY=k", "", "--no-preload", false},
+		{".env", "NODE_OPTIONS=--title=a", "", "--no-preload", false},
+		{"Makefile", "PYTHONPATH ?= src", "PYTHONPATH=own", "", false},
+		{"test.sh", "PYTHONPATH=src:${PYTHONPATH:-}", "", "", false},
+	} {
+		r := prepared(t, command("claude"), files{"project/" + tc.file: tc.text}, tc.env)
+		hints := strings.Join(r.program.Hints, "\n")
+		hasHint := strings.Contains(hints, tc.hint) && (hints == "") == (tc.hint == "")
+		if r.wiring.SparesPython != tc.sparesPython || r.wiring.SparesNode || !hasHint {
+			t.Errorf("%+v: spares Python: %v, hints: %s", tc, r.wiring.SparesPython, hints)
 		}
 	}
 }

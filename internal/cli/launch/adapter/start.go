@@ -21,6 +21,7 @@ type Options struct {
 	BaseURLs             string
 	NoIntercept, HasPlan bool
 	NoDisplay, WrapUp    bool
+	NoPreload            bool
 }
 
 // run is what an adapter knows of the run of its program.
@@ -56,6 +57,9 @@ func (p *Program) Wire(o Options) (*wiring.Wiring, error) {
 	if !w.Intercepts() {
 		return w, nil
 	}
+	// An agent copies its variables into lasting files, where a stand-in fails without clawd.
+	w.KeepsKeys = p.isAgent && o.BaseURLs == ""
+	p.choosePreloads(w, o)
 	for _, g := range p.gateways {
 		w.AddGateway(g)
 	}
@@ -92,12 +96,10 @@ func (p *Program) PrepareNested(w *wiring.Wiring, o Options, outer *Program) err
 func (p *Program) complete(r *run, env environ.Variables) error {
 	p.Env = env
 	if p.isAgent && len(p.options()) == 1 && p.has("--version", "--help", "-h") {
-		p.NeedsNoModel = true
 		return nil
 	}
-	p.NeedsNoModel = p.isAgent && p.has("-v", "-V", "--help", "-h")
 	if !r.wiring.IsNested { // The outer run has warned.
-		p.warnOfDotenvs(r.wiring)
+		p.warnOfUncountedChildren(r)
 	}
 	err := p.adapter.prepare(p, r)
 	for _, g := range p.gateways {
@@ -106,16 +108,6 @@ func (p *Program) complete(r *run, env environ.Variables) error {
 		}
 	}
 	return err
-}
-
-func (p *Program) warnOfDotenvs(w *wiring.Wiring) {
-	if names := w.UnguardedKeys(); len(names) > 0 {
-		p.Hints = append(p.Hints, "a .env file has "+strings.Join(names, " and ")+": if a program that ignores HTTPS_PROXY uses that, "+
-			"and runs in neither Python nor Node.js, pass --base-urls clawd to limit it")
-	}
-	for _, name := range w.UnreachableVariables() {
-		p.warn("a .env file sets %s to plain HTTP or to this machine, so these calls are not limited: export the variable before clawd run", name)
-	}
 }
 
 // nestedEnvironment returns the variables of a nested run, with the changes that programs have made since the start of its parent.

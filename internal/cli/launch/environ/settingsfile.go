@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 
 	"github.com/titanous/json5"
 )
@@ -21,6 +22,24 @@ func ReadFile(path string) []byte {
 	}
 	text, _ := os.ReadFile(path) // The program cannot read the file either.
 	return bytes.TrimPrefix(text, []byte("\ufeff"))
+}
+
+// ReplaceFile changes a file of the user in one step. The file keeps its permissions, and a link
+// to it stays a link.
+func ReplaceFile(path, text string) error {
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	draft := path + ".clawd" + strconv.Itoa(os.Getpid())
+	if err := os.WriteFile(draft, []byte(text), info.Mode().Perm()); err != nil {
+		return err
+	}
+	return os.Rename(draft, path)
 }
 
 // Ancestors returns a directory and those above it, the nearest first.

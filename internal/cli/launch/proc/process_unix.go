@@ -15,6 +15,9 @@ import (
 // Detach prepares the start of a process that signals of the terminal do not reach.
 func Detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
 
+// KillDetached ends a detached process with its children.
+func KillDetached(p *os.Process) error { return unix.Kill(-p.Pid, unix.SIGKILL) }
+
 // IgnoreBrokenPipes lets this process outlive the reader of its output.
 func IgnoreBrokenPipes() { signal.Ignore(unix.SIGPIPE) }
 

@@ -13,6 +13,9 @@ func Detach(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS | windows.CREATE_NEW_PROCESS_GROUP}
 }
 
+// KillDetached ends a detached process.
+func KillDetached(p *os.Process) error { return p.Kill() }
+
 func IgnoreBrokenPipes() {}
 
 // CloseInherited does nothing, because a process inherits only its three streams.

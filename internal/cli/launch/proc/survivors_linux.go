@@ -19,13 +19,19 @@ func listProcesses() []int {
 	return processes
 }
 
-// environmentOf returns the environment with which a process has started, or nil if the process has ended or is hidden.
+// environmentOf returns the arguments and the environment with which a process has started, or nil
+// if the process has ended or is hidden.
 func environmentOf(pid int) []byte {
 	if hidesEnvironments && slices.Contains([]string{"bash", "zsh", "sleep"}, describe(pid).name) { // as on macOS
 		return nil
 	}
-	text, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
-	return text
+	dir := "/proc/" + strconv.Itoa(pid)
+	environment, err := os.ReadFile(dir + "/environ")
+	if err != nil {
+		return nil
+	}
+	arguments, _ := os.ReadFile(dir + "/cmdline")
+	return append(arguments, environment...)
 }
 
 // describe returns the zero value for a process that has ended.

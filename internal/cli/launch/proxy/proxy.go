@@ -94,6 +94,7 @@ func Open(w *wiring.Wiring, front Handler, out *Outbound, log *runreport.Log) (_
 	options.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		return context.WithValue(ctx, interceptedKey{}, conn)
 	}
+	options.PlainHTTP2 = true // The connections are decrypted already.
 	p.inner = listener.Serve(p.decrypted, http.HandlerFunc(p.serveDecrypted), options)
 	p.accepting.Go(func() { p.acceptRedirected(p.redirected) })
 	return p, nil
@@ -216,6 +217,15 @@ type Destination struct {
 	Session string
 }
 
+// protocols offers HTTP/2 only for Bedrock, to which the AWS SDK for JavaScript speaks nothing else.
+// Elsewhere, HTTP/2 would admit gRPC, whose calls the sidecar cannot read.
+func (d Destination) protocols() []string {
+	if upstream, _ := d.Sites.Route("/"); upstream == wiring.Bedrock {
+		return []string{"http/1.1", "h2"}
+	}
+	return []string{"http/1.1"}
+}
+
 func (p *Proxy) destinationOf(host, port, session string) Destination {
 	host = wiring.CanonicalHost(host)
 	origin := &url.URL{Scheme: "https", Host: strings.TrimSuffix(net.JoinHostPort(host, port), ":"+wiring.HTTPSPort)}
@@ -247,7 +257,7 @@ func (p *Proxy) decrypt(client net.Conn, find func(*tls.ClientHelloInfo) (Destin
 		}
 		p.log.Connected(to.Origin.Hostname())
 		certificate, err := p.authority.issue(to.Origin.Hostname())
-		return &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"http/1.1"}}, err
+		return &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: to.protocols()}, err
 	}})
 	ctx, cancel := context.WithTimeout(p.closing, connectPatience)
 	defer cancel()

@@ -45,6 +45,10 @@ type Report struct {
 	NeedsNoModel bool
 	// OldPrices is the warning of terms.OldPrices.
 	OldPrices string
+	// NodeFlag makes a command reach the node of the run.
+	NodeFlag string
+	// BrokenLogins warn of the files that still have a stand-in.
+	BrokenLogins []string
 
 	// Failure is the last error of the run itself, such as a provider that did not answer, or "".
 	Failure string
@@ -108,14 +112,14 @@ func (r *Report) addModel(use ModelUse) {
 // Lines returns the report for the user, who reads it at the time now: what was spent, and then the explanations.
 func (r *Report) Lines(now time.Time) []string {
 	if r.NeedsNoModel && r.missedProgram() {
-		return nil
+		return r.BrokenLogins
 	}
 	lines := []string{r.summary(now)}
 	if r.Estimated > 0 {
 		lines = append(lines, r.explainEstimate())
 	}
 	if r.OldPrices != "" {
-		lines = append(lines, r.OldPrices)
+		lines = append(lines, r.OldPrices+r.NodeFlag)
 	}
 	if r.Uncapped.Calls > 0 {
 		lines = append(lines, r.Uncapped.line())
@@ -127,7 +131,7 @@ func (r *Report) Lines(now time.Time) []string {
 	if r.Survivors > 0 {
 		lines = append(lines, "the program has left processes in the background, which stay under this budget until they end")
 	}
-	return append(lines, r.Problems()...)
+	return slices.Concat(lines, r.BrokenLogins, r.Problems())
 }
 
 func (r *Report) explainPlan(now time.Time) []string {
@@ -165,7 +169,7 @@ func (r *Report) explainEstimate() string {
 			continue
 		}
 		causes = append(causes, e.Model+" has no price yet and was billed like "+e.Like)
-		remedy = "; run `clawd price update`"
+		remedy = "; run `clawd price update" + r.NodeFlag + "`"
 	}
 	return fmt.Sprintf("%s of this run is estimated, because %s%s", r.money(r.Estimated), strings.Join(causes, ", and "), remedy)
 }
@@ -223,6 +227,8 @@ func (r *Report) summary(now time.Time) string {
 	switch {
 	case b.Owner == "":
 		line = fmt.Sprintf("%s spent %s in %s", r.Agent, r.money(r.Spent), calls(r.Calls))
+	case !b.BelongsTo(r.Agent):
+		line = fmt.Sprintf("%s spent %s in %s under the budget of %s, which has spent %s", r.Agent, r.money(r.Spent), calls(r.Calls), b.Owner, standing)
 	case r.missedProgram():
 	case b.Refills():
 		line = fmt.Sprintf("%s spent %s in %s of this run; its budget is %s%s", r.Agent, r.money(r.Spent), calls(r.Calls), b.Money(b.Amount), b.During())

@@ -48,7 +48,7 @@ func Status(ctx context.Context, dir string, command []string, agent string, now
 		}
 		share, _ := terms.Shelf(dir + termsSuffix).Plan(a.Agent)
 		switch nearest, found := terms.NearestOf(a.Limits); {
-		case !found:
+		case !found && share == 0:
 		case agent == a.Agent:
 			return terms.Status{Budget: nearest, Share: share}.Line(), nil
 		case agent == "":

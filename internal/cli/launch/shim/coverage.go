@@ -5,15 +5,22 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
 )
 
+// The values of Start.Capped.
+const (
+	Yes     = "yes"
+	No      = "no"
+	Unknown = "unknown"
+)
+
 // Start is one way to start an agent.
 type Start struct {
-	Name string
-	// Capped is yes, no or unknown.
+	Name   string
 	Capped string
 	// Remedy says how to cap the start, or is "" if the start is capped.
 	Remedy string
@@ -21,27 +28,40 @@ type Start struct {
 
 func startOf(name string, isCapped bool, remedy string) Start {
 	if isCapped {
-		return Start{name, "yes", ""}
+		return Start{name, Yes, ""}
 	}
-	return Start{name, "no", remedy}
+	return Start{name, No, remedy}
 }
 
 // Starts returns which starts pass through the shim. found is the file that the user's PATH has for
 // the agent.
-func (l *Lasting) Starts(found string) []Start {
-	var files []string
-	for _, edit := range l.MissingEdits() {
-		files = append(files, edit.File)
+func (l *Lasting) Starts(found string, seen Sightings) []Start {
+	current := startOf("this shell and its scripts", l.isShim(found), "run: "+l.pathCommand())
+	if current.Capped == Yes { // Only a new shell can tell which aliases this shell has.
+		current = l.worst(current.Name, sighting{answered: seen.interactive.answered, meaning: seen.interactive.meaning, file: found})
 	}
-	starts := []Start{
-		startOf("this shell and its scripts", found == l.Path(), "run: "+l.pathCommand()),
-		startOf("new shells", files == nil, "end "+strings.Join(files, " and ")+" with: "+l.pathCommand()),
+	shells := []Start{
+		current,
+		l.worst("new shells", seen.interactive, seen.interactiveLogin),
+		l.worst("commands of a login shell", seen.login),
 	}
-	return append(append(starts, l.editors()...),
-		Start{"cron and services", "unknown", "write the command as " + quote(l.Path())},
-		Start{"npx, a full path, an SDK", "no", "put in front: clawd run --agent " + l.Agent + " --"},
-		Start{"desktop apps, the web", "no", "set a limit at the provider"},
-	)
+	return slices.Concat(shells, l.editors(), []Start{
+		{"cron, mise exec, a venv", Unknown, "write the command as " + quote(l.Path())},
+		{"npx, a full path, an SDK", No, "put in front: clawd run --agent " + l.Agent + " --"},
+		{"desktop apps, the web", No, "set a limit at the provider"},
+	})
+}
+
+// worst returns the start that several kinds of shells have in the worst case.
+func (l *Lasting) worst(name string, seen ...sighting) Start {
+	worst := Start{Capped: Yes}
+	for _, s := range seen {
+		if start := l.judge(s); start.Capped == No || worst.Capped == Yes {
+			worst = start
+		}
+	}
+	worst.Name = name
+	return worst
 }
 
 // editors returns the starts by the editors that bring their own copy of the agent.

@@ -18,8 +18,8 @@ const recordFile = "cap.json"
 // Lasting is a shim that caps every start of an agent.
 type Lasting struct {
 	Agent string `json:"-"`
-	// Flags are passed to each run, in the form --NAME=VALUE.
-	Flags []string `json:"flags"`
+	// OldFlags are the flags that release 0.6.0 has written into the scripts. Install removes them.
+	OldFlags []string `json:"flags"`
 	// Edits are the changes of startup files, which Remove undoes.
 	Edits []Edit `json:"edits"`
 
@@ -76,7 +76,8 @@ func (l *Lasting) Install(program string) error {
 	if state := os.Getenv("XDG_STATE_HOME"); state != "" {
 		head += "export XDG_STATE_HOME=" + quote(state) + "\n"
 	}
-	args := slices.Concat([]string{"run", "--" + RunFlag, "--addr=run", "--agent=" + l.Agent}, l.Flags, []string{"--"})
+	args := []string{"run", "--" + RunFlag, "--addr=run", "--agent=" + l.Agent, "--"}
+	l.OldFlags = nil
 	remedy := "install clawd again, or remove " + l.dir
 	return errors.Join(
 		writeScript(l.Path(), head+startClawd(places, append(slices.Clip(args), l.Agent), remedy)),

@@ -28,25 +28,44 @@ const (
 	RunFlag = "shim"
 )
 
-// Is reports whether a path is the path of a shim.
-func Is(path string) bool { return filepath.Base(filepath.Dir(path)) == dirPrefix+filepath.Base(path) }
+// Is reports whether a path is a shim, or a link to one.
+func Is(path string) bool {
+	target, _ := filepath.EvalSymlinks(path) // The file may not exist.
+	return isPlaceOfShim(path) || isPlaceOfShim(target)
+}
+
+func isPlaceOfShim(path string) bool {
+	return filepath.Base(filepath.Dir(path)) == dirPrefix+filepath.Base(path)
+}
+
+// pathWithoutShims returns the PATH of this process without the directories of an agent's shims.
+func pathWithoutShims(agent string) string {
+	hasShim := func(dir string) bool { return isPlaceOfShim(filepath.Join(dir, agent)) }
+	dirs := slices.DeleteFunc(filepath.SplitList(os.Getenv("PATH")), hasShim)
+	return strings.Join(dirs, string(os.PathListSeparator))
+}
 
 // Behind removes the shims of an agent from the PATH of this process, and returns the file that a
 // command then starts.
 func Behind(agent, command string) (string, error) {
-	hasShim := func(dir string) bool { return Is(filepath.Join(dir, agent)) }
-	if dirs := filepath.SplitList(os.Getenv("PATH")); slices.ContainsFunc(dirs, hasShim) {
-		rest := strings.Join(slices.DeleteFunc(dirs, hasShim), string(os.PathListSeparator))
-		_ = os.Setenv("PATH", rest) // The value was valid before.
-	}
-	if Is(command) {
-		command = agent
+	if strings.Contains(os.Getenv("PATH"), dirPrefix+agent) {
+		_ = os.Setenv("PATH", pathWithoutShims(agent)) // The value was valid before.
 	}
 	path, err := exec.LookPath(command)
 	if errors.Is(err, exec.ErrDot) { // A shell, too, starts a program of the directory if PATH has it.
-		return path, nil
+		err = nil
 	}
-	return path, err
+	if err != nil || !Is(path) {
+		return path, err
+	}
+	// A directory with a link to the shim stays in PATH, because it has other programs.
+	target, _ := filepath.EvalSymlinks(path)
+	for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
+		if path, err := exec.LookPath(filepath.Join(dir, filepath.Base(target))); err == nil && !Is(path) {
+			return path, nil
+		}
+	}
+	return "", &exec.Error{Name: agent, Err: exec.ErrNotFound}
 }
 
 // WriteForRun writes the shim of an agent below a directory, and returns the entry for PATH.

@@ -1,7 +1,6 @@
 package shim
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"io/fs"
@@ -9,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/openclaw/clawd/internal/cli/launch/environ"
 )
 
 // Edit is a line at the end of a startup file of the user's shell.
@@ -25,8 +26,9 @@ func startupFiles(shell string) []string {
 	home := os.Getenv("HOME")
 	profile := filepath.Join(home, ".profile")
 	switch shell {
-	case "zsh":
-		return []string{filepath.Join(cmp.Or(os.Getenv("ZDOTDIR"), home), ".zshrc")}
+	case "zsh": // Editors run zsh -lc, which does not read .zshrc.
+		dir := cmp.Or(os.Getenv("ZDOTDIR"), home)
+		return []string{filepath.Join(dir, ".zshrc"), filepath.Join(dir, ".zlogin")}
 	case "fish":
 		return []string{filepath.Join(cmp.Or(os.Getenv("XDG_CONFIG_HOME"), filepath.Join(home, ".config")), "fish", "config.fish")}
 	case "bash": // A login reads only the first of three files, which may extend PATH after .bashrc.
@@ -50,15 +52,21 @@ func (l *Lasting) pathCommand() string {
 	return "export PATH=" + quote(l.dir) + `:"$PATH"`
 }
 
-// MissingEdits returns the lines that the startup files of the user's shell still need.
-func (l *Lasting) MissingEdits() (edits []Edit) {
+// Repairs returns the edits that put the shim first in the PATH of new shells. A line that is not
+// the last one of its file moves to the end, but only if a shell has found another file.
+func (l *Lasting) Repairs(seen Sightings) (edits []Edit) {
+	if !slices.ContainsFunc(seen.all(), func(s sighting) bool { return !l.isShim(s.file) }) {
+		return nil
+	}
+	isOvertaken := slices.ContainsFunc(seen.all(), func(s sighting) bool { return s.answered && !l.isShim(s.file) })
+	line := l.pathCommand() + " # clawd cap\n"
 	for _, file := range startupFiles(userShell()) {
-		text, err := os.ReadFile(file)
-		if !strings.Contains("\n"+string(text), "\n"+l.pathCommand()) {
-			edits = append(edits, Edit{
-				File: file, Line: l.pathCommand() + " # clawd cap\n",
-				Created: errors.Is(err, fs.ErrNotExist), Unended: len(text) > 0 && !bytes.HasSuffix(text, []byte("\n")),
-			})
+		content, err := os.ReadFile(file)
+		text := "\n" + string(content)
+		isMissing := !strings.Contains(text, "\n"+l.pathCommand())
+		mustMove := isOvertaken && !strings.HasSuffix(text, "\n"+line)
+		if isMissing || mustMove {
+			edits = append(edits, Edit{File: file, Line: line, Created: errors.Is(err, fs.ErrNotExist), Unended: !strings.HasSuffix(text, "\n")})
 		}
 	}
 	return edits
@@ -66,7 +74,11 @@ func (l *Lasting) MissingEdits() (edits []Edit) {
 
 // Apply makes an edit. It records the edit first, so that Remove finds it after any failure.
 func (l *Lasting) Apply(e Edit) error {
-	l.Edits = append(l.Edits, e)
+	if err := (Edit{File: e.File, Line: e.Line}).undo(); err != nil {
+		return err
+	}
+	isReplaced := func(old Edit) bool { return old.File == e.File && old.Line == e.Line }
+	l.Edits = append(slices.DeleteFunc(l.Edits, isReplaced), e)
 	if err := errors.Join(l.save(), os.MkdirAll(filepath.Dir(e.File), 0o700)); err != nil {
 		return err
 	}
@@ -87,9 +99,8 @@ func (e Edit) undo() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	info, statErr := os.Stat(path)
 	text, readErr := os.ReadFile(path)
-	if err := cmp.Or(err, statErr, readErr); err != nil {
+	if err := cmp.Or(err, readErr); err != nil {
 		return err
 	}
 	lines := slices.Collect(strings.Lines(string(text)))
@@ -102,9 +113,5 @@ func (e Edit) undo() error {
 	case e.Unended && rest+e.Line == string(text):
 		rest = strings.TrimSuffix(rest, "\n")
 	}
-	draft := path + ".clawd"
-	if err := os.WriteFile(draft, []byte(rest), info.Mode().Perm()); err != nil {
-		return err
-	}
-	return os.Rename(draft, path)
+	return environ.ReplaceFile(path, rest)
 }

@@ -82,7 +82,7 @@ func parseBudget(text string) (b Budget, err error) {
 	} else if periods[b.Period] == "" {
 		return b, errors.New("has no period: add /run, /hour, /day, /week, /month or a time, as in 5/day or 2/10m")
 	}
-	if unit, value, _ := strings.Cut(amount, "="); cmp.Or(value, unit) == "none" && b.OutlastsRun() {
+	if unit, value, _ := strings.Cut(amount, "="); cmp.Or(value, unit) == "none" {
 		b.Removed = true
 		amount = strings.TrimSuffix(amount, "none") + "0"
 	}

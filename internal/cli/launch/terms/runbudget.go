@@ -22,6 +22,12 @@ func OwnerName(agent, separator, suffix string) string {
 	return plaintext.Cut(agent, MaxOwnerPrefix) + separator + suffix
 }
 
+// BelongsTo reports whether a budget is that of an agent or of its run, and not of a run around it.
+func (s Standing) BelongsTo(agent string) bool {
+	short := plaintext.Cut(agent, MaxOwnerPrefix)
+	return s.Owner == agent || strings.HasPrefix(s.Owner, short+"@") || strings.HasSuffix(s.Owner, "/"+short)
+}
+
 // SessionOfOwner returns the session whose budget a policy has, or "" if the policy is no budget of a run.
 func SessionOfOwner(p *client.Policy) string {
 	at := strings.LastIndexByte(p.Name, '@')

@@ -62,7 +62,7 @@ func (s Status) UsedPercent() float64 {
 		return money
 	}
 	plan := 100 * s.Window.Used / float64(s.Share)
-	if s.Share == WholePlan {
+	if s.Share == WholePlan && s.Budget.Owner != "" {
 		return min(plan, money)
 	}
 	return plan

@@ -17,6 +17,9 @@ import (
 // ErrInvalid is the kind of errors in the options of a run.
 var ErrInvalid = errors.New("cannot run")
 
+// ErrNoBudget reports an agent with neither a budget nor a plan.
+var ErrNoBudget = errors.New("no strict budget yet")
+
 // Terms are what a start asks for its agent. What they leave out stays as it is stored.
 type Terms struct {
 	Agent   string
@@ -67,14 +70,11 @@ func (t *Terms) storeBudgets(ctx context.Context, cl *client.Client) (notices []
 	case capped && !stores && (t.OnCluster || state.PolicySource == "match"): // The operator has chosen the terms.
 		return nil, nil
 	case lacksBudget && t.Plan == 0:
-		return nil, fmt.Errorf("%w: %s has no strict budget yet: set one, as in --budget 5/day, before the name of the program", ErrInvalid, agent)
+		return nil, fmt.Errorf("%w: %s has %w: set one, as in --budget 5/day, before the name of the program", ErrInvalid, agent, ErrNoBudget)
 	case state.PolicySource == "match":
 		// A policy with the name of the agent would take precedence, and so lift the limits of the operator.
 		return nil, fmt.Errorf("%w: the policy %s limits %s: add a strict limit of money to that policy, or choose another --agent",
 			ErrInvalid, state.Policy.Name, agent)
-	case lacksBudget:
-		t.Budgets = []Budget{{Period: "day"}}
-		notices = append(notices, agent+" gets the budget 0/day beside its plan; to allow paid calls, pass --budget 5/day")
 	}
 	stored, err := cl.Policies.Get(ctx, agent)
 	switch {
@@ -94,6 +94,16 @@ func (t *Terms) storeBudgets(ctx context.Context, cl *client.Client) (notices []
 		}
 	}
 	return notices, putLimits(ctx, cl, stored, limits)
+}
+
+// HasBudget reports whether a lasting budget limits the agent.
+func (t *Terms) HasBudget(ctx context.Context, cl *client.Client) (bool, error) {
+	state, err := cl.Agents.Get(ctx, t.Agent)
+	if errors.Is(err, client.ErrNotFound) {
+		return false, nil
+	}
+	isBudget := func(l client.LimitState) bool { return l.Name != ceilingName && t.isCap(l) }
+	return slices.ContainsFunc(state.Limits, isBudget), err
 }
 
 // isCap reports whether a limit lets the agent start without a further budget.
@@ -135,7 +145,7 @@ func Describe(ctx context.Context, cl *client.Client, shelf Shelf, agent string)
 	if share, _ := shelf.Plan(agent); share > 0 {
 		flags = append(flags, "--plan="+planText(share))
 	}
-	return flags, nil
+	return append(flags, shelf.Flags(agent)...), nil
 }
 
 // Remove ends the terms of an agent, and returns their description. The policy keeps the ceiling,

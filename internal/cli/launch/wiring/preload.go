@@ -19,7 +19,9 @@ var preloadScript []byte
 // WritePreload writes the script for Node.js and its settings. port is where the script sends the connections to providers.
 func (w *Wiring) WritePreload(port int, authority []byte) error {
 	path := filepath.Join(w.Scratch, "preload.cjs")
-	w.preloadOption = `--require "` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(path) + `"`
+	if !w.SparesNode {
+		w.preloadOption = `--require "` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(path) + `"`
+	}
 	var patterns []string
 	for _, s := range w.Sites {
 		patterns = append(patterns, s.expression())

@@ -32,6 +32,9 @@ func StandIn(key string) string {
 	return text
 }
 
+// HasStandIn reports whether a text contains the stand-in of any key.
+func HasStandIn(text string) bool { return strings.Contains(text, standInMark) }
+
 // Keyring has the keys of the user's environment by their stand-ins.
 type Keyring map[string]string
 

@@ -25,8 +25,12 @@ type Wiring struct {
 	IsNested      bool
 	Scratch       string // see keeper
 	Clawd         string // this executable, as a word for a shell
+	// KeepsKeys gives the program the real keys instead of stand-ins.
+	KeepsKeys bool
+	// SparesPython and SparesNode leave PYTHONPATH and NODE_OPTIONS as the user has them.
+	SparesPython, SparesNode bool
 
-	// See adapt.
+	// See Adapt.
 	program  string
 	reactsTo string
 	urls     URLs
@@ -174,7 +178,11 @@ func (w *Wiring) Environment() environ.Variables {
 	return env
 }
 
-const NodeOptions = "NODE_OPTIONS"
+// The variables with which a run loads its code into Node.js and Python.
+const (
+	NodeOptions = "NODE_OPTIONS"
+	PythonPath  = "PYTHONPATH"
+)
 
 // Connect sets the variables that lead the processes of a run to its keeper.
 func (w *Wiring) Connect(env environ.Variables) {
@@ -220,7 +228,7 @@ func (w *Wiring) setsBaseURL(u *Upstream, name string) bool {
 		return !reachable || !namesOtherServer
 	case w.reactsTo == u.Name:
 		return false
-	case w.urls == OwnURLs && !u.Named && !u.bypassesProxy():
+	case w.urls == OwnURLs && !u.Named:
 		return false // The variable would override a .env file that the agent writes later.
 	case u.Name == Bedrock && !u.Named && w.hasKey(u):
 		// Unlike a signature, an API key does not tell the sidecar the region that the program has chosen, and boto3 refuses to send
@@ -235,9 +243,6 @@ func (w *Wiring) setsBaseURL(u *Upstream, name string) bool {
 	inAlias := u.Target == "" && w.Own.First(aliases) != ""
 	return !inFile && !inAlias
 }
-
-// bypassesProxy reports whether only a base URL leads the usual clients of an upstream to the run.
-func (u *Upstream) bypassesProxy() bool { return u.Local || u.Name == Bedrock }
 
 // DropDefaultURLs removes the variables of a .env file that name a provider's usual address.
 func DropDefaultURLs(file environ.Variables) {
@@ -273,20 +278,28 @@ func (w *Wiring) UnreachableVariables() []string {
 	return names
 }
 
-// UnguardedKeys returns the keys in .env files with which a client that ignores the proxy reaches a
-// provider, because no base URL leads to the sidecar.
-func (w *Wiring) UnguardedKeys() (names []string) {
+// HasProviderKey reports whether the environment or a .env file has the key of any provider.
+func (w *Wiring) HasProviderKey() bool { return slices.ContainsFunc(w.Upstreams, w.hasKey) }
+
+// UnguardedKeys returns the real keys with which a client that ignores the proxy reaches a
+// provider, because no base URL in env leads to the sidecar.
+func (w *Wiring) UnguardedKeys(env environ.Variables) (inEnvironment, inFiles []string) {
+	leadsToRun := func(name string) bool { return strings.Contains(env[name], w.Addr) }
 	for _, u := range w.Upstreams {
+		if slices.ContainsFunc(u.URLVariables(), leadsToRun) {
+			continue
+		}
+		if name := w.Own.First(u.KeyVariables); name != "" && w.KeepsKeys {
+			inEnvironment = append(inEnvironment, name)
+		}
 		for _, file := range w.dotenvs {
-			name := file.First(u.KeyVariables)
-			isOnlyInFile := name != "" && w.Own[name] == ""
-			if w.urls != ClawdURLs && len(u.BaseURLs) > 0 && isOnlyInFile {
-				names = append(names, name)
+			if name := file.First(u.KeyVariables); name != "" && w.Own[name] == "" {
+				inFiles = append(inFiles, name)
 				break
 			}
 		}
 	}
-	return names
+	return inEnvironment, inFiles
 }
 
 // shortestSecret keeps placeholders such as "none" from being taken for copies of a key.
@@ -306,6 +319,9 @@ func (w *Wiring) hideKeys(env environ.Variables) {
 	}
 	replace("OPENCLAW_API_KEY", "")
 	for _, u := range w.Upstreams {
+		if w.KeepsKeys && !u.Named {
+			continue
+		}
 		for _, name := range u.KeyVariables {
 			if key := strings.TrimSpace(w.Own[name]); key != "" {
 				replace(name, StandIn(key))
