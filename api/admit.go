@@ -119,7 +119,8 @@ func lacks(caller *access.Caller) error {
 		return errLoading
 	}
 	if caller.IsLead() {
-		return fmt.Errorf("%w: the key of a lead only manages the budgets and the keys of the team's members", ErrForbidden)
+		return fmt.Errorf("%w: the key of a lead only shows the team and its usage, and manages its members: "+
+			"raise a member's budget with clawd team set, or ask an administrator", ErrForbidden)
 	}
 	return fmt.Errorf("%w: role %s may not do this", ErrForbidden, caller.Role)
 }

@@ -25,7 +25,7 @@ func (k apiKeys) routes() []route {
 	return []route{
 		{http.MethodGet, "/v1/keys", needs(access.Issue).scoped(byHandler), synced, k.list},
 		{http.MethodPost, "/v1/keys", needs(access.Issue).scoped(byHandler), synced, k.create},
-		{http.MethodPost, "/v1/keys/{id}/rotate", needs(access.Issue).scoped(byHandler), synced, k.rotate},
+		{http.MethodPost, "/v1/keys/{id}/rotate", needs(access.Issue).scoped(byHandler).orHolder().atGateway(), synced, k.rotate},
 		{http.MethodDelete, "/v1/keys/{id}", needs(access.Issue).scoped(byHandler), synced, k.revoke},
 	}
 }

@@ -3,6 +3,8 @@ package api
 import (
 	"net/http"
 
+	"github.com/gorilla/mux"
+
 	"github.com/openclaw/clawd/internal/access"
 )
 
@@ -12,6 +14,7 @@ type grant struct {
 	right   access.Right
 	scope   scopeRule // nil refuses keys with a scope
 	leads   bool
+	holder  bool
 	gateway bool
 }
 
@@ -30,6 +33,12 @@ func (g grant) orLead() grant {
 	return g
 }
 
+// orHolder also admits a key of role agent whose own ID is in the path.
+func (g grant) orHolder() grant {
+	g.holder = true
+	return g
+}
+
 // atGateway also serves the route at the public address of a gateway, to members and leads.
 func (g grant) atGateway() grant {
 	g.gateway = true
@@ -43,7 +52,8 @@ func (g *grant) checkRole(c *access.Caller, r *http.Request) error {
 	if c.Role != access.Agent && isSelfService(r) {
 		return errNotPersonal
 	}
-	if !c.May(g.right) && !g.admitsAsLead(c) {
+	isHolder := g.holder && c.Role == access.Agent && mux.Vars(r)["id"] == c.Key
+	if !c.May(g.right) && !g.admitsAsLead(c) && !isHolder {
 		return lacks(c)
 	}
 	return nil

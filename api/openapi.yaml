@@ -2508,6 +2508,7 @@ paths:
       operationId: rotateAPIKey
       tags: [access]
       summary: Make a key of the same role, tenant and lifetime, and let this one end after a grace.
+      description: A person in a team may replace the own key, without a grace. The new key keeps the expiry.
       requestBody:
         required: false
         content:
@@ -3500,8 +3501,8 @@ components:
         lead:
           type: boolean
           description: |
-            Makes the new key that of the team's lead. Such a key reads the team, and changes the budgets and the keys of its people
-            with this route or a lineup. It calls no model.
+            Makes the new key that of the team's lead. Such a key reads the team and its usage, adds people with unused names with this
+            route, and changes the budgets and the keys of its people with this route or a lineup. It calls no model.
     Team:
       type: object
       required: [name, budgets, spent, member_count]

@@ -90,7 +90,7 @@ func limitRoutes(b PublicBackend, o Options) []route {
 		{http.MethodPost, batchTemplate, needs(access.Consume).scoped(byHandler), decidedAtEdge, once(b, maxBatchBody, c.serveBatch)},
 	}
 	reports := feedback{b, o.Stopping, o.date, access.NewShares(maxFeedbackStreams)}
-	return slices.Concat(calls, holds{b, o.LegacyHeaders}.routes(b), usage{b, o.date}.routes(b), reports.routes())
+	return slices.Concat(calls, holds{b, o.LegacyHeaders}.routes(b), usage{b, o.date, b}.routes(b), reports.routes())
 }
 
 // NewOperations returns the handler of a listener for health checks and metrics only.

@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"io"
 	"mime"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/literal"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
@@ -129,6 +131,9 @@ func (u usage) period(w http.ResponseWriter, q url.Values) (ask StatementQuery, 
 	if err := cmp.Or(checkPrefix("team", ask.Team, MaxNameBytes), checkPrefix("provider", ask.Provider, MaxNameBytes)); err != nil {
 		return ask, err
 	}
+	if ask.Team, err = u.permittedTeam(callerOf(w), ask.Team); err != nil {
+		return ask, err
+	}
 	today := u.now()
 	if name := q.Get("zone"); name != "" {
 		if ask.Zone, err = (&ratelimit.Window{Zone: name}).Location(); err != nil {
@@ -138,6 +143,18 @@ func (u usage) period(w http.ResponseWriter, q url.Values) (ask StatementQuery, 
 	}
 	ask.From, ask.To, err = days(q, today)
 	return ask, err
+}
+
+// permittedTeam keeps the statements of a lead within the team.
+func (u usage) permittedTeam(c *access.Caller, asked string) (string, error) {
+	if !c.IsLead() {
+		return asked, nil
+	}
+	own, err := u.teams.TeamLedBy(c)
+	if err == nil && cmp.Or(asked, own) != own {
+		err = fmt.Errorf("%w: this key shows only the team %q", ErrForbidden, own)
+	}
+	return own, err
 }
 
 // statement is that of an agent or of a tenant.

@@ -20,14 +20,15 @@ const usageTemplate = "/v1/usage"
 // usage serves usage events and statements.
 type usage struct {
 	Billing
-	now func() time.Time
+	now   func() time.Time
+	teams Teams
 }
 
 func (u usage) routes(keeper OnceKeeper) []route {
 	return []route{
 		{http.MethodPost, usageTemplate, needs(access.Consume).scoped(byHandler), forwarded, once(keeper, maxBatchBody, u.serve)},
-		{http.MethodGet, "/v1/usage", needs(access.Read), forwarded, u.ofTenant},
-		{http.MethodGet, "/v1/usage/summary", needs(access.Read), forwarded, u.summary},
+		{http.MethodGet, "/v1/usage", needs(access.Read).orLead().atGateway(), forwarded, u.ofTenant},
+		{http.MethodGet, "/v1/usage/summary", needs(access.Read).orLead().atGateway(), forwarded, u.summary},
 		{http.MethodGet, "/v1/usage/conflicts", needs(access.Read), forwarded, u.conflicts},
 		{http.MethodGet, "/v1/agents/{agent}/usage", needs(access.Read).scoped(agentInPath).atGateway(), synced, u.statement},
 	}

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,7 +34,8 @@ func TestNoRouteTakesALeadBeyondTheTeam(t *testing.T) {
 		status, text := g.call(method, names.Replace(a.path), names.Replace(a.body), lead.Key)
 		asMember := has(a.may, access.Agent) && (a.scope == filtered || a.scope == nameless) && route != "GET /v1/kv"
 		refused := status == http.StatusForbidden || status == http.StatusNotFound
-		if want := !asMember && route != "GET /v1/teams"; refused != want || status >= 500 {
+		asLead := slices.Contains([]string{"GET /v1/teams", "GET /v1/usage", "GET /v1/usage/summary"}, route)
+		if want := !asMember && !asLead; refused != want || status >= 500 {
 			t.Errorf("%s: %d, want refused %v\n%s", route, status, want, text)
 		}
 		if a.may != everybody && (strings.Contains(text, "blue") || strings.Contains(text, `"eve"`)) {
@@ -48,7 +51,12 @@ func TestNoRouteTakesALeadBeyondTheTeam(t *testing.T) {
 		{"PUT", "/v1/teams/red/members/bob", `{"models":[]}`},
 		{"PUT", "/v1/teams/red/members/bob", `{"new_key":true,"lead":true}`},
 		{"PUT", "/v1/teams/red/members/ci-*", `{"new_key":true}`},
-		{"PUT", "/v1/teams/red/members/stranger", `{}`},
+		{"PUT", "/v1/teams/red/members/new", `{"budget":"101/month"}`},
+		{"PUT", "/v1/teams/red/members/new", `{"new_key":true,"lead":true}`},
+		{"PUT", "/v1/teams/red/members/new*", `{}`},
+		{"PUT", "/v1/teams/blue/members/new", `{}`},
+		{"GET", "/v1/usage?team=blue", ``},
+		{"GET", "/v1/usage/summary?team=blue", ``},
 		{"PUT", "/v1/teams/red/members/eve", `{}`},
 		{"PUT", "/v1/teams/blue/members/eve", `{"new_key":true}`},
 		{"PUT", "/v1/teams/blue/members/ada", `{}`},
@@ -106,6 +114,7 @@ func TestALeadLiftsNoBudgetInATeamWithoutOne(t *testing.T) {
 	g.expect(http.StatusOK, "PUT", "/v1/teams/red", `{}`, admin, nil)
 	g.expect(http.StatusOK, "PUT", "/v1/teams/red/members/ada", `{"budget":"1/day","new_key":true,"lead":true}`, admin, &done)
 	g.expect(http.StatusForbidden, "PUT", "/v1/teams/red/members/ada", `{"budget":"9/day"}`, done.Key.Key, nil)
+	g.expect(http.StatusForbidden, "PUT", "/v1/teams/red/members/new", `{"new_key":true}`, done.Key.Key, nil)
 }
 
 func TestSuspendingALeadNamesTheKeysThatTheLeadHasMade(t *testing.T) {
@@ -128,5 +137,87 @@ func TestSuspendingALeadNamesTheKeysThatTheLeadHasMade(t *testing.T) {
 	g.expect(http.StatusOK, "GET", "/v1/agents/bob", "", made.Key.Key, &self)
 	if len(own.Stops) != 1 || own.Stops[0].RemovalAt == 0 || self.Stopped.RemovalAt == 0 {
 		t.Errorf("bob sees %+v and %+v", own, self.Stopped)
+	}
+}
+
+func reportUsageOf(g *gated, key string, agents ...string) {
+	for _, agent := range agents {
+		g.expect(http.StatusOK, "POST", "/v1/usage", fmt.Sprintf(`{"event_id":%q,"agent":%[1]q,"model":"m","input_tokens":1}`, agent), key, nil)
+	}
+}
+
+func TestALeadAddsOnlyUnusedNames(t *testing.T) {
+	t.Parallel()
+	g := newGated(t)
+	admin, lead := withLead(g)
+	reportUsageOf(g, admin, "billed")
+	g.expect(http.StatusOK, "POST", "/v1/agents/limited/consume", `{"tokens":1}`, admin, nil)
+	g.issue(foreign, wire.NewAPIKey{Role: string(access.Agent), Agents: "bot-*"})
+	g.expect(http.StatusOK, "DELETE", "/v1/teams/blue/members/eve", "", admin, nil)
+	for _, name := range []string{"billed", "limited", "bot-1", "ci-1", "eve", "blue"} {
+		g.expect(http.StatusForbidden, "PUT", "/v1/teams/red/members/"+name, `{"new_key":true}`, lead.Key, nil)
+	}
+	g.expect(http.StatusConflict, "PUT", "/v1/teams/red/members/Bob", `{}`, lead.Key, nil)
+	var added, moved wire.Changed
+	g.expect(http.StatusOK, "PUT", "/v1/teams/red/members/bill", `{"budget":"10/month","new_key":true}`, lead.Key, &added)
+	var fresh wire.APIKey
+	g.expect(http.StatusCreated, "POST", "/v1/keys/"+added.Key.ID+"/rotate", "", added.Key.Key, &fresh)
+	g.expect(http.StatusOK, "POST", "/v1/lineup", `{"members":[{"name":"bill","team":"blue"}]}`, admin, &moved)
+	if !strings.Contains(fmt.Sprint(moved.Effects), "ada has made the key "+fresh.ID) {
+		t.Errorf("the effects of the move are %+v", moved.Effects)
+	}
+	g.expect(http.StatusOK, "POST", "/v1/lineup", `{"members":[{"name":"ada"}],"keys":"replace"}`, lead.Key, nil)
+	g.expect(http.StatusOK, "GET", "/v1/teams", "", lead.Key, nil)
+}
+
+func TestALeadSeesOnlyTheUsageOfTheTeam(t *testing.T) {
+	t.Parallel()
+	g := newGated(t)
+	admin, lead := withLead(g)
+	reportUsageOf(g, admin, "ada", "auditor", "bob", "eve")
+	for _, path := range []string{"", "?limit=1&after=ada", "?group_by=agent,team", "/summary"} {
+		_, text := g.call("GET", "/v1/usage"+path, "", lead.Key)
+		showsOthers := strings.Contains(text, "auditor") || strings.Contains(text, `"eve"`)
+		if showsOthers || !strings.Contains(text, `"bob"`) {
+			t.Errorf("%s: %s", path, text)
+		}
+	}
+}
+
+func TestReplacingTheOwnKeyGainsNothing(t *testing.T) {
+	t.Parallel()
+	g := newGated(t)
+	admin, _ := withLead(g)
+	keyOf := func(agents wire.Patterns) wire.APIKey {
+		return g.issue(foreign, wire.NewAPIKey{Role: string(access.Agent), Agents: agents, KVPrefix: "own/", ExpiresInSeconds: 86400})
+	}
+	rotate := func(status int, key wire.APIKey, body string) (fresh wire.APIKey) {
+		t.Helper()
+		g.expect(status, "POST", "/v1/keys/"+key.ID+"/rotate", body, key.Key, &fresh)
+		return fresh
+	}
+	leaked := keyOf("bob")
+	rotate(http.StatusBadRequest, leaked, `{"grace_seconds":1}`)
+	g.expect(http.StatusForbidden, "POST", "/v1/keys/"+keyOf("bob").ID+"/rotate", "", leaked.Key, nil)
+	last := leaked
+	for range 10 {
+		last = rotate(http.StatusCreated, last, "")
+	}
+	if *last.ExpiresAt != *leaked.ExpiresAt || last.Agents != "bob" || last.KVPrefix != "own/" {
+		t.Errorf("%+v has become %+v", leaked, last)
+	}
+	rotate(http.StatusUnauthorized, leaked, "")
+	rotate(http.StatusConflict, last, "")
+	g.expect(http.StatusNoContent, "DELETE", "/v1/keys/"+leaked.ID, "", admin, nil)
+	g.expect(http.StatusUnauthorized, "GET", "/v1/whoami", "", last.Key, nil)
+
+	inGrace := keyOf("eve")
+	g.expect(http.StatusCreated, "POST", "/v1/keys/"+inGrace.ID+"/rotate", `{"grace_seconds":3600}`, admin, nil)
+	if fresh := rotate(http.StatusCreated, inGrace, ""); *fresh.ExpiresAt >= *inGrace.ExpiresAt {
+		t.Errorf("the new key outlasts the grace: %s", *fresh.ExpiresAt)
+	}
+	g.expect(http.StatusOK, "POST", "/v1/lineup", `{"suspend":["eve"]}`, admin, nil)
+	for _, agents := range []wire.Patterns{"eve", "ci-*", "no-member"} {
+		rotate(http.StatusForbidden, keyOf(agents), "")
 	}
 }

@@ -222,27 +222,6 @@ func apiKeyTable(keys []client.APIKey) *table {
 	return t
 }
 
-func (c *cli) keyRotateCommand() *cobra.Command {
-	var grace time.Duration
-	cmd := c.nodeCommand(&cobra.Command{
-		Use:   "rotate ID|KEY",
-		Short: "Replace a key by a new one; the old key ends after --grace",
-		Args:  cobra.ExactArgs(1),
-		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
-			if grace < 0 {
-				return usagef("--grace %v is negative", grace)
-			}
-			made, err := cl.Keys.Rotate(ctx, args[0], grace)
-			if err != nil {
-				return withMemberAdvice(err)
-			}
-			return c.showSecret(made)
-		}),
-	})
-	cmd.Flags().DurationVar(&grace, "grace", 0, "time for which the old key remains valid (default: none)")
-	return cmd
-}
-
 func (c *cli) keyRevokeCommand() *cobra.Command {
 	return c.actionCommand(action{
 		use: "revoke ID|KEY", short: "Revoke a key permanently, on all nodes within a second", member: "id", done: "revoked",

@@ -35,7 +35,8 @@ var aboutRuns = []string{"agents", "budget", "explain", "peek", "price", "reset"
 // the user has named an address. If there was a choice, chooseSource says what it has chosen.
 func (c *cli) chooseSource(cmd *cobra.Command) {
 	named := cmd.Flags().Changed("addr") || textfile.Getenv("CLAWD_ADDR") != ""
-	if !named && strings.Join(commandWords(cmd), " ") == "budget list" && c.chooseGateway(cmd.Context()) {
+	isPersonal := slices.Contains([]string{"budget list", "key rotate"}, strings.Join(commandWords(cmd), " "))
+	if !named && isPersonal && c.chooseGateway(cmd.Context()) {
 		return
 	}
 	if named || !slices.Contains(aboutRuns, commandWords(cmd)[0]) || !hasRuns() {

@@ -52,6 +52,10 @@ func (c *cli) usageCommand() *cobra.Command {
 				return c.showTenantStatement(ctx, cl, o)
 			}
 			s, err := cl.Usage.Statement(ctx, args[0], o)
+			if errors.Is(err, client.ErrForbidden) && isTeam(ctx, cl, args[0]) { // The key is that of the team's lead.
+				o.Team = args[0]
+				return c.showTenantStatement(ctx, cl, o)
+			}
 			if err != nil {
 				return err
 			}
@@ -84,6 +88,11 @@ func isTeam(ctx context.Context, cl *client.Client, name string) bool {
 	return err == nil
 }
 
+func isLead(ctx context.Context, cl *client.Client) bool {
+	who, err := cl.Keys.WhoAmI(ctx)
+	return err == nil && who.Lead
+}
+
 func (c *cli) showTenantStatement(ctx context.Context, cl *client.Client, o client.StatementOptions) error {
 	s, err := cl.Usage.WholeTenant(ctx, o)
 	if err != nil {
@@ -95,6 +104,9 @@ func (c *cli) showTenantStatement(ctx context.Context, cl *client.Client, o clie
 		if len(s.Items) == 0 && !isTeam(ctx, cl, o.Team) {
 			fmt.Fprintf(c.stderr, "note: there is no team %q; clawd team list shows the teams\n", o.Team)
 		}
+	}
+	if o.Team == "" && isLead(ctx, cl) {
+		whose = "your team"
 	}
 	o.GroupBy = cmp.Or(o.GroupBy, "agent")
 	return c.showStatement(s, &client.Statement{

@@ -28,6 +28,8 @@ type KeyRecord struct {
 	// Budgeted and Member report that the agents of the key had a budget, or were a member of a team, when the key was issued.
 	Budgeted bool `json:"budgeted,omitempty"`
 	Member   bool `json:"member,omitempty"`
+	// ByLead is the lead who has made the key or one that it replaces, and may have kept a copy.
+	ByLead string `json:"by_lead,omitempty"`
 }
 
 // rights returns the rights of the key. A lead's key makes no calls, so nobody gives it to an agent,

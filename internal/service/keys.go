@@ -186,6 +186,9 @@ func (s *Service) reachableKey(by *access.Caller, id string) (access.Key, error)
 
 // RotateAPIKey implements api.AccessControl.
 func (s *Service) RotateAPIKey(ctx context.Context, by *access.Caller, id string, grace time.Duration) (wire.APIKey, error) {
+	if by.Role == access.Agent && by.Key == id {
+		return s.replaceOwnKey(ctx, by, grace)
+	}
 	old, err := s.reachableKey(by, id)
 	if err != nil {
 		return wire.APIKey{}, err
@@ -199,6 +202,7 @@ func (s *Service) RotateAPIKey(ctx context.Context, by *access.Caller, id string
 	}
 	r := old.KeyRecord
 	r.By, r.Created, r.Rotated, r.Expires = by.Key, now, id, old.Renewed(now)
+	r.ByLead = ""
 	if err := s.mayStore(&r, 1); err != nil {
 		return wire.APIKey{}, err
 	}
@@ -221,13 +225,14 @@ func (s *Service) RevokeAPIKey(ctx context.Context, by *access.Caller, id string
 		return err
 	}
 	now := s.Now().Wall
+	successors := s.ownSuccessors(id)
 	if k.Revoked {
-		return nil
+		return s.revokeAll(ctx, by, successors)
 	}
 	if s.Guard.IsLastAdmin(id, now) {
 		return fmt.Errorf("%w: it is the last admin key without an expiry; make another first, or rotate it", api.ErrConflict)
 	}
-	return s.revokeAll(ctx, by, []access.Key{k})
+	return s.revokeAll(ctx, by, append(successors, k))
 }
 
 // revokeAll revokes keys that the caller may revoke.

@@ -1,6 +1,8 @@
 package service
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,7 +19,7 @@ import (
 // A lead's key belongs to a member, so it ends with the member's other keys. It names the team by
 // the name that survives a rename, and works only while its holder is an active member of that team.
 
-var errBeyondLead = fmt.Errorf("%w: a lead can only change the budgets and the keys of the people in the own team: ask an administrator",
+var errBeyondLead = fmt.Errorf("%w: a lead can only add new people to the own team, and change the budgets and the keys of its people: ask an administrator",
 	api.ErrForbidden)
 
 // TeamLedBy implements api.Teams.
@@ -53,11 +55,72 @@ func (s *Service) checkNewLead(p *ratelimit.Policy, in *wire.MemberSettings) err
 }
 
 // permitMemberChange is permitLineup for one member.
-func (s *Service) permitMemberChange(set *policy.Set, by *access.Caller, team, name string, in *wire.MemberSettings) (*access.Caller, error) {
+func (s *Service) permitMemberChange(
+	ctx context.Context, set *policy.Set, by *access.Caller, team, name string, in *wire.MemberSettings,
+) (*access.Caller, error) {
 	if by.IsLead() && (in.Lead || in.IgnoreUsage) {
 		return nil, errBeyondLead
 	}
+	if _, exists := storedMember(set, by.TenantName(), name); by.IsLead() && !exists {
+		name = glob.Composed(name)
+		return by.Administering([]string{name}), s.permitColleague(ctx, set, by, team, name, in)
+	}
 	return s.permitLineup(set, by, &wire.Lineup{Members: []wire.LineupMember{{Name: name, Team: team, Budget: in.Budget, Models: in.Models}}})
+}
+
+// maxLedMembers keeps a lead from using up the policies of the tenant.
+const maxLedMembers = 500
+
+// permitColleague returns an error unless a lead may add a person who has no policy.
+func (s *Service) permitColleague(ctx context.Context, set *policy.Set, by *access.Caller, teamName, name string, in *wire.MemberSettings) error {
+	team, err := s.teamLedBy(set, by)
+	if err != nil {
+		return err
+	}
+	if teamName != team.Name || in.Models != nil || glob.IsPattern(name) {
+		return errBeyondLead
+	}
+	tenant := by.TenantName()
+	if err := checkWithinTeam(&team, set.Table(tenant).Shared(team.Name), *cmp.Or(in.Budget, new(string))); err != nil {
+		return err
+	}
+	members := 0
+	for _, p := range set.Policies(tenant) {
+		if p.Parent == team.Name {
+			members++
+		}
+	}
+	if members >= maxLedMembers {
+		return fmt.Errorf("%w: a lead can fill a team up to %d members: ask an administrator", api.ErrForbidden, maxLedMembers)
+	}
+	inUse, err := s.isNameInUse(ctx, set, tenant, name)
+	if inUse {
+		return fmt.Errorf("%w: the name %q is or was in use: choose another name, or ask an administrator", api.ErrForbidden, name)
+	}
+	return apiError(err)
+}
+
+// isNameInUse reports whether a new member would take over the limits, the keys or the history of
+// an agent. A pattern for all names reserves none of them.
+func (s *Service) isNameInUse(ctx context.Context, set *policy.Set, tenant, name string) (bool, error) {
+	reserves := func(pattern string) bool { return pattern != "*" && glob.Match(glob.Composed(pattern), name) }
+	hasKey := func(k access.Key) bool {
+		return k.Tenant == tenant && slices.ContainsFunc(k.Scope.Patterns(), reserves)
+	}
+	applied, source := set.Table(tenant).Lookup(name)
+	hasPolicy := source != ratelimit.SourceDefault && applied.Policy.Match != "*"
+	isStopped := s.replica.Buckets.Stops.Of(tenant, name) != nil
+	if hasPolicy || isStopped || slices.ContainsFunc(s.Guard.Keys(), hasKey) {
+		return true, nil
+	}
+	agents, _, err := s.ListAgents(ctx, api.Page{Tenant: tenant, Prefix: name, Limit: 1})
+	if err != nil {
+		return false, err
+	}
+	if len(agents) > 0 && agents[0].Agent == name {
+		return true, nil
+	}
+	return s.replica.Billing.HasUsage(tenant, name)
 }
 
 // permitLineup returns the caller with whose rights a change is made. For a lead, that caller

@@ -41,7 +41,11 @@ func (s *Service) ApplyLineup(ctx context.Context, c api.ChangeCall, in wire.Lin
 	var replaced []access.Key
 	var revocations []wire.Effect
 	if in.Keys == wire.KeysReplace {
-		if replaced, revocations, err = s.takeKeys(c, s.liveKeys(c.Tenant), plan.keyed); err != nil {
+		keys := s.liveKeys(c.Tenant)
+		if lead := s.leadWith(c.By.Key); lead != "" { // A lead keeps the key that makes this change.
+			keys[lead] = slices.DeleteFunc(keys[lead], func(k access.Key) bool { return k.ID == c.By.Key })
+		}
+		if replaced, revocations, err = s.takeKeys(c, keys, plan.keyed); err != nil {
 			return out, err
 		}
 	}
@@ -52,6 +56,7 @@ func (s *Service) ApplyLineup(ctx context.Context, c api.ChangeCall, in wire.Lin
 	}
 	out.Effects = append(out.Effects, revocations...)
 	out.Effects = append(out.Effects, s.keysMadeBy(c.Tenant, slices.Concat(suspended.begin, plan.change.Delete))...)
+	out.Effects = append(out.Effects, s.keysOfMovers(set, c.Tenant, plan.change.Put)...)
 	out.Effects = append(out.Effects, s.uselessKeys(c.Tenant, plan.keyed, suspended.end)...)
 	out.Edits = append(out.Edits, suspended.edits...)
 	if c.DryRun {

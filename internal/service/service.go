@@ -117,6 +117,8 @@ type Service struct {
 	Queues *poolqueue.Node
 	orders sync.Map // a *waiting.Order for each other poolqueue.Pool
 
+	replacingKey sync.Mutex // see replaceOwnKey
+
 	watchMemory  *watchMemory
 	once         underWay
 	pulls        pulls

@@ -82,7 +82,7 @@ func (s *Service) eachBilled(
 			return errors.Join(err, ctx.Err())
 		})
 	}
-	agents, err := s.replica.Billing.UsageAgents(q.Tenant, q.After, q.Limit)
+	agents, err := s.pageOfBilled(ctx, q)
 	if err != nil {
 		return "", err
 	}
@@ -93,6 +93,29 @@ func (s *Service) eachBilled(
 		}
 	}
 	return "", nil
+}
+
+// pageOfBilled returns the next agents with usage. For a team, it skips those that never were in
+// that team, because the position of the next page would show a lead their names.
+func (s *Service) pageOfBilled(ctx context.Context, q api.StatementQuery) (page []string, err error) {
+	if q.Team == "" {
+		return s.replica.Billing.UsageAgents(q.Tenant, q.After, q.Limit)
+	}
+	const batch = 1000
+	timeline := s.replica.Billing.Timeline(q.Tenant)
+	for after := q.After; len(page) < q.Limit; {
+		agents, err := s.replica.Billing.UsageAgents(q.Tenant, after, batch)
+		if err := errors.Join(err, ctx.Err()); err != nil || len(agents) == 0 {
+			return page, err
+		}
+		for _, agent := range agents {
+			if timeline.Stints(agent).Include(q.Team) {
+				page = append(page, agent)
+			}
+			after = agent
+		}
+	}
+	return page[:q.Limit], nil
 }
 
 // bill sums the priced usage of agents.

@@ -43,25 +43,6 @@ func (s *Service) uselessKeys(tenant string, keyed, resumed []string) (effects [
 	return effects
 }
 
-// keysMadeBy names the live keys that leaving leads have made for others, and may have kept.
-func (s *Service) keysMadeBy(tenant string, leavers []string) (effects []wire.Effect) {
-	keys := s.Guard.Keys()
-	leads := make(map[string]string) // by the ID of their key
-	for _, k := range keys {
-		if k.Tenant == tenant && k.Scope.Leads != "" && slices.Contains(leavers, k.Scope.Agents) {
-			leads[k.ID] = k.Scope.Agents
-		}
-	}
-	for _, k := range keys {
-		if lead := leads[k.By]; lead != "" && k.Live(s.Now().Wall) && !slices.Contains(leavers, k.Scope.Agents) {
-			effects = append(effects, wire.Effect{Kind: wire.EffectKeyStays, Owner: k.Scope.Agents, Text: fmt.Sprintf(
-				"%s has made the key %s of %s, which stays valid. End it with: clawd team key %[3]s --replace", lead, k.ID, k.Scope.Agents)})
-		}
-	}
-	slices.SortFunc(effects, func(a, b wire.Effect) int { return cmp.Compare(a.Text, b.Text) })
-	return effects
-}
-
 // callingName returns the name under which a member calls.
 func callingName(p *ratelimit.Policy) string { return cmp.Or(p.Match, p.Name) }
 

@@ -314,7 +314,7 @@ func (s *Service) DeleteTeam(ctx context.Context, c api.ChangeCall, name string)
 func (s *Service) PutMember(ctx context.Context, c api.ChangeCall, team, name string, in wire.MemberSettings) (wire.Changed, error) {
 	set := s.replica.Buckets.Policies()
 	var err error
-	if c.By, err = s.permitMemberChange(set, c.By, team, name, &in); err != nil {
+	if c.By, err = s.permitMemberChange(ctx, set, c.By, team, name, &in); err != nil {
 		return wire.Changed{}, err
 	}
 	parent, err := teamPolicy(set, c.Tenant, team)
@@ -348,6 +348,7 @@ func (s *Service) PutMember(ctx context.Context, c api.ChangeCall, team, name st
 	onlyMoves := in.Budget == nil && in.Models == nil && !in.NewKey // any other request names the team only to address the member
 	change := wire.Change{Put: []wire.Policy{p}, CountUsage: !in.IgnoreUsage}
 	out, err := s.change(ctx, c, change, derivation{set, statedFields(in.Budget, in.Models, onlyMoves)})
+	out.Effects = append(out.Effects, s.keysOfMovers(set, c.Tenant, change.Put)...)
 	if in.NewKey {
 		out.Effects = append(out.Effects, s.uselessKeys(c.Tenant, []string{p.Name}, nil)...)
 	}
@@ -387,6 +388,7 @@ func (s *Service) memberKeys(c api.ChangeCall, names ...string) (records []acces
 	for _, name := range names {
 		records = append(records, access.KeyRecord{
 			Role: access.Agent, Tenant: c.Tenant, Name: name, Scope: access.Scope{Agents: name}, Created: s.Now().Wall, By: c.By.Key,
+			ByLead: s.leadWith(c.By.Key),
 		})
 	}
 	return records, s.mayIssue(c.By, &records[0], len(records))
