@@ -259,7 +259,9 @@ var packages = []packageRule{
 		"internal/cli/launch/environ", "internal/cli/launch/terms", "internal/cli/launch/wiring", "internal/providers",
 		"internal/textfile",
 	}},
-	{path: "internal/cli/launch/environ", job: "reads the variables and the files from which programs take their settings"},
+	{path: "internal/cli/launch/environ", job: "reads the variables and the files from which programs take their settings", imports: []string{
+		"internal/atomicfile",
+	}},
 	{path: "internal/cli/launch/plaintext", job: "fits texts that a program has chosen into names and terminals"},
 	{path: "internal/cli/launch/proc", job: "follows the processes of a run", imports: []string{
 		"internal/task",
@@ -277,11 +279,11 @@ var packages = []packageRule{
 		"internal/task", "node", "rating",
 	}},
 	{path: "internal/cli/launch/shim", job: "puts clawd in front of the command of an agent", imports: []string{
-		"internal/cli/launch/environ", "internal/cli/launch/proc", "internal/textfile",
+		"internal/atomicfile", "internal/cli/launch/environ", "internal/cli/launch/proc", "internal/textfile",
 	}},
 	{path: "internal/cli/launch/sysnet", job: "reads the network settings of the operating system"},
 	{path: "internal/cli/launch/terms", job: "the rules for what an agent may spend under `clawd run`", imports: []string{
-		"client", "internal/catalog", "internal/cli/launch/plaintext", "internal/textfile", "ratelimit", "rating",
+		"client", "internal/atomicfile", "internal/catalog", "internal/cli/launch/plaintext", "internal/textfile", "ratelimit", "rating",
 	}},
 	{path: "internal/cli/launch/wiring", job: "decides how the calls of a program reach its run", imports: []string{
 		"internal/cli/launch/environ", "internal/cli/launch/sysnet", "internal/providers", "sidecar",

@@ -6,9 +6,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 
 	"github.com/titanous/json5"
+
+	"github.com/openclaw/clawd/internal/atomicfile"
 )
 
 // maxSettingsBytes is the size of the largest file of a program that a run reads.
@@ -35,11 +36,7 @@ func ReplaceFile(path, text string) error {
 	if err != nil {
 		return err
 	}
-	draft := path + ".clawd" + strconv.Itoa(os.Getpid())
-	if err := os.WriteFile(draft, []byte(text), info.Mode().Perm()); err != nil {
-		return err
-	}
-	return os.Rename(draft, path)
+	return atomicfile.Write(path, []byte(text), info.Mode().Perm())
 }
 
 // Ancestors returns a directory and those above it, the nearest first.

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/openclaw/clawd/internal/atomicfile"
 	"github.com/openclaw/clawd/internal/textfile"
 )
 
@@ -133,8 +134,5 @@ func writeScript(path, lines string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o711); err != nil {
 		return err
 	}
-	if err := os.WriteFile(path+".new", []byte("#!/bin/sh\n"+lines), 0o700); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
+	return atomicfile.Write(path, []byte("#!/bin/sh\n"+lines), 0o700)
 }

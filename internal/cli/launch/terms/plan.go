@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/openclaw/clawd/internal/atomicfile"
 )
 
 const (
@@ -220,11 +222,10 @@ func (p *Plans) store(id string, s *PlanState) error {
 
 // replaceFile writes a file so that a reader sees the old content or the new content.
 func replaceFile(path string, text []byte) error {
-	draft := path + "." + strconv.Itoa(os.Getpid())
-	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(draft, text, 0o600)); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	return os.Rename(draft, path)
+	return atomicfile.Write(path, text, 0o600)
 }
 
 // removeOldPlans removes the states of tokens that are no longer in use.
