@@ -8,6 +8,8 @@ locals {
   gateways      = merge(var.gateways, { for name, gateway in local.company : name => gateway.port })
   gateway_ports = merge(var.gateways, { for name in keys(local.company) : name => 443 })
 
+  gateway_has_probe = var.gateway != null && try(tobool(var.settings.sidecar_self_service), true) != false
+
   gateway_callers = merge([for gateway, port in local.gateway_ports : merge(
     { for cidr in setunion(var.api_cidrs, gateway == "sidecar" ? flatten(var.gateway[*].cidrs) : []) : "${gateway} from ${cidr}" => { port = port, cidr = cidr, group = null } },
     { for name, group in var.api_security_groups : "${gateway} from ${name}" => { port = port, cidr = null, group = group } },
@@ -76,10 +78,12 @@ resource "aws_lb_target_group" "gateway" {
     }
   }
 
+  # When the gateway is added, old instances do not listen on its port, and must get no calls. Auto Scaling replaces unhealthy instances in small
+  # batches, and waits for each launch, so the cluster stays up. The other listeners have no /readyz.
   health_check {
     protocol            = var.node_tls ? "HTTPS" : "HTTP"
     path                = "/readyz"
-    port                = local.api_port
+    port                = each.key == "sidecar" && local.gateway_has_probe ? "traffic-port" : local.api_port
     matcher             = "200"
     interval            = 10
     timeout             = 5

@@ -531,6 +531,10 @@ run "company_gateway" {
     error_message = "The node gets the URL of a provider, and accepts only members."
   }
   assert {
+    condition     = aws_lb_target_group.gateway["sidecar"].health_check[0].port == "traffic-port"
+    error_message = "An instance without the gateway must get no calls."
+  }
+  assert {
     condition     = aws_lb_target_group.gateway["sidecar"].deregistration_delay == "540" && !aws_lb_target_group.gateway["sidecar"].target_health_state[0].enable_unhealthy_connection_termination
     error_message = "The load balancer must not cut the calls of a node that stops."
   }
