@@ -10,6 +10,7 @@ install -D -m 0755 "$1" "$work/root/usr/bin/clawd"
 install -D -m 0644 deploy/systemd/clawd.service "$work/root/etc/systemd/system/clawd.service"
 install -D -m 0644 deploy/package/clawd.yaml "$work/root/etc/clawd/clawd.yaml"
 install -D -m 0644 deploy/systemd/gateway.conf "$work/root/gateway.conf"
+cp docs/operate/gateway.md deploy/gateway/test/people.sh "$work/root/"
 
 cat >"$work/test" <<'INSIDE'
 property() { systemctl show clawd --value --property "$1"; }
@@ -46,7 +47,6 @@ chmod u+rwX /var/lib/clawd/*
 eventually restarted
 
 echo "systemd-test: a gateway serves TLS on port 443, with keys that only root can read"
-install -D -m 0644 /gateway.conf /etc/systemd/system/clawd.service.d/gateway.conf
 mkdir /etc/clawd/pki
 cd /etc/clawd/pki
 (umask 077 && echo sk-example | tee openai.key >anthropic.key)
@@ -55,9 +55,16 @@ clawd ca init --dir . >/dev/null
 clawd ca issue server --dir . --out . --for server --host 127.0.0.1 >/dev/null
 chgrp clawd server.*
 chmod g+r server.*
-systemctl daemon-reload
+cd /
+eval "$(sed -n '/^## systemd/,/^```$/p' gateway.md | sed '1,/^```sh/d; $d')"
+clawd healthcheck --addr https://127.0.0.1 --ca-file /etc/clawd/pki/ca.crt
+
+echo "systemd-test: imported people outlast a change of policies and a restart"
+./people.sh import gateway.md
+echo '{"policies": [{"name": "bot", "capacity": 5, "refill_rate": 5, "interval_seconds": 60}]}' >policies.json
+clawd apply -f policies.json --prune
 systemctl restart clawd
-clawd healthcheck --addr https://127.0.0.1 --ca-file ca.crt
+./people.sh use https://127.0.0.1 /etc/clawd/pki/ca.crt
 
 echo "systemd-test: a wrong configuration is not restarted"
 echo 'cache_size: lots' >>/etc/clawd/clawd.yaml
@@ -67,4 +74,4 @@ is ExecMainStatus 2
 is NRestarts 0
 INSIDE
 tools/with-systemd.sh "$work/root" "$work/test"
-echo "systemd-test: 8 passed, 0 failed"
+echo "systemd-test: 9 passed, 0 failed"

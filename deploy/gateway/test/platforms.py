@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import shutil
+import stat
 import subprocess
 
 import yaml
@@ -58,8 +59,21 @@ def terraform(url):
 
 
 def compose(url):
-    text = output(os.environ["COMPOSE"], "-f", "deploy/gateway/compose.yaml", "config", env={**os.environ, "GATEWAY_URL": url})
-    node = yaml.safe_load(text)["services"]["node-a"]
+    """Follows the page. There is no engine, so Compose prints what it would start."""
+    home = pathlib.Path.home()
+    secrets = shutil.copytree("deploy/gateway", home / "deploy/gateway", ignore=shutil.ignore_patterns("secrets")) / "secrets"
+    secrets.mkdir()
+    section = pathlib.Path("docs/operate/gateway.md").read_text().split("## Compose")[1]
+    introduction, commands, _ = re.split(r"```(?:sh)?", section, maxsplit=2)
+    for name in re.findall(r"`(\w+\.\w+)`", introduction):
+        (secrets / name).touch()
+    script = 'make() { :; }; docker() { "$COMPOSE" config >~/compose.yaml; }' + commands.replace("https://llm.example.com", url)
+    output("bash", "-ec", script, cwd=home)
+    project = yaml.safe_load((home / "compose.yaml").read_text())
+    for secret in project["secrets"].values():
+        assert os.stat(secret["file"]).st_mode & stat.S_IROTH, "the user of the container cannot read a secret"
+    node = project["services"]["node-a"]
+    assert node["environment"]["CLAWD_SIDECAR_MEMBERS_ONLY"] == "true"
     return Platform({}, node["environment"], 8088, 60 * int(node["stop_grace_period"].split("m")[0]))
 
 

@@ -100,6 +100,10 @@ class Gateway:
         flags = [f"--addr=https://{self.hosts[name]}:8080", "--ca-file=tls.crt", "--api-key-file=admin.key"]
         return subprocess.run(["clawd", *words, *flags], cwd=self.dir, capture_output=True, text=True, check=False)
 
+    def people(self, *arguments):
+        admin = {"CLAWD_ADDR": f"https://{self.hosts['a']}:8080", "CLAWD_CA_FILE": "tls.crt", "OPENCLAW_API_KEY_FILE": "admin.key"}
+        output(pathlib.Path(__file__).absolute().with_name("people.sh"), *arguments, cwd=self.dir, env=os.environ | admin)
+
     def await_ready(self, name):
         eventually(lambda: self.command(name, "healthcheck").returncode == 0)
 
@@ -178,6 +182,7 @@ class Gateway:
             "sh", "-c", ". keys/steady.env && export CLAWD_CA_FILE=ca.crt && clawd budget list && clawd statusline", cwd=self.dir
         )
         assert listed.count("$500.00") == 4, listed
+        self.people("import", pathlib.Path("docs/operate/gateway.md").absolute())
         done = threading.Event()
         caller = THREADS.submit(self.call_until, done)
         try:
@@ -187,6 +192,7 @@ class Gateway:
             done.set()
         caller.result()
         eventually(lambda: self.billed() == len(self.calls))
+        self.people("use", f"https://{self.hosts['a']}:{self.platform.port}", "tls.crt")
         began = time.monotonic()
         self.nodes["a"].terminate()
         assert self.nodes["a"].wait(60) == 0

@@ -4,7 +4,7 @@
 set -euo pipefail
 
 cd "$(dirname "$0")/../../.."
-tools/need.sh haproxy=haproxy unshare=util-linux ip=iproute2
+tools/need.sh haproxy=haproxy unshare=util-linux ip=iproute2 openssl=openssl
 /usr/bin/python3 -c 'import yaml' 2>/dev/null || tools/need.sh python3-yaml=python3-yaml
 terraform=$(tools/terraform.sh)
 compose=$(tools/conda-tool.sh docker-compose docker-compose 5.5.1)

@@ -1,4 +1,4 @@
-"""Runs the procedures of docs/operate/kubernetes.md under Pod Security restricted. run.sh calls it with a directory."""
+"""Runs kubernetes.md and gateway.md of docs/operate as one story, under Pod Security restricted. run.sh calls it with a directory."""
 
 import json
 import os
@@ -12,10 +12,12 @@ import time
 from typing import Any
 
 import cluster
+import provider
 import yaml
 
 ROOT, WORK = pathlib.Path.cwd(), pathlib.Path(sys.argv[1])
-PAGE = (ROOT / "docs/operate/kubernetes.md").read_text()
+GATEWAY_PAGE = ROOT / "docs/operate/gateway.md"
+PAGE = (ROOT / "docs/operate/kubernetes.md").read_text() + GATEWAY_PAGE.read_text()
 STARTED = time.monotonic()
 # The API server cannot reach this kubelet, so kubectl exec enters the container directly.
 EXEC = f'kubectl() {{ if [ "$1" = exec ]; then sh "{WORK}/exec-$2" "${{@:5}}"; else command kubectl "$@"; fi; }}\n'
@@ -103,17 +105,47 @@ def edge_settings() -> None:
 
 
 def settled(nodes: int, policies: set[str]) -> None:
-    """All nodes are members, and have these policies and the consumption from before."""
+    """All nodes are members, and have these policies for patterns, and the consumption from before."""
 
     def agrees(pod: int) -> bool:
         states = [member["state"] for member in clawd("members", pod)["members"] if member["state"] != "left"]
-        names = {policy["name"] for policy in clawd("policy list", pod)["policies"]}
+        names = {policy["name"] for policy in clawd("policy list", pod)["policies"] if "match" in policy}
         seen = (states, names, clawd("peek bot-1", pod)["consumed"])
         (WORK / "logs/settled").write_text(f"clawd-{pod}: {seen}")
         return seen == (["ready"] * nodes, policies, 700)
 
     for pod in range(nodes):
         cluster.until(f"clawd-{pod} has {nodes} members, {policies} and the consumption", lambda pod=pod: agrees(pod))
+
+
+def address_of(service: str) -> str:
+    """Returns the first pod of a service with its port, in place of a load balancer or a forwarded port."""
+    pod = cluster.api("GET", f"{cluster.PODS}/{min(selected('api/v1', f'services/{service}').values())}")
+    port = cluster.api("GET", f"/api/v1/namespaces/default/services/{service}")["spec"]["ports"][0]["targetPort"]
+    named = {one["name"]: one["containerPort"] for one in pod["spec"]["containers"][0]["ports"]}
+    return f"{pod['status']['podIP']}:{named.get(port, port)}"
+
+
+def add_gateway() -> None:
+    shell(f"echo {provider.KEY} | tee openai.key >anthropic.key")
+    added = yaml.safe_load(block("Helm", "yaml"))
+    added["gateway"]["providers"] = [f"openai={provider.start(cluster.HOST)}"]
+    follow("Helm", **added)
+    shell("kubectl rollout status statefulset clawd")
+    variables = block("Helm").splitlines()[-1].replace("127.0.0.1:8080", address_of("clawd"))
+    shell(f"{variables}; deploy/gateway/test/people.sh import {GATEWAY_PAGE}")
+
+
+def use_gateway() -> None:
+    """A person calls a model under the gateway's name, and the administrator's key does not."""
+    address = address_of("clawd-gateway")
+    call = (
+        f"curl -sSf --cacert clawd-ca/ca.crt --connect-to llm.example.com:443:{address} https://llm.example.com/openai/v1/chat/completions"
+        """ --json '{"model": "gpt-5", "max_tokens": 100, "messages": []}' --oauth2-bearer"""
+    )
+    assert shell(f". keys/bob.env; {call} $OPENAI_API_KEY") == provider.ANSWER
+    shell(f"{call} $(cat admin.key)", fails_with="403")
+    shell(f"deploy/gateway/test/people.sh use https://{address} gateway.crt")
 
 
 def admit(template: dict[str, Any], fails_with: str = "") -> None:
@@ -139,7 +171,11 @@ def cycle() -> None:
     assert clawd("consume bot-1 --tokens 700")["allowed"]
     settled(3, {"bots"})
 
-    step("a rolling upgrade keeps the data")
+    step("add the gateway, and import people")
+    add_gateway()
+    use_gateway()
+
+    step("a rolling upgrade keeps the data and the gateway")
     before = pods()
     follow(
         "Upgrade",
@@ -150,11 +186,13 @@ def cycle() -> None:
     shell("kubectl rollout status statefulset clawd")
     assert not before & pods()
     settled(3, {"bots"})
+    use_gateway()
 
     step("more nodes and other policies restart no pod")
     before = pods()
     follow("Upgrade", replicas=4, policies=[{**values["policies"][0], "name": "renamed"}], apply={"prune": True})
     settled(4, {"renamed"})
+    use_gateway()
 
     step("fewer nodes")
     follow("Upgrade", replicas=3)
@@ -176,14 +214,17 @@ def cycle() -> None:
         assert archive.getnames()
     earlier = set(backups.glob("*.tar.gz"))
     newest = max(cluster.until("a scheduled backup", lambda: set(backups.glob("*.tar.gz")) - earlier))
-    # With --wait, Helm sometimes fails at once because a resource is still terminating.
-    shell("helm uninstall clawd && kubectl delete pvc data-clawd-{0,1,2} && kubectl wait --for=delete pod/clawd-{0,1,2} --timeout=5m")
+    follow("Remove")
+    shell("kubectl wait --for=delete pod/clawd-{0,1,2} --timeout=5m")
+    assert "clawd" not in shell("kubectl get services,statefulsets,networkpolicies,pvc -o name")
     del values["policies"]
     shell(
         "helm install clawd deploy/helm/clawd --values - --wait --timeout 10m",
         stdin={**values, "restore": {"from": f"/backups/{newest.name}"}},
     )
     settled(3, {"renamed"})
+    use_gateway()
+    assert "added ada" in json.dumps(clawd("audit --limit 1000")), "the backup has lost the audit log"
 
     step("a dependency with the usual values")
     shutil.copytree(ROOT / "deploy/helm/clawd", "shop/charts/clawd")

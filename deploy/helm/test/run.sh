@@ -4,7 +4,7 @@
 set -euo pipefail
 
 cd "$(dirname "$0")/../../.."
-tools/need.sh ip=iproute2 unshare=util-linux openssl=openssl
+tools/need.sh ip=iproute2 unshare=util-linux openssl=openssl curl=curl
 /usr/bin/python3 -c 'import yaml' 2>/dev/null || tools/need.sh python3-yaml=python3-yaml
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -34,9 +34,9 @@ def run(*args: object, **options: Any) -> str:
     return subprocess.run([str(arg) for arg in args], check=True, stdout=subprocess.PIPE, text=True, **options).stdout
 
 
-def guide(command: str) -> str:
+def guide(command: str, page: str = "docs/guide/aws.md") -> str:
     """Returns the line of the guide that begins with a command."""
-    [line] = [line for line in (ROOT / "docs/guide/aws.md").read_text().splitlines() if line.startswith(command + " ")]
+    [line] = [line for line in (ROOT / page).read_text().splitlines() if line.startswith(command + " ")]
     return line.replace("eu-central-1", cloud.REGION)
 
 
@@ -119,6 +119,8 @@ def boot(name: str, script: str) -> None:
         '#!/bin/sh\n/usr/bin/rpm --nodeps "$@" && cp /usr/lib/systemd/system/clawd.service /etc/systemd/system/\n',
         0o755,
     )
+    for file in ("docs/operate/gateway.md", "deploy/gateway/test/people.sh"):
+        shutil.copy(ROOT / file, root)
     write(root / "test.env", f"VOLUME={volumes()[zone + '-0']['VolumeId']} SLOT={zone}-0 BACKUPS={output('backups')}\n")
     run(ROOT / "tools/with-systemd.sh", root, ROOT / "terraform/test/apply" / script, env={**os.environ, "KEEP_NETWORK": "yes"})
 
@@ -197,12 +199,16 @@ cloud.client("ec2").detach_volume(VolumeId=last, InstanceId=instance, Device="/d
 
 step("upgrade while an alarm is raised, and add edge nodes and a company's gateway")
 cloud.client("ssm").put_parameter(Name="/llm/openai", Type="SecureString", Value="sk-example")
-variables.update(gateways={}, gateway={"providers": {"openai": "/llm/openai"}})
+variables.update(gateways={})
+write(EXAMPLE / "terraform.tfvars", guide("gateway", "docs/operate/gateway.md"))
 cloud.client("cloudwatch").set_alarm_state(AlarmName="clawd-node-not-ready", StateValue="ALARM", StateReason="a node is not ready")
 apply(package=str(package), size={"min": 1, "max": 6}, policies=[POLICY], edge={"min": 1, "max": 4})
 [refresh] = aws.calls["StartInstanceRefresh"]
 assert refresh["Preferences.MaxHealthyPercentage"] == "100", "the old instance must release its volume first"
 assert listener_ports() == {443, 8443}
+assert output("gateway_url") == f"https://{balancer['DNSName']}"
+[targets] = [found for found in cloud.client("elbv2").describe_target_groups()["TargetGroups"] if found["Port"] == 8088]
+assert targets["HealthCheckPort"] == "traffic-port", "instances without the gateway get its calls"
 
 step("boot a node")
 for command in (

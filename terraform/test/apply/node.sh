@@ -29,6 +29,13 @@ eventually has_policy
 has_backup() { clawd backup --list "$BACKUPS" | grep '\.tar\.gz' >/dev/null; }
 eventually has_backup
 
+say "people are imported, and the module's policies are stored again with prune"
+cd /result || exit
+certificate=/run/clawd-aws/server.crt
+clawd healthcheck --addr https://127.0.0.1:8088 --ca-file $certificate
+CLAWD_ADDR=https://127.0.0.1:8080 CLAWD_CA_FILE=$certificate OPENCLAW_API_KEY_FILE=/run/clawd-aws/admin.key /people.sh import /gateway.md
+clawd-local apply -f /run/clawd-aws/limits.json --prune
+
 say "a crashed node starts again while the parameter store fails"
 set_mock refuse-parameters yes
 before=$(systemctl show clawd --value --property NRestarts)
@@ -36,6 +43,9 @@ systemctl kill --signal SIGKILL clawd
 restarted() { [ "$(systemctl show clawd --value --property NRestarts)" -gt "$before" ] && systemctl is-active --quiet clawd; }
 eventually restarted
 set_mock refuse-parameters ''
+
+say "the people use the gateway"
+/people.sh use https://127.0.0.1:8088 $certificate
 
 say "the job that extends the file system finds its device"
 systemctl start clawd-volume
