@@ -38,8 +38,8 @@ func (c *cli) backupCommand() *cobra.Command {
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "backup [TARGET]",
 		Short: "Write a copy of a running node's store",
-		Long: `Write a consistent copy of the store of a node, which continues to serve.
-TARGET is one of:
+		Long: `Write a consistent copy of the store of a node, which continues to serve, and
+of the audit logs of all nodes. TARGET is one of:
 
   -                   an archive on standard output
   s3://BUCKET/PREFIX  an archive in S3, with the AWS credentials of this command
