@@ -14,9 +14,12 @@ import (
 // index: the successor of a collected run republishes its registers with the same value and the next
 // Gen.
 type Register struct {
-	Value     []byte // must not be modified: joins share it
-	Meta      string // such as the content type; not interpreted here
-	Deleted   bool
+	Value   []byte // must not be modified: joins share it
+	Meta    string // such as the content type; not interpreted here
+	Deleted bool
+	// Omitted is the length of a large value that was not read. Such a register is a head: it may be
+	// replaced by a later version, and must be neither stored nor sent.
+	Omitted   uint32
 	Version   HLC
 	Writer    NodeID
 	ExpiresAt int64 // unix ms, 0 = never
@@ -38,6 +41,9 @@ func (r Register) Join(o Register) (joined Register, valueChanged, indexChanged 
 	}
 	return o, value != 0, r.compareIndex(o) != 0
 }
+
+// Size returns the length of the value, also of a head.
+func (r Register) Size() int { return len(r.Value) + int(r.Omitted) }
 
 // Equal reports whether both are the same in every field.
 func (r Register) Equal(o Register) bool {

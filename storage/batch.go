@@ -146,18 +146,6 @@ func (b *Batch) sortCells() {
 	b.cells, b.cellOps = b.cells[:0], b.cellOps[:0]
 }
 
-// PutRegister writes a register, tombstones included. key is an encoded
-// crdt.RegisterKey.
-func (b *Batch) PutRegister(key string, r crdt.Register) {
-	b.putNamed(registerSpace, key, appendRegister(b.value[:0], r))
-}
-
-// DeleteRegister deletes a register without a trace. For a deletion that peers must receive,
-// use PutRegister with a tombstone.
-func (b *Batch) DeleteRegister(key string) {
-	b.deleteNamed(registerSpace, key)
-}
-
 // PutIndex adds an index entry from a seq of origin to a row or register. The caller deletes
 // the superseded entry in the same batch, and never overwrites an existing entry.
 func (b *Batch) PutIndex(origin crdt.Origin, seq uint64, kind crdt.Kind, key string) {

@@ -14,13 +14,14 @@ import (
 //	b/ <kind> <escaped key>   cell
 //	h/ <escaped bucket key>   high-water mark of this node
 //	j/ <number>               journal record
+//	l/ <escaped register key> register with a large value
 //	m/self  m/run             identity of this node, its current run
 //	m/donor                   node whose state was imported
 //	m/commit                  number of the latest commit (see memtableFilter)
 //	m/collected/ <run>        ended run whose rows were collected
 //	m/timed                   run for which the timers are complete
 //	o/ <run>                  descriptor of a run
-//	r/ <escaped register key> register
+//	r/ <escaped register key> register, or the head of a large one
 //	s/ <run> <seq>            by-seq index
 //	t/ <queue> <time> <key>   timer of a register
 //	v/ <run>                  version vector entry of a run
@@ -32,6 +33,7 @@ import (
 const (
 	cellSpace      = "b/"
 	highWaterSpace = "h/"
+	largeSpace     = "l/"
 	metaSpace      = "m/"
 	runSpace       = "o/"
 	registerSpace  = "r/"

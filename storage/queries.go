@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"bytes"
 	"math"
 	"sync"
 
@@ -52,20 +51,6 @@ func (q Queries) Cell(kind crdt.Kind, key string, c *Cell) (found bool, err erro
 		return q.addAnnexes(kind, key, c)
 	}
 	return true, nil
-}
-
-// Register reads a register, tombstones included.
-func (q Queries) Register(key string) (r crdt.Register, found bool, err error) {
-	return lookup(q, func(b []byte) []byte { return appendNamedKey(b, registerSpace, key) }, decodeRegister)
-}
-
-// HasRegister reports whether a register exists, tombstones included.
-func (q Queries) HasRegister(key string) (found bool, err error) {
-	s := scratches.Get().(*scratch)
-	defer s.release()
-	s.key = appendNamedKey(s.key[:0], registerSpace, key)
-	_, found, err = q.get(s)
-	return found, err
 }
 
 // HighWater reads this node's high-water mark of a bucket.
@@ -130,26 +115,6 @@ func (q Queries) Cells(kind crdt.Kind, prefix, from string, fn func(key string, 
 			}
 		}
 		return fn(key, &c), nil
-	})
-}
-
-// Registers visits the registers whose keys begin with prefix and are greater than from ("" =
-// from the beginning), in ascending order, tombstones included.
-func (q Queries) Registers(prefix, from string, fn func(key string, r crdt.Register) (more bool)) error {
-	return q.PeekRegisters(prefix, from, func(key string, r crdt.Register) bool {
-		r.Value = bytes.Clone(r.Value)
-		return fn(key, r)
-	})
-}
-
-// PeekRegisters is Registers without copying values: a value is valid until fn returns.
-func (q Queries) PeekRegisters(prefix, from string, fn func(key string, r crdt.Register) (more bool)) error {
-	return q.scanNamed(registerSpace, prefix, from, func(k []byte, key string, v []byte) (bool, error) {
-		r, err := readRegister(v)
-		if err != nil {
-			return false, decodeError(k, err)
-		}
-		return fn(key, r), nil
 	})
 }
 

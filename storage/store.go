@@ -110,7 +110,8 @@ func (s *Store) NoteFreed(bytes int) { s.freed.Add(int64(bytes)) }
 // freed. Call it once after Open, to find the garbage that earlier processes have left.
 func (s *Store) NoteLive(prefix string, bytes int64) {
 	if r, ok := s.engine.(reclaimer); ok {
-		s.freed.Add(max(0, int64(r.diskBytes(namedRange(registerSpace, prefix, "")))-bytes))
+		stored := r.diskBytes(namedRange(registerSpace, prefix, "")) + r.diskBytes(namedRange(largeSpace, prefix, ""))
+		s.freed.Add(max(0, int64(stored)-bytes))
 	}
 }
 
@@ -137,7 +138,7 @@ func (s *Store) Reclaim(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, space := range []string{registerSpace, cellSpace + string(rune(crdt.KindCounter)), indexSpace, timerSpace} {
+	for _, space := range []string{largeSpace, registerSpace, cellSpace + string(rune(crdt.KindCounter)), indexSpace, timerSpace} {
 		if err := r.reclaim(ctx, []byte(space), prefixEnd([]byte(space))); err != nil {
 			return err
 		}

@@ -44,6 +44,11 @@ func Export(v *View, w io.Writer) error {
 					return x.err == nil
 				}
 			}
+			if space == registerSpace && isHead(val) {
+				if val, x.err = v.wholeRecord(k); x.err != nil {
+					return false
+				}
+			}
 			x.err = x.add(k, val)
 			return x.err == nil
 		})
@@ -184,6 +189,9 @@ func (in *importer) apply(chunk []byte) error {
 	b := NewBatch()
 	b.unbuffered = true
 	err := in.eachPair(chunk, func(k, v []byte) error {
+		if len(v) > largeValueBytes && hasSpace(k, registerSpace) {
+			return b.importRegister(k, v)
+		}
 		b.set(len(k))
 		b.repr = append(b.repr, k...)
 		b.setValue(v)

@@ -18,6 +18,7 @@ const SchemaVersion = 1
 // registers.
 const (
 	registerVersion  = 1
+	headVersion      = 0x48 // in the place of a register
 	runVersion       = 1
 	vectorVersion    = 1
 	highWaterVersion = 1

@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/storage"
 )
 
 // buffer has the registers that are not on disk yet.
@@ -39,9 +40,12 @@ type place struct {
 	Origin    crdt.Origin
 	Seq       uint64
 	ExpiresAt int64
+	IsLarge   bool // the value has a record of its own
 }
 
-func placeOf(reg *crdt.Register) place { return place{reg.Origin, reg.Seq, reg.ExpiresAt} }
+func placeOf(key string, reg *crdt.Register) place {
+	return place{reg.Origin, reg.Seq, reg.ExpiresAt, storage.IsLarge(key, reg)}
+}
 
 // bytes is about what the write takes in memory.
 func (w *write) bytes() int { return 256 + len(w.key) + len(w.reg.Value) }
@@ -109,10 +113,10 @@ func (b *buffer) storedPlace(key string) place {
 		if w.drop {
 			return place{}
 		}
-		return placeOf(&w.reg)
+		return placeOf(key, &w.reg)
 	}
 	if e := b.cache.entries[key]; e != nil && e.found {
-		return placeOf(&e.reg)
+		return placeOf(key, &e.reg)
 	}
 	return place{}
 }

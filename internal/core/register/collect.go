@@ -53,7 +53,7 @@ type census struct {
 const storedOverhead = 64
 
 func storedBytes(key string, reg *crdt.Register) int {
-	return storedOverhead + 2*len(key) + len(reg.Value) + len(reg.Meta)
+	return storedOverhead + 2*len(key) + reg.Size() + len(reg.Meta)
 }
 
 // count adds a register n times.
@@ -172,7 +172,7 @@ func (s *Store) read(st *step) error {
 	}
 	for skipped := true; skipped; {
 		skipped = false
-		err := s.node.Store.PeekRegisters(prefix, w.from, func(key string, reg crdt.Register) bool {
+		err := s.node.Store.Heads(prefix, w.from, func(key string, reg crdt.Register) bool {
 			if skipped = s.walkOf(key) != w; skipped {
 				w.from = string(key[0] + 1)
 				return false
@@ -290,7 +290,7 @@ func (s *Store) Drop(_ commit.Tx, key string, seen crdt.Register) error {
 	s.buffer.mu.Lock()
 	defer s.buffer.mu.Unlock()
 	if _, busy := s.buffer.get(key); !busy {
-		s.buffer.put(&write{key: key, reg: seen, drop: true, former: placeOf(&seen)})
+		s.buffer.put(&write{key: key, reg: seen, drop: true, former: placeOf(key, &seen)})
 		s.dropped++
 	}
 	return nil

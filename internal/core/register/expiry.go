@@ -23,6 +23,7 @@ const (
 func tombstoneOf(reg crdt.Register) crdt.Register {
 	reg.Deleted = true
 	reg.Value = nil
+	reg.Omitted = 0
 	reg.Meta = ""
 	return reg
 }
@@ -87,14 +88,14 @@ func (s *Store) fire(now crdt.Instant, t storage.Timer, due deadlines) (fired bo
 // so the tombstone is also in a batch that only frees space.
 func (s *Store) expireValue(tx commit.Tx, t storage.Timer, due deadlines) error {
 	key := t.Key
-	reg, found, err := s.Get(key)
+	reg, found, err := s.Head(key)
 	if err != nil || !found || !s.isExpiredValue(due[expiring], key, &reg) {
 		return err
 	}
 	if queue, waits := s.waitsIn(tx.Now, due, key, &reg); waits {
 		s.setTimer(tx, queue, reg.ExpiresAt, key)
 		if t.Queue == expiring {
-			s.announce(tx, due[expiring], key, reg)
+			return s.announce(tx, due[expiring], key)
 		}
 		return nil
 	}
@@ -106,10 +107,13 @@ func (s *Store) expireValue(tx commit.Tx, t storage.Timer, due deadlines) error 
 	if err != nil {
 		return err
 	}
-	s.node.Store.NoteFreed(len(reg.Value))
+	s.node.Store.NoteFreed(reg.Size())
 	w := s.repeated(key, tombstoneOf(reg))
 	if s.node.Store.Full() && !s.buffer.has(key) { // else a flush may be writing a newer one
 		var smaller storage.Batch
+		if storage.IsLarge(key, &reg) {
+			smaller.DeleteLargeValue(key)
+		}
 		smaller.PutRegister(key, tombstoneOf(reg))
 		err = s.node.Store.CommitSmaller(&smaller)
 	}
@@ -138,7 +142,11 @@ const usualLingering = 5000
 
 // announce tells watchers of an expired value that stays for now. Its tombstone will have a new
 // place in the index. If that takes long, the value gets one, too.
-func (s *Store) announce(tx commit.Tx, wall int64, key string, reg crdt.Register) {
+func (s *Store) announce(tx commit.Tx, wall int64, key string) error {
+	reg, found, err := s.Get(key)
+	if err != nil || !found {
+		return err
+	}
 	w := &write{key: key, reg: reg}
 	if late := reg.ExpiresAt + usualLingering; wall < late {
 		s.setTimer(tx, expiring, late, key)
@@ -147,6 +155,7 @@ func (s *Store) announce(tx commit.Tx, wall int64, key string, reg crdt.Register
 	}
 	w.changed = true
 	s.buffer.stage(w, s.node.Run)
+	return nil
 }
 
 // waitsIn returns the queue of an expired value that cannot become a tombstone yet.

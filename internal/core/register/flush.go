@@ -86,18 +86,21 @@ func (s *Store) Write(c Changes, batch *storage.Batch) {
 	}
 }
 
-// leaveIndex deletes the index entry and the timer that a register has on disk, unless they stay.
+// leaveIndex deletes the index entry, the timer and the large value that a register has on disk, unless they stay.
 func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 	old := w.former
 	if old.Seq == 0 {
-		reg, found, err := s.node.Store.Register(w.key)
+		reg, found, err := s.node.Store.Head(w.key)
 		if err != nil {
 			s.node.Store.Fail(err) // the old entry would stay for ever
 		}
 		if !found {
 			return false
 		}
-		old = placeOf(&reg)
+		old = placeOf(w.key, &reg)
+	}
+	if old.IsLarge {
+		batch.DeleteLargeValue(w.key)
 	}
 	if old.ExpiresAt != 0 && old.ExpiresAt != w.reg.ExpiresAt && s.spaceOf(w.key).Expire != nil {
 		batch.DeleteTimer(expiryTimer(w.key, old.ExpiresAt))

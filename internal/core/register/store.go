@@ -139,6 +139,24 @@ func (s *Store) Loaded() bool { return s.loaded }
 // Get returns the newest state of a register on this node, tombstones and expired values included. The caller must not change
 // the value.
 func (s *Store) Get(key string) (reg crdt.Register, found bool, err error) {
+	return s.get(key, storage.Queries.Register)
+}
+
+// Head is Get for a caller that needs no large value; see crdt.Register.Omitted.
+func (s *Store) Head(key string) (reg crdt.Register, found bool, err error) {
+	return s.get(key, storage.Queries.Head)
+}
+
+// rivalOf returns the register with which next is joined. Its head suffices if next is later.
+func (s *Store) rivalOf(key string, next *crdt.Register) (have crdt.Register, found bool, err error) {
+	have, found, err = s.Head(key)
+	if have.Omitted != 0 && have.Version >= next.Version {
+		return s.Get(key)
+	}
+	return have, found, err
+}
+
+func (s *Store) get(key string, read func(storage.Queries, string) (crdt.Register, bool, error)) (crdt.Register, bool, error) {
 	b := &s.buffer
 	b.mu.Lock()
 	reg, found, known := b.lookup(key)
@@ -147,7 +165,8 @@ func (s *Store) Get(key string) (reg crdt.Register, found bool, err error) {
 	if known {
 		return reg, found, nil
 	}
-	if reg, found, err = s.node.Store.Register(key); err != nil || !s.caches(key) {
+	reg, found, err := read(s.node.Store.Queries, key)
+	if err != nil || !s.caches(key) || reg.Omitted != 0 {
 		return reg, found, err
 	}
 	b.mu.Lock()
@@ -244,9 +263,17 @@ func (s *Store) See(key string) (seen Seen, err error) {
 	return seen, err
 }
 
-// WithoutValue frees the value. Offer then reads the register again.
+// SeeHead is See for a caller that will offer a later version, and needs no large value.
+func (s *Store) SeeHead(key string) (seen Seen, err error) {
+	seen.flush = s.node.NextFlush()
+	seen.Register, seen.Found, err = s.Head(key)
+	return seen, err
+}
+
+// WithoutValue turns a register into its head.
 func (seen Seen) WithoutValue() Seen {
-	seen.Value, seen.flush = nil, 0
+	seen.Omitted = uint32(seen.Size())
+	seen.Value = nil
 	return seen
 }
 
@@ -273,7 +300,7 @@ func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (
 	case current:
 		have, found = seen.Register, seen.Found
 	default:
-		if have, found, err = s.node.Store.Register(key); err != nil {
+		if have, found, err = s.rivalOf(key, &reg); err != nil {
 			return err
 		}
 	}
@@ -285,7 +312,7 @@ func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (
 	reg.Seq = 0
 	w := &write{key: key, reg: reg, own: true, changed: true, fresh: !found}
 	if !waiting {
-		w.former = placeOf(&have)
+		w.former = placeOf(key, &have)
 	}
 	s.replacing(tx, key, &have, &reg, true)
 	s.stage(tx, w)
@@ -294,7 +321,7 @@ func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (
 
 // Join joins a register from a peer.
 func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
-	have, found, err := s.Get(key)
+	have, found, err := s.rivalOf(key, &in)
 	if err != nil {
 		return err
 	}
@@ -368,7 +395,7 @@ func (s *Store) showToWatchers(w *write) {
 
 func (s *Store) replacing(tx commit.Tx, key string, have, next *crdt.Register, own bool) {
 	if next.Deleted {
-		s.node.Store.NoteFreed(len(have.Value))
+		s.node.Store.NoteFreed(have.Size())
 	}
 	if replacing := s.spaceOf(key).Replacing; replacing != nil {
 		replacing(tx, key, *have, *next, own)

@@ -102,7 +102,7 @@ func (s *Store) ResumeTimers(last crdt.Origin, b *storage.Batch) error {
 		if complete || err != nil || space.Expire == nil {
 			continue
 		}
-		err = s.node.Store.PeekRegisters(string(space.ID), "", func(string, crdt.Register) bool {
+		err = s.node.Store.Heads(string(space.ID), "", func(string, crdt.Register) bool {
 			s.backfill.spaces = append(s.backfill.spaces, space.ID)
 			return false
 		})
@@ -121,7 +121,7 @@ func (s *Store) continueBackfill() error {
 	}
 	var found []storage.Timer
 	left := backfillStep
-	err := s.node.Store.PeekRegisters(string(scan.spaces[0]), scan.from, func(key string, reg crdt.Register) bool {
+	err := s.node.Store.Heads(string(scan.spaces[0]), scan.from, func(key string, reg crdt.Register) bool {
 		if s.needsTimer(key, &reg) {
 			found = append(found, expiryTimer(key, reg.ExpiresAt))
 		}

@@ -48,7 +48,7 @@ func Key(tenant, key string) crdt.RegisterKey {
 // EntryOf returns the entry of a register.
 func EntryOf(key string, reg crdt.Register) Entry {
 	return Entry{
-		Key: key, Value: reg.Value, Size: len(reg.Value), ContentType: reg.Meta, Version: reg.Version, Writer: reg.Writer,
+		Key: key, Value: reg.Value, Size: reg.Size(), ContentType: reg.Meta, Version: reg.Version, Writer: reg.Writer,
 		ExpiresAt: reg.ExpiresAt,
 	}
 }

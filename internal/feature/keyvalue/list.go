@@ -33,7 +33,7 @@ type Page struct {
 // List lists keys in order; more reports whether others follow. It needs little more memory
 // than for the page, however large the store is.
 func (s *Store) List(now crdt.Instant, tenant string, page Page) (list []Entry, more bool, err error) {
-	l := lister{store: s, now: now, tenant: tenant, page: &page, unsaved: s.unsavedKeys(tenant)}
+	l := lister{store: s, now: now, tenant: tenant, page: &page, unsaved: s.unsavedKeys(tenant, page.Prefix)}
 	if page.Position != nil {
 		defer s.NoteAll(page.Position)
 		page.Position.unsaved = page.Position.unsaved || len(l.unsaved.registers)+len(l.unsaved.counters) > 0
@@ -115,16 +115,16 @@ type unsavedKeys struct {
 	counters  map[string]bool
 }
 
-func (s *Store) unsavedKeys(tenant string) unsavedKeys {
+func (s *Store) unsavedKeys(tenant, keyPrefix string) unsavedKeys {
 	u := unsavedKeys{registers: make(map[string]crdt.Register), counters: make(map[string]bool)}
-	s.buckets.Cells.Unsaved(crdt.KindCounter, tenant+"\x00", func(key string, _ crdt.Total) {
+	s.buckets.Cells.Unsaved(crdt.KindCounter, tenant+"\x00"+keyPrefix, func(key string, _ crdt.Total) {
 		if k, err := crdt.ParseCounterKey(key); err == nil {
 			u.counters[k.Name] = true
 		}
 	})
 	prefix := Key(tenant, "").Encode()
 	s.regs.Unsaved(func(key string, reg *crdt.Register) {
-		if name, ours := strings.CutPrefix(key, prefix); ours {
+		if name, ours := strings.CutPrefix(key, prefix); ours && strings.HasPrefix(name, keyPrefix) {
 			u.registers[name] = *reg
 		}
 	})
@@ -193,7 +193,11 @@ func (l *lister) registers(after string, n int, r *keyRange) error {
 		from = Key(l.tenant, after).Encode()
 	}
 	references := 0
-	return l.store.node.Store.Registers(start, from, func(key string, reg crdt.Register) bool {
+	scan := l.store.node.Store.Heads
+	if l.page.Values {
+		scan = l.store.node.Store.Registers
+	}
+	return scan(start, from, func(key string, reg crdt.Register) bool {
 		k, err := crdt.ParseRegisterKey(key)
 		e, listed := l.entry(k.Name, &reg)
 		if _, unsaved := l.unsaved.registers[k.Name]; err != nil || unsaved || !l.within(k.Name, after) {

@@ -28,7 +28,7 @@ func visibleBytes(name string, reg *crdt.Register, wall int64) int64 {
 }
 
 func registerBytes(name string, reg *crdt.Register) int64 {
-	return int64(len(name) + len(reg.Value) + len(reg.Meta))
+	return int64(len(name) + reg.Size() + len(reg.Meta))
 }
 
 // admit checks the write backlog and the tenant's quotas for a change by which the stored bytes grow.

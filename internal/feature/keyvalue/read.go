@@ -40,6 +40,7 @@ type reading struct {
 	key         crdt.RegisterKey
 	position    *Position // may be nil
 	withMembers bool
+	headOnly    bool // a large value is not needed
 
 	locked bool
 	tx     commit.Tx // if locked
@@ -77,7 +78,12 @@ func (s *Store) read(r *reading) error {
 }
 
 func (s *Store) readParts(r *reading) (err error) {
-	if r.seen, err = s.regs.See(r.name); err != nil {
+	if r.headOnly {
+		r.seen, err = s.regs.SeeHead(r.name)
+	} else {
+		r.seen, err = s.regs.See(r.name)
+	}
+	if err != nil {
 		return err
 	}
 	reg := &r.seen.Register

@@ -159,7 +159,7 @@ func (t *Txn) item(key string) (*item, error) {
 }
 
 func (t *Txn) load(it *item, key string) error {
-	r := reading{now: t.Now, key: Key(t.tenant, key), position: t.Position}
+	r := reading{now: t.Now, key: Key(t.tenant, key), position: t.Position, headOnly: t.forgetsValues}
 	if err := t.store.read(&r); err != nil {
 		return err
 	}
@@ -382,7 +382,7 @@ func (t *Txn) applyItem(tx commit.Tx, it *item) error {
 	}
 	overtaken := t.clustered && s.regs.Overtaken(tx, it.name, &it.seen)
 	if overtaken && (it.written || it.expiryWritten || it.counted) {
-		have, _, err := s.regs.Get(it.name)
+		have, _, err := s.regs.Head(it.name)
 		if err != nil {
 			return err
 		}

@@ -129,6 +129,9 @@ func (m *merger) joinRegister(key string) error {
 	ours, _, errOurs := m.Old.Register(key)
 	theirs, found, errTheirs := m.Loaded.Register(key)
 	if joined, newValue, newPlace := theirs.Join(ours); newValue || newPlace {
+		if storage.IsLarge(key, &theirs) {
+			m.batch.DeleteLargeValue(key)
+		}
 		m.batch.PutRegister(key, joined)
 		if found {
 			m.batch.DeleteIndex(theirs.Origin, theirs.Seq)

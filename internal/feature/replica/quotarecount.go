@@ -92,7 +92,7 @@ func (c *QuotaRecount) registers(space byte) func(now crdt.Instant, budget int) 
 	prefix := crdt.RegisterKey{Space: space, Tenant: c.t.Name()}.Encode()
 	return func(now crdt.Instant, budget int) (done bool, err error) {
 		n := 0
-		err = c.r.Node.Store.PeekRegisters(prefix, c.from, func(key string, reg crdt.Register) bool {
+		err = c.r.Node.Store.Heads(prefix, c.from, func(key string, reg crdt.Register) bool {
 			c.t.KVBytes.Recount(keyvalue.RegisterSize(space, strings.TrimPrefix(key, prefix), &reg, now.Wall))
 			c.from = key + "\x00"
 			n++
