@@ -257,7 +257,7 @@ func (n *Node) openReplica() error {
 			WaitingCells: memlimit.Count(waitingCellBytes, 5, replica.DefaultWaitingCells(n.options.HotAgents)),
 			WaitingBytes: int(memory.WaitingBytes),
 			SpareBytes:   int(memory.SpareBytes),
-			CachedBytes:  int(memory.WaitingBytes / 3),
+			CachedBytes:  int(memory.KeyCacheBytes(memlimit.Bytes())),
 			MaxHolds:     int(memory.HoldBytes / openHoldBytes), MaxEndedHolds: memlimit.Count(endedHoldBytes, 8, maxHolds),
 			Setting: n.process.LearnSetting, Quotas: n.guard, Copied: copied, RolledBack: n.dropOrigin, Restored: n.restored,
 			Features:    []func(*replica.Replica){n.home.Attach},

@@ -134,6 +134,13 @@ func (b Bounds) Within(limit int64) Bounds {
 	}
 }
 
+// KeyCacheBytes returns the memory for copies of the store's keys. It includes a quarter of the
+// memory beyond 2 GiB, so that a t3.medium keeps a million values of 256 bytes.
+func (b Bounds) KeyCacheBytes(limit int64) int64 {
+	const others, most = 2 << 30, 512 << 20
+	return min(b.WaitingBytes/3+max(limit-others, 0)/4, most)
+}
+
 // LimitHeap makes the garbage collector keep the process below its limit, unless GOMEMLIMIT is set. A quarter, and at most
 // 512 MiB, stays free for the program's code and the kernel's buffers.
 func LimitHeap() {

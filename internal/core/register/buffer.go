@@ -65,12 +65,7 @@ func (b *buffer) lookup(key string) (reg crdt.Register, found, known bool) {
 	if reg, found = b.get(key); found {
 		return reg, true, true
 	}
-	e := b.cache.entries[key]
-	if e == nil {
-		return reg, false, false
-	}
-	e.used = true
-	return e.reg, e.found, true
+	return b.cache.get(key)
 }
 
 // has reports whether a register is on its way to disk.
@@ -115,8 +110,9 @@ func (b *buffer) storedPlace(key string) place {
 		}
 		return placeOf(key, &w.reg)
 	}
-	if e := b.cache.entries[key]; e != nil && e.found {
-		return placeOf(key, &e.reg)
+	if e := b.cache.find(key); e != nil && e.found() {
+		reg, _ := e.read()
+		return placeOf(key, &reg)
 	}
 	return place{}
 }

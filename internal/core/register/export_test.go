@@ -7,4 +7,4 @@ const WalkPerRound, WalkBatch = walkPerRound, walkBatch
 var TombstoneOf = tombstoneOf
 
 func (s *Store) Walks() int       { return len(s.walks) }
-func (s *Store) CachedBytes() int { return s.buffer.cache.bytes }
+func (s *Store) CachedBytes() int { return s.buffer.cache.bytes() }

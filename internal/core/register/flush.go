@@ -123,9 +123,9 @@ func (s *Store) EndFlush(generation uint64) {
 		switch {
 		case !s.caches(key):
 		case w.drop:
-			b.cache.put(key, &crdt.Register{}, false, s.opts.CachedBytes)
+			b.cache.put(key, &crdt.Register{}, false)
 		default:
-			b.cache.put(key, &w.reg, true, s.opts.CachedBytes)
+			b.cache.put(key, &w.reg, true)
 		}
 	}
 	b.flushing = nil

@@ -97,7 +97,9 @@ type Store struct {
 }
 
 // New returns a store without spaces.
-func New(node *commit.Node, o Options) *Store { return &Store{node: node, opts: o, walks: []*walk{{}}} }
+func New(node *commit.Node, o Options) *Store {
+	return &Store{node: node, opts: o, walks: []*walk{{}}, buffer: buffer{cache: newCache(o.CachedBytes)}}
+}
 
 // Add adds spaces. It panics if a space has an owner already.
 func (s *Store) Add(spaces ...Space) {
@@ -172,7 +174,7 @@ func (s *Store) get(key string, read func(storage.Queries, string) (crdt.Registe
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.completed == completed { // else the disk may have a newer one by now
-		b.cache.put(key, &reg, found, s.opts.CachedBytes)
+		b.cache.put(key, &reg, found)
 	}
 	return reg, found, nil
 }

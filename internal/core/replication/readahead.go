@@ -31,7 +31,7 @@ func (s *State) ReadAhead() (bytes int, release func()) {
 	if s.readingAhead.Swap(true) {
 		return 0, func() {}
 	}
-	return s.regs.CacheBytes() * 2 / 3, func() { s.readingAhead.Store(false) }
+	return s.regs.PrefetchBytes() * 2 / 3, func() { s.readingAhead.Store(false) }
 }
 
 // AheadBytes returns what a page counts for in that memory.
