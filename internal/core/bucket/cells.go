@@ -19,10 +19,11 @@ type Cells struct {
 	node *commit.Node
 	opts *Options
 
-	shards     []shard // first the shards of agents, then the shards of groups
-	stats      cellStats
-	dropped    droppedRows
-	onLimitRow atomic.Pointer[func(key string)]
+	shards       []shard // first the shards of agents, then the shards of groups
+	stats        cellStats
+	inlineOnDisk inlineFilter
+	dropped      droppedRows
+	onLimitRow   atomic.Pointer[func(key string)]
 }
 
 // cellStats are explained in Stats.
@@ -73,6 +74,9 @@ func (cs *Cells) groupIndex(hash uint64) int {
 // removeLocked removes a cell to which neither a dirty list nor a flush refers.
 func (cs *Cells) removeLocked(sh *shard, c *cell) {
 	_, hash := cs.locate(c.appendKey(nil))
+	if !c.void && c.policy != nil && c.policy.Inline {
+		cs.inlineOnDisk.add(hash)
+	}
 	p := sh.index.probe(tagOf(hash))
 	for number, ok := p.next(); ok; number, ok = p.next() {
 		if sh.slab.at(number) == c {

@@ -20,6 +20,22 @@ type Collector struct {
 	counters *Counters
 }
 
+// Load ends the first walk at once if the store has no buckets.
+func (cl *Collector) Load(disk *storage.Store) error {
+	isEmpty := true
+	err := disk.Cells(crdt.KindBucket, "", "", func(string, *storage.Cell) bool {
+		isEmpty = false
+		return false
+	})
+	if isEmpty && err == nil {
+		cl.EndWalk()
+	}
+	return err
+}
+
+// EndWalk states that Forget has seen each stored cell since the last call.
+func (cl *Collector) EndWalk() { cl.cells.inlineOnDisk.endWalk() }
+
 // DropRows deletes the rows of one cell for which drop is true. Most cells have nothing to delete, so it loads a cell only if due
 // is true for one of its rows. Rows need no tombstones, because the version vector covers late copies.
 func (cl *Collector) DropRows(now crdt.Instant, kind crdt.Kind, key string, due, drop func(crdt.Origin, *crdt.Row) bool) error {
@@ -61,7 +77,14 @@ func (cl *Collector) Forget(now crdt.Instant, kind crdt.Kind, key string) error 
 	var k crdt.BucketKey
 	if kind == crdt.KindBucket {
 		var err error
-		if k, err = crdt.ParseBucketKey(key); err != nil || k.Limit.Scope == crdt.ScopeNone && !cl.forgetsIdle(&k) {
+		k, err = crdt.ParseBucketKey(key)
+		if k.Inline != "" {
+			var space [keySpace]byte
+			_, hash := cl.cells.locate(appendCellKey(space[:0], kind, key))
+			cl.cells.inlineOnDisk.add(hash)
+		}
+		keepsTotal := k.Limit.Scope == crdt.ScopeNone && !cl.forgetsIdle(&k)
+		if err != nil || keepsTotal {
 			return nil
 		}
 	} else if !cl.counters.obsolete(now, kind, key) {

@@ -164,7 +164,7 @@ func (t *Table) newBucketLocked(sh *shard, hash uint64, key []byte, now crdt.Ins
 	if err := t.Cells.roomLocked(sh); err != nil {
 		return nil, err
 	}
-	if q.Inline.Capacity == 0 {
+	if q.Inline.Capacity == 0 || t.editor.hasRoomForInlineLocked(sh, hash, key) {
 		return t.editor.loadLocked(sh, hash, key, now, true)
 	}
 	if c, err := t.editor.loadLocked(sh, hash, key, now, false); c != nil || err != nil {

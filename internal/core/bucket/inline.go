@@ -48,8 +48,12 @@ func (ed *editor) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 			lower(relimited(other.bucket.Level(now.Mono, other.limit(), view), other.limit(), l))
 		}
 	})
-	name := c.appendKey(nil)
+	var space [keySpace]byte
+	name := c.appendKey(space[:0])
 	hash := ed.cells.hashOwner(placement(name))
+	if !ed.cells.inlineOnDisk.mayHave(hash) {
+		return nil
+	}
 	own := string(name[1:])
 	base := string(inlineBase(name)[1:])
 	return ed.node.Store.Cells(crdt.KindBucket, base, base, func(key string, rec *storage.Cell) bool {
@@ -70,6 +74,14 @@ func (ed *editor) catchUpLocked(sh *shard, c *cell, now crdt.Instant) error {
 // consumed.
 func relimited(level int64, old, next *ratelimit.Limit) int64 {
 	return max(next.Capacity-(old.Capacity-level), min(level, -next.Floor))
+}
+
+// hasRoomForInlineLocked reports whether a bucket that is not in memory is certain to be within
+// maxInline. It reads no disk.
+func (ed *editor) hasRoomForInlineLocked(sh *shard, hash uint64, key []byte) bool {
+	resident := 0
+	sh.eachOf(hash, inlineBase(key), func(*cell) { resident++ })
+	return resident < maxInline && !ed.cells.inlineOnDisk.mayHave(hash)
 }
 
 // checkInlineLocked refuses one more inline bucket of an agent that has as

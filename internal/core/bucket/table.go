@@ -76,6 +76,7 @@ func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *
 	t.Requests = peerqueue.New()
 
 	t.Cells = Cells{node: node, opts: &t.opts, shards: make([]shard, o.Shards+o.groupShards())}
+	t.Cells.inlineOnDisk.next = newBloom()
 	t.binder = binder{node: node, opts: &t.opts, epochs: t.Epochs, topUps: t.TopUps, startMono: now.Mono}
 	t.editor = editor{node: node, epochs: t.Epochs, cells: &t.Cells, binder: &t.binder}
 	t.Counters = Counters{node: node, epochs: t.Epochs, cells: &t.Cells, editor: &t.editor}

@@ -81,6 +81,7 @@ func (c *cellPass) step(budget int) error {
 	if c.stats.Finished = at.advance(last, c.due); !c.stats.Finished {
 		return nil
 	}
+	c.s.buckets.Collector.EndWalk()
 	done := at.due
 	*at = sweep{}
 	return c.s.purgeRuns(c.now, done)
