@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/ratelimit"
 )
 
 // Unavailable is what a middleware does while no node answers.
@@ -40,6 +41,9 @@ type MiddlewareOptions struct {
 	Tokens func(*http.Request) int64
 	// Limit applies unless a stored policy matches the agent. Default: the policy of the node.
 	Limit *InlinePolicy
+	// ForgetIdle puts "forget-idle:" before each key, so that the nodes forget an idle agent whose
+	// bucket is full. The pattern of a stored policy must begin with that prefix, too.
+	ForgetIdle bool
 	// Headers adds RateLimit and RateLimit-Policy to the responses.
 	Headers bool
 	// Timeout bounds the wait for a node. Default: 2 s.
@@ -103,6 +107,9 @@ func (m *middleware) admit(w http.ResponseWriter, r *http.Request) bool {
 	key, tokens := m.Key(r), m.Tokens(r)
 	if key == "" || tokens <= 0 {
 		return true
+	}
+	if m.ForgetIdle {
+		key = ratelimit.ForgetIdlePrefix + key
 	}
 	d, err := m.decide(r.Context(), wire.FitAgent(key), tokens)
 	if err != nil {

@@ -40,6 +40,9 @@ func (n *Node) collectLoop(ctx context.Context) error {
 		cells := n.inSteps(ctx, hurry, func(now crdt.Instant) (bool, error) {
 			stats, err := n.replica.Peers.CollectCells(now, min(left, cellsPerStep))
 			left -= stats.Looked
+			if stats.Dropped > stats.Looked/4 && now.Mono < hurry {
+				left = max(left, cellsPerStep) // A walk that finds much garbage continues.
+			}
 			if stats.Finished {
 				passBegins = now.Mono + t.collectRest.Nanoseconds()
 			}

@@ -8,6 +8,10 @@ import (
 	"time"
 )
 
+// ForgetIdlePrefix begins the name of an agent that the nodes forget, as under Policy.ForgetIdle. If
+// its limit comes with the request, they wait only for twice the time in which its bucket fills.
+const ForgetIdlePrefix = "forget-idle:"
+
 // ErrInvalidInline is the kind of every error of ParseInline.
 var ErrInvalidInline = errors.New("invalid inline policy")
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
-
-	"github.com/openclaw/clawd/crdt"
 )
 
 // Store is the durable state of one node. It is safe for concurrent use, except for Close,
@@ -126,7 +124,7 @@ func (s *Store) DataBytes() uint64 {
 // Freed returns the sum of NoteFreed, which tells the owner when Reclaim is worth its cost.
 func (s *Store) Freed() int64 { return s.freed.Load() }
 
-// Reclaim frees the disk space of deleted and replaced registers and counters at once, by compacting their
+// Reclaim frees the disk space of deleted and replaced registers and cells at once, by compacting their
 // tables. Otherwise, the engine frees it with a later compaction.
 func (s *Store) Reclaim(ctx context.Context) error {
 	r, ok := s.engine.(reclaimer)
@@ -138,7 +136,7 @@ func (s *Store) Reclaim(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, space := range []string{largeSpace, registerSpace, cellSpace + string(rune(crdt.KindCounter)), indexSpace, timerSpace} {
+	for _, space := range []string{largeSpace, registerSpace, cellSpace, indexSpace, timerSpace} {
 		if err := r.reclaim(ctx, []byte(space), prefixEnd([]byte(space))); err != nil {
 			return err
 		}

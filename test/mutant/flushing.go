@@ -5,13 +5,13 @@ var flushing = []Mutant{
 	{
 		Name:   "nobirth",
 		Why:    "a row that the peers may have collected is continued instead of begun anew",
-		Edits:  []Edit{{"internal/core/bucket.(*Cells).writeOwnRow", "Outdated(k.stamp.Stable, row, cs.opts.Idle) ||", ""}},
+		Edits:  []Edit{{"internal/core/bucket.(*Cells).writeOwnRow", "Outdated(k.stamp.Stable, row, cs.rowLife(c)) ||", ""}},
 		Breaks: []string{"I4"},
 	},
 	{
 		Name:   "birthbyclock",
 		Why:    "a new generation begins when the old row is idle by the clock, whoever has yet to hear of it",
-		Edits:  []Edit{{"internal/core/bucket.(*Cells).writeOwnRow", "Outdated(k.stamp.Stable, row, cs.opts.Idle) ||", "Outdated(k.now.Wall, row, cs.opts.Idle) ||"}},
+		Edits:  []Edit{{"internal/core/bucket.(*Cells).writeOwnRow", "Outdated(k.stamp.Stable, row, cs.rowLife(c)) ||", "Outdated(k.now.Wall, row, cs.rowLife(c)) ||"}},
 		Breaks: []string{"I3", "I4"},
 	},
 	{

@@ -1,6 +1,8 @@
 package bucket
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -21,9 +23,9 @@ type Collector struct {
 }
 
 // Load ends the first walk at once if the store has no buckets.
-func (cl *Collector) Load(disk *storage.Store) error {
+func (cl *Collector) Load() error {
 	isEmpty := true
-	err := disk.Cells(crdt.KindBucket, "", "", func(string, *storage.Cell) bool {
+	err := cl.node.Store.Cells(crdt.KindBucket, "", "", func(string, *storage.Cell) bool {
 		isEmpty = false
 		return false
 	})
@@ -47,17 +49,17 @@ func (cl *Collector) DropRows(now crdt.Instant, kind crdt.Kind, key string, due,
 		}
 		return false
 	}
-	return cl.editor.edit(now, kind, key, lookup{worth: worth}, func(_ *shard, c *cell) bool {
+	return cl.editor.edit(now, kind, key, lookup{worth: worth}, func(sh *shard, c *cell) bool {
 		dropped := uint64(0)
 		if c.hasOwn() && drop(cl.node.Run, &c.own) {
-			cl.cells.dropped.note(cl.node.Run, c.own.Seq)
+			cl.cells.noteDropped(c, cl.node.Run, c.own.Seq)
 			c.forgetOwn()
 			dropped++
 		}
 		slots := c.slots()
 		for i := range slots {
 			if s := &slots[i]; !s.collected && drop(s.origin, &s.row) {
-				cl.cells.dropped.note(s.origin, s.row.Seq)
+				cl.cells.noteDropped(c, s.origin, s.row.Seq)
 				s.collected = true
 				dropped++
 			}
@@ -65,6 +67,9 @@ func (cl *Collector) DropRows(now crdt.Instant, kind crdt.Kind, key string, due,
 		if dropped > 0 {
 			cl.node.RequestFull() // it writes the stable times by which the rows were due
 			cl.cells.stats.collected.Add(dropped)
+		}
+		if dropped > 0 && cl.cells.isShortLived(c) {
+			cl.forgetLocked(sh, c, &crdt.LimitKey{}, now) // without waiting for the next walk
 		}
 		return dropped > 0
 	})
@@ -92,20 +97,32 @@ func (cl *Collector) Forget(now crdt.Instant, kind crdt.Kind, key string) error 
 	}
 	worth := func(rec *storage.Cell) bool { return len(rec.Slots) == 0 }
 	return cl.editor.edit(now, kind, key, lookup{worth: worth}, func(sh *shard, c *cell) bool {
-		if c.rows() > 0 || c.dirty != clean || c.marks() != (reserveMarks{}) {
-			return false
-		}
-		if kind == crdt.KindBucket {
-			cl.editor.bindIfDueLocked(sh, c, now)
-		}
-		c.void = kind != crdt.KindBucket || cl.forgettable(c, &k.Limit, now)
-		return c.void
+		return cl.forgetLocked(sh, c, &k.Limit, now)
 	})
+}
+
+// cellOverhead is about what a cell and its entry in the index take on disk, besides their keys.
+const cellOverhead = 80
+
+// forgetLocked deletes a cell whose total is not needed, unless it has rows or is not full.
+func (cl *Collector) forgetLocked(sh *shard, c *cell, k *crdt.LimitKey, now crdt.Instant) bool {
+	hasRows := c.hasOwn() || slices.ContainsFunc(c.slots(), func(s slot) bool { return !s.collected })
+	if hasRows || c.dirty != clean || c.marks() != (reserveMarks{}) {
+		return false
+	}
+	if c.kind == crdt.KindBucket {
+		cl.editor.bindIfDueLocked(sh, c, now)
+	}
+	c.void = c.kind != crdt.KindBucket || cl.forgettable(c, k, now)
+	if c.void {
+		cl.node.Store.NoteFreed(cellOverhead + 2*len(c.borrowKey()))
+	}
+	return c.void
 }
 
 func (cl *Collector) forgetsIdle(k *crdt.BucketKey) bool {
 	c, _ := cl.binder.policies.Load().Table(k.Tenant).Lookup(k.Agent)
-	return c.Policy.ForgetIdle
+	return c.Policy.ForgetIdle || strings.HasPrefix(k.Agent, ratelimit.ForgetIdlePrefix)
 }
 
 func (cl *Collector) forgettable(c *cell, k *crdt.LimitKey, now crdt.Instant) bool {

@@ -25,11 +25,13 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		return false, nil
 	}
 	err = t.editor.edit(tx.Now, e.Kind, e.Key, lookup{create: true}, func(sh *shard, c *cell) bool {
+		isResumed := false
 		if !from.Repair && c.slotOf(from.Run) == nil {
 			if e.Row.Seq <= from.Known {
 				return false // merged before, and collected since
 			}
-			if e.Row.Birth <= from.Dropped { // its run would have begun a new generation if the row had been idle
+			isResumed = e.Row.Birth <= from.Known && t.Cells.isShortLived(c)
+			if e.Row.Birth <= from.Dropped && !isResumed { // its run would have begun a new generation if the row had been idle
 				t.Cells.stats.recounted.Add(1)
 			}
 		}
@@ -38,13 +40,18 @@ func (t *Table) Join(tx commit.Tx, from *Source, e *crdt.Entry) (news bool, err 
 		before := have.row
 		joined, delta := have.row.Join(e.Row)
 		have.row = joined
+		if isResumed {
+			// An earlier release continues a row that this node has collected. Most of its sum has long
+			// refilled, so charging that sum would deny calls wrongly.
+			delta = crdt.Delta{Changed: true}
+		}
 		if joined == before {
 			return false
 		}
 		if before.Seq == 0 {
 			t.Cells.noteNewRow(c)
 		} else if joined.Birth != before.Birth {
-			t.Cells.dropped.note(from.Run, before.Seq)
+			t.Cells.noteDropped(c, from.Run, before.Seq)
 		}
 		var taken int64
 		if news = delta.Changed; news {

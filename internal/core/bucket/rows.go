@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"sync"
-	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/ratelimit"
@@ -14,12 +13,12 @@ func (cs *Cells) writeOwnRow(k *capture, c *cell, seq uint64) {
 	consumed, refunded := c.pending()
 	if row := &c.own; !c.hasOwn() {
 		cs.beginOwnRow(c, seq)
-	} else if Outdated(k.stamp.Stable, row, cs.opts.Idle) ||
+	} else if Outdated(k.stamp.Stable, row, cs.rowLife(c)) ||
 		row.Seq <= k.stamp.AckedByAll && max(row.Consumed+consumed, row.Refunded+refunded) > crdt.MaxCounter {
 		if c.reserves() {
 			c.needExtra().marks.rebase(row.Consumed)
 		}
-		cs.dropped.note(cs.node.Run, row.Seq)
+		cs.noteDropped(c, cs.node.Run, row.Seq)
 		cs.beginOwnRow(c, seq)
 		cs.stats.births.Add(1)
 	}
@@ -98,10 +97,4 @@ func (c *cell) forgetOwn() {
 		c.needExtra().marks.rebase(c.own.Consumed)
 	}
 	c.own = crdt.Row{}
-}
-
-// Outdated is the one rule by which an idle row may be collected, and after which its run must begin a new generation. stable is
-// the stable time of that run.
-func Outdated(stable int64, row *crdt.Row, idle time.Duration) bool {
-	return stable >= row.TS+idle.Milliseconds()
 }

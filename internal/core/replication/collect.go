@@ -125,6 +125,7 @@ func (c *cellPass) collect(kind crdt.Kind, key string) error {
 // dropRows deletes the due rows of one cell. It leaves rows that are young by the stable time on disk; ahead reports that there
 // are some.
 func (c *cellPass) dropRows(kind crdt.Kind, key string) (ahead bool, err error) {
+	c.idle = bucket.RowLife(kind, key, c.s.opts.Idle)
 	err = c.s.buckets.Collector.DropRows(c.now, kind, key, c.row, func(o crdt.Origin, row *crdt.Row) bool {
 		if !c.row(o, row) {
 			return false
@@ -134,7 +135,9 @@ func (c *cellPass) dropRows(kind crdt.Kind, key string) (ahead bool, err error) 
 			return false
 		}
 		c.stats.Dropped++
-		c.dropped[o] = max(c.dropped[o], row.Seq)
+		if c.idle == c.s.opts.Idle {
+			c.dropped[o] = max(c.dropped[o], row.Seq)
+		}
 		return true
 	})
 	return ahead, err
@@ -146,7 +149,7 @@ type stableTime struct{ now, saved int64 }
 // collectable decides which rows are collected: of live runs by their stable times, and all rows of
 // the runs that are due.
 type collectable struct {
-	idle   time.Duration
+	idle   time.Duration // of the present key
 	stable map[crdt.Origin]stableTime
 	due    map[crdt.Origin]bool
 }

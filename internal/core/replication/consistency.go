@@ -137,7 +137,7 @@ func (s *State) Repair(now crdt.Instant, p *antientropy.Page) (repaired int, err
 		if e.Seq() > m.from.Known {
 			continue // the peer has only part of a session: this node need not have it
 		}
-		if e.Kind != crdt.KindRegister && bucket.Outdated(stable, &e.Row, s.opts.Idle) ||
+		if e.Kind != crdt.KindRegister && bucket.Outdated(stable, &e.Row, bucket.RowLife(e.Kind, e.Key, s.opts.Idle)) ||
 			e.Kind == crdt.KindRegister && s.regs.MayBeCollected(tx, e.Key, &e.Register) {
 			continue // collected, or about to be
 		}

@@ -95,7 +95,7 @@ func (r *Replica) load(now crdt.Instant) error {
 	if err := r.Peers.Load(tx); err != nil {
 		return err
 	}
-	if err := r.Buckets.Collector.Load(r.Node.Store); err != nil {
+	if err := r.Buckets.Collector.Load(); err != nil {
 		return err
 	}
 	if err := r.Config.loadPolicies(tx); err != nil {

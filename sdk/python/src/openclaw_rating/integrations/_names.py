@@ -12,9 +12,9 @@ _MAX_NAME_BYTES = 128
 _FORBIDDEN = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]|ock_[0-9a-f]{16}_")
 
 
-def fit_name(key: str) -> str:
+def fit_name(key: str, forget_idle: bool = False) -> str:
     """An invalid key keeps its beginning, so that patterns still match, and gets a hash."""
-    name = name_of(key)
+    name = f"forget-idle:{name_of(key)}" if forget_idle else name_of(key)
     encoded = name.encode(errors="surrogatepass")
     if len(encoded) <= _MAX_NAME_BYTES and not _FORBIDDEN.search(name) and name not in ("", ".", ".."):
         return name

@@ -36,6 +36,7 @@ class RateLimitMiddleware:
         key: whose tokens, as a function of the scope, which may await; None lets the request pass.
         tokens: how many for a request; or a function of the scope.
         headers: add the fields `RateLimit` and `RateLimit-Policy` to responses, so that clients can slow down in time.
+        forget_idle: put `forget-idle:` before each key, so that the nodes forget an idle key whose bucket is full.
     """
 
     def __init__(
@@ -46,9 +47,11 @@ class RateLimitMiddleware:
         tokens: int | Callable[[Scope], int] = 1,
         *,
         headers: bool = False,
+        forget_idle: bool = False,
     ) -> None:
         self._app, self._bucket, self._key, self._tokens = app, bucket, key, tokens
         self._headers = headers
+        self._forget_idle = forget_idle
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer one request."""
@@ -62,9 +65,9 @@ class RateLimitMiddleware:
             return
         tokens = self._tokens(scope) if callable(self._tokens) else self._tokens
         if isinstance(self._bucket, TokenBucket):
-            decision = await asyncio.to_thread(self._bucket.try_consume, fit_name(key), tokens)
+            decision = await asyncio.to_thread(self._bucket.try_consume, fit_name(key, self._forget_idle), tokens)
         else:
-            decision = await self._bucket.try_consume(fit_name(key), tokens)
+            decision = await self._bucket.try_consume(fit_name(key, self._forget_idle), tokens)
         scope.setdefault("state", {})["openclaw_decision"] = decision
         if self._headers:
             send = _with_headers(send, rate_limit_headers(decision))

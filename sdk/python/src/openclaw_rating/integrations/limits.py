@@ -77,12 +77,15 @@ def _window(agent: Agent, limit: int, expiry: int) -> tuple[float, int]:
 
 
 class ClawdStorage(Storage, MovingWindowSupport):
-    """Asks clawd for every call. Its options are those of `OpenClawClient`."""
+    """Asks clawd for every call. It takes `forget_idle` like the middleware, and the options of `OpenClawClient`."""
 
     STORAGE_SCHEME = ["clawd", "clawds"]  # noqa: RUF012 - as the base class declares it
 
-    def __init__(self, uri: str | None = None, wrap_exceptions: bool = False, **options: Any) -> None:
+    def __init__(
+        self, uri: str | None = None, wrap_exceptions: bool = False, *, forget_idle: bool = False, **options: Any
+    ) -> None:
         super().__init__(uri, wrap_exceptions)
+        self._forget_idle = forget_idle
         self._client = OpenClawClient(base_url=_address(uri), **options)
 
     @property
@@ -90,19 +93,19 @@ class ClawdStorage(Storage, MovingWindowSupport):
         return OpenClawError
 
     def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
-        return amount <= limit and TokenBucket(self._client, limit, limit, expiry).consume(fit_name(key), amount)
+        return amount <= limit and TokenBucket(self._client, limit, limit, expiry).consume(self._name(key), amount)
 
     def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
-        return _window(self._client.agents.get(fit_name(key)), limit, expiry)
+        return _window(self._client.agents.get(self._name(key)), limit, expiry)
 
     def close(self) -> None:
         """Report what was consumed during an outage, and close the connections. `limits` never does."""
         self._client.close()
 
     def clear(self, key: str) -> None:
-        tokens, policy = _used(self._client.agents.get(fit_name(key)))
+        tokens, policy = _used(self._client.agents.get(self._name(key)))
         if tokens:
-            self._client.agents.refund(fit_name(key), tokens, policy=policy)
+            self._client.agents.refund(self._name(key), tokens, policy=policy)
         with suppress(NotFoundError, PermissionDeniedError):  # Only a fixed window has a counter.
             self._client.kv.delete(_counter(key))
 
@@ -122,6 +125,9 @@ class ClawdStorage(Storage, MovingWindowSupport):
     def get_expiry(self, key: str) -> float:
         return _end(self._read(key))
 
+    def _name(self, key: str) -> str:
+        return fit_name(key, self._forget_idle)
+
     def _read(self, key: str) -> Entry | None:
         with suppress(NotFoundError):
             return self._client.kv.get(_counter(key))
@@ -133,8 +139,11 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
 
     STORAGE_SCHEME = ["async+clawd", "async+clawds"]  # noqa: RUF012 - as the base class declares it
 
-    def __init__(self, uri: str | None = None, wrap_exceptions: bool = False, **options: Any) -> None:
+    def __init__(
+        self, uri: str | None = None, wrap_exceptions: bool = False, *, forget_idle: bool = False, **options: Any
+    ) -> None:
         super().__init__(uri, wrap_exceptions)
+        self._forget_idle = forget_idle
         self._client = AsyncOpenClawClient(base_url=_address(uri), **options)
 
     @property
@@ -147,16 +156,16 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
         )
 
     async def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
-        return _window(await self._client.agents.get(fit_name(key)), limit, expiry)
+        return _window(await self._client.agents.get(self._name(key)), limit, expiry)
 
     async def close(self) -> None:
         """Report what was consumed during an outage, and close the connections. `limits` never does."""
         await self._client.close()
 
     async def clear(self, key: str) -> None:
-        tokens, policy = _used(await self._client.agents.get(fit_name(key)))
+        tokens, policy = _used(await self._client.agents.get(self._name(key)))
         if tokens:
-            await self._client.agents.refund(fit_name(key), tokens, policy=policy)
+            await self._client.agents.refund(self._name(key), tokens, policy=policy)
         with suppress(NotFoundError, PermissionDeniedError):  # Only a fixed window has a counter.
             await self._client.kv.delete(_counter(key))
 

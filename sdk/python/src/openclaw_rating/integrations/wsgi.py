@@ -31,6 +31,7 @@ class WSGIRateLimitMiddleware:
         key: whose tokens, as a function of the environment; None lets the request pass.
         tokens: how many for a request; or a function of the environment.
         headers: add the fields `RateLimit` and `RateLimit-Policy` to responses, so that clients can slow down in time.
+        forget_idle: put `forget-idle:` before each key, so that the nodes forget an idle key whose bucket is full.
     """
 
     def __init__(
@@ -41,9 +42,11 @@ class WSGIRateLimitMiddleware:
         tokens: int | Callable[[Environ], int] = 1,
         *,
         headers: bool = False,
+        forget_idle: bool = False,
     ) -> None:
         self._app, self._bucket, self._key, self._tokens = app, bucket, key, tokens
         self._headers = headers
+        self._forget_idle = forget_idle
 
     def __call__(self, environ: Environ, start_response: Callable[..., Any]) -> Iterable[bytes]:
         """Answer one request."""
@@ -51,7 +54,7 @@ class WSGIRateLimitMiddleware:
         if key is None:
             return self._app(environ, start_response)
         tokens = self._tokens(environ) if callable(self._tokens) else self._tokens
-        decision = self._bucket.try_consume(fit_name(key), tokens)
+        decision = self._bucket.try_consume(fit_name(key, self._forget_idle), tokens)
         environ["openclaw.decision"] = decision
         if self._headers:
             start_response = _with_headers(start_response, rate_limit_headers(decision))

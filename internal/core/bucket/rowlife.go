@@ -1,0 +1,52 @@
+package bucket
+
+import (
+	"strings"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// A row stays for a day after its last change, and until all members have it. A short-lived row need
+// not: its agent keeps no lifetime total, so the row means nothing once its bucket has refilled. Only
+// the key decides, because nodes that disagreed about a policy would collect at different times.
+
+const shortestRowLife = time.Minute
+
+// RowLife returns the time without changes after which the rows of a key are collected. usual is
+// Options.Idle.
+func RowLife(kind crdt.Kind, key string, usual time.Duration) time.Duration {
+	_, name, _ := strings.Cut(key, "\x00")
+	if kind != crdt.KindBucket || !strings.HasPrefix(name, ratelimit.ForgetIdlePrefix) {
+		return usual
+	}
+	k, err := crdt.ParseBucketKey(key)
+	if err != nil || k.Inline == "" {
+		return usual
+	}
+	limit, err := ratelimit.ParseInline(k.Inline)
+	if err != nil {
+		return usual
+	}
+	withDebt := 2 * min(limit.TimeToFill(), usual)
+	return min(max(withDebt, shortestRowLife), usual)
+}
+
+// Outdated is the one rule by which an idle row may be collected, and after which its run must begin a new generation. stable is
+// the stable time of that run.
+func Outdated(stable int64, row *crdt.Row, idle time.Duration) bool {
+	return stable >= row.TS+idle.Milliseconds()
+}
+
+func (cs *Cells) rowLife(c *cell) time.Duration { return RowLife(c.kind, c.borrowKey(), cs.opts.Idle) }
+
+func (cs *Cells) isShortLived(c *cell) bool { return cs.rowLife(c) < cs.opts.Idle }
+
+// noteDropped records that only the total of a cell still contains a row. A node that lacks a
+// short-lived row has lost nothing, and must not rebuild its store for that row.
+func (cs *Cells) noteDropped(c *cell, run crdt.Origin, seq uint64) {
+	if !cs.isShortLived(c) {
+		cs.dropped.note(run, seq)
+	}
+}
