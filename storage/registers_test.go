@@ -63,7 +63,7 @@ func TestAHeadWithoutItsValueIsDamage(t *testing.T) {
 
 // Later versions read these bytes.
 func TestHeadFormat(t *testing.T) {
-	const golden = "GOLD"
+	const golden = "48000000000000400100000000000000070000000000000001000003612f620000000000000000020003400d24a9"
 	if got := hex.EncodeToString(appendHead(nil, largeRegister(7))); got != golden {
 		t.Errorf("the head is %s", got)
 	}
