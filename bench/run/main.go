@@ -61,6 +61,8 @@ var parts = []part{
 	{name: "versions", about: "each kind of call beside the binary that -before names", run: versions, apart: true, printed: true},
 	{name: "clusters", about: "three nodes beside three of the binary that -before names", run: clusterVersions, apart: true, printed: true},
 	{name: "accuracy", about: "small and large limits beside Gubernator and Redis (root)", run: accuracy, apart: true},
+	{name: "sizes", about: "each operation at ten times the keys, the value size and the deleted keys", run: sizes},
+	{name: "addresses", about: "a million addresses: their cost, and the disk after they are forgotten; 20 minutes", run: addresses, apart: true},
 	{name: "soak", about: "steady load for long: what grows", run: soak, apart: true},
 }
 

@@ -89,12 +89,17 @@ func (b *bench) storeBesideRedis(ctx context.Context, s *section) error {
 
 // fill stores each key once, so that no read misses.
 func fill(ctx context.Context, addr string, keys int) error {
+	return forEachKey(ctx, addr, keys, "SET", keyPrefix+randomAgent, storedValue)
+}
+
+// forEachKey sends a command for each number below keys.
+func forEachKey(ctx context.Context, addr string, keys int, command ...string) error {
 	const length = 500
 	var sent atomic.Int64
 	return sendPipelines(ctx, addr, length, func() (pipeline []byte) {
 		from := int(sent.Add(length)) - length
 		for i := from; from < keys && i < from+length; i++ {
-			pipeline = appendCommand(pipeline, []string{"SET", keyPrefix + randomAgent, storedValue}, i%keys)
+			pipeline = appendCommand(pipeline, command, i%keys)
 		}
 		return pipeline
 	})
