@@ -465,6 +465,12 @@ bench: build ## Real load on clawd and other servers, an hour; BENCHARGS="-only 
 bench-bounds: ## Fail if a core benchmark breaks a bound, 5 minutes on a quiet machine; make bench BENCHARGS=-goals checks all
 	@$(MAKE) bench BENCHARGS="-goals -only consume,denials,batch,crash,sync"
 
+.PHONY: bench-checkpoints
+bench-checkpoints: build ## The disk of a LangGraph chat beside LangGraph's saver for PostgreSQL; fails above 1.2 times as much
+	@venv=$$(tools/pytool.sh postgres-saver 3.3.1 langgraph==1.3.6 langgraph-checkpoint-postgres==3.3.1 'psycopg[binary]==3.3.11' httpx2==2.18.1); \
+		pg_ctl=$$(tools/conda-tool.sh pg_ctl postgresql 17); \
+		OPENCLAW_CLAWD_BIN=bin/clawd PYTHONPATH=sdk/python/src "$$venv/bin/python" sdk/python/scripts/checkpoints.py "$$pg_ctl"
+
 soak: build ## Three nodes under steady load for DURATION (30m); fails if memory, descriptors or disk usage grow
 	@tools/need.sh wrk=wrk
 	@$(GO) run ./bench/run -goals -only soak -soak $(if $(filter file,$(origin DURATION)),30m,$(DURATION)) $(BENCHARGS)

@@ -279,3 +279,21 @@ async def test_a_session_works_with_nodes_that_cannot_read_from_a_majority(clien
         await session.add_items([{"role": "user", "content": "Hi"}])
         assert len(await session.get_items()) == 1
     assert put.call_args.kwargs["replicas"] == "all"
+
+
+def test_items_of_the_store_expire_unless_they_are_read(client: OpenClawClient) -> None:
+    prefix = token_hex(4) + "/"
+    store = ClawdStore(client, prefix, ttl={"default_ttl": 60})
+    store.put(("a",), "hour", {"n": 1})
+    store.put(("a",), "kept", {"n": 2}, ttl=None)
+    store.put(("a",), "second", {"n": 3}, ttl=1 / 60)
+
+    def ends() -> list[Any]:
+        return [entry.expires_at for entry in client.kv.list(prefix=prefix)]
+
+    before = ends()
+    eventually(lambda: [item.key for item in store.search(("a",), refresh_ttl=False)] == ["hour", "kept"])
+    assert ends() == [before[0], None]
+    assert [item.value for item in store.search(("a",))] == [{"n": 1}, {"n": 2}]
+    assert ends()[0] > before[0]
+    assert ends()[1] is None

@@ -6,6 +6,7 @@ names them, so a crash never shows half of it.
 
 from __future__ import annotations
 
+import copy
 import hashlib
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -74,6 +75,12 @@ class Records:
         self._ttl = ttl_seconds
         self._replicas = replicas
         self._old_nodes = _old_nodes.setdefault(client, _OldNodes())
+
+    def expiring(self, ttl_seconds: int | None) -> Records:
+        """The same records, for writes with another TTL."""
+        other = copy.copy(self)
+        other._ttl = ttl_seconds
+        return other
 
     def _current(self, read: Callable[[str | None], T]) -> T:
         if self._replicas in (None, "majority"):

@@ -3,30 +3,51 @@
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from datetime import datetime, timezone
 from itertools import islice
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, unquote
 
-from langgraph.store.base import BaseStore, GetOp, Item, ListNamespacesOp, Op, PutOp, Result, SearchItem, SearchOp
+from langgraph.store.base import (
+    BaseStore,
+    GetOp,
+    Item,
+    ListNamespacesOp,
+    Op,
+    PutOp,
+    Result,
+    SearchItem,
+    SearchOp,
+    TTLConfig,
+)
 from langgraph.store.memory import InMemoryStore
 
-from ..._errors import NotFoundError
-from .._records import Records, label
+from ..._errors import NotFoundError, PreconditionFailedError
+from .._records import Record, Records, label
 
 if TYPE_CHECKING:
     from ..._async.client import AsyncOpenClawClient
     from ..._sync.client import OpenClawClient
 
 
+def _fields(record: Record) -> dict[str, Any]:
+    """The arguments of a stored `Item`."""
+    fields: dict[str, Any] = json.loads(record.content)
+    fields.pop("ttl_seconds", None)
+    return fields
+
+
 class ClawdStore(BaseStore):
     """Keeps items of JSON in the key-value store, and searches them in the order of their keys.
 
     Like LangGraph's own stores without an index, it ignores `query` and `index`.
-    The arguments are as for `ClawdSaver`.
+    `ttl` is LangGraph's `TTLConfig`, and the other arguments are as for `ClawdSaver`.
     """
+
+    supports_ttl = True
 
     def __init__(
         self,
@@ -34,7 +55,9 @@ class ClawdStore(BaseStore):
         prefix: str = "langgraph/",
         *,
         replicas: int | str | None = None,
+        ttl: TTLConfig | None = None,
     ) -> None:
+        self.ttl_config = ttl
         self._records = Records(client, replicas)
         self._prefix = prefix
 
@@ -58,9 +81,10 @@ class ClawdStore(BaseStore):
     def _read(self, op: Op) -> Result:
         if isinstance(op, GetOp):
             record = self._records.get(self._key(op))
-            return Item(**json.loads(record.content)) if record else None
+            return Item(**self._use(record, op)) if record else None
         if isinstance(op, SearchOp):
-            return list(islice(self._search(op), op.offset, op.offset + op.limit))
+            found = islice(self._search(op), op.offset, op.offset + op.limit)
+            return [SearchItem(**self._use(record, op)) for record in found]
         if isinstance(op, ListNamespacesOp):
             top = self._folder(())
             namespaces = InMemoryStore()
@@ -69,24 +93,33 @@ class ClawdStore(BaseStore):
             return namespaces.batch([op])[0]
         return None
 
-    def _search(self, op: SearchOp) -> Iterator[SearchItem]:
+    def _use(self, record: Record, op: GetOp | SearchOp) -> dict[str, Any]:
+        seconds = json.loads(record.content).get("ttl_seconds")
+        if seconds and op.refresh_ttl:
+            # The condition keeps this TTL from a concurrent write.
+            with suppress(NotFoundError, PreconditionFailedError):
+                self._records.expiring(seconds).replace(self._prefix, record.entry, record.content, record.entry.etag)
+        return _fields(record)
+
+    def _search(self, op: SearchOp) -> Iterator[Record]:
         candidate = InMemoryStore()
         for record in self._records.scan(self._folder(op.namespace_prefix)):
-            item = SearchItem(**json.loads(record.content))
-            candidate.put(("candidate",), "", item.value)
+            candidate.put(("candidate",), "", _fields(record)["value"])
             if candidate.search((), filter=op.filter):
-                yield item
+                yield record
 
     def _write(self, op: PutOp) -> None:
         old = self._records.get(self._key(op))
+        seconds = None if op.ttl is None else max(1, math.ceil(op.ttl * 60))
+        records = self._records.expiring(seconds)
         content = None
         if op.value is not None:
             now = datetime.now(timezone.utc)
             created = json.loads(old.content)["created_at"] if old else now
             item = Item(value=dict(op.value), key=op.key, namespace=op.namespace, created_at=created, updated_at=now)
-            content = json.dumps(item.dict()).encode()
+            content = json.dumps({**item.dict(), "ttl_seconds": seconds} if seconds else item.dict()).encode()
         if old:
             with suppress(NotFoundError):  # Another process has deleted the item, too.
-                self._records.replace(self._prefix, old.entry, content)
+                records.replace(self._prefix, old.entry, content)
         elif content:
-            self._records.put(self._prefix, self._key(op), content)
+            records.put(self._prefix, self._key(op), content)
