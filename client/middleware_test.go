@@ -73,6 +73,17 @@ func TestTwoMiddlewaresCountApart(t *testing.T) {
 	}
 }
 
+func TestMiddlewareAsksToForgetItsKeys(t *testing.T) {
+	t.Parallel()
+	c, _ := realNode(t, t.TempDir(), "127.0.0.1:0")
+	limit := client.Middleware(c, client.MiddlewareOptions{ForgetIdle: true, Timeout: time.Minute})
+	limit(http.NotFoundHandler()).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
+	list, err := c.Agents.List(t.Context(), client.ListOptions{})
+	if err != nil || len(list.Agents) != 1 || list.Agents[0].Agent != "forget-idle:http:192.0.2.1" {
+		t.Errorf("the node has %+v: %v", list.Agents, err)
+	}
+}
+
 func TestMiddlewareWithoutANode(t *testing.T) {
 	t.Parallel()
 	c, stop := realNode(t, t.TempDir(), "127.0.0.1:0")

@@ -1,6 +1,7 @@
 package directory_test
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -90,5 +91,23 @@ func TestAPolicyCanForgetIdleNames(t *testing.T) {
 	}
 	if billed, err := h.Billing.HasUsage("default", "ip-gone"); !billed {
 		t.Errorf("the bill is gone: %v", err)
+	}
+}
+
+func TestAFullIndexOfSpendersSaysSoAndRecovers(t *testing.T) {
+	w := NewWorld(t, 1, PerHour(1000))
+	h := w.Nodes[0]
+	h.Limit(ratelimit.Policy{Name: "users", Match: "user-*", Limits: []ratelimit.LimitSpec{PerDay("daily", ratelimit.Tokens, 10)}})
+	for i := range 100_001 {
+		h.Take(fmt.Sprint("user-", i), 1)
+	}
+	h.Flush()
+	if _, complete, err := h.Directory.SpendingOwners(w.Now, "default"); complete || err != nil {
+		t.Fatalf("the full index is complete: %t, %v", complete, err)
+	}
+	w.Pass(24 * time.Hour)
+	h.Take("user-today", 1)
+	if owners, complete, err := h.Directory.SpendingOwners(w.Now, "default"); !complete || !owners["user-today"] || err != nil {
+		t.Errorf("on the next day, %d owners are complete: %t, %v", len(owners), complete, err)
 	}
 }

@@ -381,6 +381,13 @@ def test_wsgi(client: OpenClawClient, key: str) -> None:
         assert http.get("/health").status_code == 200
 
 
+def test_wsgi_asks_to_forget_its_keys(client: OpenClawClient, key: str) -> None:
+    bucket = TokenBucket(client=client, capacity=3, refill_rate=1, interval_seconds=3600)
+    limited = WSGIRateLimitMiddleware(lambda *_: [], bucket, key=lambda _: key, forget_idle=True)
+    limited({}, print)
+    assert (used(client, f"forget-idle:{key}"), used(client, key)) == (1, 0)
+
+
 def test_none_of_these_packages_is_imported() -> None:
     code = (
         "import sys, openclaw_rating, openclaw_rating.integrations, openclaw_rating.testing\n"
