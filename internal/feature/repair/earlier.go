@@ -32,7 +32,9 @@ func (x *indexed) mayLackIdleRows(other *indexed, r run) bool {
 
 // Judge answers the history of a node of 0.6.0. The verdict counts no missing entries, because that
 // node would delete its store if they were many.
-func Judge(own, theirs *History, now crdt.Instant) *antientropy.Verdict {
+func Judge(own, asked *History, now crdt.Instant) *antientropy.Verdict {
+	theirs := new(*asked)
+	theirs.Runs = slices.Clone(asked.Runs)
 	theirs.Since = now.Wall
 	for i, r := range theirs.Runs {
 		theirs.Runs[i] = withReceipt(r, storage.Receipt{}, math.MaxInt64)
