@@ -72,6 +72,11 @@ func (d *Downstream) Observe(now int64, t Traffic) (delay float64) {
 	if t.Latency == 0 {
 		t.Latency = d.Capacity.latency.min()
 	}
+	if t.Errors > 0 {
+		// Rejections come at once. If they lowered the baseline, every answer would seem to have queued.
+		ofAnswers := t.Latency * t.Calls / max(t.Calls-t.Errors, 1e-9)
+		t.Latency = max(t.Latency, min(ofAnswers, d.Capacity.latency.min()))
+	}
 	if !d.trustsLatency(t) {
 		return d.Report(r)
 	}

@@ -89,6 +89,12 @@ func (s *Slots) Known() int {
 	return max(s.proven, int(s.enough))
 }
 
+// missedCalls returns how many calls usually end before a first token, and so escape its count.
+func (s *Slots) missedCalls(open int) float64 {
+	usual := s.streams[0].usual.upTo(open, true)
+	return usual.open - usual.served
+}
+
 // Limit returns the number of slots to assume.
 func (s *Slots) Limit() int {
 	return cmp.Or(s.Known(), GenerousSlots)
@@ -107,9 +113,8 @@ func (s *Slots) Probe() int {
 	if s.dipLeft > 0 {
 		return s.proven
 	}
-	// The calls that end before a first token are missing from its count, so the probe replaces them.
-	usual := s.streams[0].usual.upTo(s.Limit(), true)
-	return max(beyond(s.Limit()), s.Limit()+1+int(usual.open-usual.served))
+	limit := s.Limit()
+	return max(beyond(limit), limit+1+int(s.missedCalls(limit)))
 }
 
 func beyond(slots int) int { return max(int(slotGrowth*float64(slots)), slots+1) }
@@ -151,7 +156,7 @@ func (s *Slots) Add(b FirstByte) (more bool) {
 }
 
 // dips reports whether Slots is measuring the usual delay. On a server without a limit, that costs
-// throughput, so it happens only after so many rounds of calls that the loss is below a percent.
+// throughput, so it happens only if a queue is likely, or if the loss is below a percent.
 func (s *Slots) dips(kind *firstBytes, b FirstByte) bool {
 	s.rounds += 1 / float64(b.Open)
 	if s.dipLeft > 0 {
@@ -169,7 +174,9 @@ func (s *Slots) dips(kind *firstBytes, b FirstByte) bool {
 	}
 	lostRounds := max(1, leastStops/float64(s.proven)) * (1 - float64(s.proven)/float64(b.Open))
 	isCheap := s.enough > 0 || s.rounds > 150*lostRounds
-	if isCheap && kind.usual.upTo(s.proven, true).count < leastStops {
+	// Without a queue, some stream soon counts more than a third of the open calls.
+	suggestsQueue := !b.Whole && s.rounds > 4 && b.Open > 3*s.proven
+	if (isCheap || suggestsQueue) && kind.usual.upTo(s.proven, true).count < leastStops {
 		s.dipped = true
 		s.rounds = 0
 		s.dipLeft = max(leastStops, s.proven/2)
@@ -271,7 +278,8 @@ func (s *Slots) countStop(kind *firstBytes, b FirstByte) {
 	// Whole answers of the same length end in their order of arrival, on any number of slots.
 	isBlind := b.Whole && (b.Alone || s.proven == 1 && !isSlower || float64(s.proven) < 0.7*s.enough)
 	isAsFast := own > 0.75 && kind.usual.upTo(s.proven, true).count >= leastSigns
-	deservesTrial := !isAsFast && allowsTrial(k.at, beyond(s.proven))
+	isBeyondChance := !b.Whole && s.proven > leastSigns && k.at.count >= 8*leastSigns
+	deservesTrial := !isAsFast && (isBeyondChance || allowsTrial(k.at, beyond(s.proven)))
 	canBeChecked := isSlower || deservesTrial || s.anchor >= float64(s.proven)
 	if pilesUp && !isBlind && canBeChecked && s.trial == nil {
 		s.queues = s.queues || isSure

@@ -12,7 +12,7 @@ bench-pools: build ## A pool beside the best static limit, with llama.cpp and Ol
 pools-short:
 	@$(MAKE) bench-pools POOLSARGS="-only chat -warm-up 20s -measure 20s"
 
-SCENEARGS ?= -first 300001 -scenes 1000
+SCENEARGS ?= -first 400001 -scenes 1000
 .PHONY: scenes
 scenes: ## Learned limits beside no adaptation and the best static limit, in 1,000 generated scenes, two minutes; SCENEARGS="-first 17 -scenes 1 -trace"
 	@GOGC=400 $(GO) test -vet=off -count=1 -v -timeout $(TIMEOUT) ./test/scenes -run TestGeneratedScenes $(SCENEARGS)

@@ -103,9 +103,10 @@ func (q *Queue) judge(now int64, l *lane) {
 // server begins calls in their order of arrival, which is unsure for calls of the same moment, and
 // for calls that have waited together while the model was loading.
 func (c *call) countServed(isCold bool, lists ...[]*call) (served, unsure int) {
+	keptOrder := !isCold || !c.stream // Whole answers have no other evidence.
 	for _, others := range lists {
 		for _, other := range others {
-			sentBefore := !isCold && other.started+2*reportDelay < c.started
+			sentBefore := keptOrder && other.started+2*reportDelay < c.started
 			switch {
 			case other == c:
 			case other.ended != 0 && other.ended <= c.firstByte+reportDelay:

@@ -117,6 +117,8 @@ func TestScenesThatFoundFaults(t *testing.T) {
 		100730: "probes are too small to find slots behind late first tokens",
 		100913: "counts that agree by chance lower a limit twice",
 		200645: "a lucky start makes all later stray rejections look like a quota",
+		300124: "counts stop at one number hundreds of times without a verdict",
+		300693: "quick rejections make every answer seem to have queued",
 	} {
 		with, _ := draw(seed).measure(nil)
 		for g, figure := range with {
