@@ -77,7 +77,7 @@ func (s *section) simulate(b *bench) (merging float64, err error) {
 			merging = cpu // of pages that are full, as in the goal
 		}
 	}
-	s.note("Simulated nodes are replicas in one process with their stores in memory, in virtual time; their messages are real ([bench/run/mesh.go](../../bench/run/mesh.go)).")
+	s.note("Simulated nodes are replicas in one process with their stores in memory, in virtual time; their messages are real ([bench/run/mesh.go](run/mesh.go)).")
 	return merging, nil
 }
 

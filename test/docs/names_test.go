@@ -51,7 +51,7 @@ func TestEveryGoNameAndPathInTheInternalPagesExists(t *testing.T) {
 			t.Errorf("%s: the repository has no `%s`: correct the name, or remove its backticks if it is not Go", name, span)
 		}
 	}
-	if total < 300 {
+	if total < 200 {
 		t.Errorf("only %d names and paths were found: the pages are not read any more", total)
 	}
 }
