@@ -11,6 +11,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/report"
+	"github.com/openclaw/clawd/internal/service/auditlog"
 	"github.com/openclaw/clawd/internal/service/backup"
 	"github.com/openclaw/clawd/storage"
 )
@@ -82,7 +83,10 @@ func (n *Node) backUp(ctx context.Context, dir string) (storage.BackupManifest, 
 		n.noteDamage()
 		err = fmt.Errorf("%w; back up another node", err)
 	}
-	return manifest, err
+	if err != nil {
+		return manifest, err
+	}
+	return storage.AddToBackup(dir, auditlog.ArchiveName, func(w io.Writer) error { return n.process.WriteAuditArchive(ctx, w) })
 }
 
 type writerFunc func([]byte) (int, error)

@@ -215,6 +215,9 @@ func (n *Node) checkFounding() error {
 // finishRestore ends the restore of a node whose replica has just been opened, before its first flush.
 func (n *Node) finishRestore() error {
 	if n.restored {
+		if err := n.restoreAuditLog(); err != nil {
+			return err
+		}
 		if err := os.Remove(restoredMark(n.options.DataDir)); err != nil {
 			return err
 		}

@@ -64,7 +64,7 @@ func Merge(parts map[string]*Part, at Cursor, limit int) (page wire.AuditPage) {
 		})
 		part := parts[node]
 		e := part.Entries[0]
-		e.Node = node
+		e.Node = cmp.Or(e.Node, node) // A restored entry names its first node.
 		page.Entries = append(page.Entries, e)
 		next[node] = e.Seq
 		part.Entries = part.Entries[1:]
