@@ -23,6 +23,7 @@ type pebbleEngine struct {
 	iterators iteratorPool
 	tables    iteratorPool // of iterators that skip the memtables
 	memtables memtableFilter
+	slow      slowRange
 	applyMu   sync.Mutex  // one batch at a time, for the filter
 	flushed   atomic.Bool // Pebble has flushed since the filter was trimmed
 	retaining atomic.Bool // idle iterators may retain memtables that Pebble has flushed
@@ -148,7 +149,9 @@ func (e *pebbleEngine) scan(r pebble.Reader, lower, upper []byte, fn func(k, v [
 	if err != nil {
 		return e.readError(err)
 	}
+	var results int64
 	for ok := it.First(); ok; ok = it.Next() {
+		results++
 		if string(it.Key()) == commitKey {
 			continue
 		}
@@ -157,6 +160,7 @@ func (e *pebbleEngine) scan(r pebble.Reader, lower, upper []byte, fn func(k, v [
 			break // the iterator keeps the error
 		}
 	}
+	e.slow.note(it, lower, upper, results)
 	err = it.Error()
 	if err := firstError(err, it.Close()); err != nil {
 		return e.readError(err)

@@ -39,10 +39,14 @@ func (d *Disk) OnFull() {
 // Run checks the disk at an interval, and reclaims space while it is full or after many values were deleted.
 func (d *Disk) Run(ctx context.Context, store *storage.Store) error {
 	d.check(store)
-	var next int64 // when to reclaim again, mono ns
+	var next int64      // when to reclaim again, mono ns
+	var nextRange int64 // likewise, for a slow range
 	var freed, reclaimed int64
 	return task.Every(ctx, d.Interval, func() {
 		d.check(store)
+		if d.Now().Mono >= nextRange && !store.Low() {
+			nextRange = d.compactSlowRange(ctx, store)
+		}
 		flushed := freed // newer tombstones may not be in the store yet
 		freed = store.Freed()
 		if !store.Full() && !worthReclaiming(flushed-reclaimed, store) || d.Now().Mono < next {
@@ -89,4 +93,13 @@ func (d *Disk) check(store *storage.Store) {
 	store.SetFull(state.Level == storage.DiskCritical)
 	d.Health.Note(health.ReasonDisk, low)
 	d.Health.Degrade(health.ReasonDisk, critical)
+}
+
+// compactSlowRange returns when to call it again, so that such compactions take a twentieth of the time.
+func (d *Disk) compactSlowRange(ctx context.Context, store *storage.Store) (next int64) {
+	began := d.Now().Mono
+	if err := store.CompactSlowRange(ctx); err != nil && ctx.Err() == nil {
+		d.Log.Warn("the store could not compact deleted keys", "error", err)
+	}
+	return began + 20*(d.Now().Mono-began)
 }
