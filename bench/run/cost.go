@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/internal/task"
@@ -19,11 +21,8 @@ type cost struct {
 
 func (c cost) String() string { return fmt.Sprintf("%.1f; %.1f", c.micros, c.bytes/1000) }
 
-// spentBy returns what a process has spent so far, once it is idle.
-func spentBy(ctx context.Context, p *process.Process) (c cost, err error) {
-	if err := settle(ctx, []*process.Process{p}); err != nil {
-		return c, err
-	}
+// spentBy returns what a process has spent so far.
+func spentBy(p *process.Process) (c cost, err error) {
 	cpu, errCPU := cpuClock(p.PID())
 	c.micros = float64(cpu.Microseconds())
 	counts, errRead := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.PID()))
@@ -31,17 +30,26 @@ func spentBy(ctx context.Context, p *process.Process) (c cost, err error) {
 	return c, errors.Join(errCPU, errRead, err)
 }
 
-// costOf returns the cost of each of n operations, with the background work that they cause.
+// costDuring returns what a process spends on each of n operations.
+func costDuring(p *process.Process, n int, work func() error) (cost, error) {
+	before, errBefore := spentBy(p)
+	err := work()
+	after, errAfter := spentBy(p)
+	return cost{(after.micros - before.micros) / float64(n), (after.bytes - before.bytes) / float64(n)}, errors.Join(errBefore, err, errAfter)
+}
+
+// costOf is costDuring with the background work that the operations cause.
 func costOf(ctx context.Context, p *process.Process, n int, work func() error) (cost, error) {
-	before, err := spentBy(ctx, p)
-	if err != nil {
+	server := []*process.Process{p}
+	if err := settle(ctx, server); err != nil {
 		return cost{}, err
 	}
-	if err := work(); err != nil {
-		return cost{}, err
-	}
-	after, err := spentBy(ctx, p)
-	return cost{(after.micros - before.micros) / float64(n), (after.bytes - before.bytes) / float64(n)}, err
+	return costDuring(p, n, func() error { return errors.Join(work(), settle(ctx, server)) })
+}
+
+func medianCost(rounds []cost) cost {
+	slices.SortFunc(rounds, func(a, b cost) int { return cmp.Compare(a.micros, b.micros) })
+	return rounds[len(rounds)/2]
 }
 
 // idleCost returns the cost of a second without requests, over two rounds of collection.

@@ -92,11 +92,11 @@ func watchOwnKeys(ctx context.Context, n *node, _ int) error {
 }
 
 // measure repeats an operation.
-func (o operation) measure(ctx context.Context, n *node) (cost, error) {
-	const times = 1000
-	return costOf(ctx, n.proc, times, func() error {
+func (o operation) measure(ctx context.Context, n *node, round int) (cost, error) {
+	const times = 100
+	return costDuring(n.proc, times, func() error {
 		for i := range times {
-			if err := o.do(ctx, n, i); err != nil {
+			if err := o.do(ctx, n, round*times+i); err != nil {
 				return fmt.Errorf("%s: %w", o.name, err)
 			}
 		}

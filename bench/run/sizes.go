@@ -39,18 +39,24 @@ type costs map[string]cost
 
 // sizes measures how the cost of each operation follows the size of the store.
 func sizes(ctx context.Context, b *bench) (section, error) {
-	s := section{Setup: "One node at its defaults, with `--redis-durability async`, beside Redis with `everysec`. The usual size is 100,000 agents, " +
+	s := section{Setup: "One node for each size, at its defaults, with `--redis-durability async`, beside Redis with `everysec`. The usual size is 100,000 agents, " +
 		"100,000 keys with the same 256 bytes, and a queue of 20,000 deleted keys whose tombstones have ended. redis-benchmark chooses its keys " +
-		"uniformly; the other operations are REST calls of one client. A cell has the CPU time in µs and the kB read for each operation."}
+		"uniformly; the other operations are REST calls of one client, for which the sizes take turns; medians. A cell has the CPU time in µs and the kB read for each operation."}
 	columns := []string{"operation"}
 	var all []costs
+	var nodes []*node
 	for _, size := range storeSizes {
-		c, err := b.measureSize(ctx, size)
-		if err = errors.Join(err, b.stopAll()); err != nil {
+		c := make(costs)
+		n, err := b.startAtSize(ctx, size, c)
+		if err != nil {
 			return s, fmt.Errorf("%s: %w", size.name, err)
 		}
 		columns = append(columns, size.name)
 		all = append(all, c)
+		nodes = append(nodes, n)
+	}
+	if err := errors.Join(b.operateInTurns(ctx, nodes, all), b.stopAll()); err != nil {
+		return s, err
 	}
 	s.head(columns...)
 	addRow := func(name string) (growth float64) {
@@ -77,32 +83,46 @@ func sizes(ctx context.Context, b *bench) (section, error) {
 	return s, err
 }
 
-func (b *bench) measureSize(ctx context.Context, size storeSize) (c costs, err error) {
+// startAtSize fills a node, measures the uniformLoads, and warms up the other operations.
+func (b *bench) startAtSize(ctx context.Context, size storeSize, c costs) (*node, error) {
 	b.say("size: %s", size.name)
 	n, addr, err := b.startWithGateway(ctx, "--redis-addr", "--redis-durability", "async")
 	if err != nil {
 		return nil, err
 	}
-	c = make(costs)
 	if err := errors.Join(emptyQueue(ctx, n, addr, size.deleted), n.meet(ctx, "agent", size.keys)); err != nil {
 		return nil, err
 	}
-	if err := b.loadUniformly(ctx, &redisServer{addr: addr, proc: n.proc}, size, c); err != nil {
-		return nil, err
+	err = b.loadUniformly(ctx, &redisServer{addr: addr, proc: n.proc}, size, c)
+	for _, o := range operations {
+		err = errors.Join(err, errorOf(o.measure(ctx, n, 0)))
 	}
-	if _, err := idleCost(ctx, n.proc); err != nil { // Collection first examines what the loads have written.
-		return nil, err
-	}
-	if c[idleSecond], err = idleCost(ctx, n.proc); err != nil {
-		return nil, err
+	return n, err
+}
+
+// operateInTurns measures an idle second and the operations on each node.
+func (b *bench) operateInTurns(ctx context.Context, nodes []*node, all []costs) (err error) {
+	for i, n := range nodes {
+		if all[i][idleSecond], err = idleCost(ctx, n.proc); err != nil {
+			return err
+		}
 	}
 	for _, o := range operations {
-		if c[o.name], err = o.measure(ctx, n); err != nil {
-			return nil, err
+		samples := make([][]cost, len(nodes))
+		for round := range b.options.rounds {
+			for i, n := range nodes {
+				c, err := o.measure(ctx, n, round+1)
+				if err != nil {
+					return err
+				}
+				samples[i] = append(samples[i], c)
+			}
 		}
-		b.say("%s: %v", o.name, c[o.name])
+		for i := range nodes {
+			all[i][o.name] = medianCost(samples[i])
+		}
 	}
-	return c, nil
+	return nil
 }
 
 // emptyQueue writes jobs, and deletes them.
