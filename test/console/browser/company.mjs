@@ -112,13 +112,21 @@ async function lead(width, key) {
   const page = await signIn(stage.gateways[0], key, width);
   await step(`${width}: a lead changes a budget`, page, async () => {
     await page.getByRole('button', { name: `Edit ${personOf(159)}` }).click();
-    check(await page.getByRole('button', { name: /Change budget|Add member|Move|Remove|models/ }).count() === 0, "an administrator's button is shown");
+    check(await page.getByRole('button', { name: /Change budget|Move|Remove|models/ }).count() === 0, "an administrator's button is shown");
     await page.getByRole('button', { name: 'Change own budget' }).click();
     await page.getByLabel('Budget, USD').fill(String(width));
     await page.getByRole('button', { name: 'Save budget' }).click();
     await page.getByRole('dialog').waitFor({ state: 'detached' });
     check(clawd(asAdmin, 'budget', 'list', personOf(159)).includes(`$${width}.00`), 'the budget has not changed');
     await look(page, 'lead');
+  });
+  await step(`${width}: a lead adds a member`, page, async () => {
+    await page.getByRole('button', { name: 'Add member' }).click();
+    await page.getByLabel('Name', { exact: true }).fill(`newcomer-${width}`);
+    await page.getByLabel('Budget, USD').fill('7');
+    await page.getByRole('dialog').getByRole('button', { name: 'Add member' }).click();
+    await page.getByRole('button', { name: /Download/ }).waitFor();
+    check(clawd(asAdmin, 'budget', 'list', `newcomer-${width}`).includes('$7.00'), 'the member has no budget');
   });
   await page.context().close();
 }

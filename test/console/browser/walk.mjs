@@ -20,7 +20,7 @@ const pages = [
   ['agents', 'Agents', 'agent:checkout'],
   ['agents/agent%3Ascraper', 'agent:scraper', 'Last denial'],
   ['pools', 'Pools and refill', 'gpt-4o'],
-  ['pools/gpt-4o', 'gpt-4o', 'Guarantees available'],
+  ['pools/gpt-4o', 'gpt-4o', 'Total capacity'],
   ['pools/own-gpu', 'own-gpu', '4 at once'],
   ['policies', 'Policies', 'services'],
   ['policies/chats', 'chats', 'Adaptive refill'],
@@ -202,6 +202,8 @@ async function agents(page) {
     check(stage.short || all < 5 * few + 20, `to draw another part of the list takes ${few} ms when it is short and ${all} ms when it is long`);
     await page.getByLabel(/^Search agents/).fill('nobody-');
     await see(page, 'No agent begins with this text');
+    await page.getByRole('link', { name: 'Open this exact name' }).click();
+    await page.getByRole('heading', { name: 'nobody-' }).waitFor();
   });
   await step('an agent that is denied is explained', page, async () => {
     await go(page, 'agents/agent%3Ascraper', 'agent:scraper');

@@ -38,9 +38,16 @@ export function Chart({ label, times, series, band, say, axis = say, height = 21
   const summary = `${label}. ${times.length ? `At ${clock(times[i])}: ${series.map((s) => `${s.name} ${value(s)}`).join(', ')}.` : 'No data yet.'}`;
   return html`<div>
     <ul class="legend">${series.map((s) => html`<li><span class=${`swatch c${s.colour} ${s.area ? 'band' : ''}`}></span>${s.name} <b>${value(s)}</b></li>`)}
-      ${at !== null && times[i] && html`<li class="num">${clock(times[i])}</li>`}</ul>
+      ${times[i] && html`<li class="num">${at === null ? 'latest sample' : clock(times[i])}</li>`}</ul>
     <div class="chart" ref=${box} role="img" aria-label=${summary}>${times.length < 2 && html`<div class="waiting">${empty}</div>`}</div>
   </div>`;
+}
+
+// labelsOf leaves out the ticks between whole numbers if they would repeat a label.
+function labelsOf(ticks, say) {
+  const labels = ticks.map((t) => say(t));
+  const repeats = new Set(labels).size < labels.length;
+  return labels.map((label, i) => (repeats && !Number.isInteger(ticks[i]) ? '' : label));
 }
 
 // besides returns the width of the axis labels.
@@ -65,7 +72,7 @@ function options({ box, series, band, axis, height, min, floor, setAt }) {
     },
     axes: [
       { stroke: soft, font, grid: { show: false }, ticks: { show: false }, size: 24, space: 76, incrs: [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600], values: (_, ticks) => ticks.map((t) => (t % 60 ? clock(t * 1000) : clock(t * 1000).slice(0, 5))) },
-      { stroke: soft, font, grid, ticks: { show: false }, size: besides, gap: 8, space: 36, values: (_, ticks) => ticks.map(axis) },
+      { stroke: soft, font, grid, ticks: { show: false }, size: besides, gap: 8, space: 36, values: (_, ticks) => labelsOf(ticks, axis) },
     ],
     series: [{}, ...series.map((s) => ({
       label: s.name,

@@ -36,11 +36,12 @@ export function bucketOf(l, currency) {
 
 // summary describes all limits of a policy in one line.
 export function summary(p, currency) {
-  const budgets = (p.limits || []).filter((l) => l.window || l.prepaid).slice(0, 2);
-  const named = [bucketOf(p), ...budgets.map((l) => `${l.unit === 'money' ? '' : `${units[l.unit]}: `}${bucketOf(l, currency)}`)].filter(Boolean);
-  const more = (p.limits?.length || 0) - budgets.length;
+  const isBudget = (l) => Boolean(l.window || l.prepaid);
+  const shown = (p.limits || []).toSorted((a, b) => isBudget(b) - isBudget(a)).slice(0, 2);
+  const named = [bucketOf(p), ...shown.map((l) => `${l.unit === 'money' ? '' : `${units[l.unit || 'tokens']}: `}${bucketOf(l, currency)}`)].filter(Boolean);
+  const more = (p.limits?.length || 0) - shown.length;
   if (!named.length && !more) return p.parent ? 'limits of the parent' : '–';
-  return [...named, more > 0 && `${more} ${more === 1 ? 'limit' : 'limits'}`].filter(Boolean).join(' + ');
+  return [...named, more > 0 && `${more} more`].filter(Boolean).join(' + ');
 }
 
 // beyond lists the actions of a limit that is exceeded; empty if it denies.

@@ -2,7 +2,7 @@
 import { html, useState } from './dom.js';
 import { useLoad } from './load.js';
 import { all, path } from './api.js';
-import { can } from './session.js';
+import { can, isLead } from './session.js';
 import { Dialog, Field, Icon, Notice, copy } from './parts.js';
 import { download } from './csv.js';
 import { ChangeDialog } from './effects.js';
@@ -45,12 +45,12 @@ export function Create({ team, currency, done, ...dialog }) {
   const [models, setModels] = useState('');
   const [fields, budget] = useBudget('', currency);
   const wanted = name.trim();
-  const body = { budget, models: listOf(models) };
-  const request = team ? put(team, wanted, { ...body, new_key: can('issue') }, 'If-None-Match') : put(wanted, '', body, 'If-None-Match');
+  const body = isLead() ? { budget } : { budget, models: listOf(models) };
+  const request = team ? put(team, wanted, { ...body, new_key: can('issue') || isLead() }, 'If-None-Match') : put(wanted, '', body, 'If-None-Match');
   return html`<${ChangeDialog} ...${dialog} title=${team ? `New member of ${team}` : 'New team'} verb=${team ? 'Add member' : 'Create team'}
       request=${wanted && budget !== undefined ? request : null} done=${(result) => done(result, wanted)}>
     <${Text} label="Name" value=${name} set=${setName} maxlength="128" autofocus />${fields}
-    <${Text} label="Allowed models" help=${modelsHelp} value=${models} set=${setModels} /><//>`;
+    ${!isLead() && html`<${Text} label="Allowed models" help=${modelsHelp} value=${models} set=${setModels} />`}<//>`;
 }
 
 // The following dialogs are about a team, or with member about one of its members. of is that team or member.

@@ -39,18 +39,11 @@ function List({ first }) {
     <div class="toolbar">
       <${Search} label="Search agents by prefix" placeholder="Prefix, or person…" value=${prefix} search=${search} />
       <${Segments} label="Order" value=${order} choose=${(o) => { setOrder(o); if (o === 'top') setPrefix(''); }} options=${[['top', 'Busiest'], ['name', 'By name']]} />
-      <${Go} />
+      ${prefix && html`<a class="button" href=${`#/agents/${encodeURIComponent(prefix)}`}>Open this exact name</a>`}
     </div>
     ${prefix.trim() && !scoped(session.get().who) && html`<${People} text=${prefix} />`}
     <${Card} flush>${order === 'top' ? html`<${Top} spent=${spent} />` : html`<${All} prefix=${prefix} spent=${spent} />`}<//>
   <//>`;
-}
-
-// Go opens an agent by its exact name, also if it does not exist yet.
-function Go() {
-  const [name, set] = useState('');
-  const go = (e) => { e.preventDefault(); if (name) location.hash = `#/agents/${encodeURIComponent(name)}`; };
-  return html`<form class="row" onSubmit=${go}><input type="text" aria-label="Exact name of an agent" placeholder="Exact name" value=${name} onInput=${(e) => set(e.target.value)} /></form>`;
 }
 
 function Top({ spent }) {

@@ -22,7 +22,8 @@ export default function Mine() {
   const load = useLoad(agentsOfKey, []);
   const { contact } = session.get().who;
   return html`<${Page} title="My spending" hint="What your calls have cost this month, in UTC.">
-    ${contact && html`<${Notice} title="For more budget or a new key">${contact}<//>`}
+    ${contact && html`<${Notice} title="For more budget">${contact}<//>`}
+    <p class="soft">To replace your key, load your key file and run <code>clawd key rotate --file FILE</code>.</p>
     <${Loaded} of=${load}>${(agents) => html`${agents.slice(0, mostAgents).map((a) => html`${agents.length > 1 && html`<h2>${a}</h2>`}<${Agent} key=${a} agent=${a} />`)}
       ${agents.length > mostAgents && html`<p>The key has more agents. <a href="#/agents">Agents</a> lists all of them.</p>`}
       ${!agents.length && html`<section class="card"><${Empty} icon="usage" title="No calls yet" /></section>`}`}<//><//>`;

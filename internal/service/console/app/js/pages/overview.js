@@ -54,14 +54,15 @@ function Figures({ l }) {
   const mean = (f) => recent.reduce((sum, p) => sum + f(p), 0) / Math.max(recent.length, 1);
   const decisions = mean((p) => p.allowed + p.denied);
   const share = decisions ? mean((p) => p.denied) / decisions : 0;
+  const hasPeers = l.last.peers_alive + l.last.peers_silent > 0;
   const where = all ? nodesHeard(cluster) : 'this node';
   return html`
     <${Providers} pulse=${l.last} />
     <${Tiles}>
-      <${Tile} name="Decisions" value=${rate(decisions)} unit="/s" note=${`${rate(mean((p) => p.allowed_tokens))} tokens/s allowed`} />
-      <${Tile} name="Denied" value=${percent(share)} note=${`${rate(mean((p) => p.denied))} per second`} />
-      <${Tile} name="Latency, p99" value=${millis(latest(l.pulses, (p) => p.p99_ms))} note=${`p50 ${millis(latest(l.pulses, (p) => p.p50_ms))}, this node`} />
-      <${Tile} name="Maximum overshoot" value=${count(last.overshoot_bound)} unit="tokens" note=${last.overshoot_debt ? `${count(last.overshoot_debt)} debt` : 'no debt'} />
+      <${Tile} name="Decisions, last 10 s" value=${rate(decisions)} unit="/s" note=${`${rate(mean((p) => p.allowed_tokens))} tokens/s allowed`} />
+      <${Tile} name="Denied, last 10 s" value=${percent(share)} note=${`${rate(mean((p) => p.denied))} per second`} />
+      <${Tile} name="Latency, p99" value=${millis(latest(l.pulses, (p) => p.p99_ms))} note=${`median here: ${millis(latest(l.pulses, (p) => p.p50_ms))}`} />
+      <${Tile} name="Maximum overshoot" value=${count(last.overshoot_bound)} unit=${count(last.overshoot_bound) === '1' ? 'token' : 'tokens'} note=${last.overshoot_debt ? `largest debt: ${count(last.overshoot_debt)}` : 'no debt'} />
       <${Peers} p=${l.last} />
     <//>
     <div class="grid">
@@ -73,13 +74,13 @@ function Figures({ l }) {
         <${Chart} label="Latency" times=${times} say=${millis} floor=${0.1} series=${[
           { name: 'p99', colour: 4, values: pick(l.pulses, (p) => p.p99_ms) },
           { name: 'p50', colour: 3, values: pick(l.pulses, (p) => p.p50_ms) }]} /><//>
-      <${Card} wide="w6" title="Overshoot" hint="tokens, of the busiest agents">
+      ${hasPeers && html`<${Card} wide="w6" title="Overshoot" hint="tokens, of the busiest agents">
         <${Chart} label="Overshoot and its bound in tokens" times=${times} say=${count} series=${[
           { name: 'Maximum overshoot', colour: 5, fill: true, values: pick(l.pulses, (p) => p.overshoot_bound) },
           { name: 'Debt', colour: 3, width: 2, values: pick(l.pulses, (p) => p.overshoot_debt) }]} /><//>
       <${Card} wide="w6" title="Staleness" hint="time since the last update from a peer">
         <${Chart} label="Time since the last update from a peer" times=${times} say=${span} floor=${1000} series=${[
-          { name: 'Age', colour: 3, fill: true, values: l.pulses.map((p) => p.staleness_ms) }]} /><//>
+          { name: 'Age', colour: 3, fill: true, values: l.pulses.map((p) => p.staleness_ms) }]} /><//>`}
     </div>
     ${cluster && html`<${Nodes} of=${cluster} self=${l.node} />`}
     <${Demand} l=${l} />`;
@@ -114,7 +115,7 @@ function latest(pulses, f) {
 function Peers({ p }) {
   const all = p.peers_alive + p.peers_silent;
   if (!all) return html`<${Tile} name="Peers" value="None" note="Single node" />`;
-  return html`<${Tile} name="Reachable peers" value=${`${p.peers_alive} of ${all}`} tone=${p.peers_silent ? 'warn' : ''} note=${`last update ${span(p.staleness_ms)} ago`} />`;
+  return html`<${Tile} name="Reachable peers" value=${`${p.peers_alive} of ${all}`} tone=${p.peers_silent ? 'warn' : ''} note=${`heard ${span(p.staleness_ms)} ago`} />`;
 }
 
 function OfTenant({ l }) {
@@ -132,7 +133,7 @@ function Demand({ l }) {
   const now = of[of.length - 1];
   return html`<${Card} title="Forecast and demand" hint="tokens per second, this node" actions=${html`
       ${now?.fallback && html`<${Badge} tone="warn">fallback<//>`}
-      <div class="row">${names.length > 1 && html`<select aria-label="Pool" value=${name} onChange=${(e) => choose(e.target.value)}>${names.map((n) => html`<option>${n}</option>`)}</select>`}
+      <div class="row one-line">${names.length > 1 && html`<select aria-label="Pool" value=${name} onChange=${(e) => choose(e.target.value)}>${names.map((n) => html`<option>${n}</option>`)}</select>`}
       <a class="button small" href=${`#/pools/${encodeURIComponent(name)}`}>${names.length > 1 ? 'Open' : name}</a></div>`}>
     <${DemandChart} label=${`Demand and forecast of pool ${name}`} times=${l.pulses.map((p) => p.at_ms)} of=${of} /><//>`;
 }

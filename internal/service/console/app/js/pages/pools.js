@@ -8,7 +8,7 @@ import { capacityOf, Queue } from '../queue.js';
 import { live } from '../live.js';
 import { Editor } from '../editor.js';
 import { faults, number, whole } from '../checks.js';
-import { Badge, Card, Empty, Facts, Icon, Loaded, Meter, Notice, Page, Table, Tile, Tiles } from '../parts.js';
+import { Badge, Card, Empty, Facts, Icon, Loaded, Notice, Page, Table, Tile, Tiles } from '../parts.js';
 import { count, millis, percent, plural, rate, span } from '../format.js';
 
 const kind = {
@@ -68,7 +68,7 @@ function List() {
 
 const Model = ({ f }) => (f.fallback
   ? html`<${Badge} tone="warn">fallback: ${(f.reason || 'low trust').replaceAll('_', ' ')}<//>`
-  : html`<${Badge} tone="good">in use, ${percent(f.confidence)} confidence<//>`);
+  : html`<${Badge}>in use<//>`);
 
 const remembered = 300;
 
@@ -102,10 +102,10 @@ function View({ p, moments }) {
     ${!s.settled && html`<${Notice} tone="warn" title="Shares are being recalculated">Until all nodes know the new shares, each uses less than its own.<//>`}
     ${f.fallback && html`<${Notice} tone="warn" title="Forecasts are not in use">${fallbacks[f.reason] || f.reason}<//>`}
     <${Tiles}>
-      <${Tile} name="Demand" value=${rate(s.offered)} unit="/s" note=${`${rate(s.admitted)} per second admitted`} />
-      <${Tile} name="Capacity" value=${rate(s.agreed)} unit="/s" note=${`estimate of this node: ${rate(s.estimate)}`} />
+      <${Tile} name="Demand here" value=${rate(s.offered)} unit="/s" note=${`${rate(s.admitted)} per second admitted`} />
+      <${Tile} name="Total capacity" value=${rate(s.agreed)} unit="/s" note=${`estimate of this node: ${rate(s.estimate)}`} />
       <${Tile} name="Share of this node" value=${rate(s.part)} unit="/s" note=${`${percent(s.share)} of the pool`} />
-      <${Tile} name="Guarantees available" value=${percent(s.guarantee_scale)} tone=${s.guarantee_scale < 1 ? 'warn' : ''} note=${s.guarantee_scale < 1 ? 'guarantees exceed the capacity' : 'all'} />
+      <${Tile} name="Guarantees" value=${percent(s.guarantee_scale)} tone=${s.guarantee_scale < 1 ? 'warn' : ''} note=${s.guarantee_scale < 1 ? 'guarantees exceed the capacity' : 'are covered'} />
       <${Tile} name="Active agents" value=${count(s.agents)} note=${`${rate(s.borrowed)} per second borrowed`} />
     <//>
     <${Card} title="Forecast and demand" hint=${`tokens per second, this node, ${moments.since}`}>
@@ -114,20 +114,20 @@ function View({ p, moments }) {
       <${Card} wide="w4" title="Model" actions=${html`<${Model} f=${f} />`}>
         <${Facts} of=${[
           ...(f.reason === 'warming_up' ? [['Confidence', 'not available yet']] : [
-            ['Confidence', html`<${Meter} part=${f.confidence} label="Confidence" said=${percent(f.confidence)} />`],
-            ['Coverage of the bound', html`<${Meter} part=${f.coverage} label="Coverage" said=${percent(f.coverage)} />`],
-            ['Error against a slow average', `${percent(Math.abs(f.skill))} ${f.skill < 0 ? 'larger' : 'smaller'}`]]),
+            ['Confidence', percent(f.confidence)],
+            ['Within bound', `${percent(f.coverage)} of the time`],
+            ['Error', `${percent(Math.abs(f.skill))} ${f.skill < 0 ? 'more' : 'less'} than a slow average`]]),
           ['This second', `${rate(f.mean)} (likely at most ${rate(f.bound)})`],
           ['Next 30 seconds', `${rate(f.window)}${f.window_bound ? ` (likely at most ${rate(f.window_bound)})` : ''}`],
-          s.tuner && [s.tuner.on ? 'The tuner has chosen' : 'The tuner would choose', choiceOf(s.tuner)],
+          s.tuner && [s.tuner.on ? 'Tuner uses' : 'Tuner suggests', choiceOf(s.tuner)],
         ]} /><//>
       <${Card} wide="w4" title="Downstream"><${Downstream} s=${s} /><//>
       <${Card} wide="w4" title="Since this node started">
         <${Facts} of=${[
-          ['Demand', `${count(s.totals.offered)} tokens`],
-          ['Admitted', `${count(s.totals.admitted)} tokens`],
+          ['Tokens asked', count(s.totals.offered)],
+          ['Tokens admitted', count(s.totals.admitted)],
           ['– borrowed', count(s.totals.borrowed)],
-          ['Denied', plural(throttled, 'request')],
+          ['Requests denied', count(throttled)],
           ...(throttled ? [
             ['– pool empty', count(s.totals.throttled_unavoidable)],
             ['– kept for guarantees', count(s.totals.throttled_avoidable)],

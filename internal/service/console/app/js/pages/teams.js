@@ -130,7 +130,7 @@ function Members({ team, wanted, show }) {
   const members = team.members || [];
   const editable = (m) => m.kind === 'agent' || (m.kind === 'pattern' && !isLead());
   return html`${(members.length > 10 || wanted) && html`<div class="toolbar"><${Search} label="Search members" placeholder="Name…" value=${text} search=${search} /></div>`}
-    <${Card} flush title="Members" actions=${can('manage') && html`<button class="button small primary" onClick=${() => show(Create)}><${Icon} name="plus" />Add member</button>`}>
+    <${Card} flush title="Members" actions=${(can('manage') || isLead()) && html`<button class="button small primary" onClick=${() => show(Create)}><${Icon} name="plus" />Add member</button>`}>
     ${members.length ? html`<${SortedTable} caption="Members" first="This month" rows=${members.filter(matches(text))} rowKey=${(m) => `${m.kind} ${m.name}`} columns=${[
       { name: 'Member', by: (m) => m.name, cell: memberCell },
       { name: 'This month', num: true, by: bySpending, cell: (m) => spent(m, team.currency) },
