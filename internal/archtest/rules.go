@@ -237,7 +237,7 @@ var packages = []packageRule{
 		}, pure: true, stdlib: true,
 	},
 	{path: "api/wire", job: "the JSON types that server and Go client share", imports: []string{"ratelimit", "rating"}, stdlib: true},
-	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{"api/wire"}, stdlib: true},
+	{path: "client", job: "the Go client, for the command line and for programs", imports: []string{"api/wire", "ratelimit"}, stdlib: true},
 	{
 		path: "sidecar", job: "a reverse proxy that limits calls of language models, in front of programs that do not know clawd",
 		imports: []string{

@@ -34,7 +34,7 @@ func counting(t *testing.T) (f *Cluster, n *Node) {
 	}))
 	t.Cleanup(s.Close)
 	f = New("", t.TempDir())
-	n, err := f.add(here{}, "a", [3]string{strings.TrimPrefix(s.URL, "http://")}, nil)
+	n, err := f.add(here{}, Serve{Name: "a", HTTP: strings.TrimPrefix(s.URL, "http://")}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
