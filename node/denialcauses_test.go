@@ -11,10 +11,10 @@ import (
 	"github.com/openclaw/clawd/test/faults"
 )
 
-func sendJSON(t *testing.T, n *Node, method, path, body string) {
+func putJSON(t *testing.T, n *Node, path, body string) {
 	t.Helper()
-	if status, answer := call[any](t, method, n.HTTPAddr(), path, json.RawMessage(body)); status >= 300 {
-		t.Fatalf("%s %s: %d %v", method, path, status, answer)
+	if status, answer := call[any](t, http.MethodPut, n.HTTPAddr(), path, json.RawMessage(body)); status >= 300 {
+		t.Fatalf("%s %s: %d %v", http.MethodPut, path, status, answer)
 	}
 }
 
@@ -30,14 +30,14 @@ func lastCause(t *testing.T, n *Node, agent string) string {
 func TestDenialsByPoolsHaveTheirCause(t *testing.T) {
 	t.Parallel()
 	n := openReady(t, peered(t, "a"))
-	sendJSON(t, n, http.MethodPut, "/v1/pools/rate", `{"capacity_per_second":1}`)
-	sendJSON(t, n, http.MethodPut, "/v1/policies/bot", `{"capacity":1000000,"refill_rate":1,"interval_seconds":1,"pool":"rate"}`)
+	putJSON(t, n, "/v1/pools/rate", `{"capacity_per_second":1}`)
+	putJSON(t, n, "/v1/policies/bot", `{"capacity":1000000,"refill_rate":1,"interval_seconds":1,"pool":"rate"}`)
 	eventually(t, "the pool denies", func() bool { return !consume(t, n, "bot", 10) })
 	if cause := lastCause(t, n, "bot"); cause != "pool" {
 		t.Errorf("a pool denies with the cause %q", cause)
 	}
 
-	sendJSON(t, n, http.MethodPut, "/v1/pools/gpu", `{"upstream":"q","max_calls":1,"max_queue_delay_ms":1}`)
+	putJSON(t, n, "/v1/pools/gpu", `{"upstream":"q","max_calls":1,"max_queue_delay_ms":1}`)
 	calls := 0
 	eventually(t, "the queue refuses a call", func() bool {
 		calls++
