@@ -14,7 +14,7 @@ import (
 func putJSON(t *testing.T, n *Node, path, body string) {
 	t.Helper()
 	if status, answer := call[any](t, http.MethodPut, n.HTTPAddr(), path, json.RawMessage(body)); status >= 300 {
-		t.Fatalf("%s %s: %d %v", http.MethodPut, path, status, answer)
+		t.Fatalf("PUT %s: %d %v", path, status, answer)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestADenialForLackOfRightsHasItsCause(t *testing.T) {
 		nodes = append(nodes, openReady(t, o))
 	}
 	a, b := nodes[0], nodes[1]
-	sendJSON(t, a, http.MethodPut, "/v1/policies/bot", `{"limits":[{"name":"month","capacity":100,"mode":"strict","window":{"unit":"month"}}]}`)
+	putJSON(t, a, "/v1/policies/bot", `{"limits":[{"name":"month","capacity":100,"mode":"strict","window":{"unit":"month"}}]}`)
 	agree(t, a, b)
 	eventually(t, "b has the rights for a call", func() bool { return consume(t, b, "bot", 1) })
 	links.Cut("a", "b")
