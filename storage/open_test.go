@@ -104,7 +104,7 @@ func TestReadOnly(t *testing.T) {
 func TestDamagedFiles(t *testing.T) {
 	tries := 150
 	if testing.Short() {
-		tries = 30
+		tries = 48
 	}
 	for _, clean := range []bool{true, false} {
 		t.Run(map[bool]string{true: "closed", false: "crashed"}[clean], func(t *testing.T) {
@@ -125,9 +125,10 @@ func TestDamagedFiles(t *testing.T) {
 			}
 			rng := rand.New(rand.NewPCG(12, 12))
 			found := map[string]int{}
-			for range tries {
+			prefixes := []string{"MANIFEST", "000", "", ""} // The number of tables depends on compactions.
+			for try := range tries {
 				clone := crashClone(disk, 100, rng.Uint64())
-				name := damage(t, clone, rng)
+				name := damage(t, clone, prefixes[try%len(prefixes)], rng)
 				if w.openDamaged(t, clone, name) {
 					found[name[:3]]++
 				}
@@ -139,8 +140,8 @@ func TestDamagedFiles(t *testing.T) {
 	}
 }
 
-// damage flips some bits of one byte in one file.
-func damage(t *testing.T, fsys *vfs.MemFS, rng *rand.Rand) (name string) {
+// damage flips some bits of one byte in one file whose name has a prefix.
+func damage(t *testing.T, fsys *vfs.MemFS, prefix string, rng *rand.Rand) (name string) {
 	t.Helper()
 	names, err := fsys.List(testDir)
 	if err != nil {
@@ -150,7 +151,7 @@ func damage(t *testing.T, fsys *vfs.MemFS, rng *rand.Rand) (name string) {
 	for {
 		name = names[rng.IntN(len(names))]
 		data, err := fsys.UnsafeGetFileDataBuffer(fsys.PathJoin(testDir, name))
-		if err == nil && len(data) > 0 {
+		if err == nil && len(data) > 0 && strings.HasPrefix(name, prefix) {
 			data[rng.IntN(len(data))] ^= byte(1 + rng.IntN(255))
 			return name
 		}
