@@ -101,6 +101,9 @@ func (b *Bucket) describe(c *Compiled, v *View, n int64, allowed bool) Decision 
 	}
 	if !allowed {
 		d.Cause = CauseRate
+		if n > l.Capacity {
+			d.Cause = CauseTooLarge
+		}
 		d.RetryAfter = b.retryAfter(n, l, v)
 	}
 	return d

@@ -15,11 +15,11 @@ func TestDecide(t *testing.T) {
 		want Decision
 	}{
 		{0, 30, Decision{Allowed: true, Remaining: 70 * Token, Reset: 3 * time.Second}},
-		{0, 75, Decision{Remaining: 70 * Token, Reset: 3 * time.Second, RetryAfter: 500 * time.Millisecond}},
-		{0, 101, Decision{Remaining: 70 * Token, Reset: 3 * time.Second, RetryAfter: Never}},
+		{0, 75, Decision{Cause: CauseRate, Remaining: 70 * Token, Reset: 3 * time.Second, RetryAfter: 500 * time.Millisecond}},
+		{0, 101, Decision{Cause: CauseTooLarge, Remaining: 70 * Token, Reset: 3 * time.Second, RetryAfter: Never}},
 		{0, 70, Decision{Allowed: true, Reset: 10 * time.Second}},
-		{0, 1, Decision{Reset: 10 * time.Second, RetryAfter: 100 * time.Millisecond}},
-		{99, 1, Decision{Remaining: 990_000, Reset: 9901 * time.Millisecond, RetryAfter: time.Millisecond}},
+		{0, 1, Decision{Cause: CauseRate, Reset: 10 * time.Second, RetryAfter: 100 * time.Millisecond}},
+		{99, 1, Decision{Cause: CauseRate, Remaining: 990_000, Reset: 9901 * time.Millisecond, RetryAfter: time.Millisecond}},
 		{10_000, 0, Decision{Allowed: true, Remaining: 100 * Token}},
 	} {
 		s.want.Policy, s.want.Tokens, s.want.Capacity, s.want.Window = "ten", s.n*Token, 100*Token, 10*time.Second
