@@ -328,8 +328,8 @@ func TestAStatedCapacityCoversAnyNumberOfModels(t *testing.T) {
 	}
 }
 
-func (q *turns) report(name string, turn *wire.Turn) wire.TurnState {
-	return q.Update(int64(q.now), []Share{agent(name)}, turn, 0)
+func (q *turns) report(turn *wire.Turn) wire.TurnState {
+	return q.Update(int64(q.now), []Share{agent("a")}, turn, 0)
 }
 
 func TestTheNewestCallGoesFirstWhileCallersTimeOut(t *testing.T) {
@@ -340,12 +340,12 @@ func TestTheNewestCallGoesFirstWhileCallersTimeOut(t *testing.T) {
 		q.ask("a", "m")
 		q.now += time.Second
 		impatient.State = wire.TurnEnded
-		q.report("a", impatient)
+		q.report(impatient)
 		newest := q.ask("a", "m")
 		q.now += since
 		running.State = wire.TurnEnded
-		q.report("a", running)
-		if got := q.report("a", newest); (got == wire.TurnRunning) != wantsNewest {
+		q.report(running)
+		if got := q.report(newest); (got == wire.TurnRunning) != wantsNewest {
 			t.Errorf("%v after a timeout of 1 s, the newest call is %s", since, got)
 		}
 	}
@@ -355,19 +355,20 @@ func TestTheNewestCallGoesFirstWhileCallersTimeOut(t *testing.T) {
 func TestCallsThatWaitedForALoadProveNoSlots(t *testing.T) {
 	q := newTurns()
 	var calls []*wire.Turn
-	for i := range 24 {
+	for i := range 48 {
 		q.now += 30 * time.Millisecond
-		turn := &wire.Turn{ID: fmt.Sprint(i), State: wire.TurnWaiting, Model: "m", Stream: true}
-		turn.State = q.report("a", turn)
+		turn := &wire.Turn{ID: fmt.Sprint(i), State: wire.TurnWaiting, Model: "m", Stream: i%2 != 0}
+		turn.State = q.report(turn)
 		calls = append(calls, turn)
 	}
 	for _, turn := range calls[12:] {
 		q.now += time.Millisecond
-		turn.Generating = true
-		q.report("a", turn)
+		turn.Generating = turn.Stream
+		turn.Status = 200
+		q.report(turn)
 		q.now += 100 * time.Millisecond
 		turn.State = wire.TurnEnded
-		q.report("a", turn)
+		q.report(turn)
 		if slots := q.Status(int64(q.now), 0).Slots; slots > 1 {
 			t.Fatalf("the queue has learned %d slots", slots)
 		}

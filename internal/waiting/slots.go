@@ -21,6 +21,8 @@ type slotCount struct {
 	// overlap is how often another model with calls was loaded at a first byte of this one.
 	overlap   float64
 	lastAgent *party
+	// hadColdStream reports that a stream has waited for the model to load.
+	hadColdStream bool
 }
 
 // observation is what a slotCount keeps of a call.
@@ -44,6 +46,10 @@ const (
 
 func (s *slotCount) begin(now int64, c *call, open int) {
 	c.open = open
+	isCold := s.answeredAt == 0 || now-s.answeredAt > keepAlive
+	if isCold && c.stream {
+		s.hadColdStream = true
+	}
 	if s.lastAgent != nil && s.lastAgent != c.agent {
 		s.sharedAt = now
 	}
@@ -82,7 +88,8 @@ func (q *Queue) judge(now int64, l *lane) {
 		s.unjudged = s.unjudged[1:]
 		s.recent = slices.DeleteFunc(s.recent, func(other *call) bool { return other.ended < c.firstByte })
 		isCold := c.started < s.warmAt
-		served, unsure := c.countServed(isCold, l.running, s.recent)
+		keptOrder := !isCold || !s.hadColdStream // Whole answers alone have no other evidence.
+		served, unsure := c.countServed(keptOrder, l.running, s.recent)
 		ends := max(c.open-unsure-served, 0)
 		q.noteOverlap(l)
 		if isLight(c) || c.light && !c.stream {
@@ -102,8 +109,7 @@ func (q *Queue) judge(now int64, l *lane) {
 // countServed counts the calls on which the server worked at the first byte of c, with c itself. A
 // server begins calls in their order of arrival, which is unsure for calls of the same moment, and
 // for calls that have waited together while the model was loading.
-func (c *call) countServed(isCold bool, lists ...[]*call) (served, unsure int) {
-	keptOrder := !isCold || !c.stream // Whole answers have no other evidence.
+func (c *call) countServed(keptOrder bool, lists ...[]*call) (served, unsure int) {
 	for _, others := range lists {
 		for _, other := range others {
 			sentBefore := keptOrder && other.started+2*reportDelay < c.started
