@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log"
+	"os"
 	"time"
 
 	"github.com/openclaw/clawd/client"
@@ -14,7 +14,8 @@ import (
 
 func main() {
 	if err := run(context.Background(), "embedded-data"); err != nil {
-		log.Fatal(err)
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
 	}
 }
 
