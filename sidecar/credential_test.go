@@ -121,7 +121,9 @@ func TestCallsOfBedrockAreSigned(t *testing.T) {
 		got, sum := r.Header.Get("Authorization"), sha256.Sum256(must(io.ReadAll(r.Body)))
 		again := must(http.NewRequest(r.Method, "http://"+r.Host+r.RequestURI, nil))
 		again.Header, again.ContentLength = r.Header.Clone(), r.ContentLength
-		again.Header.Del("Accept-Encoding") // the transport adds it, unsigned
+		// The transport adds these, and AWS verifies only the headers that the signature names.
+		again.Header.Del("Accept-Encoding")
+		again.Header.Del("Connection")
 		at := must(time.Parse("20060102T150405Z", r.Header.Get("X-Amz-Date")))
 		err := signer.NewSigner().SignHTTP(r.Context(), keys, again, hex.EncodeToString(sum[:]), "bedrock", "eu-west-1", at)
 		if err != nil || got != again.Header.Get("Authorization") {
