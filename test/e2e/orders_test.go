@@ -247,7 +247,7 @@ func TestPeopleNeedOnlyTheirKeyFiles(t *testing.T) {
 		{"lead", "team set bob --budget 7/month", `set +bob`},
 		{"lead", "team key bob --replace --key-dir . --yes", `wrote 1 key file`},
 		{"lead", "team show red", `bob +1 .* \$7.00/month`},
-		{"lead", "team set red --budget 99/month", `only manages the budgets and the keys`},
+		{"lead", "team set red --budget 99/month", `forbidden: the key of a lead only shows the team`},
 		{"bob", "statusline", `^bob \$7.00 of \$7.00 left\n$`},
 	} {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", `. ./`+c[0]+`.env && "$0" `+c[1], o.bin)
