@@ -7,6 +7,8 @@ import (
 	"github.com/openclaw/clawd/bench/goal"
 )
 
+const batchConnections = 8
+
 // batch measures requests with a thousand decisions each.
 func batch(ctx context.Context, b *bench) (section, error) {
 	nodes, err := b.startNodes(ctx, 1)
@@ -14,7 +16,7 @@ func batch(ctx context.Context, b *bench) (section, error) {
 		return section{}, err
 	}
 	t := b.target("batch", "POST /v1/consume", nodes[0])
-	t.load.script, t.load.checks, t.load.connections = "batch", 1000, 8
+	t.load.script, t.load.checks, t.load.connections = "batch", 1000, batchConnections
 	r, err := b.rounds(ctx, []*target{t}, max(3, b.options.rounds-2))
 	if err != nil {
 		return section{}, err

@@ -79,6 +79,11 @@ func (b *bench) ownNode(ctx context.Context, t *target) error {
 	if kind.script != "" {
 		t.load.script, t.answered = kind.script, n.held
 	}
+	if kind.checks > 0 {
+		t.load.checks = kind.checks
+		t.load.connections = batchConnections
+		t.answered = n.admitted
+	}
 	return nil
 }
 
