@@ -9,7 +9,7 @@ var limiting = []Mutant{
 			{
 				"internal/core/bucket.(*Table).takeAll", "denier = denierOf(debits); denier != nil {",
 				"denier = denierOf(debits); denier != nil {\nif d := &debits[0]; d.verdict == fits && d.c != nil && d.amount > 0 " +
-					"{\nt.debitLocked(d.sh, d.c, now, d.amount, t.view.Load())\n}",
+					"{\nt.debitLocked(d.sh, d.c, now, d.amount, t.binder.view.Load())\n}",
 			},
 		},
 		Breaks: []string{"I4", "X6"},
