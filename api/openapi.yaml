@@ -4104,11 +4104,10 @@ components:
           type: integer
           format: int64
           minimum: 0
-          maximum: 86400000
+          maximum: 60000
           description: |
             How long a request may wait in the queue of the downstream service. The default is 500. With a lower value, the pool
             throttles more. If several agents use the pool, requests within their agent's guarantee may always wait 30 ms.
-            Without `upstream`, the maximum is 60000.
         hard_max:
           allOf: [{ $ref: "#/components/schemas/PerSecond" }]
           description: |

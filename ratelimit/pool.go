@@ -21,8 +21,6 @@ const (
 	// DefaultTurnWaitMS suits a pool with an upstream behind a proxy, which closes a silent connection
 	// after a minute. It was the default up to 0.6.0.
 	DefaultTurnWaitMS = 50_000
-	// MaxTurnWaitMS replaces MaxQueueDelayMS in a pool with an upstream.
-	MaxTurnWaitMS = 24 * 60 * 60 * 1000
 )
 
 // Pool is a shared downstream as users write it: agents whose policies name it draw on one capacity.
@@ -89,10 +87,6 @@ func (p Pool) validateUpstream() error {
 // ErrInvalidPool.
 func (p Pool) Validate() error {
 	const greatest = Decimal(maxMicro)
-	longest := int64(MaxQueueDelayMS)
-	if p.Upstream != "" {
-		longest = MaxTurnWaitMS
-	}
 	switch {
 	case p.CapacityPerSecond == 0 && p.HardMax == 0 && p.Upstream == "":
 		return poolError("capacity_per_second", "must be given, or hard_max to have it estimated below that")
@@ -102,8 +96,8 @@ func (p Pool) Validate() error {
 		return poolError("hard_max", "must be greater than 0 and at most %v", greatest)
 	case p.HardMax != 0 && p.HardMax < p.CapacityPerSecond:
 		return poolError("hard_max", "must be at least capacity_per_second")
-	case p.MaxQueueDelayMS != nil && (*p.MaxQueueDelayMS < 0 || *p.MaxQueueDelayMS > longest):
-		return poolError("max_queue_delay_ms", "must be between 0 and %d", longest)
+	case p.MaxQueueDelayMS != nil && (*p.MaxQueueDelayMS < 0 || *p.MaxQueueDelayMS > MaxQueueDelayMS):
+		return poolError("max_queue_delay_ms", "must be between 0 and %d", MaxQueueDelayMS)
 	case p.Tuner != "" && p.Tuner != TunerOff && p.Tuner != TunerShadow && p.Tuner != TunerOn:
 		return poolError("tuner", "must be off, shadow or on")
 	}

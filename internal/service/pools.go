@@ -13,7 +13,6 @@ import (
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/mlrefill"
-	"github.com/openclaw/clawd/ratelimit"
 )
 
 // Pool implements api.Pools.
@@ -47,11 +46,6 @@ func (s *Service) ListPools(_ context.Context, page api.Page) ([]wire.Pool, bool
 func (s *Service) PutPool(ctx context.Context, tenant string, pool wire.Pool, cond api.Condition) (api.Written, error) {
 	if pool.Upstream != "" {
 		if err := s.needRevision(membership.RevisionDeciding, "would let calls pass a pool with an upstream"); err != nil {
-			return api.Written{}, err
-		}
-	}
-	if pool.MaxQueueDelayMS != nil && *pool.MaxQueueDelayMS > ratelimit.MaxQueueDelayMS {
-		if err := s.needRevision(membership.RevisionLongWaits, "could not read a pool with a wait above a minute"); err != nil {
 			return api.Written{}, err
 		}
 	}

@@ -249,17 +249,6 @@ func TestAChangeThatAnEarlierReleaseWouldMisreadIsRefused(t *testing.T) {
 	}
 }
 
-func TestALongWaitIsRefusedBesideAnEarlierRelease(t *testing.T) {
-	o := newOffices(t)
-	o.a.Others = func() []membership.Member {
-		return []membership.Member{{Name: "old", Revision: membership.RevisionDeciding, Presence: membership.Alive}}
-	}
-	pool := wire.Pool{Name: "gpu", Upstream: "ollama", MaxQueueDelayMS: new(int64(60_001))}
-	if _, err := o.a.PutPool(t.Context(), "default", pool, api.Condition{}); !errors.Is(err, api.ErrConflict) {
-		t.Errorf("a wait above a minute: %v", err)
-	}
-}
-
 // Earlier releases write whole policies, and name a parent only by its name.
 func TestWhatSimultaneousChangesOfAnEarlierReleaseHaveLeftIsRepaired(t *testing.T) {
 	o := newOffices(t)

@@ -40,7 +40,6 @@ const (
 	RevisionTeams      = 1 // renamed policies and lists of models
 	RevisionExclusions = 2 // patterns with ! in those lists
 	RevisionDeciding   = 3 // deciding nodes: conditional writes, and pools of an upstream
-	RevisionLongWaits  = 4 // waits of more than a minute in those pools
 )
 
 // revisionOf returns the revision of a member. Of the releases without the tag, only the last one knows teams. Its builds have its
@@ -98,7 +97,7 @@ func (t Tags) Encode() map[string]string {
 		tagPeer:     t.Peer,
 		tagVersion:  t.Version[:min(len(t.Version), maxVersion)],
 		tagDefaults: t.Defaults,
-		tagRevision: strconv.Itoa(RevisionLongWaits),
+		tagRevision: strconv.Itoa(RevisionDeciding),
 	}
 	if t.ClusterID != 0 {
 		m[tagClusterID] = t.ClusterID.String()

@@ -35,7 +35,7 @@ const kind = {
     capacity_per_second: number(p.capacity_per_second) || (p.capacity_per_second === undefined && p.hard_max === undefined && !p.upstream ? 'Enter the capacity or the maximum, or an upstream.' : ''),
     hard_max: number(p.hard_max),
     max_calls: whole(p.max_calls, { high: 4096 }),
-    max_queue_delay_ms: whole(p.max_queue_delay_ms, { high: p.upstream ? 86400000 : 60000 }),
+    max_queue_delay_ms: whole(p.max_queue_delay_ms, { high: 60000 }),
   }),
 };
 
