@@ -43,8 +43,12 @@ async def result_of(value: Any) -> Any:
 
 
 @pytest.mark.parametrize("scheme", ["", "async+"])
-@pytest.mark.parametrize("strategy", ["moving-window", "fixed-window"])
-async def test_storage_answers_as_the_memory_of_limits(consumer: tuple[str, str], scheme: str, strategy: str) -> None:
+@pytest.mark.parametrize(
+    ("strategy", "forget_idle"), [("moving-window", False), ("moving-window", True), ("fixed-window", False)]
+)
+async def test_storage_answers_as_the_memory_of_limits(
+    consumer: tuple[str, str], scheme: str, strategy: str, forget_idle: bool
+) -> None:
     async def play(storage: Any) -> list[object]:
         limiter = (limits.aio.strategies if scheme else limits.strategies).STRATEGIES[strategy](storage)
         draw = random.Random(7)
@@ -57,7 +61,9 @@ async def test_storage_answers_as_the_memory_of_limits(consumer: tuple[str, str]
             seen.append((await result_of(limiter.get_window_stats(*call))).remaining)
         return seen
 
-    ours: Any = limits.storage.storage_from_string(scheme + consumer[0], api_key=consumer[1], timeout=60)
+    ours: Any = limits.storage.storage_from_string(
+        scheme + consumer[0], api_key=consumer[1], timeout=60, forget_idle=forget_idle
+    )
     assert await play(ours) == await play(limits.storage.storage_from_string(scheme + "memory://"))
     await result_of(ours.close())
 

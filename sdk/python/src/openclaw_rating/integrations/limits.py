@@ -152,7 +152,7 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
 
     async def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
         return amount <= limit and await AsyncTokenBucket(self._client, limit, limit, expiry).consume(
-            fit_name(key), amount
+            self._name(key), amount
         )
 
     async def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
@@ -184,6 +184,9 @@ class AsyncClawdStorage(AsyncStorage, AsyncMovingWindowSupport):
 
     async def get_expiry(self, key: str) -> float:
         return _end(await self._read(key))
+
+    def _name(self, key: str) -> str:
+        return fit_name(key, self._forget_idle)
 
     async def _read(self, key: str) -> Entry | None:
         with suppress(NotFoundError):
