@@ -87,8 +87,10 @@ func TestSchedulesThatFoundBugs(t *testing.T) {
 		567375040573: "a node folds an earlier expiry into a counter that was made of a value",
 		136:          "two nodes give their expiries one version, and one takes the other's for its own",
 	} {
-		if err := Run(seed, Seen{}, nil); err != nil {
-			t.Errorf("seed %d (%s): promise: %v", seed, bug, err)
+		for _, changesTypes := range []bool{false, true} { // That phase lets time pass, which can hide a bug.
+			if err := newWorld(seed, Seen{}, nil).play(seed, changesTypes); err != nil {
+				t.Errorf("seed %d (%s): promise: %v", seed, bug, err)
+			}
 		}
 	}
 }

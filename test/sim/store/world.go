@@ -38,8 +38,11 @@ type world struct {
 
 // Run executes the schedule of a seed, and returns an error if a promise was broken or a replica failed. It adds the events to seen, and
 // describes them to story unless that is nil.
-func Run(seed uint64, seen Seen, story io.Writer) (err error) {
-	w := newWorld(seed, seen, story)
+func Run(seed uint64, seen Seen, story io.Writer) error {
+	return newWorld(seed, seen, story).play(seed, seed%4 == 3)
+}
+
+func (w *world) play(seed uint64, changesTypes bool) (err error) {
 	defer rig.Catch(seed, &err)
 	w.begin()
 	events := w.events()
@@ -55,7 +58,7 @@ func Run(seed uint64, seen Seen, story io.Writer) (err error) {
 	if seed%4 == 2 {
 		w.contend()
 	}
-	if seed%4 == 3 && !w.stepping {
+	if changesTypes && !w.stepping {
 		w.changeTypes()
 	}
 	w.settle()
