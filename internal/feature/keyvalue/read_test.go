@@ -110,3 +110,22 @@ func TestPartsInSeveralPagesShowAStateThatExisted(t *testing.T) {
 		}
 	})
 }
+
+func TestACancelledExpiryOfALaterKeySparesAnEarlierCounter(t *testing.T) {
+	w := NewWorld(t, 2, PerHour(1000))
+	a, b := w.Nodes[0], w.Nodes[1]
+	b.Configure(func(o *replica.Options) { o.PageRows = 1 })
+	a.Incr("k", 1)
+	update(b, func(t *keyvalue.Txn) error { return t.Set("k", []byte("brief"), "", w.Now.Wall+1000) })
+	w.Pass(2 * time.Second)
+	expire(b, "k", time.Hour)
+	b.Incr("k", 1) // cancels the expiry, which has found no key
+	b.Flush()
+	// After another write, the cancellation precedes the key in a pull.
+	update(b, func(t *keyvalue.Txn) error { return t.Set("k", []byte("last"), "", 0) })
+	pullByPage(a, b, func(h *Host) {
+		if e, _, err := h.KV.Read(w.Now, "default", "k", nil); err != nil || e.ExpiresAt != 0 {
+			t.Errorf("a permanent key reads %+v, %v", e, err)
+		}
+	})
+}
