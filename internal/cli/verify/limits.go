@@ -248,8 +248,10 @@ const flushDelay = time.Second
 func (r *run) allowedLoss(agent string) (tokens int64) {
 	for _, p := range r.peers {
 		if undecided := r.book.Answers(atNode(p), undecided); len(undecided) > 0 {
-			failed := undecided[0].Sent
-			tokens += witness.Sum(r.book.Answers(witness.Of(agent), witness.AckedIn(p.name, failed-flushDelay, failed))).Admitted
+			// The node failed while this request was open, and may have answered later requests first.
+			first := undecided[0]
+			mayBeLost := witness.AckedIn(p.name, first.Sent-flushDelay, first.Done)
+			tokens += witness.Sum(r.book.Answers(witness.Of(agent), mayBeLost)).Admitted
 		}
 	}
 	return tokens
