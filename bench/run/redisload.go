@@ -58,11 +58,11 @@ func sendPipelines(ctx context.Context, addr string, length int, next func() []b
 		return err
 	}
 	defer func() { _ = c.Close() }() // everything is read
-	if err := c.SetDeadline(time.Now().Add(readyLimit)); err != nil {
-		return err
-	}
 	in := make([]byte, 8<<10)
 	for pipeline := next(); pipeline != nil; pipeline = next() {
+		if err := c.SetDeadline(time.Now().Add(readyLimit)); err != nil {
+			return err
+		}
 		if _, err := c.Write(pipeline); err != nil {
 			return err
 		}
