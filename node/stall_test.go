@@ -142,11 +142,12 @@ func TestAFailedDiskTakesNoConsumptionWithIt(t *testing.T) {
 	case <-time.After(patience):
 		t.Fatal("the node goes on without a store")
 	}
+	b.replica.Tick(b.now()) // A tick can still be under way.
 	err := b.Close(context.Background())
 	if !errors.Is(err, storage.ErrFailed) || strings.Contains(err.Error(), "\n") {
 		t.Errorf("close: %v, want the failure of the store, once", err)
 	}
 	if got := consumed(t, a, "x"); got != 16 {
-		t.Errorf("the peer knows of %d tokens, want 16", got)
+		t.Errorf("the peer knows of %d tokens, want 16; close: %v", got, err)
 	}
 }
