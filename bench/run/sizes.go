@@ -72,7 +72,8 @@ func sizes(ctx context.Context, b *bench) (section, error) {
 	for _, l := range uniformLoads {
 		addRow(l.name)
 		addRow(l.name + ", Redis")
-		s.Goals = append(s.Goals, goal.AtMost(l.name+" with a million keys: CPU ÷ Redis", large[l.name].micros/large[l.name+", Redis"].micros, l.most, "%.1f"))
+		ratio := large[l.name].micros / large[l.name+", Redis"].micros
+		s.Goals = append(s.Goals, goal.AtMost(l.name+" with a million keys: CPU ÷ Redis", ratio, l.most, "%.1f").AimIf(l.command == "SET"))
 	}
 	for _, o := range operations {
 		s.Goals = append(s.Goals, goal.AtMost(o.name+": most CPU ÷ usual", addRow(o.name), 2, "%.1f"))
