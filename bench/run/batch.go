@@ -7,7 +7,15 @@ import (
 	"github.com/openclaw/clawd/bench/goal"
 )
 
-const batchConnections = 8
+const batchScript = "batch"
+
+// inBatches returns the load with a thousand decisions in each request.
+func (l wrkLoad) inBatches() wrkLoad {
+	l.script = batchScript
+	l.checks = 1000
+	l.connections = 8
+	return l
+}
 
 // batch measures requests with a thousand decisions each.
 func batch(ctx context.Context, b *bench) (section, error) {
@@ -16,7 +24,7 @@ func batch(ctx context.Context, b *bench) (section, error) {
 		return section{}, err
 	}
 	t := b.target("batch", "POST /v1/consume", nodes[0])
-	t.load.script, t.load.checks, t.load.connections = "batch", 1000, batchConnections
+	t.load = t.load.inBatches()
 	r, err := b.rounds(ctx, []*target{t}, max(3, b.options.rounds-2))
 	if err != nil {
 		return section{}, err

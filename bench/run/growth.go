@@ -73,7 +73,7 @@ func growth(ctx context.Context, b *bench) (section, error) {
 	s.note("The cost of a message is measured with one row in each flush: what the cluster needs beyond as many single nodes, " +
 		"divided by the " +
 		"pages. It includes that row, gossip and pulls. Bytes are those of loopback, with the headers of TCP and IP.")
-	s.note("With edge nodes, only they get calls, and the CPU time is that of all twelve nodes.")
+	s.note("In the setup with edge nodes, all calls go to the edge nodes. The CPU time is the sum over all twelve nodes.")
 	s.Goals = []goal.Goal{
 		goal.AtMost("3 full and 9 edge nodes ÷ 3 full nodes: CPU a decision",
 			edges.high.cpu/edges.high.decisions/(three.high.cpu/three.high.decisions),

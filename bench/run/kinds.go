@@ -72,17 +72,18 @@ func (b *bench) ownNode(ctx context.Context, t *target) error {
 	}
 	kind := t.load
 	*t = *b.target(t.name, t.label, n)
-	t.load.prefix, t.answered = kind.prefix, n.admitted
+	t.load.prefix = kind.prefix
+	t.answered = n.admitted
 	if kind.body != "" {
 		t.load.body = kind.body
 	}
-	if kind.script != "" {
-		t.load.script, t.answered = kind.script, n.held
-	}
-	if kind.checks > 0 {
-		t.load.checks = kind.checks
-		t.load.connections = batchConnections
-		t.answered = n.admitted
+	switch kind.script {
+	case "":
+	case batchScript:
+		t.load = t.load.inBatches()
+	default:
+		t.load.script = kind.script
+		t.answered = n.held
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ func versions(ctx context.Context, b *bench) (section, error) {
 	s := section{Setup: fmt.Sprintf("%s beside %s: a node of each for each kind of call, loaded together on one core for %s, %d times. "+
 		"Ratios are the median with the interval it is in with a probability of 95 %%.", b.clawd, b.before, betweenLoad, times)}
 	s.head("call", "CPU µs/request before", "now", "now ÷ before")
-	batch := &target{name: "batch", label: "a batch of 1,000 calls", load: wrkLoad{prefix: fullAgents, script: "batch", checks: 1000}}
+	batch := &target{name: "batch", label: "a batch of 1,000 calls", load: wrkLoad{prefix: fullAgents, script: batchScript}}
 	for _, kind := range append(callsByKind(), batch) {
 		before, now := *kind, *kind
 		if err := b.ownNodeOf(ctx, b.before, &before); err != nil {
