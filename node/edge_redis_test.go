@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -17,7 +18,22 @@ func edgeWithRedis(t *testing.T, o Options) (*Node, *redisConn) {
 	t.Helper()
 	o.Gateways.Redis = "127.0.0.1:0"
 	e := openReady(t, o)
+	openTunnel(t, e)
 	return e, dialRedis(t, e)
+}
+
+// openTunnel opens the connection for forwarded calls. Otherwise the first command opens it, and
+// rightly gets TRYAGAIN if a busy machine takes longer than reportTimeout.
+func openTunnel(t *testing.T, e *Node) {
+	t.Helper()
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "/healthz", http.NoBody)
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the tunnel to the home is open", func() bool {
+		response, err := e.edge.calls.RoundTrip(addressed(request, *e.edge.limiter.Node.Home()))
+		return err == nil && response.Body.Close() == nil
+	})
 }
 
 func TestAnEdgeNodeDecidesThrottlesAndForwardsTheStore(t *testing.T) {
