@@ -185,7 +185,7 @@ func writeStatement(w http.ResponseWriter, r *http.Request, next string, s state
 		_ = s.WriteCSV(w, groupBy) // errors are those of the connection
 	case len(*items) > maxPage:
 		w.Header()["Content-Type"] = typeJSON
-		_ = streamStatement(w, s, items) // likewise
+		_ = streamStatement(w, s, items) // errors are those of the connection
 	default:
 		writeJSON(w, http.StatusOK, s)
 	}

@@ -6,7 +6,7 @@ type Pulse struct {
 	AtMS int64  `json:"at_ms"` // unix
 
 	Limiter *LimiterPulse `json:"limiter,omitempty"` // of all tenants; absent for callers that see only one
-	Cluster *ClusterPulse `json:"cluster,omitempty"` // likewise; absent without peers
+	Cluster *ClusterPulse `json:"cluster,omitempty"` // absent for callers that see only one tenant, and without peers
 
 	StalenessMS int64       `json:"staleness_ms"` // maximum time since the last update from a peer
 	PeersAlive  int         `json:"peers_alive"`

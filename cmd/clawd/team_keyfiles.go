@@ -81,7 +81,7 @@ func (k *keyFiles) save(cl *client.Client, done *client.Changed) (saved []filedK
 		if k.replace {
 			_ = os.Remove(k.path(key.Name)) // if the file stays, writing it fails
 		} else if k.setsAside {
-			_ = os.Rename(k.path(key.Name), k.path(key.Name)+".before-"+key.ID) // likewise
+			_ = os.Rename(k.path(key.Name), k.path(key.Name)+".before-"+key.ID) // if the file stays, writing it fails
 		}
 		if failed := writeSecretFile(k.path(key.Name), k.text(cl, done, &key)); failed != nil {
 			err = cmp.Or(err, failed)

@@ -158,7 +158,10 @@ func (w *world) hold(p *process, q *request, ttl time.Duration, onExpiry string)
 		return
 	}
 	tooMany := out.Decision.Cause == ratelimit.CauseMaxHolds
-	if most := w.plan.Default.MaxHolds; tooMany != (most > 0 && int64(open) >= most) && w.jumped == 0 && !p.know.lossy && !w.anyOnEdge(p) {
+	most := w.plan.Default.MaxHolds
+	atLimit := most > 0 && int64(open) >= most
+	countIsExact := w.jumped == 0 && !p.know.lossy && !w.anyOnEdge(p)
+	if countIsExact && tooMany != atLimit {
 		w.fail("X8", "%s is asked for a hold of %s, which has %d open: expected too many %v, got %v", p.m.name, q.agent, open, !tooMany, tooMany)
 		return
 	}

@@ -40,7 +40,7 @@ func (d *Disk) OnFull() {
 func (d *Disk) Run(ctx context.Context, store *storage.Store) error {
 	d.check(store)
 	var next int64      // when to reclaim again, mono ns
-	var nextRange int64 // likewise, for a slow range
+	var nextRange int64 // when to compact a slow range again, mono ns
 	var freed, reclaimed int64
 	return task.Every(ctx, d.Interval, func() {
 		d.check(store)

@@ -68,7 +68,7 @@ type rightsQuestion struct {
 	Node crdt.NodeID `json:"node"`
 	rights.Ask
 	Pool *poolAsk                `json:"pool,omitempty"` // instead of Ask
-	Hold *peerqueue.HoldQuestion `json:"hold,omitempty"` // likewise
+	Hold *peerqueue.HoldQuestion `json:"hold,omitempty"` // instead of Ask
 }
 
 // Sender implements Question.

@@ -183,10 +183,14 @@ func (bn *binder) evictable(c *cell, now crdt.Instant, crowded bool) bool {
 	if crowded {
 		age = 0
 	}
-	if c.dirty != clean || c.void || c.marks().want != 0 || tickOf(now.Mono)-c.used <= tickOf(age.Nanoseconds()) {
+	awaitsFlush := c.dirty != clean || c.void || c.marks().want != 0
+	usedRecently := tickOf(now.Mono)-c.used <= tickOf(age.Nanoseconds())
+	if awaitsFlush || usedRecently {
 		return false
 	}
-	if s := c.strict(); s != nil && c.policy.Strict && s.Kind() == escrow.Refilling && !bn.strictOf(c, now).Full(now.Mono) {
+	account := c.strict()
+	hasRefillingRights := account != nil && c.policy.Strict && account.Kind() == escrow.Refilling
+	if hasRefillingRights && !bn.strictOf(c, now).Full(now.Mono) {
 		return false // the time in which it refills counts only here
 	}
 	if c.kind != crdt.KindBucket || c.policy.CountsOnly || c.bucket.Level(now.Mono, c.limit(), bn.view.Load()) >= 0 {

@@ -34,7 +34,7 @@ type cell struct {
 	pendingConsumed uint64 // own increment since the last capture
 	consumed        uint64 // low half of the total of everything ever applied, pending included
 
-	refunded uint64   // likewise
+	refunded uint64   // low half of the total of all refunds
 	own      crdt.Row // this run's row; Birth 0 = none
 	ownDisk  uint64   // seq under which the by-seq index on disk lists it, 0 = not listed
 	more     *more

@@ -120,7 +120,7 @@ type placement struct {
 	places  *Roster // nil while the nodes change it
 	crowded []uint16
 	excess  map[uint64]int64   // of the other nodes, by seed
-	leases  map[uint64][]Lease // likewise
+	leases  map[uint64][]Lease // of the other nodes, by seed
 	leasing []uint64           // their nodes
 }
 

@@ -114,7 +114,7 @@ type simNode struct {
 	calls     []simCall
 	lastCall  int
 	answers   []simMessage // wait for the disk
-	admitted  []simUse     // likewise
+	admitted  []simUse     // wait for the disk
 	published uint64
 	disk      simDisk
 	backup    simDisk
