@@ -151,3 +151,23 @@ func TestAFailedDiskTakesNoConsumptionWithIt(t *testing.T) {
 		t.Errorf("the peer knows of %d tokens, want 16; close: %v", got, err)
 	}
 }
+
+func TestAFailedReadStopsAnIdleNode(t *testing.T) {
+	t.Parallel()
+	n, err := Open(t.Context(), peered(t, "a"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	waitReady(t, n)
+	idleFrom := n.replica.Node.Durable() + 20
+	eventually(t, "the writes of the start are over", func() bool { return n.replica.Node.Durable() > idleFrom })
+	n.store.Halt(errors.New("bad sector"))
+	select {
+	case <-n.Done():
+	case <-time.After(patience):
+		t.Error("the node goes on with a halted store")
+	}
+	if err := n.Close(context.Background()); !errors.Is(err, storage.ErrFailed) {
+		t.Errorf("close: %v, want the failure of the store", err)
+	}
+}

@@ -15,6 +15,8 @@ type Store struct {
 	full   atomic.Bool
 	failed atomic.Pointer[error]
 
+	tainted atomic.Bool
+
 	written   atomic.Int64 // bytes since the last call of onWritten
 	stride    int64
 	onWritten func()
@@ -152,14 +154,23 @@ type reclaimer interface {
 	diskBytes(lower, upper []byte) uint64
 }
 
-// Fail makes all later commits return ErrFailed. The owner calls it if it could not read what
+// Halt makes all later commits return ErrFailed. The owner calls it if it could not read what
 // its next writes depend on: the data on the disk is right, but later writes may not be.
-func (s *Store) Fail(cause error) {
+func (s *Store) Halt(cause error) {
 	err := fmt.Errorf("storage: %w: %w", ErrFailed, cause)
 	s.failed.CompareAndSwap(nil, &err)
 }
 
-// Err returns the error passed to Fail, wrapped in ErrFailed, or nil.
+// Fail is Halt for an owner that could not complete a change of its own rows.
+func (s *Store) Fail(cause error) {
+	s.tainted.Store(true)
+	s.Halt(cause)
+}
+
+// Tainted reports whether Fail was called. The owner's rows in memory may then be wrong, and must not reach a peer.
+func (s *Store) Tainted() bool { return s.tainted.Load() }
+
+// Err returns the first error passed to Halt or Fail, wrapped in ErrFailed, or nil.
 func (s *Store) Err() error {
 	if err := s.failed.Load(); err != nil {
 		return *err

@@ -231,7 +231,8 @@ func (p *process) sync() {
 	if p.stage == applied {
 		b = storage.NewBatch()
 	}
-	if b.Len() == 0 && p.stage == begun || p.commit(b, true) {
+	isIdle := b.Len() == 0 && p.stage == begun && p.store.Err() == nil
+	if isIdle || p.commit(b, true) {
 		p.stage = synced
 		p.at("synced")
 	}

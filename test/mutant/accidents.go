@@ -12,7 +12,7 @@ var accidents = []Mutant{
 	{
 		Name:   "forgottenrun",
 		Why:    "the rows of a run count as new once its description is deleted",
-		Edits:  []Edit{{"internal/core/replication.(*State).admitPage", "!p.Collected && s.forgotRun(tx, p.Run)", "false"}},
+		Edits:  []Edit{{"internal/core/replication.(*State).admitPage", "!p.Collected && wasForgotten", "false"}},
 		Breaks: []string{Failed},
 		Test:   "internal/core/replication.TestALateNodeIsTooOldAndChangesNoTotal", Seeds: 1,
 	},

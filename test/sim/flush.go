@@ -161,6 +161,7 @@ func (w *world) endFlush(p *process, c *chance) {
 	var err error
 	switch {
 	case f.Batch.Len() == 0:
+		err = p.store.Err()
 	case fl.written > 0:
 		err = p.store.Commit(storage.NewBatch(), true)
 	default:

@@ -157,7 +157,7 @@ func letOthersPoll() { go func() {}() }
 // some time after ctx has ended, commit returns errStalled and leaves it alone.
 func (f *Flusher) commit(ctx context.Context, changes *replication.Flush) error {
 	if changes.Batch.Len() == 0 {
-		return nil // nothing changed: no fsync
+		return f.Store.Err() // No fsync is needed, but a halted store also ends an idle node.
 	}
 	began := f.Now().Mono
 	result := make(chan error, 1)

@@ -12,7 +12,7 @@ func (t *Table) agentChanged(tx commit.Tx, k crdt.RegisterKey, reg crdt.Register
 	e := t.Epochs.Apply(tx, k, reg)
 	keys, err := t.Cells.Keys(crdt.KindBucket, crdt.AgentPrefix(k.Tenant, k.Name)) // in every epoch
 	if err != nil {
-		t.node.Store.Fail(err)
+		t.node.Store.Halt(err)
 		return
 	}
 	deleted := false
@@ -39,7 +39,7 @@ func (t *Table) resetBucket(now crdt.Instant, key string, e control.Epoch) (dele
 		return c.followReset(now, e.Reset)
 	})
 	if err != nil {
-		t.node.Store.Fail(err)
+		t.node.Store.Halt(err)
 	}
 	return deleted
 }

@@ -54,7 +54,7 @@ func (t *Table) topUpsChanged(tx commit.Tx, key string) {
 		return false
 	})
 	if err != nil {
-		t.node.Store.Fail(err)
+		t.node.Store.Halt(err)
 	}
 }
 

@@ -1,8 +1,6 @@
 package register
 
 import (
-	"errors"
-
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/storage"
@@ -55,9 +53,8 @@ func (s *Store) Expire(now crdt.Instant, members Members) {
 			more, err = s.expireBatch(now, queue, due)
 		}
 	}
-	// A failed engine has stopped the node already. Fail would also withhold the last consumption from the peers.
-	if err != nil && !errors.Is(err, storage.ErrFailed) {
-		s.node.Store.Fail(err)
+	if err != nil {
+		s.node.Store.Halt(err)
 	}
 }
 

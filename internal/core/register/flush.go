@@ -92,7 +92,7 @@ func (s *Store) leaveIndex(batch *storage.Batch, w *write) (stays bool) {
 	if old.Seq == 0 {
 		reg, found, err := s.node.Store.Head(w.key)
 		if err != nil {
-			s.node.Store.Fail(err) // the old entry would stay for ever
+			s.node.Store.Halt(err) // the old entry would stay for ever
 		}
 		if !found {
 			return false

@@ -66,7 +66,11 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 	if !pushed && p.Session == antientropy.PrefaceSession {
 		return s.askFeatures(tx, p, pushed)
 	}
-	if err := s.admitPage(tx, p, pushed); err != nil {
+	wasForgotten := s.forgotRun(tx, p.Run)
+	if err := s.node.Store.Err(); err != nil { // also if the run's receipt could not be read
+		return err
+	}
+	if err := s.admitPage(tx, p, pushed, wasForgotten); err != nil {
 		if !pushed && p.Run.Origin != s.node.Run {
 			s.noteRefused(tx, p)
 		}
@@ -77,9 +81,8 @@ func (s *State) mergePage(now crdt.Instant, p *antientropy.Page, pushed bool) er
 	}
 	s.merging = true
 	defer s.endPage(tx)
-	wasForgotten := p.Collected && s.forgotRun(tx, p.Run)
 	s.learnRun(tx, p.Run)
-	if wasForgotten {
+	if p.Collected && wasForgotten {
 		s.runs.collect(s.runs.all[p.Run.Origin])
 	}
 	if p.Collected || s.runs.isCollected(p.Run.Origin) {
@@ -126,7 +129,7 @@ func (s *State) endPage(tx commit.Tx) {
 func (s *State) Merging(commit.Tx) bool { return s.merging }
 
 // admitPage checks whether this node accepts the page's run from its sender.
-func (s *State) admitPage(tx commit.Tx, p *antientropy.Page, pushed bool) error {
+func (s *State) admitPage(tx commit.Tx, p *antientropy.Page, pushed, wasForgotten bool) error {
 	if s.former.forgotten[p.From] != 0 || p.Run.Node == p.From && s.former.refuses(p.Run) {
 		return antientropy.ErrForgotten
 	}
@@ -138,7 +141,7 @@ func (s *State) admitPage(tx commit.Tx, p *antientropy.Page, pushed bool) error 
 		// A compromised member could forge rows of others, or seal their runs.
 		return &antientropy.GapError{Origin: p.Run.Origin, Have: s.recv.Vector(p.Run.Origin).Seq, From: p.AfterSeq, Relayed: true}
 	}
-	if !p.Collected && s.forgotRun(tx, p.Run) {
+	if !p.Collected && wasForgotten {
 		if pushed {
 			return antientropy.ErrCollected
 		}

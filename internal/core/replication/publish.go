@@ -46,7 +46,7 @@ const repeatPause = int64(time.Second)
 func (s *State) publish(now crdt.Instant, last bool) *Publication {
 	tx := s.node.Begin(now)
 	what := bucket.Publishing{Stamp: s.stamp(tx), Last: last}
-	f, seq, silent := s.flushing, s.own.seq, what.Stamp.NoPeers || s.node.Store.Err() != nil
+	f, seq, silent := s.flushing, s.own.seq, what.Stamp.NoPeers || s.node.Store.Tainted()
 	// The pages of a flush that waits for its fsync come before those of the next one. Until they are sent, no page can say that
 	// the peers have everything. Nor can it if the disk may have a flush that no peer will ever receive.
 	what.Complete = (f == nil || f.PushEarly) && !s.own.uncertain
@@ -61,7 +61,7 @@ func (s *State) publish(now crdt.Instant, last bool) *Publication {
 	}
 	tx.End()
 	if silent {
-		return p // a node that joins receives the rows later; after a failed read they may be wrong
+		return p // a node that joins receives the rows later; after an incomplete change they may be wrong
 	}
 
 	if f != nil && !f.PushEarly && (!f.published || repeat) {
@@ -155,7 +155,7 @@ func (s *State) unstoredPages(now crdt.Instant, have uint64, last bool) []*antie
 	tx = s.node.Begin(now)
 	defer tx.End()
 	switch {
-	case s.node.Store.Err() != nil: // after a failed read, a flush may have captured wrong rows
+	case s.node.Store.Tainted(): // a flush may have captured wrong rows
 	case pushed == upto:
 		return s.sessionOf(tx, from, rows, upto)
 	case len(rows) > 0:

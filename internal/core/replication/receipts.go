@@ -38,7 +38,7 @@ func ReceiptsSince(disk storage.Queries, now crdt.Instant) (int64, error) {
 func (s *State) receipt(o crdt.Origin) (r storage.Receipt, found bool) {
 	r, found, err := s.node.Store.Receipt(o)
 	if err != nil {
-		s.node.Store.Fail(err)
+		s.node.Store.Halt(err)
 	}
 	return r, found
 }

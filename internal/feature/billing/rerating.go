@@ -65,16 +65,17 @@ func (b *Ledger) rerateBatch(now crdt.Instant) (more bool) {
 		}
 		return looked < rerateBatch
 	})
+	if err != nil {
+		b.node.Store.Halt(err)
+		return false
+	}
 	tx = b.node.Begin(now)
 	defer tx.End()
 	for _, id := range own {
-		if err == nil {
-			err = b.rerateEvent(tx, id)
+		if err := b.rerateEvent(tx, id); err != nil {
+			b.node.Store.Fail(err)
+			return false
 		}
-	}
-	if err != nil {
-		b.node.Store.Fail(err)
-		return false
 	}
 	if b.rerating != walk {
 		return true // another price was corrected since

@@ -107,6 +107,13 @@ func (s *Store) check(err error) {
 	}
 }
 
+// checkRead halts the store after a failed read that leaves no row of this node half changed.
+func (s *Store) checkRead(err error) {
+	if err != nil {
+		s.node.Store.Halt(err)
+	}
+}
+
 // note returns a register that states something about a key. It is a tombstone, so that it is collected like one.
 func (s *Store) note(text string, version crdt.HLC) crdt.Register {
 	return crdt.Register{Deleted: true, Meta: text, Version: version, Writer: s.node.ID}

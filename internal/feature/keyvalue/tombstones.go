@@ -230,5 +230,5 @@ func (t *tombstones) state(tx commit.Tx) {
 	}
 	value := (&statement{run: s.node.Run, floor: t.Floor(), horizon: t.horizon}).encode()
 	t.mu.Unlock()
-	s.check(s.regs.Put(tx, statementPrefix+s.node.ID.String(), crdt.Register{Value: value}, 0))
+	s.checkRead(s.regs.Put(tx, statementPrefix+s.node.ID.String(), crdt.Register{Value: value}, 0))
 }

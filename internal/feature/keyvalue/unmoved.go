@@ -18,7 +18,7 @@ func (s *Store) precedesFloor(cell string) bool {
 		return false
 	}
 	reg, _, err := s.regs.Get(Key(k.Tenant, k.Name).Encode())
-	s.check(err)
+	s.checkRead(err)
 	epoch := OldestEpoch(&reg)
 	return isFloor(epoch) && k.Epoch < epoch
 }
