@@ -24,6 +24,6 @@ public class Caller {
 
     var store = new StoreApi(client);
     store.putKey("a/b", null, null, null, null, null, null, Files.writeString(Path.of("value"), "hello").toFile());
-    System.out.println("value " + Files.readString(store.getKey("a/b", null, null, null).toPath()));
+    System.out.println("value " + Files.readString(store.getKey("a/b", null, null, null, null).toPath()));
   }
 }
