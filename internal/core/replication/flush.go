@@ -252,7 +252,9 @@ func (s *State) revert(f *Flush, uncertain bool) {
 	s.runs.purged = append(s.runs.purged, f.purged...)
 	s.flushing = nil
 	s.own.uncertain = s.own.uncertain || uncertain && !f.PushEarly
-	s.own.unstored = s.own.unstored || f.PushEarly // A peer may have missed that push.
+	if f.PushEarly && len(f.Pages) > 0 {
+		s.own.unstored = true // A peer may have missed that push.
+	}
 	tx.End()
 
 	s.buckets.Flusher.RevertFlush(f.Cells, f.PushEarly)
