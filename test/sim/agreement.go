@@ -2,7 +2,6 @@ package sim
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -26,9 +25,6 @@ func (w *world) checkAgreement() {
 	if w.broken != nil || w.forgotLiveNode || w.twins() || len(nodes) < 2 {
 		return
 	}
-	if slices.ContainsFunc(nodes, w.needsSnapshot) {
-		return
-	}
 	w.exchangeAll(nodes)
 	q := ratelimit.Request{Tenant: tenant, Agent: "levels"}
 	fresh := w.bucketOf(nodes[0], &q)
@@ -50,23 +46,6 @@ func (w *world) checkAgreement() {
 		}
 	}
 	w.coverage.hit(covAgreed)
-}
-
-// needsSnapshot reports whether a restored node lacks rows that a peer has collected. No pull can
-// bring them. A real node then rebuilds its store, which package operation simulates.
-func (w *world) needsSnapshot(p *process) bool {
-	if !p.know.lossy {
-		return false
-	}
-	have := p.rep.Peers.Received()
-	for _, peer := range w.running() {
-		receipt, _, err := peer.store.Receipt(peer.rep.Node.Run)
-		w.must(err)
-		if peer != p && have[peer.rep.Node.Run] < receipt.Dropped {
-			return true
-		}
-	}
-	return false
 }
 
 // running returns the processes that are up at the end.

@@ -115,7 +115,7 @@ func (w *world) publish(p *process, c *chance) {
 
 // publishAll is publish for a process that ends and cannot flush.
 func (w *world) publishAll(p *process, c *chance) {
-	if p.store.Err() == nil {
+	if !p.store.Tainted() {
 		p.ending = true
 		w.sendPublished(p, p.rep.Peers.PublishAll(w.instant(p)), c)
 	}

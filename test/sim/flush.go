@@ -121,7 +121,7 @@ func (w *world) noteFlush(p *process, f *replication.Flush, _ *chance) {
 		w.lag.pending = max(w.lag.pending, w.now-p.waitsSince)
 		p.waitsSince = 0
 	}
-	if p.store.Err() != nil { // the commit will fail, and no row is sent
+	if p.store.Tainted() { // the commit will fail, and no row is sent
 		p.flush = &flush{f: f, know: p.m.disk.know, regs: p.m.disk.regs}
 		return
 	}
@@ -168,7 +168,7 @@ func (w *world) endFlush(p *process, c *chance) {
 		err = fl.commit(p, true)
 	}
 	if err != nil && !errors.Is(err, storage.ErrFull) {
-		if p.store.Err() == nil && c.permille(500) { // it can still push to its peers
+		if !p.store.Tainted() && c.permille(500) { // it can still push to its peers
 			w.logf("%s cannot flush: %v", w.ledger.runs[p.run].name, err)
 			p.rep.Peers.EndFlush(f, w.instant(p), err)
 			w.publishAll(p, c)

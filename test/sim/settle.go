@@ -24,6 +24,7 @@ func (w *world) settle() {
 	}
 	w.exchange()
 	w.restartReplaced()
+	w.replaceIncomplete()
 	for _, m := range w.machines {
 		w.bringUp(m) // nodes that learned in the exchange that they were forgotten
 	}
@@ -77,6 +78,34 @@ func (w *world) restartReplaced() {
 			w.bringUp(m)
 		}
 	}
+}
+
+// replaceIncomplete gives an empty disk to each node that needs a snapshot. A real node rebuilds
+// its store instead, which package operation simulates.
+func (w *world) replaceIncomplete() {
+	for _, m := range w.members() {
+		if m.proc != nil && w.needsSnapshot(m.proc) {
+			w.logf("%s lacks collected rows", m.name)
+			w.startAsNewNode(m)
+		}
+	}
+}
+
+// needsSnapshot reports whether a restored node lacks rows that a peer has collected. No pull can
+// bring them.
+func (w *world) needsSnapshot(p *process) bool {
+	if !p.know.lossy {
+		return false
+	}
+	have := p.rep.Peers.Received()
+	for _, peer := range w.running() {
+		receipt, _, err := peer.store.Receipt(peer.rep.Node.Run)
+		w.must(err)
+		if peer != p && have[peer.rep.Node.Run] < receipt.Dropped {
+			return true
+		}
+	}
+	return false
 }
 
 // repairAll starts all machines that belong to the cluster.
