@@ -127,8 +127,8 @@ func (s *State) takeChanges(tx commit.Tx, f *Flush) {
 	s.setVector(s.node.Run, antientropy.Vector{Seq: f.upto, Stable: s.own.stable})
 	f.vectors = s.takeVectors(s.node.Run, f.Full)
 	s.limitVectors(tx, f.vectors)
+	s.takeCollectedRuns(tx, f) // first, so that the flush does not describe a run that it forgets
 	f.runs = s.runs.takeDirty(f.upto > 0)
-	s.takeCollectedRuns(tx, f)
 	if s.importOpen && (s.contacted || f.upto > f.base || f.Registers.Len() > 0) {
 		f.Batch.FinishImport()
 		f.finishesImport = true

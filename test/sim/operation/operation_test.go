@@ -52,6 +52,8 @@ func TestHistoriesThatFoundBugs(t *testing.T) {
 		2307: "a new node returns to its wrong clock, and takes that time for proven",
 		9185: "the probation of a jump ends while the machine is off",
 		9818: "a new machine with a wrong clock deletes the bills of a backup",
+
+		621464669762: "a flush describes a run that it forgets, which then counts as not collected",
 	} {
 		if err := Run(seed, rig.Seen{}, nil); err != nil {
 			t.Errorf("seed %d (%s): promise: %v", seed, bug, err)
