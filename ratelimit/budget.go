@@ -89,6 +89,9 @@ func (b *Budget) Has(unit byte, startMS int64) bool {
 	return unit == b.UnitAt(startMS) && b.prepaid == (startMS == prepaidStart)
 }
 
+// Rollover returns the largest amount that one period carries over to the next.
+func (b *Budget) Rollover() int64 { return b.rollover }
+
 // Rolls reports whether unused amounts carry over to the next period.
 func (b *Budget) Rolls() bool { return b.rollover > 0 }
 

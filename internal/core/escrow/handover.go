@@ -20,12 +20,14 @@ func (s *Account) Cede(t Terms, w *rights.Will, earlier *rights.Shares, held int
 // GiveSeats is Cede for a gift of some seats, which the account's shares no longer contain.
 func (s *Account) GiveSeats(t Terms, seats rights.Seats) rights.Balance {
 	if !t.Policy.Strict {
-		// The size of the budget is unknown, so both nodes count what this node has spent.
-		return rights.Balance{Beyond: min(s.stock.Left(0), 0) - s.before}
+		// The size of the budget is unknown, so both nodes count what this node has spent and carried over.
+		return rights.Balance{Beyond: min(s.stock.Left(0), 0) - s.before - s.stock.Carried, Carried: s.stock.Carried}
 	}
 	size := t.budgetSize()
-	reduction := s.portion(seats, size-s.before)
-	b := s.stock.Divide(s.shares.Part(s.start, size-s.before, s.unit, s.seed)+reduction, reduction, s.unit)
+	split := func(amount int64) rights.Split {
+		return rights.Split{Kept: s.shares.Part(s.start, amount, s.unit, s.seed), Given: s.portion(seats, amount)}
+	}
+	b := s.stock.Divide(split(size-s.before), split(t.Policy.Rule.Budget.Rollover()), s.unit)
 	b.Beyond -= s.portion(seats, size)
 	return b
 }

@@ -92,19 +92,28 @@ func (s *Stock) Cede(held int64) Balance {
 	return b
 }
 
-// Divide takes out what goes with a gift, and returns it. The gift has reduced the node's part from one amount by another. The same
-// fraction of what was left goes with it, in multiples of unit. Beyond contains the part of the seats.
-func (s *Stock) Divide(part, reduction, unit int64) Balance {
-	if part <= 0 {
-		return Balance{}
+// Split is how a gift divides a node's part of an amount.
+type Split struct{ Kept, Given int64 }
+
+// of returns the fraction of an amount that corresponds to the given part.
+func (s Split) of(amount int64) int64 {
+	if s.Kept+s.Given <= 0 {
+		return 0
 	}
-	fraction := func(amount int64) int64 {
-		hi, lo := bits.Mul64(uint64(max(amount, 0)), uint64(reduction))
-		result, _ := bits.Div64(hi, lo, uint64(part))
-		return int64(result)
-	}
-	given, carried := fraction(s.Left(part))/unit*unit, fraction(s.Carried)
-	s.Inherit(Balance{Beyond: reduction - given + carried, Carried: -carried})
+	hi, lo := bits.Mul64(uint64(max(amount, 0)), uint64(s.Given))
+	result, _ := bits.Div64(hi, lo, uint64(s.Kept+s.Given))
+	return int64(result)
+}
+
+// Divide takes out what goes with a gift, and returns it. What was left is split like the node's
+// part of the budget, in multiples of unit. Beyond contains the part of the seats.
+//
+// Carried is split like the part of the greatest rollover, which is rounded differently. Each node
+// may fill up its own part, so neither must count more than that part.
+func (s *Stock) Divide(budget, rollover Split, unit int64) Balance {
+	given := budget.of(s.Left(budget.Kept+budget.Given)) / unit * unit
+	carried := rollover.of(s.Carried)
+	s.Inherit(Balance{Beyond: budget.Given - given + carried, Carried: -carried})
 	return Balance{Beyond: given - carried, Carried: carried}
 }
 

@@ -29,7 +29,7 @@ func TestNoScheduleExceedsALimit(t *testing.T) {
 
 // These seeds have found bugs. They lose their meaning when the generator changes, so each bug has a test of its own, too.
 func TestSeedsThatFoundBugs(t *testing.T) {
-	for _, seed := range []uint64{181, 562116896} {
+	for _, seed := range []uint64{181, 562116896, 261723792} {
 		if err := Run(seed, Seen{}, nil); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
