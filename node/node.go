@@ -99,8 +99,8 @@ type Node struct {
 	catchUp   bool       // pull missing rows before being ready
 	forgotten bool       // a peer reported during the start that this node was forgotten
 
-	// foundLosses is what the snapshots of peers have lacked, by their runs. Only the start writes it.
-	foundLosses map[crdt.Origin]string
+	// foundLosses is what the snapshots of peers have lacked. Only the start writes it.
+	foundLosses map[repair.Attempt]string
 
 	restored    bool             // the store comes from a backup, and no node has started on it since
 	newIdentity bool             // the node that wrote the backup runs: take another identity
@@ -252,7 +252,7 @@ func newNode(o Options) *Node {
 		fatal:     make(chan error, 1),
 		done:      make(chan struct{}),
 	}
-	n.foundLosses = make(map[crdt.Origin]string)
+	n.foundLosses = make(map[repair.Attempt]string)
 	n.client = peering.NewClient(o.Network, &n.clusterID.ClusterID, peering.NewAuth(o.PeerSecret, trusted.Date))
 	n.telemetry = telemetry.NewRecorder(n.registry, o.TopAgents)
 	n.webhook = n.newWebhook()

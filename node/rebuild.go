@@ -43,7 +43,7 @@ func (n *Node) decideRebuild(
 	s := repair.Situation{Self: n.id.node, Marked: n.markedCause(), Crowded: n.noteAside().Crowded}
 	s.Peers = peering.Survey(alive, func(m membership.Member) (repair.Relation, error) {
 		relation, err := relate(ctx, m)
-		relation.Loss = cmp.Or(relation.Loss, n.foundLosses[m.Run])
+		relation.Loss = cmp.Or(relation.Loss, n.foundLosses[n.attemptAt(m)])
 		return relation, err
 	})
 	if s.From, s.AcceptsLoss = datadir.AcceptLoss.Text(dir); !s.AcceptsLoss {
@@ -119,7 +119,7 @@ func (n *Node) rebuildFrom(ctx context.Context, donor membership.Member, own *re
 	dir := n.options.DataDir
 	loss, wentBack, err := n.loadBeside(ctx, donor, own)
 	if err == nil && loss != "" && !acceptsLoss {
-		n.foundLosses[donor.Run] = loss
+		n.foundLosses[n.attemptAt(donor)] = loss
 		return false, os.RemoveAll(datadir.Loading(dir))
 	}
 	original := false
@@ -139,6 +139,10 @@ func (n *Node) rebuildFrom(ctx context.Context, donor membership.Member, own *re
 	}
 	clear(n.foundLosses)
 	return true, n.exchangeStores(original)
+}
+
+func (n *Node) attemptAt(donor membership.Member) repair.Attempt {
+	return repair.Attempt{Donor: donor.Run, LastJump: n.clock.LastJump()}
 }
 
 // exchangeStores sets the store aside, and opens the loaded one.

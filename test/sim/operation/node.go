@@ -29,7 +29,7 @@ type node struct {
 	rightSince  int64        // the true time since which both of its clocks have been right
 	isSteady    bool         // for more than a day
 	problem     string       // of its status
-	foundLosses map[crdt.Origin]string
+	foundLosses map[repair.Attempt]string
 }
 
 // directory is what a data directory has beside the store.
@@ -64,7 +64,7 @@ func (w *world) boot(n *node) {
 	}
 	n.Trusted = n.clock.Instant
 	n.rightSince = never
-	n.foundLosses = make(map[crdt.Origin]string)
+	n.foundLosses = make(map[repair.Attempt]string)
 	if n.unreadable {
 		w.setAside(n)
 	}
@@ -150,7 +150,7 @@ func (w *world) decide(n *node, own *repair.History) (repair.Plan, []repair.Peer
 		if n.lost != nil {
 			relation = repair.RelateLost(n.lost, peer.history)
 		}
-		relation.Loss += n.foundLosses[peer.Run]
+		relation.Loss += n.foundLosses[n.attemptAt(peer)]
 		s.Peers = append(s.Peers, repair.Peer{Node: peer.ID, Name: peer.Name, Ready: true, Answered: true, Relation: relation})
 	}
 	plan := repair.Decide(s)
@@ -159,6 +159,10 @@ func (w *world) decide(n *node, own *repair.History) (repair.Plan, []repair.Peer
 	}
 	n.problem = plan.Problem
 	return plan, s.Peers
+}
+
+func (n *node) attemptAt(donor *node) repair.Attempt {
+	return repair.Attempt{Donor: donor.Run, LastJump: n.clock.LastJump()}
 }
 
 func (w *world) rebuild(n *node, own *repair.History, donor *node) (replaced bool) {
@@ -170,7 +174,7 @@ func (w *world) rebuild(n *node, own *repair.History, donor *node) (replaced boo
 	w.Logf("%v loads from %v, with the loss %q", n, donor, loss)
 	if loss != "" && !n.acceptsLoss {
 		w.Note(n.Machine, "refused snapshot")
-		n.foundLosses[donor.Run] = loss
+		n.foundLosses[n.attemptAt(donor)] = loss
 		return false
 	}
 	_, err = replica.CarryOver(old, loaded)

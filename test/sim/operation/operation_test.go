@@ -53,6 +53,7 @@ func TestHistoriesThatFoundBugs(t *testing.T) {
 		9185: "the probation of a jump ends while the machine is off",
 		9818: "a new machine with a wrong clock deletes the bills of a backup",
 
+		39942427877:  "a wrong clock takes expired details of bills for a loss, also after its correction",
 		621464669762: "a flush describes a run that it forgets, which then counts as not collected",
 	} {
 		if err := Run(seed, rig.Seen{}, nil); err != nil {
