@@ -20,14 +20,15 @@ type Denials struct {
 	shards [denialShards]denialShard
 }
 
+// A shard is small enough for a linear search. A map costs more when most denials evict an entry.
 const (
-	denialShards   = 16
-	denialCapacity = 256 // agents of one shard
+	denialShards   = 64
+	denialCapacity = 64 // agents of one shard
 )
 
 type denialShard struct {
 	mu         sync.Mutex
-	at         map[Agent]int // index in entries
+	hashes     []uint32 // of the agents in entries
 	entries    []Denial
 	referenced []bool // used again since the hand passed
 	hand       int
@@ -57,20 +58,16 @@ type Denial struct {
 }
 
 func newDenials() *Denials {
-	d := &Denials{seed: maphash.MakeSeed()}
-	for i := range d.shards {
-		d.shards[i].at = make(map[Agent]int)
-	}
-	return d
+	return &Denials{seed: maphash.MakeSeed()}
 }
 
 // Add records x as the last denial of its agent. It copies the names in the request,
 // which may be part of a reused buffer.
 func (d *Denials) Add(x Denial) {
-	s := d.shard(x.Agent)
+	s, hash := d.shard(x.Agent)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	old := s.entry(x.Agent)
+	old := s.entry(x.Agent, hash)
 	x.Agent = old.Agent
 	x.Model = keep(old.Model, x.Model)
 	x.Provider = keep(old.Provider, x.Provider)
@@ -91,20 +88,29 @@ func keep(old, next string) string {
 
 // AddIgnoredLimit records an inline limit that was not applied.
 func (d *Denials) AddIgnoredLimit(a Agent, limit *ratelimit.Limit) {
-	s := d.shard(a)
+	s, hash := d.shard(a)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := s.entry(a)
+	x := s.entry(a, hash)
 	x.IgnoredLimits, x.IgnoredLimit = x.IgnoredLimits+1, *limit
 }
 
+func (s *denialShard) find(a Agent, hash uint32) (index int, known bool) {
+	for i, other := range s.hashes {
+		if other == hash && s.entries[i].Agent == a {
+			return i, true
+		}
+	}
+	return 0, false
+}
+
 // entry finds or creates the entry of an agent.
-func (s *denialShard) entry(a Agent) *Denial {
-	i, known := s.at[a]
+func (s *denialShard) entry(a Agent, hash uint32) *Denial {
+	i, known := s.find(a, hash)
 	if !known {
 		a = Agent{strings.Clone(a.Tenant), strings.Clone(a.Name)}
 		i = s.allocate()
-		s.at[a] = i
+		s.hashes[i] = hash
 		s.entries[i] = Denial{Agent: a}
 	}
 	s.referenced[i] = known
@@ -114,7 +120,9 @@ func (s *denialShard) entry(a Agent) *Denial {
 // allocate returns the index of a new entry or of an evicted one.
 func (s *denialShard) allocate() int {
 	if len(s.entries) < denialCapacity {
-		s.entries, s.referenced = append(s.entries, Denial{}), append(s.referenced, false)
+		s.hashes = append(s.hashes, 0)
+		s.entries = append(s.entries, Denial{})
+		s.referenced = append(s.referenced, false)
 		return len(s.entries) - 1
 	}
 	for s.referenced[s.hand] {
@@ -123,24 +131,24 @@ func (s *denialShard) allocate() int {
 	}
 	i := s.hand
 	s.hand = (s.hand + 1) % len(s.entries)
-	delete(s.at, s.entries[i].Agent)
 	return i
 }
 
 // Last returns the entry of an agent. Its Count is 0 if no call was denied.
 func (d *Denials) Last(a Agent) (Denial, bool) {
-	s := d.shard(a)
+	s, hash := d.shard(a)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i, ok := s.at[a]
+	i, ok := s.find(a, hash)
 	if !ok {
 		return Denial{}, false
 	}
 	return s.entries[i], true
 }
 
-func (d *Denials) shard(a Agent) *denialShard {
-	return &d.shards[maphash.String(d.seed, a.Name)%denialShards]
+func (d *Denials) shard(a Agent) (s *denialShard, hash uint32) {
+	sum := maphash.Comparable(d.seed, a)
+	return &d.shards[sum%denialShards], uint32(sum >> 32)
 }
 
 // Most lists up to n agents of a tenant with the most denials, in descending order.

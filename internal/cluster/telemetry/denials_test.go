@@ -43,8 +43,8 @@ func TestDenialsAreAMapThatForgets(t *testing.T) {
 			t.Fatalf("%d agents are remembered", held)
 		}
 		for i := range d.shards {
-			if s := &d.shards[i]; len(s.at) != len(s.entries) || len(s.entries) > denialCapacity {
-				t.Fatalf("shard %d: %d names for %d places", i, len(s.at), len(s.entries))
+			if s := &d.shards[i]; len(s.hashes) != len(s.entries) || len(s.entries) > denialCapacity {
+				t.Fatalf("shard %d: %d names for %d places", i, len(s.hashes), len(s.entries))
 			}
 		}
 		if _, ok := d.Last(Agent{"other", "agent-0"}); ok {
