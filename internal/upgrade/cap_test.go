@@ -9,8 +9,12 @@ import (
 	"testing"
 )
 
-func TestACapOfTheLastReleaseKeepsItsTermsAndCanBeUndone(t *testing.T) {
-	before, now := binaries(t, lastRelease)
+func TestACapOfAnEarlierReleaseKeepsItsTermsAndCanBeUndone(t *testing.T) {
+	forReleases(t, capKeepsItsTerms, sixthRelease, lastRelease)
+}
+
+func capKeepsItsTerms(t *testing.T, release string) {
+	before, now := binaries(t, release)
 	home := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(home, "claude"), []byte("#!/bin/sh\nexec clawd statusline\n"), 0o700))
 	environment := []string{"PATH=" + home + ":" + os.Getenv("PATH"), "SHELL=/bin/bash"}

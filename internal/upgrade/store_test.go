@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,7 +15,7 @@ import (
 )
 
 func TestTheStoreBesideEarlierReleases(t *testing.T) {
-	forReleases(t, storeBeside, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, lastRelease)
+	forReleases(t, storeBeside, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease)
 }
 
 // An old node keeps the sets and expiries that it does not understand: after its upgrade, it has them without any peer.
@@ -47,6 +48,10 @@ func storeBeside(t *testing.T, release string) {
 	must(t, kv.Delete(ctx, "counter", ""))
 	must(t, failure(kv.Increment(ctx, "counter", 5)))
 	want := map[string]string{"session": "session for 1h0m0s", "persisted": "persisted for 1h0m0s", "deleted": "deleted for 1h0m0s", "counter": "5"}
+	// Since 0.7.0, a value above 16 KiB is stored apart from its key.
+	large := strings.Repeat("document ", 4000)
+	must(t, failure(kv.Put(ctx, "large", []byte(large), client.PutOptions{TTL: time.Hour})))
+	want["large"] = large + " for 1h0m0s"
 	expect(upgraded, want)
 	upgrade(upgraded)
 	expect(upgraded, want)
@@ -59,7 +64,7 @@ func storeBeside(t *testing.T, release string) {
 	must(t, err)
 	must(t, resp.Body.Close())
 	wantDecided := "local"
-	if release == lastRelease { // the first release whose nodes decide together
+	if release == sixthRelease || release == lastRelease { // their nodes decide together
 		wantDecided = "cluster"
 	}
 	if decided := resp.Header.Get("Clawd-Decided"); resp.StatusCode/100 != 2 || decided != wantDecided {
@@ -75,6 +80,7 @@ func storeBeside(t *testing.T, release string) {
 		return failure(kv.WithReplicas("all").Put(ctx, "last", []byte("last"), client.PutOptions{}))
 	}))
 	want = map[string]string{"session": "session for 24h0m0s", "persisted": "persisted", "counter": "6", "last": "last"}
+	want["large"] = large + " for 1h0m0s"
 	expect(old, want)
 
 	must(t, upgraded.Stop())

@@ -45,7 +45,7 @@ func dwell() time.Duration {
 }
 
 func TestRollingUpgradeUnderLoadForgetsNothing(t *testing.T) {
-	forReleases(t, upgradeUnderLoad, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, lastRelease)
+	forReleases(t, upgradeUnderLoad, firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease)
 }
 
 func upgradeUnderLoad(t *testing.T, release string) {
@@ -165,6 +165,7 @@ const (
 	thirdRelease  = "UPGRADE_FROM_THIRD"
 	fourthRelease = "UPGRADE_FROM_FOURTH"
 	fifthRelease  = "UPGRADE_FROM_FIFTH"
+	sixthRelease  = "UPGRADE_FROM_SIXTH"
 	lastRelease   = "UPGRADE_FROM_LAST"
 )
 
