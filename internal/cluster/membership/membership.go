@@ -64,7 +64,9 @@ type Membership struct {
 	clusterID *ClusterID
 	patience  time.Duration // timeout of a member that is asked whether it runs
 
-	announcing sync.Mutex // taken before mu
+	// announcing is a lock that is taken before mu, and held during a broadcast. The virtual time
+	// of a test would stand still while a goroutine waits for a sync.Mutex.
+	announcing chan struct{}
 
 	mu      sync.Mutex
 	tags    Tags
@@ -110,10 +112,11 @@ const (
 func Open(c Config) (*Membership, error) {
 	m := &Membership{
 		log: c.Log, transport: c.Transport, name: c.Name, cluster: c.Tags.Cluster, clusterID: c.ClusterID, tags: c.Tags,
-		patience: c.ProbeInterval / 2,
-		rivals:   make(map[crdt.Origin]Member),
-		Changed:  make(chan struct{}, 1),
-		events:   make(chan serf.Event, eventBuffer),
+		patience:   c.ProbeInterval / 2,
+		rivals:     make(map[crdt.Origin]Member),
+		announcing: make(chan struct{}, 1),
+		Changed:    make(chan struct{}, 1),
+		events:     make(chan serf.Event, eventBuffer),
 	}
 	var err error
 	if m.Keyring, err = OpenKeyring(c.Dir, c.Key, c.Log); err != nil {
@@ -292,8 +295,8 @@ func (m *Membership) current() Tags {
 // Announce sends the phase and the cluster id of this node. It reads them after it has the
 // lock: Serf changes tags one call at a time, and an older phase must not replace a newer one.
 func (m *Membership) Announce(current func() health.Phase) {
-	m.announcing.Lock()
-	defer m.announcing.Unlock()
+	m.announcing <- struct{}{}
+	defer func() { <-m.announcing }()
 	m.mu.Lock()
 	m.tags.Phase, m.tags.ClusterID = current().String(), m.clusterID.Get()
 	encoded, yielded := m.tags.Encode(), m.yielded
