@@ -20,7 +20,8 @@ type Cluster interface {
 	// Join contacts other nodes by gossip address and returns how many answered. Errors: ErrUnavailable (none did),
 	// ErrConflict (another cluster).
 	Join(ctx context.Context, addresses []string) (int, error)
-	// Leave starts the graceful leave and returns at once.
+	// Leave waits until another member has the data of this node, and starts the graceful leave.
+	// Errors: ErrConflict (no member has them, so the node stays).
 	Leave(ctx context.Context) error
 	// Forget removes a failed member permanently. Errors: ErrNotFound, ErrConflict (it is alive, is this node, or may have
 	// passed its rights to a member that this node does not know).
@@ -99,6 +100,8 @@ func (c cluster) leave(w http.ResponseWriter, r *http.Request) error {
 	if err := nothingElse(w, r); err != nil {
 		return err
 	}
+	// The handover can take longer than an ordinary response. The writer of a test has no deadlines.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
 	if err := c.Leave(r.Context()); err != nil {
 		return err
 	}

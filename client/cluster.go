@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 )
@@ -62,9 +63,10 @@ func (c *Cluster) Join(ctx context.Context, addresses ...string) (int, error) {
 	return out.Joined, err
 }
 
-// Leave makes the node drain, leave the cluster and stop.
+// Leave makes the node drain, leave the cluster and stop. The node first waits up to a minute until
+// another member has its data. After ErrConflict, the node stays and serves.
 func (c *Cluster) Leave(ctx context.Context) error {
-	return c.t.json(ctx, call{method: http.MethodPost, path: "/v1/cluster/leave"}, nil, nil)
+	return c.t.json(ctx, call{method: http.MethodPost, path: "/v1/cluster/leave", patience: time.Minute}, nil, nil)
 }
 
 // Forget permanently removes a failed member (name or node ID). The other nodes no longer wait

@@ -316,12 +316,16 @@ func (n *Node) startClusterLoops() {
 	n.group.Go("edge nodes", n.homeLoop)
 }
 
-func (n *Node) stopLoops(ctx context.Context) error {
+func (n *Node) stopLoops(ctx context.Context) (err error) {
 	n.stopDeciding(ctx)
-	n.leaveRoster(ctx, false)
+	if n.leaving.Load() {
+		err = n.depart(ctx)
+	} else {
+		n.leaveRoster(ctx, false)
+	}
 	n.membership.Interrupt()
 	_ = n.group.Stop() // what a task failed with is reported by end, once
-	return nil
+	return err
 }
 
 // started is nil once the node can answer.

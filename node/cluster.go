@@ -31,27 +31,6 @@ func stateOf(p health.Phase) string {
 	return p.String()
 }
 
-// Leave implements api.Cluster. Unlike a stop, it is permanent: the others stop waiting for this node, and its data
-// directory must not come back.
-func (p *public) Leave(ctx context.Context) error {
-	if err := p.n.started(); err != nil {
-		return err
-	}
-	p.n.leaveRoster(ctx, true)
-	p.n.handOverRights(true)
-	wait, err := p.n.replica.Peers.Leave(p.n.now())
-	if err := p.Durably(ctx, wait, err); err != nil {
-		return err
-	}
-	if err := p.n.markForgotten(); err != nil {
-		return err
-	}
-	p.n.log.Info("leaving the cluster for good")
-	p.n.leaving.Store(true)
-	p.n.finish()
-	return nil
-}
-
 // Live implements api.Health.
 func (p *public) Live() error { return p.n.group.Err() }
 

@@ -307,14 +307,18 @@ func (n *Node) Ready() <-chan struct{} { return n.health.Ready() }
 // flushes and pushes the remaining changes, leaves gossip and closes the store. This takes at
 // most Options.DrainTimeout plus SidecarGateway.DrainTimeout, and ends with ctx: then Close stops
 // to wait for others, but still flushes and closes the store. The error is that of a task that failed earlier, or of the
-// drain. Later calls return the same error.
+// drain. Later calls return the same error. A node that leaves the cluster may take 20 s longer.
 func (n *Node) Close(ctx context.Context) error {
 	n.closeOnce.Do(func() {
 		n.unhook()
 		began := n.options.Now()
 		notice := n.announceStop(ctx)
 		n.awaitModelCalls(ctx)
-		ctx, cancel := context.WithTimeout(ctx, n.options.DrainTimeout-notice)
+		patience := n.options.DrainTimeout - notice
+		if n.leaving.Load() {
+			patience += departPatience
+		}
+		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		n.closeErr = n.end(ctx, nil)
 		if errors.Is(n.closeErr, storage.ErrFailed) { // A damaged backup or snapshot of a peer does not fail the store.

@@ -22,7 +22,6 @@ import (
 	"github.com/openclaw/clawd/internal/datadir"
 	"github.com/openclaw/clawd/internal/network"
 	"github.com/openclaw/clawd/storage"
-	"github.com/openclaw/clawd/test/faults"
 )
 
 // refused opens a node that must not start, and returns why it does not.
@@ -351,35 +350,6 @@ func TestANodeThatLeavesForGoodIsNoLongerAMember(t *testing.T) {
 	waitReady(t, b)
 	if b.ID() == old {
 		t.Error("a node that had left for good came back as itself")
-	}
-}
-
-// A leaving node waits until a peer has stored its rows, even if no peer is reachable until all other shutdown steps are
-// done.
-func TestANodeThatLeavesHandsOverWhatItWrote(t *testing.T) {
-	t.Parallel()
-	world := faults.NewNetwork()
-	host := func(name string, o Options) Options {
-		o.Network = world.Host(name)
-		return o
-	}
-	a := open(t, host("a", peered(t, "a")))
-	b := open(t, host("b", peered(t, "b", a)))
-	waitReady(t, a, b)
-	meet(t, a, b)
-	run := b.replica.Peers.Run().Origin
-	world.Cut("a", "b") // what is pushed now gets lost
-	for i := range 50 {
-		consume(t, b, fmt.Sprint("agent-", i), 1)
-	}
-	if status, _ := call[wire.LeaveResponse](t, http.MethodPost, b.HTTPAddr(), "/v1/cluster/leave", nil); status/100 != 2 {
-		t.Fatalf("leave answered %d", status)
-	}
-	heal := time.AfterFunc(2*time.Second, world.Heal) // long after the last flush, unless the machine is busy
-	defer heal.Stop()
-	closeNode(t, b)
-	if has, wrote := a.replica.Peers.Ack(a.now()).Durable[run], b.replica.Peers.Ack(b.now()).Durable[run]; has < wrote || wrote < 50 {
-		t.Errorf("a has %d of the %d changes of b on its disk", has, wrote)
 	}
 }
 

@@ -43,7 +43,12 @@ func (x *Exchange) PushUnstored(ctx context.Context, cause error) error {
 // HandOver waits until a peer has stored everything that this node wrote, since nobody can pull from a node that has
 // left permanently. One peer is enough, as the others pull from it. It returns an error if there is none.
 func (x *Exchange) HandOver(ctx context.Context, reserved time.Duration) error {
-	peers := slices.DeleteFunc(x.Membership.Others(), func(o membership.Member) bool { return o.Presence == membership.Left })
+	tx := x.Replica.Node.Read()
+	former := x.Replica.Peers.Former(tx)
+	tx.End()
+	peers := slices.DeleteFunc(x.Membership.Others(), func(o membership.Member) bool {
+		return o.Presence == membership.Left || slices.Contains(former, o.Node)
+	})
 	if len(peers) == 0 {
 		return nil // it was alone
 	}

@@ -236,6 +236,22 @@ func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 
 // A node that leaves permanently hands over what it wrote, since no node can pull from it later.
 
+// CanInherit reports whether a member has a version on its disk, as far as the cluster could lose it
+// with this node. That includes the changes of failed and former members, which this node may be
+// the last to have.
+func (s *State) CanInherit(member crdt.NodeID, version crdt.VersionVector) bool {
+	tx := s.node.Read()
+	defer tx.End()
+	for run := range s.acknowledged(tx) {
+		writer := s.peers[s.runs.of(run).Node]
+		isWithItsWriter := writer != nil && writer.state == PeerAlive
+		if !isWithItsWriter && !s.Acknowledged(tx, member, run, version[run]) {
+			return false
+		}
+	}
+	return true
+}
+
 // Owes reports whether a member has yet to acknowledge something that this node has written,
 // in this run or an earlier one.
 func (s *State) Owes(to crdt.NodeID) bool {

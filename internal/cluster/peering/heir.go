@@ -1,0 +1,63 @@
+package peering
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/openclaw/clawd/internal/cluster/health"
+	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/core/antientropy"
+	"github.com/openclaw/clawd/internal/task"
+)
+
+const (
+	// heirSilence is how long AwaitHeir waits while no member that stays is heard.
+	heirSilence = 8 * time.Second
+	heirPoll    = 50 * time.Millisecond
+)
+
+// AwaitHeir returns nil when a member that stays has all present data of this node on its disk, or
+// when the store names no other member. It changes nothing: ordinary replication moves the data.
+func (x *Exchange) AwaitHeir(ctx context.Context, patience time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	x.Replica.Node.RequestFull()
+	if err := x.Wait(ctx, x.Replica.Node.RequestFlush()); err != nil {
+		return fmt.Errorf("it cannot store its last changes: %w", err)
+	}
+	version := x.Replica.Peers.Stored()
+	for heard := time.Now(); ctx.Err() == nil; task.Sleep(ctx, heirPoll) {
+		others, staying := x.possibleHeirs()
+		if len(others) == 0 {
+			return nil
+		}
+		for _, m := range staying {
+			// An old acknowledgement does not show that the member will learn of the departure.
+			if x.Replica.Peers.CanInherit(m.Node, version) && x.Client.Greet(ctx, m) == nil {
+				return nil
+			}
+			heard = time.Now()
+		}
+		if time.Since(heard) >= heirSilence {
+			return fmt.Errorf("no other member (%s) is ready and in reach to take its data", strings.Join(others, ", "))
+		}
+	}
+	return fmt.Errorf("no other member has stored all its data within %v", patience)
+}
+
+// possibleHeirs returns the names of all other members, and the ready members that send data.
+func (x *Exchange) possibleHeirs() (others []string, staying []membership.Member) {
+	for _, info := range x.Replica.Peers.Members(x.Now()) {
+		if info.Self || info.Gone != "" {
+			continue
+		}
+		others = append(others, info.Name)
+		m, alive := x.Peers.Find(info.Run)
+		if alive && m.Phase == health.Ready.String() && info.Staleness < antientropy.RelayAfter {
+			staying = append(staying, m)
+		}
+	}
+	return others, staying
+}
