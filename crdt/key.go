@@ -154,6 +154,7 @@ const (
 	SpacePast       byte = 'o' // places and names of policies that have ended: node, slash, time
 	SpaceTopUp      byte = 'b' // top-ups of budgets: the hash of the ID
 	SpaceWill       byte = 'w' // strict budgets that a node hands over: node, dot, term; for a page also slash, number
+	SpaceAssignment byte = 'z' // the policy that is assigned to an agent: the agent's composed name
 )
 
 // GroupResetName is the name of the register that resets the group limits of a policy. It is longer

@@ -29,6 +29,7 @@ const (
 type Self struct {
 	Name, HTTP, Version string
 	Home                string // name of the full node that it reports to
+	Revision            int    // see membership.Revision; it travels beside a report, not in it
 }
 
 // Counts are the allowed and the denied decisions since the start of a process, and their whole tokens.

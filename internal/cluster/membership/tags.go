@@ -37,9 +37,13 @@ const (
 
 // The revisions of what a member understands of the configuration.
 const (
-	RevisionTeams      = 1 // renamed policies and lists of models
-	RevisionExclusions = 2 // patterns with ! in those lists
-	RevisionDeciding   = 3 // deciding nodes: conditional writes, and pools of an upstream
+	RevisionTeams       = 1 // renamed policies and lists of models
+	RevisionExclusions  = 2 // patterns with ! in those lists
+	RevisionDeciding    = 3 // deciding nodes: conditional writes, and pools of an upstream
+	RevisionAssignments = 4 // policies that are assigned to agents
+
+	// Revision is the revision of this release.
+	Revision = RevisionAssignments
 )
 
 // revisionOf returns the revision of a member. Of the releases without the tag, only the last one knows teams. Its builds have its
@@ -97,7 +101,7 @@ func (t Tags) Encode() map[string]string {
 		tagPeer:     t.Peer,
 		tagVersion:  t.Version[:min(len(t.Version), maxVersion)],
 		tagDefaults: t.Defaults,
-		tagRevision: strconv.Itoa(RevisionDeciding),
+		tagRevision: strconv.Itoa(Revision),
 	}
 	if t.ClusterID != 0 {
 		m[tagClusterID] = t.ClusterID.String()
