@@ -14,6 +14,7 @@ type PublicBackend interface {
 	Billing
 	Agents
 	Policies
+	Assignments
 	Teams
 	Pools
 	KeyValueStore

@@ -229,8 +229,10 @@ func TestContractSchemas(t *testing.T) {
 		"PriceCorrection": rating.PriceCorrection{}, "PriceCorrectionRequest": wire.PriceCorrectionRequest{},
 		"UsageCorrectionRequest": wire.UsageCorrectionRequest{},
 		"Correction":             wire.Correction{}, "UsageClosing": wire.UsageClosing{}, "Quantities": rating.Usage{}, "Stop": wire.Stop{},
-		"StopRequest": wire.StopRequest{}, "StopList": wire.StopList{}, "ResumeResponse": wire.ResumeResponse{},
-		"Amounts": wire.Amounts{}, "LimitState": wire.LimitState{}, "RightsHolder": wire.RightsHolder{},
+		"StopRequest": wire.StopRequest{}, "StopList": wire.StopList{},
+		"Assignment": wire.Assignment{}, "Assigned": wire.Assigned{}, "AssignmentList": wire.AssignmentList{}, "AssignedList": wire.AssignedList{},
+		"ResumeResponse": wire.ResumeResponse{},
+		"Amounts":        wire.Amounts{}, "LimitState": wire.LimitState{}, "RightsHolder": wire.RightsHolder{},
 		"Weights": ratelimit.Weights{}, "TokenClasses": wire.TokenClasses{}, "Limit": ratelimit.LimitSpec{}, "Window": ratelimit.Window{},
 		"WindowAnchor": ratelimit.WindowAnchor{}, "MessageBatch": wire.MessageBatch{}, "ToolUse": rating.ToolUse{},
 	}

@@ -460,6 +460,132 @@ paths:
         "429": { $ref: "#/components/responses/Quota" }
         "500": { $ref: "#/components/responses/Internal" }
         "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/agents/{agent}/policy:
+    parameters:
+      - $ref: "#/components/parameters/agent"
+    put:
+      operationId: assignPolicy
+      tags: [limiter]
+      summary: Give an agent a policy, such as a customer's plan.
+      description: |
+        The policy applies as if its pattern matched the agent, and wins over all patterns. The agent keeps what it has used. The call
+        replaces an earlier assignment as a whole. An unknown policy or limit gets 400. The answer is 409 if a policy for exactly this
+        name would apply first, if the agent would change its team or escape the budget of an API key, or while a node of release 0.7.0
+        or earlier is running.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/Assignment" }
+            examples:
+              upgrade: { value: { policy: pro } }
+      responses:
+        "200":
+          description: The new assignment and the previous one.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Assigned" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+    get:
+      operationId: getAssignment
+      tags: [limiter]
+      summary: Read the assignment of an agent.
+      responses:
+        "200":
+          description: The assignment.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Assignment" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+    delete:
+      operationId: unassignPolicy
+      tags: [limiter]
+      summary: Return an agent to the policy that matches its name.
+      description: The agent keeps what it has used. The call also succeeds if the agent has no assignment.
+      responses:
+        "200":
+          description: The agent has no assignment.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Assigned" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+  /v1/assignments:
+    get:
+      operationId: listAssignments
+      tags: [limiter]
+      summary: List the assignments by agent.
+      parameters:
+        - { name: policy, in: query, description: Only the assignments of this policy., schema: { type: string } }
+        - $ref: "#/components/parameters/prefix"
+        - $ref: "#/components/parameters/after"
+        - $ref: "#/components/parameters/limit"
+      responses:
+        "200":
+          description: One page of assignments.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/AssignmentList" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+    post:
+      operationId: assignPolicies
+      tags: [limiter]
+      summary: Replace the assignments of up to 1,000 agents, all or none.
+      description: Each element names its agent. An empty `policy` ends an assignment. The `field` of an error names the element.
+      parameters:
+        - $ref: "#/components/parameters/dry_run"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [assignments]
+              additionalProperties: false
+              properties:
+                assignments: { type: array, minItems: 1, maxItems: 1000, items: { $ref: "#/components/schemas/Assignment" } }
+            examples:
+              two: { value: { assignments: [{ agent: "customer:42", policy: pro }, { agent: "customer:43", policy: "" }] } }
+      responses:
+        "200":
+          description: The results, in the order of the request.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/AssignedList" }
+        "400": { $ref: "#/components/responses/Invalid" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Denied" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "415": { $ref: "#/components/responses/Unsupported" }
+        "429": { $ref: "#/components/responses/Quota" }
+        "500": { $ref: "#/components/responses/Internal" }
+        "503": { $ref: "#/components/responses/Unavailable" }
   /v1/budgets:
     get:
       operationId: listBudgets
@@ -5233,6 +5359,8 @@ components:
         broken: { type: string, description: "What is wrong with the chain: a policy above that does not exist, or a circle." }
         would_allow: { type: boolean, description: "Answer to `tokens=`; absent when not asked." }
         stopped: { $ref: "#/components/schemas/Stop" }
+        assignment: { $ref: "#/components/schemas/Assignment" }
+        assigned: { type: boolean, description: "Whether `policy` applies because of the assignment. `policy_source` is then `match`." }
     BudgetAmount:
       type: string
       pattern: "^-?[0-9]+(\\.[0-9]+)?$"
@@ -5322,6 +5450,47 @@ components:
         agent: { type: string }
         resumed: { const: true }
         effect: { $ref: "#/components/schemas/Effect", description: "What still denies the calls, if anything does." }
+    Assignment:
+      type: object
+      required: [policy]
+      properties:
+        agent: { type: string, description: A request can leave it out if the path names the agent. }
+        policy: { type: string, description: The name of the policy. It is empty if the agent has no assignment. }
+        limits:
+          type: object
+          additionalProperties: { $ref: "#/components/schemas/LimitAmount" }
+          description: |
+            The agent's own capacities, by the names of the policy's limits; `capacity` names the policy's own. The refill of a rate
+            changes in proportion. A limit that agents share cannot be changed.
+        month_start:
+          type: integer
+          minimum: 0
+          maximum: 31
+          description: The day on which the agent's monthly budgets begin. 0 is the policy's day.
+        problem: { type: string, description: "Why the assignment, or a part of it, has no effect. The node ignores it in requests." }
+    Assigned:
+      type: object
+      required: [agent, policy, changed]
+      description: The members of the new assignment, and what it has replaced.
+      properties:
+        agent: { type: string }
+        policy: { type: string }
+        limits: { type: object, additionalProperties: { $ref: "#/components/schemas/LimitAmount" } }
+        month_start: { type: integer }
+        problem: { type: string }
+        previous: { $ref: "#/components/schemas/Assignment" }
+        changed: { type: boolean, description: False if the agent had exactly this assignment already. }
+    AssignmentList:
+      type: object
+      required: [assignments]
+      properties:
+        assignments: { type: array, items: { $ref: "#/components/schemas/Assignment" } }
+        next: { type: string }
+    AssignedList:
+      type: object
+      required: [results]
+      properties:
+        results: { type: array, items: { $ref: "#/components/schemas/Assigned" } }
     StopList:
       type: object
       required: [stops]

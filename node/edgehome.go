@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/edge/tunnel"
 	"github.com/openclaw/clawd/internal/cluster/health"
+	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/connlimit"
 	"github.com/openclaw/clawd/internal/core/replication"
@@ -134,6 +136,9 @@ func onFirstCall(newHandler func() (http.Handler, error)) http.Handler {
 	})
 }
 
+// revisionField has the membership.Revision of an edge node in its reports.
+const revisionField = "X-Clawd-Revision"
+
 func (n *Node) serveReport(w http.ResponseWriter, r *http.Request) {
 	a, err := n.answerReport(w, r)
 	if err != nil {
@@ -159,6 +164,7 @@ func (n *Node) answerReport(w http.ResponseWriter, r *http.Request) (*edge.Answe
 	if err != nil {
 		return nil, errors.Join(api.ErrInvalid, err)
 	}
+	m.Self.Revision, _ = strconv.Atoi(r.Header.Get(revisionField)) // earlier releases send none
 	if len(m.Changes) > 0 {
 		n.exchange.AwaitRoom()
 	}
@@ -171,6 +177,9 @@ func (n *Node) answerReport(w http.ResponseWriter, r *http.Request) (*edge.Answe
 	}
 	view := n.clusterView()
 	a.Members, a.Defaults = view.members, n.home.defaults
+	if m.Self.Revision < membership.RevisionAssignments && n.replica.Buckets.Policies().CountAssigned() > 0 {
+		a.Condition |= edge.Crowded // It has started since the first assignment. This makes it forward all calls.
+	}
 	if view.minority {
 		a.Condition |= edge.Minority
 	}

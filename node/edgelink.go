@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -203,6 +204,7 @@ func (e *edgeRole) send(ctx context.Context, c *edge.Call) (*edge.Answer, error)
 	if err != nil {
 		return nil, err
 	}
+	r.Header.Set(revisionField, strconv.Itoa(membership.Revision))
 	resp, err := e.reports.RoundTrip(addressed(r, c.To))
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
+	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
@@ -66,6 +67,7 @@ func (n *Node) newProcess() *service.Process {
 		Go:          func(name string, task func(context.Context) error) { n.group.Go(name, task) },
 		ClusterName: n.options.Cluster, Self: n.selfMember, Membership: func() *membership.Membership { return n.membership },
 		Others:      n.otherMembers,
+		Edges:       func() []edge.Contact { return n.home.Contacts(n.now()) },
 		Unreachable: n.clusterHealth.Refuses, Recent: n.clusterHealth.HeardRecently, RetryInterval: n.options.tuning.joinInterval / 10,
 		HasPeers: func() bool { alive, _ := n.peers.Count(); return alive > 0 }, Pull: n.pullFrom,
 		Deciders:          peering.Deciders{Exchange: n.exchange},

@@ -26,7 +26,7 @@ func (s *LimitSpec) key() string { return cmp.Or(s.Continued.Key, s.Name) }
 // Continue makes the limits of a policy go on with the sums of the policy that it replaces.
 func (p *Policy) Continue(before *Policy, now time.Time) {
 	all, had := p.withOwnBudget(), before.withOwnBudget()
-	earlier := predecessors(all, had)
+	earlier := pair(all, had, withinPolicy)
 	keys := make(map[string]bool)
 	if p.Window == nil {
 		keys[CapacityName] = p.Capacity > 0 // the agents below a parent share it under this key
@@ -74,15 +74,18 @@ func (p *Policy) withOwnBudget() []LimitSpec {
 	return all
 }
 
-// predecessors returns for each limit the earlier one that it continues, or nil: the one with its name, or else a removed one that
-// counted the same.
-func predecessors(all, had []LimitSpec) []*LimitSpec {
+// withinPolicy are the ways in which an edited limit continues an earlier one: the limit with its
+// name, or else a removed limit that counted the same.
+var withinPolicy = []func(s, e *LimitSpec) bool{
+	func(s, e *LimitSpec) bool { return s.Name == e.Name },
+	func(s, e *LimitSpec) bool { return s.countsLike(e) && s.hasPeriodOf(e) },
+	(*LimitSpec).countsLike,
+}
+
+// pair returns for each limit the earlier one that it continues, or nil. It tries the ways in order.
+func pair(all, had []LimitSpec, ways []func(s, e *LimitSpec) bool) []*LimitSpec {
 	found := make([]*LimitSpec, len(all))
-	for _, fits := range []func(s, e *LimitSpec) bool{
-		func(s, e *LimitSpec) bool { return s.Name == e.Name },
-		func(s, e *LimitSpec) bool { return s.countsLike(e) && s.hasPeriodOf(e) },
-		(*LimitSpec).countsLike,
-	} {
+	for _, fits := range ways {
 		for i := range all {
 			for j := range had {
 				s, e := &all[i], &had[j]

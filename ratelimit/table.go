@@ -10,10 +10,11 @@ import (
 
 // Where the policy of an agent comes from.
 const (
-	SourceExact   = "exact"   // a policy for just this agent
-	SourceMatch   = "match"   // a policy whose glob matches
-	SourceDefault = "default" // no policy matches
-	SourceInline  = "inline"  // the request brought it
+	SourceExact    = "exact"    // a policy for just this agent
+	SourceAssigned = "assigned" // see Assignment
+	SourceMatch    = "match"    // a policy whose glob matches
+	SourceDefault  = "default"  // no policy matches
+	SourceInline   = "inline"   // the request brought it
 )
 
 // Compiled is a policy beside its compiled form.
@@ -58,7 +59,7 @@ func Orphan() *Compiled {
 
 // Table is an immutable set of policies that answers which one is an agent's:
 // exactly one, by the precedence of [glob.Table], and the same on every node
-// that has the same policies.
+// that has the same policies and assignments.
 type Table struct {
 	matching *glob.Table[*Compiled]
 	def      *Compiled
@@ -66,6 +67,8 @@ type Table struct {
 	all      []*Compiled // in the order of the policies
 	named    map[string]*Compiled
 	groups   map[string]*Policy // by GroupName
+
+	assignmentOf func(agent string) *Assignment // nil = no agent has one
 }
 
 // NewTable compiles valid policies; def is for agents that none of them matches.
@@ -163,6 +166,13 @@ func (t *Table) Default() *Compiled { return t.def }
 
 // Lookup returns the policy of an agent, and by which kind of match.
 func (t *Table) Lookup(agent string) (c *Compiled, source string) {
+	if t.assignmentOf == nil {
+		return t.lookupName(agent)
+	}
+	return t.LookupWith(agent, t.assignmentOf(agent))
+}
+
+func (t *Table) lookupName(agent string) (c *Compiled, source string) {
 	c, exact, found := t.matching.Lookup(agent)
 	switch {
 	case exact:

@@ -38,6 +38,7 @@ type Batch struct {
 	indexOpCount uint32
 	entryCount   int    // number of indexOpCount that add an entry
 	unbuffered   bool   // bypasses the write buffer: see bufferedEngine
+	assigns      bool   // has an assignment: see assignmentSchema
 	self         []byte // encoded Self that the batch writes
 }
 
@@ -69,6 +70,7 @@ func (b *Batch) Reset() {
 	b.indexOpCount = 0
 	b.entryCount = 0
 	b.unbuffered = false
+	b.assigns = false
 	b.self = nil
 }
 
@@ -78,6 +80,7 @@ func (b *Batch) Join(o *Batch) {
 	b.ops += o.ops
 	b.indexOpCount += o.indexOpCount
 	b.unbuffered = b.unbuffered || o.unbuffered
+	b.assigns = b.assigns || o.assigns
 	if o.self != nil {
 		b.self = o.self
 	}
@@ -225,9 +228,9 @@ func (b *Batch) DeleteCollected(origin crdt.Origin) {
 	b.deleteNumbered(collectedSpace, uint64(origin))
 }
 
-func (b *Batch) putSelf(s Self) {
-	b.unbuffered, b.self = true, s.append(nil)
-	b.putMeta(selfKey, s.append(b.value[:0]))
+func (b *Batch) putSelf(s Self, schema uint64) {
+	b.unbuffered, b.self = true, s.append(nil, schema)
+	b.putMeta(selfKey, s.append(b.value[:0], schema))
 }
 
 func (b *Batch) putMeta(key string, value []byte) {

@@ -16,6 +16,7 @@ type Store struct {
 	failed atomic.Pointer[error]
 
 	tainted atomic.Bool
+	raised  atomic.Bool // the stored schema is assignmentSchema
 
 	written   atomic.Int64 // bytes since the last call of onWritten
 	stride    int64
@@ -34,29 +35,18 @@ func New(e Engine) (*Store, error) {
 	return s, nil
 }
 
-func (s *Store) checkSchema() error {
-	val, found, err := s.engine.Get([]byte(selfKey), nil)
-	if err != nil || !found {
-		return err
-	}
-	_, schema, err := decodeSelf(val)
-	if err != nil {
-		return decodeError([]byte(selfKey), err)
-	}
-	if schema != SchemaVersion {
-		return fmt.Errorf("storage: data schema %d is not supported, this version of clawd reads schema %d: %w",
-			schema, SchemaVersion, ErrUnreadable)
-	}
-	return nil
-}
-
 // InitSelf durably writes the identity of a new store.
 func (s *Store) InitSelf(self Self) error {
 	if len(self.Cluster) > maxClusterBytes {
 		return fmt.Errorf("storage: cluster name has %d bytes, want at most %d", len(self.Cluster), maxClusterBytes)
 	}
+	schema, err := s.neededSchema()
+	if err != nil {
+		return err
+	}
+	s.raised.Store(false) // raiseSchema may repeat itself
 	b := NewBatch()
-	b.putSelf(self)
+	b.putSelf(self, schema)
 	return s.Commit(b, true)
 }
 
@@ -81,6 +71,11 @@ func (s *Store) Commit(b *Batch, sync bool) error {
 }
 
 func (s *Store) apply(b *Batch, sync bool) error {
+	if b.assigns && !s.raised.Load() {
+		if err := s.raiseSchema(); err != nil {
+			return err
+		}
+	}
 	size := int64(b.Bytes())
 	err := s.engine.Apply(b, sync)
 	if written := s.written.Add(size); s.onWritten != nil && written >= s.stride && s.written.CompareAndSwap(written, 0) {

@@ -189,6 +189,7 @@ func (in *importer) apply(chunk []byte) error {
 	b := NewBatch()
 	b.unbuffered = true
 	err := in.eachPair(chunk, func(k, v []byte) error {
+		b.assigns = b.assigns || hasSpace(k, registerSpace+string(crdt.SpaceAssignment))
 		if len(v) > largeValueBytes && hasSpace(k, registerSpace) {
 			return b.importRegister(k, v)
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // SchemaVersion is the layout of the keys and values that this version writes. New rejects a
-// store with a newer one.
+// store with an unknown one. See also assignmentSchema.
 const SchemaVersion = 1
 
 // Version bytes at the start of each value. An index value starts with the kind of its target
@@ -80,9 +80,9 @@ func decodeHighWater(b []byte) (hw HighWater, err error) {
 	return hw, d.End()
 }
 
-func (s Self) append(b []byte) []byte {
+func (s Self) append(b []byte, schema uint64) []byte {
 	start := len(b)
-	b = binary.AppendUvarint(append(b, selfVersion), SchemaVersion)
+	b = binary.AppendUvarint(append(b, selfVersion), schema)
 	b = binary.BigEndian.AppendUint64(b, uint64(s.Node))
 	b = crdt.AppendString(b, s.Cluster)
 	return crdt.Seal(binary.AppendVarint(b, s.CreatedMS), start)
@@ -94,7 +94,7 @@ func decodeSelf(b []byte) (s Self, schema uint64, err error) {
 		return Self{}, 0, err
 	}
 	schema = d.Uvarint()
-	if schema != SchemaVersion {
+	if !isKnownSchema(schema) {
 		return Self{}, schema, d.Err() // the remaining fields have an unknown format
 	}
 	s.Node = crdt.NodeID(d.Uint64())

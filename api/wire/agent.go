@@ -34,6 +34,10 @@ type Agent struct {
 	Broken string `json:"broken,omitempty"`
 	// WouldAllow is set by ?tokens=n: whether this number could be consumed now.
 	WouldAllow *bool `json:"would_allow,omitempty"`
+	// Assignment is set if a policy is assigned to the agent. Assigned reports that this policy is
+	// in force; PolicySource is then "match".
+	Assignment *Assignment `json:"assignment,omitempty"`
+	Assigned   bool        `json:"assigned,omitempty"`
 	// Stopped is set while an operator has stopped the agent, which precedes all limits.
 	Stopped *Stop `json:"stopped,omitempty"`
 }

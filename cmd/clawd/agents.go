@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,8 +16,8 @@ import (
 func (c *cli) agentsCommand() *cobra.Command {
 	return c.group(&cobra.Command{
 		Use:   "agents",
-		Short: "List, rank, stop and delete agents",
-	}, append(c.stopCommands(), c.agentsListCommand(), c.agentsTopCommand(), c.agentsDeleteCommand())...)
+		Short: "Assign plans to agents, and list, stop and delete them",
+	}, append(slices.Concat(c.assignCommands(), c.stopCommands()), c.agentsListCommand(), c.agentsTopCommand(), c.agentsDeleteCommand())...)
 }
 
 func (c *cli) agentsListCommand() *cobra.Command {

@@ -208,10 +208,14 @@ func (c *cli) explainAgent(a client.Agent, asked int64) error {
 		c.printf("%s would be %s, retry in %s", tokens(asked), c.coloured("denied", red), durationText(a.RetryAfterMS))
 	}
 	policy := policyValue{a.Policy}
+	source := a.PolicySource
+	if a.Assigned {
+		source = "assigned"
+	}
 	level, limit := a.Texts(a.Level, a.Limit)
 	facts := []struct{ name, value string }{
 		{"agent", printable(a.Agent)},
-		{"policy", fmt.Sprintf("%s (%s, %s)", printable(cmp.Or(a.Policy.Name, "-")), policy.String(), a.PolicySource)},
+		{"policy", fmt.Sprintf("%s (%s, %s)", printable(cmp.Or(a.Policy.Name, "-")), policy.String(), source)},
 		{"level", level + " of " + limit},
 		{"full in", durationText(a.ResetMS)},
 		{"refill", fmt.Sprintf("%.6g tokens/s (%s)", a.Refill.TokensPerSecond, a.Refill.Source)},

@@ -74,30 +74,40 @@ terminal. If a row is bad, nothing changes.`,
 }
 
 // readPeople reads a file of people, and says how it understood the columns.
-func (c *cli) readPeople(path string, f *inputFlags) (*importers.People, error) {
-	if err := f.checkColumns(importers.PeopleColumns); err != nil {
-		return nil, err
+func (c *cli) readPeople(path string, f *inputFlags) (people *importers.People, err error) {
+	err = c.readSheet(path, f, importers.PeopleColumns, func(table *tabular.Reader, name string, notes io.Writer) (err error) {
+		if people, err = importers.ReadPeople(table, f.columns); err != nil {
+			return err
+		}
+		describeInput(notes, name, &people.Input)
+		noteSkipped(notes, people.Disabled, "of a disabled account")
+		noteSkipped(notes, people.WithoutTeam, "without a team")
+		noteSkipped(notes, people.Totals, "of totals")
+		return nil
+	})
+	return people, err
+}
+
+// readSheet opens a saved spreadsheet for an import that changes nothing if read fails.
+func (c *cli) readSheet(path string, f *inputFlags, columns []string, read func(t *tabular.Reader, name string, notes io.Writer) error) error {
+	if err := f.checkColumns(columns); err != nil {
+		return err
 	}
 	line := progress.New(c.stderr)
 	r, name, closeInput, err := c.openInput(path, line)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { _ = closeInput() }() // only read
 	defer line.Clear()
 	table, err := tabular.New(r, tabular.Options{Kind: tabular.CSV, Encoding: f.encoding})
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return fmt.Errorf("%s: %w", name, err)
 	}
-	people, err := importers.ReadPeople(table, f.columns)
-	if err != nil {
-		return people, withHint(err, "nothing was changed: correct %s, and run the command again", name)
+	if err := read(table, name, line.Above(c.stderr)); err != nil {
+		return withHint(err, "nothing was changed: correct %s, and run the command again", name)
 	}
-	describeInput(line.Above(c.stderr), name, &people.Input)
-	noteSkipped(line.Above(c.stderr), people.Disabled, "of a disabled account")
-	noteSkipped(line.Above(c.stderr), people.WithoutTeam, "without a team")
-	noteSkipped(line.Above(c.stderr), people.Totals, "of totals")
-	return people, nil
+	return nil
 }
 
 func noteSkipped(w io.Writer, rows importers.Skipped, reason string) {

@@ -47,6 +47,7 @@ func (s *Service) Explain(_ context.Context, q *ratelimit.Request) (wire.Agent, 
 	if asked {
 		a.WouldAllow = &v.WouldAllow
 	}
+	a.Assignment = s.assignmentOf(q.Tenant, q.Agent)
 	s.addStop(&a)
 	return a, nil
 }
@@ -57,7 +58,7 @@ func agentOf(v *bucket.AgentView) wire.Agent {
 	b := &v.Buckets[0]
 	a := wire.Agent{
 		Agent: v.Agent, Tenant: v.Tenant,
-		Policy: b.Policy, PolicySource: b.Source,
+		Policy: b.Policy, PolicySource: sourceOnWire(b.Source), Assigned: b.Source == ratelimit.SourceAssigned,
 		Level: wholeDown(b.Level), Limit: b.Decision.Capacity / ratelimit.Token,
 		Consumed: wholeTokens(v.Total.Consumed), Refunded: wholeTokens(v.Total.Refunded),
 		RetryAfterMS: millisUp(v.RetryAfter), ResetMS: millisUp(b.Decision.Reset),
@@ -76,7 +77,7 @@ func agentOf(v *bucket.AgentView) wire.Agent {
 
 func bucketOf(b *bucket.View) wire.Bucket {
 	return wire.Bucket{
-		Policy: b.Policy, Source: b.Source,
+		Policy: b.Policy, Source: sourceOnWire(b.Source),
 		Level: wholeDown(b.Level), Limit: b.Decision.Capacity / ratelimit.Token,
 		Consumed: wholeTokens(b.Total.Consumed), Refunded: wholeTokens(b.Total.Refunded),
 	}
@@ -241,6 +242,9 @@ func (s *Service) ResetAgent(ctx context.Context, tenant, agent string) error {
 // DeleteAgent implements api.Agents.
 func (s *Service) DeleteAgent(ctx context.Context, tenant, agent string) error {
 	wait, err := s.replica.Buckets.Epochs.DeleteAgent(s.Now(), tenant, agent)
+	if err == nil {
+		err = s.replica.Config.ForgetSums(s.Now(), tenant, agent)
+	}
 	return s.Durably(ctx, wait, err)
 }
 

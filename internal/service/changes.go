@@ -150,6 +150,9 @@ func (s *Service) checkDraft(d *replica.Draft, keys keysByPolicy) error {
 	if err := s.checkReleases(d); err != nil {
 		return err
 	}
+	if err := s.checkNewKeyLimits(d, keys); err != nil {
+		return err
+	}
 	return keys.keepTheirLimits(d)
 }
 

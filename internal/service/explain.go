@@ -34,6 +34,9 @@ func (s *Service) ExplainAgent(ctx context.Context, q *ratelimit.Request) (wire.
 		return wire.Explanation{}, err
 	}
 	x.Why = append(teamText(&state), s.why(&x, q, &seen)...)
+	if a := state.Assignment; a != nil && a.Problem != "" {
+		x.Why = append(x.Why, fmt.Sprintf("The assignment of the policy %q %s.", a.Policy, a.Problem))
+	}
 	if seen.IgnoredLimits > 0 {
 		x.Why = append(x.Why, ignoredText(&seen, &state))
 	}
@@ -53,12 +56,20 @@ func (s *Service) matches(tenant, agent string, state *wire.Agent) []wire.Policy
 	if inline {
 		out = append(out, wire.PolicyMatch{Name: state.Policy.Name, InForce: true, Reason: "callers send this limit with their requests"})
 	}
+	if state.Assigned {
+		out = append(out, wire.PolicyMatch{Name: state.Policy.Name, InForce: true, Reason: "it is assigned to the agent"})
+	}
 	for i := range list {
+		if state.Assigned && list[i].Name == state.Policy.Name {
+			continue
+		}
 		m := wire.PolicyMatch{
-			Name: list[i].Name, Match: list[i].Match, InForce: i == 0 && !inline,
+			Name: list[i].Name, Match: list[i].Match, InForce: len(out) == 0,
 			Reason: "a policy earlier in this list is more specific",
 		}
 		switch {
+		case state.Assigned, inline && state.Assignment != nil:
+			m.Reason = "an assignment wins over patterns"
 		case i == 0 && inline:
 			m.Reason = "it has allow_inline, so the limit that callers send replaces it"
 		case i == 0 && exact[0]:
@@ -260,6 +271,10 @@ func policyText(x *wire.Explanation) string {
 	case ratelimit.SourceExact:
 		text = fmt.Sprintf("The policy %q applies, because it has the agent's name.", p.Name)
 	case ratelimit.SourceMatch:
+		if a.Assigned && a.Assignment != nil {
+			text = fmt.Sprintf("The policy %s applies, because it is assigned to the agent.", a.Assignment.Terms())
+			break
+		}
 		text = fmt.Sprintf("The policy %q applies, because its pattern %q matches.", p.Name, p.Match)
 		if len(x.Policies) > 1 {
 			text += fmt.Sprintf(" It is the most specific of %d matching policies.", len(x.Policies))

@@ -62,6 +62,9 @@ func (s *Service) putKeyLimits(ctx context.Context, by *access.Caller, r *access
 				"choose a narrower pattern, or make a policy %q its parent", api.ErrConflict, other.Name, policy.Match, field, name)
 		}
 	}
+	if err := s.checkNoneAssigned(r.Tenant, &policy); err != nil {
+		return "", err
+	}
 	_, err = s.PutPolicy(ctx, r.Tenant, policy, cond)
 	return name, err
 }

@@ -29,6 +29,18 @@ func (s *Service) needRevision(needed int, what string) error {
 	return nil
 }
 
+// needRevisionEverywhere is needRevision for members and edge nodes.
+func (s *Service) needRevisionEverywhere(needed int, what string) error {
+	if s.Edges != nil {
+		for _, e := range s.Edges() {
+			if e.Revision < needed {
+				return fmt.Errorf("%w: the edge node %s runs clawd %s, which %s: upgrade or stop it first", api.ErrConflict, e.Name, e.Version, what)
+			}
+		}
+	}
+	return s.needRevision(needed, what)
+}
+
 // neededRevision returns the revision that all members need for a draft, and what an earlier one would do wrong.
 func neededRevision(d *replica.Draft) (revision int, what string) {
 	for _, name := range d.Names {

@@ -14,6 +14,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cluster/deciding"
+	"github.com/openclaw/clawd/internal/cluster/edge"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
 	"github.com/openclaw/clawd/internal/cluster/telemetry"
@@ -69,6 +70,8 @@ type Options struct {
 
 	// Others lists the other members as gossip knows them. Default: none.
 	Others func() []membership.Member
+	// Edges lists the edge nodes that are in touch with this node. Default: none.
+	Edges func() []edge.Contact
 
 	// What the cluster operations use. Membership is called after gossip has started.
 	ClusterName   string

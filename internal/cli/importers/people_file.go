@@ -108,15 +108,11 @@ func (f *peopleFile) readHeader(given map[string]string) error {
 	var used []int
 	for _, meaning := range PeopleColumns {
 		i, err := f.find(meaning, given)
-		switch {
-		case err != nil:
+		if err := cmp.Or(err, checkColumn(t, meaning, i, meaning == "person" || meaning == "team", used)); err != nil {
 			return err
-		case i < 0 && (meaning == "person" || meaning == "team"):
-			return fmt.Errorf("no column has the %s: name one with --columns %[1]s=NAME; the columns are %s", meaning, t.Names())
-		case i < 0:
+		}
+		if i < 0 {
 			continue
-		case slices.Contains(used, i):
-			return fmt.Errorf("the column %q has two meanings: choose another with --columns %s=NAME", t.Columns[i], meaning)
 		}
 		f.columns[meaning] = i
 		used = append(used, i)
@@ -135,19 +131,30 @@ func (f *peopleFile) readHeader(given map[string]string) error {
 			return err
 		}
 	}
-	f.noteIgnored(used)
+	noteIgnored(&f.Input, t, used)
 	return t.Use(used...)
 }
 
-func (f *peopleFile) noteIgnored(used []int) {
+// checkColumn returns an error if column i, which is -1 if it is missing, cannot have a meaning.
+func checkColumn(t *tabular.Reader, meaning string, i int, required bool, used []int) error {
+	switch {
+	case i < 0 && required:
+		return fmt.Errorf("no column has the %s: name one with --columns %[1]s=NAME; the columns are %s", meaning, t.Names())
+	case slices.Contains(used, i):
+		return fmt.Errorf("the column %q has two meanings: choose another with --columns %s=NAME", t.Columns[i], meaning)
+	}
+	return nil
+}
+
+func noteIgnored(in *trace.Input, t *tabular.Reader, used []int) {
 	var ignored []string
-	for i, name := range f.table.Columns {
+	for i, name := range t.Columns {
 		if !slices.Contains(used, i) && name != "" {
 			ignored = append(ignored, name)
 		}
 	}
 	if len(ignored) > 0 {
-		f.Input.Columns = append(f.Input.Columns, trace.Column{Name: "ignored", From: strings.Join(ignored, ", ")})
+		in.Columns = append(in.Columns, trace.Column{Name: "ignored", From: strings.Join(ignored, ", ")})
 	}
 }
 
@@ -177,10 +184,10 @@ func (f *peopleFile) find(meaning string, given map[string]string) (int, error) 
 	return found, nil
 }
 
-// cells returns the cells of a row by their meaning.
-func (f *peopleFile) cells(row *tabular.Row) (map[string]string, error) {
-	cells := make(map[string]string, len(f.columns))
-	for meaning, i := range f.columns {
+// cellsOf returns the cells of a row by their meaning.
+func cellsOf(row *tabular.Row, columns map[string]int) (map[string]string, error) {
+	cells := make(map[string]string, len(columns))
+	for meaning, i := range columns {
 		switch text := row.Fields[i]; {
 		case len(text) > maxCellBytes:
 			return nil, fmt.Errorf("a cell is longer than %d bytes", maxCellBytes)
@@ -194,7 +201,7 @@ func (f *peopleFile) cells(row *tabular.Row) (map[string]string, error) {
 }
 
 func (f *peopleFile) readRow(row *tabular.Row) error {
-	cells, err := f.cells(row)
+	cells, err := cellsOf(row, f.columns)
 	if err != nil {
 		f.unreadable = true
 		return err

@@ -35,6 +35,25 @@ func (bn *binder) bindLocked(c *cell, now crdt.Instant) {
 	if c.bound == set.Gen && (c.present || c.policy.CountsOnly) {
 		return
 	}
+	bn.rebindLocked(c, now, set.Since)
+}
+
+// reassignLocked is bindLocked for a cell whose agent has just got another policy.
+func (bn *binder) reassignLocked(c *cell, now crdt.Instant) {
+	c.unbind()
+	bn.rebindLocked(c, now, now.Mono)
+}
+
+// unbind makes a cell look its policy up again, although the generation of the policies stays.
+func (c *cell) unbind() {
+	c.bound = 0
+	if account := c.strict(); account != nil {
+		account.Invalidate()
+	}
+}
+
+// rebindLocked does the work of bindLocked. since is when the policy arrived, in mono ns.
+func (bn *binder) rebindLocked(c *cell, now crdt.Instant, since int64) {
 	old := c.policy
 	bn.bindPolicy(c, now)
 	bn.bindRights(c, now)
@@ -49,7 +68,7 @@ func (bn *binder) bindLocked(c *cell, now crdt.Instant) {
 		bn.leaveStrict(c, now)
 	case old != nil && old.Limit != c.policy.Limit:
 		// As of the time at which the policy arrived, so that it does not matter when the bucket is used.
-		c.bucket.Resize(min(now.Mono, set.Since), &old.Limit, c.limit(), bn.view.Load())
+		c.bucket.Resize(min(now.Mono, since), &old.Limit, c.limit(), bn.view.Load())
 		if old.Limit.Period != c.limit().Period {
 			c.bucket.Align(now.Mono, now.Wall, c.limit())
 		}

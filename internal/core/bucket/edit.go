@@ -78,6 +78,7 @@ func (ed *editor) loadLocked(sh *shard, hash uint64, name []byte, now crdt.Insta
 	kind, key := crdt.Kind(name[0]), string(name[1:])
 	if c := sh.revive(hash, name, ed.epochs.Deleted); c != nil {
 		ed.captureIfDueLocked(sh, c)
+		ed.binder.reassignLocked(c, now) // an assignment passes over void cells
 		return c, nil
 	}
 	found, err := ed.node.Store.Cell(kind, key, &sh.scratch)

@@ -91,10 +91,11 @@ func New(node *commit.Node, regs *register.Store, o Options, now crdt.Instant) *
 	return t
 }
 
-// Spaces returns the spaces of the registers that top up budgets, and that delete, reset and stop agents.
+// Spaces returns the spaces of the registers that top up budgets, and that assign, delete, reset and stop agents.
 func (t *Table) Spaces() []register.Space {
 	return []register.Space{
-		t.TopUps.Space(), // first, because a reset loads buckets
+		{ID: crdt.SpaceAssignment, Load: true, Changed: t.assignmentChanged}, // before any bucket is loaded
+		t.TopUps.Space(), // before the resets, which load buckets
 		{ID: crdt.SpaceAgent, Load: true, Changed: t.agentChanged},
 		{ID: crdt.SpaceReset, Load: true, Changed: t.agentChanged},
 		t.Stops.Space(),

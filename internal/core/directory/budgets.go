@@ -82,7 +82,7 @@ func (d *Directory) namedOwners(tenant string) (isAgent map[string]bool) {
 	isAgent = map[string]bool{table.Default().Policy.Name: false}
 	for i := range policies {
 		p := &policies[i]
-		isAgent[p.Name] = p.Match == "" && !table.IsParent(p.Name)
+		isAgent[p.Name] = p.Match == "" && !table.IsParent(p.Name) && set.Assignments(tenant).Count(p) == 0
 	}
 	for _, key := range d.buckets.TopUps.Buckets(tenant) {
 		if agent, ok := d.listed(key, ""); ok {
@@ -111,6 +111,9 @@ func (d *Directory) budgetPrefixes(tenant string) (prefixes []string, empty bool
 		p := &policies[i]
 		if p.Match != "" || table.IsParent(p.Name) {
 			add(table.Named(p.Name), cmp.Or(p.Match, p.Name))
+		}
+		if set.Assignments(tenant).Count(p) > 0 {
+			add(table.Named(p.Name), "*")
 		}
 		if p.Envoy != nil && p.Envoy.Alias != "" {
 			add(table.Named(p.Name), p.Envoy.Alias)

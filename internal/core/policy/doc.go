@@ -4,4 +4,6 @@
 // the policies of its tenant again. It merges the simultaneous changes of a team or a member, and has a [Break] for each reference that
 // they have left without a target. A [Timeline] answers which team an agent had at any time. The package
 // reads registers and knows nothing of how they spread.
+//
+// [Assignments] are the exception: they change in place, and all sets share them.
 package policy

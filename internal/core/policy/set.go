@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/ratelimit"
@@ -14,7 +15,7 @@ import (
 type Set struct {
 	Gen         uint32 // differs from that of any earlier set with other policies, and from 0
 	Since       int64  // mono ns when this node learned of it
-	MinCapacity int64  // µtok, of all policies
+	MinCapacity int64  // µtok, of all policies and assignments
 	Strict      bool   // some policy has a strict limit
 	AllowLists  bool   // some policy allows only certain models
 	NeedsRepair bool   // Repairs has a result
@@ -25,23 +26,27 @@ type Set struct {
 	defaults *ratelimit.Table // of tenants without policies
 	inline   inlineLimits
 	orphan   *ratelimit.Compiled // of buckets whose limit no policy has any more
+
+	assignments *sync.Map // *Assignments by the tenant of the policies' registers
+	minAssigned int64     // µtok, the smallest amount of tokens that any assignment has had
 }
 
 // NewSet returns the first set, in which all agents have the default policy.
 func NewSet(since int64, def ratelimit.Policy) *Set {
-	return (&Set{def: def}).next(since, nil)
+	return (&Set{def: def, assignments: new(sync.Map), minAssigned: math.MaxInt64}).next(since, nil)
 }
 
 // next returns the set in which some tenants are replaced.
 func (s *Set) next(since int64, changed map[string]*tenant) *Set {
 	n := &Set{
-		Gen: s.Gen + 1, Since: since, MinCapacity: minCapacity(&s.def, math.MaxInt64),
-		tenants: make(map[string]*tenant, len(s.tenants)), breaks: s.breaks,
+		Gen: s.Gen + 1, Since: since, MinCapacity: minCapacity(&s.def, s.minAssigned), minAssigned: s.minAssigned,
+		tenants: make(map[string]*tenant, len(s.tenants)), breaks: s.breaks, assignments: s.assignments,
 		def: s.def, defaults: ratelimit.NewTable(nil, s.def), inline: newInlineLimits(), orphan: ratelimit.Orphan(),
 	}
 	maps.Copy(n.tenants, s.tenants)
 	for name, t := range changed {
 		t.compile(s.def)
+		t.table.SetAssignments(s.Assignments(name).Of)
 		n.tenants[name] = t
 		if len(t.registers)+len(t.records) == 0 {
 			delete(n.tenants, name)

@@ -163,11 +163,7 @@ func (cfg *Config) repairPolicies(tx commit.Tx) {
 		var have crdt.Register
 		have, _, err = cfg.regs.Get(changes[i].Key.Encode())
 		if next := &changes[i].Register; next.Version <= have.Version {
-			next.Version = have.Version
-			next.Writer = have.Writer + 1
-			if next.Writer == 0 {
-				next.Version++
-			}
+			succeed(next, &have)
 		}
 	}
 	if err == nil {
@@ -179,4 +175,13 @@ func (cfg *Config) repairPolicies(tx commit.Tx) {
 	}
 	cfg.changePolicies(tx, changes...)
 	cfg.node.RequestFlush()
+}
+
+// succeed gives next the earliest version and writer that replace have.
+func succeed(next, have *crdt.Register) {
+	next.Version = have.Version
+	next.Writer = have.Writer + 1
+	if next.Writer == 0 {
+		next.Version++
+	}
 }

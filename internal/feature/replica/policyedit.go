@@ -76,6 +76,9 @@ func (cfg *Config) DraftPolicies(now crdt.Instant, tenant string, e Edit) (*Draf
 	if err := cfg.compile(now, &d); err != nil {
 		return nil, err
 	}
+	if err := d.keepAssignments(); err != nil {
+		return nil, err
+	}
 	return d.Draft, nil
 }
 
@@ -280,6 +283,9 @@ func (cfg *Config) writeDraft(tx commit.Tx, d *Draft, past []policy.Past) error 
 		if err := cfg.ledger().NotePast(tx, d.Tenant, p); err != nil {
 			return err
 		}
+	}
+	if err := cfg.continueAssignments(tx, d); err != nil {
+		return err
 	}
 	return cfg.writePolicies(tx, d.changes)
 }

@@ -40,7 +40,7 @@ func TestNoScheduleLiftsABudget(t *testing.T) {
 	t.Logf("%d schedules from seed %d: %v", seed-start, start, seen)
 	for _, event := range []string{
 		"simultaneous changes", "member without its team", "key without its member or budget", "two teams with one name", "repair",
-		"call of a certain team", "budget compared", "crash", "partition",
+		"call of a certain team", "budget compared", "crash", "partition", "assigned customer", "assignment without its plan",
 	} {
 		if seen[event] == 0 && !t.Failed() {
 			t.Errorf("never seen: %s", event)

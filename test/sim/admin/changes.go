@@ -34,6 +34,9 @@ func (w *world) found() {
 	w.setTeam(m, lateTeam, wire.TeamSettings{})
 	w.setMember(m, lateTeam, lateMember, wire.MemberSettings{})
 	w.bill(m, lateMember)
+	for _, plan := range append([]string{freePlan}, paidPlans...) {
+		w.putPlan(m, plan)
+	}
 	for _, team := range teamNames[:2] {
 		w.setTeam(m, team, wire.TeamSettings{Budget: w.someBudget()})
 	}

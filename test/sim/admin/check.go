@@ -28,6 +28,9 @@ func (w *world) check() {
 	for _, agent := range append([]string{soloAgent}, memberNames...) {
 		w.checkAgent(m, agent)
 	}
+	for _, name := range customerNames {
+		w.checkCustomer(m, name)
+	}
 	w.checkStatement(m)
 	w.checkUsage(m)
 	w.repair(m)

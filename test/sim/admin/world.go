@@ -46,10 +46,11 @@ type world struct {
 	rig.World
 	books
 
-	services map[*machine]*service.Service
-	secrets  io.Reader
-	adminKey string
-	rests    int
+	services  map[*machine]*service.Service
+	customers map[string]*customer
+	secrets   io.Reader
+	adminKey  string
+	rests     int
 	// upgrading is set while gossip lists a member of a release that knows no renames.
 	upgrading bool
 }
@@ -88,6 +89,10 @@ func newWorld(seed uint64, seen Seen, story io.Writer) *world {
 		World:    rig.World{Rand: rand.New(rand.NewPCG(seed, 0xad31)), Seen: seen, Story: story},
 		books:    books{subjects: make(map[string]*subject)},
 		services: make(map[*machine]*service.Service), secrets: rand.NewChaCha8(key),
+	}
+	w.customers = make(map[string]*customer)
+	for _, name := range customerNames {
+		w.customers[name] = new(customer)
 	}
 	w.Send = w.push
 	return w
@@ -130,7 +135,7 @@ func (w *world) events() (list []func(*machine)) {
 	add(pick(w, 0, 4, 8), w.call)
 	for _, change := range []func(*machine){
 		w.putTeam, w.replaceTeam, w.renameTeam, w.deleteTeam, w.nestTeam, w.putMember, w.moveMember, w.removeMember, w.rotateKey,
-		w.revokeKey, w.createBudgetKey, w.deleteKeyPolicy, w.setPrice, w.beginLateBudget,
+		w.revokeKey, w.createBudgetKey, w.deleteKeyPolicy, w.setPrice, w.beginLateBudget, w.assign, w.togglePlan, w.serveCustomer,
 	} {
 		add(pick(w, 0, 1, 3), change)
 	}

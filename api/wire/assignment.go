@@ -1,0 +1,79 @@
+package wire
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// MaxAssignments is the number of assignments that one request can change.
+const MaxAssignments = 1000
+
+// Assignment makes a policy apply to an agent, whatever the agent's name.
+type Assignment struct {
+	Agent string `json:"agent,omitempty"`
+	// Policy is "" if the agent has no assignment.
+	Policy string `json:"policy"`
+	// Limits are the agent's own amounts, by the names of the policy's limits.
+	Limits map[string]ratelimit.Quantity `json:"limits,omitempty"`
+	// MonthStart is the day on which the agent's monthly budgets begin; 0 is the policy's day.
+	MonthStart int `json:"month_start,omitempty"`
+	// Problem says why the assignment, or a part of it, has no effect. Requests leave it empty.
+	Problem string `json:"problem,omitempty"`
+}
+
+// Terms returns the policy and what differs from it, such as "pro (monthly=5000)", or "none".
+func (a *Assignment) Terms() string {
+	var own []string
+	for _, name := range slices.Sorted(maps.Keys(a.Limits)) {
+		own = append(own, name+"="+a.Limits[name].String())
+	}
+	if a.MonthStart != 0 {
+		own = append(own, fmt.Sprintf("months from day %d", a.MonthStart))
+	}
+	switch {
+	case a.Policy == "":
+		return "none"
+	case len(own) == 0:
+		return a.Policy
+	}
+	return a.Policy + " (" + strings.Join(own, ", ") + ")"
+}
+
+// Assigned is the result of assigning or unassigning one agent.
+type Assigned struct {
+	Assignment
+	// Previous is the assignment that the agent had, or nil.
+	Previous *Assignment `json:"previous,omitempty"`
+	// Changed is false if the agent had exactly this assignment already.
+	Changed bool `json:"changed"`
+}
+
+// String describes the change in one line.
+func (a *Assigned) String() string {
+	switch {
+	case !a.Changed && a.Policy == "":
+		return a.Agent + " has no assignment"
+	case !a.Changed:
+		return a.Agent + " keeps " + a.Terms()
+	case a.Policy == "":
+		return "unassigned " + a.Agent + " from " + a.Previous.Terms()
+	case a.Previous == nil:
+		return "assigned " + a.Agent + " to " + a.Terms()
+	}
+	return "assigned " + a.Agent + " to " + a.Terms() + " instead of " + a.Previous.Terms()
+}
+
+// AssignmentList answers GET /v1/assignments, ordered by agent, and is the body of a POST there.
+type AssignmentList struct {
+	Assignments []Assignment `json:"assignments"`
+	Next        string       `json:"next,omitempty"`
+}
+
+// AssignedList answers POST /v1/assignments, in the order of the request.
+type AssignedList struct {
+	Results []Assigned `json:"results"`
+}

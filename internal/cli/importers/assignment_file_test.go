@@ -1,0 +1,72 @@
+package importers
+
+import (
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/tabular"
+	"github.com/openclaw/clawd/internal/variant"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// assignmentsOf applies a file to agents that have pro with 7 tokens from day 3.
+func assignmentsOf(text string) string {
+	table, err := tabular.New(strings.NewReader(text), tabular.Options{})
+	if err != nil {
+		return err.Error()
+	}
+	file, err := ReadAssignments(table, nil)
+	if err != nil {
+		return err.Error()
+	}
+	have := wire.Assignment{Policy: "pro", MonthStart: 3, Limits: map[string]ratelimit.Quantity{"monthly": ratelimit.WholeQuantity(7)}}
+	limits := []ratelimit.LimitSpec{{Name: "monthly", Terms: ratelimit.Terms{Window: &ratelimit.Window{Unit: ratelimit.Monthly}}}}
+	var results []string
+	for _, row := range file.Rows {
+		a := row.Over(&have, &ratelimit.Policy{Name: row.Policy, Limits: limits})
+		results = append(results, a.Agent+" "+a.Terms())
+	}
+	return strings.Join(results, "; ")
+}
+
+func TestAssignmentFiles(t *testing.T) {
+	const header = "Customer ID,Plan,Billing day,Monthly limit\n"
+	for text, want := range map[string]string{
+		header + "007,pro,,\nTotal,,,9\n":    "007 pro (monthly=7, months from day 3)",
+		header + "a,max,,\n":                 "a max (months from day 3)",
+		header + "a,pro,none,none\nb,None,,": "a pro; b none",
+		header + "a,pro,31,0\n":              "a pro (monthly=0, months from day 31)",
+		"agent,policy,monthly\na,max,55\n":   "a max (months from day 3)",
+		header + "a,pro,,\na,max,,\n":        `line 3: "a" is also in line 2`,
+		header + "a,,1,\n":                   "line 2: the policy is missing",
+		header + "a,pro,32,\n":               "line 2: the month starts",
+		header + "a,pro,,#N/A\n":             `line 2: the limit "Monthly"`,
+		header + "1.2E+11,pro,,\n":           "line 2: the agent",
+		"agent,price\na,5\n":                 "no column has the policy",
+	} {
+		if got := assignmentsOf(text); !strings.HasPrefix(got, want) {
+			t.Errorf("%q: %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestAssignmentsInEveryForm(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		text := savedTable(t, []string{"customer", "plan", "month_start", "monthly_limit"}, []string{"zoe\u0308", "pro", "15", variant.Number(t, 1200)})
+		if got := assignmentsOf(text); got != "zo\u00eb pro (monthly=1200, months from day 15)" {
+			t.Fatalf("%q: %s", text, got)
+		}
+	})
+}
+
+func FuzzAssignmentFile(f *testing.F) {
+	f.Add("agent,plan,billing day,limit:monthly\na,pro,3,1e3\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		if first, second := assignmentsOf(text), assignmentsOf(text); len(text) < maxCellBytes && first != second {
+			t.Errorf("%q, and then %q", first, second)
+		}
+	})
+}

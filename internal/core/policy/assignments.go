@@ -1,0 +1,229 @@
+package policy
+
+import (
+	"encoding/json"
+	"hash/maphash"
+	"iter"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// Assignments has the assignments of one tenant. All generations of a Set share it, because one
+// assignment must neither copy the others nor make all buckets look their policy up again.
+// Calls of Follow must not be concurrent with each other. All other calls may be.
+type Assignments struct {
+	shards atomic.Pointer[[assignmentShards]assignmentShard] // nil until the first assignment
+
+	mu       sync.Mutex
+	terms    map[string]*sharedTerms // by their encoding
+	byPolicy map[string]int          // agents whose assignment has not ended, by GroupName
+	agents   int
+}
+
+// assignmentShards keeps a walk over all agents from delaying decisions.
+const assignmentShards = 256
+
+type assignmentShard struct {
+	mu      sync.RWMutex
+	byAgent map[string]*sharedTerms
+}
+
+// sharedTerms is one assignment for all agents that have it.
+type sharedTerms struct {
+	ratelimit.Assignment
+	encoded string
+	agents  int
+}
+
+var assignmentSeed = maphash.MakeSeed()
+
+// AssignmentKey returns the register of an agent's assignment. It covers both spellings of a name.
+func AssignmentKey(tenant, agent string) crdt.RegisterKey {
+	return crdt.RegisterKey{Space: crdt.SpaceAssignment, Tenant: tenant, Name: glob.Composed(agent)}
+}
+
+// Assignments returns the assignments of a tenant.
+func (s *Set) Assignments(tenant string) *Assignments {
+	tenant = storedTenant(tenant)
+	all, found := s.assignments.Load(tenant)
+	if !found {
+		all, _ = s.assignments.LoadOrStore(strings.Clone(tenant), new(Assignments))
+	}
+	return all.(*Assignments)
+}
+
+// WithAmountsOf returns the set whose MinCapacity covers an assignment, which may be nil.
+func (s *Set) WithAmountsOf(a *ratelimit.Assignment) *Set {
+	if a == nil {
+		return s
+	}
+	for _, o := range a.Amounts {
+		if size := o.Unit.Amount(o.Amount); o.Unit == ratelimit.Tokens && size > 0 && size < s.minAssigned {
+			s = new(*s)
+			s.minAssigned = size
+			s.MinCapacity = min(s.MinCapacity, size)
+		}
+	}
+	return s
+}
+
+// CountAssigned returns the number of assigned agents of all tenants.
+func (s *Set) CountAssigned() (n int) {
+	for _, value := range s.assignments.Range {
+		all := value.(*Assignments)
+		all.mu.Lock()
+		for _, agents := range all.byPolicy {
+			n += agents
+		}
+		all.mu.Unlock()
+	}
+	return n
+}
+
+func (all *Assignments) shardOf(agent string) *assignmentShard {
+	return &all.shards.Load()[maphash.String(assignmentSeed, agent)%assignmentShards]
+}
+
+// Of returns the assignment of an agent, which may have ended, or nil.
+func (all *Assignments) Of(agent string) *ratelimit.Assignment {
+	if all.shards.Load() == nil {
+		return nil
+	}
+	agent = glob.Composed(agent)
+	sh := all.shardOf(agent)
+	sh.mu.RLock()
+	terms := sh.byAgent[agent]
+	sh.mu.RUnlock()
+	if terms == nil {
+		return nil
+	}
+	return &terms.Assignment
+}
+
+// Follow applies the register of an agent. An unreadable register counts as no assignment.
+func (all *Assignments) Follow(agent string, reg *crdt.Register) (readable bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.shards.Load() == nil {
+		all.terms = make(map[string]*sharedTerms)
+		all.byPolicy = make(map[string]int)
+		all.shards.Store(new([assignmentShards]assignmentShard))
+	}
+	var next *sharedTerms
+	if !reg.Deleted {
+		next = all.decodeLocked(reg.Value)
+	}
+	all.countLocked(next, 1)
+	all.countLocked(all.shardOf(agent).swap(agent, next), -1)
+	return reg.Deleted || next != nil
+}
+
+func (sh *assignmentShard) swap(agent string, next *sharedTerms) (replaced *sharedTerms) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	replaced = sh.byAgent[agent]
+	if next == nil {
+		delete(sh.byAgent, agent)
+		return replaced
+	}
+	if sh.byAgent == nil {
+		sh.byAgent = make(map[string]*sharedTerms)
+	}
+	sh.byAgent[strings.Clone(agent)] = next // the name may be a part of a whole page
+	return replaced
+}
+
+func (all *Assignments) decodeLocked(value []byte) *sharedTerms {
+	if terms := all.terms[string(value)]; terms != nil {
+		return terms
+	}
+	terms := &sharedTerms{encoded: string(value)}
+	if json.Unmarshal(value, &terms.Assignment) != nil || terms.Validate() != nil {
+		return nil
+	}
+	all.terms[terms.encoded] = terms
+	return terms
+}
+
+func (all *Assignments) countLocked(terms *sharedTerms, change int) {
+	if terms == nil {
+		return
+	}
+	all.agents += change
+	terms.agents += change
+	if terms.agents == 0 {
+		delete(all.terms, terms.encoded)
+	}
+	if !terms.Ended {
+		all.byPolicy[terms.Policy] += change
+	}
+	if all.byPolicy[terms.Policy] == 0 {
+		delete(all.byPolicy, terms.Policy)
+	}
+}
+
+// Count returns the number of agents that are assigned to a policy.
+func (all *Assignments) Count(p *ratelimit.Policy) int {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return all.byPolicy[p.GroupName()]
+}
+
+// Size returns the numbers of agents and of different terms in memory, with the ended ones.
+func (all *Assignments) Size() (agents, terms int) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return all.agents, len(all.terms)
+}
+
+// HasTerms reports whether some agent has the assignment with an encoding.
+func (all *Assignments) HasTerms(value []byte) bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return all.terms[string(value)] != nil
+}
+
+// Terms returns each different assignment once, in no order.
+func (all *Assignments) Terms() []*ratelimit.Assignment {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	list := make([]*ratelimit.Assignment, 0, len(all.terms))
+	for _, terms := range all.terms {
+		list = append(list, &terms.Assignment)
+	}
+	return list
+}
+
+// All yields the agents with their assignments, in no order. The loop's body runs without a lock.
+func (all *Assignments) All() iter.Seq2[string, *ratelimit.Assignment] {
+	type entry struct {
+		agent string
+		terms *sharedTerms
+	}
+	return func(yield func(string, *ratelimit.Assignment) bool) {
+		shards := all.shards.Load()
+		if shards == nil {
+			return
+		}
+		var entries []entry
+		for i := range shards {
+			sh := &shards[i]
+			entries = entries[:0]
+			sh.mu.RLock()
+			for agent, terms := range sh.byAgent {
+				entries = append(entries, entry{agent, terms})
+			}
+			sh.mu.RUnlock()
+			for _, e := range entries {
+				if !yield(e.agent, &e.terms.Assignment) {
+					return
+				}
+			}
+		}
+	}
+}

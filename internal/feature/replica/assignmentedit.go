@@ -1,0 +1,124 @@
+package replica
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/core/register"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// keepAssignments returns an error if an edit of policies takes the effect from an assignment.
+func (d *Draft) keepAssignments() error {
+	all := d.Before.Assignments(d.Tenant)
+	if agents, _ := all.Size(); agents == 0 {
+		return nil
+	}
+	for _, name := range d.Delete {
+		if p := d.Earlier(name); p != nil && all.Count(p) > 0 {
+			return fmt.Errorf("%w: the policy %q is assigned to agents (%d): give them another one first; clawd agents assignments lists them",
+				errkind.Conflict, name, all.Count(p))
+		}
+	}
+	affected := all.All()
+	if agents, complete := d.movedAgents(all); complete {
+		affected = maps.All(agents)
+	}
+	before, after := d.Before.Table(d.Tenant), d.After.Table(d.Tenant)
+	first := "" // by name, so that all nodes give the same answer
+	for agent, a := range affected {
+		isEarlier := first == "" || agent < first
+		if isEarlier && Obstacle(after, agent, a) != "" && Obstacle(before, agent, a) == "" {
+			first = agent
+		}
+	}
+	if first == "" {
+		return nil
+	}
+	return fmt.Errorf("%w: the assignment of %q would lose its effect, because %s", errkind.Conflict, first, Obstacle(after, first, all.Of(first)))
+}
+
+// movedAgents returns the agents that an edit may give another policy or team. If complete is false,
+// any other agent may be affected, too.
+func (d *Draft) movedAgents(all *policy.Assignments) (agents map[string]*ratelimit.Assignment, complete bool) {
+	agents = make(map[string]*ratelimit.Assignment)
+	for _, name := range d.Names {
+		was, is := d.Earlier(name), d.Later(name)
+		if policy.PlaceOf(was) == policy.PlaceOf(is) && d.NameBefore(name) == name {
+			continue
+		}
+		for _, p := range []*ratelimit.Policy{was, is} {
+			if p == nil {
+				continue
+			}
+			if glob.IsPattern(p.Match) || p.Envoy != nil || all.Count(p) > 0 {
+				return nil, false
+			}
+			agent := cmp.Or(p.Match, p.Name)
+			agents[agent] = all.Of(agent)
+		}
+	}
+	return agents, true
+}
+
+// continueAssignments rewrites the assignments whose own periods an edit of a window would end.
+// Like a repair of a policy, such a write loses against every later assignment.
+func (cfg *Config) continueAssignments(tx commit.Tx, d *Draft) error {
+	all := d.Before.Assignments(d.Tenant)
+	continued, err := d.continuedTerms(all, time.UnixMilli(tx.Now.Wall))
+	if err != nil || len(continued) == 0 {
+		return err
+	}
+	var agents []string
+	for agent, a := range all.All() {
+		if _, found := continued[a]; found {
+			agents = append(agents, agent)
+		}
+	}
+	slices.Sort(agents)
+	for _, agent := range agents {
+		key := policy.AssignmentKey(d.Tenant, agent).Encode()
+		var have register.Seen
+		if have, err = cfg.regs.See(key); err != nil {
+			return err
+		}
+		next := continued[all.Of(agent)]
+		succeed(&next, &have.Register)
+		if err := cfg.regs.Offer(tx, key, next, &have); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *Draft) continuedTerms(all *policy.Assignments, now time.Time) (map[*ratelimit.Assignment]crdt.Register, error) {
+	edited := make(map[string]*ratelimit.Policy) // by GroupName
+	for _, name := range d.Names {
+		if is := d.Later(name); is != nil {
+			edited[is.GroupName()] = is
+		}
+	}
+	continued := make(map[*ratelimit.Assignment]crdt.Register)
+	for _, a := range all.Terms() {
+		was, is := d.Before.Table(d.Tenant).ByGroup(a.Policy), edited[a.Policy]
+		if was == nil || is == nil {
+			continue
+		}
+		if next := a.AfterEdit(&was.Policy, is, now); next != nil {
+			reg, err := registerOf(next)
+			if err != nil {
+				return nil, err
+			}
+			continued[a] = reg
+		}
+	}
+	return continued, nil
+}

@@ -1,0 +1,229 @@
+package replica
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/errkind"
+	"github.com/openclaw/clawd/ratelimit"
+)
+
+// Every node has the assignments of a tenant in memory, and a compiled policy for each different
+// combination of policy, amounts and periods.
+const (
+	maxAssignments   = 1_000_000
+	maxAssignedTerms = 100_000
+)
+
+// Assign is the request to give one agent a policy.
+type Assign struct {
+	Agent      string
+	Policy     string // "" ends the assignment
+	Amounts    map[string]ratelimit.Quantity
+	MonthStart int
+}
+
+// AssignOptions apply to all requests of one call.
+type AssignOptions struct {
+	DryRun bool
+	// SkipUnchanged leaves an assignment alone if this node has it already. Otherwise it is written
+	// again, and so wins against an earlier change that is still on its way here.
+	SkipUnchanged bool
+	// Check may refuse to take an agent from the policy of its name.
+	Check func(agent string, byName *ratelimit.Compiled) error
+}
+
+// Assigned is the result of an Assign. Before and After are nil if the agent has no record.
+type Assigned struct {
+	Before, After *ratelimit.Assignment
+
+	key crdt.RegisterKey
+	reg crdt.Register
+}
+
+// AssignError says which request has failed.
+type AssignError struct {
+	Index int
+	Err   error
+}
+
+func (e *AssignError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e *AssignError) Unwrap() error { return e.Err }
+
+// Assign changes the assignments of different agents, in one flush. They take effect here at once,
+// and on other nodes when they receive them. After an error, nothing has changed.
+func (cfg *Config) Assign(now crdt.Instant, tenant string, list []Assign, o AssignOptions) ([]Assigned, commit.Wait, error) {
+	tx := cfg.node.Begin(now)
+	defer tx.End()
+	set := cfg.buckets.Policies()
+	results := make([]Assigned, len(list))
+	for i := range list {
+		var err error
+		if results[i], err = draftAssignment(now, set, tenant, &list[i], &o); err != nil {
+			return nil, commit.Wait{}, &AssignError{i, err}
+		}
+	}
+	if err := checkRoom(set.Assignments(tenant), results); err != nil || o.DryRun {
+		return results, commit.Wait{}, err
+	}
+	if err := cfg.regs.Admit(now, tenant); err != nil {
+		return nil, commit.Wait{}, err
+	}
+	for i := range results {
+		r := &results[i]
+		if o.SkipUnchanged && r.Before == r.After {
+			continue
+		}
+		if err := cfg.regs.Put(tx, r.key.Encode(), r.reg, 0); err != nil {
+			cfg.node.Store.Fail(err) // only the disk fails here, and a part must not reach the peers
+			return nil, commit.Wait{}, err
+		}
+	}
+	return results, cfg.node.RequestFlush(), nil
+}
+
+func draftAssignment(now crdt.Instant, set *policy.Set, tenant string, in *Assign, o *AssignOptions) (out Assigned, err error) {
+	table := set.Table(tenant)
+	out.key = policy.AssignmentKey(tenant, in.Agent)
+	if err := crdt.ValidName(out.key.Name); err != nil {
+		return out, err
+	}
+	out.Before = set.Assignments(tenant).Of(in.Agent)
+	target, next, err := wantedAssignment(table, in, o)
+	if err != nil {
+		return out, err
+	}
+	out.After = out.Before
+	if !statesTheSame(out.Before, next) {
+		applied, _ := table.LookupWith(in.Agent, out.Before)
+		parked := cmp.Or(out.Before, next).Parked
+		next.Continue(&target.Policy, &applied.Policy, parked, time.UnixMilli(now.Wall))
+		out.After = next
+	}
+	out.reg, err = registerOf(out.After)
+	return out, err
+}
+
+// wantedAssignment returns the policy that a request asks for, and its assignment without sums.
+func wantedAssignment(table *ratelimit.Table, in *Assign, o *AssignOptions) (*ratelimit.Compiled, *ratelimit.Assignment, error) {
+	byName, _ := table.LookupWith(in.Agent, nil)
+	if in.Policy == "" {
+		return byName, &ratelimit.Assignment{Policy: byName.Policy.GroupName(), Ended: true}, nil
+	}
+	target := table.Named(in.Policy)
+	if target == nil {
+		return nil, nil, &ratelimit.FieldError{
+			Field: "policy", Reason: fmt.Sprintf("is %q, which does not exist: create it first, or choose one from clawd policy list", in.Policy),
+		}
+	}
+	isTeam := target.Policy.Team || table.IsParent(in.Policy) && len(table.Shared(in.Policy)) > 0
+	if isTeam {
+		return nil, nil, fmt.Errorf("%w: %q is a team, whose members share its limits: use clawd team add, or assign another policy",
+			errkind.Conflict, in.Policy)
+	}
+	next, err := ratelimit.NewAssignment(&target.Policy, in.Amounts, in.MonthStart)
+	if err != nil {
+		return nil, nil, err
+	}
+	if obstacle := Obstacle(table, in.Agent, next); obstacle != "" {
+		return nil, nil, fmt.Errorf("%w: the assignment of %q would have no effect, because %s", errkind.Conflict, in.Agent, obstacle)
+	}
+	if o.Check != nil && target != byName {
+		err = o.Check(in.Agent, byName)
+	}
+	return target, next, err
+}
+
+// statesTheSame compares what a caller states of two assignments. have may be nil.
+func statesTheSame(have, next *ratelimit.Assignment) bool {
+	if have == nil || have.Ended {
+		return next.Ended
+	}
+	samePolicy := !next.Ended && have.Policy == next.Policy
+	return samePolicy && have.MonthStart == next.MonthStart && maps.Equal(have.Amounts, next.Amounts)
+}
+
+// registerOf returns a tombstone if nothing of an assignment needs to be remembered.
+func registerOf(a *ratelimit.Assignment) (crdt.Register, error) {
+	if a == nil || a.Ended && len(a.Sums)+len(a.Parked) == 0 {
+		return crdt.Register{Deleted: true}, nil
+	}
+	value, err := json.Marshal(a)
+	return crdt.Register{Value: value}, err
+}
+
+// checkRoom never refuses the end of an assignment.
+func checkRoom(all *policy.Assignments, results []Assigned) error {
+	newAgents, newTerms := 0, make(map[string]bool)
+	for i := range results {
+		r := &results[i]
+		if r.After == nil || r.After.Ended {
+			continue
+		}
+		if r.Before == nil {
+			newAgents++
+		}
+		if !all.HasTerms(r.reg.Value) {
+			newTerms[string(r.reg.Value)] = true
+		}
+	}
+	switch agents, terms := all.Size(); {
+	case newAgents > 0 && agents+newAgents > maxAssignments:
+		return fmt.Errorf("%w: a tenant can have %d assignments: give the most common policy a pattern, and unassign and delete former customers",
+			errkind.Conflict, maxAssignments)
+	case len(newTerms) > 0 && terms+len(newTerms) > maxAssignedTerms:
+		return fmt.Errorf("%w: the assignments of a tenant can have %d different combinations of amounts and periods: round the amounts",
+			errkind.Conflict, maxAssignedTerms)
+	}
+	return nil
+}
+
+// Obstacle returns why an assignment has no effect under some policies, with the remedy, or "".
+func Obstacle(table *ratelimit.Table, agent string, a *ratelimit.Assignment) string {
+	if a == nil || a.Ended {
+		return ""
+	}
+	byName, source := table.LookupWith(agent, &ratelimit.Assignment{Policy: a.Policy})
+	assigned := table.ByGroup(a.Policy)
+	switch {
+	case source == ratelimit.SourceAssigned:
+		return ""
+	case assigned == nil:
+		return fmt.Sprintf("the policy %q was deleted: create it again, or assign another one", a.Policy)
+	case source == ratelimit.SourceExact:
+		return fmt.Sprintf("the policy %q is for exactly this name, and applies first: keep either that policy or the assignment",
+			byName.Policy.Name)
+	}
+	return fmt.Sprintf("it cannot change the agent's team: give the policies %q and %q the same parent", byName.Policy.Name, assigned.Policy.Name)
+}
+
+// ForgetSums deletes what an ended assignment has left, for an agent that is deleted with its sums.
+// It does not request a flush.
+func (cfg *Config) ForgetSums(now crdt.Instant, tenant, agent string) error {
+	tx := cfg.node.Begin(now)
+	defer tx.End()
+	if a := cfg.buckets.Policies().Assignments(tenant).Of(agent); a == nil || !a.Ended {
+		return nil
+	}
+	return cfg.regs.Put(tx, policy.AssignmentKey(tenant, agent).Encode(), crdt.Register{Deleted: true}, 0)
+}
+
+// EachAssignment calls fn with the stored assignments whose agents have a prefix, in the order of
+// their names and after the given one, until fn returns false.
+func (cfg *Config) EachAssignment(tenant, prefix, after string, fn func(agent string, a *ratelimit.Assignment) bool) error {
+	all := cfg.buckets.Policies().Assignments(tenant)
+	keyOf := func(agent string) string { return policy.AssignmentKey(tenant, agent).Encode() }
+	head := len(keyOf(""))
+	return cfg.node.Store.Registers(keyOf(prefix), keyOf(after), func(key string, _ crdt.Register) bool {
+		a := all.Of(key[head:])
+		return a == nil || a.Ended || fn(key[head:], a)
+	})
+}
