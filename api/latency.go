@@ -7,7 +7,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Latency returns the recent latency of consume calls, from the histograms of all handlers with the same registerer. It is
+// Latency returns the recent latency of consume calls and reservations, from the histograms of all handlers with the same registerer. It is
 // not safe for concurrent use.
 type Latency struct {
 	of     []prometheus.Metric
@@ -22,7 +22,7 @@ func NewLatency(reg prometheus.Registerer) (*Latency, error) {
 		return nil, err
 	}
 	l := &Latency{}
-	for _, template := range []string{consumeTemplate, batchTemplate} {
+	for _, template := range []string{consumeTemplate, batchTemplate, openTemplate} {
 		h, ok := m.duration.With(prometheus.Labels{"route": template, "method": http.MethodPost}).(prometheus.Metric)
 		if ok {
 			l.of = append(l.of, h)

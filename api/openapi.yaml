@@ -1404,9 +1404,10 @@ paths:
       tags: [rating]
       summary: Usage and cost of all agents of the tenant.
       description: |
-        As the statement of an agent, for each agent of the tenant or summed up over all of them. By agent it comes in
-        pages, each with the total of its own items; an agent that used nothing in those days is left out, so that a page
-        may be short. A sum over all agents is made one at a time on a node. Tiers of prices are each agent's own.
+        As the statement of an agent, for each agent of the tenant or summed up over all of them. Without `limit`, CSV
+        has all agents, and JSON has up to 20,000 agents or items. If `next` is set, the answer is a page. A page of agents has the
+        total of its own items, and may be short, because it leaves out agents without usage in those days.
+        A sum over all agents is made one at a time on a node. Tiers of prices are each agent's own.
       parameters:
         - name: from
           in: query
@@ -1442,7 +1443,7 @@ paths:
           schema: { type: string, maxLength: 260 }
         - name: limit
           in: query
-          description: The maximum number of items; when absent, 1000 by agent and all of the others.
+          description: Asks for a page with at most this number of items.
           schema: { type: integer, minimum: 1, maximum: 1000 }
       responses:
         "200":

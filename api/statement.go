@@ -53,19 +53,51 @@ func (u usage) ofTenant(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	s, err := u.tenantPage(w, r, ask)
+	if err != nil {
+		return err
+	}
+	if s.Next != "" && ask.Limit == wholeAgents && wantsCSV(r.Header) {
+		return u.exportPages(w, r, ask, s)
+	}
+	return writeStatement(w, r, s.Next, &s, &s.Items, ask.GroupBy)
+}
+
+// wholeAgents is the number of agents in a statement for which the caller has asked for no page. CSV
+// goes on beyond it. JSON cannot, because released clients bound the size and the time of a response.
+const wholeAgents = 20_000
+
+// exportPages writes the first page and all further ones as one CSV file, with one page in memory.
+// An error cuts the connection, so that no client takes a part for the whole.
+func (u usage) exportPages(w http.ResponseWriter, r *http.Request, ask StatementQuery, page wire.TenantStatement) (err error) {
+	w.Header().Set("Vary", "Accept")
+	w.Header().Set("Content-Type", wire.ContentTypeCSV+"; charset=utf-8")
+	for isFirst := true; err == nil; isFirst = false {
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(defaultPiece)) // a test's writer cannot
+		isGone := page.WriteCSVPage(w, ask.GroupBy, isFirst) != nil
+		if isGone || page.Next == "" {
+			break
+		}
+		ask.After = page.Next
+		page, err = u.tenantPage(w, r, ask)
+	}
+	return err
+}
+
+func (u usage) tenantPage(w http.ResponseWriter, r *http.Request, ask StatementQuery) (wire.TenantStatement, error) {
 	ctx, release := detached(r.Context()) // reading a month may take long
 	defer release()
 	s, err := u.TenantStatement(ctx, ask)
 	if err != nil {
-		return err
+		return s, err
 	}
 	if err := acquireItems(w, s.Items); err != nil {
-		return err
+		return s, err
 	}
 	var next string
 	s.Items, next = ask.Items.cut(s.Items)
 	s.Next = cmp.Or(s.Next, next) // of agents, or of items
-	return writeStatement(w, r, s.Next, &s, &s.Items, ask.GroupBy)
+	return s, nil
 }
 
 // The number of items in each ranking of a summary.
@@ -116,7 +148,7 @@ func (u usage) query(w http.ResponseWriter, r *http.Request, groups ...string) (
 	}
 	limit, err := queryInt(q, "limit", maxPage, 0)
 	if slices.Contains(by, GroupByAgent) { // A page then has whole agents.
-		ask.After, ask.Limit = after, cmp.Or(int(limit), maxPage)
+		ask.After, ask.Limit = after, cmp.Or(int(limit), wholeAgents)
 		ask.Items = newItemPage(by, "", 0)
 	} else {
 		ask.Items = newItemPage(by, after, int(limit))

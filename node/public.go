@@ -14,6 +14,7 @@ import (
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/service"
 	"github.com/openclaw/clawd/internal/service/auditlog"
+	"github.com/openclaw/clawd/internal/service/shadow"
 )
 
 // public is the backend of the public listener: the service, and the operations on
@@ -57,8 +58,10 @@ func (n *Node) makeProcess() {
 }
 
 func (n *Node) newProcess() *service.Process {
+	shadows := shadow.NewDenials(n.options.TopAgents)
+	n.registry.MustRegister(shadows)
 	return service.NewProcess(service.Options{
-		Now: n.now, Wait: n.wait, Guard: n.guard, Telemetry: n.telemetry, Logger: n.log, Name: n.Name,
+		Now: n.now, Wait: n.wait, Guard: n.guard, Telemetry: n.telemetry, Shadows: shadows, Logger: n.log, Name: n.Name,
 		AuditLog: func() *auditlog.Log { return n.auditor.File },
 		Audit:    func(e wire.AuditEntry) { n.auditor.Record(e) }, AskAuditLog: n.askAuditLog,
 		Notify: n.webhook.Send, Degraded: n.health.Details, WritesFail: func() bool { return n.health.IsDegraded(health.ReasonFlush) },

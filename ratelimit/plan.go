@@ -21,7 +21,10 @@ type Rule struct {
 	// Quiet reports that a budget keeps no trend. Without WarnAt, those of sessions and of Envoy's descriptors are too many.
 	Quiet  bool
 	Shadow bool
-	Strict bool // a node allows calls only with rights; see internal/core/rights
+	// Simulated marks a shadow rate that takes nothing for a call which enforcement would deny.
+	// Otherwise, that debt would make it report later calls, too. A budget counts all real use.
+	Simulated bool
+	Strict    bool // a node allows calls only with rights; see internal/core/rights
 	// NeedsCost makes a limit of money deny calls of models whose cost is unknown.
 	NeedsCost bool
 	// Assumes lets the node replace an unknown price or bound with a cautious assumption.
@@ -37,8 +40,19 @@ type Rule struct {
 	Compiled *Compiled
 }
 
-// Own reports whether the rule is the capacity of the agent's own bucket.
-func (r *Rule) Own() bool { return r.Name == CapacityName && r.Scope == ScopeAgent && r.Budget == nil }
+// Own reports whether the rule is the capacity of the agent's own bucket. That bucket counts all
+// consumption, so a simulated capacity has another one.
+func (r *Rule) Own() bool {
+	return r.Name == CapacityName && r.Scope == ScopeAgent && r.Budget == nil && !r.Simulated
+}
+
+// simulates reports whether a limit is Rule.Simulated. A fixed window counts denied calls anyway, as
+// in Envoy, and an adaptive capacity must stay with the bucket that draws from its pool.
+func (p *Policy) simulates(s *LimitSpec) bool {
+	isRate := !s.isBudget() && s.Unit != Concurrency && !p.FixedWindow()
+	isAdaptive := s.Name == CapacityName && p.Adaptive()
+	return (s.Shadow || p.Shadow) && isRate && !isAdaptive
+}
 
 // Prepaid reports whether the rule is a prepaid balance.
 func (r *Rule) Prepaid() bool { return r.Budget != nil && r.Budget.prepaid }
@@ -153,6 +167,7 @@ func newRule(p *Policy, s *LimitSpec, scope string) *Rule {
 	}
 	r.Quiet = len(s.WarnAt) == 0 && (scope == ScopeSession || p.Envoy != nil)
 	r.NeedsCost = s.Unit == Money && !r.Shadow && !r.Flag && s.UnknownCost != UnknownCostAllow
+	r.Simulated = p.simulates(s)
 	r.Assumes = s.UnknownCost == UnknownCostAssume
 	if s.Name == CapacityName {
 		r.Label = p.Name

@@ -41,7 +41,7 @@ type Compiled struct {
 
 func (pl *planner) compile(p *Policy) *Compiled {
 	c := &Compiled{Policy: *p, Limit: p.Limit(), Adaptive: p.Adaptive(), Plan: pl.plan(p), Single: !p.Several()}
-	c.CountsOnly = p.Capacity == 0 && !p.ZeroCapacity() || p.Window != nil
+	c.CountsOnly = !slices.ContainsFunc(c.Plan.Rules, (*Rule).Own)
 	if !c.CountsOnly && p.strict(&p.Terms) {
 		c.Strict, c.CountsOnly = true, true
 		if c.Limit.Durability == Async {

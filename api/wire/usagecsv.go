@@ -13,21 +13,27 @@ import (
 // WriteCSV writes the items of a statement that is grouped by groupBy, such as "day,tag". Parent, session and tag follow the other
 // columns, so that these keep their positions. A statement by team or by provider has the columns of WriteTable.
 func (s *Statement) WriteCSV(w io.Writer, groupBy string) error {
+	// An empty amount says that all of an item has no price. Only a statement with partial amounts needs another column.
+	partial := slices.ContainsFunc(s.Items, func(it StatementItem) bool { return it.Incomplete })
+	return s.writeCSV(w, groupBy, partial, true)
+}
+
+func (s *Statement) writeCSV(w io.Writer, groupBy string, partial, withHeader bool) error {
 	if by := strings.Split(groupBy, ","); slices.Contains(by, "team") || slices.Contains(by, "provider") {
-		return s.WriteTable(w, by)
+		return s.writeTable(w, by, withHeader)
 	}
 	header := []string{
 		"agent", "day", "model", "requests", "input_tokens", "cached_input_tokens", "output_tokens", "reasoning_tokens", "amount", "currency",
 	}
 	labels := slices.DeleteFunc(strings.Split(groupBy, ","), func(by string) bool { return by == "" || slices.Contains(header, by) })
 	header = append(header, labels...)
-	// An empty amount says that all of an item has no price. Only a statement with partial amounts needs another column.
-	partial := slices.ContainsFunc(s.Items, func(it StatementItem) bool { return it.Incomplete })
 	if partial {
 		header = append(header, "incomplete")
 	}
 	out := csv.NewWriter(w)
-	_ = out.Write(header) // out keeps the error
+	if withHeader {
+		_ = out.Write(header) // out keeps the error
+	}
 	n := func(v uint64) string { return strconv.FormatUint(v, 10) }
 	for i := range s.Items {
 		it := &s.Items[i]
@@ -54,10 +60,16 @@ func (s *Statement) WriteCSV(w io.Writer, groupBy string) error {
 // WriteTable writes the items as CSV for a spreadsheet, as the console does: first the dimensions, then the quantities and the amount. The
 // last column says which amounts lack usage without a price.
 func (s *Statement) WriteTable(w io.Writer, dimensions []string) error {
+	return s.writeTable(w, dimensions, true)
+}
+
+func (s *Statement) writeTable(w io.Writer, dimensions []string, withHeader bool) error {
 	out := csv.NewWriter(w)
-	_ = out.Write(slices.Concat(dimensions, []string{ // out keeps the error
-		"requests", "input_tokens", "cached_input_tokens", "output_tokens", "reasoning_tokens", "amount", "currency", "incomplete",
-	}))
+	if withHeader {
+		_ = out.Write(slices.Concat(dimensions, []string{ // out keeps the error
+			"requests", "input_tokens", "cached_input_tokens", "output_tokens", "reasoning_tokens", "amount", "currency", "incomplete",
+		}))
+	}
 	for i := range s.Items {
 		it := &s.Items[i]
 		var cells []string
@@ -80,6 +92,12 @@ func (s *Statement) WriteTable(w io.Writer, dimensions []string) error {
 // WriteCSV is as for the statement of an agent.
 func (s *TenantStatement) WriteCSV(w io.Writer, groupBy string) error {
 	return (&Statement{Currency: s.Currency, Items: s.Items}).WriteCSV(w, groupBy)
+}
+
+// WriteCSVPage is WriteCSV for one of several pages of a file. It always has the column incomplete,
+// which a later page may need.
+func (s *TenantStatement) WriteCSVPage(w io.Writer, groupBy string, withHeader bool) error {
+	return (&Statement{Currency: s.Currency, Items: s.Items}).writeCSV(w, groupBy, true, withHeader)
 }
 
 // textCell returns the cell for a name. A spreadsheet evaluates cells that begin like a formula; the added quote prevents

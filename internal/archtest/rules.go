@@ -38,7 +38,7 @@ var packages = []packageRule{
 	{path: "node", job: "the process: options, start, background loops, listeners, shutdown", imports: []string{
 		"internal/atomicfile",
 		"internal/cluster/clock", "internal/datadir", "internal/feature/repair",
-		"internal/service/backup", "internal/memlimit",
+		"internal/service/backup", "internal/memlimit", "internal/service/shadow",
 		"internal/access", "api", "internal/protocol/envoy", "internal/fastpath", "internal/readloop", "internal/protocol/resp", "api/wire", "internal/service/console", "crdt", "internal/textfile", "mlrefill",
 		"internal/tflite", "internal/core/antientropy", "internal/service/auditlog", "internal/core/bucket", "internal/core/commit", "internal/connlimit", "internal/cluster/discovery", "internal/cluster/flush",
 		"internal/cluster/edge", "internal/cluster/edge/tunnel", "internal/pki", "internal/cluster/deciding", "internal/cluster/poolqueue",
@@ -57,7 +57,7 @@ var packages = []packageRule{
 		"internal/feature/claim", "internal/core/commit", "internal/cluster/health", "internal/core/hold", "internal/feature/keyvalue", "internal/cluster/membership", "internal/core/refill", "internal/feature/replica",
 		"internal/core/replication", "internal/task", "internal/cluster/telemetry", "internal/service/webhook", "ratelimit", "rating", "internal/catalog", "internal/cluster/edge",
 		"internal/feature/modelcall", "internal/waiting", "internal/cluster/deciding", "internal/cluster/poolqueue", "internal/core/decider",
-		"internal/core/policy", "internal/modelname", "internal/memlimit",
+		"internal/core/policy", "internal/modelname", "internal/memlimit", "internal/service/shadow",
 	}},
 	{
 		path: "internal/cluster/edge", job: "the protocol between edge nodes and their homes, without the network: reports, notices, the choice of a home",
@@ -199,6 +199,7 @@ var packages = []packageRule{
 		path: "internal/service/auditlog", job: "the log of administrative changes on one node, in files of bounded size", imports: []string{"api/wire"},
 		stdlib: true,
 	},
+	{path: "internal/service/shadow", job: "counts the calls that shadow limits would have denied"},
 	{
 		path: "internal/service/owner", job: "distinguishes the user that runs the node from other users of the machine",
 		imports: []string{"internal/access", "internal/network"},

@@ -100,6 +100,9 @@ func (s *Service) countLimits(q *ratelimit.Request, d *ratelimit.Decision) {
 	}
 	for i := range d.Limits {
 		l := &d.Limits[i]
+		if l.ShadowDenied && d.Allowed {
+			s.Shadows.Add(q.Tenant, l.Rule.Label, q.Agent)
+		}
 		for _, e := range [...]struct {
 			happened bool
 			name     string

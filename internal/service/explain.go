@@ -37,6 +37,7 @@ func (s *Service) ExplainAgent(ctx context.Context, q *ratelimit.Request) (wire.
 	if a := state.Assignment; a != nil && a.Problem != "" {
 		x.Why = append(x.Why, fmt.Sprintf("The assignment of the policy %q %s.", a.Policy, a.Problem))
 	}
+	x.Why = append(x.Why, s.shadowTexts(&state)...)
 	if seen.IgnoredLimits > 0 {
 		x.Why = append(x.Why, ignoredText(&seen, &state))
 	}
@@ -45,6 +46,17 @@ func (s *Service) ExplainAgent(ctx context.Context, q *ratelimit.Request) (wire.
 		x.Why = append(x.Why, leftText(&state.Limits[i])+rightsText(&state.Limits[i]))
 	}
 	return x, nil
+}
+
+// shadowTexts says how often the shadow limits of an agent would have denied it.
+func (s *Service) shadowTexts(a *wire.Agent) (texts []string) {
+	for i := range a.Limits {
+		label := labelOf(&a.Limits[i])
+		if calls := s.Shadows.Of(a.Tenant, label, a.Agent); calls > 0 && a.Limits[i].Shadow {
+			texts = append(texts, fmt.Sprintf("On this node, the shadow limit %q would have denied %d call%s.", label, calls, plural(int(min(calls, 2)))))
+		}
+	}
+	return texts
 }
 
 // matches lists the policies that match an agent and says what puts each in

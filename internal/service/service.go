@@ -24,6 +24,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/service/auditlog"
+	"github.com/openclaw/clawd/internal/service/shadow"
 	"github.com/openclaw/clawd/internal/service/webhook"
 	"github.com/openclaw/clawd/internal/waiting"
 )
@@ -34,6 +35,7 @@ type Options struct {
 	Wait      func(context.Context, commit.Wait) error // returns when the wait is over
 	Guard     *access.Guard
 	Telemetry *telemetry.Recorder
+	Shadows   *shadow.Denials // default: counts without metrics
 	Logger    *slog.Logger
 	Name      func() string // of the node
 	AuditLog  func() *auditlog.Log
@@ -99,6 +101,7 @@ type Process struct {
 // NewProcess returns the process of a node that has no replica yet.
 func NewProcess(o Options) *Process {
 	o.Random = cmp.Or(o.Random, rand.Reader)
+	o.Shadows = cmp.Or(o.Shadows, shadow.NewDenials(0))
 	o.MaxPolicies = cmp.Or(o.MaxPolicies, defaultMaxPolicies)
 	o.MaxTenantKeys = cmp.Or(o.MaxTenantKeys, defaultMaxTenantKeys)
 	return &Process{Options: o, lines: waiting.Lines{PerLine: maxAgentWaiting, PerTenant: maxWaiting}, loaded: make(chan struct{})}
@@ -144,6 +147,9 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 		Ready: p.BecameReady, Now: p.Now, Go: p.Go,
 	})
 	s.Queues = s.newQueues()
+	tx := r.Node.Begin(p.Now())
+	r.Billing.WatchCharges(tx, p.Telemetry.Charges.Add)
+	tx.End()
 	p.service.Store(s)
 	close(p.loaded)
 	return s

@@ -23,9 +23,6 @@ func (s *Service) RecordUsage(ctx context.Context, tenant string, events []ratin
 		out[i] = api.UsageOutcome{Err: apiError(err)}
 		if err == nil {
 			out[i].Result = usageResult(events[i].EventID, &res)
-			if res.Priced && !res.Duplicate {
-				s.Telemetry.Charges.Add(res.Charge.Currency, uint64(max(res.Charge.Total, 0)))
-			}
 		}
 		last = last.Join(wait)
 	}

@@ -175,6 +175,8 @@ func underLoad(ctx context.Context, t *testing.T, f *cluster.Cluster) (stop func
 	must(t, err)
 	_, err = c.Pools.Put(ctx, client.Pool{Name: "llm", CapacityPerSecond: ratelimit.Whole(1000), HardMax: ratelimit.Whole(2000)})
 	must(t, err)
+	_, err = c.Policies.Put(ctx, client.Policy{Name: "trial", Capacity: 1, RefillRate: ratelimit.Whole(1), IntervalSeconds: ratelimit.Whole(1), Terms: ratelimit.Terms{Shadow: true}})
+	must(t, err)
 	_, err = c.Tenants.Put(ctx, "default", client.Quota{KVBytes: 1 << 40}) // quotas are exported only if they are set
 	must(t, err)
 	_, err = c.Prices.Put(ctx, client.Price{Model: "m", Currency: "USD", InputPerMillion: 3_000_000_000, OutputPerMillion: 15_000_000_000})
@@ -182,7 +184,7 @@ func underLoad(ctx context.Context, t *testing.T, f *cluster.Cluster) (stop func
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		f.Offer(ctx, cluster.Load{Nodes: f.Nodes(), PerSecond: 150, Agents: []string{"support", "research", "pooled:1", "pooled:2", "adaptive:1"}, Tokens: 20, Seed: 1})
+		f.Offer(ctx, cluster.Load{Nodes: f.Nodes(), PerSecond: 150, Agents: []string{"support", "research", "pooled:1", "pooled:2", "adaptive:1", "trial"}, Tokens: 20, Seed: 1})
 	})
 	wg.Go(func() { // all other calls, ten times per second
 		tick := time.NewTicker(100 * time.Millisecond)

@@ -35,4 +35,4 @@ func (d Dashboard) Panels() []Panel {
 }
 
 // The latency of decisions is that of these routes.
-const consumeLatency = `clawd_http_request_duration_seconds_bucket{route=~".*/consume"}`
+const decisionLatency = `clawd_http_request_duration_seconds_bucket{route=~".*/(consume|reservations)",method!="GET"}`

@@ -31,7 +31,7 @@ func money() Dashboard {
 			}},
 			{Title: "Money", Panels: []Panel{
 				{
-					Title: "Charge per hour", About: "Charges for usage events at the current rate, by currency. Corrections are not subtracted.",
+					Title: "Charge per hour", About: "Charges for usage events and settled reservations at the current rate, by currency. Corrections are not subtracted.",
 					Kind: Series, Unit: "short", Width: 12,
 					Asks: ask("sum by (currency) (rate(clawd_usage_charged_total{@}[$__rate_interval])) * 3600", "{{currency}}"),
 				},

@@ -19,9 +19,9 @@ func overview() Dashboard {
 					Asks: ask(perSecond(`clawd_limiter_decisions_total{result="denied"}`, "")+" / "+perSecond("clawd_limiter_decisions_total", ""), ""),
 				},
 				{
-					Title: "Latency p99", About: "Server-side latency of consume calls, 99th percentile.", Kind: Stat, Unit: "s", Width: 4,
+					Title: "Latency p99", About: "Server-side latency of consume calls and reservations, 99th percentile.", Kind: Stat, Unit: "s", Width: 4,
 					Alarm: [2]float64{.01, .05},
-					Asks:  ask(quantile("0.99", consumeLatency, ""), ""),
+					Asks:  ask(quantile("0.99", decisionLatency, ""), ""),
 				},
 				{
 					Title: "Nodes", About: "Nodes that answer the scrape, by role.", Kind: Stat, Unit: "short", Width: 4,
@@ -73,14 +73,28 @@ func overview() Dashboard {
 					Asks: ask(onFullNodes(perSecond("clawd_limiter_refunded_tokens_total", "instance")), "{{instance}}"),
 				},
 			}},
+			{Title: "Shadow limits", Panels: []Panel{
+				{
+					Title: "Would be denied, by limit", About: "Calls per second that a shadow limit would deny.", Kind: Series, Unit: "ops", Width: 12,
+					Asks: ask(perSecond("clawd_limiter_shadow_denials_total", "tenant, limit"), "{{tenant}}: {{limit}}"),
+				},
+				{
+					Title: "Would be denied, by agent", About: "Calls since the nodes started, for the agents that shadow limits affect most.",
+					Kind: Bars, Unit: "short", Width: 12,
+					Asks: []Ask{{
+						Expr:   "topk(10, sum by (tenant, limit, agent_id) (clawd_limiter_shadow_agent_denials_total{@}))",
+						Legend: "{{agent_id}} ({{limit}})", Instant: true,
+					}},
+				},
+			}},
 			{Title: "Calls", Panels: []Panel{
 				{
 					Title: "Latency of decisions", About: "From the request headers to the end of the response, measured by the node.", Kind: Series,
 					Unit: "s",
 					Asks: []Ask{
-						{Expr: quantile("0.5", consumeLatency, ""), Legend: "p50"},
-						{Expr: quantile("0.9", consumeLatency, ""), Legend: "p90"},
-						{Expr: quantile("0.99", consumeLatency, ""), Legend: "p99"},
+						{Expr: quantile("0.5", decisionLatency, ""), Legend: "p50"},
+						{Expr: quantile("0.9", decisionLatency, ""), Legend: "p90"},
+						{Expr: quantile("0.99", decisionLatency, ""), Legend: "p99"},
 					},
 				},
 				{

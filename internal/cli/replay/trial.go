@@ -190,14 +190,17 @@ func (t *trial) request(q *trace.Request, at int64) {
 	if a == nil {
 		a = t.newAgent(q.Agent)
 	}
-	denied := false
+	denied, wouldDeny := false, false
 	for _, g := range a.gauges {
 		g.look(at, q)
 		denied = denied || g.denies()
+		wouldDeny = wouldDeny || g.rule.Shadow && !g.fits
 	}
 	if !denied {
 		for _, g := range a.gauges {
-			g.take(at)
+			if !wouldDeny || !g.rule.Simulated {
+				g.take(at)
+			}
 		}
 	}
 	interval := &t.out.Intervals[(at-t.out.From.UnixNano())/t.step]

@@ -137,8 +137,13 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 		return denier
 	}
 	view := t.View()
+	wouldDeny := isShadowed(debits)
 	for i := range debits {
 		d := &debits[i]
+		if wouldDeny && d.rule != nil && d.rule.Simulated {
+			d.spared = true
+			continue
+		}
 		d.left -= d.amount
 		if d.amount == 0 || d.c == nil {
 			continue
@@ -160,6 +165,16 @@ func (t *Table) takeAll(debits []debit, now crdt.Instant, q *ratelimit.Request, 
 		out.Wait = out.Wait.Join(t.waitOf(d.c))
 	}
 	return nil
+}
+
+// isShadowed reports whether a request passes only because a limit is a shadow.
+func isShadowed(debits []debit) bool {
+	for i := range debits {
+		if debits[i].verdict == shadowed {
+			return true
+		}
+	}
+	return false
 }
 
 // debitLocked takes n of one bucket, as debt if it has less.

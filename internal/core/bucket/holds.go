@@ -86,6 +86,9 @@ func (t *Table) checkHolds(d *debit, now crdt.Instant, q *ratelimit.Request) {
 	if group {
 		name = d.rule.Group
 	}
+	if d.rule.Shadow {
+		name, group = ShadowGroup(d.rule, q.Agent), true
+	}
 	d.size = d.rule.Size
 	d.left = d.size - int64(t.opts.Holds.Open(q.Tenant, name, group))*ratelimit.Token
 	if d.amount <= d.left {
@@ -95,6 +98,15 @@ func (t *Table) checkHolds(d *debit, now crdt.Instant, q *ratelimit.Request) {
 	if d.rule.Shadow {
 		d.verdict = shadowed
 	}
+}
+
+// ShadowGroup names the group of the open holds that a shadow limit of concurrency would have allowed.
+func ShadowGroup(rule *ratelimit.Rule, agent string) string {
+	owner := agent
+	if rule.Scope == ratelimit.ScopeGroup {
+		owner = rule.Group
+	}
+	return owner + "\x00" + rule.Scope + "/" + rule.Key
 }
 
 // A strict limit of concurrency has a bucket without rows, for the places that nodes have transferred; see rights.Places.

@@ -56,6 +56,7 @@ type debit struct {
 	byPool       bool          // the bucket allows the debit, and its pool denies it
 	awaitsFlush  bool          // this node has the rights, but not yet on disk
 	idle         bool          // the limit is for other models, and is only shown
+	spared       bool          // nothing was taken; see ratelimit.Rule.Simulated
 	peeks        bool          // the buckets are only read, and stay out of memory
 	unclassified bool          // the request has tokens that may be of the class that the limit counts
 	wait         time.Duration // until the limit allows the amount
@@ -111,7 +112,8 @@ func (t *Table) decidePlanLocked(
 func appendTaken(effects []ratelimit.Effect, debits []debit, q *ratelimit.Request) []ratelimit.Effect {
 	for i := range debits {
 		d := &debits[i]
-		if d.c != nil && !d.idle && (d.amount > 0 || d.factors() != nil || q.Holds > 0 && d.unit() == ratelimit.Money) {
+		counts := d.c != nil && !d.idle && !d.spared
+		if counts && (d.amount > 0 || d.factors() != nil || q.Holds > 0 && d.unit() == ratelimit.Money) {
 			effects = append(effects, ratelimit.Effect{Bucket: d.c.key(), Tokens: d.amount, Unit: d.unit(), Factors: d.factors()})
 		}
 		if d.verdict == throttled {

@@ -30,6 +30,7 @@ type Ledger struct {
 	// The state lock guards these.
 	corrections correctionState
 	rerating    rerating
+	onCharge    func(currency string, nano uint64) // see WatchCharges
 }
 
 // New returns the ledger of a node, and adds its spaces, its counters and its hooks.

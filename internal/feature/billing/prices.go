@@ -136,6 +136,7 @@ func (b *Ledger) priceChanged(tx commit.Tx, key crdt.RegisterKey, reg crdt.Regis
 		return
 	}
 	prices.change(key.Name, &p)
+	b.noteCharge(p.Currency, 0)
 	if len(p.Corrections) > 0 {
 		b.resumeRerating(tx, &p)
 	}

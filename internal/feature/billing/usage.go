@@ -169,6 +169,9 @@ func (b *Ledger) Record(tx commit.Tx, tenant string, e *rating.Event, p *Prepare
 	if out.Reported = rating.IsReported(out.Price.Model); out.Reported {
 		out.Charge.Items = out.Charge.Items[:0]
 	}
+	if out.Priced && !out.Duplicate {
+		b.noteCharge(out.Charge.Currency, out.Charge.Total)
+	}
 	return out, b.node.WaitForNext(), nil
 }
 

@@ -69,7 +69,14 @@ func (o openHolds) Delay(mono int64, tenant, name string, group bool) time.Durat
 func (b *Holds) holdGroups(tenant, agent string) (groups []string) {
 	c, _ := b.buckets.Policies().Table(tenant).Lookup(agent)
 	for _, rule := range c.Plan.Rules {
-		if rule.Unit == ratelimit.Concurrency && rule.Scope == ratelimit.ScopeGroup {
+		switch {
+		case rule.Unit != ratelimit.Concurrency:
+		case rule.Shadow: // a hold that enforcement would have denied takes no slot
+			name := hold.Owner(tenant, bucket.ShadowGroup(rule, agent))
+			if int64(b.table.GroupOpen(name))*ratelimit.Token < rule.Size {
+				groups = append(groups, name)
+			}
+		case rule.Scope == ratelimit.ScopeGroup:
 			groups = append(groups, hold.Owner(tenant, rule.Group))
 		}
 	}
