@@ -212,7 +212,7 @@ var packages = []packageRule{
 
 	{path: "api", job: "the REST interface, also over the hold stream: routes, parsing, errors and the OpenAPI document", imports: []string{
 		"internal/access", "internal/fastpath", "internal/holdstream", "api/wire", "internal/jsonlex", "internal/literal", "internal/textfile", "internal/core/hold",
-		"internal/catalog", "internal/keyfile", "ratelimit", "rating",
+		"internal/catalog", "internal/keyfile", "ratelimit", "rating", "internal/glob",
 	}},
 	{
 		path: "internal/fastpath", job: "serves the most frequent calls on the raw connection and passes all others to `net/http`",
