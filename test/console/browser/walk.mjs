@@ -234,21 +234,21 @@ async function agents(page) {
 }
 
 async function limits(page) {
-  await step('an agent under several limits shows what each says, and its open holds', page, async () => {
+  await step('an agent under several limits shows what each says, and its open reservations', page, async () => {
     await go(page, 'agents/research-1', 'research-1');
     const standing = page.getByRole('region', { name: 'Limits', exact: true });
     await standing.getByRole('row').filter({ hasText: 'acme / spend' }).getByText('allows').waitFor();
     await standing.getByRole('row').filter({ hasText: 'research / tokens' }).getByText('longest wait').waitFor();
     await standing.getByRole('row').filter({ hasText: 'researchers / trial' }).getByText('shadow').waitFor();
     await standing.getByRole('row').filter({ hasText: 'acme / spend' }).getByText('80 % used').waitFor();
-    const holds = page.getByRole('region', { name: 'Open holds' });
-    const before = await holds.getByRole('button', { name: /^Cancel hold/ }).count();
+    const holds = page.getByRole('region', { name: 'Open reservations' });
+    const before = await holds.getByRole('button', { name: /^Cancel reservation/ }).count();
     check(before === 2, `${before} holds are shown`);
-    await holds.getByRole('button', { name: /^Cancel hold/ }).first().click();
+    await holds.getByRole('button', { name: /^Cancel reservation/ }).first().click();
     await accessible(page, 'cancel a hold');
-    await page.getByRole('button', { name: 'Cancel hold', exact: true }).click();
-    await see(page, /Hold cancelled, \d+ tokens returned/);
-    await page.waitForFunction(() => document.querySelectorAll('button[aria-label^="Cancel hold"]').length === 1);
+    await page.getByRole('button', { name: 'Cancel reservation', exact: true }).click();
+    await see(page, /Reservation cancelled, \d+ tokens returned/);
+    await page.waitForFunction(() => document.querySelectorAll('button[aria-label^="Cancel reservation"]').length === 1);
   });
   await step('a budget is made in the form', page, async () => {
     await go(page, 'policies/new', 'New policy');
@@ -269,6 +269,34 @@ async function limits(page) {
     const stored = await (await fetch(`${stage.urls[0]}/v1/policies/daily`)).json();
     check(stored.window.unit === 'day' && stored.parent === 'acme' && stored.refill_rate === undefined, JSON.stringify(stored));
   });
+}
+
+async function assignments() {
+  const page = await open();
+  await step('a customer gets a plan with an amount of its own, and loses it again', page, async () => {
+    const plan = { limits: [{ name: 'monthly', capacity: 5000, window: { unit: 'month' } }] };
+    await fetch(`${stage.urls[0]}/v1/policies/pro-plan`, { method: 'PUT', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(plan) });
+    const choose = async (policy) => {
+      await page.getByRole('button', { name: 'Assign policy' }).click();
+      await page.getByLabel('Assigned policy').selectOption(policy);
+    };
+    await go(page, 'agents/%3Cb%3Ecustomer', '<b>customer');
+    await choose('pro-plan');
+    await page.getByLabel('Own amount of monthly').fill('1.5');
+    await see(page, 'Must be a whole number.');
+    await page.getByLabel('Own amount of monthly').fill('900');
+    await page.getByLabel('First day of the month').fill('15');
+    await accessible(page, 'assign a policy');
+    await page.getByRole('button', { name: 'Save assignment' }).click();
+    await see(page, 'monthly: 900; months begin on day 15');
+    await go(page, 'policies/pro-plan', 'pro-plan');
+    await page.getByRole('region', { name: 'Assigned agents' }).getByRole('link', { name: '<b>customer' }).click();
+    await choose('');
+    await page.getByRole('button', { name: 'Save assignment' }).click();
+    await see(page, 'The default policy of the node applies');
+    clawd('policy', 'delete', 'pro-plan', '--yes');
+  });
+  await page.context().close();
 }
 
 async function budgets(page) {
@@ -882,6 +910,7 @@ await run(async () => {
     await page.context().close(); // its requests would fail as soon as a key exists
     await everyPage({ theme: 'light' }, 'light');
     await reference({ theme: 'dark' }, 'dark');
+    await assignments();
     await spending();
     await onlyReading();
   } else {
@@ -892,6 +921,7 @@ await run(async () => {
     await reference({ theme: 'dark' }, 'dark');
     await reference({ width: 390, height: 844 }, 'phone');
     await clicks();
+    await assignments();
     await spending();
     await trouble();
     await keys();

@@ -7,7 +7,7 @@ import { Badge, Card, Dialog, Field, Icon, Level, Meter, Notice, Table, tell } f
 import { parsed } from './checks.js';
 import { count, date, decimal, money, nanos } from './format.js';
 
-export const units = { tokens: 'tokens', input_tokens: 'input tokens', cached_tokens: 'cached tokens', output_tokens: 'output tokens', requests: 'requests', money: 'money', concurrency: 'open holds' };
+export const units = { tokens: 'tokens', input_tokens: 'input tokens', cached_tokens: 'cached tokens', output_tokens: 'output tokens', requests: 'requests', money: 'money', concurrency: 'parallel calls' };
 
 // amount formats a number of a limit: money with its currency, anything else without its unit.
 export const amount = (unit, value, currency) => (unit === 'money' ? money(value, currency) : count(Number(value)));
@@ -35,7 +35,7 @@ export function AgentLevel({ a }) {
   if (!a.unit || a.unit === 'tokens') return html`<${Level} level=${a.level} limit=${a.limit} />`;
   const [level, limit] = levelOf(a);
   return html`<${Meter} part=${limit ? level / limit : 0} label="Left of the nearest limit"
-    said=${html`${amount(a.unit, level, a.currency)} <span class="soft">/ ${withUnit(a.unit, limit, a.currency)}</span>`} />`;
+    said=${html`${amount(a.unit, level, a.currency)} <span class="soft">/ ${withUnit(a.unit, limit, a.currency)}${a.unit === 'concurrency' && ' free'}</span>`} />`;
 }
 
 // scaled reads a number that may end in k, M or B. It returns any other text as it is.

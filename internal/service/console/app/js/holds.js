@@ -1,4 +1,4 @@
-// The open holds of an agent.
+// The open reservations of an agent.
 import { html, useState } from './dom.js';
 import { can } from './session.js';
 import { useLoad } from './load.js';
@@ -13,25 +13,25 @@ export function Holds({ agent, done }) {
   const [cancel, setCancel] = useState(null);
   const d = load.data;
   const held = d?.holds.reduce((sum, h) => sum + h.tokens, 0);
-  const hint = d?.holds.length ? `${count(held)} tokens are held` : 'tokens held for calls in progress';
-  return html`<${Card} flush title="Open holds" hint=${hint}>
+  const hint = d?.holds.length ? `${count(held)} tokens are reserved` : 'tokens reserved for calls in progress';
+  return html`<${Card} flush title="Open reservations" hint=${hint}>
     <${Loaded} of=${load}>${() => (d.holds.length ? html`
-      <${Table} caption="Open holds" rows=${d.holds} rowKey=${(h) => h.id} columns=${columns(setCancel)} />
+      <${Table} caption="Open reservations" rows=${d.holds} rowKey=${(h) => h.id} columns=${columns(setCancel)} />
       ${d.next && html`<p class="status-line">Only the first ${count(shown)} are shown.</p>`}`
-      : html`<p class="hint inset">No open holds.</p>`)}<//>
-    ${cancel && html`<${Confirm} title="Cancel this hold?" danger verb="Cancel hold" close=${() => setCancel(null)} act=${async () => {
+      : html`<p class="hint inset">No open reservations.</p>`)}<//>
+    ${cancel && html`<${Confirm} title="Cancel this reservation?" danger verb="Cancel reservation" close=${() => setCancel(null)} act=${async () => {
       const { data } = await call('DELETE', path`/v1/reservations/${cancel.id}`);
-      tell(`Hold cancelled, ${plural(data.returned, 'token')} returned.`);
+      tell(`Reservation cancelled, ${plural(data.returned, 'token')} returned.`);
       load.reload();
       done?.();
     }}><p>Its tokens return to the bucket${cancel.used > 0 ? `, except for ${plural(cancel.used, 'token')} already reported as used` : ''}. The program can no longer settle it.</p><//>`}<//>`;
 }
 
 const columns = (cancel) => [
-  { name: 'Hold', cell: (h) => html`<code class="soft" title=${h.id}>${h.id}</code>` },
-  { name: 'Held', num: true, cell: (h) => count(h.tokens) },
+  { name: 'Reservation', cell: (h) => html`<code class="soft" title=${h.id}>${h.id}</code>` },
+  { name: 'Reserved', num: true, cell: (h) => count(h.tokens) },
   { name: 'Used', num: true, hide: true, cell: (h) => count(h.used) },
   { name: 'Expires in', num: true, cell: (h) => span(Math.max(0, Date.parse(h.expires_at) - Date.now())) },
   { name: 'On expiry', hide: true, cell: (h) => html`<${Badge}>${h.on_expiry === 'cancel' ? 'return tokens' : 'count as used'}<//>` },
-  can('consume') && { name: html`<span class="hidden-visually">Actions</span>`, num: true, cell: (h) => html`<button class="button small" aria-label=${`Cancel hold ${h.id}`} onClick=${() => cancel(h)}>Cancel</button>` },
+  can('consume') && { name: html`<span class="hidden-visually">Actions</span>`, num: true, cell: (h) => html`<button class="button small" aria-label=${`Cancel reservation ${h.id}`} onClick=${() => cancel(h)}>Cancel</button>` },
 ].filter(Boolean);

@@ -22,14 +22,14 @@ function every(seconds) {
   return unit ? `/${unit}` : ` in ${span(seconds * 1000)}`;
 }
 
-// bucketOf describes a limit: "60/min, burst 60", "$25.00 per day", "10 open holds".
+// bucketOf describes a limit: "60/min, burst 60", "$25.00 per day", "10 parallel calls".
 export function bucketOf(l, currency) {
   if (l.capacity === undefined) return '';
   if (l.prepaid) return Number(l.capacity) ? `prepaid, from ${amount(l.unit, l.capacity, currency)}` : 'prepaid';
   if (Number(l.capacity) === 0) return '0: denies every call';
   const much = l.unit === 'money' ? money(String(l.capacity), currency) : exact(Number(l.capacity));
   if (l.window) return `${much} per ${l.window.unit}${l.window.zone ? ` (${l.window.zone})` : ''}`;
-  if (l.unit === 'concurrency') return `${much} open holds`;
+  if (l.unit === 'concurrency') return `${much} parallel calls`;
   if (!l.refill_rate) return much;
   return `${l.unit === 'money' ? money(l.refill_rate, currency) : exact(Number(l.refill_rate))}${every(Number(l.interval_seconds))}, burst ${much}`;
 }

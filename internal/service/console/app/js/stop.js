@@ -41,6 +41,6 @@ function Stop({ agent, close, done }) {
   };
   return html`<${Dialog} title="Stop this agent?" close=${close} form=${go} footer=${html`
       <button type="button" class="button" onClick=${close}>Cancel</button><button class="button danger">Stop agent</button>`}>
-    <p>All calls of <code>${agent}</code> are denied on all nodes until it is resumed. Open holds can still be settled.</p>
+    <p>All calls of <code>${agent}</code> are denied on all nodes until it is resumed. Open reservations can still be settled.</p>
     <${Field} label="Reason" fault=${fault} help="The agent receives it in its denials.">${(f) => html`<input ...${f} ref=${first} type="text" maxlength="512" value=${reason} onInput=${(e) => set(e.target.value)} />`}<//><//>`;
 }

@@ -7,6 +7,7 @@ import { call, get, path, query } from '../api.js';
 import { Chart } from '../chart.js';
 import { Badge, Card, Confirm, Dialog, Empty, Facts, Field, Loaded, Meter, Notice, Page, Table, tell } from '../parts.js';
 import { Holds } from '../holds.js';
+import { Assign, ownTerms } from '../assignments.js';
 import { Halt, StopNotice } from '../stop.js';
 import { Standing, bucketOf } from '../limits.js';
 import { Budgets, amount, isPoolLevel, levelOf, units, withUnit } from '../budgets.js';
@@ -39,7 +40,9 @@ export default function Agent({ agent }) {
   const levels = useLevels(load.data?.state);
   const crumbs = html`<a href="#/agents">Agents</a>`;
   const may = can('manage');
+  const mayAssign = may && !scoped(session.get().who) && load.data && load.data.state.policy_source !== 'exact';
   const actions = html`
+    ${mayAssign && html`<button class="button" onClick=${() => setAct('assign')}>Assign policy</button>`}
     ${mayRefund() && html`<button class="button" onClick=${() => setAct('refund')}>Refund</button>`}
     ${may && html`<button class="button" onClick=${() => setAct('reset')}>Reset</button>
     ${!load.data?.state.stopped && html`<button class="button danger" onClick=${() => setAct('stop')}>Stop</button>`}
@@ -48,6 +51,7 @@ export default function Agent({ agent }) {
     <${StopNotice} stop=${load.data?.state.stopped} resume=${may && (() => setAct('resume'))} />
     <${Loaded} of=${load} lines=${8}>${(x) => html`<${View} x=${x} levels=${levels} asked=${asked} ask=${setAsked} reload=${load.reload} />`}<//>
     <${Act} agent=${agent} act=${act} close=${() => setAct(null)} done=${load.reload} />
+    ${act === 'assign' && html`<${Assign} agent=${agent} assignment=${load.data?.state.assignment} close=${() => setAct(null)} done=${load.reload} />`}
     <${Halt} agent=${agent} stop=${load.data?.state.stopped} act=${act} close=${() => setAct(null)} done=${load.reload} />
   <//>`;
 }
@@ -73,7 +77,7 @@ function View({ x, levels, asked, ask, reload }) {
       <${Card} wide="w6" title="Check a call"><${Ask} a=${a} asked=${asked} ask=${ask} /><${Denial} x=${x} /><//>
     </div>
     <div class="grid">
-      <${Card} wide=${refilling(a) && 'w6'} title="Policy" actions=${html`<${Badge} tone="accent">${sources[a.policy_source] || a.policy_source}<//>`}><${Policy} x=${x} /><//>
+      <${Card} wide=${refilling(a) && 'w6'} title="Policy" actions=${html`<${Badge} tone="accent">${a.assigned ? 'assigned' : sources[a.policy_source] || a.policy_source}<//>`}><${Policy} x=${x} /><//>
       ${refilling(a) && html`<${Card} wide="w6" title="Refill" actions=${html`<${Badge}>${refills[a.refill.source] || a.refill.source}<//>`}><${Refill} r=${a.refill} limit=${a.policy.capacity ?? a.limit} /><//>`}
     </div>
     ${a.limits?.length > 0 && html`<${Card} flush title="Limits" hint="a call passes all limits or takes nothing"><${Standing} a=${a} /><//>`}
@@ -166,7 +170,8 @@ function Policy({ x }) {
   const named = x.state.policy_source === 'exact' || x.state.policy_source === 'match';
   return html`<${Facts} of=${[
     ['Name', named ? html`<a class="name" href=${`#/policies/${encodeURIComponent(p.name)}`}>${p.name}</a>` : html`<span class="name">${p.name || 'default'}</span>`],
-    p.match && ['Matches', html`<code>${p.match}</code>`],
+    x.state.assigned && ownTerms(x.state.assignment) && ['Own terms', ownTerms(x.state.assignment)],
+    !x.state.assigned && p.match && ['Matches', html`<code>${p.match}</code>`],
     p.capacity !== undefined && ['Capacity', p.window ? bucketOf(p) : `${exact(p.capacity)} tokens`],
     p.refill_rate !== undefined && ['Refill', `${exact(p.refill_rate)} tokens in ${span(p.interval_seconds * 1000)}`],
     p.parent && ['Parent', html`<a class="name" href=${`#/policies/${encodeURIComponent(p.parent)}`}>${p.parent}</a>`],

@@ -19,8 +19,8 @@ const columns = (top, spent) => [
   { name: 'Policy', hide: true, width: '16%', cell: (a) => html`<span class="soft">${a.policy || 'default'}</span>` },
   spent,
   { name: 'Left of nearest limit', width: '24%', narrow: '32%', cell: (a) => html`<${AgentLevel} a=${a} />` },
-  top && { name: 'Allowed here', num: true, hide: Boolean(spent), cell: (a) => count(a.admitted) },
-  top && { name: 'Denied here', num: true, hide: true, cell: (a) => (a.denied ? count(a.denied) : html`<span class="soft">–</span>`) },
+  top && { name: 'Tokens allowed here', num: true, hide: Boolean(spent), cell: (a) => count(a.admitted) },
+  top && { name: 'Calls denied here', num: true, hide: true, cell: (a) => (a.denied ? count(a.denied) : html`<span class="soft">–</span>`) },
   { name: 'Consumed', num: true, hide: top || Boolean(spent), cell: (a) => count(Math.max(a.consumed - a.refunded, 0)) },
   { name: 'Refunded', num: true, hide: true, cell: (a) => (a.refunded ? count(a.refunded) : html`<span class="soft">–</span>`) },
 ].filter(Boolean);

@@ -152,10 +152,10 @@ function Busiest() {
     return html`<div class="grid">
       <${Card} flush wide="w6" title="Busiest agents" hint="by tokens allowed on this node" actions=${all}>
         <${Table} caption="Busiest agents" rowKey=${(a) => a.agent} rows=${agents.filter((a) => a.admitted).slice(0, rows)} columns=${[
-          agent, level, { name: 'Allowed here', num: true, cell: (a) => count(a.admitted) }]} /><//>
+          agent, level, { name: 'Tokens allowed here', num: true, cell: (a) => count(a.admitted) }]} /><//>
       <${Card} flush wide="w6" title="Most denied agents" hint="by calls denied on this node">
         ${denied.length ? html`<${Table} caption="Most denied agents" rowKey=${(a) => a.agent} rows=${denied} columns=${[
-          agent, level, { name: 'Denied here', num: true, cell: (a) => count(a.denied) }]} />`
+          agent, level, { name: 'Calls denied here', num: true, cell: (a) => count(a.denied) }]} />`
     : html`<${Empty} icon="agents" title="No denials">This node stores recent denials of some thousand agents.<//>`}<//>
     </div>`;
   }}<//>`;

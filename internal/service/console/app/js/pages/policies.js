@@ -4,6 +4,7 @@ import { can } from '../session.js';
 import { get, query } from '../api.js';
 import { Badge, Card, Empty, Icon, Notice, Page, Search } from '../parts.js';
 import { VirtualTable, usePages } from '../virtual.js';
+import { AssignedAgents } from '../assignments.js';
 import { Editor } from '../editor.js';
 import { Effects } from '../effects.js';
 import { faults, number, whole } from '../checks.js';
@@ -78,9 +79,10 @@ const kind = {
       { name: 'max_rate', label: 'Maximum rate, per second', number: true, placeholder: 'own rate' },
     ] },
   ],
-  about: (p, name) => several(p) && html`${p.team && html`<${Notice} action=${html`<a class="button small" href=${`#/teams/${encodeURIComponent(name)}`}>Open the team</a>`}>This policy is a team.<//>`}
+  about: (p, name) => html`${several(p) && html`${p.team && html`<${Notice} action=${html`<a class="button small" href=${`#/teams/${encodeURIComponent(name)}`}>Open the team</a>`}>This policy is a team.<//>`}
     <${Budgets} policy=${name} version=${JSON.stringify(p)} /><${Card} flush title="Limits" hint="a call passes all limits or takes nothing"
-    actions=${p.parent && html`<a class="button small" href=${`#/policies/${encodeURIComponent(p.parent)}`}>Parent: ${p.parent}</a>`}><${LimitsOf} p=${p} /><//>`,
+    actions=${p.parent && html`<a class="button small" href=${`#/policies/${encodeURIComponent(p.parent)}`}>Parent: ${p.parent}</a>`}><${LimitsOf} p=${p} /><//>`}
+    <${AssignedAgents} policy=${name} />`,
   check: (p) => faults({
     capacity: whole(p.capacity, { need: !zero(p) && (!several(p) || p.window !== undefined || p.refill_rate !== undefined) }),
     refill_rate: p.window && p.refill_rate !== undefined ? 'Not used with a budget.' : number(p.refill_rate, { above: true, need: !several(p) }),
@@ -109,7 +111,7 @@ function List() {
     return { rows: d.policies, next: d.next };
   }, [prefix]);
   const create = can('manage') && html`<a class="button primary" href="#/policies/new"><${Icon} name="plus" />New policy</a>`;
-  return html`<${Page} title="Policies" hint="One policy applies to an agent: the one with its name, else the most specific pattern." actions=${create}>
+  return html`<${Page} title="Policies" hint="One policy applies to an agent: the one with its name, else the assigned one, else the most specific pattern." actions=${create}>
     <div class="toolbar"><${Search} label="Search policies by prefix" placeholder="Prefix…" value=${prefix} search=${setPrefix} /></div>
     <${Card} flush><${VirtualTable} caption="Policies" of=${pages} what="policies" rowKey=${(p) => p.name} columns=${[
       { name: 'Policy', width: '22%', narrow: '46%', cell: (p) => html`<a class="name clip two-lines" href=${`#/policies/${encodeURIComponent(p.name)}`}>${p.name}</a>` },
