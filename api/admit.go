@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/internal/access"
@@ -85,7 +87,7 @@ func loading(loaded <-chan struct{}) bool {
 func Admits(g Gate, r *http.Request, needs access.Right, now time.Time) error {
 	caller, err := identify(g, r, now)
 	if err == nil && !caller.May(needs) {
-		err = lacks(caller)
+		err = lacks(caller, needs)
 	}
 	return err
 }
@@ -114,7 +116,7 @@ func identify(g Gate, r *http.Request, now time.Time) (*access.Caller, error) {
 }
 
 // lacks returns the error for a caller without the required right.
-func lacks(caller *access.Caller) error {
+func lacks(caller *access.Caller, needed access.Right) error {
 	if caller.Waits() {
 		return errLoading
 	}
@@ -122,7 +124,13 @@ func lacks(caller *access.Caller) error {
 		return fmt.Errorf("%w: the key of a lead only shows the team and its usage, and manages its members: "+
 			"raise a member's budget with clawd team set, or ask an administrator", ErrForbidden)
 	}
-	return fmt.Errorf("%w: role %s may not do this", ErrForbidden, caller.Role)
+	var roles []string
+	for _, role := range slices.Backward(access.Roles) {
+		if role.May(needed) {
+			roles = append(roles, string(role))
+		}
+	}
+	return fmt.Errorf("%w: role %s may not do this: use a key with one of the roles %s", ErrForbidden, caller.Role, strings.Join(roles, ", "))
 }
 
 func refusalOf(v access.Verdict) error {

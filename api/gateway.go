@@ -92,7 +92,7 @@ func authorise(caller *access.Caller, needs access.Right, now time.Time) (tenant
 		return DefaultTenant, nil
 	}
 	if !caller.May(needs) {
-		return "", lacks(caller)
+		return "", lacks(caller, needs)
 	}
 	return caller.Tenant.Name(), meter(caller, mono(now), 1, 0)
 }

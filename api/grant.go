@@ -54,7 +54,7 @@ func (g *grant) checkRole(c *access.Caller, r *http.Request) error {
 	}
 	isHolder := g.holder && c.Role == access.Agent && mux.Vars(r)["id"] == c.Key
 	if !c.May(g.right) && !g.admitsAsLead(c) && !isHolder {
-		return lacks(c)
+		return lacks(c, g.right)
 	}
 	return nil
 }

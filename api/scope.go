@@ -22,7 +22,7 @@ func noTenantData(*access.Caller, *http.Request) error { return nil }
 // notForAgents is for settings of the tenant that name no agent.
 func notForAgents(c *access.Caller, _ *http.Request) error {
 	if c.Role == access.Agent {
-		return lacks(c)
+		return lacks(c, access.Adjust)
 	}
 	return nil
 }

@@ -69,7 +69,7 @@ func TestADenialReachesNoModel(t *testing.T) {
 			resp.Header.Get("Retry-After") == "" {
 			t.Errorf("got %d %v", resp.StatusCode, resp.Header)
 		}
-		if !strings.Contains(text, `"rate_limit_exceeded"`) || !strings.Contains(text, "a has used up its budget") {
+		if !strings.Contains(text, `"rate_limit_exceeded"`) || !strings.Contains(text, "a has reached its rate limit") {
 			t.Errorf("got %s", text)
 		}
 		if n := w.calls.Load(); n != 0 {

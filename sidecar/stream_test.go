@@ -74,7 +74,7 @@ func TestTheStreamCarriesHoldsDenialsAndSettlementsInOrder(t *testing.T) {
 	for range 5 { // each estimate fits only after the settlement of the call before it
 		w.call(http.StatusOK, agent, chatWith(`"max_tokens":6000`))
 	}
-	if text := w.call(http.StatusTooManyRequests, agent, chatWith(`"max_tokens":9900`)); !strings.Contains(text, "used up its budget") {
+	if text := w.call(http.StatusTooManyRequests, agent, chatWith(`"max_tokens":9900`)); !strings.Contains(text, "reached its rate limit") {
 		t.Errorf("got %s", text)
 	}
 	w.status.Store(http.StatusInternalServerError)

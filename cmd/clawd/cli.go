@@ -50,13 +50,15 @@ func (c *cli) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "clawd",
 		Short: "Rate limiter and key-value store for AI agents, replicated between equal nodes",
-		Long: `clawd limits what AI agents spend, in money and in tokens. It is a rate limiter
-and a key-value store, on one machine or replicated between equal nodes.
+		Long: `clawd limits what customers and AI agents use: requests, tokens and money. It is
+a rate limiter and a key-value store, on one machine or on several equal nodes.
 
-  clawd run --budget 5/day -- claude     cap a program; needs no node
-  clawd usage                            see what agents have spent
   clawd serve                            start a node
-  clawd consume agent-42 --tokens 5      ask a limit for tokens
+  clawd apply -f plans.yaml              store the limits of your plans
+  clawd agents assign customer:42 pro    give a customer a plan
+  clawd consume customer:42 --tokens 5   ask its limits for tokens
+  clawd usage                            see what everyone has spent
+  clawd run --budget 5/day -- claude     cap a program; needs no node
   clawd pool set gpu --upstream ollama   share a model server
   clawd kv put greeting hello            store a value
 

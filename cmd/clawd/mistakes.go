@@ -16,6 +16,8 @@ const (
 	howToSetBudget = "set the budget of a program with 'clawd cap PROGRAM --budget 5/day', " +
 		"and of a team or a member with 'clawd team set NAME --budget 5/day'"
 	howToSetRate   = "set a limit with 'clawd policy set NAME --capacity 5 --refill 5/1m'"
+	howToReserve   = "'clawd hold' opens, settles and lists reservations"
+	howToAssign    = "a plan is a policy: give it to a customer with 'clawd agents assign AGENT POLICY'"
 	howToSeeUsage  = "'clawd usage' shows what agents have spent"
 	shellAteAmount = "write the amount without $, because a shell expands $5 to nothing, and $100 to 00"
 )
@@ -27,6 +29,12 @@ var remedies = map[string]string{
 	"clawd budget add":          "add to a budget with 'clawd budget top-up AGENT AMOUNT'",
 	"clawd policy set --budget": howToSetBudget,
 	"clawd --budget":            howToRun,
+	"clawd reserve":             howToReserve,
+	"clawd reservation":         howToReserve,
+	"clawd reservations":        howToReserve,
+	"clawd assign":              howToAssign,
+	"clawd plans":               howToAssign,
+	"clawd policy assign":       howToAssign,
 	"clawd limit":               howToSetRate,
 	"clawd spend":               howToSeeUsage,
 	"clawd spent":               howToSeeUsage,

@@ -40,7 +40,7 @@ func (s *Service) explainDenial(q *hold.Request, d *api.HoldDecision, needs func
 func (s *Service) explainLimits(q *hold.Request, d *api.HoldDecision, needs func(*ratelimit.Rule) int64) {
 	worst, cause := worstLimit(d.Limits, needs)
 	if worst == nil {
-		d.Detail = fmt.Sprintf("%s has used up its budget: limit %s has %s of %s left, and the call needs %s; try again in %s",
+		d.Detail = fmt.Sprintf("%s has reached its rate limit: limit %s has %s of %s left, and the call needs %s; try again in %s",
 			q.Agent, d.Policy, s.amountText(q.Tenant, d.Unit, d.Remaining), s.amountText(q.Tenant, d.Unit, d.Capacity),
 			s.amountText(q.Tenant, d.Unit, d.Decision.Tokens), waitText(d.RetryAfter))
 		return
@@ -122,7 +122,7 @@ func (s *Service) denialText(q *hold.Request, cause ratelimit.Cause, l *ratelimi
 	case r.Unit == ratelimit.Concurrency:
 		return fmt.Sprintf("%s has to wait for open calls: limit %s allows %d at once", q.Agent, r.Label, l.Capacity/ratelimit.Token)
 	}
-	return fmt.Sprintf("%s has used up its budget: %s; try again in %s", payer, state, waitText(l.RetryAfter))
+	return fmt.Sprintf("%s has reached its rate limit: %s; try again in %s", payer, state, waitText(l.RetryAfter))
 }
 
 func waitText(d time.Duration) string {
