@@ -37,6 +37,9 @@ type Provider struct {
 	// Keys are the variables in which clients look for the key, in the order of precedence. Only
 	// agents read AgentKeys.
 	Keys, AgentKeys []string
+	// CloudCredentials are variables, and CloudLogins files in the home directory, that open the
+	// provider's whole cloud. A run cannot hide them, because programs need them for other services.
+	CloudCredentials, CloudLogins []string
 	// BaseURLs are the variables that a run sets, each with the path that follows URL. A run also
 	// reads NAME_BASE_URL, NAME_API_BASE and URLVariables.
 	BaseURLs     map[string]string

@@ -67,6 +67,11 @@ var All = []*Provider{
 			"arn:aws", "us.", "eu.", "apac.", "au.", "jp.", "global.", "anthropic.", "amazon.",
 			"meta.", "mistral.", "cohere.", "deepseek.",
 		},
+		CloudCredentials: list{
+			"AWS_ACCESS_KEY_ID", "AWS_PROFILE", "AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE", "AWS_WEB_IDENTITY_TOKEN_FILE",
+			"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+		},
+		CloudLogins: list{".aws/credentials", ".aws/config"},
 	},
 	{
 		Name:     "ollama",
@@ -145,6 +150,8 @@ var All = []*Provider{
 		BaseURLs:     paths{"AZURE_OPENAI_ENDPOINT": "", "AZURE_API_BASE": ""},
 		URLVariables: list{"AZURE_OPENAI_ENDPOINT", "AZURE_OPENAI_BASE_URL"},
 		Dialect:      Dialect{RejectsMaxTokens: true},
+
+		CloudCredentials: list{"AZURE_OPENAI_AD_TOKEN", "AZURE_CLIENT_SECRET", "AZURE_FEDERATED_TOKEN_FILE"},
 	},
 	{
 		Name:         "azure_ai",
@@ -160,6 +167,9 @@ var All = []*Provider{
 		Hosts:        list{"aiplatform.googleapis.com", "*-aiplatform.googleapis.com", "*aiplatform.*.googleapis.com"},
 		OtherHosts:   list{"*.googleapis.com"},
 		URLVariables: list{"ANTHROPIC_VERTEX_BASE_URL", "GOOGLE_VERTEX_BASE_URL"},
+
+		CloudCredentials: list{"GOOGLE_APPLICATION_CREDENTIALS"},
+		CloudLogins:      list{".config/gcloud/application_default_credentials.json"},
 	},
 	{
 		Name:     "baseten",

@@ -49,9 +49,10 @@ func (p *Program) warnOfUncountedChildren(r *run) {
 				place, strings.Join(keys, " and "), remedy)
 		}
 	}
-	inEnvironment, inFiles := r.wiring.UnguardedKeys(p.Env)
-	name("the environment", inEnvironment)
-	name("a .env file", inFiles)
+	unguarded := r.wiring.Unguarded(p.Env, p.home())
+	name("the environment", unguarded.InEnvironment)
+	name("a .env file", unguarded.InDotenv)
+	name("the home directory", unguarded.InHome)
 	for _, variable := range r.wiring.UnreachableVariables() {
 		p.warn("a .env file sets %s to plain HTTP or to this machine, so these calls are not limited: "+
 			"export the variable before clawd run", variable)

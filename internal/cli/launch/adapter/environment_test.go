@@ -212,3 +212,23 @@ func TestADefaultOfTheProjectAppliesOrIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCredentialsOfACloudAreGuardedOrNamed(t *testing.T) {
+	for _, tc := range []struct {
+		program, env string
+		files        files
+		hint         string
+	}{
+		{"claude", "AWS_ACCESS_KEY_ID=made-up", nil, "the environment has AWS_ACCESS_KEY_ID"},
+		{"claude", "AWS_PROFILE=work", nil, "the environment has AWS_PROFILE"},
+		{"claude", "", files{"project/.env": "AWS_ACCESS_KEY_ID=made-up"}, "a .env file has AWS_ACCESS_KEY_ID"},
+		{"claude", "", files{".aws/credentials": ""}, "the home directory has .aws/credentials"},
+		{"make", "GOOGLE_APPLICATION_CREDENTIALS=key.json", nil, "the environment has GOOGLE_APPLICATION_CREDENTIALS"},
+		{"make", "AWS_ACCESS_KEY_ID=made-up", nil, ""}, // it gets the base URL
+	} {
+		hints := strings.Join(prepared(t, command(tc.program), tc.files, tc.env).program.Hints, "\n")
+		if !strings.Contains(hints, tc.hint) || (hints == "") != (tc.hint == "") {
+			t.Errorf("%+v has the hints %q", tc, hints)
+		}
+	}
+}

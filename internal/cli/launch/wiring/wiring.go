@@ -281,27 +281,6 @@ func (w *Wiring) UnreachableVariables() []string {
 // HasProviderKey reports whether the environment or a .env file has the key of any provider.
 func (w *Wiring) HasProviderKey() bool { return slices.ContainsFunc(w.Upstreams, w.hasKey) }
 
-// UnguardedKeys returns the real keys with which a client that ignores the proxy reaches a
-// provider, because no base URL in env leads to the sidecar.
-func (w *Wiring) UnguardedKeys(env environ.Variables) (inEnvironment, inFiles []string) {
-	leadsToRun := func(name string) bool { return strings.Contains(env[name], w.Addr) }
-	for _, u := range w.Upstreams {
-		if slices.ContainsFunc(u.URLVariables(), leadsToRun) {
-			continue
-		}
-		if name := w.Own.First(u.KeyVariables); name != "" && w.KeepsKeys {
-			inEnvironment = append(inEnvironment, name)
-		}
-		for _, file := range w.dotenvs {
-			if name := file.First(u.KeyVariables); name != "" && w.Own[name] == "" {
-				inFiles = append(inFiles, name)
-				break
-			}
-		}
-	}
-	return inEnvironment, inFiles
-}
-
 // shortestSecret keeps placeholders such as "none" from being taken for copies of a key.
 const shortestSecret = 12
 
