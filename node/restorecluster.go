@@ -242,6 +242,7 @@ func (n *Node) finishRestore() error {
 		}
 	}
 	n.log.Info("beginning a new cluster with the data of a backup", "forgotten_members", len(n.founding.Members))
+	n.log.Warn("the backup lacks later revocations", "detail", backup.LostRevocations)
 	n.group.Go("new cluster", func(ctx context.Context) error {
 		if n.waiters.Wait(ctx, durable.Flush) != nil {
 			return nil //nolint:nilerr // the next start repeats the work

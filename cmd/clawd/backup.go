@@ -255,6 +255,9 @@ func (c *cli) restore(ctx context.Context, o node.RestoreOptions) (err error) {
 	if !o.NewCluster && time.Since(r.Created) > backup.DefaultMaxAge {
 		next += "; peers send only the consumption of the last day, so start with an empty data directory instead if another node runs"
 	}
+	if o.NewCluster {
+		fmt.Fprintln(c.stderr, "warning: "+backup.LostRevocations)
+	}
 	age := durationText(time.Since(r.Created).Milliseconds())
 	return c.showResult(result, "restored  %s  from %s, %s old%s", o.DataDir, o.Source, age, next)
 }
