@@ -12,7 +12,7 @@ groups:
       - record: clawd:agent_tokens:rate5m
         expr: 'sum by (job, agent_id) (rate(openclaw_tokens_used_total[5m]))'
       - record: clawd:decision_latency_seconds:p99_rate5m
-        expr: 'histogram_quantile(0.99, sum by (job, le) (rate(clawd_http_request_duration_seconds_bucket{route=~".*/consume"}[5m])))'
+        expr: 'histogram_quantile(0.99, sum by (job, le) (rate(clawd_http_request_duration_seconds_bucket{route=~".*/(consume|reservations)",method!="GET"}[5m])))'
       - record: clawd:http_errors:ratio_rate5m
         expr: '(sum by (job) (rate(clawd_http_requests_total{code=~"5.."}[5m])) or 0 * sum by (job) (rate(clawd_http_requests_total[5m]))) / (sum by (job) (rate(clawd_http_requests_total[5m])) > 0)'
       - record: clawd:http_errors:ratio_rate30m
