@@ -70,7 +70,7 @@ func NewFastPath(o Options) (*FastPath, error) {
 func newFastPath(o Options) *FastPath {
 	return &FastPath{
 		consumer: consumer{limiter: o.Public, legacy: o.LegacyHeaders}, holds: holds{o.Public, o.LegacyHeaders},
-		usage: usage{Billing: o.Public}, keys: keys{o.Public},
+		usage: usage{Billing: o.Public, now: o.date}, keys: keys{o.Public},
 		id: o.RequestID, gate: o.Gate, loaded: o.Loaded, log: o.Logger, now: o.Now, correction: o.ClockCorrection, access: o.Access, tracing: o.tracing(),
 	}
 }

@@ -56,7 +56,10 @@ func (g *grant) checkRole(c *access.Caller, r *http.Request) error {
 	if !c.May(g.right) && !g.admitsAsLead(c) && !isHolder {
 		return lacks(c, g.right)
 	}
-	return nil
+	if r.Method == http.MethodGet || r.Method == http.MethodHead || g.right == access.Consume {
+		return nil // The stop of a suspended person denies new calls, and permitReport checks the rest.
+	}
+	return PermitChange(c)
 }
 
 // checkScope returns an error unless the request stays within the caller's scope.

@@ -3743,7 +3743,7 @@ components:
         members: { type: array, maxItems: 10000, items: { $ref: "#/components/schemas/LineupMember" } }
         add: { type: boolean, description: "`members` may name people who are no members yet." }
         remove: { type: array, maxItems: 10000, items: { $ref: "#/components/schemas/Name" }, description: "Members to remove with their keys." }
-        suspend: { type: array, maxItems: 10000, items: { $ref: "#/components/schemas/Name" }, description: "People to suspend, as with `prune`." }
+        suspend: { type: array, maxItems: 10000, items: { $ref: "#/components/schemas/Name" }, description: "People to suspend, as with `prune`. Only `POST /v1/agents/{agent}/resume` ends such a suspension." }
         prune: { type: boolean, description: "Suspends all people of all teams that `members` lacks, and removes them after seven days. Patterns stay." }
         default_budget: { type: string, description: "The budget of each new member for which `members` states none." }
         keys:

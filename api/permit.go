@@ -59,7 +59,9 @@ func permitLimitOf(c *access.Caller, q *ratelimit.Request) error {
 }
 
 // PermitRefund returns an error unless the caller may give tokens back.
-func PermitRefund(c *access.Caller) error { return permitRight(c, access.Adjust, errRefund) }
+func PermitRefund(c *access.Caller) error {
+	return cmp.Or(permitRight(c, access.Adjust, errRefund), PermitChange(c))
+}
 
 func permitRight(c *access.Caller, needs access.Right, refusal error) error {
 	if c == nil || c.May(needs) {
@@ -88,6 +90,9 @@ func permitOpening(c *access.Caller, q *hold.Request) error {
 // permitEvents returns an error unless the caller may report all events.
 func (u usage) permitEvents(c *access.Caller, events []rating.Event) error {
 	for i := range events {
+		if err := permitReport(c, int64(events[i].OccurredAt), u.now); err != nil {
+			return err
+		}
 		if err := cmp.Or(PermitAgent(c, events[i].Agent), permitEventID(c, events[i].EventID), permitCost(c, u.Billing, events[i].Cost)); err != nil {
 			return err
 		}
@@ -127,6 +132,8 @@ func PermitKey(c *access.Caller, key string, use KeyUse) error {
 	switch {
 	case !c.ReachesKey(key):
 		return outsideStore(c)
+	case use != Reading && c.SuspendedAt() != 0:
+		return errSuspended
 	case use == Reading || !strings.HasPrefix(key, access.ReservedPrefix):
 		return nil
 	case use == Deleting:

@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"sort"
-	"strings"
+
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // ErrNoPrice reports usage whose cost is unknown. The text of the error names the remedy.
@@ -167,8 +168,8 @@ func (t *Tariff) check(u *Usage) error {
 		case priced && class != Search:
 			lacking = string(unitKinds[i].meter)
 		case !priced && n > 0 && t.base != nil && !free && (class == Search || !byTokens):
-			return fmt.Errorf("%w for %s of model %q: set one with clawd price set %s --per-request AMOUNT",
-				ErrNoPrice, unitKinds[i].meter, t.Model, shellQuote(t.Model+class))
+			return fmt.Errorf("%w for %s of model %q: set one with %s",
+				ErrNoPrice, unitKinds[i].meter, t.Model, shell.Command("clawd price set --per-request AMOUNT", t.Model+class))
 		}
 	}
 	switch {
@@ -188,13 +189,10 @@ func (t *Tariff) errUnpriced() error {
 	if len(t.unpublished) > 0 && t.Unpublished() == nil {
 		cause = fmt.Sprintf(" in %s (the included price is in %s)", t.currency, t.unpublished[0].Currency)
 	}
-	return fmt.Errorf("%w for model %q%s: set one with clawd price set %s --input-per-million AMOUNT --output-per-million AMOUNT "+
+	return fmt.Errorf("%w for model %q%s: set one with %s "+
 		"--cached-input-per-million AMOUNT --cache-write-per-million AMOUNT",
-		ErrNoPrice, t.Model, cause, shellQuote(t.Model))
+		ErrNoPrice, t.Model, cause, shell.Command("clawd price set --input-per-million AMOUNT --output-per-million AMOUNT", t.Model))
 }
-
-// shellQuote quotes a name for a command that an operator may paste. An agent chooses the name.
-func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
 // Bound returns the highest cost of any call whose quantities are at most those of most. The parts of most may overlap. All input
 // may be written to a cache, all output may be reasoning, and the provider may ignore the service tier. The tier "auto" may also

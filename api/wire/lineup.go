@@ -15,7 +15,7 @@ type Lineup struct {
 	// lists them again.
 	Remove []string `json:"remove,omitempty"`
 	Prune  bool     `json:"prune,omitempty"`
-	// Suspend names people to suspend, like Prune.
+	// Suspend names people to suspend, like Prune. No later lineup ends such a suspension.
 	Suspend []string `json:"suspend,omitempty"`
 	// Keys says who gets an API key: KeysForAdded, KeysForAll or KeysReplace. Default: nobody.
 	Keys string `json:"keys,omitempty"`

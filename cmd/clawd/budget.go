@@ -15,6 +15,7 @@ import (
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/literal"
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -219,7 +220,7 @@ func (c *cli) resetCommand() *cobra.Command {
 			if e.Team == "" || e.Team == name {
 				return ""
 			}
-			return "To keep that, use clawd budget reset " + shellQuote(name) + "."
+			return "To keep that, use: " + shell.Command("clawd budget reset", name)
 		})
 		if err != nil {
 			return err

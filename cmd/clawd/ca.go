@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/internal/pki"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // defaultAuthority is the directory that ca init creates.
@@ -115,7 +116,7 @@ func (c *cli) issue(r pki.Request, dir string, f pki.Files, renew bool) error {
 	}
 	a, err := pki.LoadAuthority(dir)
 	if err != nil {
-		return withHint(plainPath(err), "create an authority with 'clawd ca init --dir %s'", dir)
+		return withHint(plainPath(err), "create an authority with: clawd ca init --dir %s", shell.Quote(dir))
 	}
 	pair, err := a.Issue(r, time.Now())
 	if err != nil {
@@ -125,12 +126,13 @@ func (c *cli) issue(r pki.Request, dir string, f pki.Files, renew bool) error {
 		return plainPath(err)
 	}
 	note := ""
+	flags := fmt.Sprintf("--peer-ca-file %s --peer-cert-file %s --peer-key-file %s",
+		shell.Quote(pki.AuthorityFiles(dir).Cert), shell.Quote(f.Cert), shell.Quote(f.Key))
 	if r.Purpose == pki.ForNode {
-		note = fmt.Sprintf("clawd serve --peer-ca-file %s --peer-cert-file %s --peer-key-file %s", pki.AuthorityFiles(dir).Cert, f.Cert, f.Key)
+		note = "clawd serve " + flags
 	}
 	if r.Purpose == pki.ForEdge {
-		note = fmt.Sprintf("clawd serve --role edge --peer-ca-file %s --peer-cert-file %s --peer-key-file %s",
-			pki.AuthorityFiles(dir).Cert, f.Cert, f.Key)
+		note = "clawd serve --role edge " + flags
 	}
 	return c.showCertificate(f, pair, note)
 }

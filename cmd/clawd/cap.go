@@ -21,6 +21,7 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/runstate"
 	"github.com/openclaw/clawd/internal/cli/launch/shim"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // capFlags are the flags of clawd cap.
@@ -146,7 +147,7 @@ func (c *cli) installCap(cmd *cobra.Command, state *runstate.State, l *shim.Last
 		return l.Install(program)
 	})
 	if errors.Is(err, terms.ErrNoBudget) {
-		return usagef("a cap needs a budget or a plan: add --budget 5/day, or remove the cap with clawd cap --undo %s", l.Agent)
+		return usagef("a cap needs a budget or a plan: add --budget 5/day, or remove the cap with clawd cap --undo %s", shell.Quote(l.Agent))
 	}
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // paging holds the arguments and flags of all listings: [PREFIX], --after, --limit.
@@ -61,7 +62,7 @@ func (c *cli) showPage(page any, t *table, next string) error {
 	return c.show(page, func(io.Writer) error {
 		err := c.showTable(t)
 		if next != "" { // on stderr, because it is not part of the table
-			fmt.Fprintf(c.stderr, "more follow: add --after %s\n", shellQuote(next))
+			fmt.Fprintf(c.stderr, "more follow: add --after %s\n", shell.Quote(next))
 		}
 		return err
 	})

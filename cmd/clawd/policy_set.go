@@ -14,6 +14,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/document"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // policyFlag is a JSON field of a policy with a flag of the same name. A boolean field is a
@@ -135,7 +136,7 @@ before it lifts a limit.`,
 		change := client.Change{Put: []client.Policy{p}, CountUsage: countUsage}
 		effects, err := c.announce(ctx, cl, change, flags, func(e *client.Effect) string {
 			if e.Kind == wire.EffectLeavesTeam && p.Parent == "" && !cmd.Flags().Changed("parent") {
-				return "Add --parent " + shellQuote(e.Team) + " to stay."
+				return "Add --parent " + shell.Quote(e.Team) + " to stay."
 			}
 			return countUsageRemedy(e)
 		})

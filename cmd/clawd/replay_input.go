@@ -13,6 +13,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cli/replay"
 	"github.com/openclaw/clawd/internal/progress"
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/internal/tabular"
 	"github.com/openclaw/clawd/internal/trace"
 )
@@ -77,7 +78,7 @@ func withInputAdvice(err error) error {
 	case errors.Is(err, trace.ErrTotals):
 		return err
 	case errors.As(err, &columns):
-		return withHint(err, "name it with --columns %s=%s", columns.Meaning, shellQuote(columns.Columns[0]))
+		return withHint(err, "name it with --columns %s=%s", columns.Meaning, shell.Quote(columns.Columns[0]))
 	case !errors.As(err, &unclear):
 		return withHint(err, "the command reads access logs, and CSV and JSON Lines files with a column of times; "+
 			"--format and --columns select what it does not detect")

@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/runstate"
 	"github.com/openclaw/clawd/internal/cli/launch/shim"
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // storedFlags returns the flags that clawd cap has stored for each run of an agent.
@@ -51,7 +52,7 @@ func (f *runFlags) completeWithStored(set *pflag.FlagSet, r *launch.Request) err
 			err = set.Set(name, "true")
 		}
 		if err != nil {
-			return fmt.Errorf("a stored flag of %s is invalid: %w: run clawd cap --undo %[1]s, and cap it again", agent, err)
+			return fmt.Errorf("a stored flag of %s is invalid: %w: run clawd cap --undo %[1]s, and cap it again", shell.Quote(agent), err)
 		}
 	}
 	if err := f.complete(r); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/keyfile"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // keyFiles says how a command hands over the new keys of members.
@@ -99,13 +100,13 @@ func (k *keyFiles) save(cl *client.Client, done *client.Changed) (saved []filedK
 
 // replacement returns the command that replaces the lost keys of some members.
 func (k *keyFiles) replacement(names []string) string {
-	words := []string{"clawd team key --replace --key-dir", shellQuote(k.dir)}
+	words := []string{"clawd team key --replace --key-dir", shell.Quote(k.dir)}
 	if k.sidecar != "" {
-		words = append(words, "--sidecar", shellQuote(k.sidecar))
+		words = append(words, "--sidecar", shell.Quote(k.sidecar))
 	}
 	words = append(words, "--")
 	for _, name := range names {
-		words = append(words, shellQuote(name))
+		words = append(words, shell.Quote(name))
 	}
 	return strings.Join(words, " ")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
 	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 func (c *cli) teamSuspendCommand() *cobra.Command {
@@ -20,7 +21,8 @@ func (c *cli) teamSuspendCommand() *cobra.Command {
 		Use:   "suspend MEMBER...",
 		Short: "Deny the calls of people now, and remove them after seven days",
 		Long: `Deny all calls of some people. After seven days, they are removed and their keys
-are revoked, unless an import lists them again.`,
+are revoked. Until then, clawd agents resume NAME ends the suspension. An import
+does not.`,
 		Args: cobra.MinimumNArgs(1),
 	}, func(ctx context.Context, t teamChange, names []string) error {
 		r := lineupChange{teamChange: t, lineup: client.Lineup{Suspend: names}}
@@ -39,14 +41,8 @@ func (c *cli) warnOfLeavers(ctx context.Context, cl *client.Client, present []st
 	if len(leavers) == 0 {
 		return
 	}
-	if strings.HasPrefix(leavers[0], "-") {
-		leavers = slices.Insert(leavers, 0, "--")
-	}
-	for i, name := range leavers {
-		leavers[i] = shellQuote(printable(name))
-	}
-	fmt.Fprintf(c.stderr, "warning: people who are not active in the file still have access; end it with:\n  clawd team suspend %s\n",
-		strings.Join(leavers, " "))
+	fmt.Fprintf(c.stderr, "warning: people who are not active in the file still have access; end it with:\n  %s\n",
+		shell.Command("clawd team suspend", leavers...))
 }
 
 // leaversOf returns the people who are neither present nor suspended. Another capital is a mistake

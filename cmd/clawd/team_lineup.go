@@ -58,6 +58,7 @@ func (r *lineupChange) run(ctx context.Context) error {
 	result := resultOf(&planned)
 	result.DryRun = r.flags.dryRun
 	if len(planned.Edits)+len(keyed) == 0 {
+		r.showEffects(planned.Effects, nil)
 		return r.showResult(result, "nothing to change")
 	}
 	if err := r.confirm(&planned); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -104,7 +105,7 @@ func (c *cli) writeTeam(w io.Writer, team *client.Team) error {
 	}
 	fmt.Fprintln(w)
 	if len(team.Members) == 0 {
-		_, err := fmt.Fprintf(w, "The team has no members. Add one with: clawd team add %s NAME\n", shellQuote(printable(team.Name)))
+		_, err := fmt.Fprintf(w, "The team has no members. Add one with: %s\n", shell.Command("clawd team add", team.Name, "NAME"))
 		return err
 	}
 	t := newTable("member", "keys", "this month", "own budget", "left", "forecast", "own models")

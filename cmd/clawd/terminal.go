@@ -41,6 +41,3 @@ func terminalWidth(w io.Writer) int {
 // printable returns s in a form that cannot move the cursor or change colours, because names
 // may come from anybody. Text with control characters becomes a Go literal.
 func printable(s string) string { return textfile.Printable(s) }
-
-// shellQuote quotes s for a shell.
-func shellQuote(s string) string { return textfile.ShellQuote(s) }

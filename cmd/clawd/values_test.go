@@ -77,14 +77,6 @@ func TestPrintable(t *testing.T) {
 	}
 }
 
-func TestShellQuote(t *testing.T) {
-	for in, want := range map[string]string{"a:b/c": "a:b/c", "": "''", "a b": "'a b'", "it's": `'it'\''s'`, "$x": "'$x'"} {
-		if got := shellQuote(in); got != want {
-			t.Errorf("%q: got %s, want %s", in, got, want)
-		}
-	}
-}
-
 func TestSpan(t *testing.T) {
 	for in, want := range map[time.Duration]string{
 		0: "0", 340 * time.Millisecond: "340ms", 2540 * time.Millisecond: "2.5s", 200 * time.Second: "3m20s",

@@ -77,6 +77,7 @@ type Guard struct {
 	opts         Options
 	table        atomic.Pointer[table]
 	outOfContact atomic.Bool
+	suspensions  atomic.Pointer[Suspensions]
 	shared       atomic.Bool   // there is more than one tenant
 	largeWork    chan struct{} // see LargeWork
 

@@ -359,7 +359,8 @@ var packages = []packageRule{
 	{path: "internal/jsonlex", job: "finds the tokens of JSON text", pure: true, stdlib: true},
 	{path: "internal/glob", job: "matches names against patterns", pure: true},
 	{path: "internal/textfile", job: "reads the short texts that users pass: keys, addresses, PEM files, variables", stdlib: true},
-	{path: "internal/keyfile", job: "defines the file with a member's key", imports: []string{"internal/textfile"}, stdlib: true},
+	{path: "internal/shell", job: "quotes the names in commands that people paste; every package may import it", pure: true, stdlib: true},
+	{path: "internal/keyfile", job: "defines the file with a member's key", stdlib: true},
 	{path: "internal/literal", job: "parses the values that users write: numbers, sizes, durations, rates, dates", pure: true, stdlib: true},
 	{path: "internal/document", job: "reads YAML and JSON files and says where an error is", imports: []string{
 		"internal/jsonlex", "internal/literal", "internal/textfile",
@@ -450,7 +451,7 @@ func importsOnly(r packageRule) rule {
 	return rule{r.path + " imports of clawd only " + list(r.imports), func(files []source) (lines []string) {
 		for _, f := range code(files, r.path) {
 			for _, imp := range f.ours() {
-				if !slices.Contains(r.imports, imp) && imp != "internal/errkind" {
+				if !slices.Contains(r.imports, imp) && imp != "internal/errkind" && imp != "internal/shell" {
 					lines = append(lines, fmt.Sprintf("%s imports %s; %s may import %s", f.path, imp, r.path, list(r.imports)))
 				}
 			}

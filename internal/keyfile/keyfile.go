@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/internal/textfile"
 )
 
@@ -51,7 +52,7 @@ func Text(issued Key, sidecar Sidecar, node *url.URL) string {
 	if sidecar.Contact != "" {
 		lines = append(lines, "# Contact: "+textfile.Printable(sidecar.Contact))
 	}
-	export := func(name, value string) { lines = append(lines, "export "+name+"="+textfile.ShellQuote(value)) }
+	export := func(name, value string) { lines = append(lines, "export "+name+"="+shell.Quote(value)) }
 	if issued.Lead {
 		lines = append(lines, "# This key manages the team with clawd team, and calls no model. Keep it from your agents.")
 		export("CLAWD_ADDR", address)

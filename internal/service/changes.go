@@ -57,6 +57,7 @@ func (s *Service) change(ctx context.Context, c api.ChangeCall, in wire.Change, 
 		return wire.Changed{}, apiError(err)
 	}
 	out.Effects = append(found.effects, out.Effects...)
+	out.Effects = append(out.Effects, s.keysMadeBy(c.Tenant, in.Delete)...)
 	out.Edits = s.edits(found.draft)
 	if c.DryRun {
 		return out, nil

@@ -8,6 +8,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/core/control"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/glob"
 	"github.com/openclaw/clawd/internal/modelname"
@@ -32,11 +33,15 @@ func (sp *spending) rulesOf(owner string) []*ratelimit.Rule {
 // nearlySpent: a budget with less than one part in this many left has no room for a usual call.
 const nearlySpent = 100
 
+func stillStopped(owner string, stop *control.Stop) wire.Effect {
+	return effectf(wire.EffectNone, owner, "The calls of %s stay denied, because %s is stopped: %s.", owner, stop.Agent, stop.Reason)
+}
+
 // stillDenied returns what keeps an agent or a team from calling after an order has filled some of
 // its limits. The effect has no kind if nothing does.
 func (sp *spending) stillDenied(owner string, filled []*ratelimit.Rule) wire.Effect {
 	if stop := sp.replica.Buckets.Stops.Of(sp.tenant, owner); stop != nil {
-		return effectf(wire.EffectNone, owner, "The calls of %s stay denied, because %s is stopped: %s.", owner, stop.Agent, stop.Reason)
+		return stillStopped(owner, stop)
 	}
 	for _, rule := range sp.rulesOf(owner) {
 		countsAll := rule.Budget != nil && rule.Enforced() && len(rule.Models) == 0 && rule.Scope != ratelimit.ScopeSession

@@ -10,6 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/feature/billing"
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -142,8 +143,9 @@ func (c *priceComparison) keptEffects(currency string) (effects []wire.Effect) {
 		return cmp.Or(cmp.Compare(c.kept[b], c.kept[a]), cmp.Compare(a.pattern, b.pattern), cmp.Compare(a.from, b.from))
 	})
 	for _, v := range versions[:min(len(versions), maxBillEffects)] {
-		text := fmt.Sprintf("The usage of %s that is already billed stays at %s. To change it, run clawd price correct %q --from %s with the new amounts.",
-			v.pattern, ratelimit.Money.Text(int64(c.kept[v]), currency), v.pattern, time.UnixMilli(int64(v.from)).UTC().Format(time.RFC3339Nano))
+		from := time.UnixMilli(int64(v.from)).UTC().Format(time.RFC3339Nano)
+		text := fmt.Sprintf("The usage of %s that is already billed stays at %s. To change it, run %s with the new amounts.",
+			v.pattern, ratelimit.Money.Text(int64(c.kept[v]), currency), shell.Command("clawd price correct --from "+from, v.pattern))
 		effects = append(effects, wire.Effect{Kind: wire.EffectBillStays, Owner: v.pattern, Amount: new(c.kept[v]), Text: text})
 	}
 	return effects

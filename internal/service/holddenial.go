@@ -9,6 +9,7 @@ import (
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/denial"
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -111,8 +112,8 @@ func (s *Service) denialText(q *hold.Request, cause ratelimit.Cause, l *ratelimi
 	case cause == ratelimit.CauseHolds:
 		return fmt.Sprintf("%s has to wait for open calls, which hold %s: %s", q.Agent, text(l.Held), state)
 	case cause == ratelimit.CauseRights:
-		return fmt.Sprintf("the call needs %s of limit %s, which another node holds and has not handed over: try again, or see clawd explain %s",
-			text(need), r.Label, q.Agent)
+		return fmt.Sprintf("the call needs %s of limit %s, which another node holds and has not handed over: try again, or see %s",
+			text(need), r.Label, shell.Command("clawd explain", q.Agent))
 	case cause == ratelimit.CauseBudget && r.Prepaid():
 		return fmt.Sprintf("%s has used up its prepaid balance: %s; it needs a top-up", payer, state)
 	case cause == ratelimit.CauseBudget:

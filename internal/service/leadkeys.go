@@ -8,6 +8,7 @@ import (
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/policy"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // A lead may have kept the keys that the lead has made for others. A change that separates the two
@@ -26,6 +27,9 @@ func (s *Service) leadBehind(k *access.Key) string { return cmp.Or(k.ByLead, s.l
 
 // keysMadeBy names the keys that leaving leads have made for people who stay.
 func (s *Service) keysMadeBy(tenant string, leavers []string) []wire.Effect {
+	if len(leavers) == 0 {
+		return nil
+	}
 	return s.keysOfLeads(tenant, func(lead, holder string) bool {
 		return slices.Contains(leavers, lead) && !slices.Contains(leavers, holder)
 	})
@@ -50,7 +54,8 @@ func (s *Service) keysOfLeads(tenant string, separates func(lead, holder string)
 		for _, k := range keys {
 			if lead := s.leadBehind(&k); lead != "" && separates(lead, holder) {
 				effects = append(effects, wire.Effect{Kind: wire.EffectKeyStays, Owner: holder, Text: fmt.Sprintf(
-					"%s has made the key %s of %s, which stays valid. End it with: clawd team key %[3]s --replace", lead, k.ID, holder)})
+					"%s has made the key %s of %s, which stays valid. End it with: %s",
+					lead, k.ID, holder, shell.Command("clawd team key --replace", holder))})
 			}
 		}
 	}

@@ -54,8 +54,10 @@ func (s *Service) ApplyLineup(ctx context.Context, c api.ChangeCall, in wire.Lin
 			return out, err
 		}
 	}
+	out.Effects = s.withoutEndedStops(c.Tenant, out.Effects, suspended.end)
+	out.Effects = append(out.Effects, suspended.kept...)
 	out.Effects = append(out.Effects, revocations...)
-	out.Effects = append(out.Effects, s.keysMadeBy(c.Tenant, slices.Concat(suspended.begin, plan.change.Delete))...)
+	out.Effects = append(out.Effects, s.keysMadeBy(c.Tenant, suspended.begin())...)
 	out.Effects = append(out.Effects, s.keysOfMovers(set, c.Tenant, plan.change.Put)...)
 	out.Effects = append(out.Effects, s.uselessKeys(c.Tenant, plan.keyed, suspended.end)...)
 	out.Edits = append(out.Edits, suspended.edits...)
@@ -65,10 +67,7 @@ func (s *Service) ApplyLineup(ctx context.Context, c api.ChangeCall, in wire.Lin
 	if err := s.revokeAll(ctx, c.By, replaced); err != nil {
 		return out, err
 	}
-	if err := s.writeEach(ctx, c.Tenant, suspended.begin, s.replica.Buckets.Stops.Suspend); err != nil {
-		return out, err
-	}
-	if err := s.writeEach(ctx, c.Tenant, suspended.end, s.replica.Buckets.Stops.EndSuspension); err != nil {
+	if err := s.writeSuspensions(ctx, c.Tenant, &suspended); err != nil {
 		return out, err
 	}
 	out.Keys, err = s.issueAll(ctx, records)
@@ -220,10 +219,9 @@ func (r *lineupPlan) suspend(name string) error {
 	return r.list(p.Name)
 }
 
-// suspends reports whether the lineup names a person for that, or prunes and lacks the person.
-func (r *lineupPlan) suspends(p *ratelimit.Policy) bool {
-	isPruned := r.in.Prune && !r.members[p.Name] && r.isPerson(p)
-	return isPruned || r.suspended[p.Name]
+// prunes reports whether the lineup suspends a person because it lacks the person.
+func (r *lineupPlan) prunes(p *ratelimit.Policy) bool {
+	return r.in.Prune && !r.members[p.Name] && r.isPerson(p)
 }
 
 // isPerson is false for patterns, and for the children of plain policies that the lineup does not list.

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -62,6 +63,34 @@ func TestASuspensionCanBeUndoneForSevenDays(t *testing.T) {
 	o.apply(wrong, suspended)
 	o.apply(right, "resumed bob")
 	o.expectStopped("bob")
+}
+
+func TestNoImportEndsASuspensionByName(t *testing.T) {
+	o := newOffices(t)
+	right, wrong := twoPeople(), twoPeople()
+	wrong.Members = wrong.Members[:1]
+	wrong.Prune = true
+	importWith := func(budget string) string {
+		right.Members[1].Budget = &budget
+		return fmt.Sprint(must(o.a.ApplyLineup(t.Context(), o.admin, right)).Effects)
+	}
+	importWith("1/month")
+	o.apply(wrong, "suspended bob: team blue; removed in 7 days")
+	if effects := importWith("2/month"); strings.Contains(effects, "stay denied") {
+		t.Errorf("bob is resumed with the effects %s", effects)
+	}
+	o.apply(wrong, "suspended bob: team blue; removed in 7 days")
+	must(o.a.ApplyLineup(t.Context(), o.admin, wire.Lineup{Suspend: []string{"ada", "bob"}}))
+	o.apply(wrong)
+	if effects := importWith("2/month"); !strings.Contains(effects, "clawd agents resume bob") {
+		t.Errorf("the effects are %s", effects)
+	}
+	o.expectStopped("ada", "bob")
+	if err := o.b.MayContinue(api.DefaultTenant, "bob"); !strings.Contains(err.Error(), "by an administrator") {
+		t.Error(err)
+	}
+	must(0, o.a.ResumeAgent(t.Context(), api.DefaultTenant, "bob"))
+	o.expectStopped("ada")
 }
 
 func TestAStopOfATeamStopsItsMembers(t *testing.T) {

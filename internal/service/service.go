@@ -23,6 +23,7 @@ import (
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/core/replication"
 	"github.com/openclaw/clawd/internal/feature/replica"
+	"github.com/openclaw/clawd/internal/glob"
 	"github.com/openclaw/clawd/internal/service/auditlog"
 	"github.com/openclaw/clawd/internal/service/shadow"
 	"github.com/openclaw/clawd/internal/service/webhook"
@@ -150,6 +151,7 @@ func (p *Process) Load(node crdt.NodeID, r *replica.Replica, f *refill.Controlle
 	tx := r.Node.Begin(p.Now())
 	r.Billing.WatchCharges(tx, p.Telemetry.Charges.Add)
 	tx.End()
+	p.Guard.SetSuspensions(func(tenant, person string) int64 { return r.Buckets.Stops.SuspendedAt(tenant, glob.Composed(person)) })
 	p.service.Store(s)
 	close(p.loaded)
 	return s

@@ -94,8 +94,8 @@ func stopText(stop *wire.Stop) string {
 	if stop.StoppedBy != "" {
 		by = " by " + stop.StoppedBy
 	}
-	return fmt.Sprintf("It is stopped%s since %s: %s. Every call is denied until %q is resumed.", by, instantText(int64(stop.StoppedAt)),
-		stop.Reason, stop.Agent)
+	return fmt.Sprintf("It is stopped%s since %s: %s. Every call is denied until somebody runs: %s", by, instantText(int64(stop.StoppedAt)),
+		stop.Reason, resumeCommand(stop.Agent))
 }
 
 // MayContinue returns an error of kind api.ErrQuota if the agent is stopped. Calls that are open poll it.

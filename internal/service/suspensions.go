@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api"
@@ -13,6 +14,7 @@ import (
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/commit"
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -36,8 +38,8 @@ func (s *Service) uselessKeys(tenant string, keyed, resumed []string) (effects [
 	for _, name := range keyed {
 		if removal := s.removalOf(tenant, name); removal != 0 && !slices.Contains(resumed, name) {
 			effects = append(effects, wire.Effect{Kind: wire.EffectNone, Owner: name, Text: fmt.Sprintf(
-				"%s is suspended, so the new key calls no model. Unless an import lists %[1]s again, the key is revoked at %s.",
-				name, instantText(int64(removal)))})
+				"%s is suspended, so the new key calls no model, and is revoked at %s. End the suspension with: %s",
+				name, instantText(int64(removal)), resumeCommand(name))})
 		}
 	}
 	return effects
@@ -48,26 +50,63 @@ func callingName(p *ratelimit.Policy) string { return cmp.Or(p.Match, p.Name) }
 
 // suspensions are the agents that a lineup suspends and resumes.
 type suspensions struct {
-	begin, end []string
-	edits      []wire.Edit
+	named, absent, end []string
+	edits              []wire.Edit
+	kept               []wire.Effect // about listed people whom an administrator has suspended
 }
+
+func (p *suspensions) begin() []string { return slices.Concat(p.named, p.absent) }
 
 // planSuspensions needs the right to revoke the keys, because a suspension ends in that.
 func (s *Service) planSuspensions(plan *lineupPlan) (out suspensions, err error) {
-	tenant := plan.call.Tenant
+	tenant, isImport := plan.call.Tenant, plan.in.Add || plan.in.Prune
 	for _, p := range plan.set.Policies(tenant) {
 		agent := callingName(&p)
-		switch isSuspended := s.replica.Buckets.Stops.IsSuspended(tenant, agent); {
-		case isSuspended && plan.present[p.Name] && (plan.in.Add || plan.in.Prune):
+		stop := s.replica.Buckets.Stops.Named(tenant, agent)
+		isSuspended, isListed := stop.SuspendedAt != 0, isImport && plan.present[p.Name]
+		begins := wire.Edit{Kind: wire.EditSuspended, Name: p.Name, Detail: "team " + p.Parent + "; removed in 7 days"}
+		switch {
+		case isListed && stop.ByName:
+			out.kept = append(out.kept, effectf(wire.EffectNone, p.Name,
+				"%s stays suspended, because an administrator has ordered that, and is removed at %s. End the suspension with: %s",
+				p.Name, instantText(int64(removalAfter(stop.SuspendedAt))), resumeCommand(agent)))
+		case isListed && isSuspended:
 			out.end = append(out.end, agent)
 			out.edits = append(out.edits, wire.Edit{Kind: wire.EditResumed, Name: p.Name})
-		case !isSuspended && plan.suspends(&p):
-			out.begin = append(out.begin, agent)
-			out.edits = append(out.edits, wire.Edit{Kind: wire.EditSuspended, Name: p.Name, Detail: "team " + p.Parent + "; removed in 7 days"})
+		case plan.suspended[p.Name] && !stop.ByName:
+			if isSuspended {
+				begins.Detail = "team " + p.Parent + "; an import no longer ends the suspension"
+			}
+			out.named = append(out.named, agent)
+			out.edits = append(out.edits, begins)
+		case plan.prunes(&p) && !isSuspended:
+			out.absent = append(out.absent, agent)
+			out.edits = append(out.edits, begins)
 		}
 	}
-	_, _, err = s.takeKeys(plan.call, s.liveKeys(tenant), out.begin)
+	_, _, err = s.takeKeys(plan.call, s.liveKeys(tenant), out.begin())
 	return out, err
+}
+
+func resumeCommand(agent string) string { return shell.Command("clawd agents resume", agent) }
+
+// withoutEndedStops removes the warnings that people stay denied whom the same lineup resumes.
+func (s *Service) withoutEndedStops(tenant string, effects []wire.Effect, resumed []string) []wire.Effect {
+	return slices.DeleteFunc(effects, func(e wire.Effect) bool {
+		stop := s.replica.Buckets.Stops.Named(tenant, e.Owner)
+		return stop.IsOnlySuspension() && e == stillStopped(e.Owner, &stop) && slices.Contains(resumed, e.Owner)
+	})
+}
+
+func (s *Service) writeSuspensions(ctx context.Context, tenant string, p *suspensions) error {
+	stops := s.replica.Buckets.Stops
+	if err := s.writeEach(ctx, tenant, p.named, stops.Suspend); err != nil {
+		return err
+	}
+	if err := s.writeEach(ctx, tenant, p.absent, stops.SuspendAbsent); err != nil {
+		return err
+	}
+	return s.writeEach(ctx, tenant, p.end, stops.EndAbsence)
 }
 
 // writeEach makes one write for each agent, and waits for all of them.
@@ -121,9 +160,13 @@ func (s *Service) removeSuspended(ctx context.Context) {
 
 func (s *Service) auditRemovals(tenant string, names []string) {
 	for _, name := range names {
+		changes := []string{"removed " + name}
+		for _, e := range s.keysMadeBy(tenant, []string{name}) {
+			changes = append(changes, e.Text)
+		}
 		s.Audit(wire.AuditEntry{
 			At: time.UnixMilli(s.Now().Wall).UTC().Format(time.RFC3339Nano), Tenant: tenant, Remote: s.Name(), Action: "end of suspension",
-			Target: name, Status: http.StatusOK, Result: wire.AuditDone, Changes: "removed " + name,
+			Target: name, Status: http.StatusOK, Result: wire.AuditDone, Changes: strings.Join(changes, "\n"),
 		})
 	}
 }

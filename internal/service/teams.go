@@ -12,6 +12,7 @@ import (
 	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/core/policy"
 	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -356,7 +357,8 @@ func (s *Service) PutMember(ctx context.Context, c api.ChangeCall, team, name st
 	case err != nil || !in.NewKey:
 	case keyless:
 		out.Effects = append(out.Effects, wire.Effect{Kind: wire.EffectNoKey, Owner: p.Name, Text: fmt.Sprintf(
-			"%s gets no key, because this node needs none yet. Run clawd key create --role admin, and then clawd team key %s.", p.Name, p.Name)})
+			"%s gets no key, because this node needs none yet. Run clawd key create --role admin, and then: %s",
+			p.Name, shell.Command("clawd team key", p.Name))})
 	case !c.DryRun:
 		issued, err := s.issue(ctx, keys[0])
 		if err != nil {

@@ -24,7 +24,7 @@ import (
 	"github.com/openclaw/clawd/internal/cli/launch/terms"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
 	"github.com/openclaw/clawd/internal/cli/standalone"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/sidecar"
 )
 
@@ -142,7 +142,7 @@ func (k *keeper) open(ctx context.Context, request *opening) (err error) {
 		return err
 	}
 	r.wiring.Scratch = k.scratch.Dir
-	r.wiring.Clawd = textfile.ShellQuote(filepath.ToSlash(k.clawd))
+	r.wiring.Clawd = shell.Quote(filepath.ToSlash(k.clawd))
 	if err := k.writeShims(); err != nil {
 		return err
 	}

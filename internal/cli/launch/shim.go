@@ -16,6 +16,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cli/launch/adapter"
 	"github.com/openclaw/clawd/internal/cli/launch/shim"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // writeShims puts clawd in front of the installed agents, for the processes of the run. An agent with
@@ -101,7 +102,7 @@ func StartWithoutBudget(agent string, args []string) error {
 
 // NoBudgetError says why a capped agent does not start.
 func NoBudgetError(agent string) error {
-	return fmt.Errorf("%s does not start, because its cap has no budget: run clawd cap %[1]s --budget 5/day, or clawd cap --undo %[1]s", agent)
+	return fmt.Errorf("%s does not start, because its cap has no budget: run clawd cap %[1]s --budget 5/day, or clawd cap --undo %[1]s", shell.Quote(agent))
 }
 
 // become replaces this process with a program, and returns only with an error.

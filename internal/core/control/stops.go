@@ -27,8 +27,10 @@ type Stop struct {
 	At     int64  `json:"at"`           // unix ms
 	// Team makes the stop apply to all agents below the policy with its name.
 	Team bool `json:"team,omitempty"`
-	// SuspendedAt is when an import began to lack the person, in unix ms; see Suspend.
+	// SuspendedAt is when the person was suspended, in unix ms; see Suspend.
 	SuspendedAt int64 `json:"suspended_at,omitempty"`
+	// ByName reports that an administrator has named the person, so no import ends the suspension.
+	ByName bool `json:"by_name,omitempty"`
 	// IsBreak reports that nobody has stopped the agent: it has lost its team or its budget; see policy.Break.
 	IsBreak bool `json:"-"`
 }
@@ -165,6 +167,7 @@ func (t *Stops) Stop(now crdt.Instant, tenant string, s Stop) (stored Stop, wait
 			s.At = before.At
 			s.Team = s.Team || before.Team
 			s.SuspendedAt = before.SuspendedAt
+			s.ByName = before.ByName
 		}
 		value, err := json.Marshal(s)
 		return crdt.Register{Value: value}, err

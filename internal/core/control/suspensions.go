@@ -1,38 +1,68 @@
 package control
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
 )
 
-// A suspension is a stop that an import has made. A stop of an operator has another reason, and
-// outlasts a suspension of the same name.
-const suspensionReason = "suspended, because the latest import of people lacks this person"
+// A suspension is a stop that ends in the removal of a person. A stop of an operator has another
+// reason, and outlasts a suspension of the same name.
+const (
+	absentReason = "suspended, because the latest import of people lacks this person"
+	namedReason  = "suspended by an administrator"
+)
 
-// Suspend stops a person until EndSuspension.
+// IsOnlySuspension reports whether the stop ends with its suspension.
+func (s *Stop) IsOnlySuspension() bool {
+	return s.Reason == absentReason || s.ByName && s.Reason == namedReason
+}
+
+// SuspendAbsent stops a person whom an import lacks.
+func (t *Stops) SuspendAbsent(now crdt.Instant, tenant, agent string) (commit.Wait, error) {
+	return t.changeSuspension(now, tenant, agent, func(s *Stop) { s.SuspendedAt = cmp.Or(s.SuspendedAt, now.Wall) })
+}
+
+// EndAbsence undoes SuspendAbsent, and nothing else.
+func (t *Stops) EndAbsence(now crdt.Instant, tenant, agent string) (commit.Wait, error) {
+	return t.changeSuspension(now, tenant, agent, func(s *Stop) {
+		if !s.ByName {
+			s.SuspendedAt = 0
+		}
+	})
+}
+
+// Suspend stops a person whom an administrator has named. It takes over the suspension of an import.
 func (t *Stops) Suspend(now crdt.Instant, tenant, agent string) (commit.Wait, error) {
-	return t.setSuspension(now, tenant, agent, now.Wall)
+	return t.changeSuspension(now, tenant, agent, func(s *Stop) {
+		s.SuspendedAt = cmp.Or(s.SuspendedAt, now.Wall)
+		s.ByName = true
+		if s.Reason == absentReason {
+			s.Reason = namedReason
+		}
+	})
 }
 
-// EndSuspension undoes Suspend.
+// EndSuspension ends any suspension, for a person who is removed.
 func (t *Stops) EndSuspension(now crdt.Instant, tenant, agent string) (commit.Wait, error) {
-	return t.setSuspension(now, tenant, agent, 0)
+	return t.changeSuspension(now, tenant, agent, func(s *Stop) { s.SuspendedAt = 0 })
 }
 
-func (t *Stops) setSuspension(now crdt.Instant, tenant, agent string, since int64) (commit.Wait, error) {
+func (t *Stops) changeSuspension(now crdt.Instant, tenant, agent string, change func(*Stop)) (commit.Wait, error) {
 	_, wait, err := t.regs.Update(now, stopKey(tenant, agent), func(have crdt.Register, found bool) (crdt.Register, error) {
-		s := Stop{Reason: suspensionReason, At: now.Wall}
+		s := Stop{Reason: absentReason, At: now.Wall}
 		if found && !have.Deleted {
 			if err := json.Unmarshal(have.Value, &s); err != nil {
 				return have, err
 			}
 		}
-		if since == 0 && s.Reason == suspensionReason {
+		change(&s)
+		if s.SuspendedAt == 0 && s.IsOnlySuspension() {
 			return crdt.Register{Deleted: true}, nil
 		}
-		s.SuspendedAt = since
+		s.ByName = s.ByName && s.SuspendedAt != 0
 		value, err := json.Marshal(s)
 		return crdt.Register{Value: value}, err
 	})
@@ -43,15 +73,16 @@ func (t *Stops) setSuspension(now crdt.Instant, tenant, agent string, since int6
 func (t *Stops) IsSuspended(tenant, agent string) bool { return t.SuspendedAt(tenant, agent) != 0 }
 
 // SuspendedAt returns when exactly this name was suspended, in unix ms, or 0.
-func (t *Stops) SuspendedAt(tenant, agent string) int64 {
-	stops := t.tenants.Load()
-	if stops == nil {
-		return 0
+func (t *Stops) SuspendedAt(tenant, agent string) int64 { return t.Named(tenant, agent).SuspendedAt }
+
+// Named returns the stop of exactly this name, or the zero value.
+func (t *Stops) Named(tenant, agent string) Stop {
+	if stops := t.tenants.Load(); stops != nil {
+		if stop := (*stops)[tenant].byName[agent]; stop != nil {
+			return *stop
+		}
 	}
-	if stop := (*stops)[tenant].byName[agent]; stop != nil {
-		return stop.SuspendedAt
-	}
-	return 0
+	return Stop{}
 }
 
 // SuspendedBefore returns by tenant the agents whose suspension began before a time in unix ms.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/glob"
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/ratelimit"
 )
 
@@ -95,9 +96,9 @@ func (t *tenant) findBreaks() *breaks {
 			found.Name = name
 			found.Cause = fmt.Sprintf("%s has more than %d teams above it", name, ratelimit.MaxChain-1)
 		}
-		found.Command = "clawd team move " + shellWord(found.Name) + " TEAM"
+		found.Command = shell.Command("clawd team move", found.Name, "TEAM")
 		if t.table.IsParent(found.Name) {
-			found.Command = "clawd team set " + shellWord(found.Name) + " --parent TEAM"
+			found.Command = shell.Command("clawd team set --parent TEAM", found.Name)
 		}
 		if byLast[found.Name] == nil {
 			byLast[found.Name] = &found
@@ -106,14 +107,6 @@ func (t *tenant) findBreaks() *breaks {
 		b.byPolicy[name] = byLast[found.Name]
 	}
 	return b
-}
-
-// shellWord quotes a name for a command line, if it needs that.
-func shellWord(name string) string {
-	if strings.Trim(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:/@") == "" {
-		return name
-	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 }
 
 // HasBreaks reports whether any tenant has a break. Every decision asks.

@@ -10,6 +10,7 @@ import (
 	"github.com/openclaw/clawd/internal/catalog"
 	"github.com/openclaw/clawd/internal/core/hold"
 	"github.com/openclaw/clawd/internal/modelname"
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -137,7 +138,7 @@ func (q *Quote) deploymentRemedy() string {
 	if q.tariff.Priced() || !strings.HasPrefix(modelname.Provider(cmp.Or(c.Host, c.Provider)), "azure") {
 		return ""
 	}
-	return fmt.Sprintf("; if the name is a deployment, give clawd run or the sidecar its model with --model-map %s/%s=MODEL", c.Provider, c.Model)
+	return "; if the name is a deployment, give clawd run or the sidecar its model with --model-map " + shell.Quote(c.Provider+"/"+c.Model+"=MODEL")
 }
 
 func (q *Quote) assumesFees() bool {

@@ -149,6 +149,8 @@ func permit(caller *access.Caller, it *item) error {
 	switch {
 	case it.op == opSettle: // run looks up the agent of the hold
 		return nil
+	case it.op == opCharge && caller.SuspendedAt() != 0:
+		return api.PermitChange(caller)
 	case it.op == opRefund:
 		return cmp.Or(api.PermitAgent(caller, it.request.Agent), api.PermitRefund(caller))
 	case it.limit.seconds > 0:

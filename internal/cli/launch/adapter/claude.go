@@ -16,7 +16,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cli/launch/environ"
 	"github.com/openclaw/clawd/internal/cli/launch/wiring"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // claudeCode is the adapter of Claude Code. The block env of its settings replaces its environment, so the run reads that block,
@@ -221,7 +221,7 @@ func (c *claudeCode) addStatusLine(command string) {
 	if own == "" {
 		line["refreshInterval"] = refreshSeconds
 	} else { // A refresh would also run the user's command, which can take a second of processor time.
-		command = `printf '%s\n' "$(eval ` + textfile.ShellQuote(own) + `)"; ` + command
+		command = `printf '%s\n' "$(eval ` + shell.Quote(own) + `)"; ` + command
 	}
 	line.Merge(c.statusLine)
 	line["type"], line["command"] = "command", command

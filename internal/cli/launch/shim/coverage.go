@@ -47,7 +47,7 @@ func (l *Lasting) Starts(found string, seen Sightings) []Start {
 	}
 	return slices.Concat(shells, l.editors(), []Start{
 		{"cron, mise exec, a venv", Unknown, "write the command as " + quote(l.Path())},
-		{"npx, a full path, an SDK", No, "put in front: clawd run --agent " + l.Agent + " --"},
+		{"npx, a full path, an SDK", No, "put in front: clawd run --agent " + quote(l.Agent) + " --"},
 		{"desktop apps, the web", No, "set a limit at the provider"},
 	})
 }

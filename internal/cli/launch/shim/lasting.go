@@ -67,7 +67,7 @@ func (l *Lasting) Install(program string) error {
 	if isSameFile(places[0], places[len(places)-1]) { // An upgrade may leave the old version in place.
 		slices.Reverse(places)
 	}
-	head := "# To remove this file, run: clawd cap --undo " + l.Agent + "\n"
+	head := "# To remove this file, run: clawd cap --undo " + quote(l.Agent) + "\n"
 	dirs := []string{filepath.Dir(program)}
 	if node, err := exec.LookPath("node"); err == nil { // Most agents are scripts of Node.js.
 		dirs = append(dirs, filepath.Dir(node))

@@ -95,7 +95,7 @@ func (l *Lasting) judge(s sighting) Start {
 		return Start{Capped: Yes}
 	}
 	files := strings.Join(startupFiles(userShell()), " and ")
-	return Start{Capped: No, Remedy: "repeat clawd cap " + l.Agent + ", or end " + files + " with: " + l.pathCommand()}
+	return Start{Capped: No, Remedy: "repeat clawd cap " + quote(l.Agent) + ", or end " + files + " with: " + l.pathCommand()}
 }
 
 func (s sighting) isAlias() bool { return strings.HasPrefix(s.meaning, "alias ") }

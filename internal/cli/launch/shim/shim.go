@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"github.com/openclaw/clawd/internal/atomicfile"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 const dirPrefix = "clawd-shim-"
@@ -124,7 +124,7 @@ exit 127
 func quote(words ...string) string {
 	quoted := make([]string, len(words))
 	for i, word := range words {
-		quoted[i] = textfile.ShellQuote(word)
+		quoted[i] = shell.Quote(word)
 	}
 	return strings.Join(quoted, " ")
 }

@@ -4,12 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/client"
-	"github.com/openclaw/clawd/internal/textfile"
+	"github.com/openclaw/clawd/internal/shell"
 	"github.com/openclaw/clawd/ratelimit"
 	"github.com/openclaw/clawd/rating"
 )
@@ -70,7 +69,7 @@ func (s Standing) TopUp(flags string) string {
 	if s.Period != PerRun {
 		flags = " --name " + s.Name + flags
 	}
-	return fmt.Sprintf("to go on, run this in another terminal: clawd budget top-up %s 1%s", textfile.ShellQuote(s.Owner), flags)
+	return "to go on, run this in another terminal: " + shell.Command("clawd budget top-up"+flags, s.Owner, "1")
 }
 
 // NearestOf returns the limit with the least money left. A limit that refills counts only if there is no other.

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	yaml "go.yaml.in/yaml/v3"
+
+	"github.com/openclaw/clawd/internal/shell"
 )
 
 // Example is one request of the API.
@@ -28,18 +30,15 @@ func (e *Example) Curl() string {
 	default:
 		b.WriteString("-X " + e.Method + " ")
 	}
-	b.WriteString(quoted(e.Server + e.Path))
+	b.WriteString(shell.Quote(e.Server + e.Path))
 	if e.Body != "" {
 		if e.Type != "" {
-			b.WriteString(" \\\n  -H " + quoted("Content-Type: "+e.Type))
+			b.WriteString(" \\\n  -H " + shell.Quote("Content-Type: "+e.Type))
 		}
-		b.WriteString(" \\\n  -d " + quoted(e.Body))
+		b.WriteString(" \\\n  -d " + shell.Quote(e.Body))
 	}
 	return b.String()
 }
-
-// quoted quotes a word for a shell.
-func quoted(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
 // example builds a request from the examples of the document: required parameters and the body.
 func (c *contract) example(method, path, server string, op *operation, params []parameter, b *body) (Example, error) {
