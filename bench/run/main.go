@@ -59,6 +59,7 @@ var parts = []part{
 	{name: "capacity", about: "servers with the resources of a t3.medium (root, cgroup v1)", run: capacity, apart: true, page: "bench/README.md"},
 	{name: "neighbour", about: "a tenant at fifty times its quota beside a quiet one", run: neighbour, apart: true, page: "test/abuse/README.md"},
 	{name: "versions", about: "each kind of call beside the binary that -before names", run: versions, apart: true, printed: true},
+	{name: "plans", about: "200,000 assigned customers beside the same policy by pattern", run: plans, apart: true, printed: true},
 	{name: "clusters", about: "three nodes beside three of the binary that -before names", run: clusterVersions, apart: true, printed: true},
 	{name: "accuracy", about: "small and large limits beside Gubernator and Redis (root)", run: accuracy, apart: true},
 	{name: "sizes", about: "each operation at ten times the keys, the value size and the deleted keys", run: sizes},
