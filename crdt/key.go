@@ -189,10 +189,17 @@ func (k RegisterKey) Encode() string {
 	return string(k.Append(space[:0]))
 }
 
+// isSpace accepts digits for later releases, because all letters are in use.
+func isSpace(b byte) bool {
+	isLetter := b >= 'a' && b <= 'z'
+	isDigit := b >= '0' && b <= '9'
+	return isLetter || isDigit
+}
+
 // ParseRegisterKey is the inverse of Encode. The error is ErrBadKey if Encode cannot have written s
 // from valid names. An unknown space is not an error: a newer node may use it.
 func ParseRegisterKey(s string) (RegisterKey, error) {
-	if s == "" || s[0] < 'a' || s[0] > 'z' {
+	if s == "" || !isSpace(s[0]) {
 		return RegisterKey{}, fmt.Errorf("%w: no name space", ErrBadKey)
 	}
 	tenant, name, found := strings.Cut(s[1:], "\x00")

@@ -291,7 +291,7 @@ func TestFinalDenialsHaveTheirCauseAndNoWait(t *testing.T) {
 				t.Errorf("got %v", h)
 			}
 		}
-		final(`"model":"new"`, "clawd price set 'new'", "unknown_cost=allow in limit cap/spend")
+		final(`"model":"new"`, "clawd price set new", "unknown_cost=allow in limit cap/spend")
 		final(`"model":"`+strings.Repeat("m", 200)+`"`, "the cost of this call is unknown")
 		final(`"model":"m","n":2`, "may use $0.20", "limit cap/spend allows $0.11")
 		must(c.cl.Holds.Settle(t.Context(), must(c.cl.Holds.Create(t.Context(), "default", client.HoldRequest{

@@ -14,7 +14,7 @@ const MaxAssignments = 1000
 
 // Assignment makes a policy apply to an agent, whatever the agent's name.
 type Assignment struct {
-	Agent string `json:"agent,omitempty"`
+	Agent string `json:"agent"`
 	// Policy is "" if the agent has no assignment.
 	Policy string `json:"policy"`
 	// Limits are the agent's own amounts, by the names of the policy's limits.

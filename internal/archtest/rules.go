@@ -360,7 +360,7 @@ var packages = []packageRule{
 	{path: "internal/glob", job: "matches names against patterns", pure: true},
 	{path: "internal/textfile", job: "reads the short texts that users pass: keys, addresses, PEM files, variables", stdlib: true},
 	{path: "internal/shell", job: "quotes the names in commands that people paste; every package may import it", pure: true, stdlib: true},
-	{path: "internal/keyfile", job: "defines the file with a member's key", stdlib: true},
+	{path: "internal/keyfile", job: "defines the file with a member's key", imports: []string{"internal/textfile"}, stdlib: true},
 	{path: "internal/literal", job: "parses the values that users write: numbers, sizes, durations, rates, dates", pure: true, stdlib: true},
 	{path: "internal/document", job: "reads YAML and JSON files and says where an error is", imports: []string{
 		"internal/jsonlex", "internal/literal", "internal/textfile",

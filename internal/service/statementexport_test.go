@@ -18,7 +18,7 @@ func TestAnExportIsCompleteUnlessTheCallerAsksForAPage(t *testing.T) {
 	bill := func(from, to int) {
 		var events []rating.Event
 		for i := from; i < to; i++ {
-			events = append(events, rating.Event{EventID: fmt.Sprint(i), Agent: fmt.Sprintf("c:%05d", i), Model: "m"})
+			events = append(events, rating.Event{EventID: fmt.Sprint(i), Agent: fmt.Sprintf("c:%05d", i), Model: "m", Usage: rating.Usage{Requests: 1}})
 		}
 		must(0, u.service.RecordUsage(t.Context(), api.DefaultTenant, events, make([]api.UsageOutcome, len(events))))
 	}

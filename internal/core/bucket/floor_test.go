@@ -15,7 +15,7 @@ func TestNodesAgreeOnALevelAtTheFloorAfterARestart(t *testing.T) {
 	w := NewWorld(t, 2, PerHour(100))
 	a, b := w.Nodes[0], w.Nodes[1]
 	p := PerHour(10)
-	p.Name, p.Terms = "bot", ratelimit.Terms{Shadow: true}
+	p.Name, p.Terms = "bot", ratelimit.Terms{OnExhaustion: ratelimit.ExhaustionFlag}
 	a.Limit(p)
 	w.Settle()
 	out, err := a.Holds.Open(w.Now, &hold.Request{TTL: time.Hour, Request: ratelimit.Request{Tenant: "default", Agent: "bot", Tokens: 300 * Token}})

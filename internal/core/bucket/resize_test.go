@@ -73,26 +73,24 @@ func TestARaisedLimitCountsAtOnce(t *testing.T) {
 
 // Nodes with the same rows show the same level, whether they received a debt and its correction separately or together.
 func TestNodesAgreeOnALevelAtTheFloor(t *testing.T) {
-	for name, terms := range map[string]ratelimit.Terms{"shadow": {Shadow: true}, "flag": {OnExhaustion: ratelimit.ExhaustionFlag}} {
-		w := NewWorld(t, 2, PerHour(100))
-		a, b := w.Nodes[0], w.Nodes[1]
-		p := PerHour(10)
-		p.Name, p.Terms = "bot", terms
-		a.Limit(p)
-		w.Settle()
-		if !a.Take("bot", 70) {
-			t.Fatalf("%s: denied", name)
-		}
-		out, err := a.Holds.Open(w.Now, &hold.Request{TTL: time.Hour, Request: ratelimit.Request{Tenant: "default", Agent: "bot", Tokens: 300 * Token}})
-		if err != nil || !out.Decision.Allowed {
-			t.Fatal(name, err)
-		}
-		if _, _, err := a.Holds.Settle(w.Now, &hold.Settlement{Tenant: "default", ID: out.Hold.ID, Used: 220 * Token, Final: true}); err != nil {
-			t.Fatal(err)
-		}
-		w.Settle()
-		if x, y := a.Level("bot"), b.Level("bot"); x != y || x != -10*Token {
-			t.Errorf("%s: levels %d and %d, want -10 tokens at both", name, x, y)
-		}
+	w := NewWorld(t, 2, PerHour(100))
+	a, b := w.Nodes[0], w.Nodes[1]
+	p := PerHour(10)
+	p.Name, p.Terms = "bot", ratelimit.Terms{OnExhaustion: ratelimit.ExhaustionFlag}
+	a.Limit(p)
+	w.Settle()
+	if !a.Take("bot", 70) {
+		t.Fatal("denied")
+	}
+	out, err := a.Holds.Open(w.Now, &hold.Request{TTL: time.Hour, Request: ratelimit.Request{Tenant: "default", Agent: "bot", Tokens: 300 * Token}})
+	if err != nil || !out.Decision.Allowed {
+		t.Fatal(err)
+	}
+	if _, _, err := a.Holds.Settle(w.Now, &hold.Settlement{Tenant: "default", ID: out.Hold.ID, Used: 220 * Token, Final: true}); err != nil {
+		t.Fatal(err)
+	}
+	w.Settle()
+	if x, y := a.Level("bot"), b.Level("bot"); x != y || x != -10*Token {
+		t.Errorf("levels %d and %d, want -10 tokens at both", x, y)
 	}
 }

@@ -13,11 +13,11 @@ import (
 func TestAQuietWriteAfterAnotherOneDoesNotCallChanged(t *testing.T) {
 	w := NewWorld(t, 1, PerHour(1))
 	h, calls := w.Nodes[0], 0
-	h.Registers.Add(register.Space{ID: 'z', Changed: func(commit.Tx, crdt.RegisterKey, crdt.Register) { calls++ }})
+	h.Registers.Add(register.Space{ID: '9', Changed: func(commit.Tx, crdt.RegisterKey, crdt.Register) { calls++ }})
 	tx := h.Node.Begin(w.Now)
 	defer tx.End()
 	for _, mode := range []register.Mode{0, register.Quiet} {
-		if err := h.Registers.Put(tx, crdt.RegisterKey{Space: 'z', Name: "a"}.Encode(), crdt.Register{}, mode); err != nil {
+		if err := h.Registers.Put(tx, crdt.RegisterKey{Space: '9', Name: "a"}.Encode(), crdt.Register{}, mode); err != nil {
 			t.Fatal(err)
 		}
 	}

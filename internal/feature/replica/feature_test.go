@@ -25,7 +25,7 @@ type polls struct {
 	flushed int               // changes of polls that have reached the disk
 }
 
-const spacePolls = 'z'
+const spacePolls = '9'
 
 func pollKey(name string) crdt.RegisterKey { return crdt.RegisterKey{Space: spacePolls, Name: name} }
 
