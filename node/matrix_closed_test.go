@@ -30,17 +30,17 @@ func closedKeys(g *gated) (admin string, keys []wire.APIKey) {
 func TestASuspendedKeyChangesNothingButItsEarlierCalls(t *testing.T) {
 	t.Parallel()
 	g := newGated(t)
-	g.furnish()
 	admin, keys := closedKeys(g)
 	own := keys[1].Key
-	var held wire.Hold
+	var held, foreignHold wire.Hold
+	g.expect(http.StatusCreated, "POST", "/v1/agents/other/reservations", `{"tokens":1}`, admin, &foreignHold)
 	g.expect(http.StatusCreated, "PUT", "/v1/prices/m", `{"currency":"USD","per_request":"1"}`, admin, nil)
 	g.expect(http.StatusCreated, "POST", "/v1/agents/shared/reservations", `{"tokens":1}`, own, &held)
 	earlier := time.Now()
 	g.expect(http.StatusOK, "POST", "/v1/lineup", `{"suspend":["shared"]}`, admin, nil)
 
 	for _, key := range keys {
-		names := strings.NewReplacer("SHAREDKEY", key.ID, "SHAREDHOLD", g.hold)
+		names := strings.NewReplacer("SHAREDKEY", key.ID, "SHAREDHOLD", foreignHold.ID)
 		for route, a := range matrix {
 			method, _, _ := strings.Cut(route, " ")
 			if method == http.MethodGet {
@@ -100,13 +100,13 @@ func TestEachRemovalNamesTheKeysThatALeadHasMade(t *testing.T) {
 	admin, lead := withLead(g)
 	g.expect(http.StatusOK, "PUT", "/v1/teams/red/members/o'neil", `{"new_key":true}`, lead.Key, nil)
 	for _, request := range [][3]string{
-		{"DELETE", "/v1/teams/red/members/ada", ""},
-		{"POST", "/v1/lineup", `{"remove":["ada","eve"]}`},
-		{"POST", "/v1/lineup", `{"members":[{"name":"o'neil"}],"prune":true}`},
+		{"DELETE", "/v1/teams/red/members/ada?dry_run=true", ""},
+		{"POST", "/v1/lineup?dry_run=true", `{"remove":["ada","eve"]}`},
+		{"POST", "/v1/lineup?dry_run=true", `{"members":[{"name":"o'neil"}],"prune":true}`},
 		{"POST", "/v1/changes", `{"delete":["ada"],"revoke_keys":true}`},
 	} {
 		var done wire.Changed
-		g.expect(http.StatusOK, request[0], request[1]+"?dry_run=true", request[2], admin, &done)
+		g.expect(http.StatusOK, request[0], request[1], request[2], admin, &done)
 		if strings.Count(fmt.Sprint(done.Effects), `clawd team key 'o'\''neil' --replace`) != 1 {
 			t.Errorf("%s: the effects are %+v", request, done.Effects)
 		}

@@ -51,7 +51,7 @@ func parseOwnAmounts(flags []string) (map[string]ratelimit.Quantity, error) {
 	amounts := make(map[string]ratelimit.Quantity)
 	for _, flag := range flags {
 		name, text, _ := strings.Cut(flag, "=")
-		number, errNumber := literal.Number(text)
+		number, errNumber := literal.Number(plainAmount(text))
 		amount, err := ratelimit.ParseQuantity(number)
 		if cmp.Or(errNumber, err) != nil {
 			return nil, usagef("--limit is %q, want the name of a limit and a number, such as monthly=5000", flag)
