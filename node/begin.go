@@ -308,6 +308,7 @@ func (n *Node) startLoops() {
 
 func (n *Node) startClusterLoops() {
 	n.group.Go("stores", n.storeLoop)
+	n.group.Go("lost members", n.newAddressBook().Run)
 	n.group.Go("pull", n.exchange.PullLoop)
 	n.group.Go("idle pages", n.exchange.IdleLoop)
 	n.group.Go("cluster statistics", n.statistics.Run)

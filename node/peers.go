@@ -3,11 +3,15 @@ package node
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/atomicfile"
 	"github.com/openclaw/clawd/internal/cluster/health"
+	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/core/antientropy"
 	"github.com/openclaw/clawd/internal/task"
@@ -78,4 +82,18 @@ func (n *Node) newDuplicates() *peering.Duplicates {
 		d.Search = n.search
 	}
 	return d
+}
+
+func (n *Node) newAddressBook() *membership.AddressBook {
+	file := filepath.Join(n.options.DataDir, "members.json")
+	return &membership.AddressBook{
+		Members: n.membership, Cluster: n.options.Cluster, Every: n.options.tuning.joinInterval,
+		Load: func() ([]byte, error) { return os.ReadFile(file) },
+		Save: func(text []byte) error { return atomicfile.Write(file, text, 0o600) },
+		Wanted: func() []crdt.NodeID {
+			tx := n.replica.Node.Read()
+			defer tx.End()
+			return n.replica.Peers.Others(tx)
+		},
+	}
 }

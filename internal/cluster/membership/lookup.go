@@ -22,6 +22,8 @@ var errNoMember = errors.New("this process only reads the list of members")
 // Lookup returns the members that the node at a gossip address takes for alive, and does not become one of them. It begins a join with
 // an empty list of its own, and refuses the list of the other node after reading it.
 func Lookup(ctx context.Context, network network.Network, cluster string, key []byte, addr string) ([]Member, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	reader := &listReader{cluster: ClusterHash(cluster)}
 	conf := memberlist.DefaultLANConfig()
 	conf.Name = "lookup"
@@ -71,6 +73,16 @@ func (r *listReader) NotifyMerge(nodes []*memberlist.Node) error {
 
 // dialOnly is a transport without sockets of its own.
 type dialOnly struct{ *Transport }
+
+// DialAddressTimeout returns a connection that ends with the lookup, so that a node can stop while
+// a suspended member keeps the connection open.
+func (d dialOnly) DialAddressTimeout(addr memberlist.Address, timeout time.Duration) (net.Conn, error) {
+	conn, err := d.Transport.DialAddressTimeout(addr, timeout)
+	if err == nil {
+		context.AfterFunc(d.dialing, func() { _ = conn.Close() })
+	}
+	return conn, err
+}
 
 func (dialOnly) FinalAdvertiseAddr(string, int) (net.IP, int, error) { return net.IPv4zero, 0, nil }
 func (dialOnly) Shutdown() error                                     { return nil }

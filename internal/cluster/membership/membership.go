@@ -23,7 +23,6 @@ import (
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/health"
-	"github.com/openclaw/clawd/internal/errkind"
 	"github.com/openclaw/clawd/internal/report"
 	"github.com/openclaw/clawd/internal/task"
 )
@@ -67,6 +66,7 @@ type Membership struct {
 	// announcing is a lock that is taken before mu, and held during a broadcast. The virtual time
 	// of a test would stand still while a goroutine waits for a sync.Mutex.
 	announcing chan struct{}
+	joining    chan struct{} // likewise, for the lock of Serf.Join
 
 	mu      sync.Mutex
 	tags    Tags
@@ -115,6 +115,7 @@ func Open(c Config) (*Membership, error) {
 		patience:   c.ProbeInterval / 2,
 		rivals:     make(map[crdt.Origin]Member),
 		announcing: make(chan struct{}, 1),
+		joining:    make(chan struct{}, 1),
 		Changed:    make(chan struct{}, 1),
 		events:     make(chan serf.Event, eventBuffer),
 	}
@@ -313,29 +314,6 @@ func (m *Membership) Announce(current func() health.Phase) {
 func (m *Membership) Alive() []Member {
 	return slices.DeleteFunc(m.Others(), func(o Member) bool { return o.Presence != Alive })
 }
-
-// Join contacts gossip addresses and returns how many answered.
-func (m *Membership) Join(addrs []string) (int, error) {
-	refused := m.refused.Load()
-	n, err := m.Serf.Join(addrs, true)
-	switch {
-	case n > 0:
-		return n, nil
-	case m.refused.Load() > refused: // memberlist hides which error the delegate gave
-		return 0, fmt.Errorf("%w: %w", errkind.Conflict, err)
-	}
-	return 0, noAnswerError{report.OneLine(err)}
-}
-
-// noAnswerError means that no address belongs to a node of this cluster. For a client of the
-// API, the addresses are invalid, and this node works.
-type noAnswerError struct{ detail string }
-
-func (e noAnswerError) Error() string {
-	return "no node with the name and the gossip key of this cluster answered: " + e.detail +
-		"; check that the address has the gossip port, by default 7946, and not the port of the API"
-}
-func (noAnswerError) Unwrap() error { return errkind.Unprocessable }
 
 // Lists reports whether a node that is not alive has a name in gossip. Another node may have
 // taken the name.

@@ -18,7 +18,7 @@ import (
 
 // Search finds nodes to join: until there is a first one, again when the last one is lost,
 // and regularly, so that two halves of a cluster that started separately find each other.
-// Serf itself contacts the members of its snapshot and reconnects to failed ones.
+// AddressBook looks for the members that this node has known.
 type Search struct {
 	Sources   []discovery.Source
 	Members   seekable
