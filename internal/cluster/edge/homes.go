@@ -19,6 +19,10 @@ const (
 	settleTime = 30 * time.Second
 	// memberLife is the time after which an edge node forgets a full node that no other lists and that does not answer.
 	memberLife = time.Minute
+	// nearEnough is the difference of round trips up to which two full nodes count as equally near.
+	nearEnough = 5 * time.Millisecond
+	// distanceLife is how long the shortest round trip to a full node counts.
+	distanceLife = time.Minute
 )
 
 // member is what an edge node knows of a full node. Times are mono ns, 0 = never.
@@ -33,7 +37,25 @@ type member struct {
 	failures          int   // since then
 	failedAt          int64 // of the first of them
 	err               error // of the last
+
+	// The shortest round trips of the present period and of the one before. A new connection, a
+	// large report or a lost packet only add time.
+	trips      [2]time.Duration
+	periodEnds int64
 }
+
+func (m *member) noteRoundTrip(now int64, took time.Duration) {
+	if m.periodEnds == 0 {
+		m.trips[0] = took
+	}
+	if now >= m.periodEnds {
+		m.trips = [2]time.Duration{took, m.trips[0]}
+		m.periodEnds = now + distanceLife.Nanoseconds()
+	}
+	m.trips[0] = min(m.trips[0], took)
+}
+
+func (m *member) roundTrip() time.Duration { return min(m.trips[0], m.trips[1]) }
 
 // members are the full nodes, of which one is the home.
 type members struct {
@@ -78,20 +100,36 @@ func (ms *members) choose(now int64) (moved bool) {
 	if home != nil && (home.busy || home.failures > 0 && home.failures < homeAttempts) {
 		return false
 	}
-	var best *member
-	for _, m := range ms.list {
-		if m.answered == 0 || m.failures > 0 || home != nil && home.failures > 0 && m.answered < home.failedAt {
-			continue
-		}
-		if best == nil || cmp.Or(cmp.Compare(m.condition, best.condition), cmp.Compare(best.weight, m.weight)) < 0 {
-			best = m
-		}
-	}
-	if best == nil || best == home || ms.working() && best.condition == home.condition && now-ms.movedAt < settleTime.Nanoseconds() {
+	best := ms.best()
+	if best == nil || best == home {
 		return false
+	}
+	if ms.working() && best.condition == home.condition {
+		isFar := home.roundTrip() > 2*(best.roundTrip()+nearEnough)
+		if !isFar && now-ms.movedAt < settleTime.Nanoseconds() {
+			return false
+		}
 	}
 	ms.home, ms.movedAt = best, now
 	return true
+}
+
+// best returns one of the nearest full nodes in the best condition, or nil if none answers.
+func (ms *members) best() *member {
+	usable := slices.DeleteFunc(slices.Clone(ms.list), func(m *member) bool {
+		isUnproven := ms.home != nil && ms.home.failures > 0 && m.answered < ms.home.failedAt
+		return m.answered == 0 || m.failures > 0 || isUnproven
+	})
+	if len(usable) == 0 {
+		return nil
+	}
+	nearest := slices.MinFunc(usable, func(a, b *member) int {
+		return cmp.Or(cmp.Compare(a.condition, b.condition), cmp.Compare(a.roundTrip(), b.roundTrip()))
+	})
+	equals := slices.DeleteFunc(usable, func(m *member) bool {
+		return m.condition != nearest.condition || m.roundTrip() > nearest.roundTrip()+nearEnough
+	})
+	return slices.MaxFunc(equals, func(a, b *member) int { return cmp.Compare(a.weight, b.weight) })
 }
 
 // greetingDue reports whether it is time for a message to a node that is not the home.

@@ -254,6 +254,7 @@ func (n *Node) Done(now crdt.Instant, c *Call, a *Answer) (again bool, err error
 	m.failures = 0
 	m.confirmed = c.Report.Number
 	m.answered = c.began.Mono
+	m.noteRoundTrip(now.Mono, time.Duration(now.Mono-c.began.Mono))
 	m.condition = a.Condition
 	n.members.learn(now.Mono, a.Members)
 	if !c.Report.Follows {
