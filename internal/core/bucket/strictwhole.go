@@ -24,6 +24,9 @@ func (c *cell) movesWholeCalls(s *escrow.Account, mono, amount, size int64) bool
 	if s.Kind() == escrow.Concurrent || nodes < 2 {
 		return false
 	}
+	if s.OutrunsTransfers(amount) && 2*amount <= s.Capacity() {
+		return false // each call would wait for another region, so the node asks ahead instead
+	}
 	if s.Kind() == escrow.Refilling && c.limit().TimeFor(amount) > slowRefill {
 		size = c.wholeLeft(s, mono)
 	}

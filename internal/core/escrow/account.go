@@ -3,6 +3,7 @@ package escrow
 import (
 	"math"
 	"math/bits"
+	"time"
 
 	"github.com/zeebo/xxh3"
 
@@ -37,8 +38,9 @@ type Account struct {
 	refunded   uint64    // of the rows, when the pause began
 	fruitless  uint8     // questions in a row that brought nothing
 	elsewhere  []ratelimit.Holder
-	lost       int   // of the nodes in elsewhere, which are gone and never answer
-	asked      int64 // mono ns when the last question ended; 0 = never
+	lost       int           // of the nodes in elsewhere, which are gone and never answer
+	asked      int64         // mono ns when the last question ended; 0 = never
+	roundTrip  time.Duration // of that question; 0 if all peers are near
 }
 
 // Kind reports how rights come back.

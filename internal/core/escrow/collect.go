@@ -32,7 +32,7 @@ func (g *Transfer) Collect(nodes []crdt.NodeID, ask func([]Question)) []Result {
 		return results
 	}
 	missing := g.Need
-	lacksRoom := !g.Budget && g.Need > g.Room // the excess would be lost if the others have too little
+	lacksRoom := !g.Budget && !g.onCredit && g.Need > g.Room // the excess would be lost if the others have too little
 	if g.purpose == forSurvey || lacksRoom {
 		g.survey(results, ask)
 	}

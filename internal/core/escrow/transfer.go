@@ -2,6 +2,7 @@ package escrow
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/commit"
@@ -20,6 +21,8 @@ type Transfer struct {
 	Need, Room int64
 	// Budget is set if the limit does not refill, so that there is no bucket to fill.
 	Budget bool
+	// RoundTrip is the round-trip time to the farthest peer. The sender of the questions sets it.
+	RoundTrip time.Duration
 
 	purpose transferPurpose
 	call    int64     // the amount of the request if it moves as a whole, else 0
@@ -28,6 +31,7 @@ type Transfer struct {
 	late    *Transfer // takes over the room that is still free when this one ends
 
 	pressing      bool // see rights.Ask.Pressing
+	onCredit      bool // it reserves no room, because the others probably have all that it needs
 	started, done bool
 	ended         chan struct{}
 
@@ -132,11 +136,17 @@ func (s *Account) Prepare(key string, missing, call int64, before *Transfer) *Tr
 
 // Begin reserves room for the rights that a prepared transfer will bring.
 func (s *Account) Begin(g *Transfer, mono int64) {
+	g.tries++
+	// Transfers to far peers overlap. Their rooms would fill the bucket, so that the node could
+	// neither refill nor ask ahead, and all later calls would wait, too.
+	g.onCredit = s.kind == Refilling && s.roundTrip > 0 && g.call == 0 && s.LeftElsewhere() >= g.Need
+	if g.onCredit {
+		return
+	}
 	if s.kind == Refilling {
 		g.Room = s.bucket.Reserve(mono, cmp.Or(g.call, max(g.Need, s.bucket.Capacity()/2)))
 	}
 	s.transfer = g
-	g.tries++
 	if g.call > 0 {
 		s.collecting++
 		s.lastCall = g.call
@@ -148,8 +158,27 @@ func (s *Account) Busy() bool { return s.transfer != nil }
 
 // RunsLow reports whether AskAhead is due.
 func (s *Account) RunsLow(mono int64) bool {
-	return s.Left(mono) < s.Capacity()/4 && mono >= s.ahead && !s.Busy()
+	low := s.Capacity() / 4
+	if s.roundTrip > 0 {
+		low = min(low+s.refillDuringTransfer(), 3*low)
+	}
+	return s.Left(mono) < low && mono >= s.ahead && !s.Busy()
 }
+
+// farRoundTrip is the round trip from which a caller notices that it waits for a peer.
+const farRoundTrip = 25 * time.Millisecond
+
+// refillDuringTransfer returns what a steady caller can spend while a far peer answers, with time
+// for one lost packet.
+func (s *Account) refillDuringTransfer() int64 {
+	if s.kind != Refilling || s.roundTrip == 0 {
+		return 0
+	}
+	return MulDiv(s.Capacity(), int64(s.shares.Nodes())*int64(2*s.roundTrip), int64(s.bucket.TimeToFill()))
+}
+
+// OutrunsTransfers reports whether the limit refills a call sooner than a far peer can send it.
+func (s *Account) OutrunsTransfers(call int64) bool { return s.refillDuringTransfer() > call }
 
 // AskAhead begins a transfer in the background, so that the next requests need not wait.
 func (s *Account) AskAhead(key string, mono int64) *Transfer {
@@ -228,6 +257,10 @@ func (s *Account) receive(now crdt.Instant, g *Transfer, results []Result) bool 
 	if g.purpose != forLateAnswers {
 		others := s.noteHolders(results)
 		s.asked = now.Mono
+		s.roundTrip = 0
+		if g.RoundTrip >= farRoundTrip {
+			s.roundTrip = g.RoundTrip
+		}
 		if g.purpose != forSurvey {
 			s.backOff(now, g, got, others)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/openclaw/clawd/mlrefill"
 	"github.com/openclaw/clawd/ratelimit"
@@ -56,6 +57,8 @@ type Members struct {
 	Gone []uint64
 	// Minority reports that this node reaches less than half of the members.
 	Minority bool
+	// RoundTrip is the round-trip time to the farthest reachable member.
+	RoundTrip time.Duration
 }
 
 func (m *Members) count() int { return max(len(m.Nodes), 1) }

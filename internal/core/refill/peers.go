@@ -8,7 +8,8 @@ import (
 // peer is a node that a Part may ask for tokens.
 type peer struct {
 	node    uint64
-	silence backoff // zero unless the last question got no answer
+	silence backoff      // zero unless the last question got no answer
+	had     [tiers]int64 // before its last answer
 }
 
 // backoff is a pause that doubles when it is repeated.
@@ -64,6 +65,9 @@ func (x *transfers) noteAnswer(now int64, q *Question) {
 	case q.answered():
 		x.totals.Answered++
 		p.silence = backoff{}
+		for t, left := range q.Answer.Left {
+			p.had[t] = left + q.Answer.Given
+		}
 	default:
 		x.totals.Failed++
 		p.silence.extend(now, firstSilence, silenceDoublings)

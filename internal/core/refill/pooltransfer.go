@@ -10,7 +10,7 @@ func (c *Controller) EnableTransfers(start func(*Pool, *Transfer) <-chan struct{
 }
 
 // Ended returns the channel that the caller of EnableTransfers gave to the ticket's transfer.
-func (k *Ticket) Ended() <-chan struct{} { return k.wait }
+func (k *Ticket) Ended() <-chan struct{} { return k.transfer.Load().wait }
 
 func (p *Pool) startTransferLocked(t *Transfer) { t.wait = (*p.c.startTransfer.Load())(p, t) }
 
@@ -19,6 +19,7 @@ func (p *Pool) setPeersLocked(m *Members, now int64) {
 		return
 	}
 	others := slices.DeleteFunc(slices.Clone(m.Ready), func(id uint64) bool { return id == p.c.opts.Self })
+	p.part.roundTrip = m.RoundTrip
 	p.part.SetPeers(now, others, len(others) == m.count()-1)
 }
 

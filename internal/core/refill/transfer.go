@@ -54,7 +54,7 @@ func (q *Question) answered() bool {
 // pays for a request that was waiting before the token left. Tokens that arrive late are lost.
 // Nothing needs to be durable, because a node starts with an empty bucket.
 type Transfer struct {
-	// Timeout is how long the caller waits for the answers of a round.
+	// Timeout is how long the caller waits for the answers of near nodes in a round.
 	Timeout time.Duration
 
 	wait      <-chan struct{} // see Ticket.Ended
@@ -63,6 +63,7 @@ type Transfer struct {
 	tickets   []*Ticket // not paid yet
 	wanted    int64     // sum of all tickets
 	round     int
+	isFar     bool
 	asked     int64 // start of the round
 	questions []Question
 	withheld  int64        // tokens of this node that are set aside for the tickets
@@ -72,13 +73,17 @@ type Transfer struct {
 
 // Ticket is the place of a request in a transfer.
 type Ticket struct {
-	tokens  int64
-	tier    mlrefill.Tier
-	wait    <-chan struct{}
-	credit  int64 // paid, and not spent yet
-	expires int64 // of the credit; 0 unless the ticket was paid
-	decided atomic.Bool
+	tokens   int64
+	tier     mlrefill.Tier
+	transfer atomic.Pointer[Transfer]
+	moves    int   // to a later transfer
+	advance  int64 // what earlier transfers have paid
+	credit   int64 // paid, and not spent yet
+	expires  int64 // of the credit; 0 unless the ticket was paid
+	decided  atomic.Bool
 }
+
+func (k *Ticket) lacks() int64 { return k.tokens - k.advance }
 
 // Decided reports whether the ticket was paid or refused.
 func (k *Ticket) Decided() bool { return k.decided.Load() }
@@ -107,6 +112,7 @@ type transfers struct {
 	start         func(*Transfer)
 	running, next *Transfer
 	peers         []peer
+	roundTrip     time.Duration  // to the farthest member
 	complete      bool           // peers has all other members
 	pauses        [tiers]backoff // while the other nodes have too little for a tier
 	ahead         backoff        // between transfers in the background
@@ -169,7 +175,8 @@ func (p *Part) Await(now, n int64, t mlrefill.Tier) *Ticket {
 	if len(p.next.tickets) >= maxTickets {
 		return nil
 	}
-	k := &Ticket{tokens: n, tier: t, wait: p.next.wait}
+	k := &Ticket{tokens: n, tier: t}
+	k.transfer.Store(p.next)
 	p.next.tickets = append(p.next.tickets, k)
 	p.next.wanted = min(p.next.wanted+n, unlimitedDebt)
 	return k
@@ -177,17 +184,27 @@ func (p *Part) Await(now, n int64, t mlrefill.Tier) *Ticket {
 
 // Step returns the next questions of a transfer. The caller sends them at the same time, stores the
 // answers in the list, and calls Step again. Without questions, the transfer has ended and all its
-// tickets are decided. The first Step of a transfer must follow the last one of the previous transfer.
+// tickets are decided or have moved on. The first Step of a transfer must follow the last one of the previous transfer.
 func (p *Part) Step(now int64, t *Transfer) []Question {
 	switch t.round++; t.round {
 	case 1:
 		p.running, p.next = t, nil
 		slices.SortStableFunc(t.tickets, func(a, b *Ticket) int { return cmp.Compare(a.tier, b.tier) })
+		t.isFar = p.roundTrip >= farRoundTrip
 		p.pay(now, t, 0)
-		t.questions = p.askToLevel(now, t)
+		if t.isFar {
+			t.questions = p.askAtOnce(now, t)
+		} else {
+			t.questions = p.askToLevel(now, t)
+		}
 	case 2:
-		p.receive(now, t)
-		t.questions = p.askForTickets(now, t)
+		spare := p.receive(now, t)
+		if t.isFar {
+			p.moveOn(t, spare)
+			t.questions = nil
+		} else {
+			t.questions = p.askForTickets(now, t)
+		}
 	default:
 		p.receive(now, t)
 		t.questions = nil
@@ -262,8 +279,8 @@ func (p *Part) askForTickets(now int64, t *Transfer) (list []Question) {
 	return list
 }
 
-// receive takes the answers of a round and frees the reserved room.
-func (p *Part) receive(now int64, t *Transfer) {
+// receive takes the answers of a round and frees the reserved room. It returns what has no room.
+func (p *Part) receive(now int64, t *Transfer) (spare int64) {
 	var got int64
 	for i := range t.questions {
 		q := &t.questions[i]
@@ -280,21 +297,24 @@ func (p *Part) receive(now int64, t *Transfer) {
 	t.received += got
 	rest := p.pay(now, t, got+t.withheld)
 	p.Charge(now, p.reserved-min(rest, p.reserved))
+	spare = max(rest-p.reserved, 0)
 	p.reserved = 0
 	p.Resize(now, p.size)
+	return spare
 }
 
 // pay pays for the tickets that got and the bucket cover, and returns the rest of got.
 func (p *Part) pay(now int64, t *Transfer, got int64) int64 {
 	t.tickets = slices.DeleteFunc(t.tickets, func(k *Ticket) bool {
-		if p.level(now)+got-k.tokens < p.floor(k.tier) {
+		if p.level(now)+got-k.lacks() < p.floor(k.tier) {
 			return false
 		}
-		used := min(got, k.tokens)
+		used := min(got, k.lacks())
 		got -= used
-		p.Charge(now, k.tokens-used)
-		t.wanted = max(t.wanted-k.tokens, 0)
-		k.credit, k.expires = k.tokens, now+int64(2*maxTimeout)
+		p.Charge(now, k.lacks()-used)
+		t.wanted = max(t.wanted-k.lacks(), 0)
+		k.credit = k.tokens
+		k.expires = now + int64(2*maxTimeout+4*p.roundTrip) // its request wakes when the transfer ends
 		k.decided.Store(true)
 		return true
 	})
@@ -316,7 +336,8 @@ func (p *Part) end(now int64, t *Transfer) {
 	}
 	p.ahead.extend(now, pause, pauseDoublings)
 	for i := range tiers {
-		short := refused[i] || t.elsewhere[i] <= 0
+		hasRefilled := t.isFar && fruitful // since its answer left
+		short := refused[i] || (t.elsewhere[i] <= 0 && !hasRefilled)
 		if fruitful || !short {
 			p.pauses[i] = backoff{}
 		}

@@ -145,6 +145,9 @@ func faultySchedule(chance *rand.Rand, capacity float64, shares []float64) (admi
 	for range 300 {
 		i := chance.IntN(len(nodes))
 		n := nodes[i]
+		if chance.IntN(20) == 0 {
+			n.roundTrip = farRoundTrip - n.roundTrip
+		}
 		switch x := chance.IntN(100); {
 		case x < 30:
 			tier := mlrefill.Tier(chance.IntN(int(tiers)))
