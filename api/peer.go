@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
 	"errors"
 	"io"
@@ -89,7 +90,19 @@ func (p peer) digest(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (p peer) snapshot(w http.ResponseWriter, r *http.Request) error {
-	return withoutMessage(r, func(m PeerRequest) error { return p.stream(w, r, m, p.Snapshot) })
+	source := p.Snapshot
+	if r.Header.Get("Accept-Encoding") == "gzip" {
+		source = func(ctx context.Context, m PeerRequest, out io.Writer) error {
+			w.Header().Set("Content-Encoding", "gzip")
+			packed, _ := gzip.NewWriterLevel(out, gzip.BestSpeed) // the level is valid
+			if err := p.Snapshot(ctx, m, packed); err != nil {
+				w.Header().Del("Content-Encoding") // the answer may still become a problem
+				return err
+			}
+			return packed.Close()
+		}
+	}
+	return withoutMessage(r, func(m PeerRequest) error { return p.stream(w, r, m, source) })
 }
 
 // pulse answers GET /v1/pulse.

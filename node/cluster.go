@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -60,4 +61,24 @@ func (p *public) Backup(ctx context.Context, directory string) (wire.BackupRespo
 	}
 	p.n.log.Info("wrote a backup", "directory", directory, "took", p.n.options.Now().Sub(began).Round(time.Millisecond).String())
 	return wire.BackupResponse{Directory: directory, Bytes: m.Bytes(), Files: len(m.Files)}, nil
+}
+
+// describeLinks adds the round trip and the delay to the members that are live peers.
+func (n *Node) describeLinks(members []wire.Member) {
+	if n.started() != nil {
+		return
+	}
+	for _, link := range n.peers.Links() {
+		if i := slices.IndexFunc(members, func(m wire.Member) bool { return m.Run == link.Run.String() }); i >= 0 {
+			members[i].RoundTripMS = milliseconds(link.RoundTrip)
+			members[i].DelayMS = milliseconds(link.Delay)
+		}
+	}
+}
+
+func milliseconds(d *time.Duration) *int64 {
+	if d == nil {
+		return nil
+	}
+	return new(d.Milliseconds())
 }

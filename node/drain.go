@@ -64,7 +64,7 @@ func (n *Node) lastFlush(ctx context.Context) error {
 		return n.exchange.HandOver(ctx, n.options.DrainTimeout/4)
 	}
 	if handed {
-		ctx, cancel := context.WithTimeout(ctx, min(handOverTimeout, n.options.DrainTimeout/4))
+		ctx, cancel := context.WithTimeout(ctx, min(n.client.Distances.TimeoutForAll(handOverTimeout), n.options.DrainTimeout/4))
 		defer cancel()
 		if err := n.exchange.HandOver(ctx, 0); err != nil {
 			n.log.Warn("the others may lack this node's last writes and its part of the strict budgets and pools until it returns", "error", err)

@@ -181,7 +181,7 @@ type Options struct {
 	// 1 h.
 	AuditInterval time.Duration
 	// GossipProbeInterval is how often gossip probes a member, which must answer within half of it. A member counts as failed after
-	// about five intervals. Between regions, choose ten times the longest round trip. Default DefaultGossipProbeInterval.
+	// about five intervals. Default DefaultGossipProbeInterval.
 	GossipProbeInterval time.Duration
 	// DrainTimeout limits a graceful stop: requests in progress, last flush, last push, leaving
 	// gossip. Default 10 s.

@@ -37,7 +37,7 @@ type rebuildPlan struct {
 func (n *Node) decideRebuild(
 	ctx context.Context, alive []membership.Member, relate func(context.Context, membership.Member) (repair.Relation, error),
 ) (plan rebuildPlan) {
-	ctx, cancel := context.WithTimeout(ctx, n.options.SyncWait/2)
+	ctx, cancel := context.WithTimeout(ctx, n.client.Distances.TimeoutForAll(n.options.SyncWait/2))
 	defer cancel()
 	dir := n.options.DataDir
 	s := repair.Situation{Self: n.id.node, Marked: n.markedCause(), Crowded: n.noteAside().Crowded}
@@ -50,7 +50,7 @@ func (n *Node) decideRebuild(
 		s.From, _ = datadir.Rebuild.Text(dir)
 	}
 	plan = rebuildPlan{Plan: repair.Decide(s), situation: s}
-	plan.donors = slices.DeleteFunc(membership.Shuffled(alive), func(m membership.Member) bool {
+	plan.donors = slices.DeleteFunc(slices.Clone(alive), func(m membership.Member) bool {
 		return !slices.ContainsFunc(plan.Donors, func(p repair.Peer) bool { return p.Node == m.Node })
 	})
 	return plan
@@ -86,7 +86,7 @@ func (n *Node) rebuild(ctx context.Context, own *repair.History, plan rebuildPla
 	for hadDonor := time.Now(); plan.Cause != "" && ctx.Err() == nil; plan = n.planRebuild(ctx, own) {
 		problem := plan.Problem
 		n.health.WaitFor(problem)
-		for _, donor := range plan.donors {
+		for _, donor := range n.client.NearestFirst(ctx, plan.donors) {
 			replaced, err := n.rebuildFrom(ctx, donor, own, plan.situation.AcceptsLoss)
 			if replaced || errors.Is(err, storage.ErrCorrupt) {
 				return err

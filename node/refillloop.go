@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/core/refill"
 	"github.com/openclaw/clawd/internal/feature/replica"
 	"github.com/openclaw/clawd/internal/tflite"
@@ -17,16 +18,17 @@ import (
 
 // planner plans the adaptive rates of a node.
 type planner struct {
-	refill   *refill.Controller
-	replica  *replica.Replica
-	now      func() crdt.Instant
-	interval time.Duration
-	metrics  *metrics
-	log      *slog.Logger
+	refill    *refill.Controller
+	replica   *replica.Replica
+	now       func() crdt.Instant
+	interval  time.Duration
+	metrics   *metrics
+	log       *slog.Logger
+	distances *peering.Distances
 }
 
 func (n *Node) newPlanner() *planner {
-	return &planner{n.refill, n.replica, n.now, n.options.tuning.refillInterval, n.metrics, n.log}
+	return &planner{n.refill, n.replica, n.now, n.options.tuning.refillInterval, n.metrics, n.log, &n.client.Distances}
 }
 
 // run plans pools and adaptive rates and publishes them, once a second. Recalibration of the models falls into it, each
@@ -47,7 +49,9 @@ func (p *planner) run(ctx context.Context) error {
 }
 
 func (p *planner) plan(now crdt.Instant) {
-	p.refill.SetMembers(now.Mono, p.replica.Peers.RefillMembers(now))
+	members := p.replica.Peers.RefillMembers(now)
+	members.RoundTrip = p.distances.Farthest()
+	p.refill.SetMembers(now.Mono, members)
 	began := p.now().Mono
 	writes := p.refill.Tick(now.Mono)
 	p.metrics.planSeconds.Observe(time.Duration(p.now().Mono - began).Seconds())

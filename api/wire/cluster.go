@@ -47,6 +47,10 @@ type Member struct {
 	StalenessMS int64  `json:"staleness_ms"`
 	ClockSkewMS int64  `json:"clock_skew_ms"`
 	LagRows     int64  `json:"lag_rows"` // rows of the responding node that it has not acknowledged
+	// RoundTripMS is the round-trip time from the responding node. DelayMS is the time from a flush of
+	// that node until the member has its changes. Both are nil unless the member is a live peer.
+	RoundTripMS *int64 `json:"round_trip_ms,omitempty"`
+	DelayMS     *int64 `json:"delay_ms,omitempty"`
 }
 
 // Edge is an edge node, as a full node sees it.

@@ -49,7 +49,7 @@ var stateColours = map[string]colour{
 // memberTable marks the called node with a star. It is the first row; an earlier node may have
 // had the same name.
 func memberTable(info client.ClusterInfo) *table {
-	t := newTable("name", "state", "node", "http", "peer", "staleness", "skew", "lag rows", "version")
+	t := newTable("name", "state", "node", "http", "peer", "staleness", "skew", "lag rows", "version", "round trip", "delay")
 	for i, m := range info.Members {
 		name := m.Name
 		if i == 0 && name == info.Self {
@@ -59,9 +59,17 @@ func memberTable(info client.ClusterInfo) *table {
 			text(name), tinted(m.State, stateColours[m.State]), text(m.Node),
 			text(cmp.Or(m.HTTPAddr, "-")), text(cmp.Or(m.PeerAddr, "-")),
 			num(durationText(m.StalenessMS)), num(durationText(m.ClockSkewMS)), num(itoa(m.LagRows)), text(cmp.Or(m.Version, "-")),
+			num(measuredText(m.RoundTripMS)), num(measuredText(m.DelayMS)),
 		)
 	}
 	return t
+}
+
+func measuredText(ms *int64) string {
+	if ms == nil {
+		return "-"
+	}
+	return durationText(*ms)
 }
 
 func (c *cli) membersJoinCommand() *cobra.Command {

@@ -120,7 +120,7 @@ func (s *settings) register(f *pflag.FlagSet) {
 		"interval at which changed rows are written to disk and sent to peers; a crash loses about this much")
 	f.DurationVar(&s.pull, "pull-interval", d.PullInterval, "interval at which the node fetches missed rows from a random peer")
 	f.DurationVar(&s.probe, "gossip-probe-interval", d.GossipProbeInterval,
-		"interval of the probes that detect failed members; between regions, ten times the longest round trip")
+		"interval of the probes that detect failed members")
 	f.DurationVar(&s.audit, "audit-interval", d.AuditInterval, "interval of the consistency check with a peer")
 	f.DurationVar(&s.drain, "drain-timeout", d.DrainTimeout, "time limit for a graceful stop; a second signal stops at once")
 	f.DurationVar(&s.wait, "sync-wait", d.SyncWait, "time to wait for an answer of known peers before the node becomes ready without them")

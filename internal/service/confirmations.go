@@ -16,7 +16,7 @@ const confirmationPatience = 250 * time.Millisecond
 // have not, and how many of them are needed.
 func (s *Service) awaitAcks(ctx context.Context, patience time.Duration, check func() (lacking []crdt.NodeID, needed int)) bool {
 	began := s.Now().Mono
-	if s.WantConfirmations != nil && s.awaitConfirmations(ctx, min(patience, confirmationPatience), check) {
+	if s.WantConfirmations != nil && s.awaitConfirmations(ctx, min(patience, s.farTimeout(confirmationPatience)), check) {
 		return true
 	}
 	left := patience - time.Duration(s.Now().Mono-began)

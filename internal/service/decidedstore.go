@@ -30,7 +30,7 @@ const (
 
 // Reach implements deciding.Store.
 func (d decidedStore) Reach(ctx context.Context, from decider.Member, position string) bool {
-	return d.reach(ctx, from, position, positionPatience)
+	return d.reach(ctx, from, position, d.s.farTimeout(positionPatience))
 }
 
 func (d decidedStore) reach(ctx context.Context, from decider.Member, position string, patience time.Duration) bool {

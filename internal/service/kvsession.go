@@ -85,7 +85,7 @@ func (s *Service) BeginSession(ctx context.Context, after string) (api.Session, 
 		return nil, errNoPosition
 	}
 	began := s.Now().Mono
-	reached := s.pullPosition(ctx, positionPatience, &sess.position)
+	reached := s.pullPosition(ctx, s.farTimeout(positionPatience), &sess.position)
 	if !reached && kv.Lost(&sess.position, began) {
 		return nil, errLostPosition
 	}
@@ -158,7 +158,7 @@ func (s *Service) awaitCopies(ctx context.Context, sess *session, want api.Repli
 	p := &sess.position
 	if sess.decided != "" || s.positionOf(ctx) == nil && s.sessionless.addTo(p) {
 		// This node counts as a replica of what other nodes have written for it.
-		if !s.pullPosition(ctx, positionPatience, p) {
+		if !s.pullPosition(ctx, s.farTimeout(positionPatience), p) {
 			return 1, errBehind
 		}
 		if err := s.Wait(ctx, s.replica.Node.RequestFlush()); err != nil {
@@ -212,7 +212,7 @@ func (s *Service) pullUntil(
 
 // catchUp fetches what the other members have now, as far as they answer in time.
 func (s *Service) catchUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, positionPatience)
+	ctx, cancel := context.WithTimeout(ctx, s.farTimeout(positionPatience))
 	defer cancel()
 	tx := s.replica.Node.Read()
 	others := s.replica.Peers.Serving(tx)

@@ -45,7 +45,7 @@ func (s *Service) recordFirst(ctx context.Context, key string, value []byte, lif
 	}
 	if err == nil && s.Clustered() && s.CheckReplicas(api.ReplicasAll) == nil {
 		// The next call of the program may reach another node. A node that is late gets the record with the next push.
-		_, _ = s.AwaitReplicas(ctx, api.ReplicasAll, objectPatience)
+		_, _ = s.AwaitReplicas(ctx, api.ReplicasAll, s.farTimeout(objectPatience))
 	}
 	return err
 }

@@ -22,6 +22,8 @@ type Cluster interface {
 	Peers() (peers []decider.Member, all bool)
 	// Ask sends a question to a route of a peer, and decodes the answer. Both are JSON.
 	Ask(ctx context.Context, to decider.Member, path string, question, answer any) error
+	// Timeout returns the timeout of a question to any peer, given the timeout for a neighbour.
+	Timeout(near time.Duration) time.Duration
 }
 
 // Store is the key-value store of a node.
@@ -132,7 +134,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.stopped = true
 	n.mu.Unlock()
 	err := n.saveDecisions(ctx)
-	ctx, cancel := context.WithTimeout(ctx, farewellPatience)
+	ctx, cancel := context.WithTimeout(ctx, n.Cluster.Timeout(farewellPatience))
 	defer cancel()
 	n.greet(ctx) // the members then send no write into a closing connection
 	return err

@@ -17,6 +17,7 @@ import (
 func (x *Exchange) mergeAnswer(m *membership.Member, in *bufio.Reader) (merged int, err error) {
 	budget, release := 0, func() {}
 	defer func() { release() }()
+	opened, pushed := time.Now(), 0
 	bytes, busy := 0, time.Millisecond
 	for {
 		inTime := float64(bytes) * 2 * replication.AheadPatience.Seconds() / busy.Seconds()
@@ -30,6 +31,9 @@ func (x *Exchange) mergeAnswer(m *membership.Member, in *bufio.Reader) (merged i
 				return merged, err
 			}
 			merged += len(page.Entries)
+			if page.Run.Origin == m.Run {
+				pushed += len(page.Entries)
+			}
 			bytes += replication.AheadBytes(page)
 		}
 		busy += time.Since(began)
@@ -39,11 +43,20 @@ func (x *Exchange) mergeAnswer(m *membership.Member, in *bufio.Reader) (merged i
 		case errRead != nil:
 			return merged, errRead
 		case ack != nil:
+			x.restAfter(time.Since(opened) / time.Duration(max(merged, 1)) * time.Duration(pushed))
 			return merged, x.endPull(m, ack)
 		case budget == 0 && merged >= longPull:
 			budget, release = x.Replica.Peers.ReadAhead()
 		}
 	}
+}
+
+// restAfter postpones the periodic pulls after a pull has spent time on rows that its peer also
+// pushes. A pull repeats all pushes that are on their way, so it adds most to a link that is behind.
+func (x *Exchange) restAfter(spent time.Duration) {
+	const restFactor, mostIntervals = 20, 10
+	until := x.Now().Mono + min(restFactor*spent, mostIntervals*x.PullInterval).Nanoseconds()
+	x.restUntil.Store(max(until, x.restUntil.Load()))
 }
 
 // longPull is the number of entries after which a pull reads ahead.

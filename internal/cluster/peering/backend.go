@@ -2,6 +2,7 @@ package peering
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -40,7 +41,7 @@ func (p Backend) Merge(_ context.Context, r api.PeerRequest) ([]byte, error) {
 	return ack.Append(nil), err
 }
 
-// mergeAll merges the pages of a push, up to the first that it rejects.
+// mergeAll merges the pages of a push, up to the first that it rejects. Pages after a gap wait.
 func (p Backend) mergeAll(r api.PeerRequest) error {
 	if err := p.Started(); err != nil {
 		return err
@@ -50,18 +51,21 @@ func (p Backend) mergeAll(r api.PeerRequest) error {
 		p.Metrics.rejected(err)
 		return peerError(err)
 	}
+	var gap error
 	for _, page := range pages {
 		if err := p.mayPush(r.Peer, page); err != nil {
 			return err
 		}
-		if err := p.mergeOne(page); err != nil {
+		switch err := p.mergeOne(page); {
+		case errors.Is(err, api.ErrGap):
+			gap = cmp.Or(gap, err)
+		case err != nil:
 			return err
-		}
-		if r.Peer != "" {
+		case r.Peer != "":
 			p.Peers.heardFrom(page.Run.Origin)
 		}
 	}
-	return nil
+	return gap
 }
 
 // mayPush checks the sender of a page and its rate.
@@ -89,11 +93,10 @@ func pushedBy(peer string, page *antientropy.Page) error {
 
 func (p Backend) mergeOne(page *antientropy.Page) error {
 	p.AwaitRoom()
-	err := p.Replica.Peers.MergePushed(p.Now(), page)
+	err := p.mergeOrKeep(page)
 	var gap *antientropy.GapError
 	if errors.As(err, &gap) {
 		p.Metrics.Gaps.Inc()
-		p.Gaps.Add(page.Run.Origin, p.Now().Mono)
 		return fmt.Errorf("%w: %w", api.ErrGap, err)
 	}
 	if err != nil {
@@ -109,8 +112,11 @@ func (p Backend) decodePages(r api.PeerRequest) ([]*antientropy.Page, error) {
 		page, err := antientropy.DecodePageJSON(r.Body)
 		return []*antientropy.Page{page}, err
 	}
-	var pages []*antientropy.Page
-	in := bytes.NewReader(r.Body)
+	return decodeFrames(r.Body)
+}
+
+func decodeFrames(frames []byte) (pages []*antientropy.Page, err error) {
+	in := bytes.NewReader(frames)
 	for {
 		message, err := antientropy.ReadFrame(in, nil)
 		if errors.Is(err, io.EOF) {

@@ -127,10 +127,10 @@ func (b *Bootstrap) leads(alive []membership.Member) bool {
 	return !slices.ContainsFunc(alive, func(m membership.Member) bool { return m.Node < b.Node })
 }
 
-// loadFromAny tries the donors in random order. Each attempt loads everything from one donor,
+// loadFromAny tries the nearest donors first. Each attempt loads everything from one donor,
 // since the totals of an agent are valid only with the version vector of the same node.
 func (b *Bootstrap) loadFromAny(ctx context.Context, donors []membership.Member) (bool, error) {
-	for _, donor := range membership.Shuffled(donors) {
+	for _, donor := range b.Client.NearestFirst(ctx, donors) {
 		err := b.Load(ctx, donor)
 		if err == nil {
 			b.OnLoaded(donor)
@@ -144,6 +144,9 @@ func (b *Bootstrap) loadFromAny(ctx context.Context, donors []membership.Member)
 			return false, err
 		}
 		why := fmt.Sprintf("cannot load the state of %s: %s", donor.Name, report.OneLine(err))
+		if _, hasAnswered := b.Client.Distances.RoundTrip(donor.Node); !hasAnswered {
+			why += "; " + natAdvice
+		}
 		b.Health.WaitFor(why)
 		b.failures.Log(b.Log, slog.LevelWarn, time.UnixMilli(b.Now().Wall), why+"; still trying")
 	}
@@ -170,8 +173,7 @@ func (b *Bootstrap) Load(ctx context.Context, donor membership.Member) error {
 	if tell == nil {
 		tell = func(string, int64, bool) {}
 	}
-	err = b.Import(donor.Node, body, func(bytes int64) {
-		watchdog.Reset(PullSilence)
+	err = b.Import(donor.Node, watchedBody{body, watchdog}, func(bytes int64) {
 		size = bytes
 		tell(donor.Name, bytes, false)
 		if now := b.Now().Mono; now-logged >= int64(progressInterval) {

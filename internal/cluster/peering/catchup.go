@@ -29,7 +29,7 @@ func (x *Exchange) CatchUp(ctx context.Context, wait, interval time.Duration) {
 	began, progressed := x.Now().Mono, time.Now()
 	furthest := 0
 	for ; ctx.Err() == nil; task.Sleep(ctx, interval) {
-		for _, m := range Sources(x.Membership.Alive()) {
+		for _, m := range Sources(x.Client.Distances.sorted(x.Membership.Alive())) {
 			if x.comparing.Load() || time.Since(progressed) >= 2*wait && !x.Replica.KV.MissedDeletions() {
 				break
 			}
@@ -60,10 +60,9 @@ func (x *Exchange) awaitsRebuild(began int64) bool {
 	return x.RebuildDue.Load() && x.Now().Mono-began < donorPatience.Nanoseconds()
 }
 
-// Sources returns the members that have data, in random order. Members that are still catching up
+// Sources returns the members that have data, in their order. Members that are still catching up
 // themselves come last.
 func Sources(alive []membership.Member) []membership.Member {
-	alive = membership.Shuffled(alive)
 	return slices.Concat(inPhase(alive, health.Ready), inPhase(alive, health.Draining), inPhase(alive, health.Syncing))
 }
 

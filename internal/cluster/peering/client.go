@@ -3,6 +3,7 @@ package peering
 import (
 	"bytes"
 	"cmp"
+	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,12 +11,14 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/cluster/membership"
 	"github.com/openclaw/clawd/internal/listener"
 	"github.com/openclaw/clawd/internal/network"
@@ -23,7 +26,7 @@ import (
 	"github.com/openclaw/clawd/internal/readloop"
 )
 
-// Timeouts of requests to peers. A push is small, and a pull replaces a lost one. The others
+// Timeouts of requests to near peers; see Distances. A pull replaces a lost push. The others
 // are streams, so only the time without data is limited.
 const (
 	peerDialTimeout = time.Second
@@ -43,6 +46,7 @@ type Client struct {
 	clusterID *membership.ClusterID
 	Auth      *Auth                  // nil = calls are not signed
 	Certs     *listener.Certificates // nil = calls are not encrypted
+	Distances Distances
 }
 
 // NewClient returns a client that signs its requests with auth, unless auth is nil.
@@ -57,7 +61,7 @@ func NewClient(network network.Network, cluster *membership.ClusterID, auth *Aut
 			if err != nil {
 				return nil, err
 			}
-			ctx, cancel := context.WithTimeout(ctx, 2*peerDialTimeout)
+			ctx, cancel := context.WithTimeout(ctx, c.Distances.TimeoutForAll(2*peerDialTimeout))
 			defer cancel()
 			return c.Certs.Dial(ctx, network, addr, host)
 		},
@@ -105,7 +109,7 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 // Merge pushes pages and returns the peer's acknowledgement. An api.ErrGap means that the peer lacks earlier rows, which
 // it will pull.
 func (c *Client) Merge(ctx context.Context, m membership.Member, frames []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.timeoutOfPush(m.Node, len(frames)))
 	defer cancel()
 	body, err := c.call(ctx, http.MethodPost, m, "/v1/merge", frames)
 	if err != nil {
@@ -141,12 +145,15 @@ func (c *Client) ask(ctx context.Context, m membership.Member, path string, requ
 	return readAll(body)
 }
 
-// samples asks for the peer's samples numbered above after.
+// samples asks for the peer's samples numbered above after, and measures the round trip.
 func (c *Client) samples(ctx context.Context, m membership.Member, after uint64) ([]byte, error) {
+	var connected time.Time // the transport calls GotConn in this goroutine
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected = time.Now() }})
 	body, err := c.call(ctx, http.MethodGet, m, "/v1/pulse?after="+strconv.FormatUint(after, 10), nil)
 	if err != nil {
 		return nil, err
 	}
+	c.Distances.note(m.Node, time.Since(connected))
 	return readAll(body)
 }
 
@@ -159,9 +166,28 @@ func (c *Client) Digest(ctx context.Context, m membership.Member) ([]byte, error
 	return readAll(body)
 }
 
-// Snapshot asks for everything the peer has; the caller closes the stream.
+// Snapshot asks for everything the peer has; the caller closes the stream. A near peer sends it
+// uncompressed, because compression is slower than a local network.
 func (c *Client) Snapshot(ctx context.Context, m membership.Member) (io.ReadCloser, error) {
-	return c.call(ctx, http.MethodGet, m, "/v1/snapshot", nil)
+	req, err := c.request(ctx, http.MethodGet, m, "/v1/snapshot", nil)
+	if err != nil {
+		return nil, err
+	}
+	if roundTrip, known := c.Distances.RoundTrip(m.Node); !known || roundTrip > nearEnough {
+		req.Header.Set("Accept-Encoding", "gzip")
+	}
+	body, header, err := c.do(req, m.Node)
+	if err != nil || header.Get("Content-Encoding") != "gzip" {
+		return body, err
+	}
+	plain, err := gzip.NewReader(body)
+	if err != nil {
+		return nil, errors.Join(err, body.Close())
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{plain, body}, nil
 }
 
 // request returns a signed request to a peer.
@@ -191,18 +217,23 @@ func (c *Client) call(ctx context.Context, method string, m membership.Member, p
 	if err != nil {
 		return nil, err
 	}
+	answer, _, err := c.do(req, m.Node)
+	return answer, err
+}
+
+func (c *Client) do(req *http.Request, to crdt.NodeID) (io.ReadCloser, http.Header, error) {
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if err := c.Auth.verifyAnswer(resp, m.Node); err != nil {
-		return nil, err
+	if err := c.Auth.verifyAnswer(resp, to); err != nil {
+		return nil, nil, err
 	}
 	if resp.StatusCode == http.StatusOK {
-		return resp.Body, nil
+		return resp.Body, resp.Header, nil
 	}
 	defer discard(resp.Body)
-	return nil, refusal(path, resp)
+	return nil, nil, refusal(req.URL.RequestURI(), resp)
 }
 
 // refusal makes an answer that is not a success an error of the kind the peer

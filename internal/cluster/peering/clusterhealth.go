@@ -47,6 +47,8 @@ type ClusterHealth struct {
 	ProbeTimeout time.Duration
 	Defaults     string // DefaultsHash of this node
 
+	lateSince map[crdt.Origin]time.Time // only Run uses it
+
 	mu       sync.Mutex
 	refusing map[crdt.Origin]bool // processes that gossip lists as alive although they refuse connections
 }
@@ -85,6 +87,7 @@ func (h *ClusterHealth) Run(ctx context.Context) error {
 			h.Health.Note(health.ReasonMembers, "this node has missed a change of a row before deleting it, so a total may be too high; "+
 				"the next consistency check will show that")
 		}
+		h.Health.Degrade(health.ReasonDelay, h.describeDelays(h.Peers.Links()))
 		h.Health.Degrade(health.ReasonSkew, describeSkew(infos))
 		h.Health.Degrade(health.ReasonDefaults, describeDefaults(h.Defaults, h.introduced(listed)))
 	})
@@ -99,7 +102,7 @@ func (h *ClusterHealth) probe(ctx context.Context, infos []replication.MemberInf
 			silent[m.Node] = true
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, h.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, h.Client.Distances.TimeoutForAll(h.ProbeTimeout))
 	defer cancel()
 	var mu sync.Mutex
 	found := make(map[crdt.Origin]bool)
@@ -126,6 +129,8 @@ func (h *ClusterHealth) probe(ctx context.Context, infos []replication.MemberInf
 	wg.Wait()
 	return found
 }
+
+const natAdvice = "a node behind NAT needs advertise_gossip and advertise_peer"
 
 // describeFailed names the members that have failed, and those that share a name.
 func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
@@ -160,7 +165,7 @@ func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
 		}
 	}
 	if len(oneWay) > 0 {
-		parts = append(parts, fmt.Sprintf("data of %s arrive, but gossip gets no answer: open the gossip port and the peer port in both directions",
+		parts = append(parts, fmt.Sprintf("data of %s arrive, but gossip gets no answer: open the gossip port and the peer port in both directions; "+natAdvice,
 			strings.Join(oneWay, ", ")))
 	}
 	if len(serving) > 0 {

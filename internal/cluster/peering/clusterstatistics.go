@@ -97,7 +97,7 @@ func (s *ClusterStatistics) update(ctx context.Context) {
 	if s.askedSince(now - int64(telemetry.SampleInterval/2)) {
 		return // by the call that held the lock
 	}
-	ctx, cancel := context.WithTimeout(ctx, statisticsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, x.Client.Distances.TimeoutForAll(statisticsTimeout))
 	defer cancel()
 	members := x.Peers.Alive()
 	s.begin(now, members)

@@ -88,7 +88,7 @@ func (x *Exchange) fetchRelayed(ctx context.Context, q *antientropy.Pull) {
 		return
 	}
 	defer x.fetchingRelayed.Store(false)
-	ctx, cancel := context.WithTimeout(ctx, shortPull)
+	ctx, cancel := context.WithTimeout(ctx, x.Client.Distances.Timeout(m.Node, shortPull))
 	defer cancel()
 	if x.Pull(ctx, m) == nil {
 		x.storeMerged()

@@ -12,7 +12,7 @@ import (
 // A peer of an older version answers a push that asks for a confirmation like any other. Writes must not wait for it.
 func TestWritesStopWaitingForAPeerThatDoesNotConfirm(t *testing.T) {
 	table := &Peers{}
-	p := &peer{table: table, outbox: &outbox{queue: make(chan []byte, 1)}}
+	p := &peer{table: table, outbox: &outbox{queue: make(chan push, 1)}}
 	p.member.Store(&membership.Member{})
 	table.Live = map[crdt.Origin]*peer{1: p}
 	// push offers a page after a write has asked for confirmations, and reports whether the write would wait for its answer.
@@ -43,7 +43,7 @@ func TestWritesStopWaitingForAPeerThatDoesNotConfirm(t *testing.T) {
 }
 
 func TestAnOutboxIsBoundedInBytes(t *testing.T) {
-	o, frames := &outbox{queue: make(chan []byte, outboxPushes)}, make([]byte, OutboxBody)
+	o, frames := &outbox{queue: make(chan push, outboxPushes)}, make([]byte, OutboxBody)
 	for range 2 {
 		for o.offer(frames) {
 		}

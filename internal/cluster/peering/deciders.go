@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http/httptrace"
 	"sync/atomic"
+	"time"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
@@ -58,4 +59,9 @@ func (d Deciders) Ask(ctx context.Context, to decider.Member, path string, quest
 		return fmt.Errorf("%w: %w", deciding.ErrNotSent, err)
 	}
 	return err
+}
+
+// Timeout implements deciding.Cluster.
+func (d Deciders) Timeout(near time.Duration) time.Duration {
+	return d.Exchange.Client.Distances.TimeoutForAll(near)
 }

@@ -66,6 +66,8 @@ type Exchange struct {
 
 	rightsRoundTrip atomic.Int64 // ns; a decaying maximum
 
+	restUntil atomic.Int64 // mono ns; see restAfter
+
 	relations          sync.Map    // the knownRelation of each node
 	catchingUp         atomic.Bool // CatchUp pulls, so other pulls would fetch the same rows again
 	fetchingRelayed    atomic.Bool
@@ -84,6 +86,7 @@ func (x *Exchange) PullLoop(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
+			x.mergeEarly() // pages also expire without a peer
 			x.pullRandom(ctx)
 		case m := <-x.Gaps.deletions:
 			x.catchUpOnDeletions(ctx, m)
@@ -104,8 +107,9 @@ func (x *Exchange) pullGaps(ctx context.Context) {
 	if x.catchingUp.Load() {
 		return
 	}
-	for _, run := range x.Gaps.Take() {
-		if m, ok := x.Peers.Find(run); ok {
+	for _, run := range x.Gaps.runs() {
+		// The pull for one run usually closes the gaps of the others, too.
+		if m, ok := x.Peers.Find(run); x.Gaps.take(run) && ok {
 			x.LogPull(m, x.Pull(ctx, m))
 		}
 	}
@@ -115,7 +119,7 @@ func (x *Exchange) pullRandom(ctx context.Context) {
 	if x.catchingUp.Load() {
 		return
 	}
-	if m, ok := x.Peers.Random(); ok {
+	if m, ok := x.Peers.Random(); ok && x.Now().Mono >= x.restUntil.Load() {
 		x.LogPull(m, x.Pull(ctx, m))
 	}
 	if m, ok := x.Peers.randomSilent(); ok {
@@ -149,7 +153,7 @@ func (x *Exchange) Pull(ctx context.Context, m membership.Member) error {
 func (x *Exchange) pull(ctx context.Context, m membership.Member, path string, patience time.Duration) (merged int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	watchdog := time.AfterFunc(patience, cancel)
+	watchdog := time.AfterFunc(x.Client.Distances.Timeout(m.Node, patience), cancel)
 	defer watchdog.Stop()
 	x.Metrics.pulls.Inc()
 	if path != priorityPath { // revoked keys and stops also reach a node that is too old
@@ -162,6 +166,7 @@ func (x *Exchange) pull(ctx context.Context, m membership.Member, path string, p
 		return 0, err
 	}
 	defer func() { _ = body.Close() }()
+	defer x.mergeEarly()
 	return x.mergeAnswer(&m, bufio.NewReaderSize(watchedBody{body, watchdog}, 64<<10))
 }
 
@@ -202,51 +207,4 @@ func (x *Exchange) endPull(from *membership.Member, message []byte) error {
 	}
 	x.Replica.Peers.NoteAck(x.Now(), ack)
 	return nil
-}
-
-// Gaps collects the runs whose pages revealed missing rows.
-type Gaps struct {
-	wake  chan struct{} // a run was added to from
-	Storm chan struct{} // receives when there are so many gaps that the data may be inconsistent
-	limit int           // gaps within a minute that make a storm
-	// deletions receives a peer whose answer this node has refused, because it has missed deletions.
-	deletions chan membership.Member
-
-	mu    sync.Mutex
-	from  map[crdt.Origin]bool
-	since int64 // mono ns, of count
-	count int
-}
-
-// NewGaps returns an empty set. More than limit gaps within a minute send to Storm.
-func NewGaps(limit int) *Gaps {
-	return &Gaps{
-		wake: make(chan struct{}, 1), Storm: make(chan struct{}, 1), limit: limit,
-		from: make(map[crdt.Origin]bool), deletions: make(chan membership.Member, 1),
-	}
-}
-
-// Add records a gap in the rows of a run.
-func (g *Gaps) Add(run crdt.Origin, mono int64) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.from[run] = true
-	task.Signal(g.wake)
-	if mono-g.since > time.Minute.Nanoseconds() {
-		g.since, g.count = mono, 0
-	}
-	if g.count++; g.count == g.limit {
-		task.Signal(g.Storm)
-	}
-}
-
-// Take returns the recorded runs and removes them.
-func (g *Gaps) Take() (runs []crdt.Origin) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for run := range g.from {
-		runs = append(runs, run)
-	}
-	clear(g.from)
-	return runs
 }

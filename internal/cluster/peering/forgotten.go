@@ -27,7 +27,7 @@ func (x *Exchange) WasForgotten(ctx context.Context, idle *antientropy.Page) (fo
 		return m.Phase == health.Joining.String()
 	})
 	peers = peers[:min(len(peers), askedMembers)]
-	ctx, cancel := context.WithTimeout(ctx, askPatience)
+	ctx, cancel := context.WithTimeout(ctx, x.Client.Distances.TimeoutForAll(askPatience))
 	defer cancel()
 	body := Frames(idle)[0]
 	answers := make(chan error, len(peers))

@@ -13,10 +13,18 @@ import (
 // sends them. A push that does not fit or does not arrive is dropped: the next
 // page then is a gap for the peer, which pulls what it lacks.
 type outbox struct {
-	queue   chan []byte  // framed pages
-	bytes   atomic.Int64 // in the queue
-	cancel  context.CancelFunc
-	stopped chan struct{}
+	queue    chan push
+	bytes    atomic.Int64 // in the queue
+	cancel   context.CancelFunc
+	stopped  chan struct{}
+	isBehind bool // only the goroutine of the outbox uses it
+}
+
+// push is the framed pages of one flush or several.
+type push struct {
+	frames  []byte
+	flushed time.Time // of the first page
+	asks    bool      // for an answer, even if none is due
 }
 
 // Bounds of an outbox: how many flushes and bytes wait in it, how much goes into one request, and how long it rests after a
@@ -33,7 +41,7 @@ type delivery interface {
 	// ready returns when the peer is authenticated, or when ctx ends.
 	ready(ctx context.Context)
 	// send delivers framed pages.
-	send(ctx context.Context, frames []byte) error
+	send(ctx context.Context, next push) error
 	// dropped counts pushes that were given up.
 	dropped(pushes int)
 	// close releases the connection when the outbox ends.
@@ -42,7 +50,7 @@ type delivery interface {
 
 func newOutbox(g *task.Group, name string, d delivery) *outbox {
 	ctx, cancel := context.WithCancel(g.Context())
-	o := &outbox{queue: make(chan []byte, outboxPushes), cancel: cancel, stopped: make(chan struct{})}
+	o := &outbox{queue: make(chan push, outboxPushes), cancel: cancel, stopped: make(chan struct{})}
 	g.Go(name, func(context.Context) error {
 		defer close(o.stopped)
 		o.run(ctx, d)
@@ -57,7 +65,7 @@ func (o *outbox) offer(frames []byte) bool {
 		return false
 	}
 	select {
-	case o.queue <- frames:
+	case o.queue <- push{frames: frames, flushed: time.Now()}:
 		o.bytes.Add(int64(len(frames)))
 		return true
 	default:
@@ -69,9 +77,9 @@ func (o *outbox) offer(frames []byte) bool {
 func (o *outbox) waits() bool { return len(o.queue) > 0 || o.bytes.Load() > 0 }
 
 // taken notes that framed pages have left the queue, and returns them.
-func (o *outbox) taken(frames []byte) []byte {
-	o.bytes.Add(-int64(len(frames)))
-	return frames
+func (o *outbox) taken(p push) []byte {
+	o.bytes.Add(-int64(len(p.frames)))
+	return p.frames
 }
 
 // close stops the sender and waits for it.
@@ -87,9 +95,8 @@ func (o *outbox) run(ctx context.Context, d delivery) {
 		select {
 		case <-ctx.Done():
 			return
-		case frames := <-o.queue:
-			body := o.gather(o.taken(frames))
-			if err := d.send(ctx, body); err != nil && ctx.Err() == nil {
+		case first := <-o.queue:
+			if err := o.deliver(ctx, d, first); err != nil && ctx.Err() == nil {
 				d.dropped(o.empty())
 				task.Sleep(ctx, outboxRecover)
 			}
@@ -97,10 +104,28 @@ func (o *outbox) run(ctx context.Context, d delivery) {
 	}
 }
 
-// gather joins queued pages into one body, up to OutboxBody.
-func (o *outbox) gather(frames []byte) []byte {
+// deliver sends a push with those that wait behind it. A peer that is behind gets only the newest
+// state of each row, so a slow link gets fewer updates instead of an ever longer queue. The outbox
+// then waits for each answer, because it cannot condense what is in the buffer of a socket.
+func (o *outbox) deliver(ctx context.Context, d delivery, first push) error {
+	began := time.Now()
+	if !o.isBehind {
+		err := d.send(ctx, push{frames: o.gather(o.taken(first), OutboxBody), flushed: first.flushed})
+		o.isBehind = time.Since(began) >= slowPush
+		return err
+	}
+	bodies, isShorter, err := condense(o.gather(o.taken(first), backlogBytes))
+	for i := 0; i < len(bodies) && err == nil; i++ {
+		err = d.send(ctx, push{frames: bodies[i], flushed: first.flushed, asks: isShorter && i == len(bodies)-1})
+	}
+	o.isBehind = isShorter || time.Since(began) >= slowPush
+	return err
+}
+
+// gather joins queued pages until they have a number of bytes.
+func (o *outbox) gather(frames []byte, bytes int) []byte {
 	frames = slices.Clip(frames) // The queue's slices are shared by all outboxes, so the first append has to copy.
-	for len(frames) < OutboxBody {
+	for len(frames) < bytes {
 		select {
 		case more := <-o.queue:
 			frames = append(frames, o.taken(more)...)
@@ -115,8 +140,8 @@ func (o *outbox) gather(frames []byte) []byte {
 func (o *outbox) empty() (n int) {
 	for {
 		select {
-		case frames := <-o.queue:
-			o.taken(frames)
+		case p := <-o.queue:
+			o.taken(p)
 			n++
 		default:
 			return n

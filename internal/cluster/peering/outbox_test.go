@@ -27,7 +27,7 @@ func (p *post) ready(context.Context) {}
 
 func (p *post) close() {}
 
-func (p *post) send(ctx context.Context, frames []byte) error {
+func (p *post) send(ctx context.Context, next push) error {
 	select {
 	case <-p.open:
 	case <-ctx.Done():
@@ -35,7 +35,7 @@ func (p *post) send(ctx context.Context, frames []byte) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.got = append(p.got, string(frames))
+	p.got = append(p.got, string(next.frames))
 	return p.err
 }
 

@@ -57,6 +57,8 @@ type peer struct {
 	confirming   atomic.Bool  // a push with flagConfirm awaits its answer
 	confirmsFrom atomic.Int64 // mono ns before which no push has that flag, because the last one was not confirmed
 
+	delay delayMeter
+
 	// Only the goroutine of the outbox uses these.
 	stream   *stream // nil = pushes are requests
 	noStream bool    // its version has none
@@ -221,6 +223,13 @@ func (t *Peers) randomSilent() (membership.Member, bool) {
 	return membership.Pick(t.silent)
 }
 
+// isSilent reports whether gossip takes a node for failed.
+func (t *Peers) isSilent(node crdt.NodeID) bool {
+	t.Mu.RLock()
+	defer t.Mu.RUnlock()
+	return slices.ContainsFunc(t.silent, func(m membership.Member) bool { return m.Node == node })
+}
+
 func (p *peer) offer(frames []byte, mono int64) {
 	p.sent.Store(mono)
 	if !p.outbox.offer(frames) {
@@ -237,11 +246,15 @@ func (p *peer) dropped(pushes int) {
 }
 
 // send implements delivery.
-func (p *peer) send(ctx context.Context, frames []byte) error {
+func (p *peer) send(ctx context.Context, next push) error {
 	t, to := p.table, p.member.Load()
-	t.metrics.PushBytes.Add(float64(len(frames)))
+	t.metrics.PushBytes.Add(float64(len(next.frames)))
 	confirm := p.beginConfirming()
-	ack, answer, err := p.push(ctx, to, frames, confirm)
+	flags := p.nextFlags(confirm, next.asks)
+	if flags&flagAsk != 0 {
+		p.delay.asked(next.flushed)
+	}
+	ack, answer, err := p.push(ctx, to, next.frames, flags)
 	if confirm {
 		defer p.endConfirming(answer&flagConfirmed != 0) // after OnAck
 	}
@@ -255,6 +268,8 @@ func (p *peer) send(ctx context.Context, frames []byte) error {
 	}
 	if answer&flagGap != 0 { // the peer pulls what it lacks
 		t.metrics.pushGaps.Inc()
+	} else if ack != nil {
+		p.delay.merged(next.flushed)
 	}
 	if ack != nil {
 		t.OnAck(ack)
@@ -263,10 +278,11 @@ func (p *peer) send(ctx context.Context, frames []byte) error {
 }
 
 // push sends framed pages on the stream, or in an HTTP request if it cannot use the stream. ack is nil if the peer sent none.
-func (p *peer) push(ctx context.Context, to *membership.Member, frames []byte, confirm bool) (ack *antientropy.Ack, answer byte, err error) {
+func (p *peer) push(ctx context.Context, to *membership.Member, frames []byte, flags byte) (ack *antientropy.Ack, answer byte, err error) {
 	t := p.table
 	if p.stream != nil {
-		if ack, answer, err = p.stream.push(frames, p.nextFlags(confirm)); err == nil {
+		timeout := t.client.timeoutOfPush(to.Node, p.stream.unanswered+len(frames))
+		if ack, answer, err = p.stream.push(frames, flags, timeout); err == nil {
 			return ack, answer, nil
 		}
 		p.close()
@@ -290,12 +306,12 @@ func (p *peer) push(ctx context.Context, to *membership.Member, frames []byte, c
 }
 
 // nextFlags returns the flags of a push on the stream, and notes if it asks for an acknowledgement.
-func (p *peer) nextFlags(confirm bool) (flags byte) {
+func (p *peer) nextFlags(confirm, asks bool) (flags byte) {
 	now, interval := p.sent.Load(), p.table.AckInterval.Nanoseconds()
 	switch {
 	case confirm:
 		flags = flagAsk | flagConfirm
-	case now-p.asked >= interval || now-p.table.urgent.Load() < interval:
+	case asks || now-p.asked >= interval || now-p.table.urgent.Load() < interval:
 		flags = flagAsk
 	default:
 		return 0

@@ -31,7 +31,7 @@ func (p Backend) givePoolTokens(q *poolAsk) (any, error) {
 func (x *Exchange) TransferPool(ctx context.Context, self crdt.NodeID, g *peerqueue.PoolTransfer) {
 	members := x.Peers.Alive()
 	x.Replica.Buckets.Requests.CollectPool(g, x.Now, func(list []refill.Question) {
-		ctx, cancel := context.WithTimeout(ctx, g.Transfer.Timeout)
+		ctx, cancel := context.WithTimeout(ctx, x.Client.Distances.TimeoutForAll(g.Transfer.Timeout))
 		defer cancel()
 		var all sync.WaitGroup
 		for i := range list {

@@ -46,7 +46,7 @@ type nodeKey struct{}
 // the peer secret. Without a secret there is nothing to prove, and a node of
 // the first release cannot prove a generated one.
 func (c *Client) dial(ctx context.Context, network network.Network, addr string) (net.Conn, error) {
-	dialing, cancel := context.WithTimeout(ctx, peerDialTimeout)
+	dialing, cancel := context.WithTimeout(ctx, c.Distances.TimeoutForAll(peerDialTimeout))
 	defer cancel()
 	conn, err := network.Dial(dialing, addr)
 	if err != nil || c.Auth == nil || c.Auth.sameUser(conn) {

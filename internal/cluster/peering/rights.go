@@ -28,11 +28,11 @@ const (
 )
 
 func (x *Exchange) rightsWait() time.Duration {
-	return min(max(2*time.Duration(x.rightsRoundTrip.Load()), minRightsWait), maxRightsWait)
+	return max(min(2*time.Duration(x.rightsRoundTrip.Load()), maxRightsWait), x.Client.Distances.TimeoutForAll(minRightsWait))
 }
 
 func (x *Exchange) rightsTimeout() time.Duration {
-	return min(max(8*time.Duration(x.rightsRoundTrip.Load()), minRightsTimeout), maxRightsTimeout)
+	return max(min(8*time.Duration(x.rightsRoundTrip.Load()), maxRightsTimeout), x.Client.Distances.TimeoutForAll(minRightsTimeout))
 }
 
 var _ api.PeerRights = Backend{}
@@ -80,6 +80,7 @@ func (x *Exchange) Transfer(ctx context.Context, self crdt.NodeID, g *escrow.Tra
 		x.Replica.Buckets.EndTransfer(x.Now(), g, nil)
 		return
 	}
+	g.RoundTrip = x.Client.Distances.Farthest()
 	members := x.Peers.Alive()
 	nodes := make([]crdt.NodeID, len(members))
 	for i := range members {

@@ -62,8 +62,9 @@ type stream struct {
 	message, frame, scratch []byte
 
 	// Only the sender has these. A context for each push would cost more than encoding it.
-	watchdog *time.Timer // closes the connection if a push takes too long
-	unhook   func() bool // keeps the end of the context from closing it
+	watchdog   *time.Timer // closes the connection if a push takes too long
+	unhook     func() bool // keeps the end of the context from closing it
+	unanswered int         // bytes that may still be on their way
 }
 
 // newStream derives the key of the MACs from a nonce of each end, so that no message is valid on another stream.
@@ -135,8 +136,9 @@ func (s *stream) closeWith(ctx context.Context) {
 
 // push sends framed pages. With flagAsk, it waits for the acknowledgement and the flags of the answer. The stream is useless after
 // an error.
-func (s *stream) push(frames []byte, flags byte) (ack *antientropy.Ack, answer byte, err error) {
-	s.watchdog.Reset(pushTimeout)
+func (s *stream) push(frames []byte, flags byte, timeout time.Duration) (ack *antientropy.Ack, answer byte, err error) {
+	s.unanswered += len(frames)
+	s.watchdog.Reset(timeout)
 	defer func() {
 		s.trim()
 		if !s.watchdog.Stop() {
@@ -153,13 +155,14 @@ func (s *stream) push(frames []byte, flags byte) (ack *antientropy.Ack, answer b
 	if err != nil {
 		return nil, 0, err
 	}
+	s.unanswered = 0
 	ack, err = s.repeats.ReadAck(content)
 	return ack, answer, err
 }
 
 // openStream opens a stream to a peer, which lasts until ctx ends. errNoStream is final for that process of the peer.
 func (c *Client) openStream(ctx context.Context, m membership.Member) (*stream, error) {
-	opening, cancel := context.WithTimeout(ctx, pushTimeout)
+	opening, cancel := context.WithTimeout(ctx, c.timeoutOfPush(m.Node, 0))
 	defer cancel()
 	req, err := c.request(opening, http.MethodGet, m, streamPath, nil)
 	if err != nil {

@@ -70,7 +70,7 @@ func TestAPushToASilentPeerEnds(t *testing.T) {
 			conn, _ := net.Pipe()
 			s, began := newStream(conn, bufio.NewReader(conn), nil, false, ""), time.Now()
 			s.closeWith(ctx)
-			if _, _, err := s.push(nil, flagAsk); !errors.Is(err, want) || time.Since(began) != min(lasts, pushTimeout) {
+			if _, _, err := s.push(nil, flagAsk, pushTimeout); !errors.Is(err, want) || time.Since(began) != min(lasts, pushTimeout) {
 				t.Errorf("with a context of %v: %v after %v, want %v", lasts, err, time.Since(began), want)
 			}
 		})

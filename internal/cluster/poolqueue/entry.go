@@ -158,7 +158,7 @@ func (n *Node) membersBefore(pool Pool) []decider.Member {
 
 func (n *Node) askPeer(ctx context.Context, m decider.Member, q *Question) (a Answer, answered bool) {
 	// The question goes on without its caller, whose next question must not overtake it.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), n.Cluster.Timeout(answerTimeout))
 	defer cancel()
 	if err := n.Cluster.Ask(ctx, m, Path, q, &a); err != nil {
 		if !errors.Is(err, errkind.Unavailable) { // a member that starts or stops declines at once

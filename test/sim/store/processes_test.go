@@ -230,3 +230,6 @@ func (p *process) pull(ctx context.Context, from crdt.NodeID) error {
 		return nil
 	})
 }
+
+// Timeout implements deciding.Cluster.
+func (*process) Timeout(near time.Duration) time.Duration { return near }

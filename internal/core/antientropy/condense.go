@@ -1,0 +1,83 @@
+package antientropy
+
+import (
+	"slices"
+
+	"github.com/openclaw/clawd/crdt"
+)
+
+// Condense joins consecutive sessions of one run into one, with only the newest state of each key.
+// The receiver then gets what one longer flush would have pushed. Condense leaves sessions as they
+// are if it saves less than a quarter of their entries, because short ones move the vector sooner.
+func Condense(pages []*Page) (condensed []*Page, isShorter bool) {
+	for len(pages) > 0 {
+		n := max(wholeSessions(pages), 1)
+		joined := join(pages[:n])
+		if joined == nil {
+			joined = pages[:n]
+		} else {
+			isShorter = true
+		}
+		condensed = append(condensed, joined...)
+		pages = pages[n:]
+	}
+	return condensed, isShorter
+}
+
+// wholeSessions counts the first pages that form complete sessions without a gap.
+func wholeSessions(pages []*Page) (n int) {
+	for i, p := range pages {
+		follows := p.AfterSeq == p.FromSeq
+		switch {
+		case i == 0:
+		case pages[i-1].Complete:
+			follows = follows && p.FromSeq == pages[i-1].Upto
+		default:
+			follows = p.Session == pages[i-1].Session && p.AfterSeq == pages[i-1].LastSeq()
+		}
+		exceedsItsEnd := p.Complete && p.LastSeq() > p.Upto
+		if !follows || exceedsItsEnd || p.Run.Origin != pages[0].Run.Origin {
+			break
+		}
+		if p.Complete {
+			n = i + 1
+		}
+	}
+	return n
+}
+
+// join returns one session for several, or nil if that saves too little.
+func join(pages []*Page) (joined []*Page) {
+	type identity struct {
+		kind  crdt.Kind
+		key   string
+		birth uint64 // a row that began again does not include its earlier counts
+	}
+	seen := make(map[identity]bool)
+	var newest []crdt.Entry
+	all := 0
+	for _, p := range slices.Backward(pages) {
+		all += len(p.Entries)
+		for _, e := range slices.Backward(p.Entries) {
+			if id := (identity{e.Kind, e.Key, e.Row.Birth}); !seen[id] {
+				seen[id] = true
+				newest = append(newest, e)
+			}
+		}
+	}
+	if len(pages) == 1 || 4*len(newest) >= 3*all {
+		return nil
+	}
+	slices.Reverse(newest)
+	last := pages[len(pages)-1]
+	g := Pager{
+		Head: Page{Cluster: last.Cluster, From: last.From, Clock: last.Clock, Run: last.Run, Session: last.Session, FromSeq: pages[0].FromSeq},
+		Emit: func(p *Page) error {
+			joined = append(joined, new(*p))
+			return nil
+		},
+	}
+	_ = g.Cut(newest) // Emit does not fail
+	_ = g.Close(last.Upto, last.Stable)
+	return joined
+}
