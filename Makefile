@@ -442,6 +442,16 @@ sim-admin: ## The simulator of administration with new seeds for DURATION (60s);
 sim-operation: ## Histories of outages, lost disks and wrong clocks with new seeds for DURATION (60s); SEED=n tells one history
 	@$(GO) test -count=1 -timeout 0 -v $(MODULE)/test/sim/operation -run NoSchedule $(if $(SEED),-story $(SEED),-duration $(DURATION))
 
+.PHONY: sim-whole bench-regions
+SEEDS ?= 20
+sim-whole: ## Whole nodes in drawn regions, in virtual time, with SEEDS (20) new seeds; SEED=n runs one
+	@$(GO) test -vet=off -count=1 -timeout 0 -v $(MODULE)/test/sim/whole -run Generated \
+		$(if $(SEED),-first $(SEED) -seeds 1,-first $$(date +%s) -seeds $(SEEDS))
+
+bench-regions: build ## Three regions beside a central Redis and a Redis in each, 5 minutes (root); updates docs/operate/regions.md
+	@tools/need.sh redis-server=redis-server ip=iproute2
+	@$(GO) run ./bench/regions $(or $(BENCHARGS),-write docs/operate/regions.md)
+
 sim-short: ## The simulators and the crash tests with fixed seeds
 	@$(GO) test -vet=off -timeout $(TIMEOUT) $(call under,$(SIMS))
 

@@ -24,7 +24,11 @@ type Link struct {
 }
 
 // Traffic counts packets.
-type Traffic struct{ Carried, Lost, Duplicated, Reordered, Corrupted, Forged, Overflowed int64 }
+type Traffic struct {
+	Carried, Lost, Duplicated, Reordered, Corrupted, Forged, Overflowed int64
+
+	Bytes int64 // of the carried packets
+}
 
 // Wire is a network whose packets pass through this process.
 type Wire struct {
@@ -180,6 +184,7 @@ func (w *Wire) send(way direction, l Link, to *tap, packet []byte) {
 	}
 	if w.transit.add(parcel{due: due, to: to.file, packet: packet}) {
 		w.traffic.Carried++
+		w.traffic.Bytes += int64(len(packet))
 	} else {
 		w.traffic.Overflowed++
 	}
