@@ -15,6 +15,11 @@ func Quote(s string) string {
 	if isPlain && s[0] != '=' { // zsh expands =name
 		return s
 	}
+	return InQuotes(s)
+}
+
+// InQuotes is Quote for a word that is edited later, and may need its quotes then.
+func InQuotes(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 

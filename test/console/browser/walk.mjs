@@ -287,6 +287,7 @@ async function assignments() {
     await page.getByLabel('Own amount of monthly').fill('900');
     await page.getByLabel('First day of the month').fill('15');
     await accessible(page, 'assign a policy');
+    await picture(page, 'assignment', false);
     await page.getByRole('button', { name: 'Save assignment' }).click();
     await see(page, 'monthly: 900; months begin on day 15');
     await go(page, 'policies/pro-plan', 'pro-plan');

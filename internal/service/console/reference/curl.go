@@ -30,12 +30,12 @@ func (e *Example) Curl() string {
 	default:
 		b.WriteString("-X " + e.Method + " ")
 	}
-	b.WriteString(shell.Quote(e.Server + e.Path))
+	b.WriteString(shell.InQuotes(e.Server + e.Path))
 	if e.Body != "" {
 		if e.Type != "" {
-			b.WriteString(" \\\n  -H " + shell.Quote("Content-Type: "+e.Type))
+			b.WriteString(" \\\n  -H " + shell.InQuotes("Content-Type: "+e.Type))
 		}
-		b.WriteString(" \\\n  -d " + shell.Quote(e.Body))
+		b.WriteString(" \\\n  -d " + shell.InQuotes(e.Body))
 	}
 	return b.String()
 }

@@ -148,11 +148,11 @@ func TestWhatADocumentMayLack(t *testing.T) {
 
 func TestCommands(t *testing.T) {
 	for want, e := range map[string]Example{
-		"curl http://h/x":                {Method: "GET", Server: "http://h", Path: "/x"},
-		"curl -X DELETE http://h/x":      {Method: "DELETE", Server: "http://h", Path: "/x"},
-		"curl -X POST http://h/x":        {Method: "POST", Server: "http://h", Path: "/x"},
+		"curl 'http://h/x'":              {Method: "GET", Server: "http://h", Path: "/x"},
+		"curl -X DELETE 'http://h/x'":    {Method: "DELETE", Server: "http://h", Path: "/x"},
+		"curl -X POST 'http://h/x'":      {Method: "POST", Server: "http://h", Path: "/x"},
 		`curl -X PUT 'http://h/it'\''s'`: {Method: "PUT", Server: "http://h", Path: "/it's"},
-		"curl http://h/x \\\n  -H 'Content-Type: text/plain' \\\n  -d y": {Method: "POST", Server: "http://h", Path: "/x", Type: "text/plain", Body: "y"},
+		"curl 'http://h/x' \\\n  -H 'Content-Type: text/plain' \\\n  -d 'y'": {Method: "POST", Server: "http://h", Path: "/x", Type: "text/plain", Body: "y"},
 	} {
 		if got := e.Curl(); got != want {
 			t.Errorf("%s\nwant %s", got, want)
