@@ -14,7 +14,6 @@ import (
 
 func (n *Node) newFlusher() *flush.Flusher {
 	t := &n.options.tuning
-	var tokens netTokens
 	return &flush.Flusher{
 		Replica: n.replica, Store: n.store, Push: n.exchange.Push, Now: n.now, Waiters: n.waiters, Health: n.health, Metrics: n.metrics.flushes,
 		Log:      n.log,
@@ -22,7 +21,7 @@ func (n *Node) newFlusher() *flush.Flusher {
 		LastPatience: n.options.DrainTimeout / 4,
 		Spent: func(s bucket.Spent) { // once a flush, which keeps the locks of the ranking off the hot path
 			tenant, agent, _ := strings.Cut(s.Owner, "\x00")
-			n.telemetry.TenantTokens.Add(tenant, tokens.gain(tenant, s.Amount))
+			n.telemetry.TenantTokens.Add(tenant, uint64(max(0, s.Amount)))
 			n.telemetry.TopAgents.Add(tenant, agent, s.Amount)
 		},
 	}

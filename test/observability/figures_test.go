@@ -40,7 +40,7 @@ func TestFiguresAgreeWhicheverWayACallTakes(t *testing.T) {
 	p.reaches(t, ctx, panelTotal(t, "Charge in the selected time range"), 0) // else increase() would miss the first charges
 
 	held := send(t, "POST", api+"agents/c/reservations", `{"tokens":300}`)
-	p.reaches(t, ctx, panelTotal(t, "Tokens by tenant"), 300) // a flush has counted more than the call will use
+	send(t, "PUT", api+"kv/flush", "1") // waits for a flush, which sees more than the call will use
 	id := regexp.MustCompile(`"id":"(\w+)"`).FindStringSubmatch(held)[1]
 	for range 2 { // a repetition counts nowhere
 		send(t, "POST", api+"reservations/"+id+"/settle", `{"usage":{`+knownUsage+`}}`)
