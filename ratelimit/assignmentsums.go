@@ -142,6 +142,7 @@ func continueSums(limits []LimitSpec, earlier []*LimitSpec, had []LimitSpec, now
 			}
 		}
 		if earlier[i] != nil {
+			limits[i].Continued = Continued{} // A period that the policy continues is not this agent's.
 			limits[i].Continued = continuePeriod(&limits[i], e, now)
 			limits[i].Continued.Key = e.key()
 		}

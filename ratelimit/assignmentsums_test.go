@@ -1,0 +1,47 @@
+package ratelimit
+
+import (
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+func TestNoAssignmentOrEditBeginsANewSum(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		draw := func(name string) *Policy {
+			s := LimitSpec{Name: rapid.SampledFrom([]string{"a", "b"}).Draw(t, "limit"), Capacity: WholeQuantity(10)}
+			s.Window = &Window{Unit: Monthly, Zone: rapid.SampledFrom([]string{"", "Asia/Tokyo", "America/Denver"}).Draw(t, "zone")}
+			s.Window.Anchor.Day = rapid.SampledFrom([]int{0, 10}).Draw(t, "anchor")
+			return &Policy{Name: name, Limits: []LimitSpec{s}}
+		}
+		plans := map[string]*Policy{"free": draw("free"), "pro": draw("pro")}
+		now := time.Date(2026, 12, 31, 14, 0, 0, 0, time.UTC)
+		a := &Assignment{Policy: "free"}
+		running := func() (key string, start int64) {
+			s := &a.Apply(plans[a.Policy]).Limits[0]
+			start, _ = newBudget(s).bounds(now.UnixMilli())
+			return s.key(), start
+		}
+		for range 30 {
+			now = now.Add(time.Duration(rapid.IntRange(0, 300).Draw(t, "hours")) * time.Hour)
+			key, start := running()
+			name := rapid.SampledFrom([]string{"free", "pro"}).Draw(t, "plan")
+			if rapid.Bool().Draw(t, "assigns") {
+				next := &Assignment{Policy: name, MonthStart: rapid.SampledFrom([]int{0, 17, 31}).Draw(t, "day")}
+				next.Continue(plans[name], new(a.Apply(plans[a.Policy])), a.Parked, now)
+				a = next
+			} else {
+				edited := draw(name)
+				edited.Continue(plans[name], now)
+				if next := a.AfterEdit(plans[name], edited, now); next != nil && name == a.Policy {
+					a = next
+				}
+				plans[name] = edited
+			}
+			if newKey, newStart := running(); newKey != key || newStart != start {
+				t.Fatalf("at %v, the sum %s from %v became %s from %v", now, key, time.UnixMilli(start), newKey, time.UnixMilli(newStart))
+			}
+		}
+	})
+}
