@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cluster/flush"
 	"github.com/openclaw/clawd/internal/cluster/peering"
 	"github.com/openclaw/clawd/internal/cluster/poolqueue"
@@ -60,6 +62,14 @@ func (n *Node) exportState() error {
 		n.state.Sidecar = n.sidecar.Pulse
 	}
 	return n.state.Register(n.registry, n.options.TopAgents)
+}
+
+// tenantMetrics has no levels on an edge node, and while a node starts.
+func (n *Node) tenantMetrics(t *access.Tenant) http.Handler {
+	if n.started() != nil || n.state == nil {
+		return n.telemetry.TenantMetrics(t, n.quotaUsed)
+	}
+	return n.telemetry.TenantMetrics(t, n.quotaUsed, n.state.TenantLevels(t.Name(), n.options.TopAgents))
 }
 
 // Pulses implements api.Cluster.

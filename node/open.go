@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -14,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/openclaw/clawd/api"
-	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cluster/discovery"
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
@@ -298,7 +296,7 @@ func (n *Node) servePublic(s *sockets) error {
 		Stopping:        n.health.Draining(),
 		Sidecar:         n.options.describeSidecar(),
 		Metrics:         promhttp.HandlerFor(telemetry.OpenMetrics(n.options.Registry), promhttp.HandlerOpts{EnableOpenMetrics: true}),
-		TenantMetrics:   func(t *access.Tenant) http.Handler { return n.telemetry.TenantMetrics(t, n.quotaUsed) },
+		TenantMetrics:   n.tenantMetrics,
 		SeparateMetrics: s.admin != nil,
 		PieceTimeout:    n.options.Patience.Answer,
 		MaxWatchers:     n.options.MaxWatchers,

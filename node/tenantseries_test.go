@@ -1,6 +1,7 @@
 package node
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/rating"
 )
 
@@ -34,7 +36,7 @@ func TestTenantsAndMoneyAreCounted(t *testing.T) {
 # HELP clawd_tenant_tokens_total Tokens this node admitted, by tenant.
 # TYPE clawd_tenant_tokens_total counter
 clawd_tenant_tokens_total{tenant="default"} 7
-# HELP clawd_usage_charged_total Charges for usage events on this node, without later corrections. Statements are exact.
+# HELP clawd_usage_charged_total Charges for usage events and settlements on this node, without later corrections. Statements are exact.
 # TYPE clawd_usage_charged_total counter
 clawd_usage_charged_total{currency="USD"} 1.5
 `
@@ -43,4 +45,20 @@ clawd_usage_charged_total{currency="USD"} 1.5
 		err = testutil.GatherAndCompare(o.Registry, strings.NewReader(want), "clawd_tenant_tokens_total", "clawd_usage_charged_total")
 		return err == nil
 	})
+}
+
+func TestATenantScrapesTheLevelsOfItsOwnAgents(t *testing.T) {
+	t.Parallel()
+	g := newGated(t)
+	key := g.key(own, access.TenantAdmin)
+	g.expect(http.StatusOK, "POST", "/v1/agents/theirs/consume", "", g.key(foreign, access.TenantAdmin), nil)
+	g.expect(http.StatusOK, "POST", "/v1/agents/ours/consume", "", key, nil)
+	var text string
+	eventually(t, "the scrape has a level", func() bool {
+		_, text = g.call("GET", "/metrics", "", g.key(own, access.Metrics))
+		return strings.Contains(text, `clawd_limiter_level{agent_id="ours",unit="tokens"}`)
+	})
+	if strings.Contains(text, "theirs") {
+		t.Errorf("the scrape has an agent of another tenant:\n%s", text)
+	}
 }

@@ -64,7 +64,7 @@ func (c *cli) showExplanation(x client.Explanation) error {
 	}
 	if len(x.Policies) > 1 {
 		c.printf("\nPolicies that match the name")
-		if err := c.showTable(matchTable(x.Policies)); err != nil {
+		if err := c.showTable(matchTable(x.Policies, a.Assigned)); err != nil {
 			return err
 		}
 	}
@@ -75,14 +75,18 @@ func (c *cli) showExplanation(x client.Explanation) error {
 	return c.showTable(originTable(a.Origins))
 }
 
-func matchTable(list []client.PolicyMatch) *table {
+func matchTable(list []client.PolicyMatch, isAssigned bool) *table {
 	t := newTable("policy", "match", "in force")
 	for _, m := range list {
 		yes := tinted("no", faint)
 		if m.InForce {
 			yes = tinted("yes", green)
 		}
-		t.add(text(m.Name), text(cmp.Or(m.Match, "just this name")), yes)
+		match := cmp.Or(m.Match, "just this name")
+		if m.InForce && isAssigned {
+			match = "assigned"
+		}
+		t.add(text(m.Name), text(match), yes)
 	}
 	return t
 }

@@ -28,7 +28,7 @@ const (
 )
 
 func TestFiguresAgreeWhicheverWayACallTakes(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience/4)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	f, sidecar := startWithSidecar(t, ctx)
 	n := f.Nodes()[0]

@@ -36,7 +36,7 @@ func newTenantCollector(s *State) *tenantCollector {
 		used:     prometheus.NewDesc("clawd_tenant_quota_used", "Used part of the quotas.", limits, nil),
 		watchers: prometheus.NewDesc("clawd_tenant_watchers", "Open change streams of the tenant on this node.", label, nil),
 		charged: prometheus.NewDesc("clawd_usage_charged_total",
-			"Charges for usage events on this node, without later corrections. Statements are exact.", []string{"currency"}, nil),
+			"Charges for usage events and settlements on this node, without later corrections. Statements are exact.", []string{"currency"}, nil),
 	}
 }
 
@@ -134,9 +134,10 @@ func tenantLabel(name string) string {
 // TenantMetrics serves /metrics to a tenant: the usage of its busiest agents at this
 // node and its quotas, and nothing about the node or about other tenants. quotaUse is
 // that of State.
-func (r *Recorder) TenantMetrics(t *access.Tenant, quotaUse func(*access.Tenant, access.QuotaName) int64) http.Handler {
+func (r *Recorder) TenantMetrics(t *access.Tenant, quotaUse func(*access.Tenant, access.QuotaName) int64, more ...prometheus.Collector) http.Handler {
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(oneTenant{tenant: t, top: r.TopAgents, quotaUse: quotaUse})
+	reg.MustRegister(more...)
 	return promhttp.HandlerFor(reg, promhttp.HandlerOpts{EnableOpenMetrics: true})
 }
 
