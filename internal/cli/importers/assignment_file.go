@@ -30,8 +30,8 @@ var assignmentHeaders = map[string][]string{
 // limitHeader needs the word "limit", because an export may have the usage under a limit's bare name.
 var limitHeader = regexp.MustCompile(`(?i)^(?:limits?[ :._-]+(.+)|(.+?)[ _-]+limit)$`)
 
-// roundedID is how spreadsheets save a long number.
-var roundedID = regexp.MustCompile(`^\d([.,]\d+)?E\+\d+$`)
+// roundedID is how spreadsheets save a long number, and data frames any number.
+var roundedID = regexp.MustCompile(`^(\d([.,]\d+)?E\+\d+|\d+[.,]0+)$`)
 
 // maxAssignmentRows is the number of assignments that a tenant can have.
 const maxAssignmentRows = 1_000_000
@@ -149,7 +149,7 @@ func (f *AssignmentFile) readRow(row *tabular.Row) error {
 		return err
 	}
 	if roundedID.MatchString(r.Agent) {
-		return fmt.Errorf("the agent %q is a number that a spreadsheet has rounded: format the column as text", r.Agent)
+		return fmt.Errorf("the agent %q is a number that a spreadsheet has rewritten: format the column as text", r.Agent)
 	}
 	if first := f.lineOf[r.Agent]; first != 0 {
 		return fmt.Errorf("%q is also in line %d: keep one row for each agent", r.Agent, first)

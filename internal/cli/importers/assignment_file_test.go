@@ -44,6 +44,7 @@ func TestAssignmentFiles(t *testing.T) {
 		header + "a,,1,\n":                   "line 2: the policy is missing",
 		header + "a,pro,32,\n":               "line 2: the month starts",
 		header + "a,pro,,#N/A\n":             `line 2: the limit "Monthly"`,
+		header + "51.0,pro,,\n":              "line 2: the agent",
 		header + "1.2E+11,pro,,\n":           "line 2: the agent",
 		"agent,price\na,5\n":                 "no column has the policy",
 	} {
