@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/openclaw/clawd/api/wire"
 	"github.com/openclaw/clawd/bench/goal"
 	"github.com/openclaw/clawd/client"
+	"github.com/openclaw/clawd/internal/task"
 )
 
 const (
@@ -100,21 +102,28 @@ func (b *bench) startSeller(ctx context.Context, assigned int) (*node, error) {
 
 func customerName(i int) string { return fmt.Sprintf("customer-%05d", i) }
 
-// costOfAssigning returns the CPU time of one assignment on each node, in each round.
+// costOfAssigning returns the CPU time of one assignment on each node, in each round. It
+// subtracts an idle period of the same length, because a node with more data also spends more on
+// its periodic collection, whether or not anything is assigned.
 func costOfAssigning(ctx context.Context, nodes [2]*node, rounds int) (micros [2][]float64, err error) {
 	const times = 50
 	for round := range rounds {
 		for i, n := range nodes {
+			began := time.Now()
 			spent, err := costDuring(n.proc, times, func() (err error) {
 				for j := 0; j < times && err == nil; j++ {
 					_, err = n.Agents.Assign(ctx, client.Assignment{Agent: customerName(manyCustomers + round*times + j), Policy: "pro"})
 				}
 				return err
 			})
-			if err != nil {
+			idle, errIdle := costDuring(n.proc, times, func() error {
+				task.Sleep(ctx, time.Since(began))
+				return ctx.Err()
+			})
+			if err := errors.Join(err, errIdle); err != nil {
 				return micros, err
 			}
-			micros[i] = append(micros[i], spent.micros)
+			micros[i] = append(micros[i], spent.micros-idle.micros)
 		}
 	}
 	return micros, nil
