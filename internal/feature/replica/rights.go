@@ -47,6 +47,7 @@ type Rights struct {
 	unsaved      []unsavedStatement
 	caughtUp     bool           // this process has had all that some other member had
 	postponed    *rights.Roster // until then, or until the next tick
+	excess       excess
 	useCount     uint64
 	vouched      bool
 	noGiftUntil  int64                  // mono ns
@@ -188,6 +189,7 @@ func (rk *Rights) tick(now crdt.Instant, first bool) (wait commit.Wait, err erro
 		_ = rk.buckets.Handover.LoadPartlyFilled(now) // without the state lock; the adoption repeats it after an error
 	}
 	tx = rk.node.Begin(now)
+	rk.divideAfterMerge(tx, m.Ready)
 	wait, err = rk.advance(tx)
 	next, due := rights.Roster{}, false
 	if (!m.Minority || rk.rosters.Complete()) && (first || slices.Min(m.Ready) == uint64(rk.node.ID)) {

@@ -1,0 +1,33 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"github.com/openclaw/clawd/internal/core/commit"
+)
+
+// excess is the first sign that the members hold more than whole budgets.
+type excess struct {
+	since      int64  // mono ns; 0 = none
+	generation uint64 // of the rosters at that time
+}
+
+// excessProof is longer than the acknowledgement of a live member is on its way.
+const excessProof = 2 * time.Second
+
+// divideAfterMerge asks for a new division when two clusters have merged. The statements prove that
+// if none has changed while this node caught up with all members.
+func (rk *Rights) divideAfterMerge(tx commit.Tx, ready []uint64) {
+	if slices.Min(ready) != uint64(rk.node.ID) || !rk.rosters.Overdivided(tx.Now.Wall) {
+		rk.excess = excess{}
+		return
+	}
+	if generation := rk.rosters.Generation(); rk.excess.since == 0 || rk.excess.generation != generation {
+		rk.excess = excess{tx.Now.Mono, generation}
+	}
+	caughtUp, known := rk.peers.CaughtUp(tx, rk.peers.Serving(tx)...)
+	if known && caughtUp >= rk.excess.since+excessProof.Nanoseconds() {
+		rk.rosters.Redivide()
+	}
+}
