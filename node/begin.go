@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
@@ -90,6 +91,11 @@ func (n *Node) beginWithStore(ctx context.Context, hasPeers bool) error {
 		n.forgotten = errors.Is(err, ErrForgotten)
 		return err
 	}
+	if n.restored && hasPeers {
+		if err := n.replica.Peers.Enrol(n.now()); err != nil {
+			return err
+		}
+	}
 	if err := n.finishRestore(); err != nil {
 		return err
 	}
@@ -136,9 +142,24 @@ func (n *Node) loadAndBegin(ctx context.Context) (err error) {
 	if err := errors.Join(n.finishRestore(), n.endLoss()); err != nil {
 		return err
 	}
+	if loaded && !n.joinsNewCluster() {
+		if err := n.replica.Peers.Enrol(n.now()); err != nil {
+			return err
+		}
+	}
 	n.catchUp = loaded
 	n.startServing()
 	return nil
+}
+
+// joinsNewCluster reports whether the cluster has no data, and all its members are alive. The node
+// then votes at once: the register of a newcomer would make the empty stores look like data.
+func (n *Node) joinsNewCluster() bool {
+	alive := n.membership.Alive()
+	isMissing := func(info replication.MemberInfo) bool {
+		return !info.Self && !slices.ContainsFunc(alive, func(m membership.Member) bool { return m.Node == info.Node })
+	}
+	return len(n.replica.Peers.Received()) == 0 && !slices.ContainsFunc(n.replica.Peers.Members(n.now()), isMissing)
 }
 
 // newBootstrap loads the state of the cluster into the store of this node.
@@ -206,6 +227,7 @@ func (n *Node) becomeReady(ctx context.Context) error {
 	if err := n.exchange.Rejoin(ctx, min(n.options.SyncWait, rosterPatience)); err != nil && ctx.Err() == nil {
 		n.log.Warn("cannot record that this node is back: for up to a minute, replicas=all does not wait for it", "error", err)
 	}
+	n.exchange.SeekVote(ctx, min(n.options.SyncWait, rosterPatience))
 	n.awaitRights(ctx)
 	if ctx.Err() != nil {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -170,6 +171,9 @@ func (s *Service) awaitCopies(ctx context.Context, sess *session, want api.Repli
 	reached := s.awaitAcks(ctx, cmp.Or(patience, replicaPatience), func() ([]crdt.NodeID, int) {
 		members, lacking := s.replica.KV.Lacking(p)
 		have, need = members-len(lacking), neededReplicas(want, s.census())
+		if want == api.ReplicasMajority {
+			have = min(have, need-s.missingVotes(func(n crdt.NodeID) bool { return !slices.Contains(lacking, n) }))
+		}
 		return lacking, need - have
 	})
 	if !reached {

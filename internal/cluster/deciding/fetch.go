@@ -5,15 +5,17 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/decider"
 	"github.com/openclaw/clawd/internal/task"
 )
 
-// Fetch returns when this node has all that a number of peers had stored at the time of the call,
+// Fetch returns when this node has all that enough peers had stored at the time of the call,
 // or false when ctx ends. The quickest peers count, and simultaneous calls share their questions.
-func (n *Node) Fetch(ctx context.Context, peers int) bool {
-	if peers <= 0 {
+func (n *Node) Fetch(ctx context.Context, suffice func(peers []crdt.NodeID) bool) bool {
+	if suffice(nil) {
 		return true
 	}
 	var calls sync.WaitGroup
@@ -21,21 +23,24 @@ func (n *Node) Fetch(ctx context.Context, peers int) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	members, _ := n.Cluster.Peers()
-	fetched := make(chan struct{}, len(members))
+	fetched := make(chan crdt.NodeID, len(members))
 	for m, work := range n.fetchesOf(members) {
 		fetch := func(ctx context.Context) bool { return n.fetchFrom(ctx, m) }
 		calls.Go(func() {
 			for ; ctx.Err() == nil; task.Sleep(ctx, probePause) {
 				if work.join(n.Go, "read from a majority", fetch).wait(ctx) {
-					fetched <- struct{}{}
+					fetched <- crdt.NodeID(m.Node)
 					return
 				}
 			}
 		})
 	}
-	for range peers {
+	var peers []crdt.NodeID
+	for !suffice(peers) {
 		select {
-		case <-fetched:
+		case peer := <-fetched:
+			peers = append(peers, peer)
+		case <-time.After(probePause): // a peer may have got its vote
 		case <-ctx.Done():
 			return false
 		}

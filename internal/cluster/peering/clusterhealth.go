@@ -160,6 +160,9 @@ func (h *ClusterHealth) describeFailed(infos []replication.MemberInfo) string {
 	if len(failed) > 0 {
 		parts = append(parts, fmt.Sprintf("no answer from %s; a node that is lost for good must be removed with 'clawd members forget'",
 			strings.Join(failed, ", ")))
+		if infos[0].Newcomer {
+			parts = append(parts, "this new node counts for no majority until it has reached most of the earlier members")
+		}
 		if h.Replica.Buckets.Policies().Strict {
 			parts = append(parts, "nobody can spend a failed node's part of each strict budget until that node returns")
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/openclaw/clawd/internal/cluster/health"
 	"github.com/openclaw/clawd/internal/cluster/membership"
+	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/task"
 )
 
@@ -20,6 +21,25 @@ func (x *Exchange) Rejoin(ctx context.Context, wait time.Duration) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+	return x.announce(ctx, flush)
+}
+
+// SeekVote catches a newcomer up with the live members, so that in a healthy cluster, a ready node
+// has its vote. Otherwise, the node gets the vote when it reaches most of the voters.
+func (x *Exchange) SeekVote(ctx context.Context, wait time.Duration) {
+	if !x.Replica.Peers.IsNewcomer() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	if x.announce(ctx, x.Replica.Node.RequestFlush()) == nil {
+		x.Replica.Peers.Admit(x.Now())
+		_ = x.announce(ctx, x.Replica.Node.RequestFlush()) // the status reports a failing disk
+	}
+}
+
+// announce waits for a flush, and pulls from each live peer once that peer has acknowledged it.
+func (x *Exchange) announce(ctx context.Context, flush commit.Wait) error {
 	if err := x.Wait(ctx, flush); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"slices"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -228,9 +229,8 @@ func (s *State) runDue(tx commit.Tx, run *knownRun, members []crdt.NodeID) bool 
 // stops waiting for the others, so that the other side can hand its rows over when it returns.
 func (s *State) withMostServing(tx commit.Tx) bool {
 	var q Quorum
-	q.Add(s.self, true)
-	for _, n := range s.Serving(tx) {
-		q.Add(n, s.peers[n].state == PeerAlive)
+	for _, n := range slices.DeleteFunc(append(s.Serving(tx), s.self), s.isNewcomer) {
+		q.Add(n, n == s.self || s.peers[n].state == PeerAlive)
 	}
 	return q.Majority()
 }

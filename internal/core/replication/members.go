@@ -197,6 +197,7 @@ type MemberInfo struct {
 	State     PeerState
 	Gone      string // "left" or "forgotten" if it is a former member
 	Stopped   bool   // it has stopped in order, and has no vote
+	Newcomer  bool   // it has no vote yet
 	Heard     bool   // since this process began
 	Staleness time.Duration
 	ClockSkew time.Duration
@@ -213,11 +214,12 @@ func (s *State) Members(now crdt.Instant) []MemberInfo {
 
 func (s *State) members(tx commit.Tx) []MemberInfo {
 	list := []MemberInfo{{Node: s.self, Name: s.opts.Name, Run: s.node.Run, Self: true, State: PeerAlive, Gone: s.former.reason(s.self)}}
+	list[0].Newcomer = s.isNewcomer(s.self)
 	list[0].Stopped = s.voteless(s.self)
 	for _, n := range sortedKeys(s.peers) {
 		p := s.peers[n]
 		m := MemberInfo{
-			Node: n, Name: p.name, Run: p.run, State: p.state, Gone: s.former.reason(n), Stopped: s.voteless(n),
+			Node: n, Name: p.name, Run: p.run, State: p.state, Gone: s.former.reason(n), Stopped: s.voteless(n), Newcomer: s.isNewcomer(n),
 			ClockSkew: time.Duration(p.skew) * time.Millisecond, Released: p.facts.Released.Load() != held,
 		}
 		heard := p.facts.Heard.Load()

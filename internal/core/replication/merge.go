@@ -227,6 +227,7 @@ func (m *merger) heard(direct bool) {
 		return
 	}
 	m.peer.facts.Heard.Store(m.tx.Now.Mono)
+	m.peer.isIntroduced = true
 	m.peer.lastHeard = m.tx.Now.Wall
 	if direct && m.peer.state != PeerLeft {
 		m.peer.facts.Hold()

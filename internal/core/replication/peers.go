@@ -67,6 +67,8 @@ type peer struct {
 	failedAt  int64           // mono ns
 	skew      int64           // its clock minus ours, ms, as of the last message
 	clock     int64           // its clock minus our steady one, ms, likewise; 0 = not heard since the start
+
+	isIntroduced bool // this node knows whether the peer is a newcomer
 }
 
 // setState follows the membership protocol.
@@ -153,10 +155,13 @@ const quorumMemory = 24 * time.Hour
 // other, and each would vouch for the failure of those before it.
 func (t *memberTable) majority(now crdt.Instant, failedAt int64) bool {
 	var q Quorum
-	q.Add(t.self, true)
+	if !t.isNewcomer(t.self) {
+		q.Add(t.self, true)
+	}
 	for _, p := range t.peers {
 		lately := p.lastAlive != 0 && now.Wall-p.lastAlive <= quorumMemory.Milliseconds()
-		if lately && p.state != PeerLeft && !t.former.has(p.node) && !t.voteless(p.node) {
+		votes := !t.former.has(p.node) && !t.voteless(p.node) && !t.isNewcomer(p.node)
+		if lately && p.state != PeerLeft && votes {
 			q.Add(p.node, p.state == PeerAlive && p.facts.Heard.Load() > failedAt)
 		}
 	}
@@ -218,6 +223,7 @@ func (s *State) peerOf(tx commit.Tx, node crdt.NodeID, name string) *peer {
 func (s *State) peerFromDisk(tx commit.Tx, run crdt.Run) {
 	p := s.peerOf(tx, run.Node, run.Name)
 	p.facts.Heard.Store(0)
+	p.isIntroduced = true
 	p.failedAt = tx.Now.Mono
 	p.lastAlive = max(p.lastAlive, min(s.recv.Vector(run.Origin).Stable, tx.Now.Wall))
 }

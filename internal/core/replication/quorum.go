@@ -44,7 +44,7 @@ func ReachesMajority(members []MemberInfo, maxSilence time.Duration) bool {
 func countVotes(members []MemberInfo, maxSilence time.Duration) (voters, all Quorum) {
 	for i := range members {
 		m := &members[i]
-		if m.Gone != "" {
+		if m.Gone != "" || m.Newcomer {
 			continue
 		}
 		reached := m.Self || m.State == PeerAlive && m.Staleness <= maxSilence

@@ -36,9 +36,10 @@ const (
 	stoppedSuffix = ".stopped"
 )
 
-// stopRecord has the two registers of one member.
+// stopRecord has the registers that one member writes about itself.
 type stopRecord struct {
 	away, voteless stopFlag
+	isNew          bool  // see newcomer.go
 	returnedAt     int64 // mono ns when this node learned that the member is back; 0 = longer ago than gossipDelay
 	overdue        bool  // the member has run for returnPatience since it wrote the registers
 }
@@ -74,6 +75,8 @@ func (s *State) followStop(tx commit.Tx, name string, reg *crdt.Register) bool {
 		if reg.Deleted && s.regs.Loaded() {
 			record.returnedAt = tx.Now.Mono
 		}
+	case newSuffix:
+		record.isNew = flag.set
 	case stoppedSuffix:
 		record.voteless = flag
 	default:
@@ -124,13 +127,18 @@ type Census struct {
 	Members   int // serving or stopped
 	Serving   int
 	Reachable int // serving, and alive
+	// Of the serving and the reachable members, these have no vote yet.
+	Newcomers, ReachableNewcomers int
 }
 
 // minCopies makes a confirmed write survive the loss of any one disk, however many members have stopped.
 const minCopies = 2
 
 // Majority returns the number of copies that replicas=majority needs.
-func (c Census) Majority() int { return max(c.Serving/2+1, min(c.Members, minCopies)) }
+func (c Census) Majority() int { return max(c.Votes(), min(c.Members, minCopies)) }
+
+// Votes returns how many of those copies must be on voters.
+func (c Census) Votes() int { return (c.Serving-c.Newcomers)/2 + 1 }
 
 // All returns the number of copies that replicas=all needs.
 func (c Census) All() int { return max(c.Serving, c.Majority()) }
@@ -141,6 +149,10 @@ const gossipDelay = 3 * time.Second
 // Census returns the present numbers.
 func (s *State) Census(tx commit.Tx) Census {
 	c := Census{Members: 1, Serving: 1, Reachable: 1}
+	if s.isNewcomer(s.self) {
+		c.Newcomers = 1
+		c.ReachableNewcomers = 1
+	}
 	for n, p := range s.peers {
 		standing := s.Standing(tx, n)
 		if standing != Former {
@@ -150,9 +162,15 @@ func (s *State) Census(tx commit.Tx) Census {
 			continue
 		}
 		c.Serving++
+		newcomers := 0
+		if s.isNewcomer(n) {
+			newcomers = 1
+		}
+		c.Newcomers += newcomers
 		justReturned := p.state == PeerLeft && s.stops[n].returnedAt != 0
 		if p.state == PeerAlive || justReturned {
 			c.Reachable++
+			c.ReachableNewcomers += newcomers
 		}
 	}
 	return c

@@ -122,6 +122,7 @@ func (s *State) Tick(now crdt.Instant) {
 	s.restamp(tx)
 	s.resolveDoubts(tx)
 	s.resumeVote(tx)
+	s.admit(tx)
 	s.ageStops(tx)
 	s.call(tx, func(h *Hooks) func(commit.Tx) { return h.Tick })
 }

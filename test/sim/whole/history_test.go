@@ -1,0 +1,215 @@
+package whole
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const (
+	strictBudget = 600
+	strictPolicy = `{"match":"bot-*","capacity":600,"window":{"unit":"month"},"mode":"strict"}`
+	maxSites     = 6
+)
+
+// history is an operator who changes a cluster, with a ledger of what its clients were told.
+type history struct {
+	*world
+	chance *rand.Rand
+	sites  []*site
+	named  int
+	cutOff string // a region, or ""
+	rounds int
+
+	mu     sync.Mutex
+	values map[string]string // confirmed writes
+	spent  map[string]int    // by agent
+}
+
+func newHistory(w *world, chance *rand.Rand) *history {
+	h := &history{world: w, chance: chance, values: make(map[string]string), spent: make(map[string]int)}
+	h.sites = w.cluster(h.name("us"), h.name("eu"), h.name("ap"))
+	h.sites[0].must("PUT /v1/policies/bots", strictPolicy)
+	time.Sleep(5 * time.Second)
+	return h
+}
+
+func (h *history) name(region string) string {
+	h.named++
+	return fmt.Sprint(region, h.named)
+}
+
+// cut isolates the region of a node.
+func (h *history) cut(s *site) {
+	h.heal()
+	h.cutOff = s.Name[:2]
+	h.t.Log("cut off", h.cutOff)
+	h.Isolate(h.cutOff)
+	time.Sleep(pick(h.chance, 0, 15*time.Second))
+}
+
+func (h *history) heal() {
+	if h.cutOff != "" {
+		h.t.Log("heal")
+		h.Heal()
+		h.cutOff = ""
+		h.meet(h.sites...)
+		time.Sleep(10 * time.Second)
+	}
+}
+
+// grow adds two neighbours to a node.
+func (h *history) grow(s *site) {
+	for range min(2, maxSites-len(h.sites)) {
+		added := h.site(h.name(s.Name[:2]), s)
+		h.t.Log("add", added.Name)
+		h.sites = append(h.sites, added.start())
+	}
+}
+
+// leave destroys the disk of a node that has left, as the runbook allows.
+func (h *history) leave(s *site) {
+	if len(h.sites) <= 2 {
+		return
+	}
+	status, answer := s.call(leave, "")
+	h.t.Log("leave", s.Name, status)
+	if status != http.StatusAccepted {
+		if h.cutOff == "" {
+			h.t.Errorf("a connected node cannot leave: %s", answer)
+		}
+		return
+	}
+	<-s.exited
+	if s.err != nil {
+		h.t.Errorf("%s has left with an error: %v", s.Name, s.err)
+	}
+	h.sites = slices.DeleteFunc(h.sites, func(other *site) bool { return other == s })
+}
+
+func (h *history) restart(s *site) {
+	h.t.Log("restart", s.Name)
+	s.stop()
+	s.start()
+}
+
+// merge joins another cluster that has the same strict policy.
+func (h *history) merge(s *site) {
+	if len(h.sites) == maxSites {
+		return
+	}
+	h.heal()
+	other := h.site(h.name(pick(h.chance, regions...))).start()
+	h.t.Log("merge", other.Name)
+	other.must("PUT /v1/policies/bots", strictPolicy)
+	within(h.t, time.Minute, "the join succeeds", func() bool {
+		return other.succeeds("POST /v1/cluster/join", fmt.Sprintf(`{"addresses":[%q]}`, s.GossipAddr))
+	})
+	h.sites = append(h.sites, other)
+	h.meet(h.sites...)
+	time.Sleep(30 * time.Second)
+}
+
+// serve has a client of each node write a value, compete for a lock, and exhaust a strict budget.
+func (h *history) serve() (winners []string, spent int) {
+	h.rounds++
+	agent, lock := fmt.Sprint("bot-", h.rounds), fmt.Sprint("lock-", h.rounds)
+	var clients sync.WaitGroup
+	for _, s := range h.sites {
+		clients.Go(func() {
+			hasLock := s.succeeds("PUT /v1/kv/"+lock+"?replicas=majority", s.Name, "If-None-Match", "*")
+			admitted := 0
+			for admitted <= strictBudget && s.consume(agent, 20) {
+				admitted += 20
+			}
+			key := fmt.Sprint(s.Name, "-", h.rounds)
+			isWritten := s.succeeds("PUT /v1/kv/"+key, key)
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			h.spent[agent] += admitted
+			if hasLock {
+				winners = append(winners, s.Name)
+			}
+			if isWritten {
+				h.values[key] = key
+			}
+		})
+	}
+	clients.Wait()
+	if len(winners) > 1 || h.spent[agent] > strictBudget {
+		h.t.Fatalf("%v have one lock, and an agent got %d of a strict %d", winners, h.spent[agent], strictBudget)
+	}
+	return winners, h.spent[agent]
+}
+
+// check heals the network. The cluster must then work, and each node must have the whole ledger.
+func (h *history) check() {
+	h.heal()
+	time.Sleep(20 * time.Second)
+	if winners, spent := h.serve(); len(winners) != 1 || spent < strictBudget/2 {
+		h.t.Errorf("in the healed cluster, %v have one lock, and an agent got %d of a strict %d", winners, spent, strictBudget)
+	}
+	time.Sleep(5 * time.Second)
+	for _, s := range h.sites {
+		for key, want := range h.values {
+			if _, got := s.call("GET /v1/kv/"+key, ""); got != want {
+				h.t.Errorf("%s has lost %s: %s", s.Name, key, got)
+			}
+		}
+		for agent, want := range h.spent {
+			if got := s.consumed(agent); got != want {
+				h.t.Errorf("%s counts %d of the %d tokens of %s", s.Name, got, want, agent)
+			}
+		}
+	}
+}
+
+func TestGeneratedChangesOfMembersKeepTheLedger(t *testing.T) {
+	forSeeds(t, func(w *world, chance *rand.Rand) {
+		h := newHistory(w, chance)
+		var at *site
+		for range 5 {
+			if !slices.Contains(h.sites, at) || chance.IntN(3) == 0 { // an operator mostly stays with one troubled region
+				at = pick(chance, h.sites...)
+			}
+			pick(chance, h.cut, h.cut, h.grow, h.leave, h.restart, h.merge)(at)
+			h.serve()
+		}
+		h.check()
+	})
+}
+
+func TestNewNodesGiveACutOffRegionNoMajority(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
+		h.cut(h.sites[2])
+		h.grow(h.sites[2])
+		time.Sleep(30 * time.Second)
+		h.serve()
+		newcomer := h.sites[4]
+		if status, _ := newcomer.call("GET /v1/kv/lock-1?replicas=majority", ""); status != http.StatusServiceUnavailable {
+			t.Errorf("a read from a majority answered %d", status)
+		}
+		if problem := newcomer.problem("members"); !strings.Contains(problem, "no majority") || !strings.Contains(problem, "members forget") {
+			t.Errorf("the status says %q", problem)
+		}
+		h.check()
+		h.cut(newcomer)
+		newcomer.must("PUT /v1/kv/voted?replicas=majority", "1")
+	})
+}
+
+func TestMergedClustersShareOneStrictBudget(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
+		h.merge(h.sites[0])
+		h.cut(h.sites[3])
+		h.serve()
+		h.check()
+	})
+}
