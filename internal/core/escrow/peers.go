@@ -81,6 +81,9 @@ func (s *Account) noteLost() (members []uint64) {
 // question, because it does not refill.
 func (s *Account) backOff(now crdt.Instant, g *Transfer, got, others int64) {
 	enough := others+got >= max(s.Capacity()/16, g.Need)
+	if s.isAskingCostly() {
+		enough = others+got >= max(s.Capacity()/2, g.Need)
+	}
 	if s.kind != Refilling {
 		enough = others+max(s.Left(now.Mono), 0) > 0
 	}
@@ -98,6 +101,10 @@ func (s *Account) backOff(now crdt.Instant, g *Transfer, got, others int64) {
 		fill := s.bucket.TimeToFill()
 		least, most = min(max(fill/64, 10*time.Millisecond), least), min(max(fill/8, 10*time.Millisecond), most)
 	}
+	if s.isAskingCostly() {
+		least = max(least, min(s.bucket.TimeToFill()/2, 4*s.roundTrip))
+		most = max(most, least)
+	}
 	if got > 0 {
 		s.fruitless = 0
 	}
@@ -108,6 +115,10 @@ func (s *Account) backOff(now crdt.Instant, g *Transfer, got, others int64) {
 	s.fruitless = min(s.fruitless+1, 100)
 	s.quiet = now.Mono + pause.Nanoseconds()
 }
+
+// isAskingCostly reports whether the limit refills much of this node's part during one transfer. The
+// node loses its own refill while transfers reserve its room, so it must not ask busy peers often.
+func (s *Account) isAskingCostly() bool { return s.refillDuringTransfer() > s.Capacity()/4 }
 
 func (s *Account) endBackoff() {
 	s.quiet = 0
@@ -132,6 +143,9 @@ func (s *Account) ReviewBackoff(refunded uint64, fits bool) {
 
 // MayAsk reports whether a request to the other nodes can be useful now.
 func (s *Account) MayAsk(mono int64) bool {
+	if s.fruitless > 0 && s.Busy() && s.isAskingCostly() {
+		return false
+	}
 	return mono >= s.quiet && s.part != rights.Closed && !s.shares.Frozen()
 }
 

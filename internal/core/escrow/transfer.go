@@ -139,7 +139,8 @@ func (s *Account) Begin(g *Transfer, mono int64) {
 	g.tries++
 	// Transfers to far peers overlap. Their rooms would fill the bucket, so that the node could
 	// neither refill nor ask ahead, and all later calls would wait, too.
-	g.onCredit = s.kind == Refilling && s.roundTrip > 0 && g.call == 0 && s.LeftElsewhere() >= g.Need
+	othersHaveIt := s.fruitless == 0 && s.LeftElsewhere() >= g.Need
+	g.onCredit = s.isAskingCostly() && g.call == 0 && othersHaveIt
 	if g.onCredit {
 		return
 	}

@@ -86,3 +86,27 @@ func (s *site) createPool() {
 	s.must("PUT /v1/policies/bot", `{"match":"bot","capacity":1000,"refill_rate":20,"interval_seconds":1,"pool":"search"}`)
 	time.Sleep(6 * time.Second)
 }
+
+func TestAFloodGetsMostOfAStrictRate(t *testing.T) {
+	for _, flooded := range []int{1, 3} {
+		t.Run(fmt.Sprint(flooded, "-regions"), func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				sites := newWorld(t, 0).cluster("ap1", "eu1", "us1")
+				sites[0].must("PUT /v1/policies/bot", `{"match":"bot","mode":"strict","capacity":30,"refill_rate":15,"interval_seconds":1}`)
+				time.Sleep(5 * time.Second)
+				var admitted atomic.Int64
+				began := time.Now()
+				paced(45, 30*time.Second, func(i int) {
+					if sites[i%flooded].consume("bot", 1) {
+						admitted.Add(1)
+					}
+				})
+				part := float64(admitted.Load()) / (30 + 15*time.Since(began).Seconds())
+				t.Logf("the nodes admitted %.2f of the limit", part)
+				if part < 0.75 || part > 1 {
+					t.Fail()
+				}
+			})
+		})
+	}
+}
