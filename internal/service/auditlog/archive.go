@@ -48,20 +48,32 @@ func WriteArchive(w io.Writer, sources map[string]Source) error {
 	}
 }
 
-// Restore appends the entries of an archive that keep selects, unless the log has entries already.
-// It reads only as many bytes as the log can hold.
+// identity tells an entry from the others, whichever log has it.
+type identity struct{ at, request, action, target string }
+
+func identityOf(e *wire.AuditEntry) identity { return identity{e.At, e.RequestID, e.Action, e.Target} }
+
+// Restore appends the entries of an archive that keep selects, and that the log lacks.
+// It reads only as many bytes as the log has room for, so that no later entry is pushed out.
 func (l *Log) Restore(archive io.Reader, keep func(*wire.AuditEntry) bool) error {
-	own, _, err := l.Page(0, 1, func(e *wire.AuditEntry) bool { return e.Result == wire.AuditDone })
-	if err != nil || len(own) > 0 {
+	has := make(map[identity]bool)
+	_, _, err := l.Page(0, 1, func(e *wire.AuditEntry) bool {
+		has[identityOf(e)] = true
+		return false
+	})
+	if err != nil {
 		return err
 	}
-	text, err := io.ReadAll(io.LimitReader(archive, l.opts.FileBytes*int64(l.opts.Files)))
+	l.mu.Lock()
+	room := l.opts.FileBytes*int64(l.opts.Files-len(l.first)+1) - l.size
+	l.mu.Unlock()
+	text, err := io.ReadAll(io.LimitReader(archive, room))
 	if err != nil {
 		return err
 	}
 	for _, line := range slices.Backward(slices.Collect(bytes.Lines(text))) {
 		var e wire.AuditEntry
-		if json.Unmarshal(line, &e) != nil || !keep(&e) { // The limit may have cut the last line.
+		if json.Unmarshal(line, &e) != nil || !keep(&e) || has[identityOf(&e)] { // The limit may have cut the last line.
 			continue
 		}
 		if _, err := l.Append(e); err != nil {

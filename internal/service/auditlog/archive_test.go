@@ -44,6 +44,12 @@ func FuzzArchiveRestoresEachEntryOnceAndInOrder(f *testing.F) {
 		if err := WriteArchive(&archive, sources); err != nil {
 			t.Fatal(err)
 		}
+		if err := logs[0].Restore(bytes.NewReader(archive.Bytes()), anyEntry); err != nil {
+			t.Fatal(err)
+		}
+		if inPlace, _, _ := logs[0].Page(0, len(writers)+1, anyEntry); len(inPlace) != len(writers) {
+			t.Errorf("a restore in place has %d entries, want %d", len(inPlace), len(writers))
+		}
 		restored := emptyLog(t)
 		for range 2 {
 			if err := restored.Restore(bytes.NewReader(archive.Bytes()), anyEntry); err != nil {
