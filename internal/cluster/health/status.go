@@ -60,7 +60,7 @@ const (
 	ReasonDefaults Reason = "default_policy" // members have different default policies
 	ReasonRights   Reason = "rights"         // rights to strict limits are unusable: of copied data, or of stopped members
 
-	ReasonDelay      Reason = "delay"      // the changes of this node reach a live member late
+	ReasonDelay      Reason = "delay"      // changes between this node and a live member arrive late, or not at all
 	ReasonStore      Reason = "store"      // the store is damaged or too old, and should be rebuilt
 	ReasonTotals     Reason = "totals"     // members have different totals for the same changes
 	ReasonReferences Reason = "references" // agents are denied, because simultaneous changes have taken their team or their budget

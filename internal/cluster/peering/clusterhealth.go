@@ -1,6 +1,7 @@
 package peering
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -87,7 +88,7 @@ func (h *ClusterHealth) Run(ctx context.Context) error {
 			h.Health.Note(health.ReasonMembers, "this node has missed a change of a row before deleting it, so a total may be too high; "+
 				"the next consistency check will show that")
 		}
-		h.Health.Degrade(health.ReasonDelay, h.describeDelays(h.Peers.Links()))
+		h.Health.Degrade(health.ReasonDelay, cmp.Or(h.mergeFailures.describe(), h.describeDelays(h.Peers.Links())))
 		h.Health.Degrade(health.ReasonSkew, describeSkew(infos))
 		h.Health.Degrade(health.ReasonDefaults, describeDefaults(h.Defaults, h.introduced(listed)))
 	})

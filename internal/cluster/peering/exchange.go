@@ -68,6 +68,7 @@ type Exchange struct {
 
 	restUntil atomic.Int64 // mono ns; see restAfter
 
+	mergeFailures      mergeFailures
 	relations          sync.Map    // the knownRelation of each node
 	catchingUp         atomic.Bool // CatchUp pulls, so other pulls would fetch the same rows again
 	fetchingRelayed    atomic.Bool
@@ -185,6 +186,8 @@ func (x *Exchange) takePulled(from *membership.Member, page *antientropy.Page) e
 		case x.Gaps.deletions <- *from:
 		default: // a comparison is due already
 		}
+	} else if err != nil && x.mergeFailures.add() {
+		x.Log.Warn("cannot merge the changes of a peer", "peer", from.Name, "error", err)
 	}
 	return err
 }
@@ -206,5 +209,6 @@ func (x *Exchange) endPull(from *membership.Member, message []byte) error {
 		return err
 	}
 	x.Replica.Peers.NoteAck(x.Now(), ack)
+	x.mergeFailures.end()
 	return nil
 }

@@ -2,6 +2,7 @@ package register
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -324,6 +325,9 @@ func (s *Store) Offer(tx commit.Tx, key string, reg crdt.Register, seen *Seen) (
 // Join joins a register from a peer.
 func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
 	have, found, err := s.rivalOf(key, &in)
+	if errors.Is(err, storage.ErrCorrupt) && s.restoreValue(tx, key, &in) {
+		have, found, err = s.rivalOf(key, &in)
+	}
 	if err != nil {
 		return err
 	}
@@ -357,6 +361,20 @@ func (s *Store) Join(tx commit.Tx, key string, in crdt.Register) error {
 		s.showToWatchers(w) // a watch may have come from the peer, before the register expired there
 	}
 	return nil
+}
+
+// restoreValue completes a head whose large value is missing, if a peer has sent the same write.
+// Release 0.6.0 copied such heads from the data of later releases.
+func (s *Store) restoreValue(tx commit.Tx, key string, in *crdt.Register) bool {
+	head, _, err := s.Head(key)
+	isSameWrite := head.Version == in.Version && head.Writer == in.Writer && head.Size() == len(in.Value)
+	if err != nil || head.Omitted == 0 || !isSameWrite {
+		return false
+	}
+	head.Omitted = 0
+	head.Value = in.Value
+	s.stage(tx, &write{key: key, reg: head})
+	return true
 }
 
 // Republish moves a register of a collected run to the run of this process. The value and the version stay, and the place in the
