@@ -243,6 +243,7 @@ func (n *Node) startServing() {
 	n.noteIdentity()
 	n.startExchange()
 	n.flusher = n.newFlusher()
+	n.flusher.Disk = n.disk
 	n.serve(n.replica)
 	if n.catchUp && n.health.Advance(health.Syncing) {
 		n.membership.Announce(n.health.Phase)

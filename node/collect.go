@@ -33,7 +33,7 @@ func cellsPerRound(age time.Duration) int {
 func (n *Node) collectLoop(ctx context.Context) error {
 	t := &n.options.tuning
 	passBegins := n.now().Mono
-	return task.Every(ctx, t.collectInterval, func() {
+	round := func() {
 		began := n.now().Mono
 		hurry := began + t.collectInterval.Nanoseconds()*3/4
 		left := cellsPerRound(time.Duration(began - passBegins)) // With 0, CollectCells still finds the runs that are due.
@@ -55,7 +55,11 @@ func (n *Node) collectLoop(ctx context.Context) error {
 		if err := errors.Join(cells, registers); err != nil {
 			n.log.Warn("cannot collect garbage; will retry", "error", err)
 		}
-	})
+	}
+	// The first round finds the space that the last process has freed but not given back.
+	task.Sleep(ctx, t.collectInterval/4)
+	round()
+	return task.Every(ctx, t.collectInterval, round)
 }
 
 // inSteps repeats a step of background work while it reports more. Pauses limit the work to a tenth of

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -203,15 +202,6 @@ func (e *pebbleEngine) committed(err error) error {
 		e.failure.set(fmt.Errorf("%s: commit: %w", e.dir, err))
 	}
 	return e.failure.err() // Pebble does not know that its log has failed: see failStopFS
-}
-
-func (e *pebbleEngine) reclaim(ctx context.Context, lower, upper []byte) error {
-	if err := e.usable(); err != nil {
-		return err
-	}
-	err := e.db.Compact(ctx, lower, upper, false)
-	e.closeIterators() // idle iterators keep the old tables until the next commit
-	return err
 }
 
 func (e *pebbleEngine) diskBytes(lower, upper []byte) uint64 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/api/wire"
+	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/core/bucket"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/feature/claim"
@@ -29,8 +30,19 @@ func (missingKey) Unwrap() error { return api.ErrNotFound }
 
 // GetKey implements api.Store.
 func (s *Service) GetKey(ctx context.Context, tenant, key string) (api.Record, error) {
+	return s.readKey(ctx, tenant, key, (*keyvalue.Store).Read)
+}
+
+// HeadKey is GetKey without a large value, and without the members of a set.
+func (s *Service) HeadKey(ctx context.Context, tenant, key string) (api.Record, error) {
+	return s.readKey(ctx, tenant, key, (*keyvalue.Store).ReadHead)
+}
+
+type keyReader func(*keyvalue.Store, crdt.Instant, string, string, *keyvalue.Position) (keyvalue.Entry, bool, error)
+
+func (s *Service) readKey(ctx context.Context, tenant, key string, read keyReader) (api.Record, error) {
 	p := s.positionOf(ctx)
-	e, found, err := s.replica.KV.Read(s.Now(), tenant, key, p)
+	e, found, err := read(s.replica.KV, s.Now(), tenant, key, p)
 	if err == nil {
 		err = s.coverReads(ctx, p)
 	}

@@ -83,17 +83,17 @@ func (n *smallNode) countLimits() []limit {
 func (n *smallNode) redisLimits() []limit {
 	value := strings.Repeat("v", 1<<20)
 	set := command("SET", "large", value)
-	keys := make([]string, 66)
+	keys := make([]string, 4098)
 	for i := range keys {
 		keys[i] = fmt.Sprint("large/", i)
 	}
-	// The node refuses the next key when it has loaded more than 64 MiB.
-	exists := counted("values of EXISTS", 65, func(_, size int) reply {
+	// The node refuses the next key when it has loaded more than 64 MiB. It loads no value above 16 KiB.
+	exists := counted("values of EXISTS", 4097, func(_, size int) reply {
 		return n.redis(command(append([]string{"EXISTS"}, keys[:size]...)...))
 	}).naming("67108864")
 	exists.prepare = func() error {
 		for _, key := range keys {
-			if err := succeeded(n.redis(command("SET", key, value))); err != nil {
+			if err := succeeded(n.redis(command("SET", key, value[:16<<10]))); err != nil {
 				return err
 			}
 		}

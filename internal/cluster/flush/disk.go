@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/openclaw/clawd/crdt"
@@ -22,6 +23,8 @@ type Disk struct {
 	Health      *health.Status
 	Free, Total interface{ Set(bytes float64) }
 	Log         *slog.Logger
+
+	flushed atomic.Int64 // Store.Freed before the last flush that has ended
 }
 
 // diskStride is the maximum number of bytes that a store writes between two checks.
@@ -41,33 +44,39 @@ func (d *Disk) Run(ctx context.Context, store *storage.Store) error {
 	d.check(store)
 	var next int64      // when to reclaim again, mono ns
 	var nextRange int64 // when to compact a slow range again, mono ns
-	var freed, reclaimed int64
+	var attempted, reclaimed int64
 	return task.Every(ctx, d.Interval, func() {
 		d.check(store)
 		if d.Now().Mono >= nextRange && !store.Low() {
 			nextRange = d.compactSlowRange(ctx, store)
 		}
-		flushed := freed // newer tombstones may not be in the store yet
-		freed = store.Freed()
-		if !store.Full() && !worthReclaiming(flushed-reclaimed, store) || d.Now().Mono < next {
+		flushed := d.flushed.Load()
+		isDue := (store.Full() || worthReclaiming(flushed-reclaimed, store)) && d.Now().Mono >= next
+		isUrgent := store.Full() && flushed-attempted >= leastReclaim
+		if !isDue && !isUrgent {
 			return
 		}
-		reclaimed = flushed
+		attempted = flushed
 		// Values may have expired whose space the store has not given back yet.
-		if err := store.Reclaim(ctx); err != nil && ctx.Err() == nil {
+		err := store.Reclaim(ctx)
+		if err == nil {
+			reclaimed = flushed
+		} else if ctx.Err() == nil {
 			d.Log.Warn("the store could not reclaim space", "error", err)
 		}
 		d.check(store)
-		if store.Full() {
+		if store.Full() || err != nil {
 			next = d.Now().Mono + reclaimPause.Nanoseconds()
 		}
 	})
 }
 
+const leastReclaim = 16 << 20
+
 // worthReclaiming reports whether deleted values take enough space to rewrite the others. Pebble compacts only after further
 // writes, so an idle node would keep that space. The share bounds the cost at four bytes rewritten for each byte freed.
 func worthReclaiming(freed int64, store *storage.Store) bool {
-	return freed >= 16<<20 && uint64(freed) >= store.Metrics().DiskBytes/4
+	return freed >= leastReclaim && uint64(freed) >= store.Metrics().DiskBytes/4
 }
 
 // reclaimPause follows an attempt to reclaim space that was in vain: each rewrites what is

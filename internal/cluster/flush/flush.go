@@ -23,6 +23,7 @@ import (
 type Flusher struct {
 	Replica *replica.Replica
 	Store   *storage.Store
+	Disk    *Disk
 	Push    func([]*antientropy.Page) // to all peers
 	Spent   func(bucket.Spent)        // is called with what agents used
 	Now     func() crdt.Instant
@@ -37,8 +38,9 @@ type Flusher struct {
 	Patience     time.Duration // after this time, waiting callers get an error
 	LastPatience time.Duration // how long a node that stops waits for a write that does not end
 
-	beat   beat
-	urgent urgentPace
+	beat    beat
+	urgent  urgentPace
+	reserve reserve
 }
 
 // Metrics are the series about flushes.
@@ -103,7 +105,9 @@ func (f *Flusher) Run(ctx context.Context) error {
 func (f *Flusher) flush(ctx context.Context) error {
 	began := f.Now()
 	letOthersPoll()
-	if f.Store.Full() && f.Store.Err() == nil { // a store that failed ends the node
+	freed := f.Store.Freed()
+	isFull := f.Store.Full() && f.Store.Err() == nil // a store that failed ends the node
+	if isFull && !f.mayFreeSpace(freed, began.Mono) {
 		err := fmt.Errorf("flush refused: %w", storage.ErrFull)
 		f.failed(f.publish().Gen, err)
 		return err
@@ -115,20 +119,27 @@ func (f *Flusher) flush(ctx context.Context) error {
 	repeated := changes.Cells.Repeated(f.Interval + f.Interval/10) // a timer may be late
 	f.beat.pushed(time.Now(), rowsOf(changes.Pages), repeated)
 	changes.Cells.Spent(f.Spent)
-	err := f.commit(ctx, changes)
+	err := f.commit(ctx, changes, isFull && f.fitsReserve(changes, freed))
 	if errors.Is(err, errStalled) {
 		return err // the flush goes on: the disk may finish it yet
 	}
 	f.Replica.Peers.EndFlush(changes, f.Now(), err)
 	if err != nil {
-		f.failed(changes.Gen, err)
+		gen := changes.Gen
+		if isFull {
+			gen = f.publish().Gen // each flush may be such an attempt, and the peers still need what this node grants
+		}
+		f.failed(gen, err)
 		return err
 	}
 	if !changes.PushEarly {
 		f.Push(changes.Pages) // first, so that a write that waits for replicas finds its push on the way
 	}
+	f.Disk.flushed.Store(freed)
 	f.Waiters.done(changes.Gen)
-	f.Health.Degrade(health.ReasonFlush, "")
+	if !isFull {
+		f.Health.Degrade(health.ReasonFlush, "")
+	}
 	return nil
 }
 
@@ -155,13 +166,13 @@ func letOthersPoll() { go func() {}() }
 
 // commit writes the batch of a flush. A commit that does not return cannot be ended:
 // some time after ctx has ended, commit returns errStalled and leaves it alone.
-func (f *Flusher) commit(ctx context.Context, changes *replication.Flush) error {
+func (f *Flusher) commit(ctx context.Context, changes *replication.Flush, usesReserve bool) error {
 	if changes.Batch.Len() == 0 {
 		return f.Store.Err() // No fsync is needed, but a halted store also ends an idle node.
 	}
 	began := f.Now().Mono
 	result := make(chan error, 1)
-	go func() { result <- f.Store.Commit(changes.Batch, true) }()
+	go func() { result <- f.write(changes.Batch, usesReserve) }()
 	err := f.awaitCommit(ctx, result)
 	if errors.Is(err, errStalled) {
 		return err

@@ -89,7 +89,7 @@ func (f *Flusher) Last(ctx context.Context, failure error) ([]*antientropy.Page,
 	}
 	ended, end := context.WithCancel(ctx)
 	end() // there is no time to wait for a disk that stalls
-	if err := f.commit(ended, changes); err != nil {
+	if err := f.commit(ended, changes, false); err != nil {
 		if !errors.Is(err, errStalled) {
 			f.Replica.Peers.EndFlush(changes, f.Now(), err)
 		}

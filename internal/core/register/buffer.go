@@ -123,6 +123,18 @@ var errNoRoom = fmt.Errorf("%w: nothing can be stored", commit.ErrBacklog)
 // RoomToWrite returns an error if the buffer of registers that wait for the disk is full.
 func (s *Store) RoomToWrite() error { return s.room(s.opts.WaitingBytes) }
 
+// fullDiskBytes bounds the new values that wait for a full disk. The flush that stores a deletion
+// also has these values, and must fit into the reserve of the disk.
+const fullDiskBytes = 4 << 20
+
+// RoomToGrow is a further check beside RoomToWrite, for a write of a value.
+func (s *Store) RoomToGrow() error {
+	if s.node.Store.Full() && s.room(fullDiskBytes) != nil {
+		return fmt.Errorf("%w: %w, so nothing was written: delete keys, or extend the disk", commit.ErrBacklog, storage.ErrFull)
+	}
+	return nil
+}
+
 // RoomToMerge is RoomToWrite for the registers of a peer. Its bound is twice as high, since other nodes have answered for these
 // registers already. The sender keeps a refused page, and resumes by the version vector.
 func (s *Store) RoomToMerge() error { return s.room(2 * s.opts.WaitingBytes) }

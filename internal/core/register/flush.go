@@ -40,6 +40,19 @@ func (s *Store) BeginFlush(_ commit.Tx, seq uint64) (c Changes, upto uint64) {
 // Len returns the number of registers.
 func (c Changes) Len() int { return len(c.writes) }
 
+// MostlyDeletes reports whether deletions take more than half of the bytes of the registers.
+func (c Changes) MostlyDeletes() bool {
+	balance := 0
+	for _, w := range c.writes {
+		if w.drop || w.reg.Deleted {
+			balance += w.bytes()
+		} else {
+			balance -= w.bytes()
+		}
+	}
+	return balance > 0
+}
+
 // Own returns the registers that this node wrote or republished.
 func (c Changes) Own() iter.Seq2[string, *crdt.Register] {
 	return c.where(func(w *write) bool { return w.own })

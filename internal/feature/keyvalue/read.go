@@ -34,6 +34,13 @@ func (s *Store) Read(now crdt.Instant, tenant, key string, p *Position) (e Entry
 	return r.entry, r.found, err
 }
 
+// ReadHead is Read without a large value, and without the members of a set.
+func (s *Store) ReadHead(now crdt.Instant, tenant, key string, p *Position) (e Entry, found bool, err error) {
+	r := reading{now: now, key: Key(tenant, key), position: p, headOnly: true}
+	err = s.read(&r)
+	return r.entry, r.found, err
+}
+
 // reading is one read of a key.
 type reading struct {
 	now         crdt.Instant

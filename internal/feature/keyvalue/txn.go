@@ -133,6 +133,17 @@ func (t *Txn) End() {
 
 // item returns a key as the transaction has left it so far.
 func (t *Txn) item(key string) (*item, error) {
+	it, err := t.find(key, t.forgetsValues)
+	if err == nil && it.reg.Omitted != 0 && !t.forgetsValues { // a write that needed only the head has failed
+		err = t.load(it, key, false)
+	}
+	return it, err
+}
+
+// head is item for a write that replaces the value, and so does not read a large one.
+func (t *Txn) head(key string) (*item, error) { return t.find(key, true) }
+
+func (t *Txn) find(key string, headOnly bool) (*item, error) {
 	if len(t.items) > 0 && t.first.entry.Key == key {
 		return &t.first, nil
 	}
@@ -146,7 +157,7 @@ func (t *Txn) item(key string) (*item, error) {
 	if len(t.items) > 0 {
 		it = new(item)
 	}
-	if err := t.load(it, key); err != nil {
+	if err := t.load(it, key, headOnly); err != nil {
 		return nil, err
 	}
 	if t.items = append(t.items, it); len(t.items) == 2 {
@@ -158,8 +169,8 @@ func (t *Txn) item(key string) (*item, error) {
 	return it, nil
 }
 
-func (t *Txn) load(it *item, key string) error {
-	r := reading{now: t.Now, key: Key(t.tenant, key), position: t.Position, headOnly: t.forgetsValues}
+func (t *Txn) load(it *item, key string, headOnly bool) error {
+	r := reading{now: t.Now, key: Key(t.tenant, key), position: t.Position, headOnly: headOnly}
 	if err := t.store.read(&r); err != nil {
 		return err
 	}
@@ -204,11 +215,12 @@ type Write struct {
 }
 
 // Condition decides whether a write may replace the present entry. No other write of this node comes in between. nil allows all.
+// The entry lacks a large value.
 type Condition = func(have Entry, found bool) error
 
 // Put stores a value under a key that is absent or has a value.
 func (t *Txn) Put(key string, w Write) (e Entry, created bool, err error) {
-	it, err := t.item(key)
+	it, err := t.head(key)
 	if err != nil {
 		return Entry{}, false, err
 	}
@@ -230,7 +242,7 @@ func (t *Txn) Put(key string, w Write) (e Entry, created bool, err error) {
 
 // Set replaces a key of any type with a value; but see beginsWindow.
 func (t *Txn) Set(key string, value []byte, contentType string, expiresAt int64) error {
-	it, err := t.item(key)
+	it, err := t.head(key)
 	if err != nil {
 		return err
 	}
@@ -242,7 +254,7 @@ func (t *Txn) Set(key string, value []byte, contentType string, expiresAt int64)
 
 // Delete deletes a key of any type. If the key is not found and there is no condition, it deletes what other nodes have.
 func (t *Txn) Delete(key string, cond Condition) (found bool, err error) {
-	it, err := t.item(key)
+	it, err := t.head(key)
 	if err != nil {
 		return false, err
 	}
@@ -288,6 +300,11 @@ func (t *Txn) replace(it *item, next crdt.Register, more int64) (err error) {
 		freed += counterBytes(t.tenant, key)
 	} else if it.found && it.entry.Set {
 		if removals, err = t.emptied(it); err != nil {
+			return err
+		}
+	}
+	if !next.Deleted {
+		if err := t.store.regs.RoomToGrow(); err != nil {
 			return err
 		}
 	}

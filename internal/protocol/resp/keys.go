@@ -39,6 +39,17 @@ func (c *conn) read(key string) (rec api.Record, found bool, err error) {
 	return rec, err == nil, err
 }
 
+// readHead is read for a command that needs no value.
+func (c *conn) readHead(key string) (rec api.Record, found bool, err error) {
+	if c.tx != nil {
+		return c.read(key)
+	}
+	if rec, err = c.server.Store.HeadKey(c.server.ctx, c.tenant, key); errors.Is(err, api.ErrNotFound) {
+		return rec, false, nil
+	}
+	return rec, err == nil, err
+}
+
 // readValue returns the value of a key as text.
 func (c *conn) readValue(key string) (rec api.Record, found bool, err error) {
 	if rec, found, err = c.read(key); found && rec.Set {

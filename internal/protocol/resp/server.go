@@ -37,6 +37,8 @@ type Store interface {
 	api.Transactor
 	api.Viewer
 	api.Sessions
+	// HeadKey is GetKey without a large value.
+	HeadKey(ctx context.Context, tenant, key string) (api.Record, error)
 	// Clustered reports whether the cluster has another member, even one that is unreachable.
 	Clustered() bool
 }

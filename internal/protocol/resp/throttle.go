@@ -159,7 +159,7 @@ func (c *conn) onlyThrottles(name string, key []byte) bool {
 // readOrThrottled reads a key of the store by its name. If there is none, it describes the bucket of the key.
 func (c *conn) readOrThrottled(name string, key []byte) (rec api.Record, found bool, err error) {
 	if c.caller.ReachesKey(name) {
-		if rec, found, err = c.read(name); found || err != nil {
+		if rec, found, err = c.readHead(name); found || err != nil {
 			return rec, found, err
 		}
 	}

@@ -1,0 +1,57 @@
+package storage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// A compaction keeps its inputs until it has written all its outputs. So the engine compacts a
+// large range in slices, each of which gives its space back before the next one begins.
+
+// sliceShare is the part of the free space that the tables of one slice take. Pebble adds the tables
+// that overlap them, and the disk must not become critical meanwhile.
+const sliceShare = 32
+
+func (e *pebbleEngine) reclaim(ctx context.Context, lower, upper []byte) error {
+	for bytes.Compare(lower, upper) < 0 {
+		if err := cmp.Or(e.usable(), ctx.Err()); err != nil {
+			return err
+		}
+		end, err := e.endOfSlice(lower, upper)
+		if err != nil {
+			return err
+		}
+		err = e.db.Compact(ctx, lower, end, false)
+		e.closeIterators() // idle iterators keep the old tables until the next commit
+		if err != nil {
+			return err
+		}
+		lower = after(bytes.Clone(end))
+	}
+	return nil
+}
+
+// endOfSlice returns the last key of the first slice of a range.
+func (e *pebbleEngine) endOfSlice(lower, upper []byte) ([]byte, error) {
+	levels, err := e.db.SSTables(pebble.WithKeyRangeFilter(lower, upper))
+	if err != nil {
+		return nil, err
+	}
+	tables := slices.Concat(levels...)
+	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
+	free, _, _ := diskUsage(e.fs, e.dir) // unknown space gets the smallest slices
+	var size uint64
+	for i := range tables {
+		end := tables[i].Largest.UserKey
+		size += tables[i].Size
+		isInside := bytes.Compare(lower, end) < 0 && bytes.Compare(end, upper) < 0
+		if isInside && size >= free/sliceShare {
+			return end, nil
+		}
+	}
+	return upper, nil
+}
