@@ -10,9 +10,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/openclaw/clawd/api"
 	"github.com/openclaw/clawd/crdt"
+	"github.com/openclaw/clawd/internal/access"
 	"github.com/openclaw/clawd/internal/cluster/deciding"
+	"github.com/openclaw/clawd/internal/cluster/telemetry"
 	"github.com/openclaw/clawd/internal/core/commit"
 	"github.com/openclaw/clawd/internal/core/decider"
 	"github.com/openclaw/clawd/internal/core/replication"
@@ -85,6 +89,8 @@ func (n *network) serveLocked(m *machine) {
 			return crdt.Instant{Wall: boot.Wall + age.Milliseconds(), Mono: boot.Mono + age.Nanoseconds()}
 		},
 		Go:            func(_ string, run func(context.Context) error) { n.tasks.Go(func() { _ = run(p.ctx) }) },
+		Guard:         access.NewGuard(access.Options{}),
+		Telemetry:     telemetry.NewRecorder(telemetry.NewRegistry(prometheus.NewRegistry()), -1),
 		WritesFail:    func() bool { return p.has(diskFull) },
 		WritesAreSlow: func() bool { return p.has(diskSlow) },
 		Wait:          p.flush, Pull: p.pull, Deciders: p, BecameReady: ready, Logger: slog.New(slog.DiscardHandler),
