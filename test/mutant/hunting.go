@@ -69,6 +69,8 @@ func (b *Binaries) drawn(pkg string, budget int) []string {
 	switch pkg {
 	case "test/crash", "test/sim/strict", "test/sim/store", "test/sim/admin":
 		return []string{"-schedules", n}
+	case "test/sim/whole":
+		return []string{"-seeds", n, "-first", strconv.FormatUint(max(b.From, 1), 10), "-test.failfast"}
 	case "internal/core/refill", "mlrefill":
 		return []string{"-rapid.checks", n, "-rapid.seed", strconv.FormatUint(max(b.From, 1), 10), "-rapid.nofailfile", "-rapid.shrinktime", "0s"}
 	}

@@ -5,9 +5,12 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/serf/serf"
 
 	"github.com/openclaw/clawd/crdt"
 	"github.com/openclaw/clawd/internal/task"
@@ -29,8 +32,12 @@ type AddressBook struct {
 	addresses map[string]string // by node ID
 }
 
-// callRounds is the number of rounds between two calls to the lost members.
-const callRounds = 5
+const (
+	// callRounds is the number of rounds between two calls to the lost members.
+	callRounds = 5
+	// askRounds is the number of first rounds that ask for unknown addresses. Later ones rarely do.
+	askRounds = 10
+)
 
 // Run keeps the book, and calls the lost members, until ctx ends.
 func (b *AddressBook) Run(ctx context.Context) error {
@@ -38,7 +45,7 @@ func (b *AddressBook) Run(ctx context.Context) error {
 		_ = json.Unmarshal(text, &b.addresses) // gossip fills a damaged book again
 	}
 	for round := 0; ctx.Err() == nil; round++ {
-		lost := b.update()
+		lost := b.update(ctx, round < askRounds || round%(askRounds*callRounds) == 0)
 		if round%callRounds == 0 {
 			var calls sync.WaitGroup
 			for _, m := range Shuffled(lost)[:min(len(lost), joinsAtOnce)] {
@@ -52,7 +59,7 @@ func (b *AddressBook) Run(ctx context.Context) error {
 }
 
 // update notes the present addresses, and returns the members that are not alive.
-func (b *AddressBook) update() (lost []Member) {
+func (b *AddressBook) update(ctx context.Context, asks bool) (lost []Member) {
 	alive := make(map[crdt.NodeID]string)
 	for _, m := range b.Members.Alive() {
 		alive[m.Node] = m.Gossip
@@ -60,6 +67,9 @@ func (b *AddressBook) update() (lost []Member) {
 	addresses := make(map[string]string)
 	for _, node := range b.Wanted() {
 		addr := cmp.Or(alive[node], b.addresses[node.String()])
+		if addr == "" && asks && len(alive) > 0 {
+			addr = b.Members.askAddress(ctx, node)
+		}
 		if addr == "" {
 			continue
 		}
@@ -68,6 +78,7 @@ func (b *AddressBook) update() (lost []Member) {
 			lost = append(lost, Member{Node: node, Gossip: addr})
 		}
 	}
+	b.Members.addresses.Store(&addresses)
 	if maps.Equal(addresses, b.addresses) {
 		return lost
 	}
@@ -92,5 +103,37 @@ func (b *AddressBook) call(ctx context.Context, lost Member) {
 	listed, _ := Lookup(ctx, b.Members.transport.network, b.Cluster, key, lost.Gossip) // silence is the usual answer
 	if slices.ContainsFunc(listed, func(m Member) bool { return m.Node == lost.Node }) {
 		_, _ = b.Members.Join([]string{lost.Gossip}) // a later round tries again
+	}
+}
+
+// A node that joins during a partition learns nothing about the other side from gossip. It asks its
+// neighbours, because they may all have left when the partition ends. Earlier releases do not answer.
+const (
+	addressQuery    = "address"
+	addressPatience = time.Second
+)
+
+// askAddress returns the address that another member has noted for a node, or "".
+func (m *Membership) askAddress(ctx context.Context, node crdt.NodeID) string {
+	query, err := m.Serf.Query(addressQuery, []byte(node.String()), &serf.QueryParam{Timeout: addressPatience})
+	if err != nil {
+		return ""
+	}
+	defer query.Close()
+	select {
+	case answer := <-query.ResponseCh():
+		if addr, err := netip.ParseAddrPort(string(answer.Payload)); err == nil {
+			return addr.String()
+		}
+	case <-ctx.Done():
+	}
+	return ""
+}
+
+func (m *Membership) answerAddress(query *serf.Query) {
+	if book := m.addresses.Load(); book != nil && query.Name == addressQuery {
+		if addr := (*book)[string(query.Payload)]; addr != "" {
+			_ = query.Respond([]byte(addr)) // the node asks again
+		}
 	}
 }

@@ -74,7 +74,8 @@ type Membership struct {
 	yielded bool                   // the name belongs to another process
 	foreign report.LogLimiter      // the line about members of other clusters
 
-	udp udpWatch
+	udp       udpWatch
+	addresses atomic.Pointer[map[string]string] // of the AddressBook
 
 	refused   atomic.Int64 // members turned away by NotifyMerge
 	unclaimed atomic.Bool  // an earlier process is listed under this node's name
@@ -213,8 +214,12 @@ func (m *Membership) NotifyMerge(members []*serf.Member) error {
 func (m *Membership) drainEvents() {
 	for {
 		select {
-		case <-m.events:
-			task.Signal(m.Changed)
+		case event := <-m.events:
+			if query, ok := event.(*serf.Query); ok {
+				m.answerAddress(query)
+			} else {
+				task.Signal(m.Changed)
+			}
 		case <-m.Serf.ShutdownCh():
 			return
 		}

@@ -213,3 +213,15 @@ func TestMergedClustersShareOneStrictBudget(t *testing.T) {
 		h.check()
 	})
 }
+
+func TestARegionThatWasReplacedDuringACutFindsTheOthers(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		h := newHistory(newWorld(t, 0), rand.New(rand.NewPCG(1, 1)))
+		ap := h.sites[2]
+		for _, step := range []func(*site){h.cut, h.restart, h.grow, h.leave} {
+			step(ap)
+			h.serve()
+		}
+		h.check()
+	})
+}
