@@ -27,8 +27,8 @@ func (p *public) Leave(ctx context.Context) error {
 	}
 	if err := n.exchange.AwaitHeir(ctx, leavePatience); err != nil {
 		// After a 503, a client could repeat the request at another node.
-		return fmt.Errorf("%w: this node stays, because %s; repeat the command later, or give up what only this node has: "+
-			"stop it, and run 'clawd members forget %s' on another member", api.ErrConflict, report.OneLine(err), n.Name())
+		return fmt.Errorf("%w: this node stays, because %s; start or forget the stopped members, and repeat the command; "+
+			"to give up what only this node has, stop it, and run 'clawd members forget %s' on another member", api.ErrConflict, report.OneLine(err), n.Name())
 	}
 	n.log.Info("leaving the cluster for good")
 	n.leaving.Store(true)
