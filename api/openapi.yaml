@@ -3871,13 +3871,13 @@ components:
           format: int64
           minimum: 0
           maximum: 10000
-          description: How many holds of one agent may be open at once; 10,000 when absent or 0.
+          description: How many reservations of one agent may be open at once; 10,000 when absent or 0.
         on_expiry:
           type: string
           enum: ["", estimate, cancel]
           description: |
-            What happens to the tokens of a hold that expires. With `estimate`, the default, all held tokens count as used. With
-            `cancel`, the tokens that were not reported as used are returned. A request for a hold can override this field.
+            What happens to the tokens of a reservation that expires. With `estimate`, the default, all reserved tokens count as used. With
+            `cancel`, the tokens that were not reported as used are returned. A request for a reservation can override this field.
         window: { $ref: "#/components/schemas/Window" }
         rollover:
           allOf: [{ $ref: "#/components/schemas/LimitAmount" }]
@@ -4011,7 +4011,7 @@ components:
       type: object
       additionalProperties: false
       required: [name, capacity]
-      description: One limit of a policy. It refills, has a window, is prepaid, or counts open holds.
+      description: One limit of a policy. It refills, has a window, is prepaid, or counts open reservations.
       properties:
         name:
           type: string
@@ -4041,7 +4041,7 @@ components:
           type: string
           enum: ["", deny, assume, allow]
           description: |
-            What a limit of money does with the hold of a model call that has no price or, if the limit is strict, no upper bound.
+            What a limit of money does with the reservation of a model call that has no price or, if the limit is strict, no upper bound.
             The default is `deny`. With `assume`, they run under a cautious assumption, and count. With `allow`, such calls can exceed the limit.
         prepaid:
           type: boolean
@@ -4122,7 +4122,7 @@ components:
       enum: [tokens, requests, money, concurrency, input_tokens, cached_tokens, output_tokens]
       description: |
         What a limit counts. The default is `tokens`. `requests` counts calls, `money` counts the tenant's currency, and
-        `concurrency` counts open holds.
+        `concurrency` counts open reservations.
     LimitAmount:
       oneOf:
         - { type: number, minimum: 0 }
@@ -4581,8 +4581,8 @@ components:
         per_search: { $ref: "#/components/schemas/Money", description: "The price of one web search. Without this field, searches have no price." }
         long_context: { type: array, maxItems: 8, items: { $ref: "#/components/schemas/ContextPrice" }, description: "In ascending order." }
         tiers: { $ref: "#/components/schemas/Tiers" }
-        context_window: { type: integer, format: int64, minimum: 0, description: "The maximum number of input tokens of a call. The node uses it to compute how much to hold." }
-        max_output_tokens: { type: integer, format: int64, minimum: 0, description: "The maximum number of output tokens of a call. The node uses it to compute how much to hold." }
+        context_window: { type: integer, format: int64, minimum: 0, description: "The maximum number of input tokens of a call. The node uses it to compute how much to reserve." }
+        max_output_tokens: { type: integer, format: int64, minimum: 0, description: "The maximum number of output tokens of a call. The node uses it to compute how much to reserve." }
         source: { type: string, description: "The list that an included price comes from. Ignored in a request." }
         effective_from: { type: string, format: date-time, description: "Now when absent." }
         corrections:

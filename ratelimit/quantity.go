@@ -186,7 +186,7 @@ func (u Unit) Text(n int64, currency string) string {
 func (u Unit) count(n int64) string {
 	word := strings.ReplaceAll(u.String(), "_", " ")
 	if u == Concurrency {
-		word = "holds"
+		word = "reservations"
 	}
 	if n == 1 {
 		word = strings.TrimSuffix(word, "s")

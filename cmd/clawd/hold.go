@@ -18,10 +18,10 @@ func (c *cli) holdCommand() *cobra.Command {
 		Use:     "hold",
 		Aliases: []string{"holds"},
 		Short:   "Reserve tokens before a call, and settle the actual usage after it",
-		Long: `A hold reserves tokens before a call, when its usage is not known yet. Settling
-the hold returns unused tokens and charges additional ones. Any node can settle
-it. A hold that is not settled expires; the policy determines whether its tokens
-then count as used or are returned.`,
+		Long: `Reserve tokens before a call, when its usage is not known yet. Settling the
+reservation returns unused tokens and charges additional ones. Any node can
+settle it. A reservation that is not settled expires; the policy determines
+whether its tokens then count as used.`,
 	}, c.holdCreateCommand(), c.holdSettleCommand(), c.holdCancelCommand(), c.holdShowCommand(), c.holdListCommand())
 }
 
@@ -32,7 +32,7 @@ func (c *cli) holdCreateCommand() *cobra.Command {
 	var money string
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "create AGENT [TOKENS]",
-		Short: "Open a hold for an agent; exit code 3 if denied",
+		Short: "Open a reservation for an agent; exit code 3 if denied",
 		Example: `  clawd hold create agent-42 4000
   clawd hold create agent-42 4000 --money 0.10
   clawd hold create agent-42 --model gpt-4o --input-tokens 1200 --max-tokens 4096`,
@@ -69,9 +69,9 @@ func (c *cli) holdCreateCommand() *cobra.Command {
 	f.Int64Var(&in.MaxTokens, "max-tokens", 0, "for the estimate: maximum tokens of the answer")
 	f.StringVar(&money, "money", "", "maximum cost of the call, for limits on money; settling corrects it")
 	f.StringVar(&in.Session, "session", "", "session of the agent, for limits per session")
-	f.DurationVar(&ttl, "ttl", 5*time.Minute, "time until the hold expires, 1s to 24h")
+	f.DurationVar(&ttl, "ttl", 5*time.Minute, "time until the reservation expires, 1s to 24h")
 	f.StringVar(&in.OnExpiry, "on-expiry", "",
-		"estimate: the tokens of an expired hold count as used; cancel: they are returned (default: by the policy)")
+		"estimate: the tokens of an expired reservation count as used; cancel: they are returned (default: by the policy)")
 	return cmd
 }
 
@@ -124,7 +124,7 @@ func (c *cli) holdSettleCommand() *cobra.Command {
 	var money string
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "settle ID [TOKENS]",
-		Short: "Report the total usage of a call and close its hold",
+		Short: "Report the total usage of a call and close its reservation",
 		Example: `  clawd hold settle 06h0ahkk4cpxhfq1gr6y7pr000002 812
   clawd hold settle 06h0ahkk4cpxhfq1gr6y7pr000002 812 --money 0.0325
   clawd hold settle 06h0ahkk4cpxhfq1gr6y7pr000002 300 --partial`,
@@ -147,8 +147,8 @@ func (c *cli) holdSettleCommand() *cobra.Command {
 		}),
 	})
 	cmd.Flags().StringVar(&money, "money", "", "total cost of the call, for limits on money (default: the held amount)")
-	cmd.Flags().BoolVar(&partial, "partial", false, "report the usage so far and keep the hold open")
-	cmd.Flags().DurationVar(&ttl, "ttl", 0, "keep the hold open for at least this time from now")
+	cmd.Flags().BoolVar(&partial, "partial", false, "report the usage so far and keep the reservation open")
+	cmd.Flags().DurationVar(&ttl, "ttl", 0, "keep the reservation open for at least this time from now")
 	return cmd
 }
 
@@ -177,7 +177,7 @@ func parseSettlement(args []string, money string) (s client.Settlement, err erro
 func (c *cli) holdCancelCommand() *cobra.Command {
 	return c.nodeCommand(&cobra.Command{
 		Use:   "cancel ID",
-		Short: "Close a hold and return its unused tokens",
+		Short: "Close a reservation and return its unused tokens",
 		Args:  cobra.ExactArgs(1),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
 			h, err := cl.Holds.Cancel(ctx, args[0])
@@ -192,7 +192,7 @@ func (c *cli) holdCancelCommand() *cobra.Command {
 func (c *cli) holdShowCommand() *cobra.Command {
 	return c.nodeCommand(&cobra.Command{
 		Use:   "show ID",
-		Short: "Show an open or recently closed hold",
+		Short: "Show an open or recently closed reservation",
 		Args:  cobra.ExactArgs(1),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
 			h, err := cl.Holds.Get(ctx, args[0])
@@ -208,7 +208,7 @@ func (c *cli) holdListCommand() *cobra.Command {
 	var o client.ListOptions
 	cmd := c.nodeCommand(&cobra.Command{
 		Use:   "list AGENT",
-		Short: "List the open holds of an agent",
+		Short: "List the open reservations of an agent",
 		Args:  cobra.ExactArgs(1),
 		RunE: c.withClient(func(ctx context.Context, cl *client.Client, args []string) error {
 			l, err := cl.Holds.List(ctx, args[0], o)
@@ -218,8 +218,8 @@ func (c *cli) holdListCommand() *cobra.Command {
 			return c.showPage(l, holdTable(l.Holds), l.Next)
 		}),
 	})
-	cmd.Flags().StringVar(&o.After, "after", "", "list only holds after this ID, to continue a listing")
-	cmd.Flags().IntVar(&o.Limit, "limit", 1000, "maximum number of holds, up to 1000")
+	cmd.Flags().StringVar(&o.After, "after", "", "list only reservations after this ID, to continue a listing")
+	cmd.Flags().IntVar(&o.Limit, "limit", 1000, "maximum number of reservations, up to 1000")
 	return cmd
 }
 

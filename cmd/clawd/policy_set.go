@@ -44,8 +44,8 @@ var policyFlags = []policyFlag{
 	{member: "weight", about: "relative `share` of an agent in the unused capacity of the pool"},
 	{member: "min_rate", about: "minimum adaptive rate, in `tokens` per second"},
 	{member: "max_rate", about: "maximum adaptive rate, in `tokens` per second"},
-	{member: "max_holds", about: "maximum number of open `holds` of an agent"},
-	{member: "on_expiry", about: "`action` for an expired hold: estimate counts its tokens as used, cancel returns them"},
+	{member: "max_holds", about: "maximum `number` of open reservations of an agent"},
+	{member: "on_expiry", about: "`action` for an expired reservation: estimate counts its tokens as used, cancel returns them"},
 	{member: "durability", about: "durability `mode` of consumption: async, reserve or sync"},
 	{member: "floor", about: "maximum debt in `tokens`"},
 	{member: "forget_idle", about: "delete agents that have been idle for a day; their bills stay", isSwitch: true},
@@ -67,7 +67,7 @@ field, edit the output of 'clawd policy get' and apply it.
 
 --limit adds a limit in addition to the capacity. Its form is UNIT=AMOUNT, where
 UNIT is tokens, input_tokens, cached_tokens, output_tokens, requests, money or
-concurrency (open holds). tokens=100k/1h refills, money=25/month and
+concurrency (reservations). tokens=100k/1h refills, money=25/month and
 money=5,window=day are budgets, and money=0,prepaid is a balance for top-ups.
 Further fields are name, scope, models, rollover, warn_at, on_exhaustion,
 throttle_rate, shadow, mode, unknown_cost, weights.input, weights.cached and

@@ -34,7 +34,7 @@ program without a change of its code: set the base URL of the provider's client.
   OPENAI_BASE_URL=http://127.0.0.1:8088/openai/v1
   ANTHROPIC_BASE_URL=http://127.0.0.1:8088/anthropic
 
-Before a call, the sidecar holds what it may cost. After the call, it charges
+Before a call, the sidecar reserves its likely cost. After the call, it charges
 the usage that the model reports. A denied call gets status 429 or 402, and the
 model is not called. The sidecar reads the interfaces of OpenAI, Anthropic,
 Gemini, Bedrock and Ollama.

@@ -21,7 +21,7 @@ func (c *cli) agentsStopCommand() *cobra.Command {
 		Use:   "stop AGENT",
 		Short: "Stop an agent on all nodes at once, until it is resumed",
 		Long: `Stop denies every call of an agent on all nodes, whatever its limits allow. The
-denials contain the reason. Open holds can still be settled. AGENT can be a
+denials contain the reason. Open calls can still be settled. AGENT can be a
 team, or a pattern such as 'research-*'.`,
 		Example: `  clawd agents stop research-7 --reason "loops since 14:00"
   clawd agents stop 'research-*'`,

@@ -68,7 +68,7 @@ func (c *cli) tenantSetCommand() *cobra.Command {
 	f.Int64Var(&q.RequestsPerSecond, "requests-per-second", 0, "limit of the whole cluster, where each item of a batch counts; 0 = unlimited")
 	f.Int64Var(&q.Agents, "agents", 0, "maximum number of agents used within a day")
 	f.Var((*sizeValue)(&q.KVBytes), "kv-bytes", "maximum size of keys and values in the store, such as 64MiB")
-	f.Int64Var(&q.Holds, "holds", 0, "maximum number of open holds")
+	f.Int64Var(&q.Holds, "holds", 0, "maximum number of open reservations")
 	f.Int64Var(&q.Watchers, "watchers", 0, "maximum number of open change streams per node")
 	f.Int64Var(&q.MergeShare, "merge-share", 0, "maximum number of changed buckets and keys per second and node")
 	return cmd
