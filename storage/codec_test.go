@@ -111,7 +111,7 @@ func TestSmallValuesRoundTrip(t *testing.T) {
 			Node: crdt.NodeID(rapid.Uint64().Draw(t, "node")), CreatedMS: rapid.Int64().Draw(t, "created"),
 			Cluster: string(rapid.SliceOfN(rapid.Byte(), 0, maxClusterBytes).Draw(t, "cluster")),
 		}
-		if got, schema, err := decodeSelf(s.append(nil)); err != nil || got != s || schema != SchemaVersion {
+		if got, schema, err := decodeSelf(s.append(nil, SchemaVersion)); err != nil || got != s || schema != SchemaVersion {
 			t.Fatalf("self %+v of schema %d, %v, want %+v", got, schema, err, s)
 		}
 	})

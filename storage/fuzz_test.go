@@ -48,7 +48,7 @@ func FuzzValuesDecode(f *testing.F) {
 			if err != nil || schema != SchemaVersion {
 				return
 			}
-			again(t, v, nil, func(v Self) []byte { return v.append(nil) }, func(b []byte) (Self, error) {
+			again(t, v, nil, func(v Self) []byte { return v.append(nil, SchemaVersion) }, func(b []byte) (Self, error) {
 				v, _, err := decodeSelf(b)
 				return v, err
 			})
