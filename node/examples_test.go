@@ -25,6 +25,7 @@ func TestExamplesOfTheReference(t *testing.T) {
 	if status, text := g.callAs("PUT", "/v1/policies/research", "application/json", team, admin); status != http.StatusCreated {
 		t.Fatalf("the budget that an example tops up: %d %s", status, text)
 	}
+	g.expect(http.StatusCreated, "PUT", "/v1/policies/pro", `{"capacity":100000,"refill_rate":1,"interval_seconds":1}`, admin, nil)
 	_, opened := g.callAs("POST", "/v1/agents/bot/reservations", "application/json", `{"tokens":1}`, admin)
 	hold := regexp.MustCompile(`"id":"(\w+)"`).FindStringSubmatch(opened)
 	if hold == nil {
